@@ -245,5 +245,4 @@ func (f *feedbackLab) remembers() {
 			ID: feedback.WorkflowID(f.name), RunID: started.GetOriginalExecutionRunId(),
 		},
 	}))
-	f.keepIn("feedback", 0, h)
 }

@@ -45,7 +45,7 @@ const (
 var (
 	spec   = v1.ProxySpec{Provider: "fake", Port: 3128}
 	server *devserver.Server
-	record = flag.Bool("record", false, "write the histories of tests that replay them to testdata")
+	record = flag.Bool("record", false, "save the histories that record_test.go lists")
 )
 
 func TestMain(m *testing.M) {
@@ -164,7 +164,7 @@ func between(t *testing.T, space string, keys *codec.Ring, let callThrough) clie
 // work starts a worker and returns what stops it; the test's end does so, too.
 func (l *lab) work() (stop func()) {
 	w := worker.New(l.temporal, l.queue, worker.Options{
-		Interceptors: l.around, MaxHeartbeatThrottleInterval: l.throttle,
+		Interceptors: append(l.recorders(), l.around...), MaxHeartbeatThrottleInterval: l.throttle,
 	})
 	workflows.Register(w, l.timing)
 	activities.Register(w, l.instances())
@@ -325,7 +325,6 @@ func (l *lab) replays() {
 		require.NoError(l.t, r.ReplayWorkflowHistoryWithOptions(devserver.Quiet(), h, worker.ReplayWorkflowHistoryOptions{
 			OriginalExecution: workflow.Execution{ID: l.id(), RunID: run}, // the ID is part of the input
 		}))
-		l.keep(runs, h)
 		last := h.Events[len(h.Events)-1]
 		run = last.GetWorkflowExecutionContinuedAsNewEventAttributes().GetNewExecutionRunId()
 	}
@@ -333,14 +332,7 @@ func (l *lab) replays() {
 }
 
 func (l *lab) history(run string) *history.History {
-	h := &history.History{}
-	it := l.temporal.GetWorkflowHistory(l.t.Context(), l.id(), run, false, enums.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT)
-	for it.HasNext() {
-		ev, err := it.Next()
-		require.NoError(l.t, err)
-		h.Events = append(h.Events, ev)
-	}
-	return h
+	return fetchHistory(l.t, l.temporal, workflow.Execution{ID: l.id(), RunID: run})
 }
 
 // events counts the history of one run by type.

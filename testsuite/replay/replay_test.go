@@ -1,8 +1,10 @@
 package replay
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,7 +21,7 @@ import (
 )
 
 const advice = "a running workflow of the release that recorded this would be stuck: put the change behind a new " +
-	"version in versions.go; docs/runbooks/upgrade.md says when a history may be recorded anew"
+	"version in versions.go; see docs/testing.md#recorded-histories"
 
 func TestRecordedHistoriesReplay(t *testing.T) {
 	t.Parallel()
@@ -35,6 +37,30 @@ func TestRecordedHistoriesReplay(t *testing.T) {
 			require.NoError(t, replay(t, read(t, file), append(traced(t), direct)...), "nor does what calls a proxy directly")
 		})
 	}
+}
+
+// typeList is a registry that only collects the names of workflow types.
+type typeList struct {
+	worker.WorkflowRegistry
+	names []string
+}
+
+func (l *typeList) RegisterWorkflowWithOptions(_ any, o workflow.RegisterOptions) {
+	l.names = append(l.names, o.Name)
+}
+
+func TestEveryWorkflowTypeHasARecordedHistory(t *testing.T) {
+	t.Parallel()
+	files, err := filepath.Glob("../../workflows/*/testdata/replay/*.json")
+	require.NoError(t, err)
+	recorded := map[string]bool{}
+	for _, file := range files {
+		recorded[read(t, file).Events[0].GetWorkflowExecutionStartedEventAttributes().GetWorkflowType().GetName()] = true
+	}
+	var registered typeList
+	workflows.Register(&registered, proxy.DefaultTiming())
+	require.ElementsMatch(t, registered.names, slices.Collect(maps.Keys(recorded)),
+		"list a test of the workflow in testsuite/realserver/record_test.go and run `make replay-record`")
 }
 
 // A replayer that takes anything would prove nothing.
