@@ -3,7 +3,7 @@
 
 TOOL     := go run ./tools/build
 MODULES  := . tools/temporal tools/temporal-server tools/lint tools/openapi tools/jaeger tools/kubernetes tools/kwok tools/helm \
-	tools/sbom tools/vuln tools/benchstat
+	tools/sbom tools/vuln tools/benchstat tools/actionlint tools/oasdiff
 PACKAGES := ./...
 # Where the race detector pays: what is called concurrently.
 RACY     := ./providers/... ./workflows/... ./activities/... ./internal/... ./testsuite/fake/... \
@@ -28,7 +28,8 @@ export GOFLAGS     := $(strip $(filter-out -trimpath,$(GOFLAGS)) -trimpath)
 	vet format generated tidy layers ledger clean-tree tool-temporal tool-lint tool-kubernetes \
 	test-chart tool-helm compose-check e2e-memory \
 	dist release-check release-notes tool-sbom tool-vuln govulncheck licences \
-	tool-jaeger test-traces tool-temporal-server e2e-cluster bench bench-create-cluster bench-go profile tool-bench test-alerts
+	tool-jaeger test-traces tool-temporal-server e2e-cluster bench bench-create-cluster bench-go profile tool-bench test-alerts \
+	compat compat-record test-upgrade tool-oasdiff vet-host vet-macos
 
 help: ## this list
 	@awk 'BEGIN {FS = ":.*## "} /^[a-z-]+:.*## / {printf "  %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -50,6 +51,19 @@ test: tool-temporal build ## unit, workflow, conformance, replay, layer and end-
 
 test-race: tool-temporal ## the packages that are called concurrently, under the race detector
 	CGO_ENABLED=1 go test -race -timeout $(TIMEOUT) $(RACY)
+
+COMPAT := ./testsuite/compat ./api/access ./internal/config ./starter ./worker
+compat: tool-oasdiff ## check the Go API, OpenAPI, flags, settings, metrics and histories against the last release
+	go test -count=1 -tags=tools -run '^TestCompat_' $(COMPAT)
+	go test -count=1 ./testsuite/replay
+
+compat-record: clean-tree compat ## make HEAD the release that `make compat` checks against
+	COMPAT_RECORD=1 go test -count=1 -run '^TestCompat_' $(COMPAT)
+	cp api/openapi.yaml testsuite/compat/testdata/openapi.yaml
+	git rev-parse HEAD >testsuite/compat/testdata/release
+
+test-upgrade: tool-temporal ## upgrade a running fleet from the last release; needs git
+	go test -count=1 -tags=tools -timeout $(TIMEOUT) -run '^TestUpgrade_' ./testsuite/e2e
 
 test-integration-gcp: ## one instance in a real Google Cloud project: docs/runbooks/gcp-integration.md
 	go test -count=1 -tags=integration -timeout 30m -run '^TestRealProject$$' ./providers/gcp
@@ -206,9 +220,10 @@ fuzz: ## what reads bodies, filters and the file of tokens, on inputs that nobod
 	./api/server:FuzzAFilterIsReadOrRefused ./api/access:FuzzAFileOfTokensIsReadOrRefused; do \
 	go test -run '^$$' -fuzz "^$${at##*:}$$" -fuzztime $(FUZZTIME) $${at%%:*} || exit 1; done
 
-lint: tool-lint ## golangci-lint, and workflowcheck over the workflows
+lint: tool-lint ## golangci-lint, workflowcheck and actionlint
 	bin/golangci-lint run $(PACKAGES)
 	bin/workflowcheck -config tools/lint/workflowcheck.yaml ./workflows/...
+	bin/actionlint
 
 verify: vet format generated tidy layers ledger clean-tree ## what must hold before a commit; a dirty tree fails
 
@@ -227,9 +242,13 @@ replay-record: tool-temporal ## histories of the workflows as they are now, besi
 clean: ## remove bin/; tools stay in the user's cache
 	rm -rf bin
 
-vet:
+vet: vet-host vet-macos
+
+vet-host:
 	go vet $(PACKAGES)
 	go vet -tags=integration,tools $(PACKAGES)
+
+vet-macos:
 	@go build -o bin/vet ./tools/vet
 	GOOS=darwin CGO_ENABLED=0 GOFLAGS='$(GOFLAGS) -tags=integration,tools' bin/vet $(PACKAGES)
 
@@ -276,4 +295,7 @@ tool-vuln:
 	@$(TOOL) govulncheck
 
 tool-lint:
-	@$(TOOL) golangci-lint workflowcheck
+	@$(TOOL) golangci-lint workflowcheck actionlint
+
+tool-oasdiff:
+	@$(TOOL) oasdiff

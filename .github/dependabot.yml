@@ -42,6 +42,15 @@ updates:
   - package-ecosystem: gomod
     directory: /tools/vuln
     schedule: {interval: weekly}
+  - package-ecosystem: gomod
+    directory: /tools/actionlint
+    schedule: {interval: monthly}
+  - package-ecosystem: gomod
+    directory: /tools/oasdiff
+    schedule: {interval: monthly}
+  - package-ecosystem: github-actions
+    directory: /
+    schedule: {interval: monthly}
   - package-ecosystem: docker
     directory: /deploy/image
     schedule: {interval: weekly}

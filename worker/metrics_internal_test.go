@@ -65,10 +65,13 @@ func (c *catalogue) MustRegister(all ...prometheus.Collector) { c.all = append(c
 var description = regexp.MustCompile(
 	`^Desc\{fqName: "([^"]*)", help: "([^"]*)", (?:unit: "[^"]*", )?constLabels: \{\}, variableLabels: \{([^}]*)\}\}$`)
 
-// rows are the lines of the table, and the labels that they name.
-func (c *catalogue) rows(t *testing.T) (rows []string, labels map[string]bool) {
+type metricInfo struct {
+	name, kind, help string
+	labels           []string
+}
+
+func (c *catalogue) metrics(t *testing.T) (all []metricInfo) {
 	t.Helper()
-	labels = map[string]bool{}
 	for _, collector := range c.all {
 		descs := make(chan *prometheus.Desc, 100)
 		collector.Describe(descs)
@@ -76,13 +79,24 @@ func (c *catalogue) rows(t *testing.T) (rows []string, labels map[string]bool) {
 		for desc := range descs {
 			found := description.FindStringSubmatch(desc.String())
 			require.NotNil(t, found, desc.String())
-			names := strings.FieldsFunc(found[3], func(r rune) bool { return r == ',' })
-			for _, name := range names {
-				labels[name] = true
-			}
-			rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s |\n",
-				found[1], kindOf(collector, found[1]), strings.Join(names, ", "), found[2]))
+			all = append(all, metricInfo{
+				name: found[1], kind: kindOf(collector, found[1]), help: found[2],
+				labels: strings.FieldsFunc(found[3], func(r rune) bool { return r == ',' }),
+			})
 		}
+	}
+	return all
+}
+
+// rows returns the rows of the reference table, and the labels they use.
+func (c *catalogue) rows(t *testing.T) (rows []string, labels map[string]bool) {
+	t.Helper()
+	labels = map[string]bool{}
+	for _, m := range c.metrics(t) {
+		for _, name := range m.labels {
+			labels[name] = true
+		}
+		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s |\n", m.name, m.kind, strings.Join(m.labels, ", "), m.help))
 	}
 	slices.Sort(rows)
 	return rows, labels

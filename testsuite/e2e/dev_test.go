@@ -37,8 +37,14 @@ func devEnv(t *testing.T, dir string) []string {
 // startDev runs the fleet of a laptop and reads its output up to the last line.
 func startDev(t *testing.T, env []string, args ...string) *devRun {
 	t.Helper()
+	return startDevFrom(t, bin, env, args...)
+}
+
+// startDevFrom is startDev with the binaries in dir.
+func startDevFrom(t *testing.T, dir string, env []string, args ...string) *devRun {
+	t.Helper()
 	args = append([]string{"dev"}, args...)
-	r := &devRun{t: t, cmd: exec.Command(filepath.Join(bin, "starter"), args...), rest: make(chan struct{})}
+	r := &devRun{t: t, cmd: exec.Command(filepath.Join(dir, "starter"), args...), rest: make(chan struct{})}
 	r.cmd.Env = env
 	out, err := r.cmd.StdoutPipe()
 	require.NoError(t, err)

@@ -68,7 +68,7 @@ func TestDependabotLooksIntoEveryFolder(t *testing.T) {
 	}
 	require.Equal(t, map[string][]string{
 		"gomod": folders(t, "go.mod"), "docker": folders(t, "Dockerfile"),
-		"docker-compose": folders(t, "docker-compose.yaml"),
+		"docker-compose": folders(t, "docker-compose.yaml"), "github-actions": {"/"},
 	}, got)
 	modules, _, _ := strings.Cut(strings.SplitN(read(t, "Makefile"), "MODULES  :=", 2)[1], "\nPACKAGES")
 	var tidied []string

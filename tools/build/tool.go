@@ -43,6 +43,8 @@ func tools() []tool {
 		{"golangci-lint", "lint", "github.com/golangci/golangci-lint/v2/cmd/golangci-lint", "2 minutes", ""},
 		{"workflowcheck", "lint", "go.temporal.io/sdk/contrib/tools/workflowcheck", "20 seconds", ""},
 		{"oapi-codegen", "openapi", "github.com/oapi-codegen/oapi-codegen/v2/cmd/oapi-codegen", "30 seconds", ""},
+		{"actionlint", "actionlint", "github.com/rhysd/actionlint/cmd/actionlint", "15 seconds", ""},
+		{"oasdiff", "oasdiff", "github.com/oasdiff/oasdiff", "30 seconds", ""},
 		{"jaeger", "jaeger", "github.com/jaegertracing/jaeger/cmd/jaeger", "6 minutes", ""},
 		{"kwok", "kwok", "sigs.k8s.io/kwok/cmd/kwok", "3 minutes", ""},
 		{"helm", "helm", "helm.sh/helm/v3/cmd/helm", "2 minutes", ""},

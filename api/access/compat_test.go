@@ -1,0 +1,19 @@
+package access
+
+import (
+	"reflect"
+	"testing"
+
+	"github.com/egressfleet/egressfleet/testsuite/compat"
+)
+
+func TestCompat_TokenFileKeys(t *testing.T) {
+	t.Parallel()
+	var keys []string
+	for field := range reflect.TypeFor[entry]().Fields() {
+		if key := field.Tag.Get("yaml"); key != "" {
+			keys = append(keys, key)
+		}
+	}
+	compat.CheckNames(t, "token-keys", keys)
+}

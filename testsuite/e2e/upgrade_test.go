@@ -1,0 +1,145 @@
+//go:build tools
+
+package e2e
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+	"go.temporal.io/sdk/client"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/testsuite/compat"
+	"github.com/egressfleet/egressfleet/testsuite/devserver"
+	"github.com/egressfleet/egressfleet/workflows/feedback"
+	"github.com/egressfleet/egressfleet/workflows/proxy"
+)
+
+func TestUpgrade_KeepsProxiesHoldAndBan(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(t.TempDir(), "dev")
+	w := &world{t: t, api: freePort(t), instances: filepath.Join(dir, "instances")}
+	t.Cleanup(w.killInstances)
+	temporalPort := strconv.Itoa(freePort(t))
+	env := append(devEnv(t, dir), "EGRESSFLEET_API_PORT="+strconv.Itoa(w.api), "EGRESSFLEET_TEMPORAL_PORT="+temporalPort)
+	temporal, err := client.NewLazyClient(client.Options{HostPort: "127.0.0.1:" + temporalPort, Logger: devserver.Quiet()})
+	require.NoError(t, err)
+	defer temporal.Close()
+
+	run := startDevFrom(t, buildRelease(t), env)
+	names := []string{"plain", "held", "banned"}
+	for _, name := range names {
+		w.mustCall(http.MethodPut, path(name), fmt.Sprintf(`{"metadata": {"labels": {"test": "upgrade"}},
+			"spec": {"provider": "local", "port": %d, "cloudInit": {"inline": "#cloud-config"}}}`, freePort(t)))
+	}
+	var before fleetSnapshot
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		before = w.snapshot(c, names)
+		require.Len(c, before.Usable, len(names))
+		for _, p := range before.Proxies {
+			require.NotNil(c, p.Status.Healthy, "the first probe changes the status")
+		}
+	}, soon, tick)
+	w.mustCall(http.MethodPost, path("held")+"/hold", `{"reason": "maintenance", "for": "24h"}`)
+	w.mustCall(http.MethodPost, "/v1/discovery/report",
+		`{"proxy": "default/banned", "domain": "example.com", "kind": "banned"}`)
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		_, err := temporal.DescribeWorkflowExecution(t.Context(), feedback.WorkflowID("dev"), "")
+		require.NoError(c, err, "the ban is stored")
+		before = w.snapshot(c, names)
+		require.Len(c, before.Usable, 2)
+		require.Len(c, before.NotBanned, 1)
+	}, soon, tick)
+	run.interrupt()
+
+	run = startDev(t, env)
+	unchanged := func(c *assert.CollectT) { require.Equal(c, before, w.snapshot(c, names)) }
+	require.EventuallyWithT(t, unchanged, soon, tick, "after replaying the released histories")
+	for _, name := range names {
+		continueAsNew(t, temporal, name)
+	}
+	require.EventuallyWithT(t, unchanged, soon, tick, "after moving to the newest workflow version")
+	require.Contains(t, fetchURL(t, before.NotBanned[0], fmt.Sprintf("http://127.0.0.1:%d/healthz", w.api)), "ok")
+
+	for _, name := range names {
+		w.mustCall(http.MethodDelete, path(name), "null")
+	}
+	require.Eventually(t, func() bool { return len(w.processes()) == len(before.Processes)-len(names) }, soon, tick,
+		"the new worker deletes instances that the release created")
+	run.interrupt()
+}
+
+// fleetSnapshot is what an upgrade must not change.
+type fleetSnapshot struct {
+	Proxies           []v1.Proxy
+	Usable, NotBanned []string
+	Processes         map[string][]int
+}
+
+func (w *world) snapshot(c *assert.CollectT, names []string) fleetSnapshot {
+	fetch := func(path string) string {
+		status, body := w.call(http.MethodGet, path, nil)
+		require.Equal(c, http.StatusOK, status, "%s: %s", path, body)
+		return string(body)
+	}
+	const discovery = "/v1/discovery?format=txt&labels=test%3Dupgrade"
+	s := fleetSnapshot{
+		Usable: strings.Fields(fetch(discovery)), NotBanned: strings.Fields(fetch(discovery + "&for=example.com")),
+		Processes: w.processes(),
+	}
+	for _, name := range names {
+		fetch(path(name) + "/timeline") // a query, so the worker has to replay the history
+		var p v1.Proxy
+		require.NoError(c, json.Unmarshal([]byte(fetch(path(name))), &p))
+		for i := range p.Status.Conditions {
+			p.Status.Conditions[i].Message = "" // a release may reword these
+		}
+		s.Proxies = append(s.Proxies, p)
+	}
+	return s
+}
+
+func (w *world) mustCall(method, path, body string) {
+	w.t.Helper()
+	status, response := w.call(method, path, json.RawMessage(body))
+	require.Equal(w.t, 2, status/100, "%s %s: %d %s", method, path, status, response)
+}
+
+// continueAsNew moves a proxy to a new run, and waits until that run watches the instance.
+func continueAsNew(t *testing.T, temporal client.Client, name string) {
+	t.Helper()
+	id := proxy.WorkflowID("default", name)
+	require.NoError(t, temporal.SignalWorkflow(t.Context(), id, "", proxy.SignalHint, proxy.Hint{Renew: true}))
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		d, err := temporal.DescribeWorkflowExecution(t.Context(), id, "")
+		require.NoError(c, err)
+		require.NotEqual(c, d.WorkflowExecutionInfo.FirstRunId, d.WorkflowExecutionInfo.Execution.RunId)
+		require.Len(c, d.PendingActivities, 1)
+		require.Equal(c, "AwaitChange", d.PendingActivities[0].ActivityType.Name)
+	}, soon, tick)
+}
+
+// buildRelease builds the last release and returns the directory of its binaries. A
+// shallow clone fetches the commit first.
+func buildRelease(t *testing.T) string {
+	t.Helper()
+	const script = `
+		git cat-file -e "$1^{commit}" || git fetch --depth 1 origin "$1"
+		git archive "$1" | tar -x -C "$2"
+		make -C "$2" tool-temporal build`
+	dir := t.TempDir()
+	cmd := exec.CommandContext(t.Context(), "sh", "-ec", script, "sh", compat.Release(t), dir)
+	cmd.Dir, cmd.Env = "../..", append(os.Environ(), "MAKEFLAGS=")
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, "building the release: %s", out)
+	return filepath.Join(dir, "bin")
+}
