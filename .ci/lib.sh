@@ -1,0 +1,29 @@
+# Shared by .ci/run and .ci/full.
+
+# Reuse compiled packages, but never cached test results.
+export GOFLAGS=-count=1
+
+# apt_install installs the Debian packages that are missing. It keeps them from starting
+# their services, because the tests start their own.
+apt_install() (
+	missing=()
+	for package; do
+		[ "$(dpkg-query -Wf '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing+=("$package")
+	done
+	[ ${#missing[@]} -gt 0 ] || exit 0
+	if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
+		echo "ci: missing packages: ${missing[*]}; install them, or run as root on Debian" >&2
+		exit 1
+	fi
+	policy=/usr/sbin/policy-rc.d
+	if [ ! -e $policy ]; then
+		trap 'rm -f $policy' EXIT
+		printf '#!/bin/sh\nexit 101\n' >$policy
+		chmod +x $policy
+	fi
+	apt-get update -q &&
+		DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends "${missing[@]}"
+)
+
+# duration formats a number of seconds.
+duration() { printf '%dm%02ds' $(($1 / 60)) $(($1 % 60)); }

@@ -1,0 +1,30 @@
+name: gate
+
+on: [push, pull_request]
+
+permissions:
+  contents: read
+
+concurrency:
+  group: gate-${{ github.ref }}
+  cancel-in-progress: true
+
+jobs:
+  gate:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        id: go
+        with:
+          go-version: "1.26"
+          check-latest: true
+          cache-dependency-path: "**/go.sum"
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/egressfleet
+            ~/.cache/golangci-lint
+          key: tools-${{ steps.go.outputs.go-version }}-${{ hashFiles('tools/*/go.sum') }}
+      - run: .ci/run
