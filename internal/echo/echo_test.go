@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/pem"
 	"io"
 	"log/slog"
 	"net"
@@ -95,7 +96,10 @@ func TestAProberInAnotherProcessReadsTheCertificateFromAFile(t *testing.T) {
 	}
 	text, err := os.ReadFile(file)
 	require.NoError(t, err)
-	require.NotContains(t, string(text), "KEY")
+	block, _ := pem.Decode(text)
+	require.NotNil(t, block)
+	require.Equal(t, "CERTIFICATE", block.Type)
+	require.Equal(t, string(pem.EncodeToMemory(block)), string(text), "the file must hold only the certificate")
 	entries, err := os.ReadDir(filepath.Dir(file))
 	require.NoError(t, err)
 	require.Len(t, entries, 1, "nothing else is left there")
