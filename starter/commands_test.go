@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -458,13 +459,15 @@ func TestDeleteThatLeavesPrintsTheProxyAsItEnded(t *testing.T) {
 
 func TestDeleteWithoutCleanupStopsWaiting(t *testing.T) {
 	t.Parallel()
-	f := fleetOfThree()
-	f.stuck = true
-	out, errOut, code := run(t.Context(), f, "",
-		"delete", "runs", "--skip-cleanup", "--reason", "why not", "--timeout", "10ms")
-	require.Empty(t, out, "nothing is known of what is left")
-	require.Contains(t, errOut, "default/runs has not ended after 10ms")
-	require.Equal(t, exitTimeout, code)
+	synctest.Test(t, func(t *testing.T) {
+		f := fleetOfThree()
+		f.stuck = true
+		out, errOut, code := run(t.Context(), f, "",
+			"delete", "runs", "--skip-cleanup", "--reason", "why not", "--timeout", "10ms")
+		require.Empty(t, out, "nothing is known of what is left")
+		require.Contains(t, errOut, "default/runs has not ended after 10ms")
+		require.Equal(t, exitTimeout, code)
+	})
 }
 
 func TestWaitingForADeleteThatLeavesIsNoSuccess(t *testing.T) {
@@ -565,11 +568,13 @@ func TestTimelineIsReadable(t *testing.T) {
 
 func TestDeleteStopsWaiting(t *testing.T) {
 	t.Parallel()
-	f := fleetOfThree()
-	f.stuck = true
-	_, errOut, code := run(t.Context(), f, "", "delete", "runs", "--wait", "--timeout", "10ms")
-	require.Contains(t, errOut, "default/runs is still being deleted after 10ms")
-	require.Equal(t, exitTimeout, code)
+	synctest.Test(t, func(t *testing.T) {
+		f := fleetOfThree()
+		f.stuck = true
+		_, errOut, code := run(t.Context(), f, "", "delete", "runs", "--wait", "--timeout", "10ms")
+		require.Contains(t, errOut, "default/runs is still being deleted after 10ms")
+		require.Equal(t, exitTimeout, code)
+	})
 }
 
 func TestWrongCommandLines(t *testing.T) {

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -37,11 +38,13 @@ func TestAProviderThatAPersonNamesAndNobodyKnowsIsAnError(t *testing.T) {
 	} {
 		t.Run(args[0], func(t *testing.T) {
 			t.Parallel()
-			began := time.Now()
-			_, errOut, code := run(t.Context(), &strangers{}, "", append(args, "--provider", "nope")...)
-			require.Equal(t, exitFailure, code)
-			require.Contains(t, errOut, `--provider: "nope"`)
-			require.Less(t, time.Since(began), time.Minute, "it does not wait for what waiting does not mend")
+			synctest.Test(t, func(t *testing.T) {
+				began := time.Now()
+				_, errOut, code := run(t.Context(), &strangers{}, "", append(args, "--provider", "nope")...)
+				require.Equal(t, exitFailure, code)
+				require.Contains(t, errOut, `--provider: "nope"`)
+				require.Zero(t, time.Since(began), "an unknown provider must not be retried")
+			})
 		})
 	}
 	out, errOut, code := run(t.Context(), &strangers{}, "", "gc", "plan")

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -34,7 +35,7 @@ func counted(x target, direct string, dials *atomic.Int32) func(context.Context,
 // that hang hold up the rest.
 func TestReport34AThousandProxiesOfWhichATenthHangEndInTime(t *testing.T) {
 	t.Parallel()
-	const all, within = 1000, time.Minute
+	const all, healthy = 1000, 900
 	x := newTarget(t)
 	good, bad := serve(t, tunnelTo(x.address)), serve(t, hang)
 	jobs := make([]probe.Job, all)
@@ -44,18 +45,29 @@ func TestReport34AThousandProxiesOfWhichATenthHangEndInTime(t *testing.T) {
 			jobs[i].Proxy = bad
 		}
 	}
-	limits := generous()
-	limits.Answer = time.Second // a proxy that works keeps it in one of three tries, however busy the machine
-	p := probe.Prober{Limits: limits, Thresholds: quick(), Dial: x.dialer(x.address)}
-	ctx, cancel := context.WithTimeout(t.Context(), within)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 	defer cancel()
-	start := time.Now()
+	// The hanging proxies time out only after all others are done, so a batch that
+	// waits for one of them cannot finish.
+	stall, expire := context.WithCancel(ctx)
+	defer expire()
+	p := probe.Prober{Limits: generous(), Thresholds: quick()}
+	p.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := x.dialer(x.address)(ctx, network, address)
+		if err == nil && address == bad.Address {
+			conn = stalledConn{conn, stall.Done()}
+		}
+		return conn, err
+	}
 	var last atomic.Int32
 	rulings := p.Batch(ctx, jobs, func(done, total int) {
 		require.Equal(t, all, total)
-		last.Store(int32(done))
+		last.Store(max(last.Load(), int32(done))) // counts can arrive out of order
+		if done == healthy {
+			expire()
+		}
 	})
-	require.Less(t, time.Since(start), within+2*time.Second)
+	require.NoError(t, ctx.Err(), "the hanging proxies blocked the others")
 	require.EqualValues(t, all, last.Load())
 	for i, r := range rulings {
 		want := v1.ReasonHealthy
@@ -69,23 +81,25 @@ func TestReport34AThousandProxiesOfWhichATenthHangEndInTime(t *testing.T) {
 func TestABatchThatRunsOutOfTimeEndsAndBlamesNobody(t *testing.T) {
 	t.Parallel()
 	x := newTarget(t)
-	bad := serve(t, hang)
 	jobs := make([]probe.Job, 200)
 	for i := range jobs {
-		jobs[i] = probe.Job{Proxy: bad, Target: x.Target, Before: probe.HealthHealthy}
+		jobs[i] = probe.Job{Proxy: pipeProxy, Target: x.Target, Before: probe.HealthHealthy}
 	}
-	const within = 200 * time.Millisecond
-	p := probe.Prober{Limits: generous(), Concurrency: 20, Dial: x.dialer(x.address)} // each would wait 10 s, thrice
-	ctx, cancel := context.WithTimeout(t.Context(), within)
-	defer cancel()
-	start := time.Now()
-	rulings := p.Batch(ctx, jobs, nil)
-	require.Less(t, time.Since(start), within+2*time.Second)
-	for _, r := range rulings {
-		require.Equal(t, v1.ReasonInconclusive, r.Verdict.Reason)
-		require.Equal(t, probe.HealthHealthy, r.Health)
-		require.False(t, r.Changed)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		const timeout = 200 * time.Millisecond
+		p := probe.Prober{Limits: generous(), Concurrency: 20, Dial: pipeDialer(x, hang)}
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
+		defer cancel()
+		start := time.Now()
+		rulings := p.Batch(ctx, jobs, nil)
+		require.Equal(t, timeout, time.Since(start))
+		for _, r := range rulings {
+			require.Equal(t, v1.ReasonInconclusive, r.Verdict.Reason)
+			require.Equal(t, probe.CauseOurs, r.Verdict.Cause)
+			require.Equal(t, probe.HealthHealthy, r.Health)
+			require.False(t, r.Changed)
+		}
+	})
 }
 
 func TestABatchRulesInTheOrderOfItsJobs(t *testing.T) {

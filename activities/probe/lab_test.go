@@ -6,6 +6,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
 	"strings"
 	"sync"
 	"testing"
@@ -17,8 +18,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/echo"
 )
 
-// patience is longer than anything on loopback takes.
-const patience = 10 * time.Second
+// patience only guards against a hang.
+const patience = time.Minute
 
 // generous lets every step that goes well end.
 func generous() probe.Limits {
@@ -161,3 +162,30 @@ func answers(text string) func(net.Conn) {
 
 // hang reads what is sent and never answers.
 func hang(conn net.Conn) { _, _ = io.Copy(io.Discard, conn) }
+
+// pipeDialer connects every dial to handle in memory, for use in a synctest bubble.
+// Direct dials to the target fail.
+func pipeDialer(x target, handle func(net.Conn)) func(context.Context, string, string) (net.Conn, error) {
+	return func(_ context.Context, _, address string) (net.Conn, error) {
+		if address == x.Address() {
+			return nil, errors.New("no route")
+		}
+		client, server := net.Pipe()
+		go handle(server)
+		return client, nil
+	}
+}
+
+// pipeProxy is the proxy to probe with pipeDialer, which ignores its address.
+var pipeProxy = probe.Proxy{Address: "127.0.0.1:3128"}
+
+// stalledConn is a connection whose reads time out when expired is closed.
+type stalledConn struct {
+	net.Conn
+	expired <-chan struct{}
+}
+
+func (c stalledConn) Read([]byte) (int, error) {
+	<-c.expired
+	return 0, os.ErrDeadlineExceeded
+}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -90,47 +91,55 @@ func TestARoundThatEndsBlamesNobody(t *testing.T) {
 	require.Contains(t, v.Text, "the round ended first")
 }
 
+// probeInBubble probes an in-memory proxy on synctest's clock, so Verdict.Took is exact.
+func probeInBubble(t *testing.T, limits probe.Limits, handle func(net.Conn)) (v probe.Verdict) {
+	t.Helper()
+	x := newTarget(t)
+	synctest.Test(t, func(t *testing.T) {
+		p := probe.Prober{Limits: limits, Dial: pipeDialer(x, handle)}
+		v = p.Probe(t.Context(), x.Target, pipeProxy)
+	})
+	return v
+}
+
 func TestTheWholeAttemptHasAnEndThoughEachStepIsInTime(t *testing.T) {
 	t.Parallel()
-	x := newTarget(t)
-	proxy := serve(t, hang)
 	limits := generous()
 	limits.Total = 50 * time.Millisecond // every step would wait for patience
-	p := probe.Prober{Limits: limits, Dial: x.dialer("")}
-	v := p.Probe(t.Context(), x.Target, proxy)
+	v := probeInBubble(t, limits, hang)
 	require.Equal(t, v1.ReasonInconclusive, v.Reason, v.Text)
-	require.Less(t, v.Took, patience)
+	require.Equal(t, limits.Total, v.Took)
+}
+
+func TestProbe_SilentProxyTimesOutAtAnswerLimit(t *testing.T) {
+	t.Parallel()
+	v := probeInBubble(t, impatient(), hang)
+	require.Equal(t, probe.CauseTimeout, v.Cause, v.Text)
+	require.Equal(t, impatient().Answer, v.Took)
 }
 
 func TestATunnelThatCarriesNothingIsNoEgress(t *testing.T) {
 	t.Parallel()
-	x := newTarget(t)
-	proxy := serve(t, func(conn net.Conn) {
+	limits := generous()
+	limits.Handshake = 100 * time.Millisecond
+	v := probeInBubble(t, limits, func(conn net.Conn) {
 		readRequest(conn)
 		_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\n\r\n")
 		hang(conn)
 	})
-	limits := generous()
-	limits.Handshake = 100 * time.Millisecond
-	p := probe.Prober{Limits: limits, Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-		return x.dialer(x.address)(ctx, network, address)
-	}}
-	v := p.Probe(t.Context(), x.Target, proxy)
 	require.Equal(t, probe.CauseTunnelClosed, v.Cause, v.Text)
-	require.Less(t, v.Took, patience, "the handshake has its own end")
+	require.Equal(t, limits.Handshake, v.Took)
 }
 
 func TestABannerWithoutAnEndIsKnownAtOnce(t *testing.T) {
 	t.Parallel()
-	x := newTarget(t)
-	proxy := serve(t, func(conn net.Conn) {
+	v := probeInBubble(t, generous(), func(conn net.Conn) {
+		readRequest(conn)
 		_, _ = io.WriteString(conn, "\x4a\x00\x00\x00\x0b8.0.36") // a database
 		hang(conn)
 	})
-	p := probe.Prober{Limits: generous(), Dial: x.dialer(x.address)}
-	v := p.Probe(t.Context(), x.Target, proxy)
 	require.Equal(t, v1.ReasonBadResponse, v.Reason, v.Text)
-	require.Less(t, v.Took, patience)
+	require.Zero(t, v.Took)
 }
 
 func TestHeadersMayComeLateAndInPieces(t *testing.T) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -32,46 +33,49 @@ func TestASilentFleetIsAnsweredForInTime(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newStage(pool()...)
-			s.server = server.New(s.fleet, server.Options{Limits: server.Limits{Handler: 20 * time.Millisecond}})
-			s.server.Refresh(t.Context())
-			s.fleet.hang = true
-			if name != "readiness" {
-				s.fleet.late = errors.New("rpc error: code = DeadlineExceeded") // which is no context.DeadlineExceeded
-			}
-			began := time.Now()
-			answer := s.ask(t, r.method, r.target, r.body)
-			require.Less(t, time.Since(began), 2*time.Second)
-			require.Equal(t, "5", answer.Header().Get("Retry-After"))
-			require.Equal(t, refusal{503, r.kind, "", ""}, told(t, answer))
-			require.Equal(t, 200, s.ask(t, "GET", "/v1/discovery", "").Code, "discovery does not need the fleet")
+			synctest.Test(t, func(t *testing.T) {
+				s := newStage(pool()...)
+				s.server = server.New(s.fleet, server.Options{Limits: server.Limits{Handler: 20 * time.Millisecond}})
+				s.server.Refresh(t.Context())
+				s.fleet.hang = true
+				if name != "readiness" {
+					s.fleet.late = errors.New("rpc error: code = DeadlineExceeded") // which is no context.DeadlineExceeded
+				}
+				began := time.Now()
+				answer := s.ask(t, r.method, r.target, r.body)
+				require.Equal(t, 20*time.Millisecond, time.Since(began))
+				require.Equal(t, "5", answer.Header().Get("Retry-After"))
+				require.Equal(t, refusal{503, r.kind, "", ""}, told(t, answer))
+				require.Equal(t, 200, s.ask(t, "GET", "/v1/discovery", "").Code, "discovery does not need the fleet")
+			})
 		})
 	}
 }
 
 func TestEveryCallToTheFleetIsBounded(t *testing.T) {
 	t.Parallel()
-	s := newStage(pool()...)
-	within := func(limit time.Duration) {
-		t.Helper()
-		require.Greater(t, s.fleet.limit, limit-time.Second)
-		require.LessOrEqual(t, s.fleet.limit, limit)
-	}
-	s.server.Refresh(t.Context())
-	within(30 * time.Second) // the first list of all
-	s.server.Refresh(t.Context())
-	within(4 * time.Second)
-	s.ask(t, "GET", "/readyz", "")
-	within(3 * time.Second)
-	for _, method := range []string{"GET", "PUT", "DELETE"} {
-		s.ask(t, method, proxyA, minimal)
-		within(10 * time.Second)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		s := newStage(pool()...)
+		within := func(limit time.Duration) {
+			t.Helper()
+			require.Equal(t, limit, s.fleet.limit)
+		}
+		s.server.Refresh(t.Context())
+		within(30 * time.Second) // the first list of all
+		s.server.Refresh(t.Context())
+		within(4 * time.Second)
+		s.ask(t, "GET", "/readyz", "")
+		within(3 * time.Second)
+		for _, method := range []string{"GET", "PUT", "DELETE"} {
+			s.ask(t, method, proxyA, minimal)
+			within(10 * time.Second)
+		}
+	})
 }
 
 func TestASlowBodyIsEndedByTheServer(t *testing.T) {
 	t.Parallel()
-	l := run(t, newStage(), server.Limits{Read: 50 * time.Millisecond})
+	l := run(t, newStage(), server.Limits{ReadHeader: patience, Read: 50 * time.Millisecond})
 	answer, conn := l.raw(t, "PUT "+proxyA+" HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"+
 		"Content-Length: 100\r\n\r\n{\"spec\"")
 	require.Equal(t, 408, answer.StatusCode)

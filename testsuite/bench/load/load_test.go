@@ -1,9 +1,12 @@
 package load
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -28,9 +31,19 @@ func TestAHeadTellsTheStatusAndTheLength(t *testing.T) {
 func TestEveryAnswerIsCounted(t *testing.T) {
 	t.Parallel()
 	var asked atomic.Int64
+	const requests = 30
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	var connections sync.Map
+	var connected atomic.Int64
 	body := strings.Repeat("x", 3*buffer)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		asked.Add(1)
+		if _, seen := connections.LoadOrStore(r.RemoteAddr, true); !seen {
+			connected.Add(1)
+		}
+		if asked.Add(1) >= requests && connected.Load() == 3 {
+			stop()
+		}
 		w.Header().Set("Content-Length", "786432")
 		w.WriteHeader(map[bool]int{true: 200, false: 500}[r.Header.Get("X-Right") == "yes"])
 		_, _ = w.Write([]byte(body))
@@ -38,13 +51,17 @@ func TestEveryAnswerIsCounted(t *testing.T) {
 	t.Cleanup(s.Close)
 	l := Load{
 		Address: s.Listener.Addr().String(), Path: "/", Header: "X-Right: yes\r\n", Want: 200, Connections: 3,
-		For: 100 * time.Millisecond,
+		For: time.Minute,
 	}
-	o, err := l.Run(t.Context())
+	o, err := l.Run(ctx)
 	require.NoError(t, err)
 	require.Len(t, o.Times, int(asked.Load()))
-	require.GreaterOrEqual(t, o.Took, l.For.Seconds())
+	require.GreaterOrEqual(t, len(o.Times), requests)
+	require.GreaterOrEqual(t, o.Took, slices.Max(o.Times), "the run spans every request")
 	l.Header = ""
 	_, err = l.Run(t.Context())
 	require.ErrorContains(t, err, "it answered 500, and not 200")
+	l.For = 0
+	_, err = l.Run(t.Context())
+	require.ErrorIs(t, err, context.DeadlineExceeded, "For limits the run")
 }
