@@ -49,6 +49,8 @@ func TestContract(t *testing.T) {
 		Inventory:  true,
 		ListsState: true,
 		Lab:        m.hooks(),
+
+		PromptWithin: soon, // shorter than the call timeout
 	}.Run(t)
 }
 
@@ -76,7 +78,7 @@ func (m *labs) hooks() providertest.Lab {
 		MaxCloudInit: gcp.MaxUserData, MaxBinaryCloudInit: gcp.MaxBinaryUserData,
 		Backend: gcp.Watch,
 		Break:   func(t *testing.T, p providers.Provider) func() { return m.of(t, p).gate.with(down) },
-		Stall:   func(t *testing.T, p providers.Provider) func() { return m.of(t, p).gate.stall() },
+		Stall:   m.stall,
 		HalfWay: func(t *testing.T, p providers.Provider) func() {
 			return m.of(t, p).cloud.Inject(gcefake.Fault{Method: "instances.insert", After: true, Drop: true})
 		},
@@ -101,8 +103,20 @@ func (m *labs) hooks() providertest.Lab {
 		Odd: func(t *testing.T, p providers.Provider, id string) {
 			m.of(t, p).machine(id).State("HIBERNATING_2030")
 		},
-		CallWithin: 10 * time.Second,
+		CallWithin: soon,
 	}
+}
+
+// stall blocks every request. Only the row that waits for the call timeout gets a short
+// one, so that no successful call has to beat it.
+func (m *labs) stall(t *testing.T, p providers.Provider) func() {
+	t.Helper()
+	release := m.of(t, p).gate.stall()
+	if !strings.HasSuffix(t.Name(), "/StalledCallIsGivenUp") {
+		return release
+	}
+	restore := gcp.SetCallTimeout(p, 50*time.Millisecond)
+	return func() { restore(); release() }
 }
 
 func lateFailure(class providers.Class) gcefake.Failure {

@@ -17,6 +17,14 @@ func Hasten(p providers.Provider, total time.Duration) {
 	p.(*Provider).pace = pace{first: time.Millisecond, most: 20 * time.Millisecond, total: total}
 }
 
+// SetCallTimeout changes the timeout of API calls. No call may be in flight.
+func SetCallTimeout(p providers.Provider, timeout time.Duration) (restore func()) {
+	r := p.(*Provider).api.(*rest)
+	before := r.within
+	r.within = timeout
+	return func() { r.within = before }
+}
+
 // Clock sets the provider's own clock.
 func Clock(p providers.Provider, now func() time.Time) { p.(*Provider).now = now }
 

@@ -60,7 +60,7 @@ func newLab(t *testing.T, change ...func(*gcp.Config)) *lab {
 	cloud := gcefake.New(gcefake.Options{Clock: gcefake.Stepping(time.Now(), step), Pace: usualPace()})
 	l := &lab{T: t, cloud: cloud, gate: newGate(t, cloud)}
 	l.cfg = gcp.Config{
-		Project: project, Endpoint: l.gate.URL, CallTimeout: "1s", Image: "ubuntu-os-cloud/family/ubuntu-2404-lts-amd64",
+		Project: project, Endpoint: l.gate.URL, CallTimeout: "2m", Image: "ubuntu-os-cloud/family/ubuntu-2404-lts-amd64",
 		CredentialsFile: filepath.Join(t.TempDir(), "key.json"),
 	}
 	l.mount(keyFile(t, "first"))
@@ -76,7 +76,7 @@ func (l *lab) reopen(installation string) providers.Provider {
 	l.Helper()
 	p, err := gcp.New(l.Context(), providerName, installation, l.cfg)
 	require.NoError(l, err)
-	gcp.Hasten(p, 10*time.Second)
+	gcp.Hasten(p, soon)
 	l.Cleanup(func() { require.NoError(l, p.Close()) })
 	return p
 }
@@ -122,7 +122,7 @@ func (l *lab) get(id string) providers.Instance {
 }
 
 const (
-	soon = 20 * time.Second
+	soon = time.Minute // only guards against a hang
 	tick = time.Millisecond
 )
 

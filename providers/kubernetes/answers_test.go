@@ -86,7 +86,9 @@ func TestCapturedAnswers(t *testing.T) {
 			t.Parallel()
 			l := newCapturedLab(t)
 			// A Retry-After is waited out by client-go, as far as there is time.
-			kubernetes.Impatient(l.Provider.(*kubernetes.Provider), 2*time.Second)
+			if a.Headers["Retry-After"] != "" {
+				kubernetes.Impatient(l.Provider.(*kubernetes.Provider), 2*time.Second)
+			}
 			if a.Op == providers.OpDelete {
 				pod := marked(capturedRequest())
 				pod.Namespace = capturedNamespace

@@ -19,6 +19,7 @@ func TestContract(t *testing.T) {
 		Inventory:    true,
 		ListsState:   true,
 		Lab:          m.hooks(),
+		PromptWithin: soon,
 		Poll:         5 * time.Millisecond,
 	}.Run(t)
 }

@@ -135,7 +135,7 @@ func (m *labs) hooks() providertest.Lab {
 		},
 		PowerOff:   func(t *testing.T, p providers.Provider, id string) { m.phase(t, p, id, corev1.PodSucceeded) },
 		Odd:        func(t *testing.T, p providers.Provider, id string) { m.phase(t, p, id, "Hibernated") },
-		CallWithin: 5 * time.Second,
+		CallWithin: soon,
 	}
 	m.addFaults(&lab)
 	return lab
@@ -151,8 +151,15 @@ func (m *labs) addFaults(lab *providertest.Lab) {
 	lab.Exhaust = with(kubeapi.Only("create", "pods", kubeapi.Answer(kubeapi.OverQuota())))
 	lab.Stall = func(t *testing.T, p providers.Provider) func() {
 		l := m.of(t, p)
-		kubernetes.Impatient(l.Provider.(*kubernetes.Provider), time.Second)
-		return l.server.Stall()
+		provider := l.Provider.(*kubernetes.Provider)
+		release := l.server.Stall()
+		// Only the row that waits for the call timeout gets a short one.
+		if !strings.HasSuffix(t.Name(), "/StalledCallIsGivenUp") {
+			kubernetes.Impatient(provider, 2*soon)
+			return release
+		}
+		kubernetes.Impatient(provider, 50*time.Millisecond)
+		return func() { kubernetes.Impatient(provider, soon); release() }
 	}
 	lab.HalfWay = func(t *testing.T, p providers.Provider) func() {
 		l := m.of(t, p)

@@ -2,6 +2,7 @@ package kvm
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -27,8 +28,8 @@ func (m *labs) open(t *testing.T) providers.Provider {
 	return p
 }
 
-// callBound is long for a libvirt in memory and short for the suite.
-const callBound = time.Second
+// callBound only guards against a hang.
+const callBound = 2 * time.Minute
 
 func (m *labs) of(t *testing.T, p providers.Provider) *lab {
 	t.Helper()
@@ -46,8 +47,23 @@ func TestContract(t *testing.T) {
 		Request: func(_ *testing.T, req *providers.CreateRequest) {
 			req.Placement = providers.Placement{Zone: "a", MachineType: smallMachine, Image: debian}
 		},
-		Lab: m.hooks(),
+		Lab: m.hooks(), PromptWithin: callBound / 2,
 	}.Run(t)
+}
+
+// stall blocks every host. Only the row that waits for the call timeout gets a short one,
+// so that no successful call has to beat it.
+func (m *labs) stall(t *testing.T, p providers.Provider) func() {
+	t.Helper()
+	release := m.of(t, p).each((*fakeLink).stall)
+	if !strings.HasSuffix(t.Name(), "/StalledCallIsGivenUp") {
+		return release
+	}
+	p.(*Provider).bounds.call = 50 * time.Millisecond
+	return func() {
+		p.(*Provider).bounds.call = callBound
+		release()
+	}
 }
 
 // hooks are what a test can do to hosts in memory.
@@ -61,8 +77,7 @@ func (m *labs) hooks() providertest.Lab {
 		l.forget()
 		return l.fetched
 	}
-	hooks.Stall = func(t *testing.T, p providers.Provider) func() { return m.of(t, p).each((*fakeLink).stall) }
-	hooks.CallWithin = 5 * callBound
+	hooks.Stall, hooks.CallWithin = m.stall, callBound/2
 	hooks.HalfWay = func(t *testing.T, p providers.Provider) func() {
 		undo := m.of(t, p).answering(func(rpc, _ string) error {
 			if rpc == rpcUpload {

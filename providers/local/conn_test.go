@@ -13,6 +13,7 @@ import (
 	"os"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -82,9 +83,9 @@ func TestTheGateClosesStrangersAndGoesOn(t *testing.T) {
 	require.ErrorIs(t, err, io.EOF)
 }
 
-// openTunnel runs a proxy with a short idle time in this process, and returns both
-// ends of a tunnel through it.
-func openTunnel(t *testing.T, idle time.Duration) (client, target net.Conn) {
+// openTunnel runs a proxy in this process. It returns both ends of a tunnel through it
+// and the tunnel's idle watch.
+func openTunnel(t *testing.T, idle time.Duration) (client, target net.Conn, w *watch) {
 	t.Helper()
 	listen := func() net.Listener {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -94,6 +95,12 @@ func openTunnel(t *testing.T, idle time.Duration) (client, target net.Conn) {
 	}
 	front, back := listen(), listen()
 	server := newProxyServer(front.Addr(), idle, slog.New(slog.DiscardHandler))
+	accepted := make(chan *conn, 1)
+	server.http.ConnState = func(c net.Conn, state http.ConnState) {
+		if state == http.StateNew {
+			accepted <- c.(*conn)
+		}
+	}
 	go func() { _ = server.serve(front) }()
 	t.Cleanup(func() { server.end(context.WithoutCancel(t.Context()), 0) })
 
@@ -115,12 +122,26 @@ func openTunnel(t *testing.T, idle time.Duration) (client, target net.Conn) {
 	_, err = io.ReadFull(target, early)
 	require.NoError(t, err)
 	require.Equal(t, "early", string(early), "what came with the CONNECT is not lost")
-	return client, target
+	return client, target, (<-accepted).watch.Load()
 }
 
 func TestAnIdleTunnelIsClosedAtBothEnds(t *testing.T) {
 	t.Parallel()
-	client, target := openTunnel(t, time.Second)
+	client, target, w := openTunnel(t, time.Hour)
+	require.Equal(t, time.Hour, w.idle)
+	// Fire the idle timer repeatedly: a write that is still returning postpones it.
+	closed := make(chan struct{})
+	defer close(closed)
+	go func() {
+		for {
+			select {
+			case <-closed:
+				return
+			case <-time.After(time.Millisecond):
+				w.timer.Reset(0)
+			}
+		}
+	}()
 	for _, end := range []net.Conn{client, target} {
 		_, err := end.Read(make([]byte, 1))
 		require.Error(t, err)
@@ -130,23 +151,32 @@ func TestAnIdleTunnelIsClosedAtBothEnds(t *testing.T) {
 
 func TestATunnelWithTrafficInOneDirectionStays(t *testing.T) {
 	t.Parallel()
-	const idle = time.Second
-	client, target := openTunnel(t, idle)
-	began := time.Now()
-	beat := time.NewTicker(idle / 20)
-	defer beat.Stop()
-	for time.Since(began) < 5*idle/2 {
-		<-beat.C
-		_, err := target.Write([]byte{1})
-		require.NoError(t, err)
-		_, err = io.ReadFull(client, make([]byte, 1))
-		require.NoError(t, err)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		const idle = time.Second
+		client, front := net.Pipe()
+		target, back := net.Pipe()
+		toClient, toTarget := &conn{Conn: front, idle: idle}, &conn{Conn: back, idle: idle}
+		new(tunnels).join(toClient, toTarget)
+		go func() { _, _ = io.Copy(toClient, toTarget) }()
+		for range 5 {
+			<-time.After(idle / 2)
+			_, err := target.Write([]byte{1})
+			require.NoError(t, err)
+			_, err = io.ReadFull(client, make([]byte, 1))
+			require.NoError(t, err)
+		}
+		lastByte := time.Now()
+		for _, end := range []net.Conn{client, target} {
+			_, err := end.Read(make([]byte, 1))
+			require.ErrorIs(t, err, io.EOF)
+		}
+		require.Equal(t, idle, time.Since(lastByte))
+	})
 }
 
 func TestAHalfCloseGoesThrough(t *testing.T) {
 	t.Parallel()
-	client, target := openTunnel(t, time.Minute)
+	client, target, _ := openTunnel(t, time.Minute)
 	require.NoError(t, client.(*net.TCPConn).CloseWrite())
 	_, err := target.Read(make([]byte, 1))
 	require.ErrorIs(t, err, io.EOF)

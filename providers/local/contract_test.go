@@ -46,6 +46,7 @@ func TestContract(t *testing.T) {
 		Inventory:    true,
 		ListsState:   true,
 		Lab:          m.hooks(),
+		PromptWithin: soon,
 	}.Run(t)
 }
 

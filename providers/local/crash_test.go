@@ -69,7 +69,8 @@ func TestDeleteKillsWhatDoesNotListen(t *testing.T) {
 	i := l.running("u")
 	local.Hurry(l.Provider, soon, time.Second)
 	require.NoError(t, syscall.Kill(l.pid(request("u").Name), syscall.SIGSTOP))
-	require.NoError(t, l.Delete(t.Context(), i.ID))
+	// The short wait also applies after SIGKILL, so Delete may need a retry.
+	require.Eventually(t, func() bool { return l.Delete(t.Context(), i.ID) == nil }, soon, tick)
 	require.Empty(t, l.processes())
 }
 
@@ -362,7 +363,7 @@ func TestCreateTakesUpAProcessThatHangs(t *testing.T) {
 
 	l.cfg.Executable = "" // the upgrade that mends it
 	l.Provider = l.reopen()
-	local.Hurry(l.Provider, 4*time.Second, soon)
+	local.SkipResumeWait(l.Provider)
 	require.NotEqual(t, pid, l.pid(l.running("u").ID[len("local/"):]))
 	require.Eventually(t, func() bool { return syscall.Kill(pid, 0) != nil }, soon, tick)
 }

@@ -17,6 +17,19 @@ func Hurry(p providers.Provider, ready, end time.Duration) {
 	l.machine = system{executable: l.executable, readyWait: ready, endWait: end}
 }
 
+// SkipResumeWait makes Create give up at once on a process that an earlier Create left
+// starting. A new process keeps its full time to become ready.
+func SkipResumeWait(p providers.Provider) {
+	l := p.(*Provider)
+	l.machine = noResumeWait{l.machine}
+}
+
+type noResumeWait struct{ machine }
+
+func (noResumeWait) awaitReady(ctx context.Context, folder string) (bool, error) {
+	return system{readyWait: time.Millisecond}.awaitReady(ctx, folder)
+}
+
 // Impatient shortens how long a call may take once its context has ended.
 func Impatient(p providers.Provider, patience time.Duration) { p.(*Provider).patience = patience }
 

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"net/http"
 	"net/url"
 	"os"
@@ -22,6 +21,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/local"
+	"github.com/egressfleet/egressfleet/testsuite/ports"
 )
 
 const (
@@ -55,9 +55,15 @@ func newLab(t *testing.T, change ...func(*local.Config)) *lab {
 	return l
 }
 
-// ownRange returns the first three numbers of addresses that no other test uses, nor
-// another run on this machine, but by a rare chance.
-func ownRange() string { return fmt.Sprintf("127.%d.%d", 64+rand.N(64), rand.N(256)) }
+// ownRange returns the first three octets of a loopback /24 that no other test on this
+// machine is given. A reserved port number serves as the lock.
+func ownRange() string {
+	n, err := ports.Take()
+	if err != nil {
+		panic(err)
+	}
+	return fmt.Sprintf("127.%d.%d", n/256, n%256)
+}
 
 func addresses(cidr string) func(*local.Config) {
 	return func(cfg *local.Config) { cfg.AddressRange = cidr }

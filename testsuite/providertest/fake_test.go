@@ -39,7 +39,7 @@ func faultsOf(t *testing.T, p providers.Provider) *fake.Faults {
 func suite(wrap func(*fake.Faults) providers.Provider, opts ...fake.Option) providertest.Suite {
 	source, limit := &source{}, fake.WithMaxCloudInit(maxCloudInit)
 	return providertest.Suite{
-		Name: "lab", Installation: fake.DefaultInstallation, Poll: time.Millisecond,
+		Name: "lab", Installation: fake.DefaultInstallation, Poll: time.Millisecond, PromptWithin: time.Minute,
 		Checker: true, Inventory: true, ListsState: true,
 		Secrets: []string{secret},
 		New: func(t *testing.T) providers.Provider {

@@ -55,10 +55,15 @@ const twoPolls = 20 * time.Second
 
 func becomesRunning(s *scene) {
 	_, id := s.created()
-	began := time.Now()
-	s.running(id, nothing)
+	// Count poll intervals, not elapsed time, so that a busy machine cannot fail the row.
+	var waited time.Duration
+	s.running(id, func(found providers.Instance) {
+		if found.State != providers.StateRunning {
+			waited += s.suite.Poll
+		}
+	})
 	if s.profile.Readiness == providers.ReadinessImmediate {
-		require.Less(s, time.Since(began), twoPolls, "the profile says that an instance is ready at once")
+		require.Less(s, waited, twoPolls, "the profile says that an instance is ready at once")
 	}
 }
 

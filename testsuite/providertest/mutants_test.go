@@ -140,3 +140,17 @@ func mutants() map[string]mutant {
 	}
 	return all
 }
+
+func TestBecomesRunning_RejectsSlowStartOfImmediateProvider(t *testing.T) {
+	t.Parallel()
+	s := mutant{twist: func(w *twisted) {
+		ready := time.Now().Add(25 * time.Second)
+		w.getShows(func(i *providers.Instance) {
+			if time.Now().Before(ready) {
+				i.State = providers.StateProvisioning
+			}
+		})
+	}}.suite()
+	s.RunningWithin, s.Poll = time.Minute, time.Second
+	require.Contains(t, strings.Join(failures(t, s, "BecomesRunning"), "\n"), "ready at once")
+}

@@ -504,7 +504,7 @@ func TestRefusedUploads(t *testing.T) {
 // TestThousandConnects leaves no goroutine: the bubble does not end before all have, and TestMain
 // looks again.
 func TestThousandConnects(t *testing.T) {
-	t.Parallel()
+	// Not parallel: it counts the goroutines of the process.
 	synctest.Test(t, func(t *testing.T) {
 		s := newSSHD(t)
 		host := s.host()
@@ -530,6 +530,6 @@ func TestThousandConnects(t *testing.T) {
 		synctest.Wait()
 		require.Equal(t, 1000, s.dialled())
 		require.Zero(t, s.connected())
-		require.Less(t, runtime.NumGoroutine(), began+100, "other tests run meanwhile")
+		require.Less(t, runtime.NumGoroutine(), began+100)
 	})
 }

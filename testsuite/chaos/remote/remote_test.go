@@ -51,7 +51,8 @@ func TestAProviderBehindASocketMeetsTheContract(t *testing.T) {
 	}
 	providertest.Suite{
 		Name: "lab", Installation: fake.DefaultInstallation, Inventory: true, Poll: time.Millisecond,
-		New: func(t *testing.T) providers.Provider { return served(t) },
+		PromptWithin: time.Minute,
+		New:          func(t *testing.T) providers.Provider { return served(t) },
 		Lab: providertest.Lab{
 			Break: func(t *testing.T, p providers.Provider) func() {
 				find(t, p).Break(providers.ErrTransient)
