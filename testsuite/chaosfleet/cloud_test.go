@@ -57,6 +57,7 @@ func TestADeletedInstanceServesNoMore(t *testing.T) {
 
 func TestTheCloudWritesDownWhatCameAndWent(t *testing.T) {
 	t.Parallel()
+	start := time.Now()
 	c, _, _ := serving(t)
 	req := providers.CreateRequest{Name: "a", UID: "u", Installation: installation}
 	_, err := c.Create(t.Context(), req)
@@ -77,7 +78,7 @@ func TestTheCloudWritesDownWhatCameAndWent(t *testing.T) {
 	var got []string
 	for i, h := range log {
 		require.Equal(t, "u", h.UID)
-		require.WithinDuration(t, time.Now(), h.At, time.Minute)
+		require.WithinRange(t, h.At, start, time.Now())
 		require.False(t, i > 0 && h.What == came && h.IP == log[i-1].IP, "another instance has another address")
 		got = append(got, h.What)
 	}

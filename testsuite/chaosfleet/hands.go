@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -81,11 +80,11 @@ type diary struct {
 	overdue int // of the round that is under way
 }
 
-// looked reports whether there was a comparison of a kind.
-func (d *diary) looked(is func(look) bool) bool {
+// holds evaluates cond with the diary locked.
+func (d *diary) holds(cond func() bool) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return slices.ContainsFunc(d.looks, is)
+	return cond()
 }
 
 // sweep is one collection of orphans, look one comparison with a listing.

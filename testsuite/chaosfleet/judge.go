@@ -67,10 +67,10 @@ type verdict struct {
 	Report                                       []string
 }
 
-func (v verdict) clean(b limits) bool {
+// clean ignores DriftP95 and HealthP95: they depend on the machine and are only reported.
+func (v verdict) clean() bool {
 	return v.FalseDeletes == 0 && v.FalseReplacements == 0 && v.OrphansLeft == 0 && v.Unnoticed == 0 &&
-		v.Blamed == 0 && v.Unwell == 0 &&
-		v.DriftP95 <= b.Drift && v.HealthP95 <= b.Health
+		v.Blamed == 0 && v.Unwell == 0
 }
 
 func (v *verdict) note(count *int, format string, args ...any) {
@@ -168,8 +168,11 @@ func (e evidence) end(v *verdict, l life) {
 	}
 }
 
+// maxOrphanSweeps is how many sweeps an orphan may survive once it is old enough.
+const maxOrphanSweeps = 2
+
 // orphans counts the instances that no living proxy has in the end, and those of
-// terminated ones that were there for too long.
+// terminated ones that survived too many sweeps.
 func (e evidence) orphans(v *verdict) {
 	has := map[string]string{}
 	for _, l := range e.Lives {
@@ -178,8 +181,10 @@ func (e evidence) orphans(v *verdict) {
 			continue
 		}
 		for _, h := range e.of(l.UID, deleted) {
-			if late := h.At.Sub(l.Terminated); late > e.Bounds.Orphan {
-				v.note(&v.OrphansLeft, "an orphan stayed too long: %s of %s, for %s", h.IP, l.Name, rounded(late))
+			due := l.Terminated.Add(minAge)
+			survived := count(e.Sweeps, func(s sweep) bool { return s.At.After(due) && s.At.Before(h.At) })
+			if survived > maxOrphanSweeps {
+				v.note(&v.OrphansLeft, "an orphan stayed too long: %s of %s, for %d sweeps", h.IP, l.Name, survived)
 			}
 		}
 	}

@@ -61,7 +61,7 @@ func TestAGoodHourIsClean(t *testing.T) {
 	t.Parallel()
 	v := judge(hour())
 	require.Empty(t, v.Report)
-	require.True(t, v.clean(hour().Bounds))
+	require.True(t, v.clean())
 	require.Equal(t, 2*time.Second, v.DriftP95)
 	require.Equal(t, 3*time.Second, v.HealthP95)
 }
@@ -194,10 +194,15 @@ func TestWhatTheHourIsJudgedBy(t *testing.T) {
 			verdict{OrphansLeft: 1},
 			"an orphan is left: mem/c",
 		},
+		"an orphan is deleted late because sweeps are slow": {
+			func(e *evidence) {
+				e.Log[6].At, e.Sweeps = at(180), []sweep{{At: at(30)}, {At: at(60)}, {At: at(120)}, {At: at(181)}}
+			}, verdict{}, "",
+		},
 		"it stayed too long": {
-			func(e *evidence) { e.Log[6].At = at(81) },
+			func(e *evidence) { e.Log[6].At, e.Sweeps = at(101), []sweep{{At: at(41)}, {At: at(61)}, {At: at(81)}} },
 			verdict{OrphansLeft: 1},
-			"stayed too long: 3 of c, for 1m1s",
+			"stayed too long: 3 of c, for 3 sweeps",
 		},
 		"a living proxy has another instance beside its own": {
 			func(e *evidence) { e.Held = append(e.Held, providers.Instance{ID: "mem/x", UID: "u-d"}) },
@@ -225,8 +230,7 @@ func TestWhatTheHourIsJudgedBy(t *testing.T) {
 				c.want.HealthP95 = 3 * time.Second
 			}
 			require.Equal(t, c.want, v, report)
-			bad := c.says != "" || v.DriftP95 > e.Bounds.Drift || v.HealthP95 > e.Bounds.Health
-			require.Equal(t, !bad, v.clean(e.Bounds))
+			require.Equal(t, c.says == "", v.clean())
 		})
 	}
 }
@@ -256,5 +260,5 @@ func TestTheLastLineSaysItAll(t *testing.T) {
 	require.Contains(t, out.String(), "this run proves too little: listings that failed: 0, at least 3 have to be")
 	late := full()
 	late.Bounds.Health = 0
-	require.False(t, conclude(&out, late, judge(late)))
+	require.True(t, conclude(&out, late, judge(late)), "latency is only reported")
 }

@@ -38,6 +38,7 @@ type world struct {
 	still    sync.RWMutex
 	lives    []life
 	e        evidence
+	delay    time.Duration // by which until has postponed the plan
 }
 
 // run plays one life and returns the evidence.
@@ -95,7 +96,7 @@ func (w *world) live(ctx context.Context) error {
 	plan := w.steps()
 	slices.SortStableFunc(plan, func(a, b step) int { return int(a.at - b.at) })
 	for _, s := range plan {
-		if err := pause(ctx, time.Until(begun.Add(s.at))); err != nil {
+		if err := pause(ctx, time.Until(begun.Add(s.at+w.delay))); err != nil {
 			return err
 		}
 		if err := s.do(ctx); err != nil {

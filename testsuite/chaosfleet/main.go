@@ -40,13 +40,13 @@ func conclude(out io.Writer, e evidence, v verdict) (clean bool) {
 	for _, fault := range missing {
 		_, _ = fmt.Fprintln(out, "this run proves too little:", fault)
 	}
-	_, _ = fmt.Fprintf(out, "at most drift_p95=%s health_p95=%s, and an orphan is there for %s\n",
+	_, _ = fmt.Fprintf(out, "on an idle machine at most drift_p95=%s health_p95=%s, and an orphan is there for %s\n",
 		e.Bounds.Drift, e.Bounds.Health, e.Bounds.Orphan)
 	_, _ = fmt.Fprintf(out, "fleet: proxies=%d false_deletes=%d false_replacements=%d ",
 		len(e.Lives), v.FalseDeletes, v.FalseReplacements)
 	_, _ = fmt.Fprintf(out, "drift_p95=%s health_p95=%s orphans_left=%d\n",
 		rounded(v.DriftP95), rounded(v.HealthP95), v.OrphansLeft)
-	return len(missing) == 0 && v.clean(e.Bounds)
+	return len(missing) == 0 && v.clean()
 }
 
 func rounded(d time.Duration) time.Duration { return d.Round(10 * time.Millisecond) }

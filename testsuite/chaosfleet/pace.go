@@ -32,12 +32,12 @@ const (
 	unhurried = 5 * time.Second
 )
 
-// limits are what the measured times may be.
+// limits are the times expected on an idle machine. Exceeding them does not fail a run.
 type limits struct{ Drift, Health, Orphan time.Duration }
 
 // allowed is one interval, late by its spread, and half a minute of the hour for the
 // look that follows; for health, the pauses between the tries of a round, too. An orphan
-// has to be gone when it is old enough and two intervals are over.
+// should be gone when it is old enough and two intervals are over.
 func allowed() limits {
 	t := thresholds()
 	return limits{

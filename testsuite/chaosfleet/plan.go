@@ -58,14 +58,19 @@ func (w *world) steps() []step {
 		{2 * second, quietly(w.refuse(0))},
 		// The first refuser is overdue while the target is away, and must stay until it is back.
 		{12 * second, quietly(w.targetDown)},
+		{28 * second, w.until(w.sawTargetDown)},
 		{28 * second, w.targetUp},
+		{29 * second, w.until(w.sawLag)},
 		{29 * second, quietly(func() { w.hide(false) })},
 		{30 * second, w.providerOut}, // three intervals of the drift sweep
+		{30*second + 3*driftEvery, w.until(w.sawProviderOut)},
 		{30*second + 3*driftEvery, quietly(w.providerBack)},
 		{44 * second, func(ctx context.Context) error { w.sight.noLiving.Store(true); return w.terminate(ctx, ends/2) }},
 		{46 * second, quietly(w.refuse(1, 2, 3))},
+		{70 * second, w.until(w.sawNoLiving)},
 		{70 * second, quietly(func() { w.sight.noLiving.Store(false) })},
 		{76 * second, quietly(w.massBegins)},
+		{76*second + replaceAfter + 3*healthEvery, w.until(w.sawBreaker)},
 		{76*second + replaceAfter + 3*healthEvery, quietly(w.massEnds)},
 		{98 * second, w.nothingListed},
 		{99 * second, w.nothingRunning},
@@ -97,16 +102,12 @@ func shortcomings(e evidence) (faults []string) {
 	need("workflows that were terminated", count(e.Lives, func(l life) bool { return !l.Terminated.IsZero() }), ends)
 	need("listings that failed", int(e.Refused), 3)
 	need("proxies that looked while the provider was out", count(e.Lives, e.met), looking/2)
-	need("rounds while the target was down", count(e.Rounds, func(r round) bool {
-		return e.TargetDown.within(r.At) && r.Tally.Undecided > r.Tally.Passed+r.Tally.Failed
-	}), 3)
+	need("rounds while the target was down", count(e.Rounds, e.missedTarget), 3)
 	need("proxies that were overdue while the target was down", count(e.Refusals, func(r refusal) bool {
 		return r.To.IsZero() && !r.From.Add(replaceAfter+e.Bounds.Health).After(e.TargetDown.To)
 	}), 1)
 	need("proxies that refused and were replaced", count(e.Refusals, e.renewed), refusing.count)
-	need("rounds with an open breaker and somebody overdue", count(e.Rounds, func(r round) bool {
-		return r.Breaker && r.Overdue > 0
-	}), 1)
+	need("rounds with an open breaker and somebody overdue", count(e.Rounds, round.blocked), 1)
 	need("proxies that refused all at once", count(e.Refusals, func(r refusal) bool { return !r.To.IsZero() }), mass)
 	need("collections while Visibility lagged", count(e.Sweeps, func(s sweep) bool { return s.Lag }), 1)
 	need("collections while Visibility was empty", count(e.Sweeps, func(s sweep) bool { return s.Blind }), 1)
@@ -141,3 +142,11 @@ func (l look) allMissing() bool { return l.Listed == 0 && l.Hinted > proxies/2 }
 
 // nobody is a comparison for which nobody runs.
 func (l look) nobody() bool { return l.Running == 0 }
+
+// missedTarget reports whether a round was undecided because the target was down.
+func (e evidence) missedTarget(r round) bool {
+	return e.TargetDown.within(r.At) && r.Tally.Undecided > r.Tally.Passed+r.Tally.Failed
+}
+
+// blocked reports whether the breaker held back an overdue replacement.
+func (r round) blocked() bool { return r.Breaker && r.Overdue > 0 }

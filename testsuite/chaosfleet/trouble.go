@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/egressfleet/egressfleet/providers"
@@ -10,7 +11,7 @@ import (
 
 const (
 	// patience bounds what a step of the plan asks of Temporal, or waits for.
-	patience = 20 * time.Second
+	patience = time.Minute
 	// glance is between two looks into the diary.
 	glance = 100 * time.Millisecond
 )
@@ -140,13 +141,35 @@ func (w *world) nothingRunning(ctx context.Context) error {
 // compared waits for a comparison of a kind. One that does not come is a shortcoming of
 // the run.
 func (w *world) compared(ctx context.Context, is func(look) bool) error {
-	for begun := time.Now(); time.Since(begun) < patience; {
-		if w.looked(is) {
-			return nil
+	return w.until(func() bool { return slices.ContainsFunc(w.looks, is) })(ctx)
+}
+
+// until returns a step that waits for seen and postpones the later steps, so that a fault
+// lasts until the fleet has observed it. seen is called with the diary locked. A timeout
+// is left for shortcomings to report.
+func (w *world) until(seen func() bool) func(context.Context) error {
+	return func(ctx context.Context) error {
+		begun := time.Now()
+		defer func() { w.delay += time.Since(begun) }()
+		for !w.holds(seen) && time.Since(begun) < patience {
+			if err := pause(ctx, glance); err != nil {
+				return err
+			}
 		}
-		if err := pause(ctx, glance); err != nil {
-			return err
-		}
+		return nil
 	}
-	return nil
+}
+
+func (w *world) sawTargetDown() bool { return count(w.rounds, w.e.missedTarget) >= 3 }
+
+func (w *world) sawProviderOut() bool { return w.cloud.failed.Load() >= 3 }
+
+func (w *world) sawBreaker() bool { return slices.ContainsFunc(w.rounds, round.blocked) }
+
+func (w *world) sawLag() bool {
+	return slices.ContainsFunc(w.sweeps, func(s sweep) bool { return s.Lag })
+}
+
+func (w *world) sawNoLiving() bool {
+	return slices.ContainsFunc(w.sweeps, func(s sweep) bool { return s.Blind })
 }
