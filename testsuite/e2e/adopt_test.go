@@ -102,6 +102,7 @@ func TestALostDatabaseIsBroughtBackByTheCommandLine(t *testing.T) {
 		_, adopted := p.Status.Condition(v1.ConditionAdopted)
 		return !adopted && p.Status.ObservedGeneration == p.Metadata.Generation
 	}, soon, tick)
+	w.running("c")
 	require.Equal(t, before["c"], w.identities()["c"], "the same spec replaces nothing")
 	require.NotContains(t, w.log.String(), "hunter2")
 	w.deleteAll()

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"os/exec"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -143,6 +144,7 @@ func TestAProviderThatNobodyConfiguredIsAcceptedAndShown(t *testing.T) {
 		return c.Reason == v1.ReasonProviderNotConfigured
 	}, soon, tick)
 	require.Equal(t, v1.PhaseBlocked, w.get("later").Status.Phase)
+	w.awaitListed(1)
 	require.Empty(t, w.endpoints())
 	w.deleteAll()
 }
@@ -205,16 +207,23 @@ func (w *world) deleteAll() {
 	for _, p := range w.list() {
 		w.gone(p.Metadata.Name)
 	}
-	require.Eventually(w.t, func() bool { return len(w.list()) == 0 }, soon, tick)
+	w.awaitListed(0)
 	require.Empty(w.t, w.processes())
 	require.Empty(w.t, w.files())
+}
+
+// awaitListed waits until the eventually consistent list has n proxies.
+func (w *world) awaitListed(n int) {
+	w.t.Helper()
+	require.Eventually(w.t, func() bool { return len(w.list()) == n }, soon, tick)
 }
 
 func (w *world) gone(name string) {
 	w.t.Helper()
 	require.Eventually(w.t, func() bool {
 		status, _ := w.call(http.MethodGet, path(name), nil)
-		return status == http.StatusNotFound
+		listed := func(p v1.Proxy) bool { return p.Metadata.Name == name }
+		return status == http.StatusNotFound && !slices.ContainsFunc(w.list(), listed)
 	}, soon, tick)
 }
 

@@ -58,6 +58,7 @@ func TestTheFleetLooksAfterItself(t *testing.T) {
 	}, soon, tick)
 
 	w.temporal("terminate", "--workflow-id", "proxy/default/b")
+	w.awaitListed(1)
 	young := w.swept("plan", "--everything")
 	require.Equal(t, []int{2, 2, 0}, []int{young.Listed, young.Young, young.Convicts}, "none is ten minutes old")
 	require.Zero(t, w.swept("run").Deleted)
@@ -98,17 +99,22 @@ func TestReport20DrainLeavesNothingOrSaysWhat(t *testing.T) {
 		require.Equal(t, http.StatusCreated, status, string(body))
 		w.running(name)
 	}
-	require.Eventually(t, func() bool { return len(w.list()) == 3 }, soon, tick)
 	require.Contains(t, w.fails("drain", "--all"), "--yes deletes these, 3 in all")
 	require.Len(t, w.processes(), 3)
 	w.temporal("terminate", "--workflow-id", "proxy/default/c")
-	left := w.fails("drain", "--provider", "local", "--yes", "--timeout", "20s")
+	w.awaitListed(2)
+	// The orphan makes every drain time out. Repeat until one gets far enough to report it.
+	var left string
+	require.Eventually(t, func() bool {
+		left = w.fails("drain", "--provider", "local", "--yes", "--timeout", "5s")
+		return strings.Contains(left, "Young")
+	}, soon, tick)
 	require.Contains(t, left, "default/c")
-	require.Contains(t, left, "Young")
 	require.Len(t, w.processes(), 1)
 
 	w.temporal("execute", "--type", gc.WorkflowType, "--task-queue", "egressfleet", "--workflow-id", "by-a-person",
 		"--input", `{"minAge": 1}`)
+	w.awaitListed(0)
 	require.Equal(t, "nothing is left\n", w.starter("drain", "--all", "--yes"))
 	require.Empty(t, w.processes())
 	require.Empty(t, w.files())

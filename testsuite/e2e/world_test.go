@@ -11,6 +11,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"syscall"
@@ -237,12 +238,14 @@ func (w *world) endpoints() []string {
 	return strings.Fields(string(body))
 }
 
-// running waits until a proxy runs, and returns it.
+// running waits until a proxy runs and the eventually consistent list agrees, and returns it.
 func (w *world) running(name string) (p v1.Proxy) {
 	w.t.Helper()
 	require.Eventually(w.t, func() bool {
 		p = w.get(name)
-		return p.Status.Phase == v1.PhaseRunning
+		return p.Status.Phase == v1.PhaseRunning && slices.ContainsFunc(w.list(), func(listed v1.Proxy) bool {
+			return listed.Metadata.UID == p.Metadata.UID && listed.Status.Phase == v1.PhaseRunning
+		})
 	}, soon, tick, "%s", w.log)
 	return p
 }

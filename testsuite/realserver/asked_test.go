@@ -237,10 +237,10 @@ func TestATimelineIsThatOfALivingProxy(t *testing.T) {
 
 func TestAMessageNeedsAProxyAndAWorker(t *testing.T) {
 	l := newLab(t, quick())
-	send := func(name string) map[string]error {
+	send := func(name string, timeout time.Duration) map[string]error {
 		errs := map[string]error{}
 		try := func(what string, call func(context.Context) error) {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
 			defer cancel()
 			errs[what] = call(ctx)
 		}
@@ -263,13 +263,13 @@ func TestAMessageNeedsAProxyAndAWorker(t *testing.T) {
 		try("timeline", func(ctx context.Context) error { _, err := l.Timeline(ctx, "default", name); return err })
 		return errs
 	}
-	for what, err := range send("nobody") {
+	for what, err := range send("nobody", soon) {
 		require.ErrorIs(t, err, fleet.ErrNotFound, what)
 	}
 	_, err := l.LeaveBehind(t.Context(), "default", "nobody", "why not", fleet.Request{})
 	require.ErrorIs(t, err, fleet.ErrNotFound)
 	l.unheard()
-	for what, err := range send(l.name) {
+	for what, err := range send(l.name, time.Second) {
 		require.ErrorIs(t, err, fleet.ErrUnavailable, what)
 		require.NotErrorIs(t, err, fleet.ErrNotFound, what)
 	}
@@ -280,10 +280,17 @@ func TestAMessageNeedsAProxyAndAWorker(t *testing.T) {
 // unheard starts a proxy without a worker.
 func (l *lab) unheard() {
 	l.t.Helper()
-	ctx, cancel := context.WithTimeout(l.t.Context(), 2*time.Second)
-	defer cancel()
-	_, _, err := l.Apply(ctx, l.wanted(spec), fleet.Request{ID: "apply"})
+	var err error
+	// On a busy machine the deadline can pass before the server has started the workflow.
+	require.Eventually(l.t, func() bool {
+		ctx, cancel := context.WithTimeout(l.t.Context(), 2*time.Second)
+		defer cancel()
+		_, _, err = l.Apply(ctx, l.wanted(spec), fleet.Request{ID: "apply"})
+		_, missing := l.temporal.DescribeWorkflow(l.t.Context(), l.id(), "")
+		return missing == nil
+	}, soon, tick)
 	require.ErrorIs(l.t, err, fleet.ErrNoWorker)
+	require.ErrorIs(l.t, err, fleet.ErrUnavailable)
 }
 
 // blocked starts a worker and a proxy whose create is refused for good.

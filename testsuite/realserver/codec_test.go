@@ -91,6 +91,7 @@ func (l *lab) use(keys keyDir) { l.connect(codec.Options{Dir: string(keys)}) }
 // an exported history sees it.
 func (l *lab) stored() string {
 	l.t.Helper()
+	l.awaitVisibility()
 	d := l.describe()
 	page, err := l.temporal.ListWorkflow(l.t.Context(), &workflowservice.ListWorkflowExecutionsRequest{})
 	require.NoError(l.t, err)
@@ -168,6 +169,7 @@ func (l *lab) shown(want bool) {
 	require.NoError(l.t, resp.Body.Close())
 	require.Equal(l.t, want, resp.StatusCode == http.StatusOK)
 	if !want {
+		l.awaitVisibility()
 		_, err := l.List(l.t.Context(), "")
 		require.ErrorContains(l.t, err, "encrypted with key")
 		return

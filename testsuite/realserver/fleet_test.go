@@ -88,17 +88,13 @@ func TestASpecThatNoServerTakesIsNamed(t *testing.T) {
 
 func TestWithoutAWorkerAnAnswerComesAllTheSame(t *testing.T) {
 	l := newLab(t, quick())
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
-	defer cancel()
-	_, _, err := l.Apply(ctx, l.wanted(spec), fleet.Request{ID: "apply"})
-	require.ErrorIs(t, err, fleet.ErrNoWorker)
-	require.ErrorIs(t, err, fleet.ErrUnavailable)
+	l.unheard()
 	waiting := l.get()
 	require.Equal(t, v1.PhasePending, waiting.Status.Phase)
 	require.Equal(t, spec, waiting.Spec)
 	require.False(t, waiting.Metadata.CreatedAt.IsZero())
 	require.Equal(t, l.describe().WorkflowExecutionInfo.FirstRunId, l.get().Metadata.UID)
-	_, err = l.Delete(t.Context(), "default", l.name, "changed my mind", fleet.Request{})
+	_, err := l.Delete(t.Context(), "default", l.name, "changed my mind", fleet.Request{})
 	require.NoError(t, err, "the wish is left with the server")
 	l.work()
 	l.closed()
@@ -250,6 +246,7 @@ func TestWhatCannotBeShownHidesNothing(t *testing.T) {
 		})
 		return err == nil && len(page.GetExecutions()) == 1
 	}, soon, tick)
+	l.awaitVisibility()
 	all, err := l.List(t.Context(), "default")
 	require.NoError(t, err)
 	names := map[string]bool{}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
@@ -139,11 +140,13 @@ func TestAFleetIsFollowedThroughEveryChange(t *testing.T) {
 
 	_, changes := f.asked()
 	require.Positive(t, changes, "it was followed, and not only listed")
-	listed, err := f.List(t.Context(), "")
-	require.NoError(t, err)
-	living, err := f.follower.Follow(t.Context())
-	require.NoError(t, err)
-	require.Equal(t, fleet.LivingOf(listed, 0).Proxies, living.Proxies)
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		listed, err := f.List(t.Context(), "")
+		require.NoError(c, err)
+		living, err := f.follower.Follow(t.Context())
+		require.NoError(c, err)
+		require.Equal(c, fleet.LivingOf(listed, 0).Proxies, living.Proxies)
+	}, soon, tick)
 	f.remove(f.name)
 	f.remove("c")
 }

@@ -133,6 +133,7 @@ func (g *gcLab) swept(in gc.Input) (r gc.Result, err error) {
 func (g *gcLab) terminated() {
 	g.t.Helper()
 	require.NoError(g.t, g.temporal.TerminateWorkflow(g.t.Context(), g.id(), "", "test"))
+	g.awaitVisibility()
 }
 
 func TestTheOwnersOfInstances(t *testing.T) {
@@ -174,6 +175,7 @@ func TestTheOwnersOfInstances(t *testing.T) {
 			g := newGCLab(t)
 			g.born()
 			tc.arrange(g)
+			g.awaitVisibility()
 			g.aged()
 			s := g.collect(gc.Input{})
 			if tc.why == "" {

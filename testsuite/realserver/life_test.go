@@ -183,11 +183,21 @@ func TestANewRunKeepsTheUIDAndCostsFewEvents(t *testing.T) {
 func TestDeleteIsNoticedWhileTheWatchBacksOff(t *testing.T) {
 	l := newLab(t, quick())
 	l.born()
-	begin := time.Now()
+	watch := l.describe().PendingActivities[0].GetActivityId()
 	l.deleted()
-	whole, _ := l.events("")
-	t.Logf("closed and replayed after %s; %d events in its life", time.Since(begin), whole)
-	require.Less(t, time.Since(begin), l.timing.Steady.Poll/4, "it did not wait for the watch")
+	var scheduled int64
+	var finished []int64
+	for _, ev := range l.history("").Events {
+		if ev.GetActivityTaskScheduledEventAttributes().GetActivityId() == watch {
+			scheduled = ev.GetEventId()
+		}
+		// Temporal writes the started event only when the activity's last attempt has ended.
+		if a := ev.GetActivityTaskStartedEventAttributes(); a != nil {
+			finished = append(finished, a.GetScheduledEventId())
+		}
+	}
+	require.Positive(t, scheduled)
+	require.NotContains(t, finished, scheduled, "the workflow must close without waiting for the watch")
 }
 
 // dieAfterCreate makes the first Create act and never answer. The activity ignores
