@@ -4,7 +4,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"k8s.io/client-go/tools/clientcmd"
@@ -105,8 +104,8 @@ func TestAContextOfTheKubeconfigIsChosen(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// The environment would send the token through whatever it names. It is never asked
-// about loopback, so the server is at an address of nobody (TEST-NET-1).
+// A proxy from the environment would see the token. net/http exempts "localhost" and
+// loopback addresses from it, but not "LOCALHOST", which keeps this test on loopback.
 func TestTheEnvironmentsProxyIsNotAsked(t *testing.T) {
 	t.Setenv("HTTPS_PROXY", "http://127.0.0.1:1")
 	l := newLab(t)
@@ -116,11 +115,10 @@ func TestTheEnvironmentsProxyIsNotAsked(t *testing.T) {
 	require.ErrorContains(t, err, "proxyconnect", "the configuration is")
 
 	cfg := l.server.Kubeconfig(kubeapi.Token)
-	cfg.Clusters["here"].Server = "https://192.0.2.1"
+	cfg.Clusters["here"].Server = "https://LOCALHOST:1"
 	require.NoError(t, clientcmd.WriteToFile(*cfg, l.kubeconfig))
 	l.cfg.ProxyURL = ""
 	p := l.open(t, installation)
-	kubernetes.Impatient(p, 100*time.Millisecond)
 	_, err = p.ListByTag(t.Context())
 	require.ErrorIs(t, err, providers.ErrTransient)
 	require.NotContains(t, err.Error(), "proxyconnect")

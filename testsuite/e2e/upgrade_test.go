@@ -53,7 +53,7 @@ func TestUpgrade_KeepsProxiesHoldAndBan(t *testing.T) {
 	w.mustCall(http.MethodPost, "/v1/discovery/report",
 		`{"proxy": "default/banned", "domain": "example.com", "kind": "banned"}`)
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		_, err := temporal.DescribeWorkflowExecution(t.Context(), feedback.WorkflowID("dev"), "")
+		_, err := temporal.DescribeWorkflow(t.Context(), feedback.WorkflowID("dev"), "")
 		require.NoError(c, err, "the ban is stored")
 		before = w.snapshot(c, names)
 		require.Len(c, before.Usable, 2)
@@ -120,8 +120,9 @@ func continueAsNew(t *testing.T, temporal client.Client, name string) {
 	id := proxy.WorkflowID("default", name)
 	require.NoError(t, temporal.SignalWorkflow(t.Context(), id, "", proxy.SignalHint, proxy.Hint{Renew: true}))
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		d, err := temporal.DescribeWorkflowExecution(t.Context(), id, "")
+		described, err := temporal.DescribeWorkflow(t.Context(), id, "")
 		require.NoError(c, err)
+		d := described.RawResponse
 		require.NotEqual(c, d.WorkflowExecutionInfo.FirstRunId, d.WorkflowExecutionInfo.Execution.RunId)
 		require.Len(c, d.PendingActivities, 1)
 		require.Equal(c, "AwaitChange", d.PendingActivities[0].ActivityType.Name)

@@ -6,12 +6,12 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -68,9 +68,12 @@ func binary(t *testing.T, name string) string {
 	return ""
 }
 
-// address is one of loopback that nobody else uses.
+var addressCount atomic.Uint32
+
+// address returns a new loopback address, outside the range of the local provider.
 func address() string {
-	return fmt.Sprintf("127.%d.%d.%d", 64+rand.IntN(128), rand.IntN(256), 1+rand.IntN(254))
+	n := addressCount.Add(1)
+	return fmt.Sprintf("127.63.%d.%d", n/250, 1+n%250)
 }
 
 // target serves an echo, on port 443 as the stock rules want it, or on another.
