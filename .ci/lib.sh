@@ -1,7 +1,8 @@
 # Shared by .ci/run and .ci/full.
 
-# Reuse compiled packages, but never cached test results.
-export GOFLAGS=-count=1
+# Reuse compiled packages, but never cached test results. The gate runs go vet in full,
+# so go test need not analyse every dependency again.
+export GOFLAGS='-count=1 -vet=off'
 
 # apt_install installs the Debian packages that are missing. It keeps them from starting
 # their services, because the tests start their own.

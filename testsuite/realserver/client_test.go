@@ -125,10 +125,24 @@ func (l *clientLab) lists(ctx context.Context) {
 	}
 	require.Eventually(l.t, mine, soon, tick)
 	limit := new(1)
-	listed, err := l.ListProxiesWithResponse(ctx, "default", &client.ListProxiesParams{Provider: &provider, Limit: limit})
+	listed, err := retryUnavailable(l, func() (*client.ListProxiesResponse, error) {
+		return l.ListProxiesWithResponse(ctx, "default", &client.ListProxiesParams{Provider: &provider, Limit: limit})
+	})
 	one("ListProxies", is(l, http.StatusOK, "ListProxies", listed, err).JSON200.Items)
-	all, err := l.ListAllProxiesWithResponse(ctx, &client.ListAllProxiesParams{Provider: &provider, Limit: limit})
+	all, err := retryUnavailable(l, func() (*client.ListAllProxiesResponse, error) {
+		return l.ListAllProxiesWithResponse(ctx, &client.ListAllProxiesParams{Provider: &provider, Limit: limit})
+	})
 	one("ListAllProxies", is(l, http.StatusOK, "ListAllProxies", all, err).JSON200.Items)
+}
+
+// retryUnavailable repeats a call while it returns 503, as it does when Visibility is slow.
+func retryUnavailable[A answered](l *clientLab, call func() (A, error)) (response A, err error) {
+	l.t.Helper()
+	require.Eventually(l.t, func() bool {
+		response, err = call()
+		return err != nil || response.StatusCode() != http.StatusServiceUnavailable
+	}, soon, tick)
+	return response, err
 }
 
 // messages sends each message, and reads what became of them.

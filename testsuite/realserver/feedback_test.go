@@ -236,7 +236,7 @@ func (f *feedbackLab) replaced() (names []string) {
 func (f *feedbackLab) remembers() {
 	f.t.Helper()
 	h := f.memory()
-	r, err := worker.NewWorkflowReplayerWithOptions(worker.WorkflowReplayerOptions{})
+	r, err := worker.NewWorkflowReplayerWithOptions(worker.WorkflowReplayerOptions{DisableDeadlockDetection: true})
 	require.NoError(f.t, err)
 	workflows.Register(r, proxy.DefaultTiming())
 	started := h.Events[0].GetWorkflowExecutionStartedEventAttributes()

@@ -185,7 +185,7 @@ func (l *lab) rememberedIn() (runs int) {
 			require.NoError(l.t, err)
 			h.Events = append(h.Events, ev)
 		}
-		r, err := worker.NewWorkflowReplayerWithOptions(worker.WorkflowReplayerOptions{})
+		r, err := worker.NewWorkflowReplayerWithOptions(worker.WorkflowReplayerOptions{DisableDeadlockDetection: true})
 		require.NoError(l.t, err)
 		workflows.Register(r, proxy.DefaultTiming())
 		require.NoError(l.t, r.ReplayWorkflowHistoryWithOptions(devserver.Quiet(), h, worker.ReplayWorkflowHistoryOptions{

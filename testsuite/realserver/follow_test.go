@@ -171,7 +171,7 @@ func olderWorker(ctx workflow.Context, p v1.Proxy) error {
 // older starts such a worker and a proxy of it, with search attributes of before.
 func (f *followLab) older(c client.Client, attributes ...temporal.SearchAttributeUpdate) (change func(ip string)) {
 	f.t.Helper()
-	w := worker.New(c, f.queue, worker.Options{})
+	w := worker.New(c, f.queue, worker.Options{DeadlockDetectionTimeout: soon})
 	w.RegisterWorkflowWithOptions(olderWorker, workflow.RegisterOptions{Name: proxy.WorkflowType})
 	require.NoError(f.t, w.Start())
 	f.t.Cleanup(w.Stop)

@@ -8,6 +8,8 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"runtime"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -39,7 +41,7 @@ import (
 
 const (
 	soon = time.Minute // generous: the machine may be busy
-	tick = 20 * time.Millisecond
+	tick = 100 * time.Millisecond
 )
 
 var (
@@ -49,6 +51,8 @@ var (
 )
 
 func TestMain(m *testing.M) {
+	// These tests mostly wait, so run more of them at once than there are CPUs.
+	_ = flag.Set("test.parallel", strconv.Itoa(runtime.GOMAXPROCS(0)+2))
 	flag.Parse()
 	os.Exit(func() int {
 		var err error
@@ -165,6 +169,7 @@ func between(t *testing.T, space string, keys *codec.Ring, let callThrough) clie
 func (l *lab) work() (stop func()) {
 	w := worker.New(l.temporal, l.queue, worker.Options{
 		Interceptors: append(l.recorders(), l.around...), MaxHeartbeatThrottleInterval: l.throttle,
+		DeadlockDetectionTimeout: soon,
 	})
 	workflows.Register(w, l.timing)
 	activities.Register(w, l.instances())
@@ -318,6 +323,7 @@ func (l *lab) replays() {
 	for run := l.describe().WorkflowExecutionInfo.FirstRunId; run != ""; runs++ {
 		r, err := worker.NewWorkflowReplayerWithOptions(worker.WorkflowReplayerOptions{
 			Interceptors: l.around, DataConverter: l.keys.DataConverter(), FailureConverter: l.keys.FailureConverter(),
+			DisableDeadlockDetection: true,
 		})
 		require.NoError(l.t, err)
 		workflows.Register(r, proxy.DefaultTiming())

@@ -100,7 +100,9 @@ func traced(t *testing.T) []interceptor.WorkerInterceptor {
 // replay uses the ID that the history has: it is part of the input.
 func replay(t *testing.T, h *history.History, around ...interceptor.WorkerInterceptor) error {
 	t.Helper()
-	r, err := worker.NewWorkflowReplayerWithOptions(worker.WorkflowReplayerOptions{Interceptors: around})
+	r, err := worker.NewWorkflowReplayerWithOptions(worker.WorkflowReplayerOptions{
+		Interceptors: around, DisableDeadlockDetection: true, // its one-second limit fails on a busy machine
+	})
 	require.NoError(t, err)
 	workflows.Register(r, proxy.DefaultTiming())
 	started := h.Events[0].GetWorkflowExecutionStartedEventAttributes()

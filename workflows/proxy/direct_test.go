@@ -6,9 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/interceptor"
-	sdktest "go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
+
+	"github.com/egressfleet/egressfleet/testsuite/workflowenv"
 )
 
 type runs func(workflow.Context, *Input) (Result, error)
@@ -18,13 +19,14 @@ func (r runs) Run(ctx workflow.Context, in *Input) (Result, error) { return r(ct
 // calledBy runs a workflow of a type, and returns what is on the stack below it.
 func calledBy(t *testing.T, name string, run func(workflow.Context, *Input) (Result, error), input any) (stack string) {
 	t.Helper()
-	var s sdktest.WorkflowTestSuite
-	env := s.NewTestWorkflowEnvironment()
+	env := workflowenv.New()
 	record := func(ctx workflow.Context, in *Input) (Result, error) {
 		stack = string(debug.Stack())
 		return run(ctx, in)
 	}
-	env.SetWorkerOptions(worker.Options{Interceptors: []interceptor.WorkerInterceptor{&direct{of: runs(record)}}})
+	env.SetWorkerOptions(workflowenv.Options(worker.Options{
+		Interceptors: []interceptor.WorkerInterceptor{&direct{of: runs(record)}},
+	}))
 	env.RegisterWorkflowWithOptions(record, workflow.RegisterOptions{Name: name})
 	env.ExecuteWorkflow(name, input)
 	require.NoError(t, env.GetWorkflowError())
