@@ -1264,6 +1264,9 @@ components:
       properties:
         name: { type: string, maxLength: 253, pattern: '^[A-Za-z0-9_-][A-Za-z0-9._-]*$', example: squid }
         key: { type: string, maxLength: 253, pattern: '^[A-Za-z0-9_-][A-Za-z0-9._-]*$', example: user-data }
+        namespace:
+          type: string
+          description: The proxy's own namespace, to select one of its secrets. Omit it for a shared secret.
       x-go-type: v1.SecretRef
       x-go-type-import: *v1
 
@@ -1362,6 +1365,18 @@ components:
         instanceCreatedAt:
           type: string
           format: date-time
+        instanceSpec:
+          type: object
+          description: The instance's port and placement, present while they differ from the spec's.
+          properties:
+            port: { type: integer }
+            placement: { $ref: '#/components/schemas/Placement' }
+        awaitingProbe:
+          type: boolean
+          description: The instance is new and stays out of discovery until it passes a probe.
+        failedInstances:
+          type: integer
+          description: Consecutive instances that were replaced for bad health without ever passing a probe.
       x-go-type: v1.ProxyStatus
       x-go-type-import: *v1
 
@@ -1372,7 +1387,7 @@ components:
       properties:
         type:
           type: string
-          description: '`Provisioned`, `Healthy`, `Held`, `Deleting` or `OpenProxy`; more may come.'
+          description: '`Provisioned`, `Healthy`, `Held`, `Deleting`, `OpenProxy`, `Adopted`, `ReplacementPending` or `ReplacementStopped`; more may come.'
           example: Provisioned
         status: { $ref: '#/components/schemas/ConditionStatus' }
         reason:

@@ -32,7 +32,21 @@ const (
 	// ConditionAdopted is true of a Proxy that was brought back from the marks of its
 	// instance, until its spec is applied again.
 	ConditionAdopted = "Adopted"
+	// ConditionReplacementPending is present while the instance is due to be replaced
+	// and has not been deleted yet.
+	ConditionReplacementPending = "ReplacementPending"
+	// ConditionReplacementStopped is present once replacements for bad health have stopped.
+	ConditionReplacementStopped = "ReplacementStopped"
 )
+
+// The reasons of ReplacementPending.
+const (
+	ReasonReplaceRequested = "ReplaceRequested"
+	ReasonSpecChanged      = "SpecChanged"
+)
+
+// ReasonNeverHealthy is a reason of ReplacementStopped and Provisioned.
+const ReasonNeverHealthy = "NeverHealthy"
 
 // The reasons of Provisioned and Deleting.
 const (

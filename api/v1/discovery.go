@@ -44,7 +44,7 @@ type Endpoint struct {
 	URL       string `json:"url"` // http://ip:port, IPv6 in brackets
 	EgressIP  string `json:"egressIP,omitempty"`
 	Healthy   bool   `json:"healthy"`
-	// Unprobed says that no probe has looked yet: it counts as healthy so far.
+	// Unprobed is true while no probe has reached a verdict.
 	Unprobed bool `json:"unprobed,omitempty"`
 	// LeaveAt is when the proxy is replaced, unless something changes before: a client
 	// that keeps connections should be gone by then.
@@ -53,32 +53,23 @@ type Endpoint struct {
 }
 
 // EndpointOf returns what clients see of a Proxy, and whether they may use it: it
-// runs, nobody holds it, and no probe speaks against it.
+// is serving, not held, not unhealthy and not waiting for its first probe.
 func EndpointOf(p Proxy) (Endpoint, bool) {
 	endpoint, reachable := ReachableOf(p)
 	return endpoint, reachable && endpoint.Healthy
 }
 
-// ReachableOf is EndpointOf with those that a probe speaks against.
+// ReachableOf is like EndpointOf, but ignores probes in its second result.
 func ReachableOf(p Proxy) (Endpoint, bool) {
-	reachable := p.Status.Phase == PhaseRunning && p.Status.IP != "" && !p.Status.Held
-	healthy := p.Status.Healthy == nil || *p.Status.Healthy
+	reachable := p.Status.Serving() && !p.Status.Held
+	healthy := p.Spec.HealthCheck.Disabled || !p.Status.AwaitingProbe && (p.Status.Healthy == nil || *p.Status.Healthy)
+	instance := p.InstanceSpec()
 	return Endpoint{
 		Namespace: p.Metadata.Namespace, Name: p.Metadata.Name, UID: p.Metadata.UID,
-		Provider: p.Spec.Provider, Region: p.Spec.Placement.Region, Zone: p.Spec.Placement.Zone,
-		IP: p.Status.IP, Port: p.Spec.Port,
-		URL:      "http://" + net.JoinHostPort(p.Status.IP, strconv.Itoa(p.Spec.Port)),
+		Provider: p.Spec.Provider, Region: instance.Placement.Region, Zone: instance.Placement.Zone,
+		IP: p.Status.IP, Port: instance.Port,
+		URL:      "http://" + net.JoinHostPort(p.Status.IP, strconv.Itoa(instance.Port)),
 		EgressIP: p.Status.EgressIP, Healthy: reachable && healthy, Unprobed: p.Status.Healthy == nil,
-		LeaveAt: leaveAt(p), Labels: p.Metadata.Labels,
+		LeaveAt: p.ReplaceAt(), Labels: p.Metadata.Labels,
 	}, reachable
-}
-
-// leaveAt is when an unhealthy Proxy is replaced, unless it recovers.
-func leaveAt(p Proxy) time.Time {
-	after := p.Spec.HealthCheck.ReplaceAfter.Or(0)
-	c, told := p.Status.Condition(ConditionHealthy)
-	if after == 0 || !told || c.Status != ConditionFalse {
-		return time.Time{}
-	}
-	return c.LastTransitionTime.Add(after)
 }

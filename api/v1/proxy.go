@@ -17,7 +17,7 @@ type Metadata struct {
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
 	UID       string `json:"uid,omitempty"`
-	// Generation counts the changes of the spec, from 1.
+	// Generation counts the changes of the spec and the labels, from 1.
 	Generation int64             `json:"generation,omitempty"`
 	Labels     map[string]string `json:"labels,omitempty"`
 	CreatedAt  time.Time         `json:"createdAt,omitzero"`
@@ -56,6 +56,8 @@ type CloudInit struct {
 type SecretRef struct {
 	Name string `json:"name"`
 	Key  string `json:"key"`
+	// Namespace selects a secret of the proxy's own namespace. Empty selects a shared one.
+	Namespace string `json:"namespace,omitempty"`
 }
 
 // HealthCheck says how the proxy is probed and what bad health leads to.
@@ -110,6 +112,13 @@ type ProxyStatus struct {
 	Since              time.Time   `json:"since,omitzero"`         // when the phase began
 	NextAttemptAt      time.Time   `json:"nextAttemptAt,omitzero"` // when the workflow itself tries again
 	InstanceCreatedAt  time.Time   `json:"instanceCreatedAt,omitzero"`
+	// InstanceSpec is set while the instance has another port or placement than the spec.
+	InstanceSpec *InstanceSpec `json:"instanceSpec,omitempty"`
+	// AwaitingProbe keeps a new instance out of discovery until it passes a probe.
+	AwaitingProbe bool `json:"awaitingProbe,omitempty"`
+	// FailedInstances counts consecutive instances that were replaced for bad health
+	// without ever passing a probe.
+	FailedInstances int `json:"failedInstances,omitempty"`
 }
 
 // Event is one line of a Proxy's timeline.

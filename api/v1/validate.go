@@ -84,6 +84,28 @@ func (s ProxySpec) Validate() error {
 	return nil
 }
 
+// ValidateIn is Validate for a proxy in the given namespace. It also refuses references
+// to another namespace's secrets.
+func (s ProxySpec) ValidateIn(namespace string) error {
+	if err := s.Validate(); err != nil {
+		return err
+	}
+	if err := s.CloudInit.SecretRef.validateIn("spec.cloudInit.secretRef", namespace); err != nil {
+		return err
+	}
+	return s.HealthCheck.ProxyAuthRef.validateIn("spec.healthCheck.proxyAuthRef", namespace)
+}
+
+func (r *SecretRef) validateIn(field, namespace string) error {
+	if r == nil || r.Namespace == "" || r.Namespace == namespace {
+		return nil
+	}
+	return &FieldError{
+		field + ".namespace", show(r.Namespace),
+		fmt.Sprintf("is not the proxy's namespace; use %q, or omit it for a shared secret", namespace),
+	}
+}
+
 // ValidateLabels returns nil or a *FieldError: labels are as Kubernetes has them,
 // and none has the prefix of the marks.
 func ValidateLabels(labels map[string]string) error {

@@ -1,0 +1,57 @@
+package v1
+
+import "time"
+
+// InstanceSpec is the part of a spec that clients see of an instance.
+type InstanceSpec struct {
+	Port      int       `json:"port"`
+	Placement Placement `json:"placement,omitzero"`
+}
+
+// InstanceSpec returns the port and placement of the current instance. They differ from
+// the spec's until an edit has replaced the instance.
+func (p Proxy) InstanceSpec() InstanceSpec {
+	if p.Status.InstanceSpec != nil {
+		return *p.Status.InstanceSpec
+	}
+	return InstanceSpec{Port: p.Spec.Port, Placement: p.Spec.Placement}
+}
+
+// Serving reports whether the instance was running when it was last seen. That includes
+// a Blocked proxy: a provider error stops provider calls, not the instance.
+func (s ProxyStatus) Serving() bool {
+	return s.IP != "" && (s.Phase == PhaseRunning || s.Phase == PhaseBlocked)
+}
+
+// Settled reports whether every requested change has taken effect: an instance of the
+// current spec is running, and is not waiting for a replacement or its first probe.
+func (p Proxy) Settled() bool {
+	_, pending := p.Status.Condition(ConditionReplacementPending)
+	return p.Status.Phase == PhaseRunning && p.Status.ObservedGeneration >= p.Metadata.Generation &&
+		!pending && !p.Status.AwaitingProbe
+}
+
+const (
+	// maxFailedInstances is the FailedInstances at which health replacements stop.
+	maxFailedInstances = 4
+	// replaceBackoff is added to replaceAfter for the first failed instance, and doubles.
+	replaceBackoff = 5 * time.Minute
+)
+
+// ReplacementStopped reports whether so many instances in a row never became healthy
+// that the proxy is no longer replaced for bad health.
+func (s ProxyStatus) ReplacementStopped() bool { return s.FailedInstances >= maxFailedInstances }
+
+// ReplaceAt returns when an unhealthy proxy is due for replacement, or the zero time if
+// none is planned.
+func (p Proxy) ReplaceAt() time.Time {
+	after := p.Spec.HealthCheck.ReplaceAfter.Or(0)
+	c, _ := p.Status.Condition(ConditionHealthy)
+	if after == 0 || c.Status != ConditionFalse || p.Spec.HealthCheck.Disabled || p.Status.ReplacementStopped() {
+		return time.Time{}
+	}
+	if n := p.Status.FailedInstances; n > 0 {
+		after += replaceBackoff << (n - 1)
+	}
+	return c.LastTransitionTime.Add(after)
+}
