@@ -1,6 +1,7 @@
 package activities
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -23,12 +24,20 @@ type SecretDigest struct {
 type DigestInput struct {
 	Provider string       `json:"provider"`
 	Ref      v1.SecretRef `json:"ref"`
+	// RefuseBlank treats a blank secret as unreadable, unless its digest is Known. A secret
+	// that has been emptied is usually being rewritten, and would build a dead proxy.
+	RefuseBlank bool   `json:"refuseBlank,omitempty"`
+	Known       string `json:"known,omitempty"`
 }
 
 // DigestCloudInit reads a secret and returns its digest, never its content. A
 // secret that is not there yet is ErrTransient: it may be on its way.
 func (a *Instances) DigestCloudInit(ctx context.Context, in DigestInput) (SecretDigest, error) {
 	content, err := a.readSecret(in.Provider, in.Ref)
+	if err == nil && in.RefuseBlank && len(bytes.TrimSpace(content)) == 0 && v1.Digest(content) != in.Known {
+		err = wrapSecret(providers.ErrTransient, in.Provider, in.Ref,
+			errors.New("it is empty; restore its content, or remove secretRef from the spec"))
+	}
 	if err != nil {
 		return SecretDigest{}, lastWord(ctx, ToApplicationError(err))
 	}

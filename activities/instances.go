@@ -2,9 +2,12 @@ package activities
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"sync"
+
+	"golang.org/x/sync/singleflight"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
@@ -21,8 +24,11 @@ type Instances struct {
 	SecretsDir string
 	// Getenv returns the variables that SecretVariable names; nil for none.
 	Getenv func(string) string
+	// HasProbeTarget reports whether a provider has a default probe target; nil for none.
+	HasProbeTarget func(provider string) bool
 
-	claims    sync.Map // the secretRef that each variable was used for
+	listings  singleflight.Group // by provider
+	claims    sync.Map           // the secretRef that each variable was used for
 	preparing turns
 }
 
@@ -51,6 +57,8 @@ type Created struct {
 type InstanceRef struct {
 	Provider string `json:"provider"`
 	ID       string `json:"id"`
+	// UID, if set, makes GetInstance check a NotFound against the provider's listing.
+	UID string `json:"uid,omitempty"`
 }
 
 // OwnRef names the instance of one UID on one provider, its ID being unknown.
@@ -59,12 +67,37 @@ type OwnRef struct {
 	UID      string `json:"uid"`
 }
 
-// Answer is what a look at the backend came to. Exactly one field is set.
+// Answer is what a look at the backend came to. Exactly one of Instance, Gone and
+// CreateFailed is set.
 type Answer struct {
 	Instance *providers.Instance `json:"instance,omitempty"`
 	Gone     bool                `json:"gone,omitempty"`
 	// CreateFailed is a create that was accepted and failed later.
 	CreateFailed *Fault `json:"createFailed,omitempty"`
+
+	// Mark is the spec mark of Instance, if it has a readable one.
+	Mark *SpecMark `json:"mark,omitempty"`
+	// HasProbeTarget reports whether the provider has a default probe target.
+	HasProbeTarget bool `json:"hasProbeTarget,omitempty"`
+	// Unlisted and StillListed report whether the provider's listing confirms or
+	// contradicts Gone. Neither is set without a complete listing.
+	Unlisted    bool `json:"unlisted,omitempty"`
+	StillListed bool `json:"stillListed,omitempty"`
+}
+
+// SpecMark is the part of an instance's spec mark that the workflow compares.
+type SpecMark struct {
+	v1.InstanceSpec
+	SpecHash string `json:"specHash"`
+}
+
+// parseSpecMark returns nil for a missing or unreadable mark.
+func parseSpecMark(text string) *SpecMark {
+	var m SpecMark
+	if json.Unmarshal([]byte(text), &m) != nil || m.SpecHash == "" {
+		return nil
+	}
+	return &m
 }
 
 // CreateInstance creates the instance of the UID, or finds it, and returns its ID.
@@ -86,9 +119,14 @@ func (a *Instances) CreateInstance(ctx context.Context, in CreateInput) (Created
 // GetInstance reads one instance. That it is gone, or that its create failed late,
 // is an answer and no error.
 func (a *Instances) GetInstance(ctx context.Context, ref InstanceRef) (Answer, error) {
-	return call(ctx, a, ref.Provider, func(ctx context.Context, p providers.Provider) (Answer, error) {
-		return answer(p.Get(ctx, ref.ID))
+	out, err := call(ctx, a, ref.Provider, func(ctx context.Context, p providers.Provider) (Answer, error) {
+		inst, err := p.Get(ctx, ref.ID)
+		return a.answer(ref.Provider, inst, err)
 	})
+	if out.Gone && ref.UID != "" {
+		return a.confirmGone(ctx, ref)
+	}
+	return out, err
 }
 
 // FindInstance looks for the instance that carries the UID: it resolves a create
@@ -102,7 +140,7 @@ func (a *Instances) FindInstance(ctx context.Context, own OwnRef) (Answer, error
 		}
 		for i := range all.Instances {
 			if all.Instances[i].UID == own.UID {
-				return answer(&all.Instances[i], nil)
+				return a.answer(own.Provider, &all.Instances[i], nil)
 			}
 		}
 		if len(all.Omitted) > 0 {
@@ -132,12 +170,15 @@ func inventory(ctx context.Context, p providers.Provider) (providers.Inventory, 
 }
 
 // answer tells what Get said from why it could not say anything.
-func answer(inst *providers.Instance, err error) (Answer, error) {
+func (a *Instances) answer(provider string, inst *providers.Instance, err error) (Answer, error) {
 	switch {
 	case err == nil && inst != nil:
 		shown := *inst
 		shown.SpecMark = "" // history needs no copy of it
-		return Answer{Instance: &shown}, nil
+		return Answer{
+			Instance: &shown, Mark: parseSpecMark(inst.SpecMark),
+			HasProbeTarget: a.HasProbeTarget != nil && a.HasProbeTarget(provider),
+		}, nil
 	case err == nil:
 		return Answer{}, providers.Wrap(providers.ErrTransient, providers.OpGet, "", "",
 			fmt.Errorf("the provider returned neither an instance nor an error"))

@@ -19,7 +19,9 @@ func newsFor(p v1.Proxy, r probe.Ruling, now time.Time) (HealthReport, bool) {
 	}
 	if undecided(r) {
 		report.Healthy, report.Undecided = false, true
-		return report, p.Status.Healthy == nil && shown.Reason != report.Reason
+		// Losing the target lifts an unhealthy verdict, which no probe could lift any more.
+		lifts := report.Reason == v1.ReasonNoTarget && healthOf(p) == probe.HealthUnhealthy
+		return report, lifts || p.Status.Healthy == nil && shown.Reason != report.Reason
 	}
 	if r.Health == probe.HealthHealthy {
 		report.Reason = v1.ReasonHealthy // also where one try of the round was lost
@@ -46,13 +48,10 @@ func undecided(r probe.Ruling) bool {
 // its spec lets it be. It has to fail now, too, and its target must be there: while that
 // is down, nobody could tell whether another instance is better. It is pure.
 func overdueSince(p v1.Proxy, r probe.Ruling, now time.Time) (since time.Time, overdue bool) {
-	limit := p.Spec.HealthCheck.ReplaceAfter.Or(0)
-	if limit <= 0 || undecided(r) || r.TargetDown || r.Health != probe.HealthUnhealthy || p.Status.Held {
+	due := p.ReplaceAt()
+	if due.IsZero() || undecided(r) || r.TargetDown || r.Health != probe.HealthUnhealthy || p.Status.Held {
 		return time.Time{}, false
 	}
-	shown, judged := p.Status.Condition(v1.ConditionHealthy)
-	if !judged || shown.Status != v1.ConditionFalse {
-		return time.Time{}, false // it was healthy until this round
-	}
-	return shown.LastTransitionTime, now.Sub(shown.LastTransitionTime) >= limit
+	shown, _ := p.Status.Condition(v1.ConditionHealthy)
+	return shown.LastTransitionTime, !now.Before(due)
 }

@@ -89,7 +89,7 @@ func (p *process) startWorker(ctx context.Context) error {
 	workflows.Register(w, entity.Timing)
 	instances := &activities.Instances{
 		Lookup: p.providers.Lookup, Installation: p.cfg.Installation, SecretsDir: p.cfg.SecretsDir,
-		Getenv: os.Getenv,
+		Getenv: os.Getenv, HasProbeTarget: func(provider string) bool { return !p.targetOf(provider).IsZero() },
 	}
 	activities.Register(w, instances, p.sweeps(instances)...)
 	if err := w.Start(); err != nil {

@@ -41,7 +41,7 @@ func (p *process) openTraces(ctx context.Context) (err error) {
 func (p *process) trace(options *client.Options) error {
 	asks, does, err := p.traces.Interceptors(tracing.TemporalOptions{
 		Expected:   func(err error) bool { return activities.FaultOf(err).Class == providers.ErrNotFound },
-		Background: []string{activityAwaitChange},
+		Background: []string{activityAwaitChange, "AwaitFirstProbe"},
 	})
 	if err != nil || asks == nil {
 		return err

@@ -62,7 +62,7 @@ func EndpointOf(p Proxy) (Endpoint, bool) {
 // ReachableOf is like EndpointOf, but ignores probes in its second result.
 func ReachableOf(p Proxy) (Endpoint, bool) {
 	reachable := p.Status.Serving() && !p.Status.Held
-	healthy := p.Spec.HealthCheck.Disabled || !p.Status.AwaitingProbe && (p.Status.Healthy == nil || *p.Status.Healthy)
+	healthy := !p.Status.AwaitingProbe && (p.Status.Healthy == nil || *p.Status.Healthy)
 	instance := p.InstanceSpec()
 	return Endpoint{
 		Namespace: p.Metadata.Namespace, Name: p.Metadata.Name, UID: p.Metadata.UID,

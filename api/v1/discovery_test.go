@@ -25,7 +25,7 @@ func TestClientsUseWhatRunsAndNothingSpeaksAgainst(t *testing.T) {
 		"a proxy that is not there yet":        {func(p *v1.Proxy) { p.Status.Phase = v1.PhasePending }, false},
 		"a proxy that is being made":           {func(p *v1.Proxy) { p.Status.Phase = v1.PhaseProvisioning }, false},
 		"a proxy that is being replaced":       {func(p *v1.Proxy) { p.Status.Phase = v1.PhaseReplacing }, false},
-		"a proxy that is latched":              {func(p *v1.Proxy) { p.Status.Phase = v1.PhaseBlocked }, false},
+		"a proxy that is latched":              {func(p *v1.Proxy) { p.Status.Phase = v1.PhaseBlocked }, true},
 		"a proxy that is being deleted":        {func(p *v1.Proxy) { p.Status.Phase = v1.PhaseDeleting }, false},
 		"a proxy of which nothing is known":    {func(p *v1.Proxy) { p.Status = v1.ProxyStatus{} }, false},
 		"a held proxy that passed its probe":   {func(p *v1.Proxy) { p.Status.Held, p.Status.Healthy = true, &yes }, false},

@@ -47,7 +47,7 @@ func (s ProxyStatus) ReplacementStopped() bool { return s.FailedInstances >= max
 func (p Proxy) ReplaceAt() time.Time {
 	after := p.Spec.HealthCheck.ReplaceAfter.Or(0)
 	c, _ := p.Status.Condition(ConditionHealthy)
-	if after == 0 || c.Status != ConditionFalse || p.Spec.HealthCheck.Disabled || p.Status.ReplacementStopped() {
+	if after == 0 || c.Status != ConditionFalse || p.Status.ReplacementStopped() {
 		return time.Time{}
 	}
 	if n := p.Status.FailedInstances; n > 0 {

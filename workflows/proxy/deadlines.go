@@ -95,7 +95,7 @@ func (e *entity) pendingDeadline(now time.Time) time.Time {
 
 // watchedDeadline is the one that a wait notices by itself: a watch ends in time for it.
 func (e *entity) watchedDeadline(ctx workflow.Context, w wait) time.Time {
-	if w.kind != kindWatch {
+	if w.kind != kindWatch && w.kind != kindFirstProbe {
 		return time.Time{}
 	}
 	return e.pendingDeadline(workflow.Now(ctx))

@@ -41,7 +41,9 @@ const (
 	kindPark  kind = "park"
 	// kindPrepare has the provider fetch what the create lacked.
 	kindPrepare kind = "prepare"
-	kindDone    kind = "done"
+	// kindFirstProbe probes a new instance until it passes.
+	kindFirstProbe kind = "firstProbe"
+	kindDone       kind = "done"
 )
 
 // after waits for a timer.
@@ -58,6 +60,9 @@ func park(p pace) wait { return wait{kindPark, p} }
 // call: it may take hours, and every message ends it that changes what is wanted.
 func prepare() wait { return wait{kind: kindPrepare} }
 
+// firstProbe waits until a new instance passes a probe.
+func firstProbe() wait { return wait{kind: kindFirstProbe} }
+
 // done closes the workflow.
 func done() wait { return wait{kind: kindDone} }
 
@@ -69,7 +74,7 @@ func decide(s State, o observation) plan {
 		return decideLeaving(s)
 	case o.Failure != nil:
 		return decideFailure(s, *o.Failure)
-	case o.Gone && !s.believes(o.At):
+	case o.Gone && !s.believes(o):
 		return decideDoubtful(s, o)
 	case s.Deleting:
 		return decideDeleting(o)
@@ -85,10 +90,18 @@ func decide(s State, o observation) plan {
 func decideDoubtful(s State, o observation) plan {
 	p := plan{actionNone, s.phase(), v1.ReasonInstanceLost, after(paceConfirm)}
 	switch {
+	case s.Removing:
+		p.Why = v1.ReasonReplacing
 	case s.settling(o.At):
 		p.Next, p.Why = after(paceBusy), v1.ReasonProvisioning
 	case s.Status.ProviderID == "":
 		p.Why = v1.ReasonProvisioning
+	}
+	if o.StillListed {
+		p.Next = after(paceBusy)
+		if (s.Deleting || s.Removing) && o.DeleteDue {
+			p.Do = actionDelete
+		}
 	}
 	if s.Deleting {
 		p.Why = v1.ReasonInProgress
@@ -122,20 +135,30 @@ func decideLiving(s State, o observation) plan {
 	if why != "" && s.unknown() && !s.Removing {
 		return cannotMake()
 	}
-	if why != "" {
+	// Keep a working instance as long as its replacement could not be created.
+	deferred := why == v1.ReasonReplacing && o.Secret != nil && s.pendingReplacement() != ""
+	if why != "" && !deferred {
 		p := plan{actionDelete, v1.PhaseReplacing, why, watch(paceBusy)}
 		if !o.mayDelete() {
 			p.Do = actionNone
 		}
 		return p
 	}
-	if inst.State == providers.StateRunning && inst.IP != "" && o.Secret != nil {
+	return decideKeeping(s, o)
+}
+
+// decideKeeping picks how to watch an instance that stays.
+func decideKeeping(s State, o observation) plan {
+	switch {
+	case o.Instance.State != providers.StateRunning || o.Instance.IP == "":
+		return plan{actionNone, v1.PhaseProvisioning, v1.ReasonProvisioning, watch(paceBusy)}
+	case o.Secret != nil:
 		return plan{actionNone, v1.PhaseRunning, o.Secret.reason(), watch(paceSecret)}
-	}
-	if inst.State == providers.StateRunning && inst.IP != "" {
+	case s.Status.AwaitingProbe && !s.Spec.HealthCheck.Disabled:
+		return plan{actionNone, v1.PhaseRunning, v1.ReasonCreated, firstProbe()}
+	default:
 		return plan{actionNone, v1.PhaseRunning, v1.ReasonCreated, watch(paceSteady)}
 	}
-	return plan{actionNone, v1.PhaseProvisioning, v1.ReasonProvisioning, watch(paceBusy)}
 }
 
 // decideMaking makes an instance where there is none, unless it has to wait. What is
@@ -147,6 +170,8 @@ func decideMaking(s State, o observation) plan {
 		p = cannotMake()
 	case o.Secret != nil:
 		p = decideFailure(s, *o.Secret)
+	case !o.CreateDue && s.crashLooping():
+		p = plan{actionNone, v1.PhaseBlocked, v1.ReasonNeverHealthy, park(paceProbe)}
 	case !o.CreateDue:
 		p = plan{actionNone, v1.PhasePending, lossOf(s, o), after(paceRemake)}
 	default:

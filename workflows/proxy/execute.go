@@ -13,51 +13,6 @@ import (
 
 var instances *activities.Instances // nil on purpose: only its method names are used
 
-// observe looks at the backend, unless the wait has just done so, and then reads what
-// the spec's secret holds: a message may have changed the spec during the look.
-func (e *entity) observe(ctx workflow.Context) observation {
-	o := e.seen
-	e.seen = nil
-	if e.state.SkipCleanup != "" {
-		o = &observation{} // the backend is not asked any more
-	}
-	if o == nil {
-		o = e.look(ctx)
-	}
-	for o.Secret == nil && e.state.needsDigest() {
-		o.Secret = e.refreshDigest(ctx)
-	}
-	o.At = workflow.Now(ctx)
-	o.DeleteDue = o.At.Sub(e.state.AskedAt) >= deleteEvery
-	o.CreateDue = e.state.createDue(o.At)
-	return e.state.settle(*o, e.uid)
-}
-
-// look asks the provider. An instance whose ID is unknown is looked for by UID, but
-// only where that matters.
-func (e *entity) look(ctx workflow.Context) *observation {
-	ctx = e.calling(ctx, "look at the instance", activities.PriorityRead)
-	switch {
-	case e.state.Status.ProviderID != "":
-		return e.answer(ctx, instances.GetInstance, e.ref())
-	case e.state.unresolved():
-		own := activities.OwnRef{Provider: e.state.Spec.Provider, UID: e.uid}
-		return e.answer(ctx, instances.FindInstance, own)
-	default:
-		return &observation{}
-	}
-}
-
-// answer asks the provider, unless it turns out that nobody waits for it.
-func (e *entity) answer(ctx workflow.Context, activity, arg any) *observation {
-	f, end := e.call(ctx, activity, arg)
-	defer end()
-	if !f.IsReady() {
-		return &observation{}
-	}
-	return answerOf(ctx, f)
-}
-
 // call makes a provider call and returns when it has ended, or when the proxy is to be
 // left as it is: who asked for that does not wait for a backend. The function that it
 // returns ends a call that goes on.
@@ -95,55 +50,14 @@ func (e *entity) get(ctx workflow.Context, activity, arg, out any) error {
 	return f.Get(ctx, out)
 }
 
-// refreshDigest learns what a secretRef holds. A message that asks for it meanwhile
-// is not forgotten.
-func (e *entity) refreshDigest(ctx workflow.Context) *failure {
-	ref := *e.state.Spec.CloudInit.SecretRef
-	e.state.SecretStale = false
-	ctx = e.calling(ctx, "read the digest of the cloud-init secret", activities.PriorityRead)
-	in := activities.DigestInput{Provider: e.state.Spec.Provider, Ref: ref}
-	var digest activities.SecretDigest
-	if err := e.get(ctx, instances.DigestCloudInit, in, &digest); err != nil {
-		e.state.SecretStale = true
-		return &failure{Fault: activities.FaultOf(err), Look: true}
-	}
-	e.state.Secret = &digest
-	return nil
-}
-
-// answerOf reads the result of any look.
-func answerOf(ctx workflow.Context, f workflow.Future) *observation {
-	var a activities.Answer
-	if err := f.Get(ctx, &a); err != nil {
-		return &observation{Failure: &failure{Fault: activities.FaultOf(err), Look: true}}
-	}
-	switch {
-	case a.CreateFailed != nil:
-		return &observation{CreateFailed: &failure{Fault: *a.CreateFailed, Look: true}}
-	case a.Instance != nil || a.Gone:
-		return &observation{Instance: a.Instance, Gone: a.Gone}
-	default:
-		return &observation{Failure: &failure{Look: true, Fault: activities.Fault{
-			Class: providers.ErrTransient, Text: "the look had an answer that this version does not know",
-		}}}
-	}
-}
-
-// newsOf reads what a watch saw. One that ended without a word of the backend (no
-// worker took it up in time) has seen nothing.
-func newsOf(ctx workflow.Context, f workflow.Future) *observation {
-	if err := f.Get(ctx, nil); err != nil && !activities.Classified(err) {
-		return nil
-	}
-	return answerOf(ctx, f)
-}
-
 // execute carries a plan out. It returns nil, or what the backend had against it.
 func (e *entity) execute(ctx workflow.Context, p plan) *failure {
 	switch p.Do {
 	case actionCreate:
+		e.withdraw(ctx, v1.PhasePending)
 		return e.create(ctx)
 	case actionDelete:
+		e.withdraw(ctx, v1.PhaseReplacing)
 		return e.remove(ctx)
 	case actionForget:
 		e.state.forget()
@@ -187,7 +101,9 @@ func (e *entity) create(ctx workflow.Context) *failure {
 func (e *entity) remove(ctx workflow.Context) *failure {
 	ctx = e.calling(ctx, "delete the instance", activities.PriorityDelete)
 	if err := e.get(ctx, instances.DeleteInstance, e.ref(), nil); err != nil {
-		return &failure{Fault: activities.FaultOf(err)}
+		f := &failure{Fault: activities.FaultOf(err)}
+		e.state.MaybeDeleted = !e.state.beforeV9 && f.Class == providers.ErrTransient
+		return f
 	}
 	e.state.Removing, e.state.AskedAt = true, workflow.Now(ctx)
 	return nil
@@ -198,6 +114,10 @@ func (e *entity) start(ctx workflow.Context, w wait) workflow.Future {
 	if w.kind == kindPrepare {
 		e.state.Wait = nil
 		return e.prepare(ctx)
+	}
+	if w.kind == kindFirstProbe {
+		e.state.Wait = nil
+		return e.startFirstProbe(ctx)
 	}
 	if w.kind != kindWatch {
 		return workflow.NewTimerWithOptions(ctx, e.rest(ctx, w), workflow.TimerOptions{Summary: w.pace.summary()})
@@ -260,7 +180,11 @@ func (e *entity) calling(ctx workflow.Context, summary string, priority int) wor
 }
 
 func (e *entity) ref() activities.InstanceRef {
-	return activities.InstanceRef{Provider: e.state.Spec.Provider, ID: e.state.Status.ProviderID}
+	ref := activities.InstanceRef{Provider: e.state.Spec.Provider, ID: e.state.Status.ProviderID}
+	if !e.state.beforeV9 {
+		ref.UID = e.uid
+	}
+	return ref
 }
 
 func (e *entity) createInput() activities.CreateInput {

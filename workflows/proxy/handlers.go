@@ -138,7 +138,7 @@ func (e *entity) validateApply(in ApplyInput) error {
 	}
 	spec, err := in.Spec.Restored(e.state.Spec)
 	if err == nil {
-		err = errors.Join(spec.Validate(), v1.ValidateLabels(in.Labels))
+		err = errors.Join(spec.ValidateIn(e.namespace), v1.ValidateLabels(in.Labels))
 	}
 	if field, ok := errors.AsType[*v1.FieldError](err); ok {
 		return refuse(ErrInvalid, Refusal{field.Field, field.Value, field.Problem})
@@ -160,19 +160,35 @@ func (e *entity) handleApply(ctx workflow.Context, in ApplyInput) (Receipt, erro
 		}
 		e.confirm(spec)
 		e.state.SecretStale = e.state.SecretStale || spec.CloudInit.SecretRef != nil
-		if !maps.Equal(in.Labels, e.state.Labels) {
+		relabelled := !maps.Equal(in.Labels, e.state.Labels)
+		if relabelled {
 			e.state.Labels, e.dirty = in.Labels, true
 		}
 		if reflect.DeepEqual(spec, e.state.Spec) {
+			if relabelled {
+				e.state.countLabelEdit()
+			}
 			// The secret may hold something else. A latch or a back-off goes on all the same.
 			e.woken = e.woken || e.state.SecretStale && !e.state.Patient
 			return
 		}
-		e.state.Spec = spec
+		e.state.setSpec(spec)
 		e.state.Generation++
-		e.state.Makes = 0 // another spec may be one that stays
-		e.wake(ctx, "SpecChanged", fmt.Sprintf("generation %d", e.state.Generation))
+		e.state.resetBackoff()
+		e.wake(ctx, v1.ReasonSpecChanged, fmt.Sprintf("generation %d", e.state.Generation))
 	}), nil
+}
+
+// countLabelEdit starts a new generation, so that If-Match covers labels. Labels need no
+// round, so a status that was up to date remains so.
+func (s *State) countLabelEdit() {
+	if s.beforeV9 {
+		return
+	}
+	if s.Status.ObservedGeneration == s.Generation {
+		s.Status.ObservedGeneration++
+	}
+	s.Generation++
 }
 
 // validateDelete accepts a repetition. What is left at a backend has a reason.
@@ -190,39 +206,12 @@ func (e *entity) handleDelete(ctx workflow.Context, in DeleteInput) (Receipt, er
 	return e.once(ctx, func() { e.requestDelete(ctx, in) }), nil
 }
 
-func (e *entity) validateReplace(in ReplaceInput) error {
-	if e.state.Status.ProviderID == "" {
-		return refuse(ErrConflict, Refusal{"status.providerID", "", "is empty: there is no instance to replace"})
-	}
-	if !in.Of.isOf(e.uid, e.state.Status) {
-		return refuse(ErrConflict, Refusal{
-			"status.instanceCreatedAt", e.state.Status.InstanceCreatedAt.UTC().Format(time.RFC3339Nano),
-			"is of another instance than the one to be replaced",
-		})
-	}
-	if err := e.refuseUnmakeable(ErrConflict, e.state.Spec, true); err != nil {
-		return err
-	}
-	return e.refuseDeleting()
-}
-
-// handleReplace begins a new row of makes for a person, who knows why. A sweep that
-// replaces again and again is slowed down.
-func (e *entity) handleReplace(ctx workflow.Context, in ReplaceInput) (Receipt, error) {
-	return e.once(ctx, func() {
-		e.state.Replace = "ReplaceRequested"
-		if in.Of == (Subject{}) {
-			e.state.Makes = 0
-		}
-		e.wake(ctx, e.state.Replace, in.Reason)
-	}), nil
-}
-
 func (e *entity) validateRetry(Why) error { return nil }
 
 func (e *entity) handleRetry(ctx workflow.Context, why Why) (Receipt, error) {
 	return e.once(ctx, func() {
-		e.state.SecretStale, e.state.Makes = true, 0
+		e.state.SecretStale = true
+		e.state.resetBackoff()
 		e.wake(ctx, "RetryRequested", why.Reason)
 	}), nil
 }
@@ -232,6 +221,7 @@ func (e *entity) handleRetry(ctx workflow.Context, why Why) (Receipt, error) {
 func (e *entity) once(ctx workflow.Context, effect func()) Receipt {
 	if e.state.once(workflow.GetCurrentUpdateInfo(ctx).ID) {
 		effect()
+		e.state.setReplacementConditions(workflow.Now(ctx))
 	}
 	return Receipt{Proxy: e.proxy(), BornOf: e.state.BornOf}
 }

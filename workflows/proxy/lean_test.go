@@ -30,7 +30,7 @@ func TestWhatIsTheSameForAllProxiesIsKeptOnce(t *testing.T) {
 		found = map[string]*commonpb.Payload{
 			"ProxyPhase": attribute("Keyword", `"Running"`), "ProxyHealthy": attribute("Bool", "true"),
 			"ProxyProvider": attribute("Keyword", `"here"`), "ProxyReason": attribute("Text", `"Running"`),
-			"TemporalChangeVersion": attribute("KeywordList", `["round-8"]`),
+			"TemporalChangeVersion": attribute("KeywordList", `["round-9"]`),
 		}
 		return memo, found
 	}

@@ -16,12 +16,25 @@ type observation struct {
 	CreateFailed *failure
 	Failure      *failure
 
+	// Mark is the spec mark of Instance, if it has one.
+	Mark *activities.SpecMark
+	// HasProbeTarget reports whether the provider has a default probe target.
+	HasProbeTarget bool
+	// StillListed and Unconfirmed qualify Gone: the provider's listing contradicts it, or
+	// could not confirm it.
+	StillListed, Unconfirmed bool
+
 	// Secret says why the digest of the spec's secretRef is not known.
 	Secret *failure
 	At     time.Time
 	// DeleteDue says that no Delete was accepted recently, CreateDue that another
 	// instance may be made now.
 	DeleteDue, CreateDue bool
+}
+
+// empty reports whether the provider was not called.
+func (o observation) empty() bool {
+	return o.Instance == nil && !o.Gone && o.CreateFailed == nil && o.Failure == nil
 }
 
 // failure is a provider's error inside the workflow.
@@ -44,6 +57,8 @@ func (s State) settle(o observation, uid string) observation {
 		o.Instance = nil
 	case o.Instance != nil && o.Instance.UID != uid, o.CreateFailed != nil && s.Removing:
 		o.Instance, o.CreateFailed, o.Gone = nil, nil, true
+	case s.isOtherInstance(o.Instance):
+		o.DeleteDue = true // an earlier Delete was not for this one
 	}
 	return o
 }
@@ -56,12 +71,17 @@ func (s State) learn(o observation) State {
 	switch {
 	case o.Failure != nil:
 		s.Known.Failure = o.Failure.Class
+	case o.StillListed:
+		s.Misses = 0
 	case o.Gone:
 		s = s.missed(o.At)
 	case o.CreateFailed != nil:
 		s.Misses = 0
 		s.Known = activities.Known{CreateFailed: true}
 	case o.Instance != nil:
+		if !s.beforeV9 {
+			s.verify(o)
+		}
 		s.Status.ProviderID, s.Creating, s.Misses, s.Seen = o.Instance.ID, false, 0, true
 		if o.Instance.State != providers.StateRunning {
 			s = s.rested(o.At)
@@ -73,6 +93,28 @@ func (s State) learn(o observation) State {
 		s.Removing = s.Removing || o.Instance.Deleting // by whoever: there is no way back
 	}
 	return s
+}
+
+// verify corrects the state from the instance itself. Create is idempotent by name and a
+// workflow can be reset, so the instance may not be the one that the state describes.
+func (s *State) verify(o observation) {
+	if s.isOtherInstance(o.Instance) {
+		s.forget()
+		s.RanAt, s.Ran, s.EverHealthy = time.Time{}, false, false
+	}
+	s.MaybeDeleted = false
+	if o.Mark != nil {
+		s.MadeFrom = o.Mark.SpecHash
+		s.setInstanceSpec(o.Mark.InstanceSpec)
+	}
+	if o.Instance.State == providers.StateRunning {
+		s.gateOnProbe(o)
+	}
+}
+
+// isOtherInstance reports whether inst was found by UID in place of the recorded one.
+func (s State) isOtherInstance(inst *providers.Instance) bool {
+	return !s.beforeV9 && inst != nil && s.Status.ProviderID != "" && inst.ID != s.Status.ProviderID
 }
 
 // missed counts a NotFound, if the last one that counts is long enough ago.
@@ -95,10 +137,17 @@ func (s State) rested(at time.Time) State {
 	return s
 }
 
-// believes reports whether a NotFound may be acted on: it was asked for by a Delete,
-// or it is not the first in a row and the backend had time to show what it made.
-func (s State) believes(at time.Time) bool {
-	return s.Removing || s.Misses >= missesToBelieve && !s.settling(at)
+// believes reports whether a NotFound may be acted on. One is enough after a Delete if
+// the listing agrees. Otherwise it must repeat, after the backend has had time to show a
+// new instance.
+func (s State) believes(o observation) bool {
+	if o.StillListed {
+		return false
+	}
+	if s.Removing {
+		return s.beforeV9 || !o.Unconfirmed || s.Misses >= missesToBelieve
+	}
+	return s.Misses >= missesToBelieve && !s.settling(o.At)
 }
 
 // settling reports whether a Create that may have worked was so recent that the
@@ -112,6 +161,9 @@ func (s State) settling(at time.Time) bool {
 func (s State) createDue(at time.Time) bool {
 	if s.Makes < 2 || s.Creating || s.Lacking != "" {
 		return true
+	}
+	if s.crashLooping() {
+		return at.Sub(s.Began) >= crashLoopInterval
 	}
 	return at.Sub(s.Began) >= doubled(firstRemake, longestRemake, s.Makes-1)
 }

@@ -31,7 +31,7 @@ func (s *State) arrive(now time.Time, was, then v1.Phase) (took time.Duration, a
 		took, arrived = now.Sub(s.Wanted), !s.Wanted.IsZero()
 		s.Wanted = time.Time{}
 	case v1.PhasePending, v1.PhaseProvisioning, v1.PhaseReplacing:
-		if s.Wanted.IsZero() && (was == v1.PhaseRunning || was == v1.PhaseBlocked) {
+		if s.Wanted.IsZero() && (was == v1.PhaseRunning || was == v1.PhaseBlocked || was == v1.PhaseReplacing) {
 			s.Wanted = now
 		}
 	case v1.PhaseBlocked, v1.PhaseDeleting:

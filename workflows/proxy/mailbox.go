@@ -6,21 +6,6 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// HealthReport is signalled when the verdict about a proxy changes.
-type HealthReport struct {
-	Healthy  bool   `json:"healthy"`
-	Reason   string `json:"reason"` // a verdict
-	Message  string `json:"message,omitempty"`
-	EgressIP string `json:"egressIP,omitempty"` // as the target saw it
-	// IP and Of are the address and the instance that were probed, where the sender says
-	// so: a verdict about the instance before is none about this one.
-	IP string  `json:"ip,omitempty"`
-	Of Subject `json:"of,omitzero"`
-	// Undecided says that nothing speaks for or against the proxy. It only gives a reason
-	// why nothing is known.
-	Undecided bool `json:"undecided,omitempty"`
-}
-
 // Hint is signalled by whoever noticed something; the entity looks for itself.
 // Renew asks for a new run, which brings new code in; a latch goes along.
 // ProviderChanged says that the configuration of the proxy's provider is another one:
@@ -92,52 +77,6 @@ func take[T any](ch workflow.ReceiveChannel, do func(T)) (taken int64) {
 func (e *entity) onDelete(in DeleteInput) {
 	in.SkipCleanup = e.validateDelete(in) == nil && in.SkipCleanup
 	e.requestDelete(e.mail.ctx, in)
-}
-
-// onHealth takes a verdict over; it changes nothing at the backend. One about an
-// instance that is no longer there is dropped.
-func (e *entity) onHealth(r HealthReport) {
-	s := &e.state.Status
-	if s.ProviderID == "" || e.version >= versionDeadlines && !r.about(e.uid, *s) {
-		return
-	}
-	r.Undecided = r.Undecided && e.version >= versionDeadlines
-	r.Reason, r.Message, r.EgressIP = brief(r.Reason, wordKept), brief(r.Message, textKept), brief(r.EgressIP, wordKept)
-	c := r.condition()
-	was, _ := s.Condition(v1.ConditionHealthy)
-	at := workflow.Now(e.mail.ctx)
-	if was.Status == c.Status { // another reason does not begin it anew
-		at = was.LastTransitionTime
-	}
-	s.SetCondition(at, c)
-	e.dirty, e.state.Undecided = true, r.Undecided
-	if healthy := r.Healthy; !r.Undecided {
-		s.Healthy = &healthy // and not the whole report with it
-	}
-	e.state.EverHealthy = e.state.EverHealthy || r.Healthy
-	if r.EgressIP != "" {
-		s.EgressIP = r.EgressIP
-	}
-	if was.Status != c.Status || was.Reason != r.Reason && r.Undecided {
-		e.note(e.mail.ctx, r.Reason, "", r.Message)
-	}
-}
-
-func (r HealthReport) condition() v1.Condition {
-	c := v1.Condition{Type: v1.ConditionHealthy, Status: v1.ConditionFalse, Reason: r.Reason, Message: r.Message}
-	switch {
-	case r.Healthy:
-		c.Status = v1.ConditionTrue
-	case r.Undecided:
-		c.Status = v1.ConditionUnknown
-	}
-	return c
-}
-
-// about reports whether a verdict is one about what is there now, and says anything new.
-func (r HealthReport) about(uid string, is v1.ProxyStatus) bool {
-	here := (r.IP == "" || r.IP == is.IP) && r.Of.isOf(uid, is)
-	return here && (!r.Undecided || is.Healthy == nil)
 }
 
 // onOpenProxy takes over what a stranger meets; it changes nothing at the backend, and

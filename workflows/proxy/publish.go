@@ -51,7 +51,11 @@ func (e *entity) publish(ctx workflow.Context) {
 			workflow.GetLogger(ctx).Error("publishing the memo", "error", err)
 		}
 	}
-	updates := e.updates(ctx, searchable(p, e.state.reason()))
+	found := searchable(p, e.state.reason())
+	if e.state.beforeV9 { // whether an upsert happens depends on this value, so replay needs the old rule
+		found.Healthy = found.Healthy && p.Status.Phase == v1.PhaseRunning
+	}
+	updates := e.updates(ctx, found)
 	if len(updates) == 0 {
 		return
 	}
@@ -83,7 +87,7 @@ func details(p v1.Proxy) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "**%s** on `%s`", p.Status.Phase, p.Spec.Provider)
 	if p.Status.IP != "" {
-		fmt.Fprintf(&b, " at `%s` port %d", p.Status.IP, p.Spec.Port)
+		fmt.Fprintf(&b, " at `%s` port %d", p.Status.IP, p.InstanceSpec().Port)
 	}
 	if !p.Status.Since.IsZero() {
 		fmt.Fprintf(&b, ", since %s", p.Status.Since.UTC().Format(time.RFC3339))

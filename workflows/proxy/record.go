@@ -34,6 +34,7 @@ func (e *entity) record(ctx workflow.Context, p plan, o observation) {
 	s.address(p)
 	passed := e.passDeadline(now)
 	s.conclude(now, p, f)
+	s.setReplacementConditions(now)
 	if was.Phase != p.Then || reasoned != s.reason() || f == nil && p.isNews(was.Phase) {
 		e.note(ctx, p.Why, classOf(f), s.sentence(p, f))
 	}
@@ -79,7 +80,8 @@ func (s *State) count(f *failure, p plan) {
 // it runs.
 func (s *State) address(p plan) {
 	s.Status.IP = ""
-	if s.Known.State == providers.StateRunning && (p.Then == v1.PhaseRunning || p.Then == v1.PhaseBlocked) {
+	deleted := !s.beforeV9 && (s.Removing || s.MaybeDeleted)
+	if s.Known.State == providers.StateRunning && !deleted && (p.Then == v1.PhaseRunning || p.Then == v1.PhaseBlocked) {
 		s.Status.IP = s.Known.IP
 	}
 	if s.Known.EgressIP != "" || s.Status.IP == "" {
@@ -99,6 +101,9 @@ func (s *State) conclude(now time.Time, p plan, f *failure) {
 
 // concludeHealth leaves the last verdict as it is, and says that a deadline has passed.
 func (s *State) concludeHealth(now time.Time) {
+	if !s.beforeV9 && s.Spec.HealthCheck.Disabled {
+		s.clearVerdict()
+	}
 	c, judged := s.Status.Condition(v1.ConditionHealthy)
 	if !judged || s.Status.Healthy == nil && !s.Undecided {
 		c = v1.Condition{
@@ -163,7 +168,7 @@ func (s *State) sentence(p plan, f *failure) string {
 		return "the backend was asked for an instance; watching until it runs with an address"
 	case p.Do == actionDelete:
 		return "the backend was asked to remove the instance" + s.because() + "; watching until it is gone"
-	case p.Next.pace == paceRemake:
+	case p.Next.pace == paceRemake, p.Why == v1.ReasonNeverHealthy:
 		return fmt.Sprintf("%d instances in a row did not stay%s; another one is made at %s",
 			s.Makes, s.because(), s.Status.NextAttemptAt.UTC().Format(time.RFC3339))
 	case p.Next.kind == kindAfter:
@@ -210,7 +215,7 @@ func (s *State) next(p plan) string {
 		return "looking again until it answers"
 	case kindAfter:
 		return "next attempt at " + at
-	case kindDone, kindPrepare:
+	case kindDone, kindPrepare, kindFirstProbe:
 	}
 	return "the workflow closes"
 }

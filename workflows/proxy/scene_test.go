@@ -1,12 +1,16 @@
 package proxy
 
 import (
+	"log/slog"
 	"math"
+	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/log"
 	sdktest "go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/workflow"
 
@@ -39,13 +43,27 @@ type scene struct {
 func newScene(t *testing.T, opts ...fake.Option) *scene {
 	t.Helper()
 	t.Parallel()
-	times := &toldTimes{}
+	return buildScene(t, opts...)
+}
+
+func buildScene(t *testing.T, opts ...fake.Option) *scene {
+	t.Helper()
 	sc := &scene{
-		workflowenv.New(func(s *sdktest.WorkflowTestSuite) { s.SetMetricsHandler(times) }), t,
-		fake.WithFaults(fake.New("fake", opts...)), DefaultTiming(), spec, t.TempDir(), true, times,
+		t: t, backend: fake.WithFaults(fake.New("fake", opts...)), timing: DefaultTiming(), spec: spec,
+		secrets: t.TempDir(), configured: true, times: &toldTimes{},
 	}
 	sc.timing.Outlast = 0 // real time, even where the rest is skipped
 	sc.timing.Looks = math.MaxInt32
+	sc.newRun()
+	return sc
+}
+
+// newRun replaces the test environment, which can execute only one run.
+func (sc *scene) newRun() {
+	sc.TestWorkflowEnvironment = workflowenv.New(func(s *sdktest.WorkflowTestSuite) {
+		s.SetMetricsHandler(sc.times)
+		s.SetLogger(log.NewStructuredLogger(slog.New(slog.DiscardHandler)))
+	})
 	sc.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: WorkflowID("default", "a"), TaskQueue: TaskQueue})
 	sc.RegisterWorkflowWithOptions(func(ctx workflow.Context, in *Input) (Result, error) {
 		return (&Workflow{Timing: sc.timing}).Run(ctx, in)
@@ -56,7 +74,20 @@ func newScene(t *testing.T, opts ...fake.Option) *scene {
 		},
 		Installation: fake.DefaultInstallation, SecretsDir: sc.secrets,
 	})
-	return sc
+}
+
+func (sc *scene) writeSecret(name, content string) *v1.SecretRef {
+	sc.t.Helper()
+	require.NoError(sc.t, os.MkdirAll(filepath.Join(sc.secrets, name), 0o700))
+	require.NoError(sc.t, os.WriteFile(filepath.Join(sc.secrets, name, "k"), []byte(content), 0o600))
+	return &v1.SecretRef{Name: name, Key: "k"}
+}
+
+// applySpec sends the scene's spec to the workflow.
+func (sc *scene) applySpec() { sc.tell(UpdateApply, sc.Now().String(), ApplyInput{Spec: sc.spec}) }
+
+func (sc *scene) proxy() v1.Proxy {
+	return v1.Proxy{Metadata: v1.Metadata{UID: testUID}, Spec: sc.spec, Status: sc.status()}
 }
 
 // at does something a while after the start.

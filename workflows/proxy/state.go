@@ -50,6 +50,8 @@ type State struct {
 	// Lacking is what the last Create did not find, and a Prepare fetches; that Create
 	// made nothing, and the next one is the same attempt.
 	Lacking string `json:"lacking,omitempty"`
+	// MaybeDeleted is set after a Delete of unknown outcome, until the instance is seen again.
+	MaybeDeleted bool `json:"maybeDeleted,omitempty"`
 
 	Deleting bool `json:"deleting,omitempty"`
 	// SkipCleanup says why the workflow closes without waiting for the backend.
@@ -74,6 +76,10 @@ type State struct {
 	Messages   int64      `json:"messages,omitempty"`  // signals taken since the start
 	Published  string     `json:"published,omitempty"` // digest of what the memo shows
 	Searchable attributes `json:"searchable"`
+
+	// beforeV9 is set in runs pinned to a version before versionVerified. It is part of
+	// the state so that decisions stay pure, and is not serialised.
+	beforeV9 bool
 }
 
 // pending is a timer that crosses continue-as-new. Serialised.
@@ -155,7 +161,7 @@ func (s State) phase() v1.Phase {
 	switch {
 	case s.Deleting:
 		return v1.PhaseDeleting
-	case s.Removing:
+	case s.Removing, s.MaybeDeleted:
 		return v1.PhaseReplacing
 	case s.Status.ProviderID == "":
 		return v1.PhasePending
@@ -174,6 +180,9 @@ func (s *State) beginCreate(now time.Time) {
 		s.Makes++
 		s.Began, s.Overdue = now, ""
 	}
+	if !s.current() {
+		s.Status.FailedInstances = 0 // a new secret may fix them
+	}
 	s.forget()
 	s.Seen, s.AnswerAt, s.RanAt, s.Ran, s.EverHealthy = false, time.Time{}, time.Time{}, false, false
 	s.Creating, s.MadeFrom, s.Replace = true, specHash(s.Spec, s.userData()), ""
@@ -184,7 +193,8 @@ func (s *State) forget() {
 	s.Status.ProviderID, s.Known = "", activities.Known{}
 	s.Status.InstanceCreatedAt, s.Status.Healthy, s.Undecided = time.Time{}, nil, false
 	s.Creating, s.Removing, s.Misses, s.AskedAt = false, false, 0, time.Time{}
-	s.MissedAt, s.Lacking = time.Time{}, ""
+	s.MissedAt, s.Lacking, s.MaybeDeleted = time.Time{}, "", false
+	s.Status.InstanceSpec, s.Status.AwaitingProbe = nil, false
 	s.Status.DropCondition(v1.ConditionOpenProxy) // another instance may have other rules
 }
 

@@ -31,6 +31,9 @@ const (
 	// longestRemake. The second is made at once: one loss is no pattern.
 	firstRemake   = 30 * time.Second
 	longestRemake = 5 * time.Minute
+	// After crashLoopAfter short-lived instances, one is created per crashLoopInterval.
+	crashLoopAfter    = 10
+	crashLoopInterval = time.Hour
 
 	defaultProvisioning = 30 * time.Minute
 	defaultFirstHealthy = 15 * time.Minute

@@ -15,7 +15,10 @@ const (
 	versionPrepare   = 6 // 2026-11-30: a create that is not prepared is followed by a Prepare
 	versionChanged   = 7 // 2026-11-30: each run says when it published last
 	versionLetGo     = 8 // 2026-11-30: a delete does not cancel the watch of a running instance
-	versionNewest    = versionLetGo
+	// 2026-12-25: spec marks and NotFound are verified, new instances wait for a probe,
+	// replacements wait for their secret and back off, and labels count as a generation.
+	versionVerified = 9
+	versionNewest   = versionVerified
 )
 
 // pinVersion is called once, at the start of a run, never in a loop.

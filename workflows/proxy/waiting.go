@@ -56,7 +56,7 @@ func (w *waiting) inside(ctx workflow.Context) workflow.Context {
 
 // waited reports whether there is nothing more to wait for.
 func (e *entity) waited(ctx workflow.Context) bool {
-	return e.woken || e.waiting.future.IsReady() || e.outgrown(ctx)
+	return e.woken || e.waiting.future.IsReady() || e.firstProbeDone(e.waiting.plan) || e.outgrown(ctx)
 }
 
 // waits reports whether there is something to wait for, and sets the clocks of that.
@@ -99,6 +99,9 @@ func (e *entity) endWait(ctx workflow.Context) {
 		e.state.Wait = nil
 	}
 	e.seen = e.saw(ctx)
+	if w.plan.kind == kindFirstProbe && w.future.IsReady() {
+		e.takeFirstProbe(ctx, w.future)
+	}
 	if w.leave != nil && !e.state.Deleting {
 		w.leave()
 	}

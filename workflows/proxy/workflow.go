@@ -65,7 +65,7 @@ func (w *Workflow) begin(ctx workflow.Context, in *Input) (*entity, error) {
 	if err != nil {
 		return nil, temporal.NewNonRetryableApplicationError(err.Error(), ErrInvalidInput, nil)
 	}
-	e.version = version
+	e.version, e.state.beforeV9 = version, version < versionVerified
 	return e, e.register(ctx)
 }
 
@@ -78,6 +78,9 @@ func newEntity(ctx workflow.Context, t *Timing, in *Input) (*entity, error) {
 	namespace, name, err := NamesOf(info.WorkflowExecution.ID)
 	if err == nil {
 		err = in.validate()
+	}
+	if err == nil && in.State == nil {
+		err = in.Spec.ValidateIn(namespace)
 	}
 	if err != nil {
 		return nil, err
@@ -113,10 +116,16 @@ func newEntity(ctx workflow.Context, t *Timing, in *Input) (*entity, error) {
 // be waited for the run is over, and err is how it ends.
 func (e *entity) proceed(ctx workflow.Context) (over bool, err error) {
 	if e.waiting != nil {
+		ended := e.waiting.plan
 		e.endWait(ctx)
 		if e.outgrown(ctx) {
 			e.drain(ctx)
 			return true, workflow.NewContinueAsNewError(ctx, WorkflowType, e.carry())
+		}
+		if e.firstProbeDone(ended) && !e.woken { // no need to call the provider again
+			e.publish(ctx)
+			e.wait(ctx, watch(paceSteady))
+			return false, nil
 		}
 	}
 	next, resumed := e.resume()
@@ -148,7 +157,7 @@ func (e *entity) round(ctx workflow.Context) plan {
 	e.state = e.state.learn(o)
 	// A run of before measures from the create also once its instance has run.
 	e.state.Ran = e.state.Ran && e.version >= versionDeadlines
-	p, generation := decide(e.state, o), e.state.Generation
+	p, spec, generation := decide(e.state, o), e.state.Spec, e.state.Generation
 	e.looked = p.Do == actionNone
 	if f := e.execute(ctx, p); f != nil {
 		o = observation{Failure: f, At: workflow.Now(ctx)}
@@ -156,6 +165,9 @@ func (e *entity) round(ctx workflow.Context) plan {
 	}
 	if p.Do == actionCreate && e.state.Lacking != "" {
 		p.Next = prepare()
+	}
+	if !e.state.beforeV9 && spec == e.state.Spec {
+		generation = e.state.Generation // only the labels changed during the call, if anything
 	}
 	e.state.Status.ObservedGeneration = generation
 	e.record(ctx, p, o)

@@ -1,0 +1,50 @@
+package activities
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/egressfleet/egressfleet/providers"
+)
+
+// confirmTimeout bounds the listing that confirms a NotFound.
+const confirmTimeout = 8 * time.Second
+
+// confirmGone checks a NotFound from Get against the provider's listing. The listing
+// exposes a false NotFound, and an instance of the same UID that the workflow does not
+// know about, for example after a workflow reset.
+func (a *Instances) confirmGone(ctx context.Context, ref InstanceRef) (Answer, error) {
+	owned := func(i providers.Instance) bool { return i.UID == ref.UID }
+	all, shared, err := a.sharedInventory(ctx, ref.Provider)
+	if shared && slices.ContainsFunc(all.Instances, owned) {
+		// That listing may have started before the instance was gone. The next one cannot.
+		all, _, err = a.sharedInventory(ctx, ref.Provider)
+	}
+	i := slices.IndexFunc(all.Instances, owned)
+	if err != nil || i < 0 {
+		return Answer{Gone: true, Unlisted: err == nil && len(all.Omitted) == 0}, nil
+	}
+	if id := all.Instances[i].ID; id != ref.ID {
+		other, err := a.GetInstance(ctx, InstanceRef{Provider: ref.Provider, ID: id})
+		if !other.Gone && other.CreateFailed == nil {
+			return other, err
+		}
+		if other.CreateFailed != nil { // it will never run, and orphan collection removes it
+			return Answer{Gone: true}, nil
+		}
+	}
+	return Answer{Gone: true, StillListed: true}, nil
+}
+
+// sharedInventory lists a provider. Concurrent callers share one listing, so that
+// deleting a fleet does not list it once per proxy.
+func (a *Instances) sharedInventory(ctx context.Context, provider string) (providers.Inventory, bool, error) {
+	v, err, shared := a.listings.Do(provider, func() (any, error) {
+		ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+		defer cancel()
+		return call(ctx, a, provider, inventory)
+	})
+	all, _ := v.(providers.Inventory)
+	return all, shared, err
+}

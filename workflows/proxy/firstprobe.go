@@ -1,0 +1,57 @@
+package proxy
+
+import (
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/egressfleet/egressfleet/activities"
+)
+
+var prober *activities.Health // nil: only its method names are used
+
+// gateOnProbe keeps a new instance out of discovery until it passes a probe, because a
+// VM runs long before cloud-init has installed the proxy. After deadlines.firstHealthy
+// the latest verdict stands, so that an outage of the probe target cannot withhold
+// instances forever.
+func (s *State) gateOnProbe(o observation) {
+	check := s.Spec.HealthCheck
+	if !s.Ran {
+		s.Status.AwaitingProbe = !check.Disabled && !s.EverHealthy && (o.HasProbeTarget || check.Target != "")
+		return
+	}
+	probed := s.Status.Healthy != nil || s.Undecided
+	if probed && !s.RanAt.IsZero() && o.At.Sub(s.RanAt) >= s.Spec.Deadlines.FirstHealthy.Or(defaultFirstHealthy) {
+		s.Status.AwaitingProbe = false
+	}
+}
+
+// startFirstProbe probes for at most one busy lease, after which the next round checks
+// that the instance still exists.
+func (e *entity) startFirstProbe(ctx workflow.Context) workflow.Future {
+	timeout := e.timing.Busy.Lease
+	if deadline := e.reportWithin(workflow.Now(ctx)); deadline > 0 {
+		timeout = min(timeout, deadline)
+	}
+	ctx = activities.WithWatch(ctx, activities.Call{
+		Limits: e.timing.watchLimits(e.timing.Busy), Summary: "probe the new instance", Attempts: e.timing.Looks,
+	})
+	p := e.proxy()
+	p.Status.Conditions, p.Metadata.Labels = nil, nil // keep the history small
+	return workflow.ExecuteActivity(ctx, prober.AwaitFirstProbe, activities.FirstProbeInput{Proxy: p, Timeout: timeout})
+}
+
+// takeFirstProbe applies the verdict of a finished first probe. If the activity failed,
+// the next round starts another.
+func (e *entity) takeFirstProbe(ctx workflow.Context, f workflow.Future) {
+	var r activities.HealthReport
+	if f.Get(ctx, &r) == nil {
+		e.onHealth(HealthReport{
+			Healthy: r.Healthy, Undecided: r.Undecided, Reason: r.Reason, Message: r.Message, EgressIP: r.EgressIP,
+			Initial: true,
+		})
+	}
+}
+
+// firstProbeDone reports whether w waited for a first probe that is no longer needed.
+func (e *entity) firstProbeDone(w wait) bool {
+	return w.kind == kindFirstProbe && !e.state.Status.AwaitingProbe
+}

@@ -1,0 +1,99 @@
+package proxy
+
+import (
+	"go.temporal.io/sdk/workflow"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+)
+
+// HealthReport is signalled when the verdict about a proxy changes.
+type HealthReport struct {
+	Healthy  bool   `json:"healthy"`
+	Reason   string `json:"reason"` // a verdict
+	Message  string `json:"message,omitempty"`
+	EgressIP string `json:"egressIP,omitempty"` // as the target saw it
+	// IP and Of are the address and the instance that were probed, where the sender says
+	// so: a verdict about the instance before is none about this one.
+	IP string  `json:"ip,omitempty"`
+	Of Subject `json:"of,omitzero"`
+	// Undecided says that nothing speaks for or against the proxy. It only gives a reason
+	// why nothing is known.
+	Undecided bool `json:"undecided,omitempty"`
+	// Initial marks a probe that started before the instance's first pass. Its failure is
+	// obsolete once that pass has arrived.
+	Initial bool `json:"initial,omitempty"`
+}
+
+// onHealth applies a verdict unless it is obsolete. It changes nothing at the backend.
+func (e *entity) onHealth(r HealthReport) {
+	s := &e.state
+	if e.isObsolete(r) {
+		return
+	}
+	// Without a target no probe could ever lift an unhealthy verdict.
+	if !s.beforeV9 && r.Reason == v1.ReasonNoTarget && (s.Status.Healthy == nil || !*s.Status.Healthy) {
+		s.clearVerdict()
+	}
+	if e.version >= versionDeadlines && r.Undecided && s.Status.Healthy != nil {
+		return
+	}
+	if r.Healthy {
+		s.Status.AwaitingProbe, s.Status.FailedInstances = false, 0
+	}
+	e.recordVerdict(r)
+	s.setReplacementConditions(workflow.Now(e.mail.ctx))
+}
+
+// isObsolete reports whether a verdict is about another instance, or has been overtaken.
+func (e *entity) isObsolete(r HealthReport) bool {
+	s := &e.state
+	if s.Status.ProviderID == "" || e.version >= versionDeadlines && !r.about(e.uid, s.Status) {
+		return true
+	}
+	return !s.beforeV9 && (s.Spec.HealthCheck.Disabled || r.Initial && !r.Healthy && s.EverHealthy)
+}
+
+// clearVerdict returns the instance to unprobed when nothing will probe it again.
+func (s *State) clearVerdict() {
+	s.Status.Healthy, s.Status.AwaitingProbe, s.Undecided = nil, false, false
+}
+
+func (e *entity) recordVerdict(r HealthReport) {
+	s := &e.state.Status
+	r.Undecided = r.Undecided && e.version >= versionDeadlines
+	r.Reason, r.Message, r.EgressIP = brief(r.Reason, wordKept), brief(r.Message, textKept), brief(r.EgressIP, wordKept)
+	c := r.condition()
+	was, _ := s.Condition(v1.ConditionHealthy)
+	at := workflow.Now(e.mail.ctx)
+	if was.Status == c.Status { // another reason does not begin it anew
+		at = was.LastTransitionTime
+	}
+	s.SetCondition(at, c)
+	e.dirty, e.state.Undecided = true, r.Undecided
+	if healthy := r.Healthy; !r.Undecided {
+		s.Healthy = &healthy // and not the whole report with it
+	}
+	e.state.EverHealthy = e.state.EverHealthy || r.Healthy
+	if r.EgressIP != "" {
+		s.EgressIP = r.EgressIP
+	}
+	if was.Status != c.Status || was.Reason != r.Reason && r.Undecided {
+		e.note(e.mail.ctx, r.Reason, "", r.Message)
+	}
+}
+
+func (r HealthReport) condition() v1.Condition {
+	c := v1.Condition{Type: v1.ConditionHealthy, Status: v1.ConditionFalse, Reason: r.Reason, Message: r.Message}
+	switch {
+	case r.Healthy:
+		c.Status = v1.ConditionTrue
+	case r.Undecided:
+		c.Status = v1.ConditionUnknown
+	}
+	return c
+}
+
+// about reports whether the verdict concerns the current instance.
+func (r HealthReport) about(uid string, is v1.ProxyStatus) bool {
+	return (r.IP == "" || r.IP == is.IP) && r.Of.isOf(uid, is)
+}
