@@ -59,6 +59,8 @@ type InstanceRef struct {
 	ID       string `json:"id"`
 	// UID, if set, makes GetInstance check a NotFound against the provider's listing.
 	UID string `json:"uid,omitempty"`
+	// Deleting extends that check to Permanent errors, which also end a deletion.
+	Deleting bool `json:"deleting,omitempty"`
 }
 
 // OwnRef names the instance of one UID on one provider, its ID being unknown.
@@ -125,6 +127,11 @@ func (a *Instances) GetInstance(ctx context.Context, ref InstanceRef) (Answer, e
 	})
 	if out.Gone && ref.UID != "" {
 		return a.confirmGone(ctx, ref)
+	}
+	if err != nil && ref.Deleting && ErrorClass(err) == providers.ErrPermanent {
+		if listing, _ := a.confirmGone(ctx, ref); listing.StillListed {
+			return listing, nil
+		}
 	}
 	return out, err
 }

@@ -87,6 +87,8 @@ type lab struct {
 	// installation marks the instances.
 	installation string
 	hands        []any // more activities
+
+	hasProbeTarget bool
 }
 
 // quick is the production timing with every wait short, except the steady watch: it
@@ -188,6 +190,7 @@ func (l *lab) instances() *activities.Instances {
 			return &sighted{l.backend, &l.blind}, func() {}, l.knows(name)
 		},
 		Installation: l.installation, SecretsDir: l.secrets, Getenv: l.getenv,
+		HasProbeTarget: func(string) bool { return l.hasProbeTarget },
 	}
 }
 

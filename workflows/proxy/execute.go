@@ -182,7 +182,7 @@ func (e *entity) calling(ctx workflow.Context, summary string, priority int) wor
 func (e *entity) ref() activities.InstanceRef {
 	ref := activities.InstanceRef{Provider: e.state.Spec.Provider, ID: e.state.Status.ProviderID}
 	if !e.state.beforeV9 {
-		ref.UID = e.uid
+		ref.UID, ref.Deleting = e.uid, e.state.Deleting
 	}
 	return ref
 }

@@ -76,6 +76,7 @@ func TestDelete_SurvivesFalseNotFound(t *testing.T) {
 	for name, hooks := range map[string]struct{ get, list fake.Hook }{
 		"once":                    {fake.Once(providers.ErrNotFound), nil},
 		"once, without a listing": {fake.Once(providers.ErrNotFound), fake.Failing(providers.ErrTransient)},
+		"Permanent instead":       {fake.Failing(providers.ErrPermanent), nil},
 		"always":                  {fake.Failing(providers.ErrNotFound), nil},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -43,6 +43,9 @@ func TestProxy_Model(t *testing.T) {
 		// Most faults need a create in trouble, so start with a fault in place.
 		drawFault(rt, providers.OpCreate).do(m)
 		m.run(in, append(rapid.SliceOfN(rapid.Custom(drawStep), 1, 12).Draw(rt, "steps"), finalSteps()...))
+		if m.listFailed { // with Get refused too, the contract lets an accepted Delete end the workflow
+			m.backend.FinishDeletes()
+		}
 		assert.Empty(rt, m.backend.Instances(), "instances left after the workflow closed")
 		assert.False(rt, m.doubled.Load(), "two instances existed at once")
 	})
@@ -51,10 +54,11 @@ func TestProxy_Model(t *testing.T) {
 // model is what the user wants, and the world around the workflow's current run.
 type model struct {
 	*scene
-	rt       *rapid.T
-	contents map[string]string // by secret name
-	updates  int
-	deleted  bool
+	rt         *rapid.T
+	contents   map[string]string // by secret name
+	updates    int
+	deleted    bool
+	listFailed bool
 	// mayBeGone is set once an instance can vanish without the workflow's knowledge.
 	mayBeGone bool
 	doubled   atomic.Bool
@@ -104,7 +108,10 @@ func drawStep(rt *rapid.T) step {
 	spec, secret, content := drawSpec(rt), oneOf(rt, "a", "b"), oneOf(rt, "#one", "#two", "")
 	text, _ := json.Marshal(spec)
 	s := oneOf(rt,
-		step{name: "apply " + string(text), do: func(m *model) { m.spec = spec; m.send(UpdateApply, ApplyInput{Spec: spec}) }},
+		step{name: "apply " + string(text), do: func(m *model) {
+			m.spec = spec
+			m.send(UpdateApply, ApplyInput{Spec: spec})
+		}},
 		drawFault(rt, oneOf(rt, providers.OpGet, providers.OpCreate, providers.OpDelete, providers.OpList)),
 		step{name: "heal", do: (*model).heal},
 		step{name: fmt.Sprintf("write %q to secret %s", content, secret), do: func(m *model) {
@@ -188,11 +195,13 @@ func (m *model) loseInstance() {
 func (m *model) fail(op string, hook fake.Hook) {
 	// A refused retry hides that an earlier attempt of the same Delete succeeded.
 	m.mayBeGone = m.mayBeGone || op == providers.OpDelete
+	m.listFailed = m.listFailed || op == providers.OpList
 	m.backend.Before(op, hook)
 }
 
 // after runs hook once the backend has acted, and counts the instances first.
 func (m *model) after(op string, hook fake.Hook) {
+	m.listFailed = m.listFailed || op == providers.OpList
 	m.backend.After(op, func(ctx context.Context) error {
 		if len(m.backend.Instances()) > 1 {
 			m.doubled.Store(true)

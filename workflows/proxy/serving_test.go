@@ -187,12 +187,13 @@ func (sc *scene) probeWith(first activities.HealthReport) *atomic.Pointer[activi
 	var verdict atomic.Pointer[activities.HealthReport]
 	verdict.Store(&first)
 	sc.spec.HealthCheck.Target = "target.example:443"
-	sc.RegisterActivityWithOptions(func(ctx context.Context, _ activities.FirstProbeInput) (activities.HealthReport, error) {
+	probe := func(ctx context.Context, _ activities.FirstProbeInput) (activities.HealthReport, error) {
 		if r := verdict.Load(); r.Healthy || activity.GetInfo(ctx).Attempt > 6 {
 			return *r, nil
 		}
 		return activities.HealthReport{}, os.ErrDeadlineExceeded
-	}, activity.RegisterOptions{Name: "AwaitFirstProbe"})
+	}
+	sc.RegisterActivityWithOptions(probe, activity.RegisterOptions{Name: "AwaitFirstProbe"})
 	return &verdict
 }
 
