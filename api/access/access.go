@@ -36,11 +36,14 @@ type Grant struct {
 	allowance  *rate.Limiter // nil: none
 	over       chan struct{} // nil: it never is
 	removed    bool          // set before over is closed
+
+	sharedSecrets    []string // NAME/KEY
+	allSharedSecrets bool
 }
 
 // Everything is the grant where no tokens are required.
 func Everything() *Grant {
-	return &Grant{Name: "anybody", scope: ScopeAdmin, selector: labels.Everything()}
+	return &Grant{Name: "anybody", scope: ScopeAdmin, selector: labels.Everything(), allSharedSecrets: true}
 }
 
 // May reports whether the grant holds a scope.
@@ -105,7 +108,8 @@ func (g *Grant) end(removed bool) {
 // same reports whether both let in for the same, by the same name.
 func (g *Grant) same(other *Grant) bool {
 	return g.Name == other.Name && g.scope == other.scope && slices.Equal(g.namespaces, other.namespaces) &&
-		g.Labels() == other.Labels() && g.allowance.Limit() == other.allowance.Limit()
+		g.Labels() == other.Labels() && g.allowance.Limit() == other.allowance.Limit() &&
+		g.allSharedSecrets == other.allSharedSecrets && slices.Equal(g.sharedSecrets, other.sharedSecrets)
 }
 
 type key struct{}

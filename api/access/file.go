@@ -43,6 +43,7 @@ func Open(path string, log *slog.Logger, now func() time.Time) (*File, error) {
 		return nil, fmt.Errorf("api.tokensFile: %s: %w", path, err)
 	}
 	f.text = text
+	f.warnSharedSecrets()
 	return f, nil
 }
 
@@ -91,4 +92,5 @@ func (f *File) look() {
 	f.book.become(next)
 	f.book, f.fault = next, ""
 	f.log.Info("the tokens were read anew", slog.String("file", f.path), slog.Int("tokens", len(next)))
+	f.warnSharedSecrets()
 }

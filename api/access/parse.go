@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -17,6 +18,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	"golang.org/x/time/rate"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/selection"
 )
 
 // entry is one token in the file.
@@ -26,6 +28,8 @@ type entry struct {
 	Scopes     []Scope  `yaml:"scopes"`
 	Namespaces []string `yaml:"namespaces"`
 	Labels     string   `yaml:"labels"` // a selector
+	// SharedSecrets lists the NAME/KEY pairs that its specs may refer to; nil allows all.
+	SharedSecrets []string `yaml:"sharedSecrets"`
 	// PerSecond is how many requests a second it may make for long; twice as many at once.
 	PerSecond *float64 `yaml:"requestsPerSecond"`
 }
@@ -91,6 +95,10 @@ func parse(text []byte) (book, error) {
 }
 
 func read(text []byte) (book, error) {
+	doc, err := parseDocument(text)
+	if err != nil {
+		return nil, err
+	}
 	var file struct {
 		Tokens []entry `yaml:"tokens"`
 	}
@@ -103,11 +111,19 @@ func read(text []byte) (book, error) {
 	case decoder.Decode(new(any)) != io.EOF: //nolint:errorlint // anything else is one document too many
 		return nil, errors.New("holds more than one YAML document")
 	}
-	if len(file.Tokens) == 0 {
+	all, err := parseEntries(file.Tokens)
+	if err != nil {
+		return nil, doc.withLine(err)
+	}
+	return all, nil
+}
+
+func parseEntries(entries []entry) (book, error) {
+	if len(entries) == 0 {
 		return nil, errors.New("tokens: is empty: nobody could ask for anything")
 	}
 	var all book
-	for i, e := range file.Tokens {
+	for i, e := range entries {
 		at := "tokens[" + strconv.Itoa(i) + "]"
 		p, err := e.page()
 		if err != nil {
@@ -140,10 +156,8 @@ func (e entry) page() (page, error) {
 	if err != nil {
 		return page{}, err
 	}
-	for i, namespace := range e.Namespaces {
-		if !dnsLabel.MatchString(namespace) {
-			return page{}, fmt.Errorf("namespaces[%d]: %q is not a DNS label", i, namespace)
-		}
+	if err := cmp.Or(checkNamespaces(e.Namespaces), checkSharedSecrets(e.SharedSecrets)); err != nil {
+		return page{}, err
 	}
 	selector, err := selectorOf(e.Labels)
 	if err != nil {
@@ -153,13 +167,23 @@ func (e entry) page() (page, error) {
 	if e.PerSecond != nil {
 		perSecond = *e.PerSecond
 	}
-	if perSecond <= 0 || perSecond > 1e6 {
+	if math.IsNaN(perSecond) || perSecond <= 0 || perSecond > 1e6 {
 		return page{}, fmt.Errorf("requestsPerSecond: %v is not above 0 and at most 1000000", perSecond)
 	}
 	return page{sum, &Grant{
 		Name: e.Name, scope: scope, namespaces: e.Namespaces, selector: selector,
+		sharedSecrets: e.SharedSecrets, allSharedSecrets: e.SharedSecrets == nil,
 		allowance: rate.NewLimiter(rate.Limit(perSecond), max(1, int(atOnce*perSecond))), over: make(chan struct{}),
 	}}, nil
+}
+
+func checkNamespaces(namespaces []string) error {
+	for i, namespace := range namespaces {
+		if !dnsLabel.MatchString(namespace) {
+			return fmt.Errorf("namespaces[%d]: %q is not a DNS label", i, namespace)
+		}
+	}
+	return nil
 }
 
 func selectorOf(text string) (labels.Selector, error) {
@@ -169,6 +193,13 @@ func selectorOf(text string) (labels.Selector, error) {
 	}
 	if err != nil {
 		return nil, fmt.Errorf("labels: %q is not a label selector: %w", text, err)
+	}
+	requirements, _ := selector.Requirements()
+	for _, r := range requirements {
+		excludes := r.Operator() == selection.NotEquals || r.Operator() == selection.NotIn
+		if excludes && strings.Join(r.ValuesUnsorted(), "") == "" {
+			return nil, fmt.Errorf("labels: %q excludes only an empty %s; name the value to exclude", text, r.Key())
+		}
 	}
 	return selector, nil
 }

@@ -96,7 +96,7 @@ func wantedProxy(namespace, name string, body v1.Proxy) (v1.Proxy, error) {
 	if err := wanted.Metadata.Validate(); err != nil {
 		return v1.Proxy{}, err
 	}
-	return wanted, wanted.Spec.Validate()
+	return wanted, wanted.Spec.ValidateIn(namespace)
 }
 
 // redacted returns p as answers show it: without the content of its cloud-init.

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -31,6 +32,12 @@ func (h handlers) mayTouch(ctx context.Context, namespace, name string) error {
 // mayApply returns nil where the token is for the Proxy as it is, and as it would be.
 func (h handlers) mayApply(ctx context.Context, wanted v1.Proxy) error {
 	grant := access.Of(ctx)
+	if err := cmp.Or(
+		mayUseSecret(grant, "spec.cloudInit.secretRef", wanted.Spec.CloudInit.SecretRef),
+		mayUseSecret(grant, "spec.healthCheck.proxyAuthRef", wanted.Spec.HealthCheck.ProxyAuthRef),
+	); err != nil {
+		return err
+	}
 	if !grant.Labelled() {
 		return nil
 	}
@@ -48,5 +55,16 @@ func (h handlers) mayApply(ctx context.Context, wanted v1.Proxy) error {
 		}
 	default:
 		return err
+	}
+}
+
+// mayUseSecret checks a shared reference. ValidateIn confines the others to the proxy's namespace.
+func mayUseSecret(grant *access.Grant, field string, ref *v1.SecretRef) error {
+	if ref == nil || ref.Namespace != "" || grant.MayUseSharedSecret(ref.Name, ref.Key) {
+		return nil
+	}
+	return &problem{
+		forbidden, field, ref.Name + "/" + ref.Key,
+		"is not in the sharedSecrets of the token " + grant.Name + "; add it, or use a secret of the proxy's namespace",
 	}
 }

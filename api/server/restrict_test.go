@@ -1,0 +1,52 @@
+package server_test
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/api/access"
+)
+
+func TestApply_RestrictsSecrets(t *testing.T) {
+	t.Parallel()
+	const none, some = "sharedSecrets: []", "sharedSecrets: [squid/users]"
+	for _, c := range []struct {
+		token, namespace, name, key string
+		want                        int
+	}{
+		{"namespaces: [shop]", "", "squid", "users", http.StatusCreated},
+		{some, "", "squid", "users", http.StatusCreated},
+		{some, "", "squid", "admin", http.StatusForbidden},
+		{some, "", "other", "users", http.StatusForbidden},
+		{none, "", "squid", "users", http.StatusForbidden},
+		{none, "shop", "squid", "users", http.StatusCreated},
+		{some, "bank", "squid", "users", http.StatusUnprocessableEntity},
+	} {
+		path := filepath.Join(t.TempDir(), "tokens.yaml")
+		sum := sha256.Sum256([]byte(secretOf("me")))
+		text := fmt.Appendf(nil, "tokens: [{name: me, sha256: %x, scopes: [admin], %s}]", sum, c.token)
+		require.NoError(t, os.WriteFile(path, text, 0o600))
+		keys, err := access.Open(path, nil, nil)
+		require.NoError(t, err)
+		for _, field := range []string{"cloudInit.secretRef", "healthCheck.proxyAuthRef"} {
+			outer, inner, _ := strings.Cut(field, ".")
+			ref := strings.TrimSuffix(fmt.Sprintf(`"name":%q,"key":%q,"namespace":%q`, c.name, c.key, c.namespace),
+				`,"namespace":""`)
+			body := fmt.Sprintf(`{"spec":{"provider":"gcp","port":3128,%q:{%q:{%s}}}}`, outer, inner, ref)
+			s := newStageWith(keys)
+			response := s.ask(t, "PUT", "/v1/namespaces/shop/proxies/a", body, as("me")...)
+			require.Equal(t, c.want, response.Code, "%+v: %s", c, response.Body)
+			if c.want != http.StatusCreated {
+				require.Contains(t, response.Body.String(), "spec."+field)
+				require.Empty(t, s.fleet.ids)
+			}
+		}
+	}
+}
