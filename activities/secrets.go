@@ -20,8 +20,25 @@ const maxSecret = 1 << 20
 // SecretVariable returns the variable that may hold the content of a secret:
 // EGRESSFLEET_SECRET_INIT_USER_DATA for the key user-data of the secret init. It holds
 // text alone; a variable has no zero bytes, and on Linux at most 128 KiB.
+//
+// A secret of the namespace shop has the suffix _in_SHOP. The rest is upper case, so neither
+// a shared reference nor one of another namespace has the same variable.
 func SecretVariable(ref v1.SecretRef) string {
-	return config.EnvSecretPrefix + strings.ToUpper(strings.NewReplacer("-", "_", ".", "_").Replace(ref.Name+"_"+ref.Key))
+	underscores := strings.NewReplacer("-", "_", ".", "_")
+	variable := strings.ToUpper(ref.Name + "_" + ref.Key)
+	if ref.Namespace != "" {
+		variable += "_in_" + strings.ToUpper(ref.Namespace)
+	}
+	return config.EnvSecretPrefix + underscores.Replace(variable)
+}
+
+// secretDir returns a secret's directory below secretsDir. No secret's name contains @,
+// so a shared reference cannot reach a namespace's directory.
+func secretDir(ref v1.SecretRef) string {
+	if ref.Namespace == "" {
+		return ref.Name
+	}
+	return "@" + ref.Namespace + "/" + ref.Name
 }
 
 // readSecret returns the bytes of a secret: from the directory or from the environment,
@@ -33,7 +50,7 @@ func (a *Instances) readSecret(provider string, ref v1.SecretRef) ([]byte, error
 	case err == nil && text != "":
 		return nil, wrapSecret(providers.ErrPermanent, provider, ref,
 			fmt.Errorf("it is in secretsDir and in the variable %s: keep one of them", variable))
-	case errors.Is(err, errTooLarge):
+	case errors.Is(err, errTooLarge), errors.Is(err, errInvalidRef):
 		return nil, wrapSecret(providers.ErrPermanent, provider, ref, err)
 	case err == nil:
 		return content, nil
@@ -57,14 +74,18 @@ func (a *Instances) readSecret(provider string, ref v1.SecretRef) ([]byte, error
 var (
 	errNoDirectory = errors.New("this worker has no secretsDir configured")
 	errTooLarge    = errors.New("it is too large")
+	errInvalidRef  = errors.New("invalid reference")
 )
 
 func (a *Instances) secretFile(ref v1.SecretRef) ([]byte, error) {
+	if err := ref.Validate(); err != nil {
+		return nil, fmt.Errorf("%w: %w", errInvalidRef, err)
+	}
 	if a.SecretsDir == "" {
 		return nil, errNoDirectory
 	}
 	// Name and key are checked not to leave the folder; OpenInRoot holds it for links, too.
-	file, err := os.OpenInRoot(a.SecretsDir, filepath.Join(ref.Name, ref.Key))
+	file, err := os.OpenInRoot(a.SecretsDir, filepath.Join(secretDir(ref), ref.Key))
 	if err != nil {
 		return nil, err
 	}
@@ -98,7 +119,7 @@ func (a *Instances) claim(variable string, ref v1.SecretRef) v1.SecretRef {
 
 func wrapSecret(class providers.Class, provider string, ref v1.SecretRef, err error) error {
 	return providers.Wrap(class, providers.OpCreate, provider, "",
-		fmt.Errorf("spec.cloudInit.secretRef %q, key %q: %w", ref.Name, ref.Key, err))
+		fmt.Errorf("spec.cloudInit.secretRef %q, key %q: %w", secretDir(ref), ref.Key, err))
 }
 
 // bare leaves out the path of the worker's file system.

@@ -146,3 +146,32 @@ func TestNoInstanceIsMadeFromAStandIn(t *testing.T) {
 	require.ErrorContains(t, err, "apply the spec again")
 	require.Empty(t, b.backend.Requests())
 }
+
+func TestSecret_NamespacesAreIsolated(t *testing.T) {
+	t.Parallel()
+	own := v1.SecretRef{Namespace: "shop-eu", Name: "init", Key: "data"}
+	for source, store := range map[string]func(*bench){
+		"file": func(b *bench) { b.mount(v1.SecretRef{Name: "@shop-eu/init", Key: "data"}, []byte("own")) },
+		"variable": func(b *bench) {
+			b.environ(map[string]string{"EGRESSFLEET_SECRET_INIT_DATA_in_SHOP_EU": "own"})
+		},
+	} {
+		b := newBench(t)
+		store(b)
+		b.mount(v1.SecretRef{Name: "shared", Key: "data"}, []byte("shared"))
+		for _, other := range []v1.SecretRef{
+			{Name: "init", Key: "data"},
+			{Name: "init", Key: "data_in_SHOP_EU"},
+			{Name: "@shop-eu", Key: "init/data"},
+			{Namespace: "shop", Name: "init", Key: "data"},
+			{Namespace: "eu", Name: "init", Key: "data_in_shop"},
+			{Namespace: "shop_eu", Name: "init", Key: "data"},
+			{Namespace: "shop", Name: "../@shop-eu/init", Key: "data"},
+			{Namespace: "shop-eu", Name: "shared", Key: "data"},
+		} {
+			_, err := b.digest(other)
+			require.Error(t, err, "%s: %+v", source, other)
+		}
+		require.Equal(t, "own", string(b.delivered(own)), source)
+	}
+}

@@ -184,6 +184,9 @@ func (c CloudInit) validate() error {
 	return c.SecretRef.validate("spec.cloudInit.secretRef")
 }
 
+// Validate returns nil or a *FieldError.
+func (r *SecretRef) Validate() error { return r.validate("secretRef") }
+
 func (r *SecretRef) validate(field string) error {
 	if r == nil {
 		return nil
@@ -193,6 +196,9 @@ func (r *SecretRef) validate(field string) error {
 	}
 	if !secretPart.MatchString(r.Key) {
 		return &FieldError{field + ".key", show(r.Key), "is not the key of a secret"}
+	}
+	if r.Namespace != "" {
+		return name(field+".namespace", r.Namespace)
 	}
 	return nil
 }

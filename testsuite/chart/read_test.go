@@ -220,3 +220,12 @@ func sorted(lists map[string][]string) map[string][]string {
 	}
 	return lists
 }
+
+func TestChart_MountsNamespaceSecrets(t *testing.T) {
+	t.Parallel()
+	objects := render(t, "everything")
+	d := typed[appsv1.Deployment](t, objects, "Deployment")[0]
+	c := configuration(t, files(t, typed[corev1.ConfigMap](t, objects, "ConfigMap")), d)
+	require.Contains(t, d.Spec.Template.Spec.Containers[0].VolumeMounts,
+		corev1.VolumeMount{Name: "namespace-secret-0", MountPath: c.SecretsDir + "/@shop/probe", ReadOnly: true})
+}

@@ -72,8 +72,11 @@ providers: []
 #   rbac: {create: true, nodes: false}
 #   kubernetes: {namespace: egress, clusterRanges: [10.244.0.0/16]}
 
-# Secrets that cloudInit.secretRef names: the worker finds KEY of NAME.
+# Shared secrets, for cloudInit.secretRef and healthCheck.proxyAuthRef: docs/secrets.md.
 cloudInitSecrets: [] # names
+# Secrets that only the proxies of one egressfleet namespace may use.
+namespaceSecrets: []
+# - {namespace: shop, name: probe, secret: shop-probe} # secret: a Secret in the release's namespace
 
 # docs/runbooks/encryption.md
 codec:

@@ -8,6 +8,7 @@ worker:
     requests: {cpu: "1", memory: 256Mi}
     limits: {cpu: "2", memory: 512Mi}
 api: {tokensFile: {secret: egressfleet-api-tokens}}
+namespaceSecrets: [{namespace: shop, name: probe, secret: shop-probe}]
 env:
   - {name: OTEL_EXPORTER_OTLP_ENDPOINT, value: "http://otel-collector.monitoring:4317"}
 serviceAccount: {name: fleet, annotations: {example.com/role: fleet}}

@@ -50,7 +50,7 @@ parts:
 {{/* worker.yaml. Roles differ between Deployments, and are a variable of each. */}}
 {{- define "egressfleet.config" -}}
 installation: {{ required "installation: a DNS label, one per Temporal namespace, is required" .Values.installation | quote }}
-{{- if .Values.cloudInitSecrets }}
+{{- if or .Values.cloudInitSecrets .Values.namespaceSecrets }}
 secretsDir: /etc/egressfleet/secrets
 {{- end }}
 api:

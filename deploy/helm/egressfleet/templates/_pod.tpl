@@ -55,6 +55,9 @@ secrets:
 {{- range $i, $name := .cloudInitSecrets }}
   - {volume: cloud-init-{{ $i }}, secret: {{ $name }}, path: secrets/{{ $name }}, optional: true}
 {{- end }}
+{{- range $i, $s := .namespaceSecrets }}
+  - {volume: namespace-secret-{{ $i }}, secret: {{ $s.secret }}, path: "secrets/@{{ $s.namespace }}/{{ $s.name }}", optional: true}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end -}}
