@@ -1,110 +1,112 @@
 package feedback
 
 import (
+	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/fairshare"
 )
 
-// bansKept bounds what a process remembers; the workflow remembers less.
+// bansKept bounds the bans of a process; the workflow stores fewer.
 const bansKept = 20_000
 
-// bans are which sites turn which egress IPs away, and until when.
-type bans struct {
-	mu    sync.RWMutex
-	until map[string]map[string]int64 // seconds since 1970, by domain and egress IP
-	count int
+type banKey struct{ domain, ip string }
+
+type ban struct {
+	until int64 // Unix seconds
+	// namespaces reported the ban to this process. "" stands for the workflow.
+	namespaces []string
 }
 
-func newBans() *bans { return &bans{until: map[string]map[string]int64{}} }
+// bans records which sites refuse which egress IPs, and until when.
+type bans struct {
+	mu  sync.RWMutex
+	all map[banKey]ban
+	// stored is the workflow's latest list. It is already bounded and shared fairly, so
+	// none of its bans is evicted here.
+	stored map[string]map[string]int64
+}
 
-// add remembers a ban; of two, the one that ends later.
-func (b *bans) add(domain, ip string, until int64) {
+func newBans() *bans { return &bans{all: map[banKey]ban{}} }
+
+// add records a ban, or extends it.
+func (b *bans) add(namespace, domain, ip string, until int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.put(domain, ip, until)
+	b.put(namespace, banKey{domain, ip}, until)
 	b.shrink()
 }
 
-// merge adds what the fleet remembers, and forgets what is over.
-func (b *bans) merge(more map[string]map[string]int64, now time.Time) {
+// merge adds the workflow's bans, which are nil if unchanged, and removes expired ones.
+func (b *bans) merge(stored map[string]map[string]int64, now time.Time) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for domain, ips := range more {
+	if stored != nil {
+		b.stored = stored
+	}
+	for domain, ips := range stored {
 		for ip, until := range ips {
-			b.put(domain, ip, until)
+			b.put("", banKey{domain, ip}, until)
 		}
 	}
-	b.drop(func(until int64) bool { return until <= now.Unix() })
+	maps.DeleteFunc(b.all, func(_ banKey, v ban) bool { return v.until <= now.Unix() })
 	b.shrink()
 }
 
-func (b *bans) put(domain, ip string, until int64) {
-	ips := b.until[domain]
-	if ips == nil {
-		ips = map[string]int64{}
-		b.until[domain] = ips
+func (b *bans) put(namespace string, k banKey, until int64) {
+	v := b.all[k]
+	v.until = max(v.until, until)
+	if !slices.Contains(v.namespaces, namespace) {
+		v.namespaces = append(v.namespaces, namespace)
 	}
-	if _, known := ips[ip]; !known {
-		b.count++
-	}
-	ips[ip] = max(ips[ip], until)
+	b.all[k] = v
 }
 
-// shrink forgets those that end first, a tenth at a time.
+// shrink frees at least a tenth of a full table. The namespace with the most bans loses
+// those that expire first.
 func (b *bans) shrink() {
-	if b.count <= bansKept {
+	if len(b.all) <= bansKept {
 		return
 	}
-	var ends []int64
-	for _, ips := range b.until {
-		for _, until := range ips {
-			ends = append(ends, until)
-		}
+	type entry struct {
+		banKey
+		namespace string
+		until     int64
 	}
-	slices.Sort(ends)
-	limit := ends[b.count-bansKept*9/10]
-	b.drop(func(until int64) bool { return until < limit })
-	if b.count > bansKept { // all of them end at one time
-		b.drop(func(int64) bool { return b.count > bansKept*9/10 })
+	var entries []entry
+	for k, v := range b.all {
+		if b.stored[k.domain][k.ip] != 0 {
+			continue
+		}
+		for _, namespace := range v.namespaces {
+			entries = append(entries, entry{k, namespace, v.until})
+		}
+		delete(b.all, k)
 	}
-}
-
-func (b *bans) drop(gone func(until int64) bool) {
-	for domain, ips := range b.until {
-		for ip, until := range ips {
-			if gone(until) {
-				delete(ips, ip)
-				b.count--
-			}
-		}
-		if len(ips) == 0 {
-			delete(b.until, domain)
-		}
+	slices.SortFunc(entries, func(x, y entry) int { return cmp.Compare(y.until, x.until) })
+	keep, _ := fairshare.Split(entries, bansKept*9/10-len(b.all), func(e entry) (string, int) { return e.namespace, 1 })
+	for _, e := range keep {
+		b.put(e.namespace, e.banKey, e.until)
 	}
 }
 
-// has reports whether one of the names bans an egress IP now.
-func (b *bans) has(names []string, ip string, now time.Time) bool {
+// has reports whether one of the domains bans an egress IP now.
+func (b *bans) has(domains []string, ip string, now time.Time) bool {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	for _, name := range names {
-		if b.until[name][ip] > now.Unix() {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(domains, func(domain string) bool { return b.all[banKey{domain, ip}].until > now.Unix() })
 }
 
-// now is how many are not over.
+// now counts the bans that have not expired.
 func (b *bans) now(now time.Time) (n int) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	for _, ips := range b.until {
-		for _, until := range ips {
-			if until > now.Unix() {
-				n++
-			}
+	for _, v := range b.all {
+		if v.until > now.Unix() {
+			n++
 		}
 	}
 	return n

@@ -10,7 +10,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
 )
 
@@ -37,8 +36,6 @@ const (
 	loadSoon  = time.Second
 	// within bounds a call to the fleet.
 	within = 4 * time.Second
-	// queued bounds the reports that wait, while Temporal is away.
-	queuedMost = 5000
 )
 
 // DefaultPolicy is what reports lead to where nothing else is configured.
@@ -64,6 +61,7 @@ type Box struct {
 	clock   Clock
 	metrics *Metrics
 	bans    *bans
+	queue   *queue
 
 	revision atomic.Int64
 	known    atomic.Bool // the bans were loaded once
@@ -72,17 +70,6 @@ type Box struct {
 	loaded   time.Time // when the last load began; of Run alone
 	sent     time.Time // when the last batch went; of Run alone
 	stuck    bool      // the last batch did not
-
-	mu     sync.Mutex
-	queue  []fleet.FeedbackReport
-	queued map[key]bool
-}
-
-// key tells apart what counts as another report until it is sent.
-type key struct {
-	namespace, name, uid, ip, domain string
-	kind                             v1.ReportKind
-	madeAt                           int64
 }
 
 // New returns a box that asks nobody anything before Run.
@@ -92,7 +79,7 @@ func New(f Fleet, o Options) *Box {
 	}
 	b := &Box{
 		fleet: f, policy: o.Policy, log: o.Logger, clock: o.Clock, metrics: o.Metrics, bans: newBans(),
-		queued: map[key]bool{},
+		queue: newQueue(),
 	}
 	o.Metrics.follow(b)
 	return b
@@ -105,24 +92,12 @@ func (b *Box) Take(r fleet.FeedbackReport) (until time.Time) {
 	b.metrics.took(r.Kind)
 	if r.Kind.Bans() {
 		until = r.At.Add(b.policy.BanFor).UTC().Truncate(time.Second)
-		b.bans.add(r.Domain, r.EgressIP, until.Unix())
+		b.bans.add(r.Namespace, r.Domain, r.EgressIP, until.Unix())
 	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	k := keyOf(r)
-	switch {
-	case b.queued[k]:
-	case len(b.queue) >= queuedMost:
+	if b.queue.add(r) {
 		b.metrics.lost()
-	default:
-		b.queued[k] = true
-		b.queue = append(b.queue, r)
 	}
 	return until
-}
-
-func keyOf(r fleet.FeedbackReport) key {
-	return key{r.Namespace, r.Name, r.UID, r.EgressIP, r.Domain, r.Kind, r.MadeAt.UnixNano()}
 }
 
 // For returns which egress IPs a site bans, at the time of each call. The domain is as
@@ -197,9 +172,7 @@ func (b *Box) Load(ctx context.Context) {
 func (b *Box) send(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	b.mu.Lock()
-	batch := b.queue[:min(len(b.queue), fleet.MaxFeedback)]
-	b.mu.Unlock()
+	batch := b.queue.peek()
 	err := b.fleet.SendFeedback(ctx, fleet.FeedbackBatch{Policy: b.policy, Reports: batch})
 	if err != nil {
 		if !b.stuck { // one line for each outage
@@ -210,12 +183,7 @@ func (b *Box) send(ctx context.Context) bool {
 		return false
 	}
 	b.stuck = false
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for _, r := range batch {
-		delete(b.queued, keyOf(r))
-	}
-	b.queue = append([]fleet.FeedbackReport(nil), b.queue[len(batch):]...)
+	b.queue.remove(batch)
 	return true
 }
 
@@ -226,8 +194,4 @@ func (b *Box) empty(ctx context.Context) {
 	}
 }
 
-func (b *Box) waiting() int {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return len(b.queue)
-}
+func (b *Box) waiting() int { return b.queue.size() }

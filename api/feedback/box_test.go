@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/api/feedback"
@@ -276,4 +277,31 @@ func gauge(d *desk, name string) (float64, error) {
 		}
 	}
 	return 0, errors.Join(err, errors.New("no "+name))
+}
+
+func TestBox_FloodKeepsOtherNamespaces(t *testing.T) {
+	t.Parallel()
+	const ip = "203.0.113.7"
+	d := newDesk()
+	d.bans.Bans = map[string]map[string]int64{"loaded.example": {ip: birth.Unix() + 1}}
+	d.Load(t.Context())
+	busy := func(domain string, after time.Duration) {
+		r := of(domain, ip, v1.ReportBanned)
+		r.Namespace, r.At = "busy", birth.Add(after)
+		d.Take(r)
+	}
+	busy("loaded.example", 0)
+	busy("early.example", 0)
+	d.Take(of("early.example", ip, v1.ReportBanned))
+	for i := range 21_000 {
+		busy(fmt.Sprintf("site-%d.example", i), time.Minute)
+	}
+	late := of("late.example", ip, v1.ReportBanned)
+	d.Take(late)
+	for _, domain := range []string{"loaded.example", "early.example", "late.example"} {
+		assert.True(t, d.For(domain)(ip), domain)
+	}
+	d.works(t, false)()
+	assert.Contains(t, d.batches[0].Reports[:4], late, "a full queue neither drops nor delays it")
+	assert.Len(t, d.batches, 5000/fleet.MaxFeedback)
 }

@@ -20,7 +20,8 @@ const (
 	changeRun     = "run"
 	versionFirst  = 1 // 2026-11-30
 	versionTidied = 2 // 2026-11-30: what is over is dropped once for all the batches of a task
-	versionNewest = versionTidied
+	versionFair   = 3 // 2026-12-25: namespaces get equal shares of cases and charges
+	versionNewest = versionFair
 )
 
 const (
@@ -58,6 +59,7 @@ func Run(ctx workflow.Context, in Input) error {
 	if in.State != nil {
 		e.state = *in.State
 	}
+	e.state.pooledCases = version < versionFair
 	if err := workflow.SetQueryHandler(ctx, QueryBans, e.bans); err != nil {
 		return err
 	}
@@ -128,7 +130,7 @@ func outgrown(ctx workflow.Context) bool {
 func (e *entity) look(ctx workflow.Context) {
 	now := workflow.Now(ctx)
 	e.state.NextLook = now.Add(lookEvery)
-	charges := e.state.charges(now)
+	charges := e.state.fairCharges(now)
 	if len(charges) == 0 {
 		return
 	}

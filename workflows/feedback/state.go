@@ -1,11 +1,9 @@
 package feedback
 
 import (
-	"cmp"
 	"hash/fnv"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"go.temporal.io/sdk/workflow"
@@ -16,15 +14,16 @@ import (
 // What bounds the state, which crosses from run to run as one payload: all of it stays
 // below 200 KiB as JSON.
 const (
-	bansBytes  = 96 << 10
+	bansBytes  = 112 << 10
 	casesBytes = 64 << 10
 	actsKept   = 200
 
-	banCost  = 16  // of an entry beside its IP
-	siteCost = 8   // of a domain beside its name
-	caseCost = 200 // of a case beside its names
-	seenCost = 28  // of one domain in a case
-	seenKept = 32  // domains of one kind in a case: more than any threshold
+	banCost      = 16  // of an entry beside its IP
+	siteCost     = 8   // of a domain beside its name
+	reporterCost = 11  // of a ban ID in Reporters
+	caseCost     = 200 // of a case beside its names
+	seenCost     = 28  // of one domain in a case
+	seenKept     = 32  // domains of one kind in a case: more than any threshold
 )
 
 // budgetSpan is what a budget is for.
@@ -40,6 +39,13 @@ type State struct {
 	Dropped  int64                       `json:"dropped,omitempty"`
 	Looks    int64                       `json:"looks,omitempty"`
 	NextLook time.Time                   `json:"nextLook,omitzero"`
+	// Reporters holds the IDs of the bans that each namespace reported. An egress IP does
+	// not identify a namespace: several may be behind one NAT gateway.
+	Reporters map[string][]string `json:"reporters,omitempty"`
+
+	// pooledCases makes all namespaces compete for cases, as runs before versionFair did.
+	// Bans need no such switch, because no command depends on them.
+	pooledCases bool
 }
 
 // Case is what speaks against one instance. Domains are kept as their hash: only how
@@ -88,6 +94,7 @@ func (s *State) hear(now time.Time, r Report) {
 	}
 	if r.Kind.Bans() && r.EgressIP != "" && r.Domain != "" {
 		s.ban(r.Domain, r.EgressIP, at.Add(s.Policy.BanFor).Unix())
+		s.addReporter(r.Namespace, r.Domain, r.EgressIP)
 	}
 	if s.Cases == nil {
 		s.Cases = map[string]Case{}
@@ -181,61 +188,6 @@ func since(seen map[string]int64, from int64) int {
 		}
 	}
 	return len(seen)
-}
-
-// dated is something with the time that says what is dropped first.
-type dated struct {
-	a, b string
-	at   int64
-	cost int
-}
-
-func older(x, y dated) int {
-	return cmp.Or(cmp.Compare(x.at, y.at), strings.Compare(x.a, y.a), strings.Compare(x.b, y.b))
-}
-
-// over returns what has to go for the rest to fit, the oldest first.
-func over(all []dated, limit int) []dated {
-	size := 0
-	for _, d := range all {
-		size += d.cost
-	}
-	slices.SortFunc(all, older)
-	for i, d := range all {
-		if size <= limit {
-			return all[:i]
-		}
-		size -= d.cost
-	}
-	return all
-}
-
-// shrink keeps the state within its bounds: the bans that end first go first, and the
-// cases that nobody has spoken of for the longest time.
-func (s *State) shrink() {
-	var bans, cases []dated
-	for _, domain := range workflow.DeterministicKeys(s.Bans) {
-		for _, ip := range workflow.DeterministicKeys(s.Bans[domain]) {
-			// A domain with one IP pays for its name; with more, they share it.
-			share := (len(domain)+siteCost)/len(s.Bans[domain]) + 1
-			bans = append(bans, dated{domain, ip, s.Bans[domain][ip], len(ip) + share + banCost})
-		}
-	}
-	for _, d := range over(bans, bansBytes) {
-		s.unban(d.a, d.b)
-		s.Dropped++
-	}
-	for _, name := range workflow.DeterministicKeys(s.Cases) {
-		c := s.Cases[name]
-		cost := caseCost + 2*len(name) + len(c.Provider) + seenCost*(len(c.Bans)+len(c.Slow))
-		cases = append(cases, dated{name, "", c.last(), cost})
-	}
-	for _, d := range over(cases, casesBytes) {
-		delete(s.Cases, d.a)
-	}
-	if more := len(s.Acts) - actsKept; more > 0 {
-		s.Acts = s.Acts[more:]
-	}
 }
 
 // last is when a case was last spoken of.

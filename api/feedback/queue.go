@@ -1,0 +1,91 @@
+package feedback
+
+import (
+	"slices"
+	"sync"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fairshare"
+	"github.com/egressfleet/egressfleet/starter/fleet"
+)
+
+// maxQueued bounds the reports that wait while Temporal is unavailable.
+const maxQueued = 5000
+
+// queue holds distinct unsent reports, and shares its capacity among namespaces.
+type queue struct {
+	mu      sync.Mutex
+	reports []fleet.FeedbackReport // oldest first
+	queued  map[key]bool
+	counts  map[string]int // by namespace
+}
+
+// key identifies duplicate reports.
+type key struct {
+	namespace, name, uid, ip, domain string
+	kind                             v1.ReportKind
+	madeAt                           int64
+}
+
+func keyOf(r fleet.FeedbackReport) key {
+	return key{r.Namespace, r.Name, r.UID, r.EgressIP, r.Domain, r.Kind, r.MadeAt.UnixNano()}
+}
+
+func newQueue() *queue { return &queue{queued: map[key]bool{}, counts: map[string]int{}} }
+
+// add queues r. A full queue drops the newest report of the namespace that has the most.
+func (q *queue) add(r fleet.FeedbackReport) (dropped bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.queued[keyOf(r)] {
+		return false
+	}
+	q.queued[keyOf(r)] = true
+	q.counts[r.Namespace]++
+	q.reports = append(q.reports, r)
+	if len(q.reports) <= maxQueued {
+		return false
+	}
+	most := 0
+	for _, n := range q.counts {
+		most = max(most, n)
+	}
+	i := len(q.reports) - 1
+	for q.counts[q.reports[i].Namespace] < most {
+		i--
+	}
+	q.counts[q.reports[i].Namespace]--
+	delete(q.queued, keyOf(q.reports[i]))
+	q.reports = slices.Delete(q.reports, i, i+1)
+	return true
+}
+
+// peek returns a copy of the next batch, in which namespaces take turns.
+func (q *queue) peek() []fleet.FeedbackReport {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	batch, _ := fairshare.Split(q.reports, fleet.MaxFeedback, func(r fleet.FeedbackReport) (string, int) {
+		return r.Namespace, 1
+	})
+	return batch
+}
+
+// remove takes a sent batch out of the queue. Some of it may have been dropped since peek.
+func (q *queue) remove(batch []fleet.FeedbackReport) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, r := range batch {
+		delete(q.queued, keyOf(r))
+	}
+	q.reports = slices.DeleteFunc(q.reports, func(r fleet.FeedbackReport) bool { return !q.queued[keyOf(r)] })
+	clear(q.counts)
+	for _, r := range q.reports {
+		q.counts[r.Namespace]++
+	}
+}
+
+func (q *queue) size() int {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.reports)
+}
