@@ -45,16 +45,7 @@ func (a *app) devCommand() *cobra.Command {
 		"providers file of the worker, in the place of the provider local")
 	cmd.Flags().StringVar(&on.proxies, "proxies", "", "file with the Proxies to apply, in the place of the samples")
 	cmd.Flags().StringVar(&beside, "beside", "", "program beside this one to run as the backend, with its arguments")
-	cmd.AddCommand(&cobra.Command{
-		Use: "clean", Short: "Remove the instances and the state of dev", Args: exactly(0),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			settings, err := devSettingsFrom(os.Getenv)
-			if err != nil {
-				return usageError{err}
-			}
-			return a.devClean(cmd.Context(), settings)
-		},
-	})
+	cmd.AddCommand(a.devCleanCommand())
 	return cmd
 }
 
@@ -78,6 +69,9 @@ func (a *app) dev(ctx context.Context, s devSettings) error {
 		return err
 	}
 	if err := s.forget(home); err != nil {
+		return err
+	}
+	if err := s.record(home); err != nil {
 		return err
 	}
 	alive, died := context.WithCancelCause(ctx)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 
@@ -113,8 +112,12 @@ func (b devBackend) forget(home *devHome) error {
 	if !b.passing() {
 		return nil
 	}
-	if _, err := os.Stat(home.path(providersFile)); !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("%s: %q holds the state of a run on this machine's own proxies, and this one would remove it "+
+	record, err := home.loadRecord()
+	if err != nil {
+		return err
+	}
+	if home.has(providersFile) || len(record.Files) > 0 {
+		return fmt.Errorf("%s: %q holds the state of a run whose instances may still exist, and this one would remove it "+
 			"at its end; name another", config.EnvDevDir, home.dir)
 	}
 	return home.removeDatabase()

@@ -6,15 +6,40 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/providers"
+	"github.com/spf13/cobra"
+
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
 )
 
 // cleanLimit is for deleting every instance.
-const cleanLimit = 2 * time.Minute
+const cleanLimit = 10 * time.Minute
+
+func (a *app) devCleanCommand() *cobra.Command {
+	var file string
+	cmd := &cobra.Command{
+		Use: "clean", Short: "Remove the instances and the state of dev", Args: exactly(0),
+		Long: "clean deletes this dev directory's instances on every backend it was used with, and then its state.\n" +
+			"It keeps the state if a backend cannot be listed completely or a proxy's instance is not found.",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			settings, err := devSettingsFrom(os.Getenv)
+			if err == nil && file != "" {
+				settings.providers, err = filepath.Abs(file)
+			}
+			if err != nil {
+				return usageError{err}
+			}
+			return a.devClean(cmd.Context(), settings)
+		},
+	}
+	cmd.Flags().StringVar(&file, "providers", "", "providers file to use if the recorded ones do not find the instances")
+	return cmd
+}
 
 // devClean removes the instances through their provider, and then the state. Where
 // nothing is, there is nothing to do.
@@ -32,42 +57,50 @@ func (a *app) devClean(ctx context.Context, s devSettings) error {
 	defer home.close()
 	ctx, cancel := context.WithTimeout(ctx, cleanLimit)
 	defer cancel()
-	deleted, err := deleteInstances(ctx, s, home)
+	var c devCleaner
+	err = c.deleteInstances(ctx, s, home)
+	slices.Sort(c.notes)
+	notes := strings.Join(slices.Compact(c.notes), "")
 	if err != nil {
-		return fmt.Errorf("%w; the state in %s stays", err, s.dir)
+		return fmt.Errorf("%w\n%sthe state in %s stays; try again, if needed with --providers FILE from the directory "+
+			"that dev ran in, or delete the instances and then the state yourself", err, notes, s.dir)
 	}
 	left, err := home.remove()
 	if err != nil {
 		return err
 	}
-	text := fmt.Sprintf("removed %d instances and the state in %s\n", deleted, s.dir)
+	text := notes + fmt.Sprintf("removed %d instances and the state in %s\n", c.deleted, s.dir)
 	if left {
 		text += "the directory stays: it holds files that no run has made\n"
 	}
 	return a.print(text)
 }
 
-// deleteInstances asks the provider of the directory for its instances and deletes
-// each, until none is left.
-func deleteInstances(ctx context.Context, s devSettings, home *devHome) (int, error) {
-	if _, err := os.Stat(home.path(instancesDir)); errors.Is(err, fs.ErrNotExist) {
-		return 0, nil
+// deleteInstances deletes the instances of the directory's own provider, and then those on
+// every other backend that it was used with.
+func (c *devCleaner) deleteInstances(ctx context.Context, s devSettings, home *devHome) (err error) {
+	if c.record, err = home.loadRecord(); err != nil {
+		return err
 	}
-	set, err := devProviders(ctx, s, home)
-	if err != nil {
-		return 0, err
+	// Save first: devProviders overwrites the file that a missing record is inferred from.
+	if err := errors.Join(c.record.addFlag(s.providers), home.saveRecord(c.record)); err != nil {
+		return err
 	}
-	defer func() { _ = set.Close() }()
-	deleted := 0
-	for _, name := range set.Names() {
-		p, _ := set.Lookup(name)
-		n, err := deleteAll(ctx, p)
-		deleted += n
+	defer func() { err = errors.Join(err, home.saveRecord(c.record)) }()
+	c.override, s.providers = s.providers != "", ""
+	if home.has(instancesDir) {
+		set, err := devProviders(ctx, s, home)
 		if err != nil {
-			return deleted, err
+			return err
+		}
+		if err := c.deleteSet(ctx, set); err != nil {
+			return err
 		}
 	}
-	return deleted, nil
+	if len(c.record.Files) == 0 && !c.record.Partial {
+		return nil
+	}
+	return withDatabase(ctx, s, home, func(database devDatabase) error { return c.deleteRecorded(ctx, database) })
 }
 
 // devProviders builds the providers of a run from the file that the run wrote, anew
@@ -83,28 +116,4 @@ func devProviders(ctx context.Context, s devSettings, home *devHome) (*registry.
 	return registry.Build(ctx, registry.Options{
 		Installation: devInstallation, Entries: entries, Factories: all.Factories(),
 	})
-}
-
-// deleteAll deletes what a provider lists, and returns once it lists nothing.
-func deleteAll(ctx context.Context, p providers.Provider) (deleted int, _ error) {
-	first := true
-	err := until(ctx, func(ctx context.Context) error {
-		list, err := p.ListByTag(ctx)
-		if err != nil {
-			return err
-		}
-		if first {
-			deleted, first = len(list), false
-		}
-		for _, instance := range list {
-			if err := p.Delete(ctx, instance.ID); err != nil {
-				return err
-			}
-		}
-		if len(list) > 0 {
-			return fmt.Errorf("%d instances are still there", len(list))
-		}
-		return nil
-	})
-	return deleted, err
 }

@@ -21,6 +21,8 @@ const (
 	databaseFile  = "temporal.db"
 	workerFile    = "worker.yaml"
 	providersFile = "providers.yaml"
+	recordFile    = "backends.json"
+	recordTemp    = recordFile + ".tmp"
 	logDir        = "log"
 	instancesDir  = "instances"
 
@@ -134,7 +136,7 @@ func (h *devHome) remove() (left bool, _ error) {
 	if err := h.removeDatabase(); err != nil {
 		return true, err
 	}
-	for _, name := range []string{workerFile, providersFile, logDir, instancesDir, lockFile} {
+	for _, name := range []string{workerFile, providersFile, logDir, instancesDir, recordTemp, recordFile, lockFile} {
 		if err := os.RemoveAll(h.path(name)); err != nil {
 			return true, err
 		}
