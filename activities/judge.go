@@ -60,6 +60,8 @@ type bench struct {
 	now, birth   time.Time
 	minAge       time.Duration
 	living       map[string]bool
+	provider     string
+	duplicates   duplicates
 	// unproven convicts also those whose owner is not there, or long gone.
 	unproven bool
 }
@@ -74,7 +76,7 @@ func (b bench) acquit(s suspect) (ruling, bool) {
 		return ruling{Why: WhyNoUID, Doubt: true, Proof: "it carries no UID"}, true
 	case !s.CreatedAt.IsZero() && b.now.Sub(s.CreatedAt) < b.minAge:
 		return ruling{Why: whyYoung}, true
-	case b.living[s.UID]:
+	case b.living[s.UID] && !b.duplicates.has(s):
 		return ruling{Why: whyListed}, true
 	case s.Owner == "":
 		return ruling{Why: WhyNoOwner, Doubt: true, Proof: "it carries no owner mark"}, true
@@ -87,6 +89,14 @@ func (b bench) acquit(s suspect) (ruling, bool) {
 // not evidence keeps it, unless a person knows better.
 func (b bench) judge(s suspect, o OwnerState) ruling {
 	r := b.weigh(s, o)
+	if b.duplicates.has(s) {
+		if r.Why == whyRuns {
+			return b.duplicates.decide(s, b.provider, o)
+		}
+		if b.living[s.UID] { // having a duplicate must not weaken this protection
+			return ruling{Why: whyListed}
+		}
+	}
 	if b.unproven && (r.Why == WhyAdoptable || r.Why == WhyOtherClosed) {
 		r.Convict, r.Doubt = true, false
 	}

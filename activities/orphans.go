@@ -94,6 +94,7 @@ func (o *Orphans) SweepOrphans(ctx context.Context, in SweepInput) (SweepReport,
 		if err != nil {
 			return SweepReport{}, err
 		}
+		b.duplicates = duplicatesOf(all.Instances, b.installation)
 		c := &collection{Orphans: o, in: in, bench: b, provider: p, suspects: suspectsOf(all)}
 		c.rule(ctx)
 		report := c.report(ctx)
@@ -125,7 +126,7 @@ func (o *Orphans) bench(ctx context.Context, in SweepInput) (bench, error) {
 	}
 	return bench{
 		installation: o.Instances.Installation, now: time.Now(), birth: birth,
-		minAge: cmp.Or(in.MinAge, MinAge), living: living, unproven: in.Unproven,
+		minAge: cmp.Or(in.MinAge, MinAge), living: living, unproven: in.Unproven, provider: in.Provider,
 	}, nil
 }
 

@@ -195,3 +195,20 @@ func TestAnotherNameOfABackendSparesWhatIsOwned(t *testing.T) {
 	}
 	require.Len(t, backend.Instances(), 2)
 }
+
+func TestGC_KeepsInstanceWhenRecheckIsDoubtful(t *testing.T) {
+	t.Parallel()
+	for why, fail := range map[string]error{activities.WhyNotPublished: nil, activities.WhyNotAsked: errors.New("away")} {
+		o := &owners{states: map[string]activities.OwnerState{}, birth: yesterday()}
+		calls := 0
+		o.asked = func(owner string) {
+			if calls++; calls == 2 {
+				o.states[owner], o.fail = activities.OwnerState{Found: true, Running: true}, fail
+			}
+		}
+		report, backend, err := sweep(t, 1, o, activities.SweepInput{})
+		require.NoError(t, err)
+		require.Zero(t, backend.Calls(providers.OpDelete), why)
+		require.Contains(t, report.Findings[0].Error, why)
+	}
+}

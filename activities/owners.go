@@ -26,4 +26,7 @@ type OwnerState struct {
 	Status  string // of that workflow, in Temporal's words
 	// Ended says that the life of the UID in question is closed, whatever came after.
 	Ended bool
+	// InstanceID is the instance that a settled proxy runs on, and Provider its provider.
+	// Both are empty while the proxy may be creating, replacing or deleting an instance.
+	Provider, InstanceID string
 }

@@ -21,6 +21,9 @@ type OwnerState struct {
 	Status  string // of that workflow, in Temporal's words
 	// Ended says that the life of the UID in question is closed, whatever came after.
 	Ended bool
+	// InstanceID is the instance that a settled proxy runs on, and Provider its provider.
+	// Both are empty while the proxy may be creating, replacing or deleting an instance.
+	Provider, InstanceID string
 }
 
 // LivingUIDs returns the UIDs of the proxies that Visibility shows as running. It lags.
@@ -55,7 +58,9 @@ func (c *Client) Owner(ctx context.Context, owner, uid string) (OwnerState, erro
 	runs := info.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_RUNNING
 	state := OwnerState{Found: true, Running: runs, UID: c.publishedUID(info), Status: info.GetStatus().String()}
 	switch {
-	case runs, info.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW: // it went on somewhere
+	case runs:
+		state.Provider, state.InstanceID = c.instanceInUse(info)
+	case info.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW: // it went on somewhere
 	case state.UID == uid || info.GetFirstRunId() == uid:
 		state.Ended = true
 	default:
@@ -94,6 +99,15 @@ func (c *Client) describe(ctx context.Context, id, run string) (*workflow.Workfl
 		return nil, translate(err)
 	}
 	return d.RawResponse.GetWorkflowExecutionInfo(), nil
+}
+
+// instanceInUse returns the instance of a settled proxy, and empty strings for any other.
+func (c *Client) instanceInUse(info *workflow.WorkflowExecutionInfo) (provider, id string) {
+	p, err := c.published(info)
+	if err != nil || !p.Settled() {
+		return "", ""
+	}
+	return p.Spec.Provider, p.Status.ProviderID
 }
 
 // publishedUID is the effective UID that the workflow itself has published; empty

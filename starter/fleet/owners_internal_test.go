@@ -11,6 +11,10 @@ import (
 	"go.temporal.io/api/workflow/v1"
 	"go.temporal.io/api/workflowservice/v1"
 	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/converter"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
 const (
@@ -29,6 +33,7 @@ type seen struct {
 type describing struct {
 	client.Client
 	answers []seen
+	memo    map[string]*common.Payload
 }
 
 func (d *describing) DescribeWorkflow(
@@ -42,6 +47,7 @@ func (d *describing) DescribeWorkflow(
 	return &client.WorkflowExecutionDescription{RawResponse: &workflowservice.DescribeWorkflowExecutionResponse{
 		WorkflowExecutionInfo: &workflow.WorkflowExecutionInfo{
 			Execution: &common.WorkflowExecution{WorkflowId: id, RunId: a.run}, FirstRunId: "life", Status: a.status,
+			Memo: &common.Memo{Fields: d.memo},
 		},
 	}}, nil
 }
@@ -64,6 +70,9 @@ func TestARunThatWasFollowedByAnotherConvictsNobody(t *testing.T) {
 		"reset while it was asked for": {
 			[]seen{{"1", terminated}, {"2", stillRuns}}, OwnerState{Found: true, Running: true, Status: "Running"}, "",
 		},
+		"continued as new, next run not visible": {
+			[]seen{{"1", continued}, {"1", continued}}, OwnerState{Found: true, Status: "ContinuedAsNew"}, "",
+		},
 		"goes on and on": {[]seen{{"1", continued}, {"2", continued}}, OwnerState{}, "went on"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -77,4 +86,40 @@ func TestARunThatWasFollowedByAnotherConvictsNobody(t *testing.T) {
 			require.Equal(t, tc.want, got)
 		})
 	}
+}
+
+func TestOwner_NamesInstanceOnlyWhenSettled(t *testing.T) {
+	t.Parallel()
+	for _, phase := range v1.Phases() {
+		for _, generation := range []int64{1, 2} {
+			memo, err := converter.GetDefaultDataConverter().ToPayload(v1.Proxy{
+				Metadata: v1.Metadata{Generation: generation}, Spec: v1.ProxySpec{Provider: "lab"},
+				Status: v1.ProxyStatus{Phase: phase, ProviderID: "zone/a", ObservedGeneration: 1},
+			})
+			require.NoError(t, err)
+			d := &describing{answers: []seen{{"1", stillRuns}}, memo: map[string]*common.Payload{proxy.MemoProxy: memo}}
+			got, err := New(d, "test").Owner(t.Context(), "default/a", "life")
+			require.NoError(t, err)
+			want := OwnerState{Found: true, Running: true, Status: "Running"}
+			if phase == v1.PhaseRunning && generation == 1 {
+				want.Provider, want.InstanceID = "lab", "zone/a"
+			}
+			require.Equal(t, want, got, "%s, generation %d", phase, generation)
+		}
+	}
+}
+
+func TestOwner_UnknownUIDHasNotEnded(t *testing.T) {
+	t.Parallel()
+	d := &describing{answers: []seen{{"1", terminated}, {"1", terminated}}}
+	got, err := New(d, "test").Owner(t.Context(), "default/a", "other")
+	require.NoError(t, err)
+	require.False(t, got.Ended)
+}
+
+func TestBirth_IsUnknownAfterTermination(t *testing.T) {
+	t.Parallel()
+	birth, err := New(&describing{answers: []seen{{"1", terminated}}}, "test").Birth(t.Context())
+	require.NoError(t, err)
+	require.Zero(t, birth)
 }

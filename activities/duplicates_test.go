@@ -1,0 +1,109 @@
+package activities_test
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/activities"
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/testsuite/fake"
+)
+
+// doubled is a live proxy with two instances.
+type doubled struct {
+	owners
+	used, extra providers.Instance
+	owner       activities.OwnerState
+	recheck     func(*activities.OwnerState) // changes the owner after both instances were examined
+	calls       atomic.Int32
+}
+
+func (d *doubled) Owner(context.Context, string, string) (activities.OwnerState, error) {
+	state := d.owner
+	if d.calls.Add(1) > 2 && d.recheck != nil {
+		d.recheck(&state)
+	}
+	return state, d.fail
+}
+
+func newDoubled() *doubled {
+	d := &doubled{owners: owners{living: map[string]bool{"uid-0": true}}, used: planted(1).Instances()[0]}
+	d.used.State, d.used.IP = providers.StateRunning, "127.0.0.1"
+	d.extra = d.used
+	d.extra.ID, d.extra.CreatedAt = fake.ID("extra"), yesterday()
+	d.owner = activities.OwnerState{Found: true, Running: true, UID: "uid-0", Provider: "lab", InstanceID: d.used.ID}
+	return d
+}
+
+func TestGC_CollectsOnlyProvenDuplicates(t *testing.T) {
+	t.Parallel()
+	type state = activities.OwnerState
+	for name, tc := range map[string]struct {
+		change          func(*doubled)
+		deleted, doubts int
+	}{
+		"settled owner":         {func(*doubled) {}, 1, 0},
+		"owner not yet listed":  {func(d *doubled) { d.living = nil }, 1, 0},
+		"young":                 {func(d *doubled) { d.extra.CreatedAt = time.Now() }, 0, 0},
+		"used one is foreign":   {func(d *doubled) { d.used.Installation = "other" }, 0, 0},
+		"owner is creating":     {func(d *doubled) { d.owner.InstanceID = "" }, 0, 2},
+		"used one is unlisted":  {func(d *doubled) { d.owner.InstanceID = "third" }, 0, 2},
+		"used one is stopped":   {func(d *doubled) { d.used.State = providers.StateStopped }, 0, 1},
+		"another provider":      {func(d *doubled) { d.owner.Provider = "alias" }, 0, 1},
+		"one instance, two IDs": {func(d *doubled) { d.extra.CreatedAt = d.used.CreatedAt }, 0, 1},
+		"owner lookup fails":    {func(d *doubled) { d.fail = errors.New("unavailable") }, 0, 2},
+		"listed owner missing":  {func(d *doubled) { d.owner = state{} }, 0, 0},
+		"recheck: replacing":    {func(d *doubled) { d.recheck = func(s *state) { s.InstanceID = "" } }, 0, 0},
+		"recheck: now in use":   {func(d *doubled) { d.recheck = func(s *state) { s.InstanceID = d.extra.ID } }, 0, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d, backend := newDoubled(), planted(0)
+			tc.change(d)
+			backend.Plant(d.used)
+			backend.Plant(d.extra)
+			report, err := sweptBy(t, &activities.Orphans{Instances: knowing(backend, func() {}), Owners: d},
+				activities.SweepInput{Force: true, Unproven: true})
+			require.NoError(t, err)
+			require.Equal(t, tc.deleted, backend.Calls(providers.OpDelete))
+			require.Equal(t, tc.doubts, report.Doubts)
+			if tc.deleted > 0 {
+				require.Equal(t, activities.WhyDuplicate, report.Findings[0].Why)
+				require.Len(t, backend.Instances(), 1)
+				require.Equal(t, d.used.ID, backend.Instances()[0].ID)
+			}
+		})
+	}
+}
+
+// fixedListing is a backend whose listing a test dictates.
+type fixedListing struct {
+	*fake.Faults
+	all providers.Inventory
+}
+
+func (f fixedListing) Inventory(context.Context) (providers.Inventory, error) { return f.all, nil }
+
+func TestGC_KeepsWhatADoubledProxyMayNeed(t *testing.T) {
+	t.Parallel()
+	d := newDoubled()
+	deleting, young := d.used, d.extra
+	deleting.Deleting, young.CreatedAt = true, time.Now()
+	volume := providers.Leftover{
+		ID: fake.ID("disk"), Kind: "volume", UID: d.used.UID, Installation: d.used.Installation, Owner: d.used.Owner,
+	}
+	for name, all := range map[string]providers.Inventory{
+		"used one is being deleted": {Instances: []providers.Instance{deleting, d.extra}},
+		"leftover":                  {Instances: []providers.Instance{d.used, young}, Leftovers: []providers.Leftover{volume}},
+	} {
+		gc := &activities.Orphans{Instances: knowing(fixedListing{planted(0), all}, func() {}), Owners: d}
+		report, err := sweptBy(t, gc, activities.SweepInput{})
+		require.NoError(t, err)
+		require.Zero(t, report.Convicts, name)
+	}
+}
