@@ -2,12 +2,14 @@ package activities
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/disruption"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -16,6 +18,8 @@ type Drift struct {
 	Instances *Instances
 	Names     func() []string
 	Fleet     Watched
+	// Disruption is the size of each provider's disruption budget.
+	Disruption disruption.Size
 	// Metrics may be nil.
 	Metrics *SweepMetrics
 }
@@ -28,7 +32,14 @@ type Watched interface {
 	Hint(ctx context.Context, e Expected, h Hint) error
 }
 
-// Expected is a running proxy as it shows itself.
+// ExpectedLister is an optional interface of a Watched. Without it, a sweep neither counts
+// nor repairs proxies that are not running.
+type ExpectedLister interface {
+	// Expected returns the proxies of a provider in every phase.
+	Expected(ctx context.Context, provider string) ([]Expected, error)
+}
+
+// Expected is the part of a proxy that a sweep needs.
 type Expected struct {
 	Namespace, Name, UID string
 	ID, IP               string
@@ -37,7 +48,15 @@ type Expected struct {
 	// Made reports whether its instance was made with user-data of that digest; nil without
 	// a SecretRef.
 	Made func(digest string) bool
+	// SpecHash is status.specHash.
+	SpecHash string
+	// NotRunning is true in every phase but Running. Such a proxy is not compared with the listing.
+	NotRunning bool
+	// Member is the proxy's part in the disruption budget.
+	Member disruption.Member
 }
+
+func (e Expected) key() string { return e.Namespace + "/" + e.Name }
 
 // Hint says what a sweep noticed about one proxy.
 type Hint struct {
@@ -46,6 +65,8 @@ type Hint struct {
 	Reason string `json:"reason"`
 	Secret bool   `json:"secret,omitempty"` // its user-data has changed
 	Error  string `json:"error,omitempty"`  // it could not be told
+	// Deferred is why the hint was left to a later sweep.
+	Deferred string `json:"deferred,omitempty"`
 }
 
 // DriftReport is what one sweep saw. Unlisted counts the hints that are not listed.
@@ -57,6 +78,8 @@ type DriftReport struct {
 	Hinted   int      `json:"hinted"`
 	Hints    []Hint   `json:"hints,omitempty"`
 	Unlisted int      `json:"unlisted,omitempty"`
+	// Deferred counts the hints left to a later sweep. They follow the sent ones in Hints.
+	Deferred int `json:"deferred,omitempty"`
 }
 
 // DriftInput says which provider to look at. A plan gives no hint.
@@ -70,25 +93,33 @@ type DriftInput struct {
 // not missed.
 func (d *Drift) SweepDrift(ctx context.Context, in DriftInput) (DriftReport, error) {
 	return call(ctx, d.Instances, in.Provider, func(ctx context.Context, p providers.Provider) (DriftReport, error) {
-		running, err := d.Fleet.Running(ctx, in.Provider)
+		proxies, err := d.proxies(ctx, in.Provider)
 		if err != nil {
-			return DriftReport{}, fmt.Errorf("listing the running proxies: %w", err)
+			return DriftReport{}, err
 		}
 		all, err := listed(ctx, in.Provider, p)
 		if err != nil {
 			return DriftReport{}, err
 		}
+		running := slices.DeleteFunc(slices.Clone(proxies), func(e Expected) bool { return e.NotRunning })
 		r := DriftReport{Provider: in.Provider, Running: len(running), Listed: len(all.Instances)}
 		r.Omitted = someOf(all.Omitted)
-		noticed, budget := drifted(running, all), ReportBudget()
-		for i, e := range running {
-			if noticed[i].Reason == "" {
-				noticed[i] = d.secretOf(in.Provider, e)
-			}
-			if h := noticed[i]; h.Reason != "" {
-				r.note(&budget, d.tell(ctx, e, h, in.Plan))
+		var hints []Hint
+		drifting := map[string]bool{}
+		for i, h := range drifted(running, all) {
+			if h.Reason != "" {
+				drifting[h.Proxy] = true
+				hints = append(hints, d.tell(ctx, running[i], h, in.Plan))
 			}
 		}
+		changed, err := d.secretHints(ctx, in.Provider, proxies, drifting)
+		if err != nil {
+			return DriftReport{}, err
+		}
+		for _, c := range changed {
+			hints = append(hints, d.tell(ctx, c.to, c.hint, in.Plan))
+		}
+		r.setHints(hints)
 		if !in.Plan {
 			d.Metrics.succeed("drift-sweep", in.Provider)
 		}
@@ -96,9 +127,21 @@ func (d *Drift) SweepDrift(ctx context.Context, in DriftInput) (DriftReport, err
 	})
 }
 
-// tell gives a hint, unless it is only planned.
+func (d *Drift) proxies(ctx context.Context, provider string) ([]Expected, error) {
+	list := d.Fleet.Running
+	if fleet, ok := d.Fleet.(ExpectedLister); ok {
+		list = fleet.Expected
+	}
+	proxies, err := list(ctx, provider)
+	if err != nil {
+		return nil, fmt.Errorf("listing the proxies: %w", err)
+	}
+	return proxies, nil
+}
+
+// tell sends a hint, unless it is deferred or this is a dry run.
 func (d *Drift) tell(ctx context.Context, e Expected, h Hint, plan bool) Hint {
-	if plan {
+	if plan || h.Deferred != "" {
 		return h
 	}
 	if err := d.Fleet.Hint(ctx, e, h); err != nil {
@@ -109,27 +152,21 @@ func (d *Drift) tell(ctx context.Context, e Expected, h Hint, plan bool) Hint {
 	return h
 }
 
-func (r *DriftReport) note(b *Budget, h Hint) {
-	r.Hinted++
-	kept := Take(b, []Hint{h})
-	r.Hints = append(r.Hints, kept...)
-	r.Unlisted = r.Hinted - len(r.Hints)
-}
+// deferredListed keeps a large rollout from crowding other providers' hints out of a result.
+const deferredListed = 20
 
-// secretOf notices that a proxy's user-data is not what its instance was made with. A
-// secret that cannot be read is nothing to act on here.
-func (d *Drift) secretOf(provider string, e Expected) Hint {
-	if e.SecretRef == nil {
-		return Hint{}
+func (r *DriftReport) setHints(hints []Hint) {
+	var sent, deferred []Hint
+	for _, h := range hints {
+		if h.Deferred == "" {
+			sent = append(sent, h)
+		} else {
+			deferred = append(deferred, h)
+		}
 	}
-	content, err := d.Instances.readSecret(provider, *e.SecretRef)
-	if err != nil || e.Made(v1.Digest(content)) {
-		return Hint{}
-	}
-	return Hint{
-		Proxy: e.Namespace + "/" + e.Name, ID: e.ID, Secret: true,
-		Reason: fmt.Sprintf("secret %s/%s has another content", e.SecretRef.Name, e.SecretRef.Key),
-	}
+	limit := ReportBudget()
+	r.Hints = Take(&limit, slices.Concat(sent, deferred[:min(len(deferred), deferredListed)]))
+	r.Hinted, r.Deferred, r.Unlisted = len(sent), len(deferred), len(hints)-len(r.Hints)
 }
 
 // drifted says for every proxy what a listing shows against it; an empty reason for
@@ -151,7 +188,7 @@ func drifted(running []Expected, all providers.Inventory) []Hint {
 			reason = "is not listed"
 		}
 		if reason != "" {
-			out[i] = Hint{Proxy: e.Namespace + "/" + e.Name, ID: e.ID, Reason: reason}
+			out[i] = Hint{Proxy: e.key(), ID: e.ID, Reason: reason}
 		}
 	}
 	return out
@@ -169,9 +206,21 @@ func differs(e Expected, inst providers.Instance) string {
 		return cutTo("is "+string(inst.State), proofKept)
 	case inst.State == providers.StateRunning && inst.IP != "" && inst.IP != e.IP:
 		return "has another address"
+	case hasOtherSpec(inst, e.SpecHash):
+		return "was created from another spec"
 	default:
 		return ""
 	}
+}
+
+// hasOtherSpec reports whether an instance's spec mark has another hash than want. A missing
+// or unreadable mark proves nothing.
+func hasOtherSpec(inst providers.Instance, want string) bool {
+	var mark struct {
+		SpecHash string `json:"specHash"`
+	}
+	err := json.Unmarshal([]byte(inst.SpecMark), &mark)
+	return err == nil && want != "" && mark.SpecHash != "" && mark.SpecHash != want
 }
 
 // omissionOf reports which IDs a partial listing says nothing about: those that an

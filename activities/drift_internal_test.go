@@ -57,3 +57,13 @@ func TestWhatAListingShowsAgainstARunningProxy(t *testing.T) {
 		})
 	}
 }
+
+func TestDrift_ComparesSpecMark(t *testing.T) {
+	t.Parallel()
+	for mark, want := range map[string]string{
+		`{"specHash":"v1:b"}`: "was created from another spec", `{"specHash":"v1:a"}`: "", "": "", "{}": "", "{": "",
+	} {
+		require.Equal(t, want, differs(Expected{SpecHash: "v1:a"}, providers.Instance{SpecMark: mark}), mark)
+		require.Empty(t, differs(Expected{}, providers.Instance{SpecMark: mark}))
+	}
+}

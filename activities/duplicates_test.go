@@ -98,8 +98,8 @@ func TestGC_KeepsWhatADoubledProxyMayNeed(t *testing.T) {
 		ID: fake.ID("disk"), Kind: "volume", UID: d.used.UID, Installation: d.used.Installation, Owner: d.used.Owner,
 	}
 	for name, all := range map[string]providers.Inventory{
-		"used one is being deleted": {Instances: []providers.Instance{deleting, d.extra}},
-		"leftover":                  {Instances: []providers.Instance{d.used, young}, Leftovers: []providers.Leftover{volume}},
+		"deleting": {Instances: []providers.Instance{deleting, d.extra}},
+		"leftover": {Instances: []providers.Instance{d.used, young}, Leftovers: []providers.Leftover{volume}},
 	} {
 		gc := &activities.Orphans{Instances: knowing(fixedListing{planted(0), all}, func() {}), Owners: d}
 		report, err := sweptBy(t, gc, activities.SweepInput{})

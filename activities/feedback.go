@@ -10,6 +10,7 @@ import (
 	"go.temporal.io/sdk/activity"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/disruption"
 )
 
 // What feedback may lead to.
@@ -23,12 +24,16 @@ const (
 	RefusedBudget = "budget" // the provider's is used up for this hour
 	RefusedFloor  = "floor"  // too few of the provider's proxies would be left
 	RefusedGone   = "gone"   // the instance is another one, or nobody is handed it anyway
+	// RefusedDisruption defers a replacement until the disruption budget has a free slot.
+	RefusedDisruption = "disruption"
 )
 
 // Feedback acts on what clients report.
 type Feedback struct {
 	Fleet   Judged
 	Metrics *FeedbackMetrics // may be nil
+	// Disruption is the size of each provider's disruption budget.
+	Disruption disruption.Size
 }
 
 // Judged is what feedback asks of the fleet. The worker makes one of the fleet's client.
@@ -76,6 +81,9 @@ type FeedbackStandings struct {
 	Providers map[string]Standing `json:"providers,omitempty"`
 	// There are the accused that clients may use still, as namespace/name.
 	There []string `json:"there,omitempty"`
+	// Slots is the free disruption budget by provider. Results recorded by older releases
+	// have no entry, which means no limit.
+	Slots map[string]int `json:"slots,omitempty"`
 }
 
 // FeedbackVerdict is what becomes of an accused. Serialised.
@@ -101,7 +109,7 @@ type FeedbackDone struct {
 
 // LookAtPool counts the proxies of every provider that has an accused.
 func (f *Feedback) LookAtPool(ctx context.Context, in FeedbackLook) (FeedbackStandings, error) {
-	out := FeedbackStandings{Providers: map[string]Standing{}}
+	out := FeedbackStandings{Providers: map[string]Standing{}, Slots: map[string]int{}}
 	for _, a := range in.Accused {
 		if _, known := out.Providers[a.Provider]; known {
 			continue
@@ -113,8 +121,20 @@ func (f *Feedback) LookAtPool(ctx context.Context, in FeedbackLook) (FeedbackSta
 		var there []string
 		out.Providers[a.Provider], there = standing(proxies, in)
 		out.There = append(out.There, there...)
+		out.Slots[a.Provider] = f.freeSlots(proxies, in.Leaving)
 	}
 	return out, nil
+}
+
+// freeSlots also counts feedback's recent replacements, which the listing may not show yet.
+func (f *Feedback) freeSlots(proxies []v1.Proxy, leaving []string) int {
+	budget := disruptionBudget(f.Disruption, proxies)
+	for _, p := range proxies {
+		if key := accusedOf(p).Key(); !p.Status.Held && slices.Contains(leaving, key) {
+			budget.Take(key)
+		}
+	}
+	return budget.Free()
 }
 
 // standing counts, and finds the accused that are there. It is pure.

@@ -86,6 +86,7 @@ func TestAPoolIsCountedByWhatClientsMayUse(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, activities.FeedbackStandings{
 		Providers: map[string]activities.Standing{"gcp": {Total: 7, Usable: 3}, "empty": {}}, There: []string{"default/a"},
+		Slots: map[string]int{"gcp": 0, "empty": 1},
 	}, got)
 	_, err = (&activities.Feedback{Fleet: &judged{}}).LookAtPool(t.Context(), look)
 	require.ErrorContains(t, err, "listing the proxies of provider gcp: away")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/disruption"
 )
 
 // BatchSize is how many proxies one activity probes. Each batch is up to six events and
@@ -30,6 +31,8 @@ type Health struct {
 	// TargetOf returns what proxies of a provider are asked for; the zero one where
 	// nothing is configured.
 	TargetOf func(provider string) probe.Target
+	// Disruption is the size of each provider's disruption budget.
+	Disruption disruption.Size
 	// Metrics may be nil.
 	Metrics *HealthMetrics
 }
@@ -142,7 +145,7 @@ func (h *Health) jobs(page []v1.Proxy) (proxies []v1.Proxy, jobs []probe.Job, fa
 
 func (h *Health) job(p v1.Proxy) (probe.Job, error) {
 	job := probe.Job{
-		Proxy:  probe.Proxy{Address: net.JoinHostPort(p.Status.IP, strconv.Itoa(p.Spec.Port))},
+		Proxy:  probe.Proxy{Address: net.JoinHostPort(p.Status.IP, strconv.Itoa(p.InstanceSpec().Port))},
 		Target: h.TargetOf(p.Spec.Provider), Before: healthOf(p),
 	}
 	if own := p.Spec.HealthCheck.Target; own != "" {
@@ -198,7 +201,8 @@ func (h *Health) conclude(ctx context.Context, r *BatchReport, p v1.Proxy, rulin
 	if report, news := newsFor(p, ruling, time.Now()); news {
 		r.tell(ctx, h.Fleet, p, report)
 	}
-	if since, overdue := overdueSince(p, ruling, time.Now()); overdue && len(r.Failing) < candidatesKept {
+	since, overdue := overdueSince(p, ruling, time.Now())
+	if overdue && replaceable(p) && len(r.Failing) < candidatesKept {
 		r.Failing = append(r.Failing, Failing{
 			Provider: p.Spec.Provider, Namespace: p.Metadata.Namespace, Name: p.Metadata.Name,
 			UID: p.Metadata.UID, MadeAt: p.Status.InstanceCreatedAt,
@@ -226,35 +230,37 @@ func (r *BatchReport) tell(ctx context.Context, fleet Probed, p v1.Proxy, report
 type Replacement struct {
 	Provider string    `json:"provider"`
 	Failing  []Failing `json:"failing"` // the longest first
-	Budget   int       `json:"budget"`  // so many at a time
+	Budget   int       `json:"budget"`  // used only without a ProxyLister
 	Round    string    `json:"round"`   // names the request
 }
 
 // Replaced says which were asked for.
 type Replaced struct {
 	Asked []string `json:"asked,omitempty"`
-	Busy  int      `json:"busy"` // proxies of the provider that have no running instance
+	Busy  int      `json:"busy"` // replacements that were already under way
 }
 
-// ReplaceFailing asks for as many replacements as the budget allows, and those that are
-// under way leave of it.
+// ReplaceFailing requests as many replacements as the disruption budget allows.
 func (h *Health) ReplaceFailing(ctx context.Context, in Replacement) (out Replaced, err error) {
-	out.Busy, err = h.Fleet.Busy(ctx, in.Provider)
+	budget, err := h.budget(ctx, in)
 	if err != nil {
 		return out, err
 	}
+	out.Busy = budget.Used()
 	var faults []error
 	for _, f := range in.Failing {
-		if len(out.Asked) >= in.Budget-out.Busy {
-			break
+		key := f.Namespace + "/" + f.Name
+		if !budget.Allows(key) {
+			continue
 		}
 		reason := fmt.Sprintf("unhealthy (%s) since %s", f.Reason, f.Since.UTC().Format(time.RFC3339))
 		asked, err := h.Fleet.Replace(ctx, f, reason, in.Round)
 		if err != nil { // one that cannot be asked does not keep the others waiting
-			faults = append(faults, fmt.Errorf("%s/%s: %w", f.Namespace, f.Name, err))
+			faults = append(faults, fmt.Errorf("%s: %w", key, err))
 		}
 		if asked {
-			out.Asked = append(out.Asked, f.Namespace+"/"+f.Name)
+			budget.Take(key)
+			out.Asked = append(out.Asked, key)
 		}
 	}
 	if len(out.Asked) > 0 {

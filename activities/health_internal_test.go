@@ -1,6 +1,7 @@
 package activities
 
 import (
+	"errors"
 	"testing"
 	"time"
 
@@ -157,4 +158,30 @@ func TestABatchThatEndsSoonBeatsNot(t *testing.T) {
 		tell(int(after/time.Millisecond), 1)
 	}
 	require.Equal(t, []int{int(beat / time.Millisecond), int(missedBeats / time.Millisecond)}, told)
+}
+
+func TestHealth_ProbesInstancePort(t *testing.T) {
+	t.Parallel()
+	h := Health{TargetOf: func(string) probe.Target { return probe.Target{} }}
+	_, jobs, _ := h.jobs([]v1.Proxy{{
+		Spec:   v1.ProxySpec{Port: 2},
+		Status: v1.ProxyStatus{Phase: v1.PhaseBlocked, IP: "127.0.0.1", InstanceSpec: &v1.InstanceSpec{Port: 1}},
+	}})
+	require.Equal(t, "127.0.0.1:1", jobs[0].Proxy.Address)
+}
+
+func TestHealth_SkipsDisabledChecks(t *testing.T) {
+	t.Parallel()
+	h := Health{TargetOf: func(string) probe.Target { return probe.Target{} }}
+	_, jobs, _ := h.jobs([]v1.Proxy{{
+		Spec: v1.ProxySpec{HealthCheck: v1.HealthCheck{Disabled: true}}, Status: v1.ProxyStatus{IP: "127.0.0.1"},
+	}})
+	require.Empty(t, jobs)
+}
+
+func TestHealth_OwnFaultIsInconclusive(t *testing.T) {
+	t.Parallel()
+	r := withFault(ruled(probe.HealthUnhealthy, true, v1.ReasonRefused), errors.New("unreadable secret"))
+	require.Equal(t, v1.ReasonInconclusive, r.Verdict.Reason)
+	require.False(t, r.Changed)
 }

@@ -145,7 +145,7 @@ func (o *Outside) AskAsStranger(ctx context.Context, in OutsideBatch) (OpenProxy
 		if p.Status.IP == "" {
 			continue
 		}
-		address := net.JoinHostPort(p.Status.IP, strconv.Itoa(p.Spec.Port))
+		address := net.JoinHostPort(p.Status.IP, strconv.Itoa(p.InstanceSpec().Port))
 		proxies = append(proxies, p)
 		jobs = append(jobs, probe.Job{Proxy: probe.Proxy{Address: address}, Target: o.target(in, p)})
 	}
@@ -189,7 +189,8 @@ func (r *OpenProxyReport) conclude(ctx context.Context, fleet Exposed, p v1.Prox
 	}
 	if status == v1.ConditionTrue {
 		providers.Logger(ctx).Warn("open proxy: it lets strangers in", slog.String("proxy", name),
-			slog.String("provider", p.Spec.Provider), slog.String("address", p.Status.IP), slog.Int("port", p.Spec.Port),
+			slog.String("provider", p.Spec.Provider), slog.String("address", p.Status.IP),
+			slog.Int("port", p.InstanceSpec().Port),
 			slog.String("found", found.Text))
 	}
 	if err := fleet.ReportOpenProxy(ctx, p, found); err != nil {

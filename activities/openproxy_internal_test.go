@@ -149,6 +149,7 @@ func TestOnlyNewsIsToldAndAnOpenProxyIsLoggedOnce(t *testing.T) {
 		exposedAt("without-an-address", &net.TCPAddr{}, v1.Condition{}),
 	}}
 	f.proxies[4].Status.IP = ""
+	f.proxies[0].Spec.Port, f.proxies[0].Status.InstanceSpec = closed.Port, &v1.InstanceSpec{Port: open.Port}
 	var log strings.Builder
 	var s sdktest.WorkflowTestSuite
 	env := s.NewTestActivityEnvironment()

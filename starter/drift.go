@@ -73,10 +73,16 @@ func driftTable(v view, r drift.Result) string {
 			s.Provider, strconv.Itoa(s.Running), strconv.Itoa(s.Listed), strconv.Itoa(s.Hinted),
 		})
 		for _, h := range s.Hints {
+			if h.Deferred != "" {
+				h.Reason += " (deferred: " + h.Deferred + ")"
+			}
 			hints = append(hints, []string{h.Proxy, h.ID, oneLine(h.Reason), oneLine(h.Error)})
 		}
 		if s.Fault != nil {
 			fmt.Fprintf(&notes, "\n%s was skipped: %s\n", s.Provider, oneLine(s.Fault.Text))
+		}
+		if s.Deferred > 0 {
+			fmt.Fprintf(&notes, "\n%s: %d deferred to a later sweep\n", s.Provider, s.Deferred)
 		}
 		if s.Unlisted > 0 {
 			fmt.Fprintf(&notes, "\n%s: %d more are not listed\n", s.Provider, s.Unlisted)

@@ -28,7 +28,7 @@ func (p *process) readTarget(context.Context) (err error) {
 func (p *process) prober(instances *activities.Instances) *activities.Health {
 	return &activities.Health{
 		Instances: instances, Fleet: hands.Probed{Client: p.fleet}, Prober: &probe.Prober{}, TargetOf: p.targetOf,
-		Metrics: activities.NewHealthMetrics(p.registry),
+		Metrics: activities.NewHealthMetrics(p.registry), Disruption: p.cfg.Disruption,
 	}
 }
 

@@ -37,7 +37,11 @@ func (p *process) sweeps(instances *activities.Instances) []any {
 		},
 		&activities.Drift{
 			Instances: instances, Names: p.providers.Names, Fleet: hands.Watched{Client: p.fleet}, Metrics: metrics,
+			Disruption: p.cfg.Disruption,
 		},
-		&activities.Feedback{Fleet: hands.Judged{Client: p.fleet}, Metrics: activities.NewFeedbackMetrics(p.registry)},
+		&activities.Feedback{
+			Fleet: hands.Judged{Client: p.fleet}, Metrics: activities.NewFeedbackMetrics(p.registry),
+			Disruption: p.cfg.Disruption,
+		},
 	}
 }

@@ -51,6 +51,9 @@ stickyCacheSize: auto # about 64 KiB each
 # How soon the loss of a running instance is seen, where a listing shows it.
 drift:
   interval: 2m
+# How many of a provider's proxies are replaced at once: docs/disruption.md.
+disruption:
+  budget: 10%
 # How often a proxy looks itself.
 steadyPoll: 1h
 # How often orphans are looked for, and providers are checked.

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/disruption"
 )
 
 // Role is a part that a worker process plays.
@@ -37,6 +39,8 @@ type Config struct {
 	Echo         Echo
 	Health       Health
 	Feedback     Feedback
+	// Disruption is the size of each provider's disruption budget.
+	Disruption disruption.Size
 	// ProvidersFile lists the providers; set whenever RoleWorker is played.
 	ProvidersFile string
 	SecretsDir    string // one directory a secret, one file a key; may be empty

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/disruption"
 )
 
 // load reads a file's text, variables and arguments, as a worker does.
@@ -39,6 +40,7 @@ func TestDefaultsServeOnLoopback(t *testing.T) {
 		Echo:       config.Echo{Port: 8443},
 		Log:        config.Log{Format: "text"},
 		SteadyPoll: time.Hour,
+		Disruption: disruption.Size{Percent: 10},
 		Intervals:  config.Intervals{GC: 10 * time.Minute, Drift: 2 * time.Minute, Check: 2 * time.Minute},
 		Feedback: config.Feedback{
 			BanFor: time.Hour, Window: 15 * time.Minute, ReplaceAt: 5, HoldAt: 5, HoldFor: 5 * time.Minute, Budget: 6, Floor: 80,
@@ -62,6 +64,7 @@ steadyPoll: 90s
 gc: {interval: 1h}
 drift: {interval: 3m}
 check: {interval: 45s}
+disruption: {budget: 3}
 feedback: {banFor: 30m, window: 10m, replaceAt: 3, holdAt: 0, holdFor: 2m, budget: 1, floor: 90}
 api: {host: "::1", port: 1, tokensFile: /run/api-tokens.yaml, tls: {certificate: /run/tls.crt, key: /run/tls.key}}
 metrics: {port: 2}
@@ -102,7 +105,8 @@ func TestEveryKeyOfAFileIsRead(t *testing.T) {
 		},
 		MaxConcurrentActivities: 7, MaxConcurrentWorkflowTasks: 9, StickyCacheSize: 8,
 		Deployment: config.Deployment{Name: "fleet", BuildID: "v1.2_rc-3"}, SteadyPoll: 90 * time.Second,
-		Intervals: config.Intervals{GC: time.Hour, Drift: 3 * time.Minute, Check: 45 * time.Second},
+		Intervals:  config.Intervals{GC: time.Hour, Drift: 3 * time.Minute, Check: 45 * time.Second},
+		Disruption: disruption.Size{Count: 3},
 		Feedback: config.Feedback{
 			BanFor: 30 * time.Minute, Window: 10 * time.Minute, ReplaceAt: 3, HoldFor: 2 * time.Minute, Budget: 1, Floor: 90,
 		},

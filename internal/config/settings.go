@@ -3,6 +3,8 @@ package config
 import (
 	"slices"
 	"strings"
+
+	"github.com/egressfleet/egressfleet/internal/disruption"
 )
 
 // EnvPrefix begins every variable of ours.
@@ -232,6 +234,11 @@ func sweepSettings() []setting {
 		{
 			"check.interval", "check-interval", "2m", "how often every provider is checked; at least 1s",
 			func(c *Config, v string) error { return setPoll(&c.Intervals.Check, v) },
+		},
+		{
+			"disruption.budget", "disruption-budget", "10%", "how many of a provider's proxies are replaced at once for " +
+				"bad health, feedback or a changed secret; a count or a percentage",
+			func(c *Config, v string) (err error) { c.Disruption, err = disruption.ParseSize(v); return err },
 		},
 		{
 			"drift.interval", "drift-interval", "2m", "how often running instances are compared with a listing; at least 1s",

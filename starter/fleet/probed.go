@@ -14,7 +14,9 @@ import (
 )
 
 // probed is the query for the proxies that a health round probes.
-func probed() string { return fmt.Sprintf("%s AND ProxyPhase = '%s'", running(""), v1.PhaseRunning) }
+func probed() string {
+	return fmt.Sprintf("%s AND ProxyPhase IN ('%s', '%s')", running(""), v1.PhaseRunning, v1.PhaseBlocked)
+}
 
 // part is a range of the proxies in order of namespace and name: what is on a page. It is
 // given to an activity, and any worker can tell what belongs to it.
@@ -45,7 +47,7 @@ func (p part) has(of v1.Proxy) bool {
 // keyOf is in order as inOrder is: no name has a byte below the one between the two.
 func keyOf(p v1.Proxy) string { return p.Metadata.Namespace + "\x00" + p.Metadata.Name }
 
-// Pages returns what each page of the running proxies is, so many on each.
+// Pages returns what each page of the serving proxies is, so many on each.
 func (c *Client) Pages(ctx context.Context, size int) (pages [][]byte, err error) {
 	var from string
 	on := 0
@@ -76,7 +78,7 @@ func (c *Client) Page(ctx context.Context, size int, begins []byte) (proxies []v
 	return proxies, err
 }
 
-// eachProbed tells the running proxies in order. Following them costs no listing of them
+// eachProbed visits the serving proxies in order. Following them costs no listing of them
 // all; where they cannot be followed, such as for a memo that has no key, those are listed
 // that can be shown.
 func (c *Client) eachProbed(ctx context.Context, do func(v1.Proxy)) error {
@@ -89,7 +91,7 @@ func (c *Client) eachProbed(ctx context.Context, do func(v1.Proxy)) error {
 		living = LivingOf(once(all), 0)
 	}
 	for _, p := range living.Proxies {
-		if p.Status.Phase == v1.PhaseRunning {
+		if p.Status.Serving() {
 			do(*p)
 		}
 	}
@@ -103,7 +105,7 @@ func (c *Client) pageAt(ctx context.Context, size int, token []byte) (proxies []
 		return nil, err
 	}
 	for _, info := range page.GetExecutions() {
-		if p, err := c.shown(info); err == nil {
+		if p, err := c.shown(info); err == nil && p.Status.Serving() {
 			proxies = append(proxies, p)
 		}
 	}

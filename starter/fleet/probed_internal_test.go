@@ -98,3 +98,14 @@ func TestAMemoWithoutAKeyDoesNotHideTheOthers(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, [][]string{{"a"}, {"b"}}, namesOn(t, c, 1, pages))
 }
+
+func TestPages_IncludeBlockedProxiesThatServe(t *testing.T) {
+	t.Parallel()
+	v, c := followed(t, "a", "b", "c")
+	v.records[1].phase, v.records[1].changed = v1.PhaseBlocked, v.now
+	v.records[2].phase, v.records[2].changed, v.records[2].ip = v1.PhaseBlocked, v.now, ""
+	v.pass(time.Second)
+	pages, err := c.Pages(t.Context(), 5)
+	require.NoError(t, err)
+	require.Equal(t, [][]string{{"a", "b"}}, namesOn(t, c, 5, pages))
+}

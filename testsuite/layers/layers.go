@@ -75,6 +75,7 @@ func rooms() []room {
 		{path: "providers/all", open: []string{"providers/..."}, never: []string{temporal, echo}},
 		{path: "providers/*/...", open: []string{"providers"}, never: []string{temporal, echo}},
 		{path: "internal/...", open: []string{}},
+		{path: "internal/disruption", open: []string{"api/v1"}, never: append(impure(), temporal)},
 		{path: "docs/...", stdlibOnly: true},
 		{path: "starter/explain", open: []string{"api/v1"}, never: append(impure(), temporal)},
 		{path: "starter/terminal", never: []string{temporal, echo}},

@@ -2,8 +2,10 @@ package realserver
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -17,20 +19,19 @@ import (
 )
 
 // watched is the fleet as a drift sweep asks for it, only this lab's proxy.
-type watched struct{ l *lab }
+type watched struct {
+	hands.Watched
+	l *lab
+}
 
-func (w watched) Running(ctx context.Context, provider string) (out []activities.Expected, err error) {
-	running, err := hands.Watched{Client: w.l.Client}.Running(ctx, provider)
-	for _, e := range running {
+func (w watched) Expected(ctx context.Context, provider string) (out []activities.Expected, err error) {
+	all, err := w.Watched.Expected(ctx, provider)
+	for _, e := range all {
 		if e.Name == w.l.name {
 			out = append(out, e)
 		}
 	}
 	return out, err
-}
-
-func (w watched) Hint(ctx context.Context, e activities.Expected, h activities.Hint) error {
-	return hands.Watched{Client: w.l.Client}.Hint(ctx, e, h)
 }
 
 // newDriftLab is a lab whose workers look for drift. The proxy itself looks once an hour.
@@ -39,7 +40,7 @@ func newDriftLab(t *testing.T) *lab {
 	l := newLab(t, quick())
 	l.secrets = t.TempDir()
 	l.hands = []any{
-		&activities.Drift{Instances: l.instances(), Fleet: watched{l}},
+		&activities.Drift{Instances: l.instances(), Fleet: watched{hands.Watched{Client: l.Client}, l}},
 		&activities.Orphans{Instances: l.instances(), Names: func() []string { return []string{"fake"} }},
 	}
 	return l
@@ -104,4 +105,48 @@ func TestAnotherContentOfASecretReplacesTheInstance(t *testing.T) {
 	l.running()
 	require.Equal(t, "two", string(l.backend.Requests()[1].CloudInit))
 	l.deleted()
+}
+
+func TestDrift_RollsSharedSecretThroughItsProxies(t *testing.T) {
+	const proxies = 3
+	l := newLab(t, quick())
+	l.secrets, l.knows = t.TempDir(), func(provider string) bool { return provider == l.name }
+	l.hands = []any{&activities.Drift{Instances: l.instances(), Fleet: hands.Watched{Client: l.Client}}}
+	file := filepath.Join(l.secrets, "init", "user-data")
+	require.NoError(t, os.Mkdir(filepath.Dir(file), 0o700))
+	require.NoError(t, os.WriteFile(file, []byte("one"), 0o600))
+	l.work()
+	for i := range proxies {
+		p := l.wanted(v1.ProxySpec{Provider: l.name, Port: 3128, HealthCheck: v1.HealthCheck{Disabled: true}})
+		p.Metadata.Name = fmt.Sprintf("%s-%d", l.name, i)
+		p.Spec.CloudInit.SecretRef = &v1.SecretRef{Name: "init", Key: "user-data"}
+		_, _, err := l.Apply(t.Context(), p, fleet.Request{ID: "apply"})
+		require.NoError(t, err)
+	}
+	sweep := func() drift.Sweep {
+		var r drift.Result
+		schedule := fleet.DriftSweep()
+		schedule.ID = l.name
+		require.NoError(t, l.RunSweep(t.Context(), schedule, drift.Input{Providers: []string{l.name}}, &r))
+		return r.Sweeps[0]
+	}
+	awaitOutdated := func(n int) {
+		require.Eventually(t, func() bool {
+			all, err := hands.Watched{Client: l.Client}.Running(t.Context(), l.name)
+			updated := func(e activities.Expected) bool { return e.Made(v1.Digest([]byte("two"))) }
+			return err == nil && len(all) == proxies && len(slices.DeleteFunc(all, updated)) == n
+		}, soon, tick)
+	}
+	awaitOutdated(proxies)
+	require.NoError(t, os.WriteFile(file, []byte("two"), 0o600))
+	for done := 1; done <= proxies; done++ {
+		s := sweep()
+		require.Equal(t, []int{1, proxies - done}, []int{s.Hinted, s.Deferred})
+		awaitOutdated(proxies - done)
+		require.Equal(t, proxies+done, l.backend.Calls(providers.OpCreate))
+	}
+	for i := range proxies {
+		_, err := l.Delete(t.Context(), "default", fmt.Sprintf("%s-%d", l.name, i), "test", fleet.Request{})
+		require.NoError(t, err)
+	}
 }

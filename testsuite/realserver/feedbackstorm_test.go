@@ -16,6 +16,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/disruption"
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/devserver"
 	"github.com/egressfleet/egressfleet/workflows"
@@ -109,7 +110,7 @@ func TestAStormOfReportsLosesNoneAndCountsNoneTwice(t *testing.T) {
 	l := newLab(t, quick())
 	at := time.Now().UTC().Truncate(time.Second)
 	pool := newJudgedPool(l.name, at)
-	l.hands = []any{&activities.Feedback{Fleet: pool}}
+	l.hands = []any{&activities.Feedback{Fleet: pool, Disruption: disruption.Size{Percent: 100}}}
 	f := fleet.New(l.temporal, l.name, fleet.WithTaskQueue(l.queue))
 	l.work()
 	wanted := map[string]map[string]int64{}

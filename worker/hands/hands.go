@@ -11,6 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/disruption"
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -21,6 +22,9 @@ var (
 	_ activities.Watched  = Watched{}
 	_ activities.Probed   = Probed{}
 	_ activities.Judged   = Judged{}
+
+	_ activities.ExpectedLister = Watched{}
+	_ activities.ProxyLister    = Probed{}
 )
 
 // Owners is what a sweep for orphans asks.
@@ -62,13 +66,21 @@ func (w Watched) Running(ctx context.Context, provider string) ([]activities.Exp
 	return fleet.Running(ctx, w.Client, provider, expected)
 }
 
+// Expected returns the proxies of a provider in every phase.
+func (w Watched) Expected(ctx context.Context, provider string) ([]activities.Expected, error) {
+	return fleet.AllPhases(ctx, w.Client, provider, expected)
+}
+
 // expected is what a sweep holds of a proxy, and not the whole of it.
 func expected(p v1.Proxy) activities.Expected {
 	e := activities.Expected{
 		Namespace: p.Metadata.Namespace, Name: p.Metadata.Name, UID: p.Metadata.UID,
-		ID: p.Status.ProviderID, IP: p.Status.IP, SecretRef: p.Spec.CloudInit.SecretRef,
+		ID: p.Status.ProviderID, IP: p.Status.IP, SpecHash: p.Status.SpecHash,
+		NotRunning: p.Status.Phase != v1.PhaseRunning, Member: disruption.MemberOf(p),
 	}
-	if e.SecretRef != nil {
+	// Before its first create, a proxy has nothing that could be outdated.
+	if ref := p.Spec.CloudInit.SecretRef; ref != nil && e.SpecHash != "" {
+		e.SecretRef = ref
 		hash, spec := p.Status.SpecHash, p.Spec
 		e.Made = func(digest string) bool { return proxy.MadeFrom(hash, spec, digest) }
 	}

@@ -100,13 +100,13 @@ const shownHints = 20
 // Markdown is what a person reads in the Web UI.
 func (r Result) Markdown() string {
 	var b strings.Builder
-	b.WriteString("| provider | running | listed | hints | |\n|---|---|---|---|---|\n")
+	b.WriteString("| provider | running | listed | hints | deferred | |\n|---|---|---|---|---|---|\n")
 	for _, s := range r.Sweeps {
 		note := ""
 		if s.Fault != nil {
 			note = "skipped: " + strings.NewReplacer("|", "\\|", "\n", " ").Replace(s.Fault.Text)
 		}
-		fmt.Fprintf(&b, "| %s | %d | %d | %d | %s |\n", s.Provider, s.Running, s.Listed, s.Hinted, note)
+		fmt.Fprintf(&b, "| %s | %d | %d | %d | %d | %s |\n", s.Provider, s.Running, s.Listed, s.Hinted, s.Deferred, note)
 	}
 	left := shownHints
 	for _, s := range r.Sweeps {
@@ -114,6 +114,9 @@ func (r Result) Markdown() string {
 		left -= len(shown)
 		for _, h := range shown {
 			fmt.Fprintf(&b, "\n- %s: `%s` %s", h.Proxy, h.ID, h.Reason)
+			if h.Deferred != "" {
+				fmt.Fprintf(&b, " (deferred: %s)", h.Deferred)
+			}
 		}
 	}
 	return b.String()

@@ -72,3 +72,12 @@ func TestAResultOfManyProvidersIsBounded(t *testing.T) {
 	require.Equal(t, many*each, told)
 	require.Less(t, len(r.Markdown()), 64<<10)
 }
+
+func TestMarkdown_ShowsDeferredHints(t *testing.T) {
+	t.Parallel()
+	text := drift.Result{Sweeps: []drift.Sweep{{DriftReport: activities.DriftReport{
+		Hinted: 1, Deferred: 7, Hints: []activities.Hint{{Deferred: "no slot"}},
+	}}}}.Markdown()
+	require.Contains(t, text, "| 1 | 7 |")
+	require.Contains(t, text, "(deferred: no slot)")
+}

@@ -92,6 +92,8 @@ type facts struct {
 	Standing activities.Standing
 	// There says that the instance is the accused one, and that clients may use it.
 	There bool
+	// NoSlot is true if the disruption budget is in use.
+	NoSlot bool
 }
 
 // decide says what becomes of a charge. It is pure.
@@ -107,6 +109,8 @@ func decide(s charge, f facts) activities.FeedbackVerdict {
 	case s.Do == activities.FeedbackHold:
 		v.For = v1.Duration(f.Policy.HoldFor.String())
 		v.Reason = fmt.Sprintf("feedback: timed out or slow on %d domains", s.Domains)
+	case f.NoSlot:
+		v.Refused = activities.RefusedDisruption
 	default:
 		v.Reason = fmt.Sprintf("feedback: banned or asked for a captcha by %d domains", s.Domains)
 	}
@@ -122,10 +126,17 @@ func (s *State) judge(now time.Time, charges []charge, is activities.FeedbackSta
 	var news []activities.FeedbackVerdict
 	for _, one := range charges {
 		standing := is.Providers[one.Provider]
-		v := decide(one, facts{s.Policy, s.spent(one.Provider, now), standing, slices.Contains(is.There, one.Key())})
+		slots, limited := is.Slots[one.Provider]
+		v := decide(one, facts{
+			Policy: s.Policy, Spent: s.spent(one.Provider, now), Standing: standing,
+			There: slices.Contains(is.There, one.Key()), NoSlot: limited && slots <= 0,
+		})
 		c := s.Cases[one.Key()]
 		switch v.Refused {
 		case "":
+			if limited && one.Do == activities.FeedbackReplace {
+				is.Slots[one.Provider]--
+			}
 			standing.Usable--
 			is.Providers[one.Provider] = standing
 			s.Acts = append(s.Acts, Act{one.Provider, one.Key(), now})

@@ -289,3 +289,24 @@ func TestAPolicyIsKeptWithinItsBounds(t *testing.T) {
 		BanFor: MaxBan, Window: time.Minute, Replace: MaxThreshold, HoldFor: time.Minute, Budget: MaxBudget, Floor: 100,
 	}, got)
 }
+
+func TestJudge_DefersReplacementsWithoutASlot(t *testing.T) {
+	t.Parallel()
+	s := heard(birth, append(many(3, "a", v1.ReportBanned, birth), many(3, "b", v1.ReportBanned, birth)...)...)
+	is := activities.FeedbackStandings{
+		Providers: map[string]activities.Standing{"gcp": standing(50, 50)}, There: []string{"default/a", "default/b"},
+		Slots: map[string]int{"gcp": 1},
+	}
+	verdicts := s.judge(birth, s.charges(birth), is)
+	require.Empty(t, verdicts[0].Refused)
+	require.Equal(t, activities.RefusedDisruption, verdicts[1].Refused)
+	require.Len(t, s.Acts, 1, "a deferral does not spend feedback.budget")
+
+	is.Slots["gcp"] = 1
+	verdicts = s.judge(birth, s.charges(birth), is)
+	require.Equal(t, "b", verdicts[0].Name)
+	require.Empty(t, verdicts[0].Refused)
+
+	full := facts{Policy: policy, Standing: standing(50, 50), There: true, NoSlot: true}
+	require.Empty(t, decide(charge{Do: activities.FeedbackHold}, full).Refused, "a hold needs no slot")
+}

@@ -31,8 +31,8 @@ const (
 	batchTotal    = 2 * time.Minute
 	replaceWithin = 30 * time.Second
 
-	// BudgetPerProvider is how many proxies of a provider may be without a running
-	// instance for bad health to replace another one.
+	// BudgetPerProvider limits concurrent replacements on a worker that does not apply the
+	// disruption budget. See activities.ProxyLister.
 	BudgetPerProvider = 1
 
 	// candidates is how many failing proxies are passed on: the first may be gone, or
