@@ -102,7 +102,8 @@ func (a *app) known(ctx context.Context, f Fleet, m v1.Metadata) v1.Proxy {
 	return p
 }
 
-// outcome says what an apply did. The generation counts the changes of the spec.
+// outcome says what an apply did. It compares labels too, because runs before version 9
+// do not count label edits in the generation.
 func outcome(was, is v1.Proxy, created bool) string {
 	switch {
 	case created:

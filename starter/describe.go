@@ -76,10 +76,13 @@ func (d description) facts(now time.Time) [][2]string {
 		{"Generation", fmt.Sprintf("%d, acted on up to %d", p.Metadata.Generation, s.ObservedGeneration)},
 		{"Phase", phase(now, s)},
 		{"Held", map[bool]string{true: "yes: out of discovery, not deleted"}[s.Held]},
+		{"First probe", map[bool]string{true: "not passed yet: out of discovery"}[s.AwaitingProbe]},
 		{"Address", address(p)},
 		{"Egress IP", s.EgressIP},
 		{"Instance", s.ProviderID},
+		{"Instance spec", instanceSpec(s.InstanceSpec)},
 		{"Instance made", moment(now, s.InstanceCreatedAt)},
+		{"Replace at", moment(now, p.ReplaceAt())},
 		{"Next attempt", moment(now, s.NextAttemptAt)},
 	}
 }
@@ -143,9 +146,19 @@ func placement(p v1.Placement) string {
 	return strings.Join(list, ", ")
 }
 
+// instanceSpec describes an instance that differs from the spec, if there is one.
+func instanceSpec(s *v1.InstanceSpec) string {
+	if s == nil {
+		return ""
+	}
+	return strings.TrimSuffix(fmt.Sprintf("port %d, %s", s.Port, placement(s.Placement)), ", ")
+}
+
 // cloudInit says where user-data comes from, never what it is.
 func cloudInit(c v1.CloudInit) string {
 	switch {
+	case c.SecretRef != nil && c.SecretRef.Namespace != "":
+		return "secret " + c.SecretRef.Namespace + "/" + c.SecretRef.Name + ", key " + c.SecretRef.Key
 	case c.SecretRef != nil:
 		return "secret " + c.SecretRef.Name + ", key " + c.SecretRef.Key
 	case c.Inline != "", c.InlineBase64 != "":

@@ -184,5 +184,5 @@ func decodeProxy(n *yaml.Node, namespace string) (*v1.Proxy, error) {
 	if p.Metadata.Namespace == "" {
 		p.Metadata.Namespace = namespace
 	}
-	return &p, errors.Join(p.Metadata.Validate(), p.Spec.Validate())
+	return &p, errors.Join(p.Metadata.Validate(), p.Spec.ValidateIn(p.Metadata.Namespace))
 }

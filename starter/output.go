@@ -91,7 +91,7 @@ func address(p v1.Proxy) string {
 	if p.Status.IP == "" {
 		return ""
 	}
-	return net.JoinHostPort(p.Status.IP, strconv.Itoa(p.Spec.Port))
+	return net.JoinHostPort(p.Status.IP, strconv.Itoa(p.InstanceSpec().Port))
 }
 
 // reason is what speaks against the Proxy, if anything: the reason of a condition
@@ -103,13 +103,23 @@ func reason(p v1.Proxy) string {
 	if c, ok := p.Status.Condition(v1.ConditionProvisioned); ok && c.Status != v1.ConditionTrue {
 		return c.Reason
 	}
-	if c, ok := p.Status.Condition(v1.ConditionHealthy); ok && c.Status == v1.ConditionFalse {
-		return c.Reason
-	}
-	if p.Status.Held {
+	health, _ := p.Status.Condition(v1.ConditionHealthy)
+	_, stopped := p.Status.Condition(v1.ConditionReplacementStopped)
+	_, pending := p.Status.Condition(v1.ConditionReplacementPending)
+	switch {
+	case stopped:
+		return v1.ReasonNeverHealthy
+	case health.Status == v1.ConditionFalse:
+		return health.Reason
+	case pending:
+		return v1.ConditionReplacementPending
+	case p.Status.Held:
 		return v1.ConditionHeld
+	case p.Status.AwaitingProbe:
+		return "AwaitingProbe"
+	default:
+		return ""
 	}
-	return ""
 }
 
 const day = 24 * time.Hour

@@ -48,7 +48,7 @@ func planOf(proxies []v1.Proxy) []plannedProbe {
 		switch {
 		case p.Spec.HealthCheck.Disabled:
 			line.Why = "spec.healthCheck.disabled"
-		case p.Status.Phase != v1.PhaseRunning || p.Status.IP == "":
+		case !p.Status.Serving():
 			line.Why = "is " + string(cmp.Or(p.Status.Phase, v1.PhasePending))
 		default:
 			line.Probed, line.Why = true, cmp.Or(p.Spec.HealthCheck.Target, "the target of provider "+p.Spec.Provider)

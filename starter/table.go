@@ -62,7 +62,7 @@ func proxyRow(v view, p v1.Proxy) []string {
 	}
 	if v.wide {
 		row = append(row, healthWord(s.Healthy), untilNext(v.now, s.NextAttemptAt), s.EgressIP,
-			placement(p.Spec.Placement), s.ProviderID, pairs(p.Metadata.Labels))
+			placement(p.InstanceSpec().Placement), s.ProviderID, pairs(p.Metadata.Labels))
 	}
 	return row
 }

@@ -48,7 +48,8 @@ func TestOnlyWhatClientsMayUseIsListed(t *testing.T) {
 		"pending":                    {func(p *v1.Proxy) { p.Status.Phase = v1.PhasePending }, false},
 		"provisioning":               {func(p *v1.Proxy) { p.Status.Phase = v1.PhaseProvisioning }, false},
 		"replacing":                  {func(p *v1.Proxy) { p.Status.Phase = v1.PhaseReplacing }, false},
-		"blocked":                    {func(p *v1.Proxy) { p.Status.Phase = v1.PhaseBlocked }, false},
+		"blocked":                    {func(p *v1.Proxy) { p.Status.Phase = v1.PhaseBlocked }, true},
+		"awaiting its first probe":   {func(p *v1.Proxy) { p.Status.AwaitingProbe = true }, false},
 		"deleting":                   {func(p *v1.Proxy) { p.Status.Phase = v1.PhaseDeleting }, false},
 	} {
 		t.Run(name, func(t *testing.T) {

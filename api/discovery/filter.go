@@ -14,7 +14,7 @@ type Health string
 
 // The choices of ?healthy=.
 const (
-	HealthyOnly   Health = "true" // also those that no probe has looked at yet
+	HealthyOnly   Health = "true" // includes proxies that are not probed
 	UnhealthyOnly Health = "false"
 	HealthAny     Health = "any"
 )

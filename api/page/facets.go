@@ -128,8 +128,9 @@ func Matches(p v1.Proxy, search string) bool {
 	if len(words) == 0 {
 		return true
 	}
+	place := p.InstanceSpec().Placement
 	parts := []string{
-		p.Metadata.Namespace + "/" + p.Metadata.Name, p.Spec.Provider, p.Spec.Placement.Region, p.Spec.Placement.Zone,
+		p.Metadata.Namespace + "/" + p.Metadata.Name, p.Spec.Provider, place.Region, place.Zone,
 		addressOf(p), p.Status.EgressIP, p.Status.ProviderID, string(p.Status.Phase),
 	}
 	for _, label := range slices.Sorted(maps.Keys(p.Metadata.Labels)) {

@@ -381,3 +381,15 @@ func TestEveryPageHasWhatAssistiveTechnologyNeeds(t *testing.T) {
 		}
 	}
 }
+
+func TestProxyPage_ShowsInstanceAndStoppedReplacements(t *testing.T) {
+	t.Parallel()
+	p := conditioned(v1.ConditionReplacementStopped, v1.ConditionTrue, v1.ReasonNeverHealthy, "")
+	p.Status.InstanceSpec = &v1.InstanceSpec{Port: 8080, Placement: v1.Placement{Zone: "old-zone"}}
+	p.Status.AwaitingProbe = true
+	got := page.NewProxy(page.ProxyInput{Now: now, Proxy: p})
+	require.Equal(t, []string{"203.0.113.7:8080", "old-zone", "NeverHealthy", "probing"},
+		[]string{got.Address, got.Place, got.Error, got.Health.Text})
+	require.Equal(t, page.Bad, got.Conditions[0].Status.Tone)
+	require.True(t, page.Matches(p, "old-zone"))
+}

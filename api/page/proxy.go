@@ -85,7 +85,7 @@ func conditionTone(c v1.Condition) Tone {
 	switch {
 	case isFault(c):
 		return Bad
-	case c.Type == v1.ConditionHeld && c.Status == v1.ConditionTrue:
+	case c.Type == v1.ConditionHeld && c.Status == v1.ConditionTrue, c.Type == v1.ConditionReplacementPending:
 		return Warn
 	case c.Status == v1.ConditionTrue, c.Type == v1.ConditionOpenProxy && c.Status == v1.ConditionFalse:
 		return Good
@@ -96,21 +96,22 @@ func conditionTone(c v1.Condition) Tone {
 
 // facts are what is known of a proxy, without what is empty.
 func facts(in ProxyInput) (known []Fact) {
-	p := in.Proxy
+	p, place := in.Proxy, in.Proxy.InstanceSpec().Placement
 	for _, f := range []Fact{
 		{"Address", addressOf(p)},
 		{"Egress address", p.Status.EgressIP},
 		{"Provider", p.Spec.Provider},
 		{"Instance", p.Status.ProviderID},
-		{"Region", p.Spec.Placement.Region},
-		{"Zone", p.Spec.Placement.Zone},
-		{"Machine type", p.Spec.Placement.MachineType},
-		{"Image", p.Spec.Placement.Image},
+		{"Region", place.Region},
+		{"Zone", place.Zone},
+		{"Machine type", place.MachineType},
+		{"Image", place.Image},
 		{"Instance made", momentOf(in.Now, p.Status.InstanceCreatedAt).Text},
 		{"Proxy made", momentOf(in.Now, p.Metadata.CreatedAt).Text},
 		{"Generation", generation(p)},
 		{"UID", p.Metadata.UID},
 		{"Replaced when unhealthy for", string(p.Spec.HealthCheck.ReplaceAfter)},
+		{"Replacement due", momentOf(in.Now, p.ReplaceAt()).Text},
 		{"Health check", disabled(p.Spec.HealthCheck.Disabled)},
 	} {
 		if f.Value != "" {

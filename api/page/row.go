@@ -42,9 +42,10 @@ type Badge struct {
 }
 
 func rowOf(now time.Time, p v1.Proxy, workflow func(namespace, name string) string) Row {
+	place := p.InstanceSpec().Placement
 	r := Row{
 		Namespace: p.Metadata.Namespace, Name: p.Metadata.Name, Path: Path(p.Metadata.Namespace, p.Metadata.Name),
-		Provider: p.Spec.Provider, Place: cmp.Or(p.Spec.Placement.Zone, p.Spec.Placement.Region),
+		Provider: p.Spec.Provider, Place: cmp.Or(place.Zone, place.Region),
 		Phase: phaseBadge(p.Status.Phase), Health: healthBadge(p), Held: p.Status.Held, Address: addressOf(p),
 		Since: momentOf(now, p.Status.Since), Next: momentOf(now, p.Status.NextAttemptAt), Error: fault(p),
 	}
@@ -63,7 +64,7 @@ func addressOf(p v1.Proxy) string {
 	if p.Status.IP == "" {
 		return ""
 	}
-	return net.JoinHostPort(p.Status.IP, strconv.Itoa(p.Spec.Port))
+	return net.JoinHostPort(p.Status.IP, strconv.Itoa(p.InstanceSpec().Port))
 }
 
 func phaseBadge(phase v1.Phase) Badge {
@@ -87,6 +88,8 @@ const healthy, unhealthy, unknown = "healthy", "unhealthy", "unknown"
 
 func healthBadge(p v1.Proxy) Badge {
 	switch {
+	case p.Status.Healthy == nil && p.Status.AwaitingProbe:
+		return Badge{"probing", Wait}
 	case p.Status.Healthy == nil:
 		return Badge{unknown, Off}
 	case *p.Status.Healthy:
@@ -99,7 +102,8 @@ func healthBadge(p v1.Proxy) Badge {
 // fault is the condition that says why a proxy is not as it should be, in a line.
 func fault(p v1.Proxy) string {
 	for _, kind := range []string{
-		v1.ConditionDeleting, v1.ConditionProvisioned, v1.ConditionHealthy, v1.ConditionOpenProxy,
+		v1.ConditionDeleting, v1.ConditionProvisioned, v1.ConditionReplacementStopped, v1.ConditionHealthy,
+		v1.ConditionOpenProxy,
 	} {
 		if c, there := p.Status.Condition(kind); there && isFault(c) {
 			if c.Message == "" {
@@ -120,7 +124,7 @@ func isFault(c v1.Condition) bool {
 		return c.Status == v1.ConditionFalse && c.Reason != v1.ReasonProvisioning && c.Reason != v1.ReasonReplacing
 	case v1.ConditionHealthy:
 		return c.Status == v1.ConditionFalse
-	case v1.ConditionOpenProxy:
+	case v1.ConditionOpenProxy, v1.ConditionReplacementStopped:
 		return c.Status == v1.ConditionTrue
 	default:
 		return false

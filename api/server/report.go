@@ -91,7 +91,7 @@ func instances(proxies []*v1.Proxy) map[string]instance {
 	found := make(map[string]instance, 2*len(proxies))
 	for _, p := range proxies {
 		endpoint, _ := v1.ReachableOf(*p) // also one that is held: who uses it still may tell
-		of := instance{endpoint, p.Status.InstanceCreatedAt, p.Status.Phase == v1.PhaseRunning && p.Status.IP != ""}
+		of := instance{endpoint, p.Status.InstanceCreatedAt, p.Status.Serving()}
 		found[endpoint.Namespace+"/"+endpoint.Name] = of
 		if of.runs {
 			found[addressed(net.JoinHostPort(endpoint.IP, strconv.Itoa(endpoint.Port)))] = of

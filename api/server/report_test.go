@@ -208,3 +208,12 @@ func TestEveryBadReportIsToldWhatIsWrong(t *testing.T) {
 		})
 	}
 }
+
+func TestReport_CountsForBlockedProxyAtInstancePort(t *testing.T) {
+	t.Parallel()
+	p := running("default", "a", "203.0.113.7")
+	p.Status.Phase, p.Status.InstanceSpec = v1.PhaseBlocked, &v1.InstanceSpec{Port: 8080}
+	s := newStage(p)
+	s.server.Refresh(t.Context())
+	require.True(t, s.report(t, reports, "http://203.0.113.7:8080", "example.com", v1.ReportBanned).Counted)
+}

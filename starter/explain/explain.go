@@ -27,8 +27,9 @@ type Explanation struct {
 func Of(p v1.Proxy, timeline []v1.Event, now time.Time) Explanation {
 	t := teller{p, timeline, now}
 	return Explanation{
-		Now:  said(t.phase(), t.discovery(), t.held(), t.spec()),
-		Why:  said(t.because(), t.health(), t.open(), t.adopted(), t.asked(), t.before()),
+		Now: said(t.phase(), t.discovery(), t.held(), t.spec()),
+		Why: said(t.because(), t.health(), t.open(), t.condition(v1.ConditionReplacementPending),
+			t.condition(v1.ConditionReplacementStopped), t.condition(v1.ConditionAdopted), t.asked(), t.before()),
 		Next: said(t.next(), t.leaves()),
 	}
 }
@@ -64,6 +65,9 @@ func (t teller) phase() string {
 	if !known {
 		meaning = "a phase that this program does not know: it may be older than the workers"
 	}
+	if s.Phase == v1.PhaseBlocked && s.Serving() {
+		meaning = "calls to its provider have stopped, but its instance was running when last seen"
+	}
 	return fmt.Sprintf("%s is %s%s: %s.", name, s.Phase, lasts, meaning)
 }
 
@@ -86,6 +90,8 @@ func (t teller) discovery() string {
 		return "Discovery hands it out as " + e.URL + ", though no probe has looked at it yet."
 	case e.Healthy:
 		return "Discovery hands it out as " + e.URL + "."
+	case reachable && t.Status.AwaitingProbe:
+		return "Discovery does not hand it out until its new instance passes a probe."
 	case reachable:
 		return "Discovery does not hand it out, since it failed its probes."
 	default:
@@ -142,7 +148,7 @@ func (t teller) decisive() (v1.Condition, bool) {
 
 func (t teller) health() string {
 	c, told := t.Status.Condition(v1.ConditionHealthy)
-	if !told || t.Status.Phase != v1.PhaseRunning {
+	if !told || !t.Status.Serving() {
 		return "" // a verdict about an instance that does not serve explains nothing
 	}
 	if t.Spec.HealthCheck.Disabled {
@@ -153,14 +159,15 @@ func (t teller) health() string {
 
 func (t teller) open() string {
 	c, told := t.Status.Condition(v1.ConditionOpenProxy)
-	if !told || c.Status == v1.ConditionFalse || t.Status.Phase != v1.PhaseRunning {
+	if !told || c.Status == v1.ConditionFalse || !t.Status.Serving() {
 		return ""
 	}
 	return t.verdict(c)
 }
 
-func (t teller) adopted() string {
-	c, told := t.Status.Condition(v1.ConditionAdopted)
+// condition explains a condition that is present only while it applies.
+func (t teller) condition(kind string) string {
+	c, told := t.Status.Condition(kind)
 	if !told || t.Status.Phase == v1.PhaseDeleting {
 		return ""
 	}

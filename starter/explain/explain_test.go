@@ -126,8 +126,8 @@ func usually() map[string]v1.Phase {
 	return map[string]v1.Phase{
 		v1.ReasonCreated: v1.PhaseRunning, v1.ReasonPermanentError: v1.PhaseBlocked,
 		v1.ReasonProviderNotConfigured: v1.PhaseBlocked, v1.ReasonCloudInitUnknown: v1.PhaseBlocked,
-		v1.ReasonForeignInstance: v1.PhaseBlocked,
-		v1.ReasonInstanceLost:    v1.PhasePending, v1.ReasonQuotaExceeded: v1.PhasePending,
+		v1.ReasonForeignInstance: v1.PhaseBlocked, v1.ReasonNeverHealthy: v1.PhaseBlocked,
+		v1.ReasonInstanceLost: v1.PhasePending, v1.ReasonQuotaExceeded: v1.PhasePending,
 		v1.ReasonNotPrepared: v1.PhasePending, v1.ReasonInstanceStopped: v1.PhaseReplacing,
 		v1.ReasonInstanceTerminated: v1.PhaseReplacing, v1.ReasonReplacing: v1.PhaseReplacing,
 	}
@@ -149,6 +149,7 @@ func TestEveryPhaseAndEveryReason(t *testing.T) {
 	reasons := constants(t, "Reason")
 	for _, kind := range []string{
 		v1.ConditionProvisioned, v1.ConditionDeleting, v1.ConditionHealthy, v1.ConditionOpenProxy, v1.ConditionAdopted,
+		v1.ConditionReplacementPending, v1.ConditionReplacementStopped,
 	} {
 		for _, reason := range sorted(reasons) {
 			if _, has := explain.Accounts()[kind][reason]; has {
@@ -182,5 +183,21 @@ func TestEveryPhaseGoesWithEveryReason(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestOf_ExplainsServingProxies(t *testing.T) {
+	t.Parallel()
+	for want, change := range map[string]func(*v1.ProxyStatus){
+		"its instance was running when last seen": func(s *v1.ProxyStatus) { s.Phase = v1.PhaseBlocked },
+		"It denies the probe":                     func(s *v1.ProxyStatus) { s.Phase = v1.PhaseBlocked },
+		"until its new instance passes a probe":   func(s *v1.ProxyStatus) { s.AwaitingProbe = true },
+		"may be replaced in 12 minutes":           func(s *v1.ProxyStatus) { s.FailedInstances = 1 },
+		"no longer replaced":                      func(s *v1.ProxyStatus) { s.FailedInstances = 4 },
+	} {
+		p := inItsPhase(v1.ConditionHealthy, v1.ReasonRefused)
+		p.Spec.HealthCheck.ReplaceAfter = "10m"
+		change(&p.Status)
+		require.Contains(t, text("", explain.Of(p, nil, noon)), want)
 	}
 }

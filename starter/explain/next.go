@@ -22,11 +22,15 @@ func (t teller) comes() string {
 		return "It ends now."
 	case c.Reason == v1.ReasonNotPrepared:
 		return "It is made once that is there."
+	case s.Phase == v1.PhaseBlocked && c.Reason == v1.ReasonNeverHealthy:
+		return "It tries one more instance" + t.due() + "."
 	case s.Phase == v1.PhaseBlocked:
 		return "No call is made before the spec or the provider's configuration changes, or \"starter retry " +
 			t.Metadata.Name + "\" asks for one; it also looks once by itself" + t.due() + "."
 	case !s.NextAttemptAt.IsZero():
 		return t.attempt() + t.due() + "." + t.overdue()
+	case s.Serving() && s.AwaitingProbe:
+		return "It is probed until it passes, and then enters discovery."
 	default:
 		return watches()[s.Phase]
 	}
@@ -39,7 +43,7 @@ func watches() map[v1.Phase]string {
 		"":              "A worker takes it up within a moment. If this lasts, no worker is running.",
 		v1.PhasePending: "Its workflow tries to make an instance next.",
 		v1.PhaseProvisioning: "The backend is looked at every few seconds. " +
-			"Once the instance runs with an address, the proxy is Running and discovery hands it out.",
+			"Once the instance runs with an address, the proxy is Running.",
 		v1.PhaseRunning: "A health round probes it once a minute, and the drift sweep notices within two minutes if the " +
 			"instance is lost or stopped; another one is made then.",
 		v1.PhaseReplacing: untilGone + "then another instance is made.",
@@ -92,9 +96,11 @@ func (t teller) help() string {
 		of, _ := lookUp(c.Type, c.Reason)
 		all = append(all, of.help)
 	}
-	for _, kind := range []string{v1.ConditionHealthy, v1.ConditionOpenProxy, v1.ConditionAdopted} {
+	for _, kind := range []string{
+		v1.ConditionHealthy, v1.ConditionReplacementStopped, v1.ConditionOpenProxy, v1.ConditionAdopted,
+	} {
 		c, told := t.Status.Condition(kind)
-		if told && t.Status.Phase == v1.PhaseRunning {
+		if told && t.Status.Serving() {
 			of, _ := lookUp(kind, c.Reason)
 			all = append(all, of.help)
 		}
@@ -105,18 +111,19 @@ func (t teller) help() string {
 // leaves says what bad health leads to.
 func (t teller) leaves() string {
 	c, _ := t.Status.Condition(v1.ConditionHealthy)
-	if t.Status.Phase != v1.PhaseRunning || c.Status != v1.ConditionFalse {
+	if !t.Status.Serving() || c.Status != v1.ConditionFalse || t.Spec.HealthCheck.Disabled {
 		return ""
 	}
-	e, _ := v1.ReachableOf(t.Proxy)
-	switch {
-	case e.LeaveAt.IsZero():
+	switch at := t.ReplaceAt(); {
+	case t.Status.ReplacementStopped():
+		return "It is no longer replaced for bad health; it returns to discovery if it passes a probe."
+	case at.IsZero():
 		return "It is not replaced for bad health, since spec.healthCheck.replaceAfter is not set; " +
 			"it comes back into discovery once it passes."
-	case e.LeaveAt.After(t.now):
+	case at.After(t.now):
 		return fmt.Sprintf("Unless it passes before, it may be replaced in %s, at %s UTC.",
-			long(e.LeaveAt.Sub(t.now)), e.LeaveAt.UTC().Format(time.DateTime))
+			long(at.Sub(t.now)), at.UTC().Format(time.DateTime))
 	default:
-		return "It is to be replaced, and waits for its turn: one of a provider at a time, and none while most of them fail."
+		return "It is to be replaced, and waits for its turn in its provider's disruption budget."
 	}
 }

@@ -22,8 +22,9 @@ func lookUp(condition, reason string) (account, bool) {
 }
 
 func isReason(reason string) bool {
-	for _, of := range accounts() {
-		if _, known := of[reason]; known {
+	for kind, of := range accounts() {
+		// The reasons of ReplacementPending are named after the requests that cause it.
+		if _, known := of[reason]; known && kind != v1.ConditionReplacementPending {
 			return true
 		}
 	}
@@ -37,6 +38,16 @@ func accounts() map[string]map[string]account {
 		v1.ConditionProvisioned: provisioned(), v1.ConditionDeleting: deleting(),
 		v1.ConditionHealthy: healthy(), v1.ConditionOpenProxy: openProxy(),
 		v1.ConditionAdopted: adopted(),
+		v1.ConditionReplacementPending: {
+			v1.ReasonReplaceRequested: {why: "A replacement was requested, and the old instance has not been deleted yet"},
+			v1.ReasonSpecChanged:      {why: "The spec or its secret changed, and the old instance has not been deleted yet"},
+		},
+		v1.ConditionReplacementStopped: {
+			v1.ReasonNeverHealthy: {
+				why:  "Replacements have stopped, because several instances in a row never passed a probe",
+				help: "Check the cloud-init, spec.port and the firewall, then apply the fix or run \"starter retry\".",
+			},
+		},
 	}
 }
 
@@ -59,6 +70,10 @@ func provisioned() map[string]account {
 		v1.ReasonInstanceTerminated: {why: "The backend has ended the instance, as it does with spot instances", fails: true},
 		v1.ReasonReplacing: {
 			why: "The instance is to make room for another one: the spec changed, or somebody asked for it",
+		},
+		v1.ReasonNeverHealthy: {
+			why: "Several instances in a row stopped or disappeared soon after they were created", fails: true,
+			help: "Check the image and the cloud-init, then apply the fix or run \"starter retry\".",
 		},
 		v1.ReasonNotPrepared: {
 			why: "The backend lacks something large that the create needs, and it is being fetched", fails: true,

@@ -137,7 +137,7 @@ func validate(p v1.Proxy) error {
 	if err := p.Metadata.Validate(); err != nil {
 		return err
 	}
-	if err := p.Spec.Validate(); err != nil {
+	if err := p.Spec.ValidateIn(p.Metadata.Namespace); err != nil {
 		return err
 	}
 	raw, err := json.Marshal(p.Spec)

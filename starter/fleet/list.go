@@ -136,7 +136,7 @@ func (c *Client) shown(info *workflow.WorkflowExecutionInfo) (v1.Proxy, error) {
 // withOpenProxy says of a running proxy that nobody has looked at from outside, where it
 // shows nothing else. No workflow says so itself: it would be one event more in each.
 func withOpenProxy(p v1.Proxy) v1.Proxy {
-	if _, known := p.Status.Condition(v1.ConditionOpenProxy); known || p.Status.Phase != v1.PhaseRunning {
+	if _, known := p.Status.Condition(v1.ConditionOpenProxy); known || !p.Status.Serving() {
 		return p
 	}
 	c := v1.NoSecondProber()

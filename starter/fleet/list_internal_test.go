@@ -13,7 +13,7 @@ func TestARunningProxySaysThatNobodyHasLookedFromOutside(t *testing.T) {
 	t.Parallel()
 	since := time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
 	var p v1.Proxy
-	p.Status.Phase, p.Status.Since = v1.PhaseRunning, since
+	p.Status.Phase, p.Status.Since, p.Status.IP = v1.PhaseRunning, since, "10.0.0.1"
 	c, known := withOpenProxy(p).Status.Condition(v1.ConditionOpenProxy)
 	require.True(t, known)
 	require.Equal(t, v1.ConditionUnknown, c.Status)

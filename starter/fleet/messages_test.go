@@ -44,3 +44,11 @@ func TestAMessageThatCannotBeRightIsNotSent(t *testing.T) {
 		})
 	}
 }
+
+func TestApply_RefusesSecretOfAnotherNamespace(t *testing.T) {
+	t.Parallel()
+	p := v1.Proxy{Metadata: v1.Metadata{Namespace: "shop", Name: "a"}, Spec: v1.ProxySpec{Provider: "gcp", Port: 3128}}
+	p.Spec.CloudInit.SecretRef = &v1.SecretRef{Namespace: "bank", Name: "squid", Key: "k"}
+	_, _, err := fleet.New(nil, "test").Apply(t.Context(), p, fleet.Request{})
+	require.ErrorContains(t, err, "spec.cloudInit.secretRef.namespace")
+}
