@@ -277,7 +277,7 @@ paths:
       description: |
         Accepted at once. 409 while there is no instance, and once the Proxy is being deleted. Without an
         `Idempotency-Key` every request counts for itself: one that comes after the new instance is there
-        replaces that, too.
+        replaces that, too. With `wait`, the response comes once the new instance is ready.
       parameters:
         - $ref: '#/components/parameters/idempotencyKey'
         - $ref: '#/components/parameters/ifMatch'
@@ -364,8 +364,8 @@ paths:
       tags: [proxies]
       summary: Take a Proxy out of discovery
       description: |
-        Nothing happens at its backend, and what runs through it goes on: discovery leaves it out from its
-        next refresh, within 5 seconds. A hold ends by itself after `for`, or with `resume`; another one
+        Nothing happens at its backend, and what runs through it goes on: this server's discovery drops it at
+        once, and other servers' at their next refresh. A hold ends by itself after `for`, or with `resume`; another one
         takes its place. 409 once the Proxy is being deleted.
       parameters:
         - $ref: '#/components/parameters/idempotencyKey'
@@ -507,7 +507,8 @@ paths:
       tags: [discovery]
       summary: List the proxies that a client may use now
       description: |
-        Running, not held, and with no probe against them; sorted by namespace and name. Served from memory
+        Proxies with a running instance that are not held, unhealthy or awaiting their first probe. Writes made
+        through this server show at once. Sorted by namespace and name. Served from memory
         and refreshed every 5 seconds, every second while somebody waits, so ask as often as you like, best with
         `If-None-Match`.
 
@@ -830,7 +831,7 @@ components:
       in: query
       required: false
       description: |
-        `true`: those with no probe against them, also before the first one; `false`: the others; `any`: all.
+        `true`: those that are neither unhealthy nor awaiting their first probe; `false`: the others; `any`: all.
       schema: { type: string, enum: ['true', 'false', any], default: 'true' }
     filterFor:
       name: for
@@ -846,8 +847,9 @@ components:
       in: query
       required: false
       description: |
-        How long to wait, as Go writes it; at most 1m. A write is answered once the Proxy runs as it is wanted, or is
-        gone, or the time is over, with what is there then.
+        How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
+        current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
+        current state.
       schema: { type: string, pattern: '^\+?(0|(([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$' }
       example: 30s
     listPhase:
@@ -888,7 +890,7 @@ components:
       description: |
         The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
         there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-        `Idempotency-Key`, is answered as before.
+        `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
       schema: { type: string, pattern: '^"[1-9][0-9]{0,17}"$' }
       x-go-type-skip-optional-pointer: false
       example: '"3"'
@@ -1176,7 +1178,7 @@ components:
           type: integer
           format: int64
           minimum: 1
-          description: Counts the changes of the spec.
+          description: Counts the changes of the spec and the labels.
         labels: { $ref: '#/components/schemas/Labels' }
         createdAt:
           type: string
@@ -1316,7 +1318,7 @@ components:
         - `Provisioning`: created, not yet running with an address
         - `Running`: running with an address
         - `Replacing`: the old instance is being removed
-        - `Blocked`: latched by a permanent error
+        - `Blocked`: provider calls have stopped; a running instance stays in service
         - `Deleting`: being removed for good
       enum: [Pending, Provisioning, Running, Replacing, Blocked, Deleting]
       x-go-type: v1.Phase
@@ -1555,10 +1557,10 @@ components:
           description: The address that targets see, where it is known.
         healthy:
           type: boolean
-          description: True while the proxy runs and no probe speaks against it.
+          description: False if the proxy is unhealthy or awaiting its first probe.
         unprobed:
           type: boolean
-          description: True until the first probe has looked.
+          description: True while no probe has reached a verdict.
         leaveAt:
           type: string
           format: date-time

@@ -318,7 +318,7 @@ type NameOfThePath = string
 // - `Provisioning`: created, not yet running with an address
 // - `Running`: running with an address
 // - `Replacing`: the old instance is being removed
-// - `Blocked`: latched by a permanent error
+// - `Blocked`: provider calls have stopped; a running instance stays in service
 // - `Deleting`: being removed for good
 type Phase = v1.Phase
 
@@ -471,7 +471,7 @@ type ListLimit = int
 // - `Provisioning`: created, not yet running with an address
 // - `Running`: running with an address
 // - `Replacing`: the old instance is being removed
-// - `Blocked`: latched by a permanent error
+// - `Blocked`: provider calls have stopped; a running instance stays in service
 // - `Deleting`: being removed for good
 type ListPhase = Phase
 
@@ -550,7 +550,7 @@ type GetDiscoveryParams struct {
 	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
 	Labels *FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Healthy `true`: those with no probe against them, also before the first one; `false`: the others; `any`: all.
+	// Healthy `true`: those that are neither unhealthy nor awaiting their first probe; `false`: the others; `any`: all.
 	Healthy *GetDiscoveryParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 
 	// For The host name of a site: without those whose egress IP it, or what is above it, was reported to ban. 503 while
@@ -563,8 +563,9 @@ type GetDiscoveryParams struct {
 	// Shuffle In another order with each answer; the ETag is that of the whole list in its own order.
 	Shuffle *bool `form:"shuffle,omitempty" json:"shuffle,omitempty"`
 
-	// Wait How long to wait, as Go writes it; at most 1m. A write is answered once the Proxy runs as it is wanted, or is
-	// gone, or the time is over, with what is there then.
+	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
+	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
+	// current state.
 	Wait *Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
 	// IfNoneMatch The `ETag` of the list you have, in quotes as it was given.
@@ -596,7 +597,7 @@ type WatchDiscoveryParams struct {
 	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
 	Labels *FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Healthy `true`: those with no probe against them, also before the first one; `false`: the others; `any`: all.
+	// Healthy `true`: those that are neither unhealthy nor awaiting their first probe; `false`: the others; `any`: all.
 	Healthy *WatchDiscoveryParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 
 	// For The host name of a site: without those whose egress IP it, or what is above it, was reported to ban. 503 while
@@ -633,7 +634,7 @@ type PickProxyParams struct {
 	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
 	Labels *FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Healthy `true`: those with no probe against them, also before the first one; `false`: the others; `any`: all.
+	// Healthy `true`: those that are neither unhealthy nor awaiting their first probe; `false`: the others; `any`: all.
 	Healthy *PickProxyParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 
 	// For The host name of a site: without those whose egress IP it, or what is above it, was reported to ban. 503 while
@@ -664,7 +665,7 @@ type ReportProxyParams struct {
 	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
 	Labels *FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Healthy `true`: those with no probe against them, also before the first one; `false`: the others; `any`: all.
+	// Healthy `true`: those that are neither unhealthy nor awaiting their first probe; `false`: the others; `any`: all.
 	Healthy *ReportProxyParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 }
 
@@ -703,8 +704,9 @@ type ListProxiesParamsHealth string
 
 // DeleteProxyParams defines parameters for DeleteProxy.
 type DeleteProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write is answered once the Proxy runs as it is wanted, or is
-	// gone, or the time is over, with what is there then.
+	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
+	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
+	// current state.
 	Wait *Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
 	// SkipCleanup Leave what is at the backend; `reason` is then required.
@@ -715,19 +717,20 @@ type DeleteProxyParams struct {
 
 	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
 	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before.
+	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // ApplyProxyParams defines parameters for ApplyProxy.
 type ApplyProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write is answered once the Proxy runs as it is wanted, or is
-	// gone, or the time is over, with what is there then.
+	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
+	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
+	// current state.
 	Wait *Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
 	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
 	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before.
+	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 
 	// IdempotencyKey Names this request together with the Proxy and what the body asks for: the same once more, with
@@ -739,8 +742,9 @@ type ApplyProxyParams struct {
 
 // HoldProxyParams defines parameters for HoldProxy.
 type HoldProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write is answered once the Proxy runs as it is wanted, or is
-	// gone, or the time is over, with what is there then.
+	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
+	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
+	// current state.
 	Wait *Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
 	// IdempotencyKey Names this request together with the Proxy, the route and the body: the same once more, with the
@@ -750,14 +754,15 @@ type HoldProxyParams struct {
 
 	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
 	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before.
+	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // ReplaceProxyParams defines parameters for ReplaceProxy.
 type ReplaceProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write is answered once the Proxy runs as it is wanted, or is
-	// gone, or the time is over, with what is there then.
+	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
+	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
+	// current state.
 	Wait *Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
 	// IdempotencyKey Names this request together with the Proxy, the route and the body: the same once more, with the
@@ -767,14 +772,15 @@ type ReplaceProxyParams struct {
 
 	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
 	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before.
+	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // ResumeProxyParams defines parameters for ResumeProxy.
 type ResumeProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write is answered once the Proxy runs as it is wanted, or is
-	// gone, or the time is over, with what is there then.
+	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
+	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
+	// current state.
 	Wait *Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
 	// IdempotencyKey Names this request together with the Proxy, the route and the body: the same once more, with the
@@ -784,14 +790,15 @@ type ResumeProxyParams struct {
 
 	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
 	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before.
+	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // RetryProxyParams defines parameters for RetryProxy.
 type RetryProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write is answered once the Proxy runs as it is wanted, or is
-	// gone, or the time is over, with what is there then.
+	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
+	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
+	// current state.
 	Wait *Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
 	// IdempotencyKey Names this request together with the Proxy, the route and the body: the same once more, with the
@@ -801,7 +808,7 @@ type RetryProxyParams struct {
 
 	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
 	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before.
+	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
@@ -1005,7 +1012,8 @@ type ClientInterface interface {
 
 	// GetDiscovery List the proxies that a client may use now
 	//
-	// Running, not held, and with no probe against them; sorted by namespace and name. Served from memory
+	// Proxies with a running instance that are not held, unhealthy or awaiting their first probe. Writes made
+	// through this server show at once. Sorted by namespace and name. Served from memory
 	// and refreshed every 5 seconds, every second while somebody waits, so ask as often as you like, best with
 	// `If-None-Match`.
 	//
@@ -1137,8 +1145,8 @@ type ClientInterface interface {
 
 	// HoldProxyWithBody Take a Proxy out of discovery
 	//
-	// Nothing happens at its backend, and what runs through it goes on: discovery leaves it out from its
-	// next refresh, within 5 seconds. A hold ends by itself after `for`, or with `resume`; another one
+	// Nothing happens at its backend, and what runs through it goes on: this server's discovery drops it at
+	// once, and other servers' at their next refresh. A hold ends by itself after `for`, or with `resume`; another one
 	// takes its place. 409 once the Proxy is being deleted.
 	//
 	// Takes any type of body and a specified content type.
@@ -1148,8 +1156,8 @@ type ClientInterface interface {
 
 	// HoldProxy Take a Proxy out of discovery
 	//
-	// Nothing happens at its backend, and what runs through it goes on: discovery leaves it out from its
-	// next refresh, within 5 seconds. A hold ends by itself after `for`, or with `resume`; another one
+	// Nothing happens at its backend, and what runs through it goes on: this server's discovery drops it at
+	// once, and other servers' at their next refresh. A hold ends by itself after `for`, or with `resume`; another one
 	// takes its place. 409 once the Proxy is being deleted.
 	//
 	// Takes a body of the `application/json` content type.
@@ -1161,7 +1169,7 @@ type ClientInterface interface {
 	//
 	// Accepted at once. 409 while there is no instance, and once the Proxy is being deleted. Without an
 	// `Idempotency-Key` every request counts for itself: one that comes after the new instance is there
-	// replaces that, too.
+	// replaces that, too. With `wait`, the response comes once the new instance is ready.
 	//
 	// Takes any type of body and a specified content type.
 	//
@@ -1172,7 +1180,7 @@ type ClientInterface interface {
 	//
 	// Accepted at once. 409 while there is no instance, and once the Proxy is being deleted. Without an
 	// `Idempotency-Key` every request counts for itself: one that comes after the new instance is there
-	// replaces that, too.
+	// replaces that, too. With `wait`, the response comes once the new instance is ready.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -1286,7 +1294,8 @@ func (c *Client) GetReadiness(ctx context.Context, reqEditors ...RequestEditorFn
 
 // GetDiscovery List the proxies that a client may use now
 //
-// Running, not held, and with no probe against them; sorted by namespace and name. Served from memory
+// Proxies with a running instance that are not held, unhealthy or awaiting their first probe. Writes made
+// through this server show at once. Sorted by namespace and name. Served from memory
 // and refreshed every 5 seconds, every second while somebody waits, so ask as often as you like, best with
 // `If-None-Match`.
 //
@@ -1518,8 +1527,8 @@ func (c *Client) ApplyProxy(ctx context.Context, namespace Namespace, name Name,
 
 // HoldProxyWithBody Take a Proxy out of discovery
 //
-// Nothing happens at its backend, and what runs through it goes on: discovery leaves it out from its
-// next refresh, within 5 seconds. A hold ends by itself after `for`, or with `resume`; another one
+// Nothing happens at its backend, and what runs through it goes on: this server's discovery drops it at
+// once, and other servers' at their next refresh. A hold ends by itself after `for`, or with `resume`; another one
 // takes its place. 409 once the Proxy is being deleted.
 //
 // Takes any type of body and a specified content type.
@@ -1539,8 +1548,8 @@ func (c *Client) HoldProxyWithBody(ctx context.Context, namespace Namespace, nam
 
 // HoldProxy Take a Proxy out of discovery
 //
-// Nothing happens at its backend, and what runs through it goes on: discovery leaves it out from its
-// next refresh, within 5 seconds. A hold ends by itself after `for`, or with `resume`; another one
+// Nothing happens at its backend, and what runs through it goes on: this server's discovery drops it at
+// once, and other servers' at their next refresh. A hold ends by itself after `for`, or with `resume`; another one
 // takes its place. 409 once the Proxy is being deleted.
 //
 // Takes a body of the `application/json` content type.
@@ -1562,7 +1571,7 @@ func (c *Client) HoldProxy(ctx context.Context, namespace Namespace, name Name, 
 //
 // Accepted at once. 409 while there is no instance, and once the Proxy is being deleted. Without an
 // `Idempotency-Key` every request counts for itself: one that comes after the new instance is there
-// replaces that, too.
+// replaces that, too. With `wait`, the response comes once the new instance is ready.
 //
 // Takes any type of body and a specified content type.
 //
@@ -1583,7 +1592,7 @@ func (c *Client) ReplaceProxyWithBody(ctx context.Context, namespace Namespace, 
 //
 // Accepted at once. 409 while there is no instance, and once the Proxy is being deleted. Without an
 // `Idempotency-Key` every request counts for itself: one that comes after the new instance is there
-// replaces that, too.
+// replaces that, too. With `wait`, the response comes once the new instance is ready.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -3499,7 +3508,8 @@ type ClientWithResponsesInterface interface {
 
 	// GetDiscoveryWithResponse List the proxies that a client may use now
 	//
-	// Running, not held, and with no probe against them; sorted by namespace and name. Served from memory
+	// Proxies with a running instance that are not held, unhealthy or awaiting their first probe. Writes made
+	// through this server show at once. Sorted by namespace and name. Served from memory
 	// and refreshed every 5 seconds, every second while somebody waits, so ask as often as you like, best with
 	// `If-None-Match`.
 	//
@@ -3643,8 +3653,8 @@ type ClientWithResponsesInterface interface {
 
 	// HoldProxyWithBodyWithResponse Take a Proxy out of discovery
 	//
-	// Nothing happens at its backend, and what runs through it goes on: discovery leaves it out from its
-	// next refresh, within 5 seconds. A hold ends by itself after `for`, or with `resume`; another one
+	// Nothing happens at its backend, and what runs through it goes on: this server's discovery drops it at
+	// once, and other servers' at their next refresh. A hold ends by itself after `for`, or with `resume`; another one
 	// takes its place. 409 once the Proxy is being deleted.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
@@ -3654,8 +3664,8 @@ type ClientWithResponsesInterface interface {
 
 	// HoldProxyWithResponse Take a Proxy out of discovery
 	//
-	// Nothing happens at its backend, and what runs through it goes on: discovery leaves it out from its
-	// next refresh, within 5 seconds. A hold ends by itself after `for`, or with `resume`; another one
+	// Nothing happens at its backend, and what runs through it goes on: this server's discovery drops it at
+	// once, and other servers' at their next refresh. A hold ends by itself after `for`, or with `resume`; another one
 	// takes its place. 409 once the Proxy is being deleted.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
@@ -3667,7 +3677,7 @@ type ClientWithResponsesInterface interface {
 	//
 	// Accepted at once. 409 while there is no instance, and once the Proxy is being deleted. Without an
 	// `Idempotency-Key` every request counts for itself: one that comes after the new instance is there
-	// replaces that, too.
+	// replaces that, too. With `wait`, the response comes once the new instance is ready.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -3678,7 +3688,7 @@ type ClientWithResponsesInterface interface {
 	//
 	// Accepted at once. 409 while there is no instance, and once the Proxy is being deleted. Without an
 	// `Idempotency-Key` every request counts for itself: one that comes after the new instance is there
-	// replaces that, too.
+	// replaces that, too. With `wait`, the response comes once the new instance is ready.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -5908,7 +5918,8 @@ func (c *ClientWithResponses) GetReadinessWithResponse(ctx context.Context, reqE
 
 // GetDiscoveryWithResponse List the proxies that a client may use now
 //
-// Running, not held, and with no probe against them; sorted by namespace and name. Served from memory
+// Proxies with a running instance that are not held, unhealthy or awaiting their first probe. Writes made
+// through this server show at once. Sorted by namespace and name. Served from memory
 // and refreshed every 5 seconds, every second while somebody waits, so ask as often as you like, best with
 // `If-None-Match`.
 //
@@ -6112,8 +6123,8 @@ func (c *ClientWithResponses) ApplyProxyWithResponse(ctx context.Context, namesp
 
 // HoldProxyWithBodyWithResponse Take a Proxy out of discovery
 //
-// Nothing happens at its backend, and what runs through it goes on: discovery leaves it out from its
-// next refresh, within 5 seconds. A hold ends by itself after `for`, or with `resume`; another one
+// Nothing happens at its backend, and what runs through it goes on: this server's discovery drops it at
+// once, and other servers' at their next refresh. A hold ends by itself after `for`, or with `resume`; another one
 // takes its place. 409 once the Proxy is being deleted.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
@@ -6129,8 +6140,8 @@ func (c *ClientWithResponses) HoldProxyWithBodyWithResponse(ctx context.Context,
 
 // HoldProxyWithResponse Take a Proxy out of discovery
 //
-// Nothing happens at its backend, and what runs through it goes on: discovery leaves it out from its
-// next refresh, within 5 seconds. A hold ends by itself after `for`, or with `resume`; another one
+// Nothing happens at its backend, and what runs through it goes on: this server's discovery drops it at
+// once, and other servers' at their next refresh. A hold ends by itself after `for`, or with `resume`; another one
 // takes its place. 409 once the Proxy is being deleted.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
@@ -6148,7 +6159,7 @@ func (c *ClientWithResponses) HoldProxyWithResponse(ctx context.Context, namespa
 //
 // Accepted at once. 409 while there is no instance, and once the Proxy is being deleted. Without an
 // `Idempotency-Key` every request counts for itself: one that comes after the new instance is there
-// replaces that, too.
+// replaces that, too. With `wait`, the response comes once the new instance is ready.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -6165,7 +6176,7 @@ func (c *ClientWithResponses) ReplaceProxyWithBodyWithResponse(ctx context.Conte
 //
 // Accepted at once. 409 while there is no instance, and once the Proxy is being deleted. Without an
 // `Idempotency-Key` every request counts for itself: one that comes after the new instance is there
-// replaces that, too.
+// replaces that, too. With `wait`, the response comes once the new instance is ready.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //

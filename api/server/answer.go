@@ -48,7 +48,7 @@ func (a proxyAnswer) VisitRetryProxyResponse(w http.ResponseWriter) error   { re
 func (a proxyAnswer) VisitHoldProxyResponse(w http.ResponseWriter) error    { return a.write(w) }
 func (a proxyAnswer) VisitResumeProxyResponse(w http.ResponseWriter) error  { return a.write(w) }
 
-// etagOf names the spec of a Proxy: its status changes without it.
+// etagOf identifies the spec and labels of a Proxy, not its status.
 func etagOf(p v1.Proxy) string { return strconv.Quote(strconv.FormatInt(p.Metadata.Generation, 10)) }
 
 var generationTag = regexp.MustCompile(`^"([1-9][0-9]{0,17})"$`)
@@ -78,7 +78,7 @@ func unmatched(asked fleet.Request, err error) error {
 // lookEvery is between two looks at a Proxy that somebody waits for.
 const lookEvery = 500 * time.Millisecond
 
-// settled waits until a Proxy runs as it is wanted, or is gone, or the time is over, and
+// settled waits until a Proxy is Settled, or is gone, or the time is over, and
 // then answers with what is there; a status of 204 says that it is gone. Where too many
 // wait, it is answered at once: what was asked for stands, and is not to be asked again.
 func (h handlers) settled(ctx context.Context, text string, a proxyAnswer) (proxyAnswer, error) {
@@ -95,7 +95,7 @@ func (h handlers) settled(ctx context.Context, text string, a proxyAnswer) (prox
 	defer stop()
 	looks, stopLooking := h.snapshot.clock.Ticker(lookEvery)
 	defer stopLooking()
-	for !runs(a.proxy) {
+	for !h.poll(ctx, &a) {
 		select {
 		case <-looks:
 		case <-late:
@@ -107,18 +107,24 @@ func (h handlers) settled(ctx context.Context, text string, a proxyAnswer) (prox
 		case <-ctx.Done():
 			return a, nil // what was asked for stands, and this is its answer
 		}
-		now, err := h.fleet.Get(ctx, a.proxy.Metadata.Namespace, a.proxy.Metadata.Name)
-		switch {
-		case errors.Is(err, fleet.ErrNotFound):
-			return proxyAnswer{status: http.StatusNoContent}, nil
-		case err == nil: // otherwise the next look may tell
-			a.proxy = now
-		}
 	}
 	return a, nil
 }
 
-// runs reports whether a Proxy is what its spec says.
-func runs(p v1.Proxy) bool {
-	return p.Status.Phase == v1.PhaseRunning && p.Status.ObservedGeneration >= p.Metadata.Generation
+// poll updates a response from primary storage and reports whether the wait is over. It
+// reads through the overlay, so discovery is never behind the response.
+func (h handlers) poll(ctx context.Context, a *proxyAnswer) (done bool) {
+	p, err := h.snapshot.overlay.read(ctx, proxyKeyOf(&a.proxy), nil)
+	switch {
+	case errors.Is(err, fleet.ErrNotFound):
+		*a = proxyAnswer{status: http.StatusNoContent}
+		return true
+	case err != nil: // the next poll may succeed
+		return false
+	case !access.Of(ctx).Sees(p.Metadata.Namespace, p.Metadata.Labels): // relabelled during the wait
+		return true
+	default:
+		a.proxy = p
+		return p.Settled()
+	}
 }

@@ -69,9 +69,9 @@ func (s *snapshot) await(
 		select {
 		case <-next:
 		case <-late:
-			return document, age, nil
+			return s.document(q) // a write may not have woken the waiters yet
 		case <-s.ending:
-			return document, age, nil
+			return s.document(q)
 		case <-access.Of(ctx).Over():
 			return document, age, over(access.Of(ctx))
 		case <-ctx.Done():

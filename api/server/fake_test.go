@@ -6,8 +6,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"log/slog"
+	"maps"
 	"net/http/httptest"
 	"net/url"
+	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -111,6 +114,13 @@ func (f *fakeFleet) Apply(
 	f.ids = append(f.ids, r.ID)
 	p.Metadata.UID, p.Metadata.Generation, p.Metadata.CreatedAt = "uid-"+p.Metadata.Name, was.Metadata.Generation+1, birth
 	p.Status = was.Status
+	if there && reflect.DeepEqual(p.Spec, was.Spec) { // nothing for the workflow to act on
+		if maps.Equal(p.Metadata.Labels, was.Metadata.Labels) {
+			p.Metadata.Generation--
+		} else {
+			p.Status.ObservedGeneration++
+		}
+	}
 	if !there {
 		p.Status = v1.ProxyStatus{Phase: v1.PhasePending, Since: birth}
 	}
@@ -247,6 +257,9 @@ func (f *fakeFleet) List(ctx context.Context, namespace string) ([]v1.Proxy, err
 // Follow lists them, with a revision where the test gives one.
 func (f *fakeFleet) Follow(ctx context.Context) (fleet.Living, error) {
 	proxies, err := f.List(ctx, "")
+	slices.SortFunc(proxies, func(a, b v1.Proxy) int {
+		return cmp.Or(cmp.Compare(a.Metadata.Namespace, b.Metadata.Namespace), cmp.Compare(a.Metadata.Name, b.Metadata.Name))
+	})
 	return fleet.LivingOf(proxies, f.revision), err
 }
 

@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"context"
 	"errors"
 	"io"
 	"net"
@@ -66,6 +67,9 @@ func TestEveryCallToTheFleetIsBounded(t *testing.T) {
 		within(4 * time.Second)
 		s.ask(t, "GET", "/readyz", "")
 		within(3 * time.Second)
+		s.ask(t, "POST", proxyA+"/hold", "")
+		within(2 * time.Second)         // the read after a write
+		s.fleet.fail = context.Canceled // no read follows a failed write
 		for _, method := range []string{"GET", "PUT", "DELETE"} {
 			s.ask(t, method, proxyA, minimal)
 			within(10 * time.Second)

@@ -115,19 +115,19 @@ func (s *snapshot) Describe(out chan<- *prometheus.Desc) {
 
 // Collect tells of the list as it is; nobody is asked.
 func (s *snapshot) Collect(out chan<- prometheus.Metric) {
-	last := s.last.Load()
+	last := s.latest()
 	if last == nil {
 		out <- prometheus.MustNewConstMetric(ageDesc, prometheus.GaugeValue, math.Inf(1))
 		return
 	}
 	age := max(0, s.clock.Now().Sub(last.at))
 	out <- prometheus.MustNewConstMetric(ageDesc, prometheus.GaugeValue, age.Seconds())
-	for at, n := range last.standings {
+	for at, n := range last.standings() {
 		out <- prometheus.MustNewConstMetric(proxiesDesc, prometheus.GaugeValue, float64(n),
 			at.phase, at.provider, at.reason)
 	}
 	for desc, is := range map[*prometheus.Desc]func(v1.Proxy) bool{stuckDesc: stuckAt(s.clock.Now()), openDesc: open} {
-		for provider, n := range worries(last.proxies, is) {
+		for provider, n := range worries(last.proxies(), is) {
 			out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(n), provider)
 		}
 	}

@@ -98,7 +98,7 @@ func (p *pages) table(ctx context.Context, query url.Values) (in page.FleetInput
 	in = page.FleetInput{Now: p.clock.Now(), AsOf: now.at, Stale: stale, Query: query}
 	var found []v1.Proxy
 	grant, namespace := access.Of(ctx), query.Get("namespace")
-	for _, shown := range now.proxies {
+	for _, shown := range now.proxies() {
 		proxy := *shown
 		if !grant.Sees(proxy.Metadata.Namespace, proxy.Metadata.Labels) {
 			continue

@@ -42,6 +42,7 @@ func New(fleet Fleet, opts Options) *Server {
 		snapshot: &snapshot{fleet: fleet, clock: opts.Clock, log: opts.Logger, ending: make(chan struct{})},
 		clock:    opts.Clock, log: opts.Logger, limits: opts.Limits, keys: opts.Keys, tls: opts.TLS, traces: opts.Traces,
 	}
+	s.snapshot.overlay = newOverlay(fleet, opts.Clock, s.snapshot.news.wakeSoon)
 	if opts.Metrics != nil {
 		opts.Metrics.MustRegister(s.snapshot)
 	}
@@ -50,7 +51,8 @@ func New(fleet Fleet, opts Options) *Server {
 	})
 	s.echo.Binder = binder{limit: s.limits.BodyBytes}
 	operated := handlers{
-		fleet, s.snapshot, opts.Providers, &checks{fleet: fleet, clock: opts.Clock}, s.feedback, new(places),
+		writeThrough{fleet, s.snapshot.overlay},
+		s.snapshot, opts.Providers, &checks{fleet: fleet, clock: opts.Clock}, s.feedback, new(places),
 	}
 	people := &pages{
 		handlers: operated, clock: s.clock, workflow: opts.WorkflowURL,

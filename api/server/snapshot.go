@@ -28,10 +28,12 @@ const (
 	staleAfter = 2 * refreshPeriod
 	// unknownAfter is where an old list becomes a guess. It is then no answer at all.
 	unknownAfter = 60 * time.Second
+	// wakeDelay lets a burst of writes wake long polls and event streams only once.
+	wakeDelay = 250 * time.Millisecond
 )
 
-// snapshot is the list of discovery in memory: one writer, refresh, and any number
-// of readers, who never wait for the fleet and never ask it.
+// snapshot is the list of discovery in memory: the last listing with the overlay applied.
+// Readers never call the fleet. A write only outdates the list; the next reader rebuilds it.
 type snapshot struct {
 	fleet Fleet
 	clock Clock
@@ -46,16 +48,21 @@ type snapshot struct {
 	// process is ready: who asks for a site must not be handed what it bans. Where nobody
 	// can tell the bans, the list is there all the same.
 	after <-chan struct{}
+
+	overlay *overlay
+	mu      sync.Mutex // guards listing and stores to last
+	listing fleet.Living
 }
 
 // list is one state of the snapshot. It is never changed.
 type list struct {
 	at        time.Time // when it was asked for, so true then or later
 	revision  int64     // of the fleet
+	version   int64     // of the overlay
 	failed    bool      // a refresh after it failed
 	endpoints []v1.Endpoint
-	standings map[standing]int // of every Proxy, for metrics
-	proxies   []*v1.Proxy      // all of them, redacted, for pages
+	standings func() map[standing]int // of every Proxy, for metrics
+	proxies   func() []*v1.Proxy      // all of them, redacted, for pages
 	// everything is what clients may use.
 	everything func() []v1.Endpoint
 	// usable is that in each format, made when somebody asks first.
@@ -95,10 +102,10 @@ func (s *snapshot) due(now, began time.Time) bool {
 }
 
 func (s *snapshot) refresh(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, within(s.loaded(), time.Duration(max(s.took.Load(), s.most.Load()))))
+	bounded, cancel := context.WithTimeout(ctx, within(s.loaded(), time.Duration(max(s.took.Load(), s.most.Load()))))
 	defer cancel()
 	at := s.clock.Now()
-	living, err := s.fleet.Follow(ctx)
+	living, err := s.fleet.Follow(bounded)
 	took := int64(s.clock.Now().Sub(at))
 	s.took.Store(took)
 	if err == nil {
@@ -106,19 +113,48 @@ func (s *snapshot) refresh(ctx context.Context) {
 		if s.after != nil {
 			<-s.after
 		}
-		if last := s.last.Swap(s.next(at, living)); last != nil {
-			last.copies.release()
-		}
+		s.overlay.recheck(ctx, living.Proxies)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.listing = living
+		s.overlay.expire()
+		s.publish(at, false)
 		s.news.tell()
 		return
 	}
 	s.log.LogAttrs(ctx, slog.LevelWarn, "discovery was not refreshed", slog.String("error", err.Error()))
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if last := s.last.Load(); last != nil {
 		failed := *last
 		failed.failed = true
 		s.last.Store(&failed)
 		s.news.tell()
 	}
+}
+
+// publish rebuilds the list from the listing and the overlay. The caller holds mu.
+func (s *snapshot) publish(at time.Time, failed bool) {
+	merged, version := s.overlay.merge(s.listing)
+	next := s.next(at, merged)
+	next.version, next.failed = version, failed
+	if last := s.last.Swap(next); last != nil {
+		last.copies.release()
+	}
+}
+
+// latest returns a list with every write acknowledged so far, or nil before the first refresh.
+func (s *snapshot) latest() *list {
+	version := s.overlay.version.Load()
+	if last := s.last.Load(); last == nil || last.version >= version {
+		return last
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if last := s.last.Load(); last.version < version {
+		s.publish(last.at, last.failed)
+	}
+	return s.last.Load()
 }
 
 // within bounds a refresh.
@@ -137,7 +173,7 @@ func (s *snapshot) next(at time.Time, living fleet.Living) *list {
 		last = newList(living)
 	}
 	next := *last
-	next.at, next.failed, next.parts, next.copies = at, false, newParts(), new(copies)
+	next.at, next.parts, next.copies = at, newParts(), new(copies)
 	next.usable = map[discovery.Format]func() (whole, error){}
 	for _, format := range discovery.Formats() {
 		next.usable[format] = sync.OnceValues(func() (whole, error) {
@@ -152,7 +188,9 @@ func (s *snapshot) next(at time.Time, living fleet.Living) *list {
 func newList(living fleet.Living) *list {
 	proxies, endpoints := living.Proxies, discovery.Endpoints(living.Proxies)
 	return &list{
-		revision: living.Revision, endpoints: endpoints, proxies: shown(proxies), standings: standings(proxies),
+		revision: living.Revision, endpoints: endpoints,
+		proxies:    sync.OnceValue(func() []*v1.Proxy { return shown(proxies) }),
+		standings:  sync.OnceValue(func() map[standing]int { return standings(proxies) }),
 		everything: sync.OnceValue(func() []v1.Endpoint { return discovery.Part(endpoints, discovery.Filter{}.Keeps) }),
 		instances:  sync.OnceValue(func() map[string]instance { return instances(proxies) }),
 	}
@@ -173,7 +211,7 @@ func shown(proxies []*v1.Proxy) []*v1.Proxy {
 // current returns the list, its age, and whether that is too much; or the problem that
 // none is known. An unknown list is never an empty one: a client would stop crawling.
 func (s *snapshot) current() (now *list, age time.Duration, stale bool, err error) {
-	last := s.last.Load()
+	last := s.latest()
 	if last == nil {
 		return nil, 0, false, &problem{kind: discoveryUnknown, detail: "no list has been loaded yet"}
 	}
@@ -219,8 +257,9 @@ func (s *snapshot) document(q query) (whole, time.Duration, error) {
 // news wakes those who wait for another list.
 type news struct {
 	places
-	mu   sync.Mutex
-	next chan struct{}
+	mu        sync.Mutex
+	next      chan struct{}
+	scheduled atomic.Bool // wakeSoon has a timer running
 }
 
 func (n *news) awaited() bool { return n.taken() > 0 }
@@ -233,6 +272,16 @@ func (n *news) wait() (next <-chan struct{}) {
 		n.next = make(chan struct{})
 	}
 	return n.next
+}
+
+// wakeSoon wakes the waiters within wakeDelay.
+func (n *news) wakeSoon() {
+	if n.scheduled.CompareAndSwap(false, true) {
+		time.AfterFunc(wakeDelay, func() {
+			n.scheduled.Store(false)
+			n.tell()
+		})
+	}
 }
 
 func (n *news) tell() {

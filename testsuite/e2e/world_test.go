@@ -189,7 +189,7 @@ func (w *world) kill() {
 func (w *world) call(method, path string, body any) (int, []byte) {
 	raw, err := json.Marshal(body)
 	require.NoError(w.t, err)
-	ctx, cancel := context.WithTimeout(context.Background(), 15*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), soon)
 	defer cancel()
 	url := fmt.Sprintf("http://127.0.0.1:%d%s", w.api, path)
 	req, err := http.NewRequestWithContext(ctx, method, url, bytes.NewReader(raw))

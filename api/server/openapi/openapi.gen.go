@@ -318,7 +318,7 @@ type NameOfThePath = string
 // - `Provisioning`: created, not yet running with an address
 // - `Running`: running with an address
 // - `Replacing`: the old instance is being removed
-// - `Blocked`: latched by a permanent error
+// - `Blocked`: provider calls have stopped; a running instance stays in service
 // - `Deleting`: being removed for good
 type Phase = v1.Phase
 
@@ -471,7 +471,7 @@ type ListLimit = int
 // - `Provisioning`: created, not yet running with an address
 // - `Running`: running with an address
 // - `Replacing`: the old instance is being removed
-// - `Blocked`: latched by a permanent error
+// - `Blocked`: provider calls have stopped; a running instance stays in service
 // - `Deleting`: being removed for good
 type ListPhase = Phase
 
@@ -550,7 +550,7 @@ type GetDiscoveryParams struct {
 	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
 	Labels FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Healthy `true`: those with no probe against them, also before the first one; `false`: the others; `any`: all.
+	// Healthy `true`: those that are neither unhealthy nor awaiting their first probe; `false`: the others; `any`: all.
 	Healthy GetDiscoveryParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 
 	// For The host name of a site: without those whose egress IP it, or what is above it, was reported to ban. 503 while
@@ -563,8 +563,9 @@ type GetDiscoveryParams struct {
 	// Shuffle In another order with each answer; the ETag is that of the whole list in its own order.
 	Shuffle bool `form:"shuffle,omitempty" json:"shuffle,omitempty"`
 
-	// Wait How long to wait, as Go writes it; at most 1m. A write is answered once the Proxy runs as it is wanted, or is
-	// gone, or the time is over, with what is there then.
+	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
+	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
+	// current state.
 	Wait Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
 	// IfNoneMatch The `ETag` of the list you have, in quotes as it was given.
@@ -596,7 +597,7 @@ type WatchDiscoveryParams struct {
 	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
 	Labels FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Healthy `true`: those with no probe against them, also before the first one; `false`: the others; `any`: all.
+	// Healthy `true`: those that are neither unhealthy nor awaiting their first probe; `false`: the others; `any`: all.
 	Healthy WatchDiscoveryParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 
 	// For The host name of a site: without those whose egress IP it, or what is above it, was reported to ban. 503 while
@@ -633,7 +634,7 @@ type PickProxyParams struct {
 	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
 	Labels FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Healthy `true`: those with no probe against them, also before the first one; `false`: the others; `any`: all.
+	// Healthy `true`: those that are neither unhealthy nor awaiting their first probe; `false`: the others; `any`: all.
 	Healthy PickProxyParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 
 	// For The host name of a site: without those whose egress IP it, or what is above it, was reported to ban. 503 while
@@ -664,7 +665,7 @@ type ReportProxyParams struct {
 	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
 	Labels FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Healthy `true`: those with no probe against them, also before the first one; `false`: the others; `any`: all.
+	// Healthy `true`: those that are neither unhealthy nor awaiting their first probe; `false`: the others; `any`: all.
 	Healthy ReportProxyParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 }
 
@@ -703,8 +704,9 @@ type ListProxiesParamsHealth string
 
 // DeleteProxyParams defines parameters for DeleteProxy.
 type DeleteProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write is answered once the Proxy runs as it is wanted, or is
-	// gone, or the time is over, with what is there then.
+	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
+	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
+	// current state.
 	Wait Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
 	// SkipCleanup Leave what is at the backend; `reason` is then required.
@@ -715,19 +717,20 @@ type DeleteProxyParams struct {
 
 	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
 	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before.
+	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // ApplyProxyParams defines parameters for ApplyProxy.
 type ApplyProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write is answered once the Proxy runs as it is wanted, or is
-	// gone, or the time is over, with what is there then.
+	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
+	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
+	// current state.
 	Wait Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
 	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
 	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before.
+	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 
 	// IdempotencyKey Names this request together with the Proxy and what the body asks for: the same once more, with
@@ -739,8 +742,9 @@ type ApplyProxyParams struct {
 
 // HoldProxyParams defines parameters for HoldProxy.
 type HoldProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write is answered once the Proxy runs as it is wanted, or is
-	// gone, or the time is over, with what is there then.
+	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
+	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
+	// current state.
 	Wait Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
 	// IdempotencyKey Names this request together with the Proxy, the route and the body: the same once more, with the
@@ -750,14 +754,15 @@ type HoldProxyParams struct {
 
 	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
 	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before.
+	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // ReplaceProxyParams defines parameters for ReplaceProxy.
 type ReplaceProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write is answered once the Proxy runs as it is wanted, or is
-	// gone, or the time is over, with what is there then.
+	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
+	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
+	// current state.
 	Wait Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
 	// IdempotencyKey Names this request together with the Proxy, the route and the body: the same once more, with the
@@ -767,14 +772,15 @@ type ReplaceProxyParams struct {
 
 	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
 	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before.
+	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // ResumeProxyParams defines parameters for ResumeProxy.
 type ResumeProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write is answered once the Proxy runs as it is wanted, or is
-	// gone, or the time is over, with what is there then.
+	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
+	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
+	// current state.
 	Wait Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
 	// IdempotencyKey Names this request together with the Proxy, the route and the body: the same once more, with the
@@ -784,14 +790,15 @@ type ResumeProxyParams struct {
 
 	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
 	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before.
+	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // RetryProxyParams defines parameters for RetryProxy.
 type RetryProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write is answered once the Proxy runs as it is wanted, or is
-	// gone, or the time is over, with what is there then.
+	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
+	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
+	// current state.
 	Wait Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
 	// IdempotencyKey Names this request together with the Proxy, the route and the body: the same once more, with the
@@ -801,7 +808,7 @@ type RetryProxyParams struct {
 
 	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
 	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before.
+	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 

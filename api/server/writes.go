@@ -1,0 +1,103 @@
+package server
+
+import (
+	"context"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/starter/fleet"
+)
+
+// writeThrough is the Fleet that handlers and pages use. It ties each write to the token's
+// label check, and records the result in discovery before the write is acknowledged.
+type writeThrough struct {
+	Fleet
+
+	overlay *overlay
+}
+
+// writeFunc sends one write and returns its receipt.
+type writeFunc func(fleet.Request) (v1.Proxy, error)
+
+func (f writeThrough) Apply(
+	ctx context.Context, p v1.Proxy, r fleet.Request,
+) (applied v1.Proxy, created bool, err error) {
+	applied, err = guardLabels(ctx, f.Fleet, proxyKeyOf(&p), r, true, func(r fleet.Request) (v1.Proxy, error) {
+		applied, created, err = f.Fleet.Apply(ctx, p, r)
+		return applied, err
+	})
+	if err == nil {
+		f.overlay.record(ctx, applied, nil)
+	}
+	return applied, created, err
+}
+
+func (f writeThrough) Retry(ctx context.Context, namespace, name, reason string, r fleet.Request) (v1.Proxy, error) {
+	return f.update(ctx, proxyKey{namespace, name}, r, func(r fleet.Request) (v1.Proxy, error) {
+		return f.Fleet.Retry(ctx, namespace, name, reason, r)
+	})
+}
+
+func (f writeThrough) Hold(ctx context.Context, namespace, name string, h v1.Hold, r fleet.Request) (v1.Proxy, error) {
+	return f.update(ctx, proxyKey{namespace, name}, r, func(r fleet.Request) (v1.Proxy, error) {
+		return f.Fleet.Hold(ctx, namespace, name, h, r)
+	})
+}
+
+func (f writeThrough) Resume(ctx context.Context, namespace, name, reason string, r fleet.Request) (v1.Proxy, error) {
+	return f.update(ctx, proxyKey{namespace, name}, r, func(r fleet.Request) (v1.Proxy, error) {
+		return f.Fleet.Resume(ctx, namespace, name, reason, r)
+	})
+}
+
+func (f writeThrough) update(ctx context.Context, key proxyKey, r fleet.Request, write writeFunc) (v1.Proxy, error) {
+	receipt, err := guardLabels(ctx, f.Fleet, key, r, false, write)
+	if err == nil {
+		f.overlay.record(ctx, receipt, nil)
+	}
+	return receipt, err
+}
+
+func (f writeThrough) Delete(ctx context.Context, namespace, name, reason string, r fleet.Request) (v1.Proxy, error) {
+	return f.remove(ctx, proxyKey{namespace, name}, r, func(r fleet.Request) (v1.Proxy, error) {
+		return f.Fleet.Delete(ctx, namespace, name, reason, r)
+	})
+}
+
+func (f writeThrough) LeaveBehind(
+	ctx context.Context, namespace, name, reason string, r fleet.Request,
+) (v1.Proxy, error) {
+	return f.remove(ctx, proxyKey{namespace, name}, r, func(r fleet.Request) (v1.Proxy, error) {
+		return f.Fleet.LeaveBehind(ctx, namespace, name, reason, r)
+	})
+}
+
+func (f writeThrough) remove(ctx context.Context, key proxyKey, r fleet.Request, write writeFunc) (v1.Proxy, error) {
+	receipt, err := guardLabels(ctx, f.Fleet, key, r, false, write)
+	if err == nil {
+		f.overlay.record(ctx, receipt, &withdrawal{phase: v1.PhaseDeleting, receipt: receipt})
+	}
+	return receipt, err
+}
+
+func (f writeThrough) Replace(ctx context.Context, namespace, name, reason string, r fleet.Request) (v1.Proxy, error) {
+	key := proxyKey{namespace, name}
+	receipt, err := guardLabels(ctx, f.Fleet, key, r, false, func(r fleet.Request) (v1.Proxy, error) {
+		return f.Fleet.Replace(ctx, namespace, name, reason, r)
+	})
+	if err != nil {
+		return receipt, err
+	}
+	if showsReplace(receipt.Status) {
+		f.overlay.record(ctx, receipt, nil)
+		return receipt, nil
+	}
+	// The receipt shows either the old instance, in a run before version 9, or the new one,
+	// if a key was repeated after continue-as-new. The timeline tells them apart.
+	bounded, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	if timeline, err := f.Timeline(bounded, namespace, name); err == nil && !replaceOutstanding(timeline) {
+		return f.overlay.record(ctx, withPhase(receipt, v1.PhaseReplacing), nil), nil
+	}
+	f.overlay.record(ctx, receipt, &withdrawal{v1.PhaseReplacing, receipt, f.overlay.clock.Now()})
+	return withPhase(receipt, v1.PhaseReplacing), nil
+}
