@@ -43,7 +43,7 @@ run-gcp-fake: tool-temporal build ## `make run` on a Compute Engine of this mach
 	@export EGRESSFLEET_DEV_DIR="$${EGRESSFLEET_DEV_DIR:-.dev-gcp-fake}"; exec bin/starter dev \
 	--providers docs/samples/gcp/fake.yaml --proxies docs/samples/gcp/fake-proxies.yaml --beside 'gcefaked -guests'
 
-clean-dev: build ## remove the instances and the state that `make run` left
+clean-dev: tool-temporal build ## remove the instances and the state that `make run` left
 	@exec bin/starter dev clean
 
 test: tool-temporal build ## unit, workflow, conformance, replay, layer and end-to-end tests

@@ -2,7 +2,6 @@ package activities
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -216,11 +215,8 @@ func differs(e Expected, inst providers.Instance) string {
 // hasOtherSpec reports whether an instance's spec mark has another hash than want. A missing
 // or unreadable mark proves nothing.
 func hasOtherSpec(inst providers.Instance, want string) bool {
-	var mark struct {
-		SpecHash string `json:"specHash"`
-	}
-	err := json.Unmarshal([]byte(inst.SpecMark), &mark)
-	return err == nil && want != "" && mark.SpecHash != "" && mark.SpecHash != want
+	mark := parseSpecMark(inst.SpecMark)
+	return mark != nil && want != "" && mark.SpecHash != want
 }
 
 // omissionOf reports which IDs a partial listing says nothing about: those that an

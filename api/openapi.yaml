@@ -1376,6 +1376,9 @@ components:
         awaitingProbe:
           type: boolean
           description: The instance is new and stays out of discovery until it passes a probe.
+        replacements:
+          type: integer
+          description: Earlier instances of this proxy that reached Running.
         failedInstances:
           type: integer
           description: Consecutive instances that were replaced for bad health without ever passing a probe.

@@ -116,6 +116,8 @@ type ProxyStatus struct {
 	InstanceSpec *InstanceSpec `json:"instanceSpec,omitempty"`
 	// AwaitingProbe keeps a new instance out of discovery until it passes a probe.
 	AwaitingProbe bool `json:"awaitingProbe,omitempty"`
+	// Replacements counts the earlier instances of this proxy that reached Running.
+	Replacements int `json:"replacements,omitempty"`
 	// FailedInstances counts consecutive instances that were replaced for bad health
 	// without ever passing a probe.
 	FailedInstances int `json:"failedInstances,omitempty"`

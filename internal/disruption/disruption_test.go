@@ -31,13 +31,13 @@ func TestMemberOf_ClassifiesStatus(t *testing.T) {
 	t.Parallel()
 	type status = v1.ProxyStatus
 	const ip, running = "127.0.0.1", v1.PhaseRunning
-	born, stuck := now.Add(-time.Hour), now.Add(-slotTimeout)
+	stuck := now.Add(-slotTimeout)
 	with := func(phase v1.Phase, kind, reason string) status {
 		c := v1.Condition{Type: kind, Reason: reason, LastTransitionTime: now}
 		return status{Phase: phase, IP: ip, Since: stuck, Conditions: []v1.Condition{c}}
 	}
 	failed := with(v1.PhaseProvisioning, v1.ConditionProvisioned, v1.ReasonCreateFailed)
-	failed.Since = now
+	failed.Since, failed.Replacements = now, 1
 	for name, tc := range map[string]struct {
 		status status
 		state  State
@@ -50,21 +50,21 @@ func TestMemberOf_ClassifiesStatus(t *testing.T) {
 		"no probe target":     {with(running, v1.ConditionHealthy, v1.ReasonNoTarget), Ready, 0},
 		"provider outage":     {with(running, v1.ConditionProvisioned, v1.ReasonTransientError), Frozen, 0},
 		"blocked, serving":    {status{Phase: v1.PhaseBlocked, IP: ip}, Frozen, 0},
-		"blocked":             {status{Phase: v1.PhaseBlocked, Since: now}, Down, 0},
+		"blocked":             {status{Phase: v1.PhaseBlocked, Since: now, Replacements: 1}, Down, 0},
 		"replacement pending": {with(running, v1.ConditionReplacementPending, ""), Replacing, 1},
 		"replacing":           {status{Phase: v1.PhaseReplacing, Since: now}, Replacing, 1},
 		"stuck replacing":     {status{Phase: v1.PhaseReplacing, Since: stuck}, Replacing, 0},
-		"pending":             {status{Phase: v1.PhasePending, Since: now}, Down, 1},
-		"stuck pending":       {status{Phase: v1.PhasePending, Since: stuck}, Down, 0},
-		"never created":       {status{Phase: v1.PhasePending, Since: born}, Unstarted, 0},
-		"provisioning":        {status{Phase: v1.PhaseProvisioning, Since: now}, Down, 1},
-		"first instance":      {status{Phase: v1.PhaseProvisioning, Since: now, InstanceCreatedAt: born}, Down, 0},
-		"never healthy":       {status{Phase: v1.PhaseProvisioning, Since: now, FailedInstances: 1}, Down, 0},
+		"pending":             {status{Phase: v1.PhasePending, Since: now, Replacements: 1}, Down, 1},
+		"stuck pending":       {status{Phase: v1.PhasePending, Since: stuck, Replacements: 1}, Down, 0},
+		"never created":       {status{Phase: v1.PhasePending, Since: now}, Unstarted, 0},
+		"provisioning":        {status{Phase: v1.PhaseProvisioning, Since: now, Replacements: 1}, Down, 1},
+		"first instance":      {status{Phase: v1.PhaseProvisioning, Since: now}, Down, 0},
+		"never healthy":       {status{Phase: v1.PhasePending, Since: now, FailedInstances: 1, Replacements: 1}, Down, 0},
 		"create failed":       {failed, Down, 0},
-		"awaiting probe":      {status{Phase: running, IP: ip, Since: now, AwaitingProbe: true}, Down, 1},
+		"awaiting probe":      {status{Phase: running, IP: ip, Since: now, AwaitingProbe: true, Replacements: 1}, Down, 1},
 		"deleting":            {status{Phase: v1.PhaseDeleting, Since: now}, Deleting, 0},
 	} {
-		m := MemberOf(v1.Proxy{Metadata: v1.Metadata{CreatedAt: born}, Status: tc.status})
+		m := MemberOf(v1.Proxy{Status: tc.status})
 		require.Equal(t, tc.state, m.State, name)
 		require.Equal(t, tc.used, New(Size{}, []Member{m}, now).Used(), name)
 	}

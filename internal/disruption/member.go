@@ -6,13 +6,8 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-const (
-	// slotTimeout is how long a replacement may stay in one phase before it loses its slot.
-	slotTimeout = 10 * time.Minute
-	// firstCreateWindow tells a first instance from a replacement, which the status does
-	// not record: the first one is requested this soon after the proxy is created.
-	firstCreateWindow = time.Minute
-)
+// slotTimeout is how long a replacement may stay in one phase before it loses its slot.
+const slotTimeout = 10 * time.Minute
 
 // State classifies a proxy by what replacing it would cost.
 type State int
@@ -60,7 +55,7 @@ func stateOf(p v1.Proxy) State {
 		return Replacing
 	case usable:
 		return inServiceState(p)
-	case (s.Phase == v1.PhasePending || s.Phase == v1.PhaseBlocked) && firstInstance(p):
+	case (s.Phase == v1.PhasePending || s.Phase == v1.PhaseBlocked) && s.Replacements == 0:
 		return Unstarted
 	default:
 		return Down
@@ -85,16 +80,8 @@ func inServiceState(p v1.Proxy) State {
 func startingReplacement(p v1.Proxy) bool {
 	s := p.Status
 	provisioned, _ := s.Condition(v1.ConditionProvisioned)
-	if firstInstance(p) || s.FailedInstances > 0 || provisioned.Reason == v1.ReasonCreateFailed {
+	if s.Replacements == 0 || s.FailedInstances > 0 || provisioned.Reason == v1.ReasonCreateFailed {
 		return false
 	}
 	return s.Phase == v1.PhasePending || s.Phase == v1.PhaseProvisioning || s.AwaitingProbe
-}
-
-func firstInstance(p v1.Proxy) bool {
-	at := p.Status.InstanceCreatedAt
-	if at.IsZero() {
-		at = p.Status.Since
-	}
-	return at.Sub(p.Metadata.CreatedAt) < firstCreateWindow
 }

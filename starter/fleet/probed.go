@@ -127,7 +127,7 @@ func (c *Client) Busy(ctx context.Context, provider string) (int, error) {
 
 // Report tells a proxy a verdict. One that is gone is no error.
 func (c *Client) Report(ctx context.Context, p v1.Proxy, r proxy.HealthReport) error {
-	r.IP, r.Of = p.Status.IP, proxy.SubjectOf(p)
+	r.IP, r.Of, r.Initial = p.Status.IP, proxy.SubjectOf(p), p.Status.AwaitingProbe
 	return c.signal(ctx, p, proxy.SignalHealth, r)
 }
 

@@ -40,6 +40,7 @@ var recordings = map[string]recording{
 	"TestAHoldEndsByItselfAndSkippedCleanupIsTold":         {"Proxy", "proxy", "hold-and-leave"},
 	"TestTheFirstActOfAnAdoptedProxyIsALook":               {"Proxy", "proxy", "adopted"},
 	"TestAnotherContentOfASecretReplacesTheInstance":       {"Proxy", "proxy", "secret-change"},
+	"TestFirstProbe_ListsInstanceWithoutAHealthRound":      {"Proxy", "proxy", "first-probe"},
 	"TestAVerdictIsToldOnChangeOnly":                       {"Proxy", "proxy", "health-verdicts"},
 
 	"TestAWaveOfReportsTakesDownNoMoreThanTheFloorAllows":     {"Feedback", "feedback", "wave"},

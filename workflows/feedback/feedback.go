@@ -20,7 +20,7 @@ const (
 	changeRun     = "run"
 	versionFirst  = 1 // 2026-11-30
 	versionTidied = 2 // 2026-11-30: what is over is dropped once for all the batches of a task
-	versionFair   = 3 // 2026-12-25: namespaces get equal shares of cases and charges
+	versionFair   = 3 // 2026-12-25: namespaces get equal shares of cases and charges; the disruption budget applies
 	versionNewest = versionFair
 )
 
@@ -143,6 +143,9 @@ func (e *entity) look(ctx workflow.Context) {
 	if err := workflow.ExecuteActivity(looking, hands.LookAtPool, in).Get(ctx, &standings); err != nil {
 		workflow.GetLogger(ctx).Warn("feedback leads to nothing for now", "error", err)
 		return
+	}
+	if e.version < versionFair {
+		standings.Slots = nil // a released worker must be able to replay this run
 	}
 	e.state.Looks++
 	verdicts := e.state.judge(workflow.Now(ctx), charges, standings)

@@ -103,7 +103,7 @@ func (e *entity) onOpenProxy(r OpenProxyReport) {
 }
 
 // onHint wakes the entity, unless it waits after a failure: a hint shortens no
-// back-off, and releases nothing but what waits for another configuration.
+// back-off, and releases nothing but what waits for another configuration or secret.
 func (e *entity) onHint(h Hint) {
 	e.renew = e.renew || h.Renew
 	e.state.SecretStale = e.state.SecretStale || h.Secret && e.version >= versionDeadlines
@@ -112,7 +112,13 @@ func (e *entity) onHint(h Hint) {
 		e.wake(e.mail.ctx, "ProviderChanged", h.Reason)
 		return
 	}
-	e.woken = e.woken || !e.state.Patient
+	e.woken = e.woken || !e.state.Patient || h.Secret && e.state.awaitsNewSecret()
+}
+
+// awaitsNewSecret reports whether a changed secret may repair a Blocked proxy. It is false
+// once the change has been read, so that repeated hints do not defeat the latch.
+func (s State) awaitsNewSecret() bool {
+	return !s.beforeV9 && s.Status.Phase == v1.PhaseBlocked && !s.Status.Serving() && s.current()
 }
 
 // requestDelete is where update, signal and cancel meet. The intent is final, and

@@ -35,13 +35,20 @@ func (e *entity) observe(ctx workflow.Context) observation {
 // replacement.
 func (e *entity) observeSecret(ctx workflow.Context, o *observation) {
 	s := &e.state
-	otherMark := !s.beforeV9 && o.Mark != nil && o.Mark.SpecHash != s.MadeFrom
-	if o.Instance != nil && (otherMark || s.pendingReplacement() != "") {
+	if !s.beforeV9 && s.mayReplace(*o) {
 		s.SecretStale = true
 	}
 	for o.Secret == nil && s.needsDigest() {
 		o.Secret = e.refreshDigest(ctx)
 	}
+}
+
+// mayReplace reports whether o may lead to deleting the instance or creating its successor.
+func (s State) mayReplace(o observation) bool {
+	if o.Instance == nil {
+		return o.Gone && (s.Removing || s.Misses > 0)
+	}
+	return o.Mark != nil && o.Mark.SpecHash != s.MadeFrom || s.pendingReplacement() != ""
 }
 
 // look asks the provider. An instance whose ID is unknown is looked for by UID, but
@@ -83,6 +90,9 @@ func (e *entity) refreshDigest(ctx workflow.Context) *failure {
 	if err := e.get(ctx, instances.DigestCloudInit, in, &digest); err != nil {
 		e.state.SecretStale = true
 		return &failure{Fault: activities.FaultOf(err), Look: true}
+	}
+	if !e.state.beforeV9 && digest.SHA256 != in.Known {
+		e.state.resetBackoff()
 	}
 	e.state.Secret = &digest
 	return nil

@@ -104,6 +104,18 @@ func TestReplacement_WaitsForUsableSecret(t *testing.T) {
 	}
 }
 
+func TestSecretHint_ReleasesProxyBlockedByItsSecret(t *testing.T) {
+	sc := newScene(t)
+	sc.spec.CloudInit.SecretRef = sc.writeSecret("a", "#refused")
+	sc.backend.Before(providers.OpCreate, fake.Once(providers.ErrPermanent))
+	sc.expectListed(time.Minute, false)
+	sc.at(2*time.Minute, func() { sc.writeSecret("a", "#fixed"); sc.SignalWorkflow(SignalHint, Hint{Secret: true}) })
+	sc.expectListed(5*time.Minute, true)
+	sc.at(6*time.Minute, func() { require.Zero(t, sc.status().Replacements) })
+	sc.deleteAt(time.Hour)
+	sc.runs()
+}
+
 func TestReplace_ReceiptIsNotRunning(t *testing.T) {
 	sc := newScene(t)
 	var receipt Receipt
@@ -153,6 +165,7 @@ func TestNeverHealthy_BacksOffAndStops(t *testing.T) {
 	}
 	sc.at(3*time.Hour, func() {
 		require.Equal(t, []int{6, 17, 33, 59}, replacedAt)
+		require.Equal(t, 4, sc.status().Replacements)
 		require.Equal(t, v1.ReasonNeverHealthy, sc.condition(v1.ConditionReplacementStopped).Reason)
 		sc.UpdateWorkflow(UpdateReplace, "late", rejected(t, "status.failedInstances"), automatic())
 	})

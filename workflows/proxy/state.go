@@ -180,9 +180,6 @@ func (s *State) beginCreate(now time.Time) {
 		s.Makes++
 		s.Began, s.Overdue = now, ""
 	}
-	if !s.current() {
-		s.Status.FailedInstances = 0 // a new secret may fix them
-	}
 	s.forget()
 	s.Seen, s.AnswerAt, s.RanAt, s.Ran, s.EverHealthy = false, time.Time{}, time.Time{}, false, false
 	s.Creating, s.MadeFrom, s.Replace = true, specHash(s.Spec, s.userData()), ""
@@ -190,6 +187,9 @@ func (s *State) beginCreate(now time.Time) {
 
 // forget drops what is known not to be there.
 func (s *State) forget() {
+	if !s.beforeV9 && s.Ran && s.Status.ProviderID != "" && !s.Deleting {
+		s.Status.Replacements++
+	}
 	s.Status.ProviderID, s.Known = "", activities.Known{}
 	s.Status.InstanceCreatedAt, s.Status.Healthy, s.Undecided = time.Time{}, nil, false
 	s.Creating, s.Removing, s.Misses, s.AskedAt = false, false, 0, time.Time{}
