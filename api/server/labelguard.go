@@ -17,8 +17,8 @@ const guardAttempts = 3
 // guardLabels sends a write. For a token with a label selector it makes the write
 // conditional on the generation whose labels it checked, so that a concurrent label edit
 // cannot come between the two. If creates is true, the proxy need not exist.
-func guardLabels(
-	ctx context.Context, f Fleet, key proxyKey, r fleet.Request, creates bool, write writeFunc,
+func (f writeThrough) guardLabels(
+	ctx context.Context, key proxyKey, r fleet.Request, creates bool, write writeFunc,
 ) (v1.Proxy, error) {
 	if !access.Of(ctx).Labelled() {
 		return write(r)

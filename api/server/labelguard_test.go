@@ -19,7 +19,7 @@ func tiered(tier string, generation int64) v1.Proxy {
 func TestLabelGuard_RefusesWriteAfterConcurrentRelabel(t *testing.T) {
 	t.Parallel()
 	for call, want := range map[string]int{
-		"PUT ": 403, "DELETE ": 404, "POST /hold": 404, "POST /resume": 404, "POST /retry": 404, "POST /replace": 404,
+		"PUT ": 403, "POST /hold": 404, "POST /resume": 404, "POST /retry": 404, "POST /replace": 404,
 	} {
 		method, suffix, _ := strings.Cut(call, " ")
 		body := ""

@@ -21,7 +21,7 @@ type writeFunc func(fleet.Request) (v1.Proxy, error)
 func (f writeThrough) Apply(
 	ctx context.Context, p v1.Proxy, r fleet.Request,
 ) (applied v1.Proxy, created bool, err error) {
-	applied, err = guardLabels(ctx, f.Fleet, proxyKeyOf(&p), r, true, func(r fleet.Request) (v1.Proxy, error) {
+	applied, err = f.guardLabels(ctx, proxyKeyOf(&p), r, true, func(r fleet.Request) (v1.Proxy, error) {
 		applied, created, err = f.Fleet.Apply(ctx, p, r)
 		return applied, err
 	})
@@ -50,29 +50,28 @@ func (f writeThrough) Resume(ctx context.Context, namespace, name, reason string
 }
 
 func (f writeThrough) update(ctx context.Context, key proxyKey, r fleet.Request, write writeFunc) (v1.Proxy, error) {
-	receipt, err := guardLabels(ctx, f.Fleet, key, r, false, write)
+	receipt, err := f.guardLabels(ctx, key, r, false, write)
 	if err == nil {
 		f.overlay.record(ctx, receipt, nil)
 	}
 	return receipt, err
 }
 
+// Delete and LeaveBehind rely on the handler's label check alone, because a conditional
+// delete cannot be queued while no worker runs.
 func (f writeThrough) Delete(ctx context.Context, namespace, name, reason string, r fleet.Request) (v1.Proxy, error) {
-	return f.remove(ctx, proxyKey{namespace, name}, r, func(r fleet.Request) (v1.Proxy, error) {
-		return f.Fleet.Delete(ctx, namespace, name, reason, r)
-	})
+	receipt, err := f.Fleet.Delete(ctx, namespace, name, reason, r)
+	return f.recordDelete(ctx, receipt, err)
 }
 
 func (f writeThrough) LeaveBehind(
 	ctx context.Context, namespace, name, reason string, r fleet.Request,
 ) (v1.Proxy, error) {
-	return f.remove(ctx, proxyKey{namespace, name}, r, func(r fleet.Request) (v1.Proxy, error) {
-		return f.Fleet.LeaveBehind(ctx, namespace, name, reason, r)
-	})
+	receipt, err := f.Fleet.LeaveBehind(ctx, namespace, name, reason, r)
+	return f.recordDelete(ctx, receipt, err)
 }
 
-func (f writeThrough) remove(ctx context.Context, key proxyKey, r fleet.Request, write writeFunc) (v1.Proxy, error) {
-	receipt, err := guardLabels(ctx, f.Fleet, key, r, false, write)
+func (f writeThrough) recordDelete(ctx context.Context, receipt v1.Proxy, err error) (v1.Proxy, error) {
 	if err == nil {
 		f.overlay.record(ctx, receipt, &withdrawal{phase: v1.PhaseDeleting, receipt: receipt})
 	}
@@ -81,7 +80,7 @@ func (f writeThrough) remove(ctx context.Context, key proxyKey, r fleet.Request,
 
 func (f writeThrough) Replace(ctx context.Context, namespace, name, reason string, r fleet.Request) (v1.Proxy, error) {
 	key := proxyKey{namespace, name}
-	receipt, err := guardLabels(ctx, f.Fleet, key, r, false, func(r fleet.Request) (v1.Proxy, error) {
+	receipt, err := f.guardLabels(ctx, key, r, false, func(r fleet.Request) (v1.Proxy, error) {
 		return f.Fleet.Replace(ctx, namespace, name, reason, r)
 	})
 	if err != nil {

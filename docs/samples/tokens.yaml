@@ -16,6 +16,7 @@ tokens:
     scopes: [write]
     namespaces: [shop, shop-test] # elsewhere it is refused
     labels: team=shop,tier notin (gold) # Proxies that do not match are not there for it
+    sharedSecrets: [] # only the secrets of its own namespaces
 
   - name: operators
     sha256: 5b8a3d71e6c902f4a7d51b30c8ef4692730fd1ae85c64b29f018e7d3962cb5da
