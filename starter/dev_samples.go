@@ -157,7 +157,7 @@ func inVain(p v1.Proxy) error {
 // carries returns nil when the proxy runs, a request to the API came back through it,
 // and discovery lists it: what a crawler asks next has to be there.
 func (r *devRun) carries(ctx context.Context, p v1.Proxy) error {
-	if p.Status.Phase != v1.PhaseRunning {
+	if !p.Settled() {
 		return errors.New(progress(p))
 	}
 	via := &url.URL{Scheme: "http", Host: address(p)}
