@@ -44,7 +44,7 @@ func bounds() map[string]string {
 			"`slow`",
 		"schedule":  "the schedules that there are",
 		"verdict":   "`hold`, `replace`",
-		"why":       "`budget`, `floor`, `gone`",
+		"why":       "`budget`, `disruption`, `floor`, `gone`",
 		"outcome":   "`passed`, `failed`, `undecided`",
 		"target":    "what a provider's check looks at, such as its hosts or zones",
 		"resource":  "quotas that a target has",

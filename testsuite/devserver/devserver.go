@@ -33,7 +33,10 @@ type Server struct {
 }
 
 // Start starts a server that knows the search attributes. The caller stops it.
-func Start(ctx context.Context) (*Server, error) { return start(ctx, attributes()) }
+// args are extra arguments of `temporal server start-dev`.
+func Start(ctx context.Context, args ...string) (*Server, error) {
+	return start(ctx, append(attributes(), args...))
+}
 
 // StartBare starts a server that knows nothing of ours. The caller stops it.
 func StartBare(ctx context.Context) (*Server, error) { return start(ctx, nil) }

@@ -62,7 +62,8 @@ func build(dir string) error {
 	if err := os.Symlink(cli, filepath.Join(dir, "temporal")); err != nil {
 		return err
 	}
-	cmd := exec.Command("go", "build", "-o", dir, "./worker", "./starter", "./testsuite/gcefake/gcefaked")
+	cmd := exec.Command("go", "build", "-ldflags=-s -w", "-o", dir,
+		"./worker", "./starter", "./testsuite/gcefake/gcefaked")
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("building the binaries: %w\n%s", err, out)

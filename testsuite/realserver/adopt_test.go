@@ -117,7 +117,7 @@ func (g *gcLab) settled(n int) map[string]string {
 			}
 		}
 		return err == nil && len(have) == n
-	}, 3*soon, 10*tick)
+	}, 3*soon, 5*tick)
 	return have
 }
 

@@ -5,6 +5,7 @@ package realserver
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -42,6 +43,8 @@ import (
 const (
 	soon = time.Minute // generous: the machine may be busy
 	tick = 100 * time.Millisecond
+	// maxUpdates is the server's limit per run, lowered from 2,000 so that a test reaches it quickly.
+	maxUpdates = 200
 )
 
 var (
@@ -56,7 +59,8 @@ func TestMain(m *testing.M) {
 	flag.Parse()
 	os.Exit(func() int {
 		var err error
-		if server, err = devserver.Start(context.Background()); err != nil {
+		limit := "history.maxTotalUpdates=" + strconv.Itoa(maxUpdates)
+		if server, err = devserver.Start(context.Background(), "--dynamic-config-value", limit); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			return 1
 		}
@@ -224,9 +228,21 @@ func (l *lab) wanted(s v1.ProxySpec) v1.Proxy {
 
 func (l *lab) apply(requestID string, s v1.ProxySpec) (v1.Proxy, bool) {
 	l.t.Helper()
-	p, created, err := l.Apply(l.t.Context(), l.wanted(s), fleet.Request{ID: requestID})
+	p, created, err := l.applyWithRetry(requestID, s)
 	require.NoError(l.t, err)
 	return p, created
+}
+
+// applyWithRetry repeats a request that timed out, as a client would.
+func (l *lab) applyWithRetry(requestID string, s v1.ProxySpec) (v1.Proxy, bool, error) {
+	ctx, cancel := context.WithTimeout(l.t.Context(), soon)
+	defer cancel()
+	for {
+		p, created, err := l.Apply(ctx, l.wanted(s), fleet.Request{ID: requestID})
+		if !errors.Is(err, fleet.ErrUnavailable) || ctx.Err() != nil {
+			return p, created, err
+		}
+	}
 }
 
 // tell sends an update as any client of Temporal may, with an ID of its own.

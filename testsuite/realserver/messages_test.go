@@ -161,7 +161,7 @@ func TestAHundredUpdatesWithStartMakeOneProxy(t *testing.T) {
 	outcomes := make(chan outcome, callers)
 	for i := range callers {
 		go func() {
-			p, created, err := l.Apply(t.Context(), l.wanted(spec), fleet.Request{ID: "apply-" + strconv.Itoa(i)})
+			p, created, err := l.applyWithRetry("apply-"+strconv.Itoa(i), spec)
 			outcomes <- outcome{p.Metadata.UID, created, err}
 		}()
 	}
@@ -234,17 +234,15 @@ func (i *slowInbound) ExecuteUpdate(ctx workflow.Context, in *interceptor.Update
 // A caller that says the same again and again brings no round; the run rolls over all
 // the same before the server refuses more.
 func TestUnchangedAppliesRollTheRunOver(t *testing.T) {
-	const most = 2000 // updates of one run
 	l := newLab(t, quick())
 	l.born()
 	first := l.runID()
 	var wg sync.WaitGroup
-	failed := make(chan error, most)
+	failed := make(chan error, maxUpdates)
 	for c := range 4 {
 		wg.Go(func() {
-			for i := range most/4 + 10 {
-				asked := fleet.Request{ID: fmt.Sprintf("same-%d-%d", c, i)}
-				if _, _, err := l.Apply(t.Context(), l.wanted(spec), asked); err != nil {
+			for i := range maxUpdates/4 + 10 {
+				if _, _, err := l.applyWithRetry(fmt.Sprintf("same-%d-%d", c, i), spec); err != nil {
 					failed <- err
 					return
 				}
