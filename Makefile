@@ -7,7 +7,7 @@ MODULES  := . tools/temporal tools/temporal-server tools/lint tools/openapi tool
 PACKAGES := ./...
 # Where the race detector pays: what is called concurrently.
 RACY     := ./providers/... ./workflows/... ./activities/... ./internal/... ./testsuite/fake/... \
-	./testsuite/providertest/... ./testsuite/toy/...
+	./testsuite/providertest/... ./testsuite/toy/... ./api/server ./api/feedback ./starter/fleet
 # The longest package starts a Temporal server and real proxies.
 TIMEOUT  := 15m
 # These two wait for most of their time, and are the longest: they begin first, and one
