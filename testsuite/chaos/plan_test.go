@@ -115,6 +115,13 @@ func TestTheServerIsBackBeforeTheStormIsOver(t *testing.T) {
 
 func TestAStormLastsUntilEnoughHasHappened(t *testing.T) {
 	t.Parallel()
+	w := &world{settings: settings{Operations: usualOperations}, backend: troubled(t)}
+	w.accepted.Store(leastAccepted)
+	w.kills.Store(leastKills)
+	require.False(t, w.over(storm), "some faults have not been injected yet")
+	for _, name := range w.backend.missing() {
+		w.backend.counts[name]++
+	}
 	for name, c := range map[string]struct {
 		lasted   time.Duration
 		accepted int64
@@ -127,7 +134,6 @@ func TestAStormLastsUntilEnoughHasHappened(t *testing.T) {
 		"too few kills":           {storm, leastAccepted, leastKills - 1, false},
 		"not for ever":            {longestStorm, 0, 0, true},
 	} {
-		w := &world{settings: settings{Operations: usualOperations}}
 		w.accepted.Store(c.accepted)
 		w.kills.Store(c.kills)
 		require.Equal(t, c.want, w.over(c.lasted), name)

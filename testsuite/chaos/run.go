@@ -158,7 +158,8 @@ func (w *world) storm(ctx context.Context, failed <-chan error) error {
 // over reports whether the storm has lasted long enough. On a slow machine it lasts
 // until enough has happened.
 func (w *world) over(lasted time.Duration) bool {
-	enough := w.accepted.Load() >= min(leastAccepted, int64(w.Operations)) && w.kills.Load() >= leastKills
+	enough := w.accepted.Load() >= min(leastAccepted, int64(w.Operations)) && w.kills.Load() >= leastKills &&
+		len(w.backend.missing()) == 0
 	return lasted >= longestStorm || lasted >= storm && enough
 }
 
