@@ -2,14 +2,24 @@ package activities
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// confirmTimeout bounds the listing that confirms a NotFound.
-const confirmTimeout = 8 * time.Second
+const (
+	// confirmTimeout bounds the listing that confirms a NotFound.
+	confirmTimeout = 8 * time.Second
+	// A listing that is slow, or has more than largeListing instances, is not repeated for
+	// listingCooldown: deleting a fleet would otherwise take quadratic work. Meanwhile the
+	// workflow relies on a second NotFound.
+	largeListing    = 100
+	listingCooldown = time.Minute
+)
+
+var errListingCooldown = errors.New("the provider was listed recently")
 
 // confirmGone checks a NotFound from Get against the provider's listing. The listing
 // exposes a false NotFound, and an instance of the same UID that the workflow does not
@@ -37,13 +47,21 @@ func (a *Instances) confirmGone(ctx context.Context, ref InstanceRef) (Answer, e
 	return Answer{Gone: true, StillListed: true}, nil
 }
 
-// sharedInventory lists a provider. Concurrent callers share one listing, so that
-// deleting a fleet does not list it once per proxy.
+// sharedInventory lists a provider. Concurrent callers share one listing.
 func (a *Instances) sharedInventory(ctx context.Context, provider string) (providers.Inventory, bool, error) {
 	v, err, shared := a.listings.Do(provider, func() (any, error) {
+		start := time.Now()
+		stored, _ := a.nextListing.Load(provider)
+		if next, ok := stored.(time.Time); ok && start.Before(next) {
+			return nil, errListingCooldown
+		}
 		ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 		defer cancel()
-		return call(ctx, a, provider, inventory)
+		all, err := call(ctx, a, provider, inventory)
+		if len(all.Instances) > largeListing || time.Since(start) > confirmTimeout/2 {
+			a.nextListing.Store(provider, start.Add(listingCooldown))
+		}
+		return all, err
 	})
 	all, _ := v.(providers.Inventory)
 	return all, shared, err

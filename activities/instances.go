@@ -27,9 +27,10 @@ type Instances struct {
 	// HasProbeTarget reports whether a provider has a default probe target; nil for none.
 	HasProbeTarget func(provider string) bool
 
-	listings  singleflight.Group // by provider
-	claims    sync.Map           // the secretRef that each variable was used for
-	preparing turns
+	listings    singleflight.Group // by provider
+	nextListing sync.Map           // by provider, the end of its listingCooldown
+	claims      sync.Map           // the secretRef that each variable was used for
+	preparing   turns
 }
 
 // CreateInput asks for one instance. Serialised in history: it holds user-data only
