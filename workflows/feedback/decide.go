@@ -11,6 +11,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fairshare"
 )
 
 const (
@@ -29,7 +30,8 @@ type charge struct {
 	Domains int
 }
 
-// charges are the proxies over a threshold, the worst first. It is pure.
+// charges are the proxies over a threshold, the worst first. Namespaces take turns if
+// there are too many for one round.
 func (s *State) charges(now time.Time) []charge {
 	var found []charge
 	from := now.Add(-s.Policy.Window).Unix()
@@ -49,6 +51,9 @@ func (s *State) charges(now time.Time) []charge {
 	slices.SortStableFunc(found, func(a, b charge) int {
 		return cmp.Or(strings.Compare(b.Do, a.Do), cmp.Compare(b.Domains, a.Domains)) // replace before hold
 	})
+	if len(found) > chargesAtOnce && !s.pooledCases {
+		found, _ = fairshare.Split(found, chargesAtOnce, func(c charge) (string, int) { return c.Namespace, 1 })
+	}
 	return found[:min(len(found), chargesAtOnce)]
 }
 

@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"slices"
 	"strings"
-	"time"
 
 	"go.temporal.io/sdk/workflow"
 
@@ -130,27 +129,4 @@ func (s *State) evictCases() {
 	for _, e := range drop {
 		delete(s.Cases, e.name)
 	}
-}
-
-// fairCharges is like charges, but namespaces take turns if there are too many for one round.
-func (s *State) fairCharges(now time.Time) []charge {
-	if found := s.charges(now); len(found) < chargesAtOnce || s.pooledCases {
-		return found
-	}
-	byNamespace := map[string]map[string]Case{}
-	for _, name := range workflow.DeterministicKeys(s.Cases) {
-		c := s.Cases[name]
-		if byNamespace[c.Namespace] == nil {
-			byNamespace[c.Namespace] = map[string]Case{}
-		}
-		byNamespace[c.Namespace][name] = c
-	}
-	var all []charge
-	for _, namespace := range workflow.DeterministicKeys(byNamespace) {
-		part := *s
-		part.Cases = byNamespace[namespace]
-		all = append(all, part.charges(now)...)
-	}
-	keep, _ := fairshare.Split(all, chargesAtOnce, func(c charge) (string, int) { return c.Namespace, 1 })
-	return keep
 }

@@ -130,7 +130,7 @@ func outgrown(ctx workflow.Context) bool {
 func (e *entity) look(ctx workflow.Context) {
 	now := workflow.Now(ctx)
 	e.state.NextLook = now.Add(lookEvery)
-	charges := e.state.fairCharges(now)
+	charges := e.state.charges(now)
 	if len(charges) == 0 {
 		return
 	}
