@@ -36,7 +36,9 @@ func (f listingFleet) OfProvider(context.Context, string) ([]v1.Proxy, error) {
 }
 
 func inPhase(name string, phase v1.Phase, age time.Duration) v1.Proxy {
-	return member(name, func(p *v1.Proxy) { p.Status = v1.ProxyStatus{Phase: phase, Since: time.Now().Add(-age)} })
+	return member(name, func(p *v1.Proxy) {
+		p.Status = v1.ProxyStatus{Phase: phase, Since: time.Now().Add(-age), Replacements: 1}
+	})
 }
 
 func TestReplaceFailing_StaysWithinBudget(t *testing.T) {
@@ -53,6 +55,7 @@ func TestReplaceFailing_StaysWithinBudget(t *testing.T) {
 		"idle":           {listingFleet{proxy: member("x", nil)}, []string{a, b}},
 		"one under way":  {listingFleet{proxy: inPhase("x", v1.PhaseReplacing, 0)}, []string{a}},
 		"retried":        {listingFleet{proxy: inPhase("c", v1.PhaseReplacing, 0)}, []string{a, c}},
+		"pending":        {listingFleet{proxy: inPhase("x", v1.PhasePending, 0)}, []string{a}},
 		"stuck pending":  {listingFleet{proxy: inPhase("x", v1.PhasePending, time.Hour)}, []string{a, b}},
 		"listing fails":  {listingFleet{err: errors.New("unavailable")}, nil},
 		"no ProxyLister": {countingFleet{}, []string{a}},

@@ -43,7 +43,7 @@ func TestProxy_Model(t *testing.T) {
 		// Most faults need a create in trouble, so start with a fault in place.
 		drawFault(rt, providers.OpCreate).do(m)
 		m.run(in, append(rapid.SliceOfN(rapid.Custom(drawStep), 1, 12).Draw(rt, "steps"), finalSteps()...))
-		if m.listFailed { // with Get refused too, the contract lets an accepted Delete end the workflow
+		if m.listFailed && m.getFailed { // with both refused, the contract lets an accepted Delete end the workflow
 			m.backend.FinishDeletes()
 		}
 		assert.Empty(rt, m.backend.Instances(), "instances left after the workflow closed")
@@ -59,6 +59,7 @@ type model struct {
 	updates    int
 	deleted    bool
 	listFailed bool
+	getFailed  bool
 	// mayBeGone is set once an instance can vanish without the workflow's knowledge.
 	mayBeGone bool
 	doubled   atomic.Bool
@@ -196,12 +197,14 @@ func (m *model) fail(op string, hook fake.Hook) {
 	// A refused retry hides that an earlier attempt of the same Delete succeeded.
 	m.mayBeGone = m.mayBeGone || op == providers.OpDelete
 	m.listFailed = m.listFailed || op == providers.OpList
+	m.getFailed = m.getFailed || op == providers.OpGet
 	m.backend.Before(op, hook)
 }
 
 // after runs hook once the backend has acted, and counts the instances first.
 func (m *model) after(op string, hook fake.Hook) {
 	m.listFailed = m.listFailed || op == providers.OpList
+	m.getFailed = m.getFailed || op == providers.OpGet
 	m.backend.After(op, func(ctx context.Context) error {
 		if len(m.backend.Instances()) > 1 {
 			m.doubled.Store(true)
