@@ -464,7 +464,7 @@ func TestDeleteWithoutCleanupStopsWaiting(t *testing.T) {
 		f.stuck = true
 		out, errOut, code := run(t.Context(), f, "",
 			"delete", "runs", "--skip-cleanup", "--reason", "why not", "--timeout", "10ms")
-		require.Empty(t, out, "nothing is known of what is left")
+		require.Empty(t, out, "a timed-out delete lists no leftovers")
 		require.Contains(t, errOut, "default/runs has not ended after 10ms")
 		require.Equal(t, exitTimeout, code)
 	})

@@ -107,7 +107,7 @@ func shortcomings(e evidence) (faults []string) {
 		return r.To.IsZero() && !r.From.Add(replaceAfter+e.Bounds.Health).After(e.TargetDown.To)
 	}), 1)
 	need("proxies that refused and were replaced", count(e.Refusals, e.renewed), refusing.count)
-	need("rounds with an open breaker and somebody overdue", count(e.Rounds, round.blocked), 1)
+	need("rounds with an open breaker and an overdue proxy", count(e.Rounds, round.blocked), 1)
 	need("proxies that refused all at once", count(e.Refusals, func(r refusal) bool { return !r.To.IsZero() }), mass)
 	need("collections while Visibility lagged", count(e.Sweeps, func(s sweep) bool { return s.Lag }), 1)
 	need("collections while Visibility was empty", count(e.Sweeps, func(s sweep) bool { return s.Blind }), 1)

@@ -85,7 +85,7 @@ func TestARunWithoutItsTroublesProvesTooLittle(t *testing.T) {
 		"rounds while the target was down: 2":                 func(e *evidence) { e.Rounds[0].Tally.Undecided = 0 },
 		"proxies that were overdue while the target was down": func(e *evidence) { e.TargetDown.To = at(25) },
 		"proxies that refused and were replaced: 3":           func(e *evidence) { e.Refusals[0].UID = "nobody" },
-		"rounds with an open breaker and somebody overdue: 0": func(e *evidence) { e.Rounds[3].Overdue = 0 },
+		"rounds with an open breaker and an overdue proxy: 0": func(e *evidence) { e.Rounds[3].Overdue = 0 },
 		"proxies that refused all at once: 119":               stays,
 		"collections while Visibility lagged: 0":              func(e *evidence) { e.Sweeps[0].Lag = false },
 		"collections while Visibility was empty: 0":           func(e *evidence) { e.Sweeps[1].Blind = false },

@@ -263,10 +263,10 @@ func TestAMessageNeedsAProxyAndAWorker(t *testing.T) {
 		try("timeline", func(ctx context.Context) error { _, err := l.Timeline(ctx, "default", name); return err })
 		return errs
 	}
-	for what, err := range send("nobody", soon) {
+	for what, err := range send("missing", soon) {
 		require.ErrorIs(t, err, fleet.ErrNotFound, what)
 	}
-	_, err := l.LeaveBehind(t.Context(), "default", "nobody", "why not", fleet.Request{})
+	_, err := l.LeaveBehind(t.Context(), "default", "missing", "why not", fleet.Request{})
 	require.ErrorIs(t, err, fleet.ErrNotFound)
 	l.unheard()
 	for what, err := range send(l.name, time.Second) {

@@ -66,7 +66,7 @@ func (e *entity) look(ctx workflow.Context) *observation {
 	}
 }
 
-// answer asks the provider, unless it turns out that nobody waits for it.
+// answer runs a read activity. It returns an empty observation if the call is abandoned.
 func (e *entity) answer(ctx workflow.Context, activity, arg any) *observation {
 	f, end := e.call(ctx, activity, arg)
 	defer end()
@@ -76,8 +76,8 @@ func (e *entity) answer(ctx workflow.Context, activity, arg any) *observation {
 	return answerOf(ctx, f)
 }
 
-// refreshDigest learns what a secretRef holds. A message that asks for it meanwhile
-// is not forgotten.
+// refreshDigest reads the digest of the cloud-init secret. A refresh requested during the
+// read stays pending.
 func (e *entity) refreshDigest(ctx workflow.Context) *failure {
 	ref := *e.state.Spec.CloudInit.SecretRef
 	e.state.SecretStale = false
@@ -98,7 +98,7 @@ func (e *entity) refreshDigest(ctx workflow.Context) *failure {
 	return nil
 }
 
-// answerOf reads the result of any look.
+// answerOf converts a read activity's result to an observation.
 func answerOf(ctx workflow.Context, f workflow.Future) *observation {
 	var a activities.Answer
 	if err := f.Get(ctx, &a); err != nil {
@@ -119,8 +119,8 @@ func answerOf(ctx workflow.Context, f workflow.Future) *observation {
 	}
 }
 
-// newsOf reads what a watch saw. One that ended without a word of the backend (no
-// worker took it up in time) has seen nothing.
+// newsOf returns a watch's observation, or nil if the watch failed without a provider
+// error, as when no worker started it in time.
 func newsOf(ctx workflow.Context, f workflow.Future) *observation {
 	if err := f.Get(ctx, nil); err != nil && !activities.Classified(err) {
 		return nil
