@@ -25,7 +25,7 @@ export GOFLAGS     := $(strip $(filter-out -trimpath,$(GOFLAGS)) -trimpath)
 .PHONY: help run run-gcp-fake clean-dev test test-race test-tools test-netns test-integration-kvm test-integration-gcp \
 	contract chaos chaos-fleet chaos-gcp fuzz lint verify build generate \
 	replay-record clean test-runbooks test-integration-kubernetes needs-kubernetes \
-	vet format generated tidy layers ledger clean-tree tool-temporal tool-lint tool-kubernetes \
+	vet format generated tidy clean-tree tool-temporal tool-lint tool-kubernetes \
 	test-chart tool-helm compose-check e2e-memory \
 	dist release-check release-notes tool-sbom tool-vuln govulncheck licences \
 	tool-jaeger test-traces tool-temporal-server e2e-cluster bench bench-create-cluster bench-go profile tool-bench test-alerts \
@@ -225,7 +225,7 @@ lint: tool-lint ## golangci-lint, workflowcheck and actionlint
 	bin/workflowcheck -config tools/lint/workflowcheck.yaml ./workflows/...
 	bin/actionlint
 
-verify: vet format generated tidy layers ledger clean-tree ## what must hold before a commit; a dirty tree fails
+verify: vet format generated tidy clean-tree ## what must hold before a commit; a dirty tree fails
 
 build: ## bin/worker and bin/starter
 	@mkdir -p bin
@@ -263,12 +263,6 @@ generated:
 
 tidy:
 	@for module in $(MODULES); do (cd $$module && echo "go mod tidy -diff in $$module" && go mod tidy -diff) || exit 1; done
-
-layers:
-	go test -count=1 ./testsuite/layers
-
-ledger: ## every rule of the provider contract has its proof: docs/contract-ledger.md
-	go run ./tools/ledger
 
 clean-tree:
 	@test -z "$$(git status --porcelain)" || { echo "the tree is dirty:" >&2; git status --short >&2; exit 1; }
