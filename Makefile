@@ -12,7 +12,7 @@ RACY     := ./providers/... ./workflows/... ./activities/... ./internal/... ./te
 TIMEOUT  := 15m
 # These two wait for most of their time, and are the longest: they begin first, and one
 # package more than there are processors is tested at a time.
-LONGEST  := ./testsuite/realserver ./testsuite/e2e
+LONGEST  := ./testsuite/integration/realserver ./testsuite/e2e
 AT_ONCE   = $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1)
 # A revision is stamped where git can tell it.
 STAMP     = $(shell git status >/dev/null 2>&1 && echo true || echo false)
@@ -91,25 +91,25 @@ test-tools: tool-temporal build ## Debian's squid, tinyproxy, xorriso, shells an
 	PATH="$$PATH:/usr/sbin:/sbin" command -v $$tool >/dev/null || { echo "$$tool is not installed; on Debian: apt-get install -y \
 	--no-install-recommends squid tinyproxy xorriso iproute2 util-linux curl prometheus chromium python3-scrapy \
 	nodejs npm bash bash-completion zsh fish" >&2; exit 1; }; done
-	go test -count=1 -tags=tools -timeout $(TIMEOUT) ./testsuite/stockproxies ./providers/kvm/seed ./testsuite/snippets \
-	./testsuite/page
+	go test -count=1 -tags=tools -timeout $(TIMEOUT) ./testsuite/integration/stockproxies ./providers/kvm/seed ./testsuite/integration/snippets \
+	./testsuite/integration/page
 	go test -count=1 -tags=tools -timeout $(TIMEOUT) -run '^TestShell|^TestThePicture' ./starter
 	go test -count=1 -tags=tools -timeout $(TIMEOUT) -run '^TestThePage' ./testsuite/e2e
 
 test-traces: tool-temporal tool-jaeger ## one trace for each provider, from the request to the backend, as a real Jaeger has it
-	go test -count=1 -tags=tools -timeout $(TIMEOUT) ./testsuite/traces
+	go test -count=1 -tags=tools -timeout $(TIMEOUT) ./testsuite/integration/traces
 
 test-alerts: tool-temporal build ## the alerts and the dashboard, by promtool and on a fleet that fails in every way; Linux
 	@test "$$(uname -s)" = Linux || { echo "the proxies' addresses of this test are Linux's, and this is $$(uname -s)" >&2; \
 	exit 1; }
 	@for tool in prometheus promtool curl; do command -v $$tool >/dev/null || { echo "$$tool is not installed; on Debian: \
 	apt-get install -y --no-install-recommends prometheus curl" >&2; exit 1; }; done
-	go test -count=1 -tags=tools -timeout $(TIMEOUT) ./testsuite/alerts
+	go test -count=1 -tags=tools -timeout $(TIMEOUT) ./testsuite/integration/alerts
 
 test-runbooks: tool-temporal build ## a fleet installed, upgraded and taken away, and what is secret rotated, by the commands of the runbooks
 	@for tool in curl openssl; do command -v $$tool >/dev/null || { echo "$$tool is not installed; on Debian: \
 	apt-get install -y --no-install-recommends curl openssl" >&2; exit 1; }; done
-	go test -count=1 -tags=tools -timeout $(TIMEOUT) ./testsuite/runbooks
+	go test -count=1 -tags=tools -timeout $(TIMEOUT) ./testsuite/integration/runbooks
 
 # What a run that was cut off leaves is in namespaces of its own, and goes with them.
 test-netns: tool-temporal ## the second prober between network namespaces, with squid and tinyproxy; Linux, root
@@ -119,7 +119,7 @@ test-netns: tool-temporal ## the second prober between network namespaces, with 
 	installed; on Debian: apt-get install -y --no-install-recommends iproute2 squid tinyproxy" >&2; exit 1; }; done
 	@export NETNS_PREFIX=egf$$$$; left() { ip netns list | awk -v p="$$NETNS_PREFIX-" 'index($$1, p) == 1 {print $$1}'; }; \
 	trap 'for n in $$(left); do ip netns pids $$n | xargs -r kill -9; ip netns delete $$n; done' EXIT; \
-	go test -count=1 -tags=tools -timeout $(TIMEOUT) ./testsuite/namespaces
+	go test -count=1 -tags=tools -timeout $(TIMEOUT) ./testsuite/integration/namespaces
 
 # SKIP=kvm leaves it out; nothing else does. The hosts and their guests end with the test's namespaces.
 test-integration-kvm: tool-temporal tool-jaeger build ## the kvm provider on two real hosts, with guests under emulation; Linux, root
@@ -127,15 +127,15 @@ test-integration-kvm: tool-temporal tool-jaeger build ## the kvm provider on two
 	go run ./tools/kvmlab check && go run ./tools/kvmlab images || exit 1; \
 	report=$$(mktemp) && trap 'rm -f "$$report"' EXIT && \
 	KVM_REPORT=$$report go test -p 1 -count=1 -tags=integration -timeout 30m \
-	./providers/kvm/... ./testsuite/kvm && grep "^kvm: " "$$report"
+	./providers/kvm/... ./testsuite/integration/kvm && grep "^kvm: " "$$report"
 
 # Whatever it starts is in namespaces of its own, and goes with them.
 ifeq ($(filter kubernetes,$(SKIP)),)
 test-integration-kubernetes needs-kubernetes: export PATH := $(PATH):/usr/sbin:/sbin
 test-integration-kubernetes: needs-kubernetes tool-temporal tool-kubernetes build ## the provider before real API servers, kwok's Pods and real ones; Linux, root
-	go test -count=1 -tags=integration -timeout $(TIMEOUT) ./testsuite/kubelab
-	@go test -c -tags=integration -o bin/kubernetes.test ./testsuite/kubernetes
-	@cd testsuite/kubernetes && ../../bin/kubernetes.test -test.timeout 30m
+	go test -count=1 -tags=integration -timeout $(TIMEOUT) ./testsuite/harness/kubelab
+	@go test -c -tags=integration -o bin/kubernetes.test ./testsuite/integration/kubernetes
+	@cd testsuite/integration/kubernetes && ../../../bin/kubernetes.test -test.timeout 30m
 else
 test-integration-kubernetes:
 	@echo "test-integration-kubernetes is left out, since SKIP=$(SKIP) names it"
@@ -145,21 +145,21 @@ endif
 test-chart: tool-helm tool-kubernetes ## the Helm chart: lint, and what it renders before a real API server; Linux
 	@PATH="$$PATH:/usr/sbin" command -v etcd >/dev/null || { echo "etcd is not installed; on Debian: apt-get install -y \
 	--no-install-recommends etcd-server" >&2; exit 1; }
-	go test -count=1 -tags=integration -timeout $(TIMEOUT) ./testsuite/chart
+	go test -count=1 -tags=integration -timeout $(TIMEOUT) ./testsuite/integration/chart
 
 # Mounts are in a namespace of its own, and the control group is removed at the end.
 e2e-memory: tool-temporal-server ## the worker as its image runs it, in 128 MiB with 2,000 proxies (or PROXIES): some minutes; Linux, root
 	@CGO_ENABLED=0 go build -buildvcs=$(STAMP) -ldflags='-s -w' -o bin/worker-static ./worker
-	@go build -o bin/memory ./testsuite/memory
+	@go build -o bin/memory ./testsuite/integration/memory
 	@bin/memory $(if $(PROXIES),-proxies $(PROXIES))
 
 # Processes, network and mounts are in namespaces that end with the run.
 e2e-cluster: tool-temporal tool-temporal-server build ## two Temporal servers on PostgreSQL, 200 proxies, kills, rolls, a lost database: some minutes; Linux, root
-	@go build -o bin/cluster ./testsuite/cluster
+	@go build -o bin/cluster ./testsuite/integration/cluster
 	@bin/cluster
 
 compose-check: ## docker-compose.yaml, as far as that goes without a container engine
-	go test -count=1 ./testsuite/compose
+	go test -count=1 ./testsuite/integration/compose
 
 # VERSION=v1.2.3 names it; without, git describe does.
 dist: tool-sbom ## static binaries of every platform with SBOMs and checksums, in dist/; VERSION=v1.2.3 PLATFORMS=linux-amd64
@@ -196,7 +196,7 @@ bench-%: tool-bench
 
 # The server and the database of `make e2e-cluster`: Linux, root, Debian's postgresql and iproute2.
 bench-create-cluster: tool-temporal tool-temporal-server build tool-bench ## bench-create on two Temporal servers and PostgreSQL
-	@go build -o bin/cluster ./testsuite/cluster
+	@go build -o bin/cluster ./testsuite/integration/cluster
 	@bin/cluster bin/bench $(BENCH) create
 
 bench-go: ## go test -bench for decide, selectors and discovery, by benchstat
@@ -237,7 +237,7 @@ generate: ## the code that api/openapi.yaml describes, and the table of provider
 	go generate $(PACKAGES)
 
 replay-record: tool-temporal ## histories of the workflows as they are now, beside those that are recorded
-	go test ./testsuite/realserver -count=1 -args -record
+	go test ./testsuite/integration/realserver -count=1 -args -record
 
 clean: ## remove bin/; tools stay in the user's cache
 	rm -rf bin

@@ -1,5 +1,5 @@
 # One entry for each folder with a go.mod, the image, and the images of compose;
-# testsuite/guides holds it against the tree.
+# testsuite/integration/guides holds it against the tree.
 version: 2
 updates:
   - package-ecosystem: gomod

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/starter/terminal"
-	"github.com/egressfleet/egressfleet/testsuite/browser"
+	"github.com/egressfleet/egressfleet/testsuite/harness/browser"
 )
 
 // pictures is where they are kept; it is ignored by git. docs/images/cli.png is a copy.

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/testsuite/output"
+	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 	worker "github.com/egressfleet/egressfleet/worker"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/api/serviceerror"
 
-	"github.com/egressfleet/egressfleet/testsuite/output"
+	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 )
 
 func TestANamespaceThatIsNotThereYetIsWaitedFor(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/testsuite/output"
+	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 	worker "github.com/egressfleet/egressfleet/worker"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/server"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
-	"github.com/egressfleet/egressfleet/testsuite/certificates"
+	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
 
 func pair(t *testing.T) config.TLS {

@@ -23,7 +23,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/echo"
-	"github.com/egressfleet/egressfleet/testsuite/output"
+	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 	worker "github.com/egressfleet/egressfleet/worker"
 )
 

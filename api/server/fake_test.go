@@ -20,7 +20,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/output"
+	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 )
 
 var _ server.Fleet = (*fleet.Client)(nil)

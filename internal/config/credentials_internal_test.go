@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/testsuite/output"
+	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 )
 
 // Every call to Temporal asks for the key, and looks once a second.

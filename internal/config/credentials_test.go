@@ -22,8 +22,8 @@ import (
 	"google.golang.org/grpc/metadata"
 
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/testsuite/certificates"
-	"github.com/egressfleet/egressfleet/testsuite/output"
+	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
+	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 )
 
 // guarded is a Temporal that lets nobody in without a certificate that it trusts, and

@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/testsuite/certificates"
+	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
 
 func files(t *testing.T) Files {

@@ -20,7 +20,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/egressfleet/egressfleet/internal/tracing"
-	"github.com/egressfleet/egressfleet/testsuite/workflowenv"
+	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 )
 
 func TestTracesAreMadeWhereTheVariablesSaySo(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kubernetes"
-	"github.com/egressfleet/egressfleet/testsuite/kubeapi"
+	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
 )
 
 // The captured answers are about this Pod.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kubernetes"
-	"github.com/egressfleet/egressfleet/testsuite/kubeapi"
+	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
 )
 
 func (l *lab) check(t *testing.T) []providers.TargetStatus {

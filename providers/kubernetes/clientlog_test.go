@@ -11,7 +11,7 @@ import (
 	"k8s.io/klog/v2"
 
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/testsuite/kubeapi"
+	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
 )
 
 // cutInTheMiddle begins an answer and drops it, of which client-go has something to say.

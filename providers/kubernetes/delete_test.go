@@ -10,7 +10,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kubernetes"
-	"github.com/egressfleet/egressfleet/testsuite/kubeapi"
+	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
 )
 
 const nodesPath = "../../deploy/kubernetes/rbac-nodes.yaml"

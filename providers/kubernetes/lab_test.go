@@ -16,7 +16,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kubernetes"
-	"github.com/egressfleet/egressfleet/testsuite/kubeapi"
+	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
 	"github.com/egressfleet/egressfleet/testsuite/providertest"
 )
 

@@ -25,7 +25,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/soak"
 	"github.com/egressfleet/egressfleet/testsuite/bench/start"
 	"github.com/egressfleet/egressfleet/testsuite/bench/sweep"
-	"github.com/egressfleet/egressfleet/testsuite/outcome"
+	"github.com/egressfleet/egressfleet/testsuite/harness/outcome"
 )
 
 // parts are all that there are, in the order in which they run.

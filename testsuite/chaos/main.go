@@ -15,7 +15,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/egressfleet/egressfleet/testsuite/outcome"
+	"github.com/egressfleet/egressfleet/testsuite/harness/outcome"
 )
 
 // The variables that repeat a run.

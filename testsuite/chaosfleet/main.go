@@ -12,7 +12,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/egressfleet/egressfleet/testsuite/outcome"
+	"github.com/egressfleet/egressfleet/testsuite/harness/outcome"
 )
 
 func main() { outcome.Main("fleet", play) }

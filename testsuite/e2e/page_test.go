@@ -12,8 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/testsuite/browser"
-	"github.com/egressfleet/egressfleet/testsuite/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/browser"
+	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 )
 
 // pagePictures is where pictures are kept; it is ignored by git.

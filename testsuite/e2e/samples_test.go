@@ -10,10 +10,10 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers/all"
-	"github.com/egressfleet/egressfleet/testsuite/devserver"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
-	"github.com/egressfleet/egressfleet/testsuite/guides"
-	"github.com/egressfleet/egressfleet/testsuite/kubeapi"
+	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
+	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
 )
 
 // inLabs are the types whose samples need machines that a test of this package cannot start,

@@ -21,9 +21,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/testsuite/devserver"
-	"github.com/egressfleet/egressfleet/testsuite/output"
-	"github.com/egressfleet/egressfleet/testsuite/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/output"
+	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/egressfleet/egressfleet/internal/tracing"
-	"github.com/egressfleet/egressfleet/testsuite/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -60,7 +60,7 @@ func TestEveryWorkflowTypeHasARecordedHistory(t *testing.T) {
 	var registered typeList
 	workflows.Register(&registered, proxy.DefaultTiming())
 	require.ElementsMatch(t, registered.names, slices.Collect(maps.Keys(recorded)),
-		"list a test of the workflow in testsuite/realserver/record_test.go and run `make replay-record`")
+		"list a test of the workflow in testsuite/integration/realserver/record_test.go and run `make replay-record`")
 }
 
 // A replayer that takes anything would prove nothing.

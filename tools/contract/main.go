@@ -21,7 +21,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
-	"github.com/egressfleet/egressfleet/testsuite/guides"
+	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
 	"github.com/egressfleet/egressfleet/testsuite/providertest"
 )
 

@@ -9,8 +9,8 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/egressfleet/egressfleet/testsuite/kvmlab"
-	"github.com/egressfleet/egressfleet/testsuite/kvmlab/image"
+	"github.com/egressfleet/egressfleet/testsuite/harness/kvmlab"
+	"github.com/egressfleet/egressfleet/testsuite/harness/kvmlab/image"
 )
 
 func main() {

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/testsuite/guides"
+	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
 )
 
 func TestTheTableHasARowForEachAxisAndAColumnForEachType(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/testsuite/workflowenv"
+	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 	"github.com/egressfleet/egressfleet/workflows/drift"
 )
 

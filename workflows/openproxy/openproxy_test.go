@@ -18,7 +18,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/testsuite/workflowenv"
+	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 )
 
 // check is one run over so many pages in the SDK's test environment.

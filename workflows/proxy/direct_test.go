@@ -9,7 +9,7 @@ import (
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/egressfleet/egressfleet/testsuite/workflowenv"
+	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 )
 
 type runs func(workflow.Context, *Input) (Result, error)

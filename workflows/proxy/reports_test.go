@@ -12,7 +12,7 @@ import (
 )
 
 // The tests below carry the numbers of docs/field-reports.md: what went wrong in
-// systems of this kind. Those that need a real server are in testsuite/realserver.
+// systems of this kind. Those that need a real server are in testsuite/integration/realserver.
 
 func TestReport02ALiveInstanceThatIsNotShownOnce(t *testing.T) {
 	sc := newScene(t)

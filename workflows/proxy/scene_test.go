@@ -18,7 +18,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
-	"github.com/egressfleet/egressfleet/testsuite/workflowenv"
+	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 )
 
 // testUID is the run ID in the test environment, which has no first run ID.

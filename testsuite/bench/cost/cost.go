@@ -20,7 +20,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/live"
 	"github.com/egressfleet/egressfleet/testsuite/bench/stage"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
-	"github.com/egressfleet/egressfleet/testsuite/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/workflows/health"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )

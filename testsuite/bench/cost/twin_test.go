@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/testsuite/bench/live"
-	"github.com/egressfleet/egressfleet/testsuite/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 )
 
 // A twin has no schedule, no memo and no version, so that both ways to count have to come

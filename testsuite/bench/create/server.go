@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/testsuite/bench/live"
-	"github.com/egressfleet/egressfleet/testsuite/usage"
+	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
 
 // The part measures a server of its own, or the one that these name: an address, a

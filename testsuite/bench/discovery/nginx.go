@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/testsuite/ports"
-	"github.com/egressfleet/egressfleet/testsuite/usage"
+	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
 
 // conf is Debian's own, but without a log of requests, which ours does not write either,

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/testsuite/usage"
+	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
 
 // own is our server, in a process of its own as nginx is.

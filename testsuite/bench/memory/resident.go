@@ -16,7 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
 	"github.com/egressfleet/egressfleet/testsuite/bench/live"
 	"github.com/egressfleet/egressfleet/testsuite/bench/shipped"
-	"github.com/egressfleet/egressfleet/testsuite/usage"
+	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 

@@ -1,6 +1,6 @@
 // Package shipped runs the binary of the worker's image for benches, as a process of its
 // own, with the provider gcp over testsuite/gcefake: what it takes is what an operator
-// sees. There is no control group here; testsuite/memory has one. It may import every
+// sees. There is no control group here; testsuite/integration/memory has one. It may import every
 // room. Start reading at Start.
 package shipped
 
@@ -22,10 +22,10 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/testsuite/bench/live"
-	"github.com/egressfleet/egressfleet/testsuite/devserver"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
-	"github.com/egressfleet/egressfleet/testsuite/ports"
-	"github.com/egressfleet/egressfleet/testsuite/usage"
+	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
 
 const (

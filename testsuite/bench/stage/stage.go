@@ -1,6 +1,6 @@
 // Package stage is a real Temporal server with many proxies in it, as Visibility shows
 // them, without a worker that drives them: for what lists, sweeps and probes a fleet. It
-// imports the fleet's client and testsuite/devserver. Start reading at Open.
+// imports the fleet's client and testsuite/harness/devserver. Start reading at Open.
 package stage
 
 import (
@@ -17,7 +17,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/workflows/installation"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )

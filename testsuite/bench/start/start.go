@@ -1,6 +1,6 @@
 // Package start measures how long somebody who types `make run` waits for proxies that
 // carry traffic, where everything is compiled and nothing runs: the programs as they are,
-// as processes. It imports testsuite/devserver. Start reading at Part.
+// as processes. It imports testsuite/harness/devserver. Start reading at Part.
 package start
 
 import (
@@ -18,8 +18,8 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
-	"github.com/egressfleet/egressfleet/testsuite/devserver"
-	"github.com/egressfleet/egressfleet/testsuite/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 )
 
 const (

@@ -16,7 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
-	"github.com/egressfleet/egressfleet/testsuite/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 )
 
 func machine(status, ip, port string) *computepb.Instance {

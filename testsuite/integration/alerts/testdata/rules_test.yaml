@@ -1,0 +1,216 @@
+# promtool test rules: each alert fires, not before its time, and keeps quiet. What is told of two instances is what two
+# workers or two APIs show.
+rule_files: [../../../../deploy/helm/egressfleet/rules.yaml]
+evaluation_interval: 1m
+tests:
+  - name: nobody polls
+    interval: 1m
+    input_series:
+      - {series: 'temporal_num_pollers{task_queue="egressfleet", poller_type="workflow_task", instance="a"}', values: '2x9 0x20'}
+      - {series: 'temporal_num_pollers{task_queue="egressfleet-outside", poller_type="workflow_task", instance="b"}', values: '2x30'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetNoWorkers", alertstate="firing"}', eval_time: 9m, exp_samples: []}
+      - {expr: 'ALERTS{alertname="EgressfleetNoWorkers", alertstate="firing"}', eval_time: 14m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetNoWorkers", alertstate="firing"}
+        eval_time: 16m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetNoWorkers", alertstate="firing", severity="critical"}', value: 1}]
+  - name: no worker is there at all
+    interval: 1m
+    input_series: [{series: 'up{job="egressfleet"}', values: '0x30'}]
+    promql_expr_test:
+      - expr: ALERTS{alertname="EgressfleetNoWorkers", alertstate="firing"}
+        eval_time: 10m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetNoWorkers", alertstate="firing", severity="critical"}', value: 1}]
+  - name: one of two workers polls
+    interval: 1m
+    input_series:
+      - {series: 'temporal_num_pollers{task_queue="egressfleet", poller_type="workflow_task", instance="a"}', values: '0x30'}
+      - {series: 'temporal_num_pollers{task_queue="egressfleet", poller_type="workflow_sticky_task", instance="b"}', values: '2x30'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetNoWorkers"}', eval_time: 20m, exp_samples: []}
+
+  - name: workflow tasks fail for the first time
+    interval: 1m
+    input_series:
+      - {series: 'temporal_workflow_task_execution_failed_total{workflow_type="Proxy", failure_reason="NonDeterminismError", instance="a"}', values: '_x20 1x40'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetWorkflowTaskFailures", alertstate="firing"}', eval_time: 20m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetWorkflowTaskFailures", alertstate="firing"}
+        eval_time: 22m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetWorkflowTaskFailures", alertstate="firing", severity="critical", workflow_type="Proxy", failure_reason="NonDeterminismError"}', value: 1}]
+      - {expr: 'ALERTS{alertname="EgressfleetWorkflowTaskFailures"}', eval_time: 40m, exp_samples: []}
+  - name: workflow tasks fail again
+    interval: 1m
+    input_series:
+      - {series: 'temporal_workflow_task_execution_failed_total{workflow_type="Proxy", failure_reason="WorkflowError", instance="a"}', values: '1x40 2x10'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetWorkflowTaskFailures"}', eval_time: 30m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetWorkflowTaskFailures", alertstate="firing"}
+        eval_time: 44m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetWorkflowTaskFailures", alertstate="firing", severity="critical", workflow_type="Proxy", failure_reason="WorkflowError"}', value: 1}]
+
+  - name: a collection was refused
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_gc_refused{provider="gcp", job="e", instance="a"}', values: '0x60'}
+      - {series: 'egressfleet_gc_timestamp_seconds{provider="gcp", job="e", instance="a"}', values: '60x60'}
+      - {series: 'egressfleet_gc_refused{provider="gcp", job="e", instance="b"}', values: '1x60'}
+      - {series: 'egressfleet_gc_timestamp_seconds{provider="gcp", job="e", instance="b"}', values: '600x60'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetGCRefused", alertstate="firing"}', eval_time: 14m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetGCRefused", alertstate="firing"}
+        eval_time: 16m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetGCRefused", alertstate="firing", severity="critical", provider="gcp"}', value: 1}]
+  - name: another worker has collected since
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_gc_refused{provider="gcp", job="e", instance="a"}', values: '0x60'}
+      - {series: 'egressfleet_gc_timestamp_seconds{provider="gcp", job="e", instance="a"}', values: '1200x60'}
+      - {series: 'egressfleet_gc_refused{provider="gcp", job="e", instance="b"}', values: '1x60'}
+      - {series: 'egressfleet_gc_timestamp_seconds{provider="gcp", job="e", instance="b"}', values: '600x60'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetGCRefused"}', eval_time: 40m, exp_samples: []}
+
+  - name: a breaker is open
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_health_breaker_open{provider="gcp", job="e", instance="a"}', values: '0x60'}
+      - {series: 'egressfleet_health_timestamp_seconds{provider="gcp", job="e", instance="a"}', values: '0x60'}
+      - {series: 'egressfleet_health_breaker_open{provider="gcp", job="e", instance="b"}', values: '1x60'}
+      - {series: 'egressfleet_health_timestamp_seconds{provider="gcp", job="e", instance="b"}', values: '60+60x60'}
+      - {series: 'egressfleet_health_breaker_open{provider="kvm", job="e", instance="b"}', values: '0x60'}
+      - {series: 'egressfleet_health_timestamp_seconds{provider="kvm", job="e", instance="b"}', values: '60+60x60'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetBreakerOpen", alertstate="firing"}', eval_time: 2m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetBreakerOpen", alertstate="firing"}
+        eval_time: 4m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetBreakerOpen", alertstate="firing", severity="critical", provider="gcp"}', value: 1}]
+  - name: a breaker was open by the book of another worker
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_health_breaker_open{provider="gcp", job="e", instance="a"}', values: '1x60'}
+      - {series: 'egressfleet_health_timestamp_seconds{provider="gcp", job="e", instance="a"}', values: '0x60'}
+      - {series: 'egressfleet_health_breaker_open{provider="gcp", job="e", instance="b"}', values: '0x60'}
+      - {series: 'egressfleet_health_timestamp_seconds{provider="gcp", job="e", instance="b"}', values: '60+60x60'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetBreakerOpen"}', eval_time: 30m, exp_samples: []}
+
+  - name: removals are stuck
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_proxies_stuck_deleting{provider="gcp", instance="a"}', values: '2x30'}
+      - {series: 'egressfleet_proxies_stuck_deleting{provider="gcp", instance="b"}', values: '2x30'}
+      - {series: 'egressfleet_proxies_stuck_deleting{provider="kvm", instance="a"}', values: '0x30'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetStuckDeleting", alertstate="firing"}', eval_time: 4m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetStuckDeleting", alertstate="firing"}
+        eval_time: 6m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetStuckDeleting", alertstate="firing", severity="warning", provider="gcp"}', value: 1}]
+  - name: removals take their time
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_proxies_stuck_deleting{provider="gcp", instance="a"}', values: '0x30'}
+      - {series: 'egressfleet_proxies{phase="Deleting", reason="InProgress", provider="gcp", instance="a"}', values: '9x30'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetStuckDeleting"}', eval_time: 20m, exp_samples: []}
+
+  - name: a quota is used up
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_proxies{phase="Pending", reason="QuotaExceeded", provider="gcp", instance="a"}', values: '2x40'}
+      - {series: 'egressfleet_proxies{phase="Pending", reason="QuotaExceeded", provider="gcp", instance="b"}', values: '2x40'}
+      - {series: 'egressfleet_proxies{phase="Deleting", reason="QuotaExceeded", provider="gcp", instance="a"}', values: '1x40'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetQuotaExceeded", alertstate="firing"}', eval_time: 14m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetQuotaExceeded", alertstate="firing"}
+        eval_time: 16m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetQuotaExceeded", alertstate="firing", severity="warning", provider="gcp"}', value: 1}]
+  - name: proxies wait for something else
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_proxies{phase="Pending", reason="TransientError", provider="gcp", instance="a"}', values: '2x40'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetQuotaExceeded"}', eval_time: 30m, exp_samples: []}
+
+  - name: a target is down
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_provider_target_up{provider="kvm", target="host-a", job="e", instance="a"}', values: '1x30'}
+      - {series: 'egressfleet_provider_check_timestamp_seconds{provider="kvm", job="e", instance="a"}', values: '0x30'}
+      - {series: 'egressfleet_provider_target_up{provider="kvm", target="host-a", job="e", instance="b"}', values: '0x30'}
+      - {series: 'egressfleet_provider_target_up{provider="kvm", target="host-b", job="e", instance="b"}', values: '1x30'}
+      - {series: 'egressfleet_provider_check_timestamp_seconds{provider="kvm", job="e", instance="b"}', values: '60+60x30'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetTargetDown", alertstate="firing"}', eval_time: 4m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetTargetDown", alertstate="firing"}
+        eval_time: 6m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetTargetDown", alertstate="firing", severity="critical", provider="kvm", target="host-a"}', value: 1}]
+  - name: a target was down by the book of another worker
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_provider_target_up{provider="kvm", target="host-a", job="e", instance="a"}', values: '0x30'}
+      - {series: 'egressfleet_provider_check_timestamp_seconds{provider="kvm", job="e", instance="a"}', values: '0x30'}
+      - {series: 'egressfleet_provider_target_up{provider="kvm", target="host-a", job="e", instance="b"}', values: '1x30'}
+      - {series: 'egressfleet_provider_check_timestamp_seconds{provider="kvm", job="e", instance="b"}', values: '60+60x30'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetTargetDown"}', eval_time: 20m, exp_samples: []}
+
+  - name: a list is old
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_discovery_snapshot_age_seconds{job="e", instance="a"}', values: '4x9 60+60x20'}
+      - {series: 'egressfleet_discovery_snapshot_age_seconds{job="e", instance="b"}', values: '6x30'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetSnapshotStale", alertstate="firing"}', eval_time: 10m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetSnapshotStale", alertstate="firing"}
+        eval_time: 12m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetSnapshotStale", alertstate="firing", severity="critical", job="e", instance="a"}', value: 1}]
+  - name: a list is as old as it may be
+    interval: 1m
+    input_series: [{series: 'egressfleet_discovery_snapshot_age_seconds{job="e", instance="a"}', values: '9x30'}]
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetSnapshotStale"}', eval_time: 20m, exp_samples: []}
+  - name: there is no list
+    interval: 1m
+    input_series: [{series: 'egressfleet_discovery_snapshot_age_seconds{job="e", instance="a"}', values: 'Inf Inf Inf Inf Inf Inf'}]
+    promql_expr_test:
+      - expr: ALERTS{alertname="EgressfleetSnapshotStale", alertstate="firing"}
+        eval_time: 5m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetSnapshotStale", alertstate="firing", severity="critical", job="e", instance="a"}', value: 1}]
+
+  - name: a schedule does not run
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_schedule_last_success_timestamp_seconds{schedule="drift-sweep", instance="a"}', values: '0x60'}
+      - {series: 'egressfleet_schedule_last_success_timestamp_seconds{schedule="drift-sweep", instance="b"}', values: '0x60'}
+      - {series: 'egressfleet_schedule_interval_seconds{schedule="drift-sweep", instance="a"}', values: '120x60'}
+      - {series: 'egressfleet_schedule_last_success_timestamp_seconds{schedule="orphan-gc", instance="a"}', values: '0x60'}
+      - {series: 'egressfleet_schedule_interval_seconds{schedule="orphan-gc", instance="a"}', values: '600x60'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetScheduleNotRun", alertstate="firing"}', eval_time: 11m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetScheduleNotRun", alertstate="firing"}
+        eval_time: 13m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetScheduleNotRun", alertstate="firing", severity="warning", schedule="drift-sweep"}', value: 1}]
+  - name: a schedule is a little late
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_schedule_last_success_timestamp_seconds{schedule="drift-sweep", instance="a"}', values: '0x4 300x5 600x20'}
+      - {series: 'egressfleet_schedule_interval_seconds{schedule="drift-sweep", instance="a"}', values: '120x60'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetScheduleNotRun"}', eval_time: 15m, exp_samples: []}
+
+  - name: proxies are open
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_proxies_open{provider="gcp", instance="a"}', values: '3x20'}
+      - {series: 'egressfleet_proxies_open{provider="gcp", instance="b"}', values: '3x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetOpenProxy", alertstate="firing"}', eval_time: 0m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetOpenProxy", alertstate="firing"}
+        eval_time: 2m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetOpenProxy", alertstate="firing", severity="critical", provider="gcp"}', value: 1}]
+  - name: no proxy is open
+    interval: 1m
+    input_series: [{series: 'egressfleet_proxies_open{provider="gcp", instance="a"}', values: '0x20'}]
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetOpenProxy"}', eval_time: 10m, exp_samples: []}
