@@ -73,7 +73,7 @@ linters:
         - name: unused-parameter
         - name: var-declaration
 
-    # The import table of docs/architecture.md, where one file can tell.
+    # The import table of docs/internals/architecture.md, where one file can tell.
     # testsuite/layers proves it over the whole module.
     depguard:
       rules:

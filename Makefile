@@ -84,7 +84,7 @@ chaos-gcp: tool-temporal ## 200 proxies on a Compute Engine that fails late, is 
 	@bin/chaosgcp
 
 # What the snippets start is in namespaces of its own, and goes with them.
-test-tools: tool-temporal build ## Debian's squid, tinyproxy, xorriso, shells and Chromium, and every client of docs/using-proxies.md; Linux, root
+test-tools: tool-temporal build ## Debian's squid, tinyproxy, xorriso, shells and Chromium, and every client of docs/guides/using-proxies.md; Linux, root
 	@test "$$(uname -s)" = Linux || { echo "these tools are Debian's, and this is $$(uname -s)" >&2; exit 1; }
 	@test "$$(id -u)" = 0 || { echo "ports below 1024 and namespaces need root" >&2; exit 1; }
 	@for tool in squid tinyproxy xorriso ip unshare curl prometheus chromium scrapy node npm bash zsh fish; do \
@@ -175,7 +175,7 @@ release-notes: ## what the changelog has of VERSION=v1.2.3
 govulncheck: tool-vuln ## known vulnerabilities in what our code calls; needs https://vuln.go.dev
 	go run ./tools/vulncheck
 
-licences: ## docs/licences.md anew; a licence that we cannot meet is refused
+licences: ## docs/reference/licences.md anew; a licence that we cannot meet is refused
 	go run ./tools/licences
 
 needs-kubernetes:
@@ -188,7 +188,7 @@ needs-kubernetes:
 
 # `make bench-NAME` is one part: discovery, probes, sweep, create, clients, latency, start, cost, memory, soak. SIZES=10,100,1000 and RUNS=1 are for a first look.
 BENCH := $(if $(SIZES),-sizes $(SIZES)) $(if $(RUNS),-runs $(RUNS))
-bench: tool-bench ## what it costs, beside baselines of the same run: docs/performance.md; more than an hour; Debian's nginx
+bench: tool-bench ## what it costs, beside baselines of the same run: docs/internals/performance.md; more than an hour; Debian's nginx
 	@bin/bench $(BENCH)
 
 bench-%: tool-bench

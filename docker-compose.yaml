@@ -1,4 +1,4 @@
-# A fleet with all that is around it, on one machine, for looking at: docs/compose.md. Every port is on loopback of
+# A fleet with all that is around it, on one machine, for looking at: docs/operations/compose.md. Every port is on loopback of
 # the machine only. The passwords and the token are known to everybody; this is no installation for others to use.
 name: egressfleet
 

@@ -9,7 +9,7 @@ import (
 // errors.Is(err, ErrNotFound) reads as it should.
 type Class string
 
-// The four classes; docs/provider-contract.md says what each caller does. Contract §5.
+// The four classes; docs/reference/provider-contract.md says what each caller does. Contract §5.
 const (
 	ErrNotFound      Class = "NotFound"      // the instance is gone; only Get says so
 	ErrQuotaExceeded Class = "QuotaExceeded" // no quota, no capacity, rate limited

@@ -30,10 +30,10 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )
 
-var update = flag.Bool("update", false, "write the outputs in docs/cli.md anew")
+var update = flag.Bool("update", false, "write the outputs in docs/reference/cli.md anew")
 
 const (
-	cliPage = "../docs/cli.md"
+	cliPage = "../docs/reference/cli.md"
 	// cliFiles is the folder that the page's commands are run in.
 	cliFiles = "testdata/cli/"
 )

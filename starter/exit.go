@@ -31,7 +31,7 @@ type exitMeaning struct {
 	Meaning string
 }
 
-// exitMeanings is the table of docs/cli.md.
+// exitMeanings is the table of docs/reference/cli.md.
 func exitMeanings() []exitMeaning {
 	return []exitMeaning{
 		{exitOK, "it was done"},

@@ -22,7 +22,7 @@ func TestTheRunbooksCallTheStarterAsItIs(t *testing.T) {
 	pages, err := filepath.Glob("../docs/runbooks/*.md")
 	require.NoError(t, err)
 	calls := 0
-	for _, page := range append(pages, "../docs/production.md") {
+	for _, page := range append(pages, "../docs/operations/production.md") {
 		text, err := os.ReadFile(page)
 		require.NoError(t, err)
 		for _, block := range guides.Blocks(string(text)) {

@@ -23,10 +23,10 @@ import (
 
 //go:generate go test -count=1 -run ^TestThePageOfMetricsIsCurrent$ . -args -update
 
-var update = flag.Bool("update", false, "write docs/metrics.md")
+var update = flag.Bool("update", false, "write docs/reference/metrics.md")
 
 const (
-	metricsPage = "../docs/metrics.md"
+	metricsPage = "../docs/reference/metrics.md"
 	tableBegins = "<!-- generated: make generate -->\n"
 )
 
@@ -147,5 +147,5 @@ func TestThePageOfMetricsIsCurrent(t *testing.T) {
 		require.NoError(t, os.WriteFile(metricsPage, []byte(prose+tableBegins+table), 0o600))
 		return
 	}
-	require.Equal(t, table, shown, "`make generate` writes docs/metrics.md")
+	require.Equal(t, table, shown, "`make generate` writes docs/reference/metrics.md")
 }

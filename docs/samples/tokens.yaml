@@ -1,4 +1,4 @@
-# Who may ask the API, and for what: docs/api.md. A worker with the role api is given
+# Who may ask the API, and for what: docs/reference/api.md. A worker with the role api is given
 # this file as api.tokensFile. It holds no token, only the SHA-256 of each; those below
 # are of tokens that nobody has.
 tokens:

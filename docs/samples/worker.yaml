@@ -16,12 +16,12 @@ temporal:
   host: 127.0.0.1
   port: 7233
   namespace: default
-  # apiKeyFile: /run/temporal/api-key    # Temporal Cloud, mutual TLS: docs/production.md
+  # apiKeyFile: /run/temporal/api-key    # Temporal Cloud, mutual TLS: docs/operations/production.md
 
 api:
   host: 127.0.0.1                        # another one needs tokensFile
   port: 8080
-  # tokensFile: docs/samples/tokens.yaml # who may ask for what: docs/api.md
+  # tokensFile: docs/samples/tokens.yaml # who may ask for what: docs/reference/api.md
   # tls:                                 # plain HTTP without
   #   certificate: /run/tls/tls.crt
   #   key: /run/tls/tls.key
@@ -39,11 +39,11 @@ log:
   level: info # debug-4 adds detail, debug-8 the wire
   format: text
 
-# deployment:                            # versions of workers: docs/cluster.md
+# deployment:                            # versions of workers: docs/operations/cluster.md
 #   name: egressfleet
 #   build: v1.2.3
 
-# As many as the memory limit is enough for, or a number: docs/memory.md.
+# As many as the memory limit is enough for, or a number: docs/operations/memory.md.
 maxConcurrentActivities: auto
 maxConcurrentWorkflowTasks: auto
 stickyCacheSize: auto # about 64 KiB each
@@ -51,7 +51,7 @@ stickyCacheSize: auto # about 64 KiB each
 # How soon the loss of a running instance is seen, where a listing shows it.
 drift:
   interval: 2m
-# How many of a provider's proxies are replaced at once: docs/disruption.md.
+# How many of a provider's proxies are replaced at once: docs/guides/disruption.md.
 disruption:
   budget: 10%
 # How often a proxy looks itself.

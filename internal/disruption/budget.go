@@ -1,5 +1,5 @@
 // Package disruption limits how many proxies are replaced at once. It is pure and stores
-// nothing: callers derive a Budget from a listing each time. docs/disruption.md states
+// nothing: callers derive a Budget from a listing each time. docs/guides/disruption.md states
 // what that guarantees.
 package disruption
 

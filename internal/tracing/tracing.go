@@ -1,7 +1,7 @@
 // Package tracing joins what a process does to traces, where the standard OTEL_*
 // variables name somebody who takes them; without them it does nothing at all. It
 // imports OpenTelemetry and the Temporal SDK, and knows nothing of the fleet. Start
-// reading at Open; docs/tracing.md says what a trace looks like.
+// reading at Open; docs/operations/tracing.md says what a trace looks like.
 package tracing
 
 import (

@@ -2,7 +2,7 @@
 // same run, and says whether the limits hold: `make bench`, or `make bench-NAME` for the
 // parts whose name is NAME or begins with NAME-. It prints a table and then JSON lines,
 // and fails when a limit does not hold. It may import every room. A new part is a line of
-// parts. Start reading at run; docs/performance.md says what the parts measure.
+// parts. Start reading at run; docs/internals/performance.md says what the parts measure.
 package main
 
 import (

@@ -21,7 +21,7 @@ import (
 )
 
 const advice = "a running workflow of the release that recorded this would be stuck: put the change behind a new " +
-	"version in versions.go; see docs/testing.md#recorded-histories"
+	"version in versions.go; see docs/internals/testing.md#recorded-histories"
 
 func TestRecordedHistoriesReplay(t *testing.T) {
 	t.Parallel()

@@ -1,4 +1,4 @@
-// Package toy is the provider that docs/adding-a-provider.md builds. An instance is a
+// Package toy is the provider that docs/internals/adding-a-provider.md builds. An instance is a
 // symbolic link whose text is its record: real, and seen by every process, but nobody
 // can connect to one. It imports the contract. Start reading at Create.
 package toy

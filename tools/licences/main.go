@@ -1,5 +1,5 @@
 // Command licences says under which licence each module is that a published binary
-// holds: `go run ./tools/licences` writes docs/licences.md, and `-texts FILE` what has
+// holds: `go run ./tools/licences` writes docs/reference/licences.md, and `-texts FILE` what has
 // to go with the binaries. It refuses a licence that is not in the list of those that
 // we can meet, and a module without one. Start reading at survey.
 package main
@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	page = "docs/licences.md"
+	page = "docs/reference/licences.md"
 	mode = 0o644
 )
 

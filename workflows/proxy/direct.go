@@ -7,7 +7,7 @@ import (
 
 // Direct returns an interceptor that calls Run itself, and not through the reflection of
 // the SDK, whose frames stay on the stack of each workflow that is kept: that would be
-// 16 KiB with them and is 4 without (docs/performance.md). It has to be the last one of a
+// 16 KiB with them and is 4 without (docs/internals/performance.md). It has to be the last one of a
 // worker, since it calls none after it. Without it everything is the same but for that.
 func (w *Workflow) Direct() interceptor.WorkerInterceptor { return &direct{of: w} }
 

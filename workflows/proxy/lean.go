@@ -61,7 +61,7 @@ func ofType(t enumspb.IndexedValueType) metadata {
 }
 
 // lean has what the SDK remembers of memo and search attributes share what is the same for
-// many proxies: each would keep 0.4 KB for each map of metadata (docs/performance.md). What
+// many proxies: each would keep 0.4 KB for each map of metadata (docs/internals/performance.md). What
 // it says stays the same, so no command changes.
 func lean(info *workflow.Info) {
 	found := info.SearchAttributes.GetIndexedFields() //nolint:staticcheck // the typed ones are a copy

@@ -37,7 +37,7 @@ type entity struct {
 // input that cannot be right, and never on a provider's error.
 //
 // This is where a proxy waits that is kept, and its stack with it, which is 4 KiB as long
-// as all that is on it is below a quarter of 8 KiB (docs/performance.md). So nothing is
+// as all that is on it is below a quarter of 8 KiB (docs/internals/performance.md). So nothing is
 // called in between, and what it waits with is on the heap.
 func (w *Workflow) Run(ctx workflow.Context, in *Input) (Result, error) {
 	e, err := w.begin(ctx, in)

@@ -1,5 +1,5 @@
 # The alerts, for Prometheus as it is and for the chart's PrometheusRule. Each has a page in docs/runbooks and is shown
-# to fire and not to fire by testsuite/integration/alerts; docs/alerts.md is the list.
+# to fire and not to fire by testsuite/integration/alerts; docs/operations/alerts.md is the list.
 #
 # Several processes of the role api tell the same, so "max". What a worker notes of a sweep is true until another one
 # notes a newer one, so "and on (...) ... == max".

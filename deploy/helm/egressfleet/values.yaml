@@ -26,7 +26,7 @@ together: true
 
 worker:
   replicas: 2
-  resources: # GOMEMLIMIT, and how much is done at one time, follow from the memory limit: docs/memory.md
+  resources: # GOMEMLIMIT, and how much is done at one time, follow from the memory limit: docs/operations/memory.md
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 128Mi}
 
@@ -72,7 +72,7 @@ providers: []
 #   rbac: {create: true, nodes: false}
 #   kubernetes: {namespace: egress, clusterRanges: [10.244.0.0/16]}
 
-# Shared secrets, for cloudInit.secretRef and healthCheck.proxyAuthRef: docs/secrets.md.
+# Shared secrets, for cloudInit.secretRef and healthCheck.proxyAuthRef: docs/guides/secrets.md.
 cloudInitSecrets: [] # names
 # Secrets that only the proxies of one egressfleet namespace may use.
 namespaceSecrets: []
@@ -127,7 +127,7 @@ serviceMonitor:
   interval: 30s
   labels: {}
 
-# The alerts of rules.yaml: docs/alerts.md.
+# The alerts of rules.yaml: docs/operations/alerts.md.
 prometheusRule:
   enabled: false
   labels: {}

@@ -1,5 +1,5 @@
 # What "make run-gcp-fake" runs on: a Compute Engine on this machine, without an account
-# and without cost. docs/gcefake.md says what it does.
+# and without cost. docs/internals/gcefake.md says what it does.
 providers:
   - name: gcp
     type: gcp

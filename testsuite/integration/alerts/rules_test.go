@@ -62,7 +62,7 @@ func (r rule) page(t *testing.T) string {
 
 func TestEveryAlertHasAPageThatSaysWhatToDo(t *testing.T) {
 	t.Parallel()
-	list, err := os.ReadFile(root + "/docs/alerts.md")
+	list, err := os.ReadFile(root + "/docs/operations/alerts.md")
 	require.NoError(t, err)
 	for _, r := range alerts(t) {
 		raw, err := os.ReadFile(r.page(t))
@@ -148,7 +148,7 @@ var (
 // shown are the figures that the page of metrics has.
 func shown(t *testing.T) map[string]bool {
 	t.Helper()
-	raw, err := os.ReadFile(root + "/docs/metrics.md")
+	raw, err := os.ReadFile(root + "/docs/reference/metrics.md")
 	require.NoError(t, err)
 	names := map[string]bool{}
 	for _, row := range inATable.FindAllStringSubmatch(string(raw), -1) {
@@ -176,7 +176,7 @@ func TestRulesAndDashboardAskForWhatIsShown(t *testing.T) {
 		names := figure.FindAllString(quoted.ReplaceAllString(expr, `""`), -1)
 		require.NotEmpty(t, names, expr)
 		for _, name := range names {
-			require.True(t, known[name] || ofOthers[name], "%s is not in docs/metrics.md: %s", name, expr)
+			require.True(t, known[name] || ofOthers[name], "%s is not in docs/reference/metrics.md: %s", name, expr)
 		}
 	}
 }

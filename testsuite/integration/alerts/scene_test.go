@@ -154,7 +154,7 @@ func (w *world) onItsPage(t *testing.T) {
 	require.NoError(t, err)
 	require.Greater(t, len(found), 30)
 	for _, sample := range found {
-		require.True(t, known[string(sample.Metric["__name__"])], "%s is not in docs/metrics.md", sample.Metric["__name__"])
+		require.True(t, known[string(sample.Metric["__name__"])], "%s is not in docs/reference/metrics.md", sample.Metric["__name__"])
 	}
 }
 

@@ -20,10 +20,10 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
 )
 
-// home and deployed are the namespace and the Deployment of docs/helm.md.
+// home and deployed are the namespace and the Deployment of docs/operations/helm.md.
 const home, deployed = "egressfleet", "fleet-egressfleet-worker"
 
-// operator is who types what docs/helm.md says.
+// operator is who types what docs/operations/helm.md says.
 type operator struct {
 	*cluster
 	t   *testing.T
@@ -44,7 +44,7 @@ func newOperator(t *testing.T) *operator {
 // types runs the one block of the page in which the words are.
 func (o *operator) types(words string) {
 	o.t.Helper()
-	page, err := os.ReadFile(path(o.t, "docs/helm.md"))
+	page, err := os.ReadFile(path(o.t, "docs/operations/helm.md"))
 	require.NoError(o.t, err)
 	var found []string
 	for _, block := range guides.Blocks(string(page)) {
@@ -52,7 +52,7 @@ func (o *operator) types(words string) {
 			found = append(found, block.Code)
 		}
 	}
-	require.Len(o.t, found, 1, "blocks of docs/helm.md with %q", words)
+	require.Len(o.t, found, 1, "blocks of docs/operations/helm.md with %q", words)
 	o.run(found[0])
 }
 

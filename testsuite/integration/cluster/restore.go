@@ -25,7 +25,7 @@ const (
 	// typedWithin bounds what a page has an operator type.
 	typedWithin = 3 * time.Minute
 
-	production, lostDatabase = "docs/production.md", "docs/runbooks/lost-database.md"
+	production, lostDatabase = "docs/operations/production.md", "docs/runbooks/lost-database.md"
 	backups, restored        = "Backups", "A backup was restored"
 )
 

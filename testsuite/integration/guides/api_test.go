@@ -24,7 +24,7 @@ func TestTheSampleOfTokensIsTakenAndIsTheOneOfTheGuide(t *testing.T) {
 		require.Contains(t, sample, "scopes: ["+string(scope)+"]")
 	}
 	shown := 0
-	for _, block := range guides.Blocks(read(t, "docs", "api.md")) {
+	for _, block := range guides.Blocks(read(t, "docs/reference/api.md")) {
 		if block.File == sampleTokens {
 			shown++
 			require.Equal(t, sample, block.Code)
@@ -38,7 +38,7 @@ var problemName = regexp.MustCompile("`[a-z-]+`")
 // What the contract has by name, the guide tells of.
 func TestTheGuideToTheAPITellsOfEveryParameterFormatScopeAndAnswer(t *testing.T) {
 	t.Parallel()
-	guide := read(t, "docs", "api.md")
+	guide := read(t, "docs/reference/api.md")
 	contract, err := openapi3.NewLoader().LoadFromFile(filepath.Join(root, "api", "openapi.yaml"))
 	require.NoError(t, err)
 	for path, item := range contract.Paths.Map() {

@@ -13,7 +13,7 @@ import (
 
 func TestEveryRowNamesASectionOfTheContract(t *testing.T) {
 	t.Parallel()
-	contract := read(t, "docs", "provider-contract.md")
+	contract := read(t, "docs/reference/provider-contract.md")
 	for _, row := range providertest.Rows() {
 		require.True(t, hasSection(contract, row.Section), "row %s: there is no section %s", row.Name, row.Section)
 	}
@@ -34,7 +34,7 @@ func hasSection(contract, section string) bool {
 
 func TestTheContractListsEveryAxisByItsNumber(t *testing.T) {
 	t.Parallel()
-	contract := read(t, "docs", "provider-contract.md")
+	contract := read(t, "docs/reference/provider-contract.md")
 	for i, axis := range (providers.Profile{}).Axes() {
 		require.Contains(t, contract, fmt.Sprintf("\n| 4.%d | %s | ", i+1, axis.Name))
 	}

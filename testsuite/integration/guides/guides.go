@@ -1,6 +1,6 @@
 // Package guides reads what docs/ says about providers, so that its tests can hold it
 // against the code: the questionnaire against each guide, the samples against the
-// registry, and docs/adding-a-provider.md against the provider that it builds. It
+// registry, and docs/internals/adding-a-provider.md against the provider that it builds. It
 // imports the contract, the registry and the list of types. Start reading at Answers;
 // profiles.go asks every type for its profile.
 package guides

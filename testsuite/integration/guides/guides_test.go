@@ -24,7 +24,7 @@ func read(t *testing.T, path ...string) string {
 
 func template(t *testing.T) []guides.Answer {
 	t.Helper()
-	return guides.Answers(read(t, "docs", "provider-spec-template.md"))
+	return guides.Answers(read(t, "docs/internals/provider-spec-template.md"))
 }
 
 func guide(t *testing.T, typ string) []guides.Answer {

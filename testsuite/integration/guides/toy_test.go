@@ -8,12 +8,12 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
 )
 
-// Whoever copies the blocks of docs/adding-a-provider.md into the files that they name
+// Whoever copies the blocks of docs/internals/adding-a-provider.md into the files that they name
 // gets the provider that passes the suite, to the letter.
 func TestFollowingTheGuideBuildsTheToy(t *testing.T) {
 	t.Parallel()
 	built := map[string]string{}
-	for _, block := range guides.Blocks(read(t, "docs", "adding-a-provider.md")) {
+	for _, block := range guides.Blocks(read(t, "docs/internals/adding-a-provider.md")) {
 		if block.File == "" {
 			require.Empty(t, block.Language, "a block of code names its file: %s", block.Code)
 			continue

@@ -27,9 +27,9 @@ func TestRotationsNeedNoRestart(t *testing.T) {
 	w.rotatesTheKeysOfTheCodec()
 }
 
-// setsTheRetention is what docs/production.md begins with.
+// setsTheRetention is what docs/operations/production.md begins with.
 func (w *world) setsTheRetention() {
-	w.shell(w.typed("../production.md", "--retention"))
+	w.shell(w.typed("../operations/production.md", "--retention"))
 	said := w.shell("bin/temporal operator namespace describe --namespace default --output json")
 	require.Contains(w.t, said, `"workflowExecutionRetentionTtl": "604800s"`)
 }

@@ -1,4 +1,4 @@
-// Package snippets runs what docs/using-proxies.md tells people to paste, to the letter,
+// Package snippets runs what docs/guides/using-proxies.md tells people to paste, to the letter,
 // against the fleet of `make run`: a block without a test fails, unless the page says
 // that nobody runs it. It imports only the standard library. Start reading at Read;
 // world_test.go has the machine on which the blocks run.

@@ -70,12 +70,12 @@ func TestEveryBlockOfThePageSaysWhetherItIsRun(t *testing.T) {
 	require.NotZero(t, run)
 }
 
-// page is what docs/using-proxies.md tells people to paste.
+// page is what docs/guides/using-proxies.md tells people to paste.
 func page(t *testing.T) []Snippet {
 	t.Helper()
 	root, err := devserver.Root()
 	require.NoError(t, err)
-	text, err := os.ReadFile(filepath.Join(root, "docs", "using-proxies.md"))
+	text, err := os.ReadFile(filepath.Join(root, "docs/guides/using-proxies.md"))
 	require.NoError(t, err)
 	all, err := Read(string(text))
 	require.NoError(t, err)

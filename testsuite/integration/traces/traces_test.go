@@ -31,11 +31,11 @@ func TestATraceGoesFromTheRequestToTheBackend(t *testing.T) { //nolint:parallelt
 		})
 	}
 	t.Run("the page shows what Jaeger has", func(t *testing.T) { //nolint:paralleltest // as above
-		page, err := os.ReadFile("../../../docs/tracing.md")
+		page, err := os.ReadFile("../../../docs/operations/tracing.md")
 		require.NoError(t, err)
 		want := string(regexp.MustCompile("(?s)```tree\n(.*?)```").FindSubmatch(page)[1])
 		require.Eventually(t, func() bool { return w.tree("PUT", "gcp") == want }, soon, tick,
-			"put this into docs/tracing.md:\n%s", w.tree("PUT", "gcp"))
+			"put this into docs/operations/tracing.md:\n%s", w.tree("PUT", "gcp"))
 	})
 	t.Run("a delete is a trace of its own", func(t *testing.T) { //nolint:paralleltest // as above
 		w.deleted("local")
