@@ -52,7 +52,7 @@ var done = map[string]func(error) bool{
 func TestClassifyCapturedAnswers(t *testing.T) {
 	t.Parallel()
 	var answers []answer
-	load(t, "answers.json", &answers)
+	load(t, "errors.json", &answers)
 	require.NotEmpty(t, answers)
 	for _, a := range answers {
 		t.Run(a.Name, func(t *testing.T) {
