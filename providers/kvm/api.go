@@ -10,8 +10,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kvm/image"
 )
 
-// api is the seam: the methods of libvirt's client that the provider needs. The real one is
-// *libvirt.Libvirt; calls is a decorator; tests have a libvirt in memory.
+// api is the subset of *libvirt.Libvirt that the provider uses.
 type api interface {
 	domainAPI
 	volumeAPI
@@ -65,32 +64,32 @@ type hostAPI interface {
 		[]libvirt.NetworkDhcpLease, uint32, error)
 }
 
-// link is the way to one host. What use does goes on without its caller when ctx ends, so it
-// hands its result over and writes to nothing of the caller's.
+// link connects to one host. fn keeps running after ctx is done, so it must not write to the
+// caller's variables.
 type link interface {
-	Do(ctx context.Context, use func(api) error) error    // on the connection that all share
-	Probe(ctx context.Context, use func(api) error) error // on one of its own
+	Do(ctx context.Context, fn func(api) error) error    // uses the shared connection
+	Probe(ctx context.Context, fn func(api) error) error // uses a dedicated connection
 	Close() error
 }
 
-// sshLink is the real link.
+// sshLink adapts conn.Host to link.
 type sshLink struct{ host *conn.Host }
 
-func newSSHLink(cfg HostConfig) link { return sshLink{conn.New(cfg.conn())} }
+func newSSHLink(cfg HostConfig) link { return sshLink{conn.New(cfg.connConfig())} }
 
-func (l sshLink) Do(ctx context.Context, use func(api) error) error {
-	return l.host.Do(ctx, func(client *libvirt.Libvirt) error { return use(client) })
+func (l sshLink) Do(ctx context.Context, fn func(api) error) error {
+	return l.host.Do(ctx, func(client *libvirt.Libvirt) error { return fn(client) })
 }
 
-func (l sshLink) Probe(ctx context.Context, use func(api) error) error {
-	return l.host.Probe(ctx, func(client *libvirt.Libvirt) error { return use(client) })
+func (l sshLink) Probe(ctx context.Context, fn func(api) error) error {
+	return l.host.Probe(ctx, func(client *libvirt.Libvirt) error { return fn(client) })
 }
 
 func (l sshLink) Close() error { return l.host.Close() }
 
 var (
 	_ api  = (*libvirt.Libvirt)(nil)
-	_ api  = calls{}
+	_ api  = rpcClient{}
 	_ link = sshLink{}
 
 	_ image.API = api(nil)

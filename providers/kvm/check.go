@@ -13,8 +13,8 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
 )
 
-// The reasons of a check besides those of all providers and those of the connection
-// (conn.Reason): each is about something else on the host.
+// Check reports these reasons in addition to the common ones in package providers and
+// conn.Reason.
 const (
 	ReasonPoolNotFound          = "PoolNotFound"
 	ReasonPoolInactive          = "PoolInactive"
@@ -26,24 +26,24 @@ const (
 	ReasonDomainTypeUnsupported = "DomainTypeUnsupported"
 )
 
-// fault is what a check found wrong.
-type fault struct {
+// checkError is a failed check with its reason.
+type checkError struct {
 	reason string
 	err    error
 }
 
-func (f *fault) Error() string { return f.err.Error() }
-func (f *fault) Unwrap() error { return f.err }
+func (f *checkError) Error() string { return f.err.Error() }
+func (f *checkError) Unwrap() error { return f.err }
 
-// Check asks every host at the same time, each on a connection of its own, whether an
-// instance could be made there now.
+// Check reports whether each host could create an instance now. Hosts are checked in parallel,
+// each on a dedicated connection.
 func (p *Provider) Check(ctx context.Context) []providers.TargetStatus {
-	statuses, _ := each(p.hosts, func(h *host) (providers.TargetStatus, error) { return p.checkHost(ctx, h), nil })
+	statuses, _ := mapHosts(p.hosts, func(h *host) (providers.TargetStatus, error) { return p.checkHost(ctx, h), nil })
 	return statuses
 }
 
 func (p *Provider) checkHost(ctx context.Context, h *host) providers.TargetStatus {
-	ctx, cancel := context.WithTimeoutCause(ctx, p.bounds.check, fmt.Errorf("no answer within %s", p.bounds.check))
+	ctx, cancel := context.WithTimeoutCause(ctx, p.timeouts.check, fmt.Errorf("no response within %s", p.timeouts.check))
 	defer cancel()
 	details, err := p.probe(ctx, h)
 	s := providers.TargetStatus{
@@ -58,18 +58,17 @@ func (p *Provider) checkHost(ctx context.Context, h *host) providers.TargetStatu
 	return s
 }
 
-// checkReason is the reason of a failed check. The link says how far it came.
 func checkReason(err error) string {
-	if f, ok := errors.AsType[*fault](err); ok {
+	if f, ok := errors.AsType[*checkError](err); ok {
 		return f.reason
 	}
-	if link, ok := errors.AsType[*conn.Error](err); ok {
-		return linkReason(link)
+	if connErr, ok := errors.AsType[*conn.Error](err); ok {
+		return linkReason(connErr)
 	}
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return providers.ReasonTimeout
 	}
-	switch code, _, ok := saidCode(err); {
+	switch code, _, ok := errorCode(err); {
 	case !ok:
 		return providers.ReasonUnreachable
 	case code == libvirt.ErrAccessDenied, code == libvirt.ErrOperationDenied:
@@ -81,17 +80,17 @@ func checkReason(err error) string {
 	}
 }
 
-func linkReason(link *conn.Error) string {
-	switch link.Reason {
+func linkReason(connErr *conn.Error) string {
+	switch connErr.Reason {
 	case conn.Canceled:
 		return providers.ReasonTimeout
 	default:
-		return string(link.Reason)
+		return string(connErr.Reason)
 	}
 }
 
-// probe goes through all that a create needs, on one connection of its own. What it finds out
-// before something fails is told, too.
+// probe inspects h on a dedicated connection. On failure it still returns the details collected
+// so far.
 func (p *Provider) probe(ctx context.Context, h *host) (map[string]string, error) {
 	details := map[string]string{}
 	type outcome struct {
@@ -100,11 +99,11 @@ func (p *Provider) probe(ctx context.Context, h *host) (map[string]string, error
 	}
 	outcomes := make(chan outcome, 1)
 	err := h.link.Probe(ctx, func(a api) error {
-		// The calls of a probe share its connection, so they are made inside of it.
-		c := p.calling(ctx, h, func(_ context.Context, use func(api) error) error { return use(a) })
-		found := map[string]string{}
-		err := p.inspect(c, h, found)
-		outcomes <- outcome{found, err}
+		// Run every RPC on the probe's connection.
+		c := p.client(ctx, h, func(_ context.Context, fn func(api) error) error { return fn(a) })
+		collected := map[string]string{}
+		err := p.inspect(c, h, collected)
+		outcomes <- outcome{collected, err}
 		return err
 	})
 	select {
@@ -115,97 +114,97 @@ func (p *Provider) probe(ctx context.Context, h *host) (map[string]string, error
 	}
 }
 
-// inspect asks one thing after the other.
-func (p *Provider) inspect(c calls, h *host, details map[string]string) error {
-	if err := versions(c, details); err != nil {
+// inspect checks the prerequisites of Create and stops at the first failure.
+func (p *Provider) inspect(c rpcClient, h *host, details map[string]string) error {
+	if err := readVersions(c, details); err != nil {
 		return err
 	}
-	if err := mayWrite(c); err != nil {
+	if err := checkWritable(c); err != nil {
 		return err
 	}
-	if err := p.canRun(c); err != nil {
+	if err := p.checkDomainType(c); err != nil {
 		return err
 	}
 	if err := checkNetwork(c, h); err != nil {
 		return err
 	}
-	return p.checkRoom(c, h, details)
+	return p.checkCapacity(c, h, details)
 }
 
-func versions(c calls, details map[string]string) error {
+func readVersions(c rpcClient, details map[string]string) error {
 	library, err := c.ConnectGetLibVersion()
 	if err != nil {
 		return err
 	}
-	details["libvirt"] = version(library)
+	details["libvirt"] = formatVersion(library)
 	hypervisor, err := c.ConnectGetVersion()
 	if err == nil {
-		details["hypervisor"] = version(hypervisor)
+		details["hypervisor"] = formatVersion(hypervisor)
 	}
 	return err
 }
 
-// version writes 9000000 as 9.0.0.
-func version(v uint64) string {
+// formatVersion formats libvirt's 9000000 as 9.0.0.
+func formatVersion(v uint64) string {
 	const major, minor = 1_000_000, 1_000
 	return fmt.Sprintf("%d.%d.%d", v/major, v%major/minor, v%minor)
 }
 
-// mayWrite asks for a change of a domain that there cannot be. A socket for readers lets
-// everything but the first change pass, and that would be a create.
-func mayWrite(c calls) error {
-	nobody := libvirt.Domain{Name: "egressfleet-check", UUID: libvirt.UUID(uuid.New()), ID: -1}
-	err := c.DomainSetMetadata(nobody, int32(libvirt.DomainMetadataDescription), libvirt.OptString{"check"}, nil, nil,
+// checkWritable detects a read-only socket without side effects, by trying to modify a domain
+// that does not exist.
+func checkWritable(c rpcClient) error {
+	nonexistent := libvirt.Domain{Name: "egressfleet-check", UUID: libvirt.UUID(uuid.New()), ID: -1}
+	err := c.DomainSetMetadata(nonexistent, int32(libvirt.DomainMetadataDescription), libvirt.OptString{"check"}, nil, nil,
 		libvirt.DomainAffectConfig)
 	switch {
-	case said(err, libvirt.ErrOperationDenied):
-		return &fault{ReasonReadOnly, fmt.Errorf("the socket is for readers only: %w", err)}
-	case linkFailed(err), said(err, libvirt.ErrAccessDenied):
+	case hasCode(err, libvirt.ErrOperationDenied):
+		return &checkError{ReasonReadOnly, fmt.Errorf("the libvirt socket is read-only: %w", err)}
+	case isConnFailure(err), hasCode(err, libvirt.ErrAccessDenied):
 		return err
 	default:
-		return nil // there is no such domain, as it should be
+		return nil // "domain not found" is the expected response
 	}
 }
 
-// canRun asks whether the host can run the configured type of domain. A driver that cannot
-// tell is taken at its word when it starts one.
-func (p *Provider) canRun(c calls) error {
+// checkDomainType verifies that the host supports the configured domain type. Drivers that
+// cannot report their capabilities pass.
+func (p *Provider) checkDomainType(c rpcClient) error {
 	_, err := c.ConnectGetDomainCapabilities(nil, nil, nil, libvirt.OptString{p.settings.domainType}, 0)
 	switch {
-	case linkFailed(err):
+	case isConnFailure(err):
 		return err
-	case err == nil || unsupported(err):
+	case err == nil || isUnsupported(err):
 		return nil
 	default:
-		return &fault{
-			ReasonDomainTypeUnsupported, fmt.Errorf("domainType %q does not run here: %w", p.settings.domainType, err),
+		return &checkError{
+			ReasonDomainTypeUnsupported, fmt.Errorf("domainType: the host does not support %q: %w", p.settings.domainType, err),
 		}
 	}
 }
 
-func checkNetwork(c calls, h *host) error {
+func checkNetwork(c rpcClient, h *host) error {
 	if h.Network == "" {
-		return nil // libvirt knows nothing of a bridge before a domain is started on it
+		return nil // libvirt validates a bridge only when a domain starts
 	}
 	network, err := c.NetworkLookupByName(h.Network)
-	if said(err, libvirt.ErrNoNetwork) {
-		return &fault{ReasonNetworkNotFound, err}
+	if hasCode(err, libvirt.ErrNoNetwork) {
+		return &checkError{ReasonNetworkNotFound, err}
 	}
 	if err != nil {
 		return err
 	}
 	active, err := c.NetworkIsActive(network)
 	if err == nil && active == 0 {
-		return &fault{ReasonNetworkInactive, fmt.Errorf("network %q is not active: virsh net-start %s", h.Network, h.Network)}
+		return &checkError{ReasonNetworkInactive, fmt.Errorf("network %q is not active: virsh net-start %s", h.Network, h.Network)}
 	}
 	return err
 }
 
-// checkRoom tells how much is left, and whether that is enough for the smallest guest.
-func (p *Provider) checkRoom(c calls, h *host, details map[string]string) error {
+// checkCapacity adds free memory and pool space to details, and fails if no machine type fits.
+func (p *Provider) checkCapacity(c rpcClient, h *host, details map[string]string) error {
 	pool, err := c.StoragePoolLookupByName(h.Pool)
-	if said(err, libvirt.ErrNoStoragePool) {
-		return &fault{ReasonPoolNotFound, err}
+	if hasCode(err, libvirt.ErrNoStoragePool) {
+		return &checkError{ReasonPoolNotFound, err}
 	}
 	if err != nil {
 		return err
@@ -215,31 +214,31 @@ func (p *Provider) checkRoom(c calls, h *host, details map[string]string) error 
 		return err
 	}
 	if state == uint8(libvirt.StoragePoolInactive) {
-		return &fault{ReasonPoolInactive, fmt.Errorf("pool %q is not active: virsh pool-start %s", h.Pool, h.Pool)}
+		return &checkError{ReasonPoolInactive, fmt.Errorf("pool %q is not active: virsh pool-start %s", h.Pool, h.Pool)}
 	}
-	r, err := measure(c, h.Pool)
+	r, err := readCapacity(c, h.Pool)
 	if err != nil {
 		return err
 	}
 	for key, bytes := range map[string]uint64{
 		"memoryAvailableMiB": r.memory, "memoryTotalMiB": r.memoryTotal, "poolFreeMiB": r.pool, "poolTotalMiB": r.poolTotal,
 	} {
-		details[key] = strconv.FormatUint(bytes>>20, 10) //nolint:mnd // MiB
+		details[key] = strconv.FormatUint(bytes>>20, 10)
 	}
-	return p.full(h, r)
+	return p.capacityError(h, r)
 }
 
-func (p *Provider) full(h *host, r room) error {
-	var why error
+func (p *Provider) capacityError(h *host, r capacity) error {
+	var lastErr error
 	for _, m := range p.settings.machines {
-		err := p.settings.holds(h.Name, r, m)
+		err := p.settings.checkFit(h.Name, r, m)
 		if err == nil {
 			return nil
 		}
-		why = err
+		lastErr = err
 	}
 	if r.pool < p.settings.poolReserve {
-		return &fault{ReasonPoolFull, why}
+		return &checkError{ReasonPoolFull, lastErr}
 	}
-	return &fault{ReasonMemoryFull, why}
+	return &checkError{ReasonMemoryFull, lastErr}
 }

@@ -34,17 +34,17 @@ func transient(format string, args ...any) error {
 	return &classed{providers.ErrTransient, fmt.Errorf(format, args...)}
 }
 
-// classify gives every error its class; what is unknown is Transient. Only Get may say that
-// an instance is gone. Contract §5.
+// classify returns the class of err, defaulting to ErrTransient. Only Get may report ErrNotFound
+// (contract §5).
 func classify(op string, err error) providers.Class {
 	if c, ok := errors.AsType[*classed](err); ok {
 		return c.class
 	}
-	if class, ok := classOfImage(err); ok {
+	if class, ok := imageErrorClass(err); ok {
 		return class
 	}
-	if link, ok := errors.AsType[*conn.Error](err); ok {
-		if link.Permanent() {
+	if connErr, ok := errors.AsType[*conn.Error](err); ok {
+		if connErr.Permanent() {
 			return providers.ErrPermanent
 		}
 		return providers.ErrTransient
@@ -52,46 +52,46 @@ func classify(op string, err error) providers.Class {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return providers.ErrTransient
 	}
-	if errors.Is(err, libvirt.ErrUnsupported) { // a libvirt that is too old for the call
+	if errors.Is(err, libvirt.ErrUnsupported) { // libvirt is too old for this RPC
 		return providers.ErrPermanent
 	}
-	code, text, ok := saidCode(err)
+	code, text, ok := errorCode(err)
 	switch {
 	case !ok:
-		return providers.ErrTransient // no error of libvirt's: the link broke
+		return providers.ErrTransient // the connection failed
 	case code == libvirt.ErrNoDomain && op == providers.OpGet:
 		return providers.ErrNotFound
 	}
-	return classifyAnswer(code, text)
+	return classifyLibvirtError(code, text)
 }
 
-func classifyAnswer(code libvirt.ErrorNumber, text string) providers.Class {
+func classifyLibvirtError(code libvirt.ErrorNumber, text string) providers.Class {
 	switch {
-	case code == libvirt.ErrNoMemory, speaksOf(text, exhausted):
+	case code == libvirt.ErrNoMemory, containsAny(text, exhaustedMessages):
 		return providers.ErrQuotaExceeded
-	case slices.Contains(refusals, code):
+	case slices.Contains(permanentCodes, code):
 		return providers.ErrPermanent
-	case slices.Contains(catchAlls, code) && speaksOf(text, misconfigured):
+	case slices.Contains(genericCodes, code) && containsAny(text, misconfiguredMessages):
 		return providers.ErrPermanent
 	}
 	return providers.ErrTransient
 }
 
-func speaksOf(text string, words []string) bool {
-	return slices.ContainsFunc(words, func(word string) bool { return strings.Contains(text, word) })
+func containsAny(text string, substrings []string) bool {
+	return slices.ContainsFunc(substrings, func(s string) bool { return strings.Contains(text, s) })
 }
 
-// exhausted are the words about a host that has no more of something, under whichever number:
-// QEMU's own come as an internal error, the kernel's as a system error.
-var exhausted = []string{
+// exhaustedMessages identify resource exhaustion regardless of the error code: libvirt reports
+// QEMU's failures as internal errors and the kernel's as system errors.
+var exhaustedMessages = []string{
 	"no space left on device", "disk quota exceeded", "cannot allocate memory", "out of memory",
 	"not enough free space", "insufficient free space", "insufficient free extents", "not enough memory",
 	"too many open files", "resource temporarily unavailable: fork",
 }
 
-// refusals are the numbers that no waiting changes: a right is missing, or what is asked for
-// is not there, not valid or not possible on that host.
-var refusals = []libvirt.ErrorNumber{
+// permanentCodes cannot be fixed by retrying: access is denied, or the request is invalid, is
+// unsupported or refers to something missing.
+var permanentCodes = []libvirt.ErrorNumber{
 	libvirt.ErrNoSupport, libvirt.ErrNoConnect, libvirt.ErrInvalidArg, libvirt.ErrOsType,
 	libvirt.ErrXMLError, libvirt.ErrXMLDetail, libvirt.ErrXMLInvalidSchema, libvirt.ErrParseFailed,
 	libvirt.ErrConfSyntax, libvirt.ErrConfigUnsupported, libvirt.ErrArgumentUnsupported,
@@ -102,21 +102,20 @@ var refusals = []libvirt.ErrorNumber{
 	libvirt.ErrNoNwfilter, libvirt.ErrNoSecret, libvirt.ErrNoNodeDevice,
 }
 
-// catchAlls are the numbers under which anything can come.
-var catchAlls = []libvirt.ErrorNumber{
+// genericCodes cover many conditions, so the message decides the class.
+var genericCodes = []libvirt.ErrorNumber{
 	libvirt.ErrInternalError, libvirt.ErrSystemError, libvirt.ErrOperationFailed, libvirt.ErrRPC,
 }
 
-// misconfigured are the words, under such a number, about what a person has to mend: on the
-// host, or in the configuration. "Permission denied" and a disk that is not there are not
-// among them: they are mended on the host, or by the next Create.
-var misconfigured = []string{
-	"authentication required", "authentication failed", // a socket that asks for SASL
+// misconfiguredMessages make a generic code permanent. "Permission denied" and missing disks are
+// deliberately absent: a fix on the host or the next Create resolves them.
+var misconfiguredMessages = []string{
+	"authentication required", "authentication failed", // the socket requires SASL
 	"cannot check qemu binary", "cannot find qemu binary", // no emulator
 	"could not access kvm kernel module", "kvm is not supported", "failed to initialize kvm",
-	"inaccessible backing store", // the image's volume is not where the overlay was told
-	"no such device",             // a bridge that is not there
+	"inaccessible backing store", // the base image is missing
+	"no such device",             // the bridge is missing
 	"cannot get interface mtu", "unable to add bridge", "failed to find a suitable",
-	"with uuid", // the name or the UUID of another domain
+	"with uuid", // another domain has this name or UUID
 	"unsupported machine type", "does not support machine type",
 }

@@ -18,20 +18,20 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
 )
 
-func load(t *testing.T, file string, into any) {
+func loadTestdata(t *testing.T, file string, dst any) {
 	t.Helper()
 	data, err := os.ReadFile("testdata/" + file)
 	require.NoError(t, err)
-	require.NoError(t, json.Unmarshal(data, into))
+	require.NoError(t, json.Unmarshal(data, dst))
 }
 
-// answer is what a libvirt was seen to say.
-type answer struct {
+// capturedError is an error recorded from a real libvirt.
+type capturedError struct {
 	Name, Op, Call, Message, Want string
 	Code                          uint32
 }
 
-func (a answer) err() error {
+func (a capturedError) err() error {
 	switch {
 	case a.Code != 0:
 		return &rpcError{"a", a.Call, libvirt.Error{Code: a.Code, Message: a.Message}}
@@ -42,34 +42,34 @@ func (a answer) err() error {
 	}
 }
 
-// done are the answers that mean that a step is done already, by call.
-var done = map[string]func(error) bool{
-	"DomainDestroy":          func(err error) bool { return noDomain(err) || notRunning(err) },
-	"DomainCreate":           alreadyRunning,
-	"StorageVolLookupByName": noVolume,
+// alreadyDone maps an RPC to the predicate for errors that count as success.
+var alreadyDone = map[string]func(error) bool{
+	"DomainDestroy":          func(err error) bool { return isNoDomain(err) || isNotRunning(err) },
+	"DomainCreate":           isAlreadyRunning,
+	"StorageVolLookupByName": isNoVolume,
 }
 
-func TestClassifyCapturedAnswers(t *testing.T) {
+func TestClassify_CapturedErrors(t *testing.T) {
 	t.Parallel()
-	var answers []answer
-	load(t, "errors.json", &answers)
-	require.NotEmpty(t, answers)
-	for _, a := range answers {
+	var cases []capturedError
+	loadTestdata(t, "errors.json", &cases)
+	require.NotEmpty(t, cases)
+	for _, a := range cases {
 		t.Run(a.Name, func(t *testing.T) {
 			t.Parallel()
 			switch a.Want {
 			case "ok":
-				require.True(t, done[a.Call](a.err()))
+				require.True(t, alreadyDone[a.Call](a.err()))
 			case "never-called":
 				_, called := reflect.TypeFor[api]().MethodByName(a.Call)
-				require.False(t, called, "now it is called: say what its answer means")
-			case "never-met": // the flags that it asks for are always given
+				require.False(t, called, "the provider now uses this RPC; set the expected class in testdata")
+			case "never-met": // the provider always passes the required flags
 				require.NotZero(t, undefineAll&libvirt.DomainUndefineManagedSave)
 				require.NotZero(t, undefineAll&libvirt.DomainUndefineSnapshotsMetadata)
 				require.Equal(t, providers.ErrTransient, classify(a.Op, a.err()))
 			case "retry-with-flags":
-				flags, older := unknownFlags(a.err())
-				require.True(t, older)
+				flags, ok := unknownFlags(a.err())
+				require.True(t, ok)
 				require.Equal(t, uint64(0x100000), flags)
 			default:
 				require.Equal(t, providers.Class(a.Want), classify(a.Op, a.err()), a.Message)
@@ -78,38 +78,37 @@ func TestClassifyCapturedAnswers(t *testing.T) {
 	}
 }
 
-// Of what is alike in words or in number, one is success and the other is not.
-func TestAnswersThatAreAlike(t *testing.T) {
+func TestErrorPredicates_DistinguishSimilarErrors(t *testing.T) {
 	t.Parallel()
 	invalid := func(text string) error {
-		return says(libvirt.ErrOperationInvalid, "Requested operation is not valid: %s", text)
+		return libvirtError(libvirt.ErrOperationInvalid, "Requested operation is not valid: %s", text)
 	}
-	for name, yes := range map[string]bool{
-		"a running domain":   alreadyRunning(invalid("domain is already running")),
-		"a stopped domain":   notRunning(invalid("domain is not running")),
-		"a file in the pool": volumeExists(invalid("volume target path '/x' already exists")),
-		"a name in use":      nameTaken(says(libvirt.ErrOperationFailed, "domain 'x' already exists with uuid y")),
+	for name, matched := range map[string]bool{
+		"a running domain":   isAlreadyRunning(invalid("domain is already running")),
+		"a stopped domain":   isNotRunning(invalid("domain is not running")),
+		"a file in the pool": isVolumeExists(invalid("volume target path '/x' already exists")),
+		"a name in use":      isNameTaken(libvirtError(libvirt.ErrOperationFailed, "domain 'x' already exists with uuid y")),
 	} {
-		require.True(t, yes, name)
+		require.True(t, matched, name)
 	}
-	for name, no := range map[string]bool{
-		"an inactive network":         alreadyRunning(invalid("network 'isol' is not active")),
-		"an inactive pool":            notRunning(invalid("storage pool 'p' is not active")),
-		"a running domain, destroyed": notRunning(invalid("domain is already running")),
-		"a full disk":                 volumeExists(says(libvirt.ErrSystemError, "No space left on device")),
-		"another number":              alreadyRunning(says(libvirt.ErrInternalError, "domain is already running")),
-		"a link that broke":           noDomain(io.EOF),
-		"a bad argument":              second(unknownFlags(says(libvirt.ErrInvalidArg, "unsupported flags"))),
+	for name, matched := range map[string]bool{
+		"an inactive network":         isAlreadyRunning(invalid("network 'isol' is not active")),
+		"an inactive pool":            isNotRunning(invalid("storage pool 'p' is not active")),
+		"a running domain, destroyed": isNotRunning(invalid("domain is already running")),
+		"a full disk":                 isVolumeExists(libvirtError(libvirt.ErrSystemError, "No space left on device")),
+		"different code":              isAlreadyRunning(libvirtError(libvirt.ErrInternalError, "domain is already running")),
+		"connection failure":          isNoDomain(io.EOF),
+		"a bad argument":              second(unknownFlags(libvirtError(libvirt.ErrInvalidArg, "unsupported flags"))),
 	} {
-		require.False(t, no, name)
+		require.False(t, matched, name)
 	}
 }
 
-func second[T any](_ T, yes bool) bool { return yes }
+func second[T any](_ T, matched bool) bool { return matched }
 
-func TestClassifyOtherErrors(t *testing.T) {
+func TestClassify_OtherErrors(t *testing.T) {
 	t.Parallel()
-	link := func(r conn.Reason) error {
+	connError := func(r conn.Reason) error {
 		return &conn.Error{Host: "a", Stage: conn.StageDial, Reason: r, Err: io.EOF}
 	}
 	for name, c := range map[string]struct {
@@ -117,42 +116,42 @@ func TestClassifyOtherErrors(t *testing.T) {
 		err  error
 		want providers.Class
 	}{
-		"gone, says Get":          {providers.OpGet, says(libvirt.ErrNoDomain, "x"), providers.ErrNotFound},
-		"gone, says Create":       {providers.OpCreate, says(libvirt.ErrNoDomain, "x"), providers.ErrTransient},
-		"gone, says Delete":       {providers.OpDelete, says(libvirt.ErrNoDomain, "x"), providers.ErrTransient},
-		"gone, says a list":       {providers.OpList, says(libvirt.ErrNoDomain, "x"), providers.ErrTransient},
-		"no volume":               {providers.OpGet, says(libvirt.ErrNoStorageVol, "x"), providers.ErrTransient},
-		"no network":              {providers.OpGet, says(libvirt.ErrNoNetwork, "x"), providers.ErrPermanent},
-		"a right that is missing": {providers.OpGet, says(libvirt.ErrAccessDenied, "x"), providers.ErrPermanent},
+		"missing domain in Get":    {providers.OpGet, libvirtError(libvirt.ErrNoDomain, "x"), providers.ErrNotFound},
+		"missing domain in Create": {providers.OpCreate, libvirtError(libvirt.ErrNoDomain, "x"), providers.ErrTransient},
+		"missing domain in Delete": {providers.OpDelete, libvirtError(libvirt.ErrNoDomain, "x"), providers.ErrTransient},
+		"missing domain in List":   {providers.OpList, libvirtError(libvirt.ErrNoDomain, "x"), providers.ErrTransient},
+		"no volume":                {providers.OpGet, libvirtError(libvirt.ErrNoStorageVol, "x"), providers.ErrTransient},
+		"no network":               {providers.OpGet, libvirtError(libvirt.ErrNoNetwork, "x"), providers.ErrPermanent},
+		"access denied":            {providers.OpGet, libvirtError(libvirt.ErrAccessDenied, "x"), providers.ErrPermanent},
 		"a busy device": {
-			providers.OpDelete, says(libvirt.ErrResourceBusy, "x"), providers.ErrTransient,
+			providers.OpDelete, libvirtError(libvirt.ErrResourceBusy, "x"), providers.ErrTransient,
 		},
 		"a full quota": {
-			providers.OpCreate, says(libvirt.ErrSystemError, "Disk quota exceeded"), providers.ErrQuotaExceeded,
+			providers.OpCreate, libvirtError(libvirt.ErrSystemError, "Disk quota exceeded"), providers.ErrQuotaExceeded,
 		},
 		"no memory for libvirt": {
-			providers.OpCreate, says(libvirt.ErrNoMemory, "out of memory"), providers.ErrQuotaExceeded,
+			providers.OpCreate, libvirtError(libvirt.ErrNoMemory, "out of memory"), providers.ErrQuotaExceeded,
 		},
 		"no /dev/kvm": {
-			providers.OpCreate, says(libvirt.ErrInternalError, "Could not access KVM kernel module: x"), providers.ErrPermanent,
+			providers.OpCreate, libvirtError(libvirt.ErrInternalError, "Could not access KVM kernel module: x"), providers.ErrPermanent,
 		},
 		"an internal error": {
-			providers.OpCreate, says(libvirt.ErrInternalError, "x"), providers.ErrTransient,
+			providers.OpCreate, libvirtError(libvirt.ErrInternalError, "x"), providers.ErrTransient,
 		},
-		"a number of a newer libvirt": {providers.OpCreate, says(4711, "x"), providers.ErrTransient},
-		"a host that is down":         {providers.OpGet, link(conn.Unreachable), providers.ErrTransient},
-		"another host key":            {providers.OpGet, link(conn.HostKeyMismatch), providers.ErrPermanent},
-		"a login that is refused":     {providers.OpGet, link(conn.Unauthorized), providers.ErrPermanent},
-		"a key that is not there yet": {providers.OpGet, link(conn.FileMissing), providers.ErrTransient},
-		"a connection that was lost":  {providers.OpCreate, link(conn.ConnectionLost), providers.ErrTransient},
-		"a call after the connection": {providers.OpGet, syscall.EINVAL, providers.ErrTransient},
-		"a context that ended":        {providers.OpGet, context.Canceled, providers.ErrTransient},
+		"unknown code":      {providers.OpCreate, libvirtError(4711, "x"), providers.ErrTransient},
+		"unreachable host":  {providers.OpGet, connError(conn.Unreachable), providers.ErrTransient},
+		"host key mismatch": {providers.OpGet, connError(conn.HostKeyMismatch), providers.ErrPermanent},
+		"rejected login":    {providers.OpGet, connError(conn.Unauthorized), providers.ErrPermanent},
+		"missing key file":  {providers.OpGet, connError(conn.FileMissing), providers.ErrTransient},
+		"lost connection":   {providers.OpCreate, connError(conn.ConnectionLost), providers.ErrTransient},
+		"closed connection": {providers.OpGet, syscall.EINVAL, providers.ErrTransient},
+		"cancelled context": {providers.OpGet, context.Canceled, providers.ErrTransient},
 		"a deadline": {
 			providers.OpGet, fmt.Errorf("x: %w", context.DeadlineExceeded), providers.ErrTransient,
 		},
-		"no error of a backend at all":       {providers.OpGet, errors.New("odd"), providers.ErrTransient},
-		"what was decided where it arose":    {providers.OpGet, fmt.Errorf("x: %w", permanent("y")), providers.ErrPermanent},
-		"a procedure that is not known here": {providers.OpGet, libvirt.ErrUnsupported, providers.ErrPermanent},
+		"unrelated error": {providers.OpGet, errors.New("odd"), providers.ErrTransient},
+		"explicit class":  {providers.OpGet, fmt.Errorf("x: %w", permanent("y")), providers.ErrPermanent},
+		"unsupported RPC": {providers.OpGet, libvirt.ErrUnsupported, providers.ErrPermanent},
 	} {
 		require.Equal(t, c.want, classify(c.op, &rpcError{"a", "X", c.err}), name)
 	}

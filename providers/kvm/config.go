@@ -14,58 +14,57 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Config is the provider's block of the configuration.
+// Config configures a kvm provider.
 type Config struct {
-	// DomainType is what runs the guests: "kvm" (the default) with the help of the processor,
-	// or "qemu", which emulates it and works where there is no /dev/kvm. It is a choice, for a
-	// /dev/kvm that is there may still run nothing.
+	// DomainType is "kvm" (the default) for hardware virtualisation or "qemu" for emulation. It
+	// is not auto-detected, because /dev/kvm can exist and still not work.
 	DomainType string `json:"domainType"`
 	// Hosts are the machines that run libvirt. Required.
 	Hosts []HostConfig `json:"hosts"`
-	// Images are what spec.placement.image may name. Required. Never edit one: add another.
+	// Images defines the values of spec.placement.image. Required. Add a new entry instead of
+	// editing one that is in use.
 	Images map[string]ImageConfig `json:"images"`
-	// MachineTypes are what spec.placement.machineType may name. Required.
+	// MachineTypes defines the values of spec.placement.machineType. Required.
 	MachineTypes map[string]MachineTypeConfig `json:"machineTypes"`
-	// Reserve is what a create leaves free on its host.
+	// Reserve is the capacity that Create leaves free on each host.
 	Reserve ReserveConfig `json:"reserve"`
 }
 
-// ImageConfig is where a disk image comes from, and how it is told from another one.
+// ImageConfig gives the source and checksum of a base image.
 type ImageConfig struct {
 	URL    string `json:"url"`    // https:// or http://; or File
 	File   string `json:"file"`   // an absolute path on the worker's machine; or URL
-	SHA256 string `json:"sha256"` // of the file as it is, 64 hexadecimal digits; required
+	SHA256 string `json:"sha256"` // 64 hexadecimal digits; required
 	Format string `json:"format"` // "qcow2" (the default) or "raw"
 }
 
 // MachineTypeConfig is the size of a guest. Sizes are written as 512Mi, 2Gi or 1Ti.
 type MachineTypeConfig struct {
-	VCPUs  int    `json:"vcpus"`  // 1 unless set
+	VCPUs  int    `json:"vcpus"`  // default 1
 	Memory string `json:"memory"` // required
-	Disk   string `json:"disk"`   // the image's own size unless set; never less than that
+	Disk   string `json:"disk"`   // the image's virtual size is the default and the minimum
 }
 
-// ReserveConfig is what stays free on a host and in its pool.
+// ReserveConfig is the memory and pool space to keep free on a host.
 type ReserveConfig struct {
-	Memory string `json:"memory"` // 256Mi unless set
-	Pool   string `json:"pool"`   // 1Gi unless set
+	Memory string `json:"memory"` // default 256Mi
+	Pool   string `json:"pool"`   // default 1Gi
 }
 
-// The domain types.
 const (
 	domainKVM  = "kvm"
 	domainQEMU = "qemu"
 )
 
 const (
-	defaultMemoryReserve = 256 << 20 // bytes: what QEMU and the host need besides the guest
+	defaultMemoryReserve = 256 << 20 // bytes, for QEMU's overhead and the host
 	defaultPoolReserve   = 1 << 30   // bytes: overlays grow, and a full pool pauses their guests
 
-	leastMemory = 16 << 20 // bytes: nothing that runs a proxy boots in less
-	mostVCPUs   = 1024
+	minMemory = 16 << 20 // bytes; no guest boots with less
+	maxVCPUs  = 1024
 )
 
-// settings is a Config that was checked, with its defaults.
+// settings is a validated Config with defaults applied.
 type settings struct {
 	domainType    string
 	hosts         []HostConfig
@@ -78,15 +77,14 @@ type settings struct {
 // machine is the size of a guest, in bytes.
 type machine struct {
 	vcpus        uint
-	memory, disk uint64 // disk 0: as large as the image
+	memory, disk uint64 // a disk of 0 uses the image's size
 }
 
-// resolve checks a configuration and fills in the defaults. Its errors name the field and
-// the value. It reads no file.
+// resolve validates c and applies defaults. It does no I/O.
 func (c Config) resolve() (settings, error) {
 	s := settings{domainType: cmp.Or(c.DomainType, domainKVM)}
 	if s.domainType != domainKVM && s.domainType != domainQEMU {
-		return s, fmt.Errorf("domainType: %q is neither %q nor %q", c.DomainType, domainKVM, domainQEMU)
+		return s, fmt.Errorf("domainType: %q is not supported; use %q or %q", c.DomainType, domainKVM, domainQEMU)
 	}
 	var err error
 	if s.hosts, err = resolveHosts(c.Hosts); err != nil {
@@ -107,7 +105,7 @@ func (c Config) resolve() (settings, error) {
 
 func resolveImages(images map[string]ImageConfig) (map[string]ImageConfig, error) {
 	if len(images) == 0 {
-		return nil, errors.New("images: is empty, and every instance starts from one")
+		return nil, errors.New("images: is empty; add at least one image")
 	}
 	out := map[string]ImageConfig{}
 	for _, key := range slices.Sorted(maps.Keys(images)) {
@@ -130,14 +128,14 @@ func (i ImageConfig) resolve(field string) (ImageConfig, error) {
 	const sha256Chars = 64
 	switch _, err := hex.DecodeString(i.SHA256); {
 	case i.Format != formatQCOW2 && i.Format != formatRaw:
-		return i, fmt.Errorf("%s.format: %q is neither %q nor %q", field, i.Format, formatQCOW2, formatRaw)
+		return i, fmt.Errorf("%s.format: %q is not supported; use %q or %q", field, i.Format, formatQCOW2, formatRaw)
 	case err != nil || len(i.SHA256) != sha256Chars:
 		return i, fmt.Errorf("%s.sha256: %q is not %d hexadecimal digits", field, i.SHA256, sha256Chars)
 	}
 	return i, i.checkSource(field)
 }
 
-// checkSource quotes no more of a URL than what cannot be a secret.
+// checkSource validates url and file. Its errors redact credentials in the URL.
 func (i ImageConfig) checkSource(field string) error {
 	if (i.URL == "") == (i.File == "") {
 		return fmt.Errorf("%s: exactly one of url and file must be set", field)
@@ -153,7 +151,7 @@ func (i ImageConfig) checkSource(field string) error {
 
 func resolveMachines(types map[string]MachineTypeConfig) (map[string]machine, error) {
 	if len(types) == 0 {
-		return nil, errors.New("machineTypes: is empty, and every instance has one")
+		return nil, errors.New("machineTypes: is empty; add at least one machine type")
 	}
 	out := map[string]machine{}
 	for _, key := range slices.Sorted(maps.Keys(types)) {
@@ -171,29 +169,28 @@ func resolveMachines(types map[string]MachineTypeConfig) (map[string]machine, er
 
 func (m MachineTypeConfig) resolve(field string) (machine, error) {
 	vcpus := cmp.Or(m.VCPUs, 1)
-	if vcpus < 1 || vcpus > mostVCPUs {
-		return machine{}, fmt.Errorf("%s.vcpus: %d is not between 1 and %d", field, m.VCPUs, mostVCPUs)
+	if vcpus < 1 || vcpus > maxVCPUs {
+		return machine{}, fmt.Errorf("%s.vcpus: %d is out of range; use 1 to %d", field, m.VCPUs, maxVCPUs)
 	}
 	memory, err := parseSize(field+".memory", m.Memory)
 	if err != nil {
 		return machine{}, err
 	}
-	if memory < leastMemory {
+	if memory < minMemory {
 		return machine{}, fmt.Errorf("%s.memory: %q is less than 16Mi", field, m.Memory)
 	}
 	disk, err := sizeOr(field+".disk", m.Disk, 0)
 	return machine{uint(vcpus), memory, disk}, err
 }
 
-func sizeOr(field, text string, otherwise uint64) (uint64, error) {
+func sizeOr(field, text string, fallback uint64) (uint64, error) {
 	if text == "" {
-		return otherwise, nil
+		return fallback, nil
 	}
 	return parseSize(field, text)
 }
 
-// parseSize reads a size such as 512Mi. Only powers of 1024 are taken: whoever writes 1G
-// means one or the other, and nobody can tell which.
+// parseSize parses a size such as 512Mi. It accepts only binary units, because 1G is ambiguous.
 func parseSize(field, text string) (uint64, error) {
 	for unit, shift := range map[string]uint{"Mi": 20, "Gi": 30, "Ti": 40} {
 		digits, ok := strings.CutSuffix(text, unit)

@@ -8,47 +8,47 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-func TestAWrongConfigurationNamesFieldAndValue(t *testing.T) {
+func TestConfig_ErrorsNameFieldAndValue(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		change func(*Config)
-		says   []string
+		mutate   func(*Config)
+		wantText []string
 	}{
-		"a domain type": {func(c *Config) { c.DomainType = "xen" }, []string{"domainType", `"xen"`}},
-		"no hosts":      {func(c *Config) { c.Hosts = nil }, []string{"hosts", "empty"}},
-		"a host's name": {
+		"bad domain type": {func(c *Config) { c.DomainType = "xen" }, []string{"domainType", `"xen"`}},
+		"no hosts":        {func(c *Config) { c.Hosts = nil }, []string{"hosts", "empty"}},
+		"bad host name": {
 			func(c *Config) { c.Hosts[1].Name = "b/domains/x" }, []string{"hosts[1].name", `"b/domains/x"`},
 		},
-		"a name twice":   {func(c *Config) { c.Hosts[1].Name = "a" }, []string{"hosts[1].name", `"a"`, "hosts[0]"}},
+		"duplicate host": {func(c *Config) { c.Hosts[1].Name = "a" }, []string{"hosts[1].name", `"a"`, "hosts[0]"}},
 		"no user":        {func(c *Config) { c.Hosts[0].User = "" }, []string{"hosts[0].user"}},
 		"no address":     {func(c *Config) { c.Hosts[0].Address = "" }, []string{"hosts[0].address"}},
 		"no key":         {func(c *Config) { c.Hosts[0].KeyFile = "" }, []string{"hosts[0].keyFile"}},
 		"no known hosts": {func(c *Config) { c.Hosts[0].KnownHostsFile = "" }, []string{"hosts[0].knownHostsFile"}},
-		"a transport":    {func(c *Config) { c.Hosts[0].Transport = "telnet" }, []string{"hosts[0]", `"telnet"`}},
-		"a pool":         {func(c *Config) { c.Hosts[0].Pool = "../etc" }, []string{"hosts[0].pool", `"../etc"`}},
-		"a network":      {func(c *Config) { c.Hosts[0].Network = "<x/>" }, []string{"hosts[0].network", `"<x/>"`}},
-		"a bridge":       {func(c *Config) { c.Hosts[0].Bridge = "br 0" }, []string{"hosts[0].bridge", `"br 0"`}},
+		"bad transport":  {func(c *Config) { c.Hosts[0].Transport = "telnet" }, []string{"hosts[0]", `"telnet"`}},
+		"bad pool":       {func(c *Config) { c.Hosts[0].Pool = "../etc" }, []string{"hosts[0].pool", `"../etc"`}},
+		"bad network":    {func(c *Config) { c.Hosts[0].Network = "<x/>" }, []string{"hosts[0].network", `"<x/>"`}},
+		"bad bridge":     {func(c *Config) { c.Hosts[0].Bridge = "br 0" }, []string{"hosts[0].bridge", `"br 0"`}},
 		"network and bridge": {
 			func(c *Config) { c.Hosts[0].Network, c.Hosts[0].Bridge = "n", "b" }, []string{"hosts[0]", `"n"`, `"b"`},
 		},
-		"a range": {
+		"bad range": {
 			func(c *Config) { c.Hosts[0].AddressRange = "192.0.2.0" }, []string{"hosts[0].addressRange", `"192.0.2.0"`},
 		},
-		"a zone":   {func(c *Config) { c.Hosts[0].Zone = "A" }, []string{"hosts[0].zone", `"A"`}},
-		"a region": {func(c *Config) { c.Hosts[0].Region = "a/b" }, []string{"hosts[0].region", `"a/b"`}},
-		"a zone that is another host": {
+		"bad zone":   {func(c *Config) { c.Hosts[0].Zone = "A" }, []string{"hosts[0].zone", `"A"`}},
+		"bad region": {func(c *Config) { c.Hosts[0].Region = "a/b" }, []string{"hosts[0].region", `"a/b"`}},
+		"zone named after another host": {
 			func(c *Config) { c.Hosts[0].Zone = "b" }, []string{"hosts[0].zone", `"b"`, "hosts[1]"},
 		},
-		"no images":       {func(c *Config) { c.Images = nil }, []string{"images", "empty"}},
-		"an image's name": {func(c *Config) { c.Images["../x"] = c.Images[debian] }, []string{"images", `"../x"`}},
-		"a digest": {
+		"no images":      {func(c *Config) { c.Images = nil }, []string{"images", "empty"}},
+		"bad image name": {func(c *Config) { c.Images["../x"] = c.Images[debian] }, []string{"images", `"../x"`}},
+		"bad digest": {
 			func(c *Config) { setImage(c, func(i *ImageConfig) { i.SHA256 = "123" }) },
 			[]string{"images.debian.sha256", `"123"`},
 		},
 		"no digest": {
 			func(c *Config) { setImage(c, func(i *ImageConfig) { i.SHA256 = "" }) }, []string{"images.debian.sha256", `""`},
 		},
-		"a format": {
+		"bad format": {
 			func(c *Config) { setImage(c, func(i *ImageConfig) { i.Format = "vmdk" }) },
 			[]string{"images.debian.format", `"vmdk"`},
 		},
@@ -62,7 +62,7 @@ func TestAWrongConfigurationNamesFieldAndValue(t *testing.T) {
 			func(c *Config) { setImage(c, func(i *ImageConfig) { i.URL, i.File = "", "x" }) },
 			[]string{"images.debian.file", `"x"`},
 		},
-		"a scheme": {
+		"bad scheme": {
 			func(c *Config) { setImage(c, func(i *ImageConfig) { i.URL = "ftp://x/y" }) },
 			[]string{"images.debian", "url", "ftp://x/y"},
 		},
@@ -70,10 +70,10 @@ func TestAWrongConfigurationNamesFieldAndValue(t *testing.T) {
 		"no memory": {
 			func(c *Config) { setMachine(c, MachineTypeConfig{}) }, []string{"machineTypes.small.memory", `""`},
 		},
-		"little memory": {
+		"too little memory": {
 			func(c *Config) { setMachine(c, MachineTypeConfig{Memory: "1Mi"}) }, []string{"machineTypes.small.memory", `"1Mi"`},
 		},
-		"a unit": {
+		"bad unit": {
 			func(c *Config) { setMachine(c, MachineTypeConfig{Memory: "1G"}) }, []string{"machineTypes.small.memory", `"1G"`},
 		},
 		"a negative size": {
@@ -83,7 +83,7 @@ func TestAWrongConfigurationNamesFieldAndValue(t *testing.T) {
 		"a huge size": {
 			func(c *Config) { setMachine(c, MachineTypeConfig{Memory: "99999999Ti"}) }, []string{"machineTypes.small.memory"},
 		},
-		"a disk": {
+		"bad disk": {
 			func(c *Config) { setMachine(c, MachineTypeConfig{Memory: "1Gi", Disk: "x"}) },
 			[]string{"machineTypes.small.disk", `"x"`},
 		},
@@ -91,39 +91,39 @@ func TestAWrongConfigurationNamesFieldAndValue(t *testing.T) {
 			func(c *Config) { setMachine(c, MachineTypeConfig{Memory: "1Gi", VCPUs: -1}) },
 			[]string{"machineTypes.small.vcpus", "-1"},
 		},
-		"a reserve":       {func(c *Config) { c.Reserve.Pool = "x" }, []string{"reserve.pool", `"x"`}},
-		"another reserve": {func(c *Config) { c.Reserve.Memory = "x" }, []string{"reserve.memory", `"x"`}},
+		"bad pool reserve":   {func(c *Config) { c.Reserve.Pool = "x" }, []string{"reserve.pool", `"x"`}},
+		"bad memory reserve": {func(c *Config) { c.Reserve.Memory = "x" }, []string{"reserve.memory", `"x"`}},
 	} {
-		cfg := newLab("a", "b").cfg
-		c.change(&cfg)
+		cfg := newFixture("a", "b").cfg
+		c.mutate(&cfg)
 		_, err := cfg.resolve()
 		require.Error(t, err, name)
-		for _, word := range c.says {
-			require.ErrorContains(t, err, word, name)
+		for _, text := range c.wantText {
+			require.ErrorContains(t, err, text, name)
 		}
 	}
 }
 
-func setImage(c *Config, change func(*ImageConfig)) {
+func setImage(c *Config, mutate func(*ImageConfig)) {
 	i := c.Images[debian]
-	change(&i)
+	mutate(&i)
 	c.Images[debian] = i
 }
 
 func setMachine(c *Config, m MachineTypeConfig) { c.MachineTypes[smallMachine] = m }
 
-func TestAURLWithAPasswordIsNotQuoted(t *testing.T) {
+func TestConfig_RedactsURLPassword(t *testing.T) {
 	t.Parallel()
-	cfg := newLab("a").cfg
+	cfg := newFixture("a").cfg
 	setImage(&cfg, func(i *ImageConfig) { i.URL = "ftp://user:s3ntinel@x/y" })
 	_, err := cfg.resolve()
 	require.Error(t, err)
 	require.NotContains(t, err.Error(), "s3ntinel")
 }
 
-func TestDefaultsAreFilledIn(t *testing.T) {
+func TestConfig_AppliesDefaults(t *testing.T) {
 	t.Parallel()
-	s, err := newLab("a").cfg.resolve()
+	s, err := newFixture("a").cfg.resolve()
 	require.NoError(t, err)
 	require.Equal(t, domainKVM, s.domainType)
 	require.Equal(t, "a.example.com:22", s.hosts[0].Address)
@@ -133,7 +133,7 @@ func TestDefaultsAreFilledIn(t *testing.T) {
 	require.Equal(t, formatQCOW2, s.images[debian].Format)
 }
 
-func TestIDsAreParsedStrictly(t *testing.T) {
+func TestParseID_RejectsMalformedIDs(t *testing.T) {
 	t.Parallel()
 	host, name, err := parseID(formatID("nas1", "proxy-x"))
 	require.NoError(t, err)

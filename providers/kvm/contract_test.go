@@ -15,182 +15,182 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/providertest"
 )
 
-// labs finds the lab of a provider that the suite was given.
-type labs struct{ all sync.Map }
+// fixtures maps each provider under test to its fixture.
+type fixtures struct{ byProvider sync.Map }
 
-func (m *labs) open(t *testing.T) providers.Provider {
-	l := newLab("a", "b")
+func (m *fixtures) open(t *testing.T) providers.Provider {
+	l := newFixture("a", "b")
 	l.withImage(t, qcow2(2<<30), formatQCOW2)
-	l.fetched()
+	l.installImage()
 	p := l.open(t)
-	p.bounds.call, p.bounds.start, p.bounds.transfer = callBound, callBound, callBound
-	m.all.Store(providers.Provider(p), l)
+	p.timeouts.call, p.timeouts.start, p.timeouts.transfer = callTimeout, callTimeout, callTimeout
+	m.byProvider.Store(providers.Provider(p), l)
 	return p
 }
 
-// callBound only guards against a hang.
-const callBound = 2 * time.Minute
+// callTimeout only guards against a hang.
+const callTimeout = 2 * time.Minute
 
-func (m *labs) of(t *testing.T, p providers.Provider) *lab {
+func (m *fixtures) get(t *testing.T, p providers.Provider) *fixture {
 	t.Helper()
-	l, ok := m.all.Load(p)
+	l, ok := m.byProvider.Load(p)
 	require.True(t, ok)
-	return l.(*lab)
+	return l.(*fixture)
 }
 
 func TestContract(t *testing.T) {
 	t.Parallel()
-	m := new(labs)
+	m := new(fixtures)
 	providertest.Suite{
 		New: m.open, Installation: installation, Name: providerName,
 		Checker: true, Inventory: true, ListsState: true,
 		Request: func(_ *testing.T, req *providers.CreateRequest) {
 			req.Placement = providers.Placement{Zone: "a", MachineType: smallMachine, Image: debian}
 		},
-		Lab: m.hooks(), PromptWithin: callBound / 2,
+		Lab: m.hooks(), PromptWithin: callTimeout / 2,
 	}.Run(t)
 }
 
 // stall blocks every host. Only the row that waits for the call timeout gets a short one,
 // so that no successful call has to beat it.
-func (m *labs) stall(t *testing.T, p providers.Provider) func() {
+func (m *fixtures) stall(t *testing.T, p providers.Provider) func() {
 	t.Helper()
-	release := m.of(t, p).each((*fakeLink).stall)
+	release := m.get(t, p).forEachHost((*fakeLink).stall)
 	if !strings.HasSuffix(t.Name(), "/StalledCallIsGivenUp") {
 		return release
 	}
-	p.(*Provider).bounds.call = 50 * time.Millisecond
+	p.(*Provider).timeouts.call = 50 * time.Millisecond
 	return func() {
-		p.(*Provider).bounds.call = callBound
+		p.(*Provider).timeouts.call = callTimeout
 		release()
 	}
 }
 
-// hooks are what a test can do to hosts in memory.
-func (m *labs) hooks() providertest.Lab {
+// hooks returns the suite's fault-injection hooks.
+func (m *fixtures) hooks() providertest.Lab {
 	hooks := m.backendHooks()
 	hooks.Break = func(t *testing.T, p providers.Provider) func() {
-		return m.of(t, p).each(func(h *fakeLink) func() { return h.fail(conn.StageDial, conn.Unreachable) })
+		return m.get(t, p).forEachHost(func(h *fakeLink) func() { return h.fail(conn.StageDial, conn.Unreachable) })
 	}
 	hooks.Unprepare = func(t *testing.T, p providers.Provider) func() {
-		l := m.of(t, p)
-		l.forget()
-		return l.fetched
+		l := m.get(t, p)
+		l.removeImage()
+		return l.installImage
 	}
-	hooks.Stall, hooks.CallWithin = m.stall, callBound/2
+	hooks.Stall, hooks.CallWithin = m.stall, callTimeout/2
 	hooks.HalfWay = func(t *testing.T, p providers.Provider) func() {
-		undo := m.of(t, p).answering(func(rpc, _ string) error {
+		undo := m.get(t, p).intercept(func(rpc, _ string) error {
 			if rpc == rpcUpload {
-				return says(libvirt.ErrInternalError, "internal error: the stream ended")
+				return libvirtError(libvirt.ErrInternalError, "internal error: the stream ended")
 			}
 			return nil
 		})
 		return func() {
 			undo()
-			m.of(t, p).each(func(h *fakeLink) func() { h.age(time.Hour); return nil }) // nobody comes back soon
+			m.get(t, p).forEachHost(func(h *fakeLink) func() { h.ageVolumes(time.Hour); return nil }) // past startWindow
 		}
 	}
 	hooks.Part = &providertest.Part{
 		Name:  location("b"),
 		Place: func(req *providers.CreateRequest) { req.Placement.Zone = "b" },
 		Cut: func(t *testing.T, p providers.Provider) func() {
-			return m.of(t, p).hosts["b"].fail(conn.StageDial, conn.Unreachable)
+			return m.get(t, p).hosts["b"].fail(conn.StageDial, conn.Unreachable)
 		},
 	}
 	hooks.Mount = func(t *testing.T, p providers.Provider, c providertest.Credential) {
-		l := m.of(t, p)
+		l := m.get(t, p)
 		switch c {
 		case providertest.CredentialMissing:
-			l.each(func(h *fakeLink) func() { return h.fail(conn.StageFiles, conn.FileMissing) })
+			l.forEachHost(func(h *fakeLink) func() { return h.fail(conn.StageFiles, conn.FileMissing) })
 		case providertest.CredentialUnreadable:
-			l.each(func(h *fakeLink) func() { return h.fail(conn.StageFiles, conn.FileInvalid) })
+			l.forEachHost(func(h *fakeLink) func() { return h.fail(conn.StageFiles, conn.FileInvalid) })
 		case providertest.CredentialRotated:
-			l.each(func(h *fakeLink) func() { return h.fail(conn.StageAuth, conn.Unauthorized) })()
+			l.forEachHost(func(h *fakeLink) func() { return h.fail(conn.StageAuth, conn.Unauthorized) })()
 		}
 	}
 	hooks.Refuse = func(t *testing.T, p providers.Provider) func() {
-		return m.of(t, p).each(func(h *fakeLink) func() { return h.fail(conn.StageAuth, conn.Unauthorized) })
+		return m.get(t, p).forEachHost(func(h *fakeLink) func() { return h.fail(conn.StageAuth, conn.Unauthorized) })
 	}
 	return hooks
 }
 
-// backendHooks are what somebody does on the hosts.
-func (m *labs) backendHooks() providertest.Lab {
+// backendHooks returns the hooks that inspect or modify the hosts directly.
+func (m *fixtures) backendHooks() providertest.Lab {
 	return providertest.Lab{
-		Reopen: func(t *testing.T, p providers.Provider) providers.Provider { return m.of(t, p).open(t) },
+		Reopen: func(t *testing.T, p providers.Provider) providers.Provider { return m.get(t, p).open(t) },
 		Neighbour: func(t *testing.T, p providers.Provider, installation string) providers.Provider {
-			return m.of(t, p).openFor(t, installation)
+			return m.get(t, p).openFor(t, installation)
 		},
 		Plant: func(t *testing.T, p providers.Provider) []string {
-			h, bare, foreign := m.of(t, p).hosts["a"], request("bare"), request("foreign")
-			h.squat(t, bare, func(has *marks) { *has = marks{} })
-			h.squat(t, foreign, func(has *marks) { has.Installation = "elsewhere" })
+			h, bare, foreign := m.get(t, p).hosts["a"], request("bare"), request("foreign")
+			h.defineDomain(t, bare, func(meta *marks) { *meta = marks{} })
+			h.defineDomain(t, foreign, func(meta *marks) { meta.Installation = "elsewhere" })
 			return []string{formatID("a", bare.Name), formatID("a", foreign.Name)}
 		},
 		Squat: func(t *testing.T, p providers.Provider, req providers.CreateRequest, missing string) {
-			m.of(t, p).hosts["a"].squat(t, req, func(has *marks) {
+			m.get(t, p).hosts["a"].defineDomain(t, req, func(meta *marks) {
 				switch missing {
 				case providers.MarkManaged:
-					has.Managed = ""
+					meta.Managed = ""
 				case providers.MarkUID:
-					has.UID = ""
+					meta.UID = ""
 				case providers.MarkInstallation:
-					has.Installation = ""
+					meta.Installation = ""
 				}
 			})
 		},
 		Orphan: func(t *testing.T, p providers.Provider, req providers.CreateRequest) {
-			m.of(t, p).hosts["a"].orphan(t, req)
+			m.get(t, p).hosts["a"].addOrphanVolumes(t, req)
 		},
-		Leftovers: func(t *testing.T, p providers.Provider, uid string) []string { return m.of(t, p).left(uid) },
-		Delivered: func(t *testing.T, p providers.Provider, id string) []byte { return m.of(t, p).delivered(t, id) },
-		Backend: func(t *testing.T, p providers.Provider, see func(context.Context)) {
-			for _, h := range m.of(t, p).hosts {
-				h.way.Lock()
-				h.see = see
-				h.way.Unlock()
+		Leftovers: func(t *testing.T, p providers.Provider, uid string) []string { return m.get(t, p).resources(uid) },
+		Delivered: func(t *testing.T, p providers.Provider, id string) []byte { return m.get(t, p).userData(t, id) },
+		Backend: func(t *testing.T, p providers.Provider, onCall func(context.Context)) {
+			for _, h := range m.get(t, p).hosts {
+				h.linkMu.Lock()
+				h.onCall = onCall
+				h.linkMu.Unlock()
 			}
 		},
 		MaxCloudInit: maxCloudInit,
 		Exhaust: func(t *testing.T, p providers.Provider) func() {
-			return m.of(t, p).each(func(h *fakeLink) func() { return h.exhaust() })
+			return m.get(t, p).forEachHost(func(h *fakeLink) func() { return h.exhaustMemory() })
 		},
 		Confuse: func(t *testing.T, p providers.Provider) func() {
-			return m.of(t, p).answering(func(_, _ string) error {
-				return says(libvirt.ErrNoStoragePool, "Storage pool not found: no storage pool with matching name 'gone'")
+			return m.get(t, p).intercept(func(_, _ string) error {
+				return libvirtError(libvirt.ErrNoStoragePool, "Storage pool not found: no storage pool with matching name 'gone'")
 			})
 		},
 		Silence: func(t *testing.T, p providers.Provider) func() {
-			return m.of(t, p).each(func(h *fakeLink) func() { return h.silence() })
+			return m.get(t, p).forEachHost(func(h *fakeLink) func() { return h.hideAddresses() })
 		},
 		Lock: func(t *testing.T, p providers.Provider, id string) func() {
-			m.of(t, p).set(t, id, func(d *fakeDomain) { d.locked = true })
-			return sync.OnceFunc(func() { m.of(t, p).set(t, id, func(d *fakeDomain) { d.locked = false }) })
+			m.get(t, p).updateDomain(t, id, func(d *fakeDomain) { d.locked = true })
+			return sync.OnceFunc(func() { m.get(t, p).updateDomain(t, id, func(d *fakeDomain) { d.locked = false }) })
 		},
 		PowerOff: func(t *testing.T, p providers.Provider, id string) {
-			m.of(t, p).set(t, id, stateOf(libvirt.DomainShutoff, int32(libvirt.DomainShutoffDestroyed)))
+			m.get(t, p).updateDomain(t, id, withState(libvirt.DomainShutoff, int32(libvirt.DomainShutoffDestroyed)))
 		},
-		Odd: func(t *testing.T, p providers.Provider, id string) { m.of(t, p).set(t, id, stateOf(42, 0)) },
+		Odd: func(t *testing.T, p providers.Provider, id string) { m.get(t, p).updateDomain(t, id, withState(42, 0)) },
 	}
 }
 
-func (m *memory) exhaust() (restore func()) {
+func (m *fakeLibvirt) exhaustMemory() (restore func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	had := m.memoryFree
+	previous := m.memoryFree
 	m.memoryFree = 0
 	return func() {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.memoryFree = had
+		m.memoryFree = previous
 	}
 }
 
-func (m *memory) silence() (restore func()) {
-	set := func(silent bool) {
+func (m *fakeLibvirt) hideAddresses() (restore func()) {
+	set := func(hidden bool) {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.silent = silent
+		m.noAddresses = hidden
 	}
 	set(true)
 	return func() { set(false) }

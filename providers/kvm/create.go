@@ -12,112 +12,110 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kvm/image"
 )
 
-// The steps of a create, as its progress tells them.
+// createSteps is the total used in progress reports.
 const createSteps = 6
 
-// errOvertaken is that another create of the name was at the same step: one whose caller has
-// left goes on for a moment.
-var errOvertaken = errors.New("another create of this name was quicker")
+// errConcurrentCreate means another Create of the same name got to a step first. An RPC of a
+// cancelled Create keeps running on the host, so this can happen with a single worker.
+var errConcurrentCreate = errors.New("conflict with a concurrent create of the same name")
 
-// A create that was overtaken looks again for what is there, this often and after this pause:
-// of a create whose caller has left one call is under way at most.
+// A few short retries suffice, because a cancelled Create has at most one RPC in flight.
 const (
-	createTries = 5
-	createPause = 200 * time.Millisecond
+	createAttempts   = 5
+	createRetryDelay = 200 * time.Millisecond
 )
 
-// createOrFollow creates, or takes up what another create has made meanwhile.
-func (p *Provider) createOrFollow(ctx context.Context, req providers.CreateRequest) (h *host, err error) {
-	for range createTries {
-		// A volume that was there a moment ago is one that is still being made.
-		if h, err = p.create(ctx, req); !errors.Is(err, errOvertaken) && !noVolume(err) {
+// createWithRetry retries create while it races with another Create of the same name.
+func (p *Provider) createWithRetry(ctx context.Context, req providers.CreateRequest) (h *host, err error) {
+	for range createAttempts {
+		// libvirt can report a volume as missing while it is still being created.
+		if h, err = p.create(ctx, req); !errors.Is(err, errConcurrentCreate) && !isNoVolume(err) {
 			return h, err
 		}
 		select {
 		case <-ctx.Done():
 			return h, context.Cause(ctx)
-		case <-time.After(createPause):
+		case <-time.After(createRetryDelay):
 		}
 	}
 	return h, err
 }
 
-// create finds the instance of a name or makes it, and returns where it is.
+// create finds or creates the instance and returns its host.
 func (p *Provider) create(ctx context.Context, req providers.CreateRequest) (*host, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	o, err := p.accept(req)
+	plan, err := p.plan(req)
 	if err != nil {
 		return nil, err
 	}
-	ctx = about(ctx, req.Name)
-	release, err := p.names.hold(ctx, req.Name)
+	ctx = withNameAttr(ctx, req.Name)
+	release, err := p.locks.lock(ctx, req.Name)
 	if err != nil {
 		return nil, err
 	}
 	defer release()
-	held, err := p.find(ctx, o.hosts, o.Name)
+	existing, err := p.findDomains(ctx, plan.hosts, plan.Name)
 	if err != nil {
 		return nil, err
 	}
-	if len(held) > 0 {
-		return p.adopt(ctx, o, held)
+	if len(existing) > 0 {
+		return p.adopt(ctx, plan, existing)
 	}
 	if req.Installation != p.installation {
-		return nil, permanent("installation: %q is not that of this provider, which is %q", req.Installation, p.installation)
+		return nil, permanent("installation: %q does not match the provider's installation %q", req.Installation, p.installation)
 	}
-	h, err := p.place(ctx, o)
+	h, err := p.place(ctx, plan)
 	if err != nil {
 		return nil, err
 	}
-	return h, p.making(ctx, o, h).run()
+	return h, p.newCreator(ctx, plan, h).run()
 }
 
-// adopt returns an instance that is there, if it is this Proxy's. One that was defined and
-// never started is what a create that was cut off has left: it is started now.
-func (p *Provider) adopt(ctx context.Context, o order, held []whereabouts) (*host, error) {
-	for _, w := range held {
-		if err := w.marks.checkHolder(o.CreateRequest); err != nil {
-			return w.host, err
+// adopt reuses an existing domain if it belongs to the requesting Proxy. It starts a domain that
+// an interrupted Create defined but never started.
+func (p *Provider) adopt(ctx context.Context, plan createPlan, existing []hostDomain) (*host, error) {
+	for _, d := range existing {
+		if err := d.marks.checkOwner(plan.CreateRequest); err != nil {
+			return d.host, err
 		}
 	}
-	for _, w := range held {
-		if w.marks.Phase != phaseStarting {
-			return w.host, nil
+	for _, d := range existing {
+		if d.marks.Phase != phaseStarting {
+			return d.host, nil
 		}
 	}
-	w := held[0]
-	return w.host, p.making(ctx, o, w.host).resume(w)
+	d := existing[0]
+	return d.host, p.newCreator(ctx, plan, d.host).resume(d)
 }
 
-// making is the create of one instance on one host.
-type making struct {
-	p     *Provider
-	calls calls
-	order order
-	host  *host
-	pool  libvirt.StoragePool
-	find  func() (libvirt.StorageVol, bool, error) // the image's volume
-	// again looks on the other hosts that may hold the name.
-	again func() ([]whereabouts, error)
-	// did tells how far it has come.
-	did func(step int64, what string)
-	say func(text string, err error)
+// creator creates one instance on one host.
+type creator struct {
+	p         *Provider
+	client    rpcClient
+	plan      createPlan
+	host      *host
+	pool      libvirt.StoragePool
+	findImage func() (libvirt.StorageVol, bool, error)
+	// findOnOtherHosts looks up the name on the other candidate hosts.
+	findOnOtherHosts func() ([]hostDomain, error)
+	progress         func(step int64, label string)
+	warn             func(text string, err error)
 }
 
-func (p *Provider) making(ctx context.Context, o order, h *host) *making {
-	m := &making{
-		p: p, calls: p.calling(ctx, h, h.link.Do), order: o, host: h,
-		again: func() ([]whereabouts, error) { return p.find(ctx, without(o.hosts, h), o.Name) },
-		did:   func(step int64, what string) { providers.Progress(ctx, step, createSteps, what) },
-		say: func(text string, err error) {
+func (p *Provider) newCreator(ctx context.Context, plan createPlan, h *host) *creator {
+	c := &creator{
+		p: p, client: p.client(ctx, h, h.link.Do), plan: plan, host: h,
+		findOnOtherHosts: func() ([]hostDomain, error) { return p.findDomains(ctx, without(plan.hosts, h), plan.Name) },
+		progress:         func(step int64, label string) { providers.Progress(ctx, step, createSteps, label) },
+		warn: func(text string, err error) {
 			p.logger(ctx).LogAttrs(ctx, slog.LevelWarn, text,
 				slog.String("host", h.Name), slog.String("error", err.Error()))
 		},
 	}
-	m.find = func() (libvirt.StorageVol, bool, error) { return image.Find(ctx, m.calls, m.pool, o.image) }
-	return m
+	c.findImage = func() (libvirt.StorageVol, bool, error) { return image.Find(ctx, c.client, c.pool, plan.image) }
+	return c
 }
 
 func without(hosts []*host, h *host) (others []*host) {
@@ -129,157 +127,158 @@ func without(hosts []*host, h *host) (others []*host) {
 	return others
 }
 
-// run makes what is missing, in the order in which a crash leaves the least: marks, disk, seed,
-// domain. What failed for good, or for want of room, is taken away again.
-func (m *making) run() error {
-	dom, err := m.define()
+// run creates the marks volume, disk, seed and domain, in that order, so that anything a crash
+// leaves behind has a known owner.
+func (c *creator) run() error {
+	dom, err := c.define()
 	if err == nil {
-		err = m.launch(dom)
+		err = c.launch(dom)
 	}
-	return m.undone(err)
+	return c.rollBack(err)
 }
 
-func (m *making) define() (libvirt.Domain, error) {
-	g, err := m.volumes()
+func (c *creator) define() (libvirt.Domain, error) {
+	g, err := c.createVolumes()
 	if err != nil {
 		return libvirt.Domain{}, err
 	}
-	if g.marks, err = newMarks(m.order.CreateRequest, m.host.Pool, time.Now()); err != nil {
+	if g.marks, err = newMarks(c.plan.CreateRequest, c.host.Pool, time.Now()); err != nil {
 		return libvirt.Domain{}, err
 	}
 	text, err := g.domainXML()
 	if err != nil {
 		return libvirt.Domain{}, err
 	}
-	dom, err := m.calls.DomainDefineXMLFlags(text, 0)
-	if nameTaken(err) {
-		return m.lost(err)
+	dom, err := c.client.DomainDefineXMLFlags(text, 0)
+	if isNameTaken(err) {
+		return c.resolveConflict(err)
 	}
 	return dom, err
 }
 
-// lost finds who defined the name first. What this call made is that domain's by now: the
-// volumes have the same names.
-func (m *making) lost(cause error) (libvirt.Domain, error) {
-	w, err := m.p.lookup(m.calls, m.host, m.order.Name)
+// resolveConflict returns the domain that won the race to define this name. Volume names derive
+// from the instance name, so the volumes just created now belong to that domain.
+func (c *creator) resolveConflict(cause error) (libvirt.Domain, error) {
+	d, err := c.p.lookup(c.client, c.host, c.plan.Name)
 	switch {
 	case err != nil:
 		return libvirt.Domain{}, err
-	case w == nil:
-		return libvirt.Domain{}, transient("the name was taken and is free again: %w", cause)
+	case d == nil:
+		return libvirt.Domain{}, transient("a conflicting domain was defined and then removed: %w", cause)
 	}
-	if err := w.marks.checkHolder(m.order.CreateRequest); err != nil {
+	if err := d.marks.checkOwner(c.plan.CreateRequest); err != nil {
 		return libvirt.Domain{}, err
 	}
-	return w.dom, nil
+	return d.dom, nil
 }
 
-// volumes makes the volumes of an instance, and returns what a domain needs to know of them.
-func (m *making) volumes() (guest, error) {
+// createVolumes creates the instance's volumes and returns the guest that uses them.
+func (c *creator) createVolumes() (guest, error) {
 	g := guest{
-		name: m.order.Name, domainType: m.p.settings.domainType, machine: m.order.machine,
-		network: m.host.Network, bridge: m.host.Bridge,
+		name: c.plan.Name, domainType: c.p.settings.domainType, machine: c.plan.machine,
+		network: c.host.Network, bridge: c.host.Bridge,
 	}
 	var err error
-	if m.pool, err = m.calls.StoragePoolLookupByName(m.host.Pool); err != nil {
+	if c.pool, err = c.client.StoragePoolLookupByName(c.host.Pool); err != nil {
 		return g, err
 	}
-	m.did(1, "image")
-	base, err := m.base()
+	c.progress(1, "image")
+	base, err := c.findBase()
 	if err != nil {
 		return g, err
 	}
-	m.did(2, "marks") //nolint:mnd // the number of the step
-	if err := m.mark(); err != nil {
+	c.progress(2, "marks")
+	if err := c.ensureMarksVolume(); err != nil {
 		return g, err
 	}
-	m.did(3, "disk") //nolint:mnd // the number of the step
-	if g.overlay, err = m.overlay(base); err != nil {
+	c.progress(3, "disk")
+	if g.overlay, err = c.ensureOverlay(base); err != nil {
 		return g, err
 	}
-	m.did(4, "seed") //nolint:mnd // the number of the step
-	g.seed, err = m.seed()
+	c.progress(4, "seed")
+	g.seed, err = c.writeSeed()
 	return g, err
 }
 
-// resume starts a domain that was defined before. Its volumes may be gone since.
-func (m *making) resume(w whereabouts) error {
-	state, _, err := m.calls.DomainGetState(w.dom, 0)
+// resume starts a previously defined domain, recreating its volumes if necessary.
+func (c *creator) resume(d hostDomain) error {
+	state, _, err := c.client.DomainGetState(d.dom, 0)
 	if err != nil {
 		return err
 	}
 	if state == int32(libvirt.DomainRunning) || state == int32(libvirt.DomainBlocked) {
-		return m.started(w.dom, w.marks)
+		return c.markStarted(d.dom, d.marks)
 	}
 	if state == int32(libvirt.DomainPaused) {
-		return m.launch(w.dom) // a start is under way, whose caller has left: this one waits for its end
+		return c.launch(d.dom) // waits for the start that a cancelled Create left in progress
 	}
-	if _, err := m.volumes(); err != nil {
-		return m.undone(err)
+	if _, err := c.createVolumes(); err != nil {
+		return c.rollBack(err)
 	}
-	w.marks.StartingAt = time.Now().UTC().Format(time.RFC3339Nano) // or a Get calls it never started
-	if err := m.write(w.dom, w.marks); err != nil {
+	d.marks.StartingAt = time.Now().UTC().Format(time.RFC3339Nano) // or Get would report Stopped
+	if err := c.writeMarks(d.dom, d.marks); err != nil {
 		return err
 	}
-	return m.undone(m.launch(w.dom))
+	return c.rollBack(c.launch(d.dom))
 }
 
-// launch starts a domain, once no other host has the name as well: two workers may have put
-// one instance on two hosts at the same moment. Each defines first and looks afterwards, so at
-// least one of them sees the other, and whoever does takes its own away. No ID was returned yet.
-func (m *making) launch(dom libvirt.Domain) error {
-	others, err := m.again()
+// launch starts dom unless another host has a domain of the same name. Two workers can place one
+// instance on different hosts concurrently. Each defines before it checks, so at least one sees
+// the other and removes its own copy. That is safe because its ID has not been returned yet.
+func (c *creator) launch(dom libvirt.Domain) error {
+	others, err := c.findOnOtherHosts()
 	if err != nil {
 		return err
 	}
 	if len(others) > 0 {
-		m.remove()
-		return transient("the name has appeared on host %s as well; the next try takes that one", others[0].host.Name)
+		c.remove()
+		return transient("the domain was defined on host %s as well; a retry will use that one", others[0].host.Name)
 	}
-	m.did(5, "start") //nolint:mnd // the number of the step
-	if err := m.calls.DomainCreate(dom); err != nil && !alreadyRunning(err) {
+	c.progress(5, "start")
+	if err := c.client.DomainCreate(dom); err != nil && !isAlreadyRunning(err) {
 		return err
 	}
-	w, err := m.p.lookup(m.calls, m.host, m.order.Name)
+	d, err := c.p.lookup(c.client, c.host, c.plan.Name)
 	if err != nil {
 		return err
 	}
-	if w == nil {
-		return transient("the domain vanished while it was started")
+	if d == nil {
+		return transient("the domain was removed while starting")
 	}
-	return m.started(w.dom, w.marks)
+	return c.markStarted(d.dom, d.marks)
 }
 
-// started writes that the domain has run. From now on a domain that is off has stopped.
-func (m *making) started(dom libvirt.Domain, has marks) error {
-	m.did(createSteps, "started")
-	has.Phase = phaseStarted
-	return m.write(dom, has)
+// markStarted records that the domain has run, after which "shut off" means Stopped.
+func (c *creator) markStarted(dom libvirt.Domain, meta marks) error {
+	c.progress(createSteps, "started")
+	meta.Phase = phaseStarted
+	return c.writeMarks(dom, meta)
 }
 
-func (m *making) write(dom libvirt.Domain, has marks) error {
-	text, err := has.bare()
+func (c *creator) writeMarks(dom libvirt.Domain, meta marks) error {
+	text, err := meta.unqualifiedXML()
 	if err != nil {
 		return err
 	}
-	return m.calls.DomainSetMetadata(dom, int32(libvirt.DomainMetadataElement), libvirt.OptString{text},
+	return c.client.DomainSetMetadata(dom, int32(libvirt.DomainMetadataElement), libvirt.OptString{text},
 		libvirt.OptString{metadataKey}, libvirt.OptString{metadataURI}, libvirt.DomainAffectConfig)
 }
 
-// undone takes away what a create made that cannot succeed by being repeated: nobody may
-// come back to it. What may succeed is left for the next try.
-func (m *making) undone(err error) error {
+// rollBack removes the partial instance after a permanent or quota error, since no retry may
+// follow. It keeps the instance after a transient error or if it has another owner. It returns
+// err.
+func (c *creator) rollBack(err error) error {
 	class := classify(providers.OpCreate, err)
 	_, foreign := errors.AsType[*providers.ForeignError](err)
 	if err == nil || foreign || class == providers.ErrTransient {
 		return err
 	}
-	m.remove()
+	c.remove()
 	return err
 }
 
-func (m *making) remove() {
-	if err := m.p.remove(m.calls, m.host, m.order.Name); err != nil {
-		m.say("kvm create leaves something behind", err)
+func (c *creator) remove() {
+	if err := c.p.remove(c.client, c.host, c.plan.Name); err != nil {
+		c.warn("kvm create rollback failed", err)
 	}
 }

@@ -20,76 +20,76 @@ func (p *Provider) delete(ctx context.Context, id string) error {
 	if err != nil {
 		return permanent("%w", &providers.LeftBehindError{Place: "host " + hostName})
 	}
-	release, err := p.names.hold(ctx, name)
+	release, err := p.locks.lock(ctx, name)
 	if err != nil {
 		return err
 	}
 	defer release()
-	return p.remove(p.calling(about(ctx, name), h, h.link.Do), h, name)
+	return p.remove(p.client(withNameAttr(ctx, name), h, h.link.Do), h, name)
 }
 
-// remove takes the domain away, then its volumes, and the one with the marks last. Each step
-// minds nothing that is missing, so it goes on wherever it was cut off.
-func (p *Provider) remove(c calls, h *host, name string) error {
-	w, err := p.lookup(c, h, name)
-	if err != nil && !noDomain(err) {
+// remove deletes the domain, then its disks, and the marks volume last. Every step ignores
+// missing resources, so an interrupted call can be repeated.
+func (p *Provider) remove(c rpcClient, h *host, name string) error {
+	d, err := p.lookup(c, h, name)
+	if err != nil && !isNoDomain(err) {
 		return err
 	}
 	pool := h.Pool
-	if w != nil {
-		if !w.marks.ours(p.installation) {
-			return permanent("the domain %q on host %s is not of installation %q, but of %q: it is left alone",
-				name, h.Name, p.installation, w.marks.Installation)
+	if d != nil {
+		if !d.marks.ownedBy(p.installation) {
+			return permanent("refusing to delete domain %q on host %s: expected installation %q, found %q",
+				name, h.Name, p.installation, d.marks.Installation)
 		}
-		if w.marks.Pool != "" {
-			pool = w.marks.Pool
+		if d.marks.Pool != "" {
+			pool = d.marks.Pool
 		}
-		if err := undefine(c, w.dom); err != nil {
+		if err := undefine(c, d.dom); err != nil {
 			return err
 		}
 	}
-	found, err := c.StoragePoolLookupByName(pool)
+	storage, err := c.StoragePoolLookupByName(pool)
 	if err != nil {
 		return err
 	}
-	return p.removeVolumes(c, found, name, w != nil)
+	return p.removeVolumes(c, storage, name, d != nil)
 }
 
-// undefine ends a domain and what libvirt keeps of it.
-func undefine(c calls, dom libvirt.Domain) error {
-	if err := c.DomainDestroyFlags(dom, 0); err != nil && !noDomain(err) && !notRunning(err) {
+// undefine stops a domain and removes its definition.
+func undefine(c rpcClient, dom libvirt.Domain) error {
+	if err := c.DomainDestroyFlags(dom, 0); err != nil && !isNoDomain(err) && !isNotRunning(err) {
 		return err
 	}
 	flags := undefineAll
 	for {
 		err := c.DomainUndefineFlags(dom, flags)
-		if err == nil || noDomain(err) {
+		if err == nil || isNoDomain(err) {
 			return nil
 		}
-		fewer, older := olderFlags(flags, err)
-		if !older {
+		supported, retry := dropUnsupportedFlags(flags, err)
+		if !retry {
 			return err
 		}
-		flags = fewer
+		flags = supported
 	}
 }
 
-// undefineAll is all that libvirt may keep beside a domain, and refuses to leave behind
-// unless it is told.
+// undefineAll covers all auxiliary state that would make libvirt refuse to undefine a domain.
 const undefineAll = libvirt.DomainUndefineManagedSave | libvirt.DomainUndefineSnapshotsMetadata |
 	libvirt.DomainUndefineNvram | libvirt.DomainUndefineCheckpointsMetadata | libvirt.DomainUndefineTpm
 
-// olderFlags leaves out what an older libvirt does not know: it keeps no such thing.
-func olderFlags(flags libvirt.DomainUndefineFlagsValues, err error) (libvirt.DomainUndefineFlagsValues, bool) {
+// dropUnsupportedFlags clears the flags that err rejects and reports whether any were set. A
+// libvirt too old to know a flag has no such state to remove.
+func dropUnsupportedFlags(flags libvirt.DomainUndefineFlagsValues, err error) (libvirt.DomainUndefineFlagsValues, bool) {
 	unknown, ok := unknownFlags(err)
-	fewer := flags &^ libvirt.DomainUndefineFlagsValues(unknown) //nolint:gosec // 32 bits were parsed
-	return fewer, ok && fewer != flags
+	supported := flags &^ libvirt.DomainUndefineFlagsValues(unknown) //nolint:gosec // 32 bits were parsed
+	return supported, ok && supported != flags
 }
 
-// removeVolumes removes the volumes of a name. Without a domain only the marks tell whose they
-// are, and what has none, or those of another installation, is not ours.
-func (p *Provider) removeVolumes(c calls, pool libvirt.StoragePool, name string, owned bool) error {
-	marked, owner, err := markedBy(c, pool, name)
+// removeVolumes deletes an instance's volumes. Unless a domain already proved ownership (owned),
+// it requires a marks volume of this installation.
+func (p *Provider) removeVolumes(c rpcClient, pool libvirt.StoragePool, name string, owned bool) error {
+	toDelete, owner, err := findMarksVolumes(c, pool, name)
 	if err != nil {
 		return err
 	}
@@ -98,31 +98,31 @@ func (p *Provider) removeVolumes(c calls, pool libvirt.StoragePool, name string,
 	}
 	for _, volume := range []string{overlayName(name), seedName(name)} {
 		vol, err := c.StorageVolLookupByName(pool, volume)
-		if noVolume(err) {
+		if isNoVolume(err) {
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		marked = append([]libvirt.StorageVol{vol}, marked...)
+		toDelete = append([]libvirt.StorageVol{vol}, toDelete...)
 	}
-	for _, vol := range marked {
-		if err := c.StorageVolDelete(vol, 0); err != nil && !noVolume(err) {
+	for _, vol := range toDelete {
+		if err := c.StorageVolDelete(vol, 0); err != nil && !isNoVolume(err) {
 			return err
 		}
 	}
 	return nil
 }
 
-// markedBy returns the volumes that have the marks of a name, and the installation in them.
-func markedBy(c calls, pool libvirt.StoragePool, name string) (
-	all []libvirt.StorageVol, installation string, err error,
+// findMarksVolumes returns an instance's marks volumes and the installation they record.
+func findMarksVolumes(c rpcClient, pool libvirt.StoragePool, name string) (
+	matches []libvirt.StorageVol, installation string, err error,
 ) {
 	vols, _, err := c.StoragePoolListAllVolumes(pool, 1, 0)
 	for _, vol := range vols {
-		if h, ok := readHolding(vol.Name); ok && h.name == name {
-			all, installation = append(all, vol), h.installation
+		if h, ok := parseVolumeMarks(vol.Name); ok && h.name == name {
+			matches, installation = append(matches, vol), h.installation
 		}
 	}
-	return all, installation, err
+	return matches, installation, err
 }

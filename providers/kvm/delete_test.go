@@ -12,10 +12,10 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-func (m *memory) calls(rpc string) (all []string) {
+func (m *fakeLibvirt) calls(rpc string) (all []string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, call := range m.called {
+	for _, call := range m.callLog {
 		if name, subject, _ := strings.Cut(call, " "); name == rpc {
 			all = append(all, subject)
 		}
@@ -23,31 +23,31 @@ func (m *memory) calls(rpc string) (all []string) {
 	return all
 }
 
-func TestDeleteTakesTheDomainFirstAndTheMarksLast(t *testing.T) {
+func TestDelete_RemovesDomainFirstAndMarksLast(t *testing.T) {
 	t.Parallel()
-	l := newLab("a")
+	l := newFixture("a")
 	p, req := l.open(t), request("ordered")
 	id, err := p.Create(t.Context(), req)
 	require.NoError(t, err)
-	l.hosts["a"].called = nil
+	l.hosts["a"].callLog = nil
 	require.NoError(t, p.Delete(t.Context(), id))
-	removing := []string{"DomainDestroyFlags", "DomainUndefineFlags", "StorageVolDelete"}
-	var order []string
-	for _, call := range l.hosts["a"].called {
-		if name, _, _ := strings.Cut(call, " "); slices.Contains(removing, name) {
-			order = append(order, name)
+	deleteRPCs := []string{"DomainDestroyFlags", "DomainUndefineFlags", "StorageVolDelete"}
+	var sequence []string
+	for _, call := range l.hosts["a"].callLog {
+		if name, _, _ := strings.Cut(call, " "); slices.Contains(deleteRPCs, name) {
+			sequence = append(sequence, name)
 		}
 	}
 	require.Equal(t, []string{
 		"DomainDestroyFlags", "DomainUndefineFlags", "StorageVolDelete", "StorageVolDelete", "StorageVolDelete",
-	}, order)
+	}, sequence)
 	require.True(t, strings.HasSuffix(l.hosts["a"].calls("StorageVolDelete")[2], marksSuffix))
 }
 
-func TestUndefineFallsBackToWhatAnOlderLibvirtKnows(t *testing.T) {
+func TestDelete_DropsUnsupportedUndefineFlags(t *testing.T) {
 	t.Parallel()
 	const known = libvirt.DomainUndefineManagedSave | libvirt.DomainUndefineSnapshotsMetadata | libvirt.DomainUndefineNvram
-	for name, says := range map[string]func(flags int) string{
+	for name, message := range map[string]func(flags int) string{
 		"all at once": func(flags int) string {
 			return fmt.Sprintf("unsupported flags (0x%x) in function qemuDomainUndefineFlags", flags&^int(known))
 		},
@@ -60,11 +60,11 @@ func TestUndefineFallsBackToWhatAnOlderLibvirtKnows(t *testing.T) {
 			return ""
 		},
 	} {
-		l := newLab("a")
+		l := newFixture("a")
 		h, p, req := l.hosts["a"], l.open(t), request("older")
 		id, err := p.Create(t.Context(), req)
 		require.NoError(t, err)
-		h.answering(func(rpc, subject string) error {
+		h.intercept(func(rpc, subject string) error {
 			var domain string
 			var flags int
 			if rpc != "DomainUndefineFlags" {
@@ -75,53 +75,52 @@ func TestUndefineFallsBackToWhatAnOlderLibvirtKnows(t *testing.T) {
 			if flags&^int(known) == 0 {
 				return nil
 			}
-			return libvirt.Error{Code: uint32(libvirt.ErrInvalidArg), Message: says(flags)}
+			return libvirt.Error{Code: uint32(libvirt.ErrInvalidArg), Message: message(flags)}
 		})
 		require.NoError(t, p.Delete(t.Context(), id), name)
 		calls := h.calls("DomainUndefineFlags")
 		require.Equal(t, fmt.Sprint(req.Name, " ", int(known)), calls[len(calls)-1], name)
-		require.Equal(t, fmt.Sprint(req.Name, " ", int(undefineAll)), calls[0], "%s: all that libvirt may keep", name)
-		require.Empty(t, l.left(req.UID), name)
+		require.Equal(t, fmt.Sprint(req.Name, " ", int(undefineAll)), calls[0], "%s: first call has all flags", name)
+		require.Empty(t, l.resources(req.UID), name)
 	}
 }
 
-// An endless loop of refusals would hold a slot for ever.
-func TestUndefineGivesUpOnFlagsThatItDidNotGive(t *testing.T) {
+// Retrying these errors would loop forever.
+func TestDropUnsupportedFlags_IgnoresUnrelatedErrors(t *testing.T) {
 	t.Parallel()
-	_, older := olderFlags(undefineAll, says(libvirt.ErrInvalidArg, "unsupported flags (0x100000) in function f"))
-	require.False(t, older)
-	_, older = olderFlags(undefineAll, says(libvirt.ErrOperationInvalid, "unsupported flags (0x20) in function f"))
-	require.False(t, older)
+	_, retry := dropUnsupportedFlags(undefineAll, libvirtError(libvirt.ErrInvalidArg, "unsupported flags (0x100000) in function f"))
+	require.False(t, retry)
+	_, retry = dropUnsupportedFlags(undefineAll, libvirtError(libvirt.ErrOperationInvalid, "unsupported flags (0x20) in function f"))
+	require.False(t, retry)
 }
 
-func TestDeleteLeavesAloneWhatIsNotOurs(t *testing.T) {
+func TestDelete_KeepsForeignResources(t *testing.T) {
 	t.Parallel()
-	l := newLab("a")
+	l := newFixture("a")
 	h, p, req := l.hosts["a"], l.open(t), request("theirs")
 	id := formatID("a", req.Name)
-	h.put(overlayName(req.Name), 1) // nobody's, for it has no marks
+	h.putVolume(overlayName(req.Name), 1) // no marks volume
 	require.NoError(t, p.Delete(t.Context(), id))
 	require.NotNil(t, h.volumes[overlayName(req.Name)])
 
-	theirs := req
-	theirs.Installation = "elsewhere"
-	h.orphan(t, theirs)
+	foreign := req
+	foreign.Installation = "elsewhere"
+	h.addOrphanVolumes(t, foreign)
 	require.NoError(t, p.Delete(t.Context(), id))
 	require.NotNil(t, h.volumes[overlayName(req.Name)], "marked by another installation")
 
-	h.squat(t, theirs, func(*marks) {})
+	h.defineDomain(t, foreign, func(*marks) {})
 	require.ErrorIs(t, p.Delete(t.Context(), id), providers.ErrPermanent)
 	require.NotNil(t, h.domains[req.Name])
 }
 
-// The pool of the configuration may be another one since.
-func TestDeleteKnowsThePoolOfTheCreate(t *testing.T) {
+func TestDelete_UsesPoolRecordedAtCreate(t *testing.T) {
 	t.Parallel()
-	l := newLab("a")
+	l := newFixture("a")
 	req := request("moved")
 	id, err := l.open(t).Create(t.Context(), req)
 	require.NoError(t, err)
 	l.cfg.Hosts[0].Pool = "another"
 	require.NoError(t, l.open(t).Delete(t.Context(), id))
-	require.Empty(t, l.left(req.UID))
+	require.Empty(t, l.resources(req.UID))
 }

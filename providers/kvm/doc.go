@@ -1,17 +1,14 @@
-// Package kvm keeps instances as libvirt domains on KVM hosts, each reached over one SSH
-// connection. It may import providers, its own folders conn, seed and image, go-libvirt and
-// libvirtxml, and no other room. Start reading at Provider in provider.go, then create.go; the
-// seam to libvirt is api in seam.go. The guide is docs/providers/kvm.md.
+// Package kvm runs instances as libvirt domains on KVM hosts reached over SSH. See
+// docs/providers/kvm.md for set-up.
 //
-// An instance is these things on one host, in the order in which Create makes them:
+// An instance consists of these resources on one host, in creation order:
 //
-//	<name>,<uid>,<installation>,<owner>.m   an empty volume whose name has the marks
-//	<name>.qcow2                            the disk, an overlay over the image's volume
-//	<name>-seed.iso                         the NoCloud seed, with the user-data
-//	<name>                                  the domain, with the marks in its metadata
+//	<name>,<uid>,<installation>,<owner>.m  empty volume whose name holds the marks
+//	<name>.qcow2                           disk, an overlay on the base image
+//	<name>-seed.iso                        NoCloud seed with the user-data
+//	<name>                                 domain, with the marks in its metadata
 //
-// The marks are in the name of a volume because a volume has no other place for them, and
-// because it is then made with them or not at all: whatever a crash leaves behind says whose
-// it is. Delete takes the domain away first, for libvirt does not protect the disk of a
-// domain that runs, and the marks last.
+// Volumes have no metadata, so the ownership marks go in a volume name, which is also written
+// atomically. Delete removes the domain first, because libvirt does not protect the disk of a
+// running domain, and the marks last.
 package kvm

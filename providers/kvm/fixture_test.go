@@ -24,137 +24,135 @@ const (
 	installation = "test"
 	smallMachine = "small"
 	debian       = "debian"
-	digits       = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"
+	imageDigest  = "00112233445566778899aabbccddeeff00112233445566778899aabbccddeeff"
 )
 
-// lab is two or more hosts in memory, and what a test does to the way there.
-type lab struct {
+// fixture is a set of fake hosts and a Config that refers to them.
+type fixture struct {
 	hosts map[string]*fakeLink
 	cfg   Config
 }
 
-// fakeLink is the way to a host in memory. It behaves as the real one: a call whose caller
-// has left goes on.
+// fakeLink connects to a fakeLibvirt. As with the real link, a call keeps running after its
+// context is cancelled.
 type fakeLink struct {
 	name string
-	*memory
+	*fakeLibvirt
 
-	way     sync.Mutex
-	see     func(context.Context)
-	failure func() error  // the answer of the link
-	stalled chan struct{} // closed when calls go on
+	linkMu  sync.Mutex
+	onCall  func(context.Context)
+	failure func() error  // injected connection error
+	stalled chan struct{} // calls block until it is closed
 }
 
-func (l *fakeLink) Do(ctx context.Context, use func(api) error) error {
-	l.way.Lock()
-	see, failure, stalled := l.see, l.failure, l.stalled
-	l.way.Unlock()
-	if see != nil {
-		see(ctx)
+func (l *fakeLink) Do(ctx context.Context, fn func(api) error) error {
+	l.linkMu.Lock()
+	onCall, failure, stalled := l.onCall, l.failure, l.stalled
+	l.linkMu.Unlock()
+	if onCall != nil {
+		onCall(ctx)
 	}
 	if failure != nil {
 		if err := failure(); err != nil {
 			return err
 		}
 	}
-	ended := make(chan error, 1)
+	done := make(chan error, 1)
 	go func() {
 		if stalled != nil {
 			<-stalled
 		}
-		ended <- use(l.memory)
+		done <- fn(l.fakeLibvirt)
 	}()
 	select {
-	case err := <-ended:
+	case err := <-done:
 		return err
 	case <-ctx.Done():
 		return &conn.Error{Host: l.name, Stage: conn.StageRPC, Reason: conn.Canceled, Err: context.Cause(ctx)}
 	}
 }
 
-func (l *fakeLink) Probe(ctx context.Context, use func(api) error) error { return l.Do(ctx, use) }
-func (l *fakeLink) Close() error                                         { return nil }
+func (l *fakeLink) Probe(ctx context.Context, fn func(api) error) error { return l.Do(ctx, fn) }
+func (l *fakeLink) Close() error                                        { return nil }
 
-// fail lets the link answer with a reason until it is healed.
-func (l *fakeLink) fail(stage conn.Stage, reason conn.Reason) (heal func()) {
-	l.way.Lock()
-	defer l.way.Unlock()
+// fail makes every call return a connection error until restore is called.
+func (l *fakeLink) fail(stage conn.Stage, reason conn.Reason) (restore func()) {
+	l.linkMu.Lock()
+	defer l.linkMu.Unlock()
 	l.failure = func() error {
 		return &conn.Error{Host: l.name, Stage: stage, Reason: reason, Err: io.ErrUnexpectedEOF}
 	}
 	return func() {
-		l.way.Lock()
-		defer l.way.Unlock()
+		l.linkMu.Lock()
+		defer l.linkMu.Unlock()
 		l.failure = nil
 	}
 }
 
 func (l *fakeLink) stall() (release func()) {
 	stalled := make(chan struct{})
-	l.way.Lock()
+	l.linkMu.Lock()
 	l.stalled = stalled
-	l.way.Unlock()
+	l.linkMu.Unlock()
 	return sync.OnceFunc(func() {
-		l.way.Lock()
+		l.linkMu.Lock()
 		l.stalled = nil
-		l.way.Unlock()
+		l.linkMu.Unlock()
 		close(stalled)
 	})
 }
 
-// newLab returns a lab with these hosts, each of which has the image.
-func newLab(names ...string) *lab {
-	l := &lab{hosts: map[string]*fakeLink{}, cfg: Config{
-		Images:       map[string]ImageConfig{debian: {URL: "https://images.example.com/debian.qcow2", SHA256: digits}},
+// newFixture returns a fixture whose hosts all have baseImage.
+func newFixture(names ...string) *fixture {
+	l := &fixture{hosts: map[string]*fakeLink{}, cfg: Config{
+		Images:       map[string]ImageConfig{debian: {URL: "https://images.example.com/debian.qcow2", SHA256: imageDigest}},
 		MachineTypes: map[string]MachineTypeConfig{smallMachine: {Memory: "512Mi", Disk: "10Gi"}},
 	}}
 	for _, name := range names {
 		l.cfg.Hosts = append(l.cfg.Hosts, HostConfig{
 			Name: name, Address: name + ".example.com", User: "fleet", KeyFile: "key", KnownHostsFile: "known_hosts",
 		})
-		m := newMemory()
-		m.putImage(baseImage.Volume(), 2<<30)
-		l.hosts[name] = &fakeLink{name: name, memory: m}
+		f := newFakeLibvirt()
+		f.putImage(baseImage.Volume(), 2<<30)
+		l.hosts[name] = &fakeLink{name: name, fakeLibvirt: f}
 	}
 	return l
 }
 
-// baseImage is the image that every host of a lab has.
-var baseImage = ImageConfig{SHA256: digits, Format: formatQCOW2}.entry(debian)
+var baseImage = ImageConfig{SHA256: imageDigest, Format: formatQCOW2}.entry(debian)
 
-// putImage stores the image as a fetch leaves it.
-func (m *memory) putImage(volume string, size uint64) {
-	m.put(volume+".complete", 0)
-	header := append([]byte(qcow2Magic), make([]byte, qcow2Header-len(qcow2Magic))...)
-	binary.BigEndian.PutUint64(header[qcow2SizeAt:], size)
-	m.put(volume, 1).data = header
+// putImage stores an image as a completed fetch would.
+func (f *fakeLibvirt) putImage(volume string, size uint64) {
+	f.putVolume(volume+".complete", 0)
+	header := append([]byte(qcow2Magic), make([]byte, qcow2HeaderSize-len(qcow2Magic))...)
+	binary.BigEndian.PutUint64(header[qcow2SizeOffset:], size)
+	f.putVolume(volume, 1).data = header
 }
 
-// put makes a volume that nobody asked for.
-func (m *memory) put(name string, size uint64) *fakeVolume {
-	m.mu.Lock()
-	defer m.mu.Unlock()
+// putVolume adds a volume without recording an RPC.
+func (f *fakeLibvirt) putVolume(name string, size uint64) *fakeVolume {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	v := &fakeVolume{xml: libvirtxml.StorageVolume{
 		Name: name, Capacity: &libvirtxml.StorageVolumeSize{Value: size},
 		Allocation: &libvirtxml.StorageVolumeSize{Value: size},
 		Target:     &libvirtxml.StorageVolumeTarget{Path: poolPath + name},
 	}}
-	m.stamp(v, m.today())
-	m.volumes[name] = v
+	f.setModTime(v, f.now())
+	f.volumes[name] = v
 	return v
 }
 
-func (l *lab) open(t *testing.T) *Provider { return l.openFor(t, installation) }
+func (l *fixture) open(t *testing.T) *Provider { return l.openFor(t, installation) }
 
-func (l *lab) openFor(t *testing.T, installation string) *Provider {
+func (l *fixture) openFor(t *testing.T, installation string) *Provider {
 	t.Helper()
 	p, err := newProvider(providerName, installation, l.cfg, func(cfg HostConfig) link { return l.hosts[cfg.Name] })
 	require.NoError(t, err)
 	return p
 }
 
-// at returns the host and the domain of an ID.
-func (l *lab) at(t *testing.T, id string) (*fakeLink, *fakeDomain) {
+func (l *fixture) domain(t *testing.T, id string) (*fakeLink, *fakeDomain) {
 	t.Helper()
 	host, name, err := parseID(id)
 	require.NoError(t, err)
@@ -165,16 +163,16 @@ func (l *lab) at(t *testing.T, id string) (*fakeLink, *fakeDomain) {
 	return h, h.domains[name]
 }
 
-// set changes a domain, as somebody on the host does.
-func (l *lab) set(t *testing.T, id string, change func(*fakeDomain)) {
+// updateDomain modifies a domain without going through the provider.
+func (l *fixture) updateDomain(t *testing.T, id string, mutate func(*fakeDomain)) {
 	t.Helper()
-	h, d := l.at(t, id)
+	h, d := l.domain(t, id)
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	change(d)
+	mutate(d)
 }
 
-func (l *lab) each(do func(*fakeLink) func()) (undo func()) {
+func (l *fixture) forEachHost(do func(*fakeLink) func()) (undo func()) {
 	var all []func()
 	for _, h := range l.hosts {
 		all = append(all, do(h))
@@ -186,65 +184,65 @@ func (l *lab) each(do func(*fakeLink) func()) (undo func()) {
 	}
 }
 
-// answering lets every call of the hosts be answered by before, until it is undone.
-func (l *lab) answering(before func(rpc, subject string) error) (undo func()) {
-	return l.each(func(h *fakeLink) func() { return h.answering(before) })
+// intercept installs interceptor on every host.
+func (l *fixture) intercept(interceptor func(rpc, subject string) error) (undo func()) {
+	return l.forEachHost(func(h *fakeLink) func() { return h.intercept(interceptor) })
 }
 
-func (m *memory) answering(before func(rpc, subject string) error) (undo func()) {
-	set := func(f func(rpc, subject string) error) {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		m.before = f
+func (f *fakeLibvirt) intercept(interceptor func(rpc, subject string) error) (undo func()) {
+	set := func(fn func(rpc, subject string) error) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.interceptor = fn
 	}
-	set(before)
+	set(interceptor)
 	return func() { set(nil) }
 }
 
-// squat defines a domain under the name of a request, with marks that change may spoil.
-func (m *memory) squat(t *testing.T, req providers.CreateRequest, change func(*marks)) {
+// defineDomain defines a domain for req after applying mutate to its marks.
+func (f *fakeLibvirt) defineDomain(t *testing.T, req providers.CreateRequest, mutate func(*marks)) {
 	t.Helper()
-	has, err := newMarks(req, defaultPool, m.today())
+	meta, err := newMarks(req, defaultPool, f.now())
 	require.NoError(t, err)
-	has.Phase = phaseStarted
-	change(&has)
+	meta.Phase = phaseStarted
+	mutate(&meta)
 	text, err := guest{
 		name: req.Name, domainType: domainQEMU, machine: machine{1, 512 * mib, 0}, overlay: poolPath + overlayName(req.Name),
-		seed: poolPath + seedName(req.Name), network: defaultNetwork, marks: has,
+		seed: poolPath + seedName(req.Name), network: defaultNetwork, marks: meta,
 	}.domainXML()
 	require.NoError(t, err)
-	dom, err := m.DomainDefineXMLFlags(text, 0)
+	dom, err := f.DomainDefineXMLFlags(text, 0)
 	require.NoError(t, err)
 	t.Cleanup(func() {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		if d := m.domains[dom.Name]; d != nil && d.UUID == dom.UUID {
-			delete(m.domains, dom.Name)
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		if d := f.domains[dom.Name]; d != nil && d.UUID == dom.UUID {
+			delete(f.domains, dom.Name)
 		}
 	})
 }
 
-// orphan makes the volumes that a create makes first, an hour ago.
-func (m *memory) orphan(t *testing.T, req providers.CreateRequest) {
+// addOrphanVolumes adds the volumes of a Create that crashed an hour ago.
+func (f *fakeLibvirt) addOrphanVolumes(t *testing.T, req providers.CreateRequest) {
 	t.Helper()
-	name, err := holding{req.Name, req.UID, req.Installation, req.Owner}.volume()
+	name, err := volumeMarks{req.Name, req.UID, req.Installation, req.Owner}.volumeName()
 	require.NoError(t, err)
-	for _, each := range []string{name, overlayName(req.Name)} {
-		m.stamp(m.put(each, 3<<20), m.today().Add(-time.Hour))
+	for _, volume := range []string{name, overlayName(req.Name)} {
+		f.setModTime(f.putVolume(volume, 3<<20), f.now().Add(-time.Hour))
 	}
 }
 
-// age lets time pass for the volumes.
-func (m *memory) age(by time.Duration) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, v := range m.volumes {
-		m.stamp(v, m.today().Add(-by))
+// ageVolumes backdates every volume.
+func (f *fakeLibvirt) ageVolumes(age time.Duration) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, v := range f.volumes {
+		f.setModTime(v, f.now().Add(-age))
 	}
 }
 
-// left names all that a host has of a UID.
-func (l *lab) left(uid string) (all []string) {
+// resources lists the domains and volumes of uid on all hosts.
+func (l *fixture) resources(uid string) (all []string) {
 	name := providers.NameFromUID(uid)
 	for _, h := range l.hosts {
 		h.mu.Lock()
@@ -263,10 +261,10 @@ func (l *lab) left(uid string) (all []string) {
 	return all
 }
 
-// delivered reads the user-data out of the seed, as a guest would.
-func (l *lab) delivered(t *testing.T, id string) []byte {
+// userData reads the user-data from an instance's seed image.
+func (l *fixture) userData(t *testing.T, id string) []byte {
 	t.Helper()
-	h, d := l.at(t, id)
+	h, d := l.domain(t, id)
 	h.mu.Lock()
 	image := bytes.Clone(h.volumes[seedName(d.Name)].data)
 	h.mu.Unlock()
@@ -295,6 +293,6 @@ func request(uid string) providers.CreateRequest {
 	}
 }
 
-func stateOf(state libvirt.DomainState, reason int32) func(*fakeDomain) {
+func withState(state libvirt.DomainState, reason int32) func(*fakeDomain) {
 	return func(d *fakeDomain) { d.state, d.reason = int32(state), reason }
 }

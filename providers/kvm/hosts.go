@@ -14,34 +14,35 @@ import (
 
 // HostConfig is one machine that runs libvirt.
 type HostConfig struct {
-	// Name is in every ID: a DNS label. Changing it is removing the host and adding another.
+	// Name is a DNS label that is part of every provider ID. Changing it is equivalent to
+	// removing the host and adding another.
 	Name string `json:"name"`
-	// Address is where its sshd listens: a name or an IP, with a port unless that is 22.
+	// Address is the SSH server as host or host:port. The default port is 22.
 	Address string `json:"address"`
 	User    string `json:"user"`
-	// KeyFile is a private key without a passphrase, KnownHostsFile has the key of the host.
+	// KeyFile is an unencrypted private key. KnownHostsFile lists the host's public keys.
 	KeyFile        string `json:"keyFile"`
 	KnownHostsFile string `json:"knownHostsFile"`
 	// Transport is how libvirt's socket is reached: "forward" (the default) or "command".
 	Transport string `json:"transport"`
-	Command   string `json:"command"` // for transport: command; "nc -N -U <socket>" unless set
-	Socket    string `json:"socket"`  // /run/libvirt/libvirt-sock unless set
-	URI       string `json:"uri"`     // qemu:///system unless set
+	Command   string `json:"command"` // for transport: command; default "nc -N -U <socket>"
+	Socket    string `json:"socket"`  // default /run/libvirt/libvirt-sock
+	URI       string `json:"uri"`     // default qemu:///system
 
-	// Pool is the storage pool of disks and images: a folder. "default" unless set.
+	// Pool is a directory-based storage pool for disks and images. The default is "default".
 	Pool string `json:"pool"`
-	// Network is the libvirt network of the guests, "default" unless set; or Bridge, a bridge
-	// of the host that somebody else gives addresses on.
+	// Guests attach to either Network, a libvirt network ("default" if both are empty), or
+	// Bridge, a host bridge with an external DHCP server.
 	Network string `json:"network"`
 	Bridge  string `json:"bridge"`
-	// AddressRange is a CIDR: an address outside of it is never reported.
+	// AddressRange is a CIDR. Guest addresses outside it are ignored.
 	AddressRange string `json:"addressRange"`
 
-	// Zone is what spec.placement.zone may say besides the host's name; hosts may share one.
+	// Zone matches spec.placement.zone, as does Name. Several hosts may share a zone.
 	Zone string `json:"zone"`
-	// Region is the group that spec.placement.region may name.
+	// Region matches spec.placement.region.
 	Region string `json:"region"`
-	// Retired hosts get no new instances. Those they have are still listed, checked and deleted.
+	// Retired hosts get no new instances. Existing ones are still listed, checked and deleted.
 	Retired bool `json:"retired"`
 }
 
@@ -53,36 +54,36 @@ const (
 
 func resolveHosts(hosts []HostConfig) ([]HostConfig, error) {
 	if len(hosts) == 0 {
-		return nil, errors.New("hosts: is empty, and nothing could run anywhere")
+		return nil, errors.New("hosts: is empty; add at least one host")
 	}
-	out, at := make([]HostConfig, len(hosts)), map[string]int{}
+	out, indexByName := make([]HostConfig, len(hosts)), map[string]int{}
 	for i, h := range hosts {
 		field := fmt.Sprintf("hosts[%d]", i)
 		if !isLabel(h.Name) {
 			return nil, fmt.Errorf("%s.name: %q is not a DNS label", field, h.Name)
 		}
-		if before, twice := at[h.Name]; twice {
-			return nil, fmt.Errorf("%s.name: %q is also the name of hosts[%d]", field, h.Name, before)
+		if first, duplicate := indexByName[h.Name]; duplicate {
+			return nil, fmt.Errorf("%s.name: %q is also the name of hosts[%d]", field, h.Name, first)
 		}
-		at[h.Name] = i
+		indexByName[h.Name] = i
 		h, err := h.resolve(field)
 		if err != nil {
 			return nil, err
 		}
 		out[i] = h
 	}
-	for i, h := range out { // or a zone could mean one host or several
-		if other, named := at[h.Zone]; named && other != i {
+	for i, h := range out { // a zone named after another host would be ambiguous
+		if other, ok := indexByName[h.Zone]; ok && other != i {
 			return nil, fmt.Errorf("hosts[%d].zone: %q is the name of hosts[%d]", i, h.Zone, other)
 		}
 	}
 	return out, nil
 }
 
-// resolve checks one host. What becomes a word of libvirt's XML or of a path is a safe name.
+// resolve validates h and applies defaults. Values used in XML or paths must be safe file names.
 func (h HostConfig) resolve(field string) (HostConfig, error) {
 	if h.Network != "" && h.Bridge != "" {
-		return h, fmt.Errorf("%s: network %q and bridge %q exclude each other", field, h.Network, h.Bridge)
+		return h, fmt.Errorf("%s: network %q and bridge %q are both set; remove one", field, h.Network, h.Bridge)
 	}
 	if h.Bridge == "" {
 		h.Network = cmp.Or(h.Network, defaultNetwork)
@@ -104,7 +105,7 @@ func (h HostConfig) resolve(field string) (HostConfig, error) {
 	if _, err := netip.ParsePrefix(h.AddressRange); h.AddressRange != "" && err != nil {
 		return h, fmt.Errorf("%s.addressRange: %q is not a CIDR such as 192.0.2.0/24", field, h.AddressRange)
 	}
-	if err := h.conn().Validate(); err != nil {
+	if err := h.connConfig().Validate(); err != nil {
 		return h, fmt.Errorf("%s.%w", field, err)
 	}
 	return h, nil
@@ -120,8 +121,7 @@ func withPort(address string) string {
 	return net.JoinHostPort(address, strconv.Itoa(sshPort))
 }
 
-// conn is how the host is reached.
-func (h HostConfig) conn() conn.Config {
+func (h HostConfig) connConfig() conn.Config {
 	return conn.Config{
 		Host: h.Name, Address: h.Address, User: h.User, KeyFile: h.KeyFile, KnownHostsFile: h.KnownHostsFile,
 		Bridge: conn.Bridge(h.Transport), Command: h.Command, Socket: h.Socket, URI: h.URI,

@@ -7,8 +7,8 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// An ID is "hosts/<host>/domains/<name>": where an instance is does not depend on the
-// configuration that chose the host.
+// A provider ID is "hosts/<host>/domains/<name>". It names the host so that an instance can be
+// found after the placement configuration changes.
 const (
 	hostsPrefix  = "hosts" + providers.IDSeparator
 	domainsInfix = providers.IDSeparator + "domains" + providers.IDSeparator
@@ -19,12 +19,12 @@ var labelForm = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 
 func isLabel(s string) bool { return labelForm.MatchString(s) }
 
-// location begins every ID of a host; it is what an inventory calls a host that it left out.
+// location returns the prefix of a host's IDs. Inventory.Omitted uses it for unreachable hosts.
 func location(host string) string { return hostsPrefix + host }
 
 func formatID(host, name string) string { return location(host) + domainsInfix + name }
 
-// parseID returns the host and the name in an ID. What Create never returned is ErrPermanent.
+// parseID returns the host and domain name in id. A malformed ID is ErrPermanent.
 func parseID(id string) (host, name string, err error) {
 	rest, ok := strings.CutPrefix(id, hostsPrefix)
 	host, name, two := strings.Cut(rest, domainsInfix)

@@ -15,70 +15,69 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// leftoverKind is what volumes without a domain are called in an inventory.
+// leftoverKind is the Leftover.Kind of volumes without a domain.
 const leftoverKind = "volume"
 
-// readAtOnce is how many domains of one host are read at the same time: a guest agent that
-// does not answer holds one of them up for seconds.
-const readAtOnce = 8
+// maxConcurrentReads limits parallel domain reads per host. Reads run in parallel because an
+// unresponsive guest agent blocks one for seconds.
+const maxConcurrentReads = 8
 
-// observe reads one domain.
-func (p *Provider) observe(c calls, h *host, dom libvirt.Domain) (*providers.Instance, error) {
+func (p *Provider) readInstance(c rpcClient, h *host, dom libvirt.Domain) (*providers.Instance, error) {
 	text, err := c.DomainGetXMLDesc(dom, 0)
 	if err != nil {
 		return nil, err
 	}
-	d, err := describe(text)
+	d, err := parseDomain(text)
 	if err != nil {
 		return nil, err
 	}
-	return p.observed(c, h, dom, d)
+	return p.readStatus(c, h, dom, d)
 }
 
-// observed adds state and address to what a domain says of itself.
-func (p *Provider) observed(c calls, h *host, dom libvirt.Domain, d described) (*providers.Instance, error) {
+// readStatus builds an Instance from d and the domain's current state and address.
+func (p *Provider) readStatus(c rpcClient, h *host, dom libvirt.Domain, d domainInfo) (*providers.Instance, error) {
 	state, reason, err := c.DomainGetState(dom, 0)
 	if err != nil {
 		return nil, err
 	}
 	i := d.marks.instance(formatID(h.Name, dom.Name))
-	v := condition{state, reason, d.marks, time.Now()}.judge()
+	v := domainStatus{state, reason, d.marks, time.Now()}.toInstanceStatus()
 	i.State, i.Reason = v.state, v.reason
-	if !v.runs {
+	if !v.running {
 		return &i, nil
 	}
-	at, err := h.finder(d).find(c, dom, func(have []netip.Addr) []netip.Addr { return newest(c, d, have) })
+	result, err := h.addressFinder(d).find(c, dom, func(addrs []netip.Addr) []netip.Addr { return filterByNewestLease(c, d, addrs) })
 	switch {
 	case err != nil:
 		return nil, err
-	case at.addr.IsValid():
-		i.IP = at.addr.String()
+	case result.addr.IsValid():
+		i.IP = result.addr.String()
 	default:
-		i.State, i.Reason = providers.StateProvisioning, at.why
+		i.State, i.Reason = providers.StateProvisioning, result.reason
 	}
 	return &i, nil
 }
 
 func (m marks) instance(id string) providers.Instance {
 	i := providers.Instance{
-		ID: id, UID: m.UID, Installation: m.Installation, Owner: m.Owner, SpecMark: m.Spec, CreatedAt: when(m.CreatedAt),
+		ID: id, UID: m.UID, Installation: m.Installation, Owner: m.Owner, SpecMark: m.Spec, CreatedAt: parseTime(m.CreatedAt),
 	}
-	if m.Managed != providers.MarkManagedYes { // nobody's, whatever else it says
+	if m.Managed != providers.MarkManagedYes { // the other marks are invalid without this one
 		i.UID, i.Installation, i.Owner, i.SpecMark = "", "", "", ""
 	}
 	return i
 }
 
-func (h *host) finder(d described) finder {
-	f := finder{nics: d.nics}
+func (h *host) addressFinder(d domainInfo) addressFinder {
+	f := addressFinder{nics: d.nics}
 	if allowed, err := netip.ParsePrefix(h.AddressRange); err == nil {
 		f.allowed = allowed
 	}
 	return f
 }
 
-// newest asks a network for the leases of a domain. Without an answer all are as good.
-func newest(c calls, d described, have []netip.Addr) []netip.Addr {
+// filterByNewestLease narrows addrs to the latest DHCP lease, if the leases can be read.
+func filterByNewestLease(c rpcClient, d domainInfo, addrs []netip.Addr) []netip.Addr {
 	for _, n := range d.nics {
 		if n.network == "" {
 			continue
@@ -89,14 +88,14 @@ func newest(c calls, d described, have []netip.Addr) []netip.Addr {
 		}
 		leases, _, err := c.NetworkGetDhcpLeases(network, libvirt.OptString{n.mac}, 1, 0)
 		if err == nil {
-			have = newestLease(leases, have)
+			addrs = newestLease(leases, addrs)
 		}
 	}
-	return have
+	return addrs
 }
 
-// Inventory lists the instances of this installation on all hosts, and the volumes that have
-// lost their domain. A host that cannot be asked is left out and named, unless that is all.
+// Inventory lists this installation's instances and leftover volumes on all hosts. Hosts that
+// cannot be listed are reported in Omitted. It fails if no host can be listed.
 func (p *Provider) Inventory(ctx context.Context) (providers.Inventory, error) {
 	inventory, err := p.inventory(ctx)
 	if err != nil {
@@ -109,119 +108,119 @@ func (p *Provider) Inventory(ctx context.Context) (providers.Inventory, error) {
 }
 
 func (p *Provider) inventory(ctx context.Context) (providers.Inventory, error) {
-	var all providers.Inventory
+	var inv providers.Inventory
 	if ctx.Err() != nil {
-		return all, context.Cause(ctx)
+		return inv, context.Cause(ctx)
 	}
-	parts, errs := each(p.hosts, func(h *host) (providers.Inventory, error) { return p.listHost(ctx, h) })
-	answered := false
+	parts, errs := mapHosts(p.hosts, func(h *host) (providers.Inventory, error) { return p.listHost(ctx, h) })
+	anyListed := false
 	for i, h := range p.hosts {
 		if errs[i] != nil {
-			all.Omitted = append(all.Omitted, location(h.Name))
+			inv.Omitted = append(inv.Omitted, location(h.Name))
 			continue
 		}
-		answered = true
-		all.Instances = append(all.Instances, parts[i].Instances...)
-		all.Leftovers = append(all.Leftovers, parts[i].Leftovers...)
-		all.Omitted = append(all.Omitted, parts[i].Omitted...)
+		anyListed = true
+		inv.Instances = append(inv.Instances, parts[i].Instances...)
+		inv.Leftovers = append(inv.Leftovers, parts[i].Leftovers...)
+		inv.Omitted = append(inv.Omitted, parts[i].Omitted...)
 	}
-	if !answered || ctx.Err() != nil {
-		return all, joined(providers.OpList, errs)
+	if !anyListed || ctx.Err() != nil {
+		return inv, joinErrors(providers.OpList, errs)
 	}
 	for i, h := range p.hosts {
 		if errs[i] != nil {
-			p.omits(ctx, location(h.Name), h.Name, errs[i])
+			p.logOmitted(ctx, location(h.Name), h.Name, errs[i])
 		}
 	}
-	return all, nil
+	return inv, nil
 }
 
-func (p *Provider) omits(ctx context.Context, what, host string, err error) {
-	p.logger(ctx).LogAttrs(ctx, slog.LevelWarn, "kvm list leaves something out", slog.String("omitted", what),
+func (p *Provider) logOmitted(ctx context.Context, omitted, host string, err error) {
+	p.logger(ctx).LogAttrs(ctx, slog.LevelWarn, "kvm list is incomplete", slog.String("omitted", omitted),
 		slog.String("host", host), slog.String("error", err.Error()))
 }
 
-func (p *Provider) listHost(ctx context.Context, h *host) (all providers.Inventory, err error) {
-	c := p.calling(ctx, h, h.link.Do)
+func (p *Provider) listHost(ctx context.Context, h *host) (inv providers.Inventory, err error) {
+	c := p.client(ctx, h, h.link.Do)
 	doms, _, err := c.ConnectListAllDomains(1, 0)
 	if err != nil {
-		return all, err
+		return inv, err
 	}
-	taken := map[string]bool{}
+	hasDomain := map[string]bool{}
 	for _, dom := range doms {
-		taken[dom.Name] = true
+		hasDomain[dom.Name] = true
 	}
-	all, err = p.listDomains(ctx, h, doms)
+	inv, err = p.listDomains(ctx, h, doms)
 	if err != nil {
-		return all, err
+		return inv, err
 	}
-	left, err := p.leftovers(c, h, taken)
-	if err != nil { // what is left over can wait for the next listing
-		p.omits(ctx, "volumes of "+location(h.Name), h.Name, err)
-		if linkFailed(err) {
-			return all, err
+	leftovers, err := p.leftovers(c, h, hasDomain)
+	if err != nil { // leftovers can wait for the next listing
+		p.logOmitted(ctx, "volumes of "+location(h.Name), h.Name, err)
+		if isConnFailure(err) {
+			return inv, err
 		}
 	}
-	all.Leftovers = left
-	return all, nil
+	inv.Leftovers = leftovers
+	return inv, nil
 }
 
-// listDomains reads all domains of a host. One that cannot be read is left out and named; a
-// host that answers for none is left out itself.
+// listDomains reads doms and reports unreadable ones in Omitted. It returns an error if the
+// connection fails for all of them.
 func (p *Provider) listDomains(ctx context.Context, h *host, doms []libvirt.Domain) (
-	all providers.Inventory, err error,
+	inv providers.Inventory, err error,
 ) {
 	found, errs := make([]*providers.Instance, len(doms)), make([]error, len(doms))
-	slots := make(chan struct{}, readAtOnce)
-	var reads sync.WaitGroup
+	slots := make(chan struct{}, maxConcurrentReads)
+	var wg sync.WaitGroup
 	for i, dom := range doms {
 		slots <- struct{}{}
-		reads.Go(func() {
+		wg.Go(func() {
 			defer func() { <-slots }()
-			found[i], errs[i] = p.own(p.calling(about(ctx, dom.Name), h, h.link.Do), h, dom)
+			found[i], errs[i] = p.readIfOwned(p.client(withNameAttr(ctx, dom.Name), h, h.link.Do), h, dom)
 		})
 	}
-	reads.Wait()
-	lost := 0
+	wg.Wait()
+	connFailures := 0
 	for i, dom := range doms {
 		id := formatID(h.Name, dom.Name)
 		switch {
 		case errs[i] == nil && found[i] != nil:
-			all.Instances = append(all.Instances, *found[i])
-		case errs[i] == nil || noDomain(errs[i]): // not ours, or gone since
+			inv.Instances = append(inv.Instances, *found[i])
+		case errs[i] == nil || isNoDomain(errs[i]): // foreign, or deleted since the listing
 		default:
-			if linkFailed(errs[i]) {
-				lost++
+			if isConnFailure(errs[i]) {
+				connFailures++
 			}
-			all.Omitted = append(all.Omitted, id)
-			p.omits(ctx, id, h.Name, errs[i])
+			inv.Omitted = append(inv.Omitted, id)
+			p.logOmitted(ctx, id, h.Name, errs[i])
 		}
 	}
-	if lost > 0 && lost == len(doms) {
+	if connFailures > 0 && connFailures == len(doms) {
 		return providers.Inventory{}, errs[0]
 	}
-	return all, nil
+	return inv, nil
 }
 
-// own returns a domain as an instance if it is of this installation, and nil if not.
-func (p *Provider) own(c calls, h *host, dom libvirt.Domain) (*providers.Instance, error) {
+// readIfOwned returns dom as an Instance, or nil if it does not belong to this installation.
+func (p *Provider) readIfOwned(c rpcClient, h *host, dom libvirt.Domain) (*providers.Instance, error) {
 	text, err := c.DomainGetXMLDesc(dom, 0)
 	if err != nil {
 		return nil, err
 	}
-	d, err := describe(text)
+	d, err := parseDomain(text)
 	if err != nil {
 		return nil, err
 	}
-	if !d.marks.ours(p.installation) || !isLabel(dom.Name) {
-		return nil, nil //nolint:nilnil // somebody else's, and that is no error
+	if !d.marks.ownedBy(p.installation) || !isLabel(dom.Name) {
+		return nil, nil //nolint:nilnil // a foreign domain is not an error
 	}
-	return p.observed(c, h, dom, d)
+	return p.readStatus(c, h, dom, d)
 }
 
-// leftovers are the volumes of this installation whose domain is not there, once no create
-// can still be on its way to define it.
-func (p *Provider) leftovers(c calls, h *host, taken map[string]bool) (left []providers.Leftover, err error) {
+// leftovers returns this installation's volumes that have no domain and are too old to belong to
+// a Create in progress.
+func (p *Provider) leftovers(c rpcClient, h *host, hasDomain map[string]bool) (leftovers []providers.Leftover, err error) {
 	pool, err := c.StoragePoolLookupByName(h.Pool)
 	if err != nil {
 		return nil, err
@@ -231,28 +230,28 @@ func (p *Provider) leftovers(c calls, h *host, taken map[string]bool) (left []pr
 		return nil, err
 	}
 	for _, vol := range vols {
-		of, ok := readHolding(vol.Name)
-		if !ok || of.installation != p.installation || taken[of.name] {
+		volMarks, ok := parseVolumeMarks(vol.Name)
+		if !ok || volMarks.installation != p.installation || hasDomain[volMarks.name] {
 			continue
 		}
-		last, err := lastChange(c, of.name, vol, vols)
+		last, err := lastModified(c, volMarks.name, vol, vols)
 		if err != nil {
-			return left, err
+			return leftovers, err
 		}
 		if !last.IsZero() && time.Since(last) < startWindow {
 			continue
 		}
-		left = append(left, providers.Leftover{
-			ID: formatID(h.Name, of.name), Kind: leftoverKind, UID: of.uid, Installation: of.installation,
-			Owner: of.owner, CreatedAt: last,
+		leftovers = append(leftovers, providers.Leftover{
+			ID: formatID(h.Name, volMarks.name), Kind: leftoverKind, UID: volMarks.uid, Installation: volMarks.installation,
+			Owner: volMarks.owner, CreatedAt: last,
 		})
 	}
-	return left, nil
+	return leftovers, nil
 }
 
-// lastChange is when any volume of a name was written to: a create that is under way may use
-// one that an earlier one has left.
-func lastChange(c calls, name string, marked libvirt.StorageVol, vols []libvirt.StorageVol) (
+// lastModified returns the latest modification time of an instance's volumes. The marks volume
+// alone is not enough, because a Create in progress may be reusing an old one.
+func lastModified(c rpcClient, name string, marked libvirt.StorageVol, vols []libvirt.StorageVol) (
 	last time.Time, err error,
 ) {
 	for _, vol := range vols {
@@ -260,21 +259,21 @@ func lastChange(c calls, name string, marked libvirt.StorageVol, vols []libvirt.
 			continue
 		}
 		text, err := c.StorageVolGetXMLDesc(vol, 0)
-		if noVolume(err) {
+		if isNoVolume(err) {
 			continue
 		}
 		if err != nil {
 			return last, err
 		}
-		if at := unixTime(changedAt(text)); at.After(last) {
-			last = at
+		if modTime := parseUnixTime(volumeModTime(text)); modTime.After(last) {
+			last = modTime
 		}
 	}
 	return last, nil
 }
 
-// unixTime reads seconds since 1970, with or without a fraction.
-func unixTime(text string) time.Time {
+// parseUnixTime parses libvirt's "seconds[.nanoseconds]". Invalid input gives the zero time.
+func parseUnixTime(text string) time.Time {
 	seconds, fraction, _ := strings.Cut(text, ".")
 	s, err := strconv.ParseInt(seconds, 10, 64)
 	if err != nil || s <= 0 {

@@ -12,23 +12,23 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
 )
 
-func create(t *testing.T, p providers.Provider, uid string) string {
+func mustCreate(t *testing.T, p providers.Provider, uid string) string {
 	t.Helper()
 	id, err := p.Create(t.Context(), request(uid))
 	require.NoError(t, err)
 	return id
 }
 
-func TestOneDomainThatCannotBeReadIsNamedAndTheRestListed(t *testing.T) {
+func TestInventory_OmitsUnreadableDomain(t *testing.T) {
 	t.Parallel()
 	for name, err := range map[string]error{
-		"an error of libvirt's":    says(libvirt.ErrInternalError, "internal error: monitor"),
-		"no answer within a bound": &conn.Error{Host: "a", Stage: conn.StageRPC, Reason: conn.Timeout, Err: errors.New("x")},
+		"libvirt error": libvirtError(libvirt.ErrInternalError, "internal error: monitor"),
+		"timeout":       &conn.Error{Host: "a", Stage: conn.StageRPC, Reason: conn.Timeout, Err: errors.New("x")},
 	} {
-		l := newLab("a")
+		l := newFixture("a")
 		p := l.open(t)
-		good, bad := create(t, p, "good"), create(t, p, "bad")
-		l.answering(func(rpc, subject string) error {
+		good, bad := mustCreate(t, p, "good"), mustCreate(t, p, "bad")
+		l.intercept(func(rpc, subject string) error {
 			if rpc == "DomainGetXMLDesc" && subject == providers.NameFromUID("bad") {
 				return err
 			}
@@ -39,18 +39,18 @@ func TestOneDomainThatCannotBeReadIsNamedAndTheRestListed(t *testing.T) {
 		require.Equal(t, []string{bad}, inventory.Omitted, name)
 		require.Len(t, inventory.Instances, 1, name)
 		require.Equal(t, good, inventory.Instances[0].ID, name)
-		require.Empty(t, inventory.Leftovers, "%s: its volumes are no leftovers", name)
+		require.Empty(t, inventory.Leftovers, "%s: volumes of an omitted domain are not leftovers", name)
 	}
 }
 
-func TestAHostThatStopsAnsweringInTheMiddleIsLeftOut(t *testing.T) {
+func TestInventory_OmitsHostThatDisconnects(t *testing.T) {
 	t.Parallel()
-	l := newLab("a", "b")
+	l := newFixture("a", "b")
 	p := l.open(t)
 	for _, uid := range []string{"1", "2", "3", "4", "5", "6"} {
-		create(t, p, uid)
+		mustCreate(t, p, uid)
 	}
-	l.hosts["a"].answering(func(rpc, _ string) error {
+	l.hosts["a"].intercept(func(rpc, _ string) error {
 		if rpc == "DomainGetXMLDesc" {
 			return &conn.Error{Host: "a", Stage: conn.StageRPC, Reason: conn.ConnectionLost, Err: libvirt.ErrInterrupted}
 		}
@@ -64,14 +64,14 @@ func TestAHostThatStopsAnsweringInTheMiddleIsLeftOut(t *testing.T) {
 	}
 }
 
-func TestADomainThatVanishesWhileItIsListedIsNoError(t *testing.T) {
+func TestInventory_IgnoresDomainDeletedDuringListing(t *testing.T) {
 	t.Parallel()
-	l := newLab("a")
+	l := newFixture("a")
 	p := l.open(t)
-	create(t, p, "gone")
-	l.answering(func(rpc, _ string) error {
+	mustCreate(t, p, "gone")
+	l.intercept(func(rpc, _ string) error {
 		if rpc == "DomainGetState" {
-			return says(libvirt.ErrNoDomain, "Domain not found")
+			return libvirtError(libvirt.ErrNoDomain, "Domain not found")
 		}
 		return nil
 	})
@@ -81,11 +81,11 @@ func TestADomainThatVanishesWhileItIsListedIsNoError(t *testing.T) {
 	require.Empty(t, inventory.Omitted)
 }
 
-func TestVolumesOfACreateThatMayBeUnderWayAreNoLeftovers(t *testing.T) {
+func TestInventory_ReportsOnlyOldOwnedVolumes(t *testing.T) {
 	t.Parallel()
-	l := newLab("a")
+	l := newFixture("a")
 	h, req := l.hosts["a"], request("young")
-	h.orphan(t, req)
+	h.addOrphanVolumes(t, req)
 	p := l.open(t)
 	leftovers := func() int {
 		inventory, err := p.Inventory(t.Context())
@@ -93,27 +93,26 @@ func TestVolumesOfACreateThatMayBeUnderWayAreNoLeftovers(t *testing.T) {
 		return len(inventory.Leftovers)
 	}
 	require.Equal(t, 1, leftovers())
-	h.stamp(h.volumes[overlayName(req.Name)], time.Now().Add(-startWindow/2)) // a create came back to it
+	h.setModTime(h.volumes[overlayName(req.Name)], time.Now().Add(-startWindow/2)) // reused by a new Create
 	require.Zero(t, leftovers())
-	h.age(time.Hour)
+	h.ageVolumes(time.Hour)
 	require.Equal(t, 1, leftovers())
-	theirs := request("theirs")
-	theirs.Installation = "elsewhere"
-	h.orphan(t, theirs)
-	h.put("somebody.qcow2", 1)
-	create(t, p, "lives")
-	h.age(time.Hour)
-	require.Equal(t, 1, leftovers(), "what another installation left, or nobody of us, is not ours to collect")
+	foreign := request("theirs")
+	foreign.Installation = "elsewhere"
+	h.addOrphanVolumes(t, foreign)
+	h.putVolume("somebody.qcow2", 1)
+	mustCreate(t, p, "lives")
+	h.ageVolumes(time.Hour)
+	require.Equal(t, 1, leftovers(), "foreign and unmarked volumes are not leftovers")
 }
 
-// An outage of the addresses is no outage of the instance; one of the host is.
-func TestASourceThatFailsIsNotYetAndAHostThatFailsIsAnError(t *testing.T) {
+func TestGet_ToleratesAddressErrorsButNotConnectionErrors(t *testing.T) {
 	t.Parallel()
-	l := newLab("a")
+	l := newFixture("a")
 	p := l.open(t)
-	id := create(t, p, "addressless")
+	id := mustCreate(t, p, "addressless")
 	fail := func(err error) {
-		l.answering(func(rpc, _ string) error {
+		l.intercept(func(rpc, _ string) error {
 			if rpc == "DomainInterfaceAddresses" {
 				return err
 			}
@@ -121,9 +120,9 @@ func TestASourceThatFailsIsNotYetAndAHostThatFailsIsAnError(t *testing.T) {
 		})
 	}
 	for _, err := range []error{
-		says(libvirt.ErrInternalError, "internal error: wrong nlmsg len"), libvirt.ErrUnsupported,
-		says(libvirt.ErrOperationInvalid, "Requested operation is not valid: domain is not running"),
-		says(libvirt.ErrArgumentUnsupported, "argument unsupported: QEMU guest agent is not configured"),
+		libvirtError(libvirt.ErrInternalError, "internal error: wrong nlmsg len"), libvirt.ErrUnsupported,
+		libvirtError(libvirt.ErrOperationInvalid, "Requested operation is not valid: domain is not running"),
+		libvirtError(libvirt.ErrArgumentUnsupported, "argument unsupported: QEMU guest agent is not configured"),
 	} {
 		fail(err)
 		found, err := p.Get(t.Context(), id)

@@ -9,81 +9,78 @@ import (
 	"github.com/digitalocean/go-libvirt"
 )
 
-// What libvirt said, as the steps of Create and Delete ask for it. Its numbers are of the
-// kind of a failure, and often of many: code 55 is a domain that runs already, one that does
-// not run, a network and a pool that are not active. Then the words decide.
+// libvirt reuses error codes, so some predicates also match the message. For example, code 55
+// covers a domain that is already running, one that is not running, and an inactive pool.
 
-// saidCode returns libvirt's number for an error; false when it is no error of libvirt's.
-func saidCode(err error) (libvirt.ErrorNumber, string, bool) {
-	said, ok := errors.AsType[libvirt.Error](err)
-	return libvirt.ErrorNumber(said.Code), strings.ToLower(said.Message), ok //nolint:gosec // small numbers
+// errorCode returns the code and lower-cased message of err if it is a libvirt.Error.
+func errorCode(err error) (libvirt.ErrorNumber, string, bool) {
+	libvirtErr, ok := errors.AsType[libvirt.Error](err)
+	return libvirt.ErrorNumber(libvirtErr.Code), strings.ToLower(libvirtErr.Message), ok //nolint:gosec // small numbers
 }
 
-func said(err error, code libvirt.ErrorNumber, words ...string) bool {
-	got, text, ok := saidCode(err)
+func hasCode(err error, code libvirt.ErrorNumber, substrings ...string) bool {
+	got, text, ok := errorCode(err)
 	if !ok || got != code {
 		return false
 	}
-	for _, word := range words {
-		if !strings.Contains(text, word) {
+	for _, s := range substrings {
+		if !strings.Contains(text, s) {
 			return false
 		}
 	}
 	return true
 }
 
-// noDomain is the one answer that means that a domain is gone.
-func noDomain(err error) bool { return said(err, libvirt.ErrNoDomain) }
+// isNoDomain matches the only error that proves a domain does not exist.
+func isNoDomain(err error) bool { return hasCode(err, libvirt.ErrNoDomain) }
 
-func noVolume(err error) bool { return said(err, libvirt.ErrNoStorageVol) }
+func isNoVolume(err error) bool { return hasCode(err, libvirt.ErrNoStorageVol) }
 
-func alreadyRunning(err error) bool {
-	return said(err, libvirt.ErrOperationInvalid, "domain is already running")
+func isAlreadyRunning(err error) bool {
+	return hasCode(err, libvirt.ErrOperationInvalid, "domain is already running")
 }
 
-func notRunning(err error) bool {
-	return said(err, libvirt.ErrOperationInvalid, "domain is not running")
+func isNotRunning(err error) bool {
+	return hasCode(err, libvirt.ErrOperationInvalid, "domain is not running")
 }
 
-// nameTaken means that somebody else has defined the name since it was looked for.
-func nameTaken(err error) bool {
-	return said(err, libvirt.ErrOperationFailed, "already", "with uuid") || said(err, libvirt.ErrDomExist)
+// isNameTaken reports whether a define failed because the name is in use.
+func isNameTaken(err error) bool {
+	return hasCode(err, libvirt.ErrOperationFailed, "already", "with uuid") || hasCode(err, libvirt.ErrDomExist)
 }
 
-// volumeExists means that a volume is there although it was looked for and not found:
-// another create made it, or the pool has not read its folder again.
-func volumeExists(err error) bool {
-	return said(err, libvirt.ErrStorageVolExist) || said(err, libvirt.ErrOperationInvalid, "already exists")
+// isVolumeExists reports whether creating a volume failed because its name or path is in use.
+func isVolumeExists(err error) bool {
+	return hasCode(err, libvirt.ErrStorageVolExist) || hasCode(err, libvirt.ErrOperationInvalid, "already exists")
 }
 
-var flagsInText = regexp.MustCompile(`unsupported flags \((0x[0-9a-f]+)\)`)
+var unsupportedFlagsPattern = regexp.MustCompile(`unsupported flags \((0x[0-9a-f]+)\)`)
 
-// unknownFlags returns the flags that an older libvirt does not know; false when the error
-// is about something else.
+// unknownFlags extracts the flags from an older libvirt's "unsupported flags" error.
 func unknownFlags(err error) (uint64, bool) {
-	code, text, ok := saidCode(err)
-	found := flagsInText.FindStringSubmatch(text)
-	if !ok || code != libvirt.ErrInvalidArg || found == nil {
+	code, text, ok := errorCode(err)
+	match := unsupportedFlagsPattern.FindStringSubmatch(text)
+	if !ok || code != libvirt.ErrInvalidArg || match == nil {
 		return 0, false
 	}
-	flags, err := strconv.ParseUint(found[1], 0, 32)
+	flags, err := strconv.ParseUint(match[1], 0, 32)
 	return flags, err == nil && flags != 0
 }
 
-// unsupported means that this libvirt, or this driver of it, has no such call.
-func unsupported(err error) bool {
-	return errors.Is(err, libvirt.ErrUnsupported) || said(err, libvirt.ErrNoSupport)
+// isUnsupported reports whether the libvirt version or driver lacks the RPC.
+func isUnsupported(err error) bool {
+	return errors.Is(err, libvirt.ErrUnsupported) || hasCode(err, libvirt.ErrNoSupport)
 }
 
-// answered reports whether the host has answered at all, with whatever error.
-func answered(err error) bool {
-	_, _, ok := saidCode(err)
+// isLibvirtError reports whether err is a response from libvirt.
+func isLibvirtError(err error) bool {
+	_, _, ok := errorCode(err)
 	return ok || errors.Is(err, libvirt.ErrUnsupported)
 }
 
-// linkFailed means that the host was not heard of: the error is neither an answer of its
-// libvirt nor one that was found in such an answer.
-func linkFailed(err error) bool {
-	_, decided := errors.AsType[*classed](err)
-	return err != nil && !decided && !answered(err)
+// isConnFailure reports whether err is a transport failure, as opposed to a response from
+// libvirt or an error in processing one.
+func isConnFailure(err error) bool {
+	_, classified := errors.AsType[*classed](err)
+	return err != nil && !classified && !isLibvirtError(err)
 }

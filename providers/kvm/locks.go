@@ -5,51 +5,50 @@ import (
 	"sync"
 )
 
-// names serialises what this process does about one instance. Other workers do the same at
-// the same time: that no name has two domains is libvirt's doing, this only keeps calls of
-// one process from undoing each other's steps.
-type names struct {
-	mu   sync.Mutex
-	held map[string]*turn
+// nameLocks serialises operations on one instance within this process, so that they do not undo
+// each other's steps. Across workers, libvirt enforces unique domain names.
+type nameLocks struct {
+	mu    sync.Mutex
+	locks map[string]*nameLock
 }
 
-// turn is the right to act on a name. A channel, for a mutex knows no context.
-type turn struct {
-	token   chan struct{}
-	waiting int
+// nameLock is a reference-counted mutex. It uses a channel so that waiting can be cancelled.
+type nameLock struct {
+	token chan struct{}
+	refs  int
 }
 
-// hold waits for the turn of a name; the function that it returns gives it back.
-func (n *names) hold(ctx context.Context, name string) (release func(), err error) {
-	t := n.join(name)
+// lock blocks until it holds the lock for name or ctx is done.
+func (n *nameLocks) lock(ctx context.Context, name string) (release func(), err error) {
+	l := n.ref(name)
 	select {
-	case t.token <- struct{}{}:
-		return func() { <-t.token; n.leave(name, t) }, nil
+	case l.token <- struct{}{}:
+		return func() { <-l.token; n.unref(name, l) }, nil
 	case <-ctx.Done():
-		n.leave(name, t)
+		n.unref(name, l)
 		return nil, context.Cause(ctx)
 	}
 }
 
-func (n *names) join(name string) *turn {
+func (n *nameLocks) ref(name string) *nameLock {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	t := n.held[name]
-	if t == nil {
-		t = &turn{token: make(chan struct{}, 1)}
-		if n.held == nil {
-			n.held = map[string]*turn{}
+	l := n.locks[name]
+	if l == nil {
+		l = &nameLock{token: make(chan struct{}, 1)}
+		if n.locks == nil {
+			n.locks = map[string]*nameLock{}
 		}
-		n.held[name] = t
+		n.locks[name] = l
 	}
-	t.waiting++
-	return t
+	l.refs++
+	return l
 }
 
-func (n *names) leave(name string, t *turn) {
+func (n *nameLocks) unref(name string, l *nameLock) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if t.waiting--; t.waiting == 0 {
-		delete(n.held, name)
+	if l.refs--; l.refs == 0 {
+		delete(n.locks, name)
 	}
 }

@@ -13,135 +13,130 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// room is how much a host has left, in bytes.
-type room struct {
+// capacity is a host's available and total memory and pool space, in bytes.
+type capacity struct {
 	memory, memoryTotal uint64
 	pool, poolTotal     uint64
 }
 
-// holds says why a guest of that size does not fit; nil when it does. A disk grows as it is
-// written to, so what must be free in the pool is the reserve, or the whole disk where that
-// is less.
-func (s settings) holds(h string, r room, m machine) error {
+// checkFit returns a quota error if m does not fit on host h. Disks are thin-provisioned, so the
+// pool needs only the smaller of the reserve and the disk size.
+func (s settings) checkFit(h string, free capacity, m machine) error {
 	disk := s.poolReserve
 	if m.disk > 0 {
 		disk = min(disk, m.disk)
 	}
 	switch {
-	case r.memory < m.memory+s.memoryReserve:
-		return quota("host %s has %d MiB of memory available, and the guest needs %d MiB besides a reserve of %d MiB",
-			h, r.memory>>20, m.memory>>20, s.memoryReserve>>20)
-	case r.pool < disk:
-		return quota("host %s has %d MiB free in its pool, and a create needs %d MiB there", h, r.pool>>20, disk>>20)
+	case free.memory < m.memory+s.memoryReserve:
+		return quota("host %s has %d MiB of memory available; the guest needs %d MiB plus a reserve of %d MiB",
+			h, free.memory>>20, m.memory>>20, s.memoryReserve>>20)
+	case free.pool < disk:
+		return quota("host %s has %d MiB free in its pool; %d MiB is required", h, free.pool>>20, disk>>20)
 	default:
 		return nil
 	}
 }
 
-// option is a host that an instance could be put on.
-type option struct {
-	host *host
-	room room
+// candidate is a host with enough capacity for an instance.
+type candidate struct {
+	host     *host
+	capacity capacity
 }
 
-// choose picks a host by free memory, and always the same one for one name while that does
-// not change much: each host draws a number from the name, and its chances grow with its free
-// memory (weighted rendezvous hashing). So creates at the same moment, which all see the same
-// free memory, do not all go to one host.
-func choose(name string, options []option) option {
-	best, most := option{}, math.Inf(-1)
-	for _, o := range options {
-		if score := draw(name, o.host.Name, o.room.memory); score > most {
-			best, most = o, score
+// choose picks a host by rendezvous hashing, weighted by available memory. The choice for a name
+// is stable under small changes in memory, and concurrent creates that see the same figures
+// still spread across hosts.
+func choose(name string, candidates []candidate) candidate {
+	best, bestScore := candidate{}, math.Inf(-1)
+	for _, c := range candidates {
+		if score := rendezvousScore(name, c.host.Name, c.capacity.memory); score > bestScore {
+			best, bestScore = c, score
 		}
 	}
 	return best
 }
 
-func draw(name, host string, weight uint64) float64 {
+func rendezvousScore(name, host string, weight uint64) float64 {
 	hash := fnv.New64a()
 	_, _ = hash.Write([]byte(name + "\x00" + host)) // never fails
 	mixed := hash.Sum64()
 	mixed ^= mixed >> 33
-	mixed *= 0xff51afd7ed558ccd // from MurmurHash3: FNV alone leaves the high bits alike for like names
+	mixed *= 0xff51afd7ed558ccd // MurmurHash3 finaliser: FNV's high bits vary little for similar names
 	mixed ^= mixed >> 33
-	const steps = 1 << 53 // what a float64 tells apart
+	const steps = 1 << 53 // float64 precision
 	unit := (float64(mixed>>11) + 0.5) / steps
 	return -float64(weight+1) / math.Log(unit)
 }
 
 // place picks the host of a new instance. Retired hosts get none.
-func (p *Provider) place(ctx context.Context, o order) (*host, error) {
-	var open []*host
-	for _, h := range o.hosts {
+func (p *Provider) place(ctx context.Context, plan createPlan) (*host, error) {
+	var active []*host
+	for _, h := range plan.hosts {
 		if !h.Retired {
-			open = append(open, h)
+			active = append(active, h)
 		}
 	}
-	if len(open) == 0 {
-		return nil, permanent("placement: zone %q and region %q leave retired hosts only",
-			o.Placement.Zone, o.Placement.Region)
+	if len(active) == 0 {
+		return nil, permanent("placement: all hosts matching zone %q and region %q are retired",
+			plan.Placement.Zone, plan.Placement.Region)
 	}
-	rooms, errs := each(open, func(h *host) (room, error) { return p.room(ctx, h, o.machine) })
-	var fit []option
-	for i, h := range open {
+	capacities, errs := mapHosts(active, func(h *host) (capacity, error) { return p.capacityFor(ctx, h, plan.machine) })
+	var fit []candidate
+	for i, h := range active {
 		if errs[i] == nil {
-			fit = append(fit, option{h, rooms[i]})
+			fit = append(fit, candidate{h, capacities[i]})
 		}
 	}
 	if len(fit) > 0 {
-		return choose(o.Name, fit).host, nil
+		return choose(plan.Name, fit).host, nil
 	}
-	return nil, joined(providers.OpCreate, errs)
+	return nil, joinErrors(providers.OpCreate, errs)
 }
 
-// room returns what room a host has, if that holds the guest. A pool that seems too full is
-// read again first: libvirt remembers what was free, and does not notice that somebody has
-// made room.
-func (p *Provider) room(ctx context.Context, h *host, m machine) (room, error) {
-	c := p.calling(ctx, h, h.link.Do)
-	r, err := measure(c, h.Pool)
+// capacityFor returns h's capacity, or an error if m does not fit. It refreshes the pool before
+// failing, because libvirt caches free space and misses files deleted by other programs.
+func (p *Provider) capacityFor(ctx context.Context, h *host, m machine) (capacity, error) {
+	c := p.client(ctx, h, h.link.Do)
+	free, err := readCapacity(c, h.Pool)
 	if err != nil {
-		return r, err
+		return free, err
 	}
-	full := p.settings.holds(h.Name, r, m)
-	if full == nil {
-		return r, nil
+	fitErr := p.settings.checkFit(h.Name, free, m)
+	if fitErr == nil {
+		return free, nil
 	}
 	pool, err := c.StoragePoolLookupByName(h.Pool)
 	if err != nil {
-		return r, err
+		return free, err
 	}
 	if c.StoragePoolRefresh(pool, 0) != nil {
-		return r, full // it is not read while a volume is being written
+		return free, fitErr // libvirt refuses to refresh while a volume is being written
 	}
-	if r, err = measure(c, h.Pool); err != nil {
-		return r, err
+	if free, err = readCapacity(c, h.Pool); err != nil {
+		return free, err
 	}
-	return r, p.settings.holds(h.Name, r, m)
+	return free, p.settings.checkFit(h.Name, free, m)
 }
 
-// measure reads how much room there is.
-func measure(a api, pool string) (room, error) {
-	var r room
+func readCapacity(a api, pool string) (capacity, error) {
+	var free capacity
 	var err error
-	if r.memory, r.memoryTotal, err = memoryOf(a); err != nil {
-		return r, err
+	if free.memory, free.memoryTotal, err = readMemory(a); err != nil {
+		return free, err
 	}
-	found, err := a.StoragePoolLookupByName(pool)
+	storage, err := a.StoragePoolLookupByName(pool)
 	if err != nil {
-		return r, err
+		return free, err
 	}
-	_, r.poolTotal, _, r.pool, err = a.StoragePoolGetInfo(found)
-	return r, err
+	_, free.poolTotal, _, free.pool, err = a.StoragePoolGetInfo(storage)
+	return free, err
 }
 
-// memoryOf returns what memory is available and how much there is. Free memory alone would
-// leave out what the host only caches files in.
-func memoryOf(a hostAPI) (available, total uint64, err error) {
+// readMemory returns the host's memory in bytes. Buffers and page cache count as available.
+func readMemory(a hostAPI) (available, total uint64, err error) {
 	_, count, err := a.NodeGetMemoryStats(0, -1, 0)
-	if unsupported(err) {
-		return freeOf(a)
+	if isUnsupported(err) {
+		return readFreeMemory(a)
 	}
 	if err != nil {
 		return 0, 0, err
@@ -158,7 +153,7 @@ func memoryOf(a hostAPI) (available, total uint64, err error) {
 	return available, total, err
 }
 
-func freeOf(a hostAPI) (available, total uint64, err error) {
+func readFreeMemory(a hostAPI) (available, total uint64, err error) {
 	if available, err = a.NodeGetFreeMemory(); err != nil {
 		return 0, 0, err
 	}
@@ -166,20 +161,20 @@ func freeOf(a hostAPI) (available, total uint64, err error) {
 	return available, kib << 10, err
 }
 
-// each asks all hosts at once, and returns their answers in the order of the hosts.
-func each[T any](hosts []*host, ask func(*host) (T, error)) ([]T, []error) {
-	answers, errs := make([]T, len(hosts)), make([]error, len(hosts))
-	var asked sync.WaitGroup
+// mapHosts calls fn for all hosts in parallel and returns the results in host order.
+func mapHosts[T any](hosts []*host, fn func(*host) (T, error)) ([]T, []error) {
+	results, errs := make([]T, len(hosts)), make([]error, len(hosts))
+	var wg sync.WaitGroup
 	for i, h := range hosts {
-		asked.Go(func() { answers[i], errs[i] = ask(h) })
+		wg.Go(func() { results[i], errs[i] = fn(h) })
 	}
-	asked.Wait()
-	return answers, errs
+	wg.Wait()
+	return results, errs
 }
 
-// joined is one error of many. It has the class of the one that passes soonest: one host that
-// is only unreachable may have room.
-func joined(op string, errs []error) error {
+// joinErrors joins per-host errors under the most retryable of their classes, since a host that
+// is only unreachable may have capacity.
+func joinErrors(op string, errs []error) error {
 	class := providers.ErrPermanent
 	for _, err := range errs {
 		switch classify(op, err) {
@@ -195,41 +190,41 @@ func joined(op string, errs []error) error {
 	return &classed{class, errors.Join(errs...)}
 }
 
-// whereabouts is a domain that was found under a name.
-type whereabouts struct {
+// hostDomain is a domain and the host it is on.
+type hostDomain struct {
 	host  *host
 	dom   libvirt.Domain
 	marks marks
 }
 
-// find looks for a name on every host that may hold it. A host that does not answer may hold
-// it, too: then nobody can tell, and nothing is made elsewhere. It returns nil when none has it.
-func (p *Provider) find(ctx context.Context, hosts []*host, name string) ([]whereabouts, error) {
-	answers, errs := each(hosts, func(h *host) (*whereabouts, error) {
-		return p.lookup(p.calling(ctx, h, h.link.Do), h, name)
+// findDomains looks up name on hosts. If none has it and a lookup failed, findDomains returns an
+// error: that host may have the domain, so creating one elsewhere could duplicate it.
+func (p *Provider) findDomains(ctx context.Context, hosts []*host, name string) ([]hostDomain, error) {
+	results, errs := mapHosts(hosts, func(h *host) (*hostDomain, error) {
+		return p.lookup(p.client(ctx, h, h.link.Do), h, name)
 	})
-	var all []whereabouts
-	for _, w := range answers {
-		if w != nil {
-			all = append(all, *w)
+	var found []hostDomain
+	for _, d := range results {
+		if d != nil {
+			found = append(found, *d)
 		}
 	}
 	for i, err := range errs {
-		if err != nil && len(all) == 0 && len(hosts) > 1 {
-			return nil, fmt.Errorf("whether host %s holds the name cannot be told, and nothing is made on another one until "+
-				"then (a host that will not come back is taken out of the configuration): %w", hosts[i].Name, err)
+		if err != nil && len(found) == 0 && len(hosts) > 1 {
+			return nil, fmt.Errorf("cannot check host %s for an existing domain, so none is created elsewhere "+
+				"(if the host is gone permanently, remove it from the configuration): %w", hosts[i].Name, err)
 		}
-		if err != nil && len(all) == 0 {
+		if err != nil && len(found) == 0 {
 			return nil, err
 		}
 	}
-	return all, nil
+	return found, nil
 }
 
-func (p *Provider) lookup(c calls, h *host, name string) (*whereabouts, error) {
+func (p *Provider) lookup(c rpcClient, h *host, name string) (*hostDomain, error) {
 	dom, err := c.DomainLookupByName(name)
-	if noDomain(err) {
-		return nil, nil //nolint:nilnil // there is none, and that is no error
+	if isNoDomain(err) {
+		return nil, nil //nolint:nilnil // a missing domain is not an error
 	}
 	if err != nil {
 		return nil, err
@@ -238,9 +233,9 @@ func (p *Provider) lookup(c calls, h *host, name string) (*whereabouts, error) {
 	if err != nil {
 		return nil, err
 	}
-	d, err := describe(text)
+	d, err := parseDomain(text)
 	if err != nil {
 		return nil, err
 	}
-	return &whereabouts{h, dom, d.marks}, nil
+	return &hostDomain{h, dom, d.marks}, nil
 }

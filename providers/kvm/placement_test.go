@@ -12,20 +12,19 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
 )
 
-// spread returns a lab of three hosts, of which a and b are one group.
-func spread() *lab {
-	l := newLab("a", "b", "c")
+// newRegionFixture returns hosts a and b in the region "home", and host c outside it.
+func newRegionFixture() *fixture {
+	l := newFixture("a", "b", "c")
 	l.cfg.Hosts[0].Region, l.cfg.Hosts[1].Region = "home", "home"
 	return l
 }
 
-func inGroup(uid string) providers.CreateRequest {
+func regionRequest(uid string) providers.CreateRequest {
 	req := request(uid)
 	req.Placement.Region = "home"
 	return req
 }
 
-// hostOf is where an instance went, as its ID says.
 func hostOf(t *testing.T, id string) string {
 	t.Helper()
 	host, _, err := parseID(id)
@@ -33,43 +32,43 @@ func hostOf(t *testing.T, id string) string {
 	return host
 }
 
-func TestInstancesSpreadByFreeMemory(t *testing.T) {
+func TestChoose_WeightsByAvailableMemory(t *testing.T) {
 	t.Parallel()
 	count := map[string]int{}
-	options := []option{
-		{&host{HostConfig: HostConfig{Name: "a"}}, room{memory: 30 << 30}},
-		{&host{HostConfig: HostConfig{Name: "b"}}, room{memory: 10 << 30}},
-		{&host{HostConfig: HostConfig{Name: "c"}}, room{}},
+	candidates := []candidate{
+		{&host{HostConfig: HostConfig{Name: "a"}}, capacity{memory: 30 << 30}},
+		{&host{HostConfig: HostConfig{Name: "b"}}, capacity{memory: 10 << 30}},
+		{&host{HostConfig: HostConfig{Name: "c"}}, capacity{}},
 	}
 	const names = 1000
 	moved := 0
 	for i := range names {
 		name := providers.NameFromUID(fmt.Sprint(i))
-		first := choose(name, options).host.Name
-		require.Equal(t, first, choose(name, []option{options[2], options[1], options[0]}).host.Name, "in any order")
+		first := choose(name, candidates).host.Name
+		require.Equal(t, first, choose(name, []candidate{candidates[2], candidates[1], candidates[0]}).host.Name, "in any order")
 		count[first]++
-		less := []option{options[0], options[1], options[2]}
-		less[0].room.memory -= 1 << 30
-		if choose(name, less).host.Name != first {
+		reduced := []candidate{candidates[0], candidates[1], candidates[2]}
+		reduced[0].capacity.memory -= 1 << 30
+		if choose(name, reduced).host.Name != first {
 			moved++
 		}
 	}
-	require.InDelta(t, 750, count["a"], 60, "three of four go where three of four bytes are")
+	require.InDelta(t, 750, count["a"], 60, "host a has three quarters of the memory")
 	require.Zero(t, count["c"])
-	require.Less(t, moved, names/50, "few choices change with the memory")
+	require.Less(t, moved, names/50, "a small change in memory must move few names")
 }
 
-func TestARepeatedCreateFindsItsInstanceWhereverItIs(t *testing.T) {
+func TestCreate_FindsExistingInstanceOnAnyHost(t *testing.T) {
 	t.Parallel()
-	l := spread()
+	l := newRegionFixture()
 	p := l.open(t)
 	hosts := map[string]bool{}
 	for i := range 20 {
-		req := inGroup(fmt.Sprintf("spread-%d", i))
+		req := regionRequest(fmt.Sprintf("spread-%d", i))
 		id, err := p.Create(t.Context(), req)
 		require.NoError(t, err)
 		hosts[hostOf(t, id)] = true
-		restore := l.hosts[hostOf(t, id)].exhaust() // it would choose the other one now
+		restore := l.hosts[hostOf(t, id)].exhaustMemory() // placement would now pick the other host
 		again, err := p.Create(t.Context(), req)
 		restore()
 		require.NoError(t, err)
@@ -81,57 +80,56 @@ func TestARepeatedCreateFindsItsInstanceWhereverItIs(t *testing.T) {
 	require.Equal(t, map[string]bool{"a": true, "b": true}, hosts)
 }
 
-func TestAFullHostIsPassedOver(t *testing.T) {
+func TestCreate_SkipsFullHost(t *testing.T) {
 	t.Parallel()
-	l := spread()
-	l.hosts["a"].exhaust()
+	l := newRegionFixture()
+	l.hosts["a"].exhaustMemory()
 	p := l.open(t)
 	for i := range 5 {
-		id, err := p.Create(t.Context(), inGroup(fmt.Sprint(i)))
+		id, err := p.Create(t.Context(), regionRequest(fmt.Sprint(i)))
 		require.NoError(t, err)
 		require.Equal(t, "b", hostOf(t, id))
 	}
-	l.hosts["b"].exhaust()
-	_, err := p.Create(t.Context(), inGroup("none"))
+	l.hosts["b"].exhaustMemory()
+	_, err := p.Create(t.Context(), regionRequest("none"))
 	require.ErrorIs(t, err, providers.ErrQuotaExceeded)
 	require.ErrorContains(t, err, "host a")
 	require.ErrorContains(t, err, "host b")
 }
 
-// A host that cannot be asked may hold the name: another instance elsewhere would be a double.
-func TestNothingIsMadeWhileAHostOfTheGroupCannotBeAsked(t *testing.T) {
+// The unreachable host may have the instance, so creating one elsewhere could duplicate it.
+func TestCreate_FailsWhileCandidateHostIsUnreachable(t *testing.T) {
 	t.Parallel()
-	l := spread()
-	p, req := l.open(t), inGroup("doubtful")
-	heal := l.hosts["a"].fail(conn.StageDial, conn.Unreachable)
+	l := newRegionFixture()
+	p, req := l.open(t), regionRequest("doubtful")
+	restore := l.hosts["a"].fail(conn.StageDial, conn.Unreachable)
 	_, err := p.Create(t.Context(), req)
 	require.ErrorIs(t, err, providers.ErrTransient)
-	require.ErrorContains(t, err, "whether host a holds the name cannot be told")
-	require.Empty(t, l.left(req.UID))
-	heal()
+	require.ErrorContains(t, err, "cannot check host a for an existing domain")
+	require.Empty(t, l.resources(req.UID))
+	restore()
 	id, err := p.Create(t.Context(), req)
 	require.NoError(t, err)
 	other := map[string]string{"a": "b", "b": "a"}[hostOf(t, id)]
-	heal = l.hosts[other].fail(conn.StageDial, conn.Unreachable)
-	defer heal()
+	restore = l.hosts[other].fail(conn.StageDial, conn.Unreachable)
+	defer restore()
 	again, err := p.Create(t.Context(), req)
-	require.NoError(t, err, "it is found, so no other host matters")
+	require.NoError(t, err, "other hosts do not matter once the instance is found")
 	require.Equal(t, id, again)
 }
 
-// Two workers put one instance on two hosts at the same moment.
-func TestTheNameOnTwoHostsAtOnceIsNoDouble(t *testing.T) {
+func TestCreate_ResolvesRaceAcrossHosts(t *testing.T) {
 	t.Parallel()
-	l := spread()
-	req := inGroup("raced")
+	l := newRegionFixture()
+	req := regionRequest("raced")
 	for _, h := range l.hosts {
 		var undo func()
-		undo = h.answering(func(rpc, _ string) error {
+		undo = h.intercept(func(rpc, _ string) error {
 			if rpc == "DomainDefineXMLFlags" {
 				undo()
 				for name, other := range l.hosts {
 					if other != h && name != "c" {
-						other.squat(t, req, func(has *marks) { has.Phase = phaseStarting })
+						other.defineDomain(t, req, func(meta *marks) { meta.Phase = phaseStarting })
 					}
 				}
 			}
@@ -142,7 +140,7 @@ func TestTheNameOnTwoHostsAtOnceIsNoDouble(t *testing.T) {
 	_, err := p.Create(t.Context(), req)
 	require.ErrorIs(t, err, providers.ErrTransient)
 	require.ErrorContains(t, err, "as well")
-	l.answering(nil)
+	l.intercept(nil)
 	id, err := p.Create(t.Context(), req)
 	require.NoError(t, err)
 	found, err := p.Get(t.Context(), id)
@@ -153,12 +151,12 @@ func TestTheNameOnTwoHostsAtOnceIsNoDouble(t *testing.T) {
 	require.Len(t, all, 1)
 }
 
-func TestANameOfSomebodyElseOnAnyHostIsRefused(t *testing.T) {
+func TestCreate_RejectsForeignDomainOnAnyHost(t *testing.T) {
 	t.Parallel()
 	for _, host := range []string{"a", "b"} {
-		l := spread()
-		req := inGroup("taken")
-		l.hosts[host].squat(t, req, func(has *marks) { has.UID = "theirs" })
+		l := newRegionFixture()
+		req := regionRequest("taken")
+		l.hosts[host].defineDomain(t, req, func(meta *marks) { meta.UID = "theirs" })
 		_, err := l.open(t).Create(t.Context(), req)
 		var foreign *providers.ForeignError
 		require.ErrorAs(t, err, &foreign)
@@ -166,21 +164,21 @@ func TestANameOfSomebodyElseOnAnyHostIsRefused(t *testing.T) {
 	}
 }
 
-func TestARetiredHostKeepsWhatItHasAndGetsNothing(t *testing.T) {
+func TestRetiredHost_KeepsInstancesAndGetsNoNewOnes(t *testing.T) {
 	t.Parallel()
-	l := spread()
-	req := inGroup("kept")
-	l.hosts["b"].exhaust()
+	l := newRegionFixture()
+	req := regionRequest("kept")
+	l.hosts["b"].exhaustMemory()
 	id, err := l.open(t).Create(t.Context(), req)
 	require.NoError(t, err)
 	require.Equal(t, "a", hostOf(t, id))
-	l.hosts["b"].memoryFree = memoryHere
+	l.hosts["b"].memoryFree = hostMemory
 	l.cfg.Hosts[0].Retired = true
 	p := l.open(t)
 	again, err := p.Create(t.Context(), req)
 	require.NoError(t, err)
-	require.Equal(t, id, again, "it is still found")
-	fresh, err := p.Create(t.Context(), inGroup("fresh"))
+	require.Equal(t, id, again, "the existing instance must still be found")
+	fresh, err := p.Create(t.Context(), regionRequest("fresh"))
 	require.NoError(t, err)
 	require.Equal(t, "b", hostOf(t, fresh))
 	all, err := p.ListByTag(t.Context())
@@ -190,14 +188,14 @@ func TestARetiredHostKeepsWhatItHasAndGetsNothing(t *testing.T) {
 	require.NoError(t, p.Delete(t.Context(), id))
 
 	l.cfg.Hosts[1].Retired = true
-	_, err = l.open(t).Create(t.Context(), inGroup("nowhere"))
+	_, err = l.open(t).Create(t.Context(), regionRequest("nowhere"))
 	require.ErrorIs(t, err, providers.ErrPermanent)
 	require.ErrorContains(t, err, "retired")
 }
 
-func TestWhatIsOnAHostThatWasRemovedIsLeftBehind(t *testing.T) {
+func TestRemovedHost_ReportsLeftBehind(t *testing.T) {
 	t.Parallel()
-	l := newLab("a", "b")
+	l := newFixture("a", "b")
 	req := request("stranded")
 	req.Placement.Zone = "b"
 	id, err := l.open(t).Create(t.Context(), req)
@@ -210,39 +208,38 @@ func TestWhatIsOnAHostThatWasRemovedIsLeftBehind(t *testing.T) {
 	require.ErrorContains(t, err, `host "b" is not configured`)
 	err = p.Delete(t.Context(), id)
 	require.ErrorIs(t, err, providers.ErrPermanent)
-	var left *providers.LeftBehindError
-	require.ErrorAs(t, err, &left)
-	require.Equal(t, "host b", left.Place)
-	require.NotEmpty(t, l.left(req.UID))
+	var leftBehind *providers.LeftBehindError
+	require.ErrorAs(t, err, &leftBehind)
+	require.Equal(t, "host b", leftBehind.Place)
+	require.NotEmpty(t, l.resources(req.UID))
 
 	l.cfg.Hosts = append(l.cfg.Hosts, removed)
 	all, err := l.open(t).ListByTag(t.Context())
 	require.NoError(t, err)
-	require.Len(t, all, 1, "put back, it is listed again")
+	require.Len(t, all, 1, "restoring the host must list its instance again")
 }
 
-// Libvirt remembers what was free in a pool; only a refresh shows the room that somebody made.
-func TestAPoolThatSeemsFullIsReadAgain(t *testing.T) {
+func TestCreate_RefreshesFullPool(t *testing.T) {
 	t.Parallel()
-	l := newLab("a")
+	l := newFixture("a")
 	p := l.open(t)
 	l.hosts["a"].poolFree = 1
 	_, err := p.Create(t.Context(), request("u"))
 	require.ErrorIs(t, err, providers.ErrQuotaExceeded)
-	l.hosts["a"].poolMade = 50 << 30
+	l.hosts["a"].poolFreed = 50 << 30
 	_, err = p.Create(t.Context(), request("u"))
 	require.NoError(t, err)
 }
 
-// While libvirt makes a volume it finds it by its name and not by its path.
-func TestACreateWaitsForAVolumeThatIsBeingMade(t *testing.T) {
+// While libvirt is creating a volume, lookup by name succeeds but lookup by path fails.
+func TestCreate_RetriesWhileVolumeIsBeingCreated(t *testing.T) {
 	t.Parallel()
-	l := newLab("a")
+	l := newFixture("a")
 	p := l.open(t)
-	var asked atomic.Int32
-	l.answering(func(rpc, _ string) error {
-		if rpc == "StorageVolGetPath" && asked.Add(1) < 3 {
-			return says(libvirt.ErrNoStorageVol, "Storage volume not found: no storage vol with matching path")
+	var lookups atomic.Int32
+	l.intercept(func(rpc, _ string) error {
+		if rpc == "StorageVolGetPath" && lookups.Add(1) < 3 {
+			return libvirtError(libvirt.ErrNoStorageVol, "Storage volume not found: no storage vol with matching path")
 		}
 		return nil
 	})
@@ -250,14 +247,13 @@ func TestACreateWaitsForAVolumeThatIsBeingMade(t *testing.T) {
 	require.NoError(t, err)
 }
 
-// Who was overtaken finds what the other one has made.
-func TestACreateThatWasOvertakenTakesUpTheOther(t *testing.T) {
+func TestCreate_AdoptsConcurrentCreate(t *testing.T) {
 	t.Parallel()
-	l := newLab("a")
+	l := newFixture("a")
 	p, other := l.open(t), l.open(t)
-	var begun atomic.Bool
-	l.answering(func(rpc, _ string) error {
-		if rpc == "StorageVolCreateXML" && begun.CompareAndSwap(false, true) {
+	var started atomic.Bool
+	l.intercept(func(rpc, _ string) error {
+		if rpc == "StorageVolCreateXML" && started.CompareAndSwap(false, true) {
 			_, err := other.Create(t.Context(), request("u"))
 			require.NoError(t, err)
 		}

@@ -13,7 +13,6 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kvm/image"
 )
 
-// entry is an image of the configuration as the package image knows it.
 func (i ImageConfig) entry(key string) image.Entry {
 	e := image.Entry{Name: key, URL: i.URL, SHA256: i.SHA256, Format: i.Format}
 	if i.File != "" {
@@ -22,8 +21,8 @@ func (i ImageConfig) entry(key string) image.Entry {
 	return e
 }
 
-// Prepare brings the image of a request to the host that its create will choose. It streams
-// for as long as that takes, on a connection of its own.
+// Prepare uploads the request's base image to the host that Create will choose. It uses a
+// dedicated connection and has no overall timeout.
 func (p *Provider) Prepare(ctx context.Context, req providers.CreateRequest) error {
 	h, err := p.prepare(ctx, req)
 	if err != nil {
@@ -37,87 +36,86 @@ func (p *Provider) prepare(ctx context.Context, req providers.CreateRequest) (*h
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
 	}
-	o, err := p.accept(req)
+	plan, err := p.plan(req)
 	if err != nil {
 		return nil, err
 	}
-	ctx = about(ctx, req.Name)
-	h, err := p.place(ctx, o)
+	ctx = withNameAttr(ctx, req.Name)
+	h, err := p.place(ctx, plan)
 	if err != nil {
 		return nil, err
 	}
-	pool, err := p.calling(ctx, h, h.link.Do).StoragePoolLookupByName(h.Pool)
+	pool, err := p.client(ctx, h, h.link.Do).StoragePoolLookupByName(h.Pool)
 	if err != nil {
 		return nil, err
 	}
 	return h, p.images.Fetch(ctx, image.Host{
 		Name: h.Name, Pool: pool,
-		Do: func(ctx context.Context, use func(image.API) error) error {
-			return h.link.Probe(ctx, func(a api) error { return use(a) })
+		Do: func(ctx context.Context, fn func(image.API) error) error {
+			return h.link.Probe(ctx, func(a api) error { return fn(a) })
 		},
-	}, o.image)
+	}, plan.image)
 }
 
-// base is a volume that overlays lie on.
-type base struct {
+// baseVolume is the backing volume of an overlay.
+type baseVolume struct {
 	backing
-	size uint64 // of the disk that a guest sees, in bytes
+	size uint64 // virtual size in bytes
 }
 
-// base finds the volume of the image on the host.
-func (m *making) base() (base, error) {
-	vol, found, err := m.find()
+// findBase returns the base image on the host, or a NotPreparedError if it is missing.
+func (c *creator) findBase() (baseVolume, error) {
+	vol, found, err := c.findImage()
 	if err != nil {
-		return base{}, err
+		return baseVolume{}, err
 	}
 	if !found {
-		return base{}, transient("%w", &providers.NotPreparedError{
-			What: "image " + m.order.image.Name + " on host " + m.host.Name,
+		return baseVolume{}, transient("%w", &providers.NotPreparedError{
+			What: "image " + c.plan.image.Name + " on host " + c.host.Name,
 		})
 	}
-	path, err := m.calls.StorageVolGetPath(vol)
+	path, err := c.client.StorageVolGetPath(vol)
 	if err != nil {
-		return base{}, err
+		return baseVolume{}, err
 	}
-	size, err := m.sizeOf(vol)
-	if err == nil && m.order.machine.disk != 0 && m.order.machine.disk < size {
-		return base{}, permanent("machineTypes.%s.disk: %d MiB are less than the %d MiB of image %q",
-			m.order.Placement.MachineType, m.order.machine.disk>>20, size>>20, m.order.image.Name)
+	size, err := c.virtualSize(vol)
+	if err == nil && c.plan.machine.disk != 0 && c.plan.machine.disk < size {
+		return baseVolume{}, permanent("machineTypes.%s.disk: %d MiB is less than the %d MiB of image %q; increase it",
+			c.plan.Placement.MachineType, c.plan.machine.disk>>20, size>>20, c.plan.image.Name)
 	}
-	return base{backing{path, m.order.image.Format}, size}, err
+	return baseVolume{backing{path, c.plan.image.Format}, size}, err
 }
 
-// The header of a qcow2 file: a magic word, and where the size of the disk is, which is
-// big-endian.
+// A qcow2 header starts with a magic number and holds the virtual size as a big-endian uint64.
 const (
-	qcow2Magic  = "QFI\xfb"
-	qcow2SizeAt = 24
-	qcow2Header = qcow2SizeAt + 8
+	qcow2Magic      = "QFI\xfb"
+	qcow2SizeOffset = 24
+	qcow2HeaderSize = qcow2SizeOffset + 8
 )
 
-// sizeOf reads how large the disk in a volume is. A pool that has not read its folder again
-// takes an image for a raw file, so the file itself is asked.
-func (m *making) sizeOf(vol libvirt.StorageVol) (uint64, error) {
-	if m.order.image.Format == formatRaw {
-		_, _, length, err := m.calls.StorageVolGetInfoFlags(vol, uint32(libvirt.StorageVolGetPhysical))
+// virtualSize returns the disk size that a guest sees. It reads the file header, because libvirt
+// treats an uploaded image as raw until the pool is refreshed.
+func (c *creator) virtualSize(vol libvirt.StorageVol) (uint64, error) {
+	if c.plan.image.Format == formatRaw {
+		_, _, length, err := c.client.StorageVolGetInfoFlags(vol, uint32(libvirt.StorageVolGetPhysical))
 		return length, err
 	}
 	var header bytes.Buffer
-	if err := m.calls.StorageVolDownload(vol, &header, 0, qcow2Header, 0); err != nil {
+	if err := c.client.StorageVolDownload(vol, &header, 0, qcow2HeaderSize, 0); err != nil {
 		return 0, err
 	}
 	data := header.Bytes()
-	if len(data) < qcow2Header || !bytes.HasPrefix(data, []byte(qcow2Magic)) {
-		return 0, permanent("images.%s.format: the file is no %s", m.order.image.Name, formatQCOW2)
+	if len(data) < qcow2HeaderSize || !bytes.HasPrefix(data, []byte(qcow2Magic)) {
+		return 0, permanent("images.%s.format: the file is not in %s format", c.plan.image.Name, formatQCOW2)
 	}
-	return binary.BigEndian.Uint64(data[qcow2SizeAt:]), nil
+	return binary.BigEndian.Uint64(data[qcow2SizeOffset:]), nil
 }
 
-// classOfImage is the class that the fetch of an image has decided; false when it left that open.
-func classOfImage(err error) (providers.Class, bool) {
-	failed, ok := errors.AsType[*image.Error](err)
+// imageErrorClass returns the class of err if it is an *image.Error.
+func imageErrorClass(err error) (providers.Class, bool) {
+	imageErr, ok := errors.AsType[*image.Error](err)
 	if !ok {
 		return "", false
 	}
-	return failed.Class, true
+	return imageErr.Class, true
 }

@@ -2,7 +2,7 @@ package kvm
 
 import "github.com/egressfleet/egressfleet/providers"
 
-// Profile is the answer on every axis of the contract; docs/providers/kvm.md has the reasons.
+// Profile describes how the provider implements the contract.
 func (*Provider) Profile() providers.Profile {
 	return providers.Profile{
 		Readiness:          providers.ReadinessProvisioningWindow,

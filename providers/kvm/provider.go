@@ -12,7 +12,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kvm/image"
 )
 
-// Type is the kind of provider, as the configuration names it.
+// Type is the provider's type name in the configuration.
 const Type = "kvm"
 
 var (
@@ -25,34 +25,34 @@ var (
 	_ io.Closer              = (*Provider)(nil)
 )
 
-// Provider keeps instances on the hosts of its configuration. It remembers nothing about
-// them: two values with one configuration, in one process or in two, see the same.
+// Provider manages instances on the configured hosts. All instance state lives in libvirt, so
+// several workers can use the same configuration.
 type Provider struct {
 	name, installation string
 	settings           settings
-	hosts              []*host // in the order of the configuration
-	names              names
+	hosts              []*host // in configuration order
+	locks              nameLocks
 	images             *image.Fetcher
-	bounds             bounds
+	timeouts           timeouts
 }
 
-// host is a configured host and the way to it.
+// host is a configured host and its connection.
 type host struct {
 	HostConfig
 	link link
 }
 
-// New returns the provider that is configured under a name. It dials nothing; its errors are
-// about the configuration, and name the field and the value. Files that cannot be right are
-// refused, so that the provider before them goes on; one that is missing may still come.
+// New validates cfg and returns a provider without connecting to any host. Invalid credential
+// files are an error, so that a reload keeps the previous provider. Missing files are allowed
+// because they may be mounted later.
 func New(_ context.Context, name, installation string, cfg Config) (*Provider, error) {
 	p, err := newProvider(name, installation, cfg, newSSHLink)
 	if err != nil {
 		return nil, err
 	}
 	for i, h := range p.hosts {
-		err := conn.New(h.conn()).CheckFiles()
-		if link, ok := errors.AsType[*conn.Error](err); ok && link.Reason == conn.FileInvalid {
+		err := conn.New(h.connConfig()).CheckFiles()
+		if connErr, ok := errors.AsType[*conn.Error](err); ok && connErr.Reason == conn.FileInvalid {
 			return nil, fmt.Errorf("hosts[%d]: %w", i, err)
 		}
 	}
@@ -66,19 +66,19 @@ func newProvider(name, installation string, cfg Config, dial func(HostConfig) li
 	if !isLabel(installation) {
 		return nil, fmt.Errorf("installation: %q is not a DNS label", installation)
 	}
-	set, err := cfg.resolve()
+	resolved, err := cfg.resolve()
 	if err != nil {
 		return nil, err
 	}
-	p := &Provider{name: name, installation: installation, settings: set, bounds: defaultBounds(), images: image.New(nil)}
-	for _, h := range set.hosts {
+	p := &Provider{name: name, installation: installation, settings: resolved, timeouts: defaultTimeouts(), images: image.New(nil)}
+	for _, h := range resolved.hosts {
 		p.hosts = append(p.hosts, &host{HostConfig: h, link: dial(h)})
 	}
 	return p, nil
 }
 
-// CredentialFiles names the keys and the known hosts: a connection is kept for as long as it
-// lasts, so a new key takes a new one.
+// CredentialFiles returns the key and known_hosts files. Connections are long-lived, so the
+// provider must be rebuilt for a change to take effect.
 func (p *Provider) CredentialFiles() (files []string) {
 	for _, h := range p.hosts {
 		files = append(files, h.KeyFile, h.KnownHostsFile)
@@ -86,7 +86,7 @@ func (p *Provider) CredentialFiles() (files []string) {
 	return files
 }
 
-// Close ends the fetches of images and the connections.
+// Close cancels image transfers and closes all connections.
 func (p *Provider) Close() error {
 	errs := []error{p.images.Close()}
 	for _, h := range p.hosts {
@@ -95,26 +95,25 @@ func (p *Provider) Close() error {
 	return errors.Join(errs...)
 }
 
-// host returns a configured host. One that has left the configuration can be asked nothing,
-// and nothing there is lost: it is listed again once the host is configured again.
+// host returns the configured host with the given name.
 func (p *Provider) host(name string) (*host, error) {
 	for _, h := range p.hosts {
 		if h.Name == name {
 			return h, nil
 		}
 	}
-	return nil, permanent("providerID: host %q is not configured (any more): put it back with retired: true, "+
-		"and remove it once nothing is left there", name)
+	return nil, permanent("providerID: host %q is not configured; add it back with retired: true "+
+		"until its instances are deleted", name)
 }
 
-// Create makes an instance and starts it; it returns before its address is known. Cut off
-// anywhere, it is taken up by the next call.
+// Create defines and starts a domain, and returns before its address is known. If it is
+// interrupted, the next call resumes the work.
 func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, p.bounds.create, errors.New("the create took longer than it may"))
+	ctx, cancel := context.WithTimeoutCause(ctx, p.timeouts.create, errors.New("create timed out"))
 	defer cancel()
-	host, err := p.createOrFollow(ctx, req)
+	host, err := p.createWithRetry(ctx, req)
 	if err != nil {
-		id := req.Name // which host would have it may not be known
+		id := req.Name // the host may not have been chosen yet
 		if host != nil {
 			id = formatID(host.Name, req.Name)
 		}
@@ -125,7 +124,7 @@ func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (str
 	return id, nil
 }
 
-// Get reads the domain, and looks for its address.
+// Get returns an instance's state and address.
 func (p *Provider) Get(ctx context.Context, id string) (*providers.Instance, error) {
 	instance, err := p.get(ctx, id)
 	if err != nil {
@@ -136,7 +135,7 @@ func (p *Provider) Get(ctx context.Context, id string) (*providers.Instance, err
 	return instance, nil
 }
 
-// Delete takes the domain away and then its volumes, and returns when nothing is left.
+// Delete removes an instance's domain and volumes, and returns when they are gone.
 func (p *Provider) Delete(ctx context.Context, id string) error {
 	if err := p.delete(ctx, id); err != nil {
 		return p.fail(ctx, providers.OpDelete, id, err)
@@ -163,28 +162,28 @@ func (p *Provider) get(ctx context.Context, id string) (*providers.Instance, err
 	if err != nil {
 		return nil, err
 	}
-	c := p.calling(about(ctx, name), h, h.link.Do)
+	c := p.client(withNameAttr(ctx, name), h, h.link.Do)
 	dom, err := c.DomainLookupByName(name)
 	if err != nil {
 		return nil, err
 	}
-	return p.observe(c, h, dom)
+	return p.readInstance(c, h, dom)
 }
 
 // fail classifies an error and writes the one line about it.
 func (p *Provider) fail(ctx context.Context, op, id string, err error) error {
 	class := classify(op, err)
-	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "kvm "+op+" failed", append(place(id),
+	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "kvm "+op+" failed", append(idAttrs(id),
 		slog.String("class", string(class)), slog.String("error", err.Error()))...)
 	return providers.Wrap(class, op, p.name, id, err)
 }
 
 func (p *Provider) report(ctx context.Context, op, id string, attrs ...slog.Attr) {
-	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "kvm "+op, append(place(id), attrs...)...)
+	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "kvm "+op, append(idAttrs(id), attrs...)...)
 }
 
 // place is the ID of an instance, its host and its name, as every line about it has them.
-func place(id string) []slog.Attr {
+func idAttrs(id string) []slog.Attr {
 	attrs := []slog.Attr{slog.String("providerID", id)}
 	if host, name, err := parseID(id); err == nil {
 		attrs = append(attrs, slog.String("host", host), slog.String("name", name))
@@ -193,7 +192,7 @@ func place(id string) []slog.Attr {
 }
 
 // about returns a context whose lines carry the name of an instance.
-func about(ctx context.Context, name string) context.Context {
+func withNameAttr(ctx context.Context, name string) context.Context {
 	return providers.WithLogger(ctx, providers.Logger(ctx).With(slog.String("name", name)))
 }
 

@@ -13,44 +13,43 @@ const (
 	firstPort = 1
 	lastPort  = 65535
 
-	// maxCloudInit is what a seed takes, in bytes: it is held in memory while it is written
-	// and read back.
+	// maxCloudInit limits user-data, in bytes, because the seed image is built in memory.
 	maxCloudInit = 4 << 20
 )
 
-// order is a request with what its words mean in the configuration.
-type order struct {
+// createPlan is a request with its placement resolved against the configuration.
+type createPlan struct {
 	providers.CreateRequest
 	machine machine
 	image   image.Entry
-	hosts   []*host // that may hold it, in the order of the configuration
+	hosts   []*host // candidates, in configuration order
 }
 
-// accept refuses what can never be made, before any host is asked.
-func (p *Provider) accept(req providers.CreateRequest) (order, error) {
+// plan validates req and resolves its placement without contacting any host.
+func (p *Provider) plan(req providers.CreateRequest) (createPlan, error) {
 	if err := checkRequest(req); err != nil {
-		return order{}, err
+		return createPlan{}, err
 	}
-	o := order{CreateRequest: req, hosts: p.candidates(req.Placement)}
-	if len(o.hosts) == 0 {
-		return order{}, p.noHost(req.Placement)
+	plan := createPlan{CreateRequest: req, hosts: p.candidates(req.Placement)}
+	if len(plan.hosts) == 0 {
+		return createPlan{}, p.noHostError(req.Placement)
 	}
 	m, known := p.settings.machines[req.Placement.MachineType]
 	if !known {
-		return order{}, unknown("placement.machineType", req.Placement.MachineType,
+		return createPlan{}, unknownValueError("placement.machineType", req.Placement.MachineType,
 			slices.Sorted(maps.Keys(p.settings.machines)))
 	}
 	i, known := p.settings.images[req.Placement.Image]
 	if !known {
-		return order{}, unknown("placement.image", req.Placement.Image,
+		return createPlan{}, unknownValueError("placement.image", req.Placement.Image,
 			slices.Sorted(maps.Keys(p.settings.images)))
 	}
-	o.machine, o.image = m, i.entry(req.Placement.Image)
-	return o, nil
+	plan.machine, plan.image = m, i.entry(req.Placement.Image)
+	return plan, nil
 }
 
-func unknown(field, value string, known []string) error {
-	return permanent("%s: %q is none of %s", field, value, strings.Join(known, ", "))
+func unknownValueError(field, value string, known []string) error {
+	return permanent("%s: %q is not configured; use one of: %s", field, value, strings.Join(known, ", "))
 }
 
 func checkRequest(req providers.CreateRequest) error {
@@ -62,7 +61,7 @@ func checkRequest(req providers.CreateRequest) error {
 	case req.Port < firstPort || req.Port > lastPort:
 		return permanent("spec.port: %d is not between %d and %d", req.Port, firstPort, lastPort)
 	case len(req.CloudInit) > maxCloudInit:
-		return permanent("cloudInit: %d bytes are more than the %d that a seed takes", len(req.CloudInit), maxCloudInit)
+		return permanent("cloudInit: %d bytes exceeds the limit of %d", len(req.CloudInit), maxCloudInit)
 	}
 	for key := range req.Labels {
 		if providers.IsMark(key) {
@@ -72,21 +71,21 @@ func checkRequest(req providers.CreateRequest) error {
 	return nil
 }
 
-// candidates are the hosts that a placement allows, retired ones too: an instance may be on
-// one since before it was retired.
-func (p *Provider) candidates(at providers.Placement) (fit []*host) {
+// candidates returns the hosts that match placement. It includes retired hosts, which may
+// already have the instance.
+func (p *Provider) candidates(placement providers.Placement) (matches []*host) {
 	for _, h := range p.hosts {
-		zone := at.Zone == "" || at.Zone == h.Name || at.Zone == h.Zone
-		region := at.Region == "" || at.Region == h.Region
+		zone := placement.Zone == "" || placement.Zone == h.Name || placement.Zone == h.Zone
+		region := placement.Region == "" || placement.Region == h.Region
 		if zone && region {
-			fit = append(fit, h)
+			matches = append(matches, h)
 		}
 	}
-	return fit
+	return matches
 }
 
-// noHost says which of the two fields no host has, and which values there are.
-func (p *Provider) noHost(at providers.Placement) error {
+// noHostError explains why no host matches placement.
+func (p *Provider) noHostError(placement providers.Placement) error {
 	zones, regions := map[string]bool{}, map[string]bool{}
 	for _, h := range p.hosts {
 		zones[h.Name] = true
@@ -97,11 +96,11 @@ func (p *Provider) noHost(at providers.Placement) error {
 		}
 	}
 	switch {
-	case at.Zone != "" && !zones[at.Zone]:
-		return unknown("placement.zone", at.Zone, slices.Sorted(maps.Keys(zones)))
-	case at.Region != "" && !regions[at.Region]:
-		return unknown("placement.region", at.Region, slices.Sorted(maps.Keys(regions)))
+	case placement.Zone != "" && !zones[placement.Zone]:
+		return unknownValueError("placement.zone", placement.Zone, slices.Sorted(maps.Keys(zones)))
+	case placement.Region != "" && !regions[placement.Region]:
+		return unknownValueError("placement.region", placement.Region, slices.Sorted(maps.Keys(regions)))
 	default:
-		return permanent("placement: no host is both in zone %q and in region %q", at.Zone, at.Region)
+		return permanent("placement: no host is both in zone %q and in region %q", placement.Zone, placement.Region)
 	}
 }

@@ -14,37 +14,36 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// tracerName is the scope of the child spans.
 const tracerName = "github.com/egressfleet/egressfleet/providers/kvm"
 
-// The calls with a bound of their own.
+// These RPCs have longer timeouts than the rest.
 const (
 	rpcStart    = "DomainCreate"
 	rpcUpload   = "StorageVolUpload"
 	rpcDownload = "StorageVolDownload"
 )
 
-// bounds are what the provider waits for, at most, whatever its caller's context says.
-type bounds struct {
-	// call is for one call: libvirt itself waits 30 s for the lock of a domain before it says
-	// that it cannot have it, and that answer is worth more than a time-out.
+// timeouts apply in addition to the deadline of the caller's context.
+type timeouts struct {
+	// call is the default per RPC. It exceeds libvirt's own 30s wait for a domain lock, so that
+	// callers get libvirt's more specific error.
 	call time.Duration
-	// start also runs QEMU, which reads its disks.
+	// start includes launching QEMU and opening its disks.
 	start time.Duration
-	// transfer is for a seed, a few MiB at the most.
+	// transfer covers one seed image, at most a few MiB.
 	transfer time.Duration
-	create   time.Duration // for all of a create
-	check    time.Duration // for the check of one host
+	create   time.Duration // a whole Create
+	check    time.Duration // the health check of one host
 }
 
-func defaultBounds() bounds {
-	return bounds{
+func defaultTimeouts() timeouts {
+	return timeouts{
 		call: 40 * time.Second, start: 90 * time.Second, transfer: 60 * time.Second,
 		create: 4*time.Minute + 30*time.Second, check: 15 * time.Second,
 	}
 }
 
-func (b bounds) of(rpc string) time.Duration {
+func (b timeouts) forRPC(rpc string) time.Duration {
 	switch rpc {
 	case rpcStart:
 		return b.start
@@ -55,7 +54,7 @@ func (b bounds) of(rpc string) time.Duration {
 	}
 }
 
-// rpcError says which call failed, on which host.
+// rpcError adds the host and RPC name to an error.
 type rpcError struct {
 	host, rpc string
 	err       error
@@ -64,24 +63,24 @@ type rpcError struct {
 func (e *rpcError) Error() string { return fmt.Sprintf("host %s: %s: %v", e.host, e.rpc, e.err) }
 func (e *rpcError) Unwrap() error { return e.err }
 
-// calling returns the calls of one operation on one host. No call begins once ctx has ended,
-// and each has a bound, a child span and lines of its own.
-func (p *Provider) calling(ctx context.Context, h *host, do func(context.Context, func(api) error) error) calls {
-	return calls{around: func(rpc string, use func(api) error) error {
+// client returns a libvirt client for one operation on h. Each RPC gets a timeout, a child span
+// and a log line. No RPC starts after ctx is done.
+func (p *Provider) client(ctx context.Context, h *host, do func(context.Context, func(api) error) error) rpcClient {
+	return rpcClient{invoke: func(rpc string, fn func(api) error) error {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		bound := p.bounds.of(rpc)
-		ctx, cancel := context.WithTimeoutCause(ctx, bound, fmt.Errorf("no answer within %s", bound))
+		timeout := p.timeouts.forRPC(rpc)
+		ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %s", timeout))
 		defer cancel()
 		ctx, span := startSpan(ctx, h.Name, rpc)
 		defer span.End()
-		began := time.Now()
-		err := do(ctx, use)
+		start := time.Now()
+		err := do(ctx, fn)
 		if err != nil && ctx.Err() != nil {
 			err = fmt.Errorf("%w (%w)", err, context.Cause(ctx))
 		}
-		p.tell(ctx, span, &rpcError{h.Name, rpc, err}, time.Since(began))
+		p.recordCall(ctx, span, &rpcError{h.Name, rpc, err}, time.Since(start))
 		if err != nil {
 			return &rpcError{h.Name, rpc, err}
 		}
@@ -89,33 +88,33 @@ func (p *Provider) calling(ctx context.Context, h *host, do func(context.Context
 	}}
 }
 
-// startSpan opens a child of the operation's span; without one there is nothing to be a
-// child of, and the tracer of the empty span makes none.
+// startSpan starts a child of the span in ctx. It is a no-op if ctx has no span.
 func startSpan(ctx context.Context, host, rpc string) (context.Context, trace.Span) {
 	tracer := trace.SpanFromContext(ctx).TracerProvider().Tracer(tracerName)
 	return tracer.Start(ctx, "kvm."+rpc, trace.WithSpanKind(trace.SpanKindClient),
 		trace.WithAttributes(attribute.String("kvm.host", host)))
 }
 
-// tell writes what became of a call: a failed one is an outcome, for it may be all that a
-// failed operation says. The words of libvirt hold no user-data, which is in no XML.
-func (p *Provider) tell(ctx context.Context, span trace.Span, called *rpcError, took time.Duration) {
+// recordCall logs an RPC's result and annotates its span. Failures use LevelOutcome because they
+// may be the only explanation of a failed operation. libvirt's messages are safe to log because
+// user-data never appears in XML.
+func (p *Provider) recordCall(ctx context.Context, span trace.Span, call *rpcError, elapsed time.Duration) {
 	attrs := []slog.Attr{
-		slog.String("host", called.host), slog.String("rpc", called.rpc), slog.Duration("took", took),
+		slog.String("host", call.host), slog.String("rpc", call.rpc), slog.Duration("took", elapsed),
 	}
-	if called.err == nil {
+	if call.err == nil {
 		p.logger(ctx).LogAttrs(ctx, providers.LevelDetail, "kvm call", attrs...)
 		return
 	}
-	if code, _, ok := saidCode(called.err); ok {
+	if code, _, ok := errorCode(call.err); ok {
 		span.SetAttributes(attribute.Int("kvm.code", int(code)))
 		attrs = append(attrs, slog.Int("code", int(code)))
-		if code == libvirt.ErrNoDomain || code == libvirt.ErrNoStorageVol { // an answer, more than a failure
-			p.logger(ctx).LogAttrs(ctx, providers.LevelDetail, "kvm call found nothing", attrs...)
+		if code == libvirt.ErrNoDomain || code == libvirt.ErrNoStorageVol { // expected during lookups
+			p.logger(ctx).LogAttrs(ctx, providers.LevelDetail, "kvm call returned not found", attrs...)
 			return
 		}
 	}
-	span.SetStatus(codes.Error, called.rpc)
+	span.SetStatus(codes.Error, call.rpc)
 	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "kvm call failed",
-		append(attrs, slog.String("error", called.err.Error()))...)
+		append(attrs, slog.String("error", call.err.Error()))...)
 }

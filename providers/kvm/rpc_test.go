@@ -17,8 +17,8 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
 )
 
-// life makes every kind of call about one instance.
-func life(t *testing.T, ctx context.Context, p *Provider) { //nolint:revive // the test comes first here, too
+// runLifecycle calls each provider method once.
+func runLifecycle(t *testing.T, ctx context.Context, p *Provider) { //nolint:revive // t comes first in test helpers
 	t.Helper()
 	id, err := p.Create(ctx, request("watched"))
 	require.NoError(t, err)
@@ -30,16 +30,16 @@ func life(t *testing.T, ctx context.Context, p *Provider) { //nolint:revive // t
 	p.Check(ctx)
 }
 
-func TestEveryCallIsASpanBelowItsOperation(t *testing.T) {
+func TestRPC_CreatesChildSpan(t *testing.T) {
 	t.Parallel()
 	spans := tracetest.NewSpanRecorder()
 	tracer := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)).Tracer("test")
 	ctx, parent := tracer.Start(t.Context(), "operation")
-	l := newLab("a")
-	life(t, ctx, l.open(t))
+	l := newFixture("a")
+	runLifecycle(t, ctx, l.open(t))
 	ended := spans.Ended()
 	parent.End()
-	require.Len(t, ended, len(l.hosts["a"].called), "one span for each call")
+	require.Len(t, ended, len(l.hosts["a"].callLog), "one span for each call")
 	names := map[string]bool{}
 	for _, s := range ended {
 		names[s.Name()] = true
@@ -51,14 +51,14 @@ func TestEveryCallIsASpanBelowItsOperation(t *testing.T) {
 	require.True(t, names["kvm.DomainCreate"] && names["kvm.StorageVolUpload"])
 }
 
-func TestEveryLineSaysHostAndName(t *testing.T) {
+func TestRPC_LogsHostAndName(t *testing.T) {
 	t.Parallel()
 	var lines bytes.Buffer
 	log := slog.New(slog.NewTextHandler(&lines, &slog.HandlerOptions{Level: providers.LevelWire}))
 	ctx := providers.WithLogger(t.Context(), log)
-	l := newLab("a")
+	l := newFixture("a")
 	p := l.open(t)
-	life(t, ctx, p)
+	runLifecycle(t, ctx, p)
 	l.hosts["a"].fail(conn.StageDial, conn.Unreachable)
 	_, err := p.ListByTag(ctx)
 	require.Error(t, err)
@@ -68,7 +68,7 @@ func TestEveryLineSaysHostAndName(t *testing.T) {
 	for line := range strings.Lines(lines.String()) {
 		require.Contains(t, line, "provider="+providerName)
 		if strings.Contains(line, `msg="kvm list`) {
-			continue // it is about all hosts
+			continue // covers all hosts
 		}
 		require.Contains(t, line, "host=a", line)
 		if strings.Contains(line, "name="+providers.NameFromUID("watched")) {
@@ -78,53 +78,51 @@ func TestEveryLineSaysHostAndName(t *testing.T) {
 	require.Greater(t, named, 20)
 }
 
-// A libvirt that answers nothing holds nobody up for longer than the bound of a call.
-func TestACallHasABoundOfItsOwn(t *testing.T) {
+func TestRPC_TimesOut(t *testing.T) {
 	t.Parallel()
-	l := newLab("a")
+	l := newFixture("a")
 	p := l.open(t)
-	id := create(t, p, "bounded")
-	p.bounds.call = 10 * time.Millisecond
+	id := mustCreate(t, p, "bounded")
+	p.timeouts.call = 10 * time.Millisecond
 	release := l.hosts["a"].stall()
 	defer release()
 	_, err := p.Get(t.Context(), id)
 	require.ErrorIs(t, err, providers.ErrTransient)
-	require.ErrorContains(t, err, "no answer within 10ms")
+	require.ErrorContains(t, err, "no response within 10ms")
 	require.ErrorContains(t, err, "host a: DomainLookupByName")
 }
 
-func TestBoundsLeaveLibvirtTimeToSayThatADomainIsLocked(t *testing.T) {
+func TestDefaultTimeouts_ExceedLibvirtLockTimeout(t *testing.T) {
 	t.Parallel()
-	b := defaultBounds()
-	const libvirtWaits = 30 * time.Second
+	b := defaultTimeouts()
+	const libvirtLockTimeout = 30 * time.Second
 	for _, rpc := range []string{"DomainDestroyFlags", rpcStart, rpcUpload, rpcDownload} {
-		require.Greater(t, b.of(rpc), libvirtWaits, rpc)
+		require.Greater(t, b.forRPC(rpc), libvirtLockTimeout, rpc)
 	}
-	require.Less(t, b.create, 5*time.Minute, "a create that blocks stays under 5 minutes")
+	require.Less(t, b.create, 5*time.Minute, "a blocking Create must finish within 5 minutes")
 }
 
-func TestTurnsOfANameAreForgotten(t *testing.T) {
+func TestNameLocks_DropUnusedEntries(t *testing.T) {
 	t.Parallel()
-	var n names
-	release, err := n.hold(t.Context(), "x")
+	var n nameLocks
+	release, err := n.lock(t.Context(), "x")
 	require.NoError(t, err)
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err = n.hold(ended, "x")
+	_, err = n.lock(ended, "x")
 	require.ErrorIs(t, err, context.Canceled)
-	other, err := n.hold(t.Context(), "y")
-	require.NoError(t, err, "another name waits for nobody")
+	other, err := n.lock(t.Context(), "y")
+	require.NoError(t, err, "different names must not block each other")
 	other()
 	release()
-	require.Empty(t, n.held)
+	require.Empty(t, n.locks)
 }
 
-// That there is no such domain is an answer, and no line of the tier that people watch.
-func TestWhatIsNotThereIsNoFailedCall(t *testing.T) {
+func TestRPC_DoesNotLogNotFoundAsFailure(t *testing.T) {
 	t.Parallel()
 	var lines bytes.Buffer
 	log := slog.New(slog.NewTextHandler(&lines, &slog.HandlerOptions{Level: providers.LevelOutcome}))
-	_, err := newLab("a").open(t).Get(providers.WithLogger(t.Context(), log), formatID("a", "x"))
+	_, err := newFixture("a").open(t).Get(providers.WithLogger(t.Context(), log), formatID("a", "x"))
 	require.ErrorIs(t, err, providers.ErrNotFound)
 	require.Equal(t, 1, strings.Count(lines.String(), "\n"), lines.String())
 }

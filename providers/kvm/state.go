@@ -8,57 +8,59 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// startWindow is how long a create may be under way before its traces count as what a crash
-// left: about twice the longest one.
+// startWindow is the age at which an unfinished Create counts as abandoned. It is about twice
+// the create timeout.
 const startWindow = 10 * time.Minute
 
-// condition is what is known about a domain besides its address.
-type condition struct {
+// domainStatus holds the inputs that determine an instance's state.
+type domainStatus struct {
 	state, reason int32
 	marks         marks
 	now           time.Time
 }
 
-// verdict is a state of the contract and why.
-type verdict struct {
-	state  providers.State
-	reason string
-	runs   bool // whether it may have an address; without one it is Provisioning
+// instanceStatus is a provider state and the reason for it.
+type instanceStatus struct {
+	state   providers.State
+	reason  string
+	running bool // the caller downgrades Running to Provisioning if there is no address
 }
 
-// judge maps libvirt's state and reason. It is pure. A number that it does not know, of a
-// newer libvirt, is Stopped.
-func (c condition) judge() verdict {
-	switch libvirt.DomainState(c.state) {
+// toInstanceStatus maps libvirt's state and reason to a provider state. Unknown values are
+// Stopped.
+func (s domainStatus) toInstanceStatus() instanceStatus {
+	switch libvirt.DomainState(s.state) {
 	case libvirt.DomainNostate:
-		return verdict{state: providers.StateProvisioning, reason: "libvirt knows no state yet"}
+		return instanceStatus{state: providers.StateProvisioning, reason: "libvirt reports no state yet"}
 	case libvirt.DomainRunning, libvirt.DomainBlocked:
-		return verdict{state: providers.StateRunning, runs: true}
+		return instanceStatus{state: providers.StateRunning, running: true}
 	case libvirt.DomainPaused:
-		return c.paused()
+		return s.paused()
 	case libvirt.DomainShutdown:
 		return stopped("the guest is shutting down")
 	case libvirt.DomainShutoff:
-		return c.shutoff()
+		return s.shutoff()
 	case libvirt.DomainCrashed:
 		return stopped("the guest has crashed")
 	case libvirt.DomainPmsuspended:
 		return stopped("the guest has suspended itself")
 	default:
-		return stopped("libvirt reports a state that is not known here: " + numbers(c.state, c.reason))
+		return stopped("unknown libvirt state: " + formatState(s.state, s.reason))
 	}
 }
 
-func stopped(reason string) verdict { return verdict{state: providers.StateStopped, reason: reason} }
+func stopped(reason string) instanceStatus {
+	return instanceStatus{state: providers.StateStopped, reason: reason}
+}
 
-// paused tells a guest that libvirt holds for a moment from one that nothing resumes.
-func (c condition) paused() verdict {
-	switch libvirt.DomainPausedReason(c.reason) {
+// paused distinguishes temporary pauses from those that libvirt will not resume.
+func (s domainStatus) paused() instanceStatus {
+	switch libvirt.DomainPausedReason(s.reason) {
 	case libvirt.DomainPausedStartingUp:
-		return verdict{state: providers.StateProvisioning, reason: "it is being started"}
+		return instanceStatus{state: providers.StateProvisioning, reason: "the domain is being started"}
 	case libvirt.DomainPausedMigration, libvirt.DomainPausedDump, libvirt.DomainPausedSnapshot,
 		libvirt.DomainPausedPostcopy:
-		return verdict{state: providers.StateProvisioning, reason: "paused while libvirt works on it"}
+		return instanceStatus{state: providers.StateProvisioning, reason: "paused for a migration, dump or snapshot"}
 	case libvirt.DomainPausedIoerror:
 		return stopped("paused by an I/O error: the pool or the disk of the host may be full")
 	case libvirt.DomainPausedUser:
@@ -70,43 +72,43 @@ func (c condition) paused() verdict {
 	case libvirt.DomainPausedShuttingDown:
 		return stopped("the guest is shutting down")
 	default:
-		return stopped("paused: " + numbers(c.state, c.reason))
+		return stopped("paused: " + formatState(s.state, s.reason))
 	}
 }
 
-// shutoff asks the marker where libvirt itself cannot tell: a domain that was never started
-// and one that ran before libvirtd was restarted have the same reason.
-func (c condition) shutoff() verdict {
-	switch libvirt.DomainShutoffReason(c.reason) {
+func (s domainStatus) shutoff() instanceStatus {
+	switch libvirt.DomainShutoffReason(s.reason) {
 	case libvirt.DomainShutoffUnknown:
-		return c.neverStarted()
+		return s.shutoffUnknown()
 	case libvirt.DomainShutoffShutdown:
 		return stopped("the guest has shut down")
 	case libvirt.DomainShutoffDestroyed:
-		return stopped("switched off by an administrator")
+		return stopped("powered off by an administrator")
 	case libvirt.DomainShutoffCrashed:
-		return stopped("its QEMU process has ended")
+		return stopped("the QEMU process exited")
 	case libvirt.DomainShutoffMigrated:
 		return stopped("migrated to another host by an administrator")
 	case libvirt.DomainShutoffSaved:
-		return stopped("its memory was saved to disk")
+		return stopped("suspended with memory saved to disk")
 	case libvirt.DomainShutoffFailed:
-		return stopped("its start has failed")
+		return stopped("the domain failed to start")
 	case libvirt.DomainShutoffFromSnapshot:
-		return stopped("put back to a snapshot by an administrator")
+		return stopped("reverted to a snapshot by an administrator")
 	case libvirt.DomainShutoffDaemon:
-		return stopped("libvirt lost it when it was restarted")
+		return stopped("shut off during a libvirtd restart")
 	default:
-		return stopped("shut off: " + numbers(c.state, c.reason))
+		return stopped("shut off: " + formatState(s.state, s.reason))
 	}
 }
 
-func (c condition) neverStarted() verdict {
-	switch since := c.marks.startingSince(); {
-	case c.marks.Phase != phaseStarting:
-		return stopped("shut off; libvirt does not know why any more")
-	case !since.IsZero() && c.now.Sub(since) >= startWindow:
-		return stopped("it was defined and never started")
+// shutoffUnknown uses the phase mark, because libvirt reports the same reason for a domain that
+// never started and one that ran before libvirtd restarted.
+func (s domainStatus) shutoffUnknown() instanceStatus {
+	switch since := s.marks.startingSince(); {
+	case s.marks.Phase != phaseStarting:
+		return stopped("shut off for an unknown reason")
+	case !since.IsZero() && s.now.Sub(since) >= startWindow:
+		return stopped("the domain was defined but never started")
 	}
-	return verdict{state: providers.StateProvisioning, reason: "it is defined, and not started yet"}
+	return instanceStatus{state: providers.StateProvisioning, reason: "the domain is defined but not started yet"}
 }

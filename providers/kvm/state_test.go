@@ -11,8 +11,8 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// captured are states and addresses that a libvirt was seen to report.
-type captured struct {
+// capturedDomains holds states and addresses recorded from a real libvirt.
+type capturedDomains struct {
 	States []struct {
 		Name          string
 		State, Reason int32
@@ -20,11 +20,11 @@ type captured struct {
 	}
 	Addresses []struct {
 		Name, Want        string
-		Lease, Agent, ARP seenAddresses
+		Lease, Agent, ARP addressResponse
 	}
 }
 
-type seenAddresses struct {
+type addressResponse struct {
 	Code       uint32
 	Message    string
 	Interfaces []struct {
@@ -35,31 +35,31 @@ type seenAddresses struct {
 
 const guestMAC = "52:54:00:aa:bb:cc"
 
-// asked is a libvirt that only knows addresses.
-type asked struct {
+// addressStub implements only DomainInterfaceAddresses.
+type addressStub struct {
 	domainAPI
-	answers map[libvirt.DomainInterfaceAddressesSource]seenAddresses
+	responses map[libvirt.DomainInterfaceAddressesSource]addressResponse
 }
 
-func (a asked) DomainInterfaceAddresses(_ libvirt.Domain, source, _ uint32) (all []libvirt.DomainInterface, err error) {
-	said := a.answers[libvirt.DomainInterfaceAddressesSource(source)]
-	if said.Code != 0 {
-		return nil, libvirt.Error{Code: said.Code, Message: said.Message}
+func (a addressStub) DomainInterfaceAddresses(_ libvirt.Domain, source, _ uint32) (all []libvirt.DomainInterface, err error) {
+	resp := a.responses[libvirt.DomainInterfaceAddressesSource(source)]
+	if resp.Code != 0 {
+		return nil, libvirt.Error{Code: resp.Code, Message: resp.Message}
 	}
-	for _, i := range said.Interfaces {
-		one := libvirt.DomainInterface{}
+	for _, i := range resp.Interfaces {
+		iface := libvirt.DomainInterface{}
 		if i.MAC != "" {
-			one.Hwaddr = libvirt.OptString{i.MAC}
+			iface.Hwaddr = libvirt.OptString{i.MAC}
 		}
 		for _, addr := range i.Addresses {
-			one.Addrs = append(one.Addrs, libvirt.DomainIPAddr{Addr: addr})
+			iface.Addrs = append(iface.Addrs, libvirt.DomainIPAddr{Addr: addr})
 		}
-		all = append(all, one)
+		all = append(all, iface)
 	}
 	return all, nil
 }
 
-func from(macAndAddresses ...string) (s seenAddresses) {
+func nicWith(macAndAddresses ...string) (s addressResponse) {
 	s.Interfaces = append(s.Interfaces, struct {
 		MAC       string
 		Addresses []string
@@ -67,130 +67,130 @@ func from(macAndAddresses ...string) (s seenAddresses) {
 	return s
 }
 
-func search(t *testing.T, allowed string, a asked) found {
+func findAddress(t *testing.T, allowed string, a addressStub) addressResult {
 	t.Helper()
-	f := finder{nics: []nic{{guestMAC, defaultNetwork}}}
+	f := addressFinder{nics: []nic{{guestMAC, defaultNetwork}}}
 	if allowed != "" {
 		f.allowed = netip.MustParsePrefix(allowed)
 	}
-	at, err := f.find(a, libvirt.Domain{}, func(have []netip.Addr) []netip.Addr { return have })
+	result, err := f.find(a, libvirt.Domain{}, func(addrs []netip.Addr) []netip.Addr { return addrs })
 	require.NoError(t, err)
-	return at
+	return result
 }
 
-func text(a netip.Addr) string {
+func addrString(a netip.Addr) string {
 	if !a.IsValid() {
 		return ""
 	}
 	return a.String()
 }
 
-func TestCapturedAddresses(t *testing.T) {
+func TestAddressFinder_CapturedResponses(t *testing.T) {
 	t.Parallel()
-	var seen captured
-	load(t, "domains.json", &seen)
-	for _, c := range seen.Addresses {
-		at := search(t, "", asked{answers: map[libvirt.DomainInterfaceAddressesSource]seenAddresses{
+	var captured capturedDomains
+	loadTestdata(t, "domains.json", &captured)
+	for _, c := range captured.Addresses {
+		result := findAddress(t, "", addressStub{responses: map[libvirt.DomainInterfaceAddressesSource]addressResponse{
 			libvirt.DomainInterfaceAddressesSrcLease: c.Lease,
 			libvirt.DomainInterfaceAddressesSrcAgent: c.Agent,
 			libvirt.DomainInterfaceAddressesSrcArp:   c.ARP,
 		}})
-		require.Equal(t, c.Want, text(at.addr), c.Name)
-		require.Equal(t, c.Want == "", at.why != "", "%s: why there is none", c.Name)
+		require.Equal(t, c.Want, addrString(result.addr), c.Name)
+		require.Equal(t, c.Want == "", result.reason != "", "%s: a missing address needs a reason", c.Name)
 	}
 }
 
-func TestWhichAddressIsTaken(t *testing.T) {
+func TestAddressFinder_Selection(t *testing.T) {
 	t.Parallel()
 	const lease, agent, arp = libvirt.DomainInterfaceAddressesSrcLease, libvirt.DomainInterfaceAddressesSrcAgent,
 		libvirt.DomainInterfaceAddressesSrcArp
-	type answers = map[libvirt.DomainInterfaceAddressesSource]seenAddresses
+	type responses = map[libvirt.DomainInterfaceAddressesSource]addressResponse
 	for name, c := range map[string]struct {
-		answers answers
-		allowed string
-		want    string
+		responses responses
+		allowed   string
+		want      string
 	}{
-		"a lease before all others": {
-			answers{lease: from(guestMAC, "192.0.2.7"), agent: from(guestMAC, "192.0.2.8")}, "", "192.0.2.7",
+		"prefers lease": {
+			responses{lease: nicWith(guestMAC, "192.0.2.7"), agent: nicWith(guestMAC, "192.0.2.8")}, "", "192.0.2.7",
 		},
-		"the agent before the neighbours": {
-			answers{agent: from(guestMAC, "192.0.2.8"), arp: from(guestMAC, "192.0.2.9")}, "", "192.0.2.8",
+		"prefers agent to ARP": {
+			responses{agent: nicWith(guestMAC, "192.0.2.8"), arp: nicWith(guestMAC, "192.0.2.9")}, "", "192.0.2.8",
 		},
-		"a neighbour, where nothing else is": {answers{arp: from("52:54:00:AA:BB:CC", "192.0.2.9")}, "", "192.0.2.9"},
-		"of two leases the one the guest has": {
-			answers{lease: from(guestMAC, "192.0.2.6", "192.0.2.7"), agent: from(guestMAC, "192.0.2.7")}, "", "192.0.2.7",
+		"falls back to ARP": {responses{arp: nicWith("52:54:00:AA:BB:CC", "192.0.2.9")}, "", "192.0.2.9"},
+		"agent confirms one of two leases": {
+			responses{lease: nicWith(guestMAC, "192.0.2.6", "192.0.2.7"), agent: nicWith(guestMAC, "192.0.2.7")}, "", "192.0.2.7",
 		},
-		"of two of each the one that both have": {
-			answers{lease: from(guestMAC, "192.0.2.6", "192.0.2.7"), agent: from(guestMAC, "192.0.2.8", "192.0.2.7")},
+		"intersects ambiguous sources": {
+			responses{lease: nicWith(guestMAC, "192.0.2.6", "192.0.2.7"), agent: nicWith(guestMAC, "192.0.2.8", "192.0.2.7")},
 			"",
 			"192.0.2.7",
 		},
-		"of two, where nobody else knows, one": {answers{arp: from(guestMAC, "192.0.2.6", "192.0.2.7")}, "", "192.0.2.6"},
-		"not that of another card": {
-			answers{agent: from("02:42:ac:11:00:02", "172.17.0.1"), arp: from(guestMAC, "192.0.2.9")}, "", "192.0.2.9",
+		"picks first if unconfirmed": {responses{arp: nicWith(guestMAC, "192.0.2.6", "192.0.2.7")}, "", "192.0.2.6"},
+		"ignores other NIC": {
+			responses{agent: nicWith("02:42:ac:11:00:02", "172.17.0.1"), arp: nicWith(guestMAC, "192.0.2.9")}, "", "192.0.2.9",
 		},
-		"not that of an earlier life":          {answers{lease: from("52:54:00:00:00:01", "192.0.2.7")}, "", ""},
-		"not one of a card without a MAC":      {answers{agent: from("", "192.0.2.7")}, "", ""},
-		"not loopback":                         {answers{agent: from(guestMAC, "127.0.0.1")}, "", ""},
-		"not link-local":                       {answers{agent: from(guestMAC, "169.254.7.7", "fe80::1")}, "", ""},
-		"not the unspecified one":              {answers{agent: from(guestMAC, "0.0.0.0")}, "", ""},
-		"not multicast":                        {answers{agent: from(guestMAC, "224.0.0.1")}, "", ""},
-		"not IPv6, which is there before DHCP": {answers{agent: from(guestMAC, "2001:db8::7")}, "", ""},
-		"not what is no address":               {answers{agent: from(guestMAC, "dhcp", "")}, "", ""},
-		"not one of another network": {
-			answers{agent: from(guestMAC, "198.51.100.7", "192.0.2.7")}, "192.0.2.0/24", "192.0.2.7",
+		"ignores previous MAC":      {responses{lease: nicWith("52:54:00:00:00:01", "192.0.2.7")}, "", ""},
+		"ignores NIC without MAC":   {responses{agent: nicWith("", "192.0.2.7")}, "", ""},
+		"ignores loopback":          {responses{agent: nicWith(guestMAC, "127.0.0.1")}, "", ""},
+		"ignores link-local":        {responses{agent: nicWith(guestMAC, "169.254.7.7", "fe80::1")}, "", ""},
+		"ignores unspecified":       {responses{agent: nicWith(guestMAC, "0.0.0.0")}, "", ""},
+		"ignores multicast":         {responses{agent: nicWith(guestMAC, "224.0.0.1")}, "", ""},
+		"ignores IPv6":              {responses{agent: nicWith(guestMAC, "2001:db8::7")}, "", ""},
+		"ignores malformed address": {responses{agent: nicWith(guestMAC, "dhcp", "")}, "", ""},
+		"ignores address out of range": {
+			responses{agent: nicWith(guestMAC, "198.51.100.7", "192.0.2.7")}, "192.0.2.0/24", "192.0.2.7",
 		},
 	} {
-		require.Equal(t, c.want, text(search(t, c.allowed, asked{answers: c.answers}).addr), name)
+		require.Equal(t, c.want, addrString(findAddress(t, c.allowed, addressStub{responses: c.responses}).addr), name)
 	}
 }
 
-func TestTheLeaseThatEndsLastIsTaken(t *testing.T) {
+func TestNewestLease_PicksLatestExpiry(t *testing.T) {
 	t.Parallel()
 	old, now := netip.MustParseAddr("192.0.2.6"), netip.MustParseAddr("192.0.2.7")
 	leases := []libvirt.NetworkDhcpLease{
 		{Ipaddr: old.String(), Expirytime: 100},
 		{Ipaddr: now.String(), Expirytime: 200},
-		{Ipaddr: "192.0.2.99", Expirytime: 300}, // of another card
+		{Ipaddr: "192.0.2.99", Expirytime: 300}, // another NIC
 	}
 	require.Equal(t, []netip.Addr{now}, newestLease(leases, []netip.Addr{old, now}))
-	require.Equal(t, []netip.Addr{old, now}, newestLease(nil, []netip.Addr{old, now}), "nobody knows")
+	require.Equal(t, []netip.Addr{old, now}, newestLease(nil, []netip.Addr{old, now}), "no leases")
 }
 
-func TestStates(t *testing.T) {
+func TestStatus_CapturedStates(t *testing.T) {
 	t.Parallel()
-	var seen captured
-	load(t, "domains.json", &seen)
+	var captured capturedDomains
+	loadTestdata(t, "domains.json", &captured)
 	now := time.Now()
-	young := marks{Phase: phaseStarting, StartingAt: now.Add(-20 * time.Second).Format(time.RFC3339Nano)}
-	for _, c := range seen.States {
-		v := condition{c.State, c.Reason, young, now}.judge()
+	recent := marks{Phase: phaseStarting, StartingAt: now.Add(-20 * time.Second).Format(time.RFC3339Nano)}
+	for _, c := range captured.States {
+		v := domainStatus{c.State, c.Reason, recent, now}.toInstanceStatus()
 		state := v.state
-		if v.runs && c.Address == "" {
-			state = providers.StateProvisioning // as observed says it
+		if v.running && c.Address == "" {
+			state = providers.StateProvisioning // as readStatus does
 		}
 		require.Equal(t, providers.State(c.Want), state, c.Name)
-		require.Equal(t, v.state == providers.StateRunning, v.reason == "", "%s: a reason for what is wrong", c.Name)
+		require.Equal(t, v.state == providers.StateRunning, v.reason == "", "%s: only Running has no reason", c.Name)
 	}
 }
 
-func TestOnlyTheMarkerTellsNeverStartedFromStopped(t *testing.T) {
+func TestStatus_UsesPhaseWhenShutoffReasonIsUnknown(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	at := func(ago time.Duration) string { return now.Add(-ago).Format(time.RFC3339Nano) }
-	off := func(m marks) verdict {
-		return condition{int32(libvirt.DomainShutoff), int32(libvirt.DomainShutoffUnknown), m, now}.judge()
+	timestamp := func(ago time.Duration) string { return now.Add(-ago).Format(time.RFC3339Nano) }
+	off := func(m marks) instanceStatus {
+		return domainStatus{int32(libvirt.DomainShutoff), int32(libvirt.DomainShutoffUnknown), m, now}.toInstanceStatus()
 	}
-	require.Equal(t, providers.StateProvisioning, off(marks{Phase: phaseStarting, CreatedAt: at(time.Second)}).state)
+	require.Equal(t, providers.StateProvisioning, off(marks{Phase: phaseStarting, CreatedAt: timestamp(time.Second)}).state)
 	require.Equal(t, providers.StateProvisioning, off(marks{
-		Phase: phaseStarting, CreatedAt: at(time.Hour), StartingAt: at(time.Second),
-	}).state, "a create that came back")
-	require.Equal(t, providers.StateStopped, off(marks{Phase: phaseStarting, CreatedAt: at(startWindow)}).state)
-	require.Equal(t, providers.StateStopped, off(marks{Phase: phaseStarted, CreatedAt: at(time.Second)}).state)
-	require.Equal(t, providers.StateStopped, off(marks{}).state, "somebody else's")
+		Phase: phaseStarting, CreatedAt: timestamp(time.Hour), StartingAt: timestamp(time.Second),
+	}).state, "retried create")
+	require.Equal(t, providers.StateStopped, off(marks{Phase: phaseStarting, CreatedAt: timestamp(startWindow)}).state)
+	require.Equal(t, providers.StateStopped, off(marks{Phase: phaseStarted, CreatedAt: timestamp(time.Second)}).state)
+	require.Equal(t, providers.StateStopped, off(marks{}).state, "unmarked domain")
 }
 
-func TestReasonsAreVisible(t *testing.T) {
+func TestStatus_Reasons(t *testing.T) {
 	t.Parallel()
 	for reason, c := range map[string]struct {
 		state  libvirt.DomainState
@@ -199,22 +199,22 @@ func TestReasonsAreVisible(t *testing.T) {
 	}{
 		"full":                 {libvirt.DomainPaused, int32(libvirt.DomainPausedIoerror), providers.StateStopped},
 		"being started":        {libvirt.DomainPaused, int32(libvirt.DomainPausedStartingUp), providers.StateProvisioning},
-		"libvirt works on it":  {libvirt.DomainPaused, int32(libvirt.DomainPausedMigration), providers.StateProvisioning},
+		"for a migration":      {libvirt.DomainPaused, int32(libvirt.DomainPausedMigration), providers.StateProvisioning},
 		"QEMU process":         {libvirt.DomainShutoff, int32(libvirt.DomainShutoffCrashed), providers.StateStopped},
-		"start has failed":     {libvirt.DomainShutoff, int32(libvirt.DomainShutoffFailed), providers.StateStopped},
+		"failed to start":      {libvirt.DomainShutoff, int32(libvirt.DomainShutoffFailed), providers.StateStopped},
 		"saved":                {libvirt.DomainShutoff, int32(libvirt.DomainShutoffSaved), providers.StateStopped},
 		"crashed":              {libvirt.DomainCrashed, int32(libvirt.DomainCrashedPanicked), providers.StateStopped},
 		"suspended":            {libvirt.DomainPmsuspended, 1, providers.StateStopped},
 		"state 5, reason 99":   {libvirt.DomainShutoff, 99, providers.StateStopped},
 		"state 3, reason 99":   {libvirt.DomainPaused, 99, providers.StateStopped},
 		"state 42, reason 7":   {42, 7, providers.StateStopped},
-		"knows no state yet":   {libvirt.DomainNostate, 0, providers.StateProvisioning},
+		"reports no state yet": {libvirt.DomainNostate, 0, providers.StateProvisioning},
 		"guest is shutting":    {libvirt.DomainShutdown, 1, providers.StateStopped},
 		"by an administrator":  {libvirt.DomainPaused, int32(libvirt.DomainPausedUser), providers.StateStopped},
 		"migrated to another":  {libvirt.DomainShutoff, int32(libvirt.DomainShutoffMigrated), providers.StateStopped},
-		"libvirt lost it when": {libvirt.DomainShutoff, int32(libvirt.DomainShutoffDaemon), providers.StateStopped},
+		"libvirtd restart":     {libvirt.DomainShutoff, int32(libvirt.DomainShutoffDaemon), providers.StateStopped},
 	} {
-		v := condition{int32(c.state), c.reason, marks{Phase: phaseStarted}, time.Now()}.judge()
+		v := domainStatus{int32(c.state), c.reason, marks{Phase: phaseStarted}, time.Now()}.toInstanceStatus()
 		require.Equal(t, c.want, v.state, reason)
 		require.Contains(t, v.reason, reason)
 	}

@@ -9,16 +9,16 @@ import (
 	"libvirt.org/go/libvirtxml"
 )
 
-// The formats of a volume, in libvirt's words.
+// libvirt's names for volume formats.
 const (
 	formatQCOW2 = "qcow2"
 	formatRaw   = "raw"
 )
 
-// agentChannel is where the guest agent and libvirt meet.
+// agentChannel is the virtio channel of the QEMU guest agent.
 const agentChannel = "org.qemu.guest_agent.0"
 
-// guest is what a domain is made of.
+// guest holds the parameters of a domain definition.
 type guest struct {
 	name          string
 	domainType    string
@@ -29,12 +29,12 @@ type guest struct {
 	marks         marks
 }
 
-// domainXML describes a domain. It holds no user-data: libvirt's errors repeat it. The UUID
-// is a new one each time, so that of two creates of one name only one can define it, and the
-// MAC follows from it: no lease and no neighbour of an earlier life has it.
+// domainXML renders the domain definition. It must not contain user-data, because libvirt's
+// errors quote the XML. The UUID is random so that only one of two concurrent creates can define
+// a name. The MAC derives from it, so stale leases and ARP entries never match.
 func (g guest) domainXML() (string, error) {
 	id := uuid.New()
-	metadata, err := g.marks.element()
+	metadata, err := g.marks.qualifiedXML()
 	if err != nil {
 		return "", err
 	}
@@ -55,15 +55,15 @@ func (g guest) domainXML() (string, error) {
 	return d.Marshal()
 }
 
-// devices puts the seed on a virtio disk: the kernels of cloud images often have no driver for
-// a CD-ROM, and cloud-init then finds no seed and says nothing.
+// devices attaches the seed as a virtio disk. Cloud kernels often lack a CD-ROM driver, and
+// cloud-init would then silently find no seed.
 func (g guest) devices(id uuid.UUID) *libvirtxml.DomainDeviceList {
 	seed := disk(g.seed, formatRaw, "vdb")
 	seed.ReadOnly = &libvirtxml.DomainDiskReadOnly{}
 	port := uint(0)
 	return &libvirtxml.DomainDeviceList{
 		Disks:      []libvirtxml.DomainDisk{disk(g.overlay, formatQCOW2, "vda"), seed},
-		Interfaces: []libvirtxml.DomainInterface{g.card(id)},
+		Interfaces: []libvirtxml.DomainInterface{g.networkInterface(id)},
 		Serials: []libvirtxml.DomainSerial{{
 			Source: &libvirtxml.DomainChardevSource{Pty: &libvirtxml.DomainChardevSourcePty{}},
 			Target: &libvirtxml.DomainSerialTarget{Port: &port},
@@ -72,7 +72,7 @@ func (g guest) devices(id uuid.UUID) *libvirtxml.DomainDeviceList {
 			Source: &libvirtxml.DomainChardevSource{UNIX: &libvirtxml.DomainChardevSourceUNIX{}},
 			Target: &libvirtxml.DomainChannelTarget{VirtIO: &libvirtxml.DomainChannelTargetVirtIO{Name: agentChannel}},
 		}},
-		RNGs: []libvirtxml.DomainRNG{{ // a guest without entropy boots for minutes
+		RNGs: []libvirtxml.DomainRNG{{ // without entropy a guest can take minutes to boot
 			Model:   "virtio",
 			Backend: &libvirtxml.DomainRNGBackend{Random: &libvirtxml.DomainRNGBackendRandom{Device: "/dev/urandom"}},
 		}},
@@ -93,7 +93,7 @@ func disk(path, format, dev string) libvirtxml.DomainDisk {
 	return d
 }
 
-func (g guest) card(id uuid.UUID) libvirtxml.DomainInterface {
+func (g guest) networkInterface(id uuid.UUID) libvirtxml.DomainInterface {
 	source := &libvirtxml.DomainInterfaceSource{}
 	if g.bridge != "" {
 		source.Bridge = &libvirtxml.DomainInterfaceSourceBridge{Bridge: g.bridge}
@@ -107,29 +107,29 @@ func (g guest) card(id uuid.UUID) libvirtxml.DomainInterface {
 	}
 }
 
-// macOf returns a locally administered unicast address. Five of its bytes are a digest: the
-// three that are left behind a vendor's prefix soon meet on a large network.
+// macOf returns a locally administered unicast address. It uses five hashed bytes, because the
+// three after a vendor prefix would collide on a large network.
 func macOf(id uuid.UUID) string {
 	sum := sha256.Sum256(id[:])
 	return fmt.Sprintf("52:%02x:%02x:%02x:%02x:%02x", sum[0], sum[1], sum[2], sum[3], sum[4])
 }
 
-// described is what is read back from the XML of a domain.
-type described struct {
+// domainInfo holds the parts of a domain's XML that the provider reads.
+type domainInfo struct {
 	marks marks
 	nics  []nic
 }
 
-func describe(text string) (described, error) {
+func parseDomain(text string) (domainInfo, error) {
 	var d libvirtxml.Domain
 	if err := d.Unmarshal(text); err != nil {
-		return described{}, transient("the XML of the domain makes no sense: %w", err)
+		return domainInfo{}, transient("invalid domain XML: %w", err)
 	}
-	var out described
+	var out domainInfo
 	if d.Metadata != nil {
-		m, err := readMarks(d.Metadata.XML)
+		m, err := parseMarks(d.Metadata.XML)
 		if err != nil {
-			return described{}, transient("the metadata of the domain makes no sense: %w", err)
+			return domainInfo{}, transient("invalid domain metadata: %w", err)
 		}
 		out.marks = m
 	}
@@ -149,7 +149,7 @@ func describe(text string) (described, error) {
 	return out, nil
 }
 
-// volumeXML describes a volume to make, of a size in bytes.
+// volumeXML renders the definition of a volume of size bytes.
 func volumeXML(name, format string, size uint64) (string, error) {
 	v := libvirtxml.StorageVolume{
 		Name:     name,
@@ -159,32 +159,31 @@ func volumeXML(name, format string, size uint64) (string, error) {
 	return v.Marshal()
 }
 
-// backing is what an overlay lies on.
+// backing is an overlay's backing file.
 type backing struct{ path, format string }
 
-func overlayXML(name string, size uint64, on backing) (string, error) {
+func overlayXML(name string, size uint64, base backing) (string, error) {
 	v := libvirtxml.StorageVolume{
 		Name:     name,
 		Capacity: &libvirtxml.StorageVolumeSize{Value: size, Unit: "bytes"},
 		Target:   &libvirtxml.StorageVolumeTarget{Format: &libvirtxml.StorageVolumeTargetFormat{Type: formatQCOW2}},
 		BackingStore: &libvirtxml.StorageVolumeBackingStore{
-			Path: on.path, Format: &libvirtxml.StorageVolumeTargetFormat{Type: on.format},
+			Path: base.path, Format: &libvirtxml.StorageVolumeTargetFormat{Type: base.format},
 		},
 	}
 	return v.Marshal()
 }
 
-// volumeOn reports whether a volume's XML says that it is an overlay over the given one, and
-// how much of it was written.
-func volumeOn(text string) (on backing, capacity, allocation uint64, err error) {
+// parseVolume returns a volume's backing file, and its capacity and allocation in bytes.
+func parseVolume(text string) (base backing, capacity, allocation uint64, err error) {
 	var v libvirtxml.StorageVolume
 	if err := v.Unmarshal(text); err != nil {
-		return on, 0, 0, transient("the XML of a volume makes no sense: %w", err)
+		return base, 0, 0, transient("invalid volume XML: %w", err)
 	}
 	if v.BackingStore != nil {
-		on.path = v.BackingStore.Path
+		base.path = v.BackingStore.Path
 		if v.BackingStore.Format != nil {
-			on.format = v.BackingStore.Format.Type
+			base.format = v.BackingStore.Format.Type
 		}
 	}
 	if v.Capacity != nil {
@@ -193,11 +192,11 @@ func volumeOn(text string) (on backing, capacity, allocation uint64, err error) 
 	if v.Allocation != nil {
 		allocation = v.Allocation.Value
 	}
-	return on, capacity, allocation, nil
+	return base, capacity, allocation, nil
 }
 
-// changedAt reads when a volume was last written to, in seconds since 1970 with a fraction.
-func changedAt(text string) string {
+// volumeModTime returns the mtime in a volume's XML, or "" if there is none.
+func volumeModTime(text string) string {
 	var v libvirtxml.StorageVolume
 	if v.Unmarshal(text) != nil || v.Target == nil || v.Target.Timestamps == nil {
 		return ""

@@ -11,31 +11,29 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// How much of a command's complaints is kept, and how long its end is waited for.
 const (
-	complaintMax = 300
-	exitWait     = time.Second
+	maxStderr = 300         // bytes quoted in errors
+	exitWait  = time.Second // wait for the exit status after EOF
 )
 
-// errNoCommand is sshd's refusal to run anything.
-var errNoCommand = errors.New("sshd would not run the command")
+var errNoCommand = errors.New("sshd refused to run the command")
 
-// bridge opens the way to libvirt's socket.
-func (h *Host) bridge(client *ssh.Client) (io.ReadWriteCloser, error) {
+// openBridge opens a byte stream to libvirt's socket.
+func (h *Host) openBridge(client *ssh.Client) (io.ReadWriteCloser, error) {
 	if h.config.Bridge == BridgeCommand {
 		return newCommand(client, h.config.Command)
 	}
 	return client.Dial("unix", h.config.Socket)
 }
 
-// command is a program on the host that passes bytes on.
+// command is a remote process that relays its stdin and stdout to libvirt's socket.
 type command struct {
 	io.Reader
 	io.WriteCloser
-	session    *ssh.Session
-	complaints *bounded
-	exited     chan struct{}
-	exit       error
+	session *ssh.Session
+	stderr  *limitedBuffer
+	exited  chan struct{}
+	exitErr error
 }
 
 func newCommand(client *ssh.Client, line string) (*command, error) {
@@ -43,25 +41,25 @@ func newCommand(client *ssh.Client, line string) (*command, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &command{session: session, complaints: &bounded{}, exited: make(chan struct{})}
-	session.Stderr = c.complaints
-	c.WriteCloser, _ = session.StdinPipe() // both fail only when they are called twice
+	c := &command{session: session, stderr: &limitedBuffer{}, exited: make(chan struct{})}
+	session.Stderr = c.stderr
+	c.WriteCloser, _ = session.StdinPipe() // both pipes fail only if requested twice
 	c.Reader, _ = session.StdoutPipe()
 	if err := session.Start(line); err != nil {
 		_ = session.Close()
-		if strings.HasPrefix(err.Error(), "ssh: command ") { // it has no type; a loss reads otherwise
+		if strings.HasPrefix(err.Error(), "ssh: command ") { // x/crypto/ssh has no type for this error
 			err = fmt.Errorf("%w: %w", errNoCommand, err)
 		}
 		return nil, err
 	}
 	go func() {
-		c.exit = session.Wait()
+		c.exitErr = session.Wait()
 		close(c.exited)
 	}()
 	return c, nil
 }
 
-// Read says at the end why the command has ended.
+// Read replaces io.EOF with the command's exit status and stderr, if available.
 func (c *command) Read(p []byte) (int, error) {
 	n, err := c.Reader.Read(p)
 	if n > 0 || !errors.Is(err, io.EOF) {
@@ -69,19 +67,19 @@ func (c *command) Read(p []byte) (int, error) {
 	}
 	select {
 	case <-c.exited:
-		return 0, fmt.Errorf("the command ended: %w", c.ended())
+		return 0, fmt.Errorf("the command exited: %w", c.exitError())
 	case <-time.After(exitWait):
 		return 0, err
 	}
 }
 
-func (c *command) ended() error {
-	err := c.exit
+func (c *command) exitError() error {
+	err := c.exitErr
 	if err == nil {
 		err = io.EOF
 	}
-	if said := c.complaints.String(); said != "" {
-		return fmt.Errorf("%w: it said %q", err, said)
+	if stderr := c.stderr.String(); stderr != "" {
+		return fmt.Errorf("%w: stderr: %q", err, stderr)
 	}
 	return err
 }
@@ -89,21 +87,21 @@ func (c *command) ended() error {
 // Close ends the session.
 func (c *command) Close() error { return c.session.Close() }
 
-// bounded keeps the beginning of what is written to it.
-type bounded struct {
-	mu   sync.Mutex
-	kept []byte
+// limitedBuffer keeps the first maxStderr bytes written to it.
+type limitedBuffer struct {
+	mu  sync.Mutex
+	buf []byte
 }
 
-func (b *bounded) Write(p []byte) (int, error) {
+func (b *limitedBuffer) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.kept = append(b.kept, p[:min(len(p), complaintMax-len(b.kept))]...)
+	b.buf = append(b.buf, p[:min(len(p), maxStderr-len(b.buf))]...)
 	return len(p), nil
 }
 
-func (b *bounded) String() string {
+func (b *limitedBuffer) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return string(b.kept)
+	return string(b.buf)
 }

@@ -9,87 +9,89 @@ import (
 	"time"
 )
 
-// writeChunk is how much is written between two counts of progress.
+// writeChunk splits large writes so that link.ping can see their progress.
 const writeChunk = 32 << 10
 
-// errLost marks what the wire failed with, so that it is told from the errors of a call.
+// errLost distinguishes write failures from the errors of an RPC.
 var errLost = errors.New("the connection ended")
 
-// wire is the net.Conn that libvirt's client is given: a bridge, read by packets.
-type wire struct {
+// bridgeConn adapts a bridge to the net.Conn that go-libvirt needs.
+type bridgeConn struct {
 	bridge  io.ReadWriteCloser
-	frames  *frames
-	packets atomic.Int64 // that came
-	written atomic.Int64 // bytes
-	ready   chan struct{}
-	over    func(error) // is called once or more when it can be used no longer
+	frames  *frameReader
+	packets atomic.Int64  // received
+	written atomic.Int64  // bytes
+	ready   chan struct{} // closed when the libvirt handshake returns
+	onClose func(error)   // may be called more than once
 }
 
-var _ net.Conn = (*wire)(nil)
+var _ net.Conn = (*bridgeConn)(nil)
 
-func newWire(bridge io.ReadWriteCloser, over func(error)) *wire {
-	w := &wire{bridge: bridge, over: over, ready: make(chan struct{})}
-	w.frames = newFrames(bridge, func() { w.packets.Add(1) })
-	return w
+func newBridgeConn(bridge io.ReadWriteCloser, onClose func(error)) *bridgeConn {
+	b := &bridgeConn{bridge: bridge, onClose: onClose, ready: make(chan struct{})}
+	b.frames = newFrameReader(bridge, func() { b.packets.Add(1) })
+	return b
 }
 
-// Read tells of its end before libvirt's client learns of it. The client forgets to hear of an
-// end that comes between the answer to its opening and its own last step, so that waits.
-func (w *wire) Read(p []byte) (int, error) {
-	n, err := w.frames.Read(p)
+// Read calls onClose before it returns an error. go-libvirt misses a disconnect between the
+// reply to ConnectOpen and the end of its own set-up, so the error is delayed until ready is
+// closed.
+func (b *bridgeConn) Read(p []byte) (int, error) {
+	n, err := b.frames.Read(p)
 	if err != nil {
-		w.over(fmt.Errorf("the stream to libvirt ended: %w", err))
-		if w.frames.opened {
-			<-w.ready
+		b.onClose(fmt.Errorf("the stream to libvirt ended: %w", err))
+		if b.frames.opened {
+			<-b.ready
 		}
 	}
 	return n, err
 }
 
-func (w *wire) Write(p []byte) (done int, err error) {
-	for done < len(p) && err == nil {
+func (b *bridgeConn) Write(p []byte) (total int, err error) {
+	for total < len(p) && err == nil {
 		var n int
-		n, err = w.bridge.Write(p[done:min(len(p), done+writeChunk)])
-		done += n
-		w.written.Add(int64(n))
+		n, err = b.bridge.Write(p[total:min(len(p), total+writeChunk)])
+		total += n
+		b.written.Add(int64(n))
 	}
-	if err != nil { // the reader learns why
+	if err != nil { // Read will report the underlying cause
 		err = fmt.Errorf("%w: %w", errLost, err)
 	}
-	return done, err
+	return total, err
 }
 
-// Close is called by libvirt's client when it has said goodbye, or gives up its opening. Then
-// the reader may know a better cause.
-func (w *wire) Close() error {
+// Close is called by go-libvirt after a disconnect or a failed handshake. In the second case it
+// closes only the bridge, so that Read can report a more specific cause.
+func (b *bridgeConn) Close() error {
 	select {
-	case <-w.ready:
-		w.over(net.ErrClosed)
+	case <-b.ready:
+		b.onClose(net.ErrClosed)
 		return nil
 	default:
-		return w.bridge.Close()
+		return b.bridge.Close()
 	}
 }
 
-// The rest is of no use here: a connection that is stuck is closed from below.
+// Addresses and deadlines are unused. A stuck connection is interrupted by closing its TCP
+// socket.
 
-func (w *wire) LocalAddr() net.Addr              { return &net.UnixAddr{Net: "unix"} }
-func (w *wire) RemoteAddr() net.Addr             { return &net.UnixAddr{Net: "unix"} }
-func (w *wire) SetDeadline(time.Time) error      { return nil }
-func (w *wire) SetReadDeadline(time.Time) error  { return nil }
-func (w *wire) SetWriteDeadline(time.Time) error { return nil }
+func (b *bridgeConn) LocalAddr() net.Addr              { return &net.UnixAddr{Net: "unix"} }
+func (b *bridgeConn) RemoteAddr() net.Addr             { return &net.UnixAddr{Net: "unix"} }
+func (b *bridgeConn) SetDeadline(time.Time) error      { return nil }
+func (b *bridgeConn) SetReadDeadline(time.Time) error  { return nil }
+func (b *bridgeConn) SetWriteDeadline(time.Time) error { return nil }
 
-// counted is the TCP connection, with a count of what came.
-type counted struct {
+// countingConn counts the bytes read.
+type countingConn struct {
 	net.Conn
 	read atomic.Int64
 }
 
-func (c *counted) Read(p []byte) (int, error) {
+func (c *countingConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	c.read.Add(int64(n))
 	return n, err
 }
 
-// Dial gives libvirt's client the wire, once.
-func (w *wire) Dial() (net.Conn, error) { return w, nil }
+// Dial implements go-libvirt's dialer by returning b itself.
+func (b *bridgeConn) Dial() (net.Conn, error) { return b, nil }

@@ -10,103 +10,101 @@ import (
 	"github.com/digitalocean/go-libvirt"
 )
 
-// settle is how long a connection's ends may take to agree that it has ended, and why.
-const settle = 2 * exitWait
+// closeCauseWait is how long to wait for a more specific error after a connection fails.
+const closeCauseWait = 2 * exitWait
 
-// call is one use of a link.
+// call is one invocation of a caller's function on a link.
 type call struct {
-	link   *link
-	result chan outcome
-	gone   chan struct{} // closed when use has returned
-	left   bool          // the caller has left first; under the Host's lock
+	link      *link
+	result    chan outcome
+	done      chan struct{} // closed when the function returns
+	abandoned bool          // the caller stopped waiting; guarded by Host.mu
 }
 
-// outcome is what came of a use.
 type outcome struct {
 	err      error
 	panicked any
 }
 
-// errEnded is the outcome of a use whose goroutine was ended under it.
-var errEnded = errors.New("the call has ended its goroutine")
+var errGoexit = errors.New("the call exited its goroutine")
 
-// call runs use, and lets the caller go when ctx or the link ends first.
-func (h *Host) call(ctx context.Context, l *link, use func(*libvirt.Libvirt) error) error {
-	c := &call{link: l, result: make(chan outcome, 1), gone: make(chan struct{})}
-	go h.run(c, use)
+// call runs fn in a goroutine and waits until it returns, ctx is done or the link closes.
+func (h *Host) call(ctx context.Context, l *link, fn func(*libvirt.Libvirt) error) error {
+	c := &call{link: l, result: make(chan outcome, 1), done: make(chan struct{})}
+	go h.run(c, fn)
 	select {
 	case o := <-c.result:
-		return h.result(c, o)
+		return h.complete(c, o)
 	case <-ctx.Done():
-	case <-l.done: // libvirt's client wakes its calls; theirs may be the better error
+	case <-l.done: // go-libvirt fails pending RPCs, possibly with a more specific error
 		select {
 		case o := <-c.result:
-			return h.result(c, o)
+			return h.complete(c, o)
 		case <-ctx.Done():
-		case <-time.After(settle):
+		case <-time.After(closeCauseWait):
 		}
 	}
 	if o, returned := h.abandon(c); returned {
-		return h.result(c, o)
+		return h.complete(c, o)
 	}
 	if ctx.Err() != nil {
-		return h.failed(ctx, StageRPC, Timeout, ctx.Err())
+		return h.stageError(ctx, StageRPC, Timeout, ctx.Err())
 	}
-	return h.lost(l.cause)
+	return h.lostError(l.cause)
 }
 
-func (h *Host) run(c *call, use func(*libvirt.Libvirt) error) {
-	o := outcome{err: errEnded}
+func (h *Host) run(c *call, fn func(*libvirt.Libvirt) error) {
+	o := outcome{err: errGoexit}
 	defer func() {
 		o.panicked = recover()
 		c.result <- o
-		h.returned(c)
+		h.markReturned(c)
 	}()
-	o.err = use(c.link.libvirt)
+	o.err = fn(c.link.libvirt)
 }
 
-// returned takes a call that nobody waited for from the count.
-func (h *Host) returned(c *call) {
+// markReturned records that c's function returned and updates the abandoned counts.
+func (h *Host) markReturned(c *call) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	close(c.gone)
-	if c.left {
+	close(c.done)
+	if c.abandoned {
 		c.link.abandoned--
 		h.abandoned--
 	}
 }
 
-// result is the end of a call whose caller is still there.
-func (h *Host) result(c *call, o outcome) error {
+// complete releases the link and delivers the outcome to a waiting caller.
+func (h *Host) complete(c *call, o outcome) error {
 	h.mu.Lock()
 	h.release(c.link)
 	h.mu.Unlock()
 	if o.panicked != nil {
 		panic(o.panicked)
 	}
-	return h.translate(c.link, o.err)
+	return h.translateError(c.link, o.err)
 }
 
-// translate names a loss where libvirt's client gives what it happened to notice.
-func (h *Host) translate(l *link, err error) error {
-	over := l.ended()
+// translateError maps go-libvirt's various errors for a closed connection to ConnectionLost.
+func (h *Host) translateError(l *link, err error) error {
+	closed := l.isClosed()
 	switch {
-	case err == nil, answered(err):
+	case err == nil, isLibvirtError(err):
 		return err
-	case errors.Is(err, errLost), errors.Is(err, libvirt.ErrInterrupted), over && errors.Is(err, syscall.EINVAL):
-		if over && l.cause != nil {
+	case errors.Is(err, errLost), errors.Is(err, libvirt.ErrInterrupted), closed && errors.Is(err, syscall.EINVAL):
+		if closed && l.cause != nil {
 			err = fmt.Errorf("%w: %w", err, l.cause)
 		}
-		return h.lost(err)
+		return h.lostError(err)
 	}
 	return err
 }
 
-func (h *Host) lost(err error) error {
+func (h *Host) lostError(err error) error {
 	return &Error{h.config.Host, StageRPC, ConnectionLost, "", err}
 }
 
-// abandon lets the caller go, unless the call has just returned.
+// abandon stops waiting for c. If c has just finished, it returns the outcome and true instead.
 func (h *Host) abandon(c *call) (outcome, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -115,22 +113,22 @@ func (h *Host) abandon(c *call) (outcome, bool) {
 		return o, true
 	default:
 	}
-	c.left = true
+	c.abandoned = true
 	c.link.abandoned++
 	h.abandoned++
 	h.release(c.link)
 	if c.link.abandoned >= max(1, h.config.MaxAbandoned/4) {
 		h.retire(c.link)
 	}
-	go h.follow(c)
+	go h.monitorAbandoned(c)
 	return outcome{}, false
 }
 
-// follow sees to a call whose caller has left: is libvirt still there, and does it return?
-func (h *Host) follow(c *call) {
-	c.link.check()
+// monitorAbandoned pings libvirt, then retires the link if c is still running after StuckAfter.
+func (h *Host) monitorAbandoned(c *call) {
+	c.link.ping()
 	select {
-	case <-c.gone:
+	case <-c.done:
 	case <-c.link.done:
 	case <-time.After(h.config.StuckAfter):
 		h.mu.Lock()

@@ -8,28 +8,26 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestResultBeforeTheEnd: a call that has returned just when its caller leaves counts as returned.
-func TestResultBeforeTheEnd(t *testing.T) {
+func TestAbandon_ReturnsFinishedResult(t *testing.T) {
 	t.Parallel()
 	h := New(Config{})
-	c := &call{link: &link{calls: 1}, result: make(chan outcome, 1), gone: make(chan struct{})}
+	c := &call{link: &link{calls: 1}, result: make(chan outcome, 1), done: make(chan struct{})}
 	c.result <- outcome{err: io.EOF}
 	o, returned := h.abandon(c)
 	require.True(t, returned)
 	require.Equal(t, io.EOF, o.err)
-	h.returned(c)
+	h.markReturned(c)
 	require.Zero(t, h.abandoned)
 	require.Equal(t, 1, c.link.calls)
 }
 
-// TestComplaintsAreBounded: a command may say what it likes.
-func TestComplaintsAreBounded(t *testing.T) {
+func TestLimitedBuffer_Truncates(t *testing.T) {
 	t.Parallel()
-	b := &bounded{}
+	b := &limitedBuffer{}
 	for range 3 {
 		n, err := io.WriteString(b, strings.Repeat("x", 200))
 		require.NoError(t, err)
 		require.Equal(t, 200, n)
 	}
-	require.Equal(t, strings.Repeat("x", complaintMax), b.String())
+	require.Equal(t, strings.Repeat("x", maxStderr), b.String())
 }

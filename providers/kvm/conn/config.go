@@ -9,47 +9,47 @@ import (
 	"time"
 )
 
-// Bridge is how the bytes get from sshd to libvirt's socket.
+// Bridge selects how the SSH connection reaches libvirt's socket.
 type Bridge string
 
-// The two bridges. A key that may forward can reach every socket that its user can; a key
-// with a forced command reaches libvirt's socket alone, which is the least that works. For
-// that one, authorized_keys begins its line with
+// A key that allows forwarding can reach any socket its user can. To limit a key to libvirt's
+// socket, use BridgeCommand and start its authorized_keys line with
 //
 //	restrict,command="nc -N -U /run/libvirt/libvirt-sock"
 //
-// where -N lets nc end with the connection, and not stay on the host for ever. Either way, who
-// may write to that socket is root on the host.
+// The -N flag makes nc exit when the connection closes. With either bridge, write access to the
+// socket is equivalent to root on the host.
 const (
 	BridgeForward Bridge = "forward" // a direct-streamlocal@openssh.com channel to Socket
-	BridgeCommand Bridge = "command" // a session that runs Command, or what the key forces
+	BridgeCommand Bridge = "command" // a session that runs Command or the key's forced command
 )
 
-// Config says how one host is reached. Zero durations and counts get the defaults below.
+// Config configures the connection to one host. Zero durations and counts use the defaults
+// below.
 type Config struct {
-	Host    string // its name in log lines, spans and errors
-	Address string // host:port of its sshd
+	Host    string // name used in logs, spans and errors
+	Address string // host:port of the SSH server
 	User    string
 
 	// Both files are read for every new connection.
 	KeyFile        string // a private key without a passphrase, not readable by others
-	KnownHostsFile string // in the format of OpenSSH; hashed names and authorities are fine
+	KnownHostsFile string // OpenSSH format; may use hashed names and certificate authorities
 
-	Bridge  Bridge // "" is BridgeForward
-	Socket  string // "" is DefaultSocket
-	Command string // for BridgeCommand; "" is "nc -N -U " and the socket
-	URI     string // "" is DefaultURI
+	Bridge  Bridge // default BridgeForward
+	Socket  string // default DefaultSocket
+	Command string // for BridgeCommand; default "nc -N -U <Socket>"
+	URI     string // default DefaultURI
 
-	DialTimeout       time.Duration // for all of TCP, SSH, authentication, bridge and libvirt
-	KeepaliveInterval time.Duration // between two questions to sshd
-	KeepaliveTimeout  time.Duration // how long it may stay silent when it is asked
-	PingTimeout       time.Duration // the same for libvirt, which is asked when a caller has left
-	StuckAfter        time.Duration // how long a call may go on without its caller
-	CloseTimeout      time.Duration // for libvirt's goodbye
-	MaxAbandoned      int           // calls without a caller; a quarter of it on one connection
+	DialTimeout       time.Duration // covers every stage from TCP to opening libvirt
+	KeepaliveInterval time.Duration // time between SSH keepalives
+	KeepaliveTimeout  time.Duration // wait for a keepalive response
+	PingTimeout       time.Duration // wait for libvirt's response to the ping after an abandoned call
+	StuckAfter        time.Duration // time until an abandoned call retires its connection
+	CloseTimeout      time.Duration // wait for a graceful disconnect
+	MaxAbandoned      int           // limit on abandoned calls per host; a quarter of it per connection
 }
 
-// The defaults of a Config.
+// Defaults for Config.
 const (
 	DefaultSocket = "/run/libvirt/libvirt-sock"
 	DefaultURI    = "qemu:///system"
@@ -63,7 +63,8 @@ const (
 	DefaultMaxAbandoned      = 32
 )
 
-// Validate names the first field that cannot be right. It reads no file and dials nothing.
+// Validate returns an error for the first invalid field. It does no I/O. Messages refer to
+// Bridge as "transport", its name in the provider's configuration.
 func (c Config) Validate() error {
 	for _, field := range []struct{ name, value string }{
 		{"host", c.Host}, {"user", c.User}, {"keyFile", c.KeyFile}, {"knownHostsFile", c.KnownHostsFile},
@@ -81,11 +82,11 @@ func (c Config) Validate() error {
 	switch c.Bridge {
 	case "", BridgeForward:
 		if c.Command != "" {
-			return errors.New("command is for bridge: command only")
+			return errors.New("command requires transport: command")
 		}
 	case BridgeCommand:
 	default:
-		return fmt.Errorf("bridge %q must be %s or %s", c.Bridge, BridgeForward, BridgeCommand)
+		return fmt.Errorf("transport %q must be %s or %s", c.Bridge, BridgeForward, BridgeCommand)
 	}
 	return nil
 }

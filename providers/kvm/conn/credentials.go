@@ -13,115 +13,120 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// What is larger is no such file.
 const (
-	keyFileMax    = 64 << 10
-	knownHostsMax = 4 << 20
+	maxKeyFileSize    = 64 << 10
+	maxKnownHostsSize = 4 << 20
 )
 
-// The modes that a file must not have: others must not read a key, and must not say whom
-// to trust. A group may read the key, since mounted Secrets come that way.
+// Other users must not read the key or modify known_hosts. The key may be group-readable,
+// because Kubernetes mounts Secrets that way.
 const (
-	keyFileOpen    fs.FileMode = 0o027
-	knownHostsOpen fs.FileMode = 0o022
+	keyFileForbiddenMode    fs.FileMode = 0o027
+	knownHostsForbiddenMode fs.FileMode = 0o022
 )
 
-// credentials are what one dial goes by.
 type credentials struct {
-	signer     ssh.Signer
-	check      ssh.HostKeyCallback
-	algorithms []string // of the host keys that are known
+	signer       ssh.Signer
+	checkHostKey ssh.HostKeyCallback
+	algorithms   []string // host key algorithms found in known_hosts
 }
 
-// credentials reads the files. Nothing of them is kept: the next dial takes what is there then.
-func (h *Host) credentials() (credentials, error) {
-	signer, err := h.signer()
+// CheckFiles validates the key and known_hosts files without dialling. It returns an *Error with
+// StageFiles or StageHostKey.
+func (h *Host) CheckFiles() error {
+	_, err := h.loadCredentials()
+	return err
+}
+
+// loadCredentials reads both files. Nothing is cached, so each dial picks up rotated keys.
+func (h *Host) loadCredentials() (credentials, error) {
+	signer, err := h.loadSigner()
 	if err != nil {
 		return credentials{}, err
 	}
-	known, err := h.known()
+	known, err := h.loadKnownHosts()
 	if err != nil {
 		return credentials{}, err
 	}
-	algorithms := acceptable(known.HostKeyAlgorithms(h.config.Address))
+	algorithms := secureAlgorithms(known.HostKeyAlgorithms(h.config.Address))
 	if len(algorithms) == 0 {
 		return credentials{}, h.unknownHostKey()
 	}
 	return credentials{signer, known.HostKeyCallback(), algorithms}, nil
 }
 
-func (h *Host) signer() (ssh.Signer, error) {
+func (h *Host) loadSigner() (ssh.Signer, error) {
 	path := h.config.KeyFile
-	content, err := h.content("keyFile", path, keyFileOpen, keyFileMax)
+	content, err := h.readFile("keyFile", path, keyFileForbiddenMode, maxKeyFileSize)
 	if err != nil {
 		return nil, err
 	}
 	signer, err := ssh.ParsePrivateKey(content)
 	if _, encrypted := errors.AsType[*ssh.PassphraseMissingError](err); encrypted {
-		return nil, h.invalid("keyFile", path, "is encrypted", "nobody is there to type a passphrase: use a key without one")
+		return nil, h.fileError("keyFile", path, "is encrypted", "use a key without a passphrase")
 	}
-	if err != nil { // its text is left out, so that nothing of the file can be in it
-		return nil, h.invalid("keyFile", path, "holds no private key", "is it the public half, or another file?")
+	if err != nil { // omit err, which could quote key material
+		return nil, h.fileError("keyFile", path, "is not a private key", "check that it is not the public key")
 	}
 	return signer, nil
 }
 
-func (h *Host) known() (*knownhosts.HostKeyDB, error) {
+func (h *Host) loadKnownHosts() (*knownhosts.HostKeyDB, error) {
 	path := h.config.KnownHostsFile
-	if _, err := h.content("knownHostsFile", path, knownHostsOpen, knownHostsMax); err != nil {
+	if _, err := h.readFile("knownHostsFile", path, knownHostsForbiddenMode, maxKnownHostsSize); err != nil {
 		return nil, err
 	}
 	db, err := knownhosts.NewDB(path)
 	if err != nil {
-		return nil, h.invalid("knownHostsFile", path, err.Error(), "a line is NAME TYPE KEY, as ssh-keyscan prints it")
+		return nil, h.fileError("knownHostsFile", path, err.Error(), "use the output of ssh-keyscan: NAME TYPE KEY")
 	}
 	return db, nil
 }
 
-// content reads a file that is no larger than limit and has none of the bits of open.
-func (h *Host) content(field, path string, open fs.FileMode, limit int64) ([]byte, error) {
-	file, err := os.Open(path) //nolint:gosec // the path is the configuration's
+// readFile reads a regular file of at most limit bytes that has no forbidden permission bits.
+func (h *Host) readFile(field, path string, forbidden fs.FileMode, limit int64) ([]byte, error) {
+	file, err := os.Open(path) //nolint:gosec // configured path
 	if errors.Is(err, fs.ErrNotExist) {
-		err = fmt.Errorf("%s %s is not there", field, path)
+		err = fmt.Errorf("%s %s does not exist", field, path)
 		return nil, &Error{h.config.Host, StageFiles, FileMissing, "", err}
 	}
 	if err != nil {
-		return nil, h.invalid(field, path, "cannot be read", "which user does the worker run as?")
+		return nil, h.fileError(field, path, "cannot be read", "give the worker's user read access")
 	}
 	defer func() { _ = file.Close() }()
 	info, err := file.Stat()
 	switch {
 	case err != nil:
-		return nil, h.invalid(field, path, "cannot be read", "")
+		return nil, h.fileError(field, path, "cannot be read", "")
 	case !info.Mode().IsRegular():
-		return nil, h.invalid(field, path, "is no file", "")
-	case info.Mode().Perm()&open != 0:
-		return nil, h.invalid(field, path, fmt.Sprintf("is open to others: its mode is %04o", info.Mode().Perm()),
-			fmt.Sprintf("allow no more than %04o", 0o777&^open&^0o111))
+		return nil, h.fileError(field, path, "is not a regular file", "")
+	case info.Mode().Perm()&forbidden != 0:
+		return nil, h.fileError(field, path, fmt.Sprintf("mode %04o is too permissive", info.Mode().Perm()),
+			fmt.Sprintf("allow no more than %04o", 0o777&^forbidden&^0o111))
 	case info.Size() > limit:
-		return nil, h.invalid(field, path, fmt.Sprintf("has %d bytes, more than %d", info.Size(), limit), "")
+		return nil, h.fileError(field, path, fmt.Sprintf("has %d bytes, more than %d", info.Size(), limit), "")
 	}
 	content, err := io.ReadAll(io.LimitReader(file, limit))
 	if err != nil {
-		return nil, h.invalid(field, path, "cannot be read", "")
+		return nil, h.fileError(field, path, "cannot be read", "")
 	}
 	return content, nil
 }
 
-func (h *Host) invalid(field, path, what, hint string) error {
-	return &Error{h.config.Host, StageFiles, FileInvalid, hint, fmt.Errorf("%s %s: %s", field, path, what)}
+func (h *Host) fileError(field, path, problem, hint string) error {
+	return &Error{h.config.Host, StageFiles, FileInvalid, hint, fmt.Errorf("%s %s: %s", field, path, problem)}
 }
 
 func (h *Host) unknownHostKey() error {
 	host, port, _ := net.SplitHostPort(h.config.Address)
-	hint := fmt.Sprintf("add what ssh-keyscan -p %s %s prints, once you have compared it with the keys "+
+	hint := fmt.Sprintf("add the output of ssh-keyscan -p %s %s after verifying the keys "+
 		"on the host's console", port, host)
 	err := fmt.Errorf("%s has no key for %s", h.config.KnownHostsFile, h.config.Address)
 	return &Error{h.config.Host, StageHostKey, HostKeyUnknown, hint, err}
 }
 
-// acceptable leaves out what rests on SHA-1.
-func acceptable(algorithms []string) []string {
+// secureAlgorithms removes the algorithms that rely on SHA-1.
+func secureAlgorithms(algorithms []string) []string {
 	insecure := ssh.InsecureAlgorithms().HostKeys
 	return slices.DeleteFunc(algorithms, func(name string) bool { return slices.Contains(insecure, name) })
 }

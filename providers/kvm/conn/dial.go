@@ -19,37 +19,37 @@ import (
 // DialFunc opens a TCP connection, as net.Dialer.DialContext does.
 type DialFunc func(ctx context.Context, network, address string) (net.Conn, error)
 
-// dial opens a connection to libvirt, within ctx. Whoever calls it ends the link.
+// dial connects to libvirt and logs the result. The caller must close the link.
 func (h *Host) dial(ctx context.Context) (*link, error) {
-	began := time.Now()
+	start := time.Now()
 	l, err := h.open(ctx)
 	log := providers.Logger(ctx)
-	host, took := slog.String("host", h.config.Host), slog.Duration("took", time.Since(began))
+	host, elapsed := slog.String("host", h.config.Host), slog.Duration("took", time.Since(start))
 	if err != nil {
-		log.LogAttrs(ctx, providers.LevelOutcome, "host cannot be reached", host, took, slog.Any("error", err))
+		log.LogAttrs(ctx, providers.LevelOutcome, "host connection failed", host, elapsed, slog.Any("error", err))
 		return nil, err
 	}
-	log.LogAttrs(ctx, providers.LevelDetail, "host is connected", host, took,
+	log.LogAttrs(ctx, providers.LevelDetail, "host connected", host, elapsed,
 		slog.String("address", h.config.Address), slog.String("bridge", string(h.config.Bridge)))
 	return l, nil
 }
 
 func (h *Host) open(ctx context.Context) (*link, error) {
-	creds, err := h.credentials()
+	creds, err := h.loadCredentials()
 	if err != nil {
 		return nil, err
 	}
 	tcp, err := h.dialTCP(ctx, "tcp", h.config.Address)
 	if err != nil {
-		return nil, h.failed(ctx, StageDial, Unreachable, err)
+		return nil, h.stageError(ctx, StageDial, Unreachable, err)
 	}
-	// Nothing that follows knows a context: what is stuck is woken by the end of its connection.
+	// The SSH and libvirt handshakes take no context, so interrupt them by closing the socket.
 	stop := context.AfterFunc(ctx, func() { _ = tcp.Close() })
 	defer stop()
-	l, err := h.upon(ctx, tcp, creds)
-	if err == nil && !stop() { // ctx ended in the last moment
-		l.end(net.ErrClosed)
-		err = h.failed(ctx, StageLibvirt, Timeout, ctx.Err())
+	l, err := h.establish(ctx, tcp, creds)
+	if err == nil && !stop() { // ctx closed the socket just after the handshake
+		l.close(net.ErrClosed)
+		err = h.stageError(ctx, StageLibvirt, Timeout, ctx.Err())
 	}
 	if err != nil {
 		_ = tcp.Close()
@@ -58,56 +58,56 @@ func (h *Host) open(ctx context.Context) (*link, error) {
 	return l, nil
 }
 
-// upon makes a link of a TCP connection, which the caller closes when that fails.
-func (h *Host) upon(ctx context.Context, tcp net.Conn, creds credentials) (*link, error) {
-	socket := &counted{Conn: tcp}
+// establish runs the SSH and libvirt handshakes. The caller must close tcp on error.
+func (h *Host) establish(ctx context.Context, tcp net.Conn, creds credentials) (*link, error) {
+	socket := &countingConn{Conn: tcp}
 	client, err := h.handshake(ctx, socket, creds)
 	if err != nil {
 		return nil, err
 	}
-	bridge, err := h.bridge(client)
+	bridge, err := h.openBridge(client)
 	if err != nil {
-		return nil, h.noBridge(ctx, err)
+		return nil, h.bridgeError(ctx, err)
 	}
 	l := newLink(h.config, socket, client)
-	l.wire = newWire(bridge, l.end)
-	l.libvirt = libvirt.NewWithDialer(l.wire)
+	l.stream = newBridgeConn(bridge, l.close)
+	l.libvirt = libvirt.NewWithDialer(l.stream)
 	err = l.libvirt.ConnectToURI(libvirt.ConnectURI(h.config.URI))
-	close(l.wire.ready)
+	close(l.stream.ready)
 	if err != nil {
-		return nil, h.noLibvirt(ctx, l, err)
+		return nil, h.openError(ctx, l, err)
 	}
 	l.watch()
 	return l, nil
 }
 
 func (h *Host) handshake(ctx context.Context, socket net.Conn, creds credentials) (*ssh.Client, error) {
-	stage, refused := StageHandshake, error(nil)
+	stage, hostKeyErr := StageHandshake, error(nil)
 	conn, channels, requests, err := ssh.NewClientConn(socket, h.config.Address, &ssh.ClientConfig{
 		User: h.config.User,
 		Auth: []ssh.AuthMethod{ssh.PublicKeys(creds.signer)},
 		HostKeyCallback: func(name string, remote net.Addr, key ssh.PublicKey) error {
-			refused = creds.check(name, remote, key)
+			hostKeyErr = creds.checkHostKey(name, remote, key)
 			stage = StageAuth
-			return refused
+			return hostKeyErr
 		},
 		HostKeyAlgorithms: creds.algorithms,
 	})
-	negotiation, disagree := errors.AsType[*ssh.AlgorithmNegotiationError](err)
+	negotiation, isNegotiation := errors.AsType[*ssh.AlgorithmNegotiationError](err)
 	switch {
 	case err == nil:
 		return ssh.NewClient(conn, channels, requests), nil
-	case refused != nil:
-		return nil, h.wrongHostKey(refused)
-	case disagree && negotiation.What == "host key":
-		return nil, h.wrongHostKey(err)
-	case stage == StageAuth && strings.Contains(err.Error(), "unable to authenticate"): // it has no type
-		return nil, h.failedFor(ctx, StageAuth, Unauthorized, h.loginHint(creds.signer), err)
+	case hostKeyErr != nil:
+		return nil, h.hostKeyError(hostKeyErr)
+	case isNegotiation && negotiation.What == "host key":
+		return nil, h.hostKeyError(err)
+	case stage == StageAuth && strings.Contains(err.Error(), "unable to authenticate"): // untyped error
+		return nil, h.hintError(ctx, StageAuth, Unauthorized, h.loginHint(creds.signer), err)
 	}
-	return nil, h.failed(ctx, stage, SSHHandshakeFailed, err)
+	return nil, h.stageError(ctx, stage, SSHHandshakeFailed, err)
 }
 
-func (h *Host) wrongHostKey(err error) error {
+func (h *Host) hostKeyError(err error) error {
 	var lines []string
 	if mismatch, ok := errors.AsType[*knownhosts.KeyError](err); ok {
 		if len(mismatch.Want) == 0 {
@@ -117,84 +117,85 @@ func (h *Host) wrongHostKey(err error) error {
 			lines = append(lines, fmt.Sprint(want.Line))
 		}
 	}
-	where := h.config.KnownHostsFile
+	location := h.config.KnownHostsFile
 	if len(lines) > 0 {
-		where += " line " + strings.Join(lines, ", ")
+		location += " line " + strings.Join(lines, ", ")
 	}
-	return &Error{h.config.Host, StageHostKey, HostKeyMismatch, "the host was set up anew, or somebody else answers: " +
-		"compare with the keys on its console before you replace " + where + " by what ssh-keyscan prints", err}
+	return &Error{h.config.Host, StageHostKey, HostKeyMismatch, "the host was reinstalled or is being impersonated: " +
+		"verify its keys on its console, then update " + location + " from ssh-keyscan", err}
 }
 
 func (h *Host) loginHint(signer ssh.Signer) string {
-	return fmt.Sprintf("is the public half of %s (%s) in authorized_keys of %s?",
+	return fmt.Sprintf("add the public key of %s (%s) to authorized_keys of %s",
 		h.config.KeyFile, ssh.FingerprintSHA256(signer.PublicKey()), h.config.User)
 }
 
-// noBridge tells a channel that is not allowed from one behind which nobody is.
-func (h *Host) noBridge(ctx context.Context, err error) error {
-	refused, ok := errors.AsType[*ssh.OpenChannelError](err)
+// bridgeError distinguishes a forbidden channel from an unreachable socket.
+func (h *Host) bridgeError(ctx context.Context, err error) error {
+	channelErr, ok := errors.AsType[*ssh.OpenChannelError](err)
 	switch {
 	case errors.Is(err, errNoCommand):
-		return h.failedFor(ctx, StageForward, ForwardRefused, h.bridgeHint(), err)
+		return h.hintError(ctx, StageForward, ForwardRefused, h.bridgeHint(), err)
 	case !ok:
-		return h.failed(ctx, StageForward, ConnectionLost, err)
-	case refused.Reason == ssh.Prohibited || refused.Reason == ssh.UnknownChannelType:
-		return h.failedFor(ctx, StageForward, ForwardRefused, h.bridgeHint(), err)
+		return h.stageError(ctx, StageForward, ConnectionLost, err)
+	case channelErr.Reason == ssh.Prohibited || channelErr.Reason == ssh.UnknownChannelType:
+		return h.hintError(ctx, StageForward, ForwardRefused, h.bridgeHint(), err)
 	}
-	// OpenSSH gives one answer for a missing socket and for one that the user must not reach.
-	return h.failedFor(ctx, StageForward, LibvirtUnreachable, fmt.Sprintf(
-		"does libvirtd listen at %s, may %s write to it, and does sshd allow it (AllowStreamLocalForwarding)?",
+	// OpenSSH returns the same error for a missing socket and a forbidden one.
+	return h.hintError(ctx, StageForward, LibvirtUnreachable, fmt.Sprintf(
+		"check that libvirtd listens on %s, that %s can write to it, and that sshd has AllowStreamLocalForwarding",
 		h.config.Socket, h.config.User), err)
 }
 
 func (h *Host) bridgeHint() string {
 	if h.config.Bridge == BridgeCommand {
-		return "sshd allows the key no session, or no command; is bridge: forward meant?"
+		return "sshd does not let this key run a command; try transport: forward"
 	}
-	return "sshd allows the key no forwarding: AllowStreamLocalForwarding and the key's options say so; " +
-		"a key with a forced command needs bridge: command"
+	return "sshd does not let this key forward; check AllowStreamLocalForwarding and the key's options; " +
+		"a key with a forced command needs transport: command"
 }
 
-// noLibvirt passes on what libvirt has answered, and says of all else why there is no answer.
-func (h *Host) noLibvirt(ctx context.Context, l *link, err error) error {
-	if answered(err) {
+// openError explains a failed libvirt handshake. Errors from libvirt itself are returned
+// unchanged.
+func (h *Host) openError(ctx context.Context, l *link, err error) error {
+	if isLibvirtError(err) {
 		return err
 	}
 	select {
 	case <-l.done:
 		err = l.cause
 	case <-ctx.Done():
-	case <-time.After(settle):
+	case <-time.After(closeCauseWait):
 	}
-	return h.failedFor(ctx, StageLibvirt, LibvirtUnreachable, fmt.Sprintf("is libvirtd behind %s?", h.behind()), err)
+	return h.hintError(ctx, StageLibvirt, LibvirtUnreachable, fmt.Sprintf("check libvirtd at %s", h.bridgeTarget()), err)
 }
 
-func (h *Host) behind() string {
+func (h *Host) bridgeTarget() string {
 	if h.config.Bridge == BridgeCommand {
-		return fmt.Sprintf("the command %q, or the one that the key forces", h.config.Command)
+		return fmt.Sprintf("the other end of %q or the key's forced command", h.config.Command)
 	}
 	return h.config.Socket
 }
 
-// answered reports whether an error is libvirt's own.
-func answered(err error) bool {
-	_, is := errors.AsType[libvirt.Error](err)
-	return is || errors.Is(err, libvirt.ErrUnsupported)
+// isLibvirtError reports whether err is a response from libvirt.
+func isLibvirtError(err error) bool {
+	_, ok := errors.AsType[libvirt.Error](err)
+	return ok || errors.Is(err, libvirt.ErrUnsupported)
 }
 
-// failed is failedFor without a hint.
-func (h *Host) failed(ctx context.Context, stage Stage, reason Reason, err error) error {
-	return h.failedFor(ctx, stage, reason, "", err)
+// stageError is hintError without a hint.
+func (h *Host) stageError(ctx context.Context, stage Stage, reason Reason, err error) error {
+	return h.hintError(ctx, stage, reason, "", err)
 }
 
-// failedFor is the error of a stage; the end of ctx is the reason where it has ended.
-func (h *Host) failedFor(ctx context.Context, stage Stage, reason Reason, hint string, err error) error {
-	switch ended := ctx.Err(); {
-	case ended == nil:
+// hintError returns an *Error. If ctx is done, its error replaces reason, hint and err.
+func (h *Host) hintError(ctx context.Context, stage Stage, reason Reason, hint string, err error) error {
+	switch ctxErr := ctx.Err(); {
+	case ctxErr == nil:
 		return &Error{h.config.Host, stage, reason, hint, err}
-	case errors.Is(ended, context.DeadlineExceeded):
-		return &Error{h.config.Host, stage, Timeout, "", ended}
+	case errors.Is(ctxErr, context.DeadlineExceeded):
+		return &Error{h.config.Host, stage, Timeout, "", ctxErr}
 	default:
-		return &Error{h.config.Host, stage, Canceled, "", ended}
+		return &Error{h.config.Host, stage, Canceled, "", ctxErr}
 	}
 }

@@ -2,54 +2,53 @@ package conn
 
 import "fmt"
 
-// Stage is how far a connection had come.
+// Stage is the step at which a connection failed.
 type Stage string
 
-// The stages, in their order.
+// Stages, in the order they occur.
 const (
 	StageFiles     Stage = "files"     // the key and known_hosts files
 	StageDial      Stage = "dial"      // TCP
-	StageHandshake Stage = "handshake" // SSH's versions and key exchange
+	StageHandshake Stage = "handshake" // SSH version and key exchange
 	StageHostKey   Stage = "hostkey"
 	StageAuth      Stage = "auth"
 	StageForward   Stage = "forward" // the bridge to libvirt's socket
-	StageLibvirt   Stage = "libvirt" // opening libvirt's protocol
-	StageRPC       Stage = "rpc"     // a call on a connection that was open
+	StageLibvirt   Stage = "libvirt" // the libvirt handshake
+	StageRPC       Stage = "rpc"     // a call on an established connection
 )
 
-// Reason says what an administrator would do something about.
+// Reason is the cause of a connection failure.
 type Reason string
 
-// The reasons. Those of the credentials, the host key and the login stay until a person
-// does something, the others may pass.
+// Failure reasons. Error.Permanent reports which ones need an administrator.
 const (
-	FileMissing        Reason = "FileMissing"        // the key or known_hosts is not there (yet)
-	FileInvalid        Reason = "FileInvalid"        // it is there and of no use
-	Unreachable        Reason = "Unreachable"        // nobody takes the TCP connection
-	SSHHandshakeFailed Reason = "SSHHandshakeFailed" // who takes it does not speak SSH, or not our kind
+	FileMissing        Reason = "FileMissing"        // the key or known_hosts file does not exist
+	FileInvalid        Reason = "FileInvalid"        // the file is unreadable, malformed or too permissive
+	Unreachable        Reason = "Unreachable"        // the TCP connection failed
+	SSHHandshakeFailed Reason = "SSHHandshakeFailed" // the peer is not a compatible SSH server
 	HostKeyUnknown     Reason = "HostKeyUnknown"     // known_hosts has no line for the address
-	HostKeyMismatch    Reason = "HostKeyMismatch"    // it has one of another key, or a revoked one
+	HostKeyMismatch    Reason = "HostKeyMismatch"    // the host's key differs or is revoked
 	Unauthorized       Reason = "Unauthorized"       // sshd refuses the user or the key
-	ForwardRefused     Reason = "ForwardRefused"     // sshd allows the user no such channel
-	LibvirtUnreachable Reason = "LibvirtUnreachable" // nobody, or not libvirt, is behind the bridge
-	Timeout            Reason = "Timeout"            // no answer in time; the stage says whose
-	Canceled           Reason = "Canceled"           // the caller left before the answer
-	ConnectionLost     Reason = "ConnectionLost"     // the connection ended under the call
-	Overloaded         Reason = "Overloaded"         // too many calls hang without their caller
+	ForwardRefused     Reason = "ForwardRefused"     // sshd forbids the channel or command
+	LibvirtUnreachable Reason = "LibvirtUnreachable" // libvirt is not listening on the socket
+	Timeout            Reason = "Timeout"            // the stage timed out
+	Canceled           Reason = "Canceled"           // the caller's context was cancelled
+	ConnectionLost     Reason = "ConnectionLost"     // the connection closed during the call
+	Overloaded         Reason = "Overloaded"         // too many abandoned calls are still running
 	Closed             Reason = "Closed"             // the Host was closed
 )
 
-// Error is a failure of the link to a host. What libvirt itself answers is a libvirt.Error and
-// is passed on as it is. The text holds no key.
+// Error is a connection failure. Errors from libvirt itself are not wrapped in it. The message
+// never contains key material.
 type Error struct {
 	Host   string
 	Stage  Stage
 	Reason Reason
-	Hint   string // what a person could do; "" where waiting is all
+	Hint   string // suggested fix, if any
 	Err    error
 }
 
-// Error names the host, the stage and the reason, then the cause and what to do.
+// Error formats the host, stage, reason, cause and hint.
 func (e *Error) Error() string {
 	text := fmt.Sprintf("host %s: %s: %s: %v", e.Host, e.Stage, e.Reason, e.Err)
 	if e.Hint != "" {
@@ -61,7 +60,7 @@ func (e *Error) Error() string {
 // Unwrap returns the cause.
 func (e *Error) Unwrap() error { return e.Err }
 
-// Permanent reports whether only a person can mend it. Everything else may pass by itself.
+// Permanent reports whether the failure will persist until an administrator fixes it.
 func (e *Error) Permanent() bool {
 	switch e.Reason {
 	case FileInvalid, HostKeyUnknown, HostKeyMismatch, Unauthorized, ForwardRefused:

@@ -9,8 +9,8 @@ import (
 
 // The header of a libvirt packet: length, program, version, procedure, type, serial, status.
 const (
-	headerSize = 28
-	packetMax  = 32 << 20 // libvirt's own limit
+	headerSize    = 28
+	maxPacketSize = 32 << 20 // libvirt's own limit
 
 	typeReply  = 1
 	typeStream = 3
@@ -23,51 +23,51 @@ const (
 	procVolumeDownload = 209
 )
 
-// endedMax is how many ended streams are remembered; what is late for one comes within moments.
-const endedMax = 1024
+// maxEndedStreams limits how many finished streams are tracked. Late packets arrive soon after
+// the end, so old entries can be dropped.
+const maxEndedStreams = 1024
 
-// errEarly is what too much of a stream is called whose call was not answered yet.
-var errEarly = errors.New("libvirt sends a stream without an answer to its call")
+var errEarlyOverflow = errors.New("libvirt sent too much stream data before replying to the call")
 
-// errNotLibvirt is what a first packet without libvirt's shape is called.
-var errNotLibvirt = errors.New("what answers is not libvirt")
+var errNotLibvirt = errors.New("the peer is not libvirt")
 
-// frames reads libvirt's packets from a stream of bytes and passes on those that libvirt's
-// client can bear: it takes every length for true and allocates it, and when something comes
-// for a stream that it has given up, such as after an upload that was refused half-way, it
-// waits for ever with its lock held. Nor can it tell an answer from a stream: a busy libvirtd
-// begins a download before it answers to the call, and the answer is then taken for its end.
-type frames struct {
-	from    io.Reader
-	header  header
-	unread  []byte             // of the header, or of whole packets
-	payload int                // bytes that follow it
-	flowing map[int32]bool     // streams whose call was answered
-	early   map[int32][]packet // what came before the answer
-	waiting int                // bytes in early
-	ended   map[int32]bool
-	order   []int32 // of ended, the oldest first
-	opened  bool    // libvirt has answered to the opening
-	count   func()  // is told of every packet
+// frameReader filters incoming packets to work around three problems in go-libvirt:
+//
+//   - It allocates any length that a header declares, so lengths are validated.
+//   - It deadlocks on a packet for a finished stream, such as a rejected upload, so those
+//     packets are dropped.
+//   - It mistakes a reply that follows stream data for the end of the stream. A busy libvirtd
+//     sends downloads in that order, so the data is held back until the reply arrives.
+type frameReader struct {
+	src        io.Reader
+	header     header
+	unread     []byte             // bytes ready for Read
+	remaining  int                // payload bytes still to read from src
+	active     map[int32]bool     // streams whose reply has arrived, by serial
+	early      map[int32][]packet // stream packets received before the reply
+	earlyBytes int
+	ended      map[int32]bool
+	endedOrder []int32 // keys of ended, oldest first
+	opened     bool    // ConnectOpen succeeded
+	onPacket   func()
 }
 
 type header [headerSize]byte
 
-// packet is a whole one.
 type packet struct {
 	header  header
 	payload []byte
 }
 
-func newFrames(from io.Reader, count func()) *frames {
-	return &frames{
-		from: from, ended: map[int32]bool{}, flowing: map[int32]bool{}, early: map[int32][]packet{}, count: count,
+func newFrameReader(src io.Reader, onPacket func()) *frameReader {
+	return &frameReader{
+		src: src, ended: map[int32]bool{}, active: map[int32]bool{}, early: map[int32][]packet{}, onPacket: onPacket,
 	}
 }
 
-// Read fills p with no more than the rest of one packet.
-func (f *frames) Read(p []byte) (n int, err error) {
-	for len(f.unread) == 0 && f.payload == 0 {
+// Read returns the filtered byte stream.
+func (f *frameReader) Read(p []byte) (n int, err error) {
+	for len(f.unread) == 0 && f.remaining == 0 {
 		if err := f.next(); err != nil {
 			return 0, err
 		}
@@ -77,128 +77,128 @@ func (f *frames) Read(p []byte) (n int, err error) {
 		f.unread = f.unread[n:]
 		return n, nil
 	}
-	n, err = f.from.Read(p[:min(len(p), f.payload)])
-	f.payload -= n
-	if f.payload > 0 && errors.Is(err, io.EOF) {
+	n, err = f.src.Read(p[:min(len(p), f.remaining)])
+	f.remaining -= n
+	if f.remaining > 0 && errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
 	return n, err
 }
 
-// next reads the header of the next packet, and all of it where nobody waits for it.
-func (f *frames) next() error {
-	if n, err := io.ReadFull(f.from, f.header[:]); err != nil {
-		if n >= 4 && !plausible(f.header[:]) {
-			return notLibvirt(f.header[:n])
+// next reads a packet header and decides whether to forward, buffer or drop the packet.
+func (f *frameReader) next() error {
+	if n, err := io.ReadFull(f.src, f.header[:]); err != nil {
+		if n >= 4 && !validLength(f.header[:]) {
+			return notLibvirtError(f.header[:n])
 		}
 		return err
 	}
-	if !plausible(f.header[:]) {
-		return notLibvirt(f.header[:])
+	if !validLength(f.header[:]) {
+		return notLibvirtError(f.header[:])
 	}
-	f.count()
+	f.onPacket()
 	h := f.header
-	f.payload = h.payload()
+	f.remaining = h.payload()
 	switch {
-	case f.late(h):
-		n, err := io.CopyN(io.Discard, f.from, int64(f.payload))
-		f.payload -= int(n)
+	case f.isLate(h):
+		n, err := io.CopyN(io.Discard, f.src, int64(f.remaining))
+		f.remaining -= int(n)
 		return err
-	case h.streams() && h.kind() == typeStream && !f.flowing[h.serial()]:
-		return f.hold(h)
-	case h.streams() && h.kind() == typeReply:
-		return f.flow(h)
+	case h.isStreamCall() && h.kind() == typeStream && !f.active[h.serial()]:
+		return f.bufferEarly(h)
+	case h.isStreamCall() && h.kind() == typeReply:
+		return f.startStream(h)
 	}
-	f.note(h)
+	f.track(h)
 	f.unread = f.header[:]
 	return nil
 }
 
-// hold keeps a packet of a stream until its call is answered.
-func (f *frames) hold(h header) error {
-	if f.waiting += f.payload; f.waiting > packetMax {
-		return errEarly
+// bufferEarly stores a stream packet until its call's reply arrives.
+func (f *frameReader) bufferEarly(h header) error {
+	if f.earlyBytes += f.remaining; f.earlyBytes > maxPacketSize {
+		return errEarlyOverflow
 	}
-	p, err := f.whole(h)
+	p, err := f.readPacket(h)
 	f.early[h.serial()] = append(f.early[h.serial()], p)
 	return err
 }
 
-// flow passes on the answer to a call that has a stream, and then what came before it. A call
-// that is refused has none.
-func (f *frames) flow(h header) error {
-	answer, err := f.whole(h)
+// startStream forwards the reply to a streaming call, followed by its buffered packets. It drops
+// those packets if the reply is an error.
+func (f *frameReader) startStream(h header) error {
+	reply, err := f.readPacket(h)
 	if err != nil {
 		return err
 	}
-	f.flowing[h.serial()] = h.status() == statusOK
-	f.unread = append(answer.header[:], answer.payload...)
+	f.active[h.serial()] = h.status() == statusOK
+	f.unread = append(reply.header[:], reply.payload...)
 	for _, p := range f.early[h.serial()] {
-		f.waiting -= len(p.payload)
-		if f.flowing[h.serial()] {
-			f.note(p.header)
+		f.earlyBytes -= len(p.payload)
+		if f.active[h.serial()] {
+			f.track(p.header)
 			f.unread = append(append(f.unread, p.header[:]...), p.payload...)
 		}
 	}
 	delete(f.early, h.serial())
 	if h.status() != statusOK {
-		delete(f.flowing, h.serial())
+		delete(f.active, h.serial())
 	}
 	return nil
 }
 
-// whole reads the payload of a packet.
-func (f *frames) whole(h header) (packet, error) {
-	p := packet{h, make([]byte, f.payload)}
-	n, err := io.ReadFull(f.from, p.payload)
-	f.payload -= n
+func (f *frameReader) readPacket(h header) (packet, error) {
+	p := packet{h, make([]byte, f.remaining)}
+	n, err := io.ReadFull(f.src, p.payload)
+	f.remaining -= n
 	if errors.Is(err, io.EOF) {
 		err = io.ErrUnexpectedEOF
 	}
 	return p, err
 }
 
-// late reports whether a packet is for a stream that has ended.
-func (f *frames) late(h header) bool {
+// isLate reports whether h belongs to a finished stream.
+func (f *frameReader) isLate(h header) bool {
 	return f.ended[h.serial()] && (h.kind() == typeReply || h.kind() == typeStream)
 }
 
-// note remembers what a packet that is passed on says: that libvirt has answered to the
-// opening, or that a stream ends.
-func (f *frames) note(h header) {
+// track records whether a forwarded packet opens the connection or ends a stream.
+func (f *frameReader) track(h header) {
 	if h.kind() == typeReply && h.procedure() == procConnectOpen && h.status() == statusOK {
 		f.opened = true
 	}
 	if h.kind() == typeStream && (h.status() != statusContinue || h.payload() == 0) {
-		delete(f.flowing, h.serial())
-		f.remember(h.serial())
+		delete(f.active, h.serial())
+		f.markEnded(h.serial())
 	}
 }
 
-func (f *frames) remember(serial int32) {
-	if len(f.order) == endedMax {
-		delete(f.ended, f.order[0])
-		f.order = f.order[1:]
+func (f *frameReader) markEnded(serial int32) {
+	if len(f.endedOrder) == maxEndedStreams {
+		delete(f.ended, f.endedOrder[0])
+		f.endedOrder = f.endedOrder[1:]
 	}
 	f.ended[serial] = true
-	f.order = append(f.order, serial)
+	f.endedOrder = append(f.endedOrder, serial)
 }
 
 func (h header) word(i int) uint32 { return binary.BigEndian.Uint32(h[4*i:]) }
 func (h header) payload() int      { return int(h.word(0)) - headerSize }
 func (h header) procedure() uint32 { return h.word(3) }
 func (h header) kind() uint32      { return h.word(4) }
-func (h header) serial() int32     { return int32(h.word(5)) } //nolint:gosec // as the client chose it
+func (h header) serial() int32     { return int32(h.word(5)) } //nolint:gosec // serials are signed on the client
 func (h header) status() uint32    { return h.word(6) }
 
-// streams reports whether the call has a stream, of those that are used here.
-func (h header) streams() bool {
+// isStreamCall reports whether h belongs to a streaming RPC that the provider uses.
+func (h header) isStreamCall() bool {
 	return h.procedure() == procVolumeUpload || h.procedure() == procVolumeDownload
 }
 
-func plausible(header []byte) bool {
+func validLength(header []byte) bool {
 	length := binary.BigEndian.Uint32(header)
-	return length >= headerSize && length <= packetMax
+	return length >= headerSize && length <= maxPacketSize
 }
 
-func notLibvirt(begin []byte) error { return fmt.Errorf("%w: it begins with %q", errNotLibvirt, begin) }
+func notLibvirtError(prefix []byte) error {
+	return fmt.Errorf("%w: received %q", errNotLibvirt, prefix)
+}

@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// frame is a packet of a length that it says, for a serial.
+// frame encodes a packet of a volume upload.
 func frame(kind, status uint32, serial int32, payload string) string {
 	var b bytes.Buffer
 	_ = binary.Write(&b, binary.BigEndian, []uint32{
@@ -22,111 +22,110 @@ func frame(kind, status uint32, serial int32, payload string) string {
 	return b.String() + payload
 }
 
-func length(n uint32) string {
+func headerWithLength(n uint32) string {
 	return string(binary.BigEndian.AppendUint32(nil, n)) + strings.Repeat("\x00", headerSize-4)
 }
 
-func TestFrames(t *testing.T) {
+func TestFrameReader_FiltersPackets(t *testing.T) {
 	t.Parallel()
 	const statusError = 1
 	reply, data := frame(typeReply, statusOK, 1, "yes"), frame(typeStream, statusContinue, 1, "data")
 	event := frame(2, statusOK, 1, "event")
 	refused, ended := frame(typeStream, statusError, 1, "no"), frame(typeStream, statusOK, 1, "")
 	for name, c := range map[string]struct {
-		comes, passes []string
-		err           error
+		input, want []string
+		err         error
 	}{
-		"packets pass as they are": {[]string{reply, reply}, []string{reply, reply}, io.EOF},
-		"nothing":                  {nil, nil, io.EOF},
-		"an upload that is refused, and one answer more": {
+		"ordinary packets": {[]string{reply, reply}, []string{reply, reply}, io.EOF},
+		"nothing":          {nil, nil, io.EOF},
+		"late reply after rejected upload": {
 			[]string{reply, refused, frame(typeReply, statusOK, 1, "late"), frame(typeReply, statusOK, 2, "")},
 			[]string{reply, refused, frame(typeReply, statusOK, 2, "")},
 			io.EOF,
 		},
-		"an upload that has ended, and is refused all the same": {
+		"late error after finished upload": {
 			[]string{reply, ended, refused},
 			[]string{reply, ended},
 			io.EOF,
 		},
-		"a download whose end is said twice": {
+		"duplicate end of download": {
 			[]string{reply, data, frame(typeStream, statusContinue, 1, ""), ended},
 			[]string{reply, data, frame(typeStream, statusContinue, 1, "")},
 			io.EOF,
 		},
-		"an event for a number that was a stream's": {
+		"event with a finished stream's serial": {
 			[]string{reply, ended, event},
 			[]string{reply, ended, event},
 			io.EOF,
 		},
-		"a download that begins before its call is answered": {
+		"data before reply": {
 			[]string{data, frame(typeReply, statusOK, 2, ""), data, reply, ended},
 			[]string{frame(typeReply, statusOK, 2, ""), reply, data, data, ended},
 			io.EOF,
 		},
-		"a download that ends before its call is answered, and says so twice": {
+		"duplicate end before reply": {
 			[]string{data, frame(typeStream, statusContinue, 1, ""), ended, reply, reply},
 			[]string{reply, data, frame(typeStream, statusContinue, 1, "")},
 			io.EOF,
 		},
-		"a stream whose call is refused": {
+		"data before error reply": {
 			[]string{data, frame(typeReply, statusError, 1, "no")},
 			[]string{frame(typeReply, statusError, 1, "no")},
 			io.EOF,
 		},
-		"half a packet before its call is answered": {[]string{data[:headerSize+1]}, nil, io.ErrUnexpectedEOF},
-		"a stream that is never answered": {
-			slices.Repeat([]string{frame(typeStream, statusContinue, 1, strings.Repeat("x", packetMax/2))}, 3), nil, errEarly,
+		"truncated data before reply": {[]string{data[:headerSize+1]}, nil, io.ErrUnexpectedEOF},
+		"too much data before reply": {
+			slices.Repeat([]string{frame(typeStream, statusContinue, 1, strings.Repeat("x", maxPacketSize/2))}, 3), nil, errEarlyOverflow,
 		},
-		"text":                 {[]string{"Last login: Mon Nov 30 03:50:32 UTC 2026"}, nil, errNotLibvirt},
-		"a short text":         {[]string{"no shell"}, nil, errNotLibvirt},
-		"a length below zero":  {[]string{length(1 << 31)}, nil, errNotLibvirt},
-		"less than its header": {[]string{length(headerSize - 1)}, nil, errNotLibvirt},
-		"just its header":      {[]string{length(headerSize)}, []string{length(headerSize)}, io.EOF},
-		"too much":             {[]string{length(packetMax + 1)}, nil, errNotLibvirt},
-		"half a header":        {[]string{reply[:20]}, nil, io.ErrUnexpectedEOF},
-		"half a packet":        {[]string{event[:headerSize+1]}, []string{event[:headerSize+1]}, io.ErrUnexpectedEOF},
-		"text after a packet":  {[]string{reply, "bash: line 1: 4242 Killed  nc"}, []string{reply}, errNotLibvirt},
+		"text":                {[]string{"Last login: Mon Nov 30 03:50:32 UTC 2026"}, nil, errNotLibvirt},
+		"a short text":        {[]string{"no shell"}, nil, errNotLibvirt},
+		"negative length":     {[]string{headerWithLength(1 << 31)}, nil, errNotLibvirt},
+		"length too small":    {[]string{headerWithLength(headerSize - 1)}, nil, errNotLibvirt},
+		"empty payload":       {[]string{headerWithLength(headerSize)}, []string{headerWithLength(headerSize)}, io.EOF},
+		"length too large":    {[]string{headerWithLength(maxPacketSize + 1)}, nil, errNotLibvirt},
+		"half a header":       {[]string{reply[:20]}, nil, io.ErrUnexpectedEOF},
+		"half a packet":       {[]string{event[:headerSize+1]}, []string{event[:headerSize+1]}, io.ErrUnexpectedEOF},
+		"text after a packet": {[]string{reply, "bash: line 1: 4242 Killed  nc"}, []string{reply}, errNotLibvirt},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			comes := strings.Join(c.comes, "")
-			for _, from := range []io.Reader{strings.NewReader(comes), iotest.OneByteReader(strings.NewReader(comes))} {
+			input := strings.Join(c.input, "")
+			for _, from := range []io.Reader{strings.NewReader(input), iotest.OneByteReader(strings.NewReader(input))} {
 				packets := 0
-				read, err := io.ReadAll(errorsOnly{newFrames(from, func() { packets++ })})
+				read, err := io.ReadAll(eofReporter{newFrameReader(from, func() { packets++ })})
 				require.ErrorIs(t, err, c.err)
-				require.Equal(t, strings.Join(c.passes, ""), string(read))
-				require.GreaterOrEqual(t, packets, len(c.passes))
+				require.Equal(t, strings.Join(c.want, ""), string(read))
+				require.GreaterOrEqual(t, packets, len(c.want))
 			}
 		})
 	}
 }
 
-// errorsOnly lets io.ReadAll tell of an EOF.
-type errorsOnly struct{ io.Reader }
+// eofReporter wraps io.EOF so that io.ReadAll returns it.
+type eofReporter struct{ io.Reader }
 
-type plain struct{ error }
+type wrappedError struct{ error }
 
-func (e plain) Unwrap() error { return e.error }
+func (e wrappedError) Unwrap() error { return e.error }
 
-func (r errorsOnly) Read(p []byte) (int, error) {
+func (r eofReporter) Read(p []byte) (int, error) {
 	n, err := r.Reader.Read(p)
 	if errors.Is(err, io.EOF) {
-		err = plain{err}
+		err = wrappedError{err}
 	}
 	return n, err
 }
 
-// TestFramesForget: what is remembered of streams that have ended is bounded.
-func TestFramesForget(t *testing.T) {
+func TestFrameReader_LimitsEndedStreams(t *testing.T) {
 	t.Parallel()
-	var comes strings.Builder
-	for serial := range int32(3 * endedMax) {
-		comes.WriteString(frame(typeReply, statusOK, serial, "") + frame(typeStream, statusOK, serial, ""))
+	var input strings.Builder
+	for serial := range int32(3 * maxEndedStreams) {
+		input.WriteString(frame(typeReply, statusOK, serial, "") + frame(typeStream, statusOK, serial, ""))
 	}
-	f := newFrames(strings.NewReader(comes.String()), func() {})
+	f := newFrameReader(strings.NewReader(input.String()), func() {})
 	_, err := io.Copy(io.Discard, f)
 	require.NoError(t, err)
-	require.Len(t, f.ended, endedMax)
-	require.Empty(t, f.flowing)
-	require.True(t, f.ended[3*endedMax-1])
+	require.Len(t, f.ended, maxEndedStreams)
+	require.Empty(t, f.active)
+	require.True(t, f.ended[3*maxEndedStreams-1])
 }

@@ -1,7 +1,5 @@
-// Package conn keeps one SSH connection per host, on which libvirt's protocol is spoken. It
-// knows nothing of domains and volumes. It may import the contract, go-libvirt and x/crypto/ssh.
-// Start reading at Host.Do; share.go is who uses which connection, call.go a call, link.go one
-// connection, dial.go how it is made, and frames.go keeps libvirt's client from its own traps.
+// Package conn manages libvirt connections over SSH. Callers share one connection per host. The
+// package adds context cancellation, keepalives and reconnection to go-libvirt.
 package conn
 
 import (
@@ -12,17 +10,17 @@ import (
 	"github.com/digitalocean/go-libvirt"
 )
 
-// Host is the way to one host. Its methods may be called concurrently.
+// Host manages the connections to one host. It is safe for concurrent use.
 type Host struct {
 	config  Config
 	dialTCP DialFunc
 
 	mu        sync.Mutex
-	current   *link    // takes new calls; nil where there is none
-	dialling  *attempt // will be current; nil where nobody dials
-	attempts  map[*attempt]struct{}
-	links     map[*link]struct{} // all that may still be used
-	abandoned int                // calls without a caller, on all of them
+	current   *link        // the shared connection, or nil
+	dialling  *dialAttempt // the dial that will set current, or nil
+	attempts  map[*dialAttempt]struct{}
+	links     map[*link]struct{} // all open connections
+	abandoned int                // abandoned calls across all links
 	closed    bool
 }
 
@@ -30,7 +28,7 @@ type Host struct {
 func New(config Config, options ...Option) *Host {
 	h := &Host{
 		config: config.withDefaults(), dialTCP: (&net.Dialer{}).DialContext,
-		attempts: map[*attempt]struct{}{}, links: map[*link]struct{}{},
+		attempts: map[*dialAttempt]struct{}{}, links: map[*link]struct{}{},
 	}
 	for _, option := range options {
 		option(h)
@@ -38,69 +36,70 @@ func New(config Config, options ...Option) *Host {
 	return h
 }
 
-// Option changes a Host that is being made.
+// Option configures a Host.
 type Option func(*Host)
 
 // WithDial replaces how TCP connections are opened.
 func WithDial(dial DialFunc) Option { return func(h *Host) { h.dialTCP = dial } }
 
-// Do runs use on the connection that all callers share; it is dialled where there is none.
+// Do runs fn on the shared connection, dialling if necessary.
 //
-// When ctx ends, Do returns at once and use goes on without its caller: what use writes to
-// variables of the caller must not be read after an error. Call hands a result over safely.
-// That disturbs no other call. Libvirt is asked whether it still answers, and if it does not
-// the connection is dropped; if it does, and the call still hangs after StuckAfter, new calls
-// go to a new connection, and the old one is dropped when the last of its callers has left.
+// If ctx is done first, Do returns immediately and the call is abandoned: fn keeps running, so
+// after an error the caller must not read variables that fn writes. Use Call to return a value
+// safely.
 //
-// An error of the link is an *Error. Libvirt's own errors and those of use are passed on as
-// they are; a panic of use is the caller's.
-func (h *Host) Do(ctx context.Context, use func(*libvirt.Libvirt) error) error {
+// An abandoned call triggers a ping, and the connection is closed if libvirt does not respond.
+// If the call is still running after StuckAfter, new calls use a new connection and the old one
+// closes when its last caller returns.
+//
+// Connection failures are of type *Error. Errors from libvirt and fn are returned unchanged, and
+// a panic in fn propagates to the caller.
+func (h *Host) Do(ctx context.Context, fn func(*libvirt.Libvirt) error) error {
 	l, err := h.acquire(ctx)
 	if err != nil {
 		return err
 	}
-	return h.call(ctx, l, use)
+	return h.call(ctx, l, fn)
 }
 
-// Probe is Do on a connection of its own, which is closed afterwards: it says whether the
-// host can be reached from nothing, and disturbs nobody.
-func (h *Host) Probe(ctx context.Context, use func(*libvirt.Libvirt) error) error {
-	l, err := h.acquireOwn(ctx)
+// Probe is like Do but uses a dedicated connection and closes it afterwards. It exercises the
+// whole dial without affecting other calls.
+func (h *Host) Probe(ctx context.Context, fn func(*libvirt.Libvirt) error) error {
+	l, err := h.acquireDedicated(ctx)
 	if err != nil {
 		return err
 	}
-	defer func() { h.finish(l, ctx.Err() == nil) }()
-	return h.call(ctx, l, use)
+	defer func() { h.closeDedicated(l, ctx.Err() == nil) }()
+	return h.call(ctx, l, fn)
 }
 
-// Close ends all connections, every call on them with ConnectionLost, and every later one with
-// Closed. It waits for libvirt's goodbye, CloseTimeout at most.
+// Close closes all connections, waiting up to CloseTimeout for a graceful disconnect. Calls in
+// progress fail with ConnectionLost and later calls with Closed.
 func (h *Host) Close() error {
-	var leaving sync.WaitGroup
+	var wg sync.WaitGroup
 	h.mu.Lock()
 	h.closed = true
 	for a := range h.attempts {
 		a.cancel()
 	}
 	for l := range h.links {
-		polite := l.calls+l.abandoned == 0
-		leaving.Go(func() { l.goodbye(polite) })
+		graceful := l.calls+l.abandoned == 0
+		wg.Go(func() { l.disconnect(graceful) })
 	}
 	h.links, h.current = map[*link]struct{}{}, nil
 	h.mu.Unlock()
-	leaving.Wait()
+	wg.Wait()
 	return nil
 }
 
-// Doer is the part of a Host that Call needs: its Do or its Probe.
-type Doer func(ctx context.Context, use func(*libvirt.Libvirt) error) error
+// Doer is Host.Do or Host.Probe.
+type Doer func(ctx context.Context, fn func(*libvirt.Libvirt) error) error
 
-// Call is Do with a result: conn.Call(ctx, host.Do, func(l *libvirt.Libvirt) (T, error) …).
-// The result is zero where there is an error.
-func Call[T any](ctx context.Context, do Doer, use func(*libvirt.Libvirt) (T, error)) (result T, err error) {
+// Call runs fn through do and returns its result, or the zero value on error.
+func Call[T any](ctx context.Context, do Doer, fn func(*libvirt.Libvirt) (T, error)) (result T, err error) {
 	results := make(chan T, 1)
 	err = do(ctx, func(l *libvirt.Libvirt) error {
-		value, err := use(l)
+		value, err := fn(l)
 		if err == nil {
 			results <- value
 		}

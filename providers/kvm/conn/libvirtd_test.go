@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// The procedures and words of libvirt's protocol that the tests need.
+// Constants of libvirt's RPC protocol.
 const (
 	programRemote = 0x20008086
 
@@ -24,13 +24,12 @@ const (
 	codeNoDomain, codeSystemError, codeAuthRefused = 42, 38, 45
 )
 
-// packet is one of libvirt's.
 type packet struct {
 	proc, kind   uint32
 	serial       int32
 	status       uint32
 	payload      []byte
-	announcedLen uint32 // a lie; 0 for the truth
+	announcedLen uint32 // overrides the header's length if non-zero
 }
 
 func (p packet) bytes() []byte {
@@ -79,32 +78,32 @@ func xdr(values ...any) []byte {
 	return b.Bytes()
 }
 
-// libvirtError is the payload of an answer that says no.
+// libvirtError encodes the payload of an error reply.
 func libvirtError(code uint32, message string) []byte {
 	return xdr(code, uint32(7), uint32(1), message, uint32(2))
 }
 
-// libvirtd answers what the connection itself asks; tests say what becomes of the rest.
+// libvirtd is a fake daemon that handles connection set-up. Tests add handlers for other RPCs.
 type libvirtd struct {
-	mu     sync.Mutex
-	frozen chan struct{} // answers nothing while it is open; nil for never
-	on     map[uint32]func(packet, func(packet))
-	seen   map[uint32]int // calls by procedure
+	mu       sync.Mutex
+	frozen   chan struct{} // if non-nil, replies block until it is closed
+	handlers map[uint32]func(packet, func(packet))
+	counts   map[uint32]int // calls by procedure
 }
 
 func newLibvirtd() *libvirtd {
-	return &libvirtd{on: map[uint32]func(packet, func(packet)){}, seen: map[uint32]int{}}
+	return &libvirtd{handlers: map[uint32]func(packet, func(packet)){}, counts: map[uint32]int{}}
 }
 
-// handle says how calls of a procedure, and what streams in for them, are answered.
-func (d *libvirtd) handle(proc uint32, answer func(p packet, send func(packet))) {
+// handle sets the handler for a procedure's calls and stream packets.
+func (d *libvirtd) handle(proc uint32, handler func(p packet, send func(packet))) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.on[proc] = answer
+	d.handlers[proc] = handler
 }
 
-// freeze stops it as SIGSTOP would; the function that is returned wakes it.
-func (d *libvirtd) freeze() (thaw func()) {
+// freeze simulates SIGSTOP until resume is called.
+func (d *libvirtd) freeze() (resume func()) {
 	frozen := make(chan struct{})
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -115,16 +114,16 @@ func (d *libvirtd) freeze() (thaw func()) {
 func (d *libvirtd) calls(proc uint32) int {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.seen[proc]
+	return d.counts[proc]
 }
 
-// serve is one client, until it leaves.
+// serve handles one client until it disconnects.
 func (d *libvirtd) serve(client io.ReadWriteCloser) {
 	defer func() { _ = client.Close() }()
-	var sending sync.Mutex
+	var sendMu sync.Mutex
 	send := func(p packet) {
-		sending.Lock()
-		defer sending.Unlock()
+		sendMu.Lock()
+		defer sendMu.Unlock()
 		_, _ = client.Write(p.bytes())
 	}
 	for {
@@ -134,21 +133,21 @@ func (d *libvirtd) serve(client io.ReadWriteCloser) {
 		}
 		d.mu.Lock()
 		if p.kind == typeCall {
-			d.seen[p.proc]++
+			d.counts[p.proc]++
 		}
-		frozen, answer := d.frozen, d.on[p.proc]
+		frozen, handler := d.frozen, d.handlers[p.proc]
 		d.mu.Unlock()
 		if frozen != nil {
 			<-frozen
 		}
-		if answer == nil {
-			answer = usual
+		if handler == nil {
+			handler = defaultHandler
 		}
-		answer(p, send)
+		handler(p, send)
 	}
 }
 
-func usual(p packet, send func(packet)) {
+func defaultHandler(p packet, send func(packet)) {
 	switch p.proc {
 	case procAuthList:
 		send(p.reply(statusOK, xdr(uint32(1), uint32(0))...))
@@ -161,9 +160,8 @@ func usual(p packet, send func(packet)) {
 	}
 }
 
-// hold answers a procedure when it is told to, with a version, each call from a goroutine of
-// its own; one that is told nothing hangs for as long as its client is there.
-func (d *libvirtd) hold(t *testing.T, proc uint32) (release func()) {
+// block delays replies to proc until release is called, without blocking other procedures.
+func (d *libvirtd) block(t *testing.T, proc uint32) (release func()) {
 	t.Helper()
 	gate := make(chan struct{})
 	release = sync.OnceFunc(func() { close(gate) })

@@ -12,35 +12,36 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// pingProgress is how much must have been written for a silent connection to count as busy.
+// pingProgress is the number of bytes written per PingTimeout that shows an upload is
+// progressing.
 const pingProgress = 64 << 10
 
-// link is one connection. It ends once, for one cause; what waits on it is woken by that.
+// link is one libvirt connection over SSH.
 type link struct {
 	config  Config
-	tcp     *counted
+	tcp     *countingConn
 	client  *ssh.Client
-	wire    *wire
+	stream  *bridgeConn
 	libvirt *libvirt.Libvirt
 
-	done  chan struct{} // closed at the end
+	done  chan struct{} // closed when the link closes
 	once  sync.Once
-	cause error // read it when done is closed
+	cause error // valid once done is closed
 
-	// Of the Host, under its lock.
-	calls     int  // whose callers wait
-	abandoned int  // whose callers have left
-	retired   bool // takes no more calls, and ends with the last of calls
+	// Guarded by Host.mu.
+	calls     int  // calls with a waiting caller
+	abandoned int  // running calls whose caller has returned
+	retired   bool // accepts no new calls and closes when calls reaches zero
 
-	pinging sync.Mutex
+	pingMu sync.Mutex
 }
 
-func newLink(config Config, tcp *counted, client *ssh.Client) *link {
+func newLink(config Config, tcp *countingConn, client *ssh.Client) *link {
 	return &link{config: config, tcp: tcp, client: client, done: make(chan struct{})}
 }
 
-// end closes the TCP connection under everything: no goodbye can hang.
-func (l *link) end(cause error) {
+// close closes the TCP socket directly, so it cannot block on the peer. The first cause wins.
+func (l *link) close(cause error) {
 	l.once.Do(func() {
 		l.cause = cause
 		close(l.done)
@@ -48,7 +49,7 @@ func (l *link) end(cause error) {
 	})
 }
 
-func (l *link) ended() bool {
+func (l *link) isClosed() bool {
 	select {
 	case <-l.done:
 		return true
@@ -57,9 +58,9 @@ func (l *link) ended() bool {
 	}
 }
 
-// watch ends the link when its connection does, or when sshd is silent.
+// watch starts goroutines that close the link when SSH disconnects or a keepalive fails.
 func (l *link) watch() {
-	go func() { l.end(fmt.Errorf("ssh ended: %w", cmp.Or(l.client.Wait(), io.EOF))) }()
+	go func() { l.close(fmt.Errorf("ssh ended: %w", cmp.Or(l.client.Wait(), io.EOF))) }()
 	go func() {
 		for {
 			select {
@@ -67,16 +68,17 @@ func (l *link) watch() {
 				return
 			case <-time.After(l.config.KeepaliveInterval):
 			}
-			if !l.sshdAnswers() {
-				l.end(fmt.Errorf("sshd was silent for %s", l.config.KeepaliveTimeout))
+			if !l.keepalive() {
+				l.close(fmt.Errorf("sshd did not respond for %s", l.config.KeepaliveTimeout))
 			}
 		}
 	}()
 }
 
-// sshdAnswers asks what OpenSSH's client asks. A refusal is an answer, and so is anything else
-// that comes meanwhile: behind much data an answer may be late.
-func (l *link) sshdAnswers() bool {
+// keepalive sends an OpenSSH keepalive and reports whether the server is alive. A rejection
+// counts as a response. Incoming traffic extends the wait, since the response may be queued
+// behind it.
+func (l *link) keepalive() bool {
 	reply := make(chan error, 1)
 	go func() {
 		_, _, err := l.client.SendRequest("keepalive@openssh.com", true, nil)
@@ -95,50 +97,50 @@ func (l *link) sshdAnswers() bool {
 	}
 }
 
-// check ends the link when libvirt is silent. It asks for a number that libvirt knows by heart.
-// A packet of any kind, or an upload that goes on, counts as an answer.
-func (l *link) check() {
-	if !l.pinging.TryLock() {
-		return // another one is asking
+// ping sends a cheap RPC and closes the link if libvirt does not respond. Any incoming packet or
+// upload progress extends the wait.
+func (l *link) ping() {
+	if !l.pingMu.TryLock() {
+		return // a ping is already in flight
 	}
-	defer l.pinging.Unlock()
+	defer l.pingMu.Unlock()
 	reply := make(chan struct{})
 	go func() {
 		defer close(reply)
-		_, _ = l.libvirt.ConnectGetLibVersion() // an error is an answer, too
+		_, _ = l.libvirt.ConnectGetLibVersion() // an error is also a response
 	}()
 	for {
-		packets, written := l.wire.packets.Load(), l.wire.written.Load()
+		packets, written := l.stream.packets.Load(), l.stream.written.Load()
 		select {
 		case <-reply:
 			return
 		case <-l.done:
 			return
 		case <-time.After(l.config.PingTimeout):
-			if l.wire.packets.Load() == packets && l.wire.written.Load() < written+pingProgress {
-				l.end(fmt.Errorf("libvirt was silent for %s", l.config.PingTimeout))
+			if l.stream.packets.Load() == packets && l.stream.written.Load() < written+pingProgress {
+				l.close(fmt.Errorf("libvirt did not respond for %s", l.config.PingTimeout))
 				return
 			}
 		}
 	}
 }
 
-// goodbye lets libvirt know, so that it logs no error, and ends the link with or without its
-// answer. A link whose calls hang is not asked for manners.
-func (l *link) goodbye(polite bool) {
-	if !polite {
-		l.end(net.ErrClosed)
+// disconnect closes the link. If graceful, it first notifies libvirt, which otherwise logs an
+// error.
+func (l *link) disconnect(graceful bool) {
+	if !graceful {
+		l.close(net.ErrClosed)
 		return
 	}
-	said := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
-		defer close(said)
+		defer close(done)
 		_ = l.libvirt.Disconnect()
 	}()
 	select {
-	case <-said:
+	case <-done:
 	case <-l.done:
 	case <-time.After(l.config.CloseTimeout):
 	}
-	l.end(net.ErrClosed)
+	l.close(net.ErrClosed)
 }

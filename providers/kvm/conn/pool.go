@@ -13,23 +13,23 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// attempt is a dial that one or more callers wait for.
-type attempt struct {
+// dialAttempt is a dial in progress that one or more callers wait for.
+type dialAttempt struct {
 	done    chan struct{}
-	link    *link // or err; both are read when done is closed
+	link    *link // link and err are valid once done is closed
 	err     error
-	waiting int // under the Host's lock
+	waiters int // guarded by Host.mu
 	cancel  context.CancelFunc
 }
 
-// acquire returns the shared link with the call counted, dialled where there is none.
+// acquire takes a reference to the shared link, dialling if necessary.
 func (h *Host) acquire(ctx context.Context) (*link, error) {
 	h.mu.Lock()
-	if err := h.refuse(ctx); err != nil {
+	if err := h.admit(ctx); err != nil {
 		h.mu.Unlock()
 		return nil, err
 	}
-	lost := h.dropEnded()
+	lost := h.dropClosed()
 	if l := h.current; l != nil {
 		l.calls++
 		h.mu.Unlock()
@@ -37,48 +37,48 @@ func (h *Host) acquire(ctx context.Context) (*link, error) {
 	}
 	a, shared := h.dialling, h.dialling != nil
 	if !shared {
-		a = h.start(ctx)
+		a = h.startDial(ctx)
 		h.dialling = a
 	}
-	a.waiting++
+	a.waiters++
 	h.mu.Unlock()
 	if lost != nil {
-		providers.Logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "connection to the host was lost",
+		providers.Logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "host connection lost",
 			slog.String("host", h.config.Host), slog.Any("error", lost.cause))
 	}
-	return h.await(ctx, a, shared)
+	return h.awaitDial(ctx, a, shared)
 }
 
-// acquireOwn returns a new link that nobody shares, with the call counted.
-func (h *Host) acquireOwn(ctx context.Context) (*link, error) {
+// acquireDedicated dials an unshared link and takes a reference to it.
+func (h *Host) acquireDedicated(ctx context.Context) (*link, error) {
 	h.mu.Lock()
-	if err := h.refuse(ctx); err != nil {
+	if err := h.admit(ctx); err != nil {
 		h.mu.Unlock()
 		return nil, err
 	}
-	a := h.start(ctx)
-	a.waiting++
+	a := h.startDial(ctx)
+	a.waiters++
 	h.mu.Unlock()
-	return h.await(ctx, a, false)
+	return h.awaitDial(ctx, a, false)
 }
 
-// refuse says why no call begins. The caller holds the lock.
-func (h *Host) refuse(ctx context.Context) error {
+// admit returns an error if no new call may start. h.mu must be held.
+func (h *Host) admit(ctx context.Context) error {
 	switch {
 	case h.closed:
 		return h.closedError()
 	case ctx.Err() != nil:
-		return h.failed(ctx, StageDial, Timeout, ctx.Err())
+		return h.stageError(ctx, StageDial, Timeout, ctx.Err())
 	case h.abandoned >= h.config.MaxAbandoned:
-		err := errors.New("too many calls hang though their callers have left")
-		return &Error{h.config.Host, StageRPC, Overloaded, "look at libvirtd's log on the host", err}
+		err := errors.New("too many abandoned calls are still running")
+		return &Error{h.config.Host, StageRPC, Overloaded, "check libvirtd's log on the host", err}
 	}
 	return nil
 }
 
-// dropEnded forgets a current link that has ended, and returns it. The caller holds the lock.
-func (h *Host) dropEnded() (lost *link) {
-	if h.current != nil && h.current.ended() {
+// dropClosed removes and returns the current link if it has closed. h.mu must be held.
+func (h *Host) dropClosed() (lost *link) {
+	if h.current != nil && h.current.isClosed() {
 		lost = h.current
 		delete(h.links, lost)
 		h.current = nil
@@ -86,26 +86,26 @@ func (h *Host) dropEnded() (lost *link) {
 	return lost
 }
 
-// start begins a dial that outlives the caller who began it, as long as another one waits.
-// The caller holds the lock.
-func (h *Host) start(ctx context.Context) *attempt {
+// startDial dials in the background. It ignores cancellation of ctx, because other callers may
+// join the dial. h.mu must be held.
+func (h *Host) startDial(ctx context.Context) *dialAttempt {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), h.config.DialTimeout)
-	a := &attempt{done: make(chan struct{}), cancel: cancel}
+	a := &dialAttempt{done: make(chan struct{}), cancel: cancel}
 	h.attempts[a] = struct{}{}
 	go func() {
 		defer cancel()
 		a.link, a.err = h.dial(ctx)
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		h.arrived(a)
+		h.finishDial(a)
 		close(a.done)
 	}()
 	return a
 }
 
-// arrived hands a link to everyone who waits, or ends it when nobody does. The caller holds
-// the lock.
-func (h *Host) arrived(a *attempt) {
+// finishDial gives each waiter a reference to the new link, or closes it if there are none. h.mu
+// must be held.
+func (h *Host) finishDial(a *dialAttempt) {
 	delete(h.attempts, a)
 	shared := h.dialling == a
 	if shared {
@@ -114,24 +114,24 @@ func (h *Host) arrived(a *attempt) {
 	if a.err != nil {
 		return
 	}
-	if h.closed || a.waiting == 0 {
-		a.link.end(net.ErrClosed)
+	if h.closed || a.waiters == 0 {
+		a.link.close(net.ErrClosed)
 		a.link, a.err = nil, h.closedError()
 		return
 	}
 	h.links[a.link] = struct{}{}
-	a.link.calls = a.waiting
+	a.link.calls = a.waiters
 	if shared {
 		h.current = a.link
 	}
 }
 
 func (h *Host) closedError() error {
-	return &Error{h.config.Host, StageDial, Closed, "", errors.New("the connection was closed for good")}
+	return &Error{h.config.Host, StageDial, Closed, "", errors.New("the client is closed")}
 }
 
-// await waits for a dial, under a span of the caller's own: it says what the call waited for.
-func (h *Host) await(ctx context.Context, a *attempt, shared bool) (l *link, err error) {
+// awaitDial waits for a. Each waiter gets its own span, so every trace shows the wait.
+func (h *Host) awaitDial(ctx context.Context, a *dialAttempt, shared bool) (l *link, err error) {
 	if parent := trace.SpanFromContext(ctx); parent.SpanContext().IsValid() {
 		_, span := parent.TracerProvider().Tracer("providers/kvm/conn").Start(ctx, "kvm.dial",
 			trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(
@@ -142,8 +142,8 @@ func (h *Host) await(ctx context.Context, a *attempt, shared bool) (l *link, err
 	case <-a.done:
 		return a.link, a.err
 	case <-ctx.Done():
-		h.leave(a)
-		return nil, h.failed(ctx, StageDial, Timeout, ctx.Err())
+		h.leaveDial(a)
+		return nil, h.stageError(ctx, StageDial, Timeout, ctx.Err())
 	}
 }
 
@@ -157,21 +157,20 @@ func endSpan(span trace.Span, err error) {
 	span.End()
 }
 
-// leave is one caller less who waits for a dial. Without any it is given up, and the next
-// caller begins another one.
-func (h *Host) leave(a *attempt) {
+// leaveDial removes a waiter and cancels the dial if it was the last.
+func (h *Host) leaveDial(a *dialAttempt) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	select {
-	case <-a.done: // it has counted this caller
+	case <-a.done: // finishDial already took a reference for this caller
 		if a.link != nil {
 			h.release(a.link)
 		}
 		return
 	default:
 	}
-	a.waiting--
-	if a.waiting == 0 {
+	a.waiters--
+	if a.waiters == 0 {
 		a.cancel()
 		if h.dialling == a {
 			h.dialling = nil
@@ -179,36 +178,34 @@ func (h *Host) leave(a *attempt) {
 	}
 }
 
-// release is one call less. The caller holds the lock.
+// release drops a reference to l. h.mu must be held.
 func (h *Host) release(l *link) {
 	l.calls--
 	if l.retired && l.calls == 0 {
-		l.end(errRetired)
+		l.close(errRetired)
 	}
-	if l.ended() {
+	if l.isClosed() {
 		delete(h.links, l)
 	}
 }
 
-var errRetired = errors.New("it was given up: a call on it hung, and nobody else used it")
+var errRetired = errors.New("connection retired after a call hung")
 
-// retire keeps new calls from a link, which ends with the last of its callers. The caller
-// holds the lock.
+// retire stops new calls from using l, which closes after its last caller. h.mu must be held.
 func (h *Host) retire(l *link) {
 	l.retired = true
 	if h.current == l {
 		h.current = nil
 	}
 	if l.calls == 0 {
-		l.end(errRetired)
+		l.close(errRetired)
 		delete(h.links, l)
 	}
 }
 
-// finish ends a link that nobody shares.
-func (h *Host) finish(l *link, polite bool) {
+func (h *Host) closeDedicated(l *link, graceful bool) {
 	h.mu.Lock()
 	delete(h.links, l)
 	h.mu.Unlock()
-	l.goodbye(polite)
+	l.disconnect(graceful)
 }

@@ -1,7 +1,7 @@
 //go:build integration
 
-// These tests start a libvirtd of their own, without rights, for which Debian's libvirt-daemon,
-// libvirt-clients and netcat-openbsd are needed. make test-integration-kvm runs them:
+// These tests start an unprivileged libvirtd. They need Debian's libvirt-daemon, libvirt-clients
+// and netcat-openbsd packages. Run them with make test-integration-kvm, or:
 //
 //	go test -tags=integration ./providers/kvm/conn
 package conn_test
@@ -25,87 +25,86 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
 )
 
-// nobody is whom libvirtd runs as when root runs the tests, so that it is no system's libvirtd.
-const nobody = 65534
+// nobodyUID runs libvirtd when the tests run as root, so that it is not the system daemon.
+const nobodyUID = 65534
 
-// soon is how long a real process may take to do what it was asked.
-const soon = 30 * time.Second
+const waitTimeout = 30 * time.Second
 
-// daemon is a libvirtd in a folder.
+// daemon is a libvirtd process with its state in a temporary directory.
 type daemon struct {
 	t       *testing.T
 	dir     string
 	process *os.Process
 }
 
-func newReal(t *testing.T) *daemon {
+func newDaemon(t *testing.T) *daemon {
 	t.Helper()
-	r := &daemon{t: t, dir: t.TempDir()}
-	require.NoError(t, os.Chmod(filepath.Dir(r.dir), 0o755))
+	d := &daemon{t: t, dir: t.TempDir()}
+	require.NoError(t, os.Chmod(filepath.Dir(d.dir), 0o755))
 	for _, name := range []string{"run", "home", "pool"} {
-		path := filepath.Join(r.dir, name)
+		path := filepath.Join(d.dir, name)
 		require.NoError(t, os.Mkdir(path, 0o700))
 		if os.Geteuid() == 0 {
-			require.NoError(t, os.Chown(path, nobody, nobody))
+			require.NoError(t, os.Chown(path, nobodyUID, nobodyUID))
 		}
 	}
-	conf := "auth_unix_rw = \"none\"\nlog_outputs = \"3:file:" + r.dir + "/home/log\"\n"
-	require.NoError(t, os.WriteFile(filepath.Join(r.dir, "conf"), []byte(conf), 0o644))
-	r.start()
-	return r
+	conf := "auth_unix_rw = \"none\"\nlog_outputs = \"3:file:" + d.dir + "/home/log\"\n"
+	require.NoError(t, os.WriteFile(filepath.Join(d.dir, "conf"), []byte(conf), 0o644))
+	d.start()
+	return d
 }
 
-func (r *daemon) socket() string { return filepath.Join(r.dir, "run/libvirt/libvirt-sock") }
+func (d *daemon) socket() string { return filepath.Join(d.dir, "run/libvirt/libvirt-sock") }
 
-func (r *daemon) command(name string, args ...string) *exec.Cmd {
+func (d *daemon) command(name string, args ...string) *exec.Cmd {
 	command := exec.Command(name, args...)
 	command.Env = []string{
-		"HOME=" + r.dir + "/home", "XDG_RUNTIME_DIR=" + r.dir + "/run", "PATH=/usr/sbin:/usr/bin:/sbin:/bin",
+		"HOME=" + d.dir + "/home", "XDG_RUNTIME_DIR=" + d.dir + "/run", "PATH=/usr/sbin:/usr/bin:/sbin:/bin",
 	}
 	if os.Geteuid() == 0 {
-		command.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobody, Gid: nobody}}
+		command.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: nobodyUID, Gid: nobodyUID}}
 	}
 	return command
 }
 
-// start runs it until the end of the test, or until stop.
-func (r *daemon) start() {
-	r.t.Helper()
+// start runs libvirtd until stop is called or the test ends.
+func (d *daemon) start() {
+	d.t.Helper()
 	path, err := exec.LookPath("/usr/sbin/libvirtd")
-	require.NoError(r.t, err, "on Debian: apt-get install -y --no-install-recommends libvirt-daemon libvirt-clients")
-	process := r.command(path, "-f", filepath.Join(r.dir, "conf"))
-	require.NoError(r.t, process.Start())
-	r.process = process.Process
-	r.t.Cleanup(r.stop)
-	require.Eventually(r.t, func() bool {
-		c, err := net.Dial("unix", r.socket())
+	require.NoError(d.t, err, "on Debian: apt-get install -y --no-install-recommends libvirt-daemon libvirt-clients")
+	process := d.command(path, "-f", filepath.Join(d.dir, "conf"))
+	require.NoError(d.t, process.Start())
+	d.process = process.Process
+	d.t.Cleanup(d.stop)
+	require.Eventually(d.t, func() bool {
+		c, err := net.Dial("unix", d.socket())
 		if err == nil {
 			_ = c.Close()
 		}
 		return err == nil
-	}, soon, 20*time.Millisecond, "libvirtd listens at %s", r.socket())
+	}, waitTimeout, 20*time.Millisecond, "libvirtd listens at %s", d.socket())
 }
 
-func (r *daemon) stop() {
-	if r.process != nil {
-		_ = r.process.Kill()
-		_, _ = r.process.Wait()
-		r.process = nil
+func (d *daemon) stop() {
+	if d.process != nil {
+		_ = d.process.Kill()
+		_, _ = d.process.Wait()
+		d.process = nil
 	}
 }
 
-func (r *daemon) signal(signal syscall.Signal) {
-	r.t.Helper()
-	require.NoError(r.t, r.process.Signal(signal))
+func (d *daemon) signal(signal syscall.Signal) {
+	d.t.Helper()
+	require.NoError(d.t, d.process.Signal(signal))
 }
 
-// sshd is one in front of it: it forwards to the socket, and runs commands.
-func (r *daemon) sshd() *sshd {
-	r.t.Helper()
-	s := newSSHD(r.t)
-	s.serves = func(client io.ReadWriteCloser) {
+// sshd returns a test SSH server that bridges to the daemon.
+func (d *daemon) sshd() *sshd {
+	d.t.Helper()
+	s := newSSHD(d.t)
+	s.serveSocket = func(client io.ReadWriteCloser) {
 		defer func() { _ = client.Close() }()
-		socket, err := net.Dial("unix", r.socket())
+		socket, err := net.Dial("unix", d.socket())
 		if err != nil {
 			return
 		}
@@ -116,9 +115,9 @@ func (r *daemon) sshd() *sshd {
 		_, _ = io.Copy(client, socket)
 		_ = socket.Close()
 	}
-	s.runs = func(line string, client io.ReadWriteCloser) {
+	s.runCommand = func(line string, client io.ReadWriteCloser) {
 		defer func() { _ = client.Close() }()
-		command := r.command("sh", "-c", line)
+		command := d.command("sh", "-c", line)
 		command.Stdout = client
 		in, err := command.StdinPipe()
 		if err != nil || command.Start() != nil {
@@ -133,22 +132,22 @@ func (r *daemon) sshd() *sshd {
 	return s
 }
 
-func domains(l *libvirt.Libvirt) ([]libvirt.Domain, error) {
+func listDomains(l *libvirt.Libvirt) ([]libvirt.Domain, error) {
 	found, _, err := l.ConnectListAllDomains(1, 0)
 	return found, err
 }
 
-func TestRealLibvirt(t *testing.T) {
+func TestLibvirtd_Bridges(t *testing.T) {
 	t.Parallel()
-	r := newReal(t)
-	for name, change := range map[string]func(*conn.Config){
+	d := newDaemon(t)
+	for name, mutate := range map[string]func(*conn.Config){
 		"forwarding":      func(*conn.Config) {},
-		"nc":              func(c *conn.Config) { c.Bridge, c.Command = "command", "nc -N -U "+r.socket() },
+		"nc":              func(c *conn.Config) { c.Bridge, c.Command = "command", "nc -N -U "+d.socket() },
 		"virt-ssh-helper": func(c *conn.Config) { c.Bridge, c.Command = "command", "virt-ssh-helper qemu:///session" },
 	} {
-		host := r.sshd().host(change)
+		host := d.sshd().host(mutate)
 		for _, do := range []conn.Doer{host.Do, host.Probe} {
-			found, err := conn.Call(t.Context(), do, domains)
+			found, err := conn.Call(t.Context(), do, listDomains)
 			require.NoError(t, err, name)
 			require.Len(t, found, 1, name)
 			require.Equal(t, "test", found[0].Name)
@@ -160,52 +159,49 @@ func TestRealLibvirt(t *testing.T) {
 	}
 }
 
-func TestRealRestart(t *testing.T) {
+func TestLibvirtd_ReconnectsAfterRestart(t *testing.T) {
 	t.Parallel()
-	r := newReal(t)
-	s := r.sshd()
+	d := newDaemon(t)
+	s := d.sshd()
 	host := s.host()
-	require.NoError(t, host.Do(t.Context(), version))
-	r.signal(syscall.SIGSTOP)
-	call := background(func() error { return host.Do(t.Context(), version) })
-	r.stop()
-	require.Equal(t, conn.ConnectionLost, failure(t, <-call).Reason)
-	require.Equal(t, conn.LibvirtUnreachable, failure(t, host.Do(t.Context(), version)).Reason)
-	r.start()
-	require.NoError(t, host.Do(t.Context(), version))
+	require.NoError(t, host.Do(t.Context(), getVersion))
+	d.signal(syscall.SIGSTOP)
+	call := background(func() error { return host.Do(t.Context(), getVersion) })
+	d.stop()
+	require.Equal(t, conn.ConnectionLost, connError(t, <-call).Reason)
+	require.Equal(t, conn.LibvirtUnreachable, connError(t, host.Do(t.Context(), getVersion)).Reason)
+	d.start()
+	require.NoError(t, host.Do(t.Context(), getVersion))
 }
 
-// TestRealFreeze: a libvirtd that takes calls and answers none is left, and found again.
-func TestRealFreeze(t *testing.T) {
+func TestLibvirtd_ReconnectsAfterFreeze(t *testing.T) {
 	t.Parallel()
-	r := newReal(t)
-	s := r.sshd()
+	d := newDaemon(t)
+	s := d.sshd()
 	host := s.host(func(c *conn.Config) { c.PingTimeout = 200 * time.Millisecond })
-	require.NoError(t, host.Do(t.Context(), version))
-	r.signal(syscall.SIGSTOP)
-	other := background(func() error { return host.Do(t.Context(), version) })
+	require.NoError(t, host.Do(t.Context(), getVersion))
+	d.signal(syscall.SIGSTOP)
+	other := background(func() error { return host.Do(t.Context(), getVersion) })
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	require.Equal(t, conn.Timeout, failure(t, host.Do(ctx, version)).Reason)
-	require.ErrorContains(t, <-other, "libvirt was silent for 200ms")
-	r.signal(syscall.SIGCONT)
-	require.NoError(t, host.Do(t.Context(), version))
+	require.Equal(t, conn.Timeout, connError(t, host.Do(ctx, getVersion)).Reason)
+	require.ErrorContains(t, <-other, "libvirt did not respond for 200ms")
+	d.signal(syscall.SIGCONT)
+	require.NoError(t, host.Do(t.Context(), getVersion))
 	require.Equal(t, 2, s.dialled())
-	r.signal(syscall.SIGSTOP)
+	d.signal(syscall.SIGSTOP)
 	require.NoError(t, host.Close())
 }
 
-// TestRealUploads: what is longer than was declared is refused, thirty times on one connection,
-// none of which hangs; and short of that the volume holds what was sent.
-func TestRealUploads(t *testing.T) {
+func TestLibvirtd_SurvivesRejectedUploads(t *testing.T) {
 	t.Parallel()
 	const declared = 1 << 20
-	r := newReal(t)
-	s := r.sshd()
+	d := newDaemon(t)
+	s := d.sshd()
 	host := s.host(func(c *conn.Config) { c.URI = "storage:///session" })
 	volume, err := conn.Call(t.Context(), host.Do, func(l *libvirt.Libvirt) (libvirt.StorageVol, error) {
 		pool, err := l.StoragePoolCreateXML(fmt.Sprintf(
-			`<pool type="dir"><name>p</name><target><path>%s/pool</path></target></pool>`, r.dir), 0)
+			`<pool type="dir"><name>p</name><target><path>%s/pool</path></target></pool>`, d.dir), 0)
 		if err != nil {
 			return libvirt.StorageVol{}, err
 		}
@@ -214,41 +210,41 @@ func TestRealUploads(t *testing.T) {
 	})
 	require.NoError(t, err)
 	upload := func(size int64) error {
-		ctx, cancel := context.WithTimeout(t.Context(), soon)
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 		defer cancel()
 		return host.Do(ctx, func(l *libvirt.Libvirt) error {
-			return l.StorageVolUpload(volume, io.LimitReader(xs{}, size), 0, declared, 0)
+			return l.StorageVolUpload(volume, io.LimitReader(fillReader{}, size), 0, declared, 0)
 		})
 	}
 	for range 30 {
-		require.IsType(t, libvirt.Error{}, upload(8*declared)) //nolint:testifylint // nothing may be wrapped
+		require.IsType(t, libvirt.Error{}, upload(8*declared)) //nolint:testifylint // must be unwrapped
 	}
 	require.NoError(t, upload(declared))
 	require.Equal(t, 1, s.dialled())
-	stored, err := os.ReadFile(filepath.Join(r.dir, "pool/v"))
+	stored, err := os.ReadFile(filepath.Join(d.dir, "pool/v"))
 	require.NoError(t, err)
 	require.Len(t, stored, declared)
 }
 
-type xs struct{}
+type fillReader struct{}
 
-func (xs) Read(p []byte) (int, error) {
+func (fillReader) Read(p []byte) (int, error) {
 	for i := range p {
 		p[i] = 'x'
 	}
 	return len(p), nil
 }
 
-func TestRealConnects(t *testing.T) {
+func TestLibvirtd_DisconnectsGracefully(t *testing.T) {
 	t.Parallel()
-	r := newReal(t)
-	s := r.sshd()
+	d := newDaemon(t)
+	s := d.sshd()
 	host := s.host()
 	for range 100 {
-		require.NoError(t, host.Probe(t.Context(), version))
+		require.NoError(t, host.Probe(t.Context(), getVersion))
 	}
-	require.Eventually(t, func() bool { return s.connected() == 0 }, soon, 10*time.Millisecond)
-	log, err := os.ReadFile(filepath.Join(r.dir, "home/log"))
+	require.Eventually(t, func() bool { return s.connected() == 0 }, waitTimeout, 10*time.Millisecond)
+	log, err := os.ReadFile(filepath.Join(d.dir, "home/log"))
 	require.NoError(t, err)
-	require.LessOrEqual(t, bytes.Count(log, []byte("End of file")), 1, "libvirt was told each time, but at the start")
+	require.LessOrEqual(t, bytes.Count(log, []byte("End of file")), 1, "only the start-up poll may disconnect abruptly")
 }

@@ -26,35 +26,35 @@ import (
 
 const address = "192.0.2.5:22"
 
-// faults are what an sshd does wrong, or what it does not allow.
+// faults selects the failures that sshd simulates.
 type faults struct {
 	refuse, silent     bool // before SSH
-	speaks             string
+	banner             string
 	hangsInHandshake   bool
 	refusesKeys        bool
 	hangsInAuth        bool
-	cutsOffInAuth      bool
-	cutsOffInOpening   bool
+	dropsInAuth        bool
+	dropsInOpen        bool
 	forbidsForwarding  bool
 	hasNoSocket        bool
 	forbidsSessions    bool
 	forbidsCommands    bool
-	cutsOffInBridge    bool
-	cutsOffInCommand   bool
-	commandFails       string // what it says
+	dropsInBridge      bool
+	dropsInCommand     bool
+	commandStderr      string // if set, commands print it and exit with 127
 	ignoresKeepalives  bool
 	ignoresChannelOpen bool
 }
 
-// sshd is a host behind an address: an SSH server in this process, and a libvirtd behind its
-// bridge. Connections are kept in memory, so that time is in the test's hands.
+// sshd is an in-process SSH server in front of a fake libvirtd. Its connections are in memory so
+// that tests can use synctest.
 type sshd struct {
-	t        *testing.T
-	hostKeys []ssh.Signer
-	libvirtd *libvirtd
-	serves   func(client io.ReadWriteCloser)                 // what is behind the bridge
-	runs     func(command string, client io.ReadWriteCloser) // what is behind a session
-	dir      string
+	t           *testing.T
+	hostKeys    []ssh.Signer
+	libvirtd    *libvirtd
+	serveSocket func(client io.ReadWriteCloser)                 // handles socket forwards
+	runCommand  func(command string, client io.ReadWriteCloser) // handles exec requests
+	dir         string
 
 	mu         sync.Mutex
 	faults     faults
@@ -68,11 +68,11 @@ type sshd struct {
 func newSSHD(t *testing.T) *sshd {
 	t.Helper()
 	s := &sshd{t: t, libvirtd: newLibvirtd(), dir: t.TempDir(), open: map[net.Conn]struct{}{}}
-	s.serves = s.libvirtd.serve
-	s.runs = func(_ string, client io.ReadWriteCloser) { s.serves(client) }
+	s.serveSocket = s.libvirtd.serve
+	s.runCommand = func(_ string, client io.ReadWriteCloser) { s.serveSocket(client) }
 	s.hostKeys = []ssh.Signer{newKey(t, "ed25519")}
 	s.writeKey()
-	s.know(s.hostKeys[0].PublicKey())
+	s.writeKnownHosts(s.hostKeys[0].PublicKey())
 	return s
 }
 
@@ -94,7 +94,7 @@ func newKey(t *testing.T, kind string) ssh.Signer {
 	return signer
 }
 
-// writeKey makes a new key of the client, which sshd accepts from now on, alone.
+// writeKey generates a client key and makes it the only authorised one.
 func (s *sshd) writeKey() {
 	s.t.Helper()
 	_, key, err := ed25519.GenerateKey(rand.Reader)
@@ -109,7 +109,7 @@ func (s *sshd) writeKey() {
 	s.authorized = signer.PublicKey()
 }
 
-func (s *sshd) know(keys ...ssh.PublicKey) {
+func (s *sshd) writeKnownHosts(keys ...ssh.PublicKey) {
 	s.t.Helper()
 	lines := ""
 	for _, key := range keys {
@@ -132,11 +132,11 @@ func (s *sshd) config() conn.Config {
 	}
 }
 
-// host is the way to it, closed at the end of the test.
-func (s *sshd) host(change ...func(*conn.Config)) *conn.Host {
+// host returns a client for s that is closed when the test ends.
+func (s *sshd) host(mutate ...func(*conn.Config)) *conn.Host {
 	s.t.Helper()
 	config := s.config()
-	for _, c := range change {
+	for _, c := range mutate {
 		c(&config)
 	}
 	require.NoError(s.t, config.Validate())
@@ -145,14 +145,14 @@ func (s *sshd) host(change ...func(*conn.Config)) *conn.Host {
 	return host
 }
 
-// set changes the faults that later connections, requests and channels meet.
-func (s *sshd) set(change func(*faults)) {
+// setFaults changes the faults for subsequent connections, requests and channels.
+func (s *sshd) setFaults(mutate func(*faults)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	change(&s.faults)
+	mutate(&s.faults)
 }
 
-func (s *sshd) now() faults {
+func (s *sshd) currentFaults() faults {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.faults
@@ -170,8 +170,8 @@ func (s *sshd) connected() int {
 	return len(s.open)
 }
 
-// cut ends every connection, as a reset would.
-func (s *sshd) cut() {
+// dropAll closes every connection abruptly.
+func (s *sshd) dropAll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for c := range s.open {
@@ -179,30 +179,30 @@ func (s *sshd) cut() {
 	}
 }
 
-// placed is a connection with the addresses that TCP would give it.
-type placed struct{ net.Conn }
+// addrConn gives an in-memory connection a TCP remote address.
+type addrConn struct{ net.Conn }
 
-func (placed) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 5), Port: 22} }
+func (addrConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(192, 0, 2, 5), Port: 22} }
 
-func (s *sshd) dial(ctx context.Context, _, to string) (net.Conn, error) {
+func (s *sshd) dial(ctx context.Context, _, target string) (net.Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.dials++
 	if s.faults.refuse {
 		return nil, &net.OpError{Op: "dial", Net: "tcp", Err: errors.New("connect: connection refused")}
 	}
-	if to != address {
-		return nil, errors.New("dialled " + to)
+	if target != address {
+		return nil, errors.New("dialled " + target)
 	}
-	between := bufconn.Listen(256 << 10)
+	listener := bufconn.Listen(256 << 10)
 	accepted := make(chan net.Conn, 1)
 	go func() {
-		server, err := between.Accept()
+		server, err := listener.Accept()
 		if err == nil {
 			accepted <- server
 		}
 	}()
-	client, err := between.DialContext(ctx)
+	client, err := listener.DialContext(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -215,17 +215,17 @@ func (s *sshd) dial(ctx context.Context, _, to string) (net.Conn, error) {
 		defer s.mu.Unlock()
 		delete(s.open, server)
 	}()
-	return placed{client}, nil
+	return addrConn{client}, nil
 }
 
 func (s *sshd) serve(tcp net.Conn) {
-	f := s.now()
+	f := s.currentFaults()
 	switch {
 	case f.silent:
 		_, _ = io.Copy(io.Discard, tcp)
 		return
-	case f.speaks != "":
-		_, _ = io.WriteString(tcp, f.speaks)
+	case f.banner != "":
+		_, _ = io.WriteString(tcp, f.banner)
 		return
 	case f.hangsInHandshake:
 		_, _ = io.WriteString(tcp, "SSH-2.0-slow\r\n")
@@ -236,9 +236,9 @@ func (s *sshd) serve(tcp net.Conn) {
 	if err != nil {
 		return
 	}
-	go s.answer(requests)
+	go s.serveKeepalives(requests)
 	for channel := range channels {
-		if !s.now().ignoresChannelOpen {
+		if !s.currentFaults().ignoresChannelOpen {
 			go s.bridge(channel)
 		}
 	}
@@ -247,8 +247,8 @@ func (s *sshd) serve(tcp net.Conn) {
 
 func (s *sshd) server(tcp net.Conn) *ssh.ServerConfig {
 	config := &ssh.ServerConfig{PublicKeyCallback: func(_ ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {
-		f := s.now()
-		if f.cutsOffInAuth {
+		f := s.currentFaults()
+		if f.dropsInAuth {
 			_ = tcp.Close()
 		}
 		if f.hangsInAuth {
@@ -268,43 +268,43 @@ func (s *sshd) server(tcp net.Conn) *ssh.ServerConfig {
 	return config
 }
 
-func (s *sshd) answer(requests <-chan *ssh.Request) {
+func (s *sshd) serveKeepalives(requests <-chan *ssh.Request) {
 	for request := range requests {
-		if !s.now().ignoresKeepalives {
+		if !s.currentFaults().ignoresKeepalives {
 			_ = request.Reply(false, nil) // as OpenSSH does
 		}
 	}
 }
 
-func (s *sshd) bridge(asked ssh.NewChannel) {
-	f := s.now()
-	forward := asked.ChannelType() == "direct-streamlocal@openssh.com"
+func (s *sshd) bridge(request ssh.NewChannel) {
+	f := s.currentFaults()
+	forward := request.ChannelType() == "direct-streamlocal@openssh.com"
 	switch {
 	case forward && f.forbidsForwarding, !forward && f.forbidsSessions:
-		_ = asked.Reject(ssh.Prohibited, "open failed")
+		_ = request.Reject(ssh.Prohibited, "open failed")
 		return
-	case f.cutsOffInBridge:
-		s.cut()
+	case f.dropsInBridge:
+		s.dropAll()
 		return
 	case forward && f.hasNoSocket:
-		_ = asked.Reject(ssh.ConnectionFailed, "open failed")
+		_ = request.Reject(ssh.ConnectionFailed, "open failed")
 		return
 	}
-	channel, requests, err := asked.Accept()
+	channel, requests, err := request.Accept()
 	if err != nil {
 		return
 	}
 	if forward {
 		go ssh.DiscardRequests(requests)
-		var to struct {
+		var target struct {
 			Path, Reserved string
 			Number         uint32
 		}
-		_ = ssh.Unmarshal(asked.ExtraData(), &to)
+		_ = ssh.Unmarshal(request.ExtraData(), &target)
 		s.mu.Lock()
-		s.sockets = append(s.sockets, to.Path)
+		s.sockets = append(s.sockets, target.Path)
 		s.mu.Unlock()
-		s.behind(channel, s.serves)
+		s.serveChannel(channel, s.serveSocket)
 		return
 	}
 	s.session(channel, requests)
@@ -312,11 +312,11 @@ func (s *sshd) bridge(asked ssh.NewChannel) {
 
 func (s *sshd) session(channel ssh.Channel, requests <-chan *ssh.Request) {
 	for request := range requests {
-		if s.now().cutsOffInCommand {
-			s.cut()
+		if s.currentFaults().dropsInCommand {
+			s.dropAll()
 			return
 		}
-		if request.Type != "exec" || s.now().forbidsCommands {
+		if request.Type != "exec" || s.currentFaults().forbidsCommands {
 			_ = request.Reply(false, nil)
 			continue
 		}
@@ -326,19 +326,19 @@ func (s *sshd) session(channel ssh.Channel, requests <-chan *ssh.Request) {
 		s.commands = append(s.commands, line.Command)
 		s.mu.Unlock()
 		_ = request.Reply(true, nil)
-		if said := s.now().commandFails; said != "" {
-			_, _ = io.WriteString(channel.Stderr(), said)
+		if stderr := s.currentFaults().commandStderr; stderr != "" {
+			_, _ = io.WriteString(channel.Stderr(), stderr)
 			_, _ = channel.SendRequest("exit-status", false, ssh.Marshal(struct{ Status uint32 }{127}))
 			_ = channel.Close()
 			continue
 		}
-		go s.behind(channel, func(client io.ReadWriteCloser) { s.runs(line.Command, client) })
+		go s.serveChannel(channel, func(client io.ReadWriteCloser) { s.runCommand(line.Command, client) })
 	}
 }
 
-func (s *sshd) behind(client io.ReadWriteCloser, serve func(io.ReadWriteCloser)) {
-	if s.now().cutsOffInOpening {
-		s.cut()
+func (s *sshd) serveChannel(client io.ReadWriteCloser, serve func(io.ReadWriteCloser)) {
+	if s.currentFaults().dropsInOpen {
+		s.dropAll()
 		return
 	}
 	serve(client)

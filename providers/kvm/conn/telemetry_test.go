@@ -15,24 +15,23 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
 )
 
-// TestSpans: the dial is a child of the call that waited for it, and without one there is none.
-func TestSpans(t *testing.T) {
+func TestDial_CreatesChildSpan(t *testing.T) {
 	t.Parallel()
 	s := newSSHD(t)
 	host := s.host()
 	spans := tracetest.NewSpanRecorder()
 	tracer := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)).Tracer("test")
 
-	require.NoError(t, host.Probe(t.Context(), version))
-	require.Empty(t, spans.Started(), "there was no parent")
+	require.NoError(t, host.Probe(t.Context(), getVersion))
+	require.Empty(t, spans.Started(), "no span without a parent")
 
 	ctx, parent := tracer.Start(t.Context(), "call")
-	require.NoError(t, host.Do(ctx, version))
-	require.NoError(t, host.Do(ctx, version))
-	s.set(func(f *faults) { f.refusesKeys = true })
-	require.Error(t, host.Probe(ctx, version))
+	require.NoError(t, host.Do(ctx, getVersion))
+	require.NoError(t, host.Do(ctx, getVersion))
+	s.setFaults(func(f *faults) { f.refusesKeys = true })
+	require.Error(t, host.Probe(ctx, getVersion))
 	ended := spans.Ended()
-	require.Len(t, ended, 2, "one dial that worked, none for the second call, and one that did not")
+	require.Len(t, ended, 2, "one successful dial and one failed dial")
 	for _, span := range ended {
 		require.Equal(t, "kvm.dial", span.Name())
 		require.Equal(t, parent.SpanContext().SpanID(), span.Parent().SpanID())
@@ -41,8 +40,7 @@ func TestSpans(t *testing.T) {
 	require.Equal(t, sdktrace.Status{Code: codes.Error, Description: "Unauthorized"}, ended[1].Status())
 }
 
-// TestLines: a connection is a detail, one that fails or is lost an outcome; nothing is louder.
-func TestLines(t *testing.T) {
+func TestDial_LogLevels(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSSHD(t)
@@ -50,51 +48,51 @@ func TestLines(t *testing.T) {
 		var lines bytes.Buffer
 		log := slog.New(slog.NewTextHandler(&lines, &slog.HandlerOptions{Level: providers.LevelWire}))
 		ctx := providers.WithLogger(t.Context(), log)
-		take := func() string {
+		drainLog := func() string {
 			synctest.Wait()
 			defer lines.Reset()
 			return lines.String()
 		}
-		require.NoError(t, host.Do(ctx, version))
-		require.Regexp(t, `level=DEBUG-4 msg="host is connected" host=h1 .*bridge=forward\n$`, take())
-		s.cut()
+		require.NoError(t, host.Do(ctx, getVersion))
+		require.Regexp(t, `level=DEBUG-4 msg="host connected" host=h1 .*bridge=forward\n$`, drainLog())
+		s.dropAll()
 		synctest.Wait()
-		require.NoError(t, host.Do(ctx, version))
-		require.Regexp(t, `^.*level=DEBUG msg="connection to the host was lost" host=h1 error=".* ended: EOF"\n.*\n$`, take())
-		s.set(func(f *faults) { f.refusesKeys = true })
-		require.Error(t, host.Probe(ctx, version))
-		require.Regexp(t, `^.*level=DEBUG msg="host cannot be reached" host=h1 .*Unauthorized.*\n$`, take())
+		require.NoError(t, host.Do(ctx, getVersion))
+		require.Regexp(t, `^.*level=DEBUG msg="host connection lost" host=h1 error=".* ended: EOF"\n.*\n$`, drainLog())
+		s.setFaults(func(f *faults) { f.refusesKeys = true })
+		require.Error(t, host.Probe(ctx, getVersion))
+		require.Regexp(t, `^.*level=DEBUG msg="host connection failed" host=h1 .*Unauthorized.*\n$`, drainLog())
 	})
 }
 
-func TestConfig(t *testing.T) {
+func TestConfig_Validate(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		change func(*conn.Config)
-		says   string // "" where it is right
+		mutate   func(*conn.Config)
+		wantText string // empty if valid
 	}{
-		"as it should be":          {func(*conn.Config) {}, ""},
-		"a command":                {func(c *conn.Config) { c.Bridge, c.Command = "command", "nc -U /x" }, ""},
-		"IPv6":                     {func(c *conn.Config) { c.Address = "[2001:db8::1]:22" }, ""},
-		"no host":                  {func(c *conn.Config) { c.Host = "" }, "host must be set"},
-		"no user":                  {func(c *conn.Config) { c.User = "" }, "user must be set"},
-		"no key":                   {func(c *conn.Config) { c.KeyFile = "" }, "keyFile must be set"},
-		"no known hosts":           {func(c *conn.Config) { c.KnownHostsFile = "" }, "knownHostsFile must be set"},
-		"no port":                  {func(c *conn.Config) { c.Address = "192.0.2.5" }, `"192.0.2.5" must be host:port`},
-		"an empty port":            {func(c *conn.Config) { c.Address = "192.0.2.5:" }, `"192.0.2.5:" must be host:port`},
-		"a relative socket":        {func(c *conn.Config) { c.Socket = "libvirt-sock" }, "must be an absolute path"},
-		"an unknown bridge":        {func(c *conn.Config) { c.Bridge = "tcp" }, `bridge "tcp" must be forward or command`},
-		"a command for forwarding": {func(c *conn.Config) { c.Command = "nc" }, "command is for bridge: command only"},
+		"valid":                {func(*conn.Config) {}, ""},
+		"a command":            {func(c *conn.Config) { c.Bridge, c.Command = "command", "nc -U /x" }, ""},
+		"IPv6":                 {func(c *conn.Config) { c.Address = "[2001:db8::1]:22" }, ""},
+		"no host":              {func(c *conn.Config) { c.Host = "" }, "host must be set"},
+		"no user":              {func(c *conn.Config) { c.User = "" }, "user must be set"},
+		"no key":               {func(c *conn.Config) { c.KeyFile = "" }, "keyFile must be set"},
+		"no known hosts":       {func(c *conn.Config) { c.KnownHostsFile = "" }, "knownHostsFile must be set"},
+		"no port":              {func(c *conn.Config) { c.Address = "192.0.2.5" }, `"192.0.2.5" must be host:port`},
+		"an empty port":        {func(c *conn.Config) { c.Address = "192.0.2.5:" }, `"192.0.2.5:" must be host:port`},
+		"a relative socket":    {func(c *conn.Config) { c.Socket = "libvirt-sock" }, "must be an absolute path"},
+		"unknown transport":    {func(c *conn.Config) { c.Bridge = "tcp" }, `transport "tcp" must be forward or command`},
+		"command with forward": {func(c *conn.Config) { c.Command = "nc" }, "command requires transport: command"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			config := conn.Config{Host: "h1", Address: address, User: "u", KeyFile: "/k", KnownHostsFile: "/h"}
-			c.change(&config)
-			if c.says == "" {
+			c.mutate(&config)
+			if c.wantText == "" {
 				require.NoError(t, config.Validate())
 				return
 			}
-			require.ErrorContains(t, config.Validate(), c.says)
+			require.ErrorContains(t, config.Validate(), c.wantText)
 		})
 	}
 }

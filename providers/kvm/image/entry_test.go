@@ -16,36 +16,36 @@ const (
 	tick    = time.Millisecond
 )
 
-func TestEntryIsValidated(t *testing.T) {
+func TestEntry_Validate(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		change func(*image.Entry)
-		says   string
+		mutate   func(*image.Entry)
+		wantText string
 	}{
-		"as it should be":      {func(*image.Entry) {}, ""},
-		"a file by its path":   {func(e *image.Entry) { e.URL = "/srv/a b.qcow2" }, ""},
-		"a file by its URL":    {func(e *image.Entry) { e.URL = "file:///srv/a.qcow2" }, ""},
-		"raw":                  {func(e *image.Entry) { e.Format = "raw" }, ""},
-		"a short digest":       {func(e *image.Entry) { e.SHA256 = "abc" }, `sha256 "abc"`},
-		"another format":       {func(e *image.Entry) { e.Format = "vmdk" }, `format "vmdk"`},
-		"a size below nothing": {func(e *image.Entry) { e.Size = -1 }, "size -1"},
-		"no URL":               {func(e *image.Entry) { e.URL = "" }, `url ""`},
-		"a path without root":  {func(e *image.Entry) { e.URL = "a.qcow2" }, `url "a.qcow2"`},
-		"another scheme":       {func(e *image.Entry) { e.URL = "ftp://u:s3cret@h/a?s3cret" }, `url "ftp://h/a?…"`},
-		"a file of a host":     {func(e *image.Entry) { e.URL = "file://host/a" }, `url "file://host/a"`},
-		"no host":              {func(e *image.Entry) { e.URL = "https:///a" }, `url "https:///a"`},
-		"nonsense":             {func(e *image.Entry) { e.URL = "https://u:s3cret@h:x/%" }, "not a URL"},
+		"valid":           {func(*image.Entry) {}, ""},
+		"file path":       {func(e *image.Entry) { e.URL = "/srv/a b.qcow2" }, ""},
+		"file URL":        {func(e *image.Entry) { e.URL = "file:///srv/a.qcow2" }, ""},
+		"raw":             {func(e *image.Entry) { e.Format = "raw" }, ""},
+		"a short digest":  {func(e *image.Entry) { e.SHA256 = "abc" }, `sha256 "abc"`},
+		"bad format":      {func(e *image.Entry) { e.Format = "vmdk" }, `format "vmdk"`},
+		"negative size":   {func(e *image.Entry) { e.Size = -1 }, "size -1"},
+		"no URL":          {func(e *image.Entry) { e.URL = "" }, `url ""`},
+		"relative path":   {func(e *image.Entry) { e.URL = "a.qcow2" }, `url "a.qcow2"`},
+		"bad scheme":      {func(e *image.Entry) { e.URL = "ftp://u:s3cret@h/a?s3cret" }, `url "ftp://h/a?…"`},
+		"remote file URL": {func(e *image.Entry) { e.URL = "file://host/a" }, `url "file://host/a"`},
+		"no host":         {func(e *image.Entry) { e.URL = "https:///a" }, `url "https:///a"`},
+		"nonsense":        {func(e *image.Entry) { e.URL = "https://u:s3cret@h:x/%" }, "not a URL"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			entry := entryOf("https://user:s3cret@host/a?s3cret", nil)
-			c.change(&entry)
+			c.mutate(&entry)
 			err := entry.Validate()
-			if c.says == "" {
+			if c.wantText == "" {
 				require.NoError(t, err)
 				return
 			}
-			require.ErrorContains(t, err, c.says)
+			require.ErrorContains(t, err, c.wantText)
 			require.ErrorContains(t, err, `image "debian-12"`)
 			require.NotContains(t, err.Error(), "s3cret")
 			require.ErrorIs(t, fetch(t, newPool(), entry), providers.ErrPermanent)
@@ -53,7 +53,7 @@ func TestEntryIsValidated(t *testing.T) {
 	}
 }
 
-func TestVolumeFollowsFromTheContent(t *testing.T) {
+func TestEntry_VolumeIsContentAddressed(t *testing.T) {
 	t.Parallel()
 	entry := entryOf("https://host/a", []byte("one"))
 	same := entry

@@ -1,14 +1,14 @@
 package image
 
-// Waiting counts those who wait for a fetch.
+// Waiting returns the number of callers blocked in Fetch.
 func (f *Fetcher) Waiting() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	waiting := 0
-	for _, one := range f.flights {
-		one.mu.Lock()
-		waiting += len(one.listeners)
-		one.mu.Unlock()
+	for _, fl := range f.flights {
+		fl.mu.Lock()
+		waiting += len(fl.listeners)
+		fl.mu.Unlock()
 	}
 	return waiting
 }

@@ -12,33 +12,33 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// atOnce bounds the memory of all fetches of a process: a transfer holds one packet of
-// libvirt's, of at most 4 MiB, in each direction.
-const atOnce = 4
+// maxConcurrentFetches bounds memory use. Each transfer buffers one libvirt packet of up to 4
+// MiB in each direction.
+const maxConcurrentFetches = 4
 
-// Host is one host's pool.
+// Host is the destination of a fetch.
 type Host struct {
-	Name string // of the configuration
+	Name string // configured name
 	Pool libvirt.StoragePool
-	// Do runs use with the host's connection, and returns when ctx has ended, also while
-	// use is stuck. A connection of its own for a fetch keeps others free of its bytes.
-	Do func(ctx context.Context, use func(API) error) error
+	// Do runs fn on a connection to the host. It must return when ctx is done, even if fn is
+	// blocked. A dedicated connection keeps the transfer from delaying other calls.
+	Do func(ctx context.Context, fn func(API) error) error
 }
 
-// Fetcher brings images to hosts. One serves a provider, from any number of goroutines.
+// Fetcher copies images to hosts. It is safe for concurrent use.
 type Fetcher struct {
 	client *http.Client
 	slots  chan struct{}
 
 	mu      sync.Mutex
 	flights map[string]*flight
-	// validators are the servers' words for what is stored in parts, by volume and host.
+	// validators holds the If-Range value of each partial download, by job key.
 	validators map[string]string
 	closed     bool
 }
 
-// New returns a Fetcher that asks by client; nil is one of its own, which gives a server
-// half a minute to begin its answer.
+// New returns a Fetcher that downloads with client. A nil client selects a default with a 30s
+// response header timeout.
 func New(client *http.Client) *Fetcher {
 	if client == nil {
 		transport := &http.Transport{
@@ -48,124 +48,123 @@ func New(client *http.Client) *Fetcher {
 		client = &http.Client{Transport: transport}
 	}
 	return &Fetcher{
-		client: client, slots: make(chan struct{}, atOnce),
+		client: client, slots: make(chan struct{}, maxConcurrentFetches),
 		flights: map[string]*flight{}, validators: map[string]string{},
 	}
 }
 
-// flight is one fetch and those who wait for it.
+// flight is a fetch in progress, shared by its callers.
 type flight struct {
 	done   chan struct{}
-	err    error // once done is closed
+	err    error // valid once done is closed
 	cancel context.CancelFunc
 
 	mu        sync.Mutex
 	listeners map[int]providers.ProgressFunc
-	next      int
-	ending    bool // nobody waits any more
+	nextID    int
+	abandoned bool // the last listener has left
 }
 
-// Fetch returns when an entry's volume is on a host as a whole, and says through
-// providers.Progress how far it has come. However many ask for the same volume of a
-// host at once, it is fetched once; it goes on until the last of them has left. What a
-// source that is cut off has given is kept, and the next bytes are asked for from there,
-// in this call as long as some arrive, or in a later one.
-// It fails with an *Error, or with an error of the connection or of libvirt.
-// Callers: Prepare. Contract §2.5.
+// Fetch returns once the image is complete on host, and reports through providers.Progress
+// meanwhile (contract §2.5). Concurrent calls for the same volume and host share one transfer,
+// which is cancelled when the last caller leaves. An interrupted download resumes within the
+// call while it makes progress, and otherwise in a later call.
+//
+// The error is an *Error, a connection error or a libvirt error.
 func (f *Fetcher) Fetch(ctx context.Context, host Host, entry Entry) error {
 	if err := entry.Validate(); err != nil {
 		return &Error{Class: providers.ErrPermanent, Err: err}
 	}
-	report := func(done, total int64, what string) { providers.Progress(ctx, done, total, what) }
+	report := func(done, total int64, label string) { providers.Progress(ctx, done, total, label) }
 	for {
-		joined, leave := f.join(ctx, host, entry, report)
+		fl, leave := f.join(ctx, host, entry, report)
 		select {
-		case <-joined.done:
+		case <-fl.done:
 		case <-ctx.Done():
 		}
 		leave()
 		switch {
 		case ctx.Err() != nil:
-			return entry.fail(providers.ErrTransient, "on host %s: %w", host.Name, ctx.Err())
-		case !errors.Is(joined.err, errNobody):
-			return joined.err
+			return entry.errorf(providers.ErrTransient, "on host %s: %w", host.Name, ctx.Err())
+		case !errors.Is(fl.err, errAbandoned):
+			return fl.err
 		case f.isClosed():
-			return entry.fail(providers.ErrTransient, "on host %s: the provider is being closed", host.Name)
+			return entry.errorf(providers.ErrTransient, "on host %s: the provider is being closed", host.Name)
 		}
 	}
 }
 
-// errNobody is the end of a flight that everyone has left; who comes just then starts
-// another one.
-var errNobody = errors.New("nobody waits for the image any more")
+// errAbandoned is the result of a cancelled flight. A caller that joined it too late starts a
+// new one.
+var errAbandoned = errors.New("image fetch abandoned")
 
 func (f *Fetcher) join(ctx context.Context, host Host, entry Entry, report providers.ProgressFunc) (*flight, func()) {
 	key := host.Name + "\x00" + host.Pool.Name + "\x00" + entry.Volume()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	joined, there := f.flights[key]
-	if !there {
-		running, cancel := context.WithCancel(context.WithoutCancel(ctx))
-		joined = &flight{done: make(chan struct{}), cancel: cancel, listeners: map[int]providers.ProgressFunc{}}
-		f.flights[key] = joined
-		go f.fly(running, joined, &job{fetcher: f, host: host, entry: entry, key: key, word: word(), report: joined.tell})
+	fl, exists := f.flights[key]
+	if !exists {
+		jobCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+		fl = &flight{done: make(chan struct{}), cancel: cancel, listeners: map[int]providers.ProgressFunc{}}
+		f.flights[key] = fl
+		go f.run(jobCtx, fl, &job{fetcher: f, host: host, entry: entry, key: key, leaseID: newLeaseID(), report: fl.broadcast})
 	}
-	return joined, joined.listen(report)
+	return fl, fl.listen(report)
 }
 
-func (f *Fetcher) fly(ctx context.Context, running *flight, j *job) {
+func (f *Fetcher) run(ctx context.Context, fl *flight, j *job) {
 	err := j.run(ctx)
 	if ctx.Err() != nil {
-		err = errNobody
+		err = errAbandoned
 	}
 	f.mu.Lock()
 	delete(f.flights, j.key)
 	f.mu.Unlock()
-	running.err = err
-	running.cancel()
-	close(running.done)
+	fl.err = err
+	fl.cancel()
+	close(fl.done)
 }
 
-// listen adds one who waits, and returns how to leave.
+// listen registers a caller and returns a function that unregisters it.
 func (fl *flight) listen(report providers.ProgressFunc) (leave func()) {
 	fl.mu.Lock()
 	defer fl.mu.Unlock()
-	if fl.ending { // it is waited for, and does not come back
+	if fl.abandoned { // the caller waits for this flight to stop, then retries
 		return func() {}
 	}
-	id := fl.next
-	fl.next++
+	id := fl.nextID
+	fl.nextID++
 	fl.listeners[id] = report
 	return func() {
 		fl.mu.Lock()
 		defer fl.mu.Unlock()
 		delete(fl.listeners, id)
-		if fl.ending = len(fl.listeners) == 0; fl.ending {
+		if fl.abandoned = len(fl.listeners) == 0; fl.abandoned {
 			fl.cancel()
 		}
 	}
 }
 
-func (fl *flight) tell(done, total int64, what string) {
+func (fl *flight) broadcast(done, total int64, label string) {
 	fl.mu.Lock()
 	defer fl.mu.Unlock()
 	for _, report := range fl.listeners {
-		report(done, total, what)
+		report(done, total, label)
 	}
 }
 
-// Close ends every fetch and waits until it has ended.
+// Close cancels all fetches and waits for them to stop.
 func (f *Fetcher) Close() error {
 	f.mu.Lock()
 	f.closed = true
 	running := make([]*flight, 0, len(f.flights))
-	for _, one := range f.flights {
-		running = append(running, one)
+	for _, fl := range f.flights {
+		running = append(running, fl)
 	}
 	f.mu.Unlock()
-	for _, one := range running {
-		one.cancel()
-		<-one.done
+	for _, fl := range running {
+		fl.cancel()
+		<-fl.done
 	}
 	f.client.CloseIdleConnections()
 	return nil
@@ -183,7 +182,7 @@ func (f *Fetcher) validator(key string) string {
 	return f.validators[key]
 }
 
-func (f *Fetcher) remember(key, validator string) {
+func (f *Fetcher) setValidator(key, validator string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if validator == "" {

@@ -11,7 +11,7 @@ import (
 	"libvirt.org/go/libvirtxml"
 )
 
-// API is what this package needs of a host: methods of *libvirt.Libvirt.
+// API is the subset of *libvirt.Libvirt that this package uses.
 type API interface {
 	StoragePoolGetInfo(pool libvirt.StoragePool) (state uint8, capacity, allocation, available uint64, err error)
 	StoragePoolListAllVolumes(pool libvirt.StoragePool, needResults int32, flags uint32) (
@@ -30,20 +30,19 @@ type API interface {
 
 var _ API = (*libvirt.Libvirt)(nil)
 
-// complete ends the name of the empty volume that says of another one: it was read
-// back, and its digest is right. libvirt renames no volume, and a copy under a final
-// name could be cut off like the download; an empty file is there or not.
-const complete = ".complete"
+// completeSuffix names the empty marker volume that is created once an image is verified.
+// libvirt cannot rename volumes and a copy could be interrupted, but creating an empty file is
+// atomic.
+const completeSuffix = ".complete"
 
-// Find returns an entry's volume, and whether it is there as a whole; one that is
-// still being written never is. The volume may become the backing of an overlay, with
-// the entry's format: what the pool believes of its format counts for nothing.
+// Find returns the image's volume and true if the image is complete. Overlays must use
+// entry.Format as the backing format, because the format that the pool reports is unreliable.
 func Find(ctx context.Context, api API, pool libvirt.StoragePool, entry Entry) (libvirt.StorageVol, bool, error) {
 	if err := ctx.Err(); err != nil {
 		return libvirt.StorageVol{}, false, err
 	}
-	// The mark is asked for first: who starts anew removes it before the volume.
-	for _, name := range []string{entry.Volume() + complete, entry.Volume()} {
+	// Check the marker first: a new fetch removes a stale marker before it creates the volume.
+	for _, name := range []string{entry.Volume() + completeSuffix, entry.Volume()} {
 		volume, found, err := lookup(api, pool, name)
 		if err != nil || !found {
 			return libvirt.StorageVol{}, false, err
@@ -57,13 +56,13 @@ func Find(ctx context.Context, api API, pool libvirt.StoragePool, entry Entry) (
 
 func lookup(api API, pool libvirt.StoragePool, name string) (libvirt.StorageVol, bool, error) {
 	volume, err := api.StorageVolLookupByName(pool, name)
-	if is(err, libvirt.ErrNoStorageVol) {
+	if hasCode(err, libvirt.ErrNoStorageVol) {
 		return libvirt.StorageVol{}, false, nil
 	}
 	return volume, err == nil, err
 }
 
-// create makes an empty volume, and says of one that is there already that it is not new.
+// create creates an empty volume, or returns the existing one with isNew false.
 func create(api API, pool libvirt.StoragePool, name string) (volume libvirt.StorageVol, isNew bool, err error) {
 	description := libvirtxml.StorageVolume{
 		Name:     name,
@@ -80,17 +79,17 @@ func create(api API, pool libvirt.StoragePool, name string) (volume libvirt.Stor
 	}
 	volume, err = api.StorageVolCreateXML(pool, xml, 0)
 	switch {
-	case is(err, libvirt.ErrStorageVolExist):
+	case hasCode(err, libvirt.ErrStorageVolExist):
 		volume, _, err = lookup(api, pool, name)
 		return volume, false, err
-	case is(err, libvirt.ErrOperationInvalid) && strings.Contains(err.Error(), "already exists"):
-		return known(api, pool, name)
+	case hasCode(err, libvirt.ErrOperationInvalid) && strings.Contains(err.Error(), "already exists"):
+		return refreshAndLookup(api, pool, name)
 	}
 	return volume, err == nil, err
 }
 
-// known has the pool read its folder again: a file is there that it did not know.
-func known(api API, pool libvirt.StoragePool, name string) (volume libvirt.StorageVol, isNew bool, err error) {
+// refreshAndLookup finds a volume whose file exists but is not yet listed in the pool.
+func refreshAndLookup(api API, pool libvirt.StoragePool, name string) (volume libvirt.StorageVol, isNew bool, err error) {
 	if err := api.StoragePoolRefresh(pool, 0); err != nil {
 		return libvirt.StorageVol{}, false, err
 	}
@@ -98,32 +97,32 @@ func known(api API, pool libvirt.StoragePool, name string) (volume libvirt.Stora
 	return volume, false, err
 }
 
-// remove deletes a volume; one that is gone already is fine.
+// remove deletes a volume if it exists.
 func remove(api API, pool libvirt.StoragePool, name string) error {
 	volume, found, err := lookup(api, pool, name)
 	if err != nil || !found {
 		return err
 	}
-	if err := api.StorageVolDelete(volume, 0); !is(err, libvirt.ErrNoStorageVol) {
+	if err := api.StorageVolDelete(volume, 0); !hasCode(err, libvirt.ErrNoStorageVol) {
 		return err
 	}
 	return nil
 }
 
-// stored is how many bytes of a volume there are: the file's length, which grows as it
-// is written, since it began with none.
-func stored(api API, volume libvirt.StorageVol) (int64, error) {
+// storedSize returns the length of a volume's file. Volumes start empty, so this is the number
+// of bytes uploaded.
+func storedSize(api API, volume libvirt.StorageVol) (int64, error) {
 	_, _, physical, err := api.StorageVolGetInfoFlags(volume, uint32(libvirt.StorageVolGetPhysical))
 	return int64(physical), err //nolint:gosec // no file has 2^63 bytes
 }
 
-func is(err error, number libvirt.ErrorNumber) bool {
-	theirs, ok := errors.AsType[libvirt.Error](err)
-	return ok && theirs.Code == uint32(number) //nolint:gosec // libvirt's numbers are small
+func hasCode(err error, code libvirt.ErrorNumber) bool {
+	libvirtErr, ok := errors.AsType[libvirt.Error](err)
+	return ok && libvirtErr.Code == uint32(code) //nolint:gosec // libvirt's numbers are small
 }
 
-// names lists the volumes of a pool whose names begin with one text.
-func names(api API, pool libvirt.StoragePool, prefix string) ([]string, error) {
+// listVolumes returns the sorted names of the volumes that start with prefix.
+func listVolumes(api API, pool libvirt.StoragePool, prefix string) ([]string, error) {
 	volumes, _, err := api.StoragePoolListAllVolumes(pool, 1, 0)
 	if err != nil {
 		return nil, err

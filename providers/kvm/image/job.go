@@ -21,14 +21,14 @@ type job struct {
 	fetcher *Fetcher
 	host    Host
 	entry   Entry
-	key     string // of host, pool and volume
-	word    string // of this job's own mark
+	key     string // identifies host, pool and volume
+	leaseID string
 	report  providers.ProgressFunc
 }
 
-func word() string { return strings.ToLower(rand.Text()[:12]) }
+func newLeaseID() string { return strings.ToLower(rand.Text()[:12]) }
 
-// run is a span: fetching takes minutes, and a create waits for it.
+// run waits for a transfer slot and runs the job in its own span.
 func (j *job) run(ctx context.Context) error {
 	tracer := trace.SpanFromContext(ctx).TracerProvider().Tracer("providers/kvm/image")
 	ctx, span := tracer.Start(ctx, "kvm.image", trace.WithSpanKind(trace.SpanKindClient), trace.WithAttributes(
@@ -41,7 +41,7 @@ func (j *job) run(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	err := j.work(ctx)
+	err := j.ensure(ctx)
 	if err != nil {
 		span.SetStatus(codes.Error, err.Error())
 	}
@@ -50,17 +50,17 @@ func (j *job) run(ctx context.Context) error {
 	return err
 }
 
-// work looks, takes its turn, and does what is left to do.
-func (j *job) work(ctx context.Context) error {
+// ensure fetches the image under a lease, or waits for the worker that holds the lease.
+func (j *job) ensure(ctx context.Context) error {
 	for {
-		found, err := ask(ctx, j.host, func(api API) (bool, error) {
+		found, err := call(ctx, j.host, func(api API) (bool, error) {
 			_, found, err := Find(ctx, api, j.host.Pool, j.entry)
 			return found, err
 		})
 		if err != nil || found {
 			return err
 		}
-		other, err := j.claim(ctx)
+		other, err := j.acquire(ctx)
 		if err != nil {
 			return err
 		}
@@ -73,78 +73,77 @@ func (j *job) work(ctx context.Context) error {
 	}
 }
 
-// fetch fills the volume, reads it back and marks it. What came in parts may be parts
-// of two contents, also of an earlier process: then it is fetched once more, at once.
+// fetch uploads, verifies and publishes the image. A resumed download may mix two versions of
+// the source, so after a digest mismatch it is repeated once from the start.
 func (j *job) fetch(ctx context.Context) error {
-	for again := false; ; again = true {
-		sent, err := j.fill(ctx)
+	for retried := false; ; retried = true {
+		sent, err := j.transfer(ctx)
 		if err != nil {
 			return err
 		}
-		read := sent // a whole stream that is wrong need not be read back
-		if sent == "" || j.right(sent) {
-			if read, err = j.readBack(ctx); err != nil {
+		stored := sent // skip the read-back if the digest sent is already wrong
+		if sent == "" || j.digestMatches(sent) {
+			if stored, err = j.readBack(ctx); err != nil {
 				return err
 			}
 		}
-		if j.right(read) {
+		if j.digestMatches(stored) {
 			return j.publish(ctx)
 		}
 		if err := j.discard(ctx); err != nil {
 			return err
 		}
 		switch {
-		case j.right(sent):
-			return j.entry.fail(providers.ErrTransient, "on host %s: SHA-256 %s was stored where %s was sent; "+
-				"look at the pool's disk", j.host.Name, read, sent)
-		case sent != "" || again:
-			return j.entry.fail(providers.ErrPermanent, "its SHA-256 is %s, and the image's sha256 says %s: correct "+
-				"the one or the other", read, strings.ToLower(j.entry.SHA256))
+		case j.digestMatches(sent):
+			return j.entry.errorf(providers.ErrTransient, "on host %s: SHA-256 %s was stored but %s was sent; "+
+				"check the pool's disk", j.host.Name, stored, sent)
+		case sent != "" || retried:
+			return j.entry.errorf(providers.ErrPermanent, "the file's SHA-256 is %s but sha256 is %s; correct "+
+				"the source or the checksum", stored, strings.ToLower(j.entry.SHA256))
 		}
 	}
 }
 
-func (j *job) right(digest string) bool { return strings.EqualFold(digest, j.entry.SHA256) }
+func (j *job) digestMatches(digest string) bool { return strings.EqualFold(digest, j.entry.SHA256) }
 
-// readBack returns the digest of what the pool gives back: an upload to a full disk can
-// report success.
+// readBack returns the digest of the stored volume. An upload to a full disk can report success.
 func (j *job) readBack(ctx context.Context) (string, error) {
-	ctx, alive, stop := watchdog(ctx)
+	ctx, heartbeat, stop := watchdog(ctx)
 	defer stop()
-	digest, err := ask(ctx, j.host, func(api API) (string, error) {
+	digest, err := call(ctx, j.host, func(api API) (string, error) {
 		volume, found, err := lookup(api, j.host.Pool, j.entry.Volume())
 		if err != nil || !found {
 			return "", errors.Join(err, errTakenOver)
 		}
-		size, err := stored(api, volume)
+		size, err := storedSize(api, volume)
 		if err != nil {
 			return "", err
 		}
-		sum := &digester{Hash: sha256.New(), alive: alive, ended: ctx.Err, tell: func(done int64) {
-			j.report(done, size, "reading back image "+j.entry.Name)
+		sum := &digester{Hash: sha256.New(), heartbeat: heartbeat, ctxErr: ctx.Err, report: func(done int64) {
+			j.report(done, size, "verifying image "+j.entry.Name)
 		}}
 		if err := api.StorageVolDownload(volume, sum, 0, uint64(size), 0); err != nil { //nolint:gosec // not negative
 			return "", err
 		}
 		return hex.EncodeToString(sum.Sum(nil)), nil
 	})
-	return digest, j.moved(ctx, err)
+	return digest, j.wrapStall(ctx, err)
 }
 
-// publish makes the volume one that Find finds.
+// publish marks the image as complete.
 func (j *job) publish(ctx context.Context) error {
-	j.fetcher.remember(j.key, "")
+	j.fetcher.setValidator(j.key, "")
 	return j.host.Do(ctx, func(api API) error {
-		_, _, err := create(api, j.host.Pool, j.entry.Volume()+complete)
+		_, _, err := create(api, j.host.Pool, j.entry.Volume()+completeSuffix)
 		return err
 	})
 }
 
-// discard removes what was written, so that it takes no room and nothing is added to it.
+// discard deletes the partial volume.
 func (j *job) discard(ctx context.Context) error {
-	j.fetcher.remember(j.key, "")
+	j.fetcher.setValidator(j.key, "")
 	return j.host.Do(ctx, func(api API) error {
-		if err := j.mine(api); err != nil {
+		if err := j.checkLease(api); err != nil {
 			return err
 		}
 		return remove(api, j.host.Pool, j.entry.Volume())

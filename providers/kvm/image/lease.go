@@ -7,93 +7,90 @@ import (
 	"time"
 )
 
-// fetching is within the name of the empty volume of whoever writes a volume; a word of
-// its own ends it. One writes at a time, of all processes that use the pool: each makes
-// its mark and then looks, and gives way if another mark is there, so that two never
-// both go on. A mark whose owner is gone is removed by whoever has seen the volume not
-// grow for staleAfter. An owner that was only slow finds its mark gone before it writes
-// or deletes anything more, and leaves.
-const fetching = ".fetching-"
+// A lease is an empty volume named <image volume><leaseInfix><random ID> that allows one process
+// to write the image. A worker creates its lease, lists the pool and backs off if it sees
+// another, so two never proceed together. A waiter removes a lease once the image has not grown
+// for staleAfter. The holder checks its lease before each upload or delete, in case it was only
+// slow.
+const leaseInfix = ".fetching-"
 
 const (
-	// staleAfter is longer than an owner goes on without a byte (stallAfter).
+	// staleAfter must exceed stallAfter, so that a live holder gives up first.
 	staleAfter = 3 * time.Minute
-	// leasePoll is at most how long one waits between two looks at another's work.
-	leasePoll = 5 * time.Second
-	// releaseWithin bounds the last call of a fetch that was cut off.
-	releaseWithin = 10 * time.Second
+	// leasePoll is the maximum interval between checks on another worker's progress.
+	leasePoll      = 5 * time.Second
+	releaseTimeout = 10 * time.Second
 )
 
-func (j *job) mark() string { return j.entry.Volume() + fetching + j.word }
+func (j *job) leaseName() string { return j.entry.Volume() + leaseInfix + j.leaseID }
 
-// claim returns "" once this job alone may write, or else the mark of another one.
-func (j *job) claim(ctx context.Context) (other string, err error) {
-	return ask(ctx, j.host, func(api API) (string, error) {
-		if other, err := j.others(api); other != "" || err != nil {
+// acquire tries to take the lease. It returns "" on success, or the name of the competing lease.
+func (j *job) acquire(ctx context.Context) (other string, err error) {
+	return call(ctx, j.host, func(api API) (string, error) {
+		if other, err := j.otherLease(api); other != "" || err != nil {
 			return other, err
 		}
-		if _, _, err := create(api, j.host.Pool, j.mark()); err != nil {
+		if _, _, err := create(api, j.host.Pool, j.leaseName()); err != nil {
 			return "", err
 		}
-		other, err := j.others(api)
+		other, err := j.otherLease(api)
 		if other != "" {
-			err = remove(api, j.host.Pool, j.mark())
+			err = remove(api, j.host.Pool, j.leaseName())
 		}
 		return other, err
 	})
 }
 
-func (j *job) others(api API) (string, error) {
-	marks, err := names(api, j.host.Pool, j.entry.Volume()+fetching)
-	marks = slices.DeleteFunc(marks, func(name string) bool { return name == j.mark() })
-	if err != nil || len(marks) == 0 {
+func (j *job) otherLease(api API) (string, error) {
+	leases, err := listVolumes(api, j.host.Pool, j.entry.Volume()+leaseInfix)
+	leases = slices.DeleteFunc(leases, func(name string) bool { return name == j.leaseName() })
+	if err != nil || len(leases) == 0 {
 		return "", err
 	}
-	return marks[0], nil
+	return leases[0], nil
 }
 
-// mine fails when somebody else has taken over.
-func (j *job) mine(api API) error {
-	_, found, err := lookup(api, j.host.Pool, j.mark())
+// checkLease returns errTakenOver if the job has lost its lease.
+func (j *job) checkLease(api API) error {
+	_, found, err := lookup(api, j.host.Pool, j.leaseName())
 	if err == nil && !found {
 		return errTakenOver
 	}
 	return err
 }
 
-// release lets others in, also after ctx has ended.
+// release removes the lease, even if ctx is done.
 func (j *job) release(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), releaseTimeout)
 	defer cancel()
-	return j.host.Do(ctx, func(api API) error { return remove(api, j.host.Pool, j.mark()) })
+	return j.host.Do(ctx, func(api API) error { return remove(api, j.host.Pool, j.leaseName()) })
 }
 
-// wait returns when another one's mark is gone, and removes it once the volume has not
-// grown for staleAfter.
+// wait blocks until the other lease is released, or removes it once it is stale.
 func (j *job) wait(ctx context.Context, other string) error {
-	size, since := int64(-1), time.Now()
+	size, lastGrowth := int64(-1), time.Now()
 	for {
-		now, err := j.look(ctx, other)
-		if err != nil || now < 0 {
+		current, err := j.pollProgress(ctx, other)
+		if err != nil || current < 0 {
 			return err
 		}
-		if now != size {
-			size, since = now, time.Now()
+		if current != size {
+			size, lastGrowth = current, time.Now()
 		}
-		if time.Since(since) >= staleAfter {
+		if time.Since(lastGrowth) >= staleAfter {
 			return j.host.Do(ctx, func(api API) error { return remove(api, j.host.Pool, other) })
 		}
-		j.report(now, 0, "image "+j.entry.Name+", which another worker fetches")
-		between := leasePoll/2 + rand.N(leasePoll/2) //nolint:gosec // no secret: two that meet shall part
-		if err := pause(ctx, between); err != nil {
+		j.report(current, 0, "image "+j.entry.Name+" (being fetched by another worker)")
+		delay := leasePoll/2 + rand.N(leasePoll/2) //nolint:gosec // jitter
+		if err := sleep(ctx, delay); err != nil {
 			return err
 		}
 	}
 }
 
-// look returns how much another one has written, or -1 when its mark is gone.
-func (j *job) look(ctx context.Context, other string) (int64, error) {
-	return ask(ctx, j.host, func(api API) (int64, error) {
+// pollProgress returns the bytes uploaded so far, or -1 if the other lease is gone.
+func (j *job) pollProgress(ctx context.Context, other string) (int64, error) {
+	return call(ctx, j.host, func(api API) (int64, error) {
 		if _, found, err := lookup(api, j.host.Pool, other); err != nil || !found {
 			return -1, err
 		}
@@ -101,11 +98,11 @@ func (j *job) look(ctx context.Context, other string) (int64, error) {
 		if err != nil || !found {
 			return 0, err
 		}
-		return stored(api, volume)
+		return storedSize(api, volume)
 	})
 }
 
-func pause(ctx context.Context, d time.Duration) error {
+func sleep(ctx context.Context, d time.Duration) error {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
@@ -116,18 +113,18 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// ask returns what one use of the connection found. What it found is handed over and
-// not shared: Do may leave a use that is stuck.
-func ask[T any](ctx context.Context, host Host, use func(API) (T, error)) (T, error) {
-	found := make(chan T, 1)
+// call runs fn on the host and returns its result. The result goes through a channel because
+// Host.Do may return while fn is still running.
+func call[T any](ctx context.Context, host Host, fn func(API) (T, error)) (T, error) {
+	result := make(chan T, 1)
 	err := host.Do(ctx, func(api API) error {
-		value, err := use(api)
-		found <- value
+		value, err := fn(api)
+		result <- value
 		return err
 	})
 	if err != nil {
-		var none T
-		return none, err
+		var zero T
+		return zero, err
 	}
-	return <-found, nil
+	return <-result, nil
 }

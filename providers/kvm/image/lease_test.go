@@ -19,22 +19,22 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kvm/image"
 )
 
-// mirror answers without a network, so that time is the test's.
+// mirror is an in-memory HTTP transport for use with synctest.
 type mirror struct {
-	content []byte
-	mu      sync.Mutex
-	asked   []string
-	body    func(ctx context.Context, rest []byte) io.ReadCloser // nil gives the rest at once
+	content  []byte
+	mu       sync.Mutex
+	requests []string
+	body     func(ctx context.Context, rest []byte) io.ReadCloser // optional override
 }
 
 func (m *mirror) RoundTrip(r *http.Request) (*http.Response, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	from := 0
-	asked := r.Header.Get("Range")
-	m.asked = append(m.asked, asked)
+	byteRange := r.Header.Get("Range")
+	m.requests = append(m.requests, byteRange)
 	resp := &http.Response{StatusCode: http.StatusOK, Header: http.Header{}, Request: r}
-	if _, err := fmt.Sscanf(asked, "bytes=%d-", &from); err == nil {
+	if _, err := fmt.Sscanf(byteRange, "bytes=%d-", &from); err == nil {
 		resp.StatusCode = http.StatusPartialContent
 		resp.Header.Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", from, len(m.content)-1, len(m.content)))
 	}
@@ -49,102 +49,96 @@ func (m *mirror) RoundTrip(r *http.Request) (*http.Response, error) {
 
 func (m *mirror) fetcher() *image.Fetcher { return image.New(&http.Client{Transport: m}) }
 
-// silent gives some bytes, and then none until its context ends.
-type silent struct {
+// stallingBody blocks at EOF until done is closed.
+type stallingBody struct {
 	io.Reader
-	ended <-chan struct{}
+	done <-chan struct{}
 }
 
-func (s silent) Read(p []byte) (int, error) {
+func (s stallingBody) Read(p []byte) (int, error) {
 	n, err := s.Reader.Read(p)
 	if errors.Is(err, io.EOF) {
-		<-s.ended
+		<-s.done
 		return 0, context.Canceled
 	}
 	return n, err
 }
 
-func (s silent) Close() error { return nil }
+func (s stallingBody) Close() error { return nil }
 
-// TestTwoProcessesFetchOnce has two fetchers share a pool, as two workers do.
-func TestTwoProcessesFetchOnce(t *testing.T) {
+func TestLease_TwoWorkersFetchOnce(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		content := noise(30, megabyte)
+		content := randomBytes(30, megabyte)
 		m, p := &mirror{content: content}, newPool()
 		entry := entryOf("https://mirror/a", content)
-		let := make(chan struct{})
-		p.uploading = func(string) { <-let }
+		unblock := make(chan struct{})
+		p.onUpload = func(string) { <-unblock }
 		first, second := make(chan error, 1), make(chan error, 1)
 		go func() { first <- m.fetcher().Fetch(t.Context(), p.host(), entry) }()
 		synctest.Wait()
-		var what string
-		ctx := providers.WithProgress(t.Context(), func(_, _ int64, w string) { what = w })
+		var label string
+		ctx := providers.WithProgress(t.Context(), func(_, _ int64, w string) { label = w })
 		go func() { second <- m.fetcher().Fetch(ctx, p.host(), entry) }()
 		<-time.After(2 * time.Second)
 		synctest.Wait()
-		require.Contains(t, what, "which another worker fetches")
-		close(let)
+		require.Contains(t, label, "being fetched by another worker")
+		close(unblock)
 		require.NoError(t, <-first)
 		require.NoError(t, <-second)
-		require.Len(t, m.asked, 1)
-		p.holds(t, entry, content)
+		require.Len(t, m.requests, 1)
+		p.requireImage(t, entry, content)
 	})
 }
 
-// TestADeadProcessIsTakenOverFrom begins with what a killed worker left: half of the
-// image, and its mark.
-func TestADeadProcessIsTakenOverFrom(t *testing.T) {
+func TestLease_TakesOverFromDeadWorker(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		content := noise(31, 2*megabyte)
+		content := randomBytes(31, 2*megabyte)
 		m, p := &mirror{content: content}, newPool()
 		entry := entryOf("https://mirror/a", content)
 		p.put(entry.Volume(), content[:megabyte])
 		p.put(entry.Volume()+".fetching-gone", nil)
-		begun := time.Now()
+		start := time.Now()
 		require.NoError(t, m.fetcher().Fetch(t.Context(), p.host(), entry))
-		require.InDelta(t, 3*time.Minute, time.Since(begun), float64(6*time.Second))
-		require.Equal(t, []string{"bytes=1048576-"}, m.asked)
-		p.holds(t, entry, content)
+		require.InDelta(t, 3*time.Minute, time.Since(start), float64(6*time.Second))
+		require.Equal(t, []string{"bytes=1048576-"}, m.requests)
+		p.requireImage(t, entry, content)
 	})
 }
 
-// TestALivingProcessIsNotTakenOverFrom has the other one store a byte a minute.
-func TestALivingProcessIsNotTakenOverFrom(t *testing.T) {
+func TestLease_WaitsForSlowWorker(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		content := noise(32, 10)
+		content := randomBytes(32, 10)
 		m, p := &mirror{content: content}, newPool()
 		entry := entryOf("https://mirror/a", content)
-		mark := entry.Volume() + ".fetching-slow"
-		p.put(mark, nil)
+		lease := entry.Volume() + ".fetching-slow"
+		p.put(lease, nil)
 		done := make(chan error, 1)
 		go func() { done <- m.fetcher().Fetch(t.Context(), p.host(), entry) }()
 		for n := range content {
 			p.put(entry.Volume(), content[:n+1])
 			<-time.After(time.Minute)
 		}
-		require.Contains(t, p.names(), mark)
+		require.Contains(t, p.names(), lease)
 		p.put(entry.Volume()+".complete", nil)
-		p.set(func() { delete(p.files, mark) })
+		p.update(func() { delete(p.files, lease) })
 		require.NoError(t, <-done)
-		require.Empty(t, m.asked)
-		p.holds(t, entry, content)
+		require.Empty(t, m.requests)
+		p.requireImage(t, entry, content)
 	})
 }
 
-// TestAnOwnerThatWasTakenOverFromWritesNoMore removes the mark while the source is
-// being asked, as one does who has waited long enough.
-func TestAnOwnerThatWasTakenOverFromWritesNoMore(t *testing.T) {
+func TestLease_StopsWritingAfterTakeover(t *testing.T) {
 	t.Parallel()
-	content := noise(33, megabyte)
+	content := randomBytes(33, megabyte)
 	m, p := &mirror{content: content}, newPool()
 	entry := entryOf("https://mirror/a", content)
 	m.body = func(_ context.Context, rest []byte) io.ReadCloser {
 		for _, name := range p.names() {
 			if strings.Contains(name, ".fetching-") {
-				p.set(func() { delete(p.files, name) })
+				p.update(func() { delete(p.files, name) })
 			}
 		}
 		return io.NopCloser(bytes.NewReader(rest))
@@ -154,79 +148,80 @@ func TestAnOwnerThatWasTakenOverFromWritesNoMore(t *testing.T) {
 	require.Empty(t, p.content(entry.Volume()))
 }
 
-// TestASilentSourceIsGivenUp has a server go silent in the middle: what came is kept.
-func TestASilentSourceIsGivenUp(t *testing.T) {
+func TestFetch_ResumesAfterStall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		content := noise(34, megabyte)
+		content := randomBytes(34, megabyte)
 		m, p := &mirror{content: content}, newPool()
 		entry := entryOf("https://mirror/a", content)
 		m.body = func(ctx context.Context, rest []byte) io.ReadCloser {
-			return silent{bytes.NewReader(rest[:min(1000, len(rest))]), ctx.Done()}
+			return stallingBody{bytes.NewReader(rest[:min(1000, len(rest))]), ctx.Done()}
 		}
 		done := make(chan error, 1)
 		go func() { done <- m.fetcher().Fetch(t.Context(), p.host(), entry) }()
 		<-time.After(90 * time.Second)
 		synctest.Wait()
-		require.Equal(t, []string{"", "bytes=1000-"}, m.asked, "a minute of silence ends one request, and begins another")
+		require.Equal(t, []string{"", "bytes=1000-"}, m.requests, "a one-minute stall must trigger a new request")
 		m.mu.Lock()
 		m.body = nil
 		m.mu.Unlock()
 		require.NoError(t, <-done)
-		p.holds(t, entry, content)
+		p.requireImage(t, entry, content)
 	})
 }
 
-// TestASilentServerFailsTransiently never gives a byte.
-func TestASilentServerFailsTransiently(t *testing.T) {
+func TestFetch_StallWithoutProgressIsTransient(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		content := noise(35, megabyte)
+		content := randomBytes(35, megabyte)
 		m, p := &mirror{content: content}, newPool()
 		entry := entryOf("https://mirror/a", content)
-		m.body = func(ctx context.Context, _ []byte) io.ReadCloser { return silent{strings.NewReader(""), ctx.Done()} }
+		m.body = func(ctx context.Context, _ []byte) io.ReadCloser {
+			return stallingBody{strings.NewReader(""), ctx.Done()}
+		}
 		err := m.fetcher().Fetch(t.Context(), p.host(), entry)
 		require.ErrorIs(t, err, providers.ErrTransient)
-		require.ErrorContains(t, err, "no byte moved for 1m0s")
-		p.lacks(t, entry)
+		require.ErrorContains(t, err, "transfer stalled for 1m0s")
+		p.requireNoImage(t, entry)
 	})
 }
 
-// drip gives a byte every forty seconds.
-type drip struct{ io.Reader }
+// slowReader returns one byte every 40 seconds.
+type slowReader struct{ io.Reader }
 
-func (d drip) Read(p []byte) (int, error) {
+func (d slowReader) Read(p []byte) (int, error) {
 	<-time.After(40 * time.Second)
 	return d.Reader.Read(p[:1])
 }
 
-func TestASlowSourceIsNotGivenUp(t *testing.T) {
+func TestFetch_ToleratesSlowSource(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		content := noise(36, 10)
+		content := randomBytes(36, 10)
 		m, p := &mirror{content: content}, newPool()
 		entry := entryOf("https://mirror/a", content)
-		m.body = func(_ context.Context, rest []byte) io.ReadCloser { return io.NopCloser(drip{bytes.NewReader(rest)}) }
+		m.body = func(_ context.Context, rest []byte) io.ReadCloser {
+			return io.NopCloser(slowReader{bytes.NewReader(rest)})
+		}
 		require.NoError(t, m.fetcher().Fetch(t.Context(), p.host(), entry))
-		require.Len(t, m.asked, 1)
-		p.holds(t, entry, content)
+		require.Len(t, m.requests, 1)
+		p.requireImage(t, entry, content)
 	})
 }
 
-// TestASourceThatEndsEarlyIsAskedAgainAtOnce has the body end as if that were all.
-func TestASourceThatEndsEarlyIsAskedAgainAtOnce(t *testing.T) {
+func TestFetch_ResumesImmediatelyAfterEarlyEOF(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		content := noise(37, megabyte)
+		content := randomBytes(37, megabyte)
 		m, p := &mirror{content: content}, newPool()
 		entry := entryOf("https://mirror/a", content)
 		m.body = func(_ context.Context, rest []byte) io.ReadCloser {
 			return io.NopCloser(bytes.NewReader(rest[:(len(rest)+1)/2]))
 		}
-		begun := time.Now()
+		start := time.Now()
 		require.NoError(t, m.fetcher().Fetch(t.Context(), p.host(), entry))
-		require.Zero(t, time.Since(begun))
-		require.Equal(t, []string{"", "bytes=524288-"}, m.asked[:2])
-		p.holds(t, entry, content)
+		require.Zero(t, time.Since(start))
+		require.Equal(t, []string{"", "bytes=524288-"}, m.requests[:2])
+		p.requireImage(t, entry, content)
 	})
 }

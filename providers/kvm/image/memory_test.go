@@ -14,61 +14,61 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kvm/image"
 )
 
-// zeros is an image of so many zeros, which nobody has to hold.
-type zeros int64
+// zeroTransport serves the given number of zero bytes without allocating them.
+type zeroTransport int64
 
-func (z zeros) RoundTrip(r *http.Request) (*http.Response, error) {
+func (z zeroTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return &http.Response{
 		StatusCode: http.StatusOK, ContentLength: int64(z), Request: r, Header: http.Header{},
-		Body: io.NopCloser(io.LimitReader(zero{}, int64(z))),
+		Body: io.NopCloser(io.LimitReader(zeroReader{}, int64(z))),
 	}, nil
 }
 
-type zero struct{}
+type zeroReader struct{}
 
-func (zero) Read(p []byte) (int, error) {
+func (zeroReader) Read(p []byte) (int, error) {
 	clear(p)
 	return len(p), nil
 }
 
-// bottomless is a pool that only counts what it is given.
-type bottomless struct {
-	*pool
+// discardPool counts uploaded bytes without storing them.
+type discardPool struct {
+	*fakePool
 	length int64
 }
 
-func (b *bottomless) StorageVolGetInfoFlags(libvirt.StorageVol, uint32) (int8, uint64, uint64, error) {
-	return 0, 0, uint64(b.length), nil
+func (p *discardPool) StorageVolGetInfoFlags(libvirt.StorageVol, uint32) (int8, uint64, uint64, error) {
+	return 0, 0, uint64(p.length), nil
 }
 
-func (b *bottomless) StorageVolUpload(_ libvirt.StorageVol, from io.Reader, _, _ uint64,
+func (p *discardPool) StorageVolUpload(_ libvirt.StorageVol, from io.Reader, _, _ uint64,
 	_ libvirt.StorageVolUploadFlags,
 ) (err error) {
-	b.length, err = io.CopyBuffer(struct{ io.Writer }{io.Discard}, from, make([]byte, 4<<20))
+	p.length, err = io.CopyBuffer(struct{ io.Writer }{io.Discard}, from, make([]byte, 4<<20))
 	return err
 }
 
-func (b *bottomless) StorageVolDownload(_ libvirt.StorageVol, to io.Writer, _, length uint64,
+func (p *discardPool) StorageVolDownload(_ libvirt.StorageVol, to io.Writer, _, length uint64,
 	_ libvirt.StorageVolDownloadFlags,
 ) error {
-	_, err := io.Copy(to, io.LimitReader(zero{}, int64(length)))
+	_, err := io.Copy(to, io.LimitReader(zeroReader{}, int64(length)))
 	return err
 }
 
-// TestAnImageIsNeverHeld is not parallel: it measures what the process allocates.
-func TestAnImageIsNeverHeld(t *testing.T) {
+// Not parallel: it measures the allocations of the whole process.
+func TestFetch_StreamsWithBoundedMemory(t *testing.T) {
 	const size = 256 * megabyte
-	b := &bottomless{pool: newPool()}
+	p := &discardPool{fakePool: newPool()}
 	sum := sha256.New()
-	_, err := io.Copy(sum, io.LimitReader(zero{}, size))
+	_, err := io.Copy(sum, io.LimitReader(zeroReader{}, size))
 	require.NoError(t, err)
 	entry := entryOf("https://mirror/a", nil)
 	entry.SHA256 = hex.EncodeToString(sum.Sum(nil))
-	host := b.host()
-	host.Do = b.doAs(b)
+	host := p.host()
+	host.Do = p.doAs(p)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	require.NoError(t, image.New(&http.Client{Transport: zeros(size)}).Fetch(t.Context(), host, entry))
+	require.NoError(t, image.New(&http.Client{Transport: zeroTransport(size)}).Fetch(t.Context(), host, entry))
 	runtime.ReadMemStats(&after)
-	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(16*megabyte), "all that was ever allocated, in bytes")
+	require.Less(t, after.TotalAlloc-before.TotalAlloc, uint64(16*megabyte), "total bytes allocated")
 }

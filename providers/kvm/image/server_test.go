@@ -14,17 +14,17 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kvm/image"
 )
 
-// origin serves one file, and fails as it is told.
+// origin is an HTTP server for one file, with fault injection.
 type origin struct {
-	mu      sync.Mutex
-	content []byte
-	etag    string
-	cuts    []int  // after how many bytes each answer ends; the last ones end well
-	noRange bool   // every answer is the whole file
-	chunked bool   // no answer says how long it is
-	status  int    // instead of the file
-	then    func() // after each answer
-	asked   []string
+	mu            sync.Mutex
+	content       []byte
+	etag          string
+	abortAfter    []int // byte counts at which successive responses are aborted
+	noRange       bool  // ignore Range headers
+	chunked       bool  // omit Content-Length
+	status        int   // if set, returned instead of the file
+	afterResponse func()
+	requests      []string
 	*httptest.Server
 }
 
@@ -36,76 +36,76 @@ func newOrigin(t *testing.T, content []byte) *origin {
 	return o
 }
 
-// answer is what is decided about one request while others change the origin.
-type answer struct {
+// response is a snapshot of the origin's settings for one request.
+type response struct {
 	content, rest    []byte
 	etag             string
-	from, cut        int
+	from, abortAfter int
 	status           int
 	chunked, partial bool
-	then             func()
+	afterResponse    func()
 }
 
-func (o *origin) decide(r *http.Request) answer {
+func (o *origin) nextResponse(r *http.Request) response {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	a := answer{content: o.content, etag: o.etag, cut: -1, status: o.status, chunked: o.chunked, then: o.then}
-	if len(o.cuts) > 0 {
-		a.cut, o.cuts = o.cuts[0], o.cuts[1:]
+	resp := response{content: o.content, etag: o.etag, abortAfter: -1, status: o.status, chunked: o.chunked, afterResponse: o.afterResponse}
+	if len(o.abortAfter) > 0 {
+		resp.abortAfter, o.abortAfter = o.abortAfter[0], o.abortAfter[1:]
 	}
-	o.asked = append(o.asked, strings.TrimSpace(r.Header.Get("Range")+" "+r.Header.Get("If-Range")))
-	_, err := fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-", &a.from)
-	if given := r.Header.Get("If-Range"); err != nil || o.noRange || given != "" && given != o.etag {
-		a.from = 0
+	o.requests = append(o.requests, strings.TrimSpace(r.Header.Get("Range")+" "+r.Header.Get("If-Range")))
+	_, err := fmt.Sscanf(r.Header.Get("Range"), "bytes=%d-", &resp.from)
+	if ifRange := r.Header.Get("If-Range"); err != nil || o.noRange || ifRange != "" && ifRange != o.etag {
+		resp.from = 0
 	}
-	a.partial = a.from > 0
-	if a.status == 0 && a.partial && a.from >= len(a.content) {
-		a.status = http.StatusRequestedRangeNotSatisfiable
+	resp.partial = resp.from > 0
+	if resp.status == 0 && resp.partial && resp.from >= len(resp.content) {
+		resp.status = http.StatusRequestedRangeNotSatisfiable
 	}
-	a.rest = a.content[min(a.from, len(a.content)):]
-	return a
+	resp.rest = resp.content[min(resp.from, len(resp.content)):]
+	return resp
 }
 
 func (o *origin) serve(w http.ResponseWriter, r *http.Request) {
-	a := o.decide(r)
-	if a.then != nil {
-		defer a.then()
+	resp := o.nextResponse(r)
+	if resp.afterResponse != nil {
+		defer resp.afterResponse()
 	}
-	if a.status != 0 {
-		w.Header().Set("Content-Range", fmt.Sprintf("bytes */%d", len(a.content)))
-		w.WriteHeader(a.status)
+	if resp.status != 0 {
+		w.Header().Set("Content-Range", fmt.Sprintf("bytes */%d", len(resp.content)))
+		w.WriteHeader(resp.status)
 		return
 	}
-	a.write(w)
+	resp.write(w)
 }
 
-func (a answer) write(w http.ResponseWriter) {
-	if a.etag != "" {
-		w.Header().Set("ETag", a.etag)
+func (resp response) write(w http.ResponseWriter) {
+	if resp.etag != "" {
+		w.Header().Set("ETag", resp.etag)
 	}
-	if !a.chunked {
-		w.Header().Set("Content-Length", fmt.Sprint(len(a.rest)))
+	if !resp.chunked {
+		w.Header().Set("Content-Length", fmt.Sprint(len(resp.rest)))
 	}
-	if a.partial {
-		w.Header().Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", a.from, len(a.content)-1, len(a.content)))
+	if resp.partial {
+		w.Header().Set("Content-Range", fmt.Sprintf("bytes %d-%d/%d", resp.from, len(resp.content)-1, len(resp.content)))
 		w.WriteHeader(http.StatusPartialContent)
 	}
-	if a.cut >= 0 && a.cut < len(a.rest) {
-		_, _ = w.Write(a.rest[:a.cut])
+	if resp.abortAfter >= 0 && resp.abortAfter < len(resp.rest) {
+		_, _ = w.Write(resp.rest[:resp.abortAfter])
 		_ = http.NewResponseController(w).Flush()
 		panic(http.ErrAbortHandler)
 	}
-	_, _ = w.Write(a.rest)
+	_, _ = w.Write(resp.rest)
 	_ = http.NewResponseController(w).Flush()
 }
 
 func (o *origin) ranges() []string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.asked
+	return o.requests
 }
 
-// entry is the catalogue's word for what the server has now.
+// entry returns an Entry for the current content.
 func (o *origin) entry() image.Entry { return entryOf(o.URL+"/debian-12.qcow2", o.content) }
 
 func entryOf(url string, content []byte) image.Entry {
@@ -117,8 +117,8 @@ func digest(content []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// noise is content in which no two places are alike.
-func noise(seed uint64, size int) []byte {
+// randomBytes returns deterministic pseudo-random content.
+func randomBytes(seed uint64, size int) []byte {
 	random := rand.NewChaCha8([32]byte{byte(seed)})
 	content := make([]byte, size)
 	_, _ = random.Read(content)

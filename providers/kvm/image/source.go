@@ -14,28 +14,28 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// stream is the rest of an image, from a place on.
+// stream is the content of an image starting at offset.
 type stream struct {
 	io.ReadCloser
-	from, total int64
-	// validator is the server's word for this very content; "" when it has none.
+	offset, total int64
+	// validator identifies this version of the content, as in If-Range. It may be empty.
 	validator string
 }
 
-// open returns an image from a place on, or from its beginning where that cannot be
-// had: the server knows no ranges, or its content is not the validator's any more.
-func open(ctx context.Context, client *http.Client, entry Entry, from int64, validator string) (*stream, error) {
+// open returns the image starting at offset. It starts at 0 instead if the server ignores ranges
+// or the content no longer matches validator.
+func open(ctx context.Context, client *http.Client, entry Entry, offset int64, validator string) (*stream, error) {
 	path, address, err := entry.location()
 	if err != nil {
 		return nil, &Error{Class: providers.ErrPermanent, Err: err}
 	}
 	if address == nil {
-		return openFile(entry, path, from, validator)
+		return openFile(entry, path, offset, validator)
 	}
-	s, err := request(ctx, client, entry, from, validator)
-	if err == nil && s.from != from && s.from != 0 {
-		err = errors.Join(entry.fail(providers.ErrTransient, "asked for bytes from %d, and the server sent them from %d",
-			from, s.from), s.Close())
+	s, err := openHTTP(ctx, client, entry, offset, validator)
+	if err == nil && s.offset != offset && s.offset != 0 {
+		err = errors.Join(entry.errorf(providers.ErrTransient, "requested offset %d but the server sent offset %d",
+			offset, s.offset), s.Close())
 	}
 	if err != nil {
 		return nil, err
@@ -43,57 +43,57 @@ func open(ctx context.Context, client *http.Client, entry Entry, from int64, val
 	return s, nil
 }
 
-func openFile(entry Entry, path string, from int64, validator string) (*stream, error) {
-	file, err := os.Open(path) //nolint:gosec // the catalogue names it
+func openFile(entry Entry, path string, offset int64, validator string) (*stream, error) {
+	file, err := os.Open(path) //nolint:gosec // configured path
 	if err != nil {
-		return nil, entry.fail(providers.ErrPermanent, "%w", err)
+		return nil, entry.errorf(providers.ErrPermanent, "%w", err)
 	}
 	info, err := file.Stat()
 	if err == nil && !info.Mode().IsRegular() {
-		err = errors.New("it is no regular file")
+		err = errors.New("not a regular file")
 	}
 	if err != nil {
-		return nil, errors.Join(entry.fail(providers.ErrPermanent, "%w", err), file.Close())
+		return nil, errors.Join(entry.errorf(providers.ErrPermanent, "%w", err), file.Close())
 	}
 	s := &stream{ReadCloser: file, total: info.Size(), validator: info.ModTime().UTC().String()}
-	if from > info.Size() || validator != "" && validator != s.validator {
+	if offset > info.Size() || validator != "" && validator != s.validator {
 		return s, nil
 	}
-	if s.from, err = file.Seek(from, io.SeekStart); err != nil {
-		return nil, errors.Join(entry.fail(providers.ErrTransient, "%w", err), file.Close())
+	if s.offset, err = file.Seek(offset, io.SeekStart); err != nil {
+		return nil, errors.Join(entry.errorf(providers.ErrTransient, "%w", err), file.Close())
 	}
 	return s, nil
 }
 
-func request(ctx context.Context, client *http.Client, entry Entry, from int64, validator string) (*stream, error) {
+func openHTTP(ctx context.Context, client *http.Client, entry Entry, offset int64, validator string) (*stream, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, entry.URL, http.NoBody)
 	if err != nil {
-		return nil, entry.fail(providers.ErrPermanent, "%w", public(err))
+		return nil, entry.errorf(providers.ErrPermanent, "%w", stripURL(err))
 	}
-	req.Header.Set("Accept-Encoding", "identity") // the digest is of the file, not of what it unpacks to
-	if from > 0 {
-		req.Header.Set("Range", fmt.Sprintf("bytes=%d-", from))
+	req.Header.Set("Accept-Encoding", "identity") // prevent transparent decompression, which changes the digest
+	if offset > 0 {
+		req.Header.Set("Range", fmt.Sprintf("bytes=%d-", offset))
 		if validator != "" {
 			req.Header.Set("If-Range", validator)
 		}
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		return nil, entry.fail(providers.ErrTransient, "%w", public(err))
+		return nil, entry.errorf(providers.ErrTransient, "%w", stripURL(err))
 	}
-	s, err := answered(entry, resp, from)
+	s, err := streamFromResponse(entry, resp, offset)
 	if err != nil {
 		return nil, errors.Join(err, resp.Body.Close())
 	}
 	return s, nil
 }
 
-func answered(entry Entry, resp *http.Response, from int64) (*stream, error) {
+func streamFromResponse(entry Entry, resp *http.Response, offset int64) (*stream, error) {
 	s := &stream{ReadCloser: resp.Body, validator: validatorOf(resp.Header)}
 	switch {
 	case resp.StatusCode == http.StatusOK && resp.ContentLength < 0 && entry.Size == 0:
-		return nil, entry.fail(providers.ErrPermanent,
-			"the server does not say how long the file is: set the image's size, or serve it with a Content-Length")
+		return nil, entry.errorf(providers.ErrPermanent,
+			"the server sent no Content-Length; serve the image with one, or use a local file")
 	case resp.StatusCode == http.StatusOK && resp.ContentLength < 0:
 		s.total = entry.Size
 		return s, nil
@@ -102,43 +102,42 @@ func answered(entry Entry, resp *http.Response, from int64) (*stream, error) {
 		return s, nil
 	case resp.StatusCode == http.StatusPartialContent:
 		var err error
-		s.from, s.total, err = contentRange(resp.Header.Get("Content-Range"))
+		s.offset, s.total, err = parseContentRange(resp.Header.Get("Content-Range"))
 		if err != nil {
-			return nil, entry.fail(providers.ErrTransient, "%w", err)
+			return nil, entry.errorf(providers.ErrTransient, "%w", err)
 		}
 		return s, nil
-	case resp.StatusCode == http.StatusRequestedRangeNotSatisfiable && from > 0:
-		return beyond(entry, resp, from)
+	case resp.StatusCode == http.StatusRequestedRangeNotSatisfiable && offset > 0:
+		return streamAtEOF(entry, resp, offset)
 	}
-	return nil, entry.fail(classOf(resp.StatusCode), "the server answered %s", resp.Status)
+	return nil, entry.errorf(classifyStatus(resp.StatusCode), "the server returned %s", resp.Status)
 }
 
-// beyond is the answer to a place where nothing is: the end of a file that is stored
-// as a whole, or a file that is shorter now.
-func beyond(entry Entry, resp *http.Response, from int64) (*stream, error) {
+// streamAtEOF handles status 416: either the download is already complete or the source has
+// shrunk.
+func streamAtEOF(entry Entry, resp *http.Response, offset int64) (*stream, error) {
 	total, ok := strings.CutPrefix(resp.Header.Get("Content-Range"), "bytes */")
 	n, err := strconv.ParseInt(total, 10, 64)
 	if !ok || err != nil {
-		n = -1 // it does not say: the digest of what is stored will
+		n = -1 // length unknown; rely on the digest check
 	}
-	if n >= 0 && n != from {
-		return nil, errShorter
+	if n >= 0 && n != offset {
+		return nil, errSourceShorter
 	}
-	return &stream{ReadCloser: resp.Body, from: from, total: from, validator: validatorOf(resp.Header)},
-		checkSize(entry, from)
+	return &stream{ReadCloser: resp.Body, offset: offset, total: offset, validator: validatorOf(resp.Header)},
+		checkSize(entry, offset)
 }
 
-// errShorter says that more is stored than there is to have.
-var errShorter = errors.New("more is stored than the source has")
+var errSourceShorter = errors.New("the source is shorter than the stored volume")
 
 func checkSize(entry Entry, total int64) error {
 	if entry.Size > 0 && total != entry.Size {
-		return entry.fail(providers.ErrPermanent, "has %d bytes, and size says %d", total, entry.Size)
+		return entry.errorf(providers.ErrPermanent, "has %d bytes but size is %d", total, entry.Size)
 	}
 	return nil
 }
 
-// validatorOf returns what If-Range may carry: a strong ETag, else a date.
+// validatorOf returns a value for If-Range: a strong ETag, or else Last-Modified.
 func validatorOf(header http.Header) string {
 	if tag := header.Get("ETag"); tag != "" && !strings.HasPrefix(tag, "W/") {
 		return tag
@@ -146,16 +145,17 @@ func validatorOf(header http.Header) string {
 	return header.Get("Last-Modified")
 }
 
-// contentRange reads "bytes 5-9/10", of which the end has to be the file's.
-func contentRange(header string) (from, total int64, err error) {
+// parseContentRange parses a header such as "bytes 5-9/10". The range must reach the end of the
+// file.
+func parseContentRange(header string) (offset, total int64, err error) {
 	var last int64
-	if _, err := fmt.Sscanf(header, "bytes %d-%d/%d", &from, &last, &total); err != nil || last != total-1 || from > last {
-		return 0, 0, fmt.Errorf("the server sent a part as %q, and the bytes up to the end were asked for", header)
+	if _, err := fmt.Sscanf(header, "bytes %d-%d/%d", &offset, &last, &total); err != nil || last != total-1 || offset > last {
+		return 0, 0, fmt.Errorf("unexpected Content-Range %q; requested the rest of the file", header)
 	}
-	return from, total, nil
+	return offset, total, nil
 }
 
-func classOf(status int) providers.Class {
+func classifyStatus(status int) providers.Class {
 	switch status {
 	case http.StatusRequestTimeout, http.StatusTooEarly, http.StatusTooManyRequests:
 		return providers.ErrTransient
@@ -166,9 +166,8 @@ func classOf(status int) providers.Class {
 	return providers.ErrTransient
 }
 
-// public takes the URL out of an error of net/http, which may be that of a redirect
-// and hold a signature.
-func public(err error) error {
+// stripURL removes the URL from a net/http error. After a redirect it may contain a signature.
+func stripURL(err error) error {
 	if wrapped, ok := errors.AsType[*url.Error](err); ok {
 		return wrapped.Err
 	}

@@ -14,157 +14,157 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// fill stores the rest of the image, as long as some of it arrives. It returns the
-// digest of what was sent, or "" when that came in parts.
-func (j *job) fill(ctx context.Context) (sent string, err error) {
+// transfer uploads the rest of the image, retrying while it makes progress. It returns the
+// digest of the data sent, or "" if the transfer was resumed.
+func (j *job) transfer(ctx context.Context) (sent string, err error) {
 	for {
-		to, err := ask(ctx, j.host, j.target)
+		dst, err := call(ctx, j.host, j.ensureVolume)
 		if err != nil {
 			return "", err
 		}
-		sent, err := j.part(ctx, to)
-		if !errors.Is(err, errCutOff) {
+		sent, err := j.transferOnce(ctx, dst)
+		if !errors.Is(err, errInterrupted) {
 			return sent, err
 		}
-		now, lookErr := ask(ctx, j.host, j.target)
-		begun := now.have == 0 && to.have > 0 // what was there was of no use, and is gone
-		if lookErr != nil || now.have <= to.have && !begun {
-			return "", errors.Join(j.entry.fail(providers.ErrTransient, "on host %s: %w", j.host.Name, err), lookErr)
+		after, statErr := call(ctx, j.host, j.ensureVolume)
+		restarted := after.size == 0 && dst.size > 0 // the partial volume was discarded
+		if statErr != nil || after.size <= dst.size && !restarted {
+			return "", errors.Join(j.entry.errorf(providers.ErrTransient, "on host %s: %w", j.host.Name, err), statErr)
 		}
 	}
 }
 
-// volume is what a job writes to, and how much of it is there.
+// volume is an upload's destination and its current size.
 type volume struct {
 	libvirt.StorageVol
-	have int64
+	size int64
 }
 
-// errCutOff says of a part that its source did not give all of it.
-var errCutOff = errors.New("cut off")
+// errInterrupted means the source stopped before the end of the image.
+var errInterrupted = errors.New("download interrupted")
 
-// target returns the volume, which is made when it is not there.
-func (j *job) target(api API) (volume, error) {
-	if err := j.mine(api); err != nil {
+// ensureVolume returns the image's volume, creating it if necessary.
+func (j *job) ensureVolume(api API) (volume, error) {
+	if err := j.checkLease(api); err != nil {
 		return volume{}, err
 	}
-	found, there, err := lookup(api, j.host.Pool, j.entry.Volume())
+	found, exists, err := lookup(api, j.host.Pool, j.entry.Volume())
 	if err != nil {
 		return volume{}, err
 	}
-	if !there {
-		// A mark without a volume is of one that somebody has deleted.
-		if err := remove(api, j.host.Pool, j.entry.Volume()+complete); err != nil {
+	if !exists {
+		// Remove the marker of a deleted image, or the new volume would look complete.
+		if err := remove(api, j.host.Pool, j.entry.Volume()+completeSuffix); err != nil {
 			return volume{}, err
 		}
 		if found, _, err = create(api, j.host.Pool, j.entry.Volume()); err != nil {
 			return volume{}, err
 		}
 	}
-	have, err := stored(api, found)
-	return volume{StorageVol: found, have: have}, err
+	size, err := storedSize(api, found)
+	return volume{StorageVol: found, size: size}, err
 }
 
-// part stores the image from where the volume ends, or from the beginning where that is
-// all that can be had. With a nil error all of it is there.
-func (j *job) part(ctx context.Context, to volume) (sent string, err error) {
-	moving, alive, stop := watchdog(ctx)
+// transferOnce appends to dst, or starts again from zero if the source cannot resume. A nil
+// error means the whole image is stored.
+func (j *job) transferOnce(ctx context.Context, dst volume) (sent string, err error) {
+	watched, heartbeat, stop := watchdog(ctx)
 	defer stop()
-	from, err := open(moving, j.fetcher.client, j.entry, to.have, j.fetcher.validator(j.key))
-	if errors.Is(err, errShorter) {
-		return "", errors.Join(errCutOff, j.discard(ctx))
+	src, err := open(watched, j.fetcher.client, j.entry, dst.size, j.fetcher.validator(j.key))
+	if errors.Is(err, errSourceShorter) {
+		return "", errors.Join(errInterrupted, j.discard(ctx))
 	}
 	if err != nil {
-		return "", j.moved(moving, err)
+		return "", j.wrapStall(watched, err)
 	}
-	defer from.Close()
-	if err := checkSize(j.entry, from.total); err != nil {
+	defer src.Close()
+	if err := checkSize(j.entry, src.total); err != nil {
 		return "", err
 	}
-	if from.from != to.have {
-		if to, err = j.anew(ctx); err != nil {
+	if src.offset != dst.size {
+		if dst, err = j.recreateVolume(ctx); err != nil {
 			return "", err
 		}
 	}
-	j.fetcher.remember(j.key, from.validator)
-	if from.total == from.from {
+	j.fetcher.setValidator(j.key, src.validator)
+	if src.total == src.offset {
 		return "", nil
 	}
-	return j.upload(moving, to, &tap{
-		from: from, left: from.total - from.from, done: from.from, sum: sha256.New(), alive: alive, ended: moving.Err,
-		tell: func(done int64) { j.report(done, from.total, "image "+j.entry.Name) },
+	return j.upload(watched, dst, &uploadReader{
+		src: src, remaining: src.total - src.offset, done: src.offset, sum: sha256.New(), heartbeat: heartbeat, ctxErr: watched.Err,
+		report: func(done int64) { j.report(done, src.total, "image "+j.entry.Name) },
 	})
 }
 
-// anew is an empty volume in the place of one that ends where nothing can be added.
-func (j *job) anew(ctx context.Context) (volume, error) {
+// recreateVolume replaces the partial volume with an empty one.
+func (j *job) recreateVolume(ctx context.Context) (volume, error) {
 	if err := j.discard(ctx); err != nil {
 		return volume{}, err
 	}
-	return ask(ctx, j.host, j.target)
+	return call(ctx, j.host, j.ensureVolume)
 }
 
-// upload gives the pool exactly what is left: of a reader that ends early libvirt says
-// that all is well, and one that goes on for longer can hang the connection.
-func (j *job) upload(ctx context.Context, to volume, rest *tap) (sent string, err error) {
-	left, total := rest.left, to.have+rest.left
-	if err := j.room(ctx, left); err != nil {
+// upload sends exactly the remaining bytes. libvirt reports success for a short stream, and an
+// oversized one can hang the connection.
+func (j *job) upload(ctx context.Context, dst volume, src *uploadReader) (sent string, err error) {
+	remaining, total := src.remaining, dst.size+src.remaining
+	if err := j.checkSpace(ctx, remaining); err != nil {
 		return "", err
 	}
 	err = j.host.Do(ctx, func(api API) error {
-		if err := j.mine(api); err != nil {
+		if err := j.checkLease(api); err != nil {
 			return err
 		}
-		return api.StorageVolUpload(to.StorageVol, rest, uint64(to.have), uint64(left), 0) //nolint:gosec // not negative
+		return api.StorageVolUpload(dst.StorageVol, src, uint64(dst.size), uint64(remaining), 0) //nolint:gosec // not negative
 	})
-	switch done, failed := rest.failure(); {
+	switch done, readErr := src.failure(); {
 	case errors.Is(context.Cause(ctx), errStalled):
-		return "", fmt.Errorf("%w: %w", errCutOff, errStalled)
+		return "", fmt.Errorf("%w: %w", errInterrupted, errStalled)
 	case ctx.Err() != nil:
 		return "", ctx.Err()
-	case failed != nil:
-		return "", fmt.Errorf("%w after %d of %d bytes: %w", errCutOff, done, total, public(failed))
-	case noSpace(err):
-		return "", errors.Join(j.entry.fail(providers.ErrQuotaExceeded, "on host %s: %w", j.host.Name, err), j.discard(ctx))
+	case readErr != nil:
+		return "", fmt.Errorf("%w after %d of %d bytes: %w", errInterrupted, done, total, stripURL(readErr))
+	case isNoSpace(err):
+		return "", errors.Join(j.entry.errorf(providers.ErrQuotaExceeded, "on host %s: %w", j.host.Name, err), j.discard(ctx))
 	case err != nil:
 		return "", err
 	}
-	if err := j.holds(ctx, to, total); err != nil || to.have > 0 {
+	if err := j.checkStoredSize(ctx, dst, total); err != nil || dst.size > 0 {
 		return "", err
 	}
-	return hex.EncodeToString(rest.sum.Sum(nil)), nil
+	return hex.EncodeToString(src.sum.Sum(nil)), nil
 }
 
-func noSpace(err error) bool {
+func isNoSpace(err error) bool {
 	return err != nil && (strings.Contains(err.Error(), "No space left on device") ||
 		strings.Contains(err.Error(), "Disk quota exceeded"))
 }
 
-// room fails when the pool has less than is needed.
-func (j *job) room(ctx context.Context, need int64) error {
-	free, err := ask(ctx, j.host, func(api API) (uint64, error) {
-		_ = api.StoragePoolRefresh(j.host.Pool, 0) // what was freed besides libvirt; refused while others make volumes
+// checkSpace returns a quota error if the pool has fewer than need bytes free.
+func (j *job) checkSpace(ctx context.Context, need int64) error {
+	free, err := call(ctx, j.host, func(api API) (uint64, error) {
+		_ = api.StoragePoolRefresh(j.host.Pool, 0) // best effort: fails while a volume is being created
 		_, _, _, available, err := api.StoragePoolGetInfo(j.host.Pool)
 		return available, err
 	})
 	if err == nil && free < uint64(need) { //nolint:gosec // not negative
-		err = j.entry.fail(providers.ErrQuotaExceeded, "on host %s: %d more bytes are needed, and pool %s has %d: no space "+
+		err = j.entry.errorf(providers.ErrQuotaExceeded, "on host %s: %d more bytes are needed, and pool %s has %d: no space "+
 			"left on device", j.host.Name, need, j.host.Pool.Name, free)
 	}
 	return err
 }
 
-// holds fails when the pool has another length than was sent: a full disk may have been
-// reported as success.
-func (j *job) holds(ctx context.Context, to volume, total int64) error {
-	have, err := ask(ctx, j.host, func(api API) (int64, error) { return stored(api, to.StorageVol) })
-	if err != nil || have == total {
+// checkStoredSize verifies the volume's length, because an upload to a full disk can report
+// success.
+func (j *job) checkStoredSize(ctx context.Context, dst volume, total int64) error {
+	size, err := call(ctx, j.host, func(api API) (int64, error) { return storedSize(api, dst.StorageVol) })
+	if err != nil || size == total {
 		return err
 	}
-	err = j.entry.fail(providers.ErrTransient, "on host %s: %d of %d bytes were stored", j.host.Name, have, total)
-	full := j.room(ctx, max(total-have, 0))
-	if errors.Is(full, providers.ErrQuotaExceeded) || have > total {
-		return errors.Join(cmp.Or(full, err), j.discard(ctx))
+	err = j.entry.errorf(providers.ErrTransient, "on host %s: %d of %d bytes were stored", j.host.Name, size, total)
+	spaceErr := j.checkSpace(ctx, max(total-size, 0))
+	if errors.Is(spaceErr, providers.ErrQuotaExceeded) || size > total {
+		return errors.Join(cmp.Or(spaceErr, err), j.discard(ctx))
 	}
 	return err
 }

@@ -1,6 +1,5 @@
-// Package seed builds the NoCloud seed of one instance: a small ISO 9660 image with
-// the label cidata, from which cloud-init in the guest reads who it is and what to
-// do. It knows no libvirt. Start reading at Seed.
+// Package seed builds cloud-init NoCloud seeds: ISO 9660 images that hold an instance's identity
+// and user-data.
 package seed
 
 import (
@@ -16,23 +15,23 @@ import (
 	"github.com/kdomanski/iso9660"
 )
 
-// Label is the volume's name. cloud-init looks for it in lower or in upper case alone.
+// Label is the volume label that cloud-init searches for.
 const Label = "cidata"
 
-// Seed is what one instance is told at its first boot. UserData may hold secrets: no
-// error of this package quotes it.
+// Seed is an instance's first-boot configuration. UserData may hold secrets, so errors never
+// quote it.
 type Seed struct {
-	InstanceID string // from InstanceID: cloud-init applies the rest once for each
+	InstanceID string // cloud-init applies a seed once per ID; see InstanceID
 	Hostname   string
-	// UserData arrives in the guest byte for byte: text, gzip, MIME or anything else.
-	// Empty is allowed, and still a file: without one the guest ignores the whole seed.
+	// UserData is delivered unchanged in any format. The file is written even if empty, because
+	// cloud-init ignores a seed without it.
 	UserData      []byte
 	VendorData    []byte
 	NetworkConfig []byte // empty leaves the guest's default: DHCP on its first interface
 }
 
-// ISO returns the image, some 40 KiB more than its content. Equal seeds are equal
-// images, so that a digest tells whether a stored one still says the same.
+// ISO returns the image, which is about 40 KiB larger than its content. The output is
+// deterministic, so images can be compared by digest.
 func (s Seed) ISO() ([]byte, error) {
 	meta, err := s.metaData()
 	if err != nil {
@@ -49,10 +48,10 @@ func (s Seed) ISO() ([]byte, error) {
 	return withoutDates(image), nil
 }
 
-// metaData is YAML for the guest; JSON is YAML in which nothing needs a guess at quotes.
+// metaData encodes the meta-data file as JSON, which is valid YAML with unambiguous quoting.
 func (s Seed) metaData() ([]byte, error) {
 	if s.InstanceID == "" {
-		return nil, errors.New("seed: InstanceID is empty, and cloud-init would take every guest for the same one")
+		return nil, errors.New("seed: InstanceID must be set")
 	}
 	meta := map[string]string{"instance-id": s.InstanceID}
 	if s.Hostname != "" {
@@ -61,8 +60,7 @@ func (s Seed) metaData() ([]byte, error) {
 	return json.Marshal(meta)
 }
 
-// write stages the files under the temporary folder, in a folder that only this user
-// can open, for as long as the image is written.
+// write builds the image. The writer stages the files in a private temporary directory.
 func write(files map[string][]byte) (image []byte, err error) {
 	w, err := iso9660.NewWriter()
 	if err != nil {
@@ -79,15 +77,14 @@ func write(files map[string][]byte) (image []byte, err error) {
 	return out.Bytes(), err
 }
 
-// Where ECMA-119 8.4 puts the four dates of the primary volume descriptor, which is
-// the image's sector 16.
+// Offsets of the four dates in the primary volume descriptor, in sector 16 (ECMA-119 8.4).
 const (
 	sectorSize = 2048
 	datesStart = 16*sectorSize + 813
 	datesEnd   = datesStart + 4*17
 )
 
-// noDate is how ECMA-119 8.4.26.1 writes that a date is not given.
+// noDate is an unspecified date (ECMA-119 8.4.26.1).
 var noDate = append(bytes.Repeat([]byte{'0'}, 16), 0)
 
 func withoutDates(image []byte) []byte {
@@ -95,9 +92,8 @@ func withoutDates(image []byte) []byte {
 	return image
 }
 
-// InstanceID is the same for every repetition of one create, and another one as soon
-// as the attempt or the user-data is: a guest on a disk that was used before would
-// keep its old configuration under a name that it knows.
+// InstanceID returns a cloud-init instance ID that is stable across retries of one create. It
+// changes with the attempt or user-data, so that a guest on a reused disk is configured again.
 func InstanceID(uid string, attempt int, userDataDigest string) string {
 	sum := sha256.Sum256([]byte(strings.Join([]string{uid, strconv.Itoa(attempt), userDataDigest}, "\x00")))
 	return "i-" + hex.EncodeToString(sum[:10])

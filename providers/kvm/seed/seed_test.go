@@ -16,15 +16,15 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kvm/seed"
 )
 
-func someSeed() seed.Seed {
+func testSeed() seed.Seed {
 	return seed.Seed{
 		InstanceID: seed.InstanceID("uid-1", 1, "digest"), Hostname: "proxy-aaaaaaaaaaaaaaaa",
 		UserData: []byte("#cloud-config\npackages: [tinyproxy]\n"), VendorData: seed.AgentVendorData(),
 	}
 }
 
-// read returns an image's label and files, by the names as they are stored.
-func read(t *testing.T, image []byte) (label string, files map[string][]byte) {
+// readISO returns an image's label and files.
+func readISO(t *testing.T, image []byte) (label string, files map[string][]byte) {
 	t.Helper()
 	opened, err := iso9660.OpenImage(bytes.NewReader(image))
 	require.NoError(t, err)
@@ -43,13 +43,13 @@ func read(t *testing.T, image []byte) (label string, files map[string][]byte) {
 	return label, files
 }
 
-func TestSeedHoldsWhatNoCloudReads(t *testing.T) {
+func TestISO_ContainsNoCloudFiles(t *testing.T) {
 	t.Parallel()
-	s := someSeed()
+	s := testSeed()
 	s.NetworkConfig = []byte("version: 2\n")
 	image, err := s.ISO()
 	require.NoError(t, err)
-	label, files := read(t, image)
+	label, files := readISO(t, image)
 	require.Equal(t, "cidata", label)
 	var meta map[string]string
 	require.NoError(t, json.Unmarshal(files["meta-data"], &meta))
@@ -60,48 +60,48 @@ func TestSeedHoldsWhatNoCloudReads(t *testing.T) {
 	}, files)
 }
 
-func TestNoNetworkConfigIsNoFile(t *testing.T) {
+func TestISO_OmitsEmptyNetworkConfig(t *testing.T) {
 	t.Parallel()
-	image, err := someSeed().ISO()
+	image, err := testSeed().ISO()
 	require.NoError(t, err)
-	_, files := read(t, image)
+	_, files := readISO(t, image)
 	require.NotContains(t, files, "network-config")
 	require.Len(t, files, 3)
 }
 
-func TestUserDataArrivesByteForByte(t *testing.T) {
+func TestISO_PreservesUserData(t *testing.T) {
 	t.Parallel()
-	noise := make([]byte, 512<<10)
-	_, err := rand.Read(noise)
+	random := make([]byte, 512<<10)
+	_, err := rand.Read(random)
 	require.NoError(t, err)
 	for name, userData := range map[string][]byte{
-		"nothing":                     {},
-		"one byte":                    {0},
-		"a sector":                    bytes.Repeat([]byte{'a'}, 2048),
-		"a sector and a byte":         bytes.Repeat([]byte{'a'}, 2049),
-		"CRLF":                        []byte("#cloud-config\r\npackages: [squid]\r\n"),
-		"a BOM":                       []byte("\xef\xbb\xbf#cloud-config\n"),
-		"UTF-16":                      []byte("\xff\xfe#\x00c\x00"),
-		"NUL bytes":                   []byte("#!/bin/sh\n\x00\x01\n"),
-		"gzip":                        zipped(t, "#cloud-config\n"),
-		"what looks like an own date": []byte(strings.Repeat("0", 64)),
-		"512 KiB of noise":            noise,
+		"nothing":                {},
+		"one byte":               {0},
+		"a sector":               bytes.Repeat([]byte{'a'}, 2048),
+		"a sector and a byte":    bytes.Repeat([]byte{'a'}, 2049),
+		"CRLF":                   []byte("#cloud-config\r\npackages: [squid]\r\n"),
+		"a BOM":                  []byte("\xef\xbb\xbf#cloud-config\n"),
+		"UTF-16":                 []byte("\xff\xfe#\x00c\x00"),
+		"NUL bytes":              []byte("#!/bin/sh\n\x00\x01\n"),
+		"gzip":                   gzipped(t, "#cloud-config\n"),
+		"resembles an ISO date":  []byte(strings.Repeat("0", 64)),
+		"512 KiB of random data": random,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := someSeed()
+			s := testSeed()
 			s.UserData = userData
 			image, err := s.ISO()
 			require.NoError(t, err)
 			require.Zero(t, len(image)%512, "a disk has whole sectors")
-			_, files := read(t, image)
+			_, files := readISO(t, image)
 			require.Contains(t, files, "user-data")
-			require.True(t, bytes.Equal(userData, files["user-data"]), "the guest reads other bytes than the user gave")
+			require.True(t, bytes.Equal(userData, files["user-data"]), "user-data differs")
 		})
 	}
 }
 
-func zipped(t *testing.T, text string) []byte {
+func gzipped(t *testing.T, text string) []byte {
 	t.Helper()
 	var out bytes.Buffer
 	w := gzip.NewWriter(&out)
@@ -111,38 +111,36 @@ func zipped(t *testing.T, text string) []byte {
 	return out.Bytes()
 }
 
-// TestEqualSeedsAreEqualImages compares images of which the second is of another
-// moment: the writer's own dates go down to hundredths of a second.
-func TestEqualSeedsAreEqualImages(t *testing.T) {
+func TestISO_IsDeterministic(t *testing.T) {
 	t.Parallel()
-	first, err := someSeed().ISO()
+	first, err := testSeed().ISO()
 	require.NoError(t, err)
-	second, err := someSeed().ISO()
+	second, err := testSeed().ISO()
 	require.NoError(t, err)
 	require.Equal(t, first, second)
 	dates := first[16*2048+813 : 16*2048+813+4*17]
-	require.Equal(t, strings.Repeat(strings.Repeat("0", 16)+"\x00", 4), string(dates), "no date is given")
-	other := someSeed()
+	require.Equal(t, strings.Repeat(strings.Repeat("0", 16)+"\x00", 4), string(dates), "dates must be cleared")
+	other := testSeed()
 	other.UserData = append(other.UserData, '\n')
 	third, err := other.ISO()
 	require.NoError(t, err)
 	require.NotEqual(t, first, third)
 }
 
-// TestNothingStaysInTheTemporaryFolder is not parallel: the folder is the process's.
-func TestNothingStaysInTheTemporaryFolder(t *testing.T) {
-	folder := t.TempDir()
-	t.Setenv("TMPDIR", folder)
-	_, err := someSeed().ISO()
+// Not parallel: it sets TMPDIR.
+func TestISO_RemovesTemporaryFiles(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("TMPDIR", dir)
+	_, err := testSeed().ISO()
 	require.NoError(t, err)
-	left, err := os.ReadDir(folder)
+	entries, err := os.ReadDir(dir)
 	require.NoError(t, err)
-	require.Empty(t, left, "user-data may be secret")
+	require.Empty(t, entries, "user-data may be secret")
 }
 
-func TestSeedWithoutInstanceIDIsRefused(t *testing.T) {
+func TestISO_RequiresInstanceID(t *testing.T) {
 	t.Parallel()
-	s := someSeed()
+	s := testSeed()
 	s.InstanceID = ""
 	_, err := s.ISO()
 	require.ErrorContains(t, err, "InstanceID")
@@ -152,13 +150,13 @@ func TestSeedWithoutInstanceIDIsRefused(t *testing.T) {
 func TestInstanceID(t *testing.T) {
 	t.Parallel()
 	base := seed.InstanceID("uid-1", 1, "digest")
-	require.Equal(t, base, seed.InstanceID("uid-1", 1, "digest"), "a repetition is the same instance")
+	require.Equal(t, base, seed.InstanceID("uid-1", 1, "digest"), "the ID must be stable")
 	require.Regexp(t, `^i-[0-9a-f]{20}$`, base)
 	for name, other := range map[string]string{
-		"another uid":                  seed.InstanceID("uid-2", 1, "digest"),
-		"another attempt":              seed.InstanceID("uid-1", 2, "digest"),
-		"other user-data":              seed.InstanceID("uid-1", 1, "digest2"),
-		"parts that only join to ours": seed.InstanceID("uid-", 11, "digest"),
+		"another uid":        seed.InstanceID("uid-2", 1, "digest"),
+		"another attempt":    seed.InstanceID("uid-1", 2, "digest"),
+		"other user-data":    seed.InstanceID("uid-1", 1, "digest2"),
+		"same concatenation": seed.InstanceID("uid-", 11, "digest"),
 	} {
 		require.NotEqual(t, base, other, name)
 	}
@@ -167,7 +165,7 @@ func TestInstanceID(t *testing.T) {
 func TestAgentVendorData(t *testing.T) {
 	t.Parallel()
 	script := seed.AgentVendorData()
-	require.True(t, bytes.HasPrefix(script, []byte("#!/bin/sh\n")), "a script touches no key of the user's cloud-config")
+	require.True(t, bytes.HasPrefix(script, []byte("#!/bin/sh\n")), "a cloud-config would be overridden by user-data")
 	script[0] = 'x'
-	require.NotEqual(t, script, seed.AgentVendorData(), "each caller has a copy of its own")
+	require.NotEqual(t, script, seed.AgentVendorData(), "each call must return a copy")
 }

@@ -14,11 +14,9 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kvm/seed"
 )
 
-// TestOthersReadTheSeed has two readers that are not the writer's look for the label
-// and the exact names that cloud-init asks for.
-func TestOthersReadTheSeed(t *testing.T) {
+func TestISO_ReadableByBlkidAndXorriso(t *testing.T) {
 	t.Parallel()
-	s := someSeed()
+	s := testSeed()
 	s.NetworkConfig = []byte("version: 2\n")
 	image, err := s.ISO()
 	require.NoError(t, err)
@@ -27,23 +25,22 @@ func TestOthersReadTheSeed(t *testing.T) {
 
 	require.Equal(t, "cidata", run(t, "blkid", "-o", "value", "-s", "LABEL", path))
 	require.Equal(t, "iso9660", run(t, "blkid", "-o", "value", "-s", "TYPE", path))
-	into := filepath.Join(t.TempDir(), "out")
-	run(t, "xorriso", "-osirrox", "on", "-indev", path, "-extract", "/", into)
-	entries, err := os.ReadDir(into)
+	outDir := filepath.Join(t.TempDir(), "out")
+	run(t, "xorriso", "-osirrox", "on", "-indev", path, "-extract", "/", outDir)
+	entries, err := os.ReadDir(outDir)
 	require.NoError(t, err)
 	require.Len(t, entries, 4)
 	for name, content := range map[string][]byte{
 		"user-data": s.UserData, "vendor-data": s.VendorData, "network-config": s.NetworkConfig,
 	} {
-		extracted, err := os.ReadFile(filepath.Join(into, name))
+		extracted, err := os.ReadFile(filepath.Join(outDir, name))
 		require.NoError(t, err)
 		require.Equal(t, content, extracted, name)
 	}
-	require.FileExists(t, filepath.Join(into, "meta-data"))
+	require.FileExists(t, filepath.Join(outDir, "meta-data"))
 }
 
-// TestAgentScriptIsShell asks a shell to read the script without running it.
-func TestAgentScriptIsShell(t *testing.T) {
+func TestAgentVendorData_IsValidShell(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "agent.sh")
 	require.NoError(t, os.WriteFile(path, seed.AgentVendorData(), 0o600))
