@@ -8,18 +8,18 @@ import (
 	"net/netip"
 )
 
-// loopback is all that a local instance may ever listen on.
+// loopback contains every address that an instance may use.
 var loopback = netip.MustParsePrefix("127.0.0.0/8")
 
-// everyoneElse is where other programs of the machine listen and call from. A
-// range of several addresses leaves it out, so that an instance's egress is its own.
-var everyoneElse = netip.MustParseAddr("127.0.0.1")
+// localhost is the default source address of other programs. Multi-address ranges exclude it so
+// that each instance's egress address is unique.
+var localhost = netip.MustParseAddr("127.0.0.1")
 
-// addressRange is what instances take their addresses from.
+// addressRange is the pool of instance addresses.
 type addressRange struct {
 	prefix netip.Prefix
-	first  uint32 // the first usable address, as a number
-	size   uint32 // how many are usable
+	first  uint32 // first usable address
+	size   uint32 // number of usable addresses
 }
 
 func parseRange(cidr string) (addressRange, error) {
@@ -30,50 +30,50 @@ func parseRange(cidr string) (addressRange, error) {
 	case !loopback.Contains(prefix.Addr()) || prefix.Bits() < loopback.Bits():
 		return addressRange{}, errors.New("is not within 127.0.0.0/8")
 	case prefix != prefix.Masked():
-		return addressRange{}, errors.New("is not the start of its range, which is " + prefix.Masked().String())
+		return addressRange{}, errors.New("has host bits set; use " + prefix.Masked().String())
 	}
-	r := addressRange{prefix: prefix, first: toNumber(prefix.Addr()), size: 1 << (32 - prefix.Bits())}
-	if r.size > 2 { // neither the network's own nor the broadcast address can be bound everywhere
+	r := addressRange{prefix: prefix, first: toUint32(prefix.Addr()), size: 1 << (32 - prefix.Bits())}
+	if r.size > 2 { // skip the network and broadcast addresses, which some systems cannot bind
 		r.first, r.size = r.first+1, r.size-2
 	}
 	return r, nil
 }
 
-// single reports whether all instances share one address, one per port.
+// single reports whether all instances share one address and differ by port.
 func (r addressRange) single() bool { return r.size == 1 }
 
-// capacity is the number of addresses that instances can have.
+// capacity returns the number of assignable addresses.
 func (r addressRange) capacity() int {
-	if !r.single() && r.prefix.Contains(everyoneElse) {
+	if !r.single() && r.prefix.Contains(localhost) {
 		return int(r.size) - 1
 	}
 	return int(r.size)
 }
 
-// maxCandidates bounds one search for a free address, which costs a system call
-// each. It covers a /20 completely.
+// maxCandidates limits the search for a free address, since each try costs a system call. It
+// covers a whole /20.
 const maxCandidates = 4096
 
-// candidates yields addresses in an order that depends on the name alone, so that
-// an instance that is made again tends to get the address it had.
+// candidates yields addresses in an order determined by name, so that a recreated instance
+// usually gets its previous address.
 func (r addressRange) candidates(name string) iter.Seq[netip.Addr] {
 	return func(yield func(netip.Addr) bool) {
 		hash := fnv.New32a()
 		_, _ = hash.Write([]byte(name)) // never fails
 		start := hash.Sum32() % r.size
 		for i := range min(r.size, maxCandidates) {
-			at := toAddr(r.first + (start+i)%r.size)
-			if at == everyoneElse && !r.single() {
+			addr := toAddr(r.first + (start+i)%r.size)
+			if addr == localhost && !r.single() {
 				continue
 			}
-			if !yield(at) {
+			if !yield(addr) {
 				return
 			}
 		}
 	}
 }
 
-func toNumber(a netip.Addr) uint32 {
+func toUint32(a netip.Addr) uint32 {
 	b := a.As4()
 	return binary.BigEndian.Uint32(b[:])
 }

@@ -12,23 +12,22 @@ import (
 	"syscall"
 )
 
-// The lines of an alive file. The pid is written by the parent and by the process,
-// for either may be killed before it comes to that.
+// Lines of the alive file. Both the parent and the child write the PID, because either may be
+// killed first.
 const (
-	pidWord   = "pid "
+	pidPrefix = "pid "
 	readyLine = "ready"
 )
 
-// lockAlive opens and locks the alive file before the process exists, and empties
-// it of what an earlier process wrote.
-func (s system) lockAlive(ctx context.Context, folder string) (*os.File, error) {
-	path := filepath.Join(folder, aliveFile)
-	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, fileMode) //nolint:gosec // the name is a label
+// lockAlive opens, locks and truncates the alive file before the process starts.
+func (s system) lockAlive(ctx context.Context, dir string) (*os.File, error) {
+	path := filepath.Join(dir, aliveFile)
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, fileMode) //nolint:gosec // validated name
 	if err != nil {
 		return nil, err
 	}
-	// Somebody who looks holds it for an instant; longer means a process that lives.
-	ctx, cancel := context.WithTimeoutCause(ctx, s.endWait, errors.New(path+" is held by another process"))
+	// inspect holds the lock only briefly, so a longer wait means a process is running.
+	ctx, cancel := context.WithTimeoutCause(ctx, s.exitWait, errors.New(path+" is held by another process"))
 	defer cancel()
 	err = poll(ctx, func() (bool, error) { return tryFlock(f, syscall.LOCK_EX) })
 	if err == nil {
@@ -41,56 +40,55 @@ func (s system) lockAlive(ctx context.Context, folder string) (*os.File, error) 
 	return f, nil
 }
 
-// look reads the file first and tries the lock second: a process writes while it
-// holds the lock, so "ready, and free" can only mean that it served and ended.
-func (system) look(folder string) (vital, error) {
-	f, err := os.Open(filepath.Join(folder, aliveFile)) //nolint:gosec // the name is a label
-	if missing(err) {
-		return vital{}, nil
+// inspect reads the alive file before testing its lock. The process writes while holding the
+// lock, so "ready" followed by a free lock always means that it has exited.
+func (system) inspect(dir string) (processState, error) {
+	f, err := os.Open(filepath.Join(dir, aliveFile)) //nolint:gosec // validated name
+	if isNotExist(err) {
+		return processState{}, nil
 	}
 	if err != nil {
-		return vital{}, err
+		return processState{}, err
 	}
 	defer func() { _ = f.Close() }()
-	v, err := readVital(f)
+	state, err := readProcessState(f)
 	if err != nil {
-		return vital{}, err
+		return processState{}, err
 	}
-	// Shared, so that two that look at once do not take each other for a process.
+	// Use a shared lock so that concurrent calls do not mistake each other for the process.
 	free, err := tryFlock(f, syscall.LOCK_SH)
 	if free {
 		_ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN)
 	}
-	v.alive = !free
-	return v, err
+	state.alive = !free
+	return state, err
 }
 
 func writePID(alive *os.File, pid int) error {
-	_, err := fmt.Fprintf(alive, "%s%d\n", pidWord, pid)
+	_, err := fmt.Fprintf(alive, "%s%d\n", pidPrefix, pid)
 	return err
 }
 
-// readVital reads what was written about a process. A line that is not whole yet
-// counts as not there.
-func readVital(f *os.File) (vital, error) {
-	const most = 256 // bytes: three short lines
-	data, err := io.ReadAll(io.LimitReader(f, most))
+// readProcessState parses the alive file, ignoring an incomplete last line.
+func readProcessState(f *os.File) (processState, error) {
+	const maxBytes = 256 // enough for three short lines
+	data, err := io.ReadAll(io.LimitReader(f, maxBytes))
 	if err != nil {
-		return vital{}, err
+		return processState{}, err
 	}
-	var v vital
+	var state processState
 	for line := range strings.Lines(string(data)) {
-		line, whole := strings.CutSuffix(line, "\n")
-		if !whole {
+		line, complete := strings.CutSuffix(line, "\n")
+		if !complete {
 			break
 		}
 		if line == readyLine {
-			v.ready = true
+			state.ready = true
 		}
-		word, isPID := strings.CutPrefix(line, pidWord)
-		if pid, err := strconv.Atoi(word); isPID && err == nil && pid > 1 { // never a group, nor the first process
-			v.pid = pid
+		text, isPID := strings.CutPrefix(line, pidPrefix)
+		if pid, err := strconv.Atoi(text); isPID && err == nil && pid > 1 { // never signal a process group or init
+			state.pid = pid
 		}
 	}
-	return v, nil
+	return state, nil
 }

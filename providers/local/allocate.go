@@ -10,18 +10,17 @@ import (
 	"time"
 )
 
-// firstOpenPort is the first that the machine lets everybody bind.
-const firstOpenPort = 1024
+const firstUnprivilegedPort = 1024
 
-// allocate finds an address, binds it, and writes the record that claims it, all
-// under one lock: no second call can claim it in between.
+// allocate binds a free address and writes the record that claims it. It holds the allocation
+// lock throughout, so that concurrent calls cannot claim the same address.
 func (p *Provider) allocate(ctx context.Context, r *record) (*os.File, error) {
-	lock, err := p.store.lockAll(ctx)
+	lock, err := p.store.lockAllocation(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer lock.release()
-	taken, err := p.taken(ctx, r.Name)
+	taken, err := p.claims(ctx, r.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -37,18 +36,18 @@ func (p *Provider) allocate(ctx context.Context, r *record) (*os.File, error) {
 	return listener, nil
 }
 
-// claim is what one instance keeps from the others: an address, or where there is
-// only one, a port of it.
-func (p *Provider) claim(at netip.AddrPort) netip.AddrPort {
+// claimKey returns the resource that an instance reserves: its whole address, or only its port
+// if the range has a single address.
+func (p *Provider) claimKey(endpoint netip.AddrPort) netip.AddrPort {
 	if p.addresses.single() {
-		return at
+		return endpoint
 	}
-	return netip.AddrPortFrom(at.Addr(), 0)
+	return netip.AddrPortFrom(endpoint.Addr(), 0)
 }
 
-// taken counts what all other instances claim, of every installation, and whether
-// they run or not.
-func (p *Provider) taken(ctx context.Context, except string) (map[netip.AddrPort]int, error) {
+// claims counts the other instances by claimKey, including stopped ones and those of other
+// installations.
+func (p *Provider) claims(ctx context.Context, except string) (map[netip.AddrPort]int, error) {
 	names, err := p.store.names()
 	if err != nil {
 		return nil, err
@@ -61,68 +60,69 @@ func (p *Provider) taken(ctx context.Context, except string) (map[netip.AddrPort
 		if name == except {
 			continue
 		}
-		// One that cannot be read claims what it listens on, and binding finds that out.
+		// Skip unreadable records. If their process is still listening, bind will detect it.
 		if r, err := p.store.read(name); err == nil {
-			taken[p.claim(r.endpoint())]++
+			taken[p.claimKey(r.endpoint())]++
 		}
 	}
 	return taken, nil
 }
 
-// bind tries one candidate after the other and puts the address into the record.
+// bind listens on the first free candidate and stores its address in r.
 func (p *Provider) bind(ctx context.Context, r *record, taken map[netip.AddrPort]int) (*os.File, error) {
-	var busy busyPort
-	for address := range p.wishes(*r) {
+	var busy bindFailures
+	for address := range p.candidatesFor(*r) {
 		if ctx.Err() != nil {
 			return nil, context.Cause(ctx)
 		}
-		at := netip.AddrPortFrom(address, uint16(r.Port)) //nolint:gosec // checked: 1 to 65535
-		if taken[p.claim(at)] > 0 {
+		endpoint := netip.AddrPortFrom(address, uint16(r.Port)) //nolint:gosec // checked: 1 to 65535
+		if taken[p.claimKey(endpoint)] > 0 {
 			continue
 		}
-		listener, err := p.machine.listen(ctx, at)
+		listener, err := p.machine.listen(ctx, endpoint)
 		if errors.Is(err, syscall.EADDRINUSE) {
 			busy.tried, busy.last = busy.tried+1, err
-			if busy.tried != suspicious || !p.takenEverywhere(ctx, at.Port(), &busy) {
+			if busy.tried != wildcardCheckAfter || !p.hasWildcardListener(ctx, endpoint.Port(), &busy) {
 				continue
 			}
 			break
 		}
 		if err != nil {
-			return nil, explainBind(at, err)
+			return nil, bindError(endpoint, err)
 		}
 		r.Address = address
 		return listener, nil
 	}
-	return nil, p.full(r.Port, busy)
+	return nil, p.exhaustedError(r.Port, busy)
 }
 
-// busyPort is what a search has met: candidates that somebody else listens on.
-type busyPort struct {
-	tried int
-	last  error // of the last of them; nil: none was tried
-	every bool  // the port is taken outside the range, too
+// bindFailures summarises the EADDRINUSE errors of one search.
+type bindFailures struct {
+	tried    int
+	last     error // nil if there were none
+	wildcard bool  // the port is also in use outside the range
 }
 
-// suspicious is after how many busy candidates the search asks whether any is free.
-const suspicious = 16
+// wildcardCheckAfter is the number of busy candidates that triggers a check for a wildcard
+// listener.
+const wildcardCheckAfter = 16
 
-// aside is an address that no instance has with the usual ranges.
-var aside = netip.MustParseAddr("127.255.255.254")
+// wildcardProbeAddr is outside the default ranges.
+var wildcardProbeAddr = netip.MustParseAddr("127.255.255.254")
 
-// takenEverywhere reports whether a port is taken on an address that is nobody's:
-// then something listens on the wildcard, and no candidate can be free.
-func (p *Provider) takenEverywhere(ctx context.Context, port uint16, busy *busyPort) bool {
-	listener, err := p.machine.listen(ctx, netip.AddrPortFrom(aside, port))
+// hasWildcardListener reports whether port appears to be bound on 0.0.0.0, in which case no
+// candidate can be free.
+func (p *Provider) hasWildcardListener(ctx context.Context, port uint16, busy *bindFailures) bool {
+	listener, err := p.machine.listen(ctx, netip.AddrPortFrom(wildcardProbeAddr, port))
 	if err == nil {
 		_ = listener.Close()
 	}
-	busy.every = errors.Is(err, syscall.EADDRINUSE)
-	return busy.every
+	busy.wildcard = errors.Is(err, syscall.EADDRINUSE)
+	return busy.wildcard
 }
 
-// wishes yields the address that the record already had, then the candidates.
-func (p *Provider) wishes(r record) iter.Seq[netip.Addr] {
+// candidatesFor yields r's previous address, if any, followed by the range's candidates.
+func (p *Provider) candidatesFor(r record) iter.Seq[netip.Addr] {
 	return func(yield func(netip.Addr) bool) {
 		if p.addresses.prefix.Contains(r.Address) && !yield(r.Address) {
 			return
@@ -131,37 +131,37 @@ func (p *Provider) wishes(r record) iter.Seq[netip.Addr] {
 	}
 }
 
-// full says what was in the way; the last error names address and port.
-func (p *Provider) full(port int, busy busyPort) error {
+// exhaustedError explains why no address was free.
+func (p *Provider) exhaustedError(port int, busy bindFailures) error {
 	switch {
 	case p.addresses.single() && busy.last != nil:
-		return quota("address %s port %d is taken, and addressRange %s gives all instances this one address: %w",
+		return quota("address %s port %d is taken and addressRange %s has no other address; use another port: %w",
 			p.addresses.prefix.Addr(), port, p.addresses.prefix, busy.last)
 	case p.addresses.single():
-		return quota("address %s port %d is taken, and addressRange %s gives all instances this one address",
+		return quota("address %s port %d is taken and addressRange %s has no other address; use another port",
 			p.addresses.prefix.Addr(), port, p.addresses.prefix)
-	case busy.every:
-		return quota("addressRange: %s has no address free for port %d: %d were tried, the last one: %w; "+
-			"something may listen on every address (0.0.0.0:%d)", p.addresses.prefix, port, busy.tried, busy.last, port)
+	case busy.wildcard:
+		return quota("addressRange: %s has no free address for port %d: tried %d, last error: %w; "+
+			"check for a listener on every address (0.0.0.0:%d)", p.addresses.prefix, port, busy.tried, busy.last, port)
 	case busy.last != nil:
-		return quota("addressRange: %s has no address free for port %d: %d were tried, the last one: %w",
+		return quota("addressRange: %s has no free address for port %d: tried %d, last error: %w",
 			p.addresses.prefix, port, min(p.addresses.capacity(), maxCandidates), busy.last)
 	default:
-		return quota("addressRange: %s has no address free for port %d: %d were tried",
+		return quota("addressRange: %s has no free address for port %d: tried %d",
 			p.addresses.prefix, port, min(p.addresses.capacity(), maxCandidates))
 	}
 }
 
-// explainBind says what to change where the machine refuses an address for good.
-func explainBind(at netip.AddrPort, err error) error {
+// bindError adds a class and a suggested fix to permanent bind failures.
+func bindError(endpoint netip.AddrPort, err error) error {
 	switch {
-	case errors.Is(err, syscall.EACCES) && at.Port() < firstOpenPort:
+	case errors.Is(err, syscall.EACCES) && endpoint.Port() < firstUnprivilegedPort:
 		return permanent("spec.port: %d needs a privilege that the worker does not have; use %d or above: %w",
-			at.Port(), firstOpenPort, err)
+			endpoint.Port(), firstUnprivilegedPort, err)
 	case errors.Is(err, syscall.EACCES), errors.Is(err, syscall.EPERM):
-		return permanent("spec.port: %d on %s is not allowed: %w", at.Port(), at.Addr(), err)
+		return permanent("spec.port: %d on %s is not allowed: %w", endpoint.Port(), endpoint.Addr(), err)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return permanent("addressRange: this machine has no address %s; set it to %s: %w", at.Addr(), otherRange, err)
+		return permanent("addressRange: this machine has no address %s; set it to %s: %w", endpoint.Addr(), singleAddressRange, err)
 	}
 	return err
 }

@@ -14,20 +14,18 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// ReasonExecutableMissing is this provider's own: the program that an instance
-// would run is not there, or cannot be run.
+// ReasonExecutableMissing means the proxy executable does not exist or cannot be run.
 const ReasonExecutableMissing = "ExecutableMissing"
 
-// checkTime bounds a check on a disk that does not answer.
-const checkTime = 5 * time.Second
+const checkTimeout = 5 * time.Second
 
-// Check tells whether an instance could be created right now. The one target is
-// the folder of all instances.
+// Check reports whether an instance could be created now. Its only target is the instances
+// directory.
 func (p *Provider) Check(ctx context.Context) []providers.TargetStatus {
-	ctx, cancel := context.WithTimeout(ctx, checkTime)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	result := make(chan providers.TargetStatus, 1)
-	go func() { result <- p.check(ctx) }() // a hung disk keeps this goroutine, not the caller
+	go func() { result <- p.check(ctx) }() // a hung disk must not block the caller
 	select {
 	case status := <-result:
 		return []providers.TargetStatus{status}
@@ -40,11 +38,11 @@ func (p *Provider) check(ctx context.Context) providers.TargetStatus {
 	if err := ctx.Err(); err != nil {
 		return p.status(err)
 	}
-	there, err := p.store.present()
+	exists, err := p.store.rootExists()
 	if err != nil {
 		return p.status(err)
 	}
-	if err := writable(p.store.root); err != nil {
+	if err := checkWritable(p.store.root); err != nil {
 		return p.status(err)
 	}
 	if err := checkExecutable(p.executable); err != nil {
@@ -53,7 +51,7 @@ func (p *Provider) check(ctx context.Context) providers.TargetStatus {
 		}
 	}
 	status := p.status(nil)
-	if status.Details, err = p.details(ctx, there); err != nil {
+	if status.Details, err = p.details(ctx, exists); err != nil {
 		return p.status(err)
 	}
 	return status
@@ -76,29 +74,29 @@ func (p *Provider) status(err error) providers.TargetStatus {
 	return s
 }
 
-// writable asks without writing: a check leaves no trace. Before the first Create
-// the question is about the folder that root would be made in.
-func writable(root string) error {
+// checkWritable tests for write access without writing. If root does not exist yet, it tests the
+// nearest existing ancestor.
+func checkWritable(root string) error {
 	for path := root; ; path = filepath.Dir(path) {
 		err := unix.Access(path, unix.W_OK|unix.X_OK)
 		if err == nil {
 			return nil
 		}
-		if !missing(err) || path == filepath.Dir(path) {
+		if !isNotExist(err) || path == filepath.Dir(path) {
 			return &os.PathError{Op: "write", Path: path, Err: err}
 		}
 	}
 }
 
-// details tells how much is there and how much more there can be.
-func (p *Provider) details(ctx context.Context, there bool) (map[string]string, error) {
+// details returns the instance count and remaining capacity.
+func (p *Provider) details(ctx context.Context, exists bool) (map[string]string, error) {
 	details := map[string]string{
 		"addressRange": p.addresses.prefix.String(),
 		"instances":    "0",
 	}
 	used := 0
-	if there {
-		taken, err := p.taken(ctx, "")
+	if exists {
+		taken, err := p.claims(ctx, "")
 		if err != nil {
 			return nil, err
 		}

@@ -35,24 +35,22 @@ func transient(format string, args ...any) error {
 	return &classed{providers.ErrTransient, fmt.Errorf(format, args...)}
 }
 
-// exhausted are the answers of a machine that has no more of something: it may
-// have again, but not within seconds.
-var exhausted = []syscall.Errno{
+// quotaErrnos indicate resource exhaustion, which is unlikely to clear within seconds.
+var quotaErrnos = []syscall.Errno{
 	syscall.ENOSPC, syscall.EDQUOT, // disk
 	syscall.EMFILE, syscall.ENFILE, // descriptors
 	syscall.ENOMEM, syscall.ENOBUFS, // memory
 	syscall.EAGAIN, // processes: fork past RLIMIT_NPROC
 }
 
-// refused are the answers that no waiting changes.
-var refused = []syscall.Errno{
-	syscall.ENOEXEC,                 // the executable is not one
+// permanentErrnos cannot be fixed by retrying.
+var permanentErrnos = []syscall.Errno{
+	syscall.ENOEXEC,                 // invalid executable format
 	syscall.ENOTSUP, syscall.ENOLCK, // dir is on a file system without locks
 }
 
-// classify gives every error its class; what is unknown is Transient. A missing
-// file is Transient too: only the place that knows which file it is may call it
-// NotFound, or an unmounted disk would read as "all gone". Contract §5.
+// classify returns the class of err, defaulting to ErrTransient (contract §5). ENOENT is
+// transient too, or an unmounted disk would make every instance look deleted.
 func classify(err error) providers.Class {
 	if c, ok := errors.AsType[*classed](err); ok {
 		return c.class
@@ -67,12 +65,12 @@ func classify(err error) providers.Class {
 }
 
 func classifyErrno(e syscall.Errno) providers.Class {
-	for _, x := range exhausted {
+	for _, x := range quotaErrnos {
 		if e == x {
 			return providers.ErrQuotaExceeded
 		}
 	}
-	for _, r := range refused {
+	for _, r := range permanentErrnos {
 		if e == r {
 			return providers.ErrPermanent
 		}
@@ -80,6 +78,5 @@ func classifyErrno(e syscall.Errno) providers.Class {
 	return providers.ErrTransient
 }
 
-// missing reports whether a path does not exist. Without permission, or with a
-// file in the place of a folder, that cannot be told, and the answer is no.
-func missing(err error) bool { return errors.Is(err, fs.ErrNotExist) }
+// isNotExist reports whether err proves that a path does not exist. EACCES and ENOTDIR do not.
+func isNotExist(err error) bool { return errors.Is(err, fs.ErrNotExist) }

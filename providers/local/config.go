@@ -8,33 +8,33 @@ import (
 	"runtime"
 )
 
-// Config is the provider's block of the configuration.
+// Config configures a local provider.
 type Config struct {
-	// Dir holds everything the provider keeps, in a folder of the provider's name.
-	// Required; relative to the working directory. It must be on a local disk.
+	// Dir stores the provider's state, in a subdirectory named after the provider. It is
+	// required and must be on a local disk. A relative path is resolved against the working
+	// directory.
 	Dir string `json:"dir"`
 	// AddressRange is the CIDR within 127.0.0.0/8 that instances take their addresses
 	// from. Default 127.64.0.0/10 on Linux, 127.0.0.1/32 elsewhere.
 	AddressRange string `json:"addressRange"`
-	// Executable is run as "<executable> local-instance --dir <dir>", and calls Main.
-	// Default: the program that is running.
+	// Executable is run as "<executable> local-instance --dir <dir>" and must call Main. The
+	// default is the current executable.
 	Executable string `json:"executable"`
 }
 
 const (
-	linuxRange = "127.64.0.0/10" // Linux answers on all of 127.0.0.0/8; 4 million are enough
-	otherRange = "127.0.0.1/32"  // elsewhere only this one exists without an administrator
+	linuxRange         = "127.64.0.0/10" // Linux routes all of 127.0.0.0/8 to loopback
+	singleAddressRange = "127.0.0.1/32"  // other systems configure only this address by default
 )
 
-// settings is a Config that was checked.
+// settings is a validated Config with defaults applied.
 type settings struct {
 	dir        string // absolute
 	addresses  addressRange
 	executable string // absolute
 }
 
-// resolve checks a configuration and fills in the defaults. Its errors name the
-// field and the value. It looks at files, and makes none.
+// resolve validates c and applies defaults. It creates no files.
 func (c Config) resolve() (settings, error) {
 	dir, err := resolveDir(c.Dir)
 	if err != nil {
@@ -58,7 +58,7 @@ func defaultRange() string {
 	if runtime.GOOS == "linux" {
 		return linuxRange
 	}
-	return otherRange
+	return singleAddressRange
 }
 
 func resolveDir(dir string) (string, error) {
@@ -69,7 +69,7 @@ func resolveDir(dir string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("dir: %q: %w", dir, err)
 	}
-	// One that is not there yet is made by the first Create.
+	// The first Create creates a missing directory.
 	if info, err := os.Stat(abs); err == nil && !info.IsDir() {
 		return "", fmt.Errorf("dir: %q is not a directory", dir)
 	}
@@ -87,8 +87,7 @@ func resolveExecutable(path string) (string, error) {
 	return abs, checkExecutable(abs)
 }
 
-// checkExecutable tells why a file cannot be run. Its errors are permanent: only
-// another configuration or another file helps.
+// checkExecutable returns an error unless path is an executable regular file.
 func checkExecutable(path string) error {
 	const anyExecute = 0o111
 	info, err := os.Stat(path)

@@ -9,66 +9,64 @@ import (
 	"time"
 )
 
-// gate is a listener that lets only clients of this machine in. The others are
-// closed before they can say a word.
-type gate struct {
+// loopbackListener closes connections from non-loopback addresses without reading from them.
+type loopbackListener struct {
 	net.Listener
-	idle time.Duration // a client that takes no bytes for so long is closed
+	idle time.Duration // write timeout of accepted connections
 }
 
-func (g gate) Accept() (net.Conn, error) {
+func (l loopbackListener) Accept() (net.Conn, error) {
 	for {
-		c, err := g.Listener.Accept()
+		c, err := l.Listener.Accept()
 		if err != nil {
 			return nil, err
 		}
 		if fromLoopback(c.RemoteAddr()) {
-			return &conn{Conn: c, idle: g.idle}, nil
+			return &conn{Conn: c, idle: l.idle}, nil
 		}
 		_ = c.Close()
 	}
 }
 
-// fromLoopback is the accept rule.
 func fromLoopback(a net.Addr) bool {
-	at, err := netip.ParseAddrPort(a.String())
-	return err == nil && at.Addr().IsLoopback()
+	addr, err := netip.ParseAddrPort(a.String())
+	return err == nil && addr.Addr().IsLoopback()
 }
 
-// conn is a connection that tells its watch of every byte. It is a net.Conn and
-// not a *net.TCPConn, so that copying cannot go around Read and Write.
+// conn resets an idle timer on every read and write. It embeds net.Conn rather than *net.TCPConn
+// so that io.Copy cannot bypass Read and Write.
 type conn struct {
 	net.Conn
-	idle  time.Duration
-	watch atomic.Pointer[watch]
+	idle      time.Duration
+	idleTimer atomic.Pointer[idleTimer]
 }
 
 func (c *conn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	c.watch.Load().saw(n)
+	c.idleTimer.Load().touch(n)
 	return n, err
 }
 
 func (c *conn) Write(p []byte) (int, error) {
-	_ = c.SetWriteDeadline(time.Now().Add(c.idle)) // a reader that stopped reading
+	_ = c.SetWriteDeadline(time.Now().Add(c.idle)) // in case the peer stops reading
 	n, err := c.Conn.Write(p)
-	c.watch.Load().saw(n)
+	c.idleTimer.Load().touch(n)
 	return n, err
 }
 
 func (c *conn) Close() error {
-	c.watch.Load().end()
+	c.idleTimer.Load().stop()
 	return c.Conn.Close()
 }
 
-// CloseRead and CloseWrite are what goproxy asks of both ends of a tunnel before it
-// passes a half-close on.
-func (c *conn) CloseRead() error { return c.half((*net.TCPConn).CloseRead) }
+// CloseRead shuts down the reading side. goproxy forwards a half-close only if both ends of a
+// tunnel implement CloseRead and CloseWrite.
+func (c *conn) CloseRead() error { return c.halfClose((*net.TCPConn).CloseRead) }
 
-// CloseWrite sends the end of the stream.
-func (c *conn) CloseWrite() error { return c.half((*net.TCPConn).CloseWrite) }
+// CloseWrite shuts down the writing side.
+func (c *conn) CloseWrite() error { return c.halfClose((*net.TCPConn).CloseWrite) }
 
-func (c *conn) half(shut func(*net.TCPConn) error) error {
+func (c *conn) halfClose(shut func(*net.TCPConn) error) error {
 	if tcp, ok := c.Conn.(*net.TCPConn); ok {
 		return shut(tcp)
 	}
@@ -77,7 +75,7 @@ func (c *conn) half(shut func(*net.TCPConn) error) error {
 
 type clientKey struct{}
 
-// withClient lets the dialer of a CONNECT find the client's end of the tunnel.
+// withClient stores the client connection in ctx for the CONNECT dialer.
 func withClient(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, clientKey{}, c)
 }
@@ -87,51 +85,51 @@ func clientOf(ctx context.Context) *conn {
 	return c
 }
 
-// watch closes connections over which nothing has gone in either direction for the
-// idle time. A nil watch does nothing.
-type watch struct {
-	idle  time.Duration
-	timer *time.Timer
-	once  sync.Once
-	ended func()
+// idleTimer closes connections that carry no traffic in either direction for the idle time. Its
+// methods are no-ops on a nil receiver.
+type idleTimer struct {
+	idle   time.Duration
+	timer  *time.Timer
+	once   sync.Once
+	onStop func()
 }
 
-func newWatch(idle time.Duration, ended func(), conns ...*conn) {
-	w := &watch{idle: idle, ended: ended}
-	w.timer = time.AfterFunc(idle, func() {
+func startIdleTimer(idle time.Duration, onStop func(), conns ...*conn) {
+	t := &idleTimer{idle: idle, onStop: onStop}
+	t.timer = time.AfterFunc(idle, func() {
 		for _, c := range conns {
 			_ = c.Close()
 		}
 	})
 	for _, c := range conns {
-		c.watch.Store(w)
+		c.idleTimer.Store(t)
 	}
 }
 
-func (w *watch) saw(n int) {
-	if w != nil && n > 0 {
-		w.timer.Reset(w.idle)
+func (t *idleTimer) touch(n int) {
+	if t != nil && n > 0 {
+		t.timer.Reset(t.idle)
 	}
 }
 
-func (w *watch) end() {
-	if w != nil {
-		w.timer.Stop()
-		w.once.Do(w.ended)
+func (t *idleTimer) stop() {
+	if t != nil {
+		t.timer.Stop()
+		t.once.Do(t.onStop)
 	}
 }
 
-// tunnels counts the open ones, so that the end of the process can wait for them.
+// tunnels tracks open tunnels so that shutdown can wait for them.
 type tunnels struct{ open sync.WaitGroup }
 
-// join ties the two ends of a tunnel to one watch.
-func (t *tunnels) join(client, target *conn) {
+// track registers a tunnel and gives its two ends a shared idle timer.
+func (t *tunnels) track(client, target *conn) {
 	t.open.Add(1)
 	if client == nil {
-		newWatch(target.idle, t.open.Done, target)
+		startIdleTimer(target.idle, t.open.Done, target)
 		return
 	}
-	newWatch(target.idle, t.open.Done, client, target)
+	startIdleTimer(target.idle, t.open.Done, client, target)
 }
 
 func (t *tunnels) wait(ctx context.Context) {

@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestOnlyClientsOfThisMachineAreLetIn(t *testing.T) {
+func TestFromLoopback(t *testing.T) {
 	t.Parallel()
 	for address, want := range map[string]bool{
 		"127.0.0.1:1":          true,
@@ -37,55 +37,53 @@ func TestOnlyClientsOfThisMachineAreLetIn(t *testing.T) {
 	} {
 		t.Run(address, func(t *testing.T) {
 			t.Parallel()
-			at := net.TCPAddrFromAddrPort(netip.MustParseAddrPort(address))
-			require.Equal(t, want, fromLoopback(at))
+			addr := net.TCPAddrFromAddrPort(netip.MustParseAddrPort(address))
+			require.Equal(t, want, fromLoopback(addr))
 		})
 	}
-	require.False(t, fromLoopback(&net.UnixAddr{Name: "127.0.0.1:1x"}), "what is no address")
+	require.False(t, fromLoopback(&net.UnixAddr{Name: "127.0.0.1:1x"}), "malformed address")
 }
 
-// caller is a connection from somewhere.
-type caller struct {
+type fakeConn struct {
 	net.Conn
 	from   netip.AddrPort
 	closed bool
 }
 
-func (c *caller) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.from) }
-func (c *caller) Close() error         { c.closed = true; return nil }
+func (c *fakeConn) RemoteAddr() net.Addr { return net.TCPAddrFromAddrPort(c.from) }
+func (c *fakeConn) Close() error         { c.closed = true; return nil }
 
-// queue is a listener with callers in it.
-type queue struct {
+type fakeListener struct {
 	net.Listener
-	callers []*caller
+	conns []*fakeConn
 }
 
-func (q *queue) Accept() (net.Conn, error) {
-	if len(q.callers) == 0 {
+func (q *fakeListener) Accept() (net.Conn, error) {
+	if len(q.conns) == 0 {
 		return nil, io.EOF
 	}
-	c := q.callers[0]
-	q.callers = q.callers[1:]
+	c := q.conns[0]
+	q.conns = q.conns[1:]
 	return c, nil
 }
 
-func TestTheGateClosesStrangersAndGoesOn(t *testing.T) {
+func TestLoopbackListener_ClosesRemoteClients(t *testing.T) {
 	t.Parallel()
-	stranger := &caller{from: netip.MustParseAddrPort("192.0.2.1:5")}
-	client := &caller{from: netip.MustParseAddrPort("127.0.0.1:5")}
-	g := gate{Listener: &queue{callers: []*caller{stranger, client, stranger}}}
+	remote := &fakeConn{from: netip.MustParseAddrPort("192.0.2.1:5")}
+	client := &fakeConn{from: netip.MustParseAddrPort("127.0.0.1:5")}
+	g := loopbackListener{Listener: &fakeListener{conns: []*fakeConn{remote, client, remote}}}
 	got, err := g.Accept()
 	require.NoError(t, err)
 	require.Equal(t, client.RemoteAddr(), got.RemoteAddr())
-	require.True(t, stranger.closed)
+	require.True(t, remote.closed)
 	require.False(t, client.closed)
 	_, err = g.Accept()
 	require.ErrorIs(t, err, io.EOF)
 }
 
-// openTunnel runs a proxy in this process. It returns both ends of a tunnel through it
-// and the tunnel's idle watch.
-func openTunnel(t *testing.T, idle time.Duration) (client, target net.Conn, w *watch) {
+// openTunnel runs a proxy in this process. It returns both ends of a tunnel through it and the
+// tunnel's idle timer.
+func openTunnel(t *testing.T, idle time.Duration) (client, target net.Conn, w *idleTimer) {
 	t.Helper()
 	listen := func() net.Listener {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -102,7 +100,7 @@ func openTunnel(t *testing.T, idle time.Duration) (client, target net.Conn, w *w
 		}
 	}
 	go func() { _ = server.serve(front) }()
-	t.Cleanup(func() { server.end(context.WithoutCancel(t.Context()), 0) })
+	t.Cleanup(func() { server.shutdown(context.WithoutCancel(t.Context()), 0) })
 
 	client, err := net.Dial("tcp", front.Addr().String())
 	require.NoError(t, err)
@@ -121,11 +119,11 @@ func openTunnel(t *testing.T, idle time.Duration) (client, target net.Conn, w *w
 	early := make([]byte, len("early"))
 	_, err = io.ReadFull(target, early)
 	require.NoError(t, err)
-	require.Equal(t, "early", string(early), "what came with the CONNECT is not lost")
-	return client, target, (<-accepted).watch.Load()
+	require.Equal(t, "early", string(early), "bytes sent with the CONNECT must be forwarded")
+	return client, target, (<-accepted).idleTimer.Load()
 }
 
-func TestAnIdleTunnelIsClosedAtBothEnds(t *testing.T) {
+func TestTunnel_IdleTimeoutClosesBothEnds(t *testing.T) {
 	t.Parallel()
 	client, target, w := openTunnel(t, time.Hour)
 	require.Equal(t, time.Hour, w.idle)
@@ -145,18 +143,18 @@ func TestAnIdleTunnelIsClosedAtBothEnds(t *testing.T) {
 	for _, end := range []net.Conn{client, target} {
 		_, err := end.Read(make([]byte, 1))
 		require.Error(t, err)
-		require.NotErrorIs(t, err, os.ErrDeadlineExceeded, "closed, and not only silent")
+		require.NotErrorIs(t, err, os.ErrDeadlineExceeded, "the connection must be closed")
 	}
 }
 
-func TestATunnelWithTrafficInOneDirectionStays(t *testing.T) {
+func TestTunnel_OneWayTrafficResetsIdleTimer(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const idle = time.Second
 		client, front := net.Pipe()
 		target, back := net.Pipe()
 		toClient, toTarget := &conn{Conn: front, idle: idle}, &conn{Conn: back, idle: idle}
-		new(tunnels).join(toClient, toTarget)
+		new(tunnels).track(toClient, toTarget)
 		go func() { _, _ = io.Copy(toClient, toTarget) }()
 		for range 5 {
 			<-time.After(idle / 2)
@@ -174,7 +172,7 @@ func TestATunnelWithTrafficInOneDirectionStays(t *testing.T) {
 	})
 }
 
-func TestAHalfCloseGoesThrough(t *testing.T) {
+func TestTunnel_ForwardsHalfClose(t *testing.T) {
 	t.Parallel()
 	client, target, _ := openTunnel(t, time.Minute)
 	require.NoError(t, client.(*net.TCPConn).CloseWrite())
@@ -188,70 +186,70 @@ func TestAHalfCloseGoesThrough(t *testing.T) {
 	require.Equal(t, "still", string(got))
 }
 
-func TestTheLogOfAProcessIsBounded(t *testing.T) {
+func TestCappedWriter_DropsExcess(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	w := &cappedWriter{to: &out, left: 10}
+	w := &cappedWriter{dst: &out, remaining: 10}
 	for range 5 {
 		n, err := w.Write([]byte("1234"))
 		require.NoError(t, err)
-		require.Equal(t, 4, n, "nobody is told")
+		require.Equal(t, 4, n, "dropped writes must report success")
 	}
 	require.Equal(t, "12341234", out.String())
 }
 
-// socket tells whether somebody did something with it.
-type socket struct {
+// fakeRawConn records whether Control was called.
+type fakeRawConn struct {
 	syscall.RawConn
-	touched bool
+	controlled bool
 }
 
-func (s *socket) Control(func(uintptr)) error { s.touched = true; return nil }
+func (s *fakeRawConn) Control(func(uintptr)) error { s.controlled = true; return nil }
 
-func TestOnlyTargetsOfThisMachineSeeTheAddress(t *testing.T) {
+func TestEgress_BindsSourceOnlyForLoopbackTargets(t *testing.T) {
 	t.Parallel()
 	out := newEgress(&net.TCPAddr{IP: net.IPv4(127, 64, 0, 9), Port: 3128}, time.Minute)
 	for name, c := range map[string]struct {
 		network, address string
 		want             bool
 	}{
-		"the loopback":             {"tcp4", "127.0.0.1:80", true},
-		"all of it":                {"tcp4", "127.200.3.4:80", true},
-		"the loopback of IPv6":     {"tcp6", "[::1]:80", false},
-		"an address outside":       {"tcp4", "192.0.2.1:80", false},
-		"an IPv6 address outside":  {"tcp6", "[2001:db8::1]:80", false},
-		"an address that is no IP": {"tcp4", "localhost:80", false},
+		"localhost":      {"tcp4", "127.0.0.1:80", true},
+		"other loopback": {"tcp4", "127.200.3.4:80", true},
+		"IPv6 loopback":  {"tcp6", "[::1]:80", false},
+		"external IPv4":  {"tcp4", "192.0.2.1:80", false},
+		"external IPv6":  {"tcp6", "[2001:db8::1]:80", false},
+		"host name":      {"tcp4", "localhost:80", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := new(socket)
+			s := new(fakeRawConn)
 			require.NoError(t, out.dialer.Control(c.network, c.address, s))
-			require.Equal(t, c.want, s.touched)
+			require.Equal(t, c.want, s.controlled)
 		})
 	}
 }
 
-func TestBadGatewaySaysWhy(t *testing.T) {
+func TestBadGateway_IncludesCause(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		err  error
-		code int
-		says string
+		err      error
+		code     int
+		wantText string
 	}{
 		"no such name": {
 			&net.DNSError{Err: "no such host", Name: "nobody.invalid", IsNotFound: true},
 			http.StatusBadGateway, "nobody.invalid",
 		},
-		"refused":               {syscall.ECONNREFUSED, http.StatusBadGateway, "refused"},
-		"a dial that took long": {fmt.Errorf("dial: %w", os.ErrDeadlineExceeded), http.StatusGatewayTimeout, "timed out"},
-		"a call that took long": {context.DeadlineExceeded, http.StatusGatewayTimeout, "timed out"},
-		"nothing is known":      {nil, http.StatusBadGateway, "no answer"},
+		"refused":          {syscall.ECONNREFUSED, http.StatusBadGateway, "refused"},
+		"dial timeout":     {fmt.Errorf("dial: %w", os.ErrDeadlineExceeded), http.StatusGatewayTimeout, "timed out"},
+		"context deadline": {context.DeadlineExceeded, http.StatusGatewayTimeout, "timed out"},
+		"nil error":        {nil, http.StatusBadGateway, "no response"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			code, text := badGateway(c.err)
 			require.Equal(t, c.code, code)
-			require.Contains(t, text, c.says)
+			require.Contains(t, text, c.wantText)
 		})
 	}
 }

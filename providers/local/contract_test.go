@@ -19,25 +19,25 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/providertest"
 )
 
-// labs finds the lab of a provider that the suite was given.
-type labs struct{ all sync.Map }
+// fixtures maps each provider under test to its fixture.
+type fixtures struct{ byProvider sync.Map }
 
-func (m *labs) open(t *testing.T) providers.Provider {
-	l := newLab(t)
-	m.all.Store(l.Provider, l)
+func (m *fixtures) open(t *testing.T) providers.Provider {
+	l := newFixture(t)
+	m.byProvider.Store(l.Provider, l)
 	return l.Provider
 }
 
-func (m *labs) of(t *testing.T, p providers.Provider) *lab {
+func (m *fixtures) get(t *testing.T, p providers.Provider) *fixture {
 	t.Helper()
-	l, ok := m.all.Load(p)
+	l, ok := m.byProvider.Load(p)
 	require.True(t, ok)
-	return l.(*lab)
+	return l.(*fixture)
 }
 
 func TestContract(t *testing.T) {
 	t.Parallel()
-	m := new(labs)
+	m := new(fixtures)
 	providertest.Suite{
 		New:          m.open,
 		Installation: installation,
@@ -46,41 +46,41 @@ func TestContract(t *testing.T) {
 		Inventory:    true,
 		ListsState:   true,
 		Lab:          m.hooks(),
-		PromptWithin: soon,
+		PromptWithin: waitTimeout,
 	}.Run(t)
 }
 
-// hooks are what a test can do to the folder, the disk and the processes.
-func (m *labs) hooks() providertest.Lab {
+// hooks returns the suite's fault-injection hooks.
+func (m *fixtures) hooks() providertest.Lab {
 	return providertest.Lab{
 		Reopen: func(t *testing.T, p providers.Provider) providers.Provider {
-			return m.of(t, p).reopen()
+			return m.get(t, p).reopen()
 		},
 		Neighbour: func(t *testing.T, p providers.Provider, installation string) providers.Provider {
-			neighbour, err := local.New(t.Context(), providerName, installation, m.of(t, p).cfg)
+			neighbour, err := local.New(t.Context(), providerName, installation, m.get(t, p).cfg)
 			require.NoError(t, err)
 			return neighbour
 		},
 		Plant: func(t *testing.T, p providers.Provider) []string {
-			return m.of(t, p).plant()
+			return m.get(t, p).addForeignRecords()
 		},
 		Squat: func(t *testing.T, p providers.Provider, req providers.CreateRequest, missing string) {
-			m.of(t, p).writeRecord(req, func(rec map[string]any) { delete(rec["marks"].(map[string]string), missing) })
+			m.get(t, p).writeRecord(req, func(rec map[string]any) { delete(rec["marks"].(map[string]string), missing) })
 		},
 		Orphan: func(t *testing.T, p providers.Provider, req providers.CreateRequest) {
-			m.of(t, p).orphan(req)
+			m.get(t, p).addOrphanDir(req)
 		},
 		Leftovers: func(t *testing.T, p providers.Provider, uid string) []string {
-			return m.of(t, p).leftovers(uid)
+			return m.get(t, p).leftovers(uid)
 		},
-		Backend: func(_ *testing.T, p providers.Provider, see func(context.Context)) {
-			local.Watch(p, see)
+		Backend: func(_ *testing.T, p providers.Provider, onCall func(context.Context)) {
+			local.ObserveCalls(p, onCall)
 		},
 		Break: func(t *testing.T, p providers.Provider) func() {
-			return m.of(t, p).unmount(t)
+			return m.get(t, p).unmount(t)
 		},
 		Stall: func(t *testing.T, p providers.Provider) func() {
-			return m.of(t, p).stall(t)
+			return m.get(t, p).stall(t)
 		},
 		HalfWay: func(_ *testing.T, p providers.Provider) func() {
 			return local.FailStarts(p)
@@ -89,13 +89,13 @@ func (m *labs) hooks() providertest.Lab {
 			return local.Exhaust(p)
 		},
 		PowerOff: func(t *testing.T, p providers.Provider, id string) {
-			m.of(t, p).kill(strings.TrimPrefix(id, "local/"))
+			m.get(t, p).kill(strings.TrimPrefix(id, "local/"))
 		},
 	}
 }
 
-// plant writes records that Create did not write; cleanUp takes them away.
-func (l *lab) plant() []string {
+// addForeignRecords writes records that this installation does not own and returns their IDs.
+func (l *fixture) addForeignRecords() []string {
 	l.Helper()
 	bare, unmanaged, foreign := request("bare"), request("unmanaged"), request("foreign")
 	foreign.Installation = "elsewhere"
@@ -107,59 +107,58 @@ func (l *lab) plant() []string {
 	return []string{"local/" + bare.Name, "local/" + unmanaged.Name, "local/" + foreign.Name}
 }
 
-// unmount takes dir away, as a disk that fails does.
-func (l *lab) unmount(t *testing.T) (mount func()) {
+// unmount simulates an unmounted disk by renaming dir.
+func (l *fixture) unmount(t *testing.T) (mount func()) {
 	t.Helper()
-	aside := l.dir + "-aside"
-	require.NoError(t, os.Rename(l.dir, aside))
-	return func() { require.NoError(t, os.Rename(aside, l.dir)) }
+	backup := l.dir + "-aside"
+	require.NoError(t, os.Rename(l.dir, backup))
+	return func() { require.NoError(t, os.Rename(backup, l.dir)) }
 }
 
-// leftovers names the folder and the process of an instance.
-func (l *lab) leftovers(uid string) []string {
+// leftovers lists the directories and processes of uid.
+func (l *fixture) leftovers(uid string) []string {
 	l.Helper()
 	name := providers.NameFromUID(uid)
-	left, err := filepath.Glob(filepath.Join(l.root(), "*"+name+"*"))
+	found, err := filepath.Glob(filepath.Join(l.root(), "*"+name+"*"))
 	require.NoError(l, err)
 	for _, pid := range l.processesIn(filepath.Join(l.root(), name)) {
-		left = append(left, "process "+strconv.Itoa(pid))
+		found = append(found, "process "+strconv.Itoa(pid))
 	}
-	return left
+	return found
 }
 
-// orphan leaves the folder that a Create makes first, as a crash did long ago.
-func (l *lab) orphan(req providers.CreateRequest) {
+// addOrphanDir adds the empty directory of a Create that crashed an hour ago.
+func (l *fixture) addOrphanDir(req providers.CreateRequest) {
 	l.Helper()
-	folder := filepath.Join(l.root(), req.Name)
-	require.NoError(l, os.MkdirAll(folder, 0o700))
-	long := time.Now().Add(-time.Hour)
-	require.NoError(l, os.Chtimes(folder, long, long))
+	dir := filepath.Join(l.root(), req.Name)
+	require.NoError(l, os.MkdirAll(dir, 0o700))
+	hourAgo := time.Now().Add(-time.Hour)
+	require.NoError(l, os.Chtimes(dir, hourAgo, hourAgo))
 }
 
-// stall makes the disk hang: a read of a record does not return, as on a disk that does
-// not answer, and another process holds the locks of the instances.
-func (l *lab) stall(t *testing.T) (release func()) {
+// stall simulates a hung disk by replacing each record with a FIFO and locking its directory.
+func (l *fixture) stall(t *testing.T) (release func()) {
 	t.Helper()
-	local.Impatient(l.Provider, 100*time.Millisecond)
-	aside := t.TempDir()
+	local.SetCancelGrace(l.Provider, 100*time.Millisecond)
+	backup := t.TempDir()
 	var releases []func()
-	for _, name := range l.folders() {
-		record, kept := l.path(name, "record.json"), filepath.Join(aside, name)
-		err := os.Rename(record, kept)
+	for _, name := range l.instanceDirs() {
+		record, saved := l.path(name, "record.json"), filepath.Join(backup, name)
+		err := os.Rename(record, saved)
 		if os.IsNotExist(err) {
-			continue // a create that was called off is still tidying up
+			continue // a cancelled Create is still cleaning up
 		}
 		require.NoError(t, err)
 		require.NoError(t, unix.Mkfifo(record, 0o600))
-		folder, err := os.Open(filepath.Join(l.root(), name))
+		dir, err := os.Open(filepath.Join(l.root(), name))
 		require.NoError(t, err)
-		require.NoError(t, syscall.Flock(int(folder.Fd()), syscall.LOCK_EX))
+		require.NoError(t, syscall.Flock(int(dir.Fd()), syscall.LOCK_EX))
 		releases = append(releases, func() {
-			writer, err := os.OpenFile(record, os.O_RDWR, 0) // who waits for one goes on
+			writer, err := os.OpenFile(record, os.O_RDWR, 0) // unblocks pending readers
 			require.NoError(t, err)
-			require.NoError(t, os.Rename(kept, record))
+			require.NoError(t, os.Rename(saved, record))
 			require.NoError(t, writer.Close())
-			require.NoError(t, folder.Close())
+			require.NoError(t, dir.Close())
 		})
 	}
 	return func() {

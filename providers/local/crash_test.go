@@ -20,77 +20,77 @@ import (
 	"github.com/egressfleet/egressfleet/providers/local"
 )
 
-func TestAKilledProcessIsStopped(t *testing.T) {
+func TestGet_ReportsKilledProcessAsStopped(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	i := l.running("u")
+	l := newFixture(t)
+	i := l.createRunning("u")
 	l.kill(request("u").Name)
 
 	found := l.get(i.ID)
-	require.Empty(t, found.IP, "nobody may be sent there")
+	require.Empty(t, found.IP, "a stopped instance has no address")
 	require.Contains(t, found.Reason, "ended")
 	require.Equal(t, i.CreatedAt, found.CreatedAt)
 
-	// Create must not revive it: the workflow deletes what is Stopped.
+	// Create must not restart it; the workflow deletes Stopped instances.
 	require.Equal(t, i.ID, l.create(request("u")))
 	require.Equal(t, providers.StateStopped, l.get(i.ID).State)
 
 	require.NoError(t, l.Delete(t.Context(), i.ID))
-	require.Equal(t, providers.StateRunning, l.running("u").State)
+	require.Equal(t, providers.StateRunning, l.createRunning("u").State)
 }
 
-func TestAPidThatSomebodyElseHasIsNoProcessOfOurs(t *testing.T) {
+func TestDelete_DoesNotSignalReusedPID(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	i := l.running("u")
+	l := newFixture(t)
+	i := l.createRunning("u")
 	name := request("u").Name
 	l.kill(name)
-	bystander := exec.Command("sleep", "60")
-	require.NoError(t, bystander.Start())
-	ended := make(chan struct{})
-	go func() { defer close(ended); _ = bystander.Wait() }()
-	t.Cleanup(func() { _ = bystander.Process.Kill(); <-ended })
-	alive := fmt.Sprintf("pid %d\nready\n", bystander.Process.Pid)
+	unrelated := exec.Command("sleep", "60")
+	require.NoError(t, unrelated.Start())
+	exited := make(chan struct{})
+	go func() { defer close(exited); _ = unrelated.Wait() }()
+	t.Cleanup(func() { _ = unrelated.Process.Kill(); <-exited })
+	alive := fmt.Sprintf("pid %d\nready\n", unrelated.Process.Pid)
 	require.NoError(t, os.WriteFile(l.path(name, "alive"), []byte(alive), 0o600))
 
 	require.Equal(t, providers.StateStopped, l.get(i.ID).State)
 	require.NoError(t, l.Delete(t.Context(), i.ID))
-	require.NoError(t, bystander.Process.Signal(syscall.Signal(0)), "it still lives")
+	require.NoError(t, unrelated.Process.Signal(syscall.Signal(0)), "the unrelated process must survive")
 	select {
-	case <-ended:
-		t.Fatal("Delete ended a process that is not its own")
+	case <-exited:
+		t.Fatal("Delete killed an unrelated process")
 	default:
 	}
 }
 
-func TestDeleteKillsWhatDoesNotListen(t *testing.T) {
+func TestDelete_KillsUnresponsiveProcess(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	i := l.running("u")
-	local.Hurry(l.Provider, soon, time.Second)
+	l := newFixture(t)
+	i := l.createRunning("u")
+	local.SetProcessTimeouts(l.Provider, waitTimeout, time.Second)
 	require.NoError(t, syscall.Kill(l.pid(request("u").Name), syscall.SIGSTOP))
 	// The short wait also applies after SIGKILL, so Delete may need a retry.
-	require.Eventually(t, func() bool { return l.Delete(t.Context(), i.ID) == nil }, soon, tick)
+	require.Eventually(t, func() bool { return l.Delete(t.Context(), i.ID) == nil }, waitTimeout, tick)
 	require.Empty(t, l.processes())
 }
 
-func TestACreateThatWasCutOffIsTakenUp(t *testing.T) {
+func TestCreate_ResumesAfterInterruption(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		change func(map[string]any)
+		mutate func(map[string]any)
 		state  providers.State
 	}{
 		"a moment ago": {func(map[string]any) {}, providers.StateProvisioning},
-		"long ago":     {old, providers.StateStopped},
+		"long ago":     {withOldStart, providers.StateStopped},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := newLab(t)
-			req, address := request("u"), ownRange()+".7"
-			l.writeRecord(req, at(address), c.change)
+			l := newFixture(t)
+			req, address := request("u"), reserveRange()+".7"
+			l.writeRecord(req, withAddress(address), c.mutate)
 			id := "local/" + req.Name
 			require.Equal(t, c.state, l.get(id).State)
-			require.Len(t, l.inventory().Instances, 1, "it is listed, so it can be collected")
+			require.Len(t, l.inventory().Instances, 1, "must be listed for orphan collection")
 
 			require.Equal(t, id, l.create(req))
 			found := l.get(id)
@@ -101,14 +101,14 @@ func TestACreateThatWasCutOffIsTakenUp(t *testing.T) {
 	}
 }
 
-func TestACreateThatWasCutOffTakesAnotherAddressIfItMust(t *testing.T) {
+func TestCreate_ResumesOnNewAddressWhenTaken(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	req, address := request("u"), ownRange()+".7"
-	l.writeRecord(req, at(address))
-	somebody, err := net.Listen("tcp", address+":3128")
+	l := newFixture(t)
+	req, address := request("u"), reserveRange()+".7"
+	l.writeRecord(req, withAddress(address))
+	listener, err := net.Listen("tcp", address+":3128")
 	require.NoError(t, err)
-	defer func() { _ = somebody.Close() }()
+	defer func() { _ = listener.Close() }()
 
 	found := l.get(l.create(req))
 	require.Equal(t, providers.StateRunning, found.State)
@@ -116,44 +116,44 @@ func TestACreateThatWasCutOffTakesAnotherAddressIfItMust(t *testing.T) {
 	require.Equal(t, found.IP, l.readRecord(req.Name)["address"])
 }
 
-func TestAForeignRecordIsRefusedAndNotStarted(t *testing.T) {
+func TestCreate_RejectsForeignRecord(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	l := newFixture(t)
 	l.writeRecord(request("u"))
 	other := request("u")
 	other.UID, other.Installation = "wanted-uid", "wanted-installation"
 	_, err := l.Create(t.Context(), other)
 	require.ErrorIs(t, err, providers.ErrPermanent)
-	for _, word := range []string{`"u"`, installation, "wanted-uid", "wanted-installation"} {
-		require.ErrorContains(t, err, word)
+	for _, text := range []string{`"u"`, installation, "wanted-uid", "wanted-installation"} {
+		require.ErrorContains(t, err, text)
 	}
 	require.Empty(t, l.processes())
 }
 
-func TestARecordThatMakesNoSenseIsNeitherGoneNorListed(t *testing.T) {
+func TestCorruptRecord_IsPermanentAndOmitted(t *testing.T) {
 	t.Parallel()
-	for name, change := range map[string]func(map[string]any){
-		"not JSON at all":         nil,
-		"a later version":         func(rec map[string]any) { rec["version"] = 99 },
-		"the name of another":     func(rec map[string]any) { rec["name"] = "proxy-other" },
-		"an address outside":      func(rec map[string]any) { rec["address"] = "192.0.2.1" },
-		"no address":              func(rec map[string]any) { delete(rec, "address") },
-		"a port that is none":     func(rec map[string]any) { rec["port"] = 0 },
-		"a time that is not one":  func(rec map[string]any) { rec["createdAt"] = "yesterday" },
-		"a list in a text's seat": func(rec map[string]any) { rec["name"] = []string{"x"} },
+	for name, mutate := range map[string]func(map[string]any){
+		"not JSON at all":      nil,
+		"newer version":        func(rec map[string]any) { rec["version"] = 99 },
+		"wrong name":           func(rec map[string]any) { rec["name"] = "proxy-other" },
+		"non-loopback address": func(rec map[string]any) { rec["address"] = "192.0.2.1" },
+		"no address":           func(rec map[string]any) { delete(rec, "address") },
+		"invalid port":         func(rec map[string]any) { rec["port"] = 0 },
+		"invalid time":         func(rec map[string]any) { rec["createdAt"] = "yesterday" },
+		"wrong JSON type":      func(rec map[string]any) { rec["name"] = []string{"x"} },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := newLab(t)
-			healthy := l.running("healthy")
+			l := newFixture(t)
+			healthy := l.createRunning("healthy")
 			req := request("u")
 			l.writeRecord(req, func(rec map[string]any) {
-				if change != nil {
-					change(rec)
+				if mutate != nil {
+					mutate(rec)
 				}
 			})
 			path := l.path(req.Name, "record.json")
-			if change == nil {
+			if mutate == nil {
 				require.NoError(t, os.WriteFile(path, []byte("{\"version\""), 0o600))
 			}
 			_, err := l.Get(t.Context(), "local/"+req.Name)
@@ -165,19 +165,19 @@ func TestARecordThatMakesNoSenseIsNeitherGoneNorListed(t *testing.T) {
 
 			inventory := l.inventory()
 			require.Equal(t, []string{"local/" + req.Name}, inventory.Omitted)
-			require.Len(t, inventory.Instances, 1, "the others are listed all the same")
+			require.Len(t, inventory.Instances, 1, "other instances must still be listed")
 			require.Equal(t, healthy.ID, inventory.Instances[0].ID)
 
-			require.NoError(t, l.Delete(t.Context(), "local/"+req.Name), "a person has a way out")
+			require.NoError(t, l.Delete(t.Context(), "local/"+req.Name), "a corrupt instance must be deletable")
 			require.NoFileExists(t, path)
 		})
 	}
 }
 
-func TestAFolderWithoutARecord(t *testing.T) {
+func TestDirWithoutRecord_BecomesLeftover(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	l.running("healthy")
+	l := newFixture(t)
+	l.createRunning("healthy")
 	req := request("u")
 	id := "local/" + req.Name
 	require.NoError(t, os.Mkdir(l.path(req.Name, ""), 0o700))
@@ -185,88 +185,88 @@ func TestAFolderWithoutARecord(t *testing.T) {
 
 	_, err := l.Get(t.Context(), id)
 	require.ErrorIs(t, err, providers.ErrNotFound)
-	require.Empty(t, l.inventory().Leftovers, "a Create may be about to fill it")
+	require.Empty(t, l.inventory().Leftovers, "a Create may still be in progress")
 
 	hourAgo := time.Now().Add(-time.Hour)
 	require.NoError(t, os.Chtimes(l.path(req.Name, ""), hourAgo, hourAgo))
-	left := l.inventory().Leftovers
-	require.Len(t, left, 1)
-	require.Equal(t, id, left[0].ID)
-	require.Equal(t, "folder", left[0].Kind)
-	require.WithinDuration(t, hourAgo, left[0].CreatedAt, time.Second)
+	leftovers := l.inventory().Leftovers
+	require.Len(t, leftovers, 1)
+	require.Equal(t, id, leftovers[0].ID)
+	require.Equal(t, "folder", leftovers[0].Kind)
+	require.WithinDuration(t, hourAgo, leftovers[0].CreatedAt, time.Second)
 
 	require.NoError(t, l.Delete(t.Context(), id))
 	require.Empty(t, l.inventory().Leftovers)
 
 	require.NoError(t, os.Mkdir(l.path(req.Name, ""), 0o700))
-	require.Equal(t, providers.StateRunning, l.get(l.create(req)).State, "Create fills one that is there")
+	require.Equal(t, providers.StateRunning, l.get(l.create(req)).State, "Create must reuse the directory")
 }
 
-func TestAProcessWhoseRecordWasRemovedIsEndedByCreateAndDelete(t *testing.T) {
+func TestCreateAndDelete_StopProcessWithoutRecord(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	i := l.running("u")
+	l := newFixture(t)
+	i := l.createRunning("u")
 	name := request("u").Name
-	lost := l.pid(name)
+	orphanPID := l.pid(name)
 	require.NoError(t, os.Remove(l.path(name, "record.json")))
 	_, err := l.Get(t.Context(), i.ID)
 	require.ErrorIs(t, err, providers.ErrNotFound)
 
 	l.create(request("u"))
-	require.Equal(t, []int{l.pid(name)}, l.processes(), "the lost one is gone")
-	require.NotEqual(t, lost, l.pid(name))
+	require.Equal(t, []int{l.pid(name)}, l.processes(), "the orphaned process must be stopped")
+	require.NotEqual(t, orphanPID, l.pid(name))
 
 	require.NoError(t, os.Remove(l.path(name, "record.json")))
 	require.NoError(t, l.Delete(t.Context(), i.ID))
 	require.Empty(t, l.processes())
 }
 
-func TestAProcessEndsWhenItsFolderIsRemoved(t *testing.T) {
+func TestProcess_ExitsWhenDirIsRemoved(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	l.running("u")
+	l := newFixture(t)
+	l.createRunning("u")
 	require.NoError(t, os.RemoveAll(l.path(request("u").Name, "")))
-	require.Eventually(t, func() bool { return len(l.processes()) == 0 }, soon, tick)
+	require.Eventually(t, func() bool { return len(l.processes()) == 0 }, waitTimeout, tick)
 }
 
-func TestInstancesOutliveTheirWorker(t *testing.T) {
+func TestProcess_OutlivesWorker(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	l := newFixture(t)
 	out, err := l.worker(1).Output()
 	require.NoError(t, err)
 	require.Equal(t, "local/"+request(workerUID(0)).Name+"\n", string(out))
 
-	found := l.running(workerUID(0)) // Create finds it
+	found := l.createRunning(workerUID(0)) // Create finds it
 	require.Equal(t, providers.StateRunning, found.State)
 	require.Len(t, l.processes(), 1)
 	target := newTarget(t)
-	require.Equal(t, found.IP, target.seenBy(t, through(t, found)))
+	require.Equal(t, found.IP, target.sourceAddress(t, proxyClient(t, found)))
 }
 
-// A shell that runs the worker in a pipe must see its end when the worker ends.
-func TestInstancesKeepNoPipeOfTheirWorker(t *testing.T) {
+// A shell pipeline that runs the worker must see EOF when the worker exits.
+func TestProcess_ClosesInheritedPipes(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	l := newFixture(t)
 	cmd := l.worker(1)
 	reader, writer, err := os.Pipe()
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = reader.Close() })
-	for range 8 { // the first three numbers are the instance's own
+	for range 8 { // the instance's own descriptors replace the first three
 		cmd.ExtraFiles = append(cmd.ExtraFiles, writer)
 	}
 	require.NoError(t, cmd.Run())
 	require.NoError(t, writer.Close())
 	require.Len(t, l.processes(), 1)
-	require.NoError(t, reader.SetReadDeadline(time.Now().Add(soon)))
+	require.NoError(t, reader.SetReadDeadline(time.Now().Add(waitTimeout)))
 	_, err = reader.Read(make([]byte, 1))
 	require.ErrorIs(t, err, io.EOF)
 }
 
-func TestAWorkerKilledInTheMiddleLeavesNoneTwice(t *testing.T) {
+func TestCreate_NoDuplicatesAfterWorkerCrash(t *testing.T) {
 	t.Parallel()
-	const many = 20
-	l := newLab(t)
-	cmd := l.worker(many)
+	const count = 20
+	l := newFixture(t)
+	cmd := l.worker(count)
 	out, err := cmd.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())
@@ -276,61 +276,61 @@ func TestAWorkerKilledInTheMiddleLeavesNoneTwice(t *testing.T) {
 	}
 	require.NoError(t, lines.Err())
 	require.NoError(t, cmd.Process.Kill())
-	require.Error(t, cmd.Wait(), "killed in the middle")
+	require.Error(t, cmd.Wait(), "the worker must be killed before it finishes")
 
-	for n := range many {
+	for n := range count {
 		l.create(request(workerUID(n)))
 	}
 	listed, err := l.ListByTag(t.Context())
 	require.NoError(t, err)
-	require.Len(t, listed, many)
+	require.Len(t, listed, count)
 	for _, i := range listed {
 		require.Equal(t, providers.StateRunning, i.State)
 	}
-	require.Len(t, l.processes(), many)
+	require.Len(t, l.processes(), count)
 }
 
-// worker is a program that creates n instances in the lab's folder and ends.
-func (l *lab) worker(n int) *exec.Cmd {
+// worker returns a command that creates n instances in the fixture's directory and exits.
+func (l *fixture) worker(n int) *exec.Cmd {
 	l.Helper()
 	exe, err := os.Executable()
 	require.NoError(l, err)
 	cmd := exec.Command(exe)
-	cmd.Env = append(os.Environ(), workerDir+"="+l.dir, workerCreates+"="+strconv.Itoa(n))
+	cmd.Env = append(os.Environ(), envWorkerDir+"="+l.dir, envWorkerCreates+"="+strconv.Itoa(n))
 	cmd.Stderr = os.Stderr
 	return cmd
 }
 
-// script makes a program that is started in the place of the instance.
-func script(t *testing.T, text string) func(*local.Config) {
+// withScript replaces the proxy executable with a shell script.
+func withScript(t *testing.T, text string) func(*local.Config) {
 	t.Helper()
 	path := t.TempDir() + "/program"
 	require.NoError(t, os.WriteFile(path, []byte("#!/bin/sh\n"+text+"\n"), 0o700))
 	return func(cfg *local.Config) { cfg.Executable = path }
 }
 
-func TestAProcessThatDiesAtOnceIsExplained(t *testing.T) {
+func TestCreate_ReportsEarlyExit(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, script(t, "echo the cat ate it >&2; exit 3"))
+	l := newFixture(t, withScript(t, "echo simulated failure >&2; exit 3"))
 	_, err := l.Create(t.Context(), request("u"))
 	require.ErrorIs(t, err, providers.ErrTransient)
 	require.ErrorContains(t, err, "exit status 3")
-	require.ErrorContains(t, err, "the cat ate it")
-	require.Empty(t, l.folders(), "nothing is left of it")
+	require.ErrorContains(t, err, "simulated failure")
+	require.Empty(t, l.instanceDirs(), "a failed Create must clean up")
 }
 
-func TestAProcessThatHangsIsKilled(t *testing.T) {
+func TestCreate_KillsHungProcess(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, script(t, "exec sleep 60"))
-	local.Hurry(l.Provider, 100*time.Millisecond, soon)
+	l := newFixture(t, withScript(t, "exec sleep 60"))
+	local.SetProcessTimeouts(l.Provider, 100*time.Millisecond, waitTimeout)
 	_, err := l.Create(t.Context(), request("u"))
 	require.ErrorIs(t, err, providers.ErrTransient)
 	require.ErrorContains(t, err, "not ready within 100ms")
-	require.Empty(t, l.folders(), "nothing is left of it")
+	require.Empty(t, l.instanceDirs(), "a failed Create must clean up")
 }
 
-// callOff cancels a Create once its process is there, and returns the pid.
-func (l *lab) callOff(req providers.CreateRequest) int {
+// cancelCreate cancels a Create once its process has started, and returns the PID.
+func (l *fixture) cancelCreate(req providers.CreateRequest) int {
 	l.Helper()
 	ctx, cancel := context.WithCancel(l.Context())
 	defer cancel()
@@ -339,31 +339,31 @@ func (l *lab) callOff(req providers.CreateRequest) int {
 	require.Eventually(l, func() bool {
 		alive, _ := os.ReadFile(l.path(req.Name, "alive"))
 		return bytes.HasSuffix(alive, []byte("\n"))
-	}, soon, tick)
+	}, waitTimeout, tick)
 	cancel()
 	require.ErrorIs(l, <-failed, providers.ErrTransient)
 	return l.pid(req.Name)
 }
 
-func TestACreateThatIsCalledOffReturnsAndCanBeUndone(t *testing.T) {
+func TestDelete_CleansUpCancelledCreate(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, script(t, "exec sleep 60"))
+	l := newFixture(t, withScript(t, "exec sleep 60"))
 	name := request("u").Name
-	pid := l.callOff(request("u"))
+	pid := l.cancelCreate(request("u"))
 	require.Equal(t, providers.StateProvisioning, l.get("local/"+name).State)
 	require.NoError(t, l.Delete(t.Context(), "local/"+name))
-	require.Eventually(t, func() bool { return syscall.Kill(pid, 0) != nil }, soon, tick)
+	require.Eventually(t, func() bool { return syscall.Kill(pid, 0) != nil }, waitTimeout, tick)
 }
 
-func TestCreateTakesUpAProcessThatHangs(t *testing.T) {
+func TestCreate_ReplacesHungProcess(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, script(t, "exec sleep 60"))
-	pid := l.callOff(request("u"))
-	require.Len(t, l.folders(), 1, "it may still become ready")
+	l := newFixture(t, withScript(t, "exec sleep 60"))
+	pid := l.cancelCreate(request("u"))
+	require.Len(t, l.instanceDirs(), 1, "the process may still become ready")
 
-	l.cfg.Executable = "" // the upgrade that mends it
+	l.cfg.Executable = "" // switch to a working executable
 	l.Provider = l.reopen()
 	local.SkipResumeWait(l.Provider)
-	require.NotEqual(t, pid, l.pid(l.running("u").ID[len("local/"):]))
-	require.Eventually(t, func() bool { return syscall.Kill(pid, 0) != nil }, soon, tick)
+	require.NotEqual(t, pid, l.pid(l.createRunning("u").ID[len("local/"):]))
+	require.Eventually(t, func() bool { return syscall.Kill(pid, 0) != nil }, waitTimeout, tick)
 }

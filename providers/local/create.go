@@ -34,8 +34,8 @@ func checkRequest(req providers.CreateRequest) error {
 	return nil
 }
 
-// create holds the lock of the instance's folder from its first look to its last
-// step, so that of many calls for one name one does the work and the others find it.
+// create holds the instance's lock throughout, so that concurrent calls for one name start only
+// one process.
 func (p *Provider) create(ctx context.Context, req providers.CreateRequest) error {
 	if err := checkRequest(req); err != nil {
 		return err
@@ -43,10 +43,10 @@ func (p *Provider) create(ctx context.Context, req providers.CreateRequest) erro
 	if err := ctx.Err(); err != nil {
 		return context.Cause(ctx)
 	}
-	if err := p.store.ensure(); err != nil {
+	if err := p.store.ensureRoot(); err != nil {
 		return err
 	}
-	lock, err := p.store.lockNew(ctx, req.Name)
+	lock, err := p.store.createAndLock(ctx, req.Name)
 	if err != nil {
 		return err
 	}
@@ -64,46 +64,45 @@ func (p *Provider) create(ctx context.Context, req providers.CreateRequest) erro
 	return p.resume(ctx, r)
 }
 
-// createNew also ends a process whose record somebody removed: it would be a
-// second one under this name, and nobody would ever find it.
+// createNew first stops any process whose record was removed, which would otherwise be leaked.
 func (p *Provider) createNew(ctx context.Context, req providers.CreateRequest) error {
-	if err := p.machine.stop(ctx, p.store.folder(req.Name)); err != nil {
+	if err := p.machine.stop(ctx, p.store.dir(req.Name)); err != nil {
 		return err
 	}
 	return p.launch(ctx, newRecord(req, time.Now()))
 }
 
-// resume takes up a Create that was cut off after it wrote the record.
+// resume completes a Create that was interrupted after writing the record.
 func (p *Provider) resume(ctx context.Context, r record) error {
-	folder := p.store.folder(r.Name)
-	v, err := p.machine.look(folder)
+	dir := p.store.dir(r.Name)
+	state, err := p.machine.inspect(dir)
 	if err != nil {
 		return err
 	}
-	if v.ready {
-		return nil // it serves, or it has ended and Get says so
+	if state.ready {
+		return nil // running, or exited and reported as Stopped by Get
 	}
-	if v.alive {
-		if ready, err := p.machine.awaitReady(ctx, folder); ready || err != nil {
+	if state.alive {
+		if ready, err := p.machine.awaitReady(ctx, dir); ready || err != nil {
 			return err
 		}
-		if err := p.machine.stop(ctx, folder); err != nil {
+		if err := p.machine.stop(ctx, dir); err != nil {
 			return err
 		}
 	}
 	return p.launch(ctx, r)
 }
 
-// launch starts the process of a record. A failed one leaves nothing, unless the
-// process lives: then its record must stay, for the next Create or Delete to find.
+// launch starts r's process. On failure it removes the instance, unless the process is still
+// running and the next Create or Delete needs the record to find it.
 func (p *Provider) launch(ctx context.Context, r record) error {
 	err := p.allocateAndStart(ctx, r)
 	if err == nil {
 		return nil
 	}
-	if v, lookErr := p.machine.look(p.store.folder(r.Name)); lookErr == nil && !v.alive {
+	if state, inspectErr := p.machine.inspect(p.store.dir(r.Name)); inspectErr == nil && !state.alive {
 		if removeErr := p.store.remove(r.Name); removeErr != nil {
-			p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "local create left files behind",
+			p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "local create rollback failed",
 				slog.String("providerID", formatID(r.Name)), slog.String("error", removeErr.Error()))
 		}
 	}
@@ -116,8 +115,8 @@ func (p *Provider) allocateAndStart(ctx context.Context, r record) error {
 		return err
 	}
 	defer func() { _ = listener.Close() }()
-	p.logger(ctx).LogAttrs(ctx, providers.LevelDetail, "local process starts",
+	p.logger(ctx).LogAttrs(ctx, providers.LevelDetail, "starting local process",
 		slog.String("providerID", formatID(r.Name)), slog.String("endpoint", r.endpoint().String()),
 		slog.Int("attempt", r.Attempt))
-	return p.machine.start(ctx, p.store.folder(r.Name), listener)
+	return p.machine.start(ctx, p.store.dir(r.Name), listener)
 }

@@ -13,40 +13,40 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-func TestCreateRefusesWhatItCanNeverDo(t *testing.T) {
+func TestCreate_RejectsInvalidRequest(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	l := newFixture(t)
 	mark := map[string]string{providers.MarkUID: "x"}
 	for name, c := range map[string]struct {
-		change func(*providers.CreateRequest)
-		says   []string
+		mutate   func(*providers.CreateRequest)
+		wantText []string
 	}{
-		"a name that is no label": {func(r *providers.CreateRequest) { r.Name = "../x" }, []string{"name", "../x"}},
-		"a name with a dot":       {func(r *providers.CreateRequest) { r.Name = "a.b" }, []string{"name", "a.b"}},
-		"no UID":                  {func(r *providers.CreateRequest) { r.UID = "" }, []string{"uid"}},
-		"port 0":                  {func(r *providers.CreateRequest) { r.Port = 0 }, []string{"spec.port", "0"}},
-		"a port past the last":    {func(r *providers.CreateRequest) { r.Port = 65536 }, []string{"spec.port", "65536"}},
-		"a label in a mark's place": {
+		"invalid name":      {func(r *providers.CreateRequest) { r.Name = "../x" }, []string{"name", "../x"}},
+		"a name with a dot": {func(r *providers.CreateRequest) { r.Name = "a.b" }, []string{"name", "a.b"}},
+		"no UID":            {func(r *providers.CreateRequest) { r.UID = "" }, []string{"uid"}},
+		"port 0":            {func(r *providers.CreateRequest) { r.Port = 0 }, []string{"spec.port", "0"}},
+		"port too large":    {func(r *providers.CreateRequest) { r.Port = 65536 }, []string{"spec.port", "65536"}},
+		"reserved label": {
 			func(r *providers.CreateRequest) { r.Labels = mark }, []string{"labels", providers.MarkUID},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			req := request("refused")
-			c.change(&req)
+			c.mutate(&req)
 			_, err := l.Create(t.Context(), req)
 			require.ErrorIs(t, err, providers.ErrPermanent)
-			for _, word := range c.says {
-				require.ErrorContains(t, err, word)
+			for _, text := range c.wantText {
+				require.ErrorContains(t, err, text)
 			}
-			require.NoDirExists(t, l.root(), "refused before anything is touched")
+			require.NoDirExists(t, l.root(), "an invalid request must create no files")
 		})
 	}
 }
 
-func TestEachInstanceHasAnAddressOfItsOwn(t *testing.T) {
+func TestCreate_AssignsDistinctAddresses(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	one, two := l.running("one"), l.running("two")
+	l := newFixture(t)
+	one, two := l.createRunning("one"), l.createRunning("two")
 	require.NotEqual(t, one.IP, two.IP)
 	for _, i := range []providers.Instance{one, two} {
 		require.Equal(t, i.IP, i.EgressIP)
@@ -56,9 +56,9 @@ func TestEachInstanceHasAnAddressOfItsOwn(t *testing.T) {
 	}
 }
 
-func TestOneAddressHasEachPortOnce(t *testing.T) {
+func TestCreate_SingleAddressAllowsEachPortOnce(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, oneAddress)
+	l := newFixture(t, withSingleAddress)
 	free := freePorts(t, 2)
 	first, second, third := request("first"), request("second"), request("third")
 	first.Port, second.Port, third.Port = free[0], free[1], free[0]
@@ -70,15 +70,15 @@ func TestOneAddressHasEachPortOnce(t *testing.T) {
 	_, err := l.Create(t.Context(), third)
 	require.ErrorIs(t, err, providers.ErrQuotaExceeded)
 	require.ErrorContains(t, err, "127.0.0.1 port "+strconv.Itoa(free[0]))
-	require.NotContains(t, l.folders(), third.Name, "what was refused leaves nothing")
+	require.NotContains(t, l.instanceDirs(), third.Name, "a failed Create must clean up")
 
 	require.NoError(t, l.Delete(t.Context(), id))
 	l.create(third)
 }
 
-func TestAPortThatAnotherProgramHasIsQuota(t *testing.T) {
+func TestCreate_PortInUseIsQuotaError(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, oneAddress)
+	l := newFixture(t, withSingleAddress)
 	other, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer func() { _ = other.Close() }()
@@ -89,7 +89,7 @@ func TestAPortThatAnotherProgramHasIsQuota(t *testing.T) {
 	require.ErrorContains(t, err, "port "+strconv.Itoa(req.Port))
 }
 
-// freePorts returns ports of 127.0.0.1 that nobody has at this moment.
+// freePorts returns n ports that are currently unused on 127.0.0.1.
 func freePorts(t *testing.T, n int) []int {
 	t.Helper()
 	ports := make([]int, n)
@@ -102,77 +102,77 @@ func freePorts(t *testing.T, n int) []int {
 	return ports
 }
 
-func TestAFullRangeIsQuota(t *testing.T) {
+func TestCreate_FullRangeIsQuotaError(t *testing.T) {
 	t.Parallel()
-	own := ownRange()
-	l := newLab(t, addresses(own+".0/30"))
-	one, two := l.running("one"), l.running("two")
-	require.ElementsMatch(t, []string{own + ".1", own + ".2"}, []string{one.IP, two.IP})
+	prefix := reserveRange()
+	l := newFixture(t, withRange(prefix+".0/30"))
+	one, two := l.createRunning("one"), l.createRunning("two")
+	require.ElementsMatch(t, []string{prefix + ".1", prefix + ".2"}, []string{one.IP, two.IP})
 
 	other := request("three")
-	other.Port = 3129 // an address is taken on every port
+	other.Port = 3129 // an instance reserves its address for all ports
 	_, err := l.Create(t.Context(), other)
 	require.ErrorIs(t, err, providers.ErrQuotaExceeded)
-	require.ErrorContains(t, err, own+".0/30")
+	require.ErrorContains(t, err, prefix+".0/30")
 
 	require.NoError(t, l.Delete(t.Context(), one.ID))
 	require.Equal(t, one.IP, l.get(l.create(other)).IP)
 }
 
-func TestAnAddressThatIsBusyIsPassedOver(t *testing.T) {
+func TestCreate_SkipsBusyAddress(t *testing.T) {
 	t.Parallel()
-	own := ownRange()
-	l := newLab(t, addresses(own+".0/30"))
-	busy, err := net.Listen("tcp", own+".1:3128")
+	prefix := reserveRange()
+	l := newFixture(t, withRange(prefix+".0/30"))
+	busy, err := net.Listen("tcp", prefix+".1:3128")
 	require.NoError(t, err)
 	defer func() { _ = busy.Close() }()
-	require.Equal(t, own+".2", l.running("one").IP)
+	require.Equal(t, prefix+".2", l.createRunning("one").IP)
 	_, err = l.Create(t.Context(), request("two"))
 	require.ErrorIs(t, err, providers.ErrQuotaExceeded)
 }
 
-func TestAnInstanceMadeAgainGetsItsAddressBack(t *testing.T) {
+func TestCreate_ReusesPreviousAddress(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, addresses(ownRange()+".0/24"))
-	first := l.running("u")
+	l := newFixture(t, withRange(reserveRange()+".0/24"))
+	first := l.createRunning("u")
 	require.NoError(t, l.Delete(t.Context(), first.ID))
-	require.Equal(t, first.IP, l.running("u").IP)
+	require.Equal(t, first.IP, l.createRunning("u").IP)
 }
 
-func TestFiftyCreatesAtOnce(t *testing.T) {
+func TestCreate_Concurrent(t *testing.T) {
 	t.Parallel()
-	const many = 50
-	l := newLab(t)
-	var calls sync.WaitGroup
-	for i := range many {
-		calls.Go(func() {
+	const count = 50
+	l := newFixture(t)
+	var wg sync.WaitGroup
+	for i := range count {
+		wg.Go(func() {
 			if _, err := l.Create(t.Context(), request(strconv.Itoa(i))); err != nil {
 				t.Error(err)
 			}
 		})
 	}
-	calls.Wait()
+	wg.Wait()
 	listed, err := l.ListByTag(t.Context())
 	require.NoError(t, err)
-	require.Len(t, listed, many)
+	require.Len(t, listed, count)
 	addresses := map[string]bool{}
 	for _, i := range listed {
 		require.Equal(t, providers.StateRunning, i.State)
 		addresses[i.IP] = true
 	}
-	require.Len(t, addresses, many)
-	require.Len(t, l.processes(), many)
+	require.Len(t, addresses, count)
+	require.Len(t, l.processes(), count)
 }
 
-// On ports of their own nothing but the records keeps them apart.
-func TestCreatesAtOnceShareNoAddress(t *testing.T) {
+// The ports differ, so bind cannot detect a conflict and only the records prevent one.
+func TestCreate_ConcurrentWorkersGetDistinctAddresses(t *testing.T) {
 	t.Parallel()
-	const many = 14
-	l := newLab(t, addresses(ownRange()+".0/28"))
-	var calls sync.WaitGroup
-	for i := range many {
-		p := l.reopen() // as if each were a worker of its own
-		calls.Go(func() {
+	const count = 14
+	l := newFixture(t, withRange(reserveRange()+".0/28"))
+	var wg sync.WaitGroup
+	for i := range count {
+		p := l.reopen() // simulates a separate worker
+		wg.Go(func() {
 			req := request(strconv.Itoa(i))
 			req.Port += i
 			if _, err := p.Create(t.Context(), req); err != nil {
@@ -180,38 +180,38 @@ func TestCreatesAtOnceShareNoAddress(t *testing.T) {
 			}
 		})
 	}
-	calls.Wait()
+	wg.Wait()
 	addresses := map[string]bool{}
 	for _, i := range l.inventory().Instances {
 		addresses[i.IP] = true
 	}
-	require.Len(t, addresses, many)
+	require.Len(t, addresses, count)
 }
 
-func TestTwentyCreatesOfOneNameMakeOneProcess(t *testing.T) {
+func TestCreate_ConcurrentCallsStartOneProcess(t *testing.T) {
 	t.Parallel()
-	const many = 20
-	l := newLab(t)
-	var calls sync.WaitGroup
-	for range many {
-		p := l.reopen() // as if each were a worker of its own
-		calls.Go(func() {
+	const count = 20
+	l := newFixture(t)
+	var wg sync.WaitGroup
+	for range count {
+		p := l.reopen() // simulates a separate worker
+		wg.Go(func() {
 			if _, err := p.Create(t.Context(), request("u")); err != nil {
 				t.Error(err)
 			}
 		})
 	}
-	calls.Wait()
+	wg.Wait()
 	require.Len(t, l.processes(), 1)
-	require.Len(t, l.folders(), 1)
+	require.Len(t, l.instanceDirs(), 1)
 }
 
-func TestEverythingOfOneNameAtOnce(t *testing.T) {
+func TestProvider_ConcurrentOperationsOnOneName(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	l := newFixture(t)
 	ctx := t.Context()
 	id := "local/" + request("u").Name
-	l.create(request("u")) // so that the root is there
+	l.create(request("u")) // creates the root directory
 	allowed := func(err error, classes ...providers.Class) {
 		for _, c := range append(classes, "") {
 			if providers.ClassOf(err) == c {
@@ -220,22 +220,22 @@ func TestEverythingOfOneNameAtOnce(t *testing.T) {
 		}
 		t.Error(err)
 	}
-	var calls sync.WaitGroup
+	var wg sync.WaitGroup
 	for range 5 {
-		calls.Go(func() { _, err := l.Create(ctx, request("u")); allowed(err) })
-		calls.Go(func() { allowed(l.Delete(ctx, id)) })
-		calls.Go(func() { _, err := l.Get(ctx, id); allowed(err, providers.ErrNotFound) })
-		calls.Go(func() { _, err := l.ListByTag(ctx); allowed(err) })
+		wg.Go(func() { _, err := l.Create(ctx, request("u")); allowed(err) })
+		wg.Go(func() { allowed(l.Delete(ctx, id)) })
+		wg.Go(func() { _, err := l.Get(ctx, id); allowed(err, providers.ErrNotFound) })
+		wg.Go(func() { _, err := l.ListByTag(ctx); allowed(err) })
 	}
-	calls.Wait()
+	wg.Wait()
 	require.NoError(t, l.Delete(ctx, id))
 	require.Empty(t, l.processes())
-	require.Empty(t, l.folders())
+	require.Empty(t, l.instanceDirs())
 }
 
-func TestRecordHoldsTheMarks(t *testing.T) {
+func TestCreate_WritesMarksToRecord(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	l := newFixture(t)
 	req := request("u")
 	req.Placement = providers.Placement{Zone: "z", Region: "r", MachineType: "m", Image: "i"}
 	l.create(req)

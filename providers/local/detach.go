@@ -5,42 +5,41 @@ import (
 	"time"
 )
 
-// hungAfter is how long a call may take to notice that its context has ended. What
-// takes longer hangs in the kernel, at a disk that does not answer.
-const hungAfter = time.Second
+// cancelGrace is how long a call may take to notice cancellation. After that it is assumed to be
+// blocked in the kernel on an unresponsive disk.
+const cancelGrace = time.Second
 
-// attend runs a call that may hang where no context reaches it: that keeps a
-// goroutine then, not the caller, for longer than patience. What is left behind goes
-// on when the disk does: create and delete look at ctx once more when they have the
-// lock of the folder, and then neither start an instance nor end one that serves.
-func attend[T any](ctx context.Context, patience time.Duration, call func() (T, error)) (T, error) {
-	type answer struct {
+// runDetached runs call in a goroutine and waits for at most grace after ctx is done, because a
+// context cannot interrupt file I/O. An abandoned call continues when the disk recovers, so
+// create and delete check ctx again after locking, before they start or stop an instance.
+func runDetached[T any](ctx context.Context, grace time.Duration, call func() (T, error)) (T, error) {
+	type result struct {
 		value T
 		err   error
 	}
-	answered := make(chan answer, 1)
+	results := make(chan result, 1)
 	go func() {
 		value, err := call()
-		answered <- answer{value, err}
+		results <- result{value, err}
 	}()
 	select {
-	case a := <-answered:
-		return a.value, a.err
+	case r := <-results:
+		return r.value, r.err
 	case <-ctx.Done():
 	}
-	late := time.NewTimer(patience)
-	defer late.Stop()
+	timer := time.NewTimer(grace)
+	defer timer.Stop()
 	select {
-	case a := <-answered:
-		return a.value, a.err
-	case <-late.C:
-		var none T
-		return none, transient("dir: the disk does not answer: %w", context.Cause(ctx))
+	case r := <-results:
+		return r.value, r.err
+	case <-timer.C:
+		var zero T
+		return zero, transient("dir: the disk is not responding: %w", context.Cause(ctx))
 	}
 }
 
-// attendOnly is attend for a call without a result.
-func attendOnly(ctx context.Context, patience time.Duration, call func() error) error {
-	_, err := attend(ctx, patience, func() (any, error) { return nil, call() })
+// runDetachedErr is runDetached for a call that returns only an error.
+func runDetachedErr(ctx context.Context, grace time.Duration, call func() error) error {
+	_, err := runDetached(ctx, grace, func() (any, error) { return nil, call() })
 	return err
 }

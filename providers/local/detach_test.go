@@ -12,49 +12,49 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-func TestAttendLeavesOnlyWhatHangs(t *testing.T) {
+func TestRunDetached_AbandonsOnlyHungCalls(t *testing.T) {
 	t.Parallel()
-	ended, cancel := context.WithCancel(t.Context())
+	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
 	hang := make(chan struct{})
 	t.Cleanup(func() { close(hang) })
-	own := errors.New("the call's own")
+	callErr := errors.New("call failed")
 	const short, long = time.Nanosecond, time.Minute
 	for name, c := range map[string]struct {
 		ctx      context.Context
-		patience time.Duration
+		grace    time.Duration
 		call     func() (string, error)
 		value    string
-		says     string
+		wantText string
 	}{
-		"a result comes back":          {t.Context(), short, func() (string, error) { return "a", nil }, "a", ""},
-		"an error comes back":          {t.Context(), short, func() (string, error) { return "", own }, "", own.Error()},
-		"who notices the end is heard": {ended, long, func() (string, error) { return "a", own }, "a", own.Error()},
-		"a call that hangs is left": {
-			ended, short, func() (string, error) { <-hang; return "a", nil }, "", "the disk does not answer",
+		"returns result":       {t.Context(), short, func() (string, error) { return "a", nil }, "a", ""},
+		"returns error":        {t.Context(), short, func() (string, error) { return "", callErr }, "", callErr.Error()},
+		"returns within grace": {cancelled, long, func() (string, error) { return "a", callErr }, "a", callErr.Error()},
+		"abandons hung call": {
+			cancelled, short, func() (string, error) { <-hang; return "a", nil }, "", "the disk is not responding",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			value, err := attend(c.ctx, c.patience, c.call)
+			value, err := runDetached(c.ctx, c.grace, c.call)
 			require.Equal(t, c.value, value)
-			if c.says == "" {
+			if c.wantText == "" {
 				require.NoError(t, err)
 				return
 			}
-			require.ErrorContains(t, err, c.says)
+			require.ErrorContains(t, err, c.wantText)
 			require.Equal(t, providers.ErrTransient, classify(err))
 		})
 	}
 }
 
-// late is a context that ends while its call is held up: after the first look at it.
-type late struct {
+// lateCancelContext reports cancellation from the second call to Err onwards.
+type lateCancelContext struct {
 	context.Context
-	looks *int
+	checks *int
 }
 
-func (l late) Err() error {
-	if *l.looks++; *l.looks == 1 {
+func (l lateCancelContext) Err() error {
+	if *l.checks++; *l.checks == 1 {
 		return nil
 	}
 	return l.Context.Err()
@@ -62,28 +62,28 @@ func (l late) Err() error {
 
 func lateContext(t *testing.T) context.Context {
 	t.Helper()
-	ended, cancel := context.WithCancel(t.Context())
+	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
-	return late{ended, new(int)}
+	return lateCancelContext{cancelled, new(int)}
 }
 
-// Its caller has gone, and by now the name may be that of a later instance.
-func TestADeleteThatComesTooLateRemovesNothing(t *testing.T) {
+// By the time an abandoned Delete resumes, the name may belong to a newer instance.
+func TestDelete_RechecksContextAfterLocking(t *testing.T) {
 	t.Parallel()
 	p, _ := newFaulty(t, nil, linuxRange)
-	folder := p.store.folder("proxy-a")
-	require.NoError(t, os.MkdirAll(folder, folderMode))
+	dir := p.store.dir("proxy-a")
+	require.NoError(t, os.MkdirAll(dir, dirMode))
 	require.ErrorIs(t, p.delete(lateContext(t), formatID("proxy-a")), context.Canceled)
-	require.DirExists(t, folder)
-	require.NoError(t, p.delete(t.Context(), formatID("proxy-a")), "the lock was given back")
-	require.NoDirExists(t, folder)
+	require.DirExists(t, dir)
+	require.NoError(t, p.delete(t.Context(), formatID("proxy-a")), "the lock must have been released")
+	require.NoDirExists(t, dir)
 }
 
-func TestACreateThatComesTooLateMakesNothing(t *testing.T) {
+func TestCreate_RechecksContextAfterLocking(t *testing.T) {
 	t.Parallel()
 	p, machine := newFaulty(t, nil, linuxRange)
 	err := p.create(lateContext(t), providers.CreateRequest{Name: "proxy-a", UID: "u", Installation: "test", Port: 3128})
 	require.ErrorIs(t, err, context.Canceled)
 	require.Empty(t, machine.listens)
-	require.NoDirExists(t, p.store.folder("proxy-a"))
+	require.NoDirExists(t, p.store.dir("proxy-a"))
 }

@@ -13,25 +13,24 @@ import (
 	"github.com/egressfleet/egressfleet/providers/local"
 )
 
-func TestAFreshProviderIsEmptyAndReady(t *testing.T) {
+func TestProvider_StartsEmptyAndReady(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, func(cfg *local.Config) { cfg.Dir += "/not/there/yet" })
+	l := newFixture(t, func(cfg *local.Config) { cfg.Dir += "/not/there/yet" })
 	listed, err := l.ListByTag(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, listed)
 	status := l.check(t.Context())
 	require.True(t, status.Ready, status.Message)
 	require.Equal(t, "0", status.Details["instances"])
-	require.NoDirExists(t, l.dir, "looking makes nothing")
-	l.running("u")
+	require.NoDirExists(t, l.dir, "reads must not create the directory")
+	l.createRunning("u")
 }
 
-// What Create returned cannot be gone together with the folder of all instances:
-// more likely a disk is not mounted.
-func TestAMissingRootIsNeverNotFound(t *testing.T) {
+// A missing root more likely means an unmounted disk than deleted instances.
+func TestMissingRoot_IsTransient(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	i := l.running("u")
+	l := newFixture(t)
+	i := l.createRunning("u")
 	for name, p := range map[string]providers.Provider{"the same worker": l.Provider, "a restarted worker": l.reopen()} {
 		mount := l.unmount(t)
 		_, err := p.Get(t.Context(), i.ID)
@@ -44,10 +43,10 @@ func TestAMissingRootIsNeverNotFound(t *testing.T) {
 	require.Equal(t, providers.StateRunning, l.get(i.ID).State)
 }
 
-func TestARootThatVanishedIsNotMadeAgain(t *testing.T) {
+func TestMissingRoot_IsNotRecreated(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	l.running("u")
+	l := newFixture(t)
+	l.createRunning("u")
 	mount := l.unmount(t)
 	_, err := l.Create(t.Context(), request("u"))
 	require.ErrorIs(t, err, providers.ErrTransient)
@@ -60,73 +59,73 @@ func TestARootThatVanishedIsNotMadeAgain(t *testing.T) {
 	mount()
 }
 
-func TestMakingTheRootAgainSaysThatAllIsGone(t *testing.T) {
+func TestRecreatedRoot_ReportsNotFound(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	i := l.running("u")
+	l := newFixture(t)
+	i := l.createRunning("u")
 	require.NoError(t, os.RemoveAll(l.root()))
 	_, err := l.Get(t.Context(), i.ID)
 	require.ErrorIs(t, err, providers.ErrTransient)
 	require.NoError(t, os.Mkdir(l.root(), 0o700))
 	_, err = l.Get(t.Context(), i.ID)
 	require.ErrorIs(t, err, providers.ErrNotFound)
-	require.Eventually(t, func() bool { return len(l.processes()) == 0 }, soon, tick)
+	require.Eventually(t, func() bool { return len(l.processes()) == 0 }, waitTimeout, tick)
 }
 
-func TestARootThatCannotBeReadIsTransient(t *testing.T) {
+func TestUnreadableRoot_IsTransient(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	i := l.running("u")
-	aside := l.root() + "-aside"
-	require.NoError(t, os.Rename(l.root(), aside))
-	require.NoError(t, os.WriteFile(l.root(), nil, 0o600)) // ENOTDIR: neither there nor missing
+	l := newFixture(t)
+	i := l.createRunning("u")
+	backup := l.root() + "-aside"
+	require.NoError(t, os.Rename(l.root(), backup))
+	require.NoError(t, os.WriteFile(l.root(), nil, 0o600)) // causes ENOTDIR
 	_, err := l.Get(t.Context(), i.ID)
 	require.ErrorIs(t, err, providers.ErrTransient)
 	require.ErrorIs(t, l.Delete(t.Context(), i.ID), providers.ErrTransient)
 	_, err = l.ListByTag(t.Context())
 	require.ErrorIs(t, err, providers.ErrTransient)
 	require.NoError(t, os.Remove(l.root()))
-	require.NoError(t, os.Rename(aside, l.root()))
+	require.NoError(t, os.Rename(backup, l.root()))
 }
 
-func TestWhatIsNoInstanceIsLeftAlone(t *testing.T) {
+func TestInventory_IgnoresUnrelatedFiles(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	l.running("u")
+	l := newFixture(t)
+	l.createRunning("u")
 	stray := filepath.Join(l.root(), "README")
-	odd := filepath.Join(l.root(), "lost+found")
+	strayDir := filepath.Join(l.root(), "lost+found")
 	require.NoError(t, os.WriteFile(stray, nil, 0o600))
-	require.NoError(t, os.Mkdir(odd, 0o700))
+	require.NoError(t, os.Mkdir(strayDir, 0o700))
 	inventory := l.inventory()
 	require.Len(t, inventory.Instances, 1)
 	require.Empty(t, inventory.Omitted)
 	require.Empty(t, inventory.Leftovers)
 	require.NoError(t, os.Remove(stray))
-	require.NoError(t, os.Remove(odd))
+	require.NoError(t, os.Remove(strayDir))
 }
 
-func TestFilesAreForTheOwnerOnly(t *testing.T) {
+func TestCreate_UsesPrivatePermissions(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	l.running("u")
+	l := newFixture(t)
+	l.createRunning("u")
 	for _, file := range l.files() {
 		info, err := os.Stat(file)
 		require.NoError(t, err)
 		require.Equal(t, os.FileMode(0o600), info.Mode().Perm(), file)
 	}
-	for _, folder := range []string{l.root(), l.path(request("u").Name, "")} {
-		info, err := os.Stat(folder)
+	for _, dir := range []string{l.root(), l.path(request("u").Name, "")} {
+		info, err := os.Stat(dir)
 		require.NoError(t, err)
-		require.Equal(t, os.FileMode(0o700), info.Mode().Perm(), folder)
+		require.Equal(t, os.FileMode(0o700), info.Mode().Perm(), dir)
 	}
 }
 
-func TestCheckCounts(t *testing.T) {
+func TestCheck_ReportsCapacity(t *testing.T) {
 	t.Parallel()
-	own := ownRange() + ".0/29"
-	l := newLab(t, addresses(own))
+	cidr := reserveRange() + ".0/29"
+	l := newFixture(t, withRange(cidr))
 	for n := range 2 {
-		l.running(strconv.Itoa(n))
+		l.createRunning(strconv.Itoa(n))
 	}
 	before := l.files()
 	status := l.check(t.Context())
@@ -134,21 +133,21 @@ func TestCheckCounts(t *testing.T) {
 	require.Equal(t, providers.ReasonReachable, status.Reason)
 	require.Equal(t, l.root(), status.Target)
 	require.Equal(t, map[string]string{
-		"addressRange": own, "instances": "2", "freeAddresses": "4", "mode": "one address per instance",
+		"addressRange": cidr, "instances": "2", "freeAddresses": "4", "mode": "one address per instance",
 	}, status.Details)
-	require.Equal(t, before, l.files(), "it writes nothing")
+	require.Equal(t, before, l.files(), "Check must not write")
 }
 
-func TestCheckSaysWhichMode(t *testing.T) {
+func TestCheck_ReportsSingleAddressMode(t *testing.T) {
 	t.Parallel()
-	status := newLab(t, oneAddress).check(t.Context())
+	status := newFixture(t, withSingleAddress).check(t.Context())
 	require.Equal(t, "one address, one instance per port", status.Details["mode"])
 	require.NotContains(t, status.Details, "freeAddresses")
 }
 
-func TestCheckMissesTheExecutable(t *testing.T) {
+func TestCheck_ReportsMissingExecutable(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, script(t, "exit 0"))
+	l := newFixture(t, withScript(t, "exit 0"))
 	require.NoError(t, os.Remove(l.cfg.Executable))
 	status := l.check(t.Context())
 	require.False(t, status.Ready)
@@ -156,40 +155,38 @@ func TestCheckMissesTheExecutable(t *testing.T) {
 	require.Contains(t, status.Message, l.cfg.Executable)
 }
 
-func TestCheckHonoursAnEndedContext(t *testing.T) {
+func TestCheck_HonoursCancellation(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	status := newLab(t).check(ctx)
+	status := newFixture(t).check(ctx)
 	require.False(t, status.Ready)
 	require.Equal(t, providers.ReasonTimeout, status.Reason)
 }
 
-// What a call left behind goes on when the disk answers: by then its caller has done
-// otherwise, so it makes nothing.
-func TestACreateThatADiskHeldUpMakesNothing(t *testing.T) {
+func TestCreate_AbandonedOnHungDiskStartsNothing(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	other := l.running("other")
-	answer := l.stall(t)
+	l := newFixture(t)
+	other := l.createRunning("other")
+	release := l.stall(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	created := make(chan error, 1)
 	go func() {
 		_, err := l.Create(ctx, request("u"))
 		created <- err
 	}()
-	folder := filepath.Join(l.root(), request("u").Name)
+	dir := filepath.Join(l.root(), request("u").Name)
 	require.Eventually(t, func() bool {
-		_, err := os.Stat(folder)
+		_, err := os.Stat(dir)
 		return err == nil
-	}, soon, tick, "the create has begun")
+	}, waitTimeout, tick, "Create did not start")
 	cancel()
 	require.ErrorIs(t, <-created, providers.ErrTransient)
-	answer()
+	release()
 	require.Eventually(t, func() bool {
-		_, err := os.Stat(folder)
+		_, err := os.Stat(dir)
 		return os.IsNotExist(err)
-	}, soon, tick, "what was left behind cleans up")
-	require.Empty(t, l.processesIn(folder))
+	}, waitTimeout, tick, "the abandoned Create did not clean up")
+	require.Empty(t, l.processesIn(dir))
 	require.Equal(t, providers.StateRunning, l.get(other.ID).State)
 }

@@ -10,27 +10,27 @@ import (
 	"time"
 )
 
-// egress is how the proxy reaches targets.
+// egress dials the proxy's targets.
 type egress struct {
 	dialer net.Dialer
 	idle   time.Duration
 }
 
-// newEgress makes targets on this machine see the instance's own address. To all
-// others a loopback source could not even be routed.
-func newEgress(at net.Addr, idle time.Duration) *egress {
-	var own [4]byte
-	if tcp, ok := at.(*net.TCPAddr); ok {
-		copy(own[:], tcp.IP.To4())
+// newEgress uses the instance's address as the source of connections to loopback targets. Other
+// targets get the default source, because loopback addresses are not routable.
+func newEgress(listenAddr net.Addr, idle time.Duration) *egress {
+	var source [4]byte
+	if tcp, ok := listenAddr.(*net.TCPAddr); ok {
+		copy(source[:], tcp.IP.To4())
 	}
 	return &egress{idle: idle, dialer: net.Dialer{
-		Timeout: dialLimit,
-		// Called with the address that a name resolved to, once for each that is tried.
+		Timeout: dialTimeout,
+		// Control runs after name resolution, once per address tried.
 		Control: func(network, address string, c syscall.RawConn) error {
 			if network != "tcp4" || !isLoopbackTarget(address) {
 				return nil
 			}
-			return bindTo(c, own)
+			return bindTo(c, source)
 		},
 	}}
 }
@@ -41,10 +41,10 @@ func isLoopbackTarget(address string) bool {
 	return err == nil && ip != nil && ip.To4() != nil && ip.IsLoopback()
 }
 
-func bindTo(c syscall.RawConn, own [4]byte) error {
+func bindTo(c syscall.RawConn, source [4]byte) error {
 	var bindErr error
 	err := c.Control(func(fd uintptr) {
-		bindErr = os.NewSyscallError("bind", syscall.Bind(int(fd), &syscall.SockaddrInet4{Addr: own}))
+		bindErr = os.NewSyscallError("bind", syscall.Bind(int(fd), &syscall.SockaddrInet4{Addr: source}))
 	})
 	return errors.Join(err, bindErr)
 }
@@ -63,16 +63,16 @@ func (e *egress) transport() *http.Transport {
 		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			target, err := e.dial(ctx, network, addr)
 			if err != nil {
-				return nil, err // not target: a nil *conn is no nil net.Conn
+				return nil, err // a nil *conn would be a non-nil net.Conn
 			}
-			newWatch(e.idle, func() {}, target)
+			startIdleTimer(e.idle, func() {}, target)
 			return target, nil
 		},
-		DisableCompression:     true, // bodies pass as they are
-		ResponseHeaderTimeout:  answerLimit,
+		DisableCompression:     true, // forward bodies unchanged
+		ResponseHeaderTimeout:  responseHeaderTimeout,
 		ExpectContinueTimeout:  time.Second,
-		MaxIdleConnsPerHost:    idlePerHost,
-		IdleConnTimeout:        idleKept,
-		MaxResponseHeaderBytes: headerBytes * 4,
+		MaxIdleConnsPerHost:    maxIdleConnsPerHost,
+		IdleConnTimeout:        idleConnTimeout,
+		MaxResponseHeaderBytes: maxHeaderBytes * 4,
 	}
 }

@@ -11,10 +11,10 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Hurry shortens how long a provider waits for a process to serve and to end.
-func Hurry(p providers.Provider, ready, end time.Duration) {
+// SetProcessTimeouts sets how long p waits for a process to become ready and to exit.
+func SetProcessTimeouts(p providers.Provider, ready, exit time.Duration) {
 	l := p.(*Provider)
-	l.machine = system{executable: l.executable, readyWait: ready, endWait: end}
+	l.machine = system{executable: l.executable, readyWait: ready, exitWait: exit}
 }
 
 // SkipResumeWait makes Create give up at once on a process that an earlier Create left
@@ -26,73 +26,68 @@ func SkipResumeWait(p providers.Provider) {
 
 type noResumeWait struct{ machine }
 
-func (noResumeWait) awaitReady(ctx context.Context, folder string) (bool, error) {
-	return system{readyWait: time.Millisecond}.awaitReady(ctx, folder)
+func (noResumeWait) awaitReady(ctx context.Context, dir string) (bool, error) {
+	return system{readyWait: time.Millisecond}.awaitReady(ctx, dir)
 }
 
-// Impatient shortens how long a call may take once its context has ended.
-func Impatient(p providers.Provider, patience time.Duration) { p.(*Provider).patience = patience }
+// SetCancelGrace overrides cancelGrace.
+func SetCancelGrace(p providers.Provider, grace time.Duration) { p.(*Provider).grace = grace }
 
-// Watch shows the context of every later call of the machine.
-func Watch(p providers.Provider, see func(context.Context)) {
+// ObserveCalls passes the context of each machine call to onCall.
+func ObserveCalls(p providers.Provider, onCall func(context.Context)) {
 	l := p.(*Provider)
-	l.machine = seen{l.machine, see}
+	l.machine = spyMachine{l.machine, onCall}
 }
 
-// seen is a machine whose callers are looked at.
-type seen struct {
+type spyMachine struct {
 	machine
-	see func(context.Context)
+	onCall func(context.Context)
 }
 
-func (s seen) listen(ctx context.Context, at netip.AddrPort) (*os.File, error) {
-	s.see(ctx)
-	return s.machine.listen(ctx, at)
+func (s spyMachine) listen(ctx context.Context, endpoint netip.AddrPort) (*os.File, error) {
+	s.onCall(ctx)
+	return s.machine.listen(ctx, endpoint)
 }
 
-func (s seen) start(ctx context.Context, folder string, listener *os.File) error {
-	s.see(ctx)
-	return s.machine.start(ctx, folder, listener)
+func (s spyMachine) start(ctx context.Context, dir string, listener *os.File) error {
+	s.onCall(ctx)
+	return s.machine.start(ctx, dir, listener)
 }
 
-func (s seen) awaitReady(ctx context.Context, folder string) (bool, error) {
-	s.see(ctx)
-	return s.machine.awaitReady(ctx, folder)
+func (s spyMachine) awaitReady(ctx context.Context, dir string) (bool, error) {
+	s.onCall(ctx)
+	return s.machine.awaitReady(ctx, dir)
 }
 
-func (s seen) stop(ctx context.Context, folder string) error {
-	s.see(ctx)
-	return s.machine.stop(ctx, folder)
+func (s spyMachine) stop(ctx context.Context, dir string) error {
+	s.onCall(ctx)
+	return s.machine.stop(ctx, dir)
 }
 
-// Exhaust lets the system have no room for another socket until the returned function
-// is called.
+// Exhaust makes listen fail with ENOBUFS until restore is called.
 func Exhaust(p providers.Provider) (restore func()) {
 	l := p.(*Provider)
-	whole := l.machine
-	l.machine = full{whole}
-	return func() { l.machine = whole }
+	original := l.machine
+	l.machine = exhaustedMachine{original}
+	return func() { l.machine = original }
 }
 
-// full is a machine without room for another socket.
-type full struct{ machine }
+type exhaustedMachine struct{ machine }
 
-func (full) listen(context.Context, netip.AddrPort) (*os.File, error) {
+func (exhaustedMachine) listen(context.Context, netip.AddrPort) (*os.File, error) {
 	return nil, os.NewSyscallError("socket", unix.ENOBUFS)
 }
 
-// FailStarts lets no process start until the returned function is called: a Create
-// has written its record by then.
-func FailStarts(p providers.Provider) (heal func()) {
+// FailStarts makes Create fail after writing its record, until restore is called.
+func FailStarts(p providers.Provider) (restore func()) {
 	l := p.(*Provider)
-	whole := l.machine
-	l.machine = barren{whole}
-	return func() { l.machine = whole }
+	original := l.machine
+	l.machine = failingMachine{original}
+	return func() { l.machine = original }
 }
 
-// barren is a machine that starts nothing.
-type barren struct{ machine }
+type failingMachine struct{ machine }
 
-func (barren) start(context.Context, string, *os.File) error {
-	return transient("the machine starts nothing")
+func (failingMachine) start(context.Context, string, *os.File) error {
+	return transient("injected start failure")
 }

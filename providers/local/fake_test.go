@@ -13,55 +13,55 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// faulty is a machine that refuses to bind below an address, and has no process.
-type faulty struct {
+// faultyMachine fails listen with listenErr and runs no processes.
+type faultyMachine struct {
 	machine
 	listenErr error
-	only      netip.Prefix // where it refuses; unset: everywhere
+	failRange netip.Prefix // if set, listen fails only within it
 	listens   []netip.AddrPort
 }
 
-func (f *faulty) listen(_ context.Context, at netip.AddrPort) (*os.File, error) {
-	f.listens = append(f.listens, at)
-	if f.only.IsValid() && !f.only.Contains(at.Addr()) {
+func (f *faultyMachine) listen(_ context.Context, endpoint netip.AddrPort) (*os.File, error) {
+	f.listens = append(f.listens, endpoint)
+	if f.failRange.IsValid() && !f.failRange.Contains(endpoint.Addr()) {
 		return os.Open(os.DevNull)
 	}
 	return nil, &net.OpError{Op: "listen", Err: os.NewSyscallError("bind", f.listenErr)}
 }
 
-func (*faulty) look(string) (vital, error)         { return vital{}, nil }
-func (*faulty) stop(context.Context, string) error { return nil }
+func (*faultyMachine) inspect(string) (processState, error) { return processState{}, nil }
+func (*faultyMachine) stop(context.Context, string) error   { return nil }
 
-func newFaulty(t *testing.T, listenErr error, addresses string) (*Provider, *faulty) {
+func newFaulty(t *testing.T, listenErr error, addresses string) (*Provider, *faultyMachine) {
 	t.Helper()
 	p, err := New(t.Context(), "here", "test", Config{Dir: t.TempDir(), AddressRange: addresses})
 	require.NoError(t, err)
-	f := &faulty{listenErr: listenErr}
+	f := &faultyMachine{listenErr: listenErr}
 	l := p.(*Provider)
 	l.machine = f
 	return l, f
 }
 
-func TestCreateThatCannotBindLeavesNothing(t *testing.T) {
+func TestCreate_CleansUpAfterBindFailure(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		err       error
 		addresses string
 		want      providers.Class
-		says      string
+		wantText  string
 		listens   int
 	}{
-		"a privileged port":        {syscall.EACCES, linuxRange, providers.ErrPermanent, "spec.port: 80", 1},
-		"a machine with 127.0.0.1": {syscall.EADDRNOTAVAIL, linuxRange, providers.ErrPermanent, "set it to 127.0.0.1/32", 1},
-		"a busy port":              {syscall.EADDRINUSE, otherRange, providers.ErrQuotaExceeded, "127.0.0.1 port 80", 1},
-		"the error of a busy port": {syscall.EADDRINUSE, otherRange, providers.ErrQuotaExceeded, "already in use", 1},
-		"a port taken everywhere is soon given up": {
+		"a privileged port":     {syscall.EACCES, linuxRange, providers.ErrPermanent, "spec.port: 80", 1},
+		"unavailable address":   {syscall.EADDRNOTAVAIL, linuxRange, providers.ErrPermanent, "set it to 127.0.0.1/32", 1},
+		"a busy port":           {syscall.EADDRINUSE, singleAddressRange, providers.ErrQuotaExceeded, "127.0.0.1 port 80", 1},
+		"busy port keeps cause": {syscall.EADDRINUSE, singleAddressRange, providers.ErrQuotaExceeded, "already in use", 1},
+		"wildcard listener stops the search": {
 			syscall.EADDRINUSE, linuxRange, providers.ErrQuotaExceeded,
-			"16 were tried, the last one: listen: bind: address already in use; " +
-				"something may listen on every address (0.0.0.0:80)", 17,
+			"tried 16, last error: listen: bind: address already in use; " +
+				"check for a listener on every address (0.0.0.0:80)", 17,
 		},
-		"no descriptors to be had":  {syscall.EMFILE, linuxRange, providers.ErrQuotaExceeded, "too many", 1},
-		"something nobody expected": {syscall.EPROTO, linuxRange, providers.ErrTransient, "protocol error", 1},
+		"descriptor limit": {syscall.EMFILE, linuxRange, providers.ErrQuotaExceeded, "too many", 1},
+		"unexpected error": {syscall.EPROTO, linuxRange, providers.ErrTransient, "protocol error", 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -70,7 +70,7 @@ func TestCreateThatCannotBindLeavesNothing(t *testing.T) {
 				Name: "proxy-a", UID: "u", Installation: "test", Port: 80,
 			})
 			require.ErrorIs(t, err, c.want)
-			require.ErrorContains(t, err, c.says)
+			require.ErrorContains(t, err, c.wantText)
 			require.Len(t, f.listens, c.listens)
 			names, err := p.store.names()
 			require.NoError(t, err)
@@ -79,31 +79,31 @@ func TestCreateThatCannotBindLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestABusyRangeIsSearchedWhereThePortIsFreeElsewhere(t *testing.T) {
+func TestCreate_KeepsSearchingWithoutWildcardListener(t *testing.T) {
 	t.Parallel()
 	p, f := newFaulty(t, syscall.EADDRINUSE, linuxRange)
-	f.only = netip.MustParsePrefix(linuxRange)
+	f.failRange = netip.MustParsePrefix(linuxRange)
 	_, err := p.Create(t.Context(), providers.CreateRequest{Name: "proxy-a", UID: "u", Installation: "test", Port: 80})
 	require.ErrorIs(t, err, providers.ErrQuotaExceeded)
-	require.ErrorContains(t, err, "4096 were tried, the last one: listen: bind: address already in use")
+	require.ErrorContains(t, err, "tried 4096, last error: listen: bind: address already in use")
 	require.NotContains(t, err.Error(), "every address")
 	require.Len(t, f.listens, maxCandidates+1)
 }
 
-func TestCheckSaysWhatAnAdministratorWouldDo(t *testing.T) {
+func TestCheck_Reasons(t *testing.T) {
 	t.Parallel()
 	p, _ := newFaulty(t, syscall.EACCES, linuxRange)
 	for name, c := range map[string]struct {
 		err  error
 		want string
 	}{
-		"all is well":           {nil, providers.ReasonReachable},
-		"out of time":           {context.DeadlineExceeded, providers.ReasonTimeout},
-		"called off":            {context.Canceled, providers.ReasonTimeout},
-		"no permission":         {&os.PathError{Op: "write", Path: "/x", Err: syscall.EACCES}, providers.ReasonForbidden},
-		"a read-only disk":      {&os.PathError{Op: "write", Path: "/x", Err: syscall.EROFS}, providers.ReasonForbidden},
-		"a disk that vanished":  {p.store.vanished(), providers.ReasonUnreachable},
-		"a disk that is broken": {syscall.EIO, providers.ReasonUnreachable},
+		"healthy":          {nil, providers.ReasonReachable},
+		"timeout":          {context.DeadlineExceeded, providers.ReasonTimeout},
+		"cancelled":        {context.Canceled, providers.ReasonTimeout},
+		"no permission":    {&os.PathError{Op: "write", Path: "/x", Err: syscall.EACCES}, providers.ReasonForbidden},
+		"a read-only disk": {&os.PathError{Op: "write", Path: "/x", Err: syscall.EROFS}, providers.ReasonForbidden},
+		"missing root":     {p.store.missingRootError(), providers.ReasonUnreachable},
+		"I/O error":        {syscall.EIO, providers.ReasonUnreachable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

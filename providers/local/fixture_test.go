@@ -28,36 +28,34 @@ const (
 	providerName = "here"
 	installation = "test"
 
-	soon = 20 * time.Second // for what takes seconds on an idle machine
-	tick = 20 * time.Millisecond
+	waitTimeout = 20 * time.Second // generous, for loaded machines
+	tick        = 20 * time.Millisecond
 )
 
-func ctxForever() context.Context { return context.Background() }
-
-// lab is a provider on a folder of its own. At the end of the test it deletes every
-// instance and checks that no process and no file is left.
-type lab struct {
+// fixture is a provider in a temporary directory. Its cleanup deletes every instance and checks
+// that no process or file remains.
+type fixture struct {
 	*testing.T
 	providers.Provider
 	dir string
 	cfg local.Config
 }
 
-func newLab(t *testing.T, change ...func(*local.Config)) *lab {
+func newFixture(t *testing.T, mutate ...func(*local.Config)) *fixture {
 	t.Helper()
 	cfg := local.Config{Dir: t.TempDir()}
-	for _, c := range change {
+	for _, c := range mutate {
 		c(&cfg)
 	}
-	l := &lab{T: t, dir: cfg.Dir, cfg: cfg}
+	l := &fixture{T: t, dir: cfg.Dir, cfg: cfg}
 	l.Provider = l.reopen()
 	t.Cleanup(l.cleanUp)
 	return l
 }
 
-// ownRange returns the first three octets of a loopback /24 that no other test on this
+// reserveRange returns the first three octets of a loopback /24 that no other test on this
 // machine is given. A reserved port number serves as the lock.
-func ownRange() string {
+func reserveRange() string {
 	n, err := ports.Take()
 	if err != nil {
 		panic(err)
@@ -65,38 +63,38 @@ func ownRange() string {
 	return fmt.Sprintf("127.%d.%d", n/256, n%256)
 }
 
-func addresses(cidr string) func(*local.Config) {
+func withRange(cidr string) func(*local.Config) {
 	return func(cfg *local.Config) { cfg.AddressRange = cidr }
 }
 
-func oneAddress(cfg *local.Config) { cfg.AddressRange = "127.0.0.1/32" }
+func withSingleAddress(cfg *local.Config) { cfg.AddressRange = "127.0.0.1/32" }
 
-// reopen returns another provider on the same folder, as after a restart.
-func (l *lab) reopen() providers.Provider {
+// reopen returns a new provider on the same directory, as after a restart.
+func (l *fixture) reopen() providers.Provider {
 	l.Helper()
 	p, err := local.New(l.Context(), providerName, installation, l.cfg)
 	require.NoError(l, err)
 	return p
 }
 
-func (l *lab) cleanUp() {
+func (l *fixture) cleanUp() {
 	ctx := context.WithoutCancel(l.Context())
-	for _, name := range l.folders() {
+	for _, name := range l.instanceDirs() {
 		log, _ := os.ReadFile(l.path(name, "log"))
 		require.NotContains(l, string(log), "DATA RACE", "in the process of %s", name)
 		require.NoError(l, l.Delete(ctx, "local/"+name))
 	}
-	require.Empty(l, l.folders())
+	require.Empty(l, l.instanceDirs())
 	require.Empty(l, l.files())
 	require.Empty(l, l.processes())
 }
 
-// root is the folder of all instances.
-func (l *lab) root() string { return filepath.Join(l.dir, providerName, "instances") }
+// root returns the instances directory.
+func (l *fixture) root() string { return filepath.Join(l.dir, providerName, "instances") }
 
-func (l *lab) path(name, file string) string { return filepath.Join(l.root(), name, file) }
+func (l *fixture) path(name, file string) string { return filepath.Join(l.root(), name, file) }
 
-func (l *lab) folders() []string {
+func (l *fixture) instanceDirs() []string {
 	entries, _ := os.ReadDir(l.root())
 	var names []string
 	for _, e := range entries {
@@ -106,7 +104,7 @@ func (l *lab) folders() []string {
 }
 
 // files lists every file below dir.
-func (l *lab) files() []string {
+func (l *fixture) files() []string {
 	var files []string
 	_ = filepath.WalkDir(l.dir, func(path string, e fs.DirEntry, err error) error {
 		if err == nil && !e.IsDir() {
@@ -117,52 +115,51 @@ func (l *lab) files() []string {
 	return files
 }
 
-// processes lists the pids of the instances of this lab.
-func (l *lab) processes() []int {
+// processes returns the PIDs of the fixture's instances.
+func (l *fixture) processes() []int {
 	l.Helper()
 	return l.processesIn(l.root())
 }
 
-// processesIn lists the pids of the instances below a folder, by their command line.
-func (l *lab) processesIn(folder string) []int {
+// processesIn returns the PIDs of the instances under dir, matched by command line.
+func (l *fixture) processesIn(dir string) []int {
 	l.Helper()
-	out, err := exec.Command("pgrep", "-f", "--", "--dir "+folder).Output()
+	out, err := exec.Command("pgrep", "-f", "--", "--dir "+dir).Output()
 	if exit := new(exec.ExitError); err != nil {
 		require.ErrorAs(l, err, &exit)
-		require.Equal(l, 1, exit.ExitCode(), "pgrep fails")
+		require.Equal(l, 1, exit.ExitCode(), "pgrep failed")
 	}
 	var pids []int
-	for word := range strings.FieldsSeq(string(out)) {
-		pid, err := strconv.Atoi(word)
+	for text := range strings.FieldsSeq(string(out)) {
+		pid, err := strconv.Atoi(text)
 		require.NoError(l, err)
 		pids = append(pids, pid)
 	}
 	return pids
 }
 
-func (l *lab) create(req providers.CreateRequest) string {
+func (l *fixture) create(req providers.CreateRequest) string {
 	l.Helper()
 	id, err := l.Create(l.Context(), req)
 	require.NoError(l, err)
 	return id
 }
 
-func (l *lab) get(id string) providers.Instance {
+func (l *fixture) get(id string) providers.Instance {
 	l.Helper()
 	found, err := l.Get(l.Context(), id)
 	require.NoError(l, err)
 	return *found
 }
 
-// running creates an instance and returns it.
-func (l *lab) running(uid string) providers.Instance {
+func (l *fixture) createRunning(uid string) providers.Instance {
 	l.Helper()
 	found := l.get(l.create(request(uid)))
 	require.Equal(l, providers.StateRunning, found.State)
 	return found
 }
 
-func (l *lab) inventory() providers.Inventory {
+func (l *fixture) inventory() providers.Inventory {
 	l.Helper()
 	lister, ok := providers.As[providers.Inventorier](l.Provider)
 	require.True(l, ok)
@@ -171,7 +168,7 @@ func (l *lab) inventory() providers.Inventory {
 	return inventory
 }
 
-func (l *lab) check(ctx context.Context) providers.TargetStatus {
+func (l *fixture) check(ctx context.Context) providers.TargetStatus {
 	l.Helper()
 	checker, ok := providers.As[providers.Checker](l.Provider)
 	require.True(l, ok)
@@ -180,8 +177,8 @@ func (l *lab) check(ctx context.Context) providers.TargetStatus {
 	return status[0]
 }
 
-// pid reads what the process of an instance said about itself.
-func (l *lab) pid(name string) int {
+// pid returns the PID in an instance's alive file.
+func (l *fixture) pid(name string) int {
 	l.Helper()
 	alive, err := os.ReadFile(l.path(name, "alive"))
 	require.NoError(l, err)
@@ -191,28 +188,28 @@ func (l *lab) pid(name string) int {
 	return pid
 }
 
-// kill ends the process of an instance behind the provider's back.
-func (l *lab) kill(name string) {
+// kill sends SIGKILL to an instance and waits until it is Stopped.
+func (l *fixture) kill(name string) {
 	l.Helper()
 	require.NoError(l, syscall.Kill(l.pid(name), syscall.SIGKILL))
 	require.Eventually(l, func() bool {
 		return l.get("local/"+name).State == providers.StateStopped
-	}, soon, tick)
+	}, waitTimeout, tick)
 }
 
-// writeRecord puts a record where a Create that was cut off would have left it.
-func (l *lab) writeRecord(req providers.CreateRequest, change ...func(map[string]any)) {
+// writeRecord simulates a Create that was interrupted after writing the record.
+func (l *fixture) writeRecord(req providers.CreateRequest, mutate ...func(map[string]any)) {
 	l.Helper()
 	now := time.Now().UTC().Format(time.RFC3339Nano)
 	rec := map[string]any{
-		"version": 1, "name": req.Name, "address": ownRange() + ".1", "port": req.Port, "createdAt": now, "startingAt": now,
+		"version": 1, "name": req.Name, "address": reserveRange() + ".1", "port": req.Port, "createdAt": now, "startingAt": now,
 		"marks": map[string]string{
 			"proxy-operator-managed": "true", "proxy-operator-uid": req.UID,
 			"proxy-operator-installation": req.Installation, "proxy-operator-owner": req.Owner,
 			"proxy-operator-spec": req.SpecMark,
 		},
 	}
-	for _, c := range change {
+	for _, c := range mutate {
 		c(rec)
 	}
 	data, err := json.Marshal(rec)
@@ -221,29 +218,29 @@ func (l *lab) writeRecord(req providers.CreateRequest, change ...func(map[string
 	require.NoError(l, os.WriteFile(l.path(req.Name, "record.json"), data, 0o600))
 }
 
-func at(address string) func(map[string]any) {
+func withAddress(address string) func(map[string]any) {
 	return func(rec map[string]any) { rec["address"] = address }
 }
 
-// old makes a record look as if its process should have been there long ago.
-func old(rec map[string]any) {
+// withOldStart backdates a record beyond the start window.
+func withOldStart(rec map[string]any) {
 	rec["startingAt"] = time.Now().Add(-time.Hour).UTC().Format(time.RFC3339Nano)
 }
 
-// through returns a client that goes through an instance.
-func through(t *testing.T, i providers.Instance, change ...func(*http.Transport)) *http.Client {
+// proxyClient returns an HTTP client that uses i as its proxy.
+func proxyClient(t *testing.T, i providers.Instance, mutate ...func(*http.Transport)) *http.Client {
 	t.Helper()
 	transport := &http.Transport{
 		Proxy: http.ProxyURL(&url.URL{Scheme: "http", Host: i.IP + ":3128"}),
 	}
-	for _, c := range change {
+	for _, c := range mutate {
 		c(transport)
 	}
 	t.Cleanup(transport.CloseIdleConnections)
-	return &http.Client{Transport: transport, Timeout: soon}
+	return &http.Client{Transport: transport, Timeout: waitTimeout}
 }
 
-func (l *lab) readRecord(name string) map[string]any {
+func (l *fixture) readRecord(name string) map[string]any {
 	l.Helper()
 	data, err := os.ReadFile(l.path(name, "record.json"))
 	require.NoError(l, err)

@@ -5,8 +5,7 @@ import (
 	"strings"
 )
 
-// idPrefix begins every providerID: "local/<name>". There is one location, this
-// machine, so no part of the configuration is in it.
+// idPrefix starts every provider ID: "local/<name>".
 const idPrefix = "local/"
 
 // labelForm is a DNS-1123 label of at most 63 characters. It is also a safe file
@@ -17,8 +16,7 @@ func isLabel(s string) bool { return labelForm.MatchString(s) }
 
 func formatID(name string) string { return idPrefix + name }
 
-// parseID returns the name in a providerID. What Create never returned is
-// ErrPermanent: no waiting makes it right.
+// parseID returns the instance name in id. A malformed ID is ErrPermanent.
 func parseID(id string) (string, error) {
 	name, ok := strings.CutPrefix(id, idPrefix)
 	if !ok || !isLabel(name) {

@@ -9,30 +9,28 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// startWindow is how long a Create may be under way before its traces count as
-// what a crash left: several times the longest one.
+// startWindow is the age at which an unfinished Create counts as abandoned.
 const startWindow = time.Minute
 
-// leftoverKind is what a folder without a record is called in an inventory.
+// leftoverKind is the Leftover.Kind of a directory without a record.
 const leftoverKind = "folder"
 
-// observe adds the state to a record. The process's own words are read before its
-// lock is tried (see look), so that a start at this moment never reads as an end.
-func (p *Provider) observe(r record) (*providers.Instance, error) {
-	v, err := p.machine.look(p.store.folder(r.Name))
+// readInstance combines r with the current state of its process.
+func (p *Provider) readInstance(r record) (*providers.Instance, error) {
+	state, err := p.machine.inspect(p.store.dir(r.Name))
 	if err != nil {
 		return nil, err
 	}
 	i := r.instance()
-	young := time.Since(r.StartingAt) < startWindow
+	starting := time.Since(r.StartingAt) < startWindow
 	switch {
-	case v.alive && v.ready:
+	case state.alive && state.ready:
 		i.State, i.IP, i.EgressIP = providers.StateRunning, r.Address.String(), r.Address.String()
-	case v.ready:
+	case state.ready:
 		i.State, i.Reason = providers.StateStopped, "the proxy process has ended"
-	case young:
+	case starting:
 		i.State, i.Reason = providers.StateProvisioning, "the proxy process is being started"
-	case v.alive:
+	case state.alive:
 		i.State, i.Reason = providers.StateStopped, "the proxy process never became ready"
 	default:
 		i.State, i.Reason = providers.StateStopped, "the proxy process was never started"
@@ -40,11 +38,11 @@ func (p *Provider) observe(r record) (*providers.Instance, error) {
 	return &i, nil
 }
 
-// Inventory lists the instances of this installation, and the folders that a crash
-// left without a record. It fails where the folder of all of them cannot be read;
-// a single instance that cannot be read is named in Omitted.
+// Inventory lists this installation's instances, and directories that a crash left without a
+// record. Unreadable instances are reported in Omitted. It fails if the instances directory
+// cannot be read.
 func (p *Provider) Inventory(ctx context.Context) (providers.Inventory, error) {
-	inventory, err := attend(ctx, p.patience, func() (providers.Inventory, error) { return p.inventory(ctx) })
+	inventory, err := runDetached(ctx, p.grace, func() (providers.Inventory, error) { return p.inventory(ctx) })
 	if err != nil {
 		return providers.Inventory{}, p.fail(ctx, providers.OpList, "", err)
 	}
@@ -55,36 +53,36 @@ func (p *Provider) Inventory(ctx context.Context) (providers.Inventory, error) {
 }
 
 func (p *Provider) inventory(ctx context.Context) (providers.Inventory, error) {
-	var all providers.Inventory
+	var inv providers.Inventory
 	if ctx.Err() != nil {
-		return all, context.Cause(ctx)
+		return inv, context.Cause(ctx)
 	}
-	if there, err := p.store.present(); err != nil || !there {
-		return all, err
+	if exists, err := p.store.rootExists(); err != nil || !exists {
+		return inv, err
 	}
 	names, err := p.store.names()
 	if err != nil {
-		return all, err
+		return inv, err
 	}
 	for _, name := range names {
 		if ctx.Err() != nil {
-			return all, context.Cause(ctx)
+			return inv, context.Cause(ctx)
 		}
-		if err := p.addTo(&all, name); err != nil {
-			all.Omitted = append(all.Omitted, formatID(name))
-			p.logger(ctx).LogAttrs(ctx, slog.LevelWarn, "local list leaves an instance out",
+		if err := p.addTo(&inv, name); err != nil {
+			inv.Omitted = append(inv.Omitted, formatID(name))
+			p.logger(ctx).LogAttrs(ctx, slog.LevelWarn, "local list omitted an instance",
 				slog.String("providerID", formatID(name)), slog.String("error", err.Error()))
 		}
 	}
-	// What vanished in the middle would look like many instances gone one by one.
-	return all, p.store.mustBePresent()
+	// If the root disappeared during the scan, the instances would wrongly look deleted.
+	return inv, p.store.requireRoot()
 }
 
-// addTo puts one folder where it belongs in an inventory.
-func (p *Provider) addTo(all *providers.Inventory, name string) error {
+// addTo adds one directory to inv as an instance or a leftover.
+func (p *Provider) addTo(inv *providers.Inventory, name string) error {
 	r, err := p.store.read(name)
 	if errors.Is(err, errNoRecord) {
-		return p.addLeftover(all, name)
+		return p.addLeftover(inv, name)
 	}
 	if err != nil {
 		return err
@@ -92,23 +90,22 @@ func (p *Provider) addTo(all *providers.Inventory, name string) error {
 	if !r.managed() || r.installation() != p.installation {
 		return nil
 	}
-	i, err := p.observe(r)
+	i, err := p.readInstance(r)
 	if err == nil {
-		all.Instances = append(all.Instances, *i)
+		inv.Instances = append(inv.Instances, *i)
 	}
 	return err
 }
 
-// addLeftover takes a folder without a record for a leftover once no Create or
-// Delete can still be in the middle of it. Nothing tells whose it was; the folder
-// above it is this provider's.
-func (p *Provider) addLeftover(all *providers.Inventory, name string) error {
-	changed, err := p.store.changed(name)
-	if err != nil || changed.IsZero() || time.Since(changed) < startWindow {
+// addLeftover reports a directory without a record once it is too old to belong to a call in
+// progress. It has no marks, so it is attributed to this installation.
+func (p *Provider) addLeftover(inv *providers.Inventory, name string) error {
+	modTime, err := p.store.modTime(name)
+	if err != nil || modTime.IsZero() || time.Since(modTime) < startWindow {
 		return err
 	}
-	all.Leftovers = append(all.Leftovers, providers.Leftover{
-		ID: formatID(name), Kind: leftoverKind, Installation: p.installation, CreatedAt: changed,
+	inv.Leftovers = append(inv.Leftovers, providers.Leftover{
+		ID: formatID(name), Kind: leftoverKind, Installation: p.installation, CreatedAt: modTime,
 	})
 	return nil
 }

@@ -10,22 +10,21 @@ import (
 )
 
 const (
-	// lockWait bounds the wait for a lock: longer than the longest Create or Delete
-	// that may hold it.
-	lockWait = 40 * time.Second
-	// The kernel cannot be asked to wait and to honour a context, so locks are polled.
-	pollFirst = time.Millisecond
-	pollMost  = 20 * time.Millisecond
+	// lockTimeout exceeds the time that any Create or Delete holds a lock.
+	lockTimeout = 40 * time.Second
+	// A blocking flock cannot be cancelled, so locks are polled.
+	minPollInterval = time.Millisecond
+	maxPollInterval = 20 * time.Millisecond
 )
 
-// dirLock is an flock on a folder. It holds between processes and between
-// goroutines alike, and leaves no file behind.
+// dirLock is an flock on a directory. It excludes both processes and goroutines, and needs no
+// lock file.
 type dirLock struct{ dir *os.File }
 
-// lockDir locks the folder at path. One that was removed while the lock was
-// waited for is gone, not locked: the error says that it is missing.
+// lockDir locks the directory at path. It returns os.ErrNotExist if the directory was removed
+// during the wait.
 func lockDir(ctx context.Context, path string) (*dirLock, error) {
-	dir, err := os.Open(path) //nolint:gosec // below dir, and the name is a label
+	dir, err := os.Open(path) //nolint:gosec // validated name
 	if err != nil {
 		return nil, err
 	}
@@ -34,7 +33,7 @@ func lockDir(ctx context.Context, path string) (*dirLock, error) {
 		_ = dir.Close()
 		return nil, fmt.Errorf("lock %s: %w", path, err)
 	}
-	if err := sameFile(dir, path); err != nil {
+	if err := checkSameFile(dir, path); err != nil {
 		l.release()
 		return nil, err
 	}
@@ -42,15 +41,15 @@ func lockDir(ctx context.Context, path string) (*dirLock, error) {
 }
 
 func (l *dirLock) release() {
-	// Explicit, for a process that is being started right now may hold a copy of
-	// the descriptor until it executes.
+	// Unlock explicitly: a concurrently forked child holds a copy of the descriptor until it
+	// execs.
 	_ = syscall.Flock(int(l.dir.Fd()), syscall.LOCK_UN)
 	_ = l.dir.Close()
 }
 
 // flock takes the exclusive lock of an open file.
 func flock(ctx context.Context, f *os.File) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, lockWait, errors.New("still held by another process or call"))
+	ctx, cancel := context.WithTimeoutCause(ctx, lockTimeout, errors.New("still held by another process or call"))
 	defer cancel()
 	return poll(ctx, func() (bool, error) { return tryFlock(f, syscall.LOCK_EX) })
 }
@@ -70,27 +69,27 @@ func tryFlock(f *os.File, how int) (bool, error) {
 	}
 }
 
-// sameFile tells whether an open file is still the one at path. The error of one
-// that is not says that it is missing.
-func sameFile(f *os.File, path string) error {
+// checkSameFile returns os.ErrNotExist if path no longer refers to f.
+func checkSameFile(f *os.File, path string) error {
 	open, err := f.Stat()
 	if err != nil {
 		return err
 	}
-	there, err := os.Stat(path)
+	current, err := os.Stat(path)
 	if err != nil {
 		return err
 	}
-	if !os.SameFile(open, there) {
+	if !os.SameFile(open, current) {
 		return &os.PathError{Op: "stat", Path: path, Err: os.ErrNotExist}
 	}
 	return nil
 }
 
-// poll asks until the answer is yes, an error, or ctx ends.
-func poll(ctx context.Context, ask func() (bool, error)) error {
-	for wait := pollFirst; ; wait = min(2*wait, pollMost) {
-		done, err := ask()
+// poll calls condition with exponential backoff until it returns true or an error, or ctx is
+// done.
+func poll(ctx context.Context, condition func() (bool, error)) error {
+	for wait := minPollInterval; ; wait = min(2*wait, maxPollInterval) {
+		done, err := condition()
 		if done || err != nil {
 			return err
 		}

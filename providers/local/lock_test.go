@@ -12,8 +12,8 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// hold takes the lock of a folder, as another worker on the same dir does.
-func hold(t *testing.T, path string) (release func()) {
+// holdLock locks a directory as another worker would.
+func holdLock(t *testing.T, path string) (release func()) {
 	t.Helper()
 	dir, err := os.Open(path)
 	require.NoError(t, err)
@@ -23,10 +23,10 @@ func hold(t *testing.T, path string) (release func()) {
 	return release
 }
 
-func TestALockThatSomebodyHolds(t *testing.T) {
+func TestLocks_BlockWritesButNotReads(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	held := l.running("held")
+	l := newFixture(t)
+	held := l.createRunning("held")
 	for name, c := range map[string]struct {
 		path string
 		call func(ctx context.Context) error
@@ -45,26 +45,26 @@ func TestALockThatSomebodyHolds(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			release := hold(t, c.path)
+			release := holdLock(t, c.path)
 			ctx, cancel := context.WithCancel(t.Context())
-			answered := make(chan error, 1)
-			go func() { answered <- c.call(ctx) }()
+			result := make(chan error, 1)
+			go func() { result <- c.call(ctx) }()
 			select {
-			case err := <-answered:
-				require.Fail(t, "it did not wait", "%v", err)
+			case err := <-result:
+				require.Fail(t, "the call did not wait for the lock", "%v", err)
 			case <-time.After(100 * time.Millisecond):
 			}
-			require.Equal(t, providers.StateRunning, l.get(held.ID).State, "a Get does not wait")
+			require.Equal(t, providers.StateRunning, l.get(held.ID).State, "Get must not block")
 			listed, err := l.ListByTag(t.Context())
 			require.NoError(t, err)
-			require.Len(t, listed, 1, "nor does a listing")
+			require.Len(t, listed, 1, "ListByTag must not block")
 
 			cancel()
-			err = <-answered
+			err = <-result
 			require.ErrorIs(t, err, providers.ErrTransient)
 			require.ErrorIs(t, err, context.Canceled)
 			release()
 		})
 	}
-	require.Equal(t, []string{request("held").Name}, l.folders(), "what was called off leaves nothing")
+	require.Equal(t, []string{request("held").Name}, l.instanceDirs(), "a cancelled Create must clean up")
 }

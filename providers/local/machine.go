@@ -6,28 +6,27 @@ import (
 	"os"
 )
 
-// machine is what the provider needs of the operating system besides files. The
-// one implementation is system, in process.go, alive.go and stop.go; a test puts faults in between.
+// machine abstracts sockets and processes so that tests can inject faults. The dir arguments are
+// instance directories.
 type machine interface {
-	// listen binds a TCP socket that already takes connections, and returns it ready
-	// to be handed to a process.
-	listen(ctx context.Context, at netip.AddrPort) (*os.File, error)
-	// start runs the proxy process of an instance folder and waits until it serves.
-	// When ctx ends first, the process is left to become ready by itself.
-	start(ctx context.Context, folder string, listener *os.File) error
-	// look says what is known about the process of an instance folder.
-	look(folder string) (vital, error)
-	// awaitReady waits for a process that somebody else started; false when it died
-	// or did not become ready in time.
-	awaitReady(ctx context.Context, folder string) (bool, error)
-	// stop ends the process of an instance folder, and returns once it is gone.
-	stop(ctx context.Context, folder string) error
+	// listen returns a listening TCP socket for a child process to inherit.
+	listen(ctx context.Context, endpoint netip.AddrPort) (*os.File, error)
+	// start runs the proxy process and waits until it is serving. If ctx is done first, the
+	// process keeps starting.
+	start(ctx context.Context, dir string, listener *os.File) error
+	// inspect returns the state of the process.
+	inspect(dir string) (processState, error)
+	// awaitReady waits for a process that an earlier call started. It returns false if the
+	// process exits or times out.
+	awaitReady(ctx context.Context, dir string) (bool, error)
+	// stop terminates the process and waits for it to exit.
+	stop(ctx context.Context, dir string) error
 }
 
-// vital is what a process shows of itself. ready without alive is one that served
-// once and has ended.
-type vital struct {
-	pid   int // 0: not told yet
+// processState is read from the alive file. A process that is ready but not alive has exited
+// after serving.
+type processState struct {
+	pid   int // 0 until written
 	ready bool
 	alive bool
 }

@@ -1,6 +1,7 @@
 package local_test
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"strconv"
@@ -10,42 +11,41 @@ import (
 	"github.com/egressfleet/egressfleet/providers/local"
 )
 
-// workerDir and workerCreates make the test binary a worker that creates instances
-// and ends: the parent that the instances outlive.
+// These variables make the test binary act as a worker that creates instances and exits.
 const (
-	workerDir     = "EGRESSFLEET_TEST_DIR"
-	workerCreates = "EGRESSFLEET_TEST_CREATES"
+	envWorkerDir     = "EGRESSFLEET_TEST_DIR"
+	envWorkerCreates = "EGRESSFLEET_TEST_CREATES"
 )
 
-// The test binary is its own instance, as the worker is.
+// Like the worker, the test binary doubles as the proxy executable.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == local.Command {
 		os.Exit(local.Main(os.Args[2:]))
 	}
-	// The race detector waits a second at the end of each process otherwise.
+	// Skip the race detector's one-second sleep when each child exits.
 	if err := os.Setenv("GORACE", "atexit_sleep_ms=0"); err != nil {
 		os.Exit(1)
 	}
-	if dir := os.Getenv(workerDir); dir != "" {
-		os.Exit(worker(dir, os.Getenv(workerCreates)))
+	if dir := os.Getenv(envWorkerDir); dir != "" {
+		os.Exit(worker(dir, os.Getenv(envWorkerCreates)))
 	}
 	os.Exit(m.Run())
 }
 
-// worker creates instances at once and prints each ID as soon as it has it.
+// worker creates instances concurrently and prints each ID as it completes.
 func worker(dir, creates string) int {
 	n, err := strconv.Atoi(creates)
 	if err != nil {
 		return 1
 	}
-	p, err := local.New(ctxForever(), providerName, installation, local.Config{Dir: dir})
+	p, err := local.New(context.Background(), providerName, installation, local.Config{Dir: dir})
 	if err != nil {
 		return 1
 	}
 	ids := make(chan string)
 	for i := range n {
 		go func() {
-			id, err := p.Create(ctxForever(), request(workerUID(i)))
+			id, err := p.Create(context.Background(), request(workerUID(i)))
 			if err != nil {
 				fmt.Fprintln(os.Stderr, err)
 				os.Exit(1)

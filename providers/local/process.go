@@ -15,32 +15,32 @@ import (
 	"time"
 )
 
-// The descriptors that a proxy process is born with, after stdin, stdout and stderr.
+// File descriptors that a proxy process inherits after stdin, stdout and stderr.
 const (
 	listenerFD = 3 + iota // bound by the parent, so that no connection is ever refused
-	aliveFD               // the alive file, locked by the parent: no gap, no other holder
-	readyFD               // one byte is written when it serves
+	aliveFD               // the alive file, already locked by the parent
+	readyFD               // the child writes one byte once it is serving
 )
 
-// system is the machine as it is.
+// system implements machine with the real operating system.
 type system struct {
 	executable string
-	readyWait  time.Duration // for a process to serve
-	endWait    time.Duration // for a process to end, after each kind of signal
+	readyWait  time.Duration // timeout for a process to become ready
+	exitWait   time.Duration // timeout for a process to exit after each signal
 }
 
 func newSystem(executable string) system {
-	return system{executable: executable, readyWait: 10 * time.Second, endWait: 5 * time.Second}
+	return system{executable: executable, readyWait: 10 * time.Second, exitWait: 5 * time.Second}
 }
 
-func (system) listen(ctx context.Context, at netip.AddrPort) (*os.File, error) {
+func (system) listen(ctx context.Context, endpoint netip.AddrPort) (*os.File, error) {
 	var cfg net.ListenConfig
-	cfg.SetMultipathTCP(false) // a plain socket is understood by every process that gets it
-	l, err := cfg.Listen(ctx, "tcp4", at.String())
+	cfg.SetMultipathTCP(false) // any child can use a plain TCP socket
+	l, err := cfg.Listen(ctx, "tcp4", endpoint.String())
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = l.Close() }() // the file is a copy, and keeps the socket listening
+	defer func() { _ = l.Close() }() // File duplicates the descriptor, which keeps the socket open
 	tcp, ok := l.(*net.TCPListener)
 	if !ok {
 		return nil, fmt.Errorf("listener is a %T", l)
@@ -48,62 +48,61 @@ func (system) listen(ctx context.Context, at netip.AddrPort) (*os.File, error) {
 	return tcp.File()
 }
 
-// start needs the folder's lock to be held by the caller.
-func (s system) start(ctx context.Context, folder string, listener *os.File) error {
-	alive, err := s.lockAlive(ctx, folder)
+// start requires the caller to hold the lock on dir.
+func (s system) start(ctx context.Context, dir string, listener *os.File) error {
+	alive, err := s.lockAlive(ctx, dir)
 	if err != nil {
 		return err
 	}
-	// The process holds the lock as well; the parent's hold must end, or it would hide
-	// the process's death.
+	// The child shares the lock. Close the parent's copy so that the child's exit releases it.
 	defer func() { _ = alive.Close() }()
-	lives, err := s.spawn(ctx, folder, listener, alive)
-	if !lives {
-		// Closing is not enough: another process that is being started right now may
-		// hold a copy of the descriptor until it executes.
+	running, err := s.spawn(ctx, dir, listener, alive)
+	if !running {
+		// Unlock explicitly: a concurrently forked child holds a copy of the descriptor until it
+		// execs.
 		_ = syscall.Flock(int(alive.Fd()), syscall.LOCK_UN)
 	}
 	return err
 }
 
-// spawn also reports whether there may be a process, be it one that failed.
-func (s system) spawn(ctx context.Context, folder string, listener, alive *os.File) (lives bool, err error) {
-	log, err := openLog(folder)
+// spawn starts the process and reports whether it may still be running, even on error.
+func (s system) spawn(ctx context.Context, dir string, listener, alive *os.File) (running bool, err error) {
+	log, err := openLog(dir)
 	if err != nil {
 		return false, err
 	}
 	defer func() { _ = log.Close() }()
-	ready, readyEnd, err := os.Pipe()
+	ready, readyWriter, err := os.Pipe()
 	if err != nil {
 		return false, err
 	}
 	defer func() { _ = ready.Close() }()
-	cmd := s.command(folder, log, listener, alive, readyEnd)
+	cmd := s.command(dir, log, listener, alive, readyWriter)
 	err = cmd.Start()
-	_ = readyEnd.Close() // so that the process's death closes the pipe
+	_ = readyWriter.Close() // so that the child's exit closes the pipe
 	if err != nil {
-		return false, startFailed(err)
+		return false, startError(err)
 	}
 	if err := writePID(alive, cmd.Process.Pid); err != nil {
-		_ = cmd.Process.Kill() // nobody could end it later
+		_ = cmd.Process.Kill() // it could not be stopped later without its PID
 		return false, errors.Join(err, cmd.Wait())
 	}
-	return s.superviseStart(ctx, cmd, ready, folder)
+	return s.superviseStart(ctx, cmd, ready, dir)
 }
 
-// openLog empties the log of an earlier process.
-func openLog(folder string) (*os.File, error) {
-	const how = os.O_WRONLY | os.O_CREATE | os.O_TRUNC | os.O_APPEND
-	return os.OpenFile(filepath.Join(folder, logFile), how, fileMode) //nolint:gosec // the name is a label
+// openLog creates or truncates the instance's log.
+func openLog(dir string) (*os.File, error) {
+	const flags = os.O_WRONLY | os.O_CREATE | os.O_TRUNC | os.O_APPEND
+	return os.OpenFile(filepath.Join(dir, logFile), flags, fileMode) //nolint:gosec // validated name
 }
 
-// passedOn are the variables that a process inherits: what the Go runtime itself
-// reads. The rest of the worker's environment holds credentials and proxy settings.
-var passedOn = []string{"GODEBUG", "GORACE", "GOCOVERDIR"}
+// inheritedEnv lists the Go runtime variables passed to the child. The rest of the worker's
+// environment may hold credentials and proxy settings.
+var inheritedEnv = []string{"GODEBUG", "GORACE", "GOCOVERDIR"}
 
 func environment() []string {
-	env := []string{} // not nil, which means all of it
-	for _, key := range passedOn {
+	env := []string{} // nil would inherit everything
+	for _, key := range inheritedEnv {
 		if value, ok := os.LookupEnv(key); ok {
 			env = append(env, key+"="+value)
 		}
@@ -111,10 +110,9 @@ func environment() []string {
 	return env
 }
 
-// command describes the process: detached, at home nowhere, and told nothing but
-// its folder.
-func (s system) command(folder string, log *os.File, inherited ...*os.File) *exec.Cmd {
-	cmd := exec.Command(s.executable, Command, "--dir", folder) //nolint:gosec,noctx // configured; outlives ctx
+// command builds the proxy command. It runs in its own session so that it outlives the worker.
+func (s system) command(dir string, log *os.File, inherited ...*os.File) *exec.Cmd {
+	cmd := exec.Command(s.executable, Command, "--dir", dir) //nolint:gosec,noctx // configured; outlives ctx
 	cmd.Dir = "/"
 	cmd.Env = environment()
 	cmd.Stdout, cmd.Stderr = log, log
@@ -123,28 +121,28 @@ func (s system) command(folder string, log *os.File, inherited ...*os.File) *exe
 	return cmd
 }
 
-// startFailed keeps a program that is there and cannot be run from being tried
-// forever. One that is not there may be in the middle of an upgrade.
-func startFailed(err error) error {
+// startError makes permission errors permanent. A missing executable stays transient, because an
+// upgrade may be replacing it.
+func startError(err error) error {
 	if errors.Is(err, syscall.EACCES) || errors.Is(err, syscall.EPERM) {
 		return permanent("executable: %w", err)
 	}
 	return fmt.Errorf("executable: %w", err)
 }
 
-// superviseStart waits for the ready byte. A process that is not ready in time is
-// killed; one whose Create was called off is left alone, for the next Create.
+// superviseStart waits for the ready byte and kills the process on timeout. If ctx is cancelled,
+// it leaves the process running for the next Create.
 func (s system) superviseStart(
-	ctx context.Context, cmd *exec.Cmd, ready *os.File, folder string,
-) (lives bool, err error) {
-	ended := make(chan struct{})
-	go func() { // reaps it, or it would stay a zombie as long as the worker lives
-		defer close(ended)
+	ctx context.Context, cmd *exec.Cmd, ready *os.File, dir string,
+) (running bool, err error) {
+	exited := make(chan struct{})
+	go func() { // reap the child to avoid a zombie
+		defer close(exited)
 		_ = cmd.Wait()
 	}()
-	limit, cancel := context.WithTimeoutCause(ctx, s.readyWait, fmt.Errorf("not ready within %s", s.readyWait))
+	readyCtx, cancel := context.WithTimeoutCause(ctx, s.readyWait, fmt.Errorf("not ready within %s", s.readyWait))
 	defer cancel()
-	stop := context.AfterFunc(limit, func() { _ = ready.SetReadDeadline(time.Unix(1, 0)) })
+	stop := context.AfterFunc(readyCtx, func() { _ = ready.SetReadDeadline(time.Unix(1, 0)) })
 	defer stop()
 
 	n, _ := ready.Read(make([]byte, 1))
@@ -155,29 +153,29 @@ func (s system) superviseStart(
 		return true, context.Cause(ctx)
 	}
 	select { // the pipe closes without a byte when the process dies
-	case <-ended:
-	case <-limit.Done():
+	case <-exited:
+	case <-readyCtx.Done():
 		_ = cmd.Process.Kill()
-		<-ended
+		<-exited
 	}
-	return false, transient("the proxy process did not start: %s: %s", endOf(limit, cmd), logTail(folder))
+	return false, transient("the proxy process did not start: %s: %s", exitReason(readyCtx, cmd), logTail(dir))
 }
 
-func endOf(limit context.Context, cmd *exec.Cmd) string {
-	if limit.Err() != nil {
-		return context.Cause(limit).Error()
+func exitReason(readyCtx context.Context, cmd *exec.Cmd) string {
+	if readyCtx.Err() != nil {
+		return context.Cause(readyCtx).Error()
 	}
 	return cmd.ProcessState.String()
 }
 
-// logTail returns the end of a process's log on one line. The process never learns
-// a secret, so its log has none.
-func logTail(folder string) string {
-	const most = 500                                         // bytes: enough for a cause, short enough for a status
-	data, err := os.ReadFile(filepath.Join(folder, logFile)) //nolint:gosec // the name is a label
+// logTail returns the end of the log as one line. The process is given no secrets, so its log is
+// safe to quote.
+func logTail(dir string) string {
+	const maxBytes = 500                                  // short enough for a status message
+	data, err := os.ReadFile(filepath.Join(dir, logFile)) //nolint:gosec // validated name
 	if err != nil || len(bytes.TrimSpace(data)) == 0 {
 		return "its log is empty"
 	}
 	data = bytes.TrimSpace(data)
-	return strings.Join(strings.Fields(string(data[max(0, len(data)-most):])), " ")
+	return strings.Join(strings.Fields(string(data[max(0, len(data)-maxBytes):])), " ")
 }

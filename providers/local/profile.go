@@ -2,7 +2,7 @@ package local
 
 import "github.com/egressfleet/egressfleet/providers"
 
-// Profile is the answer on every axis of the contract; doc.go has the reasons.
+// Profile describes how the provider implements the contract.
 func (*Provider) Profile() providers.Profile {
 	return providers.Profile{
 		Readiness:          providers.ReadinessImmediate,

@@ -10,7 +10,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Type is the kind of provider, as the configuration names it.
+// Type is the provider's type name in the configuration.
 const Type = "local"
 
 var (
@@ -20,8 +20,8 @@ var (
 	_ providers.Profiler    = (*Provider)(nil)
 )
 
-// Provider keeps instances on this machine. It remembers nothing about them: two
-// values with one configuration, in one process or in two, see the same.
+// Provider manages instances on this machine. All instance state is on disk, so several workers
+// can use the same configuration.
 type Provider struct {
 	name         string
 	installation string
@@ -29,11 +29,10 @@ type Provider struct {
 	addresses    addressRange
 	store        store
 	machine      machine
-	patience     time.Duration // with a disk, once a call's context has ended
+	grace        time.Duration // see cancelGrace
 }
 
-// New returns the provider that is configured under a name. It touches nothing;
-// its errors are about the configuration, and name the field and the value.
+// New validates cfg and returns a provider. It creates no files.
 func New(_ context.Context, name, installation string, cfg Config) (providers.Provider, error) {
 	if !isLabel(name) {
 		return nil, fmt.Errorf("name: %q is not a DNS label", name)
@@ -41,35 +40,35 @@ func New(_ context.Context, name, installation string, cfg Config) (providers.Pr
 	if !isLabel(installation) {
 		return nil, fmt.Errorf("installation: %q is not a DNS label", installation)
 	}
-	set, err := cfg.resolve()
+	resolved, err := cfg.resolve()
 	if err != nil {
 		return nil, err
 	}
 	return &Provider{
 		name:         name,
 		installation: installation,
-		executable:   set.executable,
-		addresses:    set.addresses,
-		store:        newStore(set.dir, name),
-		machine:      newSystem(set.executable),
-		patience:     hungAfter,
+		executable:   resolved.executable,
+		addresses:    resolved.addresses,
+		store:        newStore(resolved.dir, name),
+		machine:      newSystem(resolved.executable),
+		grace:        cancelGrace,
 	}, nil
 }
 
-// Create writes the record of an instance and starts its process; it returns when
-// the proxy serves. Cut off anywhere, it is taken up by the next call.
+// Create writes the instance's record, starts its process and waits until it is serving. If it
+// is interrupted, the next call resumes the work.
 func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
 	id := formatID(req.Name)
-	if err := attendOnly(ctx, p.patience, func() error { return p.create(ctx, req) }); err != nil {
+	if err := runDetachedErr(ctx, p.grace, func() error { return p.create(ctx, req) }); err != nil {
 		return "", p.fail(ctx, providers.OpCreate, id, err)
 	}
 	p.report(ctx, providers.OpCreate, id, slog.Int("cloudInitBytes", len(req.CloudInit)))
 	return id, nil
 }
 
-// Get reads the record, and asks the operating system whether the process lives.
+// Get returns an instance's record and process state.
 func (p *Provider) Get(ctx context.Context, id string) (*providers.Instance, error) {
-	instance, err := attend(ctx, p.patience, func() (*providers.Instance, error) { return p.get(ctx, id) })
+	instance, err := runDetached(ctx, p.grace, func() (*providers.Instance, error) { return p.get(ctx, id) })
 	if err != nil {
 		return nil, p.fail(ctx, providers.OpGet, id, err)
 	}
@@ -77,9 +76,9 @@ func (p *Provider) Get(ctx context.Context, id string) (*providers.Instance, err
 	return instance, nil
 }
 
-// Delete ends the process, takes its files away, and returns when nothing is left.
+// Delete stops an instance's process and removes its files before returning.
 func (p *Provider) Delete(ctx context.Context, id string) error {
-	if err := attendOnly(ctx, p.patience, func() error { return p.delete(ctx, id) }); err != nil {
+	if err := runDetachedErr(ctx, p.grace, func() error { return p.delete(ctx, id) }); err != nil {
 		return p.fail(ctx, providers.OpDelete, id, err)
 	}
 	p.report(ctx, providers.OpDelete, id)
@@ -107,7 +106,7 @@ func (p *Provider) get(ctx context.Context, id string) (*providers.Instance, err
 	if err != nil {
 		return nil, err
 	}
-	return p.observe(r)
+	return p.readInstance(r)
 }
 
 func (p *Provider) delete(ctx context.Context, id string) error {
@@ -119,17 +118,17 @@ func (p *Provider) delete(ctx context.Context, id string) error {
 		return context.Cause(ctx)
 	}
 	lock, err := p.store.lock(ctx, name)
-	if missing(err) {
-		return p.store.mustBePresent() // gone, unless all is
+	if isNotExist(err) {
+		return p.store.requireRoot() // already deleted, unless the root is missing too
 	}
 	if err != nil {
 		return err
 	}
 	defer lock.release()
-	if ctx.Err() != nil { // a disk held it up: by now the name may be that of a later instance
+	if ctx.Err() != nil { // after a disk stall the name may belong to a newer instance
 		return context.Cause(ctx)
 	}
-	if err := p.machine.stop(ctx, p.store.folder(name)); err != nil {
+	if err := p.machine.stop(ctx, p.store.dir(name)); err != nil {
 		return err
 	}
 	return p.store.remove(name)

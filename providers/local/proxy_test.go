@@ -21,7 +21,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers/local"
 )
 
-// target is a server on the loopback that answers with the address it sees.
+// target is a loopback server that responds with the client's address.
 type target struct {
 	*httptest.Server
 	requests chan *http.Request
@@ -29,15 +29,15 @@ type target struct {
 
 func newTarget(t *testing.T) *target {
 	t.Helper()
-	return start(t, httptest.NewUnstartedServer(nil), (*httptest.Server).Start)
+	return startTarget(t, httptest.NewUnstartedServer(nil), (*httptest.Server).Start)
 }
 
 func newTLSTarget(t *testing.T) *target {
 	t.Helper()
-	return start(t, httptest.NewUnstartedServer(nil), (*httptest.Server).StartTLS)
+	return startTarget(t, httptest.NewUnstartedServer(nil), (*httptest.Server).StartTLS)
 }
 
-func start(t *testing.T, server *httptest.Server, start func(*httptest.Server)) *target {
+func startTarget(t *testing.T, server *httptest.Server, start func(*httptest.Server)) *target {
 	t.Helper()
 	tgt := &target{Server: server, requests: make(chan *http.Request, 10)}
 	server.Config.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -53,17 +53,17 @@ func start(t *testing.T, server *httptest.Server, start func(*httptest.Server)) 
 	return tgt
 }
 
-// seenBy returns the address that the target sees when a client calls it.
-func (tgt *target) seenBy(t *testing.T, client *http.Client) string {
+// sourceAddress returns the address from which client's requests reach the target.
+func (tgt *target) sourceAddress(t *testing.T, client *http.Client) string {
 	t.Helper()
 	code, body := get(t, client, tgt.URL)
 	require.Equal(t, http.StatusOK, code, body)
 	return body
 }
 
-func get(t *testing.T, client *http.Client, at string) (code int, body string) {
+func get(t *testing.T, client *http.Client, targetURL string) (code int, body string) {
 	t.Helper()
-	res, err := client.Get(at)
+	res, err := client.Get(targetURL)
 	require.NoError(t, err)
 	defer func() { _ = res.Body.Close() }()
 	data, err := io.ReadAll(res.Body)
@@ -71,10 +71,10 @@ func get(t *testing.T, client *http.Client, at string) (code int, body string) {
 	return res.StatusCode, string(data)
 }
 
-func TestTargetsSeeTheAddressOfTheInstance(t *testing.T) {
+func TestProxy_UsesInstanceAddressAsSource(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	one, two := l.running("one"), l.running("two")
+	l := newFixture(t)
+	one, two := l.createRunning("one"), l.createRunning("two")
 	plain, secure := newTarget(t), newTLSTarget(t)
 	trust := func(tr *http.Transport) {
 		roots := x509.NewCertPool()
@@ -82,18 +82,18 @@ func TestTargetsSeeTheAddressOfTheInstance(t *testing.T) {
 		tr.TLSClientConfig = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	}
 	for _, i := range []providers.Instance{one, two} {
-		require.Equal(t, i.EgressIP, plain.seenBy(t, through(t, i)), "plain HTTP")
-		require.Equal(t, i.EgressIP, secure.seenBy(t, through(t, i, trust)), "TLS through CONNECT")
+		require.Equal(t, i.EgressIP, plain.sourceAddress(t, proxyClient(t, i)), "plain HTTP")
+		require.Equal(t, i.EgressIP, secure.sourceAddress(t, proxyClient(t, i, trust)), "TLS through CONNECT")
 		named := strings.Replace(plain.URL, "127.0.0.1", "localhost", 1)
-		code, body := get(t, through(t, i), named)
+		code, body := get(t, proxyClient(t, i), named)
 		require.Equal(t, http.StatusOK, code)
 		require.Equal(t, i.EgressIP, body, "a name that resolves to the loopback")
 	}
 }
 
-func TestHeadersForTheProxyStayThere(t *testing.T) {
+func TestProxy_StripsHopByHopHeaders(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	l := newFixture(t)
 	tgt := newTarget(t)
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, tgt.URL, http.NoBody)
 	require.NoError(t, err)
@@ -103,8 +103,8 @@ func TestHeadersForTheProxyStayThere(t *testing.T) {
 	} {
 		req.Header.Set(name, value)
 	}
-	req.Header["User-Agent"] = nil // none at all
-	res, err := through(t, l.running("u")).Do(req)
+	req.Header["User-Agent"] = nil // suppress the default
+	res, err := proxyClient(t, l.createRunning("u")).Do(req)
 	require.NoError(t, err)
 	require.NoError(t, res.Body.Close())
 
@@ -120,13 +120,13 @@ func TestHeadersForTheProxyStayThere(t *testing.T) {
 	require.Equal(t, "for the client", res.Header.Get("X-End"))
 }
 
-// talk sends raw text to an instance and returns its answer.
-func talk(t *testing.T, i providers.Instance, text string) *http.Response {
+// sendRaw writes text to an instance and reads the HTTP response.
+func sendRaw(t *testing.T, i providers.Instance, text string) *http.Response {
 	t.Helper()
 	c, err := net.Dial("tcp", net.JoinHostPort(i.IP, "3128"))
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = c.Close() })
-	require.NoError(t, c.SetDeadline(time.Now().Add(soon)))
+	require.NoError(t, c.SetDeadline(time.Now().Add(waitTimeout)))
 	_, err = io.WriteString(c, text)
 	require.NoError(t, err)
 	res, err := http.ReadResponse(bufio.NewReader(c), &http.Request{Method: http.MethodGet})
@@ -135,68 +135,68 @@ func talk(t *testing.T, i providers.Instance, text string) *http.Response {
 	return res
 }
 
-func TestWhatCannotBeDoneIsExplained(t *testing.T) {
+func TestProxy_ErrorResponses(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	i := l.running("u")
+	l := newFixture(t)
+	i := l.createRunning("u")
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	nobody := closed.Addr().String()
+	closedAddr := closed.Addr().String()
 	require.NoError(t, closed.Close())
 	for name, c := range map[string]struct {
-		text string
-		code int
-		says string
+		text     string
+		code     int
+		wantText string
 	}{
 		"CONNECT to a closed port": {
-			fmt.Sprintf("CONNECT %s HTTP/1.1\r\nHost: %[1]s\r\n\r\n", nobody), http.StatusBadGateway, "connection refused",
+			fmt.Sprintf("CONNECT %s HTTP/1.1\r\nHost: %[1]s\r\n\r\n", closedAddr), http.StatusBadGateway, "connection refused",
 		},
-		"CONNECT to a port that is none": {
+		"CONNECT to an invalid port": {
 			"CONNECT 127.0.0.1:99999 HTTP/1.1\r\nHost: x\r\n\r\n", http.StatusBadGateway, "invalid port",
 		},
 		"GET of a closed port": {
-			fmt.Sprintf("GET http://%s/ HTTP/1.1\r\nHost: %[1]s\r\n\r\n", nobody), http.StatusBadGateway, "connection refused",
+			fmt.Sprintf("GET http://%s/ HTTP/1.1\r\nHost: %[1]s\r\n\r\n", closedAddr), http.StatusBadGateway, "connection refused",
 		},
 		"a request to the proxy itself": {
 			"GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n", http.StatusBadRequest, "forward proxy",
 		},
-		"a URL that the proxy would have to decrypt": {
+		"https URL without CONNECT": {
 			"GET https://example.invalid/ HTTP/1.1\r\nHost: example.invalid\r\n\r\n", http.StatusBadRequest, "CONNECT",
 		},
-		"no HTTP": {"hello\r\n\r\n", http.StatusBadRequest, "Bad Request"},
+		"not HTTP": {"hello\r\n\r\n", http.StatusBadRequest, "Bad Request"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			res := talk(t, i, c.text)
+			res := sendRaw(t, i, c.text)
 			require.Equal(t, c.code, res.StatusCode)
 			body, err := io.ReadAll(res.Body)
 			require.NoError(t, err)
-			require.Contains(t, string(body), c.says)
+			require.Contains(t, string(body), c.wantText)
 		})
 	}
 }
 
-func TestARequestOfTheProxyToItselfEnds(t *testing.T) {
+func TestProxy_RequestToItselfDoesNotLoop(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	i := l.running("u")
-	code, body := get(t, through(t, i), "http://"+net.JoinHostPort(i.IP, "3128")+"/")
+	l := newFixture(t)
+	i := l.createRunning("u")
+	code, body := get(t, proxyClient(t, i), "http://"+net.JoinHostPort(i.IP, "3128")+"/")
 	require.Equal(t, http.StatusBadRequest, code)
 	require.Contains(t, body, "forward proxy")
 }
 
-func TestDeleteLetsARequestFinish(t *testing.T) {
+func TestDelete_LetsRequestFinish(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	i := l.running("u")
-	asked, answer := make(chan struct{}), make(chan struct{})
+	l := newFixture(t)
+	i := l.createRunning("u")
+	received, respond := make(chan struct{}), make(chan struct{})
 	slow := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		close(asked)
-		<-answer
+		close(received)
+		<-respond
 		_, _ = io.WriteString(w, "done")
 	}))
 	t.Cleanup(slow.Close)
-	client := through(t, i)
+	client := proxyClient(t, i)
 	body := make(chan string, 1)
 	go func() {
 		res, err := client.Get(slow.URL)
@@ -208,32 +208,32 @@ func TestDeleteLetsARequestFinish(t *testing.T) {
 		data, _ := io.ReadAll(res.Body)
 		body <- string(data)
 	}()
-	<-asked
+	<-received
 	deleted := make(chan error, 1)
 	go func() { deleted <- l.Delete(t.Context(), i.ID) }()
-	require.Eventually(t, func() bool { // it takes no more, so it was told to end
+	require.Eventually(t, func() bool { // a closed listener shows that shutdown has begun
 		c, err := net.Dial("tcp", net.JoinHostPort(i.IP, "3128"))
 		if err == nil {
 			_ = c.Close()
 		}
 		return err != nil
-	}, soon, time.Millisecond)
-	close(answer)
+	}, waitTimeout, time.Millisecond)
+	close(respond)
 	require.Equal(t, "done", <-body)
 	require.NoError(t, <-deleted)
 }
 
-func TestDeleteDoesNotWaitForATunnel(t *testing.T) {
+func TestDelete_DoesNotWaitForTunnel(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	i := l.running("u")
+	l := newFixture(t)
+	i := l.createRunning("u")
 	echo := newTarget(t)
-	at, err := url.Parse(echo.URL)
+	targetURL, err := url.Parse(echo.URL)
 	require.NoError(t, err)
-	res := talk(t, i, fmt.Sprintf("CONNECT %s HTTP/1.1\r\nHost: %[1]s\r\n\r\n", at.Host))
+	res := sendRaw(t, i, fmt.Sprintf("CONNECT %s HTTP/1.1\r\nHost: %[1]s\r\n\r\n", targetURL.Host))
 	require.Equal(t, http.StatusOK, res.StatusCode)
-	local.Hurry(l.Provider, soon, time.Hour) // it must end by itself
-	ctx, cancel := context.WithTimeout(t.Context(), soon)
+	local.SetProcessTimeouts(l.Provider, waitTimeout, time.Hour) // the process must exit without SIGKILL
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	require.NoError(t, l.Delete(ctx, i.ID))
 	require.Empty(t, l.processes())

@@ -9,16 +9,15 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// recordVersion is the form of record that this program writes and reads.
+// recordVersion is the only record format that this release reads and writes.
 const recordVersion = 1
 
-// record is what Create writes before anything runs; Get reads it back. It never
-// holds the cloud-init. Serialised: add fields, never rename or retype.
+// record is the content of record.json. It never holds cloud-init data. It is stored: add
+// fields, never rename or retype them.
 type record struct {
 	Version int    `json:"version"`
 	Name    string `json:"name"`
-	// Marks holds UID, installation, owner and spec under their contract names, and
-	// nowhere else, so that they cannot contradict each other.
+	// Marks is the only copy of the UID, installation, owner and spec, keyed by providers.Mark*.
 	Marks     map[string]string   `json:"marks"`
 	Labels    map[string]string   `json:"labels,omitempty"`
 	Placement providers.Placement `json:"placement"`
@@ -26,8 +25,7 @@ type record struct {
 	Port      int                 `json:"port"`
 	Attempt   int                 `json:"attempt"`
 	CreatedAt time.Time           `json:"createdAt"`
-	// StartingAt is when a process was last about to be started: later than CreatedAt
-	// where a Create was cut off and repeated.
+	// StartingAt is the time of the latest start attempt. A resumed Create updates it.
 	StartingAt time.Time `json:"startingAt"`
 }
 
@@ -58,8 +56,7 @@ func (r record) endpoint() netip.AddrPort {
 	return netip.AddrPortFrom(r.Address, uint16(r.Port)) //nolint:gosec // checked: 1 to 65535
 }
 
-// checkOwner refuses a record that another Proxy or installation made: adopting it
-// would hand out an instance that somebody else will delete.
+// checkOwner returns an error unless r belongs to the requesting Proxy.
 func (r record) checkOwner(req providers.CreateRequest) error {
 	if r.managed() && r.uid() == req.UID && r.installation() == req.Installation {
 		return nil
@@ -70,7 +67,7 @@ func (r record) checkOwner(req providers.CreateRequest) error {
 	}}
 }
 
-// instance shows a record as it is read back; its state is added by observe.
+// instance converts r to an Instance without state or address.
 func (r record) instance() providers.Instance {
 	return providers.Instance{
 		ID:           formatID(r.Name),
@@ -82,8 +79,7 @@ func (r record) instance() providers.Instance {
 	}
 }
 
-// parseRecord reads what newRecord and allocate made, and says what is wrong with
-// anything else.
+// parseRecord decodes and validates the record of the named instance.
 func parseRecord(name string, data []byte) (record, error) {
 	var r record
 	if err := json.Unmarshal(data, &r); err != nil {
@@ -91,13 +87,13 @@ func parseRecord(name string, data []byte) (record, error) {
 	}
 	switch {
 	case r.Version != recordVersion:
-		return record{}, fmt.Errorf("version: %d, this program knows %d", r.Version, recordVersion)
+		return record{}, fmt.Errorf("version: %d is not supported; expected %d", r.Version, recordVersion)
 	case r.Name != name:
-		return record{}, fmt.Errorf("name: %q in the folder of %q", r.Name, name)
+		return record{}, fmt.Errorf("name: %q does not match the directory %q", r.Name, name)
 	case !r.Address.IsValid() || !loopback.Contains(r.Address):
 		return record{}, fmt.Errorf("address: %q is not within %s", r.Address, loopback)
 	case r.Port < firstPort || r.Port > lastPort:
-		return record{}, fmt.Errorf("port: %d", r.Port)
+		return record{}, fmt.Errorf("port: %d is out of range", r.Port)
 	}
 	return r, nil
 }

@@ -13,13 +13,13 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-func TestCloudInitIsNowhere(t *testing.T) {
+func TestCreate_NeverStoresOrLogsCloudInit(t *testing.T) {
 	t.Parallel()
 	const sentinel = "s3ntinel"
 	var log bytes.Buffer
 	handler := slog.NewTextHandler(&log, &slog.HandlerOptions{Level: providers.LevelWire})
 	ctx := providers.WithLogger(t.Context(), slog.New(handler))
-	l := newLab(t)
+	l := newFixture(t)
 	req := request("u")
 	req.CloudInit = []byte("#cloud-config\npassword: " + sentinel + "\n")
 	_, err := l.Create(ctx, req)
@@ -39,12 +39,12 @@ func TestCloudInitIsNowhere(t *testing.T) {
 	}
 }
 
-func TestLinesSayWhichProviderInstanceAndClass(t *testing.T) {
+func TestGet_LogsProviderIDAndClass(t *testing.T) {
 	t.Parallel()
 	var log bytes.Buffer
 	handler := slog.NewTextHandler(&log, &slog.HandlerOptions{Level: providers.LevelOutcome})
 	ctx := providers.WithLogger(t.Context(), slog.New(handler).With(slog.String("traceID", "t1")))
-	l := newLab(t)
+	l := newFixture(t)
 	_, err := l.Get(ctx, "elsewhere/x")
 	require.Error(t, err)
 	for _, part := range []string{"traceID=t1", "provider=here", "providerID=elsewhere/x", "class=Permanent"} {
@@ -52,12 +52,11 @@ func TestLinesSayWhichProviderInstanceAndClass(t *testing.T) {
 	}
 }
 
-// What the process was given is read back from the kernel.
-func TestTheProcessInheritsNothing(t *testing.T) {
+func TestProcess_IsIsolatedFromWorker(t *testing.T) {
 	t.Setenv("EGRESSFLEET_TEST_SECRET", "s3ntinel")
 	t.Setenv("HTTPS_PROXY", "http://user:s3ntinel@127.0.0.1:1")
-	l := newLab(t)
-	i := l.running("u")
+	l := newFixture(t)
+	i := l.createRunning("u")
 	env, err := os.ReadFile("/proc/" + strconv.Itoa(l.pid(request("u").Name)) + "/environ")
 	require.NoError(t, err)
 	require.NotContains(t, string(env), "s3ntinel")
@@ -68,7 +67,7 @@ func TestTheProcessInheritsNothing(t *testing.T) {
 	require.Equal(t, "/", cwd)
 	session, err := unix.Getsid(l.pid(request("u").Name))
 	require.NoError(t, err)
-	require.Equal(t, l.pid(request("u").Name), session, "no terminal of the worker's reaches it")
-	target := newTarget(t) // and it does not go through the worker's own proxy
-	require.Equal(t, i.IP, target.seenBy(t, through(t, i)))
+	require.Equal(t, l.pid(request("u").Name), session, "the process must lead its own session")
+	target := newTarget(t) // reachable only if HTTPS_PROXY is ignored
+	require.Equal(t, i.IP, target.sourceAddress(t, proxyClient(t, i)))
 }

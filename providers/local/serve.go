@@ -19,92 +19,89 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Command is the first argument of a program that is started as an instance. The
-// program's main must then call Main with the arguments after it, before anything
-// else.
+// Command is the first argument of a process started as an instance. The program's main function
+// must pass the remaining arguments to Main before doing anything else.
 const Command = "local-instance"
 
 const (
-	// graceTime is for requests under way when the process is told to end; Delete
-	// waits for it.
-	graceTime = 2 * time.Second
-	// disownedPoll is how often a process looks whether its folder is still its own.
-	disownedPoll = 2 * time.Second
-	// logLimit keeps a process that lives for months from filling the disk.
+	// shutdownGrace is how long active requests may take to finish. It delays Delete.
+	shutdownGrace = 2 * time.Second
+	// aliveFilePoll is how often the process checks that its alive file still exists.
+	aliveFilePoll = 2 * time.Second
+	// logLimit, in bytes, keeps a long-running process from filling the disk.
 	logLimit = 64 << 10
 )
 
-// Main is the proxy process: it serves on the socket that it was born with, until
-// it is told to end or its folder is removed. It returns the exit code.
+// Main runs the proxy process and returns its exit code. It serves on the inherited socket until
+// it receives SIGTERM or SIGINT or its directory is removed.
 func Main(args []string) int {
 	flags := flag.NewFlagSet(Command, flag.ContinueOnError)
-	folder := flags.String("dir", "", "folder of the instance")
+	dir := flags.String("dir", "", "instance directory")
 	if err := flags.Parse(args); err != nil {
 		return 2
 	}
-	closeStrangers()
-	// A terminal that closes, or a reader that left, is no reason to end.
+	closeLeakedFDs()
+	// Survive a closed terminal or pipe.
 	signal.Ignore(syscall.SIGHUP, syscall.SIGPIPE)
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	log := slog.New(slog.NewTextHandler(&cappedWriter{to: os.Stderr, left: logLimit}, nil))
-	if err := runInstance(ctx, *folder, log); err != nil {
+	log := slog.New(slog.NewTextHandler(&cappedWriter{dst: os.Stderr, remaining: logLimit}, nil))
+	if err := runInstance(ctx, *dir, log); err != nil {
 		log.Error("ended", slog.String("error", err.Error()))
 		return 1
 	}
 	return 0
 }
 
-func runInstance(ctx context.Context, folder string, log *slog.Logger) error {
-	alive, listener, err := inherit(folder)
+func runInstance(ctx context.Context, dir string, log *slog.Logger) error {
+	alive, listener, err := inherit(dir)
 	if err != nil {
 		return fmt.Errorf("%s is started by the provider, not by hand: %w", Command, err)
 	}
-	// Not even by the garbage collector: the lock on it is this process's life.
+	// Keep the garbage collector from closing the file, which would release the liveness lock.
 	defer runtime.KeepAlive(alive)
 	if err := writePID(alive, os.Getpid()); err != nil {
 		return err
 	}
-	server := newProxyServer(listener.Addr(), idleLimit, log)
-	served := make(chan error, 1)
-	go func() { served <- server.serve(listener) }()
-	if err := tellReady(alive); err != nil {
+	server := newProxyServer(listener.Addr(), idleTimeout, log)
+	serveErr := make(chan error, 1)
+	go func() { serveErr <- server.serve(listener) }()
+	if err := signalReady(alive); err != nil {
 		return err
 	}
 	log.Info("serving", slog.String("endpoint", listener.Addr().String()))
-	disowned := make(chan error, 1)
-	go func() { disowned <- watchFolder(ctx, alive, filepath.Join(folder, aliveFile)) }()
+	removed := make(chan error, 1)
+	go func() { removed <- watchAliveFile(ctx, alive, filepath.Join(dir, aliveFile)) }()
 	select {
 	case <-ctx.Done():
-		log.Info("told to end")
-	case err = <-disowned:
-	case err = <-served:
+		log.Info("shutting down")
+	case err = <-removed:
+	case err = <-serveErr:
 	}
-	server.end(context.WithoutCancel(ctx), graceTime)
+	server.shutdown(context.WithoutCancel(ctx), shutdownGrace)
 	return err
 }
 
-// inherit takes over what the parent opened, and refuses anything else that has
-// these numbers.
-func inherit(folder string) (alive *os.File, listener net.Listener, err error) {
+// inherit opens and validates the descriptors passed by the parent.
+func inherit(dir string) (alive *os.File, listener net.Listener, err error) {
 	alive = os.NewFile(aliveFD, aliveFile)
 	if alive == nil {
 		return nil, nil, errors.New("no alive file")
 	}
-	if err := sameFile(alive, filepath.Join(folder, aliveFile)); err != nil {
+	if err := checkSameFile(alive, filepath.Join(dir, aliveFile)); err != nil {
 		return nil, nil, err
 	}
 	socket := os.NewFile(listenerFD, "listener")
-	defer func() { _ = socket.Close() }() // the listener is a copy
+	defer func() { _ = socket.Close() }() // FileListener duplicates the descriptor
 	listener, err = net.FileListener(socket)
 	return alive, listener, err
 }
 
-// closeStrangers closes the descriptors that the worker had inherited and passed on
-// without knowing: a shell that waits for the end of its pipe would wait for this
-// process, too. What Go opens by itself is marked to be closed by exec; they are not.
-func closeStrangers() {
-	entries, _ := os.ReadDir("/dev/fd") // without it they stay open: a nuisance, and no more
+// closeLeakedFDs closes descriptors that the worker inherited and unintentionally passed on.
+// Otherwise a shell pipeline that runs the worker would wait for this process too. Unlike the
+// descriptors that Go opens, they lack FD_CLOEXEC.
+func closeLeakedFDs() {
+	entries, _ := os.ReadDir("/dev/fd") // best effort
 	for _, e := range entries {
 		fd, err := strconv.Atoi(e.Name())
 		if err != nil || fd <= readyFD {
@@ -116,9 +113,9 @@ func closeStrangers() {
 	}
 }
 
-// tellReady writes it where everybody can read it, then to the parent, which may
-// be gone: then nobody reads, and that is no fault.
-func tellReady(alive *os.File) error {
+// signalReady records readiness in the alive file and then notifies the parent, which may
+// already have exited.
+func signalReady(alive *os.File) error {
 	if _, err := alive.WriteString(readyLine + "\n"); err != nil {
 		return err
 	}
@@ -127,11 +124,11 @@ func tellReady(alive *os.File) error {
 	return ready.Close()
 }
 
-// watchFolder returns when the alive file is no longer the one at its path: then
-// nobody could ever find this process again. Twice in a row, for a disk that is
-// being remounted.
-func watchFolder(ctx context.Context, alive *os.File, path string) error {
-	ticker := time.NewTicker(disownedPoll)
+// watchAliveFile returns an error once the alive file is removed or replaced, because the
+// provider can then no longer find this process. It requires two consecutive misses to tolerate
+// a remount.
+func watchAliveFile(ctx context.Context, alive *os.File, path string) error {
+	ticker := time.NewTicker(aliveFilePoll)
 	defer ticker.Stop()
 	for misses := 0; misses < 2; {
 		select {
@@ -139,27 +136,27 @@ func watchFolder(ctx context.Context, alive *os.File, path string) error {
 			return nil
 		case <-ticker.C:
 		}
-		if err := sameFile(alive, path); missing(err) {
+		if err := checkSameFile(alive, path); isNotExist(err) {
 			misses++
 		} else {
 			misses = 0
 		}
 	}
-	return errors.New("its folder was removed")
+	return errors.New("the instance directory was removed")
 }
 
-// cappedWriter drops what comes after its limit.
+// cappedWriter discards output beyond a limit.
 type cappedWriter struct {
-	to   io.Writer
-	left int
+	dst       io.Writer
+	remaining int
 }
 
-// Write is called by one slog handler only, which serialises it.
+// Write needs no lock, because its only caller is a slog handler that serialises writes.
 func (w *cappedWriter) Write(p []byte) (int, error) {
-	if len(p) > w.left {
-		w.left = 0
+	if len(p) > w.remaining {
+		w.remaining = 0
 		return len(p), nil
 	}
-	w.left -= len(p)
-	return w.to.Write(p)
+	w.remaining -= len(p)
+	return w.dst.Write(p)
 }

@@ -10,28 +10,26 @@ import (
 	"time"
 )
 
-// The files in the folder of an instance. All but the record exist only while a
-// process may live.
+// Files in an instance directory.
 const (
 	recordFile = "record.json"
-	recordTemp = "record.json.tmp" // one name is enough: its writer holds the folder's lock
-	aliveFile  = "alive"           // its lock is the process's life; alive.go
+	recordTemp = "record.json.tmp" // a fixed name is safe under the directory lock
+	aliveFile  = "alive"           // locked while the process runs
 	logFile    = "log"
 )
 
 const (
-	folderMode = 0o700
-	fileMode   = 0o600
+	dirMode  = 0o700
+	fileMode = 0o600
 )
 
-// errNoRecord: the folder of instances is there, and has no such instance.
+// errNoRecord means the root exists but the instance does not.
 var errNoRecord = errors.New("no such instance")
 
-// store is the folder that holds one folder per instance.
+// store keeps one directory per instance under root.
 type store struct {
 	root string
-	// seen is whether this value of the provider ever found root. A root that was
-	// there and is not any more was unmounted, moved or removed.
+	// seen records that root has existed, to distinguish first use from an unmounted disk.
 	seen *atomic.Bool
 }
 
@@ -39,87 +37,87 @@ func newStore(dir, provider string) store {
 	return store{root: filepath.Join(dir, provider, "instances"), seen: new(atomic.Bool)}
 }
 
-func (s store) folder(name string) string     { return filepath.Join(s.root, name) }
+func (s store) dir(name string) string        { return filepath.Join(s.root, name) }
 func (s store) file(name, file string) string { return filepath.Join(s.root, name, file) }
 
-// present says whether root is there; false and nil mean that it never was, as
-// far as this value of the provider knows. One that vanished is an error: nothing
-// that was in it may read as gone, or come twice.
-func (s store) present() (bool, error) {
-	seen := s.seen.Load() // before the look, or a first Create at the same time reads as a loss
+// rootExists reports whether root exists. A root that has disappeared is an error, so that its
+// instances are neither reported as deleted nor created twice.
+func (s store) rootExists() (bool, error) {
+	seen := s.seen.Load() // load before Stat, or a concurrent first Create would look like a lost root
 	_, err := os.Stat(s.root)
 	switch {
 	case err == nil:
 		s.seen.Store(true)
 		return true, nil
-	case missing(err) && !seen:
+	case isNotExist(err) && !seen:
 		return false, nil
-	case missing(err):
-		return false, s.vanished()
+	case isNotExist(err):
+		return false, s.missingRootError()
 	default:
 		return false, err
 	}
 }
 
-// mustBePresent is for calls about an ID: Create returned it, so root was there.
-func (s store) mustBePresent() error {
-	ok, err := s.present()
+// requireRoot fails if root is missing. Calls that take an ID use it, since an ID proves that
+// root once existed.
+func (s store) requireRoot() error {
+	ok, err := s.rootExists()
 	if err == nil && !ok {
-		return s.vanished()
+		return s.missingRootError()
 	}
 	return err
 }
 
-func (s store) vanished() error {
-	return transient("dir: %s is missing, so nothing can be told about its instances: "+
-		"mount it, or make it again (mkdir -p) if they are really gone", s.root)
+func (s store) missingRootError() error {
+	return transient("dir: %s is missing, so the state of its instances is unknown; "+
+		"mount it, or recreate it (mkdir -p) if the instances are gone", s.root)
 }
 
-// ensure makes root at the first Create.
-func (s store) ensure() error {
-	if ok, err := s.present(); ok || err != nil {
+// ensureRoot creates root on first use.
+func (s store) ensureRoot() error {
+	if ok, err := s.rootExists(); ok || err != nil {
 		return err
 	}
-	if err := os.MkdirAll(s.root, folderMode); err != nil {
+	if err := os.MkdirAll(s.root, dirMode); err != nil {
 		return err
 	}
 	s.seen.Store(true)
 	return nil
 }
 
-// lock locks the folder of an instance that is there.
+// lock locks an existing instance directory.
 func (s store) lock(ctx context.Context, name string) (*dirLock, error) {
-	return lockDir(ctx, s.folder(name))
+	return lockDir(ctx, s.dir(name))
 }
 
-// lockNew locks the folder of an instance, and makes it where there is none.
-func (s store) lockNew(ctx context.Context, name string) (*dirLock, error) {
+// createAndLock locks an instance directory, creating it if necessary.
+func (s store) createAndLock(ctx context.Context, name string) (*dirLock, error) {
 	for {
-		if err := os.Mkdir(s.folder(name), folderMode); err != nil && !errors.Is(err, os.ErrExist) {
+		if err := os.Mkdir(s.dir(name), dirMode); err != nil && !errors.Is(err, os.ErrExist) {
 			return nil, err
 		}
 		l, err := s.lock(ctx, name)
-		if !missing(err) {
+		if !isNotExist(err) {
 			return l, err
 		}
-		// A Delete removed it while its lock was waited for.
+		// A Delete removed the directory during the wait; retry.
 		if err := ctx.Err(); err != nil {
 			return nil, err
 		}
 	}
 }
 
-// lockAll locks the allocation of addresses. Its holder takes no other lock.
-func (s store) lockAll(ctx context.Context) (*dirLock, error) { return lockDir(ctx, s.root) }
+// lockAllocation serialises address allocation. Its holder must not acquire another lock.
+func (s store) lockAllocation(ctx context.Context) (*dirLock, error) { return lockDir(ctx, s.root) }
 
-// read returns the record of an instance. errNoRecord is certain; a record that
-// makes no sense is ErrPermanent, for only a person can mend or delete it.
+// read returns an instance's record, or errNoRecord if it definitely does not exist. A corrupt
+// record is ErrPermanent.
 func (s store) read(name string) (record, error) {
 	path := s.file(name, recordFile)
-	data, err := os.ReadFile(path) //nolint:gosec // the name is a label
-	if missing(err) {
-		// Only under a root that is still there does this mean anything.
-		if err := s.mustBePresent(); err != nil {
+	data, err := os.ReadFile(path) //nolint:gosec // validated name
+	if isNotExist(err) {
+		// A missing file is conclusive only if the root still exists.
+		if err := s.requireRoot(); err != nil {
 			return record{}, err
 		}
 		return record{}, errNoRecord
@@ -134,8 +132,7 @@ func (s store) read(name string) (record, error) {
 	return r, nil
 }
 
-// names lists the folders that can be instances. Whatever else somebody put there
-// is none of ours.
+// names lists the subdirectories of root that have valid instance names.
 func (s store) names() ([]string, error) {
 	entries, err := os.ReadDir(s.root)
 	if err != nil {
@@ -150,11 +147,11 @@ func (s store) names() ([]string, error) {
 	return names, nil
 }
 
-// changed returns when something was last added to or removed from the folder of
-// an instance; the zero time when it is gone.
-func (s store) changed(name string) (time.Time, error) {
-	info, err := os.Stat(s.folder(name))
-	if missing(err) {
+// modTime returns the modification time of an instance directory, or the zero time if it is
+// missing.
+func (s store) modTime(name string) (time.Time, error) {
+	info, err := os.Stat(s.dir(name))
+	if isNotExist(err) {
 		return time.Time{}, nil
 	}
 	if err != nil {
@@ -163,10 +160,10 @@ func (s store) changed(name string) (time.Time, error) {
 	return info.ModTime().UTC(), nil
 }
 
-// remove takes away an instance whose process is gone. The record goes last: until
-// then a crash leaves the instance listed. The caller holds its lock.
+// remove deletes a stopped instance's files. The record goes last, so that the instance stays
+// listed after a crash. The caller must hold the instance's lock.
 func (s store) remove(name string) error {
-	entries, err := os.ReadDir(s.folder(name))
+	entries, err := os.ReadDir(s.dir(name))
 	if err != nil {
 		return err
 	}
@@ -178,15 +175,13 @@ func (s store) remove(name string) error {
 			return err
 		}
 	}
-	if err := os.Remove(s.file(name, recordFile)); err != nil && !missing(err) {
+	if err := os.Remove(s.file(name, recordFile)); err != nil && !isNotExist(err) {
 		return err
 	}
-	return os.Remove(s.folder(name))
+	return os.Remove(s.dir(name))
 }
 
-// write replaces the record of an instance at once and for good: whoever reads
-// finds the old one or the new one, also after a power failure. The caller holds
-// the folder's lock.
+// write replaces a record atomically and durably. The caller must hold the instance's lock.
 func (s store) write(r record) error {
 	data, err := encodeRecord(r)
 	if err != nil {
@@ -199,11 +194,11 @@ func (s store) write(r record) error {
 	if err := os.Rename(temp, s.file(r.Name, recordFile)); err != nil {
 		return err
 	}
-	return syncFolder(s.folder(r.Name))
+	return syncDir(s.dir(r.Name))
 }
 
 func writeSynced(path string, data []byte) error {
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, fileMode) //nolint:gosec // the name is a label
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, fileMode) //nolint:gosec // validated name
 	if err != nil {
 		return err
 	}
@@ -211,8 +206,8 @@ func writeSynced(path string, data []byte) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-func syncFolder(path string) error {
-	dir, err := os.Open(path) //nolint:gosec // the name is a label
+func syncDir(path string) error {
+	dir, err := os.Open(path) //nolint:gosec // validated name
 	if err != nil {
 		return err
 	}
