@@ -3,7 +3,6 @@ package kvm
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -11,34 +10,14 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
-
-// classed is an error whose class was decided where it arose.
-type classed struct {
-	class providers.Class
-	err   error
-}
-
-func (c *classed) Error() string { return c.err.Error() }
-func (c *classed) Unwrap() error { return c.err }
-
-func permanent(format string, args ...any) error {
-	return &classed{providers.ErrPermanent, fmt.Errorf(format, args...)}
-}
-
-func quota(format string, args ...any) error {
-	return &classed{providers.ErrQuotaExceeded, fmt.Errorf(format, args...)}
-}
-
-func transient(format string, args ...any) error {
-	return &classed{providers.ErrTransient, fmt.Errorf(format, args...)}
-}
 
 // classify returns the class of err, defaulting to ErrTransient. Only Get may report ErrNotFound
 // (contract §5).
 func classify(op string, err error) providers.Class {
-	if c, ok := errors.AsType[*classed](err); ok {
-		return c.class
+	if class, ok := providerkit.ExplicitClass(err); ok {
+		return class
 	}
 	if class, ok := imageErrorClass(err); ok {
 		return class

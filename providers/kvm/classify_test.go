@@ -16,6 +16,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 func loadTestdata(t *testing.T, file string, dst any) {
@@ -150,7 +151,7 @@ func TestClassify_OtherErrors(t *testing.T) {
 			providers.OpGet, fmt.Errorf("x: %w", context.DeadlineExceeded), providers.ErrTransient,
 		},
 		"unrelated error": {providers.OpGet, errors.New("odd"), providers.ErrTransient},
-		"explicit class":  {providers.OpGet, fmt.Errorf("x: %w", permanent("y")), providers.ErrPermanent},
+		"explicit class":  {providers.OpGet, fmt.Errorf("x: %w", providerkit.Permanentf("y")), providers.ErrPermanent},
 		"unsupported RPC": {providers.OpGet, libvirt.ErrUnsupported, providers.ErrPermanent},
 	} {
 		require.Equal(t, c.want, classify(c.op, &rpcError{"a", "X", c.err}), name)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kvm/image"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // createSteps is the total used in progress reports.
@@ -64,7 +65,7 @@ func (p *Provider) create(ctx context.Context, req providers.CreateRequest) (*ho
 		return p.adopt(ctx, plan, existing)
 	}
 	if req.Installation != p.installation {
-		return nil, permanent("installation: %q does not match the provider's installation %q", req.Installation, p.installation)
+		return nil, providerkit.Permanentf("installation: %q does not match the provider's installation %q", req.Installation, p.installation)
 	}
 	h, err := p.place(ctx, plan)
 	if err != nil {
@@ -110,7 +111,7 @@ func (p *Provider) newCreator(ctx context.Context, plan createPlan, h *host) *cr
 		findOnOtherHosts: func() ([]hostDomain, error) { return p.findDomains(ctx, without(plan.hosts, h), plan.Name) },
 		progress:         func(step int64, label string) { providers.Progress(ctx, step, createSteps, label) },
 		warn: func(text string, err error) {
-			p.logger(ctx).LogAttrs(ctx, slog.LevelWarn, text,
+			p.reporter.Logger(ctx).LogAttrs(ctx, slog.LevelWarn, text,
 				slog.String("host", h.Name), slog.String("error", err.Error()))
 		},
 	}
@@ -164,7 +165,7 @@ func (c *creator) resolveConflict(cause error) (libvirt.Domain, error) {
 	case err != nil:
 		return libvirt.Domain{}, err
 	case d == nil:
-		return libvirt.Domain{}, transient("a conflicting domain was defined and then removed: %w", cause)
+		return libvirt.Domain{}, providerkit.Transientf("a conflicting domain was defined and then removed: %w", cause)
 	}
 	if err := d.marks.checkOwner(c.plan.CreateRequest); err != nil {
 		return libvirt.Domain{}, err
@@ -232,7 +233,7 @@ func (c *creator) launch(dom libvirt.Domain) error {
 	}
 	if len(others) > 0 {
 		c.remove()
-		return transient("the domain was defined on host %s as well; a retry will use that one", others[0].host.Name)
+		return providerkit.Transientf("the domain was defined on host %s as well; a retry will use that one", others[0].host.Name)
 	}
 	c.progress(5, "start")
 	if err := c.client.DomainCreate(dom); err != nil && !isAlreadyRunning(err) {
@@ -243,7 +244,7 @@ func (c *creator) launch(dom libvirt.Domain) error {
 		return err
 	}
 	if d == nil {
-		return transient("the domain was removed while starting")
+		return providerkit.Transientf("the domain was removed while starting")
 	}
 	return c.markStarted(d.dom, d.marks)
 }

@@ -277,8 +277,8 @@ func TestCreate_ValidatesRequestBeforeAnyRPC(t *testing.T) {
 		`cloudInit: 4194305 bytes exceeds the limit of 4194304`: func(r *providers.CreateRequest) {
 			r.CloudInit = make([]byte, maxCloudInit+1)
 		},
-		`spec.port: 0 is not between 1 and 65535`: func(r *providers.CreateRequest) { r.Port = 0 },
-		`labels: "proxy-operator-uid" is kept for the marks`: func(r *providers.CreateRequest) {
+		`spec.port: 0 is out of range; use 1 to 65535`: func(r *providers.CreateRequest) { r.Port = 0 },
+		`labels: "proxy-operator-uid" is reserved`: func(r *providers.CreateRequest) {
 			r.Labels = map[string]string{providers.MarkUID: "x"}
 		},
 		`uid: "" must be set`:          func(r *providers.CreateRequest) { r.UID = "" },

@@ -6,6 +6,7 @@ import (
 	"github.com/digitalocean/go-libvirt"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 func (p *Provider) delete(ctx context.Context, id string) error {
@@ -18,7 +19,7 @@ func (p *Provider) delete(ctx context.Context, id string) error {
 	}
 	h, err := p.host(hostName)
 	if err != nil {
-		return permanent("%w", &providers.LeftBehindError{Place: "host " + hostName})
+		return providerkit.Permanentf("%w", &providers.LeftBehindError{Place: "host " + hostName})
 	}
 	release, err := p.locks.lock(ctx, name)
 	if err != nil {
@@ -38,7 +39,7 @@ func (p *Provider) remove(c rpcClient, h *host, name string) error {
 	pool := h.Pool
 	if d != nil {
 		if !d.marks.ownedBy(p.installation) {
-			return permanent("refusing to delete domain %q on host %s: expected installation %q, found %q",
+			return providerkit.Permanentf("refusing to delete domain %q on host %s: expected installation %q, found %q",
 				name, h.Name, p.installation, d.marks.Installation)
 		}
 		if d.marks.Pool != "" {

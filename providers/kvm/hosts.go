@@ -10,6 +10,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // HostConfig is one machine that runs libvirt.
@@ -59,7 +60,7 @@ func resolveHosts(hosts []HostConfig) ([]HostConfig, error) {
 	out, indexByName := make([]HostConfig, len(hosts)), map[string]int{}
 	for i, h := range hosts {
 		field := fmt.Sprintf("hosts[%d]", i)
-		if !isLabel(h.Name) {
+		if !providerkit.IsDNSLabel(h.Name) {
 			return nil, fmt.Errorf("%s.name: %q is not a DNS label", field, h.Name)
 		}
 		if first, duplicate := indexByName[h.Name]; duplicate {
@@ -98,7 +99,7 @@ func (h HostConfig) resolve(field string) (HostConfig, error) {
 		}
 	}
 	for _, place := range []struct{ key, value string }{{"zone", h.Zone}, {"region", h.Region}} {
-		if place.value != "" && !isLabel(place.value) {
+		if place.value != "" && !providerkit.IsDNSLabel(place.value) {
 			return h, fmt.Errorf("%s.%s: %q is not a DNS label", field, place.key, place.value)
 		}
 	}

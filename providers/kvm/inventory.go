@@ -13,6 +13,7 @@ import (
 	"github.com/digitalocean/go-libvirt"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // leftoverKind is the Leftover.Kind of volumes without a domain.
@@ -101,7 +102,7 @@ func (p *Provider) Inventory(ctx context.Context) (providers.Inventory, error) {
 	if err != nil {
 		return providers.Inventory{}, p.fail(ctx, providers.OpList, "", err)
 	}
-	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "kvm list",
+	p.reporter.Logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "kvm list",
 		slog.Int("instances", len(inventory.Instances)), slog.Int("leftovers", len(inventory.Leftovers)),
 		slog.Int("omitted", len(inventory.Omitted)))
 	return inventory, nil
@@ -136,7 +137,7 @@ func (p *Provider) inventory(ctx context.Context) (providers.Inventory, error) {
 }
 
 func (p *Provider) logOmitted(ctx context.Context, omitted, host string, err error) {
-	p.logger(ctx).LogAttrs(ctx, slog.LevelWarn, "kvm list is incomplete", slog.String("omitted", omitted),
+	p.reporter.Logger(ctx).LogAttrs(ctx, slog.LevelWarn, "kvm list is incomplete", slog.String("omitted", omitted),
 		slog.String("host", host), slog.String("error", err.Error()))
 }
 
@@ -212,7 +213,7 @@ func (p *Provider) readIfOwned(c rpcClient, h *host, dom libvirt.Domain) (*provi
 	if err != nil {
 		return nil, err
 	}
-	if !d.marks.ownedBy(p.installation) || !isLabel(dom.Name) {
+	if !d.marks.ownedBy(p.installation) || !providerkit.IsDNSLabel(dom.Name) {
 		return nil, nil //nolint:nilnil // a foreign domain is not an error
 	}
 	return p.readStatus(c, h, dom, d)

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/digitalocean/go-libvirt"
+
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // libvirt reuses error codes, so some predicates also match the message. For example, code 55
@@ -81,6 +83,6 @@ func isLibvirtError(err error) bool {
 // isConnFailure reports whether err is a transport failure, as opposed to a response from
 // libvirt or an error in processing one.
 func isConnFailure(err error) bool {
-	_, classified := errors.AsType[*classed](err)
+	_, classified := providerkit.ExplicitClass(err)
 	return err != nil && !classified && !isLibvirtError(err)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // The XML namespace and prefix of the provider's metadata. Changing either would hide all
@@ -89,15 +90,12 @@ func (m marks) ownedBy(installation string) bool {
 
 // checkOwner returns an error unless the domain belongs to the requesting Proxy.
 func (m marks) checkOwner(req providers.CreateRequest) error {
-	wanted := providers.Holder{UID: req.UID, Installation: req.Installation}
+	managed := m.Managed == providers.MarkManagedYes
 	var found providers.Holder
-	if m.Managed == providers.MarkManagedYes {
+	if managed {
 		found = providers.Holder{UID: m.UID, Installation: m.Installation}
 	}
-	if found == wanted {
-		return nil
-	}
-	return permanent("%w", &providers.ForeignError{Found: found, Wanted: wanted})
+	return providerkit.CheckOwner(req, found, managed)
 }
 
 // parseTime returns the zero time, meaning unknown, if text is invalid.
@@ -138,14 +136,14 @@ func (v volumeMarks) volumeName() (string, error) {
 		v.owner = ""
 		return v.volumeName()
 	}
-	return "", permanent("uid: %d bytes is too long for a volume name", len(v.uid))
+	return "", providerkit.Permanentf("uid: %d bytes is too long for a volume name", len(v.uid))
 }
 
 // parseVolumeMarks is the inverse of volumeName. It returns false for other volumes.
 func parseVolumeMarks(volume string) (volumeMarks, bool) {
 	text, ok := strings.CutSuffix(volume, marksSuffix)
 	fields := strings.Split(text, ",")
-	if !ok || len(fields) != marksFields || !isLabel(fields[0]) {
+	if !ok || len(fields) != marksFields || !providerkit.IsDNSLabel(fields[0]) {
 		return volumeMarks{}, false
 	}
 	for i := range fields {

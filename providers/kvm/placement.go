@@ -11,6 +11,7 @@ import (
 	"github.com/digitalocean/go-libvirt"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // capacity is a host's available and total memory and pool space, in bytes.
@@ -28,10 +29,10 @@ func (s settings) checkFit(h string, free capacity, m machine) error {
 	}
 	switch {
 	case free.memory < m.memory+s.memoryReserve:
-		return quota("host %s has %d MiB of memory available; the guest needs %d MiB plus a reserve of %d MiB",
+		return providerkit.Quotaf("host %s has %d MiB of memory available; the guest needs %d MiB plus a reserve of %d MiB",
 			h, free.memory>>20, m.memory>>20, s.memoryReserve>>20)
 	case free.pool < disk:
-		return quota("host %s has %d MiB free in its pool; %d MiB is required", h, free.pool>>20, disk>>20)
+		return providerkit.Quotaf("host %s has %d MiB free in its pool; %d MiB is required", h, free.pool>>20, disk>>20)
 	default:
 		return nil
 	}
@@ -77,7 +78,7 @@ func (p *Provider) place(ctx context.Context, plan createPlan) (*host, error) {
 		}
 	}
 	if len(active) == 0 {
-		return nil, permanent("placement: all hosts matching zone %q and region %q are retired",
+		return nil, providerkit.Permanentf("placement: all hosts matching zone %q and region %q are retired",
 			plan.Placement.Zone, plan.Placement.Region)
 	}
 	capacities, errs := mapHosts(active, func(h *host) (capacity, error) { return p.capacityFor(ctx, h, plan.machine) })
@@ -187,7 +188,7 @@ func joinErrors(op string, errs []error) error {
 		case providers.ErrPermanent:
 		}
 	}
-	return &classed{class, errors.Join(errs...)}
+	return providerkit.WithClass(class, errors.Join(errs...))
 }
 
 // hostDomain is a domain and the host it is on.

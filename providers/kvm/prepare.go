@@ -11,6 +11,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kvm/image"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 func (i ImageConfig) entry(key string) image.Entry {
@@ -70,7 +71,7 @@ func (c *creator) findBase() (baseVolume, error) {
 		return baseVolume{}, err
 	}
 	if !found {
-		return baseVolume{}, transient("%w", &providers.NotPreparedError{
+		return baseVolume{}, providerkit.Transientf("%w", &providers.NotPreparedError{
 			What: "image " + c.plan.image.Name + " on host " + c.host.Name,
 		})
 	}
@@ -80,7 +81,7 @@ func (c *creator) findBase() (baseVolume, error) {
 	}
 	size, err := c.virtualSize(vol)
 	if err == nil && c.plan.machine.disk != 0 && c.plan.machine.disk < size {
-		return baseVolume{}, permanent("machineTypes.%s.disk: %d MiB is less than the %d MiB of image %q; increase it",
+		return baseVolume{}, providerkit.Permanentf("machineTypes.%s.disk: %d MiB is less than the %d MiB of image %q; increase it",
 			c.plan.Placement.MachineType, c.plan.machine.disk>>20, size>>20, c.plan.image.Name)
 	}
 	return baseVolume{backing{path, c.plan.image.Format}, size}, err
@@ -106,7 +107,7 @@ func (c *creator) virtualSize(vol libvirt.StorageVol) (uint64, error) {
 	}
 	data := header.Bytes()
 	if len(data) < qcow2HeaderSize || !bytes.HasPrefix(data, []byte(qcow2Magic)) {
-		return 0, permanent("images.%s.format: the file is not in %s format", c.plan.image.Name, formatQCOW2)
+		return 0, providerkit.Permanentf("images.%s.format: the file is not in %s format", c.plan.image.Name, formatQCOW2)
 	}
 	return binary.BigEndian.Uint64(data[qcow2SizeOffset:]), nil
 }

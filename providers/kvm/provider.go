@@ -10,6 +10,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
 	"github.com/egressfleet/egressfleet/providers/kvm/image"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // Type is the provider's type name in the configuration.
@@ -28,12 +29,13 @@ var (
 // Provider manages instances on the configured hosts. All instance state lives in libvirt, so
 // several workers can use the same configuration.
 type Provider struct {
-	name, installation string
-	settings           settings
-	hosts              []*host // in configuration order
-	locks              nameLocks
-	images             *image.Fetcher
-	timeouts           timeouts
+	reporter     providerkit.Reporter
+	installation string
+	settings     settings
+	hosts        []*host // in configuration order
+	locks        nameLocks
+	images       *image.Fetcher
+	timeouts     timeouts
 }
 
 // host is a configured host and its connection.
@@ -60,17 +62,17 @@ func New(_ context.Context, name, installation string, cfg Config) (*Provider, e
 }
 
 func newProvider(name, installation string, cfg Config, dial func(HostConfig) link) (*Provider, error) {
-	if !isLabel(name) {
-		return nil, fmt.Errorf("name: %q is not a DNS label", name)
-	}
-	if !isLabel(installation) {
-		return nil, fmt.Errorf("installation: %q is not a DNS label", installation)
+	if err := providerkit.CheckNames(name, installation); err != nil {
+		return nil, err
 	}
 	resolved, err := cfg.resolve()
 	if err != nil {
 		return nil, err
 	}
-	p := &Provider{name: name, installation: installation, settings: resolved, timeouts: defaultTimeouts(), images: image.New(nil)}
+	p := &Provider{
+		reporter: providerkit.Reporter{Type: Type, Name: name}, installation: installation,
+		settings: resolved, timeouts: defaultTimeouts(), images: image.New(nil),
+	}
 	for _, h := range resolved.hosts {
 		p.hosts = append(p.hosts, &host{HostConfig: h, link: dial(h)})
 	}
@@ -102,7 +104,7 @@ func (p *Provider) host(name string) (*host, error) {
 			return h, nil
 		}
 	}
-	return nil, permanent("providerID: host %q is not configured; add it back with retired: true "+
+	return nil, providerkit.Permanentf("providerID: host %q is not configured; add it back with retired: true "+
 		"until its instances are deleted", name)
 }
 
@@ -170,32 +172,26 @@ func (p *Provider) get(ctx context.Context, id string) (*providers.Instance, err
 	return p.readInstance(c, h, dom)
 }
 
-// fail classifies an error and writes the one line about it.
+// fail classifies, logs and wraps an operation's error.
 func (p *Provider) fail(ctx context.Context, op, id string, err error) error {
-	class := classify(op, err)
-	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "kvm "+op+" failed", append(idAttrs(id),
-		slog.String("class", string(class)), slog.String("error", err.Error()))...)
-	return providers.Wrap(class, op, p.name, id, err)
+	return p.reporter.Fail(withIDAttrs(ctx, id), classify(op, err), op, id, err)
 }
 
+// report logs a successful operation.
 func (p *Provider) report(ctx context.Context, op, id string, attrs ...slog.Attr) {
-	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "kvm "+op, append(idAttrs(id), attrs...)...)
+	p.reporter.Success(withIDAttrs(ctx, id), op, id, attrs...)
 }
 
-// place is the ID of an instance, its host and its name, as every line about it has them.
-func idAttrs(id string) []slog.Attr {
-	attrs := []slog.Attr{slog.String("providerID", id)}
-	if host, name, err := parseID(id); err == nil {
-		attrs = append(attrs, slog.String("host", host), slog.String("name", name))
+// withIDAttrs adds the host and instance name to ctx's logger, if id is a valid provider ID.
+func withIDAttrs(ctx context.Context, id string) context.Context {
+	host, name, err := parseID(id)
+	if err != nil {
+		return ctx
 	}
-	return attrs
+	return providers.WithLogger(ctx, providers.Logger(ctx).With(slog.String("host", host), slog.String("name", name)))
 }
 
-// about returns a context whose lines carry the name of an instance.
+// withNameAttr adds an instance name to ctx's logger.
 func withNameAttr(ctx context.Context, name string) context.Context {
 	return providers.WithLogger(ctx, providers.Logger(ctx).With(slog.String("name", name)))
-}
-
-func (p *Provider) logger(ctx context.Context) *slog.Logger {
-	return providers.Logger(ctx).With(slog.String("provider", p.name))
 }

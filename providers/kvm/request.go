@@ -7,15 +7,11 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kvm/image"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
-const (
-	firstPort = 1
-	lastPort  = 65535
-
-	// maxCloudInit limits user-data, in bytes, because the seed image is built in memory.
-	maxCloudInit = 4 << 20
-)
+// maxCloudInit limits user-data, in bytes, because the seed image is built in memory.
+const maxCloudInit = 4 << 20
 
 // createPlan is a request with its placement resolved against the configuration.
 type createPlan struct {
@@ -49,24 +45,15 @@ func (p *Provider) plan(req providers.CreateRequest) (createPlan, error) {
 }
 
 func unknownValueError(field, value string, known []string) error {
-	return permanent("%s: %q is not configured; use one of: %s", field, value, strings.Join(known, ", "))
+	return providerkit.Permanentf("%s: %q is not configured; use one of: %s", field, value, strings.Join(known, ", "))
 }
 
 func checkRequest(req providers.CreateRequest) error {
-	switch {
-	case !isLabel(req.Name):
-		return permanent("name: %q is not a DNS label", req.Name)
-	case req.UID == "":
-		return permanent(`uid: "" must be set: nobody could own the instance`)
-	case req.Port < firstPort || req.Port > lastPort:
-		return permanent("spec.port: %d is not between %d and %d", req.Port, firstPort, lastPort)
-	case len(req.CloudInit) > maxCloudInit:
-		return permanent("cloudInit: %d bytes exceeds the limit of %d", len(req.CloudInit), maxCloudInit)
+	if err := providerkit.CheckRequest(req); err != nil {
+		return err
 	}
-	for key := range req.Labels {
-		if providers.IsMark(key) {
-			return permanent("labels: %q is kept for the marks", key)
-		}
+	if len(req.CloudInit) > maxCloudInit {
+		return providerkit.Permanentf("cloudInit: %d bytes exceeds the limit of %d", len(req.CloudInit), maxCloudInit)
 	}
 	return nil
 }
@@ -101,6 +88,6 @@ func (p *Provider) noHostError(placement providers.Placement) error {
 	case placement.Region != "" && !regions[placement.Region]:
 		return unknownValueError("placement.region", placement.Region, slices.Sorted(maps.Keys(regions)))
 	default:
-		return permanent("placement: no host is both in zone %q and in region %q", placement.Zone, placement.Region)
+		return providerkit.Permanentf("placement: no host is both in zone %q and in region %q", placement.Zone, placement.Region)
 	}
 }

@@ -103,18 +103,18 @@ func (p *Provider) recordCall(ctx context.Context, span trace.Span, call *rpcErr
 		slog.String("host", call.host), slog.String("rpc", call.rpc), slog.Duration("took", elapsed),
 	}
 	if call.err == nil {
-		p.logger(ctx).LogAttrs(ctx, providers.LevelDetail, "kvm call", attrs...)
+		p.reporter.Logger(ctx).LogAttrs(ctx, providers.LevelDetail, "kvm call", attrs...)
 		return
 	}
 	if code, _, ok := errorCode(call.err); ok {
 		span.SetAttributes(attribute.Int("kvm.code", int(code)))
 		attrs = append(attrs, slog.Int("code", int(code)))
 		if code == libvirt.ErrNoDomain || code == libvirt.ErrNoStorageVol { // expected during lookups
-			p.logger(ctx).LogAttrs(ctx, providers.LevelDetail, "kvm call returned not found", attrs...)
+			p.reporter.Logger(ctx).LogAttrs(ctx, providers.LevelDetail, "kvm call returned not found", attrs...)
 			return
 		}
 	}
 	span.SetStatus(codes.Error, call.rpc)
-	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "kvm call failed",
+	p.reporter.Logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "kvm call failed",
 		append(attrs, slog.String("error", call.err.Error()))...)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/digitalocean/go-libvirt"
 
 	"github.com/egressfleet/egressfleet/providers/kvm/seed"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 func (c *creator) lookupVolume(name string) (libvirt.StorageVol, error) {
@@ -40,12 +41,12 @@ func (c *creator) createVolume(name, text string) (libvirt.StorageVol, error) {
 		return vol, err
 	}
 	if found, lookupErr := c.lookupVolume(name); lookupErr == nil {
-		return found, transient("volume %s: %w: %w", name, errConcurrentCreate, err)
+		return found, providerkit.Transientf("volume %s: %w: %w", name, errConcurrentCreate, err)
 	}
 	if refreshErr := c.client.StoragePoolRefresh(c.pool, 0); refreshErr != nil {
 		return vol, refreshErr
 	}
-	return vol, transient("volume %s exists but was not listed in its pool; refreshed the pool: %w", name, err)
+	return vol, providerkit.Transientf("volume %s exists but was not listed in its pool; refreshed the pool: %w", name, err)
 }
 
 // maxUnusedOverlaySize is the largest allocation, in bytes, of an overlay that was never written
@@ -97,7 +98,7 @@ func (c *creator) discard(vol libvirt.StorageVol) error {
 			return err
 		}
 		if state != int32(libvirt.DomainShutoff) {
-			return transient("the domain was started: %w", errConcurrentCreate)
+			return providerkit.Transientf("the domain was started: %w", errConcurrentCreate)
 		}
 	} else if !isNoDomain(err) {
 		return err
@@ -159,9 +160,9 @@ func (c *creator) upload(vol libvirt.StorageVol, data []byte) error {
 		return nil
 	}
 	if r, err := readCapacity(c.client, c.host.Pool); err == nil && r.pool < size {
-		return quota("the pool of host %s is full: volume %s failed verification", c.host.Name, vol.Name)
+		return providerkit.Quotaf("the pool of host %s is full: volume %s failed verification", c.host.Name, vol.Name)
 	}
-	return transient("volume %s failed verification: read back %d of %d bytes", vol.Name, got.bytes, size)
+	return providerkit.Transientf("volume %s failed verification: read back %d of %d bytes", vol.Name, got.bytes, size)
 }
 
 // countingHash counts the bytes it hashes.

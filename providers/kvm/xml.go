@@ -7,6 +7,8 @@ import (
 
 	"github.com/google/uuid"
 	"libvirt.org/go/libvirtxml"
+
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // libvirt's names for volume formats.
@@ -123,13 +125,13 @@ type domainInfo struct {
 func parseDomain(text string) (domainInfo, error) {
 	var d libvirtxml.Domain
 	if err := d.Unmarshal(text); err != nil {
-		return domainInfo{}, transient("invalid domain XML: %w", err)
+		return domainInfo{}, providerkit.Transientf("invalid domain XML: %w", err)
 	}
 	var out domainInfo
 	if d.Metadata != nil {
 		m, err := parseMarks(d.Metadata.XML)
 		if err != nil {
-			return domainInfo{}, transient("invalid domain metadata: %w", err)
+			return domainInfo{}, providerkit.Transientf("invalid domain metadata: %w", err)
 		}
 		out.marks = m
 	}
@@ -178,7 +180,7 @@ func overlayXML(name string, size uint64, base backing) (string, error) {
 func parseVolume(text string) (base backing, capacity, allocation uint64, err error) {
 	var v libvirtxml.StorageVolume
 	if err := v.Unmarshal(text); err != nil {
-		return base, 0, 0, transient("invalid volume XML: %w", err)
+		return base, 0, 0, providerkit.Transientf("invalid volume XML: %w", err)
 	}
 	if v.BackingStore != nil {
 		base.path = v.BackingStore.Path

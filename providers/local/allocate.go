@@ -8,6 +8,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 const firstUnprivilegedPort = 1024
@@ -135,19 +137,19 @@ func (p *Provider) candidatesFor(r record) iter.Seq[netip.Addr] {
 func (p *Provider) exhaustedError(port int, busy bindFailures) error {
 	switch {
 	case p.addresses.single() && busy.last != nil:
-		return quota("address %s port %d is taken and addressRange %s has no other address; use another port: %w",
+		return providerkit.Quotaf("address %s port %d is taken and addressRange %s has no other address; use another port: %w",
 			p.addresses.prefix.Addr(), port, p.addresses.prefix, busy.last)
 	case p.addresses.single():
-		return quota("address %s port %d is taken and addressRange %s has no other address; use another port",
+		return providerkit.Quotaf("address %s port %d is taken and addressRange %s has no other address; use another port",
 			p.addresses.prefix.Addr(), port, p.addresses.prefix)
 	case busy.wildcard:
-		return quota("addressRange: %s has no free address for port %d: tried %d, last error: %w; "+
+		return providerkit.Quotaf("addressRange: %s has no free address for port %d: tried %d, last error: %w; "+
 			"check for a listener on every address (0.0.0.0:%d)", p.addresses.prefix, port, busy.tried, busy.last, port)
 	case busy.last != nil:
-		return quota("addressRange: %s has no free address for port %d: tried %d, last error: %w",
+		return providerkit.Quotaf("addressRange: %s has no free address for port %d: tried %d, last error: %w",
 			p.addresses.prefix, port, min(p.addresses.capacity(), maxCandidates), busy.last)
 	default:
-		return quota("addressRange: %s has no free address for port %d: tried %d",
+		return providerkit.Quotaf("addressRange: %s has no free address for port %d: tried %d",
 			p.addresses.prefix, port, min(p.addresses.capacity(), maxCandidates))
 	}
 }
@@ -156,12 +158,12 @@ func (p *Provider) exhaustedError(port int, busy bindFailures) error {
 func bindError(endpoint netip.AddrPort, err error) error {
 	switch {
 	case errors.Is(err, syscall.EACCES) && endpoint.Port() < firstUnprivilegedPort:
-		return permanent("spec.port: %d needs a privilege that the worker does not have; use %d or above: %w",
+		return providerkit.Permanentf("spec.port: %d needs a privilege that the worker does not have; use %d or above: %w",
 			endpoint.Port(), firstUnprivilegedPort, err)
 	case errors.Is(err, syscall.EACCES), errors.Is(err, syscall.EPERM):
-		return permanent("spec.port: %d on %s is not allowed: %w", endpoint.Port(), endpoint.Addr(), err)
+		return providerkit.Permanentf("spec.port: %d on %s is not allowed: %w", endpoint.Port(), endpoint.Addr(), err)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return permanent("addressRange: this machine has no address %s; set it to %s: %w", endpoint.Addr(), singleAddressRange, err)
+		return providerkit.Permanentf("addressRange: this machine has no address %s; set it to %s: %w", endpoint.Addr(), singleAddressRange, err)
 	}
 	return err
 }

@@ -3,37 +3,13 @@ package local
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
+	"slices"
 	"syscall"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
-
-// classed is an error whose class was decided where it arose.
-type classed struct {
-	class providers.Class
-	err   error
-}
-
-func (c *classed) Error() string { return c.err.Error() }
-func (c *classed) Unwrap() error { return c.err }
-
-func permanent(format string, args ...any) error {
-	return &classed{providers.ErrPermanent, fmt.Errorf(format, args...)}
-}
-
-func quota(format string, args ...any) error {
-	return &classed{providers.ErrQuotaExceeded, fmt.Errorf(format, args...)}
-}
-
-func notFound(format string, args ...any) error {
-	return &classed{providers.ErrNotFound, fmt.Errorf(format, args...)}
-}
-
-func transient(format string, args ...any) error {
-	return &classed{providers.ErrTransient, fmt.Errorf(format, args...)}
-}
 
 // quotaErrnos indicate resource exhaustion, which is unlikely to clear within seconds.
 var quotaErrnos = []syscall.Errno{
@@ -52,8 +28,8 @@ var permanentErrnos = []syscall.Errno{
 // classify returns the class of err, defaulting to ErrTransient (contract §5). ENOENT is
 // transient too, or an unmounted disk would make every instance look deleted.
 func classify(err error) providers.Class {
-	if c, ok := errors.AsType[*classed](err); ok {
-		return c.class
+	if class, ok := providerkit.ExplicitClass(err); ok {
+		return class
 	}
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return providers.ErrTransient
@@ -65,15 +41,11 @@ func classify(err error) providers.Class {
 }
 
 func classifyErrno(e syscall.Errno) providers.Class {
-	for _, x := range quotaErrnos {
-		if e == x {
-			return providers.ErrQuotaExceeded
-		}
-	}
-	for _, r := range permanentErrnos {
-		if e == r {
-			return providers.ErrPermanent
-		}
+	switch {
+	case slices.Contains(quotaErrnos, e):
+		return providers.ErrQuotaExceeded
+	case slices.Contains(permanentErrnos, e):
+		return providers.ErrPermanent
 	}
 	return providers.ErrTransient
 }

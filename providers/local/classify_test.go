@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // realErrors provokes errors from the operating system.
@@ -44,12 +45,12 @@ func TestClassify(t *testing.T) {
 		err  error
 		want providers.Class
 	}{
-		"explicit not found":             {notFound("x"), providers.ErrNotFound},
-		"explicit quota":                 {quota("x"), providers.ErrQuotaExceeded},
-		"explicit transient":             {transient("x"), providers.ErrTransient},
-		"explicit permanent":             {permanent("x"), providers.ErrPermanent},
-		"wrapped explicit class":         {fmt.Errorf("more: %w", permanent("x")), providers.ErrPermanent},
-		"explicit class overrides errno": {transient("%w", syscall.ENOSPC), providers.ErrTransient},
+		"explicit not found":             {providerkit.WithClass(providers.ErrNotFound, errNoRecord), providers.ErrNotFound},
+		"explicit quota":                 {providerkit.Quotaf("x"), providers.ErrQuotaExceeded},
+		"explicit transient":             {providerkit.Transientf("x"), providers.ErrTransient},
+		"explicit permanent":             {providerkit.Permanentf("x"), providers.ErrPermanent},
+		"wrapped explicit class":         {fmt.Errorf("more: %w", providerkit.Permanentf("x")), providers.ErrPermanent},
+		"explicit class overrides errno": {providerkit.Transientf("%w", syscall.ENOSPC), providers.ErrTransient},
 		"a malformed ID":                 {malformed, providers.ErrPermanent},
 		"the call was cancelled":         {context.Canceled, providers.ErrTransient},
 		"the call ran out of time":       {fmt.Errorf("lock: %w", context.DeadlineExceeded), providers.ErrTransient},

@@ -7,37 +7,13 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
-
-// The ports that there are.
-const (
-	firstPort = 1
-	lastPort  = 65535
-)
-
-// checkRequest refuses what this provider can never do.
-func checkRequest(req providers.CreateRequest) error {
-	if !isLabel(req.Name) {
-		return permanent("name: %q is not a DNS label", req.Name)
-	}
-	if req.UID == "" {
-		return permanent(`uid: "" must be set: nobody could own the instance`)
-	}
-	if req.Port < firstPort || req.Port > lastPort {
-		return permanent("spec.port: %d is not between %d and %d", req.Port, firstPort, lastPort)
-	}
-	for key := range req.Labels {
-		if providers.IsMark(key) {
-			return permanent("labels: %q is kept for the marks", key)
-		}
-	}
-	return nil
-}
 
 // create holds the instance's lock throughout, so that concurrent calls for one name start only
 // one process.
 func (p *Provider) create(ctx context.Context, req providers.CreateRequest) error {
-	if err := checkRequest(req); err != nil {
+	if err := providerkit.CheckRequest(req); err != nil {
 		return err
 	}
 	if err := ctx.Err(); err != nil {
@@ -102,7 +78,7 @@ func (p *Provider) launch(ctx context.Context, r record) error {
 	}
 	if state, inspectErr := p.machine.inspect(p.store.dir(r.Name)); inspectErr == nil && !state.alive {
 		if removeErr := p.store.remove(r.Name); removeErr != nil {
-			p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "local create rollback failed",
+			p.reporter.Logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "local create rollback failed",
 				slog.String("providerID", formatID(r.Name)), slog.String("error", removeErr.Error()))
 		}
 	}
@@ -115,7 +91,7 @@ func (p *Provider) allocateAndStart(ctx context.Context, r record) error {
 		return err
 	}
 	defer func() { _ = listener.Close() }()
-	p.logger(ctx).LogAttrs(ctx, providers.LevelDetail, "starting local process",
+	p.reporter.Logger(ctx).LogAttrs(ctx, providers.LevelDetail, "starting local process",
 		slog.String("providerID", formatID(r.Name)), slog.String("endpoint", r.endpoint().String()),
 		slog.Int("attempt", r.Attempt))
 	return p.machine.start(ctx, p.store.dir(r.Name), listener)

@@ -3,6 +3,8 @@ package local
 import (
 	"context"
 	"time"
+
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // cancelGrace is how long a call may take to notice cancellation. After that it is assumed to be
@@ -34,7 +36,7 @@ func runDetached[T any](ctx context.Context, grace time.Duration, call func() (T
 		return r.value, r.err
 	case <-timer.C:
 		var zero T
-		return zero, transient("dir: the disk is not responding: %w", context.Cause(ctx))
+		return zero, providerkit.Transientf("dir: the disk is not responding: %w", context.Cause(ctx))
 	}
 }
 

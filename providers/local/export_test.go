@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // SetProcessTimeouts sets how long p waits for a process to become ready and to exit.
@@ -89,5 +90,5 @@ func FailStarts(p providers.Provider) (restore func()) {
 type failingMachine struct{ machine }
 
 func (failingMachine) start(context.Context, string, *os.File) error {
-	return transient("injected start failure")
+	return providerkit.Transientf("injected start failure")
 }

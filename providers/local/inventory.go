@@ -46,7 +46,7 @@ func (p *Provider) Inventory(ctx context.Context) (providers.Inventory, error) {
 	if err != nil {
 		return providers.Inventory{}, p.fail(ctx, providers.OpList, "", err)
 	}
-	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "local list",
+	p.reporter.Logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "local list",
 		slog.Int("instances", len(inventory.Instances)), slog.Int("leftovers", len(inventory.Leftovers)),
 		slog.Int("omitted", len(inventory.Omitted)))
 	return inventory, nil
@@ -70,7 +70,7 @@ func (p *Provider) inventory(ctx context.Context) (providers.Inventory, error) {
 		}
 		if err := p.addTo(&inv, name); err != nil {
 			inv.Omitted = append(inv.Omitted, formatID(name))
-			p.logger(ctx).LogAttrs(ctx, slog.LevelWarn, "local list omitted an instance",
+			p.reporter.Logger(ctx).LogAttrs(ctx, slog.LevelWarn, "local list omitted an instance",
 				slog.String("providerID", formatID(name)), slog.String("error", err.Error()))
 		}
 	}

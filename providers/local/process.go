@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // File descriptors that a proxy process inherits after stdin, stdout and stderr.
@@ -125,7 +127,7 @@ func (s system) command(dir string, log *os.File, inherited ...*os.File) *exec.C
 // upgrade may be replacing it.
 func startError(err error) error {
 	if errors.Is(err, syscall.EACCES) || errors.Is(err, syscall.EPERM) {
-		return permanent("executable: %w", err)
+		return providerkit.Permanentf("executable: %w", err)
 	}
 	return fmt.Errorf("executable: %w", err)
 }
@@ -158,7 +160,7 @@ func (s system) superviseStart(
 		_ = cmd.Process.Kill()
 		<-exited
 	}
-	return false, transient("the proxy process did not start: %s: %s", exitReason(readyCtx, cmd), logTail(dir))
+	return false, providerkit.Transientf("the proxy process did not start: %s: %s", exitReason(readyCtx, cmd), logTail(dir))
 }
 
 func exitReason(readyCtx context.Context, cmd *exec.Cmd) string {

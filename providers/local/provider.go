@@ -3,11 +3,11 @@ package local
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"time"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // Type is the provider's type name in the configuration.
@@ -23,7 +23,7 @@ var (
 // Provider manages instances on this machine. All instance state is on disk, so several workers
 // can use the same configuration.
 type Provider struct {
-	name         string
+	reporter     providerkit.Reporter
 	installation string
 	executable   string
 	addresses    addressRange
@@ -34,18 +34,15 @@ type Provider struct {
 
 // New validates cfg and returns a provider. It creates no files.
 func New(_ context.Context, name, installation string, cfg Config) (providers.Provider, error) {
-	if !isLabel(name) {
-		return nil, fmt.Errorf("name: %q is not a DNS label", name)
-	}
-	if !isLabel(installation) {
-		return nil, fmt.Errorf("installation: %q is not a DNS label", installation)
+	if err := providerkit.CheckNames(name, installation); err != nil {
+		return nil, err
 	}
 	resolved, err := cfg.resolve()
 	if err != nil {
 		return nil, err
 	}
 	return &Provider{
-		name:         name,
+		reporter:     providerkit.Reporter{Type: Type, Name: name},
 		installation: installation,
 		executable:   resolved.executable,
 		addresses:    resolved.addresses,
@@ -62,7 +59,7 @@ func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (str
 	if err := runDetachedErr(ctx, p.grace, func() error { return p.create(ctx, req) }); err != nil {
 		return "", p.fail(ctx, providers.OpCreate, id, err)
 	}
-	p.report(ctx, providers.OpCreate, id, slog.Int("cloudInitBytes", len(req.CloudInit)))
+	p.reporter.Success(ctx, providers.OpCreate, id, slog.Int("cloudInitBytes", len(req.CloudInit)))
 	return id, nil
 }
 
@@ -72,7 +69,7 @@ func (p *Provider) Get(ctx context.Context, id string) (*providers.Instance, err
 	if err != nil {
 		return nil, p.fail(ctx, providers.OpGet, id, err)
 	}
-	p.report(ctx, providers.OpGet, id, slog.String("state", string(instance.State)))
+	p.reporter.Success(ctx, providers.OpGet, id, slog.String("state", string(instance.State)))
 	return instance, nil
 }
 
@@ -81,7 +78,7 @@ func (p *Provider) Delete(ctx context.Context, id string) error {
 	if err := runDetachedErr(ctx, p.grace, func() error { return p.delete(ctx, id) }); err != nil {
 		return p.fail(ctx, providers.OpDelete, id, err)
 	}
-	p.report(ctx, providers.OpDelete, id)
+	p.reporter.Success(ctx, providers.OpDelete, id)
 	return nil
 }
 
@@ -101,7 +98,7 @@ func (p *Provider) get(ctx context.Context, id string) (*providers.Instance, err
 	}
 	r, err := p.store.read(name)
 	if errors.Is(err, errNoRecord) {
-		return nil, notFound("%w", err)
+		return nil, providerkit.WithClass(providers.ErrNotFound, err)
 	}
 	if err != nil {
 		return nil, err
@@ -134,19 +131,7 @@ func (p *Provider) delete(ctx context.Context, id string) error {
 	return p.store.remove(name)
 }
 
-// fail classifies an error and writes the one line about it.
+// fail classifies, logs and wraps an operation's error.
 func (p *Provider) fail(ctx context.Context, op, id string, err error) error {
-	class := classify(err)
-	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "local "+op+" failed",
-		slog.String("providerID", id), slog.String("class", string(class)), slog.String("error", err.Error()))
-	return providers.Wrap(class, op, p.name, id, err)
-}
-
-func (p *Provider) report(ctx context.Context, op, id string, attrs ...slog.Attr) {
-	attrs = append(attrs, slog.String("providerID", id))
-	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "local "+op, attrs...)
-}
-
-func (p *Provider) logger(ctx context.Context) *slog.Logger {
-	return providers.Logger(ctx).With(slog.String("provider", p.name))
+	return p.reporter.Fail(ctx, classify(err), op, id, err)
 }

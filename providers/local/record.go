@@ -3,10 +3,12 @@ package local
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/netip"
 	"time"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // recordVersion is the only record format that this release reads and writes.
@@ -58,13 +60,7 @@ func (r record) endpoint() netip.AddrPort {
 
 // checkOwner returns an error unless r belongs to the requesting Proxy.
 func (r record) checkOwner(req providers.CreateRequest) error {
-	if r.managed() && r.uid() == req.UID && r.installation() == req.Installation {
-		return nil
-	}
-	return &classed{providers.ErrPermanent, &providers.ForeignError{
-		Found:  providers.Holder{UID: r.uid(), Installation: r.installation()},
-		Wanted: providers.Holder{UID: req.UID, Installation: req.Installation},
-	}}
+	return providerkit.CheckOwner(req, providers.Holder{UID: r.uid(), Installation: r.installation()}, r.managed())
 }
 
 // instance converts r to an Instance without state or address.
@@ -92,7 +88,7 @@ func parseRecord(name string, data []byte) (record, error) {
 		return record{}, fmt.Errorf("name: %q does not match the directory %q", r.Name, name)
 	case !r.Address.IsValid() || !loopback.Contains(r.Address):
 		return record{}, fmt.Errorf("address: %q is not within %s", r.Address, loopback)
-	case r.Port < firstPort || r.Port > lastPort:
+	case r.Port < 1 || r.Port > math.MaxUint16:
 		return record{}, fmt.Errorf("port: %d is out of range", r.Port)
 	}
 	return r, nil

@@ -7,6 +7,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 func (s system) awaitReady(ctx context.Context, dir string) (bool, error) {
@@ -22,7 +24,7 @@ func (s system) stop(ctx context.Context, dir string) error {
 		return err
 	}
 	if state.pid == 0 {
-		return transient("a process holds %s/%s but has not written its PID", dir, aliveFile)
+		return providerkit.Transientf("a process holds %s/%s but has not written its PID", dir, aliveFile)
 	}
 	process, err := os.FindProcess(state.pid)
 	if err != nil {
@@ -36,14 +38,14 @@ func (s system) stop(ctx context.Context, dir string) error {
 		return err
 	}
 	if current.pid != state.pid {
-		return transient("the holder of %s/%s changed from process %d to %d", dir, aliveFile, state.pid, current.pid)
+		return providerkit.Transientf("the holder of %s/%s changed from process %d to %d", dir, aliveFile, state.pid, current.pid)
 	}
 	for _, signal := range []os.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		if exited, err := s.signal(ctx, dir, process, signal); exited || err != nil {
 			return err
 		}
 	}
-	return transient("process %d did not exit within %s of SIGKILL", state.pid, s.exitWait)
+	return providerkit.Transientf("process %d did not exit within %s of SIGKILL", state.pid, s.exitWait)
 }
 
 // signal sends a signal and reports whether the process exited within exitWait.

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"sync/atomic"
 	"time"
+
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // Files in an instance directory.
@@ -69,7 +71,7 @@ func (s store) requireRoot() error {
 }
 
 func (s store) missingRootError() error {
-	return transient("dir: %s is missing, so the state of its instances is unknown; "+
+	return providerkit.Transientf("dir: %s is missing, so the state of its instances is unknown; "+
 		"mount it, or recreate it (mkdir -p) if the instances are gone", s.root)
 }
 
@@ -127,7 +129,7 @@ func (s store) read(name string) (record, error) {
 	}
 	r, err := parseRecord(name, data)
 	if err != nil {
-		return record{}, permanent("record %s cannot be read: %w", path, err)
+		return record{}, providerkit.Permanentf("record %s cannot be read: %w", path, err)
 	}
 	return r, nil
 }
@@ -140,7 +142,7 @@ func (s store) names() ([]string, error) {
 	}
 	names := make([]string, 0, len(entries))
 	for _, e := range entries {
-		if e.IsDir() && isLabel(e.Name()) {
+		if e.IsDir() && providerkit.IsDNSLabel(e.Name()) {
 			names = append(names, e.Name())
 		}
 	}
