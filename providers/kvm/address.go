@@ -78,7 +78,9 @@ type addressResult struct {
 // find queries each source in turn. It skips sources that fail and returns an error only if the
 // connection fails. If a source has several addresses, find prefers one that another source
 // confirms, because leases and ARP entries can be stale.
-func (f addressFinder) find(a domainAPI, dom libvirt.Domain, newest func([]netip.Addr) []netip.Addr) (addressResult, error) {
+func (f addressFinder) find(a domainAPI, dom libvirt.Domain, newest func([]netip.Addr) []netip.Addr) (
+	addressResult, error,
+) {
 	var ambiguous []netip.Addr
 	var reasons []string
 	for _, s := range addressSources() {

@@ -195,7 +195,8 @@ func checkNetwork(c rpcClient, h *host) error {
 	}
 	active, err := c.NetworkIsActive(network)
 	if err == nil && active == 0 {
-		return &checkError{ReasonNetworkInactive, fmt.Errorf("network %q is not active: virsh net-start %s", h.Network, h.Network)}
+		err = fmt.Errorf("network %q is not active: virsh net-start %s", h.Network, h.Network)
+		return &checkError{ReasonNetworkInactive, err}
 	}
 	return err
 }

@@ -12,9 +12,9 @@ import (
 
 func TestCheck_ReportsEachHost(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a", "b")
-	l.hosts["a"].fail(conn.StageHostKey, conn.HostKeyMismatch)
-	statuses := l.open(t).Check(t.Context())
+	f := newFixture("a", "b")
+	f.hosts["a"].fail(conn.StageHostKey, conn.HostKeyMismatch)
+	statuses := f.open(t).Check(t.Context())
 	require.Len(t, statuses, 2)
 	require.Equal(t, "a", statuses[0].Target)
 	require.Equal(t, "HostKeyMismatch", statuses[0].Reason)
@@ -52,18 +52,21 @@ func TestCheck_Reasons(t *testing.T) {
 		"NetworkNotFound":    {func(h *fakeLink) { h.network = "another" }, "'default'"},
 		"PoolFull":           {func(h *fakeLink) { h.poolFree = 1 }, "0 MiB free"},
 		"MemoryFull":         {func(h *fakeLink) { h.memoryFree = 1 << 29 }, "512 MiB of memory"},
-		"Forbidden":          {failRPC("DomainSetMetadata", libvirtError(libvirt.ErrAccessDenied, "access denied")), "access denied"},
-		"ReadOnly": {
-			failRPC("DomainSetMetadata", libvirtError(libvirt.ErrOperationDenied, "read only access prevents it")), "is read-only",
+		"Forbidden": {
+			failRPC("DomainSetMetadata", virError(libvirt.ErrAccessDenied, "access denied")), "access denied",
 		},
-		"APIError": {failRPC("NetworkIsActive", libvirtError(libvirt.ErrInternalError, "odd")), "odd"},
+		"ReadOnly": {
+			failRPC("DomainSetMetadata", virError(libvirt.ErrOperationDenied, "read only access prevents it")), "is read-only",
+		},
+		"APIError": {failRPC("NetworkIsActive", virError(libvirt.ErrInternalError, "odd")), "odd"},
 		"DomainTypeUnsupported": {
-			failRPC("ConnectGetDomainCapabilities", libvirtError(libvirt.ErrInvalidArg, "KVM is not supported on this host")), `"kvm"`,
+			failRPC("ConnectGetDomainCapabilities", virError(libvirt.ErrInvalidArg, "KVM is not supported on this host")),
+			`"kvm"`,
 		},
 	} {
-		l := newFixture("a")
-		c.inject(l.hosts["a"])
-		status := l.open(t).Check(t.Context())[0]
+		f := newFixture("a")
+		c.inject(f.hosts["a"])
+		status := f.open(t).Check(t.Context())[0]
 		require.False(t, status.Ready, want)
 		require.Equal(t, want, status.Reason, status.Message)
 		require.Contains(t, status.Message, c.wantText, want)
@@ -72,23 +75,23 @@ func TestCheck_Reasons(t *testing.T) {
 
 func TestCheck_ReportsDetailsOfFullHost(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a")
-	l.hosts["a"].exhaustMemory()
-	status := l.open(t).Check(t.Context())[0]
+	f := newFixture("a")
+	f.hosts["a"].exhaustMemory()
+	status := f.open(t).Check(t.Context())[0]
 	require.Equal(t, "0", status.Details["memoryAvailableMiB"])
 	require.Equal(t, "9.0.0", status.Details["libvirt"])
 }
 
 func TestCheck_FallsBackToFreeMemory(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a")
-	l.hosts["a"].intercept(func(rpc, _ string) error {
+	f := newFixture("a")
+	f.hosts["a"].intercept(func(rpc, _ string) error {
 		if rpc == "NodeGetMemoryStats" || rpc == "ConnectGetDomainCapabilities" {
-			return libvirtError(libvirt.ErrNoSupport, "this function is not supported by the connection driver")
+			return virError(libvirt.ErrNoSupport, "this function is not supported by the connection driver")
 		}
 		return nil
 	})
-	status := l.open(t).Check(t.Context())[0]
+	status := f.open(t).Check(t.Context())[0]
 	require.True(t, status.Ready, status.Message)
 	require.Equal(t, "65536", status.Details["memoryAvailableMiB"])
 }

@@ -82,13 +82,13 @@ func TestClassify_CapturedErrors(t *testing.T) {
 func TestErrorPredicates_DistinguishSimilarErrors(t *testing.T) {
 	t.Parallel()
 	invalid := func(text string) error {
-		return libvirtError(libvirt.ErrOperationInvalid, "Requested operation is not valid: %s", text)
+		return virError(libvirt.ErrOperationInvalid, "Requested operation is not valid: %s", text)
 	}
 	for name, matched := range map[string]bool{
 		"a running domain":   isAlreadyRunning(invalid("domain is already running")),
 		"a stopped domain":   isNotRunning(invalid("domain is not running")),
 		"a file in the pool": isVolumeExists(invalid("volume target path '/x' already exists")),
-		"a name in use":      isNameTaken(libvirtError(libvirt.ErrOperationFailed, "domain 'x' already exists with uuid y")),
+		"a name in use":      isNameTaken(virError(libvirt.ErrOperationFailed, "domain 'x' already exists with uuid y")),
 	} {
 		require.True(t, matched, name)
 	}
@@ -96,10 +96,10 @@ func TestErrorPredicates_DistinguishSimilarErrors(t *testing.T) {
 		"an inactive network":         isAlreadyRunning(invalid("network 'isol' is not active")),
 		"an inactive pool":            isNotRunning(invalid("storage pool 'p' is not active")),
 		"a running domain, destroyed": isNotRunning(invalid("domain is already running")),
-		"a full disk":                 isVolumeExists(libvirtError(libvirt.ErrSystemError, "No space left on device")),
-		"different code":              isAlreadyRunning(libvirtError(libvirt.ErrInternalError, "domain is already running")),
+		"a full disk":                 isVolumeExists(virError(libvirt.ErrSystemError, "No space left on device")),
+		"different code":              isAlreadyRunning(virError(libvirt.ErrInternalError, "domain is already running")),
 		"connection failure":          isNoDomain(io.EOF),
-		"a bad argument":              second(unknownFlags(libvirtError(libvirt.ErrInvalidArg, "unsupported flags"))),
+		"a bad argument":              second(unknownFlags(virError(libvirt.ErrInvalidArg, "unsupported flags"))),
 	} {
 		require.False(t, matched, name)
 	}
@@ -117,29 +117,30 @@ func TestClassify_OtherErrors(t *testing.T) {
 		err  error
 		want providers.Class
 	}{
-		"missing domain in Get":    {providers.OpGet, libvirtError(libvirt.ErrNoDomain, "x"), providers.ErrNotFound},
-		"missing domain in Create": {providers.OpCreate, libvirtError(libvirt.ErrNoDomain, "x"), providers.ErrTransient},
-		"missing domain in Delete": {providers.OpDelete, libvirtError(libvirt.ErrNoDomain, "x"), providers.ErrTransient},
-		"missing domain in List":   {providers.OpList, libvirtError(libvirt.ErrNoDomain, "x"), providers.ErrTransient},
-		"no volume":                {providers.OpGet, libvirtError(libvirt.ErrNoStorageVol, "x"), providers.ErrTransient},
-		"no network":               {providers.OpGet, libvirtError(libvirt.ErrNoNetwork, "x"), providers.ErrPermanent},
-		"access denied":            {providers.OpGet, libvirtError(libvirt.ErrAccessDenied, "x"), providers.ErrPermanent},
+		"missing domain in Get":    {providers.OpGet, virError(libvirt.ErrNoDomain, "x"), providers.ErrNotFound},
+		"missing domain in Create": {providers.OpCreate, virError(libvirt.ErrNoDomain, "x"), providers.ErrTransient},
+		"missing domain in Delete": {providers.OpDelete, virError(libvirt.ErrNoDomain, "x"), providers.ErrTransient},
+		"missing domain in List":   {providers.OpList, virError(libvirt.ErrNoDomain, "x"), providers.ErrTransient},
+		"no volume":                {providers.OpGet, virError(libvirt.ErrNoStorageVol, "x"), providers.ErrTransient},
+		"no network":               {providers.OpGet, virError(libvirt.ErrNoNetwork, "x"), providers.ErrPermanent},
+		"access denied":            {providers.OpGet, virError(libvirt.ErrAccessDenied, "x"), providers.ErrPermanent},
 		"a busy device": {
-			providers.OpDelete, libvirtError(libvirt.ErrResourceBusy, "x"), providers.ErrTransient,
+			providers.OpDelete, virError(libvirt.ErrResourceBusy, "x"), providers.ErrTransient,
 		},
 		"a full quota": {
-			providers.OpCreate, libvirtError(libvirt.ErrSystemError, "Disk quota exceeded"), providers.ErrQuotaExceeded,
+			providers.OpCreate, virError(libvirt.ErrSystemError, "Disk quota exceeded"), providers.ErrQuotaExceeded,
 		},
 		"no memory for libvirt": {
-			providers.OpCreate, libvirtError(libvirt.ErrNoMemory, "out of memory"), providers.ErrQuotaExceeded,
+			providers.OpCreate, virError(libvirt.ErrNoMemory, "out of memory"), providers.ErrQuotaExceeded,
 		},
 		"no /dev/kvm": {
-			providers.OpCreate, libvirtError(libvirt.ErrInternalError, "Could not access KVM kernel module: x"), providers.ErrPermanent,
+			providers.OpCreate, virError(libvirt.ErrInternalError, "Could not access KVM kernel module: x"),
+			providers.ErrPermanent,
 		},
 		"an internal error": {
-			providers.OpCreate, libvirtError(libvirt.ErrInternalError, "x"), providers.ErrTransient,
+			providers.OpCreate, virError(libvirt.ErrInternalError, "x"), providers.ErrTransient,
 		},
-		"unknown code":      {providers.OpCreate, libvirtError(4711, "x"), providers.ErrTransient},
+		"unknown code":      {providers.OpCreate, virError(4711, "x"), providers.ErrTransient},
 		"unreachable host":  {providers.OpGet, connError(conn.Unreachable), providers.ErrTransient},
 		"host key mismatch": {providers.OpGet, connError(conn.HostKeyMismatch), providers.ErrPermanent},
 		"rejected login":    {providers.OpGet, connError(conn.Unauthorized), providers.ErrPermanent},

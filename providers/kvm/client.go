@@ -86,7 +86,9 @@ func (c rpcClient) DomainUndefineFlags(dom libvirt.Domain, flags libvirt.DomainU
 	return c.invoke("DomainUndefineFlags", func(a api) error { return a.DomainUndefineFlags(dom, flags) })
 }
 
-func (c rpcClient) DomainInterfaceAddresses(dom libvirt.Domain, source, flags uint32) ([]libvirt.DomainInterface, error) {
+func (c rpcClient) DomainInterfaceAddresses(dom libvirt.Domain, source, flags uint32) (
+	[]libvirt.DomainInterface, error,
+) {
 	return invokeValue(c, "DomainInterfaceAddresses", func(a api) ([]libvirt.DomainInterface, error) {
 		return a.DomainInterfaceAddresses(dom, source, flags)
 	})
@@ -166,7 +168,9 @@ func (c rpcClient) StorageVolGetInfoFlags(vol libvirt.StorageVol, flags uint32) 
 }
 
 func (c rpcClient) StorageVolGetXMLDesc(vol libvirt.StorageVol, flags uint32) (string, error) {
-	return invokeValue(c, "StorageVolGetXMLDesc", func(a api) (string, error) { return a.StorageVolGetXMLDesc(vol, flags) })
+	return invokeValue(c, "StorageVolGetXMLDesc", func(a api) (string, error) {
+		return a.StorageVolGetXMLDesc(vol, flags)
+	})
 }
 
 func (c rpcClient) StorageVolGetPath(vol libvirt.StorageVol) (string, error) {
@@ -235,7 +239,9 @@ func (c rpcClient) NodeGetFreeMemory() (uint64, error) {
 }
 
 func (c rpcClient) NetworkLookupByName(name string) (libvirt.Network, error) {
-	return invokeValue(c, "NetworkLookupByName", func(a api) (libvirt.Network, error) { return a.NetworkLookupByName(name) })
+	return invokeValue(c, "NetworkLookupByName", func(a api) (libvirt.Network, error) {
+		return a.NetworkLookupByName(name)
+	})
 }
 
 func (c rpcClient) NetworkIsActive(network libvirt.Network) (int32, error) {

@@ -19,12 +19,12 @@ import (
 type fixtures struct{ byProvider sync.Map }
 
 func (m *fixtures) open(t *testing.T) providers.Provider {
-	l := newFixture("a", "b")
-	l.withImage(t, qcow2(2<<30), formatQCOW2)
-	l.installImage()
-	p := l.open(t)
+	f := newFixture("a", "b")
+	f.withImage(t, qcow2(2<<30), formatQCOW2)
+	f.installImage()
+	p := f.open(t)
 	p.timeouts.call, p.timeouts.start, p.timeouts.transfer = callTimeout, callTimeout, callTimeout
-	m.byProvider.Store(providers.Provider(p), l)
+	m.byProvider.Store(providers.Provider(p), f)
 	return p
 }
 
@@ -33,9 +33,9 @@ const callTimeout = 2 * time.Minute
 
 func (m *fixtures) get(t *testing.T, p providers.Provider) *fixture {
 	t.Helper()
-	l, ok := m.byProvider.Load(p)
+	f, ok := m.byProvider.Load(p)
 	require.True(t, ok)
-	return l.(*fixture)
+	return f.(*fixture)
 }
 
 func TestContract(t *testing.T) {
@@ -73,15 +73,15 @@ func (m *fixtures) hooks() providertest.Lab {
 		return m.get(t, p).forEachHost(func(h *fakeLink) func() { return h.fail(conn.StageDial, conn.Unreachable) })
 	}
 	hooks.Unprepare = func(t *testing.T, p providers.Provider) func() {
-		l := m.get(t, p)
-		l.removeImage()
-		return l.installImage
+		f := m.get(t, p)
+		f.removeImage()
+		return f.installImage
 	}
 	hooks.Stall, hooks.CallWithin = m.stall, callTimeout/2
 	hooks.HalfWay = func(t *testing.T, p providers.Provider) func() {
 		undo := m.get(t, p).intercept(func(rpc, _ string) error {
 			if rpc == rpcUpload {
-				return libvirtError(libvirt.ErrInternalError, "internal error: the stream ended")
+				return virError(libvirt.ErrInternalError, "internal error: the stream ended")
 			}
 			return nil
 		})
@@ -98,14 +98,14 @@ func (m *fixtures) hooks() providertest.Lab {
 		},
 	}
 	hooks.Mount = func(t *testing.T, p providers.Provider, c providertest.Credential) {
-		l := m.get(t, p)
+		f := m.get(t, p)
 		switch c {
 		case providertest.CredentialMissing:
-			l.forEachHost(func(h *fakeLink) func() { return h.fail(conn.StageFiles, conn.FileMissing) })
+			f.forEachHost(func(h *fakeLink) func() { return h.fail(conn.StageFiles, conn.FileMissing) })
 		case providertest.CredentialUnreadable:
-			l.forEachHost(func(h *fakeLink) func() { return h.fail(conn.StageFiles, conn.FileInvalid) })
+			f.forEachHost(func(h *fakeLink) func() { return h.fail(conn.StageFiles, conn.FileInvalid) })
 		case providertest.CredentialRotated:
-			l.forEachHost(func(h *fakeLink) func() { return h.fail(conn.StageAuth, conn.Unauthorized) })()
+			f.forEachHost(func(h *fakeLink) func() { return h.fail(conn.StageAuth, conn.Unauthorized) })()
 		}
 	}
 	hooks.Refuse = func(t *testing.T, p providers.Provider) func() {
@@ -157,7 +157,7 @@ func (m *fixtures) backendHooks() providertest.Lab {
 		},
 		Confuse: func(t *testing.T, p providers.Provider) func() {
 			return m.get(t, p).intercept(func(_, _ string) error {
-				return libvirtError(libvirt.ErrNoStoragePool, "Storage pool not found: no storage pool with matching name 'gone'")
+				return virError(libvirt.ErrNoStoragePool, "Storage pool not found: no storage pool with matching name 'gone'")
 			})
 		},
 		Silence: func(t *testing.T, p providers.Provider) func() {
@@ -174,23 +174,23 @@ func (m *fixtures) backendHooks() providertest.Lab {
 	}
 }
 
-func (m *fakeLibvirt) exhaustMemory() (restore func()) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	previous := m.memoryFree
-	m.memoryFree = 0
+func (f *fakeLibvirt) exhaustMemory() (restore func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	previous := f.memoryFree
+	f.memoryFree = 0
 	return func() {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		m.memoryFree = previous
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.memoryFree = previous
 	}
 }
 
-func (m *fakeLibvirt) hideAddresses() (restore func()) {
+func (f *fakeLibvirt) hideAddresses() (restore func()) {
 	set := func(hidden bool) {
-		m.mu.Lock()
-		defer m.mu.Unlock()
-		m.noAddresses = hidden
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		f.noAddresses = hidden
 	}
 	set(true)
 	return func() { set(false) }

@@ -65,7 +65,8 @@ func (p *Provider) create(ctx context.Context, req providers.CreateRequest) (*ho
 		return p.adopt(ctx, plan, existing)
 	}
 	if req.Installation != p.installation {
-		return nil, providerkit.Permanentf("installation: %q does not match the provider's installation %q", req.Installation, p.installation)
+		return nil, providerkit.Permanentf("installation: %q does not match the provider's installation %q",
+			req.Installation, p.installation)
 	}
 	h, err := p.place(ctx, plan)
 	if err != nil {
@@ -233,7 +234,8 @@ func (c *creator) launch(dom libvirt.Domain) error {
 	}
 	if len(others) > 0 {
 		c.remove()
-		return providerkit.Transientf("the domain was defined on host %s as well; a retry will use that one", others[0].host.Name)
+		return providerkit.Transientf("the domain was defined on host %s as well; a retry will use that one",
+			others[0].host.Name)
 	}
 	c.progress(5, "start")
 	if err := c.client.DomainCreate(dom); err != nil && !isAlreadyRunning(err) {

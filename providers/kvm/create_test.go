@@ -14,9 +14,9 @@ import (
 )
 
 // disconnectAfter lets n RPCs succeed and fails the rest with ConnectionLost.
-func (l *fixture) disconnectAfter(n int) (undo func(), calls *int) {
+func (f *fixture) disconnectAfter(n int) (undo func(), calls *int) {
 	count := 0
-	return l.intercept(func(string, string) error {
+	return f.intercept(func(string, string) error {
 		if count++; count > n {
 			return &conn.Error{Host: "a", Stage: conn.StageRPC, Reason: conn.ConnectionLost, Err: libvirt.ErrInterrupted}
 		}
@@ -27,10 +27,10 @@ func (l *fixture) disconnectAfter(n int) (undo func(), calls *int) {
 func TestCreate_ResumesAfterInterruptionAtAnyRPC(t *testing.T) {
 	t.Parallel()
 	for n, completed := 0, false; !completed; n++ {
-		l := newFixture("a")
-		p := l.open(t)
+		f := newFixture("a")
+		p := f.open(t)
 		req := request(fmt.Sprintf("cut-%d", n))
-		undo, _ := l.disconnectAfter(n)
+		undo, _ := f.disconnectAfter(n)
 		_, err := p.Create(t.Context(), req)
 		undo()
 		if completed = err == nil; !completed {
@@ -41,27 +41,28 @@ func TestCreate_ResumesAfterInterruptionAtAnyRPC(t *testing.T) {
 		found, err := p.Get(t.Context(), id)
 		require.NoError(t, err)
 		require.Equal(t, providers.StateRunning, found.State, "after %d calls", n)
-		require.Len(t, l.resources(req.UID), 4, "marks, disk, seed, domain")
-		require.Equal(t, "#cloud-config\n", string(l.userData(t, id)))
+		require.Len(t, f.resources(req.UID), 4, "marks, disk, seed, domain")
+		require.Equal(t, "#cloud-config\n", string(f.userData(t, id)))
 		require.NoError(t, p.Delete(t.Context(), id))
-		require.Empty(t, l.resources(req.UID), "after %d calls", n)
+		require.Empty(t, f.resources(req.UID), "after %d calls", n)
 	}
 }
 
 func TestCreate_InterruptedResourcesAreListedAndDeletable(t *testing.T) {
 	t.Parallel()
 	for n, completed := 0, false; !completed; n++ {
-		l := newFixture("a")
-		p := l.open(t)
+		f := newFixture("a")
+		p := f.open(t)
 		req := request(fmt.Sprintf("cut-%d", n))
-		undo, _ := l.disconnectAfter(n)
+		undo, _ := f.disconnectAfter(n)
 		_, err := p.Create(t.Context(), req)
 		undo()
 		completed = err == nil
-		l.hosts["a"].ageVolumes(time.Hour)
+		f.hosts["a"].ageVolumes(time.Hour)
 		inventory, err := p.Inventory(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, len(l.resources(req.UID)) > 0, len(inventory.Instances)+len(inventory.Leftovers) > 0, "after %d calls", n)
+		require.Equal(t, len(f.resources(req.UID)) > 0, len(inventory.Instances)+len(inventory.Leftovers) > 0,
+			"after %d calls", n)
 		for _, i := range inventory.Instances {
 			require.Equal(t, req.UID, i.UID)
 			require.NoError(t, p.Delete(t.Context(), i.ID))
@@ -74,30 +75,31 @@ func TestCreate_InterruptedResourcesAreListedAndDeletable(t *testing.T) {
 			require.False(t, leftover.CreatedAt.IsZero())
 			require.NoError(t, p.Delete(t.Context(), leftover.ID))
 		}
-		require.Empty(t, l.resources(req.UID), "after %d calls", n)
+		require.Empty(t, f.resources(req.UID), "after %d calls", n)
 	}
 }
 
 func TestDelete_ResumesAfterInterruptionAtAnyRPC(t *testing.T) {
 	t.Parallel()
 	for n, completed := 0, false; !completed; n++ {
-		l := newFixture("a")
-		p := l.open(t)
+		f := newFixture("a")
+		p := f.open(t)
 		req := request(fmt.Sprintf("cut-%d", n))
 		id, err := p.Create(t.Context(), req)
 		require.NoError(t, err)
-		undo, _ := l.disconnectAfter(n)
+		undo, _ := f.disconnectAfter(n)
 		err = p.Delete(t.Context(), id)
 		undo()
 		if completed = err == nil; !completed {
 			require.ErrorIs(t, err, providers.ErrTransient)
 		}
-		l.hosts["a"].ageVolumes(time.Hour)
+		f.hosts["a"].ageVolumes(time.Hour)
 		inventory, err := p.Inventory(t.Context())
 		require.NoError(t, err)
-		require.Equal(t, len(l.resources(req.UID)) > 0, len(inventory.Instances)+len(inventory.Leftovers) > 0, "after %d calls", n)
+		require.Equal(t, len(f.resources(req.UID)) > 0, len(inventory.Instances)+len(inventory.Leftovers) > 0,
+			"after %d calls", n)
 		require.NoError(t, p.Delete(t.Context(), id))
-		require.Empty(t, l.resources(req.UID), "after %d calls", n)
+		require.Empty(t, f.resources(req.UID), "after %d calls", n)
 	}
 }
 
@@ -113,7 +115,7 @@ func TestCreate_RollsBackOnQuotaOrPermanentError(t *testing.T) {
 			})
 		}
 	}
-	full := libvirtError(libvirt.ErrSystemError, "cannot allocate 1 bytes in file '/x': No space left on device")
+	full := virError(libvirt.ErrSystemError, "cannot allocate 1 bytes in file '/x': No space left on device")
 	for name, c := range map[string]struct {
 		inject   func(*fakeLink)
 		class    providers.Class
@@ -123,38 +125,40 @@ func TestCreate_RollsBackOnQuotaOrPermanentError(t *testing.T) {
 		"no memory": {
 			func(h *fakeLink) { h.memoryFree = 700 * mib }, providers.ErrQuotaExceeded, "700 MiB of memory", false,
 		},
-		"a full pool":        {func(h *fakeLink) { h.poolFree = 100 * mib }, providers.ErrQuotaExceeded, "100 MiB free", false},
+		"a full pool": {
+			func(h *fakeLink) { h.poolFree = 100 * mib }, providers.ErrQuotaExceeded, "100 MiB free", false,
+		},
 		"a full disk":        {failRPC("StorageVolCreateXML", full), providers.ErrQuotaExceeded, "No space left", true},
 		"full during upload": {failRPC("StorageVolUpload", full), providers.ErrQuotaExceeded, "No space left", true},
 		"QEMU out of memory": {
-			failRPC("DomainCreate", libvirtError(libvirt.ErrInternalError, "qemu: Cannot allocate memory")),
+			failRPC("DomainCreate", virError(libvirt.ErrInternalError, "qemu: Cannot allocate memory")),
 			providers.ErrQuotaExceeded, "Cannot allocate", true,
 		},
 		"no bridge": {
-			failRPC("DomainCreate", libvirtError(libvirt.ErrSystemError, "Cannot get interface MTU on 'br': No such device")),
+			failRPC("DomainCreate", virError(libvirt.ErrSystemError, "Cannot get interface MTU on 'br': No such device")),
 			providers.ErrPermanent, "No such device", true,
 		},
 		"unsupported domain": {
-			failRPC("DomainDefineXMLFlags", libvirtError(libvirt.ErrConfigUnsupported, "unsupported configuration")),
+			failRPC("DomainDefineXMLFlags", virError(libvirt.ErrConfigUnsupported, "unsupported configuration")),
 			providers.ErrPermanent, "unsupported", true,
 		},
 	} {
-		l := newFixture("a")
-		c.inject(l.hosts["a"])
+		f := newFixture("a")
+		c.inject(f.hosts["a"])
 		req := request("without-room")
-		_, err := l.open(t).Create(t.Context(), req)
+		_, err := f.open(t).Create(t.Context(), req)
 		require.ErrorIs(t, err, c.class, name)
 		require.ErrorContains(t, err, c.wantText, name)
-		require.Empty(t, l.resources(req.UID), name)
-		created := len(l.hosts["a"].calls("StorageVolCreateXML")) > 0
+		require.Empty(t, f.resources(req.UID), name)
+		created := len(f.hosts["a"].calls("StorageVolCreateXML")) > 0
 		require.Equal(t, c.created, created, "%s: volume created before the failure", name)
 	}
 }
 
 func TestCreate_DetectsTruncatedSeed(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a")
-	h, p, req := l.hosts["a"], l.open(t), request("short")
+	f := newFixture("a")
+	h, p, req := f.hosts["a"], f.open(t), request("short")
 	undo := h.intercept(func(rpc, _ string) error {
 		if rpc == rpcUpload {
 			h.mu.Lock()
@@ -167,7 +171,7 @@ func TestCreate_DetectsTruncatedSeed(t *testing.T) {
 	undo()
 	require.ErrorIs(t, err, providers.ErrQuotaExceeded)
 	require.ErrorContains(t, err, "failed verification")
-	require.Empty(t, l.resources(req.UID))
+	require.Empty(t, f.resources(req.UID))
 }
 
 // A used disk would bring back the previous guest's configuration.
@@ -187,15 +191,15 @@ func TestCreate_ReusesOnlyUnmodifiedDisk(t *testing.T) {
 		"another format":   {backing{image.path, formatRaw}, 10 << 30, 196 << 10, false},
 		"no backing image": {backing{}, 10 << 30, 196 << 10, false},
 	} {
-		l := newFixture("a")
-		h, req := l.hosts["a"], request("reused")
+		f := newFixture("a")
+		h, req := f.hosts["a"], request("reused")
 		text, err := overlayXML(overlayName(req.Name), c.size, c.image)
 		require.NoError(t, err)
 		h.putVolume("other", 1)
 		v := h.putVolume(overlayName(req.Name), c.size)
 		require.NoError(t, v.xml.Unmarshal(text))
 		v.xml.Allocation.Value, v.xml.Target.Path = c.allocated, poolPath+overlayName(req.Name)
-		_, err = l.open(t).Create(t.Context(), req)
+		_, err = f.open(t).Create(t.Context(), req)
 		require.NoError(t, err, name)
 		require.Equal(t, c.reused, h.volumes[overlayName(req.Name)] == v, name)
 	}
@@ -203,15 +207,16 @@ func TestCreate_ReusesOnlyUnmodifiedDisk(t *testing.T) {
 
 func TestCreate_RefreshesStalePool(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a")
-	h, p, req := l.hosts["a"], l.open(t), request("stale")
+	f := newFixture("a")
+	h, p, req := f.hosts["a"], f.open(t), request("stale")
 	stale := true
 	undo := h.intercept(func(rpc, subject string) error {
 		switch {
 		case rpc == "StoragePoolRefresh":
 			stale = false
 		case stale && rpc == "StorageVolCreateXML" && subject == overlayName(req.Name):
-			return libvirtError(libvirt.ErrOperationInvalid, "Requested operation is not valid: volume target path '/x' already exists")
+			return virError(libvirt.ErrOperationInvalid,
+				"Requested operation is not valid: volume target path '/x' already exists")
 		}
 		return nil
 	})
@@ -224,13 +229,13 @@ func TestCreate_RefreshesStalePool(t *testing.T) {
 
 func TestCreate_RejectsDiskSmallerThanImage(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a")
-	l.cfg.MachineTypes[smallMachine] = MachineTypeConfig{Memory: "512Mi", Disk: "1Gi"}
+	f := newFixture("a")
+	f.cfg.MachineTypes[smallMachine] = MachineTypeConfig{Memory: "512Mi", Disk: "1Gi"}
 	req := request("small")
-	_, err := l.open(t).Create(t.Context(), req)
+	_, err := f.open(t).Create(t.Context(), req)
 	require.ErrorIs(t, err, providers.ErrPermanent)
 	require.ErrorContains(t, err, "machineTypes.small.disk: 1024 MiB is less than the 2048 MiB")
-	require.Empty(t, l.resources(req.UID))
+	require.Empty(t, f.resources(req.UID))
 }
 
 // Another worker defines the name between the lookup and the define.
@@ -240,8 +245,8 @@ func TestCreate_ResolvesDefineRace(t *testing.T) {
 		uid   string
 		class providers.Class
 	}{"same owner": {"raced", ""}, "different owner": {"other", providers.ErrPermanent}} {
-		l := newFixture("a")
-		h, p, req := l.hosts["a"], l.open(t), request("raced")
+		f := newFixture("a")
+		h, p, req := f.hosts["a"], f.open(t), request("raced")
 		var undo func()
 		undo = h.intercept(func(rpc, _ string) error {
 			if rpc == "DomainDefineXMLFlags" {
@@ -265,15 +270,21 @@ func TestCreate_ResolvesDefineRace(t *testing.T) {
 func TestCreate_ValidatesRequestBeforeAnyRPC(t *testing.T) {
 	t.Parallel()
 	for wantText, mutate := range map[string]func(*providers.CreateRequest){
-		`placement.zone: "x" is not configured; use one of: a, b, z`: func(r *providers.CreateRequest) { r.Placement.Zone = "x" },
-		`placement.region: "x" is not configured; use one of: r`:     func(r *providers.CreateRequest) { r.Placement.Region = "x" },
+		`placement.zone: "x" is not configured; use one of: a, b, z`: func(r *providers.CreateRequest) {
+			r.Placement.Zone = "x"
+		},
+		`placement.region: "x" is not configured; use one of: r`: func(r *providers.CreateRequest) {
+			r.Placement.Region = "x"
+		},
 		`no host is both in zone "b" and in region "r"`: func(r *providers.CreateRequest) {
 			r.Placement.Zone, r.Placement.Region = "b", "r"
 		},
 		`placement.machineType: "x" is not configured; use one of: small`: func(r *providers.CreateRequest) {
 			r.Placement.MachineType = "x"
 		},
-		`placement.image: "" is not configured; use one of: debian`: func(r *providers.CreateRequest) { r.Placement.Image = "" },
+		`placement.image: "" is not configured; use one of: debian`: func(r *providers.CreateRequest) {
+			r.Placement.Image = ""
+		},
 		`cloudInit: 4194305 bytes exceeds the limit of 4194304`: func(r *providers.CreateRequest) {
 			r.CloudInit = make([]byte, maxCloudInit+1)
 		},
@@ -284,21 +295,21 @@ func TestCreate_ValidatesRequestBeforeAnyRPC(t *testing.T) {
 		`uid: "" must be set`:          func(r *providers.CreateRequest) { r.UID = "" },
 		`name: "X" is not a DNS label`: func(r *providers.CreateRequest) { r.Name = "X" },
 	} {
-		l := newFixture("a", "b")
-		l.cfg.Hosts[0].Region, l.cfg.Hosts[0].Zone = "r", "z"
+		f := newFixture("a", "b")
+		f.cfg.Hosts[0].Region, f.cfg.Hosts[0].Zone = "r", "z"
 		req := request("never")
 		mutate(&req)
-		_, err := l.open(t).Create(t.Context(), req)
+		_, err := f.open(t).Create(t.Context(), req)
 		require.ErrorIs(t, err, providers.ErrPermanent, wantText)
 		require.ErrorContains(t, err, wantText)
-		require.Empty(t, l.hosts["a"].callLog, wantText)
+		require.Empty(t, f.hosts["a"].callLog, wantText)
 	}
 }
 
 func TestCreate_LateRetryResetsStartWindow(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a")
-	h, p, req := l.hosts["a"], l.open(t), request("late")
+	f := newFixture("a")
+	h, p, req := f.hosts["a"], f.open(t), request("late")
 	id := formatID("a", req.Name)
 	h.defineDomain(t, req, func(meta *marks) {
 		meta.Phase = phaseStarting
@@ -313,7 +324,7 @@ func TestCreate_LateRetryResetsStartWindow(t *testing.T) {
 	require.Equal(t, providers.StateStopped, currentState(), "before the retry")
 	undo := h.intercept(func(rpc, _ string) error {
 		if rpc == rpcStart {
-			return libvirtError(libvirt.ErrInternalError, "internal error: try again")
+			return virError(libvirt.ErrInternalError, "internal error: try again")
 		}
 		return nil
 	})
@@ -330,17 +341,17 @@ func TestCreate_LateRetryResetsStartWindow(t *testing.T) {
 // libvirt reports a starting domain as paused, while its disk is already in use.
 func TestCreate_ResumesStartingDomain(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a")
-	p := l.open(t)
+	f := newFixture("a")
+	p := f.open(t)
 	id, err := p.Create(t.Context(), request("u"))
 	require.NoError(t, err)
-	host, d := l.domain(t, id)
+	host, d := f.domain(t, id)
 	again := request("u")
 	meta, err := newMarks(again, defaultPool, time.Now())
 	require.NoError(t, err)
 	text, err := meta.qualifiedXML()
 	require.NoError(t, err)
-	l.updateDomain(t, id, func(d *fakeDomain) {
+	f.updateDomain(t, id, func(d *fakeDomain) {
 		d.xml.Metadata.XML = text
 		d.state, d.reason = int32(libvirt.DomainPaused), int32(libvirt.DomainPausedStartingUp)
 	})
@@ -349,7 +360,7 @@ func TestCreate_ResumesStartingDomain(t *testing.T) {
 	same, err := p.Create(t.Context(), again)
 	require.NoError(t, err)
 	require.Equal(t, id, same)
-	_, d = l.domain(t, id)
+	_, d = f.domain(t, id)
 	require.Equal(t, before, d.UUID)
 	found, err := p.Get(t.Context(), id)
 	require.NoError(t, err)

@@ -81,7 +81,9 @@ const undefineAll = libvirt.DomainUndefineManagedSave | libvirt.DomainUndefineSn
 
 // dropUnsupportedFlags clears the flags that err rejects and reports whether any were set. A
 // libvirt too old to know a flag has no such state to remove.
-func dropUnsupportedFlags(flags libvirt.DomainUndefineFlagsValues, err error) (libvirt.DomainUndefineFlagsValues, bool) {
+func dropUnsupportedFlags(flags libvirt.DomainUndefineFlagsValues, err error) (
+	libvirt.DomainUndefineFlagsValues, bool,
+) {
 	unknown, ok := unknownFlags(err)
 	supported := flags &^ libvirt.DomainUndefineFlagsValues(unknown) //nolint:gosec // 32 bits were parsed
 	return supported, ok && supported != flags

@@ -12,10 +12,10 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-func (m *fakeLibvirt) calls(rpc string) (all []string) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	for _, call := range m.callLog {
+func (f *fakeLibvirt) calls(rpc string) (all []string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, call := range f.callLog {
 		if name, subject, _ := strings.Cut(call, " "); name == rpc {
 			all = append(all, subject)
 		}
@@ -25,15 +25,15 @@ func (m *fakeLibvirt) calls(rpc string) (all []string) {
 
 func TestDelete_RemovesDomainFirstAndMarksLast(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a")
-	p, req := l.open(t), request("ordered")
+	f := newFixture("a")
+	p, req := f.open(t), request("ordered")
 	id, err := p.Create(t.Context(), req)
 	require.NoError(t, err)
-	l.hosts["a"].callLog = nil
+	f.hosts["a"].callLog = nil
 	require.NoError(t, p.Delete(t.Context(), id))
 	deleteRPCs := []string{"DomainDestroyFlags", "DomainUndefineFlags", "StorageVolDelete"}
 	var sequence []string
-	for _, call := range l.hosts["a"].callLog {
+	for _, call := range f.hosts["a"].callLog {
 		if name, _, _ := strings.Cut(call, " "); slices.Contains(deleteRPCs, name) {
 			sequence = append(sequence, name)
 		}
@@ -41,7 +41,7 @@ func TestDelete_RemovesDomainFirstAndMarksLast(t *testing.T) {
 	require.Equal(t, []string{
 		"DomainDestroyFlags", "DomainUndefineFlags", "StorageVolDelete", "StorageVolDelete", "StorageVolDelete",
 	}, sequence)
-	require.True(t, strings.HasSuffix(l.hosts["a"].calls("StorageVolDelete")[2], marksSuffix))
+	require.True(t, strings.HasSuffix(f.hosts["a"].calls("StorageVolDelete")[2], marksSuffix))
 }
 
 func TestDelete_DropsUnsupportedUndefineFlags(t *testing.T) {
@@ -60,8 +60,8 @@ func TestDelete_DropsUnsupportedUndefineFlags(t *testing.T) {
 			return ""
 		},
 	} {
-		l := newFixture("a")
-		h, p, req := l.hosts["a"], l.open(t), request("older")
+		f := newFixture("a")
+		h, p, req := f.hosts["a"], f.open(t), request("older")
 		id, err := p.Create(t.Context(), req)
 		require.NoError(t, err)
 		h.intercept(func(rpc, subject string) error {
@@ -81,23 +81,25 @@ func TestDelete_DropsUnsupportedUndefineFlags(t *testing.T) {
 		calls := h.calls("DomainUndefineFlags")
 		require.Equal(t, fmt.Sprint(req.Name, " ", int(known)), calls[len(calls)-1], name)
 		require.Equal(t, fmt.Sprint(req.Name, " ", int(undefineAll)), calls[0], "%s: first call has all flags", name)
-		require.Empty(t, l.resources(req.UID), name)
+		require.Empty(t, f.resources(req.UID), name)
 	}
 }
 
 // Retrying these errors would loop forever.
 func TestDropUnsupportedFlags_IgnoresUnrelatedErrors(t *testing.T) {
 	t.Parallel()
-	_, retry := dropUnsupportedFlags(undefineAll, libvirtError(libvirt.ErrInvalidArg, "unsupported flags (0x100000) in function f"))
+	_, retry := dropUnsupportedFlags(undefineAll,
+		virError(libvirt.ErrInvalidArg, "unsupported flags (0x100000) in function f"))
 	require.False(t, retry)
-	_, retry = dropUnsupportedFlags(undefineAll, libvirtError(libvirt.ErrOperationInvalid, "unsupported flags (0x20) in function f"))
+	_, retry = dropUnsupportedFlags(undefineAll,
+		virError(libvirt.ErrOperationInvalid, "unsupported flags (0x20) in function f"))
 	require.False(t, retry)
 }
 
 func TestDelete_KeepsForeignResources(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a")
-	h, p, req := l.hosts["a"], l.open(t), request("theirs")
+	f := newFixture("a")
+	h, p, req := f.hosts["a"], f.open(t), request("theirs")
 	id := formatID("a", req.Name)
 	h.putVolume(overlayName(req.Name), 1) // no marks volume
 	require.NoError(t, p.Delete(t.Context(), id))
@@ -116,11 +118,11 @@ func TestDelete_KeepsForeignResources(t *testing.T) {
 
 func TestDelete_UsesPoolRecordedAtCreate(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a")
+	f := newFixture("a")
 	req := request("moved")
-	id, err := l.open(t).Create(t.Context(), req)
+	id, err := f.open(t).Create(t.Context(), req)
 	require.NoError(t, err)
-	l.cfg.Hosts[0].Pool = "another"
-	require.NoError(t, l.open(t).Delete(t.Context(), id))
-	require.Empty(t, l.resources(req.UID))
+	f.cfg.Hosts[0].Pool = "another"
+	require.NoError(t, f.open(t).Delete(t.Context(), id))
+	require.Empty(t, f.resources(req.UID))
 }

@@ -60,7 +60,7 @@ func newFakeLibvirt() *fakeLibvirt {
 	}
 }
 
-func libvirtError(code libvirt.ErrorNumber, format string, args ...any) error {
+func virError(code libvirt.ErrorNumber, format string, args ...any) error {
 	return libvirt.Error{Code: uint32(code), Message: fmt.Sprintf(format, args...)}
 }
 
@@ -82,7 +82,7 @@ func (f *fakeLibvirt) beginCall(rpc, subject string) (unlock func(), err error) 
 func (f *fakeLibvirt) domain(dom libvirt.Domain) (*fakeDomain, error) {
 	d := f.domains[dom.Name]
 	if d == nil || d.UUID != dom.UUID {
-		return nil, libvirtError(libvirt.ErrNoDomain, "Domain not found: no domain with matching uuid '%s' (%s)",
+		return nil, virError(libvirt.ErrNoDomain, "Domain not found: no domain with matching uuid '%s' (%s)",
 			uuid.UUID(dom.UUID), dom.Name)
 	}
 	return d, nil
@@ -92,13 +92,15 @@ func (f *fakeLibvirt) domain(dom libvirt.Domain) (*fakeDomain, error) {
 func (f *fakeLibvirt) mutableDomain(dom libvirt.Domain) (*fakeDomain, error) {
 	d, err := f.domain(dom)
 	if err == nil && d.locked {
-		return nil, libvirtError(libvirt.ErrOperationTimeout, "Timed out during operation: cannot acquire state change lock "+
+		return nil, virError(libvirt.ErrOperationTimeout, "Timed out during operation: cannot acquire state change lock "+
 			"(held by monitor=remoteDispatchDomainSuspend)")
 	}
 	return d, err
 }
 
-func (f *fakeLibvirt) ConnectListAllDomains(int32, libvirt.ConnectListAllDomainsFlags) ([]libvirt.Domain, uint32, error) {
+func (f *fakeLibvirt) ConnectListAllDomains(int32, libvirt.ConnectListAllDomainsFlags) (
+	[]libvirt.Domain, uint32, error,
+) {
 	unlock, err := f.beginCall("ConnectListAllDomains", "")
 	if err != nil {
 		return nil, 0, err
@@ -120,7 +122,7 @@ func (f *fakeLibvirt) DomainLookupByName(name string) (libvirt.Domain, error) {
 	if d := f.domains[name]; d != nil {
 		return d.Domain, nil
 	}
-	return libvirt.Domain{}, libvirtError(libvirt.ErrNoDomain, "Domain not found: no domain with matching name '%s'", name)
+	return libvirt.Domain{}, virError(libvirt.ErrNoDomain, "Domain not found: no domain with matching name '%s'", name)
 }
 
 func (f *fakeLibvirt) DomainGetXMLDesc(dom libvirt.Domain, _ libvirt.DomainXMLFlags) (string, error) {
@@ -157,15 +159,15 @@ func (f *fakeLibvirt) DomainDefineXMLFlags(text string, _ libvirt.DomainDefineFl
 	defer unlock()
 	d := &fakeDomain{state: int32(libvirt.DomainShutoff)}
 	if err := d.xml.Unmarshal(text); err != nil {
-		return libvirt.Domain{}, libvirtError(libvirt.ErrXMLDetail, "(domain_definition):1: %v", err)
+		return libvirt.Domain{}, virError(libvirt.ErrXMLDetail, "(domain_definition):1: %v", err)
 	}
 	id, err := uuid.Parse(d.xml.UUID)
 	if err != nil {
-		return libvirt.Domain{}, libvirtError(libvirt.ErrXMLError, "XML error: malformed uuid element")
+		return libvirt.Domain{}, virError(libvirt.ErrXMLError, "XML error: malformed uuid element")
 	}
 	d.Domain = libvirt.Domain{Name: d.xml.Name, UUID: libvirt.UUID(id), ID: -1}
 	if existing := f.domains[d.Name]; existing != nil {
-		return libvirt.Domain{}, libvirtError(libvirt.ErrOperationFailed,
+		return libvirt.Domain{}, virError(libvirt.ErrOperationFailed,
 			"operation failed: domain '%s' is already defined with uuid %s", d.Name, uuid.UUID(existing.UUID))
 	}
 	f.domains[d.Name] = d
@@ -186,12 +188,12 @@ func (f *fakeLibvirt) DomainCreate(dom libvirt.Domain) error {
 		d.state, d.reason = int32(libvirt.DomainRunning), int32(libvirt.DomainRunningBooted) // the pending start completes
 	}
 	if d.state == int32(libvirt.DomainRunning) {
-		return libvirtError(libvirt.ErrOperationInvalid, "Requested operation is not valid: domain is already running")
+		return virError(libvirt.ErrOperationInvalid, "Requested operation is not valid: domain is already running")
 	}
 	for _, disk := range d.xml.Devices.Disks {
 		if f.volumes[strings.TrimPrefix(disk.Source.File.File, poolPath)] == nil {
 			d.state, d.reason = int32(libvirt.DomainShutoff), int32(libvirt.DomainShutoffFailed)
-			return libvirtError(libvirt.ErrSystemError, "Cannot access storage file '%s': No such file or directory",
+			return virError(libvirt.ErrSystemError, "Cannot access storage file '%s': No such file or directory",
 				disk.Source.File.File)
 		}
 	}
@@ -230,7 +232,7 @@ func (f *fakeLibvirt) DomainDestroyFlags(dom libvirt.Domain, _ libvirt.DomainDes
 		return err
 	}
 	if d.state == int32(libvirt.DomainShutoff) {
-		return libvirtError(libvirt.ErrOperationInvalid, "Requested operation is not valid: domain is not running")
+		return virError(libvirt.ErrOperationInvalid, "Requested operation is not valid: domain is not running")
 	}
 	d.state, d.reason = int32(libvirt.DomainShutoff), int32(libvirt.DomainShutoffDestroyed)
 	return nil
@@ -250,7 +252,9 @@ func (f *fakeLibvirt) DomainUndefineFlags(dom libvirt.Domain, flags libvirt.Doma
 	return nil
 }
 
-func (f *fakeLibvirt) DomainInterfaceAddresses(dom libvirt.Domain, source, _ uint32) ([]libvirt.DomainInterface, error) {
+func (f *fakeLibvirt) DomainInterfaceAddresses(dom libvirt.Domain, source, _ uint32) (
+	[]libvirt.DomainInterface, error,
+) {
 	unlock, err := f.beginCall("DomainInterfaceAddresses", fmt.Sprintf("%s %d", dom.Name, source))
 	if err != nil {
 		return nil, err
@@ -262,10 +266,10 @@ func (f *fakeLibvirt) DomainInterfaceAddresses(dom libvirt.Domain, source, _ uin
 	}
 	switch {
 	case source == uint32(libvirt.DomainInterfaceAddressesSrcAgent):
-		return nil, libvirtError(libvirt.ErrAgentUnresponsive,
+		return nil, virError(libvirt.ErrAgentUnresponsive,
 			"Guest agent is not responding: QEMU guest agent is not connected")
 	case source == uint32(libvirt.DomainInterfaceAddressesSrcArp):
-		return nil, libvirtError(libvirt.ErrInternalError, "internal error: malformed netlink response message")
+		return nil, virError(libvirt.ErrInternalError, "internal error: malformed netlink response message")
 	case f.noAddresses:
 		return nil, nil
 	}
@@ -284,7 +288,7 @@ func (f *fakeLibvirt) StoragePoolLookupByName(name string) (libvirt.StoragePool,
 	}
 	defer unlock()
 	if name != f.pool {
-		return libvirt.StoragePool{}, libvirtError(libvirt.ErrNoStoragePool,
+		return libvirt.StoragePool{}, virError(libvirt.ErrNoStoragePool,
 			"Storage pool not found: no storage pool with matching name '%s'", name)
 	}
 	return libvirt.StoragePool{Name: name}, nil
@@ -331,7 +335,7 @@ func (f *fakeLibvirt) volume(name string) (*fakeVolume, error) {
 	if v := f.volumes[name]; v != nil {
 		return v, nil
 	}
-	return nil, libvirtError(libvirt.ErrNoStorageVol, "Storage volume not found: no storage vol with matching name '%s'", name)
+	return nil, virError(libvirt.ErrNoStorageVol, "Storage volume not found: no storage vol with matching name '%s'", name)
 }
 
 func (f *fakeLibvirt) StorageVolLookupByName(_ libvirt.StoragePool, name string) (libvirt.StorageVol, error) {
@@ -349,7 +353,7 @@ func (f *fakeLibvirt) StorageVolCreateXML(_ libvirt.StoragePool, text string, _ 
 ) {
 	var v fakeVolume
 	if err := v.xml.Unmarshal(text); err != nil {
-		return libvirt.StorageVol{}, libvirtError(libvirt.ErrXMLError, "XML error: malformed volume")
+		return libvirt.StorageVol{}, virError(libvirt.ErrXMLError, "XML error: malformed volume")
 	}
 	unlock, err := f.beginCall("StorageVolCreateXML", v.xml.Name)
 	if err != nil {
@@ -357,10 +361,11 @@ func (f *fakeLibvirt) StorageVolCreateXML(_ libvirt.StoragePool, text string, _ 
 	}
 	defer unlock()
 	if f.volumes[v.xml.Name] != nil {
-		return libvirt.StorageVol{}, libvirtError(libvirt.ErrStorageVolExist, "storage volume name '%s' already in use.", v.xml.Name)
+		return libvirt.StorageVol{}, virError(libvirt.ErrStorageVolExist,
+			"storage volume name '%s' already in use.", v.xml.Name)
 	}
 	if store := v.xml.BackingStore; store != nil && f.volumes[strings.TrimPrefix(store.Path, poolPath)] == nil {
-		return libvirt.StorageVol{}, libvirtError(libvirt.ErrSystemError,
+		return libvirt.StorageVol{}, virError(libvirt.ErrSystemError,
 			"inaccessible backing store volume %s: No such file or directory", store.Path)
 	}
 	v.xml.Allocation = &libvirtxml.StorageVolumeSize{Value: 196 << 10, Unit: "bytes"}
@@ -440,7 +445,7 @@ func (f *fakeLibvirt) StorageVolUpload(
 		return lookupErr
 	}
 	if uint64(len(data)) > length {
-		return libvirtError(libvirt.ErrSystemError, "cannot write to stream: No space left on device")
+		return virError(libvirt.ErrSystemError, "cannot write to stream: No space left on device")
 	}
 	end := offset + uint64(len(data))
 	v.data = append(v.data[:min(offset, uint64(len(v.data)))], data...)
@@ -541,7 +546,8 @@ func (f *fakeLibvirt) NetworkLookupByName(name string) (libvirt.Network, error) 
 	}
 	defer unlock()
 	if name != f.network {
-		return libvirt.Network{}, libvirtError(libvirt.ErrNoNetwork, "Network not found: no network with matching name '%s'", name)
+		return libvirt.Network{}, virError(libvirt.ErrNoNetwork,
+			"Network not found: no network with matching name '%s'", name)
 	}
 	return libvirt.Network{Name: name}, nil
 }

@@ -104,19 +104,19 @@ func (l *fakeLink) stall() (release func()) {
 
 // newFixture returns a fixture whose hosts all have baseImage.
 func newFixture(names ...string) *fixture {
-	l := &fixture{hosts: map[string]*fakeLink{}, cfg: Config{
+	f := &fixture{hosts: map[string]*fakeLink{}, cfg: Config{
 		Images:       map[string]ImageConfig{debian: {URL: "https://images.example.com/debian.qcow2", SHA256: imageDigest}},
 		MachineTypes: map[string]MachineTypeConfig{smallMachine: {Memory: "512Mi", Disk: "10Gi"}},
 	}}
 	for _, name := range names {
-		l.cfg.Hosts = append(l.cfg.Hosts, HostConfig{
+		f.cfg.Hosts = append(f.cfg.Hosts, HostConfig{
 			Name: name, Address: name + ".example.com", User: "fleet", KeyFile: "key", KnownHostsFile: "known_hosts",
 		})
-		f := newFakeLibvirt()
-		f.putImage(baseImage.Volume(), 2<<30)
-		l.hosts[name] = &fakeLink{name: name, fakeLibvirt: f}
+		fake := newFakeLibvirt()
+		fake.putImage(baseImage.Volume(), 2<<30)
+		f.hosts[name] = &fakeLink{name: name, fakeLibvirt: fake}
 	}
-	return l
+	return f
 }
 
 var baseImage = ImageConfig{SHA256: imageDigest, Format: formatQCOW2}.entry(debian)
@@ -143,20 +143,20 @@ func (f *fakeLibvirt) putVolume(name string, size uint64) *fakeVolume {
 	return v
 }
 
-func (l *fixture) open(t *testing.T) *Provider { return l.openFor(t, installation) }
+func (f *fixture) open(t *testing.T) *Provider { return f.openFor(t, installation) }
 
-func (l *fixture) openFor(t *testing.T, installation string) *Provider {
+func (f *fixture) openFor(t *testing.T, installation string) *Provider {
 	t.Helper()
-	p, err := newProvider(providerName, installation, l.cfg, func(cfg HostConfig) link { return l.hosts[cfg.Name] })
+	p, err := newProvider(providerName, installation, f.cfg, func(cfg HostConfig) link { return f.hosts[cfg.Name] })
 	require.NoError(t, err)
 	return p
 }
 
-func (l *fixture) domain(t *testing.T, id string) (*fakeLink, *fakeDomain) {
+func (f *fixture) domain(t *testing.T, id string) (*fakeLink, *fakeDomain) {
 	t.Helper()
 	host, name, err := parseID(id)
 	require.NoError(t, err)
-	h := l.hosts[host]
+	h := f.hosts[host]
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	require.NotNil(t, h.domains[name], "domain of %s", id)
@@ -164,17 +164,17 @@ func (l *fixture) domain(t *testing.T, id string) (*fakeLink, *fakeDomain) {
 }
 
 // updateDomain modifies a domain without going through the provider.
-func (l *fixture) updateDomain(t *testing.T, id string, mutate func(*fakeDomain)) {
+func (f *fixture) updateDomain(t *testing.T, id string, mutate func(*fakeDomain)) {
 	t.Helper()
-	h, d := l.domain(t, id)
+	h, d := f.domain(t, id)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	mutate(d)
 }
 
-func (l *fixture) forEachHost(do func(*fakeLink) func()) (undo func()) {
+func (f *fixture) forEachHost(do func(*fakeLink) func()) (undo func()) {
 	var all []func()
-	for _, h := range l.hosts {
+	for _, h := range f.hosts {
 		all = append(all, do(h))
 	}
 	return func() {
@@ -185,8 +185,8 @@ func (l *fixture) forEachHost(do func(*fakeLink) func()) (undo func()) {
 }
 
 // intercept installs interceptor on every host.
-func (l *fixture) intercept(interceptor func(rpc, subject string) error) (undo func()) {
-	return l.forEachHost(func(h *fakeLink) func() { return h.intercept(interceptor) })
+func (f *fixture) intercept(interceptor func(rpc, subject string) error) (undo func()) {
+	return f.forEachHost(func(h *fakeLink) func() { return h.intercept(interceptor) })
 }
 
 func (f *fakeLibvirt) intercept(interceptor func(rpc, subject string) error) (undo func()) {
@@ -242,9 +242,9 @@ func (f *fakeLibvirt) ageVolumes(age time.Duration) {
 }
 
 // resources lists the domains and volumes of uid on all hosts.
-func (l *fixture) resources(uid string) (all []string) {
+func (f *fixture) resources(uid string) (all []string) {
 	name := providers.NameFromUID(uid)
-	for _, h := range l.hosts {
+	for _, h := range f.hosts {
 		h.mu.Lock()
 		for domain := range h.domains {
 			if domain == name {
@@ -262,9 +262,9 @@ func (l *fixture) resources(uid string) (all []string) {
 }
 
 // userData reads the user-data from an instance's seed image.
-func (l *fixture) userData(t *testing.T, id string) []byte {
+func (f *fixture) userData(t *testing.T, id string) []byte {
 	t.Helper()
-	h, d := l.domain(t, id)
+	h, d := f.domain(t, id)
 	h.mu.Lock()
 	image := bytes.Clone(h.volumes[seedName(d.Name)].data)
 	h.mu.Unlock()
@@ -274,9 +274,9 @@ func (l *fixture) userData(t *testing.T, id string) []byte {
 	require.NoError(t, err)
 	files, err := root.GetChildren()
 	require.NoError(t, err)
-	for _, f := range files {
-		if strings.EqualFold(strings.TrimSuffix(f.Name(), "."), "user-data") {
-			data, err := io.ReadAll(f.Reader())
+	for _, file := range files {
+		if strings.EqualFold(strings.TrimSuffix(file.Name(), "."), "user-data") {
+			data, err := io.ReadAll(file.Reader())
 			require.NoError(t, err)
 			return data
 		}

@@ -47,7 +47,9 @@ func (p *Provider) readStatus(c rpcClient, h *host, dom libvirt.Domain, d domain
 	if !v.running {
 		return &i, nil
 	}
-	result, err := h.addressFinder(d).find(c, dom, func(addrs []netip.Addr) []netip.Addr { return filterByNewestLease(c, d, addrs) })
+	result, err := h.addressFinder(d).find(c, dom, func(addrs []netip.Addr) []netip.Addr {
+		return filterByNewestLease(c, d, addrs)
+	})
 	switch {
 	case err != nil:
 		return nil, err
@@ -221,7 +223,9 @@ func (p *Provider) readIfOwned(c rpcClient, h *host, dom libvirt.Domain) (*provi
 
 // leftovers returns this installation's volumes that have no domain and are too old to belong to
 // a Create in progress.
-func (p *Provider) leftovers(c rpcClient, h *host, hasDomain map[string]bool) (leftovers []providers.Leftover, err error) {
+func (p *Provider) leftovers(c rpcClient, h *host, hasDomain map[string]bool) (
+	leftovers []providers.Leftover, err error,
+) {
 	pool, err := c.StoragePoolLookupByName(h.Pool)
 	if err != nil {
 		return nil, err

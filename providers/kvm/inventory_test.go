@@ -22,13 +22,13 @@ func mustCreate(t *testing.T, p providers.Provider, uid string) string {
 func TestInventory_OmitsUnreadableDomain(t *testing.T) {
 	t.Parallel()
 	for name, err := range map[string]error{
-		"libvirt error": libvirtError(libvirt.ErrInternalError, "internal error: monitor"),
+		"libvirt error": virError(libvirt.ErrInternalError, "internal error: monitor"),
 		"timeout":       &conn.Error{Host: "a", Stage: conn.StageRPC, Reason: conn.Timeout, Err: errors.New("x")},
 	} {
-		l := newFixture("a")
-		p := l.open(t)
+		f := newFixture("a")
+		p := f.open(t)
 		good, bad := mustCreate(t, p, "good"), mustCreate(t, p, "bad")
-		l.intercept(func(rpc, subject string) error {
+		f.intercept(func(rpc, subject string) error {
 			if rpc == "DomainGetXMLDesc" && subject == providers.NameFromUID("bad") {
 				return err
 			}
@@ -45,12 +45,12 @@ func TestInventory_OmitsUnreadableDomain(t *testing.T) {
 
 func TestInventory_OmitsHostThatDisconnects(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a", "b")
-	p := l.open(t)
+	f := newFixture("a", "b")
+	p := f.open(t)
 	for _, uid := range []string{"1", "2", "3", "4", "5", "6"} {
 		mustCreate(t, p, uid)
 	}
-	l.hosts["a"].intercept(func(rpc, _ string) error {
+	f.hosts["a"].intercept(func(rpc, _ string) error {
 		if rpc == "DomainGetXMLDesc" {
 			return &conn.Error{Host: "a", Stage: conn.StageRPC, Reason: conn.ConnectionLost, Err: libvirt.ErrInterrupted}
 		}
@@ -66,12 +66,12 @@ func TestInventory_OmitsHostThatDisconnects(t *testing.T) {
 
 func TestInventory_IgnoresDomainDeletedDuringListing(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a")
-	p := l.open(t)
+	f := newFixture("a")
+	p := f.open(t)
 	mustCreate(t, p, "gone")
-	l.intercept(func(rpc, _ string) error {
+	f.intercept(func(rpc, _ string) error {
 		if rpc == "DomainGetState" {
-			return libvirtError(libvirt.ErrNoDomain, "Domain not found")
+			return virError(libvirt.ErrNoDomain, "Domain not found")
 		}
 		return nil
 	})
@@ -83,10 +83,10 @@ func TestInventory_IgnoresDomainDeletedDuringListing(t *testing.T) {
 
 func TestInventory_ReportsOnlyOldOwnedVolumes(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a")
-	h, req := l.hosts["a"], request("young")
+	f := newFixture("a")
+	h, req := f.hosts["a"], request("young")
 	h.addOrphanVolumes(t, req)
-	p := l.open(t)
+	p := f.open(t)
 	leftovers := func() int {
 		inventory, err := p.Inventory(t.Context())
 		require.NoError(t, err)
@@ -100,7 +100,7 @@ func TestInventory_ReportsOnlyOldOwnedVolumes(t *testing.T) {
 	foreign := request("theirs")
 	foreign.Installation = "elsewhere"
 	h.addOrphanVolumes(t, foreign)
-	h.putVolume("somebody.qcow2", 1)
+	h.putVolume("unmarked.qcow2", 1)
 	mustCreate(t, p, "lives")
 	h.ageVolumes(time.Hour)
 	require.Equal(t, 1, leftovers(), "foreign and unmarked volumes are not leftovers")
@@ -108,11 +108,11 @@ func TestInventory_ReportsOnlyOldOwnedVolumes(t *testing.T) {
 
 func TestGet_ToleratesAddressErrorsButNotConnectionErrors(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a")
-	p := l.open(t)
+	f := newFixture("a")
+	p := f.open(t)
 	id := mustCreate(t, p, "addressless")
 	fail := func(err error) {
-		l.intercept(func(rpc, _ string) error {
+		f.intercept(func(rpc, _ string) error {
 			if rpc == "DomainInterfaceAddresses" {
 				return err
 			}
@@ -120,9 +120,9 @@ func TestGet_ToleratesAddressErrorsButNotConnectionErrors(t *testing.T) {
 		})
 	}
 	for _, err := range []error{
-		libvirtError(libvirt.ErrInternalError, "internal error: wrong nlmsg len"), libvirt.ErrUnsupported,
-		libvirtError(libvirt.ErrOperationInvalid, "Requested operation is not valid: domain is not running"),
-		libvirtError(libvirt.ErrArgumentUnsupported, "argument unsupported: QEMU guest agent is not configured"),
+		virError(libvirt.ErrInternalError, "internal error: wrong nlmsg len"), libvirt.ErrUnsupported,
+		virError(libvirt.ErrOperationInvalid, "Requested operation is not valid: domain is not running"),
+		virError(libvirt.ErrArgumentUnsupported, "argument unsupported: QEMU guest agent is not configured"),
 	} {
 		fail(err)
 		found, err := p.Get(t.Context(), id)

@@ -42,10 +42,10 @@ type marks struct {
 }
 
 func newMarks(req providers.CreateRequest, pool string, now time.Time) (marks, error) {
-	timestamp := now.UTC().Format(time.RFC3339Nano)
+	ts := now.UTC().Format(time.RFC3339Nano)
 	m := marks{
 		Managed: providers.MarkManagedYes, UID: req.UID, Installation: req.Installation, Owner: req.Owner,
-		Spec: req.SpecMark, CreatedAt: timestamp, StartingAt: timestamp, Phase: phaseStarting, Attempt: req.Attempt, Pool: pool,
+		Spec: req.SpecMark, CreatedAt: ts, StartingAt: ts, Phase: phaseStarting, Attempt: req.Attempt, Pool: pool,
 	}
 	if len(req.Labels) == 0 {
 		return m, nil
@@ -100,11 +100,11 @@ func (m marks) checkOwner(req providers.CreateRequest) error {
 
 // parseTime returns the zero time, meaning unknown, if text is invalid.
 func parseTime(text string) time.Time {
-	timestamp, err := time.Parse(time.RFC3339Nano, text)
+	ts, err := time.Parse(time.RFC3339Nano, text)
 	if err != nil {
 		return time.Time{}
 	}
-	return timestamp
+	return ts
 }
 
 // startingSince returns the time of the latest start attempt.

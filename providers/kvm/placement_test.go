@@ -14,9 +14,9 @@ import (
 
 // newRegionFixture returns hosts a and b in the region "home", and host c outside it.
 func newRegionFixture() *fixture {
-	l := newFixture("a", "b", "c")
-	l.cfg.Hosts[0].Region, l.cfg.Hosts[1].Region = "home", "home"
-	return l
+	f := newFixture("a", "b", "c")
+	f.cfg.Hosts[0].Region, f.cfg.Hosts[1].Region = "home", "home"
+	return f
 }
 
 func regionRequest(uid string) providers.CreateRequest {
@@ -45,7 +45,8 @@ func TestChoose_WeightsByAvailableMemory(t *testing.T) {
 	for i := range names {
 		name := providers.NameFromUID(fmt.Sprint(i))
 		first := choose(name, candidates).host.Name
-		require.Equal(t, first, choose(name, []candidate{candidates[2], candidates[1], candidates[0]}).host.Name, "in any order")
+		require.Equal(t, first, choose(name, []candidate{candidates[2], candidates[1], candidates[0]}).host.Name,
+			"in any order")
 		count[first]++
 		reduced := []candidate{candidates[0], candidates[1], candidates[2]}
 		reduced[0].capacity.memory -= 1 << 30
@@ -60,15 +61,15 @@ func TestChoose_WeightsByAvailableMemory(t *testing.T) {
 
 func TestCreate_FindsExistingInstanceOnAnyHost(t *testing.T) {
 	t.Parallel()
-	l := newRegionFixture()
-	p := l.open(t)
+	f := newRegionFixture()
+	p := f.open(t)
 	hosts := map[string]bool{}
 	for i := range 20 {
 		req := regionRequest(fmt.Sprintf("spread-%d", i))
 		id, err := p.Create(t.Context(), req)
 		require.NoError(t, err)
 		hosts[hostOf(t, id)] = true
-		restore := l.hosts[hostOf(t, id)].exhaustMemory() // placement would now pick the other host
+		restore := f.hosts[hostOf(t, id)].exhaustMemory() // placement would now pick the other host
 		again, err := p.Create(t.Context(), req)
 		restore()
 		require.NoError(t, err)
@@ -82,15 +83,15 @@ func TestCreate_FindsExistingInstanceOnAnyHost(t *testing.T) {
 
 func TestCreate_SkipsFullHost(t *testing.T) {
 	t.Parallel()
-	l := newRegionFixture()
-	l.hosts["a"].exhaustMemory()
-	p := l.open(t)
+	f := newRegionFixture()
+	f.hosts["a"].exhaustMemory()
+	p := f.open(t)
 	for i := range 5 {
 		id, err := p.Create(t.Context(), regionRequest(fmt.Sprint(i)))
 		require.NoError(t, err)
 		require.Equal(t, "b", hostOf(t, id))
 	}
-	l.hosts["b"].exhaustMemory()
+	f.hosts["b"].exhaustMemory()
 	_, err := p.Create(t.Context(), regionRequest("none"))
 	require.ErrorIs(t, err, providers.ErrQuotaExceeded)
 	require.ErrorContains(t, err, "host a")
@@ -100,18 +101,18 @@ func TestCreate_SkipsFullHost(t *testing.T) {
 // The unreachable host may have the instance, so creating one elsewhere could duplicate it.
 func TestCreate_FailsWhileCandidateHostIsUnreachable(t *testing.T) {
 	t.Parallel()
-	l := newRegionFixture()
-	p, req := l.open(t), regionRequest("doubtful")
-	restore := l.hosts["a"].fail(conn.StageDial, conn.Unreachable)
+	f := newRegionFixture()
+	p, req := f.open(t), regionRequest("doubtful")
+	restore := f.hosts["a"].fail(conn.StageDial, conn.Unreachable)
 	_, err := p.Create(t.Context(), req)
 	require.ErrorIs(t, err, providers.ErrTransient)
 	require.ErrorContains(t, err, "cannot check host a for an existing domain")
-	require.Empty(t, l.resources(req.UID))
+	require.Empty(t, f.resources(req.UID))
 	restore()
 	id, err := p.Create(t.Context(), req)
 	require.NoError(t, err)
 	other := map[string]string{"a": "b", "b": "a"}[hostOf(t, id)]
-	restore = l.hosts[other].fail(conn.StageDial, conn.Unreachable)
+	restore = f.hosts[other].fail(conn.StageDial, conn.Unreachable)
 	defer restore()
 	again, err := p.Create(t.Context(), req)
 	require.NoError(t, err, "other hosts do not matter once the instance is found")
@@ -120,14 +121,14 @@ func TestCreate_FailsWhileCandidateHostIsUnreachable(t *testing.T) {
 
 func TestCreate_ResolvesRaceAcrossHosts(t *testing.T) {
 	t.Parallel()
-	l := newRegionFixture()
+	f := newRegionFixture()
 	req := regionRequest("raced")
-	for _, h := range l.hosts {
+	for _, h := range f.hosts {
 		var undo func()
 		undo = h.intercept(func(rpc, _ string) error {
 			if rpc == "DomainDefineXMLFlags" {
 				undo()
-				for name, other := range l.hosts {
+				for name, other := range f.hosts {
 					if other != h && name != "c" {
 						other.defineDomain(t, req, func(meta *marks) { meta.Phase = phaseStarting })
 					}
@@ -136,11 +137,11 @@ func TestCreate_ResolvesRaceAcrossHosts(t *testing.T) {
 			return nil
 		})
 	}
-	p := l.open(t)
+	p := f.open(t)
 	_, err := p.Create(t.Context(), req)
 	require.ErrorIs(t, err, providers.ErrTransient)
 	require.ErrorContains(t, err, "as well")
-	l.intercept(nil)
+	f.intercept(nil)
 	id, err := p.Create(t.Context(), req)
 	require.NoError(t, err)
 	found, err := p.Get(t.Context(), id)
@@ -154,10 +155,10 @@ func TestCreate_ResolvesRaceAcrossHosts(t *testing.T) {
 func TestCreate_RejectsForeignDomainOnAnyHost(t *testing.T) {
 	t.Parallel()
 	for _, host := range []string{"a", "b"} {
-		l := newRegionFixture()
+		f := newRegionFixture()
 		req := regionRequest("taken")
-		l.hosts[host].defineDomain(t, req, func(meta *marks) { meta.UID = "theirs" })
-		_, err := l.open(t).Create(t.Context(), req)
+		f.hosts[host].defineDomain(t, req, func(meta *marks) { meta.UID = "theirs" })
+		_, err := f.open(t).Create(t.Context(), req)
 		var foreign *providers.ForeignError
 		require.ErrorAs(t, err, &foreign)
 		require.Equal(t, "theirs", foreign.Found.UID)
@@ -166,15 +167,15 @@ func TestCreate_RejectsForeignDomainOnAnyHost(t *testing.T) {
 
 func TestRetiredHost_KeepsInstancesAndGetsNoNewOnes(t *testing.T) {
 	t.Parallel()
-	l := newRegionFixture()
+	f := newRegionFixture()
 	req := regionRequest("kept")
-	l.hosts["b"].exhaustMemory()
-	id, err := l.open(t).Create(t.Context(), req)
+	f.hosts["b"].exhaustMemory()
+	id, err := f.open(t).Create(t.Context(), req)
 	require.NoError(t, err)
 	require.Equal(t, "a", hostOf(t, id))
-	l.hosts["b"].memoryFree = hostMemory
-	l.cfg.Hosts[0].Retired = true
-	p := l.open(t)
+	f.hosts["b"].memoryFree = hostMemory
+	f.cfg.Hosts[0].Retired = true
+	p := f.open(t)
 	again, err := p.Create(t.Context(), req)
 	require.NoError(t, err)
 	require.Equal(t, id, again, "the existing instance must still be found")
@@ -187,22 +188,22 @@ func TestRetiredHost_KeepsInstancesAndGetsNoNewOnes(t *testing.T) {
 	require.Equal(t, "true", p.Check(t.Context())[0].Details["retired"])
 	require.NoError(t, p.Delete(t.Context(), id))
 
-	l.cfg.Hosts[1].Retired = true
-	_, err = l.open(t).Create(t.Context(), regionRequest("nowhere"))
+	f.cfg.Hosts[1].Retired = true
+	_, err = f.open(t).Create(t.Context(), regionRequest("nowhere"))
 	require.ErrorIs(t, err, providers.ErrPermanent)
 	require.ErrorContains(t, err, "retired")
 }
 
 func TestRemovedHost_ReportsLeftBehind(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a", "b")
+	f := newFixture("a", "b")
 	req := request("stranded")
 	req.Placement.Zone = "b"
-	id, err := l.open(t).Create(t.Context(), req)
+	id, err := f.open(t).Create(t.Context(), req)
 	require.NoError(t, err)
-	removed := l.cfg.Hosts[1]
-	l.cfg.Hosts = l.cfg.Hosts[:1]
-	p := l.open(t)
+	removed := f.cfg.Hosts[1]
+	f.cfg.Hosts = f.cfg.Hosts[:1]
+	p := f.open(t)
 	_, err = p.Get(t.Context(), id)
 	require.ErrorIs(t, err, providers.ErrPermanent)
 	require.ErrorContains(t, err, `host "b" is not configured`)
@@ -211,22 +212,22 @@ func TestRemovedHost_ReportsLeftBehind(t *testing.T) {
 	var leftBehind *providers.LeftBehindError
 	require.ErrorAs(t, err, &leftBehind)
 	require.Equal(t, "host b", leftBehind.Place)
-	require.NotEmpty(t, l.resources(req.UID))
+	require.NotEmpty(t, f.resources(req.UID))
 
-	l.cfg.Hosts = append(l.cfg.Hosts, removed)
-	all, err := l.open(t).ListByTag(t.Context())
+	f.cfg.Hosts = append(f.cfg.Hosts, removed)
+	all, err := f.open(t).ListByTag(t.Context())
 	require.NoError(t, err)
 	require.Len(t, all, 1, "restoring the host must list its instance again")
 }
 
 func TestCreate_RefreshesFullPool(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a")
-	p := l.open(t)
-	l.hosts["a"].poolFree = 1
+	f := newFixture("a")
+	p := f.open(t)
+	f.hosts["a"].poolFree = 1
 	_, err := p.Create(t.Context(), request("u"))
 	require.ErrorIs(t, err, providers.ErrQuotaExceeded)
-	l.hosts["a"].poolFreed = 50 << 30
+	f.hosts["a"].poolFreed = 50 << 30
 	_, err = p.Create(t.Context(), request("u"))
 	require.NoError(t, err)
 }
@@ -234,12 +235,12 @@ func TestCreate_RefreshesFullPool(t *testing.T) {
 // While libvirt is creating a volume, lookup by name succeeds but lookup by path fails.
 func TestCreate_RetriesWhileVolumeIsBeingCreated(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a")
-	p := l.open(t)
+	f := newFixture("a")
+	p := f.open(t)
 	var lookups atomic.Int32
-	l.intercept(func(rpc, _ string) error {
+	f.intercept(func(rpc, _ string) error {
 		if rpc == "StorageVolGetPath" && lookups.Add(1) < 3 {
-			return libvirtError(libvirt.ErrNoStorageVol, "Storage volume not found: no storage vol with matching path")
+			return virError(libvirt.ErrNoStorageVol, "Storage volume not found: no storage vol with matching path")
 		}
 		return nil
 	})
@@ -249,10 +250,10 @@ func TestCreate_RetriesWhileVolumeIsBeingCreated(t *testing.T) {
 
 func TestCreate_AdoptsConcurrentCreate(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a")
-	p, other := l.open(t), l.open(t)
+	f := newFixture("a")
+	p, other := f.open(t), f.open(t)
 	var started atomic.Bool
-	l.intercept(func(rpc, _ string) error {
+	f.intercept(func(rpc, _ string) error {
 		if rpc == "StorageVolCreateXML" && started.CompareAndSwap(false, true) {
 			_, err := other.Create(t.Context(), request("u"))
 			require.NoError(t, err)

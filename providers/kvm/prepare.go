@@ -81,7 +81,8 @@ func (c *creator) findBase() (baseVolume, error) {
 	}
 	size, err := c.virtualSize(vol)
 	if err == nil && c.plan.machine.disk != 0 && c.plan.machine.disk < size {
-		return baseVolume{}, providerkit.Permanentf("machineTypes.%s.disk: %d MiB is less than the %d MiB of image %q; increase it",
+		return baseVolume{}, providerkit.Permanentf(
+			"machineTypes.%s.disk: %d MiB is less than the %d MiB of image %q; increase it",
 			c.plan.Placement.MachineType, c.plan.machine.disk>>20, size>>20, c.plan.image.Name)
 	}
 	return baseVolume{backing{path, c.plan.image.Format}, size}, err

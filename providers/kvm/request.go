@@ -88,6 +88,7 @@ func (p *Provider) noHostError(placement providers.Placement) error {
 	case placement.Region != "" && !regions[placement.Region]:
 		return unknownValueError("placement.region", placement.Region, slices.Sorted(maps.Keys(regions)))
 	default:
-		return providerkit.Permanentf("placement: no host is both in zone %q and in region %q", placement.Zone, placement.Region)
+		return providerkit.Permanentf("placement: no host is both in zone %q and in region %q",
+			placement.Zone, placement.Region)
 	}
 }

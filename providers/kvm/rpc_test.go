@@ -35,11 +35,11 @@ func TestRPC_CreatesChildSpan(t *testing.T) {
 	spans := tracetest.NewSpanRecorder()
 	tracer := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)).Tracer("test")
 	ctx, parent := tracer.Start(t.Context(), "operation")
-	l := newFixture("a")
-	runLifecycle(t, ctx, l.open(t))
+	f := newFixture("a")
+	runLifecycle(t, ctx, f.open(t))
 	ended := spans.Ended()
 	parent.End()
-	require.Len(t, ended, len(l.hosts["a"].callLog), "one span for each call")
+	require.Len(t, ended, len(f.hosts["a"].callLog), "one span for each call")
 	names := map[string]bool{}
 	for _, s := range ended {
 		names[s.Name()] = true
@@ -56,10 +56,10 @@ func TestRPC_LogsHostAndName(t *testing.T) {
 	var lines bytes.Buffer
 	log := slog.New(slog.NewTextHandler(&lines, &slog.HandlerOptions{Level: providers.LevelWire}))
 	ctx := providers.WithLogger(t.Context(), log)
-	l := newFixture("a")
-	p := l.open(t)
+	f := newFixture("a")
+	p := f.open(t)
 	runLifecycle(t, ctx, p)
-	l.hosts["a"].fail(conn.StageDial, conn.Unreachable)
+	f.hosts["a"].fail(conn.StageDial, conn.Unreachable)
 	_, err := p.ListByTag(ctx)
 	require.Error(t, err)
 	_, err = p.Get(ctx, formatID("a", providers.NameFromUID("watched")))
@@ -80,11 +80,11 @@ func TestRPC_LogsHostAndName(t *testing.T) {
 
 func TestRPC_TimesOut(t *testing.T) {
 	t.Parallel()
-	l := newFixture("a")
-	p := l.open(t)
+	f := newFixture("a")
+	p := f.open(t)
 	id := mustCreate(t, p, "bounded")
 	p.timeouts.call = 10 * time.Millisecond
-	release := l.hosts["a"].stall()
+	release := f.hosts["a"].stall()
 	defer release()
 	_, err := p.Get(t.Context(), id)
 	require.ErrorIs(t, err, providers.ErrTransient)

@@ -41,7 +41,9 @@ type addressStub struct {
 	responses map[libvirt.DomainInterfaceAddressesSource]addressResponse
 }
 
-func (a addressStub) DomainInterfaceAddresses(_ libvirt.Domain, source, _ uint32) (all []libvirt.DomainInterface, err error) {
+func (a addressStub) DomainInterfaceAddresses(_ libvirt.Domain, source, _ uint32) (
+	all []libvirt.DomainInterface, err error,
+) {
 	resp := a.responses[libvirt.DomainInterfaceAddressesSource(source)]
 	if resp.Code != 0 {
 		return nil, libvirt.Error{Code: resp.Code, Message: resp.Message}
@@ -118,7 +120,9 @@ func TestAddressFinder_Selection(t *testing.T) {
 		},
 		"falls back to ARP": {responses{arp: nicWith("52:54:00:AA:BB:CC", "192.0.2.9")}, "", "192.0.2.9"},
 		"agent confirms one of two leases": {
-			responses{lease: nicWith(guestMAC, "192.0.2.6", "192.0.2.7"), agent: nicWith(guestMAC, "192.0.2.7")}, "", "192.0.2.7",
+			responses{lease: nicWith(guestMAC, "192.0.2.6", "192.0.2.7"), agent: nicWith(guestMAC, "192.0.2.7")},
+			"",
+			"192.0.2.7",
 		},
 		"intersects ambiguous sources": {
 			responses{lease: nicWith(guestMAC, "192.0.2.6", "192.0.2.7"), agent: nicWith(guestMAC, "192.0.2.8", "192.0.2.7")},
@@ -177,16 +181,16 @@ func TestStatus_CapturedStates(t *testing.T) {
 func TestStatus_UsesPhaseWhenShutoffReasonIsUnknown(t *testing.T) {
 	t.Parallel()
 	now := time.Now()
-	timestamp := func(ago time.Duration) string { return now.Add(-ago).Format(time.RFC3339Nano) }
+	ago := func(age time.Duration) string { return now.Add(-age).Format(time.RFC3339Nano) }
 	off := func(m marks) instanceStatus {
 		return domainStatus{int32(libvirt.DomainShutoff), int32(libvirt.DomainShutoffUnknown), m, now}.toInstanceStatus()
 	}
-	require.Equal(t, providers.StateProvisioning, off(marks{Phase: phaseStarting, CreatedAt: timestamp(time.Second)}).state)
+	require.Equal(t, providers.StateProvisioning, off(marks{Phase: phaseStarting, CreatedAt: ago(time.Second)}).state)
 	require.Equal(t, providers.StateProvisioning, off(marks{
-		Phase: phaseStarting, CreatedAt: timestamp(time.Hour), StartingAt: timestamp(time.Second),
+		Phase: phaseStarting, CreatedAt: ago(time.Hour), StartingAt: ago(time.Second),
 	}).state, "retried create")
-	require.Equal(t, providers.StateStopped, off(marks{Phase: phaseStarting, CreatedAt: timestamp(startWindow)}).state)
-	require.Equal(t, providers.StateStopped, off(marks{Phase: phaseStarted, CreatedAt: timestamp(time.Second)}).state)
+	require.Equal(t, providers.StateStopped, off(marks{Phase: phaseStarting, CreatedAt: ago(startWindow)}).state)
+	require.Equal(t, providers.StateStopped, off(marks{Phase: phaseStarted, CreatedAt: ago(time.Second)}).state)
 	require.Equal(t, providers.StateStopped, off(marks{}).state, "unmarked domain")
 }
 

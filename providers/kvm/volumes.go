@@ -46,7 +46,8 @@ func (c *creator) createVolume(name, text string) (libvirt.StorageVol, error) {
 	if refreshErr := c.client.StoragePoolRefresh(c.pool, 0); refreshErr != nil {
 		return vol, refreshErr
 	}
-	return vol, providerkit.Transientf("volume %s exists but was not listed in its pool; refreshed the pool: %w", name, err)
+	return vol, providerkit.Transientf("volume %s exists but was not listed in its pool; refreshed the pool: %w",
+		name, err)
 }
 
 // maxUnusedOverlaySize is the largest allocation, in bytes, of an overlay that was never written

@@ -137,7 +137,8 @@ func (p *Provider) candidatesFor(r record) iter.Seq[netip.Addr] {
 func (p *Provider) exhaustedError(port int, busy bindFailures) error {
 	switch {
 	case p.addresses.single() && busy.last != nil:
-		return providerkit.Quotaf("address %s port %d is taken and addressRange %s has no other address; use another port: %w",
+		return providerkit.Quotaf(
+			"address %s port %d is taken and addressRange %s has no other address; use another port: %w",
 			p.addresses.prefix.Addr(), port, p.addresses.prefix, busy.last)
 	case p.addresses.single():
 		return providerkit.Quotaf("address %s port %d is taken and addressRange %s has no other address; use another port",
@@ -163,7 +164,8 @@ func bindError(endpoint netip.AddrPort, err error) error {
 	case errors.Is(err, syscall.EACCES), errors.Is(err, syscall.EPERM):
 		return providerkit.Permanentf("spec.port: %d on %s is not allowed: %w", endpoint.Port(), endpoint.Addr(), err)
 	case errors.Is(err, syscall.EADDRNOTAVAIL):
-		return providerkit.Permanentf("addressRange: this machine has no address %s; set it to %s: %w", endpoint.Addr(), singleAddressRange, err)
+		return providerkit.Permanentf("addressRange: this machine has no address %s; set it to %s: %w",
+			endpoint.Addr(), singleAddressRange, err)
 	}
 	return err
 }

@@ -75,10 +75,10 @@ func TestNew_CreatesNoFiles(t *testing.T) {
 func TestNew_ResolvesRelativeDirOnce(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
-	l := newFixture(t, func(cfg *local.Config) { cfg.Dir = "instances" })
-	id := l.create(request("u"))
+	f := newFixture(t, func(cfg *local.Config) { cfg.Dir = "instances" })
+	id := f.create(request("u"))
 	t.Chdir(t.TempDir())
-	require.Equal(t, id, l.get(id).ID)
+	require.Equal(t, id, f.get(id).ID)
 	require.DirExists(t, filepath.Join(dir, "instances", providerName))
 	t.Chdir(dir) // cleanUp uses the relative path
 }

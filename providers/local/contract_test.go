@@ -23,16 +23,16 @@ import (
 type fixtures struct{ byProvider sync.Map }
 
 func (m *fixtures) open(t *testing.T) providers.Provider {
-	l := newFixture(t)
-	m.byProvider.Store(l.Provider, l)
-	return l.Provider
+	f := newFixture(t)
+	m.byProvider.Store(f.Provider, f)
+	return f.Provider
 }
 
 func (m *fixtures) get(t *testing.T, p providers.Provider) *fixture {
 	t.Helper()
-	l, ok := m.byProvider.Load(p)
+	f, ok := m.byProvider.Load(p)
 	require.True(t, ok)
-	return l.(*fixture)
+	return f.(*fixture)
 }
 
 func TestContract(t *testing.T) {
@@ -95,62 +95,62 @@ func (m *fixtures) hooks() providertest.Lab {
 }
 
 // addForeignRecords writes records that this installation does not own and returns their IDs.
-func (l *fixture) addForeignRecords() []string {
-	l.Helper()
+func (f *fixture) addForeignRecords() []string {
+	f.Helper()
 	bare, unmanaged, foreign := request("bare"), request("unmanaged"), request("foreign")
 	foreign.Installation = "elsewhere"
-	l.writeRecord(bare, func(rec map[string]any) { delete(rec, "marks") })
-	l.writeRecord(unmanaged, func(rec map[string]any) {
+	f.writeRecord(bare, func(rec map[string]any) { delete(rec, "marks") })
+	f.writeRecord(unmanaged, func(rec map[string]any) {
 		delete(rec["marks"].(map[string]string), providers.MarkManaged)
 	})
-	l.writeRecord(foreign)
+	f.writeRecord(foreign)
 	return []string{"local/" + bare.Name, "local/" + unmanaged.Name, "local/" + foreign.Name}
 }
 
 // unmount simulates an unmounted disk by renaming dir.
-func (l *fixture) unmount(t *testing.T) (mount func()) {
+func (f *fixture) unmount(t *testing.T) (mount func()) {
 	t.Helper()
-	backup := l.dir + "-aside"
-	require.NoError(t, os.Rename(l.dir, backup))
-	return func() { require.NoError(t, os.Rename(backup, l.dir)) }
+	backup := f.dir + "-aside"
+	require.NoError(t, os.Rename(f.dir, backup))
+	return func() { require.NoError(t, os.Rename(backup, f.dir)) }
 }
 
 // leftovers lists the directories and processes of uid.
-func (l *fixture) leftovers(uid string) []string {
-	l.Helper()
+func (f *fixture) leftovers(uid string) []string {
+	f.Helper()
 	name := providers.NameFromUID(uid)
-	found, err := filepath.Glob(filepath.Join(l.root(), "*"+name+"*"))
-	require.NoError(l, err)
-	for _, pid := range l.processesIn(filepath.Join(l.root(), name)) {
+	found, err := filepath.Glob(filepath.Join(f.root(), "*"+name+"*"))
+	require.NoError(f, err)
+	for _, pid := range f.processesIn(filepath.Join(f.root(), name)) {
 		found = append(found, "process "+strconv.Itoa(pid))
 	}
 	return found
 }
 
 // addOrphanDir adds the empty directory of a Create that crashed an hour ago.
-func (l *fixture) addOrphanDir(req providers.CreateRequest) {
-	l.Helper()
-	dir := filepath.Join(l.root(), req.Name)
-	require.NoError(l, os.MkdirAll(dir, 0o700))
+func (f *fixture) addOrphanDir(req providers.CreateRequest) {
+	f.Helper()
+	dir := filepath.Join(f.root(), req.Name)
+	require.NoError(f, os.MkdirAll(dir, 0o700))
 	hourAgo := time.Now().Add(-time.Hour)
-	require.NoError(l, os.Chtimes(dir, hourAgo, hourAgo))
+	require.NoError(f, os.Chtimes(dir, hourAgo, hourAgo))
 }
 
 // stall simulates a hung disk by replacing each record with a FIFO and locking its directory.
-func (l *fixture) stall(t *testing.T) (release func()) {
+func (f *fixture) stall(t *testing.T) (release func()) {
 	t.Helper()
-	local.SetCancelGrace(l.Provider, 100*time.Millisecond)
+	local.SetCancelGrace(f.Provider, 100*time.Millisecond)
 	backup := t.TempDir()
 	var releases []func()
-	for _, name := range l.instanceDirs() {
-		record, saved := l.path(name, "record.json"), filepath.Join(backup, name)
+	for _, name := range f.instanceDirs() {
+		record, saved := f.path(name, "record.json"), filepath.Join(backup, name)
 		err := os.Rename(record, saved)
 		if os.IsNotExist(err) {
 			continue // a cancelled Create is still cleaning up
 		}
 		require.NoError(t, err)
 		require.NoError(t, unix.Mkfifo(record, 0o600))
-		dir, err := os.Open(filepath.Join(l.root(), name))
+		dir, err := os.Open(filepath.Join(f.root(), name))
 		require.NoError(t, err)
 		require.NoError(t, syscall.Flock(int(dir.Fd()), syscall.LOCK_EX))
 		releases = append(releases, func() {

@@ -22,39 +22,39 @@ import (
 
 func TestGet_ReportsKilledProcessAsStopped(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
-	i := l.createRunning("u")
-	l.kill(request("u").Name)
+	f := newFixture(t)
+	i := f.createRunning("u")
+	f.kill(request("u").Name)
 
-	found := l.get(i.ID)
+	found := f.get(i.ID)
 	require.Empty(t, found.IP, "a stopped instance has no address")
 	require.Contains(t, found.Reason, "ended")
 	require.Equal(t, i.CreatedAt, found.CreatedAt)
 
 	// Create must not restart it; the workflow deletes Stopped instances.
-	require.Equal(t, i.ID, l.create(request("u")))
-	require.Equal(t, providers.StateStopped, l.get(i.ID).State)
+	require.Equal(t, i.ID, f.create(request("u")))
+	require.Equal(t, providers.StateStopped, f.get(i.ID).State)
 
-	require.NoError(t, l.Delete(t.Context(), i.ID))
-	require.Equal(t, providers.StateRunning, l.createRunning("u").State)
+	require.NoError(t, f.Delete(t.Context(), i.ID))
+	require.Equal(t, providers.StateRunning, f.createRunning("u").State)
 }
 
 func TestDelete_DoesNotSignalReusedPID(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
-	i := l.createRunning("u")
+	f := newFixture(t)
+	i := f.createRunning("u")
 	name := request("u").Name
-	l.kill(name)
+	f.kill(name)
 	unrelated := exec.Command("sleep", "60")
 	require.NoError(t, unrelated.Start())
 	exited := make(chan struct{})
 	go func() { defer close(exited); _ = unrelated.Wait() }()
 	t.Cleanup(func() { _ = unrelated.Process.Kill(); <-exited })
 	alive := fmt.Sprintf("pid %d\nready\n", unrelated.Process.Pid)
-	require.NoError(t, os.WriteFile(l.path(name, "alive"), []byte(alive), 0o600))
+	require.NoError(t, os.WriteFile(f.path(name, "alive"), []byte(alive), 0o600))
 
-	require.Equal(t, providers.StateStopped, l.get(i.ID).State)
-	require.NoError(t, l.Delete(t.Context(), i.ID))
+	require.Equal(t, providers.StateStopped, f.get(i.ID).State)
+	require.NoError(t, f.Delete(t.Context(), i.ID))
 	require.NoError(t, unrelated.Process.Signal(syscall.Signal(0)), "the unrelated process must survive")
 	select {
 	case <-exited:
@@ -65,13 +65,13 @@ func TestDelete_DoesNotSignalReusedPID(t *testing.T) {
 
 func TestDelete_KillsUnresponsiveProcess(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
-	i := l.createRunning("u")
-	local.SetProcessTimeouts(l.Provider, waitTimeout, time.Second)
-	require.NoError(t, syscall.Kill(l.pid(request("u").Name), syscall.SIGSTOP))
+	f := newFixture(t)
+	i := f.createRunning("u")
+	local.SetProcessTimeouts(f.Provider, waitTimeout, time.Second)
+	require.NoError(t, syscall.Kill(f.pid(request("u").Name), syscall.SIGSTOP))
 	// The short wait also applies after SIGKILL, so Delete may need a retry.
-	require.Eventually(t, func() bool { return l.Delete(t.Context(), i.ID) == nil }, waitTimeout, tick)
-	require.Empty(t, l.processes())
+	require.Eventually(t, func() bool { return f.Delete(t.Context(), i.ID) == nil }, waitTimeout, tick)
+	require.Empty(t, f.processes())
 }
 
 func TestCreate_ResumesAfterInterruption(t *testing.T) {
@@ -85,49 +85,49 @@ func TestCreate_ResumesAfterInterruption(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := newFixture(t)
+			f := newFixture(t)
 			req, address := request("u"), reserveRange()+".7"
-			l.writeRecord(req, withAddress(address), c.mutate)
+			f.writeRecord(req, withAddress(address), c.mutate)
 			id := "local/" + req.Name
-			require.Equal(t, c.state, l.get(id).State)
-			require.Len(t, l.inventory().Instances, 1, "must be listed for orphan collection")
+			require.Equal(t, c.state, f.get(id).State)
+			require.Len(t, f.inventory().Instances, 1, "must be listed for orphan collection")
 
-			require.Equal(t, id, l.create(req))
-			found := l.get(id)
+			require.Equal(t, id, f.create(req))
+			found := f.get(id)
 			require.Equal(t, providers.StateRunning, found.State)
 			require.Equal(t, address, found.IP, "the address that the record claimed")
-			require.Len(t, l.processes(), 1)
+			require.Len(t, f.processes(), 1)
 		})
 	}
 }
 
 func TestCreate_ResumesOnNewAddressWhenTaken(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
+	f := newFixture(t)
 	req, address := request("u"), reserveRange()+".7"
-	l.writeRecord(req, withAddress(address))
+	f.writeRecord(req, withAddress(address))
 	listener, err := net.Listen("tcp", address+":3128")
 	require.NoError(t, err)
 	defer func() { _ = listener.Close() }()
 
-	found := l.get(l.create(req))
+	found := f.get(f.create(req))
 	require.Equal(t, providers.StateRunning, found.State)
 	require.NotEqual(t, address, found.IP)
-	require.Equal(t, found.IP, l.readRecord(req.Name)["address"])
+	require.Equal(t, found.IP, f.readRecord(req.Name)["address"])
 }
 
 func TestCreate_RejectsForeignRecord(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
-	l.writeRecord(request("u"))
+	f := newFixture(t)
+	f.writeRecord(request("u"))
 	other := request("u")
 	other.UID, other.Installation = "wanted-uid", "wanted-installation"
-	_, err := l.Create(t.Context(), other)
+	_, err := f.Create(t.Context(), other)
 	require.ErrorIs(t, err, providers.ErrPermanent)
 	for _, text := range []string{`"u"`, installation, "wanted-uid", "wanted-installation"} {
 		require.ErrorContains(t, err, text)
 	}
-	require.Empty(t, l.processes())
+	require.Empty(t, f.processes())
 }
 
 func TestCorruptRecord_IsPermanentAndOmitted(t *testing.T) {
@@ -144,31 +144,31 @@ func TestCorruptRecord_IsPermanentAndOmitted(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := newFixture(t)
-			healthy := l.createRunning("healthy")
+			f := newFixture(t)
+			healthy := f.createRunning("healthy")
 			req := request("u")
-			l.writeRecord(req, func(rec map[string]any) {
+			f.writeRecord(req, func(rec map[string]any) {
 				if mutate != nil {
 					mutate(rec)
 				}
 			})
-			path := l.path(req.Name, "record.json")
+			path := f.path(req.Name, "record.json")
 			if mutate == nil {
 				require.NoError(t, os.WriteFile(path, []byte("{\"version\""), 0o600))
 			}
-			_, err := l.Get(t.Context(), "local/"+req.Name)
+			_, err := f.Get(t.Context(), "local/"+req.Name)
 			require.ErrorIs(t, err, providers.ErrPermanent)
 			require.ErrorContains(t, err, path)
-			_, err = l.Create(t.Context(), req)
+			_, err = f.Create(t.Context(), req)
 			require.ErrorIs(t, err, providers.ErrPermanent)
 			require.ErrorContains(t, err, path)
 
-			inventory := l.inventory()
+			inventory := f.inventory()
 			require.Equal(t, []string{"local/" + req.Name}, inventory.Omitted)
 			require.Len(t, inventory.Instances, 1, "other instances must still be listed")
 			require.Equal(t, healthy.ID, inventory.Instances[0].ID)
 
-			require.NoError(t, l.Delete(t.Context(), "local/"+req.Name), "a corrupt instance must be deletable")
+			require.NoError(t, f.Delete(t.Context(), "local/"+req.Name), "a corrupt instance must be deletable")
 			require.NoFileExists(t, path)
 		})
 	}
@@ -176,69 +176,69 @@ func TestCorruptRecord_IsPermanentAndOmitted(t *testing.T) {
 
 func TestDirWithoutRecord_BecomesLeftover(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
-	l.createRunning("healthy")
+	f := newFixture(t)
+	f.createRunning("healthy")
 	req := request("u")
 	id := "local/" + req.Name
-	require.NoError(t, os.Mkdir(l.path(req.Name, ""), 0o700))
-	require.NoError(t, os.WriteFile(l.path(req.Name, "record.json.tmp"), []byte("{"), 0o600))
+	require.NoError(t, os.Mkdir(f.path(req.Name, ""), 0o700))
+	require.NoError(t, os.WriteFile(f.path(req.Name, "record.json.tmp"), []byte("{"), 0o600))
 
-	_, err := l.Get(t.Context(), id)
+	_, err := f.Get(t.Context(), id)
 	require.ErrorIs(t, err, providers.ErrNotFound)
-	require.Empty(t, l.inventory().Leftovers, "a Create may still be in progress")
+	require.Empty(t, f.inventory().Leftovers, "a Create may still be in progress")
 
 	hourAgo := time.Now().Add(-time.Hour)
-	require.NoError(t, os.Chtimes(l.path(req.Name, ""), hourAgo, hourAgo))
-	leftovers := l.inventory().Leftovers
+	require.NoError(t, os.Chtimes(f.path(req.Name, ""), hourAgo, hourAgo))
+	leftovers := f.inventory().Leftovers
 	require.Len(t, leftovers, 1)
 	require.Equal(t, id, leftovers[0].ID)
 	require.Equal(t, "folder", leftovers[0].Kind)
 	require.WithinDuration(t, hourAgo, leftovers[0].CreatedAt, time.Second)
 
-	require.NoError(t, l.Delete(t.Context(), id))
-	require.Empty(t, l.inventory().Leftovers)
+	require.NoError(t, f.Delete(t.Context(), id))
+	require.Empty(t, f.inventory().Leftovers)
 
-	require.NoError(t, os.Mkdir(l.path(req.Name, ""), 0o700))
-	require.Equal(t, providers.StateRunning, l.get(l.create(req)).State, "Create must reuse the directory")
+	require.NoError(t, os.Mkdir(f.path(req.Name, ""), 0o700))
+	require.Equal(t, providers.StateRunning, f.get(f.create(req)).State, "Create must reuse the directory")
 }
 
 func TestCreateAndDelete_StopProcessWithoutRecord(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
-	i := l.createRunning("u")
+	f := newFixture(t)
+	i := f.createRunning("u")
 	name := request("u").Name
-	orphanPID := l.pid(name)
-	require.NoError(t, os.Remove(l.path(name, "record.json")))
-	_, err := l.Get(t.Context(), i.ID)
+	orphanPID := f.pid(name)
+	require.NoError(t, os.Remove(f.path(name, "record.json")))
+	_, err := f.Get(t.Context(), i.ID)
 	require.ErrorIs(t, err, providers.ErrNotFound)
 
-	l.create(request("u"))
-	require.Equal(t, []int{l.pid(name)}, l.processes(), "the orphaned process must be stopped")
-	require.NotEqual(t, orphanPID, l.pid(name))
+	f.create(request("u"))
+	require.Equal(t, []int{f.pid(name)}, f.processes(), "the orphaned process must be stopped")
+	require.NotEqual(t, orphanPID, f.pid(name))
 
-	require.NoError(t, os.Remove(l.path(name, "record.json")))
-	require.NoError(t, l.Delete(t.Context(), i.ID))
-	require.Empty(t, l.processes())
+	require.NoError(t, os.Remove(f.path(name, "record.json")))
+	require.NoError(t, f.Delete(t.Context(), i.ID))
+	require.Empty(t, f.processes())
 }
 
 func TestProcess_ExitsWhenDirIsRemoved(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
-	l.createRunning("u")
-	require.NoError(t, os.RemoveAll(l.path(request("u").Name, "")))
-	require.Eventually(t, func() bool { return len(l.processes()) == 0 }, waitTimeout, tick)
+	f := newFixture(t)
+	f.createRunning("u")
+	require.NoError(t, os.RemoveAll(f.path(request("u").Name, "")))
+	require.Eventually(t, func() bool { return len(f.processes()) == 0 }, waitTimeout, tick)
 }
 
 func TestProcess_OutlivesWorker(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
-	out, err := l.worker(1).Output()
+	f := newFixture(t)
+	out, err := f.worker(1).Output()
 	require.NoError(t, err)
 	require.Equal(t, "local/"+request(workerUID(0)).Name+"\n", string(out))
 
-	found := l.createRunning(workerUID(0)) // Create finds it
+	found := f.createRunning(workerUID(0)) // Create finds it
 	require.Equal(t, providers.StateRunning, found.State)
-	require.Len(t, l.processes(), 1)
+	require.Len(t, f.processes(), 1)
 	target := newTarget(t)
 	require.Equal(t, found.IP, target.sourceAddress(t, proxyClient(t, found)))
 }
@@ -246,8 +246,8 @@ func TestProcess_OutlivesWorker(t *testing.T) {
 // A shell pipeline that runs the worker must see EOF when the worker exits.
 func TestProcess_ClosesInheritedPipes(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
-	cmd := l.worker(1)
+	f := newFixture(t)
+	cmd := f.worker(1)
 	reader, writer, err := os.Pipe()
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = reader.Close() })
@@ -256,7 +256,7 @@ func TestProcess_ClosesInheritedPipes(t *testing.T) {
 	}
 	require.NoError(t, cmd.Run())
 	require.NoError(t, writer.Close())
-	require.Len(t, l.processes(), 1)
+	require.Len(t, f.processes(), 1)
 	require.NoError(t, reader.SetReadDeadline(time.Now().Add(waitTimeout)))
 	_, err = reader.Read(make([]byte, 1))
 	require.ErrorIs(t, err, io.EOF)
@@ -265,8 +265,8 @@ func TestProcess_ClosesInheritedPipes(t *testing.T) {
 func TestCreate_NoDuplicatesAfterWorkerCrash(t *testing.T) {
 	t.Parallel()
 	const count = 20
-	l := newFixture(t)
-	cmd := l.worker(count)
+	f := newFixture(t)
+	cmd := f.worker(count)
 	out, err := cmd.StdoutPipe()
 	require.NoError(t, err)
 	require.NoError(t, cmd.Start())
@@ -279,24 +279,24 @@ func TestCreate_NoDuplicatesAfterWorkerCrash(t *testing.T) {
 	require.Error(t, cmd.Wait(), "the worker must be killed before it finishes")
 
 	for n := range count {
-		l.create(request(workerUID(n)))
+		f.create(request(workerUID(n)))
 	}
-	listed, err := l.ListByTag(t.Context())
+	listed, err := f.ListByTag(t.Context())
 	require.NoError(t, err)
 	require.Len(t, listed, count)
 	for _, i := range listed {
 		require.Equal(t, providers.StateRunning, i.State)
 	}
-	require.Len(t, l.processes(), count)
+	require.Len(t, f.processes(), count)
 }
 
 // worker returns a command that creates n instances in the fixture's directory and exits.
-func (l *fixture) worker(n int) *exec.Cmd {
-	l.Helper()
+func (f *fixture) worker(n int) *exec.Cmd {
+	f.Helper()
 	exe, err := os.Executable()
-	require.NoError(l, err)
+	require.NoError(f, err)
 	cmd := exec.Command(exe)
-	cmd.Env = append(os.Environ(), envWorkerDir+"="+l.dir, envWorkerCreates+"="+strconv.Itoa(n))
+	cmd.Env = append(os.Environ(), envWorkerDir+"="+f.dir, envWorkerCreates+"="+strconv.Itoa(n))
 	cmd.Stderr = os.Stderr
 	return cmd
 }
@@ -311,59 +311,59 @@ func withScript(t *testing.T, text string) func(*local.Config) {
 
 func TestCreate_ReportsEarlyExit(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t, withScript(t, "echo simulated failure >&2; exit 3"))
-	_, err := l.Create(t.Context(), request("u"))
+	f := newFixture(t, withScript(t, "echo simulated failure >&2; exit 3"))
+	_, err := f.Create(t.Context(), request("u"))
 	require.ErrorIs(t, err, providers.ErrTransient)
 	require.ErrorContains(t, err, "exit status 3")
 	require.ErrorContains(t, err, "simulated failure")
-	require.Empty(t, l.instanceDirs(), "a failed Create must clean up")
+	require.Empty(t, f.instanceDirs(), "a failed Create must clean up")
 }
 
 func TestCreate_KillsHungProcess(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t, withScript(t, "exec sleep 60"))
-	local.SetProcessTimeouts(l.Provider, 100*time.Millisecond, waitTimeout)
-	_, err := l.Create(t.Context(), request("u"))
+	f := newFixture(t, withScript(t, "exec sleep 60"))
+	local.SetProcessTimeouts(f.Provider, 100*time.Millisecond, waitTimeout)
+	_, err := f.Create(t.Context(), request("u"))
 	require.ErrorIs(t, err, providers.ErrTransient)
 	require.ErrorContains(t, err, "not ready within 100ms")
-	require.Empty(t, l.instanceDirs(), "a failed Create must clean up")
+	require.Empty(t, f.instanceDirs(), "a failed Create must clean up")
 }
 
 // cancelCreate cancels a Create once its process has started, and returns the PID.
-func (l *fixture) cancelCreate(req providers.CreateRequest) int {
-	l.Helper()
-	ctx, cancel := context.WithCancel(l.Context())
+func (f *fixture) cancelCreate(req providers.CreateRequest) int {
+	f.Helper()
+	ctx, cancel := context.WithCancel(f.Context())
 	defer cancel()
 	failed := make(chan error, 1)
-	go func() { _, err := l.Create(ctx, req); failed <- err }()
-	require.Eventually(l, func() bool {
-		alive, _ := os.ReadFile(l.path(req.Name, "alive"))
+	go func() { _, err := f.Create(ctx, req); failed <- err }()
+	require.Eventually(f, func() bool {
+		alive, _ := os.ReadFile(f.path(req.Name, "alive"))
 		return bytes.HasSuffix(alive, []byte("\n"))
 	}, waitTimeout, tick)
 	cancel()
-	require.ErrorIs(l, <-failed, providers.ErrTransient)
-	return l.pid(req.Name)
+	require.ErrorIs(f, <-failed, providers.ErrTransient)
+	return f.pid(req.Name)
 }
 
 func TestDelete_CleansUpCancelledCreate(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t, withScript(t, "exec sleep 60"))
+	f := newFixture(t, withScript(t, "exec sleep 60"))
 	name := request("u").Name
-	pid := l.cancelCreate(request("u"))
-	require.Equal(t, providers.StateProvisioning, l.get("local/"+name).State)
-	require.NoError(t, l.Delete(t.Context(), "local/"+name))
+	pid := f.cancelCreate(request("u"))
+	require.Equal(t, providers.StateProvisioning, f.get("local/"+name).State)
+	require.NoError(t, f.Delete(t.Context(), "local/"+name))
 	require.Eventually(t, func() bool { return syscall.Kill(pid, 0) != nil }, waitTimeout, tick)
 }
 
 func TestCreate_ReplacesHungProcess(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t, withScript(t, "exec sleep 60"))
-	pid := l.cancelCreate(request("u"))
-	require.Len(t, l.instanceDirs(), 1, "the process may still become ready")
+	f := newFixture(t, withScript(t, "exec sleep 60"))
+	pid := f.cancelCreate(request("u"))
+	require.Len(t, f.instanceDirs(), 1, "the process may still become ready")
 
-	l.cfg.Executable = "" // switch to a working executable
-	l.Provider = l.reopen()
-	local.SkipResumeWait(l.Provider)
-	require.NotEqual(t, pid, l.pid(l.createRunning("u").ID[len("local/"):]))
+	f.cfg.Executable = "" // switch to a working executable
+	f.Provider = f.reopen()
+	local.SkipResumeWait(f.Provider)
+	require.NotEqual(t, pid, f.pid(f.createRunning("u").ID[len("local/"):]))
 	require.Eventually(t, func() bool { return syscall.Kill(pid, 0) != nil }, waitTimeout, tick)
 }

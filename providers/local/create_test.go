@@ -15,7 +15,7 @@ import (
 
 func TestCreate_RejectsInvalidRequest(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
+	f := newFixture(t)
 	mark := map[string]string{providers.MarkUID: "x"}
 	for name, c := range map[string]struct {
 		mutate   func(*providers.CreateRequest)
@@ -33,20 +33,20 @@ func TestCreate_RejectsInvalidRequest(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			req := request("refused")
 			c.mutate(&req)
-			_, err := l.Create(t.Context(), req)
+			_, err := f.Create(t.Context(), req)
 			require.ErrorIs(t, err, providers.ErrPermanent)
 			for _, text := range c.wantText {
 				require.ErrorContains(t, err, text)
 			}
-			require.NoDirExists(t, l.root(), "an invalid request must create no files")
+			require.NoDirExists(t, f.root(), "an invalid request must create no files")
 		})
 	}
 }
 
 func TestCreate_AssignsDistinctAddresses(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
-	one, two := l.createRunning("one"), l.createRunning("two")
+	f := newFixture(t)
+	one, two := f.createRunning("one"), f.createRunning("two")
 	require.NotEqual(t, one.IP, two.IP)
 	for _, i := range []providers.Instance{one, two} {
 		require.Equal(t, i.IP, i.EgressIP)
@@ -58,33 +58,33 @@ func TestCreate_AssignsDistinctAddresses(t *testing.T) {
 
 func TestCreate_SingleAddressAllowsEachPortOnce(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t, withSingleAddress)
+	f := newFixture(t, withSingleAddress)
 	free := freePorts(t, 2)
 	first, second, third := request("first"), request("second"), request("third")
 	first.Port, second.Port, third.Port = free[0], free[1], free[0]
 
-	id := l.create(first)
-	require.Equal(t, "127.0.0.1", l.get(id).IP)
-	require.Equal(t, "127.0.0.1", l.get(l.create(second)).IP)
+	id := f.create(first)
+	require.Equal(t, "127.0.0.1", f.get(id).IP)
+	require.Equal(t, "127.0.0.1", f.get(f.create(second)).IP)
 
-	_, err := l.Create(t.Context(), third)
+	_, err := f.Create(t.Context(), third)
 	require.ErrorIs(t, err, providers.ErrQuotaExceeded)
 	require.ErrorContains(t, err, "127.0.0.1 port "+strconv.Itoa(free[0]))
-	require.NotContains(t, l.instanceDirs(), third.Name, "a failed Create must clean up")
+	require.NotContains(t, f.instanceDirs(), third.Name, "a failed Create must clean up")
 
-	require.NoError(t, l.Delete(t.Context(), id))
-	l.create(third)
+	require.NoError(t, f.Delete(t.Context(), id))
+	f.create(third)
 }
 
 func TestCreate_PortInUseIsQuotaError(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t, withSingleAddress)
+	f := newFixture(t, withSingleAddress)
 	other, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer func() { _ = other.Close() }()
 	req := request("u")
 	req.Port = other.Addr().(*net.TCPAddr).Port
-	_, err = l.Create(t.Context(), req)
+	_, err = f.Create(t.Context(), req)
 	require.ErrorIs(t, err, providers.ErrQuotaExceeded)
 	require.ErrorContains(t, err, "port "+strconv.Itoa(req.Port))
 }
@@ -105,54 +105,54 @@ func freePorts(t *testing.T, n int) []int {
 func TestCreate_FullRangeIsQuotaError(t *testing.T) {
 	t.Parallel()
 	prefix := reserveRange()
-	l := newFixture(t, withRange(prefix+".0/30"))
-	one, two := l.createRunning("one"), l.createRunning("two")
+	f := newFixture(t, withRange(prefix+".0/30"))
+	one, two := f.createRunning("one"), f.createRunning("two")
 	require.ElementsMatch(t, []string{prefix + ".1", prefix + ".2"}, []string{one.IP, two.IP})
 
 	other := request("three")
 	other.Port = 3129 // an instance reserves its address for all ports
-	_, err := l.Create(t.Context(), other)
+	_, err := f.Create(t.Context(), other)
 	require.ErrorIs(t, err, providers.ErrQuotaExceeded)
 	require.ErrorContains(t, err, prefix+".0/30")
 
-	require.NoError(t, l.Delete(t.Context(), one.ID))
-	require.Equal(t, one.IP, l.get(l.create(other)).IP)
+	require.NoError(t, f.Delete(t.Context(), one.ID))
+	require.Equal(t, one.IP, f.get(f.create(other)).IP)
 }
 
 func TestCreate_SkipsBusyAddress(t *testing.T) {
 	t.Parallel()
 	prefix := reserveRange()
-	l := newFixture(t, withRange(prefix+".0/30"))
+	f := newFixture(t, withRange(prefix+".0/30"))
 	busy, err := net.Listen("tcp", prefix+".1:3128")
 	require.NoError(t, err)
 	defer func() { _ = busy.Close() }()
-	require.Equal(t, prefix+".2", l.createRunning("one").IP)
-	_, err = l.Create(t.Context(), request("two"))
+	require.Equal(t, prefix+".2", f.createRunning("one").IP)
+	_, err = f.Create(t.Context(), request("two"))
 	require.ErrorIs(t, err, providers.ErrQuotaExceeded)
 }
 
 func TestCreate_ReusesPreviousAddress(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t, withRange(reserveRange()+".0/24"))
-	first := l.createRunning("u")
-	require.NoError(t, l.Delete(t.Context(), first.ID))
-	require.Equal(t, first.IP, l.createRunning("u").IP)
+	f := newFixture(t, withRange(reserveRange()+".0/24"))
+	first := f.createRunning("u")
+	require.NoError(t, f.Delete(t.Context(), first.ID))
+	require.Equal(t, first.IP, f.createRunning("u").IP)
 }
 
 func TestCreate_Concurrent(t *testing.T) {
 	t.Parallel()
 	const count = 50
-	l := newFixture(t)
+	f := newFixture(t)
 	var wg sync.WaitGroup
 	for i := range count {
 		wg.Go(func() {
-			if _, err := l.Create(t.Context(), request(strconv.Itoa(i))); err != nil {
+			if _, err := f.Create(t.Context(), request(strconv.Itoa(i))); err != nil {
 				t.Error(err)
 			}
 		})
 	}
 	wg.Wait()
-	listed, err := l.ListByTag(t.Context())
+	listed, err := f.ListByTag(t.Context())
 	require.NoError(t, err)
 	require.Len(t, listed, count)
 	addresses := map[string]bool{}
@@ -161,17 +161,17 @@ func TestCreate_Concurrent(t *testing.T) {
 		addresses[i.IP] = true
 	}
 	require.Len(t, addresses, count)
-	require.Len(t, l.processes(), count)
+	require.Len(t, f.processes(), count)
 }
 
 // The ports differ, so bind cannot detect a conflict and only the records prevent one.
 func TestCreate_ConcurrentWorkersGetDistinctAddresses(t *testing.T) {
 	t.Parallel()
 	const count = 14
-	l := newFixture(t, withRange(reserveRange()+".0/28"))
+	f := newFixture(t, withRange(reserveRange()+".0/28"))
 	var wg sync.WaitGroup
 	for i := range count {
-		p := l.reopen() // simulates a separate worker
+		p := f.reopen() // simulates a separate worker
 		wg.Go(func() {
 			req := request(strconv.Itoa(i))
 			req.Port += i
@@ -182,7 +182,7 @@ func TestCreate_ConcurrentWorkersGetDistinctAddresses(t *testing.T) {
 	}
 	wg.Wait()
 	addresses := map[string]bool{}
-	for _, i := range l.inventory().Instances {
+	for _, i := range f.inventory().Instances {
 		addresses[i.IP] = true
 	}
 	require.Len(t, addresses, count)
@@ -191,10 +191,10 @@ func TestCreate_ConcurrentWorkersGetDistinctAddresses(t *testing.T) {
 func TestCreate_ConcurrentCallsStartOneProcess(t *testing.T) {
 	t.Parallel()
 	const count = 20
-	l := newFixture(t)
+	f := newFixture(t)
 	var wg sync.WaitGroup
 	for range count {
-		p := l.reopen() // simulates a separate worker
+		p := f.reopen() // simulates a separate worker
 		wg.Go(func() {
 			if _, err := p.Create(t.Context(), request("u")); err != nil {
 				t.Error(err)
@@ -202,16 +202,16 @@ func TestCreate_ConcurrentCallsStartOneProcess(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	require.Len(t, l.processes(), 1)
-	require.Len(t, l.instanceDirs(), 1)
+	require.Len(t, f.processes(), 1)
+	require.Len(t, f.instanceDirs(), 1)
 }
 
 func TestProvider_ConcurrentOperationsOnOneName(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
+	f := newFixture(t)
 	ctx := t.Context()
 	id := "local/" + request("u").Name
-	l.create(request("u")) // creates the root directory
+	f.create(request("u")) // creates the root directory
 	allowed := func(err error, classes ...providers.Class) {
 		for _, c := range append(classes, "") {
 			if providers.ClassOf(err) == c {
@@ -222,24 +222,24 @@ func TestProvider_ConcurrentOperationsOnOneName(t *testing.T) {
 	}
 	var wg sync.WaitGroup
 	for range 5 {
-		wg.Go(func() { _, err := l.Create(ctx, request("u")); allowed(err) })
-		wg.Go(func() { allowed(l.Delete(ctx, id)) })
-		wg.Go(func() { _, err := l.Get(ctx, id); allowed(err, providers.ErrNotFound) })
-		wg.Go(func() { _, err := l.ListByTag(ctx); allowed(err) })
+		wg.Go(func() { _, err := f.Create(ctx, request("u")); allowed(err) })
+		wg.Go(func() { allowed(f.Delete(ctx, id)) })
+		wg.Go(func() { _, err := f.Get(ctx, id); allowed(err, providers.ErrNotFound) })
+		wg.Go(func() { _, err := f.ListByTag(ctx); allowed(err) })
 	}
 	wg.Wait()
-	require.NoError(t, l.Delete(ctx, id))
-	require.Empty(t, l.processes())
-	require.Empty(t, l.instanceDirs())
+	require.NoError(t, f.Delete(ctx, id))
+	require.Empty(t, f.processes())
+	require.Empty(t, f.instanceDirs())
 }
 
 func TestCreate_WritesMarksToRecord(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
+	f := newFixture(t)
 	req := request("u")
 	req.Placement = providers.Placement{Zone: "z", Region: "r", MachineType: "m", Image: "i"}
-	l.create(req)
-	rec := l.readRecord(req.Name)
+	f.create(req)
+	rec := f.readRecord(req.Name)
 	marks := rec["marks"].(map[string]any)
 	require.Equal(t, map[string]any{
 		"proxy-operator-managed": "true", "proxy-operator-uid": "u", "proxy-operator-installation": installation,

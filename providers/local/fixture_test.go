@@ -47,10 +47,10 @@ func newFixture(t *testing.T, mutate ...func(*local.Config)) *fixture {
 	for _, c := range mutate {
 		c(&cfg)
 	}
-	l := &fixture{T: t, dir: cfg.Dir, cfg: cfg}
-	l.Provider = l.reopen()
-	t.Cleanup(l.cleanUp)
-	return l
+	f := &fixture{T: t, dir: cfg.Dir, cfg: cfg}
+	f.Provider = f.reopen()
+	t.Cleanup(f.cleanUp)
+	return f
 }
 
 // reserveRange returns the first three octets of a loopback /24 that no other test on this
@@ -70,32 +70,32 @@ func withRange(cidr string) func(*local.Config) {
 func withSingleAddress(cfg *local.Config) { cfg.AddressRange = "127.0.0.1/32" }
 
 // reopen returns a new provider on the same directory, as after a restart.
-func (l *fixture) reopen() providers.Provider {
-	l.Helper()
-	p, err := local.New(l.Context(), providerName, installation, l.cfg)
-	require.NoError(l, err)
+func (f *fixture) reopen() providers.Provider {
+	f.Helper()
+	p, err := local.New(f.Context(), providerName, installation, f.cfg)
+	require.NoError(f, err)
 	return p
 }
 
-func (l *fixture) cleanUp() {
-	ctx := context.WithoutCancel(l.Context())
-	for _, name := range l.instanceDirs() {
-		log, _ := os.ReadFile(l.path(name, "log"))
-		require.NotContains(l, string(log), "DATA RACE", "in the process of %s", name)
-		require.NoError(l, l.Delete(ctx, "local/"+name))
+func (f *fixture) cleanUp() {
+	ctx := context.WithoutCancel(f.Context())
+	for _, name := range f.instanceDirs() {
+		log, _ := os.ReadFile(f.path(name, "log"))
+		require.NotContains(f, string(log), "DATA RACE", "in the process of %s", name)
+		require.NoError(f, f.Delete(ctx, "local/"+name))
 	}
-	require.Empty(l, l.instanceDirs())
-	require.Empty(l, l.files())
-	require.Empty(l, l.processes())
+	require.Empty(f, f.instanceDirs())
+	require.Empty(f, f.files())
+	require.Empty(f, f.processes())
 }
 
 // root returns the instances directory.
-func (l *fixture) root() string { return filepath.Join(l.dir, providerName, "instances") }
+func (f *fixture) root() string { return filepath.Join(f.dir, providerName, "instances") }
 
-func (l *fixture) path(name, file string) string { return filepath.Join(l.root(), name, file) }
+func (f *fixture) path(name, file string) string { return filepath.Join(f.root(), name, file) }
 
-func (l *fixture) instanceDirs() []string {
-	entries, _ := os.ReadDir(l.root())
+func (f *fixture) instanceDirs() []string {
+	entries, _ := os.ReadDir(f.root())
 	var names []string
 	for _, e := range entries {
 		names = append(names, e.Name())
@@ -104,9 +104,9 @@ func (l *fixture) instanceDirs() []string {
 }
 
 // files lists every file below dir.
-func (l *fixture) files() []string {
+func (f *fixture) files() []string {
 	var files []string
-	_ = filepath.WalkDir(l.dir, func(path string, e fs.DirEntry, err error) error {
+	_ = filepath.WalkDir(f.dir, func(path string, e fs.DirEntry, err error) error {
 		if err == nil && !e.IsDir() {
 			files = append(files, path)
 		}
@@ -116,93 +116,94 @@ func (l *fixture) files() []string {
 }
 
 // processes returns the PIDs of the fixture's instances.
-func (l *fixture) processes() []int {
-	l.Helper()
-	return l.processesIn(l.root())
+func (f *fixture) processes() []int {
+	f.Helper()
+	return f.processesIn(f.root())
 }
 
 // processesIn returns the PIDs of the instances under dir, matched by command line.
-func (l *fixture) processesIn(dir string) []int {
-	l.Helper()
+func (f *fixture) processesIn(dir string) []int {
+	f.Helper()
 	out, err := exec.Command("pgrep", "-f", "--", "--dir "+dir).Output()
 	if exit := new(exec.ExitError); err != nil {
-		require.ErrorAs(l, err, &exit)
-		require.Equal(l, 1, exit.ExitCode(), "pgrep failed")
+		require.ErrorAs(f, err, &exit)
+		require.Equal(f, 1, exit.ExitCode(), "pgrep failed")
 	}
 	var pids []int
 	for text := range strings.FieldsSeq(string(out)) {
 		pid, err := strconv.Atoi(text)
-		require.NoError(l, err)
+		require.NoError(f, err)
 		pids = append(pids, pid)
 	}
 	return pids
 }
 
-func (l *fixture) create(req providers.CreateRequest) string {
-	l.Helper()
-	id, err := l.Create(l.Context(), req)
-	require.NoError(l, err)
+func (f *fixture) create(req providers.CreateRequest) string {
+	f.Helper()
+	id, err := f.Create(f.Context(), req)
+	require.NoError(f, err)
 	return id
 }
 
-func (l *fixture) get(id string) providers.Instance {
-	l.Helper()
-	found, err := l.Get(l.Context(), id)
-	require.NoError(l, err)
+func (f *fixture) get(id string) providers.Instance {
+	f.Helper()
+	found, err := f.Get(f.Context(), id)
+	require.NoError(f, err)
 	return *found
 }
 
-func (l *fixture) createRunning(uid string) providers.Instance {
-	l.Helper()
-	found := l.get(l.create(request(uid)))
-	require.Equal(l, providers.StateRunning, found.State)
+func (f *fixture) createRunning(uid string) providers.Instance {
+	f.Helper()
+	found := f.get(f.create(request(uid)))
+	require.Equal(f, providers.StateRunning, found.State)
 	return found
 }
 
-func (l *fixture) inventory() providers.Inventory {
-	l.Helper()
-	lister, ok := providers.As[providers.Inventorier](l.Provider)
-	require.True(l, ok)
-	inventory, err := lister.Inventory(l.Context())
-	require.NoError(l, err)
+func (f *fixture) inventory() providers.Inventory {
+	f.Helper()
+	lister, ok := providers.As[providers.Inventorier](f.Provider)
+	require.True(f, ok)
+	inventory, err := lister.Inventory(f.Context())
+	require.NoError(f, err)
 	return inventory
 }
 
-func (l *fixture) check(ctx context.Context) providers.TargetStatus {
-	l.Helper()
-	checker, ok := providers.As[providers.Checker](l.Provider)
-	require.True(l, ok)
+func (f *fixture) check(ctx context.Context) providers.TargetStatus {
+	f.Helper()
+	checker, ok := providers.As[providers.Checker](f.Provider)
+	require.True(f, ok)
 	status := checker.Check(ctx)
-	require.Len(l, status, 1)
+	require.Len(f, status, 1)
 	return status[0]
 }
 
 // pid returns the PID in an instance's alive file.
-func (l *fixture) pid(name string) int {
-	l.Helper()
-	alive, err := os.ReadFile(l.path(name, "alive"))
-	require.NoError(l, err)
+func (f *fixture) pid(name string) int {
+	f.Helper()
+	alive, err := os.ReadFile(f.path(name, "alive"))
+	require.NoError(f, err)
 	line, _, _ := bytes.Cut(alive, []byte("\n"))
 	pid, err := strconv.Atoi(strings.TrimPrefix(string(line), "pid "))
-	require.NoError(l, err)
+	require.NoError(f, err)
 	return pid
 }
 
 // kill sends SIGKILL to an instance and waits until it is Stopped.
-func (l *fixture) kill(name string) {
-	l.Helper()
-	require.NoError(l, syscall.Kill(l.pid(name), syscall.SIGKILL))
-	require.Eventually(l, func() bool {
-		return l.get("local/"+name).State == providers.StateStopped
+func (f *fixture) kill(name string) {
+	f.Helper()
+	require.NoError(f, syscall.Kill(f.pid(name), syscall.SIGKILL))
+	require.Eventually(f, func() bool {
+		return f.get("local/"+name).State == providers.StateStopped
 	}, waitTimeout, tick)
 }
 
 // writeRecord simulates a Create that was interrupted after writing the record.
-func (l *fixture) writeRecord(req providers.CreateRequest, mutate ...func(map[string]any)) {
-	l.Helper()
+func (f *fixture) writeRecord(req providers.CreateRequest, mutate ...func(map[string]any)) {
+	f.Helper()
 	now := time.Now().UTC().Format(time.RFC3339Nano)
 	rec := map[string]any{
-		"version": 1, "name": req.Name, "address": reserveRange() + ".1", "port": req.Port, "createdAt": now, "startingAt": now,
+		"version": 1, "name": req.Name, "address": reserveRange() + ".1", "port": req.Port, "createdAt": now,
+		"startingAt": now,
 		"marks": map[string]string{
 			"proxy-operator-managed": "true", "proxy-operator-uid": req.UID,
 			"proxy-operator-installation": req.Installation, "proxy-operator-owner": req.Owner,
@@ -213,9 +214,9 @@ func (l *fixture) writeRecord(req providers.CreateRequest, mutate ...func(map[st
 		c(rec)
 	}
 	data, err := json.Marshal(rec)
-	require.NoError(l, err)
-	require.NoError(l, os.MkdirAll(filepath.Join(l.root(), req.Name), 0o700))
-	require.NoError(l, os.WriteFile(l.path(req.Name, "record.json"), data, 0o600))
+	require.NoError(f, err)
+	require.NoError(f, os.MkdirAll(filepath.Join(f.root(), req.Name), 0o700))
+	require.NoError(f, os.WriteFile(f.path(req.Name, "record.json"), data, 0o600))
 }
 
 func withAddress(address string) func(map[string]any) {
@@ -240,11 +241,11 @@ func proxyClient(t *testing.T, i providers.Instance, mutate ...func(*http.Transp
 	return &http.Client{Transport: transport, Timeout: waitTimeout}
 }
 
-func (l *fixture) readRecord(name string) map[string]any {
-	l.Helper()
-	data, err := os.ReadFile(l.path(name, "record.json"))
-	require.NoError(l, err)
+func (f *fixture) readRecord(name string) map[string]any {
+	f.Helper()
+	data, err := os.ReadFile(f.path(name, "record.json"))
+	require.NoError(f, err)
 	var rec map[string]any
-	require.NoError(l, json.Unmarshal(data, &rec))
+	require.NoError(f, json.Unmarshal(data, &rec))
 	return rec
 }

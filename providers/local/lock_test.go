@@ -25,23 +25,23 @@ func holdLock(t *testing.T, path string) (release func()) {
 
 func TestLocks_BlockWritesButNotReads(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
-	held := l.createRunning("held")
+	f := newFixture(t)
+	held := f.createRunning("held")
 	for name, c := range map[string]struct {
 		path string
 		call func(ctx context.Context) error
 	}{
 		"Create waits for the instance": {
-			l.path(request("held").Name, ""),
-			func(ctx context.Context) error { _, err := l.Create(ctx, request("held")); return err },
+			f.path(request("held").Name, ""),
+			func(ctx context.Context) error { _, err := f.Create(ctx, request("held")); return err },
 		},
 		"Delete waits for the instance": {
-			l.path(request("held").Name, ""),
-			func(ctx context.Context) error { return l.Delete(ctx, held.ID) },
+			f.path(request("held").Name, ""),
+			func(ctx context.Context) error { return f.Delete(ctx, held.ID) },
 		},
 		"Create waits for the addresses": {
-			l.root(),
-			func(ctx context.Context) error { _, err := l.Create(ctx, request("new")); return err },
+			f.root(),
+			func(ctx context.Context) error { _, err := f.Create(ctx, request("new")); return err },
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -54,8 +54,8 @@ func TestLocks_BlockWritesButNotReads(t *testing.T) {
 				require.Fail(t, "the call did not wait for the lock", "%v", err)
 			case <-time.After(100 * time.Millisecond):
 			}
-			require.Equal(t, providers.StateRunning, l.get(held.ID).State, "Get must not block")
-			listed, err := l.ListByTag(t.Context())
+			require.Equal(t, providers.StateRunning, f.get(held.ID).State, "Get must not block")
+			listed, err := f.ListByTag(t.Context())
 			require.NoError(t, err)
 			require.Len(t, listed, 1, "ListByTag must not block")
 
@@ -66,5 +66,5 @@ func TestLocks_BlockWritesButNotReads(t *testing.T) {
 			release()
 		})
 	}
-	require.Equal(t, []string{request("held").Name}, l.instanceDirs(), "a cancelled Create must clean up")
+	require.Equal(t, []string{request("held").Name}, f.instanceDirs(), "a cancelled Create must clean up")
 }

@@ -160,7 +160,8 @@ func (s system) superviseStart(
 		_ = cmd.Process.Kill()
 		<-exited
 	}
-	return false, providerkit.Transientf("the proxy process did not start: %s: %s", exitReason(readyCtx, cmd), logTail(dir))
+	return false, providerkit.Transientf("the proxy process did not start: %s: %s",
+		exitReason(readyCtx, cmd), logTail(dir))
 }
 
 func exitReason(readyCtx context.Context, cmd *exec.Cmd) string {

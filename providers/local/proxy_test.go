@@ -73,8 +73,8 @@ func get(t *testing.T, client *http.Client, targetURL string) (code int, body st
 
 func TestProxy_UsesInstanceAddressAsSource(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
-	one, two := l.createRunning("one"), l.createRunning("two")
+	f := newFixture(t)
+	one, two := f.createRunning("one"), f.createRunning("two")
 	plain, secure := newTarget(t), newTLSTarget(t)
 	trust := func(tr *http.Transport) {
 		roots := x509.NewCertPool()
@@ -93,7 +93,7 @@ func TestProxy_UsesInstanceAddressAsSource(t *testing.T) {
 
 func TestProxy_StripsHopByHopHeaders(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
+	f := newFixture(t)
 	tgt := newTarget(t)
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, tgt.URL, http.NoBody)
 	require.NoError(t, err)
@@ -104,7 +104,7 @@ func TestProxy_StripsHopByHopHeaders(t *testing.T) {
 		req.Header.Set(name, value)
 	}
 	req.Header["User-Agent"] = nil // suppress the default
-	res, err := proxyClient(t, l.createRunning("u")).Do(req)
+	res, err := proxyClient(t, f.createRunning("u")).Do(req)
 	require.NoError(t, err)
 	require.NoError(t, res.Body.Close())
 
@@ -137,8 +137,8 @@ func sendRaw(t *testing.T, i providers.Instance, text string) *http.Response {
 
 func TestProxy_ErrorResponses(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
-	i := l.createRunning("u")
+	f := newFixture(t)
+	i := f.createRunning("u")
 	closed, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	closedAddr := closed.Addr().String()
@@ -155,7 +155,8 @@ func TestProxy_ErrorResponses(t *testing.T) {
 			"CONNECT 127.0.0.1:99999 HTTP/1.1\r\nHost: x\r\n\r\n", http.StatusBadGateway, "invalid port",
 		},
 		"GET of a closed port": {
-			fmt.Sprintf("GET http://%s/ HTTP/1.1\r\nHost: %[1]s\r\n\r\n", closedAddr), http.StatusBadGateway, "connection refused",
+			fmt.Sprintf("GET http://%s/ HTTP/1.1\r\nHost: %[1]s\r\n\r\n", closedAddr),
+			http.StatusBadGateway, "connection refused",
 		},
 		"a request to the proxy itself": {
 			"GET /healthz HTTP/1.1\r\nHost: x\r\n\r\n", http.StatusBadRequest, "forward proxy",
@@ -178,8 +179,8 @@ func TestProxy_ErrorResponses(t *testing.T) {
 
 func TestProxy_RequestToItselfDoesNotLoop(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
-	i := l.createRunning("u")
+	f := newFixture(t)
+	i := f.createRunning("u")
 	code, body := get(t, proxyClient(t, i), "http://"+net.JoinHostPort(i.IP, "3128")+"/")
 	require.Equal(t, http.StatusBadRequest, code)
 	require.Contains(t, body, "forward proxy")
@@ -187,8 +188,8 @@ func TestProxy_RequestToItselfDoesNotLoop(t *testing.T) {
 
 func TestDelete_LetsRequestFinish(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
-	i := l.createRunning("u")
+	f := newFixture(t)
+	i := f.createRunning("u")
 	received, respond := make(chan struct{}), make(chan struct{})
 	slow := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		close(received)
@@ -210,7 +211,7 @@ func TestDelete_LetsRequestFinish(t *testing.T) {
 	}()
 	<-received
 	deleted := make(chan error, 1)
-	go func() { deleted <- l.Delete(t.Context(), i.ID) }()
+	go func() { deleted <- f.Delete(t.Context(), i.ID) }()
 	require.Eventually(t, func() bool { // a closed listener shows that shutdown has begun
 		c, err := net.Dial("tcp", net.JoinHostPort(i.IP, "3128"))
 		if err == nil {
@@ -225,16 +226,16 @@ func TestDelete_LetsRequestFinish(t *testing.T) {
 
 func TestDelete_DoesNotWaitForTunnel(t *testing.T) {
 	t.Parallel()
-	l := newFixture(t)
-	i := l.createRunning("u")
+	f := newFixture(t)
+	i := f.createRunning("u")
 	echo := newTarget(t)
 	targetURL, err := url.Parse(echo.URL)
 	require.NoError(t, err)
 	res := sendRaw(t, i, fmt.Sprintf("CONNECT %s HTTP/1.1\r\nHost: %[1]s\r\n\r\n", targetURL.Host))
 	require.Equal(t, http.StatusOK, res.StatusCode)
-	local.SetProcessTimeouts(l.Provider, waitTimeout, time.Hour) // the process must exit without SIGKILL
+	local.SetProcessTimeouts(f.Provider, waitTimeout, time.Hour) // the process must exit without SIGKILL
 	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
-	require.NoError(t, l.Delete(ctx, i.ID))
-	require.Empty(t, l.processes())
+	require.NoError(t, f.Delete(ctx, i.ID))
+	require.Empty(t, f.processes())
 }

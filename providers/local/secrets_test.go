@@ -19,20 +19,20 @@ func TestCreate_NeverStoresOrLogsCloudInit(t *testing.T) {
 	var log bytes.Buffer
 	handler := slog.NewTextHandler(&log, &slog.HandlerOptions{Level: providers.LevelWire})
 	ctx := providers.WithLogger(t.Context(), slog.New(handler))
-	l := newFixture(t)
+	f := newFixture(t)
 	req := request("u")
 	req.CloudInit = []byte("#cloud-config\npassword: " + sentinel + "\n")
-	_, err := l.Create(ctx, req)
+	_, err := f.Create(ctx, req)
 	require.NoError(t, err)
 	foreign := req
 	foreign.UID = "other"
-	_, err = l.Create(ctx, foreign)
+	_, err = f.Create(ctx, foreign)
 	require.ErrorIs(t, err, providers.ErrPermanent)
 	require.NotContains(t, err.Error(), sentinel)
 	require.NotContains(t, log.String(), sentinel)
 	require.Contains(t, log.String(), "cloudInitBytes="+strconv.Itoa(len(req.CloudInit)))
-	require.NotEmpty(t, l.files())
-	for _, file := range l.files() {
+	require.NotEmpty(t, f.files())
+	for _, file := range f.files() {
 		data, err := os.ReadFile(file)
 		require.NoError(t, err)
 		require.NotContains(t, string(data), sentinel, file)
@@ -44,8 +44,8 @@ func TestGet_LogsProviderIDAndClass(t *testing.T) {
 	var log bytes.Buffer
 	handler := slog.NewTextHandler(&log, &slog.HandlerOptions{Level: providers.LevelOutcome})
 	ctx := providers.WithLogger(t.Context(), slog.New(handler).With(slog.String("traceID", "t1")))
-	l := newFixture(t)
-	_, err := l.Get(ctx, "elsewhere/x")
+	f := newFixture(t)
+	_, err := f.Get(ctx, "elsewhere/x")
 	require.Error(t, err)
 	for _, part := range []string{"traceID=t1", "provider=here", "providerID=elsewhere/x", "class=Permanent"} {
 		require.Contains(t, log.String(), part)
@@ -55,19 +55,19 @@ func TestGet_LogsProviderIDAndClass(t *testing.T) {
 func TestProcess_IsIsolatedFromWorker(t *testing.T) {
 	t.Setenv("EGRESSFLEET_TEST_SECRET", "s3ntinel")
 	t.Setenv("HTTPS_PROXY", "http://user:s3ntinel@127.0.0.1:1")
-	l := newFixture(t)
-	i := l.createRunning("u")
-	env, err := os.ReadFile("/proc/" + strconv.Itoa(l.pid(request("u").Name)) + "/environ")
+	f := newFixture(t)
+	i := f.createRunning("u")
+	env, err := os.ReadFile("/proc/" + strconv.Itoa(f.pid(request("u").Name)) + "/environ")
 	require.NoError(t, err)
 	require.NotContains(t, string(env), "s3ntinel")
 	require.NotContains(t, string(env), "PATH=")
 
-	cwd, err := os.Readlink("/proc/" + strconv.Itoa(l.pid(request("u").Name)) + "/cwd")
+	cwd, err := os.Readlink("/proc/" + strconv.Itoa(f.pid(request("u").Name)) + "/cwd")
 	require.NoError(t, err)
 	require.Equal(t, "/", cwd)
-	session, err := unix.Getsid(l.pid(request("u").Name))
+	session, err := unix.Getsid(f.pid(request("u").Name))
 	require.NoError(t, err)
-	require.Equal(t, l.pid(request("u").Name), session, "the process must lead its own session")
+	require.Equal(t, f.pid(request("u").Name), session, "the process must lead its own session")
 	target := newTarget(t) // reachable only if HTTPS_PROXY is ignored
 	require.Equal(t, i.IP, target.sourceAddress(t, proxyClient(t, i)))
 }

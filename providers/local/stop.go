@@ -38,7 +38,8 @@ func (s system) stop(ctx context.Context, dir string) error {
 		return err
 	}
 	if current.pid != state.pid {
-		return providerkit.Transientf("the holder of %s/%s changed from process %d to %d", dir, aliveFile, state.pid, current.pid)
+		return providerkit.Transientf("the holder of %s/%s changed from process %d to %d",
+			dir, aliveFile, state.pid, current.pid)
 	}
 	for _, signal := range []os.Signal{syscall.SIGTERM, syscall.SIGKILL} {
 		if exited, err := s.signal(ctx, dir, process, signal); exited || err != nil {
@@ -59,7 +60,9 @@ func (s system) signal(ctx context.Context, dir string, p *os.Process, signal os
 
 // await polls until done returns true or timeout elapses, and returns the last state. Reaching
 // the timeout is not an error.
-func (s system) await(ctx context.Context, dir string, timeout time.Duration, done func(processState) bool) (processState, error) {
+func (s system) await(ctx context.Context, dir string, timeout time.Duration, done func(processState) bool) (
+	processState, error,
+) {
 	var last processState
 	waitCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

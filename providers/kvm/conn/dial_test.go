@@ -68,7 +68,8 @@ func TestDial_Failures(t *testing.T) {
 			faults: faults{dropsInAuth: true}, stage: conn.StageAuth, reason: conn.SSHHandshakeFailed, wantText: "EOF",
 		},
 		"unknown host": {
-			prepare: func(s *sshd) { s.writeKnownHosts() }, stage: conn.StageHostKey, reason: conn.HostKeyUnknown, permanent: true,
+			prepare: func(s *sshd) { s.writeKnownHosts() },
+			stage:   conn.StageHostKey, reason: conn.HostKeyUnknown, permanent: true,
 			wantText: "ssh-keyscan -p 22 192.0.2.5",
 		},
 		"known under another port": {

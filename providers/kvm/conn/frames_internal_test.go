@@ -75,7 +75,8 @@ func TestFrameReader_FiltersPackets(t *testing.T) {
 		},
 		"truncated data before reply": {[]string{data[:headerSize+1]}, nil, io.ErrUnexpectedEOF},
 		"too much data before reply": {
-			slices.Repeat([]string{frame(typeStream, statusContinue, 1, strings.Repeat("x", maxPacketSize/2))}, 3), nil, errEarlyOverflow,
+			slices.Repeat([]string{frame(typeStream, statusContinue, 1, strings.Repeat("x", maxPacketSize/2))}, 3), nil,
+			errEarlyOverflow,
 		},
 		"text":                {[]string{"Last login: Mon Nov 30 03:50:32 UTC 2026"}, nil, errNotLibvirt},
 		"a short text":        {[]string{"no shell"}, nil, errNotLibvirt},

@@ -404,15 +404,15 @@ func TestClose_NeverHangs(t *testing.T) {
 			s.t.Cleanup(s.libvirtd.freeze())
 			return nil
 		}, conn.DefaultCloseTimeout},
-		"a call is under way": {func(s *sshd, host *conn.Host) <-chan error {
+		"call in progress": {func(s *sshd, host *conn.Host) <-chan error {
 			s.libvirtd.handle(procHypervisor, func(packet, func(packet)) {})
 			return background(func() error { return host.Do(s.t.Context(), getHypervisorVersion) })
 		}, 0},
-		"a dial is under way": {func(s *sshd, host *conn.Host) <-chan error {
+		"dial in progress": {func(s *sshd, host *conn.Host) <-chan error {
 			s.setFaults(func(f *faults) { f.hangsInHandshake = true })
 			return background(func() error { return host.Do(s.t.Context(), getVersion) })
 		}, 0},
-		"a probe is under way": {func(s *sshd, host *conn.Host) <-chan error {
+		"probe in progress": {func(s *sshd, host *conn.Host) <-chan error {
 			s.setFaults(func(f *faults) { f.hangsInHandshake = true })
 			return background(func() error { return host.Probe(s.t.Context(), getVersion) })
 		}, 0},

@@ -95,5 +95,6 @@ func (e *Error) Error() string { return e.Err.Error() }
 func (e *Error) Unwrap() []error { return []error{e.Class, e.Err} }
 
 func (e Entry) errorf(class providers.Class, format string, args ...any) error {
-	return &Error{Class: class, Err: fmt.Errorf("image %q from %s: %w", e.Name, e.redactedURL(), fmt.Errorf(format, args...))}
+	cause := fmt.Errorf(format, args...)
+	return &Error{Class: class, Err: fmt.Errorf("image %q from %s: %w", e.Name, e.redactedURL(), cause)}
 }

@@ -107,7 +107,8 @@ func (f *Fetcher) join(ctx context.Context, host Host, entry Entry, report provi
 		jobCtx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 		fl = &flight{done: make(chan struct{}), cancel: cancel, listeners: map[int]providers.ProgressFunc{}}
 		f.flights[key] = fl
-		go f.run(jobCtx, fl, &job{fetcher: f, host: host, entry: entry, key: key, leaseID: newLeaseID(), report: fl.broadcast})
+		j := &job{fetcher: f, host: host, entry: entry, key: key, leaseID: newLeaseID(), report: fl.broadcast}
+		go f.run(jobCtx, fl, j)
 	}
 	return fl, fl.listen(report)
 }

@@ -207,7 +207,9 @@ func TestFetch_UsesSizeWithoutContentLength(t *testing.T) {
 func TestFetch_RedactsRedirectURL(t *testing.T) {
 	t.Parallel()
 	o, p := newOrigin(t, nil), newPool()
-	o.Config.Handler = http.RedirectHandler("http://127.0.0.1:1/x?signature=s3cret", http.StatusFound)
+	target := newOrigin(t, nil)
+	target.Config.Handler = http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
+	o.Config.Handler = http.RedirectHandler(target.URL+"/x?signature=s3cret", http.StatusFound)
 	err := fetch(t, p, o.entry())
 	require.ErrorIs(t, err, providers.ErrTransient)
 	require.NotContains(t, err.Error(), "s3cret")

@@ -89,7 +89,9 @@ func create(api API, pool libvirt.StoragePool, name string) (volume libvirt.Stor
 }
 
 // refreshAndLookup finds a volume whose file exists but is not yet listed in the pool.
-func refreshAndLookup(api API, pool libvirt.StoragePool, name string) (volume libvirt.StorageVol, isNew bool, err error) {
+func refreshAndLookup(api API, pool libvirt.StoragePool, name string) (
+	volume libvirt.StorageVol, isNew bool, err error,
+) {
 	if err := api.StoragePoolRefresh(pool, 0); err != nil {
 		return libvirt.StorageVol{}, false, err
 	}

@@ -31,7 +31,9 @@ type fakePool struct {
 }
 
 func newPool() *fakePool {
-	return &fakePool{files: map[string][]byte{}, hidden: map[string]bool{}, free: 1 << 30, failures: map[string]libvirt.Error{}}
+	return &fakePool{
+		files: map[string][]byte{}, hidden: map[string]bool{}, free: 1 << 30, failures: map[string]libvirt.Error{},
+	}
 }
 
 var _ image.API = (*fakePool)(nil)

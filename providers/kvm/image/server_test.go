@@ -49,7 +49,10 @@ type response struct {
 func (o *origin) nextResponse(r *http.Request) response {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	resp := response{content: o.content, etag: o.etag, abortAfter: -1, status: o.status, chunked: o.chunked, afterResponse: o.afterResponse}
+	resp := response{
+		content: o.content, etag: o.etag, abortAfter: -1, status: o.status,
+		chunked: o.chunked, afterResponse: o.afterResponse,
+	}
 	if len(o.abortAfter) > 0 {
 		resp.abortAfter, o.abortAfter = o.abortAfter[0], o.abortAfter[1:]
 	}

@@ -149,7 +149,8 @@ func validatorOf(header http.Header) string {
 // file.
 func parseContentRange(header string) (offset, total int64, err error) {
 	var last int64
-	if _, err := fmt.Sscanf(header, "bytes %d-%d/%d", &offset, &last, &total); err != nil || last != total-1 || offset > last {
+	_, err = fmt.Sscanf(header, "bytes %d-%d/%d", &offset, &last, &total)
+	if err != nil || last != total-1 || offset > last {
 		return 0, 0, fmt.Errorf("unexpected Content-Range %q; requested the rest of the file", header)
 	}
 	return offset, total, nil

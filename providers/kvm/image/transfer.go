@@ -91,7 +91,8 @@ func (j *job) transferOnce(ctx context.Context, dst volume) (sent string, err er
 		return "", nil
 	}
 	return j.upload(watched, dst, &uploadReader{
-		src: src, remaining: src.total - src.offset, done: src.offset, sum: sha256.New(), heartbeat: heartbeat, ctxErr: watched.Err,
+		src: src, remaining: src.total - src.offset, done: src.offset,
+		sum: sha256.New(), heartbeat: heartbeat, ctxErr: watched.Err,
 		report: func(done int64) { j.report(done, src.total, "image "+j.entry.Name) },
 	})
 }
@@ -115,7 +116,8 @@ func (j *job) upload(ctx context.Context, dst volume, src *uploadReader) (sent s
 		if err := j.checkLease(api); err != nil {
 			return err
 		}
-		return api.StorageVolUpload(dst.StorageVol, src, uint64(dst.size), uint64(remaining), 0) //nolint:gosec // not negative
+		//nolint:gosec // sizes are not negative
+		return api.StorageVolUpload(dst.StorageVol, src, uint64(dst.size), uint64(remaining), 0)
 	})
 	switch done, readErr := src.failure(); {
 	case errors.Is(context.Cause(ctx), errStalled):
@@ -148,8 +150,8 @@ func (j *job) checkSpace(ctx context.Context, need int64) error {
 		return available, err
 	})
 	if err == nil && free < uint64(need) { //nolint:gosec // not negative
-		err = j.entry.errorf(providers.ErrQuotaExceeded, "on host %s: %d more bytes are needed, and pool %s has %d: no space "+
-			"left on device", j.host.Name, need, j.host.Pool.Name, free)
+		err = j.entry.errorf(providers.ErrQuotaExceeded, "on host %s: %d more bytes are needed, and pool %s has %d: "+
+			"no space left on device", j.host.Name, need, j.host.Pool.Name, free)
 	}
 	return err
 }
