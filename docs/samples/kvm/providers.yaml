@@ -1,30 +1,30 @@
-# One provider of the type "kvm" with two hosts. docs/providers/kvm.md has every key.
+# A kvm provider with two hosts. See docs/providers/kvm.md for all settings.
 providers:
-  - name: hypervisors # what spec.provider of a Proxy names
+  - name: hypervisors # referenced by a Proxy's spec.provider
     type: kvm
     kvm:
-      domainType: kvm # qemu emulates the processor, where /dev/kvm runs nothing
+      domainType: kvm # use qemu for emulation if /dev/kvm does not work
       hosts:
-        - name: nas1 # in every ID, and what placement.zone may name
-          address: 192.0.2.11 # of its sshd; port 22 unset
+        - name: nas1 # part of provider IDs; matches placement.zone
+          address: 192.0.2.11 # SSH server; the default port is 22
           user: egressfleet
           keyFile: /etc/egressfleet/kvm/id_ed25519
           knownHostsFile: /etc/egressfleet/kvm/known_hosts
-          pool: default # a storage pool that is a folder
+          pool: default # a directory-based storage pool
           network: default # a libvirt network; or bridge: br0
-          region: home # what placement.region may name: a group of hosts
+          region: home # matches placement.region
         - name: nas2
           address: 192.0.2.12:22
           user: egressfleet
           keyFile: /etc/egressfleet/kvm/id_ed25519
           knownHostsFile: /etc/egressfleet/kvm/known_hosts
           region: home
-          # retired: true # gets no new instances; keeps, lists and deletes those it has
+          # retired: true # keeps existing instances but gets no new ones
       images:
-        # Never edit an entry that is in use: add another, and name that one.
+        # Add a new entry instead of editing one that is in use.
         debian-12:
           url: https://cloud.debian.org/images/cloud/bookworm/latest/debian-12-genericcloud-amd64.qcow2
-          # Put in what sha256sum says of the file that you checked against Debian's signed list.
+          # Verify the file against Debian's published checksums, then enter its sha256sum here.
           sha256: "0000000000000000000000000000000000000000000000000000000000000000"
           format: qcow2
       machineTypes:
@@ -32,6 +32,6 @@ providers:
           vcpus: 1
           memory: 512Mi
           disk: 4Gi
-      reserve: # what a create leaves free
+      reserve: # capacity to keep free on each host
         memory: 256Mi
         pool: 1Gi

@@ -1,8 +1,8 @@
-# One provider of the type "local", with every key. docs/providers/local.md has the rest.
+# A local provider with all settings. See docs/providers/local.md.
 providers:
-  - name: local # what spec.provider of a Proxy names
+  - name: local # referenced by a Proxy's spec.provider
     type: local
     local:
-      dir: instances # required; a folder on a local disk
-      addressRange: 127.64.0.0/10 # 127.0.0.1/32 on macOS: one instance for each port
-      # executable: /usr/local/bin/worker   # the running program, unless set
+      dir: instances # required; a directory on a local disk
+      addressRange: 127.64.0.0/10 # 127.0.0.1/32 on macOS: one instance per port
+      # executable: /usr/local/bin/worker   # defaults to the running worker

@@ -1,5 +1,5 @@
-# A Proxy on the provider of providers.yaml: bin/starter apply -f docs/samples/local/proxy.yaml
-# Placement and cloud-init would be ignored by the type "local".
+# A Proxy for the provider in providers.yaml: bin/starter apply -f docs/samples/local/proxy.yaml
+# The local provider ignores placement and cloudInit.
 metadata:
   name: sample-local
   labels:
