@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/egressfleet/egressfleet/starter/internal/dev"
+	"github.com/egressfleet/egressfleet/starter/internal/env"
+)
+
+const devHelp = `Start a Temporal dev server and a worker, apply two sample proxies, and run until Ctrl-C.
+Instances and state are kept for the next run. "make run" calls this command.
+
+EGRESSFLEET_DEV_DIR sets the state directory (default .dev), and
+EGRESSFLEET_{API,METRICS,TEMPORAL,UI,ECHO}_PORT set the ports. The worker inherits
+EGRESSFLEET_{CODEC,SECRET,LOG}_* variables.`
+
+const devCleanHelp = `Delete the dev directory's instances on every backend it was used with, then its state.
+The state is kept if a backend cannot be listed completely or an instance cannot be found
+or deleted. "make clean-dev" calls this command.`
+
+func (a *app) devCommand() *cobra.Command {
+	var providers, proxies, beside string
+	cmd := &cobra.Command{
+		Use: "dev", Short: "Run a fleet with two sample proxies on this machine", Long: devHelp, Args: exactly(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			settings, err := dev.RunSettings(providers, proxies, strings.Fields(beside))
+			if err != nil {
+				return usageError{err}
+			}
+			keys, err := env.Keys(os.Getenv)
+			if err != nil {
+				return usageError{err}
+			}
+			return dev.Run(cmd.Context(), settings, keys, a.Out)
+		},
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&providers, "providers", "", "providers file to use instead of the local provider; requires --proxies")
+	flags.StringVar(&proxies, "proxies", "", "manifest to apply instead of the samples")
+	flags.StringVar(&beside, "beside", "",
+		"backend program in the starter's directory to run, with arguments; the state is removed on exit")
+	cmd.AddCommand(a.devCleanCommand())
+	return cmd
+}
+
+func (a *app) devCleanCommand() *cobra.Command {
+	var file string
+	cmd := &cobra.Command{
+		Use: "clean", Short: "Delete the dev fleet's instances and state", Long: devCleanHelp, Args: exactly(0),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			settings, err := dev.CleanSettings(file)
+			if err != nil {
+				return usageError{err}
+			}
+			return dev.Clean(cmd.Context(), settings, a.Out)
+		},
+	}
+	cmd.Flags().StringVar(&file, "providers", "", "providers file to use if the recorded ones do not find the instances")
+	return cmd
+}

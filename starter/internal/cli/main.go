@@ -1,0 +1,33 @@
+// Package cli implements the commands of the starter.
+package cli
+
+import (
+	"context"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"github.com/egressfleet/egressfleet/starter/terminal"
+)
+
+// Main runs the command in os.Args and returns the exit code.
+func Main() int {
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
+		signals = append(signals, syscall.SIGHUP)
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), signals...)
+	defer stop()
+	cmd := NewCommand(Streams{
+		In: os.Stdin, Out: os.Stdout, Err: os.Stderr,
+		OutScreen: func() terminal.Screen { return terminal.Of(os.Stdout, os.Getenv) },
+		ErrScreen: func() terminal.Screen { return terminal.Of(os.Stderr, os.Getenv) },
+	}, Outside{Connect: connect, Now: time.Now, Every: newTicker, After: time.After})
+	return ExitCode(os.Stderr, cmd.ExecuteContext(ctx))
+}
+
+func newTicker(d time.Duration) (<-chan time.Time, func()) {
+	t := time.NewTicker(d)
+	return t.C, t.Stop
+}

@@ -1,0 +1,43 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"os"
+	"testing"
+	"time"
+)
+
+// runCLIVar makes the test binary act as the starter, on a fake fleet, for the shell tests.
+const runCLIVar = "EGRESSFLEET_TEST_RUN_CLI"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(runCLIVar) == "" {
+		os.Exit(m.Run())
+	}
+	cmd := NewCommand(Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}, fakeDeps(fleetOfThree()))
+	os.Exit(ExitCode(os.Stderr, cmd.ExecuteContext(context.Background())))
+}
+
+// fakeDeps connects commands to f and stops the clock at noon.
+func fakeDeps(f Fleet) Outside {
+	return Outside{
+		Connect: func(context.Context, Temporal) (Fleet, func(), error) { return f, func() {}, nil },
+		Now:     func() time.Time { return noon }, Every: never, After: time.After,
+	}
+}
+
+// run executes a command line over a fleet, and returns its outputs and exit code.
+func run(ctx context.Context, f Fleet, stdin string, args ...string) (out, errOut string, code int) {
+	var o, e bytes.Buffer
+	cmd := NewCommand(Streams{In: bytes.NewBufferString(stdin), Out: &o, Err: &e}, fakeDeps(f))
+	cmd.SetArgs(args)
+	code = ExitCode(&e, cmd.ExecuteContext(ctx))
+	return o.String(), e.String(), code
+}
+
+// never is the clock of a world where nothing takes long.
+func never(time.Duration) (<-chan time.Time, func()) { return nil, func() {} }
+
+// noon is when the tests are run.
+var noon = time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)

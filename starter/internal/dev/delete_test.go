@@ -1,0 +1,140 @@
+package dev
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/all"
+	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/starter/fleet"
+)
+
+// devFixture is a dev directory with real local backends. It is its own devDatabase.
+type devFixture struct {
+	t       *testing.T
+	home    *devHome
+	proxies []v1.Proxy
+	port    int // of the last instance
+}
+
+func newDevFixture(t *testing.T) *devFixture {
+	t.Helper()
+	t.Chdir(t.TempDir())
+	return &devFixture{t: t, port: 3140, home: &devHome{dir: t.TempDir()}}
+}
+
+func (f *devFixture) List(context.Context, string) ([]v1.Proxy, error) { return f.proxies, nil }
+
+func (*devFixture) Owner(_ context.Context, _, uid string) (fleet.OwnerState, error) {
+	return fleet.OwnerState{Found: true, UID: "unlisted", Ended: uid == "closed"}, nil
+}
+
+// run does what "dev --providers file" does, for a local provider in the relative dir.
+func (f *devFixture) run(file, dir string) providers.Provider {
+	path, err := filepath.Abs(file)
+	require.NoError(f.t, err)
+	text := "providers: [{name: mine, type: local, local: {dir: " + dir + "}}]"
+	require.NoError(f.t, os.WriteFile(path, []byte(text), 0o600))
+	s := Settings{devBackend: devBackend{providers: path}}
+	require.NoError(f.t, s.record(f.home))
+	require.NoError(f.t, s.writeConfig(f.home))
+	entries, err := registry.LoadFile(path)
+	require.NoError(f.t, err)
+	set, err := registry.Build(f.t.Context(), registry.Options{
+		Installation: devInstallation, Entries: entries, Factories: all.Factories(),
+	})
+	require.NoError(f.t, err)
+	p, _ := set.Lookup("mine")
+	f.proxies = append(f.proxies, v1.Proxy{
+		Metadata: v1.Metadata{UID: dir}, Status: v1.ProxyStatus{ProviderID: f.create(p, dir)},
+	})
+	return p
+}
+
+func (f *devFixture) create(p providers.Provider, uid string) string {
+	f.port++
+	id, err := p.Create(f.t.Context(), providers.CreateRequest{
+		Name: providers.NameFromUID(uid), UID: uid, Attempt: 1, Installation: devInstallation,
+		Owner: "default/a", Port: f.port,
+	})
+	require.NoError(f.t, err)
+	f.t.Cleanup(func() { _ = p.Delete(context.WithoutCancel(f.t.Context()), id) })
+	return id
+}
+
+func (f *devFixture) clean(flag string) error {
+	record, err := f.home.loadRecord()
+	require.NoError(f.t, err)
+	require.NoError(f.t, record.addFlag(flag))
+	err = (&devCleaner{record: record, override: flag != ""}).deleteRecorded(f.t.Context(), f)
+	require.NoError(f.t, f.home.saveRecord(record))
+	return err
+}
+
+func (f *devFixture) uids(backends ...providers.Provider) (uids []string) {
+	for _, p := range backends {
+		listed, err := p.ListByTag(f.t.Context())
+		require.NoError(f.t, err)
+		for _, i := range listed {
+			uids = append(uids, i.UID)
+		}
+	}
+	return uids
+}
+
+func TestDevClean_DeletesOwnInstancesOnEveryBackend(t *testing.T) {
+	f := newDevFixture(t)
+	edited, current, removed := f.run("a.yaml", "one"), f.run("a.yaml", "two"), f.run("b.yaml", "three")
+	for _, uid := range []string{"closed", "unlisted", "foreign"} {
+		f.create(current, uid)
+	}
+	require.NoError(t, os.Remove("b.yaml"))
+	t.Chdir(t.TempDir())
+	require.NoError(t, f.clean(""))
+	require.Equal(t, []string{"foreign"}, f.uids(edited, current, removed))
+}
+
+func TestDevClean_ReleasedDirectoryNeedsEveryInstanceFound(t *testing.T) {
+	f := newDevFixture(t)
+	first, last := f.run("a.yaml", "one"), f.run("b.yaml", "two")
+	require.NoError(t, os.Remove(f.home.path(recordFile)))
+	require.NoError(t, os.Rename("b.yaml", "moved.yaml"))
+	require.ErrorContains(t, f.clean(""), "b.yaml: the file is missing")
+	require.ErrorContains(t, f.clean("moved.yaml"), f.proxies[0].Status.ProviderID)
+	require.Equal(t, []string{"one"}, f.uids(first, last))
+	require.NoError(t, f.clean("a.yaml"))
+	require.Empty(t, f.uids(first, last))
+}
+
+func TestDevClean_KeepsStateWithoutDatabase(t *testing.T) {
+	f := newDevFixture(t)
+	require.NoError(t, os.WriteFile(f.home.path(lockFile), nil, 0o600))
+	p := f.run("a.yaml", "one")
+	_, err := clean(t, f.home.dir)
+	require.ErrorContains(t, err, "cannot tell whether default/a belongs to this directory")
+	require.FileExists(t, f.home.path(recordFile))
+	require.Len(t, f.uids(p), 1)
+}
+
+func TestDev_BesideKeepsStateOfOwnProviders(t *testing.T) {
+	f := newDevFixture(t)
+	f.run("a.yaml", "one")
+	require.ErrorContains(t, devBackend{beside: []string{"gcefaked"}}.forget(f.home), "name another")
+}
+
+type partialListing struct{ providers.Provider }
+
+func (partialListing) Inventory(context.Context) (providers.Inventory, error) {
+	return providers.Inventory{Omitted: []string{"zones/b"}}, nil
+}
+
+func TestDevClean_RefusesIncompleteListing(t *testing.T) {
+	t.Parallel()
+	require.ErrorContains(t, new(devCleaner).deleteAll(t.Context(), partialListing{}), "cannot read zones/b")
+}

@@ -1,0 +1,137 @@
+package dev
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"reflect"
+	"slices"
+
+	"sigs.k8s.io/yaml"
+
+	"github.com/egressfleet/egressfleet/providers/registry"
+)
+
+// devRecord tells "dev clean" where a dev directory may have instances, besides its own
+// local provider. It is stored as recordFile.
+type devRecord struct {
+	Files []providersCopy `json:"files,omitempty"` // oldest first
+	// Partial is true if the directory was used by a release that kept no record.
+	Partial bool `json:"partial,omitempty"`
+	// Found holds the UIDs whose instances a clean has listed, so that a second attempt
+	// does not miss those that the first one deleted.
+	Found map[string]bool `json:"found,omitempty"`
+}
+
+// providersCopy is one version of a providers file.
+type providersCopy struct {
+	Path    string           `json:"path"`
+	WorkDir string           `json:"workDir,omitempty"` // the base of relative paths; empty if unknown
+	Entries []registry.Entry `json:"entries"`           // nil if the content is unknown
+}
+
+func (h *devHome) has(parts ...string) bool {
+	_, err := os.Stat(h.path(parts...))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// loadRecord also adds the current content of each file, which the worker may have reloaded.
+func (h *devHome) loadRecord() (*devRecord, error) {
+	r := &devRecord{Found: map[string]bool{}}
+	text, err := os.ReadFile(h.path(recordFile))
+	if errors.Is(err, fs.ErrNotExist) {
+		err = r.infer(h)
+	} else if err == nil {
+		err = json.Unmarshal(text, r)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", h.path(recordFile), err)
+	}
+	for _, f := range slices.Clone(r.Files) {
+		_ = r.add(f.Path, f.WorkDir) // the copy stands in for a missing or invalid file
+	}
+	return r, nil
+}
+
+// infer reads the last providers file from the worker's configuration. A backend started
+// with --beside has ended, and its instances with it.
+func (r *devRecord) infer(h *devHome) error {
+	if !h.has(workerFile) || h.has(logDir, besideLog) {
+		return nil
+	}
+	text, err := os.ReadFile(h.path(workerFile))
+	if err != nil {
+		return err
+	}
+	var worker struct {
+		ProvidersFile string `json:"providersFile"`
+	}
+	if err := yaml.Unmarshal(text, &worker); err != nil {
+		return fmt.Errorf("%s: %w", workerFile, err)
+	}
+	r.Partial = true
+	if worker.ProvidersFile != h.path(providersFile) {
+		r.Files = []providersCopy{{Path: worker.ProvidersFile}}
+	}
+	return nil
+}
+
+// add makes the current content of a file the newest copy.
+func (r *devRecord) add(path, workDir string) error {
+	entries, err := registry.LoadFile(path)
+	if err != nil {
+		return err
+	}
+	for i, e := range entries { // as they are after a round trip through JSON
+		entries[i] = registry.Entry{Name: e.Name, Type: e.Type}
+		if entries[i].Block, err = json.Marshal(e.Block); err != nil {
+			return err
+		}
+	}
+	next := providersCopy{path, workDir, entries}
+	r.Files = slices.DeleteFunc(r.Files, func(f providersCopy) bool {
+		return reflect.DeepEqual(f, next) || f.Path == path && f.Entries == nil
+	})
+	r.Files = append(r.Files, next)
+	return nil
+}
+
+// addFlag adds the file that --providers names, if any.
+func (r *devRecord) addFlag(path string) error {
+	if path == "" {
+		return nil
+	}
+	workDir, err := os.Getwd()
+	if err != nil {
+		return err
+	}
+	return r.add(path, workDir)
+}
+
+func (h *devHome) saveRecord(r *devRecord) error {
+	text, err := json.Marshal(r)
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(h.path(recordTemp), text, fileMode); err != nil {
+		return err
+	}
+	return os.Rename(h.path(recordTemp), h.path(recordFile))
+}
+
+// record notes the backend of a run before the run can create anything on it.
+func (b devBackend) record(home *devHome) error {
+	r, err := home.loadRecord()
+	if err != nil {
+		return err
+	}
+	r.Found = nil // the run creates deleted instances again
+	if !b.passing() {
+		if err := r.addFlag(b.providers); err != nil {
+			return err
+		}
+	}
+	return home.saveRecord(r)
+}
