@@ -1,7 +1,5 @@
-// Package codec encrypts what Temporal stores: a payload codec with keys from files,
-// the converters that use it, and the HTTP endpoint by which the Temporal Web UI and
-// CLI read it again. It imports the Temporal SDK and libraries, nothing of ours. Start
-// reading at Ring.Encode; ring.go says where keys come from.
+// Package codec encrypts the payloads that Temporal stores. It provides a payload codec with
+// keys from files, converters that use it, and a codec server for Temporal's Web UI and CLI.
 package codec
 
 import (
@@ -22,18 +20,18 @@ const (
 	cipherName     = "AES-256-GCM"
 )
 
-// shownID bounds a key id that comes from a payload, in bytes.
-const shownID = 80
+// maxQuotedBytes limits payload metadata quoted in errors.
+const maxQuotedBytes = 80
 
-var errAltered = errors.New("it was altered or cut off, or the file of this name holds another key")
+var errAltered = errors.New("the payload is corrupt, or the key file of that name has changed")
 
-// UnknownKeyError says that a payload cannot be read here, and which key would do.
+// UnknownKeyError reports a payload encrypted with a key that is not in the ring.
 type UnknownKeyError struct{ ID string }
 
-// Error names the key, and what to do.
+// Error names the key and the fix.
 func (e *UnknownKeyError) Error() string {
 	return fmt.Sprintf("the payload is encrypted with key %q, which this process does not have: "+
-		"put the file of that name into the directory that EGRESSFLEET_CODEC_KEYS names", e.ID)
+		"add that key file to the EGRESSFLEET_CODEC_KEYS directory", e.ID)
 }
 
 var _ converter.PayloadCodec = (*Ring)(nil)
@@ -41,7 +39,7 @@ var _ converter.PayloadCodec = (*Ring)(nil)
 // Encode encrypts every payload, its metadata included, with the current key and a
 // random nonce. A ring without keys leaves them as they are.
 func (r *Ring) Encode(payloads []*common.Payload) ([]*common.Payload, error) {
-	id, key := r.toEncrypt()
+	id, key := r.encryptionKey()
 	if key == nil {
 		return payloads, nil
 	}
@@ -57,15 +55,15 @@ func (r *Ring) Encode(payloads []*common.Payload) ([]*common.Payload, error) {
 				metadataCipher:             []byte(cipherName),
 				metadataKeyID:              []byte(id),
 			},
-			Data: key.Seal(nil, nil, plain, bound(id)), //nolint:gosec // NewGCMWithRandomNonce makes the nonce itself
+			Data: key.Seal(nil, nil, plain, additionalData(id)), //nolint:gosec // NewGCMWithRandomNonce makes the nonce itself
 		}
 	}
 	return encrypted, nil
 }
 
-// Decode decrypts what Encode made with any key of the ring, and leaves alone what was
-// written before encryption was turned on. Its errors are an *UnknownKeyError or name
-// the key; both block the workflow task that needs the payload, and fail no workflow.
+// Decode decrypts payloads with any key of the ring, and passes unencrypted ones through. Its
+// errors name the key and fail only the workflow task, never the workflow. A missing key yields
+// an *UnknownKeyError.
 func (r *Ring) Decode(payloads []*common.Payload) ([]*common.Payload, error) {
 	plain := make([]*common.Payload, len(payloads))
 	for i, p := range payloads {
@@ -82,12 +80,12 @@ func (r *Ring) Decode(payloads []*common.Payload) ([]*common.Payload, error) {
 	return plain, nil
 }
 
-// IsEncrypted reports whether a payload is one of ours.
+// IsEncrypted reports whether p was encrypted by Encode.
 func IsEncrypted(p *common.Payload) bool {
 	return string(p.GetMetadata()[converter.MetadataEncoding]) == encoding
 }
 
-// IsUnreadable reports whether an error is that a payload cannot be decrypted here.
+// IsUnreadable reports whether err is a decryption failure.
 func IsUnreadable(err error) bool {
 	_, ok := errors.AsType[*converter.WorkflowTaskFailureError](err)
 	return ok
@@ -95,32 +93,33 @@ func IsUnreadable(err error) bool {
 
 func (r *Ring) decrypt(p *common.Payload) (*common.Payload, error) {
 	id := string(p.GetMetadata()[metadataKeyID])
-	if is := string(p.GetMetadata()[metadataCipher]); is != cipherName {
-		return nil, fmt.Errorf("a payload of key %q: its %s is %q, not %q", cut(id), metadataCipher, cut(is), cipherName)
+	if got := string(p.GetMetadata()[metadataCipher]); got != cipherName {
+		return nil, fmt.Errorf("payload with key %q: %s is %q, not %q",
+			truncate(id), metadataCipher, truncate(got), cipherName)
 	}
-	key := r.toDecrypt(id)
+	key := r.decryptionKey(id)
 	if key == nil {
-		return nil, &UnknownKeyError{ID: cut(id)}
+		return nil, &UnknownKeyError{ID: truncate(id)}
 	}
-	raw, err := key.Open(nil, nil, p.GetData(), bound(id))
+	raw, err := key.Open(nil, nil, p.GetData(), additionalData(id))
 	if err != nil {
-		return nil, fmt.Errorf("a payload of key %q cannot be decrypted: %w", id, errAltered)
+		return nil, fmt.Errorf("payload with key %q cannot be decrypted: %w", id, errAltered)
 	}
 	plain := &common.Payload{}
 	if err := proto.Unmarshal(raw, plain); err != nil {
-		return nil, fmt.Errorf("a payload of key %q: %w", id, err)
+		return nil, fmt.Errorf("payload with key %q: %w", id, err)
 	}
 	return plain, nil
 }
 
-// bound is the metadata as additional authenticated data: each part with its length
-// before it, so that no two lists give the same bytes.
-func bound(id string) (data []byte) {
+// additionalData encodes the metadata for authentication. Length prefixes make the encoding
+// unambiguous.
+func additionalData(id string) (data []byte) {
 	for _, part := range []string{encoding, cipherName, id} {
-		data = binary.BigEndian.AppendUint32(data, uint32(len(part))) //nolint:gosec // three short texts
+		data = binary.BigEndian.AppendUint32(data, uint32(len(part))) //nolint:gosec // the parts are short
 		data = append(data, part...)
 	}
 	return data
 }
 
-func cut(s string) string { return s[:min(len(s), shownID)] }
+func truncate(s string) string { return s[:min(len(s), maxQuotedBytes)] }

@@ -31,12 +31,12 @@ func keyDir(t *testing.T, keys map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for id, key := range keys {
-		put(t, dir, id, key)
+		writeKey(t, dir, id, key)
 	}
 	return dir
 }
 
-func put(t *testing.T, dir, id, key string) {
+func writeKey(t *testing.T, dir, id, key string) {
 	t.Helper()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, id), []byte(key+"\n"), 0o600))
 }
@@ -70,7 +70,7 @@ func decode(r *codec.Ring, p *common.Payload) (*common.Payload, error) {
 	return got[0], nil
 }
 
-func TestWhatIsEncryptedIsReadAgainAndByNobodyElse(t *testing.T) {
+func TestRing_RoundTrip(t *testing.T) {
 	t.Parallel()
 	r := open(t, codec.Options{Dir: keyDir(t, map[string]string{"2026-11": keyA})})
 	p := encode(t, r)
@@ -79,7 +79,7 @@ func TestWhatIsEncryptedIsReadAgainAndByNobodyElse(t *testing.T) {
 	}, metadata(p))
 	require.NotContains(t, string(p.Data), sentinel)
 	require.NotContains(t, string(p.Data), "json/plain", "the metadata is hidden, too")
-	require.NotEqual(t, p.Data, encode(t, r).Data, "each has a nonce of its own")
+	require.NotEqual(t, p.Data, encode(t, r).Data, "nonces must differ")
 	got, err := decode(r, p)
 	require.NoError(t, err)
 	require.Equal(t, plain().GetData(), got.GetData())
@@ -94,11 +94,11 @@ func metadata(p *common.Payload) map[string]string {
 	return all
 }
 
-func TestWhatWasWrittenBeforeStillDecodes(t *testing.T) {
+func TestDecode_PassesPlaintextThrough(t *testing.T) {
 	t.Parallel()
 	for name, r := range map[string]*codec.Ring{
-		"a ring":           open(t, codec.Options{Dir: keyDir(t, map[string]string{"a": keyA})}),
-		"a ring of no key": open(t, codec.Options{}),
+		"a ring":     open(t, codec.Options{Dir: keyDir(t, map[string]string{"a": keyA})}),
+		"empty ring": open(t, codec.Options{}),
 	} {
 		got, err := decode(r, plain())
 		require.NoError(t, err, name)
@@ -106,7 +106,7 @@ func TestWhatWasWrittenBeforeStillDecodes(t *testing.T) {
 	}
 }
 
-func TestWithoutADirectoryNothingChanges(t *testing.T) {
+func TestRing_WithoutKeysDoesNotEncrypt(t *testing.T) {
 	t.Parallel()
 	r := open(t, codec.Options{})
 	require.False(t, r.HasKeys())
@@ -117,11 +117,11 @@ func TestWithoutADirectoryNothingChanges(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestEveryKeyDecryptsAndTheCurrentOneEncrypts(t *testing.T) {
+func TestRing_EncryptsWithCurrentKey(t *testing.T) {
 	t.Parallel()
 	dir := keyDir(t, map[string]string{"a": keyA})
 	old := encode(t, open(t, codec.Options{Dir: dir}))
-	put(t, dir, "b", keyB)
+	writeKey(t, dir, "b", keyB)
 	for name, o := range map[string]codec.Options{
 		"b": {Dir: dir}, // the last name
 		"a": {Dir: dir, Current: "a"},
@@ -134,7 +134,7 @@ func TestEveryKeyDecryptsAndTheCurrentOneEncrypts(t *testing.T) {
 	}
 }
 
-func TestAMissingKeyIsNamedAndFailsNoWorkflow(t *testing.T) {
+func TestDecode_MissingKeyFailsOnlyTask(t *testing.T) {
 	t.Parallel()
 	p := encode(t, open(t, codec.Options{Dir: keyDir(t, map[string]string{"lost": keyA})}))
 	for name, r := range map[string]*codec.Ring{
@@ -147,25 +147,25 @@ func TestAMissingKeyIsNamedAndFailsNoWorkflow(t *testing.T) {
 		require.Equal(t, "lost", missing.ID)
 		require.ErrorContains(t, err, `key "lost", which this process does not have`)
 		require.ErrorContains(t, err, "EGRESSFLEET_CODEC_KEYS")
-		var blocks *converter.WorkflowTaskFailureError
-		require.ErrorAs(t, err, &blocks)
+		var taskFailure *converter.WorkflowTaskFailureError
+		require.ErrorAs(t, err, &taskFailure)
 		require.True(t, codec.IsUnreadable(r.DataConverter().FromPayload(p, new(string))))
 	}
 }
 
-func TestWhatWasAlteredIsRefused(t *testing.T) {
+func TestDecode_RejectsTampering(t *testing.T) {
 	t.Parallel()
 	r := open(t, codec.Options{Dir: keyDir(t, map[string]string{"a": keyA, "same": keyA, "z": keyB}), Current: "a"})
 	for name, alter := range map[string]func(*common.Payload){
-		"a bit of the text":       func(p *common.Payload) { p.Data[len(p.Data)/2] ^= 1 },
-		"a bit of the nonce":      func(p *common.Payload) { p.Data[0] ^= 1 },
-		"cut off":                 func(p *common.Payload) { p.Data = p.Data[:len(p.Data)-1] },
-		"nothing but a beginning": func(p *common.Payload) { p.Data = p.Data[:5] },
-		"empty":                   func(p *common.Payload) { p.Data = nil },
-		"the id of another key":   func(p *common.Payload) { p.Metadata["encryption-key-id"] = []byte("z") },
-		// The bytes of the key are the same: only the bound metadata tells.
-		"the id of a twin": func(p *common.Payload) { p.Metadata["encryption-key-id"] = []byte("same") },
-		"another cipher":   func(p *common.Payload) { p.Metadata["encryption-cipher"] = []byte("none") },
+		"flipped ciphertext bit": func(p *common.Payload) { p.Data[len(p.Data)/2] ^= 1 },
+		"flipped nonce bit":      func(p *common.Payload) { p.Data[0] ^= 1 },
+		"truncated":              func(p *common.Payload) { p.Data = p.Data[:len(p.Data)-1] },
+		"shorter than the nonce": func(p *common.Payload) { p.Data = p.Data[:5] },
+		"empty":                  func(p *common.Payload) { p.Data = nil },
+		"the id of another key":  func(p *common.Payload) { p.Metadata["encryption-key-id"] = []byte("z") },
+		// The key bytes are identical, so only the authenticated metadata detects this.
+		"ID of an identical key": func(p *common.Payload) { p.Metadata["encryption-key-id"] = []byte("same") },
+		"another cipher":         func(p *common.Payload) { p.Metadata["encryption-cipher"] = []byte("none") },
 	} {
 		p := encode(t, r)
 		alter(p)
@@ -177,7 +177,7 @@ func TestWhatWasAlteredIsRefused(t *testing.T) {
 	}
 }
 
-func TestAKeyFileThatIsWrongIsNamedWithoutTheKey(t *testing.T) {
+func TestOpen_RejectsInvalidKeyFile(t *testing.T) {
 	t.Parallel()
 	const short = "c2VudGluZWwtc2hvcnQ="
 	for name, tt := range map[string]struct {
@@ -192,9 +192,9 @@ func TestAKeyFileThatIsWrongIsNamedWithoutTheKey(t *testing.T) {
 		"a line in the middle": {"k", keyA[:20] + "\n" + keyA[20:], 0o600, "does not hold 32 bytes"},
 		"URL base64":           {"k", strings.Replace(keyA, "q", "_", 1), 0o600, "does not hold 32 bytes"},
 		"empty":                {"k", "", 0o600, "does not hold 32 bytes"},
-		"readable by all":      {"k", keyA, 0o644, "mode 0644 lets everybody at it; chmod 0600"},
-		"writable by all":      {"k", keyA, 0o602, "mode 0602 lets everybody at it"},
-		"a name with a blank":  {"my key", keyA, 0o600, "its name is no key id"},
+		"readable by all":      {"k", keyA, 0o644, "mode 0644 allows access by all users; chmod 0600"},
+		"writable by all":      {"k", keyA, 0o602, "mode 0602 allows access by all users"},
+		"a name with a blank":  {"my key", keyA, 0o600, "the name is not a valid key ID"},
 	} {
 		dir := t.TempDir()
 		file := filepath.Join(dir, tt.file)
@@ -209,11 +209,11 @@ func TestAKeyFileThatIsWrongIsNamedWithoutTheKey(t *testing.T) {
 	}
 }
 
-func TestADirectoryThatIsWrongIsNamed(t *testing.T) {
+func TestOpen_RejectsInvalidDirectory(t *testing.T) {
 	t.Parallel()
 	empty := t.TempDir()
 	_, err := codec.Open(codec.Options{Dir: empty})
-	require.ErrorContains(t, err, empty+" holds no key; make one")
+	require.ErrorContains(t, err, empty+" contains no keys; create one")
 	_, err = codec.Open(codec.Options{Dir: filepath.Join(empty, "nowhere")})
 	require.ErrorContains(t, err, "nowhere")
 	_, err = codec.Open(codec.Options{Dir: keyDir(t, map[string]string{"a": keyA, "b": keyB}), Current: "c"})
@@ -225,54 +225,53 @@ func TestADirectoryThatIsWrongIsNamed(t *testing.T) {
 	require.ErrorContains(t, err, filepath.Join(folder, "old")+": is not a file")
 }
 
-// Kubernetes mounts a Secret as links into a directory that begins with two dots, and
-// changes it by turning one link.
-func TestAMountedSecretIsRead(t *testing.T) {
+// Kubernetes mounts a Secret as symlinks into a "..data" directory, which it swaps on update.
+func TestOpen_ReadsMountedSecret(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	version := filepath.Join(dir, "..2026_11_30")
 	require.NoError(t, os.Mkdir(version, 0o700))
-	put(t, version, "a", keyA)
+	writeKey(t, version, "a", keyA)
 	require.NoError(t, os.Symlink("..2026_11_30", filepath.Join(dir, "..data")))
 	require.NoError(t, os.Symlink(filepath.Join("..data", "a"), filepath.Join(dir, "a")))
 	require.Equal(t, "a", open(t, codec.Options{Dir: dir}).Current())
 }
 
-// clock is moved by hand.
+// clock is a manually advanced clock.
 type clock struct{ at time.Time }
 
 func (c *clock) now() time.Time { return c.at }
 
-func TestAddedKeysAreFoundWithoutARestart(t *testing.T) {
+func TestRing_ReloadsKeys(t *testing.T) {
 	t.Parallel()
 	dir := keyDir(t, map[string]string{"a": keyA})
 	var log bytes.Buffer
 	c := &clock{at: time.Unix(1, 0)}
 	r := open(t, codec.Options{Dir: dir, Now: c.now, Logger: slog.New(slog.NewTextHandler(&log, nil))})
-	put(t, dir, "b", keyB)
+	writeKey(t, dir, "b", keyB)
 	other := encode(t, open(t, codec.Options{Dir: dir}))
 	_, err := decode(r, other)
-	require.ErrorContains(t, err, `"b"`, "the directory was read just now")
+	require.ErrorContains(t, err, `"b"`, "reloads are rate-limited")
 	c.at = c.at.Add(time.Second)
 	_, err = decode(r, other)
-	require.NoError(t, err, "an unknown key has the directory read")
+	require.NoError(t, err, "an unknown key triggers a reload")
 
-	put(t, dir, "c", keyA)
+	writeKey(t, dir, "c", keyA)
 	require.Equal(t, "b", r.Current())
 	c.at = c.at.Add(10 * time.Second)
-	require.Equal(t, "c", r.Current(), "and time does")
+	require.Equal(t, "c", r.Current(), "keys are reloaded periodically")
 
-	put(t, dir, "d", "broken-"+sentinel)
+	writeKey(t, dir, "d", "broken-"+sentinel)
 	for range 3 {
 		c.at = c.at.Add(10 * time.Second)
-		require.Equal(t, "c", r.Current(), "a fault leaves the keys as they are")
+		require.Equal(t, "c", r.Current(), "a failed reload keeps the keys")
 	}
-	require.Equal(t, 1, strings.Count(log.String(), "cannot be read again"), "and is told once")
+	require.Equal(t, 1, strings.Count(log.String(), "cannot reload"), "the error is logged once")
 	require.Contains(t, log.String(), filepath.Join(dir, "d"))
 	require.NotContains(t, log.String(), sentinel)
 }
 
-func TestTextsOfFailuresAreHiddenAndTheirClassIsNot(t *testing.T) {
+func TestFailureConverter_HidesMessageButNotType(t *testing.T) {
 	t.Parallel()
 	r := open(t, codec.Options{Dir: keyDir(t, map[string]string{"a": keyA})})
 	var options client.Options

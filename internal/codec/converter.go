@@ -10,78 +10,79 @@ import (
 	"go.temporal.io/sdk/workflow"
 )
 
-// Secure makes a Temporal client write what only a key of the ring can read, the texts
-// of failures included. With an empty ring it writes as ever, and what others have
-// encrypted blocks a workflow instead of failing it.
+// Secure configures a Temporal client to encrypt payloads and failure messages. With an empty
+// ring it writes plaintext, and encrypted payloads block a workflow instead of failing it.
 func (r *Ring) Secure(options *client.Options) {
 	options.DataConverter = r.DataConverter()
 	options.FailureConverter = r.FailureConverter()
 }
 
-// DataConverter returns the default converter with the ring around it.
+// DataConverter returns the default converter wrapped with the ring.
 func (r *Ring) DataConverter() converter.DataConverter {
-	return guarded{converter.NewCodecDataConverter(converter.GetDefaultDataConverter(), r), r}
+	return dataConverter{converter.NewCodecDataConverter(converter.GetDefaultDataConverter(), r), r}
 }
 
-// FailureConverter returns the default one. With keys it also hides message and stack;
-// the type of a failure, which is its class, stays readable.
+// FailureConverter returns the default converter. With keys it encrypts messages and stack
+// traces; the failure type, which is the error class, stays readable.
 func (r *Ring) FailureConverter() converter.FailureConverter {
 	return temporal.NewDefaultFailureConverter(temporal.DefaultFailureConverterOptions{
 		DataConverter: r.DataConverter(), EncodeCommonAttributes: r.HasKeys(),
 	})
 }
 
-// guarded is a data converter that, inside a workflow, blocks the task on a payload
-// that cannot be decrypted. An error would not do everywhere: the SDK drops a signal
-// that does not decode, and with it somebody's wish to delete.
-type guarded struct {
+// dataConverter fails the workflow task if a workflow cannot decrypt a payload. Returning an
+// error is not enough, because the SDK drops signals that do not decode, including delete
+// requests.
+type dataConverter struct {
 	converter.DataConverter
 	codec converter.PayloadCodec
 }
 
 var (
-	_ workflow.ContextAware                           = guarded{}
-	_ converter.PayloadCodecProvider                  = guarded{}
-	_ converter.DataConverterWithSerializationContext = guarded{}
+	_ workflow.ContextAware                           = dataConverter{}
+	_ converter.PayloadCodecProvider                  = dataConverter{}
+	_ converter.DataConverterWithSerializationContext = dataConverter{}
 )
 
 // WithWorkflowContext is called by the SDK for everything that a workflow decodes.
-func (g guarded) WithWorkflowContext(workflow.Context) converter.DataConverter { return blocking{g} }
-
-// WithContext changes nothing: to an activity or a client an error says enough.
-func (g guarded) WithContext(context.Context) converter.DataConverter { return g }
-
-// WithSerializationContext changes nothing: the keys are the same for every workflow.
-func (g guarded) WithSerializationContext(converter.SerializationContext) converter.DataConverter {
-	return g
+func (c dataConverter) WithWorkflowContext(workflow.Context) converter.DataConverter {
+	return workflowConverter{c}
 }
 
-// Codec is how the SDK finds the codec through this wrapper.
-func (g guarded) Codec() converter.PayloadCodec { return g.codec }
+// WithContext returns c, because activities and clients can handle ordinary errors.
+func (c dataConverter) WithContext(context.Context) converter.DataConverter { return c }
 
-// blocking panics where guarded returns an error about a key. The SDK takes that for a
-// failed task, whatever its policy for panics, and tries the task again.
-type blocking struct{ guarded }
+// WithSerializationContext returns c, because all workflows share the keys.
+func (c dataConverter) WithSerializationContext(converter.SerializationContext) converter.DataConverter {
+	return c
+}
 
-// WithWorkflowContext keeps it as it is.
-func (b blocking) WithWorkflowContext(workflow.Context) converter.DataConverter { return b }
+// Codec exposes the wrapped codec to the SDK.
+func (c dataConverter) Codec() converter.PayloadCodec { return c.codec }
 
-// WithSerializationContext keeps it as it is.
-func (b blocking) WithSerializationContext(converter.SerializationContext) converter.DataConverter {
-	return b
+// workflowConverter panics on decryption errors. The SDK treats this panic as a task failure
+// regardless of its panic policy, and retries the task.
+type workflowConverter struct{ dataConverter }
+
+// WithWorkflowContext returns c.
+func (c workflowConverter) WithWorkflowContext(workflow.Context) converter.DataConverter { return c }
+
+// WithSerializationContext returns c.
+func (c workflowConverter) WithSerializationContext(converter.SerializationContext) converter.DataConverter {
+	return c
 }
 
 // FromPayload decodes one payload.
-func (b blocking) FromPayload(p *common.Payload, to any) error {
-	return orBlock(b.guarded.FromPayload(p, to))
+func (c workflowConverter) FromPayload(p *common.Payload, to any) error {
+	return panicIfUnreadable(c.dataConverter.FromPayload(p, to))
 }
 
 // FromPayloads decodes a list of arguments.
-func (b blocking) FromPayloads(p *common.Payloads, to ...any) error {
-	return orBlock(b.guarded.FromPayloads(p, to...))
+func (c workflowConverter) FromPayloads(p *common.Payloads, to ...any) error {
+	return panicIfUnreadable(c.dataConverter.FromPayloads(p, to...))
 }
 
-func orBlock(err error) error {
+func panicIfUnreadable(err error) error {
 	if IsUnreadable(err) {
 		panic(err)
 	}

@@ -11,51 +11,51 @@ import (
 )
 
 const (
-	// PathPrefix is where the endpoint is mounted; clients are given it as the address
-	// of a codec server.
+	// PathPrefix is the path of the codec server.
 	PathPrefix = "/codec"
-	// requestBytes bounds a request: a payload of 2 MiB in base64, a few times.
-	requestBytes = 8 << 20
+	// maxRequestBytes allows a few base64-encoded payloads of 2 MiB.
+	maxRequestBytes = 8 << 20
 )
 
-// EndpointOptions say who may use the endpoint.
+// EndpointOptions configures access to the codec server.
 type EndpointOptions struct {
 	// TokensFile holds the SHA-256 of every allowed token; required.
 	TokensFile string
-	// Origins are the Web UIs whose pages may ask from a browser: https://ui.example.
+	// Origins lists the Web UI origins allowed by CORS, such as https://ui.example.
 	Origins []string
 	Logger  *slog.Logger // nil discards
 }
 
-// Endpoint returns what encrypts and decrypts for the Temporal Web UI and CLI: POST
-// /codec/encode and /codec/decode, and /codec/login, where a browser trades a token for
-// a cookie. Nothing is answered without a token, on loopback neither: a website that
-// somebody visits can reach that, too. Its error is about the tokens' file.
+// Endpoint returns the codec server for Temporal's Web UI and CLI: /codec/encode, /codec/decode,
+// and /codec/login, which exchanges a token for a cookie. A token is required even on loopback,
+// which any website can reach through the user's browser. Endpoint fails if the tokens file or
+// an origin is invalid.
 func (r *Ring) Endpoint(o EndpointOptions) (http.Handler, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	known := tokens{file: o.TokensFile, log: o.Logger}
-	if _, err := known.read(); err != nil {
+	auth := tokenFile{file: o.TokensFile, log: o.Logger}
+	if _, err := auth.read(); err != nil {
 		return nil, err
 	}
-	// The cookie is of no use to the page of another site, whatever a browser sends.
-	strangers := http.NewCrossOriginProtection()
+	// Prevent other sites from using the cookie.
+	csrf := http.NewCrossOriginProtection()
 	for _, origin := range o.Origins {
-		if err := strangers.AddTrustedOrigin(origin); err != nil {
+		if err := csrf.AddTrustedOrigin(origin); err != nil {
 			return nil, err
 		}
 	}
-	payloads := known.require(jsonOnly(http.MaxBytesHandler(converter.NewPayloadCodecHTTPHandler(r), requestBytes)))
+	payloads := auth.require(jsonOnly(http.MaxBytesHandler(converter.NewPayloadCodecHTTPHandler(r), maxRequestBytes)))
 	routes := http.NewServeMux()
 	routes.Handle("POST "+PathPrefix+"/encode", payloads)
 	routes.Handle("POST "+PathPrefix+"/decode", payloads)
 	routes.HandleFunc("GET "+loginPath, showLogin)
-	routes.HandleFunc("POST "+loginPath, known.login)
-	return allowOrigins(o.Origins).Handler(strangers.Handler(routes)), nil
+	routes.HandleFunc("POST "+loginPath, auth.login)
+	return allowOrigins(o.Origins).Handler(csrf.Handler(routes)), nil
 }
 
-// allowOrigins answers preflights. An empty list of rs/cors would allow everybody.
+// allowOrigins handles CORS. It uses a function, because rs/cors treats an empty list as "allow
+// all".
 func allowOrigins(origins []string) *cors.Cors {
 	return cors.New(cors.Options{
 		AllowOriginFunc:  func(origin string) bool { return slices.Contains(origins, origin) },
@@ -65,7 +65,7 @@ func allowOrigins(origins []string) *cors.Cors {
 	})
 }
 
-// jsonOnly keeps out what a form of any website can send without a preflight.
+// jsonOnly rejects the content types that cross-site forms can send without a preflight.
 func jsonOnly(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		kind, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))

@@ -32,8 +32,8 @@ func sum(token string) string {
 	return hex.EncodeToString(s[:])
 }
 
-// desk is an endpoint with one token and one origin.
-type desk struct {
+// endpointFixture is an endpoint that allows token and the ui origin.
+type endpointFixture struct {
 	http.Handler
 	t      *testing.T
 	ring   *codec.Ring
@@ -41,41 +41,43 @@ type desk struct {
 	log    bytes.Buffer
 }
 
-func newDesk(t *testing.T) *desk {
+func newEndpointFixture(t *testing.T) *endpointFixture {
 	t.Helper()
-	d := &desk{
+	f := &endpointFixture{
 		t: t, ring: open(t, codec.Options{Dir: keyDir(t, map[string]string{"a": keyA})}),
 		tokens: filepath.Join(t.TempDir(), "tokens"),
 	}
-	d.allow("# who may ask\n\n" + sum("another") + "\n" + sum(token) + " # a person\n")
+	f.allow("# allowed tokens\n\n" + sum("another") + "\n" + sum(token) + " # a person\n")
 	var err error
-	d.Handler, err = d.ring.Endpoint(codec.EndpointOptions{
-		TokensFile: d.tokens, Origins: []string{ui}, Logger: slog.New(slog.NewTextHandler(&d.log, nil)),
+	f.Handler, err = f.ring.Endpoint(codec.EndpointOptions{
+		TokensFile: f.tokens, Origins: []string{ui}, Logger: slog.New(slog.NewTextHandler(&f.log, nil)),
 	})
 	require.NoError(t, err)
-	return d
+	return f
 }
 
-func (d *desk) allow(text string) { require.NoError(d.t, os.WriteFile(d.tokens, []byte(text), 0o600)) }
+func (f *endpointFixture) allow(text string) {
+	require.NoError(f.t, os.WriteFile(f.tokens, []byte(text), 0o600))
+}
 
-// ask sends an encrypted payload to be decrypted, as a person with the token does.
-func (d *desk) ask(change func(*http.Request)) *httptest.ResponseRecorder {
-	d.t.Helper()
+// request sends an authorised decode request, modified by change.
+func (f *endpointFixture) request(change func(*http.Request)) *httptest.ResponseRecorder {
+	f.t.Helper()
 	r := httptest.NewRequest(http.MethodPost, "https://api.example/codec/decode",
-		strings.NewReader(d.body(encode(d.t, d.ring))))
+		strings.NewReader(f.body(encode(f.t, f.ring))))
 	r.Header.Set("Content-Type", "application/json")
 	r.Header.Set("Authorization", "Bearer "+token)
 	r.Header.Set("X-Namespace", "default")
 	change(r)
 	w := httptest.NewRecorder()
-	d.ServeHTTP(w, r)
-	require.NotContains(d.t, d.log.String(), token)
+	f.ServeHTTP(w, r)
+	require.NotContains(f.t, f.log.String(), token)
 	return w
 }
 
-func (d *desk) body(p *common.Payload) string {
+func (f *endpointFixture) body(p *common.Payload) string {
 	raw, err := protojson.Marshal(&common.Payloads{Payloads: []*common.Payload{p}})
-	require.NoError(d.t, err)
+	require.NoError(f.t, err)
 	return string(raw)
 }
 
@@ -88,22 +90,22 @@ func payload(t *testing.T, w *httptest.ResponseRecorder) *common.Payload {
 	return got.GetPayloads()[0]
 }
 
-func TestATokenReadsAndWrites(t *testing.T) {
+func TestEndpoint_EncodesAndDecodes(t *testing.T) {
 	t.Parallel()
-	d := newDesk(t)
-	require.Equal(t, plain().GetData(), payload(t, d.ask(func(*http.Request) {})).GetData())
-	encrypted := payload(t, d.ask(func(r *http.Request) {
+	f := newEndpointFixture(t)
+	require.Equal(t, plain().GetData(), payload(t, f.request(func(*http.Request) {})).GetData())
+	encrypted := payload(t, f.request(func(r *http.Request) {
 		r.URL.Path = "/codec/encode"
-		fresh := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(d.body(plain())))
+		fresh := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(f.body(plain())))
 		r.Body, r.ContentLength = fresh.Body, fresh.ContentLength
 	}))
-	got, err := decode(d.ring, encrypted)
+	got, err := decode(f.ring, encrypted)
 	require.NoError(t, err)
 	require.Equal(t, plain().GetData(), got.GetData())
 	require.True(t, codec.IsEncrypted(encrypted))
 }
 
-func TestNothingIsDecryptedForAStranger(t *testing.T) {
+func TestEndpoint_RejectsInvalidRequests(t *testing.T) {
 	t.Parallel()
 	header := func(key, value string) func(*http.Request) {
 		return func(r *http.Request) { r.Header.Set(key, value) }
@@ -112,24 +114,24 @@ func TestNothingIsDecryptedForAStranger(t *testing.T) {
 		change func(*http.Request)
 		status int
 	}{
-		"no token":              {func(r *http.Request) { r.Header.Del("Authorization") }, http.StatusUnauthorized},
-		"an empty token":        {header("Authorization", "Bearer "), http.StatusUnauthorized},
-		"another token":         {header("Authorization", "Bearer nonsense"), http.StatusUnauthorized},
-		"the hash of a token":   {header("Authorization", "Bearer "+sum(token)), http.StatusUnauthorized},
-		"another scheme":        {header("Authorization", "Basic "+token), http.StatusUnauthorized},
-		"a foreign page":        {header("Origin", evil), http.StatusForbidden},
-		"a page without a name": {header("Origin", "null"), http.StatusForbidden},
-		"a foreign site":        {header("Sec-Fetch-Site", "cross-site"), http.StatusForbidden},
-		"a form of any website": {header("Content-Type", "text/plain"), http.StatusUnsupportedMediaType},
-		"no content type":       {func(r *http.Request) { r.Header.Del("Content-Type") }, http.StatusUnsupportedMediaType},
-		"a read by address":     {func(r *http.Request) { r.Method = http.MethodGet }, http.StatusMethodNotAllowed},
-		"a path below":          {func(r *http.Request) { r.URL.Path = "/codec/x/decode" }, http.StatusNotFound},
-		"a body without an end": {func(r *http.Request) {
+		"no token":            {func(r *http.Request) { r.Header.Del("Authorization") }, http.StatusUnauthorized},
+		"an empty token":      {header("Authorization", "Bearer "), http.StatusUnauthorized},
+		"another token":       {header("Authorization", "Bearer nonsense"), http.StatusUnauthorized},
+		"the hash of a token": {header("Authorization", "Bearer "+sum(token)), http.StatusUnauthorized},
+		"another scheme":      {header("Authorization", "Basic "+token), http.StatusUnauthorized},
+		"foreign origin":      {header("Origin", evil), http.StatusForbidden},
+		"null origin":         {header("Origin", "null"), http.StatusForbidden},
+		"a foreign site":      {header("Sec-Fetch-Site", "cross-site"), http.StatusForbidden},
+		"form content type":   {header("Content-Type", "text/plain"), http.StatusUnsupportedMediaType},
+		"no content type":     {func(r *http.Request) { r.Header.Del("Content-Type") }, http.StatusUnsupportedMediaType},
+		"GET request":         {func(r *http.Request) { r.Method = http.MethodGet }, http.StatusMethodNotAllowed},
+		"unknown path":        {func(r *http.Request) { r.URL.Path = "/codec/x/decode" }, http.StatusNotFound},
+		"oversized body": {func(r *http.Request) {
 			fresh := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(`{"payloads": "`+strings.Repeat("a", 9<<20)))
 			r.Body, r.ContentLength = fresh.Body, fresh.ContentLength
 		}, http.StatusBadRequest},
 	} {
-		w := newDesk(t).ask(tt.change)
+		w := newEndpointFixture(t).request(tt.change)
 		require.Equal(t, tt.status, w.Code, name)
 		require.NotContains(t, w.Body.String(), "payloads", name)
 		if tt.status == http.StatusBadRequest {
@@ -141,11 +143,11 @@ func TestNothingIsDecryptedForAStranger(t *testing.T) {
 	}
 }
 
-func TestAPageOfTheWebUIMayAskAndAForeignOneMayNot(t *testing.T) {
+func TestEndpoint_AllowsOnlyConfiguredOrigins(t *testing.T) {
 	t.Parallel()
-	d := newDesk(t)
+	f := newEndpointFixture(t)
 	preflight := func(origin string) http.Header {
-		return d.ask(func(r *http.Request) {
+		return f.request(func(r *http.Request) {
 			r.Method = http.MethodOptions
 			r.Header.Del("Authorization")
 			r.Header.Set("Origin", origin)
@@ -153,14 +155,14 @@ func TestAPageOfTheWebUIMayAskAndAForeignOneMayNot(t *testing.T) {
 			r.Header.Set("Access-Control-Request-Headers", "authorization,content-type,x-namespace")
 		}).Header()
 	}
-	mine := preflight(ui)
-	require.Equal(t, ui, mine.Get("Access-Control-Allow-Origin"))
-	require.Equal(t, "true", mine.Get("Access-Control-Allow-Credentials"))
-	require.Contains(t, mine.Get("Access-Control-Allow-Headers"), "x-namespace")
+	allowed := preflight(ui)
+	require.Equal(t, ui, allowed.Get("Access-Control-Allow-Origin"))
+	require.Equal(t, "true", allowed.Get("Access-Control-Allow-Credentials"))
+	require.Contains(t, allowed.Get("Access-Control-Allow-Headers"), "x-namespace")
 	for _, origin := range []string{evil, "null", "http://ui.example", ui + ".evil.example"} {
 		require.Empty(t, preflight(origin).Get("Access-Control-Allow-Origin"), origin)
 	}
-	w := d.ask(func(r *http.Request) {
+	w := f.request(func(r *http.Request) {
 		r.Header.Set("Origin", ui)
 		r.Header.Set("Sec-Fetch-Site", "same-site")
 	})
@@ -168,65 +170,65 @@ func TestAPageOfTheWebUIMayAskAndAForeignOneMayNot(t *testing.T) {
 	require.Equal(t, plain().GetData(), payload(t, w).GetData())
 }
 
-func (d *desk) login(token, origin string) *httptest.ResponseRecorder {
+func (f *endpointFixture) login(token, origin string) *httptest.ResponseRecorder {
 	r := httptest.NewRequest(http.MethodPost, "https://api.example/codec/login",
 		strings.NewReader(url.Values{"token": {token}}.Encode()))
 	r.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	r.Header.Set("Origin", origin)
 	w := httptest.NewRecorder()
-	d.ServeHTTP(w, r)
+	f.ServeHTTP(w, r)
 	return w
 }
 
-func TestABrowserTradesATokenForACookie(t *testing.T) {
+func TestEndpoint_LoginSetsCookie(t *testing.T) {
 	t.Parallel()
-	d := newDesk(t)
+	f := newEndpointFixture(t)
 	const own = "https://api.example"
-	cookies := d.login(token, own).Result().Cookies()
+	cookies := f.login(token, own).Result().Cookies()
 	require.Len(t, cookies, 1)
 	c := cookies[0]
 	require.True(t, c.HttpOnly && c.Secure)
 	require.Equal(t, http.SameSiteStrictMode, c.SameSite)
 	require.Equal(t, "/codec", c.Path)
-	with := func(r *http.Request) {
+	withCookie := func(r *http.Request) {
 		r.Header.Set("Authorization", "Bearer of-the-web-ui-itself")
 		r.AddCookie(c)
 		r.Header.Set("Origin", ui)
 	}
-	require.Equal(t, plain().GetData(), payload(t, d.ask(with)).GetData())
-	require.Equal(t, http.StatusForbidden, d.ask(func(r *http.Request) {
-		with(r)
+	require.Equal(t, plain().GetData(), payload(t, f.request(withCookie)).GetData())
+	require.Equal(t, http.StatusForbidden, f.request(func(r *http.Request) {
+		withCookie(r)
 		r.Header.Set("Origin", evil)
-	}).Code, "a cookie is of no use to another page")
+	}).Code, "other origins must not use the cookie")
 
-	for _, refused := range []*httptest.ResponseRecorder{d.login("wrong", own), d.login("", own), d.login(token, evil)} {
+	for _, refused := range []*httptest.ResponseRecorder{f.login("wrong", own), f.login("", own), f.login(token, evil)} {
 		require.Contains(t, []int{http.StatusUnauthorized, http.StatusForbidden}, refused.Code)
 		require.Empty(t, refused.Result().Cookies())
 	}
 	page := httptest.NewRecorder()
-	d.ServeHTTP(page, httptest.NewRequest(http.MethodGet, own+"/codec/login", nil))
+	f.ServeHTTP(page, httptest.NewRequest(http.MethodGet, own+"/codec/login", nil))
 	require.Equal(t, http.StatusOK, page.Code)
 	require.Contains(t, page.Body.String(), `action="/codec/login"`)
 }
 
-func TestATokenThatIsTakenOutIsRefusedAtOnce(t *testing.T) {
+func TestEndpoint_RevokesTokensImmediately(t *testing.T) {
 	t.Parallel()
-	d := newDesk(t)
-	d.allow(sum("another") + "\n")
-	require.Equal(t, http.StatusUnauthorized, d.ask(func(*http.Request) {}).Code)
-	d.allow(sum("") + "\n") // of nothing at all
-	require.Equal(t, http.StatusUnauthorized, d.ask(func(r *http.Request) { r.Header.Del("Authorization") }).Code)
-	d.allow("nonsense\n")
-	require.Equal(t, http.StatusServiceUnavailable, d.ask(func(*http.Request) {}).Code)
-	require.Contains(t, d.log.String(), d.tokens+":1: is not a SHA-256")
+	f := newEndpointFixture(t)
+	f.allow(sum("another") + "\n")
+	require.Equal(t, http.StatusUnauthorized, f.request(func(*http.Request) {}).Code)
+	f.allow(sum("") + "\n") // hash of the empty token
+	require.Equal(t, http.StatusUnauthorized, f.request(func(r *http.Request) { r.Header.Del("Authorization") }).Code)
+	f.allow("nonsense\n")
+	require.Equal(t, http.StatusServiceUnavailable, f.request(func(*http.Request) {}).Code)
+	require.Contains(t, f.log.String(), f.tokens+":1: is not a SHA-256")
 }
 
-func TestAnEndpointWithoutTokensIsRefused(t *testing.T) {
+func TestEndpoint_RequiresValidTokensFile(t *testing.T) {
 	t.Parallel()
 	r := open(t, codec.Options{Dir: keyDir(t, map[string]string{"a": keyA})})
 	file := filepath.Join(t.TempDir(), "tokens")
 	for want, text := range map[string]string{
-		"holds no SHA-256": "# nobody\n",
+		"holds no SHA-256": "# empty\n",
 		":2: is not a SHA-256 of 64 hexadecimal digits": "\n" + token + "\n",
 	} {
 		require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
@@ -239,12 +241,12 @@ func TestAnEndpointWithoutTokensIsRefused(t *testing.T) {
 	require.ErrorContains(t, err, "codec.tokensFile: ")
 }
 
-func TestAnUnknownKeyIsNamedToWhoMayAsk(t *testing.T) {
+func TestEndpoint_ReportsUnknownKey(t *testing.T) {
 	t.Parallel()
-	d := newDesk(t)
+	f := newEndpointFixture(t)
 	foreign := encode(t, open(t, codec.Options{Dir: keyDir(t, map[string]string{"lost": keyB})}))
-	w := d.ask(func(r *http.Request) {
-		fresh := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(d.body(foreign)))
+	w := f.request(func(r *http.Request) {
+		fresh := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(f.body(foreign)))
 		r.Body, r.ContentLength = fresh.Body, fresh.ContentLength
 	})
 	require.Equal(t, http.StatusBadRequest, w.Code)

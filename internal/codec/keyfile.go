@@ -15,31 +15,30 @@ import (
 
 const (
 	keyBytes = 32
-	// keyText is a key as standard base64.
-	keyText = 44
-	// everybody is the part of a file's mode that is about all users of the machine.
-	everybody = 0o007
+	// encodedKeyLen is the length of a key in standard base64.
+	encodedKeyLen    = 44
+	worldPermissions = 0o007
 )
 
 var keyName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 
-// MakeKey is a command that makes a key file, for errors and documentation.
-const MakeKey = "(umask 077; openssl rand -base64 32 > FILE)"
+// keygenCommand is suggested in errors.
+const keygenCommand = "(umask 077; openssl rand -base64 32 > FILE)"
 
-// keys holds every key of a directory by its id, the name of its file.
+// keys maps key IDs, which are file names, to ciphers.
 type keys map[string]cipher.AEAD
 
-// readKeys reads a directory. What begins with a dot is not ours: Kubernetes keeps the
-// versions of a mounted Secret there. Errors name the file, and never what it holds.
+// readKeys loads a key directory. It skips dotfiles, in which Kubernetes stores the versions of
+// a mounted Secret. Errors never include file contents.
 func readKeys(dir string) (keys, error) {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return nil, fmt.Errorf("the directory of keys: %w", err)
+		return nil, fmt.Errorf("key directory: %w", err)
 	}
 	defer func() { _ = root.Close() }()
 	entries, err := os.ReadDir(dir)
 	if err != nil {
-		return nil, fmt.Errorf("the directory of keys: %w", err)
+		return nil, fmt.Errorf("key directory: %w", err)
 	}
 	found := keys{}
 	for _, entry := range entries {
@@ -51,24 +50,24 @@ func readKeys(dir string) (keys, error) {
 		}
 	}
 	if len(found) == 0 {
-		return nil, fmt.Errorf("the directory of keys %s holds no key; make one: %s", dir, MakeKey)
+		return nil, fmt.Errorf("key directory %s contains no keys; create one: %s", dir, keygenCommand)
 	}
 	return found, nil
 }
 
 func readKey(root *os.Root, name string) (cipher.AEAD, error) {
 	if !keyName.MatchString(name) {
-		return nil, errors.New("its name is no key id: 1 to 63 of letters, digits, '.', '_' and '-', " +
+		return nil, errors.New("the name is not a valid key ID; use 1 to 63 letters, digits, '.', '_' and '-', " +
 			"beginning with a letter or digit")
 	}
-	info, err := root.Stat(name) // before it is opened: a pipe would wait for its other end
+	info, err := root.Stat(name) // stat first: opening a FIFO would block
 	switch {
 	case err != nil:
 		return nil, err
 	case !info.Mode().IsRegular():
 		return nil, errors.New("is not a file")
-	case info.Mode().Perm()&everybody != 0:
-		return nil, fmt.Errorf("its mode %04o lets everybody at it; chmod 0600, or defaultMode: 0440 of a mounted Secret",
+	case info.Mode().Perm()&worldPermissions != 0:
+		return nil, fmt.Errorf("mode %04o allows access by all users; chmod 0600, or mount the Secret with defaultMode: 0440",
 			info.Mode().Perm())
 	}
 	file, err := root.Open(name)
@@ -76,20 +75,20 @@ func readKey(root *os.Root, name string) (cipher.AEAD, error) {
 		return nil, err
 	}
 	defer func() { _ = file.Close() }()
-	text, err := io.ReadAll(io.LimitReader(file, keyText+2))
+	text, err := io.ReadAll(io.LimitReader(file, encodedKeyLen+2))
 	if err != nil {
 		return nil, err
 	}
 	return parseKey(strings.TrimSuffix(string(text), "\n"))
 }
 
-// parseKey takes one form alone: 32 bytes in standard base64. A guess among several
-// forms could take a damaged key for another one.
+// parseKey accepts only 32 bytes in standard base64. Guessing among encodings could mistake a
+// damaged key for a different one.
 func parseKey(text string) (cipher.AEAD, error) {
 	raw, err := base64.StdEncoding.Strict().DecodeString(text)
-	if err != nil || len(text) != keyText || len(raw) != keyBytes {
-		return nil, fmt.Errorf("does not hold %d bytes in standard base64, %d characters on one line; make one: %s",
-			keyBytes, keyText, MakeKey)
+	if err != nil || len(text) != encodedKeyLen || len(raw) != keyBytes {
+		return nil, fmt.Errorf("does not hold %d bytes in standard base64, %d characters on one line; create one: %s",
+			keyBytes, encodedKeyLen, keygenCommand)
 	}
 	block, err := aes.NewCipher(raw)
 	if err != nil {

@@ -12,25 +12,25 @@ import (
 )
 
 const (
-	// keptFor is how soon a new key begins to encrypt.
-	keptFor = 10 * time.Second
-	// askedAgain is how soon the directory is read again for a key that is not known.
-	askedAgain = time.Second
+	// reloadInterval bounds the delay before a new key is used for encryption.
+	reloadInterval = 10 * time.Second
+	// missReloadInterval rate-limits reloads triggered by unknown key IDs.
+	missReloadInterval = time.Second
 )
 
-// Options say where keys come from.
+// Options configures a Ring.
 type Options struct {
-	// Dir holds one file for each key; its name is the key's id. Empty: no keys.
+	// Dir contains one file per key, named by key ID. Empty disables encryption.
 	Dir string
-	// Current is the id of the key that encrypts; empty: the last name in byte order.
+	// Current is the ID of the encryption key. The default is the last ID in byte order.
 	Current string
 	Logger  *slog.Logger     // nil discards
-	Now     func() time.Time // nil is the system's
+	Now     func() time.Time // nil means time.Now
 }
 
-// Ring holds the keys of a directory. The current one encrypts, every one decrypts. It
-// follows the directory: a key that is added is used within ten seconds, and a fault
-// there leaves the keys as they were and is logged. It is safe for concurrent use.
+// Ring holds the keys of a directory. The current key encrypts, and all keys decrypt. Added keys
+// are used within ten seconds; a failed reload is logged and keeps the previous keys. A Ring is
+// safe for concurrent use.
 type Ring struct {
 	options Options
 
@@ -38,11 +38,11 @@ type Ring struct {
 	keys    keys
 	current string
 	readAt  time.Time
-	fault   string // the last one that was logged
+	lastErr string // last logged reload error
 }
 
-// Open reads the keys. Without a directory the ring is empty: it encrypts nothing, and
-// says of what is encrypted which key is missing.
+// Open loads the keys. Without a directory the ring is empty: it encrypts nothing, and reports
+// the missing key for encrypted payloads.
 func Open(o Options) (*Ring, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -57,29 +57,29 @@ func Open(o Options) (*Ring, error) {
 	return r, r.read()
 }
 
-// HasKeys reports whether anything is encrypted.
+// HasKeys reports whether encryption is enabled.
 func (r *Ring) HasKeys() bool { return r.options.Dir != "" }
 
 // Current returns the id of the key that encrypts; "" without keys.
-func (r *Ring) Current() string { id, _ := r.toEncrypt(); return id }
+func (r *Ring) Current() string { id, _ := r.encryptionKey(); return id }
 
-func (r *Ring) toEncrypt() (id string, key cipher.AEAD) {
+func (r *Ring) encryptionKey() (id string, key cipher.AEAD) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.refresh(keptFor)
+	r.refresh(reloadInterval)
 	return r.current, r.keys[r.current]
 }
 
-func (r *Ring) toDecrypt(id string) cipher.AEAD {
+func (r *Ring) decryptionKey(id string) cipher.AEAD {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.keys[id] == nil {
-		r.refresh(askedAgain)
+		r.refresh(missReloadInterval)
 	}
 	return r.keys[id]
 }
 
-// refresh reads the directory again when what is known is older than age.
+// refresh reloads the directory if the last read is older than age.
 func (r *Ring) refresh(age time.Duration) {
 	if !r.HasKeys() || r.options.Now().Sub(r.readAt) < age {
 		return
@@ -87,11 +87,11 @@ func (r *Ring) refresh(age time.Duration) {
 	err := r.read()
 	switch {
 	case err == nil:
-		r.fault = ""
-	case err.Error() != r.fault:
-		r.fault = err.Error()
-		r.options.Logger.Error("the encryption keys cannot be read again; those from before stay in use",
-			slog.String("error", r.fault))
+		r.lastErr = ""
+	case err.Error() != r.lastErr:
+		r.lastErr = err.Error()
+		r.options.Logger.Error("cannot reload the encryption keys; keeping the previous ones",
+			slog.String("error", r.lastErr))
 	}
 }
 

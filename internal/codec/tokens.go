@@ -16,24 +16,22 @@ import (
 )
 
 const (
-	loginPath  = PathPrefix + "/login"
-	cookieName = "egressfleet_codec"
-	// loggedIn is how long a browser keeps its token.
-	loggedIn = 12 * time.Hour
-	// formBytes bounds what a login sends.
-	formBytes = 4 << 10
+	loginPath      = PathPrefix + "/login"
+	cookieName     = "egressfleet_codec"
+	cookieLifetime = 12 * time.Hour
+	maxFormBytes   = 4 << 10
 )
 
-// tokens is the file of those who may ask, read at every request: taking a line out
-// takes effect at once.
-type tokens struct {
+// tokenFile authenticates requests. The file is read on every request, so revocation is
+// immediate.
+type tokenFile struct {
 	file string
 	log  *slog.Logger
 }
 
-// read returns the SHA-256 of every token. A line holds one in hexadecimal; empty lines
-// and what follows a # mean nothing. Errors name the file and the line.
-func (t tokens) read() (sums [][]byte, err error) {
+// read returns the token hashes. The file has one hexadecimal SHA-256 per line; blank lines and
+// # comments are ignored.
+func (t tokenFile) read() (sums [][]byte, err error) {
 	text, err := os.ReadFile(t.file)
 	if err != nil {
 		return nil, fmt.Errorf("codec.tokensFile: %w", err)
@@ -55,16 +53,16 @@ func (t tokens) read() (sums [][]byte, err error) {
 		return nil, fmt.Errorf("codec.tokensFile: %s: %w", t.file, err)
 	}
 	if len(sums) == 0 {
-		return nil, fmt.Errorf("codec.tokensFile: %s: holds no SHA-256 of a token", t.file)
+		return nil, fmt.Errorf("codec.tokensFile: %s: holds no SHA-256 token hashes", t.file)
 	}
 	return sums, nil
 }
 
 var errNotAllowed = errors.New("no allowed token")
 
-// allow returns errNotAllowed, or why nobody can be told from a stranger. It compares
-// with every line, so that the time it takes says nothing.
-func (t tokens) allow(token string) error {
+// allow returns nil, errNotAllowed, or an error reading the file. It compares every hash, to
+// avoid a timing leak.
+func (t tokenFile) allow(token string) error {
 	sums, err := t.read()
 	if err != nil {
 		return err
@@ -79,11 +77,11 @@ func (t tokens) allow(token string) error {
 	return nil
 }
 
-// require lets pass who shows a token in the Authorization header, or a browser's cookie.
-func (t tokens) require(next http.Handler) http.Handler {
+// require is middleware that demands a valid bearer token or cookie.
+func (t tokenFile) require(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		var err error
-		for _, token := range shown(r) {
+		for _, token := range requestTokens(r) {
 			if err = t.allow(token); err == nil {
 				next.ServeHTTP(w, r)
 				return
@@ -93,10 +91,10 @@ func (t tokens) require(next http.Handler) http.Handler {
 	})
 }
 
-func (t tokens) refuse(w http.ResponseWriter, err error) {
+func (t tokenFile) refuse(w http.ResponseWriter, err error) {
 	if !errors.Is(err, errNotAllowed) {
-		t.log.Error("the codec endpoint refuses everybody", slog.String("error", err.Error()))
-		http.Error(w, "the tokens cannot be read; the log says why", http.StatusServiceUnavailable)
+		t.log.Error("cannot read codec tokens; rejecting all requests", slog.String("error", err.Error()))
+		http.Error(w, "cannot read the tokens file; see the server log", http.StatusServiceUnavailable)
 		return
 	}
 	w.Header().Set("WWW-Authenticate", `Bearer realm="egressfleet codec"`)
@@ -104,9 +102,9 @@ func (t tokens) refuse(w http.ResponseWriter, err error) {
 		http.StatusUnauthorized)
 }
 
-// shown are the tokens of a request, at least one. A Web UI may send a token of its own,
-// which is none of ours, beside the cookie.
-func shown(r *http.Request) []string {
+// requestTokens returns the bearer token, which may be empty, and the cookie's token. Both are
+// tried, because the Web UI may send its own unrelated bearer token.
+func requestTokens(r *http.Request) []string {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
 		token = ""
@@ -130,22 +128,21 @@ const loginPage = `<!doctype html>
 
 func showLogin(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	// Nobody frames the form, and nothing foreign is loaded into it.
+	// Forbid framing and external resources.
 	w.Header().Set("Content-Security-Policy", "default-src 'none'; form-action 'self'; frame-ancestors 'none'")
 	_, _ = w.Write([]byte(loginPage))
 }
 
-// login keeps an allowed token in the browser, for pages of this site alone and out of
-// reach of their scripts.
-func (t tokens) login(w http.ResponseWriter, r *http.Request) {
-	r.Body = http.MaxBytesReader(w, r.Body, formBytes)
+// login stores a valid token in a same-site, HTTP-only cookie.
+func (t tokenFile) login(w http.ResponseWriter, r *http.Request) {
+	r.Body = http.MaxBytesReader(w, r.Body, maxFormBytes)
 	token := r.PostFormValue("token")
 	if err := t.allow(token); err != nil {
 		t.refuse(w, err)
 		return
 	}
 	http.SetCookie(w, &http.Cookie{
-		Name: cookieName, Value: token, Path: PathPrefix, MaxAge: int(loggedIn.Seconds()),
+		Name: cookieName, Value: token, Path: PathPrefix, MaxAge: int(cookieLifetime.Seconds()),
 		HttpOnly: true, Secure: true, SameSite: http.SameSiteStrictMode,
 	})
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")

@@ -1,7 +1,5 @@
-// Package config is what a worker is told at its start: typed settings from a YAML
-// file, EGRESSFLEET_* variables and flags, each stronger than the one before. It
-// imports libraries only. Start reading at settings, the one list of keys; Load
-// turns it into a Config.
+// Package config loads a worker's settings from a YAML file, EGRESSFLEET_* variables and flags,
+// in increasing order of precedence. One table, in settings.go, defines every setting.
 package config
 
 import (
@@ -16,20 +14,19 @@ import (
 	"github.com/egressfleet/egressfleet/internal/disruption"
 )
 
-// Role is a part that a worker process plays.
+// Role selects the components that a worker process runs.
 type Role string
 
-// The roles. A process may play several, but not worker and outside.
+// The roles. A process may have several, but not both worker and outside.
 const (
 	RoleWorker Role = "worker" // runs workflows and activities; needs providers
 	RoleAPI    Role = "api"    // serves HTTP
-	// RoleOutside is the second prober: it runs where no client of the proxies is, asks
-	// them as a stranger would, and needs no providers.
+	// RoleOutside checks for open proxies from a network that they should reject. It needs no
+	// providers.
 	RoleOutside Role = "outside"
 )
 
-// Config is everything that a worker is told at its start. It holds no secret:
-// credentials of Temporal stay with ClientOptions, those of a backend in files.
+// Config is a worker's configuration. It contains paths to credentials, but no secrets.
 type Config struct {
 	Installation string // DNS label; one per Temporal namespace
 	Roles        []Role // sorted, at least one
@@ -41,31 +38,29 @@ type Config struct {
 	Feedback     Feedback
 	// Disruption is the size of each provider's disruption budget.
 	Disruption disruption.Size
-	// ProvidersFile lists the providers; set whenever RoleWorker is played.
+	// ProvidersFile lists the providers. RoleWorker requires it.
 	ProvidersFile string
-	SecretsDir    string // one directory a secret, one file a key; may be empty
+	SecretsDir    string // optional; one directory per secret, one file per key
 	Codec         Codec
 	Log           Log
-	// MaxConcurrentActivities bounds the provider calls of this process,
-	// MaxConcurrentWorkflowTasks the workflow tasks, and StickyCacheSize is how many
-	// workflows stay in memory between theirs. 0 is as many as the memory is enough for.
+	// Concurrency limits and the size of the workflow cache. Zero derives the value from the
+	// memory limit.
 	MaxConcurrentActivities    int
 	MaxConcurrentWorkflowTasks int
 	StickyCacheSize            int
 	Deployment                 Deployment
-	// SteadyPoll is how often a proxy itself looks at its running instance: how soon a
-	// loss is seen that the drift sweep does not notice.
+	// SteadyPoll is how often a proxy polls its running instance. It bounds the time to detect a
+	// loss that the drift sweep misses.
 	SteadyPoll time.Duration
 	Intervals  Intervals
-	// Warnings tell of variables that look like ours and are not; for the log.
+	// Warnings describes ignored EGRESSFLEET_* variables, for the caller to log.
 	Warnings []string
 }
 
-// Deployment names the version of a worker for Temporal's Worker Deployments; the zero
-// value is a worker without one.
+// Deployment identifies a Temporal Worker Deployment version. The zero value disables
+// versioning.
 type Deployment struct{ Name, BuildID string }
 
-// validate returns nil, or what is set without what it needs.
 func (d Deployment) validate() error {
 	switch {
 	case d.Name == "" && d.BuildID != "":
@@ -80,41 +75,39 @@ func (d Deployment) validate() error {
 // Intervals are how often the scheduled workflows run.
 type Intervals struct{ GC, Drift, Check time.Duration }
 
-// Temporal is where the server is when the TEMPORAL_* variables and the profile
-// file name no address.
+// Temporal holds the connection settings. The TEMPORAL_* variables and the profile file override
+// the address and namespace.
 type Temporal struct {
 	Host      string
 	Port      int
 	Namespace string
-	// APIKeyFile holds the API key, one line; empty: TEMPORAL_API_KEY has it, or nobody.
+	// APIKeyFile is an optional file that contains the API key on one line.
 	APIKeyFile string
-	// UI is the address of the Web UI, without a slash at its end; empty: unknown.
+	// UI is the optional base URL of the Web UI, without a trailing slash.
 	UI string
 }
 
-// Address returns host:port, an IPv6 host in brackets.
+// Address returns host:port.
 func (t Temporal) Address() string { return net.JoinHostPort(t.Host, strconv.Itoa(t.Port)) }
 
-// Health says what proxies are asked for.
+// Health configures health probes.
 type Health struct {
-	// Target is host or host:port, for the proxies of every provider but local; empty:
-	// nobody's site is asked.
+	// Target is the host or host:port to reach through non-local proxies. It has no default.
 	Target string
 }
 
-// Codec says how payloads are encrypted, and who may have them decrypted.
+// Codec configures payload encryption and the codec server.
 type Codec struct {
-	// Keys is a directory with one file for each key; empty: nothing is encrypted.
+	// Keys is a directory with one file per key. Empty disables encryption.
 	Keys string
-	// Current is the key that encrypts; empty: the last name in byte order.
+	// Current is the encryption key. The default is the last name in byte order.
 	Current string
-	// TokensFile holds the SHA-256 of every token for the endpoint; empty: no endpoint.
+	// TokensFile lists SHA-256 token hashes. Empty disables the codec server.
 	TokensFile string
 	// Origins are the Web UIs that may use the endpoint from a browser.
 	Origins []string
 }
 
-// validate returns nil, or what is set without what it needs.
 func (c Codec) validate() error {
 	switch {
 	case c.Keys == "" && c.Current != "":
@@ -128,34 +121,33 @@ func (c Codec) validate() error {
 	}
 }
 
-// API is where the API is served, to whom and how.
+// API configures the HTTP API.
 type API struct {
 	Listen
-	// TokensFile lists the tokens and what each may do; empty: none is asked for.
+	// TokensFile lists the tokens and their permissions. Empty disables authentication.
 	TokensFile string
 	TLS        TLS
 }
 
-// TLS is what the API proves itself with; the zero value is plain HTTP.
+// TLS holds the paths of a certificate and its key. The zero value selects plain HTTP.
 type TLS struct{ Certificate, Key string }
 
-// validate returns nil, or what would let everybody in, or nobody.
+// validate rejects an incomplete key pair, and an unauthenticated API beyond loopback.
 func (a API) validate() error {
 	switch {
 	case a.TLS.Certificate == "" && a.TLS.Key != "":
 		return fmt.Errorf("api.tls.key: %q needs api.tls.certificate", a.TLS.Key)
 	case a.TLS.Certificate != "" && a.TLS.Key == "":
 		return fmt.Errorf("api.tls.certificate: %q needs api.tls.key", a.TLS.Certificate)
-	case a.TokensFile == "" && !loopback(a.Host):
-		return fmt.Errorf("api.host: %q can be reached from elsewhere, and needs api.tokensFile: without tokens "+
-			"whoever reaches the API may do everything", a.Host)
+	case a.TokensFile == "" && !isLoopback(a.Host):
+		return fmt.Errorf("api.host: %q is not a loopback address and needs api.tokensFile: without tokens "+
+			"every client has full access", a.Host)
 	default:
 		return nil
 	}
 }
 
-// loopback reports whether only this machine reaches a host.
-func loopback(host string) bool {
+func isLoopback(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
@@ -166,36 +158,36 @@ type Listen struct {
 	Port int
 }
 
-// Address returns host:port, an IPv6 host in brackets.
+// Address returns host:port.
 func (l Listen) Address() string { return net.JoinHostPort(l.Host, strconv.Itoa(l.Port)) }
 
-// Echo is the TLS target that the role api serves for probes of local proxies. It asks
-// for no token, so it is on loopback only.
+// Echo configures the probe target for local proxies, which the api role serves. It is
+// unauthenticated, so it listens only on loopback.
 type Echo struct {
-	Port int // 0 takes any free one
-	// Certificate is the file by which a worker in another process knows it; may be empty.
+	Port int // 0 picks a free port
+	// Certificate is an optional file that shares the certificate with other processes.
 	Certificate string
 }
 
-// Listen returns where it is served.
+// Listen returns the echo server's address.
 func (e Echo) Listen() Listen { return Listen{Host: "127.0.0.1", Port: e.Port} }
 
-// Log says what is logged, and in which form.
+// Log configures logging.
 type Log struct {
 	Level  slog.Level
 	Format string // one of the Format constants
 }
 
-// The forms of a log line.
+// Log formats.
 const (
 	FormatText = "text"
 	FormatJSON = "json"
 )
 
-// Plays reports whether the process has a role.
+// HasRole reports whether the process has role r.
 func (c Config) Plays(r Role) bool { return slices.Contains(c.Roles, r) }
 
-// RoleNames returns the roles as one text: "api,worker".
+// RoleNames returns the roles separated by commas.
 func (c Config) RoleNames() string {
 	names := make([]string, len(c.Roles))
 	for i, r := range c.Roles {
@@ -204,7 +196,7 @@ func (c Config) RoleNames() string {
 	return strings.Join(names, ",")
 }
 
-// String is for a log line: what the process is and where it serves.
+// String summarises the configuration for logging.
 func (c Config) String() string {
 	return fmt.Sprintf("installation=%s roles=%s temporal=%s/%s api=%s metrics=%s providersFile=%s",
 		c.Installation, c.RoleNames(), c.Temporal.Address(), c.Temporal.Namespace,

@@ -15,7 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/disruption"
 )
 
-// load reads a file's text, variables and arguments, as a worker does.
+// load loads a configuration from file content, variables and flags.
 func load(t *testing.T, text string, environ, args []string) (config.Config, error) {
 	t.Helper()
 	s := config.Sources{Environ: environ, Flags: pflag.NewFlagSet("worker", pflag.ContinueOnError)}
@@ -28,7 +28,7 @@ func load(t *testing.T, text string, environ, args []string) (config.Config, err
 	return s.Load()
 }
 
-func TestDefaultsServeOnLoopback(t *testing.T) {
+func TestLoad_Defaults(t *testing.T) {
 	t.Parallel()
 	got, err := load(t, "installation: dev\nprovidersFile: p.yaml\n", nil, nil)
 	require.NoError(t, err)
@@ -51,7 +51,7 @@ func TestDefaultsServeOnLoopback(t *testing.T) {
 		"metrics=127.0.0.1:9464 providersFile=p.yaml", got.String())
 }
 
-const full = `
+const fullConfig = `
 installation: from-file
 roles: [worker]
 providersFile: file.yaml
@@ -80,9 +80,9 @@ codec:
   origins: [https://ui.example, "http://127.0.0.1:8233"]
 `
 
-func TestEveryKeyOfAFileIsRead(t *testing.T) {
+func TestLoad_ReadsEveryFileKey(t *testing.T) {
 	t.Parallel()
-	got, err := load(t, full, nil, nil)
+	got, err := load(t, fullConfig, nil, nil)
 	require.NoError(t, err)
 	require.Equal(t, config.Config{
 		Installation: "from-file", Roles: []config.Role{config.RoleWorker}, ProvidersFile: "file.yaml",
@@ -112,22 +112,22 @@ func TestEveryKeyOfAFileIsRead(t *testing.T) {
 		},
 	}, got)
 	require.Equal(t, "[::1]:1", got.API.Address())
-	require.Equal(t, "127.0.0.1:4", got.Echo.Listen().Address(), "on loopback, always")
+	require.Equal(t, "127.0.0.1:4", got.Echo.Listen().Address(), "the echo server is always on loopback")
 }
 
-func TestAnAPIThatOthersReachNeedsTokens(t *testing.T) {
+func TestLoad_NonLoopbackAPINeedsTokens(t *testing.T) {
 	t.Parallel()
-	for host, open := range map[string]bool{
+	for host, isLoopback := range map[string]bool{
 		"127.0.0.1": true, "127.9.9.9": true, "::1": true, "localhost": true,
 		"0.0.0.0": false, "::": false, "10.0.0.1": false, "fleet.example": false, "localhost.example": false,
 	} {
 		text := "installation: dev\nroles: [api]\napi: {host: '" + host + "'}\n"
 		_, err := load(t, text, nil, nil)
-		if open {
+		if isLoopback {
 			require.NoError(t, err, host)
 			continue
 		}
-		require.ErrorContains(t, err, `api.host: "`+host+`" can be reached from elsewhere, and needs api.tokensFile`)
+		require.ErrorContains(t, err, `api.host: "`+host+`" is not a loopback address and needs api.tokensFile`)
 		_, err = load(t, text, nil, []string{"--api-tokens-file", "tokens.yaml"})
 		require.NoError(t, err, host)
 		_, err = load(t, text, nil, []string{"--role", "worker", "--providers-file", "p.yaml"})
@@ -139,14 +139,14 @@ func TestAnAPIThatOthersReachNeedsTokens(t *testing.T) {
 	require.ErrorContains(t, err, `api.tls.certificate: "c.pem" needs api.tls.key`)
 }
 
-func TestAVariableBeatsTheFileAndAFlagBeatsBoth(t *testing.T) {
+func TestLoad_Precedence(t *testing.T) {
 	t.Parallel()
 	environ := []string{
 		"EGRESSFLEET_INSTALLATION=from-env", "EGRESSFLEET_API_PORT=11", "EGRESSFLEET_METRICS_PORT=12",
 		"EGRESSFLEET_ROLES=api, worker", "EGRESSFLEET_PROVIDERS_FILE=env.yaml",
 		"EGRESSFLEET_MAX_CONCURRENT_ACTIVITIES=17", "EGRESSFLEET_TEMPORAL_PORT=13", "EGRESSFLEET_LOG_LEVEL=",
 	}
-	got, err := load(t, full, environ, []string{"--api-port", "21", "--role=worker", "--role", "worker"})
+	got, err := load(t, fullConfig, environ, []string{"--api-port", "21", "--role=worker", "--role", "worker"})
 	require.NoError(t, err)
 	require.Equal(t, "from-env", got.Installation)
 	require.Equal(t, []config.Role{config.RoleWorker}, got.Roles)
@@ -155,11 +155,11 @@ func TestAVariableBeatsTheFileAndAFlagBeatsBoth(t *testing.T) {
 	require.Equal(t, 13, got.Temporal.Port)
 	require.Equal(t, 17, got.MaxConcurrentActivities)
 	require.Equal(t, "env.yaml", got.ProvidersFile)
-	require.Equal(t, slog.LevelDebug-4, got.Log.Level, "an empty variable is none")
+	require.Equal(t, slog.LevelDebug-4, got.Log.Level, "an empty variable is ignored")
 	require.Empty(t, got.Warnings)
 }
 
-func TestTheRoleAPINeedsNoProviders(t *testing.T) {
+func TestLoad_APIRoleNeedsNoProviders(t *testing.T) {
 	t.Parallel()
 	got, err := load(t, "", nil, []string{"--installation=dev", "--role=api"})
 	require.NoError(t, err)
@@ -167,14 +167,14 @@ func TestTheRoleAPINeedsNoProviders(t *testing.T) {
 	require.False(t, got.Plays(config.RoleWorker))
 }
 
-func TestTheRoleOutsideNeedsNoProviders(t *testing.T) {
+func TestLoad_OutsideRoleNeedsNoProviders(t *testing.T) {
 	t.Parallel()
 	got, err := load(t, "", nil, []string{"--installation=dev", "--role=outside"})
 	require.NoError(t, err)
 	require.Equal(t, []config.Role{config.RoleOutside}, got.Roles)
 }
 
-func TestWhatIsWrongIsNamed(t *testing.T) {
+func TestLoad_ErrorsNameKeyValueAndSource(t *testing.T) {
 	t.Parallel()
 	tests := map[string]struct {
 		text    string
@@ -195,7 +195,7 @@ func TestWhatIsWrongIsNamed(t *testing.T) {
 			want: []string{`installation: "Prod_1" is not a DNS label`, "from --installation"},
 		},
 		"no providers for a worker": {
-			text: "installation: dev\n", want: []string{"providersFile: is required for the role worker"},
+			text: "installation: dev\n", want: []string{"providersFile: is required for the worker role"},
 		},
 		"feedback beyond its bounds": {
 			text: "installation: dev\nroles: [api]\nfeedback: {banFor: 10s, holdAt: 33, budget: -1, floor: 101, window: 25h}\n",
@@ -211,56 +211,56 @@ func TestWhatIsWrongIsNamed(t *testing.T) {
 		"a key in another case": {
 			text: "ProvidersFile: p\n", want: []string{"worker.yaml:1: ProvidersFile: unknown key"},
 		},
-		"a key that is there twice": {
-			text: "installation: a\ninstallation: b\n", want: []string{"worker.yaml:2: installation: is there twice"},
+		"duplicate key": {
+			text: "installation: a\ninstallation: b\n", want: []string{"worker.yaml:2: installation: duplicate key"},
 		},
-		"a value in the place of a section": {
-			text: "api: 8080\n", want: []string{`worker.yaml:1: api: "8080" is not a list of keys and values`},
+		"value instead of section": {
+			text: "api: 8080\n", want: []string{`worker.yaml:1: api: "8080" is not a mapping`},
 		},
-		"a section in the place of a value": {
+		"section instead of value": {
 			text: "installation: {name: dev}\n", want: []string{"worker.yaml:1: installation: is not a single value"},
 		},
-		"a list in the place of a value": {
+		"list instead of value": {
 			text: "api: {port: [80, 81]}\n", want: []string{"worker.yaml:1: api.port: is not a single value"},
 		},
-		"a file that is no mapping": {
-			text: "dev\n", want: []string{`worker.yaml:1: the file: "dev" is not a list of keys and values`},
+		"not a mapping": {
+			text: "dev\n", want: []string{`worker.yaml:1: the file: "dev" is not a mapping`},
 		},
-		"a file that is no YAML": {
+		"invalid YAML": {
 			text: "a: [\n", want: []string{"worker.yaml: yaml:"},
 		},
 		"two documents": {
 			text: "installation: a\n---\ninstallation: b\n", want: []string{"holds more than one YAML document"},
 		},
-		"a port from the file that is a word": {
+		"non-numeric port": {
 			text: "installation: dev\nprovidersFile: x\napi: {port: http}\n",
 			want: []string{`api.port: "http" is not a whole number (from `, "worker.yaml:3)"},
 		},
 		"a port from a variable that is too high": {
-			text: full, environ: []string{"EGRESSFLEET_METRICS_PORT=65536"},
+			text: fullConfig, environ: []string{"EGRESSFLEET_METRICS_PORT=65536"},
 			want: []string{`metrics.port: "65536" is not within 0 to 65535 (from EGRESSFLEET_METRICS_PORT)`},
 		},
 		"a negative port": {
-			text: full, args: []string{"--temporal-port=-1"},
+			text: fullConfig, args: []string{"--temporal-port=-1"},
 			want: []string{`temporal.port: "-1" is not within 0 to 65535 (from --temporal-port)`},
 		},
 		"an unknown role": {
-			text: full, args: []string{"--role=worker,gateway"},
-			want: []string{`roles: "gateway" is none of "worker", "api" and "outside" (from --role)`},
+			text: fullConfig, args: []string{"--role=worker,gateway"},
+			want: []string{`roles: "gateway" is not a role; use "worker", "api" or "outside" (from --role)`},
 		},
 		"no role": {
-			text: "installation: dev\nroles: []\n", want: []string{`roles: "" is none of "worker", "api" and "outside"`},
+			text: "installation: dev\nroles: []\n", want: []string{`roles: "" is not a role; use "worker", "api" or "outside"`},
 		},
-		"a second prober where the first one is": {
-			text: full, args: []string{"--role=outside,worker"},
-			want: []string{`roles: "outside,worker" holds "worker" and "outside"`, "from --role"},
+		"outside combined with worker": {
+			text: fullConfig, args: []string{"--role=outside,worker"},
+			want: []string{`roles: "outside,worker" combines "worker" and "outside"`, "from --role"},
 		},
-		"a level that is none": {
-			text: full, environ: []string{"EGRESSFLEET_LOG_LEVEL=loud"},
+		"invalid log level": {
+			text: fullConfig, environ: []string{"EGRESSFLEET_LOG_LEVEL=loud"},
 			want: []string{`log.level: "loud" is not a level`, "from EGRESSFLEET_LOG_LEVEL"},
 		},
-		"a format that is none": {
-			text: full, environ: []string{"EGRESSFLEET_LOG_FORMAT=xml"},
+		"invalid log format": {
+			text: fullConfig, environ: []string{"EGRESSFLEET_LOG_FORMAT=xml"},
 			want: []string{`log.format: "xml" is neither "text" nor "json"`},
 		},
 		"a deployment without a build": {
@@ -275,12 +275,12 @@ func TestWhatIsWrongIsNamed(t *testing.T) {
 			text: "installation: dev\nroles: [api]\ndeployment: {name: a.b, build: \"a:b\"}\n",
 			want: []string{`deployment.name: "a.b" is not a DNS label`, `deployment.build: "a:b" is not 1 to 63 letters`},
 		},
-		"no room for an activity": {
-			text: full, args: []string{"--max-concurrent-activities=0"},
+		"zero activity slots": {
+			text: fullConfig, args: []string{"--max-concurrent-activities=0"},
 			want: []string{`maxConcurrentActivities: "0" is neither auto nor a whole number of at least 1`},
 		},
-		"a workflow task that waits for itself": {
-			text: full, args: []string{"--max-concurrent-workflow-tasks=1"},
+		"one workflow task slot": {
+			text: fullConfig, args: []string{"--max-concurrent-workflow-tasks=1"},
 			want: []string{`maxConcurrentWorkflowTasks: "1" is neither auto nor a whole number of at least 2`},
 		},
 		"an empty host": {
@@ -294,32 +294,32 @@ func TestWhatIsWrongIsNamed(t *testing.T) {
 			text: "installation: dev\nprovidersFile: x\n", environ: []string{"EGRESSFLEET_CODEC_CURRENT=a"},
 			want: []string{`codec.current: "a" needs codec.keys`},
 		},
-		"a Web UI that is no page": {
-			text: full, args: []string{"--temporal-ui=127.0.0.1:8233"},
-			want: []string{`temporal.ui: "127.0.0.1:8233" is not the address of a page`},
+		"Web UI without a scheme": {
+			text: fullConfig, args: []string{"--temporal-ui=127.0.0.1:8233"},
+			want: []string{`temporal.ui: "127.0.0.1:8233" is not a base URL`},
 		},
 		"a Web UI with a script": {
-			text: full, args: []string{"--temporal-ui=javascript:alert(1)"},
-			want: []string{`"javascript:alert(1)" is not the address`},
+			text: fullConfig, args: []string{"--temporal-ui=javascript:alert(1)"},
+			want: []string{`"javascript:alert(1)" is not a base URL`},
 		},
 		"origins without tokens": {
 			text: "installation: dev\nprovidersFile: x\ncodec: {keys: k, origins: [http://a]}\n",
 			want: []string{`codec.origins: "http://a" needs codec.tokensFile`},
 		},
-		"every origin": {
-			text: full, environ: []string{"EGRESSFLEET_CODEC_ORIGINS=*"},
+		"wildcard origin": {
+			text: fullConfig, environ: []string{"EGRESSFLEET_CODEC_ORIGINS=*"},
 			want: []string{`codec.origins: "*" is not an origin`, "from EGRESSFLEET_CODEC_ORIGINS"},
 		},
 		"an origin with a star": {
-			text: full, args: []string{"--codec-origins=https://*.a"}, want: []string{`"https://*.a" is not an origin`},
+			text: fullConfig, args: []string{"--codec-origins=https://*.a"}, want: []string{`"https://*.a" is not an origin`},
 		},
 		"an origin with a path": {
-			text: full, args: []string{"--codec-origins=https://a/"}, want: []string{`"https://a/" is not an origin`},
+			text: fullConfig, args: []string{"--codec-origins=https://a/"}, want: []string{`"https://a/" is not an origin`},
 		},
-		"an origin of no scheme": {
-			text: full, args: []string{"--codec-origins=a.example"}, want: []string{`"a.example" is not an origin`},
+		"origin without a scheme": {
+			text: fullConfig, args: []string{"--codec-origins=a.example"}, want: []string{`"a.example" is not an origin`},
 		},
-		"two faults at once": {
+		"multiple errors": {
 			text: "installation: dev\nprovidersFile: x\napi: {port: a}\nmetrics: {port: b}\n",
 			want: []string{`api.port: "a"`, `metrics.port: "b"`},
 		},
@@ -336,23 +336,23 @@ func TestWhatIsWrongIsNamed(t *testing.T) {
 	}
 }
 
-func TestAFileThatIsNotThereIsNamed(t *testing.T) {
+func TestLoad_ReportsMissingFile(t *testing.T) {
 	t.Parallel()
 	_, err := config.Sources{File: "/nowhere/worker.yaml"}.Load()
 	require.ErrorIs(t, err, os.ErrNotExist)
 	require.ErrorContains(t, err, "/nowhere/worker.yaml")
 }
 
-func TestAKeyWithoutAValueKeepsTheDefault(t *testing.T) {
+func TestLoad_NullKeepsDefault(t *testing.T) {
 	t.Parallel()
 	got, err := load(t, "installation: dev\nprovidersFile: x\napi:\n  port:\n", nil, nil)
 	require.NoError(t, err)
 	require.Equal(t, 8080, got.API.Port)
 }
 
-func TestVariablesThatAreNotSettingsOnlyWarn(t *testing.T) {
+func TestLoad_WarnsAboutUnknownVariables(t *testing.T) {
 	t.Parallel()
-	got, err := load(t, full, []string{
+	got, err := load(t, fullConfig, []string{
 		"EGRESSFLEET_API_PORT=tcp://10.0.0.1:8080", "EGRESSFLEET_API_SERVICE_HOST=10.0.0.1", "PATH=/bin",
 		"EGRESSFLEET_UI_PORT=8233", "EGRESSFLEET_ECHO_PORT=8443", "EGRESSFLEET_DEV_DIR=.dev", "EGRESSFLEET_PROT=1",
 		"EGRESSFLEET_API_TOKEN=t",
@@ -364,12 +364,12 @@ func TestVariablesThatAreNotSettingsOnlyWarn(t *testing.T) {
 	require.Equal(t, 8443, got.Echo.Port)
 	require.Equal(t, []string{
 		"EGRESSFLEET_API_PORT looks like a link to a Kubernetes Service and has no effect",
-		"EGRESSFLEET_API_SERVICE_HOST is no setting and has no effect",
-		"EGRESSFLEET_PROT is no setting and has no effect",
+		"EGRESSFLEET_API_SERVICE_HOST is not a known setting and is ignored",
+		"EGRESSFLEET_PROT is not a known setting and is ignored",
 	}, got.Warnings)
 }
 
-func TestTheReferenceNamesEveryFlagOnce(t *testing.T) {
+func TestWriteReference_ListsEveryFlagOnce(t *testing.T) {
 	t.Parallel()
 	var b strings.Builder
 	require.NoError(t, config.WriteReference(&b))

@@ -17,15 +17,15 @@ import (
 	"github.com/egressfleet/egressfleet/internal/keypair"
 )
 
-// follow puts what its files say now in the place of what they said at the start.
-// Temporal's own loader has read the same files, and refused what does not fit.
-func (t Temporal) follow(o *client.Options, profile envconfig.ClientConfigProfile, log *slog.Logger) error {
-	if err := t.followKey(o, profile.APIKey != "", log); err != nil {
+// reloadCredentials makes o reread the API key and client certificate from their files.
+// Temporal's loader has already validated the certificate.
+func (t Temporal) reloadCredentials(o *client.Options, profile envconfig.ClientConfigProfile, log *slog.Logger) error {
+	if err := t.useAPIKeyFile(o, profile.APIKey != "", log); err != nil {
 		return err
 	}
 	host, _, _ := net.SplitHostPort(o.HostPort)
-	if o.Credentials != nil && o.ConnectionOptions.TLSDisabled && !loopback(host) { // a sidecar is on this machine
-		return fmt.Errorf("TEMPORAL_TLS: an API key is not sent to %s in plain text; leave it out, or do without the key",
+	if o.Credentials != nil && o.ConnectionOptions.TLSDisabled && !isLoopback(host) { // allow TLS sidecars
+		return fmt.Errorf("TEMPORAL_TLS: an API key is not sent to %s in plain text; enable TLS or remove the key",
 			o.HostPort)
 	}
 	if profile.TLS == nil || o.ConnectionOptions.TLS == nil || profile.TLS.ClientCertPath == "" {
@@ -40,80 +40,79 @@ func (t Temporal) follow(o *client.Options, profile envconfig.ClientConfigProfil
 	}
 	o.ConnectionOptions.TLS.Certificates = nil
 	o.ConnectionOptions.TLS.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		return pair.Now(), nil
+		return pair.Current(), nil
 	}
 	return nil
 }
 
-func (t Temporal) followKey(o *client.Options, other bool, log *slog.Logger) error {
+func (t Temporal) useAPIKeyFile(o *client.Options, hasStaticKey bool, log *slog.Logger) error {
 	switch {
 	case t.APIKeyFile == "":
 		return nil
-	case other:
-		return fmt.Errorf("temporal.apiKeyFile: %q, and TEMPORAL_API_KEY or the profile file has a key, too; give one",
+	case hasStaticKey:
+		return fmt.Errorf("temporal.apiKeyFile: %q conflicts with the key in TEMPORAL_API_KEY or the profile; set only one",
 			t.APIKeyFile)
 	}
 	key := &keyFile{path: t.APIKeyFile, log: log}
 	if err := key.read(); err != nil {
 		return err
 	}
-	o.Credentials = client.NewAPIKeyDynamicCredentials(key.now)
+	o.Credentials = client.NewAPIKeyDynamicCredentials(key.current)
 	if o.ConnectionOptions.TLS == nil && !o.ConnectionOptions.TLSDisabled {
 		o.ConnectionOptions.TLS = &tls.Config{MinVersion: tls.VersionTLS12}
 	}
 	return nil
 }
 
-// lookAtKeyEvery is between two looks at the file of the API key, which every call to
-// Temporal asks for.
-const lookAtKeyEvery = time.Second
+// keyReloadInterval limits file reads, because every Temporal call needs the key.
+const keyReloadInterval = time.Second
 
-// keyFile is the API key as its file says now.
+// keyFile is an API key that is reloaded from a file.
 type keyFile struct {
 	path string
 	log  *slog.Logger
 
-	mu     sync.Mutex
-	looked time.Time
-	key    string
-	fault  string // that the log has told: one look a second would fill it
+	mu      sync.Mutex
+	readAt  time.Time
+	key     string
+	lastErr string // last logged reload error
 }
 
-// now returns the key. A file that cannot be used changes nothing.
-func (k *keyFile) now(context.Context) (string, error) {
+// current returns the key. A failed reload keeps the previous one.
+func (k *keyFile) current(context.Context) (string, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if time.Since(k.looked) >= lookAtKeyEvery {
-		k.tell(k.read())
+	if time.Since(k.readAt) >= keyReloadInterval {
+		k.logOnce(k.read())
 	}
 	return k.key, nil
 }
 
-// tell logs a fault once, until it is another one or over.
-func (k *keyFile) tell(err error) {
-	fault := ""
+// logOnce logs err unless the previous reload failed in the same way.
+func (k *keyFile) logOnce(err error) {
+	text := ""
 	if err != nil {
-		fault = err.Error()
+		text = err.Error()
 	}
-	if fault != "" && fault != k.fault {
-		k.log.Error("the API key of Temporal is the one of before", slog.String("error", fault))
+	if text != "" && text != k.lastErr {
+		k.log.Error("cannot reload the Temporal API key; keeping the previous one", slog.String("error", text))
 	}
-	k.fault = fault
+	k.lastErr = text
 }
 
 func (k *keyFile) read() error {
-	k.looked = time.Now()
+	k.readAt = time.Now()
 	text, err := os.ReadFile(k.path)
 	if err != nil {
 		return fmt.Errorf("temporal.apiKeyFile: %w", err)
 	}
 	key := strings.TrimSpace(string(text))
 	if key == "" || strings.ContainsFunc(key, unprintable) {
-		return fmt.Errorf("temporal.apiKeyFile: %s: is not one line with a key", k.path)
+		return fmt.Errorf("temporal.apiKeyFile: %s: must contain the key on a single line", k.path)
 	}
 	k.key = key
 	return nil
 }
 
-// unprintable is what no header may hold.
+// unprintable reports whether r is invalid in a bearer token.
 func unprintable(r rune) bool { return r <= ' ' || r > '~' }

@@ -26,36 +26,36 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 )
 
-// guarded is a Temporal that lets nobody in without a certificate that it trusts, and
-// remembers what a caller said of itself.
-type guarded struct {
+// tlsTemporal is a fake Temporal server that records the authorization header. After trust is
+// called, it requires a client certificate.
+type tlsTemporal struct {
 	workflowservice.UnimplementedWorkflowServiceServer
 
 	address string
-	ca      string // file
+	ca      string // path of the server's certificate
 
-	mu      sync.Mutex
-	trusted *x509.CertPool
-	said    []string
+	mu         sync.Mutex
+	trusted    *x509.CertPool
+	authHeader []string
 }
 
-func (g *guarded) GetSystemInfo(
+func (g *tlsTemporal) GetSystemInfo(
 	ctx context.Context, _ *workflowservice.GetSystemInfoRequest,
 ) (*workflowservice.GetSystemInfoResponse, error) {
 	got, _ := metadata.FromIncomingContext(ctx)
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.said = got.Get("authorization")
+	g.authHeader = got.Get("authorization")
 	return &workflowservice.GetSystemInfoResponse{}, nil
 }
 
-func (g *guarded) trust(pool *x509.CertPool) {
+func (g *tlsTemporal) trust(pool *x509.CertPool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.trusted = pool
 }
 
-func (g *guarded) verify(raw [][]byte, _ [][]*x509.Certificate) error {
+func (g *tlsTemporal) verify(raw [][]byte, _ [][]*x509.Certificate) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.trusted == nil {
@@ -72,24 +72,24 @@ func (g *guarded) verify(raw [][]byte, _ [][]*x509.Certificate) error {
 	return err
 }
 
-func (g *guarded) authorization() []string {
+func (g *tlsTemporal) authorization() []string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.said
+	return g.authHeader
 }
 
-func serve(t *testing.T) *guarded {
+func serve(t *testing.T) *tlsTemporal {
 	t.Helper()
 	dir := t.TempDir()
-	g := &guarded{ca: filepath.Join(dir, "tls.crt")}
+	g := &tlsTemporal{ca: filepath.Join(dir, "tls.crt")}
 	certificates.Write(t, g.ca, filepath.Join(dir, "tls.key"))
-	own, err := tls.LoadX509KeyPair(g.ca, filepath.Join(dir, "tls.key"))
+	certificate, err := tls.LoadX509KeyPair(g.ca, filepath.Join(dir, "tls.key"))
 	require.NoError(t, err)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	g.address = l.Addr().String()
 	s := grpc.NewServer(grpc.Creds(credentials.NewTLS(&tls.Config{
-		Certificates: []tls.Certificate{own}, ClientAuth: tls.RequestClientCert, VerifyPeerCertificate: g.verify,
+		Certificates: []tls.Certificate{certificate}, ClientAuth: tls.RequestClientCert, VerifyPeerCertificate: g.verify,
 		MinVersion: tls.VersionTLS12,
 	})))
 	workflowservice.RegisterWorkflowServiceServer(s, g)
@@ -98,19 +98,19 @@ func serve(t *testing.T) *guarded {
 	return g
 }
 
-// environ names the server and the authority that it is known by.
-func (g *guarded) environ(more environment) environment {
+// environ returns the variables that connect to the server, plus extra.
+func (g *tlsTemporal) environ(extra environment) environment {
 	e := environment{
 		"TEMPORAL_CONFIG_FILE": os.DevNull, "TEMPORAL_ADDRESS": g.address, "TEMPORAL_TLS": "true",
 		"TEMPORAL_TLS_SERVER_CA_CERT_PATH": g.ca,
 	}
-	for name, value := range more {
+	for name, value := range extra {
 		e[name] = value
 	}
 	return e
 }
 
-// dial makes a connection of its own each time.
+// dial opens and closes a new connection.
 func dial(t *testing.T, server config.Server) error {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
@@ -130,29 +130,29 @@ func (quietLog) Info(string, ...any)  {}
 func (quietLog) Warn(string, ...any)  {}
 func (quietLog) Error(string, ...any) {}
 
-func TestAClientCertificateIsShownAndFollowed(t *testing.T) {
+func TestServer_ReloadsClientCertificate(t *testing.T) {
 	t.Parallel()
 	g := serve(t)
 	dir := t.TempDir()
 	certificate, key := filepath.Join(dir, "tls.crt"), filepath.Join(dir, "tls.key")
 	g.trust(certificates.Write(t, certificate, key))
-	require.Error(t, dial(t, serverOf(t, config.Temporal{}, g.environ(nil))), "nobody without a certificate")
+	require.Error(t, dial(t, resolveServer(t, config.Temporal{}, g.environ(nil))), "a client certificate is required")
 
-	server := serverOf(t, config.Temporal{}, g.environ(environment{
+	server := resolveServer(t, config.Temporal{}, g.environ(environment{
 		"TEMPORAL_TLS_CLIENT_CERT_PATH": certificate, "TEMPORAL_TLS_CLIENT_KEY_PATH": key,
 	}))
 	require.NoError(t, dial(t, server))
 	g.trust(certificates.Write(t, certificate, key))
 	require.Eventually(t, func() bool { return dial(t, server) == nil }, 10*time.Second, 50*time.Millisecond,
-		"the next connection has the certificate that is there now")
+		"new connections use the rotated certificate")
 }
 
-func TestAnAPIKeyIsReadFromItsFileAndFollowed(t *testing.T) {
+func TestServer_ReloadsAPIKeyFile(t *testing.T) {
 	t.Parallel()
 	g := serve(t)
 	file := filepath.Join(t.TempDir(), "key")
 	require.NoError(t, os.WriteFile(file, []byte("first\n"), 0o600))
-	server := serverOf(t, config.Temporal{APIKeyFile: file}, g.environ(nil))
+	server := resolveServer(t, config.Temporal{APIKeyFile: file}, g.environ(nil))
 	require.NoError(t, dial(t, server))
 	require.Equal(t, []string{"Bearer first"}, g.authorization())
 
@@ -163,14 +163,14 @@ func TestAnAPIKeyIsReadFromItsFileAndFollowed(t *testing.T) {
 	}, 10*time.Second, 50*time.Millisecond)
 }
 
-func TestAnAPIKeyOfAVariableIsSent(t *testing.T) {
+func TestServer_SendsAPIKeyFromEnvironment(t *testing.T) {
 	t.Parallel()
 	g := serve(t)
-	require.NoError(t, dial(t, serverOf(t, config.Temporal{}, g.environ(environment{"TEMPORAL_API_KEY": "static"}))))
+	require.NoError(t, dial(t, resolveServer(t, config.Temporal{}, g.environ(environment{"TEMPORAL_API_KEY": "static"}))))
 	require.Equal(t, []string{"Bearer static"}, g.authorization())
 }
 
-func TestAKeyFileThatTurnsBadChangesNothing(t *testing.T) {
+func TestServer_KeepsKeyWhenReloadFails(t *testing.T) {
 	t.Parallel()
 	g := serve(t)
 	file := filepath.Join(t.TempDir(), "key")
@@ -187,15 +187,15 @@ func TestAKeyFileThatTurnsBadChangesNothing(t *testing.T) {
 	require.NotContains(t, log.String(), "sentinel")
 }
 
-func TestWithAKeyThereIsTLS(t *testing.T) {
+func TestServer_APIKeyEnablesTLS(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "key")
 	require.NoError(t, os.WriteFile(file, []byte("key"), 0o600))
-	server := serverOf(t, config.Temporal{APIKeyFile: file}, environment{"TEMPORAL_CONFIG_FILE": os.DevNull})
+	server := resolveServer(t, config.Temporal{APIKeyFile: file}, environment{"TEMPORAL_CONFIG_FILE": os.DevNull})
 	require.NotNil(t, server.Options.ConnectionOptions.TLS)
 }
 
-func TestCredentialsThatCannotBeAreNamedWithoutTheirContent(t *testing.T) {
+func TestServer_CredentialErrorsOmitSecrets(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file := func(name, text string) string {
@@ -210,17 +210,17 @@ func TestCredentialsThatCannotBeAreNamedWithoutTheirContent(t *testing.T) {
 		env  environment
 		want string
 	}{
-		"a file that is not there": {filepath.Join(dir, "none"), nil, "temporal.apiKeyFile: open "},
-		"two lines":                {twoLines, nil, twoLines + ": is not one line with a key"},
-		"nothing":                  {empty, nil, empty + ": is not one line with a key"},
-		"two keys":                 {good, environment{"TEMPORAL_API_KEY": "sentinel"}, "TEMPORAL_API_KEY"},
-		"a file without TLS":       {good, plain, "not sent to t.example:7233 in plain text"},
+		"missing file":       {filepath.Join(dir, "none"), nil, "temporal.apiKeyFile: open "},
+		"two lines":          {twoLines, nil, twoLines + ": must contain the key on a single line"},
+		"nothing":            {empty, nil, empty + ": must contain the key on a single line"},
+		"two keys":           {good, environment{"TEMPORAL_API_KEY": "sentinel"}, "TEMPORAL_API_KEY"},
+		"a file without TLS": {good, plain, "not sent to t.example:7233 in plain text"},
 		"a variable without TLS": {
 			"",
 			environment{"TEMPORAL_API_KEY": "sentinel", "TEMPORAL_TLS": "false", "TEMPORAL_ADDRESS": "t.example:7233"},
 			"not sent to t.example:7233 in plain text",
 		},
-		"a certificate that is none": {
+		"invalid certificate": {
 			"", environment{"TEMPORAL_TLS_CLIENT_CERT_PATH": good, "TEMPORAL_TLS_CLIENT_KEY_PATH": good}, "TEMPORAL_*",
 		},
 	} {
@@ -237,7 +237,7 @@ func TestCredentialsThatCannotBeAreNamedWithoutTheirContent(t *testing.T) {
 	}
 }
 
-func serverOf(t *testing.T, temporal config.Temporal, env environment) config.Server {
+func resolveServer(t *testing.T, temporal config.Temporal, env environment) config.Server {
 	t.Helper()
 	server, err := temporal.Server(env, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)

@@ -10,9 +10,9 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// file lays a YAML file over the defaults. Every key must be known, once, and hold
-// what its setting takes; errors name file, line and key.
-func (l *layers) file(path string) error {
+// applyFile overrides the defaults from a YAML file. It rejects unknown and duplicate keys,
+// naming the file and line.
+func (l *layers) applyFile(path string) error {
 	if path == "" {
 		return nil
 	}
@@ -22,14 +22,14 @@ func (l *layers) file(path string) error {
 	}
 	defer func() { _ = f.Close() }()
 	decoder := yaml.NewDecoder(f)
-	var doc, more yaml.Node
+	var doc, extra yaml.Node
 	switch err := decoder.Decode(&doc); {
-	case errors.Is(err, io.EOF): // an empty file says nothing
+	case errors.Is(err, io.EOF): // empty file
 		return nil
 	case err != nil:
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	if err := decoder.Decode(&more); !errors.Is(err, io.EOF) {
+	if err := decoder.Decode(&extra); !errors.Is(err, io.EOF) {
 		return fmt.Errorf("%s: holds more than one YAML document", path)
 	}
 	r := fileReader{path: path, layers: l, keys: map[string]bool{}}
@@ -37,7 +37,7 @@ func (l *layers) file(path string) error {
 		r.keys[s.key] = true
 	}
 	r.section("", doc.Content[0])
-	return errors.Join(r.faults...)
+	return errors.Join(r.errs...)
 }
 
 // fileReader walks one file.
@@ -45,17 +45,17 @@ type fileReader struct {
 	path   string
 	layers *layers
 	keys   map[string]bool
-	faults []error
+	errs   []error
 }
 
-func (r *fileReader) fault(n *yaml.Node, format string, args ...any) {
-	r.faults = append(r.faults, fmt.Errorf("%s:%d: %s", r.path, n.Line, fmt.Sprintf(format, args...)))
+func (r *fileReader) errorf(n *yaml.Node, format string, args ...any) {
+	r.errs = append(r.errs, fmt.Errorf("%s:%d: %s", r.path, n.Line, fmt.Sprintf(format, args...)))
 }
 
 // section reads the keys of one mapping; prefix is "" or "api.".
 func (r *fileReader) section(prefix string, n *yaml.Node) {
 	if n.Kind != yaml.MappingNode {
-		r.fault(n, "%s: %q is not a list of keys and values", where(prefix), n.Value)
+		r.errorf(n, "%s: %q is not a mapping", sectionName(prefix), n.Value)
 		return
 	}
 	seen := map[string]bool{}
@@ -64,19 +64,19 @@ func (r *fileReader) section(prefix string, n *yaml.Node) {
 		key := prefix + name.Value
 		switch {
 		case seen[key]:
-			r.fault(name, "%s: is there twice", key)
+			r.errorf(name, "%s: duplicate key", key)
 		case r.keys[key]:
 			r.value(key, value)
 		case r.isSection(key):
 			r.section(key+".", value)
 		default:
-			r.fault(name, "%s: unknown key; \"worker config\" prints all keys", key)
+			r.errorf(name, "%s: unknown key; \"worker config\" prints all keys", key)
 		}
 		seen[key] = true
 	}
 }
 
-// value reads one setting; a list is the same as its items with commas between.
+// value reads one setting. A list is equivalent to a comma-separated string.
 func (r *fileReader) value(key string, n *yaml.Node) {
 	text := n.Value
 	switch {
@@ -87,7 +87,7 @@ func (r *fileReader) value(key string, n *yaml.Node) {
 		}
 		text = strings.Join(items, ",")
 	case n.Kind != yaml.ScalarNode:
-		r.fault(n, "%s: is not a single value", key)
+		r.errorf(n, "%s: is not a single value", key)
 		return
 	case n.Tag == "!!null": // a key without a value keeps the default
 		return
@@ -104,7 +104,7 @@ func (r *fileReader) isSection(key string) bool {
 	return false
 }
 
-func where(prefix string) string {
+func sectionName(prefix string) string {
 	if prefix == "" {
 		return "the file"
 	}

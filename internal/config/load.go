@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/viper"
 )
 
-// Sources are the places that settings come from, the weakest first.
+// Sources are the inputs of Load, in increasing order of precedence.
 type Sources struct {
-	File    string   // a YAML file; empty: none
+	File    string   // optional YAML file
 	Environ []string // KEY=value, as os.Environ returns it
 	Flags   *pflag.FlagSet
 }
@@ -30,27 +30,26 @@ func AddFlags(flags *pflag.FlagSet) {
 	}
 }
 
-// Load reads the settings from a file (none when empty), the process's variables
-// and flags that AddFlags defined. Its error tells of everything that is wrong,
-// each with key, value and where the value comes from.
+// Load reads the settings from an optional file, the environment and the flags defined by
+// AddFlags. The error lists every invalid setting with its value and source.
 func Load(flags *pflag.FlagSet, file string) (Config, error) {
 	return Sources{File: file, Environ: os.Environ(), Flags: flags}.Load()
 }
 
-// Load is the function Load with every source in the caller's hand.
+// Load is like the Load function, but reads only from s.
 func (s Sources) Load() (Config, error) {
 	l := newLayers()
-	if err := l.file(s.File); err != nil {
+	if err := l.applyFile(s.File); err != nil {
 		return Config{}, err
 	}
-	warnings := l.environ(s.Environ)
-	l.flags(s.Flags)
+	warnings := l.applyEnv(s.Environ)
+	l.applyFlags(s.Flags)
 	c, err := l.config()
 	c.Warnings = warnings
 	return c, err
 }
 
-// layers holds the values with the strongest on top, and where each comes from.
+// layers holds the effective value and the source of each setting.
 type layers struct {
 	values *viper.Viper
 	from   map[string]string // key → source, for errors
@@ -64,14 +63,13 @@ func newLayers() *layers {
 	return l
 }
 
-// put lays a value over what is there.
 func (l *layers) put(key, value, from string) {
 	l.values.Set(key, value)
 	l.from[key] = from
 }
 
-// environ lays the variables over the file, and returns what to warn about.
-func (l *layers) environ(environ []string) (warnings []string) {
+// applyEnv applies the variables, and returns warnings for those it ignores.
+func (l *layers) applyEnv(environ []string) (warnings []string) {
 	byEnv := map[string]setting{}
 	for _, s := range settings() {
 		byEnv[s.env()] = s
@@ -80,9 +78,9 @@ func (l *layers) environ(environ []string) (warnings []string) {
 		name, value, _ := strings.Cut(line, "=")
 		s, known := byEnv[name]
 		switch {
-		case !strings.HasPrefix(name, EnvPrefix), value == "", isOther(name):
+		case !strings.HasPrefix(name, EnvPrefix), value == "", isOtherVariable(name):
 		case !known:
-			warnings = append(warnings, name+" is no setting and has no effect")
+			warnings = append(warnings, name+" is not a known setting and is ignored")
 		case isServiceLink(value):
 			warnings = append(warnings, name+" looks like a link to a Kubernetes Service and has no effect")
 		default:
@@ -92,19 +90,18 @@ func (l *layers) environ(environ []string) (warnings []string) {
 	return warnings
 }
 
-// isOther reports whether a variable is ours, though no setting of a worker.
-func isOther(name string) bool {
+// isOtherVariable reports whether name is a known variable that is not a worker setting.
+func isOtherVariable(name string) bool {
 	return slices.Contains(otherVariables(), name) || strings.HasPrefix(name, EnvSecretPrefix)
 }
 
-// isServiceLink tells Kubernetes' <SERVICE>_PORT=tcp://10.0.0.1:8080 from a port: a
-// Service called egressfleet-api puts one in the place of EGRESSFLEET_API_PORT.
+// isServiceLink detects Kubernetes service links such as tcp://10.0.0.1:8080. A Service named
+// egressfleet-api injects one as EGRESSFLEET_API_PORT.
 func isServiceLink(value string) bool {
 	return strings.HasPrefix(value, "tcp://") || strings.HasPrefix(value, "udp://")
 }
 
-// flags lays what was given on the command line over everything.
-func (l *layers) flags(flags *pflag.FlagSet) {
+func (l *layers) applyFlags(flags *pflag.FlagSet) {
 	if flags == nil {
 		return
 	}
@@ -114,33 +111,33 @@ func (l *layers) flags(flags *pflag.FlagSet) {
 			continue
 		}
 		text := f.Value.String()
-		if many, ok := f.Value.(pflag.SliceValue); ok {
-			text = strings.Join(many.GetSlice(), ",")
+		if slice, ok := f.Value.(pflag.SliceValue); ok {
+			text = strings.Join(slice.GetSlice(), ",")
 		}
 		l.put(s.key, text, "--"+s.flag)
 	}
 }
 
-// config turns text into fields.
+// config parses and validates the values.
 func (l *layers) config() (Config, error) {
 	var c Config
-	var faults []error
+	var errs []error
 	for _, s := range settings() {
 		if err := s.set(&c, l.values.GetString(s.key)); err != nil {
-			faults = append(faults, fmt.Errorf("%s: %w (%s)", s.key, err, l.source(s)))
+			errs = append(errs, fmt.Errorf("%s: %w (%s)", s.key, err, l.source(s)))
 		}
 	}
 	if c.Plays(RoleWorker) && c.ProvidersFile == "" {
-		faults = append(faults, errors.New("providersFile: is required for the role worker "+
+		errs = append(errs, errors.New("providersFile: is required for the worker role "+
 			"(--providers-file, "+EnvPrefix+"PROVIDERS_FILE, or the configuration file)"))
 	}
 	if c.Plays(RoleAPI) {
-		faults = append(faults, c.API.validate())
+		errs = append(errs, c.API.validate())
 	}
-	return c, errors.Join(append(faults, c.Codec.validate(), c.Deployment.validate())...)
+	return c, errors.Join(append(errs, c.Codec.validate(), c.Deployment.validate())...)
 }
 
-// source says where a value comes from, or where it could come from.
+// source describes where a value was set or, for a default, how to set it.
 func (l *layers) source(s setting) string {
 	if from, ok := l.from[s.key]; ok {
 		return "from " + from

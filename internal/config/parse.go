@@ -16,8 +16,7 @@ const maxPort = 65535
 
 var dnsLabel = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
-// ParsePort returns a port, 0 included, or an error that says what is wrong with
-// the text and leaves naming the key to the caller.
+// ParsePort parses a port from 0 to 65535. The caller adds the setting's name to errors.
 func ParsePort(text string) (int, error) {
 	n, err := strconv.Atoi(text)
 	switch {
@@ -30,50 +29,50 @@ func ParsePort(text string) (int, error) {
 	}
 }
 
-func setPort(to *int, text string) error {
+func setPort(dst *int, text string) error {
 	n, err := ParsePort(text)
-	*to = n
+	*dst = n
 	return err
 }
 
-// auto is a number that the worker finds out.
+// auto derives a limit from the available memory.
 const auto = "auto"
 
-// setCount takes a number of at least so much, or auto, which is 0.
-func setCount(to *int, text string, least int) error {
+// setCount accepts an integer of at least lower, or auto, which it stores as 0.
+func setCount(dst *int, text string, lower int) error {
 	if text == auto {
-		*to = 0
+		*dst = 0
 		return nil
 	}
 	n, err := strconv.Atoi(text)
-	if err != nil || n < least {
-		return fmt.Errorf("%q is neither %s nor a whole number of at least %d", text, auto, least)
+	if err != nil || n < lower {
+		return fmt.Errorf("%q is neither %s nor a whole number of at least %d", text, auto, lower)
 	}
-	*to = n
+	*dst = n
 	return nil
 }
 
-// leastPoll keeps a fleet from asking its backends without a pause.
-const leastPoll = time.Second
+// minInterval prevents busy polling of backends.
+const minInterval = time.Second
 
-func setPoll(to *time.Duration, text string) error {
+func setInterval(dst *time.Duration, text string) error {
 	d, err := time.ParseDuration(text)
-	if err != nil || d < leastPoll {
-		return fmt.Errorf("%q is not a duration of at least %s, such as 2m", text, leastPoll)
+	if err != nil || d < minInterval {
+		return fmt.Errorf("%q is not a duration of at least %s, such as 2m", text, minInterval)
 	}
-	*to = d
+	*dst = d
 	return nil
 }
 
-func setNonEmpty(to *string, text string) error {
+func setNonEmpty(dst *string, text string) error {
 	if text == "" {
 		return errors.New(`"" is empty`)
 	}
-	*to = text
+	*dst = text
 	return nil
 }
 
-func setLabel(to *string, text string) error {
+func setLabel(dst *string, text string) error {
 	if text == "" {
 		return errors.New("is required: a DNS label that names this installation, such as \"prod\"")
 	}
@@ -81,39 +80,39 @@ func setLabel(to *string, text string) error {
 		return fmt.Errorf("%q is not a DNS label: 1 to 63 of a-z, 0-9 and -, "+
 			"beginning and ending with a letter or digit", text)
 	}
-	*to = text
+	*dst = text
 	return nil
 }
 
-// tag is what a name of a build may be in images and in Temporal alike.
-var tag = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$`)
+// buildIDPattern matches names that are valid both as image tags and as Temporal build IDs.
+var buildIDPattern = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9_.-]{0,62}$`)
 
-// setTag takes the empty text for none.
-func setTag(to *string, text string, allowed *regexp.Regexp, is string) error {
+// setMatching accepts an empty value or one that matches allowed.
+func setMatching(dst *string, text string, allowed *regexp.Regexp, want string) error {
 	if text != "" && !allowed.MatchString(text) {
-		return fmt.Errorf("%q is not %s", text, is)
+		return fmt.Errorf("%q is not %s", text, want)
 	}
-	*to = text
+	*dst = text
 	return nil
 }
 
-func setFormat(to *string, text string) error {
+func setFormat(dst *string, text string) error {
 	if text != FormatText && text != FormatJSON {
 		return fmt.Errorf("%q is neither %q nor %q", text, FormatText, FormatJSON)
 	}
-	*to = text
+	*dst = text
 	return nil
 }
 
-func setLevel(to *slog.Level, text string) error {
-	if err := to.UnmarshalText([]byte(text)); err != nil {
+func setLevel(dst *slog.Level, text string) error {
+	if err := dst.UnmarshalText([]byte(text)); err != nil {
 		return fmt.Errorf("%q is not a level: debug, info, warn or error, or one with an offset such as debug-4", text)
 	}
 	return nil
 }
 
-// setOrigins takes origins as browsers write them: no wildcard, no path.
-func setOrigins(to *[]string, text string) error {
+// setOrigins accepts comma-separated origins without wildcards or paths.
+func setOrigins(dst *[]string, text string) error {
 	var origins []string
 	for origin := range strings.SplitSeq(text, ",") {
 		origin = strings.TrimSpace(origin)
@@ -127,11 +126,11 @@ func setOrigins(to *[]string, text string) error {
 		}
 		origins = append(origins, origin)
 	}
-	*to = origins
+	*dst = origins
 	return nil
 }
 
-func setRoles(to *[]Role, text string) error {
+func setRoles(dst *[]Role, text string) error {
 	var roles []Role
 	for name := range strings.SplitSeq(text, ",") {
 		role := Role(strings.TrimSpace(name))
@@ -139,29 +138,29 @@ func setRoles(to *[]Role, text string) error {
 		case RoleWorker, RoleAPI, RoleOutside:
 			roles = append(roles, role)
 		default:
-			return fmt.Errorf("%q is none of %q, %q and %q", role, RoleWorker, RoleAPI, RoleOutside)
+			return fmt.Errorf("%q is not a role; use %q, %q or %q", role, RoleWorker, RoleAPI, RoleOutside)
 		}
 	}
 	if slices.Contains(roles, RoleWorker) && slices.Contains(roles, RoleOutside) {
-		return fmt.Errorf("%q holds %q and %q: the second prober runs where no client of the proxies is, and a worker is one",
+		return fmt.Errorf("%q combines %q and %q; run the outside role separately, on a network that the proxies reject",
 			text, RoleWorker, RoleOutside)
 	}
 	slices.Sort(roles)
-	*to = slices.Compact(roles)
+	*dst = slices.Compact(roles)
 	return nil
 }
 
-// setPage takes the address of a web page that others are below: no query, no fragment.
-func setPage(to *string, text string) error {
+// setBaseURL accepts an HTTP or HTTPS URL without credentials, query or fragment.
+func setBaseURL(dst *string, text string) error {
 	if text == "" {
-		*to = ""
+		*dst = ""
 		return nil
 	}
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" ||
 		u.Fragment != "" {
-		return fmt.Errorf("%q is not the address of a page, such as https://temporal.example or http://127.0.0.1:8233", text)
+		return fmt.Errorf("%q is not a base URL, such as https://temporal.example or http://127.0.0.1:8233", text)
 	}
-	*to = strings.TrimRight(text, "/")
+	*dst = strings.TrimRight(text, "/")
 	return nil
 }

@@ -5,10 +5,10 @@ import (
 	"io"
 )
 
-// WriteReference writes every key with its variable, flag, default and meaning as a
-// Markdown table; the documentation holds this text.
+// WriteReference writes all settings as a Markdown table, for "worker config" and
+// docs/reference/settings.md.
 func WriteReference(w io.Writer) error {
-	if _, err := fmt.Fprint(w, "| key | variable | flag | default | is |\n|---|---|---|---|---|\n"); err != nil {
+	if _, err := fmt.Fprint(w, "| Key | Variable | Flag | Default | Description |\n|---|---|---|---|---|\n"); err != nil {
 		return err
 	}
 	for _, s := range settings() {

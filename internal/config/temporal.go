@@ -9,17 +9,16 @@ import (
 	"go.temporal.io/sdk/contrib/envconfig"
 )
 
-// Server is how to reach Temporal, and who said so.
+// Server holds the resolved options for connecting to Temporal.
 type Server struct {
 	Options client.Options // address, namespace, TLS and credentials
-	// From says where the address comes from, in words for an error.
+	// From describes the source of the address, for messages.
 	From string
 }
 
-// Server returns how to reach Temporal: as the TEMPORAL_* variables and the profile
-// file say, and where they are silent, as t says. What is named by its file, the
-// client's certificate and the API key, is followed; log is told of a file that cannot
-// be used. A nil environment is the process's own. The error never holds a credential.
+// Server resolves the connection options. The TEMPORAL_* variables and the profile file override
+// t. The client certificate and API key files are reloaded on change, and reload errors go to
+// log. A nil environment means the process environment. Errors never contain credentials.
 func (t Temporal) Server(environment envconfig.EnvLookup, log *slog.Logger) (Server, error) {
 	profile, err := envconfig.LoadClientConfigProfile(envconfig.LoadClientConfigProfileOptions{EnvLookup: environment})
 	if err != nil {
@@ -35,7 +34,7 @@ func (t Temporal) Server(environment envconfig.EnvLookup, log *slog.Logger) (Ser
 	}
 	options.HostPort = cmp.Or(options.HostPort, t.Address())
 	options.Namespace = cmp.Or(options.Namespace, t.Namespace)
-	if err := t.follow(&options, profile, log); err != nil {
+	if err := t.reloadCredentials(&options, profile, log); err != nil {
 		return Server{}, err
 	}
 	return Server{Options: options, From: from}, nil

@@ -26,7 +26,7 @@ func (e environment) Environ() []string {
 
 var fallback = config.Temporal{Host: "::1", Port: 7233, Namespace: "fallback"}
 
-func TestWhereTemporalIs(t *testing.T) {
+func TestServer_Precedence(t *testing.T) {
 	t.Parallel()
 	profile := filepath.Join(t.TempDir(), "temporal.toml")
 	require.NoError(t, os.WriteFile(profile, []byte("[profile.default]\naddress = \"profile:1\"\n"), 0o600))
@@ -34,15 +34,15 @@ func TestWhereTemporalIs(t *testing.T) {
 		env                      environment
 		address, namespace, from string
 	}{
-		"our settings where nothing else speaks": {
+		"settings only": {
 			environment{"TEMPORAL_CONFIG_FILE": os.DevNull}, "[::1]:7233", "fallback", "EGRESSFLEET_TEMPORAL_PORT",
 		},
-		"the variables of Temporal before ours": {
+		"variables override settings": {
 			environment{
 				"TEMPORAL_CONFIG_FILE": os.DevNull, "TEMPORAL_ADDRESS": "there:7", "TEMPORAL_NAMESPACE": "ns",
 			}, "there:7", "ns", "TEMPORAL_ADDRESS",
 		},
-		"the profile file before our settings": {
+		"profile overrides settings": {
 			environment{"TEMPORAL_CONFIG_FILE": profile}, "profile:1", "fallback", "profile file",
 		},
 	}
@@ -58,7 +58,7 @@ func TestWhereTemporalIs(t *testing.T) {
 	}
 }
 
-func TestAWrongTemporalVariableIsNamedWithoutItsKey(t *testing.T) {
+func TestServer_VariableErrorsOmitSecrets(t *testing.T) {
 	t.Parallel()
 	_, err := fallback.Server(environment{
 		"TEMPORAL_CONFIG_FILE": os.DevNull, "TEMPORAL_TLS_CLIENT_CERT_DATA": "cert",

@@ -18,18 +18,17 @@ import (
 )
 
 const (
-	// validFor outlives any process: the certificate is made anew at each start.
+	// validFor exceeds any process lifetime. Each start generates a new certificate.
 	validFor = 10 * 365 * 24 * time.Hour
-	// skew is how far the clock of a prober on another machine may be behind.
-	skew = time.Hour
-	// serialBits are what RFC 5280 leaves room for.
+	// clockSkew allows for a prober whose clock is behind.
+	clockSkew = time.Hour
+	// serialBits fits the 20 octets that RFC 5280 allows.
 	serialBits = 120
 	pemType    = "CERTIFICATE"
-	// certificateMode: whoever probes may read it; it is no secret.
+	// certificateMode is world-readable, because the certificate is public.
 	certificateMode = 0o644
 )
 
-// selfSigned returns a certificate for hosts that nobody but who knows it trusts.
 func selfSigned(hosts []string) (tls.Certificate, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -41,7 +40,7 @@ func selfSigned(hosts []string) (tls.Certificate, error) {
 	}
 	template := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: "egressfleet echo"},
-		NotBefore: time.Now().Add(-skew), NotAfter: time.Now().Add(validFor),
+		NotBefore: time.Now().Add(-clockSkew), NotAfter: time.Now().Add(validFor),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
 	for _, host := range hosts {
@@ -59,15 +58,15 @@ func selfSigned(hosts []string) (tls.Certificate, error) {
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key, Leaf: leaf}, err
 }
 
-// WriteCertificate writes the certificate, without its key, for a prober in another
-// process. A file that is there is replaced in one step.
+// WriteCertificate atomically writes the certificate, without its key, for probers in other
+// processes.
 func (s *Server) WriteCertificate(path string) error {
 	text := pem.EncodeToMemory(&pem.Block{Type: pemType, Bytes: s.certificate.Certificate[0]})
 	f, err := os.CreateTemp(filepath.Dir(path), ".echo-*")
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.Remove(f.Name()) }() // gone already where all went well
+	defer func() { _ = os.Remove(f.Name()) }() // no-op after a successful rename
 	_, err = f.Write(text)
 	if err = errors.Join(err, f.Chmod(certificateMode), f.Close()); err != nil {
 		return err
@@ -75,8 +74,8 @@ func (s *Server) WriteCertificate(path string) error {
 	return os.Rename(f.Name(), path)
 }
 
-// ReadRoots reads what WriteCertificate wrote. Read it before each round: a process
-// that starts again has another certificate.
+// ReadRoots reads a file written by WriteCertificate. Call it before each probe round, because
+// the certificate changes when the server restarts.
 func ReadRoots(path string) (*x509.CertPool, error) {
 	text, err := os.ReadFile(path) //nolint:gosec // the operator names the file
 	if err != nil {

@@ -1,6 +1,5 @@
-// Package echo is a target for probes: over TLS, it tells whoever asks which address
-// the question came from. It asks for no token and knows nothing. It imports the
-// standard library only. Start reading at New.
+// Package echo implements an unauthenticated HTTPS probe target that returns the client's IP
+// address.
 package echo
 
 import (
@@ -16,27 +15,25 @@ import (
 	"time"
 )
 
-// Path is the only one that is answered.
+// Path is the only path served.
 const Path = "/"
 
 const (
-	// headerTimeout frees the connections of those who ask nothing.
-	headerTimeout = 5 * time.Second
-	// headerLimit is more than a question needs.
-	headerLimit = 8 << 10
-	// stopTimeout lets an answer that has begun end.
+	// headerTimeout closes idle and slow connections.
+	headerTimeout  = 5 * time.Second
+	maxHeaderBytes = 8 << 10
+	// stopTimeout lets responses in flight finish.
 	stopTimeout = 2 * time.Second
 )
 
-// Server answers {"ip": "203.0.113.7"}. Its certificate is its own, made by New, and
-// its key is nowhere but in memory.
+// Server responds with {"ip": "203.0.113.7"}. Its private key exists only in memory.
 type Server struct {
 	certificate tls.Certificate
 	roots       *x509.CertPool
 }
 
-// New returns a server with a new certificate for hosts, names or IP addresses; none
-// is loopback.
+// New returns a server with a self-signed certificate for the given names or IP addresses. The
+// default is loopback.
 func New(hosts ...string) (*Server, error) {
 	if len(hosts) == 0 {
 		hosts = []string{"127.0.0.1", "::1", "localhost"}
@@ -50,17 +47,17 @@ func New(hosts ...string) (*Server, error) {
 	return &Server{certificate: certificate, roots: roots}, nil
 }
 
-// Roots trust this server's certificate and no other.
+// Roots returns a pool that contains only this server's certificate.
 func (s *Server) Roots() *x509.CertPool { return s.roots }
 
-// Serve answers on a listener until ctx ends, and closes it. It returns nil then, and
-// an error when serving ended otherwise.
+// Serve serves on l until ctx is done, then closes l and returns nil. It returns an error if
+// serving fails earlier.
 func (s *Server) Serve(ctx context.Context, l net.Listener, log *slog.Logger) error {
 	server := &http.Server{
-		Handler: http.HandlerFunc(answer), ReadHeaderTimeout: headerTimeout, ReadTimeout: headerTimeout,
-		WriteTimeout: headerTimeout, IdleTimeout: headerTimeout, MaxHeaderBytes: headerLimit,
+		Handler: http.HandlerFunc(handleEcho), ReadHeaderTimeout: headerTimeout, ReadTimeout: headerTimeout,
+		WriteTimeout: headerTimeout, IdleTimeout: headerTimeout, MaxHeaderBytes: maxHeaderBytes,
 		TLSConfig: &tls.Config{Certificates: []tls.Certificate{s.certificate}, MinVersion: tls.VersionTLS12},
-		// A broken handshake is a probe's business, which tells of it itself.
+		// The prober reports handshake failures, so log them only at debug level.
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	stopped := make(chan struct{})
@@ -73,7 +70,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener, log *slog.Logger) er
 		}
 	})
 	err := server.ServeTLS(l, "", "")
-	if !stop() { // ctx ended: Serve returns before the last answer does
+	if !stop() { // wait for Shutdown, because ServeTLS returns as soon as it starts
 		<-stopped
 	}
 	if errors.Is(err, http.ErrServerClosed) {
@@ -82,7 +79,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener, log *slog.Logger) er
 	return err
 }
 
-func answer(w http.ResponseWriter, r *http.Request) {
+func handleEcho(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodGet || r.URL.Path != Path {
 		http.NotFound(w, r)
 		return

@@ -18,19 +18,19 @@ import (
 	"github.com/egressfleet/egressfleet/internal/echo"
 )
 
-// serve returns the address of a server that ends with the test.
+// serve runs s for the duration of the test and returns its address.
 func serve(t *testing.T, s *echo.Server) string {
 	t.Helper()
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
-	ended := make(chan error, 1)
-	go func() { ended <- s.Serve(ctx, l, slog.New(slog.DiscardHandler)) }()
-	t.Cleanup(func() { cancel(); require.NoError(t, <-ended) })
+	done := make(chan error, 1)
+	go func() { done <- s.Serve(ctx, l, slog.New(slog.DiscardHandler)) }()
+	t.Cleanup(func() { cancel(); require.NoError(t, <-done) })
 	return l.Addr().String()
 }
 
-// get asks from an address of loopback.
+// get sends a request with from as its source address.
 func get(t *testing.T, from, url string, roots *x509.CertPool) (int, string, error) {
 	t.Helper()
 	local := &net.TCPAddr{IP: net.ParseIP(from)}
@@ -51,7 +51,7 @@ func get(t *testing.T, from, url string, roots *x509.CertPool) (int, string, err
 	return response.StatusCode, string(body), nil
 }
 
-func TestEachClientIsToldItsOwnAddress(t *testing.T) {
+func TestServer_ReturnsClientIP(t *testing.T) {
 	t.Parallel()
 	s, err := echo.New()
 	require.NoError(t, err)
@@ -67,7 +67,7 @@ func TestEachClientIsToldItsOwnAddress(t *testing.T) {
 	require.Equal(t, http.StatusNotFound, code)
 }
 
-func TestNobodyElsesCertificateIsTrusted(t *testing.T) {
+func TestServer_CertificateIsVerified(t *testing.T) {
 	t.Parallel()
 	s, err := echo.New()
 	require.NoError(t, err)
@@ -76,16 +76,16 @@ func TestNobodyElsesCertificateIsTrusted(t *testing.T) {
 	address := serve(t, s)
 	_, _, err = get(t, "127.0.0.1", "https://"+address, other.Roots())
 	require.ErrorAs(t, err, new(x509.UnknownAuthorityError))
-	elsewhere, err := echo.New("target.example")
+	wrongHost, err := echo.New("target.example")
 	require.NoError(t, err)
-	_, _, err = get(t, "127.0.0.1", "https://"+serve(t, elsewhere), elsewhere.Roots())
+	_, _, err = get(t, "127.0.0.1", "https://"+serve(t, wrongHost), wrongHost.Roots())
 	require.ErrorAs(t, err, new(x509.HostnameError))
 }
 
-func TestAProberInAnotherProcessReadsTheCertificateFromAFile(t *testing.T) {
+func TestCertificate_RoundTripsThroughFile(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "echo.pem")
-	for range 2 { // the second process has another certificate
+	for range 2 { // a restart replaces the certificate
 		s, err := echo.New()
 		require.NoError(t, err)
 		require.NoError(t, s.WriteCertificate(file))
@@ -102,10 +102,10 @@ func TestAProberInAnotherProcessReadsTheCertificateFromAFile(t *testing.T) {
 	require.Equal(t, string(pem.EncodeToMemory(block)), string(text), "the file must hold only the certificate")
 	entries, err := os.ReadDir(filepath.Dir(file))
 	require.NoError(t, err)
-	require.Len(t, entries, 1, "nothing else is left there")
+	require.Len(t, entries, 1, "no temporary file may remain")
 }
 
-func TestAFileThatIsNoCertificateIsNamed(t *testing.T) {
+func TestCertificate_ErrorsNameFile(t *testing.T) {
 	t.Parallel()
 	_, err := echo.ReadRoots("/nowhere/echo.pem")
 	require.ErrorIs(t, err, os.ErrNotExist)

@@ -1,6 +1,4 @@
-// Package keypair follows the two files of a TLS certificate: what a process proves
-// itself with is what they say now. It imports the standard library only. Start
-// reading at Open.
+// Package keypair loads a TLS certificate and key, and reloads them when their files change.
 package keypair
 
 import (
@@ -14,33 +12,31 @@ import (
 )
 
 const (
-	lookEvery = time.Second // between two looks at the files
-	sayEvery  = time.Minute // a fault that stays is said again
+	reloadInterval = time.Second
+	relogInterval  = time.Minute // how often a persistent error is logged again
 )
 
-// Files are the two, in PEM, with the names of the settings that told them; those are
-// for errors.
+// Files holds the paths of the PEM files, and the names of their settings for errors.
 type Files struct {
 	Certificate, Key   string // paths
 	CertificateSetting string // "api.tls.certificate"
 	KeySetting         string // "api.tls.key"
 }
 
-// Pair is a certificate with its key, as its files say now. It may be used by many at
-// the same time.
+// Pair is a reloading certificate and key. It is safe for concurrent use.
 type Pair struct {
 	files Files
 	log   *slog.Logger
 
-	mu     sync.Mutex
-	looked time.Time
-	text   []byte // both files, as they were read last
-	last   *tls.Certificate
-	said   string // the fault that was logged last; empty where there is none
-	saidAt time.Time
+	mu       sync.Mutex
+	readAt   time.Time
+	text     []byte // content of both files at the last successful load
+	last     *tls.Certificate
+	lastErr  string // last logged reload error
+	loggedAt time.Time
 }
 
-// Open reads the files. Its error names them, and holds nothing of the key.
+// Open loads the files. Errors name them and contain no key material.
 func Open(files Files, log *slog.Logger) (*Pair, error) {
 	p := &Pair{files: files, log: log}
 	if err := p.read(); err != nil {
@@ -49,34 +45,33 @@ func Open(files Files, log *slog.Logger) (*Pair, error) {
 	return p, nil
 }
 
-// Now returns the certificate. Files that do not fit together, as in the middle of a
-// rotation, change nothing and are logged.
-func (p *Pair) Now() *tls.Certificate {
+// Current returns the latest valid certificate. If the files are unreadable or do not match, as
+// during a rotation, it logs the error and keeps the previous one.
+func (p *Pair) Current() *tls.Certificate {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if time.Since(p.looked) >= lookEvery {
-		p.say(p.read())
+	if time.Since(p.readAt) >= reloadInterval {
+		p.logError(p.read())
 	}
 	return p.last
 }
 
-// say logs a fault when it is another one, and again after a while: a look is made each
-// second.
-func (p *Pair) say(fault error) {
+// logError logs err if it has changed or relogInterval has passed.
+func (p *Pair) logError(err error) {
 	text := ""
-	if fault != nil {
-		text = fault.Error()
+	if err != nil {
+		text = err.Error()
 	}
-	if now := time.Now(); text != p.said || now.Sub(p.saidAt) >= sayEvery {
-		p.said, p.saidAt = text, now
-		if fault != nil {
-			p.log.Error("the certificate is the one of before", slog.String("error", text))
+	if now := time.Now(); text != p.lastErr || now.Sub(p.loggedAt) >= relogInterval {
+		p.lastErr, p.loggedAt = text, now
+		if err != nil {
+			p.log.Error("cannot reload the certificate; keeping the previous one", slog.String("error", text))
 		}
 	}
 }
 
 func (p *Pair) read() error {
-	p.looked = time.Now()
+	p.readAt = time.Now()
 	chain, err := os.ReadFile(p.files.Certificate)
 	if err != nil {
 		return fmt.Errorf("%s: %w", p.files.CertificateSetting, err)

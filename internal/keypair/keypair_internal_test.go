@@ -16,7 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
 
-func files(t *testing.T) Files {
+func tempFiles(t *testing.T) Files {
 	dir := t.TempDir()
 	return Files{
 		Certificate: filepath.Join(dir, "tls.crt"), Key: filepath.Join(dir, "tls.key"),
@@ -29,33 +29,33 @@ func issue(t *testing.T, to Files) {
 	certificates.Write(t, to.Certificate, to.Key)
 }
 
-func TestACertificateIsFollowedAndABadOneChangesNothing(t *testing.T) {
+func TestPair_ReloadsOnlyValidCertificates(t *testing.T) {
 	t.Parallel()
-	files := files(t)
+	files := tempFiles(t)
 	issue(t, files)
 	var log bytes.Buffer
 	p, err := Open(files, slog.New(slog.NewTextHandler(&log, nil)))
 	require.NoError(t, err)
-	first := p.Now()
-	aSecondLater := func() *tls.Certificate { p.looked = time.Time{}; return p.Now() }
-	require.Same(t, first, aSecondLater(), "nothing has changed")
+	first := p.Current()
+	reload := func() *tls.Certificate { p.readAt = time.Time{}; return p.Current() }
+	require.Same(t, first, reload(), "nothing has changed")
 
 	other := files
 	other.Key = filepath.Join(t.TempDir(), "elsewhere")
 	issue(t, other)
-	require.Same(t, first, aSecondLater(), "the key is another's: a rotation is half done")
+	require.Same(t, first, reload(), "mismatched key during a rotation")
 	require.Contains(t, log.String(), files.Key)
 	require.NotContains(t, log.String(), "PRIVATE")
 	issue(t, files)
-	require.NotSame(t, first, aSecondLater())
-	second := p.Now()
+	require.NotSame(t, first, reload())
+	second := p.Current()
 	require.NoError(t, os.Remove(files.Key))
-	require.Same(t, second, aSecondLater())
+	require.Same(t, second, reload())
 }
 
-func TestAFaultIsSaidWhenItChangesAndOnceAMinute(t *testing.T) {
+func TestPair_RateLimitsErrorLogs(t *testing.T) {
 	t.Parallel()
-	files := files(t)
+	files := tempFiles(t)
 	issue(t, files)
 	var log bytes.Buffer
 	p, err := Open(files, slog.New(slog.NewTextHandler(&log, nil)))
@@ -63,31 +63,31 @@ func TestAFaultIsSaidWhenItChangesAndOnceAMinute(t *testing.T) {
 	key, err := os.ReadFile(files.Key)
 	require.NoError(t, err)
 	synctest.Test(t, func(t *testing.T) {
-		p.looked = time.Now()
-		said := func(seconds int) int {
+		p.readAt = time.Now()
+		linesLogged := func(seconds int) int {
 			log.Reset()
 			for range seconds {
-				<-time.After(lookEvery)
-				p.Now()
+				<-time.After(reloadInterval)
+				p.Current()
 			}
 			return strings.Count(log.String(), "\n")
 		}
-		require.Zero(t, said(90))
+		require.Zero(t, linesLogged(90))
 		require.NoError(t, os.Remove(files.Key))
-		require.Equal(t, 1, said(30), "it is not there")
+		require.Equal(t, 1, linesLogged(30), "missing key")
 		require.NoError(t, os.WriteFile(files.Key, []byte("none"), 0o600))
-		require.Equal(t, 1, said(60), "it is there, and is none")
-		require.Equal(t, 3, said(180), "and stays so")
+		require.Equal(t, 1, linesLogged(60), "invalid key")
+		require.Equal(t, 3, linesLogged(180), "still invalid")
 		require.NoError(t, os.WriteFile(files.Key, key, 0o600))
-		require.Zero(t, said(90))
+		require.Zero(t, linesLogged(90))
 		require.NoError(t, os.Remove(files.Key))
-		require.Equal(t, 1, said(1), "it is gone again")
+		require.Equal(t, 1, linesLogged(1), "missing again")
 	})
 }
 
-func TestACertificateThatIsNoneIsNamed(t *testing.T) {
+func TestOpen_ErrorsNameFiles(t *testing.T) {
 	t.Parallel()
-	files := files(t)
+	files := tempFiles(t)
 	_, err := Open(files, slog.Default())
 	require.ErrorContains(t, err, "the.certificate: open "+files.Certificate)
 	issue(t, files)

@@ -1,6 +1,4 @@
-// Package telemetry is what a process tells about itself: its log, its metrics and
-// its version. It imports libraries only and knows nothing of the fleet. Start
-// reading at NewLogger and NewRegistry.
+// Package telemetry provides a process's logger, metrics registry and version.
 package telemetry
 
 import (
@@ -11,44 +9,44 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// NewLogger returns a logger that writes lines of JSON, or of key=value text, at
-// level and above. A line whose context is in a trace names trace and span.
+// NewLogger returns a JSON or text logger. Records whose context has a span include its trace
+// and span IDs.
 func NewLogger(w io.Writer, level slog.Level, json bool) *slog.Logger {
 	options := &slog.HandlerOptions{Level: level}
 	if json {
-		return slog.New(joined{Handler: slog.NewJSONHandler(w, options)})
+		return slog.New(traceHandler{Handler: slog.NewJSONHandler(w, options)})
 	}
-	return slog.New(joined{Handler: slog.NewTextHandler(w, options)})
+	return slog.New(traceHandler{Handler: slog.NewTextHandler(w, options)})
 }
 
-// The keys by which a line names its trace.
+// Log attribute keys.
 const traceID, spanID = "traceID", "spanID"
 
-// joined adds the trace of a line's context, unless its logger names one already.
-type joined struct {
+// traceHandler adds the context's trace and span IDs, unless the logger already has a trace ID.
+type traceHandler struct {
 	slog.Handler
-	named bool
+	hasTraceID bool
 }
 
-// Handle writes a line.
-func (j joined) Handle(ctx context.Context, r slog.Record) error {
-	if sc := trace.SpanContextFromContext(ctx); !j.named && sc.IsValid() {
+// Handle implements slog.Handler.
+func (h traceHandler) Handle(ctx context.Context, r slog.Record) error {
+	if sc := trace.SpanContextFromContext(ctx); !h.hasTraceID && sc.IsValid() {
 		r.AddAttrs(slog.String(traceID, sc.TraceID().String()), slog.String(spanID, sc.SpanID().String()))
 	}
-	return j.Handler.Handle(ctx, r)
+	return h.Handler.Handle(ctx, r)
 }
 
-// WithAttrs knows a logger that names its trace.
-func (j joined) WithAttrs(attrs []slog.Attr) slog.Handler {
+// WithAttrs implements slog.Handler.
+func (h traceHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	for _, a := range attrs {
-		j.named = j.named || a.Key == traceID
+		h.hasTraceID = h.hasTraceID || a.Key == traceID
 	}
-	j.Handler = j.Handler.WithAttrs(attrs)
-	return j
+	h.Handler = h.Handler.WithAttrs(attrs)
+	return h
 }
 
-// WithGroup keeps what is known.
-func (j joined) WithGroup(name string) slog.Handler {
-	j.Handler = j.Handler.WithGroup(name)
-	return j
+// WithGroup implements slog.Handler.
+func (h traceHandler) WithGroup(name string) slog.Handler {
+	h.Handler = h.Handler.WithGroup(name)
+	return h
 }

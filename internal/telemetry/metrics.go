@@ -18,14 +18,12 @@ import (
 )
 
 const (
-	// readHeaderTimeout bounds a client that connects and says nothing.
 	readHeaderTimeout = 5 * time.Second
-	// stopTimeout lets a scrape that is under way end.
+	// stopTimeout lets a scrape in flight finish.
 	stopTimeout = 2 * time.Second
 )
 
-// NewRegistry returns a registry of this process's own metrics: the Go runtime, the
-// process and egressfleet_build_info. Others register theirs in it.
+// NewRegistry returns a registry with the Go runtime, process and build info collectors.
 func NewRegistry() *prometheus.Registry {
 	r := prometheus.NewRegistry()
 	r.MustRegister(NewBuildInfo(), collectors.NewGoCollector(),
@@ -36,20 +34,20 @@ func NewRegistry() *prometheus.Registry {
 // NewBuildInfo returns egressfleet_build_info, which is 1.
 func NewBuildInfo() *prometheus.GaugeVec {
 	info := prometheus.NewGaugeVec(prometheus.GaugeOpts{
-		Name: "egressfleet_build_info", Help: "1, with the version of the binary and of Go as labels.",
+		Name: "egressfleet_build_info", Help: "Always 1; the labels give the versions.",
 	}, []string{"version", "goversion"})
 	info.WithLabelValues(Version(), runtime.Version()).Set(1)
 	return info
 }
 
-// latencyBuckets are seconds: from a call on this machine to the minutes of an activity.
-// Those that an SDK has by itself are for milliseconds.
+// latencyBuckets range, in seconds, from a local call to a long activity. OpenTelemetry's
+// default buckets assume milliseconds.
 func latencyBuckets() []float64 {
 	return []float64{.005, .025, .1, .25, .5, 1, 2.5, 5, 10, 30, 60, 300}
 }
 
-// NewMeter returns a meter whose instruments are shown by a registry, which has one
-// meter at most. Its histograms are of seconds.
+// NewMeter returns an OpenTelemetry meter that exports to r, with histograms in seconds. Call it
+// at most once per registry.
 func NewMeter(r prometheus.Registerer) (metric.Meter, error) {
 	exporter, err := otelprometheus.New(otelprometheus.WithRegisterer(r),
 		otelprometheus.WithoutScopeInfo(), otelprometheus.WithoutTargetInfo())
@@ -63,9 +61,8 @@ func NewMeter(r prometheus.Registerer) (metric.Meter, error) {
 		Meter("temporal-sdk-go"), nil
 }
 
-// ServeMetrics serves GET /metrics, /healthz and /readyz on a listener until ctx ends, and
-// closes the listener. A process without the API is asked here whether it lives, and whether
-// it is ready. It returns nil then, and an error when serving ended otherwise.
+// ServeMetrics serves /metrics, /healthz and /readyz on l, so that processes without the API
+// also have health checks. When ctx is done, it closes l and returns nil.
 func ServeMetrics(
 	ctx context.Context, l net.Listener, r *prometheus.Registry, ready func() bool, log *slog.Logger,
 ) error {
@@ -91,7 +88,7 @@ func ServeMetrics(
 		_ = s.Shutdown(grace)
 	})
 	err := s.Serve(l)
-	if !stop() { // ctx ended: Serve returns before the last scrape does
+	if !stop() { // wait for Shutdown, because Serve returns as soon as it starts
 		<-stopped
 	}
 	if errors.Is(err, http.ErrServerClosed) {

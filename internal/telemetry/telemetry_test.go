@@ -22,7 +22,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 )
 
-func TestALoggerWritesItsLevelAndAbove(t *testing.T) {
+func TestLogger_FiltersByLevel(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer
 	log := telemetry.NewLogger(&b, slog.LevelDebug-4, false)
@@ -32,7 +32,7 @@ func TestALoggerWritesItsLevelAndAbove(t *testing.T) {
 	require.Contains(t, b.String(), "msg=detail proxy=default/a")
 }
 
-func TestALoggerWritesJSON(t *testing.T) {
+func TestLogger_WritesJSON(t *testing.T) {
 	t.Parallel()
 	var b bytes.Buffer
 	telemetry.NewLogger(&b, slog.LevelInfo, true).Info("hello", slog.Int("port", 3128))
@@ -42,7 +42,7 @@ func TestALoggerWritesJSON(t *testing.T) {
 	require.InDelta(t, 3128, line["port"], 0)
 }
 
-func TestALineNamesItsTraceOnce(t *testing.T) {
+func TestLogger_AddsTraceIDOnce(t *testing.T) {
 	t.Parallel()
 	sc := trace.NewSpanContext(trace.SpanContextConfig{TraceID: trace.TraceID{1}, SpanID: trace.SpanID{2}})
 	ctx := trace.ContextWithSpanContext(t.Context(), sc)
@@ -57,7 +57,7 @@ func TestALineNamesItsTraceOnce(t *testing.T) {
 	require.NotContains(t, lines[2], "traceID")
 }
 
-func TestMetricsAreServedUntilTheContextEnds(t *testing.T) {
+func TestServeMetrics_StopsOnCancel(t *testing.T) {
 	defer goleak.VerifyNone(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -79,7 +79,7 @@ func TestMetricsAreServedUntilTheContextEnds(t *testing.T) {
 	require.Error(t, err, "the port is free again")
 }
 
-func TestServingFailsOnAClosedListener(t *testing.T) {
+func TestServeMetrics_FailsOnClosedListener(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -111,7 +111,7 @@ func get(t *testing.T, client *http.Client, url string) string {
 	return string(body)
 }
 
-func TestHistogramsOfOthersTellSecondsApart(t *testing.T) {
+func TestMeter_UsesSecondBuckets(t *testing.T) {
 	t.Parallel()
 	r := telemetry.NewRegistry()
 	meter, err := telemetry.NewMeter(r)

@@ -5,14 +5,14 @@ import (
 	"strings"
 )
 
-// shortRevision is how much of a commit's name tells it from others.
+// shortRevision is the length of an abbreviated commit hash.
 const shortRevision = 12
 
-// stamped is set by the linker of a release (tools/release) and of the image.
+// stamped is set with -ldflags -X in release and image builds.
 var stamped string
 
-// Version returns the version of this binary: what its release was stamped with, the
-// module's where it was installed by version, else the commit, with "-dirty" when it was built from changed files.
+// Version returns the stamped release version, the module version or the commit hash, in that
+// order of preference. Builds with uncommitted changes end in "-dirty".
 func Version() string {
 	if stamped != "" {
 		return stamped

@@ -8,10 +8,10 @@ import (
 	"go.temporal.io/sdk/converter"
 )
 
-// Header is what a client in a trace sends along.
+// Header returns the Temporal header that a traced client would send.
 func Header(ctx context.Context) (*commonpb.Header, error) {
-	sent := propagation.MapCarrier{}
-	propagation.TraceContext{}.Inject(ctx, sent)
-	payload, err := converter.GetDefaultDataConverter().ToPayload(map[string]string(sent))
+	carrier := propagation.MapCarrier{}
+	propagation.TraceContext{}.Inject(ctx, carrier)
+	payload, err := converter.GetDefaultDataConverter().ToPayload(map[string]string(carrier))
 	return &commonpb.Header{Fields: map[string]*commonpb.Payload{"_tracer-data": payload}}, err
 }

@@ -16,69 +16,68 @@ import (
 
 const (
 	runWorkflow = "RunWorkflow"
-	// join begins the names of what is no span of its own, but stands for one elsewhere.
-	join = "join"
+	// joinOperation is a pseudo-operation that reuses the parent span instead of starting one.
+	joinOperation = "join"
 )
 
-// TemporalOptions say what of the fleet the interceptors have to know.
+// TemporalOptions configures the interceptors.
 type TemporalOptions struct {
-	// Expected reports whether an error is an answer rather than a failure.
+	// Expected reports whether an error is a normal result that should not fail the span.
 	Expected func(error) bool
-	// Background are the activities that have no spans: those that watch for months.
+	// Background lists long-running activities that are not traced.
 	Background []string
 }
 
-// Interceptors return what joins clients, workflows and activities to a trace: one
-// for the client's options, which the SDK also gives to its workers, and one for the
-// worker's. They put a header into what a workflow is told and asks for, and change
-// no command. Both are nil without traces.
+// Interceptors returns a client interceptor, which the SDK also applies to the client's workers,
+// and a worker interceptor. They only add headers, and do not change workflow commands. Both are
+// nil if t is nil.
 func (t *Traces) Interceptors(o TemporalOptions) (interceptor.ClientInterceptor, interceptor.WorkerInterceptor, error) {
 	if t == nil {
 		return nil, nil, nil
 	}
-	made, err := opentelemetry.NewTracer(opentelemetry.TracerOptions{
+	sdkTracer, err := opentelemetry.NewTracer(opentelemetry.TracerOptions{
 		Tracer:               t.Work().Tracer(scope),
 		DisableQueryTracing:  true,
-		DisableSignalTracing: true, // sweeps send them all the time
-		DisableBaggage:       true, // it is anybody's text
-		// A header that somebody wrote by hand must not stop a workflow.
+		DisableSignalTracing: true, // sweeps signal constantly
+		DisableBaggage:       true, // baggage is untrusted input
+		// A malformed header must not stop a workflow.
 		AllowInvalidParentSpans: true,
 		TextMapPropagator:       propagation.TraceContext{},
-		SpanStarter:             starter(o.Expected),
+		SpanStarter:             spanStarter(o.Expected),
 	})
 	if err != nil {
 		return nil, nil, err
 	}
-	tracer := tracer{made}
-	return interceptor.NewTracingInterceptor(tracer), &causes{tracer: made, options: o}, nil
+	tracer := tracer{sdkTracer}
+	return interceptor.NewTracingInterceptor(tracer), &parentInterceptor{tracer: sdkTracer, options: o}, nil
 }
 
-// starter begins spans that tell of errors by their class.
-func starter(
+// spanStarter starts redactingSpans and implements joinOperation.
+func spanStarter(
 	expected func(error) bool,
 ) func(context.Context, trace.Tracer, string, ...trace.SpanStartOption) trace.Span {
 	return func(ctx context.Context, t trace.Tracer, name string, opts ...trace.SpanStartOption) trace.Span {
-		if name == join+":" {
+		if name == joinOperation+":" {
 			return trace.SpanFromContext(ctx)
 		}
 		_, span := t.Start(ctx, name, opts...)
-		return &classed{Span: span, expected: expected}
+		return &redactingSpan{Span: span, expected: expected}
 	}
 }
 
-// tracer is Temporal's own, but for the run of a workflow, which lasts for months: its
-// span would never be exported, and another worker would begin another one.
+// tracer suppresses the SDK's span for a whole workflow run. A run lasts months, so the span
+// would never be exported, and each worker would start its own.
 type tracer struct{ interceptor.Tracer }
 
-// StartSpan stands for the span that caused a workflow in the place of its run.
+// StartSpan returns the parent span in place of a RunWorkflow span.
 func (t tracer) StartSpan(o *interceptor.TracerStartSpanOptions) (interceptor.TracerSpan, error) {
 	if o.Operation == runWorkflow {
-		return t.Tracer.StartSpan(&interceptor.TracerStartSpanOptions{Operation: join, Parent: o.Parent})
+		return t.Tracer.StartSpan(&interceptor.TracerStartSpanOptions{Operation: joinOperation, Parent: o.Parent})
 	}
 	return t.Tracer.StartSpan(o)
 }
 
-// GetLogger names trace and span as every line of ours does.
+// GetLogger adds the trace and span IDs under the keys that package telemetry uses.
 func (t tracer) GetLogger(l log.Logger, ref interceptor.TracerSpanRef) log.Logger {
 	span, ok := ref.(trace.Span)
 	if !ok || !span.SpanContext().IsValid() {
@@ -88,33 +87,33 @@ func (t tracer) GetLogger(l log.Logger, ref interceptor.TracerSpanRef) log.Logge
 	return log.With(l, "traceID", sc.TraceID().String(), "spanID", sc.SpanID().String())
 }
 
-// classed is a span that says the class of an error and never its text, which may
-// name a value of the request. What is an answer leaves its status alone.
-type classed struct {
+// redactingSpan records an error's class but not its text, which may contain request data.
+// Expected errors do not set the status.
+type redactingSpan struct {
 	trace.Span
-	expected func(error) bool
-	answered bool
+	expected    func(error) bool
+	wasExpected bool
 }
 
-// RecordError notes the class.
-func (c *classed) RecordError(err error, _ ...trace.EventOption) {
+// RecordError records only the error's class.
+func (c *redactingSpan) RecordError(err error, _ ...trace.EventOption) {
 	if err == nil {
 		return
 	}
-	c.answered = c.expected != nil && c.expected(err)
-	c.SetAttributes(attribute.String("error.type", typeOf(err)))
+	c.wasExpected = c.expected != nil && c.expected(err)
+	c.SetAttributes(attribute.String("error.type", errorType(err)))
 }
 
-// SetStatus leaves the text out.
-func (c *classed) SetStatus(code codes.Code, _ string) {
-	if code == codes.Error && c.answered {
+// SetStatus drops the description.
+func (c *redactingSpan) SetStatus(code codes.Code, _ string) {
+	if code == codes.Error && c.wasExpected {
 		return
 	}
 	c.Span.SetStatus(code, "")
 }
 
-// typeOf is the class of an error on Temporal's wire, or what kind of error it is.
-func typeOf(err error) string {
+// errorType returns the ApplicationError type of err, or a generic category.
+func errorType(err error) string {
 	if app, ok := errors.AsType[*temporal.ApplicationError](err); ok && app.Type() != "" {
 		return app.Type()
 	}

@@ -1,7 +1,5 @@
-// Package tracing joins what a process does to traces, where the standard OTEL_*
-// variables name somebody who takes them; without them it does nothing at all. It
-// imports OpenTelemetry and the Temporal SDK, and knows nothing of the fleet. Start
-// reading at Open; docs/operations/tracing.md says what a trace looks like.
+// Package tracing sets up OpenTelemetry tracing from the standard OTEL_* variables. It does
+// nothing unless they configure an exporter. See docs/operations/tracing.md.
 package tracing
 
 import (
@@ -21,29 +19,28 @@ import (
 )
 
 const (
-	// serviceName is what the process is called, where OTEL_SERVICE_NAME says nothing.
+	// serviceName is the default for OTEL_SERVICE_NAME.
 	serviceName = "egressfleet"
-	// flushWithin bounds the last export: a collector that is away holds up no end.
-	flushWithin = 5 * time.Second
-	scope       = "github.com/egressfleet/egressfleet"
+	// flushTimeout keeps an unreachable collector from delaying shutdown.
+	flushTimeout = 5 * time.Second
+	scope        = "github.com/egressfleet/egressfleet"
 )
 
-// Traces are where the spans of a process go. A nil one is good and makes none.
+// Traces provides a process's tracer providers. A nil *Traces is valid and records nothing.
 type Traces struct{ provider *sdktrace.TracerProvider }
 
-// Options are what Open is given.
+// Options configures Open.
 type Options struct {
 	Getenv  func(string) string // the OTEL_* variables; required
 	Version string
-	Log     *slog.Logger // required; learns of exports that fail
+	Log     *slog.Logger // required; receives export errors
 }
 
-// Open returns nil where no variable asks for traces. Otherwise exporter, sampler,
-// limits and resource are what the OTEL_* variables say, by the SDK's own rules. An
-// error names the value that is wrong. It dials nobody.
+// Open configures the exporter, sampler, limits and resource from the OTEL_* variables. It
+// returns nil if tracing is not enabled. It does not connect to the collector.
 func Open(ctx context.Context, o Options) (*Traces, error) {
-	if !Wanted(o.Getenv) {
-		return nil, nil //nolint:nilnil // no traces, and nothing wrong
+	if !Enabled(o.Getenv) {
+		return nil, nil //nolint:nilnil // tracing is optional
 	}
 	exporter, err := autoexport.NewSpanExporter(ctx)
 	if err != nil {
@@ -56,21 +53,20 @@ func Open(ctx context.Context, o Options) (*Traces, error) {
 	return New(ctx, o.Version, sdktrace.WithBatcher(exporter))
 }
 
-// New returns traces that go where the options say.
+// New returns Traces with the given provider options.
 func New(ctx context.Context, version string, opts ...sdktrace.TracerProviderOption) (*Traces, error) {
-	// The later one wins: the variables are stronger than we are.
-	about, err := resource.New(ctx, resource.WithTelemetrySDK(),
+	// WithFromEnv comes last, so that the environment overrides the defaults.
+	res, err := resource.New(ctx, resource.WithTelemetrySDK(),
 		resource.WithAttributes(attribute.String("service.name", serviceName),
 			attribute.String("service.version", version)), resource.WithFromEnv())
 	if err != nil {
 		return nil, fmt.Errorf("OTEL_RESOURCE_ATTRIBUTES: %w", err)
 	}
-	return &Traces{sdktrace.NewTracerProvider(append(opts, sdktrace.WithResource(about))...)}, nil
+	return &Traces{sdktrace.NewTracerProvider(append(opts, sdktrace.WithResource(res))...)}, nil
 }
 
-// Wanted reports whether the variables ask for traces: an exporter or an endpoint is
-// named, and nothing says no.
-func Wanted(getenv func(string) string) bool {
+// Enabled reports whether the variables set an exporter or endpoint and do not disable tracing.
+func Enabled(getenv func(string) string) bool {
 	exporter := getenv("OTEL_TRACES_EXPORTER")
 	if strings.EqualFold(getenv("OTEL_SDK_DISABLED"), "true") || exporter == "none" {
 		return false
@@ -79,7 +75,7 @@ func Wanted(getenv func(string) string) bool {
 		getenv("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT") != ""
 }
 
-// Requests makes the spans of what somebody asks for, which begin a trace.
+// Requests returns the provider for incoming requests, whose spans may start a trace.
 func (t *Traces) Requests() trace.TracerProvider {
 	if t == nil {
 		return noop.NewTracerProvider()
@@ -87,37 +83,37 @@ func (t *Traces) Requests() trace.TracerProvider {
 	return t.provider
 }
 
-// Work makes the spans of what is done for a request: below another one, and none
-// where there is nothing to be below. What runs by itself has no span, so.
+// Work returns a provider that creates only child spans, so that background work is not traced.
 func (t *Traces) Work() trace.TracerProvider {
 	if t == nil {
 		return noop.NewTracerProvider()
 	}
-	return below{TracerProvider: t.provider}
+	return childOnlyProvider{TracerProvider: t.provider}
 }
 
-// Close exports what is left, for seconds at most.
+// Close flushes pending spans, waiting at most flushTimeout.
 func (t *Traces) Close(ctx context.Context) error {
 	if t == nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), flushTimeout)
 	defer cancel()
 	return t.provider.Shutdown(ctx)
 }
 
-// below is a tracer provider whose spans have a parent.
-type below struct{ trace.TracerProvider }
+type childOnlyProvider struct{ trace.TracerProvider }
 
-// Tracer returns a tracer that begins no trace.
-func (b below) Tracer(name string, opts ...trace.TracerOption) trace.Tracer {
-	return child{b.TracerProvider.Tracer(name, opts...)}
+// Tracer returns a tracer that never starts a trace.
+func (b childOnlyProvider) Tracer(name string, opts ...trace.TracerOption) trace.Tracer {
+	return childOnlyTracer{b.TracerProvider.Tracer(name, opts...)}
 }
 
-type child struct{ trace.Tracer }
+type childOnlyTracer struct{ trace.Tracer }
 
-// Start is the tracer's below a span, and changes nothing without one.
-func (c child) Start(ctx context.Context, name string, opts ...trace.SpanStartOption) (context.Context, trace.Span) {
+// Start returns a no-op span if ctx has no parent span.
+func (c childOnlyTracer) Start(
+	ctx context.Context, name string, opts ...trace.SpanStartOption,
+) (context.Context, trace.Span) {
 	if !trace.SpanContextFromContext(ctx).IsValid() {
 		return ctx, noop.Span{}
 	}

@@ -23,46 +23,46 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 )
 
-func TestTracesAreMadeWhereTheVariablesSaySo(t *testing.T) {
+func TestEnabled_FollowsEnvironment(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		env  map[string]string
 		want bool
 	}{
-		"nothing is set":                    {nil, false},
-		"an endpoint":                       {map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://a"}, true},
-		"an endpoint for traces":            {map[string]string{"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT": "http://a"}, true},
-		"an exporter":                       {map[string]string{"OTEL_TRACES_EXPORTER": "console"}, true},
-		"another signal's endpoint is none": {map[string]string{"OTEL_EXPORTER_OTLP_METRICS_ENDPOINT": "http://a"}, false},
-		"none, whatever the endpoint": {
+		"nothing is set":         {nil, false},
+		"an endpoint":            {map[string]string{"OTEL_EXPORTER_OTLP_ENDPOINT": "http://a"}, true},
+		"an endpoint for traces": {map[string]string{"OTEL_EXPORTER_OTLP_TRACES_ENDPOINT": "http://a"}, true},
+		"an exporter":            {map[string]string{"OTEL_TRACES_EXPORTER": "console"}, true},
+		"metrics endpoint only":  {map[string]string{"OTEL_EXPORTER_OTLP_METRICS_ENDPOINT": "http://a"}, false},
+		"exporter none overrides endpoint": {
 			map[string]string{"OTEL_TRACES_EXPORTER": "none", "OTEL_EXPORTER_OTLP_ENDPOINT": "http://a"}, false,
 		},
-		"the SDK is disabled, as a word may": {
+		"SDK disabled in upper case": {
 			map[string]string{"OTEL_SDK_DISABLED": "TRUE", "OTEL_TRACES_EXPORTER": "otlp"}, false,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, c.want, tracing.Wanted(func(key string) string { return c.env[key] }))
+			require.Equal(t, c.want, tracing.Enabled(func(key string) string { return c.env[key] }))
 		})
 	}
 }
 
-func TestNothingIsMadeWithoutTraces(t *testing.T) {
+func TestTraces_NilIsNoOp(t *testing.T) {
 	t.Parallel()
 	traces, err := tracing.Open(t.Context(), tracing.Options{Getenv: func(string) string { return "" }})
 	require.NoError(t, err)
 	require.Nil(t, traces)
-	asks, does, err := traces.Interceptors(tracing.TemporalOptions{})
+	clientInterceptor, workerInterceptor, err := traces.Interceptors(tracing.TemporalOptions{})
 	require.NoError(t, err)
-	require.Nil(t, asks)
-	require.Nil(t, does)
+	require.Nil(t, clientInterceptor)
+	require.Nil(t, workerInterceptor)
 	_, span := traces.Requests().Tracer("").Start(t.Context(), "a")
 	require.False(t, span.SpanContext().IsValid())
 	require.NoError(t, traces.Close(t.Context()))
 }
 
-func recorded(t *testing.T) (*tracing.Traces, *tracetest.SpanRecorder) {
+func newRecorder(t *testing.T) (*tracing.Traces, *tracetest.SpanRecorder) {
 	t.Helper()
 	spans := tracetest.NewSpanRecorder()
 	traces, err := tracing.New(t.Context(), "test", sdktrace.WithSpanProcessor(spans))
@@ -70,9 +70,9 @@ func recorded(t *testing.T) (*tracing.Traces, *tracetest.SpanRecorder) {
 	return traces, spans
 }
 
-func TestWorkBeginsNoTrace(t *testing.T) {
+func TestWork_StartsNoTrace(t *testing.T) {
 	t.Parallel()
-	traces, spans := recorded(t)
+	traces, spans := newRecorder(t)
 	ctx, none := traces.Work().Tracer("").Start(t.Context(), "a sweep")
 	none.End()
 	require.Equal(t, t.Context(), ctx)
@@ -83,30 +83,31 @@ func TestWorkBeginsNoTrace(t *testing.T) {
 	require.Equal(t, request.SpanContext().SpanID(), spans.Ended()[0].Parent().SpanID())
 }
 
-// activities of the workflow below: each fails as its name says.
-func looks() error { return temporal.NewNonRetryableApplicationError("secret words", "NotFound", nil) }
+func getInstance() error {
+	return temporal.NewNonRetryableApplicationError("secret words", "NotFound", nil)
+}
 
-func creates() error {
+func createInstance() error {
 	return temporal.NewNonRetryableApplicationError("secret words", "Permanent", nil)
 }
-func watches() error { return nil }
-func lives(ctx workflow.Context) error {
+func watchInstance() error { return nil }
+func lifecycle(ctx workflow.Context) error {
 	ctx = workflow.WithActivityOptions(ctx, workflow.ActivityOptions{StartToCloseTimeout: 1e9})
-	for _, name := range []string{"looks", "creates", "watches"} {
+	for _, name := range []string{"getInstance", "createInstance", "watchInstance"} {
 		_ = workflow.ExecuteActivity(ctx, name).Get(ctx, nil)
 	}
 	_ = workflow.Sleep(ctx, 16*60*1e9)
-	_ = workflow.ExecuteActivity(ctx, "looks").Get(ctx, nil)
+	_ = workflow.ExecuteActivity(ctx, "getInstance").Get(ctx, nil)
 	return nil
 }
 
-// live runs the workflow with a header of a span, or without.
-func live(t *testing.T, asked bool) (names map[string]sdktrace.ReadOnlySpan, request string) {
+// runLifecycle runs the workflow, and returns its spans by name and the request's span ID.
+func runLifecycle(t *testing.T, traced bool) (names map[string]sdktrace.ReadOnlySpan, request string) {
 	t.Helper()
-	traces, spans := recorded(t)
+	traces, spans := newRecorder(t)
 	ctx, root := traces.Requests().Tracer("").Start(t.Context(), "request")
-	asks, does, err := traces.Interceptors(tracing.TemporalOptions{
-		Background: []string{"watches"},
+	clientInterceptor, workerInterceptor, err := traces.Interceptors(tracing.TemporalOptions{
+		Background: []string{"watchInstance"},
 		Expected: func(err error) bool {
 			app, ok := errors.AsType[*temporal.ApplicationError](err)
 			return ok && app.Type() == "NotFound"
@@ -115,92 +116,93 @@ func live(t *testing.T, asked bool) (names map[string]sdktrace.ReadOnlySpan, req
 	require.NoError(t, err)
 	env := workflowenv.New()
 	env.SetWorkerOptions(workflowenv.Options(worker.Options{Interceptors: []interceptor.WorkerInterceptor{
-		asks.(interceptor.WorkerInterceptor), does,
+		clientInterceptor.(interceptor.WorkerInterceptor), workerInterceptor,
 	}}))
-	if asked {
+	if traced {
 		header, err := tracing.Header(ctx)
 		require.NoError(t, err)
 		env.SetHeader(header)
 	}
-	env.RegisterWorkflow(lives)
-	env.RegisterActivity(looks)
-	env.RegisterActivity(creates)
-	env.RegisterActivity(watches)
-	env.ExecuteWorkflow(lives)
+	env.RegisterWorkflow(lifecycle)
+	env.RegisterActivity(getInstance)
+	env.RegisterActivity(createInstance)
+	env.RegisterActivity(watchInstance)
+	env.ExecuteWorkflow(lifecycle)
 	require.NoError(t, env.GetWorkflowError())
 	names = map[string]sdktrace.ReadOnlySpan{}
 	for _, span := range spans.Ended() {
-		require.NotContains(t, names, span.Name(), "each once")
+		require.NotContains(t, names, span.Name(), "duplicate span")
 		names[span.Name()] = span
 	}
 	return names, root.SpanContext().SpanID().String()
 }
 
-func TestWhatAWorkflowDoesIsBelowWhatAskedForIt(t *testing.T) {
+func TestInterceptors_AttachActivitiesToRequest(t *testing.T) {
 	t.Parallel()
-	spans, request := live(t, true)
-	for _, name := range []string{"RunWorkflow:lives", "StartActivity:looks", "StartActivity:creates"} {
+	spans, request := runLifecycle(t, true)
+	for _, name := range []string{"RunWorkflow:lifecycle", "StartActivity:getInstance", "StartActivity:createInstance"} {
 		require.Contains(t, spans, name)
 		require.Equal(t, request, spans[name].Parent().SpanID().String(), name)
 	}
-	require.Equal(t, spans["StartActivity:looks"].SpanContext().SpanID(), spans["RunActivity:looks"].Parent().SpanID())
-	require.Len(t, spans, 5, "neither what watches, nor what is done a quarter of an hour later")
+	require.Equal(t, spans["StartActivity:getInstance"].SpanContext().SpanID(),
+		spans["RunActivity:getInstance"].Parent().SpanID())
+	require.Len(t, spans, 5, "background activities and those after parentTTL must not be traced")
 }
 
-func TestNotFoundIsAnAnswerAndNoErrorTellsItsText(t *testing.T) {
+func TestInterceptors_RedactErrorsAndIgnoreExpected(t *testing.T) {
 	t.Parallel()
-	spans, _ := live(t, true)
-	require.Equal(t, codes.Unset, spans["RunActivity:looks"].Status().Code)
-	require.Equal(t, sdktrace.Status{Code: codes.Error}, spans["RunActivity:creates"].Status())
-	require.Empty(t, spans["RunActivity:creates"].Events())
+	spans, _ := runLifecycle(t, true)
+	require.Equal(t, codes.Unset, spans["RunActivity:getInstance"].Status().Code)
+	require.Equal(t, sdktrace.Status{Code: codes.Error}, spans["RunActivity:createInstance"].Status())
+	require.Empty(t, spans["RunActivity:createInstance"].Events())
 }
 
-// speaks and says write a line each.
-func says(ctx context.Context) error {
+func logActivity(ctx context.Context) error {
 	activity.GetLogger(ctx).Info("by the activity")
 	return nil
 }
 
-func speaks(ctx workflow.Context) error {
+func logWorkflow(ctx workflow.Context) error {
 	workflow.GetLogger(ctx).Info("by the workflow")
 	ctx = workflow.WithActivityOptions(ctx, workflow.ActivityOptions{StartToCloseTimeout: 1e9})
-	return workflow.ExecuteActivity(ctx, "says").Get(ctx, nil)
+	return workflow.ExecuteActivity(ctx, "logActivity").Get(ctx, nil)
 }
 
-func TestLinesOfWorkflowsAndActivitiesNameTheirTrace(t *testing.T) {
+func TestInterceptors_AddTraceToLogs(t *testing.T) {
 	t.Parallel()
-	traces, spans := recorded(t)
+	traces, spans := newRecorder(t)
 	ctx, root := traces.Requests().Tracer("").Start(t.Context(), "request")
-	asks, does, err := traces.Interceptors(tracing.TemporalOptions{})
+	clientInterceptor, workerInterceptor, err := traces.Interceptors(tracing.TemporalOptions{})
 	require.NoError(t, err)
 	var lines bytes.Buffer
 	env := workflowenv.New(func(suite *testsuite.WorkflowTestSuite) {
 		suite.SetLogger(log.NewStructuredLogger(slog.New(slog.NewTextHandler(&lines, nil))))
 	})
 	env.SetWorkerOptions(workflowenv.Options(worker.Options{Interceptors: []interceptor.WorkerInterceptor{
-		asks.(interceptor.WorkerInterceptor), does,
+		clientInterceptor.(interceptor.WorkerInterceptor), workerInterceptor,
 	}}))
 	header, err := tracing.Header(ctx)
 	require.NoError(t, err)
 	env.SetHeader(header)
-	env.RegisterWorkflow(speaks)
-	env.RegisterActivity(says)
-	env.ExecuteWorkflow(speaks)
+	env.RegisterWorkflow(logWorkflow)
+	env.RegisterActivity(logActivity)
+	env.ExecuteWorkflow(logWorkflow)
 	require.NoError(t, env.GetWorkflowError())
-	of := map[string]string{"by the workflow": root.SpanContext().SpanID().String()}
+	spanIDs := map[string]string{"by the workflow": root.SpanContext().SpanID().String()}
 	for _, span := range spans.Ended() {
-		if span.Name() == "RunActivity:says" {
-			of["by the activity"] = span.SpanContext().SpanID().String()
+		if span.Name() == "RunActivity:logActivity" {
+			spanIDs["by the activity"] = span.SpanContext().SpanID().String()
 		}
 	}
-	for who, span := range of {
-		require.Regexp(t, `msg="`+who+`".* traceID=`+root.SpanContext().TraceID().String()+" spanID="+span, lines.String())
+	for message, span := range spanIDs {
+		require.Regexp(t, `msg="`+message+`".* traceID=`+root.SpanContext().TraceID().String()+" spanID="+span,
+			lines.String())
 	}
-	require.Len(t, of, 2)
+	require.Len(t, spanIDs, 2)
 }
 
-func TestAWorkflowThatNobodyAskedForHasNoSpans(t *testing.T) {
+func TestInterceptors_SkipUntracedWorkflow(t *testing.T) {
 	t.Parallel()
-	spans, _ := live(t, false)
+	spans, _ := runLifecycle(t, false)
 	require.Empty(t, spans)
 }
