@@ -20,10 +20,10 @@ import (
 
 const key = "qM3Cq1o5N0mZq1W8nH2nYyF0c8s0o6mJ0sY3m5bq7pQ="
 
-// sealed are settings with one key and one token.
-func sealed(t *testing.T, temporal int) config.Config {
+// encryptedConfig returns a configuration with one codec key and one token.
+func encryptedConfig(t *testing.T, temporal int) config.Config {
 	t.Helper()
-	cfg := settings(temporal)
+	cfg := apiConfig(temporal)
 	cfg.Codec.Keys = t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(cfg.Codec.Keys, "2026-11"), []byte(key), 0o600))
 	cfg.Codec.TokensFile = filepath.Join(t.TempDir(), "tokens")
@@ -32,9 +32,9 @@ func sealed(t *testing.T, temporal int) config.Config {
 	return cfg
 }
 
-func TestWrongKeysAreToldBeforeTemporalIsWaitedFor(t *testing.T) {
+func TestRun_ChecksKeysBeforeDialing(t *testing.T) {
 	t.Parallel()
-	for want, spoil := range map[string]func(*config.Config){
+	for want, corrupt := range map[string]func(*config.Config){
 		"key file ": func(c *config.Config) {
 			require.NoError(t, os.WriteFile(filepath.Join(c.Codec.Keys, "2026-12"), []byte("short"), 0o600))
 		},
@@ -43,10 +43,10 @@ func TestWrongKeysAreToldBeforeTemporalIsWaitedFor(t *testing.T) {
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
-			cfg := sealed(t, free(t))
-			spoil(&cfg)
+			cfg := encryptedConfig(t, freePort(t))
+			corrupt(&cfg)
 			err := worker.Run(t.Context(), cfg, worker.Options{
-				Log: new(output.Log), Environment: quiet(), DialPatience: time.Hour,
+				Log: new(output.Log), Environment: emptyEnv(), DialTimeout: time.Hour,
 			})
 			require.ErrorContains(t, err, want)
 			require.Equal(t, 2, worker.ExitCode(new(output.Log), err))
@@ -54,24 +54,24 @@ func TestWrongKeysAreToldBeforeTemporalIsWaitedFor(t *testing.T) {
 	}
 }
 
-func TestTheAPIServesTheCodecToWhoHasAToken(t *testing.T) {
+func TestRun_ServesCodecEndpointWithToken(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	up, done := make(chan worker.Addresses, 1), make(chan error, 1)
 	var out output.Log
-	cfg := sealed(t, serve(t, &temporal{}))
+	cfg := encryptedConfig(t, serve(t, &fakeTemporal{}))
 	go func() {
 		done <- worker.Run(ctx, cfg, worker.Options{
-			Log: &out, Environment: quiet(), Up: func(a worker.Addresses) { up <- a },
+			Log: &out, Environment: emptyEnv(), Up: func(a worker.Addresses) { up <- a },
 		})
 	}()
-	at := "http://" + (<-up).API
+	baseURL := "http://" + (<-up).API
 	post := func(path, token, body string) (int, string) {
-		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, at+path, strings.NewReader(body))
+		req, err := http.NewRequestWithContext(t.Context(), http.MethodPost, baseURL+path, strings.NewReader(body))
 		require.NoError(t, err)
 		req.Header.Set("Content-Type", "application/json")
 		req.Header.Set("Authorization", "Bearer "+token)
-		return answer(t, req)
+		return statusAndBody(t, req)
 	}
 	status, encrypted := post("/codec/encode", "a-token", `{"payloads": [{"data": "c2VudGluZWw="}]}`)
 	require.Equal(t, http.StatusOK, status)

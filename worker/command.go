@@ -10,22 +10,22 @@ import (
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 )
 
-// RunFunc is Run, or what a test puts in its place.
+// RunFunc is the signature of Run, which tests replace.
 type RunFunc func(ctx context.Context, cfg config.Config, opts Options) error
 
-// NewCommand returns the command line of the worker.
+// NewCommand returns the worker's root command.
 func NewCommand(run RunFunc) *cobra.Command {
 	var file string
 	root := &cobra.Command{
 		Use:   "worker",
 		Short: "Run the fleet's workflows and activities, and serve its API",
 		Long: "worker runs workflows and activities (role worker) and serves the API (role api).\n" +
-			"A setting comes from the configuration file, an EGRESSFLEET_* variable or a flag; the later wins.\n" +
-			"TEMPORAL_ADDRESS, TEMPORAL_NAMESPACE, TEMPORAL_API_KEY and TEMPORAL_TLS_* say how to reach Temporal.",
+			"Flags override EGRESSFLEET_* variables, which override the configuration file.\n" +
+			"TEMPORAL_ADDRESS, TEMPORAL_NAMESPACE, TEMPORAL_API_KEY and TEMPORAL_TLS_* configure the Temporal client.",
 		SilenceUsage: true, SilenceErrors: true,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return usageError{fmt.Errorf("%q is no command of %s; see %s --help", args[0], cmd.Name(), cmd.Name())}
+				return usageError{fmt.Errorf("unknown command %q for %s; see %s --help", args[0], cmd.Name(), cmd.Name())}
 			}
 			return nil
 		},

@@ -16,41 +16,39 @@ import (
 )
 
 const (
-	// dialPatience is how long a worker waits for a server that is not there yet;
-	// whoever started the worker starts it again after that.
-	dialPatience = time.Minute
-	// dialPause is between two attempts; an attempt itself may take 5 s.
-	dialPause = 2 * time.Second
+	// defaultDialTimeout is how long to wait for Temporal before exiting and leaving the retry
+	// to the supervisor.
+	defaultDialTimeout = time.Minute
+	// dialRetryInterval is the delay between attempts, each of which may take 5 s.
+	dialRetryInterval = 2 * time.Second
 )
 
-// dial connects to Temporal. It tries again for as long as patience, unless the
-// server answers and refuses.
+// dial connects to Temporal, retrying until timeout. Authentication errors are not retried.
 func dial(
-	ctx context.Context, server config.Server, patience time.Duration, log *slog.Logger,
+	ctx context.Context, server config.Server, timeout time.Duration, log *slog.Logger,
 ) (client.Client, error) {
-	within, cancel := context.WithTimeout(ctx, patience)
+	dialCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
-		c, err := client.DialContext(within, server.Options)
+		c, err := client.DialContext(dialCtx, server.Options)
 		if err == nil {
 			return c, nil
 		}
-		if refused(err) {
+		if isAuthError(err) {
 			return nil, fmt.Errorf("temporal at %s (%s) refuses this worker: %w", server.Options.HostPort, server.From, err)
 		}
 		log.Warn("temporal cannot be reached yet", slog.String("address", server.Options.HostPort),
-			slog.String("error", err.Error()), slog.Duration("retryIn", dialPause))
+			slog.String("error", err.Error()), slog.Duration("retryIn", dialRetryInterval))
 		select {
-		case <-within.Done():
+		case <-dialCtx.Done():
 			return nil, fmt.Errorf("temporal at %s (%s) cannot be reached within %s: %w",
-				server.Options.HostPort, server.From, patience, err)
-		case <-time.After(dialPause):
+				server.Options.HostPort, server.From, timeout, err)
+		case <-time.After(dialRetryInterval):
 		}
 	}
 }
 
-// refused reports whether the server is there and wants nothing of us.
-func refused(err error) bool {
+func isAuthError(err error) bool {
 	if _, denied := errors.AsType[*serviceerror.PermissionDenied](err); denied {
 		return true
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/echo"
 )
 
-// listenEcho opens the port of the target for probes of this machine's proxies.
+// listenEcho starts the echo server, which is the probe target for local proxies.
 func (p *process) listenEcho(ctx context.Context) (err error) {
 	if p.echo, err = echo.New(); err != nil {
 		return fmt.Errorf("certificate of the echo target: %w", err)

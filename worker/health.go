@@ -16,25 +16,24 @@ import (
 	"github.com/egressfleet/egressfleet/worker/hands"
 )
 
-// readTarget checks what proxies are asked for, before any work is taken.
-func (p *process) readTarget(context.Context) (err error) {
+func (p *process) parseProbeTarget(context.Context) (err error) {
 	if p.target, err = probe.ParseTarget(p.cfg.Health.Target); err != nil {
 		return usageError{fmt.Errorf("health.target: %w", err)}
 	}
 	return nil
 }
 
-// prober are the hands of the health rounds.
-func (p *process) prober(instances *activities.Instances) *activities.Health {
+func (p *process) healthActivities(instances *activities.Instances) *activities.Health {
 	return &activities.Health{
-		Instances: instances, Fleet: hands.Probed{Client: p.fleet}, Prober: &probe.Prober{}, TargetOf: p.targetOf,
+		Instances: instances, Fleet: hands.Probed{Client: p.fleet}, Prober: &probe.Prober{}, TargetOf: p.probeTarget,
 		Metrics: activities.NewHealthMetrics(p.registry), Disruption: p.cfg.Disruption,
 	}
 }
 
-// targetOf is what proxies of a provider are asked for. Those of this machine are asked
-// for the echo target of the role api; nobody's site is a target by default.
-func (p *process) targetOf(provider string) probe.Target {
+// probeTarget returns the target for a provider's proxies: the echo server for local providers,
+// and otherwise health.target. That has no default, so that no third party receives unsolicited
+// probes.
+func (p *process) probeTarget(provider string) probe.Target {
 	for _, info := range p.providers.Status().Providers {
 		if info.Name == provider && info.Type == local.Type {
 			return p.echoTarget()
@@ -43,7 +42,7 @@ func (p *process) targetOf(provider string) probe.Target {
 	return p.target
 }
 
-// echoTarget is the zero one where this process neither serves the target nor knows its
+// echoTarget returns the zero Target if this process neither runs the echo server nor has its
 // certificate.
 func (p *process) echoTarget() probe.Target {
 	if p.echo != nil {
@@ -58,7 +57,7 @@ func (p *process) echoTarget() probe.Target {
 	}
 	roots, err := echo.ReadRoots(p.cfg.Echo.Certificate)
 	if err != nil {
-		p.log.Warn("the echo target cannot be asked for", slog.String("setting", config.EnvEchoCertificate),
+		p.log.Warn("cannot load the echo certificate", slog.String("setting", config.EnvEchoCertificate),
 			slog.String("error", err.Error()))
 		return probe.Target{}
 	}

@@ -1,12 +1,12 @@
-// Command worker is the fleet's one service: it runs workflows and activities, and
-// serves the API, each where its role says so. It is the composition root and may
-// import everything. Start reading at Run.
+// Command worker is the egressfleet server. Depending on its roles, it runs workflows and
+// activities, serves the API, or checks for open proxies from an outside network.
 package main
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"syscall"
@@ -18,34 +18,34 @@ import (
 const (
 	exitOK      = 0
 	exitFailure = 1
-	exitUsage   = 2 // a flag, a setting or a file is wrong; starting again does not help
+	exitUsage   = 2 // invalid flag, setting or file; restarting does not help
 )
 
 func main() {
 	if len(os.Args) > 1 && os.Args[1] == local.Command {
 		os.Exit(local.Main(os.Args[2:])) // an instance of the local provider, not a worker
 	}
-	boundHeap()
+	setMemoryLimit()
 	os.Exit(realMain(os.Args[1:]))
 }
 
-// realMain returns the exit code, so that deferred calls run before the end.
+// realMain returns the exit code, so that deferred calls run before os.Exit.
 func realMain(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	context.AfterFunc(ctx, stop) // a second signal ends the process at once
+	context.AfterFunc(ctx, stop) // a second signal kills the process
 	cmd := NewCommand(Run)
 	cmd.SetArgs(args)
 	return ExitCode(os.Stderr, cmd.ExecuteContext(ctx))
 }
 
-// usageError is a fault of the command line or the configuration.
+// usageError reports an invalid command line or configuration.
 type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }
 
 // ExitCode prints an error and returns the exit code for it.
-func ExitCode(w interface{ Write([]byte) (int, error) }, err error) int {
+func ExitCode(w io.Writer, err error) int {
 	if err == nil {
 		return exitOK
 	}

@@ -13,22 +13,20 @@ import (
 
 const mebibyte = 1 << 20
 
-// boundHeap has the collector keep the process within the memory limit of its control
-// group. GOMEMLIMIT, where it is set, is stronger. Without a control group there is
-// nothing to keep within.
-func boundHeap() {
+// setMemoryLimit derives the Go memory limit from the cgroup limit, if there is one. GOMEMLIMIT
+// takes precedence.
+func setMemoryLimit() {
 	_, _ = memlimit.Set(memlimit.WithRatio(1), memlimit.WithProvider(func() (uint64, error) {
 		limit, err := memlimit.FromCgroup()
 		if err != nil {
 			return 0, err
 		}
-		return uint64(heapOf(int64(min(limit, math.MaxInt64)), programSize())), nil //nolint:gosec // neither is negative
+		return uint64(heapLimitFor(int64(min(limit, math.MaxInt64)), binarySize())), nil //nolint:gosec // neither is negative
 	}))
 }
 
-// programSize is about what the pages of this program take, in bytes; 0 where it cannot
-// be told.
-func programSize() int64 {
+// binarySize returns the size of the executable in bytes, or 0 if it is unknown.
+func binarySize() int64 {
 	path, err := os.Executable()
 	if err != nil {
 		return 0
@@ -40,66 +38,64 @@ func programSize() int64 {
 	return info.Size()
 }
 
-// heapOf is how much of a memory limit the collector may fill: 90 %, or what the program's
-// own pages and a 32nd for the kernel leave, where that is less. The pages count in the
-// control group, too, and those that have no room are read from the disk again and again,
-// until nothing else gets done. It is never less than half: below that the collector is
-// what gets nothing else done. All in bytes.
-func heapOf(limit, program int64) int64 {
-	return max(limit/2, min(limit/10*9, limit-limit/32-program))
+// heapLimitFor returns the Go memory limit for a cgroup limit, in bytes. It is at most 90%, and
+// leaves room for the binary and 1/32 for the kernel: the binary's pages count towards the
+// cgroup, and evicting them causes thrashing. It is at least 50%, below which garbage collection
+// takes over the CPU.
+func heapLimitFor(limit, binary int64) int64 {
+	return max(limit/2, min(limit/10*9, limit-limit/32-binary))
 }
 
-// heapBound is what the collector keeps within, in bytes; 0 where nothing bounds it.
-func heapBound() int64 {
+// currentHeapLimit returns the Go memory limit in bytes, or 0 if there is none.
+func currentHeapLimit() int64 {
 	if limit := debug.SetMemoryLimit(-1); limit != math.MaxInt64 {
 		return limit
 	}
 	return 0
 }
 
-// capacity is how much a process has in its memory at one time.
+// capacity holds the limits that determine a worker's memory use.
 type capacity struct {
-	workflows  int // kept between their tasks
-	tasks      int // workflow tasks that run
-	activities int // that run: calls of providers, probes and sweeps
+	workflows  int // sticky cache size
+	tasks      int // concurrent workflow tasks
+	activities int // concurrent activities
 }
 
-// What a process takes at most, however much memory there is, and at least.
+// Bounds of the automatically chosen capacity.
 var (
-	most  = capacity{workflows: 2000, tasks: 200, activities: 200}
-	least = capacity{workflows: 100, tasks: 8, activities: 16}
+	maxCapacity = capacity{workflows: 2000, tasks: 200, activities: 200}
+	minCapacity = capacity{workflows: 100, tasks: 8, activities: 16}
 )
 
-// A workflow that waits takes workflowSize bytes: half of it is its state and its pending
-// activity, half the stack of its coroutine. All that are kept get a quarter of the heap: what the libraries keep takes
-// another, and the collector works the more the less is free.
+// A cached workflow takes about workflowSize bytes, half for state and half for its coroutine's
+// stack. The cache gets a quarter of the heap: libraries retain another quarter, and the garbage
+// collector needs headroom.
 const (
 	workflowSize  = 64 << 10
 	workflowShare = 4
 )
 
-// capacityOf is what a heap of so many bytes is enough for; 0 is a heap without a bound.
-func capacityOf(heap int64) capacity {
+// capacityFor returns the capacity for a heap limit in bytes; 0 means unlimited.
+func capacityFor(heap int64) capacity {
 	if heap == 0 {
-		return most
+		return maxCapacity
 	}
-	within := func(least, wanted, most int) int { return max(least, min(wanted, most)) }
+	clamp := func(low, n, high int) int { return max(low, min(n, high)) }
 	mib := int(heap / mebibyte)
 	return capacity{
-		workflows:  within(least.workflows, int(heap/workflowShare/workflowSize), most.workflows),
-		tasks:      within(least.tasks, mib/2, most.tasks),
-		activities: within(least.activities, mib, most.activities),
+		workflows:  clamp(minCapacity.workflows, int(heap/workflowShare/workflowSize), maxCapacity.workflows),
+		tasks:      clamp(minCapacity.tasks, mib/2, maxCapacity.tasks),
+		activities: clamp(minCapacity.activities, mib, maxCapacity.activities),
 	}
 }
 
-// outsideShare is the part of a process's activities that its second prober may take, where
-// the process runs workflows, too: one in so many. It has one kind of work, and is seldom asked.
+// outsideShare gives the mostly idle outside role a quarter of the activity slots when it shares
+// a process with the worker role.
 const outsideShare = 4
 
-// shares are how many activities the roles worker and outside of a process may run at one
-// time. Alone each has all; together they have no more, as the memory is of the process,
-// and each has at least one.
-func shares(cfg config.Config, activities int) (worker, outside int) {
+// splitActivitySlots divides the slots between the worker and outside roles. A role on its own
+// gets all of them, and each gets at least one.
+func splitActivitySlots(cfg config.Config, activities int) (worker, outside int) {
 	if !cfg.Plays(config.RoleWorker) || !cfg.Plays(config.RoleOutside) {
 		return activities, activities
 	}
@@ -107,13 +103,15 @@ func shares(cfg config.Config, activities int) (worker, outside int) {
 	return max(1, activities-outside), outside
 }
 
-// capacity is what was configured, and else what the memory is enough for.
-func (p *process) capacity() capacity { return configured(p.cfg, capacityOf(heapBound())) }
+// capacity returns the configured limits, with defaults derived from the memory limit.
+func (p *process) capacity() capacity {
+	return overrideCapacity(p.cfg, capacityFor(currentHeapLimit()))
+}
 
-func configured(cfg config.Config, otherwise capacity) capacity {
+func overrideCapacity(cfg config.Config, defaults capacity) capacity {
 	return capacity{
-		workflows:  cmp.Or(cfg.StickyCacheSize, otherwise.workflows),
-		tasks:      cmp.Or(cfg.MaxConcurrentWorkflowTasks, otherwise.tasks),
-		activities: cmp.Or(cfg.MaxConcurrentActivities, otherwise.activities),
+		workflows:  cmp.Or(cfg.StickyCacheSize, defaults.workflows),
+		tasks:      cmp.Or(cfg.MaxConcurrentWorkflowTasks, defaults.tasks),
+		activities: cmp.Or(cfg.MaxConcurrentActivities, defaults.activities),
 	}
 }

@@ -21,40 +21,40 @@ import (
 	"github.com/egressfleet/egressfleet/providers/decorators"
 )
 
-//go:generate go test -count=1 -run ^TestThePageOfMetricsIsCurrent$ . -args -update
+//go:generate go test -count=1 -run ^TestMetricsReference_IsCurrent$ . -args -update
 
 var update = flag.Bool("update", false, "write docs/reference/metrics.md")
 
 const (
-	metricsPage = "../docs/reference/metrics.md"
-	tableBegins = "<!-- generated: make generate -->\n"
+	metricsPage     = "../docs/reference/metrics.md"
+	generatedMarker = "<!-- generated: make generate -->\n"
 )
 
-// bounds say what each label can be. One that is not here fails the test: a label
-// without a bound is one time series for whatever somebody sends.
-func bounds() map[string]string {
+// labelValues documents the values of each label. An undocumented label fails the test, which
+// guards against unbounded cardinality.
+func labelValues() map[string]string {
 	return map[string]string{
-		"provider": "configured providers; of `egressfleet_proxies` those that specs name, 50 at most, and `(other)`",
+		"provider": "configured providers; for `egressfleet_proxies`, up to 50 from specs, then `(other)`",
 		"op":       "`create`, `get`, `delete`, `list`, `prepare`",
-		"class":    "`ok` and the four classes of errors",
-		"phase":    "the phases of a Proxy",
-		"reason":   "the reasons of the conditions Provisioned and Deleting, which are words of ours",
+		"class":    "`ok` and the four error classes",
+		"phase":    "proxy phases",
+		"reason":   "reasons of the Provisioned and Deleting conditions",
 		"sweep":    "`orphan-gc`, `drift-sweep`",
-		"kind": "of orphans `listed`, `living`, `young`, `doubts`, `orphans`; of reports `banned`, `captcha`, `timeout`, " +
+		"kind": "GC: `listed`, `living`, `young`, `doubts`, `orphans`; feedback: `banned`, `captcha`, `timeout`, " +
 			"`slow`",
-		"schedule":  "the schedules that there are",
+		"schedule":  "schedule IDs",
 		"verdict":   "`hold`, `replace`",
 		"why":       "`budget`, `disruption`, `floor`, `gone`",
 		"outcome":   "`passed`, `failed`, `undecided`",
-		"target":    "what a provider's check looks at, such as its hosts or zones",
-		"resource":  "quotas that a target has",
+		"target":    "checked targets, such as hosts or zones",
+		"resource":  "quota names",
 		"result":    "`ok`, `failed`",
-		"version":   "one",
-		"goversion": "one",
+		"version":   "the egressfleet version",
+		"goversion": "the Go version",
 	}
 }
 
-// catalogue keeps what is registered.
+// catalogue records registered collectors.
 type catalogue struct {
 	prometheus.Registerer
 	all []prometheus.Collector
@@ -62,7 +62,7 @@ type catalogue struct {
 
 func (c *catalogue) MustRegister(all ...prometheus.Collector) { c.all = append(c.all, all...) }
 
-var description = regexp.MustCompile(
+var descPattern = regexp.MustCompile(
 	`^Desc\{fqName: "([^"]*)", help: "([^"]*)", (?:unit: "[^"]*", )?constLabels: \{\}, variableLabels: \{([^}]*)\}\}$`)
 
 type metricInfo struct {
@@ -77,7 +77,7 @@ func (c *catalogue) metrics(t *testing.T) (all []metricInfo) {
 		collector.Describe(descs)
 		close(descs)
 		for desc := range descs {
-			found := description.FindStringSubmatch(desc.String())
+			found := descPattern.FindStringSubmatch(desc.String())
 			require.NotNil(t, found, desc.String())
 			all = append(all, metricInfo{
 				name: found[1], kind: kindOf(collector, found[1]), help: found[2],
@@ -112,7 +112,7 @@ func kindOf(c prometheus.Collector, name string) string {
 	return "gauge"
 }
 
-// registered is everything that a worker shows of ours.
+// registered returns all egressfleet collectors that a worker exports.
 func registered() *catalogue {
 	c := &catalogue{}
 	newReloadMetrics(c)
@@ -122,30 +122,30 @@ func registered() *catalogue {
 	activities.NewCheckMetrics(c)
 	activities.NewOpenProxyMetrics(c)
 	activities.NewFeedbackMetrics(c)
-	newLifetimes(c, client.MetricsNopHandler)
-	server.New(newAwaitedFleet(), server.Options{Metrics: c, FeedbackMetrics: feedback.NewMetrics(c)})
-	c.MustRegister(newPlanned(nil, nil))
+	newLifecycleMetrics(c, client.MetricsNopHandler)
+	server.New(newLazyFleet(), server.Options{Metrics: c, FeedbackMetrics: feedback.NewMetrics(c)})
+	c.MustRegister(newScheduleMetrics(nil, nil))
 	c.MustRegister(telemetry.NewBuildInfo())
 	return c
 }
 
-func TestThePageOfMetricsIsCurrent(t *testing.T) {
+func TestMetricsReference_IsCurrent(t *testing.T) {
 	t.Parallel()
 	rows, labels := registered().rows(t)
-	table := "| metric | type | labels | is |\n|---|---|---|---|\n" + strings.Join(rows, "") +
-		"\n| label | is one of |\n|---|---|\n"
+	table := "| Metric | Type | Labels | Description |\n|---|---|---|---|\n" + strings.Join(rows, "") +
+		"\n| Label | Values |\n|---|---|\n"
 	for _, label := range slices.Sorted(maps.Keys(labels)) {
-		bound := bounds()[label]
-		require.NotEmpty(t, bound, "label %s has no bound", label)
+		bound := labelValues()[label]
+		require.NotEmpty(t, bound, "add label %s to labelValues", label)
 		table += "| `" + label + "` | " + bound + " |\n"
 	}
 	raw, err := os.ReadFile(metricsPage)
 	require.NoError(t, err)
-	prose, shown, found := strings.Cut(string(raw), tableBegins)
-	require.True(t, found, "the page says where the table begins")
+	prose, current, found := strings.Cut(string(raw), generatedMarker)
+	require.True(t, found, "the page lacks the generated marker")
 	if *update {
-		require.NoError(t, os.WriteFile(metricsPage, []byte(prose+tableBegins+table), 0o600))
+		require.NoError(t, os.WriteFile(metricsPage, []byte(prose+generatedMarker+table), 0o600))
 		return
 	}
-	require.Equal(t, table, shown, "`make generate` writes docs/reference/metrics.md")
+	require.Equal(t, table, current, "`make generate` writes docs/reference/metrics.md")
 }

@@ -11,12 +11,12 @@ import (
 	"go.temporal.io/api/workflowservice/v1"
 )
 
-// inNamespace is a step that waits for the namespace of Temporal: who installs both may
-// make it after the worker has started.
+// inNamespace makes a startup step wait for the Temporal namespace, which an installer may
+// create after the worker has started.
 func (p *process) inNamespace(step func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		return awaitNamespace(ctx, p.cfg.Temporal.Namespace, p.patience(), p.log, func(ctx context.Context) error {
-			if err := p.findNamespace(ctx); unknownNamespace(err) {
+		return awaitNamespace(ctx, p.cfg.Temporal.Namespace, p.dialTimeout(), p.log, func(ctx context.Context) error {
+			if err := p.describeNamespace(ctx); isNamespaceNotFound(err) {
 				return err
 			}
 			return step(ctx)
@@ -24,9 +24,9 @@ func (p *process) inNamespace(step func(context.Context) error) func(context.Con
 	}
 }
 
-// findNamespace asks for it by name. Some of what the steps ask hides in a text that it is
-// not there. Not every client may ask so; then the step itself finds out.
-func (p *process) findNamespace(ctx context.Context) error {
+// describeNamespace gets a typed error for a missing namespace, which some other calls report
+// only as text. The client may lack permission for it, so the caller ignores other errors.
+func (p *process) describeNamespace(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
 	_, err := p.temporal.WorkflowService().DescribeNamespace(ctx, &workflowservice.DescribeNamespaceRequest{
@@ -35,45 +35,44 @@ func (p *process) findNamespace(ctx context.Context) error {
 	return err
 }
 
-// awaitNamespace does a step, and again for as long as patience while Temporal does not
-// know the namespace, or is too busy to answer in time. Another error is returned at once.
+// awaitNamespace retries step until timeout while the namespace is missing or Temporal times
+// out. Other errors are returned immediately.
 func awaitNamespace(
-	ctx context.Context, namespace string, patience time.Duration, log *slog.Logger, step func(context.Context) error,
+	ctx context.Context, namespace string, timeout time.Duration, log *slog.Logger, step func(context.Context) error,
 ) error {
-	within, cancel := context.WithTimeout(ctx, patience)
+	waitCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	for told := false; ; told = true {
+	for logged := false; ; logged = true {
 		err := step(ctx)
-		unknown := unknownNamespace(err)
-		if !unknown && !late(err) {
+		unknown := isNamespaceNotFound(err)
+		if !unknown && !isTimeout(err) {
 			return err
 		}
 		if !unknown {
-			log.Warn("temporal does not answer in time", slog.String("error", err.Error()))
-		} else if !told {
-			log.Warn("temporal does not know the namespace yet", slog.String("namespace", namespace),
-				slog.Duration("waitingFor", patience))
+			log.Warn("temporal request timed out", slog.String("error", err.Error()))
+		} else if !logged {
+			log.Warn("temporal namespace does not exist yet", slog.String("namespace", namespace),
+				slog.Duration("waitingFor", timeout))
 		}
 		select {
-		case <-within.Done():
+		case <-waitCtx.Done():
 			if !unknown {
 				return err
 			}
-			return fmt.Errorf("temporal.namespace: %q: Temporal did not get to know it within %s: "+
-				"`temporal operator namespace create --namespace %s` makes it: %w", namespace, patience, namespace, err)
-		case <-time.After(dialPause):
+			return fmt.Errorf("temporal.namespace: %q does not exist after waiting %s; "+
+				"create it with `temporal operator namespace create --namespace %s`: %w", namespace, timeout, namespace, err)
+		case <-time.After(dialRetryInterval):
 		}
 	}
 }
 
-func unknownNamespace(err error) bool {
+func isNamespaceNotFound(err error) bool {
 	_, unknown := errors.AsType[*serviceerror.NamespaceNotFound](err)
 	return unknown
 }
 
-// late reports whether an answer did not come in time: a server that is busy, or that has
-// just lost one of its own.
-func late(err error) bool {
-	_, late := errors.AsType[*serviceerror.DeadlineExceeded](err)
-	return late || errors.Is(err, context.DeadlineExceeded)
+// isTimeout matches the timeouts of a server that is overloaded or has just lost a node.
+func isTimeout(err error) bool {
+	_, ok := errors.AsType[*serviceerror.DeadlineExceeded](err)
+	return ok || errors.Is(err, context.DeadlineExceeded)
 }

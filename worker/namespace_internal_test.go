@@ -16,42 +16,43 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 )
 
-func TestANamespaceThatIsNotThereYetIsWaitedFor(t *testing.T) {
+func TestAwaitNamespace_RetriesUntilCreated(t *testing.T) {
 	t.Parallel()
 	other := errors.New("no such search attribute")
 	for name, row := range map[string]struct {
-		unknown int   // so many times
-		how     error // nil: the namespace is
-		then    error // what the step says after that
-		calls   int
-		took    time.Duration
-		says    string // in the log, once
-		err     string
+		failures int
+		failWith error // nil means NamespaceNotFound
+		finalErr error // returned after the failures
+		calls    int
+		took     time.Duration
+		wantLog  string
+		err      string
 	}{
-		"it is there": {calls: 1},
-		"it comes":    {unknown: 3, calls: 4, took: 3 * dialPause, says: "does not know the namespace yet"},
-		"it never comes": {
-			unknown: 100, calls: 6, took: 11 * time.Second, says: "namespace=crawl",
-			err: `temporal.namespace: "crawl": Temporal did not get to know it within 11s`,
+		"exists":        {calls: 1},
+		"created later": {failures: 3, calls: 4, took: 3 * dialRetryInterval, wantLog: "namespace does not exist yet"},
+		"never created": {
+			failures: 100, calls: 6, took: 11 * time.Second, wantLog: "namespace=crawl",
+			err: `temporal.namespace: "crawl" does not exist after waiting 11s`,
 		},
-		"a server is busy, once": {
-			unknown: 1, how: serviceerror.NewDeadlineExceeded("busy"), calls: 2, took: dialPause, says: "not answer in time",
+		"one timeout": {
+			failures: 1, failWith: serviceerror.NewDeadlineExceeded("busy"), calls: 2, took: dialRetryInterval,
+			wantLog: "request timed out",
 		},
-		"something else is wrong": {then: other, calls: 1, err: other.Error()},
-		"it comes, and something else is wrong": {
-			unknown: 1, then: other, calls: 2, took: dialPause, says: "waitingFor=11s", err: other.Error(),
+		"other error": {finalErr: other, calls: 1, err: other.Error()},
+		"created later, then other error": {
+			failures: 1, finalErr: other, calls: 2, took: dialRetryInterval, wantLog: "waitingFor=11s", err: other.Error(),
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				out, calls, from := new(output.Log), 0, time.Now()
+				out, calls, start := new(output.Log), 0, time.Now()
 				err := awaitNamespace(t.Context(), "crawl", 11*time.Second, slog.New(slog.NewTextHandler(out, nil)),
 					func(context.Context) error {
-						if calls++; calls <= row.unknown {
-							return cmp.Or(row.how, error(serviceerror.NewNamespaceNotFound("crawl")))
+						if calls++; calls <= row.failures {
+							return cmp.Or(row.failWith, error(serviceerror.NewNamespaceNotFound("crawl")))
 						}
-						return row.then
+						return row.finalErr
 					})
 				if row.err == "" {
 					require.NoError(t, err)
@@ -59,9 +60,9 @@ func TestANamespaceThatIsNotThereYetIsWaitedFor(t *testing.T) {
 					require.ErrorContains(t, err, row.err)
 				}
 				require.Equal(t, row.calls, calls)
-				require.Equal(t, row.took, time.Since(from))
-				require.Equal(t, min(1, row.unknown), strings.Count(out.String(), "\n"), "it is said once")
-				require.Contains(t, out.String(), row.says)
+				require.Equal(t, row.took, time.Since(start))
+				require.Equal(t, min(1, row.failures), strings.Count(out.String(), "\n"), "must be logged once")
+				require.Contains(t, out.String(), row.wantLog)
 			})
 		})
 	}

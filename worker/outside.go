@@ -18,37 +18,37 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// prepareOutside makes the schedule of the check, which is only there where a second
-// prober is.
+// prepareOutside creates the open-proxy schedule, which exists only in fleets with an outside
+// worker.
 func (p *process) prepareOutside(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
 	return p.fleet.EnsureSchedules(ctx, fleet.OpenProxyCheck())
 }
 
-// startOutside begins to ask as a stranger. It takes no workflow: those run where the
-// providers are.
+// startOutside starts the activity worker that probes proxies as an unauthorised client.
+// Workflows run only in the worker role.
 func (p *process) startOutside(ctx context.Context) error {
-	_, atOnce := shares(p.cfg, p.capacity().activities)
+	_, maxActivities := splitActivitySlots(p.cfg, p.capacity().activities)
 	w := worker.New(p.temporal, openproxy.QueueOf(proxy.TaskQueue), worker.Options{
 		DisableWorkflowWorker:              true,
 		WorkerStopTimeout:                  workerStopTimeout,
-		MaxConcurrentActivityExecutionSize: atOnce,
+		MaxConcurrentActivityExecutionSize: maxActivities,
 		BackgroundActivityContext:          providers.WithLogger(context.WithoutCancel(ctx), p.log),
-		OnFatalError:                       func(err error) { p.fail("second prober", err) },
+		OnFatalError:                       func(err error) { p.fail("outside worker", err) },
 	})
 	w.RegisterActivity(&activities.Outside{
 		Fleet: hands.Probed{Client: p.fleet}, Prober: &probe.Prober{}, Echo: p.trustEcho,
 	})
 	if err := w.Start(); err != nil {
-		return fmt.Errorf("second prober: %w", err)
+		return fmt.Errorf("outside worker: %w", err)
 	}
 	p.onStop(func() error { w.Stop(); return nil })
 	return nil
 }
 
-// trustEcho adds whom the fleet's own target is trusted by, where that is known here.
-// Where it is not, being kept away from a proxy proves nothing.
+// trustEcho adds the echo server's certificate to target, if it is configured. Without it, a
+// failure to connect through a proxy is inconclusive.
 func (p *process) trustEcho(target probe.Target) probe.Target {
 	if p.cfg.Echo.Certificate == "" {
 		return target

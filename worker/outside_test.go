@@ -17,22 +17,22 @@ import (
 	worker "github.com/egressfleet/egressfleet/worker"
 )
 
-// recording is a Temporal that notes the schedules and the pollers of a process.
-type recording struct {
-	temporal
+// recordingTemporal records created schedules and task polls.
+type recordingTemporal struct {
+	fakeTemporal
 	mu        sync.Mutex
 	schedules []*workflowservice.CreateScheduleRequest
-	queues    map[string]bool // that activities are asked for from
-	workflows bool            // somebody asked for workflow tasks
+	queues    map[string]bool // polled activity task queues
+	workflows bool            // a workflow task queue was polled
 }
 
-func (r *recording) DescribeNamespace(
+func (r *recordingTemporal) DescribeNamespace(
 	context.Context, *workflowservice.DescribeNamespaceRequest,
 ) (*workflowservice.DescribeNamespaceResponse, error) {
 	return &workflowservice.DescribeNamespaceResponse{}, nil
 }
 
-func (r *recording) CreateSchedule(
+func (r *recordingTemporal) CreateSchedule(
 	_ context.Context, in *workflowservice.CreateScheduleRequest,
 ) (*workflowservice.CreateScheduleResponse, error) {
 	r.mu.Lock()
@@ -41,7 +41,7 @@ func (r *recording) CreateSchedule(
 	return &workflowservice.CreateScheduleResponse{}, nil
 }
 
-func (r *recording) PollActivityTaskQueue(
+func (r *recordingTemporal) PollActivityTaskQueue(
 	ctx context.Context, in *workflowservice.PollActivityTaskQueueRequest,
 ) (*workflowservice.PollActivityTaskQueueResponse, error) {
 	r.mu.Lock()
@@ -51,7 +51,7 @@ func (r *recording) PollActivityTaskQueue(
 	return &workflowservice.PollActivityTaskQueueResponse{}, nil
 }
 
-func (r *recording) PollWorkflowTaskQueue(
+func (r *recordingTemporal) PollWorkflowTaskQueue(
 	ctx context.Context, _ *workflowservice.PollWorkflowTaskQueueRequest,
 ) (*workflowservice.PollWorkflowTaskQueueResponse, error) {
 	r.mu.Lock()
@@ -61,32 +61,32 @@ func (r *recording) PollWorkflowTaskQueue(
 	return &workflowservice.PollWorkflowTaskQueueResponse{}, nil
 }
 
-func (r *recording) polled() bool {
+func (r *recordingTemporal) polled() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return len(r.queues) > 0
 }
 
-func TestTheRoleOutsideAsksForItsOwnWorkOnly(t *testing.T) {
+func TestOutsideRole_PollsOnlyItsActivityQueue(t *testing.T) {
 	t.Parallel()
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
-	r, server := &recording{queues: map[string]bool{}}, grpc.NewServer()
+	r, server := &recordingTemporal{queues: map[string]bool{}}, grpc.NewServer()
 	workflowservice.RegisterWorkflowServiceServer(server, r)
 	go func() { _ = server.Serve(l) }()
 	t.Cleanup(server.Stop)
 
-	cfg := settings(l.Addr().(*net.TCPAddr).Port)
+	cfg := apiConfig(l.Addr().(*net.TCPAddr).Port)
 	cfg.Roles, cfg.MaxConcurrentActivities = []config.Role{config.RoleOutside}, 4
-	cfg.ProvidersFile = filepath.Join(t.TempDir(), "of-the-workers.yaml") // which is not here, and not read
+	cfg.ProvidersFile = filepath.Join(t.TempDir(), "of-the-workers.yaml") // does not exist and must not be read
 	ctx, cancel := context.WithCancel(t.Context())
 	out, done := new(output.Log), make(chan error, 1)
-	go func() { done <- worker.Run(ctx, cfg, worker.Options{Log: out, Environment: quiet()}) }()
+	go func() { done <- worker.Run(ctx, cfg, worker.Options{Log: out, Environment: emptyEnv()}) }()
 	require.Eventually(t, r.polled, time.Minute, 10*time.Millisecond, "%s", out)
 	cancel()
 	require.NoError(t, <-done)
 	require.Equal(t, map[string]bool{"egressfleet-outside": true}, r.queues)
-	require.False(t, r.workflows, "workflows run where the providers are")
+	require.False(t, r.workflows, "the outside role must not run workflows")
 	require.Len(t, r.schedules, 1)
 	require.Equal(t, "open-proxy-check", r.schedules[0].GetScheduleId())
 	action := r.schedules[0].GetSchedule().GetAction().GetStartWorkflow()

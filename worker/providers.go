@@ -11,20 +11,19 @@ import (
 	"github.com/egressfleet/egressfleet/providers/registry"
 )
 
-// tracerName is the name of our spans' source.
+// tracerName is the OpenTelemetry instrumentation scope.
 const tracerName = "github.com/egressfleet/egressfleet"
 
-// loadProviders constructs the configured providers in their decorators and follows
-// their file. A worker does not start with a file that is wrong. A process that only
-// serves the API shows it: it calls no provider, and its answers need none. A second
-// prober does not read it: credentials of backends have no business outside.
+// loadProviders builds the providers and watches their file. An invalid file is fatal for the
+// worker role; the api role calls no provider and only reports the error. The outside role never
+// reads the file, so it needs no backend credentials.
 func (p *process) loadProviders(ctx context.Context) error {
-	told := p.cfg.ProvidersFile != "" && p.cfg.Plays(config.RoleAPI)
-	if !told && !p.cfg.Plays(config.RoleWorker) {
+	forAPI := p.cfg.ProvidersFile != "" && p.cfg.Plays(config.RoleAPI)
+	if !forAPI && !p.cfg.Plays(config.RoleWorker) {
 		return nil
 	}
 	p.releaser = newReleaser(p.log)
-	measured := newReloadMetrics(p.registry)
+	reloads := newReloadMetrics(p.registry)
 	metrics, tracer := decorators.NewMetrics(p.registry), p.traces.Work().Tracer(tracerName)
 	p.providers = registry.NewLive(registry.LiveOptions{
 		File: p.cfg.ProvidersFile, Logger: p.log,
@@ -35,7 +34,7 @@ func (p *process) loadProviders(ctx context.Context) error {
 			},
 		},
 		Reloaded: func(o registry.Outcome) {
-			measured.observe(o)
+			reloads.observe(o)
 			p.logReload(o)
 			if p.cfg.Plays(config.RoleWorker) {
 				p.releaser.reloaded(o)
@@ -47,14 +46,14 @@ func (p *process) loadProviders(ctx context.Context) error {
 		return usageError{err}
 	}
 	p.onStop(p.providers.Close)
-	p.followProviders(ctx)
+	p.watchProviders(ctx)
 	return nil
 }
 
-func (p *process) followProviders(ctx context.Context) {
+func (p *process) watchProviders(ctx context.Context) {
 	watcher, err := registry.NewWatcher()
 	if err != nil {
-		p.log.Warn("changes of the providers' files are seen by looking only", slog.String("error", err.Error()))
+		p.log.Warn("cannot watch provider files; falling back to polling", slog.String("error", err.Error()))
 	} else {
 		p.onStop(watcher.Close)
 	}
@@ -64,14 +63,13 @@ func (p *process) followProviders(ctx context.Context) {
 	}))
 }
 
-// logReload is the one line about a load. The error names the file, the key and the
-// value, and holds no secret.
+// logReload logs the outcome of a load. Registry errors contain no secrets.
 func (p *process) logReload(o registry.Outcome) {
 	switch {
 	case o.Err != nil:
-		p.log.Error("the providers file cannot be used; everything stays as it was",
+		p.log.Error("the providers file cannot be used; keeping the previous providers",
 			slog.String("error", o.Err.Error()), slog.Any("providers", o.Names))
 	case !o.First:
-		p.log.Info("providers were loaded anew", slog.String("change", o.String()))
+		p.log.Info("providers reloaded", slog.String("change", o.String()))
 	}
 }

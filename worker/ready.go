@@ -13,22 +13,21 @@ import (
 	"github.com/egressfleet/egressfleet/internal/config"
 )
 
-// readyTimeout is less than supervisors allow.
+// readyTimeout is shorter than the usual health check timeouts.
 const readyTimeout = 3 * time.Second
 
-// newReadyCommand asks another process of the same configuration. An image without a
-// shell has nothing else to ask with.
+// newReadyCommand returns a readiness check for container images that have no shell or curl.
 func newReadyCommand() *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
 		Use: "ready", Args: cobra.NoArgs,
-		Short: "Ask the worker of the same configuration whether it is ready; exits 1 if not",
+		Short: "Exit 0 if the worker with this configuration is ready, and 1 otherwise",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, err := config.Load(cmd.Flags(), file)
 			if err != nil {
 				return usageError{err}
 			}
-			return askReady(cmd.Context(), cfg.Metrics)
+			return checkReady(cmd.Context(), cfg.Metrics)
 		},
 	}
 	cmd.Flags().StringVar(&file, "config", "", "configuration file, in YAML")
@@ -36,15 +35,15 @@ func newReadyCommand() *cobra.Command {
 	return cmd
 }
 
-// askReady returns nil where the process that serves metrics there is ready.
-func askReady(ctx context.Context, at config.Listen) error {
+// checkReady requests /readyz from the metrics listener at addr.
+func checkReady(ctx context.Context, addr config.Listen) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	host := at.Host
+	host := addr.Host
 	if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
 		host = "127.0.0.1"
 	}
-	url := "http://" + net.JoinHostPort(host, strconv.Itoa(at.Port)) + "/readyz"
+	url := "http://" + net.JoinHostPort(host, strconv.Itoa(addr.Port)) + "/readyz"
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return err

@@ -11,111 +11,106 @@ import (
 )
 
 const (
-	// secondPass is how long after the first one proxies are told once more: a call that
-	// was under way with the former provider may have latched its proxy since, and
-	// Visibility shows that a moment later.
-	secondPass = 30 * time.Second
-	// firstPause is before a release that failed is tried again; it doubles up to
-	// longestPause. The last try ends the attempt: proxies look by themselves once an hour.
-	firstPause   = time.Second
-	longestPause = time.Minute
-	mostTries    = 15
-	// releaseTimeout bounds one try.
+	// secondPassDelay is the wait before signalling again. A call in flight on the old provider
+	// may block its proxy after the first pass, and Visibility lags.
+	secondPassDelay = 30 * time.Second
+	// Failed releases are retried with exponential backoff. Giving up is safe, because blocked
+	// proxies recheck hourly.
+	initialBackoff = time.Second
+	maxBackoff     = time.Minute
+	maxAttempts    = 15
+	// releaseTimeout bounds one attempt.
 	releaseTimeout = time.Minute
 )
 
-// releaseFunc is one of the fleet's releases.
+// releaseFunc is a method of releaseClient.
 type releaseFunc func(ctx context.Context, provider string) (fleet.Released, error)
 
-// latches are what the releaser asks of starter/fleet.
-type latches interface {
+type releaseClient interface {
 	Release(ctx context.Context, provider string) (fleet.Released, error)
 	ReleaseUnconfigured(ctx context.Context, provider string) (fleet.Released, error)
 }
 
-// releaser tells the proxies that wait for another configuration of their provider
-// that there is one.
+// releaser unblocks proxies when their provider's configuration changes.
 type releaser struct {
 	log  *slog.Logger
 	work sync.WaitGroup
 
-	mu    sync.Mutex
-	start func(registry.Outcome) // nil until there is a fleet
-	early []registry.Outcome     // loaded before that
+	mu      sync.Mutex
+	start   func(registry.Outcome) // nil until open is called
+	pending []registry.Outcome     // loads that happened before open
 }
 
 func newReleaser(log *slog.Logger) *releaser { return &releaser{log: log} }
 
-// reloaded releases what a load has changed. It does not block, and may be called
-// before the fleet is there.
+// reloaded releases the proxies of the changed providers in the background. It may be called
+// before open.
 func (r *releaser) reloaded(o registry.Outcome) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.start == nil {
-		r.early = append(r.early, o)
+		r.pending = append(r.pending, o)
 		return
 	}
 	r.start(o)
 }
 
-// open lets the releaser ask the fleet until ctx ends.
-func (r *releaser) open(ctx context.Context, f latches) {
+// open starts processing loads until ctx is done.
+func (r *releaser) open(ctx context.Context, f releaseClient) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.start = func(o registry.Outcome) {
-		// A process that starts cannot tell what is new. Who waits for a provider that no
-		// worker knew has one now; who waits for anything else goes on waiting.
+		// The first load cannot detect changes, so it releases only proxies that were blocked by
+		// an unconfigured provider.
 		release := f.Release
 		if o.First {
 			release = f.ReleaseUnconfigured
 		}
 		for _, name := range o.Touched() {
-			r.work.Go(func() { r.twice(ctx, name, release) })
+			r.work.Go(func() { r.releaseTwice(ctx, name, release) })
 		}
 	}
-	for _, o := range r.early {
+	for _, o := range r.pending {
 		r.start(o)
 	}
-	r.early = nil
+	r.pending = nil
 }
 
-// twice releases at once, and those who were late.
-func (r *releaser) twice(ctx context.Context, name string, release releaseFunc) {
-	r.untilDone(ctx, name, release)
-	if pause(ctx, secondPass) {
-		r.untilDone(ctx, name, release)
+func (r *releaser) releaseTwice(ctx context.Context, name string, release releaseFunc) {
+	r.releaseWithRetry(ctx, name, release)
+	if sleep(ctx, secondPassDelay) {
+		r.releaseWithRetry(ctx, name, release)
 	}
 }
 
-// untilDone repeats a release that fails, for some minutes.
-func (r *releaser) untilDone(ctx context.Context, name string, release releaseFunc) {
-	log, wait := r.log.With(slog.String("provider", name)), firstPause
-	for try := 1; ; try++ {
-		released, err := within(ctx, name, release)
+func (r *releaser) releaseWithRetry(ctx context.Context, name string, release releaseFunc) {
+	log, backoff := r.log.With(slog.String("provider", name)), initialBackoff
+	for attempt := 1; ; attempt++ {
+		released, err := releaseOnce(ctx, name, release)
 		counts := []any{slog.Int("found", released.Found), slog.Int("told", released.Told)}
 		switch {
 		case err == nil && released.Found > 0:
-			log.With(counts...).Info("proxies were told that their provider has changed")
+			log.With(counts...).Info("signalled proxies after a provider change")
 			return
 		case err == nil:
 			return
-		case try == mostTries || !pause(ctx, wait):
-			log.With(counts...).Error("not every proxy was told that its provider has changed; "+
-				"those that were not look by themselves within an hour", slog.String("error", err.Error()))
+		case attempt == maxAttempts || !sleep(ctx, backoff):
+			log.With(counts...).Error("could not signal every proxy after a provider change; "+
+				"the rest recheck within an hour", slog.String("error", err.Error()))
 			return
 		}
-		wait = min(2*wait, longestPause)
+		backoff = min(2*backoff, maxBackoff)
 	}
 }
 
-func within(ctx context.Context, name string, release releaseFunc) (fleet.Released, error) {
+func releaseOnce(ctx context.Context, name string, release releaseFunc) (fleet.Released, error) {
 	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
 	defer cancel()
 	return release(ctx, name)
 }
 
-// pause waits, and reports whether ctx has outlasted it.
-func pause(ctx context.Context, d time.Duration) bool {
+// sleep waits for d. It returns false if ctx is done first.
+func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
 		return true
@@ -124,7 +119,6 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// openReleaser lets loads release proxies, now that there is a fleet.
 func (p *process) openReleaser(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	p.releaser.open(ctx, p.fleet)

@@ -18,42 +18,42 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 )
 
-// waiting is a fleet whose proxies are told, or that fails so many times.
-type waiting struct {
-	began time.Time
-	mu    sync.Mutex
-	fails int
-	calls []string // what was asked, and how many seconds after the start
+// fakeReleaseClient records calls, and fails the given number of times before succeeding.
+type fakeReleaseClient struct {
+	start    time.Time
+	mu       sync.Mutex
+	failures int
+	calls    []string // each with its time in seconds since start
 }
 
-func (w *waiting) told(what, provider string) (fleet.Released, error) {
+func (w *fakeReleaseClient) record(name, provider string) (fleet.Released, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.calls = append(w.calls, fmt.Sprintf("%s %s at %.0f", what, provider, time.Since(w.began).Seconds()))
-	if w.fails > 0 {
-		w.fails--
+	w.calls = append(w.calls, fmt.Sprintf("%s %s at %.0f", name, provider, time.Since(w.start).Seconds()))
+	if w.failures > 0 {
+		w.failures--
 		return fleet.Released{Found: 2, Told: 1}, fleet.ErrUnavailable
 	}
 	return fleet.Released{Found: 2, Told: 2}, nil
 }
 
-func (w *waiting) Release(_ context.Context, provider string) (fleet.Released, error) {
-	return w.told("all", provider)
+func (w *fakeReleaseClient) Release(_ context.Context, provider string) (fleet.Released, error) {
+	return w.record("all", provider)
 }
 
-func (w *waiting) ReleaseUnconfigured(_ context.Context, provider string) (fleet.Released, error) {
-	return w.told("unconfigured", provider)
+func (w *fakeReleaseClient) ReleaseUnconfigured(_ context.Context, provider string) (fleet.Released, error) {
+	return w.record("unconfigured", provider)
 }
 
-// releasing runs a releaser in a bubble until it has nothing to do, and returns what
-// the fleet was asked and what was logged.
-func releasing(t *testing.T, fails int, do func(r *releaser, open func())) (calls []string, log string) {
+// runReleaser runs a scenario on a fake clock until the releaser is idle, and returns the calls
+// and the log.
+func runReleaser(t *testing.T, failures int, scenario func(r *releaser, open func())) (calls []string, log string) {
 	t.Helper()
 	var text strings.Builder
 	synctest.Test(t, func(t *testing.T) {
-		w := &waiting{began: time.Now(), fails: fails}
+		w := &fakeReleaseClient{start: time.Now(), failures: failures}
 		r := newReleaser(slog.New(slog.NewTextHandler(&text, nil)))
-		do(r, func() { r.open(t.Context(), w) })
+		scenario(r, func() { r.open(t.Context(), w) })
 		r.work.Wait()
 		calls = slices.Sorted(slices.Values(w.calls))
 	})
@@ -64,9 +64,9 @@ var changed = registry.Outcome{Change: registry.Change{
 	Kept: []string{"k"}, Added: []string{"a"}, Changed: []string{"c"}, Removed: []string{"r"},
 }}
 
-func TestALoadReleasesWhatItTouchedAtOnceAndThoseWhoWereLate(t *testing.T) {
+func TestReleaser_ReleasesChangedProvidersTwice(t *testing.T) {
 	t.Parallel()
-	calls, log := releasing(t, 0, func(r *releaser, open func()) {
+	calls, log := runReleaser(t, 0, func(r *releaser, open func()) {
 		open()
 		r.reloaded(changed)
 	})
@@ -76,10 +76,10 @@ func TestALoadReleasesWhatItTouchedAtOnceAndThoseWhoWereLate(t *testing.T) {
 	require.Contains(t, log, "provider=a found=2 told=2")
 }
 
-func TestTheFirstLoadReleasesOnlyWhoHadNoProvider(t *testing.T) {
+func TestReleaser_FirstLoadReleasesOnlyUnconfigured(t *testing.T) {
 	t.Parallel()
 	first := registry.Outcome{First: true, Change: registry.Change{Added: []string{"a"}}}
-	calls, _ := releasing(t, 0, func(r *releaser, open func()) {
+	calls, _ := runReleaser(t, 0, func(r *releaser, open func()) {
 		r.reloaded(first)
 		<-time.After(7 * time.Second) // until Temporal is reached
 		open()
@@ -87,9 +87,9 @@ func TestTheFirstLoadReleasesOnlyWhoHadNoProvider(t *testing.T) {
 	require.Equal(t, []string{"unconfigured a at 37", "unconfigured a at 7"}, calls)
 }
 
-func TestALoadThatFailedReleasesNobody(t *testing.T) {
+func TestReleaser_IgnoresFailedLoad(t *testing.T) {
 	t.Parallel()
-	calls, log := releasing(t, 0, func(r *releaser, open func()) {
+	calls, log := runReleaser(t, 0, func(r *releaser, open func()) {
 		open()
 		r.reloaded(registry.Outcome{Err: errors.New("bad"), Names: []string{"a"}})
 	})
@@ -97,31 +97,31 @@ func TestALoadThatFailedReleasesNobody(t *testing.T) {
 	require.Empty(t, log)
 }
 
-func TestAReleaseThatFailsIsRepeatedForSomeMinutes(t *testing.T) {
+func TestReleaser_RetriesWithBackoff(t *testing.T) {
 	t.Parallel()
 	one := registry.Outcome{Change: registry.Change{Added: []string{"a"}}}
-	calls, log := releasing(t, 2, func(r *releaser, open func()) {
+	calls, log := runReleaser(t, 2, func(r *releaser, open func()) {
 		open()
 		r.reloaded(one)
 	})
 	require.Equal(t, []string{"all a at 0", "all a at 1", "all a at 3", "all a at 33"}, calls)
 	require.NotContains(t, log, "level=ERROR")
 
-	calls, log = releasing(t, mostTries, func(r *releaser, open func()) {
+	calls, log = runReleaser(t, maxAttempts, func(r *releaser, open func()) {
 		open()
 		r.reloaded(one)
 	})
-	require.Len(t, calls, mostTries+1, "and then the second pass")
+	require.Len(t, calls, maxAttempts+1, "all attempts plus the second pass")
 	require.Equal(t, 1, strings.Count(log, "level=ERROR"))
 	require.Contains(t, log, "found=2 told=1")
-	require.Contains(t, log, "look by themselves within an hour")
+	require.Contains(t, log, "recheck within an hour")
 }
 
-func TestAReleaserEndsWithItsProcess(t *testing.T) {
+func TestReleaser_StopsOnCancel(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
-		w := &waiting{began: time.Now()}
+		w := &fakeReleaseClient{start: time.Now()}
 		r := newReleaser(slog.New(slog.DiscardHandler))
 		r.open(ctx, w)
 		r.reloaded(changed)
@@ -129,6 +129,6 @@ func TestAReleaserEndsWithItsProcess(t *testing.T) {
 		cancel()
 		r.work.Wait()
 		require.Len(t, w.calls, 3)
-		require.Zero(t, time.Since(w.began))
+		require.Zero(t, time.Since(w.start))
 	})
 }

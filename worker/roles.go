@@ -23,17 +23,17 @@ import (
 )
 
 const (
-	// workerStopTimeout lets running activities end; the default of 0 abandons them.
+	// workerStopTimeout lets running activities finish. The SDK default of 0 abandons them.
 	workerStopTimeout = time.Minute
-	// mostPollers is how many requests for one kind of task may wait at the server. The
-	// default of 2 in all bounds a worker by the way to the server and back.
-	mostPollers = 16
-	// prepareTimeout bounds what is asked of Temporal before work begins.
+	// maxPollers limits concurrent polls per task type. With the SDK default of 2, round-trip
+	// time limits throughput.
+	maxPollers = 16
+	// prepareTimeout bounds the Temporal calls of a startup step.
 	prepareTimeout = 30 * time.Second
 )
 
-// prepareNamespace makes the search attributes and the birth record of the
-// installation before anything is created that needs them.
+// prepareNamespace creates the search attributes, the installation record and the schedules
+// before any workflow needs them.
 func (p *process) prepareNamespace(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
@@ -43,10 +43,10 @@ func (p *process) prepareNamespace(ctx context.Context) error {
 	if err := p.fleet.EnsureInstallation(ctx); err != nil {
 		return err
 	}
-	return p.fleet.EnsureSchedules(ctx, schedules(p.cfg.Intervals)...)
+	return p.fleet.EnsureSchedules(ctx, configuredSchedules(p.cfg.Intervals)...)
 }
 
-// readKeys opens the keys that encrypt what Temporal stores; there may be none.
+// readKeys loads the optional payload encryption keys.
 func (p *process) readKeys(context.Context) (err error) {
 	p.keys, err = codec.Open(codec.Options{Dir: p.cfg.Codec.Keys, Current: p.cfg.Codec.Current, Logger: p.log})
 	if err != nil {
@@ -55,10 +55,11 @@ func (p *process) readKeys(context.Context) (err error) {
 	return nil
 }
 
-// codecEndpoint returns what the Web UI and the CLI decrypt with; nil without tokens.
+// codecEndpoint returns the codec server for Temporal's Web UI and CLI, or nil if no tokens are
+// configured.
 func (p *process) codecEndpoint() (http.Handler, error) {
 	if p.cfg.Codec.TokensFile == "" {
-		return nil, nil //nolint:nilnil // no endpoint, and nothing wrong
+		return nil, nil //nolint:nilnil // the endpoint is optional
 	}
 	endpoint, err := p.keys.Endpoint(codec.EndpointOptions{
 		TokensFile: p.cfg.Codec.TokensFile, Origins: p.cfg.Codec.Origins, Logger: p.log,
@@ -69,29 +70,27 @@ func (p *process) codecEndpoint() (http.Handler, error) {
 	return endpoint, nil
 }
 
-// startWorker begins to take work.
 func (p *process) startWorker(ctx context.Context) error {
-	room := p.capacity()
-	atOnce, _ := shares(p.cfg, room.activities)
-	worker.SetStickyWorkflowCacheSize(room.workflows)
-	entity := &proxy.Workflow{Timing: proxy.DefaultTiming().WithSteadyPoll(p.cfg.SteadyPoll)}
+	limits := p.capacity()
+	maxActivities, _ := splitActivitySlots(p.cfg, limits.activities)
+	worker.SetStickyWorkflowCacheSize(limits.workflows)
 	w := worker.New(p.temporal, proxy.TaskQueue, worker.Options{
 		WorkerStopTimeout:                      workerStopTimeout,
-		MaxConcurrentActivityExecutionSize:     atOnce,
-		MaxConcurrentWorkflowTaskExecutionSize: room.tasks,
-		WorkflowTaskPollerBehavior:             pollers(),
-		ActivityTaskPollerBehavior:             pollers(),
+		MaxConcurrentActivityExecutionSize:     maxActivities,
+		MaxConcurrentWorkflowTaskExecutionSize: limits.tasks,
+		WorkflowTaskPollerBehavior:             autoscalingPollers(),
+		ActivityTaskPollerBehavior:             autoscalingPollers(),
 		BackgroundActivityContext:              providers.WithLogger(context.WithoutCancel(ctx), p.log),
 		OnFatalError:                           func(err error) { p.fail("worker", err) },
-		Interceptors:                           append(p.interceptors, entity.Direct()),
-		DeploymentOptions:                      versioned(p.cfg.Deployment),
+		Interceptors:                           p.interceptors,
+		DeploymentOptions:                      deploymentOptions(p.cfg.Deployment),
 	})
-	workflows.Register(w, entity.Timing)
+	workflows.Register(w, proxy.DefaultTiming().WithSteadyPoll(p.cfg.SteadyPoll))
 	instances := &activities.Instances{
 		Lookup: p.providers.Lookup, Installation: p.cfg.Installation, SecretsDir: p.cfg.SecretsDir,
-		Getenv: os.Getenv, HasProbeTarget: func(provider string) bool { return !p.targetOf(provider).IsZero() },
+		Getenv: os.Getenv, HasProbeTarget: func(provider string) bool { return !p.probeTarget(provider).IsZero() },
 	}
-	activities.Register(w, instances, p.sweeps(instances)...)
+	activities.Register(w, instances, p.sweepActivities(instances)...)
 	if err := w.Start(); err != nil {
 		return fmt.Errorf("worker: %w", err)
 	}
@@ -99,9 +98,9 @@ func (p *process) startWorker(ctx context.Context) error {
 	return nil
 }
 
-// versioned has every workflow go on with whichever version is current: a proxy lives for
-// longer than a worker of any version, and pinned to one it would wait for it for good.
-func versioned(d config.Deployment) worker.DeploymentOptions {
+// deploymentOptions selects auto-upgrade versioning. Proxies outlive worker versions, so a
+// pinned workflow would stall once its version is retired.
+func deploymentOptions(d config.Deployment) worker.DeploymentOptions {
 	if d.Name == "" {
 		return worker.DeploymentOptions{}
 	}
@@ -112,10 +111,9 @@ func versioned(d config.Deployment) worker.DeploymentOptions {
 	}
 }
 
-// pollers are as many as the server finds that there are tasks for.
-func pollers() worker.PollerBehavior {
+func autoscalingPollers() worker.PollerBehavior {
 	return worker.NewPollerBehaviorAutoscaling(worker.PollerBehaviorAutoscalingOptions{
-		MaximumNumberOfPollers: mostPollers,
+		MaximumNumberOfPollers: maxPollers,
 	})
 }
 
@@ -125,11 +123,12 @@ func (p *process) listenAPI(ctx context.Context) (err error) {
 		return err
 	}
 	p.addresses.API = p.api.Addr().String()
-	p.onStop(func() error { _ = p.api.Close(); return nil }) // closed already, where it was served
+	p.onStop(func() error { _ = p.api.Close(); return nil }) // already closed if the server ran
 	return nil
 }
 
-// serveAPI answers that the fleet is unavailable, and that the process lives.
+// serveAPI starts the API. Until connectAPI runs, /healthz succeeds and fleet requests return
+// 503.
 func (p *process) serveAPI(ctx context.Context) error {
 	endpoint, err := p.codecEndpoint()
 	if err != nil {
@@ -140,29 +139,28 @@ func (p *process) serveAPI(ctx context.Context) error {
 		return err
 	}
 	options := server.Options{
-		Logger: p.log, Providers: p.shownProviders, Codec: endpoint, WorkflowURL: links,
-		Feedback: policyOf(p.cfg.Feedback), FeedbackMetrics: feedback.NewMetrics(p.registry),
+		Logger: p.log, Providers: p.providerList, Codec: endpoint, WorkflowURL: links,
+		Feedback: feedbackPolicy(p.cfg.Feedback), FeedbackMetrics: feedback.NewMetrics(p.registry),
 		Traces: p.traces.Requests(), Metrics: p.registry,
 	}
-	if err := p.guard(&options); err != nil {
+	if err := p.configureAPISecurity(&options); err != nil {
 		return usageError{err}
 	}
-	p.awaited = newAwaitedFleet()
-	s := server.New(p.awaited, options) //nolint:contextcheck // every request has its own
+	p.apiFleet = newLazyFleet()
+	s := server.New(p.apiFleet, options) //nolint:contextcheck // handlers use the request context
 	p.stopAPI = p.background(ctx, "API", func(ctx context.Context) error { return s.Run(ctx, p.api) })
 	return nil
 }
 
-// policyOf is what reports lead to, as the fleet takes it.
-func policyOf(f config.Feedback) fleet.FeedbackPolicy {
+func feedbackPolicy(f config.Feedback) fleet.FeedbackPolicy {
 	return fleet.FeedbackPolicy{
 		BanFor: f.BanFor, Window: f.Window, Replace: f.ReplaceAt, Hold: f.HoldAt, HoldFor: f.HoldFor,
 		Budget: f.Budget, Floor: f.Floor,
 	}
 }
 
-// guard adds who may ask, and what the API proves itself with.
-func (p *process) guard(options *server.Options) error {
+// configureAPISecurity adds the configured tokens and TLS certificate to options.
+func (p *process) configureAPISecurity(options *server.Options) error {
 	if p.cfg.API.TokensFile != "" {
 		keys, err := access.Open(p.cfg.API.TokensFile, p.log, nil)
 		if err != nil {
@@ -171,17 +169,16 @@ func (p *process) guard(options *server.Options) error {
 		options.Keys = keys
 	}
 	if p.cfg.API.TLS != (config.TLS{}) {
-		own, err := serverTLS(p.cfg.API.TLS, p.log)
+		tlsConfig, err := serverTLS(p.cfg.API.TLS, p.log)
 		if err != nil {
 			return err
 		}
-		options.TLS = own
+		options.TLS = tlsConfig
 	}
 	return nil
 }
 
-// openAPI lets the API ask the fleet.
-func (p *process) openAPI(context.Context) error {
-	p.awaited.arrive(p.fleet)
+func (p *process) connectAPI(context.Context) error {
+	p.apiFleet.set(p.fleet)
 	return nil
 }

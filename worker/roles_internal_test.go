@@ -10,12 +10,12 @@ import (
 	"github.com/egressfleet/egressfleet/internal/config"
 )
 
-func TestWorkflowsGoOnWithTheCurrentVersion(t *testing.T) {
+func TestDeploymentOptions_AutoUpgrade(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, worker.DeploymentOptions{}, versioned(config.Deployment{}), "off by default")
+	require.Equal(t, worker.DeploymentOptions{}, deploymentOptions(config.Deployment{}), "off by default")
 	require.Equal(t, worker.DeploymentOptions{
 		UseVersioning:             true,
 		Version:                   worker.WorkerDeploymentVersion{DeploymentName: "fleet", BuildID: "v2"},
 		DefaultVersioningBehavior: workflow.VersioningBehaviorAutoUpgrade,
-	}, versioned(config.Deployment{Name: "fleet", BuildID: "v2"}))
+	}, deploymentOptions(config.Deployment{Name: "fleet", BuildID: "v2"}))
 }

@@ -28,25 +28,23 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 )
 
-// Options are what Run is given besides its configuration.
+// Options are the dependencies of Run.
 type Options struct {
 	Log io.Writer // required
-	// Environment holds the TEMPORAL_* variables; nil is the process's own.
+	// Environment supplies the TEMPORAL_* variables. Nil means the process environment.
 	Environment envconfig.EnvLookup
-	// DialPatience is how long a Temporal that is not there is waited for, and so long again
-	// a namespace that it does not know; 0 is a minute.
-	DialPatience time.Duration
-	// Up is called once everything is served; nil is fine.
+	// DialTimeout is how long to wait for Temporal, and then again for its namespace. The
+	// default is one minute.
+	DialTimeout time.Duration
+	// Up, if set, is called when startup is complete.
 	Up func(Addresses)
 }
 
-// Addresses are where a process really listens, host:port; empty for a role that it
-// does not play.
+// Addresses are the bound host:port addresses. Those of disabled roles are empty.
 type Addresses struct{ API, Metrics, Echo string }
 
-// Run plays the configured roles until ctx ends, which is no error, or until a part
-// fails for good. Then it stops in the reverse order of its start: the API takes no
-// new request, activities end, and only then do connections and providers close.
+// Run runs the configured roles until a component fails or ctx is done, which is not an error.
+// It stops the API first, lets activities finish, and then closes connections and providers.
 func Run(ctx context.Context, cfg config.Config, opts Options) (err error) {
 	p := &process{
 		cfg: cfg, opts: opts, registry: telemetry.NewRegistry(), failed: make(chan error, 1),
@@ -59,13 +57,13 @@ func Run(ctx context.Context, cfg config.Config, opts Options) (err error) {
 	for _, step := range p.steps() {
 		if err := step(ctx); err != nil {
 			if ctx.Err() != nil {
-				return nil // the fault is that somebody ended us
+				return nil // interrupted during startup
 			}
 			return err
 		}
 	}
 	p.up.Store(true)
-	p.announce()
+	p.logStartup()
 	select {
 	case <-ctx.Done():
 		p.log.Info("stopping")
@@ -75,36 +73,35 @@ func Run(ctx context.Context, cfg config.Config, opts Options) (err error) {
 	}
 }
 
-// process is what has been started so far.
+// process holds the components started so far.
 type process struct {
 	cfg      config.Config
 	opts     Options
 	log      *slog.Logger
 	registry *prometheus.Registry
-	failed   chan error // the first part that ended without being asked
+	failed   chan error // receives the first component failure
 	stops    []func() error
-	stopAPI  func() error // before all others, though it is served before Temporal is reached
+	stopAPI  func() error // runs before stops, although the API starts early
 
-	traces       *tracing.Traces // nil without
+	traces       *tracing.Traces // nil if tracing is disabled
 	interceptors []interceptor.WorkerInterceptor
 
 	temporal  client.Client
 	fleet     *fleet.Client
 	keys      *codec.Ring
-	target    probe.Target   // what proxies of other machines are asked for
-	providers *registry.Live // nil where the process was told of no file
+	target    probe.Target   // parsed health.target
+	providers *registry.Live // nil if no providers file is loaded
 	releaser  *releaser
 	api       net.Listener
-	echo      *echo.Server  // what probes of this machine's proxies ask for; nil without the role api
-	awaited   *awaitedFleet // what the API asks
+	echo      *echo.Server // nil without the api role
+	apiFleet  *lazyFleet
 	addresses Addresses
-	up        atomic.Bool // every step of the start is done
+	up        atomic.Bool // startup is complete
 }
 
-// steps are the start, in its order. What can be wrong here, the ports and the
-// providers, is told before Temporal is waited for or any work is taken. The API is
-// served while it waits: a supervisor must not take an outage of Temporal for a dead
-// process.
+// steps returns the startup sequence. Ports and providers come first, so that local errors
+// surface before the wait for Temporal. The API is served during that wait, so that a supervisor
+// does not mistake a Temporal outage for a dead process.
 func (p *process) steps() []func(context.Context) error {
 	type step = func(context.Context) error
 	steps := []step{p.openTraces, p.serveMetrics, p.readKeys}
@@ -114,56 +111,56 @@ func (p *process) steps() []func(context.Context) error {
 		}
 	}
 	add(config.RoleAPI, p.listenAPI, p.listenEcho)
-	add(config.RoleWorker, p.readTarget)
+	add(config.RoleWorker, p.parseProbeTarget)
 	steps = append(steps, p.loadProviders)
 	add(config.RoleAPI, p.serveAPI)
 	steps = append(steps, p.connect)
 	add(config.RoleWorker, p.inNamespace(p.prepareNamespace), p.startWorker, p.openReleaser)
 	add(config.RoleOutside, p.inNamespace(p.prepareOutside), p.startOutside)
-	add(config.RoleAPI, p.openAPI, p.watchSchedules)
+	add(config.RoleAPI, p.connectAPI, p.watchSchedules)
 	return steps
 }
 
-// onStop is called in the reverse order.
+// onStop registers a cleanup. Cleanups run in reverse order.
 func (p *process) onStop(f func() error) { p.stops = append(p.stops, f) }
 
 func (p *process) stop() error {
-	var faults []error
+	var errs []error
 	if p.stopAPI != nil {
-		faults = append(faults, p.stopAPI())
+		errs = append(errs, p.stopAPI())
 	}
 	for i := len(p.stops) - 1; i >= 0; i-- {
-		faults = append(faults, p.stops[i]())
+		errs = append(errs, p.stops[i]())
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// fail ends the process with an error; the first one counts.
-func (p *process) fail(what string, err error) {
+// fail makes Run return err. Only the first failure is reported.
+func (p *process) fail(name string, err error) {
 	select {
-	case p.failed <- fmt.Errorf("%s: %w", what, err):
+	case p.failed <- fmt.Errorf("%s: %w", name, err):
 	default:
 	}
 }
 
-// background runs serve until stop is called, which waits for its end.
+// background runs serve in a goroutine. stop cancels it and waits for it to return.
 func (p *process) background(
-	ctx context.Context, what string, serve func(context.Context) error,
+	ctx context.Context, name string, serve func(context.Context) error,
 ) (stop func() error) {
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	ended := make(chan error, 1)
+	done := make(chan error, 1)
 	go func() {
 		err := serve(ctx)
 		if ctx.Err() == nil {
-			p.fail(what, errors.Join(errors.New("ended by itself"), err))
-			err = nil // told once
+			p.fail(name, errors.Join(errors.New("stopped unexpectedly"), err))
+			err = nil // already reported
 		}
-		ended <- err
+		done <- err
 	}()
 	return func() error {
 		cancel()
-		if err := <-ended; err != nil {
-			return fmt.Errorf("%s: %w", what, err)
+		if err := <-done; err != nil {
+			return fmt.Errorf("%s: %w", name, err)
 		}
 		return nil
 	}
@@ -187,13 +184,13 @@ func (p *process) connect(ctx context.Context) error {
 		return err
 	}
 	server.Options.Logger = log.NewStructuredLogger(p.log)
-	// What is sent is small, and each compressor at work is 0.8 MiB.
+	// Requests are small, and each active compressor costs 0.8 MiB.
 	server.Options.ConnectionOptions.GrpcCompression = &client.GrpcCompressionNone{}
 	p.keys.Secure(&server.Options)
-	if err := errors.Join(p.trace(&server.Options), p.measure(&server.Options)); err != nil {
+	if err := errors.Join(p.addTracing(&server.Options), p.addMetrics(&server.Options)); err != nil {
 		return err
 	}
-	p.temporal, err = dial(ctx, server, p.patience(), p.log)
+	p.temporal, err = dial(ctx, server, p.dialTimeout(), p.log)
 	if err != nil {
 		return err
 	}
@@ -205,21 +202,20 @@ func (p *process) connect(ctx context.Context) error {
 	return nil
 }
 
-func (p *process) patience() time.Duration { return cmp.Or(p.opts.DialPatience, dialPatience) }
+func (p *process) dialTimeout() time.Duration { return cmp.Or(p.opts.DialTimeout, defaultDialTimeout) }
 
-// announce is the one line that says what runs where.
-func (p *process) announce() {
+func (p *process) logStartup() {
 	var names []string
 	if p.providers != nil {
 		names = p.providers.Names()
 	}
-	room := p.capacity()
+	limits := p.capacity()
 	p.log.Info("egressfleet is up", slog.String("version", telemetry.Version()),
 		slog.String("installation", p.cfg.Installation), slog.String("roles", p.cfg.RoleNames()),
 		slog.Any("providers", names), slog.String("api", p.addresses.API),
 		slog.String("metrics", p.addresses.Metrics), slog.String("echo", p.addresses.Echo),
-		slog.Int64("memoryLimit", heapBound()), slog.Int("workflowsKept", room.workflows),
-		slog.Int("workflowTasks", room.tasks), slog.Int("activities", room.activities), slog.Int("pid", os.Getpid()))
+		slog.Int64("memoryLimit", currentHeapLimit()), slog.Int("workflowsKept", limits.workflows),
+		slog.Int("workflowTasks", limits.tasks), slog.Int("activities", limits.activities), slog.Int("pid", os.Getpid()))
 	if p.opts.Up != nil {
 		p.opts.Up(p.addresses)
 	}

@@ -8,34 +8,34 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestPartsStopInTheReverseOrderOfTheirStart(t *testing.T) {
+func TestProcess_StopsInReverseOrder(t *testing.T) {
 	t.Parallel()
 	var order []string
 	p := &process{failed: make(chan error, 1)}
 	for _, name := range []string{"metrics", "temporal", "worker"} {
 		p.onStop(func() error {
 			order = append(order, name)
-			return errors.New(name + " did not like it")
+			return errors.New(name + " failed")
 		})
 	}
 	p.stopAPI = func() error { order = append(order, "api"); return nil }
 	err := p.stop()
 	require.Equal(t, []string{"api", "worker", "temporal", "metrics"}, order)
-	require.ErrorContains(t, err, "worker did not like it")
-	require.ErrorContains(t, err, "metrics did not like it")
+	require.ErrorContains(t, err, "worker failed")
+	require.ErrorContains(t, err, "metrics failed")
 }
 
-func TestAPartThatEndsByItselfEndsTheProcess(t *testing.T) {
+func TestProcess_FailsWhenComponentExits(t *testing.T) {
 	t.Parallel()
 	p := &process{failed: make(chan error, 1)}
 	p.onStop(p.background(t.Context(), "API", func(context.Context) error { return errors.New("socket closed") }))
 	err := <-p.failed
-	require.ErrorContains(t, err, "API: ended by itself")
+	require.ErrorContains(t, err, "API: stopped unexpectedly")
 	require.ErrorContains(t, err, "socket closed")
-	require.NoError(t, p.stop(), "it is told once")
+	require.NoError(t, p.stop(), "the error is reported only once")
 }
 
-func TestAPartIsWaitedFor(t *testing.T) {
+func TestProcess_StopWaitsForComponent(t *testing.T) {
 	t.Parallel()
 	p := &process{failed: make(chan error, 1)}
 	ended := false

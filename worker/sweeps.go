@@ -9,9 +9,8 @@ import (
 	"github.com/egressfleet/egressfleet/worker/hands"
 )
 
-// schedules are the workflows that run by themselves, as often as it is configured;
-// the second prober has one more.
-func schedules(every config.Intervals) []fleet.Schedule {
+// configuredSchedules returns the worker role's schedules with the configured intervals.
+func configuredSchedules(every config.Intervals) []fleet.Schedule {
 	gc, drift, check := fleet.OrphanGC(), fleet.DriftSweep(), fleet.ProviderCheck()
 	gc.Every = cmp.Or(every.GC, gc.Every)
 	drift.Every = cmp.Or(every.Drift, drift.Every)
@@ -19,17 +18,17 @@ func schedules(every config.Intervals) []fleet.Schedule {
 	return []fleet.Schedule{gc, drift, check, fleet.HealthRound()}
 }
 
-// sweeps are the hands of the scheduled workflows, and of feedback.
-func (p *process) sweeps(instances *activities.Instances) []any {
+// sweepActivities returns the activities of the scheduled, adoption and feedback workflows.
+func (p *process) sweepActivities(instances *activities.Instances) []any {
 	metrics := activities.NewSweepMetrics(p.registry)
 	return []any{
 		&activities.Orphans{
 			Instances: instances, Names: p.providers.Names, Owners: hands.Owners{Client: p.fleet}, Metrics: metrics,
 		},
 		&activities.Adoption{Instances: instances, Fleet: hands.Adopters{Client: p.fleet}},
-		p.prober(instances),
+		p.healthActivities(instances),
 		&activities.OpenProxies{
-			Fleet: hands.Probed{Client: p.fleet}, Names: p.providers.Names, TargetOf: p.targetOf,
+			Fleet: hands.Probed{Client: p.fleet}, Names: p.providers.Names, TargetOf: p.probeTarget,
 			Metrics: activities.NewOpenProxyMetrics(p.registry),
 		},
 		&activities.Checks{

@@ -8,8 +8,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/keypair"
 )
 
-// serverTLS is what the API proves itself with: a new certificate counts from the next
-// handshake.
+// serverTLS returns the API's TLS configuration. A rotated certificate applies to new
+// handshakes.
 func serverTLS(files config.TLS, log *slog.Logger) (*tls.Config, error) {
 	pair, err := keypair.Open(keypair.Files{
 		Certificate: files.Certificate, CertificateSetting: "api.tls.certificate",
@@ -20,6 +20,6 @@ func serverTLS(files config.TLS, log *slog.Logger) (*tls.Config, error) {
 	}
 	return &tls.Config{
 		MinVersion:     tls.VersionTLS12,
-		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return pair.Now(), nil },
+		GetCertificate: func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return pair.Current(), nil },
 	}, nil
 }

@@ -16,14 +16,14 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
 
-func pair(t *testing.T) config.TLS {
+func tlsFiles(t *testing.T) config.TLS {
 	dir := t.TempDir()
 	return config.TLS{Certificate: filepath.Join(dir, "tls.crt"), Key: filepath.Join(dir, "tls.key")}
 }
 
-func TestTheAPIIsServedByTLSToThoseWithAToken(t *testing.T) {
+func TestAPI_ServesTLSWithTokens(t *testing.T) {
 	t.Parallel()
-	files := pair(t)
+	files := tlsFiles(t)
 	roots := certificates.Write(t, files.Certificate, files.Key)
 	tokens := filepath.Join(t.TempDir(), "tokens.yaml")
 	// The SHA-256 of "token".
@@ -42,29 +42,29 @@ func TestTheAPIIsServedByTLSToThoseWithAToken(t *testing.T) {
 		TLSClientConfig: &tls.Config{RootCAs: roots}, ForceAttemptHTTP2: true,
 	}}
 	defer client.CloseIdleConnections()
-	ask := func(path, token string) *http.Response {
+	get := func(path, token string) *http.Response {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://"+p.addresses.API+path, nil)
 		require.NoError(t, err)
 		if token != "" {
 			r.Header.Set("Authorization", "Bearer "+token)
 		}
-		answer, err := client.Do(r)
+		resp, err := client.Do(r)
 		require.NoError(t, err)
-		require.NoError(t, answer.Body.Close())
-		return answer
+		require.NoError(t, resp.Body.Close())
+		return resp
 	}
-	require.Equal(t, 2, ask("/healthz", "").ProtoMajor)
-	require.Equal(t, http.StatusOK, ask("/healthz", "").StatusCode)
-	require.Equal(t, http.StatusUnauthorized, ask("/v1/providers", "").StatusCode)
-	require.Equal(t, http.StatusNotFound, ask("/v1/providers", "token").StatusCode, "let in; there is no providers file")
+	require.Equal(t, 2, get("/healthz", "").ProtoMajor)
+	require.Equal(t, http.StatusOK, get("/healthz", "").StatusCode)
+	require.Equal(t, http.StatusUnauthorized, get("/v1/providers", "").StatusCode)
+	require.Equal(t, http.StatusNotFound, get("/v1/providers", "token").StatusCode, "authorised; no providers file")
 }
 
-func TestAPIFilesThatAreNotThereAreRefused(t *testing.T) {
+func TestAPI_RejectsMissingSecurityFiles(t *testing.T) {
 	t.Parallel()
 	for _, api := range []config.API{
 		{TokensFile: "nowhere"}, {TLS: config.TLS{Certificate: "nowhere", Key: "nowhere"}},
 	} {
 		p := &process{log: slog.New(slog.DiscardHandler), cfg: config.Config{API: api}}
-		require.Error(t, p.guard(new(server.Options)))
+		require.Error(t, p.configureAPISecurity(new(server.Options)))
 	}
 }

@@ -6,11 +6,11 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// workflowURL returns what says where the Web UI shows the workflow of a proxy; nil where
-// nobody said where the Web UI is.
+// workflowURL returns a function that builds a proxy's Temporal Web UI link, or nil if
+// temporal.ui is unset.
 func (p *process) workflowURL() (func(namespace, name string) string, error) {
 	if p.cfg.Temporal.UI == "" {
-		return nil, nil //nolint:nilnil // no Web UI, and nothing wrong
+		return nil, nil //nolint:nilnil // links are optional
 	}
 	server, err := p.cfg.Temporal.Server(p.opts.Environment, p.log)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/config"
 )
 
-func TestAPageLinksToTheWorkflowOfAProxy(t *testing.T) {
+func TestWorkflowURL_LinksToWebUI(t *testing.T) {
 	t.Parallel()
 	cfg := config.Config{Temporal: config.Temporal{Namespace: "crawlers", UI: "https://temporal.example/ui"}}
 	p := &process{cfg: cfg, opts: Options{Environment: envconfig.EnvLookup(noEnvironment{})}}

@@ -27,7 +27,7 @@ import (
 	worker "github.com/egressfleet/egressfleet/worker"
 )
 
-// environment is the TEMPORAL_* variables of a test.
+// environment is an envconfig.EnvLookup backed by a map.
 type environment map[string]string
 
 func (e environment) LookupEnv(key string) (string, bool) { v, ok := e[key]; return v, ok }
@@ -40,8 +40,7 @@ func (e environment) Environ() []string {
 	return lines
 }
 
-// free is a port that nothing listens on.
-func free(t *testing.T) int {
+func freePort(t *testing.T) int {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -49,8 +48,8 @@ func free(t *testing.T) int {
 	return l.Addr().(*net.TCPAddr).Port
 }
 
-// settings are those of a process that only serves the API, on free ports.
-func settings(temporal int) config.Config {
+// apiConfig configures an API-only process on free ports.
+func apiConfig(temporal int) config.Config {
 	return config.Config{
 		Installation: "test", Roles: []config.Role{config.RoleAPI},
 		Temporal: config.Temporal{Host: "127.0.0.1", Port: temporal, Namespace: "default"},
@@ -59,25 +58,24 @@ func settings(temporal int) config.Config {
 	}
 }
 
-// quiet is an environment that says nothing of Temporal.
-func quiet() environment {
+func emptyEnv() environment {
 	return environment{"TEMPORAL_CONFIG_FILE": os.DevNull, "TEMPORAL_API_KEY": ""}
 }
 
-// temporal answers the first call of every client, and refuses when it is told to.
-type temporal struct {
+// fakeTemporal implements only the call that clients make when dialling.
+type fakeTemporal struct {
 	workflowservice.UnimplementedWorkflowServiceServer
-	refuse error
+	err error
 }
 
-func (s *temporal) GetSystemInfo(
+func (s *fakeTemporal) GetSystemInfo(
 	context.Context, *workflowservice.GetSystemInfoRequest,
 ) (*workflowservice.GetSystemInfoResponse, error) {
-	return &workflowservice.GetSystemInfoResponse{}, s.refuse
+	return &workflowservice.GetSystemInfoResponse{}, s.err
 }
 
-// serve returns the port of a Temporal that knows no more than that.
-func serve(t *testing.T, s *temporal, options ...grpc.ServerOption) int {
+// serve starts s and returns its port.
+func serve(t *testing.T, s *fakeTemporal, options ...grpc.ServerOption) int {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -88,12 +86,12 @@ func serve(t *testing.T, s *temporal, options ...grpc.ServerOption) int {
 	return l.Addr().(*net.TCPAddr).Port
 }
 
-func TestATemporalThatIsNotThereIsNamed(t *testing.T) {
+func TestRun_DialErrorNamesAddress(t *testing.T) {
 	t.Parallel()
-	port := free(t)
+	port := freePort(t)
 	var out output.Log
-	err := worker.Run(t.Context(), settings(port), worker.Options{
-		Log: &out, Environment: quiet(), DialPatience: 100 * time.Millisecond,
+	err := worker.Run(t.Context(), apiConfig(port), worker.Options{
+		Log: &out, Environment: emptyEnv(), DialTimeout: 100 * time.Millisecond,
 	})
 	require.ErrorContains(t, err, "temporal at 127.0.0.1:"+strconv.Itoa(port)+" (from temporal.host and temporal.port, "+
 		"EGRESSFLEET_TEMPORAL_PORT; TEMPORAL_ADDRESS is not set) cannot be reached within 100ms")
@@ -101,20 +99,20 @@ func TestATemporalThatIsNotThereIsNamed(t *testing.T) {
 	require.Contains(t, out.String(), "address=127.0.0.1:"+strconv.Itoa(port))
 }
 
-func TestATemporalThatRefusesIsNotAskedAgain(t *testing.T) {
+func TestRun_DoesNotRetryAuthErrors(t *testing.T) {
 	t.Parallel()
-	port := serve(t, &temporal{refuse: status.Error(codes.Unauthenticated, "no such key")})
-	env := quiet()
+	port := serve(t, &fakeTemporal{err: status.Error(codes.Unauthenticated, "no such key")})
+	env := emptyEnv()
 	env["TEMPORAL_ADDRESS"] = "127.0.0.1:" + strconv.Itoa(port)
 	env["TEMPORAL_API_KEY"], env["TEMPORAL_TLS"] = "sentinel", "false"
 	var out output.Log
-	err := worker.Run(t.Context(), settings(1), worker.Options{Log: &out, Environment: env, DialPatience: time.Hour})
+	err := worker.Run(t.Context(), apiConfig(1), worker.Options{Log: &out, Environment: env, DialTimeout: time.Hour})
 	require.ErrorContains(t, err,
 		env["TEMPORAL_ADDRESS"]+" (from TEMPORAL_ADDRESS or the profile file) refuses this worker")
 	require.NotContains(t, err.Error()+out.String(), "sentinel")
 }
 
-func TestWrongProvidersAreToldBeforeTemporalIsWaitedFor(t *testing.T) {
+func TestRun_ChecksProvidersBeforeDialing(t *testing.T) {
 	t.Parallel()
 	for want, text := range map[string]string{
 		`providers[0].type: "gpc" is not a provider type`: "providers: [{name: a, type: gpc}]\n",
@@ -123,12 +121,12 @@ func TestWrongProvidersAreToldBeforeTemporalIsWaitedFor(t *testing.T) {
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
-			cfg := settings(free(t))
+			cfg := apiConfig(freePort(t))
 			cfg.Roles = []config.Role{config.RoleWorker}
 			cfg.ProvidersFile = filepath.Join(t.TempDir(), "providers.yaml")
 			require.NoError(t, os.WriteFile(cfg.ProvidersFile, []byte(text), 0o600))
 			err := worker.Run(t.Context(), cfg, worker.Options{
-				Log: new(output.Log), Environment: quiet(), DialPatience: time.Hour,
+				Log: new(output.Log), Environment: emptyEnv(), DialTimeout: time.Hour,
 			})
 			require.ErrorContains(t, err, want)
 			require.ErrorContains(t, err, cfg.ProvidersFile)
@@ -137,30 +135,30 @@ func TestWrongProvidersAreToldBeforeTemporalIsWaitedFor(t *testing.T) {
 	}
 }
 
-func TestASignalEndsTheWaitForTemporal(t *testing.T) {
+func TestRun_CancelStopsDialing(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
-	out := &signalling{when: "cannot be reached yet", do: cancel}
-	require.NoError(t, worker.Run(ctx, settings(free(t)), worker.Options{
-		Log: out, Environment: quiet(), DialPatience: time.Hour,
+	out := &logTrigger{match: "cannot be reached yet", action: cancel}
+	require.NoError(t, worker.Run(ctx, apiConfig(freePort(t)), worker.Options{
+		Log: out, Environment: emptyEnv(), DialTimeout: time.Hour,
 	}))
 	require.Error(t, ctx.Err())
 }
 
-// signalling does something when a log line has a text.
-type signalling struct {
-	when string
-	do   func()
+// logTrigger calls action when a log line contains match.
+type logTrigger struct {
+	match  string
+	action func()
 }
 
-func (s *signalling) Write(p []byte) (int, error) {
-	if strings.Contains(string(p), s.when) {
-		s.do()
+func (s *logTrigger) Write(p []byte) (int, error) {
+	if strings.Contains(string(p), s.match) {
+		s.action()
 	}
 	return len(p), nil
 }
 
-func TestAPortInUseIsNamedWithItsVariable(t *testing.T) {
+func TestRun_BusyPortErrorNamesVariable(t *testing.T) {
 	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -173,32 +171,32 @@ func TestAPortInUseIsNamedWithItsVariable(t *testing.T) {
 	} {
 		t.Run(variable, func(t *testing.T) {
 			t.Parallel()
-			cfg := settings(free(t))
+			cfg := apiConfig(freePort(t))
 			take(&cfg)
 			err := worker.Run(t.Context(), cfg, worker.Options{
-				Log: new(output.Log), Environment: quiet(), DialPatience: time.Hour, // it is told before Temporal is waited for
+				Log: new(output.Log), Environment: emptyEnv(), DialTimeout: time.Hour, // must fail before dialling
 			})
 			require.ErrorContains(t, err, "port "+strconv.Itoa(port)+" for ")
-			require.ErrorContains(t, err, "is in use on 127.0.0.1: stop what uses it, or set "+variable+" to another port")
+			require.ErrorContains(t, err, "is in use on 127.0.0.1: free it, or set "+variable+" to another port")
 		})
 	}
 }
 
-func TestTheRoleAPIServesATargetForProbes(t *testing.T) {
+func TestAPIRole_ServesEchoTarget(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	up, done := make(chan worker.Addresses, 1), make(chan error, 1)
-	cfg := settings(serve(t, &temporal{}))
+	cfg := apiConfig(serve(t, &fakeTemporal{}))
 	cfg.Echo.Certificate = filepath.Join(t.TempDir(), "echo.pem")
 	go func() {
 		done <- worker.Run(ctx, cfg, worker.Options{
-			Log: new(output.Log), Environment: quiet(), Up: func(a worker.Addresses) { up <- a },
+			Log: new(output.Log), Environment: emptyEnv(), Up: func(a worker.Addresses) { up <- a },
 		})
 	}()
 	target, err := probe.ParseTarget((<-up).Echo)
 	require.NoError(t, err)
 	control := new(probe.Prober).Control(t.Context(), target)
-	require.False(t, control.Reached, "nobody trusts it who does not know it")
+	require.False(t, control.Reached, "the certificate is self-signed")
 	target.Roots, err = echo.ReadRoots(cfg.Echo.Certificate) // as a worker in another process does
 	require.NoError(t, err)
 	control = new(probe.Prober).Control(t.Context(), target)
@@ -206,66 +204,66 @@ func TestTheRoleAPIServesATargetForProbes(t *testing.T) {
 	cancel()
 	require.NoError(t, <-done)
 	control = new(probe.Prober).Control(t.Context(), target)
-	require.False(t, control.Reached, "it ends with the process")
+	require.False(t, control.Reached, "the echo server stops with the process")
 }
 
-func TestAnEchoCertificateThatCannotBeWrittenIsNamed(t *testing.T) {
+func TestRun_ReportsUnwritableEchoCertificate(t *testing.T) {
 	t.Parallel()
-	cfg := settings(free(t))
+	cfg := apiConfig(freePort(t))
 	cfg.Echo.Certificate = "/nowhere/echo.pem"
-	err := worker.Run(t.Context(), cfg, worker.Options{Log: new(output.Log), Environment: quiet()})
+	err := worker.Run(t.Context(), cfg, worker.Options{Log: new(output.Log), Environment: emptyEnv()})
 	require.ErrorContains(t, err, "echo.certificate (EGRESSFLEET_ECHO_CERTIFICATE)")
 	require.ErrorContains(t, err, "/nowhere")
 }
 
-func TestTheRoleAPIServesUntilItIsEnded(t *testing.T) {
+func TestAPIRole_ServesUntilCancelled(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	up, done := make(chan worker.Addresses, 1), make(chan error, 1)
 	var out output.Log
-	cfg := settings(serve(t, &temporal{}))
-	cfg.Warnings = []string{"EGRESSFLEET_PROT is no setting and has no effect"}
+	cfg := apiConfig(serve(t, &fakeTemporal{}))
+	cfg.Warnings = []string{"EGRESSFLEET_PROT is not a known setting and is ignored"}
 	go func() {
 		done <- worker.Run(ctx, cfg, worker.Options{
-			Log: &out, Environment: quiet(), Up: func(a worker.Addresses) { up <- a },
+			Log: &out, Environment: emptyEnv(), Up: func(a worker.Addresses) { up <- a },
 		})
 	}()
-	at := <-up
-	require.Equal(t, http.StatusOK, get(t, "http://"+at.API+"/healthz"))
-	require.Equal(t, http.StatusOK, get(t, "http://"+at.Metrics+"/metrics"))
-	require.Equal(t, http.StatusOK, get(t, "http://"+at.Metrics+"/readyz"))
-	requireReady(t, at.Metrics)
-	require.Equal(t, http.StatusInternalServerError, get(t, "http://"+at.API+"/v1/namespaces/default/proxies/a"),
-		"the API asks Temporal, and this one knows no workflows")
+	addr := <-up
+	require.Equal(t, http.StatusOK, get(t, "http://"+addr.API+"/healthz"))
+	require.Equal(t, http.StatusOK, get(t, "http://"+addr.Metrics+"/metrics"))
+	require.Equal(t, http.StatusOK, get(t, "http://"+addr.Metrics+"/readyz"))
+	requireReady(t, addr.Metrics)
+	require.Equal(t, http.StatusInternalServerError, get(t, "http://"+addr.API+"/v1/namespaces/default/proxies/a"),
+		"the request reaches the fake Temporal, which does not implement it")
 	require.Contains(t, out.String(), `msg="egressfleet is up"`)
 	require.Contains(t, out.String(), "installation=test roles=api")
-	require.Contains(t, out.String(), "EGRESSFLEET_PROT is no setting")
+	require.Contains(t, out.String(), "EGRESSFLEET_PROT is not a known setting")
 	cancel()
 	require.NoError(t, <-done)
-	for _, address := range []string{at.API, at.Metrics} {
+	for _, address := range []string{addr.API, addr.Metrics} {
 		_, err := net.Dial("tcp", address)
 		require.Error(t, err, "nothing listens on %s any more", address)
 	}
 }
 
-func TestTheProcessAnswersThatItLivesWhileTemporalIsAway(t *testing.T) {
+func TestAPIRole_IsLiveWithoutTemporal(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	waiting, done := make(chan struct{}), make(chan error, 1)
 	var once sync.Once
-	out := &signalling{when: "cannot be reached yet", do: func() { once.Do(func() { close(waiting) }) }}
-	cfg := settings(free(t))
-	cfg.API.Port = free(t)
+	out := &logTrigger{match: "cannot be reached yet", action: func() { once.Do(func() { close(waiting) }) }}
+	cfg := apiConfig(freePort(t))
+	cfg.API.Port = freePort(t)
 	go func() {
-		done <- worker.Run(ctx, cfg, worker.Options{Log: out, Environment: quiet(), DialPatience: time.Hour})
+		done <- worker.Run(ctx, cfg, worker.Options{Log: out, Environment: emptyEnv(), DialTimeout: time.Hour})
 	}()
 	select {
 	case <-waiting:
 	case err := <-done:
-		require.FailNow(t, "it does not wait", err)
+		require.FailNow(t, "Run returned instead of waiting", err)
 	}
-	at := "http://" + cfg.API.Address()
+	addr := "http://" + cfg.API.Address()
 	const proxy = "/v1/namespaces/default/proxies/a"
 	for request, want := range map[string]struct {
 		status int
@@ -280,7 +278,7 @@ func TestTheProcessAnswersThatItLivesWhileTemporalIsAway(t *testing.T) {
 		"DELETE " + proxy:                    {http.StatusServiceUnavailable, "unavailable"},
 	} {
 		method, path, _ := strings.Cut(request, " ")
-		status, retryAfter, body := ask(t, method, at+path)
+		status, retryAfter, body := send(t, method, addr+path)
 		require.Equal(t, want.status, status, request)
 		if want.kind != "" {
 			require.Contains(t, body, "urn:egressfleet:problem:"+want.kind+`"`, request)
@@ -294,8 +292,8 @@ func TestTheProcessAnswersThatItLivesWhileTemporalIsAway(t *testing.T) {
 	require.NoError(t, <-done)
 }
 
-// ask sends a request, with a body that PUT takes.
-func ask(t *testing.T, method, url string) (status int, retryAfter, body string) {
+// send sends a request with a valid proxy as its body.
+func send(t *testing.T, method, url string) (status int, retryAfter, body string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), method, url,
 		strings.NewReader(`{"spec": {"provider": "local", "port": 3128}}`))
@@ -305,7 +303,7 @@ func ask(t *testing.T, method, url string) (status int, retryAfter, body string)
 	return resp.StatusCode, resp.Header.Get("Retry-After"), text
 }
 
-func answer(t *testing.T, req *http.Request) (status int, body string) {
+func statusAndBody(t *testing.T, req *http.Request) (status int, body string) {
 	t.Helper()
 	resp, text := roundTrip(t, req)
 	return resp.StatusCode, text
@@ -313,8 +311,8 @@ func answer(t *testing.T, req *http.Request) (status int, body string) {
 
 func roundTrip(t *testing.T, req *http.Request) (*http.Response, string) {
 	t.Helper()
-	const patience = 20 * time.Second // for what should come at once
-	resp, err := (&http.Transport{DisableKeepAlives: true, ResponseHeaderTimeout: patience}).RoundTrip(req)
+	const timeout = 20 * time.Second
+	resp, err := (&http.Transport{DisableKeepAlives: true, ResponseHeaderTimeout: timeout}).RoundTrip(req)
 	require.NoError(t, err)
 	defer func() { _ = resp.Body.Close() }()
 	text, err := io.ReadAll(resp.Body)
@@ -332,8 +330,8 @@ func get(t *testing.T, url string) int {
 	return resp.StatusCode
 }
 
-// command executes a command line without running a worker.
-func command(t *testing.T, args ...string) (ran *config.Config, out, errOut string, code int) {
+// runCommand executes the command line with a stub for Run.
+func runCommand(t *testing.T, args ...string) (ran *config.Config, out, errOut string, code int) {
 	t.Helper()
 	var o, e bytes.Buffer
 	cmd := worker.NewCommand(func(_ context.Context, cfg config.Config, _ worker.Options) error {
@@ -347,27 +345,27 @@ func command(t *testing.T, args ...string) (ran *config.Config, out, errOut stri
 	return ran, o.String(), e.String(), code
 }
 
-func TestTheCommandLineRunsWhatTheFileAndTheFlagsSay(t *testing.T) {
+func TestCommand_MergesFileAndFlags(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "worker.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("installation: one\nprovidersFile: p\nlog: {format: json}\n"), 0o600))
-	ran, _, errOut, code := command(t, "--config", file, "--installation", "two")
+	ran, _, errOut, code := runCommand(t, "--config", file, "--installation", "two")
 	require.Zero(t, code, errOut)
 	require.Equal(t, "two", ran.Installation)
 	require.Equal(t, "json", ran.Log.Format)
 }
 
-func TestWrongCommandLinesRunNothing(t *testing.T) {
+func TestCommand_UsageErrors(t *testing.T) {
 	t.Parallel()
 	for want, args := range map[string][]string{
 		`installation: "A" is not a DNS label`: {"--installation", "A"},
 		"/nowhere.yaml":                        {"--config", "/nowhere.yaml"},
 		"unknown flag: --frob":                 {"--frob"},
-		`"serve" is no command of worker`:      {"serve"},
+		`unknown command "serve" for worker`:   {"serve"},
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
-			ran, _, errOut, code := command(t, args...)
+			ran, _, errOut, code := runCommand(t, args...)
 			require.Nil(t, ran)
 			require.Contains(t, errOut, want)
 			require.Equal(t, 2, code)
@@ -375,22 +373,22 @@ func TestWrongCommandLinesRunNothing(t *testing.T) {
 	}
 }
 
-func TestConfigPrintsTheSettings(t *testing.T) {
+func TestCommand_PrintsSettingsAndVersion(t *testing.T) {
 	t.Parallel()
-	ran, out, _, code := command(t, "config")
+	ran, out, _, code := runCommand(t, "config")
 	require.Nil(t, ran)
 	require.Zero(t, code)
 	require.Contains(t, out, "| `providersFile` | `EGRESSFLEET_PROVIDERS_FILE` |")
-	_, out, _, _ = command(t, "version")
+	_, out, _, _ = runCommand(t, "version")
 	require.NotEmpty(t, strings.TrimSpace(out))
 }
 
-// requireReady asks as a container engine does.
+// requireReady runs "worker ready", as a container health check does.
 func requireReady(t *testing.T, metrics string) {
 	t.Helper()
 	_, port, err := net.SplitHostPort(metrics)
 	require.NoError(t, err)
-	ask := func(host, port string) error {
+	check := func(host, port string) error {
 		cmd := worker.NewCommand(nil)
 		cmd.SetArgs([]string{
 			"ready", "--installation=test", "--role=api", "--api-host=127.0.0.1",
@@ -398,6 +396,6 @@ func requireReady(t *testing.T, metrics string) {
 		})
 		return cmd.ExecuteContext(t.Context())
 	}
-	require.NoError(t, ask("0.0.0.0", port))
-	require.Error(t, ask("127.0.0.1", "1"))
+	require.NoError(t, check("0.0.0.0", port))
+	require.Error(t, check("127.0.0.1", "1"))
 }

@@ -6,33 +6,32 @@ import (
 	"github.com/egressfleet/egressfleet/providers/registry"
 )
 
-// reloadMetrics tell whether the providers file is served as it is.
+// reloadMetrics records the outcome of loading the providers file.
 type reloadMetrics struct {
 	failed  prometheus.Gauge
 	reloads *prometheus.CounterVec
 	success prometheus.Gauge
 }
 
-// newReloadMetrics registers the metrics; a process has one set.
 func newReloadMetrics(reg prometheus.Registerer) *reloadMetrics {
 	m := &reloadMetrics{
 		failed: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "egressfleet_providers_reload_failed",
-			Help: "1 while the providers file, or a credential file that it names, cannot be used and the providers " +
-				"before it are served, 0 otherwise.",
+			Help: "1 if the providers file or its credentials failed to load " +
+				"and the previous providers remain active.",
 		}),
 		reloads: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "egressfleet_providers_reloads_total",
-			Help: "Loads of the providers file by result, ok or failed, the first one included. " +
-				"A fault that stays is counted once.",
+			Help: "Providers file loads, including the first. " +
+				"A persistent error counts once.",
 		}, []string{"result"}),
 		success: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "egressfleet_providers_reload_success_timestamp_seconds",
-			Help: "When the providers that are served were loaded, in seconds since 1970; 0 for never.",
+			Help: "Unix time of the last successful load, or 0.",
 		}),
 	}
 	for _, result := range []string{"ok", "failed"} {
-		m.reloads.WithLabelValues(result) // a rate needs the 0 before the 1
+		m.reloads.WithLabelValues(result) // start at 0, so that rate() sees the first increment
 	}
 	reg.MustRegister(m.failed, m.reloads, m.success)
 	return m
@@ -46,5 +45,5 @@ func (m *reloadMetrics) observe(o registry.Outcome) {
 	}
 	m.failed.Set(0)
 	m.reloads.WithLabelValues("ok").Inc()
-	m.success.Set(secondsOf(o.At))
+	m.success.Set(unixSeconds(o.At))
 }

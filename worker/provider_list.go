@@ -5,9 +5,8 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// shownProviders is what the API tells of the configuration; false where there is none
-// to tell of.
-func (p *process) shownProviders() (v1.ProviderList, bool) {
+// providerList returns the loaded providers for the API, or false if there is no providers file.
+func (p *process) providerList() (v1.ProviderList, bool) {
 	if p.providers == nil {
 		return v1.ProviderList{}, false
 	}
@@ -27,14 +26,14 @@ func (p *process) shownProviders() (v1.ProviderList, bool) {
 	}
 	for _, info := range status.Providers {
 		list.Items = append(list.Items, v1.Provider{
-			Name: info.Name, Type: info.Type, Profile: axes(info.Profile), LoadedAt: info.BuiltAt.UTC(),
+			Name: info.Name, Type: info.Type, Profile: profileAxes(info.Profile), LoadedAt: info.BuiltAt.UTC(),
 		})
 	}
 	return list, true
 }
 
-// axes are a profile's answers by the name of their axis; none where it has none.
-func axes(p providers.Profile) map[string]string {
+// profileAxes returns the profile's non-empty choices by axis name.
+func profileAxes(p providers.Profile) map[string]string {
 	all := map[string]string{}
 	for _, axis := range p.Axes() {
 		if axis.Choice != "" {

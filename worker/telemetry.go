@@ -17,8 +17,8 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// openTraces comes before all that could have spans. Libraries below ours ask the global
-// provider, and begin no trace either.
+// openTraces must run before anything that creates spans. The global provider, which libraries
+// use, creates only child spans.
 func (p *process) openTraces(ctx context.Context) (err error) {
 	p.traces, err = tracing.Open(ctx, tracing.Options{Getenv: os.Getenv, Version: telemetry.Version(), Log: p.log})
 	if err != nil {
@@ -37,37 +37,37 @@ func (p *process) openTraces(ctx context.Context) (err error) {
 	return nil
 }
 
-// trace joins what is asked of Temporal, and what a worker of this client does.
-func (p *process) trace(options *client.Options) error {
-	asks, does, err := p.traces.Interceptors(tracing.TemporalOptions{
+// addTracing installs the tracing interceptors for the client and its workers.
+func (p *process) addTracing(options *client.Options) error {
+	clientInterceptor, workerInterceptor, err := p.traces.Interceptors(tracing.TemporalOptions{
 		Expected:   func(err error) bool { return activities.FaultOf(err).Class == providers.ErrNotFound },
 		Background: []string{activityAwaitChange, "AwaitFirstProbe"},
 	})
-	if err != nil || asks == nil {
+	if err != nil || clientInterceptor == nil {
 		return err
 	}
-	options.Interceptors = append(options.Interceptors, asks)
-	p.interceptors = []interceptor.WorkerInterceptor{does}
+	options.Interceptors = append(options.Interceptors, clientInterceptor)
+	p.interceptors = []interceptor.WorkerInterceptor{workerInterceptor}
 	return nil
 }
 
-// activityAwaitChange watches an instance for hours: its looks are nobody's request.
+// activityAwaitChange polls an instance for hours, so it belongs to no request's trace.
 const activityAwaitChange = "AwaitChange"
 
-// measure shows the figures of Temporal's SDK beside ours.
-func (p *process) measure(options *client.Options) error {
+// addMetrics exports the Temporal SDK's metrics through the process registry.
+func (p *process) addMetrics(options *client.Options) error {
 	meter, err := telemetry.NewMeter(p.registry)
 	if err != nil {
 		return err
 	}
-	below := opentelemetry.NewMetricsHandler(opentelemetry.MetricsHandlerOptions{
+	sdkHandler := opentelemetry.NewMetricsHandler(opentelemetry.MetricsHandlerOptions{
 		Meter: meter, UseMonotonicCounters: true,
-		OnError: func(err error) { p.log.Warn("a metric of Temporal is missing", slog.String("error", err.Error())) },
+		OnError: func(err error) { p.log.Warn("cannot create Temporal SDK metric", slog.String("error", err.Error())) },
 	})
 	var names []string
 	if p.cfg.Plays(config.RoleWorker) {
 		names = p.providers.Names()
 	}
-	options.MetricsHandler = newLifetimes(p.registry, below, names...)
+	options.MetricsHandler = newLifecycleMetrics(p.registry, sdkHandler, names...)
 	return nil
 }

@@ -14,10 +14,10 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 )
 
-func TestAFleetThatIsAwaitedIsUnavailable(t *testing.T) {
+func TestLazyFleet_UnavailableBeforeConnect(t *testing.T) {
 	t.Parallel()
-	f, ctx := newAwaitedFleet(), t.Context()
-	for name, ask := range map[string]func() error{
+	f, ctx := newLazyFleet(), t.Context()
+	for name, call := range map[string]func() error{
 		"apply":    func() error { _, _, err := f.Apply(ctx, v1.Proxy{}, fleet.Request{}); return err },
 		"get":      func() error { _, err := f.Get(ctx, "default", "a"); return err },
 		"delete":   func() error { _, err := f.Delete(ctx, "default", "a", "", fleet.Request{}); return err },
@@ -31,29 +31,28 @@ func TestAFleetThatIsAwaitedIsUnavailable(t *testing.T) {
 		"list all": func() error { _, err := f.List(ctx, ""); return err },
 		"ready":    func() error { return f.Ready(ctx) },
 	} {
-		require.ErrorIs(t, ask(), fleet.ErrUnavailable, name)
+		require.ErrorIs(t, call(), fleet.ErrUnavailable, name)
 	}
 }
 
-// asked is a Temporal that only says when it was asked.
-type asked struct {
+// listRecorder is a Temporal client that records when workflows were listed.
+type listRecorder struct {
 	client.Client
 	at time.Time
 }
 
-func (a *asked) ListWorkflow(
+func (a *listRecorder) ListWorkflow(
 	context.Context, *workflowservice.ListWorkflowExecutionsRequest,
 ) (*workflowservice.ListWorkflowExecutionsResponse, error) {
 	a.at = time.Now()
 	return &workflowservice.ListWorkflowExecutionsResponse{}, nil
 }
 
-// Discovery would be without a list for a whole period otherwise.
-func TestTheFirstListIsThereWhenTheFleetIs(t *testing.T) {
+func TestLazyFleet_FollowWaitsForConnect(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		f, temporal := newAwaitedFleet(), &asked{}
-		time.AfterFunc(3*time.Second, func() { f.arrive(fleet.New(temporal, "test")) })
+		f, temporal := newLazyFleet(), &listRecorder{}
+		time.AfterFunc(3*time.Second, func() { f.set(fleet.New(temporal, "test")) })
 		due := time.Now().Add(3 * time.Second)
 		_, err := f.Follow(t.Context())
 		require.NoError(t, err)
@@ -61,17 +60,17 @@ func TestTheFirstListIsThereWhenTheFleetIs(t *testing.T) {
 	})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := newAwaitedFleet().Follow(ctx)
+	_, err := newLazyFleet().Follow(ctx)
 	require.ErrorIs(t, err, fleet.ErrUnavailable)
 }
 
-// A client without Temporal still refuses what cannot be right.
-func TestAFleetThatHasArrivedIsAsked(t *testing.T) {
+// Validation errors prove that calls reach the client, without needing Temporal.
+func TestLazyFleet_DelegatesAfterConnect(t *testing.T) {
 	t.Parallel()
-	f, ctx := newAwaitedFleet(), t.Context()
-	f.arrive(fleet.New(nil, "test"))
+	f, ctx := newLazyFleet(), t.Context()
+	f.set(fleet.New(nil, "test"))
 	long := string(make([]byte, v1.MaxReason+1))
-	for name, ask := range map[string]func() error{
+	for name, call := range map[string]func() error{
 		"delete":  func() error { _, err := f.Delete(ctx, "default", "a", long, fleet.Request{}); return err },
 		"leave":   func() error { _, err := f.LeaveBehind(ctx, "default", "a", "", fleet.Request{}); return err },
 		"replace": func() error { _, err := f.Replace(ctx, "default", "a", long, fleet.Request{}); return err },
@@ -80,6 +79,6 @@ func TestAFleetThatHasArrivedIsAsked(t *testing.T) {
 		"resume":  func() error { _, err := f.Resume(ctx, "default", "a", long, fleet.Request{}); return err },
 	} {
 		var field *v1.FieldError
-		require.ErrorAs(t, ask(), &field, name)
+		require.ErrorAs(t, call(), &field, name)
 	}
 }

@@ -14,10 +14,10 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-func TestWhatProxiesTellIsAHistogramByProviderAlone(t *testing.T) {
+func TestLifecycleMetrics_LabelledOnlyByProvider(t *testing.T) {
 	t.Parallel()
 	reg := prometheus.NewRegistry()
-	all := newLifetimes(reg, client.MetricsNopHandler, "kvm")
+	all := newLifecycleMetrics(reg, client.MetricsNopHandler, "kvm")
 	l := all.WithTags(map[string]string{"workflow_type": "Proxy", "namespace": "default"})
 	l.WithTags(map[string]string{proxy.LabelProvider: "gcp"}).Timer(proxy.TimeToGone).Record(90 * time.Second)
 	l.Timer("temporal_something").Record(time.Second)
@@ -25,8 +25,8 @@ func TestWhatProxiesTellIsAHistogramByProviderAlone(t *testing.T) {
 
 	found, err := reg.Gather()
 	require.NoError(t, err)
-	require.Len(t, found, 2, "nothing of Temporal's own")
-	text, err := testutil.CollectAndFormat(all.own[proxy.TimeToGone], expfmt.TypeTextPlain, proxy.TimeToGone)
+	require.Len(t, found, 2, "SDK timers must not be registered")
+	text, err := testutil.CollectAndFormat(all.histograms[proxy.TimeToGone], expfmt.TypeTextPlain, proxy.TimeToGone)
 	require.NoError(t, err)
 	for _, want := range []string{
 		`egressfleet_proxy_time_to_gone_seconds_bucket{provider="gcp",le="60"} 0`,
