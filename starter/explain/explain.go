@@ -1,7 +1,5 @@
-// Package explain says in sentences why a proxy is in its phase, and what happens next
-// and when. It is pure: what it says comes from the Proxy, its timeline and the time. It
-// imports the public words only. Start reading at Of; reasons.go has a sentence for
-// every reason.
+// Package explain describes in sentences why a proxy is in its phase and what happens next. It
+// does no I/O: the result depends only on the proxy, its timeline and the time.
 package explain
 
 import (
@@ -12,37 +10,35 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Explanation is what there is to say of a Proxy, a sentence or two in each entry. It
-// holds no user-data.
+// Explanation describes a proxy in entries of one or two sentences. It contains no user data.
 type Explanation struct {
-	// Now is what is true.
+	// Now describes the current state.
 	Now []string `json:"now"`
-	// Why is what it comes from, and what the backend says.
+	// Why gives the causes, including backend errors.
 	Why []string `json:"why"`
-	// Next is what happens next, when, and what a person could do.
+	// Next describes upcoming actions and suggests fixes.
 	Next []string `json:"next"`
 }
 
-// Of explains a Proxy. The timeline may be empty, where no worker can be asked.
+// Of explains p. The timeline may be empty, for example if no worker is available.
 func Of(p v1.Proxy, timeline []v1.Event, now time.Time) Explanation {
-	t := teller{p, timeline, now}
+	x := explainer{p, timeline, now}
 	return Explanation{
-		Now: said(t.phase(), t.discovery(), t.held(), t.spec()),
-		Why: said(t.because(), t.health(), t.open(), t.condition(v1.ConditionReplacementPending),
-			t.condition(v1.ConditionReplacementStopped), t.condition(v1.ConditionAdopted), t.asked(), t.before()),
-		Next: said(t.next(), t.leaves()),
+		Now: nonEmpty(x.phase(), x.discovery(), x.held(), x.spec()),
+		Why: nonEmpty(x.cause(), x.health(), x.openProxy(), x.condition(v1.ConditionReplacementPending),
+			x.condition(v1.ConditionReplacementStopped), x.condition(v1.ConditionAdopted), x.lastRequest(), x.pastFailures()),
+		Next: nonEmpty(x.next(), x.healthOutlook()),
 	}
 }
 
-// teller is what a sentence can be made of.
-type teller struct {
+// explainer builds the sentences of an Explanation. Its methods return "" if they do not apply.
+type explainer struct {
 	v1.Proxy
 	timeline []v1.Event
 	now      time.Time
 }
 
-// said leaves out what there is nothing to say about.
-func said(sentences ...string) []string {
+func nonEmpty(sentences ...string) []string {
 	all := []string{}
 	for _, s := range sentences {
 		if s != "" {
@@ -52,166 +48,164 @@ func said(sentences ...string) []string {
 	return all
 }
 
-func (t teller) phase() string {
-	name, s := t.Metadata.Namespace+"/"+t.Metadata.Name, t.Status
+func (x explainer) phase() string {
+	name, s := x.Metadata.Namespace+"/"+x.Metadata.Name, x.Status
 	if s.Phase == "" {
-		return name + " has been asked for, and no worker has taken it up yet."
+		return name + " has been submitted, but no worker has processed it yet."
 	}
-	lasts := ""
+	duration := ""
 	if !s.Since.IsZero() {
-		lasts = " for " + long(t.now.Sub(s.Since))
+		duration = " for " + formatDuration(x.now.Sub(s.Since))
 	}
-	meaning, known := phases()[s.Phase]
+	meaning, known := phaseMeanings()[s.Phase]
 	if !known {
-		meaning = "a phase that this program does not know: it may be older than the workers"
+		meaning = "this CLI does not know the phase and may be older than the workers"
 	}
 	if s.Phase == v1.PhaseBlocked && s.Serving() {
 		meaning = "calls to its provider have stopped, but its instance was running when last seen"
 	}
-	return fmt.Sprintf("%s is %s%s: %s.", name, s.Phase, lasts, meaning)
+	return fmt.Sprintf("%s is %s%s: %s.", name, s.Phase, duration, meaning)
 }
 
-func phases() map[v1.Phase]string {
+func phaseMeanings() map[v1.Phase]string {
 	return map[v1.Phase]string{
-		v1.PhasePending:      "there is nothing of it at the backend",
-		v1.PhaseProvisioning: "its instance has been asked for, and does not run with an address yet",
-		v1.PhaseRunning:      "its instance runs and has an address",
-		v1.PhaseReplacing:    "its instance is being removed, and another one is made after it",
-		v1.PhaseBlocked:      "it has stopped trying, since trying again would not help",
-		v1.PhaseDeleting:     "its instance is being removed for good",
+		v1.PhasePending:      "it has no instance yet",
+		v1.PhaseProvisioning: "its instance has been requested but is not yet running with an address",
+		v1.PhaseRunning:      "its instance is running and has an address",
+		v1.PhaseReplacing:    "its instance is being deleted before a new one is created",
+		v1.PhaseBlocked:      "it has stopped retrying because of a permanent error",
+		v1.PhaseDeleting:     "its instance is being deleted",
 	}
 }
 
-// discovery says whether crawlers are told of it.
-func (t teller) discovery() string {
-	e, reachable := v1.ReachableOf(t.Proxy)
+func (x explainer) discovery() string {
+	e, reachable := v1.ReachableOf(x.Proxy)
 	switch {
 	case e.Healthy && e.Unprobed:
-		return "Discovery hands it out as " + e.URL + ", though no probe has looked at it yet."
+		return "It is listed in discovery as " + e.URL + ", although it has not been probed yet."
 	case e.Healthy:
-		return "Discovery hands it out as " + e.URL + "."
-	case reachable && t.Status.AwaitingProbe:
-		return "Discovery does not hand it out until its new instance passes a probe."
+		return "It is listed in discovery as " + e.URL + "."
+	case reachable && x.Status.AwaitingProbe:
+		return "It is not listed in discovery until its new instance passes a probe."
 	case reachable:
-		return "Discovery does not hand it out, since it failed its probes."
+		return "It is not listed in discovery because it failed its probes."
 	default:
-		return "Discovery does not hand it out."
+		return "It is not listed in discovery."
 	}
 }
 
-func (t teller) held() string {
-	c, _ := t.Status.Condition(v1.ConditionHeld)
-	if !t.Status.Held {
+func (x explainer) held() string {
+	c, _ := x.Status.Condition(v1.ConditionHeld)
+	if !x.Status.Held {
 		return ""
 	}
-	why := strings.Join(said(c.Reason, clean(c.Message)), ", ")
+	why := strings.Join(nonEmpty(c.Reason, cleanMessage(c.Message)), ", ")
 	if why != "" {
 		why = " (" + why + ")"
 	}
-	return "Somebody holds it out of discovery" + t.lasting(c) + why + "; nothing happens at the backend for that."
+	return "It has been held out of discovery" + x.since(c) + why + "; its instance is not affected."
 }
 
-// spec says that the newest spec has not been acted on yet.
-func (t teller) spec() string {
-	if t.Status.ObservedGeneration >= t.Metadata.Generation {
+// spec reports a spec change that the workflow has not processed yet.
+func (x explainer) spec() string {
+	if x.Status.ObservedGeneration >= x.Metadata.Generation {
 		return ""
 	}
-	return fmt.Sprintf("Generation %d of its spec is wanted, and generation %d is what was acted on.",
-		t.Metadata.Generation, t.Status.ObservedGeneration)
+	return fmt.Sprintf("Its spec is at generation %d, but only generation %d has been processed.",
+		x.Metadata.Generation, x.Status.ObservedGeneration)
 }
 
-// because is the sentence for the reason of the condition that matters now.
-func (t teller) because() string {
-	c, told := t.decisive()
-	if !told {
+// cause explains the reason of the primary condition.
+func (x explainer) cause() string {
+	c, ok := x.primaryCondition()
+	if !ok {
 		return ""
 	}
-	reason, known := lookUp(c.Type, c.Reason)
+	reason, known := lookupReason(c.Type, c.Reason)
 	if !known {
-		return fmt.Sprintf("The reason is %s%s, which this program does not know: it may be older than the workers.%s",
-			c.Reason, t.lasting(c), quoted("Its message is", c.Message))
+		return fmt.Sprintf("The reason is %s%s; this CLI does not know it and may be older than the workers.%s",
+			c.Reason, x.since(c), quoted("Details", c.Message))
 	}
-	text := fmt.Sprintf("%s (%s%s).", reason.why, c.Reason, t.lasting(c))
-	if reason.fails {
-		text += quoted("What is told of it is", c.Message)
+	text := fmt.Sprintf("%s (%s%s).", reason.why, c.Reason, x.since(c))
+	if reason.quoteMessage {
+		text += quoted("Details", c.Message)
 	}
 	return text
 }
 
-// decisive is the condition that the phase comes from.
-func (t teller) decisive() (v1.Condition, bool) {
-	if c, ok := t.Status.Condition(v1.ConditionDeleting); ok && c.Status == v1.ConditionTrue {
+// primaryCondition returns the condition that determines the phase.
+func (x explainer) primaryCondition() (v1.Condition, bool) {
+	if c, ok := x.Status.Condition(v1.ConditionDeleting); ok && c.Status == v1.ConditionTrue {
 		return c, true
 	}
-	return t.Status.Condition(v1.ConditionProvisioned)
+	return x.Status.Condition(v1.ConditionProvisioned)
 }
 
-func (t teller) health() string {
-	c, told := t.Status.Condition(v1.ConditionHealthy)
-	if !told || !t.Status.Serving() {
-		return "" // a verdict about an instance that does not serve explains nothing
+func (x explainer) health() string {
+	c, ok := x.Status.Condition(v1.ConditionHealthy)
+	if !ok || !x.Status.Serving() {
+		return "" // probe results are stale once the instance stops serving
 	}
-	if t.Spec.HealthCheck.Disabled {
-		return "It is not probed, since spec.healthCheck.disabled says so."
+	if x.Spec.HealthCheck.Disabled {
+		return "It is not probed because spec.healthCheck.disabled is set."
 	}
-	return t.verdict(c)
+	return x.probeResult(c)
 }
 
-func (t teller) open() string {
-	c, told := t.Status.Condition(v1.ConditionOpenProxy)
-	if !told || c.Status == v1.ConditionFalse || !t.Status.Serving() {
+func (x explainer) openProxy() string {
+	c, ok := x.Status.Condition(v1.ConditionOpenProxy)
+	if !ok || c.Status == v1.ConditionFalse || !x.Status.Serving() {
 		return ""
 	}
-	return t.verdict(c)
+	return x.probeResult(c)
 }
 
 // condition explains a condition that is present only while it applies.
-func (t teller) condition(kind string) string {
-	c, told := t.Status.Condition(kind)
-	if !told || t.Status.Phase == v1.PhaseDeleting {
+func (x explainer) condition(kind string) string {
+	c, ok := x.Status.Condition(kind)
+	if !ok || x.Status.Phase == v1.PhaseDeleting {
 		return ""
 	}
-	reason, known := lookUp(c.Type, c.Reason)
+	reason, known := lookupReason(c.Type, c.Reason)
 	if !known {
 		return ""
 	}
-	return fmt.Sprintf("%s (%s%s).", reason.why, c.Reason, t.lasting(c))
+	return fmt.Sprintf("%s (%s%s).", reason.why, c.Reason, x.since(c))
 }
 
-// verdict is the sentence for what a probe found.
-func (t teller) verdict(c v1.Condition) string {
-	reason, known := lookUp(c.Type, c.Reason)
+func (x explainer) probeResult(c v1.Condition) string {
+	reason, known := lookupReason(c.Type, c.Reason)
 	if !known {
-		reason = account{why: "A probe found what this program does not know: it may be older than the workers", fails: true}
+		reason = reasonText{why: "Unknown probe result; this CLI may be older than the workers", quoteMessage: true}
 	}
-	text := fmt.Sprintf("%s (%s%s).", reason.why, c.Reason, t.lasting(c))
-	if reason.fails {
-		text += quoted("The prober says", c.Message)
+	text := fmt.Sprintf("%s (%s%s).", reason.why, c.Reason, x.since(c))
+	if reason.quoteMessage {
+		text += quoted("Probe result", c.Message)
 	}
 	return text
 }
 
-// asked is the last message that it took: an event whose reason is none of a condition,
-// and no deadline.
-func (t teller) asked() string {
-	for i := len(t.timeline) - 1; i >= 0; i-- {
-		e := t.timeline[i]
+// lastRequest describes the latest request to the proxy: the newest event that is not an error,
+// a condition change or a timeout.
+func (x explainer) lastRequest() string {
+	for i := len(x.timeline) - 1; i >= 0; i-- {
+		e := x.timeline[i]
 		if e.Class == "" && !isReason(e.Reason) && !strings.HasSuffix(e.Reason, "Timeout") {
-			return fmt.Sprintf("The last message to it is %s, %s ago.%s",
-				e.Reason, long(t.now.Sub(e.At)), quoted("The reason given is", e.Detail))
+			return fmt.Sprintf("The last request was %s, %s ago.%s",
+				e.Reason, formatDuration(x.now.Sub(e.At)), quoted("Reason given", e.Detail))
 		}
 	}
 	return ""
 }
 
-// before is the last trouble of one that is well again.
-func (t teller) before() string {
-	c, told := t.decisive()
-	if !told || c.Type != v1.ConditionProvisioned || c.Status != v1.ConditionTrue {
+// pastFailures summarises the errors of a proxy that has since been provisioned.
+func (x explainer) pastFailures() string {
+	c, ok := x.primaryCondition()
+	if !ok || c.Type != v1.ConditionProvisioned || c.Status != v1.ConditionTrue {
 		return ""
 	}
 	failed, last := 0, v1.Event{}
-	for _, e := range t.timeline {
+	for _, e := range x.timeline {
 		if e.Class != "" {
 			failed, last = failed+1, e
 		}
@@ -219,13 +213,13 @@ func (t teller) before() string {
 	if failed == 0 {
 		return ""
 	}
-	return fmt.Sprintf("Of the %d steps in its timeline %d failed, the last one %s ago with %s.",
-		len(t.timeline), failed, long(t.now.Sub(last.At)), last.Reason)
+	return fmt.Sprintf("Its timeline has %d events, of which %d failed, most recently %s ago with %s.",
+		len(x.timeline), failed, formatDuration(x.now.Sub(last.At)), last.Reason)
 }
 
-func (t teller) lasting(c v1.Condition) string {
+func (x explainer) since(c v1.Condition) string {
 	if c.LastTransitionTime.IsZero() {
 		return ""
 	}
-	return " for " + long(t.now.Sub(c.LastTransitionTime))
+	return " for " + formatDuration(x.now.Sub(c.LastTransitionTime))
 }

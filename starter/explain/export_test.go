@@ -1,4 +1,4 @@
 package explain
 
-// Accounts is what the tests hold against api/v1.
-func Accounts() map[string]map[string]account { return accounts() }
+// ReasonTexts exposes the table for comparison with api/v1.
+func ReasonTexts() map[string]map[string]reasonText { return reasonTexts() }

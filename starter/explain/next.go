@@ -8,122 +8,121 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// next says what happens next, when, and what a person could do about it.
-func (t teller) next() string {
-	return strings.Join(said(t.comes(), t.help()), " ")
+func (x explainer) next() string {
+	return strings.Join(nonEmpty(x.nextAction(), x.help()), " ")
 }
 
-// comes is what the proxy's workflow does by itself.
-func (t teller) comes() string {
-	s := t.Status
-	c, _ := t.decisive()
+// nextAction describes what the workflow will do without intervention.
+func (x explainer) nextAction() string {
+	s := x.Status
+	c, _ := x.primaryCondition()
 	switch {
 	case c.Type == v1.ConditionDeleting && c.Reason == v1.ReasonLeftBehind:
-		return "It ends now."
+		return "Its workflow is about to complete."
 	case c.Reason == v1.ReasonNotPrepared:
-		return "It is made once that is there."
+		return "The instance is created once preparation finishes."
 	case s.Phase == v1.PhaseBlocked && c.Reason == v1.ReasonNeverHealthy:
-		return "It tries one more instance" + t.due() + "."
+		return "It tries one more instance" + x.due() + "."
 	case s.Phase == v1.PhaseBlocked:
-		return "No call is made before the spec or the provider's configuration changes, or \"starter retry " +
-			t.Metadata.Name + "\" asks for one; it also looks once by itself" + t.due() + "."
+		return "It stays blocked until the spec or the provider's configuration changes, or you run \"starter retry " +
+			x.Metadata.Name + "\". It also rechecks automatically" + x.due() + "."
 	case !s.NextAttemptAt.IsZero():
-		return t.attempt() + t.due() + "." + t.overdue()
+		return x.attempt() + x.due() + "." + x.overdue()
 	case s.Serving() && s.AwaitingProbe:
 		return "It is probed until it passes, and then enters discovery."
 	default:
-		return watches()[s.Phase]
+		return nextActionByPhase()[s.Phase]
 	}
 }
 
-// watches says what a proxy does that waits for its backend, and for no timer.
-func watches() map[v1.Phase]string {
-	const untilGone = "The backend is looked at every few seconds until it shows nothing any more; "
+// nextActionByPhase applies to proxies that have no retry scheduled.
+func nextActionByPhase() map[v1.Phase]string {
+	const untilGone = "The backend is polled every few seconds until the instance is gone; "
 	return map[v1.Phase]string{
-		"":              "A worker takes it up within a moment. If this lasts, no worker is running.",
-		v1.PhasePending: "Its workflow tries to make an instance next.",
-		v1.PhaseProvisioning: "The backend is looked at every few seconds. " +
-			"Once the instance runs with an address, the proxy is Running.",
-		v1.PhaseRunning: "A health round probes it once a minute, and the drift sweep notices within two minutes if the " +
-			"instance is lost or stopped; another one is made then.",
-		v1.PhaseReplacing: untilGone + "then another instance is made.",
-		v1.PhaseDeleting:  untilGone + "then the proxy ends.",
-		v1.PhaseBlocked:   "", // has a sentence of its own
+		"":              "A worker should pick it up shortly. If not, check that one is running.",
+		v1.PhasePending: "Its workflow creates an instance next.",
+		v1.PhaseProvisioning: "The backend is polled every few seconds. " +
+			"The proxy becomes Running once the instance is up and has an address.",
+		v1.PhaseRunning: "It is probed once a minute. If its instance is lost or stopped, the drift sweep " +
+			"detects that within two minutes and a new one is created.",
+		v1.PhaseReplacing: untilGone + "then a new one is created.",
+		v1.PhaseDeleting:  untilGone + "then the proxy is removed.",
+		v1.PhaseBlocked:   "", // handled in nextAction
 	}
 }
 
-// attempt is what a timer is waited for.
-func (t teller) attempt() string {
-	switch t.Status.Phase {
+// attempt names the operation that will be retried.
+func (x explainer) attempt() string {
+	switch x.Status.Phase {
 	case v1.PhaseDeleting:
-		return "The removal is tried again"
+		return "It retries the deletion"
 	case v1.PhaseReplacing:
-		return "The removal of the old instance is tried again"
+		return "It retries deleting the old instance"
 	case v1.PhaseRunning:
-		return "The backend is asked again"
+		return "It polls the backend again"
 	default:
 		return "It tries again"
 	}
 }
 
-// due is when the workflow acts by itself.
-func (t teller) due() string {
-	at := t.Status.NextAttemptAt
+// due formats the time of the next attempt.
+func (x explainer) due() string {
+	at := x.Status.NextAttemptAt
 	switch {
 	case at.IsZero():
 		return ""
-	case at.After(t.now):
-		return fmt.Sprintf(" in %s, at %s UTC", long(at.Sub(t.now)), at.UTC().Format(time.DateTime))
+	case at.After(x.now):
+		return fmt.Sprintf(" in %s, at %s UTC", formatDuration(at.Sub(x.now)), at.UTC().Format(time.DateTime))
 	default:
-		return fmt.Sprintf(", which has been due since %s UTC", at.UTC().Format(time.DateTime))
+		return fmt.Sprintf(" (due since %s UTC)", at.UTC().Format(time.DateTime))
 	}
 }
 
-// lateAfter is how late an attempt may be before a worker is missed: it is shown once
-// it has come to something.
+// lateAfter is how overdue an attempt must be to suggest that no worker is running. The status
+// changes only once an attempt has finished.
 const lateAfter = 2 * time.Minute
 
-func (t teller) overdue() string {
-	if t.now.Sub(t.Status.NextAttemptAt) < lateAfter {
+func (x explainer) overdue() string {
+	if x.now.Sub(x.Status.NextAttemptAt) < lateAfter {
 		return ""
 	}
-	return " No worker may be running."
+	return " Check that a worker is running."
 }
 
-func (t teller) help() string {
+func (x explainer) help() string {
 	var all []string
-	if c, told := t.decisive(); told {
-		of, _ := lookUp(c.Type, c.Reason)
-		all = append(all, of.help)
+	if c, ok := x.primaryCondition(); ok {
+		text, _ := lookupReason(c.Type, c.Reason)
+		all = append(all, text.help)
 	}
 	for _, kind := range []string{
 		v1.ConditionHealthy, v1.ConditionReplacementStopped, v1.ConditionOpenProxy, v1.ConditionAdopted,
 	} {
-		c, told := t.Status.Condition(kind)
-		if told && t.Status.Serving() {
-			of, _ := lookUp(kind, c.Reason)
-			all = append(all, of.help)
+		c, ok := x.Status.Condition(kind)
+		if ok && x.Status.Serving() {
+			text, _ := lookupReason(kind, c.Reason)
+			all = append(all, text.help)
 		}
 	}
-	return strings.Join(said(all...), " ")
+	return strings.Join(nonEmpty(all...), " ")
 }
 
-// leaves says what bad health leads to.
-func (t teller) leaves() string {
-	c, _ := t.Status.Condition(v1.ConditionHealthy)
-	if !t.Status.Serving() || c.Status != v1.ConditionFalse || t.Spec.HealthCheck.Disabled {
+// healthOutlook describes whether and when an unhealthy proxy will be replaced.
+func (x explainer) healthOutlook() string {
+	c, _ := x.Status.Condition(v1.ConditionHealthy)
+	if !x.Status.Serving() || c.Status != v1.ConditionFalse || x.Spec.HealthCheck.Disabled {
 		return ""
 	}
-	switch at := t.ReplaceAt(); {
-	case t.Status.ReplacementStopped():
+	switch at := x.ReplaceAt(); {
+	case x.Status.ReplacementStopped():
 		return "It is no longer replaced for bad health; it returns to discovery if it passes a probe."
 	case at.IsZero():
 		return "It is not replaced for bad health, since spec.healthCheck.replaceAfter is not set; " +
-			"it comes back into discovery once it passes."
-	case at.After(t.now):
-		return fmt.Sprintf("Unless it passes before, it may be replaced in %s, at %s UTC.",
-			long(at.Sub(t.now)), at.UTC().Format(time.DateTime))
+			"it returns to discovery once it passes a probe."
+	case at.After(x.now):
+		return fmt.Sprintf("Unless it recovers, it may be replaced in %s, at %s UTC.",
+			formatDuration(at.Sub(x.now)), at.UTC().Format(time.DateTime))
 	default:
-		return "It is to be replaced, and waits for its turn in its provider's disruption budget."
+		return "Its replacement is due and is waiting for the provider's disruption budget."
 	}
 }

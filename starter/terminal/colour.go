@@ -5,33 +5,34 @@ import (
 	"strings"
 )
 
-// The colours, as every terminal since ECMA-48 knows them.
+// ECMA-48 SGR sequences.
 const (
-	plain  = "\x1b[0m"
+	reset  = "\x1b[0m"
 	bold   = "\x1b[1m"
 	red    = "\x1b[31m"
 	green  = "\x1b[32m"
 	yellow = "\x1b[33m"
 )
 
-// Paint gives a cell the colour of what it says, in the columns whose words have one.
+// Paint colours a cell of the PHASE, HEALTH or READY column according to its value. head is the
+// column's header.
 func Paint(head, cell string) string {
 	if !slices.Contains([]string{"PHASE", "HEALTH", "READY"}, head) {
 		return cell
 	}
 	switch cell {
 	case "Running", "healthy", "yes":
-		return green + cell + plain
+		return green + cell + reset
 	case "Blocked", "unhealthy", "no":
-		return red + cell + plain
+		return red + cell + reset
 	case "Pending", "Provisioning", "Replacing", "Deleting", "Gone":
-		return yellow + cell + plain
+		return yellow + cell + reset
 	default:
 		return cell
 	}
 }
 
-// Diff gives the lines of a unified difference their colours.
+// Diff colours a unified diff if the screen supports colour.
 func (s Screen) Diff(text string) string {
 	if !s.Colour {
 		return text
@@ -43,7 +44,7 @@ func (s Screen) Diff(text string) string {
 			b.WriteString(line)
 			continue
 		}
-		b.WriteString(colour + strings.TrimSuffix(line, "\n") + plain + "\n")
+		b.WriteString(colour + strings.TrimSuffix(line, "\n") + reset + "\n")
 	}
 	return b.String()
 }

@@ -2,8 +2,8 @@ package terminal
 
 import "strings"
 
-// Paragraph is a text in lines of at most width cells, broken between words; a word that
-// is longer has a line of its own. What begins the first line indents the others.
+// Paragraph wraps text at width cells, with head as a hanging indent. A word longer than the
+// width gets its own line.
 func (s Screen) Paragraph(head, text string, width int) string {
 	indent := strings.Repeat(" ", ruler().StringWidth(head))
 	line, used := head, len(indent)

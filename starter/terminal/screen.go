@@ -1,6 +1,5 @@
-// Package terminal is what the command line knows of the place that it writes to: how
-// wide it is, whether colours may be used, and tables that never wrap there. It imports
-// nothing of ours. Start reading at Screen.
+// Package terminal detects a terminal's size and colour support, and renders tables and
+// paragraphs that fit it.
 package terminal
 
 import (
@@ -11,26 +10,26 @@ import (
 	"golang.org/x/term"
 )
 
-// Screen is where a text is shown. The zero one is a file or a pipe, which takes lines
-// of any length and no colour.
+// Screen describes an output device. The zero value is a file or pipe: unlimited size and no
+// colour.
 type Screen struct {
-	Width  int // in cells; 0: without bound
-	Height int // in lines; 0: without bound
+	Width  int // in cells; 0 means unlimited
+	Height int // in lines; 0 means unlimited
 	Colour bool
 }
 
-// usualWidth is that of a terminal which does not tell its own.
-const usualWidth = 80
+// defaultWidth applies if the terminal does not report its size.
+const defaultWidth = 80
 
-// Of returns the screen behind a file, which may be none. NO_COLOR that is not empty,
-// and TERM=dumb, leave colours out.
+// Of returns the Screen for f, or the zero value if f is not a terminal. A non-empty NO_COLOR or
+// TERM=dumb disables colour.
 func Of(f *os.File, getenv func(string) string) Screen {
 	if !Is(f) {
 		return Screen{}
 	}
 	width, height, err := term.GetSize(int(f.Fd()))
 	if err != nil || width <= 0 {
-		width, height = usualWidth, 0
+		width, height = defaultWidth, 0
 	}
 	return Screen{Width: width, Height: height, Colour: getenv("NO_COLOR") == "" && getenv("TERM") != "dumb"}
 }
@@ -38,8 +37,8 @@ func Of(f *os.File, getenv func(string) string) Screen {
 // Is reports whether a file is a terminal.
 func Is(f *os.File) bool { return term.IsTerminal(int(f.Fd())) }
 
-// Clean returns text in one line and without what a terminal would obey: a backend's
-// message may hold anything.
+// Clean collapses whitespace and replaces unprintable characters, so that untrusted text cannot
+// inject escape sequences.
 func Clean(text string) string {
 	return strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
@@ -49,20 +48,20 @@ func Clean(text string) string {
 	}, strings.Join(strings.Fields(text), " "))
 }
 
-// What moves a terminal's cursor and removes what stands there.
+// Escape sequences that move the cursor and erase text.
 const (
-	Erase     = "\r\x1b[K"       // this line
-	EndOfLine = "\x1b[K"         // the rest of this line
-	Home      = "\x1b[H"         // to the first cell
-	Rest      = "\x1b[J"         // everything from here
-	Blank     = "\x1b[2J" + Home // everything
+	Erase     = "\r\x1b[K"       // erase the line
+	EndOfLine = "\x1b[K"         // erase to the end of the line
+	Home      = "\x1b[H"         // move to the top left
+	Rest      = "\x1b[J"         // erase to the end of the screen
+	Blank     = "\x1b[2J" + Home // clear the screen
 )
 
-// Cut returns text that stays in one line: the last cell is left free, where some
-// terminals wrap.
+// Cut truncates text to one line. It leaves the last cell free, because some terminals wrap when
+// it is filled.
 func (s Screen) Cut(text string) string {
 	if s.Width == 0 {
 		return text
 	}
-	return ruler().Truncate(text, max(s.Width-1, 0), mark)
+	return ruler().Truncate(text, max(s.Width-1, 0), ellipsis)
 }

@@ -11,38 +11,37 @@ import (
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 
-// pseudo returns a terminal of so many columns.
-func pseudo(t *testing.T, columns uint16) *os.File {
+func openPTY(t *testing.T, columns uint16) *os.File {
 	t.Helper()
-	far, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
+	ptm, err := os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0)
 	require.NoError(t, err)
-	t.Cleanup(func() { _ = far.Close() })
-	require.NoError(t, unix.IoctlSetPointerInt(int(far.Fd()), unix.TIOCSPTLCK, 0))
-	number, err := unix.IoctlGetInt(int(far.Fd()), unix.TIOCGPTN)
+	t.Cleanup(func() { _ = ptm.Close() })
+	require.NoError(t, unix.IoctlSetPointerInt(int(ptm.Fd()), unix.TIOCSPTLCK, 0))
+	number, err := unix.IoctlGetInt(int(ptm.Fd()), unix.TIOCGPTN)
 	require.NoError(t, err)
-	near, err := os.OpenFile("/dev/pts/"+strconv.Itoa(number), os.O_RDWR|unix.O_NOCTTY, 0)
+	pts, err := os.OpenFile("/dev/pts/"+strconv.Itoa(number), os.O_RDWR|unix.O_NOCTTY, 0)
 	require.NoError(t, err)
-	t.Cleanup(func() { _ = near.Close() })
-	require.NoError(t, unix.IoctlSetWinsize(int(near.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: columns, Row: 24}))
-	return near
+	t.Cleanup(func() { _ = pts.Close() })
+	require.NoError(t, unix.IoctlSetWinsize(int(pts.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Col: columns, Row: 24}))
+	return pts
 }
 
-func TestATerminalTellsItsWidthAndTakesColours(t *testing.T) {
+func TestOf_DetectsSizeAndColour(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		columns uint16
 		env     map[string]string
-		want    terminal.Screen // without its height
+		want    terminal.Screen // Height is checked separately
 	}{
-		"as it is":             {132, nil, terminal.Screen{Width: 132, Colour: true}},
-		"one without a width":  {0, nil, terminal.Screen{Width: 80, Colour: true}},
-		"NO_COLOR":             {100, map[string]string{"NO_COLOR": "1"}, terminal.Screen{Width: 100}},
-		"NO_COLOR of nothing":  {100, map[string]string{"NO_COLOR": ""}, terminal.Screen{Width: 100, Colour: true}},
-		"one that is too dumb": {100, map[string]string{"TERM": "dumb"}, terminal.Screen{Width: 100}},
+		"default":        {132, nil, terminal.Screen{Width: 132, Colour: true}},
+		"unknown width":  {0, nil, terminal.Screen{Width: 80, Colour: true}},
+		"NO_COLOR":       {100, map[string]string{"NO_COLOR": "1"}, terminal.Screen{Width: 100}},
+		"empty NO_COLOR": {100, map[string]string{"NO_COLOR": ""}, terminal.Screen{Width: 100, Colour: true}},
+		"dumb terminal":  {100, map[string]string{"TERM": "dumb"}, terminal.Screen{Width: 100}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			got := terminal.Of(pseudo(t, c.columns), func(key string) string { return c.env[key] })
+			got := terminal.Of(openPTY(t, c.columns), func(key string) string { return c.env[key] })
 			if c.columns > 0 {
 				require.Equal(t, 24, got.Height)
 			}

@@ -9,30 +9,30 @@ import (
 
 const (
 	gap = 2 // cells between two columns
-	// proseFloor is what a sentence is cut down to before a column is left out for it.
-	proseFloor = 24
-	// floor is what anything is cut down to.
-	floor = 4
-	mark  = "…" // of what was cut
+	// minProseWidth is how far prose columns shrink before any column is dropped.
+	minProseWidth = 24
+	// minWidth is how far all columns shrink before required ones are dropped.
+	minWidth = 4
+	ellipsis = "…"
 )
 
-// prose are the columns that hold sentences: they are cut first.
-func prose() []string {
-	return []string{"MESSAGE", "DETAIL", "ERROR", "PROOF", "FOUND", "NOTICED", "LABELS"}
+// proseColumns lists the free-text columns, which are truncated first.
+func proseColumns() []string {
+	return []string{"MESSAGE", "DETAIL", "ERROR", "LABELS"}
 }
 
-// expendable are the columns that are left out where room is short, the first ones first.
-func expendable() []string {
+// optionalColumns lists the columns to drop on a narrow screen, in order.
+func optionalColumns() []string {
 	return []string{"LABELS", "INSTANCE", "PLACEMENT", "EGRESS", "NEXT", "AGE", "CLASS", "KIND", "PROVIDER", "ADDRESS"}
 }
 
-// ruler measures as terminals do, whatever the locale.
+// ruler measures display width independently of the locale.
 func ruler() *runewidth.Condition { return &runewidth.Condition{StrictEmojiNeutral: true} }
 
-// Table aligns rows, the first of which is the head; an empty cell becomes "-". No line
-// is wider than the screen: sentences are cut, then columns left out, then all is cut.
+// Table aligns rows, the first of which is the header. Empty cells become "-". To fit the screen
+// it truncates prose, then drops optional columns, then truncates all columns.
 func (s Screen) Table(indent string, rows [][]string) string {
-	t := table{indent: indent, paint: s.Colour}
+	t := table{indent: indent, colour: s.Colour}
 	for _, row := range rows {
 		cells := make([]string, len(row))
 		for i, cell := range row {
@@ -50,10 +50,9 @@ func (s Screen) Table(indent string, rows [][]string) string {
 	return t.text()
 }
 
-// table is one on its way to a screen.
 type table struct {
 	indent string
-	paint  bool
+	colour bool
 	rows   [][]string
 	widths []int // of the columns, in cells
 }
@@ -70,25 +69,25 @@ func (t *table) measure() {
 // fit makes every line at most width cells wide.
 func (t *table) fit(width int) {
 	t.indent = t.indent[:min(len(t.indent), max(width-1, 0))]
-	t.cut(width, proseFloor, prose())
-	for _, name := range expendable() {
+	t.shrink(width, minProseWidth, proseColumns())
+	for _, name := range optionalColumns() {
 		if t.width() <= width {
 			return
 		}
-		t.leaveOut(name)
+		t.dropColumn(name)
 		t.measure()
-		t.cut(width, proseFloor, prose())
+		t.shrink(width, minProseWidth, proseColumns())
 	}
-	t.cut(width, floor, nil)
-	for t.width() > width && len(t.widths) > 1 { // a sliver: the first columns say most
-		t.leaveOut(t.rows[0][len(t.rows[0])-1])
+	t.shrink(width, minWidth, nil)
+	for t.width() > width && len(t.widths) > 1 { // very narrow screen: keep the leftmost columns
+		t.dropColumn(t.rows[0][len(t.rows[0])-1])
 		t.measure()
-		t.cut(width, floor, nil)
+		t.shrink(width, minWidth, nil)
 	}
-	t.cut(width, 1, nil)
+	t.shrink(width, 1, nil)
 }
 
-// width is that of the widest line.
+// width returns the width of the widest line.
 func (t *table) width() int {
 	all := len(t.indent) + gap*(len(t.widths)-1)
 	for _, w := range t.widths {
@@ -97,13 +96,13 @@ func (t *table) width() int {
 	return all
 }
 
-// cut narrows the widest of the named columns, or of all for none, until the table fits
-// or they are down to least.
-func (t *table) cut(width, least int, names []string) {
+// shrink narrows the widest of the named columns until the table fits or all have reached limit.
+// Nil names selects every column.
+func (t *table) shrink(width, limit int, names []string) {
 	for over := t.width() - width; over > 0; over = t.width() - width {
 		widest := -1
 		for i, w := range t.widths {
-			if (names == nil || slices.Contains(names, t.rows[0][i])) && w > least && (widest < 0 || w > t.widths[widest]) {
+			if (names == nil || slices.Contains(names, t.rows[0][i])) && w > limit && (widest < 0 || w > t.widths[widest]) {
 				widest = i
 			}
 		}
@@ -114,8 +113,8 @@ func (t *table) cut(width, least int, names []string) {
 	}
 }
 
-// leaveOut removes a column; the last one that is left stays.
-func (t *table) leaveOut(name string) {
+// dropColumn removes a column, unless it is the only one.
+func (t *table) dropColumn(name string) {
 	i := slices.Index(t.rows[0], name)
 	if i < 0 || len(t.rows[0]) == 1 {
 		return
@@ -131,25 +130,24 @@ func (t *table) text() string {
 	var b strings.Builder
 	for n, row := range t.rows {
 		var line strings.Builder
-		blanks := len(t.indent)
+		padding := len(t.indent)
 		for i, cell := range row {
-			cell = ruler().Truncate(cell, t.widths[i], mark)
-			line.WriteString(strings.Repeat(" ", blanks))
-			line.WriteString(t.painted(n, t.rows[0][i], cell))
-			blanks = t.widths[i] - ruler().StringWidth(cell) + gap
+			cell = ruler().Truncate(cell, t.widths[i], ellipsis)
+			line.WriteString(strings.Repeat(" ", padding))
+			line.WriteString(t.coloured(n, t.rows[0][i], cell))
+			padding = t.widths[i] - ruler().StringWidth(cell) + gap
 		}
 		b.WriteString(line.String() + "\n")
 	}
 	return b.String()
 }
 
-// painted is a cell in its colour, if it has one.
-func (t *table) painted(row int, head, cell string) string {
+func (t *table) coloured(row int, head, cell string) string {
 	switch {
-	case !t.paint:
+	case !t.colour:
 		return cell
 	case row == 0:
-		return bold + cell + plain
+		return bold + cell + reset
 	default:
 		return Paint(head, cell)
 	}

@@ -19,7 +19,7 @@ func proxies() [][]string {
 	}
 }
 
-func TestATableFitsItsScreen(t *testing.T) {
+func TestTable_FitsScreen(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		width int
@@ -30,22 +30,22 @@ NAME                PROVIDER  PHASE    ADDRESS        REASON          AGE  MESSA
 one-of-a-long-name  gcp       Running  10.1.2.3:3128  -               1h   -
 two                 gcp       Blocked  -              PermanentError  2d   the project 計算機 has no billing account
 `},
-		"a sentence is cut": {100, `
+		"prose truncated": {100, `
 NAME                PROVIDER  PHASE    ADDRESS        REASON          AGE  MESSAGE
 one-of-a-long-name  gcp       Running  10.1.2.3:3128  -               1h   -
 two                 gcp       Blocked  -              PermanentError  2d   the project 計算機 has n…
 `},
-		"columns are left out": {90, `
+		"columns dropped": {90, `
 NAME                PHASE    ADDRESS        REASON          MESSAGE
 one-of-a-long-name  Running  10.1.2.3:3128  -               -
 two                 Blocked  -              PermanentError  the project 計算機 has no bil…
 `},
-		"all is cut": {40, `
+		"all columns truncated": {40, `
 NAME       PHASE    REASON     MESSAGE
 one-of-a…  Running  -          -
 two        Blocked  Permanen…  the proj…
 `},
-		"a sliver": {9, `
+		"very narrow": {9, `
 NAME
 one-of-a…
 two
@@ -59,7 +59,7 @@ two
 	}
 }
 
-func TestNoWidthWraps(t *testing.T) {
+func TestTable_NeverWraps(t *testing.T) {
 	t.Parallel()
 	for width := 1; width < 200; width++ {
 		for _, indent := range []string{"", "  "} {
@@ -70,25 +70,25 @@ func TestNoWidthWraps(t *testing.T) {
 	}
 }
 
-func TestColoursAreAroundWordsOnly(t *testing.T) {
+func TestTable_ColourKeepsAlignment(t *testing.T) {
 	t.Parallel()
 	rows := proxies()
-	painted := terminal.Screen{Colour: true}.Table("", rows)
-	require.Contains(t, painted, "  \x1b[32mRunning\x1b[0m  10.1.2.3:3128")
-	require.Contains(t, painted, "  \x1b[31mBlocked\x1b[0m  -")
+	coloured := terminal.Screen{Colour: true}.Table("", rows)
+	require.Contains(t, coloured, "  \x1b[32mRunning\x1b[0m  10.1.2.3:3128")
+	require.Contains(t, coloured, "  \x1b[31mBlocked\x1b[0m  -")
 	for _, code := range []string{"\x1b[0m", "\x1b[1m", "\x1b[31m", "\x1b[32m", "\x1b[33m"} {
-		painted = strings.ReplaceAll(painted, code, "")
+		coloured = strings.ReplaceAll(coloured, code, "")
 	}
-	require.Equal(t, terminal.Screen{}.Table("", rows), painted, "the same, without its colours")
+	require.Equal(t, terminal.Screen{}.Table("", rows), coloured, "colour must not change the layout")
 }
 
-func TestATerminalObeysNoMessage(t *testing.T) {
+func TestTable_SanitisesControlCharacters(t *testing.T) {
 	t.Parallel()
 	got := terminal.Screen{}.Table("", [][]string{{"MESSAGE"}, {"a\x1b]0;owned\x07\nb\u202e"}})
 	require.Equal(t, "MESSAGE\na\ufffd]0;owned\ufffd b\ufffd\n", got)
 }
 
-func TestAFileIsNoTerminal(t *testing.T) {
+func TestOf_FileIsNotTerminal(t *testing.T) {
 	t.Parallel()
 	f, err := os.Create(t.TempDir() + "/file")
 	require.NoError(t, err)
@@ -96,7 +96,7 @@ func TestAFileIsNoTerminal(t *testing.T) {
 	require.Equal(t, terminal.Screen{}, terminal.Of(f, func(string) string { return "" }))
 }
 
-func TestADifferenceIsPaintedByLine(t *testing.T) {
+func TestDiff_ColoursLines(t *testing.T) {
 	t.Parallel()
 	const text = "@@ -1 +1 @@\n same\n-old\n+new\n"
 	require.Equal(t, text, terminal.Screen{Width: 80}.Diff(text))
@@ -104,7 +104,7 @@ func TestADifferenceIsPaintedByLine(t *testing.T) {
 		terminal.Screen{Colour: true}.Diff(text))
 }
 
-func TestAParagraphIsBrokenBetweenWords(t *testing.T) {
+func TestParagraph_WrapsBetweenWords(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, "Why: one two\n     three 計\n     http://a.long.one\n     four\n",
 		terminal.Screen{}.Paragraph("Why: ", "one two three 計 http://a.long.one four", 13))
