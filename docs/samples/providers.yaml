@@ -1,6 +1,6 @@
-# The providers of a worker: a name (spec.provider of a Proxy), a type, and a block
-# named like the type with its configuration. The worker follows this file: a change
-# takes effect within seconds, and one that is wrong changes nothing.
+# Each provider has a name (used as spec.provider), a type, and a configuration block
+# named after the type. Workers reload this file within seconds of a change, and keep
+# the previous providers if it is invalid.
 providers:
   - name: local
     type: local

@@ -1,5 +1,5 @@
-# Two proxies on the provider "local": processes on this machine, for loopback
-# clients only. "make run" applies this file; so does
+# Two proxies on the local provider. They run as processes on this machine and accept
+# only loopback clients. "make run" applies this file. To apply it yourself:
 #
 #   bin/starter apply -f docs/samples/proxies.yaml
 #

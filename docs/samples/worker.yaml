@@ -1,16 +1,15 @@
-# What a worker is told: bin/worker --config docs/samples/worker.yaml
-# Every key can also be a variable (EGRESSFLEET_API_PORT) or a flag (--api-port);
-# "bin/worker config" prints them all. Temporal's own TEMPORAL_* variables come
-# before the section temporal.
+# Example worker configuration: bin/worker --config docs/samples/worker.yaml
+# Every key can also be set by a variable (EGRESSFLEET_API_PORT) or a flag (--api-port);
+# see docs/reference/settings.md. TEMPORAL_* variables override the temporal section.
 installation: dev # required: a DNS label, one per Temporal namespace
-roles: [api, worker] # or [outside], elsewhere: docs/runbooks/open-proxy.md
+roles: [api, worker] # or [outside] on another network: docs/runbooks/open-proxy.md
 providersFile: docs/samples/providers.yaml
 # secretsDir: /run/secrets/egressfleet   # secretRef {name, key} is the file <name>/<key>
 
 # codec:                                 # docs/runbooks/encryption.md
-#   keys: /run/keys                      # one file a key; nothing is encrypted without
-#   tokensFile: /run/tokens              # who may have it decrypted; no endpoint without
-#   origins: [https://temporal.example]  # Web UIs that ask from a browser
+#   keys: /run/keys                      # one file per key; enables encryption
+#   tokensFile: /run/tokens              # enables the codec endpoint
+#   origins: [https://temporal.example]  # Web UIs allowed to call it
 
 temporal:
   host: 127.0.0.1
@@ -19,10 +18,10 @@ temporal:
   # apiKeyFile: /run/temporal/api-key    # Temporal Cloud, mutual TLS: docs/operations/production.md
 
 api:
-  host: 127.0.0.1                        # another one needs tokensFile
+  host: 127.0.0.1                        # a non-loopback address needs tokensFile
   port: 8080
-  # tokensFile: docs/samples/tokens.yaml # who may ask for what: docs/reference/api.md
-  # tls:                                 # plain HTTP without
+  # tokensFile: docs/samples/tokens.yaml # tokens and permissions: docs/reference/api.md
+  # tls:                                 # the default is plain HTTP
   #   certificate: /run/tls/tls.crt
   #   key: /run/tls/tls.key
 
@@ -30,33 +29,33 @@ metrics:
   host: 127.0.0.1
   port: 9464
 
-# What probes of local proxies ask for: TLS on loopback, served by the role api. A worker
-# that is another process needs the certificate, too: echo.certificate names the file.
+# The probe target for local proxies, served on loopback by the api role. If the worker
+# role runs in another process, set echo.certificate to a file that both can access.
 echo:
   port: 8443
 
 log:
-  level: info # debug-4 adds detail, debug-8 the wire
+  level: info # debug-4 adds detail, debug-8 wire traffic
   format: text
 
-# deployment:                            # versions of workers: docs/operations/cluster.md
+# deployment:                            # worker versioning: docs/operations/production.md
 #   name: egressfleet
 #   build: v1.2.3
 
-# As many as the memory limit is enough for, or a number: docs/operations/memory.md.
+# A number, or auto to scale with the memory limit: docs/operations/sizing.md.
 maxConcurrentActivities: auto
 maxConcurrentWorkflowTasks: auto
-stickyCacheSize: auto # about 64 KiB each
+stickyCacheSize: auto # cached workflows
 
-# How soon the loss of a running instance is seen, where a listing shows it.
+# How often backends are listed to detect lost or stopped instances.
 drift:
   interval: 2m
 # How many of a provider's proxies are replaced at once: docs/guides/disruption.md.
 disruption:
   budget: 10%
-# How often a proxy looks itself.
+# How often each proxy polls its own instance.
 steadyPoll: 1h
-# How often orphans are looked for, and providers are checked.
+# How often orphans are collected and providers are checked.
 gc:
   interval: 10m
 check:

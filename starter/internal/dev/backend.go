@@ -14,24 +14,23 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 )
 
-// devBackend is what a run is on in the place of the provider local; the zero value is
-// nothing.
-type devBackend struct {
-	providers string   // a providers file, which the worker follows
-	proxies   string   // a file with the Proxies to apply
-	beside    []string // a program beside this one, and its arguments; it ends with the run
+// backend describes the providers that replace the default local provider. The zero value
+// selects the default.
+type backend struct {
+	providers string   // providers file for the worker
+	proxies   string   // manifest to apply
+	beside    []string // backend program and its arguments; stopped with the run
 }
 
-// samplesFile is the name of the file with the Proxies of the run.
-func (b devBackend) samplesFile() string {
+// samplesFile returns the path of the manifest to apply.
+func (b backend) samplesFile() string {
 	if b.proxies == "" {
 		return samplesFile
 	}
 	return b.proxies
 }
 
-// sampleProxies are the Proxies of the run.
-func (b devBackend) sampleProxies() ([]v1.Proxy, error) {
+func (b backend) sampleProxies() ([]v1.Proxy, error) {
 	text := samples.Proxies
 	if b.proxies != "" {
 		var err error
@@ -42,12 +41,12 @@ func (b devBackend) sampleProxies() ([]v1.Proxy, error) {
 	return manifest.DecodeProxies(b.samplesFile(), bytes.NewReader(text), "default")
 }
 
-// passing reports whether the backend ends with the run; then so does the state, which
-// would tell of instances that are nowhere.
-func (b devBackend) passing() bool { return len(b.beside) > 0 }
+// ephemeral reports whether the backend stops with the run. The state is then removed too,
+// because it would refer to instances that no longer exist.
+func (b backend) ephemeral() bool { return len(b.beside) > 0 }
 
-// check looks for what the flags name.
-func (b devBackend) check() error {
+// check verifies that the providers file exists.
+func (b backend) check() error {
 	if b.providers == "" {
 		return nil
 	}
@@ -57,14 +56,14 @@ func (b devBackend) check() error {
 	return nil
 }
 
-// absolute names files in full, since the worker runs elsewhere. beside is the program
-// and its arguments.
-func (b devBackend) absolute(beside []string) (_ devBackend, err error) {
+// resolve validates the flag combination and makes the providers path absolute. beside is the
+// backend program and its arguments.
+func (b backend) resolve(beside []string) (_ backend, err error) {
 	if (b.providers == "") != (b.proxies == "") {
-		return b, errors.New("--providers and --proxies go together: a Proxy names its provider")
+		return b, errors.New("--providers and --proxies must be used together")
 	}
 	if len(beside) > 0 && b.providers == "" {
-		return b, errors.New("--beside needs --providers: nothing would ask that program")
+		return b, errors.New("--beside needs --providers with a provider that uses that backend")
 	}
 	b.beside = beside
 	if b.providers != "" {
@@ -73,53 +72,52 @@ func (b devBackend) absolute(beside []string) (_ devBackend, err error) {
 	return b, err
 }
 
-// startBeside starts what the backend is. Its address is the providers file's to know:
-// the worker asks again until it answers.
-func (r *devRun) startBeside() (err error) {
-	if !r.settings.passing() {
+// startBackend starts the --beside program, if any. It does not wait for it, because the worker
+// retries until the backend responds.
+func (r *runner) startBackend() (err error) {
+	if !r.settings.ephemeral() {
 		return nil
 	}
 	name := r.settings.beside[0]
-	if err := os.MkdirAll(r.home.path(logDir), homeMode); err != nil {
+	if err := os.MkdirAll(r.state.path(logDir), dirMode); err != nil {
 		return err
 	}
 	r.beside, err = start(program{
 		name: name, path: filepath.Join(r.settings.binaries, name), args: r.settings.beside[1:],
-		env: childEnv(os.Environ()), log: r.home.path(logDir, besideLog),
-	}, r.died)
+		env: childEnv(os.Environ()), log: r.state.path(logDir, backendLog),
+	}, r.abort)
 	return err
 }
 
-// leave removes the state of a run that somebody ended, and whose backend has ended, too.
-// After a failure the logs are worth more than order.
-func (r *devRun) leave(ctx context.Context) error {
-	if !r.settings.passing() || ctx.Err() == nil {
+// removeEphemeralState removes the state of an ephemeral backend after an interrupt. After a
+// failure the state is kept for its logs.
+func (r *runner) removeEphemeralState(ctx context.Context) error {
+	if !r.settings.ephemeral() || ctx.Err() == nil {
 		return nil
 	}
-	_, err := r.home.remove()
+	_, err := r.state.remove()
 	return err
 }
 
-// farewell says what a run leaves.
-func (s Settings) farewell() string {
-	if s.passing() {
+func (s Settings) exitMessage() string {
+	if s.ephemeral() {
 		return "stopped; nothing is left"
 	}
-	return "stopped; the instances and the state in " + s.dir + " stay, \"make clean-dev\" removes them"
+	return "stopped; instances and the state in " + s.dir + " are kept; \"make clean-dev\" removes them"
 }
 
-// forget removes what a run on a passing backend was killed before it could remove.
-func (b devBackend) forget(home *devHome) error {
-	if !b.passing() {
+// removeStaleState removes the database left by an ephemeral run that was killed.
+func (b backend) removeStaleState(state *stateDir) error {
+	if !b.ephemeral() {
 		return nil
 	}
-	record, err := home.loadRecord()
+	record, err := state.loadRecord()
 	if err != nil {
 		return err
 	}
-	if home.has(providersFile) || len(record.Files) > 0 {
+	if state.has(providersFile) || len(record.Files) > 0 {
 		return fmt.Errorf("%s: %q holds the state of a run whose instances may still exist, and this one would remove it "+
-			"at its end; name another", config.EnvDevDir, home.dir)
+			"on exit; use another directory", config.EnvDevDir, state.dir)
 	}
-	return home.removeDatabase()
+	return state.removeDatabase()
 }

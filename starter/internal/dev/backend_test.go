@@ -13,47 +13,48 @@ import (
 	"github.com/egressfleet/egressfleet/providers/registry"
 )
 
-func TestTheFlagsOfAnotherBackendGoTogether(t *testing.T) {
+func TestBackend_ValidatesFlagCombinations(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		in     devBackend
+		in     backend
 		beside []string
 		want   string
 	}{
-		{devBackend{providers: "p.yaml"}, nil, "--providers and --proxies go together"},
-		{devBackend{proxies: "p.yaml"}, nil, "--providers and --proxies go together"},
-		{devBackend{}, []string{"gcefaked"}, "--beside needs --providers"},
+		{backend{providers: "p.yaml"}, nil, "--providers and --proxies must be used together"},
+		{backend{proxies: "p.yaml"}, nil, "--providers and --proxies must be used together"},
+		{backend{}, []string{"gcefaked"}, "--beside needs --providers"},
 	} {
-		_, err := c.in.absolute(c.beside)
+		_, err := c.in.resolve(c.beside)
 		require.ErrorContains(t, err, c.want)
 	}
-	b, err := devBackend{providers: "p.yaml", proxies: "q.yaml"}.absolute([]string{"gcefaked", "-guests"})
+	b, err := backend{providers: "p.yaml", proxies: "q.yaml"}.resolve([]string{"gcefaked", "-guests"})
 	require.NoError(t, err)
-	require.True(t, filepath.IsAbs(b.providers), "the worker runs elsewhere")
+	require.True(t, filepath.IsAbs(b.providers), "the path must not depend on the working directory")
 	require.Equal(t, []string{"gcefaked", "-guests"}, b.beside)
-	b, err = devBackend{}.absolute(nil)
+	b, err = backend{}.resolve(nil)
 	require.NoError(t, err)
-	require.Equal(t, devBackend{}, b)
+	require.Equal(t, backend{}, b)
 }
 
-func TestAMissingFileOrProgramOfAnotherBackendIsNamed(t *testing.T) {
+func TestBackend_ReportsMissingFiles(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	b := devBackend{filepath.Join(dir, "p.yaml"), filepath.Join(dir, "q.yaml"), []string{"none"}}
+	b := backend{filepath.Join(dir, "p.yaml"), filepath.Join(dir, "q.yaml"), []string{"none"}}
 	require.ErrorContains(t, b.check(), "--providers: ")
 	require.ErrorContains(t, b.check(), b.providers)
 	_, err := b.sampleProxies()
 	require.ErrorContains(t, err, "--proxies: ")
-	require.ErrorContains(t, Settings{binaries: dir, devBackend: b}.checkBinaries(), filepath.Join(dir, temporalBinary))
+	require.ErrorContains(t, Settings{binaries: dir, backend: b}.checkBinaries(), filepath.Join(dir, temporalBinary))
 	for _, name := range []string{temporalBinary, workerBinary} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), nil, 0o600))
 	}
-	require.ErrorContains(t, Settings{binaries: dir, devBackend: b}.checkBinaries(), filepath.Join(dir, "none"))
+	require.ErrorContains(t, Settings{binaries: dir, backend: b}.checkBinaries(), filepath.Join(dir, "none"))
 }
 
-func TestTheSamplesOfTheFakeFitTogether(t *testing.T) {
+func TestSamples_FakeGCPFilesMatch(t *testing.T) {
 	t.Parallel()
-	b := devBackend{providers: "../../../docs/samples/gcp/fake.yaml", proxies: "../docs/samples/gcp/fake-proxies.yaml"}
+	const dir = "../../../docs/samples/gcp/"
+	b := backend{providers: dir + "fake.yaml", proxies: dir + "fake-proxies.yaml"}
 	entries, err := registry.LoadFile(b.providers)
 	require.NoError(t, err)
 	require.Len(t, entries, 1)
@@ -62,52 +63,51 @@ func TestTheSamplesOfTheFakeFitTogether(t *testing.T) {
 	proxies, err := b.sampleProxies()
 	require.NoError(t, err)
 	require.Len(t, proxies, 2)
-	require.NotEqual(t, proxies[0].Spec.Port, proxies[1].Spec.Port, "where there is one address")
+	require.NotEqual(t, proxies[0].Spec.Port, proxies[1].Spec.Port, "a machine may have only one loopback address")
 	for _, p := range proxies {
 		require.Equal(t, entries[0].Name, p.Spec.Provider)
 	}
 }
 
-func TestTheWorkerOfARunFollowsTheFileThatItWasGiven(t *testing.T) {
+func TestWriteConfig_UsesGivenProvidersFile(t *testing.T) {
 	t.Parallel()
-	home := &devHome{dir: t.TempDir()}
-	s, err := devSettingsFrom(from(nil))
+	state := &stateDir{dir: t.TempDir()}
+	s, err := settingsFromEnv(fakeEnv(nil))
 	require.NoError(t, err)
 	s.providers = "/some/providers.yaml"
-	require.NoError(t, s.writeConfig(home))
-	cfg, err := config.Sources{File: home.path(workerFile)}.Load()
+	require.NoError(t, s.writeConfig(state))
+	cfg, err := config.Sources{File: state.path(workerFile)}.Load()
 	require.NoError(t, err)
 	require.Equal(t, s.providers, cfg.ProvidersFile)
-	require.NoFileExists(t, home.path(providersFile))
+	require.NoFileExists(t, state.path(providersFile))
 }
 
-// The state of a run on a backend that is gone is nobody's; that of another run is.
-func TestOnlyTheStateOfARunWhoseBackendIsGoneIsForgotten(t *testing.T) {
+func TestRemoveStaleState_OnlyForEphemeralBackend(t *testing.T) {
 	t.Parallel()
-	home := &devHome{dir: t.TempDir()}
-	passing := devBackend{beside: []string{"gcefaked"}}
-	require.NoError(t, os.WriteFile(home.path(databaseFile), nil, 0o600))
-	require.NoError(t, devBackend{}.forget(home))
-	require.FileExists(t, home.path(databaseFile), "the next run finds it")
-	require.NoError(t, os.WriteFile(home.path(providersFile), nil, 0o600))
-	err := passing.forget(home)
+	state := &stateDir{dir: t.TempDir()}
+	ephemeral := backend{beside: []string{"gcefaked"}}
+	require.NoError(t, os.WriteFile(state.path(databaseFile), nil, 0o600))
+	require.NoError(t, backend{}.removeStaleState(state))
+	require.FileExists(t, state.path(databaseFile), "a persistent backend keeps its database")
+	require.NoError(t, os.WriteFile(state.path(providersFile), nil, 0o600))
+	err := ephemeral.removeStaleState(state)
 	require.ErrorContains(t, err, config.EnvDevDir)
-	require.ErrorContains(t, err, home.dir)
-	require.FileExists(t, home.path(databaseFile))
-	require.NoError(t, os.Remove(home.path(providersFile)))
-	require.NoError(t, passing.forget(home))
-	require.NoFileExists(t, home.path(databaseFile))
+	require.ErrorContains(t, err, state.dir)
+	require.FileExists(t, state.path(databaseFile))
+	require.NoError(t, os.Remove(state.path(providersFile)))
+	require.NoError(t, ephemeral.removeStaleState(state))
+	require.NoFileExists(t, state.path(databaseFile))
 }
 
-func TestThePageOfARunWhoseBackendEndsWithItSaysSo(t *testing.T) {
+func TestBanner_MentionsEphemeralBackend(t *testing.T) {
 	t.Parallel()
-	text, err := devPage{Proxies: []string{"127.32.0.1:3138"}, Passing: true}.text()
+	text, err := banner{Proxies: []string{"127.32.0.1:3138"}, Ephemeral: true}.text()
 	require.NoError(t, err)
-	require.Contains(t, text, "the instances and the state end with it")
+	require.Contains(t, text, "instances and state are removed")
 	require.NotContains(t, text, "clean-dev")
 	require.True(t, strings.HasSuffix(text, "\n\n"+readyLine+"\n"))
 	s := Settings{dir: "/d"}
-	require.Contains(t, s.farewell(), "/d stay")
+	require.Contains(t, s.exitMessage(), "/d are kept")
 	s.beside = []string{"gcefaked"}
-	require.Equal(t, "stopped; nothing is left", s.farewell())
+	require.Equal(t, "stopped; nothing is left", s.exitMessage())
 }

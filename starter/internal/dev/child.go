@@ -15,62 +15,62 @@ import (
 )
 
 const (
-	// workerGrace is more than the minute that a worker gives its last activities.
+	// workerGrace exceeds the minute that a worker allows running activities to finish.
 	workerGrace = 70 * time.Second
 	serverGrace = 20 * time.Second
-	// tailBytes of a log are shown when its process has died.
+	// tailBytes is how much of the log is shown when a child exits unexpectedly.
 	tailBytes = 2000
 )
 
-// program is what to start.
+// program describes a process to start.
 type program struct {
-	name string // for people
+	name string // display name
 	path string
 	args []string
 	env  []string
-	log  string // file for both outputs; that of the run before is kept as .1
+	log  string // receives stdout and stderr
 }
 
-// child is a process that was started here. Only these are ever stopped.
+// child is a supervised process.
 type child struct {
 	program
 	cmd      *exec.Cmd
 	stopping atomic.Bool
-	ended    chan struct{} // closed once the process is gone and reaped
+	done     chan struct{} // closed once the process has been reaped
 }
 
-// deadError is the cause of a run's end when a child ends by itself.
-type deadError struct{ name, how, log, tail string }
+// exitError reports that a child exited without being stopped.
+type exitError struct{ name, status, log, tail string }
 
-// Error shows the end of the log.
-func (e *deadError) Error() string {
-	return fmt.Sprintf("%s has died (%s); the end of %s:\n%s", e.name, e.how, e.log, e.tail)
+// Error includes the tail of the child's log.
+func (e *exitError) Error() string {
+	return fmt.Sprintf("%s exited unexpectedly (%s); last lines of %s:\n%s", e.name, e.status, e.log, e.tail)
 }
 
-// start runs a program in a process group of its own, so that a Ctrl-C in the
-// terminal reaches only us. When it ends without stop, died gets a *deadError.
-func start(p program, died context.CancelCauseFunc) (*child, error) {
-	log, err := freshLog(p.log)
+// start runs p in its own process group, so that Ctrl-C reaches only the starter. If p exits
+// before stop is called, abort receives an *exitError.
+func start(p program, abort context.CancelCauseFunc) (*child, error) {
+	log, err := rotateLog(p.log)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = log.Close() }() // the process has a copy
-	c := &child{program: p, ended: make(chan struct{})}
-	c.cmd = exec.Command(p.path, p.args...) //nolint:gosec,noctx // beside this program; stop ends it
+	defer func() { _ = log.Close() }() // the child has its own descriptor
+	c := &child{program: p, done: make(chan struct{})}
+	c.cmd = exec.Command(p.path, p.args...) //nolint:gosec,noctx // a sibling binary, terminated by stop
 	c.cmd.Env, c.cmd.Stdout, c.cmd.Stderr = p.env, log, log
 	c.cmd.SysProcAttr = ownGroup()
 	started := make(chan error, 1)
-	go c.live(started, died)
+	go c.run(started, abort)
 	if err := <-started; err != nil {
 		return nil, fmt.Errorf("%s: %w", p.name, err)
 	}
 	return c, nil
 }
 
-// live starts the process and waits for its end, on one thread: on Linux the kernel
-// tells a child of the death of the thread that made it, not of the process.
-func (c *child) live(started chan<- error, died context.CancelCauseFunc) {
-	defer close(c.ended)
+// run starts the process and waits for it on one OS thread, because Linux sends Pdeathsig when
+// the parent thread exits, not the parent process.
+func (c *child) run(started chan<- error, abort context.CancelCauseFunc) {
+	defer close(c.done)
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	err := c.cmd.Start()
@@ -78,50 +78,49 @@ func (c *child) live(started chan<- error, died context.CancelCauseFunc) {
 	if err != nil {
 		return
 	}
-	_ = c.cmd.Wait() // how it ended is in ProcessState
+	_ = c.cmd.Wait() // ProcessState has the result
 	if !c.stopping.Load() {
-		died(&deadError{name: c.name, how: c.cmd.ProcessState.String(), log: c.log, tail: tail(c.log)})
+		abort(&exitError{name: c.name, status: c.cmd.ProcessState.String(), log: c.log, tail: tail(c.log)})
 	}
 }
 
-// gone reports whether the process has ended.
-func (c *child) gone() bool {
+func (c *child) exited() bool {
 	select {
-	case <-c.ended:
+	case <-c.done:
 		return true
 	default:
 		return false
 	}
 }
 
-// stop asks the process to end, and kills it after grace or when hurry ends. It
-// returns when the process is gone.
-func (c *child) stop(hurry context.Context, grace time.Duration) {
+// stop sends SIGTERM, and kills the process after grace or when killCtx is done. It returns once
+// the process has exited.
+func (c *child) stop(killCtx context.Context, grace time.Duration) {
 	c.stopping.Store(true)
-	_ = c.cmd.Process.Signal(syscall.SIGTERM) // an error means that it is gone already
-	patience := time.NewTimer(grace)
-	defer patience.Stop()
+	_ = c.cmd.Process.Signal(syscall.SIGTERM) // fails only if the process has already exited
+	timer := time.NewTimer(grace)
+	defer timer.Stop()
 	select {
-	case <-c.ended:
+	case <-c.done:
 		return
-	case <-patience.C:
-	case <-hurry.Done():
+	case <-timer.C:
+	case <-killCtx.Done():
 	}
 	_ = c.cmd.Process.Kill()
-	<-c.ended
+	<-c.done
 }
 
-// freshLog opens an empty log, and keeps the last run's beside it.
-func freshLog(path string) (*os.File, error) {
+// rotateLog renames the previous log to path.1 and opens an empty one.
+func rotateLog(path string) (*os.File, error) {
 	if err := os.Rename(path, path+".1"); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
-	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|os.O_APPEND, fileMode) //nolint:gosec // our own file
+	return os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC|os.O_APPEND, fileMode) //nolint:gosec // our own log
 }
 
 // tail returns the end of a log, indented.
 func tail(path string) string {
-	f, err := os.Open(path) //nolint:gosec // our own file
+	f, err := os.Open(path) //nolint:gosec // in the dev directory
 	if err != nil {
 		return "  (" + err.Error() + ")"
 	}
@@ -132,12 +131,12 @@ func tail(path string) string {
 	}
 	from := max(info.Size()-tailBytes, 0)
 	text, _ := io.ReadAll(io.NewSectionReader(f, from, tailBytes))
-	if from > 0 { // the first line is cut
+	if from > 0 { // drop the partial first line
 		_, rest, _ := strings.Cut(string(text), "\n")
 		text = []byte(rest)
 	}
 	if len(text) == 0 {
-		return "  (it is empty)"
+		return "  (empty)"
 	}
 	return "  " + strings.ReplaceAll(strings.TrimSpace(string(text)), "\n", "\n  ")
 }

@@ -9,21 +9,20 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAChildDoesNotOutliveACrash(t *testing.T) {
+func TestChild_ExitsWhenParentIsKilled(t *testing.T) {
 	t.Parallel()
-	parent, _ := startPlayer(t, playParent)
-	text := logged(t, parent.log, "up\n")
+	parent, _ := startHelper(t, modeParent)
+	text := waitForLog(t, parent.log, "up\n")
 	fields := strings.Fields(text) // "child <pid>", then "up"
 	pid, err := strconv.Atoi(fields[1])
 	require.NoError(t, err)
-	logged(t, parent.log+".child", "up\n")
+	waitForLog(t, parent.log+".child", "up\n")
 	require.NoError(t, parent.cmd.Process.Kill())
-	require.Eventually(t, func() bool { return !runs(pid) }, soon, tick)
+	require.Eventually(t, func() bool { return !isRunning(pid) }, waitTimeout, tick)
 }
 
-// runs reports whether a process is there and no zombie, which whoever inherits it
-// may leave for a while.
-func runs(pid int) bool {
+// isRunning treats zombies as exited, because init may be slow to reap them.
+func isRunning(pid int) bool {
 	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	return err == nil && !strings.Contains(string(stat), ") Z ")
 }

@@ -13,89 +13,89 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// startPlayer starts the test binary in a role and waits until it is up.
-func startPlayer(t *testing.T, role string) (*child, context.Context) {
+// startHelper starts the test binary in the given mode and waits until it is ready.
+func startHelper(t *testing.T, mode string) (*child, context.Context) {
 	t.Helper()
-	alive, died := context.WithCancelCause(t.Context())
-	c, err := start(player(role, filepath.Join(t.TempDir(), "log")), died)
+	runCtx, abort := context.WithCancelCause(t.Context())
+	c, err := start(helperProgram(mode, filepath.Join(t.TempDir(), "log")), abort)
 	require.NoError(t, err)
 	t.Cleanup(func() {
-		_ = c.cmd.Process.Kill() // only when the test has failed; its own child otherwise ended
-		<-c.ended
+		_ = c.cmd.Process.Kill() // still running only if the test failed
+		<-c.done
 	})
-	if role != playDead {
-		logged(t, c.log, "up\n")
+	if mode != modeCrash {
+		waitForLog(t, c.log, "up\n")
 	}
-	return c, alive
+	return c, runCtx
 }
 
-// logged waits until a log has a text, and returns the log.
-func logged(t *testing.T, log, want string) string {
+// waitForLog waits until the log contains want, and returns its content.
+func waitForLog(t *testing.T, log, want string) string {
 	t.Helper()
 	var text []byte
 	require.Eventually(t, func() bool {
 		text, _ = os.ReadFile(log)
 		return strings.Contains(string(text), want)
-	}, soon, tick)
+	}, waitTimeout, tick)
 	return string(text)
 }
 
-func TestAChildThatDiesEndsTheRunWithItsLastWords(t *testing.T) {
+func TestChild_CrashAbortsRunWithLogTail(t *testing.T) {
 	t.Parallel()
-	c, alive := startPlayer(t, playDead)
-	<-alive.Done()
-	require.EqualError(t, context.Cause(alive),
-		"the dead has died (exit status 3); the end of "+c.log+":\n  first line\n  last words")
-	<-c.ended
-	require.True(t, c.gone())
+	c, runCtx := startHelper(t, modeCrash)
+	<-runCtx.Done()
+	require.EqualError(t, context.Cause(runCtx),
+		"the crash exited unexpectedly (exit status 3); last lines of "+c.log+":\n  first line\n  last line")
+	<-c.done
+	require.True(t, c.exited())
 }
 
-func TestAChildThatIsStoppedIsNotDead(t *testing.T) {
+func TestChild_StopDoesNotAbortRun(t *testing.T) {
 	t.Parallel()
-	c, alive := startPlayer(t, playPolite)
-	require.False(t, c.gone())
-	c.stop(t.Context(), soon)
-	require.True(t, c.gone())
+	c, runCtx := startHelper(t, modeGraceful)
+	require.False(t, c.exited())
+	c.stop(t.Context(), waitTimeout)
+	require.True(t, c.exited())
 	require.Zero(t, c.cmd.ProcessState.ExitCode())
-	require.NoError(t, alive.Err())
+	require.NoError(t, runCtx.Err())
 }
 
-func TestADeafChildIsKilledAfterItsGrace(t *testing.T) {
+func TestChild_KilledAfterGracePeriod(t *testing.T) {
 	t.Parallel()
-	c, alive := startPlayer(t, playDeaf)
+	c, runCtx := startHelper(t, modeIgnoreTerm)
 	c.stop(t.Context(), 50*time.Millisecond)
 	require.Equal(t, "signal: killed", c.cmd.ProcessState.String())
-	require.NoError(t, alive.Err())
+	require.NoError(t, runCtx.Err())
 }
 
-func TestASecondSignalKillsAtOnce(t *testing.T) {
+func TestChild_SecondSignalKillsImmediately(t *testing.T) {
 	t.Parallel()
-	c, _ := startPlayer(t, playDeaf)
-	hurry, now := context.WithCancel(t.Context())
-	go c.stop(hurry, time.Hour)
-	logged(t, c.log, "heard")
-	require.False(t, c.gone())
-	now()
-	<-c.ended
+	c, _ := startHelper(t, modeIgnoreTerm)
+	killCtx, kill := context.WithCancel(t.Context())
+	go c.stop(killCtx, time.Hour)
+	waitForLog(t, c.log, "ignored")
+	require.False(t, c.exited())
+	kill()
+	<-c.done
 	require.Equal(t, "signal: killed", c.cmd.ProcessState.String())
 }
 
-func TestAChildThatCannotStartIsNamed(t *testing.T) {
+func TestStart_ErrorNamesProgram(t *testing.T) {
 	t.Parallel()
-	p := player(playPolite, filepath.Join(t.TempDir(), "log"))
+	p := helperProgram(modeGraceful, filepath.Join(t.TempDir(), "log"))
 	p.path = "/nowhere/worker"
-	_, err := start(p, func(error) { t.Error("it never lived") })
+	_, err := start(p, func(error) { t.Error("abort called for a child that never started") })
 	require.ErrorIs(t, err, os.ErrNotExist)
-	require.ErrorContains(t, err, "the polite: ")
+	require.ErrorContains(t, err, "the graceful: ")
 }
 
-func TestTheLogOfTheRunBeforeIsKept(t *testing.T) {
+func TestRotateLog_KeepsPreviousLog(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "worker.log")
-	for _, words := range []string{"first", "second", "third"} {
-		f, err := freshLog(path)
+	for _, content := range []string{"first", "second", "third"} {
+		f, err := rotateLog(path)
 		require.NoError(t, err)
-		_, err = f.WriteString(words)
+		_, err = f.WriteString(content)
 		require.NoError(t, err)
 		require.NoError(t, f.Close())
 	}
@@ -106,7 +106,7 @@ func TestTheLogOfTheRunBeforeIsKept(t *testing.T) {
 	require.Equal(t, "third second", string(now)+" "+string(before))
 }
 
-func TestTheTailOfALongLogBeginsWithAWholeLine(t *testing.T) {
+func TestTail_StartsAtLineBoundary(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "log")
 	line := strings.Repeat("x", 99) + "\n"
@@ -116,34 +116,34 @@ func TestTheTailOfALongLogBeginsWithAWholeLine(t *testing.T) {
 	require.Contains(t, tail(path+"x"), "no such file")
 }
 
-func TestVerdicts(t *testing.T) {
+func TestRunner_Result(t *testing.T) {
 	t.Parallel()
-	dead := &deadError{name: "the worker", how: "exit status 1", log: "l", tail: "  t"}
+	dead := &exitError{name: "the worker", status: "exit status 1", log: "l", tail: "  t"}
 	step := errors.New("starting the worker: too slow")
 	tests := map[string]struct {
-		died   error
+		abort  error
 		signal bool
 		failed error
 		want   string
 	}{
-		"somebody ended it":               {signal: true},
-		"a process died":                  {died: dead, want: "the worker has died (exit status 1)"},
-		"a process died on the way up":    {died: dead, failed: step, want: "the worker has died (exit status 1)"},
-		"a step failed":                   {failed: step, want: "starting the worker: too slow"},
-		"somebody ended it on the way up": {signal: true, failed: step, want: "interrupted before all was up"},
+		"interrupted":                   {signal: true},
+		"a process died":                {abort: dead, want: "the worker exited unexpectedly (exit status 1)"},
+		"a process died during startup": {abort: dead, failed: step, want: "the worker exited unexpectedly (exit status 1)"},
+		"a step failed":                 {failed: step, want: "starting the worker: too slow"},
+		"interrupted during startup":    {signal: true, failed: step, want: "interrupted during startup"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			ctx, cancel := context.WithCancel(t.Context())
 			defer cancel()
-			alive, died := context.WithCancelCause(ctx)
+			runCtx, abort := context.WithCancelCause(ctx)
 			if tt.signal {
 				cancel()
 			}
-			died(tt.died)
-			r := &devRun{out: io.Discard}
-			err := r.verdict(ctx, alive, tt.failed)
+			abort(tt.abort)
+			r := &runner{out: io.Discard}
+			err := r.result(ctx, runCtx, tt.failed)
 			if tt.want == "" {
 				require.NoError(t, err)
 				return

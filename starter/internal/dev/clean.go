@@ -14,16 +14,16 @@ import (
 	"github.com/egressfleet/egressfleet/providers/registry"
 )
 
-// cleanLimit is for deleting every instance.
-const cleanLimit = 10 * time.Minute
+// cleanTimeout bounds the deletion of all instances.
+const cleanTimeout = 10 * time.Minute
 
-// devClean removes the instances through their provider, and then the state. Where
-// nothing is, there is nothing to do.
+// Clean deletes the dev directory's instances through their providers, and then its state. A
+// missing directory is not an error.
 func Clean(ctx context.Context, s Settings, out io.Writer) error {
-	if err := refuseForeign(s.dir); err != nil {
+	if err := checkOwnership(s.dir); err != nil {
 		return err
 	}
-	home, err := lockHome(s.dir)
+	state, err := lockStateDir(s.dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		_, err = io.WriteString(out, "nothing to clean: there is no "+s.dir+"\n")
 		return err
@@ -31,24 +31,24 @@ func Clean(ctx context.Context, s Settings, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	defer home.close()
-	ctx, cancel := context.WithTimeout(ctx, cleanLimit)
+	defer state.close()
+	ctx, cancel := context.WithTimeout(ctx, cleanTimeout)
 	defer cancel()
-	var c devCleaner
-	err = c.deleteInstances(ctx, s, home)
+	var c cleaner
+	err = c.deleteInstances(ctx, s, state)
 	slices.Sort(c.notes)
 	notes := strings.Join(slices.Compact(c.notes), "")
 	if err != nil {
-		return fmt.Errorf("%w\n%sthe state in %s stays; try again, if needed with --providers FILE from the directory "+
+		return fmt.Errorf("%w\n%sthe state in %s was kept; try again, if needed with --providers FILE from the directory "+
 			"that dev ran in, or delete the instances and then the state yourself", err, notes, s.dir)
 	}
-	left, err := home.remove()
+	left, err := state.remove()
 	if err != nil {
 		return err
 	}
 	text := notes + fmt.Sprintf("removed %d instances and the state in %s\n", c.deleted, s.dir)
 	if left {
-		text += "the directory stays: it holds files that no run has made\n"
+		text += "the directory was kept because it contains unrelated files\n"
 	}
 	_, err = io.WriteString(out, text)
 	return err
@@ -56,18 +56,19 @@ func Clean(ctx context.Context, s Settings, out io.Writer) error {
 
 // deleteInstances deletes the instances of the directory's own provider, and then those on
 // every other backend that it was used with.
-func (c *devCleaner) deleteInstances(ctx context.Context, s Settings, home *devHome) (err error) {
-	if c.record, err = home.loadRecord(); err != nil {
+func (c *cleaner) deleteInstances(ctx context.Context, s Settings, state *stateDir) (err error) {
+	if c.record, err = state.loadRecord(); err != nil {
 		return err
 	}
-	// Save first: devProviders overwrites the file that a missing record is inferred from.
-	if err := errors.Join(c.record.addFlag(s.providers), home.saveRecord(c.record)); err != nil {
+	// Save first: buildLocalProviders overwrites the file that a missing record is inferred
+	// from.
+	if err := errors.Join(c.record.addFlag(s.providers), state.saveRecord(c.record)); err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, home.saveRecord(c.record)) }()
+	defer func() { err = errors.Join(err, state.saveRecord(c.record)) }()
 	c.override, s.providers = s.providers != "", ""
-	if home.has(instancesDir) {
-		set, err := devProviders(ctx, s, home)
+	if state.has(instancesDir) {
+		set, err := buildLocalProviders(ctx, s, state)
 		if err != nil {
 			return err
 		}
@@ -78,16 +79,16 @@ func (c *devCleaner) deleteInstances(ctx context.Context, s Settings, home *devH
 	if len(c.record.Files) == 0 && !c.record.Partial {
 		return nil
 	}
-	return withDatabase(ctx, s, home, func(database devDatabase) error { return c.deleteRecorded(ctx, database) })
+	return withDatabase(ctx, s, state, func(database proxyDatabase) error { return c.deleteRecorded(ctx, database) })
 }
 
-// devProviders builds the providers of a run from the file that the run wrote, anew
-// where a run was cut off before it did.
-func devProviders(ctx context.Context, s Settings, home *devHome) (*registry.Set, error) {
-	if err := s.writeConfig(home); err != nil {
+// buildLocalProviders builds the directory's own provider. It rewrites the configuration first,
+// in case a run was interrupted before writing it.
+func buildLocalProviders(ctx context.Context, s Settings, state *stateDir) (*registry.Set, error) {
+	if err := s.writeConfig(state); err != nil {
 		return nil, err
 	}
-	entries, err := registry.LoadFile(home.path(providersFile))
+	entries, err := registry.LoadFile(state.path(providersFile))
 	if err != nil {
 		return nil, err
 	}

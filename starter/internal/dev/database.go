@@ -13,34 +13,34 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/env"
 )
 
-// devDatabase tells which proxies a dev directory has. Every dev directory has the same
-// installation name, so only its database can tell its instances from another's.
-type devDatabase interface {
+// proxyDatabase lists the proxies of a dev directory. All dev directories share one installation
+// name, so only the database identifies a directory's instances.
+type proxyDatabase interface {
 	List(ctx context.Context, namespace string) ([]v1.Proxy, error)
 	Owner(ctx context.Context, owner, uid string) (fleet.OwnerState, error)
 }
 
 // withDatabase calls use while a Temporal server runs on the directory's database. No
 // worker runs, so no deleted instance is created again.
-func withDatabase(ctx context.Context, s Settings, home *devHome, use func(devDatabase) error) error {
-	if info, err := os.Stat(home.path(databaseFile)); err != nil || info.Size() == 0 {
+func withDatabase(ctx context.Context, s Settings, state *stateDir, use func(proxyDatabase) error) error {
+	if info, err := os.Stat(state.path(databaseFile)); err != nil || info.Size() == 0 {
 		return use(noDatabase{})
 	}
 	keys, err := env.Keys(os.Getenv)
 	if err = errors.Join(err, s.checkBinaries(), pickFreePorts(ctx, &s.temporal, &s.ui)); err != nil {
 		return err
 	}
-	alive, died := context.WithCancelCause(ctx)
-	defer died(nil)
-	r := &devRun{settings: s, home: home, keys: keys, died: died}
-	err = r.startServer(alive)
+	runCtx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	r := &runner{settings: s, state: state, keys: keys, abort: abort}
+	err = r.startServer(runCtx)
 	if r.server != nil {
 		defer r.server.stop(ctx, serverGrace)
 	}
 	if err != nil {
 		return err
 	}
-	c, err := r.dialServer(alive)
+	c, err := r.dialServer(runCtx)
 	if err != nil {
 		return err
 	}
@@ -49,7 +49,7 @@ func withDatabase(ctx context.Context, s Settings, home *devHome, use func(devDa
 }
 
 // pickFreePorts avoids the configured ports, on which another directory's server may run.
-func pickFreePorts(ctx context.Context, ports ...*devPort) error {
+func pickFreePorts(ctx context.Context, ports ...*portSetting) error {
 	for _, p := range ports {
 		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", net.JoinHostPort(env.Loopback, "0"))
 		if err != nil {

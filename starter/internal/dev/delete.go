@@ -15,19 +15,19 @@ import (
 	"github.com/egressfleet/egressfleet/providers/registry"
 )
 
-// devCleaner deletes the instances of one dev directory.
-type devCleaner struct {
-	record   *devRecord
-	override bool        // the newest file was given to "dev clean", and supersedes the others
-	database devDatabase // nil while the directory's own provider is cleaned
-	proxies  []v1.Proxy  // in the database
+// cleaner deletes the instances of one dev directory.
+type cleaner struct {
+	record   *backendRecord
+	override bool          // the newest file was given to "dev clean", and supersedes the others
+	database proxyDatabase // nil while the directory's own provider is cleaned
+	proxies  []v1.Proxy    // in the database
 	deleted  int
-	notes    []string // what was left or skipped
+	notes    []string // messages about skipped files and instances
 }
 
 // deleteRecorded cleans every recorded backend, and fails unless the instance of every
 // proxy was on one of them.
-func (c *devCleaner) deleteRecorded(ctx context.Context, database devDatabase) (err error) {
+func (c *cleaner) deleteRecorded(ctx context.Context, database proxyDatabase) (err error) {
 	c.database = database
 	if c.proxies, err = database.List(ctx, ""); err != nil {
 		return err
@@ -48,7 +48,7 @@ func (c *devCleaner) deleteRecorded(ctx context.Context, database devDatabase) (
 	return errors.Join(append(failed, c.checkFound())...)
 }
 
-func (c *devCleaner) checkFound() error {
+func (c *cleaner) checkFound() error {
 	var missing []error
 	for _, p := range c.proxies {
 		if p.Status.ProviderID != "" && !c.record.Found[p.Metadata.UID] {
@@ -59,7 +59,7 @@ func (c *devCleaner) checkFound() error {
 	return errors.Join(missing...)
 }
 
-func (c *devCleaner) deleteFile(ctx context.Context, f providersCopy) error {
+func (c *cleaner) deleteFile(ctx context.Context, f providersCopy) error {
 	if f.Entries == nil {
 		return errors.New("the file is missing or invalid")
 	}
@@ -80,7 +80,7 @@ func (c *devCleaner) deleteFile(ctx context.Context, f providersCopy) error {
 }
 
 // deleteSet cleans every provider of set, and closes it.
-func (c *devCleaner) deleteSet(ctx context.Context, set *registry.Set) error {
+func (c *cleaner) deleteSet(ctx context.Context, set *registry.Set) error {
 	defer func() { _ = set.Close() }()
 	var failed []error
 	for _, name := range set.Names() {
@@ -95,7 +95,7 @@ func (c *devCleaner) deleteSet(ctx context.Context, set *registry.Set) error {
 var errUnfinished = errors.New("instances may be left")
 
 // deleteAll returns nil once a complete listing shows nothing of this directory.
-func (c *devCleaner) deleteAll(ctx context.Context, p providers.Provider) error {
+func (c *cleaner) deleteAll(ctx context.Context, p providers.Provider) error {
 	requested := map[string]bool{} // by ID
 	for {
 		left, err := c.deleteListed(ctx, p, requested)
@@ -112,13 +112,13 @@ func (c *devCleaner) deleteAll(ctx context.Context, p providers.Provider) error 
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", errUnfinished, context.Cause(ctx))
-		case <-time.After(lookEvery):
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
 // deleteListed lists p once, requests the deletes, and returns how many are under way.
-func (c *devCleaner) deleteListed(ctx context.Context, p providers.Provider, requested map[string]bool) (int, error) {
+func (c *cleaner) deleteListed(ctx context.Context, p providers.Provider, requested map[string]bool) (int, error) {
 	listed, omitted, err := listResources(ctx, p)
 	if err != nil {
 		return 0, err
@@ -142,7 +142,7 @@ func (c *devCleaner) deleteListed(ctx context.Context, p providers.Provider, req
 }
 
 // owned returns the instances that belong to this directory.
-func (c *devCleaner) owned(ctx context.Context, listed []providers.Instance) (own []providers.Instance, _ error) {
+func (c *cleaner) owned(ctx context.Context, listed []providers.Instance) (own []providers.Instance, _ error) {
 	for _, i := range listed {
 		ours := c.database == nil || slices.ContainsFunc(c.proxies, func(p v1.Proxy) bool { return p.Metadata.UID == i.UID })
 		if _, _, named := v1.NamesOf(i.Owner); !ours && named && i.UID != "" { // List lags, and omits closed workflows

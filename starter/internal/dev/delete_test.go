@@ -15,10 +15,10 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 )
 
-// devFixture is a dev directory with real local backends. It is its own devDatabase.
+// devFixture is a dev directory with real local backends. It implements proxyDatabase.
 type devFixture struct {
 	t       *testing.T
-	home    *devHome
+	state   *stateDir
 	proxies []v1.Proxy
 	port    int // of the last instance
 }
@@ -26,7 +26,7 @@ type devFixture struct {
 func newDevFixture(t *testing.T) *devFixture {
 	t.Helper()
 	t.Chdir(t.TempDir())
-	return &devFixture{t: t, port: 3140, home: &devHome{dir: t.TempDir()}}
+	return &devFixture{t: t, port: 3140, state: &stateDir{dir: t.TempDir()}}
 }
 
 func (f *devFixture) List(context.Context, string) ([]v1.Proxy, error) { return f.proxies, nil }
@@ -41,9 +41,9 @@ func (f *devFixture) run(file, dir string) providers.Provider {
 	require.NoError(f.t, err)
 	text := "providers: [{name: mine, type: local, local: {dir: " + dir + "}}]"
 	require.NoError(f.t, os.WriteFile(path, []byte(text), 0o600))
-	s := Settings{devBackend: devBackend{providers: path}}
-	require.NoError(f.t, s.record(f.home))
-	require.NoError(f.t, s.writeConfig(f.home))
+	s := Settings{backend: backend{providers: path}}
+	require.NoError(f.t, s.record(f.state))
+	require.NoError(f.t, s.writeConfig(f.state))
 	entries, err := registry.LoadFile(path)
 	require.NoError(f.t, err)
 	set, err := registry.Build(f.t.Context(), registry.Options{
@@ -69,11 +69,11 @@ func (f *devFixture) create(p providers.Provider, uid string) string {
 }
 
 func (f *devFixture) clean(flag string) error {
-	record, err := f.home.loadRecord()
+	record, err := f.state.loadRecord()
 	require.NoError(f.t, err)
 	require.NoError(f.t, record.addFlag(flag))
-	err = (&devCleaner{record: record, override: flag != ""}).deleteRecorded(f.t.Context(), f)
-	require.NoError(f.t, f.home.saveRecord(record))
+	err = (&cleaner{record: record, override: flag != ""}).deleteRecorded(f.t.Context(), f)
+	require.NoError(f.t, f.state.saveRecord(record))
 	return err
 }
 
@@ -103,7 +103,7 @@ func TestDevClean_DeletesOwnInstancesOnEveryBackend(t *testing.T) {
 func TestDevClean_ReleasedDirectoryNeedsEveryInstanceFound(t *testing.T) {
 	f := newDevFixture(t)
 	first, last := f.run("a.yaml", "one"), f.run("b.yaml", "two")
-	require.NoError(t, os.Remove(f.home.path(recordFile)))
+	require.NoError(t, os.Remove(f.state.path(recordFile)))
 	require.NoError(t, os.Rename("b.yaml", "moved.yaml"))
 	require.ErrorContains(t, f.clean(""), "b.yaml: the file is missing")
 	require.ErrorContains(t, f.clean("moved.yaml"), f.proxies[0].Status.ProviderID)
@@ -114,18 +114,18 @@ func TestDevClean_ReleasedDirectoryNeedsEveryInstanceFound(t *testing.T) {
 
 func TestDevClean_KeepsStateWithoutDatabase(t *testing.T) {
 	f := newDevFixture(t)
-	require.NoError(t, os.WriteFile(f.home.path(lockFile), nil, 0o600))
+	require.NoError(t, os.WriteFile(f.state.path(lockFile), nil, 0o600))
 	p := f.run("a.yaml", "one")
-	_, err := clean(t, f.home.dir)
+	_, err := clean(t, f.state.dir)
 	require.ErrorContains(t, err, "cannot tell whether default/a belongs to this directory")
-	require.FileExists(t, f.home.path(recordFile))
+	require.FileExists(t, f.state.path(recordFile))
 	require.Len(t, f.uids(p), 1)
 }
 
 func TestDev_BesideKeepsStateOfOwnProviders(t *testing.T) {
 	f := newDevFixture(t)
 	f.run("a.yaml", "one")
-	require.ErrorContains(t, devBackend{beside: []string{"gcefaked"}}.forget(f.home), "name another")
+	require.ErrorContains(t, backend{beside: []string{"gcefaked"}}.removeStaleState(f.state), "use another directory")
 }
 
 type partialListing struct{ providers.Provider }
@@ -136,5 +136,5 @@ func (partialListing) Inventory(context.Context) (providers.Inventory, error) {
 
 func TestDevClean_RefusesIncompleteListing(t *testing.T) {
 	t.Parallel()
-	require.ErrorContains(t, new(devCleaner).deleteAll(t.Context(), partialListing{}), "cannot read zones/b")
+	require.ErrorContains(t, new(cleaner).deleteAll(t.Context(), partialListing{}), "cannot read zones/b")
 }

@@ -16,40 +16,41 @@ import (
 	"github.com/egressfleet/egressfleet/internal/codec"
 )
 
-// readyLine is the last line of a run that is up; scripts wait for it.
+// readyLine is printed last when the fleet is ready. Scripts wait for it.
 const readyLine = "egressfleet is ready"
 
-// dev runs until ctx ends, which is no error once all is up, or a process dies.
+// Run starts the fleet and blocks until ctx is done or a child exits. Cancellation after startup
+// is not an error. Progress is written to out.
 func Run(ctx context.Context, s Settings, keys *codec.Ring, out io.Writer) error {
-	// In "make run | tee log" a Ctrl-C ends tee first. The write that finds nobody must
-	// not end us before what we started.
+	// In "make run | tee log", Ctrl-C stops tee first. Catch SIGPIPE so that the next write does
+	// not kill the starter before it has stopped its children.
 	pipe := make(chan os.Signal, 1)
 	signal.Notify(pipe, syscall.SIGPIPE)
 	defer signal.Stop(pipe)
-	home, err := openHome(s.dir)
+	state, err := openStateDir(s.dir)
 	if err != nil {
 		return err
 	}
-	defer home.close()
+	defer state.close()
 	if err := errors.Join(s.checkFree(ctx), s.checkBinaries(), s.checkSamples(ctx), s.check()); err != nil {
 		return err
 	}
-	if err := s.forget(home); err != nil {
+	if err := s.removeStaleState(state); err != nil {
 		return err
 	}
-	if err := s.record(home); err != nil {
+	if err := s.record(state); err != nil {
 		return err
 	}
-	alive, died := context.WithCancelCause(ctx)
-	defer died(nil)
-	r := &devRun{out: out, settings: s, home: home, keys: keys, died: died}
-	err = r.up(alive)
+	runCtx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	r := &runner{out: out, settings: s, state: state, keys: keys, abort: abort}
+	err = r.up(runCtx)
 	if err == nil {
-		<-alive.Done()
+		<-runCtx.Done()
 	}
 	r.down(ctx)
-	left := r.leave(ctx)
-	return errors.Join(r.verdict(ctx, alive, err), left)
+	left := r.removeEphemeralState(ctx)
+	return errors.Join(r.result(ctx, runCtx, err), left)
 }
 
 func (s Settings) checkSamples(ctx context.Context) error {
@@ -60,84 +61,83 @@ func (s Settings) checkSamples(ctx context.Context) error {
 	return checkSamplePorts(ctx, s.samplesFile(), proxies)
 }
 
-// verdict says how the run ended: by a process that died, by a step that failed, or
-// because somebody wanted it.
-func (r *devRun) verdict(ctx, alive context.Context, failed error) error {
-	cause := context.Cause(alive)
-	if dead, ok := errors.AsType[*deadError](cause); ok {
+// result returns the error that ended the run: a child's exit, a failed startup step, or nil for
+// an interrupt after startup.
+func (r *runner) result(ctx, runCtx context.Context, failed error) error {
+	cause := context.Cause(runCtx)
+	if dead, ok := errors.AsType[*exitError](cause); ok {
 		return dead
 	}
 	switch {
 	case failed == nil:
-		r.say("%s", r.settings.farewell())
+		r.logf("%s", r.settings.exitMessage())
 		return nil
 	case ctx.Err() != nil:
-		return errors.New("interrupted before all was up; what was started is stopped")
+		return errors.New("interrupted during startup; all started processes were stopped")
 	default:
 		return failed
 	}
 }
 
-// devRun is one run: what has been started so far.
-type devRun struct {
+// runner holds the processes started by one call of Run.
+type runner struct {
 	out      io.Writer
 	settings Settings
-	home     *devHome
-	keys     *codec.Ring // what encrypts, for the worker too; there may be none
-	died     context.CancelCauseFunc
-	beside   *child // what the run is on; there may be none
+	state    *stateDir
+	keys     *codec.Ring // payload encryption keys; may be empty
+	abort    context.CancelCauseFunc
+	beside   *child // backend program, or nil
 	server   *child
 	worker   *child
 }
 
-// say writes a line of progress.
-func (r *devRun) say(format string, args ...any) {
+func (r *runner) logf(format string, args ...any) {
 	_, _ = fmt.Fprintf(r.out, format+"\n", args...)
 }
 
-// step is a part of coming up, with the longest it may take on a slow machine.
+// step is one stage of startup. Its timeout allows for a slow machine.
 type step struct {
-	what  string
-	limit time.Duration
-	do    func(context.Context) error
+	name    string
+	timeout time.Duration
+	do      func(context.Context) error
 }
 
-// up starts everything and prints the page. It returns the first failure.
-func (r *devRun) up(ctx context.Context) error {
+// up starts everything and prints the banner. It stops at the first error.
+func (r *runner) up(ctx context.Context) error {
 	for _, s := range []step{
 		{"starting the Temporal dev server", 2 * time.Minute, r.startServer},
 		{"starting the worker", 2 * time.Minute, r.startWorker},
 		{"applying the sample proxies", time.Minute, r.applySamples},
 		{"waiting until they carry traffic", 3 * time.Minute, r.waitSamples},
 	} {
-		r.say("%s …", s.what)
-		within, cancel := context.WithTimeoutCause(ctx, s.limit, fmt.Errorf("took longer than %s", s.limit))
-		err := s.do(within)
+		r.logf("%s …", s.name)
+		timeoutCtx, cancel := context.WithTimeoutCause(ctx, s.timeout, fmt.Errorf("took longer than %s", s.timeout))
+		err := s.do(timeoutCtx)
 		cancel()
 		if err != nil {
-			return fmt.Errorf("%s: %w", s.what, err)
+			return fmt.Errorf("%s: %w", s.name, err)
 		}
 	}
-	return r.printPage(ctx)
+	return r.printBanner(ctx)
 }
 
-// down stops what was started: the worker first, so that it can tell Temporal what
-// its last activities came to. A second Ctrl-C kills instead of waiting.
-func (r *devRun) down(ctx context.Context) {
-	hurry, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
+// down stops the children. The worker goes first, so that it can report its last activity
+// results to Temporal. A second Ctrl-C kills them.
+func (r *runner) down(ctx context.Context) {
+	killCtx, stop := signal.NotifyContext(context.WithoutCancel(ctx), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	for _, c := range []struct {
 		*child
 		grace time.Duration
 	}{{r.worker, workerGrace}, {r.server, serverGrace}, {r.beside, serverGrace}} {
-		if c.child != nil && !c.gone() {
-			r.say("stopping %s …", c.name)
-			c.stop(hurry, c.grace)
+		if c.child != nil && !c.exited() {
+			r.logf("stopping %s …", c.name)
+			c.stop(killCtx, c.grace)
 		}
 	}
 }
 
-// checkBinaries looks for the programs beside this one.
+// checkBinaries verifies that the required programs are in the starter's directory.
 func (s Settings) checkBinaries() error {
 	for _, name := range append([]string{temporalBinary, workerBinary}, s.beside[:min(1, len(s.beside))]...) {
 		if _, err := os.Stat(filepath.Join(s.binaries, name)); err != nil {

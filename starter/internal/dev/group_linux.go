@@ -2,8 +2,7 @@ package dev
 
 import "syscall"
 
-// ownGroup gives a child a process group, and ends it when this process dies
-// without stopping it.
+// ownGroup puts a child in its own process group and terminates it if the starter dies.
 func ownGroup() *syscall.SysProcAttr {
 	return &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGTERM}
 }

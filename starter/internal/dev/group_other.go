@@ -4,6 +4,6 @@ package dev
 
 import "syscall"
 
-// ownGroup gives a child a process group. Where the kernel cannot end it with this
-// process, the next run says which port is in use.
+// ownGroup puts a child in its own process group. Without Pdeathsig a child can outlive a
+// killed starter; the next run then reports that its port is in use.
 func ownGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

@@ -11,38 +11,37 @@ import (
 	"github.com/egressfleet/egressfleet/providers/local"
 )
 
-// playVar makes the test binary a process that a test starts: what it plays.
-const playVar = "EGRESSFLEET_TEST_PLAY"
+// helperModeVar makes the test binary act as a child process in the given mode.
+const helperModeVar = "EGRESSFLEET_TEST_HELPER"
 
-// What the test binary can play.
 const (
-	playDead   = "dead"   // writes two lines and ends with code 3
-	playPolite = "polite" // ends on SIGTERM
-	playDeaf   = "deaf"   // does not
-	playParent = "parent" // starts a polite child and waits
+	modeCrash      = "crash"       // writes two lines and exits with code 3
+	modeGraceful   = "graceful"    // exits on SIGTERM
+	modeIgnoreTerm = "ignore-term" // ignores SIGTERM
+	modeParent     = "parent"      // starts a graceful child and waits
 )
 
-// The test binary is an instance of the local provider as well, as the worker is.
+// Like the worker, the test binary doubles as an instance of the local provider.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == local.Command {
 		os.Exit(local.Main(os.Args[2:]))
 	}
-	if role := os.Getenv(playVar); role != "" {
-		os.Exit(play(role))
+	if mode := os.Getenv(helperModeVar); mode != "" {
+		os.Exit(runHelper(mode))
 	}
 	os.Exit(m.Run())
 }
 
-// play says "up" when it can be signalled.
-func play(role string) int {
+// runHelper prints "up" once its signal handler is installed.
+func runHelper(mode string) int {
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGTERM)
-	switch role {
-	case playDead:
-		fmt.Println("first line\nlast words")
+	switch mode {
+	case modeCrash:
+		fmt.Println("first line\nlast line")
 		return 3
-	case playParent:
-		c, err := start(player(playPolite, os.Getenv(playLogVar)), func(error) {})
+	case modeParent:
+		c, err := start(helperProgram(modeGraceful, os.Getenv(helperLogVar)), func(error) {})
 		if err != nil {
 			fmt.Println(err)
 			return 1
@@ -51,26 +50,24 @@ func play(role string) int {
 	}
 	fmt.Println("up")
 	for range signals {
-		if role != playDeaf {
+		if mode != modeIgnoreTerm {
 			return 0
 		}
-		fmt.Println("heard, and staying")
+		fmt.Println("ignored SIGTERM")
 	}
 	return 0
 }
 
-// playLogVar is where a parent's child writes.
-const playLogVar = "EGRESSFLEET_TEST_PLAY_LOG"
+// helperLogVar names the log file of the child started in modeParent.
+const helperLogVar = "EGRESSFLEET_TEST_HELPER_LOG"
 
-// player is the test binary as a program.
-func player(role, log string) program {
-	return program{name: "the " + role, path: os.Args[0], log: log, env: []string{
-		playVar + "=" + role, playLogVar + "=" + log + ".child", "GORACE=atexit_sleep_ms=0",
+func helperProgram(mode, log string) program {
+	return program{name: "the " + mode, path: os.Args[0], log: log, env: []string{
+		helperModeVar + "=" + mode, helperLogVar + "=" + log + ".child", "GORACE=atexit_sleep_ms=0",
 	}}
 }
 
-// soon bounds what a test waits for; tick is how often it looks.
 const (
-	soon = 20 * time.Second
-	tick = 10 * time.Millisecond
+	waitTimeout = 20 * time.Second
+	tick        = 10 * time.Millisecond
 )

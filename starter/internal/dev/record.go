@@ -14,9 +14,9 @@ import (
 	"github.com/egressfleet/egressfleet/providers/registry"
 )
 
-// devRecord tells "dev clean" where a dev directory may have instances, besides its own
-// local provider. It is stored as recordFile.
-type devRecord struct {
+// backendRecord lists the backends, other than its own local provider, on which a dev directory
+// may have instances. It is stored in recordFile for Clean.
+type backendRecord struct {
 	Files []providersCopy `json:"files,omitempty"` // oldest first
 	// Partial is true if the directory was used by a release that kept no record.
 	Partial bool `json:"partial,omitempty"`
@@ -32,14 +32,14 @@ type providersCopy struct {
 	Entries []registry.Entry `json:"entries"`           // nil if the content is unknown
 }
 
-func (h *devHome) has(parts ...string) bool {
+func (h *stateDir) has(parts ...string) bool {
 	_, err := os.Stat(h.path(parts...))
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
 // loadRecord also adds the current content of each file, which the worker may have reloaded.
-func (h *devHome) loadRecord() (*devRecord, error) {
-	r := &devRecord{Found: map[string]bool{}}
+func (h *stateDir) loadRecord() (*backendRecord, error) {
+	r := &backendRecord{Found: map[string]bool{}}
 	text, err := os.ReadFile(h.path(recordFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		err = r.infer(h)
@@ -57,8 +57,8 @@ func (h *devHome) loadRecord() (*devRecord, error) {
 
 // infer reads the last providers file from the worker's configuration. A backend started
 // with --beside has ended, and its instances with it.
-func (r *devRecord) infer(h *devHome) error {
-	if !h.has(workerFile) || h.has(logDir, besideLog) {
+func (r *backendRecord) infer(h *stateDir) error {
+	if !h.has(workerFile) || h.has(logDir, backendLog) {
 		return nil
 	}
 	text, err := os.ReadFile(h.path(workerFile))
@@ -79,7 +79,7 @@ func (r *devRecord) infer(h *devHome) error {
 }
 
 // add makes the current content of a file the newest copy.
-func (r *devRecord) add(path, workDir string) error {
+func (r *backendRecord) add(path, workDir string) error {
 	entries, err := registry.LoadFile(path)
 	if err != nil {
 		return err
@@ -99,7 +99,7 @@ func (r *devRecord) add(path, workDir string) error {
 }
 
 // addFlag adds the file that --providers names, if any.
-func (r *devRecord) addFlag(path string) error {
+func (r *backendRecord) addFlag(path string) error {
 	if path == "" {
 		return nil
 	}
@@ -110,7 +110,7 @@ func (r *devRecord) addFlag(path string) error {
 	return r.add(path, workDir)
 }
 
-func (h *devHome) saveRecord(r *devRecord) error {
+func (h *stateDir) saveRecord(r *backendRecord) error {
 	text, err := json.Marshal(r)
 	if err != nil {
 		return err
@@ -122,16 +122,16 @@ func (h *devHome) saveRecord(r *devRecord) error {
 }
 
 // record notes the backend of a run before the run can create anything on it.
-func (b devBackend) record(home *devHome) error {
-	r, err := home.loadRecord()
+func (b backend) record(state *stateDir) error {
+	r, err := state.loadRecord()
 	if err != nil {
 		return err
 	}
 	r.Found = nil // the run creates deleted instances again
-	if !b.passing() {
+	if !b.ephemeral() {
 		if err := r.addFlag(b.providers); err != nil {
 			return err
 		}
 	}
-	return home.saveRecord(r)
+	return state.saveRecord(r)
 }

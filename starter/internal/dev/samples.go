@@ -21,35 +21,34 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/summary"
 )
 
-// samplesFile is where a person finds what the binary carries.
+// samplesFile is the source path of the embedded samples, for messages.
 const samplesFile = "docs/samples/proxies.yaml"
 
-// checkSamplePorts returns an error about every port of a sample that something
-// listens on everywhere: no address would be left for the sample.
+// checkSamplePorts reports every sample port that a wildcard listener occupies, because the
+// sample could not bind it on any address.
 func checkSamplePorts(ctx context.Context, file string, proxies []v1.Proxy) error {
-	var faults []error
+	var errs []error
 	for _, p := range proxies {
-		at := net.JoinHostPort(nobodys, strconv.Itoa(p.Spec.Port))
-		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp4", at)
+		addr := net.JoinHostPort(unusedLoopback, strconv.Itoa(p.Spec.Port))
+		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp4", addr)
 		if err == nil {
 			_ = l.Close()
 		}
 		if errors.Is(err, syscall.EADDRINUSE) {
-			faults = append(faults, fmt.Errorf(
-				"port %d for the proxy %s (spec.port in %s) is in use on every address: stop what uses it (%w)",
+			errs = append(errs, fmt.Errorf(
+				"port %d for the proxy %s (spec.port in %s) is in use on every address: free it (%w)",
 				p.Spec.Port, p.Metadata.Name, file, err))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// nobodys is a loopback address that no instance has. Where the machine lacks it, a
-// wildcard listener is in nobody's way.
-const nobodys = "127.255.255.254"
+// unusedLoopback is an address that no instance uses, so only a wildcard listener conflicts with
+// it. On systems without this address, wildcard listeners do not block instances.
+const unusedLoopback = "127.255.255.254"
 
-// applySamples makes the sample proxies wanted; for those that a former run left,
-// it changes nothing.
-func (r *devRun) applySamples(ctx context.Context) error {
+// applySamples applies the sample proxies. Those left by an earlier run are unchanged.
+func (r *runner) applySamples(ctx context.Context) error {
 	proxies, err := r.settings.sampleProxies()
 	if err != nil {
 		return err
@@ -72,8 +71,8 @@ func (r *devRun) applySamples(ctx context.Context) error {
 	return nil
 }
 
-// retrySample does not wait for the next attempt of what failed in a former run: what
-// stood against it may be mended.
+// retrySample skips the backoff of a proxy that failed in an earlier run, because the cause may
+// have been fixed since.
 func retrySample(ctx context.Context, client *fleet.Client, m v1.Metadata) error {
 	p, err := client.Get(ctx, m.Namespace, m.Name)
 	if err == nil && p.Status.Phase != v1.PhaseRunning && !p.Status.NextAttemptAt.IsZero() {
@@ -86,11 +85,10 @@ type applier interface {
 	Apply(ctx context.Context, p v1.Proxy, r fleet.Request) (v1.Proxy, bool, error)
 }
 
-// applySample tries again while the worker is not there yet, and while a proxy of
-// that name is being deleted.
+// applySample retries while no worker is available or a proxy of the same name is being deleted.
 func applySample(ctx context.Context, f applier, p v1.Proxy) error {
 	var final error
-	err := until(ctx, func(ctx context.Context) error {
+	err := poll(ctx, func(ctx context.Context) error {
 		_, _, err := f.Apply(ctx, p, fleet.Request{ID: rand.Text()})
 		if errors.Is(err, fleet.ErrUnavailable) || errors.Is(err, fleet.ErrConflict) {
 			return err
@@ -101,44 +99,42 @@ func applySample(ctx context.Context, f applier, p v1.Proxy) error {
 	return errors.Join(err, final)
 }
 
-// waitSamples returns once the API shows every sample running, and a request went
-// through each.
-func (r *devRun) waitSamples(ctx context.Context) error {
+// waitSamples waits until every sample is running and has forwarded a request.
+func (r *runner) waitSamples(ctx context.Context) error {
 	proxies, err := r.settings.sampleProxies()
 	if err != nil {
 		return err
 	}
 	for _, p := range proxies {
-		shown := ""
-		var vain error
-		if err := until(ctx, func(ctx context.Context) error {
-			now, err := r.api().proxy(ctx, p.Metadata.Namespace, p.Metadata.Name)
+		lastLine := ""
+		var failure error
+		if err := poll(ctx, func(ctx context.Context) error {
+			current, err := r.api().proxy(ctx, p.Metadata.Namespace, p.Metadata.Name)
 			if err != nil {
 				return err
 			}
-			if line := progress(now); line != shown {
-				r.say("  %s", line)
-				shown = line
+			if line := statusLine(current); line != lastLine {
+				r.logf("  %s", line)
+				lastLine = line
 			}
-			if vain = inVain(now); vain != nil {
+			if failure = permanentFailure(current); failure != nil {
 				return nil
 			}
-			return r.carries(ctx, now)
-		}); err != nil || vain != nil {
-			return errors.Join(err, vain)
+			return r.checkServing(ctx, current)
+		}); err != nil || failure != nil {
+			return errors.Join(err, failure)
 		}
 	}
 	return nil
 }
 
-// progress is where a proxy is, in one line.
-func progress(p v1.Proxy) string {
+func statusLine(p v1.Proxy) string {
 	line := p.Metadata.Namespace + "/" + p.Metadata.Name + ": " + string(p.Status.Phase)
-	if why := summary.Reason(p); why != "" {
-		line += " (" + why + ")"
+	if reason := summary.Reason(p); reason != "" {
+		line += " (" + reason + ")"
 	}
-	if at := summary.Address(p); at != "" {
-		line += " at " + at
+	if addr := summary.Address(p); addr != "" {
+		line += " at " + addr
 	}
 	if c, ok := p.Status.Condition(v1.ConditionProvisioned); ok && c.Status != v1.ConditionTrue &&
 		c.Reason != v1.ReasonProvisioning && c.Message != "" {
@@ -147,24 +143,23 @@ func progress(p v1.Proxy) string {
 	return line
 }
 
-// inVain returns an error about a proxy that no waiting brings up: it is blocked, or
-// its next attempt is minutes away. An attempt that is due, from a former run, counts
-// as waiting.
-func inVain(p v1.Proxy) error {
+// permanentFailure returns an error if p is blocked or in a long backoff, so that waiting is
+// pointless. An attempt that is already due is still worth waiting for.
+func permanentFailure(p v1.Proxy) error {
 	c, _ := p.Status.Condition(v1.ConditionProvisioned)
 	failed := p.Status.Phase == v1.PhaseBlocked || c.Reason == v1.ReasonPermanentError ||
 		c.Reason == v1.ReasonQuotaExceeded
 	if !failed || !time.Now().Before(p.Status.NextAttemptAt) {
 		return nil
 	}
-	return fmt.Errorf("%s; once that is mended, \"make run\" tries anew", progress(p))
+	return fmt.Errorf("%s; fix the cause and run \"make run\" again", statusLine(p))
 }
 
-// carries returns nil when the proxy runs, a request to the API came back through it,
-// and discovery lists it: what a crawler asks next has to be there.
-func (r *devRun) carries(ctx context.Context, p v1.Proxy) error {
+// checkServing verifies that p is running, forwards a request to the API, and is listed in
+// discovery.
+func (r *runner) checkServing(ctx context.Context, p v1.Proxy) error {
 	if !p.Settled() {
-		return errors.New(progress(p))
+		return errors.New(statusLine(p))
 	}
 	via := &url.URL{Scheme: "http", Host: summary.Address(p)}
 	if _, err := r.api().through(via).get(ctx, "/healthz"); err != nil {
@@ -177,22 +172,22 @@ func (r *devRun) carries(ctx context.Context, p v1.Proxy) error {
 	return err
 }
 
-// devAPI asks the API of this run.
-type devAPI struct {
+// apiClient calls the API of this run.
+type apiClient struct {
 	base string
-	via  *url.URL // a proxy; nil goes straight, whatever the environment says
+	via  *url.URL // proxy to use; nil connects directly, ignoring HTTP_PROXY
 }
 
-func (r *devRun) api() devAPI { return devAPI{base: "http://" + r.settings.api.address()} }
+func (r *runner) api() apiClient { return apiClient{base: "http://" + r.settings.api.address()} }
 
-func (a devAPI) through(via *url.URL) devAPI { return devAPI{a.base, via} }
+func (a apiClient) through(via *url.URL) apiClient { return apiClient{a.base, via} }
 
-func (a devAPI) ready(ctx context.Context) error {
+func (a apiClient) ready(ctx context.Context) error {
 	_, err := a.get(ctx, "/readyz")
 	return err
 }
 
-func (a devAPI) proxy(ctx context.Context, namespace, name string) (p v1.Proxy, _ error) {
+func (a apiClient) proxy(ctx context.Context, namespace, name string) (p v1.Proxy, _ error) {
 	text, err := a.get(ctx, "/v1/namespaces/"+namespace+"/proxies/"+name)
 	if err != nil {
 		return p, err
@@ -200,20 +195,20 @@ func (a devAPI) proxy(ctx context.Context, namespace, name string) (p v1.Proxy, 
 	return p, json.Unmarshal(text, &p)
 }
 
-func (a devAPI) get(ctx context.Context, path string) ([]byte, error) {
-	const most = 1 << 20 // bytes of an answer
+func (a apiClient) get(ctx context.Context, path string) ([]byte, error) {
+	const maxBytes = 1 << 20
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, a.base+path, nil)
 	if err != nil {
 		return nil, err
 	}
-	// A new connection each time: what is asked may have been replaced.
+	// Do not reuse connections: the instance may have been replaced.
 	transport := &http.Transport{Proxy: http.ProxyURL(a.via), DisableKeepAlives: true}
 	resp, err := transport.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = resp.Body.Close() }()
-	text, err := io.ReadAll(io.LimitReader(resp.Body, most))
+	text, err := io.ReadAll(io.LimitReader(resp.Body, maxBytes))
 	if err == nil && resp.StatusCode != http.StatusOK {
 		err = fmt.Errorf("GET %s: %s", req.URL, resp.Status)
 	}

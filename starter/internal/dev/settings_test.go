@@ -17,14 +17,13 @@ import (
 	"github.com/egressfleet/egressfleet/providers/registry"
 )
 
-// from is an environment.
-func from(env map[string]string) func(string) string {
+func fakeEnv(env map[string]string) func(string) string {
 	return func(key string) string { return env[key] }
 }
 
-func TestDevSettingsHaveDefaults(t *testing.T) {
+func TestSettings_Defaults(t *testing.T) {
 	t.Parallel()
-	s, err := devSettingsFrom(from(nil))
+	s, err := settingsFromEnv(fakeEnv(nil))
 	require.NoError(t, err)
 	here, err := os.Getwd()
 	require.NoError(t, err)
@@ -36,12 +35,12 @@ func TestDevSettingsHaveDefaults(t *testing.T) {
 	require.Equal(t, []string{
 		"127.0.0.1:8080", "127.0.0.1:9464", "127.0.0.1:7233", "127.0.0.1:8233", "127.0.0.1:8443",
 	}, addresses)
-	require.Equal(t, "bin/starter", s.starterCall())
+	require.Equal(t, "bin/starter", s.starterCommand())
 }
 
-func TestDevSettingsComeFromVariables(t *testing.T) {
+func TestSettings_FromEnvironment(t *testing.T) {
 	t.Parallel()
-	s, err := devSettingsFrom(from(map[string]string{
+	s, err := settingsFromEnv(fakeEnv(map[string]string{
 		"EGRESSFLEET_DEV_DIR": "/x/dev", "EGRESSFLEET_API_PORT": "1", "EGRESSFLEET_METRICS_PORT": "2",
 		"EGRESSFLEET_TEMPORAL_PORT": "3", "EGRESSFLEET_UI_PORT": "4", "EGRESSFLEET_ECHO_PORT": "5",
 	}))
@@ -49,37 +48,37 @@ func TestDevSettingsComeFromVariables(t *testing.T) {
 	require.Equal(t, "/x/dev", s.dir)
 	require.Equal(t, []int{1, 2, 3, 4, 5},
 		[]int{s.api.port, s.metrics.port, s.temporal.port, s.ui.port, s.echo.port})
-	require.Equal(t, "bin/starter --temporal-address 127.0.0.1:3", s.starterCall())
+	require.Equal(t, "bin/starter --temporal-address 127.0.0.1:3", s.starterCommand())
 }
 
-func TestWrongDevVariablesAreNamed(t *testing.T) {
+func TestSettings_RejectsInvalidPorts(t *testing.T) {
 	t.Parallel()
 	tests := map[string]struct {
 		env  map[string]string
 		want string
 	}{
-		"a word":        {map[string]string{"EGRESSFLEET_API_PORT": "http"}, `EGRESSFLEET_API_PORT: "http" is not a whole`},
-		"too high":      {map[string]string{"EGRESSFLEET_UI_PORT": "65536"}, `EGRESSFLEET_UI_PORT: "65536" is not within`},
-		"any free port": {map[string]string{"EGRESSFLEET_TEMPORAL_PORT": "0"}, `EGRESSFLEET_TEMPORAL_PORT: "0" is no port`},
-		"two alike": {
+		"a word":   {map[string]string{"EGRESSFLEET_API_PORT": "http"}, `EGRESSFLEET_API_PORT: "http" is not a whole`},
+		"too high": {map[string]string{"EGRESSFLEET_UI_PORT": "65536"}, `EGRESSFLEET_UI_PORT: "65536" is not within`},
+		"zero":     {map[string]string{"EGRESSFLEET_TEMPORAL_PORT": "0"}, `EGRESSFLEET_TEMPORAL_PORT: "0" is not allowed`},
+		"duplicate": {
 			map[string]string{"EGRESSFLEET_METRICS_PORT": "8080"},
-			`EGRESSFLEET_METRICS_PORT: "8080" is the port of EGRESSFLEET_API_PORT, too`,
+			`EGRESSFLEET_METRICS_PORT: "8080" is already used by EGRESSFLEET_API_PORT`,
 		},
-		"one on another's default": {
+		"conflict with a default": {
 			map[string]string{"EGRESSFLEET_API_PORT": "8233"},
-			`EGRESSFLEET_UI_PORT: "8233" is the port of EGRESSFLEET_API_PORT, too`,
+			`EGRESSFLEET_UI_PORT: "8233" is already used by EGRESSFLEET_API_PORT`,
 		},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			_, err := devSettingsFrom(from(tt.env))
+			_, err := settingsFromEnv(fakeEnv(tt.env))
 			require.ErrorContains(t, err, tt.want)
 		})
 	}
 }
 
-func TestEveryPortInUseIsNamedWithItsVariable(t *testing.T) {
+func TestCheckFree_ReportsEveryBusyPort(t *testing.T) {
 	t.Parallel()
 	var s Settings
 	var held []net.Listener
@@ -87,7 +86,7 @@ func TestEveryPortInUseIsNamedWithItsVariable(t *testing.T) {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
 		require.NoError(t, err)
 		held = append(held, l)
-		*p = devPort{"VARIABLE_" + strconv.Itoa(i), "thing " + strconv.Itoa(i), l.Addr().(*net.TCPAddr).Port}
+		*p = portSetting{"VARIABLE_" + strconv.Itoa(i), "thing " + strconv.Itoa(i), l.Addr().(*net.TCPAddr).Port}
 	}
 	t.Cleanup(func() {
 		for _, l := range held {
@@ -99,17 +98,17 @@ func TestEveryPortInUseIsNamedWithItsVariable(t *testing.T) {
 	for _, i := range []int{0, 2, 3} {
 		n := strconv.Itoa(i)
 		require.ErrorContains(t, err, "port "+strconv.Itoa(s.ports()[i].port)+" for thing "+n+
-			" is in use on 127.0.0.1: stop what uses it, or set VARIABLE_"+n+" to another port")
+			" is in use on 127.0.0.1: free it, or set VARIABLE_"+n+" to another port")
 	}
 	require.NotContains(t, err.Error(), "VARIABLE_1")
 }
 
-// On a wildcard listener no sample could have an address; one on 127.0.0.1 is in nobody's way.
-func TestAPortOfASampleInUseOnEveryAddressIsNamed(t *testing.T) {
+// Only a wildcard listener conflicts with a sample; a listener on 127.0.0.1 does not.
+func TestCheckSamplePorts_ReportsWildcardListener(t *testing.T) {
 	t.Parallel()
-	everywhere, err := net.Listen("tcp4", "0.0.0.0:0")
+	wildcard, err := net.Listen("tcp4", "0.0.0.0:0")
 	require.NoError(t, err)
-	defer func() { _ = everywhere.Close() }()
+	defer func() { _ = wildcard.Close() }()
 	one, err := net.Listen("tcp4", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer func() { _ = one.Close() }()
@@ -118,19 +117,19 @@ func TestAPortOfASampleInUseOnEveryAddressIsNamed(t *testing.T) {
 			Metadata: v1.Metadata{Name: name}, Spec: v1.ProxySpec{Port: l.Addr().(*net.TCPAddr).Port},
 		}
 	}
-	err = checkSamplePorts(t.Context(), "f.yaml", []v1.Proxy{sample("sample-a", everywhere), sample("sample-b", one)})
-	if runtime.GOOS != "linux" { // there a wildcard listener leaves loopback addresses to others
+	err = checkSamplePorts(t.Context(), "f.yaml", []v1.Proxy{sample("sample-a", wildcard), sample("sample-b", one)})
+	if runtime.GOOS != "linux" { // elsewhere a wildcard listener does not block loopback addresses
 		require.NoError(t, err)
 		return
 	}
-	require.ErrorContains(t, err, "port "+strconv.Itoa(everywhere.Addr().(*net.TCPAddr).Port)+
-		" for the proxy sample-a (spec.port in f.yaml) is in use on every address: stop what uses it")
+	require.ErrorContains(t, err, "port "+strconv.Itoa(wildcard.Addr().(*net.TCPAddr).Port)+
+		" for the proxy sample-a (spec.port in f.yaml) is in use on every address: free it")
 	require.NotContains(t, err.Error(), "sample-b")
 }
 
-func TestTheServerKeepsItsStateAndKnowsTheAttributes(t *testing.T) {
+func TestServerArgs_SetDatabaseAndSearchAttributes(t *testing.T) {
 	t.Parallel()
-	s := Settings{temporal: devPort{port: 3}, ui: devPort{port: 4}}
+	s := Settings{temporal: portSetting{port: 3}, ui: portSetting{port: 4}}
 	require.Equal(t, []string{
 		"server", "start-dev", "--ip", "127.0.0.1", "--port", "3", "--ui-port", "4", "--db-filename", "/x/temporal.db",
 		"--sqlite-pragma", "journal_mode=WAL", "--sqlite-pragma", "synchronous=NORMAL",
@@ -140,7 +139,7 @@ func TestTheServerKeepsItsStateAndKnowsTheAttributes(t *testing.T) {
 	}, s.serverArgs("/x/temporal.db"))
 }
 
-func TestAChildIsNotSentElsewhereByTheEnvironment(t *testing.T) {
+func TestChildEnv_DropsConfigurationVariables(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, []string{"PATH=/bin", "EGRESSFLEET_LOG_LEVEL=debug"}, childEnv([]string{
 		"PATH=/bin", "TEMPORAL_ADDRESS=prod:7233", "TEMPORAL_API_KEY=x", "EGRESSFLEET_INSTALLATION=prod",
@@ -151,17 +150,17 @@ func TestAChildIsNotSentElsewhereByTheEnvironment(t *testing.T) {
 	}, "CODEC_", "SECRET_"))
 }
 
-func TestTheWorkerOfARunReadsWhatTheRunWrites(t *testing.T) {
+func TestWriteConfig_IsLoadable(t *testing.T) {
 	t.Parallel()
-	home := &devHome{dir: filepath.Join(t.TempDir(), "a: dir # odd")}
-	require.NoError(t, os.Mkdir(home.dir, 0o700))
-	s, err := devSettingsFrom(from(map[string]string{
+	state := &stateDir{dir: filepath.Join(t.TempDir(), "a: dir # odd")}
+	require.NoError(t, os.Mkdir(state.dir, 0o700))
+	s, err := settingsFromEnv(fakeEnv(map[string]string{
 		"EGRESSFLEET_API_PORT": "1", "EGRESSFLEET_METRICS_PORT": "2", "EGRESSFLEET_ECHO_PORT": "3",
 	}))
 	require.NoError(t, err)
-	require.NoError(t, s.writeConfig(home))
+	require.NoError(t, s.writeConfig(state))
 
-	cfg, err := config.Sources{File: home.path("worker.yaml")}.Load()
+	cfg, err := config.Sources{File: state.path("worker.yaml")}.Load()
 	require.NoError(t, err)
 	require.Equal(t, "dev", cfg.Installation)
 	require.Equal(t, "api,worker", cfg.RoleNames())
@@ -171,7 +170,7 @@ func TestTheWorkerOfARunReadsWhatTheRunWrites(t *testing.T) {
 	require.Equal(t, []string{"local"}, providerNames(t, cfg.ProvidersFile))
 }
 
-func TestTheSampleConfigurationIsRight(t *testing.T) {
+func TestSamples_WorkerConfigIsValid(t *testing.T) {
 	t.Parallel()
 	cfg, err := config.Sources{File: "../../../docs/samples/worker.yaml"}.Load()
 	require.NoError(t, err)
@@ -191,12 +190,12 @@ func providerNames(t *testing.T, file string) []string {
 	return set.Names()
 }
 
-func TestThePageShowsEverything(t *testing.T) {
+func TestBanner_Golden(t *testing.T) {
 	t.Parallel()
-	text, err := devPage{
+	text, err := banner{
 		API: "127.0.0.1:8080", Metrics: "127.0.0.1:9464", Temporal: "127.0.0.1:7233", UI: "127.0.0.1:8233",
 		Dir: "/somewhere/.dev", Proxies: []string{"127.64.0.1:3128", "127.64.0.2:3129"}, Starter: "bin/starter",
-		CurlFlags: curlFlags(from(nil)),
+		CurlFlags: curlFlags(fakeEnv(nil)),
 	}.text()
 	require.NoError(t, err)
 	want, err := os.ReadFile("testdata/page.txt")
@@ -204,8 +203,8 @@ func TestThePageShowsEverything(t *testing.T) {
 	require.Equal(t, string(want), text)
 }
 
-func TestCurlIsKeptFromGoingAroundTheProxy(t *testing.T) {
+func TestCurlFlags_OverrideNoProxy(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, " --noproxy ''", curlFlags(from(map[string]string{"NO_PROXY": "127.0.0.1"})))
-	require.Equal(t, " --noproxy ''", curlFlags(from(map[string]string{"no_proxy": "127.0.0.1"})))
+	require.Equal(t, " --noproxy ''", curlFlags(fakeEnv(map[string]string{"NO_PROXY": "127.0.0.1"})))
+	require.Equal(t, " --noproxy ''", curlFlags(fakeEnv(map[string]string{"no_proxy": "127.0.0.1"})))
 }

@@ -23,33 +23,31 @@ import (
 
 const (
 	devInstallation = "dev"
-	devNamespace    = "default" // of Temporal; start-dev always has it
+	devNamespace    = "default" // Temporal namespace that start-dev always creates
 	devProvider     = "local"
 
-	// lookEvery is between two looks at something that is coming up.
-	lookEvery = 250 * time.Millisecond
-	// lookLimit bounds one look.
-	lookLimit = 5 * time.Second
+	pollInterval = 250 * time.Millisecond
+	pollTimeout  = 5 * time.Second
 )
 
-// startServer starts Temporal and waits until it answers. What the run is on is started
-// before it.
-func (r *devRun) startServer(ctx context.Context) (err error) {
-	if err := r.startBeside(); err != nil {
+// startServer starts the backend program, if any, and Temporal, and waits until Temporal
+// responds.
+func (r *runner) startServer(ctx context.Context) (err error) {
+	if err := r.startBackend(); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(r.home.path(logDir), homeMode); err != nil {
+	if err := os.MkdirAll(r.state.path(logDir), dirMode); err != nil {
 		return err
 	}
 	r.server, err = start(program{
 		name: "the Temporal dev server", path: filepath.Join(r.settings.binaries, temporalBinary),
-		args: r.settings.serverArgs(r.home.path(databaseFile)), env: childEnv(os.Environ()),
-		log: r.home.path(logDir, "temporal.log"),
-	}, r.died)
+		args: r.settings.serverArgs(r.state.path(databaseFile)), env: childEnv(os.Environ()),
+		log: r.state.path(logDir, "temporal.log"),
+	}, r.abort)
 	if err != nil {
 		return err
 	}
-	return until(ctx, func(ctx context.Context) error {
+	return poll(ctx, func(ctx context.Context) error {
 		c, err := r.dialServer(ctx)
 		if err == nil {
 			c.Close()
@@ -58,9 +56,9 @@ func (r *devRun) startServer(ctx context.Context) (err error) {
 	})
 }
 
-// serverArgs are the arguments of the dev server. Ports that are not named are
-// random ones. WAL without a sync for every commit makes SQLite three times as fast;
-// a crash of the whole machine may cost the last moments.
+// serverArgs returns the dev server's arguments. Ports that are not set here are random. WAL
+// without an fsync per commit makes SQLite three times as fast, but a machine crash may lose the
+// last commits.
 func (s *Settings) serverArgs(database string) []string {
 	args := []string{
 		"server", "start-dev", "--ip", env.Loopback,
@@ -74,9 +72,8 @@ func (s *Settings) serverArgs(database string) []string {
 	return args
 }
 
-// dialServer connects to the server of this run, whatever the TEMPORAL_* variables
-// say.
-func (r *devRun) dialServer(ctx context.Context) (client.Client, error) {
+// dialServer connects to this run's server, ignoring the TEMPORAL_* variables.
+func (r *runner) dialServer(ctx context.Context) (client.Client, error) {
 	options := client.Options{
 		HostPort: r.settings.temporal.address(), Namespace: devNamespace,
 		Logger: log.NewStructuredLogger(slog.New(slog.DiscardHandler)),
@@ -85,47 +82,45 @@ func (r *devRun) dialServer(ctx context.Context) (client.Client, error) {
 	return client.DialContext(ctx, options)
 }
 
-// startWorker writes what the worker is told, starts it and waits until its API is
-// ready.
-func (r *devRun) startWorker(ctx context.Context) (err error) {
-	if err := r.settings.writeConfig(r.home); err != nil {
+// startWorker configures and starts the worker, and waits until its API is ready.
+func (r *runner) startWorker(ctx context.Context) (err error) {
+	if err := r.settings.writeConfig(r.state); err != nil {
 		return err
 	}
 	r.worker, err = start(program{
 		name: "the worker", path: filepath.Join(r.settings.binaries, workerBinary),
-		args: []string{"--config", r.home.path(workerFile)}, log: r.home.path(logDir, "worker.log"),
+		args: []string{"--config", r.state.path(workerFile)}, log: r.state.path(logDir, "worker.log"),
 		env: append(childEnv(os.Environ(), "CODEC_", "SECRET_"),
 			"TEMPORAL_ADDRESS="+r.settings.temporal.address(), "TEMPORAL_NAMESPACE="+devNamespace,
 			"TEMPORAL_CONFIG_FILE="+os.DevNull),
-	}, r.died)
+	}, r.abort)
 	if err != nil {
 		return err
 	}
-	return until(ctx, r.api().ready)
+	return poll(ctx, r.api().ready)
 }
 
-// childEnv is the environment without what would send a child elsewhere. The log
-// settings stay, for whoever looks for a fault, and what else a child is meant to have,
-// by the beginnings of its names.
-func childEnv(environ []string, meant ...string) (env []string) {
-	meant = append(meant, "LOG_")
+// childEnv drops the TEMPORAL_* and EGRESSFLEET_* variables, which could point a child at
+// another fleet. It keeps EGRESSFLEET_LOG_* and those that continue with one of keepPrefixes.
+func childEnv(environ []string, keepPrefixes ...string) (env []string) {
+	keepPrefixes = append(keepPrefixes, "LOG_")
 	for _, line := range environ {
-		name, ours := strings.CutPrefix(line, config.EnvPrefix)
-		ours = ours && !slices.ContainsFunc(meant, func(beginning string) bool { return strings.HasPrefix(name, beginning) })
-		if !ours && !strings.HasPrefix(line, "TEMPORAL_") {
+		name, drop := strings.CutPrefix(line, config.EnvPrefix)
+		drop = drop && !slices.ContainsFunc(keepPrefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+		if !drop && !strings.HasPrefix(line, "TEMPORAL_") {
 			env = append(env, line)
 		}
 	}
 	return env
 }
 
-// writeConfig writes the configuration of the worker, and of its one provider where the
-// run has no providers file of its own.
-func (s *Settings) writeConfig(home *devHome) error {
+// writeConfig writes the worker's configuration and, unless --providers is set, a providers file
+// with one local provider.
+func (s *Settings) writeConfig(state *stateDir) error {
 	type m = map[string]any
 	providers := s.providers
 	if providers == "" {
-		providers = home.path(providersFile)
+		providers = state.path(providersFile)
 	}
 	worker := m{
 		"installation": devInstallation, "roles": []string{"worker", "api"}, "providersFile": providers,
@@ -134,42 +129,41 @@ func (s *Settings) writeConfig(home *devHome) error {
 		},
 		"api": m{"host": env.Loopback, "port": s.api.port}, "metrics": m{"host": env.Loopback, "port": s.metrics.port},
 		"echo": m{"port": s.echo.port},
-		// Asking the own machine costs nothing, and a person who ends an instance is waiting.
+		// Local polls are cheap, and short intervals give a developer quick feedback.
 		"steadyPoll": "5s",
 		"drift":      m{"interval": "10s"}, "check": m{"interval": "15s"}, "gc": m{"interval": "1m"},
 	}
-	if err := writeYAML(home.path(workerFile), worker); err != nil || s.providers != "" {
+	if err := writeYAML(state.path(workerFile), worker); err != nil || s.providers != "" {
 		return err
 	}
-	return writeYAML(home.path(providersFile), m{"providers": []m{{
-		"name": devProvider, "type": local.Type, local.Type: m{"dir": home.path(instancesDir)},
+	return writeYAML(state.path(providersFile), m{"providers": []m{{
+		"name": devProvider, "type": local.Type, local.Type: m{"dir": state.path(instancesDir)},
 	}}})
 }
 
-// writtenBy begins every file that a run writes.
-const writtenBy = "# Written by \"starter dev\" at every start; changes are lost.\n"
+const generatedHeader = "# Written by \"starter dev\" at every start; changes are lost.\n"
 
 func writeYAML(path string, value any) error {
 	text, err := yaml.Marshal(value)
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(path, append([]byte(writtenBy), text...), fileMode)
+	return os.WriteFile(path, append([]byte(generatedHeader), text...), fileMode)
 }
 
-// until looks again and again until look returns nil or ctx ends.
-func until(ctx context.Context, look func(context.Context) error) error {
+// poll calls try until it returns nil or ctx is done.
+func poll(ctx context.Context, try func(context.Context) error) error {
 	for {
-		within, cancel := context.WithTimeout(ctx, lookLimit)
-		err := look(within)
+		timeoutCtx, cancel := context.WithTimeout(ctx, pollTimeout)
+		err := try(timeoutCtx)
 		cancel()
 		if err == nil {
 			return nil
 		}
 		select {
 		case <-ctx.Done():
-			return fmt.Errorf("%w; at last: %w", context.Cause(ctx), err)
-		case <-time.After(lookEvery):
+			return fmt.Errorf("%w; last error: %w", context.Cause(ctx), err)
+		case <-time.After(pollInterval):
 		}
 	}
 }

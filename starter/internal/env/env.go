@@ -27,7 +27,7 @@ func Port(getenv func(string) string, variable string, fallback int) (int, error
 	case err != nil:
 		return 0, fmt.Errorf("%s: %w", variable, err)
 	case port == 0:
-		return 0, fmt.Errorf("%s: \"0\" is no port that can be found again", variable)
+		return 0, fmt.Errorf("%s: \"0\" is not allowed; use a fixed port from 1 to 65535", variable)
 	default:
 		return port, nil
 	}

@@ -10,7 +10,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-func TestDecodeProxiesReadsEveryDocument(t *testing.T) {
+func TestDecode_ReadsEveryDocument(t *testing.T) {
 	t.Parallel()
 	a := v1.Proxy{
 		Metadata: v1.Metadata{Namespace: "crawl", Name: "a"}, Spec: v1.ProxySpec{Provider: "local", Port: 3128},
@@ -35,15 +35,15 @@ func TestDecodeProxiesReadsEveryDocument(t *testing.T) {
 		text string
 		want []v1.Proxy
 	}{
-		"one of YAML": {
+		"one YAML document": {
 			"metadata: {name: a}\nspec: {provider: local, port: 3128}\n", []v1.Proxy{a},
 		},
-		"two of YAML with empty ones around": {
+		"empty YAML documents": {
 			"# nothing\n---\nmetadata: {name: a}\nspec: {provider: local, port: 3128}\n---\n---\n" +
 				"metadata: {name: b, namespace: other}\nspec: {provider: local, port: 3128}\n---\n",
 			[]v1.Proxy{a, b},
 		},
-		"two of JSON, indented with tabs": {
+		"JSON indented with tabs": {
 			"{\n\t\"metadata\": {\"name\": \"a\"},\n\t\"spec\": {\"provider\": \"local\", \"port\": 3128}\n}\n" +
 				`{"metadata": {"name": "b", "namespace": "other"}, "spec": {"provider": "local", "port": 3128}}`,
 			[]v1.Proxy{a, b},
@@ -51,7 +51,7 @@ func TestDecodeProxiesReadsEveryDocument(t *testing.T) {
 		"an alias": {
 			"metadata: {name: &n a}\nspec: {provider: local, port: 3128, placement: {zone: *n}}\n", []v1.Proxy{aliased},
 		},
-		"what get -o yaml prints": {
+		"output of get -o yaml": {
 			"metadata: {name: a, uid: u, generation: 2, createdAt: 2026-01-02T03:04:05Z}\n" +
 				"spec: {provider: gcp, port: 1, placement: {zone: z}, cloudInit: {secretRef: {name: n, key: k}},\n" +
 				" healthCheck: {disabled: true, replaceAfter: 5m}}\n" +
@@ -59,7 +59,7 @@ func TestDecodeProxiesReadsEveryDocument(t *testing.T) {
 				"lastTransitionTime: \"0001-01-01T00:00:00Z\"}]}\n",
 			[]v1.Proxy{whole},
 		},
-		"null for nothing": {
+		"null values": {
 			"metadata: {name: a, labels: null}\nspec: {provider: local, port: 3128, cloudInit: ~}\n", []v1.Proxy{a},
 		},
 	}
@@ -73,7 +73,7 @@ func TestDecodeProxiesReadsEveryDocument(t *testing.T) {
 	}
 }
 
-func TestAListIsReadItemByItem(t *testing.T) {
+func TestDecode_ReadsItemLists(t *testing.T) {
 	t.Parallel()
 	const a = `{"metadata": {"name": "a"}, "spec": {"provider": "p", "port": 1}}`
 	got, err := DecodeProxies("f", strings.NewReader(`{"items": [`+a+`, `+strings.Replace(a, `"a"`, `"b"`, 1)+`]}`), "d")
@@ -83,10 +83,10 @@ func TestAListIsReadItemByItem(t *testing.T) {
 	_, err = DecodeProxies("f", strings.NewReader(`{"items": [`+a+`, {"specs": 1}]}`), "d")
 	require.ErrorContains(t, err, "f: document 1: items[1]: line 2: specs: unknown field")
 	_, err = DecodeProxies("f", strings.NewReader(`{"items": []}`), "d")
-	require.ErrorContains(t, err, "f: holds no Proxy")
+	require.ErrorContains(t, err, "f: contains no proxies")
 }
 
-func TestAnUnquotedDateIsTextWhereTextIsWanted(t *testing.T) {
+func TestDecode_KeepsUnquotedDateAsString(t *testing.T) {
 	t.Parallel()
 	got, err := DecodeProxies("f", strings.NewReader(
 		"metadata: {name: a, labels: {since: 2026-01-31}}\nspec: {provider: local, port: 1}\n"), "default")
@@ -94,7 +94,7 @@ func TestAnUnquotedDateIsTextWhereTextIsWanted(t *testing.T) {
 	require.Equal(t, map[string]string{"since": "2026-01-31"}, got[0].Metadata.Labels)
 }
 
-func TestJSONKeepsLargeNumbers(t *testing.T) {
+func TestDecode_KeepsLargeJSONNumbers(t *testing.T) {
 	t.Parallel()
 	const odd = 9007199254740993 // a float64 would be even
 	got, err := DecodeProxies("f", strings.NewReader(
@@ -103,7 +103,7 @@ func TestJSONKeepsLargeNumbers(t *testing.T) {
 	require.Equal(t, int64(odd), got[0].Metadata.Generation)
 }
 
-func TestJSONEscapesAreRead(t *testing.T) {
+func TestDecode_ReadsJSONEscapes(t *testing.T) {
 	t.Parallel()
 	got, err := DecodeProxies("f", strings.NewReader(
 		`{"metadata":{"name":"a"},"spec":{"provider":"a","port":1,"cloudInit":{"inline":"<\ud83d\ude00\/\u2028>\n"}}}`), "d")
@@ -111,29 +111,29 @@ func TestJSONEscapesAreRead(t *testing.T) {
 	require.Equal(t, "<😀/\u2028>\n", got[0].Spec.CloudInit.Inline)
 }
 
-func TestDecodeProxiesNamesDocumentFieldAndValue(t *testing.T) {
+func TestDecode_ErrorsNameDocumentFieldAndValue(t *testing.T) {
 	t.Parallel()
 	const good = "metadata: {name: a}\nspec: {provider: local, port: 1}\n---\n"
 	tests := map[string]struct {
 		text string
 		want []string
 	}{
-		"nothing at all": {"", []string{"f.yaml: holds no Proxy"}},
-		"only a comment": {"# later\n---\n", []string{"f.yaml: holds no Proxy"}},
-		"text":           {"hello\n", []string{`f.yaml: document 1: line 1: the document: "hello" is not a set of fields`}},
-		"a list":         {"- a\n", []string{"document 1: line 1: the document: a list is not a set of fields"}},
+		"empty file":     {"", []string{"f.yaml: contains no proxies"}},
+		"only a comment": {"# later\n---\n", []string{"f.yaml: contains no proxies"}},
+		"text":           {"hello\n", []string{`f.yaml: document 1: line 1: the document: "hello" is not a mapping`}},
+		"a list":         {"- a\n", []string{"document 1: line 1: the document: a list is not a mapping"}},
 		"an unknown field": {
 			good + "metadata: {name: b}\nspecs: {}\n",
-			[]string{"f.yaml: document 2: line 5: specs: unknown field; there are metadata, spec, status"},
+			[]string{"f.yaml: document 2: line 5: specs: unknown field; valid fields are metadata, spec, status"},
 		},
-		"an unknown field below": {
+		"nested unknown field": {
 			"metadata: {name: b}\nspec:\n  prot: 1\n",
 			[]string{"document 1: line 3: spec.prot: unknown field", "port, provider"},
 		},
-		"a field twice": {
-			"metadata: {name: b, name: c}\n", []string{"document 1: line 1: metadata.name: is there twice"},
+		"duplicate field": {
+			"metadata: {name: b, name: c}\n", []string{"document 1: line 1: metadata.name: duplicate field"},
 		},
-		"a port that is a word": {
+		"non-numeric port": {
 			good + "metadata: {name: b}\nspec: {provider: local, port: http}\n",
 			[]string{`f.yaml: document 2: line 5: spec.port: "http" is not a whole number`},
 		},
@@ -152,43 +152,44 @@ func TestDecodeProxiesNamesDocumentFieldAndValue(t *testing.T) {
 			[]string{`document 1: spec.port: "70000" is not within 1 to 65535`},
 		},
 		"a name that is a number": {
-			"metadata: {name: 7}\n", []string{`metadata.name: "7" is not text; put it in quotes`},
+			"metadata: {name: 7}\n", []string{`metadata.name: "7" is not a string; put it in quotes`},
 		},
 		"a wrong name and a missing provider": {
 			"metadata: {name: A_b}\nspec: {port: 1}\n", []string{`metadata.name: "A_b" is not a DNS label`, `spec.provider: ""`},
 		},
 		"a label key that is a number": {
-			"metadata: {name: a, labels: {1: b}}\n", []string{"metadata.labels.1: the name is not text"},
+			"metadata: {name: a, labels: {1: b}}\n", []string{"metadata.labels.1: the key is not a string"},
 		},
-		"a label that is a truth value": {
-			"metadata: {name: a, labels: {b: true}}\n", []string{`metadata.labels.b: "true" is not text`},
+		"boolean label": {
+			"metadata: {name: a, labels: {b: true}}\n", []string{`metadata.labels.b: "true" is not a string`},
 		},
-		"a truth value that is a word": {
+		"invalid boolean": {
 			"spec: {healthCheck: {disabled: maybe}}\n", []string{`spec.healthCheck.disabled: "maybe" is neither true nor false`},
 		},
-		"a list in the place of text": {
+		"list instead of string": {
 			"spec: {provider: [a]}\n", []string{"spec.provider: a list is not a single value"},
 		},
-		"text in the place of a list": {
+		"string instead of list": {
 			"status: {conditions: none}\n", []string{`status.conditions: "none" is not a list`},
 		},
-		"a fault in a list": {
-			"status: {conditions: [{type: 1}]}\n", []string{`status.conditions[0].type: "1" is not text`},
+		"invalid list item": {
+			"status: {conditions: [{type: 1}]}\n", []string{`status.conditions[0].type: "1" is not a string`},
 		},
-		"a time that is none": {
+		"invalid time": {
 			"metadata: {createdAt: today}\n", []string{`metadata.createdAt: "today" is not a time`},
 		},
 		"broken YAML in the second document": {
-			good + "a: [\n", []string{"f.yaml: document 2: is no YAML: "},
+			good + "a: [\n", []string{"f.yaml: document 2: invalid YAML: "},
 		},
-		"broken JSON": {`{"metadata": {`, []string{"f.yaml: document 1: is no JSON: "}},
+		"broken JSON": {`{"metadata": {`, []string{"f.yaml: document 1: invalid JSON: "}},
 		"broken JSON in the second document": {
-			`{"metadata": {"name": "a"}, "spec": {"provider": "a", "port": 1}} {"spec": }`, []string{"document 2: is no JSON: "},
+			`{"metadata": {"name": "a"}, "spec": {"provider": "a", "port": 1}} {"spec": }`,
+			[]string{"document 2: invalid JSON: "},
 		},
-		"a label that is no label": {
+		"invalid label value": {
 			"metadata: {name: a, labels: {b: \"😀\"}}\n", []string{`metadata.labels.b: "😀" is not a label value`},
 		},
-		"a long value is cut": {
+		"long value is truncated": {
 			"spec: {port: " + strings.Repeat("x", 300) + "}\n", []string{`spec.port: "` + strings.Repeat("x", 80) + `…" is not`},
 		},
 	}
@@ -204,20 +205,20 @@ func TestDecodeProxiesNamesDocumentFieldAndValue(t *testing.T) {
 	}
 }
 
-func TestNoErrorHoldsUserData(t *testing.T) {
+func TestDecode_ErrorsOmitUserData(t *testing.T) {
 	t.Parallel()
 	const secret = "hunter2"
 	for name, text := range map[string]string{
-		"a list in the place of inline":  "spec: {cloudInit: {inline: [" + secret + "]}}\n",
-		"a number in the place of text":  "spec: {cloudInit: {inlineBase64: 0x0" + "1}}\n",
-		"text in the place of cloudInit": "spec: {cloudInit: " + secret + "}\n",
-		"wrong base64":                   "spec: {provider: a, port: 1, cloudInit: {inlineBase64: " + secret + "!}}\n",
-		"two at once": "metadata: {name: a}\nspec: {provider: a, port: 1, cloudInit: {inline: " + secret +
+		"list instead of inline":      "spec: {cloudInit: {inline: [" + secret + "]}}\n",
+		"number instead of string":    "spec: {cloudInit: {inlineBase64: 0x0" + "1}}\n",
+		"string instead of cloudInit": "spec: {cloudInit: " + secret + "}\n",
+		"wrong base64":                "spec: {provider: a, port: 1, cloudInit: {inlineBase64: " + secret + "!}}\n",
+		"two sources": "metadata: {name: a}\nspec: {provider: a, port: 1, cloudInit: {inline: " + secret +
 			", inlineBase64: aHVudGVyMg==}}\n",
-		"a broken document":   "spec: {cloudInit: {inline: 'x\n" + secret + "\n",
-		"an unknown alias":    "spec: {cloudInit: {inline: *" + secret + "}}\n",
-		"JSON that is cut":    `{"spec": {"cloudInit": {"inline": "` + secret,
-		"text that is no set": "spec:\n  cloudInit: |\n    password: " + secret + "\n",
+		"a broken document":                 "spec: {cloudInit: {inline: 'x\n" + secret + "\n",
+		"an unknown alias":                  "spec: {cloudInit: {inline: *" + secret + "}}\n",
+		"truncated JSON":                    `{"spec": {"cloudInit": {"inline": "` + secret,
+		"block scalar instead of cloudInit": "spec:\n  cloudInit: |\n    password: " + secret + "\n",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

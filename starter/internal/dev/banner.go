@@ -12,21 +12,20 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/summary"
 )
 
-// devPage is what a run shows once it is up.
-type devPage struct {
+// banner holds the values printed once the fleet is ready.
+type banner struct {
 	API, Metrics, Temporal, UI string // host:port
 	Dir                        string
 	Proxies                    []string // ip:port of each sample
-	Starter                    string   // how to call this program
+	Starter                    string   // command line that connects to this fleet
 	CurlFlags                  string
-	Passing                    bool // the instances end with the run
+	Ephemeral                  bool // instances and state are removed on exit
 }
 
-// pageText ends in the line that scripts wait for.
-const pageText = `
+const bannerTemplate = `
 Page         http://{{.API}}/
 API          http://{{.API}}/v1/namespaces/default/proxies
-Discovery    http://{{.API}}/v1/discovery  (?format=txt: one proxy a line)
+Discovery    http://{{.API}}/v1/discovery  (?format=txt: one proxy per line)
 Metrics      http://{{.Metrics}}/metrics
 Web UI       http://{{.UI}}/namespaces/default/workflows
 Temporal     {{.Temporal}}
@@ -36,21 +35,21 @@ Logs         {{.Dir}}/log/worker.log
 
 Proxies      {{range $i, $p := .Proxies}}{{if $i}}, {{end}}http://{{$p}}{{end}}
 {{with index .Proxies 0}}
-Ask the API through one of them:
+Call the API through a proxy:
   curl{{$.CurlFlags}} -x http://{{.}} http://{{$.API}}/healthz
-An HTTPS target goes by CONNECT:
+Fetch an HTTPS site (uses CONNECT):
   curl{{$.CurlFlags}} -x http://{{.}} https://example.com/
 {{end}}
-See them:    {{.Starter}} get
-{{if .Passing}}Stop:        Ctrl-C; the instances and the state end with it
-{{else}}Stop:        Ctrl-C; the instances and the state stay for the next run
+List them:   {{.Starter}} get
+{{if .Ephemeral}}Stop:        Ctrl-C; instances and state are removed
+{{else}}Stop:        Ctrl-C; instances and state are kept for the next run
 Clean up:    make clean-dev
 {{end}}
 ` + readyLine + "\n"
 
-func (p devPage) text() (string, error) {
+func (p banner) text() (string, error) {
 	var b strings.Builder
-	t, err := template.New("page").Parse(pageText)
+	t, err := template.New("page").Parse(bannerTemplate)
 	if err != nil {
 		return "", err
 	}
@@ -58,24 +57,23 @@ func (p devPage) text() (string, error) {
 	return b.String(), err
 }
 
-// printPage shows the addresses that the API tells.
-func (r *devRun) printPage(ctx context.Context) error {
+func (r *runner) printBanner(ctx context.Context) error {
 	s := r.settings
-	p := devPage{
+	p := banner{
 		API: s.api.address(), Metrics: s.metrics.address(), Temporal: s.temporal.address(), UI: s.ui.address(),
-		Dir: s.dir, Starter: s.starterCall(), CurlFlags: curlFlags(os.Getenv),
-		Passing: s.passing(),
+		Dir: s.dir, Starter: s.starterCommand(), CurlFlags: curlFlags(os.Getenv),
+		Ephemeral: s.ephemeral(),
 	}
 	samples, err := s.sampleProxies()
 	if err != nil {
 		return err
 	}
 	for _, sample := range samples {
-		var now v1.Proxy
-		if now, err = r.api().proxy(ctx, sample.Metadata.Namespace, sample.Metadata.Name); err != nil {
+		var current v1.Proxy
+		if current, err = r.api().proxy(ctx, sample.Metadata.Namespace, sample.Metadata.Name); err != nil {
 			return err
 		}
-		p.Proxies = append(p.Proxies, summary.Address(now))
+		p.Proxies = append(p.Proxies, summary.Address(current))
 	}
 	text, err := p.text()
 	if err != nil {
@@ -85,16 +83,15 @@ func (r *devRun) printPage(ctx context.Context) error {
 	return err
 }
 
-// starterCall is the command line that reaches this run's server.
-func (s Settings) starterCall() string {
+// starterCommand returns the command line that connects to this run's Temporal server.
+func (s Settings) starterCommand() string {
 	if s.temporal.port == env.DefaultTemporalPort {
 		return "bin/starter"
 	}
 	return "bin/starter --temporal-address " + s.temporal.address()
 }
 
-// curlFlags keep curl from going around the proxy where the environment excepts
-// loopback.
+// curlFlags returns the flags that stop curl from bypassing the proxy when NO_PROXY is set.
 func curlFlags(getenv func(string) string) string {
 	if getenv("no_proxy")+getenv("NO_PROXY") == "" {
 		return ""

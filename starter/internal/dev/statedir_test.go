@@ -12,24 +12,24 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-func TestOneRunAtATime(t *testing.T) {
+func TestStateDir_AllowsOneRun(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "below", "dev")
-	first, err := openHome(dir)
+	first, err := openStateDir(dir)
 	require.NoError(t, err)
-	_, err = openHome(dir)
+	_, err = openStateDir(dir)
 	require.ErrorContains(t, err, `EGRESSFLEET_DEV_DIR: "`+dir+`" is in use by another "starter dev": process `)
 	first.close()
-	second, err := openHome(dir)
+	second, err := openStateDir(dir)
 	require.NoError(t, err)
 	second.close()
 }
 
-func TestADirectoryOfSomebodyElseIsRefused(t *testing.T) {
+func TestStateDir_RejectsForeignDirectory(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	empty, err := openHome(dir)
-	require.NoError(t, err, "an empty one is nobody's")
+	empty, err := openStateDir(dir)
+	require.NoError(t, err, "an empty directory is accepted")
 	empty.close()
 	require.NoError(t, os.Remove(filepath.Join(dir, lockFile)))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "thesis.txt"), nil, 0o600))
@@ -38,21 +38,21 @@ func TestADirectoryOfSomebodyElseIsRefused(t *testing.T) {
 		"clean": func() error { return Clean(t.Context(), Settings{dir: dir}, io.Discard) },
 		"root":  func() error { return Clean(t.Context(), Settings{dir: "/"}, io.Discard) },
 	} {
-		require.ErrorContains(t, refused(), "holds files and was not made by", name)
+		require.ErrorContains(t, refused(), "is not empty and was not created by", name)
 	}
 	require.FileExists(t, filepath.Join(dir, "thesis.txt"))
 	require.NoFileExists(t, filepath.Join(dir, lockFile))
 }
 
-func TestADirectoryInThePlaceOfTheLockIsNotOurs(t *testing.T) {
+func TestStateDir_RequiresRegularLockFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(dir, lockFile), 0o700))
-	_, err := openHome(dir)
-	require.ErrorContains(t, err, "was not made by")
+	_, err := openStateDir(dir)
+	require.ErrorContains(t, err, "was not created by")
 }
 
-func TestARunWithoutItsProgramsSaysWhatBuildsThem(t *testing.T) {
+func TestRun_ReportsMissingBinaries(t *testing.T) {
 	t.Parallel()
 	s := Settings{dir: t.TempDir(), binaries: t.TempDir()}
 	err := Run(t.Context(), s, nil, io.Discard)
@@ -72,11 +72,11 @@ func clean(t *testing.T, dir string) (string, error) {
 	return out.String(), err
 }
 
-func TestCleanEndsInstancesAndRemovesTheState(t *testing.T) {
+func TestClean_DeletesInstancesAndState(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "dev")
-	home, err := openHome(dir)
+	state, err := openStateDir(dir)
 	require.NoError(t, err)
-	set, err := devProviders(t.Context(), Settings{}, home)
+	set, err := buildLocalProviders(t.Context(), Settings{}, state)
 	require.NoError(t, err)
 	local, ok := set.Lookup(devProvider)
 	require.True(t, ok)
@@ -85,9 +85,9 @@ func TestCleanEndsInstancesAndRemovesTheState(t *testing.T) {
 		Owner: "default/a", Port: 3128,
 	})
 	require.NoError(t, err)
-	require.NoError(t, os.MkdirAll(home.path(logDir), 0o700))
-	require.NoError(t, os.WriteFile(home.path(logDir, "worker.log"), nil, 0o600))
-	require.NoError(t, os.WriteFile(home.path(databaseFile), nil, 0o600))
+	require.NoError(t, os.MkdirAll(state.path(logDir), 0o700))
+	require.NoError(t, os.WriteFile(state.path(logDir, "worker.log"), nil, 0o600))
+	require.NoError(t, os.WriteFile(state.path(databaseFile), nil, 0o600))
 
 	_, err = clean(t, dir)
 	require.ErrorContains(t, err, "is in use by another")
@@ -95,7 +95,7 @@ func TestCleanEndsInstancesAndRemovesTheState(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, providers.StateRunning, found.State)
 
-	home.close()
+	state.close()
 	out, err := clean(t, dir)
 	require.NoError(t, err)
 	require.Equal(t, "removed 1 instances and the state in "+dir+"\n", out)
@@ -106,30 +106,30 @@ func TestCleanEndsInstancesAndRemovesTheState(t *testing.T) {
 	require.Equal(t, "nothing to clean: there is no "+dir+"\n", out)
 }
 
-func TestCleanTouchesNothingThatNoRunHasMade(t *testing.T) {
+func TestClean_KeepsUnrelatedFiles(t *testing.T) {
 	dir, outside := t.TempDir(), t.TempDir()
-	home, err := openHome(dir)
+	state, err := openStateDir(dir)
 	require.NoError(t, err)
-	home.close()
+	state.close()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "thesis.txt"), nil, 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(outside, "thesis.txt"), nil, 0o600))
 	require.NoError(t, os.Symlink(outside, filepath.Join(dir, logDir)))
 
 	out, err := clean(t, dir)
 	require.NoError(t, err)
-	require.Contains(t, out, "the directory stays")
+	require.Contains(t, out, "the directory was kept")
 	require.FileExists(t, filepath.Join(dir, "thesis.txt"))
 	require.FileExists(t, filepath.Join(outside, "thesis.txt"))
 	require.NoFileExists(t, filepath.Join(dir, logDir))
 }
 
-func TestADirectoryThatOthersCouldReadIsClosedToThem(t *testing.T) {
+func TestStateDir_RestrictsPermissions(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	require.NoError(t, os.Chmod(dir, 0o755))
-	home, err := openHome(dir)
+	state, err := openStateDir(dir)
 	require.NoError(t, err)
-	defer home.close()
+	defer state.close()
 	info, err := os.Stat(dir)
 	require.NoError(t, err)
 	require.Equal(t, os.FileMode(0o700), info.Mode().Perm())

@@ -15,9 +15,9 @@ import (
 	"github.com/egressfleet/egressfleet/internal/config"
 )
 
-// What a dev directory holds. Nothing else in it is ever touched.
+// The contents of a dev directory. Other files in it are never touched.
 const (
-	lockFile      = "egressfleet-dev.lock" // also what tells our directory from another
+	lockFile      = "egressfleet-dev.lock" // also marks the directory as a dev directory
 	databaseFile  = "temporal.db"
 	workerFile    = "worker.yaml"
 	providersFile = "providers.yaml"
@@ -26,52 +26,52 @@ const (
 	logDir        = "log"
 	instancesDir  = "instances"
 
-	besideLog = "backend.log" // below logDir
+	backendLog = "backend.log" // in logDir
 )
 
 const (
-	homeMode = 0o700
+	dirMode  = 0o700
 	fileMode = 0o600
 )
 
-// devHome is the directory of a run, held by a lock that ends with the process.
-type devHome struct {
+// stateDir is a locked dev directory. The lock is released when the process exits.
+type stateDir struct {
 	dir  string
 	lock *os.File
 }
 
-func (h *devHome) path(parts ...string) string {
+func (h *stateDir) path(parts ...string) string {
 	return filepath.Join(append([]string{h.dir}, parts...)...)
 }
 
-// openHome makes the directory where there is none, and locks it.
-func openHome(dir string) (*devHome, error) {
-	if err := refuseForeign(dir); err != nil {
+// openStateDir creates the directory if needed, and locks it.
+func openStateDir(dir string) (*stateDir, error) {
+	if err := checkOwnership(dir); err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(dir, homeMode); err != nil {
+	if err := os.MkdirAll(dir, dirMode); err != nil {
 		return nil, fmt.Errorf("%s: %w", config.EnvDevDir, err)
 	}
-	return lockHome(dir)
+	return lockStateDir(dir)
 }
 
-// lockHome takes the lock of a directory that is ours.
-func lockHome(dir string) (*devHome, error) {
+// lockStateDir locks a directory that has passed checkOwnership.
+func lockStateDir(dir string) (*stateDir, error) {
 	path := filepath.Join(dir, lockFile)
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, fileMode) //nolint:gosec // the operator names the directory
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", config.EnvDevDir, err)
 	}
-	h := &devHome{dir: dir, lock: f}
+	h := &stateDir{dir: dir, lock: f}
 	err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	switch {
 	case errors.Is(err, syscall.EWOULDBLOCK):
 		err = fmt.Errorf("%s: %q is in use by another \"starter dev\": %s; stop it first",
-			config.EnvDevDir, dir, holder(f))
-	case err == nil && !sameFile(f, path): // another run removed it while this one opened it
+			config.EnvDevDir, dir, readHolder(f))
+	case err == nil && !sameFile(f, path): // removed between open and flock
 		err = fmt.Errorf("%s: %q is being removed by another \"starter dev clean\"", config.EnvDevDir, dir)
-	case err == nil: // the database below holds what proxies were given
-		err = errors.Join(os.Chmod(dir, homeMode), h.sign())
+	case err == nil: // keep the directory private: the database contains user data
+		err = errors.Join(os.Chmod(dir, dirMode), h.writeHolder())
 	}
 	if err != nil {
 		h.close()
@@ -80,11 +80,11 @@ func lockHome(dir string) (*devHome, error) {
 	return h, nil
 }
 
-// close ends the lock.
-func (h *devHome) close() { _ = h.lock.Close() }
+// close releases the lock.
+func (h *stateDir) close() { _ = h.lock.Close() }
 
-// sign writes who holds the lock, for whoever comes second.
-func (h *devHome) sign() error {
+// writeHolder records this process in the lock file, for the error that a second run prints.
+func (h *stateDir) writeHolder() error {
 	text := fmt.Sprintf("process %d, since %s\n", os.Getpid(), time.Now().Format(time.DateTime))
 	if err := h.lock.Truncate(0); err != nil {
 		return err
@@ -93,27 +93,26 @@ func (h *devHome) sign() error {
 	return err
 }
 
-func holder(f *os.File) string {
-	const most = 200 // bytes: more than sign writes
-	text, _ := io.ReadAll(io.NewSectionReader(f, 0, most))
+func readHolder(f *os.File) string {
+	const maxBytes = 200 // more than writeHolder writes
+	text, _ := io.ReadAll(io.NewSectionReader(f, 0, maxBytes))
 	if len(text) == 0 {
-		return "it has just begun"
+		return "just started"
 	}
 	return strings.TrimSpace(string(text))
 }
 
 func sameFile(f *os.File, path string) bool {
-	mine, err := f.Stat()
+	opened, err := f.Stat()
 	if err != nil {
 		return false
 	}
-	there, err := os.Stat(path)
-	return err == nil && os.SameFile(mine, there)
+	current, err := os.Stat(path)
+	return err == nil && os.SameFile(opened, current)
 }
 
-// refuseForeign returns an error about a directory that holds files and is not
-// ours. One that is missing or empty is nobody's.
-func refuseForeign(dir string) error {
+// checkOwnership rejects a non-empty directory that "starter dev" did not create.
+func checkOwnership(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -125,14 +124,13 @@ func refuseForeign(dir string) error {
 	if ours || len(entries) == 0 {
 		return nil
 	}
-	return fmt.Errorf("%s: %q holds files and was not made by \"starter dev\"; move it away, or name another with %s",
+	return fmt.Errorf("%s: %q is not empty and was not created by \"starter dev\"; move it, or choose another with %s",
 		config.EnvDevDir, dir, config.EnvDevDir)
 }
 
-// remove takes away what runs have made, and the directory when nothing else is in
-// it; left says that something is. The lock file goes last: until then the directory
-// is recognised and locked.
-func (h *devHome) remove() (left bool, _ error) {
+// remove deletes the state, and the directory unless other files are left in it. The lock file
+// goes last, so that the directory was kept marked and locked until then.
+func (h *stateDir) remove() (left bool, _ error) {
 	if err := h.removeDatabase(); err != nil {
 		return true, err
 	}
@@ -143,13 +141,13 @@ func (h *devHome) remove() (left bool, _ error) {
 	}
 	err := os.Remove(h.dir)
 	if errors.Is(err, syscall.ENOTEMPTY) || errors.Is(err, syscall.EEXIST) {
-		return true, nil // somebody else's files, or a run that has just begun
+		return true, nil // unrelated files, or a run that has just started
 	}
 	return false, err
 }
 
-// removeDatabase takes away what the server knows. It is not running.
-func (h *devHome) removeDatabase() error {
+// removeDatabase deletes Temporal's database. The server must be stopped.
+func (h *stateDir) removeDatabase() error {
 	for _, name := range []string{databaseFile, databaseFile + "-wal", databaseFile + "-shm"} {
 		if err := os.RemoveAll(h.path(name)); err != nil {
 			return err

@@ -14,18 +14,16 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// maxFile bounds what is read of one file: the API takes no more for one Proxy.
-const maxFile = 16 << 20
+const maxFileBytes = 16 << 20
 
-// Entry is a Proxy and where it was read: file, document (from 1) and item.
+// Entry is a proxy and its source: the file, the 1-based document number and the list index.
 type Entry struct {
 	v1.Proxy
 	Source string
 }
 
-// DecodeProxies reads every Proxy of a YAML or JSON stream. Namespace is that of a
-// document which names none. An error names the file, the document (from 1), the
-// field and the value, but no value below spec.cloudInit.
+// DecodeProxies reads every proxy of a YAML or JSON stream, with namespace as the default.
+// Errors name the file, document, field and value, but never a value under spec.cloudInit.
 func DecodeProxies(file string, r io.Reader, namespace string) ([]v1.Proxy, error) {
 	all, err := Decode(file, r, namespace)
 	if err == nil {
@@ -39,27 +37,27 @@ func DecodeProxies(file string, r io.Reader, namespace string) ([]v1.Proxy, erro
 
 // Decode is like DecodeProxies, but records the source of each proxy and allows duplicates.
 func Decode(file string, r io.Reader, namespace string) ([]Entry, error) {
-	text, err := io.ReadAll(io.LimitReader(r, maxFile+1))
+	text, err := io.ReadAll(io.LimitReader(r, maxFileBytes+1))
 	switch {
 	case err != nil:
 		return nil, fmt.Errorf("%s: %w", file, err)
-	case len(text) > maxFile:
-		return nil, fmt.Errorf("%s: has more than %d MiB", file, maxFile>>20)
+	case len(text) > maxFileBytes:
+		return nil, fmt.Errorf("%s: is larger than %d MiB", file, maxFileBytes>>20)
 	}
-	nodes, err := documents(text)
+	nodes, err := splitDocuments(text)
 	var all []Entry
 	for i, n := range nodes {
-		some, err := decodeDocument(n, fmt.Sprintf("%s: document %d", file, i+1), namespace)
+		entries, err := decodeDocument(n, fmt.Sprintf("%s: document %d", file, i+1), namespace)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, some...)
+		all = append(all, entries...)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: document %d: %w", file, len(nodes)+1, err)
 	}
 	if len(all) == 0 {
-		return nil, fmt.Errorf("%s: holds no Proxy", file)
+		return nil, fmt.Errorf("%s: contains no proxies", file)
 	}
 	return all, nil
 }
@@ -73,13 +71,13 @@ func Proxies(all []Entry) []v1.Proxy {
 	return proxies
 }
 
-// CheckUnique refuses two Proxies of one name: which of them counts would be a guess.
+// CheckUnique rejects entries that share a namespace and name.
 func CheckUnique(all []Entry) error {
 	seen := map[[2]string]string{}
 	for _, p := range all {
 		name := [2]string{p.Metadata.Namespace, p.Metadata.Name}
-		if first, twice := seen[name]; twice {
-			return fmt.Errorf("%s: metadata.name: %q of namespace %q is there twice; first in %s",
+		if first, duplicate := seen[name]; duplicate {
+			return fmt.Errorf("%s: metadata.name: %q of namespace %q is a duplicate; first defined in %s",
 				p.Source, p.Metadata.Name, p.Metadata.Namespace, first)
 		}
 		seen[name] = p.Source
@@ -87,27 +85,26 @@ func CheckUnique(all []Entry) error {
 	return nil
 }
 
-// documents splits a stream. On an error it returns the documents before it.
-func documents(text []byte) (nodes []*yaml.Node, atEnd error) {
+// splitDocuments parses a stream. On error it also returns the preceding documents.
+func splitDocuments(text []byte) (nodes []*yaml.Node, jsonErr error) {
 	if bytes.HasPrefix(bytes.TrimSpace(text), []byte("{")) {
-		text, atEnd = jsonAsYAML(text)
+		text, jsonErr = jsonAsYAML(text)
 	}
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	for {
 		n := new(yaml.Node)
 		switch err := decoder.Decode(n); {
 		case errors.Is(err, io.EOF):
-			return nodes, atEnd
+			return nodes, jsonErr
 		case err != nil:
-			return nodes, syntaxFault(err)
+			return nodes, syntaxError(err)
 		}
 		nodes = append(nodes, n.Content[0])
 	}
 }
 
-// jsonAsYAML writes a stream of JSON values so that a YAML parser reads it: JSON may
-// be indented with tabs and escape what YAML does not. On an error it returns the
-// values before it.
+// jsonAsYAML re-encodes a stream of JSON values for the YAML parser, which rejects tab
+// indentation and some JSON escapes. On error it also returns the preceding values.
 func jsonAsYAML(text []byte) ([]byte, error) {
 	decoder := json.NewDecoder(bytes.NewReader(text))
 	decoder.UseNumber()
@@ -118,7 +115,7 @@ func jsonAsYAML(text []byte) ([]byte, error) {
 		case errors.Is(err, io.EOF):
 			return out.Bytes(), nil
 		case err != nil:
-			return out.Bytes(), fmt.Errorf("is no JSON: %w", err)
+			return out.Bytes(), fmt.Errorf("invalid JSON: %w", err)
 		}
 		out.WriteString("---\n")
 		if err := json.NewEncoder(&out).Encode(value); err != nil {
@@ -127,22 +124,21 @@ func jsonAsYAML(text []byte) ([]byte, error) {
 	}
 }
 
-// syntaxFault keeps the line and the kind of a syntax error. What a parser quotes
-// of the text may be a secret.
-func syntaxFault(err error) error {
+// syntaxError strips quoted input, which may be a secret, from a parser error.
+func syntaxError(err error) error {
 	text, _, _ := strings.Cut(err.Error(), "'")
-	return errors.New("is no YAML: " + strings.TrimPrefix(strings.TrimSpace(text), "yaml: "))
+	return errors.New("invalid YAML: " + strings.TrimPrefix(strings.TrimSpace(text), "yaml: "))
 }
 
 // decodeDocument reads a Proxy, or a list of them as "get -o json" prints it:
 // {"items": […]}.
-func decodeDocument(n *yaml.Node, place, namespace string) (all []Entry, _ error) {
+func decodeDocument(n *yaml.Node, source, namespace string) (all []Entry, _ error) {
 	if n.Kind != yaml.MappingNode || len(n.Content) != 2 || n.Content[0].Value != "items" ||
 		n.Content[1].Kind != yaml.SequenceNode {
-		return decodeAt(n, place, namespace)
+		return decodeAt(n, source, namespace)
 	}
 	for i, item := range n.Content[1].Content {
-		one, err := decodeAt(item, fmt.Sprintf("%s: items[%d]", place, i), namespace)
+		one, err := decodeAt(item, fmt.Sprintf("%s: items[%d]", source, i), namespace)
 		if err != nil {
 			return nil, err
 		}
@@ -152,22 +148,22 @@ func decodeDocument(n *yaml.Node, place, namespace string) (all []Entry, _ error
 }
 
 // decodeAt returns one Proxy, or none for an empty document.
-func decodeAt(n *yaml.Node, place, namespace string) ([]Entry, error) {
+func decodeAt(n *yaml.Node, source, namespace string) ([]Entry, error) {
 	p, err := decodeProxy(n, namespace)
 	switch {
 	case err != nil:
-		return nil, fmt.Errorf("%s: %w", place, err)
+		return nil, fmt.Errorf("%s: %w", source, err)
 	case p == nil:
 		return nil, nil
 	default:
-		return []Entry{{*p, place}}, nil
+		return []Entry{{*p, source}}, nil
 	}
 }
 
 // decodeProxy returns nil for an empty document.
 func decodeProxy(n *yaml.Node, namespace string) (*v1.Proxy, error) {
 	if n.Tag == "!!null" {
-		return nil, nil //nolint:nilnil // no Proxy is no error
+		return nil, nil //nolint:nilnil // an empty document is valid
 	}
 	var p v1.Proxy
 	if err := checkShape(n, &p); err != nil {
@@ -175,14 +171,14 @@ func decodeProxy(n *yaml.Node, namespace string) (*v1.Proxy, error) {
 	}
 	var value any
 	if err := n.Decode(&value); err != nil {
-		return nil, syntaxFault(err)
+		return nil, syntaxError(err)
 	}
 	asJSON, err := json.Marshal(value)
 	if err != nil {
 		return nil, err
 	}
 	if err := json.Unmarshal(asJSON, &p); err != nil {
-		return nil, errors.New("is no Proxy") // checkShape has said why; the rest may quote a secret
+		return nil, errors.New("is not a valid Proxy") // the decoder's error may quote a secret
 	}
 	if p.Metadata.Namespace == "" {
 		p.Metadata.Namespace = namespace
