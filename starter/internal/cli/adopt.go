@@ -15,23 +15,20 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/adoption"
 )
 
-const adoptHelp = `Bring the proxies back whose instances go on while their workflows are lost, as after the
-loss of Temporal's database: start a workflow for each instance of this installation that
-has none, from its marks. It keeps the instance and its UID.
+const adoptHelp = `Start a workflow for each instance of this installation that has none, for example after
+losing Temporal's database. The proxy keeps its instance and UID. Repeated and concurrent
+runs are safe. The command fails if a provider cannot be listed or an instance cannot be
+adopted.
 
-It starts nothing without --yes: it only says what it would adopt, and why not the rest.
-It exits with an error where a provider could not be listed, or an instance without an
-owner was left. Running it again, or twice at once, adopts nothing twice.
-
-The marks hold placement, port and where the cloud-init comes from; of an inline one its
-digest only. Labels, health check and deadlines they do not hold. Apply the specs again
-afterwards: that replaces no instance whose spec is the same.`
+An instance's marks store its placement, port and cloud-init source (only a digest if
+inline), but no labels, health check or deadlines. Apply the specs again afterwards;
+an unchanged spec keeps its instance.`
 
 func (a *app) adoptCommand() *cobra.Command {
 	var in adoption.Input
 	var yes bool
 	cmd := &cobra.Command{
-		Use: "adopt", Short: "Bring proxies back from the marks of instances that no workflow owns",
+		Use: "adopt", Short: "Recreate lost proxy workflows from their instances",
 		Long: adoptHelp, Args: exactly(0),
 		Example: "  starter adopt\n  starter adopt --provider gcp --yes",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -40,10 +37,10 @@ func (a *app) adoptCommand() *cobra.Command {
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringSliceVar(&in.Providers, "provider", nil, "only the instances of these providers")
-	flags.BoolVar(&yes, "yes", false, "adopt them; otherwise only say which they are")
+	flags.StringSliceVar(&in.Providers, "provider", nil, "limit to these providers")
+	flags.BoolVar(&yes, "yes", false, "adopt the instances instead of listing them")
 	flags.BoolVar(&in.Orphans, "orphans", false,
-		"also those that orphan collection would delete, since the workflow of their owner has ended or should be known")
+		"also adopt instances that garbage collection would delete")
 	return cmd
 }
 
@@ -52,12 +49,12 @@ func (a *app) adopt(ctx context.Context, f Fleet, in adoption.Input) error {
 	if err := f.RunSweep(ctx, fleet.Adoption(), in, &r); err != nil {
 		return fmt.Errorf("adopt: %w", err)
 	}
-	return errors.Join(a.printOr(r, adoptTable(a.view(), r, in.Plan)), incomplete(r))
+	return errors.Join(a.printResult(r, adoptTable(a.view(), r, in.Plan)), adoptionError(r))
 }
 
-// incomplete is the error of an adoption after which something may still have no owner.
-func incomplete(r adoption.Result) error {
-	var faults []error
+// adoptionError returns an error if any instance may still lack an owner.
+func adoptionError(r adoption.Result) error {
+	var errs []error
 	for _, p := range r.Providers {
 		failed := p.Left
 		for _, c := range p.Claims {
@@ -67,22 +64,22 @@ func incomplete(r adoption.Result) error {
 		}
 		switch {
 		case p.Fault != nil:
-			faults = append(faults, fmt.Errorf("adopt: incomplete: %s was skipped: %s", p.Provider, oneLine(p.Fault.Text)))
+			errs = append(errs, fmt.Errorf("adopt: incomplete: %s was skipped: %s", p.Provider, oneLine(p.Fault.Text)))
 		case len(p.Omitted) > 0:
-			faults = append(faults, fmt.Errorf("adopt: incomplete: %s could not list %s", p.Provider,
+			errs = append(errs, fmt.Errorf("adopt: incomplete: %s could not list %s", p.Provider,
 				strings.Join(p.Omitted, ", ")))
 		}
 		if failed > 0 {
-			faults = append(faults, fmt.Errorf("adopt: incomplete: %s: instances without an owner that could not be adopted: %d",
+			errs = append(errs, fmt.Errorf("adopt: incomplete: %s: instances without an owner that could not be adopted: %d",
 				p.Provider, failed))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// adoptTable shows what was counted, and each instance with what becomes of it.
+// adoptTable renders the counts per provider and the action for each instance.
 func adoptTable(v view, r adoption.Result, plan bool) string {
-	rows := [][]string{{"PROVIDER", "LISTED", "LIVING", "ADOPTABLE", "ADOPTED", "LEFT", "ORPHANS"}}
+	rows := [][]string{{"PROVIDER", "LISTED", "OWNED", "ADOPTABLE", "ADOPTED", "SKIPPED", "ORPHANS"}}
 	var claims [][]string
 	var notes strings.Builder
 	adoptable := 0
@@ -94,7 +91,7 @@ func adoptTable(v view, r adoption.Result, plan bool) string {
 		})
 		for _, c := range p.Claims {
 			claims = append(claims, []string{
-				destiny(c, plan), cmp.Or(c.Owner, "-"), c.ID, age(v.now, c.CreatedAt), cmp.Or(c.CloudInit, "-"), c.Why,
+				claimAction(c, plan), cmp.Or(c.Owner, "-"), c.ID, age(v.now, c.CreatedAt), cmp.Or(c.CloudInit, "-"), c.Why,
 				oneLine(cmp.Or(c.Error, c.Proof)),
 			})
 		}
@@ -104,16 +101,16 @@ func adoptTable(v view, r adoption.Result, plan bool) string {
 	}
 	text := v.Table("", rows)
 	if len(claims) > 0 {
-		text += "\n" + v.Table("", append([][]string{{"", "PROXY", "ID", "AGE", "CLOUD-INIT", "WHY", "PROOF"}}, claims...))
+		header := []string{"", "PROXY", "ID", "AGE", "CLOUD-INIT", "REASON", "DETAIL"}
+		text += "\n" + v.Table("", append([][]string{header}, claims...))
 	}
 	if plan && adoptable > 0 {
-		fmt.Fprintf(&notes, "\nnothing was adopted; --yes adopts these, %d in all\n", adoptable)
+		fmt.Fprintf(&notes, "\nnothing was adopted; pass --yes to adopt these %d instances\n", adoptable)
 	}
 	return text + notes.String()
 }
 
-// destiny is what becomes of an instance, in a word.
-func destiny(c activities.Claim, plan bool) string {
+func claimAction(c activities.Claim, plan bool) string {
 	switch {
 	case c.Adopted:
 		return "adopted"

@@ -11,29 +11,29 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/adoption"
 )
 
-// bereft answers an adoption with one report, and remembers what it was asked for.
-type bereft struct {
+// fakeAdoption returns a fixed report and records the workflow input.
+type fakeAdoption struct {
 	fakeFleet
 	found adoption.Provider
-	asked *adoption.Input
+	input *adoption.Input
 }
 
-func (b bereft) RunSweep(_ context.Context, s fleet.Schedule, in, result any) error {
+func (b fakeAdoption) RunSweep(_ context.Context, s fleet.Schedule, in, result any) error {
 	if s.Workflow == adoption.WorkflowType {
-		*b.asked = in.(adoption.Input)
+		*b.input = in.(adoption.Input)
 		result.(*adoption.Result).Providers = []adoption.Provider{b.found}
 	}
 	return nil
 }
 
-func TestAdoptSaysWhatItWouldDoUnlessItIsToldTo(t *testing.T) {
+func TestAdopt_IsDryRunWithoutYes(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		args []string
 		want adoption.Input
 	}{
-		"nothing is said": {[]string{"adopt"}, adoption.Input{Plan: true}},
-		"yes":             {[]string{"adopt", "--yes"}, adoption.Input{}},
+		"no flags": {[]string{"adopt"}, adoption.Input{Plan: true}},
+		"yes":      {[]string{"adopt", "--yes"}, adoption.Input{}},
 		"one provider, and orphans": {
 			[]string{"adopt", "--yes", "--provider", "gcp", "--orphans"},
 			adoption.Input{Providers: []string{"gcp"}, Orphans: true},
@@ -41,33 +41,33 @@ func TestAdoptSaysWhatItWouldDoUnlessItIsToldTo(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := bereft{asked: &adoption.Input{}, found: adoption.Provider{AdoptReport: activities.AdoptReport{
+			b := fakeAdoption{input: &adoption.Input{}, found: adoption.Provider{AdoptReport: activities.AdoptReport{
 				Provider: "gcp", Listed: 7, Living: 7,
 			}}}
 			_, errOut, code := run(t.Context(), &b, "", tc.args...)
 			require.Zero(t, code, errOut)
-			require.Equal(t, tc.want, *b.asked)
+			require.Equal(t, tc.want, *b.input)
 		})
 	}
 }
 
-func TestAnAdoptionThatIsIncompleteExitsWithAnError(t *testing.T) {
+func TestAdopt_FailsWhenIncomplete(t *testing.T) {
 	t.Parallel()
 	claim := activities.Claim{ID: "a/b", Owner: "default/x", Why: activities.WhyAdoptable, Adopt: true}
 	failed := claim
 	failed.Error = "not adopted: connection refused"
 	for name, tc := range map[string]struct {
-		found adoption.Provider
-		says  string // on the standard error; empty: it is complete
+		found   adoption.Provider
+		wantErr string // expected on stderr; empty for success
 	}{
 		"all were adopted": {
 			adoption.Provider{AdoptReport: activities.AdoptReport{Adopted: 1, Claims: []activities.Claim{claim}}}, "",
 		},
-		"orphans are not its business": {adoption.Provider{AdoptReport: activities.AdoptReport{Orphans: 3, Leaving: 1}}, ""},
-		"it could not be listed": {
+		"orphans are ignored": {adoption.Provider{AdoptReport: activities.AdoptReport{Orphans: 3, Leaving: 1}}, ""},
+		"listing failed": {
 			adoption.Provider{Fault: &activities.Fault{Text: "no route"}}, "was skipped: no route",
 		},
-		"a part could not be listed": {
+		"partial listing": {
 			adoption.Provider{AdoptReport: activities.AdoptReport{Omitted: []string{"host-b"}}}, "could not list host-b",
 		},
 		"one was left": {adoption.Provider{AdoptReport: activities.AdoptReport{Left: 2}}, "could not be adopted: 2"},
@@ -78,15 +78,40 @@ func TestAnAdoptionThatIsIncompleteExitsWithAnError(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			out, errOut, code := run(t.Context(), &bereft{asked: &adoption.Input{}, found: tc.found}, "", "adopt", "--yes")
+			out, errOut, code := run(t.Context(), &fakeAdoption{input: &adoption.Input{}, found: tc.found}, "", "adopt", "--yes")
 			require.Contains(t, out, "ADOPTABLE")
-			if tc.says == "" {
+			if tc.wantErr == "" {
 				require.Zero(t, code, errOut)
 				return
 			}
 			require.Equal(t, exitFailure, code)
 			require.Contains(t, errOut, "incomplete")
-			require.Contains(t, errOut, tc.says)
+			require.Contains(t, errOut, tc.wantErr)
 		})
 	}
+}
+
+func TestAdopt_TableShowsActions(t *testing.T) {
+	t.Parallel()
+	claims := []activities.Claim{
+		{ID: "a/1", Owner: "default/x", Why: "Unreadable", Proof: "bad mark"},
+		{ID: "a/2", Owner: "default/y", Why: "Adoptable", Adopt: true, CloudInit: "secret", CreatedAt: noon.Add(-day)},
+	}
+	r := adoption.Result{Providers: []adoption.Provider{{AdoptReport: activities.AdoptReport{
+		Provider: "gcp", Listed: 9, Living: 4, Adoptable: 2, Left: 3, Claims: claims,
+	}}}}
+	require.Equal(t, `PROVIDER  LISTED  OWNED  ADOPTABLE  ADOPTED  SKIPPED  ORPHANS
+gcp       9       4      2          0        3        0
+
+-      PROXY      ID   AGE  CLOUD-INIT  REASON      DETAIL
+kept   default/x  a/1  -    -           Unreadable  bad mark
+adopt  default/y  a/2  1d   secret      Adoptable   -
+
+nothing was adopted; pass --yes to adopt these 2 instances
+`, adoptTable(view{now: noon}, r, true))
+
+	claims[1].Adopted = true
+	out := adoptTable(view{now: noon}, r, false)
+	require.Contains(t, out, "adopted  default/y")
+	require.NotContains(t, out, "nothing was adopted")
 }

@@ -13,16 +13,11 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 )
 
-const applyHelp = `Create proxies, or change them to what files say.
+const applyHelp = `Create or update proxies from YAML or JSON documents, including the output of "get".
 
-A file holds any number of Proxies: documents of YAML, values of JSON, or what
-"get -o yaml" and "get -o json" print. Of a folder, each file counts whose name ends in
-.yaml, .yml or .json and does not begin with a dot, in the order of the names; with -R
-the folders in it, too. Everything is read before anything is applied, and a Proxy that
-is there twice is refused, whichever files it is in.
-
---dry-run asks for nothing: it says what apply would do, with the difference between what
-is there and what is wanted. User-data is never shown; what stands for it is its digest.`
+From a directory, apply reads the .yaml, .yml and .json files in name order, skipping
+hidden ones. It validates all files first, and applies nothing if a proxy is invalid or
+defined twice. Diffs show user data only as a digest.`
 
 type applyOptions struct {
 	files             []string
@@ -32,7 +27,7 @@ type applyOptions struct {
 func (a *app) applyCommand() *cobra.Command {
 	var o applyOptions
 	cmd := &cobra.Command{
-		Use: "apply -f FILE", Short: "Create proxies, or change them to what files say", Long: applyHelp,
+		Use: "apply -f FILE", Short: "Create or update proxies from files", Long: applyHelp,
 		Example: "  starter apply -f docs/samples/proxies.yaml\n  starter apply -f proxies/ -R --dry-run\n" +
 			"  starter apply -n crawl -f - < proxies.json",
 		Args: exactly(0),
@@ -46,7 +41,7 @@ func (a *app) applyCommand() *cobra.Command {
 			}
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
 				if o.dryRun {
-					return a.rehearse(ctx, f, proxies)
+					return a.dryRun(ctx, f, proxies)
 				}
 				return a.apply(ctx, f, proxies)
 			})
@@ -54,45 +49,45 @@ func (a *app) applyCommand() *cobra.Command {
 	}
 	flags := cmd.Flags()
 	flags.StringArrayVarP(&o.files, "filename", "f", nil,
-		"file or folder of Proxies in YAML or JSON, - for the standard input; may be repeated")
-	flags.BoolVarP(&o.recursive, "recursive", "R", false, "of a folder, the folders in it, too")
-	flags.BoolVar(&o.dryRun, "dry-run", false, "only show what would change")
+		"YAML or JSON file, directory, or - for stdin; repeatable")
+	flags.BoolVarP(&o.recursive, "recursive", "R", false, "include subdirectories")
+	flags.BoolVar(&o.dryRun, "dry-run", false, "print a diff and change nothing")
 	return cmd
 }
 
-// apply goes on after a failure, so that one bad Proxy holds up no other.
+// apply continues after an error, so that one bad proxy does not block the others.
 func (a *app) apply(ctx context.Context, f Fleet, proxies []v1.Proxy) error {
 	var applied []v1.Proxy
-	var faults []error
+	var errs []error
 	for i, p := range proxies {
 		name := p.Metadata.Namespace + "/" + p.Metadata.Name
-		a.step("applying %s, %d of %d", name, i+1, len(proxies))
-		was := a.known(ctx, f, p.Metadata)
+		a.setProgress("applying %s, %d of %d", name, i+1, len(proxies))
+		before := a.getOrZero(ctx, f, p.Metadata)
 		got, created, err := a.applyOne(ctx, f, p)
 		if err != nil {
-			faults = append(faults, fmt.Errorf("apply %s: %w", name, err))
+			errs = append(errs, fmt.Errorf("apply %s: %w", name, err))
 			continue
 		}
 		applied = append(applied, got)
-		if a.forPeople() {
-			faults = append(faults, a.print(name+" "+outcome(was, got, created)+"\n"))
+		if a.isTableOutput() {
+			errs = append(errs, a.print(name+" "+applyOutcome(before, got, created)+"\n"))
 		}
 	}
-	if !a.forPeople() {
-		faults = append(faults, a.printProxies(applied))
+	if !a.isTableOutput() {
+		errs = append(errs, a.printProxies(applied))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// applyOne names its request, so that a repetition on the way has one effect.
+// applyOne sets a request ID, which makes retries idempotent.
 func (a *app) applyOne(ctx context.Context, f Fleet, p v1.Proxy) (v1.Proxy, bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	return f.Apply(ctx, p, fleet.Request{ID: rand.Text()})
 }
 
-// known returns the Proxy that is there; the zero one where none is, or none can be read.
-func (a *app) known(ctx context.Context, f Fleet, m v1.Metadata) v1.Proxy {
+// getOrZero returns the current proxy, or the zero value if it cannot be read.
+func (a *app) getOrZero(ctx context.Context, f Fleet, m v1.Metadata) v1.Proxy {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	p, err := f.Get(ctx, m.Namespace, m.Name)
@@ -102,14 +97,14 @@ func (a *app) known(ctx context.Context, f Fleet, m v1.Metadata) v1.Proxy {
 	return p
 }
 
-// outcome says what an apply did. It compares labels too, because runs before version 9
-// do not count label edits in the generation.
-func outcome(was, is v1.Proxy, created bool) string {
+// applyOutcome describes the effect of an apply. It compares labels too, because runs before
+// version 9 do not count label edits in the generation.
+func applyOutcome(before, after v1.Proxy, created bool) string {
 	switch {
 	case created:
 		return "created"
-	case was.Metadata.UID == is.Metadata.UID && was.Metadata.Generation == is.Metadata.Generation &&
-		maps.Equal(was.Metadata.Labels, is.Metadata.Labels):
+	case before.Metadata.UID == after.Metadata.UID && before.Metadata.Generation == after.Metadata.Generation &&
+		maps.Equal(before.Metadata.Labels, after.Metadata.Labels):
 		return "unchanged"
 	default:
 		return "applied"

@@ -17,7 +17,7 @@ import (
 
 func (a *app) checkCommand() *cobra.Command {
 	return a.sweepCommand(sweep{
-		use: "check", short: "Ask the providers whether their backends could be used", schedule: fleet.ProviderCheck(),
+		use: "check", short: "Check that provider backends are usable", schedule: fleet.ProviderCheck(),
 		plan: a.checkPlanCommand,
 		run:  a.checkRunCommand,
 		last: func() (any, func(time.Time) string) {
@@ -30,22 +30,22 @@ func (a *app) checkCommand() *cobra.Command {
 func (a *app) checkRunCommand() *cobra.Command {
 	var in providercheck.Input
 	cmd := &cobra.Command{
-		Use: "run", Short: "Ask them now", Args: exactly(0),
+		Use: "run", Short: "Check the providers now", Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
 				var r providercheck.Result
 				if err := f.RunSweep(ctx, fleet.ProviderCheck(), in, &r); err != nil {
 					return fmt.Errorf("check: %w", err)
 				}
-				return a.printOr(r, checkTable(a.view(), r))
+				return a.printResult(r, checkTable(a.view(), r))
 			})
 		},
 	}
-	cmd.Flags().StringSliceVar(&in.Providers, "provider", nil, "only these providers")
+	cmd.Flags().StringSliceVar(&in.Providers, "provider", nil, "limit to these providers")
 	return cmd
 }
 
-// checkTable shows a target a line, and what has changed since the round before.
+// checkTable renders one row per target, followed by the changes since the previous check.
 func checkTable(v view, r providercheck.Result) string {
 	rows := targetHeader()
 	for _, h := range r.Providers {
@@ -60,7 +60,7 @@ func checkTable(v view, r providercheck.Result) string {
 	var b strings.Builder
 	b.WriteString(v.Table("", rows))
 	for _, t := range r.Transitions {
-		fmt.Fprintf(&b, "\n%s %s: from %s to %s", t.Provider, t.Target, orGone(t.From), orGone(t.To))
+		fmt.Fprintf(&b, "\n%s %s: from %s to %s", t.Provider, t.Target, orAbsent(t.From), orAbsent(t.To))
 	}
 	if len(r.Transitions) > 0 {
 		b.WriteString("\n")
@@ -68,9 +68,9 @@ func checkTable(v view, r providercheck.Result) string {
 	return b.String()
 }
 
-func orGone(reason string) string {
+func orAbsent(reason string) string {
 	if reason == "" {
-		return "not there"
+		return "absent"
 	}
 	return reason
 }
@@ -79,27 +79,26 @@ func targetHeader() [][]string {
 	return [][]string{{"PROVIDER", "TARGET", "READY", "REASON", "MESSAGE", "AGE"}}
 }
 
-// targetRows shows a check, one target a line.
 func targetRows(provider string, c v1.ProviderCheck, now time.Time) (rows [][]string) {
-	old := age(now, c.CheckedAt)
+	checkAge := age(now, c.CheckedAt)
 	if !c.Supported {
-		return [][]string{{provider, "", "", "unsupported", "it has no check", old}}
+		return [][]string{{provider, "", "", "unsupported", "not implemented", checkAge}}
 	}
 	for _, t := range c.Targets {
 		ready := "no"
 		if t.Ready {
 			ready = "yes"
 		}
-		rows = append(rows, []string{provider, t.Target, ready, t.Reason, said(t), old})
+		rows = append(rows, []string{provider, t.Target, ready, t.Reason, targetMessage(t), checkAge})
 	}
 	if c.Unlisted > 0 {
-		rows = append(rows, []string{provider, fmt.Sprintf("and %d more", c.Unlisted), "", "", "", old})
+		rows = append(rows, []string{provider, fmt.Sprintf("and %d more", c.Unlisted), "", "", "", checkAge})
 	}
 	return rows
 }
 
-// said is what a target says of itself, in a line.
-func said(t v1.ProviderTarget) string {
+// targetMessage joins a target's message and details into one line.
+func targetMessage(t v1.ProviderTarget) string {
 	text := oneLine(t.Message)
 	for _, key := range slices.Sorted(maps.Keys(t.Details)) {
 		text = strings.TrimSpace(text + " " + key + "=" + oneLine(t.Details[key]))

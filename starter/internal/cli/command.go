@@ -13,27 +13,27 @@ import (
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 
-// Streams are what a command reads and writes.
+// Streams are a command's standard input and outputs.
 type Streams struct {
 	In       io.Reader
 	Out, Err io.Writer
-	// OutScreen and ErrScreen measure where Out and Err go, which a person may widen
-	// meanwhile; nil: to no terminal.
+	// OutScreen and ErrScreen return the current terminal size, which may change while a command
+	// runs. Nil means no terminal.
 	OutScreen, ErrScreen func() terminal.Screen
 }
 
-// Outside is what commands need of the world.
-type Outside struct {
-	// Connect returns the fleet; the caller calls the function when it is done.
+// Deps are the dependencies that tests replace.
+type Deps struct {
+	// Connect returns a fleet client and a function that closes it.
 	Connect func(context.Context, Temporal) (Fleet, func(), error)
 	Now     func() time.Time
-	// Every ticks until the function that it returns is called.
+	// Every returns a ticker's channel and a function that stops it.
 	Every func(time.Duration) (<-chan time.Time, func())
-	// After ticks once.
+	// After is time.After.
 	After func(time.Duration) <-chan time.Time
 }
 
-// Fleet is what the commands ask of starter/fleet.
+// Fleet is the part of the fleet client that commands use.
 type Fleet interface {
 	Apply(ctx context.Context, p v1.Proxy, r fleet.Request) (v1.Proxy, bool, error)
 	Get(ctx context.Context, namespace, name string) (v1.Proxy, error)
@@ -49,29 +49,29 @@ type Fleet interface {
 	Sweeps
 }
 
-// callTimeout bounds one request to the fleet, which gives up after 8 s where it
-// asks a worker.
+// callTimeout bounds one fleet request. It exceeds the 8 s for which the client waits for a
+// worker.
 const callTimeout = 15 * time.Second
 
-// app is what all commands share: the streams, the world and the global flags.
+// app holds the state shared by all commands, including the global flags.
 type app struct {
 	Streams
-	Outside
+	Deps
 	temporal  Temporal
 	namespace string
 	output    string
-	teller    teller
+	progress  progress
 }
 
-// NewCommand returns the command line.
-func NewCommand(streams Streams, outside Outside) *cobra.Command {
-	a := &app{Streams: streams, Outside: outside, teller: teller{to: streams.Err, screen: streams.ErrScreen}}
+// NewCommand returns the root command.
+func NewCommand(streams Streams, deps Deps) *cobra.Command {
+	a := &app{Streams: streams, Deps: deps, progress: progress{out: streams.Err, screen: streams.ErrScreen}}
 	root := &cobra.Command{
-		Use: "starter", Short: "Start, ask and end the proxies of a fleet",
+		Use: "starter", Short: "Manage a fleet of egress proxies",
 		SilenceUsage: true, SilenceErrors: true,
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) > 0 {
-				return usagef("%q is no command; see %s --help", args[0], cmd.CommandPath())
+				return usagef("unknown command %q; see %s --help", args[0], cmd.CommandPath())
 			}
 			return nil
 		},
@@ -80,7 +80,7 @@ func NewCommand(streams Streams, outside Outside) *cobra.Command {
 	}
 	flags := root.PersistentFlags()
 	flags.StringVarP(&a.namespace, "namespace", "n", "default", "namespace of the proxies")
-	flags.StringVarP(&a.output, "output", "o", outputTable, "form of the answer: table, wide, json or yaml")
+	flags.StringVarP(&a.output, "output", "o", outputTable, "output format: table, wide, json or yaml")
 	flags.StringVar(&a.temporal.Address, "temporal-address", "", "host:port of Temporal (TEMPORAL_ADDRESS)")
 	flags.StringVar(&a.temporal.Namespace, "temporal-namespace", "", "Temporal namespace (TEMPORAL_NAMESPACE)")
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
@@ -92,13 +92,13 @@ func NewCommand(streams Streams, outside Outside) *cobra.Command {
 		a.replaceCommand(), a.retryCommand(), a.holdCommand(), a.resumeCommand(), a.deleteCommand(),
 		a.providersCommand(), a.gcCommand(), a.driftCommand(), a.healthCommand(), a.checkCommand(), a.openCommand(),
 		a.drainCommand(), a.adoptCommand(), a.devCommand(), a.completionCommand(), a.exitCodesTopic(), a.versionCommand())
-	if err := a.complete(root); err != nil { // only for a flag that is not there, or is there twice
+	if err := a.registerCompletions(root); err != nil { // a flag is undefined or registered twice
 		root.RunE = func(*cobra.Command, []string) error { return err }
 	}
 	return root
 }
 
-// atLeast and exactly are cobra's checks as usage errors.
+// atLeast and exactly wrap cobra's argument checks to return usage errors.
 func atLeast(n int) cobra.PositionalArgs { return usage(cobra.MinimumNArgs(n)) }
 func exactly(n int) cobra.PositionalArgs { return usage(cobra.ExactArgs(n)) }
 
@@ -111,16 +111,16 @@ func usage(check cobra.PositionalArgs) cobra.PositionalArgs {
 	}
 }
 
-// withFleet connects, and closes the connection after do.
-func (a *app) withFleet(ctx context.Context, do func(context.Context, Fleet) error) error {
-	defer a.slowly("connecting to Temporal")()
+// withFleet connects, calls fn, and closes the connection.
+func (a *app) withFleet(ctx context.Context, fn func(context.Context, Fleet) error) error {
+	defer a.startProgress("connecting to Temporal")()
 	fleet, done, err := a.Connect(ctx, a.temporal)
 	if err != nil {
 		return err
 	}
 	defer done()
-	a.step("waiting for the fleet to answer")
-	return do(ctx, fleet)
+	a.setProgress("waiting for a response")
+	return fn(ctx, fleet)
 }
 
 func (a *app) versionCommand() *cobra.Command {
@@ -132,6 +132,6 @@ func (a *app) versionCommand() *cobra.Command {
 
 // print writes text to the standard output.
 func (a *app) print(text string) (err error) {
-	a.teller.aside(func() { _, err = io.WriteString(a.Out, text) })
+	a.progress.clearAndRun(func() { _, err = io.WriteString(a.Out, text) })
 	return err
 }

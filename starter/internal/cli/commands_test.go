@@ -20,39 +20,39 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 )
 
-// fakeFleet answers from a list and records what was asked.
+// fakeFleet serves a fixed list of proxies and records calls.
 type fakeFleet struct {
-	Sweeps   // none of these tests asks about one
+	Sweeps   // nil unless a test needs it
 	proxies  []v1.Proxy
 	timeline []v1.Event
 	noWorker bool
 	stuck    bool             // WaitGone never returns
-	left     *fleet.LeftError // what WaitGone returns
-	asked    []string
+	left     *fleet.LeftError // returned by WaitGone
+	calls    []string
 	requests map[string]bool
 }
 
 func (f *fakeFleet) Apply(
 	_ context.Context, p v1.Proxy, r fleet.Request,
 ) (v1.Proxy, bool, error) {
-	f.asked = append(f.asked, "apply "+p.Metadata.Namespace+"/"+p.Metadata.Name)
+	f.calls = append(f.calls, "apply "+p.Metadata.Namespace+"/"+p.Metadata.Name)
 	if f.requests == nil {
 		f.requests = map[string]bool{}
 	}
 	f.requests[r.ID] = true
-	for _, is := range f.proxies {
-		if is.Metadata.Name == p.Metadata.Name && is.Metadata.Namespace == p.Metadata.Namespace &&
-			is.Spec.Provider != p.Spec.Provider {
+	for _, existing := range f.proxies {
+		if existing.Metadata.Name == p.Metadata.Name && existing.Metadata.Namespace == p.Metadata.Namespace &&
+			existing.Spec.Provider != p.Spec.Provider {
 			return v1.Proxy{}, false, &fleet.ConflictError{
-				Field: "spec.provider", Value: p.Spec.Provider, Problem: "never changes",
+				Field: "spec.provider", Value: p.Spec.Provider, Problem: "cannot be changed",
 			}
 		}
-		if is.Metadata.Name == p.Metadata.Name && is.Metadata.Namespace == p.Metadata.Namespace {
-			if !reflect.DeepEqual(is.Spec, p.Spec) {
-				is.Metadata.Generation++
+		if existing.Metadata.Name == p.Metadata.Name && existing.Metadata.Namespace == p.Metadata.Namespace {
+			if !reflect.DeepEqual(existing.Spec, p.Spec) {
+				existing.Metadata.Generation++
 			}
-			is.Spec, is.Metadata.Labels = p.Spec, p.Metadata.Labels
-			return is, false, nil
+			existing.Spec, existing.Metadata.Labels = p.Spec, p.Metadata.Labels
+			return existing, false, nil
 		}
 	}
 	return p, true, nil
@@ -70,43 +70,43 @@ func (f *fakeFleet) Get(_ context.Context, namespace, name string) (v1.Proxy, er
 func (f *fakeFleet) Delete(
 	ctx context.Context, namespace, name, reason string, _ fleet.Request,
 ) (v1.Proxy, error) {
-	f.asked = append(f.asked, "delete "+namespace+"/"+name+" because "+reason)
+	f.calls = append(f.calls, "delete "+namespace+"/"+name+" because "+reason)
 	return f.Get(ctx, namespace, name)
 }
 
 func (f *fakeFleet) LeaveBehind(
 	ctx context.Context, namespace, name, reason string, _ fleet.Request,
 ) (v1.Proxy, error) {
-	f.asked = append(f.asked, "leave "+namespace+"/"+name+" because "+reason)
+	f.calls = append(f.calls, "leave "+namespace+"/"+name+" because "+reason)
 	return f.Get(ctx, namespace, name)
 }
 
 func (f *fakeFleet) Replace(
 	ctx context.Context, namespace, name, reason string, r fleet.Request,
 ) (v1.Proxy, error) {
-	return f.tell(ctx, namespace, name, "replace", reason, r.ID)
+	return f.record(ctx, namespace, name, "replace", reason, r.ID)
 }
 
 func (f *fakeFleet) Retry(
 	ctx context.Context, namespace, name, reason string, r fleet.Request,
 ) (v1.Proxy, error) {
-	return f.tell(ctx, namespace, name, "retry", reason, r.ID)
+	return f.record(ctx, namespace, name, "retry", reason, r.ID)
 }
 
 func (f *fakeFleet) Hold(
 	ctx context.Context, namespace, name string, h v1.Hold, r fleet.Request,
 ) (v1.Proxy, error) {
-	return f.tell(ctx, namespace, name, "hold for "+string(h.For), h.Reason, r.ID)
+	return f.record(ctx, namespace, name, "hold for "+string(h.For), h.Reason, r.ID)
 }
 
 func (f *fakeFleet) Resume(
 	ctx context.Context, namespace, name, reason string, r fleet.Request,
 ) (v1.Proxy, error) {
-	return f.tell(ctx, namespace, name, "resume", reason, r.ID)
+	return f.record(ctx, namespace, name, "resume", reason, r.ID)
 }
 
-func (f *fakeFleet) tell(ctx context.Context, namespace, name, verb, reason, id string) (v1.Proxy, error) {
-	f.asked = append(f.asked, verb+" "+namespace+"/"+name+" because "+reason)
+func (f *fakeFleet) record(ctx context.Context, namespace, name, verb, reason, id string) (v1.Proxy, error) {
+	f.calls = append(f.calls, verb+" "+namespace+"/"+name+" because "+reason)
 	if f.requests == nil {
 		f.requests = map[string]bool{}
 	}
@@ -128,7 +128,7 @@ func (f *fakeFleet) Timeline(context.Context, string, string) ([]v1.Event, error
 }
 
 func (f *fakeFleet) WaitGone(ctx context.Context, namespace, name string) error {
-	f.asked = append(f.asked, "wait for "+namespace+"/"+name)
+	f.calls = append(f.calls, "wait for "+namespace+"/"+name)
 	if f.stuck {
 		<-ctx.Done()
 		return ctx.Err()
@@ -139,9 +139,9 @@ func (f *fakeFleet) WaitGone(ctx context.Context, namespace, name string) error 
 	return nil
 }
 
-// fleetOfThree has one that runs, one that waits for quota and one elsewhere.
+// fleetOfThree has a running proxy, one waiting for quota, and one in another namespace.
 func fleetOfThree() *fakeFleet {
-	runs := v1.Proxy{
+	running := v1.Proxy{
 		Metadata: v1.Metadata{
 			Namespace: "default", Name: "runs", UID: "0199c2d4", Generation: 2,
 			CreatedAt: noon.Add(-90 * time.Minute), Labels: map[string]string{"team": "a", "env": "b"},
@@ -165,7 +165,7 @@ func fleetOfThree() *fakeFleet {
 			},
 		},
 	}
-	waits := v1.Proxy{
+	pending := v1.Proxy{
 		Metadata: v1.Metadata{Namespace: "default", Name: "waits", Generation: 1, CreatedAt: noon.Add(-49 * time.Hour)},
 		Spec:     v1.ProxySpec{Provider: "gcp", Port: 3128},
 		Status: v1.ProxyStatus{
@@ -179,10 +179,10 @@ func fleetOfThree() *fakeFleet {
 		Metadata: v1.Metadata{Namespace: "crawl", Name: "six", CreatedAt: noon.Add(-5 * time.Second)},
 		Spec:     v1.ProxySpec{Provider: "local", Port: 80}, Status: v1.ProxyStatus{Phase: v1.PhaseRunning, IP: "fd00::1"},
 	}
-	return &fakeFleet{proxies: []v1.Proxy{runs, waits, elsewhere}}
+	return &fakeFleet{proxies: []v1.Proxy{running, pending, elsewhere}}
 }
 
-func TestGetShowsATable(t *testing.T) {
+func TestGet_PrintsTable(t *testing.T) {
 	t.Parallel()
 	out, errOut, code := run(t.Context(), fleetOfThree(), "", "get")
 	require.Equal(t, `NAME   PROVIDER  PHASE    ADDRESS        REASON         AGE
@@ -193,7 +193,7 @@ waits  gcp       Pending  -              QuotaExceeded  2d
 	require.Zero(t, code)
 }
 
-func TestGetShowsEveryNamespace(t *testing.T) {
+func TestGet_AllNamespaces(t *testing.T) {
 	t.Parallel()
 	out, _, code := run(t.Context(), fleetOfThree(), "", "get", "-A")
 	require.Zero(t, code)
@@ -201,16 +201,16 @@ func TestGetShowsEveryNamespace(t *testing.T) {
 	require.Contains(t, out, "crawl      six    local     Running  [fd00::1]:80   -              5s\n")
 }
 
-func TestGetByNameGoesOnAfterOneThatIsNotThere(t *testing.T) {
+func TestGet_ContinuesAfterMissingProxy(t *testing.T) {
 	t.Parallel()
-	out, errOut, code := run(t.Context(), fleetOfThree(), "", "get", "nobody", "waits")
+	out, errOut, code := run(t.Context(), fleetOfThree(), "", "get", "missing", "waits")
 	require.Contains(t, out, "waits  gcp")
 	require.NotContains(t, out, "runs")
-	require.Equal(t, "starter: get default/nobody: no such proxy: default/nobody\n", errOut)
+	require.Equal(t, "starter: get default/missing: no such proxy: default/missing\n", errOut)
 	require.Equal(t, exitNotFound, code)
 }
 
-func TestGetAnEmptyNamespace(t *testing.T) {
+func TestGet_EmptyNamespace(t *testing.T) {
 	t.Parallel()
 	out, _, code := run(t.Context(), fleetOfThree(), "", "get", "-n", "empty")
 	require.Equal(t, "no proxies\n", out)
@@ -219,7 +219,7 @@ func TestGetAnEmptyNamespace(t *testing.T) {
 	require.JSONEq(t, `{"items": []}`, out)
 }
 
-func TestNoOutputHoldsUserData(t *testing.T) {
+func TestOutput_RedactsUserData(t *testing.T) {
 	t.Parallel()
 	for _, args := range [][]string{
 		{"get", "-o", "json"},
@@ -239,7 +239,7 @@ func TestNoOutputHoldsUserData(t *testing.T) {
 	}
 }
 
-func TestWhatGetPrintsCanBeApplied(t *testing.T) {
+func TestGet_OutputCanBeApplied(t *testing.T) {
 	t.Parallel()
 	text, _, _ := run(t.Context(), fleetOfThree(), "", "get", "-A", "-o", "yaml")
 	f := &fakeFleet{}
@@ -248,7 +248,7 @@ func TestWhatGetPrintsCanBeApplied(t *testing.T) {
 	require.Equal(t, "default/runs created\ndefault/waits created\ncrawl/six created\n", out)
 }
 
-func TestDescribeIsReadable(t *testing.T) {
+func TestDescribe_Golden(t *testing.T) {
 	t.Parallel()
 	f := fleetOfThree()
 	f.timeline = []v1.Event{
@@ -263,21 +263,21 @@ func TestDescribeIsReadable(t *testing.T) {
 	golden(t, "describe.txt", out)
 }
 
-func TestDescribeSaysWhenTheNextAttemptIs(t *testing.T) {
+func TestDescribe_ShowsNextAttempt(t *testing.T) {
 	t.Parallel()
 	out, _, _ := run(t.Context(), fleetOfThree(), "", "describe", "waits")
 	require.Contains(t, out, "Next attempt:  2026-01-31 12:04:00 UTC, in 4m\n")
 	require.Contains(t, out, "  Provisioned  False   QuotaExceeded  -    no more\n")
-	require.Contains(t, out, "Timeline:\n  nothing yet\n")
+	require.Contains(t, out, "Timeline:\n  no events\n")
 }
 
-func TestDescribeWithoutAWorkerShowsWhatItCan(t *testing.T) {
+func TestDescribe_OmitsTimelineWithoutWorker(t *testing.T) {
 	t.Parallel()
 	f := fleetOfThree()
 	f.noWorker = true
 	out, errOut, code := run(t.Context(), f, "", "describe", "runs")
 	require.Contains(t, out, "Running for 1h")
-	require.Contains(t, out, "Timeline:\n  not to be had\n")
+	require.Contains(t, out, "Timeline:\n  unavailable\n")
 	require.Contains(t, errOut, "starter: timeline: the fleet is unavailable")
 	require.Equal(t, exitUnavailable, code)
 }
@@ -289,7 +289,7 @@ metadata: {name: waits}
 spec: {provider: gcp, port: 1}
 `
 
-func TestApplySaysWhatItDid(t *testing.T) {
+func TestApply_PrintsOutcome(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "two.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(twoProxies), 0o600))
@@ -298,10 +298,10 @@ func TestApplySaysWhatItDid(t *testing.T) {
 	require.Equal(t, "default/new created\ndefault/waits applied\n", out)
 	require.Empty(t, errOut)
 	require.Zero(t, code)
-	require.Len(t, f.requests, 2, "every Proxy is a request of its own")
+	require.Len(t, f.requests, 2, "each proxy needs its own request ID")
 }
 
-func TestApplySaysWhatItDidNotChange(t *testing.T) {
+func TestApply_ReportsUnchanged(t *testing.T) {
 	t.Parallel()
 	f := fleetOfThree()
 	for label, want := range map[string]string{
@@ -315,7 +315,7 @@ func TestApplySaysWhatItDidNotChange(t *testing.T) {
 	}
 }
 
-func TestApplyRefusesAProxyThatIsThereTwice(t *testing.T) {
+func TestApply_RejectsDuplicates(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "two.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(twoProxies), 0o600))
@@ -327,11 +327,11 @@ func TestApplyRefusesAProxyThatIsThereTwice(t *testing.T) {
 	}{
 		"in one file": {
 			twoProxies + "---\n" + twoProxies, `standard input: document 3: metadata.name: "new" of namespace "default" ` +
-				"is there twice; first in standard input: document 1", []string{"-"},
+				"is a duplicate; first defined in standard input: document 1", []string{"-"},
 		},
 		"in two files": {
 			again, `standard input: document 1: items[1]: metadata.name: "waits" of namespace "default" ` +
-				"is there twice; first in " + file + ": document 2", []string{file, "-"},
+				"is a duplicate; first defined in " + file + ": document 2", []string{file, "-"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -344,73 +344,73 @@ func TestApplyRefusesAProxyThatIsThereTwice(t *testing.T) {
 			_, errOut, code := run(t.Context(), f, c.stdin, args...)
 			require.Equal(t, "starter: "+c.want+"\n", errOut)
 			require.Equal(t, exitFailure, code)
-			require.Empty(t, f.asked, "nothing was applied")
+			require.Empty(t, f.calls, "nothing was applied")
 		})
 	}
 	f := fleetOfThree()
 	_, errOut, code := run(t.Context(), f, twoProxies+"---\nmetadata: {name: new, namespace: crawl}\n"+
 		"spec: {provider: local, port: 1}\n", "apply", "-f", "-")
-	require.Zero(t, code, errOut, "a name counts together with its namespace")
+	require.Zero(t, code, errOut, "names are unique per namespace")
 }
 
-func TestApplyGoesOnAfterARefusal(t *testing.T) {
+func TestApply_ContinuesAfterConflict(t *testing.T) {
 	t.Parallel()
 	f := fleetOfThree()
 	out, errOut, code := run(t.Context(), f,
 		"metadata: {name: runs}\nspec: {provider: local, port: 1}\n---\n"+twoProxies, "apply", "-f", "-")
 	require.Equal(t, "default/new created\ndefault/waits applied\n", out)
-	require.Equal(t, "starter: apply default/runs: spec.provider: \"local\" never changes\n", errOut)
+	require.Equal(t, "starter: apply default/runs: spec.provider: \"local\" cannot be changed\n", errOut)
 	require.Equal(t, exitConflict, code)
 }
 
-func TestApplyReadsEveryFileBeforeItAppliesOne(t *testing.T) {
+func TestApply_ReadsAllFilesFirst(t *testing.T) {
 	t.Parallel()
 	f := fleetOfThree()
 	_, errOut, code := run(t.Context(), f, twoProxies, "apply", "-f", "-", "-f", "/nowhere.yaml")
 	require.Contains(t, errOut, "/nowhere.yaml")
 	require.Equal(t, exitFailure, code)
-	require.Empty(t, f.asked)
+	require.Empty(t, f.calls)
 }
 
-func TestApplyUsesTheNamespaceThatIsGiven(t *testing.T) {
+func TestApply_UsesNamespaceFlag(t *testing.T) {
 	t.Parallel()
 	f := fleetOfThree()
 	_, _, code := run(t.Context(), f, twoProxies, "apply", "-n", "crawl", "-f", "-")
 	require.Zero(t, code)
-	require.Equal(t, []string{"apply crawl/new", "apply crawl/waits"}, f.asked)
+	require.Equal(t, []string{"apply crawl/new", "apply crawl/waits"}, f.calls)
 
 	_, errOut, code := run(t.Context(), f,
 		"metadata: {name: a, namespace: other}\nspec: {provider: a, port: 1}\n", "apply", "-n", "crawl", "-f", "-")
 	require.Equal(t, exitUsage, code)
-	require.Contains(t, errOut, `metadata.namespace: "other" of "a" is not the namespace that -n names, "crawl"`)
+	require.Contains(t, errOut, `metadata.namespace: "other" of "a" does not match -n "crawl"`)
 }
 
-func TestDeleteAsksForAllBeforeItWaits(t *testing.T) {
+func TestDelete_RequestsAllBeforeWaiting(t *testing.T) {
 	t.Parallel()
 	f := fleetOfThree()
-	out, errOut, code := run(t.Context(), f, "", "delete", "runs", "nobody", "waits", "--wait", "--reason", "banned")
+	out, errOut, code := run(t.Context(), f, "", "delete", "runs", "missing", "waits", "--wait", "--reason", "banned")
 	require.Equal(t, []string{
-		"delete default/runs because banned", "delete default/nobody because banned",
+		"delete default/runs because banned", "delete default/missing because banned",
 		"delete default/waits because banned", "wait for default/runs", "wait for default/waits",
-	}, f.asked)
+	}, f.calls)
 	require.Equal(t, "default/runs is gone\ndefault/waits is gone\n", out)
-	require.Equal(t, "starter: delete default/nobody: no such proxy: default/nobody\n", errOut)
+	require.Equal(t, "starter: delete default/missing: no such proxy: default/missing\n", errOut)
 	require.Equal(t, exitNotFound, code)
 }
 
-func TestDeleteWithoutWaitReturnsAtOnce(t *testing.T) {
+func TestDelete_DoesNotWaitByDefault(t *testing.T) {
 	t.Parallel()
 	f := fleetOfThree()
 	out, _, code := run(t.Context(), f, "", "delete", "runs")
 	require.Equal(t, "default/runs is being deleted\n", out)
 	require.Zero(t, code)
-	require.Equal(t, []string{"delete default/runs because starter delete"}, f.asked)
+	require.Equal(t, []string{"delete default/runs because starter delete"}, f.calls)
 }
 
-func TestDeletePrintsObjectsWhereTheyAreAskedFor(t *testing.T) {
+func TestDelete_PrintsJSONAndYAML(t *testing.T) {
 	t.Parallel()
-	for _, more := range [][]string{{"-o", "json"}, {"-o", "yaml"}, {"-o", "json", "--wait"}} {
-		out, errOut, code := run(t.Context(), fleetOfThree(), "", append([]string{"delete", "runs"}, more...)...)
+	for _, flags := range [][]string{{"-o", "json"}, {"-o", "yaml"}, {"-o", "json", "--wait"}} {
+		out, errOut, code := run(t.Context(), fleetOfThree(), "", append([]string{"delete", "runs"}, flags...)...)
 		require.Zero(t, code, errOut)
 		require.Contains(t, out, "0199c2d4")
 		require.NotContains(t, out, "is being deleted")
@@ -419,19 +419,19 @@ func TestDeletePrintsObjectsWhereTheyAreAskedFor(t *testing.T) {
 	}
 }
 
-func TestDeleteThatLeavesSaysWhat(t *testing.T) {
+func TestDelete_SkipCleanupReportsLeftovers(t *testing.T) {
 	t.Parallel()
 	f := fleetOfThree()
 	f.left = &fleet.LeftError{Left: "instance x on provider gcp", Reason: "the zone is gone"}
 	out, errOut, code := run(t.Context(), f, "",
-		"delete", "runs", "nobody", "--skip-cleanup", "--reason", "the zone is gone")
+		"delete", "runs", "missing", "--skip-cleanup", "--reason", "the zone is gone")
 	require.Equal(t, []string{
-		"leave default/runs because the zone is gone", "leave default/nobody because the zone is gone",
+		"leave default/runs because the zone is gone", "leave default/missing because the zone is gone",
 		"wait for default/runs",
-	}, f.asked)
+	}, f.calls)
 	require.Equal(t,
 		"default/runs has ended: instance x on provider gcp is left behind, not verified (the zone is gone)\n", out)
-	require.Equal(t, "starter: delete default/nobody: no such proxy: default/nobody\n", errOut)
+	require.Equal(t, "starter: delete default/missing: no such proxy: default/missing\n", errOut)
 	require.Equal(t, exitNotFound, code)
 
 	f = fleetOfThree()
@@ -440,7 +440,7 @@ func TestDeleteThatLeavesSaysWhat(t *testing.T) {
 	require.Equal(t, "default/runs has ended: nothing is left\n", out)
 }
 
-func TestDeleteThatLeavesPrintsTheProxyAsItEnded(t *testing.T) {
+func TestDelete_SkipCleanupPrintsFinalState(t *testing.T) {
 	t.Parallel()
 	f := fleetOfThree()
 	last := f.proxies[0]
@@ -457,7 +457,7 @@ func TestDeleteThatLeavesPrintsTheProxyAsItEnded(t *testing.T) {
 	require.NotContains(t, out, "hunter2")
 }
 
-func TestDeleteWithoutCleanupStopsWaiting(t *testing.T) {
+func TestDelete_SkipCleanupTimesOut(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := fleetOfThree()
@@ -470,73 +470,73 @@ func TestDeleteWithoutCleanupStopsWaiting(t *testing.T) {
 	})
 }
 
-func TestWaitingForADeleteThatLeavesIsNoSuccess(t *testing.T) {
+func TestDelete_WaitFailsOnLeftovers(t *testing.T) {
 	t.Parallel()
 	f := fleetOfThree()
-	f.left = &fleet.LeftError{Left: "instance x on provider gcp", Reason: "somebody else's"}
+	f.left = &fleet.LeftError{Left: "instance x on provider gcp", Reason: "another request"}
 	out, errOut, code := run(t.Context(), f, "", "delete", "runs", "--wait")
 	require.Empty(t, out)
 	require.Equal(t, "starter: wait for default/runs: "+
-		"instance x on provider gcp is left behind, not verified (somebody else's)\n", errOut)
+		"instance x on provider gcp is left behind, not verified (another request)\n", errOut)
 	require.Equal(t, exitFailure, code)
 }
 
-func TestDeleteTellsWhatToDoAboutAStuckOne(t *testing.T) {
+func TestDelete_TimeoutPointsToHelp(t *testing.T) {
 	t.Parallel()
 	help, _, code := run(t.Context(), nil, "", "delete", "--help")
 	require.Zero(t, code)
-	require.Contains(t, help, "--skip-cleanup --reason WHY ends the proxy all the same")
+	require.Contains(t, help, "--skip-cleanup --reason WHY removes the proxy anyway")
 	f := fleetOfThree()
 	f.stuck = true
 	_, errOut, _ := run(t.Context(), f, "", "delete", "runs", "--wait", "--timeout", "10ms")
 	require.Contains(t, errOut, "starter delete --help")
 }
 
-func TestMessagesSayWhatTheyDid(t *testing.T) {
+func TestActions_PrintOutcome(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		args        []string
-		asked, said string
+		args          []string
+		calls, output string
 	}{
 		"replace": {[]string{"replace", "--reason", "banned"}, "replace default/%s because banned", "is being replaced"},
-		"retry":   {[]string{"retry"}, "retry default/%s because starter retry", "is tried again"},
+		"retry":   {[]string{"retry"}, "retry default/%s because starter retry", "is being retried"},
 		"hold": {
 			[]string{"hold", "--for", "1h", "--reason", "billing"}, "hold for 1h default/%s because billing", "is held for 1h",
 		},
-		"hold on": {[]string{"hold"}, "hold for  default/%s because starter hold", "is held until it is resumed"},
-		"resume":  {[]string{"resume"}, "resume default/%s because starter resume", "is not held any more"},
+		"indefinite hold": {[]string{"hold"}, "hold for  default/%s because starter hold", "is held until it is resumed"},
+		"resume":          {[]string{"resume"}, "resume default/%s because starter resume", "is no longer held"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := fleetOfThree()
-			out, errOut, code := run(t.Context(), f, "", append(c.args, "runs", "nobody", "waits")...)
-			require.Equal(t, "default/runs "+c.said+"\ndefault/waits "+c.said+"\n", out)
-			require.Equal(t, "starter: "+c.args[0]+" default/nobody: no such proxy: default/nobody\n", errOut)
+			out, errOut, code := run(t.Context(), f, "", append(c.args, "runs", "missing", "waits")...)
+			require.Equal(t, "default/runs "+c.output+"\ndefault/waits "+c.output+"\n", out)
+			require.Equal(t, "starter: "+c.args[0]+" default/missing: no such proxy: default/missing\n", errOut)
 			require.Equal(t, exitNotFound, code)
-			var asked []string
-			for _, name := range []string{"runs", "nobody", "waits"} {
-				asked = append(asked, fmt.Sprintf(c.asked, name))
+			var calls []string
+			for _, name := range []string{"runs", "missing", "waits"} {
+				calls = append(calls, fmt.Sprintf(c.calls, name))
 			}
-			require.Equal(t, asked, f.asked)
-			require.Len(t, f.requests, 3, "every message is a request of its own")
+			require.Equal(t, calls, f.calls)
+			require.Len(t, f.requests, 3, "each call needs its own request ID")
 
-			for _, form := range []string{"json", "yaml"} {
-				out, errOut, code = run(t.Context(), fleetOfThree(), "", append(c.args, "runs", "-o", form)...)
+			for _, format := range []string{"json", "yaml"} {
+				out, errOut, code = run(t.Context(), fleetOfThree(), "", append(c.args, "runs", "-o", format)...)
 				require.Zero(t, code, errOut)
 				require.Contains(t, out, "0199c2d4")
-				require.NotContains(t, out, c.said)
+				require.NotContains(t, out, c.output)
 				require.NotContains(t, out, "hunter2")
 			}
 		})
 	}
 }
 
-func TestTimelineIsReadable(t *testing.T) {
+func TestTimeline_Formats(t *testing.T) {
 	t.Parallel()
 	f := fleetOfThree()
 	out, _, code := run(t.Context(), f, "", "timeline", "runs")
 	require.Zero(t, code)
-	require.Equal(t, "nothing yet\n", out)
+	require.Equal(t, "no events\n", out)
 	out, _, _ = run(t.Context(), f, "", "timeline", "runs", "-o", "json")
 	require.JSONEq(t, `{"items": []}`, out)
 	f.timeline = []v1.Event{
@@ -566,7 +566,7 @@ func TestTimelineIsReadable(t *testing.T) {
 	require.Equal(t, exitUnavailable, code)
 }
 
-func TestDeleteStopsWaiting(t *testing.T) {
+func TestDelete_WaitTimesOut(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := fleetOfThree()
@@ -577,21 +577,21 @@ func TestDeleteStopsWaiting(t *testing.T) {
 	})
 }
 
-func TestWrongCommandLines(t *testing.T) {
+func TestCommand_UsageErrors(t *testing.T) {
 	t.Parallel()
 	for want, args := range map[string][]string{
-		`"frob" is no command`:                        {"frob"},
-		`--output: "xml" is neither`:                  {"get", "-o", "xml"},
+		`unknown command "frob"`:                      {"frob"},
+		`--output: "xml" is not supported`:            {"get", "-o", "xml"},
 		"unknown flag: --frob":                        {"get", "--frob"},
 		"starter apply: -f FILE is required":          {"apply"},
 		"starter apply: accepts 0 arg(s)":             {"apply", "-f", "-", "x"},
 		"starter describe: accepts 1 arg(s)":          {"describe"},
 		"starter delete: requires at least 1 arg(s)":  {"delete"},
-		`--timeout: "0s" is not longer than nothing`:  {"delete", "a", "--timeout", "0s"},
-		"-A takes no name":                            {"get", "-A", "a"},
+		`--timeout: "0s" must be positive`:            {"delete", "a", "--timeout", "0s"},
+		"-A cannot be combined with names":            {"get", "-A", "a"},
 		`starter hold: --for: "60" is not a duration`: {"hold", "a", "--for", "60"},
 		`--for: "1ms" is less than 1s`:                {"hold", "a", "--for", "1ms"},
-		`--for: "" is no time`:                        {"hold", "a", "--for", ""},
+		`--for: "" is not a duration`:                 {"hold", "a", "--for", ""},
 		"starter retry: --reason: \"xxx":              {"retry", "a", "--reason", strings.Repeat("x", 1025)},
 		"starter replace: requires at least 1 arg(s)": {"replace"},
 		"starter resume: requires at least 1 arg(s)":  {"resume"},
@@ -610,7 +610,7 @@ func TestWrongCommandLines(t *testing.T) {
 	}
 }
 
-func TestVersionIsALine(t *testing.T) {
+func TestVersion_PrintsOneLine(t *testing.T) {
 	t.Parallel()
 	out, _, code := run(t.Context(), nil, "", "version")
 	require.NotEmpty(t, strings.TrimSpace(out))
@@ -618,16 +618,18 @@ func TestVersionIsALine(t *testing.T) {
 	require.Zero(t, code)
 }
 
-func TestAFleetThatCannotBeReachedIsAFailure(t *testing.T) {
+func TestCommand_FailsOnConnectError(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	cmd := NewCommand(Streams{In: strings.NewReader(""), Out: &out, Err: &out}, Outside{
-		Connect: func(context.Context, Temporal) (Fleet, func(), error) { return nil, nil, errors.New("nobody there") },
-		Now:     time.Now, Every: never, After: time.After,
+	cmd := NewCommand(Streams{In: strings.NewReader(""), Out: &out, Err: &out}, Deps{
+		Connect: func(context.Context, Temporal) (Fleet, func(), error) {
+			return nil, nil, errors.New("connection refused")
+		},
+		Now: time.Now, Every: noTicks, After: time.After,
 	})
 	cmd.SetArgs([]string{"get"})
 	require.Equal(t, exitFailure, ExitCode(&out, cmd.ExecuteContext(t.Context())))
-	require.Equal(t, "starter: nobody there\n", out.String())
+	require.Equal(t, "starter: connection refused\n", out.String())
 }
 
 // golden compares with a file in testdata.

@@ -9,7 +9,7 @@ import (
 
 func TestCompat_CommandLine(t *testing.T) {
 	t.Parallel()
-	names := compat.CommandNames(NewCommand(Streams{}, Outside{}))
+	names := compat.CommandNames(NewCommand(Streams{}, Deps{}))
 	for name, code := range map[string]int{
 		"ok": exitOK, "failure": exitFailure, "usage": exitUsage, "not found": exitNotFound, "conflict": exitConflict,
 		"unavailable": exitUnavailable, "timeout": exitTimeout, "interrupted": exitInterrupted,

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestNamesAreCompleted(t *testing.T) {
+func TestCompletion_OffersNames(t *testing.T) {
 	t.Parallel()
 	const end = ":4\nCompletion ended with directive: ShellCompDirectiveNoFileComp\n"
 	for line, want := range map[string]string{
@@ -27,7 +27,7 @@ func TestNamesAreCompleted(t *testing.T) {
 		"drain --provider ":        "gcp\nlocal\n",
 		"gc run --provider ":       "gcp\nlocal\n",
 		"completion ":              "bash\nzsh\nfish\n",
-		// The shell leaves out what does not fit.
+		// The shell filters by prefix.
 		"get --temporal-address nowhere r": "runs\tRunning at gcp\nwaits\tPending at gcp\n",
 	} {
 		t.Run(line, func(t *testing.T) {
@@ -40,24 +40,24 @@ func TestNamesAreCompleted(t *testing.T) {
 	}
 }
 
-func TestCompletionIsSilentWithoutAFleet(t *testing.T) {
+func TestCompletion_IsSilentOnConnectError(t *testing.T) {
 	t.Parallel()
 	var out, errOut strings.Builder
-	cmd := NewCommand(Streams{In: strings.NewReader(""), Out: &out, Err: &errOut}, Outside{
+	cmd := NewCommand(Streams{In: strings.NewReader(""), Out: &out, Err: &errOut}, Deps{
 		Connect: func(ctx context.Context, _ Temporal) (Fleet, func(), error) {
 			_, bounded := ctx.Deadline()
 			require.True(t, bounded)
-			return nil, nil, errors.New("nobody there")
+			return nil, nil, errors.New("connection refused")
 		},
-		Now: time.Now, Every: never, After: time.After,
+		Now: time.Now, Every: noTicks, After: time.After,
 	})
 	cmd.SetArgs([]string{"__complete", "get", ""})
 	require.NoError(t, cmd.ExecuteContext(t.Context()))
 	require.Equal(t, ":4\n", out.String())
-	require.NotContains(t, errOut.String(), "nobody there")
+	require.NotContains(t, errOut.String(), "connection refused")
 }
 
-func TestEveryShellHasItsScript(t *testing.T) {
+func TestCompletion_PrintsScriptPerShell(t *testing.T) {
 	t.Parallel()
 	for shell, want := range map[string]string{
 		"bash": "complete -o default -F __start_starter starter", "zsh": "#compdef starter", "fish": "complete -c starter",
@@ -68,10 +68,10 @@ func TestEveryShellHasItsScript(t *testing.T) {
 	}
 	_, errOut, code := run(t.Context(), nil, "", "completion", "tcsh")
 	require.Equal(t, exitUsage, code)
-	require.Contains(t, errOut, `"tcsh" is neither bash, zsh nor fish`)
+	require.Contains(t, errOut, `"tcsh" is not supported; use bash, zsh or fish`)
 }
 
-func TestTheExitCodesAreAHelpTopic(t *testing.T) {
+func TestHelp_ListsExitCodes(t *testing.T) {
 	t.Parallel()
 	out, errOut, code := run(t.Context(), nil, "", "help", "exit-codes")
 	require.Zero(t, code, errOut)

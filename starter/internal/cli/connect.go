@@ -17,14 +17,13 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/env"
 )
 
-// Temporal is where the command line says the server is; empty fields leave it to
-// the TEMPORAL_* variables, and those to 127.0.0.1 and EGRESSFLEET_TEMPORAL_PORT.
+// Temporal holds the connection flags. Empty fields fall back to the TEMPORAL_* variables, and
+// then to 127.0.0.1 and EGRESSFLEET_TEMPORAL_PORT.
 type Temporal struct{ Address, Namespace string }
 
-// connectTimeout is how long a server that does not answer is waited for.
 const connectTimeout = 10 * time.Second
 
-// connect dials Temporal. Its error names the address and what sets it.
+// connect dials Temporal. Errors name the address and the setting it came from.
 func connect(ctx context.Context, t Temporal) (Fleet, func(), error) {
 	keys, err := env.Keys(os.Getenv)
 	if err != nil {
@@ -38,7 +37,7 @@ func connect(ctx context.Context, t Temporal) (Fleet, func(), error) {
 }
 
 func dial(ctx context.Context, t Temporal, keys *codec.Ring) (client.Client, error) {
-	server, err := serverOf(t)
+	server, err := resolveServer(t)
 	if err != nil {
 		return nil, err
 	}
@@ -54,7 +53,7 @@ func dial(ctx context.Context, t Temporal, keys *codec.Ring) (client.Client, err
 	return c, nil
 }
 
-func serverOf(t Temporal) (config.Server, error) {
+func resolveServer(t Temporal) (config.Server, error) {
 	port, err := env.Port(os.Getenv, config.EnvTemporalPort, env.DefaultTemporalPort)
 	if err != nil {
 		return config.Server{}, err

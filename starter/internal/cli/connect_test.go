@@ -10,8 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// quiet keeps the machine's own TEMPORAL_* settings out of a test.
-func quiet(t *testing.T) {
+func clearTemporalEnv(t *testing.T) {
 	t.Helper()
 	t.Setenv("TEMPORAL_CONFIG_FILE", os.DevNull)
 	for _, name := range []string{"TEMPORAL_ADDRESS", "TEMPORAL_NAMESPACE", "EGRESSFLEET_TEMPORAL_PORT"} {
@@ -20,13 +19,13 @@ func quiet(t *testing.T) {
 	}
 }
 
-func TestWhereTheCommandLineFindsTemporal(t *testing.T) {
+func TestResolveServer_Precedence(t *testing.T) {
 	tests := map[string]struct {
 		env                      map[string]string
 		flags                    Temporal
 		address, namespace, from string
 	}{
-		"nothing is said": {address: "127.0.0.1:7233", namespace: "default", from: "EGRESSFLEET_TEMPORAL_PORT"},
+		"defaults": {address: "127.0.0.1:7233", namespace: "default", from: "EGRESSFLEET_TEMPORAL_PORT"},
 		"the port of make run": {
 			env: map[string]string{"EGRESSFLEET_TEMPORAL_PORT": "7"}, address: "127.0.0.1:7", namespace: "default",
 			from: "EGRESSFLEET_TEMPORAL_PORT",
@@ -37,7 +36,7 @@ func TestWhereTheCommandLineFindsTemporal(t *testing.T) {
 			},
 			address: "there:1", namespace: "ns", from: "TEMPORAL_ADDRESS",
 		},
-		"flags before all": {
+		"flags override variables": {
 			env:     map[string]string{"TEMPORAL_ADDRESS": "there:1", "TEMPORAL_NAMESPACE": "ns"},
 			flags:   Temporal{Address: "here:2", Namespace: "mine"},
 			address: "here:2", namespace: "mine", from: "--temporal-address",
@@ -45,11 +44,11 @@ func TestWhereTheCommandLineFindsTemporal(t *testing.T) {
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			quiet(t)
+			clearTemporalEnv(t)
 			for key, value := range tt.env {
 				t.Setenv(key, value)
 			}
-			got, err := serverOf(tt.flags)
+			got, err := resolveServer(tt.flags)
 			require.NoError(t, err)
 			require.Equal(t, tt.address, got.Options.HostPort)
 			require.Equal(t, tt.namespace, got.Options.Namespace)
@@ -58,17 +57,17 @@ func TestWhereTheCommandLineFindsTemporal(t *testing.T) {
 	}
 }
 
-func TestKeysThatCannotBeReadAreToldBeforeTemporalIsAsked(t *testing.T) {
-	quiet(t)
+func TestConnect_ChecksKeysBeforeDialing(t *testing.T) {
+	clearTemporalEnv(t)
 	t.Setenv("EGRESSFLEET_CODEC_KEYS", filepath.Join(t.TempDir(), "nowhere"))
 	_, _, err := connect(t.Context(), Temporal{Address: "127.0.0.1:1"})
-	require.ErrorContains(t, err, "the directory of keys")
+	require.ErrorContains(t, err, "key directory")
 	require.ErrorContains(t, err, "nowhere")
 	require.Equal(t, exitUsage, ExitCode(io.Discard, err))
 }
 
-func TestATemporalThatIsNotThereIsNamed(t *testing.T) {
-	quiet(t)
+func TestConnect_ErrorNamesAddress(t *testing.T) {
+	clearTemporalEnv(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	address := l.Addr().String()

@@ -12,8 +12,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 )
 
-// gonePatience is how long delete --wait waits unless told otherwise.
-const gonePatience = 5 * time.Minute
+const defaultDeleteTimeout = 5 * time.Minute
 
 type deleteOptions struct {
 	wait, skipCleanup bool
@@ -21,17 +20,16 @@ type deleteOptions struct {
 	reason            string
 }
 
-const deleteHelp = `End proxies and remove their instances.
+const deleteHelp = `Delete proxies and their instances. A proxy remains until its backend confirms that all
+its resources are gone, however long that takes.
 
-A proxy ends once its backend has nothing left of it, however long that takes. Where a
-backend is gone for good, --skip-cleanup --reason WHY ends the proxy all the same, also
-one whose delete is stuck. It waits for that end, and says what may be left at the
-backend: nobody has looked.`
+If the backend no longer exists, --skip-cleanup --reason WHY removes the proxy anyway,
+even if its deletion is stuck. The command then waits and lists resources that may remain.`
 
 func (a *app) deleteCommand() *cobra.Command {
 	var o deleteOptions
 	cmd := &cobra.Command{
-		Use: "delete NAME…", Short: "End proxies and remove their instances", Long: deleteHelp, Args: atLeast(1),
+		Use: "delete NAME…", Short: "Delete proxies and their instances", Long: deleteHelp, Args: atLeast(1),
 		ValidArgsFunction: a.completeNames,
 		Example:           "  starter delete a --wait\n  starter delete a --skip-cleanup --reason \"the zone is closed\"",
 		RunE: func(cmd *cobra.Command, names []string) error {
@@ -41,52 +39,52 @@ func (a *app) deleteCommand() *cobra.Command {
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error { return a.delete(ctx, f, names, o) })
 		},
 	}
-	cmd.Flags().BoolVar(&o.wait, "wait", false, "wait until nothing is left of them")
-	cmd.Flags().BoolVar(&o.skipCleanup, "skip-cleanup", false, "leave what is at their backends; needs --reason")
-	cmd.Flags().DurationVar(&o.timeout, "timeout", gonePatience, "how long --wait and --skip-cleanup wait for all of them")
+	cmd.Flags().BoolVar(&o.wait, "wait", false, "wait until the proxies are gone")
+	cmd.Flags().BoolVar(&o.skipCleanup, "skip-cleanup", false, "leave backend resources behind; requires --reason")
+	cmd.Flags().DurationVar(&o.timeout, "timeout", defaultDeleteTimeout, "total time that --wait and --skip-cleanup wait")
 	reasonFlag(cmd, &o.reason)
 	return cmd
 }
 
 func (o deleteOptions) check(cmd *cobra.Command) error {
 	if o.timeout <= 0 {
-		return usagef("%s: --timeout: %q is not longer than nothing", cmd.CommandPath(), o.timeout)
+		return usagef("%s: --timeout: %q must be positive", cmd.CommandPath(), o.timeout)
 	}
-	said := o.reason
-	if !cmd.Flags().Changed("reason") { // the usual words are nobody's reason to leave anything
-		said = ""
+	reason := o.reason
+	if !cmd.Flags().Changed("reason") { // --skip-cleanup needs an explicit reason
+		reason = ""
 	}
-	if err := (v1.Deletion{Reason: said, SkipCleanup: o.skipCleanup}).Validate(); err != nil {
+	if err := (v1.Deletion{Reason: reason, SkipCleanup: o.skipCleanup}).Validate(); err != nil {
 		return usagef("%s: --%w", cmd.CommandPath(), err)
 	}
 	return nil
 }
 
-// delete asks for all before it waits for any.
+// delete requests every deletion before waiting for any.
 func (a *app) delete(ctx context.Context, f Fleet, names []string, o deleteOptions) error {
-	var ending []v1.Proxy
-	var faults []error
+	var deleting []v1.Proxy
+	var errs []error
 	for _, name := range names {
 		p, err := a.deleteOne(ctx, f, name, o)
 		if err != nil {
-			faults = append(faults, fmt.Errorf("delete %s/%s: %w", a.namespace, name, err))
+			errs = append(errs, fmt.Errorf("delete %s/%s: %w", a.namespace, name, err))
 			continue
 		}
-		ending = append(ending, p)
-		if !o.wait && !o.skipCleanup && a.forPeople() {
-			faults = append(faults, a.print(a.namespace+"/"+name+" is being deleted\n"))
+		deleting = append(deleting, p)
+		if !o.wait && !o.skipCleanup && a.isTableOutput() {
+			errs = append(errs, a.print(a.namespace+"/"+name+" is being deleted\n"))
 		}
 	}
 	if o.skipCleanup {
-		return errors.Join(append(faults, a.waitLeft(ctx, f, ending, o.timeout))...)
+		return errors.Join(append(errs, a.waitSkipCleanup(ctx, f, deleting, o.timeout))...)
 	}
-	if !a.forPeople() {
-		faults = append(faults, a.printProxies(ending))
+	if !a.isTableOutput() {
+		errs = append(errs, a.printProxies(deleting))
 	}
 	if o.wait {
-		faults = append(faults, a.waitGone(ctx, f, ending, o.timeout))
+		errs = append(errs, a.waitGone(ctx, f, deleting, o.timeout))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 func (a *app) deleteOne(ctx context.Context, f Fleet, name string, o deleteOptions) (v1.Proxy, error) {
@@ -98,60 +96,60 @@ func (a *app) deleteOne(ctx context.Context, f Fleet, name string, o deleteOptio
 	return f.Delete(ctx, a.namespace, name, o.reason, fleet.Request{})
 }
 
-func (a *app) waitGone(ctx context.Context, f Fleet, ending []v1.Proxy, patience time.Duration) error {
-	within, cancel := context.WithTimeout(ctx, patience)
+func (a *app) waitGone(ctx context.Context, f Fleet, deleting []v1.Proxy, timeout time.Duration) error {
+	timeoutCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	var faults []error
-	for i, p := range ending {
+	var errs []error
+	for i, p := range deleting {
 		name := p.Metadata.Name
-		a.step("waiting until %s/%s is gone, %d of %d", a.namespace, name, i+1, len(ending))
-		err := f.WaitGone(within, a.namespace, name)
+		a.setProgress("waiting until %s/%s is gone, %d of %d", a.namespace, name, i+1, len(deleting))
+		err := f.WaitGone(timeoutCtx, a.namespace, name)
 		switch {
-		case err != nil && within.Err() != nil && ctx.Err() == nil:
-			faults = append(faults, timeoutf("%s/%s is still being deleted after %s; \"starter describe %s -n %s\" says why, "+
-				"and \"starter delete --help\" what to do where its backend is gone for good",
-				a.namespace, name, patience, name, a.namespace))
+		case err != nil && timeoutCtx.Err() != nil && ctx.Err() == nil:
+			errs = append(errs, timeoutf("%s/%s is still being deleted after %s; see \"starter describe %s -n %s\", "+
+				"or \"starter delete --help\" if its backend no longer exists",
+				a.namespace, name, timeout, name, a.namespace))
 		case err != nil:
-			faults = append(faults, fmt.Errorf("wait for %s/%s: %w", a.namespace, name, err))
-		case a.forPeople():
-			faults = append(faults, a.print(a.namespace+"/"+name+" is gone\n"))
+			errs = append(errs, fmt.Errorf("wait for %s/%s: %w", a.namespace, name, err))
+		case a.isTableOutput():
+			errs = append(errs, a.print(a.namespace+"/"+name+" is gone\n"))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// waitLeft waits for the end of proxies that leave what is at their backends, and says
-// what that is. An object shows it as its condition Deleting.
-func (a *app) waitLeft(ctx context.Context, f Fleet, ending []v1.Proxy, patience time.Duration) error {
-	within, cancel := context.WithTimeout(ctx, patience)
+// waitSkipCleanup waits for proxies deleted with --skip-cleanup and prints the resources they
+// left behind. In JSON and YAML, the Deleting condition lists them.
+func (a *app) waitSkipCleanup(ctx context.Context, f Fleet, deleting []v1.Proxy, timeout time.Duration) error {
+	timeoutCtx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	var faults []error
-	for i, p := range ending {
+	var errs []error
+	for i, p := range deleting {
 		name := a.namespace + "/" + p.Metadata.Name
-		a.step("waiting until %s has ended, %d of %d", name, i+1, len(ending))
-		err := f.WaitGone(within, a.namespace, p.Metadata.Name)
-		left, leaves := errors.AsType[*fleet.LeftError](err)
-		said := name + " has ended: nothing is left\n"
+		a.setProgress("waiting until %s has ended, %d of %d", name, i+1, len(deleting))
+		err := f.WaitGone(timeoutCtx, a.namespace, p.Metadata.Name)
+		left, hasLeftovers := errors.AsType[*fleet.LeftError](err)
+		line := name + " has ended: nothing is left\n"
 		switch {
-		case leaves:
-			said = name + " has ended: " + left.Error() + "\n"
+		case hasLeftovers:
+			line = name + " has ended: " + left.Error() + "\n"
 			if left.Proxy.Metadata.Name != "" {
-				ending[i] = left.Proxy
+				deleting[i] = left.Proxy
 			}
-		case err != nil && within.Err() != nil && ctx.Err() == nil:
-			said = ""
-			faults = append(faults, timeoutf("%s has not ended after %s; a worker ends it once one is there, and "+
-				"a call to the backend that is under way is waited for", name, patience))
+		case err != nil && timeoutCtx.Err() != nil && ctx.Err() == nil:
+			line = ""
+			errs = append(errs, timeoutf("%s has not ended after %s; deletion needs a running worker and "+
+				"waits for any backend call in progress", name, timeout))
 		case err != nil:
-			said = ""
-			faults = append(faults, fmt.Errorf("wait for %s: %w", name, err))
+			line = ""
+			errs = append(errs, fmt.Errorf("wait for %s: %w", name, err))
 		}
-		if a.forPeople() {
-			faults = append(faults, a.print(said))
+		if a.isTableOutput() {
+			errs = append(errs, a.print(line))
 		}
 	}
-	if !a.forPeople() {
-		faults = append(faults, a.printProxies(ending))
+	if !a.isTableOutput() {
+		errs = append(errs, a.printProxies(deleting))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

@@ -17,7 +17,7 @@ import (
 
 func (a *app) describeCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "describe NAME", Short: "Show what became of a proxy, why, and what happens next", Args: exactly(1),
+		Use: "describe NAME", Short: "Show a proxy's spec, status, conditions and timeline", Args: exactly(1),
 		ValidArgsFunction: a.completeOneName,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error { return a.describe(ctx, f, args[0]) })
@@ -25,11 +25,11 @@ func (a *app) describeCommand() *cobra.Command {
 	}
 }
 
-// description is what describe shows.
+// description is the output of describe.
 type description struct {
-	Proxy    v1.Proxy   `json:"proxy"`
-	Timeline []v1.Event `json:"timeline"`
-	untold   error      // why there is no timeline
+	Proxy       v1.Proxy   `json:"proxy"`
+	Timeline    []v1.Event `json:"timeline"`
+	timelineErr error
 }
 
 func (a *app) describe(ctx context.Context, f Fleet, name string) error {
@@ -41,18 +41,17 @@ func (a *app) describe(ctx context.Context, f Fleet, name string) error {
 	}
 	p.Spec = p.Spec.Redacted()
 	d := description{Proxy: p}
-	// The timeline needs a worker; without one the rest is what a person looks for.
+	// Only the timeline needs a worker, so print the rest even if it fails.
 	if d.Timeline, err = f.Timeline(ctx, a.namespace, name); err != nil {
-		d.untold = fmt.Errorf("timeline: %w", err)
+		d.timelineErr = fmt.Errorf("timeline: %w", err)
 	}
-	return errors.Join(a.printOr(d, d.text(a.view())), d.untold)
+	return errors.Join(a.printResult(d, d.text(a.view())), d.timelineErr)
 }
 
-// text is the description for people.
 func (d description) text(v view) string {
 	var b strings.Builder
-	facts := d.facts(v.now)
-	for _, f := range facts {
+	fields := d.fields(v.now)
+	for _, f := range fields {
 		if f[1] != "" {
 			fmt.Fprintf(&b, "%-15s%s\n", f[0]+":", f[1])
 		}
@@ -62,29 +61,29 @@ func (d description) text(v view) string {
 	return b.String()
 }
 
-// facts are names and values; an empty value is left out.
-func (d description) facts(now time.Time) [][2]string {
+// fields returns name and value pairs. The caller omits empty values.
+func (d description) fields(now time.Time) [][2]string {
 	p, s := d.Proxy, d.Proxy.Status
 	return [][2]string{
 		{"Name", p.Metadata.Namespace + "/" + p.Metadata.Name},
 		{"UID", p.Metadata.UID},
-		{"Created", moment(now, p.Metadata.CreatedAt)},
-		{"Labels", pairs(p.Metadata.Labels)},
+		{"Created", formatTime(now, p.Metadata.CreatedAt)},
+		{"Labels", formatLabels(p.Metadata.Labels)},
 		{"Provider", p.Spec.Provider},
-		{"Placement", placement(p.Spec.Placement)},
-		{"Cloud-init", cloudInit(p.Spec.CloudInit)},
+		{"Placement", formatPlacement(p.Spec.Placement)},
+		{"Cloud-init", formatCloudInit(p.Spec.CloudInit)},
 		{"Port", fmt.Sprint(p.Spec.Port)},
-		{"Generation", fmt.Sprintf("%d, acted on up to %d", p.Metadata.Generation, s.ObservedGeneration)},
-		{"Phase", phase(now, s)},
+		{"Generation", fmt.Sprintf("%d, observed %d", p.Metadata.Generation, s.ObservedGeneration)},
+		{"Phase", formatPhase(now, s)},
 		{"Held", map[bool]string{true: "yes: out of discovery, not deleted"}[s.Held]},
 		{"First probe", map[bool]string{true: "not passed yet: out of discovery"}[s.AwaitingProbe]},
 		{"Address", summary.Address(p)},
 		{"Egress IP", s.EgressIP},
 		{"Instance", s.ProviderID},
-		{"Instance spec", instanceSpec(s.InstanceSpec)},
-		{"Instance made", moment(now, s.InstanceCreatedAt)},
-		{"Replace at", moment(now, p.ReplaceAt())},
-		{"Next attempt", moment(now, s.NextAttemptAt)},
+		{"Instance spec", formatInstanceSpec(s.InstanceSpec)},
+		{"Launched", formatTime(now, s.InstanceCreatedAt)},
+		{"Replace at", formatTime(now, p.ReplaceAt())},
+		{"Next attempt", formatTime(now, s.NextAttemptAt)},
 	}
 }
 
@@ -102,21 +101,21 @@ func (d description) conditions(v view) string {
 }
 
 func (d description) timeline(v view) string {
-	if d.untold != nil {
-		return "  not to be had\n"
+	if d.timelineErr != nil {
+		return "  unavailable\n"
 	}
 	return eventTable(v, "  ", d.Timeline)
 }
 
-func phase(now time.Time, s v1.ProxyStatus) string {
+func formatPhase(now time.Time, s v1.ProxyStatus) string {
 	if s.Since.IsZero() {
 		return string(s.Phase)
 	}
 	return string(s.Phase) + " for " + age(now, s.Since)
 }
 
-// moment is a time and how far it is from now.
-func moment(now, t time.Time) string {
+// formatTime returns t in UTC and relative to now.
+func formatTime(now, t time.Time) string {
 	switch {
 	case t.IsZero():
 		return ""
@@ -127,7 +126,7 @@ func moment(now, t time.Time) string {
 	}
 }
 
-func pairs(labels map[string]string) string {
+func formatLabels(labels map[string]string) string {
 	var list []string
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		list = append(list, key+"="+labels[key])
@@ -135,7 +134,7 @@ func pairs(labels map[string]string) string {
 	return strings.Join(list, ", ")
 }
 
-func placement(p v1.Placement) string {
+func formatPlacement(p v1.Placement) string {
 	var list []string
 	for _, f := range [][2]string{
 		{"region", p.Region}, {"zone", p.Zone}, {"machine type", p.MachineType}, {"image", p.Image},
@@ -147,16 +146,16 @@ func placement(p v1.Placement) string {
 	return strings.Join(list, ", ")
 }
 
-// instanceSpec describes an instance that differs from the spec, if there is one.
-func instanceSpec(s *v1.InstanceSpec) string {
+// formatInstanceSpec describes an instance that differs from the spec. s may be nil.
+func formatInstanceSpec(s *v1.InstanceSpec) string {
 	if s == nil {
 		return ""
 	}
-	return strings.TrimSuffix(fmt.Sprintf("port %d, %s", s.Port, placement(s.Placement)), ", ")
+	return strings.TrimSuffix(fmt.Sprintf("port %d, %s", s.Port, formatPlacement(s.Placement)), ", ")
 }
 
-// cloudInit says where user-data comes from, never what it is.
-func cloudInit(c v1.CloudInit) string {
+// formatCloudInit names the source of the user data, never its content.
+func formatCloudInit(c v1.CloudInit) string {
 	switch {
 	case c.SecretRef != nil && c.SecretRef.Namespace != "":
 		return "secret " + c.SecretRef.Namespace + "/" + c.SecretRef.Name + ", key " + c.SecretRef.Key
@@ -169,5 +168,5 @@ func cloudInit(c v1.CloudInit) string {
 	}
 }
 
-// oneLine keeps a message within its row.
+// oneLine collapses whitespace, so that text fits in a table row.
 func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }

@@ -17,23 +17,19 @@ import (
 )
 
 const (
-	// drainPatience is how long drain waits unless told otherwise.
-	drainPatience = 30 * time.Minute
-	// drainPause is between two looks at what is left, and settlePause before the look
-	// after proxies have ended: Visibility lags.
-	drainPause  = 2 * time.Second
-	settlePause = 50 * time.Millisecond
-	// drainsAtOnce is how many proxies are told at a time.
-	drainsAtOnce = 8
+	defaultDrainTimeout = 30 * time.Minute
+	// After proxies have been deleted, the next poll waits only for Visibility to catch up.
+	drainPollInterval = 2 * time.Second
+	visibilityDelay   = 50 * time.Millisecond
+	drainConcurrency  = 8
 )
 
-const drainHelp = `Delete every proxy of a provider, or of all, in every namespace, and wait until their
-workflows have ended and their backends list nothing of this installation any more.
+const drainHelp = `Delete a provider's proxies in all namespaces, and wait until its backend lists no resources
+of this installation. Proxies created meanwhile are deleted too, so stop any automation first.
 
-It deletes nothing without --yes: it only says what it would delete. It exits with an
-error where something is left after --timeout, and lists it. An instance that nobody owns
-is left, too: "starter gc run" deletes what is proven to be an orphan. Proxies that are
-made meanwhile are deleted as well; stop whoever applies them first.`
+Without --yes, drain lists the proxies and exits 1. After --timeout it lists the remaining
+resources and exits 6. It waits for instances without a proxy, such as those left by
+--skip-cleanup, but does not delete them; use "starter gc run".`
 
 type drainOptions struct {
 	providers []string
@@ -46,7 +42,7 @@ func (a *app) drainCommand() *cobra.Command {
 	var o drainOptions
 	cmd := &cobra.Command{
 		Use:   "drain {--provider NAME | --all} --yes",
-		Short: "Delete every proxy of a provider, and wait until nothing is left",
+		Short: "Delete all proxies of a provider and verify that nothing is left",
 		Long:  drainHelp, Args: exactly(0),
 		Example: "  starter drain --provider gcp\n  starter drain --provider gcp --yes --reason \"the project is closed\"",
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -54,15 +50,15 @@ func (a *app) drainCommand() *cobra.Command {
 				return err
 			}
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
-				return a.drain(ctx, &drainage{Fleet: f, app: a, drainOptions: o, asked: map[string]bool{}})
+				return a.drain(ctx, &drainer{Fleet: f, app: a, drainOptions: o, requested: map[string]bool{}})
 			})
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringSliceVar(&o.providers, "provider", nil, "the proxies of these providers")
-	flags.BoolVar(&o.all, "all", false, "the proxies of every provider")
-	flags.BoolVar(&o.yes, "yes", false, "delete them; otherwise only say which they are")
-	flags.DurationVar(&o.timeout, "timeout", drainPatience, "how long to wait until nothing is left")
+	flags.StringSliceVar(&o.providers, "provider", nil, "drain these providers")
+	flags.BoolVar(&o.all, "all", false, "drain every provider")
+	flags.BoolVar(&o.yes, "yes", false, "delete the proxies instead of listing them")
+	flags.DurationVar(&o.timeout, "timeout", defaultDrainTimeout, "how long to wait")
 	reasonFlag(cmd, &o.reason)
 	return cmd
 }
@@ -72,7 +68,7 @@ func (o drainOptions) check(command string) error {
 	case o.all == (len(o.providers) > 0):
 		return usagef("%s: give either --provider or --all", command)
 	case o.timeout <= 0:
-		return usagef("%s: --timeout: %q is not longer than nothing", command, o.timeout)
+		return usagef("%s: --timeout: %q must be positive", command, o.timeout)
 	}
 	for _, name := range o.providers {
 		if !v1.IsName(name) {
@@ -85,72 +81,72 @@ func (o drainOptions) check(command string) error {
 	return nil
 }
 
-// drainage is one run of drain.
-type drainage struct {
+// drainer holds the state of one drain.
+type drainer struct {
 	Fleet
 	*app
 	drainOptions
-	asked map[string]bool // the UIDs that were asked to end
-	left  remains         // what was there at the last look
+	requested map[string]bool // UIDs whose deletion has been requested
+	remaining drainStatus     // result of the last poll
 }
 
-// remains are the proxies that have not ended and, once there are none, what the backends
-// list.
-type remains struct {
+// drainStatus lists the remaining proxies and, once there are none, the remaining backend
+// resources.
+type drainStatus struct {
 	Proxies []v1.Proxy `json:"proxies"`
 	Sweeps  []gc.Sweep `json:"sweeps,omitempty"`
-	Error   string     `json:"error,omitempty"` // why it could not be looked
-	fault   error
+	Error   string     `json:"error,omitempty"` // why the last poll failed
+	err     error
 }
 
-func (a *app) drain(ctx context.Context, d *drainage) error {
-	within, cancel := context.WithTimeout(ctx, d.timeout)
+func (a *app) drain(ctx context.Context, d *drainer) error {
+	timeoutCtx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
 	if !d.yes {
-		return d.onlySay(within)
+		return d.dryRun(timeoutCtx)
 	}
 	for {
-		d.look(within)
-		if d.left.nothing() {
-			return d.told("nothing is left\n", nil)
+		d.poll(timeoutCtx)
+		if d.remaining.empty() {
+			return d.finish("nothing is left\n", nil)
 		}
-		if name, unknown := d.left.unknown(); unknown {
-			return d.told(d.left.text(a.view()), fmt.Errorf("drain: --provider: %q: no worker knows a provider of that name, "+
-				"so what is left there cannot be listed", name))
+		if name, unknown := d.remaining.unknownProvider(); unknown {
+			return d.finish(d.remaining.text(a.view()), fmt.Errorf("drain: --provider: %q is not configured, "+
+				"so its instances cannot be listed", name))
 		}
-		d.step("%s", d.left.waitedFor())
+		d.setProgress("%s", d.remaining.progressText())
 		select {
-		case <-within.Done():
-			return d.told(d.left.text(a.view()),
-				timeoutf("drain: after %s something is left, or could not be looked for", d.timeout))
-		case <-d.After(d.left.pause()):
+		case <-timeoutCtx.Done():
+			return d.finish(d.remaining.text(a.view()),
+				timeoutf("drain: timed out after %s; resources remain or could not be listed", d.timeout))
+		case <-d.After(d.remaining.pollDelay()):
 		}
 	}
 }
 
-func (d *drainage) told(text string, err error) error {
-	d.left.Proxies = append([]v1.Proxy{}, d.left.Proxies...)
-	for i := range d.left.Proxies {
-		d.left.Proxies[i].Spec = d.left.Proxies[i].Spec.Redacted()
+func (d *drainer) finish(text string, err error) error {
+	d.remaining.Proxies = append([]v1.Proxy{}, d.remaining.Proxies...)
+	for i := range d.remaining.Proxies {
+		d.remaining.Proxies[i].Spec = d.remaining.Proxies[i].Spec.Redacted()
 	}
-	if d.left.fault != nil {
-		d.left.Error = d.left.fault.Error()
+	if d.remaining.err != nil {
+		d.remaining.Error = d.remaining.err.Error()
 	}
-	return errors.Join(d.printOr(d.left, text), err)
+	return errors.Join(d.printResult(d.remaining, text), err)
 }
 
-func (d *drainage) onlySay(ctx context.Context) error {
-	proxies, err := d.theirs(ctx)
+func (d *drainer) dryRun(ctx context.Context) error {
+	proxies, err := d.listTargets(ctx)
 	if err != nil {
 		return fmt.Errorf("drain: %w", err)
 	}
-	d.left.Proxies = proxies
-	return d.told(table(d.view().everywhere(), proxies),
-		fmt.Errorf("drain: nothing was deleted; --yes deletes these, %d in all, and what belongs to them", len(proxies)))
+	d.remaining.Proxies = proxies
+	return d.finish(proxyTable(d.view().withNamespaces(), proxies),
+		fmt.Errorf("drain: nothing was deleted; pass --yes to delete these %d proxies and their instances", len(proxies)))
 }
 
-// theirs are the proxies to delete, of every namespace.
-func (d *drainage) theirs(ctx context.Context) ([]v1.Proxy, error) {
+// listTargets returns the proxies to delete, from all namespaces.
+func (d *drainer) listTargets(ctx context.Context) ([]v1.Proxy, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	all, err := d.List(ctx, "")
@@ -159,53 +155,54 @@ func (d *drainage) theirs(ctx context.Context) ([]v1.Proxy, error) {
 	}), err
 }
 
-// look deletes what there is, waits for it, and looks at the backends once no proxy is
-// listed. What it finds replaces what was left before; a look that was cut off does not.
-func (d *drainage) look(ctx context.Context) {
-	proxies, err := d.theirs(ctx)
+// poll deletes the remaining proxies and waits for them. If there are none, it lists the
+// backends. A failure to list the proxies keeps the previous result.
+func (d *drainer) poll(ctx context.Context) {
+	proxies, err := d.listTargets(ctx)
 	if err != nil {
-		d.left.fault = err
+		d.remaining.err = err
 		return
 	}
 	if len(proxies) > 0 {
-		d.step("telling %d proxies to end", len(proxies))
-		d.left = remains{Proxies: proxies, fault: d.deleteAll(ctx, proxies)}
+		d.setProgress("deleting %d proxies", len(proxies))
+		d.remaining = drainStatus{Proxies: proxies, err: d.deleteAll(ctx, proxies)}
 		d.waitAll(ctx, proxies)
 		return
 	}
-	if !slices.ContainsFunc(d.left.Sweeps, func(s gc.Sweep) bool { return s.Listed > 0 }) { // or that is what is told
-		d.step("asking the backends what is left")
+	// Keep the more specific message if the last poll found instances.
+	if !slices.ContainsFunc(d.remaining.Sweeps, func(s gc.Sweep) bool { return s.Listed > 0 }) {
+		d.setProgress("listing backend resources")
 	}
 	s := fleet.OrphanGC()
-	s.ID, s.Summary = s.ID+"/drain", "list what is left"
+	s.ID, s.Summary = s.ID+"/drain", "list remaining resources"
 	var r gc.Result
 	err = d.RunSweep(ctx, s, gc.Input{Providers: d.providers, Plan: true, Everything: true}, &r)
-	again, unlisted := d.theirs(ctx) // Visibility lags: one may have come that was not listed before
-	d.left = remains{Proxies: again, Sweeps: r.Sweeps, fault: errors.Join(err, unlisted)}
+	late, listErr := d.listTargets(ctx) // Visibility lags, so a new proxy may appear only now
+	d.remaining = drainStatus{Proxies: late, Sweeps: r.Sweeps, err: errors.Join(err, listErr)}
 }
 
-// deleteAll asks each proxy once.
-func (d *drainage) deleteAll(ctx context.Context, proxies []v1.Proxy) error {
-	faults := make([]error, len(proxies))
+// deleteAll requests each proxy's deletion once.
+func (d *drainer) deleteAll(ctx context.Context, proxies []v1.Proxy) error {
+	errs := make([]error, len(proxies))
 	var group errgroup.Group
-	group.SetLimit(drainsAtOnce)
+	group.SetLimit(drainConcurrency)
 	for i, p := range proxies {
-		if d.asked[p.Metadata.UID] {
+		if d.requested[p.Metadata.UID] {
 			continue
 		}
 		group.Go(func() error {
-			faults[i] = d.deleteOne(ctx, p)
+			errs[i] = d.deleteOne(ctx, p)
 			return nil
 		})
 	}
 	_ = group.Wait()
 	for i, p := range proxies {
-		d.asked[p.Metadata.UID] = faults[i] == nil
+		d.requested[p.Metadata.UID] = errs[i] == nil
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-func (d *drainage) deleteOne(ctx context.Context, p v1.Proxy) error {
+func (d *drainer) deleteOne(ctx context.Context, p v1.Proxy) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	_, err := d.Delete(ctx, p.Metadata.Namespace, p.Metadata.Name, d.reason, fleet.Request{})
@@ -215,27 +212,26 @@ func (d *drainage) deleteOne(ctx context.Context, p v1.Proxy) error {
 	return nil
 }
 
-// waitAll waits until the workflows have ended. What one has left behind is told by the
-// backend.
-func (d *drainage) waitAll(ctx context.Context, proxies []v1.Proxy) {
+// waitAll waits for the workflows to complete. Leftovers show up in the backend listing.
+func (d *drainer) waitAll(ctx context.Context, proxies []v1.Proxy) {
 	for i, p := range proxies {
-		d.step("waiting until %s/%s is gone, %d of %d", p.Metadata.Namespace, p.Metadata.Name, i+1, len(proxies))
+		d.setProgress("waiting until %s/%s is gone, %d of %d", p.Metadata.Namespace, p.Metadata.Name, i+1, len(proxies))
 		err := d.WaitGone(ctx, p.Metadata.Namespace, p.Metadata.Name)
 		if err != nil && ctx.Err() != nil {
-			return // the proxy itself is what is left
+			return // timed out; the proxy is reported as remaining
 		}
 	}
 }
 
-func (r remains) pause() time.Duration {
-	if len(r.Proxies) > 0 && r.fault == nil {
-		return settlePause
+func (r drainStatus) pollDelay() time.Duration {
+	if len(r.Proxies) > 0 && r.err == nil {
+		return visibilityDelay
 	}
-	return drainPause
+	return drainPollInterval
 }
 
-// unknown names a provider that waiting does not make known.
-func (r remains) unknown() (string, bool) {
+// unknownProvider returns a provider that is not configured, which retrying cannot fix.
+func (r drainStatus) unknownProvider() (string, bool) {
 	for _, s := range r.Sweeps {
 		if s.Fault != nil && s.Fault.Reason == v1.ReasonProviderNotConfigured {
 			return s.Provider, true
@@ -244,16 +240,15 @@ func (r remains) unknown() (string, bool) {
 	return "", false
 }
 
-func (r remains) nothing() bool {
-	return r.fault == nil && len(r.Proxies) == 0 && !slices.ContainsFunc(r.Sweeps, func(s gc.Sweep) bool {
+func (r drainStatus) empty() bool {
+	return r.err == nil && len(r.Proxies) == 0 && !slices.ContainsFunc(r.Sweeps, func(s gc.Sweep) bool {
 		return s.Fault != nil || s.Listed > 0 || len(s.Omitted) > 0
 	})
 }
 
-// waitedFor says in a line what drain waits for between two looks. Instances that no
-// proxy has, as --skip-cleanup leaves them, go with their backend's or with orphan
-// collection, and that takes its time.
-func (r remains) waitedFor() string {
+// progressText describes what drain is waiting for. Instances without a proxy, such as those
+// left by --skip-cleanup, remain until the backend or garbage collection deletes them.
+func (r drainStatus) progressText() string {
 	listed := []string{}
 	for _, s := range r.Sweeps {
 		switch {
@@ -266,29 +261,29 @@ func (r remains) waitedFor() string {
 		}
 	}
 	switch {
-	case r.fault != nil:
-		return "looking again, since: " + r.fault.Error()
+	case r.err != nil:
+		return "retrying after error: " + r.err.Error()
 	case len(r.Proxies) > 0:
-		return fmt.Sprintf("looking whether %d proxies have ended", len(r.Proxies))
+		return fmt.Sprintf("checking that %d proxies are gone", len(r.Proxies))
 	case len(listed) > 0:
-		return strings.Join(listed, "; ") + "; no proxy has them: orphan collection deletes what is proven, " +
-			"\"starter gc plan\" says what and why"
+		return strings.Join(listed, "; ") + "; waiting for garbage collection to delete orphans; " +
+			"\"starter gc plan\" lists them"
 	default:
-		return "asking the backends what is left"
+		return "listing backend resources"
 	}
 }
 
-// text lists what is left, and why it could not be looked for more.
-func (r remains) text(v view) string {
+// text renders the remaining resources and the last error.
+func (r drainStatus) text(v view) string {
 	var b strings.Builder
 	if len(r.Proxies) > 0 {
-		b.WriteString(table(v.everywhere(), r.Proxies))
+		b.WriteString(proxyTable(v.withNamespaces(), r.Proxies))
 	}
 	if len(r.Sweeps) > 0 {
-		b.WriteString(sweepTable(v, gc.Result{Sweeps: r.Sweeps}, true))
+		b.WriteString(gcTable(v, gc.Result{Sweeps: r.Sweeps}, true))
 	}
-	if r.fault != nil {
-		fmt.Fprintf(&b, "%s\n", oneLine(r.fault.Error()))
+	if r.err != nil {
+		fmt.Fprintf(&b, "%s\n", oneLine(r.err.Error()))
 	}
 	return b.String()
 }

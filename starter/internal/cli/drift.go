@@ -17,10 +17,10 @@ import (
 
 func (a *app) driftCommand() *cobra.Command {
 	return a.sweepCommand(sweep{
-		use: "drift", short: "Notice instances that are not as their proxies show them", schedule: fleet.DriftSweep(),
-		plan: func() *cobra.Command { return a.sweepDriftCommand("plan", "Say what would be noticed", true) },
+		use: "drift", short: "Detect drift between proxies and their instances", schedule: fleet.DriftSweep(),
+		plan: func() *cobra.Command { return a.sweepDriftCommand("plan", "List drift without acting on it", true) },
 		run: func() *cobra.Command {
-			return a.sweepDriftCommand("run", "Let proxies look where something is noticed", false)
+			return a.sweepDriftCommand("run", "Detect drift now and signal the affected proxies", false)
 		},
 		last: func() (any, func(time.Time) string) {
 			var r drift.Result
@@ -37,7 +37,7 @@ func (a *app) sweepDriftCommand(use, short string, plan bool) *cobra.Command {
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error { return a.sweepDrift(ctx, f, in) })
 		},
 	}
-	cmd.Flags().StringSliceVar(&in.Providers, "provider", nil, "only these providers")
+	cmd.Flags().StringSliceVar(&in.Providers, "provider", nil, "limit to these providers")
 	return cmd
 }
 
@@ -50,22 +50,22 @@ func (a *app) sweepDrift(ctx context.Context, f Fleet, in drift.Input) error {
 	for _, s := range r.Sweeps {
 		skipped[s.Provider] = s.Fault
 	}
-	return errors.Join(a.printOr(r, driftTable(a.view(), r)), named("drift", in.Providers, skipped))
+	return errors.Join(a.printResult(r, driftTable(a.view(), r)), skippedError("drift", in.Providers, skipped))
 }
 
-// named is the error about the providers that a person named and that were skipped.
-func named(command string, names []string, skipped map[string]*activities.Fault) error {
-	var faults []error
+// skippedError returns an error for each provider that was named in --provider but skipped.
+func skippedError(command string, names []string, skipped map[string]*activities.Fault) error {
+	var errs []error
 	for _, name := range names {
 		if f := skipped[name]; f != nil {
-			faults = append(faults, fmt.Errorf("%s: --provider: %q was skipped: %s", command, name, oneLine(f.Text)))
+			errs = append(errs, fmt.Errorf("%s: --provider: %q was skipped: %s", command, name, oneLine(f.Text)))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 func driftTable(v view, r drift.Result) string {
-	rows := [][]string{{"PROVIDER", "RUNNING", "LISTED", "HINTS"}}
+	rows := [][]string{{"PROVIDER", "RUNNING", "LISTED", "DRIFTED"}}
 	var hints [][]string
 	var notes strings.Builder
 	for _, s := range r.Sweeps {
@@ -93,7 +93,7 @@ func driftTable(v view, r drift.Result) string {
 	}
 	text := v.Table("", rows)
 	if len(hints) > 0 {
-		text += "\n" + v.Table("", append([][]string{{"PROXY", "ID", "NOTICED", "ERROR"}}, hints...))
+		text += "\n" + v.Table("", append([][]string{{"PROXY", "ID", "DETAIL", "ERROR"}}, hints...))
 	}
 	return text + notes.String()
 }

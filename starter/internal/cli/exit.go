@@ -22,37 +22,36 @@ const (
 	exitConflict    = 4
 	exitUnavailable = 5
 	exitTimeout     = 6
-	exitInterrupted = 130 // as shells say it of SIGINT
+	exitInterrupted = 130 // 128 + SIGINT, by shell convention
 )
 
-// exitMeaning is an exit code and when it is returned.
 type exitMeaning struct {
 	Code    int
 	Meaning string
 }
 
-// exitMeanings is the table of docs/reference/cli.md.
+// exitMeanings documents the exit codes, for the help topic and the CLI reference.
 func exitMeanings() []exitMeaning {
 	return []exitMeaning{
-		{exitOK, "it was done"},
-		{exitFailure, "something else failed, or several things in different ways"},
-		{exitUsage, "the command line itself is wrong; nothing was asked for"},
-		{exitNotFound, "there is no such proxy, or it is gone"},
-		{exitConflict, "the proxy that is there does not allow it"},
-		{exitUnavailable, "Temporal, a worker or the API cannot be reached; trying again helps"},
-		{exitTimeout, "it was asked for, and not done within --timeout"},
-		{exitInterrupted, "it was interrupted; what was asked for goes on"},
+		{exitOK, "success"},
+		{exitFailure, "any other error, or several errors with different codes"},
+		{exitUsage, "invalid command line; no request was sent"},
+		{exitNotFound, "proxy not found"},
+		{exitConflict, "the request conflicts with the proxy's current state"},
+		{exitUnavailable, "Temporal, a worker or the API is unavailable; retry later"},
+		{exitTimeout, "the request was accepted but did not finish within --timeout"},
+		{exitInterrupted, "interrupted; accepted requests continue"},
 	}
 }
 
-// usageError is a fault of the command line itself.
+// usageError reports an invalid command line.
 type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }
 
 func usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
-// codedError is an error whose exit code nothing else tells.
+// codedError is an error with an explicit exit code.
 type codedError struct {
 	error
 	code int
@@ -64,25 +63,25 @@ func timeoutf(format string, args ...any) error {
 	return codedError{fmt.Errorf(format, args...), exitTimeout}
 }
 
-// ExitCode prints an error, one line for each that is joined in it, and returns the
-// exit code for it.
+// ExitCode prints err, if any, and returns its exit code.
 func ExitCode(w io.Writer, err error) int {
 	if err == nil {
 		return exitOK
 	}
 	_, _ = fmt.Fprintf(w, "starter: %v\n", err)
-	return codeOf(err)
+	return exitCodeOf(err)
 }
 
-// codeOf is pure. Errors that are joined have a code if they all have the same one.
-func codeOf(err error) int {
+// exitCodeOf maps err to an exit code. Joined errors yield their common code, exitUsage if any
+// is a usage error, and otherwise exitFailure.
+func exitCodeOf(err error) int {
 	joined, ok := err.(interface{ Unwrap() []error })
 	if !ok || reflect.TypeOf(err) != reflect.TypeOf(errors.Join(io.EOF)) {
-		return codeOfOne(err)
+		return singleExitCode(err)
 	}
 	codes := map[int]bool{}
 	for _, one := range joined.Unwrap() {
-		codes[codeOf(one)] = true
+		codes[exitCodeOf(one)] = true
 	}
 	for code := range codes {
 		if len(codes) == 1 || code == exitUsage {
@@ -92,7 +91,7 @@ func codeOf(err error) int {
 	return exitFailure
 }
 
-func codeOfOne(err error) int {
+func singleExitCode(err error) int {
 	if coded, ok := errors.AsType[codedError](err); ok {
 		return coded.code
 	}
@@ -113,12 +112,11 @@ func codeOfOne(err error) int {
 	}
 }
 
-// exitCodesTopic is the help topic that lists them.
 func (a *app) exitCodesTopic() *cobra.Command {
 	var b strings.Builder
-	b.WriteString("The exit codes:\n\n")
+	b.WriteString("Exit codes:\n\n")
 	for _, m := range exitMeanings() {
 		fmt.Fprintf(&b, "  %3d  %s\n", m.Code, m.Meaning)
 	}
-	return &cobra.Command{Use: "exit-codes", Short: "What the exit codes mean", Long: strings.TrimSuffix(b.String(), "\n")}
+	return &cobra.Command{Use: "exit-codes", Short: "List the exit codes", Long: strings.TrimSuffix(b.String(), "\n")}
 }

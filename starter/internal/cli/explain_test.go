@@ -9,21 +9,20 @@ import (
 	"github.com/egressfleet/egressfleet/starter/explain"
 )
 
-func TestExplainSaysWhyAndWhatNext(t *testing.T) {
+func TestExplain_PrintsParagraphs(t *testing.T) {
 	t.Parallel()
 	out, errOut, code := run(t.Context(), fleetOfThree(), "", "explain", "waits")
 	require.Zero(t, code, errOut)
-	require.Equal(t, `Now:  default/waits is Pending: there is nothing of it at the backend.
-      Discovery does not hand it out.
-      Generation 1 of its spec is wanted, and generation 0 is what was acted on.
-Why:  The backend has no room or no quota left for it (QuotaExceeded). What is told of it is: “no
-      more”.
+	require.Equal(t, `Now:  default/waits is Pending: it has no instance yet.
+      It is not listed in discovery.
+      Its spec is at generation 1, but only generation 0 has been processed.
+Why:  The backend is out of capacity or quota (QuotaExceeded). Details: “no more”.
 Next: It tries again in 4 minutes, at 2026-01-31 12:04:00 UTC. Raise the quota, free some of it, or
       choose another spec.placement.
 `, out)
 }
 
-func TestExplainIsAnObjectToo(t *testing.T) {
+func TestExplain_PrintsJSON(t *testing.T) {
 	t.Parallel()
 	out, errOut, code := run(t.Context(), fleetOfThree(), "", "explain", "runs", "-o", "json")
 	require.Zero(t, code, errOut)
@@ -35,7 +34,7 @@ func TestExplainIsAnObjectToo(t *testing.T) {
 	require.NotEmpty(t, e.Next)
 }
 
-func TestExplainWithoutAWorkerSaysWhatItCan(t *testing.T) {
+func TestExplain_HandlesMissingWorkerAndProxy(t *testing.T) {
 	t.Parallel()
 	f := fleetOfThree()
 	f.noWorker = true
@@ -43,7 +42,7 @@ func TestExplainWithoutAWorkerSaysWhatItCan(t *testing.T) {
 	require.Contains(t, out, "default/runs is Running")
 	require.Contains(t, errOut, "starter: timeline: the fleet is unavailable")
 	require.Equal(t, exitUnavailable, code)
-	_, errOut, code = run(t.Context(), f, "", "explain", "nobody")
-	require.Equal(t, "starter: explain default/nobody: no such proxy: default/nobody\n", errOut)
+	_, errOut, code = run(t.Context(), f, "", "explain", "missing")
+	require.Equal(t, "starter: explain default/missing: no such proxy: default/missing\n", errOut)
 	require.Equal(t, exitNotFound, code)
 }

@@ -18,16 +18,16 @@ import (
 
 func (a *app) gcCommand() *cobra.Command {
 	return a.sweepCommand(sweep{
-		use: "gc", short: "Collect orphans: what no proxy owns any more", schedule: fleet.OrphanGC(),
+		use: "gc", short: "Garbage-collect resources that no proxy owns", schedule: fleet.OrphanGC(),
 		plan: func() *cobra.Command {
-			return a.sweepOrphansCommand("plan", "Say what would be deleted, and why", true)
+			return a.sweepOrphansCommand("plan", "List orphans without deleting them", true)
 		},
 		run: func() *cobra.Command {
-			return a.sweepOrphansCommand("run", "Delete what is proven to be an orphan", false)
+			return a.sweepOrphansCommand("run", "Delete confirmed orphans now", false)
 		},
 		last: func() (any, func(time.Time) string) {
 			var r gc.Result
-			return &r, func(time.Time) string { return sweepTable(a.view(), r, false) }
+			return &r, func(time.Time) string { return gcTable(a.view(), r, false) }
 		},
 	})
 }
@@ -41,39 +41,39 @@ func (a *app) sweepOrphansCommand(use, short string, plan bool) *cobra.Command {
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringSliceVar(&in.Providers, "provider", nil, "only these providers")
-	flags.BoolVar(&in.Everything, "everything", false, "tell also of what is kept without a doubt")
+	flags.StringSliceVar(&in.Providers, "provider", nil, "limit to these providers")
+	flags.BoolVar(&in.Everything, "everything", false, "also list resources that are owned or too new to collect")
 	flags.BoolVar(&in.Unproven, "include-unproven", false,
-		"also what may belong to a database that is lost: an owner that nobody knows, older than this installation")
+		"include resources with unknown owners that predate this installation, as after database loss")
 	if !plan {
-		flags.BoolVar(&in.Force, "force", false, "also where that is more than one sweep may delete")
+		flags.BoolVar(&in.Force, "force", false, "override the limit on deletions per sweep")
 	}
 	return cmd
 }
 
 func (a *app) sweepOrphans(ctx context.Context, f Fleet, in gc.Input) error {
 	var r gc.Result
-	fault := f.RunSweep(ctx, fleet.OrphanGC(), in, &r)
-	app, says := errors.AsType[*temporal.ApplicationError](fault)
-	if fault != nil && (!says || app.Type() != gc.ErrRefused) {
-		return fmt.Errorf("gc: %w", fault)
+	runErr := f.RunSweep(ctx, fleet.OrphanGC(), in, &r)
+	appErr, ok := errors.AsType[*temporal.ApplicationError](runErr)
+	if runErr != nil && (!ok || appErr.Type() != gc.ErrRefused) {
+		return fmt.Errorf("gc: %w", runErr)
 	}
-	if err := a.printOr(r, sweepTable(a.view(), r, in.Plan)); err != nil {
+	if err := a.printResult(r, gcTable(a.view(), r, in.Plan)); err != nil {
 		return err
 	}
-	if fault != nil {
-		return errors.New("gc: too many orphans to be right; nothing was deleted where that is said above")
+	if runErr != nil {
+		return errors.New("gc: too many orphans; nothing was deleted on the providers marked above")
 	}
 	skipped := map[string]*activities.Fault{}
 	for _, s := range r.Sweeps {
 		skipped[s.Provider] = s.Fault
 	}
-	return named("gc", in.Providers, skipped)
+	return skippedError("gc", in.Providers, skipped)
 }
 
-// sweepTable shows what was counted, and every finding with its proof.
-func sweepTable(v view, r gc.Result, plan bool) string {
-	rows := [][]string{{"PROVIDER", "LISTED", "LIVING", "YOUNG", "DOUBTS", "ORPHANS", "DELETED"}}
+// gcTable renders the counts per provider and each finding with its evidence.
+func gcTable(v view, r gc.Result, plan bool) string {
+	rows := [][]string{{"PROVIDER", "LISTED", "OWNED", "RECENT", "UNCERTAIN", "ORPHANS", "DELETED"}}
 	var findings [][]string
 	var notes strings.Builder
 	for _, s := range r.Sweeps {
@@ -83,34 +83,33 @@ func sweepTable(v view, r gc.Result, plan bool) string {
 		})
 		for _, f := range s.Findings {
 			findings = append(findings, []string{
-				fate(f.Convict, f.Deleted, plan, f.Error), f.ID, f.Kind, f.Owner, age(v.now, f.CreatedAt), f.Why, oneLine(f.Proof),
+				findingAction(f.Convict, f.Deleted, plan, f.Error),
+				f.ID, f.Kind, f.Owner, age(v.now, f.CreatedAt), f.Why, oneLine(f.Proof),
 			})
 		}
-		note(&notes, s)
+		writeGCNotes(&notes, s)
 	}
 	text := v.Table("", rows)
 	if len(findings) > 0 {
-		text += "\n" + v.Table("", append([][]string{{"", "ID", "KIND", "OWNER", "AGE", "WHY", "PROOF"}}, findings...))
+		text += "\n" + v.Table("", append([][]string{{"", "ID", "KIND", "OWNER", "AGE", "REASON", "DETAIL"}}, findings...))
 	}
 	return text + notes.String()
 }
 
-// fate is what becomes of a finding, in a word.
-func fate(convict, deleted, plan bool, fault string) string {
+func findingAction(orphan, deleted, plan bool, failure string) string {
 	switch {
 	case deleted:
 		return "deleted"
-	case fault != "":
+	case failure != "":
 		return "failed"
-	case convict && plan:
+	case orphan && plan:
 		return "orphan"
 	default:
 		return "kept"
 	}
 }
 
-// note says what a table cannot.
-func note(b *strings.Builder, s gc.Sweep) {
+func writeGCNotes(b *strings.Builder, s gc.Sweep) {
 	if s.Fault != nil {
 		fmt.Fprintf(b, "\n%s was skipped: %s\n", s.Provider, oneLine(s.Fault.Text))
 	}

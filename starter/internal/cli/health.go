@@ -17,12 +17,12 @@ import (
 
 func (a *app) healthCommand() *cobra.Command {
 	return a.sweepCommand(sweep{
-		use: "health", short: "Probe the running proxies as their clients use them", schedule: fleet.HealthRound(),
+		use: "health", short: "Probe the health of running proxies", schedule: fleet.HealthRound(),
 		plan: a.healthPlanCommand,
 		run: func() *cobra.Command {
 			return &cobra.Command{
 				Use: "run", Args: exactly(0),
-				Short: "Probe every running proxy once, tell those that changed, and replace what asks for it",
+				Short: "Probe all running proxies now and replace those that are due",
 				RunE:  func(cmd *cobra.Command, _ []string) error { return a.withFleet(cmd.Context(), a.probeRound) },
 			}
 		},
@@ -38,16 +38,16 @@ func (a *app) probeRound(ctx context.Context, f Fleet) error {
 	if err := f.RunSweep(ctx, fleet.HealthRound(), health.Input{}, &r); err != nil {
 		return fmt.Errorf("health: %w", err)
 	}
-	return a.printOr(r, healthTable(a.view(), r))
+	return a.printResult(r, healthTable(a.view(), r))
 }
 
-// healthTable shows one provider a line, then what has changed, then what went wrong.
+// healthTable renders one row per provider, followed by changes and errors.
 func healthTable(v view, r health.Result) string {
 	rows := [][]string{{"PROVIDER", "PASSED", "FAILED", "UNDECIDED", "BREAKER", "OVERDUE", "REPLACED"}}
 	for _, p := range r.Providers {
 		rows = append(rows, []string{
 			p.Name, strconv.Itoa(p.Tally.Passed), strconv.Itoa(p.Tally.Failed), strconv.Itoa(p.Tally.Undecided),
-			breaker(p), strconv.Itoa(p.Failing), strings.Join(p.Replaced, ", "),
+			breakerState(p), strconv.Itoa(p.Failing), strings.Join(p.Replaced, ", "),
 		})
 	}
 	text := "no running proxies\n"
@@ -55,24 +55,24 @@ func healthTable(v view, r health.Result) string {
 		text = v.Table("", rows)
 	}
 	if len(r.Changed) > 0 {
-		changes := [][]string{{"PROXY", "HEALTH", "REASON", "FOUND"}}
+		changes := [][]string{{"PROXY", "HEALTH", "REASON", "DETAIL"}}
 		for _, c := range r.Changed {
-			changes = append(changes, []string{c.Proxy, called(c), c.Reason, oneLine(c.Text)})
+			changes = append(changes, []string{c.Proxy, changeHealth(c), c.Reason, oneLine(c.Text)})
 		}
 		text += "\n" + v.Table("", changes)
 	}
 	return text + healthNotes(r)
 }
 
-func breaker(p health.Provider) string {
+func breakerState(p health.Provider) string {
 	if p.Breaker {
 		return "OPEN"
 	}
 	return "closed"
 }
 
-// called is what a proxy is called after a change; nothing is known by what blames nobody.
-func called(c activities.Change) string {
+// changeHealth returns a proxy's health after a change. Inconclusive probes leave it unknown.
+func changeHealth(c activities.Change) string {
 	switch {
 	case c.Healthy:
 		return "healthy"
@@ -83,22 +83,21 @@ func called(c activities.Change) string {
 	}
 }
 
-// healthNotes says what a table cannot.
 func healthNotes(r health.Result) string {
 	var notes strings.Builder
 	for _, p := range r.Providers {
 		if p.Breaker {
-			fmt.Fprintf(&notes, "\n%s: more than half fail at once, nothing is replaced\n", p.Name)
+			fmt.Fprintf(&notes, "\n%s: more than half of the proxies are failing; replacements are suspended\n", p.Name)
 		}
 		if p.Fault != nil {
-			fmt.Fprintf(&notes, "\n%s: could not be asked for replacements: %s\n", p.Name, oneLine(p.Fault.Text))
+			fmt.Fprintf(&notes, "\n%s: requesting replacements failed: %s\n", p.Name, oneLine(p.Fault.Text))
 		}
 	}
 	if r.Unlisted > 0 {
 		fmt.Fprintf(&notes, "\n%d more changes are not listed\n", r.Unlisted)
 	}
 	if r.Untold > 0 {
-		fmt.Fprintf(&notes, "\n%d changes could not be told; the next round does\n", r.Untold)
+		fmt.Fprintf(&notes, "\n%d changes could not be signalled; the next round retries\n", r.Untold)
 	}
 	for _, f := range r.Faults {
 		fmt.Fprintf(&notes, "\na batch failed: %s\n", oneLine(f.Text))

@@ -15,50 +15,50 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/health"
 )
 
-// rounds answers what is asked about the health round, and records it.
-type rounds struct {
+// fakeHealth returns a fixed health round result and records calls.
+type fakeHealth struct {
 	*fakeFleet
 	result health.Result
-	fault  error
-	asked  []string
+	err    error
+	calls  []string
 }
 
-func (f *rounds) RunSweep(_ context.Context, s fleet.Schedule, _, result any) error {
-	f.asked = append(f.asked, "run "+s.ID)
-	if f.fault != nil {
-		return f.fault
+func (f *fakeHealth) RunSweep(_ context.Context, s fleet.Schedule, _, result any) error {
+	f.calls = append(f.calls, "run "+s.ID)
+	if f.err != nil {
+		return f.err
 	}
 	raw, err := json.Marshal(f.result)
 	return errors.Join(err, json.Unmarshal(raw, result))
 }
 
-func (f *rounds) PauseSchedule(_ context.Context, schedule, note string) error {
-	f.asked = append(f.asked, "pause "+schedule+" because "+note)
-	return f.fault
+func (f *fakeHealth) PauseSchedule(_ context.Context, schedule, note string) error {
+	f.calls = append(f.calls, "pause "+schedule+" because "+note)
+	return f.err
 }
 
-func (f *rounds) ResumeSchedule(_ context.Context, schedule, note string) error {
-	f.asked = append(f.asked, "resume "+schedule+" because "+note)
-	return f.fault
+func (f *fakeHealth) ResumeSchedule(_ context.Context, schedule, note string) error {
+	f.calls = append(f.calls, "resume "+schedule+" because "+note)
+	return f.err
 }
 
-func (f *rounds) ScheduleState(_ context.Context, schedule string) (fleet.ScheduleState, error) {
-	f.asked = append(f.asked, "status "+schedule)
+func (f *fakeHealth) ScheduleState(_ context.Context, schedule string) (fleet.ScheduleState, error) {
+	f.calls = append(f.calls, "status "+schedule)
 	return fleet.ScheduleState{
 		ID: schedule, Every: time.Minute, LastSuccess: noon.Add(-40 * time.Second), LastRun: noon.Add(-42 * time.Second),
 		NextRun: noon.Add(18 * time.Second),
-	}, f.fault
+	}, f.err
 }
 
-func TestARoundIsATableOfProvidersAndOfWhatHasChanged(t *testing.T) {
+func TestHealthRun_PrintsTable(t *testing.T) {
 	t.Parallel()
 	const head = "PROVIDER  PASSED  FAILED  UNDECIDED  BREAKER  OVERDUE  REPLACED\n"
 	for name, c := range map[string]struct {
 		result health.Result
 		want   string
 	}{
-		"nothing runs": {health.Result{}, "no running proxies\n"},
-		"all is well": {
+		"no proxies": {health.Result{}, "no running proxies\n"},
+		"all healthy": {
 			health.Result{Providers: []health.Provider{{Name: "gcp", Tally: activities.Tally{Passed: 4}}}},
 			head + "gcp       4       0       0          closed   0        -\n",
 		},
@@ -73,7 +73,7 @@ func TestARoundIsATableOfProvidersAndOfWhatHasChanged(t *testing.T) {
 				Name: "gcp", Tally: activities.Tally{Passed: 1, Failed: 3}, Failing: 3, Breaker: true,
 			}}},
 			head + "gcp       1       3       0          OPEN     3        -\n" +
-				"\ngcp: more than half fail at once, nothing is replaced\n",
+				"\ngcp: more than half of the proxies are failing; replacements are suspended\n",
 		},
 		"some changed": {
 			health.Result{
@@ -86,38 +86,38 @@ func TestARoundIsATableOfProvidersAndOfWhatHasChanged(t *testing.T) {
 				Unlisted: 2,
 			},
 			head + "gcp       1       1       1          closed   0        -\n" +
-				"\nPROXY      HEALTH     REASON        FOUND\n" +
+				"\nPROXY      HEALTH     REASON        DETAIL\n" +
 				"default/a  healthy    Healthy       200\n" +
 				"default/b  unhealthy  Refused       403 Forbidden\n" +
 				"default/c  unknown    Inconclusive  -\n" +
 				"\n2 more changes are not listed\n",
 		},
-		"parts failed": {
+		"partial failure": {
 			health.Result{
 				Providers: []health.Provider{{Name: "gcp", Failing: 1, Fault: &activities.Fault{Text: "no\nanswer"}}},
 				Faults:    []activities.Fault{{Text: "timed out"}}, Untold: 1,
 			},
 			head + "gcp       0       0       0          closed   1        -\n" +
-				"\ngcp: could not be asked for replacements: no answer\n" +
-				"\n1 changes could not be told; the next round does\n" +
+				"\ngcp: requesting replacements failed: no answer\n" +
+				"\n1 changes could not be signalled; the next round retries\n" +
 				"\na batch failed: timed out\n",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := &rounds{fakeFleet: &fakeFleet{}, result: c.result}
+			f := &fakeHealth{fakeFleet: &fakeFleet{}, result: c.result}
 			out, errOut, code := run(t.Context(), f, "", "health", "run")
 			require.Zero(t, code, errOut)
 			require.Equal(t, c.want, out)
-			require.Equal(t, []string{"run health-round"}, f.asked)
+			require.Equal(t, []string{"run health-round"}, f.calls)
 		})
 	}
 }
 
-func TestARoundIsJSONWhereThatIsAskedFor(t *testing.T) {
+func TestHealthRun_PrintsJSON(t *testing.T) {
 	t.Parallel()
 	want := health.Result{Probed: 1, Providers: []health.Provider{{Name: "gcp", Tally: activities.Tally{Passed: 1}}}}
-	f := &rounds{fakeFleet: &fakeFleet{}, result: want}
+	f := &fakeHealth{fakeFleet: &fakeFleet{}, result: want}
 	out, errOut, code := run(t.Context(), f, "", "health", "run", "-o", "json")
 	require.Zero(t, code, errOut)
 	var got health.Result
@@ -125,19 +125,19 @@ func TestARoundIsJSONWhereThatIsAskedFor(t *testing.T) {
 	require.Equal(t, want, got)
 }
 
-func (*rounds) LastFailure(context.Context, string) (at time.Time, failure, err error) {
+func (*fakeHealth) LastFailure(context.Context, string) (at time.Time, failure, err error) {
 	return time.Time{}, nil, nil
 }
 
-func (f *rounds) LastResult(context.Context, string, any) (time.Time, error) {
+func (f *fakeHealth) LastResult(context.Context, string, any) (time.Time, error) {
 	return time.Time{}, fleet.ErrNoRun
 }
 
-func TestTheScheduleOfRoundsIsTurnedAndShown(t *testing.T) {
+func TestHealth_PauseResumeStatus(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		args        []string
-		asked, want string
+		calls, want string
 	}{
 		"paused": {
 			[]string{"pause", "--reason", "lab moves"}, "pause health-round because lab moves", "health-round: paused\n",
@@ -151,13 +151,13 @@ func TestTheScheduleOfRoundsIsTurnedAndShown(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := &rounds{fakeFleet: &fakeFleet{}}
+			f := &fakeHealth{fakeFleet: &fakeFleet{}}
 			out, errOut, code := run(t.Context(), f, "", append([]string{"health"}, c.args...)...)
 			require.Zero(t, code, errOut)
 			require.Equal(t, c.want, out)
-			require.Equal(t, []string{c.asked}, f.asked)
+			require.Equal(t, []string{c.calls}, f.calls)
 
-			f.fault = fleet.ErrUnavailable
+			f.err = fleet.ErrUnavailable
 			_, errOut, code = run(t.Context(), f, "", append([]string{"health"}, c.args...)...)
 			require.Equal(t, exitUnavailable, code)
 			require.Contains(t, errOut, "health-round")
@@ -165,13 +165,13 @@ func TestTheScheduleOfRoundsIsTurnedAndShown(t *testing.T) {
 	}
 }
 
-func TestARoundThatFailedIsAnError(t *testing.T) {
+func TestHealthRun_ReportsErrors(t *testing.T) {
 	t.Parallel()
-	f := &rounds{fakeFleet: &fakeFleet{}, fault: fleet.ErrUnavailable}
+	f := &fakeHealth{fakeFleet: &fakeFleet{}, err: fleet.ErrUnavailable}
 	out, errOut, code := run(t.Context(), f, "", "health", "run")
 	require.Equal(t, exitUnavailable, code)
 	require.Empty(t, out)
 	require.Contains(t, errOut, "health: ")
-	_, _, code = run(t.Context(), &rounds{fakeFleet: &fakeFleet{}}, "", "health", "run", "everything")
+	_, _, code = run(t.Context(), &fakeHealth{fakeFleet: &fakeFleet{}}, "", "health", "run", "everything")
 	require.Equal(t, exitUsage, code)
 }

@@ -20,14 +20,14 @@ func TestMain(m *testing.M) {
 }
 
 // fakeDeps connects commands to f and stops the clock at noon.
-func fakeDeps(f Fleet) Outside {
-	return Outside{
+func fakeDeps(f Fleet) Deps {
+	return Deps{
 		Connect: func(context.Context, Temporal) (Fleet, func(), error) { return f, func() {}, nil },
-		Now:     func() time.Time { return noon }, Every: never, After: time.After,
+		Now:     func() time.Time { return noon }, Every: noTicks, After: time.After,
 	}
 }
 
-// run executes a command line over a fleet, and returns its outputs and exit code.
+// run executes a command against f, and returns its output and exit code.
 func run(ctx context.Context, f Fleet, stdin string, args ...string) (out, errOut string, code int) {
 	var o, e bytes.Buffer
 	cmd := NewCommand(Streams{In: bytes.NewBufferString(stdin), Out: &o, Err: &e}, fakeDeps(f))
@@ -36,8 +36,7 @@ func run(ctx context.Context, f Fleet, stdin string, args ...string) (out, errOu
 	return o.String(), e.String(), code
 }
 
-// never is the clock of a world where nothing takes long.
-func never(time.Duration) (<-chan time.Time, func()) { return nil, func() {} }
+func noTicks(time.Duration) (<-chan time.Time, func()) { return nil, func() {} }
 
-// noon is when the tests are run.
+// noon is the current time in tests.
 var noon = time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)

@@ -18,7 +18,7 @@ import (
 
 func (a *app) openCommand() *cobra.Command {
 	return a.sweepCommand(sweep{
-		use: "open", short: "Find proxies that let strangers in, by the second prober", schedule: fleet.OpenProxyCheck(),
+		use: "open", short: "Find proxies that accept unauthorised clients", schedule: fleet.OpenProxyCheck(),
 		run: a.runOpenCommand,
 		last: func() (any, func(time.Time) string) {
 			var r openproxy.Result
@@ -30,34 +30,33 @@ func (a *app) openCommand() *cobra.Command {
 func (a *app) runOpenCommand() *cobra.Command {
 	var in openproxy.Input
 	cmd := &cobra.Command{
-		Use: "run", Short: "Have every running proxy asked as a stranger", Args: exactly(0),
+		Use: "run", Short: "Probe all running proxies now from a worker with the outside role", Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error { return a.checkOpen(ctx, f, in) })
 		},
 	}
-	cmd.Flags().DurationVar(&in.Patience, "patience", 0, "how long a second prober may take to begin (0: a minute)")
+	cmd.Flags().DurationVar(&in.Patience, "patience", 0, "how long to wait for that worker (0 means 1m)")
 	return cmd
 }
 
-// checkOpen shows what a check came to, also where there was no second prober, which
-// fails.
+// checkOpen prints the result even if the run failed for lack of an outside worker.
 func (a *app) checkOpen(ctx context.Context, f Fleet, in openproxy.Input) error {
 	var r openproxy.Result
-	fault := f.RunSweep(ctx, fleet.OpenProxyCheck(), in, &r)
-	app, told := errors.AsType[*temporal.ApplicationError](fault)
-	if fault != nil && (!told || app.Type() != openproxy.ErrNoSecondProber) {
-		return fmt.Errorf("open: %w", fault)
+	runErr := f.RunSweep(ctx, fleet.OpenProxyCheck(), in, &r)
+	appErr, ok := errors.AsType[*temporal.ApplicationError](runErr)
+	if runErr != nil && (!ok || appErr.Type() != openproxy.ErrNoSecondProber) {
+		return fmt.Errorf("open: %w", runErr)
 	}
-	if err := a.printOr(r, openTable(a.view(), r)); err != nil {
+	if err := a.printResult(r, openTable(a.view(), r)); err != nil {
 		return err
 	}
-	if fault != nil {
-		return fmt.Errorf("open: %s", app.Message())
+	if runErr != nil {
+		return fmt.Errorf("open: %s", appErr.Message())
 	}
 	return nil
 }
 
-// openTable shows what was counted, who is open, and who has changed.
+// openTable renders the counts per provider, the open proxies and the changes.
 func openTable(v view, r openproxy.Result) string {
 	rows := [][]string{{"PROVIDER", "OPEN", "CLOSED", "UNKNOWN"}}
 	for name, n := range r.Counts {
@@ -69,7 +68,7 @@ func openTable(v view, r openproxy.Result) string {
 		text += "\nopen: " + strings.Join(r.Open, ", ") + "\n"
 	}
 	if len(r.Changed) > 0 {
-		changed := [][]string{{"PROXY", "NOW", "REASON", "FOUND"}}
+		changed := [][]string{{"PROXY", "OPEN", "REASON", "DETAIL"}}
 		for _, c := range r.Changed {
 			changed = append(changed, []string{c.Proxy, string(c.Status), c.Reason, oneLine(c.Text)})
 		}
@@ -80,10 +79,10 @@ func openTable(v view, r openproxy.Result) string {
 		fmt.Fprintf(&notes, "\na page failed: %s\n", oneLine(f.Text))
 	}
 	if r.Unlisted > 0 {
-		fmt.Fprintf(&notes, "\n%d lines are left out\n", r.Unlisted)
+		fmt.Fprintf(&notes, "\n%d more entries are not listed\n", r.Unlisted)
 	}
 	if r.Untold > 0 {
-		fmt.Fprintf(&notes, "\n%d changes could not be told; the next check does\n", r.Untold)
+		fmt.Fprintf(&notes, "\n%d changes could not be signalled; the next check retries\n", r.Untold)
 	}
 	return text + notes.String()
 }

@@ -16,52 +16,52 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/openproxy"
 )
 
-// checks answers what a check for open proxies comes to.
-type checks struct {
+// fakeOpenCheck returns a fixed open-proxy check result.
+type fakeOpenCheck struct {
 	fakeFleet
 	result openproxy.Result
-	fault  error
+	err    error
 	in     openproxy.Input
-	turned []string
+	paused []string
 }
 
-func (c *checks) RunSweep(_ context.Context, s fleet.Schedule, input, result any) error {
+func (c *fakeOpenCheck) RunSweep(_ context.Context, s fleet.Schedule, input, result any) error {
 	if s.ID != "open-proxy-check" {
 		return errors.New("another schedule: " + s.ID)
 	}
 	c.in, *result.(*openproxy.Result) = input.(openproxy.Input), c.result
-	return c.fault
+	return c.err
 }
 
-func (c *checks) ScheduleState(_ context.Context, schedule string) (fleet.ScheduleState, error) {
-	return fleet.ScheduleState{ID: schedule, Every: 10 * time.Minute}, c.fault
+func (c *fakeOpenCheck) ScheduleState(_ context.Context, schedule string) (fleet.ScheduleState, error) {
+	return fleet.ScheduleState{ID: schedule, Every: 10 * time.Minute}, c.err
 }
 
-func (c *checks) PauseSchedule(_ context.Context, schedule, note string) error {
-	c.turned = append(c.turned, schedule+": "+note)
+func (c *fakeOpenCheck) PauseSchedule(_ context.Context, schedule, note string) error {
+	c.paused = append(c.paused, schedule+": "+note)
 	return nil
 }
 
-func (*checks) LastFailure(context.Context, string) (at time.Time, failure, err error) {
+func (*fakeOpenCheck) LastFailure(context.Context, string) (at time.Time, failure, err error) {
 	return time.Time{}, nil, nil
 }
 
-func (c *checks) LastResult(context.Context, string, any) (time.Time, error) {
+func (c *fakeOpenCheck) LastResult(context.Context, string, any) (time.Time, error) {
 	return time.Time{}, fleet.ErrNoRun
 }
 
-var found = openproxy.Result{
+var openResult = openproxy.Result{
 	Asked: 4, Counts: map[string]activities.Openings{"local": {Closed: 1}, "gcp": {Open: 1, Unknown: 2}},
 	Open: []string{"default/a"},
 	Changed: []activities.OpenProxyChange{{
 		Proxy: "default/a", Status: v1.ConditionTrue, Reason: v1.ReasonOpenProxy, Text: "granted:\n200",
 	}},
-	Untold: 1, Unlisted: 3, Faults: []activities.Fault{{Text: "Visibility is away"}},
+	Untold: 1, Unlisted: 3, Faults: []activities.Fault{{Text: "Visibility is unavailable"}},
 }
 
-func TestOpenRunShowsWhoLetsStrangersIn(t *testing.T) {
+func TestOpenRun_ListsOpenProxies(t *testing.T) {
 	t.Parallel()
-	c := &checks{result: found}
+	c := &fakeOpenCheck{result: openResult}
 	out, errOut, code := run(t.Context(), c, "", "open", "run", "--patience", "5s")
 	require.Zero(t, code, errOut)
 	require.Equal(t, 5*time.Second, c.in.Patience)
@@ -71,54 +71,54 @@ local     0     1       0
 
 open: default/a
 
-PROXY      NOW   REASON     FOUND
+PROXY      OPEN  REASON     DETAIL
 default/a  True  OpenProxy  granted: 200
 
-a page failed: Visibility is away
+a page failed: Visibility is unavailable
 
-3 lines are left out
+3 more entries are not listed
 
-1 changes could not be told; the next check does
+1 changes could not be signalled; the next check retries
 `, out)
 	out, _, code = run(t.Context(), c, "", "open", "run", "-o", "json")
 	require.Zero(t, code)
 	require.Contains(t, out, `"open": [`)
 	_, errOut, code = run(t.Context(), c, "", "open", "pause", "--reason", "moving")
 	require.Zero(t, code, errOut)
-	require.Equal(t, []string{"open-proxy-check: moving"}, c.turned)
+	require.Equal(t, []string{"open-proxy-check: moving"}, c.paused)
 }
 
-func TestOpenRunWithoutASecondProberFails(t *testing.T) {
+func TestOpenRun_FailsWithoutOutsideWorker(t *testing.T) {
 	t.Parallel()
-	c := &checks{
+	c := &fakeOpenCheck{
 		result: openproxy.Result{Counts: map[string]activities.Openings{"gcp": {Unknown: 2}}, NoSecondProber: true},
-		fault: temporal.NewNonRetryableApplicationError(
-			"start a worker with the role outside", openproxy.ErrNoSecondProber, nil),
+		err: temporal.NewNonRetryableApplicationError(
+			"start a worker with the outside role", openproxy.ErrNoSecondProber, nil),
 	}
 	out, errOut, code := run(t.Context(), c, "", "open", "run")
 	require.Equal(t, exitFailure, code)
 	require.Contains(t, out, "gcp       0     0       2")
-	require.Equal(t, "starter: open: start a worker with the role outside\n", errOut)
-	c.fault = fleet.ErrUnavailable
+	require.Equal(t, "starter: open: start a worker with the outside role\n", errOut)
+	c.err = fleet.ErrUnavailable
 	out, errOut, code = run(t.Context(), c, "", "open", "run")
 	require.Equal(t, exitUnavailable, code)
 	require.Empty(t, out)
 	require.Contains(t, errOut, "open: "+fleet.ErrUnavailable.Error())
 }
 
-func TestAScheduleThatIsNotThereIsSaidToBeMadeByWhom(t *testing.T) {
+func TestStatus_ExplainsMissingSchedule(t *testing.T) {
 	t.Parallel()
-	c := &checks{}
+	c := &fakeOpenCheck{}
 	out, errOut, code := run(t.Context(), c, "", "open", "status")
 	require.Zero(t, code, errOut)
 	require.Contains(t, out, "open-proxy-check: every 10m0s\n")
-	c.fault = fmt.Errorf("%w: of Temporal", fleet.ErrNoSchedule)
-	for command, who := range map[string]string{"open": "a worker with the role outside", "drift": "a worker"} {
+	c.err = fmt.Errorf("%w: of Temporal", fleet.ErrNoSchedule)
+	for command, creator := range map[string]string{"open": "a worker with the outside role", "drift": "a worker"} {
 		_, errOut, code = run(t.Context(), c, "", command, "status")
 		require.Equal(t, exitFailure, code)
-		require.Contains(t, errOut, "it is not there; "+who+" makes it when it starts")
+		require.Contains(t, errOut, "does not exist; "+creator+" creates it at startup")
 	}
-	c.fault = fleet.ErrUnavailable
+	c.err = fleet.ErrUnavailable
 	_, errOut, _ = run(t.Context(), c, "", "open", "status")
 	require.Contains(t, errOut, fleet.ErrUnavailable.Error())
 }

@@ -11,38 +11,49 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// The forms of an answer.
+// Values of --output.
 const (
 	outputTable = "table"
-	outputWide  = "wide" // a table of more columns
+	outputWide  = "wide" // a table with extra columns
 	outputJSON  = "json"
 	outputYAML  = "yaml"
 )
 
-func outputs() []string { return []string{outputTable, outputWide, outputJSON, outputYAML} }
+func outputFormats() []string { return []string{outputTable, outputWide, outputJSON, outputYAML} }
 
-func checkOutput(form string) error {
-	if !slices.Contains(outputs(), form) {
-		return usagef("--output: %q is neither table, wide, json nor yaml", form)
+func checkOutput(format string) error {
+	if !slices.Contains(outputFormats(), format) {
+		return usagef("--output: %q is not supported; use table, wide, json or yaml", format)
 	}
 	return nil
 }
 
-// forPeople reports whether the answer is a text, and no object.
-func (a *app) forPeople() bool { return a.output == outputTable || a.output == outputWide }
+func (a *app) isTableOutput() bool { return a.output == outputTable || a.output == outputWide }
 
-// printProxies writes one Proxy as an object and several as {"items": […]}, as the
-// API does, or as documents that "apply" reads. It never shows user-data.
+// printResult prints object for -o json and -o yaml, and text otherwise.
+func (a *app) printResult(object any, text string) error {
+	switch a.output {
+	case outputJSON:
+		return a.printJSON(object)
+	case outputYAML:
+		return a.printYAML(object)
+	default:
+		return a.print(text)
+	}
+}
+
+// printProxies prints proxies with user data redacted. JSON is one object or {"items": […]},
+// as in the API; YAML is a stream that apply accepts.
 func (a *app) printProxies(proxies []v1.Proxy) error {
-	proxies = append([]v1.Proxy{}, proxies...) // of its own, and [] rather than null
+	proxies = append([]v1.Proxy{}, proxies...) // copy, and encode as [] rather than null
 	for i := range proxies {
 		proxies[i].Spec = proxies[i].Spec.Redacted()
 	}
 	switch {
-	case a.forPeople():
-		return a.print(table(a.view(), proxies))
+	case a.isTableOutput():
+		return a.print(proxyTable(a.view(), proxies))
 	case a.output == outputYAML:
-		return a.printYAML(proxies)
+		return a.printYAMLStream(proxies)
 	case len(proxies) == 1:
 		return a.printJSON(proxies[0])
 	default:
@@ -60,7 +71,7 @@ func (a *app) printJSON(value any) error {
 	return a.print(string(text) + "\n")
 }
 
-func (a *app) printYAML(proxies []v1.Proxy) error {
+func (a *app) printYAMLStream(proxies []v1.Proxy) error {
 	for i, p := range proxies {
 		text, err := yaml.Marshal(p)
 		if err != nil {
@@ -76,8 +87,7 @@ func (a *app) printYAML(proxies []v1.Proxy) error {
 	return nil
 }
 
-// printYAMLOf writes one document of anything.
-func (a *app) printYAMLOf(value any) error {
+func (a *app) printYAML(value any) error {
 	text, err := yaml.Marshal(value)
 	if err != nil {
 		return err
@@ -87,7 +97,7 @@ func (a *app) printYAMLOf(value any) error {
 
 const day = 24 * time.Hour
 
-// age is a rough length of time: 12s, 5m, 3h, 2d.
+// age formats the elapsed time in its largest unit: 12s, 5m, 3h or 2d.
 func age(now, since time.Time) string {
 	if since.IsZero() {
 		return ""

@@ -14,18 +14,17 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )
 
-// plannedProbe is one proxy of a health round that has not begun.
+// plannedProbe describes how the next health round would treat one proxy.
 type plannedProbe struct {
 	Proxy   string `json:"proxy"`
 	Address string `json:"address,omitempty"`
 	Probed  bool   `json:"probed"`
-	Why     string `json:"why"` // what is asked for, or why it is left out
+	Why     string `json:"why"` // the probe target, or the reason for skipping
 }
 
-// healthPlanCommand sends no traffic: it says what a round would probe.
 func (a *app) healthPlanCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "plan", Short: "Say which proxies a round would probe, and for what they are asked", Args: exactly(0),
+		Use: "plan", Short: "List the proxies and targets that a round would probe", Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
 				ctx, cancel := context.WithTimeout(ctx, callTimeout)
@@ -34,15 +33,14 @@ func (a *app) healthPlanCommand() *cobra.Command {
 				if err != nil {
 					return fmt.Errorf("health: %w", err)
 				}
-				plan := planOf(proxies)
-				return a.printOr(plan, planTable(a.view(), plan))
+				plan := planProbes(proxies)
+				return a.printResult(plan, planTable(a.view(), plan))
 			})
 		},
 	}
 }
 
-// planOf says what a round makes of each proxy. It is pure.
-func planOf(proxies []v1.Proxy) []plannedProbe {
+func planProbes(proxies []v1.Proxy) []plannedProbe {
 	plan := make([]plannedProbe, 0, len(proxies))
 	for _, p := range proxies {
 		line := plannedProbe{Proxy: p.Metadata.Namespace + "/" + p.Metadata.Name, Address: summary.Address(p)}
@@ -63,7 +61,7 @@ func planTable(v view, plan []plannedProbe) string {
 	if len(plan) == 0 {
 		return "no proxies\n"
 	}
-	rows := [][]string{{"PROXY", "ADDRESS", "PROBED", "TARGET, OR WHY NOT"}}
+	rows := [][]string{{"PROXY", "ADDRESS", "PROBED", "TARGET OR REASON"}}
 	for _, line := range plan {
 		probed := "no"
 		if line.Probed {
@@ -74,28 +72,27 @@ func planTable(v view, plan []plannedProbe) string {
 	return v.Table("", rows)
 }
 
-// checkPlanCommand asks no backend: it says what the last round asked, and when the next
-// one does.
+// checkPlanCommand reports the last check and the schedule without calling any backend.
 func (a *app) checkPlanCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "plan", Short: "Say which targets the next round asks, as the last one found them", Args: exactly(0),
+		Use: "plan", Short: "List the targets of the next check with their last results", Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
 				ctx, cancel := context.WithTimeout(ctx, callTimeout)
 				defer cancel()
 				state, err := f.ScheduleState(ctx, providercheck.Schedule)
 				if err != nil {
-					return fmt.Errorf("schedule %s: %w", providercheck.Schedule, absent(providercheck.Schedule, err))
+					return fmt.Errorf("schedule %s: %w", providercheck.Schedule, scheduleError(providercheck.Schedule, err))
 				}
 				var r providercheck.Result
 				_, err = f.LastResult(ctx, providercheck.Schedule, &r)
 				if errors.Is(err, fleet.ErrNoRun) {
-					return a.printOr(r, "no round has ended yet; it asks every configured provider\n")
+					return a.printResult(r, "no check has finished yet; the next one covers every configured provider\n")
 				}
 				if err != nil {
 					return fmt.Errorf("check: %w", err)
 				}
-				return a.printOr(r, checkTable(a.view(), r)+"\n"+a.stateText(state))
+				return a.printResult(r, checkTable(a.view(), r)+"\n"+a.stateText(state))
 			})
 		},
 	}

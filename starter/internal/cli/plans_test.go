@@ -8,7 +8,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-func TestAHealthPlanSaysWhoIsProbed(t *testing.T) {
+func TestHealthPlan_ListsProbedProxies(t *testing.T) {
 	t.Parallel()
 	proxy := func(name string, change func(*v1.Proxy)) v1.Proxy {
 		p := v1.Proxy{
@@ -26,7 +26,7 @@ func TestAHealthPlanSaysWhoIsProbed(t *testing.T) {
 	}}
 	out, errOut, code := run(t.Context(), f, "", "health", "plan")
 	require.Zero(t, code, errOut)
-	require.Equal(t, `PROXY      ADDRESS        PROBED  TARGET, OR WHY NOT
+	require.Equal(t, `PROXY      ADDRESS        PROBED  TARGET OR REASON
 default/a  10.0.0.1:3128  yes     the target of provider gcp
 default/b  10.0.0.1:3128  yes     probe.example:443
 default/c  10.0.0.1:3128  no      spec.healthCheck.disabled
@@ -37,12 +37,12 @@ default/d  -              no      is Blocked
 	require.Equal(t, "no proxies\n", out)
 }
 
-func TestACheckPlanAsksNobody(t *testing.T) {
+func TestCheckPlan_RunsNoCheck(t *testing.T) {
 	t.Parallel()
-	s := &fakeSweeps{result: round()}
+	s := &fakeSweeps{result: checkResult()}
 	out, errOut, code := run(t.Context(), &fakeFleet{Sweeps: s}, "", "check", "plan")
 	require.Zero(t, code, errOut)
 	require.Contains(t, out, "host-a")
 	require.Contains(t, out, "provider-check: every ")
-	require.Empty(t, s.asked)
+	require.Empty(t, s.calls)
 }

@@ -10,44 +10,44 @@ import (
 )
 
 const (
-	// slow is what is waited for in silence.
-	slow = 2 * time.Second
-	// progressTick is how often a terminal's line is drawn again.
+	// progressDelay is how long a command runs before progress is shown.
+	progressDelay = 2 * time.Second
+	// progressTick is the redraw interval on a terminal.
 	progressTick = time.Second
-	// newsEvery and sameEvery are how far apart two lines are where there is no terminal:
-	// with something new to say, and with nothing.
-	newsEvery = 5 * time.Second
-	sameEvery = 30 * time.Second
+	// Without a terminal, a changed message is printed at most every changeInterval, and an
+	// unchanged one every repeatInterval.
+	changeInterval = 5 * time.Second
+	repeatInterval = 30 * time.Second
 )
 
-// teller says on the standard error what a command waits for.
-type teller struct {
-	to     io.Writer
+// progress reports on stderr what a slow command is waiting for.
+type progress struct {
+	out    io.Writer
 	screen func() terminal.Screen
 
-	mu    sync.Mutex
-	what  string
-	drawn bool // a terminal's line stands there
-	began time.Time
-	said  utterance
+	mu      sync.Mutex
+	message string
+	drawn   bool // the progress line is on the terminal
+	start   time.Time
+	last    progressLine
 }
 
-// utterance is the line that was said last; the zero one where none was.
-type utterance struct {
-	what string
-	at   time.Time
+// progressLine is a message and the time it was printed.
+type progressLine struct {
+	message string
+	at      time.Time
 }
 
-// slowly begins to tell what a command waits for. The function that it returns ends it.
-func (a *app) slowly(first string) (stop func()) {
-	p := &a.teller
+// startProgress reports progress until stop is called.
+func (a *app) startProgress(first string) (stop func()) {
+	p := &a.progress
 	p.mu.Lock()
-	p.what, p.began, p.said = first, a.Now(), utterance{}
+	p.message, p.start, p.last = first, a.Now(), progressLine{}
 	p.mu.Unlock()
-	ticks, end := a.Every(progressTick)
-	done, ended := make(chan struct{}), make(chan struct{})
+	ticks, stopTicker := a.Every(progressTick)
+	done, stopped := make(chan struct{}), make(chan struct{})
 	go func() {
-		defer close(ended)
+		defer close(stopped)
 		for {
 			select {
 			case now := <-ticks:
@@ -59,65 +59,65 @@ func (a *app) slowly(first string) (stop func()) {
 	}()
 	return func() {
 		close(done)
-		<-ended
-		end()
-		p.aside(func() {})
+		<-stopped
+		stopTicker()
+		p.clearAndRun(func() {})
 	}
 }
 
-// step says what is waited for from now on; "" is nothing.
-func (a *app) step(format string, args ...any) {
-	a.teller.mu.Lock()
-	defer a.teller.mu.Unlock()
-	if a.teller.what == "" {
-		a.teller.began = a.Now()
+// setProgress replaces the progress message. An empty message suspends reporting.
+func (a *app) setProgress(format string, args ...any) {
+	a.progress.mu.Lock()
+	defer a.progress.mu.Unlock()
+	if a.progress.message == "" {
+		a.progress.start = a.Now()
 	}
-	a.teller.what = terminal.Clean(fmt.Sprintf(format, args...))
+	a.progress.message = terminal.Clean(fmt.Sprintf(format, args...))
 }
 
-// aside does what writes to the same terminal, and removes the line before it.
-func (p *teller) aside(do func()) {
+// clearAndRun erases the progress line and calls write, so that their output does not mix.
+func (p *progress) clearAndRun(write func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.drawn {
-		_, _ = io.WriteString(p.to, terminal.Erase)
+		_, _ = io.WriteString(p.out, terminal.Erase)
 		p.drawn = false
 	}
-	do()
+	write()
 }
 
-func (p *teller) tick(now time.Time) {
+func (p *progress) tick(now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var screen terminal.Screen
 	if p.screen != nil {
 		screen = p.screen()
 	}
-	if p.what == "" {
+	if p.message == "" {
 		return
 	}
-	waited := now.Sub(p.began)
-	text := fmt.Sprintf("%s (%s)", p.what, waited.Round(time.Second))
+	waited := now.Sub(p.start)
+	text := fmt.Sprintf("%s (%s)", p.message, waited.Round(time.Second))
 	switch {
-	case screen.Width > 0 && waited >= slow:
-		_, _ = io.WriteString(p.to, terminal.Erase+screen.Cut(text))
+	case screen.Width > 0 && waited >= progressDelay:
+		_, _ = io.WriteString(p.out, terminal.Erase+screen.Cut(text))
 		p.drawn = true
-	case screen.Width == 0 && p.said.due(p.what, waited, now):
-		_, _ = io.WriteString(p.to, text+"\n")
-		p.said = utterance{p.what, now}
+	case screen.Width == 0 && p.last.due(p.message, waited, now):
+		_, _ = io.WriteString(p.out, text+"\n")
+		p.last = progressLine{p.message, now}
 	}
 }
 
-// due reports whether a line is said where there is no terminal. It is pure.
-func (u utterance) due(what string, waited time.Duration, now time.Time) bool {
+// due reports whether message should be printed after l when stderr is not a terminal.
+func (l progressLine) due(message string, waited time.Duration, now time.Time) bool {
 	switch {
-	case waited < slow:
+	case waited < progressDelay:
 		return false
-	case u.at.IsZero():
+	case l.at.IsZero():
 		return true
-	case u.what != what:
-		return now.Sub(u.at) >= newsEvery
+	case l.message != message:
+		return now.Sub(l.at) >= changeInterval
 	default:
-		return now.Sub(u.at) >= sameEvery
+		return now.Sub(l.at) >= repeatInterval
 	}
 }

@@ -10,44 +10,44 @@ import (
 )
 
 func (a *app) providersCommand() *cobra.Command {
-	var at apiAddress
+	var api apiOptions
 	cmd := &cobra.Command{
-		Use: "providers", Short: "List what is configured, and whether the providers file is served", Args: exactly(0),
+		Use: "providers", Short: "List the providers that the API process has loaded", Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			defer a.slowly("waiting for the API to answer")()
-			list, err := at.askProviders(cmd.Context())
+			defer a.startProgress("waiting for the API")()
+			list, err := api.listProviders(cmd.Context())
 			if err != nil {
 				return err
 			}
 			return a.printProviders(list)
 		},
 	}
-	at.flags(cmd.Flags())
+	api.addFlags(cmd.Flags())
 	return cmd
 }
 
-// askProviders asks the API: what a process has read is known to itself only.
-func (at apiAddress) askProviders(ctx context.Context) (list v1.ProviderList, err error) {
+// listProviders calls the API, because Temporal does not know which configuration a process has
+// loaded.
+func (a apiOptions) listProviders(ctx context.Context) (list v1.ProviderList, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	api, err := at.open()
+	api, err := a.newClient()
 	if err != nil {
 		return list, err
 	}
 	res, err := api.ListProviders(ctx)
 	if err != nil {
-		return list, at.unreachable(err)
+		return list, a.unreachable(err)
 	}
 	defer func() { _ = res.Body.Close() }()
-	return list, at.read(res, &list)
+	return list, a.decodeResponse(res, &list)
 }
 
 func (a *app) printProviders(list v1.ProviderList) error {
-	return a.printOr(list, providerTable(a.view(), list))
+	return a.printResult(list, providerTable(a.view(), list))
 }
 
-// verdict is the outcome of a check in a word or two.
-func verdict(c *v1.ProviderCheck) string {
+func checkSummary(c *v1.ProviderCheck) string {
 	switch {
 	case c == nil:
 		return "not yet"
@@ -63,12 +63,11 @@ func verdict(c *v1.ProviderCheck) string {
 	return fmt.Sprintf("%d of %d ready", ready, len(c.Targets)+c.Unlisted)
 }
 
-// providerTable shows one provider a line, and under them whether they are what the
-// file says.
+// providerTable renders the providers, their targets and any error in the providers file.
 func providerTable(v view, list v1.ProviderList) string {
 	rows, targets := [][]string{{"NAME", "TYPE", "AGE", "CHECK"}}, targetHeader()
 	for _, p := range list.Items {
-		rows = append(rows, []string{p.Name, p.Type, age(v.now, p.LoadedAt), verdict(p.Check)})
+		rows = append(rows, []string{p.Name, p.Type, age(v.now, p.LoadedAt), checkSummary(p.Check)})
 		if p.Check != nil && p.Check.Supported {
 			targets = append(targets, targetRows(p.Name, *p.Check, v.now)...)
 		}
@@ -87,10 +86,10 @@ func providerTable(v view, list v1.ProviderList) string {
 	case v1.ConfigurationLoaded:
 		return text
 	case v1.ConfigurationRetained:
-		return text + fmt.Sprintf("\n%s cannot be used for %s, these are from %s before that: %s\n",
+		return text + fmt.Sprintf("\n%s has been invalid for %s; using providers loaded %s earlier: %s\n",
 			c.File, age(v.now, c.Since), age(c.Since, c.LoadedAt), oneLine(c.Error))
 	default:
-		return text + fmt.Sprintf("\n%s cannot be used for %s, and never could: %s\n",
+		return text + fmt.Sprintf("\n%s has been invalid for %s and was never loaded: %s\n",
 			c.File, age(v.now, c.Since), oneLine(c.Error))
 	}
 }

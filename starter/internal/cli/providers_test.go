@@ -14,8 +14,8 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// answering is the address of an API that gives one answer.
-func answering(t *testing.T, status int, body any) string {
+// stubAPI serves a fixed response and returns its address.
+func stubAPI(t *testing.T, status int, body any) string {
 	t.Helper()
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path != "/v1/providers" {
@@ -33,7 +33,7 @@ func providerList(c v1.ProviderConfiguration, items ...v1.Provider) v1.ProviderL
 	return v1.ProviderList{Configuration: c, Items: append([]v1.Provider{}, items...)}
 }
 
-func TestProvidersAreATableAndTheStateOfTheirFile(t *testing.T) {
+func TestProviders_PrintsTableAndFileState(t *testing.T) {
 	t.Parallel()
 	local := v1.Provider{Name: "here", Type: "local", LoadedAt: noon.Add(-3 * time.Hour)}
 	const row = "NAME  TYPE   AGE  CHECK\nhere  local  3h   not yet\n"
@@ -44,8 +44,8 @@ func TestProvidersAreATableAndTheStateOfTheirFile(t *testing.T) {
 		{Target: "a", Ready: true, Reason: "Reachable", Details: map[string]string{"mem": "1", "cpu": "2"}},
 		{Target: "b", Reason: "Forbidden", Message: "403:\nno"},
 	}}
-	away := providerList(v1.ProviderConfiguration{State: v1.ConfigurationLoaded}, local)
-	away.Checks.Error = "connection\nrefused"
+	unavailable := providerList(v1.ProviderConfiguration{State: v1.ConfigurationLoaded}, local)
+	unavailable.Checks.Error = "connection\nrefused"
 	for name, c := range map[string]struct {
 		list v1.ProviderList
 		want string
@@ -59,58 +59,58 @@ func TestProvidersAreATableAndTheStateOfTheirFile(t *testing.T) {
 				"here      b           no     Forbidden  403: no      1m\n" +
 				"here      and 1 more  -      -          -            1m\n",
 		},
-		"not asked": {away, row + "\nchecks: connection refused\n"},
-		"none":      {providerList(v1.ProviderConfiguration{State: v1.ConfigurationLoaded}), "no providers\n"},
+		"checks unavailable": {unavailable, row + "\nchecks: connection refused\n"},
+		"none":               {providerList(v1.ProviderConfiguration{State: v1.ConfigurationLoaded}), "no providers\n"},
 		"retained": {
 			providerList(v1.ProviderConfiguration{
 				State: v1.ConfigurationRetained, Error: "bad\nkey",
 				Since: noon.Add(-time.Minute), LoadedAt: noon.Add(-61 * time.Minute),
 			}, local),
-			row + "\nproviders.yaml cannot be used for 1m, these are from 1h before that: bad key\n",
+			row + "\nproviders.yaml has been invalid for 1m; using providers loaded 1h earlier: bad key\n",
 		},
 		"failed": {
 			providerList(v1.ProviderConfiguration{State: v1.ConfigurationFailed, Error: "bad", Since: noon.Add(-time.Minute)}),
-			"no providers\n\nproviders.yaml cannot be used for 1m, and never could: bad\n",
+			"no providers\n\nproviders.yaml has been invalid for 1m and was never loaded: bad\n",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			out, errOut, code := run(t.Context(), nil, "", "providers", "--api", answering(t, http.StatusOK, c.list))
+			out, errOut, code := run(t.Context(), nil, "", "providers", "--api", stubAPI(t, http.StatusOK, c.list))
 			require.Zero(t, code, errOut)
 			require.Equal(t, c.want, out)
 		})
 	}
 }
 
-func TestProvidersAsJSON(t *testing.T) {
+func TestProviders_PrintsJSON(t *testing.T) {
 	t.Parallel()
 	list := providerList(v1.ProviderConfiguration{State: v1.ConfigurationLoaded, LoadedAt: noon})
-	out, _, code := run(t.Context(), nil, "", "providers", "-o", "json", "--api", answering(t, http.StatusOK, list))
+	out, _, code := run(t.Context(), nil, "", "providers", "-o", "json", "--api", stubAPI(t, http.StatusOK, list))
 	require.Zero(t, code)
 	require.JSONEq(t, `{"configuration": {"state": "Loaded", "file": "providers.yaml", "loadedAt": "`+
 		noon.Format(time.RFC3339)+`"}, "items": [], "checks": {}}`, out)
 }
 
-func TestAnAPIThatCannotTellSaysWhy(t *testing.T) {
+func TestProviders_ReportsAPIErrors(t *testing.T) {
 	t.Parallel()
-	at := answering(t, http.StatusNotFound, client.Problem{
+	addr := stubAPI(t, http.StatusNotFound, client.Problem{
 		Type: "urn:egressfleet:problem:not-found", Detail: "no providers file", Status: http.StatusNotFound,
 	})
-	_, errOut, code := run(t.Context(), nil, "", "providers", "--api", at)
+	_, errOut, code := run(t.Context(), nil, "", "providers", "--api", addr)
 	require.Equal(t, exitFailure, code)
-	require.Equal(t, "starter: the API at "+at+" answers 404 Not Found: no providers file\n", errOut)
+	require.Equal(t, "starter: the API at "+addr+" returned 404 Not Found: no providers file\n", errOut)
 
-	between := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+	gateway := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, "no route to the API", http.StatusBadGateway)
 	}))
-	t.Cleanup(between.Close)
-	_, errOut, code = run(t.Context(), nil, "", "providers", "--api", strings.TrimPrefix(between.URL, "http://"))
+	t.Cleanup(gateway.Close)
+	_, errOut, code = run(t.Context(), nil, "", "providers", "--api", strings.TrimPrefix(gateway.URL, "http://"))
 	require.Equal(t, exitFailure, code)
-	require.Contains(t, errOut, `answers 502 Bad Gateway: 502 Bad Gateway: "no route to the API\n"`)
+	require.Contains(t, errOut, `returned 502 Bad Gateway: 502 Bad Gateway: "no route to the API\n"`)
 
-	gone := httptest.NewServer(nil)
-	gone.Close()
-	_, errOut, code = run(t.Context(), nil, "", "providers", "--api", strings.TrimPrefix(gone.URL, "http://"))
+	closed := httptest.NewServer(nil)
+	closed.Close()
+	_, errOut, code = run(t.Context(), nil, "", "providers", "--api", strings.TrimPrefix(closed.URL, "http://"))
 	require.Equal(t, exitUnavailable, code)
 	require.Contains(t, errOut, "cannot be reached")
 

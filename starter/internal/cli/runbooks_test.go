@@ -13,11 +13,10 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
 )
 
-// starterCall is what a page has a reader type, up to what is another command.
+// starterCall matches a starter command up to the next shell operator.
 var starterCall = regexp.MustCompile(`(?m)^\s*(?:bin/)?starter ([^|#&;\n<>]+)`)
 
-// What a runbook has somebody type at night is a command, with flags that it has.
-func TestTheRunbooksCallTheStarterAsItIs(t *testing.T) {
+func TestRunbooks_UseValidCommands(t *testing.T) {
 	t.Parallel()
 	pages, err := filepath.Glob("../../../docs/runbooks/*.md")
 	require.NoError(t, err)
@@ -29,8 +28,8 @@ func TestTheRunbooksCallTheStarterAsItIs(t *testing.T) {
 			for _, found := range starterCall.FindAllStringSubmatch(strings.ReplaceAll(block.Code, "\\\n", " "), -1) {
 				calls++
 				var out bytes.Buffer
-				root := NewCommand(Streams{In: strings.NewReader(""), Out: &out, Err: &out}, Outside{})
-				cmd, rest, err := root.Find(argsOf(found[1]))
+				root := NewCommand(Streams{In: strings.NewReader(""), Out: &out, Err: &out}, Deps{})
+				cmd, rest, err := root.Find(splitArgs(found[1]))
 				require.NoError(t, err, "%s: starter %s", page, found[1])
 				require.NotEqual(t, root, cmd, "%s: starter %s", page, found[1])
 				require.NoError(t, cmd.ParseFlags(rest), "%s: starter %s", page, found[1])
@@ -41,9 +40,8 @@ func TestTheRunbooksCallTheStarterAsItIs(t *testing.T) {
 	require.Greater(t, calls, 10)
 }
 
-// argsOf splits as a shell does, as far as the pages go; what they leave to the reader,
-// in brackets, is left out.
-func argsOf(line string) []string {
+// splitArgs splits a line like a simple shell, and drops [optional] parts.
+func splitArgs(line string) []string {
 	line = regexp.MustCompile(`\[[^\]]*\]`).ReplaceAllString(line, "")
 	var found []string
 	for _, word := range regexp.MustCompile(`'[^']*'|"[^"]*"|\S+`).FindAllString(line, -1) {

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// inShell runs a script in a shell whose starter is this test binary over its own fleet.
+// inShell runs script in a shell in which "starter" is this test binary on a fake fleet.
 func inShell(t *testing.T, shell, script string, args ...string) string {
 	t.Helper()
 	path, err := exec.LookPath(shell)
@@ -33,8 +33,8 @@ func inShell(t *testing.T, shell, script string, args ...string) string {
 	return string(out)
 }
 
-// completed is a line, up to where Tab is pressed, and what it becomes or offers.
-var completed = map[string]string{
+// completionCases maps the text typed before Tab to the expected completion.
+var completionCases = map[string]string{
 	"starter get wai":               "waits",
 	"starter delete runs ":          "waits",
 	"starter explain ru":            "runs",
@@ -48,10 +48,10 @@ var completed = map[string]string{
 	"starter gc run --provider loc": "local",
 }
 
-func TestShellBash(t *testing.T) {
+func TestShell_Bash(t *testing.T) {
 	t.Parallel()
-	// Readline calls the function that "complete" registers, with these variables; compopt
-	// is its own, and works nowhere else.
+	// Call the completion function as readline would. compopt only works inside readline, so it
+	// is stubbed.
 	const script = `set -e
 source /usr/share/bash-completion/bash_completion
 source <(starter completion bash)
@@ -66,7 +66,7 @@ compopt() { :; }
 $function_ starter "${COMP_WORDS[COMP_CWORD]}" "${COMP_WORDS[COMP_CWORD-1]}"
 printf '%s\n' "${COMPREPLY[@]}"
 `
-	for line, want := range completed {
+	for line, want := range completionCases {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()
 			out := inShell(t, "bash", "LINE='"+line+"'\n"+script, "--norc", "-c")
@@ -75,9 +75,9 @@ printf '%s\n' "${COMPREPLY[@]}"
 	}
 }
 
-func TestShellFish(t *testing.T) {
+func TestShell_Fish(t *testing.T) {
 	t.Parallel()
-	for line, want := range completed {
+	for line, want := range completionCases {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()
 			out := inShell(t, "fish", "starter completion fish | source; complete -C '"+line+"'", "--no-config", "-c")
@@ -88,10 +88,10 @@ func TestShellFish(t *testing.T) {
 	}
 }
 
-func TestShellZsh(t *testing.T) {
+func TestShell_Zsh(t *testing.T) {
 	t.Parallel()
-	// A line editor needs a terminal: zpty is one. The second words keep what is typed from
-	// being taken for what is answered.
+	// The line editor needs a terminal, which zpty provides. rea""dy keeps the echoed input from
+	// matching the expected output.
 	const script = `zmodload zsh/zpty
 zpty shell "zsh -f -i"
 zpty -w shell 'PS1=; autoload -U compinit; compinit -D -u; source <(starter completion zsh); print rea""dy'
@@ -101,7 +101,7 @@ zpty -r shell said "*$LINE$REST*" || { print -r -- "$said"; exit 1 }
 zpty -d shell
 print -r -- "$LINE$REST"
 `
-	for line, want := range completed {
+	for line, want := range completionCases {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()
 			typed := line[strings.LastIndexAny(line, " =")+1:]

@@ -12,7 +12,6 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 )
 
-// standardInput is the name of a file that is none.
 const standardInput = "-"
 
 // readFiles reads every file before anything is applied.
@@ -23,15 +22,15 @@ func (a *app) readFiles(o applyOptions, namespaceGiven bool) ([]v1.Proxy, error)
 	}
 	var all []manifest.Entry
 	for _, file := range files {
-		some, err := a.readFile(file)
+		entries, err := a.readFile(file)
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, some...)
+		all = append(all, entries...)
 	}
 	for _, p := range all {
 		if namespaceGiven && p.Metadata.Namespace != a.namespace {
-			return nil, usagef("%s: metadata.namespace: %q of %q is not the namespace that -n names, %q",
+			return nil, usagef("%s: metadata.namespace: %q of %q does not match -n %q",
 				p.Source, p.Metadata.Namespace, p.Metadata.Name, a.namespace)
 		}
 	}
@@ -50,12 +49,12 @@ func (a *app) readFile(file string) ([]manifest.Entry, error) {
 	return manifest.Decode(file, r, a.namespace)
 }
 
-// expand puts the files of a folder in its place.
+// expand replaces each directory in names with the manifests in it.
 func expand(names []string, recursive bool) (files []string, _ error) {
 	for i, name := range names {
 		if name == standardInput {
 			if slices.Contains(names[:i], name) {
-				return nil, usagef("-f -: the standard input can be read once only")
+				return nil, usagef("-f -: the standard input can be read only once")
 			}
 			files = append(files, name)
 			continue
@@ -77,11 +76,11 @@ func expand(names []string, recursive bool) (files []string, _ error) {
 	return files, nil
 }
 
-// filesIn are the files of a folder that can hold Proxies, in the order of their names.
-func filesIn(folder string, recursive bool) (files []string, _ error) {
-	err := filepath.WalkDir(folder, func(path string, d fs.DirEntry, err error) error {
+// filesIn returns the manifests in dir in lexical order.
+func filesIn(dir string, recursive bool) (files []string, _ error) {
+	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		switch {
-		case err != nil, path == folder:
+		case err != nil, path == dir:
 			return err
 		case d.IsDir() && (isHidden(d) || !recursive):
 			return fs.SkipDir
@@ -91,11 +90,11 @@ func filesIn(folder string, recursive bool) (files []string, _ error) {
 		return nil
 	})
 	if err == nil && len(files) == 0 {
-		more := ""
+		hint := ""
 		if !recursive {
-			more = "; -R looks into the folders in it, too"
+			hint = "; -R includes subdirectories"
 		}
-		return nil, fmt.Errorf("%s: has no file that ends in .yaml, .yml or .json%s", folder, more)
+		return nil, fmt.Errorf("%s: has no file that ends in .yaml, .yml or .json%s", dir, hint)
 	}
 	return files, err
 }

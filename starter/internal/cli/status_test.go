@@ -22,7 +22,7 @@ func TestOutput_ShowsInstanceOfBlockedProxy(t *testing.T) {
 	}
 	require.Subset(t, proxyRow(view{wide: true}, p), []string{"10.0.0.1:3128", "zone old"})
 	require.Contains(t, description{Proxy: p}.text(view{}), "Instance spec: port 3128, zone old\n")
-	require.True(t, planOf([]v1.Proxy{p})[0].Probed)
+	require.True(t, planProbes([]v1.Proxy{p})[0].Probed)
 }
 
 func TestReason_CoversProbesAndReplacements(t *testing.T) {
@@ -46,5 +46,5 @@ func TestDecodeProxies_AcceptsOnlyOwnNamespacedSecret(t *testing.T) {
 	require.ErrorContains(t, err, "spec.cloudInit.secretRef.namespace")
 	proxies, err := manifest.DecodeProxies("a.yaml", strings.NewReader(document), "shop")
 	require.NoError(t, err)
-	require.Equal(t, "secret shop/squid, key k", cloudInit(proxies[0].Spec.CloudInit))
+	require.Equal(t, "secret shop/squid, key k", formatCloudInit(proxies[0].Spec.CloudInit))
 }

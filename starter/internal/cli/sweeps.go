@@ -15,7 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/openproxy"
 )
 
-// Sweeps is what the commands ask about scheduled workflows.
+// Sweeps is the part of the fleet client that manages scheduled workflows.
 type Sweeps interface {
 	RunSweep(ctx context.Context, s fleet.Schedule, input, result any) error
 	PauseSchedule(ctx context.Context, schedule, note string) error
@@ -25,17 +25,16 @@ type Sweeps interface {
 	LastFailure(ctx context.Context, schedule string) (at time.Time, failure, err error)
 }
 
-// sweep is one scheduled workflow as the command line knows it.
+// sweep describes the commands for one scheduled workflow.
 type sweep struct {
 	use, short string
 	schedule   fleet.Schedule
-	// plan and run add their flags to the command that they return.
+	// plan and run build the subcommands of those names. Either may be nil.
 	plan, run func() *cobra.Command
-	// last returns a result to decode into, and what shows it as a table.
+	// last returns a value to decode the last result into, and a function that renders it.
 	last func() (result any, table func(at time.Time) string)
 }
 
-// sweepCommand is the family of commands of one scheduled workflow.
 func (a *app) sweepCommand(s sweep) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: s.use, Short: s.short, Args: exactly(0),
@@ -48,15 +47,15 @@ func (a *app) sweepCommand(s sweep) *cobra.Command {
 		cmd.AddCommand(s.run())
 	}
 	cmd.AddCommand(
-		a.turnCommand("pause", "Stop its schedule until resume", s.schedule.ID, Sweeps.PauseSchedule),
-		a.turnCommand("resume", "Let its schedule go on", s.schedule.ID, Sweeps.ResumeSchedule),
+		a.toggleCommand("pause", "Pause the schedule", s.schedule.ID, Sweeps.PauseSchedule),
+		a.toggleCommand("resume", "Resume the schedule", s.schedule.ID, Sweeps.ResumeSchedule),
 		a.statusCommand(s),
 	)
 	return cmd
 }
 
-func (a *app) turnCommand(
-	use, short, schedule string, turn func(Sweeps, context.Context, string, string) error,
+func (a *app) toggleCommand(
+	use, short, schedule string, toggle func(Sweeps, context.Context, string, string) error,
 ) *cobra.Command {
 	var reason string
 	cmd := &cobra.Command{
@@ -65,20 +64,20 @@ func (a *app) turnCommand(
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
 				ctx, cancel := context.WithTimeout(ctx, callTimeout)
 				defer cancel()
-				if err := turn(f, ctx, schedule, reason); err != nil {
-					return fmt.Errorf("%s %s: %w", use, schedule, absent(schedule, err))
+				if err := toggle(f, ctx, schedule, reason); err != nil {
+					return fmt.Errorf("%s %s: %w", use, schedule, scheduleError(schedule, err))
 				}
 				return a.print(fmt.Sprintf("%s: %sd\n", schedule, use))
 			})
 		},
 	}
-	cmd.Flags().StringVar(&reason, "reason", "starter "+use, "why, for the schedule's note")
+	cmd.Flags().StringVar(&reason, "reason", "starter "+use, "reason for the schedule's note")
 	return cmd
 }
 
 func (a *app) statusCommand(s sweep) *cobra.Command {
 	return &cobra.Command{
-		Use: "status", Short: "Say when it ran last, what it came to and when it runs next", Args: exactly(0),
+		Use: "status", Short: "Show the last result and the next run", Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
 				ctx, cancel := context.WithTimeout(ctx, callTimeout)
@@ -89,24 +88,24 @@ func (a *app) statusCommand(s sweep) *cobra.Command {
 	}
 }
 
-// absent says who makes a schedule that is not there.
-func absent(schedule string, err error) error {
+// scheduleError replaces ErrNoSchedule with a message that explains how the schedule is created.
+func scheduleError(schedule string, err error) error {
 	switch {
 	case !errors.Is(err, fleet.ErrNoSchedule):
 		return err
 	case schedule == openproxy.Schedule:
-		return errors.New("it is not there; a worker with the role outside makes it when it starts")
+		return errors.New("does not exist; a worker with the outside role creates it at startup")
 	default:
-		return errors.New("it is not there; a worker makes it when it starts")
+		return errors.New("does not exist; a worker creates it at startup")
 	}
 }
 
-// sweepStatus is what is printed of a schedule as an object.
+// sweepStatus is the JSON and YAML output of status.
 type sweepStatus struct {
 	fleet.ScheduleState
-	Every  string `json:"every"` // as Go writes a duration
+	Every  string `json:"every"` // a Go duration
 	Result any    `json:"result,omitempty"`
-	// FailedAt and Failure are of the last run, where it failed or was refused.
+	// FailedAt and Failure are set if the last run failed or was refused.
 	FailedAt time.Time `json:"failedAt,omitzero"`
 	Failure  string    `json:"failure,omitempty"`
 }
@@ -114,53 +113,40 @@ type sweepStatus struct {
 func (a *app) status(ctx context.Context, f Fleet, s sweep) error {
 	state, err := f.ScheduleState(ctx, s.schedule.ID)
 	if err != nil {
-		return fmt.Errorf("schedule %s: %w", s.schedule.ID, absent(s.schedule.ID, err))
+		return fmt.Errorf("schedule %s: %w", s.schedule.ID, scheduleError(s.schedule.ID, err))
 	}
 	result, table := s.last()
 	at, err := f.LastResult(ctx, s.schedule.ID, result)
 	if err != nil && !errors.Is(err, fleet.ErrNoRun) {
 		return err
 	}
-	failedAt, failure, fault := f.LastFailure(ctx, s.schedule.ID)
-	if fault != nil {
-		return fault
+	failedAt, failure, lookupErr := f.LastFailure(ctx, s.schedule.ID)
+	if lookupErr != nil {
+		return lookupErr
 	}
-	shown := sweepStatus{ScheduleState: state, Every: state.Every.String()}
+	status := sweepStatus{ScheduleState: state, Every: state.Every.String()}
 	text := a.stateText(state)
 	if failedAt.After(at) {
-		shown.FailedAt, shown.Failure = failedAt, howFailed(failure)
-		text += fmt.Sprintf("last failure: %s; %s\n", a.ago(failedAt), shown.Failure)
+		status.FailedAt, status.Failure = failedAt, failureText(failure)
+		text += fmt.Sprintf("last failure: %s; %s\n", a.ago(failedAt), status.Failure)
 	}
 	if err == nil {
-		shown.Result, text = result, text+"\n"+table(at)
+		status.Result, text = result, text+"\n"+table(at)
 	}
-	return a.printOr(shown, text)
+	return a.printResult(status, text)
 }
 
-// howFailed is the error of a run, in a line.
-func howFailed(failure error) string {
-	app, says := errors.AsType[*temporal.ApplicationError](failure)
+func failureText(failure error) string {
+	appErr, ok := errors.AsType[*temporal.ApplicationError](failure)
 	switch {
 	case failure == nil:
 		return "its error could not be read"
-	case !says:
+	case !ok:
 		return oneLine(failure.Error())
-	case app.Type() == gc.ErrRefused:
-		return "it was REFUSED: " + oneLine(app.Message())
+	case appErr.Type() == gc.ErrRefused:
+		return "REFUSED: " + oneLine(appErr.Message())
 	default:
-		return oneLine(app.Message())
-	}
-}
-
-// printOr prints an object where one is asked for, and otherwise a text.
-func (a *app) printOr(object any, text string) error {
-	switch a.output {
-	case outputJSON:
-		return a.printJSON(object)
-	case outputYAML:
-		return a.printYAMLOf(object)
-	default:
-		return a.print(text)
+		return oneLine(appErr.Message())
 	}
 }
 
@@ -181,7 +167,7 @@ func (a *app) stateText(s fleet.ScheduleState) string {
 
 func (a *app) ago(at time.Time) string {
 	if at.IsZero() {
-		return "none that Temporal keeps"
+		return "none on record"
 	}
 	return a.Now().Sub(at).Round(time.Second).String() + " ago"
 }

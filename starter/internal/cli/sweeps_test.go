@@ -20,22 +20,22 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )
 
-// fakeSweeps answers with one result, and records what was asked.
+// fakeSweeps returns a fixed result and records calls.
 type fakeSweeps struct {
-	result any
-	fail   error     // of a run
-	noRun  bool      // none is kept
-	ended  time.Time // what is kept; zero is noon
-	failed time.Time
-	how    error // it failed
-	state  fleet.ScheduleState
-	asked  []string
+	result   any
+	err      error
+	noRun    bool      // LastResult returns ErrNoRun
+	endedAt  time.Time // time of the last result; zero means noon
+	failedAt time.Time
+	failure  error // returned by LastFailure
+	state    fleet.ScheduleState
+	calls    []string
 }
 
 func (f *fakeSweeps) RunSweep(_ context.Context, s fleet.Schedule, input, result any) error {
 	in, _ := json.Marshal(input)
-	f.asked = append(f.asked, fmt.Sprintf("run %s %s", s.ID, in))
-	return errors.Join(f.fail, f.fill(result))
+	f.calls = append(f.calls, fmt.Sprintf("run %s %s", s.ID, in))
+	return errors.Join(f.err, f.fill(result))
 }
 
 func (f *fakeSweeps) fill(result any) error {
@@ -44,36 +44,36 @@ func (f *fakeSweeps) fill(result any) error {
 }
 
 func (f *fakeSweeps) PauseSchedule(_ context.Context, schedule, note string) error {
-	f.asked = append(f.asked, "pause "+schedule+" because "+note)
-	return f.fail
+	f.calls = append(f.calls, "pause "+schedule+" because "+note)
+	return f.err
 }
 
 func (f *fakeSweeps) ResumeSchedule(_ context.Context, schedule, note string) error {
-	f.asked = append(f.asked, "resume "+schedule+" because "+note)
-	return f.fail
+	f.calls = append(f.calls, "resume "+schedule+" because "+note)
+	return f.err
 }
 
 func (f *fakeSweeps) ScheduleState(_ context.Context, schedule string) (fleet.ScheduleState, error) {
 	s := f.state
 	s.ID = schedule
-	return s, f.fail
+	return s, f.err
 }
 
 func (f *fakeSweeps) LastResult(_ context.Context, _ string, result any) (time.Time, error) {
 	if f.noRun {
 		return time.Time{}, fleet.ErrNoRun
 	}
-	if f.ended.IsZero() {
+	if f.endedAt.IsZero() {
 		return noon, f.fill(result)
 	}
-	return f.ended, f.fill(result)
+	return f.endedAt, f.fill(result)
 }
 
 func (f *fakeSweeps) LastFailure(context.Context, string) (at time.Time, failure, err error) {
-	return f.failed, f.how, nil
+	return f.failedAt, f.failure, nil
 }
 
-func swept() gc.Result {
+func gcResult() gc.Result {
 	return gc.Result{Sweeps: []gc.Sweep{
 		{SweepReport: activities.SweepReport{
 			Provider: "gcp", Listed: 9, Living: 4, Young: 1, Convicts: 2, Doubts: 2, Deleted: 1, Unlisted: 3,
@@ -97,11 +97,11 @@ func swept() gc.Result {
 	}}
 }
 
-const sweptTable = `PROVIDER  LISTED  LIVING  YOUNG  DOUBTS  ORPHANS  DELETED
-gcp       9       4       1      2       2        1
-kvm       0       0       0      0       0        0
+const wantGCTable = `PROVIDER  LISTED  OWNED  RECENT  UNCERTAIN  ORPHANS  DELETED
+gcp       9       4      1       2          2        1
+kvm       0       0      0       0          0        0
 
--        ID        KIND      OWNER      AGE  WHY           PROOF
+-        ID        KIND      OWNER      AGE  REASON        DETAIL
 deleted  zone-a/x  instance  default/x  1h   OwnerClosed   it is Terminated
 failed   zone-a/y  volume    default/y  -    OwnerMissing  none
 kept     zone-a/z  instance  -          -    NoOwner       it carries no owner mark
@@ -115,14 +115,14 @@ gcp: zone-a/y was not deleted: 409
 kvm was skipped: no route
 `
 
-func planned() gc.Result {
+func gcPlanResult() gc.Result {
 	return gc.Result{Sweeps: []gc.Sweep{{SweepReport: activities.SweepReport{
 		Provider: "gcp", Listed: 1, Convicts: 1,
 		Findings: []activities.Finding{{ID: "zone-a/x", Kind: "instance", Why: "OwnerClosed", Proof: "ended", Convict: true}},
 	}}}}
 }
 
-func drifting() drift.Result {
+func driftResult() drift.Result {
 	return drift.Result{Sweeps: []drift.Sweep{
 		{DriftReport: activities.DriftReport{
 			Provider: "gcp", Running: 5, Listed: 4, Hinted: 2, Unlisted: 1, Omitted: []string{"zone-b"},
@@ -132,11 +132,11 @@ func drifting() drift.Result {
 	}}
 }
 
-const driftingTable = `PROVIDER  RUNNING  LISTED  HINTS
+const wantDriftTable = `PROVIDER  RUNNING  LISTED  DRIFTED
 gcp       5        4       2
 kvm       0        0       0
 
-PROXY      ID        NOTICED        ERROR
+PROXY      ID        DETAIL         ERROR
 default/a  zone-a/x  is not listed  no worker
 
 gcp: 1 more are not listed
@@ -146,7 +146,7 @@ gcp: could not be listed: zone-b
 kvm was skipped: no route
 `
 
-func round() providercheck.Result {
+func checkResult() providercheck.Result {
 	return providercheck.Result{
 		At: noon.Add(-2 * time.Minute),
 		Providers: []activities.ProviderHealth{
@@ -160,40 +160,40 @@ func round() providercheck.Result {
 	}
 }
 
-const roundTable = `PROVIDER  TARGET  READY  REASON       MESSAGE          AGE
-bare      -       -      unsupported  it has no check  2m
+const wantCheckTable = `PROVIDER  TARGET  READY  REASON       MESSAGE          AGE
+bare      -       -      unsupported  not implemented  2m
 kvm       host-a  yes    Reachable    -                2m
 kvm       host-b  no     Timeout      after 5 s        2m
 
 kvm host-b: from Reachable to Timeout
 `
 
-func TestSweepsByHand(t *testing.T) {
+func TestSweeps_RunAndPlan(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		args   string
 		result any
-		asked  string
+		calls  string
 		want   string
 	}{
 		"gc plan": {
-			"gc plan", planned(), `run orphan-gc {"plan":true}`,
-			"PROVIDER  LISTED  LIVING  YOUNG  DOUBTS  ORPHANS  DELETED\n" +
-				"gcp       1       0       0      0       1        0\n\n" +
-				"-       ID        KIND      OWNER  AGE  WHY          PROOF\n" +
+			"gc plan", gcPlanResult(), `run orphan-gc {"plan":true}`,
+			"PROVIDER  LISTED  OWNED  RECENT  UNCERTAIN  ORPHANS  DELETED\n" +
+				"gcp       1       0      0       0          1        0\n\n" +
+				"-       ID        KIND      OWNER  AGE  REASON       DETAIL\n" +
 				"orphan  zone-a/x  instance  -      -    OwnerClosed  ended\n",
 		},
-		"gc run": {"gc run", swept(), `run orphan-gc {}`, sweptTable},
+		"gc run": {"gc run", gcResult(), `run orphan-gc {}`, wantGCTable},
 		"gc run with everything": {
-			"gc run --provider gcp --force --include-unproven --everything", swept(),
-			`run orphan-gc {"providers":["gcp"],"force":true,"includeUnproven":true,"everything":true}`, sweptTable,
+			"gc run --provider gcp --force --include-unproven --everything", gcResult(),
+			`run orphan-gc {"providers":["gcp"],"force":true,"includeUnproven":true,"everything":true}`, wantGCTable,
 		},
 		"drift plan": {
-			"drift plan --provider gcp", drifting(),
-			`run drift-sweep {"providers":["gcp"],"plan":true}`, driftingTable,
+			"drift plan --provider gcp", driftResult(),
+			`run drift-sweep {"providers":["gcp"],"plan":true}`, wantDriftTable,
 		},
-		"drift run": {"drift run", drifting(), `run drift-sweep {}`, driftingTable},
-		"check run": {"check run --provider kvm", round(), `run provider-check {"providers":["kvm"]}`, roundTable},
+		"drift run": {"drift run", driftResult(), `run drift-sweep {}`, wantDriftTable},
+		"check run": {"check run --provider kvm", checkResult(), `run provider-check {"providers":["kvm"]}`, wantCheckTable},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -201,7 +201,7 @@ func TestSweepsByHand(t *testing.T) {
 			out, errOut, code := run(t.Context(), &fakeFleet{Sweeps: s}, "", strings.Fields(tc.args)...)
 			require.Zero(t, code, errOut)
 			require.Equal(t, tc.want, out)
-			require.Equal(t, []string{tc.asked}, s.asked)
+			require.Equal(t, []string{tc.calls}, s.calls)
 
 			out, errOut, code = run(t.Context(), &fakeFleet{Sweeps: s}, "", append(strings.Fields(tc.args), "-o", "json")...)
 			require.Zero(t, code, errOut)
@@ -212,11 +212,11 @@ func TestSweepsByHand(t *testing.T) {
 	}
 }
 
-func TestASweepThatWasRefusedShowsItsFindingsAndFails(t *testing.T) {
+func TestGC_RefusedRunPrintsFindingsAndFails(t *testing.T) {
 	t.Parallel()
-	r := planned()
+	r := gcPlanResult()
 	r.Sweeps[0].Refused = "6 of 6 would be deleted"
-	s := &fakeSweeps{result: r, fail: temporal.NewNonRetryableApplicationError("too many", gc.ErrRefused, nil)}
+	s := &fakeSweeps{result: r, err: temporal.NewNonRetryableApplicationError("too many", gc.ErrRefused, nil)}
 	out, errOut, code := run(t.Context(), &fakeFleet{Sweeps: s}, "", "gc", "run")
 	require.Equal(t, 1, code)
 	require.Contains(t, out, "kept  zone-a/x")
@@ -224,12 +224,12 @@ func TestASweepThatWasRefusedShowsItsFindingsAndFails(t *testing.T) {
 	require.Contains(t, errOut, "too many orphans")
 }
 
-func TestASweepThatFails(t *testing.T) {
+func TestSweeps_ReportUnavailableFleet(t *testing.T) {
 	t.Parallel()
 	for _, args := range []string{
 		"gc run", "gc plan", "drift run", "drift plan", "check run", "gc pause", "gc resume", "gc status",
 	} {
-		s := &fakeSweeps{fail: fmt.Errorf("%w: gone", fleet.ErrUnavailable)}
+		s := &fakeSweeps{err: fmt.Errorf("%w: gone", fleet.ErrUnavailable)}
 		out, errOut, code := run(t.Context(), &fakeFleet{Sweeps: s}, "", strings.Fields(args)...)
 		require.Equal(t, exitUnavailable, code, args)
 		require.Empty(t, out, args)
@@ -237,7 +237,7 @@ func TestASweepThatFails(t *testing.T) {
 	}
 }
 
-func TestSchedulesArePausedAndResumed(t *testing.T) {
+func TestSweeps_PauseAndResume(t *testing.T) {
 	t.Parallel()
 	for _, use := range []string{"gc orphan-gc", "drift drift-sweep", "check provider-check"} {
 		name, schedule, _ := strings.Cut(use, " ")
@@ -251,11 +251,11 @@ func TestSchedulesArePausedAndResumed(t *testing.T) {
 		require.Equal(t, schedule+": resumed\n", out)
 		require.Equal(t, []string{
 			"pause " + schedule + " because audit", "resume " + schedule + " because starter resume",
-		}, s.asked)
+		}, s.calls)
 	}
 }
 
-func TestTheStatusOfASchedule(t *testing.T) {
+func TestSweeps_Status(t *testing.T) {
 	t.Parallel()
 	state := fleet.ScheduleState{
 		Every: time.Minute, LastRun: noon.Add(-30 * time.Second), LastSuccess: noon.Add(-90 * time.Second),
@@ -270,43 +270,43 @@ func TestTheStatusOfASchedule(t *testing.T) {
 		want  string
 	}{
 		"gc": {
-			"gc status", &fakeSweeps{state: state, result: swept()},
-			"orphan-gc: every 1m0s\n" + times + "next run:     in 30s\n\n" + sweptTable,
+			"gc status", &fakeSweeps{state: state, result: gcResult()},
+			"orphan-gc: every 1m0s\n" + times + "next run:     in 30s\n\n" + wantGCTable,
 		},
 		"drift": {
-			"drift status", &fakeSweeps{state: paused, result: drifting()},
-			"drift-sweep: every 1m0s, PAUSED: audit\n" + times + "\n" + driftingTable,
+			"drift status", &fakeSweeps{state: paused, result: driftResult()},
+			"drift-sweep: every 1m0s, PAUSED: audit\n" + times + "\n" + wantDriftTable,
 		},
 		"check": {
-			"check status", &fakeSweeps{state: state, result: round()},
-			"provider-check: every 1m0s\n" + times + "next run:     in 30s\n\n" + roundTable,
+			"check status", &fakeSweeps{state: state, result: checkResult()},
+			"provider-check: every 1m0s\n" + times + "next run:     in 30s\n\n" + wantCheckTable,
 		},
-		"refused since": {
+		"refused after last success": {
 			"gc status", &fakeSweeps{
-				state: state, result: gc.Result{}, ended: noon.Add(-90 * time.Second), failed: noon.Add(-30 * time.Second),
-				how: temporal.NewApplicationError("gcp: 9 of 10\nare orphans", gc.ErrRefused),
+				state: state, result: gc.Result{}, endedAt: noon.Add(-90 * time.Second), failedAt: noon.Add(-30 * time.Second),
+				failure: temporal.NewApplicationError("gcp: 9 of 10\nare orphans", gc.ErrRefused),
 			},
 			"orphan-gc: every 1m0s\n" + times + "next run:     in 30s\n" +
-				"last failure: 30s ago; it was REFUSED: gcp: 9 of 10 are orphans\n\n" +
-				"PROVIDER  LISTED  LIVING  YOUNG  DOUBTS  ORPHANS  DELETED\n",
+				"last failure: 30s ago; REFUSED: gcp: 9 of 10 are orphans\n\n" +
+				"PROVIDER  LISTED  OWNED  RECENT  UNCERTAIN  ORPHANS  DELETED\n",
 		},
-		"failed, and well since": {
+		"succeeded after failure": {
 			"check status", &fakeSweeps{
-				state: state, result: round(), failed: noon.Add(-time.Second), how: errors.New("no worker"),
+				state: state, result: checkResult(), failedAt: noon.Add(-time.Second), failure: errors.New("no worker"),
 			},
-			"provider-check: every 1m0s\n" + times + "next run:     in 30s\n\n" + roundTable,
+			"provider-check: every 1m0s\n" + times + "next run:     in 30s\n\n" + wantCheckTable,
 		},
-		"failed, and never well": {
+		"never succeeded": {
 			"drift status", &fakeSweeps{
 				state: fleet.ScheduleState{Every: time.Minute, LastRun: noon.Add(-time.Minute)}, noRun: true,
-				failed: noon.Add(-time.Second), how: errors.New("no\nworker"),
+				failedAt: noon.Add(-time.Second), failure: errors.New("no\nworker"),
 			},
-			"drift-sweep: every 1m0s\nlast success: none that Temporal keeps\nlast run:     1m0s ago\n" +
+			"drift-sweep: every 1m0s\nlast success: none on record\nlast run:     1m0s ago\n" +
 				"last failure: 1s ago; no worker\n",
 		},
 		"never": {
 			"gc status", &fakeSweeps{state: fleet.ScheduleState{Every: time.Minute}, noRun: true},
-			"orphan-gc: every 1m0s\nlast success: none that Temporal keeps\nlast run:     none that Temporal keeps\n",
+			"orphan-gc: every 1m0s\nlast success: none on record\nlast run:     none on record\n",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -316,7 +316,7 @@ func TestTheStatusOfASchedule(t *testing.T) {
 			require.Equal(t, tc.want, out)
 		})
 	}
-	f := &fakeFleet{Sweeps: &fakeSweeps{state: paused, result: round()}}
+	f := &fakeFleet{Sweeps: &fakeSweeps{state: paused, result: checkResult()}}
 	out, _, code := run(t.Context(), f, "", "check", "status", "-o", "json")
 	require.Zero(t, code)
 	var object struct {
@@ -328,5 +328,5 @@ func TestTheStatusOfASchedule(t *testing.T) {
 	require.Equal(t, "provider-check", object.ID)
 	require.Equal(t, "1m0s", object.Every)
 	require.True(t, object.Paused)
-	require.Equal(t, round(), object.Result)
+	require.Equal(t, checkResult(), object.Result)
 }

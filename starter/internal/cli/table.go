@@ -8,12 +8,12 @@ import (
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 
-// view is how an answer is shown to a person.
+// view holds the options for rendering tables.
 type view struct {
 	terminal.Screen
 	now        time.Time
-	namespaces bool // proxies of several are shown
-	wide       bool // all that is known of each
+	namespaces bool // show the NAMESPACE column
+	wide       bool // show the extra columns
 }
 
 func (a *app) view() view {
@@ -24,52 +24,53 @@ func (a *app) view() view {
 	return v
 }
 
-// everywhere is the view of proxies of several namespaces.
-func (v view) everywhere() view {
+func (v view) withNamespaces() view {
 	v.namespaces = true
 	return v
 }
 
-// table shows one Proxy a line. Messages are left to describe: they fit no line.
-func table(v view, proxies []v1.Proxy) string {
+// proxyTable renders one row per proxy. Condition messages are too long for it; describe shows
+// them.
+func proxyTable(v view, proxies []v1.Proxy) string {
 	if len(proxies) == 0 {
 		return "no proxies\n"
 	}
-	rows := [][]string{proxyHead(v)}
+	rows := [][]string{proxyHeader(v)}
 	for _, p := range proxies {
 		rows = append(rows, proxyRow(v, p))
 	}
 	return v.Table("", rows)
 }
 
-func proxyHead(v view) []string {
-	head := []string{"NAME", "PROVIDER", "PHASE", "ADDRESS", "REASON", "AGE"}
+func proxyHeader(v view) []string {
+	header := []string{"NAME", "PROVIDER", "PHASE", "ADDRESS", "REASON", "AGE"}
 	if v.namespaces {
-		head = append([]string{"NAMESPACE"}, head...)
+		header = append([]string{"NAMESPACE"}, header...)
 	}
 	if v.wide {
-		head = append(head, "HEALTH", "NEXT", "EGRESS", "PLACEMENT", "INSTANCE", "LABELS")
+		header = append(header, "HEALTH", "NEXT", "EGRESS", "PLACEMENT", "INSTANCE", "LABELS")
 	}
-	return head
+	return header
 }
 
 func proxyRow(v view, p v1.Proxy) []string {
 	s := p.Status
 	row := []string{
-		p.Metadata.Name, p.Spec.Provider, string(s.Phase), summary.Address(p), summary.Reason(p), age(v.now, p.Metadata.CreatedAt),
+		p.Metadata.Name, p.Spec.Provider, string(s.Phase), summary.Address(p), summary.Reason(p),
+		age(v.now, p.Metadata.CreatedAt),
 	}
 	if v.namespaces {
 		row = append([]string{p.Metadata.Namespace}, row...)
 	}
 	if v.wide {
-		row = append(row, healthWord(s.Healthy), untilNext(v.now, s.NextAttemptAt), s.EgressIP,
-			placement(p.InstanceSpec().Placement), s.ProviderID, pairs(p.Metadata.Labels))
+		row = append(row, formatHealth(s.Healthy), untilNext(v.now, s.NextAttemptAt), s.EgressIP,
+			formatPlacement(p.InstanceSpec().Placement), s.ProviderID, formatLabels(p.Metadata.Labels))
 	}
 	return row
 }
 
-// healthWord is empty while no probe has a verdict.
-func healthWord(healthy *bool) string {
+// formatHealth returns "" until a probe has been conclusive.
+func formatHealth(healthy *bool) string {
 	switch {
 	case healthy == nil:
 		return ""

@@ -12,7 +12,7 @@ import (
 
 func (a *app) timelineCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "timeline NAME", Short: "Show what became of a proxy, step by step, the newest last", Args: exactly(1),
+		Use: "timeline NAME", Short: "List a proxy's events, oldest first", Args: exactly(1),
 		ValidArgsFunction: a.completeOneName,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error { return a.timeline(ctx, f, args[0]) })
@@ -30,13 +30,12 @@ func (a *app) timeline(ctx context.Context, f Fleet, name string) error {
 	list := struct {
 		Items []v1.Event `json:"items"`
 	}{append([]v1.Event{}, events...)} // [] rather than null
-	return a.printOr(list, eventTable(a.view(), "", events))
+	return a.printResult(list, eventTable(a.view(), "", events))
 }
 
-// eventTable shows one event a line.
 func eventTable(v view, indent string, events []v1.Event) string {
 	if len(events) == 0 {
-		return indent + "nothing yet\n"
+		return indent + "no events\n"
 	}
 	rows := [][]string{{"AT", "PHASE", "REASON", "CLASS", "DETAIL"}}
 	for _, e := range events {

@@ -13,23 +13,22 @@ import (
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 
-// watchPause is between two looks of --watch.
-const watchPause = 2 * time.Second
+const watchInterval = 2 * time.Second
 
-// phaseGone is shown of a proxy that was there at the look before.
+// phaseGone is shown for a proxy that has disappeared since the previous poll.
 const phaseGone v1.Phase = "Gone"
 
-// watch shows what look finds, again and again, until it is interrupted: on a terminal
-// as one table that is drawn anew, elsewhere as a line for each proxy that has changed.
-func (a *app) watch(ctx context.Context, look func(context.Context) ([]v1.Proxy, error)) error {
-	ticks, end := a.Every(watchPause)
-	defer end()
-	var w watched
+// watch polls list until ctx is done. It redraws a table on a terminal, and otherwise prints a
+// line for each changed proxy.
+func (a *app) watch(ctx context.Context, list func(context.Context) ([]v1.Proxy, error)) error {
+	ticks, stop := a.Every(watchInterval)
+	defer stop()
+	var w watchState
 	for {
-		err := a.watchOnce(ctx, &w, look)
+		err := a.watchOnce(ctx, &w, list)
 		switch {
 		case ctx.Err() != nil:
-			return nil // being interrupted is how it ends
+			return nil // Ctrl-C is the normal way to stop
 		case err != nil:
 			return err
 		}
@@ -41,49 +40,49 @@ func (a *app) watch(ctx context.Context, look func(context.Context) ([]v1.Proxy,
 	}
 }
 
-// watched is what the looks before came to.
-type watched struct {
+// watchState is the result of the last poll.
+type watchState struct {
 	proxies []v1.Proxy
-	fault   string
+	errText string
 	drawn   bool
 }
 
-// watchOnce goes on where the fleet cannot be reached just now, and says so once.
-func (a *app) watchOnce(ctx context.Context, w *watched, look func(context.Context) ([]v1.Proxy, error)) error {
-	bounded, cancel := context.WithTimeout(ctx, callTimeout)
+// watchOnce polls once. An unavailable fleet is reported once and does not stop the watch.
+func (a *app) watchOnce(ctx context.Context, w *watchState, list func(context.Context) ([]v1.Proxy, error)) error {
+	callCtx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	a.step("looking again")
-	proxies, err := look(bounded)
-	a.step("")
-	fault := ""
+	a.setProgress("refreshing")
+	proxies, err := list(callCtx)
+	a.setProgress("")
+	errText := ""
 	switch {
 	case err != nil && !errors.Is(err, fleet.ErrUnavailable):
 		return err
 	case err != nil:
-		fault, proxies = oneLine(err.Error()), w.proxies
+		errText, proxies = oneLine(err.Error()), w.proxies
 	}
-	was := *w
-	*w = watched{proxies: proxies, fault: fault, drawn: true}
+	prev := *w
+	*w = watchState{proxies: proxies, errText: errText, drawn: true}
 	if v := a.view(); v.Width > 0 {
-		return a.print(drawn(v, *w, !was.drawn))
+		return a.print(renderFrame(v, *w, !prev.drawn))
 	}
-	if fault != "" && fault != was.fault {
-		a.teller.aside(func() { _, err = fmt.Fprintf(a.Err, "starter: %s; looking again\n", fault) })
+	if errText != "" && errText != prev.errText {
+		a.progress.clearAndRun(func() { _, err = fmt.Fprintf(a.Err, "starter: %s; retrying\n", errText) })
 		return err
 	}
-	return a.print(changedLines(a.view(), was, *w))
+	return a.print(changedLines(a.view(), prev, *w))
 }
 
-// drawn is a table over what stands on a terminal; no more of it than there are lines.
-func drawn(v view, w watched, first bool) string {
-	text := table(v, w.proxies)
+// renderFrame returns a table that overwrites the screen, truncated to its height.
+func renderFrame(v view, w watchState, first bool) string {
+	text := proxyTable(v, w.proxies)
 	lines := strings.SplitAfter(strings.TrimSuffix(text, "\n"), "\n")
-	if most := max(v.Height-3, 1); v.Height > 0 && len(lines) > most {
-		lines = append(lines[:most], fmt.Sprintf("and %d more", len(lines)-most))
+	if maxLines := max(v.Height-3, 1); v.Height > 0 && len(lines) > maxLines {
+		lines = append(lines[:maxLines], fmt.Sprintf("and %d more", len(lines)-maxLines))
 	}
-	text = strings.Join(lines, "") + "\n\n" + v.Cut("every "+watchPause.String()+"; Ctrl-C ends it") + "\n"
-	if w.fault != "" {
-		text = strings.TrimSuffix(text, "\n") + "\n" + v.Cut(w.fault) + "\n"
+	text = strings.Join(lines, "") + "\n\n" + v.Cut("every "+watchInterval.String()+"; Ctrl-C to stop") + "\n"
+	if w.errText != "" {
+		text = strings.TrimSuffix(text, "\n") + "\n" + v.Cut(w.errText) + "\n"
 	}
 	start := terminal.Home
 	if first {
@@ -92,33 +91,33 @@ func drawn(v view, w watched, first bool) string {
 	return start + strings.ReplaceAll(text, "\n", terminal.EndOfLine+"\n") + terminal.Rest
 }
 
-// changedLines has the proxies that are not as they were, without a head after the first
-// time. It is pure.
-func changedLines(v view, was, is watched) string {
+// changedLines renders the proxies that differ between prev and next. Only the first output has
+// a header.
+func changedLines(v view, prev, next watchState) string {
 	before := map[[2]string]v1.Proxy{}
-	for _, p := range was.proxies {
+	for _, p := range prev.proxies {
 		before[[2]string{p.Metadata.Namespace, p.Metadata.Name}] = p
 	}
 	var changed []v1.Proxy
-	for _, p := range is.proxies {
+	for _, p := range next.proxies {
 		key := [2]string{p.Metadata.Namespace, p.Metadata.Name}
-		if old, there := before[key]; !there || !reflect.DeepEqual(old, p) {
+		if old, ok := before[key]; !ok || !reflect.DeepEqual(old, p) {
 			changed = append(changed, p)
 		}
 		delete(before, key)
 	}
-	for _, p := range was.proxies { // in their order
+	for _, p := range prev.proxies { // range over the slice for a stable order
 		if _, gone := before[[2]string{p.Metadata.Namespace, p.Metadata.Name}]; gone {
 			p.Status = v1.ProxyStatus{Phase: phaseGone}
 			changed = append(changed, p)
 		}
 	}
 	switch {
-	case !was.drawn:
-		return table(v, changed)
+	case !prev.drawn:
+		return proxyTable(v, changed)
 	case len(changed) == 0:
 		return ""
 	}
-	_, rows, _ := strings.Cut(table(v, changed), "\n")
+	_, rows, _ := strings.Cut(proxyTable(v, changed), "\n")
 	return rows
 }

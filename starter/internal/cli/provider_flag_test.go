@@ -15,10 +15,10 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/gc"
 )
 
-// strangers sweeps providers that nobody knows.
-type strangers struct{ fakeFleet }
+// unknownProviderFleet reports in every sweep that the provider is not configured.
+type unknownProviderFleet struct{ fakeFleet }
 
-func (s *strangers) RunSweep(_ context.Context, _ fleet.Schedule, _, result any) error {
+func (s *unknownProviderFleet) RunSweep(_ context.Context, _ fleet.Schedule, _, result any) error {
 	fault := &activities.Fault{Reason: v1.ReasonProviderNotConfigured, Text: "no provider of that name is configured"}
 	switch r := result.(type) {
 	case *gc.Result:
@@ -29,9 +29,9 @@ func (s *strangers) RunSweep(_ context.Context, _ fleet.Schedule, _, result any)
 	return nil
 }
 
-func (s *strangers) List(context.Context, string) ([]v1.Proxy, error) { return nil, nil }
+func (s *unknownProviderFleet) List(context.Context, string) ([]v1.Proxy, error) { return nil, nil }
 
-func TestAProviderThatAPersonNamesAndNobodyKnowsIsAnError(t *testing.T) {
+func TestProviderFlag_FailsForUnknownProvider(t *testing.T) {
 	t.Parallel()
 	for _, args := range [][]string{
 		{"gc", "plan"}, {"gc", "run"}, {"drift", "run"}, {"drain", "--yes", "--timeout", "1h"},
@@ -39,15 +39,15 @@ func TestAProviderThatAPersonNamesAndNobodyKnowsIsAnError(t *testing.T) {
 		t.Run(args[0], func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				began := time.Now()
-				_, errOut, code := run(t.Context(), &strangers{}, "", append(args, "--provider", "nope")...)
+				start := time.Now()
+				_, errOut, code := run(t.Context(), &unknownProviderFleet{}, "", append(args, "--provider", "nope")...)
 				require.Equal(t, exitFailure, code)
 				require.Contains(t, errOut, `--provider: "nope"`)
-				require.Zero(t, time.Since(began), "an unknown provider must not be retried")
+				require.Zero(t, time.Since(start), "an unknown provider must not be retried")
 			})
 		})
 	}
-	out, errOut, code := run(t.Context(), &strangers{}, "", "gc", "plan")
+	out, errOut, code := run(t.Context(), &unknownProviderFleet{}, "", "gc", "plan")
 	require.Zero(t, code, errOut)
-	require.Contains(t, out, "nope was skipped", "of those that nobody named, one may be away")
+	require.Contains(t, out, "nope was skipped", "without --provider, a skipped provider is not an error")
 }

@@ -1,0 +1,161 @@
+package cli
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/starter/terminal"
+	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
+)
+
+//go:generate go test -count=1 -run ^TestReference_IsCurrent$ . -args -update
+
+var update = flag.Bool("update", false, "rewrite docs/reference/cli.md")
+
+const (
+	referencePage   = "../../../docs/reference/cli.md"
+	generatedMarker = "<!-- generated: make generate -->\n"
+	exampleDir      = "testdata/cli/" // base of the paths in example commands
+)
+
+// exampleFleet returns the fleet on which the reference's examples and the screenshot run.
+func exampleFleet() *fakeFleet {
+	yes, no := true, false
+	proxy := func(namespace, name, provider string, status v1.ProxyStatus) v1.Proxy {
+		return v1.Proxy{
+			Metadata: v1.Metadata{
+				Namespace: namespace, Name: name, UID: "0199c2d4", Generation: 1, CreatedAt: noon.Add(-26 * time.Hour),
+			},
+			Spec: v1.ProxySpec{Provider: provider, Port: 3128}, Status: status,
+		}
+	}
+	condition := func(kind string, status v1.ConditionStatus, reason, message string) v1.Condition {
+		return v1.Condition{
+			Type: kind, Status: status, Reason: reason, Message: message, LastTransitionTime: noon.Add(-12 * time.Minute),
+		}
+	}
+	created := condition(v1.ConditionProvisioned, v1.ConditionTrue, v1.ReasonCreated, "the instance runs")
+	since := noon.Add(-12 * time.Minute)
+	all := []v1.Proxy{
+		proxy("crawl", "slow-1", "rack", v1.ProxyStatus{Phase: v1.PhaseDeleting, Since: since, Conditions: []v1.Condition{
+			condition(v1.ConditionDeleting, v1.ConditionTrue, v1.ReasonInProgress, "the backend is removing the instance"),
+		}}),
+		proxy("default", "paris-1", "gcp", v1.ProxyStatus{
+			Phase: v1.PhaseRunning, IP: "10.1.2.3", EgressIP: "192.0.2.1", ProviderID: "europe-west9-a/proxy-1", Healthy: &yes,
+			Since:      since,
+			Conditions: []v1.Condition{created, condition(v1.ConditionHealthy, v1.ConditionTrue, v1.ReasonHealthy, "")},
+		}),
+		proxy("default", "paris-2", "gcp", v1.ProxyStatus{
+			Phase: v1.PhasePending, Since: since, NextAttemptAt: noon.Add(4 * time.Minute),
+			Conditions: []v1.Condition{condition(v1.ConditionProvisioned, v1.ConditionFalse, v1.ReasonQuotaExceeded,
+				"quota CPUS in europe-west9: 24 of 24; next attempt at 2026-01-31T12:04:00Z")},
+		}),
+		proxy("default", "rack-1", "rack", v1.ProxyStatus{
+			Phase: v1.PhaseRunning, IP: "10.9.0.7", ProviderID: "host-a/proxy-1", Healthy: &no, Since: since,
+			Conditions: []v1.Condition{
+				created, condition(v1.ConditionHealthy, v1.ConditionFalse, v1.ReasonRefused, "the proxy returned 403"),
+			},
+		}),
+	}
+	all[1].Metadata.Labels = map[string]string{"team": "crawl"}
+	all[1].Spec.Placement.Zone = "europe-west9-a"
+	all[1].Spec.CloudInit.SecretRef = &v1.SecretRef{Name: "squid", Key: "conf"}
+	all[3].Spec.HealthCheck.ReplaceAfter = "30m"
+	for i := range all {
+		all[i].Status.ObservedGeneration = 1
+	}
+	return &fakeFleet{proxies: all}
+}
+
+// transcript runs the lines that start with "$ starter", and returns them with their output.
+func transcript(t *testing.T, lines string, screen terminal.Screen) string {
+	t.Helper()
+	var out strings.Builder
+	streams := Streams{Out: &out, Err: &out, OutScreen: func() terminal.Screen { return screen }}
+	for line := range strings.Lines(lines) {
+		if args, ok := strings.CutPrefix(line, "$ starter "); ok {
+			out.WriteString(line)
+			cmd := NewCommand(streams, fakeDeps(exampleFleet()))
+			cmd.SetArgs(splitArgs(strings.ReplaceAll(args, "-f ", "-f "+exampleDir)))
+			require.NoError(t, cmd.ExecuteContext(t.Context()), line)
+		}
+	}
+	return out.String()
+}
+
+func writeFlags(w io.Writer, indent string, flags *pflag.FlagSet) {
+	flags.VisitAll(func(f *pflag.Flag) {
+		name, usage := "--"+f.Name, f.Usage
+		if f.Shorthand != "" {
+			name = "-" + f.Shorthand + ", " + name
+		}
+		if !slices.Contains([]string{"", "false", "[]", "0s"}, f.DefValue) {
+			usage += " (default `" + f.DefValue + "`)"
+		}
+		fmt.Fprintf(w, "%s- `%s`: %s\n", indent, name, usage)
+	})
+}
+
+// helpText returns the description of cmd as Markdown.
+func helpText(cmd *cobra.Command) string {
+	return strings.NewReplacer(`"`, "`", "*", `\*`).Replace(cmp.Or(cmd.Long, cmd.Short+"."))
+}
+
+// commandReference renders the exit codes and the command tree as Markdown.
+func commandReference(root *cobra.Command) string {
+	var b strings.Builder
+	b.WriteString("\n## Exit codes\n\n| Code | Meaning |\n|---|---|\n")
+	for _, m := range exitMeanings() {
+		fmt.Fprintf(&b, "| %d | %s |\n", m.Code, m.Meaning)
+	}
+	b.WriteString("\n## Global flags\n\n")
+	writeFlags(&b, "", root.PersistentFlags())
+	b.WriteString("\n## Commands\n")
+	for _, cmd := range root.Commands() {
+		if !cmd.Runnable() {
+			continue
+		}
+		fmt.Fprintf(&b, "\n### `starter %s`\n\n%s\n", cmd.Use, helpText(cmd))
+		if cmd.HasLocalFlags() || cmd.HasSubCommands() {
+			b.WriteString("\n")
+		}
+		writeFlags(&b, "", cmd.LocalFlags())
+		for _, sub := range cmd.Commands() {
+			fmt.Fprintf(&b, "- `%s %s`: %s\n", cmd.Name(), sub.Use, oneLine(helpText(sub)))
+			writeFlags(&b, "  ", sub.LocalFlags())
+		}
+	}
+	return b.String()
+}
+
+// The output of the page's examples and everything after the marker are generated.
+func TestReference_IsCurrent(t *testing.T) {
+	t.Parallel()
+	page, err := os.ReadFile(referencePage)
+	require.NoError(t, err)
+	want, _, found := strings.Cut(string(page), generatedMarker)
+	require.True(t, found, "the page lacks the generated marker")
+	for _, b := range guides.Blocks(want) {
+		if b.Language == "console" {
+			want = strings.Replace(want, b.Code, transcript(t, b.Code, terminal.Screen{}), 1)
+		}
+	}
+	want += generatedMarker + commandReference(NewCommand(Streams{}, Deps{}))
+	if *update {
+		require.NoError(t, os.WriteFile(referencePage, []byte(want), 0o600))
+		return
+	}
+	require.Equal(t, want, string(page), "run `make generate`")
+}
