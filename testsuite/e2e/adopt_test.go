@@ -15,27 +15,25 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 )
 
-// engine starts a Compute Engine of this machine, which outlives workers and servers of
-// Temporal, and returns where it listens.
-func engine(t *testing.T) string {
+// startFakeCompute runs gcefaked until the test ends and returns its address.
+func startFakeCompute(t *testing.T) string {
 	t.Helper()
-	at := fmt.Sprintf("127.0.0.1:%d", freePort(t))
-	cmd := exec.CommandContext(t.Context(), filepath.Join(bin, "gcefaked"), "-listen", at, "-task", "200ms")
+	address := fmt.Sprintf("127.0.0.1:%d", freePort(t))
+	cmd := exec.CommandContext(t.Context(), filepath.Join(bin, "gcefaked"), "-listen", address, "-task", "200ms")
 	require.NoError(t, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
 	require.Eventually(t, func() bool {
-		c, err := net.Dial("tcp", at)
+		c, err := net.Dial("tcp", address)
 		if err == nil {
 			_ = c.Close()
 		}
 		return err == nil
 	}, soon, tick)
-	return at
+	return address
 }
 
-// lost is the loss of Temporal's database: another one takes its place, and a worker that
-// knows nothing but its configuration.
-func (w *world) lost() {
+// loseDatabase restarts the worker against a new, empty Temporal server.
+func (w *world) loseDatabase() {
 	w.t.Helper()
 	w.kill()
 	require.NoError(w.t, w.server.Stop())
@@ -46,25 +44,25 @@ func (w *world) lost() {
 	w.start()
 }
 
-// identities are the UID and the instance of each proxy.
+// identities returns the UID and provider ID of each running proxy.
 func (w *world) identities() map[string]string {
-	have := map[string]string{}
+	byName := map[string]string{}
 	for _, p := range w.list() {
 		if p.Status.Phase == v1.PhaseRunning {
-			have[p.Metadata.Name] = p.Metadata.UID + " " + p.Status.ProviderID
+			byName[p.Metadata.Name] = p.Metadata.UID + " " + p.Status.ProviderID
 		}
 	}
-	return have
+	return byName
 }
 
-// The commands of docs/runbooks/lost-database.md, on two kinds of backends.
-func TestALostDatabaseIsBroughtBackByTheCommandLine(t *testing.T) {
+// Follows docs/runbooks/lost-database.md with two provider types.
+func TestAdopt_RecoversFromLostDatabase(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.write("providers.yaml", w.read("providers.yaml")+fmt.Sprintf("- name: gcp\n  type: gcp\n"+
 		"  gcp: {project: example-proj, zones: [us-central1-a, us-central1-b], endpoint: \"http://%s\", "+
 		"insecureNoAuthentication: true, "+
-		"image: ubuntu-os-cloud/family/ubuntu-2404-lts-amd64}\n", engine(t)))
+		"image: ubuntu-os-cloud/family/ubuntu-2404-lts-amd64}\n", startFakeCompute(t)))
 	w.start()
 	const secret = "#cloud-config\npassword: hunter2\n"
 	cloud := v1.ProxySpec{
@@ -80,18 +78,18 @@ func TestALostDatabaseIsBroughtBackByTheCommandLine(t *testing.T) {
 	}
 	before, processes := w.identities(), w.processes()
 
-	w.lost()
+	w.loseDatabase()
 	require.Empty(t, w.list())
 	require.Contains(t, w.starter("adopt"), "nothing was adopted; --yes adopts these, 3 in all")
 	require.Empty(t, w.list())
-	shown := w.starter("adopt", "--yes")
-	require.Contains(t, shown, "adopted  default/c")
-	require.NotContains(t, shown, "hunter2")
+	out := w.starter("adopt", "--yes")
+	require.Contains(t, out, "adopted  default/c")
+	require.NotContains(t, out, "hunter2")
 	require.Eventually(t, func() bool { return len(w.identities()) == 3 }, soon, tick, "%s", w.log)
 	require.Equal(t, before, w.identities())
 	require.Equal(t, processes, w.processes())
 	require.Contains(t, w.starter("explain", "c"), v1.ReasonCloudInitUnknown)
-	require.Contains(t, w.starter("adopt", "--yes"), "local     2       2       0", "nothing is left to do")
+	require.Contains(t, w.starter("adopt", "--yes"), "local     2       2       0", "a second run adopts nothing")
 
 	spec, err := json.Marshal(v1.Proxy{Metadata: v1.Metadata{Namespace: "default", Name: "c"}, Spec: cloud})
 	require.NoError(t, err)
@@ -103,7 +101,7 @@ func TestALostDatabaseIsBroughtBackByTheCommandLine(t *testing.T) {
 		return !adopted && p.Status.ObservedGeneration == p.Metadata.Generation
 	}, soon, tick)
 	w.running("c")
-	require.Equal(t, before["c"], w.identities()["c"], "the same spec replaces nothing")
+	require.Equal(t, before["c"], w.identities()["c"], "applying the original spec must not replace the instance")
 	require.NotContains(t, w.log.String(), "hunter2")
 	w.deleteAll()
 }

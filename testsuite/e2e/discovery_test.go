@@ -18,12 +18,12 @@ func TestDiscovery_ReadsItsWrites(t *testing.T) {
 	require.Equal(t, http.StatusCreated, status, string(body))
 	require.Len(t, w.endpoints(), 1)
 
-	w.told("a", "hold", http.StatusOK, v1.Hold{})
+	w.post("a", "hold", http.StatusOK, v1.Hold{})
 	require.Empty(t, w.endpoints())
-	old := w.told("a", "resume", http.StatusOK, v1.Why{})
+	old := w.post("a", "resume", http.StatusOK, v1.Why{})
 	require.Len(t, w.endpoints(), 1)
 
-	replaced := w.told("a", "replace?wait=1m", http.StatusAccepted, v1.Why{})
+	replaced := w.post("a", "replace?wait=1m", http.StatusAccepted, v1.Why{})
 	require.True(t, replaced.Status.InstanceCreatedAt.After(old.Status.InstanceCreatedAt))
 	endpoint, _ := v1.EndpointOf(replaced)
 	require.Equal(t, []string{endpoint.URL}, w.endpoints())

@@ -1,4 +1,3 @@
-// Package e2e runs the built binaries as a person does: a real Temporal server, the
-// worker and the starter as processes of their own, HTTP, and proxies that carry
-// traffic. Start reading at world.
+// Package e2e tests the built worker and starter against a real Temporal server, with proxies
+// that carry traffic.
 package e2e

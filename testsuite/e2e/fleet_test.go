@@ -19,60 +19,60 @@ import (
 
 var spec = v1.ProxySpec{Provider: "local", Port: 3128}
 
-func TestAProxyComesAliveIsFoundCarriesTrafficAndLeavesNothing(t *testing.T) {
+func TestProxy_Lifecycle(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.start()
 	status, body := w.put("a", spec)
 	require.Equal(t, http.StatusCreated, status, string(body))
 	status, _ = w.put("a", spec)
-	require.Equal(t, http.StatusOK, status, "the same again")
+	require.Equal(t, http.StatusOK, status, "PUT is idempotent")
 	p := w.running("a")
 	endpoint := fmt.Sprintf("http://%s:%d", p.Status.IP, spec.Port)
 	require.Eventually(t, func() bool {
 		list := w.endpoints()
 		return len(list) == 1 && list[0] == endpoint
-	}, soon, tick, "discovery hands it out")
+	}, soon, tick, "discovery lists the proxy")
 	for _, secure := range []bool{false, true} {
-		require.Contains(t, fetch(t, endpoint, site(t, secure)), "hello "+p.Status.EgressIP+":", "its egress is its own")
+		require.Contains(t, fetch(t, endpoint, startSite(t, secure)), "hello "+p.Status.EgressIP+":", "the site sees the egress IP")
 	}
 	verdict := w.probe(p)
 	require.Equal(t, v1.ReasonHealthy, verdict.Reason, verdict.Text)
-	require.Equal(t, p.Status.EgressIP, verdict.EgressIP, "as a probe sees it, too")
+	require.Equal(t, p.Status.EgressIP, verdict.EgressIP, "a probe sees the egress IP")
 
 	for _, pids := range w.processes() {
 		require.NoError(t, syscall.Kill(pids[0], syscall.SIGKILL))
 	}
-	// Its address follows from its name, so the new instance is told by its age.
+	// The replacement has the same address, so compare creation times.
 	require.Eventually(t, func() bool {
 		now := w.get("a").Status
 		return now.Phase == v1.PhaseRunning && now.InstanceCreatedAt.After(p.Status.InstanceCreatedAt)
 	}, soon, tick, "a killed instance is replaced")
-	require.Len(t, w.processes(), 1, "without a second one left behind")
-	require.Contains(t, fetch(t, endpoint, site(t, true)), "hello")
+	require.Len(t, w.processes(), 1, "no duplicate instance")
+	require.Contains(t, fetch(t, endpoint, startSite(t, true)), "hello")
 
 	status, body = w.put("a", v1.ProxySpec{Provider: "elsewhere", Port: 3128})
 	require.Equal(t, http.StatusConflict, status, string(body))
 	w.deleteAll()
 }
 
-func TestAKilledWorkerMakesEachOfFiftyInstancesOnce(t *testing.T) {
+func TestWorker_CreatesNoDuplicatesAfterCrash(t *testing.T) {
 	t.Parallel()
-	const fleet, enough = 50, 10
+	const fleet, killAfter = 50, 10
 	w := newWorld(t)
 	w.start()
-	asked := make(chan struct{})
+	sent := make(chan struct{})
 	go func() {
-		defer close(asked)
+		defer close(sent)
 		for i := range fleet - 1 { // the last one is always left for the next worker
-			w.put(fmt.Sprintf("p%d", i), spec) // those after the kill find nobody
+			w.put(fmt.Sprintf("p%d", i), spec) // fails once the worker is killed
 		}
 	}()
-	require.Eventually(t, func() bool { return len(w.processes()) >= enough }, soon, time.Millisecond)
+	require.Eventually(t, func() bool { return len(w.processes()) >= killAfter }, soon, time.Millisecond)
 	w.kill()
-	<-asked
-	made := len(w.processes())
-	t.Logf("killed with %d instances made", made)
+	<-sent
+	created := len(w.processes())
+	t.Logf("killed the worker after %d instances", created)
 	w.start()
 	for i := range fleet {
 		status, body := w.put(fmt.Sprintf("p%d", i), spec)
@@ -96,7 +96,7 @@ func TestAKilledWorkerMakesEachOfFiftyInstancesOnce(t *testing.T) {
 	w.deleteAll()
 }
 
-func TestTheTemporalCommandLineIsEnough(t *testing.T) {
+func TestTemporalCLI_CreatesAndDeletesProxy(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.start()
@@ -107,10 +107,10 @@ func TestTheTemporalCommandLineIsEnough(t *testing.T) {
 	w.temporal("signal", "--name", "delete", "--workflow-id", "proxy/default/bare")
 	w.gone("bare")
 	require.Empty(t, w.processes())
-	require.Empty(t, w.files())
+	require.Empty(t, w.instanceFiles())
 }
 
-func TestAWorkerWaitsForANewNamespaceAndMakesItReady(t *testing.T) {
+func TestWorker_WaitsForNamespace(t *testing.T) {
 	t.Parallel()
 	server, err := devserver.StartBare(t.Context())
 	require.NoError(t, err)
@@ -132,7 +132,7 @@ func TestAWorkerWaitsForANewNamespaceAndMakesItReady(t *testing.T) {
 	w.deleteAll()
 }
 
-func TestAProviderThatNobodyConfiguredIsAcceptedAndShown(t *testing.T) {
+func TestProxy_BlocksOnUnknownProvider(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.start()
@@ -143,14 +143,13 @@ func TestAProviderThatNobodyConfiguredIsAcceptedAndShown(t *testing.T) {
 		return c.Reason == v1.ReasonProviderNotConfigured
 	}, soon, tick)
 	require.Equal(t, v1.PhaseBlocked, w.get("later").Status.Phase)
-	w.awaitListed(1)
+	w.waitListed(1)
 	require.Empty(t, w.endpoints())
 	w.deleteAll()
 }
 
-// Field report kubermatic/machine-controller#2080: what was missing is there, and
-// somebody had to lend a hand.
-func TestAProxyRunsSoonAfterItsProviderIsConfigured(t *testing.T) {
+// Recovery must not need manual action, as it did in kubermatic/machine-controller#2080.
+func TestProxy_RunsOnceProviderIsConfigured(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.start()
@@ -163,22 +162,22 @@ func TestAProxyRunsSoonAfterItsProviderIsConfigured(t *testing.T) {
 		return p.Status.Phase == v1.PhaseBlocked && c.Reason == v1.ReasonProviderNotConfigured
 	}, soon, tick)
 
-	w.configure("local", "Later") // a slip first
+	w.writeProviders("local", "Later") // invalid name
 	require.Eventually(t, func() bool {
 		return w.providers().Configuration.State == v1.ConfigurationRetained
 	}, soon, tick, "%s", w.log)
 	require.Equal(t, before.Items, w.providers().Items)
-	w.configure("local", "later")
-	p := w.running("a") // its own next look would be in an hour
+	w.writeProviders("local", "later")
+	p := w.running("a") // without the reload it would retry in an hour
 	require.NotEmpty(t, p.Status.IP)
 	after := w.providers()
 	require.Equal(t, v1.ConfigurationLoaded, after.Configuration.State)
 	require.Len(t, after.Items, 2)
-	require.Contains(t, after.Items, before.Items[0], "it was kept")
+	require.Contains(t, after.Items, before.Items[0], "the existing provider is unchanged")
 	w.deleteAll()
 }
 
-func TestWithoutTemporalTheAPISaysSo(t *testing.T) {
+func TestAPI_Returns503WithoutTemporal(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.start()
@@ -189,7 +188,7 @@ func TestWithoutTemporalTheAPISaysSo(t *testing.T) {
 	require.NoError(t, json.Unmarshal(body, &problem))
 	require.NotEmpty(t, problem.Type)
 	status, _ = w.call(http.MethodGet, "/healthz", nil)
-	require.Equal(t, http.StatusOK, status, "the process itself is well")
+	require.Equal(t, http.StatusOK, status, "liveness does not depend on Temporal")
 	require.Eventually(t, func() bool {
 		status, _ := w.call(http.MethodGet, "/readyz", nil)
 		return status == http.StatusServiceUnavailable
@@ -206,13 +205,13 @@ func (w *world) deleteAll() {
 	for _, p := range w.list() {
 		w.gone(p.Metadata.Name)
 	}
-	w.awaitListed(0)
+	w.waitListed(0)
 	require.Empty(w.t, w.processes())
-	require.Empty(w.t, w.files())
+	require.Empty(w.t, w.instanceFiles())
 }
 
-// awaitListed waits until the eventually consistent list has n proxies.
-func (w *world) awaitListed(n int) {
+// waitListed waits until the eventually consistent list has n proxies.
+func (w *world) waitListed(n int) {
 	w.t.Helper()
 	require.Eventually(w.t, func() bool { return len(w.list()) == n }, soon, tick)
 }

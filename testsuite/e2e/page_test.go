@@ -16,8 +16,8 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 )
 
-// pagePictures is where pictures are kept; it is ignored by git.
-func pagePictures(t *testing.T) string {
+// screenshotDir returns a directory that git ignores.
+func screenshotDir(t *testing.T) string {
 	root, err := devserver.Root()
 	require.NoError(t, err)
 	return filepath.Join(root, "bin", "pictures")
@@ -25,15 +25,13 @@ func pagePictures(t *testing.T) string {
 
 func openBrowser(t *testing.T, o browser.Options) *browser.Window {
 	t.Helper()
-	b, closes, err := browser.Open(t.Context(), o)
+	b, closeBrowser, err := browser.Open(t.Context(), o)
 	require.NoError(t, err)
-	t.Cleanup(closes)
+	t.Cleanup(closeBrowser)
 	return b
 }
 
-// TestThePageOfARealFleet looks at real proxies, holds one and lets it go on, by the
-// keyboard alone, and reads the same without scripts.
-func TestThePageOfARealFleet(t *testing.T) {
+func TestPage_WorksByKeyboardAndWithoutScripts(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.write("worker.yaml", w.read("worker.yaml")+"temporal: {ui: \"http://127.0.0.1:8233\"}\n"+
@@ -50,12 +48,12 @@ func TestThePageOfARealFleet(t *testing.T) {
 	b := openBrowser(t, browser.Options{})
 	require.NoError(t, b.Go(address+"/"))
 	require.NoError(t, b.Until("document.querySelector('#count').innerText === '2 proxies'"))
-	for _, title := range []string{"checks-title", "gc-title"} { // the page goes on by itself
+	for _, title := range []string{"checks-title", "gc-title"} { // the page refreshes itself
 		require.NoError(t, b.Until(fmt.Sprintf("document.querySelector('section[aria-labelledby=%s] tbody')?.innerText"+
 			".includes('local')", title)), "%s\n%s", title, w.log)
 	}
 	require.NoError(t, b.TabTo("#q"))
-	require.NoError(t, b.Until("getComputedStyle(document.activeElement).outlineStyle === 'solid'"), "the focus is seen")
+	require.NoError(t, b.Until("getComputedStyle(document.activeElement).outlineStyle === 'solid'"), "visible focus")
 	require.NoError(t, b.Press("alp"))
 	require.NoError(t, b.Until("document.querySelector('#count').innerText === '1 of 2 proxies'"))
 	require.NoError(t, b.TabTo("a[href='/proxies/default/alpha']"))
@@ -63,14 +61,14 @@ func TestThePageOfARealFleet(t *testing.T) {
 	require.NoError(t, b.Until("document.querySelector('#timeline')?.innerText.includes('Created')"))
 	const workflow = "http://127.0.0.1:8233/namespaces/default/workflows/proxy%2Fdefault%2Falpha"
 	require.NoError(t, b.Until(fmt.Sprintf("document.querySelector(\"a[href='%s']\") !== null", workflow)))
-	require.NoError(t, b.Picture(pagePictures(t), "real-proxy", true))
+	require.NoError(t, b.Picture(screenshotDir(t), "real-proxy", true))
 
 	require.NoError(t, b.TabTo("#hold-reason"))
 	require.NoError(t, b.Press("billing"))
 	require.NoError(t, b.TabTo("form[action$='/hold'] button"))
 	require.NoError(t, b.Press(kb.Enter))
 	require.NoError(t, b.Until("document.querySelector('.notice[role=status]')?.innerText.startsWith('Held')"))
-	require.NoError(t, b.Until("document.activeElement.matches('.notice')"), "who cannot see it is told")
+	require.NoError(t, b.Until("document.activeElement.matches('.notice')"), "screen readers announce the notice")
 	require.True(t, w.get("alpha").Status.Held)
 	require.Eventually(t, func() bool { return len(w.endpoints()) == 1 }, soon, tick)
 	require.NoError(t, b.TabTo("form[action$='/resume'] button"))
@@ -91,5 +89,5 @@ func TestThePageOfARealFleet(t *testing.T) {
 	require.NoError(t, plain.TabTo("form[action$='/hold'] button"))
 	require.NoError(t, plain.Press(kb.Enter))
 	require.NoError(t, plain.Until("document.querySelector('.notice[role=status]')?.innerText.startsWith('Held')"))
-	require.NoError(t, plain.Picture(pagePictures(t), "without-scripts", true))
+	require.NoError(t, plain.Picture(screenshotDir(t), "without-scripts", true))
 }

@@ -16,19 +16,17 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
 )
 
-// inLabs are the types whose samples need machines that a test of this package cannot start,
-// and where they are run. Here the worker takes the sample, and the Proxy says what it lacks.
-var inLabs = map[string]string{"kvm": "make test-integration-kvm"}
+// labOnly maps provider types that have no fake backend to the target that tests them in full.
+var labOnly = map[string]string{"kvm": "make test-integration-kvm"}
 
-// backends start what the sample of a type speaks to, and return the sample with the
-// places in it that only this machine has. Every type has one.
+// backends holds, per provider type, a function that starts a backend and points the sample at
+// it.
 var backends = map[string]func(w *world, sample string) string{
 	"local":      func(_ *world, sample string) string { return sample },
 	"gcp":        fakeCompute,
 	"kubernetes": apiServer,
 }
 
-// fakeCompute starts a Compute Engine and points the sample to it.
 func fakeCompute(w *world, sample string) string {
 	const line = "      # endpoint: "
 	require.Contains(w.t, sample, line)
@@ -37,7 +35,7 @@ func fakeCompute(w *world, sample string) string {
 		"      endpoint: "+cloud.URL+"\n      insecureNoAuthentication: true\n"+line, 1)
 }
 
-// apiServer starts one that grants the shipped Role, and gives the sample its kubeconfig.
+// apiServer starts a fake API server that grants the shipped Role.
 func apiServer(w *world, sample string) string {
 	const block = "    kubernetes:\n"
 	require.Contains(w.t, sample, block)
@@ -47,19 +45,19 @@ func apiServer(w *world, sample string) string {
 	return strings.Replace(sample, block, block+"      kubeconfig: "+path+"\n", 1)
 }
 
-func TestTheSamplesOfEveryTypeAreLoadedAndApplied(t *testing.T) {
+func TestSamples_WorkForEveryProviderType(t *testing.T) {
 	t.Parallel()
 	root, err := devserver.Root()
 	require.NoError(t, err)
 	for _, f := range all.Factories() {
 		t.Run(f.Type(), func(t *testing.T) {
 			t.Parallel()
-			if lab, ok := inLabs[f.Type()]; ok {
-				takesTheSample(t, root, f.Type(), lab)
+			if lab, ok := labOnly[f.Type()]; ok {
+				checkSampleLoads(t, root, f.Type(), lab)
 				return
 			}
 			start := backends[f.Type()]
-			require.NotNil(t, start, "nothing is here that the sample of the type %q could run on: add it to backends",
+			require.NotNil(t, start, "add provider type %q to backends",
 				f.Type())
 			w := newWorld(t)
 			sample, err := os.ReadFile(guides.Sample(root, f.Type(), guides.SampleProviders))
@@ -75,11 +73,10 @@ func TestTheSamplesOfEveryTypeAreLoadedAndApplied(t *testing.T) {
 	}
 }
 
-// takesTheSample has a worker load the sample of a type and apply its Proxy, which then tells
-// in a condition why there is no instance yet, and leaves.
-func takesTheSample(t *testing.T, root, typ, lab string) {
+// checkSampleLoads applies a sample without a backend and expects a transient error.
+func checkSampleLoads(t *testing.T, root, typ, lab string) {
 	t.Helper()
-	t.Logf("the sample of %s makes an instance in %s", typ, lab)
+	t.Logf("%s instances are tested by %s", typ, lab)
 	w := newWorld(t)
 	sample, err := os.ReadFile(guides.Sample(root, typ, guides.SampleProviders))
 	require.NoError(t, err)
@@ -91,8 +88,8 @@ func takesTheSample(t *testing.T, root, typ, lab string) {
 		if len(proxies) != 1 {
 			return false
 		}
-		c, told := proxies[0].Status.Condition(v1.ConditionProvisioned)
-		return told && c.Reason == v1.ReasonTransientError
+		c, ok := proxies[0].Status.Condition(v1.ConditionProvisioned)
+		return ok && c.Reason == v1.ReasonTransientError
 	}, soon, tick)
 	name := w.list()[0].Metadata.Name
 	w.starter("delete", name, "--skip-cleanup", "--reason", "the sample has no machines")

@@ -16,8 +16,8 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/gc"
 )
 
-// fails runs the command line, and expects it to exit with an error.
-func (w *world) fails(args ...string) string {
+// starterFails runs the CLI, expects it to fail and returns its output.
+func (w *world) starterFails(args ...string) string {
 	w.t.Helper()
 	cmd := exec.CommandContext(w.t.Context(), filepath.Join(bin, "starter"), args...)
 	cmd.Env = append(os.Environ(), "TEMPORAL_ADDRESS="+w.server.Address)
@@ -26,8 +26,8 @@ func (w *world) fails(args ...string) string {
 	return string(out)
 }
 
-// swept runs a sweep for orphans by the command line.
-func (w *world) swept(args ...string) gc.Sweep {
+// runGC runs `starter gc` and returns the sweep of the only provider.
+func (w *world) runGC(args ...string) gc.Sweep {
 	w.t.Helper()
 	var r gc.Result
 	require.NoError(w.t, json.Unmarshal([]byte(w.starter(append([]string{"gc", "-o", "json"}, args...)...)), &r))
@@ -35,7 +35,7 @@ func (w *world) swept(args ...string) gc.Sweep {
 	return r.Sweeps[0]
 }
 
-func TestTheFleetLooksAfterItself(t *testing.T) {
+func TestSweeps_RunOnScheduleAndCollectOrphans(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.write("worker.yaml", w.read("worker.yaml")+"check: {interval: 2s}\n")
@@ -52,28 +52,28 @@ func TestTheFleetLooksAfterItself(t *testing.T) {
 	}
 	require.Contains(t, w.starter("drift", "run"), "local     2")
 	require.Contains(t, w.starter("check", "run"), "Reachable")
-	require.Eventually(t, func() bool { // the schedule's own run
+	require.Eventually(t, func() bool { // wait for a scheduled run
 		list := w.providers()
 		return len(list.Items) == 1 && list.Items[0].Check != nil && list.Items[0].Check.Targets[0].Ready
 	}, soon, tick)
 
 	w.temporal("terminate", "--workflow-id", "proxy/default/b")
-	w.awaitListed(1)
-	young := w.swept("plan", "--everything")
-	require.Equal(t, []int{2, 2, 0}, []int{young.Listed, young.Young, young.Convicts}, "none is ten minutes old")
-	require.Zero(t, w.swept("run").Deleted)
+	w.waitListed(1)
+	young := w.runGC("plan", "--everything")
+	require.Equal(t, []int{2, 2, 0}, []int{young.Listed, young.Young, young.Convicts}, "both are below the minimum age")
+	require.Zero(t, w.runGC("run").Deleted)
 	require.Len(t, w.processes(), 2)
 
-	// By its own input a sweep may look at younger ones.
+	// The workflow input can lower the minimum age.
 	w.temporal("execute", "--type", gc.WorkflowType, "--task-queue", "egressfleet", "--workflow-id", "by-a-person",
 		"--input", `{"minAge": 1}`)
-	require.Eventually(t, func() bool { return len(w.processes()) == 1 }, soon, tick, "it is collected")
+	require.Eventually(t, func() bool { return len(w.processes()) == 1 }, soon, tick, "the orphan is deleted")
 	require.NotContains(t, w.processes(), filepath.Base(b.Status.ProviderID))
 	require.Equal(t, v1.PhaseRunning, w.get("a").Status.Phase)
 	w.deleteAll()
 }
 
-func TestReport21ALostInstanceIsNoticedByTheSchedule(t *testing.T) {
+func TestDrift_ReplacesLostInstance(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.write("worker.yaml", strings.Replace(w.read("worker.yaml"),
@@ -86,11 +86,11 @@ func TestReport21ALostInstanceIsNoticedByTheSchedule(t *testing.T) {
 	for _, pids := range w.processes() {
 		require.NoError(t, syscall.Kill(pids[0], syscall.SIGKILL))
 	}
-	w.renewed("a", first)
+	w.waitReplaced("a", first)
 	w.deleteAll()
 }
 
-func TestReport20DrainLeavesNothingOrSaysWhat(t *testing.T) {
+func TestDrain_DeletesProxiesAndReportsOrphans(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.start()
@@ -99,14 +99,14 @@ func TestReport20DrainLeavesNothingOrSaysWhat(t *testing.T) {
 		require.Equal(t, http.StatusCreated, status, string(body))
 		w.running(name)
 	}
-	require.Contains(t, w.fails("drain", "--all"), "--yes deletes these, 3 in all")
+	require.Contains(t, w.starterFails("drain", "--all"), "--yes deletes these, 3 in all")
 	require.Len(t, w.processes(), 3)
 	w.temporal("terminate", "--workflow-id", "proxy/default/c")
-	w.awaitListed(2)
+	w.waitListed(2)
 	// The orphan makes every drain time out. Repeat until one gets far enough to report it.
 	var left string
 	require.Eventually(t, func() bool {
-		left = w.fails("drain", "--provider", "local", "--yes", "--timeout", "5s")
+		left = w.starterFails("drain", "--provider", "local", "--yes", "--timeout", "5s")
 		return strings.Contains(left, "Young")
 	}, soon, tick)
 	require.Contains(t, left, "default/c")
@@ -114,8 +114,8 @@ func TestReport20DrainLeavesNothingOrSaysWhat(t *testing.T) {
 
 	w.temporal("execute", "--type", gc.WorkflowType, "--task-queue", "egressfleet", "--workflow-id", "by-a-person",
 		"--input", `{"minAge": 1}`)
-	w.awaitListed(0)
+	w.waitListed(0)
 	require.Equal(t, "nothing is left\n", w.starter("drain", "--all", "--yes"))
 	require.Empty(t, w.processes())
-	require.Empty(t, w.files())
+	require.Empty(t, w.instanceFiles())
 }

@@ -20,8 +20,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/echo"
 )
 
-// site is a target on loopback that says whom it sees.
-func site(t *testing.T, secure bool) *httptest.Server {
+// startSite starts a server that responds with the client's address.
+func startSite(t *testing.T, secure bool) *httptest.Server {
 	t.Helper()
 	h := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = fmt.Fprintf(w, "hello %s", r.RemoteAddr)
@@ -36,7 +36,7 @@ func site(t *testing.T, secure bool) *httptest.Server {
 	return s
 }
 
-// fetch gets a page of the site through a proxy, TLS verified to the site.
+// fetch requests s through proxy, verifying its certificate.
 func fetch(t *testing.T, proxy string, s *httptest.Server) string {
 	t.Helper()
 	roots := x509.NewCertPool()
@@ -46,7 +46,7 @@ func fetch(t *testing.T, proxy string, s *httptest.Server) string {
 	return get(t, proxy, s.URL, &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12})
 }
 
-// probe tries a proxy as a health round does, from another process than the target's.
+// probe checks p against the worker's echo target, as a health round does.
 func (w *world) probe(p v1.Proxy) probe.Verdict {
 	w.t.Helper()
 	roots, err := echo.ReadRoots(w.certificate())

@@ -101,7 +101,7 @@ func newWorldOn(t *testing.T, server *devserver.Server) *world {
 		namespace: "default",
 	}
 	t.Cleanup(w.killInstances)
-	w.configure("local")
+	w.writeProviders("local")
 	w.write("worker.yaml", fmt.Sprintf("installation: e2e\nsteadyPoll: 1s\n"+
 		"providersFile: %s\napi:\n  port: %d\nmetrics:\n  port: %d\necho:\n  port: %d\n  certificate: %s\n",
 		filepath.Join(dir, "providers.yaml"), w.api, freePort(t), w.echo, w.certificate()))
@@ -109,7 +109,7 @@ func newWorldOn(t *testing.T, server *devserver.Server) *world {
 }
 
 // configure lists providers of the type local.
-func (w *world) configure(names ...string) {
+func (w *world) writeProviders(names ...string) {
 	text := "providers:\n"
 	for _, name := range names {
 		text += "- {name: " + name + ", type: local, local: {dir: " + w.instances + "}}\n"
@@ -255,14 +255,14 @@ func (w *world) running(name string) (p v1.Proxy) {
 func (w *world) processes() map[string][]int { return processesUnder(w.t, w.instances) }
 
 // files returns every file below the instances' folder.
-func (w *world) files() (files []string) {
+func (w *world) instanceFiles() (instanceFiles []string) {
 	_ = filepath.WalkDir(w.instances, func(path string, d os.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {
-			files = append(files, path)
+			instanceFiles = append(instanceFiles, path)
 		}
 		return nil
 	})
-	return files
+	return instanceFiles
 }
 
 // killInstances ends what a failed test has left.
@@ -305,9 +305,9 @@ func commandLines(t *testing.T) map[int][]string {
 		}
 		return all
 	}
-	files, err := filepath.Glob("/proc/[0-9]*/cmdline")
+	instanceFiles, err := filepath.Glob("/proc/[0-9]*/cmdline")
 	require.NoError(t, err)
-	for _, file := range files {
+	for _, file := range instanceFiles {
 		raw, err := os.ReadFile(file)
 		if err != nil || len(raw) == 0 {
 			continue // it has ended

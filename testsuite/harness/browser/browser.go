@@ -1,5 +1,4 @@
-// Package browser is a real Chromium for tests: it opens pages, presses keys, takes
-// pictures, and keeps what it complained about. It imports chromedp. Start reading at Open.
+// Package browser drives a headless Chromium in tests.
 package browser
 
 import (
@@ -18,36 +17,35 @@ import (
 	"github.com/chromedp/chromedp/kb"
 )
 
-// Options say how a browser is.
+// Options configure a browser window.
 type Options struct {
 	Dark          bool
 	NoScripts     bool
-	Width, Height int64 // 1440 and 900 where they are 0
+	Width, Height int64 // default 1440 by 900
 }
 
 const (
 	width, height = 1440, 900
-	// patience bounds a whole test in a browser; the machine may be busy.
-	patience = time.Minute
-	// mostKeys is how often Tab is pressed before something counts as out of reach.
-	mostKeys = 300
-	// look is between two looks at what is coming up.
-	look = 50 * time.Millisecond
+	// sessionTimeout limits the lifetime of a browser.
+	sessionTimeout = time.Minute
+	// maxTabs is the number of Tab presses after which an element counts as unreachable.
+	maxTabs      = 300
+	pollInterval = 50 * time.Millisecond
 )
 
-var serious = []chromedp.ConsoleType{chromedp.ConsoleError, chromedp.ConsoleWarning, chromedp.ConsoleException}
+var errorTypes = []chromedp.ConsoleType{chromedp.ConsoleError, chromedp.ConsoleWarning, chromedp.ConsoleException}
 
-// Window is one browser with one page.
+// Window is a browser with a single tab.
 type Window struct {
 	ctx context.Context //nolint:containedctx // chromedp keeps the browser in it
 
-	mu         sync.Mutex
-	complaints []string
+	mu            sync.Mutex
+	consoleErrors []string
 }
 
-// Open starts a browser, which ends when closes is called. An error says what to install.
-func Open(ctx context.Context, o Options) (w *Window, closes func(), err error) {
-	path, err := find()
+// Open starts a browser. The caller must call closeBrowser.
+func Open(ctx context.Context, o Options) (w *Window, closeBrowser func(), err error) {
+	path, err := findChromium()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -59,20 +57,19 @@ func Open(ctx context.Context, o Options) (w *Window, closes func(), err error) 
 		chromedp.Flag("force-color-profile", "srgb"), chromedp.Flag("hide-scrollbars", true),
 		chromedp.Flag("disable-dev-shm-usage", true),
 	)
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, sessionTimeout)
 	ctx, cancelAllocator := chromedp.NewExecAllocator(ctx, options...)
 	ctx, cancelContext := chromedp.NewContext(ctx)
-	closes = func() { cancelContext(); cancelAllocator(); cancel() }
+	closeBrowser = func() { cancelContext(); cancelAllocator(); cancel() }
 	w = &Window{ctx: ctx}
 	if err := w.prepare(o); err != nil {
-		closes()
+		closeBrowser()
 		return nil, nil, fmt.Errorf("starting %s: %w", path, err)
 	}
-	return w, closes, nil
+	return w, closeBrowser, nil
 }
 
-// find returns the browser of the machine.
-func find() (string, error) {
+func findChromium() (string, error) {
 	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
 		if path, err := exec.LookPath(name); err == nil {
 			return path, nil
@@ -106,8 +103,8 @@ func (w *Window) prepare(o Options) error {
 			if err != nil {
 				return
 			}
-			if slices.Contains(serious, message.Type) {
-				w.complain(fmt.Sprintf("%s: %s (%s)", message.Type, message.Text, message.URL))
+			if slices.Contains(errorTypes, message.Type) {
+				w.recordError(fmt.Sprintf("%s: %s (%s)", message.Type, message.Text, message.URL))
 			}
 		}
 	}()
@@ -116,47 +113,46 @@ func (w *Window) prepare(o Options) error {
 	return err
 }
 
-func (w *Window) complain(text string) {
+func (w *Window) recordError(text string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.complaints = append(w.complaints, text)
+	w.consoleErrors = append(w.consoleErrors, text)
 }
 
-// Complaints are what the browser said was wrong so far: a style that was refused, a
-// script that failed, a file that did not come.
+// ConsoleErrors returns the errors, warnings and exceptions logged to the console so far.
 func (w *Window) Complaints() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.Clone(w.complaints)
+	return slices.Clone(w.consoleErrors)
 }
 
-// Go opens an address and waits until it is loaded.
+// Navigate opens a URL and waits for it to load.
 func (w *Window) Go(address string) error { return chromedp.Do(w.ctx, chromedp.Navigate(address)) }
 
-// Eval is what an expression of JavaScript comes to.
+// Eval evaluates a JavaScript expression.
 func Eval[T any](w *Window, expression string) (T, error) {
 	return chromedp.Run(w.ctx, chromedp.Evaluate[T](expression))
 }
 
-// Until waits until an expression is true.
+// WaitFor polls until a JavaScript expression is true.
 func (w *Window) Until(expression string) error {
 	for {
-		if is, err := Eval[bool](w, expression); err == nil && is {
+		if ok, err := Eval[bool](w, expression); err == nil && ok {
 			return nil
 		}
 		select {
 		case <-w.ctx.Done():
 			text, _ := chromedp.Run(context.WithoutCancel(w.ctx), chromedp.Evaluate[string]("document.body.innerText"))
-			return fmt.Errorf("%s never was: %w; the page says: %s", expression, w.ctx.Err(), text)
-		case <-time.After(look): // a page that is being left cannot be asked
+			return fmt.Errorf("waiting for %s: %w; page text: %s", expression, w.ctx.Err(), text)
+		case <-time.After(pollInterval): // Eval fails during navigation, so errors are retried too
 		}
 	}
 }
 
-// TabTo presses Tab until what a selector finds has the focus.
+// TabTo presses Tab until an element matching selector has the focus.
 func (w *Window) TabTo(selector string) error {
-	for range mostKeys {
-		if there, err := Eval[bool](w, fmt.Sprintf("document.activeElement.matches(%q)", selector)); err != nil || there {
+	for range maxTabs {
+		if focused, err := Eval[bool](w, fmt.Sprintf("document.activeElement.matches(%q)", selector)); err != nil || focused {
 			return err
 		}
 		if err := w.Press(kb.Tab); err != nil {
@@ -166,18 +162,17 @@ func (w *Window) TabTo(selector string) error {
 	return fmt.Errorf("%s cannot be reached by the keyboard", selector)
 }
 
-// Press sends keys, as a person types them.
+// Press sends key events.
 func (w *Window) Press(keys string) error { return chromedp.Do(w.ctx, chromedp.KeyEvent(keys)) }
 
-// Picture keeps what the window shows as name.png in a folder; whole takes all of a page
-// that is longer.
-func (w *Window) Picture(dir, name string, whole bool) error {
-	take := chromedp.CaptureScreenshot()
-	if whole {
-		const best = 100
-		take = chromedp.FullScreenshot(best)
+// Screenshot saves the viewport, or the full page, as name.png in dir.
+func (w *Window) Picture(dir, name string, fullPage bool) error {
+	capture := chromedp.CaptureScreenshot()
+	if fullPage {
+		const quality = 100
+		capture = chromedp.FullScreenshot(quality)
 	}
-	png, err := chromedp.Run(w.ctx, take)
+	png, err := chromedp.Run(w.ctx, capture)
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-// Package certificates makes what tests of TLS prove themselves with.
+// Package certificates generates TLS certificates for tests.
 package certificates
 
 import (
@@ -18,8 +18,8 @@ import (
 
 const lifetime = time.Hour
 
-// Write makes a certificate for 127.0.0.1, which a server and a client may use, writes
-// it and its key as PEM, and returns who trusts it.
+// Write generates a self-signed client and server certificate for 127.0.0.1, writes it and its
+// key as PEM, and returns a pool that trusts it.
 func Write(t testing.TB, certificateFile, keyFile string) *x509.CertPool {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -42,6 +42,6 @@ func Write(t testing.TB, certificateFile, keyFile string) *x509.CertPool {
 
 func write(t testing.TB, file string, text []byte) {
 	t.Helper()
-	const onlyUs = 0o600
-	require.NoError(t, os.WriteFile(file, text, onlyUs))
+	const ownerOnly = 0o600
+	require.NoError(t, os.WriteFile(file, text, ownerOnly))
 }

@@ -1,5 +1,4 @@
-// Package devserver starts the Temporal development server that was built from
-// tools/temporal, for suites that need a real one. Start reading at Start.
+// Package devserver runs the Temporal development server built from tools/temporal.
 package devserver
 
 import (
@@ -21,24 +20,22 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// ready bounds the start of the server on a busy machine.
-const ready = 2 * time.Minute
+const startTimeout = 2 * time.Minute
 
-// Server is one development server with its store in memory, on a free port of
-// 127.0.0.1.
+// Server is an in-memory development server on a free loopback port.
 type Server struct {
 	Address string // host:port
 	CLI     string // path of the temporal command
 	dev     *testsuite.DevServer
 }
 
-// Start starts a server that knows the search attributes. The caller stops it.
-// args are extra arguments of `temporal server start-dev`.
+// Start starts a server with the fleet's search attributes registered. args are passed to
+// `temporal server start-dev`. The caller must call Stop.
 func Start(ctx context.Context, args ...string) (*Server, error) {
-	return start(ctx, append(attributes(), args...))
+	return start(ctx, append(searchAttributeFlags(), args...))
 }
 
-// StartBare starts a server that knows nothing of ours. The caller stops it.
+// StartBare is like Start but registers no search attributes.
 func StartBare(ctx context.Context) (*Server, error) { return start(ctx, nil) }
 
 func start(ctx context.Context, args []string) (*Server, error) {
@@ -50,7 +47,7 @@ func start(ctx context.Context, args []string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, ready)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	dev, err := testsuite.StartDevServer(ctx, testsuite.DevServerOptions{
 		ExistingPath:  cli,
@@ -67,10 +64,10 @@ func start(ctx context.Context, args []string) (*Server, error) {
 
 func address(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
-// Stop ends the server.
+// Stop stops the server.
 func (s *Server) Stop() error { return s.dev.Stop() }
 
-// CLI returns the path of the temporal command in bin/ of this module.
+// CLI returns the path of bin/temporal.
 func CLI() (string, error) {
 	root, err := Root()
 	if err != nil {
@@ -83,33 +80,33 @@ func CLI() (string, error) {
 	return cli, nil
 }
 
-// Root returns the folder of this module's go.mod.
+// Root returns the module's root directory.
 func Root() (string, error) {
 	dir, err := os.Getwd()
 	for err == nil {
-		if _, missing := os.Stat(filepath.Join(dir, "go.mod")); missing == nil {
+		if _, statErr := os.Stat(filepath.Join(dir, "go.mod")); statErr == nil {
 			return dir, nil
 		}
 		parent := filepath.Dir(dir)
 		if parent == dir {
-			err = errors.New("no go.mod in this folder or above it")
+			err = errors.New("no go.mod in the working directory or its parents")
 		}
 		dir = parent
 	}
 	return "", err
 }
 
-// Quiet is a logger that says nothing: a suite breaks things on purpose.
-func Quiet() log.Logger { return silent{} }
+// Quiet returns a logger that discards everything, since suites cause errors on purpose.
+func Quiet() log.Logger { return nopLogger{} }
 
-type silent struct{}
+type nopLogger struct{}
 
-func (silent) Debug(string, ...any) {}
-func (silent) Info(string, ...any)  {}
-func (silent) Warn(string, ...any)  {}
-func (silent) Error(string, ...any) {}
+func (nopLogger) Debug(string, ...any) {}
+func (nopLogger) Info(string, ...any)  {}
+func (nopLogger) Warn(string, ...any)  {}
+func (nopLogger) Error(string, ...any) {}
 
-func attributes() (args []string) {
+func searchAttributeFlags() (args []string) {
 	for _, key := range proxy.SearchAttributes() {
 		args = append(args, "--search-attribute", key.GetName()+"="+key.GetValueType().String())
 	}

@@ -1,5 +1,4 @@
-// Package jaeger runs a real Jaeger for a test, and reads what it has. It may import the
-// other helpers of testsuite. Start reading at Start.
+// Package jaeger runs Jaeger for a test and queries its traces.
 package jaeger
 
 import (
@@ -27,16 +26,16 @@ const (
 	tick = 100 * time.Millisecond
 )
 
-// Server keeps traces in memory, and listens on loopback only.
+// Server is an in-memory Jaeger on loopback.
 type Server struct {
-	t             testing.TB
-	query, intake int // ports
+	t               testing.TB
+	query, otlpPort int // ports
 }
 
 // Start returns a Jaeger that is ready and ends with the test. `make tool-jaeger` builds it.
 func Start(t testing.TB) *Server {
 	t.Helper()
-	s := &Server{t: t, query: port(t), intake: port(t)}
+	s := &Server{t: t, query: port(t), otlpPort: port(t)}
 	at := func(port int) string { return fmt.Sprintf("{endpoint: \"127.0.0.1:%d\"}", port) }
 	file := filepath.Join(t.TempDir(), "jaeger.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("service:\n  extensions: [jaeger_storage, jaeger_query]\n"+
@@ -44,7 +43,7 @@ func Start(t testing.TB) *Server {
 		"  telemetry:\n    metrics: {level: none}\n    logs: {level: error}\n"+
 		"extensions:\n  jaeger_query:\n    storage: {traces: memory}\n    grpc: "+at(port(t))+"\n    http: "+at(s.query)+
 		"\n  jaeger_storage:\n    backends:\n      memory: {memory: {max_traces: 10000}}\n"+
-		"receivers:\n  otlp:\n    protocols:\n      http: "+at(s.intake)+"\n"+
+		"receivers:\n  otlp:\n    protocols:\n      http: "+at(s.otlpPort)+"\n"+
 		"exporters:\n  jaeger_storage_exporter: {trace_storage: memory}\n"), 0o600))
 	s.run(file)
 	require.Eventually(t, func() bool {
@@ -78,34 +77,34 @@ func port(t testing.TB) int {
 	return p
 }
 
-// Env has a process send its spans here, and soon.
+// Env returns the variables that make a process export its spans to s promptly.
 func (s *Server) Env() []string {
 	return []string{
 		"OTEL_BSP_SCHEDULE_DELAY=100",
-		fmt.Sprintf("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT=http://127.0.0.1:%d/v1/traces", s.intake),
+		fmt.Sprintf("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT=http://127.0.0.1:%d/v1/traces", s.otlpPort),
 	}
 }
 
-// Traces returns what there is that has a span of these tags, and the text of it.
+// Traces returns the traces that contain a span with the given tags, and the raw response.
 func (s *Server) Traces(tags map[string]string) (found []Trace, raw string) {
 	s.t.Helper()
-	wanted, err := json.Marshal(tags)
+	encodedTags, err := json.Marshal(tags)
 	require.NoError(s.t, err)
 	query := url.Values{"service": {"egressfleet"}, "limit": {"1000"}, "lookback": {"1h"}}
 	if len(tags) > 0 {
-		query.Set("tags", string(wanted))
+		query.Set("tags", string(encodedTags))
 	}
 	status, raw := s.ask("/api/traces?" + query.Encode())
 	require.Equal(s.t, http.StatusOK, status, raw)
-	var answer struct {
+	var response struct {
 		Data []Trace `json:"data"`
 	}
-	require.NoError(s.t, json.Unmarshal([]byte(raw), &answer))
-	return answer.Data, raw
+	require.NoError(s.t, json.Unmarshal([]byte(raw), &response))
+	return response.Data, raw
 }
 
-// Of is the trace of a request about a proxy; empty where there is none.
-func (s *Server) Of(method, name string) Trace {
+// RequestTrace returns the trace of an API request for the named proxy, or an empty Trace.
+func (s *Server) RequestTrace(method, name string) Trace {
 	s.t.Helper()
 	found, _ := s.Traces(map[string]string{"proxy.name": name})
 	for _, t := range found {

@@ -9,18 +9,18 @@ import (
 
 const route = "/v1/namespaces/:namespace/proxies/:name"
 
-// creating is the chain from a create up to the request.
-var creating = []string{
+// createChain lists the spans from a provider's create up to the API request.
+var createChain = []string{
 	"provider.create", "RunActivity:CreateInstance", "StartActivity:CreateInstance", "UpdateWithStartWorkflow:apply",
 	"PUT " + route,
 }
 
-// Trace is one as Jaeger's API tells it.
+// Trace is a trace as returned by Jaeger's API.
 type Trace struct {
 	Spans []Span `json:"spans"`
 }
 
-// Span is one of a trace; one whose parent Jaeger does not have is a root.
+// Span is one span of a Trace.
 type Span struct {
 	SpanID        string `json:"spanID"`
 	OperationName string `json:"operationName"`
@@ -49,50 +49,50 @@ func (s Span) tag(key string) string {
 	return ""
 }
 
-// Roots are the spans whose parent Jaeger does not have.
+// Roots returns the spans whose parent is not in the trace.
 func (t Trace) Roots() (roots []Span) {
-	has := map[string]bool{}
+	ids := map[string]bool{}
 	for _, span := range t.Spans {
-		has[span.SpanID] = true
+		ids[span.SpanID] = true
 	}
 	for _, span := range t.Spans {
-		if !has[span.parent()] {
+		if !ids[span.parent()] {
 			roots = append(roots, span)
 		}
 	}
 	return roots
 }
 
-// Created reports whether there is a create with the parents that it should have, up to
-// the request, and a call of the backend below it, unless that is empty.
-func (t Trace) Created(backend string) bool {
-	chain := creating
+// HasCreate reports whether the trace leads from the API request to a provider's create and, if
+// backend is not empty, on to a child span of that name.
+func (t Trace) HasCreate(backend string) bool {
+	chain := createChain
 	if backend != "" {
-		chain = append([]string{backend}, creating...)
+		chain = append([]string{backend}, createChain...)
 	}
-	return slices.ContainsFunc(t.Spans, func(s Span) bool { return slices.Equal(t.above(s), chain) })
+	return slices.ContainsFunc(t.Spans, func(s Span) bool { return slices.Equal(t.ancestry(s), chain) })
 }
 
-// above are the names from a span up to its root.
-func (t Trace) above(span Span) (names []string) {
+// ancestry returns the operation names from span up to its root.
+func (t Trace) ancestry(span Span) (names []string) {
 	names = []string{span.OperationName}
 	for _, p := range t.Spans {
 		if p.SpanID == span.parent() {
-			return append(names, t.above(p)...)
+			return append(names, t.ancestry(p)...)
 		}
 	}
 	return names
 }
 
-// Tree is a trace by its names, of which the same below the same is told once: how
-// often a backend is asked depends on how long it takes.
+// Tree renders the operation names as an indented tree. Siblings with the same name are merged,
+// because the number of backend polls varies between runs.
 func (t Trace) Tree() string {
 	var b strings.Builder
-	branch(&b, t.Spans, t.Roots(), "")
+	writeTree(&b, t.Spans, t.Roots(), "")
 	return b.String()
 }
 
-func branch(b *strings.Builder, all, level []Span, indent string) {
+func writeTree(b *strings.Builder, all, level []Span, indent string) {
 	byName := map[string][]Span{}
 	for _, span := range level {
 		name := span.OperationName
@@ -103,12 +103,12 @@ func branch(b *strings.Builder, all, level []Span, indent string) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		b.WriteString(indent + name + "\n")
-		var below []Span
+		var children []Span
 		for _, span := range all {
 			if slices.ContainsFunc(byName[name], func(p Span) bool { return p.SpanID == span.parent() }) {
-				below = append(below, span)
+				children = append(children, span)
 			}
 		}
-		branch(b, all, below, indent+"  ")
+		writeTree(b, all, children, indent+"  ")
 	}
 }

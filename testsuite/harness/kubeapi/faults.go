@@ -9,41 +9,41 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 )
 
-// errNoPods is a mistake in this package.
-var errNoPods = errors.New("the tracker holds something else than Pods")
+// errNotPod indicates a bug in this package.
+var errNotPod = errors.New("tracked object is not a Pod")
 
-// Fault answers a request in the place of the server, and says whether it has.
+// Fault intercepts a request and reports whether it wrote the response.
 type Fault func(w http.ResponseWriter, r *http.Request, a Action) bool
 
-// Only lets a fault meet one kind of call.
+// Only restricts f to one verb and resource.
 func Only(verb, resource string, f Fault) Fault {
 	return func(w http.ResponseWriter, r *http.Request, a Action) bool {
 		return a.Verb == verb && a.Resource == resource && f(w, r, a)
 	}
 }
 
-// OnlyIn lets a fault meet the calls about one namespace.
+// OnlyIn restricts f to one namespace.
 func OnlyIn(namespace string, f Fault) Fault {
 	return func(w http.ResponseWriter, r *http.Request, a Action) bool {
 		return a.Namespace == namespace && f(w, r, a)
 	}
 }
 
-// Once lets a fault meet one call.
+// Once restricts f to the first request.
 func Once(f Fault) Fault {
 	var once sync.Once
-	return func(w http.ResponseWriter, r *http.Request, a Action) (answered bool) {
-		once.Do(func() { answered = f(w, r, a) })
-		return answered
+	return func(w http.ResponseWriter, r *http.Request, a Action) (handled bool) {
+		once.Do(func() { handled = f(w, r, a) })
+		return handled
 	}
 }
 
-// Answer answers with a status.
+// FailWith responds with err as a Kubernetes Status.
 func Answer(err error) Fault {
-	return func(w http.ResponseWriter, _ *http.Request, _ Action) bool { fail(w, err); return true }
+	return func(w http.ResponseWriter, _ *http.Request, _ Action) bool { writeError(w, err); return true }
 }
 
-// Body answers with bytes as they are.
+// Body responds with a raw HTTP response.
 func Body(status int, header map[string]string, body []byte) Fault {
 	return func(w http.ResponseWriter, _ *http.Request, _ Action) bool {
 		for key, value := range header {
@@ -55,83 +55,84 @@ func Body(status int, header map[string]string, body []byte) Fault {
 	}
 }
 
-// CutOff drops the connection.
+// DropConnection aborts the request without executing it.
 func CutOff(http.ResponseWriter, *http.Request, Action) bool { panic(http.ErrAbortHandler) }
 
-// Confused answers as a gateway without a server behind it, or a path that is not there.
+// GatewayNotFound responds with the generic 404 of a misrouted request, which does not mean that
+// the object is missing.
 func Confused(w http.ResponseWriter, r *http.Request, a Action) bool {
 	if a.Verb == "list" {
-		fail(w, apierrors.NewGenericServerResponse(http.StatusNotFound, "get", schema.GroupResource{}, "", "", 0, false))
+		writeError(w, apierrors.NewGenericServerResponse(http.StatusNotFound, "get", schema.GroupResource{}, "", "", 0, false))
 		return true
 	}
 	page := []byte("<html><body><h1>404 Not Found</h1></body></html>")
 	return Body(http.StatusNotFound, map[string]string{"Content-Type": "text/html"}, page)(w, r, a)
 }
 
-// OverQuota is the refusal of a namespace that is full.
+// OverQuota returns the error for an exhausted ResourceQuota.
 func OverQuota() error {
-	status := apierrors.NewForbidden(schema.GroupResource{Resource: "pods"}, "proxy-x", errNoPods)
+	status := apierrors.NewForbidden(schema.GroupResource{Resource: "pods"}, "proxy-x", errNotPod)
 	status.ErrStatus.Message = `pods "proxy-x" is forbidden: exceeded quota: small, ` +
 		`requested: pods=1, used: pods=5, limited: pods=5`
 	return status
 }
 
-// Silence lets no Pod start, until the returned function is called.
+// KeepPending keeps Pods from starting until restore is called.
 func (s *Server) Silence() (restore func()) {
-	s.set(func() { s.faults.silent = true })
-	return func() { s.set(func() { s.faults.silent = false }) }
+	s.withLock(func() { s.faults.keepPending = true })
+	return func() { s.withLock(func() { s.faults.keepPending = false }) }
 }
 
-// Pages bounds the pages of a listing, whatever is asked for.
-func (s *Server) Pages(size int64) { s.set(func() { s.faults.pageSize = size }) }
+// LimitPageSize caps the number of items in a list response.
+func (s *Server) Pages(size int64) { s.withLock(func() { s.faults.pageSize = size }) }
 
-// SwapToken changes the one token that is taken, and returns it.
+// SwapToken invalidates the current token and returns its replacement.
 func (s *Server) SwapToken() (token string) {
-	s.set(func() {
+	s.withLock(func() {
 		s.token += "-next"
 		token = s.token
 	})
 	return token
 }
 
-func (s *Server) set(change func()) {
+func (s *Server) withLock(change func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change()
 }
 
-// Stall takes calls and answers none, until the returned function is called.
+// Stall blocks all requests until release is called.
 func (s *Server) Stall() (release func()) {
 	released := make(chan struct{})
-	heal := s.Break(func(_ http.ResponseWriter, r *http.Request, _ Action) bool {
+	restore := s.Break(func(_ http.ResponseWriter, r *http.Request, _ Action) bool {
 		select {
 		case <-released:
 		case <-r.Context().Done():
 		}
 		return false
 	})
-	return sync.OnceFunc(func() { heal(); close(released) })
+	return sync.OnceFunc(func() { restore(); close(released) })
 }
 
-// LosesTheAnswer does what is asked, and the client never hears of it.
+// DropResponse executes the request and then aborts it without responding.
 func (s *Server) LosesTheAnswer(_ http.ResponseWriter, r *http.Request, a Action) bool {
-	if _, err := s.answer(r, a); err != nil {
+	if _, err := s.handle(r, a); err != nil {
 		return false
 	}
 	panic(http.ErrAbortHandler)
 }
 
-// Do does something before the server answers.
-func Do(what func()) Fault {
-	return func(http.ResponseWriter, *http.Request, Action) bool { what(); return false }
+// Do calls fn and then lets the request through.
+func Do(fn func()) Fault {
+	return func(http.ResponseWriter, *http.Request, Action) bool { fn(); return false }
 }
 
-// Unauthorized does something once, before a token is refused.
-func (s *Server) Unauthorized(what func()) {
-	s.set(func() { s.faults.unauthorized = sync.OnceFunc(what) })
+// OnUnauthorized calls fn once, just before the next token is rejected.
+func (s *Server) Unauthorized(fn func()) {
+	s.withLock(func() { s.faults.unauthorized = sync.OnceFunc(fn) })
 }
 
-// Connections returns a function that counts the connections that are open.
+// Connections returns a function that counts open connections.
 func (s *Server) Connections() func() int {
 	return func() int {
 		s.mu.Lock()

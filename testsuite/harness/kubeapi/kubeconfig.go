@@ -8,10 +8,10 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// Token is the first one that a server takes.
+// Token is the bearer token that a new server accepts.
 const Token = "first-token"
 
-// Kubeconfig returns one for the server, with the user's token.
+// Kubeconfig returns a kubeconfig that authenticates to s with token.
 func (s *Server) Kubeconfig(token string) *clientcmdapi.Config {
 	cfg := clientcmdapi.NewConfig()
 	cfg.Clusters["here"] = &clientcmdapi.Cluster{Server: s.URL, CertificateAuthorityData: s.Authority()}
@@ -21,7 +21,7 @@ func (s *Server) Kubeconfig(token string) *clientcmdapi.Config {
 	return cfg
 }
 
-// WriteKubeconfig writes one for the server, with the user's token.
+// WriteKubeconfig writes the result of Kubeconfig to path.
 func (s *Server) WriteKubeconfig(t testing.TB, path, token string) {
 	t.Helper()
 	require.NoError(t, clientcmd.WriteToFile(*s.Kubeconfig(token), path))

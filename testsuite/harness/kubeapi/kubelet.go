@@ -13,43 +13,45 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// What a scheduler and a kubelet would do. Time is counted in looks, so that a busy
-// machine changes nothing.
+// This file simulates the scheduler and kubelet. Pods advance per read rather than with time, so
+// tests behave the same under load.
 
-// PodIn names a Pod.
+// PodIn returns the Action that identifies a Pod.
 func PodIn(namespace, name string) Action {
 	return Action{Resource: "pods", Namespace: namespace, Name: name}
 }
 
-// look moves a Pod on and returns it; nil once it is gone.
-func (s *Server) look(pod *corev1.Pod) *corev1.Pod {
-	key, at := pod.Namespace+"/"+pod.Name, PodIn(pod.Namespace, pod.Name)
+// advance counts a read and moves pod through its lifecycle. It returns nil once pod is gone.
+func (s *Server) advance(pod *corev1.Pod) *corev1.Pod {
+	key, ref := pod.Namespace+"/"+pod.Name, PodIn(pod.Namespace, pod.Name)
 	s.reads[key]++
 	switch {
-	case pod.DeletionTimestamp != nil && !held(pod) && s.reads[key] >= looksToEnd:
+	case pod.DeletionTimestamp != nil && !deletionBlocked(pod) && s.reads[key] >= readsToDelete:
 		delete(s.reads, key)
-		if err := s.objects.Delete(at.gvr(), at.Namespace, at.Name); err != nil {
+		if err := s.objects.Delete(ref.gvr(), ref.Namespace, ref.Name); err != nil {
 			panic(err)
 		}
 		return nil
-	case pod.DeletionTimestamp == nil && pod.Status.Phase == corev1.PodPending && s.reads[key] >= looksToStart:
+	case pod.DeletionTimestamp == nil && pod.Status.Phase == corev1.PodPending && s.reads[key] >= readsToStart:
 		s.start(pod)
-		if err := s.objects.Update(at.gvr(), pod, at.Namespace); err != nil {
+		if err := s.objects.Update(ref.gvr(), pod, ref.Namespace); err != nil {
 			panic(err)
 		}
 	}
 	return pod
 }
 
-// LostNode is a node whose kubelet does not answer.
+// LostNode names an unreachable node, whose Pods never finish terminating.
 const LostNode = "lost"
 
-func held(pod *corev1.Pod) bool { return len(pod.Finalizers) > 0 || pod.Spec.NodeName == LostNode }
+func deletionBlocked(pod *corev1.Pod) bool {
+	return len(pod.Finalizers) > 0 || pod.Spec.NodeName == LostNode
+}
 
 func (s *Server) start(pod *corev1.Pod) {
 	pod.Status.Phase = corev1.PodRunning
-	pod.Spec.NodeName = orNode(pod.Spec.NodeName)
-	if s.faults.silent {
+	pod.Spec.NodeName = nodeOrDefault(pod.Spec.NodeName)
+	if s.faults.keepPending {
 		pod.Status.Phase = corev1.PodPending
 		return
 	}
@@ -59,7 +61,7 @@ func (s *Server) start(pod *corev1.Pod) {
 	pod.Status.Conditions = []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}}
 }
 
-func orNode(name string) string {
+func nodeOrDefault(name string) string {
 	if name == "" {
 		return "node-1"
 	}
@@ -71,8 +73,8 @@ func (s *Server) readPod(a Action) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if pod, is := obj.(*corev1.Pod); is {
-		if pod = s.look(pod); pod != nil {
+	if pod, ok := obj.(*corev1.Pod); ok {
+		if pod = s.advance(pod); pod != nil {
 			return pod, nil
 		}
 	}
@@ -88,9 +90,9 @@ func (s *Server) deletePod(r *http.Request, a Action) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	pod, is := obj.(*corev1.Pod)
-	if !is {
-		return nil, apierrors.NewInternalError(errNoPods)
+	pod, ok := obj.(*corev1.Pod)
+	if !ok {
+		return nil, apierrors.NewInternalError(errNotPod)
 	}
 	if p := options.Preconditions; p != nil && p.UID != nil && *p.UID != pod.UID {
 		return nil, apierrors.NewConflict(a.gvr().GroupResource(), a.Name,
@@ -109,28 +111,28 @@ func (s *Server) deletePod(r *http.Request, a Action) (any, error) {
 	return pod, err
 }
 
-// Change does something to a Pod behind the provider's back.
+// Change modifies a stored Pod directly.
 func (s *Server) Change(t testing.TB, namespace, name string, do func(*corev1.Pod)) {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	at := PodIn(namespace, name)
-	obj, err := s.objects.Get(at.gvr(), namespace, name)
+	ref := PodIn(namespace, name)
+	obj, err := s.objects.Get(ref.gvr(), namespace, name)
 	require.NoError(t, err)
-	pod, is := obj.(*corev1.Pod)
-	require.True(t, is)
+	pod, ok := obj.(*corev1.Pod)
+	require.True(t, ok)
 	do(pod)
-	require.NoError(t, s.objects.Update(at.gvr(), pod, namespace))
+	require.NoError(t, s.objects.Update(ref.gvr(), pod, namespace))
 }
 
-// Pods returns all Pods, without moving them on.
+// Pods returns all Pods without advancing them.
 func (s *Server) Pods(t testing.TB) []corev1.Pod {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	list, err := s.objects.List(PodIn("", "").gvr(), corev1.SchemeGroupVersion.WithKind("Pod"), "")
 	require.NoError(t, err)
-	pods, is := list.(*corev1.PodList)
-	require.True(t, is)
+	pods, ok := list.(*corev1.PodList)
+	require.True(t, ok)
 	return pods.Items
 }

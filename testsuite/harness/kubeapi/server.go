@@ -1,7 +1,4 @@
-// Package kubeapi is a small API server of Kubernetes for tests, with a scheduler and a
-// kubelet that take some looks instead of seconds. It is client-go's object tracker
-// behind HTTPS, with what that lacks: authentication, rights, selectors, pages, a Pod
-// that takes a while to start and to end. Start reading at New; faults.go breaks it.
+// Package kubeapi is a fake Kubernetes API server with fault injection.
 package kubeapi
 
 import (
@@ -30,36 +27,34 @@ import (
 	clienttesting "k8s.io/client-go/testing"
 )
 
-// Server answers as an API server does, over HTTPS, with what client-go's fake keeps
-// objects in. What that lacks is here: authentication and rights, UIDs, selectors, pages,
-// a Pod that takes a while to start and to end, and a quota.
+// Server serves client-go's object tracker over HTTPS. It adds authentication, RBAC, UIDs, label
+// selectors, pagination and a Pod lifecycle.
 type Server struct {
 	*httptest.Server
-	rules []Rule // what the token may do; deploy/kubernetes has them
+	rules []Rule // permissions of the token
 
 	mu      sync.Mutex
 	objects clienttesting.ObjectTracker
 	version int
 	token   string
-	reads   map[string]int // of each Pod, since it was made or deleted
-	used    []string       // what a rule has allowed, each once
+	reads   map[string]int // per Pod, since its creation or deletion
+	used    []string       // distinct permissions exercised
 	calls   []string
 	open    int // connections
 	faults  faults
 }
 
-// faults are what a test has broken.
 type faults struct {
 	intercept    Fault
-	unauthorized func() // before a refusal
-	silent       bool   // no Pod gets an address
-	pageSize     int64  // at most; 0: as asked
+	unauthorized func() // called before a token is rejected
+	keepPending  bool
+	pageSize     int64 // 0 means the client's limit
 }
 
-// The looks that a Pod takes to start, and to be gone.
+// The number of reads after which a Pod is running, or gone once deleted.
 const (
-	looksToStart = 2
-	looksToEnd   = 3
+	readsToStart  = 2
+	readsToDelete = 3
 )
 
 // New starts a server that grants the rules, and stops it at the end of the test.
@@ -74,9 +69,9 @@ func New(t testing.TB, rules []Rule) *Server {
 	s.Config.ConnState = func(_ net.Conn, state http.ConnState) {
 		switch state {
 		case http.StateNew:
-			s.set(func() { s.open++ })
+			s.withLock(func() { s.open++ })
 		case http.StateClosed, http.StateHijacked:
-			s.set(func() { s.open-- })
+			s.withLock(func() { s.open-- })
 		default:
 		}
 	}
@@ -85,7 +80,7 @@ func New(t testing.TB, rules []Rule) *Server {
 	return s
 }
 
-// Authority is the certificate that a client trusts, as PEM.
+// Authority returns the server's CA certificate as PEM.
 func (s *Server) Authority() []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
 }
@@ -94,33 +89,33 @@ func (s *Server) serve(w http.ResponseWriter, r *http.Request) {
 	a := actionOf(r)
 	s.mu.Lock()
 	s.calls = append(s.calls, a.Verb+" "+a.Resource)
-	token, intercept, refused := s.token, s.faults.intercept, s.faults.unauthorized
+	token, intercept, onUnauthorized := s.token, s.faults.intercept, s.faults.unauthorized
 	s.mu.Unlock()
 	if r.Header.Get("Authorization") != "Bearer "+token {
-		if refused != nil {
-			refused()
+		if onUnauthorized != nil {
+			onUnauthorized()
 		}
-		fail(w, apierrors.NewUnauthorized("Unauthorized"))
+		writeError(w, apierrors.NewUnauthorized("Unauthorized"))
 		return
 	}
 	if intercept != nil && intercept(w, r, a) {
 		return
 	}
 	if !s.allowed(a) {
-		fail(w, apierrors.NewForbidden(schema.GroupResource{Group: a.Group, Resource: a.Resource}, a.Name,
+		writeError(w, apierrors.NewForbidden(schema.GroupResource{Group: a.Group, Resource: a.Resource}, a.Name,
 			fmt.Errorf("the user %q cannot %s resource %q in API group %q in the namespace %q",
 				"system:serviceaccount:egressfleet:worker", a.Verb, a.Resource, a.Group, a.Namespace)))
 		return
 	}
-	answer, err := s.answer(r, a)
+	response, err := s.handle(r, a)
 	if err != nil {
-		fail(w, err)
+		writeError(w, err)
 		return
 	}
-	encode(w, answer)
+	encode(w, response)
 }
 
-func (s *Server) answer(r *http.Request, a Action) (any, error) {
+func (s *Server) handle(r *http.Request, a Action) (any, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch a.Verb + " " + a.Resource {
@@ -158,13 +153,13 @@ func (s *Server) review(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	review, is := obj.(*authorizationv1.SelfSubjectAccessReview)
-	if !is {
-		return nil, apierrors.NewBadRequest("no review")
+	review, ok := obj.(*authorizationv1.SelfSubjectAccessReview)
+	if !ok {
+		return nil, apierrors.NewBadRequest("not a SelfSubjectAccessReview")
 	}
-	asked := review.Spec.ResourceAttributes
+	attrs := review.Spec.ResourceAttributes
 	review.Status.Allowed = granted(s.rules, Action{
-		Verb: asked.Verb, Group: asked.Group, Resource: asked.Resource, Namespace: asked.Namespace, Name: asked.Name,
+		Verb: attrs.Verb, Group: attrs.Group, Resource: attrs.Resource, Namespace: attrs.Namespace, Name: attrs.Name,
 	})
 	return review, nil
 }
@@ -174,28 +169,28 @@ func (s *Server) create(r *http.Request, a Action) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.stamp(obj)
+	s.setMetadata(obj)
 	if err := s.objects.Create(a.gvr(), obj, a.Namespace); err != nil {
-		named, metaErr := meta.Accessor(obj)
+		object, metaErr := meta.Accessor(obj)
 		if metaErr != nil {
 			return nil, metaErr
 		}
-		return nil, s.taken(a, named.GetName(), err)
+		return nil, s.conflictError(a, object.GetName(), err)
 	}
-	if pod, is := obj.(*corev1.Pod); is {
+	if pod, ok := obj.(*corev1.Pod); ok {
 		pod.Status.Phase = corev1.PodPending
 		return pod, s.objects.Update(a.gvr(), pod, a.Namespace)
 	}
 	return obj, nil
 }
 
-// taken says of a name that is on its way out that it is.
-func (s *Server) taken(a Action, name string, err error) error {
+// conflictError adds the real server's message prefix if the existing object is terminating.
+func (s *Server) conflictError(a Action, name string, err error) error {
 	found, getErr := s.objects.Get(a.gvr(), a.Namespace, name)
 	if getErr != nil || !apierrors.IsAlreadyExists(err) {
 		return err
 	}
-	if named, metaErr := meta.Accessor(found); metaErr == nil && named.GetDeletionTimestamp() != nil {
+	if object, metaErr := meta.Accessor(found); metaErr == nil && object.GetDeletionTimestamp() != nil {
 		status := apierrors.NewAlreadyExists(a.gvr().GroupResource(), name)
 		status.ErrStatus.Message = "object is being deleted: " + status.ErrStatus.Message
 		return status
@@ -203,16 +198,16 @@ func (s *Server) taken(a Action, name string, err error) error {
 	return err
 }
 
-// stamp gives an object what the server gives it.
-func (s *Server) stamp(obj runtime.Object) {
-	named, err := meta.Accessor(obj)
+// setMetadata fills in the fields that the server assigns.
+func (s *Server) setMetadata(obj runtime.Object) {
+	object, err := meta.Accessor(obj)
 	if err != nil {
 		panic(err)
 	}
 	s.version++
-	named.SetUID(types.UID(uuid.NewUUID()))
-	named.SetCreationTimestamp(metav1.NewTime(time.Now().Truncate(time.Second)))
-	named.SetResourceVersion(strconv.Itoa(s.version))
+	object.SetUID(types.UID(uuid.NewUUID()))
+	object.SetCreationTimestamp(metav1.NewTime(time.Now().Truncate(time.Second)))
+	object.SetResourceVersion(strconv.Itoa(s.version))
 }
 
 func (s *Server) listPods(r *http.Request, a Action) (any, error) {
@@ -230,9 +225,9 @@ func (s *Server) listPods(r *http.Request, a Action) (any, error) {
 	}
 	list := &corev1.PodList{ListMeta: metav1.ListMeta{ResourceVersion: strconv.Itoa(s.version + 1)}}
 	after := r.URL.Query().Get("continue")
-	pods, is := all.(*corev1.PodList)
-	if !is {
-		return nil, apierrors.NewInternalError(errNoPods)
+	pods, ok := all.(*corev1.PodList)
+	if !ok {
+		return nil, apierrors.NewInternalError(errNotPod)
 	}
 	for _, pod := range pods.Items {
 		if pod.Name <= after || !selector.Matches(labels.Set(pod.Labels)) {
@@ -242,22 +237,22 @@ func (s *Server) listPods(r *http.Request, a Action) (any, error) {
 			list.Continue = list.Items[len(list.Items)-1].Name
 			break
 		}
-		if now := s.look(&pod); now != nil {
-			list.Items = append(list.Items, *now)
+		if current := s.advance(&pod); current != nil {
+			list.Items = append(list.Items, *current)
 		}
 	}
 	return list, nil
 }
 
-// Calls returns the calls that there were, such as "get pods", in their order.
+// Calls returns all requests so far in order, such as "get pods".
 func (s *Server) Calls() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return append([]string(nil), s.calls...)
 }
 
-// Break lets a fault answer until the returned function is called.
-func (s *Server) Break(f Fault) (heal func()) {
+// Break installs f until restore is called.
+func (s *Server) Break(f Fault) (restore func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	before := s.faults.intercept
@@ -269,23 +264,23 @@ func (s *Server) Break(f Fault) (heal func()) {
 	}
 }
 
-// Put stores an object as if somebody else had made it.
+// Put stores an object directly.
 func (s *Server) Put(t testing.TB, a Action, obj runtime.Object) {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.stamp(obj)
+	s.setMetadata(obj)
 	require.NoError(t, s.objects.Create(a.gvr(), obj, a.Namespace))
 }
 
-// Get returns an object of the server's store.
+// Get returns a stored object.
 func Get[T runtime.Object](t testing.TB, s *Server, a Action) T {
 	t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	obj, err := s.objects.Get(a.gvr(), a.Namespace, a.Name)
 	require.NoError(t, err)
-	typed, is := obj.(T)
-	require.True(t, is)
+	typed, ok := obj.(T)
+	require.True(t, ok)
 	return typed
 }

@@ -15,10 +15,10 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 )
 
-// Action is what a request does.
+// Action identifies the verb and target of a request.
 type Action struct{ Verb, Group, Resource, Namespace, Name string }
 
-// actionOf reads a path such as /api/v1/namespaces/egress/pods/name.
+// actionOf parses a path such as /api/v1/namespaces/egress/pods/name.
 func actionOf(r *http.Request) (a Action) {
 	parts := strings.Split(strings.Trim(r.URL.Path, "/"), "/")
 	if parts[0] == "version" || parts[0] == "readyz" {
@@ -55,11 +55,11 @@ func decode(r *http.Request) (runtime.Object, error) {
 	return obj, err
 }
 
-func encode(w http.ResponseWriter, answer any) {
+func encode(w http.ResponseWriter, response any) {
 	w.Header().Set("Content-Type", "application/json")
-	obj, is := answer.(runtime.Object)
-	if !is {
-		_ = json.NewEncoder(w).Encode(answer)
+	obj, ok := response.(runtime.Object)
+	if !ok {
+		_ = json.NewEncoder(w).Encode(response)
 		return
 	}
 	version := corev1.SchemeGroupVersion
@@ -72,10 +72,10 @@ func encode(w http.ResponseWriter, answer any) {
 	_ = scheme.Codecs.LegacyCodec(version).Encode(obj, w)
 }
 
-func fail(w http.ResponseWriter, err error) {
+func writeError(w http.ResponseWriter, err error) {
 	status := apierrors.NewInternalError(err).Status()
-	if known, is := err.(apierrors.APIStatus); is {
-		status = known.Status()
+	if apiErr, ok := err.(apierrors.APIStatus); ok {
+		status = apiErr.Status()
 	}
 	status.Kind, status.APIVersion = "Status", "v1"
 	w.Header().Set("Content-Type", "application/json")

@@ -19,7 +19,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd/api"
 )
 
-// auditPolicy keeps who asked for what, and nothing of what was said.
+// auditPolicy logs the metadata of requests by test users.
 const auditPolicy = `apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]
@@ -31,7 +31,7 @@ rules:
 - level: Metadata
 `
 
-// credentials makes the keys, the tokens and the files of the cluster, and Admin.
+// credentials writes the cluster's keys, tokens and kubeconfigs, and sets c.Admin.
 func (c *Cluster) credentials() (err error) {
 	if err := os.MkdirAll(c.pki, 0o700); err != nil {
 		return err
@@ -64,11 +64,11 @@ func (c *Cluster) credentials() (err error) {
 		accounts.write(c.pki, "accounts"), server.write(c.pki, "server"), admin.write(c.pki, "admin"),
 		WriteKubeconfig(c.AdminFile(), c.adminConfig(admin)),
 		WriteKubeconfig(filepath.Join(c.pki, kwokUser+".kubeconfig"), c.adminConfig(kwok)),
-		c.partCredentials("kube-controller-manager"), c.partCredentials("kube-scheduler"), c.userTokens())
+		c.componentCredentials("kube-controller-manager"), c.componentCredentials("kube-scheduler"), c.userTokens())
 }
 
-// partCredentials writes the kubeconfig of a part of the cluster.
-func (c *Cluster) partCredentials(name string) error {
+// componentCredentials writes the kubeconfig of a control plane component.
+func (c *Cluster) componentCredentials(name string) error {
 	p, err := c.ca.issue(subject{name: "system:" + name})
 	if err != nil {
 		return err
@@ -83,12 +83,12 @@ func (c *Cluster) userTokens() error {
 		fmt.Fprintf(&lines, "%s,%s,%s\n", c.tokens[user], user, user)
 	}
 	if lines.Len() == 0 {
-		lines.WriteString(rand.Text() + ",nobody,nobody\n") // an empty file is refused
+		lines.WriteString(rand.Text() + ",nobody,nobody\n") // the API server rejects an empty file
 	}
 	return os.WriteFile(filepath.Join(c.pki, "tokens.csv"), []byte(lines.String()), 0o600)
 }
 
-// Config returns the configuration of one of the users, with its token.
+// Config returns the client configuration for one of Options.Users.
 func (c *Cluster) Config(user string) *rest.Config {
 	return &rest.Config{
 		Host: c.server, BearerToken: c.tokens[user], QPS: -1,
@@ -96,11 +96,10 @@ func (c *Cluster) Config(user string) *rest.Config {
 	}
 }
 
-// AdminFile is the kubeconfig of Admin, for programs and other clients.
+// AdminFile returns the path of the administrator's kubeconfig.
 func (c *Cluster) AdminFile() string { return filepath.Join(c.pki, "admin.kubeconfig") }
 
-// WriteKubeconfig writes a configuration as a file for programs, with one context
-// "kubelab". It is for its owner only: the credentials are in it.
+// WriteKubeconfig writes cfg as a kubeconfig that only its owner can read.
 func WriteKubeconfig(path string, cfg *rest.Config) error {
 	const name = "kubelab"
 	file := api.NewConfig()
@@ -114,15 +113,15 @@ func WriteKubeconfig(path string, cfg *rest.Config) error {
 	return clientcmd.WriteToFile(*file, path)
 }
 
-// Namespace makes a namespace in which Pods may be made at once: its service account is
-// there. Labels may be nil.
+// Namespace creates a namespace and waits for its default service account, without which Pods
+// are rejected. labels may be nil.
 func (c *Cluster) Namespace(ctx context.Context, name string, labels map[string]string) error {
 	_, err := c.Admin.CoreV1().Namespaces().Create(ctx,
 		&corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels}}, metav1.CreateOptions{})
 	if err != nil {
 		return err
 	}
-	return c.api.until(ctx, func(ctx context.Context) error {
+	return c.api.waitUntil(ctx, func(ctx context.Context) error {
 		_, err := c.Admin.CoreV1().ServiceAccounts(name).Get(ctx, "default", metav1.GetOptions{})
 		return err
 	})

@@ -14,11 +14,10 @@ import (
 	"time"
 )
 
-// cgroupPrefix begins the names of all the groups that nodes make on this machine.
 const cgroupPrefix = "egressfleet-"
 
-// cgroup is the part of the machine's control groups that a node has for its Pods. It is
-// the one thing that outlives namespaces: a lock says whose is still wanted.
+// cgroup is the parent cgroup of a node's Pods. Cgroups outlive namespaces, so a file lock marks
+// those still in use.
 type cgroup struct {
 	name string
 	lock *os.File
@@ -30,11 +29,11 @@ func newCgroup() (g cgroup, err error) {
 	if err != nil {
 		return g, err
 	}
-	locks := filepath.Join(os.Getenv(isolated), "egressfleet-cgroups") // where every run finds them
-	if err := os.MkdirAll(locks, 0o700); err != nil {                  //nolint:gosec // of the process around us
+	locks := filepath.Join(os.Getenv(isolatedEnv), "egressfleet-cgroups") // shared by all runs
+	if err := os.MkdirAll(locks, 0o700); err != nil {                     //nolint:gosec // of the process around us
 		return g, err
 	}
-	forgetCgroups(locks, roots)
+	removeStaleCgroups(locks, roots)
 	g = cgroup{name: cgroupPrefix + strings.ToLower(rand.Text()[:8])}
 	if g.lock, err = os.Create(filepath.Join(locks, g.name)); err != nil { //nolint:gosec // a name of ours
 		return g, err
@@ -45,36 +44,35 @@ func newCgroup() (g cgroup, err error) {
 	for _, root := range roots {
 		g.dirs = append(g.dirs, filepath.Join(root, g.name))
 	}
-	return g, errors.Join(makeAll(g.dirs)...)
+	return g, errors.Join(createCgroups(g.dirs)...)
 }
 
-// makeAll makes the groups. In the first version of control groups one of cpuset without
-// processors takes no process; in the second one a group has the controllers that its
-// parent hands down, and a kubelet wants those that the machine has.
-func makeAll(dirs []string) (faults []error) {
+// createCgroups creates dirs ready for a kubelet. In cgroup v1 a cpuset accepts no process until
+// it has CPUs; in v2 the parent must delegate its controllers.
+func createCgroups(dirs []string) (errs []error) {
 	for _, dir := range dirs {
-		faults = append(faults, handDown(filepath.Dir(dir)), os.MkdirAll(dir, 0o755)) //nolint:gosec // as others there are
+		errs = append(errs, delegateControllers(filepath.Dir(dir)), os.MkdirAll(dir, 0o755)) //nolint:gosec // as others there are
 		for _, name := range []string{"cpuset.cpus", "cpuset.mems"} {
 			text, err := os.ReadFile(filepath.Join(filepath.Dir(dir), name)) //nolint:gosec // of the kernel
 			if err == nil {
-				faults = append(faults, os.WriteFile(filepath.Join(dir, name), text, 0o600)) //nolint:gosec // as above
+				errs = append(errs, os.WriteFile(filepath.Join(dir, name), text, 0o600)) //nolint:gosec // as above
 			}
 		}
 	}
-	return faults
+	return errs
 }
 
-// handDown lets the groups below one have its controllers. It stays so: others may have
-// come to rely on it.
-func handDown(dir string) error {
+// delegateControllers enables dir's controllers for its children. This is never undone, because
+// other processes may have come to rely on it.
+func delegateControllers(dir string) error {
 	text, err := os.ReadFile(filepath.Join(dir, "cgroup.controllers")) //nolint:gosec // of the kernel
 	if err != nil {
 		return nil //nolint:nilerr // it is of the first version, which has none
 	}
 	var wanted []string
-	for _, has := range strings.Fields(string(text)) {
-		if slices.Contains([]string{"cpu", "cpuset", "hugetlb", "io", "memory", "pids"}, has) {
-			wanted = append(wanted, "+"+has)
+	for _, controller := range strings.Fields(string(text)) {
+		if slices.Contains([]string{"cpu", "cpuset", "hugetlb", "io", "memory", "pids"}, controller) {
+			wanted = append(wanted, "+"+controller)
 		}
 	}
 	if len(wanted) == 0 {
@@ -84,20 +82,20 @@ func handDown(dir string) error {
 	return os.WriteFile(file, []byte(strings.Join(wanted, " ")), 0o600) //nolint:gosec // of the kernel
 }
 
-// remove waits until the last process is gone, for a while, and removes the groups.
+// remove deletes the cgroup, retrying while its processes exit.
 func (g cgroup) remove() {
 	if g.lock == nil {
 		return
 	}
-	for end := time.Now().Add(ends); !removed(g.dirs) && time.Now().Before(end); {
+	for end := time.Now().Add(stopTimeout); !removeCgroups(g.dirs) && time.Now().Before(end); {
 		<-time.After(50 * time.Millisecond)
 	}
 	_ = os.Remove(g.lock.Name())
 	_ = g.lock.Close()
 }
 
-// forgetCgroups removes what runs that were killed have left.
-func forgetCgroups(locks string, roots []string) {
+// removeStaleCgroups deletes cgroups left by killed runs.
+func removeStaleCgroups(locks string, roots []string) {
 	files, _ := filepath.Glob(filepath.Join(locks, cgroupPrefix+"*"))
 	for _, file := range files {
 		f, err := os.Open(file) //nolint:gosec // a lock of ours
@@ -109,7 +107,7 @@ func forgetCgroups(locks string, roots []string) {
 			for _, root := range roots {
 				old.dirs = append(old.dirs, filepath.Join(root, old.name))
 			}
-			if removed(old.dirs) {
+			if removeCgroups(old.dirs) {
 				_ = os.Remove(file) //nolint:gosec // a lock of ours
 			}
 		}
@@ -117,8 +115,8 @@ func forgetCgroups(locks string, roots []string) {
 	}
 }
 
-// removed removes groups from the leaves up, and reports whether none is left.
-func removed(dirs []string) bool {
+// removeCgroups deletes dirs from the leaves up and reports whether all are gone.
+func removeCgroups(dirs []string) bool {
 	all := true
 	for _, dir := range dirs {
 		var found []string
@@ -135,7 +133,7 @@ func removed(dirs []string) bool {
 	return all
 }
 
-// hierarchies are the mount points of control groups of this machine.
+// hierarchies returns the cgroup mount points.
 func hierarchies() (roots []string, err error) {
 	text, err := os.ReadFile("/proc/self/mounts")
 	if err != nil {
@@ -147,7 +145,7 @@ func hierarchies() (roots []string, err error) {
 		}
 	}
 	if len(roots) == 0 {
-		return nil, errors.New("no control groups are mounted on this machine: a kubelet needs them")
+		return nil, errors.New("no cgroup file system is mounted; the kubelet needs one")
 	}
 	return roots, nil
 }

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	soon = 3 * time.Minute // generous: the machine may be busy
-	tick = 50 * time.Millisecond
+	timeout = 3 * time.Minute
+	tick    = 50 * time.Millisecond
 )
 
 func pod(name string) *corev1.Pod {
@@ -31,7 +31,7 @@ func pod(name string) *corev1.Pod {
 	}
 }
 
-func TestAClusterKeepsItsPodsWhileItsAPIServerIsAway(t *testing.T) {
+func TestCluster_KeepsPodsAcrossAPIServerRestart(t *testing.T) {
 	t.Parallel()
 	c, err := kubelab.Start(t.Context(), kubelab.Options{Dir: t.TempDir(), Kwok: true, Users: []string{"fleet"}})
 	require.NoError(t, err)
@@ -41,20 +41,20 @@ func TestAClusterKeepsItsPodsWhileItsAPIServerIsAway(t *testing.T) {
 	pods := c.Admin.CoreV1().Pods("proxies")
 	_, err = pods.Create(t.Context(), pod("a"), metav1.CreateOptions{})
 	require.NoError(t, err)
-	runs := func() bool {
+	isRunning := func() bool {
 		p, err := pods.Get(t.Context(), "a", metav1.GetOptions{})
 		return err == nil && p.Status.Phase == corev1.PodRunning && p.Status.PodIP != ""
 	}
-	require.Eventually(t, runs, soon, tick)
+	require.Eventually(t, isRunning, timeout, tick)
 
 	c.KillAPI()
-	require.False(t, runs())
+	require.False(t, isRunning())
 	require.NoError(t, c.StartAPI(t.Context()))
-	require.True(t, runs())
+	require.True(t, isRunning())
 }
 
-// kwok deletes by name: a Pod that has the name of one that was dying is not its to take.
-func TestKwokDeletesOnlyWhatIsDying(t *testing.T) {
+// kwok deletes by name, so it could otherwise delete the successor of a terminating Pod.
+func TestKwok_DeletesOnlyTerminatingPods(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	c, err := kubelab.Start(t.Context(), kubelab.Options{Dir: dir, Kwok: true})
@@ -67,16 +67,16 @@ func TestKwokDeletesOnlyWhatIsDying(t *testing.T) {
 	require.NoError(t, err)
 	_, err = c.Admin.CoreV1().Pods("proxies").Create(t.Context(), pod("a"), metav1.CreateOptions{})
 	require.NoError(t, err)
-	try := metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}}
-	require.Eventually(t, func() bool { // a policy holds some moments after it was made
-		err = kwok.CoreV1().Pods("proxies").Delete(t.Context(), "a", try)
+	dryRun := metav1.DeleteOptions{DryRun: []string{metav1.DryRunAll}}
+	require.Eventually(t, func() bool { // policies take effect asynchronously
+		err = kwok.CoreV1().Pods("proxies").Delete(t.Context(), "a", dryRun)
 		return apierrors.IsInvalid(err) || apierrors.IsForbidden(err)
-	}, soon, tick, "kwok may delete what lives")
+	}, timeout, tick, "kwok can still delete a live Pod")
 	require.ErrorContains(t, err, "the Pod is not being deleted")
-	require.NoError(t, c.Admin.CoreV1().Pods("proxies").Delete(t.Context(), "a", try), "others may")
+	require.NoError(t, c.Admin.CoreV1().Pods("proxies").Delete(t.Context(), "a", dryRun), "the policy applies only to kwok")
 }
 
-func TestAUserMayDoWhatItsRoleSaysAndNothingElse(t *testing.T) {
+func TestGrant_AllowsOnlyGivenRules(t *testing.T) {
 	t.Parallel()
 	c, err := kubelab.Start(t.Context(), kubelab.Options{Dir: t.TempDir(), Users: []string{"fleet"}})
 	require.NoError(t, err)
@@ -96,13 +96,13 @@ func TestAUserMayDoWhatItsRoleSaysAndNothingElse(t *testing.T) {
 	require.True(t, apierrors.IsForbidden(list("proxies")))
 	require.NoError(t, c.Grant(t.Context(), "fleet", "proxies",
 		[]rbacv1.PolicyRule{{APIGroups: []string{""}, Resources: []string{"pods"}, Verbs: []string{"list"}}}))
-	require.Eventually(t, func() bool { return list("proxies") == nil }, soon, tick)
+	require.Eventually(t, func() bool { return list("proxies") == nil }, timeout, tick)
 	require.True(t, apierrors.IsForbidden(list("default")))
 	_, err = fleet.CoreV1().Pods("proxies").Create(t.Context(), pod("a"), metav1.CreateOptions{})
 	require.True(t, apierrors.IsForbidden(err), err)
 }
 
-func TestAStartThatFailsLeavesNothingRunning(t *testing.T) {
+func TestStart_FailsWhenCancelled(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -1,5 +1,3 @@
-// Package kubelab starts Kubernetes clusters on this machine, for suites that need a real
-// API server: etcd, kube-apiserver, the controllers and the scheduler, and nodes that
-// are either played by kwok or real ones, with containerd, in namespaces of their own.
-// It is Linux's. Start reading at Start.
+// Package kubelab runs real Kubernetes control planes on a Linux machine. Nodes are either
+// simulated by kwok or run a kubelet and containerd in their own namespaces.
 package kubelab

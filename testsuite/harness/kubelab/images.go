@@ -22,52 +22,51 @@ import (
 
 const architecture = runtime.GOARCH
 
-// The images that every node has. No registry knows them.
+// These images are preloaded on every node and exist in no registry.
 const (
 	// SquidImage is Debian's squid, which reads /etc/squid/squid.conf.
 	SquidImage = "egressfleet.test/squid:1"
-	// ProxyImage is a small proxy that takes memory when it is asked for /eat. It is found
-	// under the name of squid, too, and listens on 3128 whatever it is told.
+	// ProxyImage is a minimal proxy that exhausts its memory on GET /oom. It is also installed
+	// as "squid", and always listens on port 3128.
 	ProxyImage = "egressfleet.test/proxy:1"
 	pauseImage = "egressfleet.test/pause:1"
-	// proxyUser is "proxy" of Debian.
+	// proxyUser is Debian's "proxy" account.
 	proxyUser = "13:13"
 )
 
-// squidScript makes the file system of squid. With the release it is the key of the cache.
+// squidScript builds the squid root file system. Its text is part of the cache key.
 //
 //go:embed squid.sh
 var squidScript string
 
 const squidRelease = "bookworm"
 
-// images are the files of the images of a run.
+// images holds the paths of the image archives.
 type images struct{ squid, proxy, pause string }
 
-// Prepare makes the images, which takes some minutes the first time: the first line of
-// progress says so. It needs the network for Debian's packages, and is called before
-// Isolated.
+// Prepare builds the squid image unless it is cached. It downloads Debian packages, so call it
+// before Isolated.
 func Prepare(ctx context.Context) error {
 	dir, err := imageDir()
 	if err != nil {
 		return err
 	}
-	return locked(filepath.Join(dir, "squid.lock"), func() error {
+	return withFileLock(filepath.Join(dir, "squid.lock"), func() error {
 		squid := squidFile(dir)
 		if _, err := os.Stat(squid); err == nil {
 			return nil
 		}
-		begun := time.Now()
-		fmt.Fprintln(os.Stderr, "making the image of squid from Debian's packages: about two minutes, and only this once")
-		if err := makeSquid(ctx, dir, squid); err != nil {
-			return fmt.Errorf("the image of squid: %w", err)
+		started := time.Now()
+		fmt.Fprintln(os.Stderr, "building the squid image from Debian packages (about two minutes, first run only)")
+		if err := buildSquid(ctx, dir, squid); err != nil {
+			return fmt.Errorf("building the squid image: %w", err)
 		}
-		fmt.Fprintf(os.Stderr, "made the image of squid in %s\n", time.Since(begun).Round(time.Second))
+		fmt.Fprintf(os.Stderr, "built the squid image in %s\n", time.Since(started).Round(time.Second))
 		return nil
 	})
 }
 
-// imageDir is the user's own, shared by every clone.
+// imageDir returns the per-user image cache.
 func imageDir() (string, error) {
 	dir, err := os.UserCacheDir()
 	if err != nil {
@@ -82,17 +81,16 @@ func squidFile(dir string) string {
 	return filepath.Join(dir, "squid-"+hex.EncodeToString(sum[:12])+".tar")
 }
 
-// unfinished begins the names of folders in which the image of squid is made.
-const unfinished = "unfinished-squid-"
+const workDirPrefix = "unfinished-squid-"
 
-// makeSquid writes the image to a path, or leaves nothing. Its caller holds the lock, so
-// that what a making has left that was killed is nobody's.
-func makeSquid(ctx context.Context, dir, to string) (err error) {
-	left, _ := filepath.Glob(filepath.Join(dir, unfinished+"*"))
-	for _, old := range left {
-		_ = os.RemoveAll(old) // the next one tries again
+// buildSquid writes the image to dest atomically. The caller holds the lock, so any existing
+// work directory belongs to a killed build.
+func buildSquid(ctx context.Context, dir, dest string) (err error) {
+	stale, _ := filepath.Glob(filepath.Join(dir, workDirPrefix+"*"))
+	for _, old := range stale {
+		_ = os.RemoveAll(old) // retried by the next build
 	}
-	work, err := os.MkdirTemp(dir, unfinished)
+	work, err := os.MkdirTemp(dir, workDirPrefix)
 	if err != nil {
 		return err
 	}
@@ -100,38 +98,37 @@ func makeSquid(ctx context.Context, dir, to string) (err error) {
 	if err := squidLayer(ctx, work); err != nil {
 		return err
 	}
-	made := filepath.Join(work, "image.tar")
+	built := filepath.Join(work, "image.tar")
 	squid := Image{
 		Ref: SquidImage, User: proxyUser, Layer: filepath.Join(work, "layer.tar"),
 		Entrypoint: []string{"/usr/sbin/squid", "-N", "-f", "/etc/squid/squid.conf"},
 	}
-	if err := squid.Write(made); err != nil {
+	if err := squid.Write(built); err != nil {
 		return err
 	}
-	return os.Rename(made, to)
+	return os.Rename(built, dest)
 }
 
-// squidLayer makes layer.tar in a folder, in namespaces of its own: killed, it leaves
-// neither processes nor mounts.
+// squidLayer builds layer.tar in work. It uses new namespaces so that a killed build leaves no
+// processes or mounts.
 func squidLayer(ctx context.Context, work string) error {
-	from := findMirror(ctx)
+	source := findMirror(ctx)
 	argv := []string{
 		"--mount", "--propagation", "private", "--pid", "--fork", "--kill-child", "--mount-proc",
-		"sh", "-c", squidScript, "sh", squidRelease, from.url, work,
+		"sh", "-c", squidScript, "sh", squidRelease, source.url, work,
 	}
-	making := exec.CommandContext(ctx, "unshare", argv...) //nolint:gosec // ours
-	making.Env = append(os.Environ(), from.proxy...)
-	if words, err := making.CombinedOutput(); err != nil {
-		return fmt.Errorf("debootstrap of %s from %q: %w\n%s", squidRelease, from.url, err, last(words))
+	cmd := exec.CommandContext(ctx, "unshare", argv...) //nolint:gosec // ours
+	cmd.Env = append(os.Environ(), source.proxy...)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("debootstrap of %s from %q: %w\n%s", squidRelease, source.url, err, tailOf(out))
 	}
 	return nil
 }
 
-// last is the end of what a program has printed.
-func last(words []byte) string { return strings.TrimSpace(string(words[max(0, len(words)-tail):])) }
+func tailOf(out []byte) string { return strings.TrimSpace(string(out[max(0, len(out)-tailBytes):])) }
 
-// makeImages makes the small images of one run in dir, and finds that of squid.
-func makeImages(ctx context.Context, root, dir string) (i images, err error) {
+// buildImages builds the proxy and pause images in dir and locates the cached squid image.
+func buildImages(ctx context.Context, root, dir string) (i images, err error) {
 	cache, err := imageDir()
 	if err != nil {
 		return i, err
@@ -144,8 +141,8 @@ func makeImages(ctx context.Context, root, dir string) (i images, err error) {
 	args := []string{"build", "-trimpath", "-o", program, "./testsuite/harness/kubelab/static"}
 	build := exec.CommandContext(ctx, "go", args...) //nolint:gosec // ours
 	build.Dir, build.Env = root, append(os.Environ(), "CGO_ENABLED=0")
-	if words, err := build.CombinedOutput(); err != nil {
-		return i, fmt.Errorf("go build ./testsuite/harness/kubelab/static: %w\n%s", err, words)
+	if out, err := build.CombinedOutput(); err != nil {
+		return i, fmt.Errorf("go build ./testsuite/harness/kubelab/static: %w\n%s", err, out)
 	}
 	if err := staticLayer(program, layer); err != nil {
 		return i, err
@@ -155,8 +152,8 @@ func makeImages(ctx context.Context, root, dir string) (i images, err error) {
 		Image{Ref: pauseImage, User: proxyUser, Entrypoint: []string{"/static", "pause"}, Layer: layer}.Write(i.pause))
 }
 
-func staticLayer(program, to string) (err error) {
-	out, err := os.Create(to) //nolint:gosec // a file of the run
+func staticLayer(program, dest string) (err error) {
+	out, err := os.Create(dest) //nolint:gosec // a file of the run
 	if err != nil {
 		return err
 	}
@@ -167,8 +164,8 @@ func staticLayer(program, to string) (err error) {
 		layer.Close())
 }
 
-// locked does something that one process of this user does at a time.
-func locked(path string, do func() error) (err error) {
+// withFileLock calls do while holding an exclusive lock on path.
+func withFileLock(path string, do func() error) (err error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600) //nolint:gosec // in a folder of ours
 	if err != nil {
 		return err
@@ -180,11 +177,11 @@ func locked(path string, do func() error) (err error) {
 	return do()
 }
 
-// command runs a program to its end; what it printed is in the error.
+// command runs a program and includes its output in any error.
 func command(ctx context.Context, argv ...string) error {
-	words, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput() //nolint:gosec // ours
+	out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput() //nolint:gosec // ours
 	if err != nil {
-		return fmt.Errorf("%s: %w\n%s", strings.Join(argv, " "), err, words)
+		return fmt.Errorf("%s: %w\n%s", strings.Join(argv, " "), err, out)
 	}
 	return nil
 }

@@ -14,12 +14,11 @@ import (
 	"syscall"
 )
 
-// isolated is set in the process that Isolated starts, to the folder for temporary files
-// around it.
-const isolated = "EGRESSFLEET_KUBELAB_ISOLATED"
+// isolatedEnv marks the process started by Isolated. It holds the parent's temporary directory.
+const isolatedEnv = "EGRESSFLEET_KUBELAB_ISOLATED"
 
-// unshare runs a script as the first process of network, process and mount namespaces.
-// When it ends, the kernel ends everything else in them, and they are gone.
+// unshare returns a command that runs script as PID 1 of new network, PID and mount namespaces.
+// When it exits, the kernel kills everything else in them.
 func unshare(script string, args ...string) *exec.Cmd {
 	argv := append([]string{
 		"--mount", "--pid", "--net", "--fork", "--kill-child", "--mount-proc", "--propagation", "private",
@@ -28,16 +27,16 @@ func unshare(script string, args ...string) *exec.Cmd {
 	return exec.Command("unshare", argv...) //nolint:gosec,noctx // who calls ends it
 }
 
-// Isolated runs something, usually the tests of a package, in a process of this binary
-// that has network, processes and mounts of its own, and returns its exit code. A suite
-// that starts real nodes calls it in TestMain. It needs root. There is no network in
-// there but that of nodes: downloads come first. Temporary files are in a folder of their
-// own, which the next run removes if this one is killed.
+// Isolated re-executes this binary in new network, PID and mount namespaces, calls do there and
+// returns its exit code. Suites that start real nodes call it from TestMain, as root.
+//
+// The namespaces have no outside network, so finish downloads first. If the run is killed, the
+// next one removes its temporary files.
 func Isolated(do func() int) int {
-	if os.Getenv(isolated) != "" {
+	if os.Getenv(isolatedEnv) != "" {
 		return do()
 	}
-	code, err := again()
+	code, err := reexec()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "kubelab:", err)
 		return 1
@@ -45,7 +44,7 @@ func Isolated(do func() int) int {
 	return code
 }
 
-func again() (code int, err error) {
+func reexec() (code int, err error) {
 	if os.Getuid() != 0 {
 		return 0, errors.New("namespaces need root")
 	}
@@ -58,25 +57,25 @@ func again() (code int, err error) {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, done()) }()
-	// The shell stays as the first process: it buries what others leave.
+	// The shell remains PID 1 to reap orphans.
 	cmd := unshare(`ip link set lo up
 ip link add `+bridge+` type bridge
-ip addr add `+WorldAddress+`/16 dev `+bridge+`
+ip addr add `+HostAddress+`/16 dev `+bridge+`
 ip link set `+bridge+` up
 code=0; "$@" || code=$?; exit $code`, append([]string{self}, os.Args[1:]...)...)
-	cmd.Env = append(os.Environ(), isolated+"="+os.TempDir(), "TMPDIR="+scratch)
+	cmd.Env = append(os.Environ(), isolatedEnv+"="+os.TempDir(), "TMPDIR="+scratch)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	// The kernel ends the child when the thread that started it ends.
+	// Pdeathsig fires when the starting thread exits, so keep that thread alive.
 	runtime.LockOSThread()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	err = cmd.Run()
-	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
-		return failed.ExitCode(), nil
+	if exitErr, ok := errors.AsType[*exec.ExitError](err); ok {
+		return exitErr.ExitCode(), nil
 	}
 	return 0, err
 }
 
-// Listen listens on the address by which Pods find what the isolated process serves.
+// Listen listens on a free port that Pods can reach.
 func Listen(ctx context.Context) (net.Listener, error) {
-	return new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(WorldAddress, "0"))
+	return new(net.ListenConfig).Listen(ctx, "tcp", net.JoinHostPort(HostAddress, "0"))
 }

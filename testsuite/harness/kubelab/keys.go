@@ -18,8 +18,7 @@ import (
 	"time"
 )
 
-// life is how long certificates hold: longer than any run.
-const life = 24 * time.Hour
+const certLifetime = 24 * time.Hour
 
 // authority signs the certificates of one cluster.
 type authority struct {
@@ -28,13 +27,14 @@ type authority struct {
 	pem  []byte
 }
 
-// subject is whom a certificate is about. Hosts make it a server's, too.
+// subject identifies a certificate's holder. With hosts, the certificate is also valid for
+// serving.
 type subject struct {
 	name, group string
 	hosts       []string
 }
 
-// pair is a certificate with its key, PEM.
+// pair is a PEM certificate and key.
 type pair struct{ cert, key []byte }
 
 func newAuthority() (*authority, error) {
@@ -43,9 +43,9 @@ func newAuthority() (*authority, error) {
 		return nil, err
 	}
 	a := &authority{key: key}
-	template := about(subject{name: "kubelab"})
+	template := certTemplate(subject{name: "kubelab"})
 	template.IsCA, template.BasicConstraintsValid, template.KeyUsage = true, true, x509.KeyUsageCertSign
-	template.ExtKeyUsage = nil // it would bound the certificates that it signs
+	template.ExtKeyUsage = nil // would constrain issued certificates
 	a.cert = template
 	if a.pem, err = a.sign(template, key.Public()); err != nil {
 		return nil, err
@@ -60,10 +60,10 @@ func (a *authority) issue(s subject) (p pair, err error) {
 	if err != nil {
 		return p, err
 	}
-	if p.key, err = private(key); err != nil {
+	if p.key, err = encodePrivateKey(key); err != nil {
 		return p, err
 	}
-	p.cert, err = a.sign(about(s), key.Public())
+	p.cert, err = a.sign(certTemplate(s), key.Public())
 	return p, err
 }
 
@@ -72,11 +72,11 @@ func (a *authority) sign(template *x509.Certificate, key crypto.PublicKey) ([]by
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}), err
 }
 
-func about(s subject) *x509.Certificate {
+func certTemplate(s subject) *x509.Certificate {
 	serial, _ := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 120)) // the reader never fails
 	c := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: s.name},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(life),
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(certLifetime),
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}
@@ -94,12 +94,12 @@ func about(s subject) *x509.Certificate {
 	return c
 }
 
-func private(key *ecdsa.PrivateKey) ([]byte, error) {
+func encodePrivateKey(key *ecdsa.PrivateKey) ([]byte, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
 }
 
-// tokenKeys are those with which tokens of service accounts are signed and checked.
+// tokenKeys generates the key pair for service account tokens.
 func tokenKeys() (p pair, err error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -110,11 +110,11 @@ func tokenKeys() (p pair, err error) {
 		return p, err
 	}
 	p.cert = pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public})
-	p.key, err = private(key)
+	p.key, err = encodePrivateKey(key)
 	return p, err
 }
 
-// write puts a pair into dir as name.crt and name.key.
+// write saves p in dir as name.crt and name.key.
 func (p pair) write(dir, name string) error {
 	return errors.Join(
 		os.WriteFile(filepath.Join(dir, name+".crt"), p.cert, 0o600),

@@ -11,16 +11,14 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// kwokNode is the annotation of nodes that kwok plays.
+// kwokNode is the annotation that marks simulated nodes.
 const kwokNode = "kwok.x-k8s.io/node"
 
-// kwokUser is whom kwok asks as.
 const kwokUser = "kwok"
 
-// restrainKwok has the API server refuse kwok the delete of a Pod that is not on its way
-// out. A kubelet deletes the Pod of a UID; kwok deletes by name alone, now and then twice,
-// and would take the Pod that has the name by then.
-func (c *Cluster) restrainKwok(ctx context.Context) error {
+// restrictKwok lets kwok delete only terminating Pods. A kubelet deletes by UID, but kwok
+// deletes by name, sometimes twice, which could remove a new Pod with the same name.
+func (c *Cluster) restrictKwok(ctx context.Context) error {
 	const name = "kwok-deletes-what-is-dying"
 	rules := c.Admin.AdmissionregistrationV1()
 	_, err := rules.ValidatingAdmissionPolicies().Create(ctx, &admissionv1.ValidatingAdmissionPolicy{
@@ -52,9 +50,9 @@ func (c *Cluster) restrainKwok(ctx context.Context) error {
 	return err
 }
 
-// AddNode adds a node that kwok plays, in a zone, and waits until it takes Pods.
+// AddNode adds a simulated node and waits until it is schedulable.
 func (c *Cluster) AddNode(ctx context.Context, name, zone string) error {
-	room := corev1.ResourceList{
+	capacity := corev1.ResourceList{
 		corev1.ResourceCPU: resource.MustParse("1000"), corev1.ResourceMemory: resource.MustParse("1Ti"),
 		corev1.ResourcePods: resource.MustParse("1000"), corev1.ResourceEphemeralStorage: resource.MustParse("1Ti"),
 	}
@@ -63,7 +61,7 @@ func (c *Cluster) AddNode(ctx context.Context, name, zone string) error {
 			Name: name, Annotations: map[string]string{kwokNode: "fake"},
 			Labels: map[string]string{corev1.LabelHostname: name, corev1.LabelTopologyZone: zone},
 		},
-		Status: corev1.NodeStatus{Capacity: room, Allocatable: room},
+		Status: corev1.NodeStatus{Capacity: capacity, Allocatable: capacity},
 	}, metav1.CreateOptions{})
 	if err != nil {
 		return err

@@ -8,11 +8,11 @@ import (
 	"strings"
 )
 
-// mirror is where Debian's packages come from on this machine: apt was told, and
-// debootstrap does not ask it. Empty fields leave the choice to debootstrap.
+// mirror holds apt's mirror settings, which debootstrap does not read itself. Empty fields
+// select debootstrap's defaults.
 type mirror struct {
 	url   string
-	proxy []string // of the environment
+	proxy []string // environment variables
 }
 
 func findMirror(ctx context.Context) (m mirror) {
@@ -23,23 +23,23 @@ func findMirror(ctx context.Context) (m mirror) {
 		"Acquire::http::Proxy": "http_proxy", "Acquire::https::Proxy": "https_proxy",
 	} {
 		text, err := exec.CommandContext(ctx, "apt-config", "shell", "p", key).Output() //nolint:gosec // of the table
-		if url := assigned(string(text)); err == nil && strings.Contains(url, "://") {
+		if url := shellValue(string(text)); err == nil && strings.Contains(url, "://") {
 			m.proxy = append(m.proxy, name+"="+url)
 		}
 	}
 	return m
 }
 
-// mirrorOf reads what `apt-get indextargets` prints. A mirror of another release of
-// Debian has this one, too.
+// mirrorOf picks a mirror from the output of `apt-get indextargets`. It falls back to the mirror
+// of another release, since Debian mirrors carry all of them.
 func mirrorOf(targets, release string) (url string) {
 	for stanza := range strings.SplitSeq(targets, "\n\n") {
-		has := fields(stanza)
-		site := has["Site"]
-		if has["Label"] != "Debian" || has["Component"] != "main" || !readable(site) {
+		values := fields(stanza)
+		site := values["Site"]
+		if values["Label"] != "Debian" || values["Component"] != "main" || !supportedScheme(site) {
 			continue
 		}
-		if has["Codename"] == release {
+		if values["Codename"] == release {
 			return site
 		}
 		if url == "" {
@@ -50,17 +50,17 @@ func mirrorOf(targets, release string) (url string) {
 }
 
 func fields(stanza string) map[string]string {
-	has := map[string]string{}
+	values := map[string]string{}
 	for line := range strings.Lines(stanza) {
 		if key, value, found := strings.Cut(line, ": "); found {
-			has[key] = strings.TrimSpace(value)
+			values[key] = strings.TrimSpace(value)
 		}
 	}
-	return has
+	return values
 }
 
-// readable reports whether debootstrap knows the scheme of a mirror.
-func readable(url string) bool {
+// supportedScheme reports whether debootstrap can fetch from url.
+func supportedScheme(url string) bool {
 	for _, scheme := range []string{"http://", "https://", "file:/"} {
 		if strings.HasPrefix(url, scheme) {
 			return true
@@ -69,8 +69,8 @@ func readable(url string) bool {
 	return false
 }
 
-// assigned is the value in a shell's assignment, p='value'.
-func assigned(text string) string {
+// shellValue extracts the value from p='value'.
+func shellValue(text string) string {
 	_, value, _ := strings.Cut(strings.TrimSpace(text), "=")
 	return strings.Trim(value, "'")
 }

@@ -11,14 +11,13 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 )
 
-// Programs are those that tools/build makes for clusters.
+// Programs returns the binaries that a cluster needs from tools/build.
 func Programs() []string {
 	return []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "kubelet", "kwok"}
 }
 
-// programs returns the folder of the programs, and an error that says how to get those
-// that are not there.
-func programs() (string, error) {
+// binDir returns the directory that holds Programs, after checking that all exist.
+func binDir() (string, error) {
 	root, err := devserver.Root()
 	if err != nil {
 		return "", err

@@ -10,20 +10,20 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestARunRemovesWhatKilledOnesLeftAndNothingElse(t *testing.T) {
+func TestNewScratch_RemovesOnlyStaleDirectories(t *testing.T) {
 	t.Parallel()
 	base := filepath.Join(t.TempDir(), "kubelab")
-	living, done, err := newScratch(base)
+	active, done, err := newScratch(base)
 	require.NoError(t, err)
 	killed := filepath.Join(base, "run-of-before")
 	require.NoError(t, os.MkdirAll(filepath.Join(killed, "node-a", "containerd"), 0o700))
 
-	another, doneToo, err := newScratch(base)
+	another, doneAnother, err := newScratch(base)
 	require.NoError(t, err)
-	require.NotEqual(t, living, another)
+	require.NotEqual(t, active, another)
 	require.NoDirExists(t, killed)
-	require.DirExists(t, living)
-	require.NoError(t, doneToo())
+	require.DirExists(t, active)
+	require.NoError(t, doneAnother())
 	require.NoError(t, done())
 	left, err := filepath.Glob(filepath.Join(base, "run-*"))
 	require.NoError(t, err)

@@ -8,31 +8,30 @@ import (
 	"strings"
 )
 
-// bridgeCommand is what the key of BridgeUser runs, whatever its owner asks for. -N ends it
-// with the connection; without it each one would stay behind.
+// bridgeCommand is the forced command of BridgeUser's key. Without -N, nc would outlive its
+// connection.
 const bridgeCommand = "nc -N -U /run/libvirt/libvirt-sock"
 
-// makeKeys makes the keys of the clients and the hosts, and the file by which the clients
-// know the hosts.
-func makeKeys(dir string, hosts []*Host) (Keys, error) {
-	in := func(name string) string { return filepath.Join(dir, name) }
+// generateKeys writes the client keys, host keys and known_hosts to dir.
+func generateKeys(dir string, hosts []*Host) (Keys, error) {
+	keyPath := func(name string) string { return filepath.Join(dir, name) }
 	keys := Keys{
-		KnownHosts: in("known_hosts"), Root: in("root"), Bridge: in("bridge"), Stranger: in("stranger"),
+		KnownHosts: keyPath("known_hosts"), Root: keyPath("root"), Bridge: keyPath("bridge"), Unauthorized: keyPath("stranger"),
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return keys, err
 	}
 	var known strings.Builder
-	for _, file := range []string{keys.Root, keys.Bridge, keys.Stranger} {
-		if err := makeKey(file); err != nil {
+	for _, file := range []string{keys.Root, keys.Bridge, keys.Unauthorized} {
+		if err := generateKey(file); err != nil {
 			return keys, err
 		}
 	}
 	for _, h := range hosts {
-		if err := makeKey(in("host-" + h.Name)); err != nil {
+		if err := generateKey(keyPath("host-" + h.Name)); err != nil {
 			return keys, err
 		}
-		public, err := os.ReadFile(in("host-" + h.Name + ".pub"))
+		public, err := os.ReadFile(keyPath("host-" + h.Name + ".pub"))
 		if err != nil {
 			return keys, err
 		}
@@ -45,13 +44,12 @@ func makeKeys(dir string, hosts []*Host) (Keys, error) {
 	return keys, os.WriteFile(keys.KnownHosts, []byte(known.String()), 0o600)
 }
 
-func makeKey(file string) error {
+func generateKey(file string) error {
 	return run("ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-C", filepath.Base(file), "-f", file)
 }
 
-// sshd configures the host's sshd: keys only, and forwarding to sockets for those whose
-// key does not forbid it.
-func (h *Host) sshd(keys Keys) error {
+// configureSSHD allows only key authentication, and socket forwarding for unrestricted keys.
+func (h *Host) configureSSHD(keys Keys) error {
 	files := map[string]string{
 		"sshd_config": fmt.Sprintf(`Port 22
 HostKey %s

@@ -11,48 +11,45 @@ import (
 )
 
 const (
-	// labEnv holds the Lab as JSON: a test may run its own program again, and that
-	// process finds the same hosts.
+	// labEnv holds the Lab as JSON, so that a test that re-executes itself finds the same hosts.
 	labEnv = "KVMLAB"
-	// base is where only this run has something mounted.
-	base = "/mnt/kvmlab"
-	// path is where Debian keeps daemons and tools.
-	path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+	// baseDir is on a tmpfs private to the run.
+	baseDir    = "/mnt/kvmlab"
+	systemPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-	// TargetIP is where a test may listen for what guests ask for: every guest's way leads
-	// there, by an address that is kept for documentation. Port 443 is nobody else's.
+	// TargetIP is a documentation address that every guest can reach. Tests may listen on it,
+	// including on port 443.
 	TargetIP = "203.0.113.2"
-	// Network is what the guests of each host are in.
+	// Network is the libvirt network on each host.
 	Network = "default"
-	// Pool is where they have their disks.
+	// Pool is the storage pool on each host.
 	Pool = "default"
 
-	// Links are the addresses of the machine on the ways to its hosts.
-	Links = "10.78.0.0/16"
-	// PoolPath is the folder of Pool on each host.
-	PoolPath = "/var/lib/libvirt/images"
-	// hosts is how many there are.
-	hosts = 2
+	// LinkRange contains the addresses of the links between the test process and the hosts.
+	LinkRange = "10.78.0.0/16"
+	// PoolPath is the directory of Pool.
+	PoolPath  = "/var/lib/libvirt/images"
+	hostCount = 2
 )
 
-// Lab is what a run has. The zero value is of no use; see Current.
+// Lab describes the running hosts. Get it from Current.
 type Lab struct {
 	Hosts []*Host
 	Keys  Keys
 }
 
-// Keys are files for an SSH client. Every host takes them alike.
+// Keys holds the paths of SSH client files that work with every host.
 type Keys struct {
-	KnownHosts string
-	Root       string // of the user root, who may forward to any socket
-	Bridge     string // of the user BridgeUser; whatever it asks for, it gets libvirt's socket
-	Stranger   string // of nobody
+	KnownHosts   string
+	Root         string // logs in as root and may forward to any socket
+	Bridge       string // logs in as BridgeUser and reaches only libvirt's socket
+	Unauthorized string // rejected by every host
 }
 
-// BridgeUser has no right but to write to libvirt's socket, which is as much as root.
+// BridgeUser may only use libvirt's socket, although that is equivalent to root.
 const BridgeUser = "egress"
 
-// Current is the lab of this run. The test fails where its TestMain does not call Main.
+// Current returns the running lab. It fails the test unless TestMain called Main.
 func Current(t *testing.T) *Lab {
 	t.Helper()
 	lab, err := current()
@@ -74,12 +71,12 @@ var current = sync.OnceValues(func() (*Lab, error) {
 	return lab, nil
 })
 
-// runInside starts the lab, unless a process above has, and runs the tests.
+// runInside starts the lab, unless a parent process did, and runs the tests.
 func runInside(m *testing.M) (int, error) {
-	if _, there := os.LookupEnv(labEnv); there {
+	if _, ok := os.LookupEnv(labEnv); ok {
 		return m.Run(), nil
 	}
-	if err := errors.Join(CheckNeeds(), os.Setenv("PATH", path+":"+os.Getenv("PATH"))); err != nil {
+	if err := errors.Join(CheckNeeds(), os.Setenv("PATH", systemPath+":"+os.Getenv("PATH"))); err != nil {
 		return 0, err
 	}
 	lab, err := start()
@@ -93,12 +90,12 @@ func runInside(m *testing.M) (int, error) {
 	if err := os.Setenv(labEnv, string(text)); err != nil {
 		return 0, err
 	}
-	return m.Run(), nil // the hosts end with the namespaces
+	return m.Run(), nil // the hosts die with the namespaces
 }
 
-// start makes the network, the keys and the hosts, and waits until libvirt answers on each.
+// start sets up the network, keys and hosts, and waits until the hosts are ready.
 func start() (*Lab, error) {
-	if err := os.MkdirAll(base, 0o755); err != nil { //nolint:gosec // QEMU has a user of its own
+	if err := os.MkdirAll(baseDir, 0o755); err != nil { //nolint:gosec // QEMU has a user of its own
 		return nil, err
 	}
 	for _, args := range [][]string{
@@ -109,27 +106,27 @@ func start() (*Lab, error) {
 		}
 	}
 	lab := new(Lab)
-	for i := range hosts {
+	for i := range hostCount {
 		lab.Hosts = append(lab.Hosts, newHost(i+1))
 	}
 	var err error
-	if lab.Keys, err = makeKeys(filepath.Join(base, "keys"), lab.Hosts); err != nil {
+	if lab.Keys, err = generateKeys(filepath.Join(baseDir, "keys"), lab.Hosts); err != nil {
 		return nil, err
 	}
 	return lab, lab.each(func(h *Host) error { return errors.Join(h.prepare(lab.Keys), h.boot()) })
 }
 
-// each does something on all hosts at once.
+// each calls do for all hosts concurrently.
 func (l *Lab) each(do func(*Host) error) error {
-	faults := make([]error, len(l.Hosts))
-	var all sync.WaitGroup
+	errs := make([]error, len(l.Hosts))
+	var wg sync.WaitGroup
 	for i, h := range l.Hosts {
-		all.Go(func() {
+		wg.Go(func() {
 			if err := do(h); err != nil {
-				faults[i] = fmt.Errorf("host %s: %w", h.Name, err)
+				errs[i] = fmt.Errorf("host %s: %w", h.Name, err)
 			}
 		})
 	}
-	all.Wait()
-	return errors.Join(faults...)
+	wg.Wait()
+	return errors.Join(errs...)
 }

@@ -18,46 +18,44 @@ import (
 )
 
 const (
-	// bootWithin bounds a host's start on a busy machine.
-	bootWithin = time.Minute
-	lookEvery  = 50 * time.Millisecond
+	bootTimeout  = time.Minute
+	pollInterval = 50 * time.Millisecond
 
 	hostNamespaces = syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS |
 		syscall.CLONE_NEWIPC
 )
 
-// Host is a machine with libvirtd and sshd. Its guests are in a network of its own, to
-// which a route leads.
+// Host is a simulated machine with libvirtd, sshd and a routed guest network.
 type Host struct {
-	Name    string // kvm1
+	Name    string // such as kvm1
 	Address string // host:port of sshd
-	Guests  string // the network of its guests, as 10.79.1.0/24
-	Dir     string // its files, seen from outside
-	PID     int    // its first process
+	Guests  string // guest network, such as 10.79.1.0/24
+	Dir     string // state directory, as seen from outside
+	PID     int    // init process, as seen from outside
 	Number  int    // from 1
 }
 
 func newHost(number int) *Host {
 	name := "kvm" + strconv.Itoa(number)
 	return &Host{
-		Name: name, Number: number, Dir: filepath.Join(base, name),
-		Address: net.JoinHostPort(link(number, 2), "22"), Guests: guests(number, 0) + "/24", //nolint:mnd // the far end
+		Name: name, Number: number, Dir: filepath.Join(baseDir, name),
+		Address: net.JoinHostPort(linkIP(number, 2), "22"), Guests: guestIP(number, 0) + "/24", //nolint:mnd // the far end
 	}
 }
 
-// link is an address on the way to a host: 1 is the near end, 2 the far one.
-func link(number, end int) string { return fmt.Sprintf("10.78.%d.%d", number, end) }
+// linkIP returns an address on a host's link. End 1 is the test process and end 2 the host.
+func linkIP(number, end int) string { return fmt.Sprintf("10.78.%d.%d", number, end) }
 
-// guests is an address in the network of a host's guests.
-func guests(number, n int) string { return fmt.Sprintf("10.79.%d.%d", number, n) }
+// guestIP returns the nth address of a host's guest network.
+func guestIP(number, n int) string { return fmt.Sprintf("10.79.%d.%d", number, n) }
 
-// boot starts the host and waits until libvirt answers there.
+// boot starts the host and waits until it is ready.
 func (h *Host) boot() error {
 	text, err := json.Marshal(h)
 	if err != nil {
 		return err
 	}
-	cmd := again(stageHost, hostNamespaces)
+	cmd := reexec(stageHost, hostNamespaces)
 	cmd.Env = append(cmd.Env, hostEnv+"="+string(text))
 	log, err := os.Create(h.file("host.log"))
 	if err != nil {
@@ -69,63 +67,63 @@ func (h *Host) boot() error {
 		return err
 	}
 	h.PID = cmd.Process.Pid
-	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }()
-	return errors.Join(h.plug(), h.await(ended))
+	exited := make(chan error, 1)
+	go func() { exited <- cmd.Wait() }()
+	return errors.Join(h.connect(), h.waitReady(exited))
 }
 
-// plug connects the host with the rest of the lab.
-func (h *Host) plug() error {
+// connect links the host to the test process with a veth pair.
+func (h *Host) connect() error {
 	pid := strconv.Itoa(h.PID)
 	for _, args := range [][]string{
 		{"ip", "link", "add", h.Name, "type", "veth", "peer", "name", "eth0", "netns", pid},
-		{"ip", "address", "add", link(h.Number, 1) + "/30", "dev", h.Name},
-		{"nsenter", "-t", pid, "-n", "ip", "address", "add", link(h.Number, 2) + "/30", "dev", "eth0"},
+		{"ip", "address", "add", linkIP(h.Number, 1) + "/30", "dev", h.Name},
+		{"nsenter", "-t", pid, "-n", "ip", "address", "add", linkIP(h.Number, 2) + "/30", "dev", "eth0"},
 		{"nsenter", "-t", pid, "-n", "ip", "link", "set", "eth0", "up"},
 	} {
 		if err := run(args[0], args[1:]...); err != nil {
 			return err
 		}
 	}
-	if err := h.Heal(); err != nil {
+	if err := h.Reconnect(); err != nil {
 		return err
 	}
-	return run("nsenter", "-t", pid, "-n", "ip", "route", "add", "default", "via", link(h.Number, 1))
+	return run("nsenter", "-t", pid, "-n", "ip", "route", "add", "default", "via", linkIP(h.Number, 1))
 }
 
-// Cut takes the host, and its guests, off the network. What runs there runs on.
-func (h *Host) Cut() error { return run("ip", "link", "set", h.Name, "down") }
+// Disconnect takes the host and its guests off the network. They keep running.
+func (h *Host) Disconnect() error { return run("ip", "link", "set", h.Name, "down") }
 
-// Heal ends what Cut did.
-func (h *Host) Heal() error {
+// Reconnect undoes Disconnect.
+func (h *Host) Reconnect() error {
 	return errors.Join(run("ip", "link", "set", h.Name, "up"),
-		run("ip", "route", "replace", h.Guests, "via", link(h.Number, 2)))
+		run("ip", "route", "replace", h.Guests, "via", linkIP(h.Number, 2)))
 }
 
-// await waits until libvirt and sshd answer.
-func (h *Host) await(ended <-chan error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), bootWithin)
+// waitReady waits for the pool, the network and sshd.
+func (h *Host) waitReady(exited <-chan error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), bootTimeout)
 	defer cancel()
 	for {
-		err := errors.Join(h.active(ctx, "pool-list", Pool), h.active(ctx, "net-list", Network))
+		err := errors.Join(h.checkActive(ctx, "pool-list", Pool), h.checkActive(ctx, "net-list", Network))
 		if err == nil {
-			err = answers(ctx, h.Address)
+			err = checkListening(ctx, h.Address)
 		}
 		if err == nil {
 			return nil
 		}
 		select {
-		case err := <-ended:
-			return fmt.Errorf("it ended: %w: %s", err, h.logs())
+		case err := <-exited:
+			return fmt.Errorf("host exited: %w: %s", err, h.logs())
 		case <-ctx.Done():
-			return fmt.Errorf("it is not ready within %s: %w: %s", bootWithin, err, h.logs())
-		case <-time.After(lookEvery):
+			return fmt.Errorf("host not ready after %s: %w: %s", bootTimeout, err, h.logs())
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
-// active is nil where libvirt lists the name as running.
-func (h *Host) active(ctx context.Context, list, name string) error {
+// checkActive returns an error unless the virsh command list shows name.
+func (h *Host) checkActive(ctx context.Context, list, name string) error {
 	out, err := h.Virsh(ctx, list, "--name")
 	if err == nil && !slices.Contains(strings.Fields(out), name) {
 		err = fmt.Errorf("%s shows no %q", list, name)
@@ -133,7 +131,7 @@ func (h *Host) active(ctx context.Context, list, name string) error {
 	return err
 }
 
-func answers(ctx context.Context, address string) error {
+func checkListening(ctx context.Context, address string) error {
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err == nil {
 		err = conn.Close()
@@ -141,7 +139,6 @@ func answers(ctx context.Context, address string) error {
 	return err
 }
 
-// logs is what the host's programs have said.
 func (h *Host) logs() string {
 	var all strings.Builder
 	files, _ := filepath.Glob(h.file("*.log"))
@@ -152,36 +149,36 @@ func (h *Host) logs() string {
 	return all.String()
 }
 
-// Path is where a file of the host is seen from outside.
+// Path translates a path on the host to one that the test process can open.
 func (h *Host) Path(name string) string {
 	return filepath.Join("/proc", strconv.Itoa(h.PID), "root", name)
 }
 
-// Run runs a command on the host and returns what it prints.
+// Run runs a command on the host and returns its standard output.
 func (h *Host) Run(ctx context.Context, stdin io.Reader, command ...string) (string, error) {
 	args := append([]string{"-t", strconv.Itoa(h.PID), "-m", "-n", "-p", "-u", "-i", "--"}, command...)
 	cmd := exec.CommandContext(ctx, "nsenter", args...) //nolint:gosec // a test's own command
-	var errs strings.Builder
-	cmd.Stdin, cmd.Stderr = stdin, &errs
+	var stderr strings.Builder
+	cmd.Stdin, cmd.Stderr = stdin, &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		return "", fmt.Errorf("%s: %w: %s", strings.Join(command, " "), err, strings.TrimSpace(errs.String()))
+		return "", fmt.Errorf("%s: %w: %s", strings.Join(command, " "), err, strings.TrimSpace(stderr.String()))
 	}
 	return string(out), nil
 }
 
-// Virsh asks libvirt on the host, past every provider.
+// Virsh runs virsh on the host, bypassing the provider.
 func (h *Host) Virsh(ctx context.Context, args ...string) (string, error) {
 	return h.Run(ctx, nil, append([]string{"virsh", "-q", "-c", "qemu:///system"}, args...)...)
 }
 
-// Domains are the names of all domains, running or not.
+// Domains returns the names of all domains, running or not.
 func (h *Host) Domains(ctx context.Context) ([]string, error) {
 	out, err := h.Virsh(ctx, "list", "--all", "--name")
 	return strings.Fields(out), err
 }
 
-// Volumes are the names of all volumes of the pool.
+// Volumes returns the names of the volumes in Pool.
 func (h *Host) Volumes(ctx context.Context) ([]string, error) {
 	if _, err := h.Virsh(ctx, "pool-refresh", Pool); err != nil {
 		return nil, err
@@ -196,7 +193,7 @@ func (h *Host) Volumes(ctx context.Context) ([]string, error) {
 	return names, err
 }
 
-// run runs a command of the lab's own.
+// run runs a command and includes its output in any error.
 func run(name string, args ...string) error {
 	out, err := exec.Command(name, args...).CombinedOutput() //nolint:noctx,gosec // short, and from this package
 	if err != nil {

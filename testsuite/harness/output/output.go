@@ -1,5 +1,4 @@
-// Package output keeps what a program says while a test reads it. It imports nothing of
-// ours. Start reading at Log.
+// Package output captures the output of a running process.
 package output
 
 import (
@@ -7,20 +6,20 @@ import (
 	"sync"
 )
 
-// Log is written by one and read by another at the same time. The zero value is empty.
+// Log is a buffer that is safe for concurrent use. The zero value is ready to use.
 type Log struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-// Write never fails.
+// Write appends p. It never fails.
 func (l *Log) Write(p []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.text.Write(p)
 }
 
-// String is everything until now.
+// String returns everything written so far.
 func (l *Log) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()

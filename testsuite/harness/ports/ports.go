@@ -1,5 +1,4 @@
-// Package ports hands out ports to processes that are started by suites and listen
-// later. Start reading at Take.
+// Package ports reserves TCP ports for processes that will listen on them later.
 package ports
 
 import (
@@ -15,37 +14,35 @@ import (
 	"syscall"
 )
 
-// Ports below the range from which Linux (32768) and macOS (49152) take those of
-// outgoing connections: one of these could get a free port before its listener does.
+// Stay below the ephemeral range (from 32768 on Linux, 49152 on macOS), where an outgoing
+// connection could take a port before its listener starts.
 const lowest, highest = 20000, 31999
 
-// attempts bounds the search: so many are not in use at once.
-const attempts = 1000
+const maxAttempts = 1000
 
 var (
-	mu   sync.Mutex
-	kept []*os.File // each locks a port until this process ends
+	mu        sync.Mutex
+	lockFiles []*os.File // held open until the process exits
 )
 
-// Take returns a port on which nothing listens, and that no other caller on this
-// machine is given while this process lives.
+// Take returns a free port. No other caller on this machine gets it until this process exits.
 func Take() (int, error) {
 	dir := filepath.Join(os.TempDir(), "egressfleet-ports-"+strconv.Itoa(os.Getuid()))
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return 0, err
 	}
-	for range attempts {
+	for range maxAttempts {
 		port := lowest + rand.IntN(highest-lowest+1) //nolint:gosec // any will do
 		if ok, err := lock(dir, port); err != nil {
 			return 0, err
-		} else if ok && free(port) {
+		} else if ok && isFree(port) {
 			return port, nil
 		}
 	}
 	return 0, fmt.Errorf("no port from %d to %d is free", lowest, highest)
 }
 
-// lock reserves a port among those who ask here, and reports whether nobody had.
+// lock tries to reserve port with a file lock and reports whether it succeeded.
 func lock(dir string, port int) (bool, error) {
 	name := filepath.Join(dir, strconv.Itoa(port))
 	f, err := os.OpenFile(name, os.O_CREATE|os.O_RDWR, 0o600) //nolint:gosec // a name of ours
@@ -64,12 +61,12 @@ func lock(dir string, port int) (bool, error) {
 	}
 	mu.Lock()
 	defer mu.Unlock()
-	kept = append(kept, f)
+	lockFiles = append(lockFiles, f)
 	return true, nil
 }
 
-// free reports whether a port can be listened on, on every address.
-func free(port int) bool {
+// isFree reports whether port is unused on every address.
+func isFree(port int) bool {
 	l, err := net.Listen("tcp", ":"+strconv.Itoa(port)) //nolint:noctx // closed at once
 	if err != nil {
 		return false

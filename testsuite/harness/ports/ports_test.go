@@ -15,11 +15,11 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 )
 
-// askOnly makes this test binary a second process that takes ports and prints them.
-const askOnly = "EGRESSFLEET_TEST_TAKE_PORTS"
+// childEnv makes the test binary take that many ports, print them and exit.
+const childEnv = "EGRESSFLEET_TEST_TAKE_PORTS"
 
 func TestMain(m *testing.M) {
-	if n, err := strconv.Atoi(os.Getenv(askOnly)); err == nil {
+	if n, err := strconv.Atoi(os.Getenv(childEnv)); err == nil {
 		for range n {
 			port, err := ports.Take()
 			if err != nil {
@@ -32,15 +32,15 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-func TestNoPortIsGivenTwice(t *testing.T) {
+func TestTake_NeverReturnsPortTwice(t *testing.T) {
 	t.Parallel()
-	const each, callers = 100, 8
+	const perCaller, callers = 100, 8
 	var mu sync.Mutex
 	seen := map[int]int{}
 	var wg sync.WaitGroup
 	for range callers {
 		wg.Go(func() {
-			for range each {
+			for range perCaller {
 				port, err := ports.Take()
 				if err != nil {
 					t.Error(err)
@@ -53,17 +53,17 @@ func TestNoPortIsGivenTwice(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	require.Len(t, seen, each*callers)
-	for _, port := range others(t, 400) {
-		require.NotContains(t, seen, port, "another process has it")
+	require.Len(t, seen, perCaller*callers)
+	for _, port := range takeInChild(t, 400) {
+		require.NotContains(t, seen, port, "port was given to two processes")
 	}
 }
 
-// others are ports that another process takes while this one has its own.
-func others(t *testing.T, n int) (taken []int) {
+// takeInChild takes n ports in a second process.
+func takeInChild(t *testing.T, n int) (taken []int) {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), os.Args[0])
-	cmd.Env = append(os.Environ(), askOnly+"="+strconv.Itoa(n))
+	cmd.Env = append(os.Environ(), childEnv+"="+strconv.Itoa(n))
 	out, err := cmd.Output()
 	require.NoError(t, err)
 	for _, line := range strings.Fields(string(out)) {
@@ -75,7 +75,7 @@ func others(t *testing.T, n int) (taken []int) {
 	return taken
 }
 
-func TestAPortThatIsGivenCanBeListenedOn(t *testing.T) {
+func TestTake_ReturnsUsablePort(t *testing.T) {
 	t.Parallel()
 	port, err := ports.Take()
 	require.NoError(t, err)

@@ -1,5 +1,5 @@
-// Package program runs what a suite needs as processes of their own, which it ends in any
-// way and starts again. Start reading at New.
+// Package program supervises restartable processes for the suites that run outside go test.
+// Tests use package fleettest instead.
 package program
 
 import (
@@ -14,31 +14,31 @@ import (
 )
 
 const (
-	// endsWithin is longer than a worker gives its activities.
-	endsWithin = 75 * time.Second
-	quoted     = 3000 // bytes of a log in an error
+	// stopTimeout exceeds the worker's grace period for running activities.
+	stopTimeout = 75 * time.Second
+	tailBytes   = 3000 // log output included in an error
 )
 
-// ErrEnded is a program that has ended by itself: waiting for what it does is over.
-var ErrEnded = errors.New("it has ended by itself")
+// ErrExited means that a program exited without being stopped.
+var ErrEnded = errors.New("exited unexpectedly")
 
-// Program is one process at a time. Nothing of the caller's environment but PATH reaches it.
+// Program is a restartable process. It inherits only PATH from the environment.
 type Program struct {
-	Name  string
-	Argv  []string
-	User  *syscall.Credential // nil: as this process
-	Spent time.Duration       // of processor time, before the last start
-	log   string
-	cmd   *exec.Cmd
-	ended chan struct{}
+	Name   string
+	Argv   []string
+	User   *syscall.Credential // nil means the current user
+	Spent  time.Duration       // total of the runs before the current one
+	log    string
+	cmd    *exec.Cmd
+	exited chan struct{}
 }
 
-// New returns a program whose log is in the folder, under its name. It is not started.
+// New returns an unstarted program that logs to name.log in dir.
 func New(dir, name string, argv ...string) *Program {
 	return &Program{Name: name, Argv: argv, log: filepath.Join(dir, name+".log")}
 }
 
-// Start starts it; its log goes on where it ended. The caller ends it.
+// Start starts the program, appending to its log. The caller must stop it.
 func (p *Program) Start() error {
 	if p.cmd != nil {
 		p.Spent += p.cmd.ProcessState.UserTime() + p.cmd.ProcessState.SystemTime()
@@ -47,64 +47,64 @@ func (p *Program) Start() error {
 	if err != nil {
 		return err
 	}
-	p.cmd, p.ended = exec.Command(p.Argv[0], p.Argv[1:]...), make(chan struct{}) //nolint:gosec,noctx // ended below
+	p.cmd, p.exited = exec.Command(p.Argv[0], p.Argv[1:]...), make(chan struct{}) //nolint:gosec,noctx // ended below
 	p.cmd.Stdout, p.cmd.Stderr, p.cmd.Dir, p.cmd.Env = out, out, "/", []string{"PATH=" + os.Getenv("PATH")}
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Credential: p.User}
 	if err := errors.Join(p.cmd.Start(), out.Close()); err != nil {
 		return fmt.Errorf("starting %s: %w", p.Name, err)
 	}
-	go func(cmd *exec.Cmd, ended chan struct{}) {
-		defer close(ended)
+	go func(cmd *exec.Cmd, exited chan struct{}) {
+		defer close(exited)
 		_ = cmd.Wait()
-	}(p.cmd, p.ended)
+	}(p.cmd, p.exited)
 	return nil
 }
 
-// PID is the process, once it is started.
+// PID returns the process ID of a started program.
 func (p *Program) PID() int { return p.cmd.Process.Pid }
 
-// Alive returns ErrEnded, with the last words of a program that has ended by itself.
+// Alive returns nil while the program runs, and ErrExited with the end of its log afterwards.
 func (p *Program) Alive() error {
 	select {
-	case <-p.ended:
-		return fmt.Errorf("%s: %w (%s); %s", p.Name, ErrEnded, p.cmd.ProcessState, p.lastWords())
+	case <-p.exited:
+		return fmt.Errorf("%s: %w (%s); %s", p.Name, ErrEnded, p.cmd.ProcessState, p.logTail())
 	default:
 		return nil
 	}
 }
 
-func (p *Program) lastWords() string {
+func (p *Program) logTail() string {
 	text, _ := os.ReadFile(p.log)
-	return "its last words:\n" + strings.TrimSpace(string(text[max(0, len(text)-quoted):]))
+	return "end of log:\n" + strings.TrimSpace(string(text[max(0, len(text)-tailBytes):]))
 }
 
-// Kill ends a program as a crash does. One that has ended by itself is an error.
+// Kill simulates a crash. It fails if the program has already exited.
 func (p *Program) Kill() error {
 	if err := p.Alive(); err != nil {
 		return err
 	}
 	err := p.cmd.Process.Kill()
-	<-p.ended
+	<-p.exited
 	return err
 }
 
-// Stop ends a program as a supervisor does, and returns how long that took. One that has
-// ended by itself is an error, and so is one that calls it no success, or has to be killed.
+// Stop sends SIGTERM and returns how long the shutdown took. It fails if the program has already
+// exited, exits with an error, or has to be killed.
 func (p *Program) Stop() (time.Duration, error) {
 	if err := p.Alive(); err != nil {
 		return 0, err
 	}
-	begun := time.Now()
+	start := time.Now()
 	if err := p.cmd.Process.Signal(syscall.SIGTERM); err != nil {
 		return 0, err
 	}
 	select {
-	case <-p.ended:
+	case <-p.exited:
 		if !p.cmd.ProcessState.Success() {
-			return 0, fmt.Errorf("%s: after SIGTERM it has ended with %s; %s", p.Name, p.cmd.ProcessState, p.lastWords())
+			return 0, fmt.Errorf("%s: shutdown after SIGTERM failed with %s; %s", p.Name, p.cmd.ProcessState, p.logTail())
 		}
-		return time.Since(begun), nil
-	case <-time.After(endsWithin):
-		return 0, errors.Join(fmt.Errorf("%s has not ended within %s of SIGTERM", p.Name, endsWithin), p.Kill())
+		return time.Since(start), nil
+	case <-time.After(stopTimeout):
+		return 0, errors.Join(fmt.Errorf("%s did not exit within %s of SIGTERM", p.Name, stopTimeout), p.Kill())
 	}
 }

@@ -9,12 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// started is a shell that has said "up".
-func started(t *testing.T, script string) *Program {
+// startShell runs script and waits until it prints "up".
+func startShell(t *testing.T, script string) *Program {
 	t.Helper()
 	p := New(t.TempDir(), "shell", "/bin/sh", "-c", script)
 	require.NoError(t, p.Start())
-	t.Cleanup(func() { _ = p.cmd.Process.Kill(); <-p.ended })
+	t.Cleanup(func() { _ = p.cmd.Process.Kill(); <-p.exited })
 	require.Eventually(t, func() bool {
 		text, err := os.ReadFile(p.log)
 		return err == nil && strings.Contains(string(text), "up")
@@ -22,16 +22,16 @@ func started(t *testing.T, script string) *Program {
 	return p
 }
 
-// waiting is what a shell does whose traps are to be run at once.
-const waiting = "; echo up; while :; do sleep 0.01; done"
+// idleLoop sleeps in short steps, because a shell runs traps only between commands.
+const idleLoop = "; echo up; while :; do sleep 0.01; done"
 
-func TestAProgramThatEndsBadlyAfterSIGTERMIsAnError(t *testing.T) {
+func TestStop_ReportsUncleanShutdown(t *testing.T) {
 	t.Parallel()
-	_, err := started(t, "trap 'exit 0' TERM"+waiting).Stop()
+	_, err := startShell(t, "trap 'exit 0' TERM"+idleLoop).Stop()
 	require.NoError(t, err)
-	_, err = started(t, "trap 'echo a part would not end; exit 3' TERM"+waiting).Stop()
-	require.ErrorContains(t, err, "shell: after SIGTERM it has ended with exit status 3")
-	require.ErrorContains(t, err, "a part would not end")
-	_, err = started(t, "echo up; exec sleep 60").Stop()
-	require.ErrorContains(t, err, "signal: terminated", "it has not taken the signal")
+	_, err = startShell(t, "trap 'echo cleanup failed; exit 3' TERM"+idleLoop).Stop()
+	require.ErrorContains(t, err, "shell: shutdown after SIGTERM failed with exit status 3")
+	require.ErrorContains(t, err, "cleanup failed")
+	_, err = startShell(t, "echo up; exec sleep 60").Stop()
+	require.ErrorContains(t, err, "signal: terminated", "an unhandled SIGTERM is a failure")
 }

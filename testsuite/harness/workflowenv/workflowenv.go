@@ -1,5 +1,4 @@
-// Package workflowenv makes the environment that a workflow is tested in without a
-// Temporal server. It may import the SDK alone. Start reading at New.
+// Package workflowenv creates Temporal test environments that tolerate a busy machine.
 package workflowenv
 
 import (
@@ -9,25 +8,24 @@ import (
 	"go.temporal.io/sdk/worker"
 )
 
-// ends a test that hangs. A machine that is busy with other suites is slow, and the SDK's
-// own bounds, 1 s for a step and 3 s for a test, are met there by what does not hang.
-const ends = 30 * time.Second
+// timeout replaces the SDK's limits of 1 s per workflow task and 3 s per test, which healthy
+// tests exceed under load.
+const timeout = 30 * time.Second
 
-// New returns an environment that waits as long as a busy machine needs. Time in the
-// workflow is skipped, as always. What the suite is to have is set before.
-func New(with ...func(*testsuite.WorkflowTestSuite)) *testsuite.TestWorkflowEnvironment {
+// New applies options to a test suite and returns a workflow environment from it.
+func New(options ...func(*testsuite.WorkflowTestSuite)) *testsuite.TestWorkflowEnvironment {
 	var suite testsuite.WorkflowTestSuite
-	for _, set := range with {
-		set(&suite)
+	for _, apply := range options {
+		apply(&suite)
 	}
 	env := suite.NewTestWorkflowEnvironment()
-	env.SetTestTimeout(ends)
+	env.SetTestTimeout(timeout)
 	env.SetWorkerOptions(Options(worker.Options{}))
 	return env
 }
 
-// Options are those of a worker in such a test.
+// Options returns o with the longer deadlock detection timeout.
 func Options(o worker.Options) worker.Options {
-	o.DeadlockDetectionTimeout = ends
+	o.DeadlockDetectionTimeout = timeout
 	return o
 }

@@ -1,5 +1,3 @@
-// Package alerts holds the tests of what an operator is told: the rules of Prometheus,
-// the dashboard of Grafana, and the page that each alert leads to. `make test-alerts`
-// has promtool judge the rules, and a real Prometheus look at a fleet that fails in
-// every way. Start reading at rules_test.go, then scene_test.go.
+// Package alerts tests the Prometheus rules, the Grafana dashboard and the alert runbooks. `make
+// test-alerts` also runs promtool, and triggers every alert on a real fleet.
 package alerts

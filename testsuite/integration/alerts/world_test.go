@@ -171,19 +171,19 @@ func (w *world) killInstances() {
 	}
 }
 
-// startPrometheus gives a Prometheus the rules, which fire at once, and the processes.
+// startPrometheus starts Prometheus and waits until it scrapes every process.
 func (w *world) startPrometheus() {
-	w.write("rules.yaml", w.hasty())
+	w.write("rules.yaml", w.immediateRules())
 	targets := make([]string, len(w.scraped))
 	for i, p := range w.scraped {
 		targets[i] = fmt.Sprintf("'127.0.0.1:%d'", p)
 	}
 	w.write("prometheus.yml", "global: {scrape_interval: 1s, evaluation_interval: 1s}\nrule_files: [rules.yaml]\n"+
 		"scrape_configs: [{job_name: egressfleet, static_configs: [{targets: ["+strings.Join(targets, ", ")+"]}]}]\n")
-	at := fmt.Sprintf("127.0.0.1:%d", port(w.t))
+	address := fmt.Sprintf("127.0.0.1:%d", port(w.t))
 	w.start("prometheus", exec.Command("prometheus", "--config.file", filepath.Join(w.dir, "prometheus.yml"),
-		"--storage.tsdb.path", filepath.Join(w.dir, "tsdb"), "--web.listen-address", at))
-	client, err := prometheus.NewClient(prometheus.Config{Address: "http://" + at})
+		"--storage.tsdb.path", filepath.Join(w.dir, "tsdb"), "--web.listen-address", address))
+	client, err := prometheus.NewClient(prometheus.Config{Address: "http://" + address})
 	require.NoError(w.t, err)
 	w.prometheus = promapi.NewAPI(client)
 	require.Eventually(w.t, func() bool {
@@ -192,10 +192,10 @@ func (w *world) startPrometheus() {
 	}, soon, tick, "Prometheus sees every process")
 }
 
-// hasty are the rules as they are, but that none waits before it fires.
-func (w *world) hasty() string {
+// immediateRules returns the shipped rules with their "for" delays removed.
+func (w *world) immediateRules() string {
 	var all rules
-	read(w.t, rulesFile, &all)
+	readYAML(w.t, rulesFile, &all)
 	for i := range all.Groups[0].Rules {
 		all.Groups[0].Rules[i].For = "0s"
 	}
@@ -204,7 +204,7 @@ func (w *world) hasty() string {
 	return string(text)
 }
 
-// query asks Prometheus what is true now.
+// query runs an instant query.
 func (w *world) query(expr string) (model.Vector, error) {
 	ctx, cancel := context.WithTimeout(w.t.Context(), 10*time.Second)
 	defer cancel()
@@ -214,7 +214,7 @@ func (w *world) query(expr string) (model.Vector, error) {
 	}
 	found, ok := value.(model.Vector)
 	if !ok {
-		return nil, fmt.Errorf("%s: is a %s", expr, value.Type())
+		return nil, fmt.Errorf("%s: got a %s, want a vector", expr, value.Type())
 	}
 	return found, nil
 }
@@ -236,7 +236,7 @@ func firing(alert string) string { return `ALERTS{alertname="` + alert + `", ale
 func (w *world) url(path string) string { return fmt.Sprintf("http://127.0.0.1:%d%s", w.api, path) }
 
 // want makes a proxy; spec is JSON without the braces.
-func (w *world) want(name, provider, spec string) {
+func (w *world) create(name, provider, spec string) {
 	w.t.Helper()
 	body := fmt.Sprintf(`{"spec": {"provider": %q, "port": 3128%s}}`, provider, spec)
 	req, err := http.NewRequestWithContext(w.t.Context(), http.MethodPut,
@@ -249,7 +249,7 @@ func (w *world) want(name, provider, spec string) {
 	require.Equal(w.t, http.StatusCreated, res.StatusCode, name)
 }
 
-// phase is empty for a proxy that is gone.
+// phase returns "" for a deleted proxy.
 func (w *world) phase(name string) string {
 	p, err := w.fleet.Get(w.t.Context(), "default", name)
 	if err != nil {
@@ -258,7 +258,7 @@ func (w *world) phase(name string) string {
 	return string(p.Status.Phase)
 }
 
-func (w *world) reaches(name, phase string) {
+func (w *world) waitPhase(name, phase string) {
 	w.t.Helper()
 	require.Eventually(w.t, func() bool { return w.phase(name) == phase }, soon, tick, "%s becomes %q", name, phase)
 }

@@ -21,7 +21,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/providertest"
 )
 
-// tenants finds the tenant of a provider that the suite was given.
+// tenants maps each provider under test to its tenant.
 type tenants struct {
 	cluster *kubelab.Cluster
 	all     sync.Map
@@ -34,8 +34,8 @@ func (m *tenants) of(t *testing.T, p providers.Provider) *tenant {
 	return n.(*tenant)
 }
 
-// again is another provider of a tenant.
-func (m *tenants) again(t *testing.T, p providers.Provider, installation string) providers.Provider {
+// reopen returns a second provider for p's tenant.
+func (m *tenants) reopen(t *testing.T, p providers.Provider, installation string) providers.Provider {
 	t.Helper()
 	n := m.of(t, p)
 	other, err := kubernetes.New(t.Context(), providerName, installation, n.cfg)
@@ -45,9 +45,10 @@ func (m *tenants) again(t *testing.T, p providers.Provider, installation string)
 	return other
 }
 
-// The rows that need no broken backend: kubeapi is held to what the real one does.
+// Runs the cases that need no fault injection, which confirms that kubeapi matches a real
+// server.
 func TestContract(t *testing.T) {
-	m := &tenants{cluster: own(t)}
+	m := &tenants{cluster: newCluster(t)}
 	ran := providertest.Suite{
 		New: func(t *testing.T) providers.Provider {
 			n := newTenant(t, m.cluster, unthrottled)
@@ -57,30 +58,30 @@ func TestContract(t *testing.T) {
 		Installation: installation, Name: providerName,
 		Secrets: []string{m.cluster.Config(user).BearerToken},
 		Checker: true, Inventory: true, ListsState: true,
-		Lab: m.hooks(), RunningWithin: soon, GoneWithin: soon, PromptWithin: 10 * time.Second, Poll: tick,
+		Lab: m.hooks(), RunningWithin: timeout, GoneWithin: timeout, PromptWithin: 10 * time.Second, Poll: tick,
 	}.Run(t)
 	require.NotEmpty(t, ran)
 }
 
 func (m *tenants) hooks() providertest.Lab {
 	return providertest.Lab{
-		Reopen: func(t *testing.T, p providers.Provider) providers.Provider { return m.again(t, p, installation) },
+		Reopen: func(t *testing.T, p providers.Provider) providers.Provider { return m.reopen(t, p, installation) },
 		Neighbour: func(t *testing.T, p providers.Provider, other string) providers.Provider {
 			m.of(t, p).grant(slices.Concat(documentedRules(t), shippedRules(t, other)))
-			return m.again(t, p, other)
+			return m.reopen(t, p, other)
 		},
 		Plant: func(t *testing.T, p providers.Provider) []string {
 			n := m.of(t, p)
 			foreign := marks(request(1))
 			foreign[providers.MarkInstallation] = "elsewhere"
-			n.put(t, "bare", nil)
-			n.put(t, "foreign", foreign)
+			n.createPod(t, "bare", nil)
+			n.createPod(t, "foreign", foreign)
 			return []string{n.namespace + "/bare", n.namespace + "/foreign"}
 		},
 		Squat: func(t *testing.T, p providers.Provider, req providers.CreateRequest, missing string) {
 			labels := marks(req)
 			delete(labels, missing)
-			m.of(t, p).put(t, req.Name, labels)
+			m.of(t, p).createPod(t, req.Name, labels)
 		},
 		Leftovers: func(t *testing.T, p providers.Provider, uid string) (left []string) {
 			for _, pod := range m.of(t, p).pods() {
@@ -90,8 +91,8 @@ func (m *tenants) hooks() providertest.Lab {
 			}
 			return left
 		},
-		Refuse:  func(t *testing.T, p providers.Provider) func() { return m.of(t, p).refuse(t) },
-		Exhaust: func(t *testing.T, p providers.Provider) func() { return m.of(t, p).exhaust(t) },
+		Refuse:  func(t *testing.T, p providers.Provider) func() { return m.of(t, p).invalidateToken(t) },
+		Exhaust: func(t *testing.T, p providers.Provider) func() { return m.of(t, p).exhaustQuota(t) },
 	}
 }
 
@@ -102,8 +103,8 @@ func marks(req providers.CreateRequest) map[string]string {
 	}
 }
 
-// put makes a Pod that is not the provider's, and removes it at the end of the test.
-func (n *tenant) put(t *testing.T, name string, labels map[string]string) {
+// createPod creates a Pod directly, bypassing the provider.
+func (n *tenant) createPod(t *testing.T, name string, labels map[string]string) {
 	t.Helper()
 	pods := n.Admin.CoreV1().Pods(n.namespace)
 	_, err := pods.Create(t.Context(), &corev1.Pod{
@@ -123,8 +124,7 @@ func (n *tenant) put(t *testing.T, name string, labels map[string]string) {
 	require.NoError(t, err)
 }
 
-// refuse swaps the token for one that nobody knows.
-func (n *tenant) refuse(t *testing.T) (restore func()) {
+func (n *tenant) invalidateToken(t *testing.T) (restore func()) {
 	t.Helper()
 	unknown := n.Config(user)
 	unknown.BearerToken = "nobody-knows-this-token"
@@ -132,8 +132,7 @@ func (n *tenant) refuse(t *testing.T) (restore func()) {
 	return func() { require.NoError(t, kubelab.WriteKubeconfig(n.cfg.Kubeconfig, n.Config(user))) }
 }
 
-// exhaust leaves no room in the namespace.
-func (n *tenant) exhaust(t *testing.T) (restore func()) {
+func (n *tenant) exhaustQuota(t *testing.T) (restore func()) {
 	t.Helper()
 	quotas := n.Admin.CoreV1().ResourceQuotas(n.namespace)
 	_, err := quotas.Create(t.Context(), &corev1.ResourceQuota{
@@ -144,8 +143,8 @@ func (n *tenant) exhaust(t *testing.T) (restore func()) {
 	require.Eventually(t, func() bool {
 		q, err := quotas.Get(t.Context(), "none", metav1.GetOptions{})
 		return err == nil && len(q.Status.Hard) == 1
-	}, soon, tick)
-	return func() { // it may be called again
+	}, timeout, tick)
+	return func() { // may be called twice
 		err := quotas.Delete(context.WithoutCancel(t.Context()), "none", metav1.DeleteOptions{})
 		require.True(t, err == nil || apierrors.IsNotFound(err), err)
 	}

@@ -1,5 +1,4 @@
-// Package kubernetes runs the provider of that name against real clusters: kwok's Pods
-// where only the API server matters, and real ones, with the built worker and Debian's
-// squid. `make test-integration-kubernetes` runs it, as root on Linux. Start reading at
-// main_test.go; testsuite/harness/kubelab has the clusters.
+// Package kubernetes tests the kubernetes provider against real control planes, with Pods
+// simulated by kwok or running squid. Run it with `make test-integration-kubernetes`, as root on
+// Linux.
 package kubernetes

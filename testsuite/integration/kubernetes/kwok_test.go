@@ -15,15 +15,15 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kubernetes"
 )
 
-// unthrottled lets a test ask as fast as the API server answers.
+// unthrottled lifts the client's rate limit.
 func unthrottled(cfg *kubernetes.Config) { cfg.QPS, cfg.Burst = 1000, 1000 }
 
-func TestFiveHundredPodsAreListedPageByPage(t *testing.T) {
-	c := own(t)
-	census := takeCensus(t, c)
+func TestListByTag_Paginates(t *testing.T) {
+	c := newCluster(t)
+	tracker := trackPods(t, c)
 	n := newTenant(t, c, unthrottled)
 	ids := make([]string, wantKwok)
-	atOnce(wantKwok, func(i int) {
+	parallel(wantKwok, func(i int) {
 		id, err := n.Create(t.Context(), request(i))
 		if err != nil {
 			t.Error(err)
@@ -36,41 +36,41 @@ func TestFiveHundredPodsAreListedPageByPage(t *testing.T) {
 		return err == nil && len(list) == wantKwok && !slices.ContainsFunc(list, func(i providers.Instance) bool {
 			return i.State != providers.StateRunning || i.IP == ""
 		})
-	}, soon, tick)
-	require.Equal(t, wantKwok, census.births())
-	counted.kwok.Add(int64(len(n.pods())))
-	further := func(a asked) bool { return strings.Contains(a.RequestURI, "continue=") }
-	cached := func(a asked) bool { return strings.Contains(a.RequestURI, "resourceVersion=") }
-	require.True(t, slices.ContainsFunc(n.requests(), further), "the listing has more than one page")
-	require.False(t, slices.ContainsFunc(n.requests(), cached), "a read was answered from a cache")
+	}, timeout, tick)
+	require.Equal(t, wantKwok, tracker.totalCreated())
+	totals.kwok.Add(int64(len(n.pods())))
+	isNextPage := func(a auditEvent) bool { return strings.Contains(a.RequestURI, "continue=") }
+	cached := func(a auditEvent) bool { return strings.Contains(a.RequestURI, "resourceVersion=") }
+	require.True(t, slices.ContainsFunc(n.requests(), isNextPage), "the listing has more than one page")
+	require.False(t, slices.ContainsFunc(n.requests(), cached), "reads must bypass the watch cache")
 
-	atOnce(wantKwok, func(i int) {
+	parallel(wantKwok, func(i int) {
 		if err := n.Delete(t.Context(), ids[i]); err != nil {
 			t.Error(err)
 		}
 	})
-	require.Eventually(t, func() bool { return census.alive() == 0 }, soon, tick)
+	require.Eventually(t, func() bool { return tracker.alive() == 0 }, timeout, tick)
 	list, err := n.ListByTag(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, list)
 }
 
-func TestTheAPIServerGoesAwayInTheMiddleOfCreatesAndOfDeletes(t *testing.T) {
-	const many = 100
-	c := own(t)
-	census := takeCensus(t, c)
+func TestProvider_SurvivesAPIServerOutage(t *testing.T) {
+	const total = 100
+	c := newCluster(t)
+	tracker := trackPods(t, c)
 	n := newTenant(t, c, unthrottled)
-	ids := make([]string, many)
-	outage(t, n, many, func(i int) (err error) {
+	ids := make([]string, total)
+	runWithOutage(t, n, total, func(i int) (err error) {
 		ids[i], err = n.Create(t.Context(), request(i))
 		return err
 	})
-	require.Len(t, n.pods(), many)
+	require.Len(t, n.pods(), total)
 	for _, id := range ids {
-		n.running(id)
+		n.waitRunning(id)
 	}
 
-	outage(t, n, many, func(i int) error {
+	runWithOutage(t, n, total, func(i int) error {
 		if err := n.Delete(t.Context(), ids[i]); err != nil {
 			return err
 		}
@@ -80,28 +80,27 @@ func TestTheAPIServerGoesAwayInTheMiddleOfCreatesAndOfDeletes(t *testing.T) {
 		}
 		return err
 	})
-	require.Eventually(t, func() bool { return census.alive() == 0 }, soon, tick)
-	require.Equal(t, many, census.births(), "a create that was repeated made no second Pod")
+	require.Eventually(t, func() bool { return tracker.alive() == 0 }, timeout, tick)
+	require.Equal(t, total, tracker.totalCreated(), "a retried create must not add a Pod")
 }
 
-// outage does something many times, by several at once. It kills the API server when a
-// fifth is done, and starts it again when calls have failed. What fails is repeated until
-// it is done, and may only be Transient.
-func outage(t *testing.T, n *tenant, many int, do func(i int) error) {
+// runWithOutage calls do total times in parallel. It kills the API server after a fifth of the
+// calls and restarts it after as many failures. Failures must be transient, and are retried.
+func runWithOutage(t *testing.T, n *tenant, total int, do func(i int) error) {
 	t.Helper()
-	enough := int64(many / 5)
+	threshold := int64(total / 5)
 	var done, failed atomic.Int64
 	up := make(chan struct{})
 	go func() {
 		defer close(up)
-		waitFor(t, &done, enough)
+		waitCount(t, &done, threshold)
 		n.KillAPI()
-		waitFor(t, &failed, enough)
+		waitCount(t, &failed, threshold)
 		if err := n.StartAPI(t.Context()); err != nil {
 			t.Error(err)
 		}
 	}()
-	atOnce(many, func(i int) {
+	parallel(total, func(i int) {
 		for t.Context().Err() == nil {
 			err := do(i)
 			if err == nil {
@@ -118,67 +117,65 @@ func outage(t *testing.T, n *tenant, many int, do func(i int) error) {
 	})
 	<-up
 	require.False(t, t.Failed())
-	require.Less(t, enough, failed.Load())
+	require.Less(t, threshold, failed.Load())
 }
 
-// waitFor waits until a count is reached.
-func waitFor(t *testing.T, count *atomic.Int64, enough int64) {
-	for count.Load() < enough && t.Context().Err() == nil {
+func waitCount(t *testing.T, count *atomic.Int64, threshold int64) {
+	for count.Load() < threshold && t.Context().Err() == nil {
 		<-time.After(time.Millisecond)
 	}
 }
 
-func TestWhoMayNotLookSaysNothingIsMissing(t *testing.T) {
-	c := own(t)
+func TestProvider_NeverReportsForbiddenAsNotFound(t *testing.T) {
+	c := newCluster(t)
 	n := newTenant(t, c)
 	id, err := n.Create(t.Context(), request(1))
 	require.NoError(t, err)
-	n.running(id)
+	n.waitRunning(id)
 	n.grant(nil)
 	require.Eventually(t, func() bool {
 		_, err := n.Get(t.Context(), id)
 		require.NotErrorIs(t, err, providers.ErrNotFound)
 		return providers.ClassOf(err) == providers.ErrPermanent
-	}, soon, tick)
+	}, timeout, tick)
 	_, err = n.Create(t.Context(), request(2))
 	require.ErrorIs(t, err, providers.ErrPermanent)
 	require.ErrorContains(t, err, user)
 	require.ErrorIs(t, n.Delete(t.Context(), id), providers.ErrPermanent)
 	_, err = n.ListByTag(t.Context())
-	require.Error(t, err, "a list that nobody may read is not an empty one")
+	require.Error(t, err, "a forbidden list must not look empty")
 	require.Len(t, n.pods(), 1)
 
 	n.grant(documentedRules(t))
-	require.Eventually(t, func() bool { _, err := n.Get(t.Context(), id); return err == nil }, soon, tick)
-	n.gone(id)
+	require.Eventually(t, func() bool { _, err := n.Get(t.Context(), id); return err == nil }, timeout, tick)
+	n.deleteAndWait(id)
 }
 
-// Each right of the guide is one that the provider has used, and none was missing.
-func TestTheGuideHasExactlyTheRightsThatAreNeeded(t *testing.T) {
-	c := own(t)
+func TestRole_GrantsExactlyWhatIsUsed(t *testing.T) {
+	c := newCluster(t)
 	n := newTenant(t, c)
 	rules := documentedRules(t)
 	for i, change := range []func(){
 		func() {},
-		func() { n.cfg.AllowedClients = []string{"10.129.0.0/16"} }, // the policy is another one now
+		func() { n.cfg.AllowedClients = []string{"10.129.0.0/16"} }, // forces a NetworkPolicy update
 	} {
 		change()
 		n.open()
 		id, err := n.Create(t.Context(), request(i))
 		require.NoError(t, err)
-		n.running(id)
+		n.waitRunning(id)
 		_, err = n.ListByTag(t.Context())
 		require.NoError(t, err)
-		n.gone(id)
+		n.deleteAndWait(id)
 	}
-	unused := rights(rules)
+	unused := permissions(rules)
 	for _, a := range n.requests() {
 		require.NotEqual(t, 403, a.ResponseStatus.Code, "%+v", a)
-		unused = slices.DeleteFunc(unused, func(r right) bool {
+		unused = slices.DeleteFunc(unused, func(r permission) bool {
 			return r.group == a.ObjectRef.APIGroup && r.resource == a.ObjectRef.Resource && r.verb == a.Verb &&
 				(r.name == "" || r.name == a.ObjectRef.Name)
 		})
 	}
-	require.Empty(t, unused, "the guide asks for rights that nobody uses")
-	counted.rules.Store(int64(len(rules)))
+	require.Empty(t, unused, "the Role grants unused permissions")
+	totals.rules.Store(int64(len(rules)))
 }

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	soon = 5 * time.Minute // generous: the machine may be busy
-	tick = 100 * time.Millisecond
+	timeout = 5 * time.Minute
+	tick    = 100 * time.Millisecond
 )
 
 const (
@@ -24,8 +24,8 @@ const (
 	wantReal = 20
 )
 
-// counted is what the tests have seen; the last line tells it.
-var counted struct{ kwok, real, duplicates, left, rules atomic.Int64 }
+// totals collects the counts for the summary line.
+var totals struct{ kwok, real, duplicates, left, rules atomic.Int64 }
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -33,26 +33,25 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	os.Exit(kubelab.Isolated(func() int { return verdict(m.Run()) }))
+	os.Exit(kubelab.Isolated(func() int { return summarize(m.Run()) }))
 }
 
-// verdict prints the last line of a run of everything, and returns its exit code. Counts
-// that are not what they should be fail a run whose tests have all passed.
-func verdict(code int) int {
-	if code != 0 || some() {
+// summarize prints the totals of a full run and returns its exit code. Unexpected totals fail
+// the run even if every test passed.
+func summarize(code int) int {
+	if code != 0 || isPartialRun() {
 		return code
 	}
-	fmt.Printf("kubernetes: kwok_pods=%d real_pods=%d duplicates=%d left_pods=%d rbac_rules=%d\n", counted.kwok.Load(),
-		counted.real.Load(), counted.duplicates.Load(), counted.left.Load(), counted.rules.Load())
-	if counted.kwok.Load() != wantKwok || counted.real.Load() != wantReal || counted.rules.Load() == 0 ||
-		counted.duplicates.Load()+counted.left.Load() != 0 {
+	fmt.Printf("kubernetes: kwok_pods=%d real_pods=%d duplicates=%d left_pods=%d rbac_rules=%d\n", totals.kwok.Load(),
+		totals.real.Load(), totals.duplicates.Load(), totals.left.Load(), totals.rules.Load())
+	if totals.kwok.Load() != wantKwok || totals.real.Load() != wantReal || totals.rules.Load() == 0 ||
+		totals.duplicates.Load()+totals.left.Load() != 0 {
 		return 1
 	}
 	return 0
 }
 
-// some reports whether this run is about a part of the tests.
-func some() bool {
+func isPartialRun() bool {
 	run := flag.Lookup("test.run")
 	return run != nil && run.Value.String() != ""
 }

@@ -26,19 +26,19 @@ import (
 )
 
 const (
-	proxyPort   = 3128
-	podsAre     = "egress" // their namespace
-	zoneOfAll   = "zone-"
-	hungry      = "hungry"
-	evictsAfter = 10 // seconds
+	proxyPort    = 3128
+	podNamespace = "egress"
+	zonePrefix   = "zone-"
+	oomProxy     = "hungry"
+	evictAfter   = 10 // seconds
 )
 
-// lab is a cluster of two real nodes, and the fleet on it.
+// lab is a fleet on a cluster with two real nodes.
 type lab struct {
 	*world
 	cluster *kubelab.Cluster
 	nodes   map[string]*kubelab.Node // by zone
-	census  *census
+	tracker *podTracker
 	site    *httptest.Server
 	names   []string
 }
@@ -46,25 +46,26 @@ type lab struct {
 func newLab(t *testing.T) *lab {
 	t.Helper()
 	c, err := kubelab.Start(t.Context(), kubelab.Options{
-		Dir: t.TempDir(), Address: kubelab.WorldAddress, Users: []string{user}, EvictAfter: evictsAfter,
+		Dir: t.TempDir(), Address: kubelab.HostAddress, Users: []string{user}, EvictAfter: evictAfter,
 	})
 	require.NoError(t, err)
 	t.Cleanup(c.Stop)
 	l := &lab{cluster: c, nodes: map[string]*kubelab.Node{}, site: newSite(t)}
 	for _, name := range []string{"a", "b"} {
-		node, err := c.StartNode(t.Context(), "node-"+name, zoneOfAll+name)
+		node, err := c.StartNode(t.Context(), "node-"+name, zonePrefix+name)
 		require.NoError(t, err)
 		t.Cleanup(node.Stop)
-		l.nodes[zoneOfAll+name] = node
+		l.nodes[zonePrefix+name] = node
 	}
-	require.NoError(t, c.Namespace(t.Context(), podsAre, restricted))
-	require.NoError(t, c.Grant(t.Context(), user, podsAre, documentedRules(t)))
-	l.census = takeCensus(t, c)
-	l.world = newWorld(t, c, podsAre)
+	require.NoError(t, c.Namespace(t.Context(), podNamespace, restricted))
+	require.NoError(t, c.Grant(t.Context(), user, podNamespace, documentedRules(t)))
+	l.tracker = trackPods(t, c)
+	l.world = newWorld(t, c, podNamespace)
 	return l
 }
 
-// newSite is a target, on the port that a proxy may CONNECT to, that says whom it sees.
+// newSite starts a server on port 443, which squid allows, that responds with the client's
+// address.
 func newSite(t *testing.T) *httptest.Server {
 	t.Helper()
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -72,15 +73,15 @@ func newSite(t *testing.T) *httptest.Server {
 	}))
 	require.NoError(t, s.Listener.Close())
 	var err error
-	s.Listener, err = new(net.ListenConfig).Listen(t.Context(), "tcp", net.JoinHostPort(kubelab.WorldAddress, "443"))
+	s.Listener, err = new(net.ListenConfig).Listen(t.Context(), "tcp", net.JoinHostPort(kubelab.HostAddress, "443"))
 	require.NoError(t, err)
 	s.StartTLS()
 	t.Cleanup(s.Close)
 	return s
 }
 
-// ask sends a request through the proxy of an address.
-func (l *lab) ask(ip, target string) (string, error) {
+// fetchVia requests target through the proxy at ip.
+func (l *lab) fetchVia(ip, target string) (string, error) {
 	transport := &http.Transport{
 		Proxy:             http.ProxyURL(&url.URL{Scheme: "http", Host: net.JoinHostPort(ip, strconv.Itoa(proxyPort))}),
 		DisableKeepAlives: true,
@@ -96,158 +97,156 @@ func (l *lab) ask(ip, target string) (string, error) {
 	return string(text), err
 }
 
-// serves waits until each proxy runs and serves: the target sees the address of its Pod.
-func (l *lab) serves(names ...string) {
+// waitServing waits until the site sees requests through each proxy come from its Pod's address.
+func (l *lab) waitServing(names ...string) {
 	l.t.Helper()
 	seen := map[string]bool{}
 	for _, name := range names {
 		var ip string
 		require.Eventually(l.t, func() bool {
 			ip = l.running(name).Status.IP
-			who, err := l.ask(ip, l.site.URL)
-			return err == nil && strings.HasPrefix(who, ip+":")
-		}, soon, tick, "%s does not serve", name)
+			clientAddr, err := l.fetchVia(ip, l.site.URL)
+			return err == nil && strings.HasPrefix(clientAddr, ip+":")
+		}, timeout, tick, "%s does not serve", name)
 		seen[ip] = true
 	}
-	require.Len(l.t, seen, len(names), "each has an address of its own")
+	require.Len(l.t, seen, len(names), "addresses must be distinct")
 }
 
-// pod is the Pod of a proxy.
 func (l *lab) pod(name string) *corev1.Pod {
 	l.t.Helper()
 	_, pod, _ := strings.Cut(l.running(name).Status.ProviderID, providers.IDSeparator)
-	p, err := l.cluster.Admin.CoreV1().Pods(podsAre).Get(l.t.Context(), pod, metav1.GetOptions{})
+	p, err := l.cluster.Admin.CoreV1().Pods(podNamespace).Get(l.t.Context(), pod, metav1.GetOptions{})
 	require.NoError(l.t, err)
 	return p
 }
 
-// restarted waits until the container of a Pod has been started anew after an end.
-func (l *lab) restarted(before *corev1.Pod, reason string) {
+// waitRestarted waits until the Pod's container has restarted once for the given reason.
+func (l *lab) waitRestarted(before *corev1.Pod, reason string) {
 	l.t.Helper()
 	require.Eventually(l.t, func() bool {
-		p, err := l.cluster.Admin.CoreV1().Pods(podsAre).Get(l.t.Context(), before.Name, metav1.GetOptions{})
+		p, err := l.cluster.Admin.CoreV1().Pods(podNamespace).Get(l.t.Context(), before.Name, metav1.GetOptions{})
 		require.NoError(l.t, err)
-		require.Equal(l.t, before.UID, p.UID, "it is another Pod")
+		require.Equal(l.t, before.UID, p.UID, "the Pod was replaced")
 		s := p.Status.ContainerStatuses[0]
 		return s.RestartCount == 1 && s.State.Running != nil && s.LastTerminationState.Terminated.Reason == reason
-	}, soon, tick)
+	}, timeout, tick)
 }
 
-func TestTwentyProxiesOnRealPods(t *testing.T) {
+func TestFleet_SurvivesPodAndNodeFailures(t *testing.T) {
 	l := newLab(t)
 	for i := range wantReal {
 		name := fmt.Sprintf("p%d", i)
 		l.names = append(l.names, name)
-		l.apply(name, v1.Placement{Zone: zoneOfAll + string(rune('a'+i%2))})
+		l.apply(name, v1.Placement{Zone: zonePrefix + string(rune('a'+i%2))})
 	}
-	l.serves(l.names...)
-	require.Equal(t, wantReal, l.census.alive())
-	counted.real.Add(int64(l.census.alive()))
+	l.waitServing(l.names...)
+	require.Equal(t, wantReal, l.tracker.alive())
+	totals.real.Add(int64(l.tracker.alive()))
 
-	l.keepsOthersOut()
-	l.survivesAKill("p0")
-	l.survivesItsHunger()
-	l.replacesWhatIsGone("p1")
-	l.waitsForALostNode(zoneOfAll + "b")
+	l.checkPortDenied()
+	l.checkContainerKill("p0")
+	l.checkOOMKill()
+	l.checkPodDeletion("p1")
+	l.checkNodePartition(zonePrefix + "b")
 
 	l.remove(l.names...)
-	require.Eventually(t, func() bool { return l.census.alive() == 0 }, soon, tick)
+	require.Eventually(t, func() bool { return l.tracker.alive() == 0 }, timeout, tick)
 }
 
-// keepsOthersOut asks for what the proxy never does: a port that is no web server's.
-func (l *lab) keepsOthersOut() {
+func (l *lab) checkPortDenied() {
 	l.t.Helper()
-	_, err := l.ask(l.running("p0").Status.IP, "https://"+net.JoinHostPort(kubelab.WorldAddress, "22"))
+	_, err := l.fetchVia(l.running("p0").Status.IP, "https://"+net.JoinHostPort(kubelab.HostAddress, "22"))
 	require.ErrorContains(l.t, err, "Forbidden")
 }
 
-// survivesAKill: the kubelet starts the container again, and the instance is the same.
-func (l *lab) survivesAKill(name string) {
+// checkContainerKill checks that a killed container restarts without the Pod being replaced.
+func (l *lab) checkContainerKill(name string) {
 	l.t.Helper()
 	p := l.pod(name)
 	node := l.nodes[p.Spec.NodeSelector[corev1.LabelTopologyZone]]
-	born := l.census.births()
+	created := l.tracker.totalCreated()
 	require.NoError(l.t, node.KillContainer(l.t.Context(), p.Status.ContainerStatuses[0].ContainerID))
-	l.restarted(p, "Error")
-	l.serves(name)
-	require.Equal(l.t, born, l.census.births())
+	l.waitRestarted(p, "Error")
+	l.waitServing(name)
+	require.Equal(l.t, created, l.tracker.totalCreated())
 	require.NotContains(l.t, l.reasons(name), v1.ReasonInstanceLost)
 }
 
-// survivesItsHunger: a container that is ended for its memory is started again, too.
-func (l *lab) survivesItsHunger() {
+// checkOOMKill checks that an OOM-killed container restarts without the Pod being replaced.
+func (l *lab) checkOOMKill() {
 	l.t.Helper()
-	l.apply(hungry, v1.Placement{Image: kubelab.ProxyImage})
-	l.serves(hungry)
-	p := l.pod(hungry)
-	_, err := http.Get("http://" + net.JoinHostPort(p.Status.PodIP, strconv.Itoa(proxyPort)) + "/eat")
-	require.Error(l.t, err, "it has ended")
-	l.restarted(p, "OOMKilled")
-	l.serves(hungry)
-	require.NotContains(l.t, l.reasons(hungry), v1.ReasonInstanceLost)
-	l.remove(hungry)
+	l.apply(oomProxy, v1.Placement{Image: kubelab.ProxyImage})
+	l.waitServing(oomProxy)
+	p := l.pod(oomProxy)
+	_, err := http.Get("http://" + net.JoinHostPort(p.Status.PodIP, strconv.Itoa(proxyPort)) + "/oom")
+	require.Error(l.t, err, "the container dies during the request")
+	l.waitRestarted(p, "OOMKilled")
+	l.waitServing(oomProxy)
+	require.NotContains(l.t, l.reasons(oomProxy), v1.ReasonInstanceLost)
+	l.remove(oomProxy)
 }
 
-// replacesWhatIsGone: a Pod that somebody deletes is noticed, and made again once it is
-// gone. A finalizer holds it until it was seen to go.
-func (l *lab) replacesWhatIsGone(name string) {
+// checkPodDeletion checks that a Pod deleted externally is recreated only once it is gone. A
+// finalizer holds it until the workflow has seen it terminating.
+func (l *lab) checkPodDeletion(name string) {
 	l.t.Helper()
-	before, born := l.pod(name), l.census.births()
-	pods := l.cluster.Admin.CoreV1().Pods(podsAre)
-	hold := func(finalizers string) {
+	before, created := l.pod(name), l.tracker.totalCreated()
+	pods := l.cluster.Admin.CoreV1().Pods(podNamespace)
+	setFinalizers := func(finalizers string) {
 		_, err := pods.Patch(l.t.Context(), before.Name, types.MergePatchType,
 			[]byte(`{"metadata":{"finalizers":`+finalizers+`}}`), metav1.PatchOptions{})
 		require.NoError(l.t, err)
 	}
-	hold(`["example.com/wait"]`)
+	setFinalizers(`["example.com/wait"]`)
 	require.NoError(l.t, pods.Delete(l.t.Context(), before.Name, metav1.DeleteOptions{}))
 	require.Eventually(l.t, func() bool {
 		return count(l.reasons(name), v1.ReasonInstanceTerminated) == 1
-	}, soon, tick, "%s was not seen to go", name)
-	require.Equal(l.t, born, l.census.births(), "it is still there")
-	hold("null")
-	require.Eventually(l.t, func() bool { return l.census.births() == born+1 }, soon, tick)
-	l.serves(name)
+	}, timeout, tick, "termination of %s was not detected", name)
+	require.Equal(l.t, created, l.tracker.totalCreated(), "no replacement while the old Pod exists")
+	setFinalizers("null")
+	require.Eventually(l.t, func() bool { return l.tracker.totalCreated() == created+1 }, timeout, tick)
+	l.waitServing(name)
 	require.NotContains(l.t, l.reasons(name), v1.ReasonInstanceLost)
-	require.Equal(l.t, wantReal, l.census.alive())
+	require.Equal(l.t, wantReal, l.tracker.alive())
 }
 
-// waitsForALostNode: Pods of a node that nobody hears of are there until the node itself
-// says that they are gone; they are made again then, and never before.
-func (l *lab) waitsForALostNode(zone string) {
+// checkNodePartition checks that Pods on an unreachable node are recreated only after the node
+// returns and confirms their deletion.
+func (l *lab) checkNodePartition(zone string) {
 	l.t.Helper()
-	node, born := l.nodes[zone], l.census.births()
-	lost := map[string]int{} // how often each was lost before
+	node, created := l.nodes[zone], l.tracker.totalCreated()
+	lost := map[string]int{} // earlier InstanceLost events per proxy
 	for _, name := range l.names {
 		if l.pod(name).Spec.NodeName == node.Name {
 			lost[name] = count(l.reasons(name), v1.ReasonInstanceLost)
 		}
 	}
 	require.NotEmpty(l.t, lost)
-	require.NoError(l.t, node.Cut(l.t.Context()))
+	require.NoError(l.t, node.Disconnect(l.t.Context()))
 	require.NoError(l.t, l.cluster.WaitNodeLost(l.t.Context(), node.Name))
-	for name := range lost { // the cluster wants them gone, and cannot see it done
-		require.Eventually(l.t, func() bool { return l.get(name).Status.Phase != v1.PhaseRunning }, soon, tick, name)
+	for name := range lost { // evicted, but stuck terminating
+		require.Eventually(l.t, func() bool { return l.get(name).Status.Phase != v1.PhaseRunning }, timeout, tick, name)
 	}
-	require.Eventually(l.t, func() bool { return l.evicted(node.Name) == len(lost) }, soon, tick)
+	require.Eventually(l.t, func() bool { return l.evicted(node.Name) == len(lost) }, timeout, tick)
 	for name, before := range lost {
-		now := count(l.reasons(name), v1.ReasonInstanceLost)
-		require.Equal(l.t, before, now, "%s was called lost while its Pod is there", name)
+		after := count(l.reasons(name), v1.ReasonInstanceLost)
+		require.Equal(l.t, before, after, "%s was reported lost while its Pod exists", name)
 	}
-	require.Equal(l.t, born, l.census.births())
-	require.Equal(l.t, wantReal, l.census.alive())
+	require.Equal(l.t, created, l.tracker.totalCreated())
+	require.Equal(l.t, wantReal, l.tracker.alive())
 
-	require.NoError(l.t, node.Join(l.t.Context()))
+	require.NoError(l.t, node.Reconnect(l.t.Context()))
 	require.NoError(l.t, l.cluster.WaitNode(l.t.Context(), node.Name))
-	require.Eventually(l.t, func() bool { return l.census.births() == born+len(lost) }, soon, tick)
-	l.serves(l.names...)
-	require.Equal(l.t, wantReal, l.census.alive())
+	require.Eventually(l.t, func() bool { return l.tracker.totalCreated() == created+len(lost) }, timeout, tick)
+	l.waitServing(l.names...)
+	require.Equal(l.t, wantReal, l.tracker.alive())
 }
 
-// evicted is how many Pods of a node are on their way out.
+// evicted returns the number of terminating Pods on a node.
 func (l *lab) evicted(node string) (n int) {
 	l.t.Helper()
-	list, err := l.cluster.Admin.CoreV1().Pods(podsAre).List(l.t.Context(), metav1.ListOptions{})
+	list, err := l.cluster.Admin.CoreV1().Pods(podNamespace).List(l.t.Context(), metav1.ListOptions{})
 	require.NoError(l.t, err)
 	for _, p := range list.Items {
 		if p.Spec.NodeName == node && p.DeletionTimestamp != nil {
@@ -257,9 +256,9 @@ func (l *lab) evicted(node string) (n int) {
 	return n
 }
 
-func count(list []string, one string) (n int) {
+func count(list []string, value string) (n int) {
 	for _, s := range list {
-		if s == one {
+		if s == value {
 			n++
 		}
 	}

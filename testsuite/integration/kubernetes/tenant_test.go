@@ -21,15 +21,15 @@ import (
 )
 
 const (
-	installation = "production" // as the Role has them
+	installation = "production" // matches the shipped Role
 	providerName = "kubernetes"
-	user         = "fleet" // whose rights are those of the guide
+	user         = "fleet" // bound to the shipped Role
 )
 
-// restricted makes the API server refuse a Pod that could harm its node.
+// restricted enforces the "restricted" Pod Security Standard.
 var restricted = map[string]string{"pod-security.kubernetes.io/enforce": "restricted"}
 
-// startKwok starts a cluster with two nodes that kwok plays, in two zones.
+// startKwok starts a cluster with two simulated nodes in different zones.
 func startKwok(t *testing.T, dir string) *kubelab.Cluster {
 	t.Helper()
 	c, err := kubelab.Start(t.Context(), kubelab.Options{Dir: dir, Kwok: true, Users: []string{user}})
@@ -40,15 +40,15 @@ func startKwok(t *testing.T, dir string) *kubelab.Cluster {
 	return c
 }
 
-// own is a cluster of one test, which may break it.
-func own(t *testing.T) *kubelab.Cluster {
+// newCluster starts a cluster that the test is free to break.
+func newCluster(t *testing.T) *kubelab.Cluster {
 	t.Helper()
 	c := startKwok(t, t.TempDir())
 	t.Cleanup(c.Stop)
 	return c
 }
 
-// tenant is an installation with a namespace of its own in a cluster.
+// tenant is a provider with its own namespace.
 type tenant struct {
 	*kubelab.Cluster
 	providers.Provider
@@ -57,7 +57,6 @@ type tenant struct {
 	cfg       kubernetes.Config
 }
 
-// newTenant makes the namespace, the rights and the provider.
 func newTenant(t *testing.T, c *kubelab.Cluster, change ...func(*kubernetes.Config)) *tenant {
 	t.Helper()
 	n := &tenant{Cluster: c, t: t, namespace: "t-" + strings.ToLower(rand.Text()[:8])}
@@ -75,7 +74,7 @@ func newTenant(t *testing.T, c *kubelab.Cluster, change ...func(*kubernetes.Conf
 	return n
 }
 
-// open makes the provider anew, as a restart of the worker does.
+// open recreates the provider, as a worker restart does.
 func (n *tenant) open() {
 	n.t.Helper()
 	p, err := kubernetes.New(n.t.Context(), providerName, installation, n.cfg)
@@ -83,13 +82,13 @@ func (n *tenant) open() {
 	n.Provider = p
 }
 
-// grant replaces the rights of the user, and waits until the API server knows.
+// grant replaces the provider's permissions.
 func (n *tenant) grant(rules []rbacv1.PolicyRule) {
 	n.t.Helper()
 	require.NoError(n.t, n.Grant(n.t.Context(), user, n.namespace, rules))
 }
 
-// request asks for an instance of that number.
+// request returns a distinct create request for each i.
 func request(i int) providers.CreateRequest {
 	uid := fmt.Sprintf("00000000-0000-4000-8000-%012d", i)
 	return providers.CreateRequest{
@@ -98,7 +97,7 @@ func request(i int) providers.CreateRequest {
 	}
 }
 
-// pods are all of the namespace, as the administrator sees them.
+// pods lists the namespace's Pods as the administrator.
 func (n *tenant) pods() []corev1.Pod {
 	n.t.Helper()
 	list, err := n.Admin.CoreV1().Pods(n.namespace).List(n.t.Context(), metav1.ListOptions{})
@@ -106,33 +105,31 @@ func (n *tenant) pods() []corev1.Pod {
 	return list.Items
 }
 
-// running waits until an instance runs.
-func (n *tenant) running(id string) (inst *providers.Instance) {
+func (n *tenant) waitRunning(id string) (inst *providers.Instance) {
 	n.t.Helper()
 	require.Eventually(n.t, func() (ok bool) {
 		var err error
 		inst, err = n.Get(n.t.Context(), id)
 		return err == nil && inst.State == providers.StateRunning
-	}, soon, tick)
+	}, timeout, tick)
 	return inst
 }
 
-// gone deletes an instance, and waits until it is gone.
-func (n *tenant) gone(id string) {
+func (n *tenant) deleteAndWait(id string) {
 	n.t.Helper()
 	require.NoError(n.t, n.Delete(n.t.Context(), id))
 	require.Eventually(n.t, func() bool {
 		_, err := n.Get(n.t.Context(), id)
 		return providers.ClassOf(err) == providers.ErrNotFound
-	}, soon, tick)
+	}, timeout, tick)
 }
 
-// atOnce does something for each number below n, by some workers.
-func atOnce(n int, do func(i int)) {
+// parallel calls do for 0 to n-1 on 20 goroutines.
+func parallel(n int, do func(i int)) {
 	next := make(chan int)
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for range 20 {
-		all.Go(func() {
+		wg.Go(func() {
 			for i := range next {
 				do(i)
 			}
@@ -142,5 +139,5 @@ func atOnce(n int, do func(i int)) {
 		next <- i
 	}
 	close(next)
-	all.Wait()
+	wg.Wait()
 }

@@ -29,8 +29,6 @@ type world struct {
 	log string // path
 }
 
-// providersFile is the configuration of the provider: the restricted user, Debian's
-// squid, and the ranges of this cluster.
 const providersFile = `providers:
 - name: kubernetes
   type: kubernetes
@@ -56,7 +54,7 @@ func newWorld(t *testing.T, c *kubelab.Cluster, namespace string) *world {
 	require.NoError(t, kubelab.WriteKubeconfig(file("kubeconfig"), c.Config(user)))
 	for name, text := range map[string]string{
 		"providers.yaml": fmt.Sprintf(providersFile, file("kubeconfig"), namespace, kubelab.SquidImage,
-			kubelab.WorldRange, kubelab.PodRange),
+			kubelab.NodeRange, kubelab.PodRange),
 		"worker.yaml": fmt.Sprintf("installation: %s\nsteadyPoll: 1s\nprovidersFile: %s\n"+
 			"api: {port: %d}\nmetrics: {port: %d}\necho: {port: %d, certificate: %s}\n",
 			installation, file("providers.yaml"), port[0], port[1], port[2], file("echo.pem")),
@@ -90,7 +88,7 @@ func (w *world) start(config, temporal string) {
 	require.Eventually(w.t, func() bool {
 		status, _ := w.call(http.MethodGet, "/readyz", nil)
 		return status == http.StatusOK
-	}, soon, tick)
+	}, timeout, tick)
 }
 
 // call returns status and body; status 0 when nobody listens.
@@ -111,27 +109,26 @@ func (w *world) call(method, path string, body any) (int, []byte) {
 	return res.StatusCode, out
 }
 
-// settled repeats a call that nobody has answered: a busy worker or Temporal may take
-// longer than the API waits. repeated tells that an earlier one may have had its effect.
-func (w *world) settled(method, path string, body any) (status int, answer []byte, repeated bool) {
+// callWithRetry retries a request that times out on a busy machine. If retried is true, an
+// earlier attempt may have taken effect.
+func (w *world) callWithRetry(method, path string, body any) (status int, response []byte, retried bool) {
 	w.t.Helper()
 	tries := 0
 	require.Eventually(w.t, func() bool {
 		tries++
-		status, answer = w.call(method, path, body)
+		status, response = w.call(method, path, body)
 		return status != 0 && status != http.StatusServiceUnavailable && status != http.StatusGatewayTimeout
-	}, soon, tick, "no answer to %s %s", method, path)
-	return status, answer, tries > 1
+	}, timeout, tick, "no response to %s %s", method, path)
+	return status, response, tries > 1
 }
 
 func path(name string) string { return "/v1/namespaces/default/proxies/" + name }
 
-// apply asks for a proxy.
-func (w *world) apply(name string, at v1.Placement) {
+func (w *world) apply(name string, placement v1.Placement) {
 	w.t.Helper()
-	spec := v1.ProxySpec{Provider: providerName, Port: proxyPort, Placement: at}
-	status, body, repeated := w.settled(http.MethodPut, path(name), map[string]any{"spec": spec})
-	if repeated && status == http.StatusOK {
+	spec := v1.ProxySpec{Provider: providerName, Port: proxyPort, Placement: placement}
+	status, body, retried := w.callWithRetry(http.MethodPut, path(name), map[string]any{"spec": spec})
+	if retried && status == http.StatusOK {
 		return
 	}
 	require.Equal(w.t, http.StatusCreated, status, string(body))
@@ -151,16 +148,16 @@ func (w *world) running(name string) (p v1.Proxy) {
 	require.Eventually(w.t, func() bool {
 		p = w.get(name)
 		return p.Status.Phase == v1.PhaseRunning && p.Status.IP != ""
-	}, soon, tick, "%s does not run", name)
+	}, timeout, tick, "%s does not run", name)
 	return p
 }
 
-// remove deletes a proxy, and waits until it is gone.
+// remove deletes proxies and waits until they are gone.
 func (w *world) remove(names ...string) {
 	w.t.Helper()
 	for _, name := range names {
-		status, body, repeated := w.settled(http.MethodDelete, path(name), nil)
-		if repeated && status == http.StatusNotFound {
+		status, body, retried := w.callWithRetry(http.MethodDelete, path(name), nil)
+		if retried && status == http.StatusNotFound {
 			continue
 		}
 		require.Equal(w.t, http.StatusAccepted, status, string(body))
@@ -169,14 +166,14 @@ func (w *world) remove(names ...string) {
 		require.Eventually(w.t, func() bool {
 			status, _ := w.call(http.MethodGet, path(name), nil)
 			return status == http.StatusNotFound
-		}, soon, tick, "%s is still there", name)
+		}, timeout, tick, "%s is still there", name)
 	}
 }
 
-// reasons are those of the events of a proxy, the oldest first.
+// reasons returns the reasons of a proxy's events, oldest first.
 func (w *world) reasons(name string) (all []string) {
 	w.t.Helper()
-	status, body, _ := w.settled(http.MethodGet, path(name)+"/timeline", nil)
+	status, body, _ := w.callWithRetry(http.MethodGet, path(name)+"/timeline", nil)
 	require.Equal(w.t, http.StatusOK, status, string(body))
 	var list struct{ Items []v1.Event }
 	require.NoError(w.t, json.Unmarshal(body, &list))

@@ -10,10 +10,9 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/providertest"
 )
 
-// The whole suite, over real libvirt. The bounds are for guests under emulation on a busy
-// machine.
+// The timeouts allow for emulated guests on a busy machine.
 func TestContract(t *testing.T) {
-	m := &benches{t: t}
+	m := &backends{t: t}
 	providertest.Suite{
 		New: m.open, Installation: installation, Name: providerName,
 		Checker: true, Inventory: true, ListsState: true,

@@ -1,4 +1,3 @@
-// Package kvm holds the tests of the provider kvm against real libvirt: two hosts of
-// testsuite/harness/kvmlab, whose guests run under emulation. `make test-integration-kvm` runs
-// them, as root on Linux; what is missing makes them fail. Start reading at scene_test.go.
+// Package kvm tests the kvm provider against the two real libvirt hosts of package kvmlab. Run
+// it with `make test-integration-kvm`, as root on Linux.
 package kvm

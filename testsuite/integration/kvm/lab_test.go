@@ -23,62 +23,56 @@ const (
 	tick = 50 * time.Millisecond
 )
 
-// Each host is reached by SSH at its own address, and its libvirtd is no other's.
-func TestEachHostHasItsOwnLibvirt(t *testing.T) {
+func TestLab_RunsLibvirtPerHost(t *testing.T) {
 	lab := kvmlab.Current(t)
 	require.Len(t, lab.Hosts, 2)
 	for _, h := range lab.Hosts {
-		out, err := overSSH(t, lab, h, "root", lab.Keys.Root, "hostname")
+		out, err := virshOverSSH(t, lab, h, "root", lab.Keys.Root, "hostname")
 		require.NoError(t, err, out)
 		require.Equal(t, h.Name, strings.TrimSpace(out))
 	}
 }
 
-// A machine's own /dev/kvm changes nothing: guests are emulated on every machine, and libvirt
-// asks QEMU once what it can do.
-func TestAHostHasNoKVM(t *testing.T) {
+// With /dev/kvm hidden, guests are emulated and libvirt probes QEMU's capabilities only once.
+func TestLab_HidesKVM(t *testing.T) {
 	h := kvmlab.Current(t).Hosts[0]
 	_, err := h.Virsh(t.Context(), "domcapabilities", "--virttype", "kvm")
 	require.ErrorContains(t, err, "the accel 'kvm' is not supported")
-	learned := func() (files string) { // what is learned anew is a new file
+	cacheInodes := func() (files string) { // a new probe replaces the cache file
 		_, err := h.Virsh(t.Context(), "domcapabilities", "--virttype", "qemu")
 		require.NoError(t, err)
 		files, err = h.Run(t.Context(), nil, "ls", "-i", "/var/cache/libvirt/qemu/capabilities")
 		require.NoError(t, err)
 		return files
 	}
-	before := learned()
+	before := cacheInodes()
 	require.Contains(t, before, ".xml")
-	require.Equal(t, before, learned(), "libvirt asked QEMU again")
+	require.Equal(t, before, cacheInodes(), "libvirt probed QEMU again")
 }
 
-// The least that works: a key that reaches libvirt's socket, and nothing else, whatever
-// is asked for.
-func TestAKeyMayReachLibvirtAlone(t *testing.T) {
+func TestLab_RestrictsBridgeKeyToLibvirt(t *testing.T) {
 	lab := kvmlab.Current(t)
 	h := lab.Hosts[0]
-	out, err := overSSH(t, lab, h, kvmlab.BridgeUser, lab.Keys.Bridge, "hostname")
+	out, err := virshOverSSH(t, lab, h, kvmlab.BridgeUser, lab.Keys.Bridge, "hostname")
 	require.NoError(t, err, out)
 	require.Equal(t, h.Name, strings.TrimSpace(out))
 
 	out, err = ssh(t, lab, h, lab.Keys.Bridge, kvmlab.BridgeUser, "touch", "/tmp/was-here")
-	require.NoError(t, err, out) // libvirt closes what is no RPC
+	require.NoError(t, err, out) // the forced command runs instead
 	require.NoFileExists(t, h.Path("/tmp/was-here"))
-	require.Eventually(t, func() bool { // a bridge ends with its connection
+	require.Eventually(t, func() bool { // nc must exit with its connection
 		_, err := h.Run(t.Context(), nil, "pgrep", "-x", "nc")
 		return err != nil
 	}, soon, tick)
 	out, err = ssh(t, lab, h, lab.Keys.Bridge, kvmlab.BridgeUser, "-W", "127.0.0.1:22")
 	require.Error(t, err)
 	require.Contains(t, out, "administratively prohibited")
-	out, err = ssh(t, lab, h, lab.Keys.Stranger, "root", "true")
+	out, err = ssh(t, lab, h, lab.Keys.Unauthorized, "root", "true")
 	require.Error(t, err)
 	require.Contains(t, out, "Permission denied")
 }
 
-// A tiny guest gets an address in its host's network, is reached there, and goes on while
-// its host is cut off.
-func TestAGuestOutlivesACutOffHost(t *testing.T) {
+func TestLab_KeepsGuestRunningDuringPartition(t *testing.T) {
 	lab := kvmlab.Current(t)
 	h, other := lab.Hosts[0], lab.Hosts[1]
 	ip := startTiny(t, h)
@@ -86,21 +80,21 @@ func TestAGuestOutlivesACutOffHost(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, guests.Contains(net.ParseIP(ip)), ip)
 
-	require.NoError(t, h.Cut())
-	require.False(t, open(h.Address))
-	require.True(t, open(other.Address))
-	require.NoError(t, h.Heal())
-	require.Eventually(t, func() bool { return open(h.Address) }, soon, tick)
+	require.NoError(t, h.Disconnect())
+	require.False(t, isListening(h.Address))
+	require.True(t, isListening(other.Address))
+	require.NoError(t, h.Reconnect())
+	require.Eventually(t, func() bool { return isListening(h.Address) }, soon, tick)
 	state, err := h.Virsh(t.Context(), "domstate", "tiny")
 	require.NoError(t, err)
 	require.Equal(t, "running", strings.TrimSpace(state))
 }
 
-// startTiny runs a guest past every provider, and returns the address of its lease.
+// startTiny starts a guest with virsh and returns its leased address.
 func startTiny(t *testing.T, h *kvmlab.Host) (ip string) {
 	t.Helper()
 	disk := h.Path("/var/lib/libvirt/images/tiny.qcow2")
-	content, err := os.ReadFile(cached(t, image.Tiny()))
+	content, err := os.ReadFile(imagePath(t, image.Tiny()))
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(disk, content, 0o644))
 	xml := fmt.Sprintf(`<domain type='qemu'><name>tiny</name><memory unit='MiB'>32</memory><vcpu>1</vcpu>
@@ -115,7 +109,7 @@ func startTiny(t *testing.T, h *kvmlab.Host) (ip string) {
 		require.NoError(t, err)
 		require.NoError(t, os.Remove(disk))
 	})
-	begun := time.Now()
+	start := time.Now()
 	require.Eventually(t, func() bool {
 		out, err := h.Virsh(t.Context(), "domifaddr", "tiny")
 		fields := strings.Fields(out)
@@ -125,11 +119,11 @@ func startTiny(t *testing.T, h *kvmlab.Host) (ip string) {
 		ip, _, _ = strings.Cut(fields[3], "/")
 		return true
 	}, soon, tick)
-	t.Logf("it has %s after %s", ip, time.Since(begun).Round(time.Millisecond))
+	t.Logf("guest leased %s after %s", ip, time.Since(start).Round(time.Millisecond))
 	return ip
 }
 
-func open(address string) bool {
+func isListening(address string) bool {
 	conn, err := net.DialTimeout("tcp", address, time.Second)
 	if err == nil {
 		_ = conn.Close()
@@ -137,8 +131,8 @@ func open(address string) bool {
 	return err == nil
 }
 
-// cached is the path of an image, which is made before the tests.
-func cached(t *testing.T, i image.Image) string {
+// imagePath returns the path of a prebuilt image.
+func imagePath(t *testing.T, i image.Image) string {
 	t.Helper()
 	cache, err := image.Cache()
 	require.NoError(t, err)
@@ -147,8 +141,8 @@ func cached(t *testing.T, i image.Image) string {
 	return path
 }
 
-// overSSH asks a host's libvirt as a client from elsewhere does.
-func overSSH(t *testing.T, lab *kvmlab.Lab, h *kvmlab.Host, user, key string, args ...string) (string, error) {
+// virshOverSSH runs virsh as a remote client of h.
+func virshOverSSH(t *testing.T, lab *kvmlab.Lab, h *kvmlab.Host, user, key string, args ...string) (string, error) {
 	t.Helper()
 	host, _, err := net.SplitHostPort(h.Address)
 	require.NoError(t, err)

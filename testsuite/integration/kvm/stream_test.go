@@ -18,21 +18,21 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/kvmlab"
 )
 
-// A libvirtd with much to do begins a download before it has answered to the call. What
-// does not know that reads nothing, and then waits for ever.
-func TestWhatManyStoreAtOnceIsReadBackWhole(t *testing.T) {
-	const many, each = 8, 20
-	b := newBench(t)
+// A busy libvirtd can send download data before its reply to the call. A client that does not
+// expect this loses the data and hangs.
+func TestStream_ConcurrentDownloadsAreComplete(t *testing.T) {
+	const writers, rounds = 8, 20
+	b := newBackend(t)
 	for _, cfg := range b.cfg.Hosts {
 		host := conn.New(conn.Config{
 			Host: cfg.Name, Address: cfg.Address, User: cfg.User, KeyFile: cfg.KeyFile,
 			KnownHostsFile: cfg.KnownHostsFile, Bridge: conn.Bridge(cfg.Transport), Command: cfg.Command,
 			StuckAfter: 5 * time.Second,
 		})
-		var all errgroup.Group
-		for i := range many {
-			all.Go(func() error {
-				for range each {
+		var group errgroup.Group
+		for i := range writers {
+			group.Go(func() error {
+				for range rounds {
 					if err := host.Do(t.Context(), storeAndRead("stored-"+strconv.Itoa(i))); err != nil {
 						return err
 					}
@@ -40,7 +40,7 @@ func TestWhatManyStoreAtOnceIsReadBackWhole(t *testing.T) {
 				return nil
 			})
 		}
-		require.NoError(t, all.Wait())
+		require.NoError(t, group.Wait())
 		require.NoError(t, host.Close())
 	}
 }

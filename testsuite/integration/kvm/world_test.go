@@ -43,7 +43,7 @@ const (
 // world is a worker as it is shipped, on a Temporal server and the hosts of the lab.
 type world struct {
 	t *testing.T
-	*bench
+	*backend
 	dir   string
 	fleet *fleet.Client
 	roots *x509.CertPool // whom the target's certificate is signed by
@@ -54,7 +54,7 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
-	w := &world{t: t, bench: newBench(t), dir: t.TempDir(), log: new(output.Log), jaeger: jaeger.Start(t)}
+	w := &world{t: t, backend: newBackend(t), dir: t.TempDir(), log: new(output.Log), jaeger: jaeger.Start(t)}
 	server, err := devserver.Start(t.Context())
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = server.Stop() })
@@ -156,7 +156,7 @@ func (w *world) endpoints() []string {
 	return strings.Fields(string(body))
 }
 
-func (w *world) discovered(endpoint string) {
+func (w *world) waitDiscovered(endpoint string) {
 	w.t.Helper()
 	require.Eventually(w.t, func() bool {
 		list := w.endpoints()
@@ -172,13 +172,13 @@ func (w *world) probe() {
 	require.Empty(w.t, r.Faults)
 }
 
-// healthy runs health rounds until the proxy passes: its guest takes its time to boot.
-func (w *world) healthy() v1.Proxy {
+// waitHealthy runs health rounds until the guest has booted and passes.
+func (w *world) waitHealthy() v1.Proxy {
 	w.t.Helper()
-	late := time.NewTimer(bootWithin)
-	defer late.Stop()
-	every := time.NewTicker(time.Second)
-	defer every.Stop()
+	deadline := time.NewTimer(bootTimeout)
+	defer deadline.Stop()
+	ticker := time.NewTicker(time.Second)
+	defer ticker.Stop()
 	for {
 		p := w.get()
 		if p.Status.Phase == v1.PhaseRunning {
@@ -189,15 +189,15 @@ func (w *world) healthy() v1.Proxy {
 			return p
 		}
 		select {
-		case <-every.C:
-		case <-late.C:
-			require.Fail(w.t, "not healthy", "after %s: %+v\n%s", bootWithin, p.Status, w.log)
+		case <-ticker.C:
+		case <-deadline.C:
+			require.Fail(w.t, "not healthy", "after %s: %+v\n%s", bootTimeout, p.Status, w.log)
 		}
 	}
 }
 
-// bootWithin is how long a Debian may take under emulation on a busy machine.
-const bootWithin = 6 * time.Minute
+// bootTimeout allows for an emulated Debian on a busy machine.
+const bootTimeout = 6 * time.Minute
 
 // fetch asks the target through a proxy.
 func (w *world) fetch(proxy string) string {

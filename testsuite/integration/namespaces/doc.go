@@ -1,5 +1,3 @@
-// Package namespaces holds the tests that need two addresses which are really apart:
-// stock proxies, a client and a stranger, each in a network namespace of its own.
-// `make test-netns` runs them, as root on Linux; what is missing makes them fail. Start
-// reading at open_test.go; world_test.go is the network.
+// Package namespaces tests open proxy detection with squid, tinyproxy, a client and an outsider
+// in separate network namespaces. Run it with `make test-netns`, as root on Linux.
 package namespaces

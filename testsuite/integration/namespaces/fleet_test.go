@@ -24,10 +24,10 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// placed is a backend whose instances are all where the stock proxies listen.
-type placed struct{ *fake.Provider }
+// fixedIPProvider reports proxyIP as the address of every instance.
+type fixedIPProvider struct{ *fake.Provider }
 
-func (p placed) Get(ctx context.Context, id string) (*providers.Instance, error) {
+func (p fixedIPProvider) Get(ctx context.Context, id string) (*providers.Instance, error) {
 	inst, err := p.Provider.Get(ctx, id)
 	if err == nil {
 		inst.IP = proxyIP
@@ -35,34 +35,34 @@ func (p placed) Get(ctx context.Context, id string) (*providers.Instance, error)
 	return inst, err
 }
 
-// asProbed is the fleet as activities ask for it.
-type asProbed struct{ *fleet.Client }
+// probeFleet adapts the fleet client for the probe activities, and never replaces a proxy.
+type probeFleet struct{ *fleet.Client }
 
-func (f asProbed) Report(ctx context.Context, p v1.Proxy, r activities.HealthReport) error {
+func (f probeFleet) Report(ctx context.Context, p v1.Proxy, r activities.HealthReport) error {
 	return f.Client.Report(ctx, p, proxy.HealthReport{
 		Healthy: r.Healthy, Undecided: r.Undecided, Reason: r.Reason, Message: r.Message, EgressIP: r.EgressIP,
 		IP: p.Status.IP,
 	})
 }
 
-func (f asProbed) ReportOpenProxy(ctx context.Context, p v1.Proxy, o probe.Openness) error {
+func (f probeFleet) ReportOpenProxy(ctx context.Context, p v1.Proxy, result probe.Openness) error {
 	return f.Client.ReportOpenProxy(ctx, p, proxy.OpenProxyReport{
-		Status: o.Status, Reason: o.Reason, Message: o.Text, IP: p.Status.IP,
+		Status: result.Status, Reason: result.Reason, Message: result.Text, IP: p.Status.IP,
 	})
 }
 
-func (f asProbed) Replace(context.Context, activities.Failing, string, string) (bool, error) {
+func (f probeFleet) Replace(context.Context, activities.Failing, string, string) (bool, error) {
 	return false, nil
 }
 
-// operated is a fleet on a real server: a worker whose prober is the client, and a
-// second one that is the stranger.
-type operated struct {
+// testFleet has a worker that probes from the client's namespace and another that probes from
+// the outsider's.
+type testFleet struct {
 	*fleet.Client
 	t *testing.T
 }
 
-func (w *world) operate(target probe.Target) *operated {
+func (w *network) startFleet(target probe.Target) *testFleet {
 	w.t.Helper()
 	server, err := devserver.Start(w.t.Context())
 	require.NoError(w.t, err)
@@ -70,8 +70,8 @@ func (w *world) operate(target probe.Target) *operated {
 	c, err := client.Dial(client.Options{HostPort: server.Address, Logger: devserver.Quiet()})
 	require.NoError(w.t, err)
 	w.t.Cleanup(c.Close)
-	o := &operated{Client: fleet.New(c, "test"), t: w.t}
-	asked, backend := asProbed{o.Client}, placed{fake.New("fake")}
+	f := &testFleet{Client: fleet.New(c, "test"), t: w.t}
+	adapter, backend := probeFleet{f.Client}, fixedIPProvider{fake.New("fake")}
 	targetOf := func(string) probe.Target { return target }
 
 	main := worker.New(c, proxy.TaskQueue, worker.Options{})
@@ -81,63 +81,63 @@ func (w *world) operate(target probe.Target) *operated {
 		Installation: fake.DefaultInstallation,
 	}
 	activities.Register(main, instances,
-		&activities.Health{Instances: instances, Fleet: asked, Prober: w.client.prober(), TargetOf: targetOf},
-		&activities.OpenProxies{Fleet: asked, TargetOf: targetOf, Names: func() []string { return []string{"fake"} }})
+		&activities.Health{Instances: instances, Fleet: adapter, Prober: w.client.prober(), TargetOf: targetOf},
+		&activities.OpenProxies{Fleet: adapter, TargetOf: targetOf, Names: func() []string { return []string{"fake"} }})
 	require.NoError(w.t, main.Start())
 	w.t.Cleanup(main.Stop)
 
 	outside := worker.New(c, openproxy.QueueOf(proxy.TaskQueue), worker.Options{DisableWorkflowWorker: true})
 	outside.RegisterActivity(&activities.Outside{
-		Fleet: asked, Prober: w.stranger.prober(),
+		Fleet: adapter, Prober: w.outsider.prober(),
 		Echo: func(t probe.Target) probe.Target { t.Roots = target.Roots; return t },
 	})
 	require.NoError(w.t, outside.Start())
 	w.t.Cleanup(outside.Stop)
-	return o
+	return f
 }
 
-// up makes a proxy for each stock one, and waits until Visibility lists them all.
-func (o *operated) up() {
-	o.t.Helper()
+// createProxies creates a Proxy for each stock proxy and waits until Visibility lists them.
+func (f *testFleet) createProxies() {
+	f.t.Helper()
 	for name, s := range stock() {
 		p := v1.Proxy{
 			Metadata: v1.Metadata{Namespace: "default", Name: name}, Spec: v1.ProxySpec{Provider: "fake", Port: s.port},
 		}
-		_, _, err := o.Apply(o.t.Context(), p, fleet.Request{})
-		require.NoError(o.t, err)
+		_, _, err := f.Apply(f.t.Context(), p, fleet.Request{})
+		require.NoError(f.t, err)
 	}
-	require.Eventually(o.t, func() bool {
-		running, err := hands.Watched{Client: o.Client}.Running(o.t.Context(), "fake")
+	require.Eventually(f.t, func() bool {
+		running, err := hands.Watched{Client: f.Client}.Running(f.t.Context(), "fake")
 		return err == nil && len(running) == len(stock())
 	}, soon, tick)
 }
 
-func (o *operated) probe() (r health.Result) {
-	o.t.Helper()
-	require.NoError(o.t, o.RunSweep(o.t.Context(), fleet.HealthRound(), health.Input{}, &r))
-	require.Empty(o.t, r.Faults)
+func (f *testFleet) probe() (r health.Result) {
+	f.t.Helper()
+	require.NoError(f.t, f.RunSweep(f.t.Context(), fleet.HealthRound(), health.Input{}, &r))
+	require.Empty(f.t, r.Faults)
 	return r
 }
 
-func (o *operated) check() (r openproxy.Result) {
-	o.t.Helper()
-	require.NoError(o.t, o.RunSweep(o.t.Context(), fleet.OpenProxyCheck(), openproxy.Input{}, &r))
-	require.Empty(o.t, r.Faults)
-	require.Equal(o.t, len(stock()), r.Asked)
+func (f *testFleet) checkOpen() (r openproxy.Result) {
+	f.t.Helper()
+	require.NoError(f.t, f.RunSweep(f.t.Context(), fleet.OpenProxyCheck(), openproxy.Input{}, &r))
+	require.Empty(f.t, r.Faults)
+	require.Equal(f.t, len(stock()), r.Asked)
 	return r
 }
 
-// shows waits until every proxy shows a condition with a reason.
-func (o *operated) shows(kind string, status v1.ConditionStatus, reason string) (texts []string) {
-	o.t.Helper()
+// waitCondition waits until every proxy has the condition, and returns its messages.
+func (f *testFleet) waitCondition(kind string, status v1.ConditionStatus, reason string) (messages []string) {
+	f.t.Helper()
 	for name := range stock() {
 		var c v1.Condition
-		require.Eventually(o.t, func() bool {
-			p, err := o.Get(o.t.Context(), "default", name)
+		require.Eventually(f.t, func() bool {
+			p, err := f.Get(f.t.Context(), "default", name)
 			c, _ = p.Status.Condition(kind)
 			return err == nil && c.Status == status && c.Reason == reason
-		}, soon, tick, "%s of %s is no %s", kind, name, reason)
-		texts = append(texts, c.Message)
+		}, soon, tick, "condition %s of %s: want reason %s", kind, name, reason)
+		messages = append(messages, c.Message)
 	}
-	return texts
+	return messages
 }

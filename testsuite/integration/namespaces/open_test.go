@@ -12,12 +12,11 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Report 47: scrapoxy/scrapoxy#21. The same proxies serve their client all the time; what
-// a stranger meets depends on their rules.
-func TestReport47AStrangerInAnotherNamespaceIsKeptOutOrTold(t *testing.T) {
-	w := newWorld(t)
-	fleet := w.operate(w.serveTarget())
-	fleet.up()
+// A proxy can be healthy and open at the same time; see scrapoxy/scrapoxy#21.
+func TestOpenProxy_FollowsAccessRules(t *testing.T) {
+	w := newNetwork(t)
+	fleet := w.startFleet(w.serveTarget())
+	fleet.createProxies()
 	names := []string{"squid", "tinyproxy"}
 	serve := func(clients string) (stop func()) {
 		var stops []func()
@@ -32,7 +31,7 @@ func TestReport47AStrangerInAnotherNamespaceIsKeptOutOrTold(t *testing.T) {
 	}
 	healthy := func() {
 		fleet.probe()
-		fleet.shows(v1.ConditionHealthy, v1.ConditionTrue, v1.ReasonHealthy)
+		fleet.waitCondition(v1.ConditionHealthy, v1.ConditionTrue, v1.ReasonHealthy)
 	}
 
 	stop := serve(clientIP)
@@ -42,39 +41,38 @@ func TestReport47AStrangerInAnotherNamespaceIsKeptOutOrTold(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, proxyIP, p.Status.EgressIP, "the target saw the proxy, not the client")
 	}
-	fleet.shows(v1.ConditionOpenProxy, v1.ConditionUnknown, v1.ReasonNoSecondProber)
-	require.Empty(t, fleet.check().Open)
-	for _, text := range fleet.shows(v1.ConditionOpenProxy, v1.ConditionFalse, v1.ReasonClosed) {
-		require.Equal(t, 2, strings.Count(text, "denied: CONNECT "+targetIP), "both were refused by the proxy: %s", text)
+	fleet.waitCondition(v1.ConditionOpenProxy, v1.ConditionUnknown, v1.ReasonNoSecondProber)
+	require.Empty(t, fleet.checkOpen().Open)
+	for _, text := range fleet.waitCondition(v1.ConditionOpenProxy, v1.ConditionFalse, v1.ReasonClosed) {
+		require.Equal(t, 2, strings.Count(text, "denied: CONNECT "+targetIP), "both attempts are denied: %s", text)
 	}
 	stop()
 
-	stop = serve(everybody)
-	open := fleet.check().Open
+	stop = serve(anyClient)
+	open := fleet.checkOpen().Open
 	slices.Sort(open)
 	require.Equal(t, []string{"default/squid", "default/tinyproxy"}, open)
-	fleet.shows(v1.ConditionOpenProxy, v1.ConditionTrue, v1.ReasonOpenProxy)
-	healthy() // it works for its clients as well
+	fleet.waitCondition(v1.ConditionOpenProxy, v1.ConditionTrue, v1.ReasonOpenProxy)
+	healthy()
 	stop()
 
 	serve(clientIP)
-	require.Empty(t, fleet.check().Open)
-	fleet.shows(v1.ConditionOpenProxy, v1.ConditionFalse, v1.ReasonClosed)
+	require.Empty(t, fleet.checkOpen().Open)
+	fleet.waitCondition(v1.ConditionOpenProxy, v1.ConditionFalse, v1.ReasonClosed)
 	healthy()
 }
 
-// What never reaches the proxy is kept out, too, where the stranger's own network works.
-func TestAStrangerWhomAFirewallKeepsAwayFindsAClosedProxy(t *testing.T) {
-	w := newWorld(t)
+func TestOpenProxy_TreatsFirewalledProxyAsClosed(t *testing.T) {
+	w := newNetwork(t)
 	target := w.serveTarget()
-	w.serve("tinyproxy", everybody)
-	ip(t, "-n", string(w.stranger), "route", "add", "unreachable", proxyIP)
+	w.serve("tinyproxy", anyClient)
+	ip(t, "-n", string(w.outsider), "route", "add", "unreachable", proxyIP)
 	proxy := w.proxy("tinyproxy")
-	got := w.stranger.prober().OpenProxy(t.Context(), target, proxy)
+	got := w.outsider.prober().OpenProxy(t.Context(), target, proxy)
 	require.Equal(t, v1.ConditionFalse, got.Status, got.Text)
 	require.Contains(t, got.Text, "absent: ")
 
-	ip(t, "-n", string(w.stranger), "route", "delete", "default")
-	got = w.stranger.prober().OpenProxy(t.Context(), target, proxy)
-	require.Equal(t, v1.ConditionUnknown, got.Status, "a stranger without a network proves nothing: %s", got.Text)
+	ip(t, "-n", string(w.outsider), "route", "delete", "default")
+	got = w.outsider.prober().OpenProxy(t.Context(), target, proxy)
+	require.Equal(t, v1.ConditionUnknown, got.Status, "a prober without a network proves nothing: %s", got.Text)
 }

@@ -21,19 +21,19 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 )
 
-// software is a stock proxy: Debian's binary and Debian's file, with clients added.
-type software struct {
+// stockProxy describes how to run a proxy packaged by Debian.
+type stockProxy struct {
 	port int
 	args func(file, service string) []string
 	path string
-	// rules are for the addresses of clients, or for everybody.
+	// rules returns Debian's configuration, changed to allow an address or anyClient.
 	rules func(t *testing.T, clients string) string
 }
 
-const everybody = "everybody"
+const anyClient = "everybody"
 
-func stock() map[string]software {
-	return map[string]software{
+func stock() map[string]stockProxy {
+	return map[string]stockProxy{
 		"squid": {
 			port: 3128, path: "/usr/sbin/squid", rules: squidRules,
 			args: func(file, service string) []string { return []string{"-N", "-d", "1", "-n", service, "-f", file} },
@@ -45,14 +45,13 @@ func stock() map[string]software {
 	}
 }
 
-// squidRules let clients in before the stock rule that denies everybody else. Nothing is
-// on disk, and no name server is asked.
+// squidRules allows clients ahead of the final deny rule, and disables disk and DNS use.
 func squidRules(t *testing.T, clients string) string {
 	t.Helper()
-	text := without(t, "/etc/squid/squid.conf", "http_port", "coredump_dir")
+	text := readConfigWithout(t, "/etc/squid/squid.conf", "http_port", "coredump_dir")
 	const last = "\nhttp_access deny all\n"
 	require.Contains(t, text, last, "the stock rules")
-	if clients == everybody {
+	if clients == anyClient {
 		clients = "all"
 	} else {
 		text = "acl clients src " + clients + "\n" + text
@@ -74,36 +73,34 @@ visible_hostname proxy.example
 `
 }
 
-// tinyproxyRules let clients in the place of the machine's own address; without any rule
-// everybody is a client.
+// tinyproxyRules replaces the Allow rules. Without any, tinyproxy accepts every client.
 func tinyproxyRules(t *testing.T, clients string) string {
 	t.Helper()
-	text := without(t, "/etc/tinyproxy/tinyproxy.conf", "Port", "LogFile", "PidFile", "User", "Group", "Allow")
-	if clients != everybody {
+	text := readConfigWithout(t, "/etc/tinyproxy/tinyproxy.conf", "Port", "LogFile", "PidFile", "User", "Group", "Allow")
+	if clients != anyClient {
 		text += "\nAllow " + clients + "\n"
 	}
 	return text + "\nListen " + proxyIP + "\nPort " + strconv.Itoa(stock()["tinyproxy"].port) + "\n"
 }
 
-// without is a stock file without some settings.
-func without(t *testing.T, path string, settings ...string) string {
+// readConfigWithout reads a configuration file and drops the given settings.
+func readConfigWithout(t *testing.T, path string, settings ...string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
 	require.NoError(t, err, "on Debian: apt-get install -y --no-install-recommends squid tinyproxy")
 	return regexp.MustCompile(`(?m)^(`+strings.Join(settings, "|")+`) .*$`).ReplaceAllString(string(text), "")
 }
 
-// serve runs a stock proxy in the namespace of the proxies, until stop is called or the
-// test ends, and waits until it listens.
-func (w *world) serve(name, clients string) (stop func()) {
+// serve runs a stock proxy until stop is called or the test ends, and waits until it listens.
+func (w *network) serve(name, clients string) (stop func()) {
 	w.t.Helper()
 	s := stock()[name]
 	dir := w.t.TempDir()
 	require.NoError(w.t, os.Chmod(filepath.Dir(dir), 0o755))
-	require.NoError(w.t, os.Chmod(dir, 0o755)) // for the users of the proxies
+	require.NoError(w.t, os.Chmod(dir, 0o755)) // the proxies drop privileges
 	file := filepath.Join(dir, name+".conf")
 	require.NoError(w.t, os.WriteFile(file, []byte(s.rules(w.t, clients)), 0o644))
-	service := regexp.MustCompile(`\W`).ReplaceAllString(string(w.proxies), "") // shared memory has its name
+	service := regexp.MustCompile(`\W`).ReplaceAllString(string(w.proxies), "") // names squid's shared memory
 	said := new(output.Log)
 	cmd := exec.Command("ip", append([]string{"netns", "exec", string(w.proxies), s.path}, s.args(file, service)...)...)
 	cmd.Stdout, cmd.Stderr = said, said
@@ -132,6 +129,6 @@ func (w *world) serve(name, clients string) (stop func()) {
 	return stop
 }
 
-func (w *world) proxy(name string) probe.Proxy {
+func (w *network) proxy(name string) probe.Proxy {
 	return probe.Proxy{Address: net.JoinHostPort(proxyIP, strconv.Itoa(stock()[name].port))}
 }

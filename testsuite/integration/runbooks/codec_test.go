@@ -9,60 +9,60 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// proxies are those that are there when the keys of the codec are rotated.
-const proxies = 5
+// proxyCount is the size of the fleet after the credential rotations.
+const proxyCount = 5
 
 var keyName = regexp.MustCompile(`2026-1[0-9]`)
 
-// keysByWorkflow types step 3 of the page.
+// keysByWorkflow runs the runbook's listing of the key IDs that each workflow uses.
 func (w *world) keysByWorkflow() map[string][]string {
 	w.t.Helper()
 	found := map[string][]string{}
-	for line := range strings.Lines(w.codecs("encryption-key-id")) {
-		if id, _, is := strings.Cut(line, " "); is && strings.Contains(id, "/") {
+	for line := range strings.Lines(w.runCodecBlock("encryption-key-id")) {
+		if id, _, ok := strings.Cut(line, " "); ok && strings.Contains(id, "/") {
 			found[id] = keyName.FindAllString(line[len(id):], -1)
 		}
 	}
 	return found
 }
 
-// codecs types the block with the words, after what the page has exported before.
-func (w *world) codecs(words string) string {
+// runCodecBlock runs the runbook's setup block and then the block containing substr.
+func (w *world) runCodecBlock(substr string) string {
 	w.t.Helper()
-	return w.shell(w.typed(codecKeys, "CODEC=(") + "\n" + w.typed(codecKeys, words))
+	return w.shell(w.typed(codecKeysPage, "CODEC=(") + "\n" + w.typed(codecKeysPage, substr))
 }
 
-func (w *world) rotatesTheKeysOfTheCodec() {
+func (w *world) rotateCodecKeys() {
 	old := w.keysByWorkflow()
 	require.Equal(w.t, []string{"2026-11"}, old["proxy/default/pod"])
-	w.codecs("> $K/keys/2026-12")
-	// "Ten seconds later": once the worker writes with it.
+	w.runCodecBlock("> $K/keys/2026-12")
+	// The runbook waits ten seconds for the worker to load the key.
 	require.Eventually(w.t, func() bool {
 		w.shell("bin/starter hold pod; bin/starter resume pod", keysOf(w.dir))
 		return strings.Contains(strings.Join(w.keysByWorkflow()["proxy/default/pod"], " "), "2026-12")
-	}, soon, tick, "the new key is taken up")
-	w.codecs(`--input '{"renew": true}'`)
+	}, soon, tick, "the worker uses the new key")
+	w.runCodecBlock(`--input '{"renew": true}'`)
 	require.Eventually(w.t, func() bool {
-		counted := 0
+		rotated := 0
 		for id, keys := range w.keysByWorkflow() {
 			if strings.HasPrefix(id, "proxy/") && strings.Join(keys, " ") == "2026-12" {
-				counted++
+				rotated++
 			}
 		}
-		return counted == proxies
-	}, soon, tick, "every proxy is written with the new key alone")
+		return rotated == proxyCount
+	}, soon, tick, "every proxy uses only the new key")
 
-	w.codecs("schedule delete")
+	w.runCodecBlock("schedule delete")
 	w.end()
 	w.start()
 	status := w.shell("bin/starter gc status", keysOf(w.dir))
 	require.Contains(w.t, strings.ToLower(status), "next")
 
-	w.codecs("2026-11.away")
+	w.runCodecBlock("2026-11.away")
 	w.end()
 	w.start()
 	for _, name := range []string{"google", "google-2", "google-3", "pod", "pod-2"} {
-		w.reaches(name, "Running")
+		w.waitPhase(name, "Running")
 	}
 	w.shell("bin/starter drain --all --yes", keysOf(w.dir))
 	require.Empty(w.t, w.gate.cloud.Instances())

@@ -16,65 +16,64 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-const install = "install.md"
+const installPage = "install.md"
 
-func TestTheCommandsOfInstallMakeAFleetAndTakeItAway(t *testing.T) {
+func TestInstall_CreatesAndRemovesFleet(t *testing.T) {
 	t.Parallel()
 	s := newSession(t)
-	s.installs("")
-	s.sees()
-	s.drains()
+	s.install("")
+	s.verifyInstall()
+	s.uninstall()
 }
 
-// installs types the steps, but for that which builds, and more before the last one.
-func (s *session) installs(more string) {
+// install runs every step except the build, and runs beforeStart just before the worker starts.
+func (s *session) install(beforeStart string) {
 	s.t.Helper()
-	said := s.types(s.block(install, "--retention 7d", "7233"))
-	require.Contains(s.t, said, "Total: 0", "the namespace is empty")
-	described := s.types("bin/temporal operator namespace describe --namespace default --output json")
+	out := s.mustRun(s.block(installPage, "--retention 7d", "7233"))
+	require.Contains(s.t, out, "Total: 0", "the namespace is empty")
+	described := s.mustRun("bin/temporal operator namespace describe --namespace default --output json")
 	require.Contains(s.t, described, `"workflowExecutionRetentionTtl": "604800s"`)
-	s.types(s.block(install, "> keys/2026-11"))
-	s.types(s.block(install, "> tokens.yaml"))
-	s.types(s.block(install, "> worker.yaml", "8081", "8444", "9465"))
-	s.types(more + s.block(install, "bin/worker --config"))
+	s.mustRun(s.block(installPage, "> keys/2026-11"))
+	s.mustRun(s.block(installPage, "> tokens.yaml"))
+	s.mustRun(s.block(installPage, "> worker.yaml", "8081", "8444", "9465"))
+	s.mustRun(beforeStart + s.block(installPage, "bin/worker --config"))
 }
 
-// sees types how to see that it is done, and looks at one answer after the other.
-func (s *session) sees() {
+// verifyInstall runs the verification block and checks the output of each command.
+func (s *session) verifyInstall() {
 	s.t.Helper()
-	said := strings.Split(s.types(s.block(install, "/v1/providers", "3140", "8081")), "\n")
-	require.Greater(s.t, len(said), 4, said)
+	out := strings.Split(s.mustRun(s.block(installPage, "/v1/providers", "3140", "8081")), "\n")
+	require.Greater(s.t, len(out), 4, out)
 	var loaded v1.ProviderList
-	require.NoError(s.t, json.Unmarshal([]byte(said[0]), &loaded), said[0])
+	require.NoError(s.t, json.Unmarshal([]byte(out[0]), &loaded), out[0])
 	require.Equal(s.t, "Loaded", string(loaded.Configuration.State))
 	require.Len(s.t, loaded.Items, 1)
 	require.Equal(s.t, "local", loaded.Items[0].Name)
 	var first v1.Proxy
-	require.NoError(s.t, json.Unmarshal([]byte(said[1]), &first), said[1])
+	require.NoError(s.t, json.Unmarshal([]byte(out[1]), &first), out[1])
 	require.Equal(s.t, v1.PhaseRunning, first.Status.Phase)
-	require.Equal(s.t, "http://"+first.Status.IP+":"+s.port("3140"), said[2], "it is in discovery")
-	require.Regexp(s.t, `(?m)^next run: +in `, strings.Join(said[3:], "\n"))
-	require.Equal(s.t, "401", said[len(said)-1])
+	require.Equal(s.t, "http://"+first.Status.IP+":"+s.port("3140"), out[2], "discovery lists the proxy")
+	require.Regexp(s.t, `(?m)^next run: +in `, strings.Join(out[3:], "\n"))
+	require.Equal(s.t, "401", out[len(out)-1])
 	require.Len(s.t, s.instances(), 1)
 }
 
-// drains types the last section, and then stops the worker that was started last.
-func (s *session) drains() {
+// uninstall drains the fleet and stops the most recently started worker.
+func (s *session) uninstall() {
 	s.t.Helper()
-	said := s.types(s.block(install, "drain --all"))
-	require.True(s.t, strings.HasSuffix(said, "nothing is left"), said)
+	out := s.mustRun(s.block(installPage, "drain --all"))
+	require.True(s.t, strings.HasSuffix(out, "nothing is left"), out)
 	require.Empty(s.t, s.instances())
-	s.types("kill $!; wait $!")
+	s.mustRun("kill $!; wait $!")
 }
 
-// instances are the processes of the provider local, which outlive their worker, by the
-// file that each has as long as it may live.
+// instances returns the PIDs recorded in the local provider's "alive" files.
 func (s *session) instances() (pids []int) {
 	s.t.Helper()
 	files, err := filepath.Glob(s.path("instances/*/*/*/alive"))
 	require.NoError(s.t, err)
 	for _, file := range files {
-		text, _ := os.ReadFile(file) // one that has gone meanwhile is nobody's
+		text, _ := os.ReadFile(file) // the instance may just have been deleted
 		for line := range strings.Lines(string(text)) {
 			number, _ := strings.CutPrefix(line, "pid ")
 			if pid, err := strconv.Atoi(strings.TrimSpace(number)); err == nil && !slices.Contains(pids, pid) {

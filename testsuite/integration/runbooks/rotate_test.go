@@ -11,35 +11,34 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-const credentials, codecKeys = "rotate-credentials.md", "rotate-codec-keys.md"
+const credentialsPage, codecKeysPage = "rotate-credentials.md", "rotate-codec-keys.md"
 
-func TestRotationsNeedNoRestart(t *testing.T) {
+func TestRotation_NeedsNoRestart(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.want("google", "gcp", "Running")
-	w.want("pod", "kubernetes", "Running")
-	w.setsTheRetention()
-	w.rotatesATokenOfTheAPI()
-	w.rotatesTheKeyOfGCP()
-	w.rotatesTheTokenOfKubernetes()
-	w.keepsWhatServesWhereAFileIsBad()
-	require.True(t, w.runs(), "the worker is the one of the beginning")
-	w.rotatesTheKeysOfTheCodec()
+	w.apply("google", "gcp", "Running")
+	w.apply("pod", "kubernetes", "Running")
+	w.setRetention()
+	w.rotateAPIToken()
+	w.rotateGCPKey()
+	w.rotateKubernetesToken()
+	w.checkInvalidKeyIgnored()
+	require.True(t, w.runs(), "the original worker is still running")
+	w.rotateCodecKeys()
 }
 
-// setsTheRetention is what docs/operations/production.md begins with.
-func (w *world) setsTheRetention() {
+func (w *world) setRetention() {
 	w.shell(w.typed("../operations/production.md", "--retention"))
-	said := w.shell("bin/temporal operator namespace describe --namespace default --output json")
-	require.Contains(w.t, said, `"workflowExecutionRetentionTtl": "604800s"`)
+	out := w.shell("bin/temporal operator namespace describe --namespace default --output json")
+	require.Contains(w.t, out, `"workflowExecutionRetentionTtl": "604800s"`)
 }
 
-// rotatesATokenOfTheAPI puts one beside the first, and takes it out again.
-func (w *world) rotatesATokenOfTheAPI() {
+// rotateAPIToken adds a second token and then revokes it.
+func (w *world) rotateAPIToken() {
 	before, err := os.ReadFile(w.path("tokens.yaml"))
 	require.NoError(w.t, err)
-	said := strings.Fields(w.shell(w.typed(credentials, "tokens.yaml") + `echo "$NEW"`))
-	token := said[len(said)-1]
+	out := strings.Fields(w.shell(w.typed(credentialsPage, "tokens.yaml") + `echo "$NEW"`))
+	token := out[len(out)-1]
 	require.Eventually(w.t, func() bool { return w.status(token) == http.StatusOK }, soon, tick)
 	w.write("tokens.yaml.next", string(before))
 	w.shell("mv tokens.yaml.next tokens.yaml")
@@ -47,60 +46,59 @@ func (w *world) rotatesATokenOfTheAPI() {
 	require.Equal(w.t, http.StatusOK, w.status(w.token))
 }
 
-// looks types what the page has somebody look at, until every target is ready or none of
-// that provider is.
-func (w *world) looks(provider, ready string) {
+// waitProvider repeats the runbook's check until the provider's READY column equals ready.
+func (w *world) waitProvider(provider, ready string) {
 	w.t.Helper()
-	var said string
+	var out string
 	require.Eventually(w.t, func() bool {
-		said = w.shell(w.typed(credentials, "egressfleet_providers_reload"), keysOf(w.dir))
-		for line := range strings.Lines(said) {
-			words := strings.Fields(line)
-			if len(words) > 2 && words[0] == provider && strings.Contains(line, " "+ready+" ") {
-				return strings.Contains(said, "egressfleet_providers_reload_failed 0")
+		out = w.shell(w.typed(credentialsPage, "egressfleet_providers_reload"), keysOf(w.dir))
+		for line := range strings.Lines(out) {
+			fields := strings.Fields(line)
+			if len(fields) > 2 && fields[0] == provider && strings.Contains(line, " "+ready+" ") {
+				return strings.Contains(out, "egressfleet_providers_reload_failed 0")
 			}
 		}
 		return false
 	}, soon, tick, "%s is ready: %s", provider, ready)
 }
 
-// rotatesTheKeyOfGCP has two keys for a while.
-func (w *world) rotatesTheKeyOfGCP() {
-	w.looks("gcp", "yes")
-	require.Equal(w.t, "first", w.gate.used())
-	w.gate.take("first", "second")
+// rotateGCPKey rotates while both keys are valid.
+func (w *world) rotateGCPKey() {
+	w.waitProvider("gcp", "yes")
+	require.Equal(w.t, "first", w.gate.lastKey())
+	w.gate.accept("first", "second")
 	w.write("new.json", serviceAccount(w.t, "second"))
-	w.shell(w.typed(credentials, "install -m 600"), "NEW="+w.path("new.json"), "FILE="+w.path("gcp.json"))
-	require.Eventually(w.t, func() bool { w.looks("gcp", "yes"); return w.gate.used() == "second" }, soon, tick)
-	w.gate.take("second")
-	w.looks("gcp", "yes")
-	w.want("google-2", "gcp", "Running")
+	w.shell(w.typed(credentialsPage, "install -m 600"), "NEW="+w.path("new.json"), "FILE="+w.path("gcp.json"))
+	require.Eventually(w.t, func() bool { w.waitProvider("gcp", "yes"); return w.gate.lastKey() == "second" }, soon, tick)
+	w.gate.accept("second")
+	w.waitProvider("gcp", "yes")
+	w.apply("google-2", "gcp", "Running")
 }
 
-// rotatesTheTokenOfKubernetes comes late: the old one is refused before there is a new one.
-func (w *world) rotatesTheTokenOfKubernetes() {
-	w.looks("kubernetes", "yes")
+// rotateKubernetesToken rotates after the old token has been revoked.
+func (w *world) rotateKubernetesToken() {
+	w.waitProvider("kubernetes", "yes")
 	token := w.kubernetes.SwapToken()
-	w.looks("kubernetes", "no")
-	w.want("pod-2", "kubernetes", "Blocked")
-	w.mount("kubernetes", w.kubeconfig(token))
-	w.looks("kubernetes", "yes")
-	w.reaches("pod-2", "Running")
+	w.waitProvider("kubernetes", "no")
+	w.apply("pod-2", "kubernetes", "Blocked")
+	w.mountSecret("kubernetes", w.kubeconfig(token))
+	w.waitProvider("kubernetes", "yes")
+	w.waitPhase("pod-2", "Running")
 	require.Len(w.t, w.kubernetes.Pods(w.t), 2)
 }
 
-// keepsWhatServesWhereAFileIsBad is what the page says of a file that turned bad.
-func (w *world) keepsWhatServesWhereAFileIsBad() {
+// checkInvalidKeyIgnored checks that a malformed key file leaves the previous key in use.
+func (w *world) checkInvalidKeyIgnored() {
 	w.write("new.json", "{ no key")
-	w.shell(w.typed(credentials, "install -m 600"), "NEW="+w.path("new.json"), "FILE="+w.path("gcp.json"))
-	look := w.typed(credentials, "egressfleet_providers_reload")
+	w.shell(w.typed(credentialsPage, "install -m 600"), "NEW="+w.path("new.json"), "FILE="+w.path("gcp.json"))
+	check := w.typed(credentialsPage, "egressfleet_providers_reload")
 	require.Eventually(w.t, func() bool {
-		said := w.shell(look, keysOf(w.dir))
-		return strings.Contains(said, "egressfleet_providers_reload_failed 1") && strings.Contains(said, "credentialsFile")
+		out := w.shell(check, keysOf(w.dir))
+		return strings.Contains(out, "egressfleet_providers_reload_failed 1") && strings.Contains(out, "credentialsFile")
 	}, soon, tick)
-	w.want("google-3", "gcp", "Running")
+	w.apply("google-3", "gcp", "Running")
 	w.write("new.json", serviceAccount(w.t, "second"))
-	w.shell(w.typed(credentials, "install -m 600"), "NEW="+w.path("new.json"), "FILE="+w.path("gcp.json"))
-	w.looks("gcp", "yes")
+	w.shell(w.typed(credentialsPage, "install -m 600"), "NEW="+w.path("new.json"), "FILE="+w.path("gcp.json"))
+	w.waitProvider("gcp", "yes")
 	require.NotContains(w.t, w.log.String(), "PRIVATE KEY")
 }

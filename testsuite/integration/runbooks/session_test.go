@@ -23,22 +23,21 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 )
 
-// ended is what the shell prints after a block, before the block's exit code.
-const ended = "egressfleet: the block has ended with "
+// exitMarker precedes the exit status that the shell prints after each block.
+const exitMarker = "egressfleet: block exit status "
 
-// namedPort is a port in a block of a page.
-var namedPort = regexp.MustCompile(`(:|port"?: )([0-9]{4,5})\b`)
+var portPattern = regexp.MustCompile(`(:|port"?: )([0-9]{4,5})\b`)
 
-// session is a shell in which somebody types what pages say, block after block, on a
-// Temporal server that knows nothing of ours.
+// session is a long-lived shell that runs runbook blocks against an unconfigured Temporal
+// server.
 type session struct {
 	t         *testing.T
 	dir, root string
 	server    *devserver.Server
-	ports     map[string]string // that pages name, with those that stand for them here
+	ports     map[string]string // documented port to actual port
 	in        io.Writer
-	lines     <-chan string // of what it prints, closed with the shell
-	log       output.Log    // of all that is said, also by the workers
+	lines     <-chan string // standard output; closed when the shell exits
+	log       output.Log    // all output, including the workers'
 	blocks    int
 }
 
@@ -60,7 +59,7 @@ func newSession(t *testing.T) *session {
 	return s
 }
 
-// open starts the shell. The end of the test ends it and what it has started.
+// open starts the shell. It and its children are killed when the test ends.
 func (s *session) open() {
 	s.t.Helper()
 	cmd := exec.Command("bash", "-uo", "pipefail") //nolint:noctx // it ends with the test
@@ -72,13 +71,13 @@ func (s *session) open() {
 	}
 	in, err := cmd.StdinPipe()
 	require.NoError(s.t, err)
-	out, err := cmd.StdoutPipe()
+	stdout, err := cmd.StdoutPipe()
 	require.NoError(s.t, err)
 	require.NoError(s.t, cmd.Start())
 	lines := make(chan string)
 	s.in, s.lines = in, lines
 	stop := make(chan struct{})
-	go pass(out, lines, stop)
+	go forwardLines(stdout, lines, stop)
 	s.t.Cleanup(func() {
 		close(stop)
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
@@ -87,14 +86,14 @@ func (s *session) open() {
 			_ = syscall.Kill(pid, syscall.SIGKILL)
 		}
 		if s.t.Failed() {
-			s.t.Logf("the shell and its workers:\n%s", s.log.String())
+			s.t.Logf("shell output:\n%s", s.log.String())
 		}
 	})
-	s.tell(`trap 'printf "\n` + ended + `%d\n" $?' EXIT`)
+	s.send(`trap 'printf "\n` + exitMarker + `%d\n" $?' EXIT`)
 }
 
-// pass hands lines on until there are no more, or nobody reads them.
-func pass(from io.Reader, to chan<- string, stop <-chan struct{}) {
+// forwardLines sends lines until EOF or until stop is closed.
+func forwardLines(from io.Reader, to chan<- string, stop <-chan struct{}) {
 	defer close(to)
 	for r := bufio.NewReader(from); ; {
 		line, err := r.ReadString('\n')
@@ -111,75 +110,74 @@ func pass(from io.Reader, to chan<- string, stop <-chan struct{}) {
 
 func (s *session) path(name string) string { return filepath.Join(s.dir, name) }
 
-func (s *session) tell(line string) {
+func (s *session) send(line string) {
 	s.t.Helper()
 	_, err := io.WriteString(s.in, line+"\n")
 	require.NoError(s.t, err)
 }
 
-// block is that of a page with the words. Each port that is given is in it, no other one
-// is, and one of this test's stands for it.
-func (s *session) block(page, words string, ports ...string) string {
+// block returns the page's block containing substr, with its ports replaced by free ones. ports
+// must list exactly the ports in the block.
+func (s *session) block(page, substr string, ports ...string) string {
 	s.t.Helper()
-	block := typed(s.t, s.root, page, words)
-	var named []string
-	for _, found := range namedPort.FindAllStringSubmatch(block, -1) {
-		named = append(named, found[2])
+	block := typed(s.t, s.root, page, substr)
+	var documented []string
+	for _, found := range portPattern.FindAllStringSubmatch(block, -1) {
+		documented = append(documented, found[2])
 	}
-	slices.Sort(named)
-	require.ElementsMatch(s.t, ports, slices.Compact(named), "ports in\n%s", block)
-	return namedPort.ReplaceAllStringFunc(block, func(found string) string {
-		at := strings.LastIndexAny(found, ": ") + 1
-		return found[:at] + s.port(found[at:])
+	slices.Sort(documented)
+	require.ElementsMatch(s.t, ports, slices.Compact(documented), "ports in\n%s", block)
+	return portPattern.ReplaceAllStringFunc(block, func(found string) string {
+		i := strings.LastIndexAny(found, ": ") + 1
+		return found[:i] + s.port(found[i:])
 	})
 }
 
-// port is one of this test's, for one of a page.
-func (s *session) port(named string) string {
+// port returns the free port that replaces a documented one.
+func (s *session) port(documented string) string {
 	s.t.Helper()
-	if s.ports[named] == "" {
-		s.ports[named] = strconv.Itoa(port(s.t))
+	if s.ports[documented] == "" {
+		s.ports[documented] = strconv.Itoa(port(s.t))
 	}
-	return s.ports[named]
+	return s.ports[documented]
 }
 
-// types runs a block, which must succeed; what it sets is there for the next one.
-func (s *session) types(block string) string {
+// mustRun runs a block that must succeed. Its variables stay set for later blocks.
+func (s *session) mustRun(block string) string {
 	s.t.Helper()
-	said, code := s.run("set -e\n. ./%s </dev/null\nset +e\nprintf '\\n"+ended+"%%d\\n' 0", block)
+	out, code := s.run("set -e\n. ./%s </dev/null\nset +e\nprintf '\\n"+exitMarker+"%%d\\n' 0", block)
 	require.Zero(s.t, code, block)
-	return said
+	return out
 }
 
-// tries runs a block, and reports whether it has succeeded; what it sets goes with it.
-func (s *session) tries(block string) (string, bool) {
+// tryRun runs a block in a subshell and reports whether it succeeded.
+func (s *session) tryRun(block string) (string, bool) {
 	s.t.Helper()
-	said, code := s.run("(set -e; . ./%s) </dev/null; printf '\\n"+ended+"%%d\\n' $?", block)
-	return said, code == 0
+	out, code := s.run("(set -e; . ./%s) </dev/null; printf '\\n"+exitMarker+"%%d\\n' $?", block)
+	return out, code == 0
 }
 
-// run has the shell read a file with the block: what the block starts must not read the
-// lines that are typed after it.
+// run sources the block from a file, so that its commands cannot consume the shell's input.
 func (s *session) run(format, block string) (string, int) {
 	s.t.Helper()
 	s.blocks++
 	name := fmt.Sprintf("block-%d", s.blocks)
 	require.NoError(s.t, os.WriteFile(s.path(name), []byte(block), 0o600))
-	s.tell(fmt.Sprintf(format, name))
-	late := time.After(soon)
-	for said := ""; ; {
+	s.send(fmt.Sprintf(format, name))
+	deadline := time.After(soon)
+	for out := ""; ; {
 		select {
-		case line, is := <-s.lines:
-			require.True(s.t, is, "the shell has ended\n%s", block)
-			if number, is := strings.CutPrefix(strings.TrimSpace(line), ended); is {
+		case line, ok := <-s.lines:
+			require.True(s.t, ok, "the shell exited\n%s", block)
+			if number, ok := strings.CutPrefix(strings.TrimSpace(line), exitMarker); ok {
 				code, err := strconv.Atoi(number)
 				require.NoError(s.t, err)
-				return strings.TrimSpace(said), code
+				return strings.TrimSpace(out), code
 			}
-			said += line
+			out += line
 			_, _ = s.log.Write([]byte(line))
-		case <-late:
-			require.Fail(s.t, "it does not end", block)
+		case <-deadline:
+			require.Fail(s.t, "block timed out", block)
 		}
 	}
 }

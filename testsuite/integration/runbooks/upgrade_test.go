@@ -22,56 +22,56 @@ import (
 )
 
 const (
-	upgrade = "upgrade.md"
-	// taskFailed is what a worker logs of a workflow task that it has failed.
+	upgradePage = "upgrade.md"
+	// taskFailed is the Temporal SDK's log message for a failed workflow task.
 	taskFailed = "Failed to process workflow task"
 )
 
-// served has the API serve the codec to the token of the page.
-const served = `printf %s "$TOKEN" | sha256sum | cut -d' ' -f1 > codec-tokens
+// enableCodecEndpoint authorises the install runbook's token for /codec.
+const enableCodecEndpoint = `printf %s "$TOKEN" | sha256sum | cut -d' ' -f1 > codec-tokens
 export EGRESSFLEET_CODEC_TOKENS_FILE=codec-tokens
 `
 
-// The old worker and the new one are of one build: that a new one can replay what an old
-// one has done is told by testsuite/replay.
-func TestTheCommandsOfUpgradeBringANewWorker(t *testing.T) {
+// Both workers are the same build. testsuite/replay and `make test-upgrade` cover compatibility
+// between releases.
+func TestUpgrade_RollsWorker(t *testing.T) {
 	t.Parallel()
 	s := newSession(t)
-	s.installs(served)
-	s.types("OLD=$! K=$PWD API=http://127.0.0.1:" + s.port("8081") + "\n" + s.block(codecKeys, "CODEC=("))
-	s.makes("a", "b")
-	before := s.looks()
-	s.replays(slices.Collect(maps.Keys(before)))
-	s.startsOneBeside()
-	s.types("kill $OLD; wait $OLD") // it ends with 0
-	s.staysAsItWas(before)
-	s.renews(before["a"])
-	s.seesThatItIsOver(before)
-	s.endsWhatIsStuck()
-	s.drains()
+	s.install(enableCodecEndpoint)
+	s.mustRun("OLD=$! K=$PWD API=http://127.0.0.1:" + s.port("8081") + "\n" + s.block(codecKeysPage, "CODEC=("))
+	s.createProxies("a", "b")
+	before := s.snapshot()
+	s.replayHistories(slices.Collect(maps.Keys(before)))
+	s.startSecondWorker()
+	s.mustRun("kill $OLD; wait $OLD") // must exit with status 0
+	s.checkUnchanged(before)
+	s.renew(before["a"])
+	s.verifyUpgrade(before)
+	s.terminateStuckWorkflow()
+	s.uninstall()
 }
 
-func (s *session) makes(names ...string) {
+func (s *session) createProxies(names ...string) {
 	s.t.Helper()
 	for _, name := range names {
-		s.types(fmt.Sprintf("echo '{\"metadata\": {\"namespace\": \"default\", \"name\": %q}, \"spec\": "+
+		s.mustRun(fmt.Sprintf("echo '{\"metadata\": {\"namespace\": \"default\", \"name\": %q}, \"spec\": "+
 			"{\"provider\": \"local\", \"port\": %s}}' > proxy.json; bin/starter apply -f proxy.json", name, s.port("3140")))
 	}
 }
 
-// looks types step 1 until both run and are counted, and returns them by name.
-func (s *session) looks() (proxies map[string]v1.Proxy) {
+// snapshot repeats step 1 until both proxies are running, and returns them by name.
+func (s *session) snapshot() (proxies map[string]v1.Proxy) {
 	s.t.Helper()
 	require.Eventually(s.t, func() bool {
-		said, is := s.tries(s.block(upgrade, "> before.json"))
-		proxies = s.listed("before.json")
-		return is && said == "Total: 2" && proxies["a"].Status.Phase == v1.PhaseRunning &&
+		out, ok := s.tryRun(s.block(upgradePage, "> before.json"))
+		proxies = s.readProxies("before.json")
+		return ok && out == "Total: 2" && proxies["a"].Status.Phase == v1.PhaseRunning &&
 			proxies["b"].Status.Phase == v1.PhaseRunning
 	}, soon, tick)
 	return proxies
 }
 
-func (s *session) listed(file string) map[string]v1.Proxy {
+func (s *session) readProxies(file string) map[string]v1.Proxy {
 	s.t.Helper()
 	text, err := os.ReadFile(s.path(file))
 	require.NoError(s.t, err)
@@ -86,55 +86,55 @@ func (s *session) listed(file string) map[string]v1.Proxy {
 
 var poller = regexp.MustCompile(`(?m)^ *UNVERSIONED +(workflow|activity) +([0-9]+@\S+)`)
 
-// startsOneBeside starts a second worker, on ports of its own, and types step 2.
-func (s *session) startsOneBeside() {
+// startSecondWorker starts a worker on new ports and runs step 2.
+func (s *session) startSecondWorker() {
 	s.t.Helper()
-	for _, named := range []string{"8081", "8444", "9465"} {
-		delete(s.ports, named)
+	for _, documented := range []string{"8081", "8444", "9465"} {
+		delete(s.ports, documented)
 	}
-	s.types(s.block(install, "> worker.yaml", "8081", "8444", "9465"))
-	s.types("bin/worker --config worker.yaml &\nNEW=$!")
-	s.ports["9464"] = s.port("9465") // install.md has two processes on one machine in mind
+	s.mustRun(s.block(installPage, "> worker.yaml", "8081", "8444", "9465"))
+	s.mustRun("bin/worker --config worker.yaml &\nNEW=$!")
+	s.ports["9464"] = s.port("9465") // the two runbooks use different metrics ports
 	require.Eventually(s.t, func() bool {
-		said, is := s.tries(s.block(upgrade, "bin/worker ready"))
-		_, pollers, _ := strings.Cut(said, "Pollers:")
-		who := map[string]int{}
+		out, ok := s.tryRun(s.block(upgradePage, "bin/worker ready"))
+		_, pollers, _ := strings.Cut(out, "Pollers:")
+		counts := map[string]int{}
 		for _, found := range poller.FindAllStringSubmatch(pollers, -1) {
-			who[found[1]]++
+			counts[found[1]]++
 		}
-		return is && who["workflow"] == 2 && who["activity"] == 2
+		return ok && counts["workflow"] == 2 && counts["activity"] == 2
 	}, soon, tick)
 }
 
-// staysAsItWas types step 4.
-func (s *session) staysAsItWas(before map[string]v1.Proxy) {
+// checkUnchanged runs step 4.
+func (s *session) checkUnchanged(before map[string]v1.Proxy) {
 	s.t.Helper()
-	said := s.types(s.block(upgrade, "starter get -A\n"))
+	out := s.mustRun(s.block(upgradePage, "starter get -A\n"))
 	for name := range before {
-		require.Regexp(s.t, `(?m)^default +`+name+` +local +Running `, said)
+		require.Regexp(s.t, `(?m)^default +`+name+` +local +Running `, out)
 	}
-	after := s.looks()
+	after := s.snapshot()
 	for name, p := range before {
 		require.Equal(s.t, p.Status.ProviderID, after[name].Status.ProviderID)
 	}
 }
 
-// renews types step 5: a new run has the old instance.
-func (s *session) renews(p v1.Proxy) {
+// renew runs step 5 and checks that the new run keeps the instance.
+func (s *session) renew(p v1.Proxy) {
 	s.t.Helper()
 	const id = "proxy/default/a"
 	old := s.workflow(id)
-	s.types(s.block(upgrade, "--name hint"))
+	s.mustRun(s.block(upgradePage, "--name hint"))
 	require.Eventually(s.t, func() bool {
 		run := s.workflow(id)
 		return run.GetExecution().GetRunId() != old.GetExecution().GetRunId() &&
 			run.GetFirstRunId() == old.GetFirstRunId() && run.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_RUNNING
 	}, soon, tick)
-	require.Equal(s.t, p.Status.ProviderID, s.looks()["a"].Status.ProviderID)
+	require.Equal(s.t, p.Status.ProviderID, s.snapshot()["a"].Status.ProviderID)
 	require.Len(s.t, s.instances(), 2)
 }
 
-// workflow is the newest run of one.
+// workflow describes the latest run of a workflow.
 func (s *session) workflow(id string) *workflowpb.WorkflowExecutionInfo {
 	s.t.Helper()
 	c, err := client.DialContext(s.t.Context(), client.Options{HostPort: s.server.Address, Logger: devserver.Quiet()})
@@ -145,30 +145,30 @@ func (s *session) workflow(id string) *workflowpb.WorkflowExecutionInfo {
 	return described.RawResponse.GetWorkflowExecutionInfo()
 }
 
-// seesThatItIsOver looks at what no task has failed of.
-func (s *session) seesThatItIsOver(before map[string]v1.Proxy) {
+// verifyUpgrade checks the reported version and that no workflow task failed.
+func (s *session) verifyUpgrade(before map[string]v1.Proxy) {
 	s.t.Helper()
-	version := s.types("bin/worker version")
-	said := s.types(s.block(upgrade, "egressfleet_build_info", "9464"))
-	require.Regexp(s.t, `^egressfleet_build_info\{.*version="`+regexp.QuoteMeta(version)+`".*\} 1$`, said)
+	version := s.mustRun("bin/worker version")
+	out := s.mustRun(s.block(upgradePage, "egressfleet_build_info", "9464"))
+	require.Regexp(s.t, `^egressfleet_build_info\{.*version="`+regexp.QuoteMeta(version)+`".*\} 1$`, out)
 	require.NotContains(s.t, s.log.String(), taskFailed)
-	require.Len(s.t, s.looks(), len(before))
+	require.Len(s.t, s.snapshot(), len(before))
 }
 
-// endsWhatIsStuck has the worker fail the tasks of a workflow that it does not know, which
-// is as stuck as one that it cannot replay.
-func (s *session) endsWhatIsStuck() {
+// terminateStuckWorkflow uses an unknown workflow type, whose tasks fail like those of a history
+// that cannot be replayed.
+func (s *session) terminateStuckWorkflow() {
 	s.t.Helper()
 	const stuck = "proxy/default/stuck"
-	s.types("bin/temporal workflow start --type OfANewerRelease --task-queue egressfleet --workflow-id " + stuck)
-	look := s.block(upgrade, "egressfleet_build_info", "9464")
+	s.mustRun("bin/temporal workflow start --type OfANewerRelease --task-queue egressfleet --workflow-id " + stuck)
+	check := s.block(upgradePage, "egressfleet_build_info", "9464")
 	require.Eventually(s.t, func() bool {
-		said, is := s.tries(look)
-		return is && strings.Contains(said, "\ntemporal_workflow_task_execution_failed")
+		out, ok := s.tryRun(check)
+		return ok && strings.Contains(out, "\ntemporal_workflow_task_execution_failed")
 	}, soon, tick)
 	require.Contains(s.t, s.log.String(), taskFailed)
-	block := s.block(upgrade, "workflow terminate")
+	block := s.block(upgradePage, "workflow terminate")
 	require.Contains(s.t, block, " proxy/default/a ")
-	s.types(strings.ReplaceAll(block, " proxy/default/a ", " "+stuck+" "))
+	s.mustRun(strings.ReplaceAll(block, " proxy/default/a ", " "+stuck+" "))
 	require.Equal(s.t, enums.WORKFLOW_EXECUTION_STATUS_TERMINATED, s.workflow(stuck).GetStatus())
 }

@@ -38,7 +38,7 @@ type world struct {
 	t            *testing.T
 	dir, root    string
 	server       *devserver.Process
-	gate         *gate
+	gate         *authGate
 	kubernetes   *kubeapi.Server
 	api, metrics int
 	token        string        // of the API and of its codec endpoint
@@ -76,7 +76,7 @@ func newWorld(t *testing.T) *world {
 	t.Helper()
 	root, err := devserver.Root()
 	require.NoError(t, err)
-	w := &world{t: t, dir: t.TempDir(), root: root, gate: newGate(), api: port(t), metrics: port(t), token: "first-of-all"}
+	w := &world{t: t, dir: t.TempDir(), root: root, gate: newAuthGate(), api: port(t), metrics: port(t), token: "first-of-all"}
 	for _, name := range []string{"worker", "starter", "temporal"} {
 		require.FileExists(t, filepath.Join(root, "bin", name), "`make test-runbooks` builds it")
 	}
@@ -85,10 +85,10 @@ func newWorld(t *testing.T) *world {
 	t.Cleanup(cloud.Close)
 	w.kubernetes = kubeapi.New(t, kubeapi.Rules(t, filepath.Join(root, "deploy/kubernetes/rbac.yaml"), "rotation"))
 	w.write("gcp.json", serviceAccount(t, "first"))
-	w.mount("kubernetes", w.kubeconfig(kubeapi.Token))
+	w.mountSecret("kubernetes", w.kubeconfig(kubeapi.Token))
 	w.write("providers.yaml", fmt.Sprintf(providersConfig, cloud.URL, w.path("gcp.json"), w.path("kubernetes/key")))
-	w.write("tokens.yaml", "tokens:\n- {name: first, sha256: "+sum(w.token)+", scopes: [admin]}\n")
-	w.write("codec-tokens", sum(w.token)+"\n")
+	w.write("tokens.yaml", "tokens:\n- {name: first, sha256: "+sha256Hex(w.token)+", scopes: [admin]}\n")
+	w.write("codec-tokens", sha256Hex(w.token)+"\n")
 	w.shell("mkdir keys; (umask 077; openssl rand -base64 32 > keys/2026-11)")
 	w.write("worker.yaml", fmt.Sprintf(workerConfig, w.dir, w.api, w.metrics))
 	w.server, err = devserver.NewProcess(w.path("temporal.db"))
@@ -113,19 +113,19 @@ func (w *world) write(name, text string) {
 	require.NoError(w.t, os.WriteFile(w.path(name), []byte(text), 0o600))
 }
 
-// mount puts a file "key" into a folder as a kubelet does: all of a Secret is swapped at
-// once, by a link.
-func (w *world) mount(folder, text string) {
+// mountSecret writes name/key the way the kubelet updates a Secret volume, by swapping a
+// symlink.
+func (w *world) mountSecret(name, text string) {
 	w.t.Helper()
-	at := w.path(folder)
-	require.NoError(w.t, os.MkdirAll(at, 0o700))
-	fresh, err := os.MkdirTemp(at, "..")
+	dir := w.path(name)
+	require.NoError(w.t, os.MkdirAll(dir, 0o700))
+	fresh, err := os.MkdirTemp(dir, "..")
 	require.NoError(w.t, err)
 	require.NoError(w.t, os.WriteFile(filepath.Join(fresh, "key"), []byte(text), 0o600))
-	require.NoError(w.t, os.Symlink(filepath.Base(fresh), filepath.Join(at, "..data_tmp")))
-	require.NoError(w.t, os.Rename(filepath.Join(at, "..data_tmp"), filepath.Join(at, "..data")))
-	if _, err := os.Lstat(filepath.Join(at, "key")); err != nil {
-		require.NoError(w.t, os.Symlink("..data/key", filepath.Join(at, "key")))
+	require.NoError(w.t, os.Symlink(filepath.Base(fresh), filepath.Join(dir, "..data_tmp")))
+	require.NoError(w.t, os.Rename(filepath.Join(dir, "..data_tmp"), filepath.Join(dir, "..data")))
+	if _, err := os.Lstat(filepath.Join(dir, "key")); err != nil {
+		require.NoError(w.t, os.Symlink("..data/key", filepath.Join(dir, "key")))
 	}
 }
 
@@ -188,23 +188,23 @@ func (w *world) try(line string, env ...string) (string, error) {
 	return string(out), err
 }
 
-func (w *world) typed(page, words string) string {
+func (w *world) typed(page, substr string) string {
 	w.t.Helper()
-	return typed(w.t, w.root, page, words)
+	return typed(w.t, w.root, page, substr)
 }
 
 // typed is the block of a page in which the words are; it is marked as sh.
-func typed(t *testing.T, root, page, words string) string {
+func typed(t *testing.T, root, page, substr string) string {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join(root, "docs/runbooks", page))
 	require.NoError(t, err)
 	var found []string
 	for _, block := range guides.Blocks(string(text)) {
-		if block.Language == "sh" && strings.Contains(block.Code, words) {
+		if block.Language == "sh" && strings.Contains(block.Code, substr) {
 			found = append(found, block.Code)
 		}
 	}
-	require.Len(t, found, 1, "blocks of %s with %q", page, words)
+	require.Len(t, found, 1, "blocks of %s with %q", page, substr)
 	return found[0]
 }
 
@@ -221,16 +221,16 @@ func (w *world) status(token string) int {
 	return res.StatusCode
 }
 
-// want applies a proxy, and waits for its phase.
-func (w *world) want(name, provider, phase string) {
+// apply creates a proxy and waits for the given phase.
+func (w *world) apply(name, provider, phase string) {
 	w.t.Helper()
 	w.write(name+".json", fmt.Sprintf(
 		`{"metadata": {"namespace": "default", "name": %q}, "spec": {"provider": %q, "port": 3128}}`, name, provider))
 	w.shell("bin/starter apply -f "+name+".json", keysOf(w.dir))
-	w.reaches(name, phase)
+	w.waitPhase(name, phase)
 }
 
-func (w *world) reaches(name, phase string) {
+func (w *world) waitPhase(name, phase string) {
 	w.t.Helper()
 	require.Eventually(w.t, func() bool {
 		out, err := w.try("bin/starter get "+name, keysOf(w.dir))

@@ -13,19 +13,18 @@ import (
 	"testing"
 )
 
-// What the process that runs the tests finds in its environment.
+// Variables passed to the re-executed test binary.
 const (
-	isolatedEnv = "SNIPPETS_ISOLATED" // set where there is no way out
-	modulesEnv  = "SNIPPETS_NODE"     // the folder with node_modules
+	isolatedEnv = "SNIPPETS_ISOLATED" // set inside the namespaces
+	modulesEnv  = "SNIPPETS_NODE"     // directory that contains node_modules
 )
 
-// siteName is what the page asks for, and siteAddress is where the tests serve it. The
-// address is none that programs go to without a proxy by themselves.
+// The snippets request siteName, which resolves to siteAddress. It is not 127.0.0.1, for which
+// clients may bypass the proxy.
 const siteName, siteAddress = "example.com", "127.0.0.2"
 
-// TestMain runs the tests in namespaces of their own: nothing that the snippets start can
-// reach anything but this machine, the ports of `make run` are free whatever else runs
-// here, and the kernel ends everything with the run.
+// TestMain runs the tests in new namespaces, so that snippets cannot reach the network, the
+// ports of `make run` are free, and no process outlives the run.
 func TestMain(m *testing.M) {
 	if os.Getenv(isolatedEnv) != "" {
 		os.Exit(m.Run())
@@ -38,8 +37,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// script is the first process of the namespaces. It stays, and buries what others leave.
-const script = `ip link set lo up
+// initScript remains PID 1 to reap orphans.
+const initScript = `ip link set lo up
 mount --bind "$1" /etc/hosts
 shift
 code=0; "$@" || code=$?; exit $code`
@@ -55,7 +54,7 @@ func isolate() (int, error) {
 	defer func() { _ = os.RemoveAll(dir) }()
 	hosts := filepath.Join(dir, "hosts")
 	text := "127.0.0.1 localhost\n" + siteAddress + " " + siteName + "\n"
-	if err := errors.Join(os.WriteFile(hosts, []byte(text), 0o600), modules(dir)); err != nil {
+	if err := errors.Join(os.WriteFile(hosts, []byte(text), 0o600), installNodeModules(dir)); err != nil {
 		return 0, err
 	}
 	self, err := os.Executable()
@@ -64,23 +63,23 @@ func isolate() (int, error) {
 	}
 	args := append([]string{
 		"--mount", "--pid", "--net", "--fork", "--kill-child", "--mount-proc", "--propagation", "private",
-		"sh", "-ec", script, "sh", hosts, self,
+		"sh", "-ec", initScript, "sh", hosts, self,
 	}, os.Args[1:]...)
 	cmd := exec.Command("unshare", args...) //nolint:noctx // it is this program, and outlives no run
 	cmd.Env = append(os.Environ(), isolatedEnv+"=1", modulesEnv+"="+dir, "TMPDIR="+dir)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
-	runtime.LockOSThread() // the kernel ends the child together with the thread that started it
+	runtime.LockOSThread() // Pdeathsig fires when the starting thread exits
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	err = cmd.Run()
-	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
-		return failed.ExitCode(), nil
+	if exitErr, ok := errors.AsType[*exec.ExitError](err); ok {
+		return exitErr.ExitCode(), nil
 	}
 	return 0, err
 }
 
-// modules installs what testdata/package-lock.json pins, with its checksum, from the
-// registry that npm knows. It is the one thing that needs the network, once.
-func modules(dir string) error {
+// installNodeModules installs the packages pinned in testdata. It is the only step that needs
+// the network.
+func installNodeModules(dir string) error {
 	for _, name := range []string{"package.json", "package-lock.json"} {
 		text, err := os.ReadFile(filepath.Join("testdata", name))
 		if err == nil {

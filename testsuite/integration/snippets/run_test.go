@@ -12,55 +12,55 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// showing are the blocks that get no page.
-var showing = map[string]func(w *world, text string){
-	"curl-filter": filtered,
-	"follow":      followed,
-	"events":      told,
-	"prometheus":  scraped,
+// discoveryChecks tests the snippets that only read discovery.
+var discoveryChecks = map[string]func(w *world, text string){
+	"curl-filter": checkFilter,
+	"follow":      checkLongPoll,
+	"events":      checkEvents,
+	"prometheus":  checkPrometheus,
 }
 
-func TestEveryBlockThatIsRunHasATest(t *testing.T) {
+func TestSnippets_AllHaveTests(t *testing.T) {
 	t.Parallel()
 	var want []string
-	for _, s := range page(t) {
+	for _, s := range loadSnippets(t) {
 		if s.Run {
 			want = append(want, s.Name)
 		}
 	}
-	known := append(slices.Collect(maps.Keys(fetching)), slices.Collect(maps.Keys(showing))...)
+	known := append(slices.Collect(maps.Keys(clients)), slices.Collect(maps.Keys(discoveryChecks))...)
 	require.ElementsMatch(t, want, known)
 }
 
-// One fleet, on the ports that the page names: one block after the other.
-func TestThePageIsTrueToTheLetter(t *testing.T) {
+// The subtests share one fleet on the documented ports, so they run in sequence.
+func TestSnippets_RunAsDocumented(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	snippets := page(t)
+	snippets := loadSnippets(t)
 	for _, s := range snippets {
 		if !s.Run {
-			t.Logf("%s: not run, as the page says", s.Name)
+			t.Logf("%s: marked as not run", s.Name)
 			continue
 		}
 		t.Run(s.Name, func(t *testing.T) {
-			if show := showing[s.Name]; show != nil {
-				show(w.in(t), s.Text)
+			if check := discoveryChecks[s.Name]; check != nil {
+				check(w.forSubtest(t), s.Text)
 				return
 			}
-			fetched(w.in(t), s)
+			checkUsesProxy(w.forSubtest(t), s)
 		})
 	}
 	w.hold("sample-a")
 	w.hold("sample-b")
 	for _, s := range snippets {
-		if _, is := fetching[s.Name]; is {
-			t.Run(s.Name+" with no proxy to use", func(t *testing.T) { stayed(w.in(t), s) })
+		if _, ok := clients[s.Name]; ok {
+			t.Run(s.Name+" with empty discovery", func(t *testing.T) { checkNoDirectRequest(w.forSubtest(t), s) })
 		}
 	}
 }
 
-// in is the same machine for a subtest.
-func (w *world) in(t *testing.T) *world {
+// forSubtest returns a copy of the fixture that reports to t.
+func (w *world) forSubtest(t *testing.T) *world {
 	t.Helper()
 	inner := *w
 	inner.t = t
@@ -69,18 +69,18 @@ func (w *world) in(t *testing.T) *world {
 
 var greeting = regexp.MustCompile(`hello (\S+)`)
 
-// fetched runs a block that gets a page, and looks whom the site has seen.
-func fetched(w *world, s Snippet) {
+// checkUsesProxy runs a client snippet and checks that the site saw only proxies.
+func checkUsesProxy(w *world, s Snippet) {
 	w.t.Helper()
-	way, is := fetching[s.Name]
-	require.True(w.t, is, "no test runs the block %q", s.Name)
+	client, ok := clients[s.Name]
+	require.True(w.t, ok, "no test runs the block %q", s.Name)
 	w.site.visitors()
 	var lines []string
-	for range max(way.runs, 1) {
-		cmd, out := w.start(s.Text, way.program)
+	for range max(client.runs, 1) {
+		cmd, out := w.start(s.Text, client.program)
 		require.NoError(w.t, cmd.Wait(), out)
 		found := greeting.FindAllString(out.String(), -1)
-		require.Len(w.t, found, way.lines, out)
+		require.Len(w.t, found, client.lines, out)
 		lines = append(lines, found...)
 	}
 	for _, line := range lines {
@@ -88,22 +88,22 @@ func fetched(w *world, s Snippet) {
 	}
 	visitors := w.site.visitors()
 	require.NotEmpty(w.t, visitors)
-	require.Subset(w.t, w.egress, visitors, "nothing went past the proxies")
-	if way.also != nil {
-		way.also(w.t, lines)
+	require.Subset(w.t, w.egress, visitors, "a request bypassed the proxies")
+	if client.verify != nil {
+		client.verify(w.t, lines)
 	}
 }
 
-// stayed runs a block while discovery is empty: the site must not see the client itself.
-func stayed(w *world, s Snippet) {
+// checkNoDirectRequest runs a client snippet while discovery is empty.
+func checkNoDirectRequest(w *world, s Snippet) {
 	w.t.Helper()
-	way := fetching[s.Name]
+	client := clients[s.Name]
 	w.site.visitors()
-	cmd, out := w.start(s.Text, way.program)
+	cmd, out := w.start(s.Text, client.program)
 	err := cmd.Wait()
-	require.Empty(w.t, w.site.visitors(), "it went without a proxy")
+	require.Empty(w.t, w.site.visitors(), "the client connected directly")
 	require.NotRegexp(w.t, greeting, out.String())
-	if !way.quiet {
-		require.Error(w.t, err, "it says that it has none")
+	if !client.exitsZero {
+		require.Error(w.t, err, "the client must fail without a proxy")
 	}
 }

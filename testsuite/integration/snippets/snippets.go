@@ -1,7 +1,5 @@
-// Package snippets runs what docs/guides/using-proxies.md tells people to paste, to the letter,
-// against the fleet of `make run`: a block without a test fails, unless the page says
-// that nobody runs it. It imports only the standard library. Start reading at Read;
-// world_test.go has the machine on which the blocks run.
+// Package snippets runs the examples in docs/guides/using-proxies.md verbatim against the fleet
+// of `make run`. Every example needs a test unless the page marks it as not run.
 package snippets
 
 import (
@@ -11,14 +9,14 @@ import (
 	"strings"
 )
 
-// NotRun is the line that readers see above a block that no test runs.
+// NotRun is the notice that must precede an untested snippet.
 const NotRun = "Not run by our tests."
 
-// Snippet is a fenced block of a page.
+// Snippet is a fenced code block.
 type Snippet struct {
-	Name string // of its marker
-	Run  bool   // false: the page says that no test runs it
-	Text string // what is inside of the fence, with a newline at its end
+	Name string // from its marker
+	Run  bool   // false if marked "not run"
+	Text string // ends in a newline
 }
 
 // marker is the line before a fence, such as <!-- snippet: curl --> or
@@ -27,9 +25,8 @@ var marker = regexp.MustCompile(`^<!-- snippet: ([a-z-]+)(, not run)? -->$`)
 
 const fence = "```"
 
-// Read returns the blocks of a Markdown text in their order. Every fence has to have a
-// marker on the line before it, and every marker a fence; no name comes twice. Above the
-// marker of a block that is not run there is a paragraph that ends in NotRun.
+// Read returns the snippets of a Markdown text in order. Each fence must directly follow a
+// marker with a unique name. A "not run" marker must follow a paragraph that ends in NotRun.
 func Read(text string) ([]Snippet, error) {
 	r := reader{seen: map[string]bool{}}
 	for number, line := range strings.Split(text, "\n") {
@@ -37,38 +34,38 @@ func Read(text string) ([]Snippet, error) {
 			return nil, fmt.Errorf("line %d: %w", number+1, err)
 		}
 	}
-	if r.open || r.next != nil {
-		return nil, errors.New("the last block does not end")
+	if r.inFence || r.next != nil {
+		return nil, errors.New("unterminated block")
 	}
 	return r.done, nil
 }
 
-// reader is what is known after some lines.
+// reader holds the parser's state.
 type reader struct {
-	done []Snippet
-	seen map[string]bool
-	said string   // the last line of text that is not empty
-	next *Snippet // after a marker
-	open bool     // within a fence
+	done     []Snippet
+	seen     map[string]bool
+	lastText string   // last non-empty line of prose
+	next     *Snippet // after a marker
+	inFence  bool
 }
 
 func (r *reader) line(line string) error {
 	switch {
-	case r.open && line == fence:
-		r.done, r.next, r.open = append(r.done, *r.next), nil, false
-	case r.open:
+	case r.inFence && line == fence:
+		r.done, r.next, r.inFence = append(r.done, *r.next), nil, false
+	case r.inFence:
 		r.next.Text += line + "\n"
 	case strings.HasPrefix(line, fence):
 		if r.next == nil {
-			return errors.New("a block without a marker: say which test runs it, or that none does")
+			return errors.New("block without a marker; add <!-- snippet: name --> above it")
 		}
-		r.open = true
+		r.inFence = true
 	case r.next != nil:
-		return fmt.Errorf("the marker %q is not right before a block", r.next.Name)
+		return fmt.Errorf("marker %q must directly precede a block", r.next.Name)
 	case strings.HasPrefix(line, "<!-- snippet"):
 		return r.mark(line)
 	case line != "":
-		r.said = line
+		r.lastText = line
 	}
 	return nil
 }
@@ -76,14 +73,14 @@ func (r *reader) line(line string) error {
 func (r *reader) mark(line string) error {
 	parts := marker.FindStringSubmatch(line)
 	if parts == nil {
-		return fmt.Errorf("%q is no marker: <!-- snippet: name --> or <!-- snippet: name, not run -->", line)
+		return fmt.Errorf("invalid marker %q; use <!-- snippet: name --> or <!-- snippet: name, not run -->", line)
 	}
 	name, run := parts[1], parts[2] == ""
 	switch {
 	case r.seen[name]:
-		return fmt.Errorf("the marker %q comes twice", name)
-	case run == strings.HasSuffix(r.said, NotRun):
-		return fmt.Errorf("the marker %q and the words above it disagree on whether it is run: %q", name, NotRun)
+		return fmt.Errorf("duplicate marker %q", name)
+	case run == strings.HasSuffix(r.lastText, NotRun):
+		return fmt.Errorf("marker %q and the text above it disagree; write %q only above snippets that are not run", name, NotRun)
 	}
 	r.seen[name], r.next = true, &Snippet{Name: name, Run: run}
 	return nil

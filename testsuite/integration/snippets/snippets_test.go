@@ -11,7 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 )
 
-func TestReadKnowsWhichBlocksAreRun(t *testing.T) {
+func TestRead_ParsesMarkers(t *testing.T) {
 	t.Parallel()
 	const text = `# A page
 
@@ -39,30 +39,30 @@ import scrapy
 	}, got)
 }
 
-func TestReadRefusesWhatNobodyWouldRun(t *testing.T) {
+func TestRead_RejectsInvalidMarkers(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct{ text, says string }{
-		"no marker":              {"~~~sh\na\n~~~\n", "line 1: a block without a marker"},
-		"a marker farther up":    {"<!-- snippet: a -->\n\n~~~sh\na\n~~~\n", "line 2: the marker \"a\" is not right before"},
-		"a marker by itself":     {"<!-- snippet: a -->", "the last block does not end"},
-		"a fence that is open":   {"<!-- snippet: a -->\n~~~sh\na\n", "the last block does not end"},
-		"a name twice":           {"<!-- snippet: a -->\n~~~\n~~~\n<!-- snippet: a -->\n~~~\n~~~\n", "comes twice"},
-		"a slip in the marker":   {"<!-- snippet: a, not-run -->\n~~~\n~~~\n", "is no marker"},
-		"not run, in silence":    {"Scrapy.\n\n<!-- snippet: a, not run -->\n~~~\n~~~\n", "disagree"},
-		"run, and the page says": {"Curl. Not run by our tests.\n\n<!-- snippet: a -->\n~~~\n~~~\n", "disagree"},
+	for name, c := range map[string]struct{ text, wantErr string }{
+		"no marker":        {"~~~sh\na\n~~~\n", "line 1: block without a marker"},
+		"detached marker":  {"<!-- snippet: a -->\n\n~~~sh\na\n~~~\n", "line 2: marker \"a\" must directly precede"},
+		"marker only":      {"<!-- snippet: a -->", "unterminated block"},
+		"open fence":       {"<!-- snippet: a -->\n~~~sh\na\n", "unterminated block"},
+		"duplicate name":   {"<!-- snippet: a -->\n~~~\n~~~\n<!-- snippet: a -->\n~~~\n~~~\n", "duplicate marker"},
+		"malformed marker": {"<!-- snippet: a, not-run -->\n~~~\n~~~\n", "invalid marker"},
+		"missing notice":   {"Scrapy.\n\n<!-- snippet: a, not run -->\n~~~\n~~~\n", "disagree"},
+		"wrong notice":     {"Curl. Not run by our tests.\n\n<!-- snippet: a -->\n~~~\n~~~\n", "disagree"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			_, err := Read(strings.ReplaceAll(c.text, "~~~", fence))
-			require.ErrorContains(t, err, c.says)
+			require.ErrorContains(t, err, c.wantErr)
 		})
 	}
 }
 
-func TestEveryBlockOfThePageSaysWhetherItIsRun(t *testing.T) {
+func TestGuide_MarksEverySnippet(t *testing.T) {
 	t.Parallel()
 	run := 0
-	for _, s := range page(t) {
+	for _, s := range loadSnippets(t) {
 		if s.Run {
 			run++
 		}
@@ -70,8 +70,7 @@ func TestEveryBlockOfThePageSaysWhetherItIsRun(t *testing.T) {
 	require.NotZero(t, run)
 }
 
-// page is what docs/guides/using-proxies.md tells people to paste.
-func page(t *testing.T) []Snippet {
+func loadSnippets(t *testing.T) []Snippet {
 	t.Helper()
 	root, err := devserver.Root()
 	require.NoError(t, err)

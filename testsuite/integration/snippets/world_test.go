@@ -107,7 +107,7 @@ func (w *world) bin() string {
 	return filepath.Join(root, "bin")
 }
 
-func (w *world) call(method, path string, answer any) {
+func (w *world) call(method, path string, response any) {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), soon)
 	defer cancel()
@@ -119,8 +119,8 @@ func (w *world) call(method, path string, answer any) {
 	body, err := io.ReadAll(res.Body)
 	require.NoError(w.t, err)
 	require.Less(w.t, res.StatusCode, http.StatusBadRequest, string(body))
-	if answer != nil {
-		require.NoError(w.t, json.Unmarshal(body, answer), string(body))
+	if response != nil {
+		require.NoError(w.t, json.Unmarshal(body, response), string(body))
 	}
 }
 
@@ -148,27 +148,27 @@ func (w *world) tell(name, what string, listed bool) {
 	}, soon, tick)
 }
 
-// site is example.com, by HTTP and by TLS. It tells everybody whom it sees.
+// site serves example.com over HTTP and HTTPS, and responds with the client's address.
 type site struct {
-	roots string // a file with the certificate that it shows
+	roots string // path of its certificate
 
 	mu   sync.Mutex
-	seen []string // addresses of those who asked
+	seen []string // client addresses
 }
 
 func newSite(t *testing.T) *site {
 	t.Helper()
 	s := &site{roots: filepath.Join(t.TempDir(), "roots.pem")}
-	secure := certificate(t, s.roots)
+	tlsConfig := certificate(t, s.roots)
 	for _, port := range []string{"80", "443"} {
 		listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", net.JoinHostPort(siteAddress, port))
 		require.NoError(t, err)
 		server := httptest.NewUnstartedServer(s)
 		_ = server.Listener.Close()
 		server.Listener = listener
-		server.Config.ErrorLog = log.New(io.Discard, "", 0) // Chromium tries TLS first, and trusts nobody here
+		server.Config.ErrorLog = log.New(io.Discard, "", 0) // Chromium tries TLS first and rejects the certificate
 		if port == "443" {
-			server.TLS = secure
+			server.TLS = tlsConfig
 			server.StartTLS()
 		} else {
 			server.Start()
@@ -187,7 +187,7 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = fmt.Fprintf(w, "hello %s\n", host)
 }
 
-// visitors returns who has asked since it was called before.
+// visitors returns and clears the recorded client addresses.
 func (s *site) visitors() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

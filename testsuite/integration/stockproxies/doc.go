@@ -1,4 +1,3 @@
-// Package stockproxies holds the tests of the prober against the proxies that people
-// run: squid and tinyproxy as Debian ships them. `make test-tools` runs them; without
-// the packages they fail and say what to install. Start reading at squid_test.go.
+// Package stockproxies tests the prober against Debian's squid and tinyproxy. Run it with `make
+// test-tools`.
 package stockproxies

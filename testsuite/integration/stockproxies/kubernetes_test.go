@@ -18,8 +18,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
 )
 
-// podSquid is the configuration that a Pod of the provider kubernetes has, whose one
-// client is the address of this suite's clients.
+// podSquid returns the squid.conf that the kubernetes provider generates to allow only client.
 func podSquid(t *testing.T) string {
 	t.Helper()
 	const installation = "test"
@@ -40,42 +39,42 @@ func podSquid(t *testing.T) string {
 	return text
 }
 
-// startPodSquid runs it as the Pod does, on an address of its own.
+// startPodSquid runs squid with conf on a new loopback address.
 func startPodSquid(t *testing.T, conf string) probe.Proxy {
 	t.Helper()
-	dir, at := folder(t), place(t)
+	dir, listen := readableDir(t), listenAddress(t)
 	require.Contains(t, conf, "http_port 3128\n")
-	file := write(t, filepath.Join(dir, "squid.conf"), strings.Replace(conf, "http_port 3128", "http_port "+at, 1))
-	host, port, err := net.SplitHostPort(at)
+	file := write(t, filepath.Join(dir, "squid.conf"), strings.Replace(conf, "http_port 3128", "http_port "+listen, 1))
+	host, port, err := net.SplitHostPort(listen)
 	require.NoError(t, err)
-	// Beyond what a Pod has: memory of its own among the other squids of this machine.
+	// Unlike in a Pod, squid needs a unique service name for its shared memory.
 	service := "pod" + strings.ReplaceAll(host, ".", "x") + "x" + port
-	return start(t, at, binary(t, "squid"), "-N", "-d", "1", "-n", service, "-f", file)
+	return start(t, listen, binary(t, "squid"), "-N", "-d", "1", "-n", service, "-f", file)
 }
 
-func TestSquidTakesTheConfigurationOfAPodAsItIs(t *testing.T) {
+func TestPodSquid_ConfigParsesCleanly(t *testing.T) {
 	t.Parallel()
-	file := write(t, filepath.Join(folder(t), "squid.conf"), podSquid(t))
-	said, err := exec.Command(binary(t, "squid"), "-k", "parse", "-f", file).CombinedOutput()
-	require.NoError(t, err, string(said))
-	// Via is left out on purpose: it tells targets that they see a proxy.
-	text := strings.Replace(string(said), "WARNING: HTTP requires the use of Via", "", 1)
+	file := write(t, filepath.Join(readableDir(t), "squid.conf"), podSquid(t))
+	out, err := exec.Command(binary(t, "squid"), "-k", "parse", "-f", file).CombinedOutput()
+	require.NoError(t, err, string(out))
+	// Via is disabled on purpose, because it reveals the proxy to targets.
+	text := strings.Replace(string(out), "WARNING: HTTP requires the use of Via", "", 1)
 	for _, word := range []string{"WARNING", "ERROR", "FATAL", "Bungled"} {
 		require.NotContains(t, text, word)
 	}
 }
 
-func TestThePodsSquidServesItsClientsAndNobodyElse(t *testing.T) {
+func TestPodSquid_ServesOnlyAllowedClients(t *testing.T) {
 	t.Parallel()
 	conf := podSquid(t)
 	good, other := target(t, address(), 443), target(t, address(), 8443)
 	closed := startPodSquid(t, conf)
-	verdict(t, v1.ReasonRefused, from(client).Probe(t.Context(), good, closed)) // loopback is no target
+	requireVerdict(t, v1.ReasonRefused, proberFrom(client).Probe(t.Context(), good, closed)) // loopback targets are denied
 
 	const loopback = "acl denied_targets dst 127.0.0.0/8\n"
 	require.Contains(t, conf, loopback)
-	proxy := startPodSquid(t, strings.Replace(conf, loopback, "", 1)) // where the targets of this suite are
-	verdict(t, v1.ReasonHealthy, from(client).Probe(t.Context(), good, proxy))
-	verdict(t, v1.ReasonRefused, from(stranger).Probe(t.Context(), good, proxy))
-	verdict(t, v1.ReasonRefused, from(client).Probe(t.Context(), other, proxy))
+	proxy := startPodSquid(t, strings.Replace(conf, loopback, "", 1)) // allow the test's targets
+	requireVerdict(t, v1.ReasonHealthy, proberFrom(client).Probe(t.Context(), good, proxy))
+	requireVerdict(t, v1.ReasonRefused, proberFrom(outsider).Probe(t.Context(), good, proxy))
+	requireVerdict(t, v1.ReasonRefused, proberFrom(client).Probe(t.Context(), other, proxy))
 }

@@ -16,74 +16,74 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// tinyproxy starts one with rules.
+// tinyproxy starts tinyproxy with the given rules.
 func tinyproxy(t *testing.T, rules string) probe.Proxy {
 	t.Helper()
-	path, at := binary(t, "tinyproxy"), place(t)
-	host, port, err := net.SplitHostPort(at)
+	path, listen := binary(t, "tinyproxy"), listenAddress(t)
+	host, port, err := net.SplitHostPort(listen)
 	require.NoError(t, err)
-	file := write(t, filepath.Join(folder(t), "tinyproxy.conf"), rules+line("\nPort %s\nListen %s", port, host))
-	return start(t, at, path, "-d", "-c", file)
+	file := write(t, filepath.Join(readableDir(t), "tinyproxy.conf"), rules+line("\nPort %s\nListen %s", port, host))
+	return start(t, listen, path, "-d", "-c", file)
 }
 
-// stockTinyproxy is Debian's file with another port, and no file of a service.
+// stockTinyproxy returns Debian's configuration without its port and daemon settings.
 func stockTinyproxy(t *testing.T) string {
 	t.Helper()
 	binary(t, "tinyproxy")
 	text, err := os.ReadFile("/etc/tinyproxy/tinyproxy.conf")
 	require.NoError(t, err)
-	moved := regexp.MustCompile(`(?m)^(Port|LogFile|PidFile|User|Group) .*$`).ReplaceAllString(string(text), "")
-	require.Contains(t, moved, "\nAllow 127.0.0.1\n", "the stock rules")
-	return moved
+	conf := regexp.MustCompile(`(?m)^(Port|LogFile|PidFile|User|Group) .*$`).ReplaceAllString(string(text), "")
+	require.Contains(t, conf, "\nAllow 127.0.0.1\n", "the stock rules")
+	return conf
 }
 
 const plainTinyproxy = "Timeout 60\nMaxClients 20\nLogLevel Critical\n"
 
-func TestStockTinyproxy(t *testing.T) {
+func TestTinyproxy_StockConfig(t *testing.T) {
 	t.Parallel()
 	proxy := tinyproxy(t, stockTinyproxy(t))
-	x := target(t, address(), 8443)
-	v := from(client).Probe(t.Context(), x, proxy)
-	verdict(t, v1.ReasonHealthy, v)
+	echoTarget := target(t, address(), 8443)
+	v := proberFrom(client).Probe(t.Context(), echoTarget, proxy)
+	requireVerdict(t, v1.ReasonHealthy, v)
 	require.Equal(t, client, v.EgressIP)
 
-	verdict(t, v1.ReasonRefused, from(stranger).Probe(t.Context(), x, proxy))
-	got := from(stranger).OpenProxy(t.Context(), x, proxy)
+	requireVerdict(t, v1.ReasonRefused, proberFrom(outsider).Probe(t.Context(), echoTarget, proxy))
+	got := proberFrom(outsider).OpenProxy(t.Context(), echoTarget, proxy)
 	require.Equal(t, v1.ConditionFalse, got.Status, got.Text)
 
-	silent := x
-	silent.Host = nobody
-	v = misled(silent, x.Address()).Probe(t.Context(), silent, proxy)
-	require.Contains(t, verdict(t, v1.ReasonNoEgress, v), "500 Unable to connect")
-	verdict(t, v1.ReasonInconclusive, from(client).Probe(t.Context(), silent, proxy))
+	unreachable := echoTarget
+	unreachable.Host = unusedIP
+	v = redirectedProber(unreachable, echoTarget.Address()).Probe(t.Context(), unreachable, proxy)
+	require.Contains(t, requireVerdict(t, v1.ReasonNoEgress, v), "500 Unable to connect")
+	requireVerdict(t, v1.ReasonInconclusive, proberFrom(client).Probe(t.Context(), unreachable, proxy))
 }
 
-func TestTinyproxyWithAListOfPorts(t *testing.T) {
+func TestTinyproxy_ConnectPort(t *testing.T) {
 	t.Parallel()
 	proxy := tinyproxy(t, plainTinyproxy+"ConnectPort 443\n")
-	verdict(t, v1.ReasonRefused, from(client).Probe(t.Context(), target(t, address(), 8443), proxy))
-	verdict(t, v1.ReasonHealthy, from(client).Probe(t.Context(), target(t, address(), 443), proxy))
+	requireVerdict(t, v1.ReasonRefused, proberFrom(client).Probe(t.Context(), target(t, address(), 8443), proxy))
+	requireVerdict(t, v1.ReasonHealthy, proberFrom(client).Probe(t.Context(), target(t, address(), 443), proxy))
 }
 
-func TestTinyproxyThatWantsCredentials(t *testing.T) {
+func TestTinyproxy_BasicAuth(t *testing.T) {
 	t.Parallel()
 	proxy := tinyproxy(t, plainTinyproxy+"BasicAuth crawler sentinel-password\n")
-	x, p := target(t, address(), 443), from(client)
-	text := verdict(t, v1.ReasonAuthRequired, p.Probe(t.Context(), x, proxy))
+	echoTarget, p := target(t, address(), 443), proberFrom(client)
+	text := requireVerdict(t, v1.ReasonAuthRequired, p.Probe(t.Context(), echoTarget, proxy))
 	require.Contains(t, text, "407")
-	text = verdict(t, v1.ReasonAuthRequired, p.Probe(t.Context(), x, with(t, proxy, "crawler:sentinel-wrong")))
-	require.Contains(t, text, "401", "it says 401 about wrong credentials")
-	verdict(t, v1.ReasonHealthy, p.Probe(t.Context(), x, with(t, proxy, "crawler:sentinel-password")))
+	text = requireVerdict(t, v1.ReasonAuthRequired, p.Probe(t.Context(), echoTarget, withCredentials(t, proxy, "crawler:sentinel-wrong")))
+	require.Contains(t, text, "401", "tinyproxy returns 401 for wrong credentials")
+	requireVerdict(t, v1.ReasonHealthy, p.Probe(t.Context(), echoTarget, withCredentials(t, proxy, "crawler:sentinel-password")))
 }
 
-func TestTinyproxyThatLetsEverybodyInIsAnOpenProxy(t *testing.T) {
+func TestTinyproxy_OpenProxyDetection(t *testing.T) {
 	t.Parallel()
-	x := target(t, address(), 443)
-	got := from(stranger).OpenProxy(t.Context(), x, tinyproxy(t, plainTinyproxy))
+	echoTarget := target(t, address(), 443)
+	got := proberFrom(outsider).OpenProxy(t.Context(), echoTarget, tinyproxy(t, plainTinyproxy))
 	require.Equal(t, v1.ConditionTrue, got.Status, got.Text)
 
 	onlyMail := tinyproxy(t, plainTinyproxy+"ConnectPort 25\n")
-	got = from(stranger).OpenProxy(t.Context(), x, onlyMail)
+	got = proberFrom(outsider).OpenProxy(t.Context(), echoTarget, onlyMail)
 	require.Equal(t, v1.ConditionTrue, got.Status, "port 25 was tried: %s", got.Text)
 	require.True(t, strings.HasPrefix(got.Text, "denied: "), got.Text)
 }

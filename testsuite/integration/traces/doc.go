@@ -1,4 +1,3 @@
-// Package traces holds the tests of what a real Jaeger has of a real worker: one trace
-// for each provider, from the request to the backend. `make test-traces` runs them.
-// Start reading at traces_test.go.
+// Package traces checks the traces that the built worker exports to a real Jaeger. Run it with
+// `make test-traces`.
 package traces

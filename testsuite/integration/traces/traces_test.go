@@ -14,37 +14,37 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// sentinel is in the token, the cloud-init and the reason of what is asked.
+// sentinel is sent in tokens, cloud-init and reasons, and must appear in no span.
 const sentinel = "s3ntinel-d0-not-tell"
 
-func TestATraceGoesFromTheRequestToTheBackend(t *testing.T) { //nolint:paralleltest // one world for all of it
+func TestTrace_LinksRequestToBackend(t *testing.T) { //nolint:paralleltest // one world for all of it
 	w := newWorld(t)
 	for provider, backend := range map[string]string{
 		"local": "", "gcp": "HTTP POST", "kubernetes": "kubernetes.POST pods",
 	} {
 		t.Run(provider, func(t *testing.T) { //nolint:paralleltest // as above
 			w.create(provider)
-			require.Eventually(t, func() bool { return w.jaeger.Of("PUT", provider).Created(backend) }, soon, tick,
-				"the create of %s is below its request, and the backend's call %q below the create:\n%s",
+			require.Eventually(t, func() bool { return w.jaeger.RequestTrace("PUT", provider).HasCreate(backend) }, soon, tick,
+				"%s: no span chain from the request to %q:\n%s",
 				provider, backend, w.tree("PUT", provider))
 			require.Eventually(t, func() bool { return w.phase(provider) == "Running" }, soon, tick)
 		})
 	}
-	t.Run("the page shows what Jaeger has", func(t *testing.T) { //nolint:paralleltest // as above
+	t.Run("documented tree matches", func(t *testing.T) { //nolint:paralleltest // as above
 		page, err := os.ReadFile("../../../docs/operations/tracing.md")
 		require.NoError(t, err)
 		want := string(regexp.MustCompile("(?s)```tree\n(.*?)```").FindSubmatch(page)[1])
 		require.Eventually(t, func() bool { return w.tree("PUT", "gcp") == want }, soon, tick,
 			"put this into docs/operations/tracing.md:\n%s", w.tree("PUT", "gcp"))
 	})
-	t.Run("a delete is a trace of its own", func(t *testing.T) { //nolint:paralleltest // as above
+	t.Run("delete starts its own trace", func(t *testing.T) { //nolint:paralleltest // as above
 		w.deleted("local")
 		require.Eventually(t, func() bool {
 			tree := w.tree("DELETE", "local")
 			return strings.Contains(tree, "provider.delete [ok]") && strings.Contains(tree, "provider.get [ok]")
 		}, soon, tick, "%s", w.tree("DELETE", "local"))
 	})
-	t.Run("Temporal's figures are beside ours", func(t *testing.T) { //nolint:paralleltest // as above
+	t.Run("SDK metrics are exported", func(t *testing.T) { //nolint:paralleltest // as above
 		for _, want := range []string{
 			"temporal_num_pollers{", "temporal_workflow_task_queue_poll_succeed_total{",
 			"egressfleet_discovery_snapshot_age_seconds ",
@@ -56,7 +56,7 @@ func TestATraceGoesFromTheRequestToTheBackend(t *testing.T) { //nolint:parallelt
 			}, soon, tick, want)
 		}
 	})
-	t.Run("nobody else begins a trace, and none tells a secret", w.quiet)
+	t.Run("only writes start traces and none contains a secret", w.checkAllTraces)
 }
 
 func (w *world) path(name string) string { return "/v1/namespaces/default/proxies/" + name }
@@ -88,15 +88,15 @@ func (w *world) phase(name string) string {
 	return p.Status.Phase
 }
 
-func (w *world) tree(method, name string) string { return w.jaeger.Of(method, name).Tree() }
+func (w *world) tree(method, name string) string { return w.jaeger.RequestTrace(method, name).Tree() }
 
-// quiet looks at everything that Jaeger has, after the schedules have run.
-func (w *world) quiet(t *testing.T) {
+// checkAllTraces sends invalid requests and then inspects every stored trace.
+func (w *world) checkAllTraces(t *testing.T) {
 	_, _ = w.ask(http.MethodPut, w.url(w.path("bad")), `{"spec": {"provider": "`+sentinel+` !", "port": 1}}`)
 	_, _ = w.ask(http.MethodPut, w.url("/v1/"+sentinel+"?token="+sentinel), `{"spec": "`+sentinel+`"}`)
 	require.Eventually(t, func() bool {
 		found, _ := w.jaeger.Traces(map[string]string{"http.route": "/…"})
-		return len(found) > 0 && len(w.jaeger.Of("PUT", "bad").Spans) > 0
+		return len(found) > 0 && len(w.jaeger.RequestTrace("PUT", "bad").Spans) > 0
 	}, soon, tick)
 	found, raw := w.jaeger.Traces(nil)
 	require.GreaterOrEqual(t, len(found), 5)

@@ -1,6 +1,6 @@
-// Command static is what small images hold, without a distribution: `static pause` holds
-// the namespaces of a Pod, and `static proxy` is a forward proxy on :3128 that only
-// CONNECTs. A proxy that is asked for /eat takes memory until somebody ends it.
+// Command static is the only binary in the lab's minimal images. `static pause` holds a Pod's
+// namespaces. `static proxy` is a CONNECT proxy on port 3128 that exhausts its memory on GET
+// /oom.
 package main
 
 import (
@@ -28,7 +28,7 @@ func main() {
 	}
 }
 
-// pause waits for its end, and buries what its Pod's processes leave behind.
+// pause reaps orphans until ctx is done.
 func pause(ctx context.Context) {
 	children := make(chan os.Signal, 1)
 	signal.Notify(children, syscall.SIGCHLD)
@@ -38,24 +38,24 @@ func pause(ctx context.Context) {
 			return
 		case <-children:
 			for pid := 1; pid > 0; {
-				pid, _ = syscall.Wait4(-1, nil, syscall.WNOHANG, nil) // none is left
+				pid, _ = syscall.Wait4(-1, nil, syscall.WNOHANG, nil) // an error means no children remain
 			}
 		}
 	}
 }
 
 func serve(ctx context.Context) error {
-	s := &http.Server{Addr: ":3128", Handler: http.HandlerFunc(answer), ReadHeaderTimeout: time.Minute}
+	s := &http.Server{Addr: ":3128", Handler: http.HandlerFunc(handle), ReadHeaderTimeout: time.Minute}
 	go func() { <-ctx.Done(); _ = s.Close() }()
 	return s.ListenAndServe()
 }
 
-func answer(w http.ResponseWriter, r *http.Request) {
+func handle(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case r.Method == http.MethodConnect:
 		connect(w, r)
-	case r.URL.Path == "/eat":
-		eat()
+	case r.URL.Path == "/oom":
+		exhaustMemory()
 	default:
 		_, _ = io.WriteString(w, "ok")
 	}
@@ -73,20 +73,20 @@ func connect(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer down.Close()
-	_, _ = io.WriteString(down, "HTTP/1.1 200 Connection established\r\n\r\n") // the copies find out
+	_, _ = io.WriteString(down, "HTTP/1.1 200 Connection established\r\n\r\n") // a failure surfaces in io.Copy
 	go func() { _, _ = io.Copy(up, buffered); _ = up.Close() }()
 	_, _ = io.Copy(down, up)
 }
 
-// eat touches more memory than any limit allows.
-func eat() {
+// exhaustMemory allocates and touches memory until the process is killed.
+func exhaustMemory() {
 	var all [][]byte
 	for {
-		piece := make([]byte, 1<<20)
-		for i := range piece {
-			piece[i] = 1
+		chunk := make([]byte, 1<<20)
+		for i := range chunk {
+			chunk[i] = 1
 		}
-		all = append(all, piece)
+		all = append(all, chunk)
 		if len(all) > 1<<20 {
 			return
 		}

@@ -1,6 +1,5 @@
-// Package image makes the guests of testsuite/harness/kvmlab: a Debian with cloud-init, and one
-// that only gets an address. They are made once per user, into a cache keyed by what they
-// are made of. Start reading at Make; the scripts beside it are the making.
+// Package image builds the guest images for package kvmlab. They are cached per user, keyed by a
+// hash of their inputs.
 package image
 
 import (
@@ -28,27 +27,26 @@ var debianScript string
 var tinyScript string
 
 const (
-	// Release is the Debian that guests run.
+	// Release is the guests' Debian release.
 	Release = "bookworm"
 
-	folderMode = 0o755
-	// unfinished begins the name of every folder that is being worked in.
-	unfinished = "unfinished-"
+	dirMode       = 0o755
+	workDirPrefix = "unfinished-"
 )
 
-// Image is a guest and how it is made.
+// Image is the recipe for a guest image.
 type Image struct {
 	Name   string
 	script string
-	// args are what the script is called with, before the folder and the file.
+	// args are passed to script, followed by the work directory and the output file.
 	args []string
-	// contents are files whose change is another image.
-	contents []string
-	// by makes the file in the folder; nil runs the script.
-	by func(ctx context.Context, work, made string) error
+	// inputs are files whose contents are part of the cache key.
+	inputs []string
+	// builder replaces script in tests.
+	builder func(ctx context.Context, work, dest string) error
 }
 
-// Debian is a guest that reads a seed by cloud-init, and has tinyproxy and the guest agent.
+// Debian returns a guest with cloud-init, tinyproxy and the QEMU guest agent.
 func Debian() Image {
 	packages := []string{
 		"systemd-sysv", "cloud-init", "tinyproxy", "qemu-guest-agent", "netplan.io", "systemd-resolved",
@@ -57,35 +55,34 @@ func Debian() Image {
 	return Image{Name: "debian", script: debianScript, args: []string{Release, strings.Join(packages, " ")}}
 }
 
-// Tiny is a guest that gets an address a second after its start, in 32 MiB, and reads no
-// seed.
+// Tiny returns a 32 MiB guest that gets a DHCP lease within a second and ignores cloud-init.
 func Tiny() Image {
 	const kernel = "/boot/ipxe.lkrn"
-	return Image{Name: "tiny", script: tinyScript, args: []string{kernel}, contents: []string{kernel}}
+	return Image{Name: "tiny", script: tinyScript, args: []string{kernel}, inputs: []string{kernel}}
 }
 
-// All are all images.
+// All returns every image.
 func All() []Image { return []Image{Tiny(), Debian()} }
 
-// Cache is the folder of the images of this user.
+// Cache returns the user's image cache directory.
 func Cache() (string, error) {
 	dir, err := os.UserCacheDir()
 	if err != nil {
-		return "", fmt.Errorf("finding a place for images: %w", err)
+		return "", fmt.Errorf("locating the image cache: %w", err)
 	}
 	return filepath.Join(dir, "egressfleet", "images"), nil
 }
 
-// Path is where the image is once it is made.
+// Path returns the image's location in cache, whether or not it has been built.
 func (i Image) Path(cache string) (string, error) {
 	key := sha256.New()
 	for _, part := range append([]string{i.script}, i.args...) {
 		_, _ = fmt.Fprintf(key, "%d:%s", len(part), part)
 	}
-	for _, file := range i.contents {
+	for _, file := range i.inputs {
 		content, err := os.ReadFile(file) //nolint:gosec // from the table above
 		if err != nil {
-			return "", fmt.Errorf("image %s is made of it: %w", i.Name, err)
+			return "", fmt.Errorf("reading an input of image %s: %w", i.Name, err)
 		}
 		_, _ = fmt.Fprintf(key, "%d:%s", len(content), content)
 	}
@@ -93,26 +90,25 @@ func (i Image) Path(cache string) (string, error) {
 	return filepath.Join(cache, i.Name+"-"+hex.EncodeToString(key.Sum(nil)[:digits])+".qcow2"), nil
 }
 
-// Find is the path of an image that is made; the error says how to make it.
+// Find returns the image's path, or an error if it has not been built.
 func (i Image) Find(cache string) (string, error) {
 	path, err := i.Path(cache)
 	if err == nil {
 		_, err = os.Stat(path)
 	}
 	if err != nil {
-		return "", fmt.Errorf("image %s is not made, run `go run ./tools/kvmlab images`: %w", i.Name, err)
+		return "", fmt.Errorf("image %s is not built; run `go run ./tools/kvmlab images`: %w", i.Name, err)
 	}
 	return path, nil
 }
 
-// Make returns the path of the image, and makes it first where the cache has none. Who
-// comes while another makes it waits. A making that is cut off leaves nothing that
-// would be taken for an image.
+// Build builds the image unless it is cached, and returns its path. Concurrent callers wait for
+// one build. An interrupted build never leaves a partial image.
 func (i Image) Make(ctx context.Context, cache string, log io.Writer) (path string, err error) {
 	if path, err = i.Path(cache); err != nil {
 		return "", err
 	}
-	if err := os.MkdirAll(cache, folderMode); err != nil {
+	if err := os.MkdirAll(cache, dirMode); err != nil {
 		return "", err
 	}
 	unlock, err := lock(ctx, filepath.Join(cache, i.Name+".lock"))
@@ -123,74 +119,72 @@ func (i Image) Make(ctx context.Context, cache string, log io.Writer) (path stri
 	if _, err := os.Stat(path); err == nil {
 		return path, nil
 	}
-	_, _ = fmt.Fprintf(log, "making the guest image %s\n", i.Name)
-	begun := time.Now()
-	if err := i.make(ctx, cache, path); err != nil {
+	_, _ = fmt.Fprintf(log, "building guest image %s\n", i.Name)
+	start := time.Now()
+	if err := i.build(ctx, cache, path); err != nil {
 		return "", fmt.Errorf("image %s: %w", i.Name, err)
 	}
 	info, err := os.Stat(path)
 	if err != nil {
 		return "", err
 	}
-	_, _ = fmt.Fprintf(log, "made the guest image %s in %s: %d MiB\n",
-		i.Name, time.Since(begun).Round(time.Second), info.Size()>>20) //nolint:mnd // MiB
+	_, _ = fmt.Fprintf(log, "built guest image %s in %s: %d MiB\n",
+		i.Name, time.Since(start).Round(time.Second), info.Size()>>20) //nolint:mnd // MiB
 	return path, nil
 }
 
-// make works in a folder of its own and renames what came out of it. It holds the lock of
-// the name: what was left there by a cut-off making is nobody's.
-func (i Image) make(ctx context.Context, cache, path string) (err error) {
-	left, err := filepath.Glob(filepath.Join(cache, unfinished+i.Name+"-*"))
-	for _, dir := range left {
+// build writes the image to path atomically. The caller holds the lock, so any existing work
+// directory belongs to a killed build.
+func (i Image) build(ctx context.Context, cache, path string) (err error) {
+	stale, err := filepath.Glob(filepath.Join(cache, workDirPrefix+i.Name+"-*"))
+	for _, dir := range stale {
 		err = errors.Join(err, os.RemoveAll(dir))
 	}
 	if err != nil {
 		return err
 	}
-	work, err := os.MkdirTemp(cache, unfinished+i.Name+"-")
+	work, err := os.MkdirTemp(cache, workDirPrefix+i.Name+"-")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
-	made := filepath.Join(work, "made.qcow2")
-	by := i.by
-	if by == nil {
-		by = i.run
+	dest := filepath.Join(work, "made.qcow2")
+	builder := i.builder
+	if builder == nil {
+		builder = i.run
 	}
-	if err := by(ctx, work, made); err != nil {
+	if err := builder(ctx, work, dest); err != nil {
 		return err
 	}
-	return os.Rename(made, path)
+	return os.Rename(dest, path)
 }
 
-// run runs the script in namespaces of its own: when it is killed its processes and its
-// mounts are gone, too.
-func (i Image) run(ctx context.Context, work, made string) error {
-	if err := os.Chmod(work, folderMode); err != nil { // apt has a user of its own
+// run runs the script in new namespaces, so that a killed build leaves no processes or mounts.
+func (i Image) run(ctx context.Context, work, dest string) error {
+	if err := os.Chmod(work, dirMode); err != nil { // apt runs as another user
 		return err
 	}
 	args := append([]string{
 		"--mount", "--propagation", "private", "--pid", "--fork", "--kill-child", "--mount-proc",
 		"bash", "-c", i.script, i.Name,
 	}, i.args...)
-	cmd := exec.CommandContext(ctx, "unshare", append(args, work, made)...) //nolint:gosec // from the table above
+	cmd := exec.CommandContext(ctx, "unshare", append(args, work, dest)...) //nolint:gosec // from the table above
 	cmd.Env = append(os.Environ(), "PATH=/usr/sbin:/sbin:"+os.Getenv("PATH"))
-	var words bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &words, &words
+	var output bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &output, &output
 	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("%w\n%s", err, words.Bytes())
+		return fmt.Errorf("%w\n%s", err, output.Bytes())
 	}
 	return nil
 }
 
-// lock waits for the only right to make what the file is named after. The kernel ends it
-// with the process.
+// lock waits for an exclusive lock on path. The kernel releases it if the process dies.
 func lock(ctx context.Context, path string) (unlock func() error, err error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600) //nolint:gosec // in the cache
 	if err != nil {
 		return nil, err
 	}
-	const lookEvery = 200 * time.Millisecond
+	const pollInterval = 200 * time.Millisecond
 	for {
 		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 		if err == nil {
@@ -202,7 +196,7 @@ func lock(ctx context.Context, path string) (unlock func() error, err error) {
 		select {
 		case <-ctx.Done():
 			return nil, errors.Join(fmt.Errorf("waiting for %s: %w", path, ctx.Err()), f.Close())
-		case <-time.After(lookEvery):
+		case <-time.After(pollInterval):
 		}
 	}
 }

@@ -15,39 +15,38 @@ import (
 
 func fake(script string) Image { return Image{Name: "fake", script: script, args: []string{"a"}} }
 
-// What an image is made of is its name: a script, its arguments, the files that go in.
-func TestAnotherInputIsAnotherImage(t *testing.T) {
+func TestPath_DependsOnEveryInput(t *testing.T) {
 	t.Parallel()
 	content := filepath.Join(t.TempDir(), "content")
 	require.NoError(t, os.WriteFile(content, []byte("1"), 0o600))
-	of := func(i Image) string {
+	pathOf := func(i Image) string {
 		path, err := i.Path("cache")
 		require.NoError(t, err)
 		return path
 	}
-	base := Image{Name: "x", script: "s", args: []string{"a", "b"}, contents: []string{content}}
-	first := of(base)
-	require.Equal(t, first, of(base))
+	base := Image{Name: "x", script: "s", args: []string{"a", "b"}, inputs: []string{content}}
+	first := pathOf(base)
+	require.Equal(t, first, pathOf(base))
 	seen := []string{first}
 	for _, other := range []Image{
-		{Name: "x", script: "s2", args: base.args, contents: base.contents},
-		{Name: "x", script: "s", args: []string{"ab", ""}, contents: base.contents},
+		{Name: "x", script: "s2", args: base.args, inputs: base.inputs},
+		{Name: "x", script: "s", args: []string{"ab", ""}, inputs: base.inputs},
 		{Name: "x", script: "s", args: base.args},
 	} {
-		require.NotContains(t, seen, of(other))
-		seen = append(seen, of(other))
+		require.NotContains(t, seen, pathOf(other))
+		seen = append(seen, pathOf(other))
 	}
 	require.NoError(t, os.WriteFile(content, []byte("2"), 0o600))
-	require.NotContains(t, seen, of(base))
+	require.NotContains(t, seen, pathOf(base))
 }
 
-func TestAMissingContentIsNamed(t *testing.T) {
+func TestPath_NamesMissingInput(t *testing.T) {
 	t.Parallel()
-	_, err := Image{Name: "x", contents: []string{"/nowhere/kernel"}}.Path("cache")
+	_, err := Image{Name: "x", inputs: []string{"/nowhere/kernel"}}.Path("cache")
 	require.ErrorContains(t, err, "/nowhere/kernel")
 }
 
-func TestWhatIsNotMadeIsNotFound(t *testing.T) {
+func TestFind_FailsUntilBuilt(t *testing.T) {
 	t.Parallel()
 	cache := t.TempDir()
 	_, err := fake("true").Find(cache)
@@ -60,19 +59,18 @@ func TestWhatIsNotMadeIsNotFound(t *testing.T) {
 	require.Equal(t, path, found)
 }
 
-// Who comes while another makes an image waits for that one.
-func TestAnImageIsMadeOnceHoweverManyAsk(t *testing.T) {
+func TestBuild_RunsOnceForConcurrentCallers(t *testing.T) {
 	t.Parallel()
 	cache := t.TempDir()
-	made := new(atomic.Int32)
+	builds := new(atomic.Int32)
 	i := fake("s")
-	i.by = func(_ context.Context, _, file string) error {
-		made.Add(1)
+	i.builder = func(_ context.Context, _, file string) error {
+		builds.Add(1)
 		return os.WriteFile(file, []byte("whole"), 0o600)
 	}
-	var all sync.WaitGroup
+	var wg sync.WaitGroup
 	for range 8 {
-		all.Go(func() {
+		wg.Go(func() {
 			path, err := i.Make(t.Context(), cache, io.Discard)
 			if err == nil {
 				_, err = os.Stat(path)
@@ -82,14 +80,14 @@ func TestAnImageIsMadeOnceHoweverManyAsk(t *testing.T) {
 			}
 		})
 	}
-	all.Wait()
-	require.EqualValues(t, 1, made.Load())
-	left, err := filepath.Glob(filepath.Join(cache, unfinished+"*"))
+	wg.Wait()
+	require.EqualValues(t, 1, builds.Load())
+	stale, err := filepath.Glob(filepath.Join(cache, workDirPrefix+"*"))
 	require.NoError(t, err)
-	require.Empty(t, left)
+	require.Empty(t, stale)
 }
 
-func TestWhoWaitsForAnotherMakerCanBeCalledOff(t *testing.T) {
+func TestBuild_StopsWaitingWhenCancelled(t *testing.T) {
 	t.Parallel()
 	cache := t.TempDir()
 	unlock, err := lock(t.Context(), filepath.Join(cache, "fake.lock"))
@@ -101,12 +99,11 @@ func TestWhoWaitsForAnotherMakerCanBeCalledOff(t *testing.T) {
 	require.NoError(t, unlock())
 }
 
-// A maker that fails, and one that was killed, leave nothing that is taken for an image.
-func TestAHalfMadeImageIsNeverFound(t *testing.T) {
+func TestBuild_LeavesNoPartialImage(t *testing.T) {
 	t.Parallel()
 	cache := t.TempDir()
 	i := fake("s")
-	i.by = func(_ context.Context, _, file string) error {
+	i.builder = func(_ context.Context, _, file string) error {
 		return errors.Join(os.WriteFile(file, []byte("half"), 0o600), errors.New("the disk is full"))
 	}
 	_, err := i.Make(t.Context(), cache, io.Discard)
@@ -114,10 +111,10 @@ func TestAHalfMadeImageIsNeverFound(t *testing.T) {
 	_, err = i.Find(cache)
 	require.ErrorIs(t, err, os.ErrNotExist)
 
-	killed := filepath.Join(cache, unfinished+"fake-killed")
+	killed := filepath.Join(cache, workDirPrefix+"fake-killed")
 	require.NoError(t, os.Mkdir(killed, 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(killed, "made.qcow2"), []byte("half"), 0o600))
-	i.by = func(_ context.Context, _, file string) error { return os.WriteFile(file, []byte("whole"), 0o600) }
+	i.builder = func(_ context.Context, _, file string) error { return os.WriteFile(file, []byte("whole"), 0o600) }
 	path, err := i.Make(t.Context(), cache, io.Discard)
 	require.NoError(t, err)
 	content, err := os.ReadFile(path)

@@ -11,26 +11,24 @@ import (
 	"testing"
 )
 
-// stageEnv says how far into the namespaces this process is: a test binary with a lab
-// starts itself again, three times.
+// stageEnv selects the role of a re-executed test binary.
 const stageEnv = "KVMLAB_STAGE"
 
 const (
-	stageInit   = "init"   // the first process of the run's namespaces
+	stageInit   = "init"   // PID 1 of the run
 	stageInside = "inside" // runs the tests
-	stageHost   = "host"   // the first process of a host
+	stageHost   = "host"   // PID 1 of a host
 )
 
-// failed is the exit status of a stage that could not be entered.
-const failed = 1
+const exitFailure = 1
 
-// Main starts the lab, runs the tests inside and returns their exit status. It is for
-// TestMain; the tests find the lab by Current.
+// Main starts the lab, runs the tests in it and returns their exit status. Call it from
+// TestMain; tests get the lab from Current.
 func Main(m *testing.M) int {
 	code, err := enter(m)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "kvmlab:", err)
-		return failed
+		return exitFailure
 	}
 	return code
 }
@@ -46,17 +44,17 @@ func enter(m *testing.M) (int, error) {
 	case stageHost:
 		return runHost()
 	default:
-		return 0, fmt.Errorf("%s=%q is none of its stages", stageEnv, stage)
+		return 0, fmt.Errorf("%s=%q: unknown stage", stageEnv, stage)
 	}
 }
 
-// isolate runs this program again, in namespaces of its own.
+// isolate re-executes this program in new namespaces.
 func isolate() (int, error) {
 	if os.Getuid() != 0 {
 		return 0, errors.New("namespaces, mounts and libvirtd need root")
 	}
-	runtime.LockOSThread() // the kernel ends the child together with the thread that started it
-	cmd := again(stageInit, syscall.CLONE_NEWNET|syscall.CLONE_NEWNS|syscall.CLONE_NEWPID)
+	runtime.LockOSThread() // Pdeathsig fires when the starting thread exits
+	cmd := reexec(stageInit, syscall.CLONE_NEWNET|syscall.CLONE_NEWNS|syscall.CLONE_NEWPID)
 	cmd.SysProcAttr.Pdeathsig = syscall.SIGKILL
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	err := cmd.Run()
@@ -64,13 +62,13 @@ func isolate() (int, error) {
 		return exit.ExitCode(), nil
 	}
 	if err != nil {
-		return 0, fmt.Errorf("making namespaces: %w", err)
+		return 0, fmt.Errorf("creating namespaces: %w", err)
 	}
 	return 0, nil
 }
 
-// again is this program at another stage, in new namespaces.
-func again(stage string, namespaces uintptr) *exec.Cmd {
+// reexec returns a command that runs this program at the given stage.
+func reexec(stage string, namespaces uintptr) *exec.Cmd {
 	cmd := exec.Command("/proc/self/exe", os.Args[1:]...) //nolint:noctx,gosec // it is this program, and outlives no run
 	cmd.Args[0] = os.Args[0]
 	cmd.Env = append(os.Environ(), stageEnv+"="+stage)
@@ -78,16 +76,16 @@ func again(stage string, namespaces uintptr) *exec.Cmd {
 	return cmd
 }
 
-// runInit prepares the namespaces and reaps what is orphaned in them: libvirt waits for a
-// guest's process to be gone, and would wait for a zombie forever.
+// runInit sets up the mounts and reaps orphans. Without a reaper, libvirt would wait forever for
+// a zombie QEMU to disappear.
 func runInit() (int, error) {
 	if err := privateMounts(); err != nil {
 		return 0, err
 	}
-	if err := mount("tmpfs", filepath.Dir(base), "tmpfs", 0); err != nil { // its files go with it
+	if err := mount("tmpfs", filepath.Dir(baseDir), "tmpfs", 0); err != nil { // freed with the namespace
 		return 0, err
 	}
-	cmd := again(stageInside, 0)
+	cmd := reexec(stageInside, 0)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	if err := cmd.Start(); err != nil {
 		return 0, err
@@ -95,7 +93,7 @@ func runInit() (int, error) {
 	return reap(cmd.Process.Pid)
 }
 
-// reap waits for orphans until the child has ended, and returns its exit status.
+// reap reaps processes until child exits, and returns its exit status.
 func reap(child int) (int, error) {
 	for {
 		var status syscall.WaitStatus
@@ -105,15 +103,15 @@ func reap(child int) (int, error) {
 		case err != nil:
 			return 0, fmt.Errorf("waiting for processes: %w", err)
 		case pid == child && status.Signaled():
-			return 0, fmt.Errorf("the tests were ended by %s", status.Signal())
+			return 0, fmt.Errorf("tests terminated by signal: %s", status.Signal())
 		case pid == child:
 			return status.ExitStatus(), nil
 		}
 	}
 }
 
-// privateMounts keeps the machine's mounts out of what is mounted from now on, and shows
-// the processes and the network of these namespaces.
+// privateMounts stops mounts from propagating to the machine, and mounts /proc and /sys for the
+// new namespaces.
 func privateMounts() error {
 	if err := mount("", "/", "", syscall.MS_REC|syscall.MS_PRIVATE); err != nil {
 		return err

@@ -15,46 +15,45 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// program is what reads a block: the file that it is written to, and the command.
+// program describes how to run a snippet.
 type program struct {
 	file    string
 	command []string
-	// quiet programs end well when they could fetch nothing, and show it.
-	quiet bool
+	// exitsZero is set for programs that succeed even when the request fails.
+	exitsZero bool
 }
 
 var shell = program{file: "snippet.sh", command: []string{"sh", "-e", "snippet.sh"}}
 
-// fetching are the blocks that get a page, with how many lines they print, each of which
-// is the site's answer to a proxy, and what is true of the lines of so many runs besides.
-var fetching = map[string]struct {
+// clients describes the snippets that request the site. lines is the number of responses that
+// one run prints, and verify checks the responses of all runs.
+var clients = map[string]struct {
 	program
-	lines int
-	runs  int // 0 is one
-	also  func(t *testing.T, lines []string)
+	lines  int
+	runs   int // default 1
+	verify func(t *testing.T, lines []string)
 }{
 	"curl": {program: shell, lines: 1},
-	// Often, because one of two proxies is the right one by chance, too.
-	"curl-sticky": {program: shell, lines: 3, runs: 10, also: func(t *testing.T, lines []string) {
+	// Repeated, because with two proxies a single run could pass by chance.
+	"curl-sticky": {program: shell, lines: 3, runs: 10, verify: func(t *testing.T, lines []string) {
 		t.Helper()
 		for i := 0; i < len(lines); i += 3 {
-			require.Equal(t, lines[:2], lines[i:i+2], "the same account, the same proxy")
-			require.Equal(t, lines[0], lines[i+2], "alice is alice")
+			require.Equal(t, lines[:2], lines[i:i+2], "an account keeps its proxy across runs")
+			require.Equal(t, lines[0], lines[i+2], "an account keeps its proxy within a run")
 		}
 	}},
 	"env":  {program: shell, lines: 1},
 	"go":   {program: program{file: "main.go", command: []string{"go", "run", "main.go"}}, lines: 1},
 	"node": {program: program{file: "snippet.mjs", command: []string{"node", "snippet.mjs"}}, lines: 1},
 	"scrapy": {
-		program: program{file: "spider.py", command: []string{"scrapy", "runspider", "spider.py"}, quiet: true}, lines: 1,
+		program: program{file: "spider.py", command: []string{"scrapy", "runspider", "spider.py"}, exitsZero: true}, lines: 1,
 	},
 	"chromium": {
-		program: program{file: "snippet.sh", command: shell.command, quiet: true}, lines: 1,
+		program: program{file: "snippet.sh", command: shell.command, exitsZero: true}, lines: 1,
 	},
 }
 
-// start writes a block to a folder of its own and starts what reads it, which the end of
-// the test ends.
+// start runs a snippet in the background.
 func (w *world) start(text string, p program) (cmd *exec.Cmd, out *bytes.Buffer) {
 	w.t.Helper()
 	cmd = w.prepare(text, p)
@@ -64,9 +63,8 @@ func (w *world) start(text string, p program) (cmd *exec.Cmd, out *bytes.Buffer)
 	return cmd, out
 }
 
-// prepare returns the command, with nothing in its environment that speaks of proxies,
-// and with what makes it trust the site. It has a process group of its own, and that is
-// ended with the test.
+// prepare returns the command for a snippet. It trusts the site's certificate and inherits no
+// proxy variables. Its process group is killed when the test ends.
 func (w *world) prepare(text string, p program) *exec.Cmd {
 	w.t.Helper()
 	dir := w.t.TempDir()
@@ -84,32 +82,32 @@ func (w *world) prepare(text string, p program) *exec.Cmd {
 	for _, name := range []string{"SSL_CERT_FILE", "CURL_CA_BUNDLE", "NODE_EXTRA_CA_CERTS"} {
 		cmd.Env = append(cmd.Env, name+"="+w.site.roots)
 	}
-	cmd.Env = append(cmd.Env, "PATH="+w.sandboxless()+":"+os.Getenv("PATH"))
-	said := &bytes.Buffer{}
-	cmd.Stderr = said
+	cmd.Env = append(cmd.Env, "PATH="+w.chromiumWrapper()+":"+os.Getenv("PATH"))
+	stderr := &bytes.Buffer{}
+	cmd.Stderr = stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	w.t.Cleanup(func() {
 		cancel()
 		if cmd.Process != nil {
 			_ = cmd.Cancel()
-			_ = cmd.Wait() // its end is known where it matters
+			_ = cmd.Wait() // tests that need the status have checked it
 		}
 		if w.t.Failed() {
-			w.t.Log(said)
+			w.t.Log(stderr)
 		}
 	})
 	return cmd
 }
 
-// sandboxless is a folder with a chromium that runs as root, and keeps its profile
-// to itself. The tests are root, to have namespaces; people are not.
-func (w *world) sandboxless() string {
+// chromiumWrapper returns a directory with a chromium script that uses a private profile and
+// disables the sandbox, which does not work as root.
+func (w *world) chromiumWrapper() string {
 	w.t.Helper()
 	dir := w.t.TempDir()
 	path, err := exec.LookPath("chromium")
 	require.NoError(w.t, err)
-	// A short path: sockets of the profile have no room for more.
+	// Use a short path, because the profile contains Unix sockets.
 	text := "#!/bin/sh\nTMPDIR=$(mktemp -d) || exit\nexport TMPDIR\nHOME=$TMPDIR exec " + path + " --no-sandbox \"$@\"\n"
 	require.NoError(w.t, os.WriteFile(filepath.Join(dir, "chromium"), []byte(text), 0o700))
 	return dir

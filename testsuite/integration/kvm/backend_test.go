@@ -27,37 +27,36 @@ const (
 	debian       = "debian"
 )
 
-// bench is a provider with keys of its own, over the hosts of the run.
-type bench struct {
+// backend is a provider configuration for the lab's hosts, with its own copies of the SSH keys.
+type backend struct {
 	*kvmlab.Lab
 	cfg  kvm.Config
-	keys map[string]string // file of the private key by user
+	keys map[string]string // private key path by user
 }
 
-// benches finds the bench of a provider that the suite was given.
-type benches struct {
-	t   *testing.T // of the whole suite
+// backends maps each provider under test to its backend.
+type backends struct {
+	t   *testing.T // the top-level test
 	all sync.Map
 }
 
-func (m *benches) of(t *testing.T, p providers.Provider) *bench {
+func (m *backends) of(t *testing.T, p providers.Provider) *backend {
 	t.Helper()
 	b, ok := m.all.Load(p)
 	require.True(t, ok)
-	return b.(*bench)
+	return b.(*backend)
 }
 
-func (m *benches) open(t *testing.T) providers.Provider {
+func (m *backends) open(t *testing.T) providers.Provider {
 	t.Helper()
-	b := newBench(t)
+	b := newBackend(t)
 	p := b.open(t, installation)
 	m.all.Store(p, b)
 	return p
 }
 
-// another is a second provider over a bench. It outlives the row, whose cleaning up may
-// be by it.
-func (m *benches) another(t *testing.T, b *bench, installation string) providers.Provider {
+// reopen returns a second provider for b. It outlives the subtest, whose cleanup may use it.
+func (m *backends) reopen(t *testing.T, b *backend, installation string) providers.Provider {
 	t.Helper()
 	p, err := kvm.New(t.Context(), providerName, installation, b.cfg)
 	require.NoError(t, err)
@@ -65,12 +64,12 @@ func (m *benches) another(t *testing.T, b *bench, installation string) providers
 	return p
 }
 
-// newBench reaches one host as root, by forwarding, and the other one by the key that
-// allows nothing but libvirt's socket.
-func newBench(t *testing.T) *bench {
+// newBackend covers both transports: socket forwarding as root on one host, and a forced command
+// on the other.
+func newBackend(t *testing.T) *backend {
 	t.Helper()
 	lab := kvmlab.Current(t)
-	b := &bench{Lab: lab, keys: map[string]string{}}
+	b := &backend{Lab: lab, keys: map[string]string{}}
 	for user, key := range map[string]string{"root": lab.Keys.Root, kvmlab.BridgeUser: lab.Keys.Bridge} {
 		content, err := os.ReadFile(key)
 		require.NoError(t, err)
@@ -81,7 +80,7 @@ func newBench(t *testing.T) *bench {
 	return b
 }
 
-func (b *bench) config(t *testing.T) kvm.Config {
+func (b *backend) config(t *testing.T) kvm.Config {
 	t.Helper()
 	cfg := kvm.Config{
 		DomainType: "qemu",
@@ -107,25 +106,25 @@ func (b *bench) config(t *testing.T) kvm.Config {
 
 func imageOf(t *testing.T, i image.Image) kvm.ImageConfig {
 	t.Helper()
-	file := cached(t, i)
+	file := imagePath(t, i)
 	content, err := os.ReadFile(file)
 	require.NoError(t, err)
 	sum := sha256.Sum256(content)
 	return kvm.ImageConfig{File: file, SHA256: hex.EncodeToString(sum[:]), Format: "qcow2"}
 }
 
-// open returns a provider over the hosts, which have the tiny image.
-func (b *bench) open(t *testing.T, installation string) providers.Provider {
+// open returns a provider after uploading the tiny image.
+func (b *backend) open(t *testing.T, installation string) providers.Provider {
 	t.Helper()
 	p, err := kvm.New(t.Context(), providerName, installation, b.cfg)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, p.Close()) })
-	b.bring(t, p)
+	b.uploadImages(t, p)
 	return p
 }
 
-// bring prepares all hosts for the tiny image, as an activity would.
-func (b *bench) bring(t *testing.T, p providers.Provider) {
+// uploadImages prepares every host for the tiny image.
+func (b *backend) uploadImages(t *testing.T, p providers.Provider) {
 	t.Helper()
 	preparer, ok := providers.As[providers.Preparer](p)
 	require.True(t, ok)
@@ -136,17 +135,17 @@ func (b *bench) bring(t *testing.T, p providers.Provider) {
 	}
 }
 
-// volumes are those of the images, which stay, and what says that they are whole.
-func (b *bench) volumes() (names []string) {
+// imageVolumes returns the names of the base images and their completion markers.
+func (b *backend) imageVolumes() (names []string) {
 	for key, i := range b.cfg.Images {
-		whole := base.Entry{Name: key, SHA256: i.SHA256, Format: i.Format}.Volume()
-		names = append(names, whole, whole+".complete")
+		volume := base.Entry{Name: key, SHA256: i.SHA256, Format: i.Format}.Volume()
+		names = append(names, volume, volume+".complete")
 	}
 	return names
 }
 
-// each does something on all hosts, and returns what undoes it.
-func (b *bench) each(do func(*kvmlab.Host) (undo func())) (undo func()) {
+// each calls do for every host and returns a function that undoes all calls.
+func (b *backend) each(do func(*kvmlab.Host) (undo func())) (undo func()) {
 	var all []func()
 	for _, h := range b.Hosts {
 		all = append(all, do(h))
@@ -158,8 +157,8 @@ func (b *bench) each(do func(*kvmlab.Host) (undo func())) (undo func()) {
 	})
 }
 
-// on runs a command on a host; it must work.
-func on(t *testing.T, h *kvmlab.Host, command ...string) string {
+// runOn runs a command on h and fails the test on error.
+func runOn(t *testing.T, h *kvmlab.Host, command ...string) string {
 	t.Helper()
 	out, err := h.Run(context.WithoutCancel(t.Context()), nil, command...)
 	require.NoError(t, err)

@@ -10,34 +10,34 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// WaitNode waits until a node takes Pods.
+// WaitNode waits until a node is schedulable.
 func (c *Cluster) WaitNode(ctx context.Context, name string) error {
-	return c.waitNode(ctx, name, takesPods)
+	return c.waitNode(ctx, name, schedulable)
 }
 
-// WaitNodeLost waits until the cluster knows that a node is lost.
+// WaitNodeLost waits until the cluster marks a node unreachable.
 func (c *Cluster) WaitNodeLost(ctx context.Context, name string) error {
 	return c.waitNode(ctx, name, func(n *corev1.Node) error {
 		if readiness(n) != corev1.ConditionUnknown {
-			return fmt.Errorf("node %s is still heard of", n.Name)
+			return fmt.Errorf("node %s is not marked unreachable yet", n.Name)
 		}
 		return nil
 	})
 }
 
-func (c *Cluster) waitNode(ctx context.Context, name string, is func(*corev1.Node) error) error {
-	ctx, cancel := context.WithTimeout(ctx, ready)
+func (c *Cluster) waitNode(ctx context.Context, name string, check func(*corev1.Node) error) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	return c.api.until(ctx, func(ctx context.Context) error {
+	return c.api.waitUntil(ctx, func(ctx context.Context) error {
 		n, err := c.Admin.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return err
 		}
-		return is(n)
+		return check(n)
 	})
 }
 
-func takesPods(n *corev1.Node) error {
+func schedulable(n *corev1.Node) error {
 	if readiness(n) != corev1.ConditionTrue {
 		return fmt.Errorf("node %s is not ready", n.Name)
 	}

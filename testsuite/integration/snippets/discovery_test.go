@@ -18,7 +18,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-func filtered(w *world, text string) {
+func checkFilter(w *world, text string) {
 	w.t.Helper()
 	cmd, out := w.start(text, shell)
 	require.NoError(w.t, cmd.Wait())
@@ -30,25 +30,25 @@ func filtered(w *world, text string) {
 	}
 }
 
-// followed looks at the file while a proxy goes and comes back.
-func followed(w *world, text string) {
+// checkLongPoll checks that proxies.txt tracks a hold and a resume.
+func checkLongPoll(w *world, text string) {
 	w.t.Helper()
 	cmd, _ := w.start(text, shell)
-	holds := func(n int) func() bool {
+	fileLists := func(n int) func() bool {
 		return func() bool {
 			list, _ := os.ReadFile(filepath.Join(cmd.Dir, "proxies.txt"))
 			return len(strings.Fields(string(list))) == n
 		}
 	}
-	require.Eventually(w.t, holds(2), soon, tick)
+	require.Eventually(w.t, fileLists(2), soon, tick)
 	w.hold("sample-a")
-	require.Eventually(w.t, holds(1), soon, tick)
+	require.Eventually(w.t, fileLists(1), soon, tick)
 	w.resume("sample-a")
-	require.Eventually(w.t, holds(2), soon, tick)
+	require.Eventually(w.t, fileLists(2), soon, tick)
 }
 
-// told reads the list at once, and again when it has changed.
-func told(w *world, text string) {
+// checkEvents expects the initial list and an event for each change.
+func checkEvents(w *world, text string) {
 	w.t.Helper()
 	cmd := w.prepare(text, shell)
 	out, err := cmd.StdoutPipe()
@@ -58,13 +58,13 @@ func told(w *world, text string) {
 	next := func() int {
 		w.t.Helper()
 		for lines.Scan() {
-			if data, is := strings.CutPrefix(lines.Text(), "data: "); is {
+			if data, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
 				var list v1.Discovery
 				require.NoError(w.t, json.Unmarshal([]byte(data), &list))
 				return len(list.Proxies)
 			}
 		}
-		require.Fail(w.t, "the events ended")
+		require.Fail(w.t, "the event stream closed")
 		return 0
 	}
 	require.Equal(w.t, 2, next())
@@ -74,16 +74,16 @@ func told(w *world, text string) {
 	require.Equal(w.t, 2, next())
 }
 
-// target is what Prometheus says of one.
+// target is a Prometheus scrape target.
 type target struct {
 	Labels map[string]string
 	Health string
 }
 
-// scraped asks a Prometheus with the page's configuration for its targets.
-func scraped(w *world, text string) {
+// checkPrometheus starts Prometheus with the snippet and checks its targets.
+func checkPrometheus(w *world, text string) {
 	w.t.Helper()
-	blackbox(w)
+	startFakeBlackbox(w)
 	w.start(text, program{file: "prometheus.yml", command: []string{
 		"prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=data",
 		"--web.listen-address=127.0.0.1:9090", "--log.level=warn",
@@ -104,15 +104,15 @@ func scraped(w *world, text string) {
 }
 
 func allUp(all []target) bool {
-	for _, one := range all {
-		if one.Health != "up" {
+	for _, t := range all {
+		if t.Health != "up" {
 			return false
 		}
 	}
 	return true
 }
 
-// targets are what Prometheus scrapes; none while it does not answer.
+// targets returns the active targets, or nil while Prometheus is starting.
 func targets(w *world) []target {
 	w.t.Helper()
 	req, err := http.NewRequestWithContext(w.t.Context(), http.MethodGet,
@@ -123,25 +123,25 @@ func targets(w *world) []target {
 		return nil
 	}
 	defer func() { _ = res.Body.Close() }()
-	var answer struct {
+	var response struct {
 		Data struct{ ActiveTargets []target }
 	}
-	if json.NewDecoder(res.Body).Decode(&answer) != nil {
+	if json.NewDecoder(res.Body).Decode(&response) != nil {
 		return nil
 	}
-	return answer.Data.ActiveTargets
+	return response.Data.ActiveTargets
 }
 
-// blackbox stands in for the exporter: what it is asked to look at must be a proxy.
-func blackbox(w *world) {
+// startFakeBlackbox stands in for the blackbox exporter's tcp_connect module.
+func startFakeBlackbox(w *world) {
 	w.t.Helper()
 	listener, err := new(net.ListenConfig).Listen(w.t.Context(), "tcp", "127.0.0.1:9115")
 	require.NoError(w.t, err)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
-		asked := r.URL.Query().Get("target")
-		conn, err := new(net.Dialer).DialContext(r.Context(), "tcp", asked)
+		address := r.URL.Query().Get("target")
+		conn, err := new(net.Dialer).DialContext(r.Context(), "tcp", address)
 		if err != nil || r.URL.Path != "/probe" || r.URL.Query().Get("module") != "tcp_connect" {
-			http.Error(out, asked, http.StatusBadRequest)
+			http.Error(out, address, http.StatusBadRequest)
 			return
 		}
 		_ = conn.Close()

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestJoinGroup(t *testing.T) {
+func TestJoinGroup_AppendsMember(t *testing.T) {
 	t.Parallel()
 	for groups, want := range map[string]string{
 		"root:x:0:\nlibvirt:x:113:\n":          "root:x:0:\nlibvirt:x:113:egress\n",
@@ -20,17 +20,16 @@ func TestJoinGroup(t *testing.T) {
 	require.ErrorContains(t, err, `no group "libvirt"`)
 }
 
-// Two hosts have nothing in common that a packet could confuse.
-func TestHostsHaveNetworksOfTheirOwn(t *testing.T) {
+func TestNewHost_UsesDistinctNetworks(t *testing.T) {
 	t.Parallel()
 	one, two := newHost(1), newHost(2)
-	for _, differ := range [][2]string{
+	for _, pair := range [][2]string{
 		{one.Name, two.Name},
 		{one.Address, two.Address},
 		{one.Guests, two.Guests},
 		{one.Dir, two.Dir},
 		{one.networkXML(), two.networkXML()},
 	} {
-		require.NotEqual(t, differ[0], differ[1])
+		require.NotEqual(t, pair[0], pair[1])
 	}
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// certificate makes one for the site, and writes it to a file for those who trust it.
+// certificate generates the site's certificate and writes it to file for clients to trust.
 func certificate(t *testing.T, file string) *tls.Config {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

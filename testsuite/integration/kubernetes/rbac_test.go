@@ -18,8 +18,8 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
 )
 
-// documentedRules are the rules of the one Role that is shipped, for the names of this
-// suite.
+// documentedRules returns the rules of the shipped Role, after checking that the guide shows the
+// same.
 func documentedRules(t *testing.T) (rules []rbacv1.PolicyRule) {
 	t.Helper()
 	rules = shippedRules(t, installation)
@@ -27,7 +27,7 @@ func documentedRules(t *testing.T) (rules []rbacv1.PolicyRule) {
 	require.NoError(t, err)
 	guide, err := os.ReadFile(filepath.Join(root, "docs", "providers", "kubernetes.md"))
 	require.NoError(t, err)
-	require.Equal(t, rules, rulesOf(t, string(guide)), "the guide prints another Role")
+	require.Equal(t, rules, rulesOf(t, string(guide)), "the guide's Role differs from the shipped one")
 	return rules
 }
 
@@ -38,7 +38,7 @@ func shippedRules(t *testing.T, installation string) []rbacv1.PolicyRule {
 	return kubeapi.Rules(t, filepath.Join(root, "deploy", "kubernetes", "rbac.yaml"), installation)
 }
 
-// rulesOf are those of the one Role in the blocks of a page.
+// rulesOf returns the rules of the only Role in a page's YAML blocks.
 func rulesOf(t *testing.T, page string) (rules []rbacv1.PolicyRule) {
 	t.Helper()
 	for _, block := range regexp.MustCompile("(?s)```yaml[^\n]*\n(.*?)```").FindAllStringSubmatch(page, -1) {
@@ -53,11 +53,10 @@ func rulesOf(t *testing.T, page string) (rules []rbacv1.PolicyRule) {
 	return rules
 }
 
-// right is a verb on a resource, and what of it is allowed by name.
-type right struct{ group, resource, verb, name string }
+// permission is one verb on one resource, optionally limited to a name.
+type permission struct{ group, resource, verb, name string }
 
-// rights are all that some rules give, one by one.
-func rights(rules []rbacv1.PolicyRule) (all []right) {
+func permissions(rules []rbacv1.PolicyRule) (all []permission) {
 	for _, rule := range rules {
 		names := rule.ResourceNames
 		if len(names) == 0 {
@@ -67,7 +66,7 @@ func rights(rules []rbacv1.PolicyRule) (all []right) {
 			for _, resource := range rule.Resources {
 				for _, verb := range rule.Verbs {
 					for _, name := range names {
-						all = append(all, right{group, resource, verb, name})
+						all = append(all, permission{group, resource, verb, name})
 					}
 				}
 			}
@@ -76,8 +75,8 @@ func rights(rules []rbacv1.PolicyRule) (all []right) {
 	return all
 }
 
-// asked is what the audit log of the API server keeps of a request.
-type asked struct {
+// auditEvent is an entry of the API server's audit log.
+type auditEvent struct {
 	Verb           string
 	User           struct{ Username string }
 	ObjectRef      struct{ APIGroup, Namespace, Resource, Name string }
@@ -85,13 +84,13 @@ type asked struct {
 	RequestURI     string
 }
 
-// requests are those of the user in the namespace, as the API server has answered them.
-func (n *tenant) requests() (all []asked) {
+// requests returns the provider's audited requests in the tenant's namespace.
+func (n *tenant) requests() (all []auditEvent) {
 	n.t.Helper()
 	text, err := os.ReadFile(n.Log("audit"))
 	require.NoError(n.t, err)
 	for line := range strings.Lines(string(text)) {
-		var a asked
+		var a auditEvent
 		if json.Unmarshal([]byte(line), &a) == nil && a.User.Username == user && a.ObjectRef.Namespace == n.namespace {
 			all = append(all, a)
 		}

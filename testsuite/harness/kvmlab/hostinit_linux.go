@@ -12,12 +12,11 @@ import (
 	"syscall"
 )
 
-// hostEnv holds the Host that a process of the stage host plays, as JSON.
+// hostEnv passes the Host to stageHost as JSON.
 const hostEnv = "KVMLAB_HOST"
 
-// runHost is the first process of a host: it lays the host's own files over the
-// machine's, starts the daemons and reaps what they leave. It ends when it is killed, and
-// everything on the host with it, as by a loss of power.
+// runHost is a host's PID 1. It mounts the host's files, starts the daemons and reaps orphans
+// until it is killed.
 func runHost() (int, error) {
 	var h Host
 	if err := json.Unmarshal([]byte(os.Getenv(hostEnv)), &h); err != nil {
@@ -29,17 +28,17 @@ func runHost() (int, error) {
 	if err := run("ip", "link", "set", "lo", "up"); err != nil {
 		return 0, err
 	}
-	for _, daemon := range [][]string{
-		{"virtlogd"}, {"libvirtd"}, {"/usr/sbin/sshd", "-D", "-e", "-f", h.file("sshd_config")}, // it wants its path
+	for _, startDaemon := range [][]string{
+		{"virtlogd"}, {"libvirtd"}, {"/usr/sbin/sshd", "-D", "-e", "-f", h.file("sshd_config")}, // needs an absolute path
 	} {
-		if err := h.daemon(daemon); err != nil {
+		if err := h.startDaemon(startDaemon); err != nil {
 			return 0, err
 		}
 	}
 	return reap(0)
 }
 
-// overlay puts the host's folders in the place of the machine's.
+// overlay bind-mounts the host's files over the machine's.
 func (h Host) overlay() error {
 	for from, to := range map[string]string{
 		"run": "/run", "lib": "/var/lib/libvirt", "log": "/var/log/libvirt", "cache": "/var/cache/libvirt",
@@ -51,13 +50,13 @@ func (h Host) overlay() error {
 			return err
 		}
 	}
-	return errors.Join(mount("tmpfs", PoolPath, "tmpfs", 0), resizePool(poolSize), h.withoutKVM())
+	return errors.Join(mount("tmpfs", PoolPath, "tmpfs", 0), resizePool(poolSize), h.hideKVM())
 }
 
-// withoutKVM hides the machine's device from the host, so that guests run alike on every machine.
-// A libvirtd that may open the device, while the user it runs QEMU as may not, would also start a
-// QEMU before each call, to ask again what it can do: seconds each time.
-func (h Host) withoutKVM() error {
+// hideKVM hides /dev/kvm so that guests are emulated on every machine. Also, if libvirtd can
+// open the device but QEMU's user cannot, libvirtd probes QEMU's capabilities before every call,
+// which takes seconds.
+func (h Host) hideKVM() error {
 	const device = "/dev/kvm"
 	if _, err := os.Stat(device); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -65,23 +64,22 @@ func (h Host) withoutKVM() error {
 	return mount(h.file("no-kvm"), device, "", syscall.MS_BIND)
 }
 
-// resizePool bounds what the pool's file system takes, in bytes.
+// resizePool sets the size of the pool's tmpfs.
 func resizePool(bytes uint64) error {
 	return run("mount", "-o", "remount,size="+strconv.FormatUint(bytes, 10), PoolPath)
 }
 
-// file is a path below the host's own folder.
 func (h Host) file(name string) string { return filepath.Join(h.Dir, name) }
 
-// daemon starts a program whose words go to a file of the host.
-func (h Host) daemon(command []string) error {
+// startDaemon starts a program that logs to a file in h.Dir.
+func (h Host) startDaemon(command []string) error {
 	log, err := os.Create(h.file(filepath.Base(command[0]) + ".log"))
 	if err != nil {
 		return err
 	}
-	defer func() { _ = log.Close() }()              // the program has its own
+	defer func() { _ = log.Close() }()              // the child has its own descriptor
 	cmd := exec.Command(command[0], command[1:]...) //nolint:noctx,gosec // from the table above
 	cmd.Stdout, cmd.Stderr = log, log
-	cmd.Env = []string{"PATH=" + path, "LC_ALL=C.UTF-8"}
+	cmd.Env = []string{"PATH=" + systemPath, "LC_ALL=C.UTF-8"}
 	return cmd.Start()
 }

@@ -25,29 +25,28 @@ import (
 )
 
 const (
-	// soon is longer than a stock proxy takes to start or to answer on loopback.
-	soon = 30 * time.Second
+	timeout = 30 * time.Second
 	// look is between two looks at a port that is coming up.
 	look = 20 * time.Millisecond
-	// client and stranger are addresses to ask from.
-	client, stranger = "127.0.0.1", "127.0.0.66"
-	// nobody is an address of loopback where nothing listens.
-	nobody = "127.255.255.1"
+	// client and outsider are source addresses.
+	client, outsider = "127.0.0.1", "127.0.0.66"
+	// unusedIP is a loopback address on which nothing listens.
+	unusedIP = "127.255.255.1"
 )
 
 func limits() probe.Limits {
-	return probe.Limits{Dial: soon, Answer: soon, Handshake: soon, Request: soon, Total: soon}
+	return probe.Limits{Dial: timeout, Answer: timeout, Handshake: timeout, Request: timeout, Total: timeout}
 }
 
-// from is a prober that asks from an address.
-func from(address string) *probe.Prober {
+// proberFrom returns a prober with the given source address.
+func proberFrom(address string) *probe.Prober {
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(address)}}
 	return &probe.Prober{Limits: limits(), Dial: dialer.DialContext}
 }
 
-// misled is a prober whose direct way to the target leads to another address: what
-// only the proxy cannot reach.
-func misled(target probe.Target, direct string) *probe.Prober {
+// redirectedProber returns a prober that dials direct in place of target. This simulates a
+// target that only the proxy cannot reach.
+func redirectedProber(target probe.Target, direct string) *probe.Prober {
 	return &probe.Prober{Limits: limits(), Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
 		if address == target.Address() {
 			address = direct
@@ -56,7 +55,7 @@ func misled(target probe.Target, direct string) *probe.Prober {
 	}}
 }
 
-// binary finds a program of a Debian package, or fails.
+// binary returns the path of an installed program, or fails the test.
 func binary(t *testing.T, name string) string {
 	t.Helper()
 	for _, path := range []string{"/usr/sbin/" + name, "/usr/bin/" + name} {
@@ -76,23 +75,24 @@ func address() string {
 	return fmt.Sprintf("127.63.%d.%d", n/250, 1+n%250)
 }
 
-// target serves an echo, on port 443 as the stock rules want it, or on another.
+// target starts an echo server.
 func target(t *testing.T, host string, port int) probe.Target {
 	t.Helper()
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", net.JoinHostPort(host, strconv.Itoa(port)))
 	require.NoError(t, err, "a port below 1024 needs root, or net.ipv4.ip_unprivileged_port_start")
-	server, err := echo.New(host, nobody, "target.example", "nowhere.example")
+	server, err := echo.New(host, unusedIP, "target.example", "nowhere.example")
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
-	ended := make(chan error, 1)
-	go func() { ended <- server.Serve(ctx, l, slog.New(slog.DiscardHandler)) }()
-	t.Cleanup(func() { cancel(); require.NoError(t, <-ended) })
+	done := make(chan error, 1)
+	go func() { done <- server.Serve(ctx, l, slog.New(slog.DiscardHandler)) }()
+	t.Cleanup(func() { cancel(); require.NoError(t, <-done) })
 	return probe.Target{Host: host, Port: port, Roots: server.Roots()}
 }
 
-// place is where a proxy may listen: an address of its own, so that no other test's
-// proxy can be there when this one has not come up.
-func place(t *testing.T) string { return net.JoinHostPort(address(), strconv.Itoa(freePort(t))) }
+// listenAddress returns a unique address, so a test can never reach another test's proxy.
+func listenAddress(t *testing.T) string {
+	return net.JoinHostPort(address(), strconv.Itoa(freePort(t)))
+}
 
 func freePort(t *testing.T) int {
 	t.Helper()
@@ -101,8 +101,8 @@ func freePort(t *testing.T) int {
 	return port
 }
 
-// folder is one that the users of the proxies may read.
-func folder(t *testing.T) string {
+// readableDir returns a directory that a proxy can read after dropping privileges.
+func readableDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	for _, path := range []string{filepath.Dir(dir), dir} {
@@ -118,31 +118,31 @@ func write(t *testing.T, path, text string) string {
 }
 
 // start runs a proxy in the foreground until the test ends, and waits for its port.
-func start(t *testing.T, at, path string, args ...string) probe.Proxy {
+func start(t *testing.T, listen, path string, args ...string) probe.Proxy {
 	t.Helper()
-	said := new(output.Log)
+	out := new(output.Log)
 	cmd := exec.Command(path, args...)
-	cmd.Stdout, cmd.Stderr = said, said
+	cmd.Stdout, cmd.Stderr = out, out
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // with its helpers
 	require.NoError(t, cmd.Start())
-	ended := make(chan struct{})
-	go func() { _ = cmd.Wait(); close(ended) }()
+	done := make(chan struct{})
+	go func() { _ = cmd.Wait(); close(done) }()
 	// All proxies of a test are told at once: squid takes two seconds to give its shared
 	// memory back.
 	context.AfterFunc(t.Context(), func() { _ = cmd.Process.Signal(syscall.SIGINT) })
 	t.Cleanup(func() {
 		select {
-		case <-ended:
-		case <-time.After(soon):
+		case <-done:
+		case <-time.After(timeout):
 			t.Errorf("%s does not end", path)
 		}
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // with its helpers
 	})
-	proxy := probe.Proxy{Address: at}
+	proxy := probe.Proxy{Address: listen}
 	require.Eventually(t, func() bool {
 		select {
-		case <-ended:
-			t.Errorf("%s ended: %s", path, said)
+		case <-done:
+			t.Errorf("%s ended: %s", path, out)
 			return true
 		default:
 		}
@@ -151,15 +151,14 @@ func start(t *testing.T, at, path string, args ...string) probe.Proxy {
 			_ = conn.Close()
 		}
 		return err == nil
-	}, soon, look, "%s does not listen on %s: %s", path, proxy.Address, said)
+	}, timeout, look, "%s does not listen on %s: %s", path, proxy.Address, out)
 	if t.Failed() {
 		t.FailNow()
 	}
 	return proxy
 }
 
-// with adds credentials to a proxy.
-func with(t *testing.T, proxy probe.Proxy, text string) probe.Proxy {
+func withCredentials(t *testing.T, proxy probe.Proxy, text string) probe.Proxy {
 	t.Helper()
 	var err error
 	proxy.Credentials, err = probe.ParseCredentials(text)
@@ -167,38 +166,37 @@ func with(t *testing.T, proxy probe.Proxy, text string) probe.Proxy {
 	return proxy
 }
 
-// verdict requires a reason, and returns the text.
-func verdict(t *testing.T, reason string, v probe.Verdict) string {
+// requireVerdict checks v's reason and that it leaks no password, and returns its text.
+func requireVerdict(t *testing.T, reason string, v probe.Verdict) string {
 	t.Helper()
 	require.Equal(t, reason, v.Reason, "%s (%s)", v.Text, v.Cause)
 	require.NotContains(t, v.Text, "sentinel")
 	return v.Text
 }
 
-// servfail is a name server on loopback that fails for every name.
+// servfail starts a DNS server that fails every query.
 func servfail(t *testing.T) string {
 	t.Helper()
 	host := address()
 	conn, err := new(net.ListenConfig).ListenPacket(t.Context(), "udp", net.JoinHostPort(host, "53"))
 	require.NoError(t, err, "port 53 needs root, or net.ipv4.ip_unprivileged_port_start")
-	ended := make(chan struct{})
+	done := make(chan struct{})
 	go func() {
-		defer close(ended)
+		defer close(done)
 		for message := make([]byte, 512); ; {
 			n, peer, err := conn.ReadFrom(message)
 			if err != nil {
 				return
 			}
 			if n > 3 {
-				message[2] |= 0x80                      // an answer
+				message[2] |= 0x80                      // QR bit: response
 				message[3] = message[3]&0xf0 | 0x80 | 2 // SERVFAIL
 				_, _ = conn.WriteTo(message[:n], peer)
 			}
 		}
 	}()
-	t.Cleanup(func() { _ = conn.Close(); <-ended })
+	t.Cleanup(func() { _ = conn.Close(); <-done })
 	return host
 }
 
-// line is one line of a configuration.
 func line(format string, args ...any) string { return fmt.Sprintf(format, args...) + "\n" }

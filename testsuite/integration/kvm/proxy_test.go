@@ -22,10 +22,10 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/gc"
 )
 
-// reportEnv names the file for the line of figures.
+// reportEnv names the file that receives the summary line.
 const reportEnv = "KVM_REPORT"
 
-// cloudConfig makes the guest a proxy for the machine that the prober is on.
+// cloudConfig starts tinyproxy and allows the worker to connect.
 const cloudConfig = `#cloud-config
 write_files:
 - path: /etc/tinyproxy/tinyproxy.conf
@@ -35,27 +35,25 @@ write_files:
     Port 8888
     Timeout 60
     MaxClients 20
-    Allow ` + kvmlab.Links + `
+    Allow ` + kvmlab.LinkRange + `
     ConnectPort 443
 runcmd:
 - [systemctl, start, tinyproxy]
 `
 
-// The real thing: what a person does by HTTP, on a worker as it is shipped, two hosts by
-// SSH, a guest that cloud-init configures, and a target that sees the guest.
-func TestAProxyOnRealHosts(t *testing.T) {
+func TestProxy_ServesAndSurvivesHostPartition(t *testing.T) {
 	w := newWorld(t)
-	begun := time.Now()
+	start := time.Now()
 	status, body := w.call(http.MethodPut, pathOf(proxyName), map[string]any{"spec": v1.ProxySpec{
 		Provider: providerName, Port: 8888, CloudInit: v1.CloudInit{Inline: cloudConfig},
 		Placement: v1.Placement{Region: "lab", MachineType: debian, Image: debian},
 	}})
 	require.Equal(t, http.StatusCreated, status, string(body))
-	p := w.healthy()
-	putToHealthy := time.Since(begun)
-	w.traced()
+	p := w.waitHealthy()
+	putToHealthy := time.Since(start)
+	w.checkTrace()
 	endpoint := fmt.Sprintf("http://%s:8888", p.Status.IP)
-	w.discovered(endpoint)
+	w.waitDiscovered(endpoint)
 	require.Equal(t, p.Status.IP, p.Status.EgressIP, "the target sees the guest itself")
 	require.Contains(t, w.fetch(endpoint), p.Status.IP)
 
@@ -66,7 +64,7 @@ func TestAProxyOnRealHosts(t *testing.T) {
 		status, _ := w.call(http.MethodGet, pathOf(proxyName), nil)
 		return status == http.StatusNotFound
 	}, soon, tick, "%s", w.log)
-	domains, volumes := w.left()
+	domains, volumes := w.leftovers()
 	w.report(fmt.Sprintf("kvm: put_to_healthy=%.0fs replaced_during_partition=%d left_domains=%d left_volumes=%d",
 		putToHealthy.Seconds(), replaced, len(domains), len(volumes)))
 	require.Zero(t, replaced)
@@ -74,27 +72,26 @@ func TestAProxyOnRealHosts(t *testing.T) {
 	require.Empty(t, volumes)
 }
 
-// traced wants what made the domain to be below the request for it, and its text nowhere.
-func (w *world) traced() {
+// checkTrace checks that the trace reaches libvirt and contains no cloud-init.
+func (w *world) checkTrace() {
 	w.t.Helper()
 	require.Eventually(w.t, func() bool {
-		return w.jaeger.Of(http.MethodPut, proxyName).Created("kvm.DomainCreate")
+		return w.jaeger.RequestTrace(http.MethodPut, proxyName).HasCreate("kvm.DomainCreate")
 	}, soon, tick,
-		"the call that starts the domain is below the request:\n%s", w.jaeger.Of(http.MethodPut, proxyName).Tree())
+		"no span chain from the request to libvirt:\n%s", w.jaeger.RequestTrace(http.MethodPut, proxyName).Tree())
 	_, raw := w.jaeger.Traces(nil)
-	require.NotContains(w.t, raw, "tinyproxy.conf", "cloud-init is in no span")
+	require.NotContains(w.t, raw, "tinyproxy.conf", "cloud-init leaked into a span")
 }
 
-// partition cuts the host of a proxy off until every sweep has been there and the proxy
-// has left discovery, and heals it until the proxy serves again. It returns how many
-// domains there were meanwhile that were not there before.
+// partition disconnects p's host, runs every sweep, reconnects it and waits until p serves
+// again. It returns the number of domains created in the meantime.
 func (w *world) partition(p v1.Proxy, endpoint string) (replaced int) {
-	h, _ := w.at(w.t, p.Status.ProviderID)
+	h, _ := w.locate(w.t, p.Status.ProviderID)
 	before := w.uuids()
 	require.Len(w.t, before, 1)
 	stop := w.watch(before)
 
-	require.NoError(w.t, h.Cut())
+	require.NoError(w.t, h.Disconnect())
 	w.probe()
 	require.Eventually(w.t, func() bool { return len(w.endpoints()) == 0 }, soon, tick, "%s", w.log)
 	var drifted drift.Result
@@ -104,29 +101,29 @@ func (w *world) partition(p v1.Proxy, endpoint string) (replaced int) {
 	require.NotEmpty(w.t, drifted.Sweeps)
 	require.NotEmpty(w.t, collected.Sweeps)
 
-	require.NoError(w.t, h.Heal())
-	again := w.healthy()
-	w.discovered(endpoint)
+	require.NoError(w.t, h.Reconnect())
+	recovered := w.waitHealthy()
+	w.waitDiscovered(endpoint)
 	require.Contains(w.t, w.fetch(endpoint), p.Status.IP)
-	require.Equal(w.t, p.Status.ProviderID, again.Status.ProviderID)
-	require.Equal(w.t, p.Status.InstanceCreatedAt, again.Status.InstanceCreatedAt)
+	require.Equal(w.t, p.Status.ProviderID, recovered.Status.ProviderID)
+	require.Equal(w.t, p.Status.InstanceCreatedAt, recovered.Status.InstanceCreatedAt)
 	return stop()
 }
 
-// watch counts the domains that come until it is stopped, past every provider.
+// watch polls the hosts. stop returns the number of domains seen that are not in before.
 func (w *world) watch(before map[string]bool) (stop func() (others int)) {
 	ctx, cancel := context.WithCancel(w.t.Context())
 	others := map[string]bool{}
 	var done sync.WaitGroup
 	done.Go(func() {
-		every := time.NewTicker(time.Second)
-		defer every.Stop()
+		ticker := time.NewTicker(time.Second)
+		defer ticker.Stop()
 		for ctx.Err() == nil {
 			for id := range w.uuids() {
 				others[id] = !before[id]
 			}
 			select {
-			case <-every.C:
+			case <-ticker.C:
 			case <-ctx.Done():
 			}
 		}
@@ -143,13 +140,13 @@ func (w *world) watch(before map[string]bool) (stop func() (others int)) {
 	}
 }
 
-// uuids are the domains of all hosts, running or not.
+// uuids returns the UUIDs of all domains, running or not.
 func (w *world) uuids() map[string]bool {
 	all := map[string]bool{}
 	for _, h := range w.Hosts {
 		out, err := h.Virsh(context.WithoutCancel(w.t.Context()), "list", "--all", "--uuid")
 		if err != nil {
-			w.t.Errorf("asking %s for its domains: %v", h.Name, err)
+			w.t.Errorf("listing domains on %s: %v", h.Name, err)
 		}
 		for _, id := range strings.Fields(out) {
 			all[id] = true
@@ -158,8 +155,8 @@ func (w *world) uuids() map[string]bool {
 	return all
 }
 
-// left names what is on the hosts besides the images.
-func (w *world) left() (domains, volumes []string) {
+// leftovers returns everything on the hosts except the base images.
+func (w *world) leftovers() (domains, volumes []string) {
 	for _, h := range w.Hosts {
 		found, err := h.Domains(w.t.Context())
 		require.NoError(w.t, err)
@@ -167,7 +164,7 @@ func (w *world) left() (domains, volumes []string) {
 		found, err = h.Volumes(w.t.Context())
 		require.NoError(w.t, err)
 		for _, v := range found {
-			if !slices.Contains(w.volumes(), v) {
+			if !slices.Contains(w.imageVolumes(), v) {
 				volumes = append(volumes, v)
 			}
 		}

@@ -12,7 +12,7 @@ import (
 	"os"
 )
 
-// Image is what a container is made of.
+// Image is a single-layer container image.
 type Image struct {
 	Ref        string // NAME:TAG
 	Entrypoint []string
@@ -20,13 +20,13 @@ type Image struct {
 	Layer      string // path of a tar of the whole file system
 }
 
-// blob is a part of an image, named by its digest.
+// blob is an OCI descriptor and, for JSON blobs, its content.
 type blob struct {
-	MediaType string            `json:"mediaType"`
-	Digest    string            `json:"digest"`
-	Size      int64             `json:"size"`
-	Notes     map[string]string `json:"annotations,omitempty"`
-	text      []byte
+	MediaType   string            `json:"mediaType"`
+	Digest      string            `json:"digest"`
+	Size        int64             `json:"size"`
+	Annotations map[string]string `json:"annotations,omitempty"`
+	text        []byte
 }
 
 const oci = "application/vnd.oci.image."
@@ -37,36 +37,36 @@ func (i Image) Write(path string) (err error) {
 	if err != nil {
 		return err
 	}
-	config := textBlob("config.v1+json", map[string]any{
+	config := jsonBlob("config.v1+json", map[string]any{
 		"architecture": architecture, "os": "linux",
 		"config": map[string]any{
 			"Entrypoint": i.Entrypoint, "User": i.User, "Env": []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin"},
 		},
 		"rootfs": map[string]any{"type": "layers", "diff_ids": []string{layer.Digest}},
 	})
-	manifest := textBlob("manifest.v1+json", map[string]any{
+	manifest := jsonBlob("manifest.v1+json", map[string]any{
 		"schemaVersion": 2, "mediaType": oci + "manifest.v1+json", "config": config, "layers": []blob{layer},
 	})
-	manifest.Notes = map[string]string{"io.containerd.image.name": i.Ref}
-	index := textBlob("index.v1+json", map[string]any{"schemaVersion": 2, "manifests": []blob{manifest}})
+	manifest.Annotations = map[string]string{"io.containerd.image.name": i.Ref}
+	index := jsonBlob("index.v1+json", map[string]any{"schemaVersion": 2, "manifests": []blob{manifest}})
 	out, err := os.Create(path) //nolint:gosec // the caller's
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, out.Close()) }()
-	to := tar.NewWriter(out)
+	archive := tar.NewWriter(out)
 	return errors.Join(
-		put(to, "oci-layout", []byte(`{"imageLayoutVersion":"1.0.0"}`)), put(to, "index.json", index.text),
-		put(to, config.path(), config.text), put(to, manifest.path(), manifest.text),
-		putFile(to, layer.path(), i.Layer), to.Close())
+		put(archive, "oci-layout", []byte(`{"imageLayoutVersion":"1.0.0"}`)), put(archive, "index.json", index.text),
+		put(archive, config.path(), config.text), put(archive, manifest.path(), manifest.text),
+		putFile(archive, layer.path(), i.Layer), archive.Close())
 }
 
 func (b blob) path() string { return "blobs/sha256/" + b.Digest[len("sha256:"):] }
 
-func textBlob(kind string, content any) blob {
+func jsonBlob(kind string, content any) blob {
 	text, err := json.Marshal(content)
 	if err != nil {
-		panic(err) // maps of texts
+		panic(err) // callers pass only plain maps
 	}
 	sum := sha256.Sum256(text)
 	return blob{
@@ -87,16 +87,16 @@ func digest(path string) (b blob, err error) {
 	}, err
 }
 
-func put(to *tar.Writer, name string, text []byte) error {
-	err := to.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: int64(len(text))})
+func put(archive *tar.Writer, name string, text []byte) error {
+	err := archive.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: int64(len(text))})
 	if err != nil {
 		return err
 	}
-	_, err = to.Write(text)
+	_, err = archive.Write(text)
 	return err
 }
 
-func putFile(to *tar.Writer, name, path string) (err error) {
+func putFile(archive *tar.Writer, name, path string) (err error) {
 	f, err := os.Open(path) //nolint:gosec // the caller's
 	if err != nil {
 		return err
@@ -106,9 +106,9 @@ func putFile(to *tar.Writer, name, path string) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := to.WriteHeader(&tar.Header{Name: name, Mode: int64(info.Mode().Perm()), Size: info.Size()}); err != nil {
+	if err := archive.WriteHeader(&tar.Header{Name: name, Mode: int64(info.Mode().Perm()), Size: info.Size()}); err != nil {
 		return err
 	}
-	_, err = io.Copy(to, f)
+	_, err = io.Copy(archive, f)
 	return err
 }

@@ -11,20 +11,20 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// Rule is a rule of a Role.
+// Rule is an RBAC rule.
 type Rule = rbacv1.PolicyRule
 
-// shippedFor is the installation that the shipped Role is written for.
-const shippedFor = "production"
+// shippedInstallation is the installation name used in deploy/kubernetes.
+const shippedInstallation = "production"
 
-// Rules reads the rules of a Role or ClusterRole, the first document of a file, with the
-// installation in the place of the one that they are shipped for.
+// Rules reads the Role or ClusterRole in the first YAML document at path, and adapts its
+// resource names to installation.
 func Rules(t testing.TB, path, installation string) []Rule {
 	t.Helper()
 	data, err := os.ReadFile(path) //nolint:gosec // a file of the repository
 	require.NoError(t, err)
 	first, _, found := strings.Cut(string(data), "\n---\n")
-	require.True(t, found, "%s has a role and its binding", path)
+	require.True(t, found, "%s must contain a role and its binding", path)
 	var role struct {
 		rbacv1.Role
 		AggregationRule any `json:"aggregationRule"`
@@ -33,7 +33,7 @@ func Rules(t testing.TB, path, installation string) []Rule {
 	require.NotEmpty(t, role.Rules, path)
 	for _, r := range role.Rules {
 		for i, name := range r.ResourceNames {
-			r.ResourceNames[i] = strings.ReplaceAll(name, shippedFor, installation)
+			r.ResourceNames[i] = strings.ReplaceAll(name, shippedInstallation, installation)
 		}
 	}
 	return role.Rules
@@ -46,15 +46,15 @@ func (s *Server) Grant(rules []Rule) {
 	s.rules = append(slices.Clone(s.rules), rules...)
 }
 
-// Used returns what was allowed by a rule, such as "get pods", each once.
+// Used returns the distinct permissions exercised so far, such as "get pods".
 func (s *Server) Used() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.Clone(s.used)
 }
 
-// allowed reports whether the rules grant an action. Every cluster lets everybody who
-// is known ask for its version, and for their own rights.
+// allowed reports whether the rules permit a. As in a real cluster, any authenticated user may
+// read the version and readiness and review their own access.
 func (s *Server) allowed(a Action) bool {
 	if a.Resource == "version" || a.Resource == "readyz" || a.Resource == "selfsubjectaccessreviews" {
 		return true
@@ -62,8 +62,8 @@ func (s *Server) allowed(a Action) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	ok := granted(s.rules, a)
-	if what := a.Verb + " " + a.Resource; ok && !slices.Contains(s.used, what) {
-		s.used = append(s.used, what)
+	if permission := a.Verb + " " + a.Resource; ok && !slices.Contains(s.used, permission) {
+		s.used = append(s.used, permission)
 	}
 	return ok
 }
@@ -75,7 +75,7 @@ func granted(rules []Rule, a Action) bool {
 	})
 }
 
-// Revoke takes a verb on a resource away.
+// Revoke removes a verb from the rules for resource.
 func (s *Server) Revoke(verb, resource string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// needs says which of Debian's packages has a program of the lab.
-func needs() map[string]string {
+// requiredPrograms maps programs to their Debian packages.
+func requiredPrograms() map[string]string {
 	return map[string]string{
 		"libvirtd": "libvirt-daemon-system", "virtlogd": "libvirt-daemon-system", "virsh": "libvirt-clients",
 		"qemu-system-x86_64": "qemu-system-x86", "qemu-img": "qemu-utils", "dnsmasq": "dnsmasq-base",
@@ -23,8 +23,8 @@ func needs() map[string]string {
 	}
 }
 
-// files are what no program on PATH stands for.
-func files() map[string]string {
+// requiredFiles maps other files to their Debian packages.
+func requiredFiles() map[string]string {
 	const drivers = "/usr/lib/x86_64-linux-gnu/libvirt/connection-driver/"
 	return map[string]string{
 		"/boot/ipxe.lkrn": "ipxe", "/usr/lib/syslinux/mbr/mbr.bin": "syslinux-common",
@@ -32,39 +32,39 @@ func files() map[string]string {
 	}
 }
 
-// CheckNeeds is nil where the lab can run, or says what to do.
+// CheckPrerequisites returns an error that lists anything the lab needs and this machine lacks.
 func CheckNeeds() error {
 	if runtime.GOOS != "linux" || runtime.GOARCH != "amd64" {
-		return fmt.Errorf("the lab of KVM hosts is for linux/amd64, and this is %s/%s", runtime.GOOS, runtime.GOARCH)
+		return fmt.Errorf("the KVM lab requires linux/amd64, not %s/%s", runtime.GOOS, runtime.GOARCH)
 	}
-	var faults []error
+	var errs []error
 	if os.Getuid() != 0 {
-		faults = append(faults, errors.New("namespaces, mounts and libvirtd need root"))
+		errs = append(errs, errors.New("namespaces, mounts and libvirtd need root"))
 	}
 	var packages []string
-	for program, name := range needs() {
-		if _, err := find(program); err != nil {
+	for program, name := range requiredPrograms() {
+		if _, err := lookPath(program); err != nil {
 			packages = append(packages, name)
 		}
 	}
-	for file, name := range files() {
+	for file, name := range requiredFiles() {
 		if _, err := os.Stat(file); err != nil {
 			packages = append(packages, name)
 		}
 	}
 	slices.Sort(packages)
 	if packages = slices.Compact(packages); len(packages) > 0 {
-		faults = append(faults, errors.New("packages are missing; on Debian:\n  apt-get install -y --no-install-recommends "+
+		errs = append(errs, errors.New("packages are missing; on Debian:\n  apt-get install -y --no-install-recommends "+
 			strings.Join(packages, " ")))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// find looks for a program also where only root's PATH leads.
-func find(program string) (string, error) {
+// lookPath searches PATH and the sbin directories.
+func lookPath(program string) (string, error) {
 	for _, dir := range []string{"", "/usr/sbin/", "/sbin/"} {
-		if at, err := exec.LookPath(dir + program); err == nil {
-			return at, nil
+		if found, err := exec.LookPath(dir + program); err == nil {
+			return found, nil
 		}
 	}
 	return "", exec.ErrNotFound

@@ -17,28 +17,26 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubelab"
 )
 
-// census knows which Pods of a cluster are there, all the time, and counts a duplicate
-// whenever one comes while another one of its UID is still there.
-type census struct {
-	mu    sync.Mutex
-	there map[string]map[types.UID]bool // by the mark, then by the Pod's own UID
-	born  int
+// podTracker watches the managed Pods and counts a duplicate whenever two exist for one Proxy.
+type podTracker struct {
+	mu      sync.Mutex
+	pods    map[string]map[types.UID]bool // by Proxy UID, then Pod UID
+	created int
 }
 
-// takeCensus begins with no Pod, and ends with the test: what is left then is counted,
-// and fails it.
-func takeCensus(t *testing.T, c *kubelab.Cluster) *census {
+// trackPods watches c until the test ends, and fails the test if any Pods remain.
+func trackPods(t *testing.T, c *kubelab.Cluster) *podTracker {
 	t.Helper()
-	s := &census{there: map[string]map[types.UID]bool{}}
+	s := &podTracker{pods: map[string]map[types.UID]bool{}}
 	factory := informers.NewSharedInformerFactoryWithOptions(c.Admin, 0, informers.WithTweakListOptions(
 		func(o *metav1.ListOptions) { o.LabelSelector = providers.MarkManaged }))
 	pods := factory.Core().V1().Pods().Informer()
 	_, err := pods.AddEventHandler(cache.ResourceEventHandlerFuncs{
 		AddFunc: func(o any) { s.add(o) },
-		UpdateFunc: func(before, now any) {
-			if uidOf(before) != uidOf(now) { // what happened while nobody watched
+		UpdateFunc: func(before, after any) {
+			if uidOf(before) != uidOf(after) { // recreated while the watch was down
 				s.remove(before)
-				s.add(now)
+				s.add(after)
 			}
 		},
 		DeleteFunc: func(o any) { s.remove(o) },
@@ -51,13 +49,13 @@ func takeCensus(t *testing.T, c *kubelab.Cluster) *census {
 		close(stop)
 		factory.Shutdown()
 		left := s.alive()
-		counted.left.Add(int64(left))
-		require.Zero(t, left, "Pods are left")
+		totals.left.Add(int64(left))
+		require.Zero(t, left, "leaked Pods")
 	})
 	return s
 }
 
-func (s *census) add(o any) {
+func (s *podTracker) add(o any) {
 	p, ok := o.(*corev1.Pod)
 	if !ok {
 		return
@@ -65,19 +63,19 @@ func (s *census) add(o any) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	mark := p.Labels[providers.MarkUID]
-	if s.there[mark] == nil {
-		s.there[mark] = map[types.UID]bool{}
+	if s.pods[mark] == nil {
+		s.pods[mark] = map[types.UID]bool{}
 	}
-	s.there[mark][p.UID] = true
-	s.born++
-	if len(s.there[mark]) > 1 {
-		counted.duplicates.Add(1)
+	s.pods[mark][p.UID] = true
+	s.created++
+	if len(s.pods[mark]) > 1 {
+		totals.duplicates.Add(1)
 	}
 }
 
-func (s *census) remove(o any) {
-	if gone, ok := o.(cache.DeletedFinalStateUnknown); ok {
-		o = gone.Obj
+func (s *podTracker) remove(o any) {
+	if deleteAndWait, ok := o.(cache.DeletedFinalStateUnknown); ok {
+		o = deleteAndWait.Obj
 	}
 	p, ok := o.(*corev1.Pod)
 	if !ok {
@@ -85,24 +83,23 @@ func (s *census) remove(o any) {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.there[p.Labels[providers.MarkUID]], p.UID)
+	delete(s.pods[p.Labels[providers.MarkUID]], p.UID)
 }
 
-// alive is how many Pods are there.
-func (s *census) alive() (n int) {
+// alive returns the current number of Pods.
+func (s *podTracker) alive() (n int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, pods := range s.there {
+	for _, pods := range s.pods {
 		n += len(pods)
 	}
 	return n
 }
 
-// births is how many Pods there have been.
-func (s *census) births() int {
+func (s *podTracker) totalCreated() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.born
+	return s.created
 }
 
 func uidOf(o any) types.UID {

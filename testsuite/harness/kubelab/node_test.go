@@ -30,8 +30,8 @@ func TestMain(m *testing.M) {
 	os.Exit(kubelab.Isolated(m.Run))
 }
 
-// site is a target that says whom it sees.
-func site(t *testing.T) *httptest.Server {
+// startSite starts a TLS server that responds with the client's address.
+func startSite(t *testing.T) *httptest.Server {
 	t.Helper()
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = fmt.Fprintln(w, r.RemoteAddr)
@@ -45,8 +45,8 @@ func site(t *testing.T) *httptest.Server {
 	return s
 }
 
-// seen is whom the site sees through the proxy of a Pod.
-func seen(t *testing.T, s *httptest.Server, ip string) string {
+// fetchVia requests s through the proxy at ip and returns the body or the error text.
+func fetchVia(t *testing.T, s *httptest.Server, ip string) string {
 	t.Helper()
 	proxy := &url.URL{Scheme: "http", Host: ip + ":3128"}
 	c := &http.Client{Transport: &http.Transport{
@@ -63,7 +63,7 @@ func seen(t *testing.T, s *httptest.Server, ip string) string {
 	return string(text)
 }
 
-// commands start what serves. A small image has it under the name of squid.
+// commands maps each image to the command that starts its proxy.
 var commands = map[string][]string{
 	kubelab.ProxyImage: {"squid", "-N"},
 	kubelab.SquidImage: {"sh", "-c", `cat >/tmp/squid.conf <<END && exec squid -N -f /tmp/squid.conf
@@ -76,9 +76,9 @@ shutdown_lifetime 1 seconds
 END`},
 }
 
-func TestPodsOfTwoRealNodesServeAreKilledAndComeBack(t *testing.T) {
+func TestNode_RunsRestartsAndEvictsPods(t *testing.T) {
 	c, err := kubelab.Start(t.Context(), kubelab.Options{
-		Dir: t.TempDir(), Address: kubelab.WorldAddress, EvictAfter: 5,
+		Dir: t.TempDir(), Address: kubelab.HostAddress, EvictAfter: 5,
 	})
 	require.NoError(t, err)
 	t.Cleanup(c.Stop)
@@ -95,7 +95,7 @@ func TestPodsOfTwoRealNodesServeAreKilledAndComeBack(t *testing.T) {
 		require.NoError(t, err)
 		return p
 	}
-	target := site(t)
+	target := startSite(t)
 	for name, image := range map[string]string{"a": kubelab.SquidImage, "b": kubelab.ProxyImage} {
 		p := pod(name)
 		p.Spec.Containers[0].Image = image
@@ -103,9 +103,9 @@ func TestPodsOfTwoRealNodesServeAreKilledAndComeBack(t *testing.T) {
 		p.Spec.NodeSelector = map[string]string{corev1.LabelTopologyZone: "zone-" + name}
 		_, err = pods.Create(t.Context(), p, metav1.CreateOptions{})
 		require.NoError(t, err)
-		require.Eventually(t, func() bool { return get(name).Status.PodIP != "" }, soon, tick)
+		require.Eventually(t, func() bool { return get(name).Status.PodIP != "" }, timeout, tick)
 		ip := get(name).Status.PodIP
-		require.Eventually(t, func() bool { return strings.HasPrefix(seen(t, target, ip), ip+":") }, soon, tick)
+		require.Eventually(t, func() bool { return strings.HasPrefix(fetchVia(t, target, ip), ip+":") }, timeout, tick)
 	}
 
 	before := get("b").Status.ContainerStatuses[0]
@@ -113,15 +113,15 @@ func TestPodsOfTwoRealNodesServeAreKilledAndComeBack(t *testing.T) {
 	require.Eventually(t, func() bool {
 		s := get("b").Status.ContainerStatuses[0]
 		return s.RestartCount == 1 && s.State.Running != nil
-	}, soon, tick)
+	}, timeout, tick)
 
-	require.NoError(t, nodes["a"].Cut(t.Context()))
+	require.NoError(t, nodes["a"].Disconnect(t.Context()))
 	require.NoError(t, c.WaitNodeLost(t.Context(), "node-a"))
-	require.Eventually(t, func() bool { return get("a").DeletionTimestamp != nil }, soon, tick)
-	require.NoError(t, nodes["a"].Join(t.Context()))
+	require.Eventually(t, func() bool { return get("a").DeletionTimestamp != nil }, timeout, tick)
+	require.NoError(t, nodes["a"].Reconnect(t.Context()))
 	require.NoError(t, c.WaitNode(t.Context(), "node-a"))
 	require.Eventually(t, func() bool {
 		_, err := pods.Get(t.Context(), "a", metav1.GetOptions{})
 		return apierrors.IsNotFound(err)
-	}, soon, tick)
+	}, timeout, tick)
 }

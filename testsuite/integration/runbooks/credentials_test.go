@@ -23,23 +23,25 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 )
 
-// gate lets calls to a Compute Engine through that were signed with a key it takes.
-type gate struct {
-	cloud *gcefake.Server
-	mu    sync.Mutex
-	takes []string
-	last  string // key that a call was signed with
+// authGate fronts a fake Compute Engine and rejects requests not signed with an accepted key.
+type authGate struct {
+	cloud    *gcefake.Server
+	mu       sync.Mutex
+	accepted []string
+	last     string // key ID of the latest request
 }
 
-func newGate() *gate { return &gate{cloud: gcefake.New(gcefake.Options{}), takes: []string{"first"}} }
+func newAuthGate() *authGate {
+	return &authGate{cloud: gcefake.New(gcefake.Options{}), accepted: []string{"first"}}
+}
 
-func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (g *authGate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	key := keyID(r)
 	g.mu.Lock()
 	g.last = key
-	let := slices.Contains(g.takes, key)
+	allowed := slices.Contains(g.accepted, key)
 	g.mu.Unlock()
-	if !let {
+	if !allowed {
 		w.Header().Set("Content-Type", "application/json; charset=UTF-8")
 		w.WriteHeader(http.StatusUnauthorized)
 		_, _ = w.Write([]byte(`{"error": {"code": 401, "message": "Request had invalid authentication credentials.",` +
@@ -49,19 +51,19 @@ func (g *gate) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	g.cloud.ServeHTTP(w, r)
 }
 
-func (g *gate) take(keys ...string) {
+func (g *authGate) accept(keys ...string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.takes = keys
+	g.accepted = keys
 }
 
-func (g *gate) used() string {
+func (g *authGate) lastKey() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.last
 }
 
-// keyID is in the header of a token that a service account has signed itself.
+// keyID returns the "kid" header of the request's self-signed JWT.
 func keyID(r *http.Request) string {
 	token, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	head, _, _ := strings.Cut(token, ".")
@@ -69,11 +71,11 @@ func keyID(r *http.Request) string {
 	var fields struct {
 		Kid string `json:"kid"`
 	}
-	_ = json.Unmarshal(raw, &fields) // without a key it is refused
+	_ = json.Unmarshal(raw, &fields) // an empty ID is rejected
 	return fields.Kid
 }
 
-// serviceAccount is a key file.
+// serviceAccount returns the contents of a new service account key file.
 func serviceAccount(t *testing.T, id string) string {
 	t.Helper()
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
@@ -90,7 +92,6 @@ func serviceAccount(t *testing.T, id string) string {
 	return string(text)
 }
 
-// kubeconfig is one with a token.
 func (w *world) kubeconfig(token string) string {
 	w.t.Helper()
 	text, err := clientcmd.Write(*w.kubernetes.Kubeconfig(token))
@@ -98,7 +99,7 @@ func (w *world) kubeconfig(token string) string {
 	return string(text)
 }
 
-func sum(text string) string {
+func sha256Hex(text string) string {
 	digest := sha256.Sum256([]byte(text))
 	return hex.EncodeToString(digest[:])
 }

@@ -13,9 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// Grant gives a user exactly some rights in a namespace, by a Role of the user's name,
-// and waits until the API server has heard of them. What was granted there before is
-// replaced.
+// Grant replaces the user's permissions in a namespace and waits until the new ones apply.
 func (c *Cluster) Grant(ctx context.Context, user, namespace string, rules []rbacv1.PolicyRule) error {
 	meta := metav1.ObjectMeta{Name: user, Namespace: namespace}
 	roles, bindings := c.Admin.RbacV1().Roles(namespace), c.Admin.RbacV1().RoleBindings(namespace)
@@ -25,33 +23,32 @@ func (c *Cluster) Grant(ctx context.Context, user, namespace string, rules []rba
 		if _, err = roles.Update(ctx, role, metav1.UpdateOptions{}); err != nil {
 			return err
 		}
-		return c.granted(ctx, user, namespace, rules)
+		return c.waitGranted(ctx, user, namespace, rules)
 	}
-	_, bound := bindings.Create(ctx, &rbacv1.RoleBinding{
+	_, bindErr := bindings.Create(ctx, &rbacv1.RoleBinding{
 		ObjectMeta: meta,
 		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "Role", Name: user},
 		Subjects:   []rbacv1.Subject{{Kind: rbacv1.UserKind, APIGroup: rbacv1.GroupName, Name: user}},
 	}, metav1.CreateOptions{})
-	if err := errors.Join(err, bound); err != nil {
+	if err := errors.Join(err, bindErr); err != nil {
 		return err
 	}
-	return c.granted(ctx, user, namespace, rules)
+	return c.waitGranted(ctx, user, namespace, rules)
 }
 
-// granted waits until every right is there: the API server learns of a Role as any other
-// client does.
-func (c *Cluster) granted(ctx context.Context, user, namespace string, rules []rbacv1.PolicyRule) error {
-	ctx, cancel := context.WithTimeout(ctx, ready)
+// waitGranted waits until every rule applies. The authorizer learns of Roles asynchronously.
+func (c *Cluster) waitGranted(ctx context.Context, user, namespace string, rules []rbacv1.PolicyRule) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	for _, ask := range reviews(rules) {
-		ask.Namespace = namespace
-		err := c.api.until(ctx, func(ctx context.Context) error {
+	for _, attrs := range accessChecks(rules) {
+		attrs.Namespace = namespace
+		err := c.api.waitUntil(ctx, func(ctx context.Context) error {
 			review, err := c.Admin.AuthorizationV1().SubjectAccessReviews().Create(ctx,
 				&authorizationv1.SubjectAccessReview{
-					Spec: authorizationv1.SubjectAccessReviewSpec{User: user, ResourceAttributes: &ask},
+					Spec: authorizationv1.SubjectAccessReviewSpec{User: user, ResourceAttributes: &attrs},
 				}, metav1.CreateOptions{})
 			if err == nil && !review.Status.Allowed {
-				err = fmt.Errorf("%s may not %s %s in %q yet", user, ask.Verb, ask.Resource, namespace)
+				err = fmt.Errorf("%s may not %s %s in %q yet", user, attrs.Verb, attrs.Resource, namespace)
 			}
 			return err
 		})
@@ -62,8 +59,8 @@ func (c *Cluster) granted(ctx context.Context, user, namespace string, rules []r
 	return nil
 }
 
-// reviews are the questions for the rights of some rules, one by one.
-func reviews(rules []rbacv1.PolicyRule) (all []authorizationv1.ResourceAttributes) {
+// accessChecks expands rules into individual permissions.
+func accessChecks(rules []rbacv1.PolicyRule) (all []authorizationv1.ResourceAttributes) {
 	for _, rule := range rules {
 		for _, group := range rule.APIGroups {
 			for _, resource := range rule.Resources {
@@ -84,18 +81,18 @@ func reviews(rules []rbacv1.PolicyRule) (all []authorizationv1.ResourceAttribute
 	return all
 }
 
-// GrantEverywhere gives a user exactly some rights in every namespace of the cluster.
+// GrantEverywhere gives the user cluster-wide permissions.
 func (c *Cluster) GrantEverywhere(ctx context.Context, user string, rules []rbacv1.PolicyRule) error {
 	meta := metav1.ObjectMeta{Name: user}
-	_, made := c.Admin.RbacV1().ClusterRoles().Create(ctx,
+	_, roleErr := c.Admin.RbacV1().ClusterRoles().Create(ctx,
 		&rbacv1.ClusterRole{ObjectMeta: meta, Rules: rules}, metav1.CreateOptions{})
-	_, bound := c.Admin.RbacV1().ClusterRoleBindings().Create(ctx, &rbacv1.ClusterRoleBinding{
+	_, bindErr := c.Admin.RbacV1().ClusterRoleBindings().Create(ctx, &rbacv1.ClusterRoleBinding{
 		ObjectMeta: meta,
 		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: user},
 		Subjects:   []rbacv1.Subject{{Kind: rbacv1.UserKind, APIGroup: rbacv1.GroupName, Name: user}},
 	}, metav1.CreateOptions{})
-	if err := errors.Join(made, bound); err != nil {
+	if err := errors.Join(roleErr, bindErr); err != nil {
 		return err
 	}
-	return c.granted(ctx, user, "", rules)
+	return c.waitGranted(ctx, user, "", rules)
 }

@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 )
 
-// containerdFile is the configuration of containerd. Without CAP_SYS_RESOURCE nobody may
-// lower the score by which the kernel picks a victim: hence restrict_oom_score_adj.
+// containerdFile sets restrict_oom_score_adj because lowering an OOM score needs
+// CAP_SYS_RESOURCE, which the tests may lack.
 const containerdFile = `version = 2
 root = "%[1]s/containerd"
 state = "/run/containerd"
@@ -26,8 +26,7 @@ state = "/run/containerd"
     conf_dir = "%[1]s/cni"
 `
 
-// networkFile gives each Pod an address. Nothing is translated: what a Pod asks for sees
-// the Pod's own address.
+// networkFile configures CNI without NAT, so targets see each Pod's own address.
 const networkFile = `{"cniVersion": "1.0.0", "name": "kubelab", "plugins": [
  {"type": "bridge", "bridge": "cni0", "isGateway": true, "hairpinMode": true,
   "ipam": {"type": "host-local", "ranges": [[{"subnet": "%[2]s"}]], "routes": [{"dst": "0.0.0.0/0"}],
@@ -58,8 +57,7 @@ nodeStatusUpdateFrequency: 2s
 nodeLeaseDurationSeconds: 8
 `
 
-// files writes what the programs of the node read.
-func (n *Node) files(zone string) []error {
+func (n *Node) writeConfig(zone string) []error {
 	n.zone = zone
 	write := func(name, text string) error { return os.WriteFile(n.file(name), []byte(text), 0o600) }
 	p, err := n.cluster.ca.issue(subject{
@@ -68,19 +66,19 @@ func (n *Node) files(zone string) []error {
 	return []error{
 		err, p.write(n.dir, "node"),
 		WriteKubeconfig(n.file("kubeconfig"), n.cluster.adminConfig(p)),
-		write("resolv.conf", "nameserver "+WorldAddress+"\n"),
+		write("resolv.conf", "nameserver "+HostAddress+"\n"),
 		write("containerd.toml", fmt.Sprintf(containerdFile, n.dir, pauseImage)),
-		write(filepath.Join("cni", "10-kubelab.conflist"), fmt.Sprintf(networkFile, n.dir, n.pods())),
+		write(filepath.Join("cni", "10-kubelab.conflist"), fmt.Sprintf(networkFile, n.dir, n.podCIDR())),
 		write("kubelet.yaml", fmt.Sprintf(kubeletFile, n.dir, n.cluster.pki, n.cgroup.name)),
 	}
 }
 
-// prepareImages makes the images of the cluster's nodes, once.
+// prepareImages builds the node images once per cluster.
 func (c *Cluster) prepareImages(ctx context.Context) (images, error) {
-	if c.made.pause != "" {
-		return c.made, nil
+	if c.images.pause != "" {
+		return c.images, nil
 	}
-	made, err := makeImages(ctx, filepath.Dir(c.bin), c.opts.Dir)
-	c.made = made
-	return made, err
+	built, err := buildImages(ctx, filepath.Dir(c.bin), c.opts.Dir)
+	c.images = built
+	return built, err
 }

@@ -23,13 +23,12 @@ import (
 	"github.com/egressfleet/egressfleet/internal/echo"
 )
 
-// The addresses are those that are kept for documentation. Every namespace but the one
-// of the proxies has one link, to it; nothing leads out.
+// These are documentation addresses (RFC 5737). No namespace has a route to the outside.
 const (
 	clientIP   = "192.0.2.2"
-	strangerIP = "198.51.100.2"
+	outsiderIP = "198.51.100.2"
 	targetIP   = "203.0.113.2"
-	// proxyIP is where the proxies listen, and what the target sees of them.
+	// proxyIP is the proxies' listen and egress address.
 	proxyIP = "203.0.113.1"
 
 	soon = time.Minute // generous: the machine may be busy
@@ -39,45 +38,44 @@ const (
 // namespace is the name of a network namespace.
 type namespace string
 
-// world is four namespaces: the proxies' leads to the three others, which reach each
-// other through it.
-type world struct {
+// network is four namespaces. The proxies' namespace routes between the other three.
+type network struct {
 	t                                 *testing.T
-	proxies, client, stranger, target namespace
+	proxies, client, outsider, target namespace
 }
 
-func newWorld(t *testing.T) *world {
+func newNetwork(t *testing.T) *network {
 	t.Helper()
 	require.Zero(t, os.Getuid(), "network namespaces need root")
 	id := cmp.Or(os.Getenv("NETNS_PREFIX"), "egf") + "-" + strings.ToLower(rand.Text()[:6])
-	w := &world{
+	w := &network{
 		t: t, proxies: namespace(id + "-proxies"), client: namespace(id + "-client"),
-		stranger: namespace(id + "-stranger"), target: namespace(id + "-target"),
+		outsider: namespace(id + "-stranger"), target: namespace(id + "-target"),
 	}
-	for _, n := range []namespace{w.proxies, w.client, w.stranger, w.target} {
+	for _, n := range []namespace{w.proxies, w.client, w.outsider, w.target} {
 		ip(t, "netns", "add", string(n))
 		t.Cleanup(func() { ip(t, "netns", "delete", string(n)) })
 		ip(t, "-n", string(n), "link", "set", "lo", "up")
 	}
 	w.link(w.client, "192.0.2.1", clientIP)
-	w.link(w.stranger, "198.51.100.1", strangerIP)
+	w.link(w.outsider, "198.51.100.1", outsiderIP)
 	w.link(w.target, proxyIP, targetIP)
-	require.NoError(t, w.proxies.inside(func() error { // what is below /proc/sys/net is the thread's own
+	require.NoError(t, w.proxies.inside(func() error { // /proc/sys/net follows the thread's namespace
 		return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0o600)
 	}))
 	return w
 }
 
-// link connects a namespace with the one of the proxies, which is its way to the others.
-func (w *world) link(to namespace, near, far string) {
+// link connects a namespace to the proxies' namespace and routes through it.
+func (w *network) link(to namespace, routerIP, peerIP string) {
 	w.t.Helper()
 	name := strings.TrimPrefix(string(to[strings.LastIndex(string(to), "-"):]), "-")
 	ip(w.t, "link", "add", name, "netns", string(w.proxies), "type", "veth", "peer", "name", "up0", "netns", string(to))
-	ip(w.t, "-n", string(w.proxies), "address", "add", near+"/24", "dev", name)
+	ip(w.t, "-n", string(w.proxies), "address", "add", routerIP+"/24", "dev", name)
 	ip(w.t, "-n", string(w.proxies), "link", "set", name, "up")
-	ip(w.t, "-n", string(to), "address", "add", far+"/24", "dev", "up0")
+	ip(w.t, "-n", string(to), "address", "add", peerIP+"/24", "dev", "up0")
 	ip(w.t, "-n", string(to), "link", "set", "up0", "up")
-	ip(w.t, "-n", string(to), "route", "add", "default", "via", near)
+	ip(w.t, "-n", string(to), "route", "add", "default", "via", routerIP)
 }
 
 func ip(t *testing.T, args ...string) {
@@ -86,8 +84,8 @@ func ip(t *testing.T, args ...string) {
 	require.NoError(t, err, "ip %s: %s", strings.Join(args, " "), out)
 }
 
-// inside runs f on a thread that is in the namespace; the sockets that it opens stay
-// there. The thread ends with the goroutine, since it is not unlocked.
+// inside runs f on a thread in the namespace, where any sockets it opens remain. The thread is
+// never unlocked, so it exits with the goroutine.
 func (n namespace) inside(f func() error) error {
 	done := make(chan error, 1)
 	go func() {
@@ -116,14 +114,14 @@ func (n namespace) dial(ctx context.Context, network, address string) (conn net.
 	return conn, err
 }
 
-// prober is one whose address is in the namespace.
+// prober returns a prober that dials from the namespace.
 func (n namespace) prober() *probe.Prober {
-	patient := probe.Limits{Dial: soon, Answer: soon, Handshake: soon, Request: soon, Total: soon}
-	return &probe.Prober{Dial: n.dial, Limits: patient}
+	limits := probe.Limits{Dial: soon, Answer: soon, Handshake: soon, Request: soon, Total: soon}
+	return &probe.Prober{Dial: n.dial, Limits: limits}
 }
 
-// serveTarget serves the echo on the port that stock proxies tunnel to.
-func (w *world) serveTarget() probe.Target {
+// serveTarget serves the echo target on port 443, the only CONNECT port that stock squid allows.
+func (w *network) serveTarget() probe.Target {
 	w.t.Helper()
 	server, err := echo.New(targetIP)
 	require.NoError(w.t, err)

@@ -9,23 +9,23 @@ import (
 )
 
 const (
-	// poolSize is enough for a Debian and what its guests write, in bytes.
+	// poolSize, in bytes, fits the Debian image and its guests' writes.
 	poolSize = 2 << 30
-	// least is what a file system has at least, in bytes: 0 would be no bound at all.
-	least = 1 << 20
+	// minPoolSize avoids size 0, which tmpfs treats as unlimited.
+	minPoolSize = 1 << 20
 )
 
-// FillPool leaves no room in the pool, until EmptyPool.
+// FillPool shrinks the pool until it has no free space.
 func (h *Host) FillPool() error {
 	var fs syscall.Statfs_t
 	if err := syscall.Statfs(h.Path(PoolPath), &fs); err != nil {
 		return err
 	}
 	used := (fs.Blocks - fs.Bfree) * uint64(fs.Bsize) //nolint:gosec // a size of a block
-	return h.resize(max(used, least))
+	return h.resize(max(used, minPoolSize))
 }
 
-// EmptyPool ends what FillPool did.
+// EmptyPool undoes FillPool.
 func (h *Host) EmptyPool() error { return h.resize(poolSize) }
 
 func (h *Host) resize(bytes uint64) error {
@@ -34,14 +34,14 @@ func (h *Host) resize(bytes uint64) error {
 	return err
 }
 
-// AuthorizedKeys is the file with the keys of a user, which sshd reads for every login.
+// AuthorizedKeys returns the path of a user's authorized_keys, which sshd reads at every login.
 func (h *Host) AuthorizedKeys(user string) string { return h.file("authorized/" + user) }
 
-// HangUp ends the SSH connections of the host, and lets new ones in.
-func (h *Host) HangUp() error {
+// DropSSHConnections kills the open SSH sessions. New ones are still accepted.
+func (h *Host) DropSSHConnections() error {
 	_, err := h.Run(context.Background(), nil, "pkill", "-KILL", "-f", `^sshd: [^/]`)
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) && exit.ExitCode() == 1 {
-		return nil // there was none
+		return nil // no session matched
 	}
 	return err
 }

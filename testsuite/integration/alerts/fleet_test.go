@@ -24,118 +24,115 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// orphans are more than a collection deletes without being forced.
+// orphans exceeds the number that GC deletes without --force.
 const orphans = 6
 
-// The names of the proxies that something is wrong with.
 const (
-	scarce = "quota-1" // its backend has no room
-	stuck  = "stuck-1" // its removal fails
-	served = "open-1"  // a stranger on this machine is let in
-	nobody = "stranger"
+	quotaProxy      = "quota-1" // its zone is out of quota
+	stuckProxy      = "stuck-1" // its deletion fails
+	openProxy       = "open-1"  // accepts the outside prober
+	unknownWorkflow = "stranger"
 )
 
-func TestAFleetThatFailsInEveryWayIsSeen(t *testing.T) { //nolint:paralleltest // it takes the machine
+func TestAlerts_FireAndResolve(t *testing.T) { //nolint:paralleltest // it takes the machine
 	w := newWorld(t)
-	w.happens()
+	w.causeAlerts()
 	for _, alert := range []string{
 		"EgressfleetQuotaExceeded", "EgressfleetStuckDeleting", "EgressfleetTargetDown", "EgressfleetGCRefused",
 		"EgressfleetBreakerOpen", "EgressfleetOpenProxy", "EgressfleetWorkflowTaskFailures", "EgressfleetScheduleNotRun",
 	} {
-		w.fires(alert)
+		w.waitFiring(alert)
 	}
-	t.Run("no panel of the dashboard is empty", w.filled)
-	t.Run("every figure of the processes is on its page", w.onItsPage)
-	w.follows("EgressfleetStuckDeleting") // its page ends it
-	w.healed()
+	t.Run("every dashboard query returns data", w.checkDashboard)
+	t.Run("every exported metric is documented", w.checkMetricsDocumented)
+	w.followRunbook("EgressfleetStuckDeleting") // the runbook resolves this one
+	w.clearFaults()
 	for _, alert := range []string{
 		"EgressfleetQuotaExceeded", "EgressfleetTargetDown", "EgressfleetGCRefused",
 		"EgressfleetScheduleNotRun", "EgressfleetOpenProxy", "EgressfleetBreakerOpen", "EgressfleetWorkflowTaskFailures",
 	} {
-		w.follows(alert)
+		w.followRunbook(alert)
 	}
 	for _, alert := range []string{
 		"EgressfleetQuotaExceeded", "EgressfleetStuckDeleting", "EgressfleetTargetDown", "EgressfleetGCRefused",
 		"EgressfleetScheduleNotRun", "EgressfleetOpenProxy", "EgressfleetBreakerOpen",
 	} {
-		w.isOver(alert)
+		w.waitResolved(alert)
 	}
-	w.outage()
+	w.checkOutageAlerts()
 }
 
-// happens lets each fault that a fleet with its worker can have happen once.
-func (w *world) happens() {
-	w.faults()
-	for _, name := range []string{served, "local-2"} {
-		w.want(name, "local", "")
+// causeAlerts triggers every alert that can fire while the worker and Temporal are up.
+func (w *world) causeAlerts() {
+	w.injectFaults()
+	for _, name := range []string{openProxy, "local-2"} {
+		w.create(name, "local", "")
 	}
 	for n := range orphans + 2 {
-		w.want(fmt.Sprintf("gcp-%d", n), "gcp", `, "placement": {"zone": "us-central1-a"}`)
+		w.create(fmt.Sprintf("gcp-%d", n), "gcp", `, "placement": {"zone": "us-central1-a"}`)
 	}
-	w.want(scarce, "gcp", `, "placement": {"zone": "us-central1-b"}`)
-	w.want(stuck, "gcp", `, "placement": {"zone": "us-central1-c"}, "deadlines": {"delete": "1s"}`)
+	w.create(quotaProxy, "gcp", `, "placement": {"zone": "us-central1-b"}`)
+	w.create(stuckProxy, "gcp", `, "placement": {"zone": "us-central1-c"}, "deadlines": {"delete": "1s"}`)
 	for n := range orphans + 2 {
-		w.reaches(fmt.Sprintf("gcp-%d", n), "Running")
+		w.waitPhase(fmt.Sprintf("gcp-%d", n), "Running")
 	}
-	for _, name := range []string{stuck, served, "local-2"} {
-		w.reaches(name, "Running")
+	for _, name := range []string{stuckProxy, openProxy, "local-2"} {
+		w.waitPhase(name, "Running")
 	}
-	w.deletes(stuck)
-	w.deletes("local-2")
+	w.deleteProxy(stuckProxy)
+	w.deleteProxy("local-2")
 	require.NoError(w.t, w.fleet.RunSweep(w.t.Context(), fleet.DriftSweep(), drift.Input{}, nil))
 	w.other.Inject(gcefake.Fault{Answer: gcefake.Captured("get-503-backend")})
 	require.NoError(w.t, w.fleet.RunSweep(w.t.Context(), fleet.HealthRound(), health.Input{}, nil))
 	require.NoError(w.t, w.fleet.RunSweep(w.t.Context(), fleet.OpenProxyCheck(), openproxy.Input{}, nil))
-	w.reaches("local-2", "")
+	w.waitPhase("local-2", "")
 	for n := range orphans {
 		require.NoError(w.t, w.temporal.TerminateWorkflow(w.t.Context(),
-			proxy.WorkflowID("default", fmt.Sprintf("gcp-%d", n)), "", "so that it is an orphan"))
+			proxy.WorkflowID("default", fmt.Sprintf("gcp-%d", n)), "", "create an orphan"))
 	}
 	require.Eventually(w.t, func() bool {
 		in := gc.Input{Providers: []string{"gcp"}, MinAge: time.Second}
 		return w.fleet.RunSweep(w.t.Context(), fleet.OrphanGC(), in, nil) != nil
-	}, soon, time.Second, "a collection is refused")
+	}, soon, time.Second, "GC refuses the sweep")
 }
 
-// faults are what the backends do from now on.
-func (w *world) faults() {
-	w.cloud.Addresses(func(n uint64) string { return fmt.Sprintf("127.0.9.%d", n%250+1) }) // where nothing listens
+func (w *world) injectFaults() {
+	w.cloud.Addresses(func(n uint64) string { return fmt.Sprintf("127.0.9.%d", n%250+1) }) // nothing listens there
 	w.cloud.Inject(gcefake.Fault{
 		Method: "instances.insert", Zone: "us-central1-b", Answer: gcefake.Captured("create-403-quotaExceeded"),
 	})
 	w.cloud.Inject(gcefake.Fault{
 		Method: "instances.delete", Zone: "us-central1-c", Answer: gcefake.Captured("get-503-backend"),
 	})
-	require.NoError(w.t, w.fleet.PauseSchedule(w.t.Context(), fleet.DriftSweep().ID, "so that it is late"))
+	require.NoError(w.t, w.fleet.PauseSchedule(w.t.Context(), fleet.DriftSweep().ID, "trigger the alert"))
 	_, err := w.temporal.ExecuteWorkflow(w.t.Context(), sdk.StartWorkflowOptions{
-		ID: nobody, TaskQueue: proxy.TaskQueue,
+		ID: unknownWorkflow, TaskQueue: proxy.TaskQueue,
 	}, "NobodyKnows")
 	require.NoError(w.t, err)
 }
 
-func (w *world) deletes(name string) {
+func (w *world) deleteProxy(name string) {
 	_, err := w.fleet.Delete(w.t.Context(), "default", name, "planned", fleet.Request{})
 	require.NoError(w.t, err)
 }
 
-func (w *world) fires(alert string) {
+func (w *world) waitFiring(alert string) {
 	w.t.Helper()
 	require.Eventually(w.t, func() bool { return len(w.firing(alert)) > 0 }, soon, tick, "%s fires", alert)
 }
 
-func (w *world) isOver(alert string) {
+func (w *world) waitResolved(alert string) {
 	w.t.Helper()
 	require.Eventually(w.t, func() bool {
 		found, err := w.query(firing(alert))
 		return err == nil && len(found) == 0
-	}, soon, tick, "%s is over", alert)
+	}, soon, tick, "%s resolves", alert)
 }
 
-// filled asks for what the dashboard shows.
-func (w *world) filled(t *testing.T) {
-	for _, q := range board(t).queries() {
+func (w *world) checkDashboard(t *testing.T) {
+	for _, q := range loadDashboard(t).queries() {
 		require.Eventually(t, func() bool {
-			found, err := w.query(q.asPrometheusGetsIt("30s"))
+			found, err := w.query(q.expand("30s"))
 			require.NoError(t, err, q.Expr)
 			for _, sample := range found {
 				if !math.IsNaN(float64(sample.Value)) {
@@ -143,42 +140,41 @@ func (w *world) filled(t *testing.T) {
 				}
 			}
 			return false
-		}, soon, tick, "nothing is shown by %s", q.Expr)
+		}, soon, tick, "no data for %s", q.Expr)
 	}
 }
 
-// onItsPage looks at what the processes really show.
-func (w *world) onItsPage(t *testing.T) {
-	known := shown(t)
+func (w *world) checkMetricsDocumented(t *testing.T) {
+	known := documentedMetrics(t)
 	found, err := w.query(`count by (__name__) ({__name__=~"egressfleet_.+"})`)
 	require.NoError(t, err)
 	require.Greater(t, len(found), 30)
 	for _, sample := range found {
-		require.True(t, known[string(sample.Metric["__name__"])], "%s is not in docs/reference/metrics.md", sample.Metric["__name__"])
+		require.True(t, known[string(sample.Metric["__name__"])], "%s is undocumented", sample.Metric["__name__"])
 	}
 }
 
-// healed ends what no command of ours ends.
-func (w *world) healed() {
+// clearFaults fixes the causes that no runbook command can fix.
+func (w *world) clearFaults() {
 	w.cloud.Heal()
 	w.other.Heal()
-	for _, name := range []string{served, fmt.Sprintf("gcp-%d", orphans), fmt.Sprintf("gcp-%d", orphans+1)} {
-		w.deletes(name)
+	for _, name := range []string{openProxy, fmt.Sprintf("gcp-%d", orphans), fmt.Sprintf("gcp-%d", orphans+1)} {
+		w.deleteProxy(name)
 	}
 }
 
-// follows runs the commands of an alert's page, in their order.
-func (w *world) follows(alert string) {
+// followRunbook runs the shell blocks of an alert's runbook in order.
+func (w *world) followRunbook(alert string) {
 	w.t.Helper()
-	name := scarce
+	name := quotaProxy
 	if alert == "EgressfleetStuckDeleting" {
-		name = stuck
+		name = stuckProxy
 	}
 	for _, r := range alerts(w.t) {
 		if r.Alert != alert {
 			continue
 		}
-		raw, err := os.ReadFile(r.page(w.t))
+		raw, err := os.ReadFile(r.runbook(w.t))
 		require.NoError(w.t, err)
 		for _, command := range commands(string(raw)) {
 			cmd := exec.CommandContext(w.t.Context(), "bash", "-euc", command)
@@ -186,23 +182,23 @@ func (w *world) follows(alert string) {
 			cmd.Env = append(os.Environ(), "TEMPORAL_ADDRESS="+w.server.Address,
 				fmt.Sprintf("EGRESSFLEET_API_PORT=%d", w.api), "API="+w.url(""),
 				"METRICS="+fmt.Sprintf("http://127.0.0.1:%d", w.workerMetrics),
-				"CONFIG="+filepath.Join(w.dir, "worker.yaml"), "NAME="+name, "PROVIDER=gcp", "WORKFLOW="+nobody)
+				"CONFIG="+filepath.Join(w.dir, "worker.yaml"), "NAME="+name, "PROVIDER=gcp", "WORKFLOW="+unknownWorkflow)
 			out, err := cmd.CombinedOutput()
 			require.NoError(w.t, err, "%s: %s\n%s", alert, command, out)
 		}
 	}
 }
 
-// outage takes the worker away, and then Temporal, and brings both back.
-func (w *world) outage() {
+// checkOutageAlerts stops the worker, then Temporal, and restarts both.
+func (w *world) checkOutageAlerts() {
 	kill(w.worker)
-	w.fires("EgressfleetNoWorkers")
+	w.waitFiring("EgressfleetNoWorkers")
 	require.NoError(w.t, w.server.End(syscall.SIGTERM))
-	w.fires("EgressfleetSnapshotStale")
+	w.waitFiring("EgressfleetSnapshotStale")
 	require.NoError(w.t, w.server.Start(w.t.Context()))
 	w.run("worker again", filepath.Join(w.dir, "worker.yaml"))
 	for _, alert := range []string{"EgressfleetNoWorkers", "EgressfleetSnapshotStale"} {
-		w.isOver(alert)
-		w.follows(alert)
+		w.waitResolved(alert)
+		w.followRunbook(alert)
 	}
 }

@@ -15,34 +15,34 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-func TestAProxyIsHeldResumedAndReplaced(t *testing.T) {
+func TestProxy_HoldResumeReplaceRetry(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.start()
 	status, body := w.put("a", spec)
 	require.Equal(t, http.StatusCreated, status, string(body))
 	w.running("a")
-	w.discovered(1)
+	w.waitEndpoints(1)
 
 	require.Equal(t, "default/a is held until it is resumed\n", w.starter("hold", "a", "--reason", "billing"))
 	require.True(t, w.get("a").Status.Held)
-	w.discovered(0)
-	held := w.told("a", "hold", http.StatusOK, v1.Hold{Reason: "billing", For: "1s"})
+	w.waitEndpoints(0)
+	held := w.post("a", "hold", http.StatusOK, v1.Hold{Reason: "billing", For: "1s"})
 	require.True(t, held.Status.Held)
-	w.discovered(1) // its time was over
+	w.waitEndpoints(1) // the hold expires
 
-	w.told("a", "hold", http.StatusOK, v1.Hold{})
-	w.discovered(0)
-	require.False(t, w.told("a", "resume", http.StatusOK, v1.Why{Reason: "paid"}).Status.Held)
-	w.discovered(1)
+	w.post("a", "hold", http.StatusOK, v1.Hold{})
+	w.waitEndpoints(0)
+	require.False(t, w.post("a", "resume", http.StatusOK, v1.Why{Reason: "paid"}).Status.Held)
+	w.waitEndpoints(1)
 
 	first := w.get("a").Status.InstanceCreatedAt
 	require.Equal(t, "default/a is being replaced\n", w.starter("replace", "a", "--reason", "banned"))
-	w.renewed("a", first)
+	w.waitReplaced("a", first)
 	second := w.get("a").Status.InstanceCreatedAt
-	w.told("a", "replace", http.StatusAccepted, v1.Why{})
-	w.renewed("a", second)
-	w.told("a", "retry", http.StatusAccepted, v1.Why{})
+	w.post("a", "replace", http.StatusAccepted, v1.Why{})
+	w.waitReplaced("a", second)
+	w.post("a", "retry", http.StatusAccepted, v1.Why{})
 	require.Equal(t, "default/a is tried again\n", w.starter("retry", "a"))
 
 	reasons := w.timeline("a")
@@ -51,11 +51,11 @@ func TestAProxyIsHeldResumedAndReplaced(t *testing.T) {
 		require.Contains(t, w.starter("timeline", "a"), want)
 	}
 	require.Less(t, slices.Index(reasons, "HoldRequested"), slices.Index(reasons, "RetryRequested"),
-		"the newest is the last")
+		"events are in chronological order")
 	w.deleteAll()
 }
 
-func TestAProxyWhoseProviderIsGoneForGoodCanBeEnded(t *testing.T) {
+func TestDelete_SkipsCleanupForRemovedProvider(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
 	w.start()
@@ -72,7 +72,7 @@ func TestAProxyWhoseProviderIsGoneForGoodCanBeEnded(t *testing.T) {
 	require.Eventually(t, func() bool {
 		c, _ := w.get("a").Status.Condition(v1.ConditionDeleting)
 		return c.Reason == v1.ReasonProviderNotConfigured
-	}, soon, tick, "it is stuck")
+	}, soon, tick, "deletion waits for the provider")
 
 	status, body = w.call(http.MethodDelete, path("a")+"?skipCleanup=true", nil)
 	require.Equal(t, http.StatusBadRequest, status, string(body))
@@ -85,7 +85,7 @@ func TestAProxyWhoseProviderIsGoneForGoodCanBeEnded(t *testing.T) {
 	status, body = w.call(http.MethodDelete, path("b")+"?skipCleanup=true&reason=the+host+is+gone", nil)
 	require.Equal(t, http.StatusAccepted, status, string(body))
 	w.gone("b")
-	require.Len(t, w.processes(), 2, "nobody touched what was left")
+	require.Len(t, w.processes(), 2, "skipping cleanup leaves the instances running")
 }
 
 // starter runs the command line, and expects it to succeed without a complaint.
@@ -98,12 +98,12 @@ func (w *world) starter(args ...string) string {
 	return string(out)
 }
 
-// told sends a message by HTTP and returns the Proxy of the answer.
-func (w *world) told(name, message string, want int, body any) (p v1.Proxy) {
+// post requests an action on a proxy and returns the Proxy in the response.
+func (w *world) post(name, message string, want int, body any) (p v1.Proxy) {
 	w.t.Helper()
-	status, answer := w.call(http.MethodPost, path(name)+"/"+message, body)
-	require.Equal(w.t, want, status, string(answer))
-	require.NoError(w.t, json.Unmarshal(answer, &p))
+	status, response := w.call(http.MethodPost, path(name)+"/"+message, body)
+	require.Equal(w.t, want, status, string(response))
+	require.NoError(w.t, json.Unmarshal(response, &p))
 	return p
 }
 
@@ -120,8 +120,8 @@ func (w *world) timeline(name string) (reasons []string) {
 	return reasons
 }
 
-// discovered waits until discovery hands out so many endpoints.
-func (w *world) discovered(n int) {
+// waitEndpoints waits until discovery lists n proxies.
+func (w *world) waitEndpoints(n int) {
 	w.t.Helper()
 	require.Eventually(w.t, func() bool {
 		status, _ := w.call(http.MethodGet, "/v1/discovery", nil)
@@ -129,12 +129,12 @@ func (w *world) discovered(n int) {
 	}, soon, tick)
 }
 
-// renewed waits until a proxy runs on an instance that is younger.
-func (w *world) renewed(name string, than time.Time) {
+// waitReplaced waits until a proxy runs on an instance created after previous.
+func (w *world) waitReplaced(name string, previous time.Time) {
 	w.t.Helper()
 	require.Eventually(w.t, func() bool {
 		s := w.get(name).Status
-		return s.Phase == v1.PhaseRunning && s.InstanceCreatedAt.After(than)
+		return s.Phase == v1.PhaseRunning && s.InstanceCreatedAt.After(previous)
 	}, soon, tick)
 	require.Len(w.t, w.processes(), 1)
 }

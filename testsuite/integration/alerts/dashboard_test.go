@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// dashboard is what Grafana is given, as far as it is read here.
+// dashboard is the subset of Grafana's dashboard model that the tests read.
 type dashboard struct {
 	UID        string  `json:"uid"`
 	Title      string  `json:"title"`
@@ -28,12 +28,12 @@ type panel struct {
 	Title       string    `json:"title"`
 	Description string    `json:"description"`
 	Type        string    `json:"type"`
-	At          place     `json:"gridPos"`
+	GridPos     gridPos   `json:"gridPos"`
 	Datasource  reference `json:"datasource"`
 	Targets     []query   `json:"targets"`
 }
 
-type place struct{ H, W, X, Y int }
+type gridPos struct{ H, W, X, Y int }
 
 type reference struct{ Type, UID string }
 
@@ -42,9 +42,9 @@ type query struct {
 	Legend string `json:"legendFormat"`
 }
 
-func board(t *testing.T) dashboard {
+func loadDashboard(t *testing.T) dashboard {
 	t.Helper()
-	raw, err := os.ReadFile(boardFile)
+	raw, err := os.ReadFile(dashboardFile)
 	require.NoError(t, err)
 	var d dashboard
 	require.NoError(t, json.Unmarshal(raw, &d))
@@ -58,27 +58,27 @@ func (d dashboard) queries() (all []query) {
 	return all
 }
 
-// asPrometheusGetsIt is a query with what Grafana puts in: every provider, and a window.
-func (q query) asPrometheusGetsIt(window string) string {
+// expand substitutes Grafana's variables, selecting every provider.
+func (q query) expand(window string) string {
 	return strings.NewReplacer("$provider", ".*", "$__rate_interval", window).Replace(q.Expr)
 }
 
-func TestTheDashboardIsWhole(t *testing.T) {
+func TestDashboard_IsWellFormed(t *testing.T) {
 	t.Parallel()
-	d := board(t)
+	d := loadDashboard(t)
 	require.NotEmpty(t, d.UID)
 	require.NotEmpty(t, d.Title)
 	require.GreaterOrEqual(t, len(d.Panels), 10)
-	ids, taken := map[int]bool{}, map[[2]int]string{}
+	ids, occupied := map[int]bool{}, map[[2]int]string{}
 	for _, p := range d.Panels {
 		require.False(t, ids[p.ID], "two panels have the ID %d", p.ID)
 		ids[p.ID] = true
 		require.NotEmpty(t, p.Title)
-		require.LessOrEqual(t, p.At.X+p.At.W, 24, p.Title)
-		for x := p.At.X; x < p.At.X+p.At.W; x++ {
-			for y := p.At.Y; y < p.At.Y+p.At.H; y++ {
-				require.Empty(t, taken[[2]int{x, y}], "%s is over another panel", p.Title)
-				taken[[2]int{x, y}] = p.Title
+		require.LessOrEqual(t, p.GridPos.X+p.GridPos.W, 24, p.Title)
+		for x := p.GridPos.X; x < p.GridPos.X+p.GridPos.W; x++ {
+			for y := p.GridPos.Y; y < p.GridPos.Y+p.GridPos.H; y++ {
+				require.Empty(t, occupied[[2]int{x, y}], "%s overlaps another panel", p.Title)
+				occupied[[2]int{x, y}] = p.Title
 			}
 		}
 		if p.Type == "row" {
@@ -88,8 +88,8 @@ func TestTheDashboardIsWhole(t *testing.T) {
 		require.NotEmpty(t, p.Description, p.Title)
 		require.NotEmpty(t, p.Targets, p.Title)
 	}
-	left := regexp.MustCompile(`\$\w+`)
+	variable := regexp.MustCompile(`\$\w+`)
 	for _, q := range d.queries() {
-		require.Empty(t, left.FindString(q.asPrometheusGetsIt("1m")), "%s: a variable that nobody fills in", q.Expr)
+		require.Empty(t, variable.FindString(q.expand("1m")), "%s: unknown variable", q.Expr)
 	}
 }

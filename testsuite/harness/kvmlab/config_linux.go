@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// prepare makes the files that the host lays over the machine's.
+// prepare creates the files that overlay mounts.
 func (h *Host) prepare(keys Keys) error {
 	for _, dir := range []string{"run/sshd", "log", "cache/qemu", "authorized"} {
 		if err := os.MkdirAll(h.file(dir), 0o755); err != nil { //nolint:gosec // QEMU has a user of its own
@@ -17,13 +17,13 @@ func (h *Host) prepare(keys Keys) error {
 	}
 	return errors.Join(
 		run("cp", "-a", "/etc/libvirt", h.file("etc")), run("cp", "-a", "/var/lib/libvirt", h.file("lib")),
-		os.WriteFile(h.file("no-kvm"), nil, 0), // nobody's, and root finds no device in it
-		h.libvirt(), h.accounts(), h.sshd(keys))
+		os.WriteFile(h.file("no-kvm"), nil, 0), // mounted over /dev/kvm
+		h.configureLibvirt(), h.addBridgeUser(), h.configureSSHD(keys))
 }
 
-// libvirt configures libvirtd, its network and its pool.
-func (h *Host) libvirt() error {
-	for _, dir := range []string{"qemu/networks", "storage"} { // a copy starts nothing, a link does
+// configureLibvirt configures libvirtd, its network and its pool.
+func (h *Host) configureLibvirt() error {
+	for _, dir := range []string{"qemu/networks", "storage"} { // autostart entries must be symlinks
 		link := h.file("etc/" + dir + "/autostart/default.xml")
 		if err := os.MkdirAll(filepath.Dir(link), 0o755); err != nil { //nolint:gosec // as Debian has them
 			return err
@@ -33,18 +33,18 @@ func (h *Host) libvirt() error {
 		}
 	}
 	return h.write(map[string]string{
-		// The group of the socket is the only permission.
+		// Access is controlled only by the socket's group.
 		"etc/libvirtd.conf": fmt.Sprintf("unix_sock_group = \"libvirt\"\nunix_sock_rw_perms = \"0770\"\n"+
 			"auth_unix_rw = \"none\"\nhost_uuid = \"0e1b7c1e-7a60-4f2b-9d10-00000000000%d\"\n", h.Number),
-		// All hosts would share the groups of the machine.
+		// Disable cgroups, which the hosts would otherwise share.
 		"etc/qemu.conf":                 "cgroup_controllers = []\nsecurity_driver = \"none\"\nnamespaces = []\n",
 		"etc/qemu/networks/default.xml": h.networkXML(),
 		"etc/storage/default.xml":       poolXML,
 	})
 }
 
-// networkXML routes the guests' network, instead of hiding it behind the host's address,
-// so that a prober reaches a guest. The option tells iPXE not to wait for a boot server.
+// networkXML defines a routed network rather than NAT, so that probes can reach guests. The DHCP
+// option stops iPXE from waiting for a boot server.
 func (h *Host) networkXML() string {
 	return fmt.Sprintf(`<network xmlns:dnsmasq='http://libvirt.org/schemas/network/dnsmasq/1.0'>
   <name>%s</name>
@@ -55,7 +55,7 @@ func (h *Host) networkXML() string {
   </ip>
   <dnsmasq:options><dnsmasq:option value='dhcp-option-force=encap:175,176,1b'/></dnsmasq:options>
 </network>
-`, Network, guests(h.Number, 1), guests(h.Number, 2), guests(h.Number, 254)) //nolint:mnd // a whole /24
+`, Network, guestIP(h.Number, 1), guestIP(h.Number, 2), guestIP(h.Number, 254)) //nolint:mnd // a whole /24
 }
 
 const poolXML = `<pool type='dir'>
@@ -64,16 +64,16 @@ const poolXML = `<pool type='dir'>
 </pool>
 `
 
-// accounts adds the user whose only right is the group of libvirt's socket.
-func (h *Host) accounts() error {
+// addBridgeUser creates BridgeUser as a member of the libvirt group.
+func (h *Host) addBridgeUser() error {
 	const id = "64990"
-	more := map[string]string{
+	additions := map[string]string{
 		"passwd": BridgeUser + ":x:" + id + ":" + id + "::/nonexistent:/bin/sh\n",
 		"shadow": BridgeUser + ":*:20000::::::\n", // no password, and not locked
 		"hosts":  "127.0.0.1 localhost " + h.Name + "\n",
 	}
-	lines := map[string]string{"resolv.conf": ""} // no name server is in reach, and none is waited for
-	for name, line := range more {
+	lines := map[string]string{"resolv.conf": ""} // avoid timeouts on unreachable name servers
+	for name, line := range additions {
 		text, err := os.ReadFile(filepath.Join("/etc", name)) //nolint:gosec // from the table above
 		if err != nil {
 			return err
@@ -88,7 +88,7 @@ func (h *Host) accounts() error {
 	return errors.Join(err, h.write(lines))
 }
 
-// joinGroup adds a member to a group of a file in the format of /etc/group.
+// joinGroup adds member to the named group in the contents of /etc/group.
 func joinGroup(groups, name, member string) (string, error) {
 	var out strings.Builder
 	found := false
