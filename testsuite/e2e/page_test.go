@@ -4,8 +4,6 @@ package e2e
 
 import (
 	"fmt"
-	"net/http"
-	"path/filepath"
 	"testing"
 
 	"github.com/chromedp/chromedp/kb"
@@ -13,15 +11,8 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/testsuite/harness/browser"
-	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
-
-// screenshotDir returns a directory that git ignores.
-func screenshotDir(t *testing.T) string {
-	root, err := devserver.Root()
-	require.NoError(t, err)
-	return filepath.Join(root, "bin", "pictures")
-}
 
 func openBrowser(t *testing.T, o browser.Options) *browser.Window {
 	t.Helper()
@@ -33,24 +24,22 @@ func openBrowser(t *testing.T, o browser.Options) *browser.Window {
 
 func TestPage_WorksByKeyboardAndWithoutScripts(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	w.write("worker.yaml", w.read("worker.yaml")+"temporal: {ui: \"http://127.0.0.1:8233\"}\n"+
+	f := newFixture(t)
+	f.Write("worker.yaml", f.Read("worker.yaml")+"temporal: {ui: \"http://127.0.0.1:8233\"}\n"+
 		"gc: {interval: 1s}\ncheck: {interval: 1s}\n")
-	w.start()
-	for name, port := range map[string]int{"alpha": freePort(t), "beta": freePort(t)} {
-		status, body := w.put(name, v1.ProxySpec{Provider: "local", Port: port})
-		require.Equal(t, http.StatusCreated, status, "%s", body)
-		w.running(name)
+	f.StartWorker()
+	for name, port := range map[string]int{"alpha": fleettest.Port(t), "beta": fleettest.Port(t)} {
+		f.Create(name, v1.ProxySpec{Provider: "local", Port: port})
+		f.WaitRunning(name)
 	}
-	require.Eventually(t, func() bool { return len(w.endpoints()) == 2 }, soon, tick)
-	address := fmt.Sprintf("http://127.0.0.1:%d", w.api)
+	fleettest.Eventually(t, func() bool { return len(f.Endpoints()) == 2 })
 
 	b := openBrowser(t, browser.Options{})
-	require.NoError(t, b.Go(address+"/"))
+	require.NoError(t, b.Go(f.URL+"/"))
 	require.NoError(t, b.Until("document.querySelector('#count').innerText === '2 proxies'"))
 	for _, title := range []string{"checks-title", "gc-title"} { // the page refreshes itself
 		require.NoError(t, b.Until(fmt.Sprintf("document.querySelector('section[aria-labelledby=%s] tbody')?.innerText"+
-			".includes('local')", title)), "%s\n%s", title, w.log)
+			".includes('local')", title)), title)
 	}
 	require.NoError(t, b.TabTo("#q"))
 	require.NoError(t, b.Until("getComputedStyle(document.activeElement).outlineStyle === 'solid'"), "visible focus")
@@ -61,7 +50,7 @@ func TestPage_WorksByKeyboardAndWithoutScripts(t *testing.T) {
 	require.NoError(t, b.Until("document.querySelector('#timeline')?.innerText.includes('Created')"))
 	const workflow = "http://127.0.0.1:8233/namespaces/default/workflows/proxy%2Fdefault%2Falpha"
 	require.NoError(t, b.Until(fmt.Sprintf("document.querySelector(\"a[href='%s']\") !== null", workflow)))
-	require.NoError(t, b.Picture(screenshotDir(t), "real-proxy", true))
+	require.NoError(t, b.Picture(fleettest.RepoPath(t, "bin/pictures"), "real-proxy", true))
 
 	require.NoError(t, b.TabTo("#hold-reason"))
 	require.NoError(t, b.Press("billing"))
@@ -69,17 +58,17 @@ func TestPage_WorksByKeyboardAndWithoutScripts(t *testing.T) {
 	require.NoError(t, b.Press(kb.Enter))
 	require.NoError(t, b.Until("document.querySelector('.notice[role=status]')?.innerText.startsWith('Held')"))
 	require.NoError(t, b.Until("document.activeElement.matches('.notice')"), "screen readers announce the notice")
-	require.True(t, w.get("alpha").Status.Held)
-	require.Eventually(t, func() bool { return len(w.endpoints()) == 1 }, soon, tick)
+	require.True(t, f.Get("alpha").Status.Held)
+	fleettest.Eventually(t, func() bool { return len(f.Endpoints()) == 1 })
 	require.NoError(t, b.TabTo("form[action$='/resume'] button"))
 	require.NoError(t, b.Press(kb.Enter))
 	require.NoError(t, b.Until("document.querySelector('.notice[role=status]')?.innerText.startsWith('Resumed')"))
-	require.False(t, w.get("alpha").Status.Held)
+	require.False(t, f.Get("alpha").Status.Held)
 	require.NoError(t, b.Until("document.querySelector('#timeline')?.innerText.includes('billing')"))
 	require.Empty(t, b.Complaints())
 
 	plain := openBrowser(t, browser.Options{NoScripts: true})
-	require.NoError(t, plain.Go(address+"/?q=beta&phase="))
+	require.NoError(t, plain.Go(f.URL+"/?q=beta&phase="))
 	require.NoError(t, plain.Until("location.search === '?q=beta'"))
 	require.NoError(t, plain.Until("document.querySelector('#count').innerText === '1 of 2 proxies'"))
 	require.NoError(t, plain.Until("document.querySelector('noscript').innerText.includes('reload it')"))
@@ -89,5 +78,5 @@ func TestPage_WorksByKeyboardAndWithoutScripts(t *testing.T) {
 	require.NoError(t, plain.TabTo("form[action$='/hold'] button"))
 	require.NoError(t, plain.Press(kb.Enter))
 	require.NoError(t, plain.Until("document.querySelector('.notice[role=status]')?.innerText.startsWith('Held')"))
-	require.NoError(t, plain.Picture(screenshotDir(t), "without-scripts", true))
+	require.NoError(t, plain.Picture(fleettest.RepoPath(t, "bin/pictures"), "without-scripts", true))
 }

@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -19,63 +18,58 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/testsuite/compat"
-	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/workflows/feedback"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
 func TestUpgrade_KeepsProxiesHoldAndBan(t *testing.T) {
 	t.Parallel()
-	dir := filepath.Join(t.TempDir(), "dev")
-	w := &world{t: t, api: freePort(t), instances: filepath.Join(dir, "instances")}
-	t.Cleanup(w.killInstances)
-	temporalPort := strconv.Itoa(freePort(t))
-	env := append(devEnv(t, dir), "EGRESSFLEET_API_PORT="+strconv.Itoa(w.api), "EGRESSFLEET_TEMPORAL_PORT="+temporalPort)
-	temporal, err := client.NewLazyClient(client.Options{HostPort: "127.0.0.1:" + temporalPort, Logger: devserver.Quiet()})
-	require.NoError(t, err)
-	defer temporal.Close()
-
-	run := startDevFrom(t, buildRelease(t), env)
+	f := newDevFixture(t)
+	f.Bin = buildRelease(t)
+	dev := f.StartDev()
+	temporal := f.DialTemporal()
 	names := []string{"plain", "held", "banned"}
 	for _, name := range names {
-		w.mustCall(http.MethodPut, path(name), fmt.Sprintf(`{"metadata": {"labels": {"test": "upgrade"}},
-			"spec": {"provider": "local", "port": %d, "cloudInit": {"inline": "#cloud-config"}}}`, freePort(t)))
+		f.mustCall(http.MethodPut, fleettest.ProxyPath(name), fmt.Sprintf(`{"metadata": {"labels": {"test": "upgrade"}},
+			"spec": {"provider": "local", "port": %d, "cloudInit": {"inline": "#cloud-config"}}}`, fleettest.Port(t)))
 	}
 	var before fleetSnapshot
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
-		before = w.snapshot(c, names)
+		before = f.snapshot(c, names)
 		require.Len(c, before.Usable, len(names))
 		for _, p := range before.Proxies {
 			require.NotNil(c, p.Status.Healthy, "the first probe changes the status")
 		}
-	}, soon, tick)
-	w.mustCall(http.MethodPost, path("held")+"/hold", `{"reason": "maintenance", "for": "24h"}`)
-	w.mustCall(http.MethodPost, "/v1/discovery/report",
+	}, fleettest.Timeout, fleettest.Tick)
+	f.mustCall(http.MethodPost, fleettest.ProxyPath("held")+"/hold", `{"reason": "maintenance", "for": "24h"}`)
+	f.mustCall(http.MethodPost, "/v1/discovery/report",
 		`{"proxy": "default/banned", "domain": "example.com", "kind": "banned"}`)
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		_, err := temporal.DescribeWorkflow(t.Context(), feedback.WorkflowID("dev"), "")
 		require.NoError(c, err, "the ban is stored")
-		before = w.snapshot(c, names)
+		before = f.snapshot(c, names)
 		require.Len(c, before.Usable, 2)
 		require.Len(c, before.NotBanned, 1)
-	}, soon, tick)
-	run.interrupt()
+	}, fleettest.Timeout, fleettest.Tick)
+	dev.Interrupt()
 
-	run = startDev(t, env)
-	unchanged := func(c *assert.CollectT) { require.Equal(c, before, w.snapshot(c, names)) }
-	require.EventuallyWithT(t, unchanged, soon, tick, "after replaying the released histories")
+	f.Bin = bin
+	dev = f.StartDev()
+	unchanged := func(c *assert.CollectT) { require.Equal(c, before, f.snapshot(c, names)) }
+	require.EventuallyWithT(t, unchanged, fleettest.Timeout, fleettest.Tick, "after replaying the released histories")
 	for _, name := range names {
 		continueAsNew(t, temporal, name)
 	}
-	require.EventuallyWithT(t, unchanged, soon, tick, "after moving to the newest workflow version")
-	require.Contains(t, fetchURL(t, before.NotBanned[0], fmt.Sprintf("http://127.0.0.1:%d/healthz", w.api)), "ok")
+	require.EventuallyWithT(t, unchanged, fleettest.Timeout, fleettest.Tick, "after moving to the newest workflow version")
+	require.Contains(t, fleettest.Fetch(t, before.NotBanned[0], f.URL+"/healthz", nil), "ok")
 
 	for _, name := range names {
-		w.mustCall(http.MethodDelete, path(name), "null")
+		f.Delete(name)
 	}
-	require.Eventually(t, func() bool { return len(w.processes()) == len(before.Processes)-len(names) }, soon, tick,
+	fleettest.Eventually(t, func() bool { return len(f.Instances()) == len(before.Processes)-len(names) },
 		"the new worker deletes instances that the release created")
-	run.interrupt()
+	dev.Interrupt()
 }
 
 // fleetSnapshot is what an upgrade must not change.
@@ -85,21 +79,21 @@ type fleetSnapshot struct {
 	Processes         map[string][]int
 }
 
-func (w *world) snapshot(c *assert.CollectT, names []string) fleetSnapshot {
+func (f *fixture) snapshot(c *assert.CollectT, names []string) fleetSnapshot {
 	fetch := func(path string) string {
-		status, body := w.call(http.MethodGet, path, nil)
+		status, body := f.Call(http.MethodGet, path, nil)
 		require.Equal(c, http.StatusOK, status, "%s: %s", path, body)
 		return string(body)
 	}
 	const discovery = "/v1/discovery?format=txt&labels=test%3Dupgrade"
 	s := fleetSnapshot{
 		Usable: strings.Fields(fetch(discovery)), NotBanned: strings.Fields(fetch(discovery + "&for=example.com")),
-		Processes: w.processes(),
+		Processes: f.Instances(),
 	}
 	for _, name := range names {
-		fetch(path(name) + "/timeline") // a query, so the worker has to replay the history
+		fetch(fleettest.ProxyPath(name) + "/timeline") // a query, so the worker has to replay the history
 		var p v1.Proxy
-		require.NoError(c, json.Unmarshal([]byte(fetch(path(name))), &p))
+		require.NoError(c, json.Unmarshal([]byte(fetch(fleettest.ProxyPath(name))), &p))
 		for i := range p.Status.Conditions {
 			p.Status.Conditions[i].Message = "" // a release may reword these
 		}
@@ -108,10 +102,11 @@ func (w *world) snapshot(c *assert.CollectT, names []string) fleetSnapshot {
 	return s
 }
 
-func (w *world) mustCall(method, path, body string) {
-	w.t.Helper()
-	status, response := w.call(method, path, json.RawMessage(body))
-	require.Equal(w.t, 2, status/100, "%s %s: %d %s", method, path, status, response)
+// mustCall sends literal JSON, so the release never sees fields added since.
+func (f *fixture) mustCall(method, path, body string) {
+	f.T.Helper()
+	status, response := f.Call(method, path, json.RawMessage(body))
+	require.Equal(f.T, 2, status/100, "%s %s: %d %s", method, path, status, response)
 }
 
 // continueAsNew moves a proxy to a new run, and waits until that run watches the instance.
@@ -126,7 +121,7 @@ func continueAsNew(t *testing.T, temporal client.Client, name string) {
 		require.NotEqual(c, d.WorkflowExecutionInfo.FirstRunId, d.WorkflowExecutionInfo.Execution.RunId)
 		require.Len(c, d.PendingActivities, 1)
 		require.Equal(c, "AwaitChange", d.PendingActivities[0].ActivityType.Name)
-	}, soon, tick)
+	}, fleettest.Timeout, fleettest.Tick)
 }
 
 // buildRelease builds the last release and returns the directory of its binaries. A

@@ -62,7 +62,8 @@ func CutOff(http.ResponseWriter, *http.Request, Action) bool { panic(http.ErrAbo
 // the object is missing.
 func Confused(w http.ResponseWriter, r *http.Request, a Action) bool {
 	if a.Verb == "list" {
-		writeError(w, apierrors.NewGenericServerResponse(http.StatusNotFound, "get", schema.GroupResource{}, "", "", 0, false))
+		writeError(w,
+			apierrors.NewGenericServerResponse(http.StatusNotFound, "get", schema.GroupResource{}, "", "", 0, false))
 		return true
 	}
 	page := []byte("<html><body><h1>404 Not Found</h1></body></html>")

@@ -30,12 +30,12 @@ func newCgroup() (g cgroup, err error) {
 		return g, err
 	}
 	locks := filepath.Join(os.Getenv(isolatedEnv), "egressfleet-cgroups") // shared by all runs
-	if err := os.MkdirAll(locks, 0o700); err != nil {                     //nolint:gosec // of the process around us
+	if err := os.MkdirAll(locks, 0o700); err != nil {                     //nolint:gosec // set by Isolated
 		return g, err
 	}
 	removeStaleCgroups(locks, roots)
 	g = cgroup{name: cgroupPrefix + strings.ToLower(rand.Text()[:8])}
-	if g.lock, err = os.Create(filepath.Join(locks, g.name)); err != nil { //nolint:gosec // a name of ours
+	if g.lock, err = os.Create(filepath.Join(locks, g.name)); err != nil { //nolint:gosec // generated path
 		return g, err
 	}
 	if err := syscall.Flock(int(g.lock.Fd()), syscall.LOCK_EX); err != nil {
@@ -51,9 +51,10 @@ func newCgroup() (g cgroup, err error) {
 // it has CPUs; in v2 the parent must delegate its controllers.
 func createCgroups(dirs []string) (errs []error) {
 	for _, dir := range dirs {
-		errs = append(errs, delegateControllers(filepath.Dir(dir)), os.MkdirAll(dir, 0o755)) //nolint:gosec // as others there are
+		errs = append(errs, delegateControllers(filepath.Dir(dir)),
+			os.MkdirAll(dir, 0o755)) //nolint:gosec // usual cgroup mode
 		for _, name := range []string{"cpuset.cpus", "cpuset.mems"} {
-			text, err := os.ReadFile(filepath.Join(filepath.Dir(dir), name)) //nolint:gosec // of the kernel
+			text, err := os.ReadFile(filepath.Join(filepath.Dir(dir), name)) //nolint:gosec // kernel interface
 			if err == nil {
 				errs = append(errs, os.WriteFile(filepath.Join(dir, name), text, 0o600)) //nolint:gosec // as above
 			}
@@ -65,9 +66,9 @@ func createCgroups(dirs []string) (errs []error) {
 // delegateControllers enables dir's controllers for its children. This is never undone, because
 // other processes may have come to rely on it.
 func delegateControllers(dir string) error {
-	text, err := os.ReadFile(filepath.Join(dir, "cgroup.controllers")) //nolint:gosec // of the kernel
+	text, err := os.ReadFile(filepath.Join(dir, "cgroup.controllers")) //nolint:gosec // kernel interface
 	if err != nil {
-		return nil //nolint:nilerr // it is of the first version, which has none
+		return nil //nolint:nilerr // cgroup v1 has no such file
 	}
 	var wanted []string
 	for _, controller := range strings.Fields(string(text)) {
@@ -79,7 +80,7 @@ func delegateControllers(dir string) error {
 		return nil
 	}
 	file := filepath.Join(dir, "cgroup.subtree_control")
-	return os.WriteFile(file, []byte(strings.Join(wanted, " ")), 0o600) //nolint:gosec // of the kernel
+	return os.WriteFile(file, []byte(strings.Join(wanted, " ")), 0o600) //nolint:gosec // kernel interface
 }
 
 // remove deletes the cgroup, retrying while its processes exit.
@@ -98,7 +99,7 @@ func (g cgroup) remove() {
 func removeStaleCgroups(locks string, roots []string) {
 	files, _ := filepath.Glob(filepath.Join(locks, cgroupPrefix+"*"))
 	for _, file := range files {
-		f, err := os.Open(file) //nolint:gosec // a lock of ours
+		f, err := os.Open(file) //nolint:gosec // generated path
 		if err != nil {
 			continue
 		}
@@ -108,7 +109,7 @@ func removeStaleCgroups(locks string, roots []string) {
 				old.dirs = append(old.dirs, filepath.Join(root, old.name))
 			}
 			if removeCgroups(old.dirs) {
-				_ = os.Remove(file) //nolint:gosec // a lock of ours
+				_ = os.Remove(file) //nolint:gosec // generated path
 			}
 		}
 		_ = f.Close()

@@ -182,8 +182,10 @@ func (c *Cluster) startControllers() error {
 	managerArgs := append(baseArgs("kube-controller-manager"),
 		"--service-account-private-key-file", filepath.Join(c.pki, "accounts.key"),
 		"--root-ca-file", filepath.Join(c.pki, "ca.crt"), "--use-service-account-credentials",
-		"--node-monitor-period", "1s", "--node-monitor-grace-period", nodeGracePeriod.String(), "--concurrent-namespace-syncs", "4")
-	return errors.Join(c.add("kube-controller-manager", managerArgs...), c.add("kube-scheduler", baseArgs("kube-scheduler")...))
+		"--node-monitor-period", "1s", "--node-monitor-grace-period", nodeGracePeriod.String(),
+		"--concurrent-namespace-syncs", "4")
+	return errors.Join(c.add("kube-controller-manager", managerArgs...),
+		c.add("kube-scheduler", baseArgs("kube-scheduler")...))
 }
 
 func (c *Cluster) startKwok(ctx context.Context) error {

@@ -73,7 +73,7 @@ func TestKwok_DeletesOnlyTerminatingPods(t *testing.T) {
 		return apierrors.IsInvalid(err) || apierrors.IsForbidden(err)
 	}, timeout, tick, "kwok can still delete a live Pod")
 	require.ErrorContains(t, err, "the Pod is not being deleted")
-	require.NoError(t, c.Admin.CoreV1().Pods("proxies").Delete(t.Context(), "a", dryRun), "the policy applies only to kwok")
+	require.NoError(t, c.Admin.CoreV1().Pods("proxies").Delete(t.Context(), "a", dryRun), "only kwok is restricted")
 }
 
 func TestGrant_AllowsOnlyGivenRules(t *testing.T) {

@@ -117,7 +117,7 @@ func squidLayer(ctx context.Context, work string) error {
 		"--mount", "--propagation", "private", "--pid", "--fork", "--kill-child", "--mount-proc",
 		"sh", "-c", squidScript, "sh", squidRelease, source.url, work,
 	}
-	cmd := exec.CommandContext(ctx, "unshare", argv...) //nolint:gosec // ours
+	cmd := exec.CommandContext(ctx, "unshare", argv...) //nolint:gosec // fixed command
 	cmd.Env = append(os.Environ(), source.proxy...)
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("debootstrap of %s from %q: %w\n%s", squidRelease, source.url, err, tailOf(out))
@@ -139,7 +139,7 @@ func buildImages(ctx context.Context, root, dir string) (i images, err error) {
 	}
 	program, layer := filepath.Join(dir, "static"), filepath.Join(dir, "static.tar")
 	args := []string{"build", "-trimpath", "-o", program, "./testsuite/harness/kubelab/static"}
-	build := exec.CommandContext(ctx, "go", args...) //nolint:gosec // ours
+	build := exec.CommandContext(ctx, "go", args...) //nolint:gosec // fixed command
 	build.Dir, build.Env = root, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		return i, fmt.Errorf("go build ./testsuite/harness/kubelab/static: %w\n%s", err, out)
@@ -153,7 +153,7 @@ func buildImages(ctx context.Context, root, dir string) (i images, err error) {
 }
 
 func staticLayer(program, dest string) (err error) {
-	out, err := os.Create(dest) //nolint:gosec // a file of the run
+	out, err := os.Create(dest) //nolint:gosec // generated path
 	if err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func staticLayer(program, dest string) (err error) {
 
 // withFileLock calls do while holding an exclusive lock on path.
 func withFileLock(path string, do func() error) (err error) {
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600) //nolint:gosec // in a folder of ours
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600) //nolint:gosec // generated path
 	if err != nil {
 		return err
 	}
@@ -179,7 +179,7 @@ func withFileLock(path string, do func() error) (err error) {
 
 // command runs a program and includes its output in any error.
 func command(ctx context.Context, argv ...string) error {
-	out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput() //nolint:gosec // ours
+	out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput() //nolint:gosec // fixed command
 	if err != nil {
 		return fmt.Errorf("%s: %w\n%s", strings.Join(argv, " "), err, out)
 	}

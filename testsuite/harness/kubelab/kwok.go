@@ -19,7 +19,7 @@ const kwokUser = "kwok"
 // restrictKwok lets kwok delete only terminating Pods. A kubelet deletes by UID, but kwok
 // deletes by name, sometimes twice, which could remove a new Pod with the same name.
 func (c *Cluster) restrictKwok(ctx context.Context) error {
-	const name = "kwok-deletes-what-is-dying"
+	const name = "kwok-deletes-only-terminating-pods"
 	rules := c.Admin.AdmissionregistrationV1()
 	_, err := rules.ValidatingAdmissionPolicies().Create(ctx, &admissionv1.ValidatingAdmissionPolicy{
 		ObjectMeta: metav1.ObjectMeta{Name: name},

@@ -22,7 +22,7 @@ func findMirror(ctx context.Context) (m mirror) {
 	for key, name := range map[string]string{
 		"Acquire::http::Proxy": "http_proxy", "Acquire::https::Proxy": "https_proxy",
 	} {
-		text, err := exec.CommandContext(ctx, "apt-config", "shell", "p", key).Output() //nolint:gosec // of the table
+		text, err := exec.CommandContext(ctx, "apt-config", "shell", "p", key).Output() //nolint:gosec // fixed arguments
 		if url := shellValue(string(text)); err == nil && strings.Contains(url, "://") {
 			m.proxy = append(m.proxy, name+"="+url)
 		}

@@ -95,7 +95,7 @@ var holdScript string
 const kubeletDir = "/run/kubelet"
 
 func (n *Node) createNamespaces(ctx context.Context) (err error) {
-	readyFile := filepath.Join(n.dir, "begun")
+	readyFile := filepath.Join(n.dir, "ready")
 	n.holder, err = launch(n.dir, "holder", unshare(holdScript, n.dir, kubeletDir))
 	if err != nil {
 		return err
@@ -105,7 +105,7 @@ func (n *Node) createNamespaces(ctx context.Context) (err error) {
 		return err
 	}
 	outer := strconv.Itoa(n.holder.cmd.Process.Pid)
-	text, err := os.ReadFile(filepath.Join("/proc", outer, "task", outer, "children")) //nolint:gosec // of the kernel
+	text, err := os.ReadFile(filepath.Join("/proc", outer, "task", outer, "children")) //nolint:gosec // kernel interface
 	if err != nil {
 		return err
 	}

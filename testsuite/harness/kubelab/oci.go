@@ -49,7 +49,7 @@ func (i Image) Write(path string) (err error) {
 	})
 	manifest.Annotations = map[string]string{"io.containerd.image.name": i.Ref}
 	index := jsonBlob("index.v1+json", map[string]any{"schemaVersion": 2, "manifests": []blob{manifest}})
-	out, err := os.Create(path) //nolint:gosec // the caller's
+	out, err := os.Create(path) //nolint:gosec // path from the test
 	if err != nil {
 		return err
 	}
@@ -75,7 +75,7 @@ func jsonBlob(kind string, content any) blob {
 }
 
 func digest(path string) (b blob, err error) {
-	f, err := os.Open(path) //nolint:gosec // the caller's
+	f, err := os.Open(path) //nolint:gosec // path from the test
 	if err != nil {
 		return b, err
 	}
@@ -97,7 +97,7 @@ func put(archive *tar.Writer, name string, text []byte) error {
 }
 
 func putFile(archive *tar.Writer, name, path string) (err error) {
-	f, err := os.Open(path) //nolint:gosec // the caller's
+	f, err := os.Open(path) //nolint:gosec // path from the test
 	if err != nil {
 		return err
 	}
@@ -106,7 +106,8 @@ func putFile(archive *tar.Writer, name, path string) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := archive.WriteHeader(&tar.Header{Name: name, Mode: int64(info.Mode().Perm()), Size: info.Size()}); err != nil {
+	header := &tar.Header{Name: name, Mode: int64(info.Mode().Perm()), Size: info.Size()}
+	if err := archive.WriteHeader(header); err != nil {
 		return err
 	}
 	_, err = io.Copy(archive, f)

@@ -47,7 +47,7 @@ func removeStaleScratch(dir string) error {
 
 // lockDir locks dir until the returned file is closed.
 func lockDir(dir string) (*os.File, error) {
-	f, err := os.Open(dir) //nolint:gosec // a folder of ours
+	f, err := os.Open(dir) //nolint:gosec // generated path
 	if err != nil {
 		return nil, err
 	}

@@ -15,7 +15,7 @@ func TestNewScratch_RemovesOnlyStaleDirectories(t *testing.T) {
 	base := filepath.Join(t.TempDir(), "kubelab")
 	active, done, err := newScratch(base)
 	require.NoError(t, err)
-	killed := filepath.Join(base, "run-of-before")
+	killed := filepath.Join(base, "run-killed")
 	require.NoError(t, os.MkdirAll(filepath.Join(killed, "node-a", "containerd"), 0o700))
 
 	another, doneAnother, err := newScratch(base)

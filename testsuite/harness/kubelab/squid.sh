@@ -1,13 +1,12 @@
-# The file system of Debian's squid, as a tar. Called with the release, the mirror (empty:
-# debootstrap's own) and an empty folder to work in; in a mount namespace of its own, so
-# that no mount outlives it.
+# Builds a tar of a Debian root file system with squid. Run it in a new mount namespace.
+# Arguments: release, mirror (empty for debootstrap's default), empty work directory.
 set -eu
 release=$1 mirror=$2 work=$3
 export DEBIAN_FRONTEND=noninteractive LC_ALL=C.UTF-8
 umask 022
 root=$work/root
 
-# What no proxy reads is not unpacked at all.
+# Skip documentation and locales.
 mkdir -p "$root/etc/dpkg/dpkg.cfg.d"
 printf 'path-exclude=/usr/share/%s/*\n' doc man info locale lintian bug >"$root/etc/dpkg/dpkg.cfg.d/lean"
 echo force-unsafe-io >>"$root/etc/dpkg/dpkg.cfg.d/lean"

@@ -11,7 +11,7 @@ import (
 // prepare creates the files that overlay mounts.
 func (h *Host) prepare(keys Keys) error {
 	for _, dir := range []string{"run/sshd", "log", "cache/qemu", "authorized"} {
-		if err := os.MkdirAll(h.file(dir), 0o755); err != nil { //nolint:gosec // QEMU has a user of its own
+		if err := os.MkdirAll(h.file(dir), 0o755); err != nil { //nolint:gosec // QEMU runs as another user
 			return err
 		}
 	}
@@ -25,7 +25,7 @@ func (h *Host) prepare(keys Keys) error {
 func (h *Host) configureLibvirt() error {
 	for _, dir := range []string{"qemu/networks", "storage"} { // autostart entries must be symlinks
 		link := h.file("etc/" + dir + "/autostart/default.xml")
-		if err := os.MkdirAll(filepath.Dir(link), 0o755); err != nil { //nolint:gosec // as Debian has them
+		if err := os.MkdirAll(filepath.Dir(link), 0o755); err != nil { //nolint:gosec // Debian's mode
 			return err
 		}
 		if err := os.Symlink("/etc/libvirt/"+dir+"/default.xml", link); err != nil {
@@ -74,7 +74,7 @@ func (h *Host) addBridgeUser() error {
 	}
 	lines := map[string]string{"resolv.conf": ""} // avoid timeouts on unreachable name servers
 	for name, line := range additions {
-		text, err := os.ReadFile(filepath.Join("/etc", name)) //nolint:gosec // from the table above
+		text, err := os.ReadFile(filepath.Join("/etc", name)) //nolint:gosec // fixed values
 		if err != nil {
 			return err
 		}
@@ -111,10 +111,10 @@ func joinGroup(groups, name, member string) (string, error) {
 
 func (h *Host) write(files map[string]string) error {
 	for name, text := range files {
-		if err := os.MkdirAll(filepath.Dir(h.file(name)), 0o755); err != nil { //nolint:gosec // as Debian has them
+		if err := os.MkdirAll(filepath.Dir(h.file(name)), 0o755); err != nil { //nolint:gosec // Debian's mode
 			return err
 		}
-		if err := os.WriteFile(h.file(name), []byte(text), 0o644); err != nil { //nolint:gosec // as Debian has them
+		if err := os.WriteFile(h.file(name), []byte(text), 0o644); err != nil { //nolint:gosec // Debian's mode
 			return err
 		}
 	}

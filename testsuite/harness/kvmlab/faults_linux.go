@@ -21,7 +21,7 @@ func (h *Host) FillPool() error {
 	if err := syscall.Statfs(h.Path(PoolPath), &fs); err != nil {
 		return err
 	}
-	used := (fs.Blocks - fs.Bfree) * uint64(fs.Bsize) //nolint:gosec // a size of a block
+	used := (fs.Blocks - fs.Bfree) * uint64(fs.Bsize) //nolint:gosec // block sizes are positive
 	return h.resize(max(used, minPoolSize))
 }
 

@@ -39,7 +39,7 @@ func newHost(number int) *Host {
 	name := "kvm" + strconv.Itoa(number)
 	return &Host{
 		Name: name, Number: number, Dir: filepath.Join(baseDir, name),
-		Address: net.JoinHostPort(linkIP(number, 2), "22"), Guests: guestIP(number, 0) + "/24", //nolint:mnd // the far end
+		Address: net.JoinHostPort(linkIP(number, 2), "22"), Guests: guestIP(number, 0) + "/24", //nolint:mnd // the host's end
 	}
 }
 
@@ -143,7 +143,7 @@ func (h *Host) logs() string {
 	var all strings.Builder
 	files, _ := filepath.Glob(h.file("*.log"))
 	for _, file := range files {
-		text, _ := os.ReadFile(file) //nolint:gosec // its own
+		text, _ := os.ReadFile(file) //nolint:gosec // generated path
 		_, _ = fmt.Fprintf(&all, "\n%s:\n%s", filepath.Base(file), text)
 	}
 	return all.String()
@@ -195,7 +195,7 @@ func (h *Host) Volumes(ctx context.Context) ([]string, error) {
 
 // run runs a command and includes its output in any error.
 func run(name string, args ...string) error {
-	out, err := exec.Command(name, args...).CombinedOutput() //nolint:noctx,gosec // short, and from this package
+	out, err := exec.Command(name, args...).CombinedOutput() //nolint:noctx,gosec // short, fixed commands
 	if err != nil {
 		return fmt.Errorf("%s %s: %w: %s", name, strings.Join(args, " "), err, strings.TrimSpace(string(out)))
 	}

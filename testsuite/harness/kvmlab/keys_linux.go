@@ -16,7 +16,8 @@ const bridgeCommand = "nc -N -U /run/libvirt/libvirt-sock"
 func generateKeys(dir string, hosts []*Host) (Keys, error) {
 	keyPath := func(name string) string { return filepath.Join(dir, name) }
 	keys := Keys{
-		KnownHosts: keyPath("known_hosts"), Root: keyPath("root"), Bridge: keyPath("bridge"), Unauthorized: keyPath("stranger"),
+		KnownHosts: keyPath("known_hosts"), Root: keyPath("root"), Bridge: keyPath("bridge"),
+		Unauthorized: keyPath("unauthorized"),
 	}
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return keys, err

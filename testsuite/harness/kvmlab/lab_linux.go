@@ -95,7 +95,7 @@ func runInside(m *testing.M) (int, error) {
 
 // start sets up the network, keys and hosts, and waits until the hosts are ready.
 func start() (*Lab, error) {
-	if err := os.MkdirAll(baseDir, 0o755); err != nil { //nolint:gosec // QEMU has a user of its own
+	if err := os.MkdirAll(baseDir, 0o755); err != nil { //nolint:gosec // QEMU runs as another user
 		return nil, err
 	}
 	for _, args := range [][]string{

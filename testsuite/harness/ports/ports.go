@@ -32,7 +32,7 @@ func Take() (int, error) {
 		return 0, err
 	}
 	for range maxAttempts {
-		port := lowest + rand.IntN(highest-lowest+1) //nolint:gosec // any will do
+		port := lowest + rand.IntN(highest-lowest+1) //nolint:gosec // not security-sensitive
 		if ok, err := lock(dir, port); err != nil {
 			return 0, err
 		} else if ok && isFree(port) {
@@ -45,7 +45,7 @@ func Take() (int, error) {
 // lock tries to reserve port with a file lock and reports whether it succeeded.
 func lock(dir string, port int) (bool, error) {
 	name := filepath.Join(dir, strconv.Itoa(port))
-	f, err := os.OpenFile(name, os.O_CREATE|os.O_RDWR, 0o600) //nolint:gosec // a name of ours
+	f, err := os.OpenFile(name, os.O_CREATE|os.O_RDWR, 0o600) //nolint:gosec // generated path
 	if err != nil {
 		return false, err
 	}

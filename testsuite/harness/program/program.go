@@ -47,7 +47,7 @@ func (p *Program) Start() error {
 	if err != nil {
 		return err
 	}
-	p.cmd, p.exited = exec.Command(p.Argv[0], p.Argv[1:]...), make(chan struct{}) //nolint:gosec,noctx // ended below
+	p.cmd, p.exited = exec.Command(p.Argv[0], p.Argv[1:]...), make(chan struct{}) //nolint:gosec,noctx // see Stop
 	p.cmd.Stdout, p.cmd.Stderr, p.cmd.Dir, p.cmd.Env = out, out, "/", []string{"PATH=" + os.Getenv("PATH")}
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Credential: p.User}
 	if err := errors.Join(p.cmd.Start(), out.Close()); err != nil {

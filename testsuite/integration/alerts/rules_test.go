@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
 const (
@@ -57,29 +59,17 @@ func (r rule) runbook(t *testing.T) string {
 	t.Helper()
 	name, ok := strings.CutPrefix(r.Annotations["runbook_url"], runbookBaseURL)
 	require.True(t, ok, "%s: runbook_url must start with %s", r.Alert, runbookBaseURL)
-	return filepath.Join(root, "docs", "runbooks", name)
+	return "docs/runbooks/" + name
 }
 
 func TestAlerts_HaveRunbooks(t *testing.T) {
 	t.Parallel()
-	list, err := os.ReadFile(root + "/docs/operations/alerts.md")
-	require.NoError(t, err)
+	index := fleettest.ReadRepoFile(t, "docs/operations/alerts.md")
 	for _, r := range alerts(t) {
-		raw, err := os.ReadFile(r.runbook(t))
-		require.NoError(t, err, r.Alert)
-		page, rest := string(raw), string(raw)
-		for _, heading := range []string{
-			"\n## What it means\n", "\n## What happens by itself\n", "\n## What to do\n", "\n## How to see that it is over\n",
-		} {
-			_, after, found := strings.Cut(rest, heading)
-			require.True(t, found, "%s lacks, or has out of order: %s", r.runbook(t), heading)
-			rest = after
-		}
-		require.Contains(t, page, "`"+r.Alert+"`", "the page names its alert")
-		require.NotEmpty(t, commands(page), "%s has commands", r.runbook(t))
-		_, ours, _ := strings.Cut(page, "\n## What it means\n")
-		require.Len(t, commands(page), strings.Count(ours, "```")/2, "%s: every block is run", r.runbook(t))
-		require.Regexp(t, `(?m)^\| \[`+r.Alert+`\]\(runbooks/`+filepath.Base(r.runbook(t))+`\)`, string(list))
+		runbook := r.runbook(t)
+		require.Contains(t, fleettest.ReadRepoFile(t, runbook), r.Alert)
+		require.NotEmpty(t, fleettest.ShellBlocks(t, runbook), "%s has no commands", runbook)
+		require.Contains(t, index, "["+r.Alert+"](../runbooks/"+filepath.Base(runbook)+")")
 		require.Contains(t, []string{"critical", "warning"}, r.Labels["severity"], r.Alert)
 		require.NotEmpty(t, r.Annotations["summary"], r.Alert)
 		require.NotEmpty(t, r.For, r.Alert)

@@ -127,7 +127,7 @@ func (n *tenant) createPod(t *testing.T, name string, labels map[string]string) 
 func (n *tenant) invalidateToken(t *testing.T) (restore func()) {
 	t.Helper()
 	unknown := n.Config(user)
-	unknown.BearerToken = "nobody-knows-this-token"
+	unknown.BearerToken = "invalid-token"
 	require.NoError(t, kubelab.WriteKubeconfig(n.cfg.Kubeconfig, unknown))
 	return func() { require.NoError(t, kubelab.WriteKubeconfig(n.cfg.Kubeconfig, n.Config(user))) }
 }

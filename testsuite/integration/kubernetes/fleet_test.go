@@ -29,13 +29,13 @@ const (
 	proxyPort    = 3128
 	podNamespace = "egress"
 	zonePrefix   = "zone-"
-	oomProxy     = "hungry"
+	oomProxy     = "oom"
 	evictAfter   = 10 // seconds
 )
 
 // lab is a fleet on a cluster with two real nodes.
 type lab struct {
-	*world
+	*fixture
 	cluster *kubelab.Cluster
 	nodes   map[string]*kubelab.Node // by zone
 	tracker *podTracker
@@ -60,7 +60,7 @@ func newLab(t *testing.T) *lab {
 	require.NoError(t, c.Namespace(t.Context(), podNamespace, restricted))
 	require.NoError(t, c.Grant(t.Context(), user, podNamespace, documentedRules(t)))
 	l.tracker = trackPods(t, c)
-	l.world = newWorld(t, c, podNamespace)
+	l.fixture = newFixture(t, c, podNamespace)
 	return l
 }
 
@@ -99,35 +99,35 @@ func (l *lab) fetchVia(ip, target string) (string, error) {
 
 // waitServing waits until the site sees requests through each proxy come from its Pod's address.
 func (l *lab) waitServing(names ...string) {
-	l.t.Helper()
+	l.T.Helper()
 	seen := map[string]bool{}
 	for _, name := range names {
 		var ip string
-		require.Eventually(l.t, func() bool {
-			ip = l.running(name).Status.IP
+		require.Eventually(l.T, func() bool {
+			ip = l.WaitRunning(name).Status.IP
 			clientAddr, err := l.fetchVia(ip, l.site.URL)
 			return err == nil && strings.HasPrefix(clientAddr, ip+":")
 		}, timeout, tick, "%s does not serve", name)
 		seen[ip] = true
 	}
-	require.Len(l.t, seen, len(names), "addresses must be distinct")
+	require.Len(l.T, seen, len(names), "addresses must be distinct")
 }
 
 func (l *lab) pod(name string) *corev1.Pod {
-	l.t.Helper()
-	_, pod, _ := strings.Cut(l.running(name).Status.ProviderID, providers.IDSeparator)
-	p, err := l.cluster.Admin.CoreV1().Pods(podNamespace).Get(l.t.Context(), pod, metav1.GetOptions{})
-	require.NoError(l.t, err)
+	l.T.Helper()
+	_, pod, _ := strings.Cut(l.WaitRunning(name).Status.ProviderID, providers.IDSeparator)
+	p, err := l.cluster.Admin.CoreV1().Pods(podNamespace).Get(l.T.Context(), pod, metav1.GetOptions{})
+	require.NoError(l.T, err)
 	return p
 }
 
 // waitRestarted waits until the Pod's container has restarted once for the given reason.
 func (l *lab) waitRestarted(before *corev1.Pod, reason string) {
-	l.t.Helper()
-	require.Eventually(l.t, func() bool {
-		p, err := l.cluster.Admin.CoreV1().Pods(podNamespace).Get(l.t.Context(), before.Name, metav1.GetOptions{})
-		require.NoError(l.t, err)
-		require.Equal(l.t, before.UID, p.UID, "the Pod was replaced")
+	l.T.Helper()
+	require.Eventually(l.T, func() bool {
+		p, err := l.cluster.Admin.CoreV1().Pods(podNamespace).Get(l.T.Context(), before.Name, metav1.GetOptions{})
+		require.NoError(l.T, err)
+		require.Equal(l.T, before.UID, p.UID, "the Pod was replaced")
 		s := p.Status.ContainerStatuses[0]
 		return s.RestartCount == 1 && s.State.Running != nil && s.LastTerminationState.Terminated.Reason == reason
 	}, timeout, tick)
@@ -155,66 +155,66 @@ func TestFleet_SurvivesPodAndNodeFailures(t *testing.T) {
 }
 
 func (l *lab) checkPortDenied() {
-	l.t.Helper()
-	_, err := l.fetchVia(l.running("p0").Status.IP, "https://"+net.JoinHostPort(kubelab.HostAddress, "22"))
-	require.ErrorContains(l.t, err, "Forbidden")
+	l.T.Helper()
+	_, err := l.fetchVia(l.WaitRunning("p0").Status.IP, "https://"+net.JoinHostPort(kubelab.HostAddress, "22"))
+	require.ErrorContains(l.T, err, "Forbidden")
 }
 
 // checkContainerKill checks that a killed container restarts without the Pod being replaced.
 func (l *lab) checkContainerKill(name string) {
-	l.t.Helper()
+	l.T.Helper()
 	p := l.pod(name)
 	node := l.nodes[p.Spec.NodeSelector[corev1.LabelTopologyZone]]
 	created := l.tracker.totalCreated()
-	require.NoError(l.t, node.KillContainer(l.t.Context(), p.Status.ContainerStatuses[0].ContainerID))
+	require.NoError(l.T, node.KillContainer(l.T.Context(), p.Status.ContainerStatuses[0].ContainerID))
 	l.waitRestarted(p, "Error")
 	l.waitServing(name)
-	require.Equal(l.t, created, l.tracker.totalCreated())
-	require.NotContains(l.t, l.reasons(name), v1.ReasonInstanceLost)
+	require.Equal(l.T, created, l.tracker.totalCreated())
+	require.NotContains(l.T, l.reasons(name), v1.ReasonInstanceLost)
 }
 
 // checkOOMKill checks that an OOM-killed container restarts without the Pod being replaced.
 func (l *lab) checkOOMKill() {
-	l.t.Helper()
+	l.T.Helper()
 	l.apply(oomProxy, v1.Placement{Image: kubelab.ProxyImage})
 	l.waitServing(oomProxy)
 	p := l.pod(oomProxy)
 	_, err := http.Get("http://" + net.JoinHostPort(p.Status.PodIP, strconv.Itoa(proxyPort)) + "/oom")
-	require.Error(l.t, err, "the container dies during the request")
+	require.Error(l.T, err, "the container dies during the request")
 	l.waitRestarted(p, "OOMKilled")
 	l.waitServing(oomProxy)
-	require.NotContains(l.t, l.reasons(oomProxy), v1.ReasonInstanceLost)
+	require.NotContains(l.T, l.reasons(oomProxy), v1.ReasonInstanceLost)
 	l.remove(oomProxy)
 }
 
 // checkPodDeletion checks that a Pod deleted externally is recreated only once it is gone. A
 // finalizer holds it until the workflow has seen it terminating.
 func (l *lab) checkPodDeletion(name string) {
-	l.t.Helper()
+	l.T.Helper()
 	before, created := l.pod(name), l.tracker.totalCreated()
 	pods := l.cluster.Admin.CoreV1().Pods(podNamespace)
 	setFinalizers := func(finalizers string) {
-		_, err := pods.Patch(l.t.Context(), before.Name, types.MergePatchType,
+		_, err := pods.Patch(l.T.Context(), before.Name, types.MergePatchType,
 			[]byte(`{"metadata":{"finalizers":`+finalizers+`}}`), metav1.PatchOptions{})
-		require.NoError(l.t, err)
+		require.NoError(l.T, err)
 	}
 	setFinalizers(`["example.com/wait"]`)
-	require.NoError(l.t, pods.Delete(l.t.Context(), before.Name, metav1.DeleteOptions{}))
-	require.Eventually(l.t, func() bool {
+	require.NoError(l.T, pods.Delete(l.T.Context(), before.Name, metav1.DeleteOptions{}))
+	require.Eventually(l.T, func() bool {
 		return count(l.reasons(name), v1.ReasonInstanceTerminated) == 1
 	}, timeout, tick, "termination of %s was not detected", name)
-	require.Equal(l.t, created, l.tracker.totalCreated(), "no replacement while the old Pod exists")
+	require.Equal(l.T, created, l.tracker.totalCreated(), "no replacement while the old Pod exists")
 	setFinalizers("null")
-	require.Eventually(l.t, func() bool { return l.tracker.totalCreated() == created+1 }, timeout, tick)
+	require.Eventually(l.T, func() bool { return l.tracker.totalCreated() == created+1 }, timeout, tick)
 	l.waitServing(name)
-	require.NotContains(l.t, l.reasons(name), v1.ReasonInstanceLost)
-	require.Equal(l.t, wantReal, l.tracker.alive())
+	require.NotContains(l.T, l.reasons(name), v1.ReasonInstanceLost)
+	require.Equal(l.T, wantReal, l.tracker.alive())
 }
 
 // checkNodePartition checks that Pods on an unreachable node are recreated only after the node
 // returns and confirms their deletion.
 func (l *lab) checkNodePartition(zone string) {
-	l.t.Helper()
+	l.T.Helper()
 	node, created := l.nodes[zone], l.tracker.totalCreated()
 	lost := map[string]int{} // earlier InstanceLost events per proxy
 	for _, name := range l.names {
@@ -222,32 +222,32 @@ func (l *lab) checkNodePartition(zone string) {
 			lost[name] = count(l.reasons(name), v1.ReasonInstanceLost)
 		}
 	}
-	require.NotEmpty(l.t, lost)
-	require.NoError(l.t, node.Disconnect(l.t.Context()))
-	require.NoError(l.t, l.cluster.WaitNodeLost(l.t.Context(), node.Name))
+	require.NotEmpty(l.T, lost)
+	require.NoError(l.T, node.Disconnect(l.T.Context()))
+	require.NoError(l.T, l.cluster.WaitNodeLost(l.T.Context(), node.Name))
 	for name := range lost { // evicted, but stuck terminating
-		require.Eventually(l.t, func() bool { return l.get(name).Status.Phase != v1.PhaseRunning }, timeout, tick, name)
+		require.Eventually(l.T, func() bool { return l.Get(name).Status.Phase != v1.PhaseRunning }, timeout, tick, name)
 	}
-	require.Eventually(l.t, func() bool { return l.evicted(node.Name) == len(lost) }, timeout, tick)
+	require.Eventually(l.T, func() bool { return l.evicted(node.Name) == len(lost) }, timeout, tick)
 	for name, before := range lost {
 		after := count(l.reasons(name), v1.ReasonInstanceLost)
-		require.Equal(l.t, before, after, "%s was reported lost while its Pod exists", name)
+		require.Equal(l.T, before, after, "%s was reported lost while its Pod exists", name)
 	}
-	require.Equal(l.t, created, l.tracker.totalCreated())
-	require.Equal(l.t, wantReal, l.tracker.alive())
+	require.Equal(l.T, created, l.tracker.totalCreated())
+	require.Equal(l.T, wantReal, l.tracker.alive())
 
-	require.NoError(l.t, node.Reconnect(l.t.Context()))
-	require.NoError(l.t, l.cluster.WaitNode(l.t.Context(), node.Name))
-	require.Eventually(l.t, func() bool { return l.tracker.totalCreated() == created+len(lost) }, timeout, tick)
+	require.NoError(l.T, node.Reconnect(l.T.Context()))
+	require.NoError(l.T, l.cluster.WaitNode(l.T.Context(), node.Name))
+	require.Eventually(l.T, func() bool { return l.tracker.totalCreated() == created+len(lost) }, timeout, tick)
 	l.waitServing(l.names...)
-	require.Equal(l.t, wantReal, l.tracker.alive())
+	require.Equal(l.T, wantReal, l.tracker.alive())
 }
 
 // evicted returns the number of terminating Pods on a node.
 func (l *lab) evicted(node string) (n int) {
-	l.t.Helper()
-	list, err := l.cluster.Admin.CoreV1().Pods(podNamespace).List(l.t.Context(), metav1.ListOptions{})
-	require.NoError(l.t, err)
+	l.T.Helper()
+	list, err := l.cluster.Admin.CoreV1().Pods(podNamespace).List(l.T.Context(), metav1.ListOptions{})
+	require.NoError(l.T, err)
 	for _, p := range list.Items {
 		if p.Spec.NodeName == node && p.DeletionTimestamp != nil {
 			n++

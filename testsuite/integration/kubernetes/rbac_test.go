@@ -5,7 +5,6 @@ package kubernetes
 import (
 	"encoding/json"
 	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -14,7 +13,7 @@ import (
 	rbacv1 "k8s.io/api/rbac/v1"
 	"sigs.k8s.io/yaml"
 
-	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
 )
 
@@ -23,19 +22,14 @@ import (
 func documentedRules(t *testing.T) (rules []rbacv1.PolicyRule) {
 	t.Helper()
 	rules = shippedRules(t, installation)
-	root, err := devserver.Root()
-	require.NoError(t, err)
-	guide, err := os.ReadFile(filepath.Join(root, "docs", "providers", "kubernetes.md"))
-	require.NoError(t, err)
-	require.Equal(t, rules, rulesOf(t, string(guide)), "the guide's Role differs from the shipped one")
+	guide := fleettest.ReadRepoFile(t, "docs/providers/kubernetes.md")
+	require.Equal(t, rules, rulesOf(t, guide), "the guide's Role differs from the shipped one")
 	return rules
 }
 
 func shippedRules(t *testing.T, installation string) []rbacv1.PolicyRule {
 	t.Helper()
-	root, err := devserver.Root()
-	require.NoError(t, err)
-	return kubeapi.Rules(t, filepath.Join(root, "deploy", "kubernetes", "rbac.yaml"), installation)
+	return kubeapi.Rules(t, fleettest.RepoPath(t, "deploy/kubernetes/rbac.yaml"), installation)
 }
 
 // rulesOf returns the rules of the only Role in a page's YAML blocks.

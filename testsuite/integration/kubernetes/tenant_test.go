@@ -29,22 +29,15 @@ const (
 // restricted enforces the "restricted" Pod Security Standard.
 var restricted = map[string]string{"pod-security.kubernetes.io/enforce": "restricted"}
 
-// startKwok starts a cluster with two simulated nodes in different zones.
-func startKwok(t *testing.T, dir string) *kubelab.Cluster {
+// newCluster starts a cluster with two simulated nodes in different zones.
+func newCluster(t *testing.T) *kubelab.Cluster {
 	t.Helper()
-	c, err := kubelab.Start(t.Context(), kubelab.Options{Dir: dir, Kwok: true, Users: []string{user}})
+	c, err := kubelab.Start(t.Context(), kubelab.Options{Dir: t.TempDir(), Kwok: true, Users: []string{user}})
 	require.NoError(t, err)
+	t.Cleanup(c.Stop)
 	for _, name := range []string{"a", "b"} {
 		require.NoError(t, c.AddNode(t.Context(), "node-"+name, "zone-"+name))
 	}
-	return c
-}
-
-// newCluster starts a cluster that the test is free to break.
-func newCluster(t *testing.T) *kubelab.Cluster {
-	t.Helper()
-	c := startKwok(t, t.TempDir())
-	t.Cleanup(c.Stop)
 	return c
 }
 

@@ -129,7 +129,7 @@ func (b *backend) uploadImages(t *testing.T, p providers.Provider) {
 	preparer, ok := providers.As[providers.Preparer](p)
 	require.True(t, ok)
 	for _, h := range b.Hosts {
-		req := request("bring")
+		req := request("upload")
 		req.Placement.Zone = h.Name
 		require.NoError(t, preparer.Prepare(context.WithoutCancel(t.Context()), req))
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/testsuite/providertest"
 )
 
@@ -20,6 +21,7 @@ func TestContract(t *testing.T) {
 			req.Placement = providers.Placement{Zone: "kvm1", MachineType: tiny, Image: tiny}
 		},
 		Lab:           m.hooks(),
-		RunningWithin: soon, GoneWithin: soon, PromptWithin: 15 * time.Second, Poll: 100 * time.Millisecond,
+		RunningWithin: fleettest.Timeout, GoneWithin: fleettest.Timeout,
+		PromptWithin: 15 * time.Second, Poll: 100 * time.Millisecond,
 	}.Run(t)
 }

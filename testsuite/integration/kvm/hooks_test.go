@@ -68,8 +68,8 @@ func (m *backends) faultHooks() providertest.Lab {
 		}
 	}
 	return providertest.Lab{
-		Break: onAllHosts(disconnect), Stall: onAllHosts(freeze), Exhaust: onAllHosts(fillPool), Silence: onAllHosts(blockDHCP), HalfWay: onAllHosts(stopNetwork),
-		Refuse: onAllHosts(revokeKeys),
+		Break: onAllHosts(disconnect), Stall: onAllHosts(freeze), Exhaust: onAllHosts(fillPool),
+		Silence: onAllHosts(blockDHCP), HalfWay: onAllHosts(stopNetwork), Refuse: onAllHosts(revokeKeys),
 		Part: &providertest.Part{
 			Name:  "hosts/kvm2",
 			Place: func(req *providers.CreateRequest) { req.Placement.Zone = "kvm2" },

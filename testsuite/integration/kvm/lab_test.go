@@ -14,13 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/kvmlab"
 	"github.com/egressfleet/egressfleet/testsuite/harness/kvmlab/image"
-)
-
-const (
-	soon = 2 * time.Minute // generous: guests run under emulation, and the machine may be busy
-	tick = 50 * time.Millisecond
 )
 
 func TestLab_RunsLibvirtPerHost(t *testing.T) {
@@ -60,10 +56,10 @@ func TestLab_RestrictsBridgeKeyToLibvirt(t *testing.T) {
 	out, err = ssh(t, lab, h, lab.Keys.Bridge, kvmlab.BridgeUser, "touch", "/tmp/was-here")
 	require.NoError(t, err, out) // the forced command runs instead
 	require.NoFileExists(t, h.Path("/tmp/was-here"))
-	require.Eventually(t, func() bool { // nc must exit with its connection
+	fleettest.Eventually(t, func() bool { // nc must exit with its connection
 		_, err := h.Run(t.Context(), nil, "pgrep", "-x", "nc")
 		return err != nil
-	}, soon, tick)
+	})
 	out, err = ssh(t, lab, h, lab.Keys.Bridge, kvmlab.BridgeUser, "-W", "127.0.0.1:22")
 	require.Error(t, err)
 	require.Contains(t, out, "administratively prohibited")
@@ -81,10 +77,10 @@ func TestLab_KeepsGuestRunningDuringPartition(t *testing.T) {
 	require.True(t, guests.Contains(net.ParseIP(ip)), ip)
 
 	require.NoError(t, h.Disconnect())
-	require.False(t, isListening(h.Address))
-	require.True(t, isListening(other.Address))
+	require.False(t, fleettest.Listening(h.Address))
+	require.True(t, fleettest.Listening(other.Address))
 	require.NoError(t, h.Reconnect())
-	require.Eventually(t, func() bool { return isListening(h.Address) }, soon, tick)
+	fleettest.Eventually(t, func() bool { return fleettest.Listening(h.Address) })
 	state, err := h.Virsh(t.Context(), "domstate", "tiny")
 	require.NoError(t, err)
 	require.Equal(t, "running", strings.TrimSpace(state))
@@ -110,7 +106,7 @@ func startTiny(t *testing.T, h *kvmlab.Host) (ip string) {
 		require.NoError(t, os.Remove(disk))
 	})
 	start := time.Now()
-	require.Eventually(t, func() bool {
+	fleettest.Eventually(t, func() bool {
 		out, err := h.Virsh(t.Context(), "domifaddr", "tiny")
 		fields := strings.Fields(out)
 		if err != nil || len(fields) < 4 {
@@ -118,17 +114,9 @@ func startTiny(t *testing.T, h *kvmlab.Host) (ip string) {
 		}
 		ip, _, _ = strings.Cut(fields[3], "/")
 		return true
-	}, soon, tick)
+	})
 	t.Logf("guest leased %s after %s", ip, time.Since(start).Round(time.Millisecond))
 	return ip
-}
-
-func isListening(address string) bool {
-	conn, err := net.DialTimeout("tcp", address, time.Second)
-	if err == nil {
-		_ = conn.Close()
-	}
-	return err == nil
 }
 
 // imagePath returns the path of a prebuilt image.

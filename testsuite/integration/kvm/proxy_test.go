@@ -17,6 +17,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/kvmlab"
 	"github.com/egressfleet/egressfleet/workflows/drift"
 	"github.com/egressfleet/egressfleet/workflows/gc"
@@ -42,30 +43,25 @@ runcmd:
 `
 
 func TestProxy_ServesAndSurvivesHostPartition(t *testing.T) {
-	w := newWorld(t)
+	f := newFixture(t)
 	start := time.Now()
-	status, body := w.call(http.MethodPut, pathOf(proxyName), map[string]any{"spec": v1.ProxySpec{
+	f.Create(proxyName, v1.ProxySpec{
 		Provider: providerName, Port: 8888, CloudInit: v1.CloudInit{Inline: cloudConfig},
 		Placement: v1.Placement{Region: "lab", MachineType: debian, Image: debian},
-	}})
-	require.Equal(t, http.StatusCreated, status, string(body))
-	p := w.waitHealthy()
+	})
+	p := f.waitHealthy()
 	putToHealthy := time.Since(start)
-	w.checkTrace()
+	f.checkTrace()
 	endpoint := fmt.Sprintf("http://%s:8888", p.Status.IP)
-	w.waitDiscovered(endpoint)
+	f.waitDiscovered(endpoint)
 	require.Equal(t, p.Status.IP, p.Status.EgressIP, "the target sees the guest itself")
-	require.Contains(t, w.fetch(endpoint), p.Status.IP)
+	require.Contains(t, f.fetch(endpoint), p.Status.IP)
 
-	replaced := w.partition(p, endpoint)
-	status, body = w.call(http.MethodDelete, pathOf(proxyName), nil)
-	require.Equal(t, http.StatusAccepted, status, string(body))
-	require.Eventually(t, func() bool {
-		status, _ := w.call(http.MethodGet, pathOf(proxyName), nil)
-		return status == http.StatusNotFound
-	}, soon, tick, "%s", w.log)
-	domains, volumes := w.leftovers()
-	w.report(fmt.Sprintf("kvm: put_to_healthy=%.0fs replaced_during_partition=%d left_domains=%d left_volumes=%d",
+	replaced := f.partition(p, endpoint)
+	f.Delete(proxyName)
+	f.WaitGone(proxyName)
+	domains, volumes := f.leftovers()
+	f.report(fmt.Sprintf("kvm: put_to_healthy=%.0fs replaced_during_partition=%d left_domains=%d left_volumes=%d",
 		putToHealthy.Seconds(), replaced, len(domains), len(volumes)))
 	require.Zero(t, replaced)
 	require.Empty(t, domains)
@@ -73,53 +69,53 @@ func TestProxy_ServesAndSurvivesHostPartition(t *testing.T) {
 }
 
 // checkTrace checks that the trace reaches libvirt and contains no cloud-init.
-func (w *world) checkTrace() {
-	w.t.Helper()
-	require.Eventually(w.t, func() bool {
-		return w.jaeger.RequestTrace(http.MethodPut, proxyName).HasCreate("kvm.DomainCreate")
-	}, soon, tick,
-		"no span chain from the request to libvirt:\n%s", w.jaeger.RequestTrace(http.MethodPut, proxyName).Tree())
-	_, raw := w.jaeger.Traces(nil)
-	require.NotContains(w.t, raw, "tinyproxy.conf", "cloud-init leaked into a span")
+func (f *fixture) checkTrace() {
+	f.T.Helper()
+	fleettest.Eventually(f.T, func() bool {
+		return f.jaeger.RequestTrace(http.MethodPut, proxyName).HasCreate("kvm.DomainCreate")
+	},
+		"no span chain from the request to libvirt:\n%s", f.jaeger.RequestTrace(http.MethodPut, proxyName).Tree())
+	_, raw := f.jaeger.Traces(nil)
+	require.NotContains(f.T, raw, "tinyproxy.conf", "cloud-init leaked into a span")
 }
 
 // partition disconnects p's host, runs every sweep, reconnects it and waits until p serves
 // again. It returns the number of domains created in the meantime.
-func (w *world) partition(p v1.Proxy, endpoint string) (replaced int) {
-	h, _ := w.locate(w.t, p.Status.ProviderID)
-	before := w.uuids()
-	require.Len(w.t, before, 1)
-	stop := w.watch(before)
+func (f *fixture) partition(p v1.Proxy, endpoint string) (replaced int) {
+	h, _ := f.locate(f.T, p.Status.ProviderID)
+	before := f.uuids()
+	require.Len(f.T, before, 1)
+	stop := f.watch(before)
 
-	require.NoError(w.t, h.Disconnect())
-	w.probe()
-	require.Eventually(w.t, func() bool { return len(w.endpoints()) == 0 }, soon, tick, "%s", w.log)
+	require.NoError(f.T, h.Disconnect())
+	f.probe()
+	fleettest.Eventually(f.T, func() bool { return len(f.endpoints()) == 0 })
 	var drifted drift.Result
-	require.NoError(w.t, w.fleet.RunSweep(w.t.Context(), fleet.DriftSweep(), drift.Input{}, &drifted))
+	require.NoError(f.T, f.fleet.RunSweep(f.T.Context(), fleet.DriftSweep(), drift.Input{}, &drifted))
 	var collected gc.Result
-	require.NoError(w.t, w.fleet.RunSweep(w.t.Context(), fleet.OrphanGC(), gc.Input{}, &collected))
-	require.NotEmpty(w.t, drifted.Sweeps)
-	require.NotEmpty(w.t, collected.Sweeps)
+	require.NoError(f.T, f.fleet.RunSweep(f.T.Context(), fleet.OrphanGC(), gc.Input{}, &collected))
+	require.NotEmpty(f.T, drifted.Sweeps)
+	require.NotEmpty(f.T, collected.Sweeps)
 
-	require.NoError(w.t, h.Reconnect())
-	recovered := w.waitHealthy()
-	w.waitDiscovered(endpoint)
-	require.Contains(w.t, w.fetch(endpoint), p.Status.IP)
-	require.Equal(w.t, p.Status.ProviderID, recovered.Status.ProviderID)
-	require.Equal(w.t, p.Status.InstanceCreatedAt, recovered.Status.InstanceCreatedAt)
+	require.NoError(f.T, h.Reconnect())
+	recovered := f.waitHealthy()
+	f.waitDiscovered(endpoint)
+	require.Contains(f.T, f.fetch(endpoint), p.Status.IP)
+	require.Equal(f.T, p.Status.ProviderID, recovered.Status.ProviderID)
+	require.Equal(f.T, p.Status.InstanceCreatedAt, recovered.Status.InstanceCreatedAt)
 	return stop()
 }
 
 // watch polls the hosts. stop returns the number of domains seen that are not in before.
-func (w *world) watch(before map[string]bool) (stop func() (others int)) {
-	ctx, cancel := context.WithCancel(w.t.Context())
+func (f *fixture) watch(before map[string]bool) (stop func() (others int)) {
+	ctx, cancel := context.WithCancel(f.T.Context())
 	others := map[string]bool{}
 	var done sync.WaitGroup
 	done.Go(func() {
 		ticker := time.NewTicker(time.Second)
 		defer ticker.Stop()
 		for ctx.Err() == nil {
-			for id := range w.uuids() {
+			for id := range f.uuids() {
 				others[id] = !before[id]
 			}
 			select {
@@ -141,12 +137,12 @@ func (w *world) watch(before map[string]bool) (stop func() (others int)) {
 }
 
 // uuids returns the UUIDs of all domains, running or not.
-func (w *world) uuids() map[string]bool {
+func (f *fixture) uuids() map[string]bool {
 	all := map[string]bool{}
-	for _, h := range w.Hosts {
-		out, err := h.Virsh(context.WithoutCancel(w.t.Context()), "list", "--all", "--uuid")
+	for _, h := range f.Hosts {
+		out, err := h.Virsh(context.WithoutCancel(f.T.Context()), "list", "--all", "--uuid")
 		if err != nil {
-			w.t.Errorf("listing domains on %s: %v", h.Name, err)
+			f.T.Errorf("listing domains on %s: %v", h.Name, err)
 		}
 		for _, id := range strings.Fields(out) {
 			all[id] = true
@@ -156,15 +152,15 @@ func (w *world) uuids() map[string]bool {
 }
 
 // leftovers returns everything on the hosts except the base images.
-func (w *world) leftovers() (domains, volumes []string) {
-	for _, h := range w.Hosts {
-		found, err := h.Domains(w.t.Context())
-		require.NoError(w.t, err)
+func (f *fixture) leftovers() (domains, volumes []string) {
+	for _, h := range f.Hosts {
+		found, err := h.Domains(f.T.Context())
+		require.NoError(f.T, err)
 		domains = append(domains, found...)
-		found, err = h.Volumes(w.t.Context())
-		require.NoError(w.t, err)
+		found, err = h.Volumes(f.T.Context())
+		require.NoError(f.T, err)
 		for _, v := range found {
-			if !slices.Contains(w.imageVolumes(), v) {
+			if !slices.Contains(f.imageVolumes(), v) {
 				volumes = append(volumes, v)
 			}
 		}
@@ -172,9 +168,9 @@ func (w *world) leftovers() (domains, volumes []string) {
 	return domains, volumes
 }
 
-func (w *world) report(line string) {
-	w.t.Log(line)
+func (f *fixture) report(line string) {
+	f.T.Log(line)
 	if file := os.Getenv(reportEnv); file != "" {
-		require.NoError(w.t, os.WriteFile(file, []byte(line+"\n"), 0o600))
+		require.NoError(f.T, os.WriteFile(file, []byte(line+"\n"), 0o600))
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/worker"
 
 	"github.com/egressfleet/egressfleet/activities"
@@ -16,7 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
-	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/worker/hands"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/health"
@@ -62,15 +61,12 @@ type testFleet struct {
 	t *testing.T
 }
 
-func (w *network) startFleet(target probe.Target) *testFleet {
-	w.t.Helper()
-	server, err := devserver.Start(w.t.Context())
-	require.NoError(w.t, err)
-	w.t.Cleanup(func() { _ = server.Stop() })
-	c, err := client.Dial(client.Options{HostPort: server.Address, Logger: devserver.Quiet()})
-	require.NoError(w.t, err)
-	w.t.Cleanup(c.Close)
-	f := &testFleet{Client: fleet.New(c, "test"), t: w.t}
+func (nw *network) startFleet(target probe.Target) *testFleet {
+	nw.t.Helper()
+	env := fleettest.New(nw.t)
+	env.StartTemporal()
+	c := env.DialTemporal()
+	f := &testFleet{Client: fleet.New(c, "test"), t: nw.t}
 	adapter, backend := probeFleet{f.Client}, fixedIPProvider{fake.New("fake")}
 	targetOf := func(string) probe.Target { return target }
 
@@ -81,18 +77,18 @@ func (w *network) startFleet(target probe.Target) *testFleet {
 		Installation: fake.DefaultInstallation,
 	}
 	activities.Register(main, instances,
-		&activities.Health{Instances: instances, Fleet: adapter, Prober: w.client.prober(), TargetOf: targetOf},
+		&activities.Health{Instances: instances, Fleet: adapter, Prober: nw.client.prober(), TargetOf: targetOf},
 		&activities.OpenProxies{Fleet: adapter, TargetOf: targetOf, Names: func() []string { return []string{"fake"} }})
-	require.NoError(w.t, main.Start())
-	w.t.Cleanup(main.Stop)
+	require.NoError(nw.t, main.Start())
+	nw.t.Cleanup(main.Stop)
 
 	outside := worker.New(c, openproxy.QueueOf(proxy.TaskQueue), worker.Options{DisableWorkflowWorker: true})
 	outside.RegisterActivity(&activities.Outside{
-		Fleet: adapter, Prober: w.outsider.prober(),
+		Fleet: adapter, Prober: nw.outsider.prober(),
 		Echo: func(t probe.Target) probe.Target { t.Roots = target.Roots; return t },
 	})
-	require.NoError(w.t, outside.Start())
-	w.t.Cleanup(outside.Stop)
+	require.NoError(nw.t, outside.Start())
+	nw.t.Cleanup(outside.Stop)
 	return f
 }
 
@@ -106,10 +102,10 @@ func (f *testFleet) createProxies() {
 		_, _, err := f.Apply(f.t.Context(), p, fleet.Request{})
 		require.NoError(f.t, err)
 	}
-	require.Eventually(f.t, func() bool {
+	fleettest.Eventually(f.t, func() bool {
 		running, err := hands.Watched{Client: f.Client}.Running(f.t.Context(), "fake")
 		return err == nil && len(running) == len(stock())
-	}, soon, tick)
+	})
 }
 
 func (f *testFleet) probe() (r health.Result) {
@@ -132,11 +128,11 @@ func (f *testFleet) waitCondition(kind string, status v1.ConditionStatus, reason
 	f.t.Helper()
 	for name := range stock() {
 		var c v1.Condition
-		require.Eventually(f.t, func() bool {
+		fleettest.Eventually(f.t, func() bool {
 			p, err := f.Get(f.t.Context(), "default", name)
 			c, _ = p.Status.Condition(kind)
 			return err == nil && c.Status == status && c.Reason == reason
-		}, soon, tick, "condition %s of %s: want reason %s", kind, name, reason)
+		}, "condition %s of %s: want reason %s", kind, name, reason)
 		messages = append(messages, c.Message)
 	}
 	return messages

@@ -7,20 +7,19 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
-	"log/slog"
 	"net"
 	"os"
 	"os/exec"
 	"runtime"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/internal/echo"
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
 // These are documentation addresses (RFC 5737). No namespace has a route to the outside.
@@ -30,9 +29,6 @@ const (
 	targetIP   = "203.0.113.2"
 	// proxyIP is the proxies' listen and egress address.
 	proxyIP = "203.0.113.1"
-
-	soon = time.Minute // generous: the machine may be busy
-	tick = 20 * time.Millisecond
 )
 
 // namespace is the name of a network namespace.
@@ -48,34 +44,34 @@ func newNetwork(t *testing.T) *network {
 	t.Helper()
 	require.Zero(t, os.Getuid(), "network namespaces need root")
 	id := cmp.Or(os.Getenv("NETNS_PREFIX"), "egf") + "-" + strings.ToLower(rand.Text()[:6])
-	w := &network{
+	nw := &network{
 		t: t, proxies: namespace(id + "-proxies"), client: namespace(id + "-client"),
-		outsider: namespace(id + "-stranger"), target: namespace(id + "-target"),
+		outsider: namespace(id + "-outsider"), target: namespace(id + "-target"),
 	}
-	for _, n := range []namespace{w.proxies, w.client, w.outsider, w.target} {
+	for _, n := range []namespace{nw.proxies, nw.client, nw.outsider, nw.target} {
 		ip(t, "netns", "add", string(n))
 		t.Cleanup(func() { ip(t, "netns", "delete", string(n)) })
 		ip(t, "-n", string(n), "link", "set", "lo", "up")
 	}
-	w.link(w.client, "192.0.2.1", clientIP)
-	w.link(w.outsider, "198.51.100.1", outsiderIP)
-	w.link(w.target, proxyIP, targetIP)
-	require.NoError(t, w.proxies.inside(func() error { // /proc/sys/net follows the thread's namespace
+	nw.link(nw.client, "192.0.2.1", clientIP)
+	nw.link(nw.outsider, "198.51.100.1", outsiderIP)
+	nw.link(nw.target, proxyIP, targetIP)
+	require.NoError(t, nw.proxies.inside(func() error { // /proc/sys/net follows the thread's namespace
 		return os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0o600)
 	}))
-	return w
+	return nw
 }
 
 // link connects a namespace to the proxies' namespace and routes through it.
-func (w *network) link(to namespace, routerIP, peerIP string) {
-	w.t.Helper()
+func (nw *network) link(to namespace, routerIP, peerIP string) {
+	nw.t.Helper()
 	name := strings.TrimPrefix(string(to[strings.LastIndex(string(to), "-"):]), "-")
-	ip(w.t, "link", "add", name, "netns", string(w.proxies), "type", "veth", "peer", "name", "up0", "netns", string(to))
-	ip(w.t, "-n", string(w.proxies), "address", "add", routerIP+"/24", "dev", name)
-	ip(w.t, "-n", string(w.proxies), "link", "set", name, "up")
-	ip(w.t, "-n", string(to), "address", "add", peerIP+"/24", "dev", "up0")
-	ip(w.t, "-n", string(to), "link", "set", "up0", "up")
-	ip(w.t, "-n", string(to), "route", "add", "default", "via", routerIP)
+	ip(nw.t, "link", "add", name, "netns", string(nw.proxies), "type", "veth", "peer", "name", "up0", "netns", string(to))
+	ip(nw.t, "-n", string(nw.proxies), "address", "add", routerIP+"/24", "dev", name)
+	ip(nw.t, "-n", string(nw.proxies), "link", "set", name, "up")
+	ip(nw.t, "-n", string(to), "address", "add", peerIP+"/24", "dev", "up0")
+	ip(nw.t, "-n", string(to), "link", "set", "up0", "up")
+	ip(nw.t, "-n", string(to), "route", "add", "default", "via", routerIP)
 }
 
 func ip(t *testing.T, args ...string) {
@@ -116,23 +112,21 @@ func (n namespace) dial(ctx context.Context, network, address string) (conn net.
 
 // prober returns a prober that dials from the namespace.
 func (n namespace) prober() *probe.Prober {
-	limits := probe.Limits{Dial: soon, Answer: soon, Handshake: soon, Request: soon, Total: soon}
+	const limit = fleettest.Timeout
+	limits := probe.Limits{Dial: limit, Answer: limit, Handshake: limit, Request: limit, Total: limit}
 	return &probe.Prober{Dial: n.dial, Limits: limits}
 }
 
 // serveTarget serves the echo target on port 443, the only CONNECT port that stock squid allows.
-func (w *network) serveTarget() probe.Target {
-	w.t.Helper()
+func (nw *network) serveTarget() probe.Target {
+	nw.t.Helper()
 	server, err := echo.New(targetIP)
-	require.NoError(w.t, err)
+	require.NoError(nw.t, err)
 	var l net.Listener
-	require.NoError(w.t, w.target.inside(func() (err error) {
-		l, err = new(net.ListenConfig).Listen(w.t.Context(), "tcp", targetIP+":443")
+	require.NoError(nw.t, nw.target.inside(func() (err error) {
+		l, err = new(net.ListenConfig).Listen(nw.t.Context(), "tcp", targetIP+":443")
 		return err
 	}))
-	ctx, cancel := context.WithCancel(context.WithoutCancel(w.t.Context()))
-	ended := make(chan error, 1)
-	go func() { ended <- server.Serve(ctx, l, slog.New(slog.DiscardHandler)) }()
-	w.t.Cleanup(func() { cancel(); require.NoError(w.t, <-ended) })
+	fleettest.ServeEcho(nw.t, server, l)
 	return probe.Target{Host: targetIP, Port: 443, Roots: server.Roots()}
 }

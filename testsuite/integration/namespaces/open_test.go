@@ -14,14 +14,14 @@ import (
 
 // A proxy can be healthy and open at the same time; see scrapoxy/scrapoxy#21.
 func TestOpenProxy_FollowsAccessRules(t *testing.T) {
-	w := newNetwork(t)
-	fleet := w.startFleet(w.serveTarget())
+	nw := newNetwork(t)
+	fleet := nw.startFleet(nw.serveTarget())
 	fleet.createProxies()
 	names := []string{"squid", "tinyproxy"}
 	serve := func(clients string) (stop func()) {
 		var stops []func()
 		for _, name := range names {
-			stops = append(stops, w.serve(name, clients))
+			stops = append(stops, nw.serve(name, clients))
 		}
 		return func() {
 			for _, stop := range stops {
@@ -63,16 +63,16 @@ func TestOpenProxy_FollowsAccessRules(t *testing.T) {
 }
 
 func TestOpenProxy_TreatsFirewalledProxyAsClosed(t *testing.T) {
-	w := newNetwork(t)
-	target := w.serveTarget()
-	w.serve("tinyproxy", anyClient)
-	ip(t, "-n", string(w.outsider), "route", "add", "unreachable", proxyIP)
-	proxy := w.proxy("tinyproxy")
-	got := w.outsider.prober().OpenProxy(t.Context(), target, proxy)
+	nw := newNetwork(t)
+	target := nw.serveTarget()
+	nw.serve("tinyproxy", anyClient)
+	ip(t, "-n", string(nw.outsider), "route", "add", "unreachable", proxyIP)
+	proxy := nw.proxy("tinyproxy")
+	got := nw.outsider.prober().OpenProxy(t.Context(), target, proxy)
 	require.Equal(t, v1.ConditionFalse, got.Status, got.Text)
 	require.Contains(t, got.Text, "absent: ")
 
-	ip(t, "-n", string(w.outsider), "route", "delete", "default")
-	got = w.outsider.prober().OpenProxy(t.Context(), target, proxy)
+	ip(t, "-n", string(nw.outsider), "route", "delete", "default")
+	got = nw.outsider.prober().OpenProxy(t.Context(), target, proxy)
 	require.Equal(t, v1.ConditionUnknown, got.Status, "a prober without a network proves nothing: %s", got.Text)
 }

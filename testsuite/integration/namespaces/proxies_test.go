@@ -10,15 +10,13 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/activities/probe"
-	"github.com/egressfleet/egressfleet/testsuite/harness/output"
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
 // stockProxy describes how to run a proxy packaged by Debian.
@@ -30,7 +28,7 @@ type stockProxy struct {
 	rules func(t *testing.T, clients string) string
 }
 
-const anyClient = "everybody"
+const anyClient = "any"
 
 func stock() map[string]stockProxy {
 	return map[string]stockProxy{
@@ -92,43 +90,31 @@ func readConfigWithout(t *testing.T, path string, settings ...string) string {
 }
 
 // serve runs a stock proxy until stop is called or the test ends, and waits until it listens.
-func (w *network) serve(name, clients string) (stop func()) {
-	w.t.Helper()
+func (nw *network) serve(name, clients string) (stop func()) {
+	nw.t.Helper()
 	s := stock()[name]
-	dir := w.t.TempDir()
-	require.NoError(w.t, os.Chmod(filepath.Dir(dir), 0o755))
-	require.NoError(w.t, os.Chmod(dir, 0o755)) // the proxies drop privileges
+	dir := nw.t.TempDir()
+	require.NoError(nw.t, os.Chmod(filepath.Dir(dir), 0o755))
+	require.NoError(nw.t, os.Chmod(dir, 0o755)) // the proxies drop privileges
 	file := filepath.Join(dir, name+".conf")
-	require.NoError(w.t, os.WriteFile(file, []byte(s.rules(w.t, clients)), 0o644))
-	service := regexp.MustCompile(`\W`).ReplaceAllString(string(w.proxies), "") // names squid's shared memory
-	said := new(output.Log)
-	cmd := exec.Command("ip", append([]string{"netns", "exec", string(w.proxies), s.path}, s.args(file, service)...)...)
-	cmd.Stdout, cmd.Stderr = said, said
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // with its helpers
-	require.NoError(w.t, cmd.Start())
-	ended := make(chan struct{})
-	go func() { _ = cmd.Wait(); close(ended) }()
-	stop = sync.OnceFunc(func() {
-		_ = cmd.Process.Signal(syscall.SIGINT)
-		select {
-		case <-ended:
-		case <-time.After(soon):
-			w.t.Errorf("%s does not end", name)
-		}
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL)
-	})
-	w.t.Cleanup(stop)
-	address := w.proxy(name).Address
-	require.Eventually(w.t, func() bool {
-		conn, err := w.client.dial(w.t.Context(), "tcp", address)
+	require.NoError(nw.t, os.WriteFile(file, []byte(s.rules(nw.t, clients)), 0o644))
+	service := regexp.MustCompile(`\W`).ReplaceAllString(string(nw.proxies), "") // names squid's shared memory
+	cmd := exec.Command("ip", append([]string{"netns", "exec", string(nw.proxies), s.path}, s.args(file, service)...)...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that its helpers are killed too
+	process := fleettest.Start(nw.t, cmd)
+	stop = func() { _ = process.Stop(os.Interrupt) } // lets squid release its shared memory
+	nw.t.Cleanup(stop)
+	address := nw.proxy(name).Address
+	process.WaitUntil(func() bool {
+		conn, err := nw.client.dial(nw.t.Context(), "tcp", address)
 		if err == nil {
 			_ = conn.Close()
 		}
 		return err == nil
-	}, soon, tick, "%s does not listen on %s: %s", name, address, said)
+	})
 	return stop
 }
 
-func (w *network) proxy(name string) probe.Proxy {
+func (nw *network) proxy(name string) probe.Proxy {
 	return probe.Proxy{Address: net.JoinHostPort(proxyIP, strconv.Itoa(stock()[name].port))}
 }

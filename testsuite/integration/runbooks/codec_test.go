@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
 // proxyCount is the size of the fleet after the credential rotations.
@@ -15,10 +17,10 @@ const proxyCount = 5
 var keyName = regexp.MustCompile(`2026-1[0-9]`)
 
 // keysByWorkflow runs the runbook's listing of the key IDs that each workflow uses.
-func (w *world) keysByWorkflow() map[string][]string {
-	w.t.Helper()
+func (f *fixture) keysByWorkflow() map[string][]string {
+	f.T.Helper()
 	found := map[string][]string{}
-	for line := range strings.Lines(w.runCodecBlock("encryption-key-id")) {
+	for line := range strings.Lines(f.runCodecBlock("encryption-key-id")) {
 		if id, _, ok := strings.Cut(line, " "); ok && strings.Contains(id, "/") {
 			found[id] = keyName.FindAllString(line[len(id):], -1)
 		}
@@ -27,44 +29,44 @@ func (w *world) keysByWorkflow() map[string][]string {
 }
 
 // runCodecBlock runs the runbook's setup block and then the block containing substr.
-func (w *world) runCodecBlock(substr string) string {
-	w.t.Helper()
-	return w.shell(w.typed(codecKeysPage, "CODEC=(") + "\n" + w.typed(codecKeysPage, substr))
+func (f *fixture) runCodecBlock(substr string) string {
+	f.T.Helper()
+	return f.Shell(fleettest.ShellBlock(f.T, codecKeysPage, "CODEC=(") + "\n" + fleettest.ShellBlock(f.T, codecKeysPage, substr))
 }
 
-func (w *world) rotateCodecKeys() {
-	old := w.keysByWorkflow()
-	require.Equal(w.t, []string{"2026-11"}, old["proxy/default/pod"])
-	w.runCodecBlock("> $K/keys/2026-12")
+func (f *fixture) rotateCodecKeys() {
+	old := f.keysByWorkflow()
+	require.Equal(f.T, []string{"2026-11"}, old["proxy/default/pod"])
+	f.runCodecBlock("> $K/keys/2026-12")
 	// The runbook waits ten seconds for the worker to load the key.
-	require.Eventually(w.t, func() bool {
-		w.shell("bin/starter hold pod; bin/starter resume pod", keysOf(w.dir))
-		return strings.Contains(strings.Join(w.keysByWorkflow()["proxy/default/pod"], " "), "2026-12")
-	}, soon, tick, "the worker uses the new key")
-	w.runCodecBlock(`--input '{"renew": true}'`)
-	require.Eventually(w.t, func() bool {
+	fleettest.Eventually(f.T, func() bool {
+		f.Shell("bin/starter hold pod; bin/starter resume pod")
+		return strings.Contains(strings.Join(f.keysByWorkflow()["proxy/default/pod"], " "), "2026-12")
+	}, "the worker uses the new key")
+	f.runCodecBlock(`--input '{"renew": true}'`)
+	fleettest.Eventually(f.T, func() bool {
 		rotated := 0
-		for id, keys := range w.keysByWorkflow() {
+		for id, keys := range f.keysByWorkflow() {
 			if strings.HasPrefix(id, "proxy/") && strings.Join(keys, " ") == "2026-12" {
 				rotated++
 			}
 		}
 		return rotated == proxyCount
-	}, soon, tick, "every proxy uses only the new key")
+	}, "every proxy uses only the new key")
 
-	w.runCodecBlock("schedule delete")
-	w.end()
-	w.start()
-	status := w.shell("bin/starter gc status", keysOf(w.dir))
-	require.Contains(w.t, strings.ToLower(status), "next")
+	f.runCodecBlock("schedule delete")
+	f.Worker.Kill()
+	f.StartWorker()
+	status := f.Shell("bin/starter gc status")
+	require.Contains(f.T, strings.ToLower(status), "next")
 
-	w.runCodecBlock("2026-11.away")
-	w.end()
-	w.start()
+	f.runCodecBlock("2026-11.retired")
+	f.Worker.Kill()
+	f.StartWorker()
 	for _, name := range []string{"google", "google-2", "google-3", "pod", "pod-2"} {
-		w.waitPhase(name, "Running")
+		f.waitPhase(name, "Running")
 	}
-	w.shell("bin/starter drain --all --yes", keysOf(w.dir))
-	require.Empty(w.t, w.gate.cloud.Instances())
-	require.NotContains(w.t, w.log.String(), "which this process does not have")
+	f.Shell("bin/starter drain --all --yes")
+	require.Empty(f.T, f.gate.cloud.Instances())
+	require.NotContains(f.T, f.Worker.Log.String(), "which this process does not have")
 }

@@ -92,10 +92,10 @@ func serviceAccount(t *testing.T, id string) string {
 	return string(text)
 }
 
-func (w *world) kubeconfig(token string) string {
-	w.t.Helper()
-	text, err := clientcmd.Write(*w.kubernetes.Kubeconfig(token))
-	require.NoError(w.t, err)
+func (f *fixture) kubeconfig(token string) string {
+	f.T.Helper()
+	text, err := clientcmd.Write(*f.kubernetes.Kubeconfig(token))
+	require.NoError(f.T, err)
 	return string(text)
 }
 

@@ -16,7 +16,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-const installPage = "install.md"
+const installPage = "docs/runbooks/install.md"
 
 func TestInstall_CreatesAndRemovesFleet(t *testing.T) {
 	t.Parallel()
@@ -28,11 +28,11 @@ func TestInstall_CreatesAndRemovesFleet(t *testing.T) {
 
 // install runs every step except the build, and runs beforeStart just before the worker starts.
 func (s *session) install(beforeStart string) {
-	s.t.Helper()
+	s.T.Helper()
 	out := s.mustRun(s.block(installPage, "--retention 7d", "7233"))
-	require.Contains(s.t, out, "Total: 0", "the namespace is empty")
+	require.Contains(s.T, out, "Total: 0", "the namespace is empty")
 	described := s.mustRun("bin/temporal operator namespace describe --namespace default --output json")
-	require.Contains(s.t, described, `"workflowExecutionRetentionTtl": "604800s"`)
+	require.Contains(s.T, described, `"workflowExecutionRetentionTtl": "604800s"`)
 	s.mustRun(s.block(installPage, "> keys/2026-11"))
 	s.mustRun(s.block(installPage, "> tokens.yaml"))
 	s.mustRun(s.block(installPage, "> worker.yaml", "8081", "8444", "9465"))
@@ -41,37 +41,37 @@ func (s *session) install(beforeStart string) {
 
 // verifyInstall runs the verification block and checks the output of each command.
 func (s *session) verifyInstall() {
-	s.t.Helper()
+	s.T.Helper()
 	out := strings.Split(s.mustRun(s.block(installPage, "/v1/providers", "3140", "8081")), "\n")
-	require.Greater(s.t, len(out), 4, out)
+	require.Greater(s.T, len(out), 4, out)
 	var loaded v1.ProviderList
-	require.NoError(s.t, json.Unmarshal([]byte(out[0]), &loaded), out[0])
-	require.Equal(s.t, "Loaded", string(loaded.Configuration.State))
-	require.Len(s.t, loaded.Items, 1)
-	require.Equal(s.t, "local", loaded.Items[0].Name)
+	require.NoError(s.T, json.Unmarshal([]byte(out[0]), &loaded), out[0])
+	require.Equal(s.T, "Loaded", string(loaded.Configuration.State))
+	require.Len(s.T, loaded.Items, 1)
+	require.Equal(s.T, "local", loaded.Items[0].Name)
 	var first v1.Proxy
-	require.NoError(s.t, json.Unmarshal([]byte(out[1]), &first), out[1])
-	require.Equal(s.t, v1.PhaseRunning, first.Status.Phase)
-	require.Equal(s.t, "http://"+first.Status.IP+":"+s.port("3140"), out[2], "discovery lists the proxy")
-	require.Regexp(s.t, `(?m)^next run: +in `, strings.Join(out[3:], "\n"))
-	require.Equal(s.t, "401", out[len(out)-1])
-	require.Len(s.t, s.instances(), 1)
+	require.NoError(s.T, json.Unmarshal([]byte(out[1]), &first), out[1])
+	require.Equal(s.T, v1.PhaseRunning, first.Status.Phase)
+	require.Equal(s.T, "http://"+first.Status.IP+":"+s.port("3140"), out[2], "discovery lists the proxy")
+	require.Regexp(s.T, `(?m)^next run: +in `, strings.Join(out[3:], "\n"))
+	require.Equal(s.T, "401", out[len(out)-1])
+	require.Len(s.T, s.instances(), 1)
 }
 
 // uninstall drains the fleet and stops the most recently started worker.
 func (s *session) uninstall() {
-	s.t.Helper()
+	s.T.Helper()
 	out := s.mustRun(s.block(installPage, "drain --all"))
-	require.True(s.t, strings.HasSuffix(out, "nothing is left"), out)
-	require.Empty(s.t, s.instances())
+	require.True(s.T, strings.HasSuffix(out, "nothing is left"), out)
+	require.Empty(s.T, s.instances())
 	s.mustRun("kill $!; wait $!")
 }
 
 // instances returns the PIDs recorded in the local provider's "alive" files.
 func (s *session) instances() (pids []int) {
-	s.t.Helper()
-	files, err := filepath.Glob(s.path("instances/*/*/*/alive"))
-	require.NoError(s.t, err)
+	s.T.Helper()
+	files, err := filepath.Glob(s.Path("instances/*/*/*/alive"))
+	require.NoError(s.T, err)
 	for _, file := range files {
 		text, _ := os.ReadFile(file) // the instance may just have been deleted
 		for line := range strings.Lines(string(text)) {

@@ -6,30 +6,33 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
 // replayHistories runs the runbook's replay step in a copy of the repository, since it writes
 // files.
 func (s *session) replayHistories(names []string) {
-	s.t.Helper()
+	s.T.Helper()
 	const recorded = "workflows/proxy/testdata/replay"
-	checkout := s.path("checkout")
-	require.NoError(s.t, copySources(s.root, checkout))
-	require.NoError(s.t, os.MkdirAll(filepath.Join(checkout, recorded), 0o700))
-	require.NoError(s.t, os.Symlink(filepath.Join(s.root, "bin"), filepath.Join(checkout, "bin")))
-	out := s.mustRun("cd checkout\n" + s.block(upgradePage, "TestRecordedHistoriesReplay") + "cd ..")
-	require.NotEmpty(s.t, names)
+	checkout := s.Path("checkout")
+	require.NoError(s.T, copySources(fleettest.RepoPath(s.T, "."), checkout))
+	require.NoError(s.T, os.MkdirAll(filepath.Join(checkout, recorded), 0o700))
+	require.NoError(s.T, os.Symlink(s.Bin, filepath.Join(checkout, "bin")))
+	out := s.mustRun("cd checkout\n" + s.block(upgradePage, "./testsuite/replay") + "cd ..")
+	require.NotEmpty(s.T, names)
 	for _, name := range names {
-		require.Contains(s.t, out, "--- PASS: TestRecordedHistoriesReplay/own-proxy-default-"+name+".json")
+		require.Regexp(s.T, `--- PASS: \w+/own-proxy-default-`+name+`\.json`, out)
 	}
-	require.Equal(s.t, len(names), strings.Count(out, "--- PASS: TestRecordedHistoriesReplay/own-"), out)
+	require.Len(s.T, regexp.MustCompile(`--- PASS: \w+/own-`).FindAllString(out, -1), len(names), out)
 	left, err := os.ReadDir(filepath.Join(checkout, recorded))
-	require.NoError(s.t, err)
-	require.Empty(s.t, left, "the exported histories hold plaintext specs and must be removed")
+	require.NoError(s.T, err)
+	require.Empty(s.T, left, "the exported histories hold plaintext specs and must be removed")
 }
 
 // copySources copies the files needed to compile the module.

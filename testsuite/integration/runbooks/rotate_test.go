@@ -4,54 +4,57 @@ package runbooks_test
 
 import (
 	"net/http"
-	"os"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
-const credentialsPage, codecKeysPage = "rotate-credentials.md", "rotate-codec-keys.md"
+const (
+	credentialsPage = "docs/runbooks/rotate-credentials.md"
+	codecKeysPage   = "docs/runbooks/rotate-codec-keys.md"
+)
 
 func TestRotation_NeedsNoRestart(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
-	w.apply("google", "gcp", "Running")
-	w.apply("pod", "kubernetes", "Running")
-	w.setRetention()
-	w.rotateAPIToken()
-	w.rotateGCPKey()
-	w.rotateKubernetesToken()
-	w.checkInvalidKeyIgnored()
-	require.True(t, w.runs(), "the original worker is still running")
-	w.rotateCodecKeys()
+	f := newFixture(t)
+	f.apply("google", "gcp", "Running")
+	f.apply("pod", "kubernetes", "Running")
+	f.setRetention()
+	f.rotateAPIToken()
+	f.rotateGCPKey()
+	f.rotateKubernetesToken()
+	f.checkInvalidKeyIgnored()
+	require.True(t, f.Worker.Running(), "the original worker is still running")
+	f.rotateCodecKeys()
 }
 
-func (w *world) setRetention() {
-	w.shell(w.typed("../operations/production.md", "--retention"))
-	out := w.shell("bin/temporal operator namespace describe --namespace default --output json")
-	require.Contains(w.t, out, `"workflowExecutionRetentionTtl": "604800s"`)
+func (f *fixture) setRetention() {
+	f.Shell(fleettest.ShellBlock(f.T, "docs/operations/production.md", "--retention"))
+	out := f.Shell("bin/temporal operator namespace describe --namespace default --output json")
+	require.Contains(f.T, out, `"workflowExecutionRetentionTtl": "604800s"`)
 }
 
 // rotateAPIToken adds a second token and then revokes it.
-func (w *world) rotateAPIToken() {
-	before, err := os.ReadFile(w.path("tokens.yaml"))
-	require.NoError(w.t, err)
-	out := strings.Fields(w.shell(w.typed(credentialsPage, "tokens.yaml") + `echo "$NEW"`))
+func (f *fixture) rotateAPIToken() {
+	before := f.Read("tokens.yaml")
+	out := strings.Fields(f.Shell(fleettest.ShellBlock(f.T, credentialsPage, "tokens.yaml") + `echo "$NEW"`))
 	token := out[len(out)-1]
-	require.Eventually(w.t, func() bool { return w.status(token) == http.StatusOK }, soon, tick)
-	w.write("tokens.yaml.next", string(before))
-	w.shell("mv tokens.yaml.next tokens.yaml")
-	require.Eventually(w.t, func() bool { return w.status(token) == http.StatusUnauthorized }, soon, tick)
-	require.Equal(w.t, http.StatusOK, w.status(w.token))
+	fleettest.Eventually(f.T, func() bool { return f.status(token) == http.StatusOK })
+	f.Write("tokens.yaml.next", before)
+	f.Shell("mv tokens.yaml.next tokens.yaml")
+	fleettest.Eventually(f.T, func() bool { return f.status(token) == http.StatusUnauthorized })
+	require.Equal(f.T, http.StatusOK, f.status(f.Token))
 }
 
 // waitProvider repeats the runbook's check until the provider's READY column equals ready.
-func (w *world) waitProvider(provider, ready string) {
-	w.t.Helper()
+func (f *fixture) waitProvider(provider, ready string) {
+	f.T.Helper()
 	var out string
-	require.Eventually(w.t, func() bool {
-		out = w.shell(w.typed(credentialsPage, "egressfleet_providers_reload"), keysOf(w.dir))
+	fleettest.Eventually(f.T, func() bool {
+		out = f.Shell(fleettest.ShellBlock(f.T, credentialsPage, "egressfleet_providers_reload"))
 		for line := range strings.Lines(out) {
 			fields := strings.Fields(line)
 			if len(fields) > 2 && fields[0] == provider && strings.Contains(line, " "+ready+" ") {
@@ -59,46 +62,50 @@ func (w *world) waitProvider(provider, ready string) {
 			}
 		}
 		return false
-	}, soon, tick, "%s is ready: %s", provider, ready)
+	}, "%s is ready: %s", provider, ready)
 }
 
 // rotateGCPKey rotates while both keys are valid.
-func (w *world) rotateGCPKey() {
-	w.waitProvider("gcp", "yes")
-	require.Equal(w.t, "first", w.gate.lastKey())
-	w.gate.accept("first", "second")
-	w.write("new.json", serviceAccount(w.t, "second"))
-	w.shell(w.typed(credentialsPage, "install -m 600"), "NEW="+w.path("new.json"), "FILE="+w.path("gcp.json"))
-	require.Eventually(w.t, func() bool { w.waitProvider("gcp", "yes"); return w.gate.lastKey() == "second" }, soon, tick)
-	w.gate.accept("second")
-	w.waitProvider("gcp", "yes")
-	w.apply("google-2", "gcp", "Running")
+func (f *fixture) rotateGCPKey() {
+	f.waitProvider("gcp", "yes")
+	require.Equal(f.T, "first", f.gate.lastKey())
+	f.gate.accept("first", "second")
+	f.installGCPKey(serviceAccount(f.T, "second"))
+	fleettest.Eventually(f.T, func() bool { f.waitProvider("gcp", "yes"); return f.gate.lastKey() == "second" })
+	f.gate.accept("second")
+	f.waitProvider("gcp", "yes")
+	f.apply("google-2", "gcp", "Running")
 }
 
 // rotateKubernetesToken rotates after the old token has been revoked.
-func (w *world) rotateKubernetesToken() {
-	w.waitProvider("kubernetes", "yes")
-	token := w.kubernetes.SwapToken()
-	w.waitProvider("kubernetes", "no")
-	w.apply("pod-2", "kubernetes", "Blocked")
-	w.mountSecret("kubernetes", w.kubeconfig(token))
-	w.waitProvider("kubernetes", "yes")
-	w.waitPhase("pod-2", "Running")
-	require.Len(w.t, w.kubernetes.Pods(w.t), 2)
+func (f *fixture) rotateKubernetesToken() {
+	f.waitProvider("kubernetes", "yes")
+	token := f.kubernetes.SwapToken()
+	f.waitProvider("kubernetes", "no")
+	f.apply("pod-2", "kubernetes", "Blocked")
+	f.mountSecret("kubernetes", f.kubeconfig(token))
+	f.waitProvider("kubernetes", "yes")
+	f.waitPhase("pod-2", "Running")
+	require.Len(f.T, f.kubernetes.Pods(f.T), 2)
 }
 
 // checkInvalidKeyIgnored checks that a malformed key file leaves the previous key in use.
-func (w *world) checkInvalidKeyIgnored() {
-	w.write("new.json", "{ no key")
-	w.shell(w.typed(credentialsPage, "install -m 600"), "NEW="+w.path("new.json"), "FILE="+w.path("gcp.json"))
-	check := w.typed(credentialsPage, "egressfleet_providers_reload")
-	require.Eventually(w.t, func() bool {
-		out := w.shell(check, keysOf(w.dir))
+func (f *fixture) checkInvalidKeyIgnored() {
+	f.installGCPKey("{ no key")
+	check := fleettest.ShellBlock(f.T, credentialsPage, "egressfleet_providers_reload")
+	fleettest.Eventually(f.T, func() bool {
+		out := f.Shell(check)
 		return strings.Contains(out, "egressfleet_providers_reload_failed 1") && strings.Contains(out, "credentialsFile")
-	}, soon, tick)
-	w.apply("google-3", "gcp", "Running")
-	w.write("new.json", serviceAccount(w.t, "second"))
-	w.shell(w.typed(credentialsPage, "install -m 600"), "NEW="+w.path("new.json"), "FILE="+w.path("gcp.json"))
-	w.waitProvider("gcp", "yes")
-	require.NotContains(w.t, w.log.String(), "PRIVATE KEY")
+	})
+	f.apply("google-3", "gcp", "Running")
+	f.installGCPKey(serviceAccount(f.T, "second"))
+	f.waitProvider("gcp", "yes")
+	require.NotContains(f.T, f.Worker.Log.String(), "PRIVATE KEY")
+}
+
+// installGCPKey replaces the provider's key file with the runbook's commands.
+func (f *fixture) installGCPKey(key string) {
+	f.Setenv("NEW", f.Write("new.json", key))
+	f.Setenv("FILE", f.Path("gcp.json"))
+	f.Shell(fleettest.ShellBlock(f.T, credentialsPage, "install -m 600"))
 }

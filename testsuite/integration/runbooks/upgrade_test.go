@@ -15,14 +15,13 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/api/enums/v1"
 	workflowpb "go.temporal.io/api/workflow/v1"
-	"go.temporal.io/sdk/client"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
 const (
-	upgradePage = "upgrade.md"
+	upgradePage = "docs/runbooks/upgrade.md"
 	// taskFailed is the Temporal SDK's log message for a failed workflow task.
 	taskFailed = "Failed to process workflow task"
 )
@@ -52,7 +51,7 @@ func TestUpgrade_RollsWorker(t *testing.T) {
 }
 
 func (s *session) createProxies(names ...string) {
-	s.t.Helper()
+	s.T.Helper()
 	for _, name := range names {
 		s.mustRun(fmt.Sprintf("echo '{\"metadata\": {\"namespace\": \"default\", \"name\": %q}, \"spec\": "+
 			"{\"provider\": \"local\", \"port\": %s}}' > proxy.json; bin/starter apply -f proxy.json", name, s.port("3140")))
@@ -61,22 +60,22 @@ func (s *session) createProxies(names ...string) {
 
 // snapshot repeats step 1 until both proxies are running, and returns them by name.
 func (s *session) snapshot() (proxies map[string]v1.Proxy) {
-	s.t.Helper()
-	require.Eventually(s.t, func() bool {
+	s.T.Helper()
+	fleettest.Eventually(s.T, func() bool {
 		out, ok := s.tryRun(s.block(upgradePage, "> before.json"))
 		proxies = s.readProxies("before.json")
 		return ok && out == "Total: 2" && proxies["a"].Status.Phase == v1.PhaseRunning &&
 			proxies["b"].Status.Phase == v1.PhaseRunning
-	}, soon, tick)
+	})
 	return proxies
 }
 
 func (s *session) readProxies(file string) map[string]v1.Proxy {
-	s.t.Helper()
-	text, err := os.ReadFile(s.path(file))
-	require.NoError(s.t, err)
+	s.T.Helper()
+	text, err := os.ReadFile(s.Path(file))
+	require.NoError(s.T, err)
 	var list struct{ Items []v1.Proxy }
-	require.NoError(s.t, json.Unmarshal(text, &list), "%s", text)
+	require.NoError(s.T, json.Unmarshal(text, &list), "%s", text)
 	proxies := map[string]v1.Proxy{}
 	for _, p := range list.Items {
 		proxies[p.Metadata.Name] = p
@@ -88,14 +87,14 @@ var poller = regexp.MustCompile(`(?m)^ *UNVERSIONED +(workflow|activity) +([0-9]
 
 // startSecondWorker starts a worker on new ports and runs step 2.
 func (s *session) startSecondWorker() {
-	s.t.Helper()
+	s.T.Helper()
 	for _, documented := range []string{"8081", "8444", "9465"} {
 		delete(s.ports, documented)
 	}
 	s.mustRun(s.block(installPage, "> worker.yaml", "8081", "8444", "9465"))
 	s.mustRun("bin/worker --config worker.yaml &\nNEW=$!")
 	s.ports["9464"] = s.port("9465") // the two runbooks use different metrics ports
-	require.Eventually(s.t, func() bool {
+	fleettest.Eventually(s.T, func() bool {
 		out, ok := s.tryRun(s.block(upgradePage, "bin/worker ready"))
 		_, pollers, _ := strings.Cut(out, "Pollers:")
 		counts := map[string]int{}
@@ -103,72 +102,69 @@ func (s *session) startSecondWorker() {
 			counts[found[1]]++
 		}
 		return ok && counts["workflow"] == 2 && counts["activity"] == 2
-	}, soon, tick)
+	})
 }
 
 // checkUnchanged runs step 4.
 func (s *session) checkUnchanged(before map[string]v1.Proxy) {
-	s.t.Helper()
+	s.T.Helper()
 	out := s.mustRun(s.block(upgradePage, "starter get -A\n"))
 	for name := range before {
-		require.Regexp(s.t, `(?m)^default +`+name+` +local +Running `, out)
+		require.Regexp(s.T, `(?m)^default +`+name+` +local +Running `, out)
 	}
 	after := s.snapshot()
 	for name, p := range before {
-		require.Equal(s.t, p.Status.ProviderID, after[name].Status.ProviderID)
+		require.Equal(s.T, p.Status.ProviderID, after[name].Status.ProviderID)
 	}
 }
 
 // renew runs step 5 and checks that the new run keeps the instance.
 func (s *session) renew(p v1.Proxy) {
-	s.t.Helper()
+	s.T.Helper()
 	const id = "proxy/default/a"
 	old := s.workflow(id)
 	s.mustRun(s.block(upgradePage, "--name hint"))
-	require.Eventually(s.t, func() bool {
+	fleettest.Eventually(s.T, func() bool {
 		run := s.workflow(id)
 		return run.GetExecution().GetRunId() != old.GetExecution().GetRunId() &&
 			run.GetFirstRunId() == old.GetFirstRunId() && run.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_RUNNING
-	}, soon, tick)
-	require.Equal(s.t, p.Status.ProviderID, s.snapshot()["a"].Status.ProviderID)
-	require.Len(s.t, s.instances(), 2)
+	})
+	require.Equal(s.T, p.Status.ProviderID, s.snapshot()["a"].Status.ProviderID)
+	require.Len(s.T, s.instances(), 2)
 }
 
 // workflow describes the latest run of a workflow.
 func (s *session) workflow(id string) *workflowpb.WorkflowExecutionInfo {
-	s.t.Helper()
-	c, err := client.DialContext(s.t.Context(), client.Options{HostPort: s.server.Address, Logger: devserver.Quiet()})
-	require.NoError(s.t, err)
-	defer c.Close()
-	described, err := c.DescribeWorkflow(s.t.Context(), id, "")
-	require.NoError(s.t, err)
+	s.T.Helper()
+	described, err := s.temporal.DescribeWorkflow(s.T.Context(), id, "")
+	require.NoError(s.T, err)
 	return described.RawResponse.GetWorkflowExecutionInfo()
 }
 
 // verifyUpgrade checks the reported version and that no workflow task failed.
 func (s *session) verifyUpgrade(before map[string]v1.Proxy) {
-	s.t.Helper()
+	s.T.Helper()
 	version := s.mustRun("bin/worker version")
 	out := s.mustRun(s.block(upgradePage, "egressfleet_build_info", "9464"))
-	require.Regexp(s.t, `^egressfleet_build_info\{.*version="`+regexp.QuoteMeta(version)+`".*\} 1$`, out)
-	require.NotContains(s.t, s.log.String(), taskFailed)
-	require.Len(s.t, s.snapshot(), len(before))
+	require.Regexp(s.T, `^egressfleet_build_info\{.*version="`+regexp.QuoteMeta(version)+`".*\} 1$`, out)
+	require.NotContains(s.T, s.log.String(), taskFailed)
+	require.Len(s.T, s.snapshot(), len(before))
 }
 
 // terminateStuckWorkflow uses an unknown workflow type, whose tasks fail like those of a history
 // that cannot be replayed.
 func (s *session) terminateStuckWorkflow() {
-	s.t.Helper()
+	s.T.Helper()
 	const stuck = "proxy/default/stuck"
-	s.mustRun("bin/temporal workflow start --type OfANewerRelease --task-queue egressfleet --workflow-id " + stuck)
+	s.mustRun("bin/temporal workflow start --type UnknownType --task-queue egressfleet --workflow-id " + stuck)
 	check := s.block(upgradePage, "egressfleet_build_info", "9464")
-	require.Eventually(s.t, func() bool {
+	fleettest.Eventually(s.T, func() bool {
 		out, ok := s.tryRun(check)
 		return ok && strings.Contains(out, "\ntemporal_workflow_task_execution_failed")
-	}, soon, tick)
-	require.Contains(s.t, s.log.String(), taskFailed)
+	})
+	require.Contains(s.T, s.log.String(), taskFailed)
 	block := s.block(upgradePage, "workflow terminate")
-	require.Contains(s.t, block, " proxy/default/a ")
+	require.Contains(s.T, block, " proxy/default/a ")
 	s.mustRun(strings.ReplaceAll(block, " proxy/default/a ", " "+stuck+" "))
-	require.Equal(s.t, enums.WORKFLOW_EXECUTION_STATUS_TERMINATED, s.workflow(stuck).GetStatus())
+	require.Equal(s.T, enums.WORKFLOW_EXECUTION_STATUS_TERMINATED, s.workflow(stuck).GetStatus())
 }

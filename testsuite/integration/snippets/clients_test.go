@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
 // program describes how to run a snippet.
@@ -54,24 +56,24 @@ var clients = map[string]struct {
 }
 
 // start runs a snippet in the background.
-func (w *world) start(text string, p program) (cmd *exec.Cmd, out *bytes.Buffer) {
-	w.t.Helper()
-	cmd = w.prepare(text, p)
+func (f *fixture) start(text string, p program) (cmd *exec.Cmd, out *bytes.Buffer) {
+	f.T.Helper()
+	cmd = f.prepare(text, p)
 	out = &bytes.Buffer{}
 	cmd.Stdout = out
-	require.NoError(w.t, cmd.Start())
+	require.NoError(f.T, cmd.Start())
 	return cmd, out
 }
 
 // prepare returns the command for a snippet. It trusts the site's certificate and inherits no
 // proxy variables. Its process group is killed when the test ends.
-func (w *world) prepare(text string, p program) *exec.Cmd {
-	w.t.Helper()
-	dir := w.t.TempDir()
-	require.NoError(w.t, os.WriteFile(filepath.Join(dir, p.file), []byte(text), 0o600))
+func (f *fixture) prepare(text string, p program) *exec.Cmd {
+	f.T.Helper()
+	dir := f.T.TempDir()
+	require.NoError(f.T, os.WriteFile(filepath.Join(dir, p.file), []byte(text), 0o600))
 	const modules = "node_modules"
-	require.NoError(w.t, os.Symlink(filepath.Join(os.Getenv(modulesEnv), modules), filepath.Join(dir, modules)))
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(w.t.Context()), soon)
+	require.NoError(f.T, os.Symlink(filepath.Join(os.Getenv(modulesEnv), modules), filepath.Join(dir, modules)))
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(f.T.Context()), fleettest.Timeout)
 	cmd := exec.CommandContext(ctx, p.command[0], p.command[1:]...)
 	cmd.Dir = dir
 	for _, entry := range os.Environ() {
@@ -80,21 +82,21 @@ func (w *world) prepare(text string, p program) *exec.Cmd {
 		}
 	}
 	for _, name := range []string{"SSL_CERT_FILE", "CURL_CA_BUNDLE", "NODE_EXTRA_CA_CERTS"} {
-		cmd.Env = append(cmd.Env, name+"="+w.site.roots)
+		cmd.Env = append(cmd.Env, name+"="+f.site.roots)
 	}
-	cmd.Env = append(cmd.Env, "PATH="+w.chromiumWrapper()+":"+os.Getenv("PATH"))
+	cmd.Env = append(cmd.Env, "PATH="+f.chromiumWrapper()+":"+os.Getenv("PATH"))
 	stderr := &bytes.Buffer{}
 	cmd.Stderr = stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	w.t.Cleanup(func() {
+	f.T.Cleanup(func() {
 		cancel()
 		if cmd.Process != nil {
 			_ = cmd.Cancel()
 			_ = cmd.Wait() // tests that need the status have checked it
 		}
-		if w.t.Failed() {
-			w.t.Log(stderr)
+		if f.T.Failed() {
+			f.T.Log(stderr)
 		}
 	})
 	return cmd
@@ -102,13 +104,13 @@ func (w *world) prepare(text string, p program) *exec.Cmd {
 
 // chromiumWrapper returns a directory with a chromium script that uses a private profile and
 // disables the sandbox, which does not work as root.
-func (w *world) chromiumWrapper() string {
-	w.t.Helper()
-	dir := w.t.TempDir()
+func (f *fixture) chromiumWrapper() string {
+	f.T.Helper()
+	dir := f.T.TempDir()
 	path, err := exec.LookPath("chromium")
-	require.NoError(w.t, err)
+	require.NoError(f.T, err)
 	// Use a short path, because the profile contains Unix sockets.
 	text := "#!/bin/sh\nTMPDIR=$(mktemp -d) || exit\nexport TMPDIR\nHOME=$TMPDIR exec " + path + " --no-sandbox \"$@\"\n"
-	require.NoError(w.t, os.WriteFile(filepath.Join(dir, "chromium"), []byte(text), 0o700))
+	require.NoError(f.T, os.WriteFile(filepath.Join(dir, "chromium"), []byte(text), 0o700))
 	return dir
 }

@@ -65,7 +65,7 @@ func isolate() (int, error) {
 		"--mount", "--pid", "--net", "--fork", "--kill-child", "--mount-proc", "--propagation", "private",
 		"sh", "-ec", initScript, "sh", hosts, self,
 	}, os.Args[1:]...)
-	cmd := exec.Command("unshare", args...) //nolint:noctx // it is this program, and outlives no run
+	cmd := exec.Command("unshare", args...) //nolint:noctx // re-executes this binary
 	cmd.Env = append(os.Environ(), isolatedEnv+"=1", modulesEnv+"="+dir, "TMPDIR="+dir)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	runtime.LockOSThread() // Pdeathsig fires when the starting thread exits
@@ -89,7 +89,7 @@ func installNodeModules(dir string) error {
 			return err
 		}
 	}
-	cmd := exec.Command("npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund") //nolint:noctx // npm gives up
+	cmd := exec.Command("npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund") //nolint:noctx // npm has its own timeouts
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("npm ci, with testdata/package-lock.json: %w\n%s", err, out)

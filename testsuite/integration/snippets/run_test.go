@@ -13,7 +13,7 @@ import (
 )
 
 // discoveryChecks tests the snippets that only read discovery.
-var discoveryChecks = map[string]func(w *world, text string){
+var discoveryChecks = map[string]func(f *fixture, text string){
 	"curl-filter": checkFilter,
 	"follow":      checkLongPoll,
 	"events":      checkEvents,
@@ -35,7 +35,7 @@ func TestSnippets_AllHaveTests(t *testing.T) {
 // The subtests share one fleet on the documented ports, so they run in sequence.
 func TestSnippets_RunAsDocumented(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t)
+	f := newFixture(t)
 	snippets := loadSnippets(t)
 	for _, s := range snippets {
 		if !s.Run {
@@ -44,66 +44,66 @@ func TestSnippets_RunAsDocumented(t *testing.T) {
 		}
 		t.Run(s.Name, func(t *testing.T) {
 			if check := discoveryChecks[s.Name]; check != nil {
-				check(w.forSubtest(t), s.Text)
+				check(f.forSubtest(t), s.Text)
 				return
 			}
-			checkUsesProxy(w.forSubtest(t), s)
+			checkUsesProxy(f.forSubtest(t), s)
 		})
 	}
-	w.hold("sample-a")
-	w.hold("sample-b")
+	f.hold("sample-a")
+	f.hold("sample-b")
 	for _, s := range snippets {
 		if _, ok := clients[s.Name]; ok {
-			t.Run(s.Name+" with empty discovery", func(t *testing.T) { checkNoDirectRequest(w.forSubtest(t), s) })
+			t.Run(s.Name+" with empty discovery", func(t *testing.T) { checkNoDirectRequest(f.forSubtest(t), s) })
 		}
 	}
 }
 
 // forSubtest returns a copy of the fixture that reports to t.
-func (w *world) forSubtest(t *testing.T) *world {
+func (f *fixture) forSubtest(t *testing.T) *fixture {
 	t.Helper()
-	inner := *w
-	inner.t = t
+	inner := *f
+	inner.T = t
 	return &inner
 }
 
 var greeting = regexp.MustCompile(`hello (\S+)`)
 
 // checkUsesProxy runs a client snippet and checks that the site saw only proxies.
-func checkUsesProxy(w *world, s Snippet) {
-	w.t.Helper()
+func checkUsesProxy(f *fixture, s Snippet) {
+	f.T.Helper()
 	client, ok := clients[s.Name]
-	require.True(w.t, ok, "no test runs the block %q", s.Name)
-	w.site.visitors()
+	require.True(f.T, ok, "no test runs the block %q", s.Name)
+	f.site.visitors()
 	var lines []string
 	for range max(client.runs, 1) {
-		cmd, out := w.start(s.Text, client.program)
-		require.NoError(w.t, cmd.Wait(), out)
+		cmd, out := f.start(s.Text, client.program)
+		require.NoError(f.T, cmd.Wait(), out)
 		found := greeting.FindAllString(out.String(), -1)
-		require.Len(w.t, found, client.lines, out)
+		require.Len(f.T, found, client.lines, out)
 		lines = append(lines, found...)
 	}
 	for _, line := range lines {
-		require.Contains(w.t, w.egress, strings.TrimPrefix(line, "hello "))
+		require.Contains(f.T, f.egressIPs, strings.TrimPrefix(line, "hello "))
 	}
-	visitors := w.site.visitors()
-	require.NotEmpty(w.t, visitors)
-	require.Subset(w.t, w.egress, visitors, "a request bypassed the proxies")
+	visitors := f.site.visitors()
+	require.NotEmpty(f.T, visitors)
+	require.Subset(f.T, f.egressIPs, visitors, "a request bypassed the proxies")
 	if client.verify != nil {
-		client.verify(w.t, lines)
+		client.verify(f.T, lines)
 	}
 }
 
 // checkNoDirectRequest runs a client snippet while discovery is empty.
-func checkNoDirectRequest(w *world, s Snippet) {
-	w.t.Helper()
+func checkNoDirectRequest(f *fixture, s Snippet) {
+	f.T.Helper()
 	client := clients[s.Name]
-	w.site.visitors()
-	cmd, out := w.start(s.Text, client.program)
+	f.site.visitors()
+	cmd, out := f.start(s.Text, client.program)
 	err := cmd.Wait()
-	require.Empty(w.t, w.site.visitors(), "the client connected directly")
-	require.NotRegexp(w.t, greeting, out.String())
+	require.Empty(f.T, f.site.visitors(), "the client connected directly")
+	require.NotRegexp(f.T, greeting, out.String())
 	if !client.exitsZero {
-		require.Error(w.t, err, "the client must fail without a proxy")
+		require.Error(f.T, err, "the client must fail without a proxy")
 	}
 }

@@ -80,7 +80,7 @@ func (r *reader) mark(line string) error {
 	case r.seen[name]:
 		return fmt.Errorf("duplicate marker %q", name)
 	case run == strings.HasSuffix(r.lastText, NotRun):
-		return fmt.Errorf("marker %q and the text above it disagree; write %q only above snippets that are not run", name, NotRun)
+		return fmt.Errorf("marker %q and the text above it disagree; write %q only if it is not run", name, NotRun)
 	}
 	r.seen[name], r.next = true, &Snippet{Name: name, Run: run}
 	return nil

@@ -1,14 +1,12 @@
 package snippets
 
 import (
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
 func TestRead_ParsesMarkers(t *testing.T) {
@@ -72,11 +70,7 @@ func TestGuide_MarksEverySnippet(t *testing.T) {
 
 func loadSnippets(t *testing.T) []Snippet {
 	t.Helper()
-	root, err := devserver.Root()
-	require.NoError(t, err)
-	text, err := os.ReadFile(filepath.Join(root, "docs/guides/using-proxies.md"))
-	require.NoError(t, err)
-	all, err := Read(string(text))
+	all, err := Read(fleettest.ReadRepoFile(t, "docs/guides/using-proxies.md"))
 	require.NoError(t, err)
 	return all
 }

@@ -5,7 +5,6 @@ package stockproxies
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"net"
 	"os"
 	"os/exec"
@@ -20,14 +19,11 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/internal/echo"
-	"github.com/egressfleet/egressfleet/testsuite/harness/output"
-	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
 const (
 	timeout = 30 * time.Second
-	// look is between two looks at a port that is coming up.
-	look = 20 * time.Millisecond
 	// client and outsider are source addresses.
 	client, outsider = "127.0.0.1", "127.0.0.66"
 	// unusedIP is a loopback address on which nothing listens.
@@ -82,23 +78,13 @@ func target(t *testing.T, host string, port int) probe.Target {
 	require.NoError(t, err, "a port below 1024 needs root, or net.ipv4.ip_unprivileged_port_start")
 	server, err := echo.New(host, unusedIP, "target.example", "nowhere.example")
 	require.NoError(t, err)
-	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
-	done := make(chan error, 1)
-	go func() { done <- server.Serve(ctx, l, slog.New(slog.DiscardHandler)) }()
-	t.Cleanup(func() { cancel(); require.NoError(t, <-done) })
+	fleettest.ServeEcho(t, server, l)
 	return probe.Target{Host: host, Port: port, Roots: server.Roots()}
 }
 
 // listenAddress returns a unique address, so a test can never reach another test's proxy.
 func listenAddress(t *testing.T) string {
-	return net.JoinHostPort(address(), strconv.Itoa(freePort(t)))
-}
-
-func freePort(t *testing.T) int {
-	t.Helper()
-	port, err := ports.Take()
-	require.NoError(t, err)
-	return port
+	return net.JoinHostPort(address(), strconv.Itoa(fleettest.Port(t)))
 }
 
 // readableDir returns a directory that a proxy can read after dropping privileges.
@@ -120,45 +106,17 @@ func write(t *testing.T, path, text string) string {
 // start runs a proxy in the foreground until the test ends, and waits for its port.
 func start(t *testing.T, listen, path string, args ...string) probe.Proxy {
 	t.Helper()
-	out := new(output.Log)
 	cmd := exec.Command(path, args...)
-	cmd.Stdout, cmd.Stderr = out, out
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // with its helpers
-	require.NoError(t, cmd.Start())
-	done := make(chan struct{})
-	go func() { _ = cmd.Wait(); close(done) }()
-	// All proxies of a test are told at once: squid takes two seconds to give its shared
-	// memory back.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // so that its helpers are killed too
+	process := fleettest.Start(t, cmd)
+	// Signal all of a test's proxies at once: squid takes two seconds to release its shared memory.
 	context.AfterFunc(t.Context(), func() { _ = cmd.Process.Signal(syscall.SIGINT) })
-	t.Cleanup(func() {
-		select {
-		case <-done:
-		case <-time.After(timeout):
-			t.Errorf("%s does not end", path)
-		}
-		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // with its helpers
-	})
-	proxy := probe.Proxy{Address: listen}
-	require.Eventually(t, func() bool {
-		select {
-		case <-done:
-			t.Errorf("%s ended: %s", path, out)
-			return true
-		default:
-		}
-		conn, err := net.DialTimeout("tcp", proxy.Address, time.Second)
-		if err == nil {
-			_ = conn.Close()
-		}
-		return err == nil
-	}, timeout, look, "%s does not listen on %s: %s", path, proxy.Address, out)
-	if t.Failed() {
-		t.FailNow()
-	}
-	return proxy
+	t.Cleanup(func() { _ = process.Wait() })
+	process.WaitUntil(func() bool { return fleettest.Listening(listen) })
+	return probe.Proxy{Address: listen}
 }
 
-func withCredentials(t *testing.T, proxy probe.Proxy, text string) probe.Proxy {
+func withAuth(t *testing.T, proxy probe.Proxy, text string) probe.Proxy {
 	t.Helper()
 	var err error
 	proxy.Credentials, err = probe.ParseCredentials(text)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
 // squidBaseConfig disables disk use, ICMP and the shutdown delay.
@@ -66,7 +67,8 @@ func TestSquid_StockConfig(t *testing.T) {
 
 	unreachable := good
 	unreachable.Host = unusedIP
-	text = requireVerdict(t, v1.ReasonNoEgress, redirectedProber(unreachable, good.Address()).Probe(t.Context(), unreachable, proxy))
+	text = requireVerdict(t, v1.ReasonNoEgress,
+		redirectedProber(unreachable, good.Address()).Probe(t.Context(), unreachable, proxy))
 	require.Contains(t, text, "ERR_CONNECT_FAIL 111")
 	requireVerdict(t, v1.ReasonInconclusive, proberFrom(client).Probe(t.Context(), unreachable, proxy))
 
@@ -80,7 +82,7 @@ func TestSquid_StockConfig(t *testing.T) {
 func TestSquid_IPv6OnlyTarget(t *testing.T) {
 	t.Parallel()
 	hosts := write(t, filepath.Join(readableDir(t), "hosts"), "::1 target.example\n")
-	port := freePort(t) // ::1 is shared, so port 443 may be taken
+	port := fleettest.Port(t) // ::1 is shared, so port 443 may be taken
 	proxy := squid(t, stockSquid(t)+line("hosts_file %s", hosts)+line("acl SSL_ports port %d", port))
 	literal := target(t, "::1", port)
 	v := new(probe.Prober).Probe(t.Context(), literal, proxy)
@@ -106,10 +108,10 @@ func TestSquid_BasicAuth(t *testing.T) {
 	passwords := write(t, filepath.Join(readableDir(t), "passwords"), "crawler:$apr1$proxyted$TlBf1SMuVxJ/3Nm.AO5/b0\n")
 	proxy := squid(t, line("auth_param basic program /usr/lib/squid/basic_ncsa_auth %s", passwords)+
 		"auth_param basic realm proxy\nacl known proxy_auth REQUIRED\nhttp_access allow known\nhttp_access deny all\n")
-	echoTarget, p := target(t, address(), 443), proberFrom(client)
-	requireVerdict(t, v1.ReasonAuthRequired, p.Probe(t.Context(), echoTarget, proxy))
-	requireVerdict(t, v1.ReasonAuthRequired, p.Probe(t.Context(), echoTarget, withCredentials(t, proxy, "crawler:sentinel-wrong")))
-	requireVerdict(t, v1.ReasonHealthy, p.Probe(t.Context(), echoTarget, withCredentials(t, proxy, "crawler:sentinel-password")))
+	dest, p := target(t, address(), 443), proberFrom(client)
+	requireVerdict(t, v1.ReasonAuthRequired, p.Probe(t.Context(), dest, proxy))
+	requireVerdict(t, v1.ReasonAuthRequired, p.Probe(t.Context(), dest, withAuth(t, proxy, "crawler:sentinel-wrong")))
+	requireVerdict(t, v1.ReasonHealthy, p.Probe(t.Context(), dest, withAuth(t, proxy, "crawler:sentinel-password")))
 }
 
 // restrictiveRules admit only client. The first matching rule wins.
@@ -128,23 +130,23 @@ http_access deny all
 
 func TestSquid_OpenProxyDetection(t *testing.T) {
 	t.Parallel()
-	echoTarget := target(t, address(), 443)
+	dest := target(t, address(), 443)
 	closed := squid(t, restrictiveRules)
-	got := proberFrom(outsider).OpenProxy(t.Context(), echoTarget, closed)
+	got := proberFrom(outsider).OpenProxy(t.Context(), dest, closed)
 	require.Equal(t, v1.ConditionFalse, got.Status, got.Text)
-	requireVerdict(t, v1.ReasonRefused, proberFrom(client).Probe(t.Context(), echoTarget, closed)) // denied by to_localhost
+	requireVerdict(t, v1.ReasonRefused, proberFrom(client).Probe(t.Context(), dest, closed)) // denied by to_localhost
 
 	forClients := squid(t, strings.Replace(restrictiveRules, "http_access deny to_localhost\n", "", 1))
-	requireVerdict(t, v1.ReasonHealthy, proberFrom(client).Probe(t.Context(), echoTarget, forClients))
-	requireVerdict(t, v1.ReasonRefused, proberFrom(outsider).Probe(t.Context(), echoTarget, forClients))
-	got = proberFrom(outsider).OpenProxy(t.Context(), echoTarget, forClients)
+	requireVerdict(t, v1.ReasonHealthy, proberFrom(client).Probe(t.Context(), dest, forClients))
+	requireVerdict(t, v1.ReasonRefused, proberFrom(outsider).Probe(t.Context(), dest, forClients))
+	got = proberFrom(outsider).OpenProxy(t.Context(), dest, forClients)
 	require.Equal(t, v1.ConditionFalse, got.Status, got.Text)
 
 	open := squid(t, "acl SSL_ports port 443\nhttp_access deny CONNECT !SSL_ports\nhttp_access allow all\n")
-	got = proberFrom(outsider).OpenProxy(t.Context(), echoTarget, open)
+	got = proberFrom(outsider).OpenProxy(t.Context(), dest, open)
 	require.Equal(t, v1.ConditionTrue, got.Status, got.Text)
 
 	mail := squid(t, "acl mail port 25\nhttp_access allow mail\nhttp_access deny all\n")
-	got = proberFrom(outsider).OpenProxy(t.Context(), echoTarget, mail)
+	got = proberFrom(outsider).OpenProxy(t.Context(), dest, mail)
 	require.Equal(t, v1.ConditionTrue, got.Status, "the proxy tried to connect to port 25: %s", got.Text)
 }

@@ -42,18 +42,18 @@ const plainTinyproxy = "Timeout 60\nMaxClients 20\nLogLevel Critical\n"
 func TestTinyproxy_StockConfig(t *testing.T) {
 	t.Parallel()
 	proxy := tinyproxy(t, stockTinyproxy(t))
-	echoTarget := target(t, address(), 8443)
-	v := proberFrom(client).Probe(t.Context(), echoTarget, proxy)
+	dest := target(t, address(), 8443)
+	v := proberFrom(client).Probe(t.Context(), dest, proxy)
 	requireVerdict(t, v1.ReasonHealthy, v)
 	require.Equal(t, client, v.EgressIP)
 
-	requireVerdict(t, v1.ReasonRefused, proberFrom(outsider).Probe(t.Context(), echoTarget, proxy))
-	got := proberFrom(outsider).OpenProxy(t.Context(), echoTarget, proxy)
+	requireVerdict(t, v1.ReasonRefused, proberFrom(outsider).Probe(t.Context(), dest, proxy))
+	got := proberFrom(outsider).OpenProxy(t.Context(), dest, proxy)
 	require.Equal(t, v1.ConditionFalse, got.Status, got.Text)
 
-	unreachable := echoTarget
+	unreachable := dest
 	unreachable.Host = unusedIP
-	v = redirectedProber(unreachable, echoTarget.Address()).Probe(t.Context(), unreachable, proxy)
+	v = redirectedProber(unreachable, dest.Address()).Probe(t.Context(), unreachable, proxy)
 	require.Contains(t, requireVerdict(t, v1.ReasonNoEgress, v), "500 Unable to connect")
 	requireVerdict(t, v1.ReasonInconclusive, proberFrom(client).Probe(t.Context(), unreachable, proxy))
 }
@@ -68,22 +68,22 @@ func TestTinyproxy_ConnectPort(t *testing.T) {
 func TestTinyproxy_BasicAuth(t *testing.T) {
 	t.Parallel()
 	proxy := tinyproxy(t, plainTinyproxy+"BasicAuth crawler sentinel-password\n")
-	echoTarget, p := target(t, address(), 443), proberFrom(client)
-	text := requireVerdict(t, v1.ReasonAuthRequired, p.Probe(t.Context(), echoTarget, proxy))
+	dest, p := target(t, address(), 443), proberFrom(client)
+	text := requireVerdict(t, v1.ReasonAuthRequired, p.Probe(t.Context(), dest, proxy))
 	require.Contains(t, text, "407")
-	text = requireVerdict(t, v1.ReasonAuthRequired, p.Probe(t.Context(), echoTarget, withCredentials(t, proxy, "crawler:sentinel-wrong")))
+	text = requireVerdict(t, v1.ReasonAuthRequired, p.Probe(t.Context(), dest, withAuth(t, proxy, "crawler:sentinel-wrong")))
 	require.Contains(t, text, "401", "tinyproxy returns 401 for wrong credentials")
-	requireVerdict(t, v1.ReasonHealthy, p.Probe(t.Context(), echoTarget, withCredentials(t, proxy, "crawler:sentinel-password")))
+	requireVerdict(t, v1.ReasonHealthy, p.Probe(t.Context(), dest, withAuth(t, proxy, "crawler:sentinel-password")))
 }
 
 func TestTinyproxy_OpenProxyDetection(t *testing.T) {
 	t.Parallel()
-	echoTarget := target(t, address(), 443)
-	got := proberFrom(outsider).OpenProxy(t.Context(), echoTarget, tinyproxy(t, plainTinyproxy))
+	dest := target(t, address(), 443)
+	got := proberFrom(outsider).OpenProxy(t.Context(), dest, tinyproxy(t, plainTinyproxy))
 	require.Equal(t, v1.ConditionTrue, got.Status, got.Text)
 
 	onlyMail := tinyproxy(t, plainTinyproxy+"ConnectPort 25\n")
-	got = proberFrom(outsider).OpenProxy(t.Context(), echoTarget, onlyMail)
+	got = proberFrom(outsider).OpenProxy(t.Context(), dest, onlyMail)
 	require.Equal(t, v1.ConditionTrue, got.Status, "port 25 was tried: %s", got.Text)
 	require.True(t, strings.HasPrefix(got.Text, "denied: "), got.Text)
 }

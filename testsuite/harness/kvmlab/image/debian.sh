@@ -1,25 +1,23 @@
-# A Debian that cloud-init configures, as a qcow2 that BIOS boots: a small FAT with the
-# kernel, and an ext4 behind it. Called with the release, the packages, an empty
-# folder to work in, and the file to make; in a mount namespace of its own, so that no
-# mount outlives it.
+# Builds a BIOS-bootable Debian qcow2 with cloud-init: a FAT boot partition and an ext4 root.
+# Run it in a new mount namespace. Arguments: release, packages, empty work directory, output file.
 set -euo pipefail
 release=$1 packages=$2 work=$3 out=$4
 export DEBIAN_FRONTEND=noninteractive LC_ALL=C.UTF-8
 root=$work/root disk=$work/disk
 
-# What is never read in a guest that lives for minutes is not unpacked at all.
+# Skip documentation and locales.
 mkdir -p "$root/etc/dpkg/dpkg.cfg.d"
 printf 'path-exclude=/usr/share/%s/*\n' doc man info locale lintian bug >"$root/etc/dpkg/dpkg.cfg.d/lean"
 echo force-unsafe-io >>"$root/etc/dpkg/dpkg.cfg.d/lean"
 debootstrap --variant=minbase "$release" "$root"
 
-# No service starts in a chroot.
+# Keep services from starting in the chroot.
 printf '#!/bin/sh\nexit 101\n' >"$root/usr/sbin/policy-rc.d"
 chmod +x "$root/usr/sbin/policy-rc.d"
 cp --dereference /etc/resolv.conf "$root/etc/resolv.conf"
 mount -t proc proc "$root/proc"
 chroot "$root" apt-get update -q
-# systemd-resolved takes over resolv.conf while others are still being configured.
+# systemd-resolved replaces resolv.conf while other packages are still being configured.
 chroot "$root" apt-get install -y -q --no-install-recommends $packages || {
 	cp --dereference --remove-destination /etc/resolv.conf "$root/etc/resolv.conf"
 	chroot "$root" apt-get -f install -y -q
@@ -28,7 +26,7 @@ chroot "$root" apt-get clean
 umount "$root/proc"
 rm -rf "$root/usr/sbin/policy-rc.d" "$root"/var/lib/apt/lists/* "$root"/var/cache/apt/*.bin
 
-# Nothing but the seed says who the guest is, and what it runs.
+# Leave the guest's identity and services to the cloud-init seed.
 : >"$root/etc/machine-id"
 echo localhost >"$root/etc/hostname"
 echo '/dev/vda2 / ext4 errors=remount-ro 0 1' >"$root/etc/fstab"
@@ -36,8 +34,8 @@ echo 'datasource_list: [NoCloud, None]' >"$root/etc/cloud/cloud.cfg.d/90-seed.cf
 chroot "$root" systemctl disable tinyproxy
 chroot "$root" systemctl mask apt-daily.timer apt-daily-upgrade.timer e2scrub_all.timer fstrim.timer
 
-# No file system of the disk is mounted: some kernels let nobody write the boot sector of
-# what is. Offsets and sizes are in MiB.
+# Never mount the disk: some kernels forbid writing a mounted file system's boot sector.
+# Offsets and sizes are in MiB.
 boot_at=1 boot=127 root_at=128 all=2048
 truncate -s ${all}M "$disk"
 sfdisk --quiet "$disk" <<-END

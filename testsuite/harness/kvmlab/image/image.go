@@ -80,7 +80,7 @@ func (i Image) Path(cache string) (string, error) {
 		_, _ = fmt.Fprintf(key, "%d:%s", len(part), part)
 	}
 	for _, file := range i.inputs {
-		content, err := os.ReadFile(file) //nolint:gosec // from the table above
+		content, err := os.ReadFile(file) //nolint:gosec // fixed values
 		if err != nil {
 			return "", fmt.Errorf("reading an input of image %s: %w", i.Name, err)
 		}
@@ -168,7 +168,7 @@ func (i Image) run(ctx context.Context, work, dest string) error {
 		"--mount", "--propagation", "private", "--pid", "--fork", "--kill-child", "--mount-proc",
 		"bash", "-c", i.script, i.Name,
 	}, i.args...)
-	cmd := exec.CommandContext(ctx, "unshare", append(args, work, dest)...) //nolint:gosec // from the table above
+	cmd := exec.CommandContext(ctx, "unshare", append(args, work, dest)...) //nolint:gosec // fixed values
 	cmd.Env = append(os.Environ(), "PATH=/usr/sbin:/sbin:"+os.Getenv("PATH"))
 	var output bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &output, &output

@@ -1,7 +1,6 @@
-# A guest that gets an address and then idles: iPXE on a disk of its own, whose command
-# line asks for a lease. It runs a second after its start, in 32 MiB, without a seed.
-# Called with the kernel, an empty folder to work in, and the file to make. Nothing is
-# mounted: some kernels let nobody write the boot sector of what is.
+# Builds a qcow2 that boots iPXE, requests a DHCP lease and idles.
+# Arguments: iPXE kernel, empty work directory, output file.
+# Never mount the disk: some kernels forbid writing a mounted file system's boot sector.
 set -euo pipefail
 kernel=$1 work=$2 out=$3
 disk=$work/disk

@@ -1,0 +1,196 @@
+package fleettest
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.temporal.io/sdk/client"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+)
+
+// devReadyLine is the last line that `starter dev` prints at startup. The upgrade test also
+// expects it from the released binary.
+const devReadyLine = "egressfleet is ready\n"
+
+// Env is the directory, ports and environment of one installation.
+type Env struct {
+	API
+
+	Dir         string   // working directory of every command; its bin links to the repository's
+	Bin         string   // where Command finds binaries; defaults to the repository's bin
+	InstanceDir string   // directory of the local provider, whose instances are killed at cleanup
+	Vars        []string // added to every command's environment; later entries win
+	Worker      *Process // the most recently launched worker
+
+	APIPort, MetricsPort, EchoPort int
+
+	temporalAddress string
+}
+
+// New returns an Env with a temporary directory and free ports. It starts nothing.
+func New(t *testing.T) *Env {
+	t.Helper()
+	e := &Env{Dir: t.TempDir(), Bin: RepoPath(t, "bin"), APIPort: Port(t), MetricsPort: Port(t), EchoPort: Port(t)}
+	e.API = NewAPI(t, LocalURL(e.APIPort))
+	e.InstanceDir = e.Path("instances")
+	require.NoError(t, os.Symlink(e.Bin, e.Path("bin")))
+	t.Cleanup(e.killInstances)
+	return e
+}
+
+// Path returns the path of a file in e.Dir.
+func (e *Env) Path(name string) string { return filepath.Join(e.Dir, name) }
+
+// Write writes a file in e.Dir and returns its path.
+func (e *Env) Write(name, text string) string {
+	e.T.Helper()
+	require.NoError(e.T, os.WriteFile(e.Path(name), []byte(text), 0o600))
+	return e.Path(name)
+}
+
+// Read returns the contents of a file in e.Dir.
+func (e *Env) Read(name string) string {
+	e.T.Helper()
+	text, err := os.ReadFile(e.Path(name))
+	require.NoError(e.T, err)
+	return string(text)
+}
+
+// Setenv sets a variable for later commands.
+func (e *Env) Setenv(name string, value any) {
+	e.Vars = append(e.Vars, fmt.Sprintf("%s=%v", name, value))
+}
+
+// Command returns a command that runs a binary from e.Bin.
+func (e *Env) Command(name string, args ...string) *exec.Cmd {
+	e.T.Helper()
+	path := filepath.Join(e.Bin, name)
+	require.FileExists(e.T, path, "run this suite through its make target, which builds the binaries")
+	cmd := exec.Command(path, args...) //nolint:gosec // arguments come from the test
+	cmd.Dir, cmd.Env = e.Dir, append(os.Environ(), e.Vars...)
+	return cmd
+}
+
+// TryRun runs a binary from e.Bin and returns its combined output.
+func (e *Env) TryRun(name string, args ...string) (string, error) {
+	e.T.Helper()
+	return e.output(e.Command(name, args...).Args...)
+}
+
+// Run is like TryRun but requires success.
+func (e *Env) Run(name string, args ...string) string {
+	e.T.Helper()
+	out, err := e.TryRun(name, args...)
+	require.NoError(e.T, err, "%s %v\n%s", name, args, out)
+	return out
+}
+
+// output runs a command that is killed if the test ends first.
+func (e *Env) output(argv ...string) (string, error) {
+	cmd := exec.CommandContext(e.T.Context(), argv[0], argv[1:]...) //nolint:gosec // arguments come from the test
+	cmd.Dir, cmd.Env = e.Dir, append(os.Environ(), e.Vars...)
+	out, err := cmd.CombinedOutput()
+	return string(out), err
+}
+
+// StartTemporal starts an in-memory Temporal server and points later commands at it.
+func (e *Env) StartTemporal() *devserver.Server {
+	e.T.Helper()
+	return e.useServer(devserver.Start(e.T.Context()))
+}
+
+// StartBareTemporal is like StartTemporal but registers no search attributes.
+func (e *Env) StartBareTemporal() *devserver.Server {
+	e.T.Helper()
+	return e.useServer(devserver.StartBare(e.T.Context()))
+}
+
+func (e *Env) useServer(server *devserver.Server, err error) *devserver.Server {
+	e.T.Helper()
+	require.NoError(e.T, err)
+	e.T.Cleanup(func() { _ = server.Stop() })
+	e.useTemporal(server.Address)
+	return server
+}
+
+// StartPersistentTemporal is like StartTemporal, but the server can be restarted.
+func (e *Env) StartPersistentTemporal() *devserver.Process {
+	e.T.Helper()
+	server, err := devserver.NewProcess(e.Path("temporal.db"))
+	require.NoError(e.T, err)
+	require.NoError(e.T, server.Start(e.T.Context()))
+	e.T.Cleanup(func() { _ = server.End(os.Kill) })
+	e.useTemporal(server.Address)
+	return server
+}
+
+func (e *Env) useTemporal(address string) {
+	e.temporalAddress = address
+	e.Setenv("TEMPORAL_ADDRESS", address)
+	e.Setenv("TEMPORAL_NAMESPACE", client.DefaultNamespace)
+}
+
+// DialTemporal connects to the default namespace of the running Temporal server.
+func (e *Env) DialTemporal() client.Client {
+	e.T.Helper()
+	require.NotEmpty(e.T, e.temporalAddress, "start Temporal first")
+	c, err := client.DialContext(e.T.Context(), client.Options{HostPort: e.temporalAddress, Logger: devserver.Quiet()})
+	require.NoError(e.T, err)
+	e.T.Cleanup(c.Close)
+	return c
+}
+
+// WriteConfig writes worker.yaml with e's ports, followed by extra. The worker will read
+// providers.yaml and write the echo target's certificate to echo.pem.
+func (e *Env) WriteConfig(installation, extra string) {
+	e.T.Helper()
+	e.Write("worker.yaml", fmt.Sprintf(`installation: %s
+providersFile: %s
+api: {port: %d}
+metrics: {port: %d}
+echo: {port: %d, certificate: %s}
+%s`, installation, e.Path("providers.yaml"), e.APIPort, e.MetricsPort, e.EchoPort, e.Path("echo.pem"), extra))
+}
+
+// LaunchWorker starts a worker with a configuration file in e.Dir, without waiting for it.
+func (e *Env) LaunchWorker(config string) *Process {
+	e.T.Helper()
+	e.Worker = Start(e.T, e.Command("worker", "--config", e.Path(config)))
+	return e.Worker
+}
+
+// StartWorker starts a worker with worker.yaml and waits until it and its API are ready.
+func (e *Env) StartWorker() {
+	e.T.Helper()
+	metrics := NewAPI(e.T, LocalURL(e.MetricsPort))
+	e.LaunchWorker("worker.yaml").WaitUntil(func() bool { return metrics.Ready() && e.Ready() })
+}
+
+// ConfigureDev gives `starter dev` free ports and the state directory e.Path("dev").
+func (e *Env) ConfigureDev() {
+	e.T.Helper()
+	temporalPort := Port(e.T)
+	e.temporalAddress = fmt.Sprintf("127.0.0.1:%d", temporalPort)
+	e.InstanceDir = e.Path("dev/instances")
+	e.Setenv("EGRESSFLEET_DEV_DIR", e.Path("dev"))
+	for name, port := range map[string]int{
+		"API": e.APIPort, "METRICS": e.MetricsPort, "ECHO": e.EchoPort, "TEMPORAL": temporalPort, "UI": Port(e.T),
+	} {
+		e.Setenv("EGRESSFLEET_"+name+"_PORT", port)
+	}
+}
+
+// StartDev runs `starter dev`, as `make run` does, and waits until its proxies are running.
+func (e *Env) StartDev(args ...string) *Process {
+	e.T.Helper()
+	dev := Start(e.T, e.Command("starter", append([]string{"dev"}, args...)...))
+	e.T.Cleanup(func() { _ = dev.Stop(os.Interrupt) }) // lets it stop its children
+	dev.WaitUntil(func() bool { return strings.Contains(dev.Log.String(), devReadyLine) })
+	return dev
+}
