@@ -91,14 +91,14 @@ func (f *fixture) providers() (list v1.ProviderList) {
 	return list
 }
 
-func (f *fixture) instanceFiles() (instanceFiles []string) {
+func (f *fixture) instanceFiles() (files []string) {
 	_ = filepath.WalkDir(f.InstanceDir, func(path string, d os.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {
-			instanceFiles = append(instanceFiles, path)
+			files = append(files, path)
 		}
 		return nil
 	})
-	return instanceFiles
+	return files
 }
 
 // deleteAll deletes every proxy and expects nothing to be left.

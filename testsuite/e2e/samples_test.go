@@ -27,7 +27,8 @@ var backends = map[string]func(f *fixture, sample string) string{
 func fakeCompute(f *fixture, sample string) string {
 	const block = "    gcp:\n"
 	require.Contains(f.T, sample, block)
-	cloud := gcefake.Start(f.T, gcefake.Options{Pace: gcefake.Pace{Pending: fleettest.Tick, Running: fleettest.Tick, Staging: fleettest.Tick}})
+	pace := gcefake.Pace{Pending: fleettest.Tick, Running: fleettest.Tick, Staging: fleettest.Tick}
+	cloud := gcefake.Start(f.T, gcefake.Options{Pace: pace})
 	return strings.Replace(sample, block,
 		block+"      endpoint: "+cloud.URL+"\n      insecureNoAuthentication: true\n", 1)
 }
@@ -52,8 +53,7 @@ func TestSamples_WorkForEveryProviderType(t *testing.T) {
 				return
 			}
 			start := backends[factory.Type()]
-			require.NotNil(t, start, "add provider type %q to backends",
-				factory.Type())
+			require.NotNil(t, start, "add provider type %q to backends", factory.Type())
 			f := newFixture(t)
 			sample := fleettest.ReadRepoFile(t, "docs/samples/"+factory.Type()+"/providers.yaml")
 			f.Write("providers.yaml", start(f, sample))
@@ -86,5 +86,5 @@ func checkSampleLoads(t *testing.T, typ, lab string) {
 	})
 	name := f.List()[0].Metadata.Name
 	f.starter("delete", name, "--skip-cleanup", "--reason", "the sample has no machines")
-	fleettest.Eventually(t, func() bool { return len(f.List()) == 0 })
+	f.waitListed(0)
 }

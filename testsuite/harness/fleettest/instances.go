@@ -56,9 +56,9 @@ func commandLines(t *testing.T) map[int][]string {
 		}
 		return all
 	}
-	instanceFiles, err := filepath.Glob("/proc/[0-9]*/cmdline")
+	files, err := filepath.Glob("/proc/[0-9]*/cmdline")
 	require.NoError(t, err)
-	for _, file := range instanceFiles {
+	for _, file := range files {
 		raw, err := os.ReadFile(file) //nolint:gosec // a path under /proc
 		if err != nil || len(raw) == 0 {
 			continue // the process has exited

@@ -28,10 +28,10 @@ func runHost() (int, error) {
 	if err := run("ip", "link", "set", "lo", "up"); err != nil {
 		return 0, err
 	}
-	for _, startDaemon := range [][]string{
+	for _, daemon := range [][]string{
 		{"virtlogd"}, {"libvirtd"}, {"/usr/sbin/sshd", "-D", "-e", "-f", h.file("sshd_config")}, // needs an absolute path
 	} {
-		if err := h.startDaemon(startDaemon); err != nil {
+		if err := h.startDaemon(daemon); err != nil {
 			return 0, err
 		}
 	}

@@ -25,9 +25,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
-const (
-	installation = "alerts"
-)
+const installation = "alerts"
 
 // fixture is a fleet with one process per role, and a Prometheus that scrapes them.
 type fixture struct {

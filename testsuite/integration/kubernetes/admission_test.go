@@ -17,8 +17,8 @@ import (
 )
 
 func TestCreate_ReportsQuotaUntilFreed(t *testing.T) {
-	n := newTenant(t, newCluster(t))
-	quotas := n.Admin.CoreV1().ResourceQuotas(n.namespace)
+	tn := newTenant(t, newCluster(t))
+	quotas := tn.Admin.CoreV1().ResourceQuotas(tn.namespace)
 	hard := corev1.ResourceList{corev1.ResourcePods: resource.MustParse("1")}
 	_, err := quotas.Create(t.Context(), &corev1.ResourceQuota{
 		ObjectMeta: metav1.ObjectMeta{Name: "few"}, Spec: corev1.ResourceQuotaSpec{Hard: hard},
@@ -29,21 +29,21 @@ func TestCreate_ReportsQuotaUntilFreed(t *testing.T) {
 		return err == nil && len(q.Status.Hard) == 1
 	}, timeout, tick)
 
-	first, err := n.Create(t.Context(), request(1))
+	first, err := tn.Create(t.Context(), request(1))
 	require.NoError(t, err)
-	_, err = n.Create(t.Context(), request(1))
+	_, err = tn.Create(t.Context(), request(1))
 	require.NoError(t, err, "a repeated create needs no quota")
-	_, err = n.Create(t.Context(), request(2))
+	_, err = tn.Create(t.Context(), request(2))
 	require.ErrorIs(t, err, providers.ErrQuotaExceeded)
 	require.ErrorContains(t, err, "few")
-	n.deleteAndWait(first)
+	tn.deleteAndWait(first)
 	var second string
 	require.Eventually(t, func() bool { // quota usage is updated asynchronously
-		second, err = n.Create(t.Context(), request(2))
+		second, err = tn.Create(t.Context(), request(2))
 		require.True(t, err == nil || providers.ClassOf(err) == providers.ErrQuotaExceeded, err)
 		return err == nil
 	}, timeout, tick)
-	n.deleteAndWait(second)
+	tn.deleteAndWait(second)
 }
 
 // A policy denial needs a configuration change, whereas an unreachable webhook may recover.
@@ -89,19 +89,19 @@ func TestCreate_ClassifiesAdmissionFailures(t *testing.T) {
 }
 
 // waitRejected retries a create until admission rejects it, and checks the error.
-func (n *tenant) waitRejected(message string, class providers.Class) {
-	n.t.Helper()
-	require.Eventually(n.t, func() bool {
-		id, err := n.Create(n.t.Context(), request(1))
+func (tn *tenant) waitRejected(message string, class providers.Class) {
+	tn.t.Helper()
+	require.Eventually(tn.t, func() bool {
+		id, err := tn.Create(tn.t.Context(), request(1))
 		if err == nil {
-			n.deleteAndWait(id)
+			tn.deleteAndWait(id)
 			return false
 		}
-		require.ErrorContains(n.t, err, message)
-		require.ErrorIs(n.t, err, class)
+		require.ErrorContains(tn.t, err, message)
+		require.ErrorIs(tn.t, err, class)
 		return true
 	}, timeout, tick)
-	require.Empty(n.t, n.pods())
+	require.Empty(tn.t, tn.pods())
 }
 
 func createsPods() admissionv1.RuleWithOperations {
@@ -118,14 +118,14 @@ func selectNamespace(name string) *metav1.LabelSelector {
 func TestProvider_HandlesNamespaceDeletion(t *testing.T) {
 	c := newCluster(t)
 	trackPods(t, c)
-	n := newTenant(t, c)
+	tn := newTenant(t, c)
 	req := request(1)
 	req.Placement.Zone = "nowhere" // unscheduled, so kwok leaves the finalizer alone
-	id, err := n.Create(t.Context(), req)
+	id, err := tn.Create(t.Context(), req)
 	require.NoError(t, err)
 	// The Role is deleted with its namespace, so grant cluster-wide access.
 	require.NoError(t, c.GrantEverywhere(t.Context(), user, documentedRules(t)))
-	pods := n.Admin.CoreV1().Pods(n.namespace)
+	pods := tn.Admin.CoreV1().Pods(tn.namespace)
 	// A finalizer keeps the namespace terminating. Patch, because an update could conflict with
 	// the scheduler.
 	finalizers := func(patch string) {
@@ -135,26 +135,26 @@ func TestProvider_HandlesNamespaceDeletion(t *testing.T) {
 	}
 	finalizers(`["example.com/wait"]`)
 
-	require.NoError(t, n.Admin.CoreV1().Namespaces().Delete(t.Context(), n.namespace, metav1.DeleteOptions{}))
+	require.NoError(t, tn.Admin.CoreV1().Namespaces().Delete(t.Context(), tn.namespace, metav1.DeleteOptions{}))
 	require.Eventually(t, func() bool {
-		inst, err := n.Get(t.Context(), id)
+		inst, err := tn.Get(t.Context(), id)
 		require.NoError(t, err, "a terminating Pod still exists")
 		return inst.Deleting && inst.State != providers.StateRunning
 	}, timeout, tick)
-	_, err = n.Create(t.Context(), request(2))
+	_, err = tn.Create(t.Context(), request(2))
 	require.Error(t, err)
 	require.Contains(t, []providers.Class{providers.ErrPermanent, providers.ErrTransient}, providers.ClassOf(err), err)
-	require.NoError(t, n.Delete(t.Context(), id), "Delete is idempotent")
+	require.NoError(t, tn.Delete(t.Context(), id), "Delete is idempotent")
 
 	finalizers("null")
 	require.Eventually(t, func() bool {
-		_, err := n.Admin.CoreV1().Namespaces().Get(t.Context(), n.namespace, metav1.GetOptions{})
+		_, err := tn.Admin.CoreV1().Namespaces().Get(t.Context(), tn.namespace, metav1.GetOptions{})
 		return apierrors.IsNotFound(err)
 	}, timeout, tick)
-	_, err = n.Get(t.Context(), id)
+	_, err = tn.Get(t.Context(), id)
 	require.ErrorIs(t, err, providers.ErrNotFound)
-	require.NoError(t, n.Delete(t.Context(), id))
-	_, err = n.Create(t.Context(), request(2))
+	require.NoError(t, tn.Delete(t.Context(), id))
+	_, err = tn.Create(t.Context(), request(2))
 	require.ErrorIs(t, err, providers.ErrPermanent)
-	require.ErrorContains(t, err, n.namespace)
+	require.ErrorContains(t, err, tn.namespace)
 }

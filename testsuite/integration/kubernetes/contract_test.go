@@ -29,19 +29,19 @@ type tenants struct {
 
 func (m *tenants) of(t *testing.T, p providers.Provider) *tenant {
 	t.Helper()
-	n, ok := m.all.Load(p)
+	tn, ok := m.all.Load(p)
 	require.True(t, ok)
-	return n.(*tenant)
+	return tn.(*tenant)
 }
 
 // reopen returns a second provider for p's tenant.
 func (m *tenants) reopen(t *testing.T, p providers.Provider, installation string) providers.Provider {
 	t.Helper()
-	n := m.of(t, p)
-	other, err := kubernetes.New(t.Context(), providerName, installation, n.cfg)
+	tn := m.of(t, p)
+	other, err := kubernetes.New(t.Context(), providerName, installation, tn.cfg)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, other.Close()) })
-	m.all.Store(providers.Provider(other), n)
+	m.all.Store(providers.Provider(other), tn)
 	return other
 }
 
@@ -51,9 +51,9 @@ func TestContract(t *testing.T) {
 	m := &tenants{cluster: newCluster(t)}
 	ran := providertest.Suite{
 		New: func(t *testing.T) providers.Provider {
-			n := newTenant(t, m.cluster, unthrottled)
-			m.all.Store(n.Provider, n)
-			return n.Provider
+			tn := newTenant(t, m.cluster, unthrottled)
+			m.all.Store(tn.Provider, tn)
+			return tn.Provider
 		},
 		Installation: installation, Name: providerName,
 		Secrets: []string{m.cluster.Config(user).BearerToken},
@@ -71,12 +71,12 @@ func (m *tenants) hooks() providertest.Lab {
 			return m.reopen(t, p, other)
 		},
 		Plant: func(t *testing.T, p providers.Provider) []string {
-			n := m.of(t, p)
+			tn := m.of(t, p)
 			foreign := marks(request(1))
 			foreign[providers.MarkInstallation] = "elsewhere"
-			n.createPod(t, "bare", nil)
-			n.createPod(t, "foreign", foreign)
-			return []string{n.namespace + "/bare", n.namespace + "/foreign"}
+			tn.createPod(t, "bare", nil)
+			tn.createPod(t, "foreign", foreign)
+			return []string{tn.namespace + "/bare", tn.namespace + "/foreign"}
 		},
 		Squat: func(t *testing.T, p providers.Provider, req providers.CreateRequest, missing string) {
 			labels := marks(req)
@@ -104,9 +104,9 @@ func marks(req providers.CreateRequest) map[string]string {
 }
 
 // createPod creates a Pod directly, bypassing the provider.
-func (n *tenant) createPod(t *testing.T, name string, labels map[string]string) {
+func (tn *tenant) createPod(t *testing.T, name string, labels map[string]string) {
 	t.Helper()
-	pods := n.Admin.CoreV1().Pods(n.namespace)
+	pods := tn.Admin.CoreV1().Pods(tn.namespace)
 	_, err := pods.Create(t.Context(), &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: labels},
 		Spec: corev1.PodSpec{
@@ -124,17 +124,17 @@ func (n *tenant) createPod(t *testing.T, name string, labels map[string]string) 
 	require.NoError(t, err)
 }
 
-func (n *tenant) invalidateToken(t *testing.T) (restore func()) {
+func (tn *tenant) invalidateToken(t *testing.T) (restore func()) {
 	t.Helper()
-	unknown := n.Config(user)
+	unknown := tn.Config(user)
 	unknown.BearerToken = "invalid-token"
-	require.NoError(t, kubelab.WriteKubeconfig(n.cfg.Kubeconfig, unknown))
-	return func() { require.NoError(t, kubelab.WriteKubeconfig(n.cfg.Kubeconfig, n.Config(user))) }
+	require.NoError(t, kubelab.WriteKubeconfig(tn.cfg.Kubeconfig, unknown))
+	return func() { require.NoError(t, kubelab.WriteKubeconfig(tn.cfg.Kubeconfig, tn.Config(user))) }
 }
 
-func (n *tenant) exhaustQuota(t *testing.T) (restore func()) {
+func (tn *tenant) exhaustQuota(t *testing.T) (restore func()) {
 	t.Helper()
-	quotas := n.Admin.CoreV1().ResourceQuotas(n.namespace)
+	quotas := tn.Admin.CoreV1().ResourceQuotas(tn.namespace)
 	_, err := quotas.Create(t.Context(), &corev1.ResourceQuota{
 		ObjectMeta: metav1.ObjectMeta{Name: "none"},
 		Spec:       corev1.ResourceQuotaSpec{Hard: corev1.ResourceList{corev1.ResourcePods: resource.MustParse("0")}},

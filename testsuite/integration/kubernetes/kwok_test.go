@@ -21,10 +21,10 @@ func unthrottled(cfg *kubernetes.Config) { cfg.QPS, cfg.Burst = 1000, 1000 }
 func TestListByTag_Paginates(t *testing.T) {
 	c := newCluster(t)
 	tracker := trackPods(t, c)
-	n := newTenant(t, c, unthrottled)
+	tn := newTenant(t, c, unthrottled)
 	ids := make([]string, wantKwok)
 	parallel(wantKwok, func(i int) {
-		id, err := n.Create(t.Context(), request(i))
+		id, err := tn.Create(t.Context(), request(i))
 		if err != nil {
 			t.Error(err)
 		}
@@ -32,25 +32,25 @@ func TestListByTag_Paginates(t *testing.T) {
 	})
 	require.False(t, t.Failed())
 	require.Eventually(t, func() bool {
-		list, err := n.ListByTag(t.Context())
+		list, err := tn.ListByTag(t.Context())
 		return err == nil && len(list) == wantKwok && !slices.ContainsFunc(list, func(i providers.Instance) bool {
 			return i.State != providers.StateRunning || i.IP == ""
 		})
 	}, timeout, tick)
 	require.Equal(t, wantKwok, tracker.totalCreated())
-	totals.kwok.Add(int64(len(n.pods())))
+	totals.kwok.Add(int64(len(tn.pods())))
 	isNextPage := func(a auditEvent) bool { return strings.Contains(a.RequestURI, "continue=") }
 	cached := func(a auditEvent) bool { return strings.Contains(a.RequestURI, "resourceVersion=") }
-	require.True(t, slices.ContainsFunc(n.requests(), isNextPage), "the listing has more than one page")
-	require.False(t, slices.ContainsFunc(n.requests(), cached), "reads must bypass the watch cache")
+	require.True(t, slices.ContainsFunc(tn.requests(), isNextPage), "the listing has more than one page")
+	require.False(t, slices.ContainsFunc(tn.requests(), cached), "reads must bypass the watch cache")
 
 	parallel(wantKwok, func(i int) {
-		if err := n.Delete(t.Context(), ids[i]); err != nil {
+		if err := tn.Delete(t.Context(), ids[i]); err != nil {
 			t.Error(err)
 		}
 	})
 	require.Eventually(t, func() bool { return tracker.alive() == 0 }, timeout, tick)
-	list, err := n.ListByTag(t.Context())
+	list, err := tn.ListByTag(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, list)
 }
@@ -59,22 +59,22 @@ func TestProvider_SurvivesAPIServerOutage(t *testing.T) {
 	const total = 100
 	c := newCluster(t)
 	tracker := trackPods(t, c)
-	n := newTenant(t, c, unthrottled)
+	tn := newTenant(t, c, unthrottled)
 	ids := make([]string, total)
-	runWithOutage(t, n, total, func(i int) (err error) {
-		ids[i], err = n.Create(t.Context(), request(i))
+	runWithOutage(t, tn, total, func(i int) (err error) {
+		ids[i], err = tn.Create(t.Context(), request(i))
 		return err
 	})
-	require.Len(t, n.pods(), total)
+	require.Len(t, tn.pods(), total)
 	for _, id := range ids {
-		n.waitRunning(id)
+		tn.waitRunning(id)
 	}
 
-	runWithOutage(t, n, total, func(i int) error {
-		if err := n.Delete(t.Context(), ids[i]); err != nil {
+	runWithOutage(t, tn, total, func(i int) error {
+		if err := tn.Delete(t.Context(), ids[i]); err != nil {
 			return err
 		}
-		_, err := n.Get(t.Context(), ids[i])
+		_, err := tn.Get(t.Context(), ids[i])
 		if providers.ClassOf(err) == providers.ErrNotFound {
 			return nil
 		}
@@ -86,7 +86,7 @@ func TestProvider_SurvivesAPIServerOutage(t *testing.T) {
 
 // runWithOutage calls do total times in parallel. It kills the API server after a fifth of the
 // calls and restarts it after as many failures. Failures must be transient, and are retried.
-func runWithOutage(t *testing.T, n *tenant, total int, do func(i int) error) {
+func runWithOutage(t *testing.T, tn *tenant, total int, do func(i int) error) {
 	t.Helper()
 	threshold := int64(total / 5)
 	var done, failed atomic.Int64
@@ -94,9 +94,9 @@ func runWithOutage(t *testing.T, n *tenant, total int, do func(i int) error) {
 	go func() {
 		defer close(up)
 		waitCount(t, &done, threshold)
-		n.KillAPI()
+		tn.KillAPI()
 		waitCount(t, &failed, threshold)
-		if err := n.StartAPI(t.Context()); err != nil {
+		if err := tn.StartAPI(t.Context()); err != nil {
 			t.Error(err)
 		}
 	}()
@@ -128,48 +128,48 @@ func waitCount(t *testing.T, count *atomic.Int64, threshold int64) {
 
 func TestProvider_NeverReportsForbiddenAsNotFound(t *testing.T) {
 	c := newCluster(t)
-	n := newTenant(t, c)
-	id, err := n.Create(t.Context(), request(1))
+	tn := newTenant(t, c)
+	id, err := tn.Create(t.Context(), request(1))
 	require.NoError(t, err)
-	n.waitRunning(id)
-	n.grant(nil)
+	tn.waitRunning(id)
+	tn.grant(nil)
 	require.Eventually(t, func() bool {
-		_, err := n.Get(t.Context(), id)
+		_, err := tn.Get(t.Context(), id)
 		require.NotErrorIs(t, err, providers.ErrNotFound)
 		return providers.ClassOf(err) == providers.ErrPermanent
 	}, timeout, tick)
-	_, err = n.Create(t.Context(), request(2))
+	_, err = tn.Create(t.Context(), request(2))
 	require.ErrorIs(t, err, providers.ErrPermanent)
 	require.ErrorContains(t, err, user)
-	require.ErrorIs(t, n.Delete(t.Context(), id), providers.ErrPermanent)
-	_, err = n.ListByTag(t.Context())
+	require.ErrorIs(t, tn.Delete(t.Context(), id), providers.ErrPermanent)
+	_, err = tn.ListByTag(t.Context())
 	require.Error(t, err, "a forbidden list must not look empty")
-	require.Len(t, n.pods(), 1)
+	require.Len(t, tn.pods(), 1)
 
-	n.grant(documentedRules(t))
-	require.Eventually(t, func() bool { _, err := n.Get(t.Context(), id); return err == nil }, timeout, tick)
-	n.deleteAndWait(id)
+	tn.grant(documentedRules(t))
+	require.Eventually(t, func() bool { _, err := tn.Get(t.Context(), id); return err == nil }, timeout, tick)
+	tn.deleteAndWait(id)
 }
 
 func TestRole_GrantsExactlyWhatIsUsed(t *testing.T) {
 	c := newCluster(t)
-	n := newTenant(t, c)
+	tn := newTenant(t, c)
 	rules := documentedRules(t)
 	for i, change := range []func(){
 		func() {},
-		func() { n.cfg.AllowedClients = []string{"10.129.0.0/16"} }, // forces a NetworkPolicy update
+		func() { tn.cfg.AllowedClients = []string{"10.129.0.0/16"} }, // forces a NetworkPolicy update
 	} {
 		change()
-		n.open()
-		id, err := n.Create(t.Context(), request(i))
+		tn.open()
+		id, err := tn.Create(t.Context(), request(i))
 		require.NoError(t, err)
-		n.waitRunning(id)
-		_, err = n.ListByTag(t.Context())
+		tn.waitRunning(id)
+		_, err = tn.ListByTag(t.Context())
 		require.NoError(t, err)
-		n.deleteAndWait(id)
+		tn.deleteAndWait(id)
 	}
 	unused := permissions(rules)
-	for _, a := range n.requests() {
+	for _, a := range tn.requests() {
 		require.NotEqual(t, 403, a.ResponseStatus.Code, "%+v", a)
 		unused = slices.DeleteFunc(unused, func(r permission) bool {
 			return r.group == a.ObjectRef.APIGroup && r.resource == a.ObjectRef.Resource && r.verb == a.Verb &&

@@ -79,16 +79,16 @@ type auditEvent struct {
 }
 
 // requests returns the provider's audited requests in the tenant's namespace.
-func (n *tenant) requests() (all []auditEvent) {
-	n.t.Helper()
-	text, err := os.ReadFile(n.Log("audit"))
-	require.NoError(n.t, err)
+func (tn *tenant) requests() (all []auditEvent) {
+	tn.t.Helper()
+	text, err := os.ReadFile(tn.Log("audit"))
+	require.NoError(tn.t, err)
 	for line := range strings.Lines(string(text)) {
 		var a auditEvent
-		if json.Unmarshal([]byte(line), &a) == nil && a.User.Username == user && a.ObjectRef.Namespace == n.namespace {
+		if json.Unmarshal([]byte(line), &a) == nil && a.User.Username == user && a.ObjectRef.Namespace == tn.namespace {
 			all = append(all, a)
 		}
 	}
-	require.NotEmpty(n.t, all)
+	require.NotEmpty(tn.t, all)
 	return all
 }

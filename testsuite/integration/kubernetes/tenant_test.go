@@ -52,33 +52,33 @@ type tenant struct {
 
 func newTenant(t *testing.T, c *kubelab.Cluster, change ...func(*kubernetes.Config)) *tenant {
 	t.Helper()
-	n := &tenant{Cluster: c, t: t, namespace: "t-" + strings.ToLower(rand.Text()[:8])}
-	require.NoError(t, c.Namespace(t.Context(), n.namespace, restricted))
-	n.grant(documentedRules(t))
+	tn := &tenant{Cluster: c, t: t, namespace: "t-" + strings.ToLower(rand.Text()[:8])}
+	require.NoError(t, c.Namespace(t.Context(), tn.namespace, restricted))
+	tn.grant(documentedRules(t))
 	file := filepath.Join(t.TempDir(), "kubeconfig")
 	require.NoError(t, kubelab.WriteKubeconfig(file, c.Config(user)))
-	n.cfg = kubernetes.Config{
-		Kubeconfig: file, Namespace: n.namespace, ClusterRanges: []string{"10.128.0.0/16"},
+	tn.cfg = kubernetes.Config{
+		Kubeconfig: file, Namespace: tn.namespace, ClusterRanges: []string{"10.128.0.0/16"},
 	}
 	for _, f := range change {
-		f(&n.cfg)
+		f(&tn.cfg)
 	}
-	n.open()
-	return n
+	tn.open()
+	return tn
 }
 
 // open recreates the provider, as a worker restart does.
-func (n *tenant) open() {
-	n.t.Helper()
-	p, err := kubernetes.New(n.t.Context(), providerName, installation, n.cfg)
-	require.NoError(n.t, err)
-	n.Provider = p
+func (tn *tenant) open() {
+	tn.t.Helper()
+	p, err := kubernetes.New(tn.t.Context(), providerName, installation, tn.cfg)
+	require.NoError(tn.t, err)
+	tn.Provider = p
 }
 
 // grant replaces the provider's permissions.
-func (n *tenant) grant(rules []rbacv1.PolicyRule) {
-	n.t.Helper()
-	require.NoError(n.t, n.Grant(n.t.Context(), user, n.namespace, rules))
+func (tn *tenant) grant(rules []rbacv1.PolicyRule) {
+	tn.t.Helper()
+	require.NoError(tn.t, tn.Grant(tn.t.Context(), user, tn.namespace, rules))
 }
 
 // request returns a distinct create request for each i.
@@ -91,28 +91,28 @@ func request(i int) providers.CreateRequest {
 }
 
 // pods lists the namespace's Pods as the administrator.
-func (n *tenant) pods() []corev1.Pod {
-	n.t.Helper()
-	list, err := n.Admin.CoreV1().Pods(n.namespace).List(n.t.Context(), metav1.ListOptions{})
-	require.NoError(n.t, err)
+func (tn *tenant) pods() []corev1.Pod {
+	tn.t.Helper()
+	list, err := tn.Admin.CoreV1().Pods(tn.namespace).List(tn.t.Context(), metav1.ListOptions{})
+	require.NoError(tn.t, err)
 	return list.Items
 }
 
-func (n *tenant) waitRunning(id string) (inst *providers.Instance) {
-	n.t.Helper()
-	require.Eventually(n.t, func() (ok bool) {
+func (tn *tenant) waitRunning(id string) (inst *providers.Instance) {
+	tn.t.Helper()
+	require.Eventually(tn.t, func() (ok bool) {
 		var err error
-		inst, err = n.Get(n.t.Context(), id)
+		inst, err = tn.Get(tn.t.Context(), id)
 		return err == nil && inst.State == providers.StateRunning
 	}, timeout, tick)
 	return inst
 }
 
-func (n *tenant) deleteAndWait(id string) {
-	n.t.Helper()
-	require.NoError(n.t, n.Delete(n.t.Context(), id))
-	require.Eventually(n.t, func() bool {
-		_, err := n.Get(n.t.Context(), id)
+func (tn *tenant) deleteAndWait(id string) {
+	tn.t.Helper()
+	require.NoError(tn.t, tn.Delete(tn.t.Context(), id))
+	require.Eventually(tn.t, func() bool {
+		_, err := tn.Get(tn.t.Context(), id)
 		return providers.ClassOf(err) == providers.ErrNotFound
 	}, timeout, tick)
 }

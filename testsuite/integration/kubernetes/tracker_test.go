@@ -74,8 +74,8 @@ func (s *podTracker) add(o any) {
 }
 
 func (s *podTracker) remove(o any) {
-	if deleteAndWait, ok := o.(cache.DeletedFinalStateUnknown); ok {
-		o = deleteAndWait.Obj
+	if tombstone, ok := o.(cache.DeletedFinalStateUnknown); ok {
+		o = tombstone.Obj
 	}
 	p, ok := o.(*corev1.Pod)
 	if !ok {

@@ -31,7 +31,8 @@ func (f *fixture) keysByWorkflow() map[string][]string {
 // runCodecBlock runs the runbook's setup block and then the block containing substr.
 func (f *fixture) runCodecBlock(substr string) string {
 	f.T.Helper()
-	return f.Shell(fleettest.ShellBlock(f.T, codecKeysPage, "CODEC=(") + "\n" + fleettest.ShellBlock(f.T, codecKeysPage, substr))
+	setup := fleettest.ShellBlock(f.T, codecKeysPage, "CODEC=(")
+	return f.Shell("unset EGRESSFLEET_CODEC_KEYS\n" + setup + fleettest.ShellBlock(f.T, codecKeysPage, substr))
 }
 
 func (f *fixture) rotateCodecKeys() {

@@ -71,7 +71,8 @@ func TestTinyproxy_BasicAuth(t *testing.T) {
 	dest, p := target(t, address(), 443), proberFrom(client)
 	text := requireVerdict(t, v1.ReasonAuthRequired, p.Probe(t.Context(), dest, proxy))
 	require.Contains(t, text, "407")
-	text = requireVerdict(t, v1.ReasonAuthRequired, p.Probe(t.Context(), dest, withAuth(t, proxy, "crawler:sentinel-wrong")))
+	text = requireVerdict(t, v1.ReasonAuthRequired,
+		p.Probe(t.Context(), dest, withAuth(t, proxy, "crawler:sentinel-wrong")))
 	require.Contains(t, text, "401", "tinyproxy returns 401 for wrong credentials")
 	requireVerdict(t, v1.ReasonHealthy, p.Probe(t.Context(), dest, withAuth(t, proxy, "crawler:sentinel-password")))
 }
