@@ -20,7 +20,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// captured is one file of testdata.
+// captured is one file in testdata.
 type captured struct {
 	name        string
 	Op          string `json:"op"`
@@ -47,7 +47,7 @@ type captured struct {
 	Source string `json:"source"`
 }
 
-func allCaptured(t *testing.T) (all []captured) {
+func loadCaptured(t *testing.T) (all []captured) {
 	t.Helper()
 	files, err := filepath.Glob("testdata/*.json")
 	require.NoError(t, err)
@@ -59,11 +59,11 @@ func allCaptured(t *testing.T) (all []captured) {
 		require.NotEmpty(t, c.Source, file)
 		all = append(all, c)
 	}
-	require.Greater(t, len(all), 50, "testdata is there")
+	require.Greater(t, len(all), 50, "testdata files are missing")
 	return all
 }
 
-// class is the word of the contract.
+// class returns the expected error class.
 func (c captured) class() providers.Class {
 	if c.Want.Class == "Quota" {
 		return providers.ErrQuotaExceeded
@@ -71,7 +71,6 @@ func (c captured) class() providers.Class {
 	return providers.Class(c.Want.Class)
 }
 
-// response is the answer as the transport gives it.
 func (c captured) response() *http.Response {
 	text := c.Text
 	if text == "" {
@@ -85,8 +84,8 @@ func (c captured) response() *http.Response {
 
 const capturedName = "proxy-aaaaaaaaaaaaaaaa"
 
-func (c captured) about() about {
-	return about{c.Op, place{"us-central1-a", capturedName}.path("instances")}
+func (c captured) callInfo() callInfo {
+	return callInfo{c.Op, instanceRef{"us-central1-a", capturedName}.path("instances")}
 }
 
 func (c captured) operation(t *testing.T) *computepb.Operation {
@@ -103,54 +102,53 @@ func (c captured) instance(t *testing.T) *computepb.Instance {
 	return i
 }
 
-// TestEveryCapturedAnswer has a row for each file, by what is in it.
-func TestEveryCapturedAnswer(t *testing.T) {
+func TestCapturedResponses(t *testing.T) {
 	t.Parallel()
-	for _, c := range allCaptured(t) {
+	for _, c := range loadCaptured(t) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			switch {
 			case c.Status != 0:
-				c.checkAnswer(t)
+				c.checkResponse(t)
 			case c.Operation != nil:
 				c.checkOperation(t)
 			case c.Instance != nil:
 				c.checkInstance(t)
 			case c.Pages != nil:
-				require.NotEmpty(t, c.Want.Class+strings.Join(c.Want.Names, ""), "TestCapturedLists reads it")
+				require.NotEmpty(t, c.Want.Class+strings.Join(c.Want.Names, ""), "checked by TestInventory_CapturedPages")
 			case c.Error != "":
-				require.Equal(t, c.class(), classify(&url.Error{Op: "Get", URL: "u", Err: errors.New(c.Error)}, c.about()))
+				require.Equal(t, c.class(), classify(&url.Error{Op: "Get", URL: "u", Err: errors.New(c.Error)}, c.callInfo()))
 			default:
-				require.Fail(t, "nobody reads this file")
+				require.Fail(t, "unrecognised testdata format")
 			}
 		})
 	}
 }
 
-func (c captured) checkAnswer(t *testing.T) {
+func (c captured) checkResponse(t *testing.T) {
 	t.Helper()
 	raw := googleapi.CheckResponse(c.response())
-	err := clean(t.Context(), raw)
+	err := sanitize(t.Context(), raw)
 	switch c.Want.Result {
 	case "":
-		require.Equal(t, c.class(), classify(err, c.about()), "%v", err)
-		require.Equal(t, c.class(), classify(raw, c.about()), "also before it is cleaned")
-		for _, not := range c.Want.Not {
-			require.NotEqual(t, not, string(classify(err, c.about())))
+		require.Equal(t, c.class(), classify(err, c.callInfo()), "%v", err)
+		require.Equal(t, c.class(), classify(raw, c.callInfo()), "class before sanitizing")
+		for _, unwanted := range c.Want.Not {
+			require.NotEqual(t, unwanted, string(classify(err, c.callInfo())))
 		}
 	case "ok":
 		if c.Op == providers.OpDelete {
-			require.Equal(t, providers.ErrNotFound, classify(err, c.about()), "which a delete takes for its end")
+			require.Equal(t, providers.ErrNotFound, classify(err, c.callInfo()), "Delete treats NotFound as success")
 			return
 		}
-		require.True(t, isTaken(err), "the next look says by whom")
+		require.True(t, isConflict(err), "want a name conflict")
 	}
 	if strings.HasPrefix(c.ContentType, "application/json") {
 		var body struct{ Error struct{ Message string } }
 		require.NoError(t, json.Unmarshal(c.Body, &body))
-		require.ErrorContains(t, err, body.Error.Message, "Google's own words reach people")
+		require.ErrorContains(t, err, body.Error.Message, "Google's message must be preserved")
 	} else {
-		require.NotContains(t, err.Error(), c.Text[:5], "another server's page does not")
+		require.NotContains(t, err.Error(), c.Text[:5], "a non-API body must be dropped")
 	}
 }
 
@@ -161,31 +159,31 @@ func (c captured) checkOperation(t *testing.T) {
 	switch c.Want.Result {
 	case "pending":
 		require.Nil(t, failed)
-		require.True(t, tell(c.at(), []*computepb.Operation{op}).inserting(time.Now()))
+		require.True(t, parseHistory(c.ref(), []*computepb.Operation{op}).inserting(time.Now()))
 	case "ok":
 		if c.Op == providers.OpDelete {
-			require.NotNil(t, tell(c.at(), []*computepb.Operation{op}).deleted)
+			require.NotNil(t, parseHistory(c.ref(), []*computepb.Operation{op}).deleted)
 			return
 		}
 		require.Nil(t, failed)
 	default:
 		require.NotNil(t, failed)
-		require.Equal(t, c.class(), classify(failed, about{op: providers.OpCreate}))
-		op, err := errorOfMissing(tell(c.at(), []*computepb.Operation{op}), false, time.Now())
-		require.Equal(t, providers.OpCreate, op, "Get tells of the create")
+		require.Equal(t, c.class(), classify(failed, callInfo{op: providers.OpCreate}))
+		op, err := missingError(parseHistory(c.ref(), []*computepb.Operation{op}), false, time.Now())
+		require.Equal(t, providers.OpCreate, op, "Get must report a failed create")
 		require.ErrorContains(t, err, failed.code)
 		require.ErrorContains(t, err, failed.message)
 	}
 }
 
-func (captured) at() place { return place{"us-central1-a", capturedName} }
+func (captured) ref() instanceRef { return instanceRef{"us-central1-a", capturedName} }
 
 func (c captured) checkInstance(t *testing.T) {
 	t.Helper()
-	found := view(c.at(), c.instance(t), addressingExternal, false)
+	found := toInstance(c.ref(), c.instance(t), addressingExternal)
 	require.Equal(t, c.Want.State, found.State)
-	for _, not := range c.Want.Not {
-		require.NotEqual(t, not, string(found.State))
+	for _, unwanted := range c.Want.Not {
+		require.NotEqual(t, unwanted, string(found.State))
 	}
 	if c.Want.IP != nil {
 		require.Equal(t, *c.Want.IP, found.IP)

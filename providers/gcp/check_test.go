@@ -16,8 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 )
 
-// Lists that were captured, page by page, through the real client.
-func TestCapturedLists(t *testing.T) {
+func TestInventory_CapturedPages(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"list-unreachable", "list-403-second-page"} {
 		text, err := os.ReadFile(filepath.Join("testdata", name+".json"))
@@ -31,28 +30,28 @@ func TestCapturedLists(t *testing.T) {
 			}
 		}
 		require.NoError(t, json.Unmarshal(text, &c))
-		l := newLab(t)
+		f := newFixture(t)
 		page := 0
-		defer l.gate.with(func(w http.ResponseWriter, r *http.Request) {
+		defer f.gateway.override(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
 			if !strings.HasSuffix(r.URL.Path, "/aggregated/instances") {
 				_, _ = w.Write([]byte("{}"))
 				return
 			}
-			var answer struct {
+			var resp struct {
 				Status int
 				Body   json.RawMessage
 			}
-			_ = json.Unmarshal(c.Pages[page], &answer)
-			if answer.Status == 0 {
-				answer.Status, answer.Body = http.StatusOK, c.Pages[page]
+			_ = json.Unmarshal(c.Pages[page], &resp)
+			if resp.Status == 0 {
+				resp.Status, resp.Body = http.StatusOK, c.Pages[page]
 			}
 			page++
-			w.WriteHeader(answer.Status)
-			_, _ = w.Write(answer.Body)
+			w.WriteHeader(resp.Status)
+			_, _ = w.Write(resp.Body)
 		})()
-		inventory, err := l.Provider.(providers.Inventorier).Inventory(t.Context())
-		require.Equal(t, len(c.Pages), page, "%s: every page is asked for", name)
+		inventory, err := f.Provider.(providers.Inventorier).Inventory(t.Context())
+		require.Equal(t, len(c.Pages), page, "%s: pages requested", name)
 		if c.Want.Class != "" {
 			require.Equal(t, providers.ErrQuotaExceeded, providers.ClassOf(err), name)
 			require.Empty(t, inventory.Instances, name)
@@ -67,36 +66,36 @@ func TestCapturedLists(t *testing.T) {
 	}
 }
 
-func (l *lab) check(ctx context.Context) []providers.TargetStatus {
-	return l.Provider.(providers.Checker).Check(ctx)
+func (f *fixture) check(ctx context.Context) []providers.TargetStatus {
+	return f.Provider.(providers.Checker).Check(ctx)
 }
 
-func TestACheckHasTheProjectAndEachZone(t *testing.T) {
+func TestCheck_ReportsProjectAndZones(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, func(cfg *gcp.Config) { cfg.Zones = []string{zoneB, zoneA} })
-	l.cloud.SetQuota(project, region, "CPUS", 8)
-	l.create(request())
-	all := l.check(t.Context())
+	f := newFixture(t, func(cfg *gcp.Config) { cfg.Zones = []string{zoneB, zoneA} })
+	f.cloud.SetQuota(project, region, "CPUS", 8)
+	f.create(request())
+	all := f.check(t.Context())
 	require.Len(t, all, 3)
 	for n, target := range []string{"projects/" + project, "zones/" + zoneB, "zones/" + zoneA} {
-		require.Equal(t, target, all[n].Target, "in the order of the configuration")
+		require.Equal(t, target, all[n].Target, "targets must be in configuration order")
 		require.True(t, all[n].Ready, "%+v", all[n])
 	}
-	require.Equal(t, "6 of 8 left", all[1].Details["CPUS"], "an e2-small counts for two")
+	require.Equal(t, "6 of 8 left", all[1].Details["CPUS"], "an e2-small uses two CPUs")
 	require.InDelta(t, 6, all[1].Left["CPUS"], 0)
 	for _, metric := range []string{"INSTANCES", "IN_USE_ADDRESSES"} {
 		require.Contains(t, all[1].Details[metric], " left", metric)
 	}
-	l.cloud.Calls()
-	before := l.cloud.Count("instances.aggregatedList")
-	l.check(t.Context())
-	require.Equal(t, before+1, l.cloud.Count("instances.aggregatedList"), "one page")
+	f.cloud.Calls()
+	before := f.cloud.Count("instances.aggregatedList")
+	f.check(t.Context())
+	require.Equal(t, before+1, f.cloud.Count("instances.aggregatedList"), "one page")
 }
 
-func TestReasonsOfACheck(t *testing.T) {
+func TestCheck_Reasons(t *testing.T) {
 	t.Parallel()
-	for want, shut := range map[string]http.HandlerFunc{
-		providers.ReasonUnreachable:  down,
+	for want, handler := range map[string]http.HandlerFunc{
+		providers.ReasonUnreachable:  dropConnection,
 		providers.ReasonUnauthorized: unauthorized,
 		providers.ReasonAPIError:     htmlNotFound,
 		providers.ReasonForbidden: func(w http.ResponseWriter, _ *http.Request) {
@@ -104,39 +103,39 @@ func TestReasonsOfACheck(t *testing.T) {
 			_, _ = w.Write([]byte(`{"error": {"code": 403, "message": "m", "errors": [{"reason": "forbidden"}]}}`))
 		},
 	} {
-		l := newLab(t, func(cfg *gcp.Config) { cfg.Zones = []string{zoneA} })
-		open := l.gate.with(shut)
-		for _, s := range l.check(t.Context()) {
+		f := newFixture(t, func(cfg *gcp.Config) { cfg.Zones = []string{zoneA} })
+		restore := f.gateway.override(handler)
+		for _, s := range f.check(t.Context()) {
 			require.False(t, s.Ready)
 			require.Equal(t, want, s.Reason, s.Message)
 			require.NotEmpty(t, s.Message)
 		}
-		open()
+		restore()
 	}
-	l := newLab(t, func(cfg *gcp.Config) { cfg.CallTimeout = "20ms" })
-	defer l.gate.stall()()
-	require.Equal(t, providers.ReasonTimeout, l.check(t.Context())[0].Reason)
+	f := newFixture(t, func(cfg *gcp.Config) { cfg.CallTimeout = "20ms" })
+	defer f.gateway.stall()()
+	require.Equal(t, providers.ReasonTimeout, f.check(t.Context())[0].Reason)
 }
 
-func TestARateLimitIsNoMissingRight(t *testing.T) {
+func TestCheck_RateLimitIsNotForbidden(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	l.cloud.Inject(gcefake.Fault{Method: "instances.aggregatedList", Answer: gcefake.Captured("get-403-rateLimit-read")})
-	require.Equal(t, providers.ReasonAPIError, l.check(t.Context())[0].Reason)
+	f := newFixture(t)
+	f.cloud.Inject(gcefake.Fault{Method: "instances.aggregatedList", Answer: gcefake.Captured("get-403-rateLimit-read")})
+	require.Equal(t, providers.ReasonAPIError, f.check(t.Context())[0].Reason)
 }
 
-func TestACheckNamesThePermissionsThatAreMissing(t *testing.T) {
+func TestCheck_NamesMissingPermissions(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	restore := l.cloud.Forbid("compute.instances.create")
-	s := l.check(t.Context())[0]
+	f := newFixture(t)
+	restore := f.cloud.Forbid("compute.instances.create")
+	s := f.check(t.Context())[0]
 	require.False(t, s.Ready)
 	require.Equal(t, providers.ReasonForbidden, s.Reason)
-	require.Equal(t, "missing on the project: compute.instances.create", s.Message)
+	require.Equal(t, "missing permissions on the project: compute.instances.create", s.Message)
 	restore()
-	require.True(t, l.check(t.Context())[0].Ready)
-	l.cloud.Inject(gcefake.Fault{Method: "projects.testIamPermissions", Answer: gcefake.Captured("get-503-backend")})
-	s = l.check(t.Context())[0]
-	require.True(t, s.Ready, "that it cannot be asked is no fault of the target")
+	require.True(t, f.check(t.Context())[0].Ready)
+	f.cloud.Inject(gcefake.Fault{Method: "projects.testIamPermissions", Answer: gcefake.Captured("get-503-backend")})
+	s = f.check(t.Context())[0]
+	require.True(t, s.Ready, "a failed permission lookup must not fail the target")
 	require.Contains(t, s.Details["permissions"], "not tested")
 }

@@ -32,82 +32,77 @@ func notFound(format string, args ...any) error {
 	return &fault{providers.ErrNotFound, fmt.Errorf(format, args...)}
 }
 
-// errSlow is the cause of a call that took longer than callTimeout.
-var errSlow = errors.New("Compute Engine did not answer within callTimeout") //nolint:staticcheck // it is a name
+var errCallTimeout = errors.New("no response from Compute Engine within callTimeout")
 
-// about says what a call is about, without which an answer cannot be read: of a create,
-// what is missing is something else, and of anything, only the named resource is it.
-type about struct {
+// callInfo is the context needed to classify a 404, which is NotFound only if it names path.
+type callInfo struct {
 	op   string // one of the Op constants, or opCheck
-	path string // of the resource, such as zones/z/instances/n; "" for a list
+	path string // resource path, such as zones/z/instances/n; empty for a list
 }
 
-// opCheck is the word for a check in lines of the log.
 const opCheck = "check"
 
-// classify gives every error its class; what is unknown is Transient. It reads status,
-// reasons and the code of an operation, never a text but for the resource that is named.
-// Contract §5; testdata has what was captured.
-func classify(err error, of about) providers.Class {
+// classify returns the class of err; unknown errors are Transient. It relies on status, reason
+// and operation codes, and reads the message only to see which resource a 404 names. Contract
+// §5.
+func classify(err error, info callInfo) providers.Class {
 	if f, ok := errors.AsType[*fault](err); ok {
 		return f.class
 	}
 	if f, ok := errors.AsType[*failedOperation](err); ok {
-		return classOf(f.status, []string{f.code})
+		return classifyResponse(f.status, []string{f.code})
 	}
-	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, errSlow) {
+	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, errCallTimeout) {
 		return providers.ErrTransient
 	}
 	e, ok := errors.AsType[*googleapi.Error](err)
 	if !ok {
-		return providers.ErrTransient // a connection, a proxy, a cut-off answer
+		return providers.ErrTransient // network error or truncated response
 	}
 	if e.Code == http.StatusNotFound {
-		return classOfMissing(e, of)
+		return classify404(e, info)
 	}
-	return classOf(e.Code, reasons(e))
+	return classifyResponse(e.Code, reasons(e))
 }
 
-// classOfMissing tells the instance that is gone from all else that can be missing: a
-// project, a zone, an image, an operation that was forgotten, or the API itself behind
-// another server's page.
-func classOfMissing(e *googleapi.Error, of about) providers.Class {
-	what := reasons(e)
+// classify404 distinguishes a missing instance from a missing project, zone or image, an expired
+// operation, and a gateway's error page.
+func classify404(e *googleapi.Error, info callInfo) providers.Class {
+	codes := reasons(e)
 	switch {
-	case len(what) == 0 && e.Message == "":
-		return providers.ErrTransient // no answer of Compute Engine
-	case of.op == providers.OpCreate:
-		return providers.ErrPermanent // something that the request names
-	case of.path != "" && names(e.Message, of.path):
+	case len(codes) == 0 && e.Message == "":
+		return providers.ErrTransient // not a Compute Engine response
+	case info.op == providers.OpCreate:
+		return providers.ErrPermanent // the request refers to a missing resource
+	case info.path != "" && mentionsResource(e.Message, info.path):
 		return providers.ErrNotFound
 	case strings.Contains(e.Message, "/operations/"):
 		return providers.ErrTransient
-	case namesAny(e.Message):
+	case mentionsAnyResource(e.Message):
 		return providers.ErrPermanent // a project or a zone
 	}
 	return providers.ErrTransient
 }
 
-// names reports whether a message is about a resource. Projects have two names, so the
-// path begins after them.
-func names(message, path string) bool {
+// mentionsResource reports whether message names exactly path. The path excludes the project,
+// which may appear as an ID or a number.
+func mentionsResource(message, path string) bool {
 	_, rest, found := strings.Cut(message, "/"+path)
-	return found && !strings.ContainsFunc(rest[:min(1, len(rest))], partOfPath)
+	return found && !strings.ContainsFunc(rest[:min(1, len(rest))], isPathChar)
 }
 
-func partOfPath(r rune) bool {
+func isPathChar(r rune) bool {
 	return r == '-' || r == '/' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z'
 }
 
-// namesAny reports whether a message is about a resource at all.
-func namesAny(message string) bool { return strings.Contains(message, "projects/") }
+func mentionsAnyResource(message string) bool { return strings.Contains(message, "projects/") }
 
-// classOf reads the reasons first: a 403 stands for a right that is missing as well as
-// for a quota, a 503 for a server that is ill as well as for a zone that is full.
-func classOf(status int, why []string) providers.Class {
-	class := byStatus(status)
-	for _, reason := range why {
-		switch byReason(reason) {
+// classifyResponse prefers reason codes to the status: a 403 can be a missing permission or a
+// quota, and a 503 a server error or a stockout.
+func classifyResponse(status int, codes []string) providers.Class {
+	class := classifyStatus(status)
+	for _, reason := range codes {
+		switch classifyReason(reason) {
 		case providers.ErrQuotaExceeded:
 			return providers.ErrQuotaExceeded
 		case providers.ErrTransient:
@@ -122,8 +117,7 @@ func classOf(status int, why []string) providers.Class {
 	return class
 }
 
-// byStatus is the class of an answer without a reason.
-func byStatus(status int) providers.Class {
+func classifyStatus(status int) providers.Class {
 	switch status {
 	case http.StatusTooManyRequests:
 		return providers.ErrQuotaExceeded
@@ -136,72 +130,72 @@ func byStatus(status int) providers.Class {
 	return providers.ErrTransient
 }
 
-// scarce are parts of reasons that mean "no more of it now".
-var scarce = []string{
+// quotaReasons are substrings of reasons that indicate exhausted quota or capacity.
+var quotaReasons = []string{
 	"quotaexceeded", "ratelimitexceeded", "rateexceeded", "limitexceeded", "exhausted", "stockout",
 	"insufficientcapacity", "insufficientresources", "toomanyrequests",
 }
 
-// passing are reasons of what clears by itself, whatever the status says.
-var passing = []string{
+// transientReasons are retryable whatever the HTTP status.
+var transientReasons = []string{
 	"resourcenotready", "resourceinusebyanotherresource", "resourceinuse", "resourcebeingused",
 	"backenderror", "internalerror", "internal", "unavailable", "serviceunavailable", "aborted",
 	"deadlineexceeded", "timeout", "operationcanceledbyuser", "resourcealreadyexists", "alreadyexists",
 }
 
-// refusing are parts of reasons that mean "not like this".
-var refusing = []string{
+// permanentReasons are substrings of reasons that indicate an invalid or forbidden request.
+var permanentReasons = []string{
 	"invalid", "notfound", "permission", "forbidden", "conditionnotmet", "constraint", "policy", "unsupported",
 	"badrequest", "required", "toolarge", "disabled",
 }
 
-// byReason is the class that a reason gives whatever the status; "" when it gives none.
-func byReason(reason string) providers.Class {
-	word := plain(reason)
-	if word == "dailylimitexceededunreg" { // no project was named: a mistake, and no quota
+// classifyReason returns the class that a reason implies, or "" if it is unknown.
+func classifyReason(reason string) providers.Class {
+	normalized := normalizeReason(reason)
+	if normalized == "dailylimitexceededunreg" { // the request named no project; not a quota
 		return providers.ErrPermanent
 	}
-	for _, part := range scarce {
-		if strings.Contains(word, part) {
+	for _, part := range quotaReasons {
+		if strings.Contains(normalized, part) {
 			return providers.ErrQuotaExceeded
 		}
 	}
-	for _, known := range passing {
-		if word == known {
+	for _, known := range transientReasons {
+		if normalized == known {
 			return providers.ErrTransient
 		}
 	}
-	for _, part := range refusing {
-		if strings.Contains(word, part) {
+	for _, part := range permanentReasons {
+		if strings.Contains(normalized, part) {
 			return providers.ErrPermanent
 		}
 	}
 	return ""
 }
 
-// plain makes quotaExceeded and QUOTA_EXCEEDED the same word.
-func plain(reason string) string {
+// normalizeReason makes quotaExceeded and QUOTA_EXCEEDED compare equal.
+func normalizeReason(reason string) string {
 	return strings.ToLower(strings.ReplaceAll(reason, "_", ""))
 }
 
-// isStockout reports whether a zone has no capacity, so that another one may have.
+// isStockout reports whether err means that the zone is out of capacity.
 func isStockout(err error) bool {
-	var why []string
+	var codes []string
 	if f, ok := errors.AsType[*failedOperation](err); ok {
-		why = []string{f.code}
+		codes = []string{f.code}
 	} else if e, ok := errors.AsType[*googleapi.Error](err); ok {
-		why = reasons(e)
+		codes = reasons(e)
 	}
-	for _, reason := range why {
-		if word := plain(reason); strings.Contains(word, "resourcepoolexhausted") || strings.Contains(word, "stockout") {
+	for _, reason := range codes {
+		normalized := normalizeReason(reason)
+		if strings.Contains(normalized, "resourcepoolexhausted") || strings.Contains(normalized, "stockout") {
 			return true
 		}
 	}
 	return false
 }
 
-// isTaken reports whether a name is held already.
-func isTaken(err error) bool {
+func isConflict(err error) bool {
 	e, ok := errors.AsType[*googleapi.Error](err)
 	return ok && e.Code == http.StatusConflict
 }

@@ -7,55 +7,54 @@ import (
 	"time"
 )
 
-// Config is the provider's block of the configuration.
+// Config is the gcp block of the providers file.
 type Config struct {
-	// Project is the ID of the project that instances are made in. Required.
+	// Project is the ID of the project that holds the instances. Required.
 	Project string `json:"project"`
-	// Zones are where instances may be, such as us-central1-a. Without any, a Proxy has
-	// to name a zone or a region, and every zone of a region is used.
+	// Zones restricts new instances to these zones, such as us-central1-a. If it is empty, each
+	// Proxy must name a zone or a region.
 	Zones []string `json:"zones"`
-	// MachineType is taken where a Proxy names none. Default e2-small.
+	// MachineType is used when a Proxy names none. Default e2-small.
 	MachineType string `json:"machineType"`
-	// Image is taken where a Proxy names none: IMAGE or family/FAMILY of this project,
-	// PROJECT/IMAGE or PROJECT/family/FAMILY of another one, or the whole path.
-	// Default ubuntu-os-cloud/family/ubuntu-2404-lts-amd64.
+	// Image is used when a Proxy names none: IMAGE, family/FAMILY, PROJECT/IMAGE,
+	// PROJECT/family/FAMILY or a full path. Default
+	// ubuntu-os-cloud/family/ubuntu-2404-lts-amd64.
 	Image string `json:"image"`
 	// Network is the name of a network, or projects/P/global/networks/N. Default "default".
 	Network string `json:"network"`
-	// Subnetwork is a name in the region of the zone, or projects/P/regions/R/subnetworks/S.
+	// Subnetwork is a name in the instance's region, or projects/P/regions/R/subnetworks/S.
 	Subnetwork string `json:"subnetwork"`
-	// NetworkTag is on every instance, for firewall rules. Default egress-proxy.
+	// NetworkTag is set on every instance for firewall rules to target. Default egress-proxy.
 	NetworkTag string `json:"networkTag"`
 	// DiskSizeGb is the size of the boot disk. Default 10.
 	DiskSizeGb int64 `json:"diskSizeGb"`
-	// DiskType is that of the boot disk. Default pd-balanced.
+	// DiskType is the type of the boot disk. Default pd-balanced.
 	DiskType string `json:"diskType"`
-	// Spot makes instances that Google may take back at any time, at a lower price.
+	// Spot creates cheaper instances that Google may preempt at any time.
 	Spot bool `json:"spot"`
-	// Labels are put on every instance, besides those of its Proxy and the marks.
+	// Labels are added to every instance. A Proxy's own labels take precedence.
 	Labels map[string]string `json:"labels"`
-	// ServiceAccount is what programs of the guest act as. Default: none.
+	// ServiceAccount is attached to each instance. Default: none.
 	ServiceAccount string `json:"serviceAccount"`
-	// Addressing is the address that is reported: external or internal. Default external.
+	// Addressing selects the reported IP address: external or internal. Default external.
 	Addressing string `json:"addressing"`
-	// Firewall is managed, one rule of the provider's own, or manual. Default manual.
+	// Firewall is managed (the provider maintains one rule) or manual. Default manual.
 	Firewall string `json:"firewall"`
-	// SourceRanges are the CIDRs that the managed rule lets in. Required for it.
+	// SourceRanges are the CIDRs that the managed rule allows. Required if Firewall is managed.
 	SourceRanges []string `json:"sourceRanges"`
-	// StockoutMemory is for how long a zone without capacity is tried last. Default 10m.
+	// StockoutMemory is how long a zone is tried last after a stockout. Default 10m.
 	StockoutMemory string `json:"stockoutMemory"`
-	// CallTimeout bounds each call of the API. Default 20s.
+	// CallTimeout limits each API request. Default 20s.
 	CallTimeout string `json:"callTimeout"`
-	// CredentialsFile is a key of a service account or a workload identity configuration.
-	// Default: application default credentials.
+	// CredentialsFile is a service account key or a workload identity configuration. Default:
+	// application default credentials.
 	CredentialsFile string `json:"credentialsFile"`
-	// Endpoint is another address of the API, for tests and private access.
+	// Endpoint overrides the API's URL, for tests and private access.
 	Endpoint string `json:"endpoint"`
-	// InsecureNoAuthentication sends no credential: for a server of tests at Endpoint.
+	// InsecureNoAuthentication disables authentication, for a test server at Endpoint.
 	InsecureNoAuthentication bool `json:"insecureNoAuthentication"`
 }
 
-// What is taken where nothing is configured.
 const (
 	defaultMachineType = "e2-small"
 	defaultImage       = "ubuntu-os-cloud/family/ubuntu-2404-lts-amd64"
@@ -63,7 +62,7 @@ const (
 	defaultNetworkTag  = "egress-proxy"
 	defaultDiskSizeGb  = 10
 	defaultDiskType    = "pd-balanced"
-	defaultMemory      = 10 * time.Minute
+	defaultStockoutTTL = 10 * time.Minute
 	defaultCallTimeout = 20 * time.Second
 
 	addressingExternal = "external"
@@ -71,27 +70,25 @@ const (
 	firewallManual     = "manual"
 	firewallManaged    = "managed"
 
-	largestDiskGb = 65536 // of a persistent disk: 64 TiB
+	maxDiskGb = 65536 // 64 TiB, the persistent disk limit
 )
 
-// settings is a Config that was checked.
+// settings is a validated Config with defaults applied.
 type settings struct {
 	Config
-	memory, callTime time.Duration
+	stockoutTTL, callTimeout time.Duration
 }
 
-// The forms of names at Compute Engine:
-// https://cloud.google.com/compute/docs/naming-resources.
+// See https://cloud.google.com/compute/docs/naming-resources.
 var (
-	projectForm = regexp.MustCompile(`^([a-z0-9.-]{1,63}:)?[a-z][-a-z0-9]{4,28}[a-z0-9]$`)
-	resource    = regexp.MustCompile(`^[a-z]([-a-z0-9]{0,61}[a-z0-9])?$`)
-	regionForm  = regexp.MustCompile(`^[a-z]+-[a-z]+[0-9]{1,2}$`)
-	zoneForm    = regexp.MustCompile(`^[a-z]+-[a-z]+[0-9]{1,2}-[a-z0-9]{1,3}$`)
-	account     = regexp.MustCompile(`^[a-z0-9._-]{1,64}@[a-z0-9.-]{1,190}$`)
+	projectRE        = regexp.MustCompile(`^([a-z0-9.-]{1,63}:)?[a-z][-a-z0-9]{4,28}[a-z0-9]$`)
+	resourceNameRE   = regexp.MustCompile(`^[a-z]([-a-z0-9]{0,61}[a-z0-9])?$`)
+	regionRE         = regexp.MustCompile(`^[a-z]+-[a-z]+[0-9]{1,2}$`)
+	zoneRE           = regexp.MustCompile(`^[a-z]+-[a-z]+[0-9]{1,2}-[a-z0-9]{1,3}$`)
+	serviceAccountRE = regexp.MustCompile(`^[a-z0-9._-]{1,64}@[a-z0-9.-]{1,190}$`)
 )
 
-// resolve checks a configuration and fills in the defaults. Its errors name the key and
-// the value.
+// resolve applies defaults and validates the result.
 func (c Config) resolve() (settings, error) {
 	c.MachineType = cmp.Or(c.MachineType, defaultMachineType)
 	c.Image = cmp.Or(c.Image, defaultImage)
@@ -105,11 +102,11 @@ func (c Config) resolve() (settings, error) {
 	for _, check := range []func() error{
 		c.checkNames, c.checkZones, c.checkChoices, c.checkLabels, c.checkRanges, c.checkInsecure, c.checkEndpoint,
 		func() (err error) {
-			s.memory, err = duration("stockoutMemory", c.StockoutMemory, defaultMemory)
+			s.stockoutTTL, err = parseDuration("stockoutMemory", c.StockoutMemory, defaultStockoutTTL)
 			return err
 		},
 		func() (err error) {
-			s.callTime, err = duration("callTimeout", c.CallTimeout, defaultCallTimeout)
+			s.callTimeout, err = parseDuration("callTimeout", c.CallTimeout, defaultCallTimeout)
 			return err
 		},
 	} {
@@ -120,13 +117,13 @@ func (c Config) resolve() (settings, error) {
 	return s, nil
 }
 
-func duration(key, text string, otherwise time.Duration) (time.Duration, error) {
+func parseDuration(key, text string, fallback time.Duration) (time.Duration, error) {
 	if text == "" {
-		return otherwise, nil
+		return fallback, nil
 	}
 	d, err := time.ParseDuration(text)
 	if err != nil || d <= 0 {
-		return 0, fmt.Errorf("%s: %q is not a duration above zero, such as 10m", key, text)
+		return 0, fmt.Errorf("%s: %q is not a positive duration, such as 10m", key, text)
 	}
 	return d, nil
 }

@@ -17,7 +17,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers/registry"
 )
 
-func TestAConfigurationIsRefusedByKeyAndValue(t *testing.T) {
+func TestConfig_ErrorsNameKeyAndValue(t *testing.T) {
 	t.Parallel()
 	for change, want := range map[string]string{
 		`"project": ""`:                                 `project: ""`,
@@ -71,8 +71,7 @@ func build(t *testing.T, block string) (providers.Provider, error) {
 	return factory.Build(t.Context(), registry.Env{Name: "gcp", Installation: "test"}, json.RawMessage(block))
 }
 
-// Nothing is asked before the first call, whatever is missing then.
-func TestAConstructorCallsNobody(t *testing.T) {
+func TestNew_MakesNoAPICalls(t *testing.T) {
 	t.Parallel()
 	for _, block := range []string{
 		`{"project": "example-proj"}`,
@@ -83,34 +82,33 @@ func TestAConstructorCallsNobody(t *testing.T) {
 		require.NoError(t, err, block)
 		require.NoError(t, providers.Close(p))
 	}
-	l := newLab(t)
-	l.reopen(installation)
-	require.Empty(t, l.cloud.Calls())
+	f := newFixture(t)
+	f.reopen(installation)
+	require.Empty(t, f.cloud.Calls())
 }
 
-func TestNoAuthenticationIsAWarning(t *testing.T) {
+func TestNew_WarnsWithoutAuthentication(t *testing.T) {
 	t.Parallel()
-	var lines strings.Builder
-	ctx := providers.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&lines, nil)))
+	var logs strings.Builder
+	ctx := providers.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&logs, nil)))
 	_, err := gcp.New(ctx, "gcp", "test", gcp.Config{
 		Project: project, Endpoint: "http://127.0.0.1:1", InsecureNoAuthentication: true,
 	})
 	require.NoError(t, err)
-	require.Contains(t, lines.String(), "level=WARN")
-	require.Contains(t, lines.String(), "http://127.0.0.1:1")
+	require.Contains(t, logs.String(), "level=WARN")
+	require.Contains(t, logs.String(), "http://127.0.0.1:1")
 }
 
-func TestCloseEndsIdleConnections(t *testing.T) {
+func TestClose_ClosesIdleConnections(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	l.create(request())
-	require.NotZero(t, l.gate.open())
-	require.NoError(t, l.Provider.(*gcp.Provider).Close())
-	require.Eventually(t, func() bool { return l.gate.open() == 0 }, soon, tick)
+	f := newFixture(t)
+	f.create(request())
+	require.NotZero(t, f.gateway.openConns())
+	require.NoError(t, f.Provider.(*gcp.Provider).Close())
+	require.Eventually(t, func() bool { return f.gateway.openConns() == 0 }, waitTimeout, tick)
 }
 
-// The sample's user-data installs a proxy, on an image that reads it, on the sample's port.
-func TestTheSampleInstallsAProxyOnItsImage(t *testing.T) {
+func TestSample_InstallsProxy(t *testing.T) {
 	t.Parallel()
 	read := func(name string) []byte {
 		text, err := os.ReadFile(filepath.Join("..", "..", "docs", "samples", "gcp", name))
@@ -130,22 +128,21 @@ func TestTheSampleInstallsAProxyOnItsImage(t *testing.T) {
 		WriteFiles []struct{ Path, Content string } `json:"write_files"`
 	}
 	text, isCloudConfig := strings.CutPrefix(proxy.Spec.CloudInit.Inline, "#cloud-config\n")
-	require.True(t, isCloudConfig, "cloud-init knows it by its first line")
+	require.True(t, isCloudConfig, "cloud-init requires this header")
 	require.NoError(t, yaml.Unmarshal([]byte(text), &cloudInit))
 	require.Contains(t, cloudInit.Packages, "tinyproxy")
 	require.Contains(t, cloudInit.WriteFiles[0].Content, "Port 3128\n")
 	require.Equal(t, 3128, proxy.Spec.Port)
-	require.NotContains(t, cloudInit.WriteFiles[0].Content, "Allow 0.0.0.0/0", "it is no open proxy")
+	require.NotContains(t, cloudInit.WriteFiles[0].Content, "Allow 0.0.0.0/0", "the sample must not be an open proxy")
 	require.Empty(t, proxy.Spec.Placement.Image)
-	require.Contains(t, string(read("providers.yaml")), "image: ubuntu-os-cloud/", "which runs cloud-init")
+	require.Contains(t, string(read("providers.yaml")), "image: ubuntu-os-cloud/", "the image must run cloud-init")
 	guide, err := os.ReadFile(filepath.Join("..", "..", "docs", "providers", "gcp.md"))
 	require.NoError(t, err)
 	require.Contains(t, string(guide), "labels."+providers.MarkManaged+"="+providers.MarkManagedYes,
-		"the guide filters by the label that is written")
+		"the guide's gcloud filter must use the managed label")
 }
 
-// The guide's role is what the check asks for.
-func TestTheGuidesRoleHasEveryPermission(t *testing.T) {
+func TestGuide_RoleMatchesRequiredPermissions(t *testing.T) {
 	t.Parallel()
 	guide, err := os.ReadFile(filepath.Join("..", "..", "docs", "providers", "gcp.md"))
 	require.NoError(t, err)
@@ -153,10 +150,10 @@ func TestTheGuidesRoleHasEveryPermission(t *testing.T) {
 	require.True(t, found)
 	role, _, found = strings.Cut(role, "EOF")
 	require.True(t, found)
-	l := newLab(t)
+	f := newFixture(t)
 	var listed []string
 	for line := range strings.Lines(role) {
 		listed = append(listed, strings.TrimSpace(strings.TrimPrefix(line, "- ")))
 	}
-	require.Equal(t, gcp.Needed(l.Provider), listed)
+	require.Equal(t, gcp.RequiredPermissions(f.Provider), listed)
 }

@@ -18,25 +18,25 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/providertest"
 )
 
-// labs finds the lab of a provider that the suite was given.
-type labs struct{ all sync.Map }
+// fixtures maps each provider under test to its fixture.
+type fixtures struct{ byProvider sync.Map }
 
-func (m *labs) open(t *testing.T) providers.Provider {
-	l := newLab(t)
-	m.all.Store(l.Provider, l)
-	return l.Provider
+func (m *fixtures) open(t *testing.T) providers.Provider {
+	f := newFixture(t)
+	m.byProvider.Store(f.Provider, f)
+	return f.Provider
 }
 
-func (m *labs) of(t *testing.T, p providers.Provider) *lab {
+func (m *fixtures) lookup(t *testing.T, p providers.Provider) *fixture {
 	t.Helper()
-	l, ok := m.all.Load(p)
+	f, ok := m.byProvider.Load(p)
 	require.True(t, ok)
-	return l.(*lab)
+	return f.(*fixture)
 }
 
 func TestContract(t *testing.T) {
 	t.Parallel()
-	m := new(labs)
+	m := new(fixtures)
 	providertest.Suite{
 		New:          m.open,
 		Installation: installation,
@@ -50,68 +50,72 @@ func TestContract(t *testing.T) {
 		ListsState: true,
 		Lab:        m.hooks(),
 
-		PromptWithin: soon, // shorter than the call timeout
+		PromptWithin: waitTimeout, // shorter than the call timeout
 	}.Run(t)
 }
 
-// hooks are what a test can do to the server, and to what stands before it.
-func (m *labs) hooks() providertest.Lab {
+// hooks lets the conformance suite control the fake backend.
+func (m *fixtures) hooks() providertest.Lab {
 	var keys atomic.Int64
 	return providertest.Lab{
 		Reopen: func(t *testing.T, p providers.Provider) providers.Provider {
-			other := m.of(t, p).reopen(installation)
-			m.all.Store(other, m.of(t, p))
+			other := m.lookup(t, p).reopen(installation)
+			m.byProvider.Store(other, m.lookup(t, p))
 			return other
 		},
 		Neighbour: func(t *testing.T, p providers.Provider, installation string) providers.Provider {
-			return m.of(t, p).reopen(installation)
+			return m.lookup(t, p).reopen(installation)
 		},
-		Plant: func(t *testing.T, p providers.Provider) []string { return m.of(t, p).plant() },
+		Plant: func(t *testing.T, p providers.Provider) []string { return m.lookup(t, p).addForeignInstances() },
 		Squat: func(t *testing.T, p providers.Provider, req providers.CreateRequest, missing string) {
-			m.of(t, p).squat(req, missing)
+			m.lookup(t, p).addInstanceWithoutMark(req, missing)
 		},
-		Orphan: func(t *testing.T, p providers.Provider, req providers.CreateRequest) { m.of(t, p).orphan(req) },
+		Orphan: func(t *testing.T, p providers.Provider, req providers.CreateRequest) {
+			m.lookup(t, p).addOrphanDisk(req)
+		},
 		Leftovers: func(t *testing.T, p providers.Provider, uid string) []string {
-			return m.of(t, p).leftovers(uid)
+			return m.lookup(t, p).leftovers(uid)
 		},
-		Delivered:    func(t *testing.T, p providers.Provider, id string) []byte { return m.of(t, p).delivered(id) },
+		Delivered:    func(t *testing.T, p providers.Provider, id string) []byte { return m.lookup(t, p).userData(id) },
 		MaxCloudInit: gcp.MaxUserData, MaxBinaryCloudInit: gcp.MaxBinaryUserData,
-		Backend: gcp.Watch,
-		Break:   func(t *testing.T, p providers.Provider) func() { return m.of(t, p).gate.with(down) },
-		Stall:   m.stall,
+		Backend: gcp.WatchRequests,
+		Break: func(t *testing.T, p providers.Provider) func() {
+			return m.lookup(t, p).gateway.override(dropConnection)
+		},
+		Stall: m.stall,
 		HalfWay: func(t *testing.T, p providers.Provider) func() {
-			return m.of(t, p).cloud.Inject(gcefake.Fault{Method: "instances.insert", After: true, Drop: true})
+			return m.lookup(t, p).cloud.Inject(gcefake.Fault{Method: "instances.insert", After: true, Drop: true})
 		},
 		Part: &providertest.Part{
 			Name:  "zones/" + zoneB,
 			Place: func(req *providers.CreateRequest) { req.Placement = providers.Placement{Zone: zoneB} },
-			Cut:   func(t *testing.T, p providers.Provider) func() { return m.of(t, p).cloud.Zone(zoneB).CutOff() },
+			Cut:   func(t *testing.T, p providers.Provider) func() { return m.lookup(t, p).cloud.Zone(zoneB).CutOff() },
 		},
 		Mount: func(t *testing.T, p providers.Provider, c providertest.Credential) {
-			m.of(t, p).credential(c, time.Now().Format("key-150405.000000000")+string(rune('a'+keys.Add(1)%26)))
+			m.lookup(t, p).setCredential(c, time.Now().Format("key-150405.000000000")+string(rune('a'+keys.Add(1)%26)))
 		},
-		Refuse: func(t *testing.T, p providers.Provider) func() { return m.of(t, p).gate.with(unauthorized) },
+		Refuse: func(t *testing.T, p providers.Provider) func() { return m.lookup(t, p).gateway.override(unauthorized) },
 		Exhaust: func(t *testing.T, p providers.Provider) func() {
-			return m.of(t, p).cloud.Zone(zoneA).Stockout(gcefake.SoldOutLate)
+			return m.lookup(t, p).cloud.Zone(zoneA).Stockout(gcefake.SoldOutLate)
 		},
-		Confuse: func(t *testing.T, p providers.Provider) func() { return m.of(t, p).gate.with(htmlNotFound) },
-		Lag:     func(t *testing.T, p providers.Provider) func() { return m.of(t, p).lag() },
+		Confuse: func(t *testing.T, p providers.Provider) func() { return m.lookup(t, p).gateway.override(htmlNotFound) },
+		Lag:     func(t *testing.T, p providers.Provider) func() { return m.lookup(t, p).delayReads() },
 		FailLate: func(t *testing.T, p providers.Provider, class providers.Class) {
-			m.of(t, p).cloud.FailLate(gcefake.Late{Times: 1, Failure: lateFailure(class)})
+			m.lookup(t, p).cloud.FailLate(gcefake.Late{Times: 1, Failure: lateFailure(class)})
 		},
-		PowerOff: func(t *testing.T, p providers.Provider, id string) { m.of(t, p).machine(id).PowerOff() },
+		PowerOff: func(t *testing.T, p providers.Provider, id string) { m.lookup(t, p).machine(id).PowerOff() },
 		Odd: func(t *testing.T, p providers.Provider, id string) {
-			m.of(t, p).machine(id).State("HIBERNATING_2030")
+			m.lookup(t, p).machine(id).State("HIBERNATING_2030")
 		},
-		CallWithin: soon,
+		CallWithin: waitTimeout,
 	}
 }
 
 // stall blocks every request. Only the row that waits for the call timeout gets a short
 // one, so that no successful call has to beat it.
-func (m *labs) stall(t *testing.T, p providers.Provider) func() {
+func (m *fixtures) stall(t *testing.T, p providers.Provider) func() {
 	t.Helper()
-	release := m.of(t, p).gate.stall()
+	release := m.lookup(t, p).gateway.stall()
 	if !strings.HasSuffix(t.Name(), "/StalledCallIsGivenUp") {
 		return release
 	}
@@ -127,13 +131,13 @@ func lateFailure(class providers.Class) gcefake.Failure {
 	return gcefake.Failed(name, project, zoneA, "it")
 }
 
-// plant puts instances there that Create did not make.
-func (l *lab) plant() []string {
-	l.Helper()
+// addForeignInstances adds two unmanaged instances and one of another installation.
+func (f *fixture) addForeignInstances() []string {
+	f.Helper()
 	var ids []string
 	for _, drop := range []string{"all", providers.MarkManaged, providers.MarkInstallation} {
 		req := request()
-		msg := gcp.Build(l.T, l.Provider, req, zoneA)
+		msg := gcp.Build(f.T, f.Provider, req, zoneA)
 		switch drop {
 		case "all":
 			msg.Labels, msg.Metadata = map[string]string{"team": "web"}, nil
@@ -142,37 +146,37 @@ func (l *lab) plant() []string {
 		default:
 			msg.Labels[drop] = "elsewhere"
 		}
-		l.cloud.Plant(gcefake.Place{Zone: zoneA, Name: req.Name}, msg)
+		f.cloud.Plant(gcefake.Place{Zone: zoneA, Name: req.Name}, msg)
 		ids = append(ids, "zones/"+zoneA+"/instances/"+req.Name)
 	}
 	return ids
 }
 
-func (l *lab) squat(req providers.CreateRequest, missing string) {
-	l.Helper()
-	msg := gcp.Build(l.T, l.Provider, req, zoneA)
+func (f *fixture) addInstanceWithoutMark(req providers.CreateRequest, missing string) {
+	f.Helper()
+	msg := gcp.Build(f.T, f.Provider, req, zoneA)
 	delete(msg.Labels, missing)
-	l.cloud.Plant(gcefake.Place{Zone: zoneA, Name: req.Name}, msg)
+	f.cloud.Plant(gcefake.Place{Zone: zoneA, Name: req.Name}, msg)
 }
 
-// orphan puts a disk there that an instance had long ago.
-func (l *lab) orphan(req providers.CreateRequest) {
-	l.Helper()
-	made := gcp.Build(l.T, l.Provider, req, zoneA).GetDisks()[0].GetInitializeParams()
-	l.cloud.PlantDisk(gcefake.Place{Zone: zoneA, Name: req.Name}, &computepb.Disk{
-		Labels: made.GetLabels(), Description: made.Description,
+// addOrphanDisk adds an unattached disk that is one hour old.
+func (f *fixture) addOrphanDisk(req providers.CreateRequest) {
+	f.Helper()
+	params := gcp.Build(f.T, f.Provider, req, zoneA).GetDisks()[0].GetInitializeParams()
+	f.cloud.PlantDisk(gcefake.Place{Zone: zoneA, Name: req.Name}, &computepb.Disk{
+		Labels: params.GetLabels(), Description: params.Description,
 		CreationTimestamp: proto.String(time.Now().Add(-time.Hour).Format(time.RFC3339)),
 	})
 }
 
-func (l *lab) leftovers(uid string) (left []string) {
+func (f *fixture) leftovers(uid string) (left []string) {
 	name := providers.NameFromUID(uid)
-	for _, i := range l.cloud.Instances() {
+	for _, i := range f.cloud.Instances() {
 		if i.GetName() == name {
 			left = append(left, i.GetSelfLink())
 		}
 	}
-	for _, d := range l.cloud.Disks() {
+	for _, d := range f.cloud.Disks() {
 		if d.GetName() == name {
 			left = append(left, d.GetSelfLink())
 		}
@@ -180,35 +184,35 @@ func (l *lab) leftovers(uid string) (left []string) {
 	return left
 }
 
-// delivered is what cloud-init of the guest reads.
-func (l *lab) delivered(id string) []byte {
-	l.Helper()
-	text, ok := l.machine(id).Guest("user-data")
-	require.True(l, ok)
-	if encoding, _ := l.machine(id).Guest("user-data-encoding"); encoding == "base64" {
+// userData returns the user-data as cloud-init would decode it.
+func (f *fixture) userData(id string) []byte {
+	f.Helper()
+	text, ok := f.machine(id).Guest("user-data")
+	require.True(f, ok)
+	if encoding, _ := f.machine(id).Guest("user-data-encoding"); encoding == "base64" {
 		raw, err := base64.StdEncoding.DecodeString(text)
-		require.NoError(l, err)
+		require.NoError(f, err)
 		return raw
 	}
 	return []byte(text)
 }
 
-func (l *lab) credential(c providertest.Credential, next string) {
-	l.Helper()
+func (f *fixture) setCredential(c providertest.Credential, next string) {
+	f.Helper()
 	switch c {
 	case providertest.CredentialMissing:
-		l.remove()
+		f.removeKey()
 	case providertest.CredentialUnreadable:
-		l.mount("{ this is no key")
+		f.writeKey("{ not a key")
 	case providertest.CredentialRotated:
-		l.gate.takes(next)
-		l.mount(keyFile(l.T, next))
+		f.gateway.acceptOnly(next)
+		f.writeKey(keyFile(f.T, next))
 	}
 }
 
-func (l *lab) lag() (restore func()) {
-	slow := usualPace()
+func (f *fixture) delayReads() (restore func()) {
+	slow := defaultPace()
 	slow.GetLag, slow.ListLag = 20*step, 30*step
-	l.cloud.SetPace(slow)
-	return func() { l.cloud.SetPace(usualPace()) }
+	f.cloud.SetPace(slow)
+	return func() { f.cloud.SetPace(defaultPace()) }
 }

@@ -8,176 +8,176 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Create submits an instance and returns once a read sees it, or knows why none will
-// come. It looks first, in every zone that the placement allows: what is there is taken
-// up, what is under way is waited for.
+// Create inserts an instance and returns once it is readable or the insert has failed. It first
+// checks every allowed zone, reusing an existing instance and waiting for a pending insert.
 func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
-	at, err := p.create(ctx, req)
+	ref, err := p.create(ctx, req)
 	id := ""
-	if at != (place{}) {
-		id = at.id()
+	if ref != (instanceRef{}) {
+		id = ref.id()
 	}
 	if err != nil {
-		err = withhold(err, req.CloudInit)
-		return "", p.fail(ctx, about{op: providers.OpCreate}, cmp.Or(id, req.Name), err)
+		err = redactUserData(err, req.CloudInit)
+		return "", p.fail(ctx, callInfo{op: providers.OpCreate}, cmp.Or(id, req.Name), err)
 	}
 	p.report(ctx, providers.OpCreate, id, slog.Int("attempt", req.Attempt), slog.Int("cloudInitBytes", len(req.CloudInit)))
 	return id, nil
 }
 
-// creation is one call of Create.
+// creation is the state of one Create call.
 type creation struct {
 	*Provider
-	req     providers.CreateRequest
-	zones   []string        // all that are allowed
-	refused map[string]bool // those that had no capacity at this call
-	why     error           // of the last of them
+	req         providers.CreateRequest
+	zones       []string        // zones that the placement allows
+	soldOut     map[string]bool // zones that rejected this call with a stockout
+	stockoutErr error           // the last such rejection
 }
 
-func (p *Provider) create(ctx context.Context, req providers.CreateRequest) (place, error) {
+func (p *Provider) create(ctx context.Context, req providers.CreateRequest) (instanceRef, error) {
 	if err := checkRequest(req); err != nil {
-		return place{}, err
+		return instanceRef{}, err
 	}
-	if _, err := imagePath(p.set.Project, cmp.Or(req.Placement.Image, p.set.Image)); err != nil {
-		return place{}, permanent("placement.image: %w", err)
+	if _, err := imagePath(p.settings.Project, cmp.Or(req.Placement.Image, p.settings.Image)); err != nil {
+		return instanceRef{}, permanent("placement.image: %w", err)
 	}
-	where, err := locate(req.Placement, p.set.Zones)
+	allowed, err := candidateZones(req.Placement, p.settings.Zones)
 	if err != nil {
-		return place{}, err
+		return instanceRef{}, err
 	}
 	if ctx.Err() != nil {
-		return place{}, context.Cause(ctx)
+		return instanceRef{}, context.Cause(ctx)
 	}
-	if where.region != "" {
-		if where.zones, err = p.zonesOf(ctx, where.region); err != nil {
-			return place{}, err
+	if allowed.region != "" {
+		if allowed.zones, err = p.zonesOf(ctx, allowed.region); err != nil {
+			return instanceRef{}, err
 		}
 	}
-	c := creation{Provider: p, req: req, zones: where.zones, refused: map[string]bool{}}
+	c := creation{Provider: p, req: req, zones: allowed.zones, soldOut: map[string]bool{}}
 	return c.run(ctx)
 }
 
-// roundsPerZone bounds a create whose place changes under it: a look, an insert and a
-// leftover disk are three.
+// roundsPerZone bounds the loop in run. Removing a leftover disk, inserting and confirming take
+// three rounds.
 const roundsPerZone = 4
 
-// run looks and decides, until it is decided.
-func (c *creation) run(ctx context.Context) (place, error) {
+// run observes all zones and takes one step, until the outcome is known.
+func (c *creation) run(ctx context.Context) (instanceRef, error) {
 	for range roundsPerZone * len(c.zones) {
-		seen, err := c.look(ctx)
+		observed, err := c.observeZones(ctx)
 		if err != nil {
-			return place{}, err
+			return instanceRef{}, err
 		}
-		next := choose(seen, c.refused, c.find)
-		at := next.at.at
-		c.detail(ctx, "create looked", slog.String("name", c.req.Name), slog.String("finding", next.do.String()),
-			slog.String("zone", at.zone), slog.Int("zones", len(seen)))
-		switch next.do {
-		case free:
-			err = c.insert(ctx, at)
-		case pending:
-			err = c.await(ctx, at, nil)
-		case ours, foreign, dying, failed, spent:
-			return c.conclude(ctx, next)
+		next := planCreate(observed, c.soldOut, c.stateOf)
+		ref := next.target.ref
+		c.logDetail(ctx, "create checked zones", slog.String("name", c.req.Name), slog.String("finding", next.state.String()),
+			slog.String("zone", ref.zone), slog.Int("zones", len(observed)))
+		switch next.state {
+		case nameFree:
+			err = c.insert(ctx, ref)
+		case namePending:
+			err = c.waitForInsert(ctx, ref, nil)
+		case nameOwned, nameForeign, nameDeleting, nameFailed, nameSpent:
+			return c.finish(ctx, next)
 		}
 		if err != nil {
-			return at, err
+			return ref, err
 		}
 	}
-	return place{}, transient("the name %s is taken and free by turns", c.req.Name)
+	return instanceRef{}, transient("the state of instance %s keeps changing", c.req.Name)
 }
 
-// conclude ends a create: it is known what is there.
-func (c *creation) conclude(ctx context.Context, s step) (place, error) {
-	at := s.at.at
-	switch s.do {
-	case ours:
-		return c.settle(ctx, append(s.more, s.at))
-	case foreign:
-		return at, &fault{providers.ErrPermanent, &providers.ForeignError{
-			Found: s.at.holder(), Wanted: c.wanted(at.zone).holder,
+// finish turns a final step into the result of Create.
+func (c *creation) finish(ctx context.Context, s step) (instanceRef, error) {
+	ref := s.target.ref
+	switch s.state {
+	case nameOwned:
+		return c.deduplicate(ctx, append(s.others, s.target))
+	case nameForeign:
+		return ref, &fault{providers.ErrPermanent, &providers.ForeignError{
+			Found: s.target.holder(), Wanted: c.intent(ref.zone).holder,
 		}}
-	case dying:
-		return at, transient("the instance that has the name is being deleted")
-	case failed:
-		if at == (place{}) { // every zone refused at once, so Get would find no reason
-			return at, c.why
+	case nameDeleting:
+		return ref, transient("an instance with this name is still being deleted")
+	case nameFailed:
+		if ref == (instanceRef{}) { // every zone failed synchronously, so Get has no operation to report
+			return ref, c.stockoutErr
 		}
-	case free, pending, spent:
+	case nameFree, namePending, nameSpent:
 	}
-	return at, nil
+	return ref, nil
 }
 
-// settle removes what two workers have made at once in two zones, whichever of them does
-// it the same one, and lets clients in.
-func (c *creation) settle(ctx context.Context, all []sight) (place, error) {
-	kept := place{order(c.req.Name, zonesOf(all), never)[0], c.req.Name}
+// deduplicate deletes the extra instances that racing workers created in other zones, then opens
+// the firewall port. Every worker picks the same instance to keep.
+func (c *creation) deduplicate(ctx context.Context, all []observation) (instanceRef, error) {
+	winner := instanceRef{orderZones(c.req.Name, observedZones(all), noStockouts)[0], c.req.Name}
 	for _, s := range all {
-		if s.at == kept {
+		if s.ref == winner {
 			continue
 		}
-		c.logger(ctx).LogAttrs(ctx, slog.LevelWarn, "gcp removes the second instance of a proxy",
-			slog.String("providerID", s.at.id()), slog.String("kept", kept.id()))
-		if err := c.api.remove(ctx, s.at, s.removalID()); err != nil {
-			return s.at, err
+		c.logger(ctx).LogAttrs(ctx, slog.LevelWarn, "gcp deleting duplicate instance",
+			slog.String("providerID", s.ref.id()), slog.String("kept", winner.id()))
+		if err := c.api.deleteInstance(ctx, s.ref, s.deleteRequestID()); err != nil {
+			return s.ref, err
 		}
 	}
-	return kept, c.open(ctx, c.req.Port)
+	return winner, c.openPort(ctx, c.req.Port)
 }
 
-func never(string) bool { return false }
+func noStockouts(string) bool { return false }
 
-func zonesOf(all []sight) (zones []string) {
+func observedZones(all []observation) (zones []string) {
 	for _, s := range all {
-		zones = append(zones, s.at.zone)
+		zones = append(zones, s.ref.zone)
 	}
 	return zones
 }
 
-func (c *creation) wanted(zone string) wanted {
-	return wanted{
+func (c *creation) intent(zone string) intent {
+	return intent{
 		holder:    providers.Holder{UID: c.req.UID, Installation: c.req.Installation},
 		requestID: requestID(c.req.UID, zone, c.req.Attempt),
 	}
 }
 
-func (c *creation) find(s sight) finding { return s.find(c.wanted(s.at.zone), c.now()) }
+func (c *creation) stateOf(s observation) nameState { return s.state(c.intent(s.ref.zone), c.now()) }
 
-// look sees the name in every zone. A stockout that another worker met is in the
-// operations, and counts for the order as one of our own does.
-func (c *creation) look(ctx context.Context) ([]sight, error) {
-	seen := map[string]sight{}
+// observeZones observes the name in every zone, and returns the results in order of preference.
+// Stockouts that other workers hit appear in the operations and affect that order too.
+func (c *creation) observeZones(ctx context.Context) ([]observation, error) {
+	observed := map[string]observation{}
 	for _, zone := range c.zones {
-		s, err := c.see(ctx, place{zone, c.req.Name})
+		s, err := c.observe(ctx, instanceRef{zone, c.req.Name})
 		if err != nil {
 			return nil, err
 		}
-		if at := s.stockout(); !at.IsZero() {
-			c.full.note(zone, at)
+		if when := s.stockoutTime(); !when.IsZero() {
+			c.stockouts.record(zone, when)
 		}
-		seen[zone] = s
+		observed[zone] = s
 	}
-	var inOrder []sight
-	for _, zone := range order(c.req.Name, c.zones, func(zone string) bool { return c.full.out(zone, c.now()) }) {
-		inOrder = append(inOrder, seen[zone])
+	var inOrder []observation
+	soldOut := func(zone string) bool { return c.stockouts.soldOut(zone, c.now()) }
+	for _, zone := range orderZones(c.req.Name, c.zones, soldOut) {
+		inOrder = append(inOrder, observed[zone])
 	}
 	return inOrder, nil
 }
 
-// see looks at one place: for the instance, and for what is being done to it.
-func (p *Provider) see(ctx context.Context, at place) (sight, error) {
-	s := sight{at: at}
-	instance, err := p.api.instance(ctx, at)
+// observe reads an instance and its operations.
+func (p *Provider) observe(ctx context.Context, ref instanceRef) (observation, error) {
+	s := observation{ref: ref}
+	instance, err := p.api.getInstance(ctx, ref)
 	switch {
 	case err == nil:
 		s.instance = instance
-	case classify(err, about{providers.OpGet, at.path("instances")}) != providers.ErrNotFound:
+	case classify(err, callInfo{providers.OpGet, ref.path("instances")}) != providers.ErrNotFound:
 		return s, err
 	}
-	ops, err := p.api.operations(ctx, at)
+	ops, err := p.api.listOperations(ctx, ref)
 	if err != nil {
 		return s, err
 	}
-	s.history = tell(at, ops)
+	s.history = parseHistory(ref, ops)
 	return s, nil
 }

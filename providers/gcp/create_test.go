@@ -17,9 +17,9 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 )
 
-// zonesSeen is where the machines of a name are.
-func (l *lab) zonesSeen(name string) (zones []string) {
-	for _, i := range l.cloud.Instances() {
+// instanceZones returns the zones that hold an instance with this name.
+func (f *fixture) instanceZones(name string) (zones []string) {
+	for _, i := range f.cloud.Instances() {
 		if i.GetName() == name {
 			zones = append(zones, i.GetZone()[strings.LastIndex(i.GetZone(), "/")+1:])
 		}
@@ -27,221 +27,216 @@ func (l *lab) zonesSeen(name string) (zones []string) {
 	return zones
 }
 
-// homeOf is the zone that a name has in the region while all have capacity.
-func homeOf(t *testing.T, req providers.CreateRequest) string {
+// preferredZone returns the zone that req gets when every zone has capacity.
+func preferredZone(t *testing.T, req providers.CreateRequest) string {
 	t.Helper()
-	l := newLab(t)
-	return at(l.create(req)).Zone
+	f := newFixture(t)
+	return placeOf(f.create(req)).Zone
 }
 
-func TestARegionIsOneZoneForOneName(t *testing.T) {
+func TestCreate_PicksStableZoneInRegion(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	f := newFixture(t)
 	req := request(inRegion)
-	id := l.create(req)
-	require.Equal(t, id, l.create(req))
-	other := l.reopen(installation)
+	id := f.create(req)
+	require.Equal(t, id, f.create(req))
+	other := f.reopen(installation)
 	again, err := other.Create(t.Context(), req)
 	require.NoError(t, err)
 	require.Equal(t, id, again)
-	require.Equal(t, homeOf(t, req), at(id).Zone)
-	require.Equal(t, 1, l.cloud.Count("instances.insert"))
+	require.Equal(t, preferredZone(t, req), placeOf(id).Zone)
+	require.Equal(t, 1, f.cloud.Count("instances.insert"))
 }
 
-func TestAZoneWithoutCapacityLetsTheNextBeTried(t *testing.T) {
+func TestCreate_TriesNextZoneAfterStockout(t *testing.T) {
 	t.Parallel()
-	for name, how := range map[string]gcefake.Stockout{
-		"late": gcefake.SoldOutLate, "at once": gcefake.SoldOutAtOnce,
+	for name, mode := range map[string]gcefake.Stockout{
+		"late": gcefake.SoldOutLate, "synchronous": gcefake.SoldOutAtOnce,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			req := request(inRegion)
-			home := homeOf(t, req)
-			l := newLab(t)
-			restore := l.cloud.Zone(home).Stockout(how)
-			pace := usualPace()
-			pace.Pending, pace.Running = 0, 0 // the zone says so before the machine is seen
-			l.cloud.SetPace(pace)
-			id := l.create(req)
-			require.NotEqual(t, home, at(id).Zone)
-			l.running(id)
-			require.Equal(t, []string{at(id).Zone}, l.zonesSeen(req.Name))
+			preferred := preferredZone(t, req)
+			f := newFixture(t)
+			restore := f.cloud.Zone(preferred).Stockout(mode)
+			pace := defaultPace()
+			pace.Pending, pace.Running = 0, 0 // fail before the instance is visible
+			f.cloud.SetPace(pace)
+			id := f.create(req)
+			require.NotEqual(t, preferred, placeOf(id).Zone)
+			f.waitRunning(id)
+			require.Equal(t, []string{placeOf(id).Zone}, f.instanceZones(req.Name))
 
 			restore()
 			req.Attempt++
-			require.Equal(t, id, l.create(req), "what is there is taken, and the zone that is better now is not tried")
-			require.Len(t, l.zonesSeen(req.Name), 1)
+			require.Equal(t, id, f.create(req), "the existing instance must be reused although its preferred zone recovered")
+			require.Len(t, f.instanceZones(req.Name), 1)
 		})
 	}
 }
 
-// A stockout that is told after Create has returned is Get's to tell; the next attempt
-// goes elsewhere, also at another worker.
-func TestALateStockoutMovesTheNextAttempt(t *testing.T) {
+// Get reports a stockout that occurs after Create returns. The next attempt uses another zone,
+// even on another worker.
+func TestCreate_LateStockoutMovesNextAttempt(t *testing.T) {
 	t.Parallel()
 	req := request(inRegion)
-	home := homeOf(t, req)
-	l := newLab(t)
-	defer l.cloud.Zone(home).Stockout(gcefake.SoldOutLate)()
-	pace := usualPace()
-	pace.Running = 30 * step // longer than Create looks
-	l.cloud.SetPace(pace)
-	id := l.create(req)
-	require.Equal(t, home, at(id).Zone)
-	err := l.failedLate(id)
+	preferred := preferredZone(t, req)
+	f := newFixture(t)
+	defer f.cloud.Zone(preferred).Stockout(gcefake.SoldOutLate)()
+	pace := defaultPace()
+	pace.Running = 30 * step // longer than Create polls
+	f.cloud.SetPace(pace)
+	id := f.create(req)
+	require.Equal(t, preferred, placeOf(id).Zone)
+	err := f.waitCreateFailed(id)
 	require.Equal(t, providers.ErrQuotaExceeded, providers.ClassOf(err))
 	require.ErrorContains(t, err, "ZONE_RESOURCE_POOL_EXHAUSTED")
-	require.NoError(t, l.Delete(t.Context(), id))
-	l.gone(id)
+	require.NoError(t, f.Delete(t.Context(), id))
+	f.waitGone(id)
 
 	req.Attempt++
-	other := l.reopen(installation)
+	other := f.reopen(installation)
 	moved, err := other.Create(t.Context(), req)
 	require.NoError(t, err)
-	require.NotEqual(t, home, at(moved).Zone)
-	require.Equal(t, []string{at(moved).Zone}, l.zonesSeen(req.Name))
+	require.NotEqual(t, preferred, placeOf(moved).Zone)
+	require.Equal(t, []string{placeOf(moved).Zone}, f.instanceZones(req.Name))
 }
 
-func (l *lab) failedLate(id string) (err error) {
-	l.Helper()
-	require.Eventually(l, func() bool {
-		_, err = l.Get(l.Context(), id)
+func (f *fixture) waitCreateFailed(id string) (err error) {
+	f.Helper()
+	require.Eventually(f, func() bool {
+		_, err = f.Get(f.Context(), id)
 		return providers.IsCreateFailed(err)
-	}, soon, tick)
+	}, waitTimeout, tick)
 	return err
 }
 
-// The zone that has no capacity is not asked for every proxy, and is asked again later.
-func TestAStockoutIsRememberedForAWhile(t *testing.T) {
+func TestCreate_CachesStockout(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, func(cfg *gcp.Config) { cfg.Zones, cfg.StockoutMemory = []string{zoneA, zoneB}, "10m" })
+	f := newFixture(t, func(cfg *gcp.Config) { cfg.Zones, cfg.StockoutMemory = []string{zoneA, zoneB}, "10m" })
 	now := time.Now()
 	var mu sync.Mutex
-	gcp.Clock(l.Provider, func() time.Time { mu.Lock(); defer mu.Unlock(); return now })
-	restore := l.cloud.Zone(zoneA).Stockout(gcefake.SoldOutAtOnce)
-	refused := func() (n int) {
-		for _, c := range l.cloud.Calls() {
+	gcp.SetClock(f.Provider, func() time.Time { mu.Lock(); defer mu.Unlock(); return now })
+	restore := f.cloud.Zone(zoneA).Stockout(gcefake.SoldOutAtOnce)
+	failedInserts := func() (n int) {
+		for _, c := range f.cloud.Calls() {
 			if c.Method == "instances.insert" && c.Status != http.StatusOK {
 				n++
 			}
 		}
 		return n
 	}
-	// The zone that comes first is the name's own choice: names that are the same in every
-	// run, of which some begin in either zone.
-	anywhere := func(n int) providers.CreateRequest {
+	// The preferred zone depends on the name, so use fixed names that cover both zones.
+	unplacedRequest := func(n int) providers.CreateRequest {
 		return request(func(r *providers.CreateRequest) {
 			r.UID = fmt.Sprintf("0f8fad5b-d9cb-469f-a165-%012d", n)
 			r.Name, r.Placement = providers.NameFromUID(r.UID), providers.Placement{}
 		})
 	}
 	for n := range 8 {
-		require.Equal(t, zoneB, at(l.create(anywhere(n))).Zone)
+		require.Equal(t, zoneB, placeOf(f.create(unplacedRequest(n))).Zone)
 	}
-	require.Equal(t, 1, refused(), "one create has found it out for all")
+	require.Equal(t, 1, failedInserts(), "only the first create should hit the stockout")
 	restore()
 	mu.Lock()
 	now = now.Add(11 * time.Minute)
 	mu.Unlock()
 	zones := map[string]bool{}
 	for n := range 16 {
-		zones[at(l.create(anywhere(8+n))).Zone] = true
+		zones[placeOf(f.create(unplacedRequest(8+n))).Zone] = true
 	}
 	require.Len(t, zones, 2, "the zone is tried again")
 }
 
-func TestNoZoneHasCapacity(t *testing.T) {
+func TestCreate_AllZonesSoldOut(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, func(cfg *gcp.Config) { cfg.Zones = []string{zoneA, zoneB} })
-	defer l.cloud.Zone(zoneA).Stockout(gcefake.SoldOutAtOnce)()
-	defer l.cloud.Zone(zoneB).Stockout(gcefake.SoldOutAtOnce)()
+	f := newFixture(t, func(cfg *gcp.Config) { cfg.Zones = []string{zoneA, zoneB} })
+	defer f.cloud.Zone(zoneA).Stockout(gcefake.SoldOutAtOnce)()
+	defer f.cloud.Zone(zoneB).Stockout(gcefake.SoldOutAtOnce)()
 	req := request(inRegion)
-	_, err := l.Create(t.Context(), req)
+	_, err := f.Create(t.Context(), req)
 	require.Equal(t, providers.ErrQuotaExceeded, providers.ClassOf(err))
-	require.ErrorContains(t, err, "does not have enough resources", "Google's own words")
-	require.Equal(t, 2, l.cloud.Count("instances.insert"), "each zone is asked once")
-	require.Empty(t, l.zonesSeen(req.Name))
+	require.ErrorContains(t, err, "does not have enough resources", "Google's message must be preserved")
+	require.Equal(t, 2, f.cloud.Count("instances.insert"), "one insert per zone")
+	require.Empty(t, f.instanceZones(req.Name))
 }
 
-// The answer to an insert is lost, and reads fail after it: whoever tries again finds
-// what was made, in whichever zone, and makes no second one.
-func TestALostAnswerMakesNoSecondInstance(t *testing.T) {
+func TestCreate_LostResponseCreatesNoDuplicate(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	slow := usualPace()
+	f := newFixture(t)
+	slow := defaultPace()
 	slow.GetLag, slow.ListLag = 20*step, 40*step
-	l.cloud.SetPace(slow)
+	f.cloud.SetPace(slow)
 	req := request(inRegion)
-	l.cloud.Inject(gcefake.Fault{Method: "instances.insert", After: true, Drop: true, Times: 1})
-	_, err := l.Create(t.Context(), req)
+	f.cloud.Inject(gcefake.Fault{Method: "instances.insert", After: true, Drop: true, Times: 1})
+	_, err := f.Create(t.Context(), req)
 	require.Equal(t, providers.ErrTransient, providers.ClassOf(err))
-	l.cloud.Inject(gcefake.Fault{Method: "zoneOperations.*", Answer: gcefake.Captured("get-503-backend"), Times: 2})
-	other := l.reopen(installation)
+	f.cloud.Inject(gcefake.Fault{Method: "zoneOperations.*", Answer: gcefake.Captured("get-503-backend"), Times: 2})
+	other := f.reopen(installation)
 	for range 2 {
 		_, err = other.Create(t.Context(), req)
-		require.Equal(t, providers.ErrTransient, providers.ClassOf(err), "it cannot tell, and does not guess")
+		require.Equal(t, providers.ErrTransient, providers.ClassOf(err), "Create must fail while operations are unreadable")
 	}
 	id, err := other.Create(t.Context(), req)
 	require.NoError(t, err)
-	require.Equal(t, []string{at(id).Zone}, l.zonesSeen(req.Name))
-	require.Equal(t, 1, l.cloud.Count("instances.insert"))
+	require.Equal(t, []string{placeOf(id).Zone}, f.instanceZones(req.Name))
+	require.Equal(t, 1, f.cloud.Count("instances.insert"))
 }
 
-// A second insert with the same request ID is the first one.
-func TestARepeatedInsertIsOne(t *testing.T) {
+func TestCreate_RepeatedInsertIsIdempotent(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	f := newFixture(t)
 	req := request()
-	remove := l.cloud.Inject(gcefake.Fault{Method: "zoneOperations.list", Answer: jsonAnswer(`{"items": []}`)})
-	slow := usualPace()
+	remove := f.cloud.Inject(gcefake.Fault{Method: "zoneOperations.list", Answer: jsonResponse(`{"items": []}`)})
+	slow := defaultPace()
 	slow.GetLag = 200 * step
-	l.cloud.SetPace(slow)
-	gcp.Hasten(l.Provider, 20*time.Millisecond)
+	f.cloud.SetPace(slow)
+	gcp.SetPollTimeout(f.Provider, 20*time.Millisecond)
 	for range 2 {
-		_, err := l.Create(t.Context(), req)
-		require.Equal(t, providers.ErrTransient, providers.ClassOf(err), "no read sees it")
+		_, err := f.Create(t.Context(), req)
+		require.Equal(t, providers.ErrTransient, providers.ClassOf(err), "the instance is not visible yet")
 	}
-	require.Equal(t, 2, l.cloud.Count("instances.insert"), "it has asked again")
+	require.Equal(t, 2, f.cloud.Count("instances.insert"), "the insert must be repeated")
 	remove()
-	gcp.Hasten(l.Provider, soon)
-	id := l.create(req)
-	require.Equal(t, []string{zoneA}, l.zonesSeen(req.Name))
-	l.running(id)
+	gcp.SetPollTimeout(f.Provider, waitTimeout)
+	id := f.create(req)
+	require.Equal(t, []string{zoneA}, f.instanceZones(req.Name))
+	f.waitRunning(id)
 }
 
-func jsonAnswer(body string) gcefake.Answer {
+func jsonResponse(body string) gcefake.Answer {
 	return gcefake.Answer{Status: http.StatusOK, ContentType: "application/json", Body: []byte(body)}
 }
 
-// Two workers that know different things about a region both make an instance; whoever
-// comes next removes one, always the same.
-func TestDoublesOfOneProxyBecomeOne(t *testing.T) {
+// Workers with different stockout caches can each create an instance. Later calls must agree on
+// which to delete.
+func TestCreate_DeletesDuplicate(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, func(cfg *gcp.Config) { cfg.Zones = []string{zoneA, zoneB} })
+	f := newFixture(t, func(cfg *gcp.Config) { cfg.Zones = []string{zoneA, zoneB} })
 	req := request(inRegion)
-	kept := l.create(req)
-	twin := zoneB
-	if at(kept).Zone == zoneB {
-		twin = zoneA
+	winner := f.create(req)
+	otherZone := zoneB
+	if placeOf(winner).Zone == zoneB {
+		otherZone = zoneA
 	}
-	l.cloud.Plant(gcefake.Place{Zone: twin, Name: req.Name}, gcp.Build(t, l.Provider, req, twin))
-	require.Len(t, l.zonesSeen(req.Name), 2)
-	for range 3 { // while the other one goes, too
-		id, err := l.Create(t.Context(), req)
+	f.cloud.Plant(gcefake.Place{Zone: otherZone, Name: req.Name}, gcp.Build(t, f.Provider, req, otherZone))
+	require.Len(t, f.instanceZones(req.Name), 2)
+	for range 3 { // including while the duplicate is being deleted
+		id, err := f.Create(t.Context(), req)
 		if err == nil {
-			require.Equal(t, kept, id)
+			require.Equal(t, winner, id)
 		} else {
 			require.Equal(t, providers.ErrTransient, providers.ClassOf(err))
 		}
 	}
-	require.Eventually(t, func() bool { _ = l.get(kept); return len(l.zonesSeen(req.Name)) == 1 }, soon, tick)
-	require.Equal(t, at(kept).Zone, l.zonesSeen(req.Name)[0])
-	require.False(t, l.get(kept).Deleting)
+	require.Eventually(t, func() bool { _ = f.get(winner); return len(f.instanceZones(req.Name)) == 1 }, waitTimeout, tick)
+	require.Equal(t, placeOf(winner).Zone, f.instanceZones(req.Name)[0])
+	require.False(t, f.get(winner).Deleting)
 }
 
-func TestWhatIsInserted(t *testing.T) {
+func TestCreate_InstanceFields(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, func(cfg *gcp.Config) {
+	f := newFixture(t, func(cfg *gcp.Config) {
 		cfg.Network, cfg.Subnetwork, cfg.NetworkTag = "default", "crawl", "crawlers"
 		cfg.DiskSizeGb, cfg.DiskType, cfg.Spot = 20, "pd-ssd", true
 		cfg.Labels, cfg.Addressing = map[string]string{"team": "crawl"}, "internal"
@@ -251,74 +246,70 @@ func TestWhatIsInserted(t *testing.T) {
 		r.Labels = map[string]string{"env": "prod", "app.kubernetes.io/name": "X", "team": "mine"}
 		r.Placement = providers.Placement{Zone: zoneB, MachineType: "e2-medium", Image: "debian-cloud/family/debian-12"}
 	})
-	id := l.create(req)
-	i := l.machine(id).Message()
-	require.Equal(t, zoneB, at(id).Zone)
+	id := f.create(req)
+	i := f.machine(id).Message()
+	require.Equal(t, zoneB, placeOf(id).Zone)
 	require.Contains(t, i.GetMachineType(), "machineTypes/e2-medium")
 	require.Equal(t, "prod", i.GetLabels()["env"])
-	require.Equal(t, "mine", i.GetLabels()["team"], "the proxy's own comes first")
-	require.NotContains(t, i.GetLabels(), "app.kubernetes.io/name", "Compute Engine does not take it")
+	require.Equal(t, "mine", i.GetLabels()["team"], "the Proxy's label takes precedence")
+	require.NotContains(t, i.GetLabels(), "app.kubernetes.io/name", "invalid label keys are dropped")
 	require.Equal(t, req.UID, i.GetLabels()[providers.MarkUID])
 	require.Equal(t, []string{"crawlers"}, i.GetTags().GetItems())
 	require.Equal(t, "SPOT", i.GetScheduling().GetProvisioningModel())
 	require.Empty(t, i.GetServiceAccounts(), "none unless one is configured")
 	require.Empty(t, i.GetNetworkInterfaces()[0].GetAccessConfigs())
 	require.Contains(t, i.GetNetworkInterfaces()[0].GetSubnetwork(), "regions/us-central1/subnetworks/crawl")
-	require.True(t, i.GetDisks()[0].GetAutoDelete(), "it goes with the instance")
+	require.True(t, i.GetDisks()[0].GetAutoDelete(), "the disk must be deleted with the instance")
 	require.EqualValues(t, 20, i.GetDisks()[0].GetDiskSizeGb())
-	user, _ := l.machine(id).Guest("user-data")
+	user, _ := f.machine(id).Guest("user-data")
 	require.Equal(t, "#cloud-config\n", user)
-	found := l.running(id)
-	require.Equal(t, i.GetNetworkInterfaces()[0].GetNetworkIP(), found.IP, "the address that is asked for")
-	require.Empty(t, found.EgressIP, "a gateway has it, and nobody knows which")
+	found := f.waitRunning(id)
+	require.Equal(t, i.GetNetworkInterfaces()[0].GetNetworkIP(), found.IP, "want the internal address")
+	require.Empty(t, found.EgressIP, "the NAT gateway's address is unknown")
 }
 
-func TestAPlacementThatCanNeverBeMetIsRefusedUnasked(t *testing.T) {
+func TestCreate_RejectsInvalidPlacementLocally(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, func(cfg *gcp.Config) { cfg.Zones = []string{zoneA} })
+	f := newFixture(t, func(cfg *gcp.Config) { cfg.Zones = []string{zoneA} })
 	for field, placement := range map[string]providers.Placement{
 		"placement.zone":        {Zone: "us-central1-f"},
 		"placement.region":      {Region: "europe-west1"},
 		"placement.machineType": {MachineType: "E2"},
 		"placement.image":       {Image: "a b"},
 	} {
-		_, err := l.Create(t.Context(), request(func(r *providers.CreateRequest) { r.Placement = placement }))
+		_, err := f.Create(t.Context(), request(func(r *providers.CreateRequest) { r.Placement = placement }))
 		require.Equal(t, providers.ErrPermanent, providers.ClassOf(err))
 		require.ErrorContains(t, err, field)
 	}
-	require.Empty(t, l.cloud.Calls())
+	require.Empty(t, f.cloud.Calls())
 }
 
-// What the API refuses at once, in its words and with its class.
-func TestRefusedInserts(t *testing.T) {
+func TestCreate_ClassifiesInsertErrors(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]providers.Class{
 		"create-400-machine-type": providers.ErrPermanent, "create-400-subnet-not-ready": providers.ErrTransient,
 		"create-403-iam": providers.ErrPermanent, "create-403-quotaExceeded": providers.ErrQuotaExceeded,
 		"create-404-image-family": providers.ErrPermanent, "create-412-org-policy": providers.ErrPermanent,
-		"create-429-status-only": providers.ErrQuotaExceeded, "get-404-html": providers.ErrPermanent,
+		"create-429-status-only": providers.ErrQuotaExceeded, "get-404-html": providers.ErrTransient,
 	} {
-		if name == "get-404-html" {
-			want = providers.ErrTransient
-		}
-		l := newLab(t)
-		l.cloud.Inject(gcefake.Fault{Method: "instances.insert", Answer: gcefake.Captured(name)})
-		_, err := l.Create(t.Context(), request())
+		f := newFixture(t)
+		f.cloud.Inject(gcefake.Fault{Method: "instances.insert", Answer: gcefake.Captured(name)})
+		_, err := f.Create(t.Context(), request())
 		require.Equal(t, want, providers.ClassOf(err), "%s: %v", name, err)
-		require.Equal(t, 1, l.cloud.Count("instances.insert"), "%s: the client repeats nothing", name)
+		require.Equal(t, 1, f.cloud.Count("instances.insert"), "%s: the client must not retry", name)
 	}
 }
 
-func TestAnAnswerThatRepeatsUserDataIsNotShown(t *testing.T) {
+func TestCreate_RedactsUserDataInError(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	f := newFixture(t)
 	const secret = "password: s3ntinel-0123456789"
-	l.cloud.Inject(gcefake.Fault{Method: "instances.insert", Answer: gcefake.Answer{
+	f.cloud.Inject(gcefake.Fault{Method: "instances.insert", Answer: gcefake.Answer{
 		Status: http.StatusBadRequest, ContentType: "application/json",
 		Body: fmt.Appendf(nil, `{"error": {"code": 400, "message": "Invalid value for field 'x': '%s'",`+
 			` "errors": [{"reason": "invalid", "message": "%s"}]}}`, secret, secret),
 	}})
-	_, err := l.Create(t.Context(), request(func(r *providers.CreateRequest) {
+	_, err := f.Create(t.Context(), request(func(r *providers.CreateRequest) {
 		r.CloudInit = []byte("#cloud-config\n" + secret + "\n")
 	}))
 	require.Equal(t, providers.ErrPermanent, providers.ClassOf(err))
@@ -326,29 +317,28 @@ func TestAnAnswerThatRepeatsUserDataIsNotShown(t *testing.T) {
 	require.ErrorContains(t, err, "invalid")
 }
 
-// A disk of somebody else that has the name is neither taken nor removed.
-func TestAForeignDiskIsLeftAlone(t *testing.T) {
+func TestCreate_KeepsForeignDisk(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	f := newFixture(t)
 	req := request()
 	foreign := req
 	foreign.UID = "somebody-else"
-	l.orphan(foreign)
-	_, err := l.Create(t.Context(), req)
+	f.addOrphanDisk(foreign)
+	_, err := f.Create(t.Context(), req)
 	require.Equal(t, providers.ErrPermanent, providers.ClassOf(err))
 	foreignErr, ok := errors.AsType[*providers.ForeignError](err)
 	require.True(t, ok)
 	require.Equal(t, "somebody-else", foreignErr.Found.UID)
-	require.Len(t, l.cloud.Disks(), 1, "it is still there")
+	require.Len(t, f.cloud.Disks(), 1, "the disk must not be deleted")
 }
 
-func TestACallThatIsCalledOffSaysSo(t *testing.T) {
+func TestCreate_ReturnsCancellationCause(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	cause := errors.New("the worker stops")
+	f := newFixture(t)
+	cause := errors.New("worker shutdown")
 	ctx, cancel := context.WithCancelCause(t.Context())
 	cancel(cause)
-	_, err := l.Create(ctx, request())
+	_, err := f.Create(ctx, request())
 	require.ErrorIs(t, err, cause)
-	require.Empty(t, l.cloud.Calls())
+	require.Empty(t, f.cloud.Calls())
 }

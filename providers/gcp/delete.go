@@ -11,136 +11,135 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Delete removes the instance, with which its disk goes, or the disk alone where that is
-// what is left. It looks first: a delete that is sent while one runs is answered with a
-// refusal, and then with a NotFound that is none.
+// Delete deletes the instance with its boot disk, or the disk alone if only that remains. It
+// reads the instance first, because repeating a running delete causes a rejection and then a
+// spurious 404.
 func (p *Provider) Delete(ctx context.Context, id string) error {
-	of := about{op: providers.OpDelete}
-	at, err := parseID(id)
+	info := callInfo{op: providers.OpDelete}
+	ref, err := parseID(id)
 	if err != nil {
-		return p.fail(ctx, of, id, err)
+		return p.fail(ctx, info, id, err)
 	}
 	if ctx.Err() != nil {
-		return p.fail(ctx, of, id, context.Cause(ctx))
+		return p.fail(ctx, info, id, context.Cause(ctx))
 	}
-	of.path = at.path("instances")
-	did, err := p.delete(ctx, at)
+	info.path = ref.path("instances")
+	action, err := p.delete(ctx, ref)
 	if err != nil {
-		return p.fail(ctx, of, id, err)
+		return p.fail(ctx, info, id, err)
 	}
-	p.report(ctx, providers.OpDelete, id, slog.String("did", did))
-	p.tidyAfter(ctx, at)
+	p.report(ctx, providers.OpDelete, id, slog.String("did", action))
+	p.deleteRuleIfUnused(ctx, ref)
 	return nil
 }
 
-// What a delete came to, for its line in the log.
+// Outcomes of Delete, for the log.
 const (
-	didSend    = "sent"
-	didNothing = "nothing: a delete is under way"
-	didFind    = "nothing: it is gone"
-	didDisk    = "removed the disk that was left"
+	deleteSent       = "sent"
+	deleteInProgress = "already in progress"
+	deleteNotNeeded  = "already deleted"
+	deletedDisk      = "deleted leftover disk"
 )
 
-func (p *Provider) delete(ctx context.Context, at place) (did string, _ error) {
-	s, err := p.see(ctx, at)
+func (p *Provider) delete(ctx context.Context, ref instanceRef) (action string, _ error) {
+	s, err := p.observe(ctx, ref)
 	if err != nil {
 		return "", err
 	}
 	if s.deleting {
-		return didNothing, nil
+		return deleteInProgress, nil
 	}
 	if s.instance == nil {
 		return p.deleteMissing(ctx, s)
 	}
-	if err := deletable(s.instance); err != nil {
+	if err := checkDeletable(s.instance); err != nil {
 		return "", err
 	}
-	if !leaving(s.instance) {
-		return p.send(ctx, s)
+	if !isStopping(s.instance) {
+		return p.sendDelete(ctx, s)
 	}
 	if s.preempted {
-		// It stops, and stays: to say that the delete was accepted would have nobody ask again.
-		return "", transient("Google is taking the instance back (compute.instances.preempted), and it is %s: "+
+		// A preempted instance stops but is not deleted, so the caller must retry.
+		return "", transient("the instance is being preempted (compute.instances.preempted) and is %s; "+
 			"it can be deleted once it has stopped", s.instance.GetStatus())
 	}
-	return didNothing, nil
+	return deleteInProgress, nil
 }
 
-// deletable refuses what nobody should delete by an ID.
-func deletable(i *computepb.Instance) error {
-	if !managed(i.GetLabels()) {
-		return permanent("the instance is not a fleet's: it has no label %s=%s",
+func checkDeletable(i *computepb.Instance) error {
+	if !isManaged(i.GetLabels()) {
+		return permanent("the instance is not managed by egressfleet: it has no label %s=%s",
 			providers.MarkManaged, providers.MarkManagedYes)
 	}
 	if i.GetDeletionProtection() {
-		return permanent("the instance has deletion protection, which a person has switched on: " +
-			"gcloud compute instances update NAME --zone ZONE --no-deletion-protection ends it")
+		return permanent("the instance has deletion protection; disable it with: " +
+			"gcloud compute instances update NAME --zone ZONE --no-deletion-protection")
 	}
 	return nil
 }
 
-// send asks for the delete. That the instance has gone meanwhile is what was asked for.
-func (p *Provider) send(ctx context.Context, s sight) (did string, _ error) {
-	err := p.api.remove(ctx, s.at, s.removalID())
-	if err != nil && classify(err, about{providers.OpDelete, s.at.path("instances")}) == providers.ErrNotFound {
-		return didFind, nil
+// sendDelete requests the deletion. A missing instance counts as success.
+func (p *Provider) sendDelete(ctx context.Context, s observation) (action string, _ error) {
+	err := p.api.deleteInstance(ctx, s.ref, s.deleteRequestID())
+	if err != nil && classify(err, callInfo{providers.OpDelete, s.ref.path("instances")}) == providers.ErrNotFound {
+		return deleteNotNeeded, nil
 	}
-	return didSend, err
+	return deleteSent, err
 }
 
-// removalID is the same for all deletes of one instance that are sent at once, so that
-// they are one; after one that came to nothing it is another.
-func (s sight) removalID() string {
+// deleteRequestID lets the API deduplicate concurrent deletes of one instance. It changes after
+// each failed delete.
+func (s observation) deleteRequestID() string {
 	id := s.instance.GetId()
 	if id == 0 {
 		id = s.insert.GetTargetId()
 	}
-	return requestID(fmt.Sprintf("delete %d", id), s.at.zone, s.refused)
+	return requestID(fmt.Sprintf("delete %d", id), s.ref.zone, s.failedDeletes)
 }
 
-// deleteMissing removes what is left of an instance that a read does not find, and does
-// not believe that there is none while its insert is under way.
-func (p *Provider) deleteMissing(ctx context.Context, s sight) (did string, _ error) {
-	disk, err := p.diskOf(ctx, s.at)
+// deleteMissing cleans up after an instance that reads as 404. It distrusts the 404 while an
+// insert is pending or the boot disk is attached.
+func (p *Provider) deleteMissing(ctx context.Context, s observation) (action string, _ error) {
+	disk, err := p.findDisk(ctx, s.ref)
 	if err != nil {
 		return "", err
 	}
-	if s.inserting(p.now()) || attached(disk, s.at) {
-		did, err := p.send(ctx, s)
-		if err == nil && did == didFind {
-			err = transient("a read does not find the instance, which is being made or has its disk")
+	if s.inserting(p.now()) || isAttached(disk, s.ref) {
+		action, err := p.sendDelete(ctx, s)
+		if err == nil && action == deleteNotNeeded {
+			err = transient("the instance is not visible, but it is being created or its disk is still attached")
 		}
-		return did, err
+		return action, err
 	}
-	did = didFind
-	if disk != nil && managed(disk.GetLabels()) && len(disk.GetUsers()) == 0 {
-		did, err = didDisk, p.dropDisk(ctx, s.at)
+	action = deleteNotNeeded
+	if disk != nil && isManaged(disk.GetLabels()) && len(disk.GetUsers()) == 0 {
+		action, err = deletedDisk, p.deleteLeftoverDisk(ctx, s.ref)
 	}
-	if err == nil && s.failed() != nil {
-		p.settled.add(s.insert, p.now())
+	if err == nil && s.insertFailure() != nil {
+		p.cleared.add(s.insert, p.now())
 	}
-	return did, err
+	return action, err
 }
 
-// dropDisk removes a disk without an instance and waits until it is gone: it has the
-// name, and its insert would be refused for it.
-func (p *Provider) dropDisk(ctx context.Context, at place) error {
-	op, err := p.api.removeDisk(ctx, at)
+// deleteLeftoverDisk deletes an unattached disk and waits for it to go, because its name would
+// conflict with the next insert.
+func (p *Provider) deleteLeftoverDisk(ctx context.Context, ref instanceRef) error {
+	op, err := p.api.deleteDisk(ctx, ref)
 	if err != nil {
-		if classify(err, about{providers.OpDelete, at.path("disks")}) == providers.ErrNotFound {
+		if classify(err, callInfo{providers.OpDelete, ref.path("disks")}) == providers.ErrNotFound {
 			return nil
 		}
 		return err
 	}
-	p.detail(ctx, "removes a disk without an instance", slog.String("disk", at.path("disks")))
-	return p.pace.until(ctx, func() (bool, error) {
-		now, err := p.api.operation(ctx, at.zone, op.GetName())
+	p.logDetail(ctx, "deleting leftover disk", slog.String("disk", ref.path("disks")))
+	return p.poll.until(ctx, func() (bool, error) {
+		latest, err := p.api.getOperation(ctx, ref.zone, op.GetName())
 		if err != nil {
 			return false, err
 		}
-		if failed := failureOf(now); failed != nil && failed.status != http.StatusNotFound {
+		if failed := failureOf(latest); failed != nil && failed.status != http.StatusNotFound {
 			return false, failed
 		}
-		return now.GetStatus() == computepb.Operation_DONE, nil
-	}, "the disk that was left is being removed")
+		return latest.GetStatus() == computepb.Operation_DONE, nil
+	}, "the leftover disk is still being deleted")
 }

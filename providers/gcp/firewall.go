@@ -15,11 +15,11 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// ruleGrace is how long after its last change a port that no instance has stays open: a
-// create opens it before its instance can be listed.
+// ruleGrace is how long unused ports stay open after the rule changes. Create opens a port
+// before its instance appears in lists.
 const ruleGrace = 10 * time.Minute
 
-// ruleMarks are the description of a rule: rules have no labels.
+// ruleMarks is stored as JSON in the rule's description, because rules have no labels.
 type ruleMarks struct {
 	Managed      string    `json:"proxy-operator-managed"`
 	Installation string    `json:"proxy-operator-installation"`
@@ -27,24 +27,23 @@ type ruleMarks struct {
 	Changed      time.Time `json:"changed"`
 }
 
-// ruleName is the same at every worker, and of no other provider.
+// ruleName derives the firewall rule's name from the installation and provider.
 func (p *Provider) ruleName() string {
 	name := "egressfleet-" + p.installation + "-" + p.name
-	if !resource.MatchString(name) {
-		name = "egressfleet-" + asLabel(name+" ") // a digest: a blank is in no label
+	if !resourceNameRE.MatchString(name) {
+		name = "egressfleet-" + asLabel(name+" ") // the space forces a digest
 	}
 	return name
 }
 
-// ours reports whether a rule is this provider's; another one is never touched.
-func (p *Provider) ours(rule *computepb.Firewall) (m ruleMarks, ok bool) {
-	_ = json.Unmarshal([]byte(rule.GetDescription()), &m) // what is no JSON has no marks
+// ownsRule reports whether this provider created the rule. Other rules are never modified.
+func (p *Provider) ownsRule(rule *computepb.Firewall) (m ruleMarks, ok bool) {
+	_ = json.Unmarshal([]byte(rule.GetDescription()), &m) // invalid JSON means no marks
 	return m, m.Managed == providers.MarkManagedYes && m.Installation == p.installation && m.Provider == p.name
 }
 
-// ruleFor is the rule as it should be, with ports.
-func (p *Provider) ruleFor(ports []int) (*computepb.Firewall, error) {
-	network, err := networkPath(p.set.Project, p.set.Network)
+func (p *Provider) desiredRule(ports []int) (*computepb.Firewall, error) {
+	network, err := networkPath(p.settings.Project, p.settings.Network)
 	if err != nil {
 		return nil, permanent("network: %w", err)
 	}
@@ -53,20 +52,21 @@ func (p *Provider) ruleFor(ports []int) (*computepb.Firewall, error) {
 	})
 	return &computepb.Firewall{
 		Name: proto.String(p.ruleName()), Description: proto.String(string(marks)), Network: &network,
-		Direction: proto.String("INGRESS"), SourceRanges: p.set.SourceRanges, TargetTags: []string{p.set.NetworkTag},
-		Allowed: []*computepb.Allowed{{IPProtocol: proto.String("tcp"), Ports: texts(ports)}},
+		Direction: proto.String("INGRESS"), SourceRanges: p.settings.SourceRanges,
+		TargetTags: []string{p.settings.NetworkTag},
+		Allowed:    []*computepb.Allowed{{IPProtocol: proto.String("tcp"), Ports: formatPorts(ports)}},
 	}, err
 }
 
-func texts(ports []int) (out []string) {
+func formatPorts(ports []int) (out []string) {
 	for _, port := range ports {
 		out = append(out, strconv.Itoa(port))
 	}
 	return out
 }
 
-// portsOf are the ports that a rule opens, sorted; what is no single port was written by
-// somebody else, and goes with the next change.
+// portsOf returns the rule's ports, sorted. It ignores ranges, which the provider never writes,
+// so the next patch removes them.
 func portsOf(rule *computepb.Firewall) (ports []int) {
 	for _, allowed := range rule.GetAllowed() {
 		for _, text := range allowed.GetPorts() {
@@ -79,26 +79,25 @@ func portsOf(rule *computepb.Firewall) (ports []int) {
 	return slices.Compact(ports)
 }
 
-// ruleChange is what has to be done to a rule.
 type ruleChange int
 
 const (
-	ruleStays ruleChange = iota
+	ruleUnchanged ruleChange = iota
 	ruleInsert
 	rulePatch
 	ruleRemove
 )
 
-// decideRule decides over the ports that the rule should open. have is nil where there is
-// no rule. shrink says that a port which is not wanted may be closed.
-func decideRule(have *computepb.Firewall, want []int, shrink, sameRest bool) (ruleChange, []int) {
-	if have == nil {
+// planRule returns the change to make and the resulting ports. current is nil if the rule does
+// not exist. Unwanted ports are closed only if shrink is set.
+func planRule(current *computepb.Firewall, want []int, shrink, matchesConfig bool) (ruleChange, []int) {
+	if current == nil {
 		if len(want) == 0 {
-			return ruleStays, nil
+			return ruleUnchanged, nil
 		}
 		return ruleInsert, want
 	}
-	open := portsOf(have)
+	open := portsOf(current)
 	ports := want
 	if !shrink {
 		ports = slices.Compact(slices.Sorted(slices.Values(append(slices.Clone(open), want...))))
@@ -106,67 +105,67 @@ func decideRule(have *computepb.Firewall, want []int, shrink, sameRest bool) (ru
 	switch {
 	case len(ports) == 0:
 		return ruleRemove, nil
-	case !slices.Equal(ports, open) || !sameRest:
+	case !slices.Equal(ports, open) || !matchesConfig:
 		return rulePatch, ports
 	}
-	return ruleStays, ports
+	return ruleUnchanged, ports
 }
 
-// sameRest reports whether a rule lets the configured ranges to the configured tag.
-func (p *Provider) sameRest(rule *computepb.Firewall) bool {
+// matchesConfig reports whether the rule is enabled and has the configured ranges and tag.
+func (p *Provider) matchesConfig(rule *computepb.Firewall) bool {
 	ranges := func(all []string) []string { return slices.Sorted(slices.Values(all)) }
-	return slices.Equal(ranges(rule.GetSourceRanges()), ranges(p.set.SourceRanges)) &&
-		slices.Equal(rule.GetTargetTags(), []string{p.set.NetworkTag}) && !rule.GetDisabled()
+	return slices.Equal(ranges(rule.GetSourceRanges()), ranges(p.settings.SourceRanges)) &&
+		slices.Equal(rule.GetTargetTags(), []string{p.settings.NetworkTag}) && !rule.GetDisabled()
 }
 
-// open makes clients reach a port, where the firewall is managed: it returns once the
-// rule says so. It is asked before an insert, so that nothing is made that nobody could
-// reach, and after it, since by then another worker may have closed the port.
-func (p *Provider) open(ctx context.Context, port int) error {
-	if p.set.Firewall != firewallManaged {
+// openPort adds port to the managed rule and waits until the rule shows it. Create calls it
+// before the insert, to avoid an unreachable instance, and again afterwards, because another
+// worker may have closed the port.
+func (p *Provider) openPort(ctx context.Context, port int) error {
+	if p.settings.Firewall != firewallManaged {
 		return nil
 	}
-	return p.pace.until(ctx, func() (bool, error) {
-		return p.adjust(ctx, []int{port}, false)
-	}, "the rule of the firewall was sent, and does not show the port yet")
+	return p.poll.until(ctx, func() (bool, error) {
+		return p.reconcileRule(ctx, []int{port}, false)
+	}, "the updated firewall rule does not show the port yet")
 }
 
-// adjust looks at the rule and changes it, once. It is done when there was nothing to do.
-func (p *Provider) adjust(ctx context.Context, want []int, shrink bool) (done bool, _ error) {
-	have, err := p.ruleOf(ctx)
+// reconcileRule makes at most one change to the rule. done means that none was needed.
+func (p *Provider) reconcileRule(ctx context.Context, want []int, shrink bool) (done bool, _ error) {
+	current, err := p.findRule(ctx)
 	if err != nil {
 		return false, err
 	}
-	if have != nil {
-		m, ok := p.ours(have)
+	if current != nil {
+		m, ok := p.ownsRule(current)
 		if !ok {
-			return false, permanent("firewall: the rule %q is not this provider's, by its description", p.ruleName())
+			return false, permanent("firewall: rule %q was not created by this provider; delete it or use firewall: manual", p.ruleName())
 		}
 		shrink = shrink && p.now().Sub(m.Changed) >= ruleGrace
 	}
-	do, ports := decideRule(have, want, shrink, have != nil && p.sameRest(have))
-	if do == ruleStays {
+	action, ports := planRule(current, want, shrink, current != nil && p.matchesConfig(current))
+	if action == ruleUnchanged {
 		return true, nil
 	}
-	p.detail(ctx, "firewall changes", slog.String("rule", p.ruleName()), slog.Any("ports", ports))
-	return false, p.change(ctx, do, ports)
+	p.logDetail(ctx, "updating firewall rule", slog.String("rule", p.ruleName()), slog.Any("ports", ports))
+	return false, p.applyRuleChange(ctx, action, ports)
 }
 
-// change sends what was decided. That another worker was first is seen at the next look.
-func (p *Provider) change(ctx context.Context, do ruleChange, ports []int) error {
-	if do == ruleRemove {
-		return p.dropRule(ctx)
+// applyRuleChange ignores conflicts with other workers; the next reconcile resolves them.
+func (p *Provider) applyRuleChange(ctx context.Context, action ruleChange, ports []int) error {
+	if action == ruleRemove {
+		return p.deleteRule(ctx)
 	}
-	rule, err := p.ruleFor(ports)
+	rule, err := p.desiredRule(ports)
 	if err != nil {
 		return err
 	}
-	if do == ruleInsert {
+	if action == ruleInsert {
 		err = p.api.insertRule(ctx, rule)
 	} else {
 		err = p.api.patchRule(ctx, rule)
 	}
-	if err != nil && (isTaken(err) || p.ruleMissing(err)) {
+	if err != nil && (isConflict(err) || p.isRuleNotFound(err)) {
 		return nil
 	}
 	return p.ruleError(err)
@@ -179,21 +178,21 @@ func (p *Provider) ruleError(err error) error {
 	return fmt.Errorf("firewall: rule %s: %w", p.ruleName(), err)
 }
 
-func (p *Provider) ruleMissing(err error) bool {
-	return classify(err, about{providers.OpGet, "global/firewalls/" + p.ruleName()}) == providers.ErrNotFound
+func (p *Provider) isRuleNotFound(err error) bool {
+	return classify(err, callInfo{providers.OpGet, "global/firewalls/" + p.ruleName()}) == providers.ErrNotFound
 }
 
-// ruleOf returns the rule; nil when there is none.
-func (p *Provider) ruleOf(ctx context.Context) (*computepb.Firewall, error) {
-	rule, err := p.api.rule(ctx, p.ruleName())
-	if err != nil && p.ruleMissing(err) {
-		return nil, nil //nolint:nilnil // no rule is an answer
+// findRule returns the rule, or nil if it does not exist.
+func (p *Provider) findRule(ctx context.Context) (*computepb.Firewall, error) {
+	rule, err := p.api.getRule(ctx, p.ruleName())
+	if err != nil && p.isRuleNotFound(err) {
+		return nil, nil //nolint:nilnil // nil means not found
 	}
 	return rule, p.ruleError(err)
 }
 
-func (p *Provider) dropRule(ctx context.Context) error {
-	if err := p.api.removeRule(ctx, p.ruleName()); err != nil && !p.ruleMissing(err) {
+func (p *Provider) deleteRule(ctx context.Context) error {
+	if err := p.api.deleteRule(ctx, p.ruleName()); err != nil && !p.isRuleNotFound(err) {
 		return p.ruleError(err)
 	}
 	return nil

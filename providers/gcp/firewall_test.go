@@ -14,12 +14,12 @@ import (
 	"github.com/egressfleet/egressfleet/providers/gcp"
 )
 
-func managed(cfg *gcp.Config) {
+func managedFirewall(cfg *gcp.Config) {
 	cfg.Firewall, cfg.SourceRanges = "managed", []string{"203.0.113.0/24", "198.51.100.7/32"}
 }
 
-func (l *lab) ports() (ports []string) {
-	for _, rule := range l.cloud.Firewalls() {
+func (f *fixture) ports() (ports []string) {
+	for _, rule := range f.cloud.Firewalls() {
 		for _, allowed := range rule.GetAllowed() {
 			ports = append(ports, allowed.GetPorts()...)
 		}
@@ -27,112 +27,112 @@ func (l *lab) ports() (ports []string) {
 	return ports
 }
 
-func TestTheRuleComesWithTheFirstInstanceAndGoesWithTheLast(t *testing.T) {
+func TestFirewall_CreatedWithFirstInstanceDeletedWithLast(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, managed)
+	f := newFixture(t, managedFirewall)
 	other := func(r *providers.CreateRequest) { r.Port = 8080 }
-	first, second := l.create(request()), l.create(request(other))
-	require.Len(t, l.cloud.Firewalls(), 1, "one for the provider")
-	rule := l.cloud.Firewalls()[0]
-	require.Equal(t, []string{"3128", "8080"}, l.ports())
-	require.Equal(t, l.cfg.SourceRanges, rule.GetSourceRanges())
+	first, second := f.create(request()), f.create(request(other))
+	require.Len(t, f.cloud.Firewalls(), 1, "one rule per provider")
+	rule := f.cloud.Firewalls()[0]
+	require.Equal(t, []string{"3128", "8080"}, f.ports())
+	require.Equal(t, f.cfg.SourceRanges, rule.GetSourceRanges())
 	require.Equal(t, []string{"egress-proxy"}, rule.GetTargetTags())
 	require.Equal(t, "egressfleet-test-gcp-test", rule.GetName())
-	require.NoError(t, l.Delete(t.Context(), first))
-	l.gone(first)
-	require.Len(t, l.cloud.Firewalls(), 1, "the other one needs it")
-	require.NoError(t, l.Delete(t.Context(), second))
-	l.gone(second)
-	require.Eventually(t, func() bool { return len(l.cloud.Firewalls()) == 0 }, soon, tick)
+	require.NoError(t, f.Delete(t.Context(), first))
+	f.waitGone(first)
+	require.Len(t, f.cloud.Firewalls(), 1, "the second instance still needs the rule")
+	require.NoError(t, f.Delete(t.Context(), second))
+	f.waitGone(second)
+	require.Eventually(t, func() bool { return len(f.cloud.Firewalls()) == 0 }, waitTimeout, tick)
 }
 
-func TestManyCreatesOpenAllTheirPorts(t *testing.T) {
+func TestFirewall_ConcurrentCreatesOpenAllPorts(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, managed)
-	failed := make(chan error, 6)
+	f := newFixture(t, managedFirewall)
+	errs := make(chan error, 6)
 	var want []string
-	for n := range cap(failed) {
+	for n := range cap(errs) {
 		want = append(want, fmt.Sprint(3000+n))
 		go func() {
-			_, err := l.Create(l.Context(), request(func(r *providers.CreateRequest) { r.Port = 3000 + n }))
-			failed <- err
+			_, err := f.Create(f.Context(), request(func(r *providers.CreateRequest) { r.Port = 3000 + n }))
+			errs <- err
 		}()
 	}
-	for range cap(failed) {
-		require.NoError(t, <-failed)
+	for range cap(errs) {
+		require.NoError(t, <-errs)
 	}
-	_, err := l.ListByTag(t.Context()) // whoever wrote last may have lost the port of another
+	_, err := f.ListByTag(t.Context()) // restores ports lost to concurrent writes
 	require.NoError(t, err)
-	require.Subset(t, l.ports(), want)
+	require.Subset(t, f.ports(), want)
 }
 
-func TestAPortThatNobodyUsesIsClosedAfterAWhile(t *testing.T) {
+func TestFirewall_ClosesUnusedPortAfterGrace(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, managed)
-	kept, gone := l.create(request()), l.create(request(func(r *providers.CreateRequest) { r.Port = 8080 }))
-	require.NoError(t, l.Delete(t.Context(), gone))
-	l.gone(gone)
-	_, err := l.ListByTag(t.Context())
+	f := newFixture(t, managedFirewall)
+	remaining, deleted := f.create(request()), f.create(request(func(r *providers.CreateRequest) { r.Port = 8080 }))
+	require.NoError(t, f.Delete(t.Context(), deleted))
+	f.waitGone(deleted)
+	_, err := f.ListByTag(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []string{"3128", "8080"}, l.ports(), "a create may have opened it just now")
-	gcp.Clock(l.Provider, func() time.Time { return time.Now().Add(11 * time.Minute) })
-	_, err = l.ListByTag(t.Context())
+	require.Equal(t, []string{"3128", "8080"}, f.ports(), "still within the grace period")
+	gcp.SetClock(f.Provider, func() time.Time { return time.Now().Add(11 * time.Minute) })
+	_, err = f.ListByTag(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []string{"3128"}, l.ports())
-	l.running(kept)
+	require.Equal(t, []string{"3128"}, f.ports())
+	f.waitRunning(remaining)
 }
 
-func TestChangedRangesReachTheRule(t *testing.T) {
+func TestFirewall_UpdatesSourceRanges(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, managed)
-	l.create(request())
-	l.cfg.SourceRanges = []string{"192.0.2.0/24"}
-	_, err := l.reopen(installation).ListByTag(t.Context())
+	f := newFixture(t, managedFirewall)
+	f.create(request())
+	f.cfg.SourceRanges = []string{"192.0.2.0/24"}
+	_, err := f.reopen(installation).ListByTag(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []string{"192.0.2.0/24"}, l.cloud.Firewalls()[0].GetSourceRanges())
+	require.Equal(t, []string{"192.0.2.0/24"}, f.cloud.Firewalls()[0].GetSourceRanges())
 }
 
-func TestARuleOfSomebodyElseIsNotTouched(t *testing.T) {
+func TestFirewall_KeepsForeignRule(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, managed)
-	id := l.create(request())
-	require.NoError(t, l.Delete(t.Context(), id))
-	l.gone(id)
-	require.Eventually(t, func() bool { return len(l.cloud.Firewalls()) == 0 }, soon, tick)
-	require.Equal(t, http.StatusOK, l.post("/compute/v1/projects/"+project+"/global/firewalls",
+	f := newFixture(t, managedFirewall)
+	id := f.create(request())
+	require.NoError(t, f.Delete(t.Context(), id))
+	f.waitGone(id)
+	require.Eventually(t, func() bool { return len(f.cloud.Firewalls()) == 0 }, waitTimeout, tick)
+	require.Equal(t, http.StatusOK, f.post("/compute/v1/projects/"+project+"/global/firewalls",
 		`{"name": "egressfleet-test-gcp-test", "allowed": [{"IPProtocol": "tcp", "ports": ["22"]}]}`))
 	req := request()
-	_, err := l.Create(t.Context(), req)
+	_, err := f.Create(t.Context(), req)
 	require.Equal(t, providers.ErrPermanent, providers.ClassOf(err))
 	require.ErrorContains(t, err, "egressfleet-test-gcp-test")
-	require.Equal(t, []string{"22"}, l.ports())
-	require.Empty(t, l.zonesSeen(req.Name), "nothing is made that nobody could reach")
+	require.Equal(t, []string{"22"}, f.ports())
+	require.Empty(t, f.instanceZones(req.Name), "no unreachable instance may be created")
 }
 
-func (l *lab) post(path, body string) int {
-	l.Helper()
+func (f *fixture) post(path, body string) int {
+	f.Helper()
 	recorder := httptest.NewRecorder()
-	l.cloud.ServeHTTP(recorder, httptest.NewRequest(http.MethodPost, path, strings.NewReader(body)))
+	f.cloud.ServeHTTP(recorder, httptest.NewRequest(http.MethodPost, path, strings.NewReader(body)))
 	return recorder.Code
 }
 
-func TestWithoutTheRightToOpenThePortNothingIsMade(t *testing.T) {
+func TestFirewall_FailurePreventsInsert(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, managed)
-	defer l.cloud.Forbid("compute.firewalls.create")()
-	_, err := l.Create(t.Context(), request())
+	f := newFixture(t, managedFirewall)
+	defer f.cloud.Forbid("compute.firewalls.create")()
+	_, err := f.Create(t.Context(), request())
 	require.Equal(t, providers.ErrPermanent, providers.ClassOf(err))
 	require.ErrorContains(t, err, "firewall")
-	require.Zero(t, l.cloud.Count("instances.insert"))
+	require.Zero(t, f.cloud.Count("instances.insert"))
 }
 
-func TestAManualFirewallIsNobodysBusiness(t *testing.T) {
+func TestFirewall_ManualMakesNoCalls(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	id := l.create(request())
-	require.NoError(t, l.Delete(t.Context(), id))
-	l.gone(id)
-	for _, call := range l.cloud.Calls() {
+	f := newFixture(t)
+	id := f.create(request())
+	require.NoError(t, f.Delete(t.Context(), id))
+	f.waitGone(id)
+	for _, call := range f.cloud.Calls() {
 		require.NotContains(t, call.Method, "firewalls")
 	}
 }

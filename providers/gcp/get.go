@@ -13,133 +13,135 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Get reads the instance. Where a read does not find it, its operations say why: it may
-// not be there yet, or its create has failed.
+// Get reads the instance. On a 404 it consults the operations, because the insert may be pending
+// or may have failed.
 func (p *Provider) Get(ctx context.Context, id string) (*providers.Instance, error) {
-	of := about{op: providers.OpGet}
-	at, err := parseID(id)
+	info := callInfo{op: providers.OpGet}
+	ref, err := parseID(id)
 	if err != nil {
-		return nil, p.fail(ctx, of, id, err)
+		return nil, p.fail(ctx, info, id, err)
 	}
 	if ctx.Err() != nil {
-		return nil, p.fail(ctx, of, id, context.Cause(ctx))
+		return nil, p.fail(ctx, info, id, context.Cause(ctx))
 	}
-	of.path = at.path("instances")
-	i, err := p.api.instance(ctx, at)
-	if err != nil && classify(err, of) == providers.ErrNotFound {
-		return p.getMissing(ctx, at)
+	info.path = ref.path("instances")
+	i, err := p.api.getInstance(ctx, ref)
+	if err != nil && classify(err, info) == providers.ErrNotFound {
+		return p.getMissing(ctx, ref)
 	}
 	if err != nil {
-		return nil, p.fail(ctx, of, id, err)
+		return nil, p.fail(ctx, info, id, err)
 	}
-	found, err := p.shown(ctx, at, i)
+	found, err := p.describeInstance(ctx, ref, i)
 	if err != nil {
-		return nil, p.fail(ctx, of, id, err)
+		return nil, p.fail(ctx, info, id, err)
 	}
 	p.report(ctx, providers.OpGet, id, slog.String("state", string(found.State)), slog.String("status", i.GetStatus()))
 	return &found, nil
 }
 
-// shown adds to an instance that does not run why it does not: deleted, or taken back.
-func (p *Provider) shown(ctx context.Context, at place, i *computepb.Instance) (providers.Instance, error) {
-	found := view(at, i, p.set.Addressing, false)
+// describeInstance converts i. For a stopped instance it also looks up whether it is being
+// deleted or was preempted.
+func (p *Provider) describeInstance(
+	ctx context.Context, ref instanceRef, i *computepb.Instance,
+) (providers.Instance, error) {
+	found := toInstance(ref, i, p.settings.Addressing)
 	if found.State == providers.StateRunning || found.State == providers.StateProvisioning {
 		return found, nil
 	}
-	ops, err := p.api.operations(ctx, at)
+	ops, err := p.api.listOperations(ctx, ref)
 	if err != nil {
 		return found, err
 	}
-	h := tell(at, ops)
+	h := parseHistory(ref, ops)
 	found.Deleting = h.deleting
 	if h.preempted {
-		found.Reason += "; Google has taken it back (compute.instances.preempted)"
+		found.Reason += "; preempted by Google (compute.instances.preempted)"
 	}
 	return found, nil
 }
 
-// getMissing answers for an instance that a read does not find.
-func (p *Provider) getMissing(ctx context.Context, at place) (*providers.Instance, error) {
-	of := about{op: providers.OpGet}
-	ops, err := p.api.operations(ctx, at)
+// getMissing completes Get after a 404.
+func (p *Provider) getMissing(ctx context.Context, ref instanceRef) (*providers.Instance, error) {
+	info := callInfo{op: providers.OpGet}
+	ops, err := p.api.listOperations(ctx, ref)
 	if err != nil {
-		return nil, p.fail(ctx, of, at.id(), err)
+		return nil, p.fail(ctx, info, ref.id(), err)
 	}
-	h := tell(at, ops)
-	op, why := errorOfMissing(h, p.settled.has(h.insert), p.now())
-	if f := h.failed(); f != nil && isStockout(f) {
-		p.full.note(at.zone, timestamp(h.insert.GetEndTime()))
+	h := parseHistory(ref, ops)
+	op, missingErr := missingError(h, p.cleared.has(h.insert), p.now())
+	if f := h.insertFailure(); f != nil && isStockout(f) {
+		p.stockouts.record(ref.zone, parseTime(h.insert.GetEndTime()))
 	}
-	of.op = op
-	if classify(why, of) != providers.ErrNotFound {
-		return nil, p.fail(ctx, of, at.id(), why)
+	info.op = op
+	if classify(missingErr, info) != providers.ErrNotFound {
+		return nil, p.fail(ctx, info, ref.id(), missingErr)
 	}
-	disk, err := p.diskOf(ctx, at)
+	disk, err := p.findDisk(ctx, ref)
 	if err != nil {
-		return nil, p.fail(ctx, of, at.id(), err)
+		return nil, p.fail(ctx, info, ref.id(), err)
 	}
-	if attached(disk, at) {
-		return nil, p.fail(ctx, of, at.id(), transient("a read does not find the instance, and its disk is attached to it"))
+	if isAttached(disk, ref) {
+		return nil, p.fail(ctx, info, ref.id(), transient("the instance is not visible, but its disk is attached"))
 	}
-	if disk != nil && managed(disk.GetLabels()) {
-		found := remains(at, disk)
-		p.report(ctx, providers.OpGet, at.id(), slog.String("state", string(found.State)), slog.String("left", "disk"))
+	if disk != nil && isManaged(disk.GetLabels()) {
+		found := diskAsInstance(ref, disk)
+		p.report(ctx, providers.OpGet, ref.id(), slog.String("state", string(found.State)), slog.String("left", "disk"))
 		return &found, nil
 	}
-	p.tidyAfter(ctx, at)
-	return nil, p.fail(ctx, of, at.id(), why)
+	p.deleteRuleIfUnused(ctx, ref)
+	return nil, p.fail(ctx, info, ref.id(), missingErr)
 }
 
-// managed reports whether labels say that a fleet made the resource.
-func managed(labels map[string]string) bool {
+func isManaged(labels map[string]string) bool {
 	return labels[providers.MarkManaged] == providers.MarkManagedYes
 }
 
-// attached reports whether a disk is the instance's own and in use by it: then the
-// instance is there, whatever a read says.
-func attached(disk *computepb.Disk, at place) bool {
+// isAttached reports whether the instance uses the disk, which proves that the instance exists.
+func isAttached(disk *computepb.Disk, ref instanceRef) bool {
 	return slices.ContainsFunc(disk.GetUsers(), func(user string) bool {
-		return strings.HasSuffix(user, "/"+at.path("instances"))
+		return strings.HasSuffix(user, "/"+ref.path("instances"))
 	})
 }
 
-// diskOf returns the disk that has an instance's name; nil when there is none.
-func (p *Provider) diskOf(ctx context.Context, at place) (*computepb.Disk, error) {
-	disk, err := p.api.disk(ctx, at)
-	if err != nil && classify(err, about{providers.OpGet, at.path("disks")}) == providers.ErrNotFound {
-		return nil, nil //nolint:nilnil // no disk is an answer
+// findDisk returns the disk named after the instance, or nil if there is none.
+func (p *Provider) findDisk(ctx context.Context, ref instanceRef) (*computepb.Disk, error) {
+	disk, err := p.api.getDisk(ctx, ref)
+	if err != nil && classify(err, callInfo{providers.OpGet, ref.path("disks")}) == providers.ErrNotFound {
+		return nil, nil //nolint:nilnil // nil means not found
 	}
 	return disk, err
 }
 
-// settled remembers which inserts were seen to fail and deleted since: there is nothing
-// at the backend that a delete could mark. Another worker tells the failure once more,
-// which a caller that deletes takes for gone.
-type settled struct {
-	mu   sync.Mutex
-	seen map[string]time.Time // by the name of the operation
+// clearedFailures records the failed inserts that Delete has acknowledged, since the backend has
+// nowhere to store that. Another worker reports the failure again, which a deleting workflow
+// treats as gone.
+type clearedFailures struct {
+	mu        sync.Mutex
+	clearedAt map[string]time.Time // by operation name
 }
 
-// settledFor is longer than a create and its delete are apart by far, and much shorter
-// than operations are kept.
-const settledFor = 24 * time.Hour
+// clearedTTL is far longer than the gap between a failed create and its delete.
+const clearedTTL = 24 * time.Hour
 
-func newSettled() *settled { return &settled{seen: map[string]time.Time{}} }
+func newClearedFailures() *clearedFailures {
+	return &clearedFailures{clearedAt: map[string]time.Time{}}
+}
 
-func (s *settled) add(op *computepb.Operation, now time.Time) {
+func (s *clearedFailures) add(op *computepb.Operation, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for name, at := range s.seen {
-		if now.Sub(at) > settledFor {
-			delete(s.seen, name)
+	for name, when := range s.clearedAt {
+		if now.Sub(when) > clearedTTL {
+			delete(s.clearedAt, name)
 		}
 	}
-	s.seen[op.GetName()] = now
+	s.clearedAt[op.GetName()] = now
 }
 
-func (s *settled) has(op *computepb.Operation) bool {
+func (s *clearedFailures) has(op *computepb.Operation) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, ok := s.seen[op.GetName()]
+	_, ok := s.clearedAt[op.GetName()]
 	return ok
 }

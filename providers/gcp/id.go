@@ -2,26 +2,25 @@ package gcp
 
 import "strings"
 
-// place is where an instance is, and under which name.
-type place struct{ zone, name string }
+// instanceRef identifies an instance within the provider's project.
+type instanceRef struct{ zone, name string }
 
-// id is the providerID: zones/<zone>/instances/<name>. The project is the provider's own.
-func (p place) id() string { return p.path("instances") }
+// id returns the provider ID, zones/<zone>/instances/<name>.
+func (r instanceRef) id() string { return r.path("instances") }
 
-// path is that of a zonal resource of the instance's name, without the project.
-func (p place) path(collection string) string {
-	return "zones/" + p.zone + "/" + collection + "/" + p.name
+// path returns the project-relative path of the resource with this name in a zonal collection.
+func (r instanceRef) path(collection string) string {
+	return "zones/" + r.zone + "/" + collection + "/" + r.name
 }
 
 const idParts = 4
 
-// parseID returns the place in a providerID. What Create never returned is ErrPermanent:
-// no waiting makes it right.
-func parseID(id string) (place, error) {
+// parseID is the inverse of id. A malformed ID is ErrPermanent.
+func parseID(id string) (instanceRef, error) {
 	parts := strings.Split(id, "/")
 	if len(parts) == idParts && parts[0] == "zones" && parts[2] == "instances" &&
-		zoneForm.MatchString(parts[1]) && resource.MatchString(parts[3]) {
-		return place{parts[1], parts[3]}, nil
+		zoneRE.MatchString(parts[1]) && resourceNameRE.MatchString(parts[3]) {
+		return instanceRef{parts[1], parts[3]}, nil
 	}
-	return place{}, permanent("providerID: %q is not of the form zones/<zone>/instances/<name>", id)
+	return instanceRef{}, permanent("providerID: %q is not of the form zones/<zone>/instances/<name>", id)
 }

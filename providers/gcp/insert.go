@@ -10,85 +10,83 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// insert submits an instance and looks after it until a read sees it or its operation
-// has failed. A zone without capacity is no error here: another one may have some.
-func (c *creation) insert(ctx context.Context, at place) error {
-	resource, err := c.build(c.req, at.zone)
+// insert submits the instance and waits until it is visible or has failed. A stockout is
+// recorded rather than returned, so that the next zone is tried.
+func (c *creation) insert(ctx context.Context, ref instanceRef) error {
+	resource, err := c.buildInstance(c.req, ref.zone)
 	if err != nil {
 		return err
 	}
-	if err := c.open(ctx, c.req.Port); err != nil {
+	if err := c.openPort(ctx, c.req.Port); err != nil {
 		return err
 	}
-	op, err := c.api.insert(ctx, at.zone, c.wanted(at.zone).requestID, resource)
+	op, err := c.api.insertInstance(ctx, ref.zone, c.intent(ref.zone).requestID, resource)
 	switch {
 	case err == nil:
-		c.detail(ctx, "insert accepted", slog.String("providerID", at.id()), slog.String("operation", op.GetName()))
-		return c.await(ctx, at, op)
+		c.logDetail(ctx, "insert accepted", slog.String("providerID", ref.id()), slog.String("operation", op.GetName()))
+		return c.waitForInsert(ctx, ref, op)
 	case isStockout(err):
-		c.full.note(at.zone, c.now())
-		c.refused[at.zone], c.why = true, err
-		c.detail(ctx, "zone has no capacity", slog.String("zone", at.zone), slog.String("error", err.Error()))
+		c.stockouts.record(ref.zone, c.now())
+		c.soldOut[ref.zone], c.stockoutErr = true, err
+		c.logDetail(ctx, "zone has no capacity", slog.String("zone", ref.zone), slog.String("error", err.Error()))
 		return nil
-	case isTaken(err):
-		return c.taken(ctx, at, err)
+	case isConflict(err):
+		return c.resolveConflict(ctx, ref, err)
 	}
 	return err
 }
 
-// await looks until a place is decided: the instance is seen, its operation has failed,
-// or something else has happened there. op is the insert of this call, which a listing
-// of operations may not have yet.
-func (c *creation) await(ctx context.Context, at place, op *computepb.Operation) error {
-	return c.pace.until(ctx, func() (bool, error) {
-		s, err := c.see(ctx, at)
+// waitForInsert polls until the name is no longer pending. op, if not nil, is this call's
+// insert, which may not be listed yet.
+func (c *creation) waitForInsert(ctx context.Context, ref instanceRef, op *computepb.Operation) error {
+	return c.poll.until(ctx, func() (bool, error) {
+		s, err := c.observe(ctx, ref)
 		if err != nil {
 			return false, err
 		}
 		if s.insert == nil && op != nil {
 			s.insert = op
 		}
-		return c.find(s) != pending, nil
-	}, "the insert was accepted, and no read sees the instance yet")
+		return c.stateOf(s) != namePending, nil
+	}, "the insert was accepted, but the instance is not visible yet")
 }
 
-// taken finds out what has the name: an instance, which the next look finds, or a disk
-// of a life before, which is removed.
-func (c *creation) taken(ctx context.Context, at place, refusal error) error {
-	s, err := c.see(ctx, at)
+// resolveConflict handles a 409 from insert. It leaves an instance to the next round, and
+// deletes a disk left by an earlier attempt.
+func (c *creation) resolveConflict(ctx context.Context, ref instanceRef, conflict error) error {
+	s, err := c.observe(ctx, ref)
 	if err != nil {
 		return err
 	}
-	if c.find(s) != free {
+	if c.stateOf(s) != nameFree {
 		return nil
 	}
-	disk, err := c.diskOf(ctx, at)
+	disk, err := c.findDisk(ctx, ref)
 	switch {
 	case err != nil:
 		return err
 	case disk == nil:
-		return transient("the name is taken, and no read sees by what: %w", refusal)
+		return transient("the name is in use by a resource that is not visible yet: %w", conflict)
 	case len(disk.GetUsers()) > 0:
-		return transient("the disk of that name is in use: %w", refusal)
+		return transient("a disk with this name is in use: %w", conflict)
 	}
-	wanted := c.wanted(at.zone).holder
+	wanted := c.intent(ref.zone).holder
 	if found := diskHolder(disk); found != wanted {
 		return &fault{providers.ErrPermanent, &providers.ForeignError{Found: found, Wanted: wanted}}
 	}
-	return c.dropDisk(ctx, at)
+	return c.deleteLeftoverDisk(ctx, ref)
 }
 
-// until looks again and again, less and less often, until it is done or has lasted too
-// long, which is Transient: the caller comes back.
-func (p pace) until(ctx context.Context, done func() (bool, error), what string) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, p.total, transient("%s", what))
+// until polls done with exponential backoff. Timing out is Transient.
+func (p poller) until(ctx context.Context, done func() (bool, error), timeoutMessage string) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, p.timeout, transient("%s", timeoutMessage))
 	defer cancel()
-	for pause := p.first; ; pause = min(2*pause, p.most) {
+	for interval := p.minInterval; ; interval = min(2*interval, p.maxInterval) {
 		ok, err := done()
 		if ok || err != nil {
 			return err
 		}
-		timer := time.NewTimer(pause)
+		timer := time.NewTimer(interval)
 		select {
 		case <-timer.C:
 		case <-ctx.Done():

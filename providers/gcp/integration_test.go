@@ -19,23 +19,23 @@ import (
 	"github.com/egressfleet/egressfleet/providers/gcp"
 )
 
-// What TestRealProject needs: docs/runbooks/gcp-integration.md.
+// See docs/runbooks/gcp-integration.md.
 const (
 	envProject = "EGRESSFLEET_GCP_PROJECT"
 	envZone    = "EGRESSFLEET_GCP_ZONE"
-	envSource  = "EGRESSFLEET_GCP_SOURCE_RANGE" // of this machine, as the instance sees it
+	envSource  = "EGRESSFLEET_GCP_SOURCE_RANGE" // this machine's public address as a CIDR
 	envKey     = "EGRESSFLEET_GCP_CREDENTIALS"  // optional; else application default credentials
 )
 
-// needed fails where a variable is not set: a test that is left out proves nothing.
-func needed(t *testing.T, name string) string {
+// requireEnv fails rather than skips, so that a misconfigured run cannot pass.
+func requireEnv(t *testing.T, name string) string {
 	t.Helper()
 	value := os.Getenv(name)
-	require.NotEmpty(t, value, "%s is not set: docs/runbooks/gcp-integration.md says what it is", name)
+	require.NotEmpty(t, value, "%s is not set; see docs/runbooks/gcp-integration.md", name)
 	return value
 }
 
-// userData installs a proxy that lets one range in.
+// userData installs a proxy that accepts clients from source.
 func userData(source string) []byte {
 	return fmt.Appendf(nil, "#cloud-config\npackage_update: true\npackages: [tinyproxy]\nwrite_files:\n"+
 		"  - path: /etc/tinyproxy/tinyproxy.conf\n    content: |\n      User tinyproxy\n      Group tinyproxy\n"+
@@ -44,16 +44,16 @@ func userData(source string) []byte {
 }
 
 const (
-	boots = 10 * time.Minute
-	look  = 5 * time.Second
+	bootTimeout  = 10 * time.Minute
+	pollInterval = 5 * time.Second
 )
 
-// TestRealProject is the whole life of one instance in a real project: made, made again,
-// running, carrying traffic, listed, deleted, deleted again, and nothing left.
+// TestRealProject takes one instance through its lifecycle in a real project and checks for
+// leaks.
 func TestRealProject(t *testing.T) {
 	cfg := gcp.Config{
-		Project: needed(t, envProject), Zones: []string{needed(t, envZone)}, Firewall: "managed",
-		SourceRanges: []string{needed(t, envSource)}, CredentialsFile: os.Getenv(envKey),
+		Project: requireEnv(t, envProject), Zones: []string{requireEnv(t, envZone)}, Firewall: "managed",
+		SourceRanges: []string{requireEnv(t, envSource)}, CredentialsFile: os.Getenv(envKey),
 	}
 	run := "it-" + strconv.FormatInt(time.Now().Unix(), 36)
 	p, err := gcp.New(t.Context(), "gcp-real", run, cfg)
@@ -70,19 +70,19 @@ func TestRealProject(t *testing.T) {
 		CloudInit: userData(cfg.SourceRanges[0]),
 	}
 	id, err := p.Create(t.Context(), req)
-	defer func() { remove(t, p, id) }()
+	defer func() { deleteAndWait(t, p, id) }()
 	require.NoError(t, err)
 	again, err := p.Create(t.Context(), req)
 	require.NoError(t, err)
 	require.Equal(t, id, again)
-	found := untilRunning(t, p, id)
+	found := waitRunning(t, p, id)
 	require.Equal(t, uid, found.UID)
-	carries(t, found.IP)
+	waitProxying(t, found.IP)
 	all, err := p.ListByTag(t.Context())
 	require.NoError(t, err)
 	require.Len(t, all, 1)
 	require.Equal(t, id, all[0].ID)
-	remove(t, p, id)
+	deleteAndWait(t, p, id)
 	inventory, err := p.Inventory(t.Context())
 	require.NoError(t, err)
 	fmt.Printf("gcp-real: created=1 carried=1 leaked_instances=%d leaked_disks=%d\n",
@@ -90,7 +90,7 @@ func TestRealProject(t *testing.T) {
 	require.Empty(t, inventory.Instances)
 }
 
-func untilRunning(t *testing.T, p *gcp.Provider, id string) (found providers.Instance) {
+func waitRunning(t *testing.T, p *gcp.Provider, id string) (found providers.Instance) {
 	t.Helper()
 	require.Eventually(t, func() bool {
 		i, err := p.Get(t.Context(), id)
@@ -99,27 +99,27 @@ func untilRunning(t *testing.T, p *gcp.Provider, id string) (found providers.Ins
 			found = *i
 		}
 		return err == nil && found.State == providers.StateRunning
-	}, boots, look)
+	}, bootTimeout, pollInterval)
 	return found
 }
 
-// carries waits until the proxy of the guest carries a request.
-func carries(t *testing.T, ip string) {
+// waitProxying waits until a request through the proxy succeeds.
+func waitProxying(t *testing.T, ip string) {
 	t.Helper()
 	proxy := &url.URL{Scheme: "http", Host: ip + ":3128"}
-	client := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(proxy)}, Timeout: look}
+	client := &http.Client{Transport: &http.Transport{Proxy: http.ProxyURL(proxy)}, Timeout: pollInterval}
 	require.Eventually(t, func() bool {
-		answer, err := client.Get("https://www.gstatic.com/generate_204")
+		resp, err := client.Get("https://www.gstatic.com/generate_204")
 		if err != nil {
 			return false
 		}
-		defer func() { _ = answer.Body.Close() }()
-		return answer.StatusCode == http.StatusNoContent
-	}, boots, look, "cloud-init of the image has to install the proxy, and the rule to let this machine in")
+		defer func() { _ = resp.Body.Close() }()
+		return resp.StatusCode == http.StatusNoContent
+	}, bootTimeout, pollInterval, "check that cloud-init installed the proxy and the firewall allows this machine")
 }
 
-// remove deletes until Get says NotFound, which it says once the disk is gone, too.
-func remove(t *testing.T, p *gcp.Provider, id string) {
+// deleteAndWait deletes until Get returns NotFound, which implies that the disk is gone too.
+func deleteAndWait(t *testing.T, p *gcp.Provider, id string) {
 	t.Helper()
 	if id == "" {
 		return
@@ -130,8 +130,8 @@ func remove(t *testing.T, p *gcp.Provider, id string) {
 		if providers.ClassOf(err) == providers.ErrNotFound {
 			return true
 		}
-		_ = p.Delete(t.Context(), id) // sends nothing while one runs
+		_ = p.Delete(t.Context(), id) // a no-op while a delete is running
 		return false
-	}, boots, look)
+	}, bootTimeout, pollInterval)
 	require.NoError(t, p.Delete(t.Context(), id))
 }

@@ -13,92 +13,88 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// insertWindow is how long an insert may be under way before its disk counts as left
-// over: several times the longest one.
+// insertWindow is the age at which an unattached disk counts as a leftover. It is several times
+// the longest insert.
 const insertWindow = 10 * time.Minute
 
-// leftoverKind is what a disk without an instance is called in an inventory.
 const leftoverKind = "disk"
 
-// ListByTag returns the instances of Inventory.
+// ListByTag returns the instances that Inventory finds.
 func (p *Provider) ListByTag(ctx context.Context) ([]providers.Instance, error) {
 	inventory, err := p.Inventory(ctx)
 	return inventory.Instances, err
 }
 
-// Inventory lists the project's instances of this installation, and disks that are left
-// of some. Zones that cannot be reached are left out and named; when none answers, or a
-// page is refused, it fails.
+// Inventory lists the installation's instances and leftover disks, and names unreachable zones
+// in Omitted. It fails if no zone responds or any page fails.
 func (p *Provider) Inventory(ctx context.Context) (providers.Inventory, error) {
-	of := about{op: providers.OpList}
+	info := callInfo{op: providers.OpList}
 	if ctx.Err() != nil {
-		return providers.Inventory{}, p.fail(ctx, of, "", context.Cause(ctx))
+		return providers.Inventory{}, p.fail(ctx, info, "", context.Cause(ctx))
 	}
-	instances, err := p.api.instances(ctx, p.filter(), 0, p.entry)
+	instances, err := p.api.listInstances(ctx, p.filter(), 0, p.toEntry)
 	if err != nil {
-		return providers.Inventory{}, p.fail(ctx, of, "", err)
+		return providers.Inventory{}, p.fail(ctx, info, "", err)
 	}
-	disks, err := p.api.disks(ctx, p.filter(), p.leftover)
+	disks, err := p.api.listDisks(ctx, p.filter(), p.toLeftover)
 	if err != nil {
-		return providers.Inventory{}, p.fail(ctx, of, "", err)
+		return providers.Inventory{}, p.fail(ctx, info, "", err)
 	}
-	all := inventory(instances, disks)
+	all := buildInventory(instances, disks)
 	if len(all.Omitted) > 0 {
-		p.logger(ctx).LogAttrs(ctx, slog.LevelWarn, "gcp list leaves zones out",
+		p.logger(ctx).LogAttrs(ctx, slog.LevelWarn, "gcp list omitted unreachable zones",
 			slog.String("omitted", strings.Join(all.Omitted, ", ")), slog.Int("zones", len(all.Omitted)))
 	}
-	p.tidyRule(ctx, instances)
+	p.syncRule(ctx, instances)
 	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "gcp list",
 		slog.Int("instances", len(all.Instances)), slog.Int("leftovers", len(all.Leftovers)),
 		slog.Int("omitted", len(all.Omitted)))
 	return all, nil
 }
 
-// filter lets the API choose what is listed; what it returns is looked at again.
+// filter returns the server-side label filter. Results are checked again locally.
 func (p *Provider) filter() string {
 	return fmt.Sprintf("(labels.%s = %q) AND (labels.%s = %q)", providers.MarkManaged, providers.MarkManagedYes,
 		providers.MarkInstallation, asLabel(p.installation))
 }
 
-// entry is what a list keeps of an instance.
-type entry struct {
+// listEntry is the part of a listed instance that stays in memory.
+type listEntry struct {
 	providers.Instance
 
-	mine bool   // of this installation
-	uses bool   // the rule of the firewall, for a port
-	port string // as its mark has it
+	owned     bool   // belongs to this installation
+	needsRule bool   // depends on this provider's firewall rule
+	port      string // value of markPort
 }
 
 type (
-	keepInstance func(place, *computepb.Instance) (entry, bool)
-	keepDisk     func(place, *computepb.Disk) (providers.Leftover, bool)
+	instanceConverter func(instanceRef, *computepb.Instance) (listEntry, bool)
+	diskConverter     func(instanceRef, *computepb.Disk) (providers.Leftover, bool)
 )
 
-// entry takes of an instance what is asked for later: it is of this installation, or the
-// rule of the firewall is there for it.
-func (p *Provider) entry(at place, i *computepb.Instance) (e entry, kept bool) {
-	marks := items(i)
-	e = entry{
-		Instance: view(at, i, p.set.Addressing, false),
-		mine:     p.mine(holder(i.GetLabels(), marks)), uses: p.uses(i), port: marks[markPort],
+// toEntry converts i and reports whether the inventory or the firewall rule needs it.
+func (p *Provider) toEntry(ref instanceRef, i *computepb.Instance) (e listEntry, ok bool) {
+	marks := metadataMap(i)
+	e = listEntry{
+		Instance: toInstance(ref, i, p.settings.Addressing),
+		owned:    p.inInstallation(holder(i.GetLabels(), marks)), needsRule: p.needsRule(i), port: marks[markPort],
 	}
-	return e, e.mine || e.uses
+	return e, e.owned || e.needsRule
 }
 
-// leftover takes a disk that a create has left, or a delete by hand.
-func (p *Provider) leftover(at place, d *computepb.Disk) (l providers.Leftover, kept bool) {
-	whose := diskHolder(d)
+// toLeftover converts d and reports whether it is a leftover of this installation.
+func (p *Provider) toLeftover(ref instanceRef, d *computepb.Disk) (l providers.Leftover, ok bool) {
+	owner := diskHolder(d)
 	return providers.Leftover{
-		ID: at.id(), Kind: leftoverKind, UID: whose.UID, Installation: p.installation,
-		Owner: described(d)[providers.MarkOwner], CreatedAt: timestamp(d.GetCreationTimestamp()),
-	}, p.mine(whose) && p.left(d)
+		ID: ref.id(), Kind: leftoverKind, UID: owner.UID, Installation: p.installation,
+		Owner: diskMarks(d)[providers.MarkOwner], CreatedAt: parseTime(d.GetCreationTimestamp()),
+	}, p.inInstallation(owner) && p.isLeftover(d)
 }
 
-// inventory puts what was listed where it belongs.
-func inventory(instances listing[entry], disks listing[providers.Leftover]) (all providers.Inventory) {
+func buildInventory(instances listing[listEntry], disks listing[providers.Leftover]) (all providers.Inventory) {
 	all.Instances = make([]providers.Instance, 0, len(instances.found))
 	for _, found := range instances.found {
-		if found.item.mine {
+		if found.item.owned {
 			all.Instances = append(all.Instances, found.item.Instance)
 		}
 	}
@@ -112,13 +108,12 @@ func inventory(instances listing[entry], disks listing[providers.Leftover]) (all
 	return all
 }
 
-// mine reports whether a holder is of this installation, whatever its UID: one without
-// is listed, too, so that somebody sees it.
-func (p *Provider) mine(h providers.Holder) bool {
+// inInstallation ignores the UID, so that instances without one are still listed.
+func (p *Provider) inInstallation(h providers.Holder) bool {
 	return h.Installation == p.installation || h.Installation == asLabel(p.installation)
 }
 
-// left reports whether a disk is what a create, or a delete by hand, has left.
-func (p *Provider) left(d *computepb.Disk) bool {
-	return len(d.GetUsers()) == 0 && old(d.GetCreationTimestamp(), p.now().Add(-insertWindow))
+// isLeftover reports whether d is unattached and too old to belong to a running insert.
+func (p *Provider) isLeftover(d *computepb.Disk) bool {
+	return len(d.GetUsers()) == 0 && createdBefore(d.GetCreationTimestamp(), p.now().Add(-insertWindow))
 }

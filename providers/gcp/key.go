@@ -6,11 +6,11 @@ import (
 	"regexp"
 )
 
-// oauthCode is how RFC 6749 writes the code of an error; anything longer could be more.
-var oauthCode = regexp.MustCompile(`^[a-z_]{3,40}$`)
+// oauthCodeRE matches an RFC 6749 error code. Other text could contain a secret.
+var oauthCodeRE = regexp.MustCompile(`^[a-z_]{3,40}$`)
 
-// isPrivateKey reports whether a text is a private key in PEM, which nothing else checks
-// before the first call.
+// isPrivateKey reports whether text is a PEM private key. Google's library does not check this
+// until the first request.
 func isPrivateKey(text string) bool {
 	block, _ := pem.Decode([]byte(text))
 	if block == nil {

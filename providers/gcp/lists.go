@@ -18,64 +18,61 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// perPage keeps a page small: an instance in a list has its user-data with it, 256 KiB at
-// most.
-const perPage = 100
+// pageSize is small because each listed instance includes up to 256 KiB of user-data.
+const pageSize = 100
 
-// bound are options for a client whose requests belong to ctx, each with a bound of its
-// own: a long list is no slow call. Google's iterators make their requests without the
-// context that they were given, so that it would neither end them nor be their parent
-// in a trace. on are parameters that are set to true, and that the client has no field for.
-func (r *rest) bound(ctx context.Context, on ...string) []option.ClientOption {
+// listOptions returns client options that tie each request to ctx, with a timeout per page.
+// Google's iterators drop their context, which would lose cancellation and the parent span.
+// trueParams are boolean query parameters that the client has no field for.
+func (r *restAPI) listOptions(ctx context.Context, trueParams ...string) []option.ClientOption {
 	return append(slices.Clone(r.options), option.WithHTTPClient(&http.Client{
 		Transport: roundTrip(func(request *http.Request) (*http.Response, error) {
-			ctx, cancel := r.bounded(ctx)
+			ctx, cancel := r.withTimeout(ctx)
 			request = request.Clone(ctx)
 			query := request.URL.Query()
-			for _, name := range on {
+			for _, name := range trueParams {
 				query.Set(name, "true")
 			}
 			request.URL.RawQuery = query.Encode()
-			answer, err := r.rounds.RoundTrip(request)
+			resp, err := r.roundTripper.RoundTrip(request)
 			if err != nil {
 				cancel()
 				return nil, err
 			}
-			answer.Body = ending{answer.Body, cancel}
-			return answer, nil
+			resp.Body = cancelOnClose{resp.Body, cancel}
+			return resp, nil
 		}),
 	}))
 }
 
-// ending is the body of an answer, whose bound ends with it.
-type ending struct {
+// cancelOnClose releases a request's context when its response body is closed.
+type cancelOnClose struct {
 	io.ReadCloser
 	cancel context.CancelFunc
 }
 
-// Close ends the bound, too.
-func (e ending) Close() error {
+func (e cancelOnClose) Close() error {
 	defer e.cancel()
 	return e.ReadCloser.Close()
 }
 
-// operations asks by the name, which is in the target and nowhere else.
-func (r *rest) operations(ctx context.Context, at place) (all []*computepb.Operation, _ error) {
-	client, err := compute.NewZoneOperationsRESTClient(ctx, r.bound(ctx)...)
+// listOperations filters on targetLink, the only field that contains the instance's name.
+func (r *restAPI) listOperations(ctx context.Context, ref instanceRef) (all []*computepb.Operation, _ error) {
+	client, err := compute.NewZoneOperationsRESTClient(ctx, r.listOptions(ctx)...)
 	if err != nil {
 		return nil, err
 	}
-	found := client.List(ctx, &computepb.ListZoneOperationsRequest{
-		Project: r.projectID, Zone: at.zone,
-		Filter: proto.String(fmt.Sprintf("targetLink : \"/instances/%s\"", at.name)),
-	}, once())
+	it := client.List(ctx, &computepb.ListZoneOperationsRequest{
+		Project: r.projectID, Zone: ref.zone,
+		Filter: proto.String(fmt.Sprintf("targetLink : \"/instances/%s\"", ref.name)),
+	}, noRetry())
 	for {
-		op, err := found.Next()
+		op, err := it.Next()
 		if errors.Is(err, iterator.Done) {
 			return all, nil
 		}
 		if err != nil {
-			return nil, clean(ctx, err)
+			return nil, sanitize(ctx, err)
 		}
 		all = append(all, op)
 	}
@@ -84,17 +81,16 @@ func (r *rest) operations(ctx context.Context, at place) (all []*computepb.Opera
 // scoped is one zone's part of a page.
 type scoped[T any] struct {
 	scope   string
-	warning string // a code; "" is none
+	warning string // warning code, if any
 	items   []T
 }
 
-// gather adds what a page says of a scope.
-func (l *listing[T]) gather(s scoped[T]) {
+func (l *listing[T]) add(s scoped[T]) {
 	if s.warning != "" && s.warning != noResults {
 		l.omit(s.scope)
 		return
 	}
-	l.answered++
+	l.reached++
 	for _, item := range s.items {
 		l.found = append(l.found, zoned[T]{zoneOf(s.scope), item})
 	}
@@ -102,27 +98,26 @@ func (l *listing[T]) gather(s scoped[T]) {
 
 func zoneOf(scope string) string { return strings.TrimPrefix(scope, "zones/") }
 
-// named is what has a name at its place.
 type named interface{ GetName() string }
 
-// scopedOf keeps of what is on a page what a list is asked for. A fleet of thousands would
-// take all of a worker's memory otherwise: the user-data alone may be 256 KiB each.
-func scopedOf[R named, T any](
-	scope string, warning *computepb.Warning, page []R, keep func(place, R) (T, bool),
+// convertScope reduces each item as its page arrives. Holding the user-data of thousands of
+// instances would exhaust the worker's memory.
+func convertScope[R named, T any](
+	scope string, warning *computepb.Warning, page []R, convert func(instanceRef, R) (T, bool),
 ) scoped[T] {
 	s := scoped[T]{scope: scope, warning: warning.GetCode()}
-	for _, one := range page {
-		if kept, ok := keep(place{zoneOf(scope), one.GetName()}, one); ok {
-			s.items = append(s.items, kept)
+	for _, item := range page {
+		if converted, ok := convert(instanceRef{zoneOf(scope), item.GetName()}, item); ok {
+			s.items = append(s.items, converted)
 		}
 	}
 	return s
 }
 
-// noResults is the warning of a zone that answered and has nothing on the page.
+// noResults is the warning code of a reachable zone with no items on the page.
 const noResults = "NO_RESULTS_ON_PAGE"
 
-// omit names a scope that was not reached, as IDs begin with it.
+// omit records an unreachable scope, trimmed to the form that prefixes instance IDs.
 func (l *listing[T]) omit(scope string) {
 	if i := strings.LastIndex(scope, "zones/"); i >= 0 {
 		scope = scope[i:]
@@ -134,18 +129,18 @@ func (l *listing[T]) omit(scope string) {
 	}
 }
 
-// vouched refuses a list that says nothing: when no zone answers, or more than zones is
-// missing, nobody could tell what.
-func (l listing[T]) vouched(err error) (listing[T], error) {
+// validate rejects a listing if no zone responded, or if an unreachable scope is not a zone,
+// because the caller could not tell which instances are missing.
+func (l listing[T]) validate(err error) (listing[T], error) {
 	if err != nil {
 		return listing[T]{}, err
 	}
 	for _, scope := range l.omitted {
 		if !strings.HasPrefix(scope, "zones/") {
-			return listing[T]{}, transient("%s cannot be reached, and it is not a zone", scope)
+			return listing[T]{}, transient("%s is unreachable and is not a single zone, so the list is incomplete", scope)
 		}
 	}
-	if l.answered == 0 && len(l.omitted) > 0 {
+	if l.reached == 0 && len(l.omitted) > 0 {
 		return listing[T]{}, transient("no zone can be reached: %s", strings.Join(l.omitted, ", "))
 	}
 	slices.Sort(l.omitted)
@@ -153,67 +148,69 @@ func (l listing[T]) vouched(err error) (listing[T], error) {
 	return l, nil
 }
 
-// follow reads an aggregated list until its end, or until there are most entries. next is
-// the iterator of the client, missing what the page that it is at names besides warnings.
-func follow[T any](next func() (scoped[T], error), missing func() []string, most int) (l listing[T], _ error) {
+// collectPages reads an aggregated list to its end or to limit entries. unreachable returns the
+// current page's unreachable scopes.
+func collectPages[T any](
+	next func() (scoped[T], error), unreachable func() []string, limit int,
+) (l listing[T], _ error) {
 	for {
 		s, err := next()
 		if errors.Is(err, iterator.Done) {
-			return l.vouched(nil)
+			return l.validate(nil)
 		}
 		if err != nil {
-			return l.vouched(err)
+			return l.validate(err)
 		}
-		l.gather(s)
-		for _, scope := range missing() {
+		l.add(s)
+		for _, scope := range unreachable() {
 			l.omit(scope)
 		}
-		if most > 0 && len(l.found) >= most {
-			return l.vouched(nil)
+		if limit > 0 && len(l.found) >= limit {
+			return l.validate(nil)
 		}
 	}
 }
 
-func (r *rest) instances(
-	ctx context.Context, filter string, most int, keep keepInstance,
-) (listing[entry], error) {
-	page := uint32(perPage)
-	if most > 0 && most < perPage {
-		page = uint32(most)
+func (r *restAPI) listInstances(
+	ctx context.Context, filter string, limit int, convert instanceConverter,
+) (listing[listEntry], error) {
+	page := uint32(pageSize)
+	if limit > 0 && limit < pageSize {
+		page = uint32(limit)
 	}
-	client, err := compute.NewInstancesRESTClient(ctx, r.bound(ctx, "returnPartialSuccess")...)
+	client, err := compute.NewInstancesRESTClient(ctx, r.listOptions(ctx, "returnPartialSuccess")...)
 	if err != nil {
-		return listing[entry]{}, err
+		return listing[listEntry]{}, err
 	}
-	found := client.AggregatedList(ctx, &computepb.AggregatedListInstancesRequest{
+	it := client.AggregatedList(ctx, &computepb.AggregatedListInstancesRequest{
 		Project: r.projectID, Filter: &filter, MaxResults: &page,
-	}, once())
-	all, err := follow(func() (scoped[entry], error) {
-		pair, err := found.Next()
-		return scopedOf(pair.Key, pair.Value.GetWarning(), pair.Value.GetInstances(), keep), err
+	}, noRetry())
+	all, err := collectPages(func() (scoped[listEntry], error) {
+		pair, err := it.Next()
+		return convertScope(pair.Key, pair.Value.GetWarning(), pair.Value.GetInstances(), convert), err
 	}, func() []string {
-		answer, _ := found.Response.(*computepb.InstanceAggregatedList)
-		return answer.GetUnreachables()
-	}, most)
-	return all, clean(ctx, err)
+		resp, _ := it.Response.(*computepb.InstanceAggregatedList)
+		return resp.GetUnreachables()
+	}, limit)
+	return all, sanitize(ctx, err)
 }
 
-func (r *rest) disks(
-	ctx context.Context, filter string, keep keepDisk,
+func (r *restAPI) listDisks(
+	ctx context.Context, filter string, convert diskConverter,
 ) (listing[providers.Leftover], error) {
-	client, err := compute.NewDisksRESTClient(ctx, r.bound(ctx, "returnPartialSuccess")...)
+	client, err := compute.NewDisksRESTClient(ctx, r.listOptions(ctx, "returnPartialSuccess")...)
 	if err != nil {
 		return listing[providers.Leftover]{}, err
 	}
-	found := client.AggregatedList(ctx, &computepb.AggregatedListDisksRequest{
+	it := client.AggregatedList(ctx, &computepb.AggregatedListDisksRequest{
 		Project: r.projectID, Filter: &filter,
-	}, once())
-	all, err := follow(func() (scoped[providers.Leftover], error) {
-		pair, err := found.Next()
-		return scopedOf(pair.Key, pair.Value.GetWarning(), pair.Value.GetDisks(), keep), err
+	}, noRetry())
+	all, err := collectPages(func() (scoped[providers.Leftover], error) {
+		pair, err := it.Next()
+		return convertScope(pair.Key, pair.Value.GetWarning(), pair.Value.GetDisks(), convert), err
 	}, func() []string {
-		answer, _ := found.Response.(*computepb.DiskAggregatedList)
-		return answer.GetUnreachables()
+		resp, _ := it.Response.(*computepb.DiskAggregatedList)
+		return resp.GetUnreachables()
 	}, 0)
-	return all, clean(ctx, err)
+	return all, sanitize(ctx, err)
 }

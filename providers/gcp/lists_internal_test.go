@@ -12,11 +12,11 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-func TestAListKeepsWhatItIsAskedForAndNoUserData(t *testing.T) {
+func TestListEntry_DropsUserData(t *testing.T) {
 	t.Parallel()
 	item := func(key, value string) *computepb.Items { return &computepb.Items{Key: &key, Value: &value} }
 	for _, status := range []string{"RUNNING", "TERMINATED", "STAGING"} {
-		whole := &computepb.Instance{
+		instance := &computepb.Instance{
 			Name: proto.String("ef-1"), Status: &status, StatusMessage: proto.String("no more"),
 			CreationTimestamp: proto.String("2026-01-05T06:00:00.000-08:00"),
 			Labels: map[string]string{
@@ -34,21 +34,22 @@ func TestAListKeepsWhatItIsAskedForAndNoUserData(t *testing.T) {
 			Scheduling: &computepb.Scheduling{ProvisioningModel: proto.String("SPOT")},
 			Disks:      []*computepb.AttachedDisk{{DeviceName: proto.String("boot")}},
 		}
-		at := place{"us-central1-a", "ef-1"}
+		ref := instanceRef{"us-central1-a", "ef-1"}
 		for _, addressing := range []string{addressingExternal, addressingInternal} {
-			p := &Provider{installation: "here", name: "gcp", set: settings{Config: Config{Addressing: addressing}}}
-			page := scopedOf("zones/us-central1-a", nil, []*computepb.Instance{whole, {Name: proto.String("x")}}, p.entry)
-			require.Len(t, page.items, 1, "one that is nobody's is none of ours")
-			kept := page.items[0]
-			require.Equal(t, view(at, whole, addressing, false), kept.Instance)
-			require.Equal(t, entry{Instance: kept.Instance, mine: true, uses: true, port: "3128"}, kept)
-			require.NotContains(t, fmt.Sprintf("%+v", kept), "xxxxxxxx", "user-data")
+			p := &Provider{installation: "here", name: "gcp", settings: settings{Config: Config{Addressing: addressing}}}
+			page := convertScope("zones/us-central1-a", nil,
+				[]*computepb.Instance{instance, {Name: proto.String("x")}}, p.toEntry)
+			require.Len(t, page.items, 1, "the unmarked instance must be skipped")
+			got := page.items[0]
+			require.Equal(t, toInstance(ref, instance, addressing), got.Instance)
+			require.Equal(t, listEntry{Instance: got.Instance, owned: true, needsRule: true, port: "3128"}, got)
+			require.NotContains(t, fmt.Sprintf("%+v", got), "xxxxxxxx", "user-data")
 		}
 	}
 }
 
-func TestAListTakesInstancesThatSayLittle(t *testing.T) {
+func TestListEntry_SkipsEmptyInstance(t *testing.T) {
 	t.Parallel()
-	_, kept := (&Provider{installation: "here", name: "gcp"}).entry(place{}, &computepb.Instance{})
-	require.False(t, kept)
+	_, got := (&Provider{installation: "here", name: "gcp"}).toEntry(instanceRef{}, &computepb.Instance{})
+	require.False(t, got)
 }

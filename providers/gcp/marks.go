@@ -13,12 +13,11 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// mostOfLabel is how many characters a key or value of a label may have.
-const mostOfLabel = 63
+// maxLabelLength is in characters, and applies to keys and values.
+const maxLabelLength = 63
 
-// isLabelKey and isLabelValue are the rules of Compute Engine:
-// https://cloud.google.com/compute/docs/labeling-resources. As regular expressions, with
-// Unicode's classes sixty times in them, they would take 4 MiB for good.
+// isLabelKey and isLabelValue follow https://cloud.google.com/compute/docs/labeling-resources.
+// The equivalent Unicode regular expressions would occupy 4 MiB.
 func isLabelKey(text string) bool {
 	first, _ := utf8.DecodeRuneInString(text)
 	return unicode.In(first, unicode.Ll, unicode.Lo) && isLabelValue(text)
@@ -30,35 +29,34 @@ func isLabelValue(text string) bool {
 			return false
 		}
 	}
-	return utf8.RuneCountInString(text) <= mostOfLabel
+	return utf8.RuneCountInString(text) <= maxLabelLength
 }
 
-// markProvider and markPort are ours alone: they say which rule of the firewall an
-// instance needs.
+// markProvider and markPort record which firewall rule and port an instance needs.
 const (
 	markProvider = providers.MarkPrefix + "provider"
 	markPort     = providers.MarkPrefix + "port"
 )
 
-// mostLabels is how many labels a resource may have.
-const mostLabels = 64
+// maxLabels is Compute Engine's limit per resource.
+const maxLabels = 64
 
 func checkLabel(field, key, value string) error {
 	switch {
 	case providers.IsMark(key):
-		return fmt.Errorf("%s: %q is kept for the marks", field, key)
+		return fmt.Errorf("%s: %q is reserved for egressfleet; use another key", field, key)
 	case !isLabelKey(key):
-		return fmt.Errorf("%s: %q is no key of Compute Engine: lower-case letters, digits, '_' and '-', "+
-			"beginning with a letter, 63 at most", field, key)
+		return fmt.Errorf("%s: %q is not a valid label key; use up to 63 lower-case letters, digits, '_' and '-', "+
+			"starting with a letter", field, key)
 	case !isLabelValue(value):
-		return fmt.Errorf("%s[%s]: %q is no value of Compute Engine: lower-case letters, digits, '_' and '-', "+
-			"63 at most", field, key, value)
+		return fmt.Errorf("%s[%s]: %q is not a valid label value; "+
+			"use up to 63 lower-case letters, digits, '_' and '-'", field, key, value)
 	}
 	return nil
 }
 
-// asLabel returns a value as a label can hold it: as it is, or the beginning of its
-// digest. What it stands for is then in the metadata, under the same key.
+// asLabel returns value if it is a valid label value, and a digest otherwise. The original is
+// stored in metadata under the same key.
 func asLabel(value string) string {
 	if value == "" || isLabelValue(value) {
 		return value
@@ -67,9 +65,8 @@ func asLabel(value string) string {
 	return "x" + hex.EncodeToString(sum[:16])
 }
 
-// identity is the marks that labels hold, by which the backend finds an instance. Disks
-// carry them, too.
-func identity(provider string, req providers.CreateRequest) map[string]string {
+// markLabels returns the marks that are stored as labels on instances and disks.
+func markLabels(provider string, req providers.CreateRequest) map[string]string {
 	return map[string]string{
 		providers.MarkManaged:      providers.MarkManagedYes,
 		providers.MarkUID:          asLabel(req.UID),
@@ -78,9 +75,9 @@ func identity(provider string, req providers.CreateRequest) map[string]string {
 	}
 }
 
-// marked reads one mark back. The label decides whether it is there; the metadata only
-// holds the spelling that a label cannot.
-func marked(key string, labels, metadata map[string]string) string {
+// readMark returns a mark's value. The label is authoritative; metadata only supplies the
+// original of a digest.
+func readMark(key string, labels, metadata map[string]string) string {
 	label, ok := labels[key]
 	if !ok {
 		return ""
@@ -91,34 +88,31 @@ func marked(key string, labels, metadata map[string]string) string {
 	return label
 }
 
-// described are the marks of a disk as they were spelt: it has a description in the place
-// of metadata.
-func described(d *computepb.Disk) map[string]string {
+// diskMarks decodes the marks in a disk's description. Disks have no metadata.
+func diskMarks(d *computepb.Disk) map[string]string {
 	var marks map[string]string
 	if json.Unmarshal([]byte(d.GetDescription()), &marks) != nil {
-		return nil // somebody else's words
+		return nil // not written by this provider
 	}
 	return marks
 }
 
-// describe is the description of a disk.
-func describe(req providers.CreateRequest) (string, error) {
+func diskDescription(req providers.CreateRequest) (string, error) {
 	text, err := json.Marshal(map[string]string{
 		providers.MarkUID: req.UID, providers.MarkInstallation: req.Installation, providers.MarkOwner: req.Owner,
 	})
 	return string(text), err
 }
 
-// diskHolder is whose a disk is.
-func diskHolder(d *computepb.Disk) providers.Holder { return holder(d.GetLabels(), described(d)) }
+func diskHolder(d *computepb.Disk) providers.Holder { return holder(d.GetLabels(), diskMarks(d)) }
 
-// holder is whose an instance is; nobody's without the managed mark.
+// holder returns a resource's owner, or the zero Holder if it lacks the managed mark.
 func holder(labels, metadata map[string]string) providers.Holder {
 	if labels[providers.MarkManaged] != providers.MarkManagedYes {
 		return providers.Holder{}
 	}
 	return providers.Holder{
-		UID:          marked(providers.MarkUID, labels, metadata),
-		Installation: marked(providers.MarkInstallation, labels, metadata),
+		UID:          readMark(providers.MarkUID, labels, metadata),
+		Installation: readMark(providers.MarkInstallation, labels, metadata),
 	}
 }

@@ -12,12 +12,9 @@ import (
 	"google.golang.org/api/googleapi"
 )
 
-// needed are the permissions that the provider's calls need, as the guide lists them.
-// Compute Engine tests those of a resource that is there; for the project they are
-// asked of Resource Manager, which needs no permission itself.
-// https://cloud.google.com/resource-manager/reference/rest/v3/projects/testIamPermissions
-func (s settings) needed() []string {
-	need := []string{
+// requiredPermissions returns the IAM permissions that this configuration needs, sorted.
+func (s settings) requiredPermissions() []string {
+	required := []string{
 		"compute.disks.create", "compute.disks.delete", "compute.disks.get", "compute.disks.list",
 		"compute.disks.setLabels", "compute.instances.create", "compute.instances.delete", "compute.instances.get",
 		"compute.instances.list", "compute.instances.setLabels", "compute.instances.setMetadata",
@@ -25,27 +22,29 @@ func (s settings) needed() []string {
 		"compute.zoneOperations.get", "compute.zoneOperations.list", "compute.zones.get",
 	}
 	if s.Addressing == addressingExternal {
-		need = append(need, "compute.subnetworks.useExternalIp")
+		required = append(required, "compute.subnetworks.useExternalIp")
 	}
 	if s.ServiceAccount != "" {
-		need = append(need, "compute.instances.setServiceAccount")
+		required = append(required, "compute.instances.setServiceAccount")
 	}
 	if s.Firewall == firewallManaged {
-		need = append(need, "compute.firewalls.create", "compute.firewalls.delete", "compute.firewalls.get",
+		required = append(required, "compute.firewalls.create", "compute.firewalls.delete", "compute.firewalls.get",
 			"compute.firewalls.update", "compute.networks.updatePolicy")
 	}
-	slices.Sort(need)
-	return need
+	slices.Sort(required)
+	return required
 }
 
 const (
-	resourceManager = "https://cloudresourcemanager.googleapis.com"
-	largestAnswer   = 1 << 20
+	resourceManager  = "https://cloudresourcemanager.googleapis.com"
+	maxResponseBytes = 1 << 20
 )
 
-// granted asks without Google's client: it is one call, and its library is another one.
-func (r *rest) granted(ctx context.Context, permissions []string) ([]string, error) {
-	return ask(ctx, r, func(ctx context.Context) ([]string, error) {
+// testPermissions calls Resource Manager, because Compute Engine can only test existing
+// resources. The call needs no permission, and uses plain HTTP to avoid another client library.
+// https://cloud.google.com/resource-manager/reference/rest/v3/projects/testIamPermissions
+func (r *restAPI) testPermissions(ctx context.Context, permissions []string) ([]string, error) {
+	return invoke(ctx, r, func(ctx context.Context) ([]string, error) {
 		body, err := json.Marshal(map[string][]string{"permissions": permissions})
 		if err != nil {
 			return nil, err
@@ -56,21 +55,21 @@ func (r *rest) granted(ctx context.Context, permissions []string) ([]string, err
 			return nil, err
 		}
 		request.Header.Set("Content-Type", "application/json")
-		answer, err := r.rounds.RoundTrip(request)
+		resp, err := r.roundTripper.RoundTrip(request)
 		if err != nil {
 			return nil, err
 		}
-		defer func() { _ = answer.Body.Close() }()
-		text, err := io.ReadAll(io.LimitReader(answer.Body, largestAnswer))
+		defer func() { _ = resp.Body.Close() }()
+		text, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 		if err != nil {
 			return nil, err
 		}
-		if err := googleapi.CheckResponseWithBody(answer, text); err != nil {
+		if err := googleapi.CheckResponseWithBody(resp, text); err != nil {
 			return nil, err
 		}
-		var have struct {
+		var granted struct {
 			Permissions []string `json:"permissions"`
 		}
-		return have.Permissions, json.Unmarshal(text, &have)
+		return granted.Permissions, json.Unmarshal(text, &granted)
 	})
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Type is the kind of provider, as the configuration names it.
+// Type is the provider's type in the providers file.
 const Type = "gcp"
 
 var (
@@ -25,69 +25,67 @@ var (
 	_ io.Closer              = (*Provider)(nil)
 )
 
-// Provider keeps instances in one project. What it remembers only spares calls: two
-// values with one configuration, in one process or in two, see the same.
+// Provider manages the instances in one project. Its caches only save API calls, so any number
+// of workers can share a configuration.
 type Provider struct {
 	name         string
 	installation string
-	set          settings
-	api          engine
-	full         *stockouts
-	settled      *settled
-	regions      *regions
-	pace         pace
+	settings     settings
+	api          computeAPI
+	stockouts    *stockouts
+	cleared      *clearedFailures
+	regions      *regionCache
+	poll         poller
 	now          func() time.Time
 }
 
-// pace is how long Create and Delete look after what they sent.
-type pace struct {
-	first, most time.Duration // between two looks
-	total       time.Duration
+// poller controls how Create and Delete wait for a change to become visible.
+type poller struct {
+	minInterval, maxInterval time.Duration
+	timeout                  time.Duration
 }
 
-// usual bounds a look to what a task of Compute Engine takes until a read sees it; what
-// takes longer is tried again by the caller.
-var usual = pace{first: 200 * time.Millisecond, most: 2 * time.Second, total: 20 * time.Second}
+// defaultPoller covers the usual delay. If it times out, the workflow retries.
+var defaultPoller = poller{minInterval: 200 * time.Millisecond, maxInterval: 2 * time.Second, timeout: 20 * time.Second}
 
-// New returns the provider that is configured under a name. It calls nothing; its errors
-// are about the configuration, and name the key and the value.
+// New validates cfg and returns a provider. It makes no API calls.
 func New(ctx context.Context, name, installation string, cfg Config) (*Provider, error) {
 	for key, value := range map[string]string{"name": name, "installation": installation} {
-		if !resource.MatchString(asLabel(value)) || value == "" {
+		if !resourceNameRE.MatchString(asLabel(value)) || value == "" {
 			return nil, fmt.Errorf("%s: %q is not a DNS label", key, value)
 		}
 	}
-	set, err := cfg.resolve()
+	settings, err := cfg.resolve()
 	if err != nil {
 		return nil, err
 	}
-	if err := checkKey(set.CredentialsFile); err != nil {
+	if err := checkKey(settings.CredentialsFile); err != nil {
 		return nil, err
 	}
-	api, err := newRest(ctx, set)
+	api, err := newRESTAPI(ctx, settings)
 	if err != nil {
 		return nil, err
 	}
-	if set.InsecureNoAuthentication {
-		providers.Logger(ctx).LogAttrs(ctx, slog.LevelWarn, "gcp sends no credential",
-			slog.String("provider", name), slog.String("endpoint", set.Endpoint))
+	if settings.InsecureNoAuthentication {
+		providers.Logger(ctx).LogAttrs(ctx, slog.LevelWarn, "gcp authentication is disabled",
+			slog.String("provider", name), slog.String("endpoint", settings.Endpoint))
 	}
 	return &Provider{
-		name: name, installation: installation, set: set, api: api,
-		full: newStockouts(set.memory), settled: newSettled(), regions: newRegions(),
-		pace: usual, now: time.Now,
+		name: name, installation: installation, settings: settings, api: api,
+		stockouts: newStockouts(settings.stockoutTTL), cleared: newClearedFailures(), regions: newRegionCache(),
+		poll: defaultPoller, now: time.Now,
 	}, nil
 }
 
-// checkKey refuses a credential file whose content cannot be right, so that the provider
-// before goes on. One that is not there yet may come.
+// checkKey rejects an invalid credential file, so that a reload keeps the previous provider. A
+// missing file is allowed, because it may be mounted later.
 func checkKey(path string) error {
 	if path == "" {
 		return nil
 	}
 	content, err := readKey(path)
 	if err != nil {
-		return nil //nolint:nilerr // the registry warns of it, and the call reads it again
+		return nil //nolint:nilerr // the registry logs it, and each call rereads the file
 	}
 	if _, err := parseKey(content, nil); err != nil {
 		return fmt.Errorf("credentialsFile: %q %w", path, err)
@@ -95,30 +93,30 @@ func checkKey(path string) error {
 	return nil
 }
 
-// CredentialFiles is the configured file. Application default credentials are found by
-// Google's library, which says nothing of where.
+// CredentialFiles returns the configured file. Google's library does not expose the location of
+// application default credentials.
 func (p *Provider) CredentialFiles() []string {
-	if p.set.CredentialsFile == "" {
+	if p.settings.CredentialsFile == "" {
 		return nil
 	}
-	return []string{p.set.CredentialsFile}
+	return []string{p.settings.CredentialsFile}
 }
 
-// Close ends the connections.
+// Close closes idle connections.
 func (p *Provider) Close() error {
 	p.api.close()
 	return nil
 }
 
-// fail classifies an error and writes the one line about it.
-func (p *Provider) fail(ctx context.Context, of about, id string, err error) error {
-	class := classify(err, of)
-	if of.op == providers.OpCreate && class == providers.ErrNotFound {
-		class = providers.ErrTransient // what was there a moment ago
+// fail classifies, logs and wraps err.
+func (p *Provider) fail(ctx context.Context, info callInfo, id string, err error) error {
+	class := classify(err, info)
+	if info.op == providers.OpCreate && class == providers.ErrNotFound {
+		class = providers.ErrTransient // a resource vanished during the call
 	}
-	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "gcp "+of.op+" failed",
+	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "gcp "+info.op+" failed",
 		slog.String("providerID", id), slog.String("class", string(class)), slog.String("error", err.Error()))
-	return providers.Wrap(class, of.op, p.name, id, err)
+	return providers.Wrap(class, info.op, p.name, id, err)
 }
 
 func (p *Provider) report(ctx context.Context, op, id string, attrs ...slog.Attr) {
@@ -126,16 +124,16 @@ func (p *Provider) report(ctx context.Context, op, id string, attrs ...slog.Attr
 	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "gcp "+op, attrs...)
 }
 
-func (p *Provider) detail(ctx context.Context, what string, attrs ...slog.Attr) {
-	p.logger(ctx).LogAttrs(ctx, providers.LevelDetail, "gcp "+what, attrs...)
+func (p *Provider) logDetail(ctx context.Context, msg string, attrs ...slog.Attr) {
+	p.logger(ctx).LogAttrs(ctx, providers.LevelDetail, "gcp "+msg, attrs...)
 }
 
 func (p *Provider) logger(ctx context.Context) *slog.Logger {
 	return providers.Logger(ctx).With(slog.String("provider", p.name))
 }
 
-// sorted gives the entries of a map in the order of their keys.
-func sorted(m map[string]string) iter.Seq2[string, string] {
+// sortedEntries iterates over m in key order.
+func sortedEntries(m map[string]string) iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) {
 		for _, key := range slices.Sorted(maps.Keys(m)) {
 			if !yield(key, m[key]) {

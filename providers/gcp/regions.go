@@ -9,39 +9,39 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// regions remembers which zones a region has: that changes once in years.
-type regions struct {
-	mu    sync.Mutex
-	known map[string]regionZones
+// regionCache caches each region's zones, which rarely change.
+type regionCache struct {
+	mu      sync.Mutex
+	entries map[string]regionZones
 }
 
 type regionZones struct {
-	zones []string
-	until time.Time
+	zones   []string
+	expires time.Time
 }
 
-const regionsFor = time.Hour
+const regionCacheTTL = time.Hour
 
-func newRegions() *regions { return &regions{known: map[string]regionZones{}} }
+func newRegionCache() *regionCache { return &regionCache{entries: map[string]regionZones{}} }
 
 // zonesOf returns the zones of a region, sorted.
 func (p *Provider) zonesOf(ctx context.Context, region string) ([]string, error) {
 	p.regions.mu.Lock()
-	have, ok := p.regions.known[region]
+	cached, ok := p.regions.entries[region]
 	p.regions.mu.Unlock()
-	if ok && p.now().Before(have.until) {
-		return have.zones, nil
+	if ok && p.now().Before(cached.expires) {
+		return cached.zones, nil
 	}
-	r, err := p.api.region(ctx, region)
+	r, err := p.api.getRegion(ctx, region)
 	if err != nil {
-		if classify(err, about{providers.OpGet, "regions/" + region}) == providers.ErrNotFound {
-			return nil, permanent("placement.region: %q is not a region that the project has: %w", region, err)
+		if classify(err, callInfo{providers.OpGet, "regions/" + region}) == providers.ErrNotFound {
+			return nil, permanent("placement.region: %q is not available to this project: %w", region, err)
 		}
 		return nil, err
 	}
 	var zones []string
 	for _, link := range r.GetZones() {
-		if zone := last(link); zoneForm.MatchString(zone) {
+		if zone := lastSegment(link); zoneRE.MatchString(zone) {
 			zones = append(zones, zone)
 		}
 	}
@@ -51,6 +51,6 @@ func (p *Provider) zonesOf(ctx context.Context, region string) ([]string, error)
 	slices.Sort(zones)
 	p.regions.mu.Lock()
 	defer p.regions.mu.Unlock()
-	p.regions.known[region] = regionZones{zones, p.now().Add(regionsFor)}
+	p.regions.entries[region] = regionZones{zones, p.now().Add(regionCacheTTL)}
 	return zones, nil
 }

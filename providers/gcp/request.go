@@ -13,15 +13,15 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// User-data goes into one metadata value of at most 256 KiB. What is no UTF-8 is no value
-// of JSON, and goes there in base64, which leaves three quarters.
+// User-data is one metadata value of at most 256 KiB. JSON cannot carry invalid UTF-8, so binary
+// data is base64-encoded, which leaves three quarters of that.
 // https://cloud.google.com/compute/docs/metadata/setting-custom-metadata#limitations
 const (
 	maxUserData       = 256 << 10
 	maxBinaryUserData = maxUserData / 4 * 3
 
 	keyUserData = "user-data"
-	// keyEncoding tells cloud-init how the value is to be read.
+	// keyEncoding tells cloud-init how to decode the value.
 	// https://cloudinit.readthedocs.io/en/latest/reference/datasources/gce.html
 	keyEncoding = "user-data-encoding"
 )
@@ -32,10 +32,10 @@ const (
 	lastPort  = 65535
 )
 
-// checkRequest refuses what this provider can never do, before anything is called.
+// checkRequest validates req without calling the API.
 func checkRequest(req providers.CreateRequest) error {
 	switch {
-	case !resource.MatchString(req.Name):
+	case !resourceNameRE.MatchString(req.Name):
 		return permanent("name: %q is no name of Compute Engine", req.Name)
 	case req.UID == "":
 		return permanent(`uid: "" must be set: nobody could own the instance`)
@@ -47,93 +47,92 @@ func checkRequest(req providers.CreateRequest) error {
 			return permanent("labels: %q is kept for the marks", key)
 		}
 	}
-	if m := req.Placement.MachineType; m != "" && !resource.MatchString(m) {
-		return permanent("placement.machineType: %q is no machine type, such as e2-small", m)
+	if m := req.Placement.MachineType; m != "" && !resourceNameRE.MatchString(m) {
+		return permanent("placement.machineType: %q is not a machine type, such as e2-small", m)
 	}
 	return checkUserData(req.CloudInit)
 }
 
 func checkUserData(data []byte) error {
 	if utf8.Valid(data) && len(data) > maxUserData {
-		return permanent("cloudInit: %d bytes are more than the %d that Compute Engine takes", len(data), maxUserData)
+		return permanent("cloudInit: %d bytes exceeds Compute Engine's limit of %d", len(data), maxUserData)
 	}
 	if !utf8.Valid(data) && len(data) > maxBinaryUserData {
-		return permanent("cloudInit: %d bytes that are no UTF-8 are more than the %d that Compute Engine takes of such, "+
-			"since they go there in base64", len(data), maxBinaryUserData)
+		return permanent("cloudInit: %d bytes exceeds Compute Engine's limit of %d for non-UTF-8 data, "+
+			"which is sent as base64", len(data), maxBinaryUserData)
 	}
 	return nil
 }
 
-// build makes the resource that is inserted. Marks, labels and user-data are all in it,
-// so that there is no moment in which an instance is nobody's.
-func (p *Provider) build(req providers.CreateRequest, zone string) (*computepb.Instance, error) {
-	image, err := imagePath(p.set.Project, cmp.Or(req.Placement.Image, p.set.Image))
+// buildInstance returns the resource to insert. It includes the marks, so an instance never
+// exists without an owner.
+func (p *Provider) buildInstance(req providers.CreateRequest, zone string) (*computepb.Instance, error) {
+	image, err := imagePath(p.settings.Project, cmp.Or(req.Placement.Image, p.settings.Image))
 	if err != nil {
 		return nil, permanent("placement.image: %w", err)
 	}
-	card, err := p.card(zone)
+	nic, err := p.networkInterface(zone)
 	if err != nil {
 		return nil, err
 	}
-	words, err := describe(req)
+	description, err := diskDescription(req)
 	if err != nil {
 		return nil, err
 	}
-	whose := identity(p.name, req)
-	types := "zones/" + zone + "/"
+	marks := markLabels(p.name, req)
+	zonePrefix := "zones/" + zone + "/"
 	return &computepb.Instance{
 		Name:        &req.Name,
-		MachineType: proto.String(types + "machineTypes/" + p.machineType(req)),
-		Labels:      p.labels(req, whose),
+		MachineType: proto.String(zonePrefix + "machineTypes/" + p.machineType(req)),
+		Labels:      p.labels(req, marks),
 		Metadata:    metadata(p.name, req),
-		Tags:        &computepb.Tags{Items: []string{p.set.NetworkTag}},
-		Scheduling:  scheduling(p.set.Spot),
+		Tags:        &computepb.Tags{Items: []string{p.settings.NetworkTag}},
+		Scheduling:  scheduling(p.settings.Spot),
 		Disks: []*computepb.AttachedDisk{{
 			Boot: proto.Bool(true), AutoDelete: proto.Bool(true),
 			InitializeParams: &computepb.AttachedDiskInitializeParams{
-				DiskName: &req.Name, SourceImage: &image, DiskSizeGb: &p.set.DiskSizeGb,
-				DiskType: proto.String(types + "diskTypes/" + p.set.DiskType), Labels: whose, Description: &words,
+				DiskName: &req.Name, SourceImage: &image, DiskSizeGb: &p.settings.DiskSizeGb,
+				DiskType: proto.String(zonePrefix + "diskTypes/" + p.settings.DiskType), Labels: marks, Description: &description,
 			},
 		}},
-		NetworkInterfaces: []*computepb.NetworkInterface{card},
-		ServiceAccounts:   serviceAccounts(p.set.ServiceAccount),
+		NetworkInterfaces: []*computepb.NetworkInterface{nic},
+		ServiceAccounts:   serviceAccounts(p.settings.ServiceAccount),
 	}, nil
 }
 
 func (p *Provider) machineType(req providers.CreateRequest) string {
-	return cmp.Or(req.Placement.MachineType, p.set.MachineType)
+	return cmp.Or(req.Placement.MachineType, p.settings.MachineType)
 }
 
-func (p *Provider) card(zone string) (*computepb.NetworkInterface, error) {
-	network, err := networkPath(p.set.Project, p.set.Network)
+func (p *Provider) networkInterface(zone string) (*computepb.NetworkInterface, error) {
+	network, err := networkPath(p.settings.Project, p.settings.Network)
 	if err != nil {
 		return nil, permanent("network: %w", err)
 	}
-	subnetwork, err := subnetworkPath(p.set.Project, p.set.Subnetwork, regionOf(zone))
+	subnetwork, err := subnetworkPath(p.settings.Project, p.settings.Subnetwork, regionOf(zone))
 	if err != nil {
 		return nil, permanent("subnetwork: %w", err)
 	}
-	card := &computepb.NetworkInterface{Network: &network}
+	nic := &computepb.NetworkInterface{Network: &network}
 	if subnetwork != "" {
-		card.Subnetwork = &subnetwork
+		nic.Subnetwork = &subnetwork
 	}
-	if p.set.Addressing == addressingExternal {
-		card.AccessConfigs = []*computepb.AccessConfig{{
+	if p.settings.Addressing == addressingExternal {
+		nic.AccessConfigs = []*computepb.AccessConfig{{
 			Name: proto.String("External NAT"), Type: proto.String("ONE_TO_ONE_NAT"),
 		}}
 	}
-	return card, nil
+	return nic, nil
 }
 
-// labels are the marks, over the labels of the configuration and of the Proxy. A label of
-// a Proxy that Compute Engine does not take is left out: it is for people to sort by, and
-// no reason to have no proxy.
-func (p *Provider) labels(req providers.CreateRequest, whose map[string]string) map[string]string {
-	all := maps.Clone(whose)
-	for _, from := range []map[string]string{req.Labels, p.set.Labels} {
-		for key, value := range sorted(from) {
-			_, taken := all[key]
-			if !taken && len(all) < mostLabels && checkLabel("labels", key, value) == nil {
+// labels merges marks, Proxy labels and configured labels, in that order of precedence. Labels
+// that Compute Engine would reject are dropped, because they are only informational.
+func (p *Provider) labels(req providers.CreateRequest, marks map[string]string) map[string]string {
+	all := maps.Clone(marks)
+	for _, source := range []map[string]string{req.Labels, p.settings.Labels} {
+		for key, value := range sortedEntries(source) {
+			_, exists := all[key]
+			if !exists && len(all) < maxLabels && checkLabel("labels", key, value) == nil {
 				all[key] = value
 			}
 		}
@@ -141,7 +140,7 @@ func (p *Provider) labels(req providers.CreateRequest, whose map[string]string) 
 	return all
 }
 
-// metadata holds what labels cannot, and user-data.
+// metadata returns the user-data and the marks in full, which labels cannot always hold.
 func metadata(provider string, req providers.CreateRequest) *computepb.Metadata {
 	values := map[string]string{
 		providers.MarkUID:          req.UID,
@@ -158,7 +157,7 @@ func metadata(provider string, req providers.CreateRequest) *computepb.Metadata 
 		}
 	}
 	out := new(computepb.Metadata)
-	for key, value := range sorted(values) {
+	for key, value := range sortedEntries(values) {
 		out.Items = append(out.Items, &computepb.Items{Key: &key, Value: &value})
 	}
 	return out
@@ -168,11 +167,11 @@ func serviceAccounts(email string) []*computepb.ServiceAccount {
 	if email == "" {
 		return nil
 	}
-	return []*computepb.ServiceAccount{{Email: &email, Scopes: []string{scope}}}
+	return []*computepb.ServiceAccount{{Email: &email, Scopes: []string{oauthScope}}}
 }
 
-// scheduling of a spot instance lets Google stop it and keep it: what it was is then seen
-// by Get, and deleted like all else.
+// scheduling makes preemption stop a spot instance rather than delete it, so that Get can report
+// the reason.
 func scheduling(spot bool) *computepb.Scheduling {
 	if !spot {
 		return nil

@@ -9,51 +9,49 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// The states of an instance that the client has no name for yet come as its zero value.
+// stateOf maps an instance's status to a state and, unless it is running, a reason. Unknown
+// statuses are Stopped.
 // https://cloud.google.com/compute/docs/instances/instance-lifecycle
-
-// stateOf returns the state of an instance, with a reason where it does not run.
 func stateOf(i *computepb.Instance, address string) (providers.State, string) {
 	status := i.GetStatus()
 	switch status {
 	case "PENDING", "PROVISIONING", "STAGING":
 		return providers.StateProvisioning, "the instance is " + status
-	case "REPAIRING": // Compute Engine mends it by itself
-		return providers.StateProvisioning, "the instance is REPAIRING: its host has failed, and it is moved"
+	case "REPAIRING": // Compute Engine recovers it automatically
+		return providers.StateProvisioning, "the instance is REPAIRING: its host failed and it is being moved"
 	case "RUNNING":
 		if address == "" {
 			return providers.StateProvisioning, "the instance is RUNNING and has no address yet"
 		}
 		return providers.StateRunning, ""
 	case "TERMINATED":
-		return providers.StateTerminated, ended(i, status)
+		return providers.StateTerminated, stoppedReason(i, status)
 	}
-	return providers.StateStopped, ended(i, status)
+	return providers.StateStopped, stoppedReason(i, status)
 }
 
-// ended says why an instance does not run any more, as far as it can be told.
-func ended(i *computepb.Instance, status string) string {
-	why := "the instance is " + status
+func stoppedReason(i *computepb.Instance, status string) string {
+	reason := "the instance is " + status
 	if text := i.GetStatusMessage(); text != "" {
-		why += ": " + text
+		reason += ": " + text
 	}
 	if i.GetScheduling().GetProvisioningModel() == provisioningSpot && status != "SUSPENDED" && status != "SUSPENDING" {
-		why += " (a spot instance, which Google may take back at any time)"
+		reason += " (a spot instance, which Google may preempt at any time)"
 	}
-	return why
+	return reason
 }
 
 const provisioningSpot = "SPOT"
 
-// addressOf returns the address that is reported. An external one may sit on any
-// interface; the internal one is that of the first.
+// addressOf returns the first external address on any interface, or the first interface's
+// internal address.
 func addressOf(i *computepb.Instance, addressing string) string {
-	for _, card := range i.GetNetworkInterfaces() {
+	for _, nic := range i.GetNetworkInterfaces() {
 		if addressing == addressingInternal {
-			return valid(card.GetNetworkIP())
+			return validIP(nic.GetNetworkIP())
 		}
-		for _, access := range card.GetAccessConfigs() {
-			if ip := valid(access.GetNatIP()); ip != "" {
+		for _, access := range nic.GetAccessConfigs() {
+			if ip := validIP(access.GetNatIP()); ip != "" {
 				return ip
 			}
 		}
@@ -61,51 +59,45 @@ func addressOf(i *computepb.Instance, addressing string) string {
 	return ""
 }
 
-func valid(ip string) string {
+func validIP(ip string) string {
 	if _, err := netip.ParseAddr(ip); err != nil {
 		return ""
 	}
 	return ip
 }
 
-// egressOf is the address that targets see: the external one, if there is one. Without,
-// a gateway decides, which the instance does not know.
+// egressOf returns the address that targets see. It is unknown behind a NAT gateway.
 func egressOf(i *computepb.Instance) string { return addressOf(i, addressingExternal) }
 
-// view makes the instance that the contract knows.
-func view(at place, i *computepb.Instance, addressing string, deleting bool) providers.Instance {
-	labels, metadata := i.GetLabels(), items(i)
+func toInstance(ref instanceRef, i *computepb.Instance, addressing string) providers.Instance {
+	labels, metadata := i.GetLabels(), metadataMap(i)
 	address := addressOf(i, addressing)
-	state, why := stateOf(i, address)
-	whose := holder(labels, metadata)
+	state, reason := stateOf(i, address)
+	owner := holder(labels, metadata)
 	out := providers.Instance{
-		ID: at.id(), State: state, Reason: why, Deleting: deleting,
-		UID: whose.UID, Installation: whose.Installation,
+		ID: ref.id(), State: state, Reason: reason,
+		UID: owner.UID, Installation: owner.Installation,
 		Owner: metadata[providers.MarkOwner], SpecMark: metadata[providers.MarkSpec],
-		CreatedAt: timestamp(i.GetCreationTimestamp()),
+		CreatedAt: parseTime(i.GetCreationTimestamp()),
 	}
 	if state == providers.StateRunning {
 		out.IP, out.EgressIP = address, egressOf(i)
 	}
-	if deleting && out.Reason == "" {
-		out.Reason = "the instance is being deleted"
-	}
 	return out
 }
 
-// remains is how a disk whose instance is gone is shown: it has the name, and the next
-// create would meet it.
-func remains(at place, d *computepb.Disk) providers.Instance {
-	whose := diskHolder(d)
+// diskAsInstance reports a leftover disk as a terminated instance, so that it is deleted before
+// the next create conflicts with it.
+func diskAsInstance(ref instanceRef, d *computepb.Disk) providers.Instance {
+	owner := diskHolder(d)
 	return providers.Instance{
-		ID: at.id(), State: providers.StateTerminated, Reason: "the instance is gone, and its disk is left",
-		UID: whose.UID, Installation: whose.Installation, Owner: described(d)[providers.MarkOwner],
-		CreatedAt: timestamp(d.GetCreationTimestamp()),
+		ID: ref.id(), State: providers.StateTerminated, Reason: "the instance is gone, but its disk remains",
+		UID: owner.UID, Installation: owner.Installation, Owner: diskMarks(d)[providers.MarkOwner],
+		CreatedAt: parseTime(d.GetCreationTimestamp()),
 	}
 }
 
-// items are the metadata of an instance by key.
-func items(i *computepb.Instance) map[string]string {
+func metadataMap(i *computepb.Instance) map[string]string {
 	all := map[string]string{}
 	for _, item := range i.GetMetadata().GetItems() {
 		all[item.GetKey()] = item.GetValue()
@@ -113,9 +105,9 @@ func items(i *computepb.Instance) map[string]string {
 	return all
 }
 
-// leaving reports whether an instance is on its way out by itself, so that a delete sent
-// now would be one of a storm.
-func leaving(i *computepb.Instance) bool {
+// isStopping reports whether the instance is shutting down, possibly because of an earlier
+// delete that must not be repeated.
+func isStopping(i *computepb.Instance) bool {
 	switch i.GetStatus() {
 	case "STOPPING", "DEPROVISIONING", "PENDING_STOP":
 		return true
@@ -123,8 +115,8 @@ func leaving(i *computepb.Instance) bool {
 	return false
 }
 
-// old reports whether a resource was there before the time.
-func old(created string, before time.Time) bool {
-	at := timestamp(created)
-	return !at.IsZero() && at.Before(before)
+// createdBefore is false for an invalid timestamp.
+func createdBefore(created string, before time.Time) bool {
+	t := parseTime(created)
+	return !t.IsZero() && t.Before(before)
 }

@@ -11,82 +11,80 @@ import (
 	transport "google.golang.org/api/transport/http"
 )
 
-// idlePerHost keeps the connections of many calls at once: all go to one host.
+// idlePerHost is high because all concurrent requests go to one host.
 const idlePerHost = 32
 
-// clients are Google's, over one pool of connections.
+// clients holds Google's API clients, which share one connection pool.
 type clients struct {
-	wire           *http.Transport
-	rounds         http.RoundTripper
-	options        []option.ClientOption
-	instanceClient *compute.InstancesClient
-	operationZone  *compute.ZoneOperationsClient
-	diskClient     *compute.DisksClient
-	zoneClient     *compute.ZonesClient
-	regionClient   *compute.RegionsClient
-	projectClient  *compute.ProjectsClient
-	firewallClient *compute.FirewallsClient
+	base            *http.Transport
+	roundTripper    http.RoundTripper
+	options         []option.ClientOption
+	instanceClient  *compute.InstancesClient
+	operationClient *compute.ZoneOperationsClient
+	diskClient      *compute.DisksClient
+	zoneClient      *compute.ZonesClient
+	regionClient    *compute.RegionsClient
+	projectClient   *compute.ProjectsClient
+	firewallClient  *compute.FirewallsClient
 }
 
-// newClients builds what makes calls, and makes none.
 func newClients(ctx context.Context, s settings) (clients, error) {
-	wire, ok := http.DefaultTransport.(*http.Transport)
+	base, ok := http.DefaultTransport.(*http.Transport)
 	if !ok {
-		wire = new(http.Transport)
+		base = new(http.Transport)
 	}
-	c := clients{wire: wire.Clone(), options: []option.ClientOption{option.WithLogger(silent())}}
-	c.wire.MaxIdleConnsPerHost = idlePerHost
-	rounds, err := newRounds(ctx, s, c.wire)
+	c := clients{base: base.Clone(), options: []option.ClientOption{option.WithLogger(discardLogger())}}
+	c.base.MaxIdleConnsPerHost = idlePerHost
+	roundTripper, err := newRoundTripper(ctx, s, c.base)
 	if err != nil {
 		return clients{}, err
 	}
-	c.rounds = rounds
+	c.roundTripper = roundTripper
 	if s.Endpoint != "" {
 		c.options = append(c.options, option.WithEndpoint(s.Endpoint))
 	}
-	return c, c.connect(ctx, rounds)
+	return c, c.connect(ctx, roundTripper)
 }
 
-// connect makes the clients. Errors are about options, not about the network.
-func (c *clients) connect(ctx context.Context, rounds http.RoundTripper) (err error) {
-	opts := append(c.options, option.WithHTTPClient(&http.Client{Transport: rounds})) //nolint:gocritic // a copy is meant
-	made := func(failed error) {
-		if err == nil && failed != nil {
-			err = fmt.Errorf("endpoint: %w", failed)
+// connect creates the clients. It does not use the network.
+func (c *clients) connect(ctx context.Context, roundTripper http.RoundTripper) (err error) {
+	opts := append(c.options, option.WithHTTPClient(&http.Client{Transport: roundTripper}))
+	keepFirst := func(clientErr error) {
+		if err == nil && clientErr != nil {
+			err = fmt.Errorf("endpoint: %w", clientErr)
 		}
 	}
 	var e error
 	c.instanceClient, e = compute.NewInstancesRESTClient(ctx, opts...)
-	made(e)
-	c.operationZone, e = compute.NewZoneOperationsRESTClient(ctx, opts...)
-	made(e)
+	keepFirst(e)
+	c.operationClient, e = compute.NewZoneOperationsRESTClient(ctx, opts...)
+	keepFirst(e)
 	c.diskClient, e = compute.NewDisksRESTClient(ctx, opts...)
-	made(e)
+	keepFirst(e)
 	c.zoneClient, e = compute.NewZonesRESTClient(ctx, opts...)
-	made(e)
+	keepFirst(e)
 	c.regionClient, e = compute.NewRegionsRESTClient(ctx, opts...)
-	made(e)
+	keepFirst(e)
 	c.projectClient, e = compute.NewProjectsRESTClient(ctx, opts...)
-	made(e)
+	keepFirst(e)
 	c.firewallClient, e = compute.NewFirewallsRESTClient(ctx, opts...)
-	made(e)
+	keepFirst(e)
 	return err
 }
 
-func (c *clients) close() { c.wire.CloseIdleConnections() }
+func (c *clients) close() { c.base.CloseIdleConnections() }
 
-// newRounds puts the credential and Google's own tracing over the connections. Its
-// tracing begins a trace where there is none, so a call without a caller's span takes
-// the way without it. Its own way to credentials keeps a token until it expires, also
-// when the file has another key by then, so the header is set here.
-func newRounds(ctx context.Context, s settings, wire http.RoundTripper) (http.RoundTripper, error) {
-	logged := wired(wire)
-	traced, err := transport.NewTransport(ctx, logged, option.WithoutAuthentication(), option.WithLogger(silent()))
+// newRoundTripper adds authentication, logging and tracing to base. Requests without a parent
+// span bypass Google's transport, which would start a new trace. The Authorization header is set
+// here because Google's transport caches a token across key rotation.
+func newRoundTripper(ctx context.Context, s settings, base http.RoundTripper) (http.RoundTripper, error) {
+	logged := withWireLog(base)
+	traced, err := transport.NewTransport(ctx, logged, option.WithoutAuthentication(), option.WithLogger(discardLogger()))
 	if err != nil {
 		return nil, fmt.Errorf("endpoint: %w", err)
 	}
-	tokens := newTokens(s, wire)
-	return roundTrip(func(r *http.Request) (*http.Response, error) { //nolint:contextcheck // it is the request's
+	tokens := newTokenSource(s, base)
+	return roundTrip(func(r *http.Request) (*http.Response, error) { //nolint:contextcheck // uses the request's context
 		r, err := tokens.authorize(r)
 		if err != nil {
 			return nil, err
@@ -98,8 +96,7 @@ func newRounds(ctx context.Context, s settings, wire http.RoundTripper) (http.Ro
 	}), nil
 }
 
-// roundTrip is an http.RoundTripper that is a function.
+// roundTrip adapts a function to http.RoundTripper.
 type roundTrip func(*http.Request) (*http.Response, error)
 
-// RoundTrip calls the function.
 func (f roundTrip) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }

@@ -12,14 +12,14 @@ import (
 )
 
 func (c Config) checkNames() error {
-	if !projectForm.MatchString(c.Project) {
-		return fmt.Errorf("project: %q is not the ID of a project", c.Project)
+	if !projectRE.MatchString(c.Project) {
+		return fmt.Errorf("project: %q is not a project ID, such as example-proj", c.Project)
 	}
 	for key, value := range map[string]string{
 		"machineType": c.MachineType, "networkTag": c.NetworkTag, "diskType": c.DiskType,
 	} {
-		if !resource.MatchString(value) {
-			return fmt.Errorf("%s: %q is not a name: a-z, 0-9 and '-', beginning with a letter", key, value)
+		if !resourceNameRE.MatchString(value) {
+			return fmt.Errorf("%s: %q is invalid; use a-z, 0-9 and '-', starting with a letter", key, value)
 		}
 	}
 	if _, err := imagePath(c.Project, c.Image); err != nil {
@@ -31,7 +31,7 @@ func (c Config) checkNames() error {
 	if _, err := subnetworkPath(c.Project, c.Subnetwork, "us-central1"); err != nil {
 		return fmt.Errorf("subnetwork: %w", err)
 	}
-	if c.ServiceAccount != "" && !account.MatchString(c.ServiceAccount) {
+	if c.ServiceAccount != "" && !serviceAccountRE.MatchString(c.ServiceAccount) {
 		return fmt.Errorf("serviceAccount: %q is not the e-mail address of a service account", c.ServiceAccount)
 	}
 	return nil
@@ -43,11 +43,11 @@ func (c Config) checkZones() error {
 		if err := providers.CheckLocation(key, zone); err != nil {
 			return err
 		}
-		if !zoneForm.MatchString(zone) {
+		if !zoneRE.MatchString(zone) {
 			return fmt.Errorf("%s: %q is not a zone, such as us-central1-a", key, zone)
 		}
 		if slices.Index(c.Zones, zone) != i {
-			return fmt.Errorf("%s: %q is there twice", key, zone)
+			return fmt.Errorf("%s: %q is listed twice", key, zone)
 		}
 	}
 	return nil
@@ -55,13 +55,13 @@ func (c Config) checkZones() error {
 
 func (c Config) checkChoices() error {
 	if c.Addressing != addressingExternal && c.Addressing != addressingInternal {
-		return fmt.Errorf("addressing: %q is neither %s nor %s", c.Addressing, addressingExternal, addressingInternal)
+		return fmt.Errorf("addressing: %q is invalid; use %s or %s", c.Addressing, addressingExternal, addressingInternal)
 	}
 	if c.Firewall != firewallManual && c.Firewall != firewallManaged {
-		return fmt.Errorf("firewall: %q is neither %s nor %s", c.Firewall, firewallManual, firewallManaged)
+		return fmt.Errorf("firewall: %q is invalid; use %s or %s", c.Firewall, firewallManual, firewallManaged)
 	}
-	if c.DiskSizeGb < 1 || c.DiskSizeGb > largestDiskGb {
-		return fmt.Errorf("diskSizeGb: %d is not between 1 and %d", c.DiskSizeGb, largestDiskGb)
+	if c.DiskSizeGb < 1 || c.DiskSizeGb > maxDiskGb {
+		return fmt.Errorf("diskSizeGb: %d is out of range; use 1 to %d", c.DiskSizeGb, maxDiskGb)
 	}
 	return nil
 }
@@ -77,10 +77,10 @@ func (c Config) checkLabels() error {
 
 func (c Config) checkRanges() error {
 	if c.Firewall == firewallManaged && len(c.SourceRanges) == 0 {
-		return fmt.Errorf("sourceRanges: [] lets nobody in; the firewall %q needs at least one CIDR", c.Firewall)
+		return fmt.Errorf("sourceRanges: [] allows no clients; firewall %q requires at least one CIDR", c.Firewall)
 	}
 	if c.Firewall != firewallManaged && len(c.SourceRanges) > 0 {
-		return fmt.Errorf("sourceRanges: %q has no use without the firewall %q", c.SourceRanges, firewallManaged)
+		return fmt.Errorf("sourceRanges: %q requires firewall %q", c.SourceRanges, firewallManaged)
 	}
 	for i, text := range c.SourceRanges {
 		if prefix, err := netip.ParsePrefix(text); err != nil || prefix.Masked() != prefix {
@@ -94,13 +94,13 @@ func (c Config) checkEndpoint() error {
 	if c.Endpoint == "" {
 		return nil
 	}
-	// A user or a query could be a secret, so the value is not told.
+	// The error omits the value, because user info or a query could hold a secret.
 	u, err := url.Parse(c.Endpoint)
 	if err != nil || u.Host == "" || u.User != nil || u.RawQuery != "" || !strings.HasPrefix(u.Scheme, "http") {
 		return errors.New("endpoint: is not the URL of a server, such as https://compute.googleapis.com")
 	}
-	if u.Scheme != "https" && !c.InsecureNoAuthentication && !loopback(u.Hostname()) {
-		return fmt.Errorf("endpoint: %q is not https: it would be sent the credential in the clear", u.Scheme+"://"+u.Host)
+	if u.Scheme != "https" && !c.InsecureNoAuthentication && !isLoopback(u.Hostname()) {
+		return fmt.Errorf("endpoint: %q would send credentials unencrypted; use https", u.Scheme+"://"+u.Host)
 	}
 	return nil
 }
@@ -110,14 +110,14 @@ func (c Config) checkInsecure() error {
 	case !c.InsecureNoAuthentication:
 		return nil
 	case c.Endpoint == "":
-		return fmt.Errorf("insecureNoAuthentication: %t needs an endpoint: Google takes no call without a credential", true)
+		return fmt.Errorf("insecureNoAuthentication: %t requires endpoint; Google's API needs credentials", true)
 	case c.CredentialsFile != "":
-		return fmt.Errorf("credentialsFile: %q is not used with insecureNoAuthentication", c.CredentialsFile)
+		return fmt.Errorf("credentialsFile: %q cannot be combined with insecureNoAuthentication", c.CredentialsFile)
 	}
 	return nil
 }
 
-func loopback(host string) bool {
+func isLoopback(host string) bool {
 	addr, err := netip.ParseAddr(host)
 	return host == "localhost" || err == nil && addr.IsLoopback()
 }

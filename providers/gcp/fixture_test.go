@@ -34,64 +34,63 @@ const (
 	region       = "us-central1"
 )
 
-// lab is a provider before a Compute Engine of its own, with the gate between them in the
-// test's hand.
-type lab struct {
+// fixture is a provider connected to its own fake Compute Engine through a gateway.
+type fixture struct {
 	*testing.T
 	providers.Provider
-	cloud *gcefake.Server
-	gate  *gate
-	cfg   gcp.Config
+	cloud   *gcefake.Server
+	gateway *gateway
+	cfg     gcp.Config
 }
 
-// step is how far the clock goes with each request, so that polling gets on and a test
-// that looks at once sees what is under way.
+// step is how far each request advances the fake's clock, so that polling makes progress and
+// intermediate states are observable.
 const step = 10 * time.Millisecond
 
-func usualPace() gcefake.Pace {
+func defaultPace() gcefake.Pace {
 	return gcefake.Pace{
 		Pending: 2 * step, Running: 2 * step, Provisioning: 10 * step, Staging: 10 * step,
 		Stopping: 5 * step, Deprovisioning: 5 * step,
 	}
 }
 
-func newLab(t *testing.T, change ...func(*gcp.Config)) *lab {
+func newFixture(t *testing.T, change ...func(*gcp.Config)) *fixture {
 	t.Helper()
-	cloud := gcefake.New(gcefake.Options{Clock: gcefake.Stepping(time.Now(), step), Pace: usualPace()})
-	l := &lab{T: t, cloud: cloud, gate: newGate(t, cloud)}
-	l.cfg = gcp.Config{
-		Project: project, Endpoint: l.gate.URL, CallTimeout: "2m", Image: "ubuntu-os-cloud/family/ubuntu-2404-lts-amd64",
+	cloud := gcefake.New(gcefake.Options{Clock: gcefake.Stepping(time.Now(), step), Pace: defaultPace()})
+	f := &fixture{T: t, cloud: cloud, gateway: newGateway(t, cloud)}
+	f.cfg = gcp.Config{
+		Project: project, Endpoint: f.gateway.URL, CallTimeout: "2m", Image: "ubuntu-os-cloud/family/ubuntu-2404-lts-amd64",
 		CredentialsFile: filepath.Join(t.TempDir(), "key.json"),
 	}
-	l.mount(keyFile(t, "first"))
+	f.writeKey(keyFile(t, "first"))
 	for _, c := range change {
-		c(&l.cfg)
+		c(&f.cfg)
 	}
-	l.Provider = l.reopen(installation)
-	return l
+	f.Provider = f.reopen(installation)
+	return f
 }
 
 // reopen returns another provider with the same configuration, as after a restart.
-func (l *lab) reopen(installation string) providers.Provider {
-	l.Helper()
-	p, err := gcp.New(l.Context(), providerName, installation, l.cfg)
-	require.NoError(l, err)
-	gcp.Hasten(p, soon)
-	l.Cleanup(func() { require.NoError(l, p.Close()) })
+func (f *fixture) reopen(installation string) providers.Provider {
+	f.Helper()
+	p, err := gcp.New(f.Context(), providerName, installation, f.cfg)
+	require.NoError(f, err)
+	gcp.SetPollTimeout(p, waitTimeout)
+	f.Cleanup(func() { require.NoError(f, p.Close()) })
 	return p
 }
 
-func (l *lab) mount(content string) {
-	l.Helper()
-	require.NoError(l, os.WriteFile(l.cfg.CredentialsFile, []byte(content), 0o600))
+func (f *fixture) writeKey(content string) {
+	f.Helper()
+	require.NoError(f, os.WriteFile(f.cfg.CredentialsFile, []byte(content), 0o600))
 }
 
-func (l *lab) remove() {
-	l.Helper()
-	require.NoError(l, os.Remove(l.cfg.CredentialsFile))
+func (f *fixture) removeKey() {
+	f.Helper()
+	require.NoError(f, os.Remove(f.cfg.CredentialsFile))
 }
 
-// request asks for an instance that no other test has.
+// request returns a request with a unique UID.
 func request(change ...func(*providers.CreateRequest)) providers.CreateRequest {
 	uid := "0f8fad5b-d9cb-469f-a165-" + strings.ToLower(rand.Text()[:12])
 	req := providers.CreateRequest{
@@ -107,77 +106,77 @@ func request(change ...func(*providers.CreateRequest)) providers.CreateRequest {
 
 func inRegion(req *providers.CreateRequest) { req.Placement = providers.Placement{Region: region} }
 
-func (l *lab) create(req providers.CreateRequest) string {
-	l.Helper()
-	id, err := l.Create(l.Context(), req)
-	require.NoError(l, err)
+func (f *fixture) create(req providers.CreateRequest) string {
+	f.Helper()
+	id, err := f.Create(f.Context(), req)
+	require.NoError(f, err)
 	return id
 }
 
-func (l *lab) get(id string) providers.Instance {
-	l.Helper()
-	found, err := l.Get(l.Context(), id)
-	require.NoError(l, err)
+func (f *fixture) get(id string) providers.Instance {
+	f.Helper()
+	found, err := f.Get(f.Context(), id)
+	require.NoError(f, err)
 	return *found
 }
 
 const (
-	soon = time.Minute // only guards against a hang
-	tick = time.Millisecond
+	waitTimeout = time.Minute // only guards against a hang
+	tick        = time.Millisecond
 )
 
-func (l *lab) running(id string) providers.Instance {
-	l.Helper()
+func (f *fixture) waitRunning(id string) providers.Instance {
+	f.Helper()
 	var found providers.Instance
-	require.Eventually(l, func() bool {
-		i, err := l.Get(l.Context(), id)
+	require.Eventually(f, func() bool {
+		i, err := f.Get(f.Context(), id)
 		if err == nil {
 			found = *i
 		}
 		return err == nil && found.State == providers.StateRunning
-	}, soon, tick)
+	}, waitTimeout, tick)
 	return found
 }
 
-// gone waits until Get says NotFound.
-func (l *lab) gone(id string) {
-	l.Helper()
-	require.Eventually(l, func() bool {
-		_, err := l.Get(l.Context(), id)
+// waitGone waits until Get returns NotFound.
+func (f *fixture) waitGone(id string) {
+	f.Helper()
+	require.Eventually(f, func() bool {
+		_, err := f.Get(f.Context(), id)
 		return providers.ClassOf(err) == providers.ErrNotFound
-	}, soon, tick)
+	}, waitTimeout, tick)
 }
 
-func at(id string) gcefake.Place {
+func placeOf(id string) gcefake.Place {
 	parts := strings.Split(id, "/")
 	return gcefake.Place{Zone: parts[1], Name: parts[3]}
 }
 
-func (l *lab) machine(id string) gcefake.Instance { return l.cloud.Instance(at(id)) }
+func (f *fixture) machine(id string) gcefake.Instance { return f.cloud.Instance(placeOf(id)) }
 
-// gate stands before the server: it looks at credentials, and can be shut.
-type gate struct {
+// gateway authenticates requests to the fake and can replace its responses.
+type gateway struct {
 	*httptest.Server
-	mu    sync.Mutex
-	keys  map[string]bool // key IDs that are taken
-	shut  http.HandlerFunc
-	conns atomic.Int64
+	mu      sync.Mutex
+	keys    map[string]bool // accepted key IDs
+	handler http.HandlerFunc
+	conns   atomic.Int64
 }
 
-func newGate(t *testing.T, behind http.Handler) *gate {
+func newGateway(t *testing.T, backend http.Handler) *gateway {
 	t.Helper()
-	g := &gate{keys: map[string]bool{"first": true}}
+	g := &gateway{keys: map[string]bool{"first": true}}
 	g.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		g.mu.Lock()
-		shut, known := g.shut, g.keys[keyID(r)]
+		handler, known := g.handler, g.keys[keyID(r)]
 		g.mu.Unlock()
 		switch {
-		case shut != nil:
-			shut(w, r)
+		case handler != nil:
+			handler(w, r)
 		case !known:
 			unauthorized(w, r)
 		default:
-			behind.ServeHTTP(w, r)
+			backend.ServeHTTP(w, r)
 		}
 	}))
 	g.Config.ConnState = func(_ net.Conn, state http.ConnState) {
@@ -197,23 +196,21 @@ func newGate(t *testing.T, behind http.Handler) *gate {
 	return g
 }
 
-// open is how many connections there are.
-func (g *gate) open() int64 { return g.conns.Load() }
+func (g *gateway) openConns() int64 { return g.conns.Load() }
 
-// with lets every request be answered in that way.
-func (g *gate) with(answer http.HandlerFunc) (open func()) {
+// override sends every request to handler.
+func (g *gateway) override(handler http.HandlerFunc) (restore func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.shut = answer
+	g.handler = handler
 	return func() {
 		g.mu.Lock()
 		defer g.mu.Unlock()
-		g.shut = nil
+		g.handler = nil
 	}
 }
 
-// takes lets one key in and no other.
-func (g *gate) takes(key string) {
+func (g *gateway) acceptOnly(key string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.keys = map[string]bool{key: true}
@@ -226,7 +223,7 @@ func unauthorized(w http.ResponseWriter, _ *http.Request) {
 		` "errors": [{"domain": "global", "reason": "authError"}], "status": "UNAUTHENTICATED"}}`))
 }
 
-// keyID is the key that a token was signed with.
+// keyID returns the ID of the key that signed the request's token.
 func keyID(r *http.Request) string {
 	token, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
 	head, _, _ := strings.Cut(token, ".")
@@ -241,33 +238,32 @@ func keyID(r *http.Request) string {
 	return fields.Kid
 }
 
-// down cuts every connection off.
-func down(w http.ResponseWriter, _ *http.Request) {
+func dropConnection(w http.ResponseWriter, _ *http.Request) {
 	conn, _, err := http.NewResponseController(w).Hijack()
 	if err == nil {
 		_ = conn.Close()
 	}
 }
 
-// htmlNotFound is what a server in between says of a path that it does not know.
+// htmlNotFound imitates a gateway's error page.
 func htmlNotFound(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/html; charset=UTF-8")
 	w.WriteHeader(http.StatusNotFound)
 	_, _ = w.Write([]byte("<!DOCTYPE html><title>Error 404 (Not Found)!!1</title>"))
 }
 
-// stall answers nothing until it is released.
-func (g *gate) stall() (release func()) {
+// stall blocks every request until release is called.
+func (g *gateway) stall() (release func()) {
 	released := make(chan struct{})
-	open := g.with(func(w http.ResponseWriter, r *http.Request) {
+	restore := g.override(func(w http.ResponseWriter, r *http.Request) {
 		select {
 		case <-released:
-			down(w, r)
+			dropConnection(w, r)
 		case <-r.Context().Done():
 		}
 	})
 	return sync.OnceFunc(func() {
-		open()
+		restore()
 		close(released)
 	})
 }
@@ -284,7 +280,7 @@ var privateKey = sync.OnceValue(func() string {
 	return string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}))
 })
 
-// keyFile is a key of a service account.
+// keyFile returns a service account key.
 func keyFile(t *testing.T, id string) string {
 	t.Helper()
 	text, err := json.Marshal(map[string]string{
