@@ -9,16 +9,15 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// api is what the provider asks of an API server, in the shapes of client-go's typed
-// clients. Those themselves know every group that Kubernetes has, which is a third of a
-// worker's binary, and of the memory that its pages take.
+// api is the subset of client-go's typed clients that the provider uses. Importing the real ones
+// would link every API group, which would make up a third of the worker binary.
 type api interface {
 	Pods(namespace string) podClient
 	ConfigMaps(namespace string) configMapClient
 	Nodes() nodeClient
 	NetworkPolicies(namespace string) policyClient
 	SelfSubjectAccessReviews() reviewClient
-	// Raw returns the answer at a path such as /readyz.
+	// Raw returns the response body for a path such as /readyz.
 	Raw(ctx context.Context, path string) ([]byte, error)
 }
 

@@ -16,17 +16,16 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// checkTime bounds a check of all namespaces.
-const checkTime = 15 * time.Second
+// checkTimeout covers all namespaces together.
+const checkTimeout = 15 * time.Second
 
-// right is a verb on a resource that the provider needs in a namespace.
-type right struct{ group, resource, verb, name string }
+// permission is an RBAC verb on a resource.
+type permission struct{ group, resource, verb, name string }
 
-func (r right) String() string { return r.verb + " " + r.resource }
+func (perm permission) String() string { return perm.verb + " " + perm.resource }
 
-// rightsOf is everything that a create, a look, a delete and a listing need.
-func rightsOf(installation, provider string, policy bool) []right {
-	rights := []right{
+func requiredPermissions(installation, provider string, policy bool) []permission {
+	required := []permission{
 		{"", "pods", "create", ""},
 		{"", "pods", "get", ""},
 		{"", "pods", "list", ""},
@@ -35,31 +34,31 @@ func rightsOf(installation, provider string, policy bool) []right {
 		{"", "configmaps", "get", ownerName(installation)},
 	}
 	if !policy {
-		return rights
+		return required
 	}
 	const group, resource = "networking.k8s.io", "networkpolicies"
 	name := policyName(installation, provider)
-	return append(rights, right{group, resource, "create", ""}, right{group, resource, "get", name},
-		right{group, resource, "update", name})
+	return append(required, permission{group, resource, "create", ""}, permission{group, resource, "get", name},
+		permission{group, resource, "update", name})
 }
 
-// Check tells for each namespace whether the API server answers, and whether it lets
-// this provider do what it does there. It changes nothing.
+// Check reports, for each namespace, whether the API server is reachable and grants the required
+// permissions. It modifies nothing.
 func (p *Provider) Check(ctx context.Context) []providers.TargetStatus {
-	ctx, cancel := context.WithTimeout(ctx, checkTime)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	server, err := p.version(ctx)
-	all := make([]providers.TargetStatus, len(p.set.namespaces))
-	for i, namespace := range p.set.namespaces {
+	serverVersion, err := p.version(ctx)
+	all := make([]providers.TargetStatus, len(p.settings.namespaces))
+	for i, namespace := range p.settings.namespaces {
 		if err != nil {
-			all[i] = statusOf(namespace, err)
+			all[i] = failedStatus(namespace, err)
 			continue
 		}
 		all[i] = p.checkNamespace(ctx, namespace)
 		if all[i].Details == nil {
 			all[i].Details = map[string]string{}
 		}
-		all[i].Details["version"] = server
+		all[i].Details["version"] = serverVersion
 	}
 	return all
 }
@@ -73,48 +72,48 @@ func (p *Provider) version(ctx context.Context) (string, error) {
 	}
 	var info version.Info
 	if json.Unmarshal(raw, &info) != nil || info.GitVersion == "" {
-		return "", transient("the answer to /version is none of an API server")
+		return "", transient("the response to /version is not from a Kubernetes API server")
 	}
 	return info.GitVersion, nil
 }
 
-// checkNamespace asks for every right, and lists one Pod, which proves reading.
+// checkNamespace reviews each permission, then lists one Pod to confirm that reads work.
 func (p *Provider) checkNamespace(ctx context.Context, namespace string) providers.TargetStatus {
 	var denied []string
 	details := map[string]string{}
-	for _, r := range rightsOf(p.installation, p.name, p.set.policy) {
-		allowed, err := p.may(ctx, namespace, r)
+	for _, perm := range requiredPermissions(p.installation, p.name, p.settings.policy) {
+		allowed, err := p.isAllowed(ctx, namespace, perm)
 		if err != nil {
-			return statusOf(namespace, err)
+			return failedStatus(namespace, err)
 		}
-		word := "allowed"
+		result := "allowed"
 		if !allowed {
-			word = "denied"
-			denied = append(denied, r.String())
+			result = "denied"
+			denied = append(denied, perm.String())
 		}
-		details[r.String()] = word
+		details[perm.String()] = result
 	}
 	if len(denied) > 0 {
 		return providers.TargetStatus{
 			Target: namespace, Reason: providers.ReasonForbidden, Details: details,
-			Message: "not allowed: " + strings.Join(denied, ", ") + "; the guide has the Role",
+			Message: "not allowed: " + strings.Join(denied, ", ") + "; apply the Role in deploy/kubernetes/rbac.yaml",
 		}
 	}
 	if err := p.listOne(ctx, namespace); err != nil {
-		return statusOf(namespace, err)
+		return failedStatus(namespace, err)
 	}
 	return providers.TargetStatus{Target: namespace, Ready: true, Reason: providers.ReasonReachable, Details: details}
 }
 
-func (p *Provider) may(ctx context.Context, namespace string, r right) (bool, error) {
+func (p *Provider) isAllowed(ctx context.Context, namespace string, perm permission) (bool, error) {
 	review := &authorizationv1.SelfSubjectAccessReview{Spec: authorizationv1.SelfSubjectAccessReviewSpec{
 		ResourceAttributes: &authorizationv1.ResourceAttributes{
-			Namespace: namespace, Group: r.group, Resource: r.resource, Verb: r.verb, Name: r.name,
+			Namespace: namespace, Group: perm.group, Resource: perm.resource, Verb: perm.verb, Name: perm.name,
 		},
 	}}
 	return call(ctx, p, func(ctx context.Context, c api) (bool, error) {
-		answer, err := c.SelfSubjectAccessReviews().Create(ctx, review, metav1.CreateOptions{})
-		return err == nil && answer.Status.Allowed, err
+		resp, err := c.SelfSubjectAccessReviews().Create(ctx, review, metav1.CreateOptions{})
+		return err == nil && resp.Status.Allowed, err
 	})
 }
 
@@ -125,18 +124,18 @@ func (p *Provider) listOne(ctx context.Context, namespace string) error {
 	return err
 }
 
-func statusOf(namespace string, err error) providers.TargetStatus {
-	return providers.TargetStatus{Target: namespace, Reason: reasonOf(err), Message: hinted(err).Error()}
+func failedStatus(namespace string, err error) providers.TargetStatus {
+	return providers.TargetStatus{Target: namespace, Reason: checkReason(err), Message: withHint(err).Error()}
 }
 
-func reasonOf(err error) string {
-	status, answered := errors.AsType[*apierrors.StatusError](err)
+func checkReason(err error) string {
+	status, isStatus := errors.AsType[*apierrors.StatusError](err)
 	switch {
 	case apierrors.IsUnauthorized(err):
 		return providers.ReasonUnauthorized
 	case apierrors.IsForbidden(err):
 		return providers.ReasonForbidden
-	case answered && !fromElsewhere(status.Status()):
+	case isStatus && !fromGateway(status.Status()):
 		return providers.ReasonAPIError
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return providers.ReasonTimeout

@@ -14,17 +14,17 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
 )
 
-func (l *lab) check(t *testing.T) []providers.TargetStatus {
+func (f *fixture) check(t *testing.T) []providers.TargetStatus {
 	t.Helper()
-	return l.Provider.(*kubernetes.Provider).Check(t.Context())
+	return f.Provider.(*kubernetes.Provider).Check(t.Context())
 }
 
-func TestACheckAsksForEveryRightInEveryNamespace(t *testing.T) {
+func TestCheck_ReviewsAllPermissionsInEachNamespace(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	all := l.check(t)
+	f := newFixture(t)
+	all := f.check(t)
 	require.Len(t, all, 2)
-	require.Equal(t, []string{namespace, elsewhere}, []string{all[0].Target, all[1].Target})
+	require.Equal(t, []string{namespace, otherNamespace}, []string{all[0].Target, all[1].Target})
 	for _, status := range all {
 		require.True(t, status.Ready, status.Message)
 		require.Equal(t, providers.ReasonReachable, status.Reason)
@@ -37,14 +37,14 @@ func TestACheckAsksForEveryRightInEveryNamespace(t *testing.T) {
 	}
 }
 
-func TestACheckNamesTheMissingRight(t *testing.T) {
+func TestCheck_NamesMissingPermission(t *testing.T) {
 	t.Parallel()
 	for _, verb := range []string{"create", "get", "list", "delete"} {
 		t.Run(verb, func(t *testing.T) {
 			t.Parallel()
-			l := newLab(t)
-			l.server.Revoke(verb, "pods")
-			for _, status := range l.check(t) {
+			f := newFixture(t)
+			f.server.Revoke(verb, "pods")
+			for _, status := range f.check(t) {
 				require.False(t, status.Ready)
 				require.Equal(t, providers.ReasonForbidden, status.Reason)
 				require.Contains(t, status.Message, verb+" pods")
@@ -55,27 +55,27 @@ func TestACheckNamesTheMissingRight(t *testing.T) {
 	}
 }
 
-func TestReasonsOfACheck(t *testing.T) {
+func TestCheck_Reasons(t *testing.T) {
 	t.Parallel()
 	html := map[string]string{"Content-Type": "text/html"}
 	for name, c := range map[string]struct {
 		fault kubeapi.Fault
 		want  string
 	}{
-		"the token has expired":  {kubeapi.Answer(apierrors.NewUnauthorized("Unauthorized")), providers.ReasonUnauthorized},
-		"no connection":          {kubeapi.CutOff, providers.ReasonUnreachable},
-		"a page of a gateway":    {kubeapi.Body(http.StatusBadGateway, html, []byte("<html>")), providers.ReasonUnreachable},
-		"a login page":           {kubeapi.Body(http.StatusOK, html, []byte("<html>login")), providers.ReasonUnreachable},
-		"an error of the server": {kubeapi.Answer(apierrors.NewInternalError(context.Canceled)), providers.ReasonAPIError},
+		"the token has expired": {kubeapi.Answer(apierrors.NewUnauthorized("Unauthorized")), providers.ReasonUnauthorized},
+		"no connection":         {kubeapi.CutOff, providers.ReasonUnreachable},
+		"gateway error page":    {kubeapi.Body(http.StatusBadGateway, html, []byte("<html>")), providers.ReasonUnreachable},
+		"a login page":          {kubeapi.Body(http.StatusOK, html, []byte("<html>login")), providers.ReasonUnreachable},
+		"internal server error": {kubeapi.Answer(apierrors.NewInternalError(context.Canceled)), providers.ReasonAPIError},
 		"reviews are not allowed": {
 			kubeapi.Only("create", "selfsubjectaccessreviews", kubeapi.Answer(kubeapi.OverQuota())), providers.ReasonForbidden,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := newLab(t)
-			l.server.Break(c.fault)
-			for _, status := range l.check(t) {
+			f := newFixture(t)
+			f.server.Break(c.fault)
+			for _, status := range f.check(t) {
 				require.False(t, status.Ready)
 				require.Equal(t, c.want, status.Reason, status.Message)
 				require.NotEmpty(t, status.Message)
@@ -84,31 +84,31 @@ func TestReasonsOfACheck(t *testing.T) {
 	}
 }
 
-func TestACheckThatIsNotAnsweredEnds(t *testing.T) {
+func TestCheck_TimesOut(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	release := l.server.Stall()
+	f := newFixture(t)
+	release := f.server.Stall()
 	defer release()
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	for _, status := range l.Provider.(*kubernetes.Provider).Check(ctx) {
+	for _, status := range f.Provider.(*kubernetes.Provider).Check(ctx) {
 		require.Equal(t, providers.ReasonTimeout, status.Reason, status.Message)
 	}
 }
 
-// The shipped Role is all that a provider needs, and it needs all of it. The server
-// refuses what the Role does not grant, here and in the whole suite.
-func TestTheShippedRoleIsUsedToTheLastVerb(t *testing.T) {
+// The fake server enforces the shipped Role in every test. This one checks that no verb is
+// unused.
+func TestRole_GrantsExactlyWhatIsUsed(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	id, err := l.Create(t.Context(), request("u"))
+	f := newFixture(t)
+	id, err := f.Create(t.Context(), request("u"))
 	require.NoError(t, err)
-	_, err = l.ListByTag(t.Context())
+	_, err = f.ListByTag(t.Context())
 	require.NoError(t, err)
-	l.cfg.AllowedClients = []string{"10.20.0.0/16"}
-	_, err = l.open(t, installation).Create(t.Context(), request("v"))
+	f.cfg.AllowedClients = []string{"10.20.0.0/16"}
+	_, err = f.open(t, installation).Create(t.Context(), request("v"))
 	require.NoError(t, err)
-	require.NoError(t, l.Delete(t.Context(), id))
+	require.NoError(t, f.Delete(t.Context(), id))
 	var granted []string
 	for _, r := range kubeapi.Rules(t, rolePath, installation) {
 		for _, resource := range r.Resources {
@@ -117,5 +117,5 @@ func TestTheShippedRoleIsUsedToTheLastVerb(t *testing.T) {
 			}
 		}
 	}
-	require.ElementsMatch(t, granted, l.server.Used())
+	require.ElementsMatch(t, granted, f.server.Used())
 }

@@ -34,25 +34,25 @@ func transient(format string, args ...any) error {
 	return &classed{providers.ErrTransient, fmt.Errorf(format, args...)}
 }
 
-// throttled is a call that the API server kept refusing for its rate, until time was up.
-type throttled struct {
-	after time.Duration // that the server asked to wait; 0: it did not say
-	err   error
+// throttledError is a call that timed out while the API server was returning 429.
+type throttledError struct {
+	retryAfter time.Duration // 0 if the header was absent
+	err        error
 }
 
-func (t *throttled) Error() string {
-	return fmt.Sprintf("the API server refuses for now (429, retry after %s): %v", t.after, t.err)
+func (t *throttledError) Error() string {
+	return fmt.Sprintf("throttled by the API server (429, retry after %s): %v", t.retryAfter, t.err)
 }
-func (t *throttled) Unwrap() error { return t.err }
+func (t *throttledError) Unwrap() error { return t.err }
 
-// classify gives every error its class; what is unknown is Transient. Only a Get of the
-// Pod that the server itself misses is NotFound: a 404 may be a page of a gateway, or
-// about a namespace or a path. Contract §5.
+// classify returns the class of err; unknown errors are Transient. NotFound requires a Get and a
+// Status that names the Pod, because a 404 can also come from a gateway or refer to the
+// namespace. Contract §5.
 func classify(err error, op, name string) providers.Class {
 	if c, ok := errors.AsType[*classed](err); ok {
 		return c.class
 	}
-	if _, ok := errors.AsType[*throttled](err); ok {
+	if _, ok := errors.AsType[*throttledError](err); ok {
 		return providers.ErrQuotaExceeded
 	}
 	if status, ok := errors.AsType[*apierrors.StatusError](err); ok {
@@ -61,7 +61,7 @@ func classify(err error, op, name string) providers.Class {
 	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return providers.ErrTransient
 	}
-	if untrusted(err) != "" {
+	if certificateHint(err) != "" {
 		return providers.ErrPermanent
 	}
 	return providers.ErrTransient
@@ -71,12 +71,12 @@ func classifyStatus(s metav1.Status, op, name string) providers.Class {
 	if s.Code == http.StatusTooManyRequests {
 		return providers.ErrQuotaExceeded
 	}
-	if fromElsewhere(s) {
-		return classifyPage(s)
+	if fromGateway(s) {
+		return classifyGateway(s)
 	}
 	switch s.Code {
 	case http.StatusNotFound:
-		return classifyMissing(s, op, name)
+		return classify404(s, op, name)
 	case http.StatusForbidden:
 		return classifyForbidden(s)
 	case http.StatusUnauthorized, http.StatusBadRequest, http.StatusUnprocessableEntity,
@@ -88,26 +88,25 @@ func classifyStatus(s metav1.Status, op, name string) providers.Class {
 	}
 }
 
-// classifyPage is about an answer that is none of the API server's. What denies access
-// stays until somebody changes it; the rest may be a gateway without a server behind it.
-func classifyPage(s metav1.Status) providers.Class {
+// classifyGateway classifies a response that is not a Kubernetes Status. Denied access needs an
+// administrator; anything else may mean that the API server is down.
+func classifyGateway(s metav1.Status) providers.Class {
 	if s.Code == http.StatusForbidden || s.Code == http.StatusUnauthorized {
 		return providers.ErrPermanent
 	}
 	return providers.ErrTransient
 }
 
-func classifyMissing(s metav1.Status, op, name string) providers.Class {
-	if op == providers.OpGet && isAbout(s, "pods", name) {
+func classify404(s metav1.Status, op, name string) providers.Class {
+	if op == providers.OpGet && isNotFoundStatus(s, "pods", name) {
 		return providers.ErrNotFound
 	}
 	return providers.ErrPermanent
 }
 
-// classifyForbidden tells a quota from a missing right: status, reason and details are
-// the same, and only the admission's own words differ. "failed quota" is a Pod that
-// names no limits, for which no waiting helps; an unknown status is a quota that is
-// being counted.
+// classifyForbidden distinguishes quota errors from missing permissions, which differ only in
+// the message. "failed quota" (a Pod without limits) is permanent; "status unknown" means that
+// usage is still being calculated.
 func classifyForbidden(s metav1.Status) providers.Class {
 	switch {
 	case s.Reason != metav1.StatusReasonForbidden, hasCause(s, corev1.NamespaceTerminatingCause):
@@ -121,20 +120,19 @@ func classifyForbidden(s metav1.Status) providers.Class {
 	}
 }
 
-// isAbout reports whether a status of the API server names an object of a resource.
-func isAbout(s metav1.Status, resource, name string) bool {
-	return !fromElsewhere(s) && s.Reason == metav1.StatusReasonNotFound && s.Details != nil &&
+// isNotFoundStatus reports whether the API server itself reported this object missing.
+func isNotFoundStatus(s metav1.Status, resource, name string) bool {
+	return !fromGateway(s) && s.Reason == metav1.StatusReasonNotFound && s.Details != nil &&
 		s.Details.Kind == resource && s.Details.Name == name
 }
 
-// missing reports whether an error says that an object is not there.
-func missing(err error, resource, name string) bool {
+func isNotFound(err error, resource, name string) bool {
 	status, ok := errors.AsType[*apierrors.StatusError](err)
-	return ok && isAbout(status.Status(), resource, name)
+	return ok && isNotFoundStatus(status.Status(), resource, name)
 }
 
-// fromElsewhere reports whether client-go made the status up, from an answer that is none.
-func fromElsewhere(s metav1.Status) bool {
+// fromGateway reports whether client-go synthesised s from a response that was not a Status.
+func fromGateway(s metav1.Status) bool {
 	return hasCause(s, metav1.CauseTypeUnexpectedServerResponse)
 }
 
@@ -150,7 +148,7 @@ func hasCause(s metav1.Status, cause metav1.CauseType) bool {
 	return false
 }
 
-// The alerts by which a server refuses a client certificate (RFC 8446, section 6).
+// TLS alerts that reject a client certificate (RFC 8446, section 6).
 const (
 	firstCertificateAlert = 42
 	lastCertificateAlert  = 46
@@ -159,28 +157,27 @@ const (
 	certificateRequired   = 116
 )
 
-// untrusted is what to do about certificates that one side does not take; "" for any
-// other error.
-func untrusted(err error) string {
+// certificateHint explains a certificate error. It returns "" for other errors.
+func certificateHint(err error) string {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return "the API server's certificate is of an authority that the kubeconfig or ca.crt does not have"
+		return "the API server's certificate authority is not in the kubeconfig or ca.crt"
 	}
 	if _, ok := errors.AsType[x509.HostnameError](err); ok {
-		return "the API server's certificate does not have the name that the configuration calls it by"
+		return "the API server's certificate does not match the configured host name"
 	}
 	if e, ok := errors.AsType[x509.CertificateInvalidError](err); ok {
 		if e.Reason == x509.Expired {
-			return "the API server's certificate is not valid today: renew it, or set the clock of this machine"
+			return "the API server's certificate is expired or not yet valid: renew it, or correct this machine's clock"
 		}
 		return "the API server's certificate cannot be used"
 	}
-	if alert, ok := errors.AsType[tls.AlertError](err); ok && refusesClient(alert) {
-		return "the API server refuses the client certificate: it may have expired, or be of another cluster"
+	if alert, ok := errors.AsType[tls.AlertError](err); ok && rejectsClientCert(alert) {
+		return "the API server rejected the client certificate: it may have expired or belong to another cluster"
 	}
 	return ""
 }
 
-func refusesClient(a tls.AlertError) bool {
+func rejectsClientCert(a tls.AlertError) bool {
 	return a >= firstCertificateAlert && a <= lastCertificateAlert ||
 		a == unknownAuthority || a == accessDenied || a == certificateRequired
 }

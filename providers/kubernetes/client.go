@@ -19,71 +19,68 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// The bounds of one call.
 const (
-	callTime      = 20 * time.Second // the retries that client-go makes included
-	dialTime      = 5 * time.Second
-	handshakeTime = 5 * time.Second
-	idleTime      = 90 * time.Second
-	// A connection on which nothing came for silentTime is asked, and given up when there
-	// is no answer: a load balancer may have forgotten it.
-	silentTime = 30 * time.Second
-	pingTime   = 15 * time.Second
+	callTimeout      = 20 * time.Second // includes client-go's retries
+	dialTimeout      = 5 * time.Second
+	handshakeTimeout = 5 * time.Second
+	idleTimeout      = 90 * time.Second
+	// Idle HTTP/2 connections are pinged, because a load balancer may have dropped them.
+	pingAfter   = 30 * time.Second
+	pingTimeout = 15 * time.Second
 )
 
 const userAgent = "egressfleet"
 
-// connection is the seam: what gives a call its client. client-go's own fake clientset
-// stands behind it as well as the real one.
+// connection supplies the client for each call. Tests substitute a fake.
 type connection interface {
-	// client returns the client of the credentials as they are now, and their sum.
+	// client returns a client for the current credentials, and their digest.
 	client(ctx context.Context) (api, [sha256.Size]byte, error)
 	close()
 }
 
-// dialer keeps the client of the credentials that it has seen last. It dials nothing.
-type dialer struct {
-	access  access
-	limiter flowcontrol.RateLimiter // of the provider: new credentials are no new allowance
+// clientCache rebuilds the client whenever the credential files change.
+type clientCache struct {
+	access  accessConfig
+	limiter flowcontrol.RateLimiter // shared, so that rotation does not reset the rate limit
 
-	mu   sync.Mutex
-	sum  [sha256.Size]byte
-	last api
-	idle func()
+	mu        sync.Mutex
+	sum       [sha256.Size]byte
+	cached    api
+	closeIdle func()
 }
 
-func (d *dialer) client(context.Context) (api, [sha256.Size]byte, error) {
-	m, err := d.access.read()
+func (c *clientCache) client(context.Context) (api, [sha256.Size]byte, error) {
+	creds, err := c.access.read()
 	if err != nil {
-		return nil, m.sum, err
+		return nil, creds.sum, err
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.last != nil && d.sum == m.sum {
-		return d.last, d.sum, nil
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.cached != nil && c.sum == creds.sum {
+		return c.cached, c.sum, nil
 	}
-	client, letGo, err := newClient(m.rest, d.limiter)
+	client, closeIdle, err := newClient(creds.rest, c.limiter)
 	if err != nil {
-		return nil, m.sum, permanent("the access to the API server cannot be used: %w", err)
+		return nil, creds.sum, permanent("cannot create a Kubernetes client: %w", err)
 	}
-	if d.idle != nil {
-		d.idle()
+	if c.closeIdle != nil {
+		c.closeIdle()
 	}
-	d.last, d.sum, d.idle = client, m.sum, letGo
-	return client, m.sum, nil
+	c.cached, c.sum, c.closeIdle = client, creds.sum, closeIdle
+	return client, creds.sum, nil
 }
 
-func (d *dialer) close() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.idle != nil {
-		d.idle()
+func (c *clientCache) close() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closeIdle != nil {
+		c.closeIdle()
 	}
-	d.last, d.idle = nil, nil
+	c.cached, c.closeIdle = nil, nil
 }
 
-// newClient builds a client on a transport of its own: client-go would keep one for each
-// token that there ever was.
+// newClient builds a client with a private transport, because client-go's transport cache would
+// grow with every rotation. The returned function closes idle connections.
 func newClient(cfg *rest.Config, limiter flowcontrol.RateLimiter) (api, func(), error) {
 	tlsConfig, err := rest.TLSConfigFor(cfg)
 	if err != nil {
@@ -91,79 +88,76 @@ func newClient(cfg *rest.Config, limiter flowcontrol.RateLimiter) (api, func(), 
 	}
 	proxy := cfg.Proxy
 	if proxy == nil {
-		proxy = noProxy // the default would ask the environment
+		proxy = noProxy // ignore HTTPS_PROXY
 	}
-	// The defaults of client-go's own transport would come from the environment.
+	// client-go's own transport takes defaults from the environment.
 	base := &http.Transport{
-		Proxy: proxy, TLSClientConfig: tlsConfig, TLSHandshakeTimeout: handshakeTime, IdleConnTimeout: idleTime,
-		DialContext: (&net.Dialer{Timeout: dialTime}).DialContext, ForceAttemptHTTP2: true,
-		HTTP2: &http.HTTP2Config{SendPingTimeout: silentTime, PingTimeout: pingTime},
+		Proxy: proxy, TLSClientConfig: tlsConfig, TLSHandshakeTimeout: handshakeTimeout, IdleConnTimeout: idleTimeout,
+		DialContext: (&net.Dialer{Timeout: dialTimeout}).DialContext, ForceAttemptHTTP2: true,
+		HTTP2: &http.HTTP2Config{SendPingTimeout: pingAfter, PingTimeout: pingTimeout},
 	}
 	cfg.UserAgent, cfg.RateLimiter = userAgent, limiter
-	cfg.ContentType = runtime.ContentTypeJSON // as what people read in an audit log and a capture
-	cfg.WarningHandlerWithContext = warnings{}
-	cfg.WrapTransport = func(rt http.RoundTripper) http.RoundTripper { return traced(watched{rt}) }
+	cfg.ContentType = runtime.ContentTypeJSON // readable in audit logs and captures
+	cfg.WarningHandlerWithContext = warningLogger{}
+	cfg.WrapTransport = func(rt http.RoundTripper) http.RoundTripper { return withTracing(loggingTransport{rt}) }
 	wrapped, err := rest.HTTPWrappersForConfig(cfg, base)
 	if err != nil {
 		return nil, nil, err
 	}
-	client, err := newWire(cfg, &http.Client{Transport: wrapped})
+	client, err := newRESTAPI(cfg, &http.Client{Transport: wrapped})
 	if err != nil {
 		return nil, nil, err
 	}
 	return client, base.CloseIdleConnections, nil
 }
 
-func noProxy(*http.Request) (*url.URL, error) { return nil, nil } //nolint:nilnil // net/http's way to say none
+func noProxy(*http.Request) (*url.URL, error) { return nil, nil } //nolint:nilnil // nil means no proxy
 
-func fixedProxy(u *url.URL) func(*http.Request) (*url.URL, error) { return http.ProxyURL(u) }
+// warningLogger sends API server warnings to the call's logger instead of stderr.
+type warningLogger struct{}
 
-// warnings puts what the API server warns of into the log of the call; client-go would
-// write it to the standard error.
-type warnings struct{}
-
-// HandleWarningHeaderWithContext logs a warning of the API server.
-func (warnings) HandleWarningHeaderWithContext(ctx context.Context, code int, _, text string) {
+func (warningLogger) HandleWarningHeaderWithContext(ctx context.Context, code int, _, text string) {
 	if code == http.StatusOK || text == "" {
 		return
 	}
-	providers.Logger(ctx).LogAttrs(ctx, providers.LevelDetail, "kubernetes API server warns", slog.String("warning", text))
+	providers.Logger(ctx).LogAttrs(ctx, providers.LevelDetail, "kubernetes API server warning",
+		slog.String("warning", text))
 }
 
-// call makes one call with a bound of its own. A token that has expired is read again
-// at every call; one that was swapped while the call was under way costs a second try.
+// call runs do with a timeout and freshly read credentials. It retries once after a 401 if the
+// credentials have rotated since, and once after an RBAC denial if the server is ready.
 func call[T any](
 	ctx context.Context, p *Provider, do func(context.Context, api) (T, error),
-) (answer T, err error) {
-	ctx, cancel := context.WithTimeout(ctx, p.callTime)
+) (result T, err error) {
+	ctx, cancel := context.WithTimeout(ctx, p.callTimeout)
 	defer cancel()
-	ctx, said := withVerdict(withClientLines(ctx))
+	ctx, throttle := withThrottleState(withClientLogger(ctx))
 	client, sum, err := p.connection.client(ctx)
 	if err != nil {
-		return answer, err
+		return result, err
 	}
-	answer, err = do(ctx, client)
+	result, err = do(ctx, client)
 	if apierrors.IsUnauthorized(err) {
-		if again, now, readErr := p.connection.client(ctx); readErr == nil && now != sum {
-			client = again
-			answer, err = do(ctx, client)
+		if fresh, freshSum, readErr := p.connection.client(ctx); readErr == nil && freshSum != sum {
+			client = fresh
+			result, err = do(ctx, client)
 		}
 	}
-	if lacksRight(err) {
-		if starts := ready(ctx, client); starts != nil {
-			return answer, transient("the API server is not ready (%v), and may not know the roles yet: %w", starts, err)
+	if isRBACDenial(err) {
+		if notReady := checkReady(ctx, client); notReady != nil {
+			return result, transient("the API server is not ready (%v) and may not have loaded RBAC rules: %w", notReady, err)
 		}
-		answer, err = do(ctx, client)
+		result, err = do(ctx, client)
 	}
 	if err != nil {
-		return answer, said.explain(err)
+		return result, throttle.wrap(err)
 	}
-	return answer, nil
+	return result, nil
 }
 
-// hinted adds to an error what to do about it, where its own words do not say.
-func hinted(err error) error {
-	if hint := untrusted(err); hint != "" {
+// withHint appends advice to certificate errors.
+func withHint(err error) error {
+	if hint := certificateHint(err); hint != "" {
 		return fmt.Errorf("%w (%s)", err, hint)
 	}
 	return err

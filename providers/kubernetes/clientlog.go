@@ -11,10 +11,9 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// withClientLines lets client-go log to the logger of the call, as detail: a long wait
-// for qps, an answer that is cut off. By itself it writes to the standard error. Its finer
-// lines stay off, since they hold headers and bodies; watched has those of a request.
-func withClientLines(ctx context.Context) context.Context {
+// withClientLogger sends client-go's logs to the call's logger at LevelDetail instead of stderr.
+// Its verbose levels stay off, because they include headers and bodies.
+func withClientLogger(ctx context.Context) context.Context {
 	log := providers.Logger(ctx)
 	if !log.Enabled(ctx, providers.LevelDetail) {
 		return klog.NewContext(ctx, logr.Discard())

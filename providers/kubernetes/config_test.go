@@ -14,7 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kubernetes"
 )
 
-func TestConfigurationsThatAreRefused(t *testing.T) {
+func TestConfig_RejectsInvalidValues(t *testing.T) {
 	t.Parallel()
 	small := map[string]string{"cpu": "50m", "memory": "64Mi"}
 	machine := func(m kubernetes.MachineType) func(*kubernetes.Config) {
@@ -27,36 +27,36 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 		"no namespace":             {func(c *kubernetes.Config) { c.Namespace = "" }, `namespace: ""`},
 		"a namespace with a slash": {func(c *kubernetes.Config) { c.Namespace = "a/b" }, `namespace: "a/b"`},
 		"a namespace in capitals":  {func(c *kubernetes.Config) { c.Namespace = "Egress" }, `namespace: "Egress"`},
-		"a former one that is none": {
+		"empty former namespace": {
 			func(c *kubernetes.Config) { c.FormerNamespaces = []string{"a", ""} }, `formerNamespaces[1]: ""`,
 		},
 		"an image with a space": {func(c *kubernetes.Config) { c.Image = "a b" }, `image: "a b"`},
-		"nobody may use it":     {func(c *kubernetes.Config) { c.ClusterRanges = nil }, "allowedClients: []"},
-		"everybody may use it": {
+		"no clients":            {func(c *kubernetes.Config) { c.ClusterRanges = nil }, "allowedClients: []"},
+		"all IPv4 clients": {
 			func(c *kubernetes.Config) { c.AllowedClients = []string{"0.0.0.0/0"} },
 			`allowedClients[0]: "0.0.0.0/0" is wider than /8`,
 		},
-		"half of everybody": {
+		"wide prober range": {
 			func(c *kubernetes.Config) { c.Probers = []string{"10.0.0.0/8", "128.0.0.0/1"} },
 			`probers[1]: "128.0.0.0/1" is wider`,
 		},
-		"everybody of IPv6": {
+		"wide IPv6 range": {
 			func(c *kubernetes.Config) { c.ClusterRanges = []string{"2000::/3"} },
 			`clusterRanges[0]: "2000::/3" is wider than /16`,
 		},
-		"an address": {
-			func(c *kubernetes.Config) { c.AllowedClients = []string{"10.0.0.1"} }, `allowedClients[0]: "10.0.0.1" is no CIDR`,
+		"address without prefix length": {
+			func(c *kubernetes.Config) { c.AllowedClients = []string{"10.0.0.1"} }, `allowedClients[0]: "10.0.0.1" is not a CIDR`,
 		},
-		"bits beyond the length": {
-			func(c *kubernetes.Config) { c.DeniedTargets = []string{"10.0.0.1/8"} }, `deniedTargets[0]: "10.0.0.1/8" has bits`,
+		"host bits set": {
+			func(c *kubernetes.Config) { c.DeniedTargets = []string{"10.0.0.1/8"} }, `deniedTargets[0]: "10.0.0.1/8" has host bits`,
 		},
-		"another policy": {func(c *kubernetes.Config) { c.NetworkPolicy = "strict" }, `networkPolicy: "strict"`},
+		"unknown policy mode": {func(c *kubernetes.Config) { c.NetworkPolicy = "strict" }, `networkPolicy: "strict"`},
 		"no memory": {
 			machine(kubernetes.MachineType{Requests: map[string]string{"cpu": "1"}, Limits: small}),
 			"machineTypes.m.requests.memory",
 		},
 		"no limit": {machine(kubernetes.MachineType{Requests: small}), "machineTypes.m.limits.cpu"},
-		"a quantity that is none": {
+		"invalid quantity": {
 			machine(kubernetes.MachineType{Requests: map[string]string{"cpu": "much", "memory": "1Gi"}, Limits: small}),
 			`machineTypes.m.requests.cpu: "much"`,
 		},
@@ -64,37 +64,37 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 			machine(kubernetes.MachineType{Requests: map[string]string{"cpu": "1", "memory": "1Gi"}, Limits: small}),
 			`machineTypes.m.requests.`,
 		},
-		"a type in a namespace that is none": {
+		"invalid machine type namespace": {
 			machine(kubernetes.MachineType{Namespace: "A", Requests: small, Limits: small}), `machineTypes.m.namespace: "A"`,
 		},
-		"less than nothing a second": {func(c *kubernetes.Config) { c.QPS = -1 }, "qps: -1"},
-		"less than nothing at once":  {func(c *kubernetes.Config) { c.Burst = -1 }, "burst: -1"},
-		"a context of nothing":       {func(c *kubernetes.Config) { c.Context = "x" }, `context: "x"`},
-		"a server in plain text":     {func(c *kubernetes.Config) { c.Server = "http://a" }, `server: "http://a"`},
-		"a server twice": {
+		"negative qps":               {func(c *kubernetes.Config) { c.QPS = -1 }, "qps: -1"},
+		"negative burst":             {func(c *kubernetes.Config) { c.Burst = -1 }, "burst: -1"},
+		"context without kubeconfig": {func(c *kubernetes.Config) { c.Context = "x" }, `context: "x"`},
+		"http server":                {func(c *kubernetes.Config) { c.Server = "http://a" }, `server: "http://a"`},
+		"server with kubeconfig": {
 			func(c *kubernetes.Config) { c.Server, c.Kubeconfig = "https://a", "/x" }, `server: "https://a"`,
 		},
 		"a service account beside a kubeconfig": {
 			func(c *kubernetes.Config) { c.ServiceAccountDir, c.Kubeconfig = "/sa", "/x" }, `serviceAccountDir: "/sa"`,
 		},
-		"a proxy of another kind": {
+		"unsupported proxy scheme": {
 			func(c *kubernetes.Config) { c.ProxyURL = "ftp://a" }, `proxyURL: the scheme "ftp"`,
 		},
 		"a proxy without a host": {func(c *kubernetes.Config) { c.ProxyURL = "http://" }, "proxyURL: "},
-		"a template with a strange key": {
-			template(`{"spec": {"containerz": []}}`), `podTemplate: unknown field "spec.containerz"`,
+		"a template with an unknown key": {
+			withTemplate(`{"spec": {"containerz": []}}`), `podTemplate: unknown field "spec.containerz"`,
 		},
 		"a template with a name": {
-			template(`{"metadata": {"name": "x"}}`), `podTemplate: unknown field "metadata.name"`,
+			withTemplate(`{"metadata": {"name": "x"}}`), `podTemplate: unknown field "metadata.name"`,
 		},
-		"a template with an owner": {template(`{"metadata": {"ownerReferences": []}}`), "podTemplate: unknown field"},
+		"a template with an owner": {withTemplate(`{"metadata": {"ownerReferences": []}}`), "podTemplate: unknown field"},
 		"a template with a mark": {
-			template(`{"metadata": {"labels": {"proxy-operator-uid": "x"}}}`), `podTemplate: metadata: "proxy-operator-uid"`,
+			withTemplate(`{"metadata": {"labels": {"proxy-operator-uid": "x"}}}`), `podTemplate: metadata: "proxy-operator-uid"`,
 		},
 		"a template with its own squid.conf": {
-			template(`{"metadata": {"annotations": {"proxy-operator-squid.conf": "x"}}}`), "podTemplate: metadata:",
+			withTemplate(`{"metadata": {"annotations": {"proxy-operator-squid.conf": "x"}}}`), "podTemplate: metadata:",
 		},
-		"a template that is a list": {template(`[]`), "podTemplate: "},
+		"a template that is a list": {withTemplate(`[]`), "podTemplate: "},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -106,7 +106,7 @@ func TestConfigurationsThatAreRefused(t *testing.T) {
 	}
 }
 
-func TestNamesAreLabels(t *testing.T) {
+func TestNew_RequiresDNSLabels(t *testing.T) {
 	t.Parallel()
 	cfg := kubernetes.Config{Namespace: namespace, ClusterRanges: []string{"10.244.0.0/16"}}
 	_, err := kubernetes.New(t.Context(), "A", installation, cfg)
@@ -115,8 +115,7 @@ func TestNamesAreLabels(t *testing.T) {
 	require.ErrorContains(t, err, `installation: "a.b"`)
 }
 
-// A proxy's password is in no error, also not in one about the proxy.
-func TestAProxyURLIsNotRepeated(t *testing.T) {
+func TestConfig_ErrorsOmitProxyPassword(t *testing.T) {
 	t.Parallel()
 	for _, value := range []string{"ftp://u:hunter22@a", "http://u:hunter22@", "http://u:hunter22@a\x7f"} {
 		cfg := kubernetes.Config{Namespace: namespace, ClusterRanges: []string{"10.244.0.0/16"}, ProxyURL: value}
@@ -126,31 +125,31 @@ func TestAProxyURLIsNotRepeated(t *testing.T) {
 	}
 }
 
-func TestKubeconfigsThatAreRefused(t *testing.T) {
+func TestNew_RejectsInvalidKubeconfig(t *testing.T) {
 	t.Parallel()
 	const head = "apiVersion: v1\nkind: Config\ncurrent-context: x\n" +
 		"contexts: [{name: x, context: {cluster: c, user: u}}]\n"
 	const cluster = "clusters: [{name: c, cluster: {server: https://127.0.0.1:1}}]\n"
 	const user = "users: [{name: u, user: {token: hunter22}}]\n"
 	for name, c := range map[string]struct{ text, want string }{
-		"no kubeconfig":   {"hunter22: [", "makes no sense"},
-		"nothing":         {"", "makes no sense"},
+		"invalid YAML":    {"hunter22: [", "not a valid kubeconfig"},
+		"nothing":         {"", "not a valid kubeconfig"},
 		"no such context": {"apiVersion: v1\nkind: Config\ncurrent-context: absent\n", `no context "absent"`},
-		"a program": {
+		"exec plugin": {
 			head + cluster + "users: [{name: u, user: {exec: {command: aws, apiVersion: client.authentication.k8s.io/v1}}}]\n",
-			"from a program",
+			"credential plugin",
 		},
 		"plain text": {
 			head + "clusters: [{name: c, cluster: {server: 'http://127.0.0.1:1'}}]\n" + user, "is not an https URL",
 		},
-		"a check turned off": {
+		"TLS verification off": {
 			head + "clusters: [{name: c, cluster: {server: 'https://127.0.0.1:1', insecure-skip-tls-verify: true}}]\n" + user,
 			"insecureSkipTLSVerify",
 		},
 		"a broken certificate": {
 			head + cluster +
 				"users: [{name: u, user: {client-certificate-data: aHVudGVyMjI=, client-key-data: aHVudGVyMjI=}}]\n",
-			"make no sense",
+			"certificate or key is invalid",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -165,7 +164,7 @@ func TestKubeconfigsThatAreRefused(t *testing.T) {
 	}
 }
 
-func TestAConstructorDoesNotWaitForCredentials(t *testing.T) {
+func TestNew_AllowsMissingCredentials(t *testing.T) {
 	t.Parallel()
 	cfg := kubernetes.Config{
 		Namespace: namespace, ClusterRanges: []string{"10.244.0.0/16"}, Kubeconfig: filepath.Join(t.TempDir(), "later"),
@@ -178,7 +177,7 @@ func TestAConstructorDoesNotWaitForCredentials(t *testing.T) {
 	require.ErrorContains(t, err, cfg.Kubeconfig)
 }
 
-func TestInsecureIsWarnedAbout(t *testing.T) {
+func TestNew_WarnsWhenTLSVerificationIsOff(t *testing.T) {
 	t.Parallel()
 	var log bytes.Buffer
 	ctx := providers.WithLogger(t.Context(), slog.New(slog.NewJSONHandler(&log, nil)))

@@ -9,7 +9,7 @@ import (
 
 func TestContract(t *testing.T) {
 	t.Parallel()
-	m := new(labs)
+	m := new(fixtures)
 	providertest.Suite{
 		New:          m.open,
 		Installation: installation,
@@ -19,7 +19,7 @@ func TestContract(t *testing.T) {
 		Inventory:    true,
 		ListsState:   true,
 		Lab:          m.hooks(),
-		PromptWithin: soon,
+		PromptWithin: waitTimeout,
 		Poll:         5 * time.Millisecond,
 	}.Run(t)
 }

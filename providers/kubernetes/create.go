@@ -10,61 +10,63 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// create looks first: a quota is counted before the name, so that a repetition would be
-// refused for ever by a quota that the Pod itself has used up.
+// create reads before it writes. The API server checks quota before name conflicts, so a retry
+// could otherwise fail forever on the quota that its own Pod uses.
 func (p *Provider) create(ctx context.Context, req providers.CreateRequest) error {
-	if err := checkRequest(p.set, req); err != nil {
+	if err := checkRequest(p.settings, req); err != nil {
 		return err
 	}
-	at := placeOf(p.set, req)
-	pod, err := p.readPod(ctx, at)
+	ref := podRefFor(p.settings, req)
+	pod, err := p.readPod(ctx, ref)
 	switch {
 	case err == nil:
 		return adopt(pod, req)
-	case !missing(err, "pods", at.name):
+	case !isNotFound(err, "pods", ref.name):
 		return err
-	case req.Installation != p.installation: // no listing of this provider would show it
-		return permanent("installation: %q is not that of the provider, %q", req.Installation, p.installation)
+	case req.Installation != p.installation: // the Pod would never be listed
+		return permanent("installation: %q does not match the provider's, %q", req.Installation, p.installation)
 	}
-	owner, err := p.ensureOwner(ctx, at.namespace)
+	owner, err := p.ensureOwner(ctx, ref.namespace)
 	if err != nil {
 		return err
 	}
-	if p.set.policy {
-		if err := p.ensurePolicy(ctx, at.namespace, owner); err != nil {
+	if p.settings.policy {
+		if err := p.ensurePolicy(ctx, ref.namespace, owner); err != nil {
 			return err
 		}
 	}
-	return p.makePod(ctx, plan{provider: p.name, installation: p.installation, set: p.set, owner: owner, req: req})
+	return p.createPod(ctx, podParams{
+		provider: p.name, installation: p.installation, settings: p.settings, owner: owner, req: req,
+	})
 }
 
-func (p *Provider) makePod(ctx context.Context, from plan) error {
-	want, err := buildPod(from)
+func (p *Provider) createPod(ctx context.Context, params podParams) error {
+	want, err := buildPod(params)
 	if err != nil {
 		return err
 	}
-	at := place{want.Namespace, want.Name}
-	made, err := call(ctx, p, func(ctx context.Context, c api) (*corev1.Pod, error) {
-		return c.Pods(at.namespace).Create(ctx, want, metav1.CreateOptions{})
+	ref := podRef{want.Namespace, want.Name}
+	created, err := call(ctx, p, func(ctx context.Context, c api) (*corev1.Pod, error) {
+		return c.Pods(ref.namespace).Create(ctx, want, metav1.CreateOptions{})
 	})
 	if apierrors.IsAlreadyExists(err) {
-		return p.adoptTaken(ctx, at, from.req)
+		return p.adoptAfterConflict(ctx, ref, params.req)
 	}
 	if err != nil {
 		return err
 	}
-	if err := checkPod(made, at); err != nil {
+	if err := checkPod(created, ref); err != nil {
 		return err
 	}
-	return p.keepsMarks(ctx, made, from.req)
+	return p.verifyMarks(ctx, created, params.req)
 }
 
-// adoptTaken looks at the Pod that took the name between the look and the create. The
-// server gives the same reason for one that is there and for one on its way out.
-func (p *Provider) adoptTaken(ctx context.Context, at place, req providers.CreateRequest) error {
-	pod, err := p.readPod(ctx, at)
-	if missing(err, "pods", at.name) {
-		return transient("the name was taken a moment ago, and is free now: %w", err)
+// adoptAfterConflict reads the Pod that caused AlreadyExists, which may be foreign or
+// terminating.
+func (p *Provider) adoptAfterConflict(ctx context.Context, ref podRef, req providers.CreateRequest) error {
+	pod, err := p.readPod(ctx, ref)
+	if isNotFound(err, "pods", ref.name) {
+		return transient("a conflicting Pod disappeared before it could be read: %w", err)
 	}
 	if err != nil {
 		return err
@@ -72,8 +74,7 @@ func (p *Provider) adoptTaken(ctx context.Context, at place, req providers.Creat
 	return adopt(pod, req)
 }
 
-// adopt takes a Pod that carries the name for the one that was asked for, if its marks
-// say so and it is not on its way out.
+// adopt returns nil if pod belongs to req and is not terminating.
 func adopt(pod *corev1.Pod, req providers.CreateRequest) error {
 	if !owned(pod, req) {
 		return permanent("%w", &providers.ForeignError{
@@ -82,7 +83,7 @@ func adopt(pod *corev1.Pod, req providers.CreateRequest) error {
 		})
 	}
 	if pod.DeletionTimestamp != nil {
-		return transient("the Pod of before is still being deleted")
+		return transient("the previous Pod is still being deleted")
 	}
 	return nil
 }
@@ -92,15 +93,15 @@ func owned(pod *corev1.Pod, req providers.CreateRequest) bool {
 		pod.Labels[providers.MarkUID] == req.UID && pod.Labels[providers.MarkInstallation] == req.Installation
 }
 
-// keepsMarks takes a Pod away whose marks an admission webhook has changed: no listing
-// would ever find it.
-func (p *Provider) keepsMarks(ctx context.Context, pod *corev1.Pod, req providers.CreateRequest) error {
+// verifyMarks deletes a new Pod whose marks an admission webhook changed, because it would
+// otherwise leak.
+func (p *Provider) verifyMarks(ctx context.Context, pod *corev1.Pod, req providers.CreateRequest) error {
 	if owned(pod, req) {
 		return nil
 	}
-	if err := p.removePod(ctx, pod, nil); err != nil {
+	if err := p.deletePod(ctx, pod, nil); err != nil {
 		return err
 	}
-	return permanent("an admission webhook of the cluster changes the labels %s, %s or %s of Pods: exempt them",
+	return permanent("an admission webhook changed the Pod label %s, %s or %s; exempt these labels",
 		providers.MarkManaged, providers.MarkUID, providers.MarkInstallation)
 }

@@ -23,41 +23,40 @@ const (
 	policy = "egressfleet.production.kubernetes"
 )
 
-// taken answers that the name is taken, after somebody has taken it.
-func (l *lab) taken(t *testing.T, pod *corev1.Pod) kubeapi.Fault {
+// conflictWith stores pod, if not nil, and fails the create with AlreadyExists.
+func (f *fixture) conflictWith(t *testing.T, pod *corev1.Pod) kubeapi.Fault {
 	return kubeapi.Only("create", "pods", func(w http.ResponseWriter, r *http.Request, a kubeapi.Action) bool {
 		if pod != nil {
-			l.server.Put(t, kubeapi.PodIn(namespace, pod.Name), pod)
+			f.server.Put(t, kubeapi.PodIn(namespace, pod.Name), pod)
 		}
 		exists := apierrors.NewAlreadyExists(schema.GroupResource{Resource: "pods"}, a.Name)
 		return kubeapi.Answer(exists)(w, r, a)
 	})
 }
 
-// AlreadyExists is success for nobody but the one whose UID the Pod has.
-func TestANameThatWasTakenMeanwhile(t *testing.T) {
+func TestCreate_ChecksOwnerAfterConflict(t *testing.T) {
 	t.Parallel()
 	req := request("u")
-	foreign, bare, dying := marked(req), marked(req), marked(req)
+	foreign, unmarked, terminating := markedPod(req), markedPod(req), markedPod(req)
 	foreign.Labels[providers.MarkUID] = "other"
-	bare.Labels = nil
-	dying.DeletionTimestamp = &metav1.Time{Time: time.Now()}
-	dying.Finalizers = []string{"example.com/hold"}
+	unmarked.Labels = nil
+	terminating.DeletionTimestamp = &metav1.Time{Time: time.Now()}
+	terminating.Finalizers = []string{"example.com/hold"}
 	for name, c := range map[string]struct {
 		pod  *corev1.Pod
 		want providers.Class
 	}{
-		"by ourselves":                     {marked(req), ""},
-		"by somebody else":                 {foreign, providers.ErrPermanent},
-		"by nobody we know":                {bare, providers.ErrPermanent},
-		"by ourselves, and on its way out": {dying, providers.ErrTransient},
-		"and is free again":                {nil, providers.ErrTransient},
+		"own Pod":              {markedPod(req), ""},
+		"foreign Pod":          {foreign, providers.ErrPermanent},
+		"unmarked Pod":         {unmarked, providers.ErrPermanent},
+		"own Pod, terminating": {terminating, providers.ErrTransient},
+		"already deleted":      {nil, providers.ErrTransient},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := newLab(t)
-			l.server.Break(l.taken(t, c.pod))
-			id, err := l.Create(t.Context(), req)
+			f := newFixture(t)
+			f.server.Break(f.conflictWith(t, c.pod))
+			id, err := f.Create(t.Context(), req)
 			require.Equal(t, c.want, providers.ClassOf(err), "%v", err)
 			if c.want == "" {
 				require.Equal(t, namespace+"/"+req.Name, id)
@@ -66,53 +65,52 @@ func TestANameThatWasTakenMeanwhile(t *testing.T) {
 	}
 }
 
-// The quota is used up by the Pod itself, whose create was never answered.
-func TestAFullQuotaDoesNotHideTheOwnPod(t *testing.T) {
+// The first create loses its response, and its Pod uses up the quota.
+func TestCreate_FindsOwnPodWhenQuotaIsFull(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	heal := l.server.Break(kubeapi.Only("create", "pods", l.server.LosesTheAnswer))
-	_, err := l.Create(t.Context(), request("u"))
+	f := newFixture(t)
+	restore := f.server.Break(kubeapi.Only("create", "pods", f.server.LosesTheAnswer))
+	_, err := f.Create(t.Context(), request("u"))
 	require.ErrorIs(t, err, providers.ErrTransient)
-	heal()
-	l.server.Break(kubeapi.Only("create", "pods", kubeapi.Answer(kubeapi.OverQuota())))
-	_, err = l.Create(t.Context(), request("u"))
+	restore()
+	f.server.Break(kubeapi.Only("create", "pods", kubeapi.Answer(kubeapi.OverQuota())))
+	_, err = f.Create(t.Context(), request("u"))
 	require.NoError(t, err)
-	_, err = l.Create(t.Context(), request("v"))
+	_, err = f.Create(t.Context(), request("v"))
 	require.ErrorIs(t, err, providers.ErrQuotaExceeded)
 }
 
-// A webhook strips labels: the Pod that no listing would find is taken away at once.
-func TestAPodWithoutItsMarksIsTakenAway(t *testing.T) {
+func TestCreate_DeletesPodWithStrippedMarks(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	f := newFixture(t)
 	req := request("u")
-	stripped := marked(req)
+	stripped := markedPod(req)
 	delete(stripped.Labels, providers.MarkUID)
-	l.server.Break(kubeapi.Only("create", "pods", func(w http.ResponseWriter, r *http.Request, a kubeapi.Action) bool {
-		l.server.Put(t, kubeapi.PodIn(namespace, req.Name), stripped)
-		body, err := json.Marshal(l.server.Pods(t)[0])
+	f.server.Break(kubeapi.Only("create", "pods", func(w http.ResponseWriter, r *http.Request, a kubeapi.Action) bool {
+		f.server.Put(t, kubeapi.PodIn(namespace, req.Name), stripped)
+		body, err := json.Marshal(f.server.Pods(t)[0])
 		require.NoError(t, err)
 		return kubeapi.Body(http.StatusCreated, map[string]string{"Content-Type": "application/json"}, body)(w, r, a)
 	}))
-	_, err := l.Create(t.Context(), req)
+	_, err := f.Create(t.Context(), req)
 	require.ErrorIs(t, err, providers.ErrPermanent)
 	require.ErrorContains(t, err, "admission webhook")
-	require.NotNil(t, l.server.Pods(t)[0].DeletionTimestamp)
+	require.NotNil(t, f.server.Pods(t)[0].DeletionTimestamp)
 }
 
-func TestPodsAreOwnedByOneObjectOfTheInstallation(t *testing.T) {
+func TestCreate_SetsOwnerReferences(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	f := newFixture(t)
 	for _, uid := range []string{"a", "b"} {
-		_, err := l.Create(t.Context(), request(uid))
+		_, err := f.Create(t.Context(), request(uid))
 		require.NoError(t, err)
 	}
-	at := kubeapi.Action{Resource: "configmaps", Namespace: namespace, Name: owner}
-	found := kubeapi.Get[*corev1.ConfigMap](t, l.server, at)
+	ref := kubeapi.Action{Resource: "configmaps", Namespace: namespace, Name: owner}
+	found := kubeapi.Get[*corev1.ConfigMap](t, f.server, ref)
 	require.Equal(t, installation, found.Labels[providers.MarkInstallation])
-	rule := kubeapi.Get[*networkingv1.NetworkPolicy](t, l.server, policyAt())
+	rule := kubeapi.Get[*networkingv1.NetworkPolicy](t, f.server, policyRef())
 	require.Equal(t, found.UID, rule.OwnerReferences[0].UID)
-	pods := l.server.Pods(t)
+	pods := f.server.Pods(t)
 	require.Len(t, pods, 2)
 	for _, pod := range pods {
 		require.Equal(t, []metav1.OwnerReference{{APIVersion: "v1", Kind: "ConfigMap", Name: owner, UID: found.UID}},
@@ -120,71 +118,71 @@ func TestPodsAreOwnedByOneObjectOfTheInstallation(t *testing.T) {
 	}
 }
 
-func policyAt() kubeapi.Action {
+func policyRef() kubeapi.Action {
 	return kubeapi.Action{Group: "networking.k8s.io", Resource: "networkpolicies", Namespace: namespace, Name: policy}
 }
 
-// An owner of another UID would have the Pod collected; one of somebody else's, too.
-func TestOwnersThatAreNone(t *testing.T) {
+// Kubernetes would garbage-collect the Pod along with a terminating or foreign owner.
+func TestCreate_ValidatesOwnerConfigMap(t *testing.T) {
 	t.Parallel()
-	at := kubeapi.Action{Resource: "configmaps", Namespace: namespace, Name: owner}
-	made := func() *corev1.ConfigMap {
+	ref := kubeapi.Action{Resource: "configmaps", Namespace: namespace, Name: owner}
+	newOwner := func() *corev1.ConfigMap {
 		return &corev1.ConfigMap{ObjectMeta: metav1.ObjectMeta{
 			Name: owner, Namespace: namespace, Labels: map[string]string{providers.MarkInstallation: installation},
 		}}
 	}
-	foreign, dying := made(), made()
+	foreign, terminating := newOwner(), newOwner()
 	foreign.Labels = nil
-	dying.DeletionTimestamp, dying.Finalizers = &metav1.Time{Time: time.Now()}, []string{"foregroundDeletion"}
+	terminating.DeletionTimestamp, terminating.Finalizers = &metav1.Time{Time: time.Now()}, []string{"foregroundDeletion"}
 	for name, c := range map[string]struct {
 		owner *corev1.ConfigMap
 		want  providers.Class
 	}{
-		"somebody else's": {foreign, providers.ErrPermanent},
-		"on its way out":  {dying, providers.ErrTransient},
-		"ours":            {made(), ""},
+		"foreign":     {foreign, providers.ErrPermanent},
+		"terminating": {terminating, providers.ErrTransient},
+		"ours":        {newOwner(), ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := newLab(t)
-			l.server.Put(t, at, c.owner)
-			_, err := l.Create(t.Context(), request("u"))
+			f := newFixture(t)
+			f.server.Put(t, ref, c.owner)
+			_, err := f.Create(t.Context(), request("u"))
 			require.Equal(t, c.want, providers.ClassOf(err), "%v", err)
 		})
 	}
 }
 
-func TestTheNetworkPolicyAdmitsClientsAndProbers(t *testing.T) {
+func TestNetworkPolicy_AllowsClientsAndProbers(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, func(cfg *kubernetes.Config) { cfg.Probers = []string{"192.0.2.7/32"} })
-	_, err := l.Create(t.Context(), request("u"))
+	f := newFixture(t, func(cfg *kubernetes.Config) { cfg.Probers = []string{"192.0.2.7/32"} })
+	_, err := f.Create(t.Context(), request("u"))
 	require.NoError(t, err)
-	require.Equal(t, []string{"10.244.0.0/16", "192.0.2.7/32"}, admitted(t, l))
-	found := kubeapi.Get[*networkingv1.NetworkPolicy](t, l.server, policyAt())
+	require.Equal(t, []string{"10.244.0.0/16", "192.0.2.7/32"}, allowedRanges(t, f))
+	found := kubeapi.Get[*networkingv1.NetworkPolicy](t, f.server, policyRef())
 	require.Equal(t, []networkingv1.PolicyType{networkingv1.PolicyTypeIngress}, found.Spec.PolicyTypes)
 	require.Equal(t, map[string]string{
 		providers.MarkManaged: "true", providers.MarkInstallation: installation, "proxy-operator-provider": providerName,
 	}, found.Spec.PodSelector.MatchLabels)
-	for _, pod := range l.server.Pods(t) {
+	for _, pod := range f.server.Pods(t) {
 		for key, value := range found.Spec.PodSelector.MatchLabels {
 			require.Equal(t, value, pod.Labels[key], "the policy selects the Pod")
 		}
 	}
 
-	l.cfg.Probers, l.cfg.AllowedClients = nil, []string{"10.20.0.0/16"}
-	_, err = l.open(t, installation).Create(t.Context(), request("v"))
+	f.cfg.Probers, f.cfg.AllowedClients = nil, []string{"10.20.0.0/16"}
+	_, err = f.open(t, installation).Create(t.Context(), request("v"))
 	require.NoError(t, err)
-	require.Equal(t, []string{"10.20.0.0/16"}, admitted(t, l), "another configuration changes it")
-	before := len(l.server.Calls())
-	_, err = l.open(t, installation).Create(t.Context(), request("w"))
+	require.Equal(t, []string{"10.20.0.0/16"}, allowedRanges(t, f), "the policy must follow the configuration")
+	before := len(f.server.Calls())
+	_, err = f.open(t, installation).Create(t.Context(), request("w"))
 	require.NoError(t, err)
-	require.NotContains(t, l.server.Calls()[before:], "update networkpolicies", "what is right stays")
+	require.NotContains(t, f.server.Calls()[before:], "update networkpolicies", "the policy is already up to date")
 }
 
-// admitted returns the ranges of the policy's one rule.
-func admitted(t *testing.T, l *lab) (ranges []string) {
+// allowedRanges returns the CIDRs of the policy's only rule.
+func allowedRanges(t *testing.T, f *fixture) (ranges []string) {
 	t.Helper()
-	found := kubeapi.Get[*networkingv1.NetworkPolicy](t, l.server, policyAt())
+	found := kubeapi.Get[*networkingv1.NetworkPolicy](t, f.server, policyRef())
 	require.Len(t, found.Spec.Ingress, 1)
 	for _, from := range found.Spec.Ingress[0].From {
 		ranges = append(ranges, from.IPBlock.CIDR)
@@ -192,12 +190,12 @@ func admitted(t *testing.T, l *lab) (ranges []string) {
 	return ranges
 }
 
-func TestWithoutAPolicyNoneIsAskedFor(t *testing.T) {
+func TestNetworkPolicy_NoneMakesNoCalls(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, func(cfg *kubernetes.Config) { cfg.NetworkPolicy = "none" })
-	_, err := l.Create(t.Context(), request("u"))
+	f := newFixture(t, func(cfg *kubernetes.Config) { cfg.NetworkPolicy = "none" })
+	_, err := f.Create(t.Context(), request("u"))
 	require.NoError(t, err)
-	for _, call := range l.server.Calls() {
+	for _, call := range f.server.Calls() {
 		require.NotContains(t, call, "networkpolicies")
 	}
 }

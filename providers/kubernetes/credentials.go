@@ -1,11 +1,13 @@
 package kubernetes
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
+	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -16,39 +18,39 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 )
 
-// access is where the address and the credentials of the API server are.
-type access struct {
-	kubeconfig, context string // a file and one of its contexts
-	server, dir         string // or, in the cluster: a URL, the folder of the service account
+// accessConfig locates the API server and its credentials.
+type accessConfig struct {
+	kubeconfig, context string // outside the cluster
+	server, dir         string // in-cluster: API URL and service account directory
 	proxy               *url.URL
 	insecure            bool
 }
 
-// material is what was read of an access: a configuration that refers to no file any
-// more, and a sum by which a change is seen.
-type material struct {
+// credentials is a client configuration with all files inlined, and their digest for detecting
+// changes.
+type credentials struct {
 	rest *rest.Config
 	sum  [sha256.Size]byte
 }
 
-// credentialLimit bounds each file; a kubeconfig with certificates has some kilobytes.
-const credentialLimit = 1 << 20
+// maxCredentialBytes limits each file. A typical kubeconfig is a few kilobytes.
+const maxCredentialBytes = 1 << 20
 
-// files are those that the configuration itself names.
-func (a access) files() []string {
+// files returns the directly configured files, not those that a kubeconfig refers to.
+func (a accessConfig) files() []string {
 	if a.kubeconfig != "" {
 		return []string{a.kubeconfig}
 	}
-	return []string{a.tokenFile(), a.authorityFile()}
+	return []string{a.tokenFile(), a.caFile()}
 }
 
-func (a access) tokenFile() string     { return filepath.Join(a.dir, "token") }
-func (a access) authorityFile() string { return filepath.Join(a.dir, "ca.crt") }
+func (a accessConfig) tokenFile() string { return filepath.Join(a.dir, "token") }
+func (a accessConfig) caFile() string    { return filepath.Join(a.dir, "ca.crt") }
 
-// read reads all credentials. A missing file is Transient, and content that makes no
-// sense is Permanent; neither error repeats any of it.
-func (a access) read() (material, error) {
-	r := &reader{sum: sha256.New()}
+// read loads the credentials. A missing file is Transient and invalid content is Permanent.
+// Errors never quote the content.
+func (a accessConfig) read() (credentials, error) {
+	r := &hashingReader{sum: sha256.New()}
 	var cfg *rest.Config
 	var err error
 	if a.kubeconfig != "" {
@@ -57,93 +59,94 @@ func (a access) read() (material, error) {
 		cfg, err = a.readServiceAccount(r)
 	}
 	if err != nil {
-		return material{}, err
+		return credentials{}, err
 	}
 	if a.proxy != nil {
-		cfg.Proxy = fixedProxy(a.proxy)
+		cfg.Proxy = http.ProxyURL(a.proxy)
 	}
-	if err := a.checkTrust(cfg); err != nil {
-		return material{}, err
+	if err := a.checkTLS(cfg); err != nil {
+		return credentials{}, err
 	}
-	return material{rest: cfg, sum: [sha256.Size]byte(r.sum.Sum(nil))}, nil
+	return credentials{rest: cfg, sum: [sha256.Size]byte(r.sum.Sum(nil))}, nil
 }
 
-// checkTrust lets a switch of this provider alone turn a check off, since it is that
-// one which is logged.
-func (a access) checkTrust(cfg *rest.Config) error {
+// checkTLS lets only the provider's own setting disable verification, because that setting logs
+// a warning.
+func (a accessConfig) checkTLS(cfg *rest.Config) error {
 	if err := checkServer("server", cfg.Host); err != nil {
 		return permanent("%w", err)
 	}
 	if cfg.Insecure && !a.insecure {
-		return permanent("kubeconfig: %q has insecure-skip-tls-verify, which needs insecureSkipTLSVerify here, too",
+		return permanent("kubeconfig: %q sets insecure-skip-tls-verify; remove it or set insecureSkipTLSVerify",
 			a.kubeconfig)
 	}
 	if a.insecure {
 		cfg.Insecure, cfg.CAData = true, nil
 	}
 	if _, err := rest.TLSConfigFor(cfg); err != nil {
-		return permanent("the certificates or the key of the API server's access make no sense")
+		return permanent("a configured TLS certificate or key is invalid")
 	}
 	return nil
 }
 
-func (a access) readServiceAccount(r *reader) (*rest.Config, error) {
-	token, err := r.file(a.tokenFile())
+func (a accessConfig) readServiceAccount(r *hashingReader) (*rest.Config, error) {
+	token, err := r.readFile(a.tokenFile())
 	if err != nil {
 		return nil, err
 	}
-	authority, err := r.file(a.authorityFile())
+	ca, err := r.readFile(a.caFile())
 	if err != nil {
 		return nil, err
 	}
 	cfg := &rest.Config{Host: a.server, BearerToken: strings.TrimSpace(string(token))}
-	cfg.CAData = authority
+	cfg.CAData = ca
 	if cfg.BearerToken == "" {
-		return nil, permanent("%q holds no token", a.tokenFile())
+		return nil, permanent("token file %q is empty", a.tokenFile())
 	}
 	return cfg, nil
 }
 
-func (a access) readKubeconfig(r *reader) (*rest.Config, error) {
-	raw, err := r.file(a.kubeconfig)
+func (a accessConfig) readKubeconfig(r *hashingReader) (*rest.Config, error) {
+	raw, err := r.readFile(a.kubeconfig)
 	if err != nil {
 		return nil, err
 	}
-	all, err := clientcmd.Load(raw)
+	kubeconfig, err := clientcmd.Load(raw)
 	if err != nil || len(raw) == 0 {
-		return nil, permanent("kubeconfig: %q makes no sense as a kubeconfig", a.kubeconfig)
+		return nil, permanent("kubeconfig: %q is not a valid kubeconfig", a.kubeconfig)
 	}
-	name := orElse(a.context, all.CurrentContext)
-	current, cluster, user := pick(all, name)
+	name := cmp.Or(a.context, kubeconfig.CurrentContext)
+	current, cluster, user := lookupContext(kubeconfig, name)
 	if current == nil || cluster == nil || user == nil {
 		return nil, permanent("kubeconfig: %q has no context %q with a cluster and a user", a.kubeconfig, name)
 	}
 	if user.Exec != nil || user.AuthProvider != nil {
-		return nil, permanent("kubeconfig: %q: the user %q gets its token from a program, which is not run: "+
-			"give it a token, a tokenFile or a certificate", a.kubeconfig, current.AuthInfo)
+		return nil, permanent("kubeconfig: %q: user %q uses a credential plugin, which is not supported; "+
+			"use a token, a tokenFile or a client certificate", a.kubeconfig, current.AuthInfo)
 	}
-	if err := a.inline(r, cluster, user); err != nil {
+	if err := a.inlineFiles(r, cluster, user); err != nil {
 		return nil, err
 	}
-	cfg, err := clientcmd.NewNonInteractiveClientConfig(*all, name, &clientcmd.ConfigOverrides{}, nil).ClientConfig()
+	cfg, err := clientcmd.NewNonInteractiveClientConfig(*kubeconfig, name, &clientcmd.ConfigOverrides{}, nil).
+		ClientConfig()
 	if err != nil {
 		return nil, permanent("kubeconfig: %q: the context %q cannot be used", a.kubeconfig, name)
 	}
 	return cfg, nil
 }
 
-func pick(
-	all *clientcmdapi.Config, name string,
+func lookupContext(
+	kubeconfig *clientcmdapi.Config, name string,
 ) (*clientcmdapi.Context, *clientcmdapi.Cluster, *clientcmdapi.AuthInfo) {
-	current := all.Contexts[name]
+	current := kubeconfig.Contexts[name]
 	if current == nil {
 		return nil, nil, nil
 	}
-	return current, all.Clusters[current.Cluster], all.AuthInfos[current.AuthInfo]
+	return current, kubeconfig.Clusters[current.Cluster], kubeconfig.AuthInfos[current.AuthInfo]
 }
 
-// inline puts the content of files in their place, so that what is kept refers to none.
-func (a access) inline(r *reader, cluster *clientcmdapi.Cluster, user *clientcmdapi.AuthInfo) error {
+// inlineFiles replaces file references with their content, so that the digest covers them.
+func (a accessConfig) inlineFiles(r *hashingReader, cluster *clientcmdapi.Cluster, user *clientcmdapi.AuthInfo) error {
 	var token []byte
 	for _, f := range []struct {
 		path *string
@@ -157,7 +160,7 @@ func (a access) inline(r *reader, cluster *clientcmdapi.Cluster, user *clientcmd
 		if *f.path == "" {
 			continue
 		}
-		content, err := r.file(a.beside(*f.path))
+		content, err := r.readFile(a.resolvePath(*f.path))
 		if err != nil {
 			return err
 		}
@@ -169,37 +172,37 @@ func (a access) inline(r *reader, cluster *clientcmdapi.Cluster, user *clientcmd
 	return nil
 }
 
-// beside resolves a path as kubectl does: relative ones are of the kubeconfig's folder.
-func (a access) beside(path string) string {
+// resolvePath resolves path relative to the kubeconfig's directory, as kubectl does.
+func (a accessConfig) resolvePath(path string) string {
 	if filepath.IsAbs(path) {
 		return path
 	}
 	return filepath.Join(filepath.Dir(a.kubeconfig), path)
 }
 
-// reader reads files and sums them up.
-type reader struct {
+// hashingReader reads files and accumulates their digest.
+type hashingReader struct {
 	sum interface {
 		io.Writer
 		Sum([]byte) []byte
 	}
 }
 
-func (r *reader) file(path string) ([]byte, error) {
-	f, err := os.Open(path) //nolint:gosec // the path is an administrator's
+func (r *hashingReader) readFile(path string) ([]byte, error) {
+	f, err := os.Open(path) //nolint:gosec // the path comes from the configuration
 	if errors.Is(err, fs.ErrPermission) {
-		return nil, permanent("a credential: %w", err)
+		return nil, permanent("read credentials: %w", err)
 	}
 	if err != nil {
-		return nil, transient("a credential: %w", err)
+		return nil, transient("read credentials: %w", err)
 	}
 	defer func() { _ = f.Close() }()
-	content, err := io.ReadAll(io.LimitReader(f, credentialLimit+1))
+	content, err := io.ReadAll(io.LimitReader(f, maxCredentialBytes+1))
 	if err != nil {
-		return nil, transient("a credential: %w", err)
+		return nil, transient("read credentials: %w", err)
 	}
-	if len(content) > credentialLimit {
-		return nil, permanent("a credential: %q has more than %d bytes", path, credentialLimit)
+	if len(content) > maxCredentialBytes {
+		return nil, permanent("read credentials: %q is larger than %d bytes", path, maxCredentialBytes)
 	}
 	_, _ = fmt.Fprintf(r.sum, "%s %d ", path, len(content))
 	_, _ = r.sum.Write(content)

@@ -15,90 +15,88 @@ import (
 
 const nodesPath = "../../deploy/kubernetes/rbac-nodes.yaml"
 
-// onALostNode returns the ID of a Pod that is being deleted on a node whose kubelet does
-// not answer.
-func (l *lab) onALostNode(t *testing.T) string {
+// stuckPod returns the ID of a terminating Pod whose kubelet does not respond.
+func (f *fixture) stuckPod(t *testing.T) string {
 	t.Helper()
-	id, err := l.Create(t.Context(), request("u"))
+	id, err := f.Create(t.Context(), request("u"))
 	require.NoError(t, err)
-	l.server.Change(t, namespace, providers.NameFromUID("u"), func(pod *corev1.Pod) {
+	f.server.Change(t, namespace, providers.NameFromUID("u"), func(pod *corev1.Pod) {
 		pod.Spec.NodeName = kubeapi.LostNode
 	})
-	require.NoError(t, l.Delete(t.Context(), id))
+	require.NoError(t, f.Delete(t.Context(), id))
 	return id
 }
 
-// later sets the provider's clock to long after the grace period.
-func (l *lab) later() {
-	kubernetes.At(l.Provider.(*kubernetes.Provider), func() time.Time { return time.Now().Add(time.Hour) })
+func (f *fixture) skipGracePeriod() {
+	kubernetes.SetClock(f.Provider.(*kubernetes.Provider), func() time.Time { return time.Now().Add(time.Hour) })
 }
 
-func (l *lab) deleting(t *testing.T, id string) bool {
+func (f *fixture) deleting(t *testing.T, id string) bool {
 	t.Helper()
-	found, err := l.Get(t.Context(), id)
-	require.NoError(t, err, "it is there until it is gone")
+	found, err := f.Get(t.Context(), id)
+	require.NoError(t, err, "the Pod must still exist")
 	require.Equal(t, providers.StateTerminated, found.State)
 	return found.Deleting
 }
 
-func TestAPodOnANodeThatIsGoneIsForced(t *testing.T) {
+func TestDelete_ForcesWhenNodeIsGone(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	l.server.Grant(kubeapi.Rules(t, nodesPath, installation))
-	id := l.onALostNode(t)
-	require.True(t, l.deleting(t, id))
-	before := len(l.server.Calls())
-	require.NoError(t, l.Delete(t.Context(), id))
-	require.Equal(t, []string{"get pods"}, l.server.Calls()[before:], "within its grace period nothing is repeated")
-	l.later()
-	require.False(t, l.deleting(t, id), "another delete is worth its call now")
-	require.NoError(t, l.Delete(t.Context(), id))
-	_, err := l.Get(t.Context(), id)
+	f := newFixture(t)
+	f.server.Grant(kubeapi.Rules(t, nodesPath, installation))
+	id := f.stuckPod(t)
+	require.True(t, f.deleting(t, id))
+	before := len(f.server.Calls())
+	require.NoError(t, f.Delete(t.Context(), id))
+	require.Equal(t, []string{"get pods"}, f.server.Calls()[before:], "no second delete within the grace period")
+	f.skipGracePeriod()
+	require.False(t, f.deleting(t, id), "an overdue Pod needs another Delete")
+	require.NoError(t, f.Delete(t.Context(), id))
+	_, err := f.Get(t.Context(), id)
 	require.ErrorIs(t, err, providers.ErrNotFound)
 }
 
-func TestAPodOnASilentNodeIsWaitedFor(t *testing.T) {
+func TestDelete_WaitsForUnresponsiveNode(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	l.server.Grant(kubeapi.Rules(t, nodesPath, installation))
-	l.server.Put(t, kubeapi.Action{Resource: "nodes", Name: kubeapi.LostNode},
+	f := newFixture(t)
+	f.server.Grant(kubeapi.Rules(t, nodesPath, installation))
+	f.server.Put(t, kubeapi.Action{Resource: "nodes", Name: kubeapi.LostNode},
 		&corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: kubeapi.LostNode}})
-	id := l.onALostNode(t)
-	l.later()
-	require.NoError(t, l.Delete(t.Context(), id))
-	l.deleting(t, id)
+	id := f.stuckPod(t)
+	f.skipGracePeriod()
+	require.NoError(t, f.Delete(t.Context(), id))
+	f.deleting(t, id)
 }
 
-func TestWithoutTheRightToReadNodesItIsWaitedFor(t *testing.T) {
+func TestDelete_WaitsWithoutNodePermission(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	id := l.onALostNode(t)
-	l.later()
-	require.NoError(t, l.Delete(t.Context(), id))
-	l.deleting(t, id)
+	f := newFixture(t)
+	id := f.stuckPod(t)
+	f.skipGracePeriod()
+	require.NoError(t, f.Delete(t.Context(), id))
+	f.deleting(t, id)
 }
 
-func TestDeleteTakesNoPodThatNoFleetHasMade(t *testing.T) {
+func TestDelete_RejectsUnmanagedPod(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	pod := marked(request("u"))
+	f := newFixture(t)
+	pod := markedPod(request("u"))
 	pod.Labels = map[string]string{"app": "web"}
-	l.server.Put(t, kubeapi.PodIn(namespace, pod.Name), pod)
-	err := l.Delete(t.Context(), namespace+"/"+pod.Name)
+	f.server.Put(t, kubeapi.PodIn(namespace, pod.Name), pod)
+	err := f.Delete(t.Context(), namespace+"/"+pod.Name)
 	require.ErrorIs(t, err, providers.ErrPermanent)
-	require.Nil(t, l.server.Pods(t)[0].DeletionTimestamp)
+	require.Nil(t, f.server.Pods(t)[0].DeletionTimestamp)
 }
 
-// Between the look and the delete the Pod was made anew.
-func TestDeleteTakesTheVeryPodThatItHasSeen(t *testing.T) {
+// The Pod is recreated between the read and the delete.
+func TestDelete_KeepsReplacementPod(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	id, err := l.Create(t.Context(), request("u"))
+	f := newFixture(t)
+	id, err := f.Create(t.Context(), request("u"))
 	require.NoError(t, err)
 	swap := kubeapi.Once(kubeapi.Do(func() {
-		l.server.Change(t, namespace, providers.NameFromUID("u"), func(pod *corev1.Pod) { pod.UID = "another" })
+		f.server.Change(t, namespace, providers.NameFromUID("u"), func(pod *corev1.Pod) { pod.UID = "another" })
 	}))
-	l.server.Break(kubeapi.Only("delete", "pods", swap))
-	require.NoError(t, l.Delete(t.Context(), id))
-	require.Nil(t, l.server.Pods(t)[0].DeletionTimestamp)
+	f.server.Break(kubeapi.Only("delete", "pods", swap))
+	require.NoError(t, f.Delete(t.Context(), id))
+	require.Nil(t, f.server.Pods(t)[0].DeletionTimestamp)
 }

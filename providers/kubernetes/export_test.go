@@ -12,68 +12,69 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Impatient makes every call of a provider end soon.
-func Impatient(p *Provider, within time.Duration) { p.callTime = within }
+func SetCallTimeout(p *Provider, timeout time.Duration) { p.callTimeout = timeout }
 
-// Watch shows the context of every later call.
-func Watch(p *Provider, see func(context.Context)) { p.connection = watching{p.connection, see} }
-
-type watching struct {
-	connection
-	see func(context.Context)
+// WatchCalls calls observe with the context of every later call.
+func WatchCalls(p *Provider, observe func(context.Context)) {
+	p.connection = watchedConnection{p.connection, observe}
 }
 
-func (w watching) client(ctx context.Context) (api, [sha256.Size]byte, error) {
-	w.see(ctx)
+type watchedConnection struct {
+	connection
+	observe func(context.Context)
+}
+
+func (w watchedConnection) client(ctx context.Context) (api, [sha256.Size]byte, error) {
+	w.observe(ctx)
 	return w.connection.client(ctx)
 }
 
-// Classify is the class of an error of an operation on an instance of that name.
 func Classify(err error, op, name string) providers.Class { return classify(err, op, name) }
 
-// Hint is what to do about an error of certificates.
-func Hint(err error) string { return untrusted(err) }
+func Hint(err error) string { return certificateHint(err) }
 
-// SquidConf is the configuration of the proxy that a provider makes for a port.
-func SquidConf(p *Provider, port int) string { return squidConf(port, p.set.ranges) }
+func SquidConf(p *Provider, port int) string { return squidConf(port, p.settings.ranges) }
 
-// At sets the clock of a provider.
-func At(p *Provider, now func() time.Time) { p.now = now }
+func SetClock(p *Provider, now func() time.Time) { p.now = now }
 
-// BuildPod is the Pod that a provider makes for a request.
+// BuildPod validates req and returns the Pod that Create would submit.
 func BuildPod(p *Provider, req providers.CreateRequest) (*corev1.Pod, error) {
-	if err := checkRequest(p.set, req); err != nil {
+	if err := checkRequest(p.settings, req); err != nil {
 		return nil, err
 	}
 	owner := metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: ownerName(p.installation), UID: "owner"}
-	return buildPod(plan{provider: p.name, installation: p.installation, set: p.set, owner: owner, req: req})
+	return buildPod(podParams{
+		provider: p.name, installation: p.installation, settings: p.settings, owner: owner, req: req,
+	})
 }
 
-// With puts client-go's own fake, or any other client, in the place of a provider's.
-func With(p *Provider, client kubernetes.Interface) { p.connection = given{client} }
+// SetClientset replaces the provider's client.
+func SetClientset(p *Provider, client kubernetes.Interface) { p.connection = clientset{client} }
 
-type given struct{ kubernetes.Interface }
+type clientset struct{ kubernetes.Interface }
 
-func (g given) client(context.Context) (api, [sha256.Size]byte, error) {
-	return g, [sha256.Size]byte{}, nil
+func (c clientset) client(context.Context) (api, [sha256.Size]byte, error) {
+	return c, [sha256.Size]byte{}, nil
 }
 
-func (given) close() {}
+func (clientset) close() {}
 
-func (g given) Pods(namespace string) podClient { return g.CoreV1().Pods(namespace) }
+func (c clientset) Pods(namespace string) podClient { return c.CoreV1().Pods(namespace) }
 
-func (g given) ConfigMaps(namespace string) configMapClient { return g.CoreV1().ConfigMaps(namespace) }
-
-func (g given) Nodes() nodeClient { return g.CoreV1().Nodes() }
-
-func (g given) NetworkPolicies(namespace string) policyClient {
-	return g.NetworkingV1().NetworkPolicies(namespace)
+func (c clientset) ConfigMaps(namespace string) configMapClient {
+	return c.CoreV1().ConfigMaps(namespace)
 }
 
-func (g given) SelfSubjectAccessReviews() reviewClient {
-	return g.AuthorizationV1().SelfSubjectAccessReviews()
+func (c clientset) Nodes() nodeClient { return c.CoreV1().Nodes() }
+
+func (c clientset) NetworkPolicies(namespace string) policyClient {
+	return c.NetworkingV1().NetworkPolicies(namespace)
 }
 
-func (g given) Raw(ctx context.Context, path string) ([]byte, error) {
-	return g.Discovery().RESTClient().Get().AbsPath(path).DoRaw(ctx)
+func (c clientset) SelfSubjectAccessReviews() reviewClient {
+	return c.AuthorizationV1().SelfSubjectAccessReviews()
+}
+
+func (c clientset) Raw(ctx context.Context, path string) ([]byte, error) {
+	return c.Discovery().RESTClient().Get().AbsPath(path).DoRaw(ctx)
 }

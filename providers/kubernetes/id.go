@@ -8,19 +8,17 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// place is where a Pod is; its text is the providerID "<namespace>/<name>".
-type place struct{ namespace, name string }
+// podRef identifies a Pod. Its provider ID is "<namespace>/<name>".
+type podRef struct{ namespace, name string }
 
-func (p place) id() string { return p.namespace + providers.IDSeparator + p.name }
+func (p podRef) id() string { return p.namespace + providers.IDSeparator + p.name }
 
-// parseID returns the place in a providerID. What Create never returned is
-// ErrPermanent: no waiting makes it right.
-func parseID(id string) (place, error) {
+func parseID(id string) (podRef, error) {
 	namespace, name, found := strings.Cut(id, providers.IDSeparator)
 	if !found || !isLabel(namespace) || !isLabel(name) {
-		return place{}, permanent("providerID: %q is not of the form <namespace>/<name>, both DNS labels", id)
+		return podRef{}, permanent("providerID: %q is not of the form <namespace>/<name>, both DNS labels", id)
 	}
-	return place{namespace, name}, nil
+	return podRef{namespace, name}, nil
 }
 
 func isLabel(s string) bool { return len(validation.IsDNS1123Label(s)) == 0 }

@@ -12,9 +12,9 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kubernetes"
 )
 
-func TestIDsThatAreNone(t *testing.T) {
+func TestID_RejectsMalformed(t *testing.T) {
 	t.Parallel()
-	p := provider(t)
+	p := offlineProvider(t)
 	for _, id := range []string{
 		"", "/", "egress", "egress/", "/x", "egress/x/y", "egress//x", "Egress/x", "egress/X", "egress/x ", "egress/a.b",
 		"../x", "egress/..", "egress/x\n", "egress/-x", "egress/" + strings.Repeat("x", 64), strings.Repeat("x", 64) + "/x",
@@ -26,14 +26,13 @@ func TestIDsThatAreNone(t *testing.T) {
 	}
 }
 
-// The seam takes any implementation of client-go's interface.
-func TestClientGosOwnFakeStandsBehindTheSeam(t *testing.T) {
+func TestProvider_WorksWithFakeClientset(t *testing.T) {
 	t.Parallel()
-	p := provider(t)
-	pod := marked(request("u"))
+	p := offlineProvider(t)
+	pod := markedPod(request("u"))
 	pod.UID = "1"
 	client := fake.NewClientset(pod)
-	kubernetes.With(p, client)
+	kubernetes.SetClientset(p, client)
 	id := namespace + "/" + pod.Name
 	found, err := p.Get(t.Context(), id)
 	require.NoError(t, err)

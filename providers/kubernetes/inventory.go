@@ -14,17 +14,16 @@ import (
 
 const (
 	pageSize = 250
-	// listings is how often a listing begins anew, once its pages have expired.
-	listings = 3
+	// maxListAttempts bounds the restarts of a list whose continue token expires.
+	maxListAttempts = 3
 )
 
-// Inventory lists the Pods of this installation in every namespace that Create may use
-// or has used. A namespace that cannot be listed is named in Omitted; it fails where
-// none can. There are no leftovers: nothing is made per instance beside its Pod.
+// Inventory lists the installation's Pods in every configured namespace, and names namespaces
+// that fail in Omitted. It returns an error only if all fail.
 func (p *Provider) Inventory(ctx context.Context) (providers.Inventory, error) {
 	var all providers.Inventory
 	failed := map[string]error{}
-	for _, namespace := range p.set.namespaces {
+	for _, namespace := range p.settings.namespaces {
 		pods, err := p.listPods(ctx, namespace)
 		if err != nil {
 			failed[namespace] = err
@@ -32,24 +31,24 @@ func (p *Provider) Inventory(ctx context.Context) (providers.Inventory, error) {
 			continue
 		}
 		for i := range pods {
-			all.Instances = append(all.Instances, observe(&pods[i], p.now()))
+			all.Instances = append(all.Instances, toInstance(&pods[i], p.now()))
 		}
 	}
-	if len(all.Omitted) == len(p.set.namespaces) {
+	if len(all.Omitted) == len(p.settings.namespaces) {
 		return providers.Inventory{}, p.fail(ctx, providers.OpList, "", failed[all.Omitted[0]])
 	}
 	for _, namespace := range all.Omitted {
-		p.logger(ctx).LogAttrs(ctx, slog.LevelWarn, "kubernetes list leaves a namespace out",
-			slog.String("namespace", namespace), slog.String("error", hinted(failed[namespace]).Error()))
+		p.logger(ctx).LogAttrs(ctx, slog.LevelWarn, "kubernetes list omitted a namespace",
+			slog.String("namespace", namespace), slog.String("error", withHint(failed[namespace]).Error()))
 	}
 	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "kubernetes list", slog.Int("instances", len(all.Instances)),
 		slog.String("omitted", strings.Join(all.Omitted, ",")))
 	return all, nil
 }
 
-// listPods returns all pages of a namespace or an error, never some of them.
+// listPods returns all of the installation's Pods in a namespace, never a partial list.
 func (p *Provider) listPods(ctx context.Context, namespace string) (pods []corev1.Pod, err error) {
-	for range listings {
+	for range maxListAttempts {
 		pods, err = p.listPages(ctx, namespace)
 		if !apierrors.IsResourceExpired(err) {
 			return pods, err
@@ -68,10 +67,10 @@ func (p *Provider) listPages(ctx context.Context, namespace string) (pods []core
 			return nil, err
 		}
 		if page.ResourceVersion == "" {
-			return nil, transient("the answer is no list of Pods in %q", namespace)
+			return nil, transient("the response for namespace %q is not a PodList", namespace)
 		}
 		for _, pod := range page.Items {
-			if p.ours(&pod) { // whatever a selector was read as
+			if p.inInstallation(&pod) { // do not rely on the server's filter
 				pods = append(pods, pod)
 			}
 		}
@@ -81,11 +80,11 @@ func (p *Provider) listPages(ctx context.Context, namespace string) (pods []core
 	}
 }
 
-func (p *Provider) ours(pod *corev1.Pod) bool {
+func (p *Provider) inInstallation(pod *corev1.Pod) bool {
 	return pod.Labels[providers.MarkManaged] == providers.MarkManagedYes &&
 		pod.Labels[providers.MarkInstallation] == p.installation
 }
 
 func selectorOf(installation string) string {
-	return metav1.FormatLabelSelector(&metav1.LabelSelector{MatchLabels: ownLabels(installation)})
+	return metav1.FormatLabelSelector(&metav1.LabelSelector{MatchLabels: installationLabels(installation)})
 }

@@ -13,25 +13,25 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
 )
 
-func (l *lab) fill(t *testing.T, n int) {
+func (f *fixture) createPods(t *testing.T, n int) {
 	t.Helper()
 	for i := range n {
-		_, err := l.Create(t.Context(), request(fmt.Sprint("u", i)))
+		_, err := f.Create(t.Context(), request(fmt.Sprint("u", i)))
 		require.NoError(t, err)
 	}
 }
 
-func TestPagesAreFollowed(t *testing.T) {
+func TestList_Paginates(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, func(cfg *kubernetes.Config) { cfg.MachineTypes = nil })
-	l.fill(t, 7)
-	l.plant(t)
-	l.server.Pages(3)
-	before := len(l.server.Calls())
-	found, err := l.ListByTag(t.Context())
+	f := newFixture(t, func(cfg *kubernetes.Config) { cfg.MachineTypes = nil })
+	f.createPods(t, 7)
+	f.addForeignPods(t)
+	f.server.Pages(3)
+	before := len(f.server.Calls())
+	found, err := f.ListByTag(t.Context())
 	require.NoError(t, err)
 	require.Len(t, found, 7)
-	require.Len(t, l.server.Calls()[before:], 3)
+	require.Len(t, f.server.Calls()[before:], 3)
 	seen := map[string]bool{}
 	for _, i := range found {
 		seen[i.UID] = true
@@ -39,84 +39,84 @@ func TestPagesAreFollowed(t *testing.T) {
 	require.Len(t, seen, 7)
 }
 
-// expiring lets the second page expire, n times.
-func expiring(n int) kubeapi.Fault {
-	gone := apierrors.NewResourceExpired("The provided continue parameter is too old")
+// expireContinueToken fails the next n requests for a continuation page.
+func expireContinueToken(n int) kubeapi.Fault {
+	expired := apierrors.NewResourceExpired("The provided continue parameter is too old")
 	return kubeapi.Only("list", "pods", func(w http.ResponseWriter, r *http.Request, a kubeapi.Action) bool {
 		if r.URL.Query().Get("continue") == "" || n == 0 {
 			return false
 		}
 		n--
-		return kubeapi.Answer(gone)(w, r, a)
+		return kubeapi.Answer(expired)(w, r, a)
 	})
 }
 
-func TestExpiredPagesBeginAnew(t *testing.T) {
+func TestList_RestartsWhenTokenExpires(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, func(cfg *kubernetes.Config) { cfg.MachineTypes = nil })
-	l.fill(t, 5)
-	l.server.Pages(3)
-	heal := l.server.Break(expiring(2))
-	found, err := l.ListByTag(t.Context())
+	f := newFixture(t, func(cfg *kubernetes.Config) { cfg.MachineTypes = nil })
+	f.createPods(t, 5)
+	f.server.Pages(3)
+	restore := f.server.Break(expireContinueToken(2))
+	found, err := f.ListByTag(t.Context())
 	require.NoError(t, err)
-	require.Len(t, found, 5, "never the first pages alone, and none of them twice")
-	heal()
-	l.server.Break(expiring(100))
-	found, err = l.ListByTag(t.Context())
+	require.Len(t, found, 5, "want each Pod exactly once")
+	restore()
+	f.server.Break(expireContinueToken(100))
+	found, err = f.ListByTag(t.Context())
 	require.ErrorIs(t, err, providers.ErrTransient)
 	require.Empty(t, found)
 }
 
-func TestEveryNamespaceIsListed(t *testing.T) {
+func TestList_CoversEveryNamespace(t *testing.T) {
 	t.Parallel()
-	l := newLab(t, func(cfg *kubernetes.Config) { cfg.FormerNamespaces = []string{"egress-old"} })
-	old := marked(request("old"))
+	f := newFixture(t, func(cfg *kubernetes.Config) { cfg.FormerNamespaces = []string{"egress-old"} })
+	old := markedPod(request("old"))
 	old.Namespace = "egress-old"
-	l.server.Put(t, kubeapi.PodIn("egress-old", old.Name), old)
-	far := request("far")
-	far.Placement.MachineType = farType
-	id, err := l.Create(t.Context(), far)
+	f.server.Put(t, kubeapi.PodIn("egress-old", old.Name), old)
+	other := request("far")
+	other.Placement.MachineType = otherMachineType
+	id, err := f.Create(t.Context(), other)
 	require.NoError(t, err)
-	require.Equal(t, elsewhere+"/"+far.Name, id)
-	l.fill(t, 1)
-	found, err := l.ListByTag(t.Context())
+	require.Equal(t, otherNamespace+"/"+other.Name, id)
+	f.createPods(t, 1)
+	found, err := f.ListByTag(t.Context())
 	require.NoError(t, err)
 	require.Len(t, found, 3)
-	inventory, err := l.Provider.(*kubernetes.Provider).Inventory(t.Context())
+	inventory, err := f.Provider.(*kubernetes.Provider).Inventory(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, inventory.Omitted)
-	l.server.Break(kubeapi.OnlyIn("egress-old", kubeapi.CutOff))
-	inventory, err = l.Provider.(*kubernetes.Provider).Inventory(t.Context())
+	f.server.Break(kubeapi.OnlyIn("egress-old", kubeapi.CutOff))
+	inventory, err = f.Provider.(*kubernetes.Provider).Inventory(t.Context())
 	require.NoError(t, err)
 	require.Len(t, inventory.Instances, 2)
 	require.Equal(t, []string{"egress-old"}, inventory.Omitted)
 }
 
-// A read with a resource version could be answered from a cache that is behind.
-func TestReadsAskTheStore(t *testing.T) {
+// A read with a resourceVersion may be served from a stale cache.
+func TestReads_BypassWatchCache(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
-	l.server.Break(func(_ http.ResponseWriter, r *http.Request, a kubeapi.Action) bool {
+	f := newFixture(t)
+	f.server.Break(func(_ http.ResponseWriter, r *http.Request, a kubeapi.Action) bool {
 		require.NotContains(t, r.URL.RawQuery, "resourceVersion", a.Verb)
 		return false
 	})
-	id, err := l.Create(t.Context(), request("u"))
+	id, err := f.Create(t.Context(), request("u"))
 	require.NoError(t, err)
-	_, err = l.Get(t.Context(), id)
+	_, err = f.Get(t.Context(), id)
 	require.NoError(t, err)
-	_, err = l.ListByTag(t.Context())
+	_, err = f.ListByTag(t.Context())
 	require.NoError(t, err)
 }
 
-func TestTheServerFiltersTheListing(t *testing.T) {
+func TestList_UsesLabelSelector(t *testing.T) {
 	t.Parallel()
-	l := newLab(t)
+	f := newFixture(t)
 	var selectors []string
-	l.server.Break(kubeapi.Only("list", "pods", func(_ http.ResponseWriter, r *http.Request, _ kubeapi.Action) bool {
+	f.server.Break(kubeapi.Only("list", "pods", func(_ http.ResponseWriter, r *http.Request, _ kubeapi.Action) bool {
 		selectors = append(selectors, r.URL.Query().Get("labelSelector"))
 		return false
 	}))
-	_, err := l.ListByTag(t.Context())
+	_, err := f.ListByTag(t.Context())
 	require.NoError(t, err)
 	want := "proxy-operator-installation=production,proxy-operator-managed=true"
 	require.Equal(t, []string{want, want}, selectors)

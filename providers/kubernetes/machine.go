@@ -8,18 +8,17 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 )
 
-// defaultMachine is what a Proxy without a machine type gets. The catalogue may have
-// an entry of that name, which then takes its place.
+// defaultMachine is used when a Proxy names no machine type. The configuration may redefine it.
 const defaultMachine = "default"
 
-// machine is a MachineType that was checked.
+// machine is a validated MachineType.
 type machine struct {
 	namespace string
 	resources corev1.ResourceRequirements
 }
 
-// builtIn is enough for a proxy without a cache: some 40 MiB at rest, and buffers.
-func builtIn() MachineType {
+// defaultMachineType fits Squid without a cache: about 40 MiB when idle, plus buffers.
+func defaultMachineType() MachineType {
 	return MachineType{
 		Requests: map[string]string{"cpu": "50m", "memory": "64Mi"},
 		Limits:   map[string]string{"cpu": "1", "memory": "256Mi"},
@@ -28,11 +27,11 @@ func builtIn() MachineType {
 
 func resolveMachines(c Config, set *settings) error {
 	set.machines = map[string]machine{}
-	catalogue := map[string]MachineType{defaultMachine: builtIn()}
+	catalogue := map[string]MachineType{defaultMachine: defaultMachineType()}
 	for name, m := range c.MachineTypes {
 		catalogue[name] = m
 	}
-	for _, name := range sorted(catalogue) {
+	for _, name := range sortedKeys(catalogue) {
 		m, err := catalogue[name].resolve("machineTypes." + name)
 		if err != nil {
 			return err
@@ -49,43 +48,43 @@ func (t MachineType) resolve(key string) (m machine, err error) {
 		}
 	}
 	m.namespace = t.Namespace
-	if m.resources.Requests, err = quantities(key+".requests", t.Requests); err != nil {
+	if m.resources.Requests, err = parseQuantities(key+".requests", t.Requests); err != nil {
 		return m, err
 	}
-	if m.resources.Limits, err = quantities(key+".limits", t.Limits); err != nil {
+	if m.resources.Limits, err = parseQuantities(key+".limits", t.Limits); err != nil {
 		return m, err
 	}
-	return m, checkBounds(key, m.resources)
+	return m, checkResources(key, m.resources)
 }
 
-func quantities(key string, amounts map[string]string) (corev1.ResourceList, error) {
+func parseQuantities(key string, amounts map[string]string) (corev1.ResourceList, error) {
 	list := corev1.ResourceList{}
-	for _, name := range sorted(amounts) {
+	for _, name := range sortedKeys(amounts) {
 		if problems := validation.IsQualifiedName(name); len(problems) > 0 {
-			return nil, fmt.Errorf("%s: %q is no name of a resource", key, name)
+			return nil, fmt.Errorf("%s: %q is not a valid resource name", key, name)
 		}
 		q, err := resource.ParseQuantity(amounts[name])
 		if err != nil || q.Sign() <= 0 {
-			return nil, fmt.Errorf("%s.%s: %q is not a quantity above zero, such as 100m or 64Mi", key, name, amounts[name])
+			return nil, fmt.Errorf("%s.%s: %q is not a positive quantity, such as 100m or 64Mi", key, name, amounts[name])
 		}
 		list[corev1.ResourceName(name)] = q
 	}
 	return list, nil
 }
 
-// checkBounds wants a request and a limit for cpu and memory: a Pod without one is
-// refused where a quota counts it, and takes what it likes where none does.
-func checkBounds(key string, r corev1.ResourceRequirements) error {
+// checkResources requires CPU and memory requests and limits. Without them a Pod is either
+// rejected by a ResourceQuota or unbounded.
+func checkResources(key string, r corev1.ResourceRequirements) error {
 	for _, name := range []corev1.ResourceName{corev1.ResourceCPU, corev1.ResourceMemory} {
-		if _, has := r.Requests[name]; !has {
+		if _, ok := r.Requests[name]; !ok {
 			return fmt.Errorf(`%s.requests.%s: "" must be set`, key, name)
 		}
-		if _, has := r.Limits[name]; !has {
+		if _, ok := r.Limits[name]; !ok {
 			return fmt.Errorf(`%s.limits.%s: "" must be set`, key, name)
 		}
 	}
 	for name, limit := range r.Limits {
-		if request, has := r.Requests[name]; has && request.Cmp(limit) > 0 {
+		if request, ok := r.Requests[name]; ok && request.Cmp(limit) > 0 {
 			return fmt.Errorf("%s.requests.%s: %q is above its limit %q", key, name, request.String(), limit.String())
 		}
 	}

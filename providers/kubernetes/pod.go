@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"strconv"
 
 	corev1 "k8s.io/api/core/v1"
@@ -12,42 +13,41 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// What a Pod carries besides the marks. The prefix is that of the marks, so that no
-// label of a user and no podTemplate can take the place of one.
+// These keys use the reserved prefix, so user labels and podTemplate cannot override them.
 const (
-	labelProvider     = providers.MarkPrefix + "provider" // a NetworkPolicy selects by it
+	labelProvider     = providers.MarkPrefix + "provider" // selected by the NetworkPolicy
 	annotationConf    = providers.MarkPrefix + "squid.conf"
 	annotationAttempt = providers.MarkPrefix + "attempt"
 )
 
 const (
-	container = "proxy"
-	// squidUser is "proxy", as which Debian's and Ubuntu's squid runs.
+	containerName = "proxy"
+	// squidUser is the UID of the "proxy" user on Debian and Ubuntu.
 	squidUser = 13
 	// graceSeconds is longer than squid's shutdown_lifetime.
-	graceSeconds   = 10
-	firstPort      = 1
-	firstUserPort  = 1024 // below it only root may listen, unless a sysctl says otherwise
-	lastPort       = 65535
-	scratchPerPath = "64Mi"
+	graceSeconds          = 10
+	firstPort             = 1
+	firstUnprivilegedPort = 1024
+	lastPort              = 65535
+	scratchSizeLimit      = "64Mi"
 )
 
-// plan is everything that a Pod follows from.
-type plan struct {
+// podParams holds the inputs of buildPod.
+type podParams struct {
 	provider     string
 	installation string
-	set          settings
+	settings     settings
 	owner        metav1.OwnerReference
 	req          providers.CreateRequest
 }
 
-// checkRequest refuses what this provider can never do.
+// checkRequest validates req without calling the API.
 func checkRequest(set settings, req providers.CreateRequest) error {
 	if !isLabel(req.Name) {
 		return permanent("name: %q is not a DNS label", req.Name)
 	}
 	if problems := validation.IsValidLabelValue(req.UID); req.UID == "" || len(problems) > 0 {
-		return permanent("uid: %q is not the value of a label, 1 to 63 of a-z, A-Z, 0-9, '-', '_' and '.'", req.UID)
+		return permanent("uid: %q is not a valid label value; use up to 63 letters, digits, '-', '_' and '.'", req.UID)
 	}
 	if req.Port < firstPort || req.Port > lastPort {
 		return permanent("spec.port: %d is not between %d and %d", req.Port, firstPort, lastPort)
@@ -58,52 +58,52 @@ func checkRequest(set settings, req providers.CreateRequest) error {
 	return checkLabels(req.Labels)
 }
 
-func checkPlacement(set settings, at providers.Placement) error {
-	name := orElse(at.MachineType, defaultMachine)
-	if _, has := set.machines[name]; !has {
-		return permanent("spec.placement.machineType: %q is none of the catalogue: %v", name, sorted(set.machines))
+func checkPlacement(set settings, placement providers.Placement) error {
+	name := cmp.Or(placement.MachineType, defaultMachine)
+	if _, ok := set.machines[name]; !ok {
+		return permanent("spec.placement.machineType: %q is unknown; use one of %v", name, sortedKeys(set.machines))
 	}
-	if at.Image != "" {
-		if err := checkImage("spec.placement.image", at.Image); err != nil {
+	if placement.Image != "" {
+		if err := checkImage("spec.placement.image", placement.Image); err != nil {
 			return permanent("%w", err)
 		}
 	}
-	for field, value := range map[string]string{"region": at.Region, "zone": at.Zone} {
+	for field, value := range map[string]string{"region": placement.Region, "zone": placement.Zone} {
 		if len(validation.IsValidLabelValue(value)) > 0 {
-			return permanent("spec.placement.%s: %q is not the value of a label of a node", field, value)
+			return permanent("spec.placement.%s: %q is not a valid node label value", field, value)
 		}
 	}
 	return nil
 }
 
 func checkLabels(labels map[string]string) error {
-	for _, key := range sorted(labels) {
+	for _, key := range sortedKeys(labels) {
 		switch {
 		case providers.IsMark(key):
 			return permanent("labels: %q is kept for the marks", key)
 		case len(validation.IsQualifiedName(key)) > 0:
-			return permanent("labels: %q is not the key of a label", key)
+			return permanent("labels: %q is not a valid label key", key)
 		case len(validation.IsValidLabelValue(labels[key])) > 0:
-			return permanent("labels.%s: %q is not the value of a label", key, labels[key])
+			return permanent("labels.%s: %q is not a valid label value", key, labels[key])
 		}
 	}
 	return nil
 }
 
-// placeOf is where the Pod of a request is made. It follows from the request and the
-// configuration alone, since two creates of one name must meet.
-func placeOf(set settings, req providers.CreateRequest) place {
-	return place{orElse(set.machineOf(req.Placement).namespace, set.namespaces[0]), req.Name}
+// podRefFor depends only on the request and the configuration, so concurrent creates of one name
+// conflict instead of creating duplicates.
+func podRefFor(set settings, req providers.CreateRequest) podRef {
+	return podRef{cmp.Or(set.machineOf(req.Placement).namespace, set.namespaces[0]), req.Name}
 }
 
-func (s settings) machineOf(at providers.Placement) machine {
-	return s.machines[orElse(at.MachineType, defaultMachine)]
+func (s settings) machineOf(placement providers.Placement) machine {
+	return s.machines[cmp.Or(placement.MachineType, defaultMachine)]
 }
 
-// buildPod returns the Pod of a request: the generated one, the podTemplate over it, and
-// what no template may change over both.
-func buildPod(p plan) (*corev1.Pod, error) {
-	at := placeOf(p.set, p.req)
+// buildPod generates the Pod and applies podTemplate. It sets the name, owner and marks last, so
+// the template cannot change them.
+func buildPod(p podParams) (*corev1.Pod, error) {
+	ref := podRefFor(p.settings, p.req)
 	base := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Labels: map[string]string{}, Annotations: map[string]string{}},
 		Spec:       podSpec(p),
@@ -111,32 +111,32 @@ func buildPod(p plan) (*corev1.Pod, error) {
 	for key, value := range p.req.Labels {
 		base.Labels[key] = value
 	}
-	pod, err := p.set.template.over(base)
+	pod, err := p.settings.template.apply(base)
 	if err != nil {
 		return nil, err
 	}
-	pod.Name, pod.Namespace = at.name, at.namespace
+	pod.Name, pod.Namespace = ref.name, ref.namespace
 	pod.OwnerReferences = []metav1.OwnerReference{p.owner}
-	mark(pod, p)
+	setMarks(pod, p)
 	return pod, nil
 }
 
-func mark(pod *corev1.Pod, p plan) {
-	pod.Labels = merged(pod.Labels, map[string]string{
+func setMarks(pod *corev1.Pod, p podParams) {
+	pod.Labels = mergeMaps(pod.Labels, map[string]string{
 		providers.MarkManaged:      providers.MarkManagedYes,
 		providers.MarkUID:          p.req.UID,
 		providers.MarkInstallation: p.req.Installation,
 		labelProvider:              p.provider,
 	})
-	pod.Annotations = merged(pod.Annotations, map[string]string{
+	pod.Annotations = mergeMaps(pod.Annotations, map[string]string{
 		providers.MarkOwner: p.req.Owner,
 		providers.MarkSpec:  p.req.SpecMark,
 		annotationAttempt:   strconv.Itoa(p.req.Attempt),
-		annotationConf:      squidConf(p.req.Port, p.set.ranges),
+		annotationConf:      squidConf(p.req.Port, p.settings.ranges),
 	})
 }
 
-func merged(into, from map[string]string) map[string]string {
+func mergeMaps(into, from map[string]string) map[string]string {
 	if into == nil {
 		into = map[string]string{}
 	}
@@ -146,8 +146,8 @@ func merged(into, from map[string]string) map[string]string {
 	return into
 }
 
-func podSpec(p plan) corev1.PodSpec {
-	volumes, mounts := storage()
+func podSpec(p podParams) corev1.PodSpec {
+	volumes, mounts := podVolumes()
 	return corev1.PodSpec{
 		RestartPolicy:                 corev1.RestartPolicyAlways,
 		AutomountServiceAccountToken:  new(false),
@@ -157,14 +157,14 @@ func podSpec(p plan) corev1.PodSpec {
 		SecurityContext:               podSecurity(p.req.Port),
 		Volumes:                       volumes,
 		Containers: []corev1.Container{{
-			Name:    container,
-			Image:   orElse(p.req.Placement.Image, p.set.image),
+			Name:    containerName,
+			Image:   cmp.Or(p.req.Placement.Image, p.settings.image),
 			Command: []string{"squid", "-N", "-d", "1", "-f", configDir + "/" + configFile},
 			Ports: []corev1.ContainerPort{{
-				Name: container, Protocol: corev1.ProtocolTCP,
-				ContainerPort: int32(p.req.Port), //nolint:gosec // checked to be a port
+				Name: containerName, Protocol: corev1.ProtocolTCP,
+				ContainerPort: int32(p.req.Port), //nolint:gosec // validated by checkRequest
 			}},
-			Resources:       p.set.machineOf(p.req.Placement).resources,
+			Resources:       p.settings.machineOf(p.req.Placement).resources,
 			VolumeMounts:    mounts,
 			SecurityContext: containerSecurity(),
 			ReadinessProbe: &corev1.Probe{
@@ -175,19 +175,19 @@ func podSpec(p plan) corev1.PodSpec {
 	}
 }
 
-func nodeSelector(at providers.Placement) map[string]string {
+func nodeSelector(placement providers.Placement) map[string]string {
 	selector := map[string]string{}
-	if at.Region != "" {
-		selector[corev1.LabelTopologyRegion] = at.Region
+	if placement.Region != "" {
+		selector[corev1.LabelTopologyRegion] = placement.Region
 	}
-	if at.Zone != "" {
-		selector[corev1.LabelTopologyZone] = at.Zone
+	if placement.Zone != "" {
+		selector[corev1.LabelTopologyZone] = placement.Zone
 	}
 	return selector
 }
 
-// podSecurity passes the profile "restricted". The sysctl is one of the safe ones, and
-// lets a user that is not root listen on a low port.
+// podSecurity meets the "restricted" Pod Security Standard. The sysctl, which is on the safe
+// list, lets a non-root user bind a low port.
 func podSecurity(port int) *corev1.PodSecurityContext {
 	security := &corev1.PodSecurityContext{
 		RunAsNonRoot:   new(true),
@@ -196,7 +196,7 @@ func podSecurity(port int) *corev1.PodSecurityContext {
 		FSGroup:        new(int64(squidUser)),
 		SeccompProfile: &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 	}
-	if port < firstUserPort {
+	if port < firstUnprivilegedPort {
 		security.Sysctls = []corev1.Sysctl{{Name: "net.ipv4.ip_unprivileged_port_start", Value: strconv.Itoa(port)}}
 	}
 	return security
@@ -211,9 +211,9 @@ func containerSecurity() *corev1.SecurityContext {
 	}
 }
 
-// storage is the configuration, which the kubelet reads from the Pod itself, and what
-// squid writes to, since its root is read-only.
-func storage() ([]corev1.Volume, []corev1.VolumeMount) {
+// podVolumes mounts the configuration annotation, and scratch directories because the root file
+// system is read-only.
+func podVolumes() ([]corev1.Volume, []corev1.VolumeMount) {
 	volumes := []corev1.Volume{{Name: "config", VolumeSource: corev1.VolumeSource{
 		DownwardAPI: &corev1.DownwardAPIVolumeSource{Items: []corev1.DownwardAPIVolumeFile{{
 			Path:     configFile,
@@ -221,7 +221,7 @@ func storage() ([]corev1.Volume, []corev1.VolumeMount) {
 		}}},
 	}}}
 	mounts := []corev1.VolumeMount{{Name: "config", MountPath: configDir, ReadOnly: true}}
-	limit := resource.MustParse(scratchPerPath)
+	limit := resource.MustParse(scratchSizeLimit)
 	for _, scratch := range []struct{ name, path string }{
 		{"tmp", "/tmp"}, {"run", "/run"}, {"log", "/var/log/squid"}, {"spool", "/var/spool/squid"},
 	} {

@@ -12,8 +12,8 @@ import (
 	"github.com/egressfleet/egressfleet/providers/kubernetes"
 )
 
-// provider is one that is never asked to call anybody.
-func provider(t *testing.T, change ...func(*kubernetes.Config)) *kubernetes.Provider {
+// offlineProvider returns a provider for tests that make no API calls.
+func offlineProvider(t *testing.T, change ...func(*kubernetes.Config)) *kubernetes.Provider {
 	t.Helper()
 	cfg := kubernetes.Config{Namespace: namespace, ClusterRanges: []string{"10.244.0.0/16", "fd00:10::/48"}}
 	for _, c := range change {
@@ -24,7 +24,7 @@ func provider(t *testing.T, change ...func(*kubernetes.Config)) *kubernetes.Prov
 	return p
 }
 
-func built(t *testing.T, p *kubernetes.Provider, change ...func(*providers.CreateRequest)) *corev1.Pod {
+func mustBuildPod(t *testing.T, p *kubernetes.Provider, change ...func(*providers.CreateRequest)) *corev1.Pod {
 	t.Helper()
 	req := request("u")
 	for _, c := range change {
@@ -35,14 +35,13 @@ func built(t *testing.T, p *kubernetes.Provider, change ...func(*providers.Creat
 	return pod
 }
 
-func template(text string) func(*kubernetes.Config) {
+func withTemplate(text string) func(*kubernetes.Config) {
 	return func(cfg *kubernetes.Config) { cfg.PodTemplate = json.RawMessage(text) }
 }
 
-// The profile "restricted" of the Pod Security Standards, and what goes beyond it.
-func TestThePodIsRestricted(t *testing.T) {
+func TestPod_MeetsRestrictedStandard(t *testing.T) {
 	t.Parallel()
-	pod := built(t, provider(t))
+	pod := mustBuildPod(t, offlineProvider(t))
 	require.False(t, *pod.Spec.AutomountServiceAccountToken)
 	require.False(t, *pod.Spec.EnableServiceLinks)
 	require.False(t, pod.Spec.HostNetwork || pod.Spec.HostPID || pod.Spec.HostIPC)
@@ -69,9 +68,11 @@ func TestThePodIsRestricted(t *testing.T) {
 	require.Equal(t, 3128, c.ReadinessProbe.TCPSocket.Port.IntValue())
 }
 
-func TestThePodHasTheMarksAndItsOwner(t *testing.T) {
+func TestPod_HasMarksAndOwner(t *testing.T) {
 	t.Parallel()
-	pod := built(t, provider(t), func(req *providers.CreateRequest) { req.Labels = map[string]string{"team": "a"} })
+	pod := mustBuildPod(t, offlineProvider(t), func(req *providers.CreateRequest) {
+		req.Labels = map[string]string{"team": "a"}
+	})
 	require.Equal(t, map[string]string{
 		"team": "a", providers.MarkManaged: "true", providers.MarkUID: "u", providers.MarkInstallation: installation,
 		"proxy-operator-provider": providerName,
@@ -79,22 +80,22 @@ func TestThePodHasTheMarksAndItsOwner(t *testing.T) {
 	require.Equal(t, "default/mine", pod.Annotations[providers.MarkOwner])
 	require.Equal(t, `{"port":3128}`, pod.Annotations[providers.MarkSpec])
 	require.Equal(t, "1", pod.Annotations["proxy-operator-attempt"])
-	require.Equal(t, kubernetes.SquidConf(provider(t), 3128), pod.Annotations["proxy-operator-squid.conf"])
+	require.Equal(t, kubernetes.SquidConf(offlineProvider(t), 3128), pod.Annotations["proxy-operator-squid.conf"])
 	require.Len(t, pod.OwnerReferences, 1)
 	require.Equal(t, "egressfleet.production", pod.OwnerReferences[0].Name)
 	require.Equal(t, namespace, pod.Namespace)
 	require.Equal(t, providers.NameFromUID("u"), pod.Name)
 }
 
-func TestPlacementAndPort(t *testing.T) {
+func TestPod_AppliesPlacementAndPort(t *testing.T) {
 	t.Parallel()
-	p := provider(t, func(cfg *kubernetes.Config) {
+	p := offlineProvider(t, func(cfg *kubernetes.Config) {
 		cfg.MachineTypes = map[string]kubernetes.MachineType{"big": {
 			Namespace: "big-egress",
 			Requests:  map[string]string{"cpu": "2", "memory": "1Gi"}, Limits: map[string]string{"cpu": "4", "memory": "2Gi"},
 		}}
 	})
-	pod := built(t, p, func(req *providers.CreateRequest) {
+	pod := mustBuildPod(t, p, func(req *providers.CreateRequest) {
 		req.Port = 443
 		req.Placement = providers.Placement{Region: "eu", Zone: "eu-1a", MachineType: "big", Image: "example/squid:7"}
 	})
@@ -108,16 +109,16 @@ func TestPlacementAndPort(t *testing.T) {
 	require.Equal(t, []corev1.Sysctl{{Name: "net.ipv4.ip_unprivileged_port_start", Value: "443"}},
 		pod.Spec.SecurityContext.Sysctls)
 
-	plain := built(t, p)
+	plain := mustBuildPod(t, p)
 	require.Equal(t, namespace, plain.Namespace)
 	require.Equal(t, "ubuntu/squid:6.6-24.04_beta", plain.Spec.Containers[0].Image)
 	require.Equal(t, "64Mi", plain.Spec.Containers[0].Resources.Requests.Memory().String())
 	require.Empty(t, plain.Spec.NodeSelector)
 }
 
-func TestAPodTemplateChangesAnythingButTheMarks(t *testing.T) {
+func TestPodTemplate_MergesButKeepsMarks(t *testing.T) {
 	t.Parallel()
-	p := provider(t, template(`{
+	p := offlineProvider(t, withTemplate(`{
 		"metadata": {"labels": {"app": "egress", "team": "template"}, "annotations": {"example.com/x": "y"}},
 		"spec": {
 			"terminationGracePeriodSeconds": 1,
@@ -129,7 +130,7 @@ func TestAPodTemplateChangesAnythingButTheMarks(t *testing.T) {
 				{"name": "side", "image": "example/side:1"}
 			]
 		}}`))
-	pod := built(t, p, func(req *providers.CreateRequest) { req.Labels = map[string]string{"team": "a"} })
+	pod := mustBuildPod(t, p, func(req *providers.CreateRequest) { req.Labels = map[string]string{"team": "a"} })
 	require.Equal(t, "egress", pod.Labels["app"])
 	require.Equal(t, "u", pod.Labels[providers.MarkUID])
 	require.Equal(t, "y", pod.Annotations["example.com/x"])
@@ -140,7 +141,7 @@ func TestAPodTemplateChangesAnythingButTheMarks(t *testing.T) {
 	for _, c := range pod.Spec.Containers {
 		if c.Name == "proxy" {
 			require.Equal(t, corev1.PullNever, c.ImagePullPolicy)
-			require.NotEmpty(t, c.Command, "what the template does not speak of stays")
+			require.NotEmpty(t, c.Command, "fields absent from the template must be preserved")
 			require.Len(t, c.VolumeMounts, 4)
 		}
 	}
@@ -149,38 +150,38 @@ func TestAPodTemplateChangesAnythingButTheMarks(t *testing.T) {
 	require.Len(t, pod.OwnerReferences, 1)
 }
 
-func TestRequestsThatCanNeverBeMet(t *testing.T) {
+func TestCheckRequest_RejectsInvalidFields(t *testing.T) {
 	t.Parallel()
-	p := provider(t)
+	p := offlineProvider(t)
 	for name, c := range map[string]struct {
 		change func(*providers.CreateRequest)
 		want   string
 	}{
-		"a name that is none":      {func(r *providers.CreateRequest) { r.Name = "../x" }, `name: "../x"`},
+		"invalid name":             {func(r *providers.CreateRequest) { r.Name = "../x" }, `name: "../x"`},
 		"no UID":                   {func(r *providers.CreateRequest) { r.UID = "" }, `uid: ""`},
-		"a UID that is no label":   {func(r *providers.CreateRequest) { r.UID = "a/b" }, `uid: "a/b"`},
+		"invalid UID":              {func(r *providers.CreateRequest) { r.UID = "a/b" }, `uid: "a/b"`},
 		"port 0":                   {func(r *providers.CreateRequest) { r.Port = 0 }, "spec.port: 0"},
 		"a port that is too large": {func(r *providers.CreateRequest) { r.Port = 65536 }, "spec.port: 65536"},
-		"a machine type of nobody": {
+		"unknown machine type": {
 			func(r *providers.CreateRequest) { r.Placement.MachineType = "huge" }, `spec.placement.machineType: "huge"`,
 		},
-		"a zone that is no label": {
+		"invalid zone": {
 			func(r *providers.CreateRequest) { r.Placement.Zone = "a b" }, `spec.placement.zone: "a b"`,
 		},
-		"a region that is no label": {
+		"invalid region": {
 			func(r *providers.CreateRequest) { r.Placement.Region = "a/b" }, `spec.placement.region: "a/b"`,
 		},
 		"an image with a space": {
 			func(r *providers.CreateRequest) { r.Placement.Image = "a b" }, `spec.placement.image: "a b"`,
 		},
-		"a mark as a label": {
+		"reserved label": {
 			func(r *providers.CreateRequest) { r.Labels = map[string]string{providers.MarkUID: "x"} },
 			`labels: "proxy-operator-uid" is kept`,
 		},
-		"a label that is none": {
+		"invalid label key": {
 			func(r *providers.CreateRequest) { r.Labels = map[string]string{"a b": "x"} }, `labels: "a b"`,
 		},
-		"a value that is none": {
+		"invalid label value": {
 			func(r *providers.CreateRequest) { r.Labels = map[string]string{"a": "x y"} }, `labels.a: "x y"`,
 		},
 	} {
@@ -195,9 +196,9 @@ func TestRequestsThatCanNeverBeMet(t *testing.T) {
 	}
 }
 
-func TestTheProxyIsClosedToTheWorld(t *testing.T) {
+func TestSquidConf_DeniesByDefault(t *testing.T) {
 	t.Parallel()
-	p := provider(t, func(cfg *kubernetes.Config) {
+	p := offlineProvider(t, func(cfg *kubernetes.Config) {
 		cfg.AllowedClients, cfg.Probers = []string{"10.20.0.0/16"}, []string{"192.0.2.7/32"}
 		cfg.DeniedTargets = []string{"10.0.0.0/8"}
 	})
@@ -206,7 +207,7 @@ func TestTheProxyIsClosedToTheWorld(t *testing.T) {
 	require.Contains(t, lines, "http_port 8080")
 	require.Contains(t, lines, "acl clients src 10.20.0.0/16")
 	require.Contains(t, lines, "acl clients src 192.0.2.7/32")
-	require.NotContains(t, conf, "10.244.0.0/16", "the cluster is no client once somebody else is named")
+	require.NotContains(t, conf, "10.244.0.0/16", "allowedClients replaces clusterRanges")
 	require.Contains(t, lines, "acl denied_targets dst 169.254.0.0/16")
 	require.Contains(t, lines, "acl denied_targets dst 10.0.0.0/8")
 	require.Contains(t, lines, "acl tunnel_ports port 443 80")

@@ -14,8 +14,8 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// policyName is the NetworkPolicy of a provider in a namespace. One serves all its Pods:
-// they admit the same clients, and have no other port open than the proxy's.
+// policyName names the provider's NetworkPolicy. One policy covers all its Pods, since they
+// allow the same clients and listen only on the proxy port.
 func policyName(installation, provider string) string {
 	return ownerName(installation) + "." + provider
 }
@@ -25,11 +25,11 @@ func networkPolicy(namespace, installation, provider string, clients []netip.Pre
 	for i, prefix := range clients {
 		peers[i] = networkingv1.NetworkPolicyPeer{IPBlock: &networkingv1.IPBlock{CIDR: prefix.String()}}
 	}
-	selector := ownLabels(installation)
+	selector := installationLabels(installation)
 	selector[labelProvider] = provider
 	return &networkingv1.NetworkPolicy{
 		ObjectMeta: metav1.ObjectMeta{
-			Name: policyName(installation, provider), Namespace: namespace, Labels: ownLabels(installation),
+			Name: policyName(installation, provider), Namespace: namespace, Labels: installationLabels(installation),
 		},
 		Spec: networkingv1.NetworkPolicySpec{
 			PodSelector: metav1.LabelSelector{MatchLabels: selector},
@@ -42,51 +42,51 @@ func networkPolicy(namespace, installation, provider string, clients []netip.Pre
 	}
 }
 
-// ensurePolicy makes the policy, or changes one that says something else. It comes
-// before the Pod, which is then never without it.
+// ensurePolicy creates or updates the policy. It runs before the Pod is created, so the Pod is
+// never unprotected.
 func (p *Provider) ensurePolicy(ctx context.Context, namespace string, owner metav1.OwnerReference) error {
-	want := networkPolicy(namespace, p.installation, p.name, p.set.ranges.clients)
+	want := networkPolicy(namespace, p.installation, p.name, p.settings.ranges.clients)
 	want.OwnerReferences = []metav1.OwnerReference{owner}
 	found, err := call(ctx, p, func(ctx context.Context, c api) (*networkingv1.NetworkPolicy, error) {
 		return c.NetworkPolicies(namespace).Get(ctx, want.Name, metav1.GetOptions{})
 	})
 	switch {
 	case apierrors.IsNotFound(err):
-		err = p.makePolicy(ctx, want)
+		err = p.createPolicy(ctx, want)
 	case err == nil:
-		err = p.changePolicy(ctx, found, want)
+		err = p.updatePolicy(ctx, found, want)
 	}
 	if err != nil {
-		return fmt.Errorf("the NetworkPolicy %q: %w", want.Name, err)
+		return fmt.Errorf("NetworkPolicy %q: %w", want.Name, err)
 	}
 	return nil
 }
 
-func (p *Provider) makePolicy(ctx context.Context, want *networkingv1.NetworkPolicy) error {
+func (p *Provider) createPolicy(ctx context.Context, want *networkingv1.NetworkPolicy) error {
 	_, err := call(ctx, p, func(ctx context.Context, c api) (*networkingv1.NetworkPolicy, error) {
 		return c.NetworkPolicies(want.Namespace).Create(ctx, want, metav1.CreateOptions{})
 	})
 	if apierrors.IsAlreadyExists(err) {
-		return nil // another create was faster, from the same configuration
+		return nil // a concurrent Create won
 	}
 	return err
 }
 
-func (p *Provider) changePolicy(ctx context.Context, found, want *networkingv1.NetworkPolicy) error {
+func (p *Provider) updatePolicy(ctx context.Context, found, want *networkingv1.NetworkPolicy) error {
 	if found.Name != want.Name {
-		return transient("the answer is no NetworkPolicy %q", want.Name)
+		return transient("the response is not NetworkPolicy %q", want.Name)
 	}
 	if found.Labels[providers.MarkInstallation] != p.installation {
-		return permanent("it has the label %s=%q, want %q: it is somebody else's",
+		return permanent("it has another owner: label %s is %q, want %q",
 			providers.MarkInstallation, found.Labels[providers.MarkInstallation], p.installation)
 	}
 	if equality.Semantic.DeepEqual(found.Spec, want.Spec) {
 		return nil
 	}
-	change := found.DeepCopy()
-	change.Spec, change.OwnerReferences = want.Spec, want.OwnerReferences
+	updated := found.DeepCopy()
+	updated.Spec, updated.OwnerReferences = want.Spec, want.OwnerReferences
 	_, err := call(ctx, p, func(ctx context.Context, c api) (*networkingv1.NetworkPolicy, error) {
-		return c.NetworkPolicies(want.Namespace).Update(ctx, change, metav1.UpdateOptions{})
+		return c.NetworkPolicies(want.Namespace).Update(ctx, updated, metav1.UpdateOptions{})
 	})
 	return err
 }

@@ -2,7 +2,7 @@ package kubernetes
 
 import "github.com/egressfleet/egressfleet/providers"
 
-// Profile is the answer on every axis of the contract; the guide has the reasons.
+// Profile describes how this provider implements the contract.
 func (*Provider) Profile() providers.Profile {
 	return providers.Profile{
 		Readiness:          providers.ReadinessProvisioningWindow,

@@ -13,7 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Type is the kind of provider, as the configuration names it.
+// Type is the provider's type in the providers file.
 const Type = "kubernetes"
 
 var (
@@ -25,19 +25,18 @@ var (
 	_ io.Closer              = (*Provider)(nil)
 )
 
-// Provider keeps instances as Pods of a cluster. It remembers nothing about them.
+// Provider manages proxy Pods in one cluster. It holds no instance state.
 type Provider struct {
 	name         string
 	installation string
-	set          settings
+	settings     settings
 	connection   connection
-	callTime     time.Duration // of each call to the API server
+	callTimeout  time.Duration
 	now          func() time.Time
 }
 
-// New returns the provider that is configured under a name. It asks nobody; its errors
-// are about the configuration, and name the field and the value. Credentials that are
-// there must make sense; one that is not there yet is missed at the call.
+// New validates cfg and returns a provider. It makes no API calls. Credential files may be
+// missing, but must be valid if they exist.
 func New(ctx context.Context, name, installation string, cfg Config) (*Provider, error) {
 	if !isLabel(name) {
 		return nil, fmt.Errorf("name: %q is not a DNS label", name)
@@ -53,27 +52,27 @@ func New(ctx context.Context, name, installation string, cfg Config) (*Provider,
 		return nil, err
 	}
 	if set.access.insecure {
-		providers.Logger(ctx).LogAttrs(ctx, slog.LevelWarn, "kubernetes takes any certificate for the API server's",
+		providers.Logger(ctx).LogAttrs(ctx, slog.LevelWarn, "kubernetes TLS verification is disabled",
 			slog.String("provider", name), slog.String("key", "insecureSkipTLSVerify"))
 	}
 	return &Provider{
-		name: name, installation: installation, set: set, callTime: callTime, now: time.Now,
-		connection: &dialer{access: set.access, limiter: newPace(set.qps, set.burst)},
+		name: name, installation: installation, settings: set, callTimeout: callTimeout, now: time.Now,
+		connection: &clientCache{access: set.access, limiter: newRateLimiter(set.qps, set.burst)},
 	}, nil
 }
 
-// CredentialFiles names the kubeconfig, or token and authority of the service account.
-func (p *Provider) CredentialFiles() []string { return p.set.access.files() }
+// CredentialFiles returns the kubeconfig, or the service account's token and CA files.
+func (p *Provider) CredentialFiles() []string { return p.settings.access.files() }
 
-// Close lets go of the connections that no call uses any more.
+// Close closes idle connections.
 func (p *Provider) Close() error {
 	p.connection.close()
 	return nil
 }
 
-// Create makes the Pod of a request, and returns once the API server has it.
+// Create submits the Pod and returns without waiting for it to start.
 func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
-	id := placeOf(p.set, req).id()
+	id := podRefFor(p.settings, req).id()
 	if err := p.create(ctx, req); err != nil {
 		return "", p.fail(ctx, providers.OpCreate, id, err)
 	}
@@ -82,27 +81,27 @@ func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (str
 	return id, nil
 }
 
-// Get reads the Pod, never from a cache of the API server.
+// Get reads the Pod, bypassing the API server's cache.
 func (p *Provider) Get(ctx context.Context, id string) (*providers.Instance, error) {
-	at, err := parseID(id)
+	ref, err := parseID(id)
 	if err != nil {
 		return nil, p.fail(ctx, providers.OpGet, id, err)
 	}
-	pod, err := p.readPod(ctx, at)
+	pod, err := p.readPod(ctx, ref)
 	if err != nil {
 		return nil, p.fail(ctx, providers.OpGet, id, err)
 	}
-	instance := observe(pod, p.now())
+	instance := toInstance(pod, p.now())
 	p.report(ctx, providers.OpGet, id,
 		slog.String("state", string(instance.State)), slog.String("reason", instance.Reason))
 	return &instance, nil
 }
 
-// Delete asks for the end of the Pod, and returns before it is gone.
+// Delete requests the Pod's deletion and returns without waiting.
 func (p *Provider) Delete(ctx context.Context, id string) error {
-	at, err := parseID(id)
+	ref, err := parseID(id)
 	if err == nil {
-		err = p.delete(ctx, at)
+		err = p.delete(ctx, ref)
 	}
 	if err != nil {
 		return p.fail(ctx, providers.OpDelete, id, err)
@@ -111,39 +110,38 @@ func (p *Provider) Delete(ctx context.Context, id string) error {
 	return nil
 }
 
-// ListByTag returns the instances of Inventory.
+// ListByTag returns the instances that Inventory finds.
 func (p *Provider) ListByTag(ctx context.Context) ([]providers.Instance, error) {
 	inventory, err := p.Inventory(ctx)
 	return inventory.Instances, err
 }
 
-// readPod returns a Pod of that name. The read is a consistent one: without a resource
-// version the API server asks its store.
-func (p *Provider) readPod(ctx context.Context, at place) (*corev1.Pod, error) {
+// readPod omits resourceVersion, which makes the read consistent.
+func (p *Provider) readPod(ctx context.Context, ref podRef) (*corev1.Pod, error) {
 	pod, err := call(ctx, p, func(ctx context.Context, c api) (*corev1.Pod, error) {
-		return c.Pods(at.namespace).Get(ctx, at.name, metav1.GetOptions{})
+		return c.Pods(ref.namespace).Get(ctx, ref.name, metav1.GetOptions{})
 	})
 	if err != nil {
 		return nil, err
 	}
-	return pod, checkPod(pod, at)
+	return pod, checkPod(pod, ref)
 }
 
-// checkPod refuses an answer that is no Pod: "{}" with the status 200 decodes as one.
-func checkPod(pod *corev1.Pod, at place) error {
-	if pod.Name != at.name || pod.Namespace != at.namespace || pod.UID == "" {
-		return transient("the answer is no Pod %q", at.id())
+// checkPod verifies that a response is the requested Pod. Even "{}" decodes without error.
+func checkPod(pod *corev1.Pod, ref podRef) error {
+	if pod.Name != ref.name || pod.Namespace != ref.namespace || pod.UID == "" {
+		return transient("the response is not Pod %q", ref.id())
 	}
 	return nil
 }
 
-// fail classifies an error and writes the one line about it.
+// fail classifies, logs and wraps err.
 func (p *Provider) fail(ctx context.Context, op, id string, err error) error {
 	name := ""
-	if at, parseErr := parseID(id); parseErr == nil {
-		name = at.name
+	if ref, parseErr := parseID(id); parseErr == nil {
+		name = ref.name
 	}
-	class, err := classify(err, op, name), hinted(err)
+	class, err := classify(err, op, name), withHint(err)
 	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "kubernetes "+op+" failed",
 		slog.String("providerID", id), slog.String("class", string(class)), slog.String("error", err.Error()))
 	return providers.Wrap(class, op, p.name, id, err)

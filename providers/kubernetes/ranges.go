@@ -7,13 +7,13 @@ import (
 	"slices"
 )
 
-// ranges are who may use the proxies, and what these never connect to.
+// ranges holds the allowed client and denied target CIDRs.
 type ranges struct {
 	clients []netip.Prefix // probers included
 	denied  []netip.Prefix
 }
 
-// The widest ranges that are no open proxy. fc00::/7 is all of the private addresses.
+// The shortest prefixes allowed for clients, to prevent an open proxy. fc00::/7 is exempt.
 const (
 	widestV4 = 8
 	widestV6 = 16
@@ -21,8 +21,8 @@ const (
 
 func privateV6() netip.Prefix { return netip.MustParsePrefix("fc00::/7") }
 
-// alwaysDenied are loopback, the unspecified addresses and the link-local ones, among
-// which clouds serve the credentials of a node.
+// alwaysDenied returns the unspecified, loopback and link-local ranges, and the addresses of
+// cloud metadata services, which serve node credentials.
 func alwaysDenied() []netip.Prefix {
 	return []netip.Prefix{
 		netip.MustParsePrefix("0.0.0.0/8"), netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("169.254.0.0/16"),
@@ -31,42 +31,42 @@ func alwaysDenied() []netip.Prefix {
 }
 
 func resolveRanges(c Config, set *settings) error {
-	own, err := prefixes("clusterRanges", c.ClusterRanges, narrow)
+	cluster, err := parsePrefixes("clusterRanges", c.ClusterRanges, checkWidth)
 	if err != nil {
 		return err
 	}
-	clients, err := prefixes("allowedClients", c.AllowedClients, narrow)
+	clients, err := parsePrefixes("allowedClients", c.AllowedClients, checkWidth)
 	if err != nil {
 		return err
 	}
 	if len(clients) == 0 {
-		clients = own
+		clients = cluster
 	}
 	if len(clients) == 0 {
-		return errors.New("allowedClients: [] must name the ranges of those who may use the proxies, " +
-			"or clusterRanges those of the cluster itself, which are then allowed")
+		return errors.New("allowedClients: [] allows no clients; list their CIDRs, " +
+			"or set clusterRanges to allow the cluster itself")
 	}
-	probers, err := prefixes("probers", c.Probers, narrow)
+	probers, err := parsePrefixes("probers", c.Probers, checkWidth)
 	if err != nil {
 		return err
 	}
-	denied, err := prefixes("deniedTargets", c.DeniedTargets, anyWidth)
+	denied, err := parsePrefixes("deniedTargets", c.DeniedTargets, anyWidth)
 	if err != nil {
 		return err
 	}
-	set.ranges = ranges{clients: unique(clients, probers), denied: unique(alwaysDenied(), denied)}
+	set.ranges = ranges{clients: union(clients, probers), denied: union(alwaysDenied(), denied)}
 	return nil
 }
 
-func prefixes(key string, values []string, check func(netip.Prefix) error) ([]netip.Prefix, error) {
+func parsePrefixes(key string, values []string, check func(netip.Prefix) error) ([]netip.Prefix, error) {
 	var list []netip.Prefix
 	for i, value := range values {
 		prefix, err := netip.ParsePrefix(value)
 		if err != nil {
-			return nil, fmt.Errorf("%s[%d]: %q is no CIDR, such as 10.0.0.0/8", key, i, value)
+			return nil, fmt.Errorf("%s[%d]: %q is not a CIDR, such as 10.0.0.0/8", key, i, value)
 		}
 		if prefix != prefix.Masked() {
-			return nil, fmt.Errorf("%s[%d]: %q has bits beyond its length, want %q", key, i, value, prefix.Masked())
+			return nil, fmt.Errorf("%s[%d]: %q has host bits set; use %q", key, i, value, prefix.Masked())
 		}
 		if err := check(prefix); err != nil {
 			return nil, fmt.Errorf("%s[%d]: %q %w", key, i, value, err)
@@ -76,8 +76,7 @@ func prefixes(key string, values []string, check func(netip.Prefix) error) ([]ne
 	return list, nil
 }
 
-// narrow refuses a range that would make the proxies open to the world.
-func narrow(p netip.Prefix) error {
+func checkWidth(p netip.Prefix) error {
 	widest := widestV4
 	if p.Addr().Is6() {
 		widest = widestV6
@@ -86,15 +85,15 @@ func narrow(p netip.Prefix) error {
 		}
 	}
 	if p.Bits() < widest {
-		return fmt.Errorf("is wider than /%d: the proxies would be open to strangers", widest)
+		return fmt.Errorf("is wider than /%d, which would create an open proxy; use a narrower range", widest)
 	}
 	return nil
 }
 
 func anyWidth(netip.Prefix) error { return nil }
 
-// unique joins two lists, in their order.
-func unique(a, b []netip.Prefix) []netip.Prefix {
+// union concatenates a and b without duplicates.
+func union(a, b []netip.Prefix) []netip.Prefix {
 	var list []netip.Prefix
 	for _, p := range slices.Concat(a, b) {
 		if !slices.Contains(list, p) {

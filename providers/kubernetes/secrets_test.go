@@ -8,14 +8,12 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	sdktrace "go.opentelemetry.io/otel/sdk/trace"
 	"go.opentelemetry.io/otel/sdk/trace/tracetest"
-	"sigs.k8s.io/yaml"
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kubernetes"
@@ -23,13 +21,11 @@ import (
 )
 
 const (
-	soon = 20 * time.Second
-	tick = 10 * time.Millisecond
+	waitTimeout = 20 * time.Second
+	tick        = 10 * time.Millisecond
 )
 
-// Cloud-init, a token and a value of a podTemplate go through everything that can fail,
-// with every log on, under a span.
-func TestSecretsAreNowhere(t *testing.T) {
+func TestSecrets_AbsentFromLogsErrorsAndSpans(t *testing.T) {
 	t.Parallel()
 	const cloudInit, inTemplate = "s3ntinel-cloud-init", "s3ntinel-template"
 	var out bytes.Buffer
@@ -37,40 +33,40 @@ func TestSecretsAreNowhere(t *testing.T) {
 	tracer := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)).Tracer("test")
 	ctx, parent := tracer.Start(t.Context(), "test")
 	ctx = providers.WithLogger(ctx, slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: providers.LevelWire})))
-	l := newLab(t, template(
+	f := newFixture(t, withTemplate(
 		`{"spec": {"containers": [{"name": "proxy", "env": [{"name": "X", "value": "`+inTemplate+`"}]}]}}`))
 	req := request("u")
 	req.CloudInit = []byte("password: " + cloudInit)
-	said := func(err error) {
+	record := func(err error) {
 		if err != nil {
 			fmt.Fprintln(&out, err)
 		}
 	}
-	tour := func() {
-		id, err := l.Create(ctx, req)
-		said(err)
-		_, err = l.Get(ctx, id)
-		said(err)
-		_, err = l.ListByTag(ctx)
-		said(err)
-		said(l.Delete(ctx, id))
-		fmt.Fprintln(&out, l.Provider.(*kubernetes.Provider).Check(ctx))
+	callAll := func() {
+		id, err := f.Create(ctx, req)
+		record(err)
+		_, err = f.Get(ctx, id)
+		record(err)
+		_, err = f.ListByTag(ctx)
+		record(err)
+		record(f.Delete(ctx, id))
+		fmt.Fprintln(&out, f.Provider.(*kubernetes.Provider).Check(ctx))
 	}
-	tour()
-	stored, err := json.Marshal(l.server.Pods(t))
+	callAll()
+	stored, err := json.Marshal(f.server.Pods(t))
 	require.NoError(t, err)
-	require.NotContains(t, string(stored), cloudInit, "it is ignored, and goes nowhere")
+	require.NotContains(t, string(stored), cloudInit, "cloud-init must not be stored in the Pod")
 	for _, fault := range []kubeapi.Fault{
 		kubeapi.CutOff, kubeapi.Confused, kubeapi.Answer(kubeapi.OverQuota()), kubeapi.Answer(errors.New("internal")),
 	} {
-		heal := l.server.Break(fault)
-		tour()
-		heal()
+		restore := f.server.Break(fault)
+		callAll()
+		restore()
 	}
-	l.server.SwapToken()
-	tour()
-	require.NoError(t, os.WriteFile(l.kubeconfig, []byte("users: {token: ["+kubeapi.Token), 0o600))
-	tour()
+	f.server.SwapToken()
+	callAll()
+	require.NoError(t, os.WriteFile(f.kubeconfig, []byte("users: {token: ["+kubeapi.Token), 0o600))
+	callAll()
 	parent.End()
 	for _, span := range spans.Ended() {
 		fmt.Fprintln(&out, span.Name(), span.Attributes(), span.Events(), span.Status())
@@ -83,8 +79,7 @@ func TestSecretsAreNowhere(t *testing.T) {
 	}
 }
 
-// Errors about a template name keys, since a value may be a secret.
-func TestAPodTemplateThatDoesNotFitIsNotRepeated(t *testing.T) {
+func TestPodTemplate_ErrorsOmitValues(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
 		`{"spec": {"containers": "s3ntinel"}}`, `{"spec": {"hostname": ["s3ntinel"]}}`,
@@ -96,30 +91,4 @@ func TestAPodTemplateThatDoesNotFitIsNotRepeated(t *testing.T) {
 		require.ErrorContains(t, err, "podTemplate", text)
 		require.NotContains(t, err.Error(), "s3ntinel", text)
 	}
-}
-
-// The guide shows the Role and the optional rights as they are shipped.
-func TestTheGuideShowsTheRightsAsShipped(t *testing.T) {
-	t.Parallel()
-	guide := read(t, "docs", "providers", "kubernetes.md")
-	for _, file := range []string{"rbac.yaml", "rbac-nodes.yaml"} {
-		require.Contains(t, guide, "\n```yaml\n"+read(t, "deploy", "kubernetes", file)+"```\n", file)
-	}
-	require.Len(t, kubeapi.Rules(t, rolePath, installation), 5)
-	require.Equal(t, []kubeapi.Rule{{APIGroups: []string{""}, Resources: []string{"nodes"}, Verbs: []string{"get"}}},
-		kubeapi.Rules(t, nodesPath, installation))
-	var component struct {
-		Kind      string   `json:"kind"`
-		Resources []string `json:"resources"`
-	}
-	require.NoError(t, yaml.Unmarshal([]byte(read(t, "deploy", "kubernetes", "kustomization.yaml")), &component))
-	require.Equal(t, "Component", component.Kind)
-	require.Equal(t, []string{"rbac.yaml"}, component.Resources, "no right for the whole cluster unless it is asked for")
-}
-
-func read(t *testing.T, path ...string) string {
-	t.Helper()
-	data, err := os.ReadFile(filepath.Join(append([]string{"..", ".."}, path...)...))
-	require.NoError(t, err)
-	return string(data)
 }

@@ -12,14 +12,13 @@ const (
 	configFile = "squid.conf"
 )
 
-// squidConf is the configuration of the proxy. Its rules end with a refusal, so that
-// what none of them speaks of is not let through. The PID file is left out: one on a
-// volume outlives the container, and the next squid would take it for a running one.
+// squidConf renders a deny-by-default Squid configuration. It disables the PID file, which would
+// survive a container restart and stop the next Squid from starting.
 func squidConf(port int, r ranges) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "http_port %d\n", port)
-	acl(&b, "clients src", r.clients)
-	acl(&b, "denied_targets dst", r.denied)
+	writeACL(&b, "clients src", r.clients)
+	writeACL(&b, "denied_targets dst", r.denied)
 	b.WriteString(`acl tunnel method CONNECT
 acl tunnel_ports port 443 80
 acl plain_ports port 80 443 1025-65535
@@ -51,8 +50,7 @@ shutdown_lifetime 3 seconds
 	return b.String()
 }
 
-// acl has one line for each range, so that the text of many stays readable.
-func acl(b *strings.Builder, head string, list []netip.Prefix) {
+func writeACL(b *strings.Builder, head string, list []netip.Prefix) {
 	for _, prefix := range list {
 		fmt.Fprintf(b, "acl %s %s\n", head, prefix)
 	}

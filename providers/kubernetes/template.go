@@ -13,11 +13,11 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// template is a podTemplate that was checked, as JSON; nil changes nothing.
+// template is a validated podTemplate as JSON. nil changes nothing.
 type template []byte
 
-// overlay is what a podTemplate may have.
-type overlay struct {
+// templateFields lists the fields that a podTemplate may set.
+type templateFields struct {
 	Metadata struct {
 		Labels      map[string]string `json:"labels"`
 		Annotations map[string]string `json:"annotations"`
@@ -34,43 +34,43 @@ func resolveTemplate(c Config, set *settings) error {
 		return fmt.Errorf("podTemplate: %w", err)
 	}
 	set.template = template(raw)
-	// What cannot be merged at all is found now, and not by the first Proxy.
-	if _, err := set.template.over(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{}, Spec: corev1.PodSpec{}}); err != nil {
+	// Try a merge now, so that an unusable template fails when the configuration is loaded.
+	if _, err := set.template.apply(&corev1.Pod{ObjectMeta: metav1.ObjectMeta{}, Spec: corev1.PodSpec{}}); err != nil {
 		return err
 	}
 	return nil
 }
 
-// checkTemplate is strict about every key but the directives of a strategic merge. Its
-// errors name keys and never values, which may be secret.
+// checkTemplate rejects unknown keys other than merge directives. Errors omit values, which may
+// be secret.
 func checkTemplate(raw json.RawMessage) error {
-	var loose any
-	if err := json.Unmarshal(raw, &loose); err != nil {
-		return fmt.Errorf("is no JSON object of metadata and spec")
+	var decoded any
+	if err := json.Unmarshal(raw, &decoded); err != nil {
+		return fmt.Errorf("must be an object with metadata and spec")
 	}
-	plain, err := json.Marshal(withoutDirectives(loose))
+	stripped, err := json.Marshal(withoutDirectives(decoded))
 	if err != nil {
 		return err
 	}
-	var checked overlay
-	unknown, err := strict.UnmarshalStrict(plain, &checked)
+	var checked templateFields
+	unknown, err := strict.UnmarshalStrict(stripped, &checked)
 	if err != nil {
-		return fmt.Errorf("does not fit a Pod: %w", err)
+		return fmt.Errorf("does not match the Pod schema: %w", err)
 	}
 	if len(unknown) > 0 {
 		return unknown[0]
 	}
 	for _, keys := range []map[string]string{checked.Metadata.Labels, checked.Metadata.Annotations} {
-		for _, key := range sorted(keys) {
+		for _, key := range sortedKeys(keys) {
 			if providers.IsMark(key) {
-				return fmt.Errorf("metadata: %q is kept for the marks", key)
+				return fmt.Errorf("metadata: %q is reserved for egressfleet; use another key", key)
 			}
 		}
 	}
 	return nil
 }
 
-// withoutDirectives leaves out keys such as $patch, which are no fields of a Pod.
+// withoutDirectives removes strategic merge directives such as $patch.
 func withoutDirectives(value any) any {
 	switch v := value.(type) {
 	case map[string]any:
@@ -92,8 +92,8 @@ func withoutDirectives(value any) any {
 	}
 }
 
-// over returns the Pod with the template laid over it.
-func (t template) over(pod *corev1.Pod) (*corev1.Pod, error) {
+// apply returns pod with the template merged in.
+func (t template) apply(pod *corev1.Pod) (*corev1.Pod, error) {
 	if len(t) == 0 {
 		return pod, nil
 	}
@@ -101,13 +101,13 @@ func (t template) over(pod *corev1.Pod) (*corev1.Pod, error) {
 	if err != nil {
 		return nil, err
 	}
-	both, err := strategicpatch.StrategicMergePatch(base, t, corev1.Pod{})
+	patched, err := strategicpatch.StrategicMergePatch(base, t, corev1.Pod{})
 	if err != nil {
-		return nil, permanent("podTemplate: cannot be laid over a Pod: %w", err)
+		return nil, permanent("podTemplate: merge failed: %w", err)
 	}
 	merged := new(corev1.Pod)
-	if err := json.Unmarshal(both, merged); err != nil {
-		return nil, permanent("podTemplate: makes no Pod: %w", err)
+	if err := json.Unmarshal(patched, merged); err != nil {
+		return nil, permanent("podTemplate: the result is not a valid Pod: %w", err)
 	}
 	return merged, nil
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// traced opens a span for each request below the span of the call, and none without one.
-func traced(rt http.RoundTripper) http.RoundTripper {
+// withTracing starts a child span for each request that has a parent span.
+func withTracing(rt http.RoundTripper) http.RoundTripper {
 	return otelhttp.NewTransport(rt,
 		otelhttp.WithFilter(func(r *http.Request) bool { return trace.SpanContextFromContext(r.Context()).IsValid() }),
 		otelhttp.WithSpanNameFormatter(func(_ string, r *http.Request) string {
@@ -27,8 +27,8 @@ func traced(rt http.RoundTripper) http.RoundTripper {
 	)
 }
 
-// resourceOf is the resource of a path, such as "pods": names would make every span one
-// of its own.
+// resourceOf returns the resource in path, such as "pods". Object names would make span names
+// unbounded.
 func resourceOf(path string) string {
 	parts := strings.Split(strings.Trim(path, "/"), "/")
 	for i, part := range parts {
@@ -46,21 +46,20 @@ func resourceOf(path string) string {
 	}
 }
 
-// watched logs each request, and keeps what the server said last of a call. Neither
-// headers nor bodies of a request are logged: they hold the token, and a podTemplate.
-type watched struct{ next http.RoundTripper }
+// loggingTransport logs each request and records throttling. It omits request headers and
+// bodies, which hold the token and the podTemplate.
+type loggingTransport struct{ next http.RoundTripper }
 
-// RoundTrip makes a request.
-func (w watched) RoundTrip(r *http.Request) (*http.Response, error) {
-	ctx, began := r.Context(), time.Now()
+func (t loggingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	ctx, start := r.Context(), time.Now()
 	log := providers.Logger(ctx)
-	log.LogAttrs(ctx, providers.LevelWire, "kubernetes sends", slog.String("method", r.Method),
+	log.LogAttrs(ctx, providers.LevelWire, "kubernetes sending request", slog.String("method", r.Method),
 		slog.String("uri", r.URL.RequestURI()), slog.Int64("bytes", r.ContentLength))
-	response, err := w.next.RoundTrip(r)
-	verdictOf(ctx).keep(response)
+	response, err := t.next.RoundTrip(r)
+	throttleStateFrom(ctx).record(response)
 	attrs := []slog.Attr{
 		slog.String("method", r.Method), slog.String("path", r.URL.Path),
-		slog.Int64("milliseconds", time.Since(began).Milliseconds()),
+		slog.Int64("milliseconds", time.Since(start).Milliseconds()),
 	}
 	if err != nil {
 		log.LogAttrs(ctx, providers.LevelDetail, "kubernetes request failed",
@@ -70,53 +69,53 @@ func (w watched) RoundTrip(r *http.Request) (*http.Response, error) {
 	header := response.Header
 	log.LogAttrs(ctx, providers.LevelDetail, "kubernetes request",
 		append(attrs, slog.Int("status", response.StatusCode))...)
-	log.LogAttrs(ctx, providers.LevelWire, "kubernetes receives", slog.Int("status", response.StatusCode),
+	log.LogAttrs(ctx, providers.LevelWire, "kubernetes response", slog.Int("status", response.StatusCode),
 		slog.Int64("bytes", response.ContentLength), slog.String("type", header.Get("Content-Type")),
 		slog.String("auditID", header.Get("Audit-Id")), slog.String("retryAfter", header.Get("Retry-After")))
 	return response, nil
 }
 
-// verdict is what the server said last within a call. client-go waits out a 429 with
-// Retry-After by itself, and when time is up it says only that.
-type verdict struct {
-	mu    sync.Mutex
-	busy  bool
-	after time.Duration
+// throttleState records whether a call's last response was a 429. client-go retries those
+// itself, and reports only a timeout if the deadline passes.
+type throttleState struct {
+	mu         sync.Mutex
+	throttled  bool
+	retryAfter time.Duration
 }
 
-type verdictKey struct{}
+type throttleKey struct{}
 
-func withVerdict(ctx context.Context) (context.Context, *verdict) {
-	v := new(verdict)
-	return context.WithValue(ctx, verdictKey{}, v), v
+func withThrottleState(ctx context.Context) (context.Context, *throttleState) {
+	s := new(throttleState)
+	return context.WithValue(ctx, throttleKey{}, s), s
 }
 
-func verdictOf(ctx context.Context) *verdict {
-	if v, ok := ctx.Value(verdictKey{}).(*verdict); ok {
-		return v
+func throttleStateFrom(ctx context.Context) *throttleState {
+	if s, ok := ctx.Value(throttleKey{}).(*throttleState); ok {
+		return s
 	}
-	return new(verdict)
+	return new(throttleState)
 }
 
-func (v *verdict) keep(r *http.Response) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	v.busy, v.after = false, 0
+func (s *throttleState) record(r *http.Response) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.throttled, s.retryAfter = false, 0
 	if r == nil || r.StatusCode != http.StatusTooManyRequests {
 		return
 	}
-	v.busy = true
+	s.throttled = true
 	if seconds, err := strconv.Atoi(r.Header.Get("Retry-After")); err == nil {
-		v.after = time.Duration(seconds) * time.Second
+		s.retryAfter = time.Duration(seconds) * time.Second
 	}
 }
 
-// explain puts the server's last word in the place of "time is up".
-func (v *verdict) explain(err error) error {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	if _, told := errors.AsType[*apierrors.StatusError](err); v.busy && !told {
-		return &throttled{after: v.after, err: err}
+// wrap turns a timeout that followed a 429 into a throttledError.
+func (s *throttleState) wrap(err error) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if _, isStatus := errors.AsType[*apierrors.StatusError](err); s.throttled && !isStatus {
+		return &throttledError{retryAfter: s.retryAfter, err: err}
 	}
 	return err
 }

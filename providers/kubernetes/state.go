@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -10,14 +11,13 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// lostAfter is how long after its grace period a Pod that is being deleted counts as
-// held up: the kubelet needs seconds. Deleting it again is then worth a call.
-const lostAfter = time.Minute
+// stuckAfter is how long past its grace period a terminating Pod counts as stuck and needs
+// another Delete. A healthy kubelet takes seconds.
+const stuckAfter = time.Minute
 
-// observe is what a Pod shows, at a moment.
-func observe(pod *corev1.Pod, now time.Time) providers.Instance {
+func toInstance(pod *corev1.Pod, now time.Time) providers.Instance {
 	i := providers.Instance{
-		ID:           place{pod.Namespace, pod.Name}.id(),
+		ID:           podRef{pod.Namespace, pod.Name}.id(),
 		UID:          pod.Labels[providers.MarkUID],
 		Installation: pod.Labels[providers.MarkInstallation],
 		Owner:        pod.Annotations[providers.MarkOwner],
@@ -35,11 +35,11 @@ func observe(pod *corev1.Pod, now time.Time) providers.Instance {
 	return i
 }
 
-// stateOf is the table of states. A Pod that is being deleted never comes back, whatever
-// its phase still says.
+// stateOf maps a Pod to a state and a reason. A terminating Pod is Terminated whatever its
+// phase.
 func stateOf(pod *corev1.Pod) (providers.State, string) {
 	if pod.DeletionTimestamp != nil {
-		return providers.StateTerminated, dyingReason(pod)
+		return providers.StateTerminated, terminatingReason(pod)
 	}
 	switch pod.Status.Phase {
 	case "", corev1.PodPending:
@@ -47,23 +47,23 @@ func stateOf(pod *corev1.Pod) (providers.State, string) {
 	case corev1.PodRunning:
 		return runningState(pod)
 	case corev1.PodSucceeded:
-		return providers.StateTerminated, words("Succeeded", "the proxy has ended by itself")
+		return providers.StateTerminated, joinReason("Succeeded", "the proxy exited")
 	case corev1.PodFailed:
-		return providers.StateTerminated, words(orElse(pod.Status.Reason, "Failed"), pod.Status.Message)
+		return providers.StateTerminated, joinReason(cmp.Or(pod.Status.Reason, "Failed"), pod.Status.Message)
 	case corev1.PodUnknown:
-		return providers.StateTerminated, words("Unknown", "the node does not tell the state of the Pod")
+		return providers.StateTerminated, joinReason("Unknown", "the node is not reporting the Pod's status")
 	default:
-		return providers.StateStopped, words(string(pod.Status.Phase), "a phase that this provider does not know")
+		return providers.StateStopped, joinReason(string(pod.Status.Phase), "unrecognised Pod phase")
 	}
 }
 
-// runningState wants a proxy that takes connections. One that does not may again, such
-// as after a restart, or when its node comes back.
+// runningState reports an unready Pod as Provisioning, because it may recover after a container
+// restart or when its node returns.
 func runningState(pod *corev1.Pod) (providers.State, string) {
 	ready := conditionOf(pod, corev1.PodReady)
 	switch {
 	case addressOf(pod) == "":
-		return providers.StateProvisioning, words("NoAddress", "the Pod runs, and has no address yet")
+		return providers.StateProvisioning, joinReason("NoAddress", "the Pod is running but has no IP address yet")
 	case ready != nil && ready.Status == corev1.ConditionTrue:
 		return providers.StateRunning, ""
 	default:
@@ -71,7 +71,7 @@ func runningState(pod *corev1.Pod) (providers.State, string) {
 	}
 }
 
-// addressOf is the primary address: the first of podIPs, which podIP repeats.
+// addressOf returns the Pod's primary IP address.
 func addressOf(pod *corev1.Pod) string {
 	if len(pod.Status.PodIPs) > 0 {
 		return pod.Status.PodIPs[0].IP
@@ -84,35 +84,35 @@ func pendingReason(pod *corev1.Pod) string {
 		return reason
 	}
 	if c := conditionOf(pod, corev1.PodScheduled); c != nil && c.Status != corev1.ConditionTrue {
-		return words(c.Reason, c.Message)
+		return joinReason(c.Reason, c.Message)
 	}
-	return words(orElse(pod.Status.Reason, "Pending"), pod.Status.Message)
+	return joinReason(cmp.Or(pod.Status.Reason, "Pending"), pod.Status.Message)
 }
 
 func unreadyReason(pod *corev1.Pod, ready *corev1.PodCondition) string {
-	if pod.Status.Reason != "" { // NodeLost, where a node has been silent
-		return words(pod.Status.Reason, pod.Status.Message)
+	if pod.Status.Reason != "" { // such as NodeLost
+		return joinReason(pod.Status.Reason, pod.Status.Message)
 	}
 	if reason := waitingReason(pod); reason != "" {
 		return reason
 	}
 	if ready != nil {
-		return words(orElse(ready.Reason, "NotReady"), ready.Message)
+		return joinReason(cmp.Or(ready.Reason, "NotReady"), ready.Message)
 	}
-	return words("NotReady", "the proxy takes no connections yet")
+	return joinReason("NotReady", "the proxy is not accepting connections yet")
 }
 
-// waitingReason is why a container does not run: ImagePullBackOff, CrashLoopBackOff and
-// the like, with what ended it before.
+// waitingReason returns why a container is waiting, such as CrashLoopBackOff, and how it last
+// exited.
 func waitingReason(pod *corev1.Pod) string {
 	for _, list := range [][]corev1.ContainerStatus{pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses} {
 		for _, s := range list {
 			if s.State.Waiting == nil || s.State.Waiting.Reason == "" {
 				continue
 			}
-			reason := words(s.State.Waiting.Reason, s.State.Waiting.Message)
+			reason := joinReason(s.State.Waiting.Reason, s.State.Waiting.Message)
 			if last := s.LastTerminationState.Terminated; last != nil {
-				reason += fmt.Sprintf(" (ended before: %s, exit status %d)", orElse(last.Reason, "Error"), last.ExitCode)
+				reason += fmt.Sprintf(" (last termination: %s, exit status %d)", cmp.Or(last.Reason, "Error"), last.ExitCode)
 			}
 			return reason
 		}
@@ -120,21 +120,21 @@ func waitingReason(pod *corev1.Pod) string {
 	return ""
 }
 
-func dyingReason(pod *corev1.Pod) string {
+func terminatingReason(pod *corev1.Pod) string {
 	reason := "the Pod is being deleted"
 	if c := conditionOf(pod, corev1.DisruptionTarget); c != nil && c.Status == corev1.ConditionTrue {
-		reason += ", " + words(c.Reason, c.Message)
+		reason += ", " + joinReason(c.Reason, c.Message)
 	}
 	if len(pod.Finalizers) > 0 {
 		reason += ", and held by the finalizers " + strings.Join(pod.Finalizers, ", ")
 	}
-	return words("Deleting", reason)
+	return joinReason("Deleting", reason)
 }
 
-// overdue reports whether a Pod that is being deleted should be gone by now. The
-// timestamp is that of the request and the grace period.
+// overdue reports whether a terminating Pod is stuck. DeletionTimestamp already includes the
+// grace period.
 func overdue(pod *corev1.Pod, now time.Time) bool {
-	return pod.DeletionTimestamp != nil && now.After(pod.DeletionTimestamp.Add(lostAfter))
+	return pod.DeletionTimestamp != nil && now.After(pod.DeletionTimestamp.Add(stuckAfter))
 }
 
 func conditionOf(pod *corev1.Pod, kind corev1.PodConditionType) *corev1.PodCondition {
@@ -146,8 +146,7 @@ func conditionOf(pod *corev1.Pod, kind corev1.PodConditionType) *corev1.PodCondi
 	return nil
 }
 
-// words joins a reason of the backend and its message.
-func words(reason, message string) string {
+func joinReason(reason, message string) string {
 	switch {
 	case message == "":
 		return reason
