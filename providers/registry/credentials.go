@@ -11,26 +11,24 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// files are paths.
-type files []string
+type fileList []string
 
-// digests are what files hold, by path.
+// digests maps file paths to content hashes.
 type digests map[string]string
 
-// absent is the digest of a file that is not there or cannot be read.
+// absent is the digest of a missing or unreadable file.
 const absent = ""
 
-// filesOf returns the credential files that a provider names, sorted.
-func filesOf(p providers.Provider) files {
-	named, ok := providers.As[providers.Credentialed](p)
+// credentialFiles returns the provider's credential files, sorted.
+func credentialFiles(p providers.Provider) fileList {
+	credentialed, ok := providers.As[providers.Credentialed](p)
 	if !ok {
 		return nil
 	}
-	return slices.Compact(slices.Sorted(slices.Values(named.CredentialFiles())))
+	return slices.Compact(slices.Sorted(slices.Values(credentialed.CredentialFiles())))
 }
 
-// digests reads every file.
-func (f files) digests() digests {
+func (f fileList) digests() digests {
 	d := digests{}
 	for _, path := range f {
 		d[path] = digestOf(path)
@@ -38,12 +36,12 @@ func (f files) digests() digests {
 	return d
 }
 
-// digestOf reads one file; what is no regular file is not waited for.
+// digestOf hashes a file. It skips special files, because opening one could block.
 func digestOf(path string) string {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return absent
 	}
-	f, err := os.Open(path) //nolint:gosec // the path is the operator's own
+	f, err := os.Open(path) //nolint:gosec // the path comes from the configuration
 	if err != nil {
 		return absent
 	}
@@ -55,14 +53,14 @@ func digestOf(path string) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// warnOfAbsent tells of credentials that are not there yet. Their provider is served all
-// the same: a Secret may come later.
-func (l *Live) warnOfAbsent(names []string) {
+// warnMissingCredentials logs unreadable credential files. The provider stays in service, since
+// a Secret may be mounted later.
+func (l *Live) warnMissingCredentials(names []string) {
 	for _, name := range names {
-		h := l.current.Load().held[name]
+		h := l.current.Load().handles[name]
 		for _, path := range h.files() {
 			if h.credentials[path] == absent {
-				l.opts.Logger.Warn("a credential file is not there or cannot be read",
+				l.opts.Logger.Warn("credential file is missing or unreadable",
 					slog.String("provider", name), slog.String("file", path))
 			}
 		}

@@ -14,18 +14,18 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Env is what every provider is told besides its own configuration.
+// Env holds the settings common to every provider type.
 type Env struct {
-	Name         string // the configured name, in every error
-	Installation string // the mark on every instance it makes
+	Name         string // the provider's configured name
+	Installation string // stored as a mark on every instance
 }
 
 // Factory builds the providers of one type.
 type Factory interface {
-	// Type is the word for the type in a providers file.
+	// Type returns the type's name in the providers file.
 	Type() string
-	// Build decodes the block of an entry and constructs the provider. An empty block
-	// is the zero configuration. It dials nothing.
+	// Build decodes block and constructs a provider without contacting its backend. An empty
+	// block is the zero configuration.
 	Build(ctx context.Context, env Env, block json.RawMessage) (providers.Provider, error)
 }
 
@@ -34,8 +34,8 @@ type factory[C any, P providers.Provider] struct {
 	construct func(context.Context, Env, C) (P, error)
 }
 
-// NewFactory states a type once: its word and its constructor, whose configuration
-// is decoded strictly. An UnmarshalJSON of C must not quote a secret in its error.
+// NewFactory returns a Factory that strictly decodes a block into C and calls construct. If C
+// implements UnmarshalJSON, its errors must not quote secrets.
 func NewFactory[C any, P providers.Provider](
 	typ string, construct func(ctx context.Context, env Env, cfg C) (P, error),
 ) Factory {
@@ -51,11 +51,11 @@ func (f factory[C, P]) Build(
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", f.typ, err)
 	}
-	defer func() { // the other providers go on
-		if fault := recover(); fault != nil {
+	defer func() { // a panic must not take down the other providers
+		if panicked := recover(); panicked != nil {
 			providers.Logger(ctx).Error("a provider's constructor panicked",
 				slog.String("type", f.typ), slog.String("stack", string(debug.Stack())))
-			built, err = nil, fmt.Errorf("its constructor panicked with a %T; the log has the stack", fault)
+			built, err = nil, fmt.Errorf("its constructor panicked with a %T; the log has the stack", panicked)
 		}
 	}()
 	p, err := f.construct(ctx, env, cfg)
@@ -65,7 +65,7 @@ func (f factory[C, P]) Build(
 	return p, nil
 }
 
-// decode reads a block; nothing is the zero configuration, as null is.
+// decode returns the zero C for an empty or null block.
 func decode[C any](block json.RawMessage) (C, error) {
 	var cfg C
 	if len(block) == 0 {
@@ -76,24 +76,23 @@ func decode[C any](block json.RawMessage) (C, error) {
 	}
 	decoder := json.NewDecoder(bytes.NewReader(block))
 	decoder.DisallowUnknownFields()
-	return cfg, explain(decoder.Decode(&cfg))
+	return cfg, describeDecodeError(decoder.Decode(&cfg))
 }
 
-// explain says which key of a block is wrong, in the words of the file. It never
-// quotes a value: any of them may be a secret.
-func explain(err error) error {
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		kind, _, _ := strings.Cut(wrong.Value, " ") // "number 1.5" holds the value
-		if wrong.Field == "" {
-			return fmt.Errorf("is %s, want a mapping", inYAML(kind))
+// describeDecodeError rewrites a JSON type error in YAML terms. It omits the value, which may be
+// secret.
+func describeDecodeError(err error) error {
+	if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		kind, _, _ := strings.Cut(typeErr.Value, " ") // "number 1.5" holds the value
+		if typeErr.Field == "" {
+			return fmt.Errorf("is %s, want a mapping", yamlKind(kind))
 		}
-		return fmt.Errorf("%s: is %s, want %s", wrong.Field, inYAML(kind), wanted(wrong.Type))
+		return fmt.Errorf("%s: is %s, want %s", typeErr.Field, yamlKind(kind), yamlType(typeErr.Type))
 	}
 	return err
 }
 
-// inYAML is the word of the file for a kind of JSON value.
-func inYAML(kind string) string {
+func yamlKind(kind string) string {
 	switch kind {
 	case "object":
 		return "a mapping"
@@ -104,7 +103,7 @@ func inYAML(kind string) string {
 	}
 }
 
-func wanted(t reflect.Type) string {
+func yamlType(t reflect.Type) string {
 	switch t.Kind() {
 	case reflect.Struct, reflect.Map:
 		return "a mapping"

@@ -18,18 +18,13 @@ import (
 // Entry is one configured provider.
 type Entry struct {
 	Name  string          // DNS label; spec.provider of a Proxy
-	Type  string          // the word of a Factory
-	Block json.RawMessage // the type's own configuration; empty is the zero one
+	Type  string          // matches a Factory's Type
+	Block json.RawMessage // type-specific configuration; may be empty
 
-	at string // where it was read, for errors
+	source string // file and index, for errors
 }
 
-// The keys of a providers file. Besides them an entry has one key, its type:
-//
-//	providers:
-//	  - name: local
-//	    type: local
-//	    local: {…}
+// Keys of the providers file. Each entry may also have a block named after its type.
 const (
 	keyProviders = "providers"
 	keyName      = "name"
@@ -38,10 +33,10 @@ const (
 
 var dnsLabel = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
-// LoadFile reads the entries of a providers file. An error names the file, the key
-// and the value, but no value inside of a block, nor that of a key it does not know.
+// LoadFile reads a providers file. Errors never quote the values of unknown keys or values
+// inside a block, which may be secret.
 func LoadFile(path string) ([]Entry, error) {
-	text, err := os.ReadFile(path) //nolint:gosec // the path is the operator's own
+	text, err := os.ReadFile(path) //nolint:gosec // the path comes from the configuration
 	if err != nil {
 		return nil, fmt.Errorf("providers file: %w", err)
 	}
@@ -55,23 +50,23 @@ func LoadFile(path string) ([]Entry, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %s[%d]%w", path, keyProviders, i, err)
 		}
-		entry.at = fmt.Sprintf("%s: %s[%d]", path, keyProviders, i)
+		entry.source = fmt.Sprintf("%s: %s[%d]", path, keyProviders, i)
 		entries = append(entries, entry)
 	}
-	if err := check(entries); err != nil {
+	if err := checkNames(entries); err != nil {
 		return nil, err
 	}
 	return entries, nil
 }
 
-// parse returns the raw entries. A file without the key is refused: it is more
-// likely cut off than meant.
+// parse returns the raw entries. It rejects a file without the providers key, which has probably
+// been truncated.
 func parse(text []byte) ([]json.RawMessage, error) {
 	asJSON, err := yaml.YAMLToJSONStrict(text)
 	if err != nil {
-		return nil, notYAML(err)
+		return nil, yamlError(err)
 	}
-	if err := oneDocument(text); err != nil {
+	if err := checkSingleDocument(text); err != nil {
 		return nil, err
 	}
 	var top map[string]json.RawMessage
@@ -90,8 +85,8 @@ func parse(text []byte) ([]json.RawMessage, error) {
 	return list, nil
 }
 
-// oneDocument refuses a second document, which the parser would read past.
-func oneDocument(text []byte) error {
+// checkSingleDocument rejects a second document, which the parser would silently ignore.
+func checkSingleDocument(text []byte) error {
 	decoder := yamlv3.NewDecoder(bytes.NewReader(text))
 	var document yamlv3.Node
 	for i := 0; ; i++ {
@@ -99,14 +94,14 @@ func oneDocument(text []byte) error {
 		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:
-			return notYAML(err)
+			return yamlError(err)
 		case i > 0:
 			return fmt.Errorf("line %d: a second YAML document, want one", document.Line)
 		}
 	}
 }
 
-// newEntry reads one entry. Its errors go on after "providers[i]".
+// newEntry decodes one entry. Its errors are suffixes for "providers[i]".
 func newEntry(raw json.RawMessage) (Entry, error) {
 	var keys map[string]json.RawMessage
 	if err := json.Unmarshal(raw, &keys); err != nil || keys == nil {
@@ -114,10 +109,10 @@ func newEntry(raw json.RawMessage) (Entry, error) {
 	}
 	var entry Entry
 	for _, field := range []struct {
-		key string
-		to  *string
+		key  string
+		dest *string
 	}{{keyName, &entry.Name}, {keyType, &entry.Type}} {
-		if err := json.Unmarshal(keys[field.key], field.to); err != nil {
+		if err := json.Unmarshal(keys[field.key], field.dest); err != nil {
 			return Entry{}, fmt.Errorf(".%s: %q is missing or not a string", field.key, keys[field.key])
 		}
 	}
@@ -131,32 +126,32 @@ func newEntry(raw json.RawMessage) (Entry, error) {
 	return entry, nil
 }
 
-// check returns an error about a wrong name or one that two entries have.
-func check(entries []Entry) error {
+// checkNames rejects invalid and duplicate names.
+func checkNames(entries []Entry) error {
 	first := map[string]string{}
 	for i, e := range entries {
 		if !isName(e.Name) {
-			return fmt.Errorf("%s.%s: %s", e.place(i), keyName, badName(e.Name))
+			return fmt.Errorf("%s.%s: %s", e.position(i), keyName, invalidName(e.Name))
 		}
-		if at, taken := first[e.Name]; taken {
-			return fmt.Errorf("%s.%s: %q is also the name of %s", e.place(i), keyName, e.Name, at)
+		if other, duplicate := first[e.Name]; duplicate {
+			return fmt.Errorf("%s.%s: %q is also the name of %s", e.position(i), keyName, e.Name, other)
 		}
-		first[e.Name] = e.place(i)
+		first[e.Name] = e.position(i)
 	}
 	return nil
 }
 
-// place says where the entry is: in its file, or by its index where it is of none.
-func (e Entry) place(i int) string {
-	if e.at != "" {
-		return e.at
+// position identifies the entry in errors.
+func (e Entry) position(i int) string {
+	if e.source != "" {
+		return e.source
 	}
 	return fmt.Sprintf("%s[%d]", keyProviders, i)
 }
 
 func isName(s string) bool { return dnsLabel.MatchString(s) }
 
-func badName(s string) string {
+func invalidName(s string) string {
 	return fmt.Sprintf("%q is not a DNS label: 1 to 63 of a-z, 0-9 and -, beginning and ending with a letter or digit", s)
 }
 
@@ -165,9 +160,9 @@ var (
 	yamlKey  = regexp.MustCompile(`key "[^"]*" already set in map`)
 )
 
-// notYAML keeps of a parser's error the line and a repeated key. The rest may quote
-// the file, and with it a secret.
-func notYAML(err error) error {
+// yamlError keeps only the line number and any duplicate key from a parser error. The rest could
+// quote a secret.
+func yamlError(err error) error {
 	text := "is not YAML"
 	for _, part := range []*regexp.Regexp{yamlLine, yamlKey} {
 		if found := part.FindString(err.Error()); found != "" {

@@ -20,7 +20,7 @@ func write(t *testing.T, text string) string {
 	return path
 }
 
-func TestLoadFileReadsEntriesInTheirOrder(t *testing.T) {
+func TestLoadFile_PreservesOrder(t *testing.T) {
 	t.Parallel()
 	entries, err := registry.LoadFile(write(t, `
 providers:
@@ -37,14 +37,14 @@ providers:
 	require.Empty(t, entries[1].Block)
 }
 
-func TestLoadFileTakesNoProvidersOnlyWhereItSaysSo(t *testing.T) {
+func TestLoadFile_AcceptsExplicitEmptyList(t *testing.T) {
 	t.Parallel()
 	entries, err := registry.LoadFile(write(t, "providers: []\n"))
 	require.NoError(t, err)
 	require.Empty(t, entries)
 }
 
-func TestLoadFileRefuses(t *testing.T) {
+func TestLoadFile_RejectsInvalidFiles(t *testing.T) {
 	t.Parallel()
 	long := "a123456789a123456789a123456789a123456789a123456789a123456789abcd" // 64 characters
 	for name, c := range map[string]struct{ file, want string }{
@@ -57,13 +57,13 @@ func TestLoadFileRefuses(t *testing.T) {
 			"providers: []\n---\nproviders: [{name: a, type: local}]\n", "line 2: a second YAML document, want one",
 		},
 		"broken YAML": {"providers: [\npassword: '" + secret, "is not YAML: line "},
-		"a secret taken for an alias": {
+		"a secret parsed as an alias": {
 			"providers: [{name: a, type: local, local: {password: *" + secret + "}}]", "is not YAML",
 		},
 		"one key twice": {
 			"providers: [{name: a, name: b, type: local}]", `is not YAML: line 1: key "name" already set in map`,
 		},
-		"an entry that is a word": {"providers: [local]", "providers[0]: is not a mapping"},
+		"a scalar entry":          {"providers: [local]", "providers[0]: is not a mapping"},
 		"an empty entry":          {"providers:\n  -\n", "providers[0]: is not a mapping"},
 		"an entry without a name": {"providers: [{type: local}]", `providers[0].name: "" is missing or not a string`},
 		"a name that is a number": {"providers: [{name: 7, type: local}]", `providers[0].name: "7" is missing or`},
@@ -103,7 +103,7 @@ func TestLoadFileRefuses(t *testing.T) {
 	}
 }
 
-func TestLoadFileNamesAFileThatIsNotThere(t *testing.T) {
+func TestLoadFile_NamesMissingFile(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "nowhere.yaml")
 	_, err := registry.LoadFile(path)

@@ -11,14 +11,13 @@ import (
 	"strings"
 )
 
-// checkKeys returns an error about the first key of a block that its struct does not
-// have in just this form: encoding/json would take it in any case of its letters, and
-// would not say where it is. A type that decodes itself is left to itself.
+// checkKeys reports the first key in raw that t lacks. Unlike encoding/json, it is
+// case-sensitive and names the key's path. Types with a custom unmarshaler are skipped.
 func checkKeys(t reflect.Type, raw json.RawMessage, path string) error {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	if decodesItself(t) {
+	if hasUnmarshaler(t) {
 		return nil
 	}
 	switch t.Kind() {
@@ -33,7 +32,7 @@ func checkKeys(t reflect.Type, raw json.RawMessage, path string) error {
 	}
 }
 
-func decodesItself(t reflect.Type) bool {
+func hasUnmarshaler(t reflect.Type) bool {
 	pointer := reflect.PointerTo(t)
 	return pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) ||
 		pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
@@ -49,43 +48,43 @@ func checkStruct(t reflect.Type, raw json.RawMessage, path string) error {
 	}
 	members := map[string]json.RawMessage{}
 	if json.Unmarshal(raw, &members) != nil {
-		return nil // of another kind, which decoding says in its own words
+		return nil // the decoder reports type mismatches
 	}
 	for _, key := range slices.Sorted(maps.Keys(members)) {
-		if _, has := fields[key]; !has {
-			return fmt.Errorf("unknown key %q%s, want %s", key, in(path), strings.Join(known, ", "))
+		if _, ok := fields[key]; !ok {
+			return fmt.Errorf("unknown key %q%s, want %s", key, pathSuffix(path), strings.Join(known, ", "))
 		}
 	}
 	return checkMembers(raw, path, func(key string) reflect.Type { return fields[key] })
 }
 
-func checkMembers(raw json.RawMessage, path string, of func(key string) reflect.Type) error {
+func checkMembers(raw json.RawMessage, path string, typeOf func(key string) reflect.Type) error {
 	members := map[string]json.RawMessage{}
 	if json.Unmarshal(raw, &members) != nil {
 		return nil
 	}
 	for _, key := range slices.Sorted(maps.Keys(members)) {
-		if err := checkKeys(of(key), members[key], strings.TrimPrefix(path+"."+key, ".")); err != nil {
+		if err := checkKeys(typeOf(key), members[key], strings.TrimPrefix(path+"."+key, ".")); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func checkItems(of reflect.Type, raw json.RawMessage, path string) error {
+func checkItems(elem reflect.Type, raw json.RawMessage, path string) error {
 	var items []json.RawMessage
 	if json.Unmarshal(raw, &items) != nil {
 		return nil
 	}
 	for i, item := range items {
-		if err := checkKeys(of, item, path+"["+strconv.Itoa(i)+"]"); err != nil {
+		if err := checkKeys(elem, item, path+"["+strconv.Itoa(i)+"]"); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// keyOf is the name of a field in JSON; empty for one that has none of its own.
+// keyOf returns a field's JSON name, or "" if it has none.
 func keyOf(field reflect.StructField) string {
 	name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 	switch {
@@ -98,7 +97,7 @@ func keyOf(field reflect.StructField) string {
 	}
 }
 
-func in(path string) string {
+func pathSuffix(path string) string {
 	if path == "" {
 		return ""
 	}

@@ -13,193 +13,188 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// LiveOptions say which file is followed, and who is told.
+// LiveOptions configures a Live.
 type LiveOptions struct {
 	Options // Entries come from the file
 	File    string
 	Logger  *slog.Logger // nil discards
-	// Poll is how often Follow looks without any event; 0 is every 15 s.
+	// Poll is how often Follow checks the files without an event. The default is 15 s.
 	Poll time.Duration
-	// Reloaded is told of every load that brought news: one that worked, or a fault that
-	// was not there before. It must not block. nil is fine.
+	// Reloaded, if not nil, is called after each successful load and each new error. It must not
+	// block.
 	Reloaded func(Outcome)
 }
 
-// Live is the providers of a file as it is now. A load replaces what has changed and
-// keeps the rest; one that fails keeps everything. It is safe for concurrent use.
+// Live is a reloadable set of providers. A load replaces only the providers that changed, and a
+// failed load changes nothing. It is safe for concurrent use.
 type Live struct {
-	opts    LiveOptions
-	current atomic.Pointer[Set]
-	loading sync.Mutex // one load at a time
-	looked  string     // digest of the file that was loaded last; guarded by loading
+	opts       LiveOptions
+	current    atomic.Pointer[Set]
+	loading    sync.Mutex // one load at a time
+	fileDigest string     // as of the last successful load; guarded by loading
 
-	mu       sync.Mutex
-	loadedAt time.Time // of the last load that worked
-	fault    error     // of the last one, if it failed
-	since    time.Time // of the fault
+	mu           sync.Mutex
+	loadedAt     time.Time // last successful load
+	loadErr      error     // nil if the last load succeeded
+	failingSince time.Time
 }
 
-// NewLive returns a Live that has no provider until it is loaded.
+// NewLive returns an empty Live. Call Load to fill it.
 func NewLive(opts LiveOptions) *Live {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
-	opts.Poll = cmp.Or(opts.Poll, pollEvery)
+	opts.Poll = cmp.Or(opts.Poll, defaultPollInterval)
 	l := &Live{opts: opts}
 	l.current.Store(&Set{})
 	return l
 }
 
-// Outcome is what a load came to.
+// Outcome is the result of a load.
 type Outcome struct {
 	Change
-	First bool      // nothing was served before it
-	Names []string  // configured now
-	At    time.Time // of the load
-	Err   error     // then everything is as it was
+	First bool      // no earlier load succeeded
+	Names []string  // providers now in service
+	At    time.Time // time of the load
+	Err   error     // if not nil, nothing changed
 }
 
-// Lookup returns the provider of a name, and whether it is configured. The caller
-// calls release once, when its call has ended: a provider that was replaced meanwhile
-// is closed then.
+// Lookup returns the named provider. The caller must call release when done, so that a replaced
+// provider can be closed.
 func (l *Live) Lookup(name string) (p providers.Provider, release func(), ok bool) {
 	for {
-		h, known := l.current.Load().held[name]
+		h, known := l.current.Load().handles[name]
 		switch {
 		case !known:
 			return nil, func() {}, false
-		case h.enter():
-			return h.provider, sync.OnceFunc(func() { l.closed(h.leave()) }), true
+		case h.acquire():
+			return h.provider, sync.OnceFunc(func() { l.logCloseError(h.release()) }), true
 		}
-		// It was replaced just now: the next set is there already.
+		// A reload just closed this provider. Retry with the new set.
 	}
 }
 
-// closed logs why a provider that was replaced could not be closed.
-func (l *Live) closed(err error) {
+func (l *Live) logCloseError(err error) {
 	if err != nil {
-		l.opts.Logger.Warn("a replaced provider was not closed well", slog.String("error", err.Error()))
+		l.opts.Logger.Warn("failed to close replaced provider", slog.String("error", err.Error()))
 	}
 }
 
 // Names returns the configured names in alphabetical order.
 func (l *Live) Names() []string { return l.current.Load().Names() }
 
-// Load reads the file and serves what it says. On an error, which names the file, the
-// key and the value, everything stays as it is.
+// Load reads the file and swaps in its providers. On error, the current ones stay in service.
 func (l *Live) Load(ctx context.Context) error {
 	l.loading.Lock()
 	defer l.loading.Unlock()
-	former, looked := l.current.Load(), digestOf(l.opts.File)
-	next, err := l.read(ctx, former)
-	o := Outcome{Err: err, Names: former.Names()}
+	prevSet, digest := l.current.Load(), digestOf(l.opts.File)
+	next, err := l.read(ctx, prevSet)
+	o := Outcome{Err: err, Names: prevSet.Names()}
 	if err == nil {
-		l.looked = looked
-		o.Change, o.Names = compare(former, next), next.Names()
+		l.fileDigest = digest
+		o.Change, o.Names = compare(prevSet, next), next.Names()
 		l.current.Store(next)
-		l.warnOfAbsent(o.Touched())
-		l.closed(former.leave(next))
+		l.warnMissingCredentials(o.Touched())
+		l.logCloseError(prevSet.releaseExcept(next))
 	}
-	if l.conclude(&o) && l.opts.Reloaded != nil {
+	if l.recordOutcome(&o) && l.opts.Reloaded != nil {
 		l.opts.Reloaded(o)
 	}
 	return err
 }
 
-func (l *Live) read(ctx context.Context, former *Set) (*Set, error) {
+func (l *Live) read(ctx context.Context, prevSet *Set) (*Set, error) {
 	opts := l.opts.Options
 	var err error
 	if opts.Entries, err = LoadFile(l.opts.File); err != nil {
 		return nil, err
 	}
-	return build(ctx, opts, former)
+	return build(ctx, opts, prevSet)
 }
 
-// conclude keeps what a load came to, and reports whether that is news.
-func (l *Live) conclude(o *Outcome) (news bool) {
+// recordOutcome stores the result of a load. It returns false for a repeat of the last error.
+func (l *Live) recordOutcome(o *Outcome) (notify bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	o.At = time.Now()
 	o.First = l.loadedAt.IsZero()
-	was := l.fault
-	l.fault = o.Err
+	prev := l.loadErr
+	l.loadErr = o.Err
 	switch {
 	case o.Err == nil:
-		l.loadedAt, l.since = o.At, time.Time{}
+		l.loadedAt, l.failingSince = o.At, time.Time{}
 		return true
-	case was == nil:
-		l.since = o.At
+	case prev == nil:
+		l.failingSince = o.At
 	}
-	return was == nil || was.Error() != o.Err.Error()
+	return prev == nil || prev.Error() != o.Err.Error()
 }
 
-// stale reports whether something is not as it was when it was loaded. What could not
-// be loaded is stale until it can: its cause may be outside of the file.
+// stale reports whether a reload is needed. A failed load is always retried, because its cause
+// may lie outside the file.
 func (l *Live) stale() bool {
 	l.mu.Lock()
-	failing := l.fault != nil
+	failing := l.loadErr != nil
 	l.mu.Unlock()
 	if failing {
 		return true
 	}
 	l.loading.Lock()
 	defer l.loading.Unlock()
-	return digestOf(l.opts.File) != l.looked || l.credentialsChanged()
+	return digestOf(l.opts.File) != l.fileDigest || l.credentialsChanged()
 }
 
 func (l *Live) credentialsChanged() bool {
-	for _, h := range l.current.Load().held {
-		if !h.fits(h.entry, h.files().digests()) {
+	for _, h := range l.current.Load().handles {
+		if !h.upToDate(h.entry, h.files().digests()) {
 			return true
 		}
 	}
 	return false
 }
 
-// files are all that the providers are made of, in no order.
-func (l *Live) files() files {
-	all := files{l.opts.File}
-	for _, h := range l.current.Load().held {
+// files returns the providers file and all credential files.
+func (l *Live) files() fileList {
+	all := fileList{l.opts.File}
+	for _, h := range l.current.Load().handles {
 		all = append(all, h.files()...)
 	}
 	return all
 }
 
-// Close closes every provider that is not in use; one that is, is closed when its last
-// call ends. Nothing is configured after it.
+// Close removes all providers. Each is closed once its in-flight calls finish.
 func (l *Live) Close() error {
 	l.loading.Lock()
 	defer l.loading.Unlock()
-	return l.current.Swap(&Set{}).leave(&Set{})
+	return l.current.Swap(&Set{}).releaseExcept(&Set{})
 }
 
-// Change says what became of the providers, by name and sorted.
+// Change lists provider names, sorted, by how a load affected them.
 type Change struct{ Kept, Added, Changed, Removed []string }
 
-// Touched are the names whose provider is not the one that it was.
+// Touched returns the added, changed and removed names.
 func (c Change) Touched() []string {
 	return slices.Sorted(slices.Values(slices.Concat(c.Added, c.Changed, c.Removed)))
 }
 
-// String is for a log line.
+// String summarises the change for logs.
 func (c Change) String() string {
 	return fmt.Sprintf("kept %d, added %v, changed %v, removed %v", len(c.Kept), c.Added, c.Changed, c.Removed)
 }
 
-// compare says how one set becomes another. It is pure.
-func compare(was, is *Set) (c Change) {
-	for _, name := range is.Names() {
-		switch former, known := was.held[name]; {
+func compare(prev, next *Set) (c Change) {
+	for _, name := range next.Names() {
+		switch old, known := prev.handles[name]; {
 		case !known:
 			c.Added = append(c.Added, name)
-		case former == is.held[name]:
+		case old == next.handles[name]:
 			c.Kept = append(c.Kept, name)
 		default:
 			c.Changed = append(c.Changed, name)
 		}
 	}
-	for _, name := range was.Names() {
-		if _, stays := is.held[name]; !stays {
+	for _, name := range prev.Names() {
+		if _, ok := next.handles[name]; !ok {
 			c.Removed = append(c.Removed, name)
 		}
 	}

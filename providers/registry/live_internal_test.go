@@ -6,24 +6,24 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestWhatKeepsAProvider(t *testing.T) {
+func TestHandle_UpToDate(t *testing.T) {
 	t.Parallel()
 	entry := func(name, typ, block string) Entry {
-		return Entry{Name: name, Type: typ, Block: []byte(block), at: "file: providers[0]"}
+		return Entry{Name: name, Type: typ, Block: []byte(block), source: "file: providers[0]"}
 	}
-	before := func() *held {
-		return &held{entry: entry("a", "mem", `{"size":1}`), credentials: digests{"key": "1"}}
+	before := func() *handle {
+		return &handle{entry: entry("a", "mem", `{"size":1}`), credentials: digests{"key": "1"}}
 	}
 	for name, c := range map[string]struct {
-		was  *held
-		is   Entry
-		now  digests
-		fits bool
+		prev     *handle
+		entry    Entry
+		current  digests
+		upToDate bool
 	}{
 		"nothing changed": {before(), entry("a", "mem", `{"size":1}`), digests{"key": "1"}, true},
-		"another place in the file": {
+		"entry moved in the file": {
 			before(),
-			Entry{Name: "a", Type: "mem", Block: []byte(`{"size":1}`), at: "file: providers[7]"},
+			Entry{Name: "a", Type: "mem", Block: []byte(`{"size":1}`), source: "file: providers[7]"},
 			digests{"key": "1"},
 			true,
 		},
@@ -32,19 +32,19 @@ func TestWhatKeepsAProvider(t *testing.T) {
 		"another type":              {before(), entry("a", "gcp", `{"size":1}`), digests{"key": "1"}, false},
 		"another credential":        {before(), entry("a", "mem", `{"size":1}`), digests{"key": "2"}, false},
 		"a credential that is gone": {before(), entry("a", "mem", `{"size":1}`), digests{"key": absent}, false},
-		"nothing was there":         {nil, entry("a", "mem", ``), nil, false},
-		"an empty block for none":   {&held{entry: entry("a", "mem", "")}, entry("a", "mem", "null"), digests{}, true},
+		"no previous provider":      {nil, entry("a", "mem", ``), nil, false},
+		"null equals empty block":   {&handle{entry: entry("a", "mem", "")}, entry("a", "mem", "null"), digests{}, true},
 	} {
-		require.Equal(t, c.fits, c.was.fits(c.is, c.now), name)
+		require.Equal(t, c.upToDate, c.prev.upToDate(c.entry, c.current), name)
 	}
 }
 
-func TestCompareSaysWhatBecameOfEach(t *testing.T) {
+func TestCompare(t *testing.T) {
 	t.Parallel()
-	a, b, c := &held{}, &held{}, &held{}
+	a, b, c := &handle{}, &handle{}, &handle{}
 	got := compare(
-		&Set{held: map[string]*held{"kept": a, "changed": b, "removed": c}},
-		&Set{held: map[string]*held{"kept": a, "changed": c, "added": b}},
+		&Set{handles: map[string]*handle{"kept": a, "changed": b, "removed": c}},
+		&Set{handles: map[string]*handle{"kept": a, "changed": c, "added": b}},
 	)
 	require.Equal(t, Change{
 		Kept: []string{"kept"}, Added: []string{"added"}, Changed: []string{"changed"}, Removed: []string{"removed"},

@@ -20,7 +20,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
-// vault is a provider that keeps what it has read of its credential file.
+// vault is a provider that reads its token once, at construction.
 type vault struct {
 	*fake.Provider
 	cfg    vaultConfig
@@ -45,7 +45,7 @@ func newVault(_ context.Context, env registry.Env, cfg vaultConfig) (*vault, err
 	if err == nil && !strings.HasPrefix(string(text), "token-") {
 		return nil, errors.New("tokenFile: does not hold a token")
 	}
-	v.token = string(text) // one that is not there yet may come
+	v.token = string(text) // empty if the file is missing
 	return v, nil
 }
 
@@ -58,76 +58,74 @@ func (v *vault) CredentialFiles() []string {
 	return []string{v.cfg.TokenFile}
 }
 
-// decorated is what Lookup returns: a provider behind a decorator.
 type decorated struct{ providers.Provider }
 
 func (d decorated) Unwrap() providers.Provider { return d.Provider }
 
-// bench is a Live on a file of its own.
-type bench struct {
-	t     *testing.T
-	dir   string
-	live  *registry.Live
-	heard chan registry.Outcome
+// fixture is a Live with a temporary providers file.
+type fixture struct {
+	t        *testing.T
+	dir      string
+	live     *registry.Live
+	outcomes chan registry.Outcome
 }
 
-func newBench(t *testing.T) *bench { return newPolledBench(t, 0) }
+func newFixture(t *testing.T) *fixture { return newPollingFixture(t, 0) }
 
-func newPolledBench(t *testing.T, poll time.Duration) *bench {
+func newPollingFixture(t *testing.T, poll time.Duration) *fixture {
 	t.Helper()
-	b := &bench{t: t, dir: t.TempDir(), heard: make(chan registry.Outcome, 100)}
-	b.live = registry.NewLive(registry.LiveOptions{
-		File: b.path("providers.yaml"), Poll: poll, Reloaded: func(o registry.Outcome) { b.heard <- o },
+	f := &fixture{t: t, dir: t.TempDir(), outcomes: make(chan registry.Outcome, 100)}
+	f.live = registry.NewLive(registry.LiveOptions{
+		File: f.path("providers.yaml"), Poll: poll, Reloaded: func(o registry.Outcome) { f.outcomes <- o },
 		Options: registry.Options{
 			Installation: "dev", Factories: []registry.Factory{registry.NewFactory("vault", newVault)},
 			Decorate: func(_, _ string, p providers.Provider) providers.Provider { return decorated{p} },
 		},
 	})
-	t.Cleanup(func() { require.NoError(t, b.live.Close()) })
-	return b
+	t.Cleanup(func() { require.NoError(t, f.live.Close()) })
+	return f
 }
 
-func (b *bench) path(name string) string { return filepath.Join(b.dir, name) }
+func (f *fixture) path(name string) string { return filepath.Join(f.dir, name) }
 
-func (b *bench) write(name, text string) {
-	b.t.Helper()
-	require.NoError(b.t, os.WriteFile(b.path(name), []byte(text), 0o600))
+func (f *fixture) write(name, text string) {
+	f.t.Helper()
+	require.NoError(f.t, os.WriteFile(f.path(name), []byte(text), 0o600))
 }
 
-// configure writes the file and loads it, which must work.
-func (b *bench) configure(text string) registry.Outcome {
-	b.t.Helper()
-	b.write("providers.yaml", text)
-	require.NoError(b.t, b.live.Load(b.t.Context()))
-	return <-b.heard
+// configure writes the file and requires it to load.
+func (f *fixture) configure(text string) registry.Outcome {
+	f.t.Helper()
+	f.write("providers.yaml", text)
+	require.NoError(f.t, f.live.Load(f.t.Context()))
+	return <-f.outcomes
 }
 
-// use looks a provider up for a call that lasts until release.
-func (b *bench) use(name string) (v *vault, release func()) {
-	b.t.Helper()
-	p, release, ok := b.live.Lookup(name)
-	require.True(b.t, ok, name)
+func (f *fixture) acquire(name string) (v *vault, release func()) {
+	f.t.Helper()
+	p, release, ok := f.live.Lookup(name)
+	require.True(f.t, ok, name)
 	v, ok = providers.As[*vault](p)
-	require.True(b.t, ok)
+	require.True(f.t, ok)
 	return v, release
 }
 
-// one returns the provider that a call of now would use.
-func (b *bench) one(name string) *vault {
-	b.t.Helper()
-	v, release := b.use(name)
+// current returns the provider that is in service.
+func (f *fixture) current(name string) *vault {
+	f.t.Helper()
+	v, release := f.acquire(name)
 	release()
 	return v
 }
 
-func TestALoadKeepsWhatHasNotChanged(t *testing.T) {
+func TestLoad_KeepsUnchangedProviders(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
-	first := b.configure(`providers: [{name: a, type: vault}, {name: b, type: vault}, {name: c, type: vault}]`)
+	f := newFixture(t)
+	first := f.configure(`providers: [{name: a, type: vault}, {name: b, type: vault}, {name: c, type: vault}]`)
 	require.Equal(t, []string{"a", "b", "c"}, first.Added)
-	kept, changed, removed := b.one("a"), b.one("b"), b.one("c")
+	kept, changed, removed := f.current("a"), f.current("b"), f.current("c")
 
-	o := b.configure(`# moved, and said in other words
+	o := f.configure(`# reordered and reformatted
 providers:
 - {name: d, type: vault}
 - {name: b, type: vault, vault: {size: 2}}
@@ -137,58 +135,58 @@ providers:
 		Kept: []string{"a"}, Added: []string{"d"}, Changed: []string{"b"}, Removed: []string{"c"},
 	}, o.Change)
 	require.Equal(t, []string{"a", "b", "d"}, o.Names)
-	require.Same(t, kept, b.one("a"), "its connections stay")
-	require.NotSame(t, changed, b.one("b"))
-	require.Equal(t, 2, b.one("b").cfg.Size)
+	require.Same(t, kept, f.current("a"), "an unchanged provider must be reused")
+	require.NotSame(t, changed, f.current("b"))
+	require.Equal(t, 2, f.current("b").cfg.Size)
 	require.False(t, kept.closed.Load())
 	require.True(t, changed.closed.Load())
 	require.True(t, removed.closed.Load())
-	_, _, ok := b.live.Lookup("c")
+	_, _, ok := f.live.Lookup("c")
 	require.False(t, ok)
 }
 
-func TestAReplacedProviderIsClosedWhenItsLastCallHasEnded(t *testing.T) {
+func TestLoad_ClosesReplacedProviderAfterLastCall(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
-	b.configure(`providers: [{name: a, type: vault}, {name: b, type: vault}]`)
-	a, endFirst := b.use("a")
-	_, endSecond := b.use("a")
-	gone, endGone := b.use("b")
-	b.configure(`providers: [{name: a, type: vault, vault: {size: 1}}]`)
-	require.NotSame(t, a, b.one("a"), "the next call has the new one")
+	f := newFixture(t)
+	f.configure(`providers: [{name: a, type: vault}, {name: b, type: vault}]`)
+	a, releaseFirst := f.acquire("a")
+	_, releaseSecond := f.acquire("a")
+	removed, releaseRemoved := f.acquire("b")
+	f.configure(`providers: [{name: a, type: vault, vault: {size: 1}}]`)
+	require.NotSame(t, a, f.current("a"), "new calls must get the new provider")
 	require.False(t, a.closed.Load())
-	endFirst()
-	endFirst() // counts once
-	require.False(t, a.closed.Load(), "a call is under way")
-	endSecond()
+	releaseFirst()
+	releaseFirst() // release is idempotent
+	require.False(t, a.closed.Load(), "a call is still in flight")
+	releaseSecond()
 	require.True(t, a.closed.Load())
-	require.False(t, gone.closed.Load())
-	endGone()
-	require.True(t, gone.closed.Load())
+	require.False(t, removed.closed.Load())
+	releaseRemoved()
+	require.True(t, removed.closed.Load())
 }
 
-func TestCloseWaitsForTheCallsThatAreUnderWay(t *testing.T) {
+func TestClose_DefersProvidersInUse(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
-	b.configure(`providers: [{name: a, type: vault}, {name: b, type: vault}]`)
-	a, end := b.use("a")
-	idle := b.one("b")
-	require.NoError(t, b.live.Close())
+	f := newFixture(t)
+	f.configure(`providers: [{name: a, type: vault}, {name: b, type: vault}]`)
+	a, release := f.acquire("a")
+	idle := f.current("b")
+	require.NoError(t, f.live.Close())
 	require.True(t, idle.closed.Load())
 	require.False(t, a.closed.Load())
-	end()
+	release()
 	require.True(t, a.closed.Load())
-	_, _, ok := b.live.Lookup("a")
+	_, _, ok := f.live.Lookup("a")
 	require.False(t, ok)
 }
 
-func TestABadFileKeepsEverything(t *testing.T) {
+func TestLoad_InvalidFileChangesNothing(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ file, want string }{
 		"bad syntax":        {"providers: [", "is not YAML"},
-		"a half of it":      {"", "providers: is missing or not a list"},
+		"truncated file":    {"", "providers: is missing or not a list"},
 		"an unknown key":    {"providers: [{name: a, type: vault, vault: {sise: 1}}]", `unknown key "sise", want size`},
-		"two of one name":   {"providers: [{name: a, type: vault}, {name: a, type: vault}]", `[1].name: "a" is also the`},
+		"duplicate name":    {"providers: [{name: a, type: vault}, {name: a, type: vault}]", `[1].name: "a" is also the`},
 		"a bad name":        {"providers: [{name: A, type: vault}]", `providers[0].name: "A" is not a DNS label`},
 		"an unknown type":   {"providers: [{name: a, type: valut}]", `providers[0].type: "valut" is not a provider type`},
 		"one of two is bad": {"providers: [{name: n1, type: vault}, {name: a, type: vault, vault: {size: -1}}]", "size: -1"},
@@ -196,90 +194,90 @@ func TestABadFileKeepsEverything(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := newBench(t)
+			f := newFixture(t)
 			good := `providers: [{name: a, type: vault}]`
-			b.configure(good)
-			a := b.one("a")
-			b.write("providers.yaml", c.file)
+			f.configure(good)
+			a := f.current("a")
+			f.write("providers.yaml", c.file)
 			if c.file == "gone" {
-				require.NoError(t, os.Remove(b.path("providers.yaml")))
+				require.NoError(t, os.Remove(f.path("providers.yaml")))
 			}
 
-			require.ErrorContains(t, b.live.Load(t.Context()), c.want)
-			o := <-b.heard
-			require.ErrorContains(t, o.Err, b.path("providers.yaml"))
+			require.ErrorContains(t, f.live.Load(t.Context()), c.want)
+			o := <-f.outcomes
+			require.ErrorContains(t, o.Err, f.path("providers.yaml"))
 			require.Equal(t, []string{"a"}, o.Names)
 			require.Empty(t, o.Touched())
-			require.Same(t, a, b.one("a"))
+			require.Same(t, a, f.current("a"))
 			require.False(t, a.closed.Load())
-			status := b.live.Status()
+			status := f.live.Status()
 			require.Contains(t, status.Fault, c.want)
 			require.Contains(t, status.Fault, "providers.yaml")
-			require.NotContains(t, status.Fault, b.dir, "only the file's own name")
+			require.NotContains(t, status.Fault, f.dir, "the directory must be hidden")
 			require.False(t, status.Since.IsZero())
 			require.True(t, status.LoadedAt.Before(status.Since))
 			require.Len(t, status.Providers, 1)
 
-			require.Error(t, b.live.Load(t.Context()))
-			require.Empty(t, b.heard, "the same fault is no news")
-			require.Equal(t, status, b.live.Status(), "nor is it a younger one")
+			require.Error(t, f.live.Load(t.Context()))
+			require.Empty(t, f.outcomes, "a repeated error must not be reported")
+			require.Equal(t, status, f.live.Status(), "a repeated error must not reset Since")
 
-			require.Equal(t, []string{"a"}, b.configure(good).Kept)
-			require.Same(t, a, b.one("a"))
-			require.Empty(t, b.live.Status().Fault)
-			require.True(t, b.live.Status().Since.IsZero())
+			require.Equal(t, []string{"a"}, f.configure(good).Kept)
+			require.Same(t, a, f.current("a"))
+			require.Empty(t, f.live.Status().Fault)
+			require.True(t, f.live.Status().Since.IsZero())
 		})
 	}
 }
 
-// Field report kubernetes-sigs/cluster-api-provider-vsphere#1275: new credentials took
-// a restart.
-func TestASwappedCredentialIsUsedByTheNextCall(t *testing.T) {
+// Rotation must not need a restart, as it did in
+// kubernetes-sigs/cluster-api-provider-vsphere#1275.
+func TestLoad_RebuildsOnCredentialRotation(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
-	b.write("token", "token-1")
-	file := `providers: [{name: a, type: vault, vault: {tokenFile: ` + b.path("token") + `}}, {name: b, type: vault}]`
-	b.configure(file)
-	old, other := b.one("a"), b.one("b")
+	f := newFixture(t)
+	f.write("token", "token-1")
+	file := `providers: [{name: a, type: vault, vault: {tokenFile: ` + f.path("token") + `}}, {name: b, type: vault}]`
+	f.configure(file)
+	old, other := f.current("a"), f.current("b")
 	require.Equal(t, "token-1", old.token)
 
-	b.write("token", "token-2")
-	o := b.configure(file)
+	f.write("token", "token-2")
+	o := f.configure(file)
 	require.Equal(t, []string{"a"}, o.Changed)
-	require.Equal(t, "token-2", b.one("a").token)
+	require.Equal(t, "token-2", f.current("a").token)
 	require.True(t, old.closed.Load())
-	require.Same(t, other, b.one("b"))
+	require.Same(t, other, f.current("b"))
 
-	good := b.one("a")
-	for problem, spoil := range map[string]func(){
-		"tokenFile: does not hold a token": func() { b.write("token", secret) },
-		"is gone or cannot be read":        func() { require.NoError(t, os.Remove(b.path("token"))) },
+	good := f.current("a")
+	for problem, corrupt := range map[string]func(){
+		"tokenFile: does not hold a token": func() { f.write("token", secret) },
+		"is gone or cannot be read":        func() { require.NoError(t, os.Remove(f.path("token"))) },
 	} {
-		spoil()
-		err := b.live.Load(t.Context())
+		corrupt()
+		err := f.live.Load(t.Context())
 		require.ErrorContains(t, err, `providers[0]: provider "a": `)
 		require.ErrorContains(t, err, problem)
 		require.NotContains(t, err.Error(), secret)
-		<-b.heard
-		require.Same(t, good, b.one("a"))
+		<-f.outcomes
+		require.Same(t, good, f.current("a"))
 		require.False(t, good.closed.Load())
 	}
-	b.write("token", "token-2")
-	require.Equal(t, []string{"a", "b"}, b.configure(file).Kept, "it is as it was")
+	f.write("token", "token-2")
+	require.Equal(t, []string{"a", "b"}, f.configure(file).Kept, "the token was restored")
 }
 
-func TestACredentialThatComesLaterBuildsItsProviderAnew(t *testing.T) {
+func TestLoad_RebuildsWhenCredentialAppears(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
-	file := `providers: [{name: a, type: vault, vault: {tokenFile: ` + b.path("token") + `}}]`
-	b.configure(file)
-	require.Empty(t, b.one("a").token)
-	b.write("token", "token-1")
-	require.Equal(t, []string{"a"}, b.configure(file).Changed)
-	require.Equal(t, "token-1", b.one("a").token)
+	f := newFixture(t)
+	file := `providers: [{name: a, type: vault, vault: {tokenFile: ` + f.path("token") + `}}]`
+	f.configure(file)
+	require.Empty(t, f.current("a").token)
+	f.write("token", "token-1")
+	require.Equal(t, []string{"a"}, f.configure(file).Changed)
+	require.Equal(t, "token-1", f.current("a").token)
 }
 
-func TestACredentialThatIsNotThereIsAWarning(t *testing.T) {
+func TestLoad_WarnsAboutMissingCredential(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	token, file := filepath.Join(dir, "token"), filepath.Join(dir, "providers.yaml")
@@ -297,22 +295,22 @@ func TestACredentialThatIsNotThereIsAWarning(t *testing.T) {
 		require.NoError(t, live.Load(t.Context()))
 	}
 	load(`{}`)
-	require.Empty(t, log.String(), "a provider without credentials lacks none")
+	require.Empty(t, log.String(), "no credential files are configured")
 	load(`{tokenFile: ` + token + `}`)
 	require.Contains(t, log.String(), "level=WARN")
 	require.Contains(t, log.String(), "provider=a file="+token)
 	log.Reset()
 	require.NoError(t, live.Load(t.Context()))
-	require.Empty(t, log.String(), "it is told once")
+	require.Empty(t, log.String(), "the warning must not repeat")
 	require.NoError(t, os.WriteFile(token, []byte("token-1"), 0o600))
 	require.NoError(t, live.Load(t.Context()))
-	require.Empty(t, log.String(), "it is there")
+	require.Empty(t, log.String(), "the file now exists")
 }
 
-func TestCallsGoOnDuringLoads(t *testing.T) {
+func TestLookup_ConcurrentWithLoad(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
-	b.configure(`providers: [{name: a, type: vault}]`)
+	f := newFixture(t)
+	f.configure(`providers: [{name: a, type: vault}]`)
 	var calls sync.WaitGroup
 	stop := make(chan struct{})
 	for range 4 {
@@ -323,29 +321,29 @@ func TestCallsGoOnDuringLoads(t *testing.T) {
 					return
 				default:
 				}
-				p, release, ok := b.live.Lookup("a")
-				if v, is := providers.As[*vault](p); !ok || !is || v.closed.Load() {
-					t.Error("a call has a provider that is closed, or none")
+				p, release, ok := f.live.Lookup("a")
+				if v, isVault := providers.As[*vault](p); !ok || !isVault || v.closed.Load() {
+					t.Error("Lookup returned a closed provider, or none")
 				}
 				release()
 			}
 		})
 	}
 	for i := range 50 {
-		b.configure(fmt.Sprintf(`providers: [{name: a, type: vault, vault: {size: %d}}]`, i))
+		f.configure(fmt.Sprintf(`providers: [{name: a, type: vault, vault: {size: %d}}]`, i))
 	}
 	close(stop)
 	calls.Wait()
 }
 
-func TestTheStatusTellsOfEachProvider(t *testing.T) {
+func TestStatus_DescribesProviders(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
-	require.Empty(t, b.live.Status().Providers)
-	require.True(t, b.live.Status().LoadedAt.IsZero())
-	b.configure(`providers: [{name: b, type: vault}, {name: a, type: vault}]`)
-	b.configure(`providers: [{name: b, type: vault, vault: {size: 1}}, {name: a, type: vault}]`)
-	s := b.live.Status()
+	f := newFixture(t)
+	require.Empty(t, f.live.Status().Providers)
+	require.True(t, f.live.Status().LoadedAt.IsZero())
+	f.configure(`providers: [{name: b, type: vault}, {name: a, type: vault}]`)
+	f.configure(`providers: [{name: b, type: vault, vault: {size: 1}}, {name: a, type: vault}]`)
+	s := f.live.Status()
 	require.Equal(t, "providers.yaml", s.File)
 	require.Equal(t, []string{"a", "b"}, []string{s.Providers[0].Name, s.Providers[1].Name})
 	require.Equal(t, "vault", s.Providers[0].Type)
@@ -353,46 +351,49 @@ func TestTheStatusTellsOfEachProvider(t *testing.T) {
 	require.True(t, s.Providers[0].BuiltAt.Before(s.Providers[1].BuiltAt), "a was kept by the second load")
 }
 
-// restless reads its credential file, and does something before it is made.
-func restless(file string, meanwhile func(made int) (named string)) *registry.Live {
-	made := 0
+// liveWithBuildHook calls hook during each build, after the token is read. The provider reports
+// hook's result as its credential file.
+func liveWithBuildHook(file string, hook func(builds int) (tokenFile string)) *registry.Live {
+	builds := 0
 	return registry.NewLive(registry.LiveOptions{File: file, Options: registry.Options{
 		Installation: "dev",
 		Factories: []registry.Factory{registry.NewFactory("vault",
 			func(ctx context.Context, env registry.Env, cfg vaultConfig) (*vault, error) {
 				v, err := newVault(ctx, env, cfg)
-				made++
-				v.cfg.TokenFile = meanwhile(made)
+				builds++
+				v.cfg.TokenFile = hook(builds)
 				return v, err
 			})},
 	}})
 }
 
-func TestACredentialThatChangesWhileItIsReadIsReadOnceMore(t *testing.T) {
+func TestLoad_DetectsRotationDuringBuild(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
-	b.write("token", "token-1")
-	b.write("providers.yaml", `providers: [{name: a, type: vault, vault: {tokenFile: `+b.path("token")+`}}]`)
-	b.live = restless(b.path("providers.yaml"), func(made int) string {
-		if made == 2 { // the first one only tells which files there are
-			b.write("token", "token-2")
+	f := newFixture(t)
+	f.write("token", "token-1")
+	f.write("providers.yaml", `providers: [{name: a, type: vault, vault: {tokenFile: `+f.path("token")+`}}]`)
+	f.live = liveWithBuildHook(f.path("providers.yaml"), func(builds int) string {
+		if builds == 2 { // the first build only discovers the files
+			f.write("token", "token-2")
 		}
-		return b.path("token")
+		return f.path("token")
 	})
-	require.NoError(t, b.live.Load(t.Context()))
-	require.Equal(t, "token-1", b.one("a").token)
-	require.NoError(t, b.live.Load(t.Context()))
-	require.Equal(t, "token-2", b.one("a").token)
-	settled := b.one("a")
-	require.NoError(t, b.live.Load(t.Context()))
-	require.Same(t, settled, b.one("a"))
+	require.NoError(t, f.live.Load(t.Context()))
+	require.Equal(t, "token-1", f.current("a").token)
+	require.NoError(t, f.live.Load(t.Context()))
+	require.Equal(t, "token-2", f.current("a").token)
+	stable := f.current("a")
+	require.NoError(t, f.live.Load(t.Context()))
+	require.Same(t, stable, f.current("a"))
 }
 
-func TestCredentialFilesFollowFromTheConfiguration(t *testing.T) {
+func TestLoad_RejectsUnstableCredentialFiles(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
-	b.write("providers.yaml", `providers: [{name: a, type: vault}]`)
-	b.live = restless(b.path("providers.yaml"), func(made int) string { return b.path(fmt.Sprint("token-", made)) })
-	require.ErrorContains(t, b.live.Load(t.Context()),
-		`providers[0]: provider "a": names other credential files each time it is made`)
+	f := newFixture(t)
+	f.write("providers.yaml", `providers: [{name: a, type: vault}]`)
+	f.live = liveWithBuildHook(f.path("providers.yaml"), func(builds int) string {
+		return f.path(fmt.Sprint("token-", builds))
+	})
+	require.ErrorContains(t, f.live.Load(t.Context()),
+		`providers[0]: provider "a": CredentialFiles returns different paths on every build`)
 }

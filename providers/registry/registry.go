@@ -1,8 +1,5 @@
-// Package registry turns a providers file into named providers: LoadFile reads the
-// entries, Build constructs them with the factories of the types that are known, and
-// Live follows the file while calls are made. It imports the contract, a YAML reader
-// and fsnotify; it knows no provider type itself. Start reading at Build, then Live;
-// file.go says what a providers file may hold.
+// Package registry builds named providers from a providers file. LoadFile and Build do so once;
+// Live also reloads the file while calls are in flight.
 package registry
 
 import (
@@ -16,72 +13,70 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Options say what a Set is built from.
+// Options configures Build.
 type Options struct {
 	Installation string // DNS label; the mark on every instance
 	Entries      []Entry
 	Factories    []Factory // one for every known type
-	// Decorate wraps a new provider; nil leaves it as it is. The outcome should have
-	// Unwrap, or its optional interfaces are lost.
+	// Decorate, if not nil, wraps each new provider. The wrapper should implement Unwrap, or
+	// optional interfaces are hidden.
 	Decorate func(name, typ string, p providers.Provider) providers.Provider
 }
 
-// Set is the configured providers by name. It does not change once it is built.
+// Set is an immutable collection of named providers.
 type Set struct {
-	held map[string]*held
+	handles map[string]*handle
 }
 
-// Build constructs every entry. Constructors dial nothing, so an error is one of
-// configuration: it names the entry, the key and the value, or the provider whose
-// constructor refused. What was built before the error is closed again.
+// Build constructs a provider for every entry. Constructors do not contact backends, so any
+// error is a configuration error. On error, the providers built so far are closed.
 func Build(ctx context.Context, opts Options) (*Set, error) { return build(ctx, opts, &Set{}) }
 
-// build is Build after a former set, whose providers it keeps where nothing has
-// changed. An error leaves the former set as it is.
-func build(ctx context.Context, opts Options, former *Set) (*Set, error) {
+// build is like Build but reuses the unchanged providers of prevSet, which it never modifies.
+func build(ctx context.Context, opts Options, prevSet *Set) (*Set, error) {
 	if !isName(opts.Installation) {
-		return nil, fmt.Errorf("installation: %s", badName(opts.Installation))
+		return nil, fmt.Errorf("installation: %s", invalidName(opts.Installation))
 	}
-	if err := errors.Join(checkTypes(opts.Factories), check(opts.Entries)); err != nil {
+	if err := errors.Join(checkTypes(opts.Factories), checkNames(opts.Entries)); err != nil {
 		return nil, err
 	}
-	set := &Set{held: map[string]*held{}}
+	set := &Set{handles: map[string]*handle{}}
 	for i, entry := range opts.Entries {
-		was := former.held[entry.Name]
-		if was.fits(entry, was.files().digests()) {
-			set.held[entry.Name] = was
+		prev := prevSet.handles[entry.Name]
+		if prev.upToDate(entry, prev.files().digests()) {
+			set.handles[entry.Name] = prev
 			continue
 		}
-		h, err := opts.hold(ctx, i, was)
+		h, err := opts.buildEntry(ctx, i, prev)
 		if err != nil {
-			return nil, errors.Join(err, set.leave(former))
+			return nil, errors.Join(err, set.releaseExcept(prevSet))
 		}
-		set.held[entry.Name] = h
+		set.handles[entry.Name] = h
 	}
 	return set, nil
 }
 
-// hold constructs the provider of the i-th entry, in the place of another one or nil.
-func (o Options) hold(ctx context.Context, i int, was *held) (*held, error) {
+// buildEntry constructs entry i. prev is the provider that it replaces, or nil.
+func (o Options) buildEntry(ctx context.Context, i int, prev *handle) (*handle, error) {
 	entry := o.Entries[i]
-	known := slices.IndexFunc(o.Factories, func(f Factory) bool { return f.Type() == entry.Type })
-	if known < 0 {
+	index := slices.IndexFunc(o.Factories, func(f Factory) bool { return f.Type() == entry.Type })
+	if index < 0 {
 		return nil, fmt.Errorf("%s.type: %q is not a provider type; known types: %s",
-			entry.place(i), entry.Type, strings.Join(types(o.Factories), ", "))
+			entry.position(i), entry.Type, strings.Join(types(o.Factories), ", "))
 	}
-	h, err := construct(ctx, o.Factories[known], Env{Name: entry.Name, Installation: o.Installation}, entry, was)
+	h, err := construct(ctx, o.Factories[index], Env{Name: entry.Name, Installation: o.Installation}, entry, prev)
 	if err != nil {
-		return nil, fmt.Errorf("%s: provider %q: %w", entry.place(i), entry.Name, err)
+		return nil, fmt.Errorf("%s: provider %q: %w", entry.position(i), entry.Name, err)
 	}
 	if o.Decorate != nil {
-		h.provider = o.Decorate(entry.Name, entry.Type, h.bare)
+		h.provider = o.Decorate(entry.Name, entry.Type, h.inner)
 	}
 	return h, nil
 }
 
-// Lookup returns the provider of a name, and whether it is configured.
+// Lookup returns the named provider and whether it is configured.
 func (s *Set) Lookup(name string) (providers.Provider, bool) {
-	h, ok := s.held[name]
+	h, ok := s.handles[name]
 	if !ok {
 		return nil, false
 	}
@@ -89,34 +84,33 @@ func (s *Set) Lookup(name string) (providers.Provider, bool) {
 }
 
 // Names returns the configured names in alphabetical order.
-func (s *Set) Names() []string { return slices.Sorted(maps.Keys(s.held)) }
+func (s *Set) Names() []string { return slices.Sorted(maps.Keys(s.handles)) }
 
-// Close closes every provider that can be closed and is not in use; one that is, is
-// closed when its last call ends. Call it once.
-func (s *Set) Close() error { return s.leave(&Set{}) }
+// Close closes each provider once its in-flight calls finish. Call it only once.
+func (s *Set) Close() error { return s.releaseExcept(&Set{}) }
 
-// leave gives up every provider that the other set does not have.
-func (s *Set) leave(other *Set) error {
-	var failed []error
+// releaseExcept releases the providers that s does not share with other.
+func (s *Set) releaseExcept(other *Set) error {
+	var errs []error
 	for _, name := range s.Names() {
-		if h := s.held[name]; h != other.held[name] {
-			failed = append(failed, h.leave())
+		if h := s.handles[name]; h != other.handles[name] {
+			errs = append(errs, h.release())
 		}
 	}
-	return errors.Join(failed...)
+	return errors.Join(errs...)
 }
 
-// checkTypes returns an error about a type whose word cannot stand in a file.
+// checkTypes rejects invalid, reserved and duplicate type names.
 func checkTypes(factories []Factory) error {
-	words := types(factories)
-	for i, word := range words {
+	names := types(factories)
+	for i, name := range names {
 		switch {
-		case !isName(word):
-			return fmt.Errorf("provider type: %s", badName(word))
-		case word == keyName || word == keyType:
-			return fmt.Errorf("provider type: %q is a key of every entry", word)
-		case i > 0 && word == words[i-1]:
-			return fmt.Errorf("provider type: %q has two factories", word)
+		case !isName(name):
+			return fmt.Errorf("provider type: %s", invalidName(name))
+		case name == keyName || name == keyType:
+			return fmt.Errorf("provider type: %q is reserved", name)
+		case i > 0 && name == names[i-1]:
+			return fmt.Errorf("provider type: %q has two factories", name)
 		}
 	}
 	return nil

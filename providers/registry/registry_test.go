@@ -28,7 +28,6 @@ type config struct {
 	} `json:"images"`
 }
 
-// check is what a constructor has against a configuration.
 func (c config) check() error {
 	for i, host := range c.Hosts {
 		if err := providers.CheckLocation(fmt.Sprintf("hosts[%d].name", i), host.Name); err != nil {
@@ -43,15 +42,15 @@ func (c config) check() error {
 	return nil
 }
 
-// closing is a provider that can be closed.
-type closing struct {
+// closable counts calls to Close.
+type closable struct {
 	*fake.Provider
 	env    registry.Env
 	cfg    config
 	closed *int
 }
 
-func (c *closing) Close() error {
+func (c *closable) Close() error {
 	*c.closed++
 	if c.cfg.Size < 0 {
 		return errors.New("still busy")
@@ -59,17 +58,17 @@ func (c *closing) Close() error {
 	return nil
 }
 
-// factories knows the types "mem", which can be closed, and "broken", which refuses
-// every configuration.
+// factories returns a working type, one whose constructor fails and one whose constructor
+// panics.
 func factories(closed *int) []registry.Factory {
 	return []registry.Factory{
-		registry.NewFactory("mem", func(_ context.Context, env registry.Env, cfg config) (*closing, error) {
-			return &closing{Provider: fake.New(env.Name), env: env, cfg: cfg, closed: closed}, cfg.check()
+		registry.NewFactory("mem", func(_ context.Context, env registry.Env, cfg config) (*closable, error) {
+			return &closable{Provider: fake.New(env.Name), env: env, cfg: cfg, closed: closed}, cfg.check()
 		}),
-		registry.NewFactory("broken", func(context.Context, registry.Env, config) (*closing, error) {
+		registry.NewFactory("broken", func(context.Context, registry.Env, config) (*closable, error) {
 			return nil, errors.New("zone is empty")
 		}),
-		registry.NewFactory("panicking", func(_ context.Context, _ registry.Env, cfg config) (*closing, error) {
+		registry.NewFactory("panicking", func(_ context.Context, _ registry.Env, cfg config) (*closable, error) {
 			panic(cfg.Token)
 		}),
 	}
@@ -79,13 +78,13 @@ func build(t *testing.T, file string, closed *int) (*registry.Set, error) {
 	t.Helper()
 	entries, err := registry.LoadFile(write(t, file))
 	require.NoError(t, err)
-	quiet := providers.WithLogger(t.Context(), slog.New(slog.DiscardHandler))
-	return registry.Build(quiet, registry.Options{
+	ctx := providers.WithLogger(t.Context(), slog.New(slog.DiscardHandler))
+	return registry.Build(ctx, registry.Options{
 		Installation: "dev", Entries: entries, Factories: factories(closed),
 	})
 }
 
-func TestBuildConstructsEveryEntryFromItsBlock(t *testing.T) {
+func TestBuild_DecodesEachBlock(t *testing.T) {
 	t.Parallel()
 	set, err := build(t, `
 providers:
@@ -98,7 +97,7 @@ providers:
 
 	p, ok := set.Lookup("b")
 	require.True(t, ok)
-	b, ok := p.(*closing)
+	b, ok := p.(*closable)
 	require.True(t, ok)
 	require.Equal(t, registry.Env{Name: "b", Installation: "dev"}, b.env)
 	require.Equal(t, 3, b.cfg.Size)
@@ -108,10 +107,10 @@ providers:
 	require.False(t, ok)
 }
 
-func TestBuildRefuses(t *testing.T) {
+func TestBuild_RejectsInvalidBlocks(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct{ file, want string }{
-		"an unknown type, naming those it knows": {
+		"an unknown type": {
 			"providers: [{name: a, type: gpc}]",
 			`providers[0].type: "gpc" is not a provider type; known types: broken, mem, panicking`,
 		},
@@ -134,14 +133,14 @@ func TestBuildRefuses(t *testing.T) {
 			"providers: [{name: a, type: mem, mem: {images: {d: {ulr: " + secret + "}}}}]",
 			`provider "a": mem: unknown key "ulr" in images.d, want url`,
 		},
-		"a list in the place of a mapping": {
+		"a list instead of a mapping": {
 			"providers: [{name: a, type: mem, mem: {nested: [" + secret + "]}}]", `mem: nested: is a list, want a mapping`,
 		},
 		"a location with the separator of an ID": {
 			"providers: [{name: a, type: mem, mem: {hosts: [{name: rack/1}]}}]",
-			`providers[0]: provider "a": hosts[0].name: "rack/1" holds "/", which separates location and name in an ID`,
+			`providers[0]: provider "a": hosts[0].name: "rack/1" contains "/", which separates location and name in an ID`,
 		},
-		"a key of a catalogue that leads out of its folder": {
+		"path traversal in a map key": {
 			"providers: [{name: a, type: mem, mem: {images: {../d: {}}}}]",
 			`providers[0]: provider "a": images: "../d" is not safe as a file name`,
 		},
@@ -149,16 +148,16 @@ func TestBuildRefuses(t *testing.T) {
 			"providers: [{name: a, type: panicking, panicking: {token: " + secret + "}}]",
 			`providers[0]: provider "a": its constructor panicked with a string; the log has the stack`,
 		},
-		"a word in the place of a number": {
+		"a string instead of a number": {
 			"providers: [{name: a, type: mem, mem: {size: " + secret + "}}]", `mem: size: is a string, want int`,
 		},
-		"a number in the place of a word": {
+		"a number instead of a string": {
 			"providers: [{name: a, type: mem, mem: {token: 5318008}}]", `mem: token: is a number, want string`,
 		},
-		"a block that is no mapping": {
+		"a scalar block": {
 			"providers: [{name: a, type: mem, mem: " + secret + "}]", `mem: is a string, want a mapping`,
 		},
-		"what a constructor refuses": {
+		"a constructor error": {
 			"providers: [{name: a, type: broken}]", `providers[0]: provider "a": zone is empty`,
 		},
 	} {
@@ -174,7 +173,7 @@ func TestBuildRefuses(t *testing.T) {
 	}
 }
 
-func TestBuildRefusesEntriesThatNoFileHolds(t *testing.T) {
+func TestBuild_ValidatesNames(t *testing.T) {
 	t.Parallel()
 	mem := func(names ...string) (entries []registry.Entry) {
 		for _, name := range names {
@@ -202,34 +201,34 @@ func TestBuildRefusesEntriesThatNoFileHolds(t *testing.T) {
 	}
 }
 
-func TestATypeIsAWordOfItsOwn(t *testing.T) {
+func TestBuild_ValidatesTypes(t *testing.T) {
 	t.Parallel()
-	typed := func(words ...string) (all []registry.Factory) {
-		for _, word := range words {
-			all = append(all, registry.NewFactory(word, func(context.Context, registry.Env, config) (*closing, error) {
+	factoriesFor := func(names ...string) (all []registry.Factory) {
+		for _, name := range names {
+			all = append(all, registry.NewFactory(name, func(context.Context, registry.Env, config) (*closable, error) {
 				return nil, errors.New("is not built")
 			}))
 		}
 		return all
 	}
-	for want, words := range map[string][]string{
-		`provider type: "name" is a key of every entry`: {"a", "name"},
-		`provider type: "type" is a key of every entry`: {"type"},
-		`provider type: "" is not a DNS label`:          {""},
-		`provider type: "a" has two factories`:          {"a", "b", "a"},
+	for want, names := range map[string][]string{
+		`provider type: "name" is reserved`:    {"a", "name"},
+		`provider type: "type" is reserved`:    {"type"},
+		`provider type: "" is not a DNS label`: {""},
+		`provider type: "a" has two factories`: {"a", "b", "a"},
 	} {
-		_, err := registry.Build(t.Context(), registry.Options{Installation: "dev", Factories: typed(words...)})
+		_, err := registry.Build(t.Context(), registry.Options{Installation: "dev", Factories: factoriesFor(names...)})
 		require.ErrorContains(t, err, want)
 	}
 }
 
-// wrapped is a decorator that hides what it wraps.
+// wrapped is a decorator without Unwrap.
 type wrapped struct {
 	providers.Provider
 	name, typ string
 }
 
-func TestDecorateWrapsAndCloseStillReachesTheProvider(t *testing.T) {
+func TestClose_BypassesDecorators(t *testing.T) {
 	t.Parallel()
 	closed := 0
 	set, err := registry.Build(t.Context(), registry.Options{
@@ -248,7 +247,7 @@ func TestDecorateWrapsAndCloseStillReachesTheProvider(t *testing.T) {
 	require.Equal(t, 1, closed)
 }
 
-func TestAFailedBuildClosesWhatItHasBuilt(t *testing.T) {
+func TestBuild_ClosesProvidersOnError(t *testing.T) {
 	t.Parallel()
 	closed := 0
 	_, err := build(t, "providers: [{name: a, type: mem}, {name: b, type: broken}]", &closed)
@@ -256,7 +255,7 @@ func TestAFailedBuildClosesWhatItHasBuilt(t *testing.T) {
 	require.Equal(t, 1, closed)
 }
 
-func TestCloseGoesOnAfterAFailure(t *testing.T) {
+func TestClose_ContinuesAfterError(t *testing.T) {
 	t.Parallel()
 	closed := 0
 	set, err := build(t, "providers: [{name: a, type: mem, mem: {size: -1}}, {name: b, type: mem}]", &closed)

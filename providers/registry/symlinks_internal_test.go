@@ -9,17 +9,17 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// folder is a temporary one by its real path: the system's own may be behind links.
-func folder(t *testing.T) string {
+// realTempDir returns a temporary directory whose path contains no symlinks.
+func realTempDir(t *testing.T) string {
 	t.Helper()
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	require.NoError(t, err)
 	return dir
 }
 
-func TestThePlacesOfAPathAreItsLinksAndItself(t *testing.T) {
+func TestWatchPathsOf_IncludesEverySymlink(t *testing.T) {
 	t.Parallel()
-	dir := folder(t)
+	dir := realTempDir(t)
 	for _, sub := range []string{"mount/..v1", "elsewhere"} {
 		require.NoError(t, os.MkdirAll(filepath.Join(dir, sub), 0o750))
 	}
@@ -41,11 +41,11 @@ func TestThePlacesOfAPathAreItsLinksAndItself(t *testing.T) {
 		"broken":          {"broken", "nowhere"},
 		"nowhere/a/b":     {"nowhere"},
 	} {
-		var places []string
-		for _, place := range placesOf(filepath.Join(dir, path)) {
-			places = append(places, strings.TrimPrefix(place, dir+"/"))
+		var got []string
+		for _, watched := range watchPathsOf(filepath.Join(dir, path)) {
+			got = append(got, strings.TrimPrefix(watched, dir+"/"))
 		}
-		require.Equal(t, want, places, path)
+		require.Equal(t, want, got, path)
 	}
-	require.Len(t, placesOf(filepath.Join(dir, "loop")), mostLinks, "a loop ends")
+	require.Len(t, watchPathsOf(filepath.Join(dir, "loop")), maxSymlinks, "a symlink loop must terminate")
 }
