@@ -2,26 +2,26 @@ package providers
 
 import "context"
 
-// Checker is an optional interface, found with As: it tells whether the backend
-// could be used right now. It never fails as a whole, returns soon after ctx
-// ends, and returns one entry per target in a stable order. Contract §8.
+// Checker is an optional interface, found with As, that reports whether the backend is usable.
+// Check returns one entry per target in a stable order, and returns promptly when ctx is done.
+// Contract §8.
 type Checker interface {
 	Check(ctx context.Context) []TargetStatus
 }
 
-// TargetStatus is the state of one thing that can fail alone: an API server, a
-// project, a host.
+// TargetStatus is the health of one independently failing part of a backend, such as a project
+// or a host.
 type TargetStatus struct {
 	Target  string            `json:"target"`
 	Ready   bool              `json:"ready"`
-	Reason  string            `json:"reason"` // one of the Reason constants, or a documented one
+	Reason  string            `json:"reason"` // a Reason constant, or one that the provider documents
 	Message string            `json:"message,omitempty"`
-	Details map[string]string `json:"details,omitempty"` // facts for triage: versions, capacity
-	// Left is how much is left of what there is a quota of, by its name: for metrics.
+	Details map[string]string `json:"details,omitempty"` // diagnostics, such as versions and capacity
+	// Left is the remaining quota by resource name. It is exported as a metric.
 	Left map[string]float64 `json:"-"`
 }
 
-// The reasons that all providers share.
+// Values of TargetStatus.Reason common to all providers.
 const (
 	ReasonReachable    = "Reachable"
 	ReasonTimeout      = "Timeout"

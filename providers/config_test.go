@@ -9,14 +9,14 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-func TestALocationFitsIntoAnID(t *testing.T) {
+func TestCheckLocation(t *testing.T) {
 	t.Parallel()
 	for value, problem := range map[string]string{
 		"host-1.example.com": "", "europe-west1-b": "", "10.0.0.7": "", "[2001:db8::7]": "",
 		"":         "is empty",
-		"rack/1":   `holds "/"`,
-		"/":        `holds "/"`,
-		"rack 1":   "holds a space",
+		"rack/1":   `contains "/"`,
+		"/":        `contains "/"`,
+		"rack 1":   "contains a space",
 		"rack\n1":  "control character",
 		"rack\x7f": "control character",
 	} {
@@ -30,7 +30,7 @@ func TestALocationFitsIntoAnID(t *testing.T) {
 	}
 }
 
-func TestAFileNameIsSafe(t *testing.T) {
+func TestCheckFileName(t *testing.T) {
 	t.Parallel()
 	long := strings.Repeat("a", 128)
 	for _, good := range []string{"debian-13", "Debian_13.qcow2", "9front", "a", long} {

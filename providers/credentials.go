@@ -1,9 +1,8 @@
 package providers
 
-// Credentialed is an optional interface, found with As: a provider that keeps what it
-// made of credential files names them. When one changes, the provider is built anew,
-// and a constructor that refuses the content leaves the one before in use. The list
-// follows from the configuration alone. Contract §7.
+// Credentialed is an optional interface, found with As, for providers that read credential
+// files. The registry rebuilds the provider when one of them changes, and keeps the old provider
+// if that fails. The list must depend only on the configuration. Contract §7.
 type Credentialed interface {
-	CredentialFiles() []string // paths; relative ones are of the working directory
+	CredentialFiles() []string // absolute, or relative to the working directory
 }

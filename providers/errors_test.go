@@ -12,16 +12,16 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-func TestTheClassesKeepTheirWords(t *testing.T) {
+func TestClasses_NamesAreStable(t *testing.T) {
 	t.Parallel()
-	var words []string
+	var names []string
 	for _, class := range providers.Classes() {
-		words = append(words, class.Error())
+		names = append(names, class.Error())
 	}
-	require.Equal(t, []string{"NotFound", "QuotaExceeded", "Transient", "Permanent"}, words)
+	require.Equal(t, []string{"NotFound", "QuotaExceeded", "Transient", "Permanent"}, names)
 }
 
-func TestAnErrorIsItsClassAndItsCause(t *testing.T) {
+func TestError_MatchesClassAndCause(t *testing.T) {
 	t.Parallel()
 	cause := &fs.PathError{Op: "open", Path: "disk", Err: fs.ErrNotExist}
 	for _, class := range providers.Classes() {
@@ -36,7 +36,7 @@ func TestAnErrorIsItsClassAndItsCause(t *testing.T) {
 	}
 }
 
-func TestAnErrorSaysWhatFailedBeforeWhy(t *testing.T) {
+func TestError_Format(t *testing.T) {
 	t.Parallel()
 	cause := errors.New("no capacity in zone a")
 	require.EqualError(t, providers.Wrap(providers.ErrQuotaExceeded, providers.OpCreate, "lab", "z/a", cause),
@@ -45,17 +45,17 @@ func TestAnErrorSaysWhatFailedBeforeWhy(t *testing.T) {
 		"lab: list: Transient: no capacity in zone a")
 }
 
-func TestWhatHasNoClassIsTransient(t *testing.T) {
+func TestClassOf(t *testing.T) {
 	t.Parallel()
 	inner := providers.Wrap(providers.ErrPermanent, "get", "lab", "", fs.ErrExist)
 	for name, c := range map[string]struct {
 		err  error
 		want providers.Class
 	}{
-		"no error":                      {nil, ""},
-		"an error of somebody else":     {errors.New("socket hang up"), providers.ErrTransient},
-		"an ended context":              {context.Canceled, providers.ErrTransient},
-		"a bare class, which is no one": {providers.ErrPermanent, providers.ErrTransient},
+		"no error":             {nil, ""},
+		"unclassified error":   {errors.New("socket hang up"), providers.ErrTransient},
+		"cancelled context":    {context.Canceled, providers.ErrTransient},
+		"class without *Error": {providers.ErrPermanent, providers.ErrTransient},
 		"the outermost of two": {
 			providers.Wrap(providers.ErrTransient, "get", "lab", "", inner), providers.ErrTransient,
 		},
@@ -64,13 +64,13 @@ func TestWhatHasNoClassIsTransient(t *testing.T) {
 	}
 }
 
-func TestALateFailureOfACreateIsToldFromAFailedRead(t *testing.T) {
+func TestIsCreateFailed(t *testing.T) {
 	t.Parallel()
 	for op, want := range map[string]bool{
 		providers.OpCreate: true, providers.OpGet: false, providers.OpDelete: false, providers.OpList: false,
 	} {
 		err := providers.Wrap(providers.ErrPermanent, op, "lab", "z/a", errors.New("no such image"))
-		require.Equal(t, want, providers.IsCreateFailed(fmt.Errorf("look: %w", err)), op)
+		require.Equal(t, want, providers.IsCreateFailed(fmt.Errorf("get: %w", err)), op)
 	}
 	require.False(t, providers.IsCreateFailed(nil))
 	require.False(t, providers.IsCreateFailed(errors.New("create")))

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Inventorier is an optional interface, found with As: everything a provider has
-// at its backend, in one listing. ListByTag is derived from it.
+// Inventorier is an optional interface, found with As, that extends ListByTag with leftover
+// resources and unreadable locations.
 type Inventorier interface {
 	Inventory(ctx context.Context) (Inventory, error)
 }
@@ -15,14 +15,14 @@ type Inventorier interface {
 type Inventory struct {
 	Instances []Instance
 	Leftovers []Leftover // secondary resources without an instance
-	// Omitted names what could not be read, each by the location that begins its IDs, or
-	// by an ID: nothing there counts as missing.
+	// Omitted lists the locations (ID prefixes) or IDs that could not be read. Callers must not
+	// treat instances there as missing.
 	Omitted []string
 }
 
-// Leftover is a marked secondary resource whose instance is not there.
+// Leftover is a marked secondary resource, such as a disk, whose instance does not exist.
 type Leftover struct {
-	ID           string // Delete takes it
+	ID           string // accepted by Delete
 	Kind         string // "volume", "record", …
 	UID          string
 	Installation string

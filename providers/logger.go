@@ -5,8 +5,7 @@ import (
 	"log/slog"
 )
 
-// The log tiers, below Info, so that a provider is silent unless it is asked.
-// Contract §4.17.
+// Provider log levels. All are below Info, so providers are quiet by default. Contract §4.17.
 const (
 	LevelOutcome = slog.LevelDebug     // one line per operation and per failed backend call
 	LevelDetail  = slog.LevelDebug - 4 // request and response, without secrets
@@ -15,14 +14,14 @@ const (
 
 type loggerKey struct{}
 
-// WithLogger returns a context whose Logger is l. Callers put in one that carries
-// traceID and spanID, so that a provider's lines join the trace. Contract §9.
+// WithLogger returns a context that carries l. Callers attach traceID and spanID to l to
+// correlate a provider's logs with the trace. Contract §9.
 func WithLogger(ctx context.Context, l *slog.Logger) context.Context {
 	return context.WithValue(ctx, loggerKey{}, l)
 }
 
-// Logger returns the logger of a context, slog.Default() where there is none. A
-// provider asks at call time: a logger kept from construction loses the trace.
+// Logger returns the context's logger, or slog.Default(). Providers must fetch it on every call,
+// because a stored logger lacks that call's trace IDs.
 func Logger(ctx context.Context) *slog.Logger {
 	if l, ok := ctx.Value(loggerKey{}).(*slog.Logger); ok && l != nil {
 		return l

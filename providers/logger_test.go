@@ -11,7 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-func TestLoggerComesFromTheContext(t *testing.T) {
+func TestLogger_ComesFromContext(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	l := slog.New(slog.NewTextHandler(&out, nil)).With(slog.String("traceID", "t1"))
@@ -24,13 +24,13 @@ func TestLoggerComesFromTheContext(t *testing.T) {
 	require.Contains(t, out.String(), "traceID=t1")
 }
 
-func TestLoggerFallsBackToTheDefault(t *testing.T) {
+func TestLogger_FallsBackToDefault(t *testing.T) {
 	t.Parallel()
 	require.Same(t, slog.Default(), providers.Logger(t.Context()))
 	require.Same(t, slog.Default(), providers.Logger(providers.WithLogger(t.Context(), nil)))
 }
 
-func TestLogTiersAreOrderedBelowInfo(t *testing.T) {
+func TestLevels_OrderedBelowInfo(t *testing.T) {
 	t.Parallel()
 	require.Less(t, providers.LevelOutcome, slog.LevelInfo)
 	require.Less(t, providers.LevelDetail, providers.LevelOutcome)

@@ -2,8 +2,8 @@ package providers
 
 import "strings"
 
-// The marks on every instance, as label, tag or metadata key. Renaming one hides
-// every instance that carries it. Contract §6; owner and installation are ours.
+// Marks are the label, tag or metadata keys that identify an instance's owner. Renaming one
+// would hide every existing instance. Contract §6.
 const (
 	MarkPrefix       = "proxy-operator-"
 	MarkManaged      = MarkPrefix + "managed"
@@ -12,12 +12,12 @@ const (
 	MarkOwner        = MarkPrefix + "owner"
 	MarkSpec         = MarkPrefix + "spec"
 
-	// MarkManagedYes is the only value of MarkManaged that counts.
+	// MarkManagedYes is the value of MarkManaged on a managed instance.
 	MarkManagedYes = "true"
 )
 
-// IsMark reports whether a label key is kept for the marks. A user's label in the
-// place of one would hide the instance from its owner.
+// IsMark reports whether a label key is reserved for marks. A user label that replaced a mark
+// would hide the instance from its owner.
 func IsMark(key string) bool { return strings.HasPrefix(key, MarkPrefix) }
 
 // Owner returns the owner mark of a Proxy: namespace/name.

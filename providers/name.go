@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// nameBytes of a digest make nameChars characters of base32 without padding.
+// nameBytes encodes to 16 base32 characters without padding.
 const nameBytes = 10
 
-// NameFromUID returns the instance name of a UID: "proxy-" and 16 characters of
-// lowercase base32, 22 in all, a valid DNS label. It is the same every time:
-// Create is idempotent by it. Contract §6.
+// NameFromUID derives an instance name from a UID: "proxy-" and 16 lowercase base32 characters,
+// which is a valid DNS label. The name is Create's idempotency key, so the mapping must never
+// change. Contract §6.
 func NameFromUID(uid string) string {
 	sum := sha256.Sum256([]byte(uid))
 	return "proxy-" + strings.ToLower(base32.StdEncoding.EncodeToString(sum[:nameBytes]))

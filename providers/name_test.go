@@ -10,9 +10,8 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// TestANameNeverChanges pins names that instances out there carry: another one for
-// the same UID would make a second instance.
-func TestANameNeverChanges(t *testing.T) {
+// A changed name would duplicate every existing instance.
+func TestNameFromUID_IsStable(t *testing.T) {
 	t.Parallel()
 	for uid, want := range map[string]string{
 		"":                                     "proxy-4oymiquy7qobjgx3",
@@ -22,20 +21,20 @@ func TestANameNeverChanges(t *testing.T) {
 	}
 }
 
-func TestNamesAreLabelsAndApart(t *testing.T) {
+func TestNameFromUID_IsUniqueDNSLabel(t *testing.T) {
 	t.Parallel()
-	form := regexp.MustCompile(`^proxy-[a-z2-7]{16}$`)
+	pattern := regexp.MustCompile(`^proxy-[a-z2-7]{16}$`)
 	seen := map[string]string{}
 	for i := range 10_000 {
 		uid := strconv.Itoa(i)
 		name := providers.NameFromUID(uid)
-		require.Regexp(t, form, name)
-		require.Empty(t, seen[name], "UIDs %s and %s have one name", uid, seen[name])
+		require.Regexp(t, pattern, name)
+		require.Empty(t, seen[name], "UIDs %s and %s collide", uid, seen[name])
 		seen[name] = uid
 	}
 }
 
-func TestMarksKeepTheirKeys(t *testing.T) {
+func TestMarks_KeysAreStable(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, []string{
 		"proxy-operator-managed", "proxy-operator-uid", "proxy-operator-installation",

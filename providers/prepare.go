@@ -5,24 +5,23 @@ import (
 	"fmt"
 )
 
-// Preparer is an optional interface, found with As, of a provider whose first create in
-// a place needs something large there: a base image on a host. Create then fetches
-// nothing. It answers ErrTransient with a *NotPreparedError as cause, having made
-// nothing, and takes part in Prepare's outcome when it is asked again.
+// Preparer is an optional interface, found with As, for providers that need slow set-up before
+// the first Create in a location, such as downloading a base image. Until that is done, Create
+// creates nothing and returns an ErrTransient caused by a *NotPreparedError.
 type Preparer interface {
-	// Prepare returns once Create finds what it needs for req, which has no user-data, no
-	// labels and no marks but the installation. It makes no instance. It may take hours
-	// while it reports Progress, is repeated after every crash and goes on where it was;
-	// what many wait for is fetched once. Its errors have the classes of a create's.
-	// Callers: the Proxy workflow, after a Create that was not prepared, until a delete
-	// ends its context. Contract §2.5.
+	// Prepare blocks until Create has its prerequisites for req. It creates no instance, and req
+	// carries no user-data, labels or marks other than the installation.
+	//
+	// Prepare may take hours as long as it reports Progress. It must resume after a crash and
+	// share work between concurrent callers. Its errors are classified like Create's. The Proxy
+	// workflow calls it after a NotPreparedError and cancels it on deletion. Contract §2.5.
 	Prepare(ctx context.Context, req CreateRequest) error
 }
 
-// NotPreparedError is the cause of an ErrTransient from the Create of a Preparer.
+// NotPreparedError is the cause of an ErrTransient from Create when Prepare must run first.
 type NotPreparedError struct {
-	What string // and where, as "image debian-12 on host kvm-1"
+	What string // for example "image debian-12 on host kvm-1"
 }
 
-// Error says what is missing.
-func (e *NotPreparedError) Error() string { return fmt.Sprintf("%s is not there yet", e.What) }
+// Error names the missing prerequisite.
+func (e *NotPreparedError) Error() string { return fmt.Sprintf("%s is not available yet", e.What) }

@@ -1,13 +1,13 @@
 package providers
 
-// Profiler says which of the allowed ways a provider meets the contract in. The
-// conformance suite asks it what to expect. Contract §4.
+// Profiler describes how a provider implements the contract. The conformance suite derives its
+// expectations from the profile. Contract §4.
 type Profiler interface {
 	Profile() Profile
 }
 
-// Profile is a provider's choice on each of the 19 axes of the contract, in its
-// words. The zero value of an axis is no answer, and the suite refuses it.
+// Profile records a provider's choice on each axis along which backends may differ. The
+// conformance suite requires every field to be set.
 type Profile struct {
 	Readiness          Readiness
 	CreateReturn       CreateReturn
@@ -30,7 +30,7 @@ type Profile struct {
 	BackendTest        BackendTest
 }
 
-// The axes, each a type of its own so that a choice cannot land on another axis.
+// Each axis has its own type, so that a choice cannot be assigned to the wrong one.
 type (
 	Readiness          string // §4.1: when is an instance usable after Create?
 	CreateReturn       string // §4.2: does Create return once submitted or once running?
@@ -39,21 +39,21 @@ type (
 	GCMark             string // §4.5: where do the marks live?
 	CreatedAtSource    string // §4.6: whose clock is CreatedAt?
 	ListPartial        string // §4.7: what if part of the scope cannot be listed?
-	QuotaSignal        string // §4.8: can "no capacity" be told from other failures?
-	NotFoundSignal     string // §4.9: how is "gone" known?
+	QuotaSignal        string // §4.8: are capacity errors distinguishable?
+	NotFoundSignal     string // §4.9: how is a missing instance detected?
 	PrimaryKey         string // §4.10: is the name the backend's key?
 	ProvisioningState  string // §4.11: is there a state for "being created"?
-	AsyncOps           string // §4.12: are create and delete tasks?
-	SecondaryResources string // §4.13: what else is made, and who removes it?
+	AsyncOps           string // §4.12: are create and delete asynchronous?
+	SecondaryResources string // §4.13: how are disks and the like deleted?
 	Credentials        string // §4.14: where do credentials come from?
-	ClientKind         string // §4.15: what talks to the backend?
+	ClientKind         string // §4.15: which kind of client is used?
 	Timeouts           string // §4.16: how is a backend call bounded?
-	Logging            string // §4.17: which log tiers are there?
+	Logging            string // §4.17: which log levels are used?
 	ChildSpans         string // §4.18: how do backend calls appear in a trace?
-	BackendTest        string // §4.19: how is it proven on the real backend?
+	BackendTest        string // §4.19: how is it tested on the real backend?
 )
 
-// The choices on each axis, in the contract's words.
+// The choices on each axis.
 const (
 	ReadinessImmediate          Readiness = "immediate"
 	ReadinessProvisioningWindow Readiness = "provisioning-window"
@@ -124,10 +124,10 @@ const (
 	TestClusterE2E     BackendTest = "cluster-e2e"
 	TestIntegrationTag BackendTest = "integration-tag"
 	TestManualRunbook  BackendTest = "manual-runbook"
-	TestUnit           BackendTest = "unit-tests" // the real backend is there in every test run
+	TestUnit           BackendTest = "unit-tests" // unit tests use the real backend
 )
 
-// Axis is one question of the profile and the provider's answer.
+// Axis is the name and value of one Profile field.
 type Axis struct{ Name, Choice string }
 
 // Axes returns every axis with its choice, in the contract's order.

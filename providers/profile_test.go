@@ -9,9 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// TestEveryFieldOfAProfileIsAnAxis fills each field with its own name and looks for
-// it among the axes.
-func TestEveryFieldOfAProfileIsAnAxis(t *testing.T) {
+func TestAxes_CoverEveryField(t *testing.T) {
 	t.Parallel()
 	var p providers.Profile
 	fields := reflect.ValueOf(&p).Elem()
@@ -25,15 +23,15 @@ func TestEveryFieldOfAProfileIsAnAxis(t *testing.T) {
 	names := map[string]bool{}
 	for _, axis := range p.Axes() {
 		got = append(got, axis.Choice)
-		require.False(t, names[axis.Name], "the axis %s is there twice", axis.Name)
+		require.False(t, names[axis.Name], "duplicate axis %s", axis.Name)
 		names[axis.Name] = true
 	}
 	require.Equal(t, want, got, "in the contract's order")
-	const axes = 19 // of the contract's §4
+	const axes = 19 // contract §4
 	require.Len(t, names, axes)
 }
 
-func TestAProfileWithoutAnswersHasNone(t *testing.T) {
+func TestAxes_ZeroProfileHasNoChoices(t *testing.T) {
 	t.Parallel()
 	for _, axis := range (providers.Profile{}).Axes() {
 		require.Empty(t, axis.Choice, axis.Name)

@@ -2,21 +2,21 @@ package providers
 
 import "context"
 
-// ProgressFunc is told how far long work has come: done of total units (0 when
-// unknown) of what.
-type ProgressFunc func(done, total int64, what string)
+// ProgressFunc receives the progress of a long operation. total is 0 if unknown, and label
+// describes the work.
+type ProgressFunc func(done, total int64, label string)
 
 type progressKey struct{}
 
-// WithProgress returns a context whose Progress calls reach report. Activities
-// turn them into heartbeats; a provider knows no Temporal.
+// WithProgress returns a context in which Progress calls report. Activities use it to send
+// heartbeats, which keeps Temporal out of providers.
 func WithProgress(ctx context.Context, report ProgressFunc) context.Context {
 	return context.WithValue(ctx, progressKey{}, report)
 }
 
-// Progress reports how far long work has come. Without a listener it does nothing.
-func Progress(ctx context.Context, done, total int64, what string) {
+// Progress reports progress to the context's ProgressFunc, if it has one.
+func Progress(ctx context.Context, done, total int64, label string) {
 	if report, ok := ctx.Value(progressKey{}).(ProgressFunc); ok {
-		report(done, total, what)
+		report(done, total, label)
 	}
 }

@@ -8,15 +8,15 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-func TestProgressReachesTheInnermostListener(t *testing.T) {
+func TestProgress_CallsInnermostListener(t *testing.T) {
 	t.Parallel()
 	type step struct {
 		done, total int64
-		what        string
+		label       string
 	}
 	var outer, inner []step
 	listen := func(to *[]step) providers.ProgressFunc {
-		return func(done, total int64, what string) { *to = append(*to, step{done, total, what}) }
+		return func(done, total int64, label string) { *to = append(*to, step{done, total, label}) }
 	}
 	ctx := providers.WithProgress(t.Context(), listen(&outer))
 	providers.Progress(ctx, 1, 0, "asking")
@@ -25,7 +25,7 @@ func TestProgressReachesTheInnermostListener(t *testing.T) {
 	require.Equal(t, []step{{2, 10, "bytes of the image"}}, inner)
 }
 
-func TestProgressWithoutAListenerDoesNothing(t *testing.T) {
+func TestProgress_NoListener(t *testing.T) {
 	t.Parallel()
 	require.NotPanics(t, func() { providers.Progress(t.Context(), 1, 2, "bytes") })
 }

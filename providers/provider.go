@@ -1,7 +1,5 @@
-// Package providers is the provider contract: four methods over one instance,
-// the types they exchange and the classes of their errors. It imports only the
-// standard library and knows no implementation, no workflow and no Temporal.
-// Start reading at Provider; docs/reference/provider-contract.md says who calls what, by section.
+// Package providers defines the interface that compute backends implement, with its types and
+// error classes. "Contract §n" refers to docs/reference/provider-contract.md.
 package providers
 
 import (
@@ -9,58 +7,53 @@ import (
 	"time"
 )
 
-// Provider keeps instances on one backend. It is safe for concurrent use, also
-// for two calls about one instance: nothing above it serialises them. Every
-// method returns soon after ctx ends, and every error it returns is an *Error.
+// Provider manages the instances on one backend. It must be safe for concurrent use, even on the
+// same instance. Every method must return promptly when ctx is done, and every error must be an
+// *Error.
 type Provider interface {
-	// Create returns the ID of the one instance of req.Name, and makes it if there
-	// is none. Repeating it returns the same ID and makes nothing. It may return
-	// before the instance runs, but never before Get can see it.
-	// Meeting that name with another UID or installation is ErrPermanent, naming both.
-	// Callers: the Proxy workflow, again after every crash. Contract §2.1.
+	// Create ensures that an instance named req.Name exists and returns its ID. It must be
+	// idempotent, because the workflow repeats it after a crash. It may return before the
+	// instance is running, but not before Get can see it. If the name belongs to another UID or
+	// installation, it returns an ErrPermanent caused by a *ForeignError. Contract §2.1.
 	Create(ctx context.Context, req CreateRequest) (string, error)
 
-	// Get returns the instance as the backend shows it. It returns ErrNotFound when,
-	// and only when, the instance is gone: not while a delete is under way, and not
-	// when the backend cannot be asked. A create that was accepted and failed later
-	// is an *Error whose Op is OpCreate.
-	// Callers: the Proxy workflow, which creates again after NotFound. Contract §2.2.
+	// Get returns the instance's current state. ErrNotFound makes the workflow create a
+	// replacement, so Get returns it if and only if the instance is gone, never during a
+	// deletion or an outage. If an accepted create later failed, Get returns an *Error whose Op
+	// is OpCreate. Contract §2.2.
 	Get(ctx context.Context, id string) (*Instance, error)
 
-	// Delete asks the backend to remove the instance and everything Create made.
-	// Repeating it, or deleting what is gone, returns nil. It may return before the
-	// instance is gone, as long as Get still shows it.
-	// Callers: the Proxy workflow until Get says NotFound; orphan GC. Contract §2.3.
+	// Delete deletes the instance and its secondary resources. It is idempotent and returns nil
+	// if the instance is gone. It may return early, provided that Get shows the instance until
+	// the deletion completes. Contract §2.3.
 	Delete(ctx context.Context, id string) error
 
-	// ListByTag returns every instance of the configured installation that carries
-	// the managed mark, each with an ID that Delete takes, its UID and CreatedAt; or
-	// an error rather than a list it cannot vouch for. Leaving out is safe.
-	// Callers: orphan GC, the drift sweep, and the workflow that looks for an
-	// instance of its own. Contract §2.4.
+	// ListByTag returns the installation's managed instances, each with its ID, UID and
+	// CreatedAt. Orphan GC, drift detection and adoption act on the result, so it must fail
+	// rather than return unreliable entries. Omitting an instance is safe. Contract §2.4.
 	ListByTag(ctx context.Context) ([]Instance, error)
 }
 
-// State is what a backend says about an instance.
+// State is the lifecycle state of an instance.
 type State string
 
-// The four states. What a provider does not recognise is StateStopped.
+// The instance states. Unknown backend states map to StateStopped.
 const (
 	StateProvisioning State = "Provisioning"
-	StateRunning      State = "Running"    // only with an IP
-	StateStopped      State = "Stopped"    // will not come back by itself
-	StateTerminated   State = "Terminated" // the same reaction, another reason
+	StateRunning      State = "Running"    // requires an IP
+	StateStopped      State = "Stopped"    // will not restart by itself
+	StateTerminated   State = "Terminated" // handled like StateStopped
 )
 
-// Instance is one proxy host as the backend reports it, never as remembered.
+// Instance is a proxy host as the backend currently reports it.
 type Instance struct {
 	ID string `json:"id"` // opaque <location>/<name>
 	IP string `json:"ip,omitempty"`
-	// EgressIP is the address that targets see, where the backend knows it.
+	// EgressIP is the address that targets see, if the backend knows it.
 	EgressIP string `json:"egressIP,omitempty"`
 	State    State  `json:"state"`
-	Reason   string `json:"reason,omitempty"`   // why it is in that state, in the backend's words
-	Deleting bool   `json:"deleting,omitempty"` // a delete is under way: no second one is needed
+	Reason   string `json:"reason,omitempty"`   // the backend's explanation of State
+	Deleting bool   `json:"deleting,omitempty"` // a delete is in progress and need not be repeated
 
 	UID          string `json:"uid,omitempty"`
 	Installation string `json:"installation,omitempty"`
@@ -70,8 +63,8 @@ type Instance struct {
 	CreatedAt time.Time `json:"createdAt,omitzero"`
 }
 
-// Placement is where an instance runs, on what, and from which image. A provider
-// says in its guide which of the four it uses.
+// Placement selects an instance's location, size and image. Each provider's guide lists the
+// fields that it uses.
 type Placement struct {
 	Region      string `json:"region,omitempty"`
 	Zone        string `json:"zone,omitempty"`
@@ -79,20 +72,20 @@ type Placement struct {
 	Image       string `json:"image,omitempty"`
 }
 
-// CreateRequest asks for one instance.
+// CreateRequest describes the instance to create.
 type CreateRequest struct {
-	Name string // NameFromUID(UID); Create is idempotent by it
+	Name string // NameFromUID(UID); the idempotency key
 	UID  string
-	// Attempt is the same for every repetition of one create and higher for a new
-	// one after NotFound, so that a request ID made of it never finds an old answer.
+	// Attempt is constant across retries and increases after NotFound. Include it in backend
+	// request IDs, so that a new create is not mistaken for an old one.
 	Attempt      int
 	Installation string
 	Owner        string            // namespace/name
-	Labels       map[string]string // the user's; never one of the marks
-	SpecMark     string            // JSON of what brings the Proxy back; no secret
+	Labels       map[string]string // user labels; never marks
+	SpecMark     string            // JSON from which the Proxy can be recovered; no secrets
 	Placement    Placement
-	// CloudInit is user-data, to be delivered byte for byte. It may hold secrets: it
-	// never reaches a log, a span or an error; log its size.
+	// CloudInit is user-data, to be delivered byte for byte. It may hold secrets, so only its
+	// size may appear in logs, spans and errors.
 	CloudInit []byte
 	Port      int // 1 to 65535, where the proxy listens
 }

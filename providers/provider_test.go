@@ -10,8 +10,8 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// TestAnInstanceInJSON pins the names that activity results in running histories have.
-func TestAnInstanceInJSON(t *testing.T) {
+// Workflow histories contain these names.
+func TestInstance_JSONNamesAreStable(t *testing.T) {
 	t.Parallel()
 	full := providers.Instance{
 		ID: "z/a", IP: "10.0.0.7", EgressIP: "203.0.113.7", State: providers.StateRunning, Reason: "started", Deleting: true,

@@ -2,7 +2,7 @@ package providers
 
 import "io"
 
-// Unwrapper is what a decorator implements, so that As can see through it.
+// Unwrapper is implemented by decorators, so that As can reach the wrapped provider.
 type Unwrapper interface {
 	Unwrap() Provider
 }
@@ -20,11 +20,11 @@ func As[T any](p Provider) (T, bool) {
 		}
 		p = u.Unwrap()
 	}
-	var none T
-	return none, false
+	var zero T
+	return zero, false
 }
 
-// Close closes a provider that is an io.Closer, once its calls have ended.
+// Close closes p if it, or a provider that it wraps, is an io.Closer. No calls may be in flight.
 func Close(p Provider) error {
 	if c, ok := As[io.Closer](p); ok {
 		return c.Close()

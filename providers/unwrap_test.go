@@ -10,44 +10,43 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// bare has the four methods, which nobody calls here.
-type bare struct{ providers.Provider }
+// plainProvider implements no optional interface.
+type plainProvider struct{ providers.Provider }
 
-// checked has a Checker and can be closed.
-type checked struct {
-	bare
+type checkerCloser struct {
+	plainProvider
 	name   string
 	closed *int
 }
 
-func (c checked) Check(context.Context) []providers.TargetStatus {
+func (c checkerCloser) Check(context.Context) []providers.TargetStatus {
 	return []providers.TargetStatus{{Target: c.name}}
 }
 
-func (c checked) Close() error {
+func (c checkerCloser) Close() error {
 	*c.closed++
 	return errors.New("closed " + c.name)
 }
 
-// decorator hides what it wraps behind the four methods, but for Unwrap.
+// decorator exposes optional interfaces only through Unwrap.
 type decorator struct{ providers.Provider }
 
 func (d decorator) Unwrap() providers.Provider { return d.Provider }
 
-func TestAsFindsTheOutermostThatHasIt(t *testing.T) {
+func TestAs_SearchesDecorators(t *testing.T) {
 	t.Parallel()
-	inner := checked{name: "inner", closed: new(int)}
+	inner := checkerCloser{name: "inner", closed: new(int)}
 	for name, c := range map[string]struct {
 		stack providers.Provider
 		want  string // the target of the Checker that is found
 	}{
-		"in the provider itself":        {inner, "inner"},
-		"under one decorator":           {decorator{inner}, "inner"},
-		"under two":                     {decorator{decorator{inner}}, "inner"},
-		"nowhere":                       {decorator{bare{}}, ""},
-		"not in nothing":                {nil, ""},
-		"not under what does not say":   {bare{inner}, ""},
-		"not at the end of a decorator": {decorator{nil}, ""},
+		"in the provider itself": {inner, "inner"},
+		"under one decorator":    {decorator{inner}, "inner"},
+		"under two":              {decorator{decorator{inner}}, "inner"},
+		"nowhere":                {decorator{plainProvider{}}, ""},
+		"nil provider":           {nil, ""},
+		"wrapper without Unwrap": {plainProvider{inner}, ""},
+		"decorator around nil":   {decorator{nil}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -60,11 +59,11 @@ func TestAsFindsTheOutermostThatHasIt(t *testing.T) {
 	}
 }
 
-func TestCloseClosesWhatCanBeClosed(t *testing.T) {
+func TestClose_ReachesWrappedCloser(t *testing.T) {
 	t.Parallel()
 	closed := 0
-	err := providers.Close(decorator{checked{name: "inner", closed: &closed}})
+	err := providers.Close(decorator{checkerCloser{name: "inner", closed: &closed}})
 	require.EqualError(t, err, "closed inner")
 	require.Equal(t, 1, closed)
-	require.NoError(t, providers.Close(decorator{bare{}}))
+	require.NoError(t, providers.Close(decorator{plainProvider{}}))
 }

@@ -1,5 +1,4 @@
-// Package all lists every provider type of this build. It imports each of them, and
-// the composition roots import it. Adding a type is one line in Factories.
+// Package all lists the built-in provider types.
 package all
 
 import (

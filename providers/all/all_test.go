@@ -11,7 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers/registry"
 )
 
-func TestEveryTypeIsListedOnce(t *testing.T) {
+func TestFactories_ListEachTypeOnce(t *testing.T) {
 	t.Parallel()
 	var types []string
 	for _, f := range all.Factories() {
@@ -21,7 +21,7 @@ func TestEveryTypeIsListedOnce(t *testing.T) {
 	require.Equal(t, []string{"local", "kvm", "gcp", "kubernetes"}, types)
 }
 
-func TestLocalIsBuiltFromItsBlock(t *testing.T) {
+func TestFactories_BuildLocal(t *testing.T) {
 	t.Parallel()
 	env := registry.Env{Name: "here", Installation: "dev"}
 	build := func(block string) (providers.Provider, error) {

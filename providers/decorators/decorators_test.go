@@ -24,38 +24,38 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
-// scene is a faulty provider under the whole stack, with what it leaves behind.
-type scene struct {
+// fixture is a decorated fake provider with its recorded spans and metrics.
+type fixture struct {
 	providers.Provider
 	faults  *fake.Faults
 	spans   *tracetest.SpanRecorder
 	metrics *prometheus.Registry
 }
 
-func newScene() scene {
-	s := scene{
+func newFixture() fixture {
+	f := fixture{
 		faults: fake.WithFaults(fake.New("lab")), spans: tracetest.NewSpanRecorder(), metrics: prometheus.NewRegistry(),
 	}
-	s.Provider = decorators.Stack(s.faults, "lab", tracer(s.spans), decorators.NewMetrics(s.metrics))
-	return s
+	f.Provider = decorators.Stack(f.faults, "lab", tracer(f.spans), decorators.NewMetrics(f.metrics))
+	return f
 }
 
 func tracer(spans *tracetest.SpanRecorder) trace.Tracer {
 	return sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)).Tracer("test")
 }
 
-// call makes one call of an operation about the instance "a".
-func (s scene) call(ctx context.Context, op string) error {
+// call performs op on the instance "a".
+func (f fixture) call(ctx context.Context, op string) error {
 	var err error
 	switch op {
 	case providers.OpCreate:
-		_, err = s.Create(ctx, providers.CreateRequest{Name: "a", UID: "u", Port: 3128})
+		_, err = f.Create(ctx, providers.CreateRequest{Name: "a", UID: "u", Port: 3128})
 	case providers.OpGet:
-		_, err = s.Get(ctx, fake.ID("a"))
+		_, err = f.Get(ctx, fake.ID("a"))
 	case providers.OpDelete:
-		err = s.Delete(ctx, fake.ID("a"))
+		err = f.Delete(ctx, fake.ID("a"))
 	case providers.OpList:
-		_, err = s.ListByTag(ctx)
+		_, err = f.ListByTag(ctx)
 	}
 	return err
 }
@@ -72,13 +72,13 @@ func attributes(span sdktrace.ReadOnlySpan) map[attribute.Key]string {
 	return out
 }
 
-func TestEveryCallHasASpanOfItsOwn(t *testing.T) {
+func TestTracing_OneSpanPerCall(t *testing.T) {
 	t.Parallel()
-	s := newScene()
+	f := newFixture()
 	for _, op := range ops() {
-		require.NoError(t, s.call(t.Context(), op))
+		require.NoError(t, f.call(t.Context(), op))
 	}
-	spans := s.spans.Ended()
+	spans := f.spans.Ended()
 	require.Len(t, spans, len(ops()))
 	for i, op := range ops() {
 		id := fake.ID("a")
@@ -94,109 +94,109 @@ func TestEveryCallHasASpanOfItsOwn(t *testing.T) {
 	}
 }
 
-func TestAFailedCallShowsItsClass(t *testing.T) {
+func TestStack_RecordsErrorClass(t *testing.T) {
 	t.Parallel()
 	for _, class := range providers.Classes() {
 		for _, op := range ops() {
 			t.Run(fmt.Sprintf("%s of %s", class, op), func(t *testing.T) {
 				t.Parallel()
-				s := newScene()
-				s.faults.Break(class)
-				require.ErrorIs(t, s.call(t.Context(), op), class)
-				span := s.spans.Ended()[0]
+				f := newFixture()
+				f.faults.Break(class)
+				require.ErrorIs(t, f.call(t.Context(), op), class)
+				span := f.spans.Ended()[0]
 				require.Equal(t, string(class), attributes(span)["provider.result"])
 				if class == providers.ErrNotFound {
-					require.Equal(t, sdktrace.Status{}, span.Status(), "polling until NotFound is no error")
+					require.Equal(t, sdktrace.Status{}, span.Status(), "NotFound must not mark the span as failed")
 				} else {
 					require.Equal(t, codes.Error, span.Status().Code)
 					require.Contains(t, span.Status().Description, string(class)+": injected")
 				}
-				require.InDelta(t, 1, count(t, s.metrics, op, string(class)), 0)
+				require.InDelta(t, 1, count(t, f.metrics, op, string(class)), 0)
 			})
 		}
 	}
 }
 
-func TestAnErrorThatIsNotOursShowsItsClassOnly(t *testing.T) {
+func TestTracing_OmitsTextOfUnclassifiedErrors(t *testing.T) {
 	t.Parallel()
-	s := newScene()
-	s.faults.Before(providers.OpGet, func(context.Context) error { return errors.New("token=hunter2") })
-	require.ErrorContains(t, s.call(t.Context(), providers.OpGet), "hunter2")
-	require.Equal(t, sdktrace.Status{Code: codes.Error, Description: "Transient"}, s.spans.Ended()[0].Status())
+	f := newFixture()
+	f.faults.Before(providers.OpGet, func(context.Context) error { return errors.New("token=hunter2") })
+	require.ErrorContains(t, f.call(t.Context(), providers.OpGet), "hunter2")
+	require.Equal(t, sdktrace.Status{Code: codes.Error, Description: "Transient"}, f.spans.Ended()[0].Status())
 }
 
-func TestBackendCallsAreChildrenOfTheCall(t *testing.T) {
+func TestTracing_BackendSpansAreChildren(t *testing.T) {
 	t.Parallel()
-	s := newScene()
+	f := newFixture()
 	for _, op := range ops() {
-		s.faults.Before(op, func(ctx context.Context) error {
-			_, span := tracer(s.spans).Start(ctx, "backend")
+		f.faults.Before(op, func(ctx context.Context) error {
+			_, span := tracer(f.spans).Start(ctx, "backend")
 			span.End()
 			return nil
 		})
-		require.NoError(t, s.call(t.Context(), op))
-		ended := s.spans.Ended()
+		require.NoError(t, f.call(t.Context(), op))
+		ended := f.spans.Ended()
 		backend, operation := ended[len(ended)-2], ended[len(ended)-1]
 		require.Equal(t, operation.SpanContext().SpanID(), backend.Parent().SpanID(), op)
 	}
 }
 
-func TestLogLinesOfACallNameItsTrace(t *testing.T) {
+func TestTracing_AddsTraceIDsToLogger(t *testing.T) {
 	t.Parallel()
-	s := newScene()
-	var lines bytes.Buffer
-	s.faults.Before(providers.OpGet, func(ctx context.Context) error {
+	f := newFixture()
+	var logs bytes.Buffer
+	f.faults.Before(providers.OpGet, func(ctx context.Context) error {
 		providers.Logger(ctx).InfoContext(ctx, "asked")
 		return nil
 	})
-	ctx := providers.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&lines, nil)))
-	require.NoError(t, s.call(ctx, providers.OpCreate))
-	require.NoError(t, s.call(ctx, providers.OpGet))
-	sc := s.spans.Ended()[1].SpanContext()
-	require.Contains(t, lines.String(), "msg=asked traceID="+sc.TraceID().String()+" spanID="+sc.SpanID().String())
+	ctx := providers.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&logs, nil)))
+	require.NoError(t, f.call(ctx, providers.OpCreate))
+	require.NoError(t, f.call(ctx, providers.OpGet))
+	sc := f.spans.Ended()[1].SpanContext()
+	require.Contains(t, logs.String(), "msg=asked traceID="+sc.TraceID().String()+" spanID="+sc.SpanID().String())
 }
 
-func TestWithoutTracingTheLoggerIsTheCallers(t *testing.T) {
+func TestTracing_DisabledKeepsLogger(t *testing.T) {
 	t.Parallel()
 	faults := fake.WithFaults(fake.New("lab"))
-	callers := slog.New(slog.DiscardHandler)
+	logger := slog.New(slog.DiscardHandler)
 	faults.Before(providers.OpList, func(ctx context.Context) error {
-		require.Same(t, callers, providers.Logger(ctx))
+		require.Same(t, logger, providers.Logger(ctx))
 		return nil
 	})
 	p := decorators.WithTracing(faults, "lab", noop.NewTracerProvider().Tracer("test"))
-	_, err := p.ListByTag(providers.WithLogger(t.Context(), callers))
+	_, err := p.ListByTag(providers.WithLogger(t.Context(), logger))
 	require.NoError(t, err)
 }
 
-func TestCloudInitIsInNoSpanAndNoMetric(t *testing.T) {
+func TestStack_NeverRecordsCloudInit(t *testing.T) {
 	t.Parallel()
 	const sentinel = "s3ntinel"
-	s := newScene()
+	f := newFixture()
 	req := providers.CreateRequest{Name: "a", UID: "u", CloudInit: []byte("#cloud-config\n# " + sentinel)}
-	_, err := s.Create(t.Context(), req)
+	_, err := f.Create(t.Context(), req)
 	require.NoError(t, err)
-	s.faults.Break(providers.ErrPermanent)
-	_, err = s.Create(t.Context(), req)
+	f.faults.Break(providers.ErrPermanent)
+	_, err = f.Create(t.Context(), req)
 	require.Error(t, err)
-	for _, span := range tracetest.SpanStubsFromReadOnlySpans(s.spans.Ended()) {
+	for _, span := range tracetest.SpanStubsFromReadOnlySpans(f.spans.Ended()) {
 		require.NotContains(t, fmt.Sprintf("%+v", span), sentinel)
 	}
-	families, err := s.metrics.Gather()
+	families, err := f.metrics.Gather()
 	require.NoError(t, err)
 	require.NotEmpty(t, families)
 	require.NotContains(t, fmt.Sprint(families), sentinel)
 }
 
-func TestCallsAreCountedByClass(t *testing.T) {
+func TestMetrics_CountCallsByClass(t *testing.T) {
 	t.Parallel()
-	s := newScene()
+	f := newFixture()
 	for _, op := range ops() {
-		require.NoError(t, s.call(t.Context(), op))
+		require.NoError(t, f.call(t.Context(), op))
 	}
-	require.ErrorIs(t, s.call(t.Context(), providers.OpGet), providers.ErrNotFound)
-	require.NoError(t, testutil.GatherAndCompare(s.metrics, strings.NewReader(`
-# HELP egressfleet_provider_requests_total Calls of a provider by operation and by the class of the error, ok for none.
+	require.ErrorIs(t, f.call(t.Context(), providers.OpGet), providers.ErrNotFound)
+	require.NoError(t, testutil.GatherAndCompare(f.metrics, strings.NewReader(`
+# HELP egressfleet_provider_requests_total Provider calls by operation and error class (ok on success).
 # TYPE egressfleet_provider_requests_total counter
 egressfleet_provider_requests_total{class="NotFound",op="get",provider="lab"} 1
 egressfleet_provider_requests_total{class="ok",op="create",provider="lab"} 1
@@ -204,7 +204,7 @@ egressfleet_provider_requests_total{class="ok",op="delete",provider="lab"} 1
 egressfleet_provider_requests_total{class="ok",op="get",provider="lab"} 1
 egressfleet_provider_requests_total{class="ok",op="list",provider="lab"} 1
 `), "egressfleet_provider_requests_total"))
-	timed, err := testutil.GatherAndCount(s.metrics, "egressfleet_provider_request_duration_seconds")
+	timed, err := testutil.GatherAndCount(f.metrics, "egressfleet_provider_request_duration_seconds")
 	require.NoError(t, err)
 	require.Equal(t, len(ops()), timed)
 }
@@ -227,39 +227,39 @@ func count(t *testing.T, metrics *prometheus.Registry, op, class string) float64
 	return 0
 }
 
-func TestOptionalInterfacesAreFoundThroughTheStack(t *testing.T) {
+func TestStack_PreservesOptionalInterfaces(t *testing.T) {
 	t.Parallel()
-	s := newScene()
-	checker, ok := providers.As[providers.Checker](s.Provider)
+	f := newFixture()
+	checker, ok := providers.As[providers.Checker](f.Provider)
 	require.True(t, ok)
 	require.Len(t, checker.Check(t.Context()), 2)
-	require.Empty(t, s.spans.Ended(), "a check is no call of the contract's four")
-	_, ok = providers.As[providers.Profiler](s.Provider)
+	require.Empty(t, f.spans.Ended(), "Check is not traced")
+	_, ok = providers.As[providers.Profiler](f.Provider)
 	require.True(t, ok)
-	bare, ok := providers.As[*fake.Provider](s.Provider)
+	inner, ok := providers.As[*fake.Provider](f.Provider)
 	require.True(t, ok)
-	require.Equal(t, s.faults.Provider, bare)
+	require.Equal(t, f.faults.Provider, inner)
 }
 
-func TestAnInventoryIsAList(t *testing.T) {
+func TestStack_RecordsInventoryAsList(t *testing.T) {
 	t.Parallel()
-	s := newScene()
-	inventory, ok := providers.As[providers.Inventorier](s.Provider)
+	f := newFixture()
+	inventory, ok := providers.As[providers.Inventorier](f.Provider)
 	require.True(t, ok)
 	_, err := inventory.Inventory(t.Context())
 	require.NoError(t, err)
-	require.Len(t, s.spans.Ended(), 1)
-	require.Equal(t, "provider.list", s.spans.Ended()[0].Name())
-	require.InDelta(t, 1, count(t, s.metrics, providers.OpList, "ok"), 0)
+	require.Len(t, f.spans.Ended(), 1)
+	require.Equal(t, "provider.list", f.spans.Ended()[0].Name())
+	require.InDelta(t, 1, count(t, f.metrics, providers.OpList, "ok"), 0)
 }
 
-// bare has the four methods and no more.
-type bare struct{ providers.Provider }
+// plainProvider hides all optional interfaces.
+type plainProvider struct{ providers.Provider }
 
-func TestAProviderWithoutInventoryGetsNone(t *testing.T) {
+func TestStack_DoesNotAddInventorier(t *testing.T) {
 	t.Parallel()
-	s := newScene()
-	p := decorators.Stack(bare{s.faults}, "lab", tracer(s.spans), decorators.NewMetrics(prometheus.NewRegistry()))
+	f := newFixture()
+	p := decorators.Stack(plainProvider{f.faults}, "lab", tracer(f.spans), decorators.NewMetrics(prometheus.NewRegistry()))
 	_, ok := providers.As[providers.Inventorier](p)
 	require.False(t, ok)
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
-func TestAPrepareIsTracedAndCounted(t *testing.T) {
+func TestStack_RecordsPrepare(t *testing.T) {
 	t.Parallel()
 	spans, registry := tracetest.NewSpanRecorder(), prometheus.NewRegistry()
 	tracer := trace.NewTracerProvider(trace.WithSpanProcessor(spans)).Tracer("test")
@@ -26,16 +26,16 @@ func TestAPrepareIsTracedAndCounted(t *testing.T) {
 	require.Equal(t, "provider.prepare", spans.Ended()[0].Name())
 	count, err := testutil.GatherAndCount(registry, "egressfleet_provider_requests_total")
 	require.NoError(t, err)
-	require.Equal(t, 1, count, "once, however many decorators there are")
+	require.Equal(t, 1, count, "want one series")
 	_, ok = providers.As[providers.Inventorier](p)
-	require.True(t, ok, "the other optional interfaces are found as before")
+	require.True(t, ok, "Inventorier must remain reachable")
 }
 
-func TestNothingPreparesThatDoesNot(t *testing.T) {
+func TestStack_DoesNotAddPreparer(t *testing.T) {
 	t.Parallel()
-	bare := struct{ providers.Provider }{fake.New("lab")}
+	plain := struct{ providers.Provider }{fake.New("lab")}
 	tracer := trace.NewTracerProvider().Tracer("test")
-	p := decorators.Stack(bare, "lab", tracer, decorators.NewMetrics(prometheus.NewRegistry()))
+	p := decorators.Stack(plain, "lab", tracer, decorators.NewMetrics(prometheus.NewRegistry()))
 	_, ok := providers.As[providers.Preparer](p)
 	require.False(t, ok)
 }

@@ -1,7 +1,4 @@
-// Package decorators wraps a provider with what every provider needs and none
-// writes itself: a span and a metric for each call, labelled by class, never by
-// text. It imports the contract, OpenTelemetry's trace API and the Prometheus
-// client. Start reading at Stack, the one place that knows the order.
+// Package decorators adds tracing and metrics to any provider.
 package decorators
 
 import (
@@ -10,16 +7,14 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Stack returns p with every decorator, the outermost first: tracing, metrics. Name
-// is the configured name of the provider.
+// Stack wraps p with metrics and, outermost, tracing. name is the provider's configured name.
 func Stack(p providers.Provider, name string, tracer trace.Tracer, metrics *Metrics) providers.Provider {
 	return WithTracing(WithMetrics(p, name, metrics), name, tracer)
 }
 
-// resultOK is the class of a call that did not fail, as label and as attribute.
 const resultOK = "ok"
 
-// result returns the class of an error as a label: "ok" for none.
+// result returns the class of err as a label value, or "ok" for nil.
 func result(err error) string {
 	if err == nil {
 		return resultOK
@@ -27,5 +22,5 @@ func result(err error) string {
 	return string(providers.ClassOf(err))
 }
 
-// call is one call of a provider: the operation, and the ID where it is known.
+// call identifies a provider call. id is empty if unknown.
 type call struct{ op, id string }

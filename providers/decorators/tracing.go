@@ -32,25 +32,22 @@ type traced struct {
 	tracer trace.Tracer
 }
 
-// tracedInventory is traced over a provider that has an inventory.
+// tracedInventory extends traced for an Inventorier.
 type tracedInventory struct {
 	*traced
 	inner providers.Inventorier
 }
 
-// tracedPreparer is traced over a provider that prepares. It is a layer of its own, so
-// that a provider may have an inventory or not.
+// tracedPreparer is a separate layer, so that it works with or without tracedInventory.
 type tracedPreparer struct {
 	providers.Provider
 	traced *traced
 	inner  providers.Preparer
 }
 
-// WithTracing opens one client span for each call: provider.create, provider.get,
-// provider.delete, provider.list (an inventory is a list), provider.prepare. Backend calls made with
-// the context become its children. NotFound leaves the span's status unset, since
-// polling until it comes is expected. The logger of the call's context names trace
-// and span.
+// WithTracing starts a client span named provider.<op> for each call to p, and adds the trace
+// and span IDs to the context's logger. Inventory is recorded as "list". NotFound does not mark
+// the span as failed, because callers poll for it.
 func WithTracing(p providers.Provider, name string, tracer trace.Tracer) providers.Provider {
 	t := &traced{Provider: p, name: name, tracer: tracer}
 	var out providers.Provider = t
@@ -63,10 +60,8 @@ func WithTracing(p providers.Provider, name string, tracer trace.Tracer) provide
 	return out
 }
 
-// Unwrap returns the traced provider.
 func (t *tracedPreparer) Unwrap() providers.Provider { return t.Provider }
 
-// Prepare is the provider's, in a span.
 func (t *tracedPreparer) Prepare(ctx context.Context, req providers.CreateRequest) error {
 	_, err := inSpan(ctx, t.traced, call{op: providers.OpPrepare}, func(ctx context.Context) (any, error) {
 		return nil, t.inner.Prepare(ctx, req)
@@ -74,10 +69,8 @@ func (t *tracedPreparer) Prepare(ctx context.Context, req providers.CreateReques
 	return err
 }
 
-// Unwrap returns the provider without tracing.
 func (t *traced) Unwrap() providers.Provider { return t.Provider }
 
-// Create is the provider's, in a span.
 func (t *traced) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
 	return inSpan(ctx, t, call{op: providers.OpCreate}, func(ctx context.Context) (string, error) {
 		id, err := t.Provider.Create(ctx, req)
@@ -86,14 +79,12 @@ func (t *traced) Create(ctx context.Context, req providers.CreateRequest) (strin
 	})
 }
 
-// Get is the provider's, in a span.
 func (t *traced) Get(ctx context.Context, id string) (*providers.Instance, error) {
 	return inSpan(ctx, t, call{providers.OpGet, id}, func(ctx context.Context) (*providers.Instance, error) {
 		return t.Provider.Get(ctx, id)
 	})
 }
 
-// Delete is the provider's, in a span.
 func (t *traced) Delete(ctx context.Context, id string) error {
 	_, err := inSpan(ctx, t, call{providers.OpDelete, id}, func(ctx context.Context) (any, error) {
 		return nil, t.Provider.Delete(ctx, id)
@@ -101,12 +92,10 @@ func (t *traced) Delete(ctx context.Context, id string) error {
 	return err
 }
 
-// ListByTag is the provider's, in a span.
 func (t *traced) ListByTag(ctx context.Context) ([]providers.Instance, error) {
 	return inSpan(ctx, t, call{op: providers.OpList}, t.Provider.ListByTag)
 }
 
-// Inventory is the provider's, in a span of the list operation.
 func (t *tracedInventory) Inventory(ctx context.Context) (providers.Inventory, error) {
 	return inSpan(ctx, t.traced, call{op: providers.OpList}, t.inner.Inventory)
 }
@@ -115,17 +104,15 @@ func inSpan[T any](ctx context.Context, t *traced, c call, run func(context.Cont
 	ctx, span := t.tracer.Start(ctx, "provider."+c.op, trace.WithSpanKind(trace.SpanKindClient),
 		trace.WithAttributes(attrName.String(t.name), attrID.String(c.id)))
 	defer span.End()
-	out, err := run(withTrace(ctx, span.SpanContext()))
+	out, err := run(withTraceLogger(ctx, span.SpanContext()))
 	span.SetAttributes(attrResult.String(result(err)))
 	if err != nil && providers.ClassOf(err) != providers.ErrNotFound {
-		span.SetStatus(codes.Error, text(err))
+		span.SetStatus(codes.Error, statusText(err))
 	}
 	return out, err
 }
 
-// withTrace lets the log lines of a call name its trace; without tracing there is
-// nothing to name.
-func withTrace(ctx context.Context, sc trace.SpanContext) context.Context {
+func withTraceLogger(ctx context.Context, sc trace.SpanContext) context.Context {
 	if !sc.IsValid() {
 		return ctx
 	}
@@ -133,9 +120,9 @@ func withTrace(ctx context.Context, sc trace.SpanContext) context.Context {
 		slog.String("traceID", sc.TraceID().String()), slog.String("spanID", sc.SpanID().String())))
 }
 
-// text returns what a span may say about an error: the text of our own *Error, which
-// holds no secret by contract, and of any other error only the class.
-func text(err error) string {
+// statusText returns the message of a *providers.Error, which by contract holds no secrets, and
+// only the class of any other error.
+func statusText(err error) string {
 	if e, ok := errors.AsType[*providers.Error](err); ok {
 		return e.Error()
 	}

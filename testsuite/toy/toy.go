@@ -1,6 +1,5 @@
-// Package toy is the provider that docs/internals/adding-a-provider.md builds. An instance is a
-// symbolic link whose text is its record: real, and seen by every process, but nobody
-// can connect to one. It imports the contract. Start reading at Create.
+// Package toy is the example provider of docs/internals/adding-a-provider.md. An instance is a
+// symbolic link whose target is a JSON record. It runs no proxy.
 package toy
 
 import (
@@ -19,23 +18,23 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Type is the kind of provider, as the configuration names it.
+// Type is the provider's type in the providers file.
 const Type = "toy"
 
-// Config is the provider's block of the configuration.
+// Config is the toy block of the providers file.
 type Config struct {
-	// Dir holds a link for each instance. Required; an administrator makes it.
+	// Dir is an existing directory that holds one link per instance. Required.
 	Dir string `json:"dir"`
 }
 
-// Provider keeps links in a folder, and remembers nothing about them.
+// Provider stores instances as links in a directory. It holds no instance state.
 type Provider struct {
 	name, installation, dir string
-	// open is the seam: nothing reaches the backend but through it.
+	// open is the only access to the backend. Tests replace it.
 	open func(ctx context.Context, dir string) (*os.Root, error)
 }
 
-// New returns a provider. It touches nothing; its errors are about the configuration.
+// New validates cfg and returns a provider. It does not access the directory.
 func New(_ context.Context, name, installation string, cfg Config) (*Provider, error) {
 	if cfg.Dir == "" {
 		return nil, errors.New(`dir: "" must name a folder`)
@@ -43,7 +42,7 @@ func New(_ context.Context, name, installation string, cfg Config) (*Provider, e
 	return &Provider{name: name, installation: installation, dir: cfg.Dir, open: open}, nil
 }
 
-// Profile is the answer on every axis of the contract.
+// Profile describes how this provider implements the contract.
 func (*Provider) Profile() providers.Profile {
 	return providers.Profile{
 		Readiness: providers.ReadinessImmediate, CreateReturn: providers.CreateBlocking,
@@ -70,7 +69,7 @@ func permanent(format string, args ...any) error {
 	return fault{providers.ErrPermanent, fmt.Errorf(format, args...)}
 }
 
-// classify gives an error its class; what is unknown is Transient.
+// classify returns the class of err; unknown errors are Transient.
 func classify(err error) providers.Class {
 	f, known := errors.AsType[fault](err)
 	switch {
@@ -78,13 +77,13 @@ func classify(err error) providers.Class {
 		return f.class
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return providers.ErrQuotaExceeded
-	case errors.Is(err, syscall.ENAMETOOLONG): // a link cannot hold so long a record
+	case errors.Is(err, syscall.ENAMETOOLONG): // the record does not fit in a link
 		return providers.ErrPermanent
 	}
 	return providers.ErrTransient
 }
 
-// open opens a folder, unless the call is over. Later system calls on it are not bounded.
+// open opens dir unless ctx is done. Later system calls cannot be cancelled.
 func open(ctx context.Context, dir string) (*os.Root, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -92,9 +91,8 @@ func open(ctx context.Context, dir string) (*os.Root, error) {
 	return os.OpenRoot(dir)
 }
 
-// ask does something in the folder. It writes the one line about the call, and gives
-// its error the form that callers branch on.
-func (p *Provider) ask(ctx context.Context, op, id string, do func(*os.Root) error) error {
+// withRoot runs do in the directory, logs the outcome and classifies any error.
+func (p *Provider) withRoot(ctx context.Context, op, id string, do func(*os.Root) error) error {
 	root, err := p.open(ctx, p.dir)
 	if err == nil {
 		defer func() { _ = root.Close() }()
@@ -114,8 +112,8 @@ const idPrefix = "toy/"
 
 var label = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 
-// nameIn returns the name in an ID that Create can have returned.
-func nameIn(id string) (string, error) {
+// parseID returns the instance name in id.
+func parseID(id string) (string, error) {
 	name, ok := strings.CutPrefix(id, idPrefix)
 	if !ok || !label.MatchString(name) {
 		return "", permanent("providerID: %q is not %s and a DNS label", id, idPrefix)
@@ -123,14 +121,14 @@ func nameIn(id string) (string, error) {
 	return name, nil
 }
 
-// record is the text of a link. A link is made in one system call, with its text or not
-// at all: no crash leaves half an instance, and none is without its marks.
+// record is the target of a link. Creating a link is atomic, so a crash cannot leave a partial
+// or unmarked instance.
 type record struct {
 	Managed  string             `json:"managed"`
 	Instance providers.Instance `json:"instance"`
 }
 
-// newRecord takes no label, which could replace a mark, and no user-data.
+// newRecord encodes the record for req. Labels and user-data are ignored.
 func newRecord(id string, req providers.CreateRequest) (string, error) {
 	text, err := json.Marshal(record{Managed: providers.MarkManagedYes, Instance: providers.Instance{
 		ID: id, IP: "127.0.0.1", State: providers.StateRunning, CreatedAt: time.Now().UTC(),
@@ -139,10 +137,10 @@ func newRecord(id string, req providers.CreateRequest) (string, error) {
 	return string(text), err
 }
 
-// read finds the record of an ID. The folder is open, so a link that is not in it is
-// gone; a folder that is missing has failed before.
+// read returns the record for id. The directory is already open, so a missing link means a
+// deleted instance rather than an unmounted disk.
 func read(root *os.Root, id string) (r record, _ error) {
-	name, err := nameIn(id)
+	name, err := parseID(id)
 	if err != nil {
 		return r, err
 	}
@@ -156,11 +154,11 @@ func read(root *os.Root, id string) (r record, _ error) {
 	return r, err
 }
 
-// Create makes the link of an instance.
+// Create creates the link, or verifies the owner of an existing one.
 func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
 	id := idPrefix + req.Name
-	return id, p.ask(ctx, providers.OpCreate, id, func(root *os.Root) error {
-		name, err := nameIn(id)
+	return id, p.withRoot(ctx, providers.OpCreate, id, func(root *os.Root) error {
+		name, err := parseID(id)
 		if err != nil {
 			return err
 		}
@@ -171,13 +169,12 @@ func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (str
 		if err := root.Symlink(text, name); !errors.Is(err, fs.ErrExist) {
 			return err
 		}
-		return checkHolder(root, id, providers.Holder{UID: req.UID, Installation: req.Installation})
+		return checkOwner(root, id, providers.Holder{UID: req.UID, Installation: req.Installation})
 	})
 }
 
-// checkHolder refuses an instance of somebody else. Without the managed mark it is
-// nobody's, whatever else it says.
-func checkHolder(root *os.Root, id string, wanted providers.Holder) error {
+// checkOwner verifies that an existing link belongs to req.
+func checkOwner(root *os.Root, id string, wanted providers.Holder) error {
 	r, err := read(root, id)
 	var found providers.Holder
 	if r.Managed == providers.MarkManagedYes {
@@ -185,7 +182,7 @@ func checkHolder(root *os.Root, id string, wanted providers.Holder) error {
 	}
 	switch {
 	case err != nil && classify(err) == providers.ErrNotFound:
-		return errors.New("the link was removed just now") // Transient: another try makes it
+		return errors.New("the conflicting link has just been removed") // Transient; a retry creates it
 	case err == nil && found != wanted:
 		return fault{providers.ErrPermanent, &providers.ForeignError{Found: found, Wanted: wanted}}
 	}
@@ -195,7 +192,7 @@ func checkHolder(root *os.Root, id string, wanted providers.Holder) error {
 // Get reads the link.
 func (p *Provider) Get(ctx context.Context, id string) (*providers.Instance, error) {
 	var r record
-	err := p.ask(ctx, providers.OpGet, id, func(root *os.Root) (err error) {
+	err := p.withRoot(ctx, providers.OpGet, id, func(root *os.Root) (err error) {
 		r, err = read(root, id)
 		return err
 	})
@@ -207,8 +204,8 @@ func (p *Provider) Get(ctx context.Context, id string) (*providers.Instance, err
 
 // Delete removes the link.
 func (p *Provider) Delete(ctx context.Context, id string) error {
-	return p.ask(ctx, providers.OpDelete, id, func(root *os.Root) error {
-		name, err := nameIn(id)
+	return p.withRoot(ctx, providers.OpDelete, id, func(root *os.Root) error {
+		name, err := parseID(id)
 		if err == nil {
 			err = root.Remove(name)
 		}
@@ -219,15 +216,15 @@ func (p *Provider) Delete(ctx context.Context, id string) error {
 	})
 }
 
-// ListByTag returns the instances of Inventory.
+// ListByTag returns the instances that Inventory finds.
 func (p *Provider) ListByTag(ctx context.Context) ([]providers.Instance, error) {
 	inventory, err := p.Inventory(ctx)
 	return inventory.Instances, err
 }
 
-// Inventory lists the links of this installation, and names those that hold no record.
+// Inventory lists the installation's links, and names unreadable ones in Omitted.
 func (p *Provider) Inventory(ctx context.Context) (all providers.Inventory, _ error) {
-	err := p.ask(ctx, providers.OpList, "", func(root *os.Root) error {
+	err := p.withRoot(ctx, providers.OpList, "", func(root *os.Root) error {
 		entries, err := fs.ReadDir(root.FS(), ".")
 		for _, e := range entries {
 			r, err := read(root, idPrefix+e.Name())
@@ -243,10 +240,10 @@ func (p *Provider) Inventory(ctx context.Context) (all providers.Inventory, _ er
 	return all, err
 }
 
-// Check has one target, the folder.
+// Check reports whether the directory can be opened.
 func (p *Provider) Check(ctx context.Context) []providers.TargetStatus {
 	status := providers.TargetStatus{Target: p.dir, Ready: true, Reason: providers.ReasonReachable}
-	if err := p.ask(ctx, "check", "", func(*os.Root) error { return nil }); err != nil {
+	if err := p.withRoot(ctx, "check", "", func(*os.Root) error { return nil }); err != nil {
 		status.Ready, status.Reason, status.Message = false, providers.ReasonUnreachable, err.Error()
 	}
 	return []providers.TargetStatus{status}

@@ -20,7 +20,7 @@ import (
 
 const installation = "test"
 
-// factory is the line that providers/all would have.
+// factory is the entry that providers/all would have.
 func factory() registry.Factory {
 	return registry.NewFactory(Type, func(ctx context.Context, env registry.Env, cfg Config) (*Provider, error) {
 		return New(ctx, env.Name, env.Installation, cfg)
@@ -36,28 +36,28 @@ func build(t *testing.T, dir string) *Provider {
 	return p.(*Provider)
 }
 
-// seams has what a test does to calls at the seam, by the provider's folder.
-var seams sync.Map
+// openHooks maps a provider's directory to a function that runs before each open.
+var openHooks sync.Map
 
-// stall lets calls wait at the seam until it is released.
+// stall blocks every call until release is called.
 func stall(_ *testing.T, p providers.Provider) (release func()) {
 	dir := p.(*Provider).dir
 	released := make(chan struct{})
-	seams.Store(dir, func(ctx context.Context) {
+	openHooks.Store(dir, func(ctx context.Context) {
 		select {
 		case <-released:
 		case <-ctx.Done():
 		}
 	})
 	return sync.OnceFunc(func() {
-		seams.Delete(dir)
+		openHooks.Delete(dir)
 		close(released)
 	})
 }
 
-func openAtSeam(ctx context.Context, dir string) (*os.Root, error) {
-	if meet, set := seams.Load(dir); set {
-		meet.(func(context.Context))(ctx)
+func openWithHook(ctx context.Context, dir string) (*os.Root, error) {
+	if hook, ok := openHooks.Load(dir); ok {
+		hook.(func(context.Context))(ctx)
 	}
 	return open(ctx, dir)
 }
@@ -72,7 +72,7 @@ func TestContract(t *testing.T) {
 		ListsState:   true,
 		New: func(t *testing.T) providers.Provider {
 			p := build(t, t.TempDir())
-			p.open = openAtSeam
+			p.open = openWithHook
 			return p
 		},
 		Lab: providertest.Lab{
@@ -84,11 +84,11 @@ func TestContract(t *testing.T) {
 				require.NoError(t, err)
 				return neighbour
 			},
-			Backend: func(_ *testing.T, p providers.Provider, see func(context.Context)) {
-				seams.Store(p.(*Provider).dir, see)
+			Backend: func(_ *testing.T, p providers.Provider, observe func(context.Context)) {
+				openHooks.Store(p.(*Provider).dir, observe)
 			},
-			Plant:     plant,
-			Squat:     squat,
+			Plant:     addForeignLinks,
+			Squat:     addLinkWithoutMark,
 			Break:     unmount,
 			Stall:     stall,
 			Leftovers: leftovers,
@@ -96,8 +96,8 @@ func TestContract(t *testing.T) {
 	}.Run(t)
 }
 
-// plant makes links that Create did not make: one of nobody, one of another installation.
-func plant(t *testing.T, p providers.Provider) []string {
+// addForeignLinks adds an unmanaged link and one of another installation.
+func addForeignLinks(t *testing.T, p providers.Provider) []string {
 	t.Helper()
 	dir := p.(*Provider).dir
 	foreign := providers.CreateRequest{Name: "foreign", UID: "u", Installation: "elsewhere"}
@@ -108,8 +108,7 @@ func plant(t *testing.T, p providers.Provider) []string {
 	return []string{idPrefix + foreign.Name, idPrefix + "bare"}
 }
 
-// squat makes a link in the place of an instance, without one of its marks.
-func squat(t *testing.T, p providers.Provider, req providers.CreateRequest, missing string) {
+func addLinkWithoutMark(t *testing.T, p providers.Provider, req providers.CreateRequest, missing string) {
 	t.Helper()
 	text, err := newRecord(idPrefix+req.Name, req)
 	require.NoError(t, err)
@@ -123,12 +122,12 @@ func squat(t *testing.T, p providers.Provider, req providers.CreateRequest, miss
 	case providers.MarkInstallation:
 		r.Instance.Installation = ""
 	}
-	squatting, err := json.Marshal(r)
+	encoded, err := json.Marshal(r)
 	require.NoError(t, err)
-	require.NoError(t, os.Symlink(string(squatting), filepath.Join(p.(*Provider).dir, req.Name)))
+	require.NoError(t, os.Symlink(string(encoded), filepath.Join(p.(*Provider).dir, req.Name)))
 }
 
-// unmount takes the folder away, as a disk that fails does.
+// unmount simulates a failed disk by moving the directory away.
 func unmount(t *testing.T, p providers.Provider) (mount func()) {
 	t.Helper()
 	dir := p.(*Provider).dir
@@ -136,7 +135,7 @@ func unmount(t *testing.T, p providers.Provider) (mount func()) {
 	return func() { require.NoError(t, os.Rename(dir+"-aside", dir)) }
 }
 
-// leftovers looks past the provider, at the folder itself.
+// leftovers inspects the directory directly.
 func leftovers(t *testing.T, p providers.Provider, uid string) []string {
 	t.Helper()
 	left, err := filepath.Glob(filepath.Join(p.(*Provider).dir, providers.NameFromUID(uid)+"*"))
@@ -150,19 +149,19 @@ func TestClassify(t *testing.T) {
 		err  error
 		want providers.Class
 	}{
-		"a link that is not in its folder": {fault{providers.ErrNotFound, fs.ErrNotExist}, providers.ErrNotFound},
-		"a folder that is not there":       {fs.ErrNotExist, providers.ErrTransient},
-		"a full disk":                      {&fs.PathError{Err: syscall.ENOSPC}, providers.ErrQuotaExceeded},
-		"a full quota":                     {&fs.PathError{Err: syscall.EDQUOT}, providers.ErrQuotaExceeded},
-		"a record too long for a link":     {&fs.PathError{Err: syscall.ENAMETOOLONG}, providers.ErrPermanent},
-		"a malformed ID":                   {permanent("providerID: %q", "x"), providers.ErrPermanent},
-		"no error of a file system at all": {errors.New("odd"), providers.ErrTransient},
+		"a missing link":               {fault{providers.ErrNotFound, fs.ErrNotExist}, providers.ErrNotFound},
+		"a missing directory":          {fs.ErrNotExist, providers.ErrTransient},
+		"a full disk":                  {&fs.PathError{Err: syscall.ENOSPC}, providers.ErrQuotaExceeded},
+		"a full quota":                 {&fs.PathError{Err: syscall.EDQUOT}, providers.ErrQuotaExceeded},
+		"a record too long for a link": {&fs.PathError{Err: syscall.ENAMETOOLONG}, providers.ErrPermanent},
+		"a malformed ID":               {permanent("providerID: %q", "x"), providers.ErrPermanent},
+		"an unknown error":             {errors.New("odd"), providers.ErrTransient},
 	} {
 		require.Equal(t, c.want, classify(c.err), name)
 	}
 }
 
-func TestAProvidersFileIsTaken(t *testing.T) {
+func TestRegistry_BuildsFromFile(t *testing.T) {
 	t.Parallel()
 	entries, err := registry.LoadFile("testdata/providers.yaml")
 	require.NoError(t, err)
