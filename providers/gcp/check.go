@@ -30,7 +30,7 @@ func (p *Provider) Check(ctx context.Context) []providers.TargetStatus {
 		wg.Go(func() { out[i+1] = p.checkZone(ctx, zone) })
 	}
 	wg.Wait()
-	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "gcp "+opCheck, slog.Int("targets", len(out)))
+	p.reporter.Logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "gcp "+opCheck, slog.Int("targets", len(out)))
 	return out
 }
 

@@ -3,34 +3,14 @@ package gcp
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/http"
 	"strings"
 
 	"google.golang.org/api/googleapi"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
-
-// fault is an error whose class was decided where it arose.
-type fault struct {
-	class providers.Class
-	error
-}
-
-func (f *fault) Unwrap() error { return f.error }
-
-func permanent(format string, args ...any) error {
-	return &fault{providers.ErrPermanent, fmt.Errorf(format, args...)}
-}
-
-func transient(format string, args ...any) error {
-	return &fault{providers.ErrTransient, fmt.Errorf(format, args...)}
-}
-
-func notFound(format string, args ...any) error {
-	return &fault{providers.ErrNotFound, fmt.Errorf(format, args...)}
-}
 
 var errCallTimeout = errors.New("no response from Compute Engine within callTimeout")
 
@@ -46,8 +26,8 @@ const opCheck = "check"
 // and operation codes, and reads the message only to see which resource a 404 names. Contract
 // §5.
 func classify(err error, info callInfo) providers.Class {
-	if f, ok := errors.AsType[*fault](err); ok {
-		return f.class
+	if class, ok := providerkit.ExplicitClass(err); ok {
+		return class
 	}
 	if f, ok := errors.AsType[*failedOperation](err); ok {
 		return classifyResponse(f.status, []string{f.code})

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/api/googleapi"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // httpError returns the error that Google's client builds from a response.
@@ -108,7 +109,7 @@ func TestClassify(t *testing.T) {
 		"operation: no status":       {&failedOperation{"INVALID_FIELD_VALUE", "m", 0}, create, wantFatal},
 		"operation: unknown code":    {&failedOperation{"SOMETHING_NEW", "m", 0}, create, wantRetry},
 		"operation: quota as 403":    {&failedOperation{"QUOTA_EXCEEDED", "m", 403}, create, wantQuota},
-		"explicit class":             {permanent("x"), get, wantFatal},
+		"explicit class":             {providerkit.Permanentf("x"), get, wantFatal},
 	} {
 		require.Equal(t, c.want, classify(c.err, c.info), name)
 		require.Equal(t, c.want, classify(sanitize(t.Context(), c.err), c.info), "%s, sanitized", name)

@@ -34,6 +34,7 @@ func (m *fixtures) lookup(t *testing.T, p providers.Provider) *fixture {
 	return f.(*fixture)
 }
 
+// The Prepare rows are skipped, because Create has no prerequisites to fetch.
 func TestContract(t *testing.T) {
 	t.Parallel()
 	m := new(fixtures)

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // Create inserts an instance and returns once it is readable or the insert has failed. It first
@@ -20,7 +21,8 @@ func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (str
 		err = redactUserData(err, req.CloudInit)
 		return "", p.fail(ctx, callInfo{op: providers.OpCreate}, cmp.Or(id, req.Name), err)
 	}
-	p.report(ctx, providers.OpCreate, id, slog.Int("attempt", req.Attempt), slog.Int("cloudInitBytes", len(req.CloudInit)))
+	p.reporter.Success(ctx, providers.OpCreate, id,
+		slog.Int("attempt", req.Attempt), slog.Int("cloudInitBytes", len(req.CloudInit)))
 	return id, nil
 }
 
@@ -38,7 +40,7 @@ func (p *Provider) create(ctx context.Context, req providers.CreateRequest) (ins
 		return instanceRef{}, err
 	}
 	if _, err := imagePath(p.settings.Project, cmp.Or(req.Placement.Image, p.settings.Image)); err != nil {
-		return instanceRef{}, permanent("placement.image: %w", err)
+		return instanceRef{}, providerkit.Permanentf("placement.image: %w", err)
 	}
 	allowed, err := candidateZones(req.Placement, p.settings.Zones)
 	if err != nil {
@@ -83,7 +85,7 @@ func (c *creation) run(ctx context.Context) (instanceRef, error) {
 			return ref, err
 		}
 	}
-	return instanceRef{}, transient("the state of instance %s keeps changing", c.req.Name)
+	return instanceRef{}, providerkit.Transientf("the state of instance %s keeps changing", c.req.Name)
 }
 
 // finish turns a final step into the result of Create.
@@ -93,11 +95,9 @@ func (c *creation) finish(ctx context.Context, s step) (instanceRef, error) {
 	case nameOwned:
 		return c.deduplicate(ctx, append(s.others, s.target))
 	case nameForeign:
-		return ref, &fault{providers.ErrPermanent, &providers.ForeignError{
-			Found: s.target.holder(), Wanted: c.intent(ref.zone).holder,
-		}}
+		return ref, providerkit.CheckOwner(c.req, s.target.holder(), isManaged(s.target.instance.GetLabels()))
 	case nameDeleting:
-		return ref, transient("an instance with this name is still being deleted")
+		return ref, providerkit.Transientf("an instance with this name is still being deleted")
 	case nameFailed:
 		if ref == (instanceRef{}) { // every zone failed synchronously, so Get has no operation to report
 			return ref, c.stockoutErr
@@ -115,7 +115,7 @@ func (c *creation) deduplicate(ctx context.Context, all []observation) (instance
 		if s.ref == winner {
 			continue
 		}
-		c.logger(ctx).LogAttrs(ctx, slog.LevelWarn, "gcp deleting duplicate instance",
+		c.reporter.Logger(ctx).LogAttrs(ctx, slog.LevelWarn, "gcp deleting duplicate instance",
 			slog.String("providerID", s.ref.id()), slog.String("kept", winner.id()))
 		if err := c.api.deleteInstance(ctx, s.ref, s.deleteRequestID()); err != nil {
 			return s.ref, err

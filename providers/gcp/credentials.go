@@ -19,6 +19,7 @@ import (
 	"cloud.google.com/go/auth/credentials"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // oauthScope is broad; IAM roles restrict what a token can do.
@@ -92,7 +93,7 @@ func (t *tokenSource) current(ctx context.Context) (*auth.Credentials, error) {
 	case err == nil:
 		t.cached, t.digest = creds, sum
 	case t.cached == nil:
-		return nil, permanent("credentialsFile: %q %w", t.file, err)
+		return nil, providerkit.Permanentf("credentialsFile: %q %w", t.file, err)
 	default:
 		providers.Logger(ctx).LogAttrs(ctx, slog.LevelWarn, "gcp credentials are invalid; using the previous ones",
 			slog.String("credentialsFile", t.file), slog.String("error", err.Error()))
@@ -108,7 +109,7 @@ func (t *tokenSource) defaultCredentials() (*auth.Credentials, error) {
 	}
 	creds, err := credentials.DetectDefault(t.options())
 	if err != nil {
-		return nil, transient("application default credentials were not found: set credentialsFile, " +
+		return nil, providerkit.Transientf("application default credentials were not found: set credentialsFile, " +
 			"or give the worker an identity")
 	}
 	t.cached = creds
@@ -128,12 +129,12 @@ func detectOptions(client *http.Client) *credentials.DetectOptions {
 func readKey(path string) ([]byte, error) {
 	f, err := os.Open(path) //nolint:gosec // the path comes from the configuration
 	if err != nil {
-		return nil, transient("credentialsFile: %q cannot be read: %w", path, stripPath(err))
+		return nil, providerkit.Transientf("credentialsFile: %q cannot be read: %w", path, stripPath(err))
 	}
 	defer func() { _ = f.Close() }()
 	content, err := io.ReadAll(io.LimitReader(f, maxKeyBytes+1))
 	if err != nil {
-		return nil, transient("credentialsFile: %q cannot be read: %w", path, stripPath(err))
+		return nil, providerkit.Transientf("credentialsFile: %q cannot be read: %w", path, stripPath(err))
 	}
 	return content, nil
 }
@@ -183,10 +184,11 @@ func tokenError(ctx context.Context, err error) error {
 		return context.Cause(ctx)
 	}
 	if e, ok := errors.AsType[*auth.Error](err); ok && e.Response != nil {
-		return &credentialError{transient("no access token: the token server returned %d %s",
+		return &credentialError{providerkit.Transientf("no access token: the token server returned %d %s",
 			e.Response.StatusCode, tokenReason(e.Body))}
 	}
-	return &credentialError{transient("no access token: the token server is unreachable or rejected the request")}
+	return &credentialError{providerkit.Transientf(
+		"no access token: the token server is unreachable or rejected the request")}
 }
 
 // tokenReason returns the OAuth error code in body, such as invalid_grant.

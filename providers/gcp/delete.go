@@ -9,6 +9,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // Delete deletes the instance with its boot disk, or the disk alone if only that remains. It
@@ -28,7 +29,7 @@ func (p *Provider) Delete(ctx context.Context, id string) error {
 	if err != nil {
 		return p.fail(ctx, info, id, err)
 	}
-	p.report(ctx, providers.OpDelete, id, slog.String("did", action))
+	p.reporter.Success(ctx, providers.OpDelete, id, slog.String("did", action))
 	p.deleteRuleIfUnused(ctx, ref)
 	return nil
 }
@@ -60,7 +61,7 @@ func (p *Provider) delete(ctx context.Context, ref instanceRef) (action string, 
 	}
 	if s.preempted {
 		// A preempted instance stops but is not deleted, so the caller must retry.
-		return "", transient("the instance is being preempted (compute.instances.preempted) and is %s; "+
+		return "", providerkit.Transientf("the instance is being preempted (compute.instances.preempted) and is %s; "+
 			"it can be deleted once it has stopped", s.instance.GetStatus())
 	}
 	return deleteInProgress, nil
@@ -68,11 +69,11 @@ func (p *Provider) delete(ctx context.Context, ref instanceRef) (action string, 
 
 func checkDeletable(i *computepb.Instance) error {
 	if !isManaged(i.GetLabels()) {
-		return permanent("the instance is not managed by egressfleet: it has no label %s=%s",
+		return providerkit.Permanentf("the instance is not managed by egressfleet: it has no label %s=%s",
 			providers.MarkManaged, providers.MarkManagedYes)
 	}
 	if i.GetDeletionProtection() {
-		return permanent("the instance has deletion protection; disable it with: " +
+		return providerkit.Permanentf("the instance has deletion protection; disable it with: " +
 			"gcloud compute instances update NAME --zone ZONE --no-deletion-protection")
 	}
 	return nil
@@ -107,7 +108,7 @@ func (p *Provider) deleteMissing(ctx context.Context, s observation) (action str
 	if s.inserting(p.now()) || isAttached(disk, s.ref) {
 		action, err := p.sendDelete(ctx, s)
 		if err == nil && action == deleteNotNeeded {
-			err = transient("the instance is not visible, but it is being created or its disk is still attached")
+			err = providerkit.Transientf("the instance is not visible, but it is being created or its disk is still attached")
 		}
 		return action, err
 	}

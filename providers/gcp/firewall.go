@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // ruleGrace is how long unused ports stay open after the rule changes. Create opens a port
@@ -45,7 +46,7 @@ func (p *Provider) ownsRule(rule *computepb.Firewall) (m ruleMarks, ok bool) {
 func (p *Provider) desiredRule(ports []int) (*computepb.Firewall, error) {
 	network, err := networkPath(p.settings.Project, p.settings.Network)
 	if err != nil {
-		return nil, permanent("network: %w", err)
+		return nil, providerkit.Permanentf("network: %w", err)
 	}
 	marks, err := json.Marshal(ruleMarks{
 		providers.MarkManagedYes, p.installation, p.name, p.now().UTC().Truncate(time.Second),
@@ -139,7 +140,8 @@ func (p *Provider) reconcileRule(ctx context.Context, want []int, shrink bool) (
 	if current != nil {
 		m, ok := p.ownsRule(current)
 		if !ok {
-			return false, permanent("firewall: rule %q was not created by this provider; delete it or use firewall: manual", p.ruleName())
+			return false, providerkit.Permanentf(
+				"firewall: rule %q was not created by this provider; delete it or use firewall: manual", p.ruleName())
 		}
 		shrink = shrink && p.now().Sub(m.Changed) >= ruleGrace
 	}

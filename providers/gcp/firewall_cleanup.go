@@ -45,7 +45,7 @@ func (p *Provider) syncRule(ctx context.Context, all listing[listEntry]) {
 }
 
 func (p *Provider) logRuleError(ctx context.Context, err error) {
-	p.logger(ctx).LogAttrs(ctx, slog.LevelWarn, "gcp failed to update firewall rule",
+	p.reporter.Logger(ctx).LogAttrs(ctx, slog.LevelWarn, "gcp failed to update firewall rule",
 		slog.String("rule", p.ruleName()), slog.String("error", err.Error()))
 }
 

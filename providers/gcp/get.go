@@ -11,6 +11,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // Get reads the instance. On a 404 it consults the operations, because the insert may be pending
@@ -36,7 +37,8 @@ func (p *Provider) Get(ctx context.Context, id string) (*providers.Instance, err
 	if err != nil {
 		return nil, p.fail(ctx, info, id, err)
 	}
-	p.report(ctx, providers.OpGet, id, slog.String("state", string(found.State)), slog.String("status", i.GetStatus()))
+	p.reporter.Success(ctx, providers.OpGet, id,
+		slog.String("state", string(found.State)), slog.String("status", i.GetStatus()))
 	return &found, nil
 }
 
@@ -82,11 +84,13 @@ func (p *Provider) getMissing(ctx context.Context, ref instanceRef) (*providers.
 		return nil, p.fail(ctx, info, ref.id(), err)
 	}
 	if isAttached(disk, ref) {
-		return nil, p.fail(ctx, info, ref.id(), transient("the instance is not visible, but its disk is attached"))
+		return nil, p.fail(ctx, info, ref.id(), providerkit.Transientf(
+			"the instance is not visible, but its disk is attached"))
 	}
 	if disk != nil && isManaged(disk.GetLabels()) {
 		found := diskAsInstance(ref, disk)
-		p.report(ctx, providers.OpGet, ref.id(), slog.String("state", string(found.State)), slog.String("left", "disk"))
+		p.reporter.Success(ctx, providers.OpGet, ref.id(),
+			slog.String("state", string(found.State)), slog.String("left", "disk"))
 		return &found, nil
 	}
 	p.deleteRuleIfUnused(ctx, ref)

@@ -1,6 +1,8 @@
 package gcp
 
-import "strings"
+import (
+	"github.com/egressfleet/egressfleet/providers/providerkit"
+)
 
 // instanceRef identifies an instance within the provider's project.
 type instanceRef struct{ zone, name string }
@@ -13,14 +15,15 @@ func (r instanceRef) path(collection string) string {
 	return "zones/" + r.zone + "/" + collection + "/" + r.name
 }
 
-const idParts = 4
-
 // parseID is the inverse of id. A malformed ID is ErrPermanent.
 func parseID(id string) (instanceRef, error) {
-	parts := strings.Split(id, "/")
-	if len(parts) == idParts && parts[0] == "zones" && parts[2] == "instances" &&
-		zoneRE.MatchString(parts[1]) && resourceNameRE.MatchString(parts[3]) {
-		return instanceRef{parts[1], parts[3]}, nil
+	parts, err := providerkit.ParseID("zones/<zone>/instances/<name>", id)
+	if err != nil {
+		return instanceRef{}, err
 	}
-	return instanceRef{}, permanent("providerID: %q is not of the form zones/<zone>/instances/<name>", id)
+	ref := instanceRef{parts[0], parts[1]}
+	if !zoneRE.MatchString(ref.zone) || !resourceNameRE.MatchString(ref.name) {
+		return instanceRef{}, providerkit.Permanentf("providerID: %q has an invalid zone or instance name", id)
+	}
+	return ref, nil
 }

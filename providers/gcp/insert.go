@@ -7,7 +7,7 @@ import (
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 
-	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // insert submits the instance and waits until it is visible or has failed. A stockout is
@@ -66,20 +66,19 @@ func (c *creation) resolveConflict(ctx context.Context, ref instanceRef, conflic
 	case err != nil:
 		return err
 	case disk == nil:
-		return transient("the name is in use by a resource that is not visible yet: %w", conflict)
+		return providerkit.Transientf("the name is in use by a resource that is not visible yet: %w", conflict)
 	case len(disk.GetUsers()) > 0:
-		return transient("a disk with this name is in use: %w", conflict)
+		return providerkit.Transientf("a disk with this name is in use: %w", conflict)
 	}
-	wanted := c.intent(ref.zone).holder
-	if found := diskHolder(disk); found != wanted {
-		return &fault{providers.ErrPermanent, &providers.ForeignError{Found: found, Wanted: wanted}}
+	if err := providerkit.CheckOwner(c.req, diskHolder(disk), isManaged(disk.GetLabels())); err != nil {
+		return err
 	}
 	return c.deleteLeftoverDisk(ctx, ref)
 }
 
 // until polls done with exponential backoff. Timing out is Transient.
 func (p poller) until(ctx context.Context, done func() (bool, error), timeoutMessage string) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, p.timeout, transient("%s", timeoutMessage))
+	ctx, cancel := context.WithTimeoutCause(ctx, p.timeout, providerkit.Transientf("%s", timeoutMessage))
 	defer cancel()
 	for interval := p.minInterval; ; interval = min(2*interval, p.maxInterval) {
 		ok, err := done()

@@ -42,11 +42,11 @@ func (p *Provider) Inventory(ctx context.Context) (providers.Inventory, error) {
 	}
 	all := buildInventory(instances, disks)
 	if len(all.Omitted) > 0 {
-		p.logger(ctx).LogAttrs(ctx, slog.LevelWarn, "gcp list omitted unreachable zones",
+		p.reporter.Logger(ctx).LogAttrs(ctx, slog.LevelWarn, "gcp list omitted unreachable zones",
 			slog.String("omitted", strings.Join(all.Omitted, ", ")), slog.Int("zones", len(all.Omitted)))
 	}
 	p.syncRule(ctx, instances)
-	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "gcp list",
+	p.reporter.Logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "gcp list",
 		slog.Int("instances", len(all.Instances)), slog.Int("leftovers", len(all.Leftovers)),
 		slog.Int("omitted", len(all.Omitted)))
 	return all, nil

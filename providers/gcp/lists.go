@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // pageSize is small because each listed instance includes up to 256 KiB of user-data.
@@ -137,11 +138,12 @@ func (l listing[T]) validate(err error) (listing[T], error) {
 	}
 	for _, scope := range l.omitted {
 		if !strings.HasPrefix(scope, "zones/") {
-			return listing[T]{}, transient("%s is unreachable and is not a single zone, so the list is incomplete", scope)
+			return listing[T]{}, providerkit.Transientf("%s is unreachable and is not a single zone, so the list is incomplete",
+				scope)
 		}
 	}
 	if l.reached == 0 && len(l.omitted) > 0 {
-		return listing[T]{}, transient("no zone can be reached: %s", strings.Join(l.omitted, ", "))
+		return listing[T]{}, providerkit.Transientf("no zone can be reached: %s", strings.Join(l.omitted, ", "))
 	}
 	slices.Sort(l.omitted)
 	l.found = slices.DeleteFunc(l.found, func(z zoned[T]) bool { return slices.Contains(l.omitted, "zones/"+z.zone) })

@@ -1,6 +1,7 @@
 package gcp
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // Operation types.
@@ -154,13 +156,14 @@ func (h history) insertFailure() *failedOperation {
 func missingError(h history, cleared bool, now time.Time) (op string, err error) {
 	switch failed := h.insertFailure(); {
 	case h.deleting:
-		return providers.OpGet, transient("the instance is no longer visible, but its delete is still running")
+		return providers.OpGet, providerkit.Transientf("the instance is no longer visible, but its delete is still running")
 	case h.inserting(now):
-		return providers.OpGet, transient("the instance is not visible yet: its insert is %s", formatProgress(h.insert))
+		return providers.OpGet, providerkit.Transientf("the instance is not visible yet: its insert is %s",
+			formatProgress(h.insert))
 	case failed != nil && !cleared:
 		return providers.OpCreate, failed
 	}
-	return providers.OpGet, notFound("instance not found")
+	return providers.OpGet, providerkit.WithClass(providers.ErrNotFound, errors.New("instance not found"))
 }
 
 func formatProgress(op *computepb.Operation) string {

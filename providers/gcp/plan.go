@@ -29,7 +29,7 @@ const (
 )
 
 func (s nameState) String() string {
-	return [...]string{"free", "ours", "foreign", "dying", "pending", "failed", "spent"}[s]
+	return [...]string{"free", "owned", "foreign", "deleting", "pending", "failed", "spent"}[s]
 }
 
 // intent identifies one create attempt in one zone.

@@ -162,7 +162,9 @@ func TestObservation_State(t *testing.T) {
 		"an insert ended nearly two minutes ago": {
 			observation{history: ops(op(ref, "insert", 2*time.Minute-time.Millisecond, withID("mine")))}, namePending,
 		},
-		"an insert ended two minutes ago": {observation{history: ops(op(ref, "insert", 2*time.Minute, withID("mine")))}, nameSpent},
+		"an insert ended two minutes ago": {
+			observation{history: ops(op(ref, "insert", 2*time.Minute, withID("mine")))}, nameSpent,
+		},
 		"this attempt has failed": {
 			observation{history: ops(op(ref, "insert", time.Hour, withID("mine"), failing("QUOTA_EXCEEDED", 403)))}, nameFailed,
 		},

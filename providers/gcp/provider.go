@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // Type is the provider's type in the providers file.
@@ -30,6 +31,7 @@ var (
 type Provider struct {
 	name         string
 	installation string
+	reporter     providerkit.Reporter
 	settings     settings
 	api          computeAPI
 	stockouts    *stockouts
@@ -74,6 +76,7 @@ func New(ctx context.Context, name, installation string, cfg Config) (*Provider,
 		name: name, installation: installation, settings: settings, api: api,
 		stockouts: newStockouts(settings.stockoutTTL), cleared: newClearedFailures(), regions: newRegionCache(),
 		poll: defaultPoller, now: time.Now,
+		reporter: providerkit.Reporter{Type: Type, Name: name},
 	}, nil
 }
 
@@ -114,22 +117,11 @@ func (p *Provider) fail(ctx context.Context, info callInfo, id string, err error
 	if info.op == providers.OpCreate && class == providers.ErrNotFound {
 		class = providers.ErrTransient // a resource vanished during the call
 	}
-	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "gcp "+info.op+" failed",
-		slog.String("providerID", id), slog.String("class", string(class)), slog.String("error", err.Error()))
-	return providers.Wrap(class, info.op, p.name, id, err)
-}
-
-func (p *Provider) report(ctx context.Context, op, id string, attrs ...slog.Attr) {
-	attrs = append(attrs, slog.String("providerID", id))
-	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "gcp "+op, attrs...)
+	return p.reporter.Fail(ctx, class, info.op, id, err)
 }
 
 func (p *Provider) logDetail(ctx context.Context, msg string, attrs ...slog.Attr) {
-	p.logger(ctx).LogAttrs(ctx, providers.LevelDetail, "gcp "+msg, attrs...)
-}
-
-func (p *Provider) logger(ctx context.Context) *slog.Logger {
-	return providers.Logger(ctx).With(slog.String("provider", p.name))
+	p.reporter.Logger(ctx).LogAttrs(ctx, providers.LevelDetail, "gcp "+msg, attrs...)
 }
 
 // sortedEntries iterates over m in key order.

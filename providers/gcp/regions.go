@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // regionCache caches each region's zones, which rarely change.
@@ -35,7 +36,7 @@ func (p *Provider) zonesOf(ctx context.Context, region string) ([]string, error)
 	r, err := p.api.getRegion(ctx, region)
 	if err != nil {
 		if classify(err, callInfo{providers.OpGet, "regions/" + region}) == providers.ErrNotFound {
-			return nil, permanent("placement.region: %q is not available to this project: %w", region, err)
+			return nil, providerkit.Permanentf("placement.region: %q is not available to this project: %w", region, err)
 		}
 		return nil, err
 	}
@@ -46,7 +47,7 @@ func (p *Provider) zonesOf(ctx context.Context, region string) ([]string, error)
 		}
 	}
 	if len(zones) == 0 {
-		return nil, permanent("placement.region: %q has no zone", region)
+		return nil, providerkit.Permanentf("placement.region: %q has no zone", region)
 	}
 	slices.Sort(zones)
 	p.regions.mu.Lock()

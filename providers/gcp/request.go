@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // User-data is one metadata value of at most 256 KiB. JSON cannot carry invalid UTF-8, so binary
@@ -26,39 +27,26 @@ const (
 	keyEncoding = "user-data-encoding"
 )
 
-// The ports that there are.
-const (
-	firstPort = 1
-	lastPort  = 65535
-)
-
 // checkRequest validates req without calling the API.
 func checkRequest(req providers.CreateRequest) error {
-	switch {
-	case !resourceNameRE.MatchString(req.Name):
-		return permanent("name: %q is no name of Compute Engine", req.Name)
-	case req.UID == "":
-		return permanent(`uid: "" must be set: nobody could own the instance`)
-	case req.Port < firstPort || req.Port > lastPort:
-		return permanent("spec.port: %d is not between %d and %d", req.Port, firstPort, lastPort)
+	if err := providerkit.CheckRequest(req); err != nil {
+		return err
 	}
-	for key := range req.Labels {
-		if providers.IsMark(key) {
-			return permanent("labels: %q is kept for the marks", key)
-		}
+	if !resourceNameRE.MatchString(req.Name) {
+		return providerkit.Permanentf("name: %q must start with a letter", req.Name)
 	}
 	if m := req.Placement.MachineType; m != "" && !resourceNameRE.MatchString(m) {
-		return permanent("placement.machineType: %q is not a machine type, such as e2-small", m)
+		return providerkit.Permanentf("placement.machineType: %q is not a machine type, such as e2-small", m)
 	}
 	return checkUserData(req.CloudInit)
 }
 
 func checkUserData(data []byte) error {
 	if utf8.Valid(data) && len(data) > maxUserData {
-		return permanent("cloudInit: %d bytes exceeds Compute Engine's limit of %d", len(data), maxUserData)
+		return providerkit.Permanentf("cloudInit: %d bytes exceeds Compute Engine's limit of %d", len(data), maxUserData)
 	}
 	if !utf8.Valid(data) && len(data) > maxBinaryUserData {
-		return permanent("cloudInit: %d bytes exceeds Compute Engine's limit of %d for non-UTF-8 data, "+
+		return providerkit.Permanentf("cloudInit: %d bytes exceeds Compute Engine's limit of %d for non-UTF-8 data, "+
 			"which is sent as base64", len(data), maxBinaryUserData)
 	}
 	return nil
@@ -69,7 +57,7 @@ func checkUserData(data []byte) error {
 func (p *Provider) buildInstance(req providers.CreateRequest, zone string) (*computepb.Instance, error) {
 	image, err := imagePath(p.settings.Project, cmp.Or(req.Placement.Image, p.settings.Image))
 	if err != nil {
-		return nil, permanent("placement.image: %w", err)
+		return nil, providerkit.Permanentf("placement.image: %w", err)
 	}
 	nic, err := p.networkInterface(zone)
 	if err != nil {
@@ -107,11 +95,11 @@ func (p *Provider) machineType(req providers.CreateRequest) string {
 func (p *Provider) networkInterface(zone string) (*computepb.NetworkInterface, error) {
 	network, err := networkPath(p.settings.Project, p.settings.Network)
 	if err != nil {
-		return nil, permanent("network: %w", err)
+		return nil, providerkit.Permanentf("network: %w", err)
 	}
 	subnetwork, err := subnetworkPath(p.settings.Project, p.settings.Subnetwork, regionOf(zone))
 	if err != nil {
-		return nil, permanent("subnetwork: %w", err)
+		return nil, providerkit.Permanentf("subnetwork: %w", err)
 	}
 	nic := &computepb.NetworkInterface{Network: &network}
 	if subnetwork != "" {

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"google.golang.org/api/googleapi"
+
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // reasons returns the reason codes from an API error's entries, ErrorInfo details and status.
@@ -47,8 +49,8 @@ func sanitize(ctx context.Context, err error) error {
 	if n, ok := errors.AsType[*credentialError](err); ok {
 		return n
 	}
-	if f, ok := errors.AsType[*fault](err); ok {
-		return f
+	if _, ok := providerkit.ExplicitClass(err); ok {
+		return err
 	}
 	if ctx.Err() != nil {
 		return context.Cause(ctx)

@@ -75,12 +75,14 @@ func TestAddressOf(t *testing.T) {
 		nics               []*computepb.NetworkInterface
 		external, internal string
 	}{
-		"no interface":            {nil, "", ""},
-		"external":                {[]*computepb.NetworkInterface{nat("203.0.113.7")}, "203.0.113.7", "10.0.0.2"},
-		"internal only":           {[]*computepb.NetworkInterface{internalOnly}, "", "10.0.0.1"},
-		"on the second interface": {[]*computepb.NetworkInterface{internalOnly, nat("203.0.113.9")}, "203.0.113.9", "10.0.0.1"},
-		"not assigned yet":        {[]*computepb.NetworkInterface{nat("")}, "", "10.0.0.2"},
-		"invalid address":         {[]*computepb.NetworkInterface{nat("soon")}, "", "10.0.0.2"},
+		"no interface":  {nil, "", ""},
+		"external":      {[]*computepb.NetworkInterface{nat("203.0.113.7")}, "203.0.113.7", "10.0.0.2"},
+		"internal only": {[]*computepb.NetworkInterface{internalOnly}, "", "10.0.0.1"},
+		"on the second interface": {
+			[]*computepb.NetworkInterface{internalOnly, nat("203.0.113.9")}, "203.0.113.9", "10.0.0.1",
+		},
+		"not assigned yet": {[]*computepb.NetworkInterface{nat("")}, "", "10.0.0.2"},
+		"invalid address":  {[]*computepb.NetworkInterface{nat("soon")}, "", "10.0.0.2"},
 		"first assigned address wins": {
 			[]*computepb.NetworkInterface{nat(""), nat("203.0.113.8")}, "203.0.113.8", "10.0.0.2",
 		},
@@ -147,8 +149,10 @@ func TestCandidateZones(t *testing.T) {
 		want       candidates
 		wantErr    string
 	}{
-		"a zone":                   {in: placement("us-east1-d", ""), want: candidates{zones: []string{"us-east1-d"}}},
-		"a zone and its region":    {in: placement("us-east1-d", "us-east1"), want: candidates{zones: []string{"us-east1-d"}}},
+		"a zone": {in: placement("us-east1-d", ""), want: candidates{zones: []string{"us-east1-d"}}},
+		"a zone and its region": {
+			in: placement("us-east1-d", "us-east1"), want: candidates{zones: []string{"us-east1-d"}},
+		},
 		"a zone of another region": {in: placement("us-east1-d", "us-west1"), wantErr: `placement.region: "us-west1"`},
 		"configured zone": {
 			in: placement("us-central1-b", ""), configured: configured, want: candidates{zones: []string{"us-central1-b"}},

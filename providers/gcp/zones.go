@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // candidates are the zones that a placement allows.
@@ -26,32 +27,32 @@ func candidateZones(p providers.Placement, configured []string) (candidates, err
 		return explicitZone(p, configured)
 	case p.Region != "":
 		if !regionRE.MatchString(p.Region) {
-			return candidates{}, permanent("placement.region: %q is not a region, such as us-central1", p.Region)
+			return candidates{}, providerkit.Permanentf("placement.region: %q is not a region, such as us-central1", p.Region)
 		}
 		if len(configured) == 0 {
 			return candidates{region: p.Region}, nil
 		}
 		inRegion := slices.DeleteFunc(slices.Clone(configured), func(z string) bool { return regionOf(z) != p.Region })
 		if len(inRegion) == 0 {
-			return candidates{}, permanent("placement.region: %q contains none of the configured zones: %s",
+			return candidates{}, providerkit.Permanentf("placement.region: %q contains none of the configured zones: %s",
 				p.Region, strings.Join(configured, ", "))
 		}
 		return candidates{zones: inRegion}, nil
 	case len(configured) > 0:
 		return candidates{zones: configured}, nil
 	}
-	return candidates{}, permanent(`placement.zone: "" and placement.region: "" are both empty; ` +
+	return candidates{}, providerkit.Permanentf(`placement.zone: "" and placement.region: "" are both empty; ` +
 		`set one, or configure the provider's zones`)
 }
 
 func explicitZone(p providers.Placement, configured []string) (candidates, error) {
 	switch {
 	case !zoneRE.MatchString(p.Zone):
-		return candidates{}, permanent("placement.zone: %q is not a zone, such as us-central1-a", p.Zone)
+		return candidates{}, providerkit.Permanentf("placement.zone: %q is not a zone, such as us-central1-a", p.Zone)
 	case p.Region != "" && p.Region != regionOf(p.Zone):
-		return candidates{}, permanent("placement.region: %q does not contain zone %q", p.Region, p.Zone)
+		return candidates{}, providerkit.Permanentf("placement.region: %q does not contain zone %q", p.Region, p.Zone)
 	case len(configured) > 0 && !slices.Contains(configured, p.Zone):
-		return candidates{}, permanent("placement.zone: %q is not configured; use one of %s",
+		return candidates{}, providerkit.Permanentf("placement.zone: %q is not configured; use one of %s",
 			p.Zone, strings.Join(configured, ", "))
 	}
 	return candidates{zones: []string{p.Zone}}, nil

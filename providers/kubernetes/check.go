@@ -14,6 +14,7 @@ import (
 	"k8s.io/apimachinery/pkg/version"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // checkTimeout covers all namespaces together.
@@ -72,7 +73,7 @@ func (p *Provider) version(ctx context.Context) (string, error) {
 	}
 	var info version.Info
 	if json.Unmarshal(raw, &info) != nil || info.GitVersion == "" {
-		return "", transient("the response to /version is not from a Kubernetes API server")
+		return "", providerkit.Transientf("the response to /version is not from a Kubernetes API server")
 	}
 	return info.GitVersion, nil
 }

@@ -15,24 +15,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
-
-// classed is an error whose class was decided where it arose.
-type classed struct {
-	class providers.Class
-	err   error
-}
-
-func (c *classed) Error() string { return c.err.Error() }
-func (c *classed) Unwrap() error { return c.err }
-
-func permanent(format string, args ...any) error {
-	return &classed{providers.ErrPermanent, fmt.Errorf(format, args...)}
-}
-
-func transient(format string, args ...any) error {
-	return &classed{providers.ErrTransient, fmt.Errorf(format, args...)}
-}
 
 // throttledError is a call that timed out while the API server was returning 429.
 type throttledError struct {
@@ -49,8 +33,8 @@ func (t *throttledError) Unwrap() error { return t.err }
 // Status that names the Pod, because a 404 can also come from a gateway or refer to the
 // namespace. Contract §5.
 func classify(err error, op, name string) providers.Class {
-	if c, ok := errors.AsType[*classed](err); ok {
-		return c.class
+	if class, ok := providerkit.ExplicitClass(err); ok {
+		return class
 	}
 	if _, ok := errors.AsType[*throttledError](err); ok {
 		return providers.ErrQuotaExceeded

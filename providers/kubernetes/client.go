@@ -17,6 +17,7 @@ import (
 	"k8s.io/client-go/util/flowcontrol"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 const (
@@ -61,7 +62,7 @@ func (c *clientCache) client(context.Context) (api, [sha256.Size]byte, error) {
 	}
 	client, closeIdle, err := newClient(creds.rest, c.limiter)
 	if err != nil {
-		return nil, creds.sum, permanent("cannot create a Kubernetes client: %w", err)
+		return nil, creds.sum, providerkit.Permanentf("cannot create a Kubernetes client: %w", err)
 	}
 	if c.closeIdle != nil {
 		c.closeIdle()
@@ -145,7 +146,8 @@ func call[T any](
 	}
 	if isRBACDenial(err) {
 		if notReady := checkReady(ctx, client); notReady != nil {
-			return result, transient("the API server is not ready (%v) and may not have loaded RBAC rules: %w", notReady, err)
+			return result, providerkit.Transientf("the API server is not ready (%v) and may not have loaded RBAC rules: %w",
+				notReady, err)
 		}
 		result, err = do(ctx, client)
 	}

@@ -45,10 +45,12 @@ func TestConfig_RejectsInvalidValues(t *testing.T) {
 			`clusterRanges[0]: "2000::/3" is wider than /16`,
 		},
 		"address without prefix length": {
-			func(c *kubernetes.Config) { c.AllowedClients = []string{"10.0.0.1"} }, `allowedClients[0]: "10.0.0.1" is not a CIDR`,
+			func(c *kubernetes.Config) { c.AllowedClients = []string{"10.0.0.1"} },
+			`allowedClients[0]: "10.0.0.1" is not a CIDR`,
 		},
 		"host bits set": {
-			func(c *kubernetes.Config) { c.DeniedTargets = []string{"10.0.0.1/8"} }, `deniedTargets[0]: "10.0.0.1/8" has host bits`,
+			func(c *kubernetes.Config) { c.DeniedTargets = []string{"10.0.0.1/8"} },
+			`deniedTargets[0]: "10.0.0.1/8" has host bits`,
 		},
 		"unknown policy mode": {func(c *kubernetes.Config) { c.NetworkPolicy = "strict" }, `networkPolicy: "strict"`},
 		"no memory": {

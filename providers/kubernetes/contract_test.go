@@ -7,6 +7,8 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/providertest"
 )
 
+// Three groups of rows are skipped: Prepare, because nodes pull the image; cloud-init, because it
+// is ignored; and lagging reads, because API server reads are consistent.
 func TestContract(t *testing.T) {
 	t.Parallel()
 	m := new(fixtures)

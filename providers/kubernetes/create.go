@@ -8,6 +8,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // create reads before it writes. The API server checks quota before name conflicts, so a retry
@@ -24,7 +25,7 @@ func (p *Provider) create(ctx context.Context, req providers.CreateRequest) erro
 	case !isNotFound(err, "pods", ref.name):
 		return err
 	case req.Installation != p.installation: // the Pod would never be listed
-		return permanent("installation: %q does not match the provider's, %q", req.Installation, p.installation)
+		return providerkit.Permanentf("installation: %q does not match the provider's, %q", req.Installation, p.installation)
 	}
 	owner, err := p.ensureOwner(ctx, ref.namespace)
 	if err != nil {
@@ -66,7 +67,7 @@ func (p *Provider) createPod(ctx context.Context, params podParams) error {
 func (p *Provider) adoptAfterConflict(ctx context.Context, ref podRef, req providers.CreateRequest) error {
 	pod, err := p.readPod(ctx, ref)
 	if isNotFound(err, "pods", ref.name) {
-		return transient("a conflicting Pod disappeared before it could be read: %w", err)
+		return providerkit.Transientf("a conflicting Pod disappeared before it could be read: %w", err)
 	}
 	if err != nil {
 		return err
@@ -76,32 +77,29 @@ func (p *Provider) adoptAfterConflict(ctx context.Context, ref podRef, req provi
 
 // adopt returns nil if pod belongs to req and is not terminating.
 func adopt(pod *corev1.Pod, req providers.CreateRequest) error {
-	if !owned(pod, req) {
-		return permanent("%w", &providers.ForeignError{
-			Found:  providers.Holder{UID: pod.Labels[providers.MarkUID], Installation: pod.Labels[providers.MarkInstallation]},
-			Wanted: providers.Holder{UID: req.UID, Installation: req.Installation},
-		})
+	if err := checkOwner(pod, req); err != nil {
+		return err
 	}
 	if pod.DeletionTimestamp != nil {
-		return transient("the previous Pod is still being deleted")
+		return providerkit.Transientf("the previous Pod is still being deleted")
 	}
 	return nil
 }
 
-func owned(pod *corev1.Pod, req providers.CreateRequest) bool {
-	return pod.Labels[providers.MarkManaged] == providers.MarkManagedYes &&
-		pod.Labels[providers.MarkUID] == req.UID && pod.Labels[providers.MarkInstallation] == req.Installation
+func checkOwner(pod *corev1.Pod, req providers.CreateRequest) error {
+	found := providers.Holder{UID: pod.Labels[providers.MarkUID], Installation: pod.Labels[providers.MarkInstallation]}
+	return providerkit.CheckOwner(req, found, pod.Labels[providers.MarkManaged] == providers.MarkManagedYes)
 }
 
 // verifyMarks deletes a new Pod whose marks an admission webhook changed, because it would
 // otherwise leak.
 func (p *Provider) verifyMarks(ctx context.Context, pod *corev1.Pod, req providers.CreateRequest) error {
-	if owned(pod, req) {
+	if checkOwner(pod, req) == nil {
 		return nil
 	}
 	if err := p.deletePod(ctx, pod, nil); err != nil {
 		return err
 	}
-	return permanent("an admission webhook changed the Pod label %s, %s or %s; exempt these labels",
+	return providerkit.Permanentf("an admission webhook changed the Pod label %s, %s or %s; exempt these labels",
 		providers.MarkManaged, providers.MarkUID, providers.MarkInstallation)
 }

@@ -16,6 +16,9 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // accessConfig locates the API server and its credentials.
@@ -74,17 +77,17 @@ func (a accessConfig) read() (credentials, error) {
 // a warning.
 func (a accessConfig) checkTLS(cfg *rest.Config) error {
 	if err := checkServer("server", cfg.Host); err != nil {
-		return permanent("%w", err)
+		return providerkit.WithClass(providers.ErrPermanent, err)
 	}
 	if cfg.Insecure && !a.insecure {
-		return permanent("kubeconfig: %q sets insecure-skip-tls-verify; remove it or set insecureSkipTLSVerify",
+		return providerkit.Permanentf("kubeconfig: %q sets insecure-skip-tls-verify; remove it or set insecureSkipTLSVerify",
 			a.kubeconfig)
 	}
 	if a.insecure {
 		cfg.Insecure, cfg.CAData = true, nil
 	}
 	if _, err := rest.TLSConfigFor(cfg); err != nil {
-		return permanent("a configured TLS certificate or key is invalid")
+		return providerkit.Permanentf("a configured TLS certificate or key is invalid")
 	}
 	return nil
 }
@@ -101,7 +104,7 @@ func (a accessConfig) readServiceAccount(r *hashingReader) (*rest.Config, error)
 	cfg := &rest.Config{Host: a.server, BearerToken: strings.TrimSpace(string(token))}
 	cfg.CAData = ca
 	if cfg.BearerToken == "" {
-		return nil, permanent("token file %q is empty", a.tokenFile())
+		return nil, providerkit.Permanentf("token file %q is empty", a.tokenFile())
 	}
 	return cfg, nil
 }
@@ -113,15 +116,15 @@ func (a accessConfig) readKubeconfig(r *hashingReader) (*rest.Config, error) {
 	}
 	kubeconfig, err := clientcmd.Load(raw)
 	if err != nil || len(raw) == 0 {
-		return nil, permanent("kubeconfig: %q is not a valid kubeconfig", a.kubeconfig)
+		return nil, providerkit.Permanentf("kubeconfig: %q is not a valid kubeconfig", a.kubeconfig)
 	}
 	name := cmp.Or(a.context, kubeconfig.CurrentContext)
 	current, cluster, user := lookupContext(kubeconfig, name)
 	if current == nil || cluster == nil || user == nil {
-		return nil, permanent("kubeconfig: %q has no context %q with a cluster and a user", a.kubeconfig, name)
+		return nil, providerkit.Permanentf("kubeconfig: %q has no context %q with a cluster and a user", a.kubeconfig, name)
 	}
 	if user.Exec != nil || user.AuthProvider != nil {
-		return nil, permanent("kubeconfig: %q: user %q uses a credential plugin, which is not supported; "+
+		return nil, providerkit.Permanentf("kubeconfig: %q: user %q uses a credential plugin, which is not supported; "+
 			"use a token, a tokenFile or a client certificate", a.kubeconfig, current.AuthInfo)
 	}
 	if err := a.inlineFiles(r, cluster, user); err != nil {
@@ -130,7 +133,7 @@ func (a accessConfig) readKubeconfig(r *hashingReader) (*rest.Config, error) {
 	cfg, err := clientcmd.NewNonInteractiveClientConfig(*kubeconfig, name, &clientcmd.ConfigOverrides{}, nil).
 		ClientConfig()
 	if err != nil {
-		return nil, permanent("kubeconfig: %q: the context %q cannot be used", a.kubeconfig, name)
+		return nil, providerkit.Permanentf("kubeconfig: %q: the context %q cannot be used", a.kubeconfig, name)
 	}
 	return cfg, nil
 }
@@ -191,18 +194,18 @@ type hashingReader struct {
 func (r *hashingReader) readFile(path string) ([]byte, error) {
 	f, err := os.Open(path) //nolint:gosec // the path comes from the configuration
 	if errors.Is(err, fs.ErrPermission) {
-		return nil, permanent("read credentials: %w", err)
+		return nil, providerkit.Permanentf("read credentials: %w", err)
 	}
 	if err != nil {
-		return nil, transient("read credentials: %w", err)
+		return nil, providerkit.Transientf("read credentials: %w", err)
 	}
 	defer func() { _ = f.Close() }()
 	content, err := io.ReadAll(io.LimitReader(f, maxCredentialBytes+1))
 	if err != nil {
-		return nil, transient("read credentials: %w", err)
+		return nil, providerkit.Transientf("read credentials: %w", err)
 	}
 	if len(content) > maxCredentialBytes {
-		return nil, permanent("read credentials: %q is larger than %d bytes", path, maxCredentialBytes)
+		return nil, providerkit.Permanentf("read credentials: %q is larger than %d bytes", path, maxCredentialBytes)
 	}
 	_, _ = fmt.Fprintf(r.sum, "%s %d ", path, len(content))
 	_, _ = r.sum.Write(content)

@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 func (p *Provider) delete(ctx context.Context, ref podRef) error {
@@ -20,7 +21,7 @@ func (p *Provider) delete(ctx context.Context, ref podRef) error {
 		return err
 	}
 	if pod.Labels[providers.MarkManaged] != providers.MarkManagedYes {
-		return permanent("refusing to delete a Pod that egressfleet does not manage: label %s is %q",
+		return providerkit.Permanentf("refusing to delete a Pod that egressfleet does not manage: label %s is %q",
 			providers.MarkManaged, pod.Labels[providers.MarkManaged])
 	}
 	if pod.DeletionTimestamp == nil {
@@ -46,7 +47,7 @@ func (p *Provider) forceDeleteIfNodeGone(ctx context.Context, pod *corev1.Pod) e
 	if err != nil {
 		reason = err.Error()
 	}
-	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "kubernetes delete is waiting for the node",
+	p.reporter.Logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "kubernetes delete is waiting for the node",
 		slog.String("providerID", podRef{pod.Namespace, pod.Name}.id()), slog.String("node", pod.Spec.NodeName),
 		slog.String("why", reason))
 	return nil

@@ -10,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 const (
@@ -38,10 +39,11 @@ func (p *Provider) Inventory(ctx context.Context) (providers.Inventory, error) {
 		return providers.Inventory{}, p.fail(ctx, providers.OpList, "", failed[all.Omitted[0]])
 	}
 	for _, namespace := range all.Omitted {
-		p.logger(ctx).LogAttrs(ctx, slog.LevelWarn, "kubernetes list omitted a namespace",
+		p.reporter.Logger(ctx).LogAttrs(ctx, slog.LevelWarn, "kubernetes list omitted a namespace",
 			slog.String("namespace", namespace), slog.String("error", withHint(failed[namespace]).Error()))
 	}
-	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "kubernetes list", slog.Int("instances", len(all.Instances)),
+	p.reporter.Logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "kubernetes list",
+		slog.Int("instances", len(all.Instances)),
 		slog.String("omitted", strings.Join(all.Omitted, ",")))
 	return all, nil
 }
@@ -67,7 +69,7 @@ func (p *Provider) listPages(ctx context.Context, namespace string) (pods []core
 			return nil, err
 		}
 		if page.ResourceVersion == "" {
-			return nil, transient("the response for namespace %q is not a PodList", namespace)
+			return nil, providerkit.Transientf("the response for namespace %q is not a PodList", namespace)
 		}
 		for _, pod := range page.Items {
 			if p.inInstallation(&pod) { // do not rely on the server's filter

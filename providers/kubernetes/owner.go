@@ -9,6 +9,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // ownerName names the ConfigMap that owns an installation's objects in a namespace. Deleting it
@@ -61,11 +62,11 @@ func (p *Provider) readOwner(ctx context.Context, namespace string) (*corev1.Con
 func ownerReference(m *corev1.ConfigMap, installation string) (metav1.OwnerReference, error) {
 	switch {
 	case m.UID == "" || m.Name != ownerName(installation):
-		return metav1.OwnerReference{}, transient("the response is not ConfigMap %q", ownerName(installation))
+		return metav1.OwnerReference{}, providerkit.Transientf("the response is not ConfigMap %q", ownerName(installation))
 	case m.DeletionTimestamp != nil:
-		return metav1.OwnerReference{}, transient("owner ConfigMap %q is being deleted", m.Name)
+		return metav1.OwnerReference{}, providerkit.Transientf("owner ConfigMap %q is being deleted", m.Name)
 	case m.Labels[providers.MarkInstallation] != installation:
-		return metav1.OwnerReference{}, permanent("ConfigMap %q has another owner: label %s is %q, want %q",
+		return metav1.OwnerReference{}, providerkit.Permanentf("ConfigMap %q has another owner: label %s is %q, want %q",
 			m.Name, providers.MarkInstallation, m.Labels[providers.MarkInstallation], installation)
 	}
 	return metav1.OwnerReference{APIVersion: "v1", Kind: "ConfigMap", Name: m.Name, UID: m.UID}, nil

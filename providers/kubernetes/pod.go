@@ -11,6 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // These keys use the reserved prefix, so user labels and podTemplate cannot override them.
@@ -26,9 +27,7 @@ const (
 	squidUser = 13
 	// graceSeconds is longer than squid's shutdown_lifetime.
 	graceSeconds          = 10
-	firstPort             = 1
 	firstUnprivilegedPort = 1024
-	lastPort              = 65535
 	scratchSizeLimit      = "64Mi"
 )
 
@@ -43,14 +42,12 @@ type podParams struct {
 
 // checkRequest validates req without calling the API.
 func checkRequest(set settings, req providers.CreateRequest) error {
-	if !isLabel(req.Name) {
-		return permanent("name: %q is not a DNS label", req.Name)
+	if err := providerkit.CheckRequest(req); err != nil {
+		return err
 	}
-	if problems := validation.IsValidLabelValue(req.UID); req.UID == "" || len(problems) > 0 {
-		return permanent("uid: %q is not a valid label value; use up to 63 letters, digits, '-', '_' and '.'", req.UID)
-	}
-	if req.Port < firstPort || req.Port > lastPort {
-		return permanent("spec.port: %d is not between %d and %d", req.Port, firstPort, lastPort)
+	if problems := validation.IsValidLabelValue(req.UID); len(problems) > 0 {
+		return providerkit.Permanentf("uid: %q is not a valid label value; use up to 63 letters, digits, '-', '_' and '.'",
+			req.UID)
 	}
 	if err := checkPlacement(set, req.Placement); err != nil {
 		return err
@@ -61,16 +58,17 @@ func checkRequest(set settings, req providers.CreateRequest) error {
 func checkPlacement(set settings, placement providers.Placement) error {
 	name := cmp.Or(placement.MachineType, defaultMachine)
 	if _, ok := set.machines[name]; !ok {
-		return permanent("spec.placement.machineType: %q is unknown; use one of %v", name, sortedKeys(set.machines))
+		return providerkit.Permanentf("spec.placement.machineType: %q is unknown; use one of %v",
+			name, sortedKeys(set.machines))
 	}
 	if placement.Image != "" {
 		if err := checkImage("spec.placement.image", placement.Image); err != nil {
-			return permanent("%w", err)
+			return providerkit.WithClass(providers.ErrPermanent, err)
 		}
 	}
 	for field, value := range map[string]string{"region": placement.Region, "zone": placement.Zone} {
 		if len(validation.IsValidLabelValue(value)) > 0 {
-			return permanent("spec.placement.%s: %q is not a valid node label value", field, value)
+			return providerkit.Permanentf("spec.placement.%s: %q is not a valid node label value", field, value)
 		}
 	}
 	return nil
@@ -79,12 +77,10 @@ func checkPlacement(set settings, placement providers.Placement) error {
 func checkLabels(labels map[string]string) error {
 	for _, key := range sortedKeys(labels) {
 		switch {
-		case providers.IsMark(key):
-			return permanent("labels: %q is kept for the marks", key)
 		case len(validation.IsQualifiedName(key)) > 0:
-			return permanent("labels: %q is not a valid label key", key)
+			return providerkit.Permanentf("labels: %q is not a valid label key", key)
 		case len(validation.IsValidLabelValue(labels[key])) > 0:
-			return permanent("labels.%s: %q is not a valid label value", key, labels[key])
+			return providerkit.Permanentf("labels.%s: %q is not a valid label value", key, labels[key])
 		}
 	}
 	return nil

@@ -176,7 +176,7 @@ func TestCheckRequest_RejectsInvalidFields(t *testing.T) {
 		},
 		"reserved label": {
 			func(r *providers.CreateRequest) { r.Labels = map[string]string{providers.MarkUID: "x"} },
-			`labels: "proxy-operator-uid" is kept`,
+			`labels: "proxy-operator-uid" is reserved`,
 		},
 		"invalid label key": {
 			func(r *providers.CreateRequest) { r.Labels = map[string]string{"a b": "x"} }, `labels: "a b"`,

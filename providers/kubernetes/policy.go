@@ -12,6 +12,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // policyName names the provider's NetworkPolicy. One policy covers all its Pods, since they
@@ -74,10 +75,10 @@ func (p *Provider) createPolicy(ctx context.Context, want *networkingv1.NetworkP
 
 func (p *Provider) updatePolicy(ctx context.Context, found, want *networkingv1.NetworkPolicy) error {
 	if found.Name != want.Name {
-		return transient("the response is not NetworkPolicy %q", want.Name)
+		return providerkit.Transientf("the response is not NetworkPolicy %q", want.Name)
 	}
 	if found.Labels[providers.MarkInstallation] != p.installation {
-		return permanent("it has another owner: label %s is %q, want %q",
+		return providerkit.Permanentf("it has another owner: label %s is %q, want %q",
 			providers.MarkInstallation, found.Labels[providers.MarkInstallation], p.installation)
 	}
 	if equality.Semantic.DeepEqual(found.Spec, want.Spec) {

@@ -2,7 +2,6 @@ package kubernetes
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"log/slog"
 	"time"
@@ -11,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // Type is the provider's type in the providers file.
@@ -29,6 +29,7 @@ var (
 type Provider struct {
 	name         string
 	installation string
+	reporter     providerkit.Reporter
 	settings     settings
 	connection   connection
 	callTimeout  time.Duration
@@ -38,11 +39,8 @@ type Provider struct {
 // New validates cfg and returns a provider. It makes no API calls. Credential files may be
 // missing, but must be valid if they exist.
 func New(ctx context.Context, name, installation string, cfg Config) (*Provider, error) {
-	if !isLabel(name) {
-		return nil, fmt.Errorf("name: %q is not a DNS label", name)
-	}
-	if !isLabel(installation) {
-		return nil, fmt.Errorf("installation: %q is not a DNS label", installation)
+	if err := providerkit.CheckNames(name, installation); err != nil {
+		return nil, err
 	}
 	set, err := cfg.resolve()
 	if err != nil {
@@ -58,6 +56,7 @@ func New(ctx context.Context, name, installation string, cfg Config) (*Provider,
 	return &Provider{
 		name: name, installation: installation, settings: set, callTimeout: callTimeout, now: time.Now,
 		connection: &clientCache{access: set.access, limiter: newRateLimiter(set.qps, set.burst)},
+		reporter:   providerkit.Reporter{Type: Type, Name: name},
 	}, nil
 }
 
@@ -76,7 +75,7 @@ func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (str
 	if err := p.create(ctx, req); err != nil {
 		return "", p.fail(ctx, providers.OpCreate, id, err)
 	}
-	p.report(ctx, providers.OpCreate, id, slog.Int("attempt", req.Attempt),
+	p.reporter.Success(ctx, providers.OpCreate, id, slog.Int("attempt", req.Attempt),
 		slog.Int("cloudInitBytesIgnored", len(req.CloudInit)))
 	return id, nil
 }
@@ -92,7 +91,7 @@ func (p *Provider) Get(ctx context.Context, id string) (*providers.Instance, err
 		return nil, p.fail(ctx, providers.OpGet, id, err)
 	}
 	instance := toInstance(pod, p.now())
-	p.report(ctx, providers.OpGet, id,
+	p.reporter.Success(ctx, providers.OpGet, id,
 		slog.String("state", string(instance.State)), slog.String("reason", instance.Reason))
 	return &instance, nil
 }
@@ -106,7 +105,7 @@ func (p *Provider) Delete(ctx context.Context, id string) error {
 	if err != nil {
 		return p.fail(ctx, providers.OpDelete, id, err)
 	}
-	p.report(ctx, providers.OpDelete, id)
+	p.reporter.Success(ctx, providers.OpDelete, id)
 	return nil
 }
 
@@ -130,7 +129,7 @@ func (p *Provider) readPod(ctx context.Context, ref podRef) (*corev1.Pod, error)
 // checkPod verifies that a response is the requested Pod. Even "{}" decodes without error.
 func checkPod(pod *corev1.Pod, ref podRef) error {
 	if pod.Name != ref.name || pod.Namespace != ref.namespace || pod.UID == "" {
-		return transient("the response is not Pod %q", ref.id())
+		return providerkit.Transientf("the response is not Pod %q", ref.id())
 	}
 	return nil
 }
@@ -141,17 +140,5 @@ func (p *Provider) fail(ctx context.Context, op, id string, err error) error {
 	if ref, parseErr := parseID(id); parseErr == nil {
 		name = ref.name
 	}
-	class, err := classify(err, op, name), withHint(err)
-	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "kubernetes "+op+" failed",
-		slog.String("providerID", id), slog.String("class", string(class)), slog.String("error", err.Error()))
-	return providers.Wrap(class, op, p.name, id, err)
-}
-
-func (p *Provider) report(ctx context.Context, op, id string, attrs ...slog.Attr) {
-	attrs = append(attrs, slog.String("providerID", id))
-	p.logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "kubernetes "+op, attrs...)
-}
-
-func (p *Provider) logger(ctx context.Context) *slog.Logger {
-	return providers.Logger(ctx).With(slog.String("provider", p.name))
+	return p.reporter.Fail(ctx, classify(err, op, name), op, id, withHint(err))
 }

@@ -11,6 +11,7 @@ import (
 	strict "sigs.k8s.io/json"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // template is a validated podTemplate as JSON. nil changes nothing.
@@ -103,11 +104,11 @@ func (t template) apply(pod *corev1.Pod) (*corev1.Pod, error) {
 	}
 	patched, err := strategicpatch.StrategicMergePatch(base, t, corev1.Pod{})
 	if err != nil {
-		return nil, permanent("podTemplate: merge failed: %w", err)
+		return nil, providerkit.Permanentf("podTemplate: merge failed: %w", err)
 	}
 	merged := new(corev1.Pod)
 	if err := json.Unmarshal(patched, merged); err != nil {
-		return nil, permanent("podTemplate: the result is not a valid Pod: %w", err)
+		return nil, providerkit.Permanentf("podTemplate: the result is not a valid Pod: %w", err)
 	}
 	return merged, nil
 }

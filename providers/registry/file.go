@@ -13,6 +13,8 @@ import (
 
 	yamlv3 "go.yaml.in/yaml/v3"
 	"sigs.k8s.io/yaml"
+
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // Entry is one configured provider.
@@ -30,8 +32,6 @@ const (
 	keyName      = "name"
 	keyType      = "type"
 )
-
-var dnsLabel = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
 // LoadFile reads a providers file. Errors never quote the values of unknown keys or values
 // inside a block, which may be secret.
@@ -130,7 +130,7 @@ func newEntry(raw json.RawMessage) (Entry, error) {
 func checkNames(entries []Entry) error {
 	first := map[string]string{}
 	for i, e := range entries {
-		if !isName(e.Name) {
+		if !providerkit.IsDNSLabel(e.Name) {
 			return fmt.Errorf("%s.%s: %s", e.position(i), keyName, invalidName(e.Name))
 		}
 		if other, duplicate := first[e.Name]; duplicate {
@@ -148,8 +148,6 @@ func (e Entry) position(i int) string {
 	}
 	return fmt.Sprintf("%s[%d]", keyProviders, i)
 }
-
-func isName(s string) bool { return dnsLabel.MatchString(s) }
 
 func invalidName(s string) string {
 	return fmt.Sprintf("%q is not a DNS label: 1 to 63 of a-z, 0-9 and -, beginning and ending with a letter or digit", s)

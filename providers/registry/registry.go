@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // Options configures Build.
@@ -34,7 +35,7 @@ func Build(ctx context.Context, opts Options) (*Set, error) { return build(ctx, 
 
 // build is like Build but reuses the unchanged providers of prevSet, which it never modifies.
 func build(ctx context.Context, opts Options, prevSet *Set) (*Set, error) {
-	if !isName(opts.Installation) {
+	if !providerkit.IsDNSLabel(opts.Installation) {
 		return nil, fmt.Errorf("installation: %s", invalidName(opts.Installation))
 	}
 	if err := errors.Join(checkTypes(opts.Factories), checkNames(opts.Entries)); err != nil {
@@ -105,7 +106,7 @@ func checkTypes(factories []Factory) error {
 	names := types(factories)
 	for i, name := range names {
 		switch {
-		case !isName(name):
+		case !providerkit.IsDNSLabel(name):
 			return fmt.Errorf("provider type: %s", invalidName(name))
 		case name == keyName || name == keyType:
 			return fmt.Errorf("provider type: %q is reserved", name)

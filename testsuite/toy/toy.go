@@ -6,16 +6,13 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
-	"regexp"
-	"strings"
 	"syscall"
 	"time"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // Type is the provider's type in the providers file.
@@ -29,7 +26,8 @@ type Config struct {
 
 // Provider stores instances as links in a directory. It holds no instance state.
 type Provider struct {
-	name, installation, dir string
+	installation, dir string
+	reporter          providerkit.Reporter
 	// open is the only access to the backend. Tests replace it.
 	open func(ctx context.Context, dir string) (*os.Root, error)
 }
@@ -39,7 +37,8 @@ func New(_ context.Context, name, installation string, cfg Config) (*Provider, e
 	if cfg.Dir == "" {
 		return nil, errors.New(`dir: "" must name a folder`)
 	}
-	return &Provider{name: name, installation: installation, dir: cfg.Dir, open: open}, nil
+	reporter := providerkit.Reporter{Type: Type, Name: name}
+	return &Provider{installation: installation, dir: cfg.Dir, reporter: reporter, open: open}, nil
 }
 
 // Profile describes how this provider implements the contract.
@@ -57,24 +56,12 @@ func (*Provider) Profile() providers.Profile {
 	}
 }
 
-// fault is an error whose class is known where it arises.
-type fault struct {
-	class providers.Class
-	error
-}
-
-func (f fault) Unwrap() error { return f.error }
-
-func permanent(format string, args ...any) error {
-	return fault{providers.ErrPermanent, fmt.Errorf(format, args...)}
-}
-
 // classify returns the class of err; unknown errors are Transient.
 func classify(err error) providers.Class {
-	f, known := errors.AsType[fault](err)
+	class, known := providerkit.ExplicitClass(err)
 	switch {
 	case known:
-		return f.class
+		return class
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT):
 		return providers.ErrQuotaExceeded
 	case errors.Is(err, syscall.ENAMETOOLONG): // the record does not fit in a link
@@ -98,27 +85,22 @@ func (p *Provider) withRoot(ctx context.Context, op, id string, do func(*os.Root
 		defer func() { _ = root.Close() }()
 		err = do(root)
 	}
-	log := providers.Logger(ctx).With(slog.String("provider", p.name), slog.String("providerID", id))
-	if err == nil {
-		log.LogAttrs(ctx, providers.LevelOutcome, "toy "+op)
-		return nil
+	if err != nil {
+		return p.reporter.Fail(ctx, classify(err), op, id, err)
 	}
-	err = providers.Wrap(classify(err), op, p.name, id, err)
-	log.LogAttrs(ctx, providers.LevelOutcome, "toy "+op+" failed", slog.String("error", err.Error()))
-	return err
+	p.reporter.Success(ctx, op, id)
+	return nil
 }
 
 const idPrefix = "toy/"
 
-var label = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
-
 // parseID returns the instance name in id.
 func parseID(id string) (string, error) {
-	name, ok := strings.CutPrefix(id, idPrefix)
-	if !ok || !label.MatchString(name) {
-		return "", permanent("providerID: %q is not %s and a DNS label", id, idPrefix)
+	parts, err := providerkit.ParseID(idPrefix+"<name>", id)
+	if err != nil {
+		return "", err
 	}
-	return name, nil
+	return parts[0], nil
 }
 
 // record is the target of a link. Creating a link is atomic, so a crash cannot leave a partial
@@ -146,10 +128,10 @@ func read(root *os.Root, id string) (r record, _ error) {
 	}
 	text, err := root.Readlink(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return r, fault{providers.ErrNotFound, err}
+		return r, providerkit.WithClass(providers.ErrNotFound, err)
 	}
 	if err == nil && json.Unmarshal([]byte(text), &r) != nil {
-		err = permanent("link %s holds no record", name)
+		err = providerkit.Permanentf("link %s holds no record", name)
 	}
 	return r, err
 }
@@ -169,24 +151,25 @@ func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (str
 		if err := root.Symlink(text, name); !errors.Is(err, fs.ErrExist) {
 			return err
 		}
-		return checkOwner(root, id, providers.Holder{UID: req.UID, Installation: req.Installation})
+		return checkOwner(root, id, req)
 	})
 }
 
 // checkOwner verifies that an existing link belongs to req.
-func checkOwner(root *os.Root, id string, wanted providers.Holder) error {
+func checkOwner(root *os.Root, id string, req providers.CreateRequest) error {
 	r, err := read(root, id)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return providerkit.Transientf("the conflicting link has just been removed")
+	case err != nil:
+		return err
+	}
 	var found providers.Holder
-	if r.Managed == providers.MarkManagedYes {
+	managed := r.Managed == providers.MarkManagedYes
+	if managed {
 		found = providers.Holder{UID: r.Instance.UID, Installation: r.Instance.Installation}
 	}
-	switch {
-	case err != nil && classify(err) == providers.ErrNotFound:
-		return errors.New("the conflicting link has just been removed") // Transient; a retry creates it
-	case err == nil && found != wanted:
-		return fault{providers.ErrPermanent, &providers.ForeignError{Found: found, Wanted: wanted}}
-	}
-	return err
+	return providerkit.CheckOwner(req, found, managed)
 }
 
 // Get reads the link.

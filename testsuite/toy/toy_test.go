@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/testsuite/providertest"
 )
@@ -149,12 +150,12 @@ func TestClassify(t *testing.T) {
 		err  error
 		want providers.Class
 	}{
-		"a missing link":               {fault{providers.ErrNotFound, fs.ErrNotExist}, providers.ErrNotFound},
+		"a missing link":               {providerkit.WithClass(providers.ErrNotFound, fs.ErrNotExist), providers.ErrNotFound},
 		"a missing directory":          {fs.ErrNotExist, providers.ErrTransient},
 		"a full disk":                  {&fs.PathError{Err: syscall.ENOSPC}, providers.ErrQuotaExceeded},
 		"a full quota":                 {&fs.PathError{Err: syscall.EDQUOT}, providers.ErrQuotaExceeded},
 		"a record too long for a link": {&fs.PathError{Err: syscall.ENAMETOOLONG}, providers.ErrPermanent},
-		"a malformed ID":               {permanent("providerID: %q", "x"), providers.ErrPermanent},
+		"a malformed ID":               {providerkit.Permanentf("providerID: %q", "x"), providers.ErrPermanent},
 		"an unknown error":             {errors.New("odd"), providers.ErrTransient},
 	} {
 		require.Equal(t, c.want, classify(c.err), name)
