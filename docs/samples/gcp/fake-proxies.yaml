@@ -1,5 +1,5 @@
-# Two proxies on the provider of fake.yaml. "make run-gcp-fake" applies this file. The
-# ports differ, because a machine may have only one loopback address.
+# Two proxies for "make run-gcp-fake". Their ports differ because some machines have only
+# one loopback address.
 metadata:
   namespace: default
   name: sample-a

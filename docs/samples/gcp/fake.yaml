@@ -1,10 +1,10 @@
-# What "make run-gcp-fake" runs on: a Compute Engine on this machine, without an account
-# and without cost. docs/internals/gcefake.md says what it does.
+# The provider for "make run-gcp-fake": a local fake of Compute Engine that needs no account.
+# See docs/internals/gcefake.md.
 providers:
   - name: gcp
     type: gcp
     gcp:
-      project: example-proj # the one that gcefaked has, unless its flag says another
+      project: example-proj # gcefaked's default project
       zones: [us-central1-a, us-central1-b]
       firewall: managed
       sourceRanges: [127.0.0.0/8]

@@ -1,6 +1,5 @@
-# A Proxy on the provider of providers.yaml: bin/starter apply -f docs/samples/gcp/proxy.yaml
-# The image runs cloud-init, which installs the proxy. The rule of the firewall decides
-# who reaches it; whom the proxy itself lets in is said here, too.
+# Apply with: bin/starter apply -f docs/samples/gcp/proxy.yaml
+# cloud-init installs tinyproxy. Make its Allow line match the provider's sourceRanges.
 metadata:
   name: sample-gcp
   labels:

@@ -1,5 +1,5 @@
-# A Proxy on the provider of providers.yaml: bin/starter apply -f docs/samples/kubernetes/proxy.yaml
-# Cloud-init would be ignored by the type "kubernetes": the proxy is configured from port and ranges.
+# Apply with: bin/starter apply -f docs/samples/kubernetes/proxy.yaml
+# The kubernetes provider configures Squid itself and ignores cloudInit.
 metadata:
   name: sample-kubernetes
   labels:
