@@ -146,14 +146,14 @@ func TestTracing_AddsTraceIDsToLogger(t *testing.T) {
 	f := newFixture()
 	var logs bytes.Buffer
 	f.faults.Before(providers.OpGet, func(ctx context.Context) error {
-		providers.Logger(ctx).InfoContext(ctx, "asked")
+		providers.Logger(ctx).InfoContext(ctx, "called")
 		return nil
 	})
 	ctx := providers.WithLogger(t.Context(), slog.New(slog.NewTextHandler(&logs, nil)))
 	require.NoError(t, f.call(ctx, providers.OpCreate))
 	require.NoError(t, f.call(ctx, providers.OpGet))
 	sc := f.spans.Ended()[1].SpanContext()
-	require.Contains(t, logs.String(), "msg=asked traceID="+sc.TraceID().String()+" spanID="+sc.SpanID().String())
+	require.Contains(t, logs.String(), "msg=called traceID="+sc.TraceID().String()+" spanID="+sc.SpanID().String())
 }
 
 func TestTracing_DisabledKeepsLogger(t *testing.T) {

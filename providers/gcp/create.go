@@ -89,13 +89,13 @@ func (c *creation) run(ctx context.Context) (instanceRef, error) {
 }
 
 // finish turns a final step into the result of Create.
-func (c *creation) finish(ctx context.Context, s step) (instanceRef, error) {
-	ref := s.target.ref
-	switch s.state {
+func (c *creation) finish(ctx context.Context, next step) (instanceRef, error) {
+	ref := next.target.ref
+	switch next.state {
 	case nameOwned:
-		return c.deduplicate(ctx, append(s.others, s.target))
+		return c.deduplicate(ctx, append(next.others, next.target))
 	case nameForeign:
-		return ref, providerkit.CheckOwner(c.req, s.target.holder(), isManaged(s.target.instance.GetLabels()))
+		return ref, providerkit.CheckOwner(c.req, next.target.holder(), isManaged(next.target.instance.GetLabels()))
 	case nameDeleting:
 		return ref, providerkit.Transientf("an instance with this name is still being deleted")
 	case nameFailed:
@@ -111,14 +111,14 @@ func (c *creation) finish(ctx context.Context, s step) (instanceRef, error) {
 // the firewall port. Every worker picks the same instance to keep.
 func (c *creation) deduplicate(ctx context.Context, all []observation) (instanceRef, error) {
 	winner := instanceRef{orderZones(c.req.Name, observedZones(all), noStockouts)[0], c.req.Name}
-	for _, s := range all {
-		if s.ref == winner {
+	for _, o := range all {
+		if o.ref == winner {
 			continue
 		}
 		c.reporter.Logger(ctx).LogAttrs(ctx, slog.LevelWarn, "gcp deleting duplicate instance",
-			slog.String("providerID", s.ref.id()), slog.String("kept", winner.id()))
-		if err := c.api.deleteInstance(ctx, s.ref, s.deleteRequestID()); err != nil {
-			return s.ref, err
+			slog.String("providerID", o.ref.id()), slog.String("kept", winner.id()))
+		if err := c.api.deleteInstance(ctx, o.ref, o.deleteRequestID()); err != nil {
+			return o.ref, err
 		}
 	}
 	return winner, c.openPort(ctx, c.req.Port)
@@ -127,8 +127,8 @@ func (c *creation) deduplicate(ctx context.Context, all []observation) (instance
 func noStockouts(string) bool { return false }
 
 func observedZones(all []observation) (zones []string) {
-	for _, s := range all {
-		zones = append(zones, s.ref.zone)
+	for _, o := range all {
+		zones = append(zones, o.ref.zone)
 	}
 	return zones
 }
@@ -140,21 +140,21 @@ func (c *creation) intent(zone string) intent {
 	}
 }
 
-func (c *creation) stateOf(s observation) nameState { return s.state(c.intent(s.ref.zone), c.now()) }
+func (c *creation) stateOf(o observation) nameState { return o.state(c.intent(o.ref.zone), c.now()) }
 
 // observeZones observes the name in every zone, and returns the results in order of preference.
 // Stockouts that other workers hit appear in the operations and affect that order too.
 func (c *creation) observeZones(ctx context.Context) ([]observation, error) {
 	observed := map[string]observation{}
 	for _, zone := range c.zones {
-		s, err := c.observe(ctx, instanceRef{zone, c.req.Name})
+		o, err := c.observe(ctx, instanceRef{zone, c.req.Name})
 		if err != nil {
 			return nil, err
 		}
-		if when := s.stockoutTime(); !when.IsZero() {
+		if when := o.stockoutTime(); !when.IsZero() {
 			c.stockouts.record(zone, when)
 		}
-		observed[zone] = s
+		observed[zone] = o
 	}
 	var inOrder []observation
 	soldOut := func(zone string) bool { return c.stockouts.soldOut(zone, c.now()) }
@@ -166,18 +166,18 @@ func (c *creation) observeZones(ctx context.Context) ([]observation, error) {
 
 // observe reads an instance and its operations.
 func (p *Provider) observe(ctx context.Context, ref instanceRef) (observation, error) {
-	s := observation{ref: ref}
+	o := observation{ref: ref}
 	instance, err := p.api.getInstance(ctx, ref)
 	switch {
 	case err == nil:
-		s.instance = instance
+		o.instance = instance
 	case classify(err, callInfo{providers.OpGet, ref.path("instances")}) != providers.ErrNotFound:
-		return s, err
+		return o, err
 	}
 	ops, err := p.api.listOperations(ctx, ref)
 	if err != nil {
-		return s, err
+		return o, err
 	}
-	s.history = parseHistory(ref, ops)
-	return s, nil
+	o.history = parseHistory(ref, ops)
+	return o, nil
 }

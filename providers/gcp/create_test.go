@@ -322,13 +322,13 @@ func TestCreate_KeepsForeignDisk(t *testing.T) {
 	f := newFixture(t)
 	req := request()
 	foreign := req
-	foreign.UID = "somebody-else"
+	foreign.UID = "other-uid"
 	f.addOrphanDisk(foreign)
 	_, err := f.Create(t.Context(), req)
 	require.Equal(t, providers.ErrPermanent, providers.ClassOf(err))
 	foreignErr, ok := errors.AsType[*providers.ForeignError](err)
 	require.True(t, ok)
-	require.Equal(t, "somebody-else", foreignErr.Found.UID)
+	require.Equal(t, "other-uid", foreignErr.Found.UID)
 	require.Len(t, f.cloud.Disks(), 1, "the disk must not be deleted")
 }
 

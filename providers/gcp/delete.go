@@ -43,26 +43,26 @@ const (
 )
 
 func (p *Provider) delete(ctx context.Context, ref instanceRef) (action string, _ error) {
-	s, err := p.observe(ctx, ref)
+	o, err := p.observe(ctx, ref)
 	if err != nil {
 		return "", err
 	}
-	if s.deleting {
+	if o.deleting {
 		return deleteInProgress, nil
 	}
-	if s.instance == nil {
-		return p.deleteMissing(ctx, s)
+	if o.instance == nil {
+		return p.deleteMissing(ctx, o)
 	}
-	if err := checkDeletable(s.instance); err != nil {
+	if err := checkDeletable(o.instance); err != nil {
 		return "", err
 	}
-	if !isStopping(s.instance) {
-		return p.sendDelete(ctx, s)
+	if !isStopping(o.instance) {
+		return p.sendDelete(ctx, o)
 	}
-	if s.preempted {
+	if o.preempted {
 		// A preempted instance stops but is not deleted, so the caller must retry.
 		return "", providerkit.Transientf("the instance is being preempted (compute.instances.preempted) and is %s; "+
-			"it can be deleted once it has stopped", s.instance.GetStatus())
+			"it can be deleted once it has stopped", o.instance.GetStatus())
 	}
 	return deleteInProgress, nil
 }
@@ -80,9 +80,9 @@ func checkDeletable(i *computepb.Instance) error {
 }
 
 // sendDelete requests the deletion. A missing instance counts as success.
-func (p *Provider) sendDelete(ctx context.Context, s observation) (action string, _ error) {
-	err := p.api.deleteInstance(ctx, s.ref, s.deleteRequestID())
-	if err != nil && classify(err, callInfo{providers.OpDelete, s.ref.path("instances")}) == providers.ErrNotFound {
+func (p *Provider) sendDelete(ctx context.Context, o observation) (action string, _ error) {
+	err := p.api.deleteInstance(ctx, o.ref, o.deleteRequestID())
+	if err != nil && classify(err, callInfo{providers.OpDelete, o.ref.path("instances")}) == providers.ErrNotFound {
 		return deleteNotNeeded, nil
 	}
 	return deleteSent, err
@@ -90,23 +90,23 @@ func (p *Provider) sendDelete(ctx context.Context, s observation) (action string
 
 // deleteRequestID lets the API deduplicate concurrent deletes of one instance. It changes after
 // each failed delete.
-func (s observation) deleteRequestID() string {
-	id := s.instance.GetId()
+func (o observation) deleteRequestID() string {
+	id := o.instance.GetId()
 	if id == 0 {
-		id = s.insert.GetTargetId()
+		id = o.insert.GetTargetId()
 	}
-	return requestID(fmt.Sprintf("delete %d", id), s.ref.zone, s.failedDeletes)
+	return requestID(fmt.Sprintf("delete %d", id), o.ref.zone, o.failedDeletes)
 }
 
 // deleteMissing cleans up after an instance that reads as 404. It distrusts the 404 while an
 // insert is pending or the boot disk is attached.
-func (p *Provider) deleteMissing(ctx context.Context, s observation) (action string, _ error) {
-	disk, err := p.findDisk(ctx, s.ref)
+func (p *Provider) deleteMissing(ctx context.Context, o observation) (action string, _ error) {
+	disk, err := p.findDisk(ctx, o.ref)
 	if err != nil {
 		return "", err
 	}
-	if s.inserting(p.now()) || isAttached(disk, s.ref) {
-		action, err := p.sendDelete(ctx, s)
+	if o.inserting(p.now()) || isAttached(disk, o.ref) {
+		action, err := p.sendDelete(ctx, o)
 		if err == nil && action == deleteNotNeeded {
 			err = providerkit.Transientf("the instance is not visible, but it is being created or its disk is still attached")
 		}
@@ -114,10 +114,10 @@ func (p *Provider) deleteMissing(ctx context.Context, s observation) (action str
 	}
 	action = deleteNotNeeded
 	if disk != nil && isManaged(disk.GetLabels()) && len(disk.GetUsers()) == 0 {
-		action, err = deletedDisk, p.deleteLeftoverDisk(ctx, s.ref)
+		action, err = deletedDisk, p.deleteLeftoverDisk(ctx, o.ref)
 	}
-	if err == nil && s.insertFailure() != nil {
-		p.cleared.add(s.insert, p.now())
+	if err == nil && o.insertFailure() != nil {
+		p.cleared.add(o.insert, p.now())
 	}
 	return action, err
 }

@@ -40,25 +40,25 @@ func (c *creation) insert(ctx context.Context, ref instanceRef) error {
 // insert, which may not be listed yet.
 func (c *creation) waitForInsert(ctx context.Context, ref instanceRef, op *computepb.Operation) error {
 	return c.poll.until(ctx, func() (bool, error) {
-		s, err := c.observe(ctx, ref)
+		o, err := c.observe(ctx, ref)
 		if err != nil {
 			return false, err
 		}
-		if s.insert == nil && op != nil {
-			s.insert = op
+		if o.insert == nil && op != nil {
+			o.insert = op
 		}
-		return c.stateOf(s) != namePending, nil
+		return c.stateOf(o) != namePending, nil
 	}, "the insert was accepted, but the instance is not visible yet")
 }
 
 // resolveConflict handles a 409 from insert. It leaves an instance to the next round, and
 // deletes a disk left by an earlier attempt.
 func (c *creation) resolveConflict(ctx context.Context, ref instanceRef, conflict error) error {
-	s, err := c.observe(ctx, ref)
+	o, err := c.observe(ctx, ref)
 	if err != nil {
 		return err
 	}
-	if c.stateOf(s) != nameFree {
+	if c.stateOf(o) != nameFree {
 		return nil
 	}
 	disk, err := c.findDisk(ctx, ref)
