@@ -10,122 +10,122 @@ import (
 	"time"
 )
 
-// attempt goes the whole way once, and says how far it came.
-func (p *Prober) attempt(ctx context.Context, target Target, proxy Proxy) finding {
+// attempt probes the target once through the proxy.
+func (p *Prober) attempt(ctx context.Context, target Target, proxy Proxy) outcome {
 	if target.IsZero() {
-		return finding{cause: CauseNoTarget, detail: "no target is configured"}
+		return outcome{cause: CauseNoTarget, detail: "no target is configured"}
 	}
-	return p.timed(ctx, target, func(w *way) finding {
-		a, f := w.open(proxy)
-		if f.cause == CauseNone {
-			f = w.secure(target)
+	return p.withSession(ctx, target, func(s *session) outcome {
+		resp, out := s.openTunnel(proxy)
+		if out.cause == CauseNone {
+			out = s.verifyTarget(target)
 		}
-		if f.cause == CauseNone {
-			f.detail = join(a.describe(proxy.Credentials.IsZero()), f.detail)
+		if out.cause == CauseNone {
+			out.detail = join(resp.describe(proxy.Credentials.IsZero()), out.detail)
 		}
-		return f
+		return out
 	})
 }
 
-// direct goes to the target without a proxy.
-func (p *Prober) direct(ctx context.Context, target Target) finding {
-	return p.timed(ctx, target, func(w *way) finding {
-		if f := w.connect(target.Address()); f.cause != CauseNone {
-			return f
+// direct probes the target without a proxy.
+func (p *Prober) direct(ctx context.Context, target Target) outcome {
+	return p.withSession(ctx, target, func(s *session) outcome {
+		if out := s.connect(target.Address()); out.cause != CauseNone {
+			return out
 		}
-		return w.secure(target)
+		return s.verifyTarget(target)
 	})
 }
 
-// timed bounds an attempt, and tells a fault of the other side from the end of our own
-// time.
-func (p *Prober) timed(ctx context.Context, target Target, try func(*way) finding) finding {
-	if err := target.check(); err != nil {
-		return finding{cause: CauseOurs, detail: err.Error()}
+// withSession runs fn under the total timeout. A failure after ctx is done is attributed to the
+// prober, not the proxy.
+func (p *Prober) withSession(ctx context.Context, target Target, fn func(*session) outcome) outcome {
+	if err := target.validate(); err != nil {
+		return outcome{cause: CauseOurs, detail: err.Error()}
 	}
 	start := time.Now()
-	within, cancel := context.WithTimeout(ctx, p.limits().Total)
+	attemptCtx, cancel := context.WithTimeout(ctx, p.limits().Total)
 	defer cancel()
-	w := &way{prober: p, ctx: within, target: target}
-	defer w.close()
-	f := try(w)
-	f.took = time.Since(start)
-	if f.cause != CauseNone && ctx.Err() != nil {
-		f.cause, f.detail = CauseOurs, "the round ended first ("+f.detail+")"
+	s := &session{prober: p, ctx: attemptCtx, target: target}
+	defer s.close()
+	out := fn(s)
+	out.took = time.Since(start)
+	if out.cause != CauseNone && ctx.Err() != nil {
+		out.cause, out.detail = CauseOurs, "the probe was cancelled ("+out.detail+")"
 	}
-	return f
+	return out
 }
 
-// way is one connection, from its dial to its end.
-type way struct {
+// session is the connection of one attempt.
+type session struct {
 	prober  *Prober
-	ctx     context.Context //nolint:containedctx // lives for one attempt, whose steps it bounds
+	ctx     context.Context //nolint:containedctx // a session lasts for one attempt
 	target  Target
 	conn    net.Conn
 	closers []func() error
 }
 
-func (w *way) close() {
-	for _, f := range w.closers {
-		_ = f()
+func (s *session) close() {
+	for _, closeFn := range s.closers {
+		_ = closeFn()
 	}
 }
 
-// connect dials. The connection fails every read and write once the attempt ends.
-func (w *way) connect(address string) finding {
-	conn, err := w.prober.dial(w.ctx, address)
+// connect dials address. Reads and writes fail once the attempt's context is done.
+func (s *session) connect(address string) outcome {
+	conn, err := s.prober.dial(s.ctx, address)
 	if err != nil {
-		return finding{cause: dialCause(err), detail: "TCP to " + clean(address) + ": " + describeError(err)}
+		return outcome{cause: dialCause(err), detail: "TCP to " + sanitize(address) + ": " + describeError(err)}
 	}
-	w.conn = conn
-	stop := context.AfterFunc(w.ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
-	w.closers = append(w.closers, func() error { stop(); return conn.Close() })
-	return finding{}
+	s.conn = conn
+	stop := context.AfterFunc(s.ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })
+	s.closers = append(s.closers, func() error { stop(); return conn.Close() })
+	return outcome{}
 }
 
-// step gives the next reads and writes their own time within the attempt's.
-func (w *way) step(limit time.Duration) {
-	_ = w.conn.SetDeadline(time.Now().Add(limit))
-	if w.ctx.Err() != nil { // its end came before our deadline replaced it
-		_ = w.conn.SetDeadline(time.Unix(1, 0))
+// setTimeout sets the deadline for the next step.
+func (s *session) setTimeout(limit time.Duration) {
+	_ = s.conn.SetDeadline(time.Now().Add(limit))
+	if s.ctx.Err() != nil { // restore the expired deadline that was just overwritten
+		_ = s.conn.SetDeadline(time.Unix(1, 0))
 	}
 }
 
-// open asks the proxy for a tunnel. What follows the head of its answer is in it.
-func (w *way) open(proxy Proxy) (answer, finding) {
-	if f := w.connect(proxy.Address); f.cause != CauseNone {
-		return answer{}, f
+// openTunnel sends CONNECT. Bytes after the response headers belong to the tunnel.
+func (s *session) openTunnel(proxy Proxy) (response, outcome) {
+	if out := s.connect(proxy.Address); out.cause != CauseNone {
+		return response{}, out
 	}
-	w.step(w.prober.limits().Answer)
-	// A write may fail because the proxy has refused already: the answer says so.
-	_, _ = io.WriteString(w.conn, request(w.target, proxy.Credentials))
-	m := &meter{Conn: w.conn, limit: headLimit}
+	s.setTimeout(s.prober.limits().Answer)
+	// The write fails if the proxy has already refused; its response gives the reason.
+	_, _ = io.WriteString(s.conn, connectRequest(s.target, proxy.Credentials))
+	m := &limitedConn{Conn: s.conn, limit: maxHeaderBytes}
 	r := bufio.NewReader(m)
-	a, err := readAnswer(r)
+	resp, err := readFinalResponse(r)
 	if err != nil {
-		detail := "CONNECT " + w.target.Address() + ": " + describeError(err)
-		return answer{}, finding{cause: readCause(err, m.got), detail: detail}
+		detail := "CONNECT " + s.target.Address() + ": " + describeError(err)
+		return response{}, outcome{cause: readCause(err, m.bytesRead), detail: detail}
 	}
 	m.limit = 0
-	w.conn = buffered{Conn: w.conn, r: r}
-	return a, finding{cause: answerCause(a.status, a.header), detail: a.describe(proxy.Credentials.IsZero())}
+	s.conn = bufferedConn{Conn: s.conn, r: r}
+	return resp, outcome{cause: responseCause(resp.status, resp.header), detail: resp.describe(proxy.Credentials.IsZero())}
 }
 
-// request asks for the target in the fewest words that every proxy takes.
-func request(target Target, credentials Credentials) string {
+// connectRequest returns a minimal CONNECT request, for the widest compatibility.
+func connectRequest(target Target, credentials Credentials) string {
 	return fmt.Sprintf("CONNECT %[1]s HTTP/1.1\r\nHost: %[1]s\r\n%[2]s\r\n", target.Address(), credentials.header())
 }
 
-// secure verifies that the other end is the target, and asks it one thing.
-func (w *way) secure(target Target) finding {
-	w.step(w.prober.limits().Handshake)
-	conn := tls.Client(w.conn, &tls.Config{
+// verifyTarget completes a verified TLS handshake and sends one request.
+func (s *session) verifyTarget(target Target) outcome {
+	s.setTimeout(s.prober.limits().Handshake)
+	conn := tls.Client(s.conn, &tls.Config{
 		ServerName: target.Host, RootCAs: target.Roots, MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"},
 	})
-	if err := conn.HandshakeContext(w.ctx); err != nil {
-		return finding{cause: tlsCause(err), detail: "TLS to " + target.Address() + ": " + describeTLS(err)}
+	if err := conn.HandshakeContext(s.ctx); err != nil {
+		return outcome{cause: tlsCause(err), detail: "TLS to " + target.Address() + ": " + describeTLS(err)}
 	}
-	w.step(w.prober.limits().Request)
-	egress, said := ask(conn, target)
-	return finding{detail: join("TLS verified to "+target.Address(), said), egress: egress}
+	s.setTimeout(s.prober.limits().Request)
+	egress, status := fetchEgressIP(conn, target)
+	return outcome{detail: join("TLS verified to "+target.Address(), status), egress: egress}
 }

@@ -7,43 +7,42 @@ import (
 	"time"
 )
 
-// concurrency is how many attempts are under way at once, unless a Prober says
-// otherwise: more of them take one another the time that each has.
-const concurrency = 200
+// defaultConcurrency is limited because more attempts would slow each other into timeouts.
+const defaultConcurrency = 200
 
 // Job is one proxy of a batch.
 type Job struct {
 	Proxy  Proxy
 	Target Target
-	Before Health // what it is called now
+	Before Health // health before this batch
 }
 
-// Batch probes every job, a failing or returning proxy several times as Judge says,
-// and returns one ruling a job in the order of the jobs. It tries each distinct target
-// directly once at its start, and once more at its end where a proxy is about to be
-// blamed for what a target that went away meanwhile would explain. What is unfinished
-// when ctx ends is Inconclusive; Batch returns within a second of that. progress, which
-// may be nil, is called after every try, by one goroutine at a time.
+// Batch probes the jobs concurrently, retrying as Judge requires, and returns their results in
+// order. It runs a control probe of each distinct target at the start, and again at the end if a
+// target outage could explain a failure.
+//
+// Batch returns within a second of ctx being done; unfinished jobs are Inconclusive. If progress
+// is not nil, it is called after every attempt, never concurrently.
 func (p *Prober) Batch(ctx context.Context, jobs []Job, progress func(done, total int)) []Ruling {
 	b := &batch{
 		prober: p, jobs: jobs, progress: progress, slots: make(chan struct{}, p.concurrency()),
-		opening: p.controls(ctx, jobs),
+		initialControls: p.startControls(ctx, jobs),
 	}
-	rulings := make([]Ruling, len(jobs))
+	results := make([]Ruling, len(jobs))
 	var group sync.WaitGroup
 	for i := range jobs {
-		group.Go(func() { rulings[i] = b.judge(ctx, jobs[i]) })
+		group.Go(func() { results[i] = b.runJob(ctx, jobs[i]) })
 	}
 	group.Wait()
-	b.recheck(ctx, rulings)
-	return rulings
+	b.recheck(ctx, results)
+	return results
 }
 
 func (p *Prober) concurrency() int {
 	if p.Concurrency > 0 {
 		return p.Concurrency
 	}
-	return concurrency
+	return defaultConcurrency
 }
 
 func (p *Prober) thresholds() Thresholds {
@@ -53,8 +52,9 @@ func (p *Prober) thresholds() Thresholds {
 	return p.Thresholds
 }
 
-// controls begins a control probe of each distinct target.
-func (p *Prober) controls(ctx context.Context, jobs []Job) map[Target]func() Control {
+// startControls starts a control probe of each distinct target. The functions wait for the
+// result.
+func (p *Prober) startControls(ctx context.Context, jobs []Job) map[Target]func() Control {
 	out := map[Target]func() Control{}
 	for _, j := range jobs {
 		if _, known := out[j.Target]; known || j.Target.IsZero() {
@@ -67,36 +67,35 @@ func (p *Prober) controls(ctx context.Context, jobs []Job) map[Target]func() Con
 	return out
 }
 
-// batch is one call of Batch.
+// batch holds the state of one Batch call.
 type batch struct {
-	prober  *Prober
-	jobs    []Job
-	slots   chan struct{} // one an attempt, none while a job pauses
-	opening map[Target]func() Control
+	prober          *Prober
+	jobs            []Job
+	slots           chan struct{} // semaphore held during an attempt, but not between attempts
+	initialControls map[Target]func() Control
 
 	progress func(done, total int)
-	mu       sync.Mutex // one call of progress at a time
+	mu       sync.Mutex // serialises progress
 	done     atomic.Int64
 }
 
-// judge tries one proxy until its ruling stands.
-func (b *batch) judge(ctx context.Context, j Job) Ruling {
-	defer func() { b.tell(int(b.done.Add(1))) }()
+// runJob probes one proxy until its result is final.
+func (b *batch) runJob(ctx context.Context, j Job) Ruling {
+	defer func() { b.reportProgress(int(b.done.Add(1))) }()
 	t := b.prober.thresholds()
-	var tries []Verdict
+	var attempts []Verdict
 	for {
-		tries = append(tries, b.try(ctx, j))
-		r, again := Judge(j.Before, tries, t)
-		if !again {
+		attempts = append(attempts, b.try(ctx, j))
+		r, retry := Judge(j.Before, attempts, t)
+		if !retry {
 			return r
 		}
-		b.tell(int(b.done.Load()))
-		pause(ctx, t.Pause)
+		b.reportProgress(int(b.done.Load()))
+		sleep(ctx, t.Pause)
 	}
 }
 
-// tell reports what is done.
-func (b *batch) tell(done int) {
+func (b *batch) reportProgress(done int) {
 	if b.progress == nil {
 		return
 	}
@@ -105,57 +104,54 @@ func (b *batch) tell(done int) {
 	b.progress(done, len(b.jobs))
 }
 
-// try makes one attempt, and settles it by the target's control probe.
+// try makes one attempt and interprets it with the target's control probe.
 func (b *batch) try(ctx context.Context, j Job) Verdict {
 	select {
 	case b.slots <- struct{}{}:
 	case <-ctx.Done():
-		return settle(finding{cause: CauseOurs, detail: "the round ended first"}, Control{})
+		return verdictOf(outcome{cause: CauseOurs, detail: "the probe was cancelled"}, Control{})
 	}
-	f := b.prober.attempt(ctx, j.Target, j.Proxy)
+	out := b.prober.attempt(ctx, j.Target, j.Proxy)
 	<-b.slots
-	if !f.cause.Excused() {
-		return settle(f, Control{})
+	if !out.cause.Excused() {
+		return verdictOf(out, Control{})
 	}
-	return settle(f, b.opening[j.Target]())
+	return verdictOf(out, b.initialControls[j.Target]())
 }
 
-// recheck tries those targets directly once more that may be behind what proxies are
-// unhealthy for. A target that went away during the round excuses those that were about
-// to be called so. It notes for every unhealthy proxy whether its target was there.
-func (b *batch) recheck(ctx context.Context, rulings []Ruling) {
-	var suspects []int
-	var again []Job
-	for i := range rulings {
-		r := &rulings[i]
+// recheck sets TargetDown on unhealthy results. It repeats the control probes, so that a target
+// that went down during the batch does not make proxies unhealthy.
+func (b *batch) recheck(ctx context.Context, results []Ruling) {
+	var indexes []int
+	var recheckJobs []Job
+	for i := range results {
+		r := &results[i]
 		if r.Health != HealthUnhealthy || !r.Verdict.Failed() {
 			continue
 		}
-		r.TargetDown = !b.opening[b.jobs[i].Target]().Reached
+		r.TargetDown = !b.initialControls[b.jobs[i].Target]().Reached
 		if r.Verdict.Cause.Excused() {
-			suspects, again = append(suspects, i), append(again, b.jobs[i])
+			indexes, recheckJobs = append(indexes, i), append(recheckJobs, b.jobs[i])
 		}
 	}
-	closing := b.prober.controls(ctx, again)
-	for _, i := range suspects {
-		if now := closing[b.jobs[i].Target](); !now.Reached {
-			rulings[i] = excuse(b.jobs[i].Before, rulings[i], now)
+	finalControls := b.prober.startControls(ctx, recheckJobs)
+	for _, i := range indexes {
+		if control := finalControls[b.jobs[i].Target](); !control.Reached {
+			results[i] = markTargetDown(b.jobs[i].Before, results[i], control)
 		}
 	}
 }
 
-// excuse takes a ruling back: the target is down by now. What was unhealthy before stays
-// so. Pure.
-func excuse(before Health, r Ruling, now Control) Ruling {
+// markTargetDown makes a result inconclusive and restores the previous health.
+func markTargetDown(before Health, r Ruling, control Control) Ruling {
 	r.TargetDown = true
 	r.Health, r.Changed = before, false
-	r.Verdict.Reason = reasonOf(r.Verdict.Cause, now.Reached)
-	r.Verdict.Text = join(r.Verdict.Text, "but no longer at the end of the round: "+now.Text)
+	r.Verdict.Reason = reasonOf(r.Verdict.Cause, control.Reached)
+	r.Verdict.Text = join(r.Verdict.Text, "but it was down at the end of the round: "+control.Text)
 	return r
 }
 
-// pause waits between two tries.
-func pause(ctx context.Context, d time.Duration) {
+func sleep(ctx context.Context, d time.Duration) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {

@@ -1,17 +1,16 @@
 package probe
 
-// leastMass is how many proxies failing at once are more than a coincidence. One alone
-// is no mass, though it may be all that a provider has.
-const leastMass = 2
+// minBreakerFailures keeps a provider's only proxy from opening the breaker.
+const minBreakerFailures = 2
 
-// Tally counts what a round made of a provider's proxies. Serialised.
+// Tally counts the probe results of one provider. It is stored in workflow history.
 type Tally struct {
 	Passed    int `json:"passed"`
 	Failed    int `json:"failed"`
-	Undecided int `json:"undecided,omitempty"` // blames nobody: counts for neither side
+	Undecided int `json:"undecided,omitempty"` // ignored by the breaker
 }
 
-// Add counts a ruling by what the proxy is called after it: one lost try is no failure.
+// Add counts a result by its final health, so one failed attempt is not a failure.
 func (t *Tally) Add(r Ruling) {
 	switch {
 	case !r.Verdict.Passed() && !r.Verdict.Failed():
@@ -23,16 +22,15 @@ func (t *Tally) Add(r Ruling) {
 	}
 }
 
-// Plus returns both together: a provider's batches are one round.
+// Plus returns the sum of two tallies.
 func (t Tally) Plus(other Tally) Tally {
 	return Tally{
 		Passed: t.Passed + other.Passed, Failed: t.Failed + other.Failed, Undecided: t.Undecided + other.Undecided,
 	}
 }
 
-// BreakerOpen reports whether so many proxies of one provider fail at once that the
-// fault is hardly theirs: more than half of those that something is known about.
-// Nothing is replaced while it is open. Pure.
+// BreakerOpen reports whether more than half of the conclusive results failed. That suggests a
+// common cause, so replacements are suspended.
 func (t Tally) BreakerOpen() bool {
-	return t.Failed >= leastMass && 2*t.Failed > t.Passed+t.Failed
+	return t.Failed >= minBreakerFailures && 2*t.Failed > t.Passed+t.Failed
 }

@@ -2,95 +2,90 @@ package probe
 
 import v1 "github.com/egressfleet/egressfleet/api/v1"
 
-// Cause is what one attempt ran into. A verdict follows from it and from what the
-// control probe saw.
+// Cause classifies the outcome of one attempt. Together with the control probe it determines the
+// verdict.
 type Cause string
 
-// The causes. Serialised: add some, never rename one.
+// Causes are stored in workflow history and must not be renamed.
 const (
-	CauseNone Cause = "" // the tunnel stands, and TLS is verified to the target
+	CauseNone Cause = "" // tunnel open and TLS verified
 
-	CauseNotListening Cause = "not_listening" // the proxy's host refuses the connection
-	CauseNotReachable Cause = "not_reachable" // no TCP within the deadline, or no route
-	CauseNoResponse   Cause = "no_response"   // closed without a byte
-	CauseTimeout      Cause = "timeout"       // connected, and no byte within the deadline
+	CauseNotListening Cause = "not_listening" // connection refused
+	CauseNotReachable Cause = "not_reachable" // dial timeout, or no route
+	CauseNoResponse   Cause = "no_response"   // closed without a response
+	CauseTimeout      Cause = "timeout"       // connected, but no response in time
 
 	CauseAuthRequired Cause = "proxy_auth_required"
 	CauseDenied       Cause = "proxy_denied"
-	CauseBadResponse  Cause = "bad_response" // not HTTP, cut off, too long, or no answer to CONNECT
+	CauseBadResponse  Cause = "bad_response" // not HTTP, truncated, too long or an unexpected status
 
 	CauseTLSMismatch Cause = "tls_mismatch"   // the certificate is not the target's
-	CauseNotTLS      Cause = "target_not_tls" // the tunnel carries something else
+	CauseNotTLS      Cause = "target_not_tls" // the tunnel carries another protocol
 
 	CauseTargetDNS         Cause = "target_dns"         // the proxy could not resolve the target
 	CauseTargetUnreachable Cause = "target_unreachable" // the proxy could not connect to it
-	CauseTunnelClosed      Cause = "tunnel_closed"      // opened, then closed or silent before TLS stood
+	CauseTunnelClosed      Cause = "tunnel_closed"      // closed or timed out during the handshake
 
-	CauseBadRequest Cause = "bad_request" // the proxy finds fault with our request
-	CauseOurs       Cause = "ours"        // cut short, or the prober lacks what it needs
+	CauseBadRequest Cause = "bad_request" // the proxy returned 400
+	CauseOurs       Cause = "ours"        // cancelled, or a local error
 	CauseNoTarget   Cause = "no_target"
 )
 
-// rule is what a cause means.
 type rule struct {
-	reason string // one of the reasons of the condition Healthy
-	// excused: a target that cannot be reached directly either may be behind it. Then
-	// nobody is blamed. What a proxy says about itself is never excused by a target.
-	excused bool
-	hint    string // what to look at
+	reason string // reason of the Healthy condition
+	// needsControl is true if a target outage could produce this cause.
+	needsControl bool
+	hint         string // advice for the operator
 }
 
-// rules is the table from causes to verdicts.
 func rules() map[Cause]rule {
 	return map[Cause]rule{
 		CauseNone: {reason: v1.ReasonHealthy},
 
 		CauseNotListening: {reason: v1.ReasonUnreachable, hint: "nothing listens on the proxy's port"},
 		CauseNotReachable: {
-			reason: v1.ReasonUnreachable, excused: true,
-			hint: "port not reachable from prober: look at firewalls between the two",
+			reason: v1.ReasonUnreachable, needsControl: true,
+			hint: "port not reachable from prober: check the firewalls between them",
 		},
-		CauseNoResponse: {reason: v1.ReasonUnreachable, excused: true, hint: "the port is open and the proxy is not well"},
-		CauseTimeout:    {reason: v1.ReasonUnreachable, excused: true, hint: "the port is open and the proxy hangs"},
+		CauseNoResponse: {reason: v1.ReasonUnreachable, needsControl: true, hint: "the proxy closed the connection"},
+		CauseTimeout:    {reason: v1.ReasonUnreachable, needsControl: true, hint: "the port is open and the proxy hangs"},
 
 		CauseAuthRequired: {reason: v1.ReasonAuthRequired, hint: "set or correct spec.healthCheck.proxyAuthRef"},
 		CauseDenied:       {reason: v1.ReasonRefused, hint: "the proxy's rules must allow the prober and the target's port"},
-		CauseBadResponse:  {reason: v1.ReasonBadResponse, hint: "what listens there may be no proxy"},
+		CauseBadResponse:  {reason: v1.ReasonBadResponse, hint: "the listener may not be an HTTP proxy"},
 
 		CauseTLSMismatch: {
-			reason: v1.ReasonTLSIntercepted, excused: true, hint: "somebody else ends TLS between the proxy and the target",
+			reason: v1.ReasonTLSIntercepted, needsControl: true, hint: "TLS is intercepted on the way to the target",
 		},
-		// A target that speaks TLS directly cannot be why a tunnel to it carries something else.
-		CauseNotTLS: {reason: v1.ReasonBadResponse, excused: true, hint: "what comes through the tunnel is not TLS"},
+		// The proxy is at fault only if the control probe shows that the target speaks TLS.
+		CauseNotTLS: {reason: v1.ReasonBadResponse, needsControl: true, hint: "the tunnel does not carry TLS"},
 
-		CauseTargetDNS:         {reason: v1.ReasonNoEgress, excused: true, hint: "the proxy cannot resolve the target"},
-		CauseTargetUnreachable: {reason: v1.ReasonNoEgress, excused: true, hint: "the proxy cannot connect to the target"},
-		CauseTunnelClosed:      {reason: v1.ReasonNoEgress, excused: true, hint: "the tunnel carries nothing"},
+		CauseTargetDNS:         {reason: v1.ReasonNoEgress, needsControl: true, hint: "the proxy cannot resolve the target"},
+		CauseTargetUnreachable: {reason: v1.ReasonNoEgress, needsControl: true, hint: "the proxy cannot connect to the target"},
+		CauseTunnelClosed:      {reason: v1.ReasonNoEgress, needsControl: true, hint: "the tunnel carries no data"},
 
 		CauseBadRequest: {reason: v1.ReasonInconclusive, hint: "the proxy does not understand the probe"},
-		CauseOurs:       {reason: v1.ReasonInconclusive, hint: "the fault is the prober's"},
+		CauseOurs:       {reason: v1.ReasonInconclusive, hint: "the error is local to the prober"},
 		CauseNoTarget:   {reason: v1.ReasonNoTarget, hint: "set health.target for this provider"},
 	}
 }
 
-// Excused reports whether the target may be behind a cause, so that it needs a control
-// probe.
-func (c Cause) Excused() bool { return rules()[c].excused }
+// Excused reports whether a target outage could explain c, so that a control probe is needed.
+func (c Cause) Excused() bool { return rules()[c].needsControl }
 
-// reasonOf returns the verdict's reason; direct says whether the control probe reached
-// the target.
-func reasonOf(c Cause, direct bool) string {
+// reasonOf maps a cause to a reason of the Healthy condition.
+func reasonOf(c Cause, targetUp bool) string {
 	r, known := rules()[c]
-	if !known || r.excused && !direct {
+	if !known || r.needsControl && !targetUp {
 		return v1.ReasonInconclusive
 	}
 	return r.reason
 }
 
-// Blame is whom a verdict speaks of.
+// Blame is the component responsible for a failed probe.
 type Blame string
 
-// Whom a verdict may blame.
+// Values of Blame.
 const (
 	BlameNobody        Blame = ""
 	BlameProxy         Blame = "proxy"
@@ -99,7 +94,7 @@ const (
 	BlameEgress        Blame = "proxy's egress"
 )
 
-// BlameOf returns whom a reason of the condition Healthy blames.
+// BlameOf returns the component responsible for a reason of the Healthy condition.
 func BlameOf(reason string) Blame {
 	switch reason {
 	case v1.ReasonUnreachable, v1.ReasonBadResponse:

@@ -12,15 +12,15 @@ import (
 	"syscall"
 )
 
-// squidError is the header in which squid names its page of error.
-const squidError = "X-Squid-Error"
+// squidErrorHeader names Squid's error page.
+const squidErrorHeader = "X-Squid-Error"
 
-// answerCause says what a final answer to CONNECT means. Pure.
-func answerCause(status int, header textproto.MIMEHeader) Cause {
+// responseCause classifies the final response to CONNECT.
+func responseCause(status int, header textproto.MIMEHeader) Cause {
 	switch {
 	case status >= 200 && status <= 299:
 		return CauseNone
-	case status == http.StatusProxyAuthRequired, status == http.StatusUnauthorized && speaksOfProxyAuth(header):
+	case status == http.StatusProxyAuthRequired, status == http.StatusUnauthorized && isProxyAuthChallenge(header):
 		return CauseAuthRequired
 	case status == http.StatusBadRequest:
 		return CauseBadRequest
@@ -29,7 +29,7 @@ func answerCause(status int, header textproto.MIMEHeader) Cause {
 	case http.StatusUnauthorized, http.StatusPaymentRequired, http.StatusForbidden,
 		http.StatusTooManyRequests, http.StatusUnavailableForLegalReasons:
 		return CauseDenied
-	case http.StatusNotImplemented, http.StatusHTTPVersionNotSupported: // no CONNECT here: a web server
+	case http.StatusNotImplemented, http.StatusHTTPVersionNotSupported: // a web server without CONNECT
 		return CauseBadResponse
 	}
 	switch {
@@ -42,9 +42,9 @@ func answerCause(status int, header textproto.MIMEHeader) Cause {
 	}
 }
 
-// speaksOfProxyAuth tells a proxy that says 401 where it means 407, as tinyproxy does
-// about wrong credentials, from a web server.
-func speaksOfProxyAuth(header textproto.MIMEHeader) bool {
+// isProxyAuthChallenge reports whether a 401 comes from a proxy. Tinyproxy returns 401 instead
+// of 407 for wrong credentials.
+func isProxyAuthChallenge(header textproto.MIMEHeader) bool {
 	return header.Get("Proxy-Authenticate") != "" || isTinyproxy(header)
 }
 
@@ -52,16 +52,16 @@ func isTinyproxy(header textproto.MIMEHeader) bool {
 	return strings.HasPrefix(strings.ToLower(header.Get("Server")), "tinyproxy")
 }
 
-// failedToResolve: squid keeps 500 for names that it cannot resolve.
+// failedToResolve detects Squid's DNS errors, for which it also uses status 500.
 func failedToResolve(status int, header textproto.MIMEHeader) bool {
-	page := header.Get(squidError)
+	page := header.Get(squidErrorHeader)
 	return strings.HasPrefix(page, "ERR_DNS_FAIL") || page != "" && status == http.StatusInternalServerError
 }
 
-// dialCause says what a failed connect to the proxy means. Pure.
+// dialCause classifies a failed dial.
 func dialCause(err error) Cause {
 	switch {
-	case isOurs(err):
+	case isLocalError(err):
 		return CauseOurs
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ECONNRESET):
 		return CauseNotListening
@@ -70,33 +70,32 @@ func dialCause(err error) Cause {
 	}
 }
 
-// isOurs tells faults of the prober's own machine.
-func isOurs(err error) bool {
-	for _, ours := range []error{
+// isLocalError reports whether err was caused by the prober's own machine.
+func isLocalError(err error) bool {
+	for _, local := range []error{
 		syscall.EMFILE, syscall.ENFILE, syscall.EADDRNOTAVAIL, syscall.ENOBUFS, syscall.ENOMEM, syscall.EPERM,
 	} {
-		if errors.Is(err, ours) {
+		if errors.Is(err, local) {
 			return true
 		}
 	}
 	return false
 }
 
-// The faults of an answer that are no faults of the connection.
+// Protocol errors in the response to CONNECT.
 var (
-	errNotHTTP  = errors.New("the answer is not HTTP")
-	errTooLong  = errors.New("the headers do not end")
-	errMangled  = errors.New("the answer is no HTTP answer")
-	errInterims = errors.New("interim answers do not end")
+	errNotHTTP        = errors.New("the response is not HTTP")
+	errTooLong        = errors.New("the response headers are too long")
+	errMalformed      = errors.New("malformed HTTP response")
+	errTooManyInterim = errors.New("too many 1xx responses")
 )
 
-// readCause says what a failed read of the answer means; got is how many bytes had
-// come. Pure.
-func readCause(err error, got int) Cause {
+// readCause classifies a failure to read the response to CONNECT.
+func readCause(err error, bytesRead int) Cause {
 	switch {
-	case isOurs(err):
+	case isLocalError(err):
 		return CauseOurs
-	case got > 0:
+	case bytesRead > 0:
 		return CauseBadResponse
 	case isTimeout(err):
 		return CauseTimeout
@@ -105,7 +104,7 @@ func readCause(err error, got int) Cause {
 	}
 }
 
-// tlsCause says what a failed handshake through the tunnel means. Pure.
+// tlsCause classifies a failed handshake.
 func tlsCause(err error) Cause {
 	if _, plain := errors.AsType[tls.RecordHeaderError](err); plain {
 		return CauseNotTLS
@@ -119,10 +118,10 @@ func tlsCause(err error) Cause {
 	return CauseTLSMismatch
 }
 
-// isAlert: what the other side says in an alert, Go wraps as an error of the network.
+// isAlert detects a TLS alert from the peer, which crypto/tls wraps in a net.OpError.
 func isAlert(err error) bool {
-	_, is := errors.AsType[tls.AlertError](err)
-	return is || strings.Contains(err.Error(), "remote error: tls:")
+	_, ok := errors.AsType[tls.AlertError](err)
+	return ok || strings.Contains(err.Error(), "remote error: tls:")
 }
 
 func isTimeout(err error) bool {

@@ -1,7 +1,6 @@
-// Package probe finds out what a client would meet: TCP to the proxy, CONNECT, TLS
-// verified to the target, one request. It imports api/v1 and the standard library, and
-// knows no Temporal. Start reading at Prober.Probe; cause.go is the table of verdicts,
-// judge.go the thresholds of a round, batch.go a round.
+// Package probe tests a proxy the way a client uses it: it connects, sends CONNECT, verifies the
+// target's TLS certificate and sends one request. A control probe, which bypasses the proxy,
+// distinguishes proxy failures from target outages.
 package probe
 
 import (
@@ -12,16 +11,16 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Limits bound one attempt. Each step has its own, and Total all of them together.
+// Limits holds the timeouts for each step of an attempt and for the whole attempt.
 type Limits struct {
 	Dial      time.Duration // TCP to the proxy
-	Answer    time.Duration // from the request to the end of the answer's head
+	Answer    time.Duration // CONNECT request and response headers
 	Handshake time.Duration // TLS through the tunnel
-	Request   time.Duration // one request, and its answer
+	Request   time.Duration // GET request and response
 	Total     time.Duration
 }
 
-// DefaultLimits let three attempts and two pauses end within 40 s of a round.
+// DefaultLimits returns limits under which three attempts and two pauses take at most 40 s.
 func DefaultLimits() Limits {
 	return Limits{
 		Dial: 3 * time.Second, Answer: 5 * time.Second, Handshake: 4 * time.Second,
@@ -29,76 +28,73 @@ func DefaultLimits() Limits {
 	}
 }
 
-// Prober probes. Its zero value is ready, with the defaults.
+// Prober probes proxies. The zero value uses the defaults.
 type Prober struct {
-	Limits     Limits     // zero: DefaultLimits
-	Thresholds Thresholds // zero: DefaultThresholds
-	// Concurrency is how many attempts of a batch are under way at once; 0: 200.
+	Limits     Limits     // defaults to DefaultLimits
+	Thresholds Thresholds // defaults to DefaultThresholds
+	// Concurrency limits the concurrent attempts in a batch. It defaults to 200.
 	Concurrency int
-	// Dial connects; nil: a net.Dialer, which goes directly whatever HTTP_PROXY says.
+	// Dial defaults to a net.Dialer, which ignores HTTP_PROXY.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// Verdict is what a probe found out. Serialised: add fields, never rename one.
+// Verdict is the result of one probe. It is serialised: add fields, but never rename them.
 type Verdict struct {
-	Reason string `json:"reason"` // one of the reasons of the condition Healthy
+	Reason string `json:"reason"` // reason of the Healthy condition
 	Cause  Cause  `json:"cause,omitempty"`
-	// Text has the facts in a line: status, error, duration, what to look at. It never
-	// holds credentials or a body.
+	// Text is one line with the status, error, duration and advice. It never contains
+	// credentials or a response body.
 	Text string `json:"text"`
-	// EgressIP is the address that the target saw, where it tells.
+	// EgressIP is the client address that the target reported, if any.
 	EgressIP string        `json:"egressIP,omitempty"`
 	Took     time.Duration `json:"took"`
 }
 
-// Passed reports whether the proxy did its work.
+// Passed reports whether the probe succeeded.
 func (v Verdict) Passed() bool { return v.Reason == v1.ReasonHealthy }
 
-// Failed reports whether somebody is to blame. A verdict that neither passed nor
-// failed changes nothing.
+// Failed reports whether the proxy failed. An inconclusive verdict neither passes nor fails.
 func (v Verdict) Failed() bool { return BlameOf(v.Reason) != BlameNobody }
 
-// Control is what the way to the target without a proxy showed.
+// Control is the result of probing the target without a proxy.
 type Control struct {
-	Reached bool   `json:"reached"` // TCP, and TLS verified to the target
+	Reached bool   `json:"reached"` // connected and verified TLS
 	Text    string `json:"text"`
 }
 
-// Probe tries the proxy once. Where the target may be behind a fault, it tries the
-// target directly, too, before it blames the proxy. It returns within Limits.Total, or
-// twice that with a control probe, and soon after ctx ends.
+// Probe probes a proxy once, and adds a control probe if the target could have caused a failure.
+// Each of the two takes at most Limits.Total.
 func (p *Prober) Probe(ctx context.Context, target Target, proxy Proxy) Verdict {
-	f := p.attempt(ctx, target, proxy)
+	out := p.attempt(ctx, target, proxy)
 	var control Control
-	if f.cause.Excused() {
+	if out.cause.Excused() {
 		control = p.Control(ctx, target)
 	}
-	return settle(f, control)
+	return verdictOf(out, control)
 }
 
-// settle makes a verdict of what an attempt found and what the control probe saw. Pure.
-func settle(f finding, control Control) Verdict {
-	v := Verdict{Reason: reasonOf(f.cause, control.Reached), Cause: f.cause, Took: f.took, Text: f.text()}
-	if f.egress.IsValid() {
-		v.EgressIP = f.egress.String()
+func verdictOf(out outcome, control Control) Verdict {
+	v := Verdict{Reason: reasonOf(out.cause, control.Reached), Cause: out.cause, Took: out.took, Text: out.text()}
+	if out.egress.IsValid() {
+		v.EgressIP = out.egress.String()
 	}
 	switch {
-	case !f.cause.Excused():
+	case !out.cause.Excused():
 	case control.Reached:
-		v.Text = join(v.Text, "the target answers directly")
+		v.Text = join(v.Text, "the target is reachable directly")
 	default:
 		v.Text = join(v.Text, "the target cannot be reached directly either: "+control.Text)
 	}
 	return v
 }
 
-// Control tries the target directly.
+// Control probes the target without a proxy.
 func (p *Prober) Control(ctx context.Context, target Target) Control {
 	if target.IsZero() {
 		return Control{Text: "no target"}
 	}
-	f := p.direct(ctx, target)
-	return Control{Reached: f.cause == CauseNone, Text: f.facts()}
+	out := p.direct(ctx, target)
+	return Control{Reached: out.cause == CauseNone, Text: out.summary()}
 }
 
 func (p *Prober) limits() Limits {

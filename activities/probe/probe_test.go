@@ -17,40 +17,40 @@ import (
 	"github.com/egressfleet/egressfleet/internal/echo"
 )
 
-func TestAProxyThatAnswersInTheTargetsPlaceIsNotHealthy(t *testing.T) {
+func TestProbe_RejectsForgedTargetResponse(t *testing.T) {
 	t.Parallel()
-	x := newTarget(t)
-	proxy := serve(t, answers("HTTP/1.1 200 OK\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"))
-	p := probe.Prober{Limits: generous(), Dial: x.dialer(x.address)}
-	v := p.Probe(t.Context(), x.Target, proxy)
+	tgt := newTarget(t)
+	proxy := serve(t, respondWith("HTTP/1.1 200 OK\r\n\r\nHTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"))
+	p := probe.Prober{Limits: longLimits(), Dial: tgt.dialer(tgt.address)}
+	v := p.Probe(t.Context(), tgt.Target, proxy)
 	require.Equal(t, v1.ReasonBadResponse, v.Reason, v.Text)
 }
 
-func TestAnExpiredTargetBlamesNoProxy(t *testing.T) {
+func TestProbe_BadTargetCertificateIsInconclusive(t *testing.T) {
 	t.Parallel()
-	stranger, err := echo.New("target.example")
+	untrusted, err := echo.New("target.example")
 	require.NoError(t, err)
-	x, y := newTarget(t), serveEcho(t, stranger)
-	p := probe.Prober{Limits: generous(), Dial: x.dialer(y.address)} // directly, it has no good certificate either
-	v := p.Probe(t.Context(), x.Target, serve(t, tunnelTo(y.address)))
+	tgt, other := newTarget(t), serveEcho(t, untrusted)
+	p := probe.Prober{Limits: longLimits(), Dial: tgt.dialer(other.address)} // the control probe sees the same certificate
+	v := p.Probe(t.Context(), tgt.Target, serve(t, tunnelTo(other.address)))
 	require.Equal(t, v1.ReasonInconclusive, v.Reason, v.Text)
 }
 
-func TestNobodyListens(t *testing.T) {
+func TestProbe_ClosedPortIsUnreachable(t *testing.T) {
 	t.Parallel()
-	x := newTarget(t)
+	tgt := newTarget(t)
 	l := listener(t)
 	proxy := probe.Proxy{Address: l.Addr().String()}
 	require.NoError(t, l.Close())
-	for _, direct := range []string{x.address, ""} {
-		p := probe.Prober{Limits: generous(), Dial: x.dialer(direct)}
-		v := p.Probe(t.Context(), x.Target, proxy)
-		require.Equal(t, v1.ReasonUnreachable, v.Reason, "no target is behind it")
+	for _, direct := range []string{tgt.address, ""} {
+		p := probe.Prober{Limits: longLimits(), Dial: tgt.dialer(direct)}
+		v := p.Probe(t.Context(), tgt.Target, proxy)
+		require.Equal(t, v1.ReasonUnreachable, v.Reason, "a refused dial does not depend on the target")
 		require.Contains(t, v.Text, "connection refused")
 	}
 }
 
-func TestWithoutATargetNobodyIsTouched(t *testing.T) {
+func TestProbe_DoesNotDialWithoutTarget(t *testing.T) {
 	t.Parallel()
 	p := probe.Prober{Dial: func(context.Context, string, string) (net.Conn, error) {
 		t.Error("dialled")
@@ -62,50 +62,50 @@ func TestWithoutATargetNobodyIsTouched(t *testing.T) {
 	require.False(t, p.Control(t.Context(), probe.Target{}).Reached)
 }
 
-func TestAFaultOfTheProberBlamesNobody(t *testing.T) {
+func TestProbe_LocalErrorIsInconclusive(t *testing.T) {
 	t.Parallel()
-	x := newTarget(t)
-	p := probe.Prober{Limits: generous(), Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
-		if address == x.Address() {
-			return new(net.Dialer).DialContext(ctx, network, x.address) // the target is well
+	tgt := newTarget(t)
+	p := probe.Prober{Limits: longLimits(), Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+		if address == tgt.Address() {
+			return new(net.Dialer).DialContext(ctx, network, tgt.address) // the target is up
 		}
 		return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.EMFILE}
 	}}
-	v := p.Probe(t.Context(), x.Target, probe.Proxy{Address: "192.0.2.7:3128"})
+	v := p.Probe(t.Context(), tgt.Target, probe.Proxy{Address: "192.0.2.7:3128"})
 	require.Equal(t, v1.ReasonInconclusive, v.Reason)
 	require.Contains(t, v.Text, "too many open files")
 }
 
-func TestARoundThatEndsBlamesNobody(t *testing.T) {
+func TestProbe_CancellationIsInconclusive(t *testing.T) {
 	t.Parallel()
-	x := newTarget(t)
+	tgt := newTarget(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	proxy := serve(t, func(conn net.Conn) {
 		readRequest(conn)
 		cancel()
 		hang(conn)
 	})
-	p := probe.Prober{Limits: generous(), Dial: x.dialer(x.address)}
-	v := p.Probe(ctx, x.Target, proxy)
+	p := probe.Prober{Limits: longLimits(), Dial: tgt.dialer(tgt.address)}
+	v := p.Probe(ctx, tgt.Target, proxy)
 	require.Equal(t, v1.ReasonInconclusive, v.Reason)
-	require.Contains(t, v.Text, "the round ended first")
+	require.Contains(t, v.Text, "the probe was cancelled")
 }
 
 // probeInBubble probes an in-memory proxy on synctest's clock, so Verdict.Took is exact.
 func probeInBubble(t *testing.T, limits probe.Limits, handle func(net.Conn)) (v probe.Verdict) {
 	t.Helper()
-	x := newTarget(t)
+	tgt := newTarget(t)
 	synctest.Test(t, func(t *testing.T) {
-		p := probe.Prober{Limits: limits, Dial: pipeDialer(x, handle)}
-		v = p.Probe(t.Context(), x.Target, pipeProxy)
+		p := probe.Prober{Limits: limits, Dial: pipeDialer(tgt, handle)}
+		v = p.Probe(t.Context(), tgt.Target, pipeProxy)
 	})
 	return v
 }
 
-func TestTheWholeAttemptHasAnEndThoughEachStepIsInTime(t *testing.T) {
+func TestProbe_EnforcesTotalTimeout(t *testing.T) {
 	t.Parallel()
-	limits := generous()
-	limits.Total = 50 * time.Millisecond // every step would wait for patience
+	limits := longLimits()
+	limits.Total = 50 * time.Millisecond // shorter than any step's timeout
 	v := probeInBubble(t, limits, hang)
 	require.Equal(t, v1.ReasonInconclusive, v.Reason, v.Text)
 	require.Equal(t, limits.Total, v.Took)
@@ -113,14 +113,14 @@ func TestTheWholeAttemptHasAnEndThoughEachStepIsInTime(t *testing.T) {
 
 func TestProbe_SilentProxyTimesOutAtAnswerLimit(t *testing.T) {
 	t.Parallel()
-	v := probeInBubble(t, impatient(), hang)
+	v := probeInBubble(t, shortLimits(), hang)
 	require.Equal(t, probe.CauseTimeout, v.Cause, v.Text)
-	require.Equal(t, impatient().Answer, v.Took)
+	require.Equal(t, shortLimits().Answer, v.Took)
 }
 
-func TestATunnelThatCarriesNothingIsNoEgress(t *testing.T) {
+func TestProbe_SilentTunnelTimesOutAtHandshakeLimit(t *testing.T) {
 	t.Parallel()
-	limits := generous()
+	limits := longLimits()
 	limits.Handshake = 100 * time.Millisecond
 	v := probeInBubble(t, limits, func(conn net.Conn) {
 		readRequest(conn)
@@ -131,37 +131,37 @@ func TestATunnelThatCarriesNothingIsNoEgress(t *testing.T) {
 	require.Equal(t, limits.Handshake, v.Took)
 }
 
-func TestABannerWithoutAnEndIsKnownAtOnce(t *testing.T) {
+func TestProbe_RejectsNonHTTPBannerImmediately(t *testing.T) {
 	t.Parallel()
-	v := probeInBubble(t, generous(), func(conn net.Conn) {
+	v := probeInBubble(t, longLimits(), func(conn net.Conn) {
 		readRequest(conn)
-		_, _ = io.WriteString(conn, "\x4a\x00\x00\x00\x0b8.0.36") // a database
+		_, _ = io.WriteString(conn, "\x4a\x00\x00\x00\x0b8.0.36") // MySQL greeting
 		hang(conn)
 	})
 	require.Equal(t, v1.ReasonBadResponse, v.Reason, v.Text)
 	require.Zero(t, v.Took)
 }
 
-func TestHeadersMayComeLateAndInPieces(t *testing.T) {
+func TestProbe_AcceptsFragmentedHeaders(t *testing.T) {
 	t.Parallel()
-	x := newTarget(t)
+	tgt := newTarget(t)
 	proxy := serve(t, func(conn net.Conn) {
 		readRequest(conn)
 		for _, b := range []byte("HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\nContent-Length: none\r\n\r\n") {
-			_, _ = conn.Write([]byte{b}) // no chunk follows: what does is the tunnel's
+			_, _ = conn.Write([]byte{b}) // the framing headers must be ignored
 		}
-		splice(conn, x.address)
+		splice(conn, tgt.address)
 	})
-	p := probe.Prober{Limits: generous(), Dial: x.dialer(x.address)}
-	v := p.Probe(t.Context(), x.Target, proxy)
+	p := probe.Prober{Limits: longLimits(), Dial: tgt.dialer(tgt.address)}
+	v := p.Probe(t.Context(), tgt.Target, proxy)
 	require.Equal(t, v1.ReasonHealthy, v.Reason, v.Text)
 	require.Equal(t, "127.0.0.1", v.EgressIP)
 }
 
-func TestWhatAStatusMeans(t *testing.T) {
+func TestProbe_ClassifiesStatusCodes(t *testing.T) {
 	t.Parallel()
-	x := newTarget(t)
-	p := probe.Prober{Limits: generous(), Dial: x.dialer(x.address)}
+	tgt := newTarget(t)
+	p := probe.Prober{Limits: longLimits(), Dial: tgt.dialer(tgt.address)}
 	for head, reason := range map[string]string{
 		"401 Unauthorized\r\nServer: tinyproxy/1.11.1":                 v1.ReasonAuthRequired,
 		"401 Unauthorized\r\nProxy-Authenticate: Basic realm=\"x\"":    v1.ReasonAuthRequired,
@@ -177,30 +177,30 @@ func TestWhatAStatusMeans(t *testing.T) {
 		"502 Bad Gateway":                   v1.ReasonNoEgress,
 		"504 Gateway Timeout":               v1.ReasonNoEgress,
 		"503 Service Unavailable\r\nX-Squid-Error: ERR_DNS_FAIL 0": v1.ReasonNoEgress,
-		"204 No Content":                  v1.ReasonNoEgress, // a tunnel, and then the end
+		"204 No Content":                  v1.ReasonNoEgress, // the tunnel opens, then closes
 		"99 Low":                          v1.ReasonBadResponse,
 		"2000 Long":                       v1.ReasonBadResponse,
 		"+20 Signed":                      v1.ReasonBadResponse,
 		"200 OK\r\n no name: of a header": v1.ReasonBadResponse,
 		strings.Repeat("100 Continue\r\n\r\nHTTP/1.1 ", 20) + "200 Enough": v1.ReasonBadResponse,
 	} {
-		v := p.Probe(t.Context(), x.Target, serve(t, answers("HTTP/1.1 "+head+"\r\n\r\n")))
+		v := p.Probe(t.Context(), tgt.Target, serve(t, respondWith("HTTP/1.1 "+head+"\r\n\r\n")))
 		require.Equal(t, reason, v.Reason, "%s: %s", head, v.Text)
 	}
 }
 
-func TestATargetThatOnlySpeaksTLSIsEnough(t *testing.T) {
+func TestProbe_PassesWithoutEgressIP(t *testing.T) {
 	t.Parallel()
-	x := newTarget(t)
-	x.Path = "/elsewhere"
-	p := probe.Prober{Limits: generous(), Dial: x.dialer(x.address)}
-	v := p.Probe(t.Context(), x.Target, serve(t, tunnelTo(x.address)))
+	tgt := newTarget(t)
+	tgt.Path = "/elsewhere"
+	p := probe.Prober{Limits: longLimits(), Dial: tgt.dialer(tgt.address)}
+	v := p.Probe(t.Context(), tgt.Target, serve(t, tunnelTo(tgt.address)))
 	require.Equal(t, v1.ReasonHealthy, v.Reason, v.Text)
 	require.Empty(t, v.EgressIP)
-	require.Contains(t, v.Text, "it answered 404")
+	require.Contains(t, v.Text, "the target returned 404")
 }
 
-func TestTargetsAreRead(t *testing.T) {
+func TestParseTarget_ValidatesHostAndPort(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"": ":0", "target.example": "target.example:443", "target.example:8443": "target.example:8443",
@@ -223,7 +223,7 @@ func TestTargetsAreRead(t *testing.T) {
 	}
 }
 
-func TestATargetThatWouldEndTheRequestLineIsNotSent(t *testing.T) {
+func TestProbe_RejectsHeaderInjection(t *testing.T) {
 	t.Parallel()
 	p := probe.Prober{Dial: func(context.Context, string, string) (net.Conn, error) {
 		t.Error("dialled")

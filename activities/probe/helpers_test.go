@@ -18,17 +18,16 @@ import (
 	"github.com/egressfleet/egressfleet/internal/echo"
 )
 
-// patience only guards against a hang.
-const patience = time.Minute
+// longWait only guards against a hang.
+const longWait = time.Minute
 
-// generous lets every step that goes well end.
-func generous() probe.Limits {
-	return probe.Limits{Dial: patience, Answer: patience, Handshake: patience, Request: patience, Total: 4 * patience}
+func longLimits() probe.Limits {
+	return probe.Limits{Dial: longWait, Answer: longWait, Handshake: longWait, Request: longWait, Total: 4 * longWait}
 }
 
-// impatient is for tests in which a proxy does not answer.
-func impatient() probe.Limits {
-	l := generous()
+// shortLimits is for tests in which a proxy does not respond.
+func shortLimits() probe.Limits {
+	l := longLimits()
 	l.Answer = 300 * time.Millisecond
 	return l
 }
@@ -42,19 +41,19 @@ func listener(t *testing.T) net.Listener {
 	return l
 }
 
-// target is an echo for target.example, wherever the prober dials it.
+// target is an echo server that poses as target.example.
 type target struct {
 	probe.Target
-	address string // where it really is
+	address string // real loopback address
 }
 
-var theEcho = sync.OnceValues(func() (*echo.Server, error) {
+var sharedEcho = sync.OnceValues(func() (*echo.Server, error) {
 	return echo.New("target.example", "127.0.0.1", "::1", "192.0.2.1", "servfail.invalid")
 })
 
 func newTarget(t *testing.T) target {
 	t.Helper()
-	server, err := theEcho()
+	server, err := sharedEcho()
 	require.NoError(t, err)
 	return serveEcho(t, server)
 }
@@ -62,17 +61,17 @@ func newTarget(t *testing.T) target {
 func serveEcho(t *testing.T, server *echo.Server) target {
 	t.Helper()
 	l := listener(t)
-	ended := make(chan error, 1)
+	done := make(chan error, 1)
 	ctx, cancel := context.WithCancel(context.WithoutCancel(t.Context()))
-	go func() { ended <- server.Serve(ctx, l, slog.New(slog.DiscardHandler)) }()
-	t.Cleanup(func() { cancel(); require.NoError(t, <-ended) })
+	go func() { done <- server.Serve(ctx, l, slog.New(slog.DiscardHandler)) }()
+	t.Cleanup(func() { cancel(); require.NoError(t, <-done) })
 	return target{probe.Target{Host: "target.example", Port: 443, Roots: server.Roots()}, l.Addr().String()}
 }
 
-// dialer sends the target's address where the target is, or nowhere where that is "".
-func (x target) dialer(direct string) func(context.Context, string, string) (net.Conn, error) {
+// dialer redirects dials of the target to direct, or fails them if direct is empty.
+func (tgt target) dialer(direct string) func(context.Context, string, string) (net.Conn, error) {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		if address == x.Address() {
+		if address == tgt.Address() {
 			if direct == "" {
 				return nil, errors.New("no route")
 			}
@@ -82,14 +81,14 @@ func (x target) dialer(direct string) func(context.Context, string, string) (net
 	}
 }
 
-// serve hands each connection to talk, until the test ends.
-func serve(t *testing.T, talk func(net.Conn)) probe.Proxy {
+// serve starts a fake proxy that passes each connection to handle.
+func serve(t *testing.T, handle func(net.Conn)) probe.Proxy {
 	t.Helper()
 	l := listener(t)
-	var open sync.WaitGroup
+	var wg sync.WaitGroup
 	var mu sync.Mutex
 	var conns []net.Conn
-	open.Go(func() {
+	wg.Go(func() {
 		for {
 			conn, err := l.Accept()
 			if err != nil {
@@ -98,9 +97,9 @@ func serve(t *testing.T, talk func(net.Conn)) probe.Proxy {
 			mu.Lock()
 			conns = append(conns, conn)
 			mu.Unlock()
-			open.Go(func() {
+			wg.Go(func() {
 				defer func() { _ = conn.Close() }()
-				talk(conn)
+				handle(conn)
 			})
 		}
 	})
@@ -111,12 +110,12 @@ func serve(t *testing.T, talk func(net.Conn)) probe.Proxy {
 			_ = conn.Close()
 		}
 		mu.Unlock()
-		open.Wait()
+		wg.Wait()
 	})
 	return probe.Proxy{Address: l.Addr().String()}
 }
 
-// readRequest reads a request's head, byte by byte so that nothing after it is taken.
+// readRequest reads request headers byte by byte, so that it consumes no tunnel data.
 func readRequest(conn net.Conn) string {
 	var b strings.Builder
 	one := make([]byte, 1)
@@ -129,21 +128,21 @@ func readRequest(conn net.Conn) string {
 	return b.String()
 }
 
-// splice carries bytes between a client and an address until either ends.
+// splice copies between conn and address until either closes.
 func splice(conn net.Conn, address string) {
-	far, err := net.Dial("tcp", address)
+	upstream, err := net.Dial("tcp", address)
 	if err != nil {
 		return
 	}
-	defer func() { _ = far.Close() }()
+	defer func() { _ = upstream.Close() }()
 	go func() {
-		_, _ = io.Copy(far, conn)
-		_ = far.Close()
+		_, _ = io.Copy(upstream, conn)
+		_ = upstream.Close()
 	}()
-	_, _ = io.Copy(conn, far)
+	_, _ = io.Copy(conn, upstream)
 }
 
-// tunnelTo is a proxy that works: whatever is asked for, it is address.
+// tunnelTo returns a handler that tunnels every request to address.
 func tunnelTo(address string) func(net.Conn) {
 	return func(conn net.Conn) {
 		readRequest(conn)
@@ -152,22 +151,22 @@ func tunnelTo(address string) func(net.Conn) {
 	}
 }
 
-// answers is a proxy that says text to everybody and closes.
-func answers(text string) func(net.Conn) {
+// respondWith returns a handler that sends text and closes.
+func respondWith(text string) func(net.Conn) {
 	return func(conn net.Conn) {
 		readRequest(conn)
 		_, _ = io.WriteString(conn, text)
 	}
 }
 
-// hang reads what is sent and never answers.
+// hang reads the request and never responds.
 func hang(conn net.Conn) { _, _ = io.Copy(io.Discard, conn) }
 
 // pipeDialer connects every dial to handle in memory, for use in a synctest bubble.
 // Direct dials to the target fail.
-func pipeDialer(x target, handle func(net.Conn)) func(context.Context, string, string) (net.Conn, error) {
+func pipeDialer(tgt target, handle func(net.Conn)) func(context.Context, string, string) (net.Conn, error) {
 	return func(_ context.Context, _, address string) (net.Conn, error) {
-		if address == x.Address() {
+		if address == tgt.Address() {
 			return nil, errors.New("no route")
 		}
 		client, server := net.Pipe()

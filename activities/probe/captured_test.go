@@ -16,8 +16,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/echo"
 )
 
-// captured is a case: what a proxy or a thing on its port really sends, what follows,
-// and what it is in the words of those who captured it.
+// captured is a recorded response to CONNECT, with the server's next action and the expected
+// cause.
 type captured struct {
 	Number  int    `json:"number"`
 	Name    string `json:"name"`
@@ -26,10 +26,10 @@ type captured struct {
 	After   string `json:"after"`
 	Target  string `json:"target"`
 	Tunnel  bool   `json:"tunnel"`
-	Reason  string `json:"reason"` // "": healthy
+	Reason  string `json:"reason"` // empty if healthy
 }
 
-func read[T any](t *testing.T, file string) (value T) {
+func readJSON[T any](t *testing.T, file string) (value T) {
 	t.Helper()
 	text, err := os.ReadFile(filepath.Join("testdata", file))
 	require.NoError(t, err)
@@ -37,9 +37,8 @@ func read[T any](t *testing.T, file string) (value T) {
 	return value
 }
 
-// verdicts are what the captured words mean to us, where the target answers directly
-// and where it does not.
-var verdicts = map[string][2]string{
+// wantReasons maps a cause to its reason when the target is up and when it is down.
+var wantReasons = map[string][2]string{
 	"":                    {"Healthy", "Healthy"},
 	"proxy_auth_required": {"AuthRequired", "AuthRequired"},
 	"proxy_denied":        {"Refused", "Refused"},
@@ -50,23 +49,23 @@ var verdicts = map[string][2]string{
 	"target_dns":          {"NoEgress", "Inconclusive"},
 	"target_unreachable":  {"NoEgress", "Inconclusive"},
 	"tunnel_closed":       {"NoEgress", "Inconclusive"},
-	"target_not_tls":      {"BadResponse", "Inconclusive"}, // a target that is TLS directly is
+	"target_not_tls":      {"BadResponse", "Inconclusive"},
 	"bad_request":         {"Inconclusive", "Inconclusive"},
 }
 
-func TestCapturedAnswers(t *testing.T) {
+func TestProbe_ClassifiesCapturedResponses(t *testing.T) {
 	t.Parallel()
-	cases := read[[]captured](t, "answers.json")
+	cases := readJSON[[]captured](t, "answers.json")
 	require.Equal(t, 30, len(cases)) //nolint:testifylint // Len prints them all
 	for _, c := range cases {
 		t.Run(fmt.Sprintf("Case%d %s", c.Number, c.Name), func(t *testing.T) {
 			t.Parallel()
 			for n, direct := range []bool{true, false} {
 				got := c.probe(t, direct)
-				require.Equal(t, verdicts[c.Reason][n], got.Reason, "target answers directly: %t; %s", direct, got.Text)
+				require.Equal(t, wantReasons[c.Reason][n], got.Reason, "target up: %t; %s", direct, got.Text)
 				require.Equal(t, c.Reason, string(got.Cause), got.Text)
 				require.NotEmpty(t, got.Text)
-				require.Less(t, len(got.Text), 500, "no body, and no endless header")
+				require.Less(t, len(got.Text), 500, "text must omit bodies and long headers")
 				require.NotContains(t, got.Text, "filler")
 				if c.Reason == "" {
 					require.Equal(t, "127.0.0.1", got.EgressIP)
@@ -76,46 +75,46 @@ func TestCapturedAnswers(t *testing.T) {
 	}
 }
 
-// probe plays the case to a prober whose target can be reached directly, or not.
+// probe replays the case to a prober. direct selects whether the control probe succeeds.
 func (c captured) probe(t *testing.T, direct bool) probe.Verdict {
 	t.Helper()
 	sent, err := os.ReadFile(filepath.Join("testdata", "connect", c.File))
 	require.NoError(t, err)
-	x := newTarget(t)
-	asked, err := probe.ParseTarget(hostOf(t, c.Request))
+	tgt := newTarget(t)
+	requested, err := probe.ParseTarget(hostOf(t, c.Request))
 	require.NoError(t, err)
-	x.Host, x.Port = asked.Host, asked.Port
-	far := x.address
+	tgt.Host, tgt.Port = requested.Host, requested.Port
+	upstream := tgt.address
 	if c.Target == "tls-wrong-cert" {
-		stranger, err := echo.New("target.example")
+		untrusted, err := echo.New("target.example")
 		require.NoError(t, err)
-		far = serveEcho(t, stranger).address
+		upstream = serveEcho(t, untrusted).address
 	}
 	requests := make(chan string, 1)
 	proxy := serve(t, func(conn net.Conn) {
 		requests <- readRequest(conn)
-		c.play(conn, sent, far)
+		c.replay(conn, sent, upstream)
 	})
-	p := probe.Prober{Limits: generous(), Dial: x.dialer("")}
+	p := probe.Prober{Limits: longLimits(), Dial: tgt.dialer("")}
 	if c.After == "silent" {
-		p.Limits = impatient()
+		p.Limits = shortLimits()
 	}
 	if direct {
-		p.Dial = x.dialer(x.address)
+		p.Dial = tgt.dialer(tgt.address)
 	}
 	if c.Number == 255 { // captured with user u and password p
 		proxy.Credentials, err = probe.ParseCredentials("u:p")
 		require.NoError(t, err)
 	}
-	v := p.Probe(t.Context(), x.Target, proxy)
+	v := p.Probe(t.Context(), tgt.Target, proxy)
 	if request := <-requests; c.Name != "squid-400-tls-to-plain-port" {
-		require.Equal(t, c.Request, request, "the same request as the captured one")
+		require.Equal(t, c.Request, request, "request differs from the capture")
 	}
 	return v
 }
 
-// play sends the bytes and does what came after them.
-func (c captured) play(conn net.Conn, sent []byte, far string) {
+// replay sends the captured response and performs the action in c.After.
+func (c captured) replay(conn net.Conn, sent []byte, upstream string) {
 	_, _ = conn.Write(sent)
 	switch c.After {
 	case "tunnel":
@@ -123,16 +122,16 @@ func (c captured) play(conn net.Conn, sent []byte, far string) {
 			hang(conn)
 			return
 		}
-		splice(conn, far)
+		splice(conn, upstream)
 	case "keep-open", "silent":
 		hang(conn)
 	case "close", "close-after-headers":
-		// What the prober sends must be read, or its answer is lost in a reset.
+		// Drain the connection, or a TCP reset could discard the response.
 		_ = conn.(*net.TCPConn).CloseWrite()
-		_ = conn.SetReadDeadline(time.Now().Add(patience))
+		_ = conn.SetReadDeadline(time.Now().Add(longWait))
 		_, _ = io.Copy(io.Discard, conn)
 	default:
-		panic("unknown end of a case: " + c.After)
+		panic("unknown action: " + c.After)
 	}
 }
 
@@ -140,12 +139,12 @@ func hostOf(t *testing.T, request string) string {
 	t.Helper()
 	var host string
 	if _, err := fmt.Sscanf(request, "CONNECT %s HTTP/1.1", &host); err != nil {
-		return "target.example:443" // what was sent was no CONNECT
+		return "target.example:443" // the captured request is not a CONNECT
 	}
 	return host
 }
 
-// sequence is a case of thresholds.
+// sequence is a series of probe results and the expected health after each.
 type sequence struct {
 	Number int            `json:"number"`
 	Name   string         `json:"name"`
@@ -156,33 +155,32 @@ type sequence struct {
 	States []probe.Health `json:"states"`
 }
 
-func TestCapturedSequences(t *testing.T) {
+func TestJudge_MatchesCapturedSequences(t *testing.T) {
 	t.Parallel()
-	cases := read[[]sequence](t, "sequences.json")
+	cases := readJSON[[]sequence](t, "sequences.json")
 	require.Len(t, cases, 4)
 	for _, c := range cases {
 		t.Run(fmt.Sprintf("Case%d %s", c.Number, c.Name), func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, c.States, c.play())
+			require.Equal(t, c.States, c.replay())
 		})
 	}
 }
 
-// play feeds the probes to as many rounds as they fill, and returns what the proxy is
-// called after each.
-func (c sequence) play() (states []probe.Health) {
-	now := probe.Health(c.Start)
+// replay feeds the probes to Judge and returns the health after each.
+func (c sequence) replay() (states []probe.Health) {
+	health := probe.Health(c.Start)
 	if c.Start == "unknown" {
-		now = probe.HealthUnknown
+		health = probe.HealthUnknown
 	}
-	var tries []probe.Verdict
+	var attempts []probe.Verdict
 	for _, p := range c.Probes {
-		tries = append(tries, map[string]probe.Verdict{"ok": passed, "fail": failed}[p])
-		ruling, again := probe.Judge(now, tries, probe.Thresholds{Fall: c.Fall, Rise: c.Rise})
-		if now = ruling.Health; !again {
-			tries = nil
+		attempts = append(attempts, map[string]probe.Verdict{"ok": passed, "fail": failed}[p])
+		result, again := probe.Judge(health, attempts, probe.Thresholds{Fall: c.Fall, Rise: c.Rise})
+		if health = result.Health; !again {
+			attempts = nil
 		}
-		states = append(states, now)
+		states = append(states, health)
 	}
 	return states
 }

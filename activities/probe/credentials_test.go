@@ -17,12 +17,12 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// A hostile or careless proxy repeats what it was sent, wherever it can.
-func TestCredentialsAreNowhereWhateverTheProxyDoes(t *testing.T) {
+// A hostile or careless proxy may echo credentials anywhere in its response.
+func TestCredentials_NeverLeak(t *testing.T) {
 	t.Parallel()
 	const user, password = "sentinel-user", "sentinel-password"
-	x := newTarget(t)
-	repeat := func(format string) func(net.Conn) {
+	tgt := newTarget(t)
+	echoAuth := func(format string) func(net.Conn) {
 		return func(conn net.Conn) {
 			request := readRequest(conn)
 			_, token, _ := strings.Cut(request, "Basic ")
@@ -31,38 +31,38 @@ func TestCredentialsAreNowhereWhateverTheProxyDoes(t *testing.T) {
 			_, _ = fmt.Fprintf(conn, format, token, plain)
 		}
 	}
-	for name, talk := range map[string]func(net.Conn){
-		"in the reason phrase": repeat("HTTP/1.1 407 %s %s\r\n\r\n"),
-		"in squid's header":    repeat("HTTP/1.1 503 x\r\nX-Squid-Error: %s %s\r\n\r\n"),
-		"in the body":          repeat("HTTP/1.1 403 x\r\n\r\n%s %s"),
-		"in the place of HTTP": repeat("%s %s\r\n"),
-		"in the status":        repeat("HTTP/1.1 %s %s\r\n\r\n"),
-		"in the tunnel":        repeat("HTTP/1.1 200 x\r\n\r\n%s %s"),
-		"with a good tunnel":   tunnelTo(x.address),
-		"in the good answer": func(conn net.Conn) {
-			repeat("HTTP/1.1 200 %s %s\r\n\r\n")(conn)
-			splice(conn, x.address)
+	for name, handle := range map[string]func(net.Conn){
+		"in the reason phrase": echoAuth("HTTP/1.1 407 %s %s\r\n\r\n"),
+		"in squid's header":    echoAuth("HTTP/1.1 503 x\r\nX-Squid-Error: %s %s\r\n\r\n"),
+		"in the body":          echoAuth("HTTP/1.1 403 x\r\n\r\n%s %s"),
+		"instead of HTTP":      echoAuth("%s %s\r\n"),
+		"in the status":        echoAuth("HTTP/1.1 %s %s\r\n\r\n"),
+		"in the tunnel":        echoAuth("HTTP/1.1 200 x\r\n\r\n%s %s"),
+		"with a good tunnel":   tunnelTo(tgt.address),
+		"in a 200 response": func(conn net.Conn) {
+			echoAuth("HTTP/1.1 200 %s %s\r\n\r\n")(conn)
+			splice(conn, tgt.address)
 		},
-		"by closing": func(net.Conn) {},
+		"connection closed": func(net.Conn) {},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			proxy := serve(t, talk)
+			proxy := serve(t, handle)
 			proxy.Credentials = credentials(t, user+":"+password)
-			p := probe.Prober{Limits: impatient(), Dial: x.dialer(x.address)}
-			rulings := p.Batch(t.Context(), []probe.Job{{Proxy: proxy, Target: x.Target}}, nil)
-			said := shown(t, rulings, proxy, p.OpenProxy(t.Context(), x.Target, proxy))
-			require.NotEmpty(t, rulings[0].Verdict.Text)
+			p := probe.Prober{Limits: shortLimits(), Dial: tgt.dialer(tgt.address)}
+			results := p.Batch(t.Context(), []probe.Job{{Proxy: proxy, Target: tgt.Target}}, nil)
+			output := renderAll(t, results, proxy, p.OpenProxy(t.Context(), tgt.Target, proxy))
+			require.NotEmpty(t, results[0].Verdict.Text)
 			token := base64.StdEncoding.EncodeToString([]byte(user + ":" + password))
 			for _, secret := range []string{user, password, token} {
-				require.NotContains(t, said, secret)
+				require.NotContains(t, output, secret)
 			}
 		})
 	}
 }
 
-// shown is everything that values turn into when they are printed, logged or sent.
-func shown(t *testing.T, values ...any) string {
+// renderAll formats values with fmt, JSON and slog.
+func renderAll(t *testing.T, values ...any) string {
 	t.Helper()
 	var b bytes.Buffer
 	log := slog.New(slog.NewJSONHandler(&b, nil))
@@ -78,23 +78,23 @@ func shown(t *testing.T, values ...any) string {
 	return b.String()
 }
 
-func TestTheProbeOfAnOpenProxySendsNoCredentials(t *testing.T) {
+func TestOpenProxy_SendsNoCredentials(t *testing.T) {
 	t.Parallel()
-	x := newTarget(t)
+	tgt := newTarget(t)
 	requests := make(chan string, 2)
 	proxy := serve(t, func(conn net.Conn) {
 		requests <- readRequest(conn)
 		_, _ = io.WriteString(conn, needsAuth)
 	})
 	proxy.Credentials = credentials(t, "sentinel-user:sentinel-password")
-	p := probe.Prober{Limits: generous(), Dial: x.dialer(x.address)}
-	require.Equal(t, v1.ConditionFalse, p.OpenProxy(t.Context(), x.Target, proxy).Status)
+	p := probe.Prober{Limits: longLimits(), Dial: tgt.dialer(tgt.address)}
+	require.Equal(t, v1.ConditionFalse, p.OpenProxy(t.Context(), tgt.Target, proxy).Status)
 	for range 2 {
 		require.NotContains(t, <-requests, "Authorization")
 	}
 }
 
-func TestCredentialsThatAreNoneAreRefusedWithoutBeingShown(t *testing.T) {
+func TestParseCredentials_ErrorsOmitInput(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"sentinel", ":sentinel", "sentinel:a\r\nb", "", "sentinel:\x00"} {
 		_, err := probe.ParseCredentials(text)
