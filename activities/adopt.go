@@ -17,127 +17,123 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// adopting is how many proxies are started at once.
-const adopting = 8
+const maxConcurrentStarts = 8
 
-// Adoption brings the proxies of instances back that no workflow owns.
+// Activities restarts the workflows of instances that have lost theirs.
 type Adoption struct {
 	Instances *Instances
 	Fleet     Adopters
 }
 
-// Adopters is what an adoption asks of the fleet. The worker makes one of its client.
+// Fleet is the part of the fleet client that adoption needs.
 type Adopters interface {
 	Owners
-	// FromMarks returns the proxy that the marks of an instance tell of, or which mark
-	// cannot be read.
+	// FromMarks rebuilds a proxy from an instance's marks. The error names the unreadable mark.
 	FromMarks(m Marked) (v1.Proxy, error)
-	// Adopt starts that proxy. One that is there by now is ErrOwned.
+	// Adopt starts the proxy's workflow. It returns ErrOwned if one already exists.
 	Adopt(ctx context.Context, m Marked) error
 }
 
-// ErrOwned says that an instance to adopt has an owner by now.
-var ErrOwned = errors.New("a workflow of that name is there by now")
+// ErrOwned means that a workflow with the owner's name was started in the meantime.
+var ErrOwned = errors.New("a workflow with that name already exists")
 
-// Marked is an instance as its marks tell of it.
+// Marks is the metadata stored on an instance, from which its proxy can be rebuilt.
 type Marked struct {
 	Provider, ID, UID, Owner, SpecMark string
-	// Orphan takes it over also where a workflow of its owner has ended.
+	// Orphan allows adoption even if the owner has a closed workflow.
 	Orphan bool
 }
 
-// AdoptInput says which provider's instances are adopted, and how.
+// Input is the input of AdoptInstances.
 type AdoptInput struct {
 	Provider string `json:"provider"`
-	Plan     bool   `json:"plan,omitempty"` // start nothing
-	// Orphans also adopts what orphan collection would delete: the workflow of its owner has
-	// ended, or is missing where it should be known.
+	Plan     bool   `json:"plan,omitempty"` // dry run
+	// Orphans also adopts instances that garbage collection would delete.
 	Orphans bool `json:"orphans,omitempty"`
-	// Contested are the claims that more than one provider lists.
+	// Contested holds the claim keys that more than one provider lists. See RollCall.
 	Contested []string `json:"contested,omitempty"`
 }
 
-// AdoptReport is what a listing shows, what was adopted, and why the rest was not.
+// AdoptReport is the result of AdoptInstances.
 type AdoptReport struct {
 	Provider  string   `json:"provider"`
 	Listed    int      `json:"listed"`            // instances of this installation
-	Omitted   []string `json:"omitted,omitempty"` // what the listing could not read
-	Living    int      `json:"living,omitempty"`  // have their workflow
+	Omitted   []string `json:"omitted,omitempty"` // locations that could not be listed
+	Living    int      `json:"living,omitempty"`  // already have a running workflow
 	Adoptable int      `json:"adoptable"`
 	Adopted   int      `json:"adopted"`
-	Orphans   int      `json:"orphans,omitempty"` // are orphan collection's business
-	Leaving   int      `json:"leaving,omitempty"` // are being deleted at the backend
-	// Left are those without an owner that could not be adopted.
+	Orphans   int      `json:"orphans,omitempty"` // left to garbage collection
+	Leaving   int      `json:"leaving,omitempty"` // being deleted by the backend
+	// Left counts the unowned instances that could not be adopted.
 	Left int `json:"left,omitempty"`
-	// Claims are what was left, what is adopted, and the others, in this order; Unlisted
-	// counts those that are not among them.
+	// Claims lists failures first, then adoptable instances, then the rest. Unlisted counts the
+	// entries dropped to limit the payload size.
 	Claims   []Claim `json:"claims,omitempty"`
 	Unlisted int     `json:"unlisted,omitempty"`
 }
 
-// Claim is one instance, and what becomes of it.
+// Finding is the outcome for one instance.
 type Claim struct {
 	ID        string    `json:"id"`
 	UID       string    `json:"uid,omitempty"`
 	Owner     string    `json:"owner,omitempty"`
 	CreatedAt time.Time `json:"createdAt,omitzero"`
-	// CloudInit is one of the words below.
+	// CloudInit is one of the CloudInit constants.
 	CloudInit string `json:"cloudInit,omitempty"`
 	Why       string `json:"why"`
 	Proof     string `json:"proof,omitempty"`
-	Adopt     bool   `json:"adopt,omitempty"` // it is to be adopted
+	Adopt     bool   `json:"adopt,omitempty"` // selected for adoption
 	Adopted   bool   `json:"adopted,omitempty"`
-	Error     string `json:"error,omitempty"` // why it could not be adopted
+	Error     string `json:"error,omitempty"` // why adoption failed
 }
 
-// RollPage is how many claims one roll call returns at most: 220 kB of them, while 256 KiB
-// may be in one event of a history.
+// PageSize is the most keys that RollCall returns. They take 220 kB, which is below Temporal's
+// payload warning at 256 KiB.
 const RollPage = 20_000
 
-// RollCall returns what the instances of a provider claim, each owner and each UID as a
-// few characters that stand for it: a proxy has one instance, so what two providers list
-// is contested. They are sorted, and those behind after, RollPage at most: where there are
-// so many, more may follow.
+// RollCall returns a provider's claim keys, which are short hashes of each instance's owner and
+// UID. A proxy has one instance, so a key that two providers list is a conflict.
+//
+// The keys are sorted and greater than after. A full page means that more may follow.
 func (a *Adoption) RollCall(ctx context.Context, provider, after string) ([]string, error) {
 	return call(ctx, a.Instances, provider, func(ctx context.Context, p providers.Provider) ([]string, error) {
 		all, err := listed(ctx, provider, p)
-		var roll []string
+		var keys []string
 		for _, i := range all.Instances {
 			if i.Installation == a.Instances.Installation && !i.Deleting {
-				roll = append(roll, claimsOf(i)...)
+				keys = append(keys, claimKeys(i)...)
 			}
 		}
-		return pageOf(roll, after), err
+		return pageAfter(keys, after), err
 	})
 }
 
-// pageOf is the page of a roll behind a claim. It is pure.
-func pageOf(roll []string, after string) []string {
-	slices.Sort(roll)
-	roll = slices.Compact(roll)
-	from, found := slices.BinarySearch(roll, after)
+// pageAfter sorts keys in place and returns the page that follows after.
+func pageAfter(keys []string, after string) []string {
+	slices.Sort(keys)
+	keys = slices.Compact(keys)
+	from, found := slices.BinarySearch(keys, after)
 	if found {
 		from++
 	}
-	return roll[from:min(len(roll), from+RollPage)]
+	return keys[from:min(len(keys), from+RollPage)]
 }
 
-// claimsOf are what an instance claims; empty marks claim nothing.
-func claimsOf(i providers.Instance) (claims []string) {
+// claimKeys hashes an instance's owner and UID, skipping empty ones.
+func claimKeys(i providers.Instance) (claims []string) {
 	for _, mark := range [][2]string{{"owner", i.Owner}, {"uid", i.UID}} {
 		if mark[1] == "" {
 			continue
 		}
-		const enough = 6 // bytes: of 10,000 instances two that differ are taken for one once in a million times
+		const keyBytes = 6 // about a one in a million chance of a collision among 10,000 instances
 		sum := sha256.Sum256([]byte(mark[0] + "=" + mark[1]))
-		claims = append(claims, base64.RawURLEncoding.EncodeToString(sum[:enough]))
+		claims = append(claims, base64.RawURLEncoding.EncodeToString(sum[:keyBytes]))
 	}
 	return claims
 }
 
-// AdoptInstances lists the backend first, asks about the owners, and starts a proxy for
-// each instance that has none. An error is one of the listing, or of Temporal's list of
-// the living: nothing was adopted then. Repeating it adopts nothing twice.
+// AdoptInstances starts a proxy workflow for each instance that has none. It is idempotent. An
+// error means that listing the instances or the proxies failed, and nothing was adopted.
 func (a *Adoption) AdoptInstances(ctx context.Context, in AdoptInput) (AdoptReport, error) {
 	return call(ctx, a.Instances, in.Provider, func(ctx context.Context, p providers.Provider) (AdoptReport, error) {
 		ctx, cancel := inTime(ctx)
@@ -147,12 +143,12 @@ func (a *Adoption) AdoptInstances(ctx context.Context, in AdoptInput) (AdoptRepo
 			return AdoptReport{}, err
 		}
 		o := &Orphans{Instances: a.Instances, Owners: a.Fleet}
-		b, err := o.bench(ctx, SweepInput{})
+		b, err := o.loadPolicy(ctx, SweepInput{})
 		if err != nil {
 			return AdoptReport{}, err
 		}
-		c := &custody{Adoption: a, in: in, bench: b, instances: all.Instances}
-		c.rule(ctx)
+		c := &run{Adoption: a, in: in, owners: b, instances: all.Instances}
+		c.decideAll(ctx)
 		if !in.Plan {
 			c.adoptAll(ctx)
 		}
@@ -162,88 +158,85 @@ func (a *Adoption) AdoptInstances(ctx context.Context, in AdoptInput) (AdoptRepo
 	})
 }
 
-// custody is one adoption on one provider.
-type custody struct {
+// run holds the state of one AdoptInstances call.
+type run struct {
 	*Adoption
 	in        AdoptInput
-	bench     bench
+	owners    policy
 	instances []providers.Instance
-	rulings   []custodyRuling // about each of them
+	decisions []adoptDecision // parallel to instances
 }
 
-// rule rules about every instance, in their order.
-func (c *custody) rule(ctx context.Context) {
-	c.rulings = make([]custodyRuling, len(c.instances))
-	claims := rivals(c.instances, c.bench.installation, c.in.Contested)
+func (c *run) decideAll(ctx context.Context) {
+	c.decisions = make([]adoptDecision, len(c.instances))
+	claims := countClaims(c.instances, c.owners.installation, c.in.Contested)
 	var group errgroup.Group
 	group.SetLimit(asking)
 	for i := range c.instances {
 		group.Go(func() error {
-			c.rulings[i] = c.ask(ctx, c.instances[i], claims)
+			c.decisions[i] = c.decide(ctx, c.instances[i], claims)
 			return nil
 		})
 	}
 	_ = group.Wait()
 }
 
-// ask rules about an instance, by what primary storage says about its owner where its
-// marks do not settle it.
-func (c *custody) ask(ctx context.Context, i providers.Instance, claims map[string]int) custodyRuling {
-	spec, unread := c.Fleet.FromMarks(c.marked(i))
-	seen := evidence{instance: i, unread: unread, rivals: rivalsOf(i, claims)}
-	r, settled := c.bench.claim(seen)
-	if !settled {
+// decide classifies an instance. It looks up the owner only if the marks are not conclusive.
+func (c *run) decide(ctx context.Context, i providers.Instance, claims map[string]int) adoptDecision {
+	spec, marksErr := c.Fleet.FromMarks(c.marks(i))
+	cand := candidate{instance: i, marksErr: marksErr, conflict: describeConflict(i, claims)}
+	d, decided := c.owners.decideFromMarks(cand)
+	if !decided {
 		owner, err := c.Fleet.Owner(ctx, i.Owner, i.UID)
-		r = c.bench.custody(seen, owner, err, c.in.Orphans)
+		d = c.owners.decideFromOwner(cand, owner, err, c.in.Orphans)
 	}
-	r.cloudInit = cloudInitOf(spec.Spec.CloudInit, unread)
-	return r
+	d.cloudInit = cloudInitSource(spec.Spec.CloudInit, marksErr)
+	return d
 }
 
-func (c *custody) marked(i providers.Instance) Marked {
+func (c *run) marks(i providers.Instance) Marked {
 	return Marked{
 		Provider: c.in.Provider, ID: i.ID, UID: i.UID, Owner: i.Owner, SpecMark: i.SpecMark, Orphan: c.in.Orphans,
 	}
 }
 
-// adoptAll starts the proxies of those that are to be adopted.
-func (c *custody) adoptAll(ctx context.Context) {
+func (c *run) adoptAll(ctx context.Context) {
 	var adopted atomic.Int64
 	var group errgroup.Group
-	group.SetLimit(adopting)
-	for i := range c.rulings {
-		if c.rulings[i].fate != fateAdopt {
+	group.SetLimit(maxConcurrentStarts)
+	for i := range c.decisions {
+		if c.decisions[i].outcome != outcomeAdopt {
 			continue
 		}
 		group.Go(func() error {
 			c.adopt(ctx, i)
-			providers.Progress(ctx, adopted.Add(1), int64(len(c.rulings)), "instances adopted")
+			providers.Progress(ctx, adopted.Add(1), int64(len(c.decisions)), "instances adopted")
 			return nil
 		})
 	}
 	_ = group.Wait()
 }
 
-// adopt starts one proxy. Somebody else may have been faster: then who was is asked.
-func (c *custody) adopt(ctx context.Context, n int) {
-	i, r := c.instances[n], &c.rulings[n]
+// adopt starts one proxy. If it loses a race with another starter, it reclassifies the instance.
+func (c *run) adopt(ctx context.Context, n int) {
+	i, d := c.instances[n], &c.decisions[n]
 	log := providers.Logger(ctx).With(slog.String("id", i.ID), slog.String("uid", i.UID), slog.String("owner", i.Owner))
 	err := ctx.Err()
 	if err == nil {
-		err = c.Fleet.Adopt(ctx, c.marked(i))
+		err = c.Fleet.Adopt(ctx, c.marks(i))
 	}
 	switch {
 	case err == nil:
-		r.adopted = true
-		log.Info("an instance was adopted")
+		d.adopted = true
+		log.Info("instance adopted")
 	case errors.Is(err, ErrOwned):
-		owner, asked := c.Fleet.Owner(ctx, i.Owner, i.UID)
-		word := r.cloudInit
-		*r = c.bench.custody(evidence{instance: i}, owner, asked, false)
-		r.cloudInit = word
-		log.Info("an instance has an owner by now", slog.String("why", r.why))
+		owner, lookupErr := c.Fleet.Owner(ctx, i.Owner, i.UID)
+		cloudInit := d.cloudInit
+		*d = c.owners.decideFromOwner(candidate{instance: i}, owner, lookupErr, false)
+		d.cloudInit = cloudInit
+		log.Info("instance already has an owner", slog.String("why", d.reason))
 	default:
-		r.fault = cutTo(fmt.Sprintf("not adopted: %s; asking again is harmless", err), proofKept)
-		log.Warn("an instance was not adopted", slog.String("error", r.fault))
+		d.errText = cutTo(fmt.Sprintf("not adopted: %s; it is safe to retry", err), proofKept)
+		log.Warn("failed to adopt instance", slog.String("error", d.errText))
 	}
 }

@@ -5,37 +5,34 @@ import (
 	"fmt"
 )
 
-// Budget bounds what a result lists: a server warns of a payload over 256 KiB, and
-// fails one over 2 MiB.
+// Budget is the number of list items and bytes that a result may still hold.
 type Budget struct{ Lines, Bytes int }
 
-// ReportBudget is for the lines of one report, and for those of a result of several.
+// NewBudget returns the budget for one activity or workflow result.
 func ReportBudget() Budget { return Budget{Lines: 500, Bytes: 160 << 10} }
 
-// Take returns the first of all that the budget allows, and takes them off it. It
-// measures them as they are stored.
-func Take[T any](b *Budget, all []T) []T {
-	for i, line := range all {
-		raw, err := json.Marshal(line)
+// Take returns the longest prefix of items whose JSON fits in b, and deducts it from b.
+func Take[T any](b *Budget, items []T) []T {
+	for i, item := range items {
+		raw, err := json.Marshal(item)
 		if b.Lines--; err != nil || b.Lines < 0 || len(raw) > b.Bytes {
-			b.Lines, b.Bytes = 0, 0 // what follows would be out of order
-			return all[:i:i]
+			b.Lines, b.Bytes = 0, 0 // later items must not overtake the dropped ones
+			return items[:i:i]
 		}
 		b.Bytes -= len(raw) + 1
 	}
-	return all
+	return items
 }
 
-// omittedKept is how many places that a listing left out are named.
-const omittedKept = 50
+const maxOmitted = 50
 
-// someOf names the first places, and counts the others.
-func someOf(omitted []string) (some []string) {
-	for i, place := range omitted {
-		if i == omittedKept {
-			return append(some, fmt.Sprintf("and %d more", len(omitted)-i))
+// SummarizeOmitted returns the first locations that a listing skipped, and a count of the rest.
+func someOf(omitted []string) (names []string) {
+	for i, location := range omitted {
+		if i == maxOmitted {
+			return append(names, fmt.Sprintf("and %d more", len(omitted)-i))
 		}
-		some = append(some, cutTo(place, proofKept))
+		names = append(names, cutTo(location, proofKept))
 	}
-	return some
+	return names
 }

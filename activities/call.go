@@ -13,73 +13,71 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// grace is how long a provider has to return once its context has ended.
-const grace = 3 * time.Second
+// gracePeriod is how long a provider has to return after its context is done.
+const gracePeriod = 3 * time.Second
 
-// result is what a provider call came to.
+// Result is the outcome of a provider call.
 type result[T any] struct {
 	out T
 	err error
 }
 
-// call finds the provider, gives the call a deadline of its own, beats while it runs
-// and puts its error on the wire.
+// Provider calls fn with the named provider. It sets a deadline, sends heartbeats while fn runs
+// and encodes the error for the workflow.
 func call[T any](
-	ctx context.Context, a *Instances, name string, do func(context.Context, providers.Provider) (T, error),
+	ctx context.Context, a *Instances, name string, fn func(context.Context, providers.Provider) (T, error),
 ) (out T, err error) {
 	p, release, ok := a.Lookup(name)
 	if !ok {
 		return out, ToApplicationError(providers.Wrap(providers.ErrPermanent, "lookup", name, "", errNotConfigured))
 	}
-	ctx, cancel := withinAttempt(logging(ctx, name))
+	ctx, cancel := withinAttempt(withLogger(ctx, name))
 	defer cancel()
 	ctx, stop := beating(ctx)
 	defer stop()
-	ctx, leave := takeUp(ctx, release)
+	ctx, unref := withRefCount(ctx, release)
 	r := outlive(ctx, name, func(ctx context.Context) (T, error) {
-		defer leave() // not before: a call that hangs has the provider still
-		return do(ctx, p)
+		defer unref() // a hung call still uses the provider
+		return fn(ctx, p)
 	})
 	return r.out, lastWord(ctx, ToApplicationError(r.err))
 }
 
-// outlive returns what a provider says, or says for it that it does not return: a
-// call that hangs keeps its goroutine, and never a slot of the worker. A panic is an
-// error like any other.
-func outlive[T any](ctx context.Context, name string, do func(context.Context) (T, error)) result[T] {
-	answered := make(chan result[T], 1)
+// Guard runs fn and turns a panic or a hang into a transient error. A hung call leaks its
+// goroutine but frees the worker's activity slot.
+func outlive[T any](ctx context.Context, name string, fn func(context.Context) (T, error)) result[T] {
+	done := make(chan result[T], 1)
 	go func() {
 		var r result[T]
 		defer func() {
 			if p := recover(); p != nil {
 				r.err = providers.Wrap(providers.ErrTransient, "call", name, "", fmt.Errorf("the provider panicked: %v", p))
 			}
-			answered <- r
+			done <- r
 		}()
-		r.out, r.err = do(ctx)
+		r.out, r.err = fn(ctx)
 	}()
 	select {
-	case r := <-answered:
+	case r := <-done:
 		return r
 	case <-ctx.Done():
 	}
 	select {
-	case r := <-answered:
+	case r := <-done:
 		return r
-	case <-time.After(grace):
+	case <-time.After(gracePeriod):
 		return result[T]{err: providers.Wrap(providers.ErrTransient, "call", name, "",
-			fmt.Errorf("the provider does not return, %s after its deadline: %w", grace, context.Cause(ctx)))}
+			fmt.Errorf("the provider did not return within %s of its deadline: %w", gracePeriod, context.Cause(ctx)))}
 	}
 }
 
-// logging returns a context whose logger names the proxy and the provider.
-func logging(ctx context.Context, provider string) context.Context {
+func withLogger(ctx context.Context, provider string) context.Context {
 	return providers.WithLogger(ctx, providers.Logger(ctx).With(
 		slog.String("workflow", activity.GetInfo(ctx).WorkflowExecution.ID), slog.String("provider", provider)))
 }
 
-// withinAttempt ends a call before its attempt ends: what the backend said last then
-// reaches the workflow instead of a bare timeout.
+// AttemptContext returns a context that expires before the activity attempt does, so that the
+// workflow receives the backend's error instead of a bare timeout.
 func withinAttempt(ctx context.Context) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -88,8 +86,8 @@ func withinAttempt(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, time.Until(deadline)*4/5)
 }
 
-// lastWord ends the server's retries once their window has passed, however long one
-// attempt may take.
+// LimitRetries makes err non-retryable once retryWindow has passed, whatever the attempt
+// timeout.
 func lastWord(ctx context.Context, err error) error {
 	if err == nil || time.Since(activity.GetInfo(ctx).ScheduledTime) < retryWindow {
 		return err
@@ -100,18 +98,18 @@ func lastWord(ctx context.Context, err error) error {
 	})
 }
 
-// beating returns a context whose progress becomes heartbeats, and repeats the last
-// one by itself until stop is called, so that a dead worker is noticed early.
+// Heartbeat records provider progress as heartbeats, and repeats the latest one until the
+// returned function is called. This lets Temporal detect a dead worker early.
 func beating(ctx context.Context) (context.Context, func()) {
 	if activity.GetInfo(ctx).HeartbeatTimeout == 0 {
 		return ctx, func() {}
 	}
 	var mu sync.Mutex
 	last := ""
-	reported := providers.WithProgress(ctx, func(done, total int64, what string) {
+	progressCtx := providers.WithProgress(ctx, func(done, total int64, label string) {
 		mu.Lock()
 		defer mu.Unlock()
-		last = fmt.Sprintf("%s: %d of %d", what, done, total)
+		last = fmt.Sprintf("%s: %d of %d", label, done, total)
 		activity.RecordHeartbeat(ctx, last)
 	})
 	stopped := make(chan struct{})
@@ -129,5 +127,5 @@ func beating(ctx context.Context) (context.Context, func()) {
 			}
 		}
 	}()
-	return reported, func() { close(stopped) }
+	return progressCtx, func() { close(stopped) }
 }

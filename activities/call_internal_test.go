@@ -11,21 +11,21 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-func TestAProviderThatDoesNotReturnGivesItsSlotBack(t *testing.T) {
+func TestGuard_AbandonsHungCall(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		ever := make(chan struct{})
-		defer close(ever)
+		block := make(chan struct{})
+		defer close(block)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		r := outlive(ctx, "deaf", func(context.Context) (string, error) { <-ever; return "late", nil })
+		r := outlive(ctx, "deaf", func(context.Context) (string, error) { <-block; return "late", nil })
 		require.ErrorIs(t, r.err, providers.ErrTransient)
-		require.ErrorContains(t, r.err, "does not return")
+		require.ErrorContains(t, r.err, "did not return")
 		require.Empty(t, r.out)
 	})
 }
 
-func TestAnAnswerWithinTheGraceCounts(t *testing.T) {
+func TestGuard_AcceptsResultWithinGracePeriod(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -15,17 +15,16 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
-// A check is in no decorator: what it does has to be below its caller's span, and in its
-// caller's log with the provider's name, all the same.
-func TestACheckHasTheSpanAndTheLoggerOfItsCaller(t *testing.T) {
+// Check bypasses the provider decorators, which add tracing and logging to other calls.
+func TestCheck_InheritsSpanAndLogger(t *testing.T) {
 	t.Parallel()
-	var within trace.SpanContext
+	var got trace.SpanContext
 	checked := checker{fake.New("f"), func(ctx context.Context) []providers.TargetStatus {
-		within = trace.SpanContextFromContext(ctx)
+		got = trace.SpanContextFromContext(ctx)
 		providers.Logger(ctx).Info("looked")
 		return nil
 	}}
-	hands := &activities.Checks{
+	acts := &activities.Checks{
 		Lookup: func(string) (providers.Provider, func(), bool) { return checked, func() {}, true },
 		Names:  func() []string { return []string{"lab"} },
 	}
@@ -34,9 +33,9 @@ func TestACheckHasTheSpanAndTheLoggerOfItsCaller(t *testing.T) {
 	defer func() { _ = traces.Shutdown(context.WithoutCancel(t.Context())) }()
 	ctx, span := traces.Tracer("test").Start(t.Context(), "the caller")
 	defer span.End()
-	_, err := hands.CheckProviders(providers.WithLogger(ctx, slog.New(slog.NewTextHandler(&log, nil))), nil)
+	_, err := acts.CheckProviders(providers.WithLogger(ctx, slog.New(slog.NewTextHandler(&log, nil))), nil)
 	require.NoError(t, err)
-	require.True(t, within.IsValid())
-	require.Equal(t, span.SpanContext(), within)
+	require.True(t, got.IsValid())
+	require.Equal(t, span.SpanContext(), got)
 	require.Contains(t, log.String(), "msg=looked provider=lab")
 }

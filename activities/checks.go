@@ -13,41 +13,40 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// checkWithin bounds one round of checks, for all providers together.
-const checkWithin = 30 * time.Second
+// checkTimeout is shared by all providers.
+const checkTimeout = 30 * time.Second
 
-// messageKept bounds what a target says about itself, in bytes.
+// MaxMessage limits a status message, in bytes.
 const messageKept = 500
 
-// Checks asks providers whether their backends could be used right now.
+// Activities checks whether the providers' backends are usable.
 type Checks struct {
-	// Lookup returns a configured provider, in its decorators; Names all of them.
+	// Lookup returns a configured provider, and Names lists them all.
 	Lookup func(name string) (p providers.Provider, release func(), ok bool)
 	Names  func() []string
 	// Metrics may be nil.
 	Metrics *CheckMetrics
 }
 
-// ProviderHealth is what the check of one provider found. One without a Checker is not
-// supported, which is no failure.
+// Result is the outcome of one provider's check. Supported is false if the provider does not
+// implement providers.Checker, which is not a failure.
 type ProviderHealth struct {
 	Provider  string                   `json:"provider"`
 	Supported bool                     `json:"supported"`
 	Targets   []providers.TargetStatus `json:"targets,omitempty"`
-	// Unlisted counts the targets that the bound of an answer leaves out.
+	// Unlisted counts the targets dropped to limit the payload size.
 	Unlisted int           `json:"unlisted,omitempty"`
 	Took     time.Duration `json:"took,omitempty"`
 }
 
-// CheckProviders checks so many providers, or all for none, at once and under one
-// timeout. The answers are in the order of the names. It never fails: what does not
-// answer is a target that is not ready.
+// CheckProviders checks the named providers concurrently, or all if names is empty, and returns
+// the results in order. It never fails: a provider that hangs is reported as not ready.
 func (c *Checks) CheckProviders(ctx context.Context, names []string) ([]ProviderHealth, error) {
 	all := len(names) == 0
 	if all {
 		names = c.Names()
 	}
-	ctx, cancel := context.WithTimeout(ctx, checkWithin)
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	out := make([]ProviderHealth, len(names))
 	var group sync.WaitGroup
@@ -56,7 +55,7 @@ func (c *Checks) CheckProviders(ctx context.Context, names []string) ([]Provider
 	}
 	group.Wait()
 	c.Metrics.observe(out, all)
-	fit(out)
+	truncateResults(out)
 	return out, nil
 }
 
@@ -72,30 +71,30 @@ func (c *Checks) check(ctx context.Context, name string) ProviderHealth {
 		release()
 		return h
 	}
-	began := time.Now()
+	start := time.Now()
 	ctx = providers.WithLogger(ctx, providers.Logger(ctx).With(slog.String("provider", name)))
 	r := outlive(ctx, name, func(ctx context.Context) ([]providers.TargetStatus, error) {
 		defer release()
 		return checker.Check(ctx), nil
 	})
-	h.Supported, h.Targets, h.Took = true, r.out, time.Since(began)
+	h.Supported, h.Targets, h.Took = true, r.out, time.Since(start)
 	if r.err != nil {
 		h.Targets = notReady(name, providers.ReasonTimeout, r.err.Error())
 	}
-	h.Targets = slices.Clone(h.Targets) // a provider may keep its own
+	h.Targets = slices.Clone(h.Targets) // the provider may retain the slice
 	for i := range h.Targets {
 		h.Targets[i].Message = cutTo(h.Targets[i].Message, messageKept)
 	}
 	return h
 }
 
-// checkBytes bounds the answers of a round: the next run of the schedule is given them, too.
-const checkBytes = 128 << 10
+// maxResultBytes is conservative because the schedule also passes the results to its next run.
+const maxResultBytes = 128 << 10
 
-// fit leaves out of too long answers what is least missed: what ready targets say of
-// themselves, then what others say, then targets.
-func fit(round []ProviderHealth) {
-	for _, spare := range []func(*providers.TargetStatus){
+// truncateResults shrinks results until they fit. It drops the messages of ready targets first,
+// then shortens the other messages, then drops targets.
+func truncateResults(results []ProviderHealth) {
+	for _, trim := range []func(*providers.TargetStatus){
 		func(*providers.TargetStatus) {},
 		func(t *providers.TargetStatus) {
 			if t.Ready {
@@ -104,18 +103,18 @@ func fit(round []ProviderHealth) {
 		},
 		func(t *providers.TargetStatus) { t.Message, t.Details = cutTo(t.Message, proofKept), nil },
 	} {
-		for _, h := range round {
+		for _, h := range results {
 			for i := range h.Targets {
-				spare(&h.Targets[i])
+				trim(&h.Targets[i])
 			}
 		}
-		if raw, err := json.Marshal(round); err == nil && len(raw) <= checkBytes {
+		if raw, err := json.Marshal(results); err == nil && len(raw) <= maxResultBytes {
 			return
 		}
 	}
-	budget := Budget{Lines: checkBytes, Bytes: checkBytes}
-	for i := range round {
-		h := &round[i]
+	budget := Budget{Lines: maxResultBytes, Bytes: maxResultBytes}
+	for i := range results {
+		h := &results[i]
 		kept := Take(&budget, h.Targets)
 		h.Targets, h.Unlisted = kept, len(h.Targets)-len(kept)
 	}
@@ -125,64 +124,64 @@ func notReady(target, reason, message string) []providers.TargetStatus {
 	return []providers.TargetStatus{{Target: target, Reason: reason, Message: message}}
 }
 
-// CheckMetrics are the figures of the checks. A nil one counts nothing.
+// Metrics exports the results of provider checks. A nil *Metrics records nothing.
 type CheckMetrics struct {
-	mu       sync.Mutex
-	shown    map[string]bool
-	up, left *prometheus.GaugeVec
-	took, at *prometheus.GaugeVec
+	mu                sync.Mutex
+	exported          map[string]bool
+	up, left          *prometheus.GaugeVec
+	duration, lastRun *prometheus.GaugeVec
 }
 
-// NewCheckMetrics registers them.
+// NewMetrics creates the metrics and registers them with r.
 func NewCheckMetrics(r prometheus.Registerer) *CheckMetrics {
 	gauge := func(name, help string, labels ...string) *prometheus.GaugeVec {
 		return prometheus.NewGaugeVec(prometheus.GaugeOpts{Name: "egressfleet_provider_" + name, Help: help}, labels)
 	}
 	m := &CheckMetrics{
-		shown: map[string]bool{},
-		up:    gauge("target_up", "1 while a target of a provider could be used at its last check.", "provider", "target"),
-		left: gauge("target_left", "How much is left of a quota of a target, as its provider told at the last check.",
+		exported: map[string]bool{},
+		up:       gauge("target_up", "1 if the provider target was usable at its last check.", "provider", "target"),
+		left: gauge("target_left", "Quota remaining at the target's last check.",
 			"provider", "target", "resource"),
-		took: gauge("check_duration_seconds", "How long the last check of a provider took.", "provider"),
-		at: gauge("check_timestamp_seconds",
-			"When this worker last checked a provider, in seconds since 1970.", "provider"),
+		duration: gauge("check_duration_seconds", "Duration of the provider's last check.", "provider"),
+		lastRun: gauge("check_timestamp_seconds",
+			"Unix time at which this worker last checked the provider.", "provider"),
 	}
-	r.MustRegister(m.up, m.left, m.took, m.at)
+	r.MustRegister(m.up, m.left, m.duration, m.lastRun)
 	return m
 }
 
-// observe shows the targets of each provider, and those only that it has now. After a
-// round of all, providers that are configured no more are not shown either.
-func (m *CheckMetrics) observe(round []ProviderHealth, all bool) {
+// observe replaces the series of the checked providers. If all were checked, it also removes the
+// series of providers that are no longer configured.
+func (m *CheckMetrics) observe(results []ProviderHealth, all bool) {
 	if m == nil {
 		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	now := map[string]bool{}
-	for _, h := range round {
-		if now[h.Provider] = true; h.Supported {
-			m.show(h)
+	seen := map[string]bool{}
+	for _, h := range results {
+		if seen[h.Provider] = true; h.Supported {
+			m.set(h)
 		}
 	}
-	for provider := range m.shown {
-		if all && !now[provider] {
-			m.forget(provider)
+	for provider := range m.exported {
+		if all && !seen[provider] {
+			m.remove(provider)
 		}
 	}
 }
 
-func (m *CheckMetrics) forget(provider string) {
-	of := prometheus.Labels{"provider": provider}
-	m.up.DeletePartialMatch(of)
-	m.left.DeletePartialMatch(of)
-	m.took.DeletePartialMatch(of)
-	m.at.DeletePartialMatch(of)
-	delete(m.shown, provider)
+func (m *CheckMetrics) remove(provider string) {
+	labels := prometheus.Labels{"provider": provider}
+	m.up.DeletePartialMatch(labels)
+	m.left.DeletePartialMatch(labels)
+	m.duration.DeletePartialMatch(labels)
+	m.lastRun.DeletePartialMatch(labels)
+	delete(m.exported, provider)
 }
 
-func (m *CheckMetrics) show(h ProviderHealth) {
-	m.shown[h.Provider] = true
+func (m *CheckMetrics) set(h ProviderHealth) {
+	m.exported[h.Provider] = true
 	m.up.DeletePartialMatch(prometheus.Labels{"provider": h.Provider})
 	m.left.DeletePartialMatch(prometheus.Labels{"provider": h.Provider})
 	for _, target := range h.Targets {
@@ -195,6 +194,6 @@ func (m *CheckMetrics) show(h ProviderHealth) {
 			m.left.WithLabelValues(h.Provider, target.Target, resource).Set(left)
 		}
 	}
-	m.took.WithLabelValues(h.Provider).Set(h.Took.Seconds())
-	m.at.WithLabelValues(h.Provider).Set(float64(time.Now().Unix()))
+	m.duration.WithLabelValues(h.Provider).Set(h.Took.Seconds())
+	m.lastRun.WithLabelValues(h.Provider).Set(float64(time.Now().Unix()))
 }

@@ -18,7 +18,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
-// checker is a provider whose check is what a test says; bare is one without a check.
+// checker is a provider with a stubbed Check.
 type checker struct {
 	providers.Provider
 	check func(context.Context) []providers.TargetStatus
@@ -26,20 +26,20 @@ type checker struct {
 
 func (c checker) Check(ctx context.Context) []providers.TargetStatus { return c.check(ctx) }
 
-type bare struct{ providers.Provider }
+type uncheckable struct{ providers.Provider }
 
-func TestProvidersAreCheckedAtOnceAndUnderOneTimeout(t *testing.T) {
+func TestCheck_RunsConcurrentlyWithSharedTimeout(t *testing.T) {
 	t.Parallel()
-	synctest.Test(t, providersAreChecked)
+	synctest.Test(t, testSharedTimeout)
 }
 
-func providersAreChecked(t *testing.T) {
-	ever := make(chan struct{})
-	defer close(ever)
+func testSharedTimeout(t *testing.T) {
+	block := make(chan struct{})
+	defer close(block)
 	inner := fake.New("f")
 	all := map[string]providers.Provider{
 		"good": inner,
-		"bare": bare{inner},
+		"bare": uncheckable{inner},
 		"two": checker{inner, func(context.Context) []providers.TargetStatus {
 			return []providers.TargetStatus{
 				{Target: "b", Reason: providers.ReasonUnauthorized, Message: "401"},
@@ -50,19 +50,19 @@ func providersAreChecked(t *testing.T) {
 			<-ctx.Done()
 			return []providers.TargetStatus{{Target: "x", Reason: providers.ReasonTimeout}}
 		}},
-		"deaf":   checker{inner, func(context.Context) []providers.TargetStatus { <-ever; return nil }},
+		"deaf":   checker{inner, func(context.Context) []providers.TargetStatus { <-block; return nil }},
 		"broken": checker{inner, func(context.Context) []providers.TargetStatus { panic("nil map") }},
 	}
 	registry := prometheus.NewRegistry()
-	hands := &activities.Checks{
+	acts := &activities.Checks{
 		Lookup:  func(name string) (providers.Provider, func(), bool) { p, ok := all[name]; return p, func() {}, ok },
 		Names:   func() []string { return []string{"good", "bare", "two", "slow", "deaf", "broken", "gone"} },
 		Metrics: activities.NewCheckMetrics(registry),
 	}
 	var s sdktest.WorkflowTestSuite
 	env := s.NewTestActivityEnvironment()
-	env.RegisterActivity(hands)
-	v, err := env.ExecuteActivity(hands.CheckProviders, []string(nil))
+	env.RegisterActivity(acts)
+	v, err := env.ExecuteActivity(acts.CheckProviders, []string(nil))
 	require.NoError(t, err)
 	var got []activities.ProviderHealth
 	require.NoError(t, v.Get(&got))
@@ -93,36 +93,36 @@ func providersAreChecked(t *testing.T) {
 	require.Equal(t, len(lines), n)
 }
 
-func TestWhatIsLeftIsAMetricUntilItIsToldNoMore(t *testing.T) {
+func TestMetrics_DropsQuotaNoLongerReported(t *testing.T) {
 	t.Parallel()
 	left := map[string]float64{"CPUS": 6, "INSTANCES": 0}
 	p := checker{fake.New("f"), func(context.Context) []providers.TargetStatus {
 		return []providers.TargetStatus{{Target: "z", Ready: true, Reason: providers.ReasonReachable, Left: left}}
 	}}
 	registry := prometheus.NewRegistry()
-	hands := &activities.Checks{
+	acts := &activities.Checks{
 		Lookup:  func(string) (providers.Provider, func(), bool) { return p, func() {}, true },
 		Names:   func() []string { return []string{"f"} },
 		Metrics: activities.NewCheckMetrics(registry),
 	}
 	var s sdktest.WorkflowTestSuite
 	env := s.NewTestActivityEnvironment()
-	env.RegisterActivity(hands)
+	env.RegisterActivity(acts)
 	for _, want := range []string{
 		`egressfleet_provider_target_left{provider="f",resource="CPUS",target="z"} 6` + "\n" +
 			`egressfleet_provider_target_left{provider="f",resource="INSTANCES",target="z"} 0` + "\n",
 		`egressfleet_provider_target_left{provider="f",resource="CPUS",target="z"} 5` + "\n",
 	} {
-		_, err := env.ExecuteActivity(hands.CheckProviders, []string(nil))
+		_, err := env.ExecuteActivity(acts.CheckProviders, []string(nil))
 		require.NoError(t, err)
 		require.NoError(t, testutil.GatherAndCompare(registry, strings.NewReader(
-			"# HELP egressfleet_provider_target_left How much is left of a quota of a target, as its provider told at the "+
+			"# HELP egressfleet_provider_target_left Quota remaining at the target's "+
 				"last check.\n# TYPE egressfleet_provider_target_left gauge\n"+want), "egressfleet_provider_target_left"))
 		left = map[string]float64{"CPUS": 5}
 	}
 }
 
-func TestAnAnswerOfThousandsOfTargetsIsBounded(t *testing.T) {
+func TestCheck_TruncatesLargeResults(t *testing.T) {
 	t.Parallel()
 	inner := fake.New("f")
 	long := strings.Repeat("<", 600)
@@ -134,14 +134,14 @@ func TestAnAnswerOfThousandsOfTargetsIsBounded(t *testing.T) {
 	}
 	for name, tc := range map[string]struct {
 		targets, broken int
-		message         int // bytes that a target that is not ready says
+		message         int // expected length of a broken target's message
 		all             bool
 	}{
-		"few":           {10, 1, 503, true},
-		"many ready":    {1_000, 5, 503, true},
-		"many broken":   {300, 90, 203, true},
-		"far too many":  {2_000, 2_000, 203, false},
-		"ready for all": {3_000, 1, 203, false},
+		"few":            {10, 1, 503, true},
+		"many ready":     {1_000, 5, 503, true},
+		"many broken":    {300, 90, 203, true},
+		"far too many":   {2_000, 2_000, 203, false},
+		"too many ready": {3_000, 1, 203, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -151,10 +151,10 @@ func TestAnAnswerOfThousandsOfTargetsIsBounded(t *testing.T) {
 				}
 				return out
 			}}
-			hands := &activities.Checks{
+			acts := &activities.Checks{
 				Lookup: func(string) (providers.Provider, func(), bool) { return p, func() {}, true },
 			}
-			got, err := hands.CheckProviders(t.Context(), []string{"p"})
+			got, err := acts.CheckProviders(t.Context(), []string{"p"})
 			require.NoError(t, err)
 			raw, err := json.Marshal(got)
 			require.NoError(t, err)
@@ -166,24 +166,24 @@ func TestAnAnswerOfThousandsOfTargetsIsBounded(t *testing.T) {
 	}
 }
 
-func TestAProviderThatIsConfiguredNoMoreIsNotShown(t *testing.T) {
+func TestMetrics_DropsRemovedProvider(t *testing.T) {
 	t.Parallel()
 	inner, names := fake.New("f"), []string{"a", "b"}
 	registry := prometheus.NewRegistry()
-	hands := &activities.Checks{
+	acts := &activities.Checks{
 		Lookup:  func(string) (providers.Provider, func(), bool) { return inner, func() {}, true },
 		Names:   func() []string { return names },
 		Metrics: activities.NewCheckMetrics(registry),
 	}
-	shown := func(only ...string) int {
-		_, err := hands.CheckProviders(t.Context(), only)
+	countSeries := func(only ...string) int {
+		_, err := acts.CheckProviders(t.Context(), only)
 		require.NoError(t, err)
 		n, err := testutil.GatherAndCount(registry)
 		require.NoError(t, err)
 		return n
 	}
-	require.Equal(t, 8, shown(), "two targets, a duration and a time each")
+	require.Equal(t, 8, countSeries(), "two targets, a duration and a time each")
 	names = []string{"a"}
-	require.Equal(t, 8, shown("a"), "a check of some says nothing of the others")
-	require.Equal(t, 4, shown())
+	require.Equal(t, 8, countSeries("a"), "a partial check keeps the other providers' series")
+	require.Equal(t, 4, countSeries())
 }

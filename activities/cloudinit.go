@@ -12,15 +12,15 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// SecretDigest is what history may know of a secret: where it is, its SHA-256 in
-// hexadecimal and its size in bytes.
+// SecretDigest identifies a secret's content and is safe to store in workflow history. SHA256 is
+// hexadecimal.
 type SecretDigest struct {
 	Ref    v1.SecretRef `json:"ref"`
 	SHA256 string       `json:"sha256"`
 	Bytes  int          `json:"bytes"`
 }
 
-// DigestInput names the secret whose digest a proxy on a provider needs.
+// DigestInput is the input of DigestCloudInit.
 type DigestInput struct {
 	Provider string       `json:"provider"`
 	Ref      v1.SecretRef `json:"ref"`
@@ -30,8 +30,8 @@ type DigestInput struct {
 	Known       string `json:"known,omitempty"`
 }
 
-// DigestCloudInit reads a secret and returns its digest, never its content. A
-// secret that is not there yet is ErrTransient: it may be on its way.
+// DigestCloudInit returns a secret's digest, never its content. A missing file is a transient
+// error, because it may be about to be mounted.
 func (a *Instances) DigestCloudInit(ctx context.Context, in DigestInput) (SecretDigest, error) {
 	content, err := a.readSecret(in.Provider, in.Ref)
 	if err == nil && in.RefuseBlank && len(bytes.TrimSpace(content)) == 0 && v1.Digest(content) != in.Known {
@@ -45,11 +45,11 @@ func (a *Instances) DigestCloudInit(ctx context.Context, in DigestInput) (Secret
 	return SecretDigest{Ref: in.Ref, SHA256: v1.Digest(content), Bytes: len(content)}, nil
 }
 
-// userData returns the bytes that an instance gets.
+// userData resolves the cloud-init content for a create.
 func (a *Instances) userData(in CreateInput) ([]byte, error) {
-	if in.CloudInit.IsRedacted() { // the workflow asks for none; an instance without its user-data would serve nobody
+	if in.CloudInit.IsRedacted() { // defensive: the workflow never sends a placeholder
 		return nil, providers.Wrap(providers.ErrPermanent, providers.OpCreate, in.Provider, "",
-			fmt.Errorf("cloudInit.inline: %q stands for a content that is not known; apply the spec again", in.CloudInit.Inline))
+			fmt.Errorf("cloudInit.inline: %q is a placeholder; apply the spec again with the content", in.CloudInit.Inline))
 	}
 	if in.CloudInit.SecretRef == nil {
 		return in.CloudInit.Bytes(), nil
@@ -57,7 +57,7 @@ func (a *Instances) userData(in CreateInput) ([]byte, error) {
 	content, err := a.readSecret(in.Provider, *in.CloudInit.SecretRef)
 	if err == nil && v1.Digest(content) != in.Digest {
 		err = wrapSecret(providers.ErrTransient, in.Provider, *in.CloudInit.SecretRef,
-			errors.New("its content has changed since the spec was looked at"))
+			errors.New("its content changed after its digest was taken"))
 	}
 	return content, err
 }

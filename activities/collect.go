@@ -15,99 +15,97 @@ import (
 )
 
 const (
-	// deleting is how many orphans a backend is asked to delete at once.
-	deleting = 4
-	// deleteWithin bounds one delete: some backends wait until it is done.
-	deleteWithin = time.Minute
+	maxConcurrentDeletes = 4
+	// deleteTimeout is generous because some backends delete synchronously.
+	deleteTimeout = time.Minute
 )
 
-// collection is one sweep of one provider.
-type collection struct {
+// sweeper holds the state of one SweepOrphans call.
+type sweeper struct {
 	*Orphans
-	in       SweepInput
-	bench    bench
-	provider providers.Provider
-	suspects []suspect
-	rulings  []ruling // about each of them
+	in        SweepInput
+	policy    policy
+	provider  providers.Provider
+	resources []resource
+	decisions []decision // parallel to resources
 }
 
-// report deletes the convicts, unless it may not, and writes down what was found.
-func (c *collection) report(ctx context.Context) SweepReport {
+// collect deletes the orphans, unless this is a dry run or there are too many.
+func (c *sweeper) collect(ctx context.Context) SweepReport {
 	r := SweepReport{Provider: c.in.Provider}
-	r.count(c.rulings)
+	r.count(c.decisions)
 	if !c.in.Force {
-		r.Refused = refusal(c.suspects, c.rulings)
+		r.Refused = checkDeleteLimit(c.resources, c.decisions)
 	}
 	findings := c.findings()
 	if !c.in.Plan && r.Refused == "" {
 		r.Deleted = c.deleteAll(ctx, findings)
 	}
-	budget, found := ReportBudget(), make([]Finding, len(findings))
+	budget, items := ReportBudget(), make([]Finding, len(findings))
 	for i, f := range findings {
-		found[i] = f.Finding
+		items[i] = f.Finding
 	}
-	r.Findings = Take(&budget, found)
+	r.Findings = Take(&budget, items)
 	r.Unlisted = len(findings) - len(r.Findings)
 	return r
 }
 
-func (r *SweepReport) count(rulings []ruling) {
-	for _, ruling := range rulings {
-		if ruling.Why == whyForeign {
+func (r *SweepReport) count(decisions []decision) {
+	for _, d := range decisions {
+		if d.Reason == whyForeign {
 			continue
 		}
 		r.Listed++
 		switch {
-		case ruling.Convict:
+		case d.Orphan:
 			r.Convicts++
-		case ruling.Doubt:
+		case d.Uncertain:
 			r.Doubts++
-		case ruling.Why == whyYoung:
+		case d.Reason == whyYoung:
 			r.Young++
-		case ruling.Why == whyListed, ruling.Why == whyRuns:
+		case d.Reason == whyListed, d.Reason == whyRuns:
 			r.Living++
 		}
 	}
 }
 
-// found is a finding and what it is about.
-type found struct {
+// entry pairs a finding with its resource.
+type entry struct {
 	Finding
-	suspect suspect
+	resource resource
 }
 
-// findings are the convicts and then the doubts: what is deleted is told first. With
-// everything, what is kept without a doubt comes last.
-func (c *collection) findings() (all []found) {
-	var doubts, others []found
-	for i, ruling := range c.rulings {
-		s := c.suspects[i]
-		f := found{suspect: s, Finding: Finding{
-			ID: s.ID, Kind: s.Kind, UID: s.UID, Owner: s.Owner, CreatedAt: s.CreatedAt,
-			Why: ruling.Why, Proof: cutTo(ruling.Proof, proofKept), Convict: ruling.Convict,
+// findings returns the orphans, then the uncertain resources and, if Everything is set, the
+// rest.
+func (c *sweeper) findings() (all []entry) {
+	var uncertain, others []entry
+	for i, d := range c.decisions {
+		res := c.resources[i]
+		f := entry{resource: res, Finding: Finding{
+			ID: res.ID, Kind: res.Kind, UID: res.UID, Owner: res.Owner, CreatedAt: res.CreatedAt,
+			Why: d.Reason, Proof: cutTo(d.Detail, proofKept), Convict: d.Orphan,
 		}}
 		switch {
-		case ruling.Convict:
+		case d.Orphan:
 			all = append(all, f)
-		case ruling.Doubt:
-			doubts = append(doubts, f)
-		case c.in.Everything && ruling.Why != whyForeign:
+		case d.Uncertain:
+			uncertain = append(uncertain, f)
+		case c.in.Everything && d.Reason != whyForeign:
 			others = append(others, f)
 		}
 	}
-	return slices.Concat(all, doubts, others)
+	return slices.Concat(all, uncertain, others)
 }
 
-// deleteAll asks the backend to delete the convicts, and returns of how many it took
-// that on.
-func (c *collection) deleteAll(ctx context.Context, findings []found) int {
+// deleteAll deletes the orphans and returns how many deletes the backend accepted.
+func (c *sweeper) deleteAll(ctx context.Context, findings []entry) int {
 	var deleted atomic.Int64
 	var group errgroup.Group
-	group.SetLimit(deleting)
+	group.SetLimit(maxConcurrentDeletes)
 	for i := range findings {
 		f := &findings[i]
 		if !f.Convict {
-			break // they come first
+			break // orphans are sorted first
 		}
 		group.Go(func() error {
 			c.delete(ctx, f)
@@ -122,15 +120,14 @@ func (c *collection) deleteAll(ctx context.Context, findings []found) int {
 	return int(deleted.Load())
 }
 
-// delete asks for the owner once more, which may have been started anew meanwhile to
-// adopt the instance, and then the backend. What the backend does not take is tried again
-// by the next sweep.
-func (c *collection) delete(ctx context.Context, f *found) {
+// delete rechecks the owner first, because the instance may have been adopted since the
+// decision. The next sweep retries a failed delete.
+func (c *sweeper) delete(ctx context.Context, f *entry) {
 	log := providers.Logger(ctx).With(slog.String("id", f.ID), slog.String("uid", f.UID),
 		slog.String("owner", f.Owner), slog.String("why", f.Why), slog.String("proof", f.Proof))
-	_, err := bounded(ctx, deleteWithin, c.in.Provider, func(ctx context.Context) (struct{}, error) {
-		if again := c.ask(ctx, f.suspect); !again.Convict {
-			return struct{}{}, fmt.Errorf("kept, asked again before the delete: %s %s", again.Why, again.Proof)
+	_, err := bounded(ctx, deleteTimeout, c.in.Provider, func(ctx context.Context) (struct{}, error) {
+		if recheck := c.lookUpOwner(ctx, f.resource); !recheck.Orphan {
+			return struct{}{}, fmt.Errorf("kept after rechecking the owner: %s %s", recheck.Reason, recheck.Detail)
 		}
 		return struct{}{}, c.provider.Delete(ctx, f.ID)
 	})
@@ -139,9 +136,9 @@ func (c *collection) delete(ctx context.Context, f *found) {
 	}
 	if err != nil {
 		f.Error = cutTo(err.Error(), proofKept)
-		log.Warn("an orphan was not deleted", slog.String("error", f.Error))
+		log.Warn("failed to delete orphan", slog.String("error", f.Error))
 		return
 	}
 	f.Deleted = true
-	log.Info("an orphan was deleted")
+	log.Info("orphan deleted")
 }

@@ -9,120 +9,116 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// The words for why an instance is not adopted, besides those of a sweep for orphans.
+// Reasons for not adopting an instance, in addition to those in package ownership.
 const (
 	WhyUnreadable   = "Unreadable"   // a mark cannot be read
 	WhyContested    = "Contested"    // another instance has the same owner or UID
 	WhyBeingDeleted = "BeingDeleted" // the backend is deleting it
 )
 
-// The words for what is known of the user-data that an instance was made with.
+// Values of Finding.CloudInit: how much of the user data can be recovered.
 const (
 	CloudInitNone   = "none"
-	CloudInitSecret = "secret"      // a reference, which is read when it is needed
-	CloudInitDigest = "digest only" // it was inline
+	CloudInitSecret = "secret"      // a secretRef, read on demand
+	CloudInitDigest = "digest only" // inline content, which marks do not store
 )
 
-// fate is what becomes of an instance.
-type fate string
+type outcome string
 
 const (
-	fateAdopt   fate = "adopt"
-	fateLiving  fate = "living"
-	fateOrphan  fate = "orphan"
-	fateLeaving fate = "leaving"
-	fateLeft    fate = "left" // nobody owns it, and it cannot be adopted
-	fateForeign fate = "foreign"
+	outcomeAdopt    outcome = "adopt"
+	outcomeOwned    outcome = "living"
+	outcomeOrphan   outcome = "orphan"
+	outcomeDeleting outcome = "leaving"
+	outcomeSkipped  outcome = "left" // unowned, but cannot be adopted
+	outcomeForeign  outcome = "foreign"
 )
 
-// custodyRuling is what is held about an instance.
-type custodyRuling struct {
-	fate       fate
-	why, proof string
-	cloudInit  string
-	adopted    bool
-	fault      string
+type adoptDecision struct {
+	outcome        outcome
+	reason, detail string
+	cloudInit      string
+	adopted        bool
+	errText        string
 }
 
-// evidence is what an instance and the listing say.
-type evidence struct {
+// candidate is a listed instance that may need adopting.
+type candidate struct {
 	instance providers.Instance
-	unread   error  // why its marks cannot be read
-	rivals   string // what else is claimed twice; empty for nothing
+	marksErr error  // set if its marks cannot be parsed
+	conflict string // set if another instance has the same owner or UID
 }
 
-// claim rules about an instance as far as nobody has to be asked, and says whether that
-// is enough. It is pure.
-func (b bench) claim(e evidence) (custodyRuling, bool) {
-	i := e.instance
+// decideFromMarks returns a decision and true if no owner lookup is needed.
+func (b policy) decideFromMarks(c candidate) (adoptDecision, bool) {
+	i := c.instance
 	switch {
 	case i.Installation != b.installation:
-		return custodyRuling{fate: fateForeign, why: whyForeign}, true
+		return adoptDecision{outcome: outcomeForeign, reason: whyForeign}, true
 	case i.UID == "":
-		return custodyRuling{fate: fateLeft, why: WhyNoUID, proof: "it carries no UID"}, true
+		return adoptDecision{outcome: outcomeSkipped, reason: WhyNoUID, detail: "it has no UID mark"}, true
 	case b.living[i.UID]:
-		return custodyRuling{fate: fateLiving, why: whyListed}, true
+		return adoptDecision{outcome: outcomeOwned, reason: whyListed}, true
 	case i.Owner == "":
-		return custodyRuling{fate: fateLeft, why: WhyNoOwner, proof: "it carries no owner mark"}, true
-	case !isOwner(i.Owner):
-		return custodyRuling{
-			fate: fateLeft, why: WhyUnreadable,
-			proof: fmt.Sprintf("owner mark: %.80q is not <namespace>/<name> of two DNS labels", i.Owner),
+		return adoptDecision{outcome: outcomeSkipped, reason: WhyNoOwner, detail: "it has no owner mark"}, true
+	case !validOwner(i.Owner):
+		return adoptDecision{
+			outcome: outcomeSkipped, reason: WhyUnreadable,
+			detail: fmt.Sprintf("owner mark: %.80q must be <namespace>/<name>, both DNS labels", i.Owner),
 		}, true
 	default:
-		return custodyRuling{}, false
+		return adoptDecision{}, false
 	}
 }
 
-func isOwner(mark string) bool {
-	_, _, two := v1.NamesOf(mark)
-	return two
+func validOwner(mark string) bool {
+	_, _, ok := v1.NamesOf(mark)
+	return ok
 }
 
-// custody weighs what primary storage says about the owner of an instance. Only what
-// nobody owns is adopted, and what is an orphan only where a person wants it. It is pure.
-func (b bench) custody(e evidence, o OwnerState, fault error, orphans bool) custodyRuling {
-	if fault != nil {
-		return custodyRuling{fate: fateLeft, why: WhyNotAsked, proof: fault.Error()}
+// decideFromOwner classifies an instance by its owner's workflow. Orphans are adopted only if
+// includeOrphans is set.
+func (b policy) decideFromOwner(c candidate, o OwnerState, lookupErr error, includeOrphans bool) adoptDecision {
+	if lookupErr != nil {
+		return adoptDecision{outcome: outcomeSkipped, reason: WhyNotAsked, detail: lookupErr.Error()}
 	}
-	i := e.instance
-	r := b.weigh(suspect{i.ID, kindInstance, i.UID, i.Installation, i.Owner, i.CreatedAt}, o)
-	out := custodyRuling{why: r.Why, proof: r.Proof}
+	i := c.instance
+	r := b.Classify(resource{i.ID, kindInstance, i.UID, i.Installation, i.Owner, i.CreatedAt}, o)
+	out := adoptDecision{reason: r.Reason, detail: r.Detail}
 	switch {
-	case r.Why == whyRuns:
-		out.fate = fateLiving
+	case r.Reason == whyRuns:
+		out.outcome = outcomeOwned
 		return out
-	case r.Why == WhyNotPublished:
-		out.fate = fateLeft
+	case r.Reason == WhyNotPublished:
+		out.outcome = outcomeSkipped
 		return out
-	case o.Running: // with another UID: nothing can be adopted beside it
-		out.fate = fateOrphan
+	case o.Running: // the name is taken by a proxy with another UID
+		out.outcome = outcomeOrphan
 		return out
-	case r.Why != WhyAdoptable && !orphans:
-		out.fate = fateOrphan
+	case r.Reason != WhyAdoptable && !includeOrphans:
+		out.outcome = outcomeOrphan
 		return out
 	}
-	return e.adoptable(out)
+	return c.decideUnowned(out)
 }
 
-// adoptable rules about an instance that nobody owns.
-func (e evidence) adoptable(r custodyRuling) custodyRuling {
+func (c candidate) decideUnowned(d adoptDecision) adoptDecision {
 	switch {
-	case e.instance.Deleting:
-		return custodyRuling{fate: fateLeaving, why: WhyBeingDeleted, proof: "the backend is deleting it"}
-	case e.unread != nil:
-		return custodyRuling{fate: fateLeft, why: WhyUnreadable, proof: e.unread.Error()}
-	case e.rivals != "":
-		// Which of them the proxy had is not known, and the other one would become an orphan.
-		return custodyRuling{fate: fateLeft, why: WhyContested, proof: e.rivals}
+	case c.instance.Deleting:
+		return adoptDecision{outcome: outcomeDeleting, reason: WhyBeingDeleted, detail: "the backend is deleting it"}
+	case c.marksErr != nil:
+		return adoptDecision{outcome: outcomeSkipped, reason: WhyUnreadable, detail: c.marksErr.Error()}
+	case c.conflict != "":
+		// Adopting either instance would orphan the other, which may be the right one.
+		return adoptDecision{outcome: outcomeSkipped, reason: WhyContested, detail: c.conflict}
 	default:
-		r.fate = fateAdopt
-		return r
+		d.outcome = outcomeAdopt
+		return d
 	}
 }
 
-// rivals counts what instances claim. Those that are being deleted claim nothing.
-func rivals(all []providers.Instance, installation string, contested []string) map[string]int {
+// countClaims counts the uses of each claim key, ignoring instances that are being deleted.
+func countClaims(all []providers.Instance, installation string, contested []string) map[string]int {
 	claims := map[string]int{}
 	for _, c := range contested {
 		claims[c]++
@@ -131,26 +127,25 @@ func rivals(all []providers.Instance, installation string, contested []string) m
 		if i.Installation != installation || i.Deleting {
 			continue
 		}
-		for _, c := range claimsOf(i) {
+		for _, c := range claimKeys(i) {
 			claims[c]++
 		}
 	}
 	return claims
 }
 
-// rivalsOf says what an instance claims that another one claims, too.
-func rivalsOf(i providers.Instance, claims map[string]int) string {
-	if !slices.ContainsFunc(claimsOf(i), func(c string) bool { return claims[c] > 1 }) {
+// describeConflict returns "" unless another instance has the same owner or UID.
+func describeConflict(i providers.Instance, claims map[string]int) string {
+	if !slices.ContainsFunc(claimKeys(i), func(c string) bool { return claims[c] > 1 }) {
 		return ""
 	}
-	return fmt.Sprintf("another instance has owner %s or UID %s, too, and which one the proxy had is not known: "+
-		"delete the other one at its backend", i.Owner, i.UID)
+	return fmt.Sprintf("another instance also has owner %s or UID %s; "+
+		"delete the unwanted one at its backend", i.Owner, i.UID)
 }
 
-// cloudInitOf is the word for what is known of the user-data.
-func cloudInitOf(c v1.CloudInit, unread error) string {
+func cloudInitSource(c v1.CloudInit, marksErr error) string {
 	switch {
-	case unread != nil:
+	case marksErr != nil:
 		return ""
 	case c.SecretRef != nil:
 		return CloudInitSecret
@@ -161,56 +156,55 @@ func cloudInitOf(c v1.CloudInit, unread error) string {
 	}
 }
 
-// report counts, and lists what was left before what is adopted, and the others last.
-// Who lives is not listed.
-func (c *custody) report() AdoptReport {
+// report summarises the decisions. Owned instances are counted but not listed.
+func (c *run) report() AdoptReport {
 	r := AdoptReport{Provider: c.in.Provider}
-	var claims []Claim
+	var findings []Claim
 	var order []int
-	for n, ruling := range c.rulings {
-		r.count(ruling)
-		if ruling.fate == fateForeign || ruling.fate == fateLiving {
+	for n, d := range c.decisions {
+		r.count(d)
+		if d.outcome == outcomeForeign || d.outcome == outcomeOwned {
 			continue
 		}
 		order = append(order, n)
 	}
 	rank := func(n int) int {
-		f := c.rulings[n]
-		return slices.Index([]bool{f.fate == fateLeft || f.fault != "", f.fate == fateAdopt, true}, true)
+		d := c.decisions[n]
+		return slices.Index([]bool{d.outcome == outcomeSkipped || d.errText != "", d.outcome == outcomeAdopt, true}, true)
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(rank(a), rank(b)) })
 	for _, n := range order {
-		i, f := c.instances[n], c.rulings[n]
-		claims = append(claims, Claim{
-			ID: i.ID, UID: i.UID, Owner: i.Owner, CreatedAt: i.CreatedAt, CloudInit: f.cloudInit,
-			Why: f.why, Proof: cutTo(f.proof, proofKept), Adopt: f.fate == fateAdopt,
-			Adopted: f.adopted, Error: f.fault,
+		i, d := c.instances[n], c.decisions[n]
+		findings = append(findings, Claim{
+			ID: i.ID, UID: i.UID, Owner: i.Owner, CreatedAt: i.CreatedAt, CloudInit: d.cloudInit,
+			Why: d.reason, Proof: cutTo(d.detail, proofKept), Adopt: d.outcome == outcomeAdopt,
+			Adopted: d.adopted, Error: d.errText,
 		})
 	}
 	budget := ReportBudget()
-	r.Claims = Take(&budget, claims)
-	r.Unlisted = len(claims) - len(r.Claims)
+	r.Claims = Take(&budget, findings)
+	r.Unlisted = len(findings) - len(r.Claims)
 	return r
 }
 
-func (r *AdoptReport) count(f custodyRuling) {
-	if f.fate == fateForeign {
+func (r *AdoptReport) count(d adoptDecision) {
+	if d.outcome == outcomeForeign {
 		return
 	}
 	r.Listed++
-	switch f.fate {
-	case fateLiving:
+	switch d.outcome {
+	case outcomeOwned:
 		r.Living++
-	case fateOrphan:
+	case outcomeOrphan:
 		r.Orphans++
-	case fateLeaving:
+	case outcomeDeleting:
 		r.Leaving++
-	case fateAdopt:
+	case outcomeAdopt:
 		r.Adoptable++
-		if f.adopted {
+		if d.adopted {
 			r.Adopted++
 		}
-	case fateLeft, fateForeign:
+	case outcomeSkipped, outcomeForeign:
 		r.Left++
 	}
 }

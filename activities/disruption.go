@@ -9,8 +9,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/disruption"
 )
 
-// ProxyLister is an optional interface of a Probed. Without it, health replacements are
-// limited by Replacement.Budget and Probed.Busy instead of the disruption budget.
+// ProxyLister is an optional interface of a Fleet. Without it, health replacements are limited
+// by ReplaceInput.Budget and Fleet.Busy instead of the disruption budget.
 type ProxyLister interface {
 	// OfProvider returns the proxies of a provider in every phase.
 	OfProvider(ctx context.Context, provider string) ([]v1.Proxy, error)

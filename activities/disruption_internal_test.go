@@ -21,11 +21,11 @@ func TestHealth_NominatesOnlyReplaceableProxies(t *testing.T) {
 		"blocked": {func(s *v1.ProxyStatus) { s.Phase = v1.PhaseBlocked }, 0},
 		"pending": {func(s *v1.ProxyStatus) { s.SetCondition(longAgo, pending) }, 0},
 	} {
-		p := shows(&no, v1.ConditionFalse, v1.ReasonRefused, time.Now().Add(-time.Hour))
+		p := withHealth(&no, v1.ConditionFalse, v1.ReasonRefused, time.Now().Add(-time.Hour))
 		p.Status.Phase = v1.PhaseRunning
 		tc.change(&p.Status)
 		r := BatchReport{Tallies: map[string]Tally{}, Reasons: map[string]int{}}
-		new(Health).conclude(t.Context(), &r, p, ruled(probe.HealthUnhealthy, false, v1.ReasonRefused))
+		new(Health).record(t.Context(), &r, p, probed(probe.HealthUnhealthy, false, v1.ReasonRefused))
 		require.Len(t, r.Failing, tc.want, name)
 	}
 }

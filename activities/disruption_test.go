@@ -13,7 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/disruption"
 )
 
-// countingFleet is a Probed with one busy proxy. It accepts replacements, except of "gone" and "broken".
+// countingFleet has one busy proxy. It accepts replacements, except of "gone" and "broken".
 type countingFleet struct{ activities.Probed }
 
 func (countingFleet) Busy(context.Context, string) (int, error) { return 1, nil }
@@ -69,12 +69,12 @@ func TestReplaceFailing_StaysWithinBudget(t *testing.T) {
 
 func TestLookAtPool_ReportsFreeSlots(t *testing.T) {
 	t.Parallel()
-	f := activities.Feedback{Disruption: disruption.Size{Count: 5}, Fleet: &judged{proxies: map[string][]v1.Proxy{"gcp": {
+	f := activities.Feedback{Disruption: disruption.Size{Count: 5}, Fleet: &stubFleet{proxies: map[string][]v1.Proxy{"gcp": {
 		inPhase("other", v1.PhaseReplacing, 0), inPhase("shown", v1.PhaseReplacing, 0), member("lagging", nil),
 		member("held", func(p *v1.Proxy) { p.Status.Held = true }),
 	}}}}
 	got, err := f.LookAtPool(t.Context(), activities.FeedbackLook{
-		Accused: []activities.Accused{accused("gcp", "a")},
+		Accused: []activities.Accused{reported("gcp", "a")},
 		Leaving: []string{"default/shown", "default/lagging", "default/held", "default/elsewhere"},
 	})
 	require.NoError(t, err)

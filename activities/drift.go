@@ -12,7 +12,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Drift compares what a provider lists with what its proxies show.
+// Activities compares a provider's instances with the status of its proxies.
 type Drift struct {
 	Instances *Instances
 	Names     func() []string
@@ -23,16 +23,16 @@ type Drift struct {
 	Metrics *SweepMetrics
 }
 
-// Watched is what a drift sweep asks of the fleet. The worker makes one of the fleet's client.
+// Fleet is the part of the fleet client that a drift sweep needs.
 type Watched interface {
-	// Running returns the proxies of a provider that show themselves as running.
+	// Running returns a provider's proxies in phase Running.
 	Running(ctx context.Context, provider string) ([]Expected, error)
-	// Hint asks a proxy to look for itself. One that is gone is no error.
+	// Hint signals a proxy to recheck its instance. A missing proxy is not an error.
 	Hint(ctx context.Context, e Expected, h Hint) error
 }
 
-// ExpectedLister is an optional interface of a Watched. Without it, a sweep neither counts
-// nor repairs proxies that are not running.
+// ExpectedLister is an optional interface of a Fleet. Without it, a sweep neither counts nor
+// repairs proxies that are not running.
 type ExpectedLister interface {
 	// Expected returns the proxies of a provider in every phase.
 	Expected(ctx context.Context, provider string) ([]Expected, error)
@@ -42,10 +42,10 @@ type ExpectedLister interface {
 type Expected struct {
 	Namespace, Name, UID string
 	ID, IP               string
-	// SecretRef is where its user-data comes from; nil for none.
+	// SecretRef is the source of the user data, if it comes from a secret.
 	SecretRef *v1.SecretRef
-	// Made reports whether its instance was made with user-data of that digest; nil without
-	// a SecretRef.
+	// Made reports whether the instance was created from user data with that digest. It is nil
+	// without a SecretRef.
 	Made func(digest string) bool
 	// SpecHash is status.specHash.
 	SpecHash string
@@ -57,18 +57,19 @@ type Expected struct {
 
 func (e Expected) key() string { return e.Namespace + "/" + e.Name }
 
-// Hint says what a sweep noticed about one proxy.
+// Hint describes the drift detected for one proxy.
 type Hint struct {
 	Proxy  string `json:"proxy"` // namespace/name
 	ID     string `json:"id"`
 	Reason string `json:"reason"`
-	Secret bool   `json:"secret,omitempty"` // its user-data has changed
-	Error  string `json:"error,omitempty"`  // it could not be told
+	Secret bool   `json:"secret,omitempty"` // the cloud-init secret has changed
+	Error  string `json:"error,omitempty"`  // why the signal failed
 	// Deferred is why the hint was left to a later sweep.
 	Deferred string `json:"deferred,omitempty"`
 }
 
-// DriftReport is what one sweep saw. Unlisted counts the hints that are not listed.
+// DriftReport is the result of SweepDrift. Unlisted counts the hints dropped to limit the
+// payload size.
 type DriftReport struct {
 	Provider string   `json:"provider"`
 	Running  int      `json:"running"`
@@ -81,34 +82,34 @@ type DriftReport struct {
 	Deferred int `json:"deferred,omitempty"`
 }
 
-// DriftInput says which provider to look at. A plan gives no hint.
+// Input is the input of SweepDrift. Plan selects a dry run.
 type DriftInput struct {
 	Provider string `json:"provider"`
 	Plan     bool   `json:"plan,omitempty"`
 }
 
-// SweepDrift lists a provider once and gives a hint to every proxy whose instance is
-// not as it shows it. The proxies are asked for first: one that is made meanwhile is
-// not missed.
+// SweepDrift signals every proxy whose instance differs from its status. It lists the proxies
+// before the instances, so that a proxy created in between does not appear to have lost its
+// instance.
 func (d *Drift) SweepDrift(ctx context.Context, in DriftInput) (DriftReport, error) {
 	return call(ctx, d.Instances, in.Provider, func(ctx context.Context, p providers.Provider) (DriftReport, error) {
 		proxies, err := d.proxies(ctx, in.Provider)
 		if err != nil {
 			return DriftReport{}, err
 		}
-		all, err := listed(ctx, in.Provider, p)
+		listing, err := listed(ctx, in.Provider, p)
 		if err != nil {
 			return DriftReport{}, err
 		}
 		running := slices.DeleteFunc(slices.Clone(proxies), func(e Expected) bool { return e.NotRunning })
-		r := DriftReport{Provider: in.Provider, Running: len(running), Listed: len(all.Instances)}
-		r.Omitted = someOf(all.Omitted)
+		r := DriftReport{Provider: in.Provider, Running: len(running), Listed: len(listing.Instances)}
+		r.Omitted = someOf(listing.Omitted)
 		var hints []Hint
 		drifting := map[string]bool{}
-		for i, h := range drifted(running, all) {
+		for i, h := range detect(running, listing) {
 			if h.Reason != "" {
 				drifting[h.Proxy] = true
-				hints = append(hints, d.tell(ctx, running[i], h, in.Plan))
+				hints = append(hints, d.sendHint(ctx, running[i], h, in.Plan))
 			}
 		}
 		changed, err := d.secretHints(ctx, in.Provider, proxies, drifting)
@@ -116,11 +117,11 @@ func (d *Drift) SweepDrift(ctx context.Context, in DriftInput) (DriftReport, err
 			return DriftReport{}, err
 		}
 		for _, c := range changed {
-			hints = append(hints, d.tell(ctx, c.to, c.hint, in.Plan))
+			hints = append(hints, d.sendHint(ctx, c.to, c.hint, in.Plan))
 		}
 		r.setHints(hints)
 		if !in.Plan {
-			d.Metrics.succeed("drift-sweep", in.Provider)
+			d.Metrics.RecordSuccess("drift-sweep", in.Provider)
 		}
 		return r, nil
 	})
@@ -138,21 +139,21 @@ func (d *Drift) proxies(ctx context.Context, provider string) ([]Expected, error
 	return proxies, nil
 }
 
-// tell sends a hint, unless it is deferred or this is a dry run.
-func (d *Drift) tell(ctx context.Context, e Expected, h Hint, plan bool) Hint {
+// sendHint signals the proxy, unless the hint is deferred or this is a dry run.
+func (d *Drift) sendHint(ctx context.Context, e Expected, h Hint, plan bool) Hint {
 	if plan || h.Deferred != "" {
 		return h
 	}
 	if err := d.Fleet.Hint(ctx, e, h); err != nil {
 		h.Error = cutTo(err.Error(), proofKept)
 	}
-	providers.Logger(ctx).Info("drift noticed", slog.String("proxy", h.Proxy), slog.String("id", h.ID),
+	providers.Logger(ctx).Info("drift detected", slog.String("proxy", h.Proxy), slog.String("id", h.ID),
 		slog.String("reason", h.Reason), slog.String("error", h.Error))
 	return h
 }
 
-// deferredListed keeps a large rollout from crowding other providers' hints out of a result.
-const deferredListed = 20
+// maxDeferredListed keeps a large rollout from crowding other providers' hints out of a result.
+const maxDeferredListed = 20
 
 func (r *DriftReport) setHints(hints []Hint) {
 	var sent, deferred []Hint
@@ -164,25 +165,24 @@ func (r *DriftReport) setHints(hints []Hint) {
 		}
 	}
 	limit := ReportBudget()
-	r.Hints = Take(&limit, slices.Concat(sent, deferred[:min(len(deferred), deferredListed)]))
+	r.Hints = Take(&limit, slices.Concat(sent, deferred[:min(len(deferred), maxDeferredListed)]))
 	r.Hinted, r.Deferred, r.Unlisted = len(sent), len(deferred), len(hints)-len(r.Hints)
 }
 
-// drifted says for every proxy what a listing shows against it; an empty reason for
-// nothing. It is pure.
-func drifted(running []Expected, all providers.Inventory) []Hint {
-	byID := make(map[string]providers.Instance, len(all.Instances))
-	for _, i := range all.Instances {
+// detect returns one hint per proxy, with an empty Reason if it has not drifted.
+func detect(running []Expected, listing providers.Inventory) []Hint {
+	byID := make(map[string]providers.Instance, len(listing.Instances))
+	for _, i := range listing.Instances {
 		byID[i.ID] = i
 	}
-	omitted := omissionOf(running, all)
+	omitted := omittedMatcher(running, listing)
 	out := make([]Hint, len(running))
 	for i, e := range running {
 		inst, found := byID[e.ID]
 		reason := ""
 		switch {
 		case found:
-			reason = differs(e, inst)
+			reason = driftReason(e, inst)
 		case !omitted(e.ID):
 			reason = "is not listed"
 		}
@@ -193,9 +193,9 @@ func drifted(running []Expected, all providers.Inventory) []Hint {
 	return out
 }
 
-// differs says what is wrong with an instance that a proxy shows as running. A listing
-// may fill in neither state nor address.
-func differs(e Expected, inst providers.Instance) string {
+// driftReason describes how inst differs from e. A listing may leave the state and address
+// empty.
+func driftReason(e Expected, inst providers.Instance) string {
 	switch {
 	case inst.UID != "" && inst.UID != e.UID:
 		return "is listed with another UID"
@@ -219,19 +219,18 @@ func hasOtherSpec(inst providers.Instance, want string) bool {
 	return mark != nil && want != "" && mark.SpecHash != want
 }
 
-// omissionOf reports which IDs a partial listing says nothing about: those that an
-// entry of Omitted names, alone or by their location. Where an entry names nothing that
-// is known, it may mean anything.
-func omissionOf(running []Expected, all providers.Inventory) func(id string) bool {
-	within := func(entry, id string) bool { return id == entry || strings.HasPrefix(id, entry+"/") }
-	for _, entry := range all.Omitted {
-		known := slices.ContainsFunc(running, func(e Expected) bool { return within(entry, e.ID) }) ||
-			slices.ContainsFunc(all.Instances, func(i providers.Instance) bool { return within(entry, i.ID) })
+// omittedMatcher returns a function that reports whether a partial listing may have skipped an
+// ID. An entry of Omitted is an ID or a location; an unrecognised entry could cover any ID.
+func omittedMatcher(running []Expected, listing providers.Inventory) func(id string) bool {
+	covers := func(entry, id string) bool { return id == entry || strings.HasPrefix(id, entry+"/") }
+	for _, entry := range listing.Omitted {
+		known := slices.ContainsFunc(running, func(e Expected) bool { return covers(entry, e.ID) }) ||
+			slices.ContainsFunc(listing.Instances, func(i providers.Instance) bool { return covers(entry, i.ID) })
 		if !known {
 			return func(string) bool { return true }
 		}
 	}
 	return func(id string) bool {
-		return slices.ContainsFunc(all.Omitted, func(entry string) bool { return within(entry, id) })
+		return slices.ContainsFunc(listing.Omitted, func(entry string) bool { return covers(entry, id) })
 	}
 }

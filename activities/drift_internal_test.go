@@ -8,10 +8,10 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-func TestWhatAListingShowsAgainstARunningProxy(t *testing.T) {
+func TestDetect_ComparesListingWithStatus(t *testing.T) {
 	t.Parallel()
 	e := Expected{Namespace: "default", Name: "a", UID: "u", ID: "zone-a/p", IP: "10.0.0.1"}
-	is := func(change func(*providers.Instance)) providers.Inventory {
+	with := func(change func(*providers.Instance)) providers.Inventory {
 		i := providers.Instance{ID: e.ID, UID: e.UID, IP: e.IP, State: providers.StateRunning}
 		change(&i)
 		return providers.Inventory{Instances: []providers.Instance{i}}
@@ -21,30 +21,30 @@ func TestWhatAListingShowsAgainstARunningProxy(t *testing.T) {
 		all  providers.Inventory
 		want string
 	}{
-		"nothing":                  {is(func(*providers.Instance) {}), ""},
-		"a listing without states": {is(func(i *providers.Instance) { i.State, i.IP = "", "" }), ""},
-		"stopped":                  {is(func(i *providers.Instance) { i.State = providers.StateStopped }), "is Stopped"},
+		"nothing":                {with(func(*providers.Instance) {}), ""},
+		"listing without states": {with(func(i *providers.Instance) { i.State, i.IP = "", "" }), ""},
+		"stopped":                {with(func(i *providers.Instance) { i.State = providers.StateStopped }), "is Stopped"},
 		"terminated": {
-			is(func(i *providers.Instance) { i.State = providers.StateTerminated }), "is Terminated",
+			with(func(i *providers.Instance) { i.State = providers.StateTerminated }), "is Terminated",
 		},
-		"a state of its own": {is(func(i *providers.Instance) { i.State = "WEIRD" }), "is WEIRD"},
+		"unknown state": {with(func(i *providers.Instance) { i.State = "WEIRD" }), "is WEIRD"},
 		"restarting": {
-			is(func(i *providers.Instance) { i.State, i.IP = providers.StateProvisioning, "" }), "",
+			with(func(i *providers.Instance) { i.State, i.IP = providers.StateProvisioning, "" }), "",
 		},
-		"another address": {is(func(i *providers.Instance) { i.IP = "10.0.0.2" }), "has another address"},
-		"being deleted":   {is(func(i *providers.Instance) { i.Deleting = true }), "is being deleted"},
-		"another UID":     {is(func(i *providers.Instance) { i.UID = "v" }), "is listed with another UID"},
-		"not there":       {providers.Inventory{}, "is not listed"},
-		"not there, another part left out": {
+		"another address": {with(func(i *providers.Instance) { i.IP = "10.0.0.2" }), "has another address"},
+		"being deleted":   {with(func(i *providers.Instance) { i.Deleting = true }), "is being deleted"},
+		"another UID":     {with(func(i *providers.Instance) { i.UID = "v" }), "is listed with another UID"},
+		"missing":         {providers.Inventory{}, "is not listed"},
+		"missing, other zone omitted": {
 			providers.Inventory{Instances: other, Omitted: []string{"zone-b"}}, "is not listed",
 		},
-		"its part left out": {providers.Inventory{Omitted: []string{"zone-a"}}, ""},
-		"itself left out":   {providers.Inventory{Omitted: []string{"zone-a/p"}}, ""},
-		"nobody knows what": {providers.Inventory{Omitted: []string{"something"}}, ""},
-		"a part of a like name": {
+		"zone omitted":     {providers.Inventory{Omitted: []string{"zone-a"}}, ""},
+		"instance omitted": {providers.Inventory{Omitted: []string{"zone-a/p"}}, ""},
+		"unknown omission": {providers.Inventory{Omitted: []string{"something"}}, ""},
+		"similar zone name omitted": {
 			providers.Inventory{Instances: []providers.Instance{{ID: "zone/q"}}, Omitted: []string{"zone"}}, "is not listed",
 		},
-		"stopped, another left out": {
+		"stopped, partial listing": {
 			providers.Inventory{
 				Instances: []providers.Instance{{ID: e.ID, UID: e.UID, State: providers.StateStopped}}, Omitted: []string{"x"},
 			}, "is Stopped",
@@ -53,7 +53,7 @@ func TestWhatAListingShowsAgainstARunningProxy(t *testing.T) {
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, tc.want, drifted([]Expected{e}, tc.all)[0].Reason)
+			require.Equal(t, tc.want, detect([]Expected{e}, tc.all)[0].Reason)
 		})
 	}
 }
@@ -63,7 +63,7 @@ func TestDrift_ComparesSpecMark(t *testing.T) {
 	for mark, want := range map[string]string{
 		`{"specHash":"v1:b"}`: "was created from another spec", `{"specHash":"v1:a"}`: "", "": "", "{}": "", "{": "",
 	} {
-		require.Equal(t, want, differs(Expected{SpecHash: "v1:a"}, providers.Instance{SpecMark: mark}), mark)
-		require.Empty(t, differs(Expected{}, providers.Instance{SpecMark: mark}))
+		require.Equal(t, want, driftReason(Expected{SpecHash: "v1:a"}, providers.Instance{SpecMark: mark}), mark)
+		require.Empty(t, driftReason(Expected{}, providers.Instance{SpecMark: mark}))
 	}
 }

@@ -6,7 +6,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Findings about an instance that shares its UID with another one.
+// Reasons for an instance that shares its UID with another one.
 const (
 	WhyDuplicate        = "Duplicate"        // its proxy runs on the other one; deleted
 	WhyDuplicateUnclear = "DuplicateUnclear" // its proxy may still need it; kept
@@ -33,30 +33,30 @@ func duplicatesOf(instances []providers.Instance, installation string) duplicate
 	return found
 }
 
-func (d duplicates) has(s suspect) bool { return s.Kind == kindInstance && d[s.UID] != nil }
+func (d duplicates) has(s resource) bool { return s.Kind == kindInstance && d[s.UID] != nil }
 
 // decide selects a duplicate for deletion only if its running owner has settled on another
 // instance, which the same listing shows intact.
-func (d duplicates) decide(s suspect, provider string, o OwnerState) ruling {
+func (d duplicates) decide(s resource, provider string, o OwnerState) decision {
 	inst := d[s.UID][s.ID]
 	used, listed := d[s.UID][o.InstanceID]
-	var proof string
+	var detail string
 	switch {
 	case o.InstanceID == s.ID:
-		return ruling{Why: whyRuns}
+		return decision{Reason: whyRuns}
 	case o.InstanceID == "":
-		proof = s.Owner + " has several instances and has not settled on one"
+		detail = s.Owner + " has several instances and has not settled on one"
 	case o.Provider != provider:
-		proof = fmt.Sprintf("%s belongs to provider %s", s.Owner, o.Provider)
+		detail = fmt.Sprintf("%s belongs to provider %s", s.Owner, o.Provider)
 	case !listed || !intact(used):
-		proof = fmt.Sprintf("%s uses %s, which is not listed as running", s.Owner, o.InstanceID)
+		detail = fmt.Sprintf("%s uses %s, which is not listed as running", s.Owner, o.InstanceID)
 	case inst.IP == used.IP && inst.CreatedAt.Equal(used.CreatedAt):
 		// One host configured under two names lists each of its instances twice.
-		proof = fmt.Sprintf("it has the address and creation time of %s and may be the same instance", used.ID)
+		detail = fmt.Sprintf("it has the address and creation time of %s and may be the same instance", used.ID)
 	default:
-		return ruling{Why: WhyDuplicate, Convict: true, Proof: fmt.Sprintf("%s runs on %s", s.Owner, used.ID)}
+		return decision{Reason: WhyDuplicate, Orphan: true, Detail: fmt.Sprintf("%s runs on %s", s.Owner, used.ID)}
 	}
-	return ruling{Why: WhyDuplicateUnclear, Doubt: true, Proof: proof}
+	return decision{Reason: WhyDuplicateUnclear, Uncertain: true, Detail: detail}
 }
 
 // intact accepts an empty state, which a listing may leave out.

@@ -14,8 +14,8 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
-// doubled is a live proxy with two instances.
-type doubled struct {
+// duplicatedProxy is a live proxy with two instances.
+type duplicatedProxy struct {
 	owners
 	used, extra providers.Instance
 	owner       activities.OwnerState
@@ -23,16 +23,16 @@ type doubled struct {
 	calls       atomic.Int32
 }
 
-func (d *doubled) Owner(context.Context, string, string) (activities.OwnerState, error) {
+func (d *duplicatedProxy) Owner(context.Context, string, string) (activities.OwnerState, error) {
 	state := d.owner
 	if d.calls.Add(1) > 2 && d.recheck != nil {
 		d.recheck(&state)
 	}
-	return state, d.fail
+	return state, d.Err
 }
 
-func newDoubled() *doubled {
-	d := &doubled{owners: owners{living: map[string]bool{"uid-0": true}}, used: planted(1).Instances()[0]}
+func newDuplicatedProxy() *duplicatedProxy {
+	d := &duplicatedProxy{owners: owners{Living: map[string]bool{"uid-0": true}}, used: planted(1).Instances()[0]}
 	d.used.State, d.used.IP = providers.StateRunning, "127.0.0.1"
 	d.extra = d.used
 	d.extra.ID, d.extra.CreatedAt = fake.ID("extra"), yesterday()
@@ -44,34 +44,34 @@ func TestGC_CollectsOnlyProvenDuplicates(t *testing.T) {
 	t.Parallel()
 	type state = activities.OwnerState
 	for name, tc := range map[string]struct {
-		change          func(*doubled)
-		deleted, doubts int
+		change             func(*duplicatedProxy)
+		deleted, uncertain int
 	}{
-		"settled owner":         {func(*doubled) {}, 1, 0},
-		"owner not yet listed":  {func(d *doubled) { d.living = nil }, 1, 0},
-		"young":                 {func(d *doubled) { d.extra.CreatedAt = time.Now() }, 0, 0},
-		"used one is foreign":   {func(d *doubled) { d.used.Installation = "other" }, 0, 0},
-		"owner is creating":     {func(d *doubled) { d.owner.InstanceID = "" }, 0, 2},
-		"used one is unlisted":  {func(d *doubled) { d.owner.InstanceID = "third" }, 0, 2},
-		"used one is stopped":   {func(d *doubled) { d.used.State = providers.StateStopped }, 0, 1},
-		"another provider":      {func(d *doubled) { d.owner.Provider = "alias" }, 0, 1},
-		"one instance, two IDs": {func(d *doubled) { d.extra.CreatedAt = d.used.CreatedAt }, 0, 1},
-		"owner lookup fails":    {func(d *doubled) { d.fail = errors.New("unavailable") }, 0, 2},
-		"listed owner missing":  {func(d *doubled) { d.owner = state{} }, 0, 0},
-		"recheck: replacing":    {func(d *doubled) { d.recheck = func(s *state) { s.InstanceID = "" } }, 0, 0},
-		"recheck: now in use":   {func(d *doubled) { d.recheck = func(s *state) { s.InstanceID = d.extra.ID } }, 0, 0},
+		"settled owner":         {func(*duplicatedProxy) {}, 1, 0},
+		"owner not yet listed":  {func(d *duplicatedProxy) { d.Living = nil }, 1, 0},
+		"young":                 {func(d *duplicatedProxy) { d.extra.CreatedAt = time.Now() }, 0, 0},
+		"used one is foreign":   {func(d *duplicatedProxy) { d.used.Installation = "other" }, 0, 0},
+		"owner is creating":     {func(d *duplicatedProxy) { d.owner.InstanceID = "" }, 0, 2},
+		"used one is unlisted":  {func(d *duplicatedProxy) { d.owner.InstanceID = "third" }, 0, 2},
+		"used one is stopped":   {func(d *duplicatedProxy) { d.used.State = providers.StateStopped }, 0, 1},
+		"another provider":      {func(d *duplicatedProxy) { d.owner.Provider = "alias" }, 0, 1},
+		"one instance, two IDs": {func(d *duplicatedProxy) { d.extra.CreatedAt = d.used.CreatedAt }, 0, 1},
+		"owner lookup fails":    {func(d *duplicatedProxy) { d.Err = errors.New("unavailable") }, 0, 2},
+		"listed owner missing":  {func(d *duplicatedProxy) { d.owner = state{} }, 0, 0},
+		"recheck: replacing":    {func(d *duplicatedProxy) { d.recheck = func(s *state) { s.InstanceID = "" } }, 0, 0},
+		"recheck: now in use":   {func(d *duplicatedProxy) { d.recheck = func(s *state) { s.InstanceID = d.extra.ID } }, 0, 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			d, backend := newDoubled(), planted(0)
+			d, backend := newDuplicatedProxy(), planted(0)
 			tc.change(d)
 			backend.Plant(d.used)
 			backend.Plant(d.extra)
-			report, err := sweptBy(t, &activities.Orphans{Instances: knowing(backend, func() {}), Owners: d},
+			report, err := runSweep(t, &activities.Orphans{Instances: knowing(backend, func() {}), Owners: d},
 				activities.SweepInput{Force: true, Unproven: true})
 			require.NoError(t, err)
 			require.Equal(t, tc.deleted, backend.Calls(providers.OpDelete))
-			require.Equal(t, tc.doubts, report.Doubts)
+			require.Equal(t, tc.uncertain, report.Doubts)
 			if tc.deleted > 0 {
 				require.Equal(t, activities.WhyDuplicate, report.Findings[0].Why)
 				require.Len(t, backend.Instances(), 1)
@@ -81,7 +81,7 @@ func TestGC_CollectsOnlyProvenDuplicates(t *testing.T) {
 	}
 }
 
-// fixedListing is a backend whose listing a test dictates.
+// fixedListing is a backend with a canned inventory.
 type fixedListing struct {
 	*fake.Faults
 	all providers.Inventory
@@ -89,9 +89,9 @@ type fixedListing struct {
 
 func (f fixedListing) Inventory(context.Context) (providers.Inventory, error) { return f.all, nil }
 
-func TestGC_KeepsWhatADoubledProxyMayNeed(t *testing.T) {
+func TestGC_KeepsResourcesThatDuplicatedProxyMayNeed(t *testing.T) {
 	t.Parallel()
-	d := newDoubled()
+	d := newDuplicatedProxy()
 	deleting, young := d.used, d.extra
 	deleting.Deleting, young.CreatedAt = true, time.Now()
 	volume := providers.Leftover{
@@ -102,7 +102,7 @@ func TestGC_KeepsWhatADoubledProxyMayNeed(t *testing.T) {
 		"leftover": {Instances: []providers.Instance{d.used, young}, Leftovers: []providers.Leftover{volume}},
 	} {
 		gc := &activities.Orphans{Instances: knowing(fixedListing{planted(0), all}, func() {}), Owners: d}
-		report, err := sweptBy(t, gc, activities.SweepInput{})
+		report, err := runSweep(t, gc, activities.SweepInput{})
 		require.NoError(t, err)
 		require.Zero(t, report.Convicts, name)
 	}

@@ -11,23 +11,23 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// maxText bounds the backend's words on the wire, in bytes: they go into history,
-// memo and conditions.
+// MaxError limits a backend's error text, in bytes. It is stored in history, memos and
+// conditions.
 const maxText = 1024
 
-// Fault is a provider's error as a workflow sees it.
+// Fault is the serialisable form of a provider error.
 type Fault struct {
 	Class providers.Class `json:"class"`
-	// Reason is the word for status where the class alone does not say it, such as
-	// ProviderNotConfigured; otherwise empty.
+	// Reason is a condition reason that refines Class, such as ProviderNotConfigured. It may be
+	// empty.
 	Reason string `json:"reason,omitempty"`
-	Text   string `json:"text"` // the backend's own words
+	Text   string `json:"text"` // the backend's message
 }
 
-// errNotConfigured is the cause of the error about a provider that no worker knows.
+// ErrNotConfigured means that the worker has no provider with the requested name.
 var errNotConfigured = errors.New("no provider of that name is configured")
 
-// faultFrom reads a provider's error, on the activity's side of the wire.
+// ToFault converts an error returned by a provider.
 func faultFrom(err error) Fault {
 	f := Fault{Class: providers.ClassOf(err), Text: cut(err.Error())}
 	if errors.Is(err, errNotConfigured) {
@@ -45,10 +45,9 @@ func faultFrom(err error) Fault {
 	return f
 }
 
-// ToApplicationError puts a provider's error on the wire: its class becomes the
-// type of the ApplicationError, because Go types do not survive the trip. Only
-// ErrTransient is retried by the server, unless only a Prepare can help; quota is nothing
-// to be alarmed about.
+// Encode converts a provider error to an ApplicationError whose type is the error class.
+// Temporal retries only transient errors, except those that need a Prepare. Quota and
+// not-prepared errors are expected, so they are marked benign.
 func ToApplicationError(err error) error {
 	if err == nil {
 		return nil
@@ -64,8 +63,8 @@ func ToApplicationError(err error) error {
 	return temporal.NewApplicationErrorWithOptions(f.Text, string(f.Class), opts)
 }
 
-// FaultOf reads inside a workflow what ToApplicationError wrote. What carries no
-// class (a timeout, a panic, a lost worker) is ErrTransient.
+// Decode reverses Encode. An error without a class, such as a timeout, a panic or a lost worker,
+// is transient.
 func FaultOf(err error) Fault {
 	app, _ := errors.AsType[*temporal.ApplicationError](err)
 	if !Classified(err) {
@@ -73,22 +72,22 @@ func FaultOf(err error) Fault {
 	}
 	f := Fault{Class: providers.Class(app.Type()), Text: app.Message()}
 	if app.HasDetails() {
-		_ = app.Details(&f.Reason) // details of another shape are of another version: the class is enough
+		_ = app.Details(&f.Reason) // another version may use other details; the class is enough
 	}
 	return f
 }
 
-// Classified reports whether an error of an activity is a provider's, rather than a
-// timeout or a lost worker, which say nothing about the backend.
+// HasClass reports whether an activity error came from a provider. Timeouts and lost workers do
+// not, and imply nothing about the backend.
 func Classified(err error) bool {
 	app, ok := errors.AsType[*temporal.ApplicationError](err)
 	return ok && slices.Contains(providers.Classes(), providers.Class(app.Type()))
 }
 
-// ErrorClass returns the class that an error carries over the wire.
+// ClassOf returns the class of an activity error.
 func ErrorClass(err error) providers.Class { return FaultOf(err).Class }
 
-// rootText leaves out what Temporal wraps around the words that say something.
+// rootText returns the message without Temporal's ActivityError boilerplate.
 func rootText(err error) string {
 	if act, ok := errors.AsType[*temporal.ActivityError](err); ok && act.Unwrap() != nil {
 		return act.ActivityType().GetName() + ": " + act.Unwrap().Error()
@@ -98,9 +97,9 @@ func rootText(err error) string {
 
 func cut(text string) string { return cutTo(text, maxText) }
 
-func cutTo(text string, most int) string {
-	if len(text) <= most {
+func cutTo(text string, limit int) string {
+	if len(text) <= limit {
 		return text
 	}
-	return strings.ToValidUTF8(text[:most], "") + "…"
+	return strings.ToValidUTF8(text[:limit], "") + "…"
 }

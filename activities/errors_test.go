@@ -16,8 +16,8 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// overTheWire returns what a workflow would get of an activity's error.
-func overTheWire(t *testing.T, fail func(context.Context) error) error {
+// roundTrip runs fail as an activity and returns the error that a workflow would see.
+func roundTrip(t *testing.T, fail func(context.Context) error) error {
 	t.Helper()
 	env := new(sdktest.WorkflowTestSuite).NewTestActivityEnvironment()
 	env.RegisterActivity(fail)
@@ -26,17 +26,17 @@ func overTheWire(t *testing.T, fail func(context.Context) error) error {
 	return err
 }
 
-func TestTheClassSurvivesTheWire(t *testing.T) {
+func TestEncode_PreservesClass(t *testing.T) {
 	t.Parallel()
 	for _, class := range providers.Classes() {
 		t.Run(string(class), func(t *testing.T) {
 			t.Parallel()
-			sent := providers.Wrap(class, providers.OpGet, "x", "loc/a", errors.New("backend said no"))
-			err := overTheWire(t, func(context.Context) error {
-				return activities.ToApplicationError(fmt.Errorf("around: %w", sent))
+			sent := providers.Wrap(class, providers.OpGet, "x", "loc/a", errors.New("request denied"))
+			err := roundTrip(t, func(context.Context) error {
+				return activities.ToApplicationError(fmt.Errorf("wrapped: %w", sent))
 			})
 			require.Equal(t, class, activities.ErrorClass(err))
-			require.Contains(t, activities.FaultOf(err).Text, "backend said no")
+			require.Contains(t, activities.FaultOf(err).Text, "request denied")
 			var app *temporal.ApplicationError
 			require.ErrorAs(t, err, &app)
 			require.Equal(t, class != providers.ErrTransient, app.NonRetryable(), "only Transient is retried by the server")
@@ -44,13 +44,13 @@ func TestTheClassSurvivesTheWire(t *testing.T) {
 	}
 }
 
-func TestTheReasonSurvivesTheWire(t *testing.T) {
+func TestEncode_PreservesReason(t *testing.T) {
 	t.Parallel()
 	foreign := providers.Wrap(providers.ErrPermanent, providers.OpCreate, "x", "loc/a", &providers.ForeignError{})
-	err := overTheWire(t, func(context.Context) error { return activities.ToApplicationError(foreign) })
+	err := roundTrip(t, func(context.Context) error { return activities.ToApplicationError(foreign) })
 	require.Equal(t, v1.ReasonForeignInstance, activities.FaultOf(err).Reason)
 	plain := providers.Wrap(providers.ErrPermanent, providers.OpCreate, "x", "loc/a", errors.New("no"))
-	err = overTheWire(t, func(context.Context) error { return activities.ToApplicationError(plain) })
+	err = roundTrip(t, func(context.Context) error { return activities.ToApplicationError(plain) })
 	require.Empty(t, activities.FaultOf(err).Reason)
 
 	err = activities.ToApplicationError(providers.Wrap(providers.ErrPermanent, providers.OpDelete, "p", "x/y",
@@ -58,12 +58,12 @@ func TestTheReasonSurvivesTheWire(t *testing.T) {
 	require.Equal(t, v1.ReasonLeftBehind, activities.FaultOf(err).Reason)
 }
 
-func TestWhatHasNoClassIsTransient(t *testing.T) {
+func TestDecode_DefaultsToTransient(t *testing.T) {
 	t.Parallel()
 	for name, err := range map[string]error{
-		"a panic":      temporal.NewApplicationError("boom", "PanicError"),
-		"a plain text": errors.New("plain"),
-		"a timeout":    temporal.NewTimeoutError(0, nil),
+		"a panic":       temporal.NewApplicationError("boom", "PanicError"),
+		"a plain error": errors.New("plain"),
+		"a timeout":     temporal.NewTimeoutError(0, nil),
 	} {
 		f := activities.FaultOf(err)
 		require.Equal(t, providers.ErrTransient, f.Class, name)
@@ -72,21 +72,20 @@ func TestWhatHasNoClassIsTransient(t *testing.T) {
 	require.NoError(t, activities.ToApplicationError(nil))
 }
 
-func TestALongTextIsCut(t *testing.T) {
+func TestEncode_TruncatesLongText(t *testing.T) {
 	t.Parallel()
 	long := providers.Wrap(providers.ErrPermanent, providers.OpGet, "x", "", errors.New(strings.Repeat("é", 5000)))
 	text := activities.FaultOf(activities.ToApplicationError(long)).Text
 	require.LessOrEqual(t, len(text), 1100)
-	require.True(t, strings.HasSuffix(text, "é…"), "no half character")
+	require.True(t, strings.HasSuffix(text, "é…"), "truncation must not split a rune")
 }
 
-// TestWhatIsNotPreparedIsNotTriedAgain: only a Prepare can help, and only the workflow
-// asks for one.
-func TestWhatIsNotPreparedIsNotTriedAgain(t *testing.T) {
+// A retry cannot succeed until the workflow has called Prepare.
+func TestEncode_NotPreparedIsNonRetryable(t *testing.T) {
 	t.Parallel()
-	lacking := providers.Wrap(providers.ErrTransient, providers.OpCreate, "x", "loc/a",
+	notPrepared := providers.Wrap(providers.ErrTransient, providers.OpCreate, "x", "loc/a",
 		&providers.NotPreparedError{What: "image debian-12 on host-a"})
-	err := overTheWire(t, func(context.Context) error { return activities.ToApplicationError(lacking) })
+	err := roundTrip(t, func(context.Context) error { return activities.ToApplicationError(notPrepared) })
 	require.Equal(t, activities.Fault{
 		Class: providers.ErrTransient, Reason: v1.ReasonNotPrepared, Text: "image debian-12 on host-a",
 	}, activities.FaultOf(err))

@@ -13,22 +13,22 @@ import (
 	"github.com/egressfleet/egressfleet/internal/disruption"
 )
 
-// What feedback may lead to.
+// Values of Decision.Do.
 const (
 	FeedbackHold    = "hold"
 	FeedbackReplace = "replace"
 )
 
-// Why it leads to nothing.
+// Values of Decision.Refused.
 const (
-	RefusedBudget = "budget" // the provider's is used up for this hour
-	RefusedFloor  = "floor"  // too few of the provider's proxies would be left
-	RefusedGone   = "gone"   // the instance is another one, or nobody is handed it anyway
+	RefusedBudget = "budget" // the provider's hourly budget is spent
+	RefusedFloor  = "floor"  // too few of the provider's proxies would stay usable
+	RefusedGone   = "gone"   // the instance was replaced or is already out of service
 	// RefusedDisruption defers a replacement until the disruption budget has a free slot.
 	RefusedDisruption = "disruption"
 )
 
-// Feedback acts on what clients report.
+// Activities holds and replaces proxies in response to client reports.
 type Feedback struct {
 	Fleet   Judged
 	Metrics *FeedbackMetrics // may be nil
@@ -36,17 +36,17 @@ type Feedback struct {
 	Disruption disruption.Size
 }
 
-// Judged is what feedback asks of the fleet. The worker makes one of the fleet's client.
+// Fleet is the part of the fleet client that feedback needs.
 type Judged interface {
-	// Proxies returns the living proxies of a provider.
+	// Proxies returns a provider's proxies in every phase.
 	Proxies(ctx context.Context, provider string) ([]v1.Proxy, error)
-	// Hold and Replace ask for it, once for each request. asked is false where the
-	// instance is another one by now, or the proxy does not allow it: no error.
-	Hold(ctx context.Context, a Accused, h v1.Hold, request string) (asked bool, err error)
-	Replace(ctx context.Context, a Accused, reason, request string) (asked bool, err error)
+	// Hold and Replace are idempotent per requestID. They return false and no error if the
+	// instance has been replaced or the proxy rejects the request.
+	Hold(ctx context.Context, a Accused, h v1.Hold, requestID string) (requested bool, err error)
+	Replace(ctx context.Context, a Accused, reason, requestID string) (requested bool, err error)
 }
 
-// Accused is one instance of a proxy. Serialised.
+// Accused identifies a proxy instance that clients have reported. MadeAt is its creation time.
 type Accused struct {
 	Provider  string    `json:"provider"`
 	Namespace string    `json:"namespace"`
@@ -55,7 +55,7 @@ type Accused struct {
 	MadeAt    time.Time `json:"madeAt,omitzero"`
 }
 
-// Key is namespace/name.
+// Key returns namespace/name.
 func (a Accused) Key() string { return a.Namespace + "/" + a.Name }
 
 // Is reports whether both are the same instance.
@@ -63,51 +63,52 @@ func (a Accused) Is(b Accused) bool {
 	return a.Key() == b.Key() && a.UID == b.UID && a.MadeAt.Equal(b.MadeAt)
 }
 
-// FeedbackLook asks how the pool stands. Serialised.
+// CapacityInput is the input of LookAtPool.
 type FeedbackLook struct {
 	Accused []Accused `json:"accused"`
-	// Leaving are namespace/name of proxies that count as not usable, whatever is listed.
+	// Leaving holds the keys of recently held or replaced proxies. They count as unusable even
+	// if the listing lags.
 	Leaving []string `json:"leaving,omitempty"`
 }
 
-// Standing counts a provider's proxies. Serialised.
+// Counts holds the size of a provider's fleet.
 type Standing struct {
-	Total  int `json:"total"`  // those that are being deleted left out
-	Usable int `json:"usable"` // clients may use them
+	Total  int `json:"total"`  // excludes proxies being deleted
+	Usable int `json:"usable"` // available to clients
 }
 
-// FeedbackStandings is how the pool stands. Serialised.
+// Capacity is the result of LookAtPool.
 type FeedbackStandings struct {
 	Providers map[string]Standing `json:"providers,omitempty"`
-	// There are the accused that clients may use still, as namespace/name.
+	// There holds the keys of the reported instances that are still usable.
 	There []string `json:"there,omitempty"`
 	// Slots is the free disruption budget by provider. Results recorded by older releases
 	// have no entry, which means no limit.
 	Slots map[string]int `json:"slots,omitempty"`
 }
 
-// FeedbackVerdict is what becomes of an accused. Serialised.
+// Decision is the action chosen for a reported instance.
 type FeedbackVerdict struct {
 	Accused
 	Do      string      `json:"do"`
 	Domains int         `json:"domains"`
-	Refused string      `json:"refused,omitempty"` // empty: it is done
+	Refused string      `json:"refused,omitempty"` // empty if the action is allowed
 	Reason  string      `json:"reason,omitempty"`
-	For     v1.Duration `json:"for,omitempty"` // of a hold
+	For     v1.Duration `json:"for,omitempty"` // duration of a hold
 }
 
-// FeedbackOrder has verdicts done and told. Serialised.
+// ActInput is the input of ActOnFeedback. Request is an idempotency key.
 type FeedbackOrder struct {
 	Verdicts []FeedbackVerdict `json:"verdicts"`
 	Request  string            `json:"request"`
 }
 
-// FeedbackDone says which proxies were asked.
+// ActResult holds the keys of the proxies that accepted a request.
 type FeedbackDone struct {
 	Asked []string `json:"asked,omitempty"`
 }
 
-// LookAtPool counts the proxies of every provider that has an accused.
+// LookAtPool returns the capacity of every provider that has a reported instance.
 func (f *Feedback) LookAtPool(ctx context.Context, in FeedbackLook) (FeedbackStandings, error) {
 	out := FeedbackStandings{Providers: map[string]Standing{}, Slots: map[string]int{}}
 	for _, a := range in.Accused {
@@ -118,9 +119,9 @@ func (f *Feedback) LookAtPool(ctx context.Context, in FeedbackLook) (FeedbackSta
 		if err != nil {
 			return out, fmt.Errorf("listing the proxies of provider %s: %w", a.Provider, err)
 		}
-		var there []string
-		out.Providers[a.Provider], there = standing(proxies, in)
-		out.There = append(out.There, there...)
+		var usableKeys []string
+		out.Providers[a.Provider], usableKeys = countUsable(proxies, in)
+		out.There = append(out.There, usableKeys...)
 		out.Slots[a.Provider] = f.freeSlots(proxies, in.Leaving)
 	}
 	return out, nil
@@ -137,23 +138,23 @@ func (f *Feedback) freeSlots(proxies []v1.Proxy, leaving []string) int {
 	return budget.Free()
 }
 
-// standing counts, and finds the accused that are there. It is pure.
-func standing(proxies []v1.Proxy, in FeedbackLook) (s Standing, there []string) {
+// countUsable counts proxies and returns the keys of the reported ones that are still usable.
+func countUsable(proxies []v1.Proxy, in FeedbackLook) (s Standing, usableKeys []string) {
 	for _, p := range proxies {
 		if p.Status.Phase == v1.PhaseDeleting {
 			continue
 		}
 		s.Total++
-		is := accusedOf(p)
-		if _, usable := v1.EndpointOf(p); !usable || slices.Contains(in.Leaving, is.Key()) {
+		id := accusedOf(p)
+		if _, usable := v1.EndpointOf(p); !usable || slices.Contains(in.Leaving, id.Key()) {
 			continue
 		}
 		s.Usable++
-		if slices.ContainsFunc(in.Accused, is.Is) {
-			there = append(there, is.Key())
+		if slices.ContainsFunc(in.Accused, id.Is) {
+			usableKeys = append(usableKeys, id.Key())
 		}
 	}
-	return s, there
+	return s, usableKeys
 }
 
 func accusedOf(p v1.Proxy) Accused {
@@ -163,19 +164,19 @@ func accusedOf(p v1.Proxy) Accused {
 	}
 }
 
-// ActOnFeedback holds and replaces. Each one that is asked for is a line in the audit log.
+// ActOnFeedback applies the decisions and writes an audit log entry for each accepted request.
 func (f *Feedback) ActOnFeedback(ctx context.Context, in FeedbackOrder) (out FeedbackDone, err error) {
-	var faults []error
+	var errs []error
 	for _, v := range in.Verdicts {
 		if v.Refused != "" {
 			f.Metrics.refused(v)
 			continue
 		}
-		asked, err := f.do(ctx, v, in.Request)
-		if err != nil { // one that cannot be asked does not keep the others waiting
-			faults = append(faults, fmt.Errorf("%s: %w", v.Key(), err))
+		requested, err := f.apply(ctx, v, in.Request)
+		if err != nil { // continue with the other proxies
+			errs = append(errs, fmt.Errorf("%s: %w", v.Key(), err))
 		}
-		if !asked {
+		if !requested {
 			continue
 		}
 		out.Asked = append(out.Asked, v.Key())
@@ -184,14 +185,14 @@ func (f *Feedback) ActOnFeedback(ctx context.Context, in FeedbackOrder) (out Fee
 			"provider", v.Provider, "reason", v.Reason)
 	}
 	if len(out.Asked) > 0 {
-		return out, nil // the others come again with what is reported next
+		return out, nil // later reports will retry the failed ones
 	}
-	return out, errors.Join(faults...)
+	return out, errors.Join(errs...)
 }
 
-func (f *Feedback) do(ctx context.Context, v FeedbackVerdict, request string) (asked bool, err error) {
+func (f *Feedback) apply(ctx context.Context, v FeedbackVerdict, requestID string) (requested bool, err error) {
 	if v.Do == FeedbackHold {
-		return f.Fleet.Hold(ctx, v.Accused, v1.Hold{Reason: v.Reason, For: v.For}, request)
+		return f.Fleet.Hold(ctx, v.Accused, v1.Hold{Reason: v.Reason, For: v.For}, requestID)
 	}
-	return f.Fleet.Replace(ctx, v.Accused, v.Reason, request)
+	return f.Fleet.Replace(ctx, v.Accused, v.Reason, requestID)
 }

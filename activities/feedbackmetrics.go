@@ -2,18 +2,18 @@ package activities
 
 import "github.com/prometheus/client_golang/prometheus"
 
-// FeedbackMetrics are the figures of what feedback led to. A nil one counts nothing.
+// Metrics counts the actions caused by feedback. A nil *Metrics records nothing.
 type FeedbackMetrics struct{ actions, refusals *prometheus.CounterVec }
 
-// NewFeedbackMetrics registers them.
+// NewMetrics creates the metrics and registers them with r.
 func NewFeedbackMetrics(r prometheus.Registerer) *FeedbackMetrics {
 	m := &FeedbackMetrics{
 		actions: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "egressfleet_feedback_actions_total", Help: "Holds and replacements that clients' reports led to.",
+			Name: "egressfleet_feedback_actions_total", Help: "Holds and replacements caused by client reports.",
 		}, []string{"provider", "verdict"}),
 		refusals: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "egressfleet_feedback_refusals_total",
-			Help: "Holds and replacements that budget or floor forbade.",
+			Help: "Holds and replacements refused by a budget or the floor.",
 		}, []string{"provider", "verdict", "why"}),
 	}
 	r.MustRegister(m.actions, m.refusals)

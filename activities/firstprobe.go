@@ -30,8 +30,8 @@ func (h *Health) AwaitFirstProbe(ctx context.Context, in FirstProbeInput) (Healt
 	defer stop()
 	job, err := h.job(in.Proxy)
 	job.Before = probe.HealthUnknown // one pass is enough, even if a round failed it while it booted
-	ruling := withFault(h.Prober.Batch(ctx, []probe.Job{job}, nil)[0], err)
-	report, _ := newsFor(in.Proxy, ruling, time.Now())
+	res := withSetupError(h.Prober.Batch(ctx, []probe.Job{job}, nil)[0], err)
+	report, _ := reportFor(in.Proxy, res, time.Now())
 	if report.Healthy || report.Reason == v1.ReasonNoTarget || waited(ctx) >= in.Timeout {
 		return report, nil
 	}

@@ -15,21 +15,20 @@ import (
 	"github.com/egressfleet/egressfleet/internal/disruption"
 )
 
-// BatchSize is how many proxies one activity probes. Each batch is up to six events and
-// an action, every minute: larger ones make a round cheaper. All of one that hang are
-// tried three times, some at once, within the attempt.
+// BatchSize is the number of proxies that one activity probes. Each batch costs up to six
+// history events and one billable action a minute, so larger is cheaper. A batch in which every
+// proxy hangs three times must still fit in one attempt.
 const BatchSize = 500
 
-// candidatesKept bounds the lines of a batch: changes, and proxies to be replaced.
-const candidatesKept = 200
+// maxListed limits each list in a BatchReport.
+const maxListed = 200
 
-// Health probes proxies.
+// Activities probes proxies and replaces those that stay unhealthy.
 type Health struct {
 	Instances *Instances
 	Fleet     Probed
 	Prober    *probe.Prober
-	// TargetOf returns what proxies of a provider are asked for; the zero one where
-	// nothing is configured.
+	// TargetOf returns a provider's default probe target, or the zero Target if it has none.
 	TargetOf func(provider string) probe.Target
 	// Disruption is the size of each provider's disruption budget.
 	Disruption disruption.Size
@@ -37,46 +36,45 @@ type Health struct {
 	Metrics *HealthMetrics
 }
 
-// Probed is what a health round asks of the fleet. The worker makes one of the fleet's client.
+// Fleet is the part of the fleet client that a health round needs.
 type Probed interface {
-	// Pages returns what each page of the running proxies begins with, so many on each.
-	// The first one begins with nothing.
+	// Pages splits the running proxies into pages and returns their cursors. The first is empty.
 	Pages(ctx context.Context, size int) ([][]byte, error)
 	// Page returns the proxies of one page.
-	Page(ctx context.Context, size int, begins []byte) ([]v1.Proxy, error)
-	// Report tells a proxy what was found. One that is gone is no error.
+	Page(ctx context.Context, size int, cursor []byte) ([]v1.Proxy, error)
+	// Report signals a probe result to a proxy. A missing proxy is not an error.
 	Report(ctx context.Context, p v1.Proxy, r HealthReport) error
-	// Busy returns how many proxies of a provider have no running instance now.
+	// Busy returns how many of a provider's proxies have no running instance.
 	Busy(ctx context.Context, provider string) (int, error)
-	// Replace asks for another instance in the place of the one that was probed, once for
-	// each request. asked is false where it is not there any more, which is no error.
-	Replace(ctx context.Context, f Failing, reason, request string) (asked bool, err error)
+	// Replace requests a replacement of the probed instance and is idempotent per requestID. It
+	// returns false and no error if that instance is already gone.
+	Replace(ctx context.Context, f Failing, reason, requestID string) (requested bool, err error)
 }
 
-// HealthReport is what a proxy is told.
+// Report is the probe result sent to a proxy.
 type HealthReport struct {
 	Healthy   bool
-	Undecided bool // nothing speaks for or against it: only the reason is news
+	Undecided bool // the probe was inconclusive; ignore Healthy
 	Reason    string
 	Message   string
 	EgressIP  string
 }
 
-// Tally counts what a round made of a provider's proxies.
+// Tally counts the probe results of one provider.
 type Tally = probe.Tally
 
-// BatchReport is what one batch came to.
+// BatchReport is the result of ProbeBatch. Unlisted counts the entries dropped from Changed.
 type BatchReport struct {
 	Probed   int              `json:"probed"`
 	Tallies  map[string]Tally `json:"tallies,omitempty"` // by provider
 	Reasons  map[string]int   `json:"reasons,omitempty"`
 	Changed  []Change         `json:"changed,omitempty"`
-	Failing  []Failing        `json:"failing,omitempty"` // and to be replaced, if all is well with the rest
+	Failing  []Failing        `json:"failing,omitempty"` // candidates for replacement
 	Unlisted int              `json:"unlisted,omitempty"`
-	Untold   int              `json:"untold,omitempty"` // changes that could not be told; the next round does
+	Untold   int              `json:"untold,omitempty"` // failed signals, which the next round retries
 }
 
-// Change is a proxy whose verdict is another one than before.
+// Change is a proxy whose probe result has changed.
 type Change struct {
 	Proxy   string `json:"proxy"`
 	Healthy bool   `json:"healthy"`
@@ -84,63 +82,62 @@ type Change struct {
 	Text    string `json:"text,omitempty"`
 }
 
-// Failing is a proxy that has been unhealthy for as long as its spec allows.
+// Failing is a proxy that has been unhealthy for at least its replaceAfter.
 type Failing struct {
 	Provider  string    `json:"provider"`
 	Namespace string    `json:"namespace"`
 	Name      string    `json:"name"`
 	UID       string    `json:"uid"`
-	MadeAt    time.Time `json:"madeAt,omitzero"` // its instance
+	MadeAt    time.Time `json:"madeAt,omitzero"` // creation time of the instance
 	Reason    string    `json:"reason"`
 	Since     time.Time `json:"since"`
 }
 
-// HealthPages says where the batches of a round begin.
+// HealthPages returns the cursor of each batch in a round.
 func (h *Health) HealthPages(ctx context.Context) ([][]byte, error) {
 	return h.Fleet.Pages(ctx, BatchSize)
 }
 
-// ProbeBatch probes one page of the running proxies, and tells those whose verdict has
-// changed.
-func (h *Health) ProbeBatch(ctx context.Context, begins []byte) (BatchReport, error) {
-	page, err := h.Fleet.Page(ctx, BatchSize, begins)
+// ProbeBatch probes one page of running proxies and signals those whose result has changed.
+func (h *Health) ProbeBatch(ctx context.Context, cursor []byte) (BatchReport, error) {
+	page, err := h.Fleet.Page(ctx, BatchSize, cursor)
 	if err != nil {
 		return BatchReport{}, fmt.Errorf("listing the running proxies: %w", err)
 	}
 	ctx, cancel := withinAttempt(ctx)
 	defer cancel()
 	report := BatchReport{Tallies: map[string]Tally{}, Reasons: map[string]int{}}
-	proxies, jobs, faults := h.jobs(page)
-	rulings := h.Prober.Batch(ctx, jobs, sparing(time.Now, func(done, total int) {
+	proxies, jobs, errs := h.jobs(page)
+	results := h.Prober.Batch(ctx, jobs, delayProgress(time.Now, func(done, total int) {
 		activity.RecordHeartbeat(ctx, fmt.Sprintf("%d of %d", done, total))
 	}))
 	for i, p := range proxies {
-		h.conclude(ctx, &report, p, withFault(rulings[i], faults[i]))
+		h.record(ctx, &report, p, withSetupError(results[i], errs[i]))
 	}
 	return report, nil
 }
 
-// sparing keeps progress to itself for one beat: what ends sooner needs no heartbeat, and
-// each is an action.
-func sparing(now func() time.Time, tell func(done, total int)) func(done, total int) {
-	began := now()
+// delayProgress drops progress during the first heartbeat interval. A batch that finishes sooner
+// needs no heartbeat, and each one is a billable action.
+func delayProgress(now func() time.Time, report func(done, total int)) func(done, total int) {
+	start := now()
 	return func(done, total int) {
-		if now().Sub(began) >= beat {
-			tell(done, total)
+		if now().Sub(start) >= beat {
+			report(done, total)
 		}
 	}
 }
 
-// jobs are what there is to probe. A fault of ours takes the place of a verdict.
-func (h *Health) jobs(page []v1.Proxy) (proxies []v1.Proxy, jobs []probe.Job, faults []error) {
+// jobs returns parallel slices of the proxies to probe, their jobs and any setup errors.
+func (h *Health) jobs(page []v1.Proxy) (proxies []v1.Proxy, jobs []probe.Job, errs []error) {
 	for _, p := range page {
 		if p.Spec.HealthCheck.Disabled || p.Status.IP == "" {
 			continue
 		}
 		job, err := h.job(p)
-		proxies, jobs, faults = append(proxies, p), append(jobs, job), append(faults, err)
+		proxies, jobs, errs = append(proxies, p), append(jobs, job), append(errs, err)
 	}
-	return proxies, jobs, faults
+	return proxies, jobs, errs
 }
 
 func (h *Health) job(p v1.Proxy) (probe.Job, error) {
@@ -148,8 +145,8 @@ func (h *Health) job(p v1.Proxy) (probe.Job, error) {
 		Proxy:  probe.Proxy{Address: net.JoinHostPort(p.Status.IP, strconv.Itoa(p.InstanceSpec().Port))},
 		Target: h.TargetOf(p.Spec.Provider), Before: healthOf(p),
 	}
-	if own := p.Spec.HealthCheck.Target; own != "" {
-		target, err := probe.ParseTarget(own)
+	if override := p.Spec.HealthCheck.Target; override != "" {
+		target, err := probe.ParseTarget(override)
 		if err != nil {
 			return probe.Job{Before: job.Before}, fmt.Errorf("spec.healthCheck.target: %w", err)
 		}
@@ -169,13 +166,13 @@ func (h *Health) job(p v1.Proxy) (probe.Job, error) {
 	return job, nil
 }
 
-// withFault says that nothing is known about a proxy because of a fault of ours.
-func withFault(r probe.Ruling, fault error) probe.Ruling {
-	if fault == nil {
+// withSetupError makes r inconclusive if the probe could not be set up.
+func withSetupError(r probe.Ruling, err error) probe.Ruling {
+	if err == nil {
 		return r
 	}
 	r.Changed = false
-	r.Verdict = probe.Verdict{Reason: v1.ReasonInconclusive, Text: cutTo(fault.Error(), messageKept)}
+	r.Verdict = probe.Verdict{Reason: v1.ReasonInconclusive, Text: cutTo(err.Error(), messageKept)}
 	return r
 }
 
@@ -190,33 +187,32 @@ func healthOf(p v1.Proxy) probe.Health {
 	}
 }
 
-// conclude counts a ruling, tells the proxy where it is news, and notes it where the
-// proxy may have to be replaced.
-func (h *Health) conclude(ctx context.Context, r *BatchReport, p v1.Proxy, ruling probe.Ruling) {
+// record adds a result to r and signals the proxy if the result has changed.
+func (h *Health) record(ctx context.Context, r *BatchReport, p v1.Proxy, res probe.Ruling) {
 	r.Probed++
-	r.Reasons[ruling.Verdict.Reason]++
+	r.Reasons[res.Verdict.Reason]++
 	tally := r.Tallies[p.Spec.Provider]
-	tally.Add(ruling)
+	tally.Add(res)
 	r.Tallies[p.Spec.Provider] = tally
-	if report, news := newsFor(p, ruling, time.Now()); news {
-		r.tell(ctx, h.Fleet, p, report)
+	if report, changed := reportFor(p, res, time.Now()); changed {
+		r.signal(ctx, h.Fleet, p, report)
 	}
-	since, overdue := overdueSince(p, ruling, time.Now())
-	if overdue && replaceable(p) && len(r.Failing) < candidatesKept {
+	since, overdue := overdueSince(p, res, time.Now())
+	if overdue && replaceable(p) && len(r.Failing) < maxListed {
 		r.Failing = append(r.Failing, Failing{
 			Provider: p.Spec.Provider, Namespace: p.Metadata.Namespace, Name: p.Metadata.Name,
 			UID: p.Metadata.UID, MadeAt: p.Status.InstanceCreatedAt,
-			Reason: ruling.Verdict.Reason, Since: since,
+			Reason: res.Verdict.Reason, Since: since,
 		})
 	}
 }
 
-func (r *BatchReport) tell(ctx context.Context, fleet Probed, p v1.Proxy, report HealthReport) {
+func (r *BatchReport) signal(ctx context.Context, fleet Probed, p v1.Proxy, report HealthReport) {
 	if err := fleet.Report(ctx, p, report); err != nil {
 		r.Untold++
 		return
 	}
-	if len(r.Changed) >= candidatesKept {
+	if len(r.Changed) >= maxListed {
 		r.Unlisted++
 		return
 	}
@@ -226,15 +222,15 @@ func (r *BatchReport) tell(ctx context.Context, fleet Probed, p v1.Proxy, report
 	})
 }
 
-// Replacement asks for the replacement of failing proxies of one provider.
+// ReplaceInput is the input of ReplaceFailing.
 type Replacement struct {
 	Provider string    `json:"provider"`
-	Failing  []Failing `json:"failing"` // the longest first
+	Failing  []Failing `json:"failing"` // longest failing first
 	Budget   int       `json:"budget"`  // used only without a ProxyLister
-	Round    string    `json:"round"`   // names the request
+	Round    string    `json:"round"`   // idempotency key
 }
 
-// Replaced says which were asked for.
+// ReplaceResult holds the keys of the proxies that accepted a replacement.
 type Replaced struct {
 	Asked []string `json:"asked,omitempty"`
 	Busy  int      `json:"busy"` // replacements that were already under way
@@ -247,38 +243,37 @@ func (h *Health) ReplaceFailing(ctx context.Context, in Replacement) (out Replac
 		return out, err
 	}
 	out.Busy = budget.Used()
-	var faults []error
+	var errs []error
 	for _, f := range in.Failing {
 		key := f.Namespace + "/" + f.Name
 		if !budget.Allows(key) {
 			continue
 		}
 		reason := fmt.Sprintf("unhealthy (%s) since %s", f.Reason, f.Since.UTC().Format(time.RFC3339))
-		asked, err := h.Fleet.Replace(ctx, f, reason, in.Round)
-		if err != nil { // one that cannot be asked does not keep the others waiting
-			faults = append(faults, fmt.Errorf("%s: %w", key, err))
+		requested, err := h.Fleet.Replace(ctx, f, reason, in.Round)
+		if err != nil { // continue with the other proxies
+			errs = append(errs, fmt.Errorf("%s: %w", key, err))
 		}
-		if asked {
+		if requested {
 			budget.Take(key)
 			out.Asked = append(out.Asked, key)
 		}
 	}
 	if len(out.Asked) > 0 {
-		return out, nil // the others come again with the next round
+		return out, nil // the next round retries the failed ones
 	}
-	return out, errors.Join(faults...)
+	return out, errors.Join(errs...)
 }
 
-// NoteHealth shows what a round came to. It is an activity because metrics are of this
-// process.
+// NoteHealth records a round in this worker's metrics, which workflow code cannot access.
 func (h *Health) NoteHealth(_ context.Context, providers []ProviderHealthNote) error {
 	for _, n := range providers {
-		h.Metrics.note(n)
+		h.Metrics.observe(n)
 	}
 	return nil
 }
 
-// ProviderHealthNote is a provider's part of a round.
+// Summary is one provider's result in a round.
 type ProviderHealthNote struct {
 	Provider string `json:"provider"`
 	Tally    Tally  `json:"tally"`

@@ -11,8 +11,8 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// shows is a proxy that shows a verdict; an empty reason for none.
-func shows(healthy *bool, status v1.ConditionStatus, reason string, since time.Time) v1.Proxy {
+// withHealth returns a proxy with a Healthy condition, unless reason is empty.
+func withHealth(healthy *bool, status v1.ConditionStatus, reason string, since time.Time) v1.Proxy {
 	p := v1.Proxy{Spec: v1.ProxySpec{HealthCheck: v1.HealthCheck{ReplaceAfter: "10m"}}}
 	p.Status.Healthy, p.Status.EgressIP = healthy, "203.0.113.1"
 	if reason != "" {
@@ -27,51 +27,51 @@ var (
 	longAgo  = probedAt.Add(-time.Hour)
 )
 
-func ruled(health probe.Health, changed bool, reason string) probe.Ruling {
+func probed(health probe.Health, changed bool, reason string) probe.Ruling {
 	return probe.Ruling{Health: health, Changed: changed, Verdict: probe.Verdict{Reason: reason, EgressIP: "203.0.113.1"}}
 }
 
-func TestWhatAProxyIsTold(t *testing.T) {
+func TestReportFor_SignalsOnlyChanges(t *testing.T) {
 	t.Parallel()
-	unprobed := shows(nil, v1.ConditionUnknown, v1.ReasonNotProbed, longAgo)
-	healthy := shows(&yes, v1.ConditionTrue, v1.ReasonHealthy, longAgo)
-	unhealthy := shows(&no, v1.ConditionFalse, v1.ReasonUnreachable, longAgo)
-	unaddressed := healthy
-	unaddressed.Status.EgressIP = ""
-	elsewhere := ruled(probe.HealthHealthy, false, v1.ReasonHealthy)
-	elsewhere.Verdict.EgressIP = "203.0.113.2"
+	unprobed := withHealth(nil, v1.ConditionUnknown, v1.ReasonNotProbed, longAgo)
+	healthy := withHealth(&yes, v1.ConditionTrue, v1.ReasonHealthy, longAgo)
+	unhealthy := withHealth(&no, v1.ConditionFalse, v1.ReasonUnreachable, longAgo)
+	noEgressIP := healthy
+	noEgressIP.Status.EgressIP = ""
+	newEgressIP := probed(probe.HealthHealthy, false, v1.ReasonHealthy)
+	newEgressIP.Verdict.EgressIP = "203.0.113.2"
 	tests := map[string]struct {
 		proxy  v1.Proxy
-		ruling probe.Ruling
-		reason string // empty: nothing
+		result probe.Ruling
+		reason string // empty if no report is expected
 	}{
-		"its first pass":    {unprobed, ruled(probe.HealthHealthy, true, v1.ReasonHealthy), v1.ReasonHealthy},
-		"its first failure": {unprobed, ruled(probe.HealthUnhealthy, true, v1.ReasonRefused), v1.ReasonRefused},
-		"the same":          {healthy, ruled(probe.HealthHealthy, false, v1.ReasonHealthy), ""},
-		"one lost try":      {healthy, ruled(probe.HealthHealthy, false, v1.ReasonUnreachable), ""},
-		"that it fails": {
-			healthy, ruled(probe.HealthUnhealthy, true, v1.ReasonUnreachable), v1.ReasonUnreachable,
+		"first pass":         {unprobed, probed(probe.HealthHealthy, true, v1.ReasonHealthy), v1.ReasonHealthy},
+		"first failure":      {unprobed, probed(probe.HealthUnhealthy, true, v1.ReasonRefused), v1.ReasonRefused},
+		"still healthy":      {healthy, probed(probe.HealthHealthy, false, v1.ReasonHealthy), ""},
+		"one failed attempt": {healthy, probed(probe.HealthHealthy, false, v1.ReasonUnreachable), ""},
+		"becomes unhealthy": {
+			healthy, probed(probe.HealthUnhealthy, true, v1.ReasonUnreachable), v1.ReasonUnreachable,
 		},
-		"the same failure": {unhealthy, ruled(probe.HealthUnhealthy, false, v1.ReasonUnreachable), ""},
+		"the same failure": {unhealthy, probed(probe.HealthUnhealthy, false, v1.ReasonUnreachable), ""},
 		"another failure": {
-			unhealthy, ruled(probe.HealthUnhealthy, false, v1.ReasonAuthRequired), v1.ReasonAuthRequired,
+			unhealthy, probed(probe.HealthUnhealthy, false, v1.ReasonAuthRequired), v1.ReasonAuthRequired,
 		},
-		"that it is back":          {unhealthy, ruled(probe.HealthHealthy, true, v1.ReasonHealthy), v1.ReasonHealthy},
-		"the first egress address": {unaddressed, elsewhere, v1.ReasonHealthy},
-		"no target":                {unprobed, ruled(probe.HealthUnknown, false, v1.ReasonNoTarget), v1.ReasonNoTarget},
-		"the target is down":       {healthy, ruled(probe.HealthHealthy, false, v1.ReasonInconclusive), ""},
-		"the target is down still": {unhealthy, ruled(probe.HealthUnhealthy, false, v1.ReasonInconclusive), ""},
+		"recovers":                 {unhealthy, probed(probe.HealthHealthy, true, v1.ReasonHealthy), v1.ReasonHealthy},
+		"the first egress address": {noEgressIP, newEgressIP, v1.ReasonHealthy},
+		"no target":                {unprobed, probed(probe.HealthUnknown, false, v1.ReasonNoTarget), v1.ReasonNoTarget},
+		"healthy, target down":     {healthy, probed(probe.HealthHealthy, false, v1.ReasonInconclusive), ""},
+		"unhealthy, target down":   {unhealthy, probed(probe.HealthUnhealthy, false, v1.ReasonInconclusive), ""},
 		"no target, again": {
-			shows(nil, v1.ConditionUnknown, v1.ReasonNoTarget, longAgo),
-			ruled(probe.HealthUnknown, false, v1.ReasonNoTarget), "",
+			withHealth(nil, v1.ConditionUnknown, v1.ReasonNoTarget, longAgo),
+			probed(probe.HealthUnknown, false, v1.ReasonNoTarget), "",
 		},
 	}
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			report, news := newsFor(tc.proxy, tc.ruling, probedAt)
-			require.Equal(t, tc.reason != "", news)
-			if !news {
+			report, changed := reportFor(tc.proxy, tc.result, probedAt)
+			require.Equal(t, tc.reason != "", changed)
+			if !changed {
 				return
 			}
 			require.Equal(t, tc.reason, report.Reason)
@@ -81,83 +81,83 @@ func TestWhatAProxyIsTold(t *testing.T) {
 	}
 }
 
-// Behind a pool of addresses there is another one in every round.
-func TestAnotherEgressAddressIsToldOnceAnHour(t *testing.T) {
+// Behind a NAT pool, the egress IP can change in every round.
+func TestReportFor_SignalsNewEgressIPHourly(t *testing.T) {
 	t.Parallel()
-	healthy := shows(&yes, v1.ConditionTrue, v1.ReasonHealthy, longAgo)
-	elsewhere := ruled(probe.HealthHealthy, false, v1.ReasonHealthy)
-	elsewhere.Verdict.EgressIP = "203.0.113.2"
+	healthy := withHealth(&yes, v1.ConditionTrue, v1.ReasonHealthy, longAgo)
+	newEgressIP := probed(probe.HealthHealthy, false, v1.ReasonHealthy)
+	newEgressIP.Verdict.EgressIP = "203.0.113.2"
 	for _, uid := range []string{"a", "b", "c"} {
 		healthy.Metadata.UID = uid
-		told := 0
+		reports := 0
 		for minute := range 60 {
-			if _, news := newsFor(healthy, elsewhere, probedAt.Add(time.Duration(minute)*time.Minute)); news {
-				told++
+			if _, changed := reportFor(healthy, newEgressIP, probedAt.Add(time.Duration(minute)*time.Minute)); changed {
+				reports++
 			}
 		}
-		require.Equal(t, 1, told)
+		require.Equal(t, 1, reports)
 	}
 }
 
-func TestWhatIsToBeReplaced(t *testing.T) {
+func TestOverdueSince_HonoursReplaceAfter(t *testing.T) {
 	t.Parallel()
-	fails := ruled(probe.HealthUnhealthy, false, v1.ReasonUnreachable)
-	meanwhile := fails
-	meanwhile.TargetDown = true
-	is := func(change func(*v1.Proxy)) v1.Proxy {
-		p := shows(&no, v1.ConditionFalse, v1.ReasonUnreachable, longAgo)
+	fails := probed(probe.HealthUnhealthy, false, v1.ReasonUnreachable)
+	targetDown := fails
+	targetDown.TargetDown = true
+	with := func(change func(*v1.Proxy)) v1.Proxy {
+		p := withHealth(&no, v1.ConditionFalse, v1.ReasonUnreachable, longAgo)
 		change(&p)
 		return p
 	}
 	tests := map[string]struct {
 		proxy  v1.Proxy
-		ruling probe.Ruling
+		result probe.Ruling
 		want   bool
 	}{
-		"fails for an hour": {is(func(*v1.Proxy) {}), fails, true},
-		"fails, and nobody asked for it": {
-			is(func(p *v1.Proxy) { p.Spec.HealthCheck.ReplaceAfter = "" }), fails, false,
+		"fails for an hour": {with(func(*v1.Proxy) {}), fails, true},
+		"replaceAfter unset": {
+			with(func(p *v1.Proxy) { p.Spec.HealthCheck.ReplaceAfter = "" }), fails, false,
 		},
-		"fails, not for long enough": {
-			is(func(p *v1.Proxy) { p.Spec.HealthCheck.ReplaceAfter = "2h" }), fails, false,
+		"replaceAfter not reached": {
+			with(func(p *v1.Proxy) { p.Spec.HealthCheck.ReplaceAfter = "2h" }), fails, false,
 		},
-		"fails, and is held": {is(func(p *v1.Proxy) { p.Status.Held = true }), fails, false},
-		"failed, and is back": {
-			is(func(*v1.Proxy) {}), ruled(probe.HealthHealthy, true, v1.ReasonHealthy), false,
+		"held": {with(func(p *v1.Proxy) { p.Status.Held = true }), fails, false},
+		"recovered": {
+			with(func(*v1.Proxy) {}), probed(probe.HealthHealthy, true, v1.ReasonHealthy), false,
 		},
-		"failed, and the target is down": {
-			is(func(*v1.Proxy) {}), ruled(probe.HealthUnhealthy, false, v1.ReasonInconclusive), false,
+		"inconclusive": {
+			with(func(*v1.Proxy) {}), probed(probe.HealthUnhealthy, false, v1.ReasonInconclusive), false,
 		},
-		"was healthy until now":      {shows(&yes, v1.ConditionTrue, v1.ReasonHealthy, longAgo), fails, false},
-		"was never looked at before": {shows(nil, v1.ConditionUnknown, v1.ReasonNotProbed, longAgo), fails, false},
-		"has just been called unhealthy": {
-			shows(&no, v1.ConditionFalse, v1.ReasonUnreachable, probedAt), fails, false,
+		"was healthy until now": {withHealth(&yes, v1.ConditionTrue, v1.ReasonHealthy, longAgo), fails, false},
+		"never probed":          {withHealth(nil, v1.ConditionUnknown, v1.ReasonNotProbed, longAgo), fails, false},
+		"just became unhealthy": {
+			withHealth(&no, v1.ConditionFalse, v1.ReasonUnreachable, probedAt), fails, false,
 		},
-		"reached its limit to the second": {
-			shows(&no, v1.ConditionFalse, v1.ReasonUnreachable, probedAt.Add(-10*time.Minute)), fails, true,
+		"exactly at replaceAfter": {
+			withHealth(&no, v1.ConditionFalse, v1.ReasonUnreachable, probedAt.Add(-10*time.Minute)), fails, true,
 		},
-		"fails, while the target is down": {is(func(*v1.Proxy) {}), meanwhile, false},
+		"target down": {with(func(*v1.Proxy) {}), targetDown, false},
 	}
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			since, overdue := overdueSince(tc.proxy, tc.ruling, probedAt)
+			since, overdue := overdueSince(tc.proxy, tc.result, probedAt)
 			require.Equal(t, tc.want, overdue)
 			require.False(t, overdue && since.IsZero())
 		})
 	}
 }
 
-func TestABatchThatEndsSoonBeatsNot(t *testing.T) {
+func TestDelayProgress_SkipsFirstInterval(t *testing.T) {
 	t.Parallel()
 	now := probedAt
-	var told []int
-	tell := sparing(func() time.Time { return now }, func(done, _ int) { told = append(told, done) })
+	var reports []int
+	progress := delayProgress(func() time.Time { return now }, func(done, _ int) { reports = append(reports, done) })
 	for _, after := range []time.Duration{0, time.Second, beat - time.Millisecond, beat, missedBeats} {
 		now = probedAt.Add(after)
-		tell(int(after/time.Millisecond), 1)
+		progress(int(after/time.Millisecond), 1)
 	}
-	require.Equal(t, []int{int(beat / time.Millisecond), int(missedBeats / time.Millisecond)}, told)
+	require.Equal(t, []int{int(beat / time.Millisecond), int(missedBeats / time.Millisecond)}, reports)
 }
 
 func TestHealth_ProbesInstancePort(t *testing.T) {
@@ -179,9 +179,9 @@ func TestHealth_SkipsDisabledChecks(t *testing.T) {
 	require.Empty(t, jobs)
 }
 
-func TestHealth_OwnFaultIsInconclusive(t *testing.T) {
+func TestHealth_SetupErrorIsInconclusive(t *testing.T) {
 	t.Parallel()
-	r := withFault(ruled(probe.HealthUnhealthy, true, v1.ReasonRefused), errors.New("unreadable secret"))
+	r := withSetupError(probed(probe.HealthUnhealthy, true, v1.ReasonRefused), errors.New("unreadable secret"))
 	require.Equal(t, v1.ReasonInconclusive, r.Verdict.Reason)
 	require.False(t, r.Changed)
 }

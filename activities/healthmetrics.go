@@ -6,38 +6,38 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// HealthMetrics are the figures of health rounds. A nil one counts nothing.
+// Metrics exports the results of health rounds. A nil *Metrics records nothing.
 type HealthMetrics struct {
 	proxies  *prometheus.GaugeVec
 	breaker  *prometheus.GaugeVec
 	replaced *prometheus.CounterVec
-	at       *prometheus.GaugeVec
+	lastRun  *prometheus.GaugeVec
 }
 
-// NewHealthMetrics registers them.
+// NewMetrics creates the metrics and registers them with r.
 func NewHealthMetrics(r prometheus.Registerer) *HealthMetrics {
 	m := &HealthMetrics{
 		proxies: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "egressfleet_health_proxies",
-			Help: "Proxies of a provider by what the last round called them: passed, failed or undecided.",
+			Help: "Proxies by outcome of the last health round: passed, failed or undecided.",
 		}, []string{"provider", "outcome"}),
 		breaker: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "egressfleet_health_breaker_open",
-			Help: "1 while so many proxies of a provider fail at once that none is replaced.",
+			Help: "1 while a mass failure suspends the provider's health replacements.",
 		}, []string{"provider"}),
 		replaced: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "egressfleet_health_replacements_total", Help: "Replacements asked for because of bad health.",
+			Name: "egressfleet_health_replacements_total", Help: "Replacements requested for unhealthy proxies.",
 		}, []string{"provider"}),
-		at: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		lastRun: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "egressfleet_health_timestamp_seconds",
-			Help: "When a round last ended for a provider, by this worker's book, in seconds since 1970.",
+			Help: "Unix time at which this worker last recorded a health round for the provider.",
 		}, []string{"provider"}),
 	}
-	r.MustRegister(m.proxies, m.breaker, m.replaced, m.at)
+	r.MustRegister(m.proxies, m.breaker, m.replaced, m.lastRun)
 	return m
 }
 
-func (m *HealthMetrics) note(n ProviderHealthNote) {
+func (m *HealthMetrics) observe(n ProviderHealthNote) {
 	if m == nil {
 		return
 	}
@@ -52,5 +52,5 @@ func (m *HealthMetrics) note(n ProviderHealthNote) {
 	}
 	m.breaker.WithLabelValues(n.Provider).Set(open)
 	m.replaced.WithLabelValues(n.Provider).Add(float64(n.Replaced))
-	m.at.WithLabelValues(n.Provider).Set(float64(time.Now().Unix()))
+	m.lastRun.WithLabelValues(n.Provider).Set(float64(time.Now().Unix()))
 }

@@ -13,28 +13,28 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Instances wraps each provider call as one activity.
+// Activities exposes each provider call as an activity.
 type Instances struct {
-	// Lookup returns a configured provider, in its decorators. release is called once
-	// when the call has ended, and never before: the provider may be closed then.
+	// Lookup returns a configured provider. The caller calls release exactly once, after its
+	// last use, because the provider may then be closed.
 	Lookup func(name string) (p providers.Provider, release func(), ok bool)
-	// Installation marks what is created; a configured DNS label.
+	// Installation is the DNS label that marks the instances of this installation.
 	Installation string
-	// SecretsDir holds the content of secretRefs as <name>/<key>; empty for none.
+	// SecretsDir optionally holds secrets as <name>/<key>.
 	SecretsDir string
-	// Getenv returns the variables that SecretVariable names; nil for none.
+	// Getenv optionally reads the variables named by SecretVariable.
 	Getenv func(string) string
 	// HasProbeTarget reports whether a provider has a default probe target; nil for none.
 	HasProbeTarget func(provider string) bool
 
-	listings    singleflight.Group // by provider
-	nextListing sync.Map           // by provider, the end of its listingCooldown
-	claims      sync.Map           // the secretRef that each variable was used for
-	preparing   turns
+	listings       singleflight.Group // by provider
+	nextListing    sync.Map           // by provider, the end of its listingCooldown
+	variableOwners sync.Map           // by environment variable, the first secretRef to use it
+	preparing      prepareLimiter
 }
 
-// CreateInput asks for one instance. Serialised in history: it holds user-data only
-// where the spec has it inline.
+// CreateInput is the input of CreateInstance. It is stored in history, so it holds user data
+// only if the spec has it inline.
 type CreateInput struct {
 	Provider  string              `json:"provider"`
 	UID       string              `json:"uid"`
@@ -44,17 +44,17 @@ type CreateInput struct {
 	SpecMark  string              `json:"specMark"`
 	Placement providers.Placement `json:"placement,omitzero"`
 	CloudInit v1.CloudInit        `json:"cloudInit,omitzero"`
-	// Digest is what the user-data of a secretRef is expected to be.
+	// Digest is the expected SHA-256 of the secretRef's content.
 	Digest string `json:"digest,omitempty"`
 	Port   int    `json:"port"`
 }
 
-// Created is the outcome of a create.
+// CreateResult is the result of CreateInstance.
 type Created struct {
 	ID string `json:"id"`
 }
 
-// InstanceRef names one instance on one provider.
+// Ref identifies an instance by provider and ID.
 type InstanceRef struct {
 	Provider string `json:"provider"`
 	ID       string `json:"id"`
@@ -64,26 +64,26 @@ type InstanceRef struct {
 	Deleting bool `json:"deleting,omitempty"`
 }
 
-// OwnRef names the instance of one UID on one provider, its ID being unknown.
+// FindInput is the input of FindInstance.
 type OwnRef struct {
 	Provider string `json:"provider"`
 	UID      string `json:"uid"`
 }
 
-// Answer is what a look at the backend came to. Exactly one of Instance, Gone and
+// Observation is the state of an instance at its backend. Exactly one of Instance, Gone and
 // CreateFailed is set.
 type Answer struct {
 	Instance *providers.Instance `json:"instance,omitempty"`
 	Gone     bool                `json:"gone,omitempty"`
-	// CreateFailed is a create that was accepted and failed later.
+	// CreateFailed is the error of a create that was accepted and failed later.
 	CreateFailed *Fault `json:"createFailed,omitempty"`
 
 	// Mark is the spec mark of Instance, if it has a readable one.
 	Mark *SpecMark `json:"mark,omitempty"`
 	// HasProbeTarget reports whether the provider has a default probe target.
 	HasProbeTarget bool `json:"hasProbeTarget,omitempty"`
-	// Unlisted and StillListed report whether the provider's listing confirms or
-	// contradicts Gone. Neither is set without a complete listing.
+	// Unlisted means that a complete listing confirms Gone. StillListed means that a listing,
+	// even a partial one, contradicts it.
 	Unlisted    bool `json:"unlisted,omitempty"`
 	StillListed bool `json:"stillListed,omitempty"`
 }
@@ -103,7 +103,7 @@ func parseSpecMark(text string) *SpecMark {
 	return &m
 }
 
-// CreateInstance creates the instance of the UID, or finds it, and returns its ID.
+// CreateInstance creates an instance and returns its ID. It is idempotent per UID.
 func (a *Instances) CreateInstance(ctx context.Context, in CreateInput) (Created, error) {
 	return call(ctx, a, in.Provider, func(ctx context.Context, p providers.Provider) (Created, error) {
 		userData, err := a.userData(in)
@@ -119,12 +119,12 @@ func (a *Instances) CreateInstance(ctx context.Context, in CreateInput) (Created
 	})
 }
 
-// GetInstance reads one instance. That it is gone, or that its create failed late,
-// is an answer and no error.
+// GetInstance reads one instance. A missing instance or an asynchronous create failure is an
+// observation, not an error.
 func (a *Instances) GetInstance(ctx context.Context, ref InstanceRef) (Answer, error) {
 	out, err := call(ctx, a, ref.Provider, func(ctx context.Context, p providers.Provider) (Answer, error) {
 		inst, err := p.Get(ctx, ref.ID)
-		return a.answer(ref.Provider, inst, err)
+		return a.observe(ref.Provider, inst, err)
 	})
 	if out.Gone && ref.UID != "" {
 		return a.confirmGone(ctx, ref)
@@ -137,30 +137,29 @@ func (a *Instances) GetInstance(ctx context.Context, ref InstanceRef) (Answer, e
 	return out, err
 }
 
-// FindInstance looks for the instance that carries the UID: it resolves a create
-// whose outcome nobody knows. What the listing had to leave out may be that instance,
-// so then its absence is no answer.
-func (a *Instances) FindInstance(ctx context.Context, own OwnRef) (Answer, error) {
-	return call(ctx, a, own.Provider, func(ctx context.Context, p providers.Provider) (Answer, error) {
+// FindInstance searches for an instance by UID, to resolve a create whose outcome is unknown.
+// Absence from a partial listing proves nothing, and is a transient error.
+func (a *Instances) FindInstance(ctx context.Context, ref OwnRef) (Answer, error) {
+	return call(ctx, a, ref.Provider, func(ctx context.Context, p providers.Provider) (Answer, error) {
 		all, err := inventory(ctx, p)
 		if err != nil {
 			return Answer{}, err
 		}
 		for i := range all.Instances {
-			if all.Instances[i].UID == own.UID {
-				return a.answer(own.Provider, &all.Instances[i], nil)
+			if all.Instances[i].UID == ref.UID {
+				return a.observe(ref.Provider, &all.Instances[i], nil)
 			}
 		}
 		if len(all.Omitted) > 0 {
-			return Answer{}, providers.Wrap(providers.ErrTransient, providers.OpList, own.Provider, "",
-				fmt.Errorf("the instance of UID %s is not listed, and %d could not be read: %s",
-					own.UID, len(all.Omitted), strings.Join(all.Omitted, ", ")))
+			return Answer{}, providers.Wrap(providers.ErrTransient, providers.OpList, ref.Provider, "",
+				fmt.Errorf("no instance with UID %s is listed, but %d locations could not be read: %s",
+					ref.UID, len(all.Omitted), strings.Join(all.Omitted, ", ")))
 		}
 		return Answer{Gone: true}, nil
 	})
 }
 
-// DeleteInstance asks the backend to remove the instance.
+// DeleteInstance starts the deletion of an instance.
 func (a *Instances) DeleteInstance(ctx context.Context, ref InstanceRef) error {
 	_, err := call(ctx, a, ref.Provider, func(ctx context.Context, p providers.Provider) (struct{}, error) {
 		return struct{}{}, p.Delete(ctx, ref.ID)
@@ -168,7 +167,8 @@ func (a *Instances) DeleteInstance(ctx context.Context, ref InstanceRef) error {
 	return err
 }
 
-// inventory prefers the listing that says what it left out.
+// Inventory lists a provider's instances. It prefers Inventorier, which reports skipped
+// locations.
 func inventory(ctx context.Context, p providers.Provider) (providers.Inventory, error) {
 	if full, ok := providers.As[providers.Inventorier](p); ok {
 		return full.Inventory(ctx)
@@ -177,14 +177,14 @@ func inventory(ctx context.Context, p providers.Provider) (providers.Inventory, 
 	return providers.Inventory{Instances: list}, err
 }
 
-// answer tells what Get said from why it could not say anything.
-func (a *Instances) answer(provider string, inst *providers.Instance, err error) (Answer, error) {
+// observe converts the result of Provider.Get.
+func (a *Instances) observe(provider string, inst *providers.Instance, err error) (Answer, error) {
 	switch {
 	case err == nil && inst != nil:
-		shown := *inst
-		shown.SpecMark = "" // history needs no copy of it
+		stripped := *inst
+		stripped.SpecMark = "" // keep it out of history
 		return Answer{
-			Instance: &shown, Mark: parseSpecMark(inst.SpecMark),
+			Instance: &stripped, Mark: parseSpecMark(inst.SpecMark),
 			HasProbeTarget: a.HasProbeTarget != nil && a.HasProbeTarget(provider),
 		}, nil
 	case err == nil:

@@ -7,186 +7,183 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// suspect is one thing that a listing showed: an instance, or a leftover of one.
-type suspect struct {
+// Resource is a listed instance or something that an instance left behind, such as a disk.
+type resource struct {
 	ID, Kind, UID, Installation, Owner string
 	CreatedAt                          time.Time
 }
 
 const kindInstance = "instance"
 
-// suspectsOf returns everything that a listing holds.
-func suspectsOf(all providers.Inventory) []suspect {
-	out := make([]suspect, 0, len(all.Instances)+len(all.Leftovers))
+func resourcesOf(all providers.Inventory) []resource {
+	out := make([]resource, 0, len(all.Instances)+len(all.Leftovers))
 	for _, i := range all.Instances {
-		out = append(out, suspect{i.ID, kindInstance, i.UID, i.Installation, i.Owner, i.CreatedAt})
+		out = append(out, resource{i.ID, kindInstance, i.UID, i.Installation, i.Owner, i.CreatedAt})
 	}
 	for _, l := range all.Leftovers {
-		out = append(out, suspect{l.ID, l.Kind, l.UID, l.Installation, l.Owner, l.CreatedAt})
+		out = append(out, resource{l.ID, l.Kind, l.UID, l.Installation, l.Owner, l.CreatedAt})
 	}
 	return out
 }
 
-// The words for what became of a suspect. Only the first three convict.
+// Values of Decision.Reason. Only the first three prove that a resource is an orphan.
 const (
-	WhyOwnerClosed   = "OwnerClosed"   // its owner's workflow has ended
-	WhyOwnerReplaced = "OwnerReplaced" // its owner's workflow runs with another UID
-	WhyOwnerMissing  = "OwnerMissing"  // there is no such workflow, and the instance is younger than the birth record
+	WhyOwnerClosed   = "OwnerClosed"   // the owner's workflow has closed
+	WhyOwnerReplaced = "OwnerReplaced" // the owner's workflow runs with another UID
+	WhyOwnerMissing  = "OwnerMissing"  // no workflow, and the resource is newer than the installation record
 
-	WhyAdoptable    = "Adoptable"    // there is no such workflow, and the instance may be older than the database
-	WhyNoUID        = "NoUID"        // whose it is cannot be told
-	WhyNoOwner      = "NoOwner"      // nobody can be asked
-	WhyNotPublished = "NotPublished" // the owner's workflow has not said its UID yet
-	WhyOtherClosed  = "OtherClosed"  // the owner's last workflow has ended, with another UID
-	WhyNotAsked     = "NotAsked"     // Temporal did not answer
+	WhyAdoptable    = "Adoptable"    // no workflow, but the resource may predate the database
+	WhyNoUID        = "NoUID"        // the UID mark is missing
+	WhyNoOwner      = "NoOwner"      // the owner mark is missing
+	WhyNotPublished = "NotPublished" // the owner's workflow has not published its UID yet
+	WhyOtherClosed  = "OtherClosed"  // the owner's latest workflow closed with another UID
+	WhyNotAsked     = "NotAsked"     // the owner lookup failed
 
 	whyForeign = "Foreign"
 	whyYoung   = "Young"
-	whyListed  = "Listed" // Visibility shows its owner
-	whyRuns    = "Runs"   // its owner's workflow runs with its UID
+	whyListed  = "Listed" // Visibility lists the owner as running
+	whyRuns    = "Runs"   // the owner's workflow runs with this UID
 )
 
-// ruling is what is held about a suspect.
-type ruling struct {
-	Why     string
-	Convict bool
-	Doubt   bool // kept, and reported
-	Proof   string
+// Decision is the classification of a resource.
+type decision struct {
+	Reason    string
+	Orphan    bool
+	Uncertain bool // keep the resource, but report it
+	Detail    string
 }
 
-// bench is what every suspect of one sweep is judged by.
-type bench struct {
+// policy decides which resources a sweep deletes.
+type policy struct {
 	installation string
 	now, birth   time.Time
 	minAge       time.Duration
 	living       map[string]bool
 	provider     string
 	duplicates   duplicates
-	// unproven convicts also those whose owner is not there, or long gone.
+	// unproven also deletes resources whose UID Temporal has no record of.
 	unproven bool
 }
 
-// acquit returns the ruling about a suspect that needs no evidence, and whether there
-// is one. Visibility may acquit, it never convicts.
-func (b bench) acquit(s suspect) (ruling, bool) {
+// shouldKeep reports whether a resource is kept without an owner lookup. Visibility lags, so it
+// can justify keeping a resource but never deleting one.
+func (p policy) shouldKeep(res resource) (decision, bool) {
 	switch {
-	case s.Installation != b.installation:
-		return ruling{Why: whyForeign}, true
-	case s.UID == "":
-		return ruling{Why: WhyNoUID, Doubt: true, Proof: "it carries no UID"}, true
-	case !s.CreatedAt.IsZero() && b.now.Sub(s.CreatedAt) < b.minAge:
-		return ruling{Why: whyYoung}, true
-	case b.living[s.UID] && !b.duplicates.has(s):
-		return ruling{Why: whyListed}, true
-	case s.Owner == "":
-		return ruling{Why: WhyNoOwner, Doubt: true, Proof: "it carries no owner mark"}, true
+	case res.Installation != p.installation:
+		return decision{Reason: whyForeign}, true
+	case res.UID == "":
+		return decision{Reason: WhyNoUID, Uncertain: true, Detail: "it has no UID mark"}, true
+	case !res.CreatedAt.IsZero() && p.now.Sub(res.CreatedAt) < p.minAge:
+		return decision{Reason: whyYoung}, true
+	case p.living[res.UID] && !p.duplicates.has(res):
+		return decision{Reason: whyListed}, true
+	case res.Owner == "":
+		return decision{Reason: WhyNoOwner, Uncertain: true, Detail: "it has no owner mark"}, true
 	default:
-		return ruling{}, false
+		return decision{}, false
 	}
 }
 
-// judge weighs what primary storage says about the owner of a suspect. Whatever is
-// not evidence keeps it, unless a person knows better.
-func (b bench) judge(s suspect, o OwnerState) ruling {
-	r := b.weigh(s, o)
-	if b.duplicates.has(s) {
-		if r.Why == whyRuns {
-			return b.duplicates.decide(s, b.provider, o)
+// decide classifies a resource by its owner's workflow. Without proof the resource is kept,
+// unless p.unproven is set.
+func (p policy) decide(res resource, o OwnerState) decision {
+	d := p.Classify(res, o)
+	if p.duplicates.has(res) {
+		if d.Reason == whyRuns {
+			return p.duplicates.decide(res, p.provider, o)
 		}
-		if b.living[s.UID] { // having a duplicate must not weaken this protection
-			return ruling{Why: whyListed}
+		if p.living[res.UID] { // having a duplicate must not weaken this protection
+			return decision{Reason: whyListed}
 		}
 	}
-	if b.unproven && (r.Why == WhyAdoptable || r.Why == WhyOtherClosed) {
-		r.Convict, r.Doubt = true, false
+	if p.unproven && (d.Reason == WhyAdoptable || d.Reason == WhyOtherClosed) {
+		d.Orphan, d.Uncertain = true, false
 	}
-	return r
+	return d
 }
 
-func (b bench) weigh(s suspect, o OwnerState) ruling {
+func (p policy) Classify(res resource, o OwnerState) decision {
 	switch {
 	case !o.Found:
-		return b.withoutOwner(s)
-	case o.Running && o.UID == s.UID:
-		return ruling{Why: whyRuns}
+		return p.classifyUnowned(res)
+	case o.Running && o.UID == res.UID:
+		return decision{Reason: whyRuns}
 	case o.Running && o.UID == "":
-		return ruling{Why: WhyNotPublished, Doubt: true, Proof: "no worker has taken the workflow of its owner up"}
+		return decision{Reason: WhyNotPublished, Uncertain: true, Detail: "no worker has started its owner's workflow yet"}
 	case o.Running:
-		return ruling{
-			Why: WhyOwnerReplaced, Convict: true,
-			Proof: fmt.Sprintf("the workflow of %s runs with UID %s", s.Owner, o.UID),
+		return decision{
+			Reason: WhyOwnerReplaced, Orphan: true,
+			Detail: fmt.Sprintf("the workflow of %s runs with UID %s", res.Owner, o.UID),
 		}
 	case o.Ended:
-		return ruling{
-			Why: WhyOwnerClosed, Convict: true,
-			Proof: fmt.Sprintf("the workflow of %s with this UID is %s", s.Owner, o.Status),
+		return decision{
+			Reason: WhyOwnerClosed, Orphan: true,
+			Detail: fmt.Sprintf("the workflow of %s with this UID is %s", res.Owner, o.Status),
 		}
 	default:
-		return ruling{
-			Why: WhyOtherClosed, Doubt: true,
-			Proof: fmt.Sprintf("the last workflow of %s is %s with UID %q; of this UID nothing is known",
-				s.Owner, o.Status, o.UID),
+		return decision{
+			Reason: WhyOtherClosed, Uncertain: true,
+			Detail: fmt.Sprintf("the latest workflow of %s is %s with UID %q; there is no record of this UID",
+				res.Owner, o.Status, o.UID),
 		}
 	}
 }
 
-// withoutOwner convicts only what this installation's database must have known. The
-// clocks of a backend and of Temporal differ, so the birth record has to be older by the
-// least age.
-func (b bench) withoutOwner(s suspect) ruling {
+// classifyUnowned finds an orphan only if the current database must once have held its workflow.
+// MinAge allows for clock skew between the backend and Temporal.
+func (p policy) classifyUnowned(res resource) decision {
 	switch {
-	case s.CreatedAt.IsZero():
-		return ruling{
-			Why: WhyAdoptable, Doubt: true,
-			Proof: fmt.Sprintf("there is no workflow of %s, and when it was created is not known", s.Owner),
+	case res.CreatedAt.IsZero():
+		return decision{
+			Reason: WhyAdoptable, Uncertain: true,
+			Detail: fmt.Sprintf("%s has no workflow, and the creation time is unknown", res.Owner),
 		}
-	case b.birth.IsZero() || !s.CreatedAt.After(b.birth.Add(b.minAge)):
-		return ruling{
-			Why: WhyAdoptable, Doubt: true,
-			Proof: fmt.Sprintf("there is no workflow of %s, and it is older than this installation's birth record", s.Owner),
+	case p.birth.IsZero() || !res.CreatedAt.After(p.birth.Add(p.minAge)):
+		return decision{
+			Reason: WhyAdoptable, Uncertain: true,
+			Detail: fmt.Sprintf("%s has no workflow, and the resource may predate the installation record", res.Owner),
 		}
 	default:
-		return ruling{
-			Why: WhyOwnerMissing, Convict: true,
-			Proof: fmt.Sprintf("there is no workflow of %s, and the birth record of %s is older",
-				s.Owner, b.birth.UTC().Format(time.RFC3339)),
+		return decision{
+			Reason: WhyOwnerMissing, Orphan: true,
+			Detail: fmt.Sprintf("%s has no workflow, and the resource is newer than the installation record (%s)",
+				res.Owner, p.birth.UTC().Format(time.RFC3339)),
 		}
 	}
 }
 
 const (
-	leastCap   = 5
-	capPercent = 10
+	minDeleteLimit     = 5
+	deleteLimitPercent = 10
 )
 
-// capOf is how many of so many listed things one sweep may delete.
-func capOf(listed int) int { return max(leastCap, listed*capPercent/100) }
+// deleteLimit returns how many of the listed resources one sweep may delete.
+func deleteLimit(listed int) int { return max(minDeleteLimit, listed*deleteLimitPercent/100) }
 
-// refusal says why so many convicts cannot be right; empty where they can. Leftovers
-// count only together with the instances: many of them must not raise the bound for
-// instances.
-func refusal(suspects []suspect, rulings []ruling) string {
-	var instances, instanceConvicts, all, convicts int
-	for i, r := range rulings {
-		if r.Why == whyForeign {
+// checkDeleteLimit returns why the sweep must be refused, or "". Instances are also checked on
+// their own, so that many leftovers cannot raise their limit.
+func checkDeleteLimit(resources []resource, decisions []decision) string {
+	var instances, orphanInstances, all, orphans int
+	for i, d := range decisions {
+		if d.Reason == whyForeign {
 			continue
 		}
-		convict := 0
-		if r.Convict {
-			convict = 1
+		orphan := 0
+		if d.Orphan {
+			orphan = 1
 		}
-		all, convicts = all+1, convicts+convict
-		if suspects[i].Kind == kindInstance {
-			instances, instanceConvicts = instances+1, instanceConvicts+convict
+		all, orphans = all+1, orphans+orphan
+		if resources[i].Kind == kindInstance {
+			instances, orphanInstances = instances+1, orphanInstances+orphan
 		}
 	}
-	const text = "%d of %d %s would be deleted, and %d is the most for one sweep: that is more likely a fault than " +
-		"so many orphans. Look at the findings; `starter gc run --force` deletes them"
+	const text = "%d of %d %s would be deleted, but the limit per sweep is %d; " +
+		"review the findings, then delete them with `starter gc run --force`"
 	switch {
-	case instanceConvicts > capOf(instances):
-		return fmt.Sprintf(text, instanceConvicts, instances, "listed instances", capOf(instances))
-	case convicts > capOf(all):
-		return fmt.Sprintf(text, convicts, all, "listed", capOf(all))
+	case orphanInstances > deleteLimit(instances):
+		return fmt.Sprintf(text, orphanInstances, instances, "listed instances", deleteLimit(instances))
+	case orphans > deleteLimit(all):
+		return fmt.Sprintf(text, orphans, all, "listed", deleteLimit(all))
 	default:
 		return ""
 	}

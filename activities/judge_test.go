@@ -9,118 +9,118 @@ import (
 
 var sweepTime = time.Date(2026, 11, 30, 12, 0, 0, 0, time.UTC)
 
-func theBench() bench {
-	return bench{
+func testPolicy() policy {
+	return policy{
 		installation: "prod", now: sweepTime, birth: sweepTime.Add(-24 * time.Hour), minAge: MinAge,
 		living: map[string]bool{"alive": true},
 	}
 }
 
-func old(uid string) suspect {
-	return suspect{
+func old(uid string) resource {
+	return resource{
 		ID: "a/b", Kind: kindInstance, UID: uid, Installation: "prod", Owner: "default/a",
 		CreatedAt: sweepTime.Add(-time.Hour),
 	}
 }
 
-func TestWhatNeedsNoEvidence(t *testing.T) {
+func TestPolicy_KeepsWithoutOwnerLookup(t *testing.T) {
 	t.Parallel()
-	aged := func(d time.Duration) suspect { s := old("u"); s.CreatedAt = sweepTime.Add(-d); return s }
+	aged := func(d time.Duration) resource { s := old("u"); s.CreatedAt = sweepTime.Add(-d); return s }
 	hour := sweepTime.Add(-time.Hour)
 	tests := map[string]struct {
-		suspect suspect
-		why     string // empty: evidence is needed
-		doubt   bool
+		resource  resource
+		why       string // empty if an owner lookup is needed
+		uncertain bool
 	}{
-		"of another installation":   {suspect{UID: "u", Installation: "test"}, whyForeign, false},
-		"of no installation":        {suspect{UID: "u"}, whyForeign, false},
-		"without a UID":             {old(""), WhyNoUID, true},
-		"9 min 59 s old":            {aged(9*time.Minute + 59*time.Second), whyYoung, false},
-		"10 min old":                {aged(10 * time.Minute), "", false},
-		"from the future":           {aged(-time.Hour), whyYoung, false},
-		"of unknown age":            {suspect{UID: "u", Installation: "prod", Owner: "default/a"}, "", false},
-		"of a listed proxy":         {old("alive"), whyListed, false},
-		"of nobody, but listed":     {suspect{UID: "alive", Installation: "prod", CreatedAt: hour}, whyListed, false},
-		"without an owner":          {suspect{UID: "u", Installation: "prod", CreatedAt: hour}, WhyNoOwner, true},
-		"old, and of an owner":      {old("u"), "", false},
-		"of a listed one of no age": {suspect{UID: "alive", Installation: "prod"}, whyListed, false},
+		"other installation":    {resource{UID: "u", Installation: "test"}, whyForeign, false},
+		"no installation":       {resource{UID: "u"}, whyForeign, false},
+		"without a UID":         {old(""), WhyNoUID, true},
+		"9 min 59 s old":        {aged(9*time.Minute + 59*time.Second), whyYoung, false},
+		"10 min old":            {aged(10 * time.Minute), "", false},
+		"from the future":       {aged(-time.Hour), whyYoung, false},
+		"unknown age":           {resource{UID: "u", Installation: "prod", Owner: "default/a"}, "", false},
+		"owner listed":          {old("alive"), whyListed, false},
+		"listed, no owner mark": {resource{UID: "alive", Installation: "prod", CreatedAt: hour}, whyListed, false},
+		"without an owner":      {resource{UID: "u", Installation: "prod", CreatedAt: hour}, WhyNoOwner, true},
+		"old, owner unlisted":   {old("u"), "", false},
+		"listed, unknown age":   {resource{UID: "alive", Installation: "prod"}, whyListed, false},
 	}
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r, acquitted := theBench().acquit(tc.suspect)
-			require.Equal(t, tc.why != "", acquitted)
-			require.Equal(t, tc.why, r.Why)
-			require.Equal(t, tc.doubt, r.Doubt)
-			require.False(t, r.Convict, "nothing is convicted without evidence")
+			r, keep := testPolicy().shouldKeep(tc.resource)
+			require.Equal(t, tc.why != "", keep)
+			require.Equal(t, tc.why, r.Reason)
+			require.Equal(t, tc.uncertain, r.Uncertain)
+			require.False(t, r.Orphan, "only an owner lookup can prove an orphan")
 		})
 	}
 }
 
-func TestEvidence(t *testing.T) {
+func TestPolicy_DecidesByOwnerState(t *testing.T) {
 	t.Parallel()
-	ancient, ageless := old("u"), old("u")
-	ancient.CreatedAt, ageless.CreatedAt = sweepTime.Add(-48*time.Hour), time.Time{}
-	b, recordless := theBench(), theBench()
-	recordless.birth = time.Time{}
+	ancient, noAge := old("u"), old("u")
+	ancient.CreatedAt, noAge.CreatedAt = sweepTime.Add(-48*time.Hour), time.Time{}
+	b, noRecord := testPolicy(), testPolicy()
+	noRecord.birth = time.Time{}
 	skewed := old("u")
 	skewed.CreatedAt = b.birth.Add(9 * time.Minute)
-	wise := theBench()
-	wise.unproven = true
+	unproven := testPolicy()
+	unproven.unproven = true
 	tests := map[string]struct {
-		bench   bench
-		suspect suspect
-		owner   OwnerState
-		why     string
-		convict bool
+		policy   policy
+		resource resource
+		owner    OwnerState
+		why      string
+		orphan   bool
 	}{
-		"runs with its UID":          {b, old("u"), OwnerState{Found: true, Running: true, UID: "u"}, whyRuns, false},
-		"runs with another UID":      {b, old("u"), OwnerState{Found: true, Running: true, UID: "v"}, WhyOwnerReplaced, true},
-		"runs and has said no UID":   {b, old("u"), OwnerState{Found: true, Running: true}, WhyNotPublished, false},
-		"closed":                     {b, old("u"), OwnerState{Found: true, UID: "u", Ended: true}, WhyOwnerClosed, true},
-		"used again, closed again":   {b, old("u"), OwnerState{Found: true, UID: "v", Ended: true}, WhyOwnerClosed, true},
-		"another one closed":         {b, old("u"), OwnerState{Found: true, UID: "v"}, WhyOtherClosed, false},
-		"closed, of unknown age":     {b, ageless, OwnerState{Found: true, UID: "u", Ended: true}, WhyOwnerClosed, true},
-		"missing, and young":         {b, old("u"), OwnerState{}, WhyOwnerMissing, true},
-		"missing, older than we are": {b, ancient, OwnerState{}, WhyAdoptable, false},
-		"missing, of unknown age":    {b, ageless, OwnerState{}, WhyAdoptable, false},
-		"missing, within the skew":   {b, skewed, OwnerState{}, WhyAdoptable, false},
-		"missing, somebody knows":    {wise, ancient, OwnerState{}, WhyAdoptable, true},
-		"another, somebody knows":    {wise, old("u"), OwnerState{Found: true, UID: "v"}, WhyOtherClosed, true},
-		"no UID, somebody knows":     {wise, old("u"), OwnerState{Found: true, Running: true}, WhyNotPublished, false},
-		"missing, and we know of no birth": {
-			recordless, old("u"), OwnerState{}, WhyAdoptable, false,
+		"runs with its UID":        {b, old("u"), OwnerState{Found: true, Running: true, UID: "u"}, whyRuns, false},
+		"runs with another UID":    {b, old("u"), OwnerState{Found: true, Running: true, UID: "v"}, WhyOwnerReplaced, true},
+		"UID not published":        {b, old("u"), OwnerState{Found: true, Running: true}, WhyNotPublished, false},
+		"closed":                   {b, old("u"), OwnerState{Found: true, UID: "u", Ended: true}, WhyOwnerClosed, true},
+		"name reused, closed":      {b, old("u"), OwnerState{Found: true, UID: "v", Ended: true}, WhyOwnerClosed, true},
+		"other UID closed":         {b, old("u"), OwnerState{Found: true, UID: "v"}, WhyOtherClosed, false},
+		"closed, unknown age":      {b, noAge, OwnerState{Found: true, UID: "u", Ended: true}, WhyOwnerClosed, true},
+		"missing, after record":    {b, old("u"), OwnerState{}, WhyOwnerMissing, true},
+		"missing, before record":   {b, ancient, OwnerState{}, WhyAdoptable, false},
+		"missing, unknown age":     {b, noAge, OwnerState{}, WhyAdoptable, false},
+		"missing, within the skew": {b, skewed, OwnerState{}, WhyAdoptable, false},
+		"unproven: missing":        {unproven, ancient, OwnerState{}, WhyAdoptable, true},
+		"unproven: other UID":      {unproven, old("u"), OwnerState{Found: true, UID: "v"}, WhyOtherClosed, true},
+		"unproven: unpublished":    {unproven, old("u"), OwnerState{Found: true, Running: true}, WhyNotPublished, false},
+		"missing, no record": {
+			noRecord, old("u"), OwnerState{}, WhyAdoptable, false,
 		},
 	}
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := tc.bench.judge(tc.suspect, tc.owner)
-			require.Equal(t, tc.why, r.Why)
-			require.Equal(t, tc.convict, r.Convict)
-			require.Equal(t, !tc.convict && tc.why != whyRuns, r.Doubt, "what is not evidence is a doubt")
-			require.Equal(t, r.Convict || r.Doubt, r.Proof != "")
+			r := tc.policy.decide(tc.resource, tc.owner)
+			require.Equal(t, tc.why, r.Reason)
+			require.Equal(t, tc.orphan, r.Orphan)
+			require.Equal(t, !tc.orphan && tc.why != whyRuns, r.Uncertain, "uncertain")
+			require.Equal(t, r.Orphan || r.Uncertain, r.Detail != "")
 		})
 	}
 }
 
-func TestTheCap(t *testing.T) {
+func TestDeleteLimit_ScalesWithFleet(t *testing.T) {
 	t.Parallel()
 	for listed, want := range map[int]int{0: 5, 3: 5, 50: 5, 59: 5, 60: 6, 1000: 100} {
-		require.Equal(t, want, capOf(listed), "%d", listed)
+		require.Equal(t, want, deleteLimit(listed), "%d", listed)
 	}
 }
 
-func TestRefusal(t *testing.T) {
+func TestCheckDeleteLimit_RefusesMassDeletion(t *testing.T) {
 	t.Parallel()
 	type part struct {
 		kind              string
-		there, convicts   int
+		listed, orphans   int
 		otherInstallation bool
 	}
 	for name, tc := range map[string]struct {
 		parts []part
-		want  string // in the refusal
+		want  string // substring of the message
 	}{
 		"nothing":           {nil, ""},
 		"five of five":      {[]part{{kindInstance, 5, 5, false}}, ""},
@@ -128,37 +128,37 @@ func TestRefusal(t *testing.T) {
 		"a tenth":           {[]part{{kindInstance, 100, 10, false}}, ""},
 		"more than a tenth": {[]part{{kindInstance, 100, 11, false}}, "11 of 100 listed instances"},
 		"six leftovers":     {[]part{{"volume", 6, 6, false}}, "6 of 6 listed would"},
-		"leftovers of many": {
+		"leftovers in a large fleet": {
 			[]part{{kindInstance, 900, 0, false}, {"volume", 90, 90, false}}, "",
 		},
-		"leftovers raise nothing": {
+		"leftovers do not raise the limit": {
 			[]part{{kindInstance, 6, 6, false}, {"volume", 1000, 0, false}}, "6 of 6 listed instances",
 		},
-		"others raise nothing": {
+		"foreign instances do not raise the limit": {
 			[]part{{kindInstance, 6, 6, false}, {kindInstance, 1000, 0, true}}, "6 of 6 listed instances",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			var suspects []suspect
-			var rulings []ruling
+			var resources []resource
+			var decisions []decision
 			for _, p := range tc.parts {
-				for i := range p.there {
-					r := ruling{Convict: i < p.convicts}
+				for i := range p.listed {
+					r := decision{Orphan: i < p.orphans}
 					if p.otherInstallation {
-						r.Why = whyForeign
+						r.Reason = whyForeign
 					}
-					suspects, rulings = append(suspects, suspect{Kind: p.kind}), append(rulings, r)
+					resources, decisions = append(resources, resource{Kind: p.kind}), append(decisions, r)
 				}
 			}
-			got := refusal(suspects, rulings)
+			got := checkDeleteLimit(resources, decisions)
 			require.Contains(t, got, tc.want)
 			require.Equal(t, tc.want == "", got == "")
 		})
 	}
 }
 
-func TestABudgetKeepsTheFirst(t *testing.T) {
+func TestTake_ReturnsPrefixThatFits(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		budget Budget
@@ -173,13 +173,13 @@ func TestABudgetKeepsTheFirst(t *testing.T) {
 	}
 	b := Budget{Lines: 9, Bytes: 6}
 	require.Len(t, Take(&b, []string{"aa", "bb"}), 1)
-	require.Empty(t, Take(&b, []string{""}), "nothing is told after something was left out")
+	require.Empty(t, Take(&b, []string{""}), "the budget is exhausted after the first dropped item")
 }
 
-func TestOmittedPlacesAreBounded(t *testing.T) {
+func TestSummarizeOmitted_CountsOverflow(t *testing.T) {
 	t.Parallel()
 	require.Nil(t, someOf(nil))
-	some := someOf(make([]string, 60))
-	require.Len(t, some, 51)
-	require.Equal(t, "and 10 more", some[50])
+	got := someOf(make([]string, 60))
+	require.Len(t, got, 51)
+	require.Equal(t, "and 10 more", got[50])
 }

@@ -12,115 +12,114 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Exposed is what the check for open proxies asks of the fleet. The fleet's client is
-// one.
+// Fleet is the part of the fleet client that the open-proxy check needs.
 type Exposed interface {
-	// Pages and Page are those of Probed.
+	// Pages splits the running proxies into pages and returns their cursors. Page returns one
+	// page.
 	Pages(ctx context.Context, size int) ([][]byte, error)
-	Page(ctx context.Context, size int, begins []byte) ([]v1.Proxy, error)
-	// ReportOpenProxy tells a proxy what a stranger meets. One that is gone is no error.
+	Page(ctx context.Context, size int, cursor []byte) ([]v1.Proxy, error)
+	// ReportOpenProxy signals a check result to a proxy. A missing proxy is not an error.
 	ReportOpenProxy(ctx context.Context, p v1.Proxy, o probe.Openness) error
 }
 
-// OpenProxies is the part of the check that is done where the providers are known.
+// Activities is the part of the check that runs on ordinary workers.
 type OpenProxies struct {
 	Fleet    Exposed
-	Names    func() []string // of the configured providers
+	Names    func() []string // lists the configured providers
 	TargetOf func(provider string) probe.Target
 	// Metrics may be nil.
 	Metrics *OpenProxyMetrics
 }
 
-// Aim is what the proxies of a provider are asked for. Serialised.
+// Target is the serialisable form of a probe.Target.
 type Aim struct {
-	Address string `json:"address,omitempty"` // host:port; empty: nothing
-	// Echo says that it is the fleet's own target, which only its certificate knows.
+	Address string `json:"address,omitempty"` // host:port; empty if there is no target
+	// Echo marks the built-in echo server, whose certificate is self-signed.
 	Echo bool `json:"echo,omitempty"`
 }
 
-// OpenBatchSize is how many proxies one activity asks as a stranger. A page of them may
-// all be open, and is then listed by name.
+// BatchSize is the number of proxies that one activity checks. It bounds the report, which names
+// every open proxy.
 const OpenBatchSize = 200
 
-// OpenProxyPlan is where the pages of a check begin, and what is asked for.
+// Plan holds the page cursors and targets of one check.
 type OpenProxyPlan struct {
 	Pages [][]byte `json:"pages,omitempty"`
-	// Aims are by provider; "" is for those that are not configured any more.
+	// Aims maps providers to targets. The key "" covers providers that are no longer configured.
 	Aims map[string]Aim `json:"aims"`
 }
 
-// PlanOpenProxies says what the second prober has to do: it knows no provider itself.
+// PlanOpenProxies plans a check for the second prober, which has no provider configuration.
 func (o *OpenProxies) PlanOpenProxies(ctx context.Context) (OpenProxyPlan, error) {
 	pages, err := o.Fleet.Pages(ctx, OpenBatchSize)
 	if err != nil {
 		return OpenProxyPlan{}, fmt.Errorf("listing the running proxies: %w", err)
 	}
-	plan := OpenProxyPlan{Pages: pages, Aims: map[string]Aim{"": aimOf(o.TargetOf(""))}}
+	plan := OpenProxyPlan{Pages: pages, Aims: map[string]Aim{"": encodeTarget(o.TargetOf(""))}}
 	for _, name := range o.Names() {
-		plan.Aims[name] = aimOf(o.TargetOf(name))
+		plan.Aims[name] = encodeTarget(o.TargetOf(name))
 	}
 	return plan, nil
 }
 
-// aimOf is a target without whom it trusts: only the echo target has roots of its own.
-func aimOf(t probe.Target) Aim {
+// encodeTarget drops the root CAs, which only the echo target has.
+func encodeTarget(t probe.Target) Aim {
 	if t.IsZero() {
 		return Aim{}
 	}
 	return Aim{Address: t.Address(), Echo: t.Roots != nil}
 }
 
-// TellNoSecondProber tells the proxies of one page that nobody has looked from outside.
-func (o *OpenProxies) TellNoSecondProber(ctx context.Context, begins []byte) (OpenProxyReport, error) {
-	page, err := o.Fleet.Page(ctx, OpenBatchSize, begins)
+// TellNoSecondProber signals one page of proxies that they could not be checked.
+func (o *OpenProxies) TellNoSecondProber(ctx context.Context, cursor []byte) (OpenProxyReport, error) {
+	page, err := o.Fleet.Page(ctx, OpenBatchSize, cursor)
 	if err != nil {
 		return OpenProxyReport{}, fmt.Errorf("listing the running proxies: %w", err)
 	}
 	r := OpenProxyReport{Counts: map[string]Openings{}}
 	for _, p := range page {
-		r.conclude(ctx, o.Fleet, p, probe.NoSecondProber())
+		r.record(ctx, o.Fleet, p, probe.NoSecondProber())
 	}
 	return r, nil
 }
 
-// NoteOpenProxies shows a check in the metrics of this process.
+// NoteOpenProxies records a check in this worker's metrics.
 func (o *OpenProxies) NoteOpenProxies(_ context.Context, n OpenProxyNote) error {
-	o.Metrics.note(n)
+	o.Metrics.observe(n)
 	return nil
 }
 
-// Outside is the second prober. It runs where no client of the proxies is.
+// Outside is the second prober. It must run at an address that the proxies should reject.
 type Outside struct {
 	Fleet  Exposed
 	Prober *probe.Prober
-	// Echo adds to the fleet's own target whom it is trusted by; nil where that is not
-	// known here.
+	// Echo adds the echo server's root CAs to a target. It is nil if they are unavailable.
 	Echo func(probe.Target) probe.Target
 }
 
-// OutsideBatch is one page of proxies, and what they are asked for.
+// BatchInput is the input of AskAsStranger. Begins is a page cursor.
 type OutsideBatch struct {
 	Begins []byte         `json:"begins,omitempty"`
 	Aims   map[string]Aim `json:"aims"`
 }
 
-// Openings counts what strangers met at the proxies of a provider.
+// Counts holds one provider's check results.
 type Openings struct {
 	Open    int `json:"open"`
 	Closed  int `json:"closed"`
 	Unknown int `json:"unknown"`
 }
 
-// OpenProxyReport is what one page came to.
+// BatchReport is the result for one page. Asked is the number of proxies checked.
 type OpenProxyReport struct {
 	Asked   int                 `json:"asked"`
 	Counts  map[string]Openings `json:"counts,omitempty"` // by provider
 	Open    []string            `json:"open,omitempty"`   // namespace/name
 	Changed []OpenProxyChange   `json:"changed,omitempty"`
-	Untold  int                 `json:"untold,omitempty"` // changes that could not be told; the next check does
+	Untold  int                 `json:"untold,omitempty"` // failed signals, which the next check retries
 }
 
-// OpenProxyChange is a proxy whose condition is another one than before.
+// Change is a proxy whose OpenProxy condition has changed.
 type OpenProxyChange struct {
 	Proxy  string             `json:"proxy"`
 	Status v1.ConditionStatus `json:"status"`
@@ -128,8 +127,8 @@ type OpenProxyChange struct {
 	Text   string             `json:"text,omitempty"`
 }
 
-// AskAsStranger asks the proxies of one page for what they must refuse, and tells those
-// whose answer is news. It runs on the queue of the second prober.
+// AskAsStranger probes one page of proxies as an unauthorised client and signals those whose
+// result has changed. It runs on the second prober's task queue.
 func (o *Outside) AskAsStranger(ctx context.Context, in OutsideBatch) (OpenProxyReport, error) {
 	page, err := o.Fleet.Page(ctx, OpenBatchSize, in.Begins)
 	if err != nil {
@@ -137,7 +136,7 @@ func (o *Outside) AskAsStranger(ctx context.Context, in OutsideBatch) (OpenProxy
 	}
 	ctx, stop := beating(ctx)
 	defer stop()
-	within, cancel := withinAttempt(ctx)
+	probeCtx, cancel := withinAttempt(ctx)
 	defer cancel()
 	var proxies []v1.Proxy
 	var jobs []probe.Job
@@ -150,55 +149,55 @@ func (o *Outside) AskAsStranger(ctx context.Context, in OutsideBatch) (OpenProxy
 		jobs = append(jobs, probe.Job{Proxy: probe.Proxy{Address: address}, Target: o.target(in, p)})
 	}
 	r := OpenProxyReport{Counts: map[string]Openings{}}
-	for i, found := range o.Prober.OpenProxies(within, jobs) {
-		r.conclude(ctx, o.Fleet, proxies[i], found)
+	for i, res := range o.Prober.OpenProxies(probeCtx, jobs) {
+		r.record(ctx, o.Fleet, proxies[i], res)
 	}
 	return r, nil
 }
 
-// target is what one proxy is asked for. One that cannot be read is none.
+// target returns a proxy's probe target, or the zero Target if it is invalid.
 func (o *Outside) target(in OutsideBatch, p v1.Proxy) probe.Target {
-	aim, configured := in.Aims[p.Spec.Provider]
+	spec, configured := in.Aims[p.Spec.Provider]
 	if !configured {
-		aim = in.Aims[""]
+		spec = in.Aims[""]
 	}
-	if own := p.Spec.HealthCheck.Target; own != "" {
-		aim = Aim{Address: own}
+	if override := p.Spec.HealthCheck.Target; override != "" {
+		spec = Aim{Address: override}
 	}
-	target, err := probe.ParseTarget(aim.Address)
+	target, err := probe.ParseTarget(spec.Address)
 	if err != nil {
 		return probe.Target{}
 	}
-	if aim.Echo && o.Echo != nil {
+	if spec.Echo && o.Echo != nil {
 		return o.Echo(target)
 	}
 	return target
 }
 
-// conclude counts what a proxy is called from now on, and tells it where that is news.
-func (r *OpenProxyReport) conclude(ctx context.Context, fleet Exposed, p v1.Proxy, found probe.Openness) {
-	shown, known := p.Status.Condition(v1.ConditionOpenProxy)
+// record adds a result to r and signals the proxy if its condition has changed.
+func (r *OpenProxyReport) record(ctx context.Context, fleet Exposed, p v1.Proxy, res probe.Openness) {
+	current, known := p.Status.Condition(v1.ConditionOpenProxy)
 	if !known {
-		shown = v1.NoSecondProber()
+		current = v1.NoSecondProber()
 	}
-	status, news := openFrom(shown, found)
+	status, changed := nextStatus(current, res)
 	name := p.Metadata.Namespace + "/" + p.Metadata.Name
 	r.count(p.Spec.Provider, name, status)
-	if !news {
+	if !changed {
 		return
 	}
 	if status == v1.ConditionTrue {
-		providers.Logger(ctx).Warn("open proxy: it lets strangers in", slog.String("proxy", name),
+		providers.Logger(ctx).Warn("open proxy: it accepts unauthorised clients", slog.String("proxy", name),
 			slog.String("provider", p.Spec.Provider), slog.String("address", p.Status.IP),
 			slog.Int("port", p.InstanceSpec().Port),
-			slog.String("found", found.Text))
+			slog.String("found", res.Text))
 	}
-	if err := fleet.ReportOpenProxy(ctx, p, found); err != nil {
+	if err := fleet.ReportOpenProxy(ctx, p, res); err != nil {
 		r.Untold++
 		return
 	}
 	r.Changed = append(r.Changed, OpenProxyChange{
-		Proxy: name, Status: found.Status, Reason: found.Reason, Text: cutTo(found.Text, proofKept),
+		Proxy: name, Status: res.Status, Reason: res.Reason, Text: cutTo(res.Text, proofKept),
 	})
 }
 
@@ -217,12 +216,11 @@ func (r *OpenProxyReport) count(provider, name string, status v1.ConditionStatus
 	r.Counts[provider] = n
 }
 
-// openFrom is what a proxy is called after a look, and whether that is news. An alarm
-// stands until a look finds the proxy closed: not to know is no all-clear. That it is
-// closed is not said for longer than somebody knows it. It is pure.
-func openFrom(shown v1.Condition, found probe.Openness) (status v1.ConditionStatus, news bool) {
-	if shown.Status == v1.ConditionTrue && found.Status == v1.ConditionUnknown {
+// nextStatus returns the OpenProxy status after a check. True persists until a check finds the
+// proxy closed, whereas False becomes Unknown as soon as a check is inconclusive.
+func nextStatus(current v1.Condition, res probe.Openness) (status v1.ConditionStatus, changed bool) {
+	if current.Status == v1.ConditionTrue && res.Status == v1.ConditionUnknown {
 		return v1.ConditionTrue, false
 	}
-	return found.Status, shown.Status != found.Status || shown.Reason != found.Reason
+	return res.Status, current.Status != res.Status || current.Reason != res.Reason
 }

@@ -21,46 +21,46 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-func TestWhatAProxyIsCalledAfterALookFromOutside(t *testing.T) {
+func TestNextStatus_KeepsTrueUntilClosed(t *testing.T) {
 	t.Parallel()
 	const (
 		yes, no, unknown = v1.ConditionTrue, v1.ConditionFalse, v1.ConditionUnknown
-		nobody           = v1.ReasonNoSecondProber
+		noProber         = v1.ReasonNoSecondProber
 	)
 	for name, c := range map[string]struct {
 		was, found             v1.ConditionStatus
 		wasReason, foundReason string
 		status                 v1.ConditionStatus
-		news                   bool
+		changed                bool
 	}{
-		"the first look finds it closed":      {unknown, no, nobody, v1.ReasonClosed, no, true},
-		"the first look finds it open":        {unknown, yes, nobody, v1.ReasonOpenProxy, yes, true},
-		"closed, still":                       {no, no, v1.ReasonClosed, v1.ReasonClosed, no, false},
-		"open, still":                         {yes, yes, v1.ReasonOpenProxy, v1.ReasonOpenProxy, yes, false},
-		"it was opened":                       {no, yes, v1.ReasonClosed, v1.ReasonOpenProxy, yes, true},
-		"it was closed":                       {yes, no, v1.ReasonOpenProxy, v1.ReasonClosed, no, true},
-		"nobody to look, still":               {unknown, unknown, nobody, nobody, unknown, false},
-		"no target, instead of nobody":        {unknown, unknown, nobody, v1.ReasonNoTarget, unknown, true},
-		"closed, and nobody looks any more":   {no, unknown, v1.ReasonClosed, nobody, unknown, true},
-		"closed, and the look proves nothing": {no, unknown, v1.ReasonClosed, v1.ReasonInconclusive, unknown, true},
-		"open, and nobody looks any more":     {yes, unknown, v1.ReasonOpenProxy, nobody, yes, false},
-		"open, and the look proves nothing":   {yes, unknown, v1.ReasonOpenProxy, v1.ReasonInconclusive, yes, false},
+		"first check, closed":    {unknown, no, noProber, v1.ReasonClosed, no, true},
+		"first check, open":      {unknown, yes, noProber, v1.ReasonOpenProxy, yes, true},
+		"still closed":           {no, no, v1.ReasonClosed, v1.ReasonClosed, no, false},
+		"still open":             {yes, yes, v1.ReasonOpenProxy, v1.ReasonOpenProxy, yes, false},
+		"closed to open":         {no, yes, v1.ReasonClosed, v1.ReasonOpenProxy, yes, true},
+		"open to closed":         {yes, no, v1.ReasonOpenProxy, v1.ReasonClosed, no, true},
+		"still no prober":        {unknown, unknown, noProber, noProber, unknown, false},
+		"no prober to no target": {unknown, unknown, noProber, v1.ReasonNoTarget, unknown, true},
+		"closed, prober gone":    {no, unknown, v1.ReasonClosed, noProber, unknown, true},
+		"closed, inconclusive":   {no, unknown, v1.ReasonClosed, v1.ReasonInconclusive, unknown, true},
+		"open, prober gone":      {yes, unknown, v1.ReasonOpenProxy, noProber, yes, false},
+		"open, inconclusive":     {yes, unknown, v1.ReasonOpenProxy, v1.ReasonInconclusive, yes, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			status, news := openFrom(v1.Condition{Status: c.was, Reason: c.wasReason},
+			status, changed := nextStatus(v1.Condition{Status: c.was, Reason: c.wasReason},
 				probe.Openness{Status: c.found, Reason: c.foundReason})
 			require.Equal(t, c.status, status)
-			require.Equal(t, c.news, news)
+			require.Equal(t, c.changed, changed)
 		})
 	}
 }
 
-func TestWhatAStrangerAsksFor(t *testing.T) {
+func TestOutside_ResolvesTargets(t *testing.T) {
 	t.Parallel()
 	roots := x509.NewCertPool()
-	here := OpenProxies{
-		Fleet: &exposed{}, Names: func() []string { return []string{"laptop", "gcp"} },
+	acts := OpenProxies{
+		Fleet: &recordingFleet{}, Names: func() []string { return []string{"laptop", "gcp"} },
 		TargetOf: func(provider string) probe.Target {
 			if provider == "laptop" {
 				return probe.Target{Host: "127.0.0.1", Port: 8443, Roots: roots}
@@ -68,7 +68,7 @@ func TestWhatAStrangerAsksFor(t *testing.T) {
 			return probe.Target{Host: "target.example", Port: 443}
 		},
 	}
-	plan, err := here.PlanOpenProxies(t.Context())
+	plan, err := acts.PlanOpenProxies(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, map[string]Aim{
 		"": {Address: "target.example:443"}, "gcp": {Address: "target.example:443"},
@@ -76,40 +76,42 @@ func TestWhatAStrangerAsksFor(t *testing.T) {
 	}, plan.Aims)
 
 	outside := Outside{Echo: func(t probe.Target) probe.Target { t.Roots = roots; return t }}
-	of := func(provider, own string) probe.Target {
-		p := v1.Proxy{Spec: v1.ProxySpec{Provider: provider, HealthCheck: v1.HealthCheck{Target: own}}}
+	targetOf := func(provider, override string) probe.Target {
+		p := v1.Proxy{Spec: v1.ProxySpec{Provider: provider, HealthCheck: v1.HealthCheck{Target: override}}}
 		return outside.target(OutsideBatch{Aims: plan.Aims}, p)
 	}
-	require.Equal(t, probe.Target{Host: "127.0.0.1", Port: 8443, Roots: roots}, of("laptop", ""))
-	require.Equal(t, probe.Target{Host: "target.example", Port: 443}, of("gcp", ""))
-	require.Equal(t, probe.Target{Host: "target.example", Port: 443}, of("gone", ""))
-	require.Equal(t, probe.Target{Host: "own.example", Port: 8080}, of("laptop", "own.example:8080"))
-	require.True(t, of("gcp", "own example").IsZero(), "what cannot be read is asked for by nobody")
+	require.Equal(t, probe.Target{Host: "127.0.0.1", Port: 8443, Roots: roots}, targetOf("laptop", ""))
+	require.Equal(t, probe.Target{Host: "target.example", Port: 443}, targetOf("gcp", ""))
+	require.Equal(t, probe.Target{Host: "target.example", Port: 443}, targetOf("gone", ""))
+	require.Equal(t, probe.Target{Host: "own.example", Port: 8080}, targetOf("laptop", "own.example:8080"))
+	require.True(t, targetOf("gcp", "own example").IsZero(), "invalid target")
 	require.True(t, outside.target(OutsideBatch{}, v1.Proxy{}).IsZero())
-	require.Equal(t, Aim{}, aimOf(probe.Target{}))
+	require.Equal(t, Aim{}, encodeTarget(probe.Target{}))
 }
 
-// exposed is a fleet of proxies that notes what they are told.
-type exposed struct {
+// recordingFleet serves one page of proxies and records their reports.
+type recordingFleet struct {
 	proxies []v1.Proxy
-	told    []string
-	fault   error
+	reports []string
+	err     error
 }
 
-func (f *exposed) Pages(context.Context, int) ([][]byte, error) { return [][]byte{nil}, f.fault }
+func (f *recordingFleet) Pages(context.Context, int) ([][]byte, error) { return [][]byte{nil}, f.err }
 
-func (f *exposed) Page(context.Context, int, []byte) ([]v1.Proxy, error) { return f.proxies, f.fault }
+func (f *recordingFleet) Page(context.Context, int, []byte) ([]v1.Proxy, error) {
+	return f.proxies, f.err
+}
 
-func (f *exposed) ReportOpenProxy(_ context.Context, p v1.Proxy, o probe.Openness) error {
+func (f *recordingFleet) ReportOpenProxy(_ context.Context, p v1.Proxy, o probe.Openness) error {
 	if p.Metadata.Name == "mute" {
-		return errors.New("no answer")
+		return errors.New("signal failed")
 	}
-	f.told = append(f.told, p.Metadata.Name+" "+o.Reason)
+	f.reports = append(f.reports, p.Metadata.Name+" "+o.Reason)
 	return nil
 }
 
-// answers serves one answer for every request, at an address that a proxy may have.
-func answers(t *testing.T, text string) *net.TCPAddr {
+// serveResponse starts a loopback server that replies to every request with text.
+func serveResponse(t *testing.T, text string) *net.TCPAddr {
 	t.Helper()
 	l, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -128,25 +130,25 @@ func answers(t *testing.T, text string) *net.TCPAddr {
 	return l.Addr().(*net.TCPAddr)
 }
 
-func exposedAt(name string, at *net.TCPAddr, shown v1.Condition) v1.Proxy {
+func proxyAt(name string, addr *net.TCPAddr, cond v1.Condition) v1.Proxy {
 	p := v1.Proxy{Metadata: v1.Metadata{Namespace: "default", Name: name}}
-	p.Spec, p.Status.IP = v1.ProxySpec{Provider: "p", Port: at.Port}, at.IP.String()
-	if shown.Type != "" {
-		p.Status.Conditions = []v1.Condition{shown}
+	p.Spec, p.Status.IP = v1.ProxySpec{Provider: "p", Port: addr.Port}, addr.IP.String()
+	if cond.Type != "" {
+		p.Status.Conditions = []v1.Condition{cond}
 	}
 	return p
 }
 
-func TestOnlyNewsIsToldAndAnOpenProxyIsLoggedOnce(t *testing.T) {
+func TestOutside_SignalsAndLogsOnlyChanges(t *testing.T) {
 	t.Parallel()
-	open, closed := answers(t, "HTTP/1.1 200 OK\r\n\r\n"), answers(t, "HTTP/1.1 403 Forbidden\r\n\r\n")
-	alarm := v1.Condition{Type: v1.ConditionOpenProxy, Status: v1.ConditionTrue, Reason: v1.ReasonOpenProxy}
-	f := &exposed{proxies: []v1.Proxy{
-		exposedAt("newly-open", open, v1.Condition{}),
-		exposedAt("open-still", open, alarm),
-		exposedAt("mute", open, v1.Condition{}),
-		exposedAt("mended", closed, alarm),
-		exposedAt("without-an-address", &net.TCPAddr{}, v1.Condition{}),
+	open, closed := serveResponse(t, "HTTP/1.1 200 OK\r\n\r\n"), serveResponse(t, "HTTP/1.1 403 Forbidden\r\n\r\n")
+	openCond := v1.Condition{Type: v1.ConditionOpenProxy, Status: v1.ConditionTrue, Reason: v1.ReasonOpenProxy}
+	f := &recordingFleet{proxies: []v1.Proxy{
+		proxyAt("newly-open", open, v1.Condition{}),
+		proxyAt("open-still", open, openCond),
+		proxyAt("mute", open, v1.Condition{}),
+		proxyAt("mended", closed, openCond),
+		proxyAt("without-an-address", &net.TCPAddr{}, v1.Condition{}),
 	}}
 	f.proxies[4].Status.IP = ""
 	f.proxies[0].Spec.Port, f.proxies[0].Status.InstanceSpec = closed.Port, &v1.InstanceSpec{Port: open.Port}
@@ -160,49 +162,49 @@ func TestOnlyNewsIsToldAndAnOpenProxyIsLoggedOnce(t *testing.T) {
 	require.NoError(t, err)
 	var r OpenProxyReport
 	require.NoError(t, v.Get(&r))
-	require.Equal(t, []string{"newly-open OpenProxy", "mended Closed"}, f.told)
+	require.Equal(t, []string{"newly-open OpenProxy", "mended Closed"}, f.reports)
 	require.Equal(t, 1, r.Untold)
 	require.Equal(t, 4, r.Asked)
 	require.Equal(t, map[string]Openings{"p": {Open: 3, Closed: 1}}, r.Counts)
 	require.Equal(t, []string{"default/newly-open", "default/open-still", "default/mute"}, r.Open)
 	require.Len(t, r.Changed, 2)
 	require.Equal(t, 1, strings.Count(log.String(),
-		"level=WARN msg=\"open proxy: it lets strangers in\" proxy=default/newly-open"))
+		"level=WARN msg=\"open proxy: it accepts unauthorised clients\" proxy=default/newly-open"))
 	require.NotContains(t, log.String(), "open-still")
 
-	f.fault = errors.New("Visibility is away")
+	f.err = errors.New("unavailable")
 	_, err = env.ExecuteActivity("AskAsStranger", OutsideBatch{})
-	require.ErrorContains(t, err, "listing the running proxies: Visibility is away")
+	require.ErrorContains(t, err, "listing the running proxies: unavailable")
 }
 
-func TestWithoutASecondProberOnlyTheAlarmStands(t *testing.T) {
+func TestNoSecondProber_KeepsOpenCondition(t *testing.T) {
 	t.Parallel()
-	shown := func(status v1.ConditionStatus, reason string) v1.Condition {
+	cond := func(status v1.ConditionStatus, reason string) v1.Condition {
 		return v1.Condition{Type: v1.ConditionOpenProxy, Status: status, Reason: reason}
 	}
 	at := &net.TCPAddr{IP: net.IPv4(192, 0, 2, 1), Port: 1}
-	f := &exposed{proxies: []v1.Proxy{
-		exposedAt("new", at, v1.Condition{}),
-		exposedAt("closed", at, shown(v1.ConditionFalse, v1.ReasonClosed)),
-		exposedAt("open", at, shown(v1.ConditionTrue, v1.ReasonOpenProxy)),
+	f := &recordingFleet{proxies: []v1.Proxy{
+		proxyAt("new", at, v1.Condition{}),
+		proxyAt("closed", at, cond(v1.ConditionFalse, v1.ReasonClosed)),
+		proxyAt("open", at, cond(v1.ConditionTrue, v1.ReasonOpenProxy)),
 	}}
 	r, err := (&OpenProxies{Fleet: f}).TellNoSecondProber(t.Context(), nil)
 	require.NoError(t, err)
-	require.Equal(t, []string{"closed NoSecondProber"}, f.told)
+	require.Equal(t, []string{"closed NoSecondProber"}, f.reports)
 	require.Equal(t, map[string]Openings{"p": {Open: 1, Unknown: 2}}, r.Counts)
-	f.fault = errors.New("away")
+	f.err = errors.New("away")
 	_, err = (&OpenProxies{Fleet: f}).TellNoSecondProber(t.Context(), nil)
 	require.ErrorContains(t, err, "away")
 	_, err = (&OpenProxies{Fleet: f}).PlanOpenProxies(t.Context())
 	require.ErrorContains(t, err, "away")
 }
 
-func TestTheFigureOfOpenProxiesIsTakenBackByAWholeCheckOnly(t *testing.T) {
+func TestMetrics_ResetOnlyAfterCompleteCheck(t *testing.T) {
 	t.Parallel()
 	r := prometheus.NewRegistry()
 	o := OpenProxies{Metrics: NewOpenProxyMetrics(r)}
-	figures := func(counts map[string]Openings, whole bool) string {
-		require.NoError(t, o.NoteOpenProxies(t.Context(), OpenProxyNote{Counts: counts, Whole: whole}))
+	observe := func(counts map[string]Openings, complete bool) string {
+		require.NoError(t, o.NoteOpenProxies(t.Context(), OpenProxyNote{Counts: counts, Whole: complete}))
 		var b strings.Builder
 		families, err := r.Gather()
 		require.NoError(t, err)
@@ -211,12 +213,12 @@ func TestTheFigureOfOpenProxiesIsTakenBackByAWholeCheckOnly(t *testing.T) {
 		}
 		return b.String()
 	}
-	require.Equal(t, "a=2 b=0 ", figures(map[string]Openings{"a": {Open: 2}, "b": {Closed: 3}}, true))
-	at := testutil.ToFloat64(o.Metrics.at)
+	require.Equal(t, "a=2 b=0 ", observe(map[string]Openings{"a": {Open: 2}, "b": {Closed: 3}}, true))
+	at := testutil.ToFloat64(o.Metrics.lastRun)
 	require.Positive(t, at)
-	o.Metrics.at.Set(1)
-	require.Equal(t, "a=2 b=1 ", figures(map[string]Openings{"a": {Unknown: 2}, "b": {Open: 1}}, false))
-	require.InDelta(t, 1, testutil.ToFloat64(o.Metrics.at), 0, "it did not see everything")
-	require.Equal(t, "b=0 ", figures(map[string]Openings{"b": {Closed: 3}}, true), "a has no proxies any more")
-	require.NoError(t, (&OpenProxies{}).NoteOpenProxies(t.Context(), OpenProxyNote{Whole: true}), "nobody counts")
+	o.Metrics.lastRun.Set(1)
+	require.Equal(t, "a=2 b=1 ", observe(map[string]Openings{"a": {Unknown: 2}, "b": {Open: 1}}, false))
+	require.InDelta(t, 1, testutil.ToFloat64(o.Metrics.lastRun), 0, "a partial check keeps the timestamp")
+	require.Equal(t, "b=0 ", observe(map[string]Openings{"b": {Closed: 3}}, true), "a has no proxies any more")
+	require.NoError(t, (&OpenProxies{}).NoteOpenProxies(t.Context(), OpenProxyNote{Whole: true}), "nil metrics")
 }

@@ -6,44 +6,43 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// OpenProxyMetrics are the figures of the check for open proxies. A nil one counts
-// nothing.
+// Metrics exports the results of open-proxy checks. A nil *Metrics records nothing.
 type OpenProxyMetrics struct {
-	open *prometheus.GaugeVec
-	at   prometheus.Gauge
+	open    *prometheus.GaugeVec
+	lastRun prometheus.Gauge
 }
 
-// OpenProxyNote is what a check came to.
+// Summary is the input of NoteOpenProxies.
 type OpenProxyNote struct {
 	Counts map[string]Openings `json:"counts,omitempty"` // by provider
-	// Whole says that a second prober has asked every proxy.
+	// Whole is true if the second prober checked every proxy.
 	Whole bool `json:"whole"`
 }
 
-// NewOpenProxyMetrics registers them.
+// NewMetrics creates the metrics and registers them with r.
 func NewOpenProxyMetrics(r prometheus.Registerer) *OpenProxyMetrics {
 	m := &OpenProxyMetrics{
 		open: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "egressfleet_open_proxies",
-			Help: "Proxies of a provider that let strangers in, by the last check that this worker noted.",
+			Help: "Proxies that accepted an unauthorised client in the last check this worker recorded.",
 		}, []string{"provider"}),
-		at: prometheus.NewGauge(prometheus.GaugeOpts{
+		lastRun: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "egressfleet_open_proxy_check_timestamp_seconds",
-			Help: "When a check of every proxy last ended, by this worker's book, in seconds since 1970; 0 for never.",
+			Help: "Unix time at which this worker last recorded a complete open-proxy check; 0 if never.",
 		}),
 	}
-	r.MustRegister(m.open, m.at)
+	r.MustRegister(m.open, m.lastRun)
 	return m
 }
 
-// note takes nothing back because of a check that did not see every proxy.
-func (m *OpenProxyMetrics) note(n OpenProxyNote) {
+// observe clears a provider's count only after a complete check.
+func (m *OpenProxyMetrics) observe(n OpenProxyNote) {
 	if m == nil {
 		return
 	}
 	if n.Whole {
 		m.open.Reset()
-		m.at.Set(float64(time.Now().Unix()))
+		m.lastRun.Set(float64(time.Now().Unix()))
 	}
 	for provider, counts := range n.Counts {
 		if n.Whole || counts.Open > 0 {

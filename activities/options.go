@@ -9,7 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Priorities: with a backlog a delete is served first and a watch last.
+// Activity priorities. Under a backlog, deletes run first and watches last.
 const (
 	PriorityDelete = 1
 	PriorityCreate = 2
@@ -18,36 +18,35 @@ const (
 )
 
 const (
-	// retryWindow is how long the server repeats a call that fails as Transient;
-	// after it the workflow shows the condition and paces itself.
-	retryWindow = 90 * time.Second
-	// firstRetry is the pause before the first repetition; it doubles.
-	firstRetry = time.Second
-	// longestRetry keeps several tries inside the window.
-	longestRetry = 20 * time.Second
-	// beat is how often an activity that may be long says that it lives.
+	// retryWindow is how long Temporal retries a transient error. After that the workflow sets a
+	// condition and applies its own backoff.
+	retryWindow          = 90 * time.Second
+	initialRetryInterval = time.Second
+	// maxRetryInterval leaves time for several attempts before invoke.LimitRetries stops them.
+	maxRetryInterval = 20 * time.Second
+	// HeartbeatInterval is how often a long activity sends a heartbeat.
 	beat = 5 * time.Second
-	// missedBeats is how long a silent worker counts as alive: a create whose worker
-	// died is taken up again after it.
+	// HeartbeatTimeout is how long Temporal waits before it retries the activity of a dead
+	// worker.
 	missedBeats = 20 * time.Second
 )
 
-// Limits bound one activity: a single attempt, and all attempts together. Total
-// also covers the wait for a worker.
+// Limits holds the timeouts for one attempt and for all attempts. Total includes the time spent
+// waiting for a worker.
 type Limits struct{ Attempt, Total time.Duration }
 
-// Call describes one short activity.
+// Call holds the options of one activity.
 type Call struct {
 	Limits   Limits
-	Summary  string // what the Web UI shows
+	Summary  string // shown in the Temporal UI
 	Priority int
-	// Attempts bounds a watch; 0 is no bound on a server, and 10 in the SDK's test
-	// environment.
+	// Attempts limits the attempts of a watch. Zero means unlimited on a server, but 10 in the
+	// SDK's test environment.
 	Attempts int32
 }
 
-// WithCall is for one provider call. Its total is bounded, so that an outage
-// returns control to the workflow.
+// WithCall sets the options for a provider call. The total timeout returns control to the
+// workflow during an outage.
 func WithCall(ctx workflow.Context, c Call) workflow.Context {
 	return workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
 		StartToCloseTimeout:    c.Limits.Attempt,
@@ -56,38 +55,37 @@ func WithCall(ctx workflow.Context, c Call) workflow.Context {
 		Summary:                c.Summary,
 		Priority:               temporal.Priority{PriorityKey: c.Priority},
 		RetryPolicy: &temporal.RetryPolicy{
-			InitialInterval: firstRetry, BackoffCoefficient: 2, MaximumInterval: longestRetry,
-			NonRetryableErrorTypes: classes(func(c providers.Class) bool { return c != providers.ErrTransient }),
+			InitialInterval: initialRetryInterval, BackoffCoefficient: 2, MaximumInterval: maxRetryInterval,
+			NonRetryableErrorTypes: classNames(func(c providers.Class) bool { return c != providers.ErrTransient }),
 		},
 	})
 }
 
-// WithBackground is for a call that looks after the fleet: it yields to what makes and
-// deletes instances.
+// WithBackground sets the options for a maintenance activity, which yields to creates and
+// deletes.
 func WithBackground(ctx workflow.Context, summary string, attempt, total time.Duration) workflow.Context {
 	return WithCall(ctx, Call{Limits: Limits{Attempt: attempt, Total: total}, Summary: summary, Priority: PriorityRead})
 }
 
-// WithWatch is for AwaitChange: only "unchanged" and a lost worker are retried, for
-// as long as the lease; every class of error is a change to report.
+// WithWatch sets the options for an activity that polls by retry, such as AwaitChange. Provider
+// errors are not retried, because each is a change that the workflow must see.
 func WithWatch(ctx workflow.Context, c Call) workflow.Context {
 	return workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
 		StartToCloseTimeout:    c.Limits.Attempt,
 		ScheduleToCloseTimeout: c.Limits.Total,
-		HeartbeatTimeout:       missedBeats, // or a worker that died looking is missed for a whole attempt
+		HeartbeatTimeout:       missedBeats, // detects a dead worker before the attempt times out
 		Summary:                c.Summary,
 		Priority:               temporal.Priority{PriorityKey: priorityWatch},
 		RetryPolicy: &temporal.RetryPolicy{
-			InitialInterval: firstRetry, MaximumInterval: time.Minute, MaximumAttempts: c.Attempts,
-			NonRetryableErrorTypes: everyClass, // one for all: it is kept as long as the watch
+			InitialInterval: initialRetryInterval, MaximumInterval: time.Minute, MaximumAttempts: c.Attempts,
+			NonRetryableErrorTypes: allClasses, // shared, because every cached watch retains it
 		},
 	})
 }
 
-var everyClass = classes(func(providers.Class) bool { return true })
+var allClasses = classNames(func(providers.Class) bool { return true })
 
-// classes names the classes that keep says.
-func classes(keep func(providers.Class) bool) (names []string) {
+func classNames(keep func(providers.Class) bool) (names []string) {
 	for _, class := range providers.Classes() {
 		if keep(class) {
 			names = append(names, string(class))

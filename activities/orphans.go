@@ -11,19 +11,18 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// MinAge is how old an instance has to be before it can be an orphan.
+// MinAge is the default age below which a resource is never an orphan.
 const MinAge = 10 * time.Minute
 
 const (
-	// asking is how many owners are asked about at once.
+	// MaxConcurrentLookups limits the concurrent calls of Reader.Owner in one sweep.
 	asking = 8
-	// proofKept bounds one text of a report, in bytes.
-	proofKept = 200
-	// listWithin bounds one listing of a backend.
-	listWithin = 2 * time.Minute
+	// MaxDetail limits the text of one list item, in bytes.
+	proofKept   = 200
+	listTimeout = 2 * time.Minute
 )
 
-// Orphans finds and deletes what no proxy owns any more.
+// Activities finds and deletes orphaned resources.
 type Orphans struct {
 	Instances *Instances
 	// Names returns the configured providers.
@@ -33,36 +32,39 @@ type Orphans struct {
 	Metrics *SweepMetrics
 }
 
-// SweepInput says which provider to sweep, and how.
+// Input is the input of SweepOrphans. Unproven also deletes resources whose UID Temporal has no
+// record of.
 type SweepInput struct {
 	Provider string        `json:"provider"`
-	Plan     bool          `json:"plan,omitempty"`  // delete nothing
-	Force    bool          `json:"force,omitempty"` // beyond the cap, too
+	Plan     bool          `json:"plan,omitempty"`  // dry run
+	Force    bool          `json:"force,omitempty"` // ignore the delete limit
 	Unproven bool          `json:"includeUnproven,omitempty"`
-	MinAge   time.Duration `json:"minAge,omitempty"` // MinAge unless set
-	// Everything tells also of what is kept without a doubt: the young and the living.
+	MinAge   time.Duration `json:"minAge,omitempty"` // defaults to ownership.MinAge
+	// Everything also lists the resources that are owned or too new to collect.
 	Everything bool `json:"everything,omitempty"`
 }
 
-// SweepReport is what one sweep saw, kept and deleted, and why.
+// SweepReport is the result of SweepOrphans. It counts resources that are too new to collect
+// (Young), owned (Living), orphaned (Convicts) and of uncertain ownership (Doubts).
 type SweepReport struct {
 	Provider string   `json:"provider"`
-	Listed   int      `json:"listed"`            // of this installation, leftovers included
-	Omitted  []string `json:"omitted,omitempty"` // what the listing could not read
+	Listed   int      `json:"listed"`            // this installation's instances and leftovers
+	Omitted  []string `json:"omitted,omitempty"` // locations that could not be listed
 	Young    int      `json:"young,omitempty"`
 	Living   int      `json:"living,omitempty"`
 	Convicts int      `json:"convicts"`
 	Deleted  int      `json:"deleted"`
 	Doubts   int      `json:"doubts"`
-	// Findings are the convicts and the doubts, in this order; Unlisted counts those that
-	// are not among them.
+	// Findings lists the orphans, then the uncertain resources. Unlisted counts the entries
+	// dropped to limit the payload size.
 	Findings []Finding `json:"findings,omitempty"`
 	Unlisted int       `json:"unlisted,omitempty"`
-	// Refused says why none of the convicts was deleted.
+	// Refused is set if nothing was deleted because the delete limit was exceeded.
 	Refused string `json:"refused,omitempty"`
 }
 
-// Finding is one convict or doubt, or just something that is there.
+// Finding is the outcome for one resource. Why is a reason code, Proof explains it, and Convict
+// marks an orphan.
 type Finding struct {
 	ID        string    `json:"id"`
 	Kind      string    `json:"kind"`
@@ -73,15 +75,14 @@ type Finding struct {
 	Proof     string    `json:"proof,omitempty"`
 	Convict   bool      `json:"convict,omitempty"`
 	Deleted   bool      `json:"deleted,omitempty"`
-	Error     string    `json:"error,omitempty"` // why it could not be deleted
+	Error     string    `json:"error,omitempty"` // why the delete failed
 }
 
-// ProviderNames returns the providers that this worker knows.
+// ProviderNames returns the providers configured on this worker.
 func (o *Orphans) ProviderNames(context.Context) ([]string, error) { return o.Names(), nil }
 
-// SweepOrphans lists the backend first, asks about the owners of what may be an
-// orphan, and deletes what is proven to be one. An error is one of the listing, or of
-// Temporal's list of the living: nothing was deleted then.
+// SweepOrphans deletes a provider's proven orphans. An error means that listing the resources or
+// the proxies failed, and nothing was deleted.
 func (o *Orphans) SweepOrphans(ctx context.Context, in SweepInput) (SweepReport, error) {
 	return call(ctx, o.Instances, in.Provider, func(ctx context.Context, p providers.Provider) (SweepReport, error) {
 		ctx, cancel := inTime(ctx)
@@ -90,70 +91,67 @@ func (o *Orphans) SweepOrphans(ctx context.Context, in SweepInput) (SweepReport,
 		if err != nil {
 			return SweepReport{}, err
 		}
-		b, err := o.bench(ctx, in)
+		b, err := o.loadPolicy(ctx, in)
 		if err != nil {
 			return SweepReport{}, err
 		}
 		b.duplicates = duplicatesOf(all.Instances, b.installation)
-		c := &collection{Orphans: o, in: in, bench: b, provider: p, suspects: suspectsOf(all)}
-		c.rule(ctx)
-		report := c.report(ctx)
+		c := &sweeper{Orphans: o, in: in, policy: b, provider: p, resources: resourcesOf(all)}
+		c.decideAll(ctx)
+		report := c.collect(ctx)
 		report.Omitted = someOf(all.Omitted)
 		if !in.Plan {
-			o.Metrics.collected(report)
+			o.Metrics.observe(report)
 		}
 		return report, nil
 	})
 }
 
-// listed bounds a listing: a backend that hangs must not hold up the next sweep of the
-// others.
+// List is Inventory with a timeout, so that a hung backend cannot delay the next sweep.
 func listed(ctx context.Context, name string, p providers.Provider) (providers.Inventory, error) {
-	return bounded(ctx, listWithin, name, func(ctx context.Context) (providers.Inventory, error) {
+	return bounded(ctx, listTimeout, name, func(ctx context.Context) (providers.Inventory, error) {
 		return inventory(ctx, p)
 	})
 }
 
-// bench gathers what the suspects are judged by, after the listing.
-func (o *Orphans) bench(ctx context.Context, in SweepInput) (bench, error) {
+func (o *Orphans) loadPolicy(ctx context.Context, in SweepInput) (policy, error) {
 	living, err := o.Owners.LivingUIDs(ctx)
 	if err != nil {
-		return bench{}, fmt.Errorf("listing the living proxies: %w", err)
+		return policy{}, fmt.Errorf("listing the proxies: %w", err)
 	}
 	birth, err := o.Owners.Birth(ctx)
 	if err != nil {
-		return bench{}, fmt.Errorf("reading the birth record: %w", err)
+		return policy{}, fmt.Errorf("reading the installation record: %w", err)
 	}
-	return bench{
+	return policy{
 		installation: o.Instances.Installation, now: time.Now(), birth: birth,
 		minAge: cmp.Or(in.MinAge, MinAge), living: living, unproven: in.Unproven, provider: in.Provider,
 	}, nil
 }
 
-// rule rules about every suspect, in their order.
-func (c *collection) rule(ctx context.Context) {
-	c.rulings = make([]ruling, len(c.suspects))
+func (c *sweeper) decideAll(ctx context.Context) {
+	c.decisions = make([]decision, len(c.resources))
 	var group errgroup.Group
 	group.SetLimit(asking)
-	for i, s := range c.suspects {
-		r, acquitted := c.bench.acquit(s)
-		if acquitted {
-			c.rulings[i] = r
+	for i, res := range c.resources {
+		d, keep := c.policy.shouldKeep(res)
+		if keep {
+			c.decisions[i] = d
 			continue
 		}
 		group.Go(func() error {
-			c.rulings[i] = c.ask(ctx, s)
+			c.decisions[i] = c.lookUpOwner(ctx, res)
 			return nil
 		})
 	}
 	_ = group.Wait()
 }
 
-// ask rules about a suspect by what primary storage says about its owner.
-func (c *collection) ask(ctx context.Context, s suspect) ruling {
-	state, err := c.Owners.Owner(ctx, s.Owner, s.UID)
+// lookUpOwner classifies a resource by reading its owner from Temporal's primary storage.
+func (c *sweeper) lookUpOwner(ctx context.Context, res resource) decision {
+	state, err := c.Owners.Owner(ctx, res.Owner, res.UID)
 	if err != nil {
-		return ruling{Why: WhyNotAsked, Doubt: true, Proof: cutTo(err.Error(), proofKept)}
+		return decision{Reason: WhyNotAsked, Uncertain: true, Detail: cutTo(err.Error(), proofKept)}
 	}
-	return c.bench.judge(s, state)
+	return c.policy.decide(res, state)
 }

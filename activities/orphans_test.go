@@ -17,35 +17,36 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
-// owners is a stand-in for Temporal's answers.
+// Owners is a stub ownership.Reader.
 type owners struct {
-	asked  func(owner string) // called before an answer; nil for nothing
-	living map[string]bool
-	states map[string]activities.OwnerState
-	fail   error
-	birth  time.Time
+	OnLookup    func(owner string) // optional; runs before each lookup
+	Living      map[string]bool
+	States      map[string]activities.OwnerState
+	Err         error
+	InstalledAt time.Time
 }
 
-func (o *owners) LivingUIDs(context.Context) (map[string]bool, error) { return o.living, nil }
+func (o *owners) LivingUIDs(context.Context) (map[string]bool, error) { return o.Living, nil }
 
 func (o *owners) Owner(_ context.Context, owner, _ string) (activities.OwnerState, error) {
-	if o.asked != nil {
-		o.asked(owner)
+	if o.OnLookup != nil {
+		o.OnLookup(owner)
 	}
-	return o.states[owner], o.fail
+	return o.States[owner], o.Err
 }
 
-func (o *owners) Birth(context.Context) (time.Time, error) { return o.birth, nil }
+func (o *owners) Birth(context.Context) (time.Time, error) { return o.InstalledAt, nil }
 
-// sweep plants so many instances an hour old, owned by default/p<n>, and sweeps.
+// sweep runs a sweep over a new backend with n instances.
 func sweep(t *testing.T, n int, o *owners, in activities.SweepInput) (activities.SweepReport, *fake.Faults, error) {
 	t.Helper()
 	backend := planted(n)
-	report, err := sweepOf(t, backend, o, in)
+	report, err := sweepProvider(t, backend, o, in)
 	return report, backend, err
 }
 
-// planted is a backend with so many instances an hour old, owned by default/p<n>.
+// Backend returns a fake backend with n hour-old instances, owned by default/p0, default/p1 and
+// so on.
 func planted(n int) *fake.Faults {
 	backend := fake.WithFaults(fake.New("lab"))
 	for i := range n {
@@ -57,14 +58,14 @@ func planted(n int) *fake.Faults {
 	return backend
 }
 
-func sweepOf(
+func sweepProvider(
 	t *testing.T, p providers.Provider, o *owners, in activities.SweepInput,
 ) (report activities.SweepReport, err error) {
 	t.Helper()
-	return sweptBy(t, &activities.Orphans{Instances: knowing(p, func() {}), Owners: o}, in)
+	return runSweep(t, &activities.Orphans{Instances: knowing(p, func() {}), Owners: o}, in)
 }
 
-// knowing has one provider, and calls release when it is given back.
+// Instances returns instance activities that resolve every provider name to p.
 func knowing(p providers.Provider, release func()) *activities.Instances {
 	return &activities.Instances{
 		Lookup:       func(string) (providers.Provider, func(), bool) { return p, release, true },
@@ -72,27 +73,27 @@ func knowing(p providers.Provider, release func()) *activities.Instances {
 	}
 }
 
-func sweptBy(
-	t *testing.T, hands *activities.Orphans, in activities.SweepInput,
+func runSweep(
+	t *testing.T, acts *activities.Orphans, in activities.SweepInput,
 ) (report activities.SweepReport, err error) {
 	t.Helper()
 	var s sdktest.WorkflowTestSuite
 	env := s.NewTestActivityEnvironment()
-	env.RegisterActivity(hands)
+	env.RegisterActivity(acts)
 	in.Provider = cmp.Or(in.Provider, "lab")
-	v, err := env.ExecuteActivity(hands.SweepOrphans, in)
+	v, err := env.ExecuteActivity(acts.SweepOrphans, in)
 	if err == nil {
 		require.NoError(t, v.Get(&report))
 	}
 	return report, err
 }
 
-func TestTenThousandInstancesAndAHundredOrphans(t *testing.T) {
+func TestGC_HandlesLargeFleet(t *testing.T) {
 	t.Parallel()
-	o := &owners{living: map[string]bool{}, birth: time.Now().Add(-24 * time.Hour)}
+	o := &owners{Living: map[string]bool{}, InstalledAt: time.Now().Add(-24 * time.Hour)}
 	for i := range 10_000 {
 		if i%100 != 0 {
-			o.living[fmt.Sprintf("uid-%d", i)] = true
+			o.Living[fmt.Sprintf("uid-%d", i)] = true
 		}
 	}
 	report, backend, err := sweep(t, 10_000, o, activities.SweepInput{})
@@ -105,7 +106,7 @@ func TestTenThousandInstancesAndAHundredOrphans(t *testing.T) {
 	require.Less(t, len(raw), 256<<10)
 }
 
-func TestAReportOfManyDoubtsIsBoundedAndCountsTheRest(t *testing.T) {
+func TestGC_TruncatesFindings(t *testing.T) {
 	t.Parallel()
 	report, _, err := sweep(t, 3_000, &owners{}, activities.SweepInput{})
 	require.NoError(t, err)
@@ -117,7 +118,7 @@ func TestAReportOfManyDoubtsIsBoundedAndCountsTheRest(t *testing.T) {
 	require.Less(t, len(raw), 256<<10)
 }
 
-func TestMoreThanTheCapIsRefusedUnlessForced(t *testing.T) {
+func TestGC_RefusesMassDeletionUnlessForced(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		listed         int
@@ -134,21 +135,21 @@ func TestMoreThanTheCapIsRefusedUnlessForced(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%d %+v", tc.listed, tc.in), func(t *testing.T) {
 			t.Parallel()
-			report, backend, err := sweep(t, tc.listed, &owners{birth: time.Now().Add(-24 * time.Hour)}, tc.in)
+			report, backend, err := sweep(t, tc.listed, &owners{InstalledAt: time.Now().Add(-24 * time.Hour)}, tc.in)
 			require.NoError(t, err)
 			require.Equal(t, tc.listed, report.Convicts)
 			require.Equal(t, tc.deleted, report.Deleted)
 			require.Equal(t, tc.refused, report.Refused != "")
 			require.Len(t, backend.Instances(), tc.listed-tc.deleted)
-			require.Len(t, report.Findings, tc.listed, "what would be deleted is told all the same")
+			require.Len(t, report.Findings, tc.listed, "orphans are listed even if not deleted")
 		})
 	}
 }
 
-func TestAnEmptyDatabaseDeletesNothing(t *testing.T) {
+func TestGC_KeepsInstancesAfterDatabaseLoss(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{3, 300} {
-		o := &owners{birth: time.Now()} // the record was made after them
+		o := &owners{InstalledAt: time.Now()} // newer than the instances
 		report, backend, err := sweep(t, n, o, activities.SweepInput{Force: true})
 		require.NoError(t, err)
 		require.Zero(t, report.Deleted)
@@ -158,14 +159,14 @@ func TestAnEmptyDatabaseDeletesNothing(t *testing.T) {
 
 		report, backend, err = sweep(t, n, o, activities.SweepInput{Force: true, Unproven: true})
 		require.NoError(t, err)
-		require.Equal(t, n, report.Deleted, "a person may know better")
+		require.Equal(t, n, report.Deleted, "Unproven overrides the protection")
 		require.Empty(t, backend.Instances())
 	}
 }
 
-func TestNoAnswerAboutAnOwnerKeepsIt(t *testing.T) {
+func TestGC_KeepsInstanceWhenOwnerLookupFails(t *testing.T) {
 	t.Parallel()
-	o := &owners{birth: time.Now().Add(-24 * time.Hour), fail: errors.New("connection refused")}
+	o := &owners{InstalledAt: time.Now().Add(-24 * time.Hour), Err: errors.New("connection refused")}
 	report, backend, err := sweep(t, 3, o, activities.SweepInput{Unproven: true})
 	require.NoError(t, err)
 	require.Equal(t, activities.WhyNotAsked, report.Findings[0].Why)
@@ -173,7 +174,7 @@ func TestNoAnswerAboutAnOwnerKeepsIt(t *testing.T) {
 	require.Len(t, backend.Instances(), 3)
 }
 
-func TestADeleteThatFailsIsToldAndTheOthersGoOn(t *testing.T) {
+func TestGC_ContinuesAfterFailedDelete(t *testing.T) {
 	t.Parallel()
 	backend := fake.WithFaults(fake.New("lab"))
 	for _, name := range []string{"a", "b", "c"} {
@@ -183,25 +184,25 @@ func TestADeleteThatFailsIsToldAndTheOthersGoOn(t *testing.T) {
 		})
 	}
 	backend.Before(providers.OpDelete, fake.Once(providers.ErrTransient))
-	report, err := sweepOf(t, backend, &owners{birth: time.Now().Add(-24 * time.Hour)}, activities.SweepInput{})
+	report, err := sweepProvider(t, backend, &owners{InstalledAt: time.Now().Add(-24 * time.Hour)}, activities.SweepInput{})
 	require.NoError(t, err)
 	require.Equal(t, 2, report.Deleted)
-	var faults []string
+	var errs []string
 	for _, f := range report.Findings {
 		if require.NotEqual(t, f.Deleted, f.Error != ""); f.Error != "" {
-			faults = append(faults, f.Error)
+			errs = append(errs, f.Error)
 		}
 	}
-	require.Len(t, faults, 1)
-	require.Contains(t, faults[0], "injected")
+	require.Len(t, errs, 1)
+	require.Contains(t, errs[0], "injected")
 	require.Len(t, backend.Instances(), 1)
 }
 
-func TestAListingThatFailsDeletesNothing(t *testing.T) {
+func TestGC_DeletesNothingWhenListFails(t *testing.T) {
 	t.Parallel()
 	backend := fake.WithFaults(fake.New("lab"))
 	backend.Before(providers.OpList, fake.Failing(providers.ErrPermanent))
-	_, err := sweepOf(t, backend, &owners{}, activities.SweepInput{})
+	_, err := sweepProvider(t, backend, &owners{}, activities.SweepInput{})
 	require.ErrorContains(t, err, "injected")
 	require.Zero(t, backend.Calls(providers.OpDelete))
 }

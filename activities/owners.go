@@ -5,26 +5,26 @@ import (
 	"time"
 )
 
-// Owners says which proxies there are. The worker makes one of the fleet's client.
+// Reader reads the state of proxy workflows from Temporal.
 type Owners interface {
-	// LivingUIDs returns the UIDs of the proxies that are listed as running. The list
-	// lags, and may be empty: a UID in it proves something, its absence nothing.
+	// LivingUIDs returns the UIDs that Visibility lists as running. The list lags and may be
+	// empty, so absence from it proves nothing.
 	LivingUIDs(ctx context.Context) (map[string]bool, error)
-	// Owner reads the workflow of an owner (namespace/name) from primary storage. The
-	// UID is that of the instance in question.
+	// Owner reads the workflow of owner (namespace/name) from primary storage. uid is the UID
+	// marked on the resource.
 	Owner(ctx context.Context, owner, uid string) (OwnerState, error)
-	// Birth returns when this installation began; zero where nobody knows.
+	// Birth returns the start time of the installation record, or zero if there is none.
 	Birth(ctx context.Context) (time.Time, error)
 }
 
-// OwnerState is what primary storage says about an owner, and about the life of the
-// UID that was asked for.
+// State describes the latest workflow with an owner's name.
 type OwnerState struct {
 	Found   bool
-	Running bool   // the last workflow of that name
-	UID     string // its effective UID; empty while no worker has published it
-	Status  string // of that workflow, in Temporal's words
-	// Ended says that the life of the UID in question is closed, whatever came after.
+	Running bool
+	UID     string // empty until a worker has published it
+	Status  string // Temporal's workflow status
+	// Ended is true if the workflow with the requested UID has closed, even if its name was
+	// reused.
 	Ended bool
 	// InstanceID is the instance that a settled proxy runs on, and Provider its provider.
 	// Both are empty while the proxy may be creating, replacing or deleting an instance.

@@ -9,14 +9,13 @@ import (
 )
 
 const (
-	// preparingAtOnce is how many slots of a worker the Prepares of one provider hold: a
-	// fleet that waits for one image must not keep deletes from being served.
-	preparingAtOnce = 4
-	// nextTurn is after how long one that found no slot asks again.
-	nextTurn = 10 * time.Second
+	// maxConcurrentPrepares limits the activity slots that one provider's Prepare calls occupy,
+	// so that a fleet waiting for an image cannot starve deletes.
+	maxConcurrentPrepares = 4
+	prepareRetryDelay     = 10 * time.Second
 )
 
-// PrepareInput says for which instance a provider has to prepare. Serialised in history.
+// PrepareInput is the input of PrepareInstance.
 type PrepareInput struct {
 	Provider  string              `json:"provider"`
 	UID       string              `json:"uid"`
@@ -26,15 +25,15 @@ type PrepareInput struct {
 	Port      int                 `json:"port"`
 }
 
-// PrepareInstance has the provider fetch what a create of the instance needs. One that
-// finds preparingAtOnce others at it on this worker is asked again later, which writes
-// no history. A provider with nothing to prepare has prepared.
+// PrepareInstance fetches the prerequisites of a create, such as an image. It is a no-op for
+// providers that are not a Preparer. Over the concurrency limit it waits by activity retry,
+// which writes no history.
 func (a *Instances) PrepareInstance(ctx context.Context, in PrepareInput) error {
-	leave, ok := a.preparing.enter(in.Provider)
+	release, ok := a.preparing.tryAcquire(in.Provider)
 	if !ok {
-		return unchanged(nextTurn)
+		return unchanged(prepareRetryDelay)
 	}
-	defer leave()
+	defer release()
 	_, err := call(ctx, a, in.Provider, func(ctx context.Context, p providers.Provider) (struct{}, error) {
 		preparer, ok := providers.As[providers.Preparer](p)
 		if !ok {
@@ -48,25 +47,25 @@ func (a *Instances) PrepareInstance(ctx context.Context, in PrepareInput) error 
 	return err
 }
 
-// turns counts who is at something, by provider.
-type turns struct {
-	mu  sync.Mutex
-	now map[string]int
+// prepareLimiter counts the running Prepare calls of each provider.
+type prepareLimiter struct {
+	mu     sync.Mutex
+	active map[string]int
 }
 
-func (t *turns) enter(provider string) (leave func(), ok bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.now == nil {
-		t.now = map[string]int{}
+func (l *prepareLimiter) tryAcquire(provider string) (release func(), ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.active == nil {
+		l.active = map[string]int{}
 	}
-	if t.now[provider] >= preparingAtOnce {
+	if l.active[provider] >= maxConcurrentPrepares {
 		return nil, false
 	}
-	t.now[provider]++
+	l.active[provider]++
 	return func() {
-		t.mu.Lock()
-		defer t.mu.Unlock()
-		t.now[provider]--
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.active[provider]--
 	}, true
 }

@@ -6,20 +6,20 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAFewPrepareAtOnceForEachProvider(t *testing.T) {
+func TestPrepareLimiter_LimitsEachProvider(t *testing.T) {
 	t.Parallel()
-	var at turns
-	var leave func()
-	for range preparingAtOnce {
+	var limiter prepareLimiter
+	var release func()
+	for range maxConcurrentPrepares {
 		var ok bool
-		leave, ok = at.enter("a")
+		release, ok = limiter.tryAcquire("a")
 		require.True(t, ok)
 	}
-	_, ok := at.enter("a")
+	_, ok := limiter.tryAcquire("a")
 	require.False(t, ok)
-	_, ok = at.enter("b")
-	require.True(t, ok, "each provider has turns of its own")
-	leave()
-	_, ok = at.enter("a")
+	_, ok = limiter.tryAcquire("b")
+	require.True(t, ok, "providers have separate limits")
+	release()
+	_, ok = limiter.tryAcquire("a")
 	require.True(t, ok)
 }

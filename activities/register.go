@@ -1,14 +1,16 @@
-// Package activities is the only room that touches the outside world on a
-// workflow's behalf. It may import api/v1 and the provider contract, never a
-// provider or a workflow. Start reading at Instances; errors.go is the wire.
+// Package activities registers activities and provides the options that workflows call them
+// with. The activities themselves are in one subpackage per concern.
+//
+// Their method names and the JSON of their inputs and results are stored in workflow history.
+// Fields may be added, but nothing may be renamed or retyped.
 package activities
 
 import "go.temporal.io/sdk/worker"
 
-// Register is the one list of activities.
+// Register registers the exported methods of instances and of each struct in more.
 func Register(r worker.ActivityRegistry, instances *Instances, more ...any) {
 	r.RegisterActivity(instances)
-	for _, hands := range more {
-		r.RegisterActivity(hands)
+	for _, acts := range more {
+		r.RegisterActivity(acts)
 	}
 }

@@ -20,7 +20,7 @@ import (
 // replaced as soon as it is hinted, and stays down if the content is "bad".
 type rollout struct {
 	activities.Watched
-	*bench
+	*fixture
 	proxies []activities.Expected
 	content string
 	hints   int
@@ -28,7 +28,7 @@ type rollout struct {
 
 func newRollout(t *testing.T) *rollout {
 	t.Helper()
-	r := &rollout{bench: newBench(t), proxies: make([]activities.Expected, 30)}
+	r := &rollout{fixture: newFixture(t), proxies: make([]activities.Expected, 30)}
 	r.backend = planted(len(r.proxies))
 	r.env.RegisterActivity(&activities.Drift{Instances: r.act, Fleet: r})
 	r.write("shared", "old")
@@ -73,7 +73,7 @@ func (r *rollout) Hint(_ context.Context, e activities.Expected, h activities.Hi
 func (r *rollout) sweep(hinted, deferred int) activities.DriftReport {
 	r.t.Helper()
 	r.hints = 0
-	report, err := run[activities.DriftReport](r.bench, "SweepDrift", activities.DriftInput{Provider: "fake"})
+	report, err := run[activities.DriftReport](r.fixture, "SweepDrift", activities.DriftInput{Provider: "fake"})
 	require.NoError(r.t, err)
 	require.Equal(r.t, []int{hinted, hinted, deferred}, []int{r.hints, report.Hinted, report.Deferred})
 	require.Equal(r.t, hinted+deferred, len(report.Hints)+report.Unlisted)
@@ -139,7 +139,7 @@ func TestDrift_PlanSendsNoHint(t *testing.T) {
 	r := newRollout(t)
 	r.backend.Lose(r.proxies[0].ID)
 	r.write("shared", "new")
-	report, err := run[activities.DriftReport](r.bench, "SweepDrift", activities.DriftInput{Provider: "fake", Plan: true})
+	report, err := run[activities.DriftReport](r.fixture, "SweepDrift", activities.DriftInput{Provider: "fake", Plan: true})
 	require.NoError(t, err)
 	require.Equal(t, 4, report.Hinted)
 	require.Zero(t, r.hints)

@@ -14,15 +14,15 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// maxSecret bounds what is read of a secret, in bytes. Kubernetes has no larger ones.
-const maxSecret = 1 << 20
+// maxSecretBytes matches the size limit of a Kubernetes Secret.
+const maxSecretBytes = 1 << 20
 
-// SecretVariable returns the variable that may hold the content of a secret:
-// EGRESSFLEET_SECRET_INIT_USER_DATA for the key user-data of the secret init. It holds
-// text alone; a variable has no zero bytes, and on Linux at most 128 KiB.
+// SecretVariable returns the environment variable that may hold a secret, such as
+// EGRESSFLEET_SECRET_INIT_USER_DATA for key user-data of secret init. A variable cannot hold NUL
+// bytes or, on Linux, more than 128 KiB.
 //
-// A secret of the namespace shop has the suffix _in_SHOP. The rest is upper case, so neither
-// a shared reference nor one of another namespace has the same variable.
+// A secret in namespace shop has the suffix _in_SHOP. The rest is upper case, so it cannot
+// collide with a shared secret or one in another namespace.
 func SecretVariable(ref v1.SecretRef) string {
 	underscores := strings.NewReplacer("-", "_", ".", "_")
 	variable := strings.ToUpper(ref.Name + "_" + ref.Key)
@@ -41,15 +41,18 @@ func secretDir(ref v1.SecretRef) string {
 	return "@" + ref.Namespace + "/" + ref.Name
 }
 
-// readSecret returns the bytes of a secret: from the directory or from the environment,
-// and never from one of two that differ without anybody's notice.
+// ReadSecret reads a secret from a's directory or environment. A secret in both is an error,
+// because the copies could differ unnoticed.
+//
+// It must not be a method: exported methods become activities, whose results are stored in
+// history.
 func (a *Instances) readSecret(provider string, ref v1.SecretRef) ([]byte, error) {
 	content, err := a.secretFile(ref)
-	text, variable := a.secretText(ref)
+	text, variable := a.secretEnv(ref)
 	switch {
 	case err == nil && text != "":
 		return nil, wrapSecret(providers.ErrPermanent, provider, ref,
-			fmt.Errorf("it is in secretsDir and in the variable %s: keep one of them", variable))
+			fmt.Errorf("it is in secretsDir and in the variable %s; remove one of them", variable))
 	case errors.Is(err, errTooLarge), errors.Is(err, errInvalidRef):
 		return nil, wrapSecret(providers.ErrPermanent, provider, ref, err)
 	case err == nil:
@@ -59,14 +62,14 @@ func (a *Instances) readSecret(provider string, ref v1.SecretRef) ([]byte, error
 			fmt.Errorf("%w, and the variable %s is not set", err, variable))
 	case errors.Is(err, fs.ErrNotExist) && text == "":
 		return nil, wrapSecret(providers.ErrTransient, provider, ref,
-			fmt.Errorf("it is not in secretsDir (%w), and the variable %s is not set", bare(err), variable))
+			fmt.Errorf("it is not in secretsDir (%w), and the variable %s is not set", stripPath(err), variable))
 	case !errors.Is(err, errNoDirectory) && !errors.Is(err, fs.ErrNotExist):
-		return nil, wrapSecret(providers.ErrTransient, provider, ref, bare(err)) // it is there, and cannot be read
+		return nil, wrapSecret(providers.ErrTransient, provider, ref, stripPath(err)) // exists, but is unreadable
 	}
-	if other := a.claim(variable, ref); other != ref {
+	if other := a.claimVariable(variable, ref); other != ref {
 		return nil, wrapSecret(providers.ErrPermanent, provider, ref, fmt.Errorf(
-			"the variable %s is that of secretRef %q, key %q, too, and has been used for it: "+
-				"rename one of them, or put it into secretsDir", variable, other.Name, other.Key))
+			"the variable %s is already used by secretRef %q, key %q; "+
+				"rename one of them, or move it to secretsDir", variable, other.Name, other.Key))
 	}
 	return []byte(text), nil
 }
@@ -84,23 +87,22 @@ func (a *Instances) secretFile(ref v1.SecretRef) ([]byte, error) {
 	if a.SecretsDir == "" {
 		return nil, errNoDirectory
 	}
-	// Name and key are checked not to leave the folder; OpenInRoot holds it for links, too.
+	// Validate rejects path traversal, and OpenInRoot rejects symlinks that leave the directory.
 	file, err := os.OpenInRoot(a.SecretsDir, filepath.Join(secretDir(ref), ref.Key))
 	if err != nil {
 		return nil, err
 	}
 	defer func() { _ = file.Close() }()
 	info, err := file.Stat()
-	if err == nil && info.Size() > maxSecret {
-		return nil, fmt.Errorf("%w: %d bytes are more than %d", errTooLarge, info.Size(), maxSecret)
+	if err == nil && info.Size() > maxSecretBytes {
+		return nil, fmt.Errorf("%w: %d bytes exceeds the limit of %d", errTooLarge, info.Size(), maxSecretBytes)
 	}
-	content, readErr := io.ReadAll(io.LimitReader(file, maxSecret))
+	content, readErr := io.ReadAll(io.LimitReader(file, maxSecretBytes))
 	return content, errors.Join(err, readErr)
 }
 
-// secretText returns what the environment holds, and the name of the variable. An empty
-// variable is none.
-func (a *Instances) secretText(ref v1.SecretRef) (text, variable string) {
+// secretEnv returns the value and name of a secret's variable. Empty counts as unset.
+func (a *Instances) secretEnv(ref v1.SecretRef) (text, variable string) {
 	variable = SecretVariable(ref)
 	if a.Getenv != nil {
 		text = a.Getenv(variable)
@@ -108,11 +110,10 @@ func (a *Instances) secretText(ref v1.SecretRef) (text, variable string) {
 	return text, variable
 }
 
-// claim gives a variable to the first reference that uses it, until the worker ends, and
-// returns whose it is: a-b/c and a/b.c have one name, and an instance must not get what
-// is meant for another one.
-func (a *Instances) claim(variable string, ref v1.SecretRef) v1.SecretRef {
-	first, _ := a.claims.LoadOrStore(variable, ref)
+// claimVariable returns the first reference that used a variable in this process. a-b/c and
+// a/b.c map to the same variable, and one must not receive the other's content.
+func (a *Instances) claimVariable(variable string, ref v1.SecretRef) v1.SecretRef {
+	first, _ := a.variableOwners.LoadOrStore(variable, ref)
 	owner, _ := first.(v1.SecretRef)
 	return owner
 }
@@ -122,8 +123,8 @@ func wrapSecret(class providers.Class, provider string, ref v1.SecretRef, err er
 		fmt.Errorf("spec.cloudInit.secretRef %q, key %q: %w", secretDir(ref), ref.Key, err))
 }
 
-// bare leaves out the path of the worker's file system.
-func bare(err error) error {
+// stripPath keeps the worker's file paths out of user-visible errors.
+func stripPath(err error) error {
 	if p, ok := errors.AsType[*fs.PathError](err); ok {
 		return p.Err
 	}

@@ -13,63 +13,63 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// mount puts a secret into the directory.
-func (b *bench) mount(ref v1.SecretRef, content []byte) {
-	b.t.Helper()
-	dir := filepath.Join(b.act.SecretsDir, ref.Name)
-	require.NoError(b.t, os.MkdirAll(dir, 0o700))
-	require.NoError(b.t, os.WriteFile(filepath.Join(dir, ref.Key), content, 0o600))
+func (fx *fixture) mount(ref v1.SecretRef, content []byte) {
+	fx.t.Helper()
+	dir := filepath.Join(fx.act.SecretsDir, ref.Name)
+	require.NoError(fx.t, os.MkdirAll(dir, 0o700))
+	require.NoError(fx.t, os.WriteFile(filepath.Join(dir, ref.Key), content, 0o600))
 }
 
-func (b *bench) environ(variables map[string]string) {
-	b.act.Getenv = func(name string) string { return variables[name] }
+func (fx *fixture) setEnv(variables map[string]string) {
+	fx.act.Getenv = func(name string) string { return variables[name] }
 }
 
-func (b *bench) digest(ref v1.SecretRef) (activities.SecretDigest, error) {
-	return run[activities.SecretDigest](b, b.act.DigestCloudInit, activities.DigestInput{Provider: "fake", Ref: ref})
+func (fx *fixture) digest(ref v1.SecretRef) (activities.SecretDigest, error) {
+	return run[activities.SecretDigest](fx, fx.act.DigestCloudInit, activities.DigestInput{Provider: "fake", Ref: ref})
 }
 
-// delivered creates an instance with the secret and returns what the backend got.
-func (b *bench) delivered(ref v1.SecretRef) []byte {
-	b.t.Helper()
-	digest, err := b.digest(ref)
-	require.NoError(b.t, err)
-	in := wanted
+// delivered creates an instance with the secret and returns the user data that the backend
+// received.
+func (fx *fixture) delivered(ref v1.SecretRef) []byte {
+	fx.t.Helper()
+	digest, err := fx.digest(ref)
+	require.NoError(fx.t, err)
+	in := createInput
 	in.CloudInit.SecretRef, in.Digest = &ref, digest.SHA256
-	_, err = run[activities.Created](b, b.act.CreateInstance, in)
-	require.NoError(b.t, err)
-	got := b.backend.Requests()
-	require.Len(b.t, got[len(got)-1].CloudInit, digest.Bytes)
+	_, err = run[activities.Created](fx, fx.act.CreateInstance, in)
+	require.NoError(fx.t, err)
+	got := fx.backend.Requests()
+	require.Len(fx.t, got[len(got)-1].CloudInit, digest.Bytes)
 	return got[len(got)-1].CloudInit
 }
 
 var userData = v1.SecretRef{Name: "squid-init", Key: "user-data.yaml"}
 
-func TestALargeBinarySecretIsDeliveredByteForByte(t *testing.T) {
+func TestSecret_DeliversBinaryFileUnchanged(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
+	fx := newFixture(t)
 	content := make([]byte, 256<<10)
 	_, _ = rand.Read(content)
-	copy(content, "\x1f\x8b\x00\xff\r\n") // as gzip begins, and what text handling breaks
-	b.mount(userData, content)
-	require.Equal(t, content, b.delivered(userData))
+	copy(content, "\x1f\x8b\x00\xff\r\n") // gzip magic, then bytes that text handling would corrupt
+	fx.mount(userData, content)
+	require.Equal(t, content, fx.delivered(userData))
 }
 
-func TestASecretOfTheEnvironmentIsDelivered(t *testing.T) {
+func TestSecret_DeliversEnvironmentVariable(t *testing.T) {
 	t.Parallel()
 	const content = "#cloud-config\n# ünïcode\r\n\n"
-	for name, prepare := range map[string]func(*bench){
-		"beside a directory without it": func(*bench) {},
-		"without a directory":           func(b *bench) { b.act.SecretsDir = "" },
+	for name, prepare := range map[string]func(*fixture){
+		"with an empty directory": func(*fixture) {},
+		"without a directory":     func(fx *fixture) { fx.act.SecretsDir = "" },
 	} {
-		b := newBench(t)
-		b.environ(map[string]string{"EGRESSFLEET_SECRET_SQUID_INIT_USER_DATA_YAML": content})
-		prepare(b)
-		require.Equal(t, content, string(b.delivered(userData)), name)
+		fx := newFixture(t)
+		fx.setEnv(map[string]string{"EGRESSFLEET_SECRET_SQUID_INIT_USER_DATA_YAML": content})
+		prepare(fx)
+		require.Equal(t, content, string(fx.delivered(userData)), name)
 	}
 }
 
-func TestTheVariableOfASecret(t *testing.T) {
+func TestSecretVariable_NormalisesName(t *testing.T) {
 	t.Parallel()
 	for ref, want := range map[v1.SecretRef]string{
 		{Name: "init", Key: "user-data"}: "EGRESSFLEET_SECRET_INIT_USER_DATA",
@@ -79,86 +79,86 @@ func TestTheVariableOfASecret(t *testing.T) {
 	}
 }
 
-func TestASecretInTwoPlacesIsNoSecret(t *testing.T) {
+func TestSecret_RejectsBothFileAndVariable(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
-	b.mount(userData, []byte("s3nt1nel-file"))
-	b.environ(map[string]string{activities.SecretVariable(userData): "s3nt1nel-variable"})
-	_, err := b.digest(userData)
+	fx := newFixture(t)
+	fx.mount(userData, []byte("s3nt1nel-file"))
+	fx.setEnv(map[string]string{activities.SecretVariable(userData): "s3nt1nel-variable"})
+	_, err := fx.digest(userData)
 	require.Equal(t, providers.ErrPermanent, activities.ErrorClass(err))
 	require.ErrorContains(t, err, "it is in secretsDir and in the variable EGRESSFLEET_SECRET_SQUID_INIT_USER_DATA_YAML")
 	require.NotContains(t, err.Error(), "s3nt1nel")
-	b.environ(nil)
-	_, err = b.digest(userData)
+	fx.setEnv(nil)
+	_, err = fx.digest(userData)
 	require.NoError(t, err)
 }
 
-func TestOneVariableIsNotTheContentOfTwoSecrets(t *testing.T) {
+func TestSecret_RejectsVariableCollision(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
-	b.environ(map[string]string{"EGRESSFLEET_SECRET_A_B_C": "s3nt1nel"})
-	first, twin := v1.SecretRef{Name: "a-b", Key: "c"}, v1.SecretRef{Name: "a", Key: "b.c"}
+	fx := newFixture(t)
+	fx.setEnv(map[string]string{"EGRESSFLEET_SECRET_A_B_C": "s3nt1nel"})
+	first, colliding := v1.SecretRef{Name: "a-b", Key: "c"}, v1.SecretRef{Name: "a", Key: "b.c"}
 	for range 2 {
-		_, err := b.digest(first)
+		_, err := fx.digest(first)
 		require.NoError(t, err)
-		_, err = b.digest(twin)
+		_, err = fx.digest(colliding)
 		require.Equal(t, providers.ErrPermanent, activities.ErrorClass(err))
-		require.ErrorContains(t, err, `secretRef "a", key "b.c": the variable EGRESSFLEET_SECRET_A_B_C is that of `+
-			`secretRef "a-b", key "c", too`)
+		require.ErrorContains(t, err, `secretRef "a", key "b.c": the variable EGRESSFLEET_SECRET_A_B_C is already used by `+
+			`secretRef "a-b", key "c";`)
 		require.NotContains(t, err.Error(), "s3nt1nel")
 	}
-	b.mount(twin, []byte("its own"))
-	_, err := b.digest(twin)
-	require.Error(t, err, "which of the two is meant cannot be told")
+	fx.mount(colliding, []byte("its own"))
+	_, err := fx.digest(colliding)
+	require.Error(t, err, "file and variable are ambiguous")
 }
 
-func TestASecretThatIsNowhereNamesBothPlaces(t *testing.T) {
+func TestSecret_MissingErrorNamesBothSources(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
-	b.environ(map[string]string{activities.SecretVariable(userData): ""})
-	_, err := b.digest(userData)
-	require.Equal(t, providers.ErrTransient, activities.ErrorClass(err), "a mount may be on its way")
+	fx := newFixture(t)
+	fx.setEnv(map[string]string{activities.SecretVariable(userData): ""})
+	_, err := fx.digest(userData)
+	require.Equal(t, providers.ErrTransient, activities.ErrorClass(err), "the file may be mounted later")
 	require.ErrorContains(t, err, "it is not in secretsDir")
 	require.ErrorContains(t, err, "the variable EGRESSFLEET_SECRET_SQUID_INIT_USER_DATA_YAML is not set")
-	b.act.SecretsDir = ""
-	_, err = b.digest(userData)
-	require.Equal(t, providers.ErrPermanent, activities.ErrorClass(err), "an environment does not change")
+	fx.act.SecretsDir = ""
+	_, err = fx.digest(userData)
+	require.Equal(t, providers.ErrPermanent, activities.ErrorClass(err), "the environment cannot change")
 	require.ErrorContains(t, err, "no secretsDir configured, and the variable "+activities.SecretVariable(userData))
 }
 
-func TestAFileThatCannotBeReadIsNotReplacedByAVariable(t *testing.T) {
+func TestSecret_UnreadableFileDoesNotFallBack(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
-	require.NoError(t, os.MkdirAll(filepath.Join(b.act.SecretsDir, userData.Name, userData.Key), 0o700)) // a folder
-	b.environ(map[string]string{activities.SecretVariable(userData): "s3nt1nel"})
-	_, err := b.digest(userData)
+	fx := newFixture(t)
+	require.NoError(t, os.MkdirAll(filepath.Join(fx.act.SecretsDir, userData.Name, userData.Key), 0o700))
+	fx.setEnv(map[string]string{activities.SecretVariable(userData): "s3nt1nel"})
+	_, err := fx.digest(userData)
 	require.Equal(t, providers.ErrTransient, activities.ErrorClass(err))
 	require.NotContains(t, err.Error(), "s3nt1nel")
 }
 
-func TestNoInstanceIsMadeFromAStandIn(t *testing.T) {
+func TestCreateInstance_RejectsRedactedCloudInit(t *testing.T) {
 	t.Parallel()
-	b := newBench(t)
-	in := wanted
+	fx := newFixture(t)
+	in := createInput
 	in.CloudInit = v1.CloudInit{Inline: "password: hunter2"}.Redacted()
-	_, err := run[activities.Created](b, b.act.CreateInstance, in)
+	_, err := run[activities.Created](fx, fx.act.CreateInstance, in)
 	require.Equal(t, providers.ErrPermanent, activities.ErrorClass(err))
 	require.ErrorContains(t, err, "apply the spec again")
-	require.Empty(t, b.backend.Requests())
+	require.Empty(t, fx.backend.Requests())
 }
 
 func TestSecret_NamespacesAreIsolated(t *testing.T) {
 	t.Parallel()
 	own := v1.SecretRef{Namespace: "shop-eu", Name: "init", Key: "data"}
-	for source, store := range map[string]func(*bench){
-		"file": func(b *bench) { b.mount(v1.SecretRef{Name: "@shop-eu/init", Key: "data"}, []byte("own")) },
-		"variable": func(b *bench) {
-			b.environ(map[string]string{"EGRESSFLEET_SECRET_INIT_DATA_in_SHOP_EU": "own"})
+	for source, store := range map[string]func(*fixture){
+		"file": func(fx *fixture) { fx.mount(v1.SecretRef{Name: "@shop-eu/init", Key: "data"}, []byte("own")) },
+		"variable": func(fx *fixture) {
+			fx.setEnv(map[string]string{"EGRESSFLEET_SECRET_INIT_DATA_in_SHOP_EU": "own"})
 		},
 	} {
-		b := newBench(t)
-		store(b)
-		b.mount(v1.SecretRef{Name: "shared", Key: "data"}, []byte("shared"))
+		fx := newFixture(t)
+		store(fx)
+		fx.mount(v1.SecretRef{Name: "shared", Key: "data"}, []byte("shared"))
 		for _, other := range []v1.SecretRef{
 			{Name: "init", Key: "data"},
 			{Name: "init", Key: "data_in_SHOP_EU"},
@@ -169,9 +169,9 @@ func TestSecret_NamespacesAreIsolated(t *testing.T) {
 			{Namespace: "shop", Name: "../@shop-eu/init", Key: "data"},
 			{Namespace: "shop-eu", Name: "shared", Key: "data"},
 		} {
-			_, err := b.digest(other)
+			_, err := fx.digest(other)
 			require.Error(t, err, "%s: %+v", source, other)
 		}
-		require.Equal(t, "own", string(b.delivered(own)), source)
+		require.Equal(t, "own", string(fx.delivered(own)), source)
 	}
 }

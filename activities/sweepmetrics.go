@@ -6,50 +6,50 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// SweepMetrics are the figures of the scheduled sweeps. A nil one counts nothing.
+// SweepMetrics exports the results of garbage collection and the last success of drift sweeps,
+// which share a metric family. A nil *SweepMetrics records nothing.
 type SweepMetrics struct {
 	succeeded *prometheus.GaugeVec
 	found     *prometheus.GaugeVec
 	deleted   *prometheus.CounterVec
 	refused   *prometheus.GaugeVec
-	at        *prometheus.GaugeVec
+	lastRun   *prometheus.GaugeVec
 }
 
-// NewSweepMetrics registers them.
+// NewSweepMetrics creates the metrics and registers them with r.
 func NewSweepMetrics(r prometheus.Registerer) *SweepMetrics {
 	m := &SweepMetrics{
 		succeeded: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "egressfleet_sweep_last_success_timestamp_seconds",
-			Help: "When this worker last carried a sweep of a provider out, in seconds since 1970.",
+			Help: "Unix time at which this worker last completed a sweep of the provider.",
 		}, []string{"sweep", "provider"}),
 		found: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "egressfleet_gc_found",
-			Help: "What the last sweep of a provider found: listed, living, young, doubts, orphans.",
+			Help: "Resources in the last sweep: listed, living (owned), young (too new), doubts (uncertain), orphans.",
 		}, []string{"provider", "kind"}),
 		deleted: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "egressfleet_gc_deleted_total", Help: "Orphans that a backend was asked to delete.",
+			Name: "egressfleet_gc_deleted_total", Help: "Orphan deletions accepted by the backend.",
 		}, []string{"provider"}),
 		refused: prometheus.NewGaugeVec(prometheus.GaugeOpts{
-			Name: "egressfleet_gc_refused", Help: "1 while the last sweep found more orphans than can be right.",
+			Name: "egressfleet_gc_refused", Help: "1 if the last sweep exceeded the delete limit and was refused.",
 		}, []string{"provider"}),
 	}
-	m.at = prometheus.NewGaugeVec(prometheus.GaugeOpts{
+	m.lastRun = prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Name: "egressfleet_gc_timestamp_seconds",
-		Help: "When this worker last looked for orphans of a provider, refused or not, in seconds since 1970.",
+		Help: "Unix time of this worker's last orphan sweep of the provider, including refused sweeps.",
 	}, []string{"provider"})
-	r.MustRegister(m.succeeded, m.found, m.deleted, m.refused, m.at)
+	r.MustRegister(m.succeeded, m.found, m.deleted, m.refused, m.lastRun)
 	return m
 }
 
-// succeed notes when a sweep of a provider ended well.
-func (m *SweepMetrics) succeed(sweep, provider string) {
+// RecordSuccess sets the last success time of the named sweep to now.
+func (m *SweepMetrics) RecordSuccess(sweep, provider string) {
 	if m != nil {
 		m.succeeded.WithLabelValues(sweep, provider).Set(float64(time.Now().Unix()))
 	}
 }
 
-// collected notes what a sweep for orphans came to; a plan is none.
-func (m *SweepMetrics) collected(r SweepReport) {
+func (m *SweepMetrics) observe(r SweepReport) {
 	if m == nil {
 		return
 	}
@@ -64,8 +64,8 @@ func (m *SweepMetrics) collected(r SweepReport) {
 		refused = 1
 	}
 	m.refused.WithLabelValues(r.Provider).Set(refused)
-	m.at.WithLabelValues(r.Provider).Set(float64(time.Now().Unix()))
+	m.lastRun.WithLabelValues(r.Provider).Set(float64(time.Now().Unix()))
 	if r.Refused == "" {
-		m.succeed("orphan-gc", r.Provider)
+		m.RecordSuccess("orphan-gc", r.Provider)
 	}
 }

@@ -6,54 +6,52 @@ import (
 	"time"
 )
 
-// tenure gives a provider back once every call that has it has ended, also one that
-// nobody waits for any more.
-type tenure struct {
+// refCount releases a provider after its last call returns, including abandoned calls.
+type refCount struct {
 	calls   atomic.Int64
 	release func()
 }
 
-type tenureKey struct{}
+type refCountKey struct{}
 
-// takeUp returns a context whose calls have a provider, with the first of them begun.
-func takeUp(ctx context.Context, release func()) (_ context.Context, leave func()) {
-	t := &tenure{release: release}
-	return context.WithValue(ctx, tenureKey{}, t), t.join()
+// withRefCount attaches a refCount with one reference to ctx.
+func withRefCount(ctx context.Context, release func()) (_ context.Context, unref func()) {
+	rc := &refCount{release: release}
+	return context.WithValue(ctx, refCountKey{}, rc), rc.ref()
 }
 
-// join begins a call; leave ends it.
-func (t *tenure) join() (leave func()) {
-	t.calls.Add(1)
+func (rc *refCount) ref() (unref func()) {
+	rc.calls.Add(1)
 	return func() {
-		if t.calls.Add(-1) == 0 {
-			t.release()
+		if rc.calls.Add(-1) == 0 {
+			rc.release()
 		}
 	}
 }
 
-// bounded makes one of several calls to a provider. It returns in time, whatever the
-// provider does: what hangs must not hold up the rest of a sweep.
+// WithTimeout makes one of several calls inside Provider. It returns on time even if fn hangs,
+// so that the rest of a sweep can proceed.
 func bounded[T any](
-	ctx context.Context, within time.Duration, provider string, do func(context.Context) (T, error),
+	ctx context.Context, timeout time.Duration, provider string, fn func(context.Context) (T, error),
 ) (T, error) {
-	ctx, cancel := context.WithTimeout(ctx, within)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	leave := func() {}
-	if t, ok := ctx.Value(tenureKey{}).(*tenure); ok {
-		leave = t.join()
+	unref := func() {}
+	if rc, ok := ctx.Value(refCountKey{}).(*refCount); ok {
+		unref = rc.ref()
 	}
 	r := outlive(ctx, provider, func(ctx context.Context) (T, error) {
-		defer leave()
-		return do(ctx)
+		defer unref()
+		return fn(ctx)
 	})
 	return r.out, r.err
 }
 
-// inTime ends the calls of a sweep early enough to tell what came of them.
+// SweepContext returns a context that expires early enough for a sweep to return its report.
 func inTime(ctx context.Context) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		return context.WithCancel(ctx)
 	}
-	return context.WithDeadline(ctx, deadline.Add(-2*grace))
+	return context.WithDeadline(ctx, deadline.Add(-2*gracePeriod))
 }

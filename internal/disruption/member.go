@@ -23,7 +23,7 @@ const (
 	Deleting               // no longer part of the group
 )
 
-// Member is what a budget needs to know about a proxy.
+// Member is the part of a proxy's status that a budget needs.
 type Member struct {
 	Key   string // namespace/name
 	State State

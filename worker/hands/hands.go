@@ -1,6 +1,5 @@
-// Package hands lets activities ask the fleet: they declare what they need and must not
-// import it. The worker puts these in, and so do suites that play a worker. It knows
-// activities and the fleet's client. Start reading at Owners.
+// Package fleetadapter adapts the fleet client to the interfaces that activities declare.
+// Activities cannot import the client, because it imports the workflows that call them.
 package hands
 
 import (
@@ -27,29 +26,29 @@ var (
 	_ activities.ProxyLister    = Probed{}
 )
 
-// Owners is what a sweep for orphans asks.
+// Ownership implements ownership.Reader.
 type Owners struct{ *fleet.Client }
 
-// Owner reads the workflow of an owner.
+// Owner reads the state of an owner's workflow.
 func (o Owners) Owner(ctx context.Context, owner, uid string) (activities.OwnerState, error) {
 	state, err := o.Client.Owner(ctx, owner, uid)
 	return activities.OwnerState(state), err
 }
 
-// Adopters is what an adoption asks.
+// Adoption implements adoption.Fleet.
 type Adopters struct{ *fleet.Client }
 
-// Owner reads the workflow of an owner.
+// Owner reads the state of an owner's workflow.
 func (a Adopters) Owner(ctx context.Context, owner, uid string) (activities.OwnerState, error) {
 	return Owners(a).Owner(ctx, owner, uid)
 }
 
-// FromMarks returns the proxy that the marks of an instance tell of.
+// FromMarks rebuilds a proxy from an instance's marks.
 func (Adopters) FromMarks(m activities.Marked) (v1.Proxy, error) {
 	return fleet.FromMarks(fleet.Marked(m))
 }
 
-// Adopt starts it.
+// Adopt starts the workflow of an existing instance.
 func (a Adopters) Adopt(ctx context.Context, m activities.Marked) error {
 	err := a.Client.Adopt(ctx, fleet.Marked(m))
 	if errors.Is(err, fleet.ErrConflict) {
@@ -58,20 +57,20 @@ func (a Adopters) Adopt(ctx context.Context, m activities.Marked) error {
 	return err
 }
 
-// Watched is what a drift sweep asks.
+// Drift implements drift.Fleet.
 type Watched struct{ *fleet.Client }
 
-// Running returns the proxies of a provider that show themselves as running.
-func (w Watched) Running(ctx context.Context, provider string) ([]activities.Expected, error) {
-	return fleet.Running(ctx, w.Client, provider, expected)
+// Running returns a provider's proxies in phase Running.
+func (d Watched) Running(ctx context.Context, provider string) ([]activities.Expected, error) {
+	return fleet.Running(ctx, d.Client, provider, expected)
 }
 
 // Expected returns the proxies of a provider in every phase.
-func (w Watched) Expected(ctx context.Context, provider string) ([]activities.Expected, error) {
-	return fleet.AllPhases(ctx, w.Client, provider, expected)
+func (d Watched) Expected(ctx context.Context, provider string) ([]activities.Expected, error) {
+	return fleet.AllPhases(ctx, d.Client, provider, expected)
 }
 
-// expected is what a sweep holds of a proxy, and not the whole of it.
+// expected copies only the fields that a sweep needs, to save memory.
 func expected(p v1.Proxy) activities.Expected {
 	e := activities.Expected{
 		Namespace: p.Metadata.Namespace, Name: p.Metadata.Name, UID: p.Metadata.UID,
@@ -87,65 +86,65 @@ func expected(p v1.Proxy) activities.Expected {
 	return e
 }
 
-// Hint asks a proxy to look for itself.
-func (w Watched) Hint(ctx context.Context, e activities.Expected, h activities.Hint) error {
+// Hint signals a proxy to recheck its instance.
+func (d Watched) Hint(ctx context.Context, e activities.Expected, h activities.Hint) error {
 	p := v1.Proxy{Metadata: v1.Metadata{Namespace: e.Namespace, Name: e.Name}}
-	return w.Client.Hint(ctx, p, proxy.Hint{Reason: "drift: " + h.Reason, Secret: h.Secret})
+	return d.Client.Hint(ctx, p, proxy.Hint{Reason: "drift: " + h.Reason, Secret: h.Secret})
 }
 
-// Probed is what a health round and the check for open proxies ask.
+// Health implements health.Fleet and openproxy.Fleet.
 type Probed struct{ *fleet.Client }
 
-// Report tells a proxy a verdict.
+// Report signals a probe result to a proxy.
 func (f Probed) Report(ctx context.Context, p v1.Proxy, r activities.HealthReport) error {
 	return f.Client.Report(ctx, p, proxy.HealthReport{
 		Healthy: r.Healthy, Undecided: r.Undecided, Reason: r.Reason, Message: r.Message, EgressIP: r.EgressIP,
 	})
 }
 
-// ReportOpenProxy tells a proxy what a stranger meets at it.
+// ReportOpenProxy signals an open-proxy check result to a proxy.
 func (f Probed) ReportOpenProxy(ctx context.Context, p v1.Proxy, o probe.Openness) error {
 	return f.Client.ReportOpenProxy(ctx, p, proxy.OpenProxyReport{
 		Status: o.Status, Reason: o.Reason, Message: o.Text,
 	})
 }
 
-// Replace leaves alone what has another instance by now, or none, or is gone.
-func (f Probed) Replace(ctx context.Context, p activities.Failing, reason, request string) (asked bool, err error) {
-	_, err = f.ReplaceInstance(ctx, p.Namespace, p.Name, request, proxy.ReplaceInput{
+// Replace requests a replacement, unless the probed instance is already gone.
+func (f Probed) Replace(ctx context.Context, p activities.Failing, reason, requestID string) (requested bool, err error) {
+	_, err = f.ReplaceInstance(ctx, p.Namespace, p.Name, requestID, proxy.ReplaceInput{
 		Reason: reason, Of: proxy.Subject{UID: p.UID, CreatedAt: p.MadeAt},
 	})
-	return answered(err)
+	return accepted(err)
 }
 
-// Judged is what feedback asks.
+// Feedback implements feedback.Fleet.
 type Judged struct{ *fleet.Client }
 
-// Proxies lists the living proxies of a provider.
-func (j Judged) Proxies(ctx context.Context, provider string) ([]v1.Proxy, error) {
-	return j.OfProvider(ctx, provider)
+// Proxies returns a provider's proxies in every phase.
+func (f Judged) Proxies(ctx context.Context, provider string) ([]v1.Proxy, error) {
+	return f.OfProvider(ctx, provider)
 }
 
-// Hold leaves alone what has another instance by now, is held by somebody, or is gone.
-func (j Judged) Hold(ctx context.Context, a activities.Accused, h v1.Hold, request string) (bool, error) {
-	of := v1.Proxy{
+// Hold requests a hold, unless the reported instance is gone or already held.
+func (f Judged) Hold(ctx context.Context, a activities.Accused, h v1.Hold, requestID string) (bool, error) {
+	target := v1.Proxy{
 		Metadata: v1.Metadata{Namespace: a.Namespace, Name: a.Name, UID: a.UID},
 		Status:   v1.ProxyStatus{InstanceCreatedAt: a.MadeAt},
 	}
-	_, err := j.HoldInstance(ctx, of, h, request)
-	return answered(err)
+	_, err := f.HoldInstance(ctx, target, h, requestID)
+	return accepted(err)
 }
 
-// Replace leaves alone what has another instance by now, or none, or is gone.
-func (j Judged) Replace(ctx context.Context, a activities.Accused, reason, request string) (bool, error) {
-	_, err := j.ReplaceInstance(ctx, a.Namespace, a.Name, request, proxy.ReplaceInput{
+// Replace requests a replacement, unless the reported instance is already gone.
+func (f Judged) Replace(ctx context.Context, a activities.Accused, reason, requestID string) (bool, error) {
+	_, err := f.ReplaceInstance(ctx, a.Namespace, a.Name, requestID, proxy.ReplaceInput{
 		Reason: reason, Of: proxy.Subject{UID: a.UID, CreatedAt: a.MadeAt},
 	})
-	return answered(err)
+	return accepted(err)
 }
 
-// answered reads what a proxy answered that may not be what it was.
-func answered(err error) (bool, error) {
+// accepted maps a conflict or a missing proxy to false without an error.
+func accepted(err error) (bool, error) {
 	if _, conflict := errors.AsType[*fleet.ConflictError](err); conflict || errors.Is(err, fleet.ErrNotFound) {
 		return false, nil
 	}
