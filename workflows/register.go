@@ -1,5 +1,4 @@
-// Package workflows lists every workflow that this build serves. Start reading at
-// Register.
+// Package workflows registers the workflows in its subpackages.
 package workflows
 
 import (
@@ -17,7 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// Register is the one list of workflow types.
+// Register registers every workflow type with w.
 func Register(w worker.WorkflowRegistry, timing proxy.Timing) {
 	entity := &proxy.Workflow{Timing: timing}
 	w.RegisterWorkflowWithOptions(entity.Run, workflow.RegisterOptions{Name: proxy.WorkflowType})

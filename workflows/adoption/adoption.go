@@ -1,6 +1,5 @@
-// Package adoption is the workflow that brings proxies back whose instances go on while
-// their workflows are lost: it starts one for each instance that has none, from its
-// marks. It may import api/v1, activities and the provider contract. Start reading at Run.
+// Package adoption implements the workflow that recovers proxies after their workflows are lost.
+// It rebuilds each proxy from the marks on its instance.
 package adoption
 
 import (
@@ -14,129 +13,127 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Names on the wire.
+// Names stored in Temporal, which must not change.
 const (
 	WorkflowType = "Adoption"
-	// WorkflowID is what the ID of a run begins with; a person runs one at a time.
+	// WorkflowID is the prefix of a run's ID. Runs are started manually, one at a time.
 	WorkflowID = "adoption"
 )
 
-// Within bounds one run.
+// Within is the timeout of one run.
 const Within = 40 * time.Minute
 
 const (
-	// attempt ends one listing with its starts; what is left is for the next run.
-	attempt = 15 * time.Minute
-	total   = 16 * time.Minute
+	// Instances that are not adopted in time are left for the next run.
+	adoptAttemptTimeout = 15 * time.Minute
+	adoptTotalTimeout   = 16 * time.Minute
 
-	rollAttempt = 3 * time.Minute
-	rollTotal   = 5 * time.Minute
+	listAttemptTimeout = 3 * time.Minute
+	listTotalTimeout   = 5 * time.Minute
 )
 
-// Input says whose instances are adopted, and how.
+// Input is the workflow's input. Plan selects a dry run.
 type Input struct {
-	Providers []string `json:"providers,omitempty"` // all that are configured, unless set
+	Providers []string `json:"providers,omitempty"` // defaults to all
 	Plan      bool     `json:"plan,omitempty"`
-	// Orphans also adopts what orphan collection would delete.
+	// Orphans also adopts instances that garbage collection would delete.
 	Orphans bool `json:"orphans,omitempty"`
 }
 
-// Result is one for each provider, in the order of their names.
+// Result has one entry per provider, sorted by name.
 type Result struct {
 	Providers []Provider `json:"providers"`
 }
 
-// Provider is one provider's report, or why there is none: nothing was adopted then.
+// Provider holds one provider's report, or the error that prevented adoption.
 type Provider struct {
 	activities.AdoptReport
 	Fault *activities.Fault `json:"fault,omitempty"`
 }
 
 var (
-	hands *activities.Adoption // nil on purpose: only its method names are used
-	names *activities.Orphans  // as above
+	acts   *activities.Adoption // nil: only the method names are used
+	gcActs *activities.Orphans
 )
 
-// Run adopts on every provider at once; one that cannot be listed does not stall the
-// others. All are listed once before, to see what two of them claim.
+// Run first lists all providers to find conflicts between them, then adopts on each
+// concurrently. A provider that fails does not block the others.
 func Run(ctx workflow.Context, in Input) (Result, error) {
-	of := in.Providers
-	if len(of) == 0 {
-		ctx := activities.WithBackground(ctx, "which providers there are", time.Minute, time.Minute)
-		if err := workflow.ExecuteActivity(ctx, names.ProviderNames).Get(ctx, &of); err != nil {
+	names := in.Providers
+	if len(names) == 0 {
+		ctx := activities.WithBackground(ctx, "list providers", time.Minute, time.Minute)
+		if err := workflow.ExecuteActivity(ctx, gcActs.ProviderNames).Get(ctx, &names); err != nil {
 			return Result{}, err
 		}
 	}
-	of = slices.Compact(slices.Sorted(slices.Values(of))) // named twice is asked once
-	r := Result{Providers: make([]Provider, len(of))}
-	contested := r.rolls(ctx, of)
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	r := Result{Providers: make([]Provider, len(names))}
+	contested := r.findConflicts(ctx, names)
 	r.adopt(ctx, in, contested)
-	r.cut()
+	r.truncate()
 	workflow.SetCurrentDetails(ctx, r.Markdown())
 	return r, nil
 }
 
-// rolls lists every provider, and returns what more than one of them claims.
-func (r *Result) rolls(ctx workflow.Context, of []string) (contested []string) {
-	rolls, asked := make([][]string, len(of)), make([]workflow.Future, len(of))
-	for i, name := range of {
+// findConflicts returns the claim keys that more than one provider lists.
+func (r *Result) findConflicts(ctx workflow.Context, names []string) (contested []string) {
+	keysByProvider, futures := make([][]string, len(names)), make([]workflow.Future, len(names))
+	for i, name := range names {
 		r.Providers[i].Provider = name
-		asked[i] = callRoll(ctx, name, "")
+		futures[i] = requestPage(ctx, name, "")
 	}
-	for i := range asked {
-		roll, err := pages(ctx, of[i], asked[i])
-		r.Providers[i].failed(err)
-		rolls[i] = roll
+	for i := range futures {
+		keys, err := collectPages(ctx, names[i], futures[i])
+		r.Providers[i].setError(err)
+		keysByProvider[i] = keys
 	}
-	contested = twice(rolls)
-	if len(contested) > activities.RollPage && inPages(ctx) {
-		r.refuse(fmt.Sprintf("%d claims are in the lists of more than one provider: "+
-			"are two providers configured for the same place?", len(contested)))
+	contested = sharedKeys(keysByProvider)
+	if len(contested) > activities.RollPage && paginated(ctx) {
+		r.failAll(fmt.Sprintf("%d owners and UIDs are listed by more than one provider; "+
+			"check whether two providers use the same backend", len(contested)))
 		return nil
 	}
 	return contested
 }
 
-func callRoll(ctx workflow.Context, provider, after string) workflow.Future {
-	ctx = activities.WithBackground(ctx, "call the roll of "+provider, rollAttempt, rollTotal)
-	return workflow.ExecuteActivity(ctx, hands.RollCall, provider, after)
+func requestPage(ctx workflow.Context, provider, after string) workflow.Future {
+	ctx = activities.WithBackground(ctx, "list instances of "+provider, listAttemptTimeout, listTotalTimeout)
+	return workflow.ExecuteActivity(ctx, acts.RollCall, provider, after)
 }
 
-// changePages is that a roll of more than one page is asked for to its end. A run from
-// before has asked for the first one only.
+// changePages versions the pagination of RollCall. Older runs fetched only the first page.
 const changePages = "pages"
 
-func inPages(ctx workflow.Context) bool {
+func paginated(ctx workflow.Context) bool {
 	return workflow.GetVersion(ctx, changePages, workflow.DefaultVersion, 1) >= 1
 }
 
-// pages puts all pages of a roll together, of which the first one is asked for.
-func pages(ctx workflow.Context, provider string, asked workflow.Future) (roll []string, err error) {
-	for after := ""; ; asked = callRoll(ctx, provider, after) {
+// collectPages returns the keys of all pages, given the future of the first.
+func collectPages(ctx workflow.Context, provider string, future workflow.Future) (keys []string, err error) {
+	for after := ""; ; future = requestPage(ctx, provider, after) {
 		var page []string
-		if err := asked.Get(ctx, &page); err != nil {
+		if err := future.Get(ctx, &page); err != nil {
 			return nil, err
 		}
-		roll = append(roll, page...)
-		if !more(page, after) || !inPages(ctx) {
-			return roll, nil
+		keys = append(keys, page...)
+		if !hasNextPage(page, after) || !paginated(ctx) {
+			return keys, nil
 		}
 		after = page[len(page)-1]
 	}
 }
 
-// more reports whether a page may be followed by another one. A worker of before knows no
-// pages, and tells the same again. It is pure.
-func more(page []string, after string) bool {
+// hasNextPage also detects an older worker, which ignores the cursor and repeats its response.
+func hasNextPage(page []string, after string) bool {
 	return len(page) >= activities.RollPage && page[0] > after
 }
 
-// twice returns what is in more than one roll, sorted. It is pure.
-func twice(rolls [][]string) (contested []string) {
+// sharedKeys returns the sorted keys that occur under more than one provider.
+func sharedKeys(keysByProvider [][]string) (contested []string) {
 	var all []string
-	for _, roll := range rolls {
-		slices.Sort(roll)
-		all = append(all, slices.Compact(roll)...) // a worker of before tells the same again
+	for _, keys := range keysByProvider {
+		slices.Sort(keys)
+		all = append(all, slices.Compact(keys)...) // an older worker repeats keys
 	}
 	slices.Sort(all)
 	for i := 1; i < len(all); i++ {
@@ -147,35 +144,35 @@ func twice(rolls [][]string) (contested []string) {
 	return slices.Compact(contested)
 }
 
-// adopt goes on with those that could be listed.
+// adopt runs AdoptInstances on the providers that could be listed.
 func (r *Result) adopt(ctx workflow.Context, in Input, contested []string) {
-	asked := make([]workflow.Future, len(r.Providers))
+	futures := make([]workflow.Future, len(r.Providers))
 	for i, p := range r.Providers {
 		if p.Fault != nil {
 			continue
 		}
-		ctx := activities.WithBackground(ctx, "adopt on "+p.Provider, attempt, total)
-		asked[i] = workflow.ExecuteActivity(ctx, hands.AdoptInstances, activities.AdoptInput{
+		ctx := activities.WithBackground(ctx, "adopt on "+p.Provider, adoptAttemptTimeout, adoptTotalTimeout)
+		futures[i] = workflow.ExecuteActivity(ctx, acts.AdoptInstances, activities.AdoptInput{
 			Provider: p.Provider, Plan: in.Plan, Orphans: in.Orphans, Contested: contested,
 		})
 	}
-	for i, f := range asked {
+	for i, f := range futures {
 		if f != nil {
-			r.Providers[i].failed(f.Get(ctx, &r.Providers[i].AdoptReport))
+			r.Providers[i].setError(f.Get(ctx, &r.Providers[i].AdoptReport))
 		}
 	}
 }
 
-// refuse has nothing adopted on any provider.
-func (r *Result) refuse(why string) {
+// failAll prevents adoption on every provider.
+func (r *Result) failAll(message string) {
 	for i := range r.Providers {
 		if r.Providers[i].Fault == nil {
-			r.Providers[i].Fault = &activities.Fault{Class: providers.ErrPermanent, Text: why}
+			r.Providers[i].Fault = &activities.Fault{Class: providers.ErrPermanent, Text: message}
 		}
 	}
 }
 
-func (p *Provider) failed(err error) {
+func (p *Provider) setError(err error) {
 	if err == nil {
 		return
 	}
@@ -183,8 +180,8 @@ func (p *Provider) failed(err error) {
 	p.Fault = &fault
 }
 
-// cut keeps the first claims of all providers and counts the others.
-func (r *Result) cut() {
+// truncate applies one payload budget to all reports.
+func (r *Result) truncate() {
 	budget := activities.ReportBudget()
 	for i := range r.Providers {
 		p := &r.Providers[i]

@@ -20,59 +20,59 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/adoption"
 )
 
-// hands answer as a test says.
-type hands struct {
-	rolls  map[string][]string // by provider, sorted; none is one that cannot be listed
-	whole  bool                // rolls have no pages, as before there were any
-	report func(activities.AdoptInput) activities.AdoptReport
-	mu     sync.Mutex
-	asked  []activities.AdoptInput
-	called []int // of each roll call, how much was told
+// stubs replaces the activities.
+type stubs struct {
+	keys      map[string][]string // by provider, sorted; listing a missing provider fails
+	unpaged   bool                // imitate a worker that predates pagination
+	report    func(activities.AdoptInput) activities.AdoptReport
+	mu        sync.Mutex
+	inputs    []activities.AdoptInput
+	pageSizes []int
 }
 
-func (h *hands) rollCall(_ context.Context, provider, after string) ([]string, error) {
-	roll, listed := h.rolls[provider]
+func (s *stubs) rollCall(_ context.Context, provider, after string) ([]string, error) {
+	keys, listed := s.keys[provider]
 	if !listed {
 		return nil, activities.ToApplicationError(
 			providers.Wrap(providers.ErrPermanent, providers.OpList, provider, "", errors.New("no route to host")))
 	}
-	if !h.whole {
-		from := sort.Search(len(roll), func(i int) bool { return roll[i] > after })
-		roll = roll[from:min(len(roll), from+activities.RollPage)]
+	if !s.unpaged {
+		from := sort.Search(len(keys), func(i int) bool { return keys[i] > after })
+		keys = keys[from:min(len(keys), from+activities.RollPage)]
 	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.called = append(h.called, len(roll))
-	return roll, nil
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.pageSizes = append(s.pageSizes, len(keys))
+	return keys, nil
 }
 
-func (h *hands) adopt(_ context.Context, in activities.AdoptInput) (activities.AdoptReport, error) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.asked = append(h.asked, in)
-	if h.report != nil {
-		return h.report(in), nil
+func (s *stubs) adopt(_ context.Context, in activities.AdoptInput) (activities.AdoptReport, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.inputs = append(s.inputs, in)
+	if s.report != nil {
+		return s.report(in), nil
 	}
 	return activities.AdoptReport{Provider: in.Provider}, nil
 }
 
-func (h *hands) run(t *testing.T, in adoption.Input) (r adoption.Result) {
+func (s *stubs) run(t *testing.T, in adoption.Input) (r adoption.Result) {
 	t.Helper()
 	env := workflowenv.New()
-	for name, do := range map[string]any{
+	for name, fn := range map[string]any{
 		"ProviderNames": func(context.Context) ([]string, error) { return []string{"b", "a"}, nil },
-		"RollCall":      h.rollCall, "AdoptInstances": h.adopt,
+		"RollCall":      s.rollCall, "AdoptInstances": s.adopt,
 	} {
-		env.RegisterActivityWithOptions(do, activity.RegisterOptions{Name: name})
+		env.RegisterActivityWithOptions(fn, activity.RegisterOptions{Name: name})
 	}
 	env.ExecuteWorkflow(adoption.Run, in)
 	require.NoError(t, env.GetWorkflowError())
 	require.NoError(t, env.GetWorkflowResult(&r))
-	slices.SortFunc(h.asked, func(a, b activities.AdoptInput) int { return strings.Compare(a.Provider, b.Provider) })
+	slices.SortFunc(s.inputs, func(a, b activities.AdoptInput) int { return strings.Compare(a.Provider, b.Provider) })
 	return r
 }
 
-func TestWhatAnAdoptionIsAskedFor(t *testing.T) {
+func TestRun_PassesInputToEachProvider(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		in   adoption.Input
@@ -87,84 +87,84 @@ func TestWhatAnAdoptionIsAskedFor(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h := &hands{rolls: map[string][]string{"a": {"x"}, "b": {"y"}}}
-			h.run(t, tc.in)
-			require.Equal(t, tc.want, h.asked)
+			s := &stubs{keys: map[string][]string{"a": {"x"}, "b": {"y"}}}
+			s.run(t, tc.in)
+			require.Equal(t, tc.want, s.inputs)
 		})
 	}
 }
 
-func TestWhatTwoProvidersClaimIsContestedOnBoth(t *testing.T) {
+func TestRun_SharesConflictsWithAllProviders(t *testing.T) {
 	t.Parallel()
-	h := &hands{rolls: map[string][]string{"a": {"x", "y"}, "b": {"y", "z"}, "c": {"y", "w"}, "d": {"w"}}}
-	h.run(t, adoption.Input{Providers: []string{"a", "b", "c", "d"}})
-	require.Len(t, h.asked, 4)
-	for _, in := range h.asked {
+	s := &stubs{keys: map[string][]string{"a": {"x", "y"}, "b": {"y", "z"}, "c": {"y", "w"}, "d": {"w"}}}
+	s.run(t, adoption.Input{Providers: []string{"a", "b", "c", "d"}})
+	require.Len(t, s.inputs, 4)
+	for _, in := range s.inputs {
 		require.Equal(t, []string{"w", "y"}, in.Contested)
 	}
 }
 
-// claims are so many, from a number on.
-func claims(from, many int) (roll []string) {
-	for n := range many {
-		roll = append(roll, fmt.Sprintf("%08d", from+n))
+// makeKeys returns count consecutive keys.
+func makeKeys(from, count int) (keys []string) {
+	for n := range count {
+		keys = append(keys, fmt.Sprintf("%08d", from+n))
 	}
-	return roll
+	return keys
 }
 
-func TestARollOfManyPagesIsCalledToItsEnd(t *testing.T) {
+func TestRun_FetchesAllPages(t *testing.T) {
 	t.Parallel()
-	const many = 2*activities.RollPage + 3
+	const count = 2*activities.RollPage + 3
 	for name, tc := range map[string]struct {
-		whole  bool
-		called []int
+		unpaged   bool
+		pageSizes []int
 	}{
-		"in pages":                         {false, []int{1, 3, activities.RollPage, activities.RollPage}},
-		"as a whole, by workers of before": {true, []int{1, many, many}},
+		"paginated":    {false, []int{1, 3, activities.RollPage, activities.RollPage}},
+		"older worker": {true, []int{1, count, count}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			last := claims(many-1, 1)
-			h := &hands{rolls: map[string][]string{"a": claims(0, many), "b": last}, whole: tc.whole}
-			h.run(t, adoption.Input{})
-			slices.Sort(h.called)
-			require.Equal(t, tc.called, h.called)
-			require.Len(t, h.asked, 2)
-			require.Equal(t, last, h.asked[0].Contested, "which is on the last page")
+			last := makeKeys(count-1, 1)
+			s := &stubs{keys: map[string][]string{"a": makeKeys(0, count), "b": last}, unpaged: tc.unpaged}
+			s.run(t, adoption.Input{})
+			slices.Sort(s.pageSizes)
+			require.Equal(t, tc.pageSizes, s.pageSizes)
+			require.Len(t, s.inputs, 2)
+			require.Equal(t, last, s.inputs[0].Contested, "the conflict is on the last page")
 		})
 	}
 }
 
-func TestTwoProvidersOfTheSamePlaceAdoptNothing(t *testing.T) {
+func TestRun_RefusesTooManyConflicts(t *testing.T) {
 	t.Parallel()
-	same := claims(0, activities.RollPage+1)
-	h := &hands{rolls: map[string][]string{"a": same, "b": same}}
-	r := h.run(t, adoption.Input{})
-	require.Empty(t, h.asked)
+	same := makeKeys(0, activities.RollPage+1)
+	s := &stubs{keys: map[string][]string{"a": same, "b": same}}
+	r := s.run(t, adoption.Input{})
+	require.Empty(t, s.inputs)
 	for _, p := range r.Providers {
-		require.Contains(t, p.Fault.Text, "20001 claims are in the lists of more than one provider")
+		require.Contains(t, p.Fault.Text, "20001 owners and UIDs are listed by more than one provider")
 	}
-	h = &hands{rolls: map[string][]string{"a": same[1:], "b": same[1:]}}
-	h.run(t, adoption.Input{})
-	require.Len(t, h.asked[0].Contested, activities.RollPage, "so many fit")
+	s = &stubs{keys: map[string][]string{"a": same[1:], "b": same[1:]}}
+	s.run(t, adoption.Input{})
+	require.Len(t, s.inputs[0].Contested, activities.RollPage, "one page of conflicts is allowed")
 }
 
-func TestOneThatCannotBeListedIsToldAndStallsNobody(t *testing.T) {
+func TestRun_ContinuesAfterListError(t *testing.T) {
 	t.Parallel()
-	h := &hands{rolls: map[string][]string{"b": {"y"}}}
-	r := h.run(t, adoption.Input{})
+	s := &stubs{keys: map[string][]string{"b": {"y"}}}
+	r := s.run(t, adoption.Input{})
 	require.Equal(t, "a", r.Providers[0].Provider)
 	require.Contains(t, r.Providers[0].Fault.Text, "no route to host")
 	require.Nil(t, r.Providers[1].Fault)
-	require.Equal(t, []activities.AdoptInput{{Provider: "b"}}, h.asked)
+	require.Equal(t, []activities.AdoptInput{{Provider: "b"}}, s.inputs)
 	require.Contains(t, r.Markdown(), "skipped: ")
 }
 
-func TestAResultOfManyProvidersIsBounded(t *testing.T) {
+func TestRun_LimitsResultSize(t *testing.T) {
 	t.Parallel()
-	const many, each = 10, 130 // as much as one report may hold, each
-	h := &hands{rolls: map[string][]string{}}
-	h.report = func(in activities.AdoptInput) (r activities.AdoptReport) {
+	const count, each = 10, 130 // each report alone fits the budget
+	s := &stubs{keys: map[string][]string{}}
+	s.report = func(in activities.AdoptInput) (r activities.AdoptReport) {
 		r.Provider = in.Provider
 		for range each {
 			r.Claims = append(r.Claims, activities.Claim{ID: "x", Proof: strings.Repeat("<", 200)})
@@ -172,18 +172,18 @@ func TestAResultOfManyProvidersIsBounded(t *testing.T) {
 		return r
 	}
 	var names []string
-	for i := range many {
+	for i := range count {
 		names = append(names, fmt.Sprintf("p%02d", i))
-		h.rolls[names[i]] = []string{names[i]}
+		s.keys[names[i]] = []string{names[i]}
 	}
-	r := h.run(t, adoption.Input{Providers: names})
+	r := s.run(t, adoption.Input{Providers: names})
 	raw, err := json.Marshal(r)
 	require.NoError(t, err)
 	require.Less(t, len(raw), 256<<10)
-	told := 0
+	total := 0
 	for _, p := range r.Providers {
-		told += len(p.Claims) + p.Unlisted
+		total += len(p.Claims) + p.Unlisted
 	}
-	require.Equal(t, many*each, told)
+	require.Equal(t, count*each, total)
 	require.Less(t, len(r.Markdown()), 64<<10)
 }

@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// shownClaims is how many lines the Web UI shows; the result has more.
-const shownClaims = 20
+// maxShown limits the findings shown in the Temporal UI.
+const maxShown = 20
 
-// Markdown is what a person reads in the Web UI.
+// Markdown renders the result for the Temporal UI.
 func (r *Result) Markdown() string {
 	var b strings.Builder
-	b.WriteString("| provider | listed | living | adoptable | adopted | left | orphans | |\n" +
+	b.WriteString("| provider | listed | owned | adoptable | adopted | skipped | orphans | |\n" +
 		"|---|---|---|---|---|---|---|---|\n")
 	for _, p := range r.Providers {
 		note := ""
@@ -21,7 +21,7 @@ func (r *Result) Markdown() string {
 		fmt.Fprintf(&b, "| %s | %d | %d | %d | %d | %d | %d | %s |\n",
 			p.Provider, p.Listed, p.Living, p.Adoptable, p.Adopted, p.Left, p.Orphans, note)
 	}
-	left := shownClaims
+	left := maxShown
 	for _, p := range r.Providers {
 		shown := p.Claims[:min(left, len(p.Claims))]
 		left -= len(shown)

@@ -1,7 +1,5 @@
-// Package drift is the workflow that notices drift: one listing for each provider, and
-// a hint to every proxy whose instance is not as it should be. The proxy looks for itself
-// before it acts. It may import api/v1, activities and the provider contract. Start
-// reading at Run.
+// Package drift implements the workflow that detects drift between proxies and their instances.
+// It only sends hints: each proxy rechecks its instance before it acts.
 package drift
 
 import (
@@ -15,62 +13,61 @@ import (
 	"github.com/egressfleet/egressfleet/activities"
 )
 
-// Names on the wire.
+// Names stored in Temporal, which must not change.
 const (
 	WorkflowType = "DriftSweep"
-	// Schedule is the ID of its schedule, and what the IDs of its runs begin with.
+	// Schedule is the schedule's ID and the prefix of its workflow IDs.
 	Schedule = "drift-sweep"
 )
 
 const (
-	// Interval is how often the schedule runs it.
+	// Interval is the default time between runs.
 	Interval = 2 * time.Minute
-	// Within bounds one run.
+	// Within is the timeout of one run.
 	Within = 5 * time.Minute
 
-	attempt = 2 * time.Minute
-	total   = 3 * time.Minute
+	attemptTimeout = 2 * time.Minute
+	totalTimeout   = 3 * time.Minute
 )
 
-// Input says which providers to look at; all that are configured, unless set. A plan
-// gives no hint.
+// Input is the workflow's input. Providers defaults to all, and Plan selects a dry run.
 type Input struct {
 	Providers []string `json:"providers,omitempty"`
 	Plan      bool     `json:"plan,omitempty"`
 }
 
-// Result is what the listings showed, one for each provider.
+// Result has one entry per provider, sorted by name.
 type Result struct {
 	Sweeps []Sweep `json:"sweeps"`
 }
 
-// Sweep is one provider's report, or why there is none.
+// Sweep holds one provider's report or error.
 type Sweep struct {
 	activities.DriftReport
 	Fault *activities.Fault `json:"fault,omitempty"`
 }
 
 var (
-	hands *activities.Drift   // nil on purpose: only its method names are used
-	names *activities.Orphans // as above
+	acts   *activities.Drift // nil: only the method names are used
+	gcActs *activities.Orphans
 )
 
-// Run looks at every provider at once; one that fails does not stall the others.
+// Run sweeps the providers concurrently. One that fails does not block the others.
 func Run(ctx workflow.Context, in Input) (Result, error) {
-	ctx = activities.WithBackground(ctx, "compare a listing with the running proxies", attempt, total)
-	of := in.Providers
-	if len(of) == 0 {
-		if err := workflow.ExecuteActivity(ctx, names.ProviderNames).Get(ctx, &of); err != nil {
+	ctx = activities.WithBackground(ctx, "detect drift", attemptTimeout, totalTimeout)
+	names := in.Providers
+	if len(names) == 0 {
+		if err := workflow.ExecuteActivity(ctx, gcActs.ProviderNames).Get(ctx, &names); err != nil {
 			return Result{}, err
 		}
 	}
-	of = slices.Compact(slices.Sorted(slices.Values(of))) // named twice is looked at once
-	sweeps := make([]workflow.Future, len(of))
-	for i, name := range of {
-		sweeps[i] = workflow.ExecuteActivity(ctx, hands.SweepDrift, activities.DriftInput{Provider: name, Plan: in.Plan})
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	sweeps := make([]workflow.Future, len(names))
+	for i, name := range names {
+		sweeps[i] = workflow.ExecuteActivity(ctx, acts.SweepDrift, activities.DriftInput{Provider: name, Plan: in.Plan})
 	}
 	var r Result
-	for i, name := range of {
+	for i, name := range names {
 		s := Sweep{DriftReport: activities.DriftReport{Provider: name}}
 		if err := sweeps[i].Get(ctx, &s.DriftReport); err != nil {
 			fault := activities.FaultOf(err)
@@ -78,13 +75,13 @@ func Run(ctx workflow.Context, in Input) (Result, error) {
 		}
 		r.Sweeps = append(r.Sweeps, s)
 	}
-	r.cut()
+	r.truncate()
 	workflow.SetCurrentDetails(ctx, r.Markdown())
 	return r, nil
 }
 
-// cut keeps the first hints of all sweeps and counts the others.
-func (r *Result) cut() {
+// truncate applies one payload budget to all reports.
+func (r *Result) truncate() {
 	budget := activities.ReportBudget()
 	for i := range r.Sweeps {
 		s := &r.Sweeps[i]
@@ -94,10 +91,10 @@ func (r *Result) cut() {
 	}
 }
 
-// shownHints is how many lines the Web UI shows; the result has more.
-const shownHints = 20
+// maxShown limits the hints shown in the Temporal UI.
+const maxShown = 20
 
-// Markdown is what a person reads in the Web UI.
+// Markdown renders the result for the Temporal UI.
 func (r Result) Markdown() string {
 	var b strings.Builder
 	b.WriteString("| provider | running | listed | hints | deferred | |\n|---|---|---|---|---|---|\n")
@@ -108,7 +105,7 @@ func (r Result) Markdown() string {
 		}
 		fmt.Fprintf(&b, "| %s | %d | %d | %d | %d | %s |\n", s.Provider, s.Running, s.Listed, s.Hinted, s.Deferred, note)
 	}
-	left := shownHints
+	left := maxShown
 	for _, s := range r.Sweeps {
 		shown := s.Hints[:min(left, len(s.Hints))]
 		left -= len(shown)

@@ -17,14 +17,14 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/drift"
 )
 
-// run sweeps with hands that answer as a test says.
+// run executes the workflow with a stubbed SweepDrift.
 func run(
-	t *testing.T, in drift.Input, answer func(activities.DriftInput) (activities.DriftReport, error),
+	t *testing.T, in drift.Input, stub func(activities.DriftInput) (activities.DriftReport, error),
 ) (r drift.Result) {
 	t.Helper()
 	env := workflowenv.New()
 	env.RegisterActivityWithOptions(func(_ context.Context, in activities.DriftInput) (activities.DriftReport, error) {
-		return answer(in)
+		return stub(in)
 	}, activity.RegisterOptions{Name: "SweepDrift"})
 	env.ExecuteWorkflow(drift.Run, in)
 	require.NoError(t, env.GetWorkflowError())
@@ -32,7 +32,7 @@ func run(
 	return r
 }
 
-func TestAProviderThatFailsDoesNotStallTheOthers(t *testing.T) {
+func TestRun_ContinuesAfterProviderError(t *testing.T) {
 	t.Parallel()
 	r := run(t, drift.Input{Providers: []string{"bad", "good"}, Plan: true},
 		func(in activities.DriftInput) (activities.DriftReport, error) {
@@ -48,11 +48,11 @@ func TestAProviderThatFailsDoesNotStallTheOthers(t *testing.T) {
 	require.Contains(t, r.Markdown(), "skipped")
 }
 
-func TestAResultOfManyProvidersIsBounded(t *testing.T) {
+func TestRun_LimitsResultSize(t *testing.T) {
 	t.Parallel()
-	const many, each = 10, 130
+	const count, each = 10, 130
 	var names []string
-	for i := range many {
+	for i := range count {
 		names = append(names, fmt.Sprintf("p%02d", i))
 	}
 	r := run(t, drift.Input{Providers: names}, func(in activities.DriftInput) (report activities.DriftReport, _ error) {
@@ -65,11 +65,11 @@ func TestAResultOfManyProvidersIsBounded(t *testing.T) {
 	raw, err := json.Marshal(r)
 	require.NoError(t, err)
 	require.Less(t, len(raw), 256<<10)
-	told := 0
+	total := 0
 	for _, s := range r.Sweeps {
-		told += len(s.Hints) + s.Unlisted
+		total += len(s.Hints) + s.Unlisted
 	}
-	require.Equal(t, many*each, told)
+	require.Equal(t, count*each, total)
 	require.Less(t, len(r.Markdown()), 64<<10)
 }
 

@@ -15,49 +15,49 @@ import (
 )
 
 const (
-	// cooldown is how long a proxy that was acted upon is left alone.
+	// cooldown is the minimum time between two actions on one proxy.
 	cooldown = 30 * time.Minute
-	// unseen is how long the listing of proxies may not show yet what was asked of one.
-	unseen = 2 * time.Minute
-	// chargesAtOnce bounds one look.
-	chargesAtOnce = 50
+	// visibilityLag is how long a listing may take to reflect an action.
+	visibilityLag = 2 * time.Minute
+	// maxCandidates limits one evaluation.
+	maxCandidates = 50
 )
 
-// charge is a proxy over a threshold, and what that would lead to.
-type charge struct {
+// candidate is a proxy over a threshold, with the proposed action.
+type candidate struct {
 	activities.Accused
 	Do      string
 	Domains int
 }
 
-// charges are the proxies over a threshold, the worst first. Namespaces take turns if
-// there are too many for one round.
-func (s *State) charges(now time.Time) []charge {
-	var found []charge
+// candidates returns the proxies over a threshold, worst first. If there are too many,
+// namespaces get equal shares.
+func (s *State) candidates(now time.Time) []candidate {
+	var found []candidate
 	from := now.Add(-s.Policy.Window).Unix()
 	for _, name := range workflow.DeterministicKeys(s.Cases) {
 		c := s.Cases[name]
 		if s.actedSince(name, now.Add(-cooldown)) {
 			continue
 		}
-		banned, slow := count(c.Bans, from), count(c.Slow, from)
+		banned, slow := countSince(c.Bans, from), countSince(c.Slow, from)
 		switch {
 		case s.Policy.Replace > 0 && banned >= s.Policy.Replace:
-			found = append(found, charge{c.Accused, activities.FeedbackReplace, banned})
+			found = append(found, candidate{c.Accused, activities.FeedbackReplace, banned})
 		case s.Policy.Hold > 0 && slow >= s.Policy.Hold:
-			found = append(found, charge{c.Accused, activities.FeedbackHold, slow})
+			found = append(found, candidate{c.Accused, activities.FeedbackHold, slow})
 		}
 	}
-	slices.SortStableFunc(found, func(a, b charge) int {
+	slices.SortStableFunc(found, func(a, b candidate) int {
 		return cmp.Or(strings.Compare(b.Do, a.Do), cmp.Compare(b.Domains, a.Domains)) // replace before hold
 	})
-	if len(found) > chargesAtOnce && !s.pooledCases {
-		found, _ = fairshare.Split(found, chargesAtOnce, func(c charge) (string, int) { return c.Namespace, 1 })
+	if len(found) > maxCandidates && !s.pooledCases {
+		found, _ = fairshare.Split(found, maxCandidates, func(c candidate) (string, int) { return c.Namespace, 1 })
 	}
-	return found[:min(len(found), chargesAtOnce)]
+	return found[:min(len(found), maxCandidates)]
 }
 
-func count(seen map[string]int64, from int64) (n int) {
+func countSince(seen map[string]int64, from int64) (n int) {
 	for _, key := range workflow.DeterministicKeys(seen) {
 		if seen[key] >= from {
 			n++
@@ -70,92 +70,92 @@ func (s *State) actedSince(proxy string, from time.Time) bool {
 	return slices.ContainsFunc(s.Acts, func(a Act) bool { return a.Proxy == proxy && a.At.After(from) })
 }
 
-// spent is how much of a provider's budget is used up.
+// spent returns the number of actions on a provider within budgetWindow.
 func (s *State) spent(provider string, now time.Time) (n int) {
 	for _, a := range s.Acts {
-		if a.Provider == provider && now.Sub(a.At) < budgetSpan {
+		if a.Provider == provider && now.Sub(a.At) < budgetWindow {
 			n++
 		}
 	}
 	return n
 }
 
-// leaving are the proxies that may still be listed as if nothing had been asked of them.
-func (s *State) leaving(now time.Time) (names []string) {
+// recentlyActedOn returns the proxies whose hold or replacement may not be listed yet.
+func (s *State) recentlyActedOn(now time.Time) (names []string) {
 	for _, a := range s.Acts {
-		if now.Sub(a.At) < unseen {
+		if now.Sub(a.At) < visibilityLag {
 			names = append(names, a.Proxy)
 		}
 	}
 	return names
 }
 
-// facts are what a charge is judged by.
-type facts struct {
-	Policy   Policy
-	Spent    int // of the provider's budget
-	Standing activities.Standing
-	// There says that the instance is the accused one, and that clients may use it.
-	There bool
+// constraints holds everything that can prevent an action.
+type constraints struct {
+	Policy Policy
+	Spent  int // actions charged to the provider's hourly budget
+	Counts activities.Standing
+	// Usable is true if the reported instance is still in service.
+	Usable bool
 	// NoSlot is true if the disruption budget is in use.
 	NoSlot bool
 }
 
-// decide says what becomes of a charge. It is pure.
-func decide(s charge, f facts) activities.FeedbackVerdict {
-	v := activities.FeedbackVerdict{Accused: s.Accused, Do: s.Do, Domains: s.Domains}
+// decide allows or refuses a candidate's action.
+func decide(c candidate, limits constraints) activities.FeedbackVerdict {
+	d := activities.FeedbackVerdict{Accused: c.Accused, Do: c.Do, Domains: c.Domains}
 	switch {
-	case !f.There:
-		v.Refused = activities.RefusedGone
-	case f.Spent >= f.Policy.Budget:
-		v.Refused = activities.RefusedBudget
-	case f.Standing.Usable-1 < floorOf(f.Standing.Total, f.Policy.Floor):
-		v.Refused = activities.RefusedFloor
-	case s.Do == activities.FeedbackHold:
-		v.For = v1.Duration(f.Policy.HoldFor.String())
-		v.Reason = fmt.Sprintf("feedback: timed out or slow on %d domains", s.Domains)
-	case f.NoSlot:
-		v.Refused = activities.RefusedDisruption
+	case !limits.Usable:
+		d.Refused = activities.RefusedGone
+	case limits.Spent >= limits.Policy.Budget:
+		d.Refused = activities.RefusedBudget
+	case limits.Counts.Usable-1 < minUsable(limits.Counts.Total, limits.Policy.Floor):
+		d.Refused = activities.RefusedFloor
+	case c.Do == activities.FeedbackHold:
+		d.For = v1.Duration(limits.Policy.HoldFor.String())
+		d.Reason = fmt.Sprintf("feedback: timed out or slow on %d domains", c.Domains)
+	case limits.NoSlot:
+		d.Refused = activities.RefusedDisruption
 	default:
-		v.Reason = fmt.Sprintf("feedback: banned or asked for a captcha by %d domains", s.Domains)
+		d.Reason = fmt.Sprintf("feedback: banned or asked for a captcha by %d domains", c.Domains)
 	}
-	return v
+	return d
 }
 
-// floorOf is how many of a provider's proxies have to stay usable: never none.
-func floorOf(total, percent int) int { return max(1, (total*percent+99)/100) }
+// minUsable returns how many proxies must stay in service. It rounds up, and is at least 1.
+func minUsable(total, percent int) int { return max(1, (total*percent+99)/100) }
 
-// judge decides about every charge in its turn: what one is granted is gone for the
-// next. It is pure apart from s, which remembers it.
-func (s *State) judge(now time.Time, charges []charge, is activities.FeedbackStandings) []activities.FeedbackVerdict {
-	var news []activities.FeedbackVerdict
-	for _, one := range charges {
-		standing := is.Providers[one.Provider]
-		slots, limited := is.Slots[one.Provider]
-		v := decide(one, facts{
-			Policy: s.Policy, Spent: s.spent(one.Provider, now), Standing: standing,
-			There: slices.Contains(is.There, one.Key()), NoSlot: limited && slots <= 0,
+// decideAll decides the candidates in order and records the outcome in s. Each allowed action
+// reduces the capacity left for the next. Repeated refusals are not returned.
+func (s *State) decideAll(now time.Time, candidates []candidate, capacity activities.FeedbackStandings) []activities.FeedbackVerdict {
+	var decisions []activities.FeedbackVerdict
+	for _, cand := range candidates {
+		counts := capacity.Providers[cand.Provider]
+		slots, limited := capacity.Slots[cand.Provider]
+		d := decide(cand, constraints{
+			Policy: s.Policy, Spent: s.spent(cand.Provider, now), Counts: counts,
+			Usable: slices.Contains(capacity.There, cand.Key()), NoSlot: limited && slots <= 0,
 		})
-		c := s.Cases[one.Key()]
-		switch v.Refused {
+		c := s.Cases[cand.Key()]
+		switch d.Refused {
 		case "":
-			if limited && one.Do == activities.FeedbackReplace {
-				is.Slots[one.Provider]--
+			if limited && cand.Do == activities.FeedbackReplace {
+				capacity.Slots[cand.Provider]--
 			}
-			standing.Usable--
-			is.Providers[one.Provider] = standing
-			s.Acts = append(s.Acts, Act{one.Provider, one.Key(), now})
-			delete(s.Cases, one.Key())
+			counts.Usable--
+			capacity.Providers[cand.Provider] = counts
+			s.Acts = append(s.Acts, Act{cand.Provider, cand.Key(), now})
+			delete(s.Cases, cand.Key())
 		case activities.RefusedGone:
-			delete(s.Cases, one.Key())
+			delete(s.Cases, cand.Key())
 			continue
 		case c.Refused:
-			continue // told before
+			continue // already reported
 		default:
-			c.Refused = v.Refused
-			s.Cases[one.Key()] = c
+			c.Refused = d.Refused
+			s.Cases[cand.Key()] = c
 		}
-		news = append(news, v)
+		decisions = append(decisions, d)
 	}
-	return news
+	return decisions
 }

@@ -45,7 +45,7 @@ func (s *State) shrink() {
 		evicted = s.evictBans()
 	}
 	s.evictCases()
-	if more := len(s.Acts) - actsKept; more > 0 {
+	if more := len(s.Acts) - maxActs; more > 0 {
 		s.Acts = s.Acts[more:]
 	}
 }
@@ -53,7 +53,7 @@ func (s *State) shrink() {
 // evictBans rebuilds Reporters, and reports whether the bans exceeded their bound. A ban
 // stays as long as one of its reporters has room for it.
 func (s *State) evictBans() bool {
-	keep, drop := split(s.banEntries(), bansBytes)
+	keep, drop := split(s.banEntries(), maxBansBytes)
 	s.Reporters = nil
 	kept := map[[2]string]bool{}
 	for _, e := range keep {
@@ -112,20 +112,20 @@ func (s *State) banEntries() (entries []entry) {
 }
 
 // nameShare is what each of n bans pays for the map key that they share.
-func nameShare(name string, n int) int { return (len(name)+siteCost)/n + 1 }
+func nameShare(name string, n int) int { return (len(name)+keyCost)/n + 1 }
 
 func (s *State) evictCases() {
 	var entries []entry
 	for _, name := range workflow.DeterministicKeys(s.Cases) {
 		c := s.Cases[name]
-		e := entry{name: name, at: c.last()}
-		e.cost = caseCost + 2*len(name) + len(c.Provider) + seenCost*(len(c.Bans)+len(c.Slow))
+		e := entry{name: name, at: c.lastReported()}
+		e.cost = caseCost + 2*len(name) + len(c.Provider) + caseDomainCost*(len(c.Bans)+len(c.Slow))
 		if !s.pooledCases {
 			e.namespace = c.Namespace
 		}
 		entries = append(entries, e)
 	}
-	_, drop := split(entries, casesBytes)
+	_, drop := split(entries, maxCasesBytes)
 	for _, e := range drop {
 		delete(s.Cases, e.name)
 	}

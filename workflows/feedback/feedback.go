@@ -1,7 +1,6 @@
-// Package feedback is the entity workflow that remembers what clients report of proxies,
-// one for each installation: which site bans which egress IP, and what speaks against an
-// instance. It has proxies held or replaced, within a budget and above a floor. It may
-// import api/v1 and activities. Start reading at Run, then decide.go and its table.
+// Package feedback implements the entity workflow that stores client reports, one per
+// installation. It tracks which domains ban which egress IPs, and holds or replaces proxies
+// within a budget.
 package feedback
 
 import (
@@ -15,47 +14,47 @@ import (
 	"github.com/egressfleet/egressfleet/activities"
 )
 
-// The one change ID, and its dated versions.
+// The workflow's change ID and its versions.
 const (
-	changeRun     = "run"
-	versionFirst  = 1 // 2026-11-30
-	versionTidied = 2 // 2026-11-30: what is over is dropped once for all the batches of a task
-	versionFair   = 3 // 2026-12-25: namespaces get equal shares of cases and charges; the disruption budget applies
-	versionNewest = versionFair
+	changeRun        = "run"
+	versionFirst     = 1 // 2026-11-30
+	versionPruneOnce = 2 // 2026-11-30: prune once per workflow task instead of once per batch
+	versionFair      = 3 // 2026-12-25: equal shares for namespaces; the disruption budget applies
+	versionNewest    = versionFair
 )
 
 const (
-	// lookEvery is between two looks at the pool, however much is reported.
-	lookEvery = 30 * time.Second
-	// maxRunAge brings new code in.
+	// evaluationInterval is the minimum time between evaluations.
+	evaluationInterval = 30 * time.Second
+	// maxRunAge makes a long-lived workflow pick up new code.
 	maxRunAge = 24 * time.Hour
 
-	lookWithin = 30 * time.Second
-	lookTotal  = 2 * time.Minute
-	actWithin  = 2 * time.Minute
-	actTotal   = 5 * time.Minute
+	capacityAttemptTimeout = 30 * time.Second
+	capacityTotalTimeout   = 2 * time.Minute
+	actAttemptTimeout      = 2 * time.Minute
+	actTotalTimeout        = 5 * time.Minute
 )
 
-var hands *activities.Feedback // nil on purpose: only its method names are used
+var acts *activities.Feedback // nil: only the method names are used
 
-// Input is nothing, or the state of the run before. Serialised.
+// Input carries the state across continue-as-new. It is empty for the first run.
 type Input struct {
 	State *State `json:"state,omitempty"`
 }
 
 type entity struct {
 	state   State
-	mail    workflow.ReceiveChannel
+	signals workflow.ReceiveChannel
 	version workflow.Version
 }
 
-// Run remembers until somebody cancels it.
+// Run processes reports until it is cancelled.
 func Run(ctx workflow.Context, in Input) error {
 	version := workflow.GetVersion(ctx, changeRun, versionFirst, versionNewest)
 	if err := checkID(workflow.GetInfo(ctx).WorkflowExecution.ID); err != nil {
 		return temporal.NewNonRetryableApplicationError(err.Error(), errInvalid, nil)
 	}
-	e := &entity{mail: workflow.GetSignalChannel(ctx, SignalReports), version: version}
+	e := &entity{signals: workflow.GetSignalChannel(ctx, SignalReports), version: version}
 	if in.State != nil {
 		e.state = *in.State
 	}
@@ -64,121 +63,121 @@ func Run(ctx workflow.Context, in Input) error {
 		return err
 	}
 	for {
-		if err := e.rest(ctx); err != nil {
+		if err := e.awaitWork(ctx); err != nil {
 			return err
 		}
-		if outgrown(ctx) { // the mail was taken by the condition that said so
+		if shouldContinueAsNew(ctx) { // awaitWork has drained the signals
 			return workflow.NewContinueAsNewError(ctx, WorkflowType, Input{State: &e.state})
 		}
-		e.look(ctx)
+		e.evaluate(ctx)
 	}
 }
 
-// bans leaves out what its caller has.
-func (e *entity) bans(known int64) (Snapshot, error) {
+// bans handles QueryBans. It omits the bans if the caller's revision is current.
+func (e *entity) bans(revision int64) (Snapshot, error) {
 	s := Snapshot{Revision: e.state.Revision, Dropped: e.state.Dropped}
-	if known != s.Revision || known == 0 {
+	if revision != s.Revision || revision == 0 {
 		s.Bans = e.state.Bans
 	}
 	return s, nil
 }
 
-// rest waits until there is something to look at, and the last look is not too near.
-func (e *entity) rest(ctx workflow.Context) error {
+// awaitWork blocks until an evaluation is due and has candidates, or the run should continue as
+// new.
+func (e *entity) awaitWork(ctx workflow.Context) error {
 	left := e.state.NextLook.Sub(workflow.Now(ctx))
 	if left > 0 {
-		ended, err := workflow.AwaitWithTimeout(ctx, left, func() bool { e.take(ctx); return outgrown(ctx) })
-		if err != nil || ended {
+		continuing, err := workflow.AwaitWithTimeout(ctx, left, func() bool { e.drainSignals(ctx); return shouldContinueAsNew(ctx) })
+		if err != nil || continuing {
 			return err
 		}
 	}
 	return workflow.Await(ctx, func() bool {
-		e.take(ctx)
-		return outgrown(ctx) || len(e.state.charges(workflow.Now(ctx))) > 0
+		e.drainSignals(ctx)
+		return shouldContinueAsNew(ctx) || len(e.state.candidates(workflow.Now(ctx))) > 0
 	})
 }
 
-// take empties the mailbox, without blocking: see workflows/proxy about receivers. After
-// an hour without a worker there are thousands of batches, and all of them have to be
-// taken within the second that a workflow may think: what each costs by itself is small.
-func (e *entity) take(ctx workflow.Context) {
-	now, heard := workflow.Now(ctx), false
+// drainSignals applies all pending batches without blocking. After a worker outage there can be
+// thousands, and the SDK's deadlock detector allows one second, so it prunes only once.
+func (e *entity) drainSignals(ctx workflow.Context) {
+	now, received := workflow.Now(ctx), false
 	for {
 		var b Batch
-		if !e.mail.ReceiveAsync(&b) {
+		if !e.signals.ReceiveAsync(&b) {
 			break
 		}
-		if e.version < versionTidied {
-			e.state.absorb(now, b)
+		if e.version < versionPruneOnce {
+			e.state.applyAndPrune(now, b)
 			continue
 		}
-		e.state.listen(now, b)
-		heard = true
+		e.state.apply(now, b)
+		received = true
 	}
-	if heard {
-		e.state.tidy(now)
+	if received {
+		e.state.prune(now)
 	}
 }
 
-func outgrown(ctx workflow.Context) bool {
+func shouldContinueAsNew(ctx workflow.Context) bool {
 	info := workflow.GetInfo(ctx)
 	return info.GetContinueAsNewSuggested() || workflow.Now(ctx).Sub(info.WorkflowStartTime) > maxRunAge
 }
 
-// look asks how the pool stands, decides, and acts. What cannot be asked changes nothing:
-// the next look comes to it.
-func (e *entity) look(ctx workflow.Context) {
+// evaluate fetches the capacity, decides and acts. If the fetch fails, the next evaluation
+// retries.
+func (e *entity) evaluate(ctx workflow.Context) {
 	now := workflow.Now(ctx)
-	e.state.NextLook = now.Add(lookEvery)
-	charges := e.state.charges(now)
-	if len(charges) == 0 {
+	e.state.NextLook = now.Add(evaluationInterval)
+	candidates := e.state.candidates(now)
+	if len(candidates) == 0 {
 		return
 	}
-	in := activities.FeedbackLook{Leaving: e.state.leaving(now)}
-	for _, s := range charges {
+	in := activities.FeedbackLook{Leaving: e.state.recentlyActedOn(now)}
+	for _, s := range candidates {
 		in.Accused = append(in.Accused, s.Accused)
 	}
-	var standings activities.FeedbackStandings
-	looking := activities.WithBackground(ctx, "how the pool stands", lookWithin, lookTotal)
-	if err := workflow.ExecuteActivity(looking, hands.LookAtPool, in).Get(ctx, &standings); err != nil {
-		workflow.GetLogger(ctx).Warn("feedback leads to nothing for now", "error", err)
+	var capacity activities.FeedbackStandings
+	actCtx := activities.WithBackground(ctx, "count usable proxies", capacityAttemptTimeout, capacityTotalTimeout)
+	if err := workflow.ExecuteActivity(actCtx, acts.LookAtPool, in).Get(ctx, &capacity); err != nil {
+		workflow.GetLogger(ctx).Warn("failed to count usable proxies; will retry", "error", err)
 		return
 	}
 	if e.version < versionFair {
-		standings.Slots = nil // a released worker must be able to replay this run
+		capacity.Slots = nil // a released worker must be able to replay this run
 	}
 	e.state.Looks++
-	verdicts := e.state.judge(workflow.Now(ctx), charges, standings)
-	if len(verdicts) == 0 {
+	decisions := e.state.decideAll(workflow.Now(ctx), candidates, capacity)
+	if len(decisions) == 0 {
 		return
 	}
-	e.act(ctx, verdicts)
+	e.act(ctx, decisions)
 }
 
-// act has what was decided done. It is in the state before, so that what becomes of the
-// call spends the budget in any case.
-func (e *entity) act(ctx workflow.Context, verdicts []activities.FeedbackVerdict) {
-	order := activities.FeedbackOrder{
-		Verdicts: verdicts,
+// act applies the decisions. They are already in the state, so they spend budget even if the
+// activity's outcome is unknown.
+func (e *entity) act(ctx workflow.Context, decisions []activities.FeedbackVerdict) {
+	in := activities.FeedbackOrder{
+		Verdicts: decisions,
 		Request:  fmt.Sprintf("feedback-%s-%d", workflow.GetInfo(ctx).FirstRunID, e.state.Looks),
 	}
-	acting := activities.WithBackground(ctx, fmt.Sprintf("%d verdicts", len(verdicts)), actWithin, actTotal)
+	actCtx := activities.WithBackground(ctx, fmt.Sprintf("apply %d decisions", len(decisions)), actAttemptTimeout, actTotalTimeout)
 	var done activities.FeedbackDone
-	err := workflow.ExecuteActivity(acting, hands.ActOnFeedback, order).Get(ctx, &done)
+	err := workflow.ExecuteActivity(actCtx, acts.ActOnFeedback, in).Get(ctx, &done)
 	if err != nil && !errors.Is(err, workflow.ErrCanceled) {
-		workflow.GetLogger(ctx).Warn("what feedback led to may not be done", "error", err)
+		workflow.GetLogger(ctx).Warn("failed to apply feedback decisions", "error", err)
 	}
-	workflow.SetCurrentDetails(ctx, e.markdown(verdicts))
+	workflow.SetCurrentDetails(ctx, e.markdown(decisions))
 }
 
-// markdown is what a person reads in the Web UI: the last verdicts.
-func (e *entity) markdown(verdicts []activities.FeedbackVerdict) string {
-	text := fmt.Sprintf("Feedback: bans of %d domains, %d proxies with something against them. Last verdicts:\n",
+// markdown renders the latest decisions for the Temporal UI.
+func (e *entity) markdown(decisions []activities.FeedbackVerdict) string {
+	text := fmt.Sprintf("Feedback: %d domains with bans, %d reported proxies. Latest decisions:\n",
 		len(e.state.Bans), len(e.state.Cases))
-	for _, v := range verdicts {
+	for _, v := range decisions {
 		outcome := v.Reason
 		if v.Refused != "" {
-			outcome = "not done: " + v.Refused
+			outcome = "refused: " + v.Refused
 		}
 		text += fmt.Sprintf("\n- %s `%s`: %s", v.Do, v.Key(), outcome)
 	}

@@ -21,64 +21,63 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 )
 
-// scene is one run in the SDK's test environment, with ten proxies that are all usable.
-type scene struct {
+// testEnv runs the workflow against a stubbed fleet of ten proxies.
+type testEnv struct {
 	*sdktest.TestWorkflowEnvironment
-	t      *testing.T
-	looks  []activities.FeedbackLook
-	orders []activities.FeedbackOrder
-	fail   error // of a look
-	usable int
+	t             *testing.T
+	capacityCalls []activities.FeedbackLook
+	actCalls      []activities.FeedbackOrder
+	capacityErr   error
+	usable        int
 }
 
-func newScene(t *testing.T) *scene {
+func newTestEnv(t *testing.T) *testEnv {
 	t.Helper()
 	t.Parallel()
-	s := &scene{TestWorkflowEnvironment: workflowenv.New(), t: t, usable: 10}
-	s.SetStartTime(birth)
+	s := &testEnv{TestWorkflowEnvironment: workflowenv.New(), t: t, usable: 10}
+	s.SetStartTime(epoch)
 	s.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: WorkflowID("test"), TaskQueue: "q"})
 	s.RegisterWorkflowWithOptions(Run, workflow.RegisterOptions{Name: WorkflowType})
-	s.RegisterActivityWithOptions(s.look, activity.RegisterOptions{Name: "LookAtPool"})
+	s.RegisterActivityWithOptions(s.capacity, activity.RegisterOptions{Name: "LookAtPool"})
 	s.RegisterActivityWithOptions(s.act, activity.RegisterOptions{Name: "ActOnFeedback"})
 	return s
 }
 
-func (s *scene) look(_ context.Context, in activities.FeedbackLook) (out activities.FeedbackStandings, err error) {
-	s.looks = append(s.looks, in)
+func (s *testEnv) capacity(_ context.Context, in activities.FeedbackLook) (out activities.FeedbackStandings, err error) {
+	s.capacityCalls = append(s.capacityCalls, in)
 	out.Providers = map[string]activities.Standing{"gcp": {Total: 10, Usable: s.usable - len(in.Leaving)}}
 	for _, a := range in.Accused {
 		out.There = append(out.There, a.Key())
 	}
-	return out, s.fail
+	return out, s.capacityErr
 }
 
-func (s *scene) act(_ context.Context, in activities.FeedbackOrder) (activities.FeedbackDone, error) {
-	s.orders = append(s.orders, in)
+func (s *testEnv) act(_ context.Context, in activities.FeedbackOrder) (activities.FeedbackDone, error) {
+	s.actCalls = append(s.actCalls, in)
 	return activities.FeedbackDone{}, nil
 }
 
-// hears sends a batch after a while.
-func (s *scene) hears(after time.Duration, reports ...Report) {
+func (s *testEnv) signalAfter(after time.Duration, reports ...Report) {
 	s.RegisterDelayedCallback(func() { s.SignalWorkflow(SignalReports, Batch{policy, reports}) }, after)
 }
 
-// runs until a time, and returns what it ended with.
-func (s *scene) runs(until time.Duration) error {
+// runUntil executes the workflow, cancels it after until and returns its error.
+func (s *testEnv) runUntil(until time.Duration) error {
 	s.RegisterDelayedCallback(s.CancelWorkflow, until)
 	s.ExecuteWorkflow(WorkflowType, Input{})
 	require.True(s.t, s.IsWorkflowCompleted())
 	return s.GetWorkflowError()
 }
 
-func (s *scene) bans(known int64) (b Snapshot) {
-	answer, err := s.QueryWorkflow(QueryBans, known)
+func (s *testEnv) bans(revision int64) (b Snapshot) {
+	value, err := s.QueryWorkflow(QueryBans, revision)
 	require.NoError(s.t, err)
-	require.NoError(s.t, answer.Get(&b))
+	require.NoError(s.t, value.Get(&b))
 	return b
 }
 
-func (s *scene) done() (names []string) {
-	for _, o := range s.orders {
+func (s *testEnv) outcomes() (names []string) {
+	for _, o := range s.actCalls {
 		for _, v := range o.Verdicts {
 			if v.Refused == "" {
 				names = append(names, v.Do+" "+v.Name)
@@ -90,84 +89,84 @@ func (s *scene) done() (names []string) {
 	return names
 }
 
-func TestAThresholdIsActedUponAtOnceAndOnce(t *testing.T) {
-	s := newScene(t)
-	s.hears(time.Second, many(2, "a", v1.ReportBanned, birth)...)
-	s.hears(2*time.Second, many(3, "a", v1.ReportBanned, birth)...)
-	s.hears(3*time.Second, many(9, "a", v1.ReportBanned, birth)...) // it cools down
-	require.True(t, temporal.IsCanceledError(s.runs(10*time.Minute)))
-	require.Equal(t, []string{"replace a"}, s.done())
-	require.Len(t, s.looks, 1)
-	require.Contains(t, s.orders[0].Request, "feedback-")
-	require.Contains(t, s.orders[0].Verdicts[0].Reason, "by 3 domains")
+func TestRun_ActsOnceAtThreshold(t *testing.T) {
+	s := newTestEnv(t)
+	s.signalAfter(time.Second, reportsFor(2, "a", v1.ReportBanned, epoch)...)
+	s.signalAfter(2*time.Second, reportsFor(3, "a", v1.ReportBanned, epoch)...)
+	s.signalAfter(3*time.Second, reportsFor(9, "a", v1.ReportBanned, epoch)...) // within the cooldown
+	require.True(t, temporal.IsCanceledError(s.runUntil(10*time.Minute)))
+	require.Equal(t, []string{"replace a"}, s.outcomes())
+	require.Len(t, s.capacityCalls, 1)
+	require.Contains(t, s.actCalls[0].Request, "feedback-")
+	require.Contains(t, s.actCalls[0].Verdicts[0].Reason, "by 3 domains")
 }
 
-func TestLooksAreRareAndARefusalIsToldOnce(t *testing.T) {
-	s := newScene(t)
-	s.usable = 8 // of ten, which is the floor
+func TestRun_RateLimitsEvaluations(t *testing.T) {
+	s := newTestEnv(t)
+	s.usable = 8 // exactly the floor
 	for i := range 60 {
-		s.hears(time.Duration(i+1)*time.Second, many(3, "a", v1.ReportBanned, birth.Add(time.Duration(i)*time.Second))...)
+		s.signalAfter(time.Duration(i+1)*time.Second, reportsFor(3, "a", v1.ReportBanned, epoch.Add(time.Duration(i)*time.Second))...)
 	}
-	require.Error(t, s.runs(2*time.Minute))
-	require.Equal(t, []string{"floor a"}, s.done())
-	require.LessOrEqual(t, len(s.looks), 5)
-	require.GreaterOrEqual(t, len(s.looks), 3)
+	require.Error(t, s.runUntil(2*time.Minute))
+	require.Equal(t, []string{"floor a"}, s.outcomes())
+	require.LessOrEqual(t, len(s.capacityCalls), 5)
+	require.GreaterOrEqual(t, len(s.capacityCalls), 3)
 }
 
-func TestWhatLeftCountsAsGoneWhateverIsListed(t *testing.T) {
-	s := newScene(t)
-	var wave []Report
+func TestRun_CountsRecentActionsAsUnusable(t *testing.T) {
+	s := newTestEnv(t)
+	var reports []Report
 	for i := range 10 {
-		wave = append(wave, many(3, fmt.Sprintf("p%d", i), v1.ReportBanned, birth)...)
+		reports = append(reports, reportsFor(3, fmt.Sprintf("p%d", i), v1.ReportBanned, epoch)...)
 	}
-	s.hears(time.Second, wave...)
-	require.Error(t, s.runs(5*time.Minute))
-	require.Equal(t, 2, len(s.done())-8, "two of ten; and eight were refused once")
-	require.Equal(t, []string{"default/p0", "default/p1"}, s.looks[1].Leaving)
+	s.signalAfter(time.Second, reports...)
+	require.Error(t, s.runUntil(5*time.Minute))
+	require.Equal(t, 2, len(s.outcomes())-8, "two actions and eight refusals")
+	require.Equal(t, []string{"default/p0", "default/p1"}, s.capacityCalls[1].Leaving)
 }
 
-func TestAFleetThatCannotBeAskedChangesNothing(t *testing.T) {
-	s := newScene(t)
-	s.fail = temporal.NewNonRetryableApplicationError("away", "Permanent", nil)
-	s.hears(time.Second, many(3, "a", v1.ReportBanned, birth)...)
-	s.RegisterDelayedCallback(func() { s.fail = nil }, time.Minute)
-	require.Error(t, s.runs(5*time.Minute))
-	require.Equal(t, []string{"replace a"}, s.done())
-	require.Greater(t, len(s.looks), 1)
+func TestRun_RetriesAfterCapacityError(t *testing.T) {
+	s := newTestEnv(t)
+	s.capacityErr = temporal.NewNonRetryableApplicationError("away", "Permanent", nil)
+	s.signalAfter(time.Second, reportsFor(3, "a", v1.ReportBanned, epoch)...)
+	s.RegisterDelayedCallback(func() { s.capacityErr = nil }, time.Minute)
+	require.Error(t, s.runUntil(5*time.Minute))
+	require.Equal(t, []string{"replace a"}, s.outcomes())
+	require.Greater(t, len(s.capacityCalls), 1)
 }
 
-func TestABudgetIsSpentAlsoWhereNobodyKnowsWhatBecameOfIt(t *testing.T) {
-	s := newScene(t)
+func TestRun_SpendsBudgetWhenActionFails(t *testing.T) {
+	s := newTestEnv(t)
 	s.OnActivity("ActOnFeedback", mock.Anything, mock.Anything).Return(activities.FeedbackDone{},
 		temporal.NewNonRetryableApplicationError("away", "Permanent", errors.New("lost")))
-	s.hears(time.Second, append(many(3, "a", "banned", birth), many(3, "b", "banned", birth)...)...)
-	s.hears(time.Minute, many(3, "c", "banned", birth)...)
-	require.Error(t, s.runs(3*time.Minute))
-	require.Len(t, s.looks, 5)
-	require.Len(t, s.looks[len(s.looks)-1].Accused, 1, "only c is looked at still: the budget is two")
+	s.signalAfter(time.Second, append(reportsFor(3, "a", "banned", epoch), reportsFor(3, "b", "banned", epoch)...)...)
+	s.signalAfter(time.Minute, reportsFor(3, "c", "banned", epoch)...)
+	require.Error(t, s.runUntil(3*time.Minute))
+	require.Len(t, s.capacityCalls, 5)
+	require.Len(t, s.capacityCalls[len(s.capacityCalls)-1].Accused, 1, "a and b spent the budget, so c remains")
 }
 
-func TestBansAreToldByRevision(t *testing.T) {
-	s := newScene(t)
-	s.hears(time.Second, report("a", "example.com", v1.ReportBanned, birth))
+func TestQueryBans_OmitsCurrentRevision(t *testing.T) {
+	s := newTestEnv(t)
+	s.signalAfter(time.Second, report("a", "example.com", v1.ReportBanned, epoch))
 	s.RegisterDelayedCallback(func() {
 		b := s.bans(0)
-		require.Equal(t, map[string]map[string]int64{"example.com": {"203.0.113.7": birth.Add(time.Hour).Unix()}}, b.Bans)
+		require.Equal(t, map[string]map[string]int64{"example.com": {"203.0.113.7": epoch.Add(time.Hour).Unix()}}, b.Bans)
 		require.Equal(t, Snapshot{Revision: b.Revision}, s.bans(b.Revision))
 		require.NotEmpty(t, s.bans(b.Revision+1).Bans)
 	}, time.Minute)
-	require.Error(t, s.runs(2*time.Minute))
+	require.Error(t, s.runUntil(2*time.Minute))
 }
 
-func TestTheStateCrossesIntoTheNextRun(t *testing.T) {
-	s := newScene(t)
-	s.hears(time.Second, append(many(3, "a", v1.ReportBanned, birth), report("b", "x.example", "slow", birth))...)
-	s.hears(time.Minute, report("c", "last.example", "banned", birth))
+func TestRun_CarriesStateAcrossContinueAsNew(t *testing.T) {
+	s := newTestEnv(t)
+	s.signalAfter(time.Second, append(reportsFor(3, "a", v1.ReportBanned, epoch), report("b", "x.example", "slow", epoch))...)
+	s.signalAfter(time.Minute, report("c", "last.example", "banned", epoch))
 	s.RegisterDelayedCallback(func() {
 		s.SetContinueAsNewSuggested(true)
-		s.SignalWorkflow(SignalReports, Batch{Policy: policy}) // which brings a task
+		s.SignalWorkflow(SignalReports, Batch{Policy: policy}) // triggers a workflow task
 	}, time.Minute+time.Second)
-	err := s.runs(time.Hour)
+	err := s.runUntil(time.Hour)
 	var next *workflow.ContinueAsNewError
 	require.ErrorAs(t, err, &next)
 	var in Input
@@ -177,29 +176,29 @@ func TestTheStateCrossesIntoTheNextRun(t *testing.T) {
 	require.Contains(t, in.State.Cases, "default/b")
 	require.Len(t, in.State.Acts, 1)
 
-	again := &scene{t: t, usable: 10}
-	again.TestWorkflowEnvironment = workflowenv.New()
-	again.SetStartTime(birth.Add(time.Minute))
-	again.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: WorkflowID("test"), TaskQueue: "q"})
-	again.RegisterWorkflowWithOptions(Run, workflow.RegisterOptions{Name: WorkflowType})
-	again.RegisterActivityWithOptions(again.look, activity.RegisterOptions{Name: "LookAtPool"})
-	again.RegisterActivityWithOptions(again.act, activity.RegisterOptions{Name: "ActOnFeedback"})
-	again.hears(time.Second, many(9, "a", v1.ReportBanned, birth)...)
-	again.RegisterDelayedCallback(func() { require.Contains(t, again.bans(0).Bans, "last.example") }, 2*time.Second)
-	again.RegisterDelayedCallback(again.CancelWorkflow, time.Minute)
-	again.ExecuteWorkflow(WorkflowType, in)
-	require.Empty(t, again.done(), "it cools down in this run, too")
+	second := &testEnv{t: t, usable: 10}
+	second.TestWorkflowEnvironment = workflowenv.New()
+	second.SetStartTime(epoch.Add(time.Minute))
+	second.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: WorkflowID("test"), TaskQueue: "q"})
+	second.RegisterWorkflowWithOptions(Run, workflow.RegisterOptions{Name: WorkflowType})
+	second.RegisterActivityWithOptions(second.capacity, activity.RegisterOptions{Name: "LookAtPool"})
+	second.RegisterActivityWithOptions(second.act, activity.RegisterOptions{Name: "ActOnFeedback"})
+	second.signalAfter(time.Second, reportsFor(9, "a", v1.ReportBanned, epoch)...)
+	second.RegisterDelayedCallback(func() { require.Contains(t, second.bans(0).Bans, "last.example") }, 2*time.Second)
+	second.RegisterDelayedCallback(second.CancelWorkflow, time.Minute)
+	second.ExecuteWorkflow(WorkflowType, in)
+	require.Empty(t, second.outcomes(), "the cooldown carries over")
 }
 
-func TestARunEndsAfterADay(t *testing.T) {
-	s := newScene(t)
-	s.hears(maxRunAge+time.Minute, report("a", "example.com", v1.ReportBanned, birth.Add(maxRunAge)))
+func TestRun_ContinuesAsNewAfterMaxAge(t *testing.T) {
+	s := newTestEnv(t)
+	s.signalAfter(maxRunAge+time.Minute, report("a", "example.com", v1.ReportBanned, epoch.Add(maxRunAge)))
 	var next *workflow.ContinueAsNewError
-	require.ErrorAs(t, s.runs(2*maxRunAge), &next)
+	require.ErrorAs(t, s.runUntil(2*maxRunAge), &next)
 }
 
-func TestAnIDOfAnotherShapeFailsAtOnce(t *testing.T) {
-	s := newScene(t)
+func TestRun_RejectsInvalidID(t *testing.T) {
+	s := newTestEnv(t)
 	s.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: "feedback/No_Label", TaskQueue: "q"})
-	require.ErrorContains(t, s.runs(time.Minute), `workflow ID: "feedback/No_Label" is not feedback/<installation>`)
+	require.ErrorContains(t, s.runUntil(time.Minute), `workflow ID: "feedback/No_Label" is not feedback/<installation>`)
 }

@@ -11,30 +11,31 @@ import (
 	"github.com/egressfleet/egressfleet/activities"
 )
 
-// What bounds the state, which crosses from run to run as one payload: all of it stays
-// below 200 KiB as JSON.
+// Size limits and estimated JSON costs, in bytes. Continue-as-new passes the state as one
+// payload, which must stay below 200 KiB.
 const (
-	bansBytes  = 112 << 10
-	casesBytes = 64 << 10
-	actsKept   = 200
+	maxBansBytes  = 112 << 10
+	maxCasesBytes = 64 << 10
+	maxActs       = 200
 
-	banCost      = 16  // of an entry beside its IP
-	siteCost     = 8   // of a domain beside its name
-	reporterCost = 11  // of a ban ID in Reporters
-	caseCost     = 200 // of a case beside its names
-	seenCost     = 28  // of one domain in a case
-	seenKept     = 32  // domains of one kind in a case: more than any threshold
+	banCost        = 16  // per ban, excluding its IP
+	keyCost        = 8   // per map key, excluding its text
+	reporterCost   = 11  // per ban ID in Reporters
+	caseCost       = 200 // per case, excluding its names
+	caseDomainCost = 28  // per domain in a case
+	maxCaseDomains = 32  // a count, per kind of report
 )
 
-// budgetSpan is what a budget is for.
-const budgetSpan = time.Hour
+// budgetWindow is the period that Policy.Budget applies to.
+const budgetWindow = time.Hour
 
-// State is everything that is remembered. Serialised: add fields, never rename or retype.
+// State is the workflow's state. Looks counts evaluations, and NextLook is the earliest time of
+// the next. It is stored in history: add fields, but never rename or retype them.
 type State struct {
 	Policy   Policy                      `json:"policy"`
 	Bans     map[string]map[string]int64 `json:"bans,omitempty"`  // as in Snapshot
 	Cases    map[string]Case             `json:"cases,omitempty"` // by namespace/name
-	Acts     []Act                       `json:"acts,omitempty"`  // of the last hour, the oldest first
+	Acts     []Act                       `json:"acts,omitempty"`  // within budgetWindow, oldest first
 	Revision int64                       `json:"revision,omitempty"`
 	Dropped  int64                       `json:"dropped,omitempty"`
 	Looks    int64                       `json:"looks,omitempty"`
@@ -48,46 +49,44 @@ type State struct {
 	pooledCases bool
 }
 
-// Case is what speaks against one instance. Domains are kept as their hash: only how
-// many there are counts. Serialised.
+// Case holds the recent reports about one instance. Domains are hashed, because only their
+// number matters.
 type Case struct {
 	activities.Accused
-	Bans map[string]int64 `json:"bans,omitempty"` // when last, in seconds since 1970
+	Bans map[string]int64 `json:"bans,omitempty"` // Unix time of the latest report, by domain hash
 	Slow map[string]int64 `json:"slow,omitempty"`
-	// Refused is why nothing was done so far, as it was told.
+	// Refused is the last refusal, stored so that it is counted only once.
 	Refused string `json:"refused,omitempty"`
 }
 
-// Act is a hold or a replacement that was asked for. Serialised.
+// Act records a requested hold or replacement.
 type Act struct {
 	Provider string    `json:"provider"`
 	Proxy    string    `json:"proxy"`
 	At       time.Time `json:"at"`
 }
 
-// absorb takes a batch over. It is pure.
-func (s *State) absorb(now time.Time, b Batch) {
-	s.listen(now, b)
-	s.tidy(now)
+func (s *State) applyAndPrune(now time.Time, b Batch) {
+	s.apply(now, b)
+	s.prune(now)
 }
 
-// listen remembers a batch; tidy has to follow. It costs what the batch holds, however
-// much is remembered. It is pure.
-func (s *State) listen(now time.Time, b Batch) {
-	s.Policy = b.Policy.bounded()
+// apply adds a batch in time proportional to its size. The caller must call prune afterwards.
+func (s *State) apply(now time.Time, b Batch) {
+	s.Policy = b.Policy.clamped()
 	for _, r := range b.Reports {
-		s.hear(now, r)
+		s.addReport(now, r)
 	}
 }
 
-// tidy drops what is over or too much. It costs what is remembered. It is pure.
-func (s *State) tidy(now time.Time) {
-	s.forget(now)
+// prune drops expired and excess entries, in time proportional to the size of the state.
+func (s *State) prune(now time.Time) {
+	s.expire(now)
 	s.shrink()
 }
 
-// hear remembers one report. What a clock that is ahead says is true now.
-func (s *State) hear(now time.Time, r Report) {
+// addReport stores one report. Future timestamps are clamped to now.
+func (s *State) addReport(now time.Time, r Report) {
 	at := r.At
 	if at.After(now) {
 		at = now
@@ -99,21 +98,21 @@ func (s *State) hear(now time.Time, r Report) {
 	if s.Cases == nil {
 		s.Cases = map[string]Case{}
 	}
-	of := activities.Accused{
+	id := activities.Accused{
 		Provider: r.Provider, Namespace: r.Namespace, Name: r.Name, UID: r.UID, MadeAt: r.MadeAt,
 	}
-	c, known := s.Cases[of.Key()]
-	if known && !c.Is(of) {
-		if c.MadeAt.After(of.MadeAt) {
-			return // about the instance before
+	c, known := s.Cases[id.Key()]
+	if known && !c.Is(id) {
+		if c.MadeAt.After(id.MadeAt) {
+			return // the report is about a previous instance
 		}
 		known = false
 	}
 	if !known {
-		c = Case{Accused: of, Bans: map[string]int64{}, Slow: map[string]int64{}}
+		c = Case{Accused: id, Bans: map[string]int64{}, Slow: map[string]int64{}}
 	}
-	c.note(r, at)
-	s.Cases[of.Key()] = c
+	c.addDomain(r, at)
+	s.Cases[id.Key()] = c
 }
 
 func (s *State) ban(domain, ip string, until int64) {
@@ -129,8 +128,7 @@ func (s *State) ban(domain, ip string, until int64) {
 	}
 }
 
-// note counts a domain once.
-func (c *Case) note(r Report, at time.Time) {
+func (c *Case) addDomain(r Report, at time.Time) {
 	if c.Bans == nil {
 		c.Bans = map[string]int64{}
 	}
@@ -141,20 +139,19 @@ func (c *Case) note(r Report, at time.Time) {
 	if r.Kind.Bans() {
 		seen = c.Bans
 	}
-	key := hashed(r.Domain)
-	if _, known := seen[key]; known || len(seen) < seenKept {
+	key := hashDomain(r.Domain)
+	if _, known := seen[key]; known || len(seen) < maxCaseDomains {
 		seen[key] = max(seen[key], at.Unix())
 	}
 }
 
-func hashed(domain string) string {
+func hashDomain(domain string) string {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(domain))
 	return strconv.FormatUint(h.Sum64(), 36)
 }
 
-// forget drops what is over.
-func (s *State) forget(now time.Time) {
+func (s *State) expire(now time.Time) {
 	for _, domain := range workflow.DeterministicKeys(s.Bans) {
 		for _, ip := range workflow.DeterministicKeys(s.Bans[domain]) {
 			if s.Bans[domain][ip] <= now.Unix() {
@@ -165,11 +162,11 @@ func (s *State) forget(now time.Time) {
 	from := now.Add(-s.Policy.Window).Unix()
 	for _, name := range workflow.DeterministicKeys(s.Cases) {
 		c := s.Cases[name]
-		if since(c.Bans, from)+since(c.Slow, from) == 0 {
+		if dropBefore(c.Bans, from)+dropBefore(c.Slow, from) == 0 {
 			delete(s.Cases, name)
 		}
 	}
-	s.Acts = slices.DeleteFunc(s.Acts, func(a Act) bool { return now.Sub(a.At) >= budgetSpan })
+	s.Acts = slices.DeleteFunc(s.Acts, func(a Act) bool { return now.Sub(a.At) >= budgetWindow })
 }
 
 func (s *State) unban(domain, ip string) {
@@ -180,8 +177,8 @@ func (s *State) unban(domain, ip string) {
 	s.Revision++
 }
 
-// since drops what was seen before, and returns how many are left.
-func since(seen map[string]int64, from int64) int {
+// dropBefore deletes the entries older than from, and returns how many remain.
+func dropBefore(seen map[string]int64, from int64) int {
 	for _, key := range workflow.DeterministicKeys(seen) {
 		if seen[key] < from {
 			delete(seen, key)
@@ -190,8 +187,7 @@ func since(seen map[string]int64, from int64) int {
 	return len(seen)
 }
 
-// last is when a case was last spoken of.
-func (c Case) last() (at int64) {
+func (c Case) lastReported() (at int64) {
 	for _, seen := range []map[string]int64{c.Bans, c.Slow} {
 		for _, key := range workflow.DeterministicKeys(seen) {
 			at = max(at, seen[key])
@@ -200,20 +196,20 @@ func (c Case) last() (at int64) {
 	return at
 }
 
-// bounded is the policy within what a state can hold, whoever sent it.
-func (p Policy) bounded() Policy {
+// clamped limits p to values that the state can hold. Signals are not otherwise validated.
+func (p Policy) clamped() Policy {
 	p.BanFor = min(max(p.BanFor, time.Minute), MaxBan)
 	p.Window = min(max(p.Window, time.Minute), MaxWindow)
 	p.HoldFor = min(max(p.HoldFor, time.Minute), MaxWindow)
-	p.Replace, p.Hold = min(max(p.Replace, 0), seenKept), min(max(p.Hold, 0), seenKept)
+	p.Replace, p.Hold = min(max(p.Replace, 0), maxCaseDomains), min(max(p.Hold, 0), maxCaseDomains)
 	p.Budget, p.Floor = min(max(p.Budget, 0), MaxBudget), min(max(p.Floor, 0), 100)
 	return p
 }
 
-// The most that a policy may say.
+// Upper limits of a Policy.
 const (
 	MaxBan       = 7 * 24 * time.Hour
 	MaxWindow    = 24 * time.Hour
-	MaxThreshold = seenKept
+	MaxThreshold = maxCaseDomains
 	MaxBudget    = 60
 )

@@ -5,13 +5,13 @@ import (
 	"strings"
 )
 
-// shownFindings is how many lines the Web UI shows; the result has more.
-const shownFindings = 20
+// maxShown limits the findings shown in the Temporal UI.
+const maxShown = 20
 
-// Markdown is what a person reads in the Web UI.
+// Markdown renders the result for the Temporal UI.
 func (r *Result) Markdown() string {
 	var b strings.Builder
-	b.WriteString("| provider | listed | living | young | doubts | orphans | deleted | |\n" +
+	b.WriteString("| provider | listed | owned | too new | uncertain | orphans | deleted | |\n" +
 		"|---|---|---|---|---|---|---|---|\n")
 	for _, s := range r.Sweeps {
 		note := s.Refused
@@ -19,9 +19,9 @@ func (r *Result) Markdown() string {
 			note = "skipped: " + s.Fault.Text
 		}
 		fmt.Fprintf(&b, "| %s | %d | %d | %d | %d | %d | %d | %s |\n",
-			s.Provider, s.Listed, s.Living, s.Young, s.Doubts, s.Convicts, s.Deleted, cell(note))
+			s.Provider, s.Listed, s.Living, s.Young, s.Doubts, s.Convicts, s.Deleted, escapeCell(note))
 	}
-	left := shownFindings
+	left := maxShown
 	for _, s := range r.Sweeps {
 		for _, f := range s.Findings[:min(left, len(s.Findings))] {
 			fmt.Fprintf(&b, "\n- `%s` (%s) of %s: **%s**, %s", f.ID, f.Kind, f.Owner, f.Why, f.Proof)
@@ -34,5 +34,4 @@ func (r *Result) Markdown() string {
 	return b.String()
 }
 
-// cell keeps a text inside its cell of a table.
-func cell(text string) string { return strings.NewReplacer("|", "\\|", "\n", " ").Replace(text) }
+func escapeCell(text string) string { return strings.NewReplacer("|", "\\|", "\n", " ").Replace(text) }

@@ -1,6 +1,5 @@
-// Package gc is the workflow that collects orphans: what no proxy owns any more. It
-// sweeps every provider on its own, so that one that hangs or fails does not stall the
-// others. It may import api/v1, activities and the provider contract. Start reading at Run.
+// Package gc implements the workflow that deletes orphans: resources that no proxy owns.
+// Providers are swept independently, so one that hangs or fails does not block the others.
 package gc
 
 import (
@@ -15,84 +14,83 @@ import (
 	"github.com/egressfleet/egressfleet/activities"
 )
 
-// Names on the wire.
+// Names stored in Temporal, which must not change.
 const (
 	WorkflowType = "OrphanGC"
-	// Schedule is the ID of its schedule, and what the IDs of its runs begin with.
+	// Schedule is the schedule's ID and the prefix of its workflow IDs.
 	Schedule = "orphan-gc"
-	// ErrRefused is the type of the error of a run that would have deleted more than
-	// can be right. Its detail is the Result.
+	// ErrRefused is the error type of a run that exceeded the delete limit. Its details hold the
+	// Result.
 	ErrRefused = "TooManyOrphans"
 )
 
 const (
-	// Interval is how often the schedule runs it.
+	// Interval is the default time between runs.
 	Interval = 10 * time.Minute
-	// Within bounds one run.
+	// Within is the timeout of one run.
 	Within = 20 * time.Minute
 )
 
-// Input says which providers to sweep, and how; the zero one is what the schedule asks.
+// Input is the workflow's input. The options are passed to SweepOrphans; scheduled runs use the
+// defaults.
 type Input struct {
-	Providers []string      `json:"providers,omitempty"` // all that are configured, unless set
+	Providers []string      `json:"providers,omitempty"` // defaults to all
 	Plan      bool          `json:"plan,omitempty"`
 	Force     bool          `json:"force,omitempty"`
 	Unproven  bool          `json:"includeUnproven,omitempty"`
 	MinAge    time.Duration `json:"minAge,omitempty"`
-	// Everything tells also of what is kept without a doubt.
+	// Everything also lists the resources that are owned or too new to collect.
 	Everything bool `json:"everything,omitempty"`
 }
 
-// Result is what the sweeps saw, kept and deleted, and why; one for each provider, in
-// the order of their names.
+// Result has one entry per provider, sorted by name.
 type Result struct {
 	Sweeps []Sweep `json:"sweeps"`
 }
 
-// Sweep is one provider's report, or why there is none: nothing was deleted then.
+// Sweep holds one provider's report, or the error that prevented the sweep.
 type Sweep struct {
 	activities.SweepReport
 	Fault *activities.Fault `json:"fault,omitempty"`
 }
 
-var orphans *activities.Orphans // nil on purpose: only its method names are used
+var acts *activities.Orphans // nil: only the method names are used
 
 const (
-	// sweepAttempt ends a sweep before the next run is due: a backend that hangs must
-	// not hold up the sweeps of the others.
-	sweepAttempt = 10 * time.Minute
-	sweepTotal   = 15 * time.Minute
-	namesTotal   = time.Minute
+	// attemptTimeout matches Interval, so that a hung backend does not delay the next run.
+	attemptTimeout = 10 * time.Minute
+	totalTimeout   = 15 * time.Minute
+	namesTimeout   = time.Minute
 )
 
-// Run sweeps every provider at once. It fails when a sweep was refused: that is a fault
-// somebody has to look at.
+// Run sweeps the providers concurrently. It fails if a sweep is refused, which needs an
+// operator.
 func Run(ctx workflow.Context, in Input) (Result, error) {
 	names := in.Providers
 	if len(names) == 0 {
-		if err := workflow.ExecuteActivity(short(ctx), orphans.ProviderNames).Get(ctx, &names); err != nil {
+		if err := workflow.ExecuteActivity(withNamesOptions(ctx), acts.ProviderNames).Get(ctx, &names); err != nil {
 			return Result{}, err
 		}
 	}
-	names = slices.Compact(slices.Sorted(slices.Values(names))) // named twice is swept once
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	sweeps := make([]workflow.Future, len(names))
 	for i, name := range names {
-		ctx := activities.WithBackground(ctx, "sweep "+name, sweepAttempt, sweepTotal)
-		sweeps[i] = workflow.ExecuteActivity(ctx, orphans.SweepOrphans, activities.SweepInput{
+		ctx := activities.WithBackground(ctx, "sweep "+name, attemptTimeout, totalTimeout)
+		sweeps[i] = workflow.ExecuteActivity(ctx, acts.SweepOrphans, activities.SweepInput{
 			Provider: name, Plan: in.Plan, Force: in.Force, Unproven: in.Unproven, MinAge: in.MinAge,
 			Everything: in.Everything,
 		})
 	}
 	var r Result
 	for i, name := range names {
-		r.Sweeps = append(r.Sweeps, sweepOf(ctx, name, sweeps[i]))
+		r.Sweeps = append(r.Sweeps, awaitSweep(ctx, name, sweeps[i]))
 	}
-	r.cut()
+	r.truncate()
 	workflow.SetCurrentDetails(ctx, r.Markdown())
-	return r, r.refused(in.Plan)
+	return r, r.refusalError(in.Plan)
 }
 
-func sweepOf(ctx workflow.Context, name string, f workflow.Future) Sweep {
+func awaitSweep(ctx workflow.Context, name string, f workflow.Future) Sweep {
 	s := Sweep{SweepReport: activities.SweepReport{Provider: name}}
 	if err := f.Get(ctx, &s.SweepReport); err != nil {
 		fault := activities.FaultOf(err)
@@ -101,8 +99,8 @@ func sweepOf(ctx workflow.Context, name string, f workflow.Future) Sweep {
 	return s
 }
 
-// cut keeps the first findings of all sweeps and counts the others.
-func (r *Result) cut() {
+// truncate applies one payload budget to all reports.
+func (r *Result) truncate() {
 	budget := activities.ReportBudget()
 	for i := range r.Sweeps {
 		s := &r.Sweeps[i]
@@ -112,22 +110,22 @@ func (r *Result) cut() {
 	}
 }
 
-// refused is the error of a run in which a sweep was refused; a plan only says so.
-func (r *Result) refused(plan bool) error {
-	var faults []error
+// refusalError returns an ErrRefused error if any sweep was refused, except in a dry run.
+func (r *Result) refusalError(plan bool) error {
+	var errs []error
 	for _, s := range r.Sweeps {
 		if s.Refused != "" {
-			faults = append(faults, fmt.Errorf("%s: %s", s.Provider, s.Refused))
+			errs = append(errs, fmt.Errorf("%s: %s", s.Provider, s.Refused))
 		}
 	}
-	if plan || len(faults) == 0 {
+	if plan || len(errs) == 0 {
 		return nil
 	}
-	return temporal.NewNonRetryableApplicationError(errors.Join(faults...).Error(), ErrRefused, nil, *r)
+	return temporal.NewNonRetryableApplicationError(errors.Join(errs...).Error(), ErrRefused, nil, *r)
 }
 
-func short(ctx workflow.Context) workflow.Context {
+func withNamesOptions(ctx workflow.Context) workflow.Context {
 	return workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
-		StartToCloseTimeout: namesTotal, ScheduleToCloseTimeout: namesTotal, Summary: "which providers there are",
+		StartToCloseTimeout: namesTimeout, ScheduleToCloseTimeout: namesTimeout, Summary: "list providers",
 	})
 }

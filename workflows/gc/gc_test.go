@@ -15,30 +15,30 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/gc"
 )
 
-// run sweeps with hands that answer as a test says, and returns which providers were swept.
+// run executes the workflow with a stubbed SweepOrphans, and also returns the stub's inputs.
 func run(
-	t *testing.T, in gc.Input, answer func(activities.SweepInput) activities.SweepReport,
+	t *testing.T, in gc.Input, stub func(activities.SweepInput) activities.SweepReport,
 ) (r gc.Result, swept []activities.SweepInput) {
 	t.Helper()
 	env := workflowenv.New()
 	env.RegisterActivityWithOptions(func(context.Context) ([]string, error) { return []string{"b", "a"}, nil },
 		activity.RegisterOptions{Name: "ProviderNames"})
-	asked := make(chan activities.SweepInput, 100)
+	inputs := make(chan activities.SweepInput, 100)
 	env.RegisterActivityWithOptions(func(_ context.Context, in activities.SweepInput) (activities.SweepReport, error) {
-		asked <- in
-		return answer(in), nil
+		inputs <- in
+		return stub(in), nil
 	}, activity.RegisterOptions{Name: "SweepOrphans"})
 	env.ExecuteWorkflow(gc.Run, in)
 	require.NoError(t, env.GetWorkflowError())
 	require.NoError(t, env.GetWorkflowResult(&r))
-	close(asked)
-	for in := range asked {
+	close(inputs)
+	for in := range inputs {
 		swept = append(swept, in)
 	}
 	return r, swept
 }
 
-func TestWhatASweepIsAskedFor(t *testing.T) {
+func TestRun_PassesInputToEachProvider(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		in   gc.Input
@@ -59,17 +59,17 @@ func TestWhatASweepIsAskedFor(t *testing.T) {
 			})
 			require.ElementsMatch(t, tc.want, swept)
 			for i, s := range r.Sweeps {
-				require.Equal(t, tc.want[i].Provider, s.Provider, "in the order of their names")
+				require.Equal(t, tc.want[i].Provider, s.Provider, "sorted by name")
 			}
 		})
 	}
 }
 
-func TestAResultOfManyProvidersIsBounded(t *testing.T) {
+func TestRun_LimitsResultSize(t *testing.T) {
 	t.Parallel()
-	const many, each = 10, 130 // as much as one report may hold, each
+	const count, each = 10, 130 // each report alone fits the budget
 	var names []string
-	for i := range many {
+	for i := range count {
 		names = append(names, fmt.Sprintf("p%02d", i))
 	}
 	r, _ := run(t, gc.Input{Providers: names}, func(in activities.SweepInput) (report activities.SweepReport) {
@@ -82,11 +82,11 @@ func TestAResultOfManyProvidersIsBounded(t *testing.T) {
 	raw, err := json.Marshal(r)
 	require.NoError(t, err)
 	require.Less(t, len(raw), 256<<10)
-	told := 0
+	total := 0
 	for _, s := range r.Sweeps {
-		told += len(s.Findings) + s.Unlisted
+		total += len(s.Findings) + s.Unlisted
 	}
-	require.Equal(t, many*each, told)
+	require.Equal(t, count*each, total)
 	require.NotEmpty(t, r.Sweeps[0].Findings)
 	require.Less(t, len(r.Markdown()), 64<<10)
 }

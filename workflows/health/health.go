@@ -1,7 +1,5 @@
-// Package health is the workflow of one health round: batches of real probes, a verdict
-// only for proxies that changed, and replacements within a budget where a spec asks for
-// them. It may import api/v1, activities and the provider contract. Start reading at
-// Run; decide.go says what is replaced.
+// Package health implements the health round workflow. It probes the running proxies in batches,
+// and replaces those that have been unhealthy for longer than their spec allows.
 package health
 
 import (
@@ -13,73 +11,73 @@ import (
 	"github.com/egressfleet/egressfleet/activities"
 )
 
-// Names on the wire.
+// Names stored in Temporal, which must not change.
 const (
 	WorkflowType = "HealthRound"
-	// Schedule is the ID of its schedule, and what the IDs of its runs begin with.
+	// Schedule is the schedule's ID and the prefix of its workflow IDs.
 	Schedule = "health-round"
 )
 
 const (
-	// Interval is how often the schedule runs it.
+	// Interval is the default time between runs.
 	Interval = time.Minute
-	// Within bounds one run.
+	// Within is the timeout of one run.
 	Within = 3 * time.Minute
 
-	pagesWithin   = time.Minute
-	batchWithin   = 90 * time.Second
-	batchTotal    = 2 * time.Minute
-	replaceWithin = 30 * time.Second
+	pagesTimeout        = time.Minute
+	batchAttemptTimeout = 90 * time.Second
+	batchTotalTimeout   = 2 * time.Minute
+	shortTimeout        = 30 * time.Second
 
 	// BudgetPerProvider limits concurrent replacements on a worker that does not apply the
-	// disruption budget. See activities.ProxyLister.
+	// disruption budget. See healthactivity.ProxyLister.
 	BudgetPerProvider = 1
 
-	// candidates is how many failing proxies are passed on: the first may be gone, or
-	// not to be asked.
-	candidates = 20
+	// maxCandidates limits the failing proxies passed to ReplaceFailing. Some may be gone or may
+	// reject the request.
+	maxCandidates = 20
 
-	changesKept = 200
+	maxChanges = 200
 )
 
 // Input is empty: every running proxy is probed.
 type Input struct{}
 
-// Result is what a round came to.
+// Result summarises a round.
 type Result struct {
 	Probed    int                 `json:"probed"`
-	Providers []Provider          `json:"providers,omitempty"` // by name
+	Providers []Provider          `json:"providers,omitempty"` // sorted by name
 	Reasons   map[string]int      `json:"reasons,omitempty"`
 	Changed   []activities.Change `json:"changed,omitempty"`
-	Unlisted  int                 `json:"unlisted,omitempty"` // changes that are not listed
-	Untold    int                 `json:"untold,omitempty"`   // changes that could not be told
-	Faults    []activities.Fault  `json:"faults,omitempty"`   // batches that failed
+	Unlisted  int                 `json:"unlisted,omitempty"` // entries dropped from Changed
+	Untold    int                 `json:"untold,omitempty"`   // failed signals
+	Faults    []activities.Fault  `json:"faults,omitempty"`   // failed batches
 }
 
-// Provider is the part of a round that is about one provider.
+// Provider is one provider's result.
 type Provider struct {
 	Name    string           `json:"name"`
 	Tally   activities.Tally `json:"tally"`
-	Breaker bool             `json:"breaker,omitempty"` // open: nothing is replaced
-	// Failing are the proxies whose spec asks for another instance by now.
+	Breaker bool             `json:"breaker,omitempty"` // replacements are suspended
+	// Failing counts the proxies that are due for replacement.
 	Failing  int               `json:"failing,omitempty"`
 	Replaced []string          `json:"replaced,omitempty"`
 	Fault    *activities.Fault `json:"fault,omitempty"`
 }
 
-var hands *activities.Health // nil on purpose: only its method names are used
+var acts *activities.Health // nil: only the method names are used
 
-// Run probes every running proxy once, in batches side by side.
+// Run probes every running proxy once, in concurrent batches.
 func Run(ctx workflow.Context, _ Input) (Result, error) {
 	var pages [][]byte
-	planned := activities.WithBackground(ctx, "how many batches there are", pagesWithin, pagesWithin)
-	if err := workflow.ExecuteActivity(planned, hands.HealthPages).Get(ctx, &pages); err != nil {
+	pagesCtx := activities.WithBackground(ctx, "plan batches", pagesTimeout, pagesTimeout)
+	if err := workflow.ExecuteActivity(pagesCtx, acts.HealthPages).Get(ctx, &pages); err != nil {
 		return Result{}, err
 	}
 	batches := make([]workflow.Future, len(pages))
-	for i, begins := range pages {
-		batch := activities.WithBackground(ctx, "probe a batch", batchWithin, batchTotal)
-		batches[i] = workflow.ExecuteActivity(batch, hands.ProbeBatch, begins)
+	for i, cursor := range pages {
+		batchCtx := activities.WithBackground(ctx, "probe a batch", batchAttemptTimeout, batchTotalTimeout)
+		batches[i] = workflow.ExecuteActivity(batchCtx, acts.ProbeBatch, cursor)
 	}
 	var reports []activities.BatchReport
 	r := Result{Reasons: map[string]int{}}
@@ -91,16 +89,16 @@ func Run(ctx workflow.Context, _ Input) (Result, error) {
 		}
 		reports = append(reports, report)
 	}
-	r.sum(reports)
+	r.merge(reports)
 	for i, p := range r.Providers {
 		r.Providers[i] = replace(ctx, p, failingOf(p, reports))
 	}
-	note(ctx, r.Providers)
+	recordMetrics(ctx, r.Providers)
 	workflow.SetCurrentDetails(ctx, r.Markdown())
 	return r, nil
 }
 
-// replace asks for the replacements of a provider, if there are any to ask for.
+// replace requests the replacement of failing proxies, unless the breaker is open.
 func replace(ctx workflow.Context, p Provider, failing []activities.Failing) Provider {
 	p.Failing = len(failing)
 	if len(failing) == 0 || p.Breaker {
@@ -108,11 +106,11 @@ func replace(ctx workflow.Context, p Provider, failing []activities.Failing) Pro
 	}
 	var out activities.Replaced
 	in := activities.Replacement{
-		Provider: p.Name, Failing: failing[:min(len(failing), candidates)], Budget: BudgetPerProvider,
+		Provider: p.Name, Failing: failing[:min(len(failing), maxCandidates)], Budget: BudgetPerProvider,
 		Round: workflow.GetInfo(ctx).WorkflowExecution.RunID,
 	}
-	asking := activities.WithBackground(ctx, "replace what is unhealthy on "+p.Name, replaceWithin, replaceWithin)
-	if err := workflow.ExecuteActivity(asking, hands.ReplaceFailing, in).Get(ctx, &out); err != nil {
+	actCtx := activities.WithBackground(ctx, "replace unhealthy proxies on "+p.Name, shortTimeout, shortTimeout)
+	if err := workflow.ExecuteActivity(actCtx, acts.ReplaceFailing, in).Get(ctx, &out); err != nil {
 		fault := activities.FaultOf(err)
 		p.Fault = &fault
 	}
@@ -120,22 +118,21 @@ func replace(ctx workflow.Context, p Provider, failing []activities.Failing) Pro
 	return p
 }
 
-// note shows the round in the metrics of a worker. That it cannot is no fault of the round.
-func note(ctx workflow.Context, providers []Provider) {
-	notes := make([]activities.ProviderHealthNote, len(providers))
+// recordMetrics is best effort: an error does not fail the round.
+func recordMetrics(ctx workflow.Context, providers []Provider) {
+	summaries := make([]activities.ProviderHealthNote, len(providers))
 	for i, p := range providers {
-		notes[i] = activities.ProviderHealthNote{
+		summaries[i] = activities.ProviderHealthNote{
 			Provider: p.Name, Tally: p.Tally, Breaker: p.Breaker, Replaced: len(p.Replaced),
 		}
 	}
-	noting := activities.WithBackground(ctx, "show the round in the metrics", replaceWithin, replaceWithin)
-	if err := workflow.ExecuteActivity(noting, hands.NoteHealth, notes).Get(ctx, nil); err != nil {
-		workflow.GetLogger(ctx).Warn("the round is not in the metrics", "error", err)
+	actCtx := activities.WithBackground(ctx, "record metrics", shortTimeout, shortTimeout)
+	if err := workflow.ExecuteActivity(actCtx, acts.NoteHealth, summaries).Get(ctx, nil); err != nil {
+		workflow.GetLogger(ctx).Warn("failed to record health metrics", "error", err)
 	}
 }
 
-// sum puts the batches together.
-func (r *Result) sum(reports []activities.BatchReport) {
+func (r *Result) merge(reports []activities.BatchReport) {
 	tallies := map[string]activities.Tally{}
 	var names []string
 	for _, report := range reports {
@@ -157,7 +154,7 @@ func (r *Result) sum(reports []activities.BatchReport) {
 	for _, name := range names {
 		r.Providers = append(r.Providers, Provider{Name: name, Tally: tallies[name], Breaker: tallies[name].BreakerOpen()})
 	}
-	if more := len(r.Changed) - changesKept; more > 0 {
-		r.Changed, r.Unlisted = r.Changed[:changesKept], r.Unlisted+more
+	if excess := len(r.Changed) - maxChanges; excess > 0 {
+		r.Changed, r.Unlisted = r.Changed[:maxChanges], r.Unlisted+excess
 	}
 }

@@ -18,8 +18,8 @@ var errInjected = temporal.NewNonRetryableApplicationError("injected", "test", n
 
 // round stubs the activities. An empty batch fails, as do replacements on provider "broken".
 type round struct {
-	batches []activities.BatchReport
-	notes   []activities.ProviderHealthNote
+	batches   []activities.BatchReport
+	summaries []activities.ProviderHealthNote
 }
 
 func (r *round) HealthPages(context.Context) (pages [][]byte, _ error) {
@@ -46,8 +46,8 @@ func (*round) ReplaceFailing(_ context.Context, in activities.Replacement) (out 
 	return out, nil
 }
 
-func (r *round) NoteHealth(_ context.Context, notes []activities.ProviderHealthNote) error {
-	r.notes = notes
+func (r *round) NoteHealth(_ context.Context, summaries []activities.ProviderHealthNote) error {
+	r.summaries = summaries
 	return errInjected // must not fail the round
 }
 
@@ -58,7 +58,7 @@ func run(t *testing.T, batches ...activities.BatchReport) (result health.Result,
 	env.ExecuteWorkflow(health.Run, health.Input{})
 	require.NoError(t, env.GetWorkflowError())
 	require.NoError(t, env.GetWorkflowResult(&result))
-	return result, r.notes
+	return result, r.summaries
 }
 
 // batch reports one failing proxy for each start time, named after it.
@@ -86,11 +86,11 @@ func TestRun_ReplacesLongestFailingFirst(t *testing.T) {
 
 func TestRun_OpensBreakerPerProviderAcrossBatches(t *testing.T) {
 	t.Parallel()
-	r, notes := run(t, batch("a", 0, 1), batch("a", 1, 2), batch("b", 9, 3))
+	r, summaries := run(t, batch("a", 0, 1), batch("a", 1, 2), batch("b", 9, 3))
 	require.Equal(t, []activities.ProviderHealthNote{
 		{Provider: "a", Tally: activities.Tally{Passed: 1, Failed: 2}, Breaker: true},
 		{Provider: "b", Tally: activities.Tally{Passed: 9, Failed: 1}, Replaced: 1},
-	}, notes)
+	}, summaries)
 	require.Contains(t, r.Markdown(), "**open**")
 }
 

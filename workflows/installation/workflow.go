@@ -1,7 +1,6 @@
-// Package installation is the birth record of an installation: a workflow that is
-// started once and never ends. A missing owner only proves an orphan when the
-// instance is younger than this record, for a lost database has lost it, too. It
-// imports nothing of ours but api/v1. Start reading at Run.
+// Package installation implements the installation record, a workflow that starts once and never
+// completes. Its start time dates the database. A missing owner proves that an instance is an
+// orphan only if the instance is newer than the record.
 package installation
 
 import (
@@ -15,17 +14,17 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Names on the wire. Changing one loses the birth record.
+// Names stored in Temporal. Changing one loses the record.
 const (
 	WorkflowType = "Installation"
 	idPrefix     = "installation/"
 	errInvalid   = "InvalidInput"
 )
 
-// WorkflowID is the only place where the ID is written.
+// WorkflowID returns the ID of an installation's record.
 func WorkflowID(installation string) string { return idPrefix + installation }
 
-// NameOf is the only place where the ID is read.
+// NameOf is the inverse of WorkflowID.
 func NameOf(workflowID string) (string, error) {
 	name, ok := strings.CutPrefix(workflowID, idPrefix)
 	if !ok || !v1.IsName(name) {
@@ -34,8 +33,7 @@ func NameOf(workflowID string) (string, error) {
 	return name, nil
 }
 
-// Run keeps the record until somebody cancels it. Its start time is the birth of the
-// installation, so it never continues as new.
+// Run blocks until it is cancelled. It never continues as new, which would reset its start time.
 func Run(ctx workflow.Context) error {
 	info := workflow.GetInfo(ctx)
 	name, err := NameOf(info.WorkflowExecution.ID)
@@ -43,7 +41,7 @@ func Run(ctx workflow.Context) error {
 		return temporal.NewNonRetryableApplicationError(err.Error(), errInvalid, nil)
 	}
 	workflow.SetCurrentDetails(ctx, fmt.Sprintf(
-		"Birth record of installation `%s`, made %s. It stays open: without it, orphan collection keeps every "+
+		"Record of installation `%s`, created %s. Leave it running: without it, garbage collection keeps every "+
 			"instance whose owner it cannot find.", name, info.WorkflowStartTime.UTC().Format(time.RFC3339)))
 	return workflow.Await(ctx, func() bool { return false })
 }

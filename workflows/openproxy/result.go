@@ -9,16 +9,16 @@ import (
 	"github.com/egressfleet/egressfleet/activities"
 )
 
-// Result is what a check came to. Serialised.
+// Result summarises a check. Asked is the number of proxies covered.
 type Result struct {
 	Asked          int                            `json:"asked"`
-	NoSecondProber bool                           `json:"noSecondProber,omitempty"` // for one page at least
+	NoSecondProber bool                           `json:"noSecondProber,omitempty"` // for at least one page
 	Counts         map[string]activities.Openings `json:"counts,omitempty"`         // by provider
 	Open           []string                       `json:"open,omitempty"`           // namespace/name
 	Changed        []activities.OpenProxyChange   `json:"changed,omitempty"`
-	Unlisted       int                            `json:"unlisted,omitempty"` // lines of both lists that are left out
-	Untold         int                            `json:"untold,omitempty"`   // changes that could not be told
-	Faults         []activities.Fault             `json:"faults,omitempty"`   // pages that failed
+	Unlisted       int                            `json:"unlisted,omitempty"` // dropped from Open and Changed
+	Untold         int                            `json:"untold,omitempty"`   // failed signals
+	Faults         []activities.Fault             `json:"faults,omitempty"`   // failed pages
 }
 
 func (r *Result) add(report activities.OpenProxyReport) {
@@ -27,19 +27,19 @@ func (r *Result) add(report activities.OpenProxyReport) {
 	r.Open = append(r.Open, report.Open...)
 	r.Changed = append(r.Changed, report.Changed...)
 	for _, name := range workflow.DeterministicKeys(report.Counts) {
-		more, n := report.Counts[name], r.Counts[name]
-		n.Open, n.Closed, n.Unknown = n.Open+more.Open, n.Closed+more.Closed, n.Unknown+more.Unknown
+		page, n := report.Counts[name], r.Counts[name]
+		n.Open, n.Closed, n.Unknown = n.Open+page.Open, n.Closed+page.Closed, n.Unknown+page.Unknown
 		r.Counts[name] = n
 	}
 }
 
-// cut keeps a result within what a history takes.
-func (r *Result) cut() {
-	r.Unlisted = max(0, len(r.Open)-linesKept) + max(0, len(r.Changed)-linesKept)
-	r.Open, r.Changed = r.Open[:min(len(r.Open), linesKept)], r.Changed[:min(len(r.Changed), linesKept)]
+// truncate limits the payload size.
+func (r *Result) truncate() {
+	r.Unlisted = max(0, len(r.Open)-maxListed) + max(0, len(r.Changed)-maxListed)
+	r.Open, r.Changed = r.Open[:min(len(r.Open), maxListed)], r.Changed[:min(len(r.Changed), maxListed)]
 }
 
-// Markdown is what a person reads in the Web UI.
+// Markdown renders the result for the Temporal UI.
 func (r Result) Markdown() string {
 	var b strings.Builder
 	b.WriteString("| provider | open | closed | unknown |\n|---|---|---|---|\n")
@@ -48,7 +48,7 @@ func (r Result) Markdown() string {
 		fmt.Fprintf(&b, "| %s | %d | %d | %d |\n", name, n.Open, n.Closed, n.Unknown)
 	}
 	if r.NoSecondProber {
-		b.WriteString("\n**No second prober** has taken the check up: a worker with the role outside has to run\n")
+		b.WriteString("\n**No second prober** picked up the check; start a worker with the role outside\n")
 	}
 	for _, name := range r.Open {
 		fmt.Fprintf(&b, "\n- **open**: %s", name)

@@ -1,6 +1,5 @@
-// Package providercheck is the workflow that asks every provider whether its backend
-// could be used right now. It tells what changed since the run before. It may import
-// api/v1, activities and the provider contract. Start reading at Run.
+// Package providercheck implements the workflow that checks whether each provider's backend is
+// usable, and logs changes since the previous run.
 package providercheck
 
 import (
@@ -15,56 +14,56 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Names on the wire.
+// Names stored in Temporal, which must not change.
 const (
 	WorkflowType = "ProviderCheck"
-	// Schedule is the ID of its schedule, and what the IDs of its runs begin with.
+	// Schedule is the schedule's ID and the prefix of its workflow IDs.
 	Schedule = "provider-check"
 )
 
 const (
-	// Interval is how often the schedule runs it.
+	// Interval is the default time between runs.
 	Interval = 2 * time.Minute
-	// Within bounds one run.
+	// Within is the timeout of one run.
 	Within = 2 * time.Minute
 
-	attempt = 45 * time.Second
-	total   = 90 * time.Second
+	attemptTimeout = 45 * time.Second
+	totalTimeout   = 90 * time.Second
 )
 
-// Input says which providers to check; all that are configured, unless set.
+// Input is the workflow's input. Providers defaults to all.
 type Input struct {
 	Providers []string `json:"providers,omitempty"`
 }
 
-// Result is what the checks found.
+// Result holds the status of every checked provider.
 type Result struct {
 	At          time.Time                   `json:"at"`
 	Providers   []activities.ProviderHealth `json:"providers"`
 	Transitions []Transition                `json:"transitions,omitempty"`
 }
 
-// Transition is a target that is not as it was at the run before.
+// Transition is a change in a target's reason since the previous run.
 type Transition struct {
 	Provider string `json:"provider"`
 	Target   string `json:"target"`
-	From     string `json:"from,omitempty"` // a reason; empty for a target that is new
-	To       string `json:"to,omitempty"`   // empty for one that is there no more
+	From     string `json:"from,omitempty"` // empty for a new target
+	To       string `json:"to,omitempty"`   // empty for a removed target
 	Message  string `json:"message,omitempty"`
 }
 
-var hands *activities.Checks // nil on purpose: only its method names are used
+var acts *activities.Checks // nil: only the method names are used
 
 // Run checks every provider once.
 func Run(ctx workflow.Context, in Input) (Result, error) {
 	ctx = workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
-		// No heartbeat: a round is bounded by itself, and one provider that hangs must not
-		// take the answers of the others along.
-		StartToCloseTimeout: attempt, ScheduleToCloseTimeout: total, Summary: "check every provider",
+		// No heartbeat timeout: the activity limits its own duration, and one hung provider must
+		// not discard the others' results.
+		StartToCloseTimeout: attemptTimeout, ScheduleToCloseTimeout: totalTimeout, Summary: "check every provider",
 		Priority: temporal.Priority{PriorityKey: activities.PriorityRead},
 	})
 	r := Result{}
-	if err := workflow.ExecuteActivity(ctx, hands.CheckProviders, in.Providers).Get(ctx, &r.Providers); err != nil {
+	if err := workflow.ExecuteActivity(ctx, acts.CheckProviders, in.Providers).Get(ctx, &r.Providers); err != nil {
 		return r, err
 	}
 	r.At = workflow.Now(ctx)
@@ -80,39 +79,38 @@ func Run(ctx workflow.Context, in Input) (Result, error) {
 	return r, nil
 }
 
-// transitions compares two rounds, in the order of the later one; what is gone comes
-// last. It is pure.
-func transitions(before, now []activities.ProviderHealth) (out []Transition) {
-	was, order := reasons(before)
-	is, _ := reasons(now)
-	for _, h := range now {
+// transitions returns the changes in the order of after, followed by the removed targets.
+func transitions(before, after []activities.ProviderHealth) (out []Transition) {
+	previous, order := reasons(before)
+	current, _ := reasons(after)
+	for _, h := range after {
 		for _, t := range h.Targets {
 			key := [2]string{h.Provider, t.Target}
-			if from := was[key]; from != t.Reason {
+			if from := previous[key]; from != t.Reason {
 				out = append(out, Transition{h.Provider, t.Target, from, t.Reason, t.Message})
 			}
 		}
 	}
 	for _, key := range order {
-		if _, there := is[key]; !there {
-			out = append(out, Transition{Provider: key[0], Target: key[1], From: was[key]})
+		if _, ok := current[key]; !ok {
+			out = append(out, Transition{Provider: key[0], Target: key[1], From: previous[key]})
 		}
 	}
 	return out
 }
 
-func reasons(round []activities.ProviderHealth) (of map[[2]string]string, order [][2]string) {
-	of = map[[2]string]string{}
-	for _, h := range round {
+func reasons(results []activities.ProviderHealth) (byTarget map[[2]string]string, order [][2]string) {
+	byTarget = map[[2]string]string{}
+	for _, h := range results {
 		for _, t := range h.Targets {
 			key := [2]string{h.Provider, t.Target}
-			of[key], order = t.Reason, append(order, key)
+			byTarget[key], order = t.Reason, append(order, key)
 		}
 	}
-	return of, order
+	return byTarget, order
 }
 
-// Markdown is what a person reads in the Web UI.
+// Markdown renders the result for the Temporal UI.
 func (r Result) Markdown() string {
 	var b strings.Builder
 	b.WriteString("| provider | target | | reason | |\n|---|---|---|---|---|\n")
@@ -121,14 +119,14 @@ func (r Result) Markdown() string {
 			fmt.Fprintf(&b, "| %s | | | unsupported | it has no check |\n", h.Provider)
 		}
 		for _, t := range h.Targets {
-			fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", h.Provider, t.Target, ready(t), t.Reason,
+			fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", h.Provider, t.Target, readyLabel(t), t.Reason,
 				strings.NewReplacer("|", "\\|", "\n", " ").Replace(t.Message))
 		}
 	}
 	return b.String()
 }
 
-func ready(t providers.TargetStatus) string {
+func readyLabel(t providers.TargetStatus) string {
 	if t.Ready {
 		return "ready"
 	}

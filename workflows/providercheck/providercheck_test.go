@@ -14,35 +14,34 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 )
 
-func TestTransitions(t *testing.T) {
+func TestTransitions_ComparesRuns(t *testing.T) {
 	t.Parallel()
-	of := func(targets ...providers.TargetStatus) []activities.ProviderHealth {
+	result := func(targets ...providers.TargetStatus) []activities.ProviderHealth {
 		return []activities.ProviderHealth{{Provider: "p", Supported: true, Targets: targets}}
 	}
 	up := providers.TargetStatus{Target: "a", Ready: true, Reason: providers.ReasonReachable}
 	down := providers.TargetStatus{Target: "a", Reason: providers.ReasonTimeout, Message: "after 5 s"}
 	refused := providers.TargetStatus{Target: "a", Reason: providers.ReasonForbidden}
 	for name, tc := range map[string]struct {
-		before, now []activities.ProviderHealth
-		want        []Transition
+		before, after []activities.ProviderHealth
+		want          []Transition
 	}{
-		"nothing":          {of(up), of(up), nil},
-		"down":             {of(up), of(down), []Transition{{"p", "a", "Reachable", "Timeout", "after 5 s"}}},
-		"another reason":   {of(down), of(refused), []Transition{{"p", "a", "Timeout", "Forbidden", ""}}},
-		"a new one":        {nil, of(up), []Transition{{"p", "a", "", "Reachable", ""}}},
-		"one that is gone": {of(up), of(), []Transition{{"p", "a", "Reachable", "", ""}}},
-		"a provider gone":  {of(up), nil, []Transition{{"p", "a", "Reachable", "", ""}}},
+		"nothing":          {result(up), result(up), nil},
+		"down":             {result(up), result(down), []Transition{{"p", "a", "Reachable", "Timeout", "after 5 s"}}},
+		"reason changed":   {result(down), result(refused), []Transition{{"p", "a", "Timeout", "Forbidden", ""}}},
+		"target added":     {nil, result(up), []Transition{{"p", "a", "", "Reachable", ""}}},
+		"target removed":   {result(up), result(), []Transition{{"p", "a", "Reachable", "", ""}}},
+		"provider removed": {result(up), nil, []Transition{{"p", "a", "Reachable", "", ""}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, tc.want, transitions(tc.before, tc.now))
+			require.Equal(t, tc.want, transitions(tc.before, tc.after))
 		})
 	}
 }
 
-// A heartbeat that is missed would take the answers of all providers along with that of
-// the one that hangs.
-func TestARoundIsBoundedByItselfOnly(t *testing.T) {
+// With a heartbeat timeout, one hung provider would discard every result.
+func TestRun_HasNoHeartbeatTimeout(t *testing.T) {
 	t.Parallel()
 	env := workflowenv.New()
 	env.RegisterActivityWithOptions(func(context.Context, []string) ([]activities.ProviderHealth, error) {
@@ -56,6 +55,6 @@ func TestARoundIsBoundedByItselfOnly(t *testing.T) {
 	require.NoError(t, env.GetWorkflowError())
 	info := <-started
 	require.Zero(t, info.HeartbeatTimeout)
-	require.Greater(t, info.StartToCloseTimeout, 33*time.Second, "a round, and what it waits for one that hangs")
+	require.Greater(t, info.StartToCloseTimeout, 33*time.Second, "check timeout plus grace period")
 	require.Less(t, info.StartToCloseTimeout, Interval)
 }

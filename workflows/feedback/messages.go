@@ -8,19 +8,19 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Names on the wire. Changing one breaks running workflows and their callers.
+// Names stored in Temporal. Changing one breaks running workflows and their callers.
 const (
 	WorkflowType = "Feedback"
 	// SignalReports carries a Batch.
 	SignalReports = "reports"
-	// QueryBans takes the revision that its caller has, and answers with a Snapshot.
+	// QueryBans takes the caller's revision and returns a Snapshot.
 	QueryBans = "bans"
 
 	idPrefix   = "feedback/"
 	errInvalid = "InvalidInput"
 )
 
-// WorkflowID is the only place where the ID is written.
+// WorkflowID returns the ID of an installation's feedback workflow.
 func WorkflowID(installation string) string { return idPrefix + installation }
 
 func checkID(workflowID string) error {
@@ -30,48 +30,47 @@ func checkID(workflowID string) error {
 	return nil
 }
 
-// MaxBatch is how many reports one Batch may carry: with the longest names a server
-// knows, that is below 200 KiB.
+// MaxBatch is the most reports in a Batch. It keeps the payload below 200 KiB with the longest
+// names.
 const MaxBatch = 250
 
-// Batch is what a process of the API has heard since its last one. Serialised: add
-// fields, never rename or retype.
+// Batch holds the reports that an API process received since its last signal. It is stored in
+// history: add fields, but never rename or retype them.
 type Batch struct {
-	Policy  Policy   `json:"policy"` // as that process is configured; the last one counts
+	Policy  Policy   `json:"policy"` // the sender's settings; the latest batch wins
 	Reports []Report `json:"reports,omitempty"`
 }
 
-// Report is what a client said of an instance. Repeating one changes nothing.
-// Serialised.
+// Report is a client's complaint about an instance. Applying it is idempotent.
 type Report struct {
 	Provider  string        `json:"provider"`
 	Namespace string        `json:"namespace"`
 	Name      string        `json:"name"`
 	UID       string        `json:"uid"`
-	MadeAt    time.Time     `json:"madeAt,omitzero"` // the instance
+	MadeAt    time.Time     `json:"madeAt,omitzero"` // creation time of the instance
 	EgressIP  string        `json:"egressIP"`
 	Domain    string        `json:"domain"` // lower case, ASCII
 	Kind      v1.ReportKind `json:"kind"`
 	At        time.Time     `json:"at"`
 }
 
-// Policy is what reports lead to. Serialised.
+// Policy configures the response to reports.
 type Policy struct {
-	BanFor  time.Duration `json:"banFor"`  // how long an egress IP is left out for a domain
+	BanFor  time.Duration `json:"banFor"`  // how long an egress IP is excluded for a domain
 	Window  time.Duration `json:"window"`  // how long a report counts against a proxy
-	Replace int           `json:"replace"` // by so many domains: banned; 0: never
-	Hold    int           `json:"hold"`    // on so many domains: slow; 0: never
+	Replace int           `json:"replace"` // banning domains that trigger a replacement; 0 disables
+	Hold    int           `json:"hold"`    // slow domains that trigger a hold; 0 disables
 	HoldFor time.Duration `json:"holdFor"` // how long a hold lasts
-	Budget  int           `json:"budget"`  // holds and replacements of a provider within an hour
+	Budget  int           `json:"budget"`  // holds and replacements per provider and hour
 	Floor   int           `json:"floor"`   // percent of a provider's proxies that stay usable
 }
 
-// Snapshot are the bans. Serialised.
+// Snapshot is the result of QueryBans.
 type Snapshot struct {
-	// Revision names what is remembered. Where it is the caller's, Bans are left out.
+	// Revision changes whenever the bans do. Bans is omitted if the caller already has it.
 	Revision int64 `json:"revision"`
-	// Bans are when each ends, in seconds since 1970, by domain and egress IP.
+	// Bans holds Unix expiry times by domain and egress IP.
 	Bans map[string]map[string]int64 `json:"bans,omitempty"`
-	// Dropped counts bans that were forgotten early, because there are too many.
+	// Dropped counts the bans evicted before they expired.
 	Dropped int64 `json:"dropped,omitempty"`
 }

@@ -11,8 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities"
 )
 
-// failingOf returns the proxies of a provider whose spec asks for another instance, the
-// one first that has waited longest. It is pure.
+// failingOf returns a provider's candidates for replacement, longest failing first.
 func failingOf(p Provider, reports []activities.BatchReport) (failing []activities.Failing) {
 	for _, report := range reports {
 		for _, f := range report.Failing {
@@ -27,7 +26,7 @@ func failingOf(p Provider, reports []activities.BatchReport) (failing []activiti
 	return failing
 }
 
-// Markdown is what a person reads in the Web UI.
+// Markdown renders the result for the Temporal UI.
 func (r Result) Markdown() string {
 	var b strings.Builder
 	b.WriteString("| provider | passed | failed | undecided | breaker | to be replaced | replaced |\n")
@@ -35,7 +34,7 @@ func (r Result) Markdown() string {
 	for _, p := range r.Providers {
 		breaker := "closed"
 		if p.Breaker {
-			breaker = "**open**: more than half fail at once, nothing is replaced"
+			breaker = "**open**: more than half failed, so replacements are suspended"
 		}
 		fmt.Fprintf(&b, "| %s | %d | %d | %d | %s | %d | %s |\n", p.Name, p.Tally.Passed, p.Tally.Failed,
 			p.Tally.Undecided, breaker, p.Failing, strings.Join(p.Replaced, ", "))
