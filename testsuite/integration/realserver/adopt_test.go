@@ -26,37 +26,37 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// sentinel is a cloud-init that nobody may read again.
+// sentinel is cloud-init content that must not leak.
 const sentinel = "#cloud-config\npassword: hunter2\n"
 
-// lose is the loss of Temporal's database: the lab goes on with one that knows nothing,
-// and what it had before has no worker any more.
-func (g *gcLab) lose(stop func()) {
+// loseDatabase simulates a lost database by stopping the worker and switching to a new
+// namespace.
+func (g *gcFixture) loseDatabase(stop func()) {
 	g.t.Helper()
 	stop()
-	g.space = g.newNamespace()
+	g.namespace = g.newNamespace()
 	g.connect(codec.Options{})
 	g.Client = fleet.New(g.temporal, g.name, fleet.WithTaskQueue(g.queue), fleet.WithDataConverter(g.keys.DataConverter()))
-	g.owners = &asked{Client: g.Client}
-	g.hands = g.sweepers()
-	require.Eventually(g.t, func() bool { return g.EnsureSearchAttributes(g.t.Context(), g.space) == nil }, soon, tick)
-	require.Eventually(g.t, func() bool { // a new namespace is not everywhere at once
+	g.owners = &faultyOwners{Client: g.Client}
+	g.activities = g.sweepActivities()
+	require.Eventually(g.t, func() bool { return g.EnsureSearchAttributes(g.t.Context(), g.namespace) == nil }, waitFor, tick)
+	require.Eventually(g.t, func() bool { // a new namespace takes time to propagate
 		return g.EnsureInstallation(g.t.Context()) == nil
-	}, soon, tick)
-	g.work()
+	}, waitFor, tick)
+	g.startWorker()
 }
 
 // adopt runs the workflow once and returns its only report.
-func (g *gcLab) adopt(in adoption.Input) activities.AdoptReport {
+func (g *gcFixture) adopt(in adoption.Input) activities.AdoptReport {
 	g.t.Helper()
-	r, err := g.adopted("", in)
+	r, err := g.tryAdopt("", in)
 	require.NoError(g.t, err)
 	require.Len(g.t, r.Providers, 1)
 	require.Nil(g.t, r.Providers[0].Fault)
 	return r.Providers[0].AdoptReport
 }
 
-func (g *gcLab) adopted(id string, in adoption.Input) (r adoption.Result, err error) {
+func (g *gcFixture) tryAdopt(id string, in adoption.Input) (r adoption.Result, err error) {
 	s := fleet.Adoption()
 	s.ID = g.name + "-adopt" + id
 	if len(in.Providers) == 0 {
@@ -65,68 +65,67 @@ func (g *gcLab) adopted(id string, in adoption.Input) (r adoption.Result, err er
 	return r, g.RunSweep(g.t.Context(), s, in, &r)
 }
 
-// kinds are the three ways in which a spec has its cloud-init, and its digest.
-func kinds() (all [3]v1.CloudInit, digests [3]string) {
+// cloudInitVariants returns an empty, an inline and a secret cloud-init, with their digests.
+func cloudInitVariants() (all [3]v1.CloudInit, digests [3]string) {
 	const secret = "token: hunter3"
 	return [3]v1.CloudInit{{}, {Inline: sentinel}, {SecretRef: &v1.SecretRef{Name: "squid", Key: "conf"}}},
 		[3]string{"", v1.Digest([]byte(sentinel)), v1.Digest([]byte(secret))}
 }
 
-// peopled makes instances of so many proxies of a life before, and returns what has to be
-// theirs for ever.
-func (g *gcLab) peopled(n int) map[string]string {
+// plantUnowned adds n instances without workflows, and returns "UID ID" by proxy name.
+func (g *gcFixture) plantUnowned(n int) map[string]string {
 	g.t.Helper()
-	have := map[string]string{}
-	inits, digests := kinds()
+	identities := map[string]string{}
+	inits, digests := cloudInitVariants()
 	for i := range n {
 		name := fmt.Sprintf("%s-%d", g.name, i)
-		was := v1.ProxySpec{
+		original := v1.ProxySpec{
 			Provider: "fake", Port: 3128 + i%2, CloudInit: inits[i%3],
 			Placement: v1.Placement{Zone: fmt.Sprintf("zone-%d", i%4)},
 		}
-		made := providers.Instance{
-			ID: fake.ID(providers.NameFromUID(runID(name))), UID: runID(name), Installation: g.installation,
-			Owner: "default/" + name, SpecMark: proxy.SpecMark(was, digests[i%3]), State: providers.StateRunning,
+		inst := providers.Instance{
+			ID: fake.ID(providers.NameFromUID(fakeUID(name))), UID: fakeUID(name), Installation: g.installation,
+			Owner: "default/" + name, SpecMark: proxy.SpecMark(original, digests[i%3]), State: providers.StateRunning,
 			IP: fmt.Sprintf("127.9.%d.%d", i/200, i%200), CreatedAt: time.Now().Add(-time.Hour),
 		}
-		g.backend.Plant(made)
-		have[name] = made.UID + " " + made.ID
+		g.backend.Plant(inst)
+		identities[name] = inst.UID + " " + inst.ID
 	}
-	return have
+	return identities
 }
 
-// readable gives the workers of a lab the secret that specs refer to.
-func (g *gcLab) readable() {
+// mountSecret provides the secret of cloudInitVariants.
+func (g *gcFixture) mountSecret() {
 	g.t.Helper()
 	g.secrets = g.t.TempDir()
 	require.NoError(g.t, os.MkdirAll(filepath.Join(g.secrets, "squid"), 0o700))
 	require.NoError(g.t, os.WriteFile(filepath.Join(g.secrets, "squid", "conf"), []byte("token: hunter3"), 0o600))
-	g.hands = g.sweepers()
+	g.activities = g.sweepActivities()
 }
 
-// settled waits until so many proxies run, and returns UID and instance of each.
-func (g *gcLab) settled(n int) map[string]string {
+// awaitAllRunning waits for n running proxies, and returns "UID ID" by proxy name.
+func (g *gcFixture) awaitAllRunning(n int) map[string]string {
 	g.t.Helper()
-	have := map[string]string{}
+	identities := map[string]string{}
 	require.Eventually(g.t, func() bool {
 		all, err := g.List(g.t.Context(), "")
-		clear(have)
+		clear(identities)
 		for _, p := range all {
 			if p.Status.Phase == v1.PhaseRunning && strings.HasPrefix(p.Metadata.Name, g.name) {
-				have[p.Metadata.Name] = p.Metadata.UID + " " + p.Status.ProviderID
+				identities[p.Metadata.Name] = p.Metadata.UID + " " + p.Status.ProviderID
 			}
 		}
-		return err == nil && len(have) == n
-	}, 3*soon, 5*tick)
-	return have
+		return err == nil && len(identities) == n
+	}, 3*waitFor, 5*tick)
+	return identities
 }
 
-func TestALostDatabaseIsBroughtBackFromTheMarks(t *testing.T) {
+func TestAdopt_RecoversFromLostDatabase(t *testing.T) {
 	const n = 300
-	g := newGCLab(t)
-	g.readable()
-	before := g.peopled(n)
-	g.work()
+	g := newGCFixture(t)
+	g.mountSecret()
+	before := g.plantUnowned(n)
+	g.startWorker()
 
 	s := g.collect(gc.Input{Force: true})
 	require.Zero(t, s.Deleted)
@@ -139,12 +138,12 @@ func TestALostDatabaseIsBroughtBackFromTheMarks(t *testing.T) {
 	_, err := g.Get(t.Context(), "default", g.name+"-0")
 	require.ErrorIs(t, err, fleet.ErrNotFound, "a plan starts nothing")
 
-	// Two people do it at once.
+	// Run two adoptions concurrently.
 	var both [2]adoption.Result
 	var group errgroup.Group
 	for i := range both {
 		group.Go(func() (err error) {
-			both[i], err = g.adopted(fmt.Sprint(i), adoption.Input{})
+			both[i], err = g.tryAdopt(fmt.Sprint(i), adoption.Input{})
 			return err
 		})
 	}
@@ -157,7 +156,7 @@ func TestALostDatabaseIsBroughtBackFromTheMarks(t *testing.T) {
 		}
 	}
 	require.Equal(t, n, total, "each is adopted once")
-	require.Equal(t, before, g.settled(n), "the same instances and UIDs")
+	require.Equal(t, before, g.awaitAllRunning(n), "the same instances and UIDs")
 
 	again := g.adopt(adoption.Input{})
 	require.Equal(t, []int{n, 0, 0}, []int{again.Living, again.Adoptable, again.Left})
@@ -168,36 +167,36 @@ func TestALostDatabaseIsBroughtBackFromTheMarks(t *testing.T) {
 	require.Zero(t, g.backend.Calls(providers.OpDelete))
 	require.Len(t, g.backend.Instances(), n)
 
-	g.keepsItsInstanceWhenTheSpecIsApplied(before)
-	g.goesWithItsInstance(n)
+	g.checkApplyKeepsInstance(before)
+	g.checkDeleteRemovesInstance(n)
 }
 
-// keepsItsInstanceWhenTheSpecIsApplied takes one whose cloud-init was inline.
-func (g *gcLab) keepsItsInstanceWhenTheSpecIsApplied(before map[string]string) {
+// checkApplyKeepsInstance reapplies the spec of a proxy with inline cloud-init.
+func (g *gcFixture) checkApplyKeepsInstance(before map[string]string) {
 	g.t.Helper()
 	name := g.name + "-1"
 	p, err := g.Get(g.t.Context(), "default", name)
 	require.NoError(g.t, err)
-	c, told := p.Status.Condition(v1.ConditionAdopted)
-	require.True(g.t, told)
+	c, ok := p.Status.Condition(v1.ConditionAdopted)
+	require.True(g.t, ok)
 	require.Equal(g.t, v1.ReasonCloudInitUnknown, c.Reason)
 
 	p.Spec.CloudInit.Inline = sentinel
 	p, created, err := g.Apply(g.t.Context(), p, fleet.Request{ID: rand.Text()})
 	require.NoError(g.t, err)
 	require.False(g.t, created)
-	_, told = p.Status.Condition(v1.ConditionAdopted)
-	require.False(g.t, told, "a person has given the spec")
+	_, ok = p.Status.Condition(v1.ConditionAdopted)
+	require.False(g.t, ok, "apply clears the Adopted condition")
 	require.Eventually(g.t, func() bool {
 		p, err := g.Get(g.t.Context(), "default", name)
 		return err == nil && p.Status.ObservedGeneration == p.Metadata.Generation
-	}, soon, tick)
-	require.Equal(g.t, before[name], g.settled(len(before))[name])
+	}, waitFor, tick)
+	require.Equal(g.t, before[name], g.awaitAllRunning(len(before))[name])
 }
 
-func (g *gcLab) goesWithItsInstance(n int) {
+func (g *gcFixture) checkDeleteRemovesInstance(n int) {
 	g.t.Helper()
-	ctx, cancel := context.WithTimeout(g.t.Context(), soon)
+	ctx, cancel := context.WithTimeout(g.t.Context(), waitFor)
 	defer cancel()
 	_, err := g.Delete(ctx, "default", g.name+"-2", "test", fleet.Request{})
 	require.NoError(g.t, err)
@@ -205,21 +204,21 @@ func (g *gcLab) goesWithItsInstance(n int) {
 	require.Len(g.t, g.backend.Instances(), n-1)
 }
 
-// survivor is one proxy whose database was lost and that was adopted.
-func survivor(t *testing.T, c v1.CloudInit) *gcLab {
+// newAdoptedProxy creates a proxy, loses the database and adopts the instance.
+func newAdoptedProxy(t *testing.T, c v1.CloudInit) *gcFixture {
 	t.Helper()
-	g := newGCLab(t)
-	stop := g.work()
+	g := newGCFixture(t)
+	stop := g.startWorker()
 	g.apply("apply", v1.ProxySpec{Provider: "fake", Port: 3128, CloudInit: c})
-	g.running()
-	g.lose(stop)
+	g.awaitRunning()
+	g.loseDatabase(stop)
 	require.Equal(t, 1, g.adopt(adoption.Input{}).Adopted)
-	g.running()
+	g.awaitRunning()
 	return g
 }
 
-func TestTheFirstActOfAnAdoptedProxyIsALook(t *testing.T) {
-	g := survivor(t, v1.CloudInit{})
+func TestAdopt_StartsWithGetInstance(t *testing.T) {
+	g := newAdoptedProxy(t, v1.CloudInit{})
 	var first string
 	for _, ev := range g.history(g.runID()).Events {
 		if a := ev.GetActivityTaskScheduledEventAttributes(); a != nil {
@@ -228,42 +227,42 @@ func TestTheFirstActOfAnAdoptedProxyIsALook(t *testing.T) {
 		}
 	}
 	require.Equal(t, "GetInstance", first)
-	require.Equal(t, 1, g.backend.Calls(providers.OpCreate), "that of the life before")
-	g.deleted()
+	require.Equal(t, 1, g.backend.Calls(providers.OpCreate), "only the original create")
+	g.deleteAndVerify()
 }
 
-func TestAnAdoptedProxyWhoseCloudInitIsNotKnownMakesNoInstance(t *testing.T) {
-	g := survivor(t, v1.CloudInit{Inline: sentinel})
-	_, err := g.tell("replace", proxy.UpdateReplace)
+func TestAdopt_UnknownCloudInitBlocksCreate(t *testing.T) {
+	g := newAdoptedProxy(t, v1.CloudInit{Inline: sentinel})
+	_, err := g.tryAction("replace", proxy.UpdateReplace)
 	require.ErrorContains(t, err, "known by its digest only")
 	other := spec
 	other.CloudInit = g.get().Spec.CloudInit
 	other.Port = 3129
-	_, _, err = g.Apply(t.Context(), g.wanted(other), fleet.Request{ID: rand.Text()})
+	_, _, err = g.Apply(t.Context(), g.proxyWith(other), fleet.Request{ID: rand.Text()})
 	require.ErrorContains(t, err, "known by its digest only")
 
 	g.backend.Lose(g.get().Status.ProviderID)
 	g.signal(proxy.SignalHint, proxy.Hint{})
-	require.Eventually(t, func() bool { return g.get().Status.Phase == v1.PhaseBlocked }, soon, tick)
+	require.Eventually(t, func() bool { return g.get().Status.Phase == v1.PhaseBlocked }, waitFor, tick)
 	require.Equal(t, v1.ReasonCloudInitUnknown, g.reason())
 	c, _ := g.get().Status.Condition(v1.ConditionProvisioned)
 	require.Contains(t, c.Message, "apply the spec again")
 	require.Equal(t, 1, g.backend.Calls(providers.OpCreate))
 
-	g.handOver(g.runID())
-	require.Equal(t, v1.PhaseBlocked, g.get().Status.Phase, "also in the next run")
-	_, err = g.tell("retry", proxy.UpdateRetry)
+	g.continueAsNew(g.runID())
+	require.Equal(t, v1.PhaseBlocked, g.get().Status.Phase, "after continue-as-new")
+	_, err = g.tryAction("retry", proxy.UpdateRetry)
 	require.NoError(t, err)
 	g.apply("again", v1.ProxySpec{Provider: "fake", Port: 3128, CloudInit: v1.CloudInit{Inline: sentinel}})
-	g.running()
-	require.Equal(t, 2, g.backend.Calls(providers.OpCreate), "made once its cloud-init is known, and not before")
+	g.awaitRunning()
+	require.Equal(t, 2, g.backend.Calls(providers.OpCreate), "create waits for the cloud-init")
 	requests := g.backend.Requests()
 	require.Equal(t, sentinel, string(requests[len(requests)-1].CloudInit))
-	g.deleted()
+	g.deleteAndVerify()
 }
 
-func TestAnAdoptionShowsNoCloudInit(t *testing.T) {
-	g := survivor(t, v1.CloudInit{Inline: sentinel})
+func TestAdopt_DoesNotExposeCloudInit(t *testing.T) {
+	g := newAdoptedProxy(t, v1.CloudInit{Inline: sentinel})
 	for _, id := range []string{g.id(), g.name + "-adopt/by-hand"} {
 		it := g.temporal.GetWorkflowHistory(t.Context(), id, "", false, enums.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT)
 		var all strings.Builder
@@ -280,19 +279,19 @@ func TestAnAdoptionShowsNoCloudInit(t *testing.T) {
 	require.Contains(t, string(raw), "redacted:sha256:"+v1.Digest([]byte(sentinel)))
 }
 
-// runID is a UID as Temporal makes them, the same for one name.
-func runID(name string) string {
+// fakeUID derives a UUID from name.
+func fakeUID(name string) string {
 	sum := v1.Digest([]byte(name))
 	return fmt.Sprintf("%s-%s-%s-%s-%s", sum[:8], sum[8:12], sum[12:16], sum[16:20], sum[20:32])
 }
 
-func TestWhatIsNotAdopted(t *testing.T) {
+func TestAdopt_SkipsUnsafeInstances(t *testing.T) {
 	mark := proxy.SpecMark(spec, "")
 	hour := time.Now().Add(-time.Hour)
-	planted := func(change func(*providers.Instance)) func(*gcLab) {
-		return func(g *gcLab) {
+	planted := func(change func(*providers.Instance)) func(*gcFixture) {
+		return func(g *gcFixture) {
 			i := providers.Instance{
-				ID: fake.ID("x"), UID: runID(g.name), Installation: g.installation, Owner: "default/" + g.name,
+				ID: fake.ID("x"), UID: fakeUID(g.name), Installation: g.installation, Owner: "default/" + g.name,
 				SpecMark: mark, State: providers.StateRunning, IP: "127.9.9.9", CreatedAt: hour,
 			}
 			change(&i)
@@ -300,90 +299,90 @@ func TestWhatIsNotAdopted(t *testing.T) {
 		}
 	}
 	for name, tc := range map[string]struct {
-		arrange func(*gcLab)
-		why     string // of the first claim; empty: it is not told of
+		arrange func(*gcFixture)
+		reason  string // of the first finding; empty if there is none
 		left    int
-		orphans int // adopted where a person wants those, too
+		orphans int // adopted with Input.Orphans
 	}{
-		"without a UID":         {planted(func(i *providers.Instance) { i.UID = "" }), activities.WhyNoUID, 1, 0},
-		"without an owner":      {planted(func(i *providers.Instance) { i.Owner = "" }), activities.WhyNoOwner, 1, 0},
-		"an owner that is none": {planted(func(i *providers.Instance) { i.Owner = "x" }), activities.WhyUnreadable, 1, 0},
-		"without a spec":        {planted(func(i *providers.Instance) { i.SpecMark = "" }), activities.WhyUnreadable, 1, 0},
+		"without a UID":    {planted(func(i *providers.Instance) { i.UID = "" }), activities.WhyNoUID, 1, 0},
+		"without an owner": {planted(func(i *providers.Instance) { i.Owner = "" }), activities.WhyNoOwner, 1, 0},
+		"invalid owner":    {planted(func(i *providers.Instance) { i.Owner = "x" }), activities.WhyUnreadable, 1, 0},
+		"without a spec":   {planted(func(i *providers.Instance) { i.SpecMark = "" }), activities.WhyUnreadable, 1, 0},
 		"being deleted": {
 			planted(func(i *providers.Instance) { i.Deleting = true }), activities.WhyBeingDeleted, 0, 0,
 		},
-		"of another installation": {
+		"other installation": {
 			planted(func(i *providers.Instance) { i.Installation = "another" }), "", 0, 0,
 		},
-		"two of one owner": {
-			func(g *gcLab) {
+		"duplicate owner": {
+			func(g *gcFixture) {
 				planted(func(*providers.Instance) {})(g)
-				planted(func(i *providers.Instance) { i.ID, i.UID = fake.ID("y"), runID("other "+g.name) })(g)
+				planted(func(i *providers.Instance) { i.ID, i.UID = fake.ID("y"), fakeUID("other "+g.name) })(g)
 			}, activities.WhyContested, 2, 0,
 		},
-		"two of one UID": {
-			func(g *gcLab) {
+		"duplicate UID": {
+			func(g *gcFixture) {
 				planted(func(*providers.Instance) {})(g)
 				planted(func(i *providers.Instance) { i.ID, i.Owner = fake.ID("y"), "default/another" })(g)
 			}, activities.WhyContested, 2, 0,
 		},
-		"its workflow runs": {func(g *gcLab) { g.apply("apply", spec); g.running() }, "", 0, 0},
-		"its workflow runs, and Visibility shows nothing": {
-			func(g *gcLab) { g.apply("apply", spec); g.running(); g.owners.blind = true }, "", 0, 0,
+		"owner running": {func(g *gcFixture) { g.apply("apply", spec); g.awaitRunning() }, "", 0, 0},
+		"owner running, Visibility empty": {
+			func(g *gcFixture) { g.apply("apply", spec); g.awaitRunning(); g.owners.emptyList = true }, "", 0, 0,
 		},
-		"its name is taken": {
-			func(g *gcLab) { g.apply("apply", spec); g.running(); planted(func(*providers.Instance) {})(g) },
+		"name reused": {
+			func(g *gcFixture) { g.apply("apply", spec); g.awaitRunning(); planted(func(*providers.Instance) {})(g) },
 			activities.WhyOwnerReplaced, 0, 0,
 		},
-		"its workflow was terminated": {
-			func(g *gcLab) { g.apply("apply", spec); g.running(); g.terminated() }, activities.WhyOwnerClosed, 0, 1,
+		"owner terminated": {
+			func(g *gcFixture) { g.apply("apply", spec); g.awaitRunning(); g.terminate() }, activities.WhyOwnerClosed, 0, 1,
 		},
-		"its name was taken by one that has ended": {
-			func(g *gcLab) {
+		"name reused and closed": {
+			func(g *gcFixture) {
 				g.apply("apply", spec)
-				g.running()
-				g.deleted()
+				g.awaitRunning()
+				g.deleteAndVerify()
 				planted(func(*providers.Instance) {})(g)
 			}, activities.WhyOtherClosed, 0, 1,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			g := newGCLab(t)
-			g.work()
+			g := newGCFixture(t)
+			g.startWorker()
 			tc.arrange(g)
-			held := len(g.backend.Instances())
+			before := len(g.backend.Instances())
 			r := g.adopt(adoption.Input{})
 			require.Zero(t, r.Adopted)
 			require.Equal(t, tc.left, r.Left)
-			if tc.why == "" {
+			if tc.reason == "" {
 				require.Empty(t, r.Claims)
 			} else {
-				require.Equal(t, tc.why, r.Claims[0].Why)
+				require.Equal(t, tc.reason, r.Claims[0].Why)
 				require.NotEmpty(t, r.Claims[0].Proof)
 			}
 			require.Equal(t, tc.orphans, g.adopt(adoption.Input{Orphans: true}).Adopted)
-			require.Len(t, g.backend.Instances(), held)
-			require.Zero(t, g.adopt(adoption.Input{Orphans: true}).Adopted, "the second time there is nothing to do")
+			require.Len(t, g.backend.Instances(), before)
+			require.Zero(t, g.adopt(adoption.Input{Orphans: true}).Adopted, "adoption must be idempotent")
 		})
 	}
 }
 
-func TestAProviderThatCannotBeListedIsNoObstacleToAnAdoption(t *testing.T) {
-	g := newGCLab(t)
-	stop := g.work()
+func TestAdopt_ContinuesAfterProviderError(t *testing.T) {
+	g := newGCFixture(t)
+	stop := g.startWorker()
 	g.apply("apply", spec)
-	g.running()
-	g.lose(stop)
-	r, err := g.adopted("", adoption.Input{Providers: []string{"absent", "fake"}})
+	g.awaitRunning()
+	g.loseDatabase(stop)
+	r, err := g.tryAdopt("", adoption.Input{Providers: []string{"absent", "fake"}})
 	require.NoError(t, err)
 	require.Equal(t, v1.ReasonProviderNotConfigured, r.Providers[0].Fault.Reason)
 	require.Equal(t, 1, r.Providers[1].Adopted)
 }
 
-// marked is the instance of this lab's proxy, of a life before.
-func (g *gcLab) marked() fleet.Marked {
+// plantMarked adds an instance for the fixture's proxy, without a workflow.
+func (g *gcFixture) plantMarked() fleet.Marked {
 	m := fleet.Marked{
-		Provider: "fake", ID: fake.ID(providers.NameFromUID(runID(g.name))), UID: runID(g.name), Owner: "default/" + g.name,
+		Provider: "fake", ID: fake.ID(providers.NameFromUID(fakeUID(g.name))), UID: fakeUID(g.name), Owner: "default/" + g.name,
 		SpecMark: proxy.SpecMark(spec, ""),
 	}
 	g.backend.Plant(providers.Instance{
@@ -393,27 +392,27 @@ func (g *gcLab) marked() fleet.Marked {
 	return m
 }
 
-// Between the look at an owner and the start somebody may have come and gone.
-func TestAStartThatComesTooLateAdoptsNothing(t *testing.T) {
-	g := newGCLab(t)
-	g.work()
-	m := g.marked()
+// A workflow may start, and even close, between the owner lookup and the adoption.
+func TestAdopt_ConflictsWithExistingWorkflow(t *testing.T) {
+	g := newGCFixture(t)
+	g.startWorker()
+	m := g.plantMarked()
 	g.apply("apply", spec)
-	g.running()
+	g.awaitRunning()
 	require.ErrorIs(t, g.Adopt(t.Context(), m), fleet.ErrConflict)
-	g.terminated()
-	require.ErrorIs(t, g.Adopt(t.Context(), m), fleet.ErrConflict, "it has ended meanwhile")
+	g.terminate()
+	require.ErrorIs(t, g.Adopt(t.Context(), m), fleet.ErrConflict, "a closed workflow also conflicts")
 	m.Orphan = true
 	require.NoError(t, g.Adopt(t.Context(), m))
-	require.Eventually(t, func() bool { return g.get().Metadata.UID == m.UID }, soon, tick)
+	require.Eventually(t, func() bool { return g.get().Metadata.UID == m.UID }, waitFor, tick)
 }
 
-// A proxy that was started and ended before a worker knew of it has not had the instance.
-func TestAnAdoptionThatNeverBeganConvictsNobody(t *testing.T) {
-	g := newGCLab(t)
-	require.NoError(t, g.Adopt(t.Context(), g.marked()))
-	g.terminated()
-	g.work()
+// A workflow that closed before any worker ran it never owned the instance.
+func TestGC_KeepsInstanceOfUnstartedAdoption(t *testing.T) {
+	g := newGCFixture(t)
+	require.NoError(t, g.Adopt(t.Context(), g.plantMarked()))
+	g.terminate()
+	g.startWorker()
 	s := g.collect(gc.Input{Force: true})
 	require.Zero(t, s.Deleted)
 	require.Len(t, s.Findings, 1)

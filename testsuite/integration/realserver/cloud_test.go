@@ -11,11 +11,10 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 )
 
-// withoutOperator is a client of a server that serves no operator's calls, as Temporal
-// Cloud's, or not to this client.
-func withoutOperator(t *testing.T, space string, code codes.Code) *fleet.Client {
+// withoutOperator returns a client whose operator service calls fail, as on Temporal Cloud.
+func withoutOperator(t *testing.T, namespace string, code codes.Code) *fleet.Client {
 	t.Helper()
-	c := between(t, space, nil, func(method string, _ any, call func() error) error {
+	c := dialWithHook(t, namespace, nil, func(method string, _ any, call func() error) error {
 		if strings.Contains(method, "operatorservice") {
 			return status.Error(code, "no operators here")
 		}
@@ -24,21 +23,21 @@ func withoutOperator(t *testing.T, space string, code codes.Code) *fleet.Client 
 	return fleet.New(c, "mine")
 }
 
-func TestSearchAttributesThatAnAdministratorMadeAreEnough(t *testing.T) {
-	l := newLab(t, quick())
-	space := l.newNamespace()
-	cloud := withoutOperator(t, space, codes.Unimplemented)
+func TestEnsureSearchAttributes_WorksWithoutOperatorService(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	namespace := fx.newNamespace()
+	cloud := withoutOperator(t, namespace, codes.Unimplemented)
 	require.Eventually(t, func() bool {
-		err := cloud.EnsureSearchAttributes(t.Context(), space)
-		require.Error(t, err, "nobody has made them")
-		// A new namespace is not everywhere at once.
+		err := cloud.EnsureSearchAttributes(t.Context(), namespace)
+		require.Error(t, err, "the attributes do not exist yet")
+		// A new namespace takes time to propagate.
 		return strings.Contains(err.Error(), "no operators here") && strings.Contains(err.Error(),
-			"temporal operator search-attribute create --namespace "+space+" --name ProxyPhase --type Keyword")
-	}, soon, tick)
+			"temporal operator search-attribute create --namespace "+namespace+" --name ProxyPhase --type Keyword")
+	}, waitFor, tick)
 
-	require.Eventually(t, func() bool { return l.EnsureSearchAttributes(t.Context(), space) == nil }, soon, tick)
+	require.Eventually(t, func() bool { return fx.EnsureSearchAttributes(t.Context(), namespace) == nil }, waitFor, tick)
 	for _, code := range []codes.Code{codes.Unimplemented, codes.PermissionDenied} {
-		cloud := withoutOperator(t, space, code)
-		require.Eventually(t, func() bool { return cloud.EnsureSearchAttributes(t.Context(), space) == nil }, soon, tick)
+		cloud := withoutOperator(t, namespace, code)
+		require.Eventually(t, func() bool { return cloud.EnsureSearchAttributes(t.Context(), namespace) == nil }, waitFor, tick)
 	}
 }

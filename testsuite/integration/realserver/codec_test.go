@@ -39,7 +39,7 @@ const (
 	errorSentinel  = "s3nt1nel-in-an-error"
 )
 
-// keyDir is a directory with a new key for each id.
+// keyDir is a directory of codec keys.
 type keyDir string
 
 func newKeyDir(t *testing.T, ids ...string) keyDir {
@@ -58,8 +58,8 @@ func (d keyDir) add(t *testing.T, id string) {
 	require.NoError(t, os.WriteFile(filepath.Join(string(d), id), []byte(text), 0o600))
 }
 
-// only is a directory with some of the keys.
-func (d keyDir) only(t *testing.T, ids ...string) keyDir {
+// subset copies the named keys to a new directory.
+func (d keyDir) subset(t *testing.T, ids ...string) keyDir {
 	t.Helper()
 	part := keyDir(t.TempDir())
 	for _, id := range ids {
@@ -70,65 +70,65 @@ func (d keyDir) only(t *testing.T, ids ...string) keyDir {
 	return part
 }
 
-// newSealedLab is a lab with keys, in a namespace of its own: who lists without the keys
-// is refused.
-func newSealedLab(t *testing.T, keys keyDir) *lab {
+// newEncryptedFixture uses its own namespace, because encrypted memos would break the listings
+// of other tests.
+func newEncryptedFixture(t *testing.T, keys keyDir) *fixture {
 	t.Helper()
-	l := newLab(t, quick())
-	l.space = l.newNamespace()
-	require.Eventually(t, func() bool { return l.EnsureSearchAttributes(t.Context(), l.space) == nil }, soon, tick)
-	l.use(keys)
+	fx := newFixture(t, fastTiming())
+	fx.namespace = fx.newNamespace()
+	require.Eventually(t, func() bool { return fx.EnsureSearchAttributes(t.Context(), fx.namespace) == nil }, waitFor, tick)
+	fx.useKeys(keys)
 	require.Eventually(t, func() bool {
-		_, err := l.List(t.Context(), "") // a new namespace is not everywhere at once
+		_, err := fx.List(t.Context(), "") // a new namespace takes time to propagate
 		return err == nil
-	}, soon, tick)
-	return l
+	}, waitFor, tick)
+	return fx
 }
 
-func (l *lab) use(keys keyDir) { l.connect(codec.Options{Dir: string(keys)}) }
+func (fx *fixture) useKeys(keys keyDir) { fx.connect(codec.Options{Dir: string(keys)}) }
 
-// stored is everything that the server holds of the proxy, as bytes and as a reader of
-// an exported history sees it.
-func (l *lab) stored() string {
-	l.t.Helper()
-	l.awaitVisibility()
-	d := l.describe()
-	page, err := l.temporal.ListWorkflow(l.t.Context(), &workflowservice.ListWorkflowExecutionsRequest{})
-	require.NoError(l.t, err)
+// dumpServerData returns the proxy's description, listing and history, as both protobuf and
+// JSON.
+func (fx *fixture) dumpServerData() string {
+	fx.t.Helper()
+	fx.awaitVisibility()
+	d := fx.describe()
+	page, err := fx.temporal.ListWorkflow(fx.t.Context(), &workflowservice.ListWorkflowExecutionsRequest{})
+	require.NoError(fx.t, err)
 	var all bytes.Buffer
-	for _, m := range []proto.Message{d, page, l.history(d.WorkflowExecutionInfo.FirstRunId), l.history("")} {
-		raw, err := proto.Marshal(m) // payloads as they are
-		require.NoError(l.t, err)
+	for _, m := range []proto.Message{d, page, fx.history(d.WorkflowExecutionInfo.FirstRunId), fx.history("")} {
+		raw, err := proto.Marshal(m) // raw payloads
+		require.NoError(fx.t, err)
 		text, err := protojson.Marshal(m) // payloads in base64
-		require.NoError(l.t, err)
+		require.NoError(fx.t, err)
 		all.Write(raw)
 		all.Write(text)
 	}
 	return all.String()
 }
 
-// wounded brings a proxy with a secret to Blocked with the text of its provider, and
-// from there to Running.
-func (l *lab) wounded() {
-	l.t.Helper()
-	l.backend.Before(providers.OpCreate, fake.FailingWith(providers.ErrPermanent, errorSentinel))
+// storeSentinels puts both sentinels into history: it applies inline cloud-init, fails the
+// create and then lets it succeed.
+func (fx *fixture) storeSentinels() {
+	fx.t.Helper()
+	fx.backend.Before(providers.OpCreate, fake.FailingWith(providers.ErrPermanent, errorSentinel))
 	secret := spec
 	secret.CloudInit.Inline = "#cloud-config\n# " + inlineSentinel
-	l.apply("apply", secret)
-	require.Eventually(l.t, func() bool { return l.get().Status.Phase == v1.PhaseBlocked }, soon, tick)
-	c, _ := l.get().Status.Condition(v1.ConditionProvisioned)
-	require.Contains(l.t, c.Message, errorSentinel, "who has the keys reads why")
-	require.Contains(l.t, l.timeline(), errorSentinel)
-	l.backend.Heal()
-	l.told("retry", proxy.UpdateRetry)
-	l.running()
-	requests := l.backend.Requests()
-	require.Contains(l.t, string(requests[len(requests)-1].CloudInit), inlineSentinel, "it was delivered")
+	fx.apply("apply", secret)
+	require.Eventually(fx.t, func() bool { return fx.get().Status.Phase == v1.PhaseBlocked }, waitFor, tick)
+	c, _ := fx.get().Status.Condition(v1.ConditionProvisioned)
+	require.Contains(fx.t, c.Message, errorSentinel, "readable with the key")
+	require.Contains(fx.t, fx.timeline(), errorSentinel)
+	fx.backend.Heal()
+	fx.action("retry", proxy.UpdateRetry)
+	fx.awaitRunning()
+	requests := fx.backend.Requests()
+	require.Contains(fx.t, string(requests[len(requests)-1].CloudInit), inlineSentinel, "the backend receives plain text")
 }
 
-func (l *lab) timeline() string {
-	events, err := l.Timeline(l.t.Context(), "default", l.name)
-	require.NoError(l.t, err)
+func (fx *fixture) timeline() string {
+	events, err := fx.Timeline(fx.t.Context(), "default", fx.name)
+	require.NoError(fx.t, err)
 	var b strings.Builder
 	for _, ev := range events {
 		b.WriteString(ev.Detail + "\n")
@@ -136,16 +136,16 @@ func (l *lab) timeline() string {
 	return b.String()
 }
 
-func TestWithKeysTheServerHoldsNoPlainText(t *testing.T) {
+func TestCodec_EncryptsEverythingStored(t *testing.T) {
 	keys := newKeyDir(t, "a")
-	l := newSealedLab(t, keys)
+	fx := newEncryptedFixture(t, keys)
 	var out output.Log
-	l.log = log.NewStructuredLogger(slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug})))
-	l.use(keys)
-	l.work()
-	l.wounded()
+	fx.log = log.NewStructuredLogger(slog.New(slog.NewTextHandler(&out, &slog.HandlerOptions{Level: slog.LevelDebug})))
+	fx.useKeys(keys)
+	fx.startWorker()
+	fx.storeSentinels()
 
-	stored := l.stored()
+	stored := fx.dumpServerData()
 	for _, hidden := range []string{inlineSentinel, errorSentinel, "#cloud-config", `"spec"`, "10.0.0."} {
 		require.NotContains(t, stored, hidden)
 	}
@@ -153,94 +153,94 @@ func TestWithKeysTheServerHoldsNoPlainText(t *testing.T) {
 	require.NotContains(t, out.String(), inlineSentinel)
 	require.NotEmpty(t, out.String())
 
-	attributes := l.describe().WorkflowExecutionInfo.SearchAttributes.IndexedFields
-	require.Equal(t, `"Running"`, string(attributes["ProxyPhase"].Data), "what is searched for is never encrypted")
-	l.shown(true)
-	l.deleted()
+	attributes := fx.describe().WorkflowExecutionInfo.SearchAttributes.IndexedFields
+	require.Equal(t, `"Running"`, string(attributes["ProxyPhase"].Data), "search attributes are not encrypted")
+	fx.requireReadable(true)
+	fx.deleteAndVerify()
 }
 
-// shown expects list, get and discovery to have the proxy, or none of them.
-func (l *lab) shown(want bool) {
-	l.t.Helper()
-	api := httptest.NewServer(httpapi.New(l.Client, httpapi.Options{}).Handler())
+// requireReadable checks whether get, list and discovery can read the proxy.
+func (fx *fixture) requireReadable(want bool) {
+	fx.t.Helper()
+	api := httptest.NewServer(httpapi.New(fx.Client, httpapi.Options{}).Handler())
 	defer api.Close()
-	resp, err := http.Get(api.URL + "/v1/namespaces/default/proxies/" + l.name)
-	require.NoError(l.t, err)
-	require.NoError(l.t, resp.Body.Close())
-	require.Equal(l.t, want, resp.StatusCode == http.StatusOK)
+	resp, err := http.Get(api.URL + "/v1/namespaces/default/proxies/" + fx.name)
+	require.NoError(fx.t, err)
+	require.NoError(fx.t, resp.Body.Close())
+	require.Equal(fx.t, want, resp.StatusCode == http.StatusOK)
 	if !want {
-		l.awaitVisibility()
-		_, err := l.List(l.t.Context(), "")
-		require.ErrorContains(l.t, err, "encrypted with key")
+		fx.awaitVisibility()
+		_, err := fx.List(fx.t.Context(), "")
+		require.ErrorContains(fx.t, err, "encrypted with key")
 		return
 	}
-	require.Eventually(l.t, func() bool {
-		list, err := l.List(l.t.Context(), "")
+	require.Eventually(fx.t, func() bool {
+		list, err := fx.List(fx.t.Context(), "")
 		if err != nil || len(list) != 1 {
 			return false
 		}
-		_, usable := v1.EndpointOf(list[0]) // what discovery hands out
-		return usable && list[0].Metadata.Name == l.name
-	}, soon, tick)
+		_, usable := v1.EndpointOf(list[0])
+		return usable && list[0].Metadata.Name == fx.name
+	}, waitFor, tick)
 }
 
-// The scan finds what it looks for where nothing is encrypted.
-func TestWithoutKeysTheServerHoldsPlainText(t *testing.T) {
-	l := newLab(t, quick())
-	l.work()
-	l.wounded()
-	stored := l.stored()
-	for _, there := range []string{inlineSentinel, errorSentinel, "#cloud-config", `"spec"`} {
-		require.Contains(t, stored, there)
+// This is the control for TestCodec_EncryptsEverythingStored.
+func TestCodec_DisabledStoresPlainText(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.startWorker()
+	fx.storeSentinels()
+	stored := fx.dumpServerData()
+	for _, text := range []string{inlineSentinel, errorSentinel, "#cloud-config", `"spec"`} {
+		require.Contains(t, stored, text)
 	}
 	require.NotContains(t, stored, "binary/encrypted")
-	l.deleted()
+	fx.deleteAndVerify()
 }
 
-func TestOfAReferencedSecretTheServerHoldsTheDigest(t *testing.T) {
+func TestSecretRef_StoresOnlyDigest(t *testing.T) {
 	const content = "#cloud-config\n# s3nt1nel-by-reference"
-	l := newLab(t, quick())
-	l.getenv = func(name string) string { return map[string]string{"EGRESSFLEET_SECRET_INIT_USER_DATA": content}[name] }
-	l.work()
+	fx := newFixture(t, fastTiming())
+	fx.getenv = func(name string) string { return map[string]string{"EGRESSFLEET_SECRET_INIT_USER_DATA": content}[name] }
+	fx.startWorker()
 	secret := spec
 	secret.CloudInit.SecretRef = &v1.SecretRef{Name: "init", Key: "user-data"}
-	l.apply("apply", secret)
-	l.running()
-	require.Equal(t, content, string(l.backend.Requests()[0].CloudInit))
-	stored := l.stored()
+	fx.apply("apply", secret)
+	fx.awaitRunning()
+	require.Equal(t, content, string(fx.backend.Requests()[0].CloudInit))
+	stored := fx.dumpServerData()
 	require.NotContains(t, stored, "s3nt1nel-by-reference")
 	require.Contains(t, stored, v1.Digest([]byte(content)))
-	l.deleted()
+	fx.deleteAndVerify()
 }
 
-func TestTheCommandLineReadsThroughTheCodecEndpoint(t *testing.T) {
+func TestCodec_EndpointServesTemporalCLI(t *testing.T) {
 	const token = "a-token-of-this-test"
-	l := newSealedLab(t, newKeyDir(t, "a"))
-	l.work()
-	l.wounded()
+	fx := newEncryptedFixture(t, newKeyDir(t, "a"))
+	fx.startWorker()
+	fx.storeSentinels()
 	sum := sha256.Sum256([]byte(token))
 	tokens := filepath.Join(t.TempDir(), "tokens")
 	require.NoError(t, os.WriteFile(tokens, []byte(hex.EncodeToString(sum[:])+"\n"), 0o600))
-	endpoint, err := l.keys.Endpoint(codec.EndpointOptions{TokensFile: tokens})
+	endpoint, err := fx.keys.Endpoint(codec.EndpointOptions{TokensFile: tokens})
 	require.NoError(t, err)
-	api := httptest.NewServer(httpapi.New(l.Client, httpapi.Options{Codec: endpoint}).Handler())
+	api := httptest.NewServer(httpapi.New(fx.Client, httpapi.Options{Codec: endpoint}).Handler())
 	defer api.Close()
 
 	show := func(args ...string) (string, error) {
 		args = append([]string{
-			"workflow", "show", "--workflow-id", l.id(), "--namespace", l.space, "--address", server.Address, "--output", "json",
+			"workflow", "show", "--workflow-id", fx.id(), "--namespace", fx.namespace, "--address", server.Address, "--output", "json",
 		}, args...)
 		out, err := exec.CommandContext(t.Context(), server.CLI, args...).CombinedOutput()
 		return string(out), err
 	}
 	out, err := show()
 	require.NoError(t, err, out)
-	require.NotContains(t, inside(t, out), inlineSentinel)
+	require.NotContains(t, decodeHistory(t, out), inlineSentinel)
 	out, err = show("--codec-endpoint", api.URL+"/codec", "--codec-auth", "Bearer "+token)
 	require.NoError(t, err, out)
-	require.Contains(t, inside(t, out), inlineSentinel)
-	require.Contains(t, inside(t, out), errorSentinel)
-	// The command tries again until its time is over, and shows nothing.
+	require.Contains(t, decodeHistory(t, out), inlineSentinel)
+	require.Contains(t, decodeHistory(t, out), errorSentinel)
+	// With a bad token, the command retries until it times out.
 	out, err = show("--codec-endpoint", api.URL+"/codec", "--codec-auth", "Bearer nonsense", "--command-timeout", "1s")
 	require.Error(t, err)
 	require.NotContains(t, out, "eventId")
@@ -248,11 +248,11 @@ func TestTheCommandLineReadsThroughTheCodecEndpoint(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, resp.Body.Close())
 	require.Equal(t, http.StatusUnauthorized, resp.StatusCode)
-	l.deleted()
+	fx.deleteAndVerify()
 }
 
-// inside is an exported history with its payloads out of base64.
-func inside(t *testing.T, exported string) string {
+// decodeHistory decodes the base64 payloads of an exported history.
+func decodeHistory(t *testing.T, exported string) string {
 	t.Helper()
 	h, err := client.HistoryFromJSON(strings.NewReader(exported), client.HistoryJSONOptions{})
 	require.NoError(t, err)
@@ -261,145 +261,145 @@ func inside(t *testing.T, exported string) string {
 	return string(raw)
 }
 
-func TestARotationLeavesWhatWasWrittenReadable(t *testing.T) {
+func TestCodec_ReadsAfterKeyRotation(t *testing.T) {
 	keys := newKeyDir(t, "2026-01")
-	l := newSealedLab(t, keys)
-	stop := l.work()
-	l.wounded()
+	fx := newEncryptedFixture(t, keys)
+	stop := fx.startWorker()
+	fx.storeSentinels()
 	stop()
 	keys.add(t, "2026-02")
-	l.use(keys)
-	l.work()
-	labelled := l.get()
+	fx.useKeys(keys)
+	fx.startWorker()
+	labelled := fx.get()
 	labelled.Metadata.Labels = map[string]string{"team": "a"}
-	_, _, err := l.Apply(t.Context(), labelled, fleet.Request{ID: "label"})
+	_, _, err := fx.Apply(t.Context(), labelled, fleet.Request{ID: "label"})
 	require.NoError(t, err)
-	require.Equal(t, map[string]string{"team": "a"}, l.get().Metadata.Labels)
-	stored := l.stored()
+	require.Equal(t, map[string]string{"team": "a"}, fx.get().Metadata.Labels)
+	stored := fx.dumpServerData()
 	require.Contains(t, stored, "2026-01")
 	require.Contains(t, stored, "2026-02")
-	require.Len(t, l.backend.Instances(), 1)
-	l.shown(true)
-	l.deleted() // and replays with both keys
+	require.Len(t, fx.backend.Instances(), 1)
+	fx.requireReadable(true)
+	fx.deleteAndVerify() // also replays with both keys
 }
 
-func TestAfterTurningItOnWhatIsPlainStaysReadable(t *testing.T) {
-	l := newSealedLab(t, "")
-	stop := l.work()
-	l.wounded()
+func TestCodec_ReadsEarlierPlainText(t *testing.T) {
+	fx := newEncryptedFixture(t, "")
+	stop := fx.startWorker()
+	fx.storeSentinels()
 	stop()
-	l.use(newKeyDir(t, "a"))
-	l.work()
-	l.shown(true)
-	_, err := l.Retry(t.Context(), "default", l.name, "test", fleet.Request{})
+	fx.useKeys(newKeyDir(t, "a"))
+	fx.startWorker()
+	fx.requireReadable(true)
+	_, err := fx.Retry(t.Context(), "default", fx.name, "test", fleet.Request{})
 	require.NoError(t, err)
-	require.Contains(t, l.stored(), "binary/encrypted")
-	l.deleted()
+	require.Contains(t, fx.dumpServerData(), "binary/encrypted")
+	fx.deleteAndVerify()
 }
 
-func TestAMissingKeyBlocksAndFailsNothing(t *testing.T) {
+func TestCodec_MissingKeyStallsWithoutFailing(t *testing.T) {
 	for name, without := range map[string]func(*testing.T, keyDir) keyDir{
-		"another key": func(t *testing.T, all keyDir) keyDir { return all.only(t, "b") },
+		"another key": func(t *testing.T, all keyDir) keyDir { return all.subset(t, "b") },
 		"no keys":     func(*testing.T, keyDir) keyDir { return "" },
 	} {
 		t.Run(name, func(t *testing.T) {
 			all := newKeyDir(t, "a", "b")
-			l := newSealedLab(t, all.only(t, "a"))
-			stop := l.work()
-			l.wounded()
+			fx := newEncryptedFixture(t, all.subset(t, "a"))
+			stop := fx.startWorker()
+			fx.storeSentinels()
 			stop()
 
-			l.use(without(t, all))
-			stop = l.work()
-			l.signal(proxy.SignalHint, proxy.Hint{Reason: "look"})
-			require.Eventually(t, func() bool { return l.describe().GetPendingWorkflowTask().GetAttempt() > 1 }, soon, tick)
-			require.Contains(t, l.taskFailure(), `encrypted with key "a", which this process does not have`)
-			require.Equal(t, enums.WORKFLOW_EXECUTION_STATUS_RUNNING, l.describe().WorkflowExecutionInfo.Status)
-			_, err := l.Get(t.Context(), "default", l.name)
+			fx.useKeys(without(t, all))
+			stop = fx.startWorker()
+			fx.signal(proxy.SignalHint, proxy.Hint{Reason: "look"})
+			require.Eventually(t, func() bool { return fx.describe().GetPendingWorkflowTask().GetAttempt() > 1 }, waitFor, tick)
+			require.Contains(t, fx.taskFailure(), `encrypted with key "a", which this process does not have`)
+			require.Equal(t, enums.WORKFLOW_EXECUTION_STATUS_RUNNING, fx.describe().WorkflowExecutionInfo.Status)
+			_, err := fx.Get(t.Context(), "default", fx.name)
 			require.ErrorContains(t, err, `key "a"`)
-			l.shown(false)
+			fx.requireReadable(false)
 			stop()
 
-			l.use(all)
-			l.work()
-			l.shown(true)
-			require.Len(t, l.backend.Instances(), 1)
-			l.deleted()
+			fx.useKeys(all)
+			fx.startWorker()
+			fx.requireReadable(true)
+			require.Len(t, fx.backend.Instances(), 1)
+			fx.deleteAndVerify()
 		})
 	}
 }
 
-// docs/runbooks/encryption.md says what to do before an old key is taken away.
-func TestAnOldKeyCanBeTakenAway(t *testing.T) {
+// Follows the documented procedure for retiring a key.
+func TestCodec_OldKeyCanBeRemoved(t *testing.T) {
 	keys := newKeyDir(t, "2026-01")
-	l := newSealedLab(t, keys)
-	stop := l.work()
-	l.wounded()
+	fx := newEncryptedFixture(t, keys)
+	stop := fx.startWorker()
+	fx.storeSentinels()
 	stop()
 	keys.add(t, "2026-02")
-	l.use(keys)
-	stop = l.work()
-	old := l.runID()
-	l.signal(proxy.SignalHint, proxy.Hint{Renew: true})
-	require.Eventually(t, func() bool { return l.runID() != old }, soon, tick)
-	require.Equal(t, "2026-01", l.memoKey(), "a new run takes the memo over as it is")
-	l.told("hold", proxy.UpdateHold)
-	l.told("resume", proxy.UpdateResume)
-	l.running()
-	require.Equal(t, "2026-02", l.memoKey(), "and what changes is written with the new key")
+	fx.useKeys(keys)
+	stop = fx.startWorker()
+	old := fx.runID()
+	fx.signal(proxy.SignalHint, proxy.Hint{Renew: true})
+	require.Eventually(t, func() bool { return fx.runID() != old }, waitFor, tick)
+	require.Equal(t, "2026-01", fx.memoKey(), "continue-as-new copies the memo")
+	fx.action("hold", proxy.UpdateHold)
+	fx.action("resume", proxy.UpdateResume)
+	fx.awaitRunning()
+	require.Equal(t, "2026-02", fx.memoKey(), "an update uses the new key")
 	stop()
 
-	l.use(keys.only(t, "2026-02"))
-	l.work()
-	l.shown(true)
-	_, err := l.Retry(t.Context(), "default", l.name, "test", fleet.Request{})
+	fx.useKeys(keys.subset(t, "2026-02"))
+	fx.startWorker()
+	fx.requireReadable(true)
+	_, err := fx.Retry(t.Context(), "default", fx.name, "test", fleet.Request{})
 	require.NoError(t, err)
-	_, err = l.Delete(t.Context(), "default", l.name, "test", fleet.Request{})
+	_, err = fx.Delete(t.Context(), "default", fx.name, "test", fleet.Request{})
 	require.NoError(t, err)
-	require.NoError(t, l.WaitGone(t.Context(), "default", l.name))
-	require.Empty(t, l.backend.Instances())
-	l.use(keys) // the first run is read again by who replays it
-	l.replays()
+	require.NoError(t, fx.WaitGone(t.Context(), "default", fx.name))
+	require.Empty(t, fx.backend.Instances())
+	fx.useKeys(keys) // replaying the first run needs the old key
+	fx.replay(fx.id())
 }
 
-func (l *lab) memoKey() string {
-	memo := l.describe().WorkflowExecutionInfo.Memo.Fields[proxy.MemoProxy]
+func (fx *fixture) memoKey() string {
+	memo := fx.describe().WorkflowExecutionInfo.Memo.Fields[proxy.MemoProxy]
 	return string(memo.Metadata["encryption-key-id"])
 }
 
-// taskFailure is why a workflow task failed at last.
-func (l *lab) taskFailure() (text string) {
-	for _, ev := range l.history("").Events {
+// taskFailure returns the message of the latest failed workflow task.
+func (fx *fixture) taskFailure() (text string) {
+	for _, ev := range fx.history("").Events {
 		if a := ev.GetWorkflowTaskFailedEventAttributes(); a != nil {
-			text = l.keys.FailureConverter().FailureToError(a.Failure).Error()
+			text = fx.keys.FailureConverter().FailureToError(a.Failure).Error()
 		}
 	}
 	return text
 }
 
-// A client may be given a new key before the workers are.
-func TestASignalUnderAKeyThatIsNotThereYetIsNotLost(t *testing.T) {
+// A client may get a new key before the workers do.
+func TestCodec_KeepsSignalWithUnknownKey(t *testing.T) {
 	all := newKeyDir(t, "a", "b")
-	l := newSealedLab(t, all.only(t, "a"))
-	stop := l.work()
-	l.wounded()
-	early := newClient(t, l, all)
-	require.NoError(t, early.SignalWorkflow(t.Context(), l.id(), "", proxy.SignalDelete, proxy.Why{Reason: "early"}))
-	require.Eventually(t, func() bool { return l.describe().GetPendingWorkflowTask().GetAttempt() > 1 }, soon, tick)
-	require.Contains(t, l.taskFailure(), `key "b"`)
+	fx := newEncryptedFixture(t, all.subset(t, "a"))
+	stop := fx.startWorker()
+	fx.storeSentinels()
+	early := newClient(t, fx, all)
+	require.NoError(t, early.SignalWorkflow(t.Context(), fx.id(), "", proxy.SignalDelete, proxy.Why{Reason: "early"}))
+	require.Eventually(t, func() bool { return fx.describe().GetPendingWorkflowTask().GetAttempt() > 1 }, waitFor, tick)
+	require.Contains(t, fx.taskFailure(), `key "b"`)
 	stop()
-	l.use(all)
-	l.work()
-	l.closed()
+	fx.useKeys(all)
+	fx.startWorker()
+	fx.awaitDeleted()
 }
 
-func newClient(t *testing.T, l *lab, keys keyDir) client.Client {
+func newClient(t *testing.T, fx *fixture, keys keyDir) client.Client {
 	t.Helper()
 	ring, err := codec.Open(codec.Options{Dir: string(keys)})
 	require.NoError(t, err)
-	options := client.Options{Namespace: l.space, Logger: l.log}
+	options := client.Options{Namespace: fx.namespace, Logger: fx.log}
 	ring.Secure(&options)
-	c, err := client.NewClientFromExistingWithContext(context.WithoutCancel(t.Context()), l.temporal, options)
+	c, err := client.NewClientFromExistingWithContext(context.WithoutCancel(t.Context()), fx.temporal, options)
 	require.NoError(t, err)
 	return c
 }

@@ -18,124 +18,124 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/drift"
 )
 
-// watched is the fleet as a drift sweep asks for it, only this lab's proxy.
-type watched struct {
+// driftFleet restricts a sweep to the fixture's proxy.
+type driftFleet struct {
 	hands.Watched
-	l *lab
+	fx *fixture
 }
 
-func (w watched) Expected(ctx context.Context, provider string) (out []activities.Expected, err error) {
+func (w driftFleet) Expected(ctx context.Context, provider string) (out []activities.Expected, err error) {
 	all, err := w.Watched.Expected(ctx, provider)
 	for _, e := range all {
-		if e.Name == w.l.name {
+		if e.Name == w.fx.name {
 			out = append(out, e)
 		}
 	}
 	return out, err
 }
 
-// newDriftLab is a lab whose workers look for drift. The proxy itself looks once an hour.
-func newDriftLab(t *testing.T) *lab {
+// newDriftFixture registers the drift activities. The proxy itself polls only hourly.
+func newDriftFixture(t *testing.T) *fixture {
 	t.Helper()
-	l := newLab(t, quick())
-	l.secrets = t.TempDir()
-	l.hands = []any{
-		&activities.Drift{Instances: l.instances(), Fleet: watched{hands.Watched{Client: l.Client}, l}},
-		&activities.Orphans{Instances: l.instances(), Names: func() []string { return []string{"fake"} }},
+	fx := newFixture(t, fastTiming())
+	fx.secrets = t.TempDir()
+	fx.activities = []any{
+		&activities.Drift{Instances: fx.instances(), Fleet: driftFleet{hands.Watched{Client: fx.Client}, fx}},
+		&activities.Orphans{Instances: fx.instances(), Names: func() []string { return []string{"fake"} }},
 	}
-	return l
+	return fx
 }
 
-// noticed sweeps until Visibility shows the proxy, and returns the sweep.
-func (l *lab) noticed() (s drift.Sweep) {
-	l.t.Helper()
+// sweepDrift sweeps until Visibility lists the proxy, and returns that sweep.
+func (fx *fixture) sweepDrift() (s drift.Sweep) {
+	fx.t.Helper()
 	schedule := fleet.DriftSweep()
-	schedule.ID = l.name
-	require.Eventually(l.t, func() bool {
+	schedule.ID = fx.name
+	require.Eventually(fx.t, func() bool {
 		var r drift.Result
-		require.NoError(l.t, l.RunSweep(l.t.Context(), schedule, drift.Input{}, &r))
+		require.NoError(fx.t, fx.RunSweep(fx.t.Context(), schedule, drift.Input{}, &r))
 		s = r.Sweeps[0]
 		return s.Running == 1
-	}, soon, tick)
+	}, waitFor, tick)
 	return s
 }
 
-func TestDriftIsNoticedAndThenLookedAt(t *testing.T) {
+func TestDrift_TriggersRecheck(t *testing.T) {
 	for name, tc := range map[string]struct {
-		happens func(*lab, string)
+		arrange func(*fixture, string)
 		hints   int
 		creates int
 	}{
-		"nothing":    {func(*lab, string) {}, 0, 1},
-		"it is gone": {func(l *lab, id string) { l.backend.Lose(id) }, 1, 2},
-		"it stopped": {func(l *lab, id string) { l.backend.SetState(id, providers.StateStopped) }, 1, 2},
-		"it moved":   {func(l *lab, id string) { l.backend.SetIP(id, "127.9.9.9") }, 1, 1},
-		"a listing that shows nothing": {
-			func(l *lab, _ string) { l.blind.Store(true) }, 1, 1,
+		"nothing": {func(*fixture, string) {}, 0, 1},
+		"lost":    {func(fx *fixture, id string) { fx.backend.Lose(id) }, 1, 2},
+		"stopped": {func(fx *fixture, id string) { fx.backend.SetState(id, providers.StateStopped) }, 1, 2},
+		"new IP":  {func(fx *fixture, id string) { fx.backend.SetIP(id, "127.9.9.9") }, 1, 1},
+		"empty listing": {
+			func(fx *fixture, _ string) { fx.emptyList.Store(true) }, 1, 1,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l := newDriftLab(t)
-			l.born()
-			tc.happens(l, l.backend.Instances()[0].ID)
-			require.Equal(t, tc.hints, l.noticed().Hinted)
+			fx := newDriftFixture(t)
+			fx.startRunning()
+			tc.arrange(fx, fx.backend.Instances()[0].ID)
+			require.Equal(t, tc.hints, fx.sweepDrift().Hinted)
 			require.Eventually(t, func() bool {
-				is := l.backend.Instances()
-				return l.backend.Calls(providers.OpCreate) == tc.creates && len(is) == 1 && l.get().Status.IP == is[0].IP
-			}, soon, tick)
-			l.deleted()
+				all := fx.backend.Instances()
+				return fx.backend.Calls(providers.OpCreate) == tc.creates && len(all) == 1 && fx.get().Status.IP == all[0].IP
+			}, waitFor, tick)
+			fx.deleteAndVerify()
 		})
 	}
 }
 
-func TestAnotherContentOfASecretReplacesTheInstance(t *testing.T) {
-	l := newDriftLab(t)
-	file := filepath.Join(l.secrets, "init", "user-data")
+func TestDrift_ChangedSecretReplacesInstance(t *testing.T) {
+	fx := newDriftFixture(t)
+	file := filepath.Join(fx.secrets, "init", "user-data")
 	require.NoError(t, os.Mkdir(filepath.Dir(file), 0o700))
 	require.NoError(t, os.WriteFile(file, []byte("one"), 0o600))
-	l.work()
+	fx.startWorker()
 	secret := spec
 	secret.CloudInit.SecretRef = &v1.SecretRef{Name: "init", Key: "user-data"}
-	l.apply("apply", secret)
-	l.running()
-	require.Zero(t, l.noticed().Hinted)
+	fx.apply("apply", secret)
+	fx.awaitRunning()
+	require.Zero(t, fx.sweepDrift().Hinted)
 	require.NoError(t, os.WriteFile(file, []byte("two"), 0o600))
-	require.Equal(t, 1, l.noticed().Hinted)
-	require.Eventually(t, func() bool { return l.backend.Calls(providers.OpCreate) == 2 }, soon, tick)
-	l.running()
-	require.Equal(t, "two", string(l.backend.Requests()[1].CloudInit))
-	l.deleted()
+	require.Equal(t, 1, fx.sweepDrift().Hinted)
+	require.Eventually(t, func() bool { return fx.backend.Calls(providers.OpCreate) == 2 }, waitFor, tick)
+	fx.awaitRunning()
+	require.Equal(t, "two", string(fx.backend.Requests()[1].CloudInit))
+	fx.deleteAndVerify()
 }
 
 func TestDrift_RollsSharedSecretThroughItsProxies(t *testing.T) {
 	const proxies = 3
-	l := newLab(t, quick())
-	l.secrets, l.knows = t.TempDir(), func(provider string) bool { return provider == l.name }
-	l.hands = []any{&activities.Drift{Instances: l.instances(), Fleet: hands.Watched{Client: l.Client}}}
-	file := filepath.Join(l.secrets, "init", "user-data")
+	fx := newFixture(t, fastTiming())
+	fx.secrets, fx.hasProvider = t.TempDir(), func(provider string) bool { return provider == fx.name }
+	fx.activities = []any{&activities.Drift{Instances: fx.instances(), Fleet: hands.Watched{Client: fx.Client}}}
+	file := filepath.Join(fx.secrets, "init", "user-data")
 	require.NoError(t, os.Mkdir(filepath.Dir(file), 0o700))
 	require.NoError(t, os.WriteFile(file, []byte("one"), 0o600))
-	l.work()
+	fx.startWorker()
 	for i := range proxies {
-		p := l.wanted(v1.ProxySpec{Provider: l.name, Port: 3128, HealthCheck: v1.HealthCheck{Disabled: true}})
-		p.Metadata.Name = fmt.Sprintf("%s-%d", l.name, i)
+		p := fx.proxyWith(v1.ProxySpec{Provider: fx.name, Port: 3128, HealthCheck: v1.HealthCheck{Disabled: true}})
+		p.Metadata.Name = fmt.Sprintf("%s-%d", fx.name, i)
 		p.Spec.CloudInit.SecretRef = &v1.SecretRef{Name: "init", Key: "user-data"}
-		_, _, err := l.Apply(t.Context(), p, fleet.Request{ID: "apply"})
+		_, _, err := fx.Apply(t.Context(), p, fleet.Request{ID: "apply"})
 		require.NoError(t, err)
 	}
 	sweep := func() drift.Sweep {
 		var r drift.Result
 		schedule := fleet.DriftSweep()
-		schedule.ID = l.name
-		require.NoError(t, l.RunSweep(t.Context(), schedule, drift.Input{Providers: []string{l.name}}, &r))
+		schedule.ID = fx.name
+		require.NoError(t, fx.RunSweep(t.Context(), schedule, drift.Input{Providers: []string{fx.name}}, &r))
 		return r.Sweeps[0]
 	}
 	awaitOutdated := func(n int) {
 		require.Eventually(t, func() bool {
-			all, err := hands.Watched{Client: l.Client}.Running(t.Context(), l.name)
+			all, err := hands.Watched{Client: fx.Client}.Running(t.Context(), fx.name)
 			updated := func(e activities.Expected) bool { return e.Made(v1.Digest([]byte("two"))) }
 			return err == nil && len(all) == proxies && len(slices.DeleteFunc(all, updated)) == n
-		}, soon, tick)
+		}, waitFor, tick)
 	}
 	awaitOutdated(proxies)
 	require.NoError(t, os.WriteFile(file, []byte("two"), 0o600))
@@ -143,10 +143,10 @@ func TestDrift_RollsSharedSecretThroughItsProxies(t *testing.T) {
 		s := sweep()
 		require.Equal(t, []int{1, proxies - done}, []int{s.Hinted, s.Deferred})
 		awaitOutdated(proxies - done)
-		require.Equal(t, proxies+done, l.backend.Calls(providers.OpCreate))
+		require.Equal(t, proxies+done, fx.backend.Calls(providers.OpCreate))
 	}
 	for i := range proxies {
-		_, err := l.Delete(t.Context(), "default", fmt.Sprintf("%s-%d", l.name, i), "test", fleet.Request{})
+		_, err := fx.Delete(t.Context(), "default", fmt.Sprintf("%s-%d", fx.name, i), "test", fleet.Request{})
 		require.NoError(t, err)
 	}
 }

@@ -11,10 +11,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"go.temporal.io/api/enums/v1"
-	"go.temporal.io/api/history/v1"
 	"go.temporal.io/sdk/converter"
-	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/egressfleet/egressfleet/activities"
@@ -22,41 +19,38 @@ import (
 	apiserver "github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/worker/hands"
-	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/feedback"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// feedbackLab is a lab with an installation and a provider of its own, some proxies and
-// an API in front of them.
-type feedbackLab struct {
-	*lab
+// feedbackFixture runs several proxies under their own installation and provider name.
+type feedbackFixture struct {
+	*fixture
 	fleet *fleet.Client
 	names []string
 }
 
-func newFeedbackLab(t *testing.T, proxies int) *feedbackLab {
+func newFeedbackFixture(t *testing.T, proxies int) *feedbackFixture {
 	t.Helper()
-	l := newLab(t, quick())
-	l.knows = func(provider string) bool { return provider == l.name }
-	f := &feedbackLab{lab: l, fleet: fleet.New(l.temporal, l.name, fleet.WithTaskQueue(l.queue))}
-	l.hands = []any{&activities.Feedback{Fleet: hands.Judged{Client: f.fleet}}}
-	l.work()
+	fx := newFixture(t, fastTiming())
+	fx.hasProvider = func(provider string) bool { return provider == fx.name }
+	f := &feedbackFixture{fixture: fx, fleet: fleet.New(fx.temporal, fx.name, fleet.WithTaskQueue(fx.queue))}
+	fx.activities = []any{&activities.Feedback{Fleet: hands.Judged{Client: f.fleet}}}
+	fx.startWorker()
 	for i := range proxies {
-		p := l.wanted(v1.ProxySpec{Provider: l.name, Port: 3128 + i})
-		p.Metadata.Name = fmt.Sprintf("%s-%d", l.name, i)
+		p := fx.proxyWith(v1.ProxySpec{Provider: fx.name, Port: 3128 + i})
+		p.Metadata.Name = fmt.Sprintf("%s-%d", fx.name, i)
 		_, _, err := f.fleet.Apply(t.Context(), p, fleet.Request{ID: "apply"})
 		require.NoError(t, err)
 		f.names = append(f.names, p.Metadata.Name)
 	}
-	require.Eventually(t, func() bool { return f.usable() == proxies }, soon, tick)
+	require.Eventually(t, func() bool { return f.usable() == proxies }, waitFor, tick)
 	return f
 }
 
-// usable counts the proxies that clients may use now, as each workflow shows itself.
-func (f *feedbackLab) usable() (n int) {
+// usable counts the proxies in service, bypassing Visibility.
+func (f *feedbackFixture) usable() (n int) {
 	for _, name := range f.names {
 		p, err := f.fleet.Get(f.t.Context(), "default", name)
 		if _, ok := v1.EndpointOf(p); ok && err == nil {
@@ -66,8 +60,8 @@ func (f *feedbackLab) usable() (n int) {
 	return n
 }
 
-// serves runs a process of the API, which is ready, and returns its address and its end.
-func (f *feedbackLab) serves() (address string, stop func()) {
+// startAPI starts an API server and waits until it lists every usable proxy.
+func (f *feedbackFixture) startAPI() (address string, stop func()) {
 	f.t.Helper()
 	policy := apifeedback.DefaultPolicy()
 	policy.Replace = 2
@@ -75,24 +69,24 @@ func (f *feedbackLab) serves() (address string, stop func()) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(f.t, err)
 	ctx, cancel := context.WithCancel(f.t.Context())
-	ended := make(chan error, 1)
-	go func() { ended <- s.Run(ctx, listener) }()
+	done := make(chan error, 1)
+	go func() { done <- s.Run(ctx, listener) }()
 	address = "http://" + listener.Addr().String()
-	require.Eventually(f.t, func() bool { return len(f.listed(address, "")) == f.usable() }, soon, tick)
+	require.Eventually(f.t, func() bool { return len(f.discover(address, "")) == f.usable() }, waitFor, tick)
 	return address, func() {
 		cancel()
-		require.NoError(f.t, <-ended)
+		require.NoError(f.t, <-done)
 	}
 }
 
-// listed are the names that a process hands out of this lab's provider; nil for none.
-func (f *feedbackLab) listed(address, domain string) (names []string) {
-	answer, err := http.Get(address + "/v1/discovery?provider=" + f.name + "&for=" + domain)
+// discover returns the names of the proxies that discovery offers for a domain.
+func (f *feedbackFixture) discover(address, domain string) (names []string) {
+	resp, err := http.Get(address + "/v1/discovery?provider=" + f.name + "&for=" + domain)
 	require.NoError(f.t, err)
-	defer func() { _ = answer.Body.Close() }()
+	defer func() { _ = resp.Body.Close() }()
 	var list v1.Discovery
-	if answer.StatusCode == http.StatusOK {
-		require.NoError(f.t, json.NewDecoder(answer.Body).Decode(&list))
+	if resp.StatusCode == http.StatusOK {
+		require.NoError(f.t, json.NewDecoder(resp.Body).Decode(&list))
 	}
 	for _, e := range list.Proxies {
 		names = append(names, e.Name)
@@ -100,51 +94,38 @@ func (f *feedbackLab) listed(address, domain string) (names []string) {
 	return names
 }
 
-func (f *feedbackLab) report(address, name, domain string) (r v1.Reported) {
+func (f *feedbackFixture) report(address, name, domain string) (r v1.Reported) {
 	f.t.Helper()
 	body := fmt.Sprintf(`{"proxy": "default/%s", "domain": %q, "kind": "banned"}`, name, domain)
-	answer, err := http.Post(address+"/v1/discovery/report?provider="+f.name, "application/json", strings.NewReader(body))
+	resp, err := http.Post(address+"/v1/discovery/report?provider="+f.name, "application/json", strings.NewReader(body))
 	require.NoError(f.t, err)
-	defer func() { _ = answer.Body.Close() }()
-	text, err := io.ReadAll(answer.Body)
+	defer func() { _ = resp.Body.Close() }()
+	text, err := io.ReadAll(resp.Body)
 	require.NoError(f.t, err)
-	require.Equal(f.t, http.StatusOK, answer.StatusCode, string(text))
+	require.Equal(f.t, http.StatusOK, resp.StatusCode, string(text))
 	require.NoError(f.t, json.Unmarshal(text, &r))
 	return r
 }
 
-// memory is the history of the workflow that remembers.
-func (f *feedbackLab) memory() *history.History {
-	h := &history.History{}
-	it := f.temporal.GetWorkflowHistory(f.t.Context(), feedback.WorkflowID(f.name), "", false,
-		enums.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT)
-	for it.HasNext() {
-		ev, err := it.Next()
-		require.NoError(f.t, err)
-		h.Events = append(h.Events, ev)
-	}
-	return h
-}
-
-// verdicts are what was done and refused so far, once it is.
-func (f *feedbackLab) verdicts() (all []activities.FeedbackVerdict) {
-	orders := map[int64]activities.FeedbackOrder{}
-	for _, ev := range f.memory().Events {
+// decisions returns the inputs of the completed ActOnFeedback activities.
+func (f *feedbackFixture) decisions() (all []activities.FeedbackVerdict) {
+	inputs := map[int64]activities.FeedbackOrder{}
+	for _, ev := range fetchHistory(f.t, f.temporal, workflow.Execution{ID: feedback.WorkflowID(f.name)}).Events {
 		if a := ev.GetActivityTaskScheduledEventAttributes(); a.GetActivityType().GetName() == "ActOnFeedback" {
-			var order activities.FeedbackOrder
-			require.NoError(f.t, converter.GetDefaultDataConverter().FromPayloads(a.Input, &order))
-			orders[ev.EventId] = order
+			var in activities.FeedbackOrder
+			require.NoError(f.t, converter.GetDefaultDataConverter().FromPayloads(a.Input, &in))
+			inputs[ev.EventId] = in
 		}
 		if a := ev.GetActivityTaskCompletedEventAttributes(); a != nil {
-			all = append(all, orders[a.ScheduledEventId].Verdicts...)
+			all = append(all, inputs[a.ScheduledEventId].Verdicts...)
 		}
 	}
 	return all
 }
 
-func TestAWaveOfReportsTakesDownNoMoreThanTheFloorAllows(t *testing.T) {
-	f := newFeedbackLab(t, 5)
-	address, stop := f.serves()
+func TestFeedback_MassReportsStopAtFloor(t *testing.T) {
+	f := newFeedbackFixture(t, 5)
+	address, stop := f.startAPI()
 	for _, name := range f.names {
 		for i := range 3 {
 			r := f.report(address, name, fmt.Sprintf("site-%d.example", i))
@@ -154,23 +135,23 @@ func TestAWaveOfReportsTakesDownNoMoreThanTheFloorAllows(t *testing.T) {
 			}
 		}
 	}
-	require.Empty(t, f.listed(address, "www.site-0.example"), "every one is banned there")
-	require.Len(t, f.listed(address, "other.example"), f.usable())
-	stop() // which sends what is left
-	require.Eventually(t, func() bool { return len(f.verdicts()) > 0 }, soon, tick)
+	require.Empty(t, f.discover(address, "www.site-0.example"), "all are banned there")
+	require.Len(t, f.discover(address, "other.example"), f.usable())
+	stop() // flushes pending reports
+	require.Eventually(t, func() bool { return len(f.decisions()) > 0 }, waitFor, tick)
 	require.GreaterOrEqual(t, f.usable(), 4, "80 percent of five")
 	done := f.replaced()
 	require.Len(t, done, 1)
-	for _, v := range f.verdicts() {
+	for _, v := range f.decisions() {
 		require.Equal(t, v.Name != done[0], v.Refused == activities.RefusedFloor, v)
 	}
 
-	again, stop := f.serves()
+	restarted, stop := f.startAPI()
 	defer stop()
-	// The one that is replaced may go out of the list only now.
-	require.Eventually(t, func() bool { return len(f.listed(again, "other.example")) == 5 }, soon, tick)
-	// What was replaced may have another address, or got its own again.
-	require.Subset(t, done, f.listed(again, "site-1.example"), "what another process was told is not forgotten")
+	// The replacement may still be in progress.
+	require.Eventually(t, func() bool { return len(f.discover(restarted, "other.example")) == 5 }, waitFor, tick)
+	// The new instance may or may not have the banned address.
+	require.Subset(t, done, f.discover(restarted, "site-1.example"), "bans survive an API restart")
 	for _, name := range f.names {
 		_, err := f.fleet.Delete(t.Context(), "default", name, "test", fleet.Request{})
 		require.NoError(t, err)
@@ -178,47 +159,47 @@ func TestAWaveOfReportsTakesDownNoMoreThanTheFloorAllows(t *testing.T) {
 	}
 	require.NoError(t, f.temporal.CancelWorkflow(t.Context(), feedback.WorkflowID(f.name), ""))
 	require.Error(t, f.temporal.GetWorkflow(t.Context(), feedback.WorkflowID(f.name), "").Get(t.Context(), nil))
-	f.remembers()
+	f.replay(feedback.WorkflowID(f.name))
 }
 
-func TestAHoldThatReportsLeadToKeepsOffWhatIsNotItsOwn(t *testing.T) {
-	l := newLab(t, quick())
-	l.born()
-	judged, is := hands.Judged{Client: l.Client}, l.get()
-	of := activities.Accused{
-		Provider: "fake", Namespace: "default", Name: l.name, UID: is.Metadata.UID, MadeAt: is.Status.InstanceCreatedAt,
+func TestFeedback_SkipsOtherInstancesAndHolds(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.startRunning()
+	adapter, p := hands.Judged{Client: fx.Client}, fx.get()
+	current := activities.Accused{
+		Provider: "fake", Namespace: "default", Name: fx.name, UID: p.Metadata.UID, MadeAt: p.Status.InstanceCreatedAt,
 	}
 	slow := v1.Hold{Reason: "feedback: slow", For: "1h"}
-	before := of
+	before := current
 	before.MadeAt = before.MadeAt.Add(-1)
-	asked, err := judged.Hold(t.Context(), before, slow, "one")
+	accepted, err := adapter.Hold(t.Context(), before, slow, "one")
 	require.NoError(t, err)
-	require.False(t, asked, "another instance")
-	require.False(t, l.get().Status.Held)
-	l.update(proxy.UpdateHold, proxy.HoldInput{Reason: "Billing"})
-	asked, err = judged.Hold(t.Context(), of, slow, "two")
+	require.False(t, accepted, "another instance")
+	require.False(t, fx.get().Status.Held)
+	fx.update(proxy.UpdateHold, proxy.HoldInput{Reason: "Billing"})
+	accepted, err = adapter.Hold(t.Context(), current, slow, "two")
 	require.NoError(t, err)
-	require.False(t, asked, "somebody holds it")
-	held, _ := l.get().Status.Condition(v1.ConditionHeld)
+	require.False(t, accepted, "already held")
+	held, _ := fx.get().Status.Condition(v1.ConditionHeld)
 	require.Equal(t, "Billing", held.Reason)
-	require.Empty(t, held.Message, "and its hold has no end")
-	l.update(proxy.UpdateResume, proxy.Why{})
-	asked, err = judged.Hold(t.Context(), of, slow, "three")
+	require.Empty(t, held.Message, "the existing hold gets no expiry")
+	fx.update(proxy.UpdateResume, proxy.Why{})
+	accepted, err = adapter.Hold(t.Context(), current, slow, "three")
 	require.NoError(t, err)
-	require.True(t, asked)
-	held, _ = l.get().Status.Condition(v1.ConditionHeld)
+	require.True(t, accepted)
+	held, _ = fx.get().Status.Condition(v1.ConditionHeld)
 	require.Contains(t, held.Message, "feedback: slow; until ")
-	asked, err = judged.Replace(t.Context(), before, "feedback", "four")
+	accepted, err = adapter.Replace(t.Context(), before, "feedback", "four")
 	require.NoError(t, err)
-	require.False(t, asked)
-	l.deleted()
-	asked, err = judged.Hold(t.Context(), of, slow, "five")
+	require.False(t, accepted)
+	fx.deleteAndVerify()
+	accepted, err = adapter.Hold(t.Context(), current, slow, "five")
 	require.NoError(t, err)
-	require.False(t, asked, "it is gone")
+	require.False(t, accepted, "it is gone")
 }
 
-// replaced are the proxies whose timeline says that clients' reports replaced them.
-func (f *feedbackLab) replaced() (names []string) {
+// replaced returns the proxies whose timeline shows a replacement for feedback.
+func (f *feedbackFixture) replaced() (names []string) {
 	for _, name := range f.names {
 		events, err := f.fleet.Timeline(f.t.Context(), "default", name)
 		require.NoError(f.t, err)
@@ -230,19 +211,4 @@ func (f *feedbackLab) replaced() (names []string) {
 		}
 	}
 	return names
-}
-
-// remembers proves the history deterministic, and keeps it if asked to.
-func (f *feedbackLab) remembers() {
-	f.t.Helper()
-	h := f.memory()
-	r, err := worker.NewWorkflowReplayerWithOptions(worker.WorkflowReplayerOptions{DisableDeadlockDetection: true})
-	require.NoError(f.t, err)
-	workflows.Register(r, proxy.DefaultTiming())
-	started := h.Events[0].GetWorkflowExecutionStartedEventAttributes()
-	require.NoError(f.t, r.ReplayWorkflowHistoryWithOptions(devserver.Quiet(), h, worker.ReplayWorkflowHistoryOptions{
-		OriginalExecution: workflow.Execution{
-			ID: feedback.WorkflowID(f.name), RunID: started.GetOriginalExecutionRunId(),
-		},
-	}))
 }

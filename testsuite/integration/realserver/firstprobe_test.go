@@ -10,18 +10,18 @@ import (
 )
 
 func TestFirstProbe_ListsInstanceWithoutAHealthRound(t *testing.T) {
-	h := newHealthLab(t)
+	h := newHealthFixture(t)
 	h.hasProbeTarget = true
 	h.denies.Store(true)
-	h.up(v1.HealthCheck{}) // returns once the first probe has been retried
+	h.startProxy(v1.HealthCheck{}) // returns once the first probe has been retried
 	listed := func() bool { _, ok := v1.EndpointOf(h.get()); return ok }
 	require.False(t, listed())
 	gets := h.backend.Calls(providers.OpGet)
 
 	h.denies.Store(false)
-	require.Eventually(t, listed, soon, tick)
+	require.Eventually(t, listed, waitFor, tick)
 	require.True(t, h.get().Settled())
 	require.NotEmpty(t, h.get().Status.EgressIP)
 	require.Equal(t, gets, h.backend.Calls(providers.OpGet), "probing makes no provider calls")
-	h.deleted()
+	h.deleteAndVerify()
 }

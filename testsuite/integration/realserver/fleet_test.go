@@ -23,84 +23,84 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-func TestWhatIsNotThereIsNotFound(t *testing.T) {
-	l := newLab(t, quick())
-	_, err := l.Get(t.Context(), "default", "nobody")
+func TestFleet_MissingProxyIsNotFound(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	_, err := fx.Get(t.Context(), "default", "nobody")
 	require.ErrorIs(t, err, fleet.ErrNotFound)
-	_, err = l.Delete(t.Context(), "default", "nobody", "", fleet.Request{})
+	_, err = fx.Delete(t.Context(), "default", "nobody", "", fleet.Request{})
 	require.ErrorIs(t, err, fleet.ErrNotFound)
-	require.NoError(t, l.WaitGone(t.Context(), "default", "nobody"))
-	l.born()
-	l.deleted()
-	_, err = l.Get(t.Context(), "default", l.name)
-	require.ErrorIs(t, err, fleet.ErrNotFound, "what is closed is gone")
+	require.NoError(t, fx.WaitGone(t.Context(), "default", "nobody"))
+	fx.startRunning()
+	fx.deleteAndVerify()
+	_, err = fx.Get(t.Context(), "default", fx.name)
+	require.ErrorIs(t, err, fleet.ErrNotFound, "a closed workflow is not a proxy")
 }
 
-func TestAnotherProviderIsAConflict(t *testing.T) {
-	l := newLab(t, quick())
-	l.born()
+func TestApply_RejectsProviderChange(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.startRunning()
 	other := spec
 	other.Provider = "else"
-	_, _, err := l.Apply(t.Context(), l.wanted(other), fleet.Request{ID: "move"})
+	_, _, err := fx.Apply(t.Context(), fx.proxyWith(other), fleet.Request{ID: "move"})
 	require.ErrorIs(t, err, fleet.ErrConflict)
 	var conflict *fleet.ConflictError
 	require.ErrorAs(t, err, &conflict)
 	require.Equal(t, "spec.provider", conflict.Field)
 	require.Equal(t, "else", conflict.Value)
-	l.deleted()
+	fx.deleteAndVerify()
 }
 
-func TestWhatCannotBeRightNeverReachesTheServer(t *testing.T) {
-	l := newLab(t, quick())
+func TestApply_ValidatesBeforeStarting(t *testing.T) {
+	fx := newFixture(t, fastTiming())
 	bad := spec
 	bad.Port = 0
-	_, _, err := l.Apply(t.Context(), l.wanted(bad), fleet.Request{ID: "bad"})
+	_, _, err := fx.Apply(t.Context(), fx.proxyWith(bad), fleet.Request{ID: "bad"})
 	var field *v1.FieldError
 	require.ErrorAs(t, err, &field)
 	require.Equal(t, "spec.port", field.Field)
-	_, err = l.Get(t.Context(), "default", l.name)
+	_, err = fx.Get(t.Context(), "default", fx.name)
 	require.ErrorIs(t, err, fleet.ErrNotFound)
 }
 
-func TestAStandInForUnknownContentStartsNothing(t *testing.T) {
-	l := newLab(t, quick())
-	l.work()
-	stranger := spec
-	stranger.CloudInit.Inline = "redacted:sha256:00:1"
-	_, _, err := l.Apply(t.Context(), l.wanted(stranger), fleet.Request{ID: "apply"})
+func TestApply_RejectsRedactedCloudInitForNewProxy(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.startWorker()
+	redacted := spec
+	redacted.CloudInit.Inline = "redacted:sha256:00:1"
+	_, _, err := fx.Apply(t.Context(), fx.proxyWith(redacted), fleet.Request{ID: "apply"})
 	var field *v1.FieldError
 	require.ErrorAs(t, err, &field)
 	require.Equal(t, "spec.cloudInit.inline", field.Field)
-	_, err = l.Get(t.Context(), "default", l.name)
+	_, err = fx.Get(t.Context(), "default", fx.name)
 	require.ErrorIs(t, err, fleet.ErrNotFound, "there is no workflow")
-	require.Empty(t, l.backend.Requests())
+	require.Empty(t, fx.backend.Requests())
 }
 
-func TestASpecThatNoServerTakesIsNamed(t *testing.T) {
-	l := newLab(t, quick())
+func TestApply_RejectsOversizedSpec(t *testing.T) {
+	fx := newFixture(t, fastTiming())
 	large := spec
 	large.CloudInit.Inline = strings.Repeat("<", v1.MaxInlineCloudInit) // six bytes each in JSON
-	_, _, err := l.Apply(t.Context(), l.wanted(large), fleet.Request{ID: "apply"})
+	_, _, err := fx.Apply(t.Context(), fx.proxyWith(large), fleet.Request{ID: "apply"})
 	var field *v1.FieldError
 	require.ErrorAs(t, err, &field)
 	require.Equal(t, "spec.cloudInit", field.Field)
 }
 
-func TestWithoutAWorkerAnAnswerComesAllTheSame(t *testing.T) {
-	l := newLab(t, quick())
-	l.unheard()
-	waiting := l.get()
+func TestFleet_GetsAndDeletesWithoutWorker(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.applyWithoutWorker()
+	waiting := fx.get()
 	require.Equal(t, v1.PhasePending, waiting.Status.Phase)
 	require.Equal(t, spec, waiting.Spec)
 	require.False(t, waiting.Metadata.CreatedAt.IsZero())
-	require.Equal(t, l.describe().WorkflowExecutionInfo.FirstRunId, l.get().Metadata.UID)
-	_, err := l.Delete(t.Context(), "default", l.name, "changed my mind", fleet.Request{})
-	require.NoError(t, err, "the wish is left with the server")
-	l.work()
-	l.closed()
+	require.Equal(t, fx.describe().WorkflowExecutionInfo.FirstRunId, fx.get().Metadata.UID)
+	_, err := fx.Delete(t.Context(), "default", fx.name, "changed my mind", fleet.Request{})
+	require.NoError(t, err, "delete falls back to a signal")
+	fx.startWorker()
+	fx.awaitDeleted()
 }
 
-func TestWithoutAServerAnAnswerComesAllTheSame(t *testing.T) {
+func TestFleet_UnavailableWithoutServer(t *testing.T) {
 	t.Parallel()
 	c, err := client.NewLazyClient(client.Options{HostPort: "127.0.0.1:1", Logger: devserver.Quiet()})
 	require.NoError(t, err)
@@ -120,143 +120,141 @@ func TestWithoutAServerAnAnswerComesAllTheSame(t *testing.T) {
 	}
 }
 
-func TestListShowsLivingProxiesOfANamespace(t *testing.T) {
-	l := newLab(t, quick())
-	l.work()
-	space := "ns-" + strings.ToLower(rand.Text()[:8])
+func TestList_FiltersByNamespace(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.startWorker()
+	namespace := "ns-" + strings.ToLower(rand.Text()[:8])
 	for _, name := range []string{"b", "a"} {
-		p := v1.Proxy{Metadata: v1.Metadata{Namespace: space, Name: name}, Spec: spec}
+		p := v1.Proxy{Metadata: v1.Metadata{Namespace: namespace, Name: name}, Spec: spec}
 		p.Metadata.Labels = map[string]string{"team": name}
-		_, _, err := l.Apply(t.Context(), p, fleet.Request{ID: "apply-" + name})
+		_, _, err := fx.Apply(t.Context(), p, fleet.Request{ID: "apply-" + name})
 		require.NoError(t, err)
 	}
 	require.Eventually(t, func() bool {
-		list, err := l.List(t.Context(), space)
+		list, err := fx.List(t.Context(), namespace)
 		running := func(p v1.Proxy) bool { return p.Status.Phase == v1.PhaseRunning }
 		return err == nil && len(list) == 2 && running(list[0]) && running(list[1])
-	}, soon, tick, "Visibility catches up")
-	list, err := l.List(t.Context(), space)
+	}, waitFor, tick, "Visibility catches up")
+	list, err := fx.List(t.Context(), namespace)
 	require.NoError(t, err)
 	require.Equal(t, "a", list[0].Metadata.Name)
 	require.Equal(t, map[string]string{"team": "b"}, list[1].Metadata.Labels)
-	all, err := l.List(t.Context(), "")
+	all, err := fx.List(t.Context(), "")
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, len(all), 2)
 	for _, name := range []string{"a", "b"} {
-		_, err := l.Delete(t.Context(), space, name, "", fleet.Request{})
+		_, err := fx.Delete(t.Context(), namespace, name, "", fleet.Request{})
 		require.NoError(t, err)
-		require.NoError(t, l.WaitGone(t.Context(), space, name))
+		require.NoError(t, fx.WaitGone(t.Context(), namespace, name))
 	}
 	require.Eventually(t, func() bool {
-		list, err := l.List(t.Context(), space)
+		list, err := fx.List(t.Context(), namespace)
 		return err == nil && len(list) == 0
-	}, soon, tick)
+	}, waitFor, tick)
 }
 
-// The content of inline user-data is in the plain history, as documented, and in
-// nothing that is read: memo, search attributes, status, answers.
-func TestInlineUserDataIsShownNowhere(t *testing.T) {
+// Inline user data is stored in history, but not in memos, search attributes or responses.
+func TestFleet_RedactsInlineCloudInit(t *testing.T) {
 	const sentinel = "s3nt1nel-in-cloud-init"
-	l := newLab(t, quick())
-	l.work()
+	fx := newFixture(t, fastTiming())
+	fx.startWorker()
 	secret := spec
 	secret.CloudInit.Inline = "#cloud-config\n# " + sentinel
-	p, _ := l.apply("apply", secret)
-	l.running()
-	require.Contains(t, string(l.backend.Requests()[0].CloudInit), sentinel, "it was delivered")
-	info, err := protojson.Marshal(l.describe())
+	p, _ := fx.apply("apply", secret)
+	fx.awaitRunning()
+	require.Contains(t, string(fx.backend.Requests()[0].CloudInit), sentinel, "the backend receives it")
+	info, err := protojson.Marshal(fx.describe())
 	require.NoError(t, err)
 	require.NotContains(t, string(info), sentinel)
-	for _, shown := range []v1.Proxy{p, l.get()} {
-		require.NotContains(t, fmt.Sprintf("%+v", shown), sentinel)
-		require.True(t, shown.Spec.CloudInit.IsRedacted())
+	for _, got := range []v1.Proxy{p, fx.get()} {
+		require.NotContains(t, fmt.Sprintf("%+v", got), sentinel)
+		require.True(t, got.Spec.CloudInit.IsRedacted())
 	}
-	again := l.get() // read, and written back
-	_, _, err = l.Apply(t.Context(), again, fleet.Request{ID: "again"})
+	again := fx.get() // a round trip must not change the spec
+	_, _, err = fx.Apply(t.Context(), again, fleet.Request{ID: "again"})
 	require.NoError(t, err)
-	require.EqualValues(t, 1, l.get().Metadata.Generation)
-	l.deleted()
-	require.Len(t, l.backend.Requests(), 1)
+	require.EqualValues(t, 1, fx.get().Metadata.Generation)
+	fx.deleteAndVerify()
+	require.Len(t, fx.backend.Requests(), 1)
 }
 
-func TestTheNamespaceIsMadeReadyOnceAndAgain(t *testing.T) {
-	l := newLab(t, quick())
-	space := l.newNamespace()
-	c, err := client.NewClientFromExisting(l.temporal, client.Options{Namespace: space, Logger: devserver.Quiet()})
+func TestFleet_NamespaceSetupIsIdempotent(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	namespace := fx.newNamespace()
+	c, err := client.NewClientFromExisting(fx.temporal, client.Options{Namespace: namespace, Logger: devserver.Quiet()})
 	require.NoError(t, err)
 	mine, other := fleet.New(c, "mine"), fleet.New(c, "other")
-	require.Eventually(t, func() bool { return mine.EnsureSearchAttributes(t.Context(), space) == nil }, soon, tick)
-	require.NoError(t, mine.EnsureSearchAttributes(t.Context(), space))
+	require.Eventually(t, func() bool { return mine.EnsureSearchAttributes(t.Context(), namespace) == nil }, waitFor, tick)
+	require.NoError(t, mine.EnsureSearchAttributes(t.Context(), namespace))
 
-	require.Eventually(t, func() bool { return mine.EnsureInstallation(t.Context()) == nil }, soon, tick)
+	require.Eventually(t, func() bool { return mine.EnsureInstallation(t.Context()) == nil }, waitFor, tick)
 	record, err := c.DescribeWorkflow(t.Context(), installation.WorkflowID("mine"), "")
 	require.NoError(t, err)
 	require.NoError(t, mine.EnsureInstallation(t.Context()))
 	same, err := c.DescribeWorkflow(t.Context(), installation.WorkflowID("mine"), "")
 	require.NoError(t, err)
-	require.Equal(t, record.WorkflowStartTime, same.WorkflowStartTime, "the birth stays what it was")
+	require.Equal(t, record.WorkflowStartTime, same.WorkflowStartTime, "the record is not restarted")
 	require.Eventually(t, func() bool {
 		err := other.EnsureInstallation(t.Context())
 		return err != nil && strings.Contains(err.Error(), `"other"`) && strings.Contains(err.Error(), `"mine"`)
-	}, soon, tick, "a namespace belongs to one installation")
+	}, waitFor, tick, "a namespace belongs to one installation")
 }
 
-func TestSearchAttributesThatCannotBeEnsuredNameTheCommand(t *testing.T) {
-	l := newLab(t, quick())
-	err := l.EnsureSearchAttributes(t.Context(), "no-such-namespace")
+func TestEnsureSearchAttributes_ErrorNamesCommand(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	err := fx.EnsureSearchAttributes(t.Context(), "no-such-namespace")
 	require.ErrorContains(t, err, "temporal operator search-attribute create --namespace no-such-namespace "+
 		"--name ProxyPhase --type Keyword")
 }
 
-// Field report 56.
-func TestADeleteIsLeftWithAWorkflowThatABadReleaseHasWedged(t *testing.T) {
-	l := newLab(t, quick())
-	bad := worker.New(l.temporal, l.queue, worker.Options{})
+func TestDelete_SurvivesFailingWorkflowTasks(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	bad := worker.New(fx.temporal, fx.queue, worker.Options{})
 	bad.RegisterWorkflowWithOptions(func(workflow.Context, proxy.Input) error {
 		panic("a bad release")
 	}, workflow.RegisterOptions{Name: proxy.WorkflowType})
 	require.NoError(t, bad.Start())
 	stop := sync.OnceFunc(bad.Stop)
 	t.Cleanup(stop)
-	_, err := l.temporal.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: l.id(), TaskQueue: l.queue},
+	_, err := fx.temporal.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{ID: fx.id(), TaskQueue: fx.queue},
 		proxy.WorkflowType, proxy.Input{Spec: spec})
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
-		return l.describe().GetPendingWorkflowTask().GetAttempt() > 1
-	}, soon, tick, "its tasks fail")
-	_, err = l.Delete(t.Context(), "default", l.name, "get rid of it", fleet.Request{})
+		return fx.describe().GetPendingWorkflowTask().GetAttempt() > 1
+	}, waitFor, tick, "its tasks fail")
+	_, err = fx.Delete(t.Context(), "default", fx.name, "get rid of it", fleet.Request{})
 	require.NoError(t, err)
 	stop()
-	l.work()
-	l.closed()
+	fx.startWorker()
+	fx.awaitDeleted()
 }
 
-func TestWhatCannotBeShownHidesNothing(t *testing.T) {
-	l := newLab(t, quick())
-	l.born()
-	odd := "odd-" + l.name
-	_, err := l.temporal.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{
-		ID: proxy.WorkflowID("default", odd), TaskQueue: "nobody-" + l.queue,
+func TestList_SkipsUnreadableMemo(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.startRunning()
+	corrupt := "odd-" + fx.name
+	_, err := fx.temporal.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{
+		ID: proxy.WorkflowID("default", corrupt), TaskQueue: "nobody-" + fx.queue,
 		Memo: map[string]any{proxy.MemoProxy: "no proxy"},
 	}, proxy.WorkflowType, proxy.Input{Spec: spec})
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
-		page, err := l.temporal.ListWorkflow(t.Context(), &workflowservice.ListWorkflowExecutionsRequest{
-			Query: "WorkflowId = '" + proxy.WorkflowID("default", odd) + "'",
+		page, err := fx.temporal.ListWorkflow(t.Context(), &workflowservice.ListWorkflowExecutionsRequest{
+			Query: "WorkflowId = '" + proxy.WorkflowID("default", corrupt) + "'",
 		})
 		return err == nil && len(page.GetExecutions()) == 1
-	}, soon, tick)
-	l.awaitVisibility()
-	all, err := l.List(t.Context(), "default")
+	}, waitFor, tick)
+	fx.awaitVisibility()
+	all, err := fx.List(t.Context(), "default")
 	require.NoError(t, err)
 	names := map[string]bool{}
 	for _, p := range all {
 		names[p.Metadata.Name] = true
 	}
-	require.True(t, names[l.name])
-	require.False(t, names[odd])
-	_, err = l.Get(t.Context(), "default", odd)
-	require.ErrorContains(t, err, "memo", "and the one asked for says why")
-	require.NoError(t, l.temporal.TerminateWorkflow(t.Context(), proxy.WorkflowID("default", odd), "", "test"))
-	l.deleted()
+	require.True(t, names[fx.name])
+	require.False(t, names[corrupt])
+	_, err = fx.Get(t.Context(), "default", corrupt)
+	require.ErrorContains(t, err, "memo", "Get reports the error")
+	require.NoError(t, fx.temporal.TerminateWorkflow(t.Context(), proxy.WorkflowID("default", corrupt), "", "test"))
+	fx.deleteAndVerify()
 }

@@ -13,28 +13,25 @@ import (
 )
 
 const (
-	mostEventsADay = 50
+	maxEventsPerDay = 50
 	// A run is at most seven days old.
 	daysPerRun = 7
-	// changesADay is how often the verdict about a steady proxy changes: twice it is ill,
-	// and well again. A verdict that does not change is not sent.
-	changesADay = 4
+	// changesPerDay assumes that a proxy fails and recovers twice a day.
+	changesPerDay = 4
 )
 
-// growth is what the history of a running proxy grows by, in events.
+// growth is the number of history events per watch lease, health change and new run.
 type growth struct{ lease, change, run int }
 
-// aDay is what a proxy that runs writes in 24 hours of production: looks write nothing,
-// a lease has a cost, and so have a changed verdict and a new run.
-func (g growth) aDay(leases, changes int) int {
-	return leases*g.lease + changes*g.change + quotient(g.run, daysPerRun)
+// perDay extrapolates to 24 hours. Polls write no events.
+func (g growth) perDay(leases, changes int) int {
+	return leases*g.lease + changes*g.change + ceilDiv(g.run, daysPerRun)
 }
 
-// quotient is rounded up.
-func quotient(a, b int) int { return (a + b - 1) / b }
+func ceilDiv(a, b int) int { return (a + b - 1) / b }
 
-// Leases are shortened here; what one costs is not.
-func TestASteadyProxyWritesFewerThanFiftyEventsADay(t *testing.T) {
+// The test shortens leases, which does not affect their cost.
+func TestHistory_GrowsUnderFiftyEventsPerDay(t *testing.T) {
 	t.Parallel()
 	var g growth
 	t.Run("measured", func(t *testing.T) {
@@ -42,61 +39,61 @@ func TestASteadyProxyWritesFewerThanFiftyEventsADay(t *testing.T) {
 		t.Run("a verdict and a new run", func(t *testing.T) { g.change, g.run = eventsPerChange(t) })
 	})
 	leases := int(24 * time.Hour / proxy.DefaultTiming().Steady.Lease)
-	quiet, busy := g.aDay(leases, 0), g.aDay(leases, changesADay)
+	quiet, busy := g.perDay(leases, 0), g.perDay(leases, changesPerDay)
 	t.Logf("a day: %d leases x %d + a new run of %d / %d days = %d events; with %d changed verdicts x %d = %d",
-		leases, g.lease, g.run, daysPerRun, quiet, changesADay, g.change, busy)
+		leases, g.lease, g.run, daysPerRun, quiet, changesPerDay, g.change, busy)
 	require.Positive(t, g.lease*g.change*g.run, "all three were measured")
 	require.LessOrEqual(t, g.lease, 6)
-	require.Less(t, busy, mostEventsADay)
+	require.Less(t, busy, maxEventsPerDay)
 }
 
-// eventsPerLease lets some leases pass with many looks each.
+// eventsPerLease averages over several leases with several polls each.
 func eventsPerLease(t *testing.T) int {
 	const leases = 3
-	timing := quick()
-	// A server lets a second pass between two looks, whatever is asked for.
+	timing := fastTiming()
+	// The server delays a retry by at least one second.
 	timing.Steady = proxy.Pace{Poll: 100 * time.Millisecond, Max: 100 * time.Millisecond, Lease: 3 * time.Second}
-	l := newLab(t, timing)
-	l.born()
-	born, byType := l.events("")
-	t.Logf("to Running: %d events %v", born, byType)
-	require.LessOrEqual(t, born, 40)
-	before, ended := l.backend.Calls(providers.OpGet), byType[enums.EVENT_TYPE_ACTIVITY_TASK_COMPLETED]
-	var total, looks, passed int
+	fx := newFixture(t, timing)
+	fx.startRunning()
+	initial, byType := fx.countEvents("")
+	t.Logf("to Running: %d events %v", initial, byType)
+	require.LessOrEqual(t, initial, 40)
+	before, done := fx.backend.Calls(providers.OpGet), byType[enums.EVENT_TYPE_ACTIVITY_TASK_COMPLETED]
+	var total, polls, passed int
 	require.Eventually(t, func() bool {
-		total, byType = l.events("")
-		passed = byType[enums.EVENT_TYPE_ACTIVITY_TASK_COMPLETED] - ended
-		looks = l.backend.Calls(providers.OpGet) - before
-		return passed >= leases && looks > passed+leases
-	}, soon, tick, "leases end, and most looks write nothing")
-	t.Logf("%d leases with %d looks later: %d events more %v", passed, looks, total-born, byType)
-	l.deleted()
-	return quotient(total-born, passed)
+		total, byType = fx.countEvents("")
+		passed = byType[enums.EVENT_TYPE_ACTIVITY_TASK_COMPLETED] - done
+		polls = fx.backend.Calls(providers.OpGet) - before
+		return passed >= leases && polls > passed+leases
+	}, waitFor, tick, "most polls must write no events")
+	t.Logf("after %d leases with %d polls: %d more events %v", passed, polls, total-initial, byType)
+	fx.deleteAndVerify()
+	return ceilDiv(total-initial, passed)
 }
 
-// eventsPerChange measures what a changed verdict costs, and what a new run does.
+// eventsPerChange measures a health change and a continue-as-new.
 func eventsPerChange(t *testing.T) (change, run int) {
-	l := newLab(t, quick())
-	l.born()
-	verdicts := []proxy.HealthReport{{Reason: v1.ReasonUnreachable}, {Healthy: true, Reason: v1.ReasonHealthy}}
-	for _, report := range verdicts {
-		before, _ := l.events("")
-		l.signal(proxy.SignalHealth, report)
+	fx := newFixture(t, fastTiming())
+	fx.startRunning()
+	reports := []proxy.HealthReport{{Reason: v1.ReasonUnreachable}, {Healthy: true, Reason: v1.ReasonHealthy}}
+	for _, report := range reports {
+		before, _ := fx.countEvents("")
+		fx.signal(proxy.SignalHealth, report)
 		require.Eventually(t, func() bool {
-			healthy := l.get().Status.Healthy
+			healthy := fx.get().Status.Healthy
 			return healthy != nil && *healthy == report.Healthy
-		}, soon, tick)
-		after, byType := l.events("")
+		}, waitFor, tick)
+		after, byType := fx.countEvents("")
 		t.Logf("%s: %d events more %v", report.Reason, after-before, byType)
 		change = max(change, after-before)
 	}
-	first := l.runID()
-	before, _ := l.events(first)
-	l.handOver(first)
-	l.running()
-	closing, _ := l.events(first)
-	opening, byType := l.events("")
+	first := fx.runID()
+	before, _ := fx.countEvents(first)
+	fx.continueAsNew(first)
+	fx.awaitRunning()
+	closing, _ := fx.countEvents(first)
+	opening, byType := fx.countEvents("")
 	t.Logf("a new run: %d events to close the old one, %d to open the new one %v", closing-before, opening, byType)
-	l.deleted()
+	fx.deleteAndVerify()
 	return change, closing - before + opening
 }

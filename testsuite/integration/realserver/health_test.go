@@ -22,23 +22,22 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/health"
 )
 
-// healthLab is a lab whose workers probe its one proxy, which really serves, for a
-// target that really answers.
-type healthLab struct {
-	*lab
-	port   int
-	denies atomic.Bool // the proxy refuses every request
-	target probe.Target
-	down   func() // takes the target away
+// healthFixture runs a real proxy server and probe target on loopback.
+type healthFixture struct {
+	*fixture
+	port       int
+	denies     atomic.Bool // the proxy refuses every request
+	target     probe.Target
+	stopTarget func()
 }
 
-func newHealthLab(t *testing.T) *healthLab {
+func newHealthFixture(t *testing.T) *healthFixture {
 	t.Helper()
-	h := &healthLab{lab: newLab(t, quick())}
-	h.target, h.down = target(t)
-	h.port = h.serves()
-	h.hands = []any{&activities.Health{
-		Instances: h.instances(), Fleet: asProbed{h.lab}, TargetOf: func(string) probe.Target { return h.target },
+	h := &healthFixture{fixture: newFixture(t, fastTiming())}
+	h.target, h.stopTarget = startTarget(t)
+	h.port = h.serveProxy()
+	h.activities = []any{&activities.Health{
+		Instances: h.instances(), Fleet: singleProxyFleet{h.fixture}, TargetOf: func(string) probe.Target { return h.target },
 		Prober: &probe.Prober{
 			Limits: probe.Limits{
 				Dial: time.Second, Answer: time.Second, Handshake: time.Second, Request: time.Second, Total: 3 * time.Second,
@@ -49,22 +48,22 @@ func newHealthLab(t *testing.T) *healthLab {
 	return h
 }
 
-func target(t *testing.T) (probe.Target, func()) {
+func startTarget(t *testing.T) (probe.Target, func()) {
 	t.Helper()
 	e, err := echo.New()
 	require.NoError(t, err)
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan struct{})
-	go func() { defer close(done); _ = e.Serve(ctx, l, slog.New(slog.DiscardHandler)) }()
-	down := func() { stop(); <-done }
-	t.Cleanup(down)
-	return probe.Target{Host: "127.0.0.1", Port: l.Addr().(*net.TCPAddr).Port, Roots: e.Roots()}, down
+	go func() { defer close(done); _ = e.Serve(ctx, listener, slog.New(slog.DiscardHandler)) }()
+	stopTarget := func() { stop(); <-done }
+	t.Cleanup(stopTarget)
+	return probe.Target{Host: "127.0.0.1", Port: listener.Addr().(*net.TCPAddr).Port, Roots: e.Roots()}, stopTarget
 }
 
-// serves runs the proxy of the lab's first instance, which is at 127.0.0.1.
-func (h *healthLab) serves() int {
+// serveProxy listens at the first instance's address and returns the port.
+func (h *healthFixture) serveProxy() int {
 	p := goproxy.NewProxyHttpServer()
 	p.OnRequest().HandleConnectFunc(func(host string, ctx *goproxy.ProxyCtx) (*goproxy.ConnectAction, string) {
 		if h.denies.Load() {
@@ -73,44 +72,43 @@ func (h *healthLab) serves() int {
 		}
 		return goproxy.OkConnect, host
 	})
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(h.t, err)
 	server := &http.Server{Handler: p, ReadHeaderTimeout: time.Minute}
-	go func() { _ = server.Serve(l) }()
+	go func() { _ = server.Serve(listener) }()
 	h.t.Cleanup(func() { _ = server.Close() })
-	return l.Addr().(*net.TCPAddr).Port
+	return listener.Addr().(*net.TCPAddr).Port
 }
 
-// asProbed is the fleet as a round asks for it, only this lab's proxy.
-type asProbed struct{ l *lab }
+// singleProxyFleet restricts a round to the fixture's proxy.
+type singleProxyFleet struct{ fx *fixture }
 
-func (a asProbed) Pages(context.Context, int) ([][]byte, error) { return [][]byte{{}}, nil }
+func (a singleProxyFleet) Pages(context.Context, int) ([][]byte, error) { return [][]byte{{}}, nil }
 
-func (a asProbed) Page(context.Context, int, []byte) ([]v1.Proxy, error) {
-	return []v1.Proxy{a.l.get()}, nil
+func (a singleProxyFleet) Page(context.Context, int, []byte) ([]v1.Proxy, error) {
+	return []v1.Proxy{a.fx.get()}, nil
 }
 
-func (a asProbed) Busy(context.Context, string) (int, error) { return 0, nil }
+func (a singleProxyFleet) Busy(context.Context, string) (int, error) { return 0, nil }
 
-func (a asProbed) Report(ctx context.Context, p v1.Proxy, r activities.HealthReport) error {
-	return hands.Probed{Client: a.l.Client}.Report(ctx, p, r)
+func (a singleProxyFleet) Report(ctx context.Context, p v1.Proxy, r activities.HealthReport) error {
+	return hands.Probed{Client: a.fx.Client}.Report(ctx, p, r)
 }
 
-func (a asProbed) Replace(ctx context.Context, f activities.Failing, reason, request string) (asked bool, err error) {
-	return hands.Probed{Client: a.l.Client}.Replace(ctx, f, reason, request)
+func (a singleProxyFleet) Replace(ctx context.Context, f activities.Failing, reason, requestID string) (accepted bool, err error) {
+	return hands.Probed{Client: a.fx.Client}.Replace(ctx, f, reason, requestID)
 }
 
-func (h *healthLab) up(s v1.HealthCheck) {
+func (h *healthFixture) startProxy(s v1.HealthCheck) {
 	h.t.Helper()
-	h.work()
+	h.startWorker()
 	served := spec
 	served.Port, served.HealthCheck = h.port, s
 	h.apply("apply", served)
-	h.running()
+	h.awaitRunning()
 }
 
-// round probes once, and returns what it came to.
-func (h *healthLab) round() (r health.Result) {
+func (h *healthFixture) runRound() (r health.Result) {
 	h.t.Helper()
 	s := fleet.HealthRound()
 	s.ID = h.name
@@ -119,85 +117,85 @@ func (h *healthLab) round() (r health.Result) {
 	return r
 }
 
-// shows waits until the proxy shows a reason.
-func (h *healthLab) shows(reason string) v1.Condition {
+// awaitHealth waits for a reason of the Healthy condition.
+func (h *healthFixture) awaitHealth(reason string) v1.Condition {
 	h.t.Helper()
 	var c v1.Condition
 	require.Eventually(h.t, func() bool {
 		c, _ = h.get().Status.Condition(v1.ConditionHealthy)
 		return c.Reason == reason
-	}, soon, tick)
+	}, waitFor, tick)
 	return c
 }
 
-func TestAVerdictIsToldOnChangeOnly(t *testing.T) {
-	h := newHealthLab(t)
-	h.up(v1.HealthCheck{})
-	require.Len(t, h.round().Changed, 1)
-	h.shows(v1.ReasonHealthy)
+func TestHealth_SignalsOnlyChanges(t *testing.T) {
+	h := newHealthFixture(t)
+	h.startProxy(v1.HealthCheck{})
+	require.Len(t, h.runRound().Changed, 1)
+	h.awaitHealth(v1.ReasonHealthy)
 	require.NotEmpty(t, h.get().Status.EgressIP)
-	before, _ := h.events("")
+	before, _ := h.countEvents("")
 	for range 3 {
-		require.Empty(t, h.round().Changed)
+		require.Empty(t, h.runRound().Changed)
 	}
-	after, _ := h.events("")
-	require.Equal(t, before, after, "nothing new is nothing told")
+	after, _ := h.countEvents("")
+	require.Equal(t, before, after, "unchanged results must write no events")
 
 	h.denies.Store(true)
-	require.Len(t, h.round().Changed, 1)
-	h.shows(v1.ReasonRefused)
+	require.Len(t, h.runRound().Changed, 1)
+	h.awaitHealth(v1.ReasonRefused)
 	_, found := v1.EndpointOf(h.get())
-	require.False(t, found, "discovery hands it out no more")
+	require.False(t, found, "an unhealthy proxy is not in discovery")
 	h.denies.Store(false)
-	h.round()
-	h.shows(v1.ReasonHealthy)
-	require.Equal(t, 1, h.backend.Calls(providers.OpCreate), "nobody asked for a replacement")
-	h.deleted()
+	h.runRound()
+	h.awaitHealth(v1.ReasonHealthy)
+	require.Equal(t, 1, h.backend.Calls(providers.OpCreate), "replaceAfter is not set")
+	h.deleteAndVerify()
 }
 
-func TestReport37ATargetThatIsDownChangesNothing(t *testing.T) {
-	h := newHealthLab(t)
-	h.up(v1.HealthCheck{ReplaceAfter: "1ms"})
-	h.round()
-	h.shows(v1.ReasonHealthy)
-	h.down()
-	r := h.round()
+func TestHealth_TargetOutageChangesNothing(t *testing.T) {
+	h := newHealthFixture(t)
+	h.startProxy(v1.HealthCheck{ReplaceAfter: "1ms"})
+	h.runRound()
+	h.awaitHealth(v1.ReasonHealthy)
+	h.stopTarget()
+	r := h.runRound()
 	require.Equal(t, 1, r.Reasons[v1.ReasonInconclusive])
 	require.Empty(t, r.Changed)
 	require.Equal(t, 1, h.backend.Calls(providers.OpCreate))
-	h.shows(v1.ReasonHealthy)
-	h.deleted()
+	h.awaitHealth(v1.ReasonHealthy)
+	h.deleteAndVerify()
 }
 
-func TestWhatStaysUnhealthyIsReplacedWhereItsSpecAsksForThat(t *testing.T) {
-	h := newHealthLab(t)
-	h.up(v1.HealthCheck{ReplaceAfter: "1ms"})
-	h.round()
-	h.shows(v1.ReasonHealthy)
+func TestHealth_ReplacesUnhealthyProxy(t *testing.T) {
+	h := newHealthFixture(t)
+	h.startProxy(v1.HealthCheck{ReplaceAfter: "1ms"})
+	h.runRound()
+	h.awaitHealth(v1.ReasonHealthy)
 	h.denies.Store(true)
-	require.Empty(t, h.round().Providers[0].Replaced, "it has only just begun to fail")
-	h.shows(v1.ReasonRefused)
-	require.Equal(t, []string{"default/" + h.name}, h.round().Providers[0].Replaced)
-	require.Eventually(t, func() bool { return h.backend.Calls(providers.OpCreate) == 2 }, soon, tick)
-	h.running()
-	h.shows(v1.ReasonNotProbed)
-	h.deleted()
+	require.Empty(t, h.runRound().Providers[0].Replaced, "replaceAfter has not passed")
+	h.awaitHealth(v1.ReasonRefused)
+	require.Equal(t, []string{"default/" + h.name}, h.runRound().Providers[0].Replaced)
+	require.Eventually(t, func() bool { return h.backend.Calls(providers.OpCreate) == 2 }, waitFor, tick)
+	h.awaitRunning()
+	h.awaitHealth(v1.ReasonNotProbed)
+	h.deleteAndVerify()
 }
 
-func TestWithoutATargetNobodyIsAsked(t *testing.T) {
-	h := newHealthLab(t)
+func TestHealth_UnknownWithoutTarget(t *testing.T) {
+	h := newHealthFixture(t)
 	h.target = probe.Target{}
-	h.up(v1.HealthCheck{})
-	require.Equal(t, 1, h.round().Reasons[v1.ReasonNoTarget])
-	c := h.shows(v1.ReasonNoTarget)
+	h.startProxy(v1.HealthCheck{})
+	require.Equal(t, 1, h.runRound().Reasons[v1.ReasonNoTarget])
+	c := h.awaitHealth(v1.ReasonNoTarget)
 	require.Equal(t, v1.ConditionUnknown, c.Status)
-	require.Empty(t, h.round().Changed, "it is told once")
-	h.deleted()
+	require.Empty(t, h.runRound().Changed, "signalled only once")
+	h.deleteAndVerify()
 }
 
-func TestADisabledCheckProbesNothing(t *testing.T) {
-	h := newHealthLab(t)
-	h.up(v1.HealthCheck{Disabled: true})
-	require.Zero(t, h.round().Probed)
-	h.deleted()
+func TestHealth_SkipsDisabledCheck(t *testing.T) {
+	h := newHealthFixture(t)
+	h.startProxy(v1.HealthCheck{Disabled: true})
+	require.Zero(t, h.runRound().Probed)
+	h.deleteAndVerify()
 }

@@ -23,42 +23,41 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// In each round of the storm so many signals and updates come from all sides at once,
-// and a new run is forced among them: 1,000 and 100 in all.
+// Each round sends concurrent signals and updates and forces a continue-as-new. The totals are
+// 1,000 signals and 100 updates.
 const (
 	rounds               = 10
 	senders, signalsEach = 4, 25
 	callers, updatesEach = 2, 5
 )
 
-func TestNoMessageIsLostOrTakenTwiceAcrossContinueAsNew(t *testing.T) {
-	l := newLab(t, quick())
-	l.born()
-	first := l.runID()
+func TestContinueAsNew_HandlesEachMessageOnce(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.startRunning()
+	first := fx.runID()
 	for round := range rounds {
-		l.storm(round)
+		fx.sendBurst(round)
 	}
 	const signals, updates = rounds * (senders*signalsEach + 1), rounds * callers * updatesEach
-	require.EqualValues(t, 1+updates, l.get().Metadata.Generation, "each update had its effect, once")
-	l.deleted()
-	require.Equal(t, signals, l.taken(), "each signal is in one run, and was taken there")
-	rollovers := l.rollovers(first)
+	require.EqualValues(t, 1+updates, fx.get().Metadata.Generation, "each update is applied once")
+	fx.deleteAndVerify()
+	require.Equal(t, signals, fx.signalCount(), "each signal is handled once")
+	rollovers := fx.rollovers(first)
 	t.Logf("%d signals and %d updates across %d rollovers", signals, updates, rollovers)
 	require.GreaterOrEqual(t, rollovers, rounds)
-	require.Equal(t, 1, l.backend.Calls(providers.OpCreate), "no message made another instance")
+	require.Equal(t, 1, fx.backend.Calls(providers.OpCreate), "the instance is not replaced")
 }
 
-// storm is one round.
-func (l *lab) storm(round int) {
+func (fx *fixture) sendBurst(round int) {
 	var wg sync.WaitGroup
 	for range senders {
 		wg.Go(func() {
 			for i := range signalsEach {
 				if i%2 == 0 {
-					l.signal(proxy.SignalHint, proxy.Hint{})
+					fx.signal(proxy.SignalHint, proxy.Hint{})
 					continue
 				}
-				l.signal(proxy.SignalHealth, proxy.HealthReport{Healthy: i%4 == 1, Reason: strconv.Itoa(i)})
+				fx.signal(proxy.SignalHealth, proxy.HealthReport{Healthy: i%4 == 1, Reason: strconv.Itoa(i)})
 			}
 		})
 	}
@@ -66,35 +65,34 @@ func (l *lab) storm(round int) {
 		wg.Go(func() {
 			for i := range updatesEach {
 				n := (round*callers+c)*updatesEach + i
-				l.change(n)
-				l.change(n - callers*updatesEach) // again, as by a caller whose answer was lost in the run before
+				fx.applyChange(n)
+				fx.applyChange(n - callers*updatesEach) // retry a request from the previous run
 			}
 		})
 	}
-	l.handOver(l.runID())
+	fx.continueAsNew(fx.runID())
 	wg.Wait()
 }
 
-// change is an update that counts: it makes a generation, and no other instance. A
-// signal that meets the end of a run makes the server give up the updates that came
-// with it; their callers are told to ask again, and do.
-func (l *lab) change(n int) {
+// applyChange increments the generation without replacing the instance. It retries, because the
+// server aborts pending updates when a signal races with the end of a run.
+func (fx *fixture) applyChange(n int) {
 	if n < 0 {
 		return
 	}
 	changed := spec
 	changed.HealthCheck.Target = fmt.Sprintf("target-%d:443", n)
-	_, _, err := l.Apply(l.t.Context(), l.wanted(changed), fleet.Request{ID: fmt.Sprintf("change-%d", n)})
+	_, _, err := fx.Apply(fx.t.Context(), fx.proxyWith(changed), fleet.Request{ID: fmt.Sprintf("change-%d", n)})
 	for errors.Is(err, fleet.ErrUnavailable) {
-		_, _, err = l.Apply(l.t.Context(), l.wanted(changed), fleet.Request{ID: fmt.Sprintf("change-%d", n)})
+		_, _, err = fx.Apply(fx.t.Context(), fx.proxyWith(changed), fleet.Request{ID: fmt.Sprintf("change-%d", n)})
 	}
-	assert.NoError(l.t, err)
+	assert.NoError(fx.t, err)
 }
 
 // rollovers counts the runs after the first.
-func (l *lab) rollovers(run string) (n int) {
+func (fx *fixture) rollovers(run string) (n int) {
 	for ; ; n++ {
-		events := l.history(run).Events
+		events := fx.history(run).Events
 		run = events[len(events)-1].GetWorkflowExecutionContinuedAsNewEventAttributes().GetNewExecutionRunId()
 		if run == "" {
 			return n
@@ -102,56 +100,56 @@ func (l *lab) rollovers(run string) (n int) {
 	}
 }
 
-// taken is what the last run says about how many signals were taken in all.
-func (l *lab) taken() int {
-	l.t.Helper()
-	v, err := l.temporal.QueryWorkflow(l.t.Context(), l.id(), "", proxy.QueryMessages)
-	require.NoError(l.t, err)
+// signalCount returns the number of signals handled by all runs.
+func (fx *fixture) signalCount() int {
+	fx.t.Helper()
+	v, err := fx.temporal.QueryWorkflow(fx.t.Context(), fx.id(), "", proxy.QueryMessages)
+	require.NoError(fx.t, err)
 	var n int
-	require.NoError(l.t, v.Get(&n))
+	require.NoError(fx.t, v.Get(&n))
 	return n
 }
 
-func TestASlowUpdateSurvivesContinueAsNew(t *testing.T) {
-	l := newLab(t, quick())
+func TestContinueAsNew_WaitsForSlowUpdate(t *testing.T) {
+	fx := newFixture(t, fastTiming())
 	slow := &slowUpdates{entered: make(chan struct{}, 99)}
-	l.around = []interceptor.WorkerInterceptor{slow}
-	l.work()
-	l.apply("apply", spec)
-	l.running()
+	fx.interceptors = []interceptor.WorkerInterceptor{slow}
+	fx.startWorker()
+	fx.apply("apply", spec)
+	fx.awaitRunning()
 	for len(slow.entered) > 0 {
 		<-slow.entered
 	}
-	first := l.runID()
-	answer := make(chan error)
+	first := fx.runID()
+	result := make(chan error)
 	go func() {
-		_, err := l.tell("hold", proxy.UpdateHold)
-		answer <- err
+		_, err := fx.tryAction("hold", proxy.UpdateHold)
+		result <- err
 	}()
-	<-slow.entered // the handler is at work
-	l.handOver(first)
-	require.NoError(t, <-answer, "the caller has its answer")
-	require.True(t, l.get().Status.Held, "and the next run its effect")
-	l.deleted()
+	<-slow.entered
+	fx.continueAsNew(first)
+	require.NoError(t, <-result, "the update must complete")
+	require.True(t, fx.get().Status.Held, "the next run must keep the hold")
+	fx.deleteAndVerify()
 }
 
-func TestAnUpdateIDHasOneEffectAcrossContinueAsNew(t *testing.T) {
-	l := newLab(t, quick())
-	l.born()
-	l.told("same", proxy.UpdateReplace)
-	require.Eventually(t, func() bool { return l.backend.Calls(providers.OpCreate) == 2 }, soon, tick)
-	l.running()
-	l.handOver(l.runID())
-	l.running()
-	require.NotEmpty(t, l.told("same", proxy.UpdateReplace).Proxy.Metadata.UID)
-	l.running()
-	require.Equal(t, 2, l.backend.Calls(providers.OpCreate))
-	l.deleted()
+func TestContinueAsNew_DeduplicatesUpdateID(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.startRunning()
+	fx.action("same", proxy.UpdateReplace)
+	require.Eventually(t, func() bool { return fx.backend.Calls(providers.OpCreate) == 2 }, waitFor, tick)
+	fx.awaitRunning()
+	fx.continueAsNew(fx.runID())
+	fx.awaitRunning()
+	require.NotEmpty(t, fx.action("same", proxy.UpdateReplace).Proxy.Metadata.UID)
+	fx.awaitRunning()
+	require.Equal(t, 2, fx.backend.Calls(providers.OpCreate))
+	fx.deleteAndVerify()
 }
 
-func TestAHundredUpdatesWithStartMakeOneProxy(t *testing.T) {
-	l := newLab(t, quick())
-	l.work()
+func TestApply_ConcurrentCallsCreateOneProxy(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.startWorker()
 	const callers = 100
 	type outcome struct {
 		uid     string
@@ -161,48 +159,48 @@ func TestAHundredUpdatesWithStartMakeOneProxy(t *testing.T) {
 	outcomes := make(chan outcome, callers)
 	for i := range callers {
 		go func() {
-			p, created, err := l.applyWithRetry("apply-"+strconv.Itoa(i), spec)
+			p, created, err := fx.applyWithRetry("apply-"+strconv.Itoa(i), spec)
 			outcomes <- outcome{p.Metadata.UID, created, err}
 		}()
 	}
-	uids, makers := map[string]bool{}, 0
+	uids, creators := map[string]bool{}, 0
 	for range callers {
 		o := <-outcomes
 		require.NoError(t, o.err)
 		uids[o.uid] = true
 		if o.created {
-			makers++
+			creators++
 		}
 	}
 	require.Len(t, uids, 1)
-	require.Equal(t, 1, makers, "one caller is told that it made the proxy")
-	l.running()
-	require.EqualValues(t, 1, l.get().Metadata.Generation)
-	require.Equal(t, 1, l.backend.Calls(providers.OpCreate))
-	l.deleted()
+	require.Equal(t, 1, creators, "exactly one call reports created")
+	fx.awaitRunning()
+	require.EqualValues(t, 1, fx.get().Metadata.Generation)
+	require.Equal(t, 1, fx.backend.Calls(providers.OpCreate))
+	fx.deleteAndVerify()
 }
 
-func TestASignalThatDoesNotDecodeIsDropped(t *testing.T) {
-	l := newLab(t, quick())
-	l.born()
-	l.signal(proxy.SignalHealth, "garbage")
-	l.signal(proxy.SignalHealth, proxy.HealthReport{Reason: v1.ReasonUnreachable})
+func TestSignal_UndecodableIsDropped(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.startRunning()
+	fx.signal(proxy.SignalHealth, "garbage")
+	fx.signal(proxy.SignalHealth, proxy.HealthReport{Reason: v1.ReasonUnreachable})
 	require.Eventually(t, func() bool {
-		healthy := l.get().Status.Healthy
+		healthy := fx.get().Status.Healthy
 		return healthy != nil && !*healthy
-	}, soon, tick)
-	require.Equal(t, 1, l.taken())
-	l.deleted()
+	}, waitFor, tick)
+	require.Equal(t, 1, fx.signalCount())
+	fx.deleteAndVerify()
 }
 
-// handOver forces the run to continue as new.
-func (l *lab) handOver(run string) {
-	l.t.Helper()
-	l.signal(proxy.SignalHint, proxy.Hint{Renew: true})
-	require.Eventually(l.t, func() bool { return l.runID() != run }, soon, tick)
+// continueAsNew forces a new run and waits for it.
+func (fx *fixture) continueAsNew(run string) {
+	fx.t.Helper()
+	fx.signal(proxy.SignalHint, proxy.Hint{Renew: true})
+	require.Eventually(fx.t, func() bool { return fx.runID() != run }, waitFor, tick)
 }
 
-const slowness = 3 * time.Second
+const updateDelay = 3 * time.Second
 
 // slowUpdates makes every update handler wait before it does anything.
 type slowUpdates struct {
@@ -225,24 +223,23 @@ func (i *slowInbound) ExecuteUpdate(ctx workflow.Context, in *interceptor.Update
 	if !workflow.IsReplaying(ctx) {
 		i.entered <- struct{}{}
 	}
-	if err := workflow.Sleep(ctx, slowness); err != nil {
+	if err := workflow.Sleep(ctx, updateDelay); err != nil {
 		return nil, err
 	}
 	return i.Next.ExecuteUpdate(ctx, in)
 }
 
-// A caller that says the same again and again brings no round; the run rolls over all
-// the same before the server refuses more.
-func TestUnchangedAppliesRollTheRunOver(t *testing.T) {
-	l := newLab(t, quick())
-	l.born()
-	first := l.runID()
+// No-op updates trigger no reconcile, but still count towards the server's limit per run.
+func TestContinueAsNew_PrecedesUpdateLimit(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.startRunning()
+	first := fx.runID()
 	var wg sync.WaitGroup
 	failed := make(chan error, maxUpdates)
 	for c := range 4 {
 		wg.Go(func() {
 			for i := range maxUpdates/4 + 10 {
-				if _, _, err := l.applyWithRetry(fmt.Sprintf("same-%d-%d", c, i), spec); err != nil {
+				if _, _, err := fx.applyWithRetry(fmt.Sprintf("same-%d-%d", c, i), spec); err != nil {
 					failed <- err
 					return
 				}
@@ -254,39 +251,39 @@ func TestUnchangedAppliesRollTheRunOver(t *testing.T) {
 	for err := range failed {
 		require.NoError(t, err)
 	}
-	require.NotEqual(t, first, l.runID())
-	require.Equal(t, 1, l.backend.Calls(providers.OpCreate))
-	l.deleted()
+	require.NotEqual(t, first, fx.runID())
+	require.Equal(t, 1, fx.backend.Calls(providers.OpCreate))
+	fx.deleteAndVerify()
 }
 
-// A delete that was left as a signal is final, though an apply comes before it is taken:
-// both are in one workflow task, and the SDK handles the update first.
-func TestAnApplyDoesNotPassADeleteThatIsOnItsWay(t *testing.T) {
-	l := newLab(t, quick())
-	stop := l.work()
-	l.apply("apply", spec)
-	l.running()
+// The delete signal and the apply arrive in one workflow task, in which the SDK handles the
+// update first.
+func TestApply_DoesNotOvertakePendingDelete(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	stop := fx.startWorker()
+	fx.apply("apply", spec)
+	fx.awaitRunning()
 	stop()
-	l.signal(proxy.SignalDelete, proxy.DeleteInput{Reason: "test"})
+	fx.signal(proxy.SignalDelete, proxy.DeleteInput{Reason: "test"})
 	changed := spec
 	changed.Port++
-	answered := make(chan error, 1)
+	result := make(chan error, 1)
 	go func() {
-		_, err := l.ask("late", proxy.UpdateApply, proxy.ApplyInput{Spec: changed})
-		answered <- err
+		_, err := fx.tryUpdate("late", proxy.UpdateApply, proxy.ApplyInput{Spec: changed})
+		result <- err
 	}()
 	require.Eventually(t, func() bool {
-		_, err := l.temporal.WorkflowService().PollWorkflowExecutionUpdate(t.Context(),
+		_, err := fx.temporal.WorkflowService().PollWorkflowExecutionUpdate(t.Context(),
 			&workflowservice.PollWorkflowExecutionUpdateRequest{
 				Namespace: "default",
 				UpdateRef: &update.UpdateRef{
-					WorkflowExecution: &common.WorkflowExecution{WorkflowId: l.id()}, UpdateId: "late",
+					WorkflowExecution: &common.WorkflowExecution{WorkflowId: fx.id()}, UpdateId: "late",
 				},
 				WaitPolicy: &update.WaitPolicy{LifecycleStage: enums.UPDATE_WORKFLOW_EXECUTION_LIFECYCLE_STAGE_ADMITTED},
 			})
 		return err == nil
-	}, soon, tick, "the server has the update")
-	l.work()
-	require.ErrorContains(t, <-answered, "is final: the proxy is being deleted")
-	l.closed()
+	}, waitFor, tick, "the server has the update")
+	fx.startWorker()
+	require.ErrorContains(t, <-result, "is final: the proxy is being deleted")
+	fx.awaitDeleted()
 }

@@ -19,141 +19,139 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-func (a asProbed) ReportOpenProxy(ctx context.Context, p v1.Proxy, o probe.Openness) error {
-	return hands.Probed{Client: a.l.Client}.ReportOpenProxy(ctx, p, o)
+func (a singleProxyFleet) ReportOpenProxy(ctx context.Context, p v1.Proxy, o probe.Openness) error {
+	return hands.Probed{Client: a.fx.Client}.ReportOpenProxy(ctx, p, o)
 }
 
-// newOpenLab is a lab whose workers have its proxy asked by a second prober, once there
-// is one. The proxy refuses, or lets everybody in.
-func newOpenLab(t *testing.T) *healthLab {
+// newOpenProxyFixture adds the open-proxy activities. The proxy starts out closed.
+func newOpenProxyFixture(t *testing.T) *healthFixture {
 	t.Helper()
-	h := newHealthLab(t)
+	h := newHealthFixture(t)
 	h.denies.Store(true)
-	h.hands = append(h.hands, &activities.OpenProxies{
-		Fleet: asProbed{h.lab}, Names: func() []string { return []string{"fake"} },
+	h.activities = append(h.activities, &activities.OpenProxies{
+		Fleet: singleProxyFleet{h.fixture}, Names: func() []string { return []string{"fake"} },
 		TargetOf: func(string) probe.Target { return h.target },
 	})
 	return h
 }
 
-// outside starts a second prober, and returns what stops it.
-func (h *healthLab) outside() (stop func()) {
+func (h *healthFixture) startSecondProber() (stop func()) {
 	h.t.Helper()
 	w := worker.New(h.temporal, openproxy.QueueOf(h.queue), worker.Options{DisableWorkflowWorker: true})
 	w.RegisterActivity(&activities.Outside{
-		Fleet: asProbed{h.lab}, Prober: &probe.Prober{},
+		Fleet: singleProxyFleet{h.fixture}, Prober: &probe.Prober{},
 		Echo: func(t probe.Target) probe.Target { t.Roots = h.target.Roots; return t },
 	})
 	require.NoError(h.t, w.Start())
 	return w.Stop
 }
 
-// check runs one check, which a second prober has a second to begin.
-func (h *healthLab) check() (r openproxy.Result, err error) {
+// tryCheck runs a check that waits only one second for a prober.
+func (h *healthFixture) tryCheck() (r openproxy.Result, err error) {
 	h.t.Helper()
 	return h.checkWithin(time.Second)
 }
 
-func (h *healthLab) checkWithin(patience time.Duration) (r openproxy.Result, err error) {
+func (h *healthFixture) checkWithin(startTimeout time.Duration) (r openproxy.Result, err error) {
 	s := fleet.OpenProxyCheck()
 	s.ID = "open-" + h.name
-	err = h.RunSweep(h.t.Context(), s, openproxy.Input{Patience: patience}, &r)
+	err = h.RunSweep(h.t.Context(), s, openproxy.Input{Patience: startTimeout}, &r)
 	require.Empty(h.t, r.Faults)
 	return r, err
 }
 
-// checked is a check that a second prober has carried out.
-func (h *healthLab) checked() openproxy.Result {
+// check runs a check that must succeed.
+func (h *healthFixture) check() openproxy.Result {
 	h.t.Helper()
-	r, err := h.checkWithin(soon)
+	r, err := h.checkWithin(waitFor)
 	require.NoError(h.t, err)
 	require.Equal(h.t, 1, r.Asked)
 	return r
 }
 
-// open waits until the proxy shows a reason of the condition OpenProxy.
-func (h *healthLab) open(status v1.ConditionStatus, reason string) v1.Condition {
+// awaitOpenProxy waits for a status and reason of the OpenProxy condition.
+func (h *healthFixture) awaitOpenProxy(status v1.ConditionStatus, reason string) v1.Condition {
 	h.t.Helper()
 	var c v1.Condition
 	require.Eventually(h.t, func() bool {
 		c, _ = h.get().Status.Condition(v1.ConditionOpenProxy)
 		return c.Status == status && c.Reason == reason
-	}, soon, tick, "%+v", c)
+	}, waitFor, tick, "%+v", c)
 	return c
 }
 
-// Report 47: scrapoxy/scrapoxy#21.
-func TestReport47AStrangerWhoIsLetInIsTold(t *testing.T) {
-	h := newOpenLab(t)
-	h.up(v1.HealthCheck{})
-	h.open(v1.ConditionUnknown, v1.ReasonNoSecondProber)
-	defer h.outside()()
-	require.Len(t, h.checked().Changed, 1)
-	h.open(v1.ConditionFalse, v1.ReasonClosed)
-	before, _ := h.events("")
+// See scrapoxy/scrapoxy#21.
+func TestOpenProxy_TracksCondition(t *testing.T) {
+	h := newOpenProxyFixture(t)
+	h.startProxy(v1.HealthCheck{})
+	h.awaitOpenProxy(v1.ConditionUnknown, v1.ReasonNoSecondProber)
+	defer h.startSecondProber()()
+	require.Len(t, h.check().Changed, 1)
+	h.awaitOpenProxy(v1.ConditionFalse, v1.ReasonClosed)
+	before, _ := h.countEvents("")
 	for range 3 {
-		require.Empty(t, h.checked().Changed)
+		require.Empty(t, h.check().Changed)
 	}
-	after, _ := h.events("")
-	require.Equal(t, before, after, "nothing new is nothing told")
+	after, _ := h.countEvents("")
+	require.Equal(t, before, after, "unchanged results must write no events")
 
 	h.denies.Store(false)
-	require.Equal(t, []string{"default/" + h.name}, h.checked().Open)
-	c := h.open(v1.ConditionTrue, v1.ReasonOpenProxy)
+	require.Equal(t, []string{"default/" + h.name}, h.check().Open)
+	c := h.awaitOpenProxy(v1.ConditionTrue, v1.ReasonOpenProxy)
 	require.Contains(t, c.Message, h.target.Address())
 	_, usable := v1.EndpointOf(h.get())
-	require.True(t, usable, "its clients may use it on")
+	require.True(t, usable, "an open proxy stays in discovery")
 
 	h.denies.Store(true)
-	r := h.checked()
+	r := h.check()
 	require.Empty(t, r.Open)
 	require.Equal(t, activities.Openings{Closed: 1}, r.Counts["fake"])
-	h.open(v1.ConditionFalse, v1.ReasonClosed)
+	h.awaitOpenProxy(v1.ConditionFalse, v1.ReasonClosed)
 	h.update(proxy.UpdateReplace, proxy.Why{Reason: "test"})
-	h.open(v1.ConditionUnknown, v1.ReasonNoSecondProber) // of another instance nothing is known
-	h.running()
-	h.deleted()
+	h.awaitOpenProxy(v1.ConditionUnknown, v1.ReasonNoSecondProber) // the new instance is unchecked
+	h.awaitRunning()
+	h.deleteAndVerify()
 }
 
-func TestASecondProberThatIsAwayLeavesNoRunStuck(t *testing.T) {
-	h := newOpenLab(t)
-	h.up(v1.HealthCheck{})
-	r, err := h.check()
+func TestOpenProxy_FailsWithoutSecondProber(t *testing.T) {
+	h := newOpenProxyFixture(t)
+	h.startProxy(v1.HealthCheck{})
+	r, err := h.tryCheck()
 	failed, ok := errors.AsType[*temporal.ApplicationError](err)
 	require.True(t, ok, "%v", err)
 	require.Equal(t, openproxy.ErrNoSecondProber, failed.Type())
 	require.True(t, r.NoSecondProber)
-	require.Empty(t, r.Changed, "it shows that already")
+	require.Empty(t, r.Changed, "the condition is already Unknown")
 
-	stop := h.outside()
-	h.checked()
-	h.open(v1.ConditionFalse, v1.ReasonClosed)
+	stop := h.startSecondProber()
+	h.check()
+	h.awaitOpenProxy(v1.ConditionFalse, v1.ReasonClosed)
 	stop()
-	r, err = h.check()
+	r, err = h.tryCheck()
 	require.ErrorAs(t, err, &failed)
 	require.Len(t, r.Changed, 1)
-	h.open(v1.ConditionUnknown, v1.ReasonNoSecondProber)
+	h.awaitOpenProxy(v1.ConditionUnknown, v1.ReasonNoSecondProber)
 
 	h.denies.Store(false)
-	stop = h.outside()
-	h.checked()
-	h.open(v1.ConditionTrue, v1.ReasonOpenProxy)
+	stop = h.startSecondProber()
+	h.check()
+	h.awaitOpenProxy(v1.ConditionTrue, v1.ReasonOpenProxy)
 	stop()
-	r, err = h.check()
+	r, err = h.tryCheck()
 	require.ErrorAs(t, err, &failed)
 	require.Empty(t, r.Changed)
-	require.Equal(t, []string{"default/" + h.name}, r.Open, "not to know is no all-clear")
-	h.open(v1.ConditionTrue, v1.ReasonOpenProxy)
-	h.deleted()
+	require.Equal(t, []string{"default/" + h.name}, r.Open, "True persists until a check clears it")
+	h.awaitOpenProxy(v1.ConditionTrue, v1.ReasonOpenProxy)
+	h.deleteAndVerify()
 }
 
-func TestWithoutATargetNoStrangerAsks(t *testing.T) {
-	h := newOpenLab(t)
+func TestOpenProxy_UnknownWithoutTarget(t *testing.T) {
+	h := newOpenProxyFixture(t)
 	h.target = probe.Target{}
-	h.up(v1.HealthCheck{})
-	defer h.outside()()
-	h.checked()
-	h.open(v1.ConditionUnknown, v1.ReasonNoTarget)
-	require.Empty(t, h.checked().Changed, "it is told once")
-	h.deleted()
+	h.startProxy(v1.HealthCheck{})
+	defer h.startSecondProber()()
+	h.check()
+	h.awaitOpenProxy(v1.ConditionUnknown, v1.ReasonNoTarget)
+	require.Empty(t, h.check().Changed, "signalled only once")
+	h.deleteAndVerify()
 }

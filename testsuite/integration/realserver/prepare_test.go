@@ -11,35 +11,34 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// TestADeleteEndsAFetch has an image on its way for as long as anybody wants it.
-func TestADeleteEndsAFetch(t *testing.T) {
-	l := newLab(t, quick())
-	l.throttle = 100 * time.Millisecond // a cancel reaches an activity with its heartbeat
-	l.backend.Unprepare("image debian-12 on host-a")
-	begun, ended := make(chan struct{}), make(chan struct{})
-	l.backend.Before(providers.OpPrepare, func(ctx context.Context) error {
-		close(begun)
-		defer close(ended)
+func TestPrepare_IsCancelledByDelete(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.throttle = 100 * time.Millisecond // cancellation arrives with a heartbeat
+	fx.backend.Unprepare("image debian-12 on host-a")
+	started, done := make(chan struct{}), make(chan struct{})
+	fx.backend.Before(providers.OpPrepare, func(ctx context.Context) error {
+		close(started)
+		defer close(done)
 		<-ctx.Done()
 		return ctx.Err()
 	})
-	l.work()
-	l.apply("make", spec)
-	<-begun
+	fx.startWorker()
+	fx.apply("make", spec)
+	<-started
 	require.Eventually(t, func() bool {
-		shown, _ := l.get().Status.Condition(v1.ConditionProvisioned)
-		return shown.Message == "image debian-12 on host-a is being fetched; the instance is created once it is there"
-	}, soon, tick)
-	l.deleted()
-	<-ended
-	require.Zero(t, l.backend.Calls(providers.OpDelete), "nothing was made")
+		cond, _ := fx.get().Status.Condition(v1.ConditionProvisioned)
+		return cond.Message == "image debian-12 on host-a is being fetched; the instance is created once it is there"
+	}, waitFor, tick)
+	fx.deleteAndVerify()
+	<-done
+	require.Zero(t, fx.backend.Calls(providers.OpDelete), "no instance was created")
 }
 
-func TestAFetchedImageIsUsed(t *testing.T) {
-	l := newLab(t, quick())
-	l.backend.Unprepare("image debian-12 on host-a")
-	l.born()
-	require.Equal(t, 2, l.backend.Calls(providers.OpCreate))
-	require.Equal(t, 1, l.backend.Calls(providers.OpPrepare))
-	l.deleted()
+func TestPrepare_IsFollowedByCreate(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.backend.Unprepare("image debian-12 on host-a")
+	fx.startRunning()
+	require.Equal(t, 2, fx.backend.Calls(providers.OpCreate))
+	require.Equal(t, 1, fx.backend.Calls(providers.OpPrepare))
+	fx.deleteAndVerify()
 }

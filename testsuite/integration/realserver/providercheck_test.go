@@ -11,15 +11,15 @@ import (
 )
 
 func TestProviderCheck_ReportsEveryProvider(t *testing.T) {
-	l := newLab(t, quick())
-	l.hands = append(l.hands, &activities.Checks{
-		Lookup: l.instances().Lookup, Names: func() []string { return []string{"fake", "removed"} },
+	fx := newFixture(t, fastTiming())
+	fx.activities = append(fx.activities, &activities.Checks{
+		Lookup: fx.instances().Lookup, Names: func() []string { return []string{"fake", "removed"} },
 	})
-	l.work()
+	fx.startWorker()
 	schedule := fleet.ProviderCheck()
-	schedule.ID = l.name
+	schedule.ID = fx.name
 	var r providercheck.Result
-	require.NoError(t, l.RunSweep(t.Context(), schedule, providercheck.Input{}, &r))
+	require.NoError(t, fx.RunSweep(t.Context(), schedule, providercheck.Input{}, &r))
 	require.Len(t, r.Providers, 2)
 	require.Equal(t, "fake", r.Providers[0].Provider)
 	require.Equal(t, "removed", r.Providers[1].Provider)

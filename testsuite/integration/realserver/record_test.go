@@ -28,32 +28,32 @@ import (
 type recording struct{ workflowType, folder, name string }
 
 var recordings = map[string]recording{
-	"TestALifeFromCreateToDelete":                          {"Proxy", "proxy", "create-run-delete"},
-	"TestAnotherSpecReplacesTheInstance":                   {"Proxy", "proxy", "replace-on-spec-change"},
-	"TestALatchIsReleasedByRetry":                          {"Proxy", "proxy", "latch-and-release"},
-	"TestQuotaRecoversUnaided":                             {"Proxy", "proxy", "quota"},
-	"TestALostInstanceIsMadeAgain":                         {"Proxy", "proxy", "lost-instance"},
-	"TestANewRunKeepsTheUIDAndCostsFewEvents":              {"Proxy", "proxy", "continue-as-new"},
-	"TestAnOutageWritesNoHistoryWhileItLasts":              {"Proxy", "proxy", "outage"},
-	"TestDeleteDuringACreateThatNeverAnswersLeavesNothing": {"Proxy", "proxy", "delete-during-create"},
-	"TestADeadlineEndsTheWatch":                            {"Proxy", "proxy", "deadline"},
-	"TestAHoldEndsByItselfAndSkippedCleanupIsTold":         {"Proxy", "proxy", "hold-and-leave"},
-	"TestTheFirstActOfAnAdoptedProxyIsALook":               {"Proxy", "proxy", "adopted"},
-	"TestAnotherContentOfASecretReplacesTheInstance":       {"Proxy", "proxy", "secret-change"},
-	"TestFirstProbe_ListsInstanceWithoutAHealthRound":      {"Proxy", "proxy", "first-probe"},
-	"TestAVerdictIsToldOnChangeOnly":                       {"Proxy", "proxy", "health-verdicts"},
+	"TestProxy_Lifecycle":                             {"Proxy", "proxy", "create-run-delete"},
+	"TestProxy_SpecChangeReplacesInstance":            {"Proxy", "proxy", "replace-on-spec-change"},
+	"TestProxy_RetryUnblocks":                         {"Proxy", "proxy", "latch-and-release"},
+	"TestProxy_RecoversFromQuotaError":                {"Proxy", "proxy", "quota"},
+	"TestProxy_RecreatesLostInstance":                 {"Proxy", "proxy", "lost-instance"},
+	"TestProxy_ContinueAsNewKeepsUID":                 {"Proxy", "proxy", "continue-as-new"},
+	"TestProxy_OutageWritesNoHistory":                 {"Proxy", "proxy", "outage"},
+	"TestDelete_DuringHungCreateLeavesNothing":        {"Proxy", "proxy", "delete-during-create"},
+	"TestDeadline_InterruptsWatch":                    {"Proxy", "proxy", "deadline"},
+	"TestProxy_HoldExpiresAndCleanupIsSkipped":        {"Proxy", "proxy", "hold-and-leave"},
+	"TestAdopt_StartsWithGetInstance":                 {"Proxy", "proxy", "adopted"},
+	"TestDrift_ChangedSecretReplacesInstance":         {"Proxy", "proxy", "secret-change"},
+	"TestFirstProbe_ListsInstanceWithoutAHealthRound": {"Proxy", "proxy", "first-probe"},
+	"TestHealth_SignalsOnlyChanges":                   {"Proxy", "proxy", "health-verdicts"},
 
-	"TestAWaveOfReportsTakesDownNoMoreThanTheFloorAllows":     {"Feedback", "feedback", "wave"},
-	"TestALostDatabaseIsBroughtBackFromTheMarks":              {"Adoption", "adoption", "lost-database"},
-	"TestAProviderThatCannotBeListedIsNoObstacleToAnAdoption": {"Adoption", "adoption", "provider-error"},
-	"TestDriftIsNoticedAndThenLookedAt":                       {"DriftSweep", "drift", "sweep"},
-	"TestTheScheduleCollects":                                 {"OrphanGC", "gc", "scheduled"},
-	"TestARefusedSweepFailsLoudlyWithItsFindings":             {"OrphanGC", "gc", "refused"},
-	"TestAProviderThatIsNotThereDoesNotStallTheOthers":        {"OrphanGC", "gc", "provider-error"},
-	"TestWhatStaysUnhealthyIsReplacedWhereItsSpecAsksForThat": {"HealthRound", "health", "replace-unhealthy"},
-	"TestASecondProberThatIsAwayLeavesNoRunStuck":             {"OpenProxyCheck", "openproxy", "prober-outage"},
-	"TestReport15TwoInstallationsOnOneBackend":                {"Installation", "installation", "running"},
-	"TestProviderCheck_ReportsEveryProvider":                  {"ProviderCheck", "providercheck", "check"},
+	"TestFeedback_MassReportsStopAtFloor":    {"Feedback", "feedback", "wave"},
+	"TestAdopt_RecoversFromLostDatabase":     {"Adoption", "adoption", "lost-database"},
+	"TestAdopt_ContinuesAfterProviderError":  {"Adoption", "adoption", "provider-error"},
+	"TestDrift_TriggersRecheck":              {"DriftSweep", "drift", "sweep"},
+	"TestGC_RunsOnSchedule":                  {"OrphanGC", "gc", "scheduled"},
+	"TestGC_RefusedRunFailsWithFindings":     {"OrphanGC", "gc", "refused"},
+	"TestGC_ContinuesAfterProviderError":     {"OrphanGC", "gc", "provider-error"},
+	"TestHealth_ReplacesUnhealthyProxy":      {"HealthRound", "health", "replace-unhealthy"},
+	"TestOpenProxy_FailsWithoutSecondProber": {"OpenProxyCheck", "openproxy", "prober-outage"},
+	"TestGC_IgnoresOtherInstallation":        {"Installation", "installation", "running"},
+	"TestProviderCheck_ReportsEveryProvider": {"ProviderCheck", "providercheck", "check"},
 }
 
 // recorder is a worker interceptor that collects the runs of one workflow type.
@@ -77,14 +77,14 @@ func (r *recorder) InterceptWorkflow(
 
 // recorders returns the interceptors that save the test's histories when it ends: none
 // without -record.
-func (l *lab) recorders() []interceptor.WorkerInterceptor {
-	test, _, _ := strings.Cut(l.t.Name(), "/")
+func (fx *fixture) recorders() []interceptor.WorkerInterceptor {
+	test, _, _ := strings.Cut(fx.t.Name(), "/")
 	wanted, ok := recordings[test]
 	if !*record || !ok {
 		return nil
 	}
-	r, temporal := &recorder{recording: wanted}, l.temporal
-	l.t.Cleanup(func() { r.save(l.t, temporal) })
+	r, temporal := &recorder{recording: wanted}, fx.temporal
+	fx.t.Cleanup(func() { r.save(fx.t, temporal) })
 	return []interceptor.WorkerInterceptor{r}
 }
 

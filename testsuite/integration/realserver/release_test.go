@@ -13,88 +13,86 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
-// latecomer is a lab whose provider has a name of its own, since a release is for all
-// proxies of a provider, and is not configured until it is told to be.
-type latecomer struct {
-	*lab
+// releaseFixture has a provider that starts out unconfigured. Its name is unique, because a
+// release affects all proxies of a provider.
+type releaseFixture struct {
+	*fixture
 	configured atomic.Bool
 }
 
-func newLatecomer(t *testing.T) *latecomer {
+func newReleaseFixture(t *testing.T) *releaseFixture {
 	t.Helper()
-	l := &latecomer{lab: newLab(t, quick())}
-	l.knows = func(provider string) bool { return provider == l.name && l.configured.Load() }
-	return l
+	fx := &releaseFixture{fixture: newFixture(t, fastTiming())}
+	fx.hasProvider = func(provider string) bool { return provider == fx.name && fx.configured.Load() }
+	return fx
 }
 
-func (l *latecomer) spec() v1.ProxySpec { return v1.ProxySpec{Provider: l.name, Port: 3128} }
+func (fx *releaseFixture) spec() v1.ProxySpec { return v1.ProxySpec{Provider: fx.name, Port: 3128} }
 
-// blocked waits until the proxy is latched with a reason.
-func (l *latecomer) blocked(reason string) {
-	l.t.Helper()
-	require.Eventually(l.t, func() bool {
-		return l.get().Status.Phase == v1.PhaseBlocked && l.reason() == reason
-	}, soon, tick)
+func (fx *releaseFixture) awaitBlocked(reason string) {
+	fx.t.Helper()
+	require.Eventually(fx.t, func() bool {
+		return fx.get().Status.Phase == v1.PhaseBlocked && fx.reason() == reason
+	}, waitFor, tick)
 }
 
-// told repeats a release until Visibility shows the proxy.
-func (l *latecomer) told(release func(context.Context, string) (fleet.Released, error)) {
-	l.t.Helper()
-	require.Eventually(l.t, func() bool {
-		r, err := release(l.t.Context(), l.name)
-		require.NoError(l.t, err)
+// awaitRelease repeats a release until Visibility lists the proxy.
+func (fx *releaseFixture) awaitRelease(release func(context.Context, string) (fleet.Released, error)) {
+	fx.t.Helper()
+	require.Eventually(fx.t, func() bool {
+		r, err := release(fx.t.Context(), fx.name)
+		require.NoError(fx.t, err)
 		return r == fleet.Released{Found: 1, Told: 1}
-	}, soon, tick)
+	}, waitFor, tick)
 }
 
-// Field report kubermatic/machine-controller#2080, as far as it is about what is
-// missing and then there.
-func TestAProviderThatAppearsReleasesWhoWaitsForIt(t *testing.T) {
-	l := newLatecomer(t)
-	l.work()
-	l.apply("apply", l.spec())
-	l.blocked(v1.ReasonProviderNotConfigured)
-	l.configured.Store(true)
-	l.told(l.ReleaseUnconfigured)
-	l.running()
-	require.Equal(t, 1, l.backend.Calls(providers.OpCreate))
-	r, err := l.Release(t.Context(), l.name)
+// See kubermatic/machine-controller#2080.
+func TestRelease_UnblocksWhenProviderAppears(t *testing.T) {
+	fx := newReleaseFixture(t)
+	fx.startWorker()
+	fx.apply("apply", fx.spec())
+	fx.awaitBlocked(v1.ReasonProviderNotConfigured)
+	fx.configured.Store(true)
+	fx.awaitRelease(fx.ReleaseUnconfigured)
+	fx.awaitRunning()
+	require.Equal(t, 1, fx.backend.Calls(providers.OpCreate))
+	r, err := fx.Release(t.Context(), fx.name)
 	require.NoError(t, err)
-	require.LessOrEqual(t, r.Found, 1, "nobody waits any more, or Visibility lags")
-	l.deleted()
+	require.LessOrEqual(t, r.Found, 1, "0, or 1 if Visibility lags")
+	fx.deleteAndVerify()
 }
 
-func TestAnotherConfigurationReleasesAPermanentError(t *testing.T) {
-	l := newLatecomer(t)
-	l.configured.Store(true)
-	l.backend.Before(providers.OpCreate, fake.FailingWith(providers.ErrPermanent, "credential refused"))
-	l.work()
-	l.apply("apply", l.spec())
-	l.blocked(v1.ReasonPermanentError)
-	l.backend.Heal()
-	r, err := l.ReleaseUnconfigured(t.Context(), l.name)
+func TestRelease_RetriesPermanentError(t *testing.T) {
+	fx := newReleaseFixture(t)
+	fx.configured.Store(true)
+	fx.backend.Before(providers.OpCreate, fake.FailingWith(providers.ErrPermanent, "credential refused"))
+	fx.startWorker()
+	fx.apply("apply", fx.spec())
+	fx.awaitBlocked(v1.ReasonPermanentError)
+	fx.backend.Heal()
+	r, err := fx.ReleaseUnconfigured(t.Context(), fx.name)
 	require.NoError(t, err)
-	require.Zero(t, r.Told, "its provider was configured all the time")
-	l.told(l.Release)
-	l.running()
-	l.deleted()
+	require.Zero(t, r.Told, "the provider was already configured")
+	fx.awaitRelease(fx.Release)
+	fx.awaitRunning()
+	fx.deleteAndVerify()
 }
 
-func TestADeletionThatWaitsForItsProviderGoesOnWhenItIsThere(t *testing.T) {
-	l := newLatecomer(t)
-	l.configured.Store(true)
-	l.work()
-	l.apply("apply", l.spec())
-	l.running()
-	l.configured.Store(false)
-	_, err := l.Delete(t.Context(), "default", l.name, "test", fleet.Request{})
+func TestRelease_ResumesDeletion(t *testing.T) {
+	fx := newReleaseFixture(t)
+	fx.configured.Store(true)
+	fx.startWorker()
+	fx.apply("apply", fx.spec())
+	fx.awaitRunning()
+	fx.configured.Store(false)
+	_, err := fx.Delete(t.Context(), "default", fx.name, "test", fleet.Request{})
 	require.NoError(t, err)
 	require.Eventually(t, func() bool {
-		c, _ := l.get().Status.Condition(v1.ConditionDeleting)
+		c, _ := fx.get().Status.Condition(v1.ConditionDeleting)
 		return c.Reason == v1.ReasonProviderNotConfigured
-	}, soon, tick)
-	require.Len(t, l.backend.Instances(), 1, "it stays as long as nobody can remove it")
-	l.configured.Store(true)
-	l.told(l.Release)
-	l.closed()
+	}, waitFor, tick)
+	require.Len(t, fx.backend.Instances(), 1, "the delete needs the provider")
+	fx.configured.Store(true)
+	fx.awaitRelease(fx.Release)
+	fx.awaitDeleted()
 }

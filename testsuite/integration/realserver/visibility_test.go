@@ -10,12 +10,12 @@ import (
 
 // awaitVisibility waits until Visibility, which is eventually consistent, has the status
 // and memo of the proxy's latest run and shows every earlier run as closed.
-func (l *lab) awaitVisibility() {
-	l.t.Helper()
-	require.EventuallyWithT(l.t, func(t *assert.CollectT) {
-		want := l.describe().GetWorkflowExecutionInfo()
-		page, err := l.temporal.ListWorkflow(l.t.Context(), &workflowservice.ListWorkflowExecutionsRequest{
-			Query: "WorkflowId = '" + l.id() + "'",
+func (fx *fixture) awaitVisibility() {
+	fx.t.Helper()
+	require.EventuallyWithT(fx.t, func(t *assert.CollectT) {
+		want := fx.describe().GetWorkflowExecutionInfo()
+		page, err := fx.temporal.ListWorkflow(fx.t.Context(), &workflowservice.ListWorkflowExecutionsRequest{
+			Query: "WorkflowId = '" + fx.id() + "'",
 		})
 		require.NoError(t, err)
 		current := false
@@ -28,5 +28,5 @@ func (l *lab) awaitVisibility() {
 			}
 		}
 		require.True(t, current, "the latest run is missing or stale")
-	}, soon, tick)
+	}, waitFor, tick)
 }
