@@ -6,6 +6,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -17,19 +18,10 @@ const (
 	priorityWatch  = 4
 )
 
-const (
-	// retryWindow is how long Temporal retries a transient error. After that the workflow sets a
-	// condition and applies its own backoff.
-	retryWindow          = 90 * time.Second
-	initialRetryInterval = time.Second
-	// maxRetryInterval leaves time for several attempts before invoke.LimitRetries stops them.
-	maxRetryInterval = 20 * time.Second
-	// HeartbeatInterval is how often a long activity sends a heartbeat.
-	beat = 5 * time.Second
-	// HeartbeatTimeout is how long Temporal waits before it retries the activity of a dead
-	// worker.
-	missedBeats = 20 * time.Second
-)
+const initialRetryInterval = time.Second
+
+// maxRetryInterval leaves time for several attempts before invoke.LimitRetries stops them.
+const maxRetryInterval = 20 * time.Second
 
 // Limits holds the timeouts for one attempt and for all attempts. Total includes the time spent
 // waiting for a worker.
@@ -51,7 +43,7 @@ func WithCall(ctx workflow.Context, c Call) workflow.Context {
 	return workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
 		StartToCloseTimeout:    c.Limits.Attempt,
 		ScheduleToCloseTimeout: c.Limits.Total,
-		HeartbeatTimeout:       missedBeats,
+		HeartbeatTimeout:       invoke.HeartbeatTimeout,
 		Summary:                c.Summary,
 		Priority:               temporal.Priority{PriorityKey: c.Priority},
 		RetryPolicy: &temporal.RetryPolicy{
@@ -73,7 +65,7 @@ func WithWatch(ctx workflow.Context, c Call) workflow.Context {
 	return workflow.WithActivityOptions(ctx, workflow.ActivityOptions{
 		StartToCloseTimeout:    c.Limits.Attempt,
 		ScheduleToCloseTimeout: c.Limits.Total,
-		HeartbeatTimeout:       missedBeats, // detects a dead worker before the attempt times out
+		HeartbeatTimeout:       invoke.HeartbeatTimeout, // detects a dead worker before the attempt times out
 		Summary:                c.Summary,
 		Priority:               temporal.Priority{PriorityKey: priorityWatch},
 		RetryPolicy: &temporal.RetryPolicy{

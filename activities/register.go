@@ -5,10 +5,14 @@
 // Fields may be added, but nothing may be renamed or retyped.
 package activities
 
-import "go.temporal.io/sdk/worker"
+import (
+	"go.temporal.io/sdk/worker"
+
+	"github.com/egressfleet/egressfleet/activities/instance"
+)
 
 // Register registers the exported methods of instances and of each struct in more.
-func Register(r worker.ActivityRegistry, instances *Instances, more ...any) {
+func Register(r worker.ActivityRegistry, instances *instance.Activities, more ...any) {
 	r.RegisterActivity(instances)
 	for _, acts := range more {
 		r.RegisterActivity(acts)

@@ -22,7 +22,9 @@ func fastThresholds() probe.Thresholds {
 }
 
 // countingDialer counts direct dials to the target.
-func countingDialer(tgt target, direct string, dials *atomic.Int32) func(context.Context, string, string) (net.Conn, error) {
+func countingDialer(
+	tgt target, direct string, dials *atomic.Int32,
+) func(context.Context, string, string) (net.Conn, error) {
 	dial := tgt.dialer(direct)
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
 		if address == tgt.Address() {

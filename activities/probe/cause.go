@@ -60,9 +60,11 @@ func rules() map[Cause]rule {
 		// The proxy is at fault only if the control probe shows that the target speaks TLS.
 		CauseNotTLS: {reason: v1.ReasonBadResponse, needsControl: true, hint: "the tunnel does not carry TLS"},
 
-		CauseTargetDNS:         {reason: v1.ReasonNoEgress, needsControl: true, hint: "the proxy cannot resolve the target"},
-		CauseTargetUnreachable: {reason: v1.ReasonNoEgress, needsControl: true, hint: "the proxy cannot connect to the target"},
-		CauseTunnelClosed:      {reason: v1.ReasonNoEgress, needsControl: true, hint: "the tunnel carries no data"},
+		CauseTargetDNS: {reason: v1.ReasonNoEgress, needsControl: true, hint: "the proxy cannot resolve the target"},
+		CauseTargetUnreachable: {
+			reason: v1.ReasonNoEgress, needsControl: true, hint: "the proxy cannot connect to the target",
+		},
+		CauseTunnelClosed: {reason: v1.ReasonNoEgress, needsControl: true, hint: "the tunnel carries no data"},
 
 		CauseBadRequest: {reason: v1.ReasonInconclusive, hint: "the proxy does not understand the probe"},
 		CauseOurs:       {reason: v1.ReasonInconclusive, hint: "the error is local to the prober"},

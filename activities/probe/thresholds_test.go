@@ -74,7 +74,7 @@ func TestTally_MassFailureOpensBreaker(t *testing.T) {
 		tally probe.Tally
 		open  bool
 	}{
-		"nobody":                {probe.Tally{}, false},
+		"empty":                 {probe.Tally{}, false},
 		"all of fifty":          {probe.Tally{Failed: 50}, true},
 		"half of fifty":         {probe.Tally{Failed: 25, Passed: 25}, false},
 		"one more than half":    {probe.Tally{Failed: 26, Passed: 24}, true},

@@ -3,7 +3,11 @@
 // what that guarantees.
 package disruption
 
-import "time"
+import (
+	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+)
 
 // Budget holds the replacement slots of a group of proxies.
 type Budget struct {
@@ -26,6 +30,15 @@ func New(size Size, members []Member, now time.Time) *Budget {
 	}
 	b.slots = size.Of(total)
 	return b
+}
+
+// ForProxies is New for a list of proxies.
+func ForProxies(size Size, proxies []v1.Proxy, now time.Time) *Budget {
+	members := make([]Member, len(proxies))
+	for i, p := range proxies {
+		members[i] = MemberOf(p)
+	}
+	return New(size, members, now)
 }
 
 // Used returns the number of slots in use. Unbudgeted replacements can push it above the size.

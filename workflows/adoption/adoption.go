@@ -10,6 +10,10 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/egressfleet/egressfleet/activities"
+	adoptionact "github.com/egressfleet/egressfleet/activities/adoption"
+	gcact "github.com/egressfleet/egressfleet/activities/gc"
+	"github.com/egressfleet/egressfleet/activities/payload"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -47,13 +51,13 @@ type Result struct {
 
 // Provider holds one provider's report, or the error that prevented adoption.
 type Provider struct {
-	activities.AdoptReport
-	Fault *activities.Fault `json:"fault,omitempty"`
+	adoptionact.AdoptReport
+	Fault *providererr.Fault `json:"fault,omitempty"`
 }
 
 var (
-	acts   *activities.Adoption // nil: only the method names are used
-	gcActs *activities.Orphans
+	acts   *adoptionact.Activities // nil: only the method names are used
+	gcActs *gcact.Activities
 )
 
 // Run first lists all providers to find conflicts between them, then adopts on each
@@ -88,7 +92,7 @@ func (r *Result) findConflicts(ctx workflow.Context, names []string) (contested 
 		keysByProvider[i] = keys
 	}
 	contested = sharedKeys(keysByProvider)
-	if len(contested) > activities.RollPage && paginated(ctx) {
+	if len(contested) > adoptionact.PageSize && paginated(ctx) {
 		r.failAll(fmt.Sprintf("%d owners and UIDs are listed by more than one provider; "+
 			"check whether two providers use the same backend", len(contested)))
 		return nil
@@ -125,7 +129,7 @@ func collectPages(ctx workflow.Context, provider string, future workflow.Future)
 
 // hasNextPage also detects an older worker, which ignores the cursor and repeats its response.
 func hasNextPage(page []string, after string) bool {
-	return len(page) >= activities.RollPage && page[0] > after
+	return len(page) >= adoptionact.PageSize && page[0] > after
 }
 
 // sharedKeys returns the sorted keys that occur under more than one provider.
@@ -152,7 +156,7 @@ func (r *Result) adopt(ctx workflow.Context, in Input, contested []string) {
 			continue
 		}
 		ctx := activities.WithBackground(ctx, "adopt on "+p.Provider, adoptAttemptTimeout, adoptTotalTimeout)
-		futures[i] = workflow.ExecuteActivity(ctx, acts.AdoptInstances, activities.AdoptInput{
+		futures[i] = workflow.ExecuteActivity(ctx, acts.AdoptInstances, adoptionact.Input{
 			Provider: p.Provider, Plan: in.Plan, Orphans: in.Orphans, Contested: contested,
 		})
 	}
@@ -167,7 +171,7 @@ func (r *Result) adopt(ctx workflow.Context, in Input, contested []string) {
 func (r *Result) failAll(message string) {
 	for i := range r.Providers {
 		if r.Providers[i].Fault == nil {
-			r.Providers[i].Fault = &activities.Fault{Class: providers.ErrPermanent, Text: message}
+			r.Providers[i].Fault = &providererr.Fault{Class: providers.ErrPermanent, Text: message}
 		}
 	}
 }
@@ -176,16 +180,16 @@ func (p *Provider) setError(err error) {
 	if err == nil {
 		return
 	}
-	fault := activities.FaultOf(err)
+	fault := providererr.Decode(err)
 	p.Fault = &fault
 }
 
 // truncate applies one payload budget to all reports.
 func (r *Result) truncate() {
-	budget := activities.ReportBudget()
+	budget := payload.NewBudget()
 	for i := range r.Providers {
 		p := &r.Providers[i]
-		kept := activities.Take(&budget, p.Claims)
+		kept := payload.Take(&budget, p.Claims)
 		p.Unlisted += len(p.Claims) - len(kept)
 		p.Claims = kept
 	}

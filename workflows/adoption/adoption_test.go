@@ -14,7 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/activity"
 
-	"github.com/egressfleet/egressfleet/activities"
+	adoptionact "github.com/egressfleet/egressfleet/activities/adoption"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 	"github.com/egressfleet/egressfleet/workflows/adoption"
@@ -24,21 +25,21 @@ import (
 type stubs struct {
 	keys      map[string][]string // by provider, sorted; listing a missing provider fails
 	unpaged   bool                // imitate a worker that predates pagination
-	report    func(activities.AdoptInput) activities.AdoptReport
+	report    func(adoptionact.Input) adoptionact.AdoptReport
 	mu        sync.Mutex
-	inputs    []activities.AdoptInput
+	inputs    []adoptionact.Input
 	pageSizes []int
 }
 
 func (s *stubs) rollCall(_ context.Context, provider, after string) ([]string, error) {
 	keys, listed := s.keys[provider]
 	if !listed {
-		return nil, activities.ToApplicationError(
+		return nil, providererr.Encode(
 			providers.Wrap(providers.ErrPermanent, providers.OpList, provider, "", errors.New("no route to host")))
 	}
 	if !s.unpaged {
 		from := sort.Search(len(keys), func(i int) bool { return keys[i] > after })
-		keys = keys[from:min(len(keys), from+activities.RollPage)]
+		keys = keys[from:min(len(keys), from+adoptionact.PageSize)]
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -46,14 +47,14 @@ func (s *stubs) rollCall(_ context.Context, provider, after string) ([]string, e
 	return keys, nil
 }
 
-func (s *stubs) adopt(_ context.Context, in activities.AdoptInput) (activities.AdoptReport, error) {
+func (s *stubs) adopt(_ context.Context, in adoptionact.Input) (adoptionact.AdoptReport, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.inputs = append(s.inputs, in)
 	if s.report != nil {
 		return s.report(in), nil
 	}
-	return activities.AdoptReport{Provider: in.Provider}, nil
+	return adoptionact.AdoptReport{Provider: in.Provider}, nil
 }
 
 func (s *stubs) run(t *testing.T, in adoption.Input) (r adoption.Result) {
@@ -68,7 +69,7 @@ func (s *stubs) run(t *testing.T, in adoption.Input) (r adoption.Result) {
 	env.ExecuteWorkflow(adoption.Run, in)
 	require.NoError(t, env.GetWorkflowError())
 	require.NoError(t, env.GetWorkflowResult(&r))
-	slices.SortFunc(s.inputs, func(a, b activities.AdoptInput) int { return strings.Compare(a.Provider, b.Provider) })
+	slices.SortFunc(s.inputs, func(a, b adoptionact.Input) int { return strings.Compare(a.Provider, b.Provider) })
 	return r
 }
 
@@ -76,13 +77,13 @@ func TestRun_PassesInputToEachProvider(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		in   adoption.Input
-		want []activities.AdoptInput
+		want []adoptionact.Input
 	}{
-		"all":              {adoption.Input{}, []activities.AdoptInput{{Provider: "a"}, {Provider: "b"}}},
-		"one, named twice": {adoption.Input{Providers: []string{"b", "b"}}, []activities.AdoptInput{{Provider: "b"}}},
+		"all":              {adoption.Input{}, []adoptionact.Input{{Provider: "a"}, {Provider: "b"}}},
+		"one, named twice": {adoption.Input{Providers: []string{"b", "b"}}, []adoptionact.Input{{Provider: "b"}}},
 		"a plan, with orphans": {
 			adoption.Input{Providers: []string{"a"}, Plan: true, Orphans: true},
-			[]activities.AdoptInput{{Provider: "a", Plan: true, Orphans: true}},
+			[]adoptionact.Input{{Provider: "a", Plan: true, Orphans: true}},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -114,12 +115,12 @@ func makeKeys(from, count int) (keys []string) {
 
 func TestRun_FetchesAllPages(t *testing.T) {
 	t.Parallel()
-	const count = 2*activities.RollPage + 3
+	const count = 2*adoptionact.PageSize + 3
 	for name, tc := range map[string]struct {
 		unpaged   bool
 		pageSizes []int
 	}{
-		"paginated":    {false, []int{1, 3, activities.RollPage, activities.RollPage}},
+		"paginated":    {false, []int{1, 3, adoptionact.PageSize, adoptionact.PageSize}},
 		"older worker": {true, []int{1, count, count}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -137,7 +138,7 @@ func TestRun_FetchesAllPages(t *testing.T) {
 
 func TestRun_RefusesTooManyConflicts(t *testing.T) {
 	t.Parallel()
-	same := makeKeys(0, activities.RollPage+1)
+	same := makeKeys(0, adoptionact.PageSize+1)
 	s := &stubs{keys: map[string][]string{"a": same, "b": same}}
 	r := s.run(t, adoption.Input{})
 	require.Empty(t, s.inputs)
@@ -146,7 +147,7 @@ func TestRun_RefusesTooManyConflicts(t *testing.T) {
 	}
 	s = &stubs{keys: map[string][]string{"a": same[1:], "b": same[1:]}}
 	s.run(t, adoption.Input{})
-	require.Len(t, s.inputs[0].Contested, activities.RollPage, "one page of conflicts is allowed")
+	require.Len(t, s.inputs[0].Contested, adoptionact.PageSize, "one page of conflicts is allowed")
 }
 
 func TestRun_ContinuesAfterListError(t *testing.T) {
@@ -156,7 +157,7 @@ func TestRun_ContinuesAfterListError(t *testing.T) {
 	require.Equal(t, "a", r.Providers[0].Provider)
 	require.Contains(t, r.Providers[0].Fault.Text, "no route to host")
 	require.Nil(t, r.Providers[1].Fault)
-	require.Equal(t, []activities.AdoptInput{{Provider: "b"}}, s.inputs)
+	require.Equal(t, []adoptionact.Input{{Provider: "b"}}, s.inputs)
 	require.Contains(t, r.Markdown(), "skipped: ")
 }
 
@@ -164,10 +165,10 @@ func TestRun_LimitsResultSize(t *testing.T) {
 	t.Parallel()
 	const count, each = 10, 130 // each report alone fits the budget
 	s := &stubs{keys: map[string][]string{}}
-	s.report = func(in activities.AdoptInput) (r activities.AdoptReport) {
+	s.report = func(in adoptionact.Input) (r adoptionact.AdoptReport) {
 		r.Provider = in.Provider
 		for range each {
-			r.Claims = append(r.Claims, activities.Claim{ID: "x", Proof: strings.Repeat("<", 200)})
+			r.Claims = append(r.Claims, adoptionact.Finding{ID: "x", Proof: strings.Repeat("<", 200)})
 		}
 		return r
 	}

@@ -11,6 +11,10 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/egressfleet/egressfleet/activities"
+	driftact "github.com/egressfleet/egressfleet/activities/drift"
+	gcact "github.com/egressfleet/egressfleet/activities/gc"
+	"github.com/egressfleet/egressfleet/activities/payload"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 // Names stored in Temporal, which must not change.
@@ -43,13 +47,13 @@ type Result struct {
 
 // Sweep holds one provider's report or error.
 type Sweep struct {
-	activities.DriftReport
-	Fault *activities.Fault `json:"fault,omitempty"`
+	driftact.DriftReport
+	Fault *providererr.Fault `json:"fault,omitempty"`
 }
 
 var (
-	acts   *activities.Drift // nil: only the method names are used
-	gcActs *activities.Orphans
+	acts   *driftact.Activities // nil: only the method names are used
+	gcActs *gcact.Activities
 )
 
 // Run sweeps the providers concurrently. One that fails does not block the others.
@@ -64,13 +68,13 @@ func Run(ctx workflow.Context, in Input) (Result, error) {
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	sweeps := make([]workflow.Future, len(names))
 	for i, name := range names {
-		sweeps[i] = workflow.ExecuteActivity(ctx, acts.SweepDrift, activities.DriftInput{Provider: name, Plan: in.Plan})
+		sweeps[i] = workflow.ExecuteActivity(ctx, acts.SweepDrift, driftact.Input{Provider: name, Plan: in.Plan})
 	}
 	var r Result
 	for i, name := range names {
-		s := Sweep{DriftReport: activities.DriftReport{Provider: name}}
+		s := Sweep{DriftReport: driftact.DriftReport{Provider: name}}
 		if err := sweeps[i].Get(ctx, &s.DriftReport); err != nil {
-			fault := activities.FaultOf(err)
+			fault := providererr.Decode(err)
 			s.Fault = &fault
 		}
 		r.Sweeps = append(r.Sweeps, s)
@@ -82,10 +86,10 @@ func Run(ctx workflow.Context, in Input) (Result, error) {
 
 // truncate applies one payload budget to all reports.
 func (r *Result) truncate() {
-	budget := activities.ReportBudget()
+	budget := payload.NewBudget()
 	for i := range r.Sweeps {
 		s := &r.Sweeps[i]
-		kept := activities.Take(&budget, s.Hints)
+		kept := payload.Take(&budget, s.Hints)
 		s.Unlisted += len(s.Hints) - len(kept)
 		s.Hints = kept
 	}

@@ -11,7 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/activity"
 
-	"github.com/egressfleet/egressfleet/activities"
+	driftact "github.com/egressfleet/egressfleet/activities/drift"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 	"github.com/egressfleet/egressfleet/workflows/drift"
@@ -19,11 +20,11 @@ import (
 
 // run executes the workflow with a stubbed SweepDrift.
 func run(
-	t *testing.T, in drift.Input, stub func(activities.DriftInput) (activities.DriftReport, error),
+	t *testing.T, in drift.Input, stub func(driftact.Input) (driftact.DriftReport, error),
 ) (r drift.Result) {
 	t.Helper()
 	env := workflowenv.New()
-	env.RegisterActivityWithOptions(func(_ context.Context, in activities.DriftInput) (activities.DriftReport, error) {
+	env.RegisterActivityWithOptions(func(_ context.Context, in driftact.Input) (driftact.DriftReport, error) {
 		return stub(in)
 	}, activity.RegisterOptions{Name: "SweepDrift"})
 	env.ExecuteWorkflow(drift.Run, in)
@@ -35,13 +36,13 @@ func run(
 func TestRun_ContinuesAfterProviderError(t *testing.T) {
 	t.Parallel()
 	r := run(t, drift.Input{Providers: []string{"bad", "good"}, Plan: true},
-		func(in activities.DriftInput) (activities.DriftReport, error) {
+		func(in driftact.Input) (driftact.DriftReport, error) {
 			require.True(t, in.Plan)
 			if in.Provider == "bad" {
-				return activities.DriftReport{}, activities.ToApplicationError(
+				return driftact.DriftReport{}, providererr.Encode(
 					providers.Wrap(providers.ErrPermanent, providers.OpList, "bad", "", errors.New("403")))
 			}
-			return activities.DriftReport{Provider: in.Provider, Running: 7}, nil
+			return driftact.DriftReport{Provider: in.Provider, Running: 7}, nil
 		})
 	require.Equal(t, providers.ErrPermanent, r.Sweeps[0].Fault.Class)
 	require.Equal(t, 7, r.Sweeps[1].Running)
@@ -55,10 +56,10 @@ func TestRun_LimitsResultSize(t *testing.T) {
 	for i := range count {
 		names = append(names, fmt.Sprintf("p%02d", i))
 	}
-	r := run(t, drift.Input{Providers: names}, func(in activities.DriftInput) (report activities.DriftReport, _ error) {
+	r := run(t, drift.Input{Providers: names}, func(in driftact.Input) (report driftact.DriftReport, _ error) {
 		report.Provider = in.Provider
 		for range each {
-			report.Hints = append(report.Hints, activities.Hint{ID: "x", Reason: strings.Repeat("<", 200)})
+			report.Hints = append(report.Hints, driftact.Hint{ID: "x", Reason: strings.Repeat("<", 200)})
 		}
 		return report, nil
 	})
@@ -75,8 +76,8 @@ func TestRun_LimitsResultSize(t *testing.T) {
 
 func TestMarkdown_ShowsDeferredHints(t *testing.T) {
 	t.Parallel()
-	text := drift.Result{Sweeps: []drift.Sweep{{DriftReport: activities.DriftReport{
-		Hinted: 1, Deferred: 7, Hints: []activities.Hint{{Deferred: "no slot"}},
+	text := drift.Result{Sweeps: []drift.Sweep{{DriftReport: driftact.DriftReport{
+		Hinted: 1, Deferred: 7, Hints: []driftact.Hint{{Deferred: "no slot"}},
 	}}}}.Markdown()
 	require.Contains(t, text, "| 1 | 7 |")
 	require.Contains(t, text, "(deferred: no slot)")

@@ -9,7 +9,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/egressfleet/egressfleet/activities"
+	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fairshare"
 )
@@ -25,7 +25,7 @@ const (
 
 // candidate is a proxy over a threshold, with the proposed action.
 type candidate struct {
-	activities.Accused
+	feedbackact.Accused
 	Do      string
 	Domains int
 }
@@ -43,9 +43,9 @@ func (s *State) candidates(now time.Time) []candidate {
 		banned, slow := countSince(c.Bans, from), countSince(c.Slow, from)
 		switch {
 		case s.Policy.Replace > 0 && banned >= s.Policy.Replace:
-			found = append(found, candidate{c.Accused, activities.FeedbackReplace, banned})
+			found = append(found, candidate{c.Accused, feedbackact.ActionReplace, banned})
 		case s.Policy.Hold > 0 && slow >= s.Policy.Hold:
-			found = append(found, candidate{c.Accused, activities.FeedbackHold, slow})
+			found = append(found, candidate{c.Accused, feedbackact.ActionHold, slow})
 		}
 	}
 	slices.SortStableFunc(found, func(a, b candidate) int {
@@ -94,7 +94,7 @@ func (s *State) recentlyActedOn(now time.Time) (names []string) {
 type constraints struct {
 	Policy Policy
 	Spent  int // actions charged to the provider's hourly budget
-	Counts activities.Standing
+	Counts feedbackact.Counts
 	// Usable is true if the reported instance is still in service.
 	Usable bool
 	// NoSlot is true if the disruption budget is in use.
@@ -102,20 +102,20 @@ type constraints struct {
 }
 
 // decide allows or refuses a candidate's action.
-func decide(c candidate, limits constraints) activities.FeedbackVerdict {
-	d := activities.FeedbackVerdict{Accused: c.Accused, Do: c.Do, Domains: c.Domains}
+func decide(c candidate, limits constraints) feedbackact.Decision {
+	d := feedbackact.Decision{Accused: c.Accused, Do: c.Do, Domains: c.Domains}
 	switch {
 	case !limits.Usable:
-		d.Refused = activities.RefusedGone
+		d.Refused = feedbackact.RefusedGone
 	case limits.Spent >= limits.Policy.Budget:
-		d.Refused = activities.RefusedBudget
+		d.Refused = feedbackact.RefusedBudget
 	case limits.Counts.Usable-1 < minUsable(limits.Counts.Total, limits.Policy.Floor):
-		d.Refused = activities.RefusedFloor
-	case c.Do == activities.FeedbackHold:
+		d.Refused = feedbackact.RefusedFloor
+	case c.Do == feedbackact.ActionHold:
 		d.For = v1.Duration(limits.Policy.HoldFor.String())
 		d.Reason = fmt.Sprintf("feedback: timed out or slow on %d domains", c.Domains)
 	case limits.NoSlot:
-		d.Refused = activities.RefusedDisruption
+		d.Refused = feedbackact.RefusedDisruption
 	default:
 		d.Reason = fmt.Sprintf("feedback: banned or asked for a captcha by %d domains", c.Domains)
 	}
@@ -127,8 +127,8 @@ func minUsable(total, percent int) int { return max(1, (total*percent+99)/100) }
 
 // decideAll decides the candidates in order and records the outcome in s. Each allowed action
 // reduces the capacity left for the next. Repeated refusals are not returned.
-func (s *State) decideAll(now time.Time, candidates []candidate, capacity activities.FeedbackStandings) []activities.FeedbackVerdict {
-	var decisions []activities.FeedbackVerdict
+func (s *State) decideAll(now time.Time, candidates []candidate, capacity feedbackact.Capacity) []feedbackact.Decision {
+	var decisions []feedbackact.Decision
 	for _, cand := range candidates {
 		counts := capacity.Providers[cand.Provider]
 		slots, limited := capacity.Slots[cand.Provider]
@@ -139,14 +139,14 @@ func (s *State) decideAll(now time.Time, candidates []candidate, capacity activi
 		c := s.Cases[cand.Key()]
 		switch d.Refused {
 		case "":
-			if limited && cand.Do == activities.FeedbackReplace {
+			if limited && cand.Do == feedbackact.ActionReplace {
 				capacity.Slots[cand.Provider]--
 			}
 			counts.Usable--
 			capacity.Providers[cand.Provider] = counts
 			s.Acts = append(s.Acts, Act{cand.Provider, cand.Key(), now})
 			delete(s.Cases, cand.Key())
-		case activities.RefusedGone:
+		case feedbackact.RefusedGone:
 			delete(s.Cases, cand.Key())
 			continue
 		case c.Refused:

@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/activities"
+	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
@@ -21,14 +21,14 @@ var (
 	}
 )
 
-func reported(name string) activities.Accused {
-	return activities.Accused{Provider: "gcp", Namespace: "default", Name: name, UID: "uid-" + name, MadeAt: epoch}
+func reported(name string) feedbackact.Accused {
+	return feedbackact.Accused{Provider: "gcp", Namespace: "default", Name: name, UID: "uid-" + name, MadeAt: epoch}
 }
 
 func TestDecide_EnforcesBudgetAndFloor(t *testing.T) {
 	t.Parallel()
-	const hold, replace = activities.FeedbackHold, activities.FeedbackReplace
-	plenty := activities.Standing{Total: 10, Usable: 10}
+	const hold, replace = feedbackact.ActionHold, feedbackact.ActionReplace
+	plenty := feedbackact.Counts{Total: 10, Usable: 10}
 	for name, c := range map[string]struct {
 		do      string
 		limits  constraints
@@ -72,8 +72,8 @@ func TestDecide_EnforcesBudgetAndFloor(t *testing.T) {
 	}
 }
 
-func counts(total, usable int) activities.Standing {
-	return activities.Standing{Total: total, Usable: usable}
+func counts(total, usable int) feedbackact.Counts {
+	return feedbackact.Counts{Total: total, Usable: usable}
 }
 
 func report(name, domain string, kind v1.ReportKind, at time.Time) Report {
@@ -180,7 +180,7 @@ func TestDecideAll_LimitsMassReports(t *testing.T) {
 			s := &State{}
 			p := policy
 			p.Budget = c.budget
-			capacity := activities.FeedbackStandings{Providers: map[string]activities.Standing{"gcp": counts(c.total, c.total)}}
+			capacity := feedbackact.Capacity{Providers: map[string]feedbackact.Counts{"gcp": counts(c.total, c.total)}}
 			for i := range c.total {
 				name := fmt.Sprintf("p%02d", i)
 				s.applyAndPrune(epoch, Batch{p, reportsFor(3, name, v1.ReportBanned, epoch)})
@@ -203,8 +203,8 @@ func TestDecideAll_LimitsMassReports(t *testing.T) {
 func TestDecideAll_ReportsRefusalOnceAndDropsGoneInstance(t *testing.T) {
 	t.Parallel()
 	s := stateWith(epoch, reportsFor(3, "a", v1.ReportBanned, epoch)...)
-	capacity := activities.FeedbackStandings{
-		Providers: map[string]activities.Standing{"gcp": counts(1, 1)}, There: []string{"default/a"},
+	capacity := feedbackact.Capacity{
+		Providers: map[string]feedbackact.Counts{"gcp": counts(1, 1)}, There: []string{"default/a"},
 	}
 	decisions := s.decideAll(epoch, s.candidates(epoch), capacity)
 	require.Len(t, decisions, 1)
@@ -292,14 +292,15 @@ func TestPolicy_ClampsValues(t *testing.T) {
 
 func TestDecideAll_DefersReplacementsWithoutASlot(t *testing.T) {
 	t.Parallel()
-	s := stateWith(epoch, append(reportsFor(3, "a", v1.ReportBanned, epoch), reportsFor(3, "b", v1.ReportBanned, epoch)...)...)
-	capacity := activities.FeedbackStandings{
-		Providers: map[string]activities.Standing{"gcp": counts(50, 50)}, There: []string{"default/a", "default/b"},
+	s := stateWith(epoch,
+		append(reportsFor(3, "a", v1.ReportBanned, epoch), reportsFor(3, "b", v1.ReportBanned, epoch)...)...)
+	capacity := feedbackact.Capacity{
+		Providers: map[string]feedbackact.Counts{"gcp": counts(50, 50)}, There: []string{"default/a", "default/b"},
 		Slots: map[string]int{"gcp": 1},
 	}
 	decisions := s.decideAll(epoch, s.candidates(epoch), capacity)
 	require.Empty(t, decisions[0].Refused)
-	require.Equal(t, activities.RefusedDisruption, decisions[1].Refused)
+	require.Equal(t, feedbackact.RefusedDisruption, decisions[1].Refused)
 	require.Len(t, s.Acts, 1, "a deferral does not spend feedback.budget")
 
 	capacity.Slots["gcp"] = 1
@@ -308,5 +309,5 @@ func TestDecideAll_DefersReplacementsWithoutASlot(t *testing.T) {
 	require.Empty(t, decisions[0].Refused)
 
 	full := constraints{Policy: policy, Counts: counts(50, 50), Usable: true, NoSlot: true}
-	require.Empty(t, decide(candidate{Do: activities.FeedbackHold}, full).Refused, "a hold needs no slot")
+	require.Empty(t, decide(candidate{Do: feedbackact.ActionHold}, full).Refused, "a hold needs no slot")
 }

@@ -12,6 +12,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/egressfleet/egressfleet/activities"
+	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
 )
 
 // The workflow's change ID and its versions.
@@ -35,7 +36,7 @@ const (
 	actTotalTimeout        = 5 * time.Minute
 )
 
-var acts *activities.Feedback // nil: only the method names are used
+var acts *feedbackact.Activities // nil: only the method names are used
 
 // Input carries the state across continue-as-new. It is empty for the first run.
 type Input struct {
@@ -87,7 +88,10 @@ func (e *entity) bans(revision int64) (Snapshot, error) {
 func (e *entity) awaitWork(ctx workflow.Context) error {
 	left := e.state.NextLook.Sub(workflow.Now(ctx))
 	if left > 0 {
-		continuing, err := workflow.AwaitWithTimeout(ctx, left, func() bool { e.drainSignals(ctx); return shouldContinueAsNew(ctx) })
+		continuing, err := workflow.AwaitWithTimeout(ctx, left, func() bool {
+			e.drainSignals(ctx)
+			return shouldContinueAsNew(ctx)
+		})
 		if err != nil || continuing {
 			return err
 		}
@@ -133,11 +137,11 @@ func (e *entity) evaluate(ctx workflow.Context) {
 	if len(candidates) == 0 {
 		return
 	}
-	in := activities.FeedbackLook{Leaving: e.state.recentlyActedOn(now)}
+	in := feedbackact.CapacityInput{Leaving: e.state.recentlyActedOn(now)}
 	for _, s := range candidates {
 		in.Accused = append(in.Accused, s.Accused)
 	}
-	var capacity activities.FeedbackStandings
+	var capacity feedbackact.Capacity
 	actCtx := activities.WithBackground(ctx, "count usable proxies", capacityAttemptTimeout, capacityTotalTimeout)
 	if err := workflow.ExecuteActivity(actCtx, acts.LookAtPool, in).Get(ctx, &capacity); err != nil {
 		workflow.GetLogger(ctx).Warn("failed to count usable proxies; will retry", "error", err)
@@ -156,13 +160,14 @@ func (e *entity) evaluate(ctx workflow.Context) {
 
 // act applies the decisions. They are already in the state, so they spend budget even if the
 // activity's outcome is unknown.
-func (e *entity) act(ctx workflow.Context, decisions []activities.FeedbackVerdict) {
-	in := activities.FeedbackOrder{
+func (e *entity) act(ctx workflow.Context, decisions []feedbackact.Decision) {
+	in := feedbackact.ActInput{
 		Verdicts: decisions,
 		Request:  fmt.Sprintf("feedback-%s-%d", workflow.GetInfo(ctx).FirstRunID, e.state.Looks),
 	}
-	actCtx := activities.WithBackground(ctx, fmt.Sprintf("apply %d decisions", len(decisions)), actAttemptTimeout, actTotalTimeout)
-	var done activities.FeedbackDone
+	actCtx := activities.WithBackground(ctx, fmt.Sprintf("apply %d decisions", len(decisions)),
+		actAttemptTimeout, actTotalTimeout)
+	var done feedbackact.ActResult
 	err := workflow.ExecuteActivity(actCtx, acts.ActOnFeedback, in).Get(ctx, &done)
 	if err != nil && !errors.Is(err, workflow.ErrCanceled) {
 		workflow.GetLogger(ctx).Warn("failed to apply feedback decisions", "error", err)
@@ -171,7 +176,7 @@ func (e *entity) act(ctx workflow.Context, decisions []activities.FeedbackVerdic
 }
 
 // markdown renders the latest decisions for the Temporal UI.
-func (e *entity) markdown(decisions []activities.FeedbackVerdict) string {
+func (e *entity) markdown(decisions []feedbackact.Decision) string {
 	text := fmt.Sprintf("Feedback: %d domains with bans, %d reported proxies. Latest decisions:\n",
 		len(e.state.Bans), len(e.state.Cases))
 	for _, v := range decisions {

@@ -16,7 +16,7 @@ import (
 	sdktest "go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/egressfleet/egressfleet/activities"
+	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 )
@@ -25,8 +25,8 @@ import (
 type testEnv struct {
 	*sdktest.TestWorkflowEnvironment
 	t             *testing.T
-	capacityCalls []activities.FeedbackLook
-	actCalls      []activities.FeedbackOrder
+	capacityCalls []feedbackact.CapacityInput
+	actCalls      []feedbackact.ActInput
 	capacityErr   error
 	usable        int
 }
@@ -43,18 +43,18 @@ func newTestEnv(t *testing.T) *testEnv {
 	return s
 }
 
-func (s *testEnv) capacity(_ context.Context, in activities.FeedbackLook) (out activities.FeedbackStandings, err error) {
+func (s *testEnv) capacity(_ context.Context, in feedbackact.CapacityInput) (out feedbackact.Capacity, err error) {
 	s.capacityCalls = append(s.capacityCalls, in)
-	out.Providers = map[string]activities.Standing{"gcp": {Total: 10, Usable: s.usable - len(in.Leaving)}}
+	out.Providers = map[string]feedbackact.Counts{"gcp": {Total: 10, Usable: s.usable - len(in.Leaving)}}
 	for _, a := range in.Accused {
 		out.There = append(out.There, a.Key())
 	}
 	return out, s.capacityErr
 }
 
-func (s *testEnv) act(_ context.Context, in activities.FeedbackOrder) (activities.FeedbackDone, error) {
+func (s *testEnv) act(_ context.Context, in feedbackact.ActInput) (feedbackact.ActResult, error) {
 	s.actCalls = append(s.actCalls, in)
-	return activities.FeedbackDone{}, nil
+	return feedbackact.ActResult{}, nil
 }
 
 func (s *testEnv) signalAfter(after time.Duration, reports ...Report) {
@@ -105,7 +105,8 @@ func TestRun_RateLimitsEvaluations(t *testing.T) {
 	s := newTestEnv(t)
 	s.usable = 8 // exactly the floor
 	for i := range 60 {
-		s.signalAfter(time.Duration(i+1)*time.Second, reportsFor(3, "a", v1.ReportBanned, epoch.Add(time.Duration(i)*time.Second))...)
+		s.signalAfter(time.Duration(i+1)*time.Second,
+			reportsFor(3, "a", v1.ReportBanned, epoch.Add(time.Duration(i)*time.Second))...)
 	}
 	require.Error(t, s.runUntil(2*time.Minute))
 	require.Equal(t, []string{"floor a"}, s.outcomes())
@@ -127,7 +128,7 @@ func TestRun_CountsRecentActionsAsUnusable(t *testing.T) {
 
 func TestRun_RetriesAfterCapacityError(t *testing.T) {
 	s := newTestEnv(t)
-	s.capacityErr = temporal.NewNonRetryableApplicationError("away", "Permanent", nil)
+	s.capacityErr = temporal.NewNonRetryableApplicationError("unavailable", "Permanent", nil)
 	s.signalAfter(time.Second, reportsFor(3, "a", v1.ReportBanned, epoch)...)
 	s.RegisterDelayedCallback(func() { s.capacityErr = nil }, time.Minute)
 	require.Error(t, s.runUntil(5*time.Minute))
@@ -137,8 +138,8 @@ func TestRun_RetriesAfterCapacityError(t *testing.T) {
 
 func TestRun_SpendsBudgetWhenActionFails(t *testing.T) {
 	s := newTestEnv(t)
-	s.OnActivity("ActOnFeedback", mock.Anything, mock.Anything).Return(activities.FeedbackDone{},
-		temporal.NewNonRetryableApplicationError("away", "Permanent", errors.New("lost")))
+	s.OnActivity("ActOnFeedback", mock.Anything, mock.Anything).Return(feedbackact.ActResult{},
+		temporal.NewNonRetryableApplicationError("unavailable", "Permanent", errors.New("lost")))
 	s.signalAfter(time.Second, append(reportsFor(3, "a", "banned", epoch), reportsFor(3, "b", "banned", epoch)...)...)
 	s.signalAfter(time.Minute, reportsFor(3, "c", "banned", epoch)...)
 	require.Error(t, s.runUntil(3*time.Minute))
@@ -160,7 +161,8 @@ func TestQueryBans_OmitsCurrentRevision(t *testing.T) {
 
 func TestRun_CarriesStateAcrossContinueAsNew(t *testing.T) {
 	s := newTestEnv(t)
-	s.signalAfter(time.Second, append(reportsFor(3, "a", v1.ReportBanned, epoch), report("b", "x.example", "slow", epoch))...)
+	s.signalAfter(time.Second,
+		append(reportsFor(3, "a", v1.ReportBanned, epoch), report("b", "x.example", "slow", epoch))...)
 	s.signalAfter(time.Minute, report("c", "last.example", "banned", epoch))
 	s.RegisterDelayedCallback(func() {
 		s.SetContinueAsNewSuggested(true)

@@ -8,7 +8,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/egressfleet/egressfleet/activities"
+	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
 )
 
 // Size limits and estimated JSON costs, in bytes. Continue-as-new passes the state as one
@@ -52,7 +52,7 @@ type State struct {
 // Case holds the recent reports about one instance. Domains are hashed, because only their
 // number matters.
 type Case struct {
-	activities.Accused
+	feedbackact.Accused
 	Bans map[string]int64 `json:"bans,omitempty"` // Unix time of the latest report, by domain hash
 	Slow map[string]int64 `json:"slow,omitempty"`
 	// Refused is the last refusal, stored so that it is counted only once.
@@ -98,7 +98,7 @@ func (s *State) addReport(now time.Time, r Report) {
 	if s.Cases == nil {
 		s.Cases = map[string]Case{}
 	}
-	id := activities.Accused{
+	id := feedbackact.Accused{
 		Provider: r.Provider, Namespace: r.Namespace, Name: r.Name, UID: r.UID, MadeAt: r.MadeAt,
 	}
 	c, known := s.Cases[id.Key()]

@@ -12,6 +12,9 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/egressfleet/egressfleet/activities"
+	gcact "github.com/egressfleet/egressfleet/activities/gc"
+	"github.com/egressfleet/egressfleet/activities/payload"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 // Names stored in Temporal, which must not change.
@@ -50,11 +53,11 @@ type Result struct {
 
 // Sweep holds one provider's report, or the error that prevented the sweep.
 type Sweep struct {
-	activities.SweepReport
-	Fault *activities.Fault `json:"fault,omitempty"`
+	gcact.SweepReport
+	Fault *providererr.Fault `json:"fault,omitempty"`
 }
 
-var acts *activities.Orphans // nil: only the method names are used
+var acts *gcact.Activities // nil: only the method names are used
 
 const (
 	// attemptTimeout matches Interval, so that a hung backend does not delay the next run.
@@ -76,7 +79,7 @@ func Run(ctx workflow.Context, in Input) (Result, error) {
 	sweeps := make([]workflow.Future, len(names))
 	for i, name := range names {
 		ctx := activities.WithBackground(ctx, "sweep "+name, attemptTimeout, totalTimeout)
-		sweeps[i] = workflow.ExecuteActivity(ctx, acts.SweepOrphans, activities.SweepInput{
+		sweeps[i] = workflow.ExecuteActivity(ctx, acts.SweepOrphans, gcact.Input{
 			Provider: name, Plan: in.Plan, Force: in.Force, Unproven: in.Unproven, MinAge: in.MinAge,
 			Everything: in.Everything,
 		})
@@ -91,9 +94,9 @@ func Run(ctx workflow.Context, in Input) (Result, error) {
 }
 
 func awaitSweep(ctx workflow.Context, name string, f workflow.Future) Sweep {
-	s := Sweep{SweepReport: activities.SweepReport{Provider: name}}
+	s := Sweep{SweepReport: gcact.SweepReport{Provider: name}}
 	if err := f.Get(ctx, &s.SweepReport); err != nil {
-		fault := activities.FaultOf(err)
+		fault := providererr.Decode(err)
 		s.Fault = &fault
 	}
 	return s
@@ -101,10 +104,10 @@ func awaitSweep(ctx workflow.Context, name string, f workflow.Future) Sweep {
 
 // truncate applies one payload budget to all reports.
 func (r *Result) truncate() {
-	budget := activities.ReportBudget()
+	budget := payload.NewBudget()
 	for i := range r.Sweeps {
 		s := &r.Sweeps[i]
-		kept := activities.Take(&budget, s.Findings)
+		kept := payload.Take(&budget, s.Findings)
 		s.Unlisted += len(s.Findings) - len(kept)
 		s.Findings = kept
 	}

@@ -10,21 +10,21 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/activity"
 
-	"github.com/egressfleet/egressfleet/activities"
+	gcact "github.com/egressfleet/egressfleet/activities/gc"
 	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 )
 
 // run executes the workflow with a stubbed SweepOrphans, and also returns the stub's inputs.
 func run(
-	t *testing.T, in gc.Input, stub func(activities.SweepInput) activities.SweepReport,
-) (r gc.Result, swept []activities.SweepInput) {
+	t *testing.T, in gc.Input, stub func(gcact.Input) gcact.SweepReport,
+) (r gc.Result, swept []gcact.Input) {
 	t.Helper()
 	env := workflowenv.New()
 	env.RegisterActivityWithOptions(func(context.Context) ([]string, error) { return []string{"b", "a"}, nil },
 		activity.RegisterOptions{Name: "ProviderNames"})
-	inputs := make(chan activities.SweepInput, 100)
-	env.RegisterActivityWithOptions(func(_ context.Context, in activities.SweepInput) (activities.SweepReport, error) {
+	inputs := make(chan gcact.Input, 100)
+	env.RegisterActivityWithOptions(func(_ context.Context, in gcact.Input) (gcact.SweepReport, error) {
 		inputs <- in
 		return stub(in), nil
 	}, activity.RegisterOptions{Name: "SweepOrphans"})
@@ -42,20 +42,20 @@ func TestRun_PassesInputToEachProvider(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		in   gc.Input
-		want []activities.SweepInput
+		want []gcact.Input
 	}{
-		"all":              {gc.Input{}, []activities.SweepInput{{Provider: "a"}, {Provider: "b"}}},
-		"one":              {gc.Input{Providers: []string{"x"}}, []activities.SweepInput{{Provider: "x"}}},
-		"one, named twice": {gc.Input{Providers: []string{"x", "x"}}, []activities.SweepInput{{Provider: "x"}}},
+		"all":              {gc.Input{}, []gcact.Input{{Provider: "a"}, {Provider: "b"}}},
+		"one":              {gc.Input{Providers: []string{"x"}}, []gcact.Input{{Provider: "x"}}},
+		"one, named twice": {gc.Input{Providers: []string{"x", "x"}}, []gcact.Input{{Provider: "x"}}},
 		"everything": {
 			gc.Input{Providers: []string{"x"}, Plan: true, Force: true, Unproven: true, Everything: true, MinAge: 1},
-			[]activities.SweepInput{{Provider: "x", Plan: true, Force: true, Unproven: true, Everything: true, MinAge: 1}},
+			[]gcact.Input{{Provider: "x", Plan: true, Force: true, Unproven: true, Everything: true, MinAge: 1}},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r, swept := run(t, tc.in, func(in activities.SweepInput) activities.SweepReport {
-				return activities.SweepReport{Provider: in.Provider}
+			r, swept := run(t, tc.in, func(in gcact.Input) gcact.SweepReport {
+				return gcact.SweepReport{Provider: in.Provider}
 			})
 			require.ElementsMatch(t, tc.want, swept)
 			for i, s := range r.Sweeps {
@@ -72,10 +72,10 @@ func TestRun_LimitsResultSize(t *testing.T) {
 	for i := range count {
 		names = append(names, fmt.Sprintf("p%02d", i))
 	}
-	r, _ := run(t, gc.Input{Providers: names}, func(in activities.SweepInput) (report activities.SweepReport) {
+	r, _ := run(t, gc.Input{Providers: names}, func(in gcact.Input) (report gcact.SweepReport) {
 		report.Provider = in.Provider
 		for range each {
-			report.Findings = append(report.Findings, activities.Finding{ID: "x", Proof: strings.Repeat("<", 200)})
+			report.Findings = append(report.Findings, gcact.Finding{ID: "x", Proof: strings.Repeat("<", 200)})
 		}
 		return report
 	})

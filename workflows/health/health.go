@@ -9,6 +9,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/egressfleet/egressfleet/activities"
+	healthact "github.com/egressfleet/egressfleet/activities/health"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 // Names stored in Temporal, which must not change.
@@ -30,7 +32,7 @@ const (
 	shortTimeout        = 30 * time.Second
 
 	// BudgetPerProvider limits concurrent replacements on a worker that does not apply the
-	// disruption budget. See healthactivity.ProxyLister.
+	// disruption budget. See healthact.ProxyLister.
 	BudgetPerProvider = 1
 
 	// maxCandidates limits the failing proxies passed to ReplaceFailing. Some may be gone or may
@@ -48,24 +50,24 @@ type Result struct {
 	Probed    int                 `json:"probed"`
 	Providers []Provider          `json:"providers,omitempty"` // sorted by name
 	Reasons   map[string]int      `json:"reasons,omitempty"`
-	Changed   []activities.Change `json:"changed,omitempty"`
+	Changed   []healthact.Change  `json:"changed,omitempty"`
 	Unlisted  int                 `json:"unlisted,omitempty"` // entries dropped from Changed
 	Untold    int                 `json:"untold,omitempty"`   // failed signals
-	Faults    []activities.Fault  `json:"faults,omitempty"`   // failed batches
+	Faults    []providererr.Fault `json:"faults,omitempty"`   // failed batches
 }
 
 // Provider is one provider's result.
 type Provider struct {
-	Name    string           `json:"name"`
-	Tally   activities.Tally `json:"tally"`
-	Breaker bool             `json:"breaker,omitempty"` // replacements are suspended
+	Name    string          `json:"name"`
+	Tally   healthact.Tally `json:"tally"`
+	Breaker bool            `json:"breaker,omitempty"` // replacements are suspended
 	// Failing counts the proxies that are due for replacement.
-	Failing  int               `json:"failing,omitempty"`
-	Replaced []string          `json:"replaced,omitempty"`
-	Fault    *activities.Fault `json:"fault,omitempty"`
+	Failing  int                `json:"failing,omitempty"`
+	Replaced []string           `json:"replaced,omitempty"`
+	Fault    *providererr.Fault `json:"fault,omitempty"`
 }
 
-var acts *activities.Health // nil: only the method names are used
+var acts *healthact.Activities // nil: only the method names are used
 
 // Run probes every running proxy once, in concurrent batches.
 func Run(ctx workflow.Context, _ Input) (Result, error) {
@@ -79,12 +81,12 @@ func Run(ctx workflow.Context, _ Input) (Result, error) {
 		batchCtx := activities.WithBackground(ctx, "probe a batch", batchAttemptTimeout, batchTotalTimeout)
 		batches[i] = workflow.ExecuteActivity(batchCtx, acts.ProbeBatch, cursor)
 	}
-	var reports []activities.BatchReport
+	var reports []healthact.BatchReport
 	r := Result{Reasons: map[string]int{}}
 	for _, f := range batches {
-		var report activities.BatchReport
+		var report healthact.BatchReport
 		if err := f.Get(ctx, &report); err != nil {
-			r.Faults = append(r.Faults, activities.FaultOf(err))
+			r.Faults = append(r.Faults, providererr.Decode(err))
 			continue
 		}
 		reports = append(reports, report)
@@ -99,19 +101,19 @@ func Run(ctx workflow.Context, _ Input) (Result, error) {
 }
 
 // replace requests the replacement of failing proxies, unless the breaker is open.
-func replace(ctx workflow.Context, p Provider, failing []activities.Failing) Provider {
+func replace(ctx workflow.Context, p Provider, failing []healthact.Failing) Provider {
 	p.Failing = len(failing)
 	if len(failing) == 0 || p.Breaker {
 		return p
 	}
-	var out activities.Replaced
-	in := activities.Replacement{
+	var out healthact.ReplaceResult
+	in := healthact.ReplaceInput{
 		Provider: p.Name, Failing: failing[:min(len(failing), maxCandidates)], Budget: BudgetPerProvider,
 		Round: workflow.GetInfo(ctx).WorkflowExecution.RunID,
 	}
 	actCtx := activities.WithBackground(ctx, "replace unhealthy proxies on "+p.Name, shortTimeout, shortTimeout)
 	if err := workflow.ExecuteActivity(actCtx, acts.ReplaceFailing, in).Get(ctx, &out); err != nil {
-		fault := activities.FaultOf(err)
+		fault := providererr.Decode(err)
 		p.Fault = &fault
 	}
 	p.Replaced = out.Asked
@@ -120,9 +122,9 @@ func replace(ctx workflow.Context, p Provider, failing []activities.Failing) Pro
 
 // recordMetrics is best effort: an error does not fail the round.
 func recordMetrics(ctx workflow.Context, providers []Provider) {
-	summaries := make([]activities.ProviderHealthNote, len(providers))
+	summaries := make([]healthact.Summary, len(providers))
 	for i, p := range providers {
-		summaries[i] = activities.ProviderHealthNote{
+		summaries[i] = healthact.Summary{
 			Provider: p.Name, Tally: p.Tally, Breaker: p.Breaker, Replaced: len(p.Replaced),
 		}
 	}
@@ -132,8 +134,8 @@ func recordMetrics(ctx workflow.Context, providers []Provider) {
 	}
 }
 
-func (r *Result) merge(reports []activities.BatchReport) {
-	tallies := map[string]activities.Tally{}
+func (r *Result) merge(reports []healthact.BatchReport) {
+	tallies := map[string]healthact.Tally{}
 	var names []string
 	for _, report := range reports {
 		r.Probed += report.Probed

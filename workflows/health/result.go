@@ -8,11 +8,11 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/egressfleet/egressfleet/activities"
+	healthact "github.com/egressfleet/egressfleet/activities/health"
 )
 
 // failingOf returns a provider's candidates for replacement, longest failing first.
-func failingOf(p Provider, reports []activities.BatchReport) (failing []activities.Failing) {
+func failingOf(p Provider, reports []healthact.BatchReport) (failing []healthact.Failing) {
 	for _, report := range reports {
 		for _, f := range report.Failing {
 			if f.Provider == p.Name {
@@ -20,7 +20,7 @@ func failingOf(p Provider, reports []activities.BatchReport) (failing []activiti
 			}
 		}
 	}
-	slices.SortStableFunc(failing, func(a, b activities.Failing) int {
+	slices.SortStableFunc(failing, func(a, b healthact.Failing) int {
 		return cmp.Or(a.Since.Compare(b.Since), strings.Compare(a.Namespace, b.Namespace), strings.Compare(a.Name, b.Name))
 	})
 	return failing

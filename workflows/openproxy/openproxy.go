@@ -12,6 +12,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/egressfleet/egressfleet/activities"
+	openproxyact "github.com/egressfleet/egressfleet/activities/openproxy"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 // Names stored in Temporal, which must not change.
@@ -55,13 +57,13 @@ type Input struct {
 }
 
 var (
-	acts    *activities.OpenProxies // nil: only the method names are used
-	outside *activities.Outside
+	acts    *openproxyact.Activities // nil: only the method names are used
+	outside *openproxyact.Outside
 )
 
 // Run checks every running proxy once. It fails if no second prober is running.
 func Run(ctx workflow.Context, in Input) (Result, error) {
-	var plan activities.OpenProxyPlan
+	var plan openproxyact.Plan
 	planCtx := activities.WithBackground(ctx, "plan batches", planTimeout, planTimeout)
 	if err := workflow.ExecuteActivity(planCtx, acts.PlanOpenProxies).Get(ctx, &plan); err != nil {
 		return Result{}, err
@@ -69,7 +71,7 @@ func Run(ctx workflow.Context, in Input) (Result, error) {
 	if in.Patience <= 0 {
 		in.Patience = defaultStartTimeout
 	}
-	r := Result{Counts: map[string]activities.Openings{}}
+	r := Result{Counts: map[string]openproxyact.Counts{}}
 	for pages := range slices.Chunk(plan.Pages, maxInFlight) {
 		r.checkPages(ctx, in, plan.Aims, pages)
 	}
@@ -86,7 +88,7 @@ func Run(ctx workflow.Context, in Input) (Result, error) {
 
 // checkPages checks pages concurrently. After one start timeout, it no longer waits for a
 // prober.
-func (r *Result) checkPages(ctx workflow.Context, in Input, targets map[string]activities.Aim, pages [][]byte) {
+func (r *Result) checkPages(ctx workflow.Context, in Input, targets map[string]openproxyact.Target, pages [][]byte) {
 	if r.NoSecondProber {
 		r.reportNoProber(ctx, pages)
 		return
@@ -96,7 +98,7 @@ func (r *Result) checkPages(ctx workflow.Context, in Input, targets map[string]a
 		batchCtx := activities.WithBackground(ctx, "check a batch from outside", batchTimeout, in.Patience+batchTotalTimeout)
 		batchCtx = workflow.WithTaskQueue(batchCtx, QueueOf(workflow.GetInfo(ctx).TaskQueueName))
 		batchCtx = workflow.WithScheduleToStartTimeout(batchCtx, in.Patience)
-		page := activities.OutsideBatch{Begins: cursor, Aims: targets}
+		page := openproxyact.BatchInput{Begins: cursor, Aims: targets}
 		batches[i] = workflow.ExecuteActivity(batchCtx, outside.AskAsStranger, page)
 	}
 	var unchecked [][]byte
@@ -105,7 +107,7 @@ func (r *Result) checkPages(ctx workflow.Context, in Input, targets map[string]a
 			r.NoSecondProber = true
 			unchecked = append(unchecked, pages[i])
 		} else if err != nil {
-			r.Faults = append(r.Faults, activities.FaultOf(err))
+			r.Faults = append(r.Faults, providererr.Decode(err))
 		}
 	}
 	r.reportNoProber(ctx, unchecked)
@@ -120,13 +122,13 @@ func (r *Result) reportNoProber(ctx workflow.Context, pages [][]byte) {
 	}
 	for _, f := range futures {
 		if err := r.awaitBatch(ctx, f); err != nil {
-			r.Faults = append(r.Faults, activities.FaultOf(err))
+			r.Faults = append(r.Faults, providererr.Decode(err))
 		}
 	}
 }
 
 func (r *Result) awaitBatch(ctx workflow.Context, f workflow.Future) error {
-	var report activities.OpenProxyReport
+	var report openproxyact.BatchReport
 	if err := f.Get(ctx, &report); err != nil {
 		return err
 	}
@@ -143,7 +145,7 @@ func isStartTimeout(err error) bool {
 // recordMetrics is best effort: an error does not fail the check.
 func recordMetrics(ctx workflow.Context, r Result) {
 	actCtx := activities.WithBackground(ctx, "record metrics", planTimeout, planTimeout)
-	in := activities.OpenProxyNote{Counts: r.Counts, Whole: !r.NoSecondProber && len(r.Faults) == 0}
+	in := openproxyact.Summary{Counts: r.Counts, Whole: !r.NoSecondProber && len(r.Faults) == 0}
 	if err := workflow.ExecuteActivity(actCtx, acts.NoteOpenProxies, in).Get(ctx, nil); err != nil {
 		workflow.GetLogger(ctx).Warn("failed to record open-proxy metrics", "error", err)
 	}

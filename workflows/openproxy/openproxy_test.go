@@ -16,7 +16,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 	sdktest "go.temporal.io/sdk/testsuite"
 
-	"github.com/egressfleet/egressfleet/activities"
+	openproxyact "github.com/egressfleet/egressfleet/activities/openproxy"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 )
@@ -24,7 +24,7 @@ import (
 // testEnv runs the workflow with stubbed activities.
 type testEnv struct {
 	*sdktest.TestWorkflowEnvironment
-	summary      activities.OpenProxyNote
+	summary      openproxyact.Summary
 	skippedPages atomic.Int32
 }
 
@@ -36,22 +36,22 @@ func newTestEnv(t *testing.T, pages int) *testEnv {
 	env.RegisterWorkflow(Run)
 	env.RegisterActivity(acts)
 	env.RegisterActivity(outside)
-	plan := activities.OpenProxyPlan{Aims: map[string]activities.Aim{"": {Address: "target.example:443"}}}
+	plan := openproxyact.Plan{Aims: map[string]openproxyact.Target{"": {Address: "target.example:443"}}}
 	for i := range pages {
 		plan.Pages = append(plan.Pages, fmt.Append(nil, i))
 	}
 	env.OnActivity(acts.PlanOpenProxies, mock.Anything).Return(plan, nil)
 	env.OnActivity(acts.NoteOpenProxies, mock.Anything, mock.Anything).Return(
-		func(_ context.Context, n activities.OpenProxyNote) error { env.summary = n; return nil })
+		func(_ context.Context, n openproxyact.Summary) error { env.summary = n; return nil })
 	env.OnActivity(acts.TellNoSecondProber, mock.Anything, mock.Anything).Return(
-		func(context.Context, []byte) (activities.OpenProxyReport, error) {
+		func(context.Context, []byte) (openproxyact.BatchReport, error) {
 			env.skippedPages.Add(1)
-			return activities.OpenProxyReport{Asked: 1, Counts: map[string]activities.Openings{"p": {Unknown: 1}}}, nil
+			return openproxyact.BatchReport{Asked: 1, Counts: map[string]openproxyact.Counts{"p": {Unknown: 1}}}, nil
 		})
 	return env
 }
 
-func (env *testEnv) stubBatch(fn func(context.Context, activities.OutsideBatch) (activities.OpenProxyReport, error)) {
+func (env *testEnv) stubBatch(fn func(context.Context, openproxyact.BatchInput) (openproxyact.BatchReport, error)) {
 	env.OnActivity(outside.AskAsStranger, mock.Anything, mock.Anything).Return(fn)
 }
 
@@ -71,7 +71,7 @@ func (env *testEnv) run(t *testing.T) (r Result, err error) {
 func TestRun_ChecksAllPagesWithLimitedConcurrency(t *testing.T) {
 	env := newTestEnv(t, 2*maxInFlight+1)
 	var active, peak, calls atomic.Int32
-	env.stubBatch(func(ctx context.Context, in activities.OutsideBatch) (activities.OpenProxyReport, error) {
+	env.stubBatch(func(ctx context.Context, in openproxyact.BatchInput) (openproxyact.BatchReport, error) {
 		calls.Add(1)
 		for n := active.Add(1); ; {
 			if old := peak.Load(); old >= n || peak.CompareAndSwap(old, n) {
@@ -80,10 +80,10 @@ func TestRun_ChecksAllPagesWithLimitedConcurrency(t *testing.T) {
 		}
 		defer active.Add(-1)
 		if got := activity.GetInfo(ctx).TaskQueue; got != "q-outside" {
-			return activities.OpenProxyReport{}, temporal.NewNonRetryableApplicationError("on queue "+got, "test", nil)
+			return openproxyact.BatchReport{}, temporal.NewNonRetryableApplicationError("on queue "+got, "test", nil)
 		}
-		return activities.OpenProxyReport{
-			Asked: 2, Counts: map[string]activities.Openings{"p": {Open: 1, Closed: 1}}, Open: []string{string(in.Begins)},
+		return openproxyact.BatchReport{
+			Asked: 2, Counts: map[string]openproxyact.Counts{"p": {Open: 1, Closed: 1}}, Open: []string{string(in.Begins)},
 		}, nil
 	})
 	r, err := env.run(t)
@@ -91,9 +91,9 @@ func TestRun_ChecksAllPagesWithLimitedConcurrency(t *testing.T) {
 	require.Empty(t, r.Faults)
 	require.EqualValues(t, 2*maxInFlight+1, calls.Load())
 	require.LessOrEqual(t, peak.Load(), int32(maxInFlight))
-	require.Equal(t, map[string]activities.Openings{"p": {Open: 2*maxInFlight + 1, Closed: 2*maxInFlight + 1}}, r.Counts)
+	require.Equal(t, map[string]openproxyact.Counts{"p": {Open: 2*maxInFlight + 1, Closed: 2*maxInFlight + 1}}, r.Counts)
 	require.Len(t, r.Open, 2*maxInFlight+1)
-	require.Equal(t, activities.OpenProxyNote{Counts: r.Counts, Whole: true}, env.summary)
+	require.Equal(t, openproxyact.Summary{Counts: r.Counts, Whole: true}, env.summary)
 	require.Zero(t, env.skippedPages.Load())
 	require.Contains(t, r.Markdown(), "| p | 9 | 9 | 0 |")
 	require.Contains(t, r.Markdown(), "- **open**: 8")
@@ -101,8 +101,8 @@ func TestRun_ChecksAllPagesWithLimitedConcurrency(t *testing.T) {
 
 func TestRun_WaitsForMissingProberOnce(t *testing.T) {
 	env := newTestEnv(t, 3*maxInFlight)
-	env.stubBatch(func(context.Context, activities.OutsideBatch) (activities.OpenProxyReport, error) {
-		return activities.OpenProxyReport{}, temporal.NewTimeoutError(enums.TIMEOUT_TYPE_SCHEDULE_TO_START, nil)
+	env.stubBatch(func(context.Context, openproxyact.BatchInput) (openproxyact.BatchReport, error) {
+		return openproxyact.BatchReport{}, temporal.NewTimeoutError(enums.TIMEOUT_TYPE_SCHEDULE_TO_START, nil)
 	})
 	r, err := env.run(t)
 	failed, ok := errors.AsType[*temporal.ApplicationError](err)
@@ -120,11 +120,11 @@ func TestRun_WaitsForMissingProberOnce(t *testing.T) {
 
 func TestRun_FailedPageIsNotAMissingProber(t *testing.T) {
 	env := newTestEnv(t, 2)
-	env.stubBatch(func(_ context.Context, in activities.OutsideBatch) (activities.OpenProxyReport, error) {
+	env.stubBatch(func(_ context.Context, in openproxyact.BatchInput) (openproxyact.BatchReport, error) {
 		if string(in.Begins) == "0" {
-			return activities.OpenProxyReport{}, temporal.NewNonRetryableApplicationError("unavailable", "test", nil)
+			return openproxyact.BatchReport{}, temporal.NewNonRetryableApplicationError("unavailable", "test", nil)
 		}
-		return activities.OpenProxyReport{Asked: 1, Counts: map[string]activities.Openings{"p": {Closed: 1}}}, nil
+		return openproxyact.BatchReport{Asked: 1, Counts: map[string]openproxyact.Counts{"p": {Closed: 1}}}, nil
 	})
 	r, err := env.run(t)
 	require.NoError(t, err)
@@ -137,18 +137,18 @@ func TestRun_FailedPageIsNotAMissingProber(t *testing.T) {
 
 func TestResult_TruncatesLists(t *testing.T) {
 	t.Parallel()
-	r := Result{Counts: map[string]activities.Openings{}}
+	r := Result{Counts: map[string]openproxyact.Counts{}}
 	for range 3 {
-		r.add(activities.OpenProxyReport{
-			Open:    make([]string, activities.OpenBatchSize),
-			Changed: make([]activities.OpenProxyChange, activities.OpenBatchSize),
+		r.add(openproxyact.BatchReport{
+			Open:    make([]string, openproxyact.BatchSize),
+			Changed: make([]openproxyact.Change, openproxyact.BatchSize),
 		})
 	}
-	r.Changed[0] = activities.OpenProxyChange{Proxy: "default/a", Status: v1.ConditionTrue, Reason: v1.ReasonOpenProxy}
+	r.Changed[0] = openproxyact.Change{Proxy: "default/a", Status: v1.ConditionTrue, Reason: v1.ReasonOpenProxy}
 	r.truncate()
 	require.Len(t, r.Open, maxListed)
 	require.Len(t, r.Changed, maxListed)
-	require.Equal(t, 2*(3*activities.OpenBatchSize-maxListed), r.Unlisted)
+	require.Equal(t, 2*(3*openproxyact.BatchSize-maxListed), r.Unlisted)
 	require.Contains(t, r.Markdown(), "- changed: default/a is **OpenProxy**")
 }
 

@@ -6,22 +6,23 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/egressfleet/egressfleet/activities"
+	openproxyact "github.com/egressfleet/egressfleet/activities/openproxy"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 // Result summarises a check. Asked is the number of proxies covered.
 type Result struct {
 	Asked          int                            `json:"asked"`
 	NoSecondProber bool                           `json:"noSecondProber,omitempty"` // for at least one page
-	Counts         map[string]activities.Openings `json:"counts,omitempty"`         // by provider
+	Counts         map[string]openproxyact.Counts `json:"counts,omitempty"`         // by provider
 	Open           []string                       `json:"open,omitempty"`           // namespace/name
-	Changed        []activities.OpenProxyChange   `json:"changed,omitempty"`
+	Changed        []openproxyact.Change          `json:"changed,omitempty"`
 	Unlisted       int                            `json:"unlisted,omitempty"` // dropped from Open and Changed
 	Untold         int                            `json:"untold,omitempty"`   // failed signals
-	Faults         []activities.Fault             `json:"faults,omitempty"`   // failed pages
+	Faults         []providererr.Fault            `json:"faults,omitempty"`   // failed pages
 }
 
-func (r *Result) add(report activities.OpenProxyReport) {
+func (r *Result) add(report openproxyact.BatchReport) {
 	r.Asked += report.Asked
 	r.Untold += report.Untold
 	r.Open = append(r.Open, report.Open...)

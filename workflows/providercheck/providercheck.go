@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/egressfleet/egressfleet/activities"
+	providercheckact "github.com/egressfleet/egressfleet/activities/providercheck"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -38,9 +39,9 @@ type Input struct {
 
 // Result holds the status of every checked provider.
 type Result struct {
-	At          time.Time                   `json:"at"`
-	Providers   []activities.ProviderHealth `json:"providers"`
-	Transitions []Transition                `json:"transitions,omitempty"`
+	At          time.Time                 `json:"at"`
+	Providers   []providercheckact.Result `json:"providers"`
+	Transitions []Transition              `json:"transitions,omitempty"`
 }
 
 // Transition is a change in a target's reason since the previous run.
@@ -52,7 +53,7 @@ type Transition struct {
 	Message  string `json:"message,omitempty"`
 }
 
-var acts *activities.Checks // nil: only the method names are used
+var acts *providercheckact.Activities // nil: only the method names are used
 
 // Run checks every provider once.
 func Run(ctx workflow.Context, in Input) (Result, error) {
@@ -80,7 +81,7 @@ func Run(ctx workflow.Context, in Input) (Result, error) {
 }
 
 // transitions returns the changes in the order of after, followed by the removed targets.
-func transitions(before, after []activities.ProviderHealth) (out []Transition) {
+func transitions(before, after []providercheckact.Result) (out []Transition) {
 	previous, order := reasons(before)
 	current, _ := reasons(after)
 	for _, h := range after {
@@ -99,7 +100,7 @@ func transitions(before, after []activities.ProviderHealth) (out []Transition) {
 	return out
 }
 
-func reasons(results []activities.ProviderHealth) (byTarget map[[2]string]string, order [][2]string) {
+func reasons(results []providercheckact.Result) (byTarget map[[2]string]string, order [][2]string) {
 	byTarget = map[[2]string]string{}
 	for _, h := range results {
 		for _, t := range h.Targets {

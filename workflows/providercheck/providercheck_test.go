@@ -9,21 +9,21 @@ import (
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/converter"
 
-	"github.com/egressfleet/egressfleet/activities"
+	providercheckact "github.com/egressfleet/egressfleet/activities/providercheck"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 )
 
 func TestTransitions_ComparesRuns(t *testing.T) {
 	t.Parallel()
-	result := func(targets ...providers.TargetStatus) []activities.ProviderHealth {
-		return []activities.ProviderHealth{{Provider: "p", Supported: true, Targets: targets}}
+	result := func(targets ...providers.TargetStatus) []providercheckact.Result {
+		return []providercheckact.Result{{Provider: "p", Supported: true, Targets: targets}}
 	}
 	up := providers.TargetStatus{Target: "a", Ready: true, Reason: providers.ReasonReachable}
 	down := providers.TargetStatus{Target: "a", Reason: providers.ReasonTimeout, Message: "after 5 s"}
 	refused := providers.TargetStatus{Target: "a", Reason: providers.ReasonForbidden}
 	for name, tc := range map[string]struct {
-		before, after []activities.ProviderHealth
+		before, after []providercheckact.Result
 		want          []Transition
 	}{
 		"nothing":          {result(up), result(up), nil},
@@ -44,8 +44,8 @@ func TestTransitions_ComparesRuns(t *testing.T) {
 func TestRun_HasNoHeartbeatTimeout(t *testing.T) {
 	t.Parallel()
 	env := workflowenv.New()
-	env.RegisterActivityWithOptions(func(context.Context, []string) ([]activities.ProviderHealth, error) {
-		return []activities.ProviderHealth{{Provider: "p"}}, nil
+	env.RegisterActivityWithOptions(func(context.Context, []string) ([]providercheckact.Result, error) {
+		return []providercheckact.Result{{Provider: "p"}}, nil
 	}, activity.RegisterOptions{Name: "CheckProviders"})
 	started := make(chan activity.Info, 1)
 	env.SetOnActivityStartedListener(func(info *activity.Info, _ context.Context, _ converter.EncodedValues) {

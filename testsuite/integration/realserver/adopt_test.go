@@ -15,7 +15,8 @@ import (
 	"go.temporal.io/api/enums/v1"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/egressfleet/egressfleet/activities"
+	adoptionact "github.com/egressfleet/egressfleet/activities/adoption"
+	"github.com/egressfleet/egressfleet/activities/ownership"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/providers"
@@ -39,7 +40,9 @@ func (g *gcFixture) loseDatabase(stop func()) {
 	g.Client = fleet.New(g.temporal, g.name, fleet.WithTaskQueue(g.queue), fleet.WithDataConverter(g.keys.DataConverter()))
 	g.owners = &faultyOwners{Client: g.Client}
 	g.activities = g.sweepActivities()
-	require.Eventually(g.t, func() bool { return g.EnsureSearchAttributes(g.t.Context(), g.namespace) == nil }, waitFor, tick)
+	require.Eventually(g.t, func() bool {
+		return g.EnsureSearchAttributes(g.t.Context(), g.namespace) == nil
+	}, waitFor, tick)
 	require.Eventually(g.t, func() bool { // a new namespace takes time to propagate
 		return g.EnsureInstallation(g.t.Context()) == nil
 	}, waitFor, tick)
@@ -47,7 +50,7 @@ func (g *gcFixture) loseDatabase(stop func()) {
 }
 
 // adopt runs the workflow once and returns its only report.
-func (g *gcFixture) adopt(in adoption.Input) activities.AdoptReport {
+func (g *gcFixture) adopt(in adoption.Input) adoptionact.AdoptReport {
 	g.t.Helper()
 	r, err := g.tryAdopt("", in)
 	require.NoError(g.t, err)
@@ -130,7 +133,7 @@ func TestAdopt_RecoversFromLostDatabase(t *testing.T) {
 	s := g.collect(gc.Input{Force: true})
 	require.Zero(t, s.Deleted)
 	require.Equal(t, n, s.Doubts)
-	require.Equal(t, activities.WhyAdoptable, s.Findings[0].Why)
+	require.Equal(t, ownership.ReasonAdoptable, s.Findings[0].Why)
 
 	plan := g.adopt(adoption.Input{Plan: true})
 	require.Equal(t, []int{n, n, 0, 0}, []int{plan.Listed, plan.Adoptable, plan.Adopted, plan.Left})
@@ -304,12 +307,12 @@ func TestAdopt_SkipsUnsafeInstances(t *testing.T) {
 		left    int
 		orphans int // adopted with Input.Orphans
 	}{
-		"without a UID":    {planted(func(i *providers.Instance) { i.UID = "" }), activities.WhyNoUID, 1, 0},
-		"without an owner": {planted(func(i *providers.Instance) { i.Owner = "" }), activities.WhyNoOwner, 1, 0},
-		"invalid owner":    {planted(func(i *providers.Instance) { i.Owner = "x" }), activities.WhyUnreadable, 1, 0},
-		"without a spec":   {planted(func(i *providers.Instance) { i.SpecMark = "" }), activities.WhyUnreadable, 1, 0},
+		"without a UID":    {planted(func(i *providers.Instance) { i.UID = "" }), ownership.ReasonNoUID, 1, 0},
+		"without an owner": {planted(func(i *providers.Instance) { i.Owner = "" }), ownership.ReasonNoOwner, 1, 0},
+		"invalid owner":    {planted(func(i *providers.Instance) { i.Owner = "x" }), adoptionact.ReasonUnreadable, 1, 0},
+		"without a spec":   {planted(func(i *providers.Instance) { i.SpecMark = "" }), adoptionact.ReasonUnreadable, 1, 0},
 		"being deleted": {
-			planted(func(i *providers.Instance) { i.Deleting = true }), activities.WhyBeingDeleted, 0, 0,
+			planted(func(i *providers.Instance) { i.Deleting = true }), adoptionact.ReasonBeingDeleted, 0, 0,
 		},
 		"other installation": {
 			planted(func(i *providers.Instance) { i.Installation = "another" }), "", 0, 0,
@@ -318,13 +321,13 @@ func TestAdopt_SkipsUnsafeInstances(t *testing.T) {
 			func(g *gcFixture) {
 				planted(func(*providers.Instance) {})(g)
 				planted(func(i *providers.Instance) { i.ID, i.UID = fake.ID("y"), fakeUID("other "+g.name) })(g)
-			}, activities.WhyContested, 2, 0,
+			}, adoptionact.ReasonContested, 2, 0,
 		},
 		"duplicate UID": {
 			func(g *gcFixture) {
 				planted(func(*providers.Instance) {})(g)
 				planted(func(i *providers.Instance) { i.ID, i.Owner = fake.ID("y"), "default/another" })(g)
-			}, activities.WhyContested, 2, 0,
+			}, adoptionact.ReasonContested, 2, 0,
 		},
 		"owner running": {func(g *gcFixture) { g.apply("apply", spec); g.awaitRunning() }, "", 0, 0},
 		"owner running, Visibility empty": {
@@ -332,10 +335,10 @@ func TestAdopt_SkipsUnsafeInstances(t *testing.T) {
 		},
 		"name reused": {
 			func(g *gcFixture) { g.apply("apply", spec); g.awaitRunning(); planted(func(*providers.Instance) {})(g) },
-			activities.WhyOwnerReplaced, 0, 0,
+			ownership.ReasonOwnerReplaced, 0, 0,
 		},
 		"owner terminated": {
-			func(g *gcFixture) { g.apply("apply", spec); g.awaitRunning(); g.terminate() }, activities.WhyOwnerClosed, 0, 1,
+			func(g *gcFixture) { g.apply("apply", spec); g.awaitRunning(); g.terminate() }, ownership.ReasonOwnerClosed, 0, 1,
 		},
 		"name reused and closed": {
 			func(g *gcFixture) {
@@ -343,7 +346,7 @@ func TestAdopt_SkipsUnsafeInstances(t *testing.T) {
 				g.awaitRunning()
 				g.deleteAndVerify()
 				planted(func(*providers.Instance) {})(g)
-			}, activities.WhyOtherClosed, 0, 1,
+			}, ownership.ReasonOtherClosed, 0, 1,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -382,7 +385,8 @@ func TestAdopt_ContinuesAfterProviderError(t *testing.T) {
 // plantMarked adds an instance for the fixture's proxy, without a workflow.
 func (g *gcFixture) plantMarked() fleet.Marked {
 	m := fleet.Marked{
-		Provider: "fake", ID: fake.ID(providers.NameFromUID(fakeUID(g.name))), UID: fakeUID(g.name), Owner: "default/" + g.name,
+		Provider: "fake", ID: fake.ID(providers.NameFromUID(fakeUID(g.name))), UID: fakeUID(g.name),
+		Owner:    "default/" + g.name,
 		SpecMark: proxy.SpecMark(spec, ""),
 	}
 	g.backend.Plant(providers.Instance{
@@ -416,6 +420,6 @@ func TestGC_KeepsInstanceOfUnstartedAdoption(t *testing.T) {
 	s := g.collect(gc.Input{Force: true})
 	require.Zero(t, s.Deleted)
 	require.Len(t, s.Findings, 1)
-	require.Equal(t, activities.WhyOtherClosed, s.Findings[0].Why)
+	require.Equal(t, ownership.ReasonOtherClosed, s.Findings[0].Why)
 	require.Len(t, g.backend.Instances(), 1)
 }

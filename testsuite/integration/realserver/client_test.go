@@ -99,7 +99,8 @@ func TestAPIClient_CallsEveryOperation(t *testing.T) {
 	fx.checkDiscovery(ctx)
 
 	providers, err := fx.ListProvidersWithResponse(ctx)
-	require.Equal(t, fx.fixture.name, expectStatus(fx, http.StatusOK, "ListProviders", providers, err).JSON200.Items[0].Name)
+	require.Equal(t, fx.fixture.name,
+		expectStatus(fx, http.StatusOK, "ListProviders", providers, err).JSON200.Items[0].Name)
 	gone, err := fx.DeleteProxyWithResponse(ctx, "default", fx.name, &client.DeleteProxyParams{Wait: wait})
 	expectStatus(fx, http.StatusNoContent, "DeleteProxy", gone, err)
 
@@ -205,9 +206,10 @@ func TestAPIClient_DecodesProblems(t *testing.T) {
 	moved, err := fx.ApplyProxyWithResponse(ctx, "default", fx.names[0], nil, elsewhere)
 	problem = (*client.Problem)(expectStatus(fx, http.StatusConflict, "ApplyProxy", moved, err).ApplicationproblemJSON409)
 	require.Equal(t, "spec.provider", *problem.Field)
-	missing, err := fx.GetProxyWithResponse(ctx, "default", "nobody")
-	require.Equal(t, "nobody", *expectStatus(fx, http.StatusNotFound, "GetProxy", missing, err).ApplicationproblemJSON404.Value)
-	gone, err := fx.DeleteProxyWithResponse(ctx, "default", "nobody", nil)
+	missing, err := fx.GetProxyWithResponse(ctx, "default", "missing")
+	require.Equal(t, "missing",
+		*expectStatus(fx, http.StatusNotFound, "GetProxy", missing, err).ApplicationproblemJSON404.Value)
+	gone, err := fx.DeleteProxyWithResponse(ctx, "default", "missing", nil)
 	expectStatus(fx, http.StatusNotFound, "DeleteProxy", gone, err)
 
 	unauthorised, err := client.NewClientWithResponses(fx.address, client.WithToken("another"))

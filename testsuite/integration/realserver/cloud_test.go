@@ -16,7 +16,7 @@ func withoutOperator(t *testing.T, namespace string, code codes.Code) *fleet.Cli
 	t.Helper()
 	c := dialWithHook(t, namespace, nil, func(method string, _ any, call func() error) error {
 		if strings.Contains(method, "operatorservice") {
-			return status.Error(code, "no operators here")
+			return status.Error(code, "operator service disabled")
 		}
 		return call()
 	})
@@ -31,13 +31,15 @@ func TestEnsureSearchAttributes_WorksWithoutOperatorService(t *testing.T) {
 		err := cloud.EnsureSearchAttributes(t.Context(), namespace)
 		require.Error(t, err, "the attributes do not exist yet")
 		// A new namespace takes time to propagate.
-		return strings.Contains(err.Error(), "no operators here") && strings.Contains(err.Error(),
+		return strings.Contains(err.Error(), "operator service disabled") && strings.Contains(err.Error(),
 			"temporal operator search-attribute create --namespace "+namespace+" --name ProxyPhase --type Keyword")
 	}, waitFor, tick)
 
 	require.Eventually(t, func() bool { return fx.EnsureSearchAttributes(t.Context(), namespace) == nil }, waitFor, tick)
 	for _, code := range []codes.Code{codes.Unimplemented, codes.PermissionDenied} {
 		cloud := withoutOperator(t, namespace, code)
-		require.Eventually(t, func() bool { return cloud.EnsureSearchAttributes(t.Context(), namespace) == nil }, waitFor, tick)
+		require.Eventually(t, func() bool {
+			return cloud.EnsureSearchAttributes(t.Context(), namespace) == nil
+		}, waitFor, tick)
 	}
 }

@@ -76,7 +76,9 @@ func newEncryptedFixture(t *testing.T, keys keyDir) *fixture {
 	t.Helper()
 	fx := newFixture(t, fastTiming())
 	fx.namespace = fx.newNamespace()
-	require.Eventually(t, func() bool { return fx.EnsureSearchAttributes(t.Context(), fx.namespace) == nil }, waitFor, tick)
+	require.Eventually(t, func() bool {
+		return fx.EnsureSearchAttributes(t.Context(), fx.namespace) == nil
+	}, waitFor, tick)
 	fx.useKeys(keys)
 	require.Eventually(t, func() bool {
 		_, err := fx.List(t.Context(), "") // a new namespace takes time to propagate
@@ -228,7 +230,8 @@ func TestCodec_EndpointServesTemporalCLI(t *testing.T) {
 
 	show := func(args ...string) (string, error) {
 		args = append([]string{
-			"workflow", "show", "--workflow-id", fx.id(), "--namespace", fx.namespace, "--address", server.Address, "--output", "json",
+			"workflow", "show", "--workflow-id", fx.id(), "--namespace", fx.namespace,
+			"--address", server.Address, "--output", "json",
 		}, args...)
 		out, err := exec.CommandContext(t.Context(), server.CLI, args...).CombinedOutput()
 		return string(out), err
@@ -311,7 +314,7 @@ func TestCodec_MissingKeyStallsWithoutFailing(t *testing.T) {
 
 			fx.useKeys(without(t, all))
 			stop = fx.startWorker()
-			fx.signal(proxy.SignalHint, proxy.Hint{Reason: "look"})
+			fx.signal(proxy.SignalHint, proxy.Hint{Reason: "test"})
 			require.Eventually(t, func() bool { return fx.describe().GetPendingWorkflowTask().GetAttempt() > 1 }, waitFor, tick)
 			require.Contains(t, fx.taskFailure(), `encrypted with key "a", which this process does not have`)
 			require.Equal(t, enums.WORKFLOW_EXECUTION_STATUS_RUNNING, fx.describe().WorkflowExecutionInfo.Status)

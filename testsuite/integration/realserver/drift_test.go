@@ -10,22 +10,23 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/activities"
+	driftact "github.com/egressfleet/egressfleet/activities/drift"
+	gcact "github.com/egressfleet/egressfleet/activities/gc"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/worker/hands"
 	"github.com/egressfleet/egressfleet/workflows/drift"
 )
 
 // driftFleet restricts a sweep to the fixture's proxy.
 type driftFleet struct {
-	hands.Watched
+	fleetadapter.Drift
 	fx *fixture
 }
 
-func (w driftFleet) Expected(ctx context.Context, provider string) (out []activities.Expected, err error) {
-	all, err := w.Watched.Expected(ctx, provider)
+func (w driftFleet) Expected(ctx context.Context, provider string) (out []driftact.Expected, err error) {
+	all, err := w.Drift.Expected(ctx, provider)
 	for _, e := range all {
 		if e.Name == w.fx.name {
 			out = append(out, e)
@@ -40,8 +41,8 @@ func newDriftFixture(t *testing.T) *fixture {
 	fx := newFixture(t, fastTiming())
 	fx.secrets = t.TempDir()
 	fx.activities = []any{
-		&activities.Drift{Instances: fx.instances(), Fleet: driftFleet{hands.Watched{Client: fx.Client}, fx}},
-		&activities.Orphans{Instances: fx.instances(), Names: func() []string { return []string{"fake"} }},
+		&driftact.Activities{Instances: fx.instances(), Fleet: driftFleet{fleetadapter.Drift{Client: fx.Client}, fx}},
+		&gcact.Activities{Instances: fx.instances(), Names: func() []string { return []string{"fake"} }},
 	}
 	return fx
 }
@@ -111,7 +112,7 @@ func TestDrift_RollsSharedSecretThroughItsProxies(t *testing.T) {
 	const proxies = 3
 	fx := newFixture(t, fastTiming())
 	fx.secrets, fx.hasProvider = t.TempDir(), func(provider string) bool { return provider == fx.name }
-	fx.activities = []any{&activities.Drift{Instances: fx.instances(), Fleet: hands.Watched{Client: fx.Client}}}
+	fx.activities = []any{&driftact.Activities{Instances: fx.instances(), Fleet: fleetadapter.Drift{Client: fx.Client}}}
 	file := filepath.Join(fx.secrets, "init", "user-data")
 	require.NoError(t, os.Mkdir(filepath.Dir(file), 0o700))
 	require.NoError(t, os.WriteFile(file, []byte("one"), 0o600))
@@ -132,8 +133,8 @@ func TestDrift_RollsSharedSecretThroughItsProxies(t *testing.T) {
 	}
 	awaitOutdated := func(n int) {
 		require.Eventually(t, func() bool {
-			all, err := hands.Watched{Client: fx.Client}.Running(t.Context(), fx.name)
-			updated := func(e activities.Expected) bool { return e.Made(v1.Digest([]byte("two"))) }
+			all, err := fleetadapter.Drift{Client: fx.Client}.Running(t.Context(), fx.name)
+			updated := func(e driftact.Expected) bool { return e.Made(v1.Digest([]byte("two"))) }
 			return err == nil && len(all) == proxies && len(slices.DeleteFunc(all, updated)) == n
 		}, waitFor, tick)
 	}

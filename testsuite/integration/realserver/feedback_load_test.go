@@ -11,7 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/activities"
+	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/disruption"
 	"github.com/egressfleet/egressfleet/starter/fleet"
@@ -37,11 +37,11 @@ type countingFleet struct {
 
 func (p *countingFleet) Proxies(context.Context, string) ([]v1.Proxy, error) { return p.proxies, nil }
 
-func (p *countingFleet) Hold(_ context.Context, a activities.Accused, _ v1.Hold, _ string) (bool, error) {
+func (p *countingFleet) Hold(_ context.Context, a feedbackact.Accused, _ v1.Hold, _ string) (bool, error) {
 	return p.count("hold " + a.Name)
 }
 
-func (p *countingFleet) Replace(_ context.Context, a activities.Accused, _, _ string) (bool, error) {
+func (p *countingFleet) Replace(_ context.Context, a feedbackact.Accused, _, _ string) (bool, error) {
 	return p.count("replace " + a.Name)
 }
 
@@ -100,7 +100,7 @@ func TestFeedback_AppliesEachReportOnceUnderLoad(t *testing.T) {
 	fx := newFixture(t, fastTiming())
 	at := time.Now().UTC().Truncate(time.Second)
 	stub := newCountingFleet(fx.name, at)
-	fx.activities = []any{&activities.Feedback{Fleet: stub, Disruption: disruption.Size{Percent: 100}}}
+	fx.activities = []any{&feedbackact.Activities{Fleet: stub, Disruption: disruption.Size{Percent: 100}}}
 	f := fleet.New(fx.temporal, fx.name, fleet.WithTaskQueue(fx.queue))
 	fx.startWorker()
 	wantBans := map[string]map[string]int64{}

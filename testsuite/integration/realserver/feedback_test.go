@@ -14,12 +14,12 @@ import (
 	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/egressfleet/egressfleet/activities"
+	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
 	apifeedback "github.com/egressfleet/egressfleet/api/feedback"
 	apiserver "github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/worker/hands"
 	"github.com/egressfleet/egressfleet/workflows/feedback"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -36,7 +36,7 @@ func newFeedbackFixture(t *testing.T, proxies int) *feedbackFixture {
 	fx := newFixture(t, fastTiming())
 	fx.hasProvider = func(provider string) bool { return provider == fx.name }
 	f := &feedbackFixture{fixture: fx, fleet: fleet.New(fx.temporal, fx.name, fleet.WithTaskQueue(fx.queue))}
-	fx.activities = []any{&activities.Feedback{Fleet: hands.Judged{Client: f.fleet}}}
+	fx.activities = []any{&feedbackact.Activities{Fleet: fleetadapter.Feedback{Client: f.fleet}}}
 	fx.startWorker()
 	for i := range proxies {
 		p := fx.proxyWith(v1.ProxySpec{Provider: fx.name, Port: 3128 + i})
@@ -108,11 +108,11 @@ func (f *feedbackFixture) report(address, name, domain string) (r v1.Reported) {
 }
 
 // decisions returns the inputs of the completed ActOnFeedback activities.
-func (f *feedbackFixture) decisions() (all []activities.FeedbackVerdict) {
-	inputs := map[int64]activities.FeedbackOrder{}
+func (f *feedbackFixture) decisions() (all []feedbackact.Decision) {
+	inputs := map[int64]feedbackact.ActInput{}
 	for _, ev := range fetchHistory(f.t, f.temporal, workflow.Execution{ID: feedback.WorkflowID(f.name)}).Events {
 		if a := ev.GetActivityTaskScheduledEventAttributes(); a.GetActivityType().GetName() == "ActOnFeedback" {
-			var in activities.FeedbackOrder
+			var in feedbackact.ActInput
 			require.NoError(f.t, converter.GetDefaultDataConverter().FromPayloads(a.Input, &in))
 			inputs[ev.EventId] = in
 		}
@@ -143,7 +143,7 @@ func TestFeedback_MassReportsStopAtFloor(t *testing.T) {
 	done := f.replaced()
 	require.Len(t, done, 1)
 	for _, v := range f.decisions() {
-		require.Equal(t, v.Name != done[0], v.Refused == activities.RefusedFloor, v)
+		require.Equal(t, v.Name != done[0], v.Refused == feedbackact.RefusedFloor, v)
 	}
 
 	restarted, stop := f.startAPI()
@@ -165,8 +165,8 @@ func TestFeedback_MassReportsStopAtFloor(t *testing.T) {
 func TestFeedback_SkipsOtherInstancesAndHolds(t *testing.T) {
 	fx := newFixture(t, fastTiming())
 	fx.startRunning()
-	adapter, p := hands.Judged{Client: fx.Client}, fx.get()
-	current := activities.Accused{
+	adapter, p := fleetadapter.Feedback{Client: fx.Client}, fx.get()
+	current := feedbackact.Accused{
 		Provider: "fake", Namespace: "default", Name: fx.name, UID: p.Metadata.UID, MadeAt: p.Status.InstanceCreatedAt,
 	}
 	slow := v1.Hold{Reason: "feedback: slow", For: "1h"}

@@ -29,6 +29,7 @@ import (
 	"google.golang.org/protobuf/types/known/durationpb"
 
 	"github.com/egressfleet/egressfleet/activities"
+	"github.com/egressfleet/egressfleet/activities/instance"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/providers"
@@ -156,7 +157,9 @@ func dialWithHook(t *testing.T, namespace string, keys *codec.Ring, hook rpcHook
 	}
 	options := client.Options{
 		HostPort: server.Address, Namespace: namespace, Logger: devserver.Quiet(),
-		ConnectionOptions: client.ConnectionOptions{DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(intercept)}},
+		ConnectionOptions: client.ConnectionOptions{
+			DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(intercept)},
+		},
 	}
 	if keys != nil {
 		keys.Secure(&options)
@@ -184,8 +187,8 @@ func (fx *fixture) startWorker() (stop func()) {
 	return stop
 }
 
-func (fx *fixture) instances() *activities.Instances {
-	return &activities.Instances{
+func (fx *fixture) instances() *instance.Activities {
+	return &instance.Activities{
 		Lookup: func(name string) (providers.Provider, func(), bool) {
 			return &hidingBackend{fx.backend, &fx.emptyList}, func() {}, fx.hasProvider(name)
 		},

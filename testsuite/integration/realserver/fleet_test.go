@@ -25,11 +25,11 @@ import (
 
 func TestFleet_MissingProxyIsNotFound(t *testing.T) {
 	fx := newFixture(t, fastTiming())
-	_, err := fx.Get(t.Context(), "default", "nobody")
+	_, err := fx.Get(t.Context(), "default", "missing")
 	require.ErrorIs(t, err, fleet.ErrNotFound)
-	_, err = fx.Delete(t.Context(), "default", "nobody", "", fleet.Request{})
+	_, err = fx.Delete(t.Context(), "default", "missing", "", fleet.Request{})
 	require.ErrorIs(t, err, fleet.ErrNotFound)
-	require.NoError(t, fx.WaitGone(t.Context(), "default", "nobody"))
+	require.NoError(t, fx.WaitGone(t.Context(), "default", "missing"))
 	fx.startRunning()
 	fx.deleteAndVerify()
 	_, err = fx.Get(t.Context(), "default", fx.name)
@@ -234,7 +234,7 @@ func TestList_SkipsUnreadableMemo(t *testing.T) {
 	fx.startRunning()
 	corrupt := "odd-" + fx.name
 	_, err := fx.temporal.ExecuteWorkflow(t.Context(), client.StartWorkflowOptions{
-		ID: proxy.WorkflowID("default", corrupt), TaskQueue: "nobody-" + fx.queue,
+		ID: proxy.WorkflowID("default", corrupt), TaskQueue: "missing-" + fx.queue,
 		Memo: map[string]any{proxy.MemoProxy: "no proxy"},
 	}, proxy.WorkflowType, proxy.Input{Spec: spec})
 	require.NoError(t, err)

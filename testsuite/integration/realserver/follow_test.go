@@ -166,7 +166,9 @@ func legacyWorkflow(ctx workflow.Context, p v1.Proxy) error {
 }
 
 // startLegacyProxy runs legacyWorkflow and returns a function that signals it.
-func (f *followFixture) startLegacyProxy(c client.Client, attributes ...temporal.SearchAttributeUpdate) (change func(ip string)) {
+func (f *followFixture) startLegacyProxy(
+	c client.Client, attributes ...temporal.SearchAttributeUpdate,
+) (change func(ip string)) {
 	f.t.Helper()
 	w := worker.New(c, f.queue, worker.Options{DeadlockDetectionTimeout: waitFor})
 	w.RegisterWorkflowWithOptions(legacyWorkflow, workflow.RegisterOptions{Name: proxy.WorkflowType})

@@ -16,12 +16,14 @@ import (
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/egressfleet/egressfleet/activities"
+	adoptionact "github.com/egressfleet/egressfleet/activities/adoption"
+	gcact "github.com/egressfleet/egressfleet/activities/gc"
+	"github.com/egressfleet/egressfleet/activities/ownership"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
-	"github.com/egressfleet/egressfleet/worker/hands"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 	"github.com/egressfleet/egressfleet/workflows/installation"
 )
@@ -43,11 +45,11 @@ func (o *faultyOwners) LivingUIDs(ctx context.Context) (map[string]bool, error) 
 	return o.Client.LivingUIDs(ctx)
 }
 
-func (o *faultyOwners) Owner(ctx context.Context, owner, uid string) (activities.OwnerState, error) {
+func (o *faultyOwners) Owner(ctx context.Context, owner, uid string) (ownership.State, error) {
 	if o.shouldFail(uid) {
-		return activities.OwnerState{}, errors.New("connection refused")
+		return ownership.State{}, errors.New("connection refused")
 	}
-	return hands.Owners{Client: o.Client}.Owner(ctx, owner, uid)
+	return fleetadapter.Ownership{Client: o.Client}.Owner(ctx, owner, uid)
 }
 
 func (o *faultyOwners) shouldFail(uid string) bool {
@@ -72,7 +74,8 @@ func newGCFixture(t *testing.T) *gcFixture {
 	t.Helper()
 	fx := newFixture(t, fastTiming())
 	fx.installation = fx.name
-	fx.Client = fleet.New(fx.temporal, fx.name, fleet.WithTaskQueue(fx.queue), fleet.WithDataConverter(fx.keys.DataConverter()))
+	fx.Client = fleet.New(fx.temporal, fx.name,
+		fleet.WithTaskQueue(fx.queue), fleet.WithDataConverter(fx.keys.DataConverter()))
 	fx.backend = fake.WithFaults(fake.New("fake", fake.WithInstallation(fx.name)))
 	g := &gcFixture{fixture: fx, owners: &faultyOwners{Client: fx.Client}}
 	fx.activities = g.sweepActivities()
@@ -89,10 +92,10 @@ func newGCFixture(t *testing.T) *gcFixture {
 
 func (g *gcFixture) sweepActivities() []any {
 	return []any{
-		&activities.Orphans{
+		&gcact.Activities{
 			Instances: g.instances(), Names: func() []string { return []string{"fake"} }, Owners: g.owners,
 		},
-		&activities.Adoption{Instances: g.instances(), Fleet: hands.Adopters{Client: g.Client}},
+		&adoptionact.Activities{Instances: g.instances(), Fleet: fleetadapter.Adoption{Client: g.Client}},
 	}
 }
 
@@ -146,18 +149,18 @@ func TestGC_DecidesByOwnerWorkflow(t *testing.T) {
 		"continued as new, Visibility empty": {
 			func(g *gcFixture) { g.owners.emptyList = true; g.continueAsNew(g.runID()); g.awaitRunning() }, "", 1,
 		},
-		"terminated": {func(g *gcFixture) { g.terminate() }, activities.WhyOwnerClosed, 0},
+		"terminated": {func(g *gcFixture) { g.terminate() }, ownership.ReasonOwnerClosed, 0},
 		"terminated after continue-as-new": {
-			func(g *gcFixture) { g.continueAsNew(g.runID()); g.awaitRunning(); g.terminate() }, activities.WhyOwnerClosed, 0,
+			func(g *gcFixture) { g.continueAsNew(g.runID()); g.awaitRunning(); g.terminate() }, ownership.ReasonOwnerClosed, 0,
 		},
 		"cleanup skipped": {
 			func(g *gcFixture) {
 				g.update("delete", map[string]any{"reason": "test", "skipCleanup": true})
 				require.ErrorContains(g.t, g.WaitGone(g.t.Context(), "default", g.name), "left")
-			}, activities.WhyOwnerClosed, 0,
+			}, ownership.ReasonOwnerClosed, 0,
 		},
 		"terminated and recreated": {
-			func(g *gcFixture) { g.terminate(); g.apply("again", spec); g.awaitRunning() }, activities.WhyOwnerReplaced, 1,
+			func(g *gcFixture) { g.terminate(); g.apply("again", spec); g.awaitRunning() }, ownership.ReasonOwnerReplaced, 1,
 		},
 		"terminated, recreated and deleted": {
 			func(g *gcFixture) {
@@ -167,7 +170,7 @@ func TestGC_DecidesByOwnerWorkflow(t *testing.T) {
 				_, err := g.Delete(g.t.Context(), "default", g.name, "test", fleet.Request{})
 				require.NoError(g.t, err)
 				require.NoError(g.t, g.WaitGone(g.t.Context(), "default", g.name))
-			}, activities.WhyOwnerClosed, 0,
+			}, ownership.ReasonOwnerClosed, 0,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -199,38 +202,42 @@ func TestGC_DecidesUnownedInstances(t *testing.T) {
 		left   int
 	}{
 		"older than the record": {
-			func(g *gcFixture) { g.plant("u-"+g.name, "default/nobody", hour) }, gc.Input{}, activities.WhyAdoptable, 1,
+			func(g *gcFixture) { g.plant("u-"+g.name, "default/missing", hour) }, gc.Input{}, ownership.ReasonAdoptable, 1,
 		},
 		"older than the record, unproven": {
-			func(g *gcFixture) { g.plant("u-"+g.name, "default/nobody", hour) },
+			func(g *gcFixture) { g.plant("u-"+g.name, "default/missing", hour) },
 			gc.Input{Unproven: true},
-			activities.WhyAdoptable, 0,
+			ownership.ReasonAdoptable, 0,
 		},
 		"newer than the record": {
-			func(g *gcFixture) { g.plant("u-"+g.name, "default/nobody", time.Now()) },
+			func(g *gcFixture) { g.plant("u-"+g.name, "default/missing", time.Now()) },
 			gc.Input{MinAge: time.Nanosecond},
-			activities.WhyOwnerMissing, 0,
+			ownership.ReasonOwnerMissing, 0,
 		},
 		"below the minimum age": {
 			func(g *gcFixture) {
-				g.plant("u-"+g.name, "default/nobody", time.Now().Add(-9*time.Minute-50*time.Second))
+				g.plant("u-"+g.name, "default/missing", time.Now().Add(-9*time.Minute-50*time.Second))
 			},
 			gc.Input{},
 			"", 1,
 		},
 		"unknown age": {
-			func(g *gcFixture) { g.plant("u-"+g.name, "default/nobody", time.Time{}) }, gc.Input{}, activities.WhyAdoptable, 1,
+			func(g *gcFixture) { g.plant("u-"+g.name, "default/missing", time.Time{}) },
+			gc.Input{},
+			ownership.ReasonAdoptable, 1,
 		},
 		"without a UID": {
 			func(g *gcFixture) {
 				g.backend.Plant(providers.Instance{ID: fake.ID("x"), Installation: g.installation, CreatedAt: hour})
 			},
 			gc.Input{},
-			activities.WhyNoUID, 1,
+			ownership.ReasonNoUID, 1,
 		},
-		"without an owner mark": {func(g *gcFixture) { g.plant("u-"+g.name, "", hour) }, gc.Input{}, activities.WhyNoOwner, 1},
+		"without an owner mark": {
+			func(g *gcFixture) { g.plant("u-"+g.name, "", hour) }, gc.Input{}, ownership.ReasonNoOwner, 1,
+		},
 		"invalid owner mark": {
-			func(g *gcFixture) { g.plant("u-"+g.name, "no owner", hour) }, gc.Input{}, activities.WhyNotAsked, 1,
+			func(g *gcFixture) { g.plant("u-"+g.name, "no owner", hour) }, gc.Input{}, ownership.ReasonLookupFailed, 1,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -266,7 +273,7 @@ func TestGC_KeepsInstancesWhenLookupsStartFailing(t *testing.T) {
 	g := newGCFixture(t)
 	g.startWorker()
 	for i := range 5 {
-		g.plant(fmt.Sprintf("u%d-%s", i, g.name), "default/nobody", time.Now())
+		g.plant(fmt.Sprintf("u%d-%s", i, g.name), "default/missing", time.Now())
 	}
 	g.owners.limit.Store(2)
 	s := g.collect(gc.Input{MinAge: time.Nanosecond})
@@ -281,7 +288,7 @@ func TestGC_RefusedRunFailsWithFindings(t *testing.T) {
 	g := newGCFixture(t)
 	g.startWorker()
 	for i := range 6 {
-		g.plant(fmt.Sprintf("u%d-%s", i, g.name), "default/nobody", time.Now())
+		g.plant(fmt.Sprintf("u%d-%s", i, g.name), "default/missing", time.Now())
 	}
 	r, err := g.tryCollect(gc.Input{Providers: []string{"fake"}, MinAge: time.Nanosecond})
 	app, ok := errors.AsType[*temporal.ApplicationError](err)
@@ -297,7 +304,7 @@ func TestGC_RefusedRunFailsWithFindings(t *testing.T) {
 func TestGC_ContinuesAfterProviderError(t *testing.T) {
 	g := newGCFixture(t)
 	g.startWorker()
-	g.plant("u-"+g.name, "default/nobody", time.Now())
+	g.plant("u-"+g.name, "default/missing", time.Now())
 	r, err := g.tryCollect(gc.Input{Providers: []string{"absent", "fake"}, MinAge: time.Nanosecond})
 	require.NoError(t, err)
 	require.Equal(t, v1.ReasonProviderNotConfigured, r.Sweeps[0].Fault.Reason)
@@ -412,7 +419,7 @@ func TestRunSweep_AllowsOneManualRun(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), waitFor)
 	defer cancel()
 	require.ErrorIs(t, g.RunSweep(ctx, s, gc.Input{}, &gc.Result{}), fleet.ErrConflict)
-	g.plant("u-"+g.name, "default/nobody", time.Now().Add(-time.Hour))
+	g.plant("u-"+g.name, "default/missing", time.Now().Add(-time.Hour))
 	g.startWorker()
 	require.NoError(t, <-planned)
 	require.Len(t, plan.Sweeps[0].Findings, 1)
@@ -434,7 +441,7 @@ func TestGC_KeepsInstancesAfterDatabaseLoss(t *testing.T) {
 			s := g.collect(gc.Input{Force: true})
 			require.Zero(t, s.Deleted)
 			require.Equal(t, n, s.Doubts)
-			require.Equal(t, activities.WhyAdoptable, s.Findings[0].Why)
+			require.Equal(t, ownership.ReasonAdoptable, s.Findings[0].Why)
 			require.Len(t, g.backend.Instances(), n)
 		})
 	}

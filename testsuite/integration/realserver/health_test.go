@@ -12,13 +12,13 @@ import (
 	"github.com/elazarl/goproxy"
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/activities"
+	healthact "github.com/egressfleet/egressfleet/activities/health"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/echo"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/worker/hands"
 	"github.com/egressfleet/egressfleet/workflows/health"
 )
 
@@ -36,7 +36,7 @@ func newHealthFixture(t *testing.T) *healthFixture {
 	h := &healthFixture{fixture: newFixture(t, fastTiming())}
 	h.target, h.stopTarget = startTarget(t)
 	h.port = h.serveProxy()
-	h.activities = []any{&activities.Health{
+	h.activities = []any{&healthact.Activities{
 		Instances: h.instances(), Fleet: singleProxyFleet{h.fixture}, TargetOf: func(string) probe.Target { return h.target },
 		Prober: &probe.Prober{
 			Limits: probe.Limits{
@@ -91,12 +91,14 @@ func (a singleProxyFleet) Page(context.Context, int, []byte) ([]v1.Proxy, error)
 
 func (a singleProxyFleet) Busy(context.Context, string) (int, error) { return 0, nil }
 
-func (a singleProxyFleet) Report(ctx context.Context, p v1.Proxy, r activities.HealthReport) error {
-	return hands.Probed{Client: a.fx.Client}.Report(ctx, p, r)
+func (a singleProxyFleet) Report(ctx context.Context, p v1.Proxy, r healthact.Report) error {
+	return fleetadapter.Health{Client: a.fx.Client}.Report(ctx, p, r)
 }
 
-func (a singleProxyFleet) Replace(ctx context.Context, f activities.Failing, reason, requestID string) (accepted bool, err error) {
-	return hands.Probed{Client: a.fx.Client}.Replace(ctx, f, reason, requestID)
+func (a singleProxyFleet) Replace(
+	ctx context.Context, f healthact.Failing, reason, requestID string,
+) (accepted bool, err error) {
+	return fleetadapter.Health{Client: a.fx.Client}.Replace(ctx, f, reason, requestID)
 }
 
 func (h *healthFixture) startProxy(s v1.HealthCheck) {

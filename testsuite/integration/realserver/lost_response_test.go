@@ -70,7 +70,9 @@ func TestDelete_SucceedsWhenProxyClosesBeforeSignal(t *testing.T) {
 func TestDelete_NotFoundWhenUpdateNeverArrived(t *testing.T) {
 	fx := newFixture(t, fastTiming())
 	fx.startRunning()
-	lossy := fx.lossyClient(map[string]func(func() error){"UpdateWorkflowExecution": func(func() error) { fx.deleteAndVerify() }})
+	lossy := fx.lossyClient(map[string]func(func() error){
+		"UpdateWorkflowExecution": func(func() error) { fx.deleteAndVerify() },
+	})
 	_, err := lossy.Delete(t.Context(), "default", fx.name, "late", fleet.Request{})
 	require.ErrorIs(t, err, fleet.ErrNotFound)
 }

@@ -10,17 +10,17 @@ import (
 	"go.temporal.io/sdk/temporal"
 	"go.temporal.io/sdk/worker"
 
-	"github.com/egressfleet/egressfleet/activities"
+	openproxyact "github.com/egressfleet/egressfleet/activities/openproxy"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/worker/hands"
 	"github.com/egressfleet/egressfleet/workflows/openproxy"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
 func (a singleProxyFleet) ReportOpenProxy(ctx context.Context, p v1.Proxy, o probe.Openness) error {
-	return hands.Probed{Client: a.fx.Client}.ReportOpenProxy(ctx, p, o)
+	return fleetadapter.Health{Client: a.fx.Client}.ReportOpenProxy(ctx, p, o)
 }
 
 // newOpenProxyFixture adds the open-proxy activities. The proxy starts out closed.
@@ -28,7 +28,7 @@ func newOpenProxyFixture(t *testing.T) *healthFixture {
 	t.Helper()
 	h := newHealthFixture(t)
 	h.denies.Store(true)
-	h.activities = append(h.activities, &activities.OpenProxies{
+	h.activities = append(h.activities, &openproxyact.Activities{
 		Fleet: singleProxyFleet{h.fixture}, Names: func() []string { return []string{"fake"} },
 		TargetOf: func(string) probe.Target { return h.target },
 	})
@@ -38,7 +38,7 @@ func newOpenProxyFixture(t *testing.T) *healthFixture {
 func (h *healthFixture) startSecondProber() (stop func()) {
 	h.t.Helper()
 	w := worker.New(h.temporal, openproxy.QueueOf(h.queue), worker.Options{DisableWorkflowWorker: true})
-	w.RegisterActivity(&activities.Outside{
+	w.RegisterActivity(&openproxyact.Outside{
 		Fleet: singleProxyFleet{h.fixture}, Prober: &probe.Prober{},
 		Echo: func(t probe.Target) probe.Target { t.Roots = h.target.Roots; return t },
 	})
@@ -105,7 +105,7 @@ func TestOpenProxy_TracksCondition(t *testing.T) {
 	h.denies.Store(true)
 	r := h.check()
 	require.Empty(t, r.Open)
-	require.Equal(t, activities.Openings{Closed: 1}, r.Counts["fake"])
+	require.Equal(t, openproxyact.Counts{Closed: 1}, r.Counts["fake"])
 	h.awaitOpenProxy(v1.ConditionFalse, v1.ReasonClosed)
 	h.update(proxy.UpdateReplace, proxy.Why{Reason: "test"})
 	h.awaitOpenProxy(v1.ConditionUnknown, v1.ReasonNoSecondProber) // the new instance is unchecked

@@ -5,14 +5,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/activities"
+	providercheckact "github.com/egressfleet/egressfleet/activities/providercheck"
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )
 
 func TestProviderCheck_ReportsEveryProvider(t *testing.T) {
 	fx := newFixture(t, fastTiming())
-	fx.activities = append(fx.activities, &activities.Checks{
+	fx.activities = append(fx.activities, &providercheckact.Activities{
 		Lookup: fx.instances().Lookup, Names: func() []string { return []string{"fake", "removed"} },
 	})
 	fx.startWorker()

@@ -1,0 +1,242 @@
+// Package drift implements the activity that detects lost or changed instances and changed secrets.
+package drift
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/egressfleet/egressfleet/activities/gc"
+	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/activities/internal/invoke"
+	"github.com/egressfleet/egressfleet/activities/payload"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/disruption"
+	"github.com/egressfleet/egressfleet/providers"
+)
+
+// Activities compares a provider's instances with the status of its proxies.
+type Activities struct {
+	Instances *instance.Activities
+	Names     func() []string
+	Fleet     Fleet
+	// Disruption is the size of each provider's disruption budget.
+	Disruption disruption.Size
+	// Metrics may be nil.
+	Metrics *gc.SweepMetrics
+}
+
+// Fleet is the part of the fleet client that a drift sweep needs.
+type Fleet interface {
+	// Running returns a provider's proxies in phase Running.
+	Running(ctx context.Context, provider string) ([]Expected, error)
+	// Hint signals a proxy to recheck its instance. A missing proxy is not an error.
+	Hint(ctx context.Context, e Expected, h Hint) error
+}
+
+// ExpectedLister is an optional interface of a Fleet. Without it, a sweep neither counts nor
+// repairs proxies that are not running.
+type ExpectedLister interface {
+	// Expected returns the proxies of a provider in every phase.
+	Expected(ctx context.Context, provider string) ([]Expected, error)
+}
+
+// Expected is the part of a proxy that a sweep needs.
+type Expected struct {
+	Namespace, Name, UID string
+	ID, IP               string
+	// SecretRef is the source of the user data, if it comes from a secret.
+	SecretRef *v1.SecretRef
+	// Made reports whether the instance was created from user data with that digest. It is nil
+	// without a SecretRef.
+	Made func(digest string) bool
+	// SpecHash is status.specHash.
+	SpecHash string
+	// NotRunning is true in every phase but Running. Such a proxy is not compared with the listing.
+	NotRunning bool
+	// Member is the proxy's part in the disruption budget.
+	Member disruption.Member
+}
+
+func (e Expected) key() string { return e.Namespace + "/" + e.Name }
+
+// Hint describes the drift detected for one proxy.
+type Hint struct {
+	Proxy  string `json:"proxy"` // namespace/name
+	ID     string `json:"id"`
+	Reason string `json:"reason"`
+	Secret bool   `json:"secret,omitempty"` // the cloud-init secret has changed
+	Error  string `json:"error,omitempty"`  // why the signal failed
+	// Deferred is why the hint was left to a later sweep.
+	Deferred string `json:"deferred,omitempty"`
+}
+
+// DriftReport is the result of SweepDrift. Unlisted counts the hints dropped to limit the
+// payload size.
+type DriftReport struct {
+	Provider string   `json:"provider"`
+	Running  int      `json:"running"`
+	Listed   int      `json:"listed"`
+	Omitted  []string `json:"omitted,omitempty"`
+	Hinted   int      `json:"hinted"`
+	Hints    []Hint   `json:"hints,omitempty"`
+	Unlisted int      `json:"unlisted,omitempty"`
+	// Deferred counts the hints left to a later sweep. They follow the sent ones in Hints.
+	Deferred int `json:"deferred,omitempty"`
+}
+
+// Input is the input of SweepDrift. Plan selects a dry run.
+type Input struct {
+	Provider string `json:"provider"`
+	Plan     bool   `json:"plan,omitempty"`
+}
+
+// SweepDrift signals every proxy whose instance differs from its status. It lists the proxies
+// before the instances, so that a proxy created in between does not appear to have lost its
+// instance.
+func (a *Activities) SweepDrift(ctx context.Context, in Input) (DriftReport, error) {
+	sweep := func(ctx context.Context, p providers.Provider) (DriftReport, error) {
+		proxies, err := a.proxies(ctx, in.Provider)
+		if err != nil {
+			return DriftReport{}, err
+		}
+		listing, err := invoke.List(ctx, in.Provider, p)
+		if err != nil {
+			return DriftReport{}, err
+		}
+		running := slices.DeleteFunc(slices.Clone(proxies), func(e Expected) bool { return e.NotRunning })
+		r := DriftReport{Provider: in.Provider, Running: len(running), Listed: len(listing.Instances)}
+		r.Omitted = payload.SummarizeOmitted(listing.Omitted)
+		var hints []Hint
+		drifting := map[string]bool{}
+		for i, h := range detect(running, listing) {
+			if h.Reason != "" {
+				drifting[h.Proxy] = true
+				hints = append(hints, a.sendHint(ctx, running[i], h, in.Plan))
+			}
+		}
+		changed, err := a.secretHints(ctx, in.Provider, proxies, drifting)
+		if err != nil {
+			return DriftReport{}, err
+		}
+		for _, c := range changed {
+			hints = append(hints, a.sendHint(ctx, c.to, c.hint, in.Plan))
+		}
+		r.setHints(hints)
+		if !in.Plan {
+			a.Metrics.RecordSuccess("drift-sweep", in.Provider)
+		}
+		return r, nil
+	}
+	return invoke.Provider(ctx, a.Instances.Lookup, in.Provider, sweep)
+}
+
+func (a *Activities) proxies(ctx context.Context, provider string) ([]Expected, error) {
+	list := a.Fleet.Running
+	if fleet, ok := a.Fleet.(ExpectedLister); ok {
+		list = fleet.Expected
+	}
+	proxies, err := list(ctx, provider)
+	if err != nil {
+		return nil, fmt.Errorf("listing the proxies: %w", err)
+	}
+	return proxies, nil
+}
+
+// sendHint signals the proxy, unless the hint is deferred or this is a dry run.
+func (a *Activities) sendHint(ctx context.Context, e Expected, h Hint, plan bool) Hint {
+	if plan || h.Deferred != "" {
+		return h
+	}
+	if err := a.Fleet.Hint(ctx, e, h); err != nil {
+		h.Error = payload.Truncate(err.Error(), payload.MaxDetail)
+	}
+	providers.Logger(ctx).Info("drift detected", slog.String("proxy", h.Proxy), slog.String("id", h.ID),
+		slog.String("reason", h.Reason), slog.String("error", h.Error))
+	return h
+}
+
+// maxDeferredListed keeps a large rollout from crowding other providers' hints out of a result.
+const maxDeferredListed = 20
+
+func (r *DriftReport) setHints(hints []Hint) {
+	var sent, deferred []Hint
+	for _, h := range hints {
+		if h.Deferred == "" {
+			sent = append(sent, h)
+		} else {
+			deferred = append(deferred, h)
+		}
+	}
+	limit := payload.NewBudget()
+	r.Hints = payload.Take(&limit, slices.Concat(sent, deferred[:min(len(deferred), maxDeferredListed)]))
+	r.Hinted, r.Deferred, r.Unlisted = len(sent), len(deferred), len(hints)-len(r.Hints)
+}
+
+// detect returns one hint per proxy, with an empty Reason if it has not drifted.
+func detect(running []Expected, listing providers.Inventory) []Hint {
+	byID := make(map[string]providers.Instance, len(listing.Instances))
+	for _, i := range listing.Instances {
+		byID[i.ID] = i
+	}
+	omitted := omittedMatcher(running, listing)
+	out := make([]Hint, len(running))
+	for i, e := range running {
+		inst, found := byID[e.ID]
+		reason := ""
+		switch {
+		case found:
+			reason = driftReason(e, inst)
+		case !omitted(e.ID):
+			reason = "is not listed"
+		}
+		if reason != "" {
+			out[i] = Hint{Proxy: e.key(), ID: e.ID, Reason: reason}
+		}
+	}
+	return out
+}
+
+// driftReason describes how inst differs from e. A listing may leave the state and address
+// empty.
+func driftReason(e Expected, inst providers.Instance) string {
+	switch {
+	case inst.UID != "" && inst.UID != e.UID:
+		return "is listed with another UID"
+	case inst.Deleting:
+		return "is being deleted"
+	case inst.State != "" && inst.State != providers.StateRunning && inst.State != providers.StateProvisioning:
+		return payload.Truncate("is "+string(inst.State), payload.MaxDetail)
+	case inst.State == providers.StateRunning && inst.IP != "" && inst.IP != e.IP:
+		return "has another address"
+	case hasOtherSpec(inst, e.SpecHash):
+		return "was created from another spec"
+	default:
+		return ""
+	}
+}
+
+// hasOtherSpec reports whether an instance's spec mark has another hash than want. A missing
+// or unreadable mark proves nothing.
+func hasOtherSpec(inst providers.Instance, want string) bool {
+	mark := instance.ParseSpecMark(inst.SpecMark)
+	return mark != nil && want != "" && mark.SpecHash != want
+}
+
+// omittedMatcher returns a function that reports whether a partial listing may have skipped an
+// ID. An entry of Omitted is an ID or a location; an unrecognised entry could cover any ID.
+func omittedMatcher(running []Expected, listing providers.Inventory) func(id string) bool {
+	covers := func(entry, id string) bool { return id == entry || strings.HasPrefix(id, entry+"/") }
+	for _, entry := range listing.Omitted {
+		known := slices.ContainsFunc(running, func(e Expected) bool { return covers(entry, e.ID) }) ||
+			slices.ContainsFunc(listing.Instances, func(i providers.Instance) bool { return covers(entry, i.ID) })
+		if !known {
+			return func(string) bool { return true }
+		}
+	}
+	return func(id string) bool {
+		return slices.ContainsFunc(listing.Omitted, func(entry string) bool { return covers(entry, id) })
+	}
+}

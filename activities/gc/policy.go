@@ -1,0 +1,106 @@
+package gc
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/egressfleet/egressfleet/activities/ownership"
+	"github.com/egressfleet/egressfleet/providers"
+)
+
+func resourcesOf(all providers.Inventory) []ownership.Resource {
+	out := make([]ownership.Resource, 0, len(all.Instances)+len(all.Leftovers))
+	for _, i := range all.Instances {
+		out = append(out, ownership.ResourceOf(i))
+	}
+	for _, l := range all.Leftovers {
+		out = append(out, ownership.Resource{
+			ID: l.ID, Kind: l.Kind, UID: l.UID, Installation: l.Installation, Owner: l.Owner, CreatedAt: l.CreatedAt,
+		})
+	}
+	return out
+}
+
+// policy decides which resources a sweep deletes.
+type policy struct {
+	ownership.Snapshot
+	now        time.Time
+	provider   string
+	duplicates duplicates
+	// unproven also deletes resources whose UID Temporal has no record of.
+	unproven bool
+}
+
+// shouldKeep reports whether a resource is kept without an owner lookup. Visibility lags, so it
+// can justify keeping a resource but never deleting one.
+func (p policy) shouldKeep(res ownership.Resource) (ownership.Decision, bool) {
+	switch {
+	case res.Installation != p.Installation:
+		return ownership.Decision{Reason: ownership.ReasonForeign}, true
+	case res.UID == "":
+		return ownership.Decision{Reason: ownership.ReasonNoUID, Uncertain: true, Detail: "it has no UID mark"}, true
+	case !res.CreatedAt.IsZero() && p.now.Sub(res.CreatedAt) < p.MinAge:
+		return ownership.Decision{Reason: ownership.ReasonTooNew}, true
+	case p.Living[res.UID] && !p.duplicates.has(res):
+		return ownership.Decision{Reason: ownership.ReasonListed}, true
+	case res.Owner == "":
+		return ownership.Decision{Reason: ownership.ReasonNoOwner, Uncertain: true, Detail: "it has no owner mark"}, true
+	default:
+		return ownership.Decision{}, false
+	}
+}
+
+// decide classifies a resource by its owner's workflow. Without proof the resource is kept,
+// unless p.unproven is set.
+func (p policy) decide(res ownership.Resource, o ownership.State) ownership.Decision {
+	d := p.Classify(res, o)
+	if p.duplicates.has(res) {
+		if d.Reason == ownership.ReasonRunning {
+			return p.duplicates.decide(res, p.provider, o)
+		}
+		if p.Living[res.UID] { // having a duplicate must not weaken this protection
+			return ownership.Decision{Reason: ownership.ReasonListed}
+		}
+	}
+	if p.unproven && (d.Reason == ownership.ReasonAdoptable || d.Reason == ownership.ReasonOtherClosed) {
+		d.Orphan, d.Uncertain = true, false
+	}
+	return d
+}
+
+const (
+	minDeleteLimit     = 5
+	deleteLimitPercent = 10
+)
+
+// deleteLimit returns how many of the listed resources one sweep may delete.
+func deleteLimit(listed int) int { return max(minDeleteLimit, listed*deleteLimitPercent/100) }
+
+// checkDeleteLimit returns why the sweep must be refused, or "". Instances are also checked on
+// their own, so that many leftovers cannot raise their limit.
+func checkDeleteLimit(resources []ownership.Resource, decisions []ownership.Decision) string {
+	var instances, orphanInstances, all, orphans int
+	for i, d := range decisions {
+		if d.Reason == ownership.ReasonForeign {
+			continue
+		}
+		orphan := 0
+		if d.Orphan {
+			orphan = 1
+		}
+		all, orphans = all+1, orphans+orphan
+		if resources[i].Kind == ownership.KindInstance {
+			instances, orphanInstances = instances+1, orphanInstances+orphan
+		}
+	}
+	const text = "%d of %d %s would be deleted, but the limit per sweep is %d; " +
+		"review the findings, then delete them with `starter gc run --force`"
+	switch {
+	case orphanInstances > deleteLimit(instances):
+		return fmt.Sprintf(text, orphanInstances, instances, "listed instances", deleteLimit(instances))
+	case orphans > deleteLimit(all):
+		return fmt.Sprintf(text, orphans, all, "listed", deleteLimit(all))
+	default:
+		return ""
+	}
+}

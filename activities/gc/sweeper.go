@@ -1,0 +1,176 @@
+package gc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/egressfleet/egressfleet/activities/internal/invoke"
+	"github.com/egressfleet/egressfleet/activities/ownership"
+	"github.com/egressfleet/egressfleet/activities/payload"
+	"github.com/egressfleet/egressfleet/providers"
+)
+
+const (
+	maxConcurrentDeletes = 4
+	// deleteTimeout is generous because some backends delete synchronously.
+	deleteTimeout = time.Minute
+)
+
+// sweeper holds the state of one SweepOrphans call.
+type sweeper struct {
+	*Activities
+	in        Input
+	policy    policy
+	provider  providers.Provider
+	resources []ownership.Resource
+	decisions []ownership.Decision // parallel to resources
+}
+
+// collect deletes the orphans, unless this is a dry run or there are too many.
+func (s *sweeper) collect(ctx context.Context) SweepReport {
+	r := SweepReport{Provider: s.in.Provider}
+	r.count(s.decisions)
+	if !s.in.Force {
+		r.Refused = checkDeleteLimit(s.resources, s.decisions)
+	}
+	findings := s.findings()
+	if !s.in.Plan && r.Refused == "" {
+		r.Deleted = s.deleteAll(ctx, findings)
+	}
+	budget, items := payload.NewBudget(), make([]Finding, len(findings))
+	for i, f := range findings {
+		items[i] = f.Finding
+	}
+	r.Findings = payload.Take(&budget, items)
+	r.Unlisted = len(findings) - len(r.Findings)
+	return r
+}
+
+func (r *SweepReport) count(decisions []ownership.Decision) {
+	for _, d := range decisions {
+		if d.Reason == ownership.ReasonForeign {
+			continue
+		}
+		r.Listed++
+		switch {
+		case d.Orphan:
+			r.Convicts++
+		case d.Uncertain:
+			r.Doubts++
+		case d.Reason == ownership.ReasonTooNew:
+			r.Young++
+		case d.Reason == ownership.ReasonListed, d.Reason == ownership.ReasonRunning:
+			r.Living++
+		}
+	}
+}
+
+// entry pairs a finding with its resource.
+type entry struct {
+	Finding
+	resource ownership.Resource
+}
+
+// findings returns the orphans, then the uncertain resources and, if Everything is set, the
+// rest.
+func (s *sweeper) findings() (all []entry) {
+	var uncertain, others []entry
+	for i, d := range s.decisions {
+		res := s.resources[i]
+		f := entry{resource: res, Finding: Finding{
+			ID: res.ID, Kind: res.Kind, UID: res.UID, Owner: res.Owner, CreatedAt: res.CreatedAt,
+			Why: d.Reason, Proof: payload.Truncate(d.Detail, payload.MaxDetail), Convict: d.Orphan,
+		}}
+		switch {
+		case d.Orphan:
+			all = append(all, f)
+		case d.Uncertain:
+			uncertain = append(uncertain, f)
+		case s.in.Everything && d.Reason != ownership.ReasonForeign:
+			others = append(others, f)
+		}
+	}
+	return slices.Concat(all, uncertain, others)
+}
+
+// deleteAll deletes the orphans and returns how many deletes the backend accepted.
+func (s *sweeper) deleteAll(ctx context.Context, findings []entry) int {
+	var deleted atomic.Int64
+	var group errgroup.Group
+	group.SetLimit(maxConcurrentDeletes)
+	for i := range findings {
+		f := &findings[i]
+		if !f.Convict {
+			break // orphans are sorted first
+		}
+		group.Go(func() error {
+			s.delete(ctx, f)
+			if f.Deleted {
+				deleted.Add(1)
+			}
+			providers.Progress(ctx, deleted.Load(), int64(len(findings)), "orphans deleted")
+			return nil
+		})
+	}
+	_ = group.Wait()
+	return int(deleted.Load())
+}
+
+// delete rechecks the owner first, because the instance may have been adopted since the
+// decision. The next sweep retries a failed delete.
+func (s *sweeper) delete(ctx context.Context, f *entry) {
+	log := providers.Logger(ctx).With(slog.String("id", f.ID), slog.String("uid", f.UID),
+		slog.String("owner", f.Owner), slog.String("why", f.Why), slog.String("proof", f.Proof))
+	_, err := invoke.WithTimeout(ctx, deleteTimeout, s.in.Provider, func(ctx context.Context) (struct{}, error) {
+		if recheck := s.lookUpOwner(ctx, f.resource); !recheck.Orphan {
+			return struct{}{}, fmt.Errorf("kept after rechecking the owner: %s %s", recheck.Reason, recheck.Detail)
+		}
+		return struct{}{}, s.provider.Delete(ctx, f.ID)
+	})
+	if ctx.Err() != nil && err != nil {
+		err = errors.Join(errors.New("the sweep ran out of time"), err)
+	}
+	if err != nil {
+		f.Error = payload.Truncate(err.Error(), payload.MaxDetail)
+		log.Warn("failed to delete orphan", slog.String("error", f.Error))
+		return
+	}
+	f.Deleted = true
+	log.Info("orphan deleted")
+}
+
+func (s *sweeper) decideAll(ctx context.Context) {
+	s.decisions = make([]ownership.Decision, len(s.resources))
+	var group errgroup.Group
+	group.SetLimit(ownership.MaxConcurrentLookups)
+	for i, res := range s.resources {
+		d, keep := s.policy.shouldKeep(res)
+		if keep {
+			s.decisions[i] = d
+			continue
+		}
+		group.Go(func() error {
+			s.decisions[i] = s.lookUpOwner(ctx, res)
+			return nil
+		})
+	}
+	_ = group.Wait()
+}
+
+// lookUpOwner classifies a resource by reading its owner from Temporal's primary storage.
+func (s *sweeper) lookUpOwner(ctx context.Context, res ownership.Resource) ownership.Decision {
+	state, err := s.Owners.Owner(ctx, res.Owner, res.UID)
+	if err != nil {
+		return ownership.Decision{
+			Reason: ownership.ReasonLookupFailed, Uncertain: true, Detail: payload.Truncate(err.Error(), payload.MaxDetail),
+		}
+	}
+	return s.policy.decide(res, state)
+}

@@ -1,0 +1,226 @@
+// Package health implements the activities that probe proxies and replace unhealthy ones.
+package health
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strconv"
+	"time"
+
+	"go.temporal.io/sdk/activity"
+
+	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/activities/internal/invoke"
+	"github.com/egressfleet/egressfleet/activities/payload"
+	"github.com/egressfleet/egressfleet/activities/probe"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/disruption"
+)
+
+// BatchSize is the number of proxies that one activity probes. Each batch costs up to six
+// history events and one billable action a minute, so larger is cheaper. A batch in which every
+// proxy hangs three times must still fit in one attempt.
+const BatchSize = 500
+
+// maxListed limits each list in a BatchReport.
+const maxListed = 200
+
+// Activities probes proxies and replaces those that stay unhealthy.
+type Activities struct {
+	Instances *instance.Activities
+	Fleet     Fleet
+	Prober    *probe.Prober
+	// TargetOf returns a provider's default probe target, or the zero Target if it has none.
+	TargetOf func(provider string) probe.Target
+	// Disruption is the size of each provider's disruption budget.
+	Disruption disruption.Size
+	// Metrics may be nil.
+	Metrics *Metrics
+}
+
+// Fleet is the part of the fleet client that a health round needs.
+type Fleet interface {
+	// Pages splits the running proxies into pages and returns their cursors. The first is empty.
+	Pages(ctx context.Context, size int) ([][]byte, error)
+	// Page returns the proxies of one page.
+	Page(ctx context.Context, size int, cursor []byte) ([]v1.Proxy, error)
+	// Report signals a probe result to a proxy. A missing proxy is not an error.
+	Report(ctx context.Context, p v1.Proxy, r Report) error
+	// Busy returns how many of a provider's proxies have no running instance.
+	Busy(ctx context.Context, provider string) (int, error)
+	// Replace requests a replacement of the probed instance and is idempotent per requestID. It
+	// returns false and no error if that instance is already gone.
+	Replace(ctx context.Context, f Failing, reason, requestID string) (requested bool, err error)
+}
+
+// Report is the probe result sent to a proxy.
+type Report struct {
+	Healthy   bool
+	Undecided bool // the probe was inconclusive; ignore Healthy
+	Reason    string
+	Message   string
+	EgressIP  string
+}
+
+// Tally counts the probe results of one provider.
+type Tally = probe.Tally
+
+// BatchReport is the result of ProbeBatch. Unlisted counts the entries dropped from Changed.
+type BatchReport struct {
+	Probed   int              `json:"probed"`
+	Tallies  map[string]Tally `json:"tallies,omitempty"` // by provider
+	Reasons  map[string]int   `json:"reasons,omitempty"`
+	Changed  []Change         `json:"changed,omitempty"`
+	Failing  []Failing        `json:"failing,omitempty"` // candidates for replacement
+	Unlisted int              `json:"unlisted,omitempty"`
+	Untold   int              `json:"untold,omitempty"` // failed signals, which the next round retries
+}
+
+// Change is a proxy whose probe result has changed.
+type Change struct {
+	Proxy   string `json:"proxy"`
+	Healthy bool   `json:"healthy"`
+	Reason  string `json:"reason"`
+	Text    string `json:"text,omitempty"`
+}
+
+// Failing is a proxy that has been unhealthy for at least its replaceAfter.
+type Failing struct {
+	Provider  string    `json:"provider"`
+	Namespace string    `json:"namespace"`
+	Name      string    `json:"name"`
+	UID       string    `json:"uid"`
+	MadeAt    time.Time `json:"madeAt,omitzero"` // creation time of the instance
+	Reason    string    `json:"reason"`
+	Since     time.Time `json:"since"`
+}
+
+// HealthPages returns the cursor of each batch in a round.
+func (a *Activities) HealthPages(ctx context.Context) ([][]byte, error) {
+	return a.Fleet.Pages(ctx, BatchSize)
+}
+
+// ProbeBatch probes one page of running proxies and signals those whose result has changed.
+func (a *Activities) ProbeBatch(ctx context.Context, cursor []byte) (BatchReport, error) {
+	page, err := a.Fleet.Page(ctx, BatchSize, cursor)
+	if err != nil {
+		return BatchReport{}, fmt.Errorf("listing the running proxies: %w", err)
+	}
+	ctx, cancel := invoke.AttemptContext(ctx)
+	defer cancel()
+	report := BatchReport{Tallies: map[string]Tally{}, Reasons: map[string]int{}}
+	proxies, jobs, errs := a.jobs(page)
+	results := a.Prober.Batch(ctx, jobs, delayProgress(time.Now, func(done, total int) {
+		activity.RecordHeartbeat(ctx, fmt.Sprintf("%d of %d", done, total))
+	}))
+	for i, p := range proxies {
+		a.record(ctx, &report, p, withSetupError(results[i], errs[i]))
+	}
+	return report, nil
+}
+
+// delayProgress drops progress during the first heartbeat interval. A batch that finishes sooner
+// needs no heartbeat, and each one is a billable action.
+func delayProgress(now func() time.Time, report func(done, total int)) func(done, total int) {
+	start := now()
+	return func(done, total int) {
+		if now().Sub(start) >= invoke.HeartbeatInterval {
+			report(done, total)
+		}
+	}
+}
+
+// jobs returns parallel slices of the proxies to probe, their jobs and any setup errors.
+func (a *Activities) jobs(page []v1.Proxy) (proxies []v1.Proxy, jobs []probe.Job, errs []error) {
+	for _, p := range page {
+		if p.Spec.HealthCheck.Disabled || p.Status.IP == "" {
+			continue
+		}
+		job, err := a.job(p)
+		proxies, jobs, errs = append(proxies, p), append(jobs, job), append(errs, err)
+	}
+	return proxies, jobs, errs
+}
+
+func (a *Activities) job(p v1.Proxy) (probe.Job, error) {
+	job := probe.Job{
+		Proxy:  probe.Proxy{Address: net.JoinHostPort(p.Status.IP, strconv.Itoa(p.InstanceSpec().Port))},
+		Target: a.TargetOf(p.Spec.Provider), Before: healthOf(p),
+	}
+	if override := p.Spec.HealthCheck.Target; override != "" {
+		target, err := probe.ParseTarget(override)
+		if err != nil {
+			return probe.Job{Before: job.Before}, fmt.Errorf("spec.healthCheck.target: %w", err)
+		}
+		job.Target = target
+	}
+	ref := p.Spec.HealthCheck.ProxyAuthRef
+	if ref == nil {
+		return job, nil
+	}
+	content, err := instance.ReadSecret(a.Instances, p.Spec.Provider, *ref)
+	if err == nil {
+		job.Proxy.Credentials, err = probe.ParseCredentials(string(content))
+	}
+	if err != nil {
+		return probe.Job{Before: job.Before}, fmt.Errorf("spec.healthCheck.proxyAuthRef: %w", err)
+	}
+	return job, nil
+}
+
+// withSetupError makes r inconclusive if the probe could not be set up.
+func withSetupError(r probe.Ruling, err error) probe.Ruling {
+	if err == nil {
+		return r
+	}
+	r.Changed = false
+	r.Verdict = probe.Verdict{Reason: v1.ReasonInconclusive, Text: payload.Truncate(err.Error(), payload.MaxMessage)}
+	return r
+}
+
+func healthOf(p v1.Proxy) probe.Health {
+	switch healthy := p.Status.Healthy; {
+	case healthy == nil:
+		return probe.HealthUnknown
+	case *healthy:
+		return probe.HealthHealthy
+	default:
+		return probe.HealthUnhealthy
+	}
+}
+
+// record adds a result to r and signals the proxy if the result has changed.
+func (a *Activities) record(ctx context.Context, r *BatchReport, p v1.Proxy, res probe.Ruling) {
+	r.Probed++
+	r.Reasons[res.Verdict.Reason]++
+	tally := r.Tallies[p.Spec.Provider]
+	tally.Add(res)
+	r.Tallies[p.Spec.Provider] = tally
+	if report, changed := reportFor(p, res, time.Now()); changed {
+		r.signal(ctx, a.Fleet, p, report)
+	}
+	since, overdue := overdueSince(p, res, time.Now())
+	if overdue && replaceable(p) && len(r.Failing) < maxListed {
+		r.Failing = append(r.Failing, Failing{
+			Provider: p.Spec.Provider, Namespace: p.Metadata.Namespace, Name: p.Metadata.Name,
+			UID: p.Metadata.UID, MadeAt: p.Status.InstanceCreatedAt,
+			Reason: res.Verdict.Reason, Since: since,
+		})
+	}
+}
+
+func (r *BatchReport) signal(ctx context.Context, fleet Fleet, p v1.Proxy, report Report) {
+	if err := fleet.Report(ctx, p, report); err != nil {
+		r.Untold++
+		return
+	}
+	if len(r.Changed) >= maxListed {
+		r.Unlisted++
+		return
+	}
+	r.Changed = append(r.Changed, Change{
+		Proxy: p.Metadata.Namespace + "/" + p.Metadata.Name, Healthy: report.Healthy, Reason: report.Reason,
+		Text: payload.Truncate(report.Message, payload.MaxDetail),
+	})
+}

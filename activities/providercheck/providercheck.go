@@ -1,0 +1,126 @@
+// Package providercheck implements the activity that checks the providers' backends.
+package providercheck
+
+import (
+	"context"
+	"encoding/json"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/egressfleet/egressfleet/activities/internal/invoke"
+	"github.com/egressfleet/egressfleet/activities/payload"
+	"github.com/egressfleet/egressfleet/activities/providererr"
+	"github.com/egressfleet/egressfleet/providers"
+)
+
+// checkTimeout is shared by all providers.
+const checkTimeout = 30 * time.Second
+
+// Activities checks whether the providers' backends are usable.
+type Activities struct {
+	// Lookup returns a configured provider, and Names lists them all.
+	Lookup func(name string) (p providers.Provider, release func(), ok bool)
+	Names  func() []string
+	// Metrics may be nil.
+	Metrics *Metrics
+}
+
+// Result is the outcome of one provider's check. Supported is false if the provider does not
+// implement providers.Checker, which is not a failure.
+type Result struct {
+	Provider  string                   `json:"provider"`
+	Supported bool                     `json:"supported"`
+	Targets   []providers.TargetStatus `json:"targets,omitempty"`
+	// Unlisted counts the targets dropped to limit the payload size.
+	Unlisted int           `json:"unlisted,omitempty"`
+	Took     time.Duration `json:"took,omitempty"`
+}
+
+// CheckProviders checks the named providers concurrently, or all if names is empty, and returns
+// the results in order. It never fails: a provider that hangs is reported as not ready.
+func (a *Activities) CheckProviders(ctx context.Context, names []string) ([]Result, error) {
+	all := len(names) == 0
+	if all {
+		names = a.Names()
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	out := make([]Result, len(names))
+	var group sync.WaitGroup
+	for i, name := range names {
+		group.Go(func() { out[i] = a.check(ctx, name) })
+	}
+	group.Wait()
+	a.Metrics.observe(out, all)
+	truncateResults(out)
+	return out, nil
+}
+
+func (a *Activities) check(ctx context.Context, name string) Result {
+	res := Result{Provider: name}
+	p, release, ok := a.Lookup(name)
+	if !ok {
+		res.Supported, res.Targets = true, notReady(name, providers.ReasonAPIError, providererr.ErrNotConfigured.Error())
+		return res
+	}
+	checker, ok := providers.As[providers.Checker](p)
+	if !ok {
+		release()
+		return res
+	}
+	start := time.Now()
+	ctx = providers.WithLogger(ctx, providers.Logger(ctx).With(slog.String("provider", name)))
+	r := invoke.Guard(ctx, name, func(ctx context.Context) ([]providers.TargetStatus, error) {
+		defer release()
+		return checker.Check(ctx), nil
+	})
+	res.Supported, res.Targets, res.Took = true, r.Value, time.Since(start)
+	if r.Err != nil {
+		res.Targets = notReady(name, providers.ReasonTimeout, r.Err.Error())
+	}
+	res.Targets = slices.Clone(res.Targets) // the provider may retain the slice
+	for i := range res.Targets {
+		res.Targets[i].Message = payload.Truncate(res.Targets[i].Message, payload.MaxMessage)
+	}
+	return res
+}
+
+// maxResultBytes is conservative because the schedule also passes the results to its next run.
+const maxResultBytes = 128 << 10
+
+// truncateResults shrinks results until they fit. It drops the messages of ready targets first,
+// then shortens the other messages, then drops targets.
+func truncateResults(results []Result) {
+	for _, trim := range []func(*providers.TargetStatus){
+		func(*providers.TargetStatus) {},
+		func(t *providers.TargetStatus) {
+			if t.Ready {
+				t.Message, t.Details = "", nil
+			}
+		},
+		func(t *providers.TargetStatus) {
+			t.Message, t.Details = payload.Truncate(t.Message, payload.MaxDetail), nil
+		},
+	} {
+		for _, res := range results {
+			for i := range res.Targets {
+				trim(&res.Targets[i])
+			}
+		}
+		if raw, err := json.Marshal(results); err == nil && len(raw) <= maxResultBytes {
+			return
+		}
+	}
+	budget := payload.Budget{Lines: maxResultBytes, Bytes: maxResultBytes}
+	for i := range results {
+		res := &results[i]
+		kept := payload.Take(&budget, res.Targets)
+		res.Targets, res.Unlisted = kept, len(res.Targets)-len(kept)
+	}
+}
+
+func notReady(target, reason, message string) []providers.TargetStatus {
+	return []providers.TargetStatus{{Target: target, Reason: reason, Message: message}}
+}

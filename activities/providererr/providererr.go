@@ -1,0 +1,94 @@
+// Package providererr carries provider errors from activities to workflows and clients.
+// Temporal serialises errors, so their Go types do not survive.
+package providererr
+
+import (
+	"errors"
+	"slices"
+
+	"go.temporal.io/sdk/temporal"
+
+	"github.com/egressfleet/egressfleet/activities/payload"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/providers"
+)
+
+// Fault is the serialisable form of a provider error.
+type Fault struct {
+	Class providers.Class `json:"class"`
+	// Reason is a condition reason that refines Class, such as ProviderNotConfigured. It may be
+	// empty.
+	Reason string `json:"reason,omitempty"`
+	Text   string `json:"text"` // the backend's message
+}
+
+// ErrNotConfigured means that the worker has no provider with the requested name.
+var ErrNotConfigured = errors.New("no provider of that name is configured")
+
+// ToFault converts an error returned by a provider.
+func ToFault(err error) Fault {
+	f := Fault{Class: providers.ClassOf(err), Text: payload.Truncate(err.Error(), payload.MaxError)}
+	if errors.Is(err, ErrNotConfigured) {
+		f.Reason = v1.ReasonProviderNotConfigured
+	}
+	if _, foreign := errors.AsType[*providers.ForeignError](err); foreign {
+		f.Reason = v1.ReasonForeignInstance
+	}
+	if missing, ok := errors.AsType[*providers.NotPreparedError](err); ok {
+		f.Reason, f.Text = v1.ReasonNotPrepared, payload.Truncate(missing.What, payload.MaxError)
+	}
+	if _, left := errors.AsType[*providers.LeftBehindError](err); left {
+		f.Reason = v1.ReasonLeftBehind
+	}
+	return f
+}
+
+// Encode converts a provider error to an ApplicationError whose type is the error class.
+// Temporal retries only transient errors, except those that need a Prepare. Quota and
+// not-prepared errors are expected, so they are marked benign.
+func Encode(err error) error {
+	if err == nil {
+		return nil
+	}
+	f := ToFault(err)
+	opts := temporal.ApplicationErrorOptions{
+		NonRetryable: f.Class != providers.ErrTransient || f.Reason == v1.ReasonNotPrepared,
+		Details:      []any{f.Reason},
+	}
+	if f.Class == providers.ErrQuotaExceeded || f.Reason == v1.ReasonNotPrepared {
+		opts.Category = temporal.ApplicationErrorCategoryBenign
+	}
+	return temporal.NewApplicationErrorWithOptions(f.Text, string(f.Class), opts)
+}
+
+// Decode reverses Encode. An error without a class, such as a timeout, a panic or a lost worker,
+// is transient.
+func Decode(err error) Fault {
+	app, _ := errors.AsType[*temporal.ApplicationError](err)
+	if !HasClass(err) {
+		return Fault{Class: providers.ErrTransient, Text: payload.Truncate(rootText(err), payload.MaxError)}
+	}
+	f := Fault{Class: providers.Class(app.Type()), Text: app.Message()}
+	if app.HasDetails() {
+		_ = app.Details(&f.Reason) // another version may use other details; the class is enough
+	}
+	return f
+}
+
+// HasClass reports whether an activity error came from a provider. Timeouts and lost workers do
+// not, and imply nothing about the backend.
+func HasClass(err error) bool {
+	app, ok := errors.AsType[*temporal.ApplicationError](err)
+	return ok && slices.Contains(providers.Classes(), providers.Class(app.Type()))
+}
+
+// ClassOf returns the class of an activity error.
+func ClassOf(err error) providers.Class { return Decode(err).Class }
+
+// rootText returns the message without Temporal's ActivityError boilerplate.
+func rootText(err error) string {
+	if act, ok := errors.AsType[*temporal.ActivityError](err); ok && act.Unwrap() != nil {
+		return act.ActivityType().GetName() + ": " + act.Unwrap().Error()
+	}
+	return err.Error()
+}
