@@ -20,35 +20,35 @@ const (
 	installation = "chaos"
 )
 
-// zones are the locations of the backend, and the zones of a spec.
+// zones are the locations that the backend accepts.
 var zones = []string{"zone-a", "zone-b", "zone-c"}
 
-// backend is a cloud as harsh as the contract allows: an instance is known by its
-// zone, its name and the attempt, so that a create which should not have been made
-// makes a second instance of its UID. It writes down what comes and what goes.
+// backend is the least forgiving cloud that the provider contract allows. It keys instances by
+// zone, name and attempt, so an unnecessary create produces a second instance with the same UID.
+// It logs every creation and deletion.
 type backend struct {
-	mu    sync.Mutex
-	zones map[string]*fake.Provider
-	held  map[string]holding
-	log   []happening
+	mu        sync.Mutex
+	zones     map[string]*fake.Provider
+	instances map[string]instanceRecord
+	log       []event
 }
 
-// holding is an instance at the backend.
-type holding struct {
+// instanceRecord describes an instance in the backend.
+type instanceRecord struct {
 	ID, UID  string
 	SpecMark string
 	At       time.Time
-	Failed   bool // its create was accepted and failed late: it never runs
+	Failed   bool // the create was accepted and failed later, so the instance never ran
 }
 
-// happening is one instance that came or went.
-type happening struct {
-	holding
-	Gone bool
+// event records the creation or deletion of an instance.
+type event struct {
+	instanceRecord
+	Deleted bool
 }
 
 func newBackend() *backend {
-	b := &backend{zones: map[string]*fake.Provider{}, held: map[string]holding{}}
+	b := &backend{zones: map[string]*fake.Provider{}, instances: map[string]instanceRecord{}}
 	for _, zone := range zones {
 		b.zones[zone] = fake.New(providerName,
 			fake.WithInstallation(installation), fake.WithProvisioning(), fake.WithSlowDelete())
@@ -56,40 +56,39 @@ func newBackend() *backend {
 	return b
 }
 
-// Create makes one instance of an attempt in the zone that was asked for.
+// Create creates one instance per attempt and zone.
 func (b *backend) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
 	zone, ok := b.zones[req.Placement.Zone]
 	if !ok {
 		return "", providers.Wrap(providers.ErrPermanent, providers.OpCreate, providerName, "",
-			fmt.Errorf("placement.zone: %q is none of %v", req.Placement.Zone, zones))
+			fmt.Errorf("placement.zone: %q is unknown; use one of %v", req.Placement.Zone, zones))
 	}
-	defer b.change()()
+	defer b.beginChange()()
 	req.Name = fmt.Sprintf("%s-%d", req.Name, req.Attempt)
 	id, err := zone.Create(ctx, req)
-	return outer(req.Placement.Zone, id), err
+	return qualifiedID(req.Placement.Zone, id), err
 }
 
-// Get reads one instance.
 func (b *backend) Get(ctx context.Context, id string) (*providers.Instance, error) {
-	zone, inner, err := b.locate(providers.OpGet, id)
+	zone, localID, err := b.locate(providers.OpGet, id)
 	if err != nil {
 		return nil, err
 	}
-	inst, err := b.zones[zone].Get(ctx, inner)
+	inst, err := b.zones[zone].Get(ctx, localID)
 	if inst != nil {
 		inst.ID = id
 	}
 	return inst, err
 }
 
-// Delete begins to remove an instance.
+// Delete starts an asynchronous deletion.
 func (b *backend) Delete(ctx context.Context, id string) error {
-	zone, inner, err := b.locate(providers.OpDelete, id)
+	zone, localID, err := b.locate(providers.OpDelete, id)
 	if err != nil {
 		return err
 	}
-	defer b.change()()
-	return b.zones[zone].Delete(ctx, inner)
+	defer b.beginChange()()
+	return b.zones[zone].Delete(ctx, localID)
 }
 
 // ListByTag lists every zone.
@@ -98,8 +97,8 @@ func (b *backend) ListByTag(ctx context.Context) ([]providers.Instance, error) {
 	return all.Instances, err
 }
 
-// Inventory lists every zone, and with it what a create that failed late has left: it
-// is there, and nothing else would find it after an answer that was lost.
+// Inventory lists every zone. It includes the remains of failed creates, which could not be
+// found in any other way after a lost response.
 func (b *backend) Inventory(ctx context.Context) (all providers.Inventory, err error) {
 	for _, zone := range zones {
 		part, err := b.zones[zone].ListByTag(ctx)
@@ -107,74 +106,72 @@ func (b *backend) Inventory(ctx context.Context) (all providers.Inventory, err e
 			return providers.Inventory{}, err
 		}
 		for _, inst := range part {
-			inst.ID = outer(zone, inst.ID)
+			inst.ID = qualifiedID(zone, inst.ID)
 			all.Instances = append(all.Instances, inst)
 		}
 	}
-	held, _ := b.record()
-	for _, h := range held {
+	instances, _ := b.snapshot()
+	for _, h := range instances {
 		if h.Failed {
 			all.Instances = append(all.Instances, providers.Instance{
 				ID: h.ID, UID: h.UID, Installation: installation, State: providers.StateStopped,
-				Reason: "its create failed", CreatedAt: h.At,
+				Reason: "create failed", CreatedAt: h.At,
 			})
 		}
 	}
 	return all, nil
 }
 
-// failNext lets the next create of a zone be accepted and fail late.
+// failNext makes the zone accept its next create and fail it asynchronously.
 func (b *backend) failNext(zone string, class providers.Class) {
 	if z, ok := b.zones[zone]; ok {
-		z.FailCreate(class, "injected: it was accepted, and failed later")
+		z.FailCreate(class, "injected asynchronous failure")
 	}
 }
 
 // alter does something to an instance that nobody asked for, or moves it on.
-func (b *backend) alter(id string, do func(zone *fake.Provider, inner string)) {
-	zone, inner, err := b.locate(providers.OpGet, id)
+func (b *backend) alter(id string, do func(zone *fake.Provider, localID string)) {
+	zone, localID, err := b.locate(providers.OpGet, id)
 	if err != nil {
 		return
 	}
-	defer b.change()()
-	do(b.zones[zone], inner)
+	defer b.beginChange()()
+	do(b.zones[zone], localID)
 }
 
-// stays reports whether an instance is there and not being deleted.
-func (b *backend) stays(id string) bool {
-	zone, inner, err := b.locate(providers.OpGet, id)
+// isLive reports whether an instance exists and is not being deleted.
+func (b *backend) isLive(id string) bool {
+	zone, localID, err := b.locate(providers.OpGet, id)
 	return err == nil && slices.ContainsFunc(b.zones[zone].Instances(), func(i providers.Instance) bool {
-		return i.ID == inner && !i.Deleting
+		return i.ID == localID && !i.Deleting
 	})
 }
 
-// finishDeletes removes what is being deleted in a zone.
 func (b *backend) finishDeletes(zone string) {
-	defer b.change()()
+	defer b.beginChange()()
 	b.zones[zone].FinishDeletes()
 }
 
-// change is called before something changes; what it returns writes down what came
-// of it.
-func (b *backend) change() (done func()) {
+// beginChange locks the backend. The returned function logs the changes and unlocks it.
+func (b *backend) beginChange() (done func()) {
 	b.mu.Lock()
 	return func() {
 		defer b.mu.Unlock()
-		now := b.holdings()
-		b.log = append(b.log, difference(b.held, now)...)
-		b.held = now
+		now := b.currentInstances()
+		b.log = append(b.log, diffInstances(b.instances, now)...)
+		b.instances = now
 	}
 }
 
-// holdings is all that the zones hold. The caller holds the lock.
-func (b *backend) holdings() map[string]holding {
-	now := map[string]holding{}
+// currentInstances returns the instances of all zones by ID. The caller holds the lock.
+func (b *backend) currentInstances() map[string]instanceRecord {
+	now := map[string]instanceRecord{}
 	for _, zone := range zones {
 		for _, inst := range b.zones[zone].Instances() {
-			id := outer(zone, inst.ID)
-			h, known := b.held[id]
+			id := qualifiedID(zone, inst.ID)
+			h, known := b.instances[id]
 			if !known {
-				h = holding{
+				h = instanceRecord{
 					ID: id, UID: inst.UID, SpecMark: inst.SpecMark, At: inst.CreatedAt,
 					Failed: b.zones[zone].Failed(inst.ID),
 				}
@@ -185,39 +182,39 @@ func (b *backend) holdings() map[string]holding {
 	return now
 }
 
-// difference says what went and what came, in that order.
-func difference(before, now map[string]holding) (out []happening) {
+// diffInstances returns deletions first, then creations.
+func diffInstances(before, now map[string]instanceRecord) (out []event) {
 	for id, h := range before {
-		if _, still := now[id]; !still {
-			out = append(out, happening{h, true})
+		if _, ok := now[id]; !ok {
+			out = append(out, event{h, true})
 		}
 	}
 	for id, h := range now {
-		if _, was := before[id]; !was {
-			out = append(out, happening{h, false})
+		if _, existed := before[id]; !existed {
+			out = append(out, event{h, false})
 		}
 	}
 	return out
 }
 
-// record returns what the backend holds and all that has happened.
-func (b *backend) record() (held []holding, log []happening) {
+// snapshot returns copies of the current instances and the event log.
+func (b *backend) snapshot() (instances []instanceRecord, log []event) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, h := range b.held {
-		held = append(held, h)
+	for _, h := range b.instances {
+		instances = append(instances, h)
 	}
-	slices.SortFunc(held, func(a, c holding) int { return strings.Compare(a.ID, c.ID) })
-	return held, slices.Clone(b.log)
+	slices.SortFunc(instances, func(a, c instanceRecord) int { return strings.Compare(a.ID, c.ID) })
+	return instances, slices.Clone(b.log)
 }
 
-// outer is the ID of the contract: <zone>/<name>.
-func outer(zone, inner string) string {
-	_, name, _ := strings.Cut(inner, "/")
+// qualifiedID converts a zone's local ID to the provider ID, <zone>/<name>.
+func qualifiedID(zone, localID string) string {
+	_, name, _ := strings.Cut(localID, "/")
 	return zone + "/" + name
 }
 
-func (b *backend) locate(op, id string) (zone, inner string, err error) {
+func (b *backend) locate(op, id string) (zone, localID string, err error) {
 	zone, name, _ := strings.Cut(id, "/")
 	if _, ok := b.zones[zone]; !ok {
 		return "", "", providers.Wrap(providers.ErrPermanent, op, providerName, id, fmt.Errorf("malformed id %q", id))

@@ -9,32 +9,32 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
-func asked(zone string, attempt int) providers.CreateRequest {
+func createRequest(zone string, attempt int) providers.CreateRequest {
 	return providers.CreateRequest{
-		Name: "a", UID: ours, Attempt: attempt, Installation: installation, Placement: providers.Placement{Zone: zone},
+		Name: "a", UID: testUID, Attempt: attempt, Installation: installation, Placement: providers.Placement{Zone: zone},
 	}
 }
 
 func create(t *testing.T, b *backend, zone string, attempt int) string {
 	t.Helper()
-	id, err := b.Create(t.Context(), asked(zone, attempt))
+	id, err := b.Create(t.Context(), createRequest(zone, attempt))
 	require.NoError(t, err)
 	return id
 }
 
-func TestARepeatedCreateMakesNothing(t *testing.T) {
+func TestBackend_CreateIsIdempotent(t *testing.T) {
 	t.Parallel()
 	b := newBackend()
-	made := create(t, b, zones[0], 1)
-	require.Equal(t, made, create(t, b, zones[0], 1))
-	held, log := b.record()
-	require.Len(t, held, 1)
+	id := create(t, b, zones[0], 1)
+	require.Equal(t, id, create(t, b, zones[0], 1))
+	instances, log := b.snapshot()
+	require.Len(t, instances, 1)
 	require.Len(t, log, 1)
-	require.Zero(t, judge(evidence{Log: log}).Duplicates)
+	require.Zero(t, evaluate(observations{Log: log}).Duplicates)
 }
 
-// What a name alone would hide is seen here.
-func TestACreateTooManyIsADuplicate(t *testing.T) {
+// A backend that keys instances by name alone would hide these duplicates.
+func TestBackend_ExtraCreateIsDuplicate(t *testing.T) {
 	t.Parallel()
 	for name, again := range map[string]struct {
 		zone    string
@@ -43,47 +43,47 @@ func TestACreateTooManyIsADuplicate(t *testing.T) {
 		b := newBackend()
 		create(t, b, zones[0], 1)
 		create(t, b, again.zone, again.attempt)
-		_, log := b.record()
-		require.Equal(t, 1, judge(evidence{Log: log}).Duplicates, name)
+		_, log := b.snapshot()
+		require.Equal(t, 1, evaluate(observations{Log: log}).Duplicates, name)
 	}
 }
 
-func TestADeleteThatIsSkippedLeaks(t *testing.T) {
+func TestBackend_SkippedDeleteIsLeak(t *testing.T) {
 	t.Parallel()
 	b := newBackend()
 	create(t, b, zones[0], 1)
-	held, log := b.record()
-	e := evidence{Wishes: []wish{{Name: "a"}}, Held: held, Log: log}
-	require.Equal(t, 1, judge(e).Leaks)
+	instances, log := b.snapshot()
+	e := observations{Expected: []expectation{{Name: "a"}}, Instances: instances, Log: log}
+	require.Equal(t, 1, evaluate(e).Leaks)
 
-	require.NoError(t, b.Delete(t.Context(), held[0].ID))
-	_, err := b.Get(t.Context(), held[0].ID)
-	require.NoError(t, err, "it takes its time")
+	require.NoError(t, b.Delete(t.Context(), instances[0].ID))
+	_, err := b.Get(t.Context(), instances[0].ID)
+	require.NoError(t, err, "deletion is asynchronous")
 	b.finishDeletes(zones[0])
-	e.Held, e.Log = b.record()
-	require.True(t, judge(e).clean())
+	e.Instances, e.Log = b.snapshot()
+	require.True(t, evaluate(e).passed())
 	require.Len(t, e.Log, 2)
 }
 
-func TestALateFailureIsWrittenDownAsOne(t *testing.T) {
+func TestBackend_RecordsLateFailure(t *testing.T) {
 	t.Parallel()
 	b := newBackend()
 	b.failNext(zones[0], providers.ErrQuotaExceeded)
 	id := create(t, b, zones[0], 1)
-	held, _ := b.record()
-	require.True(t, held[0].Failed)
+	instances, _ := b.snapshot()
+	require.True(t, instances[0].Failed)
 	listed, err := b.ListByTag(t.Context())
 	require.NoError(t, err)
 	require.Len(t, listed, 1)
 	require.Equal(t, providers.StateStopped, listed[0].State)
-	require.Equal(t, ours, listed[0].UID)
+	require.Equal(t, testUID, listed[0].UID)
 	require.NoError(t, b.Delete(t.Context(), id))
-	held, log := b.record()
-	require.Empty(t, held)
+	instances, log := b.snapshot()
+	require.Empty(t, instances)
 	require.Len(t, log, 2)
 }
 
-func TestIDsOfAllZonesAreListedAndFound(t *testing.T) {
+func TestBackend_ListsAndGetsAcrossZones(t *testing.T) {
 	t.Parallel()
 	b := newBackend()
 	for i, zone := range zones {
@@ -99,7 +99,7 @@ func TestIDsOfAllZonesAreListedAndFound(t *testing.T) {
 		require.Equal(t, listed.ID, got.ID)
 		require.Equal(t, providers.StateRunning, got.State)
 	}
-	_, err = b.Create(t.Context(), asked("zone-z", 1))
+	_, err = b.Create(t.Context(), createRequest("zone-z", 1))
 	require.ErrorIs(t, err, providers.ErrPermanent)
 	_, err = b.Get(t.Context(), "nonsense")
 	require.ErrorIs(t, err, providers.ErrPermanent)

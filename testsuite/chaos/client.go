@@ -15,117 +15,114 @@ import (
 )
 
 const (
-	namespace = "default"
-	// answerWithin is how long a client waits for an answer.
-	answerWithin = 8 * time.Second
-	// retryAfter is how long a client waits before it says the same again.
-	retryAfter = 500 * time.Millisecond
-	// refusedFor is how long a client goes on asking for what is refused.
-	refusedFor = 10 * time.Second
+	namespace     = "default"
+	updateTimeout = 8 * time.Second
+	retryInterval = 500 * time.Millisecond
+	// conflictTimeout is how long a client retries an operation that returns errConflict.
+	conflictTimeout = 10 * time.Second
 )
 
-// errRefused is an operation that this proxy does not allow now.
-var errRefused = errors.New("refused")
+// errConflict means that the proxy's current state does not allow the operation.
+var errConflict = errors.New("refused")
 
-// customer is the client of one proxy: it says one thing after the other, and each one
-// again under the same request ID until it is accepted.
-type customer struct {
-	fleet    *fleet.Client
-	temporal sdk.Client
-	accepted *atomic.Int64
-	wish     wish
+// proxyClient sends the operations of one proxy in order, and retries each with the same request
+// ID until it is accepted.
+type proxyClient struct {
+	fleet       *fleet.Client
+	temporal    sdk.Client
+	accepted    *atomic.Int64
+	expectation expectation
 }
 
-// run carries out a script until the storm is over; an operation that has begun is
-// brought to its end as long as ctx lasts.
-func (c *customer) run(ctx, storm context.Context, ops []operation) {
+// run executes ops until faultCtx is done. An operation in flight continues until ctx is done.
+func (c *proxyClient) run(ctx, faultCtx context.Context, ops []operation) {
 	for _, op := range ops {
 		select {
 		case <-time.After(op.After):
-		case <-storm.Done():
+		case <-faultCtx.Done():
 			return
 		}
-		if op.Kind == kindCreate && !c.gone(storm) {
+		if op.Kind == kindCreate && !c.waitDeleted(faultCtx) {
 			return
 		}
 		if op.Renew {
 			_ = c.temporal.SignalWorkflow(ctx, c.id(), "", proxy.SignalHint, proxy.Hint{Renew: true})
 		}
-		if !c.persist(ctx, op) {
+		if !c.sendUntilAccepted(ctx, op) {
 			return
 		}
 	}
 }
 
-// persist repeats an operation until it is accepted or refused for long; false when
-// ctx ended before.
-func (c *customer) persist(ctx context.Context, op operation) bool {
-	begun := time.Now()
-	for try := 1; ; try++ {
-		c.wish.Open = string(op.Kind)
-		p, err := c.ask(ctx, op)
+// sendUntilAccepted retries op until it is accepted or has conflicted for conflictTimeout. It
+// returns false if ctx is done first.
+func (c *proxyClient) sendUntilAccepted(ctx context.Context, op operation) bool {
+	start := time.Now()
+	for attempt := 1; ; attempt++ {
+		c.expectation.Pending = string(op.Kind)
+		p, err := c.send(ctx, op)
 		switch {
 		case err == nil:
-			c.accept(op, p, try)
+			c.accept(op, p, attempt)
 			return true
-		case errors.Is(err, errRefused) && time.Since(begun) > refusedFor:
-			c.wish.Open = ""
+		case errors.Is(err, errConflict) && time.Since(start) > conflictTimeout:
+			c.expectation.Pending = ""
 			return true
 		}
-		c.wish.Open = string(op.Kind) + ": " + err.Error()
+		c.expectation.Pending = string(op.Kind) + ": " + err.Error()
 		select {
-		case <-time.After(retryAfter):
+		case <-time.After(retryInterval):
 		case <-ctx.Done():
 			return false
 		}
 	}
 }
 
-// accept remembers what was promised. Which instance a replace is about is only
-// certain from the first answer.
-func (c *customer) accept(op operation, p v1.Proxy, try int) {
+// accept applies op to the expected state. Only the response to the first attempt reliably
+// identifies the instance that a replace targets.
+func (c *proxyClient) accept(op operation, p v1.Proxy, attempt int) {
 	c.accepted.Add(1)
-	c.wish.Open = ""
+	c.expectation.Pending = ""
 	switch op.Kind {
 	case kindCreate:
-		c.wish.Living, c.wish.Held, c.wish.Spec = true, false, op.Spec
+		c.expectation.Exists, c.expectation.Held, c.expectation.Spec = true, false, op.Spec
 	case kindChange:
-		c.wish.Spec = op.Spec
+		c.expectation.Spec = op.Spec
 	case kindHold, kindResume:
-		c.wish.Held = op.Kind == kindHold
+		c.expectation.Held = op.Kind == kindHold
 	case kindDelete:
-		c.wish.Living = false
+		c.expectation.Exists = false
 	case kindReplace:
-		if try == 1 {
-			c.wish.Replaced = p.Status.ProviderID
+		if attempt == 1 {
+			c.expectation.Replaced = p.Status.ProviderID
 		}
 	}
 }
 
-func (c *customer) ask(ctx context.Context, op operation) (v1.Proxy, error) {
+func (c *proxyClient) send(ctx context.Context, op operation) (v1.Proxy, error) {
 	switch op.Kind {
 	case kindCreate, kindChange:
-		p := v1.Proxy{Metadata: v1.Metadata{Namespace: namespace, Name: c.wish.Name}, Spec: op.Spec}
+		p := v1.Proxy{Metadata: v1.Metadata{Namespace: namespace, Name: c.expectation.Name}, Spec: op.Spec}
 		p, _, err := c.fleet.Apply(ctx, p, fleet.Request{ID: op.RequestID})
 		return p, err
 	case kindDelete:
-		p, err := c.fleet.Delete(ctx, namespace, c.wish.Name, "chaos", fleet.Request{})
+		p, err := c.fleet.Delete(ctx, namespace, c.expectation.Name, "chaos", fleet.Request{})
 		if errors.Is(err, fleet.ErrNotFound) {
-			err = nil // it was accepted before, and its answer was lost
+			err = nil // an earlier attempt succeeded, but its response was lost
 		}
 		return p, err
 	case kindHold:
-		return c.tell(ctx, op, proxy.HoldInput{Reason: "Chaos"})
+		return c.update(ctx, op, proxy.HoldInput{Reason: "Chaos"})
 	case kindReplace, kindResume:
-		return c.tell(ctx, op, proxy.Why{Reason: "chaos"})
+		return c.update(ctx, op, proxy.Why{Reason: "chaos"})
 	default:
 		return v1.Proxy{}, errors.New("no such operation: " + string(op.Kind))
 	}
 }
 
-// tell sends an update under the operation's request ID.
-func (c *customer) tell(ctx context.Context, op operation, arg any) (v1.Proxy, error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+// update sends a workflow update with the operation's request ID.
+func (c *proxyClient) update(ctx context.Context, op operation, arg any) (v1.Proxy, error) {
+	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
 	h, err := c.temporal.UpdateWorkflow(ctx, sdk.UpdateWorkflowOptions{
 		WorkflowID: c.id(), UpdateID: op.RequestID, UpdateName: string(op.Kind), Args: []any{arg},
@@ -136,23 +133,23 @@ func (c *customer) tell(ctx context.Context, op operation, arg any) (v1.Proxy, e
 		err = h.Get(ctx, &r)
 	}
 	if app, ok := errors.AsType[*temporal.ApplicationError](err); ok && app.Type() == proxy.ErrConflict {
-		err = errors.Join(errRefused, err)
+		err = errors.Join(errConflict, err)
 	}
 	return r.Proxy, err
 }
 
-// gone waits until there is no proxy of the name; false when the storm is over first.
-func (c *customer) gone(storm context.Context) bool {
+// waitDeleted waits until the proxy does not exist. It returns false if faultCtx is done first.
+func (c *proxyClient) waitDeleted(faultCtx context.Context) bool {
 	for {
-		if _, err := c.fleet.Get(storm, namespace, c.wish.Name); errors.Is(err, fleet.ErrNotFound) {
+		if _, err := c.fleet.Get(faultCtx, namespace, c.expectation.Name); errors.Is(err, fleet.ErrNotFound) {
 			return true
 		}
 		select {
-		case <-time.After(retryAfter):
-		case <-storm.Done():
+		case <-time.After(retryInterval):
+		case <-faultCtx.Done():
 			return false
 		}
 	}
 }
 
-func (c *customer) id() string { return proxy.WorkflowID(namespace, c.wish.Name) }
+func (c *proxyClient) id() string { return proxy.WorkflowID(namespace, c.expectation.Name) }

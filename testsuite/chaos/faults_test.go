@@ -10,14 +10,14 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-func troubled(t *testing.T) *faults {
+func testInjector(t *testing.T) *injector {
 	t.Helper()
-	return withFaults(newBackend(), rand.New(rand.NewPCG(1, 1)))
+	return newInjector(newBackend(), rand.New(rand.NewPCG(1, 1)))
 }
 
-func TestTroubleIsTheSameForTheSameSeed(t *testing.T) {
+func TestInjector_IsDeterministic(t *testing.T) {
 	t.Parallel()
-	a, b := troubled(t), troubled(t)
+	a, b := testInjector(t), testInjector(t)
 	for range 1000 {
 		require.Equal(t, a.draw(providers.OpGet, "x").name, b.draw(providers.OpGet, "x").name)
 	}
@@ -25,28 +25,28 @@ func TestTroubleIsTheSameForTheSameSeed(t *testing.T) {
 	require.NotEmpty(t, a.String())
 }
 
-func TestALieIsToldOnceAboutAnInstance(t *testing.T) {
+func TestInjector_LimitsOneTimeFaults(t *testing.T) {
 	t.Parallel()
-	f := troubled(t)
-	stays, leaves := create(t, f.backend, zones[0], 1), create(t, f.backend, zones[1], 1)
-	require.NoError(t, f.backend.Delete(t.Context(), leaves))
+	f := testInjector(t)
+	liveID, deleting := create(t, f.backend, zones[0], 1), create(t, f.backend, zones[1], 1)
+	require.NoError(t, f.backend.Delete(t.Context(), deleting))
 	for range 10_000 {
-		f.draw(providers.OpGet, stays)
-		f.draw(providers.OpGet, leaves)
+		f.draw(providers.OpGet, liveID)
+		f.draw(providers.OpGet, deleting)
 		f.draw(providers.OpGet, "zone-c/nobody")
-		f.draw(providers.OpCreate, ours)
+		f.draw(providers.OpCreate, testUID)
 	}
-	require.Equal(t, 1, f.counts["get "+falseNotFound], "none about what is being deleted, or is not there")
+	require.Equal(t, 1, f.counts["get "+falseNotFound], "deleting and missing instances get no false NotFound")
 	require.Equal(t, 1, f.counts["create "+lateFailure])
 }
 
-func TestEveryTroubleHappensUntilItIsHealed(t *testing.T) {
+func TestInjector_CoversAllFaultsUntilHealed(t *testing.T) {
 	t.Parallel()
-	f := troubled(t)
+	f := testInjector(t)
 	require.NotEmpty(t, f.missing(), "nothing has happened yet")
 	id := create(t, f.backend, zones[0], 1)
-	for op := range troubles() {
-		for range callsEach * len(troubles()[op]) {
+	for op := range faultTable() {
+		for range forceAfterCalls * len(faultTable()[op]) {
 			f.draw(op, id)
 		}
 	}
@@ -57,30 +57,30 @@ func TestEveryTroubleHappensUntilItIsHealed(t *testing.T) {
 	}
 }
 
-func TestALostAnswerIsOfACallThatWorked(t *testing.T) {
+func TestCallWithFault_LostResponseReachesBackend(t *testing.T) {
 	t.Parallel()
-	for _, trouble := range troubles()[providers.OpCreate] {
+	for _, fault := range faultTable()[providers.OpCreate] {
 		b := newBackend()
 		ctx, cancel := context.WithCancel(t.Context())
-		if trouble.name == "slow" {
-			trouble.before = func(context.Context) error { return nil }
+		if fault.name == "slow" {
+			fault.before = func(context.Context) error { return nil }
 		}
-		if trouble.name == "hang" || trouble.name == "hang after it worked" {
-			if trouble.after == nil {
+		if fault.name == "hang" || fault.name == "hang after success" {
+			if fault.after == nil {
 				cancel()
 			} else {
-				trouble.after = func(ctx context.Context) error { cancel(); <-ctx.Done(); return ctx.Err() }
+				fault.after = func(ctx context.Context) error { cancel(); <-ctx.Done(); return ctx.Err() }
 			}
 		}
-		_, err := meet(ctx, trouble, providers.OpCreate, func(ctx context.Context) (string, error) {
-			return b.Create(ctx, asked(zones[0], 1))
+		_, err := callWithFault(ctx, fault, providers.OpCreate, func(ctx context.Context) (string, error) {
+			return b.Create(ctx, createRequest(zones[0], 1))
 		})
-		held, _ := b.record()
-		acted := trouble.before == nil || trouble.name == "slow"
-		require.Equal(t, acted, len(held) == 1, trouble.name)
-		if trouble.name != "slow" && trouble.name != lateFailure {
-			require.Error(t, err, trouble.name)
-			require.Equal(t, "create", providersOp(t, err), trouble.name)
+		instances, _ := b.snapshot()
+		acted := fault.before == nil || fault.name == "slow"
+		require.Equal(t, acted, len(instances) == 1, fault.name)
+		if fault.name != "slow" && fault.name != lateFailure {
+			require.Error(t, err, fault.name)
+			require.Equal(t, "create", providersOp(t, err), fault.name)
 		}
 		cancel()
 	}

@@ -25,77 +25,76 @@ import (
 
 const (
 	proxies = 200
-	// A storm lasts so long, and on a slow machine until enough has happened.
-	storm, longestStorm = 45 * time.Second, 2 * time.Minute
-	// The server goes away some time after the storm has begun.
+	// The fault phase is extended on a slow machine until coverage is complete.
+	minFaultPhase, maxFaultPhase = 45 * time.Second, 2 * time.Minute
+	// The Temporal outage starts within this window of the fault phase.
 	earliestOutage, latestOutage = 10 * time.Second, 15 * time.Second
 	outage                       = 20 * time.Second
-	// settleWithin bounds the wait for the end: a create of unknown outcome is looked
-	// for for a minute, and the repetitions of a call may be 20 s apart.
-	settleWithin = 2 * time.Minute
-	settleEvery  = time.Second
-	// What a storm has to have at least, on a slow machine, too.
-	leastKills    = 8
-	leastAccepted = 300
+	// settleTimeout allows for the minute spent searching for a create with an unknown outcome,
+	// and for retries that are up to 20 s apart.
+	settleTimeout = 2 * time.Minute
+	settleEvery   = time.Second
+	// Minimum coverage of a run.
+	minKills    = 8
+	minAccepted = 300
 )
 
-// settings say how much chaos there is.
 type settings struct {
 	Seed       uint64
-	Operations int // of all clients together, as planned
+	Operations int // planned total over all clients
 }
 
-// world is one run.
-type world struct {
+// suite holds the state of one run.
+type suite struct {
 	settings
-	out       io.Writer
-	dir       string
-	backend   *faults
-	server    *devserver.Process
-	temporal  sdk.Client
-	fleet     *fleet.Client
-	customers []*customer
-	accepted  atomic.Int64
-	kills     atomic.Int64
-	streams   uint64
+	out      io.Writer
+	dir      string
+	backend  *injector
+	server   *devserver.Process
+	temporal sdk.Client
+	fleet    *fleet.Client
+	clients  []*proxyClient
+	accepted atomic.Int64
+	kills    atomic.Int64
+	streams  uint64
 }
 
-// random returns the next stream of the seed: each part has one of its own, so that
-// one does not depend on the speed of another.
-func (w *world) random() *rand.Rand {
+// random returns a new stream derived from the seed. Each component has its own, so its choices
+// do not depend on the speed of the others.
+func (w *suite) random() *rand.Rand {
 	w.streams++
 	return rand.New(rand.NewPCG(w.Seed, w.streams)) //nolint:gosec // it has to be the same again
 }
 
 // run plays one run and returns what was wrong.
-func (w *world) run(ctx context.Context) (verdict, error) {
+func (w *suite) run(ctx context.Context) (result, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if err := w.open(ctx); err != nil {
-		return verdict{}, err
+		return result{}, err
 	}
 	defer w.close()
-	calm := make(chan struct{})
+	faultsDone := make(chan struct{})
 	var background sync.WaitGroup
 	defer background.Wait()
 	defer cancel()
 	failed := make(chan error, workers+1)
 	for i := range workers {
 		args := []string{roleWorker, w.server.Address, w.socket()}
-		s := newSlot(i, w.dir, args, w.random(), &w.kills)
-		background.Go(func() { failed <- s.run(ctx, calm) })
+		s := newSupervisor(i, w.dir, args, w.random(), &w.kills)
+		background.Go(func() { failed <- s.run(ctx, faultsDone) })
 	}
-	sky := &weather{backend: w.backend.backend, random: w.random(), struck: map[string]bool{}}
-	background.Go(func() { sky.run(ctx, calm) })
-	if err := w.storm(ctx, failed); err != nil {
-		return verdict{}, err
+	sky := &simulator{backend: w.backend.backend, random: w.random(), disrupted: map[string]bool{}}
+	background.Go(func() { sky.run(ctx, faultsDone) })
+	if err := w.runFaultPhase(ctx, failed); err != nil {
+		return result{}, err
 	}
-	return w.settle(ctx, calm, failed)
+	return w.settle(ctx, faultsDone, failed)
 }
 
 // open starts the backend and the server, and makes the clients.
-func (w *world) open(ctx context.Context) (err error) {
-	w.backend = withFaults(newBackend(), w.random())
+func (w *suite) open(ctx context.Context) (err error) {
+	w.backend = newInjector(newBackend(), w.random())
 	l, err := new(net.ListenConfig).Listen(ctx, "unix", w.socket())
 	if err != nil {
 		return err
@@ -115,56 +114,55 @@ func (w *world) open(ctx context.Context) (err error) {
 	}
 	w.fleet = fleet.New(w.temporal, installation)
 	for i := range proxies {
-		w.customers = append(w.customers, &customer{
-			fleet: w.fleet, temporal: w.temporal, accepted: &w.accepted, wish: wish{Name: fmt.Sprintf("p%03d", i)},
+		w.clients = append(w.clients, &proxyClient{
+			fleet: w.fleet, temporal: w.temporal, accepted: &w.accepted, expectation: expectation{Name: fmt.Sprintf("p%03d", i)},
 		})
 	}
 	return nil
 }
 
-func (w *world) close() {
+func (w *suite) close() {
 	w.temporal.Close()
 	_ = w.server.End(os.Kill)
 }
 
-func (w *world) socket() string { return filepath.Join(w.dir, "backend") }
+func (w *suite) socket() string { return filepath.Join(w.dir, "backend") }
 
-// storm lets the clients work while everything breaks, and returns once the last
-// operation that was begun is accepted.
-func (w *world) storm(ctx context.Context, failed <-chan error) error {
-	raging, end := context.WithCancel(ctx)
-	defer end()
-	patient, giveUp := context.WithTimeout(ctx, longestStorm+settleWithin)
-	defer giveUp()
-	var working sync.WaitGroup
-	for i, c := range w.customers {
-		ops := script(c.wish.Name, share(w.Operations, i), storm, w.random())
-		working.Go(func() { c.run(patient, raging, ops) })
+// runFaultPhase runs the clients during the faults. It returns once every started operation has
+// been accepted.
+func (w *suite) runFaultPhase(ctx context.Context, failed <-chan error) error {
+	faultCtx, stopClients := context.WithCancel(ctx)
+	defer stopClients()
+	requestCtx, cancelRequests := context.WithTimeout(ctx, maxFaultPhase+settleTimeout)
+	defer cancelRequests()
+	var wg sync.WaitGroup
+	for i, c := range w.clients {
+		ops := script(c.expectation.Name, operationsFor(w.Operations, i), minFaultPhase, w.random())
+		wg.Go(func() { c.run(requestCtx, faultCtx, ops) })
 	}
-	begun := time.Now()
-	err := w.outage(ctx, failed)
-	for err == nil && !w.over(time.Since(begun)) {
+	start := time.Now()
+	err := w.restartServer(ctx, failed)
+	for err == nil && !w.faultPhaseDone(time.Since(start)) {
 		err = pause(ctx, settleEvery, failed)
 	}
 	if err != nil {
-		giveUp()
+		cancelRequests()
 	}
-	end()
+	stopClients()
 	w.backend.heal()
-	working.Wait()
+	wg.Wait()
 	return err
 }
 
-// over reports whether the storm has lasted long enough. On a slow machine it lasts
-// until enough has happened.
-func (w *world) over(lasted time.Duration) bool {
-	enough := w.accepted.Load() >= min(leastAccepted, int64(w.Operations)) && w.kills.Load() >= leastKills &&
+// faultPhaseDone reports whether the fault phase can end.
+func (w *suite) faultPhaseDone(elapsed time.Duration) bool {
+	enough := w.accepted.Load() >= min(minAccepted, int64(w.Operations)) && w.kills.Load() >= minKills &&
 		len(w.backend.missing()) == 0
-	return lasted >= longestStorm || lasted >= storm && enough
+	return elapsed >= maxFaultPhase || elapsed >= minFaultPhase && enough
 }
 
-// share is how many of n operations the i-th client has.
-func share(n, i int) int {
+// operationsFor returns the i-th client's share of n operations.
+func operationsFor(n, i int) int {
 	each := n / proxies
 	if i < n%proxies {
 		each++
@@ -172,19 +170,19 @@ func share(n, i int) int {
 	return each
 }
 
-// outage takes the server away and starts it again on the same database.
-func (w *world) outage(ctx context.Context, failed <-chan error) error {
+// restartServer stops Temporal for the outage and restarts it on the same database.
+func (w *suite) restartServer(ctx context.Context, failed <-chan error) error {
 	random := w.random()
-	var how os.Signal = syscall.SIGTERM
+	var sig os.Signal = syscall.SIGTERM
 	if random.IntN(2) == 0 {
-		how = syscall.SIGKILL
+		sig = syscall.SIGKILL
 	}
-	begins := earliestOutage + time.Duration(random.Int64N(int64(latestOutage-earliestOutage)))
-	if err := pause(ctx, begins, failed); err != nil {
+	delay := earliestOutage + time.Duration(random.Int64N(int64(latestOutage-earliestOutage)))
+	if err := pause(ctx, delay, failed); err != nil {
 		return err
 	}
-	w.say("the Temporal server is stopped for %s (%s)", outage, how)
-	if err := w.server.End(how); err != nil {
+	w.logf("stopping Temporal for %s (%s)", outage, sig)
+	if err := w.server.End(sig); err != nil {
 		return err
 	}
 	if err := pause(ctx, outage, failed); err != nil {
@@ -206,44 +204,44 @@ func pause(ctx context.Context, d time.Duration, failed <-chan error) error {
 }
 
 // settle waits until nothing is wrong that time can mend, and that twice in a row.
-func (w *world) settle(ctx context.Context, calm chan struct{}, failed <-chan error) (v verdict, err error) {
-	close(calm)
-	w.say("the storm is over; trouble: %s", w.backend)
-	begun := time.Now()
+func (w *suite) settle(ctx context.Context, faultsDone chan struct{}, failed <-chan error) (v result, err error) {
+	close(faultsDone)
+	w.logf("the storm is over; trouble: %s", w.backend)
+	start := time.Now()
 	for good := 0; good < 2; {
-		if v, err = w.look(ctx); err != nil {
+		if v, err = w.observe(ctx); err != nil {
 			return v, err
 		}
 		if good++; !v.settled() {
 			good = 0
 		}
-		if time.Since(begun) > settleWithin {
-			w.say("not settled within %s", settleWithin)
+		if time.Since(start) > settleTimeout {
+			w.logf("not settled within %s", settleTimeout)
 			return v, nil
 		}
 		if err := pause(ctx, settleEvery, failed); err != nil {
 			return v, err
 		}
 	}
-	w.say("settled after %s", time.Since(begun).Round(time.Second))
+	w.logf("settled after %s", time.Since(start).Round(time.Second))
 	return v, nil
 }
 
-// look gathers the evidence and judges it.
-func (w *world) look(ctx context.Context) (verdict, error) {
-	e := evidence{Proxies: map[string]v1.Proxy{}}
-	for _, c := range w.customers {
-		e.Wishes = append(e.Wishes, c.wish)
-		p, err := w.fleet.Get(ctx, namespace, c.wish.Name)
+// observe evaluates the current state of the proxies and the backend.
+func (w *suite) observe(ctx context.Context) (result, error) {
+	e := observations{Proxies: map[string]v1.Proxy{}}
+	for _, c := range w.clients {
+		e.Expected = append(e.Expected, c.expectation)
+		p, err := w.fleet.Get(ctx, namespace, c.expectation.Name)
 		switch {
 		case err == nil:
-			e.Proxies[c.wish.Name] = p
+			e.Proxies[c.expectation.Name] = p
 		case !errors.Is(err, fleet.ErrNotFound):
-			return verdict{}, err
+			return result{}, err
 		}
 	}
-	e.Held, e.Log = w.backend.record()
-	return judge(e), nil
+	e.Instances, e.Log = w.backend.snapshot()
+	return evaluate(e), nil
 }
 
-func (w *world) say(format string, args ...any) { _, _ = fmt.Fprintf(w.out, format+"\n", args...) }
+func (w *suite) logf(format string, args ...any) { _, _ = fmt.Fprintf(w.out, format+"\n", args...) }

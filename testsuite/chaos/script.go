@@ -8,7 +8,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// kind is what a client asks for.
+// kind is the type of a client operation.
 type kind string
 
 const (
@@ -20,43 +20,41 @@ const (
 	kindDelete  kind = "delete"
 )
 
-// operation is one step of a client, after a pause. RequestID is the same for every
-// repetition.
+// operation is one client request, sent after a pause. Retries reuse RequestID.
 type operation struct {
 	Kind      kind
-	Spec      v1.ProxySpec // of create and change
+	Spec      v1.ProxySpec // for create and change
 	RequestID string
 	After     time.Duration
-	Renew     bool // the workflow is asked for a new run before it
+	Renew     bool // request continue-as-new first
 }
 
 const (
-	// The first operation of each client comes within the first half of the storm.
-	shortestPause, longestPause = 200 * time.Millisecond, 4 * time.Second
-	firstPort, ports            = 3128, 100
+	minPause, maxPause = 200 * time.Millisecond, 4 * time.Second
+	firstPort, ports   = 3128, 100
 )
 
-// script plans n operations of one client: a create, and what makes sense after what
-// came before. It is pure but for random.
-func script(name string, n int, storm time.Duration, random *rand.Rand) []operation {
+// script plans a valid sequence of n operations for one proxy. The first is a create within the
+// first half of phase.
+func script(name string, n int, phase time.Duration, random *rand.Rand) []operation {
 	out := make([]operation, 0, n)
-	living, held := false, false
+	exists, held := false, false
 	for i := range n {
-		op := operation{Kind: next(living, held, random), RequestID: fmt.Sprintf("%s-%d", name, i)}
-		op.After = shortestPause + time.Duration(random.Int64N(int64(longestPause-shortestPause)))
+		op := operation{Kind: nextKind(exists, held, random), RequestID: fmt.Sprintf("%s-%d", name, i)}
+		op.After = minPause + time.Duration(random.Int64N(int64(maxPause-minPause)))
 		if i == 0 {
-			op.After = time.Duration(random.Int64N(int64(storm / 2)))
+			op.After = time.Duration(random.Int64N(int64(phase / 2)))
 		}
 		op.Renew = i > 0 && random.IntN(5) == 0
 		switch op.Kind {
 		case kindCreate:
-			living, held, op.Spec = true, false, anySpec(random)
+			exists, held, op.Spec = true, false, randomSpec(random)
 		case kindChange:
-			op.Spec = anySpec(random)
+			op.Spec = randomSpec(random)
 		case kindHold, kindResume:
 			held = !held
 		case kindDelete:
-			living = false
+			exists = false
 		case kindReplace:
 		}
 		out = append(out, op)
@@ -64,10 +62,10 @@ func script(name string, n int, storm time.Duration, random *rand.Rand) []operat
 	return out
 }
 
-func next(living, held bool, random *rand.Rand) kind {
+func nextKind(exists, held bool, random *rand.Rand) kind {
 	n := random.IntN(100)
 	switch {
-	case !living:
+	case !exists:
 		return kindCreate
 	case n < 40:
 		return kindChange
@@ -82,7 +80,7 @@ func next(living, held bool, random *rand.Rand) kind {
 	}
 }
 
-func anySpec(random *rand.Rand) v1.ProxySpec {
+func randomSpec(random *rand.Rand) v1.ProxySpec {
 	return v1.ProxySpec{
 		Provider:  providerName,
 		Port:      firstPort + random.IntN(ports),

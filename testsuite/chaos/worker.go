@@ -28,7 +28,7 @@ import (
 const roleWorker = "worker"
 
 // again is how long a worker waits before it asks again for a server that is away.
-const again = 500 * time.Millisecond
+const redialInterval = 500 * time.Millisecond
 
 // timing is the production timing with its waits shortened to fit a run. What is a
 // constant of the workflow stays: two NotFounds are seconds apart, and a create of
@@ -61,7 +61,7 @@ func runWorker(address, socket string) error {
 	for {
 		err := work(ctx, address, socket, logger)
 		logger.Warn("the server is away", slog.Any("error", err))
-		<-time.After(again)
+		<-time.After(redialInterval)
 	}
 }
 
@@ -89,9 +89,9 @@ func work(ctx context.Context, address, socket string, logger *slog.Logger) erro
 		return err
 	}
 	defer w.Stop()
-	fmt.Println(upLine)
+	fmt.Println(readyLine)
 	return errors.Join(errors.New("the worker ended"), <-fatal)
 }
 
 // upLine is what a worker says once it takes work.
-const upLine = "up"
+const readyLine = "up"

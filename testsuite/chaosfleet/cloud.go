@@ -21,37 +21,36 @@ const (
 	installation = "life"
 )
 
-// The words for what happens at the backend.
+// Kinds of backend event.
 const (
-	came    = "came"
-	deleted = "deleted" // somebody of ours asked for it
-	lost    = "lost"    // nobody did
+	created = "came"
+	deleted = "deleted" // by a Delete call
+	lost    = "lost"    // by fault injection
 )
 
-// happening is one instance that came or went. No two have the same address.
-type happening struct {
+// event records the creation, deletion or loss of an instance. IP identifies the instance.
+type event struct {
 	At      time.Time
-	What    string
+	Kind    string
 	UID, IP string
 }
 
-// cloud is a backend whose instances serve, each at an address of its own, and which
-// writes down what came and what went.
+// cloud is a backend whose instances each serve a proxy on their own loopback address.
 type cloud struct {
-	backend *fake.Faults
-	egress  *egress
-	empty   atomic.Bool  // its listings are empty, and say so without an error
-	failed  atomic.Int64 // listings that were refused
+	backend     *fake.Faults
+	proxyServer *proxyServer
+	listEmpty   atomic.Bool // listings succeed but return no instances
+	failedLists atomic.Int64
 
 	mu  sync.Mutex
-	log []happening
+	log []event
 }
 
-func newCloud(e *egress) *cloud {
-	return &cloud{backend: fake.WithFaults(fake.New(providerName, fake.WithInstallation(installation))), egress: e}
+func newCloud(e *proxyServer) *cloud {
+	return &cloud{backend: fake.WithFaults(fake.New(providerName, fake.WithInstallation(installation))), proxyServer: e}
 }
 
-// Create lets an instance serve as soon as it is there.
+// Create creates an instance that serves immediately.
 func (c *cloud) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -63,9 +62,9 @@ func (c *cloud) Create(ctx context.Context, req providers.CreateRequest) (string
 	if _, known := find(before, id); known {
 		return id, nil
 	}
-	made, _ := find(c.backend.Instances(), id)
-	c.write(came, made)
-	if err := c.egress.open(ctx, made.IP); err != nil {
+	inst, _ := find(c.backend.Instances(), id)
+	c.logEvent(created, inst)
+	if err := c.proxyServer.open(ctx, inst.IP); err != nil {
 		return "", providers.Wrap(providers.ErrPermanent, providers.OpCreate, providerName, id, err)
 	}
 	return id, nil
@@ -80,12 +79,12 @@ func (c *cloud) Get(ctx context.Context, id string) (*providers.Instance, error)
 func (c *cloud) Delete(ctx context.Context, id string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	was, known := find(c.backend.Instances(), id)
+	inst, known := find(c.backend.Instances(), id)
 	if err := c.backend.Delete(ctx, id); err != nil || !known {
 		return err
 	}
-	c.write(deleted, was)
-	c.egress.shut(was.IP)
+	c.logEvent(deleted, inst)
+	c.proxyServer.closeAddress(inst.IP)
 	return nil
 }
 
@@ -99,39 +98,38 @@ func (c *cloud) ListByTag(ctx context.Context) ([]providers.Instance, error) {
 func (c *cloud) Inventory(ctx context.Context) (providers.Inventory, error) {
 	all, err := c.backend.Inventory(ctx)
 	if err != nil {
-		c.failed.Add(1)
+		c.failedLists.Add(1)
 	}
-	if c.empty.Load() {
+	if c.listEmpty.Load() {
 		all.Instances = nil
 	}
 	return all, err
 }
 
-// lose lets the instance of a UID vanish.
+// lose removes the instances with the given UID without a Delete call.
 func (c *cloud) lose(uid string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, i := range c.backend.Instances() {
 		if i.UID == uid {
 			c.backend.Lose(i.ID)
-			c.write(lost, i)
-			c.egress.shut(i.IP)
+			c.logEvent(lost, i)
+			c.proxyServer.closeAddress(i.IP)
 		}
 	}
 }
 
-// of returns the instances of a UID.
-func (c *cloud) of(uid string) []providers.Instance {
+func (c *cloud) instancesOf(uid string) []providers.Instance {
 	return slices.DeleteFunc(c.backend.Instances(), func(i providers.Instance) bool { return i.UID != uid })
 }
 
-// write adds to the log. The caller holds the lock.
-func (c *cloud) write(what string, i providers.Instance) {
-	c.log = append(c.log, happening{time.Now(), what, i.UID, i.IP})
+// logEvent appends to the log. The caller holds the lock.
+func (c *cloud) logEvent(kind string, i providers.Instance) {
+	c.log = append(c.log, event{time.Now(), kind, i.UID, i.IP})
 }
 
-// record returns what the backend holds and all that has happened.
-func (c *cloud) record() (held []providers.Instance, log []happening) {
+// snapshot returns copies of the current instances and the event log.
+func (c *cloud) snapshot() (instances []providers.Instance, log []event) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.backend.Instances(), slices.Clone(c.log)

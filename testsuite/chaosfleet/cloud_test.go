@@ -13,52 +13,52 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// serving is a cloud with one instance, and what a probe says about its address.
-func serving(t *testing.T) (c *cloud, s *site, verdict func() string) {
+// newTestCloud returns a cloud with one instance, and a function that probes it.
+func newTestCloud(t *testing.T) (c *cloud, s *probeTarget, probeReason func() string) {
 	t.Helper()
-	s, err := newSite(t.Context())
+	s, err := newProbeTarget(t.Context())
 	require.NoError(t, err)
 	t.Cleanup(s.close)
-	e, err := newEgress(t.Context())
+	e, err := newProxyServer(t.Context())
 	require.NoError(t, err)
 	t.Cleanup(e.close)
 	c = newCloud(e)
 	_, err = c.Create(t.Context(), providers.CreateRequest{Name: "a", UID: "u", Installation: installation})
 	require.NoError(t, err)
-	address := net.JoinHostPort(c.of("u")[0].IP, strconv.Itoa(e.Port))
+	address := net.JoinHostPort(c.instancesOf("u")[0].IP, strconv.Itoa(e.Port))
 	return c, s, func() string {
 		return new(probe.Prober).Probe(t.Context(), s.target(), probe.Proxy{Address: address}).Reason
 	}
 }
 
-func TestAnInstanceServesAndRefusesAndIsGone(t *testing.T) {
+func TestCloud_ProbeReflectsInstanceState(t *testing.T) {
 	t.Parallel()
-	c, s, verdict := serving(t)
-	require.Equal(t, v1.ReasonHealthy, verdict())
-	ip := c.of("u")[0].IP
-	c.egress.refuse(true, ip)
-	require.Equal(t, v1.ReasonRefused, verdict())
-	c.egress.refuse(false, ip)
-	require.Equal(t, v1.ReasonHealthy, verdict())
+	c, s, probeReason := newTestCloud(t)
+	require.Equal(t, v1.ReasonHealthy, probeReason())
+	ip := c.instancesOf("u")[0].IP
+	c.proxyServer.refuse(true, ip)
+	require.Equal(t, v1.ReasonRefused, probeReason())
+	c.proxyServer.refuse(false, ip)
+	require.Equal(t, v1.ReasonHealthy, probeReason())
 	s.down()
-	require.Equal(t, v1.ReasonInconclusive, verdict())
+	require.Equal(t, v1.ReasonInconclusive, probeReason())
 	require.NoError(t, s.up(t.Context()))
-	require.Equal(t, v1.ReasonHealthy, verdict())
+	require.Equal(t, v1.ReasonHealthy, probeReason())
 	c.lose("u")
-	require.Equal(t, v1.ReasonUnreachable, verdict())
+	require.Equal(t, v1.ReasonUnreachable, probeReason())
 }
 
-func TestADeletedInstanceServesNoMore(t *testing.T) {
+func TestCloud_DeletedInstanceIsUnreachable(t *testing.T) {
 	t.Parallel()
-	c, _, verdict := serving(t)
-	require.NoError(t, c.Delete(t.Context(), c.of("u")[0].ID))
-	require.Equal(t, v1.ReasonUnreachable, verdict())
+	c, _, probeReason := newTestCloud(t)
+	require.NoError(t, c.Delete(t.Context(), c.instancesOf("u")[0].ID))
+	require.Equal(t, v1.ReasonUnreachable, probeReason())
 }
 
-func TestTheCloudWritesDownWhatCameAndWent(t *testing.T) {
+func TestCloud_LogsEvents(t *testing.T) {
 	t.Parallel()
 	start := time.Now()
-	c, _, _ := serving(t)
+	c, _, _ := newTestCloud(t)
 	req := providers.CreateRequest{Name: "a", UID: "u", Installation: installation}
 	_, err := c.Create(t.Context(), req)
 	require.NoError(t, err)
@@ -69,18 +69,18 @@ func TestTheCloudWritesDownWhatCameAndWent(t *testing.T) {
 	require.Error(t, c.Delete(t.Context(), id))
 	_, err = c.ListByTag(t.Context())
 	require.Error(t, err)
-	require.EqualValues(t, 1, c.failed.Load())
+	require.EqualValues(t, 1, c.failedLists.Load())
 	c.backend.Heal()
 	require.NoError(t, c.Delete(t.Context(), id))
 	require.NoError(t, c.Delete(t.Context(), id), "again")
-	held, log := c.record()
-	require.Empty(t, held)
+	instances, log := c.snapshot()
+	require.Empty(t, instances)
 	var got []string
 	for i, h := range log {
 		require.Equal(t, "u", h.UID)
 		require.WithinRange(t, h.At, start, time.Now())
-		require.False(t, i > 0 && h.What == came && h.IP == log[i-1].IP, "another instance has another address")
-		got = append(got, h.What)
+		require.False(t, i > 0 && h.Kind == created && h.IP == log[i-1].IP, "a new instance gets a new address")
+		got = append(got, h.Kind)
 	}
-	require.Equal(t, []string{came, lost, came, deleted}, got)
+	require.Equal(t, []string{created, lost, created, deleted}, got)
 }

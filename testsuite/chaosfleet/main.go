@@ -18,35 +18,35 @@ import (
 func main() { outcome.Main("fleet", play) }
 
 // play lives one life and prints the outcome as the last line.
-func play(ctx context.Context, out io.Writer) (clean bool, err error) {
-	w := &world{out: out}
-	begun := time.Now()
+func play(ctx context.Context, out io.Writer) (passed bool, err error) {
+	w := &suite{out: out}
+	start := time.Now()
 	e, err := w.run(ctx)
 	if err != nil {
 		return false, err
 	}
-	v := judge(e)
-	w.say("took %s", time.Since(begun).Round(time.Second))
+	v := evaluate(e)
+	w.logf("took %s", time.Since(start).Round(time.Second))
 	return conclude(out, e, v), nil
 }
 
 // conclude prints what is wrong with a run, its last line, and reports whether it is
 // nothing.
-func conclude(out io.Writer, e evidence, v verdict) (clean bool) {
-	missing := shortcomings(e)
-	for _, line := range v.Report {
+func conclude(out io.Writer, e observations, v result) (passed bool) {
+	missing := coverageGaps(e)
+	for _, line := range v.Violations {
 		_, _ = fmt.Fprintln(out, line)
 	}
-	for _, fault := range missing {
-		_, _ = fmt.Fprintln(out, "this run proves too little:", fault)
+	for _, failure := range missing {
+		_, _ = fmt.Fprintln(out, "this run proves too little:", failure)
 	}
 	_, _ = fmt.Fprintf(out, "on an idle machine at most drift_p95=%s health_p95=%s, and an orphan is there for %s\n",
 		e.Bounds.Drift, e.Bounds.Health, e.Bounds.Orphan)
 	_, _ = fmt.Fprintf(out, "fleet: proxies=%d false_deletes=%d false_replacements=%d ",
-		len(e.Lives), v.FalseDeletes, v.FalseReplacements)
+		len(e.Proxies), v.FalseDeletes, v.FalseReplacements)
 	_, _ = fmt.Fprintf(out, "drift_p95=%s health_p95=%s orphans_left=%d\n",
 		rounded(v.DriftP95), rounded(v.HealthP95), v.OrphansLeft)
-	return len(missing) == 0 && v.clean()
+	return len(missing) == 0 && v.passed()
 }
 
 func rounded(d time.Duration) time.Duration { return d.Round(10 * time.Millisecond) }

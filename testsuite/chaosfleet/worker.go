@@ -19,7 +19,7 @@ import (
 )
 
 // hire starts a worker with the workflows and activities of production.
-func (w *world) hire(ctx context.Context, temporal client.Client) (stop func(), err error) {
+func (w *suite) hire(ctx context.Context, temporal client.Client) (stop func(), err error) {
 	registry := prometheus.NewRegistry()
 	tracer := noop.NewTracerProvider().Tracer("")
 	backend := decorators.Stack(w.cloud, providerName, tracer, decorators.NewMetrics(registry))
@@ -33,17 +33,17 @@ func (w *world) hire(ctx context.Context, temporal client.Client) (stop func(), 
 	})
 	workflows.Register(wk, timing())
 	activities.Register(wk, instances,
-		&collector{
-			&activities.Orphans{Instances: instances, Names: names, Owners: ours{w.sight}, Metrics: metrics}, &w.diary, w.sight,
+		&recordingGC{
+			&activities.Orphans{Instances: instances, Names: names, Owners: faultyOwners{w.visibility}, Metrics: metrics}, &w.recorder, w.visibility,
 		},
-		&looker{
-			&activities.Drift{Instances: instances, Names: names, Fleet: watched{w.sight}, Metrics: metrics}, &w.diary,
+		&recordingDrift{
+			&activities.Drift{Instances: instances, Names: names, Fleet: faultyDriftFleet{w.visibility}, Metrics: metrics}, &w.recorder,
 		},
-		&prober{
+		&recordingHealth{
 			&activities.Health{
-				Instances: instances, Fleet: probed{w.sight}, Prober: &probe.Prober{Thresholds: thresholds()},
-				TargetOf: func(string) probe.Target { return w.site.target() }, Metrics: activities.NewHealthMetrics(registry),
-			}, &w.diary, &w.still,
+				Instances: instances, Fleet: faultyHealthFleet{w.visibility}, Prober: &probe.Prober{Thresholds: thresholds()},
+				TargetOf: func(string) probe.Target { return w.probeTarget.target() }, Metrics: activities.NewHealthMetrics(registry),
+			}, &w.recorder, &w.probeMu,
 		},
 		&activities.Checks{Lookup: lookup, Names: names, Metrics: activities.NewCheckMetrics(registry)},
 	)

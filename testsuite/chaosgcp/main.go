@@ -18,21 +18,21 @@ import (
 func main() { outcome.Main("gcp", play) }
 
 // play lives one life and prints the outcome as the last line.
-func play(ctx context.Context, out io.Writer) (clean bool, err error) {
-	w := &world{out: out}
-	begun := time.Now()
+func play(ctx context.Context, out io.Writer) (passed bool, err error) {
+	w := &suite{out: out}
+	start := time.Now()
 	e, err := w.run(ctx)
 	if err != nil {
 		return false, err
 	}
-	w.say("took %s; trouble: %s", time.Since(begun).Round(time.Second), w.trouble)
-	return conclude(out, judge(e), w.trouble.missing()), nil
+	w.logf("took %s; trouble: %s", time.Since(start).Round(time.Second), w.injector)
+	return conclude(out, evaluate(e), w.injector.missing()), nil
 }
 
 // conclude prints what is wrong with a run, its last line, and reports whether it is
 // nothing.
-func conclude(out io.Writer, v verdict, missing []string) (clean bool) {
-	for _, line := range v.Report {
+func conclude(out io.Writer, v result, missing []string) (passed bool) {
+	for _, line := range v.Violations {
 		_, _ = fmt.Fprintln(out, line)
 	}
 	for _, name := range missing {
@@ -40,5 +40,5 @@ func conclude(out io.Writer, v verdict, missing []string) (clean bool) {
 	}
 	_, _ = fmt.Fprintf(out, "gcp: proxies=%d duplicates=%d leaked_instances=%d leaked_disks=%d leaked_firewalls=%d "+
 		"calls_per_proxy=%.1f\n", v.Proxies, v.Duplicates, v.Instances, v.Disks, v.Firewalls, v.CallsPerProxy)
-	return v.clean() && len(missing) == 0
+	return v.passed() && len(missing) == 0
 }

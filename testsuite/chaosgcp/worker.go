@@ -44,7 +44,7 @@ func timing() proxy.Timing {
 	return t
 }
 
-func (w *world) configured() gcp.Config {
+func (w *suite) providerConfig() gcp.Config {
 	return gcp.Config{
 		Project: gcefake.CapturedProject, Endpoint: w.address, InsecureNoAuthentication: true,
 		Image: "debian-cloud/family/debian-12", Firewall: "managed", SourceRanges: []string{"203.0.113.0/24"},
@@ -53,7 +53,7 @@ func (w *world) configured() gcp.Config {
 }
 
 // hire starts the workers, with the workflows and activities of production.
-func (w *world) hire(ctx context.Context) (stop func(), err error) {
+func (w *suite) hire(ctx context.Context) (stop func(), err error) {
 	// What is broken on purpose is nothing to log.
 	ctx = providers.WithLogger(context.WithoutCancel(ctx), slog.New(slog.DiscardHandler))
 	var ends []func()
@@ -63,7 +63,7 @@ func (w *world) hire(ctx context.Context) (stop func(), err error) {
 		}
 	})
 	for n := range workers {
-		p, err := gcp.New(ctx, providerName, installation, w.configured())
+		p, err := gcp.New(ctx, providerName, installation, w.providerConfig())
 		if err != nil {
 			return stop, err
 		}

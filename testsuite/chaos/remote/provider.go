@@ -16,8 +16,8 @@ var (
 	_ providers.Inventorier = (*Provider)(nil)
 )
 
-// connections is how many idle ones are kept: as many as there are calls at a time.
-const connections = 200
+// maxIdleConns matches the number of concurrent calls.
+const maxIdleConns = 200
 
 // Provider calls a backend behind a Unix socket. It is safe for concurrent use.
 type Provider struct {
@@ -25,65 +25,64 @@ type Provider struct {
 	http *http.Client
 }
 
-// New returns a provider of that configured name. It dials nothing.
+// New returns a provider with the given name. It connects on first use.
 func New(name, socket string) *Provider {
 	dial := func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", socket)
 	}
 	return &Provider{name: name, http: &http.Client{
-		Transport: &http.Transport{DialContext: dial, MaxIdleConnsPerHost: connections},
+		Transport: &http.Transport{DialContext: dial, MaxIdleConnsPerHost: maxIdleConns},
 	}}
 }
 
-// Create is the backend's.
+// Create forwards the call to the backend.
 func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
-	r, err := p.ask(ctx, call{Op: providers.OpCreate, Request: &req})
+	r, err := p.roundTrip(ctx, request{Op: providers.OpCreate, Request: &req})
 	return r.ID, err
 }
 
-// Get is the backend's.
+// Get forwards the call to the backend.
 func (p *Provider) Get(ctx context.Context, id string) (*providers.Instance, error) {
-	r, err := p.ask(ctx, call{Op: providers.OpGet, ID: id})
+	r, err := p.roundTrip(ctx, request{Op: providers.OpGet, ID: id})
 	return r.Instance, err
 }
 
-// Delete is the backend's.
+// Delete forwards the call to the backend.
 func (p *Provider) Delete(ctx context.Context, id string) error {
-	_, err := p.ask(ctx, call{Op: providers.OpDelete, ID: id})
+	_, err := p.roundTrip(ctx, request{Op: providers.OpDelete, ID: id})
 	return err
 }
 
-// ListByTag is the inventory without what it left out.
+// ListByTag returns the instances of the backend's inventory.
 func (p *Provider) ListByTag(ctx context.Context) ([]providers.Instance, error) {
 	all, err := p.Inventory(ctx)
 	return all.Instances, err
 }
 
-// Inventory is the backend's.
+// Inventory forwards the call to the backend.
 func (p *Provider) Inventory(ctx context.Context) (providers.Inventory, error) {
-	r, err := p.ask(ctx, call{Op: providers.OpList})
+	r, err := p.roundTrip(ctx, request{Op: providers.OpList})
 	if err != nil || r.Inventory == nil {
 		return providers.Inventory{}, err
 	}
 	return *r.Inventory, nil
 }
 
-// ask sends a call. What keeps it from the backend, or the answer from us, is
-// Transient: nobody knows whether the backend has acted.
-func (p *Provider) ask(ctx context.Context, c call) (r reply, err error) {
+// roundTrip sends a request. Transport errors are Transient, because the backend may have acted.
+func (p *Provider) roundTrip(ctx context.Context, c request) (r response, err error) {
 	if err = p.exchange(ctx, c, &r); err != nil {
 		if ctx.Err() != nil {
 			err = ctx.Err()
 		}
-		return reply{}, providers.Wrap(providers.ErrTransient, c.Op, p.name, c.ID, err)
+		return response{}, providers.Wrap(providers.ErrTransient, c.Op, p.name, c.ID, err)
 	}
 	if r.Fault != nil {
-		return reply{}, r.Fault.error()
+		return response{}, r.Fault.error()
 	}
 	return r, nil
 }
 
-func (p *Provider) exchange(ctx context.Context, c call, r *reply) error {
+func (p *Provider) exchange(ctx context.Context, c request, r *response) error {
 	raw, err := json.Marshal(c)
 	if err != nil {
 		return err
@@ -98,7 +97,7 @@ func (p *Provider) exchange(ctx context.Context, c call, r *reply) error {
 	}
 	defer func() { _ = res.Body.Close() }()
 	if res.StatusCode != http.StatusOK {
-		return fmt.Errorf("the backend answered %s", res.Status)
+		return fmt.Errorf("backend returned %s", res.Status)
 	}
 	return json.NewDecoder(res.Body).Decode(r)
 }

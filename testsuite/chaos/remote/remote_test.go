@@ -18,16 +18,15 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/providertest"
 )
 
-// far is a fake behind a socket; the suite's hooks find the fake itself.
-type far struct {
+// fixture is a fake provider behind a socket. Unwrap exposes the fake to the suite's hooks.
+type fixture struct {
 	*remote.Provider
-	near *fake.Faults
+	backend *fake.Faults
 }
 
-func (f far) Unwrap() providers.Provider { return f.near }
+func (f fixture) Unwrap() providers.Provider { return f.backend }
 
-// served returns a fake and what reaches it through a socket.
-func served(t *testing.T) far {
+func newFixture(t *testing.T) fixture {
 	t.Helper()
 	dir, err := os.MkdirTemp("", "remote-") //nolint:usetesting // the path of a socket has to be short
 	require.NoError(t, err)
@@ -35,14 +34,14 @@ func served(t *testing.T) far {
 	socket := filepath.Join(dir, "s")
 	l, err := new(net.ListenConfig).Listen(t.Context(), "unix", socket)
 	require.NoError(t, err)
-	near := fake.WithFaults(fake.New("lab"))
-	server := &http.Server{Handler: remote.Handler(near), ReadHeaderTimeout: time.Minute}
+	backend := fake.WithFaults(fake.New("lab"))
+	server := &http.Server{Handler: remote.Handler(backend), ReadHeaderTimeout: time.Minute}
 	go func() { _ = server.Serve(l) }()
 	t.Cleanup(func() { _ = server.Close() })
-	return far{remote.New("lab", socket), near}
+	return fixture{remote.New("lab", socket), backend}
 }
 
-func TestAProviderBehindASocketMeetsTheContract(t *testing.T) {
+func TestProvider_Conformance(t *testing.T) {
 	t.Parallel()
 	find := func(t *testing.T, p providers.Provider) *fake.Faults {
 		f, ok := providers.As[*fake.Faults](p)
@@ -52,7 +51,7 @@ func TestAProviderBehindASocketMeetsTheContract(t *testing.T) {
 	providertest.Suite{
 		Name: "lab", Installation: fake.DefaultInstallation, Inventory: true, Poll: time.Millisecond,
 		PromptWithin: time.Minute,
-		New:          func(t *testing.T) providers.Provider { return served(t) },
+		New:          func(t *testing.T) providers.Provider { return newFixture(t) },
 		Lab: providertest.Lab{
 			Break: func(t *testing.T, p providers.Provider) func() {
 				find(t, p).Break(providers.ErrTransient)
@@ -63,9 +62,9 @@ func TestAProviderBehindASocketMeetsTheContract(t *testing.T) {
 	}.Run(t)
 }
 
-func TestAnErrorKeepsItsClassItsOperationAndItsWords(t *testing.T) {
+func TestProvider_PreservesErrors(t *testing.T) {
 	t.Parallel()
-	f := served(t)
+	f := newFixture(t)
 	calls := map[string]func() error{
 		providers.OpCreate: func() error { _, err := f.Create(t.Context(), providers.CreateRequest{Name: "a"}); return err },
 		providers.OpGet:    func() error { _, err := f.Get(t.Context(), fake.ID("a")); return err },
@@ -74,22 +73,22 @@ func TestAnErrorKeepsItsClassItsOperationAndItsWords(t *testing.T) {
 	}
 	for op, call := range calls {
 		for _, class := range providers.Classes() {
-			f.near.Before(op, fake.FailingWith(class, "no room in zone a"))
-			far := call()
-			e, ok := errors.AsType[*providers.Error](far)
-			require.True(t, ok, far)
+			f.backend.Before(op, fake.FailingWith(class, "no room in zone a"))
+			err := call()
+			e, ok := errors.AsType[*providers.Error](err)
+			require.True(t, ok, err)
 			require.Equal(t, class, e.Class)
 			require.Equal(t, op, e.Op)
 			require.Equal(t, "lab", e.Provider)
-			require.ErrorContains(t, far, "no room in zone a")
+			require.ErrorContains(t, err, "no room in zone a")
 		}
 	}
 }
 
-func TestALateFailureStaysOne(t *testing.T) {
+func TestProvider_PreservesLateFailure(t *testing.T) {
 	t.Parallel()
-	f := served(t)
-	f.near.FailCreate(providers.ErrQuotaExceeded, "stockout")
+	f := newFixture(t)
+	f.backend.FailCreate(providers.ErrQuotaExceeded, "stockout")
 	id, err := f.Create(t.Context(), providers.CreateRequest{Name: "a", UID: "u"})
 	require.NoError(t, err)
 	_, err = f.Get(t.Context(), id)
@@ -97,10 +96,10 @@ func TestALateFailureStaysOne(t *testing.T) {
 	require.Equal(t, providers.ErrQuotaExceeded, providers.ClassOf(err))
 }
 
-func TestAForeignInstanceIsNamed(t *testing.T) {
+func TestProvider_PreservesForeignError(t *testing.T) {
 	t.Parallel()
-	f := served(t)
-	f.near.Plant(providers.Instance{ID: fake.ID("a"), UID: "theirs", Installation: "prod"})
+	f := newFixture(t)
+	f.backend.Plant(providers.Instance{ID: fake.ID("a"), UID: "theirs", Installation: "prod"})
 	_, err := f.Create(t.Context(), providers.CreateRequest{Name: "a", UID: "ours"})
 	foreign, ok := errors.AsType[*providers.ForeignError](err)
 	require.True(t, ok, err)
@@ -108,28 +107,28 @@ func TestAForeignInstanceIsNamed(t *testing.T) {
 	require.Equal(t, "ours", foreign.Wanted.UID)
 }
 
-func TestTheEndOfTheCallersContextReachesTheBackend(t *testing.T) {
+func TestProvider_PropagatesCancellation(t *testing.T) {
 	t.Parallel()
-	f := served(t)
-	arrived, ended := make(chan struct{}), make(chan struct{})
-	f.near.Before(providers.OpGet, func(ctx context.Context) error {
+	f := newFixture(t)
+	arrived, cancelled := make(chan struct{}), make(chan struct{})
+	f.backend.Before(providers.OpGet, func(ctx context.Context) error {
 		close(arrived)
 		<-ctx.Done()
-		close(ended)
+		close(cancelled)
 		return ctx.Err()
 	})
 	ctx, cancel := context.WithCancel(t.Context())
-	answered := make(chan error)
-	go func() { _, err := f.Get(ctx, fake.ID("a")); answered <- err }()
+	errc := make(chan error)
+	go func() { _, err := f.Get(ctx, fake.ID("a")); errc <- err }()
 	<-arrived
 	cancel()
-	err := <-answered
+	err := <-errc
 	require.ErrorIs(t, err, context.Canceled)
 	require.ErrorIs(t, err, providers.ErrTransient)
-	<-ended
+	<-cancelled
 }
 
-func TestABackendThatIsNotThereIsTransient(t *testing.T) {
+func TestProvider_UnreachableBackendIsTransient(t *testing.T) {
 	t.Parallel()
 	p := remote.New("lab", filepath.Join(t.TempDir(), "nobody"))
 	_, err := p.Get(t.Context(), fake.ID("a"))

@@ -10,17 +10,17 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Backend is what Handler can serve.
+// Backend is a provider that Handler can serve.
 type Backend interface {
 	providers.Provider
 	providers.Inventorier
 }
 
-// Handler serves a backend. A caller that goes away ends the call's context.
+// Handler serves b over HTTP. A client disconnect cancels the call's context.
 func Handler(b Backend) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		raw, err := io.ReadAll(r.Body) // to its end, or the caller's end is not noticed
-		var c call
+		raw, err := io.ReadAll(r.Body) // net/http detects a disconnect only after the body is drained
+		var c request
 		if err == nil {
 			err = json.Unmarshal(raw, &c)
 		}
@@ -28,11 +28,11 @@ func Handler(b Backend) http.Handler {
 			http.Error(w, err.Error(), http.StatusBadRequest)
 			return
 		}
-		_ = json.NewEncoder(w).Encode(serve(r.Context(), b, c)) // a caller that is gone hears nothing
+		_ = json.NewEncoder(w).Encode(serve(r.Context(), b, c)) // the client may have disconnected
 	})
 }
 
-func serve(ctx context.Context, b Backend, c call) (r reply) {
+func serve(ctx context.Context, b Backend, c request) (r response) {
 	var err error
 	switch {
 	case c.Op == providers.OpCreate && c.Request != nil:
@@ -46,8 +46,8 @@ func serve(ctx context.Context, b Backend, c call) (r reply) {
 		all, err = b.Inventory(ctx)
 		r.Inventory = &all
 	default:
-		err = fmt.Errorf("operation: %q is none, or lacks its request", c.Op)
+		err = fmt.Errorf("op: %q is unknown or lacks its request", c.Op)
 	}
-	r.Fault = faultOf(err)
+	r.Fault = encodeError(err)
 	return r
 }

@@ -1,7 +1,6 @@
-// Package remote puts a socket between a provider and its caller, so that a backend
-// survives the process that calls it. Handler serves one, Provider calls it: an error
-// keeps its class, its operation and its words, and the end of the caller's context
-// reaches the backend. It imports the contract only. Start reading at Provider.
+// Package remote serves a provider over a Unix socket, so that a fake backend outlives the
+// worker processes that call it. Errors keep their class, operation and message, and
+// cancellation reaches the backend.
 package remote
 
 import (
@@ -10,23 +9,23 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// call is one request of the wire. Its operation is an Op constant of the contract.
-type call struct {
+// request is an encoded provider call. Op is one of the providers.Op constants.
+type request struct {
 	Op      string                   `json:"op"`
 	ID      string                   `json:"id,omitempty"`
 	Request *providers.CreateRequest `json:"request,omitempty"`
 }
 
-// reply is the answer to a call; Fault is set when it failed.
-type reply struct {
+// response is the result of a request. Fault is set on failure.
+type response struct {
 	ID        string               `json:"id,omitempty"`
 	Instance  *providers.Instance  `json:"instance,omitempty"`
 	Inventory *providers.Inventory `json:"inventory,omitempty"`
-	Fault     *fault               `json:"fault,omitempty"`
+	Fault     *wireError           `json:"fault,omitempty"`
 }
 
-// fault is an error on the wire. Without a class it is no *providers.Error.
-type fault struct {
+// wireError is an encoded error. Class is empty unless it was a *providers.Error.
+type wireError struct {
 	Class    providers.Class         `json:"class,omitempty"`
 	Op       string                  `json:"op,omitempty"`
 	Provider string                  `json:"provider,omitempty"`
@@ -35,20 +34,20 @@ type fault struct {
 	Foreign  *providers.ForeignError `json:"foreign,omitempty"`
 }
 
-func faultOf(err error) *fault {
+func encodeError(err error) *wireError {
 	if err == nil {
 		return nil
 	}
 	e, ok := errors.AsType[*providers.Error](err)
 	if !ok {
-		return &fault{Text: err.Error()}
+		return &wireError{Text: err.Error()}
 	}
-	f := &fault{Class: e.Class, Op: e.Op, Provider: e.Provider, ID: e.ID, Text: e.Err.Error()}
+	f := &wireError{Class: e.Class, Op: e.Op, Provider: e.Provider, ID: e.ID, Text: e.Err.Error()}
 	f.Foreign, _ = errors.AsType[*providers.ForeignError](e.Err)
 	return f
 }
 
-func (f *fault) error() error {
+func (f *wireError) error() error {
 	switch {
 	case f == nil:
 		return nil

@@ -7,35 +7,35 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 )
 
-// evidence is all that the judgement rests on.
-type evidence struct {
+// observations are the input of evaluate.
+type observations struct {
 	Proxies   int
-	Unsettled []string // what did not come about in time, a line each
+	Unsettled []string // conditions that were not met in time
 	History   []gcefake.Happening
-	Held      []string // instances that were left once all proxies were gone
+	Instances []string // left after all proxies were deleted, like Disks and Firewalls
 	Disks     []string
 	Firewalls []string
 	Calls     int
 }
 
-// verdict counts what is wrong; Report has one line for each.
-type verdict struct {
+// result counts violations by kind and has one message for each.
+type result struct {
 	Proxies, Duplicates, Instances, Disks, Firewalls, Unsettled int
 	CallsPerProxy                                               float64
-	Report                                                      []string
+	Violations                                                  []string
 }
 
-func (v verdict) clean() bool {
+func (v result) passed() bool {
 	return v.Duplicates+v.Instances+v.Disks+v.Firewalls+v.Unsettled == 0
 }
 
-func (v *verdict) note(count *int, format string, args ...any) {
+func (v *result) note(count *int, format string, args ...any) {
 	*count++
-	v.Report = append(v.Report, fmt.Sprintf(format, args...))
+	v.Violations = append(v.Violations, fmt.Sprintf(format, args...))
 }
 
-// judge is pure.
-func judge(e evidence) (v verdict) {
+// evaluate checks the scenario's invariants.
+func evaluate(e observations) (v result) {
 	v.Proxies = e.Proxies
 	for _, h := range gcefake.Doubles(e.History, providers.MarkUID) {
 		v.note(&v.Duplicates, "duplicate: %s/%s of %s", h.Zone, h.Name, h.Labels[providers.MarkUID])
@@ -43,7 +43,7 @@ func judge(e evidence) (v verdict) {
 	for _, line := range e.Unsettled {
 		v.note(&v.Unsettled, "not settled: %s", line)
 	}
-	for _, name := range e.Held {
+	for _, name := range e.Instances {
 		v.note(&v.Instances, "leaked instance: %s", name)
 	}
 	for _, name := range e.Disks {

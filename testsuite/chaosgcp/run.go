@@ -21,22 +21,22 @@ import (
 )
 
 const (
-	namespace = "default"
-	proxies   = 200
-	replaced  = 60 // proxies that are replaced during the storm, from the first one on
-	preempted = 20 // instances that are taken back
-	together  = 20 // requests at a time
-	seed      = 7
+	namespace   = "default"
+	proxies     = 200
+	replaced    = 60 // proxies replaced during the fault phase
+	preempted   = 20 // instances
+	concurrency = 20 // requests at a time
+	seed        = 7
 
-	storm   = 40 * time.Second
-	soldOut = 12 * time.Second // each of two zones, one after the other
-	// settleWithin is longer than the two minutes after which the workflow asks again for a
-	// delete that was accepted and did not come about.
-	settleWithin = 3 * time.Minute
-	lookEvery    = time.Second
+	faultPhase       = 40 * time.Second
+	stockoutDuration = 12 * time.Second // for each of two zones in turn
+	// settleTimeout exceeds the two minutes after which the workflow repeats a delete that was
+	// accepted but did not complete.
+	settleTimeout = 3 * time.Minute
+	pollInterval  = time.Second
 )
 
-// pace is that of the server: what takes a minute there takes a second here.
+// pace runs the fake Compute Engine about 60 times faster than the real one.
 func pace() gcefake.Pace {
 	return gcefake.Pace{
 		Pending: 100 * time.Millisecond, Running: 500 * time.Millisecond, Provisioning: 200 * time.Millisecond,
@@ -45,22 +45,22 @@ func pace() gcefake.Pace {
 	}
 }
 
-// world is one run.
-type world struct {
+// suite holds the state of one run.
+type suite struct {
 	out       io.Writer
 	cloud     *gcefake.Server
 	address   string
 	temporal  sdk.Client
 	fleet     *fleet.Client
-	trouble   *trouble
+	injector  *injector
 	unsettled []string
 }
 
 // run plays one life and returns the evidence.
-func (w *world) run(ctx context.Context) (e evidence, err error) {
+func (w *suite) run(ctx context.Context) (e observations, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	w.trouble = newTrouble(seed)
+	w.injector = newInjector(seed)
 	stop, err := w.serve(ctx)
 	if err != nil {
 		return e, err
@@ -85,81 +85,82 @@ func (w *world) run(ctx context.Context) (e evidence, err error) {
 	if err := w.live(ctx); err != nil {
 		return e, err
 	}
-	return w.gather(), nil
+	return w.observe(), nil
 }
 
-// serve starts the Compute Engine on a port of loopback.
-func (w *world) serve(ctx context.Context) (stop func(), err error) {
+// serve starts the fake Compute Engine on a loopback port.
+func (w *suite) serve(ctx context.Context) (stop func(), err error) {
 	w.cloud = gcefake.New(gcefake.Options{Pace: pace()})
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return nil, err
 	}
 	w.address = "http://" + l.Addr().String()
-	web := &http.Server{Handler: w.cloud, ReadHeaderTimeout: time.Minute}
-	go func() { _ = web.Serve(l) }()
-	return func() { _ = web.Close() }, nil
+	srv := &http.Server{Handler: w.cloud, ReadHeaderTimeout: time.Minute}
+	go func() { _ = srv.Serve(l) }()
+	return func() { _ = srv.Close() }, nil
 }
 
-// live is birth and change in a storm, calm, and the end of all proxies in another one.
-func (w *world) live(ctx context.Context) error {
+// run creates and replaces proxies during one fault phase, waits for them to recover, and
+// deletes them during a second one.
+func (w *suite) live(ctx context.Context) error {
 	if err := w.fleet.EnsureInstallation(ctx); err != nil {
 		return err
 	}
-	w.trouble.begin(w.cloud)
-	over := time.Now().Add(storm)
-	if err := w.each(ctx, 0, proxies, w.born); err != nil {
+	w.injector.install(w.cloud)
+	deadline := time.Now().Add(faultPhase)
+	if err := w.each(ctx, 0, proxies, w.create); err != nil {
 		return err
 	}
-	w.say("%d proxies were made", proxies)
-	if err := w.weather(ctx, over); err != nil {
+	w.logf("created %d proxies", proxies)
+	if err := w.disruptZones(ctx, deadline); err != nil {
 		return err
 	}
 	w.cloud.Heal()
-	w.say("the storm is over")
-	if err := w.settle(ctx, "all serve", w.serving); err != nil {
+	w.logf("first fault phase ended")
+	if err := w.settle(ctx, "all proxies running", w.notServing); err != nil {
 		return err
 	}
 	w.cloud.DeleteStorm(2, 2)
-	w.trouble.begin(w.cloud)
-	if err := w.each(ctx, 0, proxies, w.ended); err != nil {
+	w.injector.install(w.cloud)
+	if err := w.each(ctx, 0, proxies, w.remove); err != nil {
 		return err
 	}
-	if err := wait(ctx, storm/4); err != nil {
+	if err := wait(ctx, faultPhase/4); err != nil {
 		return err
 	}
 	w.cloud.Heal()
-	w.say("the second storm is over")
-	return w.settle(ctx, "all are gone", w.gone)
+	w.logf("second fault phase ended")
+	return w.settle(ctx, "all proxies deleted", w.remaining)
 }
 
-// weather is what happens to zones and instances while calls fail.
-func (w *world) weather(ctx context.Context, over time.Time) error {
+// disruptZones injects stockouts, replacements and preemptions.
+func (w *suite) disruptZones(ctx context.Context, deadline time.Time) error {
 	restore := w.cloud.Zone(region + "-a").Stockout(gcefake.SoldOutLate)
 	if err := w.each(ctx, 0, replaced, w.replace); err != nil {
 		return err
 	}
-	if err := wait(ctx, soldOut); err != nil {
+	if err := wait(ctx, stockoutDuration); err != nil {
 		return err
 	}
 	restore()
 	defer w.cloud.Zone(region + "-b").Stockout(gcefake.SoldOutAtOnce)()
 	w.preempt()
-	return wait(ctx, max(soldOut, time.Until(over)))
+	return wait(ctx, max(stockoutDuration, time.Until(deadline)))
 }
 
 // each asks for a range of proxies, some at a time.
-func (w *world) each(ctx context.Context, from, count int, ask func(context.Context, int) error) error {
+func (w *suite) each(ctx context.Context, from, count int, ask func(context.Context, int) error) error {
 	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(together)
+	group.SetLimit(concurrency)
 	for n := from; n < from+count; n++ {
 		group.Go(func() error {
-			for begun := time.Now(); ; {
+			for start := time.Now(); ; {
 				err := ask(ctx, n)
-				if err == nil || !errors.Is(err, fleet.ErrUnavailable) || time.Since(begun) > settleWithin {
+				if err == nil || !errors.Is(err, fleet.ErrUnavailable) || time.Since(start) > settleTimeout {
 					return err
 				}
-				if err := wait(ctx, lookEvery); err != nil {
+				if err := wait(ctx, pollInterval); err != nil {
 					return err
 				}
 			}
@@ -170,25 +171,25 @@ func (w *world) each(ctx context.Context, from, count int, ask func(context.Cont
 
 func nameOf(n int) string { return fmt.Sprintf("p%03d", n) }
 
-func (w *world) born(ctx context.Context, n int) error {
+func (w *suite) create(ctx context.Context, n int) error {
 	p := v1.Proxy{Metadata: v1.Metadata{Namespace: namespace, Name: nameOf(n)}}
 	p.Spec = v1.ProxySpec{Provider: providerName, Port: 3128, Placement: v1.Placement{Region: region}}
 	_, _, err := w.fleet.Apply(ctx, p, fleet.Request{ID: "born-" + strconv.Itoa(n)})
 	return err
 }
 
-func (w *world) replace(ctx context.Context, n int) error {
+func (w *suite) replace(ctx context.Context, n int) error {
 	_, err := w.fleet.Replace(ctx, namespace, nameOf(n), "chaos", fleet.Request{ID: "replace-" + strconv.Itoa(n)})
 	if errors.Is(err, fleet.ErrConflict) {
-		return nil // it has no instance yet that could be replaced
+		return nil // the proxy has no instance to replace yet
 	}
 	return err
 }
 
-func (w *world) ended(ctx context.Context, n int) error {
+func (w *suite) remove(ctx context.Context, n int) error {
 	_, err := w.fleet.Delete(ctx, namespace, nameOf(n), "chaos", fleet.Request{})
 	if errors.Is(err, fleet.ErrNotFound) {
-		return nil // it was accepted before
+		return nil // an earlier attempt succeeded
 	}
 	return err
 }
@@ -203,7 +204,7 @@ func wait(ctx context.Context, d time.Duration) error {
 	}
 }
 
-func (w *world) say(format string, args ...any) { _, _ = fmt.Fprintf(w.out, format+"\n", args...) }
+func (w *suite) logf(format string, args ...any) { _, _ = fmt.Fprintf(w.out, format+"\n", args...) }
 
-// zoneOf is the last part of a zone's URL.
+// zoneOf returns the zone name in a zone URL.
 func zoneOf(link string) string { return link[strings.LastIndexByte(link, '/')+1:] }
