@@ -1,8 +1,8 @@
-// Command bench measures what egressfleet costs, each figure beside a baseline of the
-// same run, and says whether the limits hold: `make bench`, or `make bench-NAME` for the
-// parts whose name is NAME or begins with NAME-. It prints a table and then JSON lines,
-// and fails when a limit does not hold. It may import every room. A new part is a line of
-// parts. Start reading at run; docs/internals/performance.md says what the parts measure.
+// Command bench measures egressfleet against baselines taken in the same run. It prints a table
+// followed by JSON lines, and fails if a limit is broken.
+//
+// `make bench` runs every part, and `make bench-NAME` runs the parts named NAME or NAME-*. See
+// docs/internals/performance.md.
 package main
 
 import (
@@ -28,53 +28,52 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/outcome"
 )
 
-// parts are all that there are, in the order in which they run.
+// parts lists the benchmarks in the order in which they run.
 func parts() []frame.Part {
 	return []frame.Part{
 		discovery.Part(), discovery.Refresh(), probes.Part(), probes.Hanging(), sweep.Part(), create.Part(), create.Clients(),
-		latency.Part(), start.Part(), cost.Part(), cost.Seen(),
-		memory.Part(), memory.Kept(), soak.Part(),
+		latency.Part(), start.Part(), cost.Part(), cost.Detection(),
+		memory.Part(), memory.Cached(), soak.Part(),
 	}
 }
 
-// servers are what a part has in a process of its own, by the first argument of it.
-var servers = map[string]func(ctx context.Context, args []string, out io.Writer) error{
-	discovery.Serve: discovery.ServeMain, memory.Serve: memory.ServeMain,
+// subcommands are the entry points of the subprocesses that parts start.
+var subcommands = map[string]func(ctx context.Context, args []string, out io.Writer) error{
+	discovery.ServeCommand: discovery.ServeMain, memory.ServeCommand: memory.ServeMain,
 }
 
 func main() {
-	if len(os.Args) > 1 && servers[os.Args[1]] != nil {
+	if len(os.Args) > 1 && subcommands[os.Args[1]] != nil {
 		outcome.Main("bench", func(ctx context.Context, out io.Writer) (bool, error) {
-			return true, servers[os.Args[1]](ctx, os.Args[2:], out)
+			return true, subcommands[os.Args[1]](ctx, os.Args[2:], out)
 		})
 	}
 	outcome.Main("bench", func(ctx context.Context, out io.Writer) (bool, error) { return run(ctx, out, os.Args[1:]) })
 }
 
-// run measures the parts that are named, or all of them, and reports whether their
-// limits hold.
+// run measures the named parts, or all of them, and reports whether their limits are met.
 func run(ctx context.Context, out io.Writer, args []string) (bool, error) {
-	choice, dir, names, err := parse(args)
+	opts, dir, names, err := parseArgs(args)
 	if err != nil {
 		return false, err
 	}
-	chosen, err := find(parts(), names)
+	selected, err := selectParts(parts(), names)
 	if err != nil {
 		return false, err
 	}
 	var all []frame.Result
-	var faults []error // of parts; the others are measured all the same
-	for _, p := range chosen {
-		results, err := measure(ctx, p, choice, dir)
-		all, faults = append(all, results...), append(faults, err)
+	var errs []error // a failed part does not stop the others
+	for _, p := range selected {
+		results, err := measure(ctx, p, opts, dir)
+		all, errs = append(all, results...), append(errs, err)
 	}
-	judged, broken, err := frame.Print(out, all)
-	_, _ = fmt.Fprintf(out, "bench: parts=%d figures=%d limits=%d broken=%d\n", len(chosen), len(all), judged, broken)
-	return broken == 0, errors.Join(append(faults, err)...)
+	checked, broken, err := frame.Print(out, all)
+	_, _ = fmt.Fprintf(out, "bench: parts=%d figures=%d limits=%d broken=%d\n", len(selected), len(all), checked, broken)
+	return broken == 0, errors.Join(append(errs, err)...)
 }
 
-func measure(ctx context.Context, p frame.Part, c frame.Choice, dir string) ([]frame.Result, error) {
-	stop, err := profile(dir, p.Name)
+func measure(ctx context.Context, p frame.Part, c frame.Options, dir string) ([]frame.Result, error) {
+	stop, err := startProfile(dir, p.Name)
 	if err != nil {
 		return nil, err
 	}
@@ -82,18 +81,18 @@ func measure(ctx context.Context, p frame.Part, c frame.Choice, dir string) ([]f
 	return results, errors.Join(err, stop())
 }
 
-// parse reads the arguments. dir is where profiles go, "" for none.
-func parse(args []string) (c frame.Choice, dir string, names []string, err error) {
-	c.Say = os.Stderr
+// parseArgs parses the command line. dir is the profile directory, or "".
+func parseArgs(args []string) (c frame.Options, dir string, names []string, err error) {
+	c.Progress = os.Stderr
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
-	flags.IntVar(&c.Runs, "runs", 0, "runs of each size, in the place of the part's own")
-	flags.StringVar(&dir, "profile", "", "the folder for the profiles of processor and memory")
-	const usage = "sizes in the place of the part's own, such as 10,100,1000; most limits are about one size"
+	flags.IntVar(&c.Runs, "runs", 0, "runs per size (default: set by each part)")
+	flags.StringVar(&dir, "profile", "", "directory for CPU and memory profiles")
+	const usage = "comma-separated sizes, such as 10,100,1000; most limits apply to one size only"
 	flags.Func("sizes", usage, func(text string) error {
-		for one := range strings.SplitSeq(text, ",") {
-			size, err := strconv.Atoi(one)
+		for field := range strings.SplitSeq(text, ",") {
+			size, err := strconv.Atoi(field)
 			if err != nil || size < 1 {
-				return fmt.Errorf("%q is not a size", one)
+				return fmt.Errorf("invalid size %q; use a positive integer", field)
 			}
 			c.Sizes = append(c.Sizes, size)
 		}
@@ -105,8 +104,9 @@ func parse(args []string) (c frame.Choice, dir string, names []string, err error
 	return c, dir, flags.Args(), nil
 }
 
-// find returns the parts that are named, in their own order; all of them without a name.
-func find(all []frame.Part, names []string) (chosen []frame.Part, err error) {
+// selectParts returns the parts that match names in their original order, or all if names is
+// empty.
+func selectParts(all []frame.Part, names []string) (selected []frame.Part, err error) {
 	found := map[string]bool{}
 	known := make([]string, len(all))
 	for i, p := range all {
@@ -118,13 +118,13 @@ func find(all []frame.Part, names []string) (chosen []frame.Part, err error) {
 			}
 		}
 		if wanted {
-			chosen = append(chosen, p)
+			selected = append(selected, p)
 		}
 	}
 	for _, name := range names {
 		if !found[name] {
-			return nil, fmt.Errorf("%q is not a part; there are %s", name, strings.Join(known, ", "))
+			return nil, fmt.Errorf("unknown part %q; use one of %s", name, strings.Join(known, ", "))
 		}
 	}
-	return chosen, nil
+	return selected, nil
 }

@@ -8,10 +8,9 @@ import (
 	"runtime/pprof"
 )
 
-// profile begins the profiles of a part, NAME.cpu and NAME.mem in a folder, and returns
-// what ends them; without a folder it does nothing. They are of this process: what a part
-// runs in processes of its own it has to profile itself.
-func profile(dir, name string) (stop func() error, err error) {
+// startProfile profiles this process into dir/NAME.cpu and dir/NAME.mem until stop is called. It
+// does nothing if dir is empty. Subprocesses must profile themselves.
+func startProfile(dir, name string) (stop func() error, err error) {
 	if dir == "" {
 		return func() error { return nil }, nil
 	}
@@ -27,12 +26,12 @@ func profile(dir, name string) (stop func() error, err error) {
 	}
 	return func() error {
 		pprof.StopCPUProfile()
-		return errors.Join(cpu.Close(), heap(filepath.Join(dir, name+".mem")))
+		return errors.Join(cpu.Close(), writeAllocProfile(filepath.Join(dir, name+".mem")))
 	}, nil
 }
 
-// heap writes what was allocated since the start.
-func heap(path string) error {
+// writeAllocProfile writes all allocations since the process started.
+func writeAllocProfile(path string) error {
 	file, err := os.Create(path) //nolint:gosec // as above
 	if err != nil {
 		return err

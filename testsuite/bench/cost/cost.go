@@ -1,8 +1,6 @@
-// Package cost counts what a fleet costs on a real Temporal server: history events, state
-// transitions and billable actions for each proxy and day, beside a naive twin, and how
-// soon drift and bad health are seen for that. The workflows are those of production with
-// shorter intervals, over a backend in memory. It may import every room. Start reading at
-// Part; day.go is the arithmetic, meter.go counts, seen.go is the part that takes times.
+// Package cost counts the history events, state transitions and billable actions of a steady
+// fleet per proxy and day, and measures how quickly the fleet detects faults. It runs the
+// production workflows on a real Temporal server with an in-memory backend.
 package cost
 
 import (
@@ -26,29 +24,29 @@ import (
 )
 
 const (
-	most = 1000
+	maxSize = 1000
 
-	mostActions, mostEvents = 60, 120 // per proxy-day
-	cheaper                 = 70      // times, than the twin
+	maxActions, maxEvents = 60, 120 // per proxy-day
+	minSavingsFactor      = 70      // relative to the naive workflow
 
-	scheduledRuns = 10 // of each schedule are counted
-	leases        = 2  // of each proxy are counted
-	within        = 15 * time.Minute
+	scheduledRuns = 10 // runs counted per schedule
+	leases        = 2  // watch leases counted per proxy
+	waitTimeout   = 15 * time.Minute
 )
 
-// Part counts a fleet in which nothing happens.
+// Part returns the benchmark of a steady fleet's cost.
 func Part() frame.Part {
 	p := frame.Part{
-		Name: "cost", About: "what a steady fleet costs for each proxy and day, counted on the server, beside a naive twin",
-		Sizes: []int{10, 100, most}, Runs: 1, Open: open,
+		Name: "cost", Description: "Temporal cost per proxy and day, against a naive polling workflow",
+		Sizes: []int{10, 100, maxSize}, Runs: 1, Open: open,
 		Figures: []frame.Figure{
-			{Name: "actions", Unit: perDay, Must: frame.AtMost(mostActions), At: most, Growth: frame.AtMost(0)},
-			{Name: "events", Unit: perDay, Must: frame.AtMost(mostEvents), At: most, Growth: frame.AtMost(0)},
+			{Name: "actions", Unit: perDay, Limit: frame.AtMost(maxActions), AtSize: maxSize, Growth: frame.AtMost(0)},
+			{Name: "events", Unit: perDay, Limit: frame.AtMost(maxEvents), AtSize: maxSize, Growth: frame.AtMost(0)},
 			{Name: "transitions", Unit: perDay, Growth: frame.AtMost(0)},
-			// Beside it what ours takes.
-			{Name: "actions of the twin", Unit: perDay, Must: frame.RatioAtLeast(cheaper), At: most},
-			// Beside it the actions as they are billed.
-			{Name: "actions, the server's counter", Unit: perDay, Must: frame.AtMost(mostActions), At: most},
+			// The "twin" is the naive workflow. Baseline: the fleet's actions.
+			{Name: "actions of the twin", Unit: perDay, Limit: frame.RatioAtLeast(minSavingsFactor), AtSize: maxSize},
+			// Baseline: the actions as billed.
+			{Name: "actions, the server's counter", Unit: perDay, Limit: frame.AtMost(maxActions), AtSize: maxSize},
 		},
 	}
 	for _, name := range sources() {
@@ -60,13 +58,13 @@ func Part() frame.Part {
 
 const perDay = "per proxy-day"
 
-// The sources beside the schedules.
+// Cost sources other than schedules.
 const (
 	sourceWatch  = "watch"
 	sourceNewRun = "new run"
 )
 
-// sources are what costs, in the order in which it is counted.
+// sources lists the cost sources in the order in which they are counted.
 func sources() (names []string) {
 	for _, s := range schedules() {
 		names = append(names, s.ID)
@@ -74,33 +72,33 @@ func sources() (names []string) {
 	return append(names, sourceNewRun, sourceWatch)
 }
 
-// schedules are those of every fleet.
+// schedules returns the schedules that every fleet runs.
 func schedules() []fleet.Schedule {
 	return []fleet.Schedule{fleet.OrphanGC(), fleet.DriftSweep(), fleet.ProviderCheck(), fleet.HealthRound()}
 }
 
-// scene is a fleet of so many proxies, and a worker that can be changed.
-type scene struct {
+// fixture is a running fleet with a replaceable worker.
+type fixture struct {
 	*live.Fleet
 
 	size    int
 	backend *fake.Provider
-	egress  *egress
+	network *network
 	meter   *meter
 	stop    func()
 }
 
-func open(ctx context.Context, size int) (frame.Scene, error) {
-	s, err := newScene(ctx, size)
+func open(ctx context.Context, size int) (frame.Fixture, error) {
+	s, err := newFixture(ctx, size)
 	if err != nil {
-		return frame.Scene{}, err
+		return frame.Fixture{}, err
 	}
-	return frame.Scene{Run: s.run, Close: s.close}, nil
+	return frame.Fixture{Run: s.run, Close: s.close}, nil
 }
 
-// newScene returns once all proxies run and have been found healthy.
-func newScene(ctx context.Context, size int) (s *scene, err error) {
-	s = &scene{
+// newFixture returns once all proxies are running and healthy.
+func newFixture(ctx context.Context, size int) (s *fixture, err error) {
+	s = &fixture{
 		size: size, stop: func() {},
 		backend: fake.New(stage.Provider, fake.WithInstallation(live.Installation)),
 	}
@@ -109,18 +107,18 @@ func newScene(ctx context.Context, size int) (s *scene, err error) {
 			err = errors.Join(err, s.close())
 		}
 	}()
-	if s.egress, err = newEgress(ctx); err != nil {
+	if s.network, err = newNetwork(ctx); err != nil {
 		return s, err
 	}
 	port, err := ports.Take()
 	if err != nil {
 		return s, err
 	}
-	if s.Fleet, err = live.Serve(ctx, "--metrics-port", strconv.Itoa(port)); err != nil {
+	if s.Fleet, err = live.StartServer(ctx, "--metrics-port", strconv.Itoa(port)); err != nil {
 		return s, err
 	}
-	s.meter = &meter{temporal: s.Temporal, port: port, ended: map[string]counts{}}
-	if err := s.work(ctx, proxy.DefaultTiming()); err != nil {
+	s.meter = &meter{temporal: s.Temporal, port: port, closedRuns: map[string]counts{}}
+	if err := s.restartWorker(ctx, proxy.DefaultTiming()); err != nil {
 		return s, err
 	}
 	if err := s.put(ctx); err != nil {
@@ -132,14 +130,13 @@ func newScene(ctx context.Context, size int) (s *scene, err error) {
 	return s, s.probe(ctx)
 }
 
-// put asks for the proxies, and again where a busy machine was too slow to answer. They
-// have a day until they must be healthy: a watch that was begun before they are looks once
-// more when that is over, which is no part of a steady fleet.
-func (s *scene) put(ctx context.Context) error {
+// put creates the proxies, retrying timeouts. The FirstHealthy deadline is a day, because its
+// expiry causes an extra poll that is not part of the steady state.
+func (s *fixture) put(ctx context.Context) error {
 	spec := v1.ProxySpec{
-		Provider: stage.Provider, Port: port3128, Deadlines: v1.Deadlines{FirstHealthy: v1.Duration(day.String())},
+		Provider: stage.Provider, Port: proxyPort, Deadlines: v1.Deadlines{FirstHealthy: v1.Duration(day.String())},
 	}
-	return until(ctx, func(ctx context.Context) (bool, error) {
+	return waitFor(ctx, func(ctx context.Context) (bool, error) {
 		err := s.Put(ctx, 0, s.size, spec)
 		if errors.Is(err, fleet.ErrUnavailable) {
 			return false, nil
@@ -148,19 +145,19 @@ func (s *scene) put(ctx context.Context) error {
 	})
 }
 
-const port3128 = 3128 // nobody listens there: egress dials for all
+const proxyPort = 3128 // never dialled; network redirects every connection
 
-// work puts another worker in the place of the one that works.
-func (s *scene) work(ctx context.Context, t proxy.Timing) (err error) {
+// restartWorker replaces the worker with one that uses t.
+func (s *fixture) restartWorker(ctx context.Context, t proxy.Timing) (err error) {
 	s.stop()
-	s.stop, err = live.Work(ctx, s.Temporal, live.Options{
-		Backends: map[string]providers.Provider{stage.Provider: s.backend}, Timing: t, Health: s.egress.health(),
+	s.stop, err = live.StartWorker(ctx, s.Temporal, live.Options{
+		Backends: map[string]providers.Provider{stage.Provider: s.backend}, Timing: t, Health: s.network.health(),
 	})
 	return err
 }
 
 // probe runs one health round, which every proxy has to pass.
-func (s *scene) probe(ctx context.Context) error {
+func (s *fixture) probe(ctx context.Context) error {
 	var r health.Result
 	if err := s.RunSweep(ctx, fleet.HealthRound(), health.Input{}, &r); err != nil {
 		return err
@@ -171,73 +168,73 @@ func (s *scene) probe(ctx context.Context) error {
 	return nil
 }
 
-func (s *scene) close() error {
+func (s *fixture) close() error {
 	s.stop()
-	var faults []error
+	var errs []error
 	if s.Fleet != nil {
-		faults = append(faults, s.Close())
+		errs = append(errs, s.Close())
 	}
-	if s.egress != nil {
-		faults = append(faults, s.egress.street.Close())
+	if s.network != nil {
+		errs = append(errs, s.network.farm.Close())
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// run counts each source alone, and then the twin.
-func (s *scene) run(ctx context.Context, _ int) (frame.Samples, error) {
-	var found []source
+// run counts each cost source and the naive workflow in isolation.
+func (s *fixture) run(ctx context.Context, _ int) (frame.Samples, error) {
+	var measured []source
 	for _, schedule := range schedules() {
-		one, err := s.countSchedule(ctx, schedule)
+		item, err := s.countSchedule(ctx, schedule)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", schedule.ID, err)
 		}
-		found = append(found, one)
+		measured = append(measured, item)
 	}
-	// Before the proxies look often: the twins are alone with the server.
-	naive, err := s.countTwins(ctx)
+	// Count the baseline before the proxies start polling quickly and add to the counters.
+	naive, err := s.countNaive(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.work(ctx, timing(s.size)); err != nil { // the runs that follow are watched at this pace
+	if err := s.restartWorker(ctx, timing(s.size)); err != nil { // applies to the runs started below
 		return nil, err
 	}
 	for _, count := range []func(context.Context) (source, error){s.countNewRun, s.countWatch} {
-		one, err := count(ctx)
+		item, err := count(ctx)
 		if err != nil {
 			return nil, err
 		}
-		found = append(found, one)
+		measured = append(measured, item)
 	}
-	return samplesOf(found, s.size, naive)
+	return samplesOf(measured, s.size, naive)
 }
 
-// countTwins returns what a proxy-day costs with as many twins as there are proxies, up to
-// some; they share nothing.
-func (s *scene) countTwins(ctx context.Context) (counts, error) {
-	twins := min(s.size, mostTwins)
-	one, err := countTwins(ctx, s.Temporal, s.meter, twins)
+// countNaive returns the naive workflow's cost per proxy-day. The workflows are independent, so
+// maxNaive of them are enough.
+func (s *fixture) countNaive(ctx context.Context) (counts, error) {
+	workflows := min(s.size, maxNaive)
+	item, err := countNaive(ctx, s.Temporal, s.meter, workflows)
 	if err != nil {
 		return counts{}, err
 	}
-	return one.perProxyDay(twins)
+	return item.perProxyDay(workflows)
 }
 
-// samplesOf puts the sources together. It is pure.
-func samplesOf(found []source, proxies int, twin counts) (frame.Samples, error) {
+// samplesOf scales the sources to a proxy-day and sums them.
+func samplesOf(measured []source, proxies int, baseline counts) (frame.Samples, error) {
 	var sum counts
 	out := frame.Samples{}
-	for _, one := range found {
-		c, err := one.perProxyDay(proxies)
+	for _, item := range measured {
+		c, err := item.perProxyDay(proxies)
 		if err != nil {
 			return nil, err
 		}
 		sum = sum.plus(c)
-		out["actions: "+one.name], out["events: "+one.name] = frame.Sample{Value: c.Actions}, frame.Sample{Value: c.Events}
+		out["actions: "+item.name], out["events: "+item.name] = frame.Sample{Value: c.Actions}, frame.Sample{Value: c.Events}
 	}
-	out["actions"] = frame.Sample{Value: sum.Actions, Baseline: twin.Actions}
-	out["events"] = frame.Sample{Value: sum.Events, Baseline: twin.Events}
-	out["transitions"] = frame.Sample{Value: sum.Transitions, Baseline: twin.Transitions}
-	out["actions of the twin"] = frame.Sample{Value: twin.Actions, Baseline: sum.Actions}
+	out["actions"] = frame.Sample{Value: sum.Actions, Baseline: baseline.Actions}
+	out["events"] = frame.Sample{Value: sum.Events, Baseline: baseline.Events}
+	out["transitions"] = frame.Sample{Value: sum.Transitions, Baseline: baseline.Transitions}
+	out["actions of the twin"] = frame.Sample{Value: baseline.Actions, Baseline: sum.Actions}
 	out["actions, the server's counter"] = frame.Sample{Value: sum.Counter, Baseline: sum.Actions}
 	return out, nil
 }

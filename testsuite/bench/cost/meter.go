@@ -23,71 +23,70 @@ import (
 )
 
 const (
-	readAtOnce = 16
-	pageSize   = 1000
-	scheduler  = "TemporalNamespaceDivision = 'TemporalScheduler'"
+	readConcurrency = 16
+	pageSize        = 1000
+	schedulerQuery  = "TemporalNamespaceDivision = 'TemporalScheduler'"
 )
 
-// meter reads what a server has done: every history of its namespace, the schedulers'
-// too, and the counter that the server has of actions.
+// meter reads a namespace's histories, including those of schedulers, and the server's action
+// metric.
 type meter struct {
 	temporal client.Client
-	port     int // of the server's metrics, on this machine
+	port     int // the server's metrics port on loopback
 
-	mu    sync.Mutex
-	ended map[string]counts // by run ID: these do not change any more
+	mu         sync.Mutex
+	closedRuns map[string]counts // cache by run ID
 }
 
-// reading is what a server had done when it was read.
+// reading is a snapshot of the server's cumulative counts.
 type reading struct {
 	counts
-	counter map[string]float64 // actions, by their type
+	counter map[string]float64 // actions by type
 }
 
-// since is what was done between two readings.
+// since returns the difference between two readings.
 func (r reading) since(before reading) reading {
 	out := reading{counts: r.plus(before.times(-1)), counter: map[string]float64{}}
-	for what, n := range r.counter {
-		out.counter[what] = n - before.counter[what]
+	for name, n := range r.counter {
+		out.counter[name] = n - before.counter[name]
 	}
 	return out
 }
 
-// read returns what the server has done so far.
 func (m *meter) read(ctx context.Context) (r reading, err error) {
 	if r.counter, err = m.actions(ctx); err != nil {
 		return r, err
 	}
-	group, within := errgroup.WithContext(ctx)
-	group.SetLimit(readAtOnce)
+	group, groupCtx := errgroup.WithContext(ctx)
+	group.SetLimit(readConcurrency)
 	var mu sync.Mutex
-	for _, query := range []string{"", scheduler} {
+	for _, query := range []string{"", schedulerQuery} {
 		runs, err := m.runs(ctx, query)
 		if err != nil {
 			return r, errors.Join(err, group.Wait())
 		}
 		for _, run := range runs {
 			group.Go(func() error {
-				one, err := m.of(within, run, query == scheduler)
+				item, err := m.countRun(groupCtx, run, query == schedulerQuery)
 				mu.Lock()
 				defer mu.Unlock()
-				r.counts = r.plus(one)
+				r.counts = r.plus(item)
 				return err
 			})
 		}
 	}
 	err = group.Wait()
-	r.Actions += outside(r.counter)
-	r.Counter = all(r.counter)
+	r.Actions += actionsOutsideHistory(r.counter)
+	r.Counter = totalActions(r.counter)
 	return r, err
 }
 
-// settled reads until two readings in a row are the same.
-func (m *meter) settled(ctx context.Context) (reading, error) {
-	const apart = time.Second
+// readStable reads until two consecutive readings are equal.
+func (m *meter) readStable(ctx context.Context) (reading, error) {
+	const interval = time.Second
 	before, err := m.read(ctx)
 	for err == nil {
-		if err = pause(ctx, apart); err != nil {
+		if err = pause(ctx, interval); err != nil {
 			break
 		}
 		var now reading
@@ -99,7 +98,7 @@ func (m *meter) settled(ctx context.Context) (reading, error) {
 	return before, err
 }
 
-// runs are the runs that Visibility finds.
+// runs lists the workflow runs that match a Visibility query.
 func (m *meter) runs(ctx context.Context, query string) (out []*workflow.WorkflowExecutionInfo, err error) {
 	for next, more := []byte(nil), true; more; more = len(next) > 0 {
 		page, err := m.temporal.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{
@@ -113,13 +112,12 @@ func (m *meter) runs(ctx context.Context, query string) (out []*workflow.Workflo
 	return out, nil
 }
 
-// of counts one run.
-func (m *meter) of(ctx context.Context, run *workflow.WorkflowExecutionInfo, scheduler bool) (counts, error) {
+func (m *meter) countRun(ctx context.Context, run *workflow.WorkflowExecutionInfo, scheduler bool) (counts, error) {
 	m.mu.Lock()
-	known, ok := m.ended[run.GetExecution().GetRunId()]
+	cached, ok := m.closedRuns[run.GetExecution().GetRunId()]
 	m.mu.Unlock()
 	if ok {
-		return known, nil
+		return cached, nil
 	}
 	d, err := m.temporal.DescribeWorkflow(ctx, run.GetExecution().GetWorkflowId(), run.GetExecution().GetRunId())
 	if err != nil {
@@ -137,12 +135,12 @@ func (m *meter) of(ctx context.Context, run *workflow.WorkflowExecutionInfo, sch
 	if info.GetStatus() != enums.WORKFLOW_EXECUTION_STATUS_RUNNING {
 		m.mu.Lock()
 		defer m.mu.Unlock()
-		m.ended[run.GetExecution().GetRunId()] = c
+		m.closedRuns[run.GetExecution().GetRunId()] = c
 	}
 	return c, nil
 }
 
-// actions are what the server has counted in the namespace so far, by their type.
+// actions returns the namespace's action metric by action type.
 func (m *meter) actions(ctx context.Context) (map[string]float64, error) {
 	const namespace, counter = "default", "action"
 	address := "http://" + net.JoinHostPort("127.0.0.1", strconv.Itoa(m.port)) + "/metrics"
@@ -165,7 +163,7 @@ func (m *meter) actions(ctx context.Context) (map[string]float64, error) {
 	}
 	out := map[string]float64{}
 	for name, family := range families {
-		if strings.TrimSuffix(name, "_total") != counter { // a later server may add it
+		if strings.TrimSuffix(name, "_total") != counter { // a later server version may add the suffix
 			continue
 		}
 		for _, metric := range family.GetMetric() {
@@ -179,7 +177,7 @@ func (m *meter) actions(ctx context.Context) (map[string]float64, error) {
 		}
 	}
 	if len(out) == 0 {
-		return nil, fmt.Errorf("%s: the server has no counter %q of the namespace %s", address, counter, namespace)
+		return nil, fmt.Errorf("%s: the server has no counter %q for namespace %s", address, counter, namespace)
 	}
 	return out, nil
 }

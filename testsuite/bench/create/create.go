@@ -1,9 +1,6 @@
-// Package create measures how fast a fleet comes and goes: from the PUT of each proxy
-// until all are Running, and from the DELETE until all workflows have closed, over a
-// backend that takes no time. Beside it are bare workflows that have as many activities,
-// memos and search attributes, and plain ones with one activity, on the same server. It
-// may import every room. Start reading at Part; twin.go has the baseline, steps.go what
-// keeps it honest.
+// Package create measures create and delete throughput with an instant backend. The baselines
+// run on the same server: a minimal workflow with as many activities, memo updates and search
+// attribute updates as a proxy, and a plain workflow with one activity.
 package create
 
 import (
@@ -24,118 +21,117 @@ import (
 )
 
 const (
-	most         = 1000
-	enough       = 0.7 // of the bare rate
-	usualClients = 16
-	warmWithin   = 2 * time.Minute
+	maxSize        = 1000
+	minRatio       = 0.7 // of the baseline's rate
+	defaultClients = 16
+	warmUpTimeout  = 2 * time.Minute
 )
 
-// Part makes and deletes so many proxies.
+// Part returns the throughput benchmark by number of proxies.
 func Part() frame.Part {
 	return frame.Part{
-		Name:  "create",
-		About: "PUTs until all are Running, and DELETEs until all are closed, beside bare workflows of as many steps",
-		Sizes: []int{100, 300, most},
-		Open: func(ctx context.Context, size int) (frame.Scene, error) {
-			return open(ctx, crowd{size, usualClients})
+		Name:        "create",
+		Description: "create and delete throughput, against minimal workflows with the same steps",
+		Sizes:       []int{100, 300, maxSize},
+		Open: func(ctx context.Context, size int) (frame.Fixture, error) {
+			return open(ctx, workload{size, defaultClients})
 		},
-		Figures: figures(frame.RatioAtLeast(enough), most),
+		Figures: figures(frame.RatioAtLeast(minRatio), maxSize),
 	}
 }
 
-// Clients makes and deletes proxies with so many clients at once: the size is theirs.
+// Clients returns the throughput benchmark by number of concurrent clients.
 func Clients() frame.Part {
 	return frame.Part{
-		Name: "clients", About: "the same for 300 proxies, by the number of clients that ask at once",
-		Sizes: []int{1, 4, usualClients, 64}, Runs: 3,
-		Open: func(ctx context.Context, size int) (frame.Scene, error) {
-			const things = 300
-			return open(ctx, crowd{things, size})
+		Name: "clients", Description: "create and delete throughput for 300 proxies, by concurrent clients",
+		Sizes: []int{1, 4, defaultClients, 64}, Runs: 3,
+		Open: func(ctx context.Context, size int) (frame.Fixture, error) {
+			const count = 300
+			return open(ctx, workload{count, size})
 		},
-		Figures: figures(frame.Must{}, 0),
+		Figures: figures(frame.Limit{}, 0),
 	}
 }
 
-func figures(must frame.Must, at int) []frame.Figure {
+func figures(limit frame.Limit, atSize int) []frame.Figure {
 	return []frame.Figure{
-		{Name: "rate", Unit: "proxies/s", Must: must, At: at},
-		{Name: "delete rate", Unit: "proxies/s", Must: must, At: at},
+		{Name: "rate", Unit: "proxies/s", Limit: limit, AtSize: atSize},
+		{Name: "delete rate", Unit: "proxies/s", Limit: limit, AtSize: atSize},
 		{Name: "rate, of one activity", Unit: "proxies/s"},
 		{Name: "PUT p99", Unit: "ms"},
 		{Name: "DELETE p99", Unit: "ms"},
-		{Name: ofServer, Unit: "ms of a processor"},
-		{Name: ofDatabase, Unit: "ms of a processor"},
-		{Name: ofUs, Unit: "ms of a processor"},
-		{Name: "delete, " + ofServer, Unit: "ms of a processor"},
-		{Name: "delete, " + ofDatabase, Unit: "ms of a processor"},
-		{Name: "delete, " + ofUs, Unit: "ms of a processor"},
+		{Name: cpuServer, Unit: "ms of a processor"},
+		{Name: cpuDatabase, Unit: "ms of a processor"},
+		{Name: cpuSelf, Unit: "ms of a processor"},
+		{Name: "delete, " + cpuServer, Unit: "ms of a processor"},
+		{Name: "delete, " + cpuDatabase, Unit: "ms of a processor"},
+		{Name: "delete, " + cpuSelf, Unit: "ms of a processor"},
 	}
 }
 
-// scene is a fleet, its twin, and who asks for proxies.
-type scene struct {
-	crowd     crowd
-	fleet     *live.Fleet
-	bare      bare
-	backend   *fake.Provider
-	stopTwin  func()
-	processes processes
-	name      string // of all that this scene makes
+// fixture is a fleet and a baseline worker on one server.
+type fixture struct {
+	workload     workload
+	fleet        *live.Fleet
+	baseline     baselineClient
+	backend      *fake.Provider
+	stopBaseline func()
+	processes    processes
+	name         string // prefix of the namespaces that this fixture uses
 }
 
-func open(ctx context.Context, c crowd) (_ frame.Scene, err error) {
-	s := &scene{
-		crowd: c, name: "b" + strconv.FormatInt(time.Now().UnixMilli(), 36), stopTwin: func() {},
+func open(ctx context.Context, c workload) (_ frame.Fixture, err error) {
+	s := &fixture{
+		workload: c, name: "b" + strconv.FormatInt(time.Now().UnixMilli(), 36), stopBaseline: func() {},
 		backend: fake.New(stage.Provider, fake.WithInstallation(live.Installation)),
 	}
 	s.fleet, s.processes, err = openFleet(ctx, live.Options{
 		Backends: map[string]providers.Provider{stage.Provider: s.backend},
-		Timing:   proxy.DefaultTiming(), Worker: live.AsInProduction(),
+		Timing:   proxy.DefaultTiming(), Worker: live.ProductionOptions(),
 	})
 	if err != nil {
-		return frame.Scene{}, err
+		return frame.Fixture{}, err
 	}
-	s.bare.temporal = s.fleet.Temporal
-	s.stopTwin, err = serveTwin(s.fleet.Temporal, live.AsInProduction())
-	for _, first := range []func(context.Context) error{s.warm, s.compare} {
+	s.baseline.temporal = s.fleet.Temporal
+	s.stopBaseline, err = startBaselineWorker(s.fleet.Temporal, live.ProductionOptions())
+	for _, step := range []func(context.Context) error{s.warmUp, s.checkBaseline} {
 		if err == nil {
-			err = first(ctx)
+			err = step(ctx)
 		}
 	}
 	if err != nil {
-		return frame.Scene{}, errors.Join(err, s.close())
+		return frame.Fixture{}, errors.Join(err, s.close())
 	}
-	return frame.Scene{Run: s.run, Close: s.close}, nil
+	return frame.Fixture{Run: s.run, Close: s.close}, nil
 }
 
-func (s *scene) close() error {
-	s.stopTwin()
+func (s *fixture) close() error {
+	s.stopBaseline()
 	return s.fleet.Close()
 }
 
-// put, remove and prefix are those of bare, for proxies.
-func (s *scene) put(ctx context.Context, of string, n int) error {
+func (s *fixture) put(ctx context.Context, namespace string, n int) error {
 	p := stage.Proxies(1)[0]
-	p.Metadata = v1.Metadata{Namespace: of, Name: live.Name(n), Labels: p.Metadata.Labels}
+	p.Metadata = v1.Metadata{Namespace: namespace, Name: live.Name(n), Labels: p.Metadata.Labels}
 	_, created, err := s.fleet.Apply(ctx, v1.Proxy{Metadata: p.Metadata, Spec: p.Spec}, fleet.Request{ID: "put"})
 	if err == nil && !created {
-		err = fmt.Errorf("proxy %s/%s was there", of, p.Metadata.Name)
+		err = fmt.Errorf("proxy %s/%s already exists", namespace, p.Metadata.Name)
 	}
 	return err
 }
 
-func (s *scene) remove(ctx context.Context, of string, n int) error {
-	_, err := s.fleet.Delete(ctx, of, live.Name(n), "bench", fleet.Request{ID: "delete"})
+func (s *fixture) remove(ctx context.Context, namespace string, n int) error {
+	_, err := s.fleet.Delete(ctx, namespace, live.Name(n), "bench", fleet.Request{ID: "delete"})
 	return err
 }
 
-func (s *scene) prefix(of string) string { return proxy.IDPrefix(of) }
+func (s *fixture) prefix(namespace string) string { return proxy.IDPrefix(namespace) }
 
-// side is one of both.
-type side interface {
-	put(ctx context.Context, of string, n int) error
-	remove(ctx context.Context, of string, n int) error
-	prefix(of string) string
+// target creates and deletes either proxies (fixture) or baseline workflows (baselineClient).
+type target interface {
+	put(ctx context.Context, namespace string, n int) error
+	remove(ctx context.Context, namespace string, n int) error
+	prefix(namespace string) string
 }
 
 func running(prefix string) string {
@@ -147,90 +143,89 @@ func completed(prefix string) string {
 	return fmt.Sprintf("WorkflowId STARTS_WITH '%s' AND ExecutionStatus = 'Completed'", prefix)
 }
 
-// life is what one side takes to come and to go.
-type life struct{ create, remove cost }
+type lifecycleCost struct{ create, remove cost }
 
-func (s *scene) live(ctx context.Context, of string, who side) (l life, err error) {
-	l.create, err = s.measured(ctx, running(who.prefix(of)), func(ctx context.Context, n int) error {
-		return who.put(ctx, of, n)
+func (s *fixture) createAndDelete(ctx context.Context, namespace string, t target) (l lifecycleCost, err error) {
+	l.create, err = s.measure(ctx, running(t.prefix(namespace)), func(ctx context.Context, n int) error {
+		return t.put(ctx, namespace, n)
 	})
 	if err != nil {
 		return l, err
 	}
-	l.remove, err = s.measured(ctx, completed(who.prefix(of)), func(ctx context.Context, n int) error {
-		return who.remove(ctx, of, n)
+	l.remove, err = s.measure(ctx, completed(t.prefix(namespace)), func(ctx context.Context, n int) error {
+		return t.remove(ctx, namespace, n)
 	})
 	return l, err
 }
 
-func (s *scene) run(ctx context.Context, number int) (frame.Samples, error) {
-	of := fmt.Sprintf("%s-%d", s.name, number)
-	var twins, ours life
+func (s *fixture) run(ctx context.Context, iteration int) (frame.Samples, error) {
+	namespace := fmt.Sprintf("%s-%d", s.name, iteration)
+	var baseline, actual lifecycleCost
 	var plain cost
-	err := frame.Turns(number,
-		func() (err error) { twins, err = s.live(ctx, of, s.bare); return err },
-		func() (err error) { ours, err = s.live(ctx, of, s); return err })
+	err := frame.Alternate(iteration,
+		func() (err error) { baseline, err = s.createAndDelete(ctx, namespace, s.baseline); return err },
+		func() (err error) { actual, err = s.createAndDelete(ctx, namespace, s); return err })
 	if err != nil {
 		return nil, err
 	}
-	plain, err = s.measured(ctx, completed(plainPrefix(of)), func(ctx context.Context, n int) error {
-		return s.bare.plainly(ctx, of, n)
+	plain, err = s.measure(ctx, completed(plainPrefix(namespace)), func(ctx context.Context, n int) error {
+		return s.baseline.startPlain(ctx, namespace, n)
 	})
 	if left := len(s.backend.Instances()); err == nil && left > 0 {
 		err = fmt.Errorf("%d instances are left", left)
 	}
-	return samples(ours, twins, plain), err
+	return samples(actual, baseline, plain), err
 }
 
-func samples(ours, twins life, plain cost) frame.Samples {
-	of := func(ours, twin float64) frame.Sample { return frame.Sample{Value: ours, Baseline: twin} }
+func samples(actual, baseline lifecycleCost, plain cost) frame.Samples {
+	sample := func(actual, baseline float64) frame.Sample { return frame.Sample{Value: actual, Baseline: baseline} }
 	all := frame.Samples{
-		"rate": of(ours.create.rate, twins.create.rate), "delete rate": of(ours.remove.rate, twins.remove.rate),
-		"rate, of one activity": of(ours.create.rate, plain.rate),
-		"PUT p99":               of(ours.create.p99, twins.create.p99), "DELETE p99": of(ours.remove.p99, twins.remove.p99),
+		"rate": sample(actual.create.rate, baseline.create.rate), "delete rate": sample(actual.remove.rate, baseline.remove.rate),
+		"rate, of one activity": sample(actual.create.rate, plain.rate),
+		"PUT p99":               sample(actual.create.p99, baseline.create.p99), "DELETE p99": sample(actual.remove.p99, baseline.remove.p99),
 	}
-	for _, who := range []string{ofServer, ofDatabase, ofUs} {
-		all[who] = of(ours.create.cpu[who], twins.create.cpu[who])
-		all["delete, "+who] = of(ours.remove.cpu[who], twins.remove.cpu[who])
+	for _, role := range []string{cpuServer, cpuDatabase, cpuSelf} {
+		all[role] = sample(actual.create.cpu[role], baseline.create.cpu[role])
+		all["delete, "+role] = sample(actual.remove.cpu[role], baseline.remove.cpu[role])
 	}
 	return all
 }
 
-// warm makes twins until so many in a row were made: each part of a server learns by
-// itself of search attributes that are new, and fails until then.
-func (s *scene) warm(ctx context.Context) error {
-	const inARow = 20
-	until := time.Now().Add(warmWithin)
-	for n, well := 0, 0; well < inARow; n++ {
-		err := s.bare.put(ctx, s.name+"-warm", n)
-		if well++; err == nil {
+// warmUp starts baseline workflows until enough succeed in a row. Starts fail until every
+// Temporal service has loaded the new search attributes.
+func (s *fixture) warmUp(ctx context.Context) error {
+	const wantStreak = 20
+	deadline := time.Now().Add(warmUpTimeout)
+	for n, streak := 0, 0; streak < wantStreak; n++ {
+		err := s.baseline.put(ctx, s.name+"-warm", n)
+		if streak++; err == nil {
 			continue
 		}
-		if well = 0; time.Now().After(until) || ctx.Err() != nil {
-			return fmt.Errorf("no %d workflows in a row could be started within %s: %w", inARow, warmWithin, err)
+		if streak = 0; time.Now().After(deadline) || ctx.Err() != nil {
+			return fmt.Errorf("could not start %d workflows in a row within %s: %w", wantStreak, warmUpTimeout, err)
 		}
 	}
 	return nil
 }
 
-// compare lets one of each live, and compares what they did.
-func (s *scene) compare(ctx context.Context) error {
-	of, one := s.name+"-first", *s
-	one.crowd = crowd{1, 1}
-	for _, who := range []side{s.bare, s} {
-		if _, err := one.live(ctx, of, who); err != nil {
+// checkBaseline runs one proxy and one baseline workflow and compares their histories.
+func (s *fixture) checkBaseline(ctx context.Context) error {
+	namespace, single := s.name+"-first", *s
+	single.workload = workload{1, 1}
+	for _, t := range []target{s.baseline, s} {
+		if _, err := single.createAndDelete(ctx, namespace, t); err != nil {
 			return err
 		}
 	}
-	twins, err := live.History(ctx, s.fleet.Temporal, s.bare.id(of, 0), "")
+	baseline, err := live.History(ctx, s.fleet.Temporal, s.baseline.id(namespace, 0), "")
 	if err != nil {
 		return err
 	}
-	ours, err := live.History(ctx, s.fleet.Temporal, proxy.WorkflowID(of, live.Name(0)), "")
+	actual, err := live.History(ctx, s.fleet.Temporal, proxy.WorkflowID(namespace, live.Name(0)), "")
 	if err != nil {
 		return err
 	}
-	twinCreate, twinDelete := stepsOf(twins)
-	create, remove := stepsOf(ours)
-	return errors.Join(check("create", create, twinCreate), check("delete", remove, twinDelete))
+	baselineCreate, baselineDelete := stepsOf(baseline)
+	create, remove := stepsOf(actual)
+	return errors.Join(compareSteps("create", create, baselineCreate), compareSteps("delete", remove, baselineDelete))
 }

@@ -9,20 +9,19 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
 )
 
-// A twin that does no longer as much as a proxy fails here, and not only where somebody
-// measures.
-func TestAFewProxiesAndTheirTwinsComeAndGo(t *testing.T) {
+// This catches an outdated baseline workflow without a full benchmark run.
+func TestPart_RunsAtSmallSize(t *testing.T) {
 	t.Parallel()
-	results, err := frame.Measure(t.Context(), Part(), frame.Choice{Sizes: []int{3}, Runs: 1, Say: io.Discard})
+	results, err := frame.Measure(t.Context(), Part(), frame.Options{Sizes: []int{3}, Runs: 1, Progress: io.Discard})
 	require.NoError(t, err)
 	for _, r := range results {
-		if r.Bench != "create "+ofDatabase && r.Bench != "create delete, "+ofDatabase {
+		if r.Bench != "create "+cpuDatabase && r.Bench != "create delete, "+cpuDatabase {
 			require.Positive(t, float64(r.Baseline), r.Bench)
 		}
 	}
 }
 
-func TestAnExistingServerIsMeasuredOnlyWhereItIsNamed(t *testing.T) {
+func TestOpen_RejectsInvalidProcessList(t *testing.T) {
 	t.Setenv(EnvTemporal, "127.0.0.1:1")
 	t.Setenv(EnvProcesses, "server=x")
 	_, err := Part().Open(t.Context(), 1)

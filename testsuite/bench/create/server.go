@@ -12,84 +12,83 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
 
-// The part measures a server of its own, or the one that these name: an address, a
-// namespace that is there, and the processes whose processor time is told, such as
-// "server=12,13 database=14". What a database started counts, too.
+// These variables select an existing server instead of a temporary one: its address, an existing
+// namespace, and the PIDs whose CPU time is reported, such as "server=12,13 database=14".
 const (
 	EnvTemporal  = "BENCH_TEMPORAL"
 	EnvNamespace = "BENCH_TEMPORAL_NAMESPACE"
 	EnvProcesses = "BENCH_PROCESSES"
 )
 
-// Whose processor time is told.
+// Process roles for CPU accounting.
 const (
-	ofServer   = "server"
-	ofDatabase = "database" // where it is a process of its own
-	ofUs       = "worker and clients"
+	cpuServer   = "server"
+	cpuDatabase = "database" // only if it is a separate process
+	cpuSelf     = "worker and clients"
 )
 
-// processes are process IDs by whose they are.
+// processes maps roles to PIDs.
 type processes map[string][]int
 
 // parseProcesses reads EnvProcesses.
 func parseProcesses(text string) (processes, error) {
 	all := processes{}
-	for word := range strings.FieldsSeq(text) {
-		who, ids, named := strings.Cut(word, "=")
-		if !named || who != ofServer && who != ofDatabase {
-			return nil, fmt.Errorf("%s: %q is not %s=PID,PID or %s=PID", EnvProcesses, word, ofServer, ofDatabase)
+	for token := range strings.FieldsSeq(text) {
+		role, ids, ok := strings.Cut(token, "=")
+		if !ok || role != cpuServer && role != cpuDatabase {
+			return nil, fmt.Errorf("%s: %q is not %s=PID,PID or %s=PID", EnvProcesses, token, cpuServer, cpuDatabase)
 		}
 		for id := range strings.SplitSeq(ids, ",") {
 			pid, err := strconv.Atoi(id)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %q is not a process ID", EnvProcesses, id)
 			}
-			all[who] = append(all[who], pid)
+			all[role] = append(all[role], pid)
 		}
 	}
 	return all, nil
 }
 
-// spent is the processor time of all that were named, since they began. A database has a
-// process for each connection; to look for those is not cheap, where a machine has many.
-func (s *scene) spent() (map[string]time.Duration, error) {
+// cpuTimes returns the cumulative CPU time by role. Scanning for child processes is expensive,
+// so it is done only for the database, which forks per connection.
+func (s *fixture) cpuTimes() (map[string]time.Duration, error) {
 	all := map[string]time.Duration{}
-	for who, pids := range s.processes {
+	for role, pids := range s.processes {
 		for _, pid := range pids {
-			took, err := alone(pid)
-			if who == ofDatabase {
-				took, err = usage.Family(pid)
+			elapsed, err := processCPU(pid)
+			if role == cpuDatabase {
+				elapsed, err = usage.TreeCPU(pid)
 			}
 			if err != nil {
-				return nil, fmt.Errorf("the processor time of %s: %w", who, err)
+				return nil, fmt.Errorf("reading the CPU time of %s: %w", role, err)
 			}
-			all[who] += took
+			all[role] += elapsed
 		}
 	}
 	return all, nil
 }
 
-func alone(pid int) (time.Duration, error) {
+func processCPU(pid int) (time.Duration, error) {
 	u, err := usage.Of(pid)
 	return u.CPU(), err
 }
 
-// open starts a fleet, on a server of its own or on the one that is named.
+// openFleet starts a fleet on the server in EnvTemporal, or on a temporary one.
 func openFleet(ctx context.Context, o live.Options) (*live.Fleet, processes, error) {
-	us := []int{os.Getpid()}
+	self := []int{os.Getpid()}
 	address := os.Getenv(EnvTemporal)
 	if address == "" {
 		f, err := live.Open(ctx, o)
 		if err != nil {
 			return nil, nil, err
 		}
-		return f, processes{ofUs: us, ofServer: {f.Server.PID()}}, nil
+		return f, processes{cpuSelf: self, cpuServer: {f.Server.PID()}}, nil
 	}
-	named, err := parseProcesses(os.Getenv(EnvProcesses))
+	pids, err := parseProcesses(os.Getenv(EnvProcesses))
 	if err != nil {
 		return nil, nil, err
 	}
-	named[ofUs] = us
-	f, err := live.Join(ctx, live.At{Address: address, Namespace: os.Getenv(EnvNamespace)}, o)
-	return f, named, err
+	pids[cpuSelf] = self
+	f, err := live.Join(ctx, live.Endpoint{Address: address, Namespace: os.Getenv(EnvNamespace)}, o)
+	return f, pids, err
 }

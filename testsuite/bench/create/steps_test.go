@@ -9,10 +9,11 @@ import (
 	"go.temporal.io/api/history/v1"
 )
 
-func event(of enums.EventType) *history.HistoryEvent { return &history.HistoryEvent{EventType: of} }
+func event(eventType enums.EventType) *history.HistoryEvent {
+	return &history.HistoryEvent{EventType: eventType}
+}
 
-// setting is a search attribute that was set.
-func setting(name string) *history.HistoryEvent {
+func upsertEvent(name string) *history.HistoryEvent {
 	fields := map[string]*common.Payload{name: {}}
 	return &history.HistoryEvent{
 		EventType: enums.EVENT_TYPE_UPSERT_WORKFLOW_SEARCH_ATTRIBUTES,
@@ -24,36 +25,36 @@ func setting(name string) *history.HistoryEvent {
 	}
 }
 
-func TestTheStepsOfAHistoryAreThoseBeforeTheDeleteAndAfterIt(t *testing.T) {
+func TestStepsOf_SplitsAtDelete(t *testing.T) {
 	t.Parallel()
 	accepted := event(enums.EVENT_TYPE_WORKFLOW_EXECUTION_UPDATE_ACCEPTED)
-	ended := event(enums.EVENT_TYPE_ACTIVITY_TASK_COMPLETED)
+	activityDone := event(enums.EVENT_TYPE_ACTIVITY_TASK_COMPLETED)
 	memo := event(enums.EVENT_TYPE_WORKFLOW_PROPERTIES_MODIFIED)
 	create, remove := stepsOf([]*history.HistoryEvent{
-		event(enums.EVENT_TYPE_WORKFLOW_EXECUTION_STARTED), setting(changeVersions), accepted, memo, setting("ProxyPhase"),
-		event(enums.EVENT_TYPE_ACTIVITY_TASK_SCHEDULED), ended, ended, memo,
-		accepted, memo, ended, event(enums.EVENT_TYPE_ACTIVITY_TASK_CANCELED), setting("ProxyPhase"), setting("ProxyReason"),
+		event(enums.EVENT_TYPE_WORKFLOW_EXECUTION_STARTED), upsertEvent(changeVersions), accepted, memo, upsertEvent("ProxyPhase"),
+		event(enums.EVENT_TYPE_ACTIVITY_TASK_SCHEDULED), activityDone, activityDone, memo,
+		accepted, memo, activityDone, event(enums.EVENT_TYPE_ACTIVITY_TASK_CANCELED), upsertEvent("ProxyPhase"), upsertEvent("ProxyReason"),
 	})
 	require.Equal(t, steps{Activities: 2, Memos: 2, Attributes: 1}, create)
 	require.Equal(t, steps{Activities: 1, Memos: 1, Attributes: 2}, remove)
 }
 
-func TestATwinThatDoesNotDoAsMuchIsNoBaseline(t *testing.T) {
+func TestCompareSteps_RejectsDifferentBaseline(t *testing.T) {
 	t.Parallel()
-	ours := steps{Activities: 2, Memos: 3, Attributes: 3}
-	require.NoError(t, check("create", ours, ours))
-	for name, twin := range map[string]steps{
-		"an activity less": {1, 3, 3}, "a memo more": {2, 4, 3}, "an attribute less": {2, 3, 2},
+	actual := steps{Activities: 2, Memos: 3, Attributes: 3}
+	require.NoError(t, compareSteps("create", actual, actual))
+	for name, baseline := range map[string]steps{
+		"missing activity": {1, 3, 3}, "extra memo": {2, 4, 3}, "missing attribute": {2, 3, 2},
 	} {
-		require.ErrorContains(t, check("create", ours, twin), "bring twin.go up to date", name)
+		require.ErrorContains(t, compareSteps("create", actual, baseline), "update baseline.go", name)
 	}
 }
 
-func TestTheProcessesThatAreNamed(t *testing.T) {
+func TestParseProcesses(t *testing.T) {
 	t.Parallel()
 	got, err := parseProcesses("server=12,13 database=14")
 	require.NoError(t, err)
-	require.Equal(t, processes{ofServer: {12, 13}, ofDatabase: {14}}, got)
+	require.Equal(t, processes{cpuServer: {12, 13}, cpuDatabase: {14}}, got)
 	none, err := parseProcesses("")
 	require.NoError(t, err)
 	require.Empty(t, none)

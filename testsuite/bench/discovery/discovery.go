@@ -1,6 +1,5 @@
-// Package discovery measures what answers discovery: how fast the list is handed out,
-// beside an nginx that serves the same bytes from a file, and what a refresh of the list
-// costs. It may import every room. Start reading at Part; refresh.go is the second one.
+// Package discovery measures the discovery endpoint's throughput against nginx serving the same
+// bytes, and the cost of refreshing its list.
 package discovery
 
 import (
@@ -17,178 +16,179 @@ import (
 )
 
 const (
-	most = 10_000
-	// connections ask at once, each again as soon as it is answered.
+	maxSize = 10_000
+	// connections is the number of closed-loop clients.
 	connections = 8
-	// Each server is asked the same thing for so long, so many times in one run.
-	lasting = 500 * time.Millisecond
-	turns   = 4
-	percent = 99
-	// generator is what asking takes, of this process, while ours answers and while nginx does.
+	// A run alternates between the servers for several turns per request kind.
+	turnDuration = 500 * time.Millisecond
+	turns        = 4
+	percentile   = 99
+	// generator is the figure for the load generator's own CPU use.
 	generator = "generator"
-	// cpu is what a server takes for a request, its refreshes of the list with it. Other work
-	// on the machine changes it little.
+	// cpu is the figure suffix for server CPU time per request, including list refreshes. It is
+	// less sensitive to background load than the request rate.
 	cpu = " cpu per request"
 )
 
-// ask is one kind of request, to both servers.
-type ask struct {
+// requestKind is a request for an API path and the equivalent nginx file.
+type requestKind struct {
 	name, path, file string
-	known            bool // with the ETag of what is there
+	conditional      bool // send If-None-Match with the current ETag
 }
 
-// asks are all kinds.
-var asks = []ask{
+var requestKinds = []requestKind{
 	{"json", "/v1/discovery", "json", false},
 	{"txt", "/v1/discovery?format=txt", "txt", false},
 	{"json 304", "/v1/discovery", "json", true},
 	{"txt 304", "/v1/discovery?format=txt", "txt", true},
 }
 
-// Part asks for the whole list, and for it with the ETag that the client has.
+// Part returns the throughput benchmark for full and conditional requests.
 func Part() frame.Part {
 	p := frame.Part{
-		Name: "discovery", About: "requests a second and their 99th percentile, beside nginx with the same bytes",
-		Sizes: []int{100, 1000, most}, Open: open,
+		Name: "discovery", Description: "request rate and p99 latency, against nginx serving the same bytes",
+		Sizes: []int{100, 1000, maxSize}, Open: open,
 	}
-	for _, a := range asks {
+	for _, kind := range requestKinds {
 		must := frame.RatioAtLeast(0.7)
-		if a.known {
+		if kind.conditional {
 			must = frame.RatioAtLeast(0.4)
 		}
 		p.Figures = append(p.Figures,
-			frame.Figure{Name: a.name, Unit: "1/s", Must: must, At: most}, frame.Figure{Name: a.name + " p99", Unit: "ms"},
-			frame.Figure{Name: a.name + cpu, Unit: "us"})
+			frame.Figure{Name: kind.name, Unit: "1/s", Limit: must, AtSize: maxSize}, frame.Figure{Name: kind.name + " p99", Unit: "ms"},
+			frame.Figure{Name: kind.name + cpu, Unit: "us"})
 	}
 	p.Figures = append(p.Figures, frame.Figure{Name: generator, Unit: "cores"})
 	return p
 }
 
-// scene is both servers.
-type scene struct {
+// fixture holds both servers.
+type fixture struct {
 	nginx *nginx
-	own   *own
-	tags  map[string]string // what each answers with, by address and path
+	api   *apiServer
+	etags map[string]string // by address and path
 }
 
-func open(ctx context.Context, size int) (frame.Scene, error) {
-	own, err := newOwn(ctx, size)
+func open(ctx context.Context, size int) (frame.Fixture, error) {
+	api, err := startAPIServer(ctx, size)
 	if err != nil {
-		return frame.Scene{}, err
+		return frame.Fixture{}, err
 	}
-	s := &scene{own: own, tags: map[string]string{}}
+	s := &fixture{api: api, etags: map[string]string{}}
 	files := map[string][]byte{}
-	for _, a := range asks {
-		if files[a.file], err = s.look(ctx, own.address, a.path); err != nil {
-			return frame.Scene{}, errors.Join(err, s.close())
+	for _, kind := range requestKinds {
+		if files[kind.file], err = s.fetch(ctx, api.address, kind.path); err != nil {
+			return frame.Fixture{}, errors.Join(err, s.close())
 		}
 	}
 	if s.nginx, err = newNginx(ctx, files); err != nil {
-		return frame.Scene{}, errors.Join(err, s.close())
+		return frame.Fixture{}, errors.Join(err, s.close())
 	}
-	for _, a := range asks {
-		body, err := s.look(ctx, s.nginx.address, "/"+a.file)
-		if err == nil && len(body) != len(files[a.file]) {
-			err = fmt.Errorf("nginx serves %d bytes of %s, and not %d", len(body), a.file, len(files[a.file]))
+	for _, kind := range requestKinds {
+		body, err := s.fetch(ctx, s.nginx.address, "/"+kind.file)
+		if err == nil && len(body) != len(files[kind.file]) {
+			err = fmt.Errorf("nginx serves %d bytes of %s, want %d", len(body), kind.file, len(files[kind.file]))
 		}
 		if err != nil {
-			return frame.Scene{}, errors.Join(err, s.close())
+			return frame.Fixture{}, errors.Join(err, s.close())
 		}
 	}
-	return frame.Scene{Run: s.run, Close: s.close}, nil
+	return frame.Fixture{Run: s.run, Close: s.close}, nil
 }
 
-func (s *scene) close() error {
+func (s *fixture) close() error {
 	var err error
 	if s.nginx != nil {
 		err = s.nginx.close()
 	}
-	return errors.Join(err, s.own.close())
+	return errors.Join(err, s.api.close())
 }
 
-// look fetches a body, and keeps its ETag.
-func (s *scene) look(ctx context.Context, address, path string) ([]byte, error) {
+// fetch returns a response body and stores its ETag.
+func (s *fixture) fetch(ctx context.Context, address, path string) ([]byte, error) {
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+path, nil)
 	if err != nil {
 		return nil, err
 	}
-	answer, err := http.DefaultClient.Do(r)
+	resp, err := http.DefaultClient.Do(r)
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = answer.Body.Close() }()
-	body, err := io.ReadAll(answer.Body)
-	if answer.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("GET http://%s%s: %s: %.200s", address, path, answer.Status, body)
+	defer func() { _ = resp.Body.Close() }()
+	body, err := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("GET http://%s%s: %s: %.200s", address, path, resp.Status, body)
 	}
-	s.tags[address+path] = answer.Header.Get("ETag")
+	s.etags[address+path] = resp.Header.Get("ETag")
 	return body, err
 }
 
-func (s *scene) run(ctx context.Context, _ int) (frame.Samples, error) {
+func (s *fixture) run(ctx context.Context, _ int) (frame.Samples, error) {
 	samples := frame.Samples{}
-	var nginx, own series // of all kinds, for what the generator itself takes
-	for _, a := range asks {
+	var nginx, api series // totals for the generator figure
+	for _, kind := range requestKinds {
 		var base, value series
 		for turn := range turns {
-			err := frame.Turns(turn,
-				func() error { return base.add(ctx, s.load(a, s.nginx.address, "/"+a.file), s.nginx.spent) },
-				func() error { return value.add(ctx, s.load(a, s.own.address, a.path), s.own.spent) })
+			err := frame.Alternate(turn,
+				func() error { return base.add(ctx, s.load(kind, s.nginx.address, "/"+kind.file), s.nginx.cpuTime) },
+				func() error { return value.add(ctx, s.load(kind, s.api.address, kind.path), s.api.cpuTime) })
 			if err != nil {
 				return nil, err
 			}
 		}
-		samples[a.name] = frame.Sample{Value: value.rate(), Baseline: base.rate()}
-		samples[a.name+" p99"] = frame.Sample{Value: value.p99(), Baseline: base.p99()}
-		samples[a.name+cpu] = frame.Sample{Value: value.each(), Baseline: base.each()}
-		nginx.took, nginx.cores = nginx.took+base.took, nginx.cores+base.cores
-		own.took, own.cores = own.took+value.took, own.cores+value.cores
+		samples[kind.name] = frame.Sample{Value: value.rate(), Baseline: base.rate()}
+		samples[kind.name+" p99"] = frame.Sample{Value: value.p99(), Baseline: base.p99()}
+		samples[kind.name+cpu] = frame.Sample{Value: value.cpuPerRequest(), Baseline: base.cpuPerRequest()}
+		nginx.elapsed, nginx.generatorCPU = nginx.elapsed+base.elapsed, nginx.generatorCPU+base.generatorCPU
+		api.elapsed, api.generatorCPU = api.elapsed+value.elapsed, api.generatorCPU+value.generatorCPU
 	}
-	samples[generator] = frame.Sample{Value: own.cores / own.took, Baseline: nginx.cores / nginx.took}
+	samples[generator] = frame.Sample{Value: api.generatorCPU / api.elapsed, Baseline: nginx.generatorCPU / nginx.elapsed}
 	return samples, nil
 }
 
-// load is what one server is asked.
-func (s *scene) load(a ask, address, path string) load.Load {
-	l := load.Load{Address: address, Path: path, Want: http.StatusOK, Connections: connections, For: lasting}
-	if a.known {
-		l.Want, l.Header = http.StatusNotModified, "If-None-Match: "+s.tags[address+path]+"\r\n"
+// load returns the load for one turn.
+func (s *fixture) load(kind requestKind, address, path string) load.Load {
+	l := load.Load{Address: address, Path: path, WantStatus: http.StatusOK, Connections: connections, Duration: turnDuration}
+	if kind.conditional {
+		l.WantStatus, l.Header = http.StatusNotModified, "If-None-Match: "+s.etags[address+path]+"\r\n"
 	}
 	return l
 }
 
-// series is what some turns of one load came to.
+// series accumulates the turns of one load.
 type series struct {
-	times       []float64 // of each request, in seconds
-	took, cores float64   // seconds: of all turns, and of the processors that the generator took
-	server      time.Duration
+	latencies             []float64 // seconds
+	elapsed, generatorCPU float64   // seconds
+	serverCPU             time.Duration
 }
 
-func (s *series) add(ctx context.Context, l load.Load, server func() (time.Duration, error)) error {
-	before := spent()
-	begun, err := server()
+func (s *series) add(ctx context.Context, l load.Load, serverCPU func() (time.Duration, error)) error {
+	before := selfCPUSeconds()
+	cpuBefore, err := serverCPU()
 	if err != nil {
 		return err
 	}
 	o, err := l.Run(ctx)
-	s.times, s.took, s.cores = append(s.times, o.Times...), s.took+o.Took, s.cores+spent()-before
-	ended, fault := server()
-	s.server += ended - begun
-	return errors.Join(err, fault)
+	s.latencies, s.elapsed, s.generatorCPU = append(s.latencies, o.Latencies...), s.elapsed+o.Elapsed, s.generatorCPU+selfCPUSeconds()-before
+	cpuAfter, cpuErr := serverCPU()
+	s.serverCPU += cpuAfter - cpuBefore
+	return errors.Join(err, cpuErr)
 }
 
-// each is what the server took for a request, in microseconds.
-func (s *series) each() float64 { return float64(s.server.Microseconds()) / float64(len(s.times)) }
+// cpuPerRequest is in microseconds.
+func (s *series) cpuPerRequest() float64 {
+	return float64(s.serverCPU.Microseconds()) / float64(len(s.latencies))
+}
 
-func (s *series) rate() float64 { return float64(len(s.times)) / s.took }
+func (s *series) rate() float64 { return float64(len(s.latencies)) / s.elapsed }
 
 // p99 is in milliseconds.
 func (s *series) p99() float64 {
-	return frame.Percentile(s.times, percent) * float64(time.Second/time.Millisecond)
+	return frame.Percentile(s.latencies, percentile) * float64(time.Second/time.Millisecond)
 }
 
-// spent are the seconds of processors that this process has used.
-func spent() float64 {
+// selfCPUSeconds returns the CPU time used by this process.
+func selfCPUSeconds() float64 {
 	var used syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {
 		return 0

@@ -16,8 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
 
-// conf is Debian's own, but without a log of requests, which ours does not write either,
-// and with connections that stay open as long as they are used.
+// conf is Debian's default, with unlimited keep-alive and no access log to match the API.
 const conf = `daemon off;
 pid %[1]s/nginx.pid;
 worker_processes auto;
@@ -41,8 +40,8 @@ http {
 `
 
 const (
-	upWithin  = 10 * time.Second
-	lookEvery = 20 * time.Millisecond
+	startTimeout = 10 * time.Second
+	pollInterval = 20 * time.Millisecond
 )
 
 // nginx is the baseline: it serves files of the same bytes.
@@ -52,10 +51,9 @@ type nginx struct {
 	cmd     *exec.Cmd
 }
 
-// newNginx serves some files, by name. It takes nothing from the system's own nginx, and
-// does not disturb it.
+// newNginx starts a private nginx that serves files. It does not touch the system's instance.
 func newNginx(ctx context.Context, files map[string][]byte) (n *nginx, err error) {
-	program, err := lookNginx()
+	program, err := findNginx()
 	if err != nil {
 		return nil, err
 	}
@@ -81,10 +79,10 @@ func newNginx(ctx context.Context, files map[string][]byte) (n *nginx, err error
 	if err := n.cmd.Start(); err != nil {
 		return n, err
 	}
-	return n, up(ctx, n.address)
+	return n, waitListening(ctx, n.address)
 }
 
-func lookNginx() (string, error) {
+func findNginx() (string, error) {
 	for _, name := range []string{"nginx", "/usr/sbin/nginx"} {
 		if path, err := exec.LookPath(name); err == nil {
 			return path, nil
@@ -94,23 +92,22 @@ func lookNginx() (string, error) {
 		"on Debian: apt-get install -y --no-install-recommends nginx")
 }
 
-// write makes the folder readable for the user that the workers of nginx become.
+// write creates the configuration and files, readable by nginx's unprivileged workers.
 func (n *nginx) write(port int, files map[string][]byte) error {
 	const folder, file = 0o755, 0o644
-	faults := []error{
+	errs := []error{
 		os.Chmod(n.dir, folder),
 		os.Mkdir(filepath.Join(n.dir, "files"), folder),
 		os.WriteFile(filepath.Join(n.dir, "conf"), fmt.Appendf(nil, conf, n.dir, port), file),
 	}
 	for name, content := range files {
-		faults = append(faults, os.WriteFile(filepath.Join(n.dir, "files", name), content, file))
+		errs = append(errs, os.WriteFile(filepath.Join(n.dir, "files", name), content, file))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
-// up waits until somebody listens.
-func up(ctx context.Context, address string) error {
-	ctx, cancel := context.WithTimeout(ctx, upWithin)
+func waitListening(ctx context.Context, address string) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
@@ -118,15 +115,15 @@ func up(ctx context.Context, address string) error {
 			return conn.Close()
 		}
 		select {
-		case <-time.After(lookEvery):
+		case <-time.After(pollInterval):
 		case <-ctx.Done():
 			return fmt.Errorf("waiting for %s: %w", address, err)
 		}
 	}
 }
 
-// spent is the processor time of its workers.
-func (n *nginx) spent() (sum time.Duration, err error) {
+// cpuTime returns the total CPU time of the nginx workers.
+func (n *nginx) cpuTime() (sum time.Duration, err error) {
 	master := strconv.Itoa(n.cmd.Process.Pid)
 	workers, err := os.ReadFile(filepath.Join("/proc", master, "task", master, "children")) //nolint:gosec // of /proc
 	if err != nil {

@@ -19,132 +19,131 @@ import (
 )
 
 const (
-	// period is between two refreshes, as the server counts it.
+	// period is the server's refresh interval.
 	period = 5 * time.Second
-	// repeats are the refreshes of a run after which memory must be as before.
-	repeats       = 2
-	refreshWithin = time.Minute
-	// changedOf are so many proxies of which one changes between two refreshes.
-	changedOf = 100
-	seconds   = 1.0
+	// repeats is the number of extra refreshes before retained memory is measured.
+	repeats        = 2
+	refreshTimeout = time.Minute
+	// changeOneIn is the share of proxies that change between refreshes.
+	changeOneIn       = 100
+	maxRefreshSeconds = 1.0
 )
 
-// Refresh lets the list be refreshed from a real Temporal server.
+// Refresh returns the benchmark of a list refresh from a real Temporal server.
 func Refresh() frame.Part {
 	return frame.Part{
 		Name: "discovery-refresh",
-		About: "a refresh of the list from Temporal while one of a hundred proxies has changed since the last, " +
-			"until it is there as JSON and as text",
-		Sizes: []int{100, 1000, most}, Open: openRefresh,
+		Description: "time to refresh the list from Temporal after 1% of the proxies changed, " +
+			"including JSON and text rendering",
+		Sizes: []int{100, 1000, maxSize}, Open: openRefresh,
 		Figures: []frame.Figure{
-			// Beside it the pages of a listing of everything, read and thrown away.
-			{Name: "time", Unit: "s", Must: frame.AtMost(seconds), At: most},
-			// The first of a process, and where a worker is older, beside the same.
+			// Baseline: reading and discarding a full Visibility listing.
+			{Name: "time", Unit: "s", Limit: frame.AtMost(maxRefreshSeconds), AtSize: maxSize},
+			// A full scan, as at startup or with older workers. Same baseline.
 			{Name: "full", Unit: "s"},
 			{Name: "allocated", Unit: "B"},
-			// Beside it what was held before the first refresh of the run.
-			{Name: "held", Unit: "B", Must: frame.RatioAtMost(1.1), At: most},
+			// Baseline: the live heap before the run.
+			{Name: "held", Unit: "B", Limit: frame.RatioAtMost(1.1), AtSize: maxSize},
 		},
 	}
 }
 
-// refreshing is a server whose time is in our hand.
-type refreshing struct {
-	stage    *stage.Stage
-	changing *stage.Changing
-	size     int
-	clock    *clock
-	server   *server.Server
-	stop     func() error
-	last     time.Time // when one was measured
+// refreshFixture is an API server with a manually advanced clock.
+type refreshFixture struct {
+	stubs   *stage.Server
+	mutable *stage.Mutable
+	size    int
+	clock   *clock
+	server  *server.Server
+	stop    func() error
+	last    time.Time // start of the last measured refresh
 }
 
-func openRefresh(ctx context.Context, size int) (frame.Scene, error) {
+func openRefresh(ctx context.Context, size int) (frame.Fixture, error) {
 	proxies := stage.Proxies(size)
-	s, err := stage.Open(ctx, proxies[size/changedOf:])
+	s, err := stage.Open(ctx, proxies[size/changeOneIn:])
 	if err != nil {
-		return frame.Scene{}, err
+		return frame.Fixture{}, err
 	}
-	r := &refreshing{stage: s, size: size, clock: &clock{}, stop: func() error { return nil }}
-	if err := r.begin(ctx, proxies[:size/changedOf]); err != nil {
-		return frame.Scene{}, errors.Join(err, r.close())
+	r := &refreshFixture{stubs: s, size: size, clock: &clock{}, stop: func() error { return nil }}
+	if err := r.start(ctx, proxies[:size/changeOneIn]); err != nil {
+		return frame.Fixture{}, errors.Join(err, r.close())
 	}
-	return frame.Scene{Run: r.run, Close: r.close}, nil
+	return frame.Fixture{Run: r.run, Close: r.close}, nil
 }
 
-// begin adds the proxies that change, waits until what was started is of before, and
-// starts the server.
-func (r *refreshing) begin(ctx context.Context, proxies []v1.Proxy) (err error) {
-	if r.changing, err = r.stage.Change(ctx, proxies); err != nil {
+// start adds the mutable proxies, waits out the lookback window and starts the server.
+func (r *refreshFixture) start(ctx context.Context, proxies []v1.Proxy) (err error) {
+	if r.mutable, err = r.stubs.AddMutable(ctx, proxies); err != nil {
 		return err
 	}
-	if err := r.stage.Shown(ctx, r.size); err != nil {
+	if err := r.stubs.WaitVisible(ctx, r.size); err != nil {
 		return err
 	}
-	if err := pause(ctx, stage.Settled); err != nil {
+	if err := pause(ctx, stage.Lookback); err != nil {
 		return err
 	}
-	if err := r.changing.Round(ctx); err != nil {
+	if err := r.mutable.CompleteWorkflow(ctx); err != nil {
 		return err
 	}
-	r.server = server.New(r.stage.Fleet, server.Options{Clock: r.clock}) //nolint:contextcheck // every request has its own
+	r.server = server.New(r.stubs.Fleet, server.Options{Clock: r.clock}) //nolint:contextcheck // every request has its own
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
-	within, cancel := context.WithCancel(ctx)
-	ended := make(chan error, 1)
-	go func() { ended <- r.server.Run(within, l) }()
-	r.stop = func() error { cancel(); return <-ended }
-	return r.fresh(ctx)
+	serverCtx, cancel := context.WithCancel(ctx)
+	done := make(chan error, 1)
+	go func() { done <- r.server.Run(serverCtx, l) }()
+	r.stop = func() error { cancel(); return <-done }
+	return r.waitFresh(ctx)
 }
 
-func (r *refreshing) close() error {
+func (r *refreshFixture) close() error {
 	err := r.stop()
-	if r.changing != nil {
-		r.changing.Close()
+	if r.mutable != nil {
+		r.mutable.Close()
 	}
-	return errors.Join(err, r.stage.Close())
+	return errors.Join(err, r.stubs.Close())
 }
 
-func (r *refreshing) run(ctx context.Context, number int) (frame.Samples, error) {
-	var took, full, allocated, held frame.Sample
-	held.Baseline = stage.Held()
-	err := frame.Turns(number, func() error {
-		begun := time.Now()
-		n, err := r.stage.List(ctx)
-		took.Baseline = time.Since(begun).Seconds()
+func (r *refreshFixture) run(ctx context.Context, iteration int) (frame.Samples, error) {
+	var elapsed, full, allocated, retained frame.Sample
+	retained.Baseline = stage.LiveHeap()
+	err := frame.Alternate(iteration, func() error {
+		start := time.Now()
+		n, err := r.stubs.List(ctx)
+		elapsed.Baseline = time.Since(start).Seconds()
 		if err == nil && n != r.size {
-			err = fmt.Errorf("%d proxies are listed, and not %d", n, r.size)
+			err = fmt.Errorf("listed %d proxies, want %d", n, r.size)
 		}
 		return err
-	}, func() error { return r.measure(ctx, &took, &allocated) })
+	}, func() error { return r.measure(ctx, &elapsed, &allocated) })
 	for range repeats {
-		err = errors.Join(err, r.changing.Again(ctx), r.refresh(ctx))
+		err = errors.Join(err, r.mutable.Update(ctx), r.refresh(ctx))
 	}
-	held.Value = stage.Held()
-	begun := time.Now()
-	living, listed := fleet.New(r.stage.Temporal, stage.Installation).Follow(ctx)
-	full = frame.Sample{Value: time.Since(begun).Seconds(), Baseline: took.Baseline}
-	if err = errors.Join(err, listed); err == nil && len(living.Proxies) != r.size {
-		err = fmt.Errorf("%d proxies are known, and not %d", len(living.Proxies), r.size)
+	retained.Value = stage.LiveHeap()
+	start := time.Now()
+	view, listErr := fleet.New(r.stubs.Temporal, stage.Installation).Follow(ctx)
+	full = frame.Sample{Value: time.Since(start).Seconds(), Baseline: elapsed.Baseline}
+	if err = errors.Join(err, listErr); err == nil && len(view.Proxies) != r.size {
+		err = fmt.Errorf("the full scan found %d proxies, want %d", len(view.Proxies), r.size)
 	}
-	return frame.Samples{"time": took, "full": full, "allocated": allocated, "held": held}, err
+	return frame.Samples{"time": elapsed, "full": full, "allocated": allocated, "held": retained}, err
 }
 
-// measure lets one of a hundred change and refreshes, a period after the last time: so it
-// looks for what was missed, too, as one of the server's own does.
-func (r *refreshing) measure(ctx context.Context, took, allocated *frame.Sample) error {
-	err := r.changing.Again(ctx)
+// measure changes the mutable proxies and times one refresh. It waits a real period after the
+// previous one, so that the refresh includes the scan for missed changes, as in production.
+func (r *refreshFixture) measure(ctx context.Context, elapsed, allocated *frame.Sample) error {
+	err := r.mutable.Update(ctx)
 	if err = errors.Join(err, pause(ctx, period-time.Since(r.last))); err != nil {
 		return err
 	}
-	before, begun := stage.Allocated(), time.Now()
-	r.last = begun
+	before, start := stage.Allocated(), time.Now()
+	r.last = start
 	if err := r.refresh(ctx); err != nil {
 		return err
 	}
-	took.Value, allocated.Value = time.Since(begun).Seconds(), stage.Allocated()-before
+	elapsed.Value, allocated.Value = time.Since(start).Seconds(), stage.Allocated()-before
 	return nil
 }
 
@@ -158,56 +157,56 @@ func pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// refresh lets one happen.
-func (r *refreshing) refresh(ctx context.Context) error {
-	r.clock.pass(period)
-	return r.fresh(ctx)
+// refresh triggers a refresh and waits for it.
+func (r *refreshFixture) refresh(ctx context.Context) error {
+	r.clock.advance(period)
+	return r.waitFresh(ctx)
 }
 
-// fresh waits until there is a list that was asked for since, in both formats. The one
-// before it is older by a period.
-func (r *refreshing) fresh(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, refreshWithin)
+// waitFresh waits until the new list is served in both formats. The Age header distinguishes it
+// from the previous list, which is a period older.
+func (r *refreshFixture) waitFresh(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout)
 	defer cancel()
 	for since := time.Now(); ; {
-		answer := r.get(ctx, "?format=txt")
-		age, err := strconv.Atoi(answer.Header().Get("Age"))
-		if answer.Code == http.StatusOK && err == nil && age <= int(time.Since(since).Seconds()) {
-			if answer = r.get(ctx, ""); answer.Code != http.StatusOK {
-				return fmt.Errorf("GET /v1/discovery: %d: %.200s", answer.Code, answer.Body)
+		resp := r.get(ctx, "?format=txt")
+		age, err := strconv.Atoi(resp.Header().Get("Age"))
+		if resp.Code == http.StatusOK && err == nil && age <= int(time.Since(since).Seconds()) {
+			if resp = r.get(ctx, ""); resp.Code != http.StatusOK {
+				return fmt.Errorf("GET /v1/discovery: %d: %.200s", resp.Code, resp.Body)
 			}
 			return nil
 		}
 		select {
 		case <-time.After(time.Millisecond):
 		case <-ctx.Done():
-			return fmt.Errorf("waiting for a refresh: %w; %d: %.200s", ctx.Err(), answer.Code, answer.Body)
+			return fmt.Errorf("waiting for a refresh: %w; %d: %.200s", ctx.Err(), resp.Code, resp.Body)
 		}
 	}
 }
 
-func (r *refreshing) get(ctx context.Context, query string) *httptest.ResponseRecorder {
-	answer := httptest.NewRecorder()
-	question := httptest.NewRequestWithContext(ctx, http.MethodGet, "http://127.0.0.1/v1/discovery"+query, nil)
-	r.server.Handler().ServeHTTP(answer, question)
-	return answer
+func (r *refreshFixture) get(ctx context.Context, query string) *httptest.ResponseRecorder {
+	resp := httptest.NewRecorder()
+	req := httptest.NewRequestWithContext(ctx, http.MethodGet, "http://127.0.0.1/v1/discovery"+query, nil)
+	r.server.Handler().ServeHTTP(resp, req)
+	return resp
 }
 
-// clock is ahead by as much as it is told to, and ticks only then.
+// clock is real time plus an offset. Its tickers fire only on advance.
 type clock struct {
 	mu      sync.Mutex
-	ahead   time.Duration
+	offset  time.Duration
 	tickers []chan time.Time
 }
 
-// Now is later than it is.
+// Now returns the current time plus the offset.
 func (c *clock) Now() time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return time.Now().Add(c.ahead)
+	return time.Now().Add(c.offset)
 }
 
-// Ticker ticks when time passes.
+// Ticker returns a ticker that fires on each advance.
 func (c *clock) Ticker(time.Duration) (ticks <-chan time.Time, stop func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -216,13 +215,13 @@ func (c *clock) Ticker(time.Duration) (ticks <-chan time.Time, stop func()) {
 	return ticker, func() {}
 }
 
-func (c *clock) pass(d time.Duration) {
+func (c *clock) advance(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.ahead += d
+	c.offset += d
 	for _, ticker := range c.tickers {
 		select {
-		case ticker <- time.Now().Add(c.ahead):
+		case ticker <- time.Now().Add(c.offset):
 		default:
 		}
 	}

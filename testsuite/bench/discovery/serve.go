@@ -22,42 +22,41 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/stage"
 )
 
-// Serve is the argument with which the command is the server of the part discovery.
-const Serve = "serve-discovery"
+// ServeCommand is the subcommand that runs ServeMain.
+const ServeCommand = "serve-discovery"
 
-// ServeMain serves the API over so many proxies until ctx ends or its input does. Its
-// first line is the address.
+// ServeMain prints its listen address and serves the API until ctx is done or stdin closes.
 func ServeMain(ctx context.Context, args []string, out io.Writer) error {
-	flags := flag.NewFlagSet(Serve, flag.ContinueOnError)
-	size := flags.Int("size", 0, "how many proxies there are")
-	profile := flags.String("profile", "", "the file for the profile of the processor")
+	flags := flag.NewFlagSet(ServeCommand, flag.ContinueOnError)
+	size := flags.Int("size", 0, "number of proxies")
+	profile := flags.String("profile", "", "CPU profile file")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
-	stop, err := profiling(*profile)
+	stop, err := startProfile(*profile)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	go func() { _, _ = io.Copy(io.Discard, os.Stdin); cancel() }() // it ends with its parent
+	go func() { _, _ = io.Copy(io.Discard, os.Stdin); cancel() }() // exit with the parent
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
-	memos, err := memosOf(stage.Proxies(*size))
+	source, err := newMemoFleet(stage.Proxies(*size))
 	if err != nil {
 		return err
 	}
-	// As the worker composes it: debug lines are not written.
+	// Log at info level, as the worker does.
 	log := telemetry.NewLogger(io.Discard, slog.LevelInfo, false)
 	options := server.Options{Logger: log, Metrics: prometheus.NewRegistry()}
-	s := server.New(memos, options) //nolint:contextcheck // every request has its own
+	s := server.New(source, options) //nolint:contextcheck // every request has its own
 	_, _ = fmt.Fprintln(out, l.Addr())
 	return errors.Join(s.Run(ctx, l), stop())
 }
 
-func profiling(path string) (stop func() error, err error) {
+func startProfile(path string) (stop func() error, err error) {
 	if path == "" {
 		return func() error { return nil }, nil
 	}
@@ -68,21 +67,21 @@ func profiling(path string) (stop func() error, err error) {
 	return func() error { pprof.StopCPUProfile(); return file.Close() }, pprof.StartCPUProfile(file)
 }
 
-// oneIn of so many proxies changes between two lists: far more than do in a fleet at rest,
-// where a list would need nothing at all.
+// oneIn is the share of proxies that change between refreshes. An idle fleet would need no
+// rendering at all, so this is pessimistic.
 const oneIn = 100
 
-// memos is a fleet that only lists: proxies as Visibility has them. Those that have changed
-// are decoded, as a client that follows a fleet does.
-type memos struct {
+// memoFleet is a read-only fleet of encoded proxies. Like the real client, it decodes those that
+// have changed.
+type memoFleet struct {
 	server.Fleet
 	raw      [][]byte
-	now      []*v1.Proxy
+	decoded  []*v1.Proxy
 	revision int64
 }
 
-func memosOf(proxies []v1.Proxy) (*memos, error) {
-	m := &memos{now: make([]*v1.Proxy, len(proxies))}
+func newMemoFleet(proxies []v1.Proxy) (*memoFleet, error) {
+	m := &memoFleet{decoded: make([]*v1.Proxy, len(proxies))}
 	for i, p := range proxies {
 		raw, err := json.Marshal(p)
 		if err != nil {
@@ -96,24 +95,24 @@ func memosOf(proxies []v1.Proxy) (*memos, error) {
 	return m, nil
 }
 
-func (m *memos) decode(i int) error {
-	m.now[i] = new(v1.Proxy) // the last list keeps its own
-	return json.Unmarshal(m.raw[i], m.now[i])
+func (m *memoFleet) decode(i int) error {
+	m.decoded[i] = new(v1.Proxy) // the previous list still uses the old value
+	return json.Unmarshal(m.raw[i], m.decoded[i])
 }
 
-// Follow decodes the next ones in turn. It is called by one at a time.
-func (m *memos) Follow(context.Context) (fleet.Living, error) {
+// Follow decodes the next share of proxies. It is not safe for concurrent use.
+func (m *memoFleet) Follow(context.Context) (fleet.Living, error) {
 	m.revision++
 	for i := int(m.revision) % oneIn; i < len(m.raw); i += oneIn {
 		if err := m.decode(i); err != nil {
 			return fleet.Living{}, err
 		}
 	}
-	return fleet.Living{Revision: m.revision, Proxies: slices.Clone(m.now)}, nil
+	return fleet.Living{Revision: m.revision, Proxies: slices.Clone(m.decoded)}, nil
 }
 
-// Bans has none.
-func (*memos) Bans(context.Context, int64) (fleet.Bans, error) { return fleet.Bans{}, nil }
+// Bans returns an empty list.
+func (*memoFleet) Bans(context.Context, int64) (fleet.Bans, error) { return fleet.Bans{}, nil }
 
-// SendFeedback is never called: nobody reports.
-func (*memos) SendFeedback(context.Context, fleet.FeedbackBatch) error { return nil }
+// SendFeedback does nothing.
+func (*memoFleet) SendFeedback(context.Context, fleet.FeedbackBatch) error { return nil }

@@ -9,12 +9,12 @@ import (
 	"text/tabwriter"
 )
 
-// Number is one that may not be known, which JSON writes as null.
+// Number is a float64 that is encoded as JSON null if it is NaN or infinite.
 type Number float64
 
-// MarshalJSON writes at most six digits: no clock here is better.
+// MarshalJSON rounds to six significant digits, which exceeds the precision of any measurement.
 func (n Number) MarshalJSON() ([]byte, error) {
-	if !n.known() {
+	if !n.finite() {
 		return []byte("null"), nil
 	}
 	short, err := strconv.ParseFloat(n.text(), 64)
@@ -24,16 +24,16 @@ func (n Number) MarshalJSON() ([]byte, error) {
 	return json.Marshal(short)
 }
 
-func (n Number) known() bool { return !math.IsNaN(float64(n)) && !math.IsInf(float64(n), 0) }
+func (n Number) finite() bool { return !math.IsNaN(float64(n)) && !math.IsInf(float64(n), 0) }
 
 const digits = 6
 
 func (n Number) text() string { return strconv.FormatFloat(float64(n), 'g', digits, 64) }
 
-// String is for people, who see three or four digits of it.
+// String rounds the number for the table.
 func (n Number) String() string {
 	switch v := math.Abs(float64(n)); {
-	case !n.known():
+	case !n.finite():
 		return "–"
 	case v == 0 || v >= 1000:
 		return strconv.FormatFloat(float64(n), 'f', 0, 64)
@@ -53,35 +53,35 @@ type Result struct {
 	OK       bool      `json:"ok"`
 	Unit     string    `json:"unit"`
 	Runs     int       `json:"runs"`
-	Spread   [2]Number `json:"spread"` // of the ratio, or of the figure where there is no baseline
+	Spread   [2]Number `json:"spread"` // range of the ratio, or of the figure if there is no baseline
 }
 
-// judge makes a result of what the runs of one size measured.
-func judge(part string, size int, f Figure, samples []Sample) Result {
+// evaluate summarises the samples of one size and checks the limit.
+func evaluate(part string, size int, f Figure, samples []Sample) Result {
 	var values, baselines, ratios []float64
 	for _, s := range samples {
 		values, baselines = append(values, s.Value), append(baselines, s.Baseline)
 		ratios = append(ratios, Ratio(s.Value, s.Baseline))
 	}
 	value, baseline, ratio := Median(values), Median(baselines), Median(ratios)
-	around := spread(ratios)
+	minMax := spread(ratios)
 	if baseline == 0 {
-		baseline, around = math.NaN(), spread(values)
+		baseline, minMax = math.NaN(), spread(values)
 	}
 	r := Result{
 		Bench: part + " " + f.Name, Size: size, Unit: f.Unit, Runs: len(samples), OK: true,
 		Figure: Number(value), Baseline: Number(baseline), Ratio: Number(ratio),
-		Spread: [2]Number{Number(around[0]), Number(around[1])},
+		Spread: [2]Number{Number(minMax[0]), Number(minMax[1])},
 	}
-	if f.At == 0 || f.At == size {
-		r.Must, r.OK = f.Must.String(), f.Must.holds(value, ratio)
+	if f.AtSize == 0 || f.AtSize == size {
+		r.Must, r.OK = f.Limit.String(), f.Limit.met(value, ratio)
 	}
 	return r
 }
 
-// growths are the exponents of every figure, where there are sizes enough to tell.
-func growths(p Part, all []Result) (out []Result) {
-	const least = 3
+// growthResults returns the growth exponent of each figure that has at least three sizes.
+func growthResults(p Part, all []Result) (out []Result) {
+	const minSizes = 3
 	for _, f := range p.Figures {
 		var sizes, values, baselines []float64
 		for _, r := range all {
@@ -90,7 +90,7 @@ func growths(p Part, all []Result) (out []Result) {
 				values, baselines = append(values, float64(r.Figure)), append(baselines, float64(r.Baseline))
 			}
 		}
-		if len(sizes) < least {
+		if len(sizes) < minSizes {
 			continue
 		}
 		value := Exponent(sizes, values)
@@ -98,49 +98,49 @@ func growths(p Part, all []Result) (out []Result) {
 			Bench: p.Name + " " + f.Name + ", growth", Unit: "exponent", Runs: len(sizes),
 			Figure: Number(value), Baseline: Number(Exponent(sizes, baselines)),
 			Ratio: Number(math.NaN()), Spread: [2]Number{Number(math.NaN()), Number(math.NaN())},
-			Must: f.Growth.String(), OK: f.Growth.holds(value, math.NaN()),
+			Must: f.Growth.String(), OK: f.Growth.met(value, math.NaN()),
 		})
 	}
 	return out
 }
 
-// Print writes a table for people and then one line of JSON for each result, and returns
-// how many limits were judged and how many of them do not hold.
-func Print(out io.Writer, results []Result) (judged, broken int, err error) {
+// Print writes a table and then one JSON line per result. It returns the numbers of checked and
+// broken limits.
+func Print(out io.Writer, results []Result) (checked, broken int, err error) {
 	table := tabwriter.NewWriter(out, 0, 0, 2, ' ', 0)
 	_, _ = fmt.Fprintln(table, "bench\tsize\tfigure\tbaseline\tratio\tspread\tmust\t")
 	for _, r := range results {
-		verdict := ""
+		status := ""
 		if r.Must != "" {
-			judged++
-			verdict = "ok"
+			checked++
+			status = "ok"
 		}
 		if !r.OK {
 			broken++
-			verdict = "DOES NOT HOLD"
+			status = "DOES NOT HOLD"
 		}
 		size := strconv.Itoa(r.Size)
 		if r.Size == 0 {
 			size = ""
 		}
 		_, _ = fmt.Fprintf(table, "%s\t%s\t%s %s\t%s\t%s\t%s\t%s\t%s\n", r.Bench, size, r.Figure, r.Unit, r.Baseline, r.Ratio,
-			between(r.Spread), r.Must, verdict)
+			formatRange(r.Spread), r.Must, status)
 	}
 	if err := table.Flush(); err != nil {
-		return judged, broken, err
+		return checked, broken, err
 	}
 	lines := json.NewEncoder(out)
 	lines.SetEscapeHTML(false)
 	for _, r := range results {
 		if err := lines.Encode(r); err != nil {
-			return judged, broken, err
+			return checked, broken, err
 		}
 	}
-	return judged, broken, nil
+	return checked, broken, nil
 }
 
-func between(s [2]Number) string {
-	if !s[0].known() || !s[1].known() {
+func formatRange(s [2]Number) string {
+	if !s[0].finite() || !s[1].finite() {
 		return ""
 	}
 	return s[0].String() + " to " + s[1].String()

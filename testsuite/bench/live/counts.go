@@ -10,12 +10,12 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/stage"
 )
 
-// counts are the proxies that live, and those of them in a phase, as Visibility has them.
+// counts returns the number of active proxies in Visibility, in total and in phase.
 func (f *Fleet) counts(ctx context.Context, phase v1.Phase) (all, inPhase int, err error) {
-	if all, err = f.count(ctx, stage.Listing); err != nil {
+	if all, err = f.count(ctx, stage.ActiveQuery); err != nil {
 		return 0, 0, err
 	}
-	inPhase, err = f.count(ctx, fmt.Sprintf("%s AND ProxyPhase = '%s'", stage.Listing, phase))
+	inPhase, err = f.count(ctx, fmt.Sprintf("%s AND ProxyPhase = '%s'", stage.ActiveQuery, phase))
 	return all, inPhase, err
 }
 

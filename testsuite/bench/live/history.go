@@ -8,12 +8,12 @@ import (
 	"go.temporal.io/sdk/client"
 )
 
-// History returns the events of a workflow as they are now; an empty run is its last one.
+// History returns a workflow's current events. An empty run selects the latest run.
 func History(ctx context.Context, temporal client.Client, id, run string) (events []*history.HistoryEvent, err error) {
 	const wait = false
-	all := temporal.GetWorkflowHistory(ctx, id, run, wait, enums.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT)
-	for all.HasNext() {
-		e, err := all.Next()
+	iter := temporal.GetWorkflowHistory(ctx, id, run, wait, enums.HISTORY_EVENT_FILTER_TYPE_ALL_EVENT)
+	for iter.HasNext() {
+		e, err := iter.Next()
 		if err != nil {
 			return nil, err
 		}

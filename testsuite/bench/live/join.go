@@ -13,41 +13,41 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 )
 
-// At is a Temporal server that is there, and a namespace that it has.
-type At struct{ Address, Namespace string }
+// Endpoint identifies an existing Temporal server and namespace.
+type Endpoint struct{ Address, Namespace string }
 
-// Join starts a worker in this process, on a server that is there. What it makes stays
-// there; Server of what it returns is nil.
-func Join(ctx context.Context, at At, o Options) (_ *Fleet, err error) {
+// Join starts an in-process worker on an existing server. The result's Server is nil, and its
+// workflows stay on the server after Close.
+func Join(ctx context.Context, endpoint Endpoint, o Options) (_ *Fleet, err error) {
 	f := &Fleet{stop: func() {}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, f.Close())
 		}
 	}()
-	if f.Temporal, err = dial(ctx, at.Address, at.Namespace); err != nil {
+	if f.Temporal, err = dial(ctx, endpoint.Address, endpoint.Namespace); err != nil {
 		return nil, err
 	}
 	f.Client = fleet.New(f.Temporal, Installation)
-	if at.Namespace == "" {
-		at.Namespace = client.DefaultNamespace
+	if endpoint.Namespace == "" {
+		endpoint.Namespace = client.DefaultNamespace
 	}
-	if err := f.prepare(ctx, at.Namespace); err != nil {
+	if err := f.prepare(ctx, endpoint.Namespace); err != nil {
 		return nil, err
 	}
-	f.stop, err = Work(ctx, f.Temporal, o)
+	f.stop, err = StartWorker(ctx, f.Temporal, o)
 	return f, err
 }
 
 const (
-	knownWithin = time.Minute
-	askAgain    = 500 * time.Millisecond
+	namespaceTimeout = time.Minute
+	retryInterval    = 500 * time.Millisecond
 )
 
-// prepare makes what proxies need in a namespace. Each of a server's parts learns of a new
-// one by itself: one that does not know it yet is asked again.
+// prepare registers the search attributes and the installation. It retries until every Temporal
+// service knows the namespace.
 func (f *Fleet) prepare(ctx context.Context, namespace string) error {
-	ctx, cancel := context.WithTimeout(ctx, knownWithin)
+	ctx, cancel := context.WithTimeout(ctx, namespaceTimeout)
 	defer cancel()
 	for {
 		err := errors.Join(f.EnsureSearchAttributes(ctx, namespace), f.EnsureInstallation(ctx))
@@ -55,14 +55,14 @@ func (f *Fleet) prepare(ctx context.Context, namespace string) error {
 			return err
 		}
 		select {
-		case <-time.After(askAgain):
+		case <-time.After(retryInterval):
 		case <-ctx.Done():
 			return err
 		}
 	}
 }
 
-// dial connects as a worker of production does: what is sent is small, and not compressed.
+// dial connects without compression, as the production worker does.
 func dial(ctx context.Context, address, namespace string) (client.Client, error) {
 	return client.DialContext(ctx, client.Options{
 		HostPort: address, Namespace: namespace, Logger: devserver.Quiet(),
@@ -70,11 +70,11 @@ func dial(ctx context.Context, address, namespace string) (client.Client, error)
 	})
 }
 
-// AsInProduction is how much a worker does at once where its memory does not bound it.
-func AsInProduction() worker.Options {
-	const mostPollers, tasks = 16, 200
+// ProductionOptions returns the concurrency settings of a worker without a memory limit.
+func ProductionOptions() worker.Options {
+	const maxPollers, tasks = 16, 200
 	pollers := worker.NewPollerBehaviorAutoscaling(worker.PollerBehaviorAutoscalingOptions{
-		MaximumNumberOfPollers: mostPollers,
+		MaximumNumberOfPollers: maxPollers,
 	})
 	return worker.Options{
 		MaxConcurrentActivityExecutionSize: tasks, MaxConcurrentWorkflowTaskExecutionSize: tasks,

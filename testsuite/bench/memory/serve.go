@@ -28,69 +28,68 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// Serve is the argument with which the command is a worker of the part memory-kept.
-const Serve = "serve-memory"
+// ServeCommand is the subcommand that runs ServeMain.
+const ServeCommand = "serve-memory"
 
 const (
-	ours = "ours"
-	bare = "bare"
+	kindProxy    = "ours"
+	kindBaseline = "bare"
 
-	bareQueue = "bare"
-	bareType  = "Bare"
-	bareEnd   = "end"
+	baselineQueue = "bare"
+	baselineType  = "Bare"
+	stopSignal    = "end"
 
-	finely = 512 // bytes between two samples of a profile
+	memProfileRate = 512 // bytes between profile samples
 )
 
-// ServeMain is a worker that keeps so many workflows, of production or bare ones. Each
-// line of its input is answered with the bytes that it holds and how many it keeps; it
-// ends with its input.
+// ServeMain runs a worker for proxy or baseline workflows until stdin closes. For each input
+// line it prints its live bytes and the number of cached workflows.
 func ServeMain(ctx context.Context, args []string, out io.Writer) error {
-	flags := flag.NewFlagSet(Serve, flag.ContinueOnError)
+	flags := flag.NewFlagSet(ServeCommand, flag.ContinueOnError)
 	address := flags.String("temporal", "", "host:port of the Temporal server")
-	kind := flags.String("kind", ours, ours+" or "+bare)
-	kept := flags.Int("kept", 0, "how many workflows are kept")
+	kind := flags.String("kind", kindProxy, kindProxy+" or "+kindBaseline)
+	capacity := flags.Int("kept", 0, "sticky cache size")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
 	var cached gauge
-	to := client.Options{
+	opts := client.Options{
 		HostPort: *address, Logger: devserver.Quiet(), MetricsHandler: &cached,
-		// As in production: compressors at work would be counted for the workflows.
+		// Disable compression, as in production. Its buffers would distort the measurement.
 		ConnectionOptions: client.ConnectionOptions{GrpcCompression: &client.GrpcCompressionNone{}},
 	}
-	c, err := client.DialContext(ctx, to)
+	c, err := client.DialContext(ctx, opts)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	worker.SetStickyWorkflowCacheSize(*kept)
-	stop, err := work(ctx, c, *kind)
+	worker.SetStickyWorkflowCacheSize(*capacity)
+	stop, err := startWorker(ctx, c, *kind)
 	if err != nil {
 		return err
 	}
 	defer stop()
 	dir := os.Getenv(discovery.ProfileEnv)
 	if dir != "" {
-		runtime.MemProfileRate = finely
+		runtime.MemProfileRate = memProfileRate
 	}
-	for asked := bufio.NewScanner(os.Stdin); asked.Scan(); {
-		if _, err := fmt.Fprintln(out, held(), cached.Load()); err != nil {
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		if _, err := fmt.Fprintln(out, liveBytes(), cached.Load()); err != nil {
 			return err
 		}
-		if err := profile(dir, *kind, *kept); err != nil {
+		if err := writeHeapProfile(dir, *kind, *capacity); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// profile writes what is held, to a folder; nothing without one.
-func profile(dir, kind string, kept int) error {
+// writeHeapProfile writes a profile to dir, unless dir is empty.
+func writeHeapProfile(dir, kind string, cached int) error {
 	if dir == "" {
 		return nil
 	}
-	file, err := os.Create(filepath.Join(dir, fmt.Sprintf("memory-%s-%d.mem", kind, kept))) //nolint:gosec // as told
+	file, err := os.Create(filepath.Join(dir, fmt.Sprintf("memory-%s-%d.mem", kind, cached))) //nolint:gosec // as told
 	if err != nil {
 		return err
 	}
@@ -100,37 +99,37 @@ func profile(dir, kind string, kept int) error {
 	return errors.Join(pprof.Lookup("heap").WriteTo(file, 0), file.Close())
 }
 
-func work(ctx context.Context, c client.Client, kind string) (stop func(), err error) {
-	if kind == bare {
-		w := worker.New(c, bareQueue, options())
-		w.RegisterWorkflowWithOptions(wait, workflow.RegisterOptions{Name: bareType})
+func startWorker(ctx context.Context, c client.Client, kind string) (stop func(), err error) {
+	if kind == kindBaseline {
+		w := worker.New(c, baselineQueue, options())
+		w.RegisterWorkflowWithOptions(baselineWorkflow, workflow.RegisterOptions{Name: baselineType})
 		return w.Stop, w.Start()
 	}
 	timing := proxy.DefaultTiming()
 	timing.Busy.Poll, timing.Busy.Max = time.Second, time.Second
-	return live.Work(ctx, c, live.Options{
-		Backends: map[string]providers.Provider{stage.Provider: still{}}, Timing: timing, Worker: options(),
+	return live.StartWorker(ctx, c, live.Options{
+		Backends: map[string]providers.Provider{stage.Provider: statelessProvider{}}, Timing: timing, Worker: options(),
 	})
 }
 
-// options are those of production, as far as they matter here.
+// options returns the production poller settings.
 func options() worker.Options {
 	const pollers = 16
-	as := worker.NewPollerBehaviorAutoscaling(worker.PollerBehaviorAutoscalingOptions{MaximumNumberOfPollers: pollers})
-	return worker.Options{WorkflowTaskPollerBehavior: as, ActivityTaskPollerBehavior: as}
+	behavior := worker.NewPollerBehaviorAutoscaling(worker.PollerBehaviorAutoscalingOptions{MaximumNumberOfPollers: pollers})
+	return worker.Options{WorkflowTaskPollerBehavior: behavior, ActivityTaskPollerBehavior: behavior}
 }
 
-// wait is an entity that only waits: for a signal that ends it.
-func wait(ctx workflow.Context, _ v1.ProxySpec) error {
-	workflow.GetSignalChannel(ctx, bareEnd).Receive(ctx, nil)
+// baselineWorkflow only waits for a signal.
+func baselineWorkflow(ctx workflow.Context, _ v1.ProxySpec) error {
+	workflow.GetSignalChannel(ctx, stopSignal).Receive(ctx, nil)
 	return nil
 }
 
-// held is what lives on the heap, and the stacks, after what is not in use was let go of.
-// What is free within the pages of the heap is not among it: that is of what went before.
-func held() uint64 {
-	const settles = 3 // a collection halves stacks that are mostly empty, once each time
-	for range settles {
+// liveBytes returns the size of the live heap and the stacks. It excludes free space in heap
+// spans, which reflects earlier allocations.
+func liveBytes() uint64 {
+	const gcCycles = 3 // each cycle halves stacks that are mostly unused
+	for range gcCycles {
 		runtime.GC()
 	}
 	var m runtime.MemStats
@@ -138,47 +137,47 @@ func held() uint64 {
 	return m.HeapAlloc + m.StackInuse
 }
 
-// gauge is how many workflows the SDK says that it keeps.
+// gauge is a metrics handler that records only the SDK's sticky cache size.
 type gauge struct{ atomic.Int64 }
 
-const cacheSize = "temporal_sticky_cache_size"
+const cacheSizeMetric = "temporal_sticky_cache_size"
 
 func (g *gauge) WithTags(map[string]string) client.MetricsHandler { return g }
-func (g *gauge) Counter(string) client.MetricsCounter             { return nothing{} }
-func (g *gauge) Timer(string) client.MetricsTimer                 { return nothing{} }
+func (g *gauge) Counter(string) client.MetricsCounter             { return noopMetric{} }
+func (g *gauge) Timer(string) client.MetricsTimer                 { return noopMetric{} }
 func (g *gauge) Gauge(name string) client.MetricsGauge {
-	if name == cacheSize {
+	if name == cacheSizeMetric {
 		return g
 	}
-	return nothing{}
+	return noopMetric{}
 }
 
-// Update takes the figure over.
+// Update stores the value.
 func (g *gauge) Update(v float64) { g.Store(int64(v)) }
 
-type nothing struct{ client.MetricsGauge }
+type noopMetric struct{ client.MetricsGauge }
 
-func (nothing) Inc(int64)            {}
-func (nothing) Record(time.Duration) {}
-func (nothing) Update(float64)       {}
+func (noopMetric) Inc(int64)            {}
+func (noopMetric) Record(time.Duration) {}
+func (noopMetric) Update(float64)       {}
 
-// still is a backend that remembers nothing: what was made runs for ever. It takes no
-// memory of the process that is measured.
-type still struct{}
+// statelessProvider reports every instance as running and adds no memory to the measured
+// process.
+type statelessProvider struct{}
 
-const place = "here/"
+const idPrefix = "here/"
 
-func (still) Create(_ context.Context, req providers.CreateRequest) (string, error) {
-	return place + req.UID, nil
+func (statelessProvider) Create(_ context.Context, req providers.CreateRequest) (string, error) {
+	return idPrefix + req.UID, nil
 }
 
-func (still) Get(_ context.Context, id string) (*providers.Instance, error) {
+func (statelessProvider) Get(_ context.Context, id string) (*providers.Instance, error) {
 	return &providers.Instance{
 		ID: id, IP: "192.0.2.1", State: providers.StateRunning, Installation: live.Installation,
-		UID: strings.TrimPrefix(id, place), CreatedAt: time.Unix(0, 0),
+		UID: strings.TrimPrefix(id, idPrefix), CreatedAt: time.Unix(0, 0),
 	}, nil
 }
 
-func (still) Delete(context.Context, string) error { return nil }
+func (statelessProvider) Delete(context.Context, string) error { return nil }
 
-func (still) ListByTag(context.Context) ([]providers.Instance, error) { return nil, nil }
+func (statelessProvider) ListByTag(context.Context) ([]providers.Instance, error) { return nil, nil }

@@ -1,6 +1,5 @@
-// Package probes measures a health round: over proxies that serve, beside a bare loop of
-// the same CONNECTs, and over some that hang. The round is the workflow of production on
-// a real Temporal server. It may import every room. Start reading at Part.
+// Package probes measures the health round workflow on a real Temporal server, with working and
+// with hanging proxies.
 package probes
 
 import (
@@ -27,149 +26,149 @@ import (
 )
 
 const (
-	most = 1000
-	// atOnce is what a worker runs at once: as many batches as there are pages.
-	atOnce = most
-	// tenth of the proxies hang.
-	tenth = 10
-	// slack is what a round may take beyond its tries.
-	slack = 2 * time.Second
+	maxSize = 1000
+	// concurrency matches the worker, which runs all batches at once.
+	concurrency = maxSize
+	hangOneIn   = 10
+	// maxOverhead is the time allowed for a round in addition to timeToUnhealthy.
+	maxOverhead = 2 * time.Second
 )
 
-// Part probes proxies that serve.
+// Part returns the benchmark with working proxies.
 func Part() frame.Part {
 	return frame.Part{
-		Name: "probes", About: "one health round over proxies that serve, beside a bare loop of the same CONNECTs",
-		Sizes: []int{100, 300, most},
-		Open:  func(ctx context.Context, size int) (frame.Scene, error) { return open(ctx, size, 0) },
+		Name: "probes", Description: "one health round, against a plain loop of the same CONNECT requests",
+		Sizes: []int{100, 300, maxSize},
+		Open:  func(ctx context.Context, size int) (frame.Fixture, error) { return open(ctx, size, 0) },
 		Figures: []frame.Figure{
-			{Name: "round", Unit: "proxies/s", Must: frame.RatioAtLeast(0.8), At: most},
+			{Name: "round", Unit: "proxies/s", Limit: frame.RatioAtLeast(0.8), AtSize: maxSize},
 			{Name: "prober alone", Unit: "proxies/s"},
 		},
 	}
 }
 
-// Hanging probes proxies of which a tenth takes connections and never answers.
+// Hanging returns the benchmark in which 10% of the proxies accept connections and never
+// respond.
 func Hanging() frame.Part {
 	return frame.Part{
-		Name: "probes-hanging", About: "one health round while one of ten proxies hangs, beside what their tries take",
-		Sizes: []int{100, 300, most},
-		Open:  func(ctx context.Context, size int) (frame.Scene, error) { return open(ctx, size, size/tenth) },
+		Name: "probes-hanging", Description: "one health round with 10% hanging proxies, against the probe timeouts",
+		Sizes: []int{100, 300, maxSize},
+		Open:  func(ctx context.Context, size int) (frame.Fixture, error) { return open(ctx, size, size/hangOneIn) },
 		Figures: []frame.Figure{
-			{Name: "round", Unit: "s", Must: frame.AtMost((tries() + slack).Seconds())},
+			{Name: "round", Unit: "s", Limit: frame.AtMost((timeToUnhealthy() + maxOverhead).Seconds())},
 		},
 	}
 }
 
-// tries are what it takes to call a healthy proxy that hangs unhealthy.
-func tries() time.Duration {
+// timeToUnhealthy returns the total of the timeouts and pauses for a hanging proxy.
+func timeToUnhealthy() time.Duration {
 	l, t := probe.DefaultLimits(), probe.DefaultThresholds()
 	return time.Duration(t.Fall)*l.Answer + time.Duration(t.Fall-1)*t.Pause
 }
 
-// scene is a fleet of such proxies, and a worker that probes it.
-type scene struct {
-	street  *street.Street
-	stage   *stage.Stage
+// fixture is a set of proxies and a worker that probes them.
+type fixture struct {
+	farm    *street.Farm
+	stubs   *stage.Server
 	worker  worker.Worker
 	prober  *probe.Prober
 	hanging int
 }
 
-func open(ctx context.Context, size, hanging int) (frame.Scene, error) {
-	served, err := street.Open(ctx, size, hanging)
+func open(ctx context.Context, size, hanging int) (frame.Fixture, error) {
+	farm, err := street.Open(ctx, size, hanging)
 	if err != nil {
-		return frame.Scene{}, err
+		return frame.Fixture{}, err
 	}
-	s := &scene{street: served, prober: &probe.Prober{}, hanging: hanging}
-	if s.stage, err = stage.Open(ctx, served.Proxies); err != nil {
-		return frame.Scene{}, errors.Join(err, served.Close())
+	s := &fixture{farm: farm, prober: &probe.Prober{}, hanging: hanging}
+	if s.stubs, err = stage.Open(ctx, farm.Proxies); err != nil {
+		return frame.Fixture{}, errors.Join(err, farm.Close())
 	}
-	s.worker = worker.New(s.stage.Temporal, stage.Queue, worker.Options{})
+	s.worker = worker.New(s.stubs.Temporal, stage.Queue, worker.Options{})
 	workflows.Register(s.worker, proxy.DefaultTiming())
 	activities.Register(s.worker, &activities.Instances{}, &activities.Health{
-		Fleet: hands.Probed{Client: s.stage.Fleet}, Prober: s.prober,
-		TargetOf: func(string) probe.Target { return served.Target },
+		Fleet: hands.Probed{Client: s.stubs.Fleet}, Prober: s.prober,
+		TargetOf: func(string) probe.Target { return farm.Target },
 	})
 	if err := s.worker.Start(); err != nil {
-		return frame.Scene{}, errors.Join(err, s.stage.Close(), served.Close())
+		return frame.Fixture{}, errors.Join(err, s.stubs.Close(), farm.Close())
 	}
-	if err := s.settle(ctx); err != nil {
-		return frame.Scene{}, errors.Join(err, s.close())
+	if err := s.warmUp(ctx); err != nil {
+		return frame.Fixture{}, errors.Join(err, s.close())
 	}
 	run := s.measure
 	if hanging > 0 {
-		run = s.outlast
+		run = s.measureHanging
 	}
-	return frame.Scene{Run: run, Close: s.close}, nil
+	return frame.Fixture{Run: run, Close: s.close}, nil
 }
 
-// settle has the fleet followed until what was just made is of before. The first round lists
-// everything, and learns Temporal's time from what it sees.
-func (s *scene) settle(ctx context.Context) error {
+// warmUp waits out the lookback window, so that measured rounds read only changes. The first
+// round does the full scan and estimates the server's time.
+func (s *fixture) warmUp(ctx context.Context) error {
 	if err := s.round(ctx); err != nil {
 		return err
 	}
 	select {
-	case <-time.After(stage.Settled):
+	case <-time.After(stage.Lookback):
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	return s.round(ctx)
 }
 
-func (s *scene) close() error {
+func (s *fixture) close() error {
 	s.worker.Stop()
-	return errors.Join(s.stage.Close(), s.street.Close())
+	return errors.Join(s.stubs.Close(), s.farm.Close())
 }
 
-func (s *scene) measure(ctx context.Context, number int) (frame.Samples, error) {
-	var loop, round, alone float64 // seconds
-	err := frame.Turns(number,
+func (s *fixture) measure(ctx context.Context, iteration int) (frame.Samples, error) {
+	var loop, round, proberOnly float64 // seconds
+	err := frame.Alternate(iteration,
 		func() (err error) {
-			loop, err = frame.Timed(func() error { return bare(ctx, s.street.Proxies, s.street.Target, atOnce) })
+			loop, err = frame.Timed(func() error { return probeDirectly(ctx, s.farm.Proxies, s.farm.Target, concurrency) })
 			return err
 		},
 		func() (err error) {
 			if round, err = frame.Timed(func() error { return s.round(ctx) }); err != nil {
 				return err
 			}
-			alone, err = frame.Timed(func() error { return s.batch(ctx) })
+			proberOnly, err = frame.Timed(func() error { return s.batch(ctx) })
 			return err
 		})
-	n := float64(len(s.street.Proxies))
+	n := float64(len(s.farm.Proxies))
 	return frame.Samples{
-		"round": {Value: n / round, Baseline: n / loop}, "prober alone": {Value: n / alone, Baseline: n / loop},
+		"round": {Value: n / round, Baseline: n / loop}, "prober alone": {Value: n / proberOnly, Baseline: n / loop},
 	}, err
 }
 
-func (s *scene) outlast(ctx context.Context, _ int) (frame.Samples, error) {
-	took, err := frame.Timed(func() error { return s.round(ctx) })
-	return frame.Samples{"round": {Value: took, Baseline: tries().Seconds()}}, err
+func (s *fixture) measureHanging(ctx context.Context, _ int) (frame.Samples, error) {
+	elapsed, err := frame.Timed(func() error { return s.round(ctx) })
+	return frame.Samples{"round": {Value: elapsed, Baseline: timeToUnhealthy().Seconds()}}, err
 }
 
-// round runs the workflow. Any other outcome than the right one is an error.
-func (s *scene) round(ctx context.Context) error {
+// round runs one health round and verifies its result.
+func (s *fixture) round(ctx context.Context) error {
 	var r health.Result
-	if err := s.stage.Fleet.RunSweep(ctx, fleet.HealthRound(), health.Input{}, &r); err != nil {
+	if err := s.stubs.Fleet.RunSweep(ctx, fleet.HealthRound(), health.Input{}, &r); err != nil {
 		return err
 	}
-	well := r.Reasons[v1.ReasonHealthy]
-	if r.Probed != len(s.street.Proxies) || well != r.Probed-s.hanging || r.Reasons[v1.ReasonUnreachable] != s.hanging {
+	healthy := r.Reasons[v1.ReasonHealthy]
+	if r.Probed != len(s.farm.Proxies) || healthy != r.Probed-s.hanging || r.Reasons[v1.ReasonUnreachable] != s.hanging {
 		return fmt.Errorf("%d of %d proxies were probed, with %v; %d hang",
-			r.Probed, len(s.street.Proxies), r.Reasons, s.hanging)
+			r.Probed, len(s.farm.Proxies), r.Reasons, s.hanging)
 	}
 	return nil
 }
 
-// batch runs the prober over all of them, without Temporal.
-func (s *scene) batch(ctx context.Context) error {
-	jobs := make([]probe.Job, len(s.street.Proxies))
-	for i, p := range s.street.Proxies {
+// batch probes all proxies without Temporal.
+func (s *fixture) batch(ctx context.Context) error {
+	jobs := make([]probe.Job, len(s.farm.Proxies))
+	for i, p := range s.farm.Proxies {
 		address := net.JoinHostPort(p.Status.IP, strconv.Itoa(p.Spec.Port))
-		jobs[i] = probe.Job{Proxy: probe.Proxy{Address: address}, Target: s.street.Target, Before: probe.HealthHealthy}
+		jobs[i] = probe.Job{Proxy: probe.Proxy{Address: address}, Target: s.farm.Target, Before: probe.HealthHealthy}
 	}
-	prober := probe.Prober{Concurrency: atOnce}
+	prober := probe.Prober{Concurrency: concurrency}
 	for i, r := range prober.Batch(ctx, jobs, nil) {
 		if !r.Verdict.Passed() {
 			return fmt.Errorf("proxy %d: %s: %s", i, r.Verdict.Reason, r.Verdict.Text)

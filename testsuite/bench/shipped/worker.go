@@ -1,7 +1,5 @@
-// Package shipped runs the binary of the worker's image for benches, as a process of its
-// own, with the provider gcp over testsuite/gcefake: what it takes is what an operator
-// sees. There is no control group here; testsuite/integration/memory has one. It may import every
-// room. Start reading at Start.
+// Package workerproc runs the release worker binary as a subprocess, with the gcp provider on
+// gcefake. It applies no cgroup limit; testsuite/integration/memory does.
 package shipped
 
 import (
@@ -29,30 +27,30 @@ import (
 )
 
 const (
-	// Provider is the one that the worker has.
+	// Provider is the name of the worker's only provider.
 	Provider = "gcp"
 
-	readyWithin = 2 * time.Minute
-	endWithin   = time.Minute
-	lookEvery   = 100 * time.Millisecond
-	lastWords   = 2000 // bytes of its log
-	idle        = 64   // connections that are kept: those that come and go would be files of the worker
+	startTimeout = 2 * time.Minute
+	stopTimeout  = time.Minute
+	pollInterval = 100 * time.Millisecond
+	maxExcerpt   = 2000 // bytes of a log or response quoted in an error
+	maxIdleConns = 64   // connection churn would distort the worker's descriptor count
 )
 
-// Options say how the worker runs.
+// Options configures the worker.
 type Options struct {
 	Temporal string // host:port
-	Backend  string // the URL of the Compute Engine
-	Heap     string // GOMEMLIMIT, such as "64MiB"; empty: no bound
-	Settings string // further lines of its configuration, in YAML
+	Backend  string // Compute Engine endpoint URL
+	Heap     string // GOMEMLIMIT, such as "64MiB"; empty means no limit
+	Settings string // extra YAML configuration
 }
 
-// Worker is one process.
+// Worker is a running worker process.
 type Worker struct {
-	API, Stats string // URLs
-	dir        string
-	cmd        *exec.Cmd
-	ended      chan struct{}
+	APIURL, MetricsURL string
+	dir                string
+	cmd                *exec.Cmd
+	exited             chan struct{}
 }
 
 const settings = `installation: %s
@@ -70,7 +68,7 @@ func Start(ctx context.Context, o Options) (w *Worker, err error) {
 	if err != nil {
 		return nil, err
 	}
-	w = &Worker{ended: make(chan struct{})}
+	w = &Worker{exited: make(chan struct{})}
 	if w.dir, err = os.MkdirTemp("", "bench-worker-"); err != nil {
 		return nil, err
 	}
@@ -80,7 +78,7 @@ func Start(ctx context.Context, o Options) (w *Worker, err error) {
 	if err := w.run(filepath.Join(root, "bin", "worker-static"), o.Heap); err != nil {
 		return nil, errors.Join(err, os.RemoveAll(w.dir))
 	}
-	if err := w.ready(ctx); err != nil {
+	if err := w.waitReady(ctx); err != nil {
 		return nil, errors.Join(err, w.Close())
 	}
 	return w, nil
@@ -91,7 +89,7 @@ func (w *Worker) configure(o Options) error {
 	if err != nil {
 		return err
 	}
-	stats, err := ports.Take()
+	metrics, err := ports.Take()
 	if err != nil {
 		return err
 	}
@@ -99,12 +97,12 @@ func (w *Worker) configure(o Options) error {
 	if err != nil {
 		return err
 	}
-	w.API, w.Stats = "http://127.0.0.1:"+strconv.Itoa(api), "http://127.0.0.1:"+strconv.Itoa(stats)
+	w.APIURL, w.MetricsURL = "http://127.0.0.1:"+strconv.Itoa(api), "http://127.0.0.1:"+strconv.Itoa(metrics)
 	providers := filepath.Join(w.dir, "providers.yaml")
 	return errors.Join(
 		os.WriteFile(providers, gcefake.Providers(o.Backend), 0o600),
 		os.WriteFile(filepath.Join(w.dir, "worker.yaml"),
-			fmt.Appendf(nil, settings, live.Installation, providers, api, stats, temporal, o.Settings), 0o600))
+			fmt.Appendf(nil, settings, live.Installation, providers, api, metrics, temporal, o.Settings), 0o600))
 }
 
 func (w *Worker) run(program, heap string) error {
@@ -116,7 +114,7 @@ func (w *Worker) run(program, heap string) error {
 	file := filepath.Join(w.dir, "worker.yaml")
 	w.cmd = exec.Command(program, "--config", file) //nolint:gosec,noctx // closed by Close
 	w.cmd.Stdout, w.cmd.Stderr = out, out
-	w.cmd.Env = []string{"HOME=" + w.dir} // nothing of this machine's Temporal
+	w.cmd.Env = []string{"HOME=" + w.dir} // ignore the user's Temporal configuration
 	if heap != "" {
 		w.cmd.Env = append(w.cmd.Env, "GOMEMLIMIT="+heap)
 	}
@@ -124,82 +122,82 @@ func (w *Worker) run(program, heap string) error {
 		return err
 	}
 	go func() {
-		defer close(w.ended)
+		defer close(w.exited)
 		_ = w.cmd.Wait()
 	}()
 	return nil
 }
 
-func (w *Worker) ready(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, readyWithin)
+func (w *Worker) waitReady(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for {
-		_, err := w.ask(ctx, http.MethodGet, w.Stats+"/readyz", "")
+		_, err := w.send(ctx, http.MethodGet, w.MetricsURL+"/readyz", "")
 		if err == nil {
 			return nil
 		}
-		if gone := w.Alive(); gone != nil {
-			return gone
+		if exitErr := w.Alive(); exitErr != nil {
+			return exitErr
 		}
 		select {
-		case <-time.After(lookEvery):
+		case <-time.After(pollInterval):
 		case <-ctx.Done():
 			return fmt.Errorf("the worker is not ready: %w", err)
 		}
 	}
 }
 
-// Alive returns an error once the worker has ended.
+// Alive returns an error if the worker has exited.
 func (w *Worker) Alive() error {
 	select {
-	case <-w.ended:
+	case <-w.exited:
 		text, _ := os.ReadFile(filepath.Join(w.dir, "log"))
-		return fmt.Errorf("the worker has ended (%s); its last words:\n%s", w.cmd.ProcessState,
-			text[max(0, len(text)-lastWords):])
+		return fmt.Errorf("worker exited (%s); end of its log:\n%s", w.cmd.ProcessState,
+			text[max(0, len(text)-maxExcerpt):])
 	default:
 		return nil
 	}
 }
 
-// Close ends the worker.
+// Close stops the worker and deletes its files.
 func (w *Worker) Close() error {
 	_ = w.cmd.Process.Signal(syscall.SIGTERM)
 	select {
-	case <-w.ended:
-	case <-time.After(endWithin):
+	case <-w.exited:
+	case <-time.After(stopTimeout):
 		_ = w.cmd.Process.Kill()
-		<-w.ended
+		<-w.exited
 	}
 	return os.RemoveAll(w.dir)
 }
 
-// Usage is what the process takes now.
+// Usage returns the process's current resource usage.
 func (w *Worker) Usage() (usage.Usage, error) { return usage.Of(w.cmd.Process.Pid) }
 
-// Kept is how many workflows it keeps at most, as it says at its start.
-func (w *Worker) Kept() (int, error) {
+// CacheSize returns the sticky cache size that the worker logged at startup.
+func (w *Worker) CacheSize() (int, error) {
 	text, err := os.ReadFile(filepath.Join(w.dir, "log"))
 	if err != nil {
 		return 0, err
 	}
 	for line := range bytes.Lines(text) {
-		var said struct{ WorkflowsKept int }
-		if json.Unmarshal(line, &said) == nil && said.WorkflowsKept != 0 {
-			return said.WorkflowsKept, nil
+		var entry struct{ WorkflowsKept int }
+		if json.Unmarshal(line, &entry) == nil && entry.WorkflowsKept != 0 {
+			return entry.WorkflowsKept, nil
 		}
 	}
-	return 0, errors.New("the worker did not say how many workflows it keeps")
+	return 0, errors.New("the worker's log has no workflowsKept")
 }
 
-// Descriptors are how many files the process has open.
+// Descriptors returns the number of open file descriptors.
 func (w *Worker) Descriptors() (int, error) {
 	all, err := os.ReadDir(filepath.Join("/proc", strconv.Itoa(w.cmd.Process.Pid), "fd"))
 	return len(all), err
 }
 
-// Metrics returns the values of metrics without labels, in their order.
+// Metrics returns the values of the named unlabelled metrics, in the same order.
 func (w *Worker) Metrics(ctx context.Context, names ...string) ([]float64, error) {
-	text, err := w.ask(ctx, http.MethodGet, w.Stats+"/metrics", "")
+	text, err := w.send(ctx, http.MethodGet, w.MetricsURL+"/metrics", "")
 	if err != nil {
 		return nil, errors.Join(err, w.Alive())
 	}
@@ -214,45 +212,43 @@ func (w *Worker) Metrics(ctx context.Context, names ...string) ([]float64, error
 
 func metric(text, name string) (float64, error) {
 	for line := range strings.Lines(text) {
-		if words := strings.Fields(line); len(words) == 2 && words[0] == name {
-			return strconv.ParseFloat(words[1], 64)
+		if fields := strings.Fields(line); len(fields) == 2 && fields[0] == name {
+			return strconv.ParseFloat(fields[1], 64)
 		}
 	}
 	return 0, fmt.Errorf("/metrics has no %s", name)
 }
 
-// Ask sends a request to the API and returns the body; an error for a status that is none
-// of success.
-func (w *Worker) Ask(ctx context.Context, method, path, body string) (string, error) {
-	return w.ask(ctx, method, w.API+path, body)
+// Request calls the API and returns the body, and a *StatusError if the call was unsuccessful.
+func (w *Worker) Request(ctx context.Context, method, path, body string) (string, error) {
+	return w.send(ctx, method, w.APIURL+path, body)
 }
 
-// client gives a worker up that does not answer at all.
-var client = &http.Client{Timeout: time.Minute, Transport: &http.Transport{MaxIdleConnsPerHost: idle}}
+var client = &http.Client{Timeout: time.Minute, Transport: &http.Transport{MaxIdleConnsPerHost: maxIdleConns}}
 
-// StatusError is an answer that is none of success.
+// StatusError is an HTTP response with a status of 300 or above.
 type StatusError struct {
-	Asked  string
-	Status int
-	Text   string
+	Request string
+	Status  int
+	Text    string
 }
 
-func (e *StatusError) Error() string { return fmt.Sprintf("%s: %d: %s", e.Asked, e.Status, e.Text) }
+func (e *StatusError) Error() string { return fmt.Sprintf("%s: %d: %s", e.Request, e.Status, e.Text) }
 
-func (w *Worker) ask(ctx context.Context, method, url, body string) (string, error) {
+func (w *Worker) send(ctx context.Context, method, url, body string) (string, error) {
 	r, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
 	if err != nil {
 		return "", err
 	}
 	r.Header.Set("Content-Type", "application/json")
-	answer, err := client.Do(r)
+	resp, err := client.Do(r)
 	if err != nil {
 		return "", err
 	}
-	defer func() { _ = answer.Body.Close() }()
-	text, err := io.ReadAll(answer.Body)
-	if err == nil && answer.StatusCode >= http.StatusMultipleChoices {
-		err = &StatusError{method + " " + url, answer.StatusCode, string(text[:min(len(text), lastWords)])}
+	defer func() { _ = resp.Body.Close() }()
+	text, err := io.ReadAll(resp.Body)
+	if err == nil && resp.StatusCode >= http.StatusMultipleChoices {
+		err = &StatusError{method + " " + url, resp.StatusCode, string(text[:min(len(text), maxExcerpt)])}
 	}
 	return string(text), err
 }

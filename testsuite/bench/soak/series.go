@@ -6,13 +6,13 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
 )
 
-// warmUp is the part of a soak that is not judged: caches fill, and lives that all began
-// at once come apart.
+// warmUp is the share of the run that is ignored while caches fill and the proxies' ages spread
+// out.
 const warmUp = 1.0 / 3
 
-// series is one thing over time.
+// series is a time series.
 type series struct {
-	at    []float64 // seconds since the begin
+	at    []float64 // seconds since the start
 	value []float64
 }
 
@@ -20,26 +20,24 @@ func (s *series) add(at, value float64) {
 	s.at, s.value = append(s.at, at), append(s.value, value)
 }
 
-// settled is what comes after the warm-up.
-func (s series) settled() series {
+func (s series) afterWarmUp() series {
 	if len(s.at) == 0 {
 		return s
 	}
-	begins := s.at[len(s.at)-1] * warmUp
+	cutoff := s.at[len(s.at)-1] * warmUp
 	for i, at := range s.at {
-		if at >= begins {
+		if at >= cutoff {
 			return series{s.at[i:], s.value[i:]}
 		}
 	}
 	return series{}
 }
 
-// blocks are the parts of a series whose medians the line goes through: a single peak moves
-// none of them.
+// blocks is the number of segments in the trend line. Using their medians ignores single spikes.
 const blocks = 10
 
-// growth is how much the line through the medians of all blocks rises from the first sample
-// to the last, as a part of the median. NaN of too few.
+// growth returns the rise of the trend line over the series as a fraction of the median, or NaN
+// if there are too few samples.
 func (s series) growth() float64 {
 	if len(s.at) < blocks {
 		return math.NaN()
@@ -49,17 +47,17 @@ func (s series) growth() float64 {
 		from, to := i*len(s.at)/blocks, (i+1)*len(s.at)/blocks
 		at, value = append(at, frame.Median(s.at[from:to])), append(value, frame.Median(s.value[from:to]))
 	}
-	lasted := s.at[len(s.at)-1] - s.at[0]
-	return frame.Ratio(frame.Slope(at, value)*lasted, frame.Median(s.value))
+	duration := s.at[len(s.at)-1] - s.at[0]
+	return frame.Ratio(frame.Slope(at, value)*duration, frame.Median(s.value))
 }
 
-// halves is the median of the second half beside that of the first.
+// halves returns the median of the second half, with that of the first half as the baseline.
 func (s series) halves() frame.Sample {
 	middle := len(s.value) / 2
 	return frame.Sample{Value: frame.Median(s.value[middle:]), Baseline: frame.Median(s.value[:middle])}
 }
 
-// What is watched. Each has to be flat.
+// Names of the series that must not grow.
 const (
 	rss         = "rss"
 	goroutines  = "goroutines"
@@ -67,37 +65,36 @@ const (
 	history     = "history"
 )
 
-// units are of everything that is watched.
 var units = map[string]string{rss: "B", goroutines: "goroutines", descriptors: "files", history: "events"}
 
-// watched is the order in which it is told.
-var watched = []string{rss, goroutines, descriptors, history}
+// seriesNames is the reporting order.
+var seriesNames = []string{rss, goroutines, descriptors, history}
 
-// flat is how much more is noise, as a part of what there is.
-const flat = 0.1
+// tolerance is the relative growth that is treated as noise.
+const tolerance = 0.1
 
-// flatness is what two figures of each series say about it.
-func flatness(judged bool, size int) (figures []frame.Figure) {
-	for _, name := range watched {
-		half, rise := frame.RatioAtMost(1+flat), frame.AtMost(flat)
-		if !judged {
-			half, rise = frame.Must{}, frame.Must{}
+// stabilityFigures declares the halves and growth figures of each series.
+func stabilityFigures(enforced bool, size int) (figures []frame.Figure) {
+	for _, name := range seriesNames {
+		half, rise := frame.RatioAtMost(1+tolerance), frame.AtMost(tolerance)
+		if !enforced {
+			half, rise = frame.Limit{}, frame.Limit{}
 		}
 		figures = append(figures,
-			// Beside it the first half of what is judged.
-			frame.Figure{Name: name, Unit: units[name], Must: half, At: size},
-			frame.Figure{Name: name + " growth", Unit: "of it", Must: rise, At: size})
+			// Baseline: the first half after the warm-up.
+			frame.Figure{Name: name, Unit: units[name], Limit: half, AtSize: size},
+			frame.Figure{Name: name + " growth", Unit: "of median", Limit: rise, AtSize: size})
 	}
 	return figures
 }
 
-// samplesOf measures the figures of flatness.
+// samplesOf computes the samples for stabilityFigures.
 func samplesOf(all map[string]*series) frame.Samples {
 	samples := frame.Samples{}
-	for _, name := range watched {
+	for _, name := range seriesNames {
 		s := series{}
-		if has := all[name]; has != nil {
-			s = has.settled()
+		if recorded := all[name]; recorded != nil {
+			s = recorded.afterWarmUp()
 		}
 		samples[name], samples[name+" growth"] = s.halves(), frame.Sample{Value: s.growth()}
 	}

@@ -1,7 +1,5 @@
-// Package soak lets 500 proxies be changed for half an hour without a pause, and judges
-// whether what the worker takes stays as it is: its memory, goroutines and open files,
-// and the length of histories. The worker is the binary of the image. It may import every
-// room. Start reading at Part; series.go judges, changes.go is what happens meanwhile.
+// Package soak changes 500 proxies continuously for 30 minutes. It checks that the worker's
+// memory, goroutines and file descriptors, and the length of histories, do not grow.
 package soak
 
 import (
@@ -19,28 +17,28 @@ import (
 )
 
 const (
-	// LastingEnv is how long a soak lasts, such as 5m; unset: half an hour. A shorter one
-	// is a look, and is not judged.
-	LastingEnv = "SOAK"
-	usual      = 30 * time.Minute
+	// DurationEnv overrides the duration, such as "5m". Growth limits apply only from 30
+	// minutes.
+	DurationEnv     = "SOAK"
+	defaultDuration = 30 * time.Minute
 
-	size        = 500
-	sampleEvery = 10 * time.Second
-	// least is so long that what is judged has a sample for each block.
-	least = 18 * sampleEvery
-	// suggestAt is at how many events the server suggests a new run. With its own 4,096 no
-	// proxy would come to one in half an hour.
-	suggestAt = 100
-	// longest is what a history may have: the round that is going on ends first.
-	longest = 3 * suggestAt
-	// leastRate is how many changes a second a soak needs to prove anything.
-	leastRate = 1.0
+	size           = 500
+	sampleInterval = 10 * time.Second
+	// minDuration gives each block at least one sample after the warm-up.
+	minDuration = 18 * sampleInterval
+	// continueAsNewEvents lowers the server's threshold of 4,096 events, which no proxy would
+	// reach in 30 minutes.
+	continueAsNewEvents = 100
+	// maxHistoryEvents allows a workflow to finish its current operation first.
+	maxHistoryEvents = 3 * continueAsNewEvents
+	// minRate is the number of changes per second that a meaningful run needs.
+	minRate = 1.0
 
-	rate     = "changes"
-	longHist = "longest history"
+	figureRate           = "changes"
+	figureLongestHistory = "longest history"
 )
 
-// settings let everything that looks after the fleet run many times.
+// settings shortens the schedules, so that each runs many times.
 const settings = `
 drift: {interval: 15s}
 gc: {interval: 30s}
@@ -49,35 +47,35 @@ steadyPoll: 2m
 log: {format: json}
 `
 
-// lasting is how long to soak.
-func lasting(text string) (d time.Duration, err error) {
+// parseDuration parses the value of DurationEnv.
+func parseDuration(text string) (d time.Duration, err error) {
 	if text == "" {
-		return usual, nil
+		return defaultDuration, nil
 	}
 	d, err = time.ParseDuration(text)
-	if err != nil || d < least {
-		return 0, fmt.Errorf("%s=%q is no duration of at least %s", LastingEnv, text, least)
+	if err != nil || d < minDuration {
+		return 0, fmt.Errorf("%s=%q is invalid; use a duration of at least %s", DurationEnv, text, minDuration)
 	}
 	return d, nil
 }
 
-// Part is one soak.
+// Part returns the soak test.
 func Part() frame.Part {
-	d, err := lasting(os.Getenv(LastingEnv))
-	judged := err == nil && d >= usual
-	about := fmt.Sprintf("what the worker takes while %d proxies change for %s", size, d)
-	if !judged {
-		about += "; a look, which is not judged"
+	d, err := parseDuration(os.Getenv(DurationEnv))
+	enforced := err == nil && d >= defaultDuration
+	description := fmt.Sprintf("worker resource use while %d proxies change for %s", size, d)
+	if !enforced {
+		description += "; too short for growth limits"
 	}
 	p := frame.Part{
-		Name: "soak", About: about, Sizes: []int{size}, Runs: 1,
-		OneSize: "it is about time, and not about size",
-		Figures: append(flatness(judged, size),
-			frame.Figure{Name: longHist, Unit: "events", Must: frame.AtMost(longest)},
-			frame.Figure{Name: rate, Unit: "1/s", Must: frame.AtLeast(leastRate)}),
-		Open: func(ctx context.Context, size int) (frame.Scene, error) {
+		Name: "soak", Description: description, Sizes: []int{size}, Runs: 1,
+		SingleSizeReason: "it measures growth over time",
+		Figures: append(stabilityFigures(enforced, size),
+			frame.Figure{Name: figureLongestHistory, Unit: "events", Limit: frame.AtMost(maxHistoryEvents)},
+			frame.Figure{Name: figureRate, Unit: "1/s", Limit: frame.AtLeast(minRate)}),
+		Open: func(ctx context.Context, size int) (frame.Fixture, error) {
 			if err != nil {
-				return frame.Scene{}, err
+				return frame.Fixture{}, err
 			}
 			return open(ctx, size, d)
 		},
@@ -85,79 +83,80 @@ func Part() frame.Part {
 	return p
 }
 
-// scene is a fleet that is changed.
-type scene struct {
-	size  int
-	lasts time.Duration
-	say   io.Writer
+// fixture is a fleet under a continuous workload.
+type fixture struct {
+	size     int
+	duration time.Duration
+	log      io.Writer
 
-	fleet   *live.Fleet
-	cloud   *shipped.Cloud
-	worker  *shipped.Worker
-	changes *changes
+	fleet    *live.Fleet
+	cloud    *shipped.Cloud
+	worker   *shipped.Worker
+	workload *workload
 }
 
-func open(ctx context.Context, size int, lasts time.Duration) (_ frame.Scene, err error) {
-	s := &scene{size: size, lasts: lasts, say: os.Stderr}
+func open(ctx context.Context, size int, duration time.Duration) (_ frame.Fixture, err error) {
+	s := &fixture{size: size, duration: duration, log: os.Stderr}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.close())
 		}
 	}()
-	suggest := fmt.Sprintf("limit.historyCount.suggestContinueAsNew=%d", suggestAt)
-	if s.fleet, err = live.Serve(ctx, "--dynamic-config-value", suggest); err != nil {
-		return frame.Scene{}, err
+	suggest := fmt.Sprintf("limit.historyCount.suggestContinueAsNew=%d", continueAsNewEvents)
+	if s.fleet, err = live.StartServer(ctx, "--dynamic-config-value", suggest); err != nil {
+		return frame.Fixture{}, err
 	}
 	if s.cloud, err = shipped.NewCloud(ctx, size); err != nil {
-		return frame.Scene{}, err
+		return frame.Fixture{}, err
 	}
 	s.worker, err = shipped.Start(ctx, shipped.Options{
 		Temporal: s.fleet.Server.Address, Backend: s.cloud.URL, Settings: settings,
 	})
 	if err != nil {
-		return frame.Scene{}, err
+		return frame.Fixture{}, err
 	}
-	s.changes = newChanges(s)
-	if err := s.changes.populate(ctx); err != nil {
-		return frame.Scene{}, err
+	s.workload = newWorkload(s)
+	if err := s.workload.populate(ctx); err != nil {
+		return frame.Fixture{}, err
 	}
-	return frame.Scene{Run: s.run, Close: s.close}, s.settle(ctx)
+	return frame.Fixture{Run: s.run, Close: s.close}, s.settle(ctx)
 }
 
-// close ends what was started, the worker first.
-func (s *scene) close() error {
-	var faults []error
+func (s *fixture) close() error {
+	var errs []error
 	if s.worker != nil {
-		faults = append(faults, s.worker.Close())
+		errs = append(errs, s.worker.Close())
 	}
 	if s.cloud != nil {
-		faults = append(faults, s.cloud.Close())
+		errs = append(errs, s.cloud.Close())
 	}
 	if s.fleet != nil {
-		faults = append(faults, s.fleet.Close())
+		errs = append(errs, s.fleet.Close())
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // settle waits until every proxy runs.
-func (s *scene) settle(ctx context.Context) error { return s.fleet.Await(ctx, s.size, v1.PhaseRunning) }
+func (s *fixture) settle(ctx context.Context) error {
+	return s.fleet.Await(ctx, s.size, v1.PhaseRunning)
+}
 
-// run soaks once. In the end every proxy has to run again: a fleet that lost some takes
-// less, and proves nothing.
-func (s *scene) run(ctx context.Context, _ int) (frame.Samples, error) {
-	changing, stop := context.WithCancel(ctx)
+// run performs one soak. Every proxy must be running afterwards, because a shrinking fleet could
+// mask a leak.
+func (s *fixture) run(ctx context.Context, _ int) (frame.Samples, error) {
+	workloadCtx, stop := context.WithCancel(ctx)
 	defer stop()
-	ended := make(chan struct{})
-	go func() { defer close(ended); s.changes.run(changing) }()
-	w := &watch{scene: s, all: map[string]*series{}}
-	err := w.run(ctx, s.lasts)
+	done := make(chan struct{})
+	go func() { defer close(done); s.workload.run(workloadCtx) }()
+	w := &sampler{fixture: s, all: map[string]*series{}}
+	err := w.run(ctx, s.duration)
 	stop()
-	<-ended
-	if err := errors.Join(err, s.changes.judge()); err != nil {
+	<-done
+	if err := errors.Join(err, s.workload.check()); err != nil {
 		return nil, err
 	}
 	samples := samplesOf(w.all)
-	samples[longHist] = frame.Sample{Value: w.longest}
-	samples[rate] = frame.Sample{Value: float64(s.changes.total()) / s.lasts.Seconds()}
+	samples[figureLongestHistory] = frame.Sample{Value: w.longest}
+	samples[figureRate] = frame.Sample{Value: float64(s.workload.total()) / s.duration.Seconds()}
 	return samples, s.settle(ctx)
 }

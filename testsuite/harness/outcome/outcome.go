@@ -1,5 +1,4 @@
-// Package outcome is the frame of the commands that play a life and judge it: make
-// chaos, chaos-fleet and chaos-gcp. It imports nothing of ours.
+// Package outcome provides the main function of test suites that run as commands.
 package outcome
 
 import (
@@ -11,24 +10,23 @@ import (
 	"syscall"
 )
 
-// Main plays a life until it ends or somebody interrupts it, and ends the process: with 1
-// where play fails, or says that what was left is not clean. play prints the outcome as
-// its last line. name stands before an error.
-func Main(name string, play func(context.Context, io.Writer) (clean bool, err error)) {
+// Main calls run with a context that SIGINT and SIGTERM cancel, then exits. The exit code is 1
+// if run returns false or an error. An error is printed with name as its prefix.
+func Main(name string, run func(context.Context, io.Writer) (passed bool, err error)) {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	code := codeOf(ctx, name, play, os.Stdout, os.Stderr)
+	code := exitCode(ctx, name, run, os.Stdout, os.Stderr)
 	stop()
 	os.Exit(code)
 }
 
-func codeOf(
-	ctx context.Context, name string, play func(context.Context, io.Writer) (bool, error), out, errs io.Writer,
+func exitCode(
+	ctx context.Context, name string, run func(context.Context, io.Writer) (bool, error), stdout, stderr io.Writer,
 ) int {
-	clean, err := play(ctx, out)
+	passed, err := run(ctx, stdout)
 	if err != nil {
-		_, _ = fmt.Fprintf(errs, "%s: %v\n", name, err)
+		_, _ = fmt.Fprintf(stderr, "%s: %v\n", name, err)
 	}
-	if err != nil || !clean {
+	if err != nil || !passed {
 		return 1
 	}
 	return 0

@@ -10,29 +10,29 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestOnlyACleanLifeIsASuccess(t *testing.T) {
+func TestExitCode_IsZeroOnlyOnSuccess(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		clean bool
-		err   error
-		code  int
-		said  string
+		passed     bool
+		err        error
+		code       int
+		wantStderr string
 	}{
-		"clean":              {true, nil, 0, ""},
-		"not clean":          {false, nil, 1, ""},
-		"it failed":          {false, errors.New("no server"), 1, "gcp: no server\n"},
-		"clean, but failing": {true, errors.New("no server"), 1, "gcp: no server\n"},
+		"clean":                {true, nil, 0, ""},
+		"failed":               {false, nil, 1, ""},
+		"error":                {false, errors.New("no server"), 1, "gcp: no server\n"},
+		"passed with an error": {true, errors.New("no server"), 1, "gcp: no server\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			var out, errs strings.Builder
-			code := codeOf(t.Context(), "gcp", func(_ context.Context, out io.Writer) (bool, error) {
-				_, _ = io.WriteString(out, "the last line\n")
-				return c.clean, c.err
-			}, &out, &errs)
+			var stdout, stderr strings.Builder
+			code := exitCode(t.Context(), "gcp", func(_ context.Context, stdout io.Writer) (bool, error) {
+				_, _ = io.WriteString(stdout, "the last line\n")
+				return c.passed, c.err
+			}, &stdout, &stderr)
 			require.Equal(t, c.code, code)
-			require.Equal(t, c.said, errs.String())
-			require.Equal(t, "the last line\n", out.String())
+			require.Equal(t, c.wantStderr, stderr.String())
+			require.Equal(t, "the last line\n", stdout.String())
 		})
 	}
 }

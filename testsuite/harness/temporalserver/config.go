@@ -1,6 +1,5 @@
-// Package temporalserver configures the Temporal server that tools/temporal-server builds,
-// for suites that want what production has in the place of the development server. Start
-// reading at Config; alone.go is one server with all that it needs.
+// Package temporalserver configures and runs the server built by tools/temporal-server, for
+// suites that need a production server instead of the development server.
 package temporalserver
 
 import (
@@ -11,27 +10,27 @@ import (
 	"text/template"
 )
 
-// Config is what tells one server from another. Each has all four services.
+// Config configures one server that runs all four Temporal services.
 type Config struct {
-	Host string // where all of them listen
-	// First is the host of the server that began the cluster. Each server writes its address
-	// into the record of the cluster where it differs, so that it is the same for all.
+	Host string // listen address
+	// First is the host of the cluster's first server. It must be the same for all servers, or
+	// each would overwrite the address in the cluster metadata.
 	First  string
 	Shards int
 	Ports  Ports
-	// Main and Visibility are the stores, as YAML in braces.
+	// Main and Visibility configure the stores, as YAML flow mappings.
 	Main, Visibility string
 }
 
-// Ports are those of the services frontend, matching, history and worker.
+// Ports lists the ports of the frontend, matching, history and worker services, in that order.
 type Ports struct{ RPC, Membership [4]int }
 
-// Usual are the ports of Temporal's own examples.
-func Usual() Ports {
+// DefaultPorts returns the ports used in Temporal's examples.
+func DefaultPorts() Ports {
 	return Ports{RPC: [4]int{7233, 7235, 7234, 7239}, Membership: [4]int{6933, 6935, 6934, 6939}}
 }
 
-const text = `log: {stdout: true, level: warn}
+const configYAML = `log: {stdout: true, level: warn}
 persistence:
   defaultStore: default
   visibilityStore: visibility
@@ -57,15 +56,15 @@ clusterMetadata:
 dcRedirectionPolicy: {policy: noop}
 `
 
-func names() []string { return []string{"frontend", "matching", "history", "worker"} }
+func serviceNames() []string { return []string{"frontend", "matching", "history", "worker"} }
 
-var page = template.Must(template.New("").Funcs(template.FuncMap{"names": names}).Parse(text))
+var configTemplate = template.Must(template.New("").Funcs(template.FuncMap{"names": serviceNames}).Parse(configYAML))
 
 // Write writes the configuration into a folder below dir, and returns the arguments that
 // start a server with it.
 func (c Config) Write(dir, name string) (args []string, err error) {
 	var out strings.Builder
-	if err := page.Execute(&out, c); err != nil {
+	if err := configTemplate.Execute(&out, c); err != nil {
 		return nil, err
 	}
 	const environment = "production"

@@ -16,39 +16,39 @@ func TestFailedTasks(t *testing.T) {
 	const polls = "temporal_num_pollers{poller_type=\"workflow_task\"} 2\n"
 	const failed = "temporal_workflow_task_execution_failed_total"
 	const typed = "# TYPE " + failed + " counter\n"
-	const ofProxies = polls + typed + failed + "{workflow_type=\"Proxy\",failure_reason=\"WorkflowError\"} "
+	const proxyFailures = polls + typed + failed + "{workflow_type=\"Proxy\",failure_reason=\"WorkflowError\"} "
 	for name, c := range map[string]struct {
 		metrics string
-		all     int
+		total   int
 		lines   []string
 		err     string
 	}{
-		"none has failed":    {metrics: polls},
-		"none that counts":   {metrics: ofProxies + "0\n"},
-		"nobody's metrics":   {err: "not those of a worker"},
-		"another one's":      {metrics: "up 1\n", err: "not those of a worker"},
-		"what is no metrics": {metrics: "<html>", err: "text format parsing error"},
-		"some, of two reasons": {
-			metrics: ofProxies + "3\n" + failed + "{workflow_type=\"OrphanGC\",failure_reason=\"NonDeterminismError\"} 2\n",
-			all:     5,
+		"no failures":     {metrics: polls},
+		"zero counter":    {metrics: proxyFailures + "0\n"},
+		"empty input":     {err: "not a worker's metrics"},
+		"another process": {metrics: "up 1\n", err: "not a worker's metrics"},
+		"invalid format":  {metrics: "<html>", err: "text format parsing error"},
+		"two failure reasons": {
+			metrics: proxyFailures + "3\n" + failed + "{workflow_type=\"OrphanGC\",failure_reason=\"NonDeterminismError\"} 2\n",
+			total:   5,
 			lines:   []string{"2 of OrphanGC (NonDeterminismError)", "3 of Proxy (WorkflowError)"},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			all, lines, err := temporalserver.FailedTasks(c.metrics)
+			total, lines, err := temporalserver.FailedTasks(c.metrics)
 			if c.err != "" {
 				require.ErrorContains(t, err, c.err)
 				return
 			}
 			require.NoError(t, err)
-			require.Equal(t, c.all, all)
+			require.Equal(t, c.total, total)
 			require.Equal(t, c.lines, lines)
 		})
 	}
 }
 
-// config is what of a configuration tells servers apart.
+// config holds the settings that differ between servers.
 type config struct {
 	Persistence struct {
 		NumHistoryShards int `yaml:"numHistoryShards"`
@@ -75,11 +75,11 @@ type config struct {
 	} `yaml:"clusterMetadata"`
 }
 
-func TestTheSecondServerOfAClusterIsConfigured(t *testing.T) {
+func TestConfig_WritesSecondClusterMember(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	args, err := temporalserver.Config{
-		Host: "127.0.0.12", First: "127.0.0.11", Shards: 16, Ports: temporalserver.Usual(),
+		Host: "127.0.0.12", First: "127.0.0.11", Shards: 16, Ports: temporalserver.DefaultPorts(),
 		Main: "{databaseName: one}", Visibility: "{databaseName: other}",
 	}.Write(dir, "temporal-2")
 	require.NoError(t, err)
@@ -101,6 +101,6 @@ func TestTheSecondServerOfAClusterIsConfigured(t *testing.T) {
 		require.Equal(t, "127.0.0.12", s.RPC.BindOnIP, name)
 		taken[s.RPC.GRPCPort], taken[s.RPC.MembershipPort] = true, true
 	}
-	require.Len(t, taken, 8, "no two listen on one port: %s", text)
+	require.Len(t, taken, 8, "ports must be distinct: %s", text)
 	require.Equal(t, 7233, c.Services["frontend"].RPC.GRPCPort)
 }

@@ -20,23 +20,22 @@ import (
 )
 
 const (
-	// databaseRoot is where Debian's PostgreSQL has its files. Those of this run are in memory,
-	// and hide the others from it.
+	// databaseRoot is Debian's PostgreSQL directory. The run hides it under a private tmpfs.
 	databaseRoot = "/var/lib/postgresql"
 	databaseHost = "127.0.0.10"
 	databasePort = "5432"
 	databaseUser = "temporal"
 )
 
-// databases are those of Temporal, with the schema that each has.
+// databases maps Temporal's databases to their schemas.
 func databases() map[string]string {
 	return map[string]string{
 		"temporal": "postgresql/v12/temporal", "temporal_visibility": "postgresql/v12/visibility",
 	}
 }
 
-// programsOf are the folders with the programs of PostgreSQL, the newest one last.
-func programsOf() []string {
+// postgresBinaries returns the paths of the installed PostgreSQL servers, newest last.
+func postgresBinaries() []string {
 	found, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres")
 	version := func(path string) int {
 		n, _ := strconv.Atoi(filepath.Base(filepath.Dir(filepath.Dir(path))))
@@ -46,16 +45,16 @@ func programsOf() []string {
 	return found
 }
 
-// database is a PostgreSQL of this run.
+// database is the run's PostgreSQL server.
 type database struct {
 	*program.Program
-	bin  string // the folder of PostgreSQL's programs
+	bin  string // directory of the PostgreSQL binaries
 	tool string // temporal-sql-tool
 }
 
-// openDatabase makes a PostgreSQL, starts it, and makes the databases of Temporal.
-func (w *world) openDatabase(ctx context.Context) error {
-	who, err := postgres()
+// openDatabase initialises and starts PostgreSQL, and creates Temporal's databases.
+func (w *suite) openDatabase(ctx context.Context) error {
+	cred, err := postgresUser()
 	if err != nil {
 		return err
 	}
@@ -63,24 +62,24 @@ func (w *world) openDatabase(ctx context.Context) error {
 		return fmt.Errorf("mounting a tmpfs on %s: %w", databaseRoot, err)
 	}
 	data := filepath.Join(databaseRoot, "data")
-	if err := errors.Join(os.Mkdir(data, 0o700), os.Chown(data, int(who.Uid), int(who.Gid))); err != nil {
+	if err := errors.Join(os.Mkdir(data, 0o700), os.Chown(data, int(cred.Uid), int(cred.Gid))); err != nil {
 		return err
 	}
-	all := programsOf()
-	d := &database{bin: filepath.Dir(all[len(all)-1]), tool: w.built("temporal-sql-tool")}
+	all := postgresBinaries()
+	d := &database{bin: filepath.Dir(all[len(all)-1]), tool: w.binPath("temporal-sql-tool")}
 	d.Program = program.New(w.dir, "postgres", filepath.Join(d.bin, "postgres"), "-D", data, "-h", databaseHost,
 		"-p", databasePort, "-k", data, "-c", "max_connections=200", "-c", "shared_buffers=256MB")
-	d.User = who
+	d.User = cred
 	w.database = d
-	if err := run(ctx, who, filepath.Join(d.bin, "initdb"), "-D", data, "-U", databaseUser, "--auth=trust", "-E", "UTF8",
+	if err := runCommand(ctx, cred, filepath.Join(d.bin, "initdb"), "-D", data, "-U", databaseUser, "--auth=trust", "-E", "UTF8",
 		"--locale=C.UTF-8"); err != nil {
 		return err
 	}
 	if err := d.Start(); err != nil {
 		return err
 	}
-	err = w.until(ctx, startWithin, "PostgreSQL takes connections", func(ctx context.Context) error {
-		ready := run(ctx, nil, filepath.Join(d.bin, "pg_isready"), "-h", databaseHost, "-p", databasePort)
+	err = w.waitFor(ctx, startTimeout, "PostgreSQL accepts connections", func(ctx context.Context) error {
+		ready := runCommand(ctx, nil, filepath.Join(d.bin, "pg_isready"), "-h", databaseHost, "-p", databasePort)
 		if ready != nil {
 			return errors.Join(ready, d.Alive())
 		}
@@ -92,7 +91,7 @@ func (w *world) openDatabase(ctx context.Context) error {
 	return d.create(ctx)
 }
 
-// create makes the databases, which must not be there.
+// create creates the databases, which must not exist.
 func (d *database) create(ctx context.Context) error {
 	for name, schema := range databases() {
 		for _, args := range [][]string{
@@ -106,8 +105,8 @@ func (d *database) create(ctx context.Context) error {
 	return nil
 }
 
-// lose removes the databases, as if the machine with them were gone.
-func (d *database) lose(ctx context.Context) error {
+// drop deletes the databases.
+func (d *database) drop(ctx context.Context) error {
 	for name := range databases() {
 		if err := d.sql(ctx, name, "drop-database", "--force"); err != nil {
 			return err
@@ -116,7 +115,7 @@ func (d *database) lose(ctx context.Context) error {
 	return nil
 }
 
-// size is that of all databases of Temporal, in bytes.
+// size returns the total size of Temporal's databases in bytes.
 func (d *database) size(ctx context.Context) (int64, error) {
 	query := "select sum(pg_database_size(datname)) from pg_database where datname like 'temporal%'"
 	psql := filepath.Join(d.bin, "psql")
@@ -124,32 +123,32 @@ func (d *database) size(ctx context.Context) (int64, error) {
 		"-U", databaseUser, "-d", "postgres", "-Atc", query)
 	text, err := cmd.Output()
 	if err != nil {
-		return 0, fmt.Errorf("asking for the size of the databases: %w", err)
+		return 0, fmt.Errorf("querying the database size: %w", err)
 	}
 	return strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64)
 }
 
 func (d *database) sql(ctx context.Context, name string, args ...string) error {
-	return run(ctx, nil, append([]string{
+	return runCommand(ctx, nil, append([]string{
 		d.tool, "--plugin", "postgres12", "--endpoint", databaseHost, "--port", databasePort, "--user", databaseUser,
 		"--password", "unused", "--database", name,
 	}, args...)...)
 }
 
-// run runs a program until it ends; as nil it has the rights of this process.
-func run(ctx context.Context, as *syscall.Credential, argv ...string) error {
+// runCommand runs a program to completion. A nil cred means the current user.
+func runCommand(ctx context.Context, cred *syscall.Credential, argv ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // ours, and PostgreSQL's
-	cmd.Dir, cmd.SysProcAttr = "/", &syscall.SysProcAttr{Credential: as}
-	if said, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("%v: %w\n%s", argv, err, said)
+	cmd.Dir, cmd.SysProcAttr = "/", &syscall.SysProcAttr{Credential: cred}
+	if output, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%v: %w\n%s", argv, err, output)
 	}
 	return nil
 }
 
-// postgres is the user that PostgreSQL runs as: it refuses to run as root.
-func postgres() (*syscall.Credential, error) {
+// postgresUser returns the credentials for PostgreSQL, which refuses to run as root.
+func postgresUser() (*syscall.Credential, error) {
 	found, err := user.Lookup("postgres")
 	if err != nil {
 		return nil, err

@@ -1,9 +1,8 @@
-// Command cluster lets 200 proxies live on a Temporal cluster as production has it: two
-// servers on one PostgreSQL, two workers and two APIs. One of each is killed while the
-// proxies change, the workers are rolled to newer builds, and in the end the database of
-// Temporal is lost. The backend is the Compute Engine of testsuite/gcefake, which counts
-// what was made twice. It is Linux's, and may import every room. Start reading at
-// world.live in life.go, then judge.go. `make e2e-cluster` runs it; its last line is the
-// outcome. `cluster COMMAND` has the servers and the database only, and runs a command
-// beside them.
+// Command cluster tests 200 proxies on a production-like deployment: two Temporal servers on
+// PostgreSQL, two workers and two APIs, with gcefake as the backend. It kills each of those six
+// processes under load, rolls the workers to new builds, restores an old backup, and finally
+// drops Temporal's databases and adopts the instances.
+//
+// Run it with `make e2e-cluster` as root on Linux. The last output line is the summary. `cluster
+// COMMAND` starts only the servers and the database, and runs COMMAND against them.
 package main

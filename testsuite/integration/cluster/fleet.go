@@ -25,7 +25,7 @@ const (
 func workerHost(n int) string { return "127.0.0." + strconv.Itoa(21+n) }
 func apiHost(n int) string    { return "127.0.0." + strconv.Itoa(31+n) }
 
-// processConfig is of one process of the fleet. What is not here is as in production.
+// processConfig configures a worker or API. All other settings keep their production defaults.
 const processConfig = `installation: %s
 roles: [%s]
 providersFile: %s
@@ -36,7 +36,7 @@ echo: {port: 0}
 log: {format: json}
 `
 
-// pace is that of the backend.
+// pace returns the operation latencies of the fake Compute Engine.
 func pace() gcefake.Pace {
 	return gcefake.Pace{
 		Running: 500 * time.Millisecond, Staging: 500 * time.Millisecond, Stopping: 300 * time.Millisecond,
@@ -45,50 +45,49 @@ func pace() gcefake.Pace {
 }
 
 // openCloud serves the backend on loopback.
-func (w *world) openCloud(ctx context.Context) error {
+func (w *suite) openCloud(ctx context.Context) error {
 	w.cloud = gcefake.New(gcefake.Options{Pace: pace()})
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
-	web := &http.Server{Handler: w.cloud, ReadHeaderTimeout: time.Minute}
-	context.AfterFunc(ctx, func() { _ = web.Close() })
-	go func() { _ = web.Serve(l) }()
+	srv := &http.Server{Handler: w.cloud, ReadHeaderTimeout: time.Minute}
+	context.AfterFunc(ctx, func() { _ = srv.Close() })
+	go func() { _ = srv.Serve(l) }()
 	return w.write("providers.yaml", string(gcefake.Providers("http://"+l.Addr().String())))
 }
 
-// tellFailed says which workflow tasks a worker has failed since its start, and returns how
-// many they are. What it does while it ends is not known.
-func (w *world) tellFailed(ctx context.Context, n int) (all int, err error) {
-	_, text, err := ask(ctx, request{Method: http.MethodGet, URL: "http://" + workerHost(n) + ":9464/metrics"})
+// logFailedTasks logs and counts the workflow tasks that worker n has failed since it started.
+// Failures during its shutdown cannot be observed.
+func (w *suite) logFailedTasks(ctx context.Context, n int) (total int, err error) {
+	_, text, err := send(ctx, request{Method: http.MethodGet, URL: "http://" + workerHost(n) + ":9464/metrics"})
 	if err != nil {
 		return 0, err
 	}
-	all, lines, err := temporalserver.FailedTasks(text)
+	total, lines, err := temporalserver.FailedTasks(text)
 	for _, line := range lines {
-		w.say("%s has failed workflow tasks: %s", w.workers[n].Name, line)
+		w.logf("%s has failed workflow tasks: %s", w.workers[n].Name, line)
 	}
-	return all, err
+	return total, err
 }
 
-// countFailed notes the workflow tasks that a worker has failed since its start but for
-// those of the storm, and is called before it ends. A server that is killed may leave a
-// worker with a history that lacks the events of its task.
-func (w *world) countFailed(ctx context.Context, n int) error {
-	all, err := w.tellFailed(ctx, n)
-	if all > w.stormy[n] {
-		w.Failed = append(w.Failed, fmt.Sprintf("%d of %s", all-w.stormy[n], w.workers[n].Name))
+// recordFailedTasks must be called before worker n stops. It tolerates failures from the kill
+// phase, because a killed server may leave a worker with an incomplete history.
+func (w *suite) recordFailedTasks(ctx context.Context, n int) error {
+	total, err := w.logFailedTasks(ctx, n)
+	if total > w.toleratedFailures[n] {
+		w.FailedTasks = append(w.FailedTasks, fmt.Sprintf("%d of %s", total-w.toleratedFailures[n], w.workers[n].Name))
 	}
-	w.stormy[n] = 0
+	w.toleratedFailures[n] = 0
 	return err
 }
 
 // openFleet starts the workers and the APIs.
-func (w *world) openFleet(ctx context.Context) error {
-	for n := range pairs {
+func (w *suite) openFleet(ctx context.Context) error {
+	for n := range replicas {
 		for _, p := range []struct {
 			role, host string
-			to         **program.Program
+			dst        **program.Program
 		}{{"worker", workerHost(n), &w.workers[n]}, {"api", apiHost(n), &w.apis[n]}} {
 			name := p.role + "-" + strconv.Itoa(n+1)
 			text := fmt.Sprintf(processConfig, installation, p.role, filepath.Join(w.dir, "providers.yaml"),
@@ -96,15 +95,15 @@ func (w *world) openFleet(ctx context.Context) error {
 			if err := w.write(name+".yaml", text); err != nil {
 				return err
 			}
-			*p.to = program.New(w.dir, name, w.built("worker"), "--config", filepath.Join(w.dir, name+".yaml"))
+			*p.dst = program.New(w.dir, name, w.binPath("worker"), "--config", filepath.Join(w.dir, name+".yaml"))
 		}
 	}
 	return w.startFleet(ctx)
 }
 
 // startFleet starts the workers and the APIs, one after the other, and waits for each.
-func (w *world) startFleet(ctx context.Context) error {
-	for n := range pairs {
+func (w *suite) startFleet(ctx context.Context) error {
+	for n := range replicas {
 		if err := w.startReady(ctx, w.workers[n], workerHost(n)); err != nil {
 			return err
 		}
@@ -115,15 +114,15 @@ func (w *world) startFleet(ctx context.Context) error {
 	return nil
 }
 
-func (w *world) startReady(ctx context.Context, p *program.Program, host string) error {
+func (w *suite) startReady(ctx context.Context, p *program.Program, host string) error {
 	if err := p.Start(); err != nil {
 		return err
 	}
-	return w.until(ctx, startWithin, p.Name+" is ready", func(ctx context.Context) error {
+	return w.waitFor(ctx, startTimeout, p.Name+" is ready", func(ctx context.Context) error {
 		if err := p.Alive(); err != nil {
 			return err
 		}
-		_, _, err := ask(ctx, request{Method: http.MethodGet, URL: "http://" + host + ":9464/readyz"})
+		_, _, err := send(ctx, request{Method: http.MethodGet, URL: "http://" + host + ":9464/readyz"})
 		return err
 	})
 }

@@ -13,18 +13,17 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// builds are those that the workers are rolled to. Before the first they have none.
+// builds lists the build IDs to roll to. The workers start unversioned.
 func builds() []string { return []string{"v1", "v2"} }
 
 func newest() string { return builds()[len(builds())-1] }
 
-// roll brings the workers from no version to one, and from that to a newer one, while all
-// proxies change.
-func (w *world) roll(ctx context.Context) error {
+// roll upgrades the workers to each build in turn while every proxy changes.
+func (w *suite) roll(ctx context.Context) error {
 	for _, build := range builds() {
 		group, ctx := errgroup.WithContext(ctx)
 		group.Go(func() error {
-			return w.each(ctx, func(ctx context.Context, c *customer) error { c.pause(ctx); return c.change(ctx) })
+			return w.forAllClients(ctx, func(ctx context.Context, c *proxyClient) error { c.randomPause(ctx); return c.change(ctx) })
 		})
 		group.Go(func() error { return w.rollTo(ctx, build) })
 		if err := group.Wait(); err != nil {
@@ -34,17 +33,17 @@ func (w *world) roll(ctx context.Context) error {
 			return err
 		}
 	}
-	return w.moved(ctx, newest())
+	return w.migrateAll(ctx, newest())
 }
 
-// rollTo starts one worker after the other anew with a build. It becomes the current one
-// when the first of them takes work: until then the other one serves.
-func (w *world) rollTo(ctx context.Context, build string) error {
+// rollTo restarts the workers one at a time with a new build. The build becomes current once the
+// first worker is ready; until then the other worker handles all tasks.
+func (w *suite) rollTo(ctx context.Context, build string) error {
 	for n, p := range w.workers {
-		if err := w.countFailed(ctx, n); err != nil {
+		if err := w.recordFailedTasks(ctx, n); err != nil {
 			return err
 		}
-		took, err := p.Stop()
+		elapsed, err := p.Stop()
 		if err != nil {
 			return err
 		}
@@ -52,33 +51,31 @@ func (w *world) rollTo(ctx context.Context, build string) error {
 		if err := w.startReady(ctx, p, workerHost(n)); err != nil {
 			return err
 		}
-		w.say("%s ended %s after SIGTERM, and is build %s", p.Name, took.Round(time.Millisecond), build)
+		w.logf("%s exited %s after SIGTERM and restarted as build %s", p.Name, elapsed.Round(time.Millisecond), build)
 		if n > 0 {
 			continue
 		}
 		if err := w.makeCurrent(ctx, build); err != nil {
 			return err
 		}
-		w.say("build %s is current", build)
+		w.logf("build %s is current", build)
 	}
 	return nil
 }
 
-// makeCurrent gives the work to the workers of a build. Temporal learns of a version by its
-// first poll, and writes it down by a workflow of its own: where both its servers have been
-// killed shortly before, that one takes its time, too.
-func (w *world) makeCurrent(ctx context.Context, build string) error {
-	return w.until(ctx, settleWithin, "build "+build+" becomes the current one", func(ctx context.Context) error {
+// makeCurrent routes tasks to a build. It retries because Temporal registers a version after its
+// first poll, in a system workflow that is slow shortly after server kills.
+func (w *suite) makeCurrent(ctx context.Context, build string) error {
+	return w.waitFor(ctx, settleTimeout, "build "+build+" is current", func(ctx context.Context) error {
 		return w.cli(ctx, "worker", "deployment", "set-current-version", "--deployment-name", deployment,
 			"--build-id", build, "--yes")
 	})
 }
 
-// moved begins a new run of every proxy, as an operator who does not want to wait does, and
-// counts those that are on the build then.
-func (w *world) moved(ctx context.Context, build string) error {
-	for _, c := range w.customers {
-		id := proxy.WorkflowID("default", c.wish.Name)
+// migrateAll makes every proxy continue as new and waits until all run on build.
+func (w *suite) migrateAll(ctx context.Context, build string) error {
+	for _, c := range w.clients {
+		id := proxy.WorkflowID("default", c.expectation.Name)
 		if err := w.temporal.SignalWorkflow(ctx, id, "", proxy.SignalHint, proxy.Hint{Renew: true}); err != nil {
 			return err
 		}
@@ -86,16 +83,16 @@ func (w *world) moved(ctx context.Context, build string) error {
 	query := fmt.Sprintf("WorkflowType = '%s' AND ExecutionStatus = 'Running' AND "+
 		"TemporalWorkerDeploymentVersion = '%s:%s' AND TemporalWorkflowVersioningBehavior = 'AutoUpgrade'",
 		proxy.WorkflowType, deployment, build)
-	err := w.until(ctx, settleWithin, "all proxies move to build "+build, func(ctx context.Context) error {
+	err := w.waitFor(ctx, settleTimeout, "all proxies move to build "+build, func(ctx context.Context) error {
 		counted, err := w.temporal.CountWorkflow(ctx, &workflowservice.CountWorkflowExecutionsRequest{Query: query})
 		if err == nil && counted.GetCount() != proxies {
-			err = fmt.Errorf("%d of %d have", counted.GetCount(), proxies)
+			err = fmt.Errorf("%d of %d have moved", counted.GetCount(), proxies)
 		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	w.say("all workflows go on with build %s", build)
+	w.logf("all workflows run on build %s", build)
 	return w.settle(ctx, "after all moved to "+build)
 }

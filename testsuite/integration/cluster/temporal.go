@@ -22,18 +22,17 @@ import (
 )
 
 const (
-	// frontends is the name of both servers, as a balanced name or a headless Service is
-	// elsewhere. Each has an address of its own.
+	// frontends resolves to both servers, like a headless Kubernetes Service.
 	frontends         = "temporal.cluster.test"
 	frontendPort      = 7233
 	temporalNamespace = "egress"
-	// retention is the least that Temporal takes but for tests of its own.
+	// retention is the minimum that Temporal accepts.
 	retention = "24h"
 )
 
 func serverHost(n int) string { return "127.0.0." + strconv.Itoa(11+n) }
 
-// store is a database of Temporal, with so many connections of each server.
+// store returns the YAML for one Temporal database. connections is per server.
 func store(name string, connections int) string {
 	return fmt.Sprintf("{pluginName: postgres12, databaseName: %s, connectAddr: %q, connectProtocol: tcp, user: %s, "+
 		"password: unused, maxConns: %d, maxIdleConns: %[4]d, maxConnLifetime: 1h}",
@@ -41,20 +40,20 @@ func store(name string, connections int) string {
 }
 
 // openServers starts two servers and dials them.
-func (w *world) openServers(ctx context.Context) error {
-	if err := w.nameServers(); err != nil {
+func (w *suite) openServers(ctx context.Context) error {
+	if err := w.mountHostsFile(); err != nil {
 		return err
 	}
-	for n := range pairs {
+	for n := range replicas {
 		name := "temporal-" + strconv.Itoa(n+1)
 		args, err := temporalserver.Config{
-			Host: serverHost(n), First: serverHost(0), Shards: 16, Ports: temporalserver.Usual(),
+			Host: serverHost(n), First: serverHost(0), Shards: 16, Ports: temporalserver.DefaultPorts(),
 			Main: store("temporal", 40), Visibility: store("temporal_visibility", 10),
 		}.Write(w.dir, name)
 		if err != nil {
 			return err
 		}
-		w.servers[n] = program.New(w.dir, name, append([]string{w.built("temporal-server")}, args...)...)
+		w.servers[n] = program.New(w.dir, name, append([]string{w.binPath("temporal-server")}, args...)...)
 	}
 	if err := w.startServers(ctx); err != nil {
 		return err
@@ -70,11 +69,10 @@ func (w *world) openServers(ctx context.Context) error {
 	return nil
 }
 
-// nameServers has the name of the servers stand for both addresses, in the mounts of this
-// run only.
-func (w *world) nameServers() error {
+// mountHostsFile makes frontends resolve to both servers, in this mount namespace only.
+func (w *suite) mountHostsFile() error {
 	text := "127.0.0.1 localhost\n"
-	for n := range pairs {
+	for n := range replicas {
 		text += serverHost(n) + " " + frontends + "\n"
 	}
 	if err := w.write("hosts", text); err != nil {
@@ -86,17 +84,17 @@ func (w *world) nameServers() error {
 	return nil
 }
 
-// startServers starts one server, has it make the namespace, and then the other one: on a
-// new database two that start at once both write the record of the cluster, and one of
-// them ends.
-func (w *world) startServers(ctx context.Context) error {
+// startServers starts the servers in sequence and creates the namespace on the first. If both
+// started at once on a new database, they would race to write the cluster metadata and one would
+// exit.
+func (w *suite) startServers(ctx context.Context) error {
 	for n, s := range w.servers {
 		if err := s.Start(); err != nil {
 			return err
 		}
 		address := net.JoinHostPort(serverHost(n), strconv.Itoa(frontendPort))
-		err := w.until(ctx, startWithin, s.Name+" serves the namespace", func(ctx context.Context) error {
-			err := temporalserver.Serves(ctx, address, temporalNamespace)
+		err := w.waitFor(ctx, startTimeout, s.Name+" serves the namespace", func(ctx context.Context) error {
+			err := temporalserver.CheckNamespace(ctx, address, temporalNamespace)
 			if _, unknown := errors.AsType[*serviceerror.NamespaceNotFound](err); unknown && n == 0 {
 				err = w.cli(ctx, "operator", "namespace", "create", "--namespace", temporalNamespace, "--retention", retention)
 			}
@@ -113,15 +111,15 @@ func (w *world) startServers(ctx context.Context) error {
 }
 
 // cli runs the temporal command.
-func (w *world) cli(ctx context.Context, args ...string) error {
+func (w *suite) cli(ctx context.Context, args ...string) error {
 	address := fmt.Sprintf("%s:%d", serverHost(0), frontendPort)
-	return run(ctx, nil, append([]string{
-		w.built("temporal"), "--address", address, "--namespace", temporalNamespace,
+	return runCommand(ctx, nil, append([]string{
+		w.binPath("temporal"), "--address", address, "--namespace", temporalNamespace,
 	}, args...)...)
 }
 
-// write puts a file into the folder of the run.
-func (w *world) write(name, text string) error {
+// write creates a file in the run's directory.
+func (w *suite) write(name, text string) error {
 	path := filepath.Join(w.dir, name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err

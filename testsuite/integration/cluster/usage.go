@@ -18,34 +18,31 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
 
-// restFor is how long the fleet is looked at while nobody asks for anything.
-const restFor = 10 * time.Second
+const idleDuration = 10 * time.Second
 
-// used is what the processes of one kind have used.
-type used struct {
+// resources is the total usage of the processes of one kind.
+type resources struct {
 	CPU    time.Duration
-	Memory int64 // bytes, with the part of each process of what it shares
+	Memory int64 // proportional set size in bytes
 }
 
-// add counts a process. What its children have used that have ended is counted, too. It is
-// pure.
-func (u used) add(of usage.Usage, share int64) used {
-	return used{CPU: u.CPU + of.CPU() + of.Children, Memory: u.Memory + share}
+// add returns u plus the usage of a process and its exited children.
+func (u resources) add(proc usage.Usage, pss int64) resources {
+	return resources{CPU: u.CPU + proc.CPU() + proc.Children, Memory: u.Memory + pss}
 }
 
-// used is the usage by kind, of all processes that were there: those that have ended count
-// by their processor time.
-func (w *world) used() map[string]used {
-	all, kinds := map[string]used{}, map[int]string{}
-	for kind, programs := range map[string][pairs]*program.Program{
+// resourcesByKind returns the current usage. Exited processes contribute their CPU time.
+func (w *suite) resourcesByKind() map[string]resources {
+	all, kinds := map[string]resources{}, map[int]string{}
+	for kind, programs := range map[string][replicas]*program.Program{
 		"Temporal": w.servers, "workers": w.workers, "APIs": w.apis,
 	} {
-		ended := used{}
+		exited := resources{}
 		for _, p := range programs {
-			ended.CPU += p.Spent
+			exited.CPU += p.Spent
 			kinds[p.PID()] = kind
 		}
-		all[kind] = ended
+		all[kind] = exited
 	}
 	found, _ := filepath.Glob("/proc/[0-9]*/comm")
 	for _, path := range found {
@@ -58,17 +55,17 @@ func (w *world) used() map[string]used {
 		if kind == "" {
 			continue
 		}
-		of, err := usage.Of(pid)
-		share, gone := usage.Share(pid)
-		if errors.Join(err, gone) == nil { // one that has ended meanwhile has none
-			all[kind] = all[kind].add(of, share)
+		proc, err := usage.Of(pid)
+		pss, pssErr := usage.PSS(pid)
+		if errors.Join(err, pssErr) == nil { // the process may have exited
+			all[kind] = all[kind].add(proc, pss)
 		}
 	}
 	return all
 }
 
-// told is a line of what was used since before.
-func told(before, now map[string]used) string {
+// formatUsage formats the CPU time used since before, and the current memory.
+func formatUsage(before, now map[string]resources) string {
 	var parts []string
 	for _, kind := range slices.Sorted(maps.Keys(now)) {
 		parts = append(parts, fmt.Sprintf("%s %.1f s and %d MiB", kind,
@@ -77,16 +74,16 @@ func told(before, now map[string]used) string {
 	return strings.Join(parts, ", ")
 }
 
-// rest looks at what a fleet uses that only runs.
-func (w *world) rest(ctx context.Context) error {
-	before := w.used()
-	if err := wait(ctx, restFor); err != nil {
+// measureIdle logs the usage of an idle fleet.
+func (w *suite) measureIdle(ctx context.Context) error {
+	before := w.resourcesByKind()
+	if err := wait(ctx, idleDuration); err != nil {
 		return err
 	}
 	size, err := w.database.size(ctx)
 	if err != nil {
 		return err
 	}
-	w.say("at rest, in %s: %s; the databases have %d MiB", restFor, told(before, w.used()), size>>20)
+	w.logf("idle for %s: %s; database size %d MiB", idleDuration, formatUsage(before, w.resourcesByKind()), size>>20)
 	return nil
 }

@@ -1,7 +1,6 @@
-// Command memory runs the worker as its image does, and measures what it takes: the
-// static binary, under a memory control group of 128 MiB, as a user without rights, on
-// a root that is read-only, with 2,000 proxies on the Compute Engine of
-// testsuite/gcefake, which fails now and then. It needs Linux and root, and may import
-// every room. Start reading at play in main.go; box.go is the container, and life.go
-// what happens in it. `make e2e-memory` runs it; its last line is the outcome.
+// Command memory checks that the worker manages 2,000 proxies in 128 MiB. It runs the static
+// binary as the image does: unprivileged, on a read-only root and in a memory cgroup. The
+// backend is gcefake with occasional faults.
+//
+// Run it with `make e2e-memory` as root on Linux. The last output line is the summary.
 package main

@@ -18,24 +18,24 @@ import (
 )
 
 const (
-	mebibyte = 1 << 20
-	limit    = 128 * mebibyte // bytes
-	within   = 30 * time.Minute
+	mebibyte   = 1 << 20
+	limit      = 128 * mebibyte // bytes
+	runTimeout = 30 * time.Minute
 )
 
 func main() {
-	if len(os.Args) > 2 && os.Args[1] == contained {
+	if len(os.Args) > 2 && os.Args[1] == initCommand {
 		fmt.Fprintln(os.Stderr, "memory:", enter(os.Args[2], os.Args[3:])) // it returns only with an error
 		os.Exit(1)
 	}
-	size := flag.Int("proxies", 2000, "how many proxies; the limit is meant for 2000")
+	size := flag.Int("proxies", 2000, "number of proxies; the memory limit is sized for 2000")
 	flag.Parse()
-	if *size < lostOf {
-		fmt.Fprintf(os.Stderr, "memory: -proxies: %d is less than %d\n", *size, lostOf)
+	if *size < preemptOneIn {
+		fmt.Fprintf(os.Stderr, "memory: -proxies: %d is less than %d\n", *size, preemptOneIn)
 		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := play(ctx, *size)
+	err := run(ctx, *size)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "memory:", err)
@@ -43,9 +43,8 @@ func main() {
 	}
 }
 
-// play runs one life and prints the outcome as the last line. A run that fails keeps its
-// files.
-func play(ctx context.Context, size int) (err error) {
+// run runs the suite and prints the summary. A failed run keeps its files.
+func run(ctx context.Context, size int) (err error) {
 	dir, err := os.MkdirTemp("", "memory-")
 	if err != nil {
 		return err
@@ -54,30 +53,30 @@ func play(ctx context.Context, size int) (err error) {
 		if err == nil {
 			err = os.RemoveAll(dir)
 		} else {
-			fmt.Fprintln(os.Stderr, "memory: the files of this run stay in", dir)
+			fmt.Fprintln(os.Stderr, "memory: logs are in", dir)
 		}
 	}()
-	begun := time.Now()
+	start := time.Now()
 	m, err := measure(ctx, dir, size)
 	if err != nil {
 		return err
 	}
-	fmt.Printf("took %s; %s\n", time.Since(begun).Round(time.Second), m)
-	fmt.Printf("memory: proxies=%d limit=%dMiB rss_max=%dMiB ok\n", size, limit/mebibyte, m.Most/mebibyte)
+	fmt.Printf("took %s; %s\n", time.Since(start).Round(time.Second), m)
+	fmt.Printf("memory: proxies=%d limit=%dMiB rss_max=%dMiB ok\n", size, limit/mebibyte, m.PeakRSS/mebibyte)
 	return nil
 }
 
-// measure starts everything around the worker, and the worker, and lets it live.
-func measure(ctx context.Context, dir string, size int) (m measured, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, within, fmt.Errorf("not done within %s; many major_faults above "+
-		"are a lack of memory, and few of them a machine that others use", within))
+// measure starts Temporal, the backend and the worker, and runs the workload.
+func measure(ctx context.Context, dir string, size int) (m measurements, err error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, runTimeout, fmt.Errorf("timed out after %s; many major_faults above "+
+		"indicate a memory shortage, few a busy machine", runTimeout))
 	defer cancel()
 	defer func() {
 		if err != nil && ctx.Err() != nil {
 			err = errors.Join(context.Cause(ctx), err)
 		}
 	}()
-	server, err := temporalserver.NewAlone(dir)
+	server, err := temporalserver.NewStandalone(dir)
 	if err != nil {
 		return m, err
 	}
@@ -85,8 +84,8 @@ func measure(ctx context.Context, dir string, size int) (m measured, err error) 
 		return m, err
 	}
 	defer func() {
-		_, ended := server.Stop()
-		err = errors.Join(err, ended)
+		_, stopErr := server.Stop()
+		err = errors.Join(err, stopErr)
 	}()
 	cloud, err := newCloud(ctx, size)
 	if err != nil {
@@ -96,16 +95,16 @@ func measure(ctx context.Context, dir string, size int) (m measured, err error) 
 	if err != nil {
 		return m, err
 	}
-	b, err := newBox(dir, filepath.Join(root, "bin", "worker-static"))
+	c, err := newContainer(dir, filepath.Join(root, "bin", "worker-static"))
 	if err != nil {
 		return m, err
 	}
-	defer func() { err = errors.Join(err, b.remove()) }()
-	w := &world{cloud: cloud, box: b, begun: time.Now(), size: size}
+	defer func() { err = errors.Join(err, c.remove()) }()
+	w := &suite{cloud: cloud, container: c, started: time.Now(), size: size}
 	if err := w.start(ctx, server.Address); err != nil {
 		return m, err
 	}
-	defer b.end()
-	go w.watch(ctx)
-	return w.live(ctx)
+	defer c.stop()
+	go w.logProgress(ctx)
+	return w.run(ctx)
 }

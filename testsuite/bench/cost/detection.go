@@ -1,0 +1,130 @@
+package cost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
+	"github.com/egressfleet/egressfleet/testsuite/bench/live"
+	"github.com/egressfleet/egressfleet/workflows/drift"
+	"github.com/egressfleet/egressfleet/workflows/health"
+)
+
+const (
+	// grace is the detection time allowed in addition to the sweep interval.
+	grace = 30 * time.Second
+	// Faults of each kind are limited in number and as a share of the proxies.
+	maxFaults, faultOneIn = 20, 5
+	// intervals is the number of sweep intervals over which faults are spread.
+	intervals  = 2
+	percentile = 95
+)
+
+// Detection returns the benchmark of fault detection time with production schedules and timing.
+func Detection() frame.Part {
+	limitFor := func(interval time.Duration) frame.Limit { return frame.AtMost((interval + grace).Seconds()) }
+	return frame.Part{
+		Name: "cost-seen", Description: "time to detect a lost instance and a hanging proxy",
+		Sizes: []int{10, 100, maxSize}, Runs: 1,
+		Open: func(ctx context.Context, size int) (frame.Fixture, error) {
+			s, err := newFixture(ctx, size)
+			if err != nil {
+				return frame.Fixture{}, err
+			}
+			return frame.Fixture{Run: s.measureDetection, Close: s.close}, nil
+		},
+		Figures: []frame.Figure{
+			{Name: "drift, p95", Unit: "s", Limit: limitFor(drift.Interval)},
+			{Name: "drift, median", Unit: "s"},
+			{Name: "health, p95", Unit: "s", Limit: limitFor(health.Interval)},
+			{Name: "health, median", Unit: "s"},
+		},
+	}
+}
+
+// fault describes how to inject and recognise one kind of failure.
+type fault struct {
+	interval time.Duration // of the sweep that detects it
+	from     int           // index of the first affected proxy
+	inject   func(v1.Proxy)
+	detected func(before, now v1.Proxy) bool
+}
+
+// measureDetection injects both kinds of fault concurrently.
+func (s *fixture) measureDetection(ctx context.Context, _ int) (frame.Samples, error) {
+	if err := s.EnsureSchedules(ctx, schedules()...); err != nil {
+		return nil, err
+	}
+	n := min(s.size/faultOneIn, maxFaults)
+	lost := fault{
+		interval: drift.Interval, inject: func(p v1.Proxy) { s.backend.Lose(p.Status.ProviderID) },
+		detected: func(before, now v1.Proxy) bool { return !now.Status.Since.Equal(before.Status.Since) },
+	}
+	hangs := fault{
+		interval: health.Interval, from: n, inject: func(p v1.Proxy) { s.network.hang(p.Status.IP) },
+		detected: func(_, now v1.Proxy) bool { return now.Status.Healthy != nil && !*now.Status.Healthy },
+	}
+	var driftSeconds, healthSeconds []float64
+	group, groupCtx := errgroup.WithContext(ctx)
+	group.Go(func() (err error) { driftSeconds, err = s.injectAll(groupCtx, lost, n); return err })
+	group.Go(func() (err error) { healthSeconds, err = s.injectAll(groupCtx, hangs, n); return err })
+	err := group.Wait()
+	return frame.Samples{
+		"drift, p95":     {Value: frame.Percentile(driftSeconds, percentile), Baseline: drift.Interval.Seconds()},
+		"drift, median":  {Value: frame.Median(driftSeconds), Baseline: drift.Interval.Seconds()},
+		"health, p95":    {Value: frame.Percentile(healthSeconds, percentile), Baseline: health.Interval.Seconds()},
+		"health, median": {Value: frame.Median(healthSeconds), Baseline: health.Interval.Seconds()},
+	}, err
+}
+
+// injectAll injects a fault into n proxies and returns the detection times.
+func (s *fixture) injectAll(ctx context.Context, t fault, n int) (seconds []float64, err error) {
+	var mu sync.Mutex
+	group, ctx := errgroup.WithContext(ctx)
+	for i := range n {
+		group.Go(func() error {
+			if err := pause(ctx, faultOffset(i, n, t.interval)); err != nil {
+				return err
+			}
+			elapsed, err := s.injectAndWait(ctx, t, live.Name(t.from+i))
+			mu.Lock()
+			defer mu.Unlock()
+			seconds = append(seconds, elapsed.Seconds())
+			return err
+		})
+	}
+	return seconds, group.Wait()
+}
+
+// faultOffset returns when to inject the i-th of n faults. The extra interval/n gives each fault
+// a different phase relative to the sweep.
+func faultOffset(i, n int, interval time.Duration) time.Duration {
+	return (intervals*interval + interval/time.Duration(n)) * time.Duration(i) / time.Duration(n)
+}
+
+// injectAndWait injects a fault into one proxy and returns the detection time.
+func (s *fixture) injectAndWait(ctx context.Context, t fault, name string) (time.Duration, error) {
+	before, err := s.Get(ctx, live.Namespace, name)
+	if err != nil {
+		return 0, err
+	}
+	if t.detected(before, before) || before.Status.Phase != v1.PhaseRunning {
+		return 0, fmt.Errorf("%s is already failing: %+v", name, before.Status)
+	}
+	t.inject(before)
+	start := time.Now()
+	err = waitFor(ctx, func(ctx context.Context) (bool, error) {
+		now, err := s.Get(ctx, live.Namespace, name)
+		return err == nil && t.detected(before, now), err
+	})
+	if err != nil {
+		err = errors.Join(fmt.Errorf("%s: the fault injected at %s was not detected", name, start), err)
+	}
+	return time.Since(start), err
+}

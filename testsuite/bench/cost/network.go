@@ -1,0 +1,66 @@
+package cost
+
+import (
+	"context"
+	"net"
+	"sync"
+
+	"github.com/egressfleet/egressfleet/activities"
+	"github.com/egressfleet/egressfleet/activities/probe"
+	"github.com/egressfleet/egressfleet/testsuite/bench/street"
+)
+
+// network makes in-memory instances reachable. It redirects their addresses to one working proxy
+// or one hanging proxy.
+type network struct {
+	farm *street.Farm
+
+	mu   sync.Mutex
+	hung map[string]bool // by address
+}
+
+func newNetwork(ctx context.Context) (*network, error) {
+	s, err := street.Open(ctx, 2, 1)
+	return &network{farm: s, hung: map[string]bool{}}, err
+}
+
+// hang makes ip accept connections and never respond.
+func (e *network) hang(ip string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.hung[ip] = true
+}
+
+// probeConcurrency is low so that TLS handshakes do not time out on a busy machine, which would
+// add health signals to the count. It does not affect the cost of a round.
+const probeConcurrency = 40
+
+// health returns health activities that probe through this network.
+func (e *network) health() *activities.Health {
+	return &activities.Health{
+		Prober:   &probe.Prober{Dial: e.dial, Concurrency: probeConcurrency},
+		TargetOf: func(string) probe.Target { return e.farm.Target },
+	}
+}
+
+// dial connects to the probe target directly and treats any other address as an instance.
+func (e *network) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if address != e.farm.Target.Address() {
+		host, _, err := net.SplitHostPort(address)
+		if err != nil {
+			return nil, err
+		}
+		address = e.proxyAddress(host)
+	}
+	return new(net.Dialer).DialContext(ctx, network, address)
+}
+
+func (e *network) proxyAddress(ip string) string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	p := e.farm.Proxies[1]
+	if e.hung[ip] {
+		p = e.farm.Proxies[0]
+	}
+	return addressOf(p)
+}

@@ -1,0 +1,139 @@
+package frame
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+)
+
+// Limit is a bound on a figure or on its ratio to the baseline. The zero Limit is always met.
+type Limit struct {
+	subject   limitSubject
+	isMinimum bool
+	bound     float64
+}
+
+type limitSubject string
+
+const (
+	ofRatio limitSubject = "ratio"
+	ofValue limitSubject = "figure"
+)
+
+// RatioAtLeast requires at least limit times the baseline.
+func RatioAtLeast(limit float64) Limit { return Limit{ofRatio, true, limit} }
+
+// RatioAtMost requires at most limit times the baseline.
+func RatioAtMost(limit float64) Limit { return Limit{ofRatio, false, limit} }
+
+// AtLeast requires a value of at least limit.
+func AtLeast(limit float64) Limit { return Limit{ofValue, true, limit} }
+
+// AtMost requires a value of at most limit.
+func AtMost(limit float64) Limit { return Limit{ofValue, false, limit} }
+
+// String formats the limit, such as "ratio >= 0.7". It is empty for the zero Limit.
+func (m Limit) String() string {
+	if m == (Limit{}) {
+		return ""
+	}
+	sign := "<="
+	if m.isMinimum {
+		sign = ">="
+	}
+	return fmt.Sprintf("%s %s %s", m.subject, sign, strconv.FormatFloat(m.bound, 'g', -1, 64))
+}
+
+// met reports whether the limit is met. NaN fails every non-zero Limit.
+func (m Limit) met(value, ratio float64) bool {
+	actual := value
+	if m.subject == ofRatio {
+		actual = ratio
+	}
+	switch {
+	case m == (Limit{}):
+		return true
+	case m.isMinimum:
+		return actual >= m.bound
+	default:
+		return actual <= m.bound
+	}
+}
+
+// Median returns the median, or NaN for no values.
+func Median(values []float64) float64 {
+	if len(values) == 0 {
+		return math.NaN()
+	}
+	sorted := slices.Sorted(slices.Values(values))
+	middle := len(sorted) / 2
+	if len(sorted)%2 == 1 {
+		return sorted[middle]
+	}
+	return (sorted[middle-1] + sorted[middle]) / 2
+}
+
+// Percentile returns the nearest-rank percentile, or NaN for no values.
+func Percentile(values []float64, percent float64) float64 {
+	if len(values) == 0 {
+		return math.NaN()
+	}
+	sorted := slices.Sorted(slices.Values(values))
+	rank := int(math.Ceil(percent / 100 * float64(len(sorted))))
+	return sorted[max(rank, 1)-1]
+}
+
+// spread returns the minimum and maximum.
+func spread(values []float64) [2]float64 { return [2]float64{slices.Min(values), slices.Max(values)} }
+
+// Ratio returns value/baseline, or NaN if baseline is 0.
+func Ratio(value, baseline float64) float64 {
+	if baseline == 0 {
+		return math.NaN()
+	}
+	return value / baseline
+}
+
+// Slope returns the least-squares slope, or NaN if all x are equal.
+func Slope(x, y []float64) float64 {
+	meanX, meanY := mean(x), mean(y)
+	var covariance, variance float64
+	for i := range x {
+		covariance += (x[i] - meanX) * (y[i] - meanY)
+		variance += (x[i] - meanX) * (x[i] - meanX)
+	}
+	if variance == 0 {
+		return math.NaN()
+	}
+	return covariance / variance
+}
+
+func mean(values []float64) float64 {
+	sum := 0.0
+	for _, v := range values {
+		sum += v
+	}
+	return sum / float64(len(values))
+}
+
+// Exponent returns the log-log slope of values over sizes: 0 is constant, 1 linear and 2
+// quadratic. It returns NaN if an input is not positive.
+func Exponent(sizes, values []float64) float64 {
+	x, y := make([]float64, len(sizes)), make([]float64, len(values))
+	for i := range sizes {
+		if sizes[i] <= 0 || values[i] <= 0 {
+			return math.NaN()
+		}
+		x[i], y[i] = math.Log(sizes[i]), math.Log(values[i])
+	}
+	return Slope(x, y)
+}
+
+// Timed calls do and returns its duration in seconds.
+func Timed(do func() error) (seconds float64, err error) {
+	start := time.Now()
+	err = do()
+	return time.Since(start).Seconds(), err
+}

@@ -1,0 +1,187 @@
+// Package livefleet runs a complete fleet for benchmarks: a Temporal development server on a
+// SQLite file, and the production workflows and activities with the caller's providers.
+package live
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"syscall"
+	"time"
+
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/worker"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/egressfleet/egressfleet/activities"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/worker/hands"
+	"github.com/egressfleet/egressfleet/workflows"
+	"github.com/egressfleet/egressfleet/workflows/proxy"
+)
+
+const (
+	// Namespace is the namespace of every proxy.
+	Namespace = "default"
+	// Installation is the fleet's installation name. Backends must use it too.
+	Installation = "bench"
+
+	concurrency  = 16
+	pollInterval = 50 * time.Millisecond
+	waitTimeout  = 10 * time.Minute
+)
+
+// Options configures a fleet.
+type Options struct {
+	Backends map[string]providers.Provider // by provider name
+	Timing   proxy.Timing
+	Worker   worker.Options     // zero means the SDK's defaults
+	Health   *activities.Health // nil disables probing; Instances and Fleet are filled in
+	Server   []string           // extra arguments for `temporal server start-dev`
+}
+
+// Fleet is a running fleet. The caller must close it.
+type Fleet struct {
+	*fleet.Client
+
+	Temporal client.Client
+	Server   *devserver.Process
+	dir      string
+	stop     func()
+}
+
+// Open starts the server and a worker in this process.
+func Open(ctx context.Context, o Options) (*Fleet, error) {
+	f, err := StartServer(ctx, o.Server...)
+	if err != nil {
+		return nil, err
+	}
+	f.stop, err = StartWorker(ctx, f.Temporal, o)
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
+}
+
+// StartServer starts a server without a worker and claims the installation. args are passed to
+// `temporal server start-dev`.
+func StartServer(ctx context.Context, args ...string) (_ *Fleet, err error) {
+	f := &Fleet{stop: func() {}}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, f.Close())
+		}
+	}()
+	if f.dir, err = os.MkdirTemp("", "bench-"); err != nil {
+		return nil, err
+	}
+	server, err := devserver.NewProcess(filepath.Join(f.dir, "temporal.db"), args...)
+	if err != nil {
+		return nil, err
+	}
+	if err := server.Start(ctx); err != nil {
+		return nil, err
+	}
+	f.Server = server
+	if f.Temporal, err = dial(ctx, server.Address, client.DefaultNamespace); err != nil {
+		return nil, err
+	}
+	f.Client = fleet.New(f.Temporal, Installation)
+	return f, f.EnsureInstallation(ctx)
+}
+
+// StartWorker serves the production workflows and activities until stop is called.
+func StartWorker(ctx context.Context, temporal client.Client, o Options) (stop func(), err error) {
+	lookup := func(name string) (providers.Provider, func(), bool) {
+		p, ok := o.Backends[name]
+		return p, func() {}, ok
+	}
+	names := func() []string { return slices.Sorted(maps.Keys(o.Backends)) }
+	fleetClient := fleet.New(temporal, Installation)
+	instances := &activities.Instances{Lookup: lookup, Installation: Installation}
+	extra := []any{
+		&activities.Orphans{Instances: instances, Names: names, Owners: hands.Owners{Client: fleetClient}},
+		&activities.Drift{Instances: instances, Names: names, Fleet: hands.Watched{Client: fleetClient}},
+		&activities.Checks{Lookup: lookup, Names: names},
+	}
+	if o.Health != nil {
+		health := *o.Health
+		health.Instances, health.Fleet = instances, hands.Probed{Client: fleetClient}
+		extra = append(extra, &health)
+	}
+	o.Worker.BackgroundActivityContext = providers.WithLogger(context.WithoutCancel(ctx), slog.New(slog.DiscardHandler))
+	o.Worker.Interceptors = append(o.Worker.Interceptors, (&proxy.Workflow{Timing: o.Timing}).Direct())
+	w := worker.New(temporal, proxy.TaskQueue, o.Worker)
+	workflows.Register(w, o.Timing)
+	activities.Register(w, instances, extra...)
+	return w.Stop, w.Start()
+}
+
+// Close stops the worker and the server, and deletes the database.
+func (f *Fleet) Close() error {
+	f.stop()
+	var errs []error
+	if f.Temporal != nil {
+		f.Temporal.Close()
+	}
+	if f.Server != nil {
+		errs = append(errs, f.Server.End(syscall.SIGTERM))
+	}
+	return errors.Join(append(errs, os.RemoveAll(f.dir))...)
+}
+
+// Name returns the name of the n-th proxy.
+func Name(n int) string { return fmt.Sprintf("proxy-%05d", n) }
+
+// Put applies spec to the proxies with indexes in [from, to).
+func (f *Fleet) Put(ctx context.Context, from, to int, spec v1.ProxySpec) error {
+	return forEach(ctx, from, to, func(ctx context.Context, n int) error {
+		p := v1.Proxy{Metadata: v1.Metadata{Namespace: Namespace, Name: Name(n)}, Spec: spec}
+		_, _, err := f.Apply(ctx, p, fleet.Request{ID: "put-" + strconv.Itoa(n) + "-" + spec.Placement.Region})
+		return err
+	})
+}
+
+// Remove deletes the proxies with indexes in [from, to).
+func (f *Fleet) Remove(ctx context.Context, from, to int) error {
+	return forEach(ctx, from, to, func(ctx context.Context, n int) error {
+		_, err := f.Delete(ctx, Namespace, Name(n), "bench", fleet.Request{ID: "remove-" + strconv.Itoa(n)})
+		return err
+	})
+}
+
+// Await waits until Visibility lists exactly want active proxies, all in phase.
+func (f *Fleet) Await(ctx context.Context, want int, phase v1.Phase) error {
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
+	defer cancel()
+	for {
+		all, inPhase, err := f.counts(ctx, phase)
+		if err == nil && all == want && inPhase == want {
+			return nil
+		}
+		select {
+		case <-time.After(pollInterval):
+		case <-ctx.Done():
+			return fmt.Errorf("%d proxies exist and %d are %s, want %d: %w",
+				all, inPhase, phase, want, errors.Join(err, ctx.Err()))
+		}
+	}
+}
+
+func forEach(ctx context.Context, from, to int, do func(context.Context, int) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(concurrency)
+	for n := from; n < to; n++ {
+		group.Go(func() error { return do(ctx, n) })
+	}
+	return group.Wait()
+}

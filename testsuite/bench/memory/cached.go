@@ -1,0 +1,240 @@
+package memory
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"os/exec"
+	"strconv"
+	"time"
+
+	"go.temporal.io/sdk/client"
+	"golang.org/x/sync/errgroup"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
+	"github.com/egressfleet/egressfleet/testsuite/bench/live"
+	"github.com/egressfleet/egressfleet/testsuite/bench/stage"
+	"github.com/egressfleet/egressfleet/workflows/proxy"
+)
+
+const (
+	concurrency       = 16
+	waitTimeout       = 5 * time.Minute
+	pollInterval      = 100 * time.Millisecond
+	sampleInterval    = time.Second
+	figurePerWorkflow = "per workflow"
+	// warmUpCount workflows start before the measurement, to exclude one-time allocations and
+	// those that depend on concurrency, such as connections and pollers.
+	warmUpCount = 250
+)
+
+var cachedSpec = v1.ProxySpec{Provider: stage.Provider, Port: 3128}
+
+// Cached returns the benchmark of memory per workflow in the sticky cache.
+func Cached() frame.Part {
+	return frame.Part{
+		Name: "memory-kept", Description: "heap and stack per cached proxy, against a workflow that only waits",
+		Sizes: []int{250, 500, 1000}, Open: openCached,
+		Figures: []frame.Figure{{Name: figurePerWorkflow, Unit: "B", Limit: frame.RatioAtMost(1.5)}},
+	}
+}
+
+// cacheFixture holds a server. Each run starts its own workers.
+type cacheFixture struct {
+	fleet *live.Fleet
+	size  int
+}
+
+func openCached(ctx context.Context, size int) (frame.Fixture, error) {
+	f, err := live.StartServer(ctx)
+	if err != nil {
+		return frame.Fixture{}, err
+	}
+	k := &cacheFixture{f, size}
+	return frame.Fixture{Run: k.run, Close: f.Close}, nil
+}
+
+func (k *cacheFixture) run(ctx context.Context, iteration int) (frame.Samples, error) {
+	var s frame.Sample
+	// Use new workflow IDs in each run.
+	first := iteration * (warmUpCount + k.size)
+	baselineID := func(n int) string { return "bare-" + strconv.Itoa(first+n) }
+	proxyID := func(n int) string { return proxy.WorkflowID(live.Namespace, live.Name(first+n)) }
+	err := frame.Alternate(iteration,
+		func() (err error) {
+			s.Baseline, err = k.measure(ctx, kindBaseline, func(ctx context.Context, from, count int) error {
+				return k.startBaselines(ctx, from, count, baselineID)
+			}, baselineID)
+			return err
+		},
+		func() (err error) {
+			s.Value, err = k.measure(ctx, kindProxy, func(ctx context.Context, from, count int) error {
+				return k.startProxies(ctx, first, from, count)
+			}, proxyID)
+			return err
+		})
+	return frame.Samples{figurePerWorkflow: s}, err
+}
+
+// measure starts a worker and returns its memory growth per workflow after the warm-up.
+func (k *cacheFixture) measure(
+	ctx context.Context, kind string, fill func(ctx context.Context, first, count int) error, id func(n int) string,
+) (bytes float64, err error) {
+	w, err := startWorkerProcess(k.fleet.Server.Address, kind, k.size+warmUpCount)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { err = errors.Join(err, w.close()) }()
+	defer func() {
+		err = errors.Join(err, forEach(ctx, warmUpCount+k.size, func(ctx context.Context, n int) error {
+			return k.fleet.Temporal.TerminateWorkflow(ctx, id(n), "", "measured")
+		}))
+	}()
+	if err := fill(ctx, 0, warmUpCount); err != nil {
+		return 0, err
+	}
+	before, first, err := w.waitStable(ctx, warmUpCount)
+	if err != nil {
+		return 0, err
+	}
+	if err := fill(ctx, warmUpCount, k.size); err != nil {
+		return 0, err
+	}
+	after, cached, err := w.waitStable(ctx, warmUpCount+k.size)
+	return (after - before) / float64(cached-first), err
+}
+
+func (k *cacheFixture) startBaselines(ctx context.Context, from, count int, id func(int) string) error {
+	return forEach(ctx, count, func(ctx context.Context, n int) error {
+		_, err := k.fleet.Temporal.ExecuteWorkflow(ctx,
+			client.StartWorkflowOptions{ID: id(from + n), TaskQueue: baselineQueue}, baselineType, cachedSpec)
+		return err
+	})
+}
+
+// startProxies creates running proxies with one health report each. first is the run's first
+// index.
+func (k *cacheFixture) startProxies(ctx context.Context, first, from, count int) error {
+	if err := put(ctx, k.fleet, first+from, count, cachedSpec); err != nil {
+		return err
+	}
+	if err := k.fleet.Await(ctx, from+count, v1.PhaseRunning); err != nil {
+		return err
+	}
+	listed, err := k.fleet.List(ctx, live.Namespace)
+	if err != nil {
+		return err
+	}
+	return forEach(ctx, len(listed), func(ctx context.Context, n int) error {
+		r := proxy.HealthReport{Healthy: true, Reason: v1.ReasonHealthy, EgressIP: listed[n].Status.IP}
+		return k.fleet.Report(ctx, listed[n], r)
+	})
+}
+
+// put creates count proxies.
+func put(ctx context.Context, f *live.Fleet, first, count int, spec v1.ProxySpec) error {
+	return forEach(ctx, count, func(ctx context.Context, n int) error {
+		return retryUnavailable(ctx, func(ctx context.Context) error { return f.Put(ctx, first+n, first+n+1, spec) })
+	})
+}
+
+// retryUnavailable retries call while Temporal or the worker is too busy to respond.
+func retryUnavailable(ctx context.Context, call func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
+	defer cancel()
+	for {
+		err := call(ctx)
+		if !errors.Is(err, fleet.ErrUnavailable) && !errors.Is(err, fleet.ErrNoWorker) {
+			return err
+		}
+		select {
+		case <-time.After(pollInterval):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+func forEach(ctx context.Context, count int, do func(context.Context, int) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(concurrency)
+	for n := range count {
+		group.Go(func() error { return do(ctx, n) })
+	}
+	return group.Wait()
+}
+
+// workerProcess is a subprocess that runs ServeMain.
+type workerProcess struct {
+	cmd   *exec.Cmd
+	stdin io.WriteCloser
+	out   *bufio.Reader
+}
+
+func startWorkerProcess(address, kind string, cached int) (*workerProcess, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	args := []string{ServeCommand, "-temporal", address, "-kind", kind, "-kept", strconv.Itoa(cached)}
+	k := &workerProcess{cmd: exec.Command(self, args...)} //nolint:gosec,noctx // closed by close
+	k.cmd.Stderr = os.Stderr
+	if k.stdin, err = k.cmd.StdinPipe(); err != nil {
+		return nil, err
+	}
+	out, err := k.cmd.StdoutPipe()
+	if err != nil {
+		return nil, err
+	}
+	k.out = bufio.NewReader(out)
+	return k, k.cmd.Start()
+}
+
+// sample returns the worker's live bytes and its number of cached workflows.
+func (k *workerProcess) sample() (bytes float64, cached int, err error) {
+	if _, err := fmt.Fprintln(k.stdin); err != nil {
+		return 0, 0, err
+	}
+	line, err := k.out.ReadString('\n')
+	if err != nil {
+		return 0, 0, err
+	}
+	_, err = fmt.Sscan(line, &bytes, &cached)
+	return bytes, cached, err
+}
+
+// waitStable samples until the cache is full and memory has stopped changing. Memory from a
+// finished task stays reachable for a moment.
+func (k *workerProcess) waitStable(ctx context.Context, want int) (bytes float64, cached int, err error) {
+	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
+	defer cancel()
+	for last := 0.0; ; last = bytes {
+		if bytes, cached, err = k.sample(); err != nil {
+			return 0, 0, err
+		}
+		if isStable(want, cached, last, bytes) {
+			return bytes, cached, nil
+		}
+		select {
+		case <-time.After(sampleInterval):
+		case <-ctx.Done():
+			return 0, 0, fmt.Errorf("worker memory is not stable with %d of %d workflows cached in %.0f bytes: %w",
+				cached, want, bytes, ctx.Err())
+		}
+	}
+}
+
+// isStable tolerates a 0.1% change in memory and 2% of the workflows missing, because a failed
+// task evicts its workflow. The SDK's gauge lags by one.
+func isStable(want, cached int, last, bytes float64) bool {
+	const missingOneIn, toleranceOneIn = 50, 1000
+	return cached+1 >= want-want/missingOneIn && math.Abs(bytes-last) <= last/toleranceOneIn
+}
+
+func (k *workerProcess) close() error { return errors.Join(k.stdin.Close(), k.cmd.Wait()) }

@@ -1,0 +1,139 @@
+// Package proxyfarm runs many minimal forward proxies and one probe target on loopback.
+package street
+
+import (
+	"context"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"strings"
+
+	"github.com/egressfleet/egressfleet/activities/probe"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/echo"
+	"github.com/egressfleet/egressfleet/testsuite/bench/stage"
+)
+
+// Farm is a set of proxies, each on its own port. The caller must close it.
+type Farm struct {
+	ctx     context.Context //nolint:containedctx // of its listeners, until Close
+	Target  probe.Target
+	Proxies []v1.Proxy // all marked running and healthy; the hanging ones come first
+	stop    context.CancelFunc
+	done    chan error
+}
+
+// Open starts size proxies, of which hanging accept connections and never respond.
+func Open(ctx context.Context, size, hanging int) (f *Farm, err error) {
+	f = &Farm{Proxies: stage.Proxies(size), done: make(chan error, 1)}
+	f.ctx, f.stop = context.WithCancel(ctx)
+	if f.Target, err = f.serveTarget(); err != nil {
+		return nil, err
+	}
+	for i := range f.Proxies {
+		handle := f.tunnel
+		if i < hanging {
+			handle = hang
+		}
+		port, err := f.open(handle)
+		if err != nil {
+			return nil, errors.Join(err, f.Close())
+		}
+		p := &f.Proxies[i]
+		p.Spec.Port, p.Status.IP, p.Status.EgressIP = port, loopback, loopback
+	}
+	return f, nil
+}
+
+const loopback = "127.0.0.1"
+
+// Close stops the proxies and the target.
+func (f *Farm) Close() error {
+	f.stop()
+	return <-f.done
+}
+
+// serveTarget starts the probe target.
+func (f *Farm) serveTarget() (probe.Target, error) {
+	target, err := echo.New()
+	if err != nil {
+		return probe.Target{}, err
+	}
+	l, port, err := f.listen()
+	if err != nil {
+		return probe.Target{}, err
+	}
+	go func() { f.done <- target.Serve(f.ctx, l, slog.New(slog.DiscardHandler)) }()
+	return probe.Target{Host: loopback, Port: port, Roots: target.Roots()}, nil
+}
+
+func (f *Farm) listen() (net.Listener, int, error) {
+	l, err := new(net.ListenConfig).Listen(f.ctx, "tcp", loopback+":0")
+	if err != nil {
+		return nil, 0, err
+	}
+	addr, ok := l.Addr().(*net.TCPAddr)
+	if !ok {
+		return nil, 0, errors.Join(errors.New("a listener has no port"), l.Close())
+	}
+	return l, addr.Port, nil
+}
+
+// open serves one proxy until the farm is closed, and returns its port.
+func (f *Farm) open(handle func(net.Conn)) (int, error) {
+	l, port, err := f.listen()
+	if err != nil {
+		return 0, err
+	}
+	context.AfterFunc(f.ctx, func() { _ = l.Close() })
+	go func() {
+		for {
+			conn, err := l.Accept()
+			if err != nil {
+				return
+			}
+			go func() {
+				defer func() { _ = conn.Close() }()
+				handle(conn)
+			}()
+		}
+	}()
+	return port, nil
+}
+
+// tunnel connects any request to the probe target and copies bytes until one side closes.
+func (f *Farm) tunnel(conn net.Conn) {
+	if !readHeader(conn) {
+		return
+	}
+	upstream, err := new(net.Dialer).DialContext(f.ctx, "tcp", f.Target.Address())
+	if err != nil {
+		return
+	}
+	defer func() { _ = upstream.Close() }()
+	if _, err := io.WriteString(conn, "HTTP/1.1 200 Connection established\r\n\r\n"); err != nil {
+		return
+	}
+	go func() {
+		_, _ = io.Copy(upstream, conn)
+		_ = upstream.Close()
+	}()
+	_, _ = io.Copy(conn, upstream)
+}
+
+// readHeader consumes a request header. A CONNECT client sends nothing more before the response.
+func readHeader(conn net.Conn) bool {
+	var header strings.Builder
+	buffer := make([]byte, 1<<10)
+	for !strings.HasSuffix(header.String(), "\r\n\r\n") {
+		n, err := conn.Read(buffer)
+		if err != nil {
+			return false
+		}
+		header.Write(buffer[:n])
+	}
+	return true
+}
+
+func hang(conn net.Conn) { _, _ = io.Copy(io.Discard, conn) }

@@ -1,0 +1,237 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	sdk "go.temporal.io/sdk/client"
+	"golang.org/x/sync/errgroup"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/testsuite/gcefake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/program"
+)
+
+const (
+	proxies  = 200
+	replicas = 2 // of the Temporal server, the worker and the API
+	seed     = 7
+
+	startTimeout = time.Minute
+	// These timeouts allow for a busy two-core machine.
+	acceptTimeout = 3 * time.Minute
+	settleTimeout = 4 * time.Minute
+	pollInterval  = time.Second
+)
+
+// suite holds the state of one run.
+type suite struct {
+	out   io.Writer
+	start time.Time
+	dir   string // logs and configuration
+	root  string // module root
+
+	cloud             *gcefake.Server
+	database          *database
+	servers           [replicas]*program.Program
+	workers, apis     [replicas]*program.Program
+	temporal          sdk.Client
+	fleet             *fleet.Client
+	clients           []*proxyClient
+	toleratedFailures [replicas]int // workflow tasks that the current workers failed during the kill phase
+
+	mu       sync.Mutex
+	accepted int
+	slowest  time.Duration // longest time to accept a change or delete, including retries
+	observations
+}
+
+// binPath returns the path of a program in the module's bin directory.
+func (w *suite) binPath(name string) string { return filepath.Join(w.root, "bin", name) }
+
+// run starts the cluster and runs all phases.
+func (w *suite) run(ctx context.Context) (e observations, err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if w.root, err = devserver.Root(); err != nil {
+		return e, err
+	}
+	for n := range proxies {
+		w.clients = append(w.clients, newProxyClient(w, n))
+	}
+	w.Proxies = proxies
+	for _, open := range []func(context.Context) error{w.openCloud, w.openDatabase, w.openServers, w.openFleet} {
+		if err := open(ctx); err != nil {
+			return e, err
+		}
+	}
+	w.logf("two Temporal servers, two workers and two APIs are up")
+	if err := w.runPhases(ctx); err != nil {
+		return e, err
+	}
+	w.History = w.cloud.History()
+	for _, i := range w.cloud.Instances() {
+		w.Leaked = append(w.Leaked, i.GetSelfLink())
+	}
+	return w.observations, nil
+}
+
+// runPhases runs the phases in order, then checks that no process has crashed.
+func (w *suite) runPhases(ctx context.Context) error {
+	for _, phase := range []func(context.Context) error{
+		w.killProcesses, w.roll, w.measureIdle, w.restoreBackup, w.loseDatabase, w.deleteAll,
+	} {
+		if err := phase(ctx); err != nil {
+			return err
+		}
+	}
+	return w.alive()
+}
+
+// alive returns an error for each process that has exited unexpectedly.
+func (w *suite) alive() error {
+	errs := []error{w.database.Alive()}
+	for n := range replicas {
+		errs = append(errs, w.servers[n].Alive(), w.workers[n].Alive(), w.apis[n].Alive())
+	}
+	return errors.Join(errs...)
+}
+
+// forAllClients calls do for every client concurrently.
+func (w *suite) forAllClients(ctx context.Context, do func(context.Context, *proxyClient) error) error {
+	return forEach(ctx, w.clients, do)
+}
+
+func forEach(ctx context.Context, clients []*proxyClient, do func(context.Context, *proxyClient) error) error {
+	group, ctx := errgroup.WithContext(ctx)
+	for _, c := range clients {
+		group.Go(func() error { return do(ctx, c) })
+	}
+	return group.Wait()
+}
+
+// accept counts an accepted request. It ignores the latency of a create, which includes waiting
+// for the previous proxy's deletion.
+func (w *suite) accept(op string, latency time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.accepted++
+	if op != "create" {
+		w.slowest = max(w.slowest, latency)
+	}
+}
+
+func (w *suite) acceptedSoFar() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.accepted
+}
+
+// settle waits until the fleet meets all expectations, and records the mismatches on timeout.
+func (w *suite) settle(ctx context.Context, phase string) error {
+	start := time.Now()
+	for {
+		mismatches, err := w.mismatches(ctx)
+		if err == nil && len(mismatches) == 0 {
+			w.logf("%s: settled in %s", phase, time.Since(start).Round(time.Second))
+			return nil
+		}
+		if err == nil && time.Since(start) > settleTimeout {
+			for _, line := range mismatches {
+				w.Mismatches = append(w.Mismatches, phase+": "+line)
+			}
+			return nil
+		}
+		if time.Since(start) > settleTimeout {
+			return fmt.Errorf("%s: %w", phase, err)
+		}
+		if err := wait(ctx, pollInterval); err != nil {
+			return err
+		}
+	}
+}
+
+// mismatches compares the expectations with each API's list and discovery output, and with the
+// backend.
+func (w *suite) mismatches(ctx context.Context) (lines []string, err error) {
+	var expectations []expectation
+	for _, c := range w.clients {
+		expectations = append(expectations, c.expectation)
+	}
+	var instances []string
+	for _, i := range w.cloud.Instances() {
+		instances = append(instances, i.GetName())
+	}
+	for n := range replicas {
+		listed, err := w.listProxies(ctx, n)
+		if err != nil {
+			return nil, err
+		}
+		discovery := "http://" + apiHost(n) + ":8080/v1/discovery?format=txt"
+		_, text, err := send(ctx, request{Method: http.MethodGet, URL: discovery})
+		if err != nil {
+			return nil, err
+		}
+		found := compare(expectations, listed, instances)
+		if served := strings.Count(text, "\n"); len(found) == 0 && served != len(listed) {
+			found = append(found, fmt.Sprintf("discovery returns %d of %d proxies", served, len(listed)))
+		}
+		lines = append(lines, found...)
+	}
+	slices.Sort(lines)
+	return slices.Compact(lines), nil
+}
+
+// listProxies returns the proxies listed by API n.
+func (w *suite) listProxies(ctx context.Context, n int) ([]v1.Proxy, error) {
+	var list struct{ Items []v1.Proxy }
+	_, text, err := send(ctx, request{Method: http.MethodGet, URL: "http://" + apiHost(n) + ":8080/v1/proxies"})
+	if err != nil {
+		return nil, err
+	}
+	return list.Items, json.Unmarshal([]byte(text), &list)
+}
+
+// waitFor polls check until it succeeds. It returns the last error on timeout or if a process
+// has exited.
+func (w *suite) waitFor(ctx context.Context, timeout time.Duration, condition string, check func(context.Context) error) error {
+	for start := time.Now(); ; {
+		err := check(ctx)
+		if err == nil {
+			return nil
+		}
+		if time.Since(start) > timeout || errors.Is(err, program.ErrEnded) {
+			return fmt.Errorf("waiting until %s: gave up after %s: %w", condition, time.Since(start).Round(time.Second), err)
+		}
+		if err := wait(ctx, pollInterval/5); err != nil {
+			return err
+		}
+	}
+}
+
+// wait lasts so long, unless the run is ended.
+func wait(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (w *suite) logf(format string, args ...any) {
+	_, _ = fmt.Fprintf(w.out, "%4ds "+format+"\n", append([]any{int(time.Since(w.start).Seconds())}, args...)...)
+}

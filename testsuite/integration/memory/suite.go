@@ -1,0 +1,278 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/egressfleet/egressfleet/testsuite/gcefake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
+)
+
+const (
+	concurrency       = 16
+	settleTimeout     = 10 * time.Minute
+	pollInterval      = time.Second
+	progressInterval  = 10 * time.Second
+	project           = "example-proj"
+	region            = "us-central1"
+	discoveryDuration = 30 * time.Second // long enough for sweeps over the whole fleet
+	preemptOneIn      = 20               // share of the instances to preempt
+	// failOneIn is the share of backend calls that fail.
+	failOneIn = 50
+)
+
+// cloud is a fake Compute Engine that fails some calls.
+type cloud struct {
+	*gcefake.Server
+	address    string
+	faultCount atomic.Int64
+}
+
+func newCloud(ctx context.Context, proxies int) (*cloud, error) {
+	c := &cloud{Server: gcefake.New(gcefake.Options{Pace: gcefake.Pace{
+		Running: 200 * time.Millisecond, Staging: 300 * time.Millisecond, Retention: time.Minute,
+	}})}
+	// Room for all, and for those that are still going while others take their place.
+	for _, metric := range []string{"CPUS", "INSTANCES", "IN_USE_ADDRESSES", "DISKS_TOTAL_GB"} {
+		c.SetQuota(project, region, metric, float64(proxies*100))
+	}
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	c.address = "http://" + l.Addr().String()
+	srv := &http.Server{Handler: c, ReadHeaderTimeout: time.Minute}
+	context.AfterFunc(ctx, func() { _ = srv.Close() })
+	go func() { _ = srv.Serve(l) }()
+	// A 429 would make a proxy back off for five minutes.
+	responses := []string{"get-503-backend", "get-500"}
+	for i, name := range responses {
+		every, next := int64(len(responses)*failOneIn), new(atomic.Int64)
+		next.Store(int64(i * failOneIn))
+		c.Inject(gcefake.Fault{Answer: gcefake.Captured(name), When: func(gcefake.Call) bool {
+			hit := next.Add(1)%every == 0
+			if hit {
+				c.faultCount.Add(1)
+			}
+			return hit
+		}})
+	}
+	return c, nil
+}
+
+// suite holds the state of one run.
+type suite struct {
+	cloud      *cloud
+	container  *container
+	apiURL     string
+	metricsURL string
+	started    time.Time
+	size       int // proxies
+}
+
+const settings = `installation: memory
+providersFile: /etc/providers.yaml
+api: {port: %d}
+metrics: {port: %d}
+echo: {port: 0}
+drift: {interval: 10s}
+gc: {interval: 20s}
+check: {interval: 10s}
+log: {format: json}
+temporal: {port: %s}
+`
+
+// start starts the worker and waits until it is ready.
+func (w *suite) start(ctx context.Context, temporal string) error {
+	api, err := ports.Take()
+	if err != nil {
+		return err
+	}
+	metrics, err := ports.Take()
+	if err != nil {
+		return err
+	}
+	_, port, err := net.SplitHostPort(temporal)
+	if err != nil {
+		return err
+	}
+	w.apiURL, w.metricsURL = "http://127.0.0.1:"+strconv.Itoa(api), "http://127.0.0.1:"+strconv.Itoa(metrics)
+	err = errors.Join(
+		w.container.writeFile("etc/worker.yaml", fmt.Appendf(nil, settings, api, metrics, port), 0o644),
+		w.container.writeFile("etc/providers.yaml", gcefake.Providers(w.cloud.address), 0o644),
+		w.container.run("--config", "/etc/worker.yaml"))
+	if err != nil {
+		return err
+	}
+	if err := w.waitFor(ctx, "the worker is ready", func(ctx context.Context) bool {
+		_, err := send(ctx, http.MethodGet, w.metricsURL+"/readyz", "")
+		return err == nil
+	}); err != nil {
+		return err
+	}
+	return w.container.checkConfinement()
+}
+
+const proxyJSON = `{"spec": {"provider": "gcp", "port": 3128, "placement": {"region": "us-central1"}}}`
+
+// run creates the proxies, preempts some instances, waits for recovery and deletes everything.
+func (w *suite) run(ctx context.Context) (m measurements, err error) {
+	sendAll := func(method, body string) error {
+		group, ctx := errgroup.WithContext(ctx)
+		group.SetLimit(concurrency)
+		for n := range w.size {
+			group.Go(func() error {
+				return w.sendUntilAccepted(ctx, method, fmt.Sprintf("%s/v1/namespaces/default/proxies/p%d", w.apiURL, n), body)
+			})
+		}
+		return group.Wait()
+	}
+	if err := sendAll(http.MethodPut, proxyJSON); err != nil {
+		return m, err
+	}
+	if err := w.waitServing(ctx, w.size); err != nil {
+		return m, err
+	}
+	if err := w.logUsage(ctx, "all proxies serving"); err != nil {
+		return m, err
+	}
+	if m.lists, m.misses, err = w.preemptAndDiscover(ctx); err != nil {
+		return m, err
+	}
+	if err := w.waitServing(ctx, w.size); err != nil {
+		return m, err
+	}
+	if err := w.logUsage(ctx, "recovered from preemption"); err != nil {
+		return m, err
+	}
+	if err := sendAll(http.MethodDelete, ""); err != nil {
+		return m, err
+	}
+	gone := func(context.Context) bool { return len(w.cloud.Instances()) == 0 }
+	if err := w.waitFor(ctx, "all instances are deleted", gone); err != nil {
+		return m, err
+	}
+	return m, w.collectResults(ctx, &m)
+}
+
+// preemptAndDiscover preempts some instances and then calls discovery in a tight loop. It
+// returns the number of successful calls and the number that failed from overload.
+func (w *suite) preemptAndDiscover(ctx context.Context) (lists, misses int, err error) {
+	for _, i := range w.cloud.Instances()[:w.size/preemptOneIn] {
+		zone := i.GetZone()[strings.LastIndex(i.GetZone(), "/")+1:]
+		w.cloud.Instance(gcefake.Place{Zone: zone, Name: i.GetName()}).Preempt()
+	}
+	for end := time.Now().Add(discoveryDuration); time.Now().Before(end) && ctx.Err() == nil; {
+		_, err := w.countEndpoints(ctx)
+		switch {
+		case err == nil:
+			lists++
+		case isOverloaded(err):
+			misses++
+		default:
+			return lists, misses, fmt.Errorf("discovery: %w", err)
+		}
+		if err := w.container.alive(); err != nil {
+			return lists, misses, err
+		}
+	}
+	return lists, misses, ctx.Err()
+}
+
+// isOverloaded reports whether err is a timeout, or the 503 for a stale discovery list.
+func isOverloaded(err error) bool {
+	if status, ok := errors.AsType[*statusError](err); ok {
+		return status.code == http.StatusServiceUnavailable
+	}
+	netErr, ok := errors.AsType[net.Error](err)
+	return ok && netErr.Timeout()
+}
+
+// waitServing waits until discovery returns want endpoints.
+func (w *suite) waitServing(ctx context.Context, want int) error {
+	got := 0
+	err := w.waitFor(ctx, fmt.Sprintf("%d proxies serve", want), func(ctx context.Context) bool {
+		got, _ = w.countEndpoints(ctx)
+		return got == want
+	})
+	if err != nil {
+		return fmt.Errorf("%w; got %d", err, got)
+	}
+	return nil
+}
+
+func (w *suite) countEndpoints(ctx context.Context) (int, error) {
+	text, err := send(ctx, http.MethodGet, w.apiURL+"/v1/discovery?format=txt", "")
+	return strings.Count(text, "\n"), err
+}
+
+// sendUntilAccepted retries a request, because a busy worker may reject it.
+func (w *suite) sendUntilAccepted(ctx context.Context, method, url, body string) error {
+	var last error
+	err := w.waitFor(ctx, method+" "+url, func(ctx context.Context) bool {
+		_, last = send(ctx, method, url, body)
+		return last == nil
+	})
+	if err != nil {
+		return errors.Join(err, last)
+	}
+	return nil
+}
+
+func (w *suite) waitFor(ctx context.Context, label string, cond func(context.Context) bool) error {
+	for start := time.Now(); !cond(ctx); {
+		if err := w.container.alive(); err != nil {
+			return fmt.Errorf("%s: %w", label, err)
+		}
+		if time.Since(start) > settleTimeout {
+			return fmt.Errorf("waiting until %s: timed out after %s", label, settleTimeout)
+		}
+		select {
+		case <-time.After(pollInterval):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+var httpClient = &http.Client{Timeout: time.Minute, Transport: &http.Transport{MaxIdleConnsPerHost: concurrency}}
+
+// statusError is an HTTP response with a status of 300 or above.
+type statusError struct {
+	code int
+	text string
+}
+
+func (e *statusError) Error() string { return e.text }
+
+// send returns the response body, and a *statusError if the request was unsuccessful.
+func send(ctx context.Context, method, url, body string) (string, error) {
+	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(body))
+	if err != nil {
+		return "", err
+	}
+	req.Header.Set("Content-Type", "application/json")
+	resp, err := httpClient.Do(req)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = resp.Body.Close() }()
+	text, err := io.ReadAll(resp.Body)
+	if err == nil && resp.StatusCode >= http.StatusMultipleChoices {
+		err = &statusError{resp.StatusCode, fmt.Sprintf("%s %s: %s: %.300s", method, url, resp.Status, text)}
+	}
+	return string(text), err
+}
