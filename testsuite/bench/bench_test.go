@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 )
 
 func TestParts_AreWellFormed(t *testing.T) {
@@ -37,7 +37,7 @@ func TestParts_AreWellFormed(t *testing.T) {
 
 func TestSelectParts_MatchesNameOrPrefix(t *testing.T) {
 	t.Parallel()
-	all := []frame.Part{{Name: "probes"}, {Name: "probes-hanging"}, {Name: "sweep"}, {Name: "probesome"}}
+	all := []runner.Part{{Name: "probes"}, {Name: "probes-hanging"}, {Name: "sweep"}, {Name: "probesome"}}
 	for name, c := range map[string]struct{ names, want []string }{
 		"no names":   {nil, []string{"probes", "probes-hanging", "sweep", "probesome"}},
 		"prefix":     {[]string{"probes"}, []string{"probes", "probes-hanging"}},

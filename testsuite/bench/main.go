@@ -18,21 +18,21 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/cost"
 	"github.com/egressfleet/egressfleet/testsuite/bench/create"
 	"github.com/egressfleet/egressfleet/testsuite/bench/discovery"
-	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/latency"
 	"github.com/egressfleet/egressfleet/testsuite/bench/memory"
 	"github.com/egressfleet/egressfleet/testsuite/bench/probes"
 	"github.com/egressfleet/egressfleet/testsuite/bench/soak"
-	"github.com/egressfleet/egressfleet/testsuite/bench/start"
+	"github.com/egressfleet/egressfleet/testsuite/bench/startup"
 	"github.com/egressfleet/egressfleet/testsuite/bench/sweep"
 	"github.com/egressfleet/egressfleet/testsuite/harness/outcome"
 )
 
 // parts lists the benchmarks in the order in which they run.
-func parts() []frame.Part {
-	return []frame.Part{
+func parts() []runner.Part {
+	return []runner.Part{
 		discovery.Part(), discovery.Refresh(), probes.Part(), probes.Hanging(), sweep.Part(), create.Part(), create.Clients(),
-		latency.Part(), start.Part(), cost.Part(), cost.Detection(),
+		latency.Part(), startup.Part(), cost.Part(), cost.Detection(),
 		memory.Part(), memory.Cached(), soak.Part(),
 	}
 }
@@ -61,28 +61,28 @@ func run(ctx context.Context, out io.Writer, args []string) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	var all []frame.Result
+	var all []runner.Result
 	var errs []error // a failed part does not stop the others
 	for _, p := range selected {
 		results, err := measure(ctx, p, opts, dir)
 		all, errs = append(all, results...), append(errs, err)
 	}
-	checked, broken, err := frame.Print(out, all)
+	checked, broken, err := runner.Print(out, all)
 	_, _ = fmt.Fprintf(out, "bench: parts=%d figures=%d limits=%d broken=%d\n", len(selected), len(all), checked, broken)
 	return broken == 0, errors.Join(append(errs, err)...)
 }
 
-func measure(ctx context.Context, p frame.Part, c frame.Options, dir string) ([]frame.Result, error) {
+func measure(ctx context.Context, p runner.Part, c runner.Options, dir string) ([]runner.Result, error) {
 	stop, err := startProfile(dir, p.Name)
 	if err != nil {
 		return nil, err
 	}
-	results, err := frame.Measure(ctx, p, c)
+	results, err := runner.Measure(ctx, p, c)
 	return results, errors.Join(err, stop())
 }
 
 // parseArgs parses the command line. dir is the profile directory, or "".
-func parseArgs(args []string) (c frame.Options, dir string, names []string, err error) {
+func parseArgs(args []string) (c runner.Options, dir string, names []string, err error) {
 	c.Progress = os.Stderr
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
 	flags.IntVar(&c.Runs, "runs", 0, "runs per size (default: set by each part)")
@@ -106,7 +106,7 @@ func parseArgs(args []string) (c frame.Options, dir string, names []string, err 
 
 // selectParts returns the parts that match names in their original order, or all if names is
 // empty.
-func selectParts(all []frame.Part, names []string) (selected []frame.Part, err error) {
+func selectParts(all []runner.Part, names []string) (selected []runner.Part, err error) {
 	found := map[string]bool{}
 	known := make([]string, len(all))
 	for i, p := range all {

@@ -14,9 +14,9 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
-	"github.com/egressfleet/egressfleet/testsuite/bench/live"
-	"github.com/egressfleet/egressfleet/testsuite/bench/stage"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/workflows/health"
@@ -35,23 +35,23 @@ const (
 )
 
 // Part returns the benchmark of a steady fleet's cost.
-func Part() frame.Part {
-	p := frame.Part{
+func Part() runner.Part {
+	p := runner.Part{
 		Name: "cost", Description: "Temporal cost per proxy and day, against a naive polling workflow",
 		Sizes: []int{10, 100, maxSize}, Runs: 1, Open: open,
-		Figures: []frame.Figure{
-			{Name: "actions", Unit: perDay, Limit: frame.AtMost(maxActions), AtSize: maxSize, Growth: frame.AtMost(0)},
-			{Name: "events", Unit: perDay, Limit: frame.AtMost(maxEvents), AtSize: maxSize, Growth: frame.AtMost(0)},
-			{Name: "transitions", Unit: perDay, Growth: frame.AtMost(0)},
+		Figures: []runner.Figure{
+			{Name: "actions", Unit: perDay, Limit: runner.AtMost(maxActions), AtSize: maxSize, Growth: runner.AtMost(0)},
+			{Name: "events", Unit: perDay, Limit: runner.AtMost(maxEvents), AtSize: maxSize, Growth: runner.AtMost(0)},
+			{Name: "transitions", Unit: perDay, Growth: runner.AtMost(0)},
 			// The "twin" is the naive workflow. Baseline: the fleet's actions.
-			{Name: "actions of the twin", Unit: perDay, Limit: frame.RatioAtLeast(minSavingsFactor), AtSize: maxSize},
+			{Name: "actions of the twin", Unit: perDay, Limit: runner.RatioAtLeast(minSavingsFactor), AtSize: maxSize},
 			// Baseline: the actions as billed.
-			{Name: "actions, the server's counter", Unit: perDay, Limit: frame.AtMost(maxActions), AtSize: maxSize},
+			{Name: "actions, the server's counter", Unit: perDay, Limit: runner.AtMost(maxActions), AtSize: maxSize},
 		},
 	}
 	for _, name := range sources() {
 		p.Figures = append(p.Figures,
-			frame.Figure{Name: "actions: " + name, Unit: perDay}, frame.Figure{Name: "events: " + name, Unit: perDay})
+			runner.Figure{Name: "actions: " + name, Unit: perDay}, runner.Figure{Name: "events: " + name, Unit: perDay})
 	}
 	return p
 }
@@ -79,7 +79,7 @@ func schedules() []fleet.Schedule {
 
 // fixture is a running fleet with a replaceable worker.
 type fixture struct {
-	*live.Fleet
+	*livefleet.Fleet
 
 	size    int
 	backend *fake.Provider
@@ -88,19 +88,19 @@ type fixture struct {
 	stop    func()
 }
 
-func open(ctx context.Context, size int) (frame.Fixture, error) {
+func open(ctx context.Context, size int) (runner.Fixture, error) {
 	s, err := newFixture(ctx, size)
 	if err != nil {
-		return frame.Fixture{}, err
+		return runner.Fixture{}, err
 	}
-	return frame.Fixture{Run: s.run, Close: s.close}, nil
+	return runner.Fixture{Run: s.run, Close: s.close}, nil
 }
 
 // newFixture returns once all proxies are running and healthy.
 func newFixture(ctx context.Context, size int) (s *fixture, err error) {
 	s = &fixture{
 		size: size, stop: func() {},
-		backend: fake.New(stage.Provider, fake.WithInstallation(live.Installation)),
+		backend: fake.New(stubfleet.Provider, fake.WithInstallation(livefleet.Installation)),
 	}
 	defer func() {
 		if err != nil {
@@ -114,7 +114,7 @@ func newFixture(ctx context.Context, size int) (s *fixture, err error) {
 	if err != nil {
 		return s, err
 	}
-	if s.Fleet, err = live.StartServer(ctx, "--metrics-port", strconv.Itoa(port)); err != nil {
+	if s.Fleet, err = livefleet.StartServer(ctx, "--metrics-port", strconv.Itoa(port)); err != nil {
 		return s, err
 	}
 	s.meter = &meter{temporal: s.Temporal, port: port, closedRuns: map[string]counts{}}
@@ -134,7 +134,7 @@ func newFixture(ctx context.Context, size int) (s *fixture, err error) {
 // expiry causes an extra poll that is not part of the steady state.
 func (s *fixture) put(ctx context.Context) error {
 	spec := v1.ProxySpec{
-		Provider: stage.Provider, Port: proxyPort, Deadlines: v1.Deadlines{FirstHealthy: v1.Duration(day.String())},
+		Provider: stubfleet.Provider, Port: proxyPort, Deadlines: v1.Deadlines{FirstHealthy: v1.Duration(day.String())},
 	}
 	return waitFor(ctx, func(ctx context.Context) (bool, error) {
 		err := s.Put(ctx, 0, s.size, spec)
@@ -150,8 +150,8 @@ const proxyPort = 3128 // never dialled; network redirects every connection
 // restartWorker replaces the worker with one that uses t.
 func (s *fixture) restartWorker(ctx context.Context, t proxy.Timing) (err error) {
 	s.stop()
-	s.stop, err = live.StartWorker(ctx, s.Temporal, live.Options{
-		Backends: map[string]providers.Provider{stage.Provider: s.backend}, Timing: t, Health: s.network.health(),
+	s.stop, err = livefleet.StartWorker(ctx, s.Temporal, livefleet.Options{
+		Backends: map[string]providers.Provider{stubfleet.Provider: s.backend}, Timing: t, Health: s.network.health(),
 	})
 	return err
 }
@@ -181,7 +181,7 @@ func (s *fixture) close() error {
 }
 
 // run counts each cost source and the naive workflow in isolation.
-func (s *fixture) run(ctx context.Context, _ int) (frame.Samples, error) {
+func (s *fixture) run(ctx context.Context, _ int) (runner.Samples, error) {
 	var measured []source
 	for _, schedule := range schedules() {
 		item, err := s.countSchedule(ctx, schedule)
@@ -220,22 +220,22 @@ func (s *fixture) countNaive(ctx context.Context) (counts, error) {
 }
 
 // samplesOf scales the sources to a proxy-day and sums them.
-func samplesOf(measured []source, proxies int, baseline counts) (frame.Samples, error) {
+func samplesOf(measured []source, proxies int, baseline counts) (runner.Samples, error) {
 	var sum counts
-	out := frame.Samples{}
+	out := runner.Samples{}
 	for _, item := range measured {
 		c, err := item.perProxyDay(proxies)
 		if err != nil {
 			return nil, err
 		}
 		sum = sum.plus(c)
-		out["actions: "+item.name], out["events: "+item.name] = frame.Sample{Value: c.Actions}, frame.Sample{Value: c.Events}
+		out["actions: "+item.name], out["events: "+item.name] = runner.Sample{Value: c.Actions}, runner.Sample{Value: c.Events}
 	}
-	out["actions"] = frame.Sample{Value: sum.Actions, Baseline: baseline.Actions}
-	out["events"] = frame.Sample{Value: sum.Events, Baseline: baseline.Events}
-	out["transitions"] = frame.Sample{Value: sum.Transitions, Baseline: baseline.Transitions}
-	out["actions of the twin"] = frame.Sample{Value: baseline.Actions, Baseline: sum.Actions}
-	out["actions, the server's counter"] = frame.Sample{Value: sum.Counter, Baseline: sum.Actions}
+	out["actions"] = runner.Sample{Value: sum.Actions, Baseline: baseline.Actions}
+	out["events"] = runner.Sample{Value: sum.Events, Baseline: baseline.Events}
+	out["transitions"] = runner.Sample{Value: sum.Transitions, Baseline: baseline.Transitions}
+	out["actions of the twin"] = runner.Sample{Value: baseline.Actions, Baseline: sum.Actions}
+	out["actions, the server's counter"] = runner.Sample{Value: sum.Counter, Baseline: sum.Actions}
 	return out, nil
 }
 

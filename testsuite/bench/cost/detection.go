@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
-	"github.com/egressfleet/egressfleet/testsuite/bench/live"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/workflows/drift"
 	"github.com/egressfleet/egressfleet/workflows/health"
 )
@@ -27,19 +27,19 @@ const (
 )
 
 // Detection returns the benchmark of fault detection time with production schedules and timing.
-func Detection() frame.Part {
-	limitFor := func(interval time.Duration) frame.Limit { return frame.AtMost((interval + grace).Seconds()) }
-	return frame.Part{
+func Detection() runner.Part {
+	limitFor := func(interval time.Duration) runner.Limit { return runner.AtMost((interval + grace).Seconds()) }
+	return runner.Part{
 		Name: "cost-seen", Description: "time to detect a lost instance and a hanging proxy",
 		Sizes: []int{10, 100, maxSize}, Runs: 1,
-		Open: func(ctx context.Context, size int) (frame.Fixture, error) {
+		Open: func(ctx context.Context, size int) (runner.Fixture, error) {
 			s, err := newFixture(ctx, size)
 			if err != nil {
-				return frame.Fixture{}, err
+				return runner.Fixture{}, err
 			}
-			return frame.Fixture{Run: s.measureDetection, Close: s.close}, nil
+			return runner.Fixture{Run: s.measureDetection, Close: s.close}, nil
 		},
-		Figures: []frame.Figure{
+		Figures: []runner.Figure{
 			{Name: "drift, p95", Unit: "s", Limit: limitFor(drift.Interval)},
 			{Name: "drift, median", Unit: "s"},
 			{Name: "health, p95", Unit: "s", Limit: limitFor(health.Interval)},
@@ -57,7 +57,7 @@ type fault struct {
 }
 
 // measureDetection injects both kinds of fault concurrently.
-func (s *fixture) measureDetection(ctx context.Context, _ int) (frame.Samples, error) {
+func (s *fixture) measureDetection(ctx context.Context, _ int) (runner.Samples, error) {
 	if err := s.EnsureSchedules(ctx, schedules()...); err != nil {
 		return nil, err
 	}
@@ -75,11 +75,11 @@ func (s *fixture) measureDetection(ctx context.Context, _ int) (frame.Samples, e
 	group.Go(func() (err error) { driftSeconds, err = s.injectAll(groupCtx, lost, n); return err })
 	group.Go(func() (err error) { healthSeconds, err = s.injectAll(groupCtx, hangs, n); return err })
 	err := group.Wait()
-	return frame.Samples{
-		"drift, p95":     {Value: frame.Percentile(driftSeconds, percentile), Baseline: drift.Interval.Seconds()},
-		"drift, median":  {Value: frame.Median(driftSeconds), Baseline: drift.Interval.Seconds()},
-		"health, p95":    {Value: frame.Percentile(healthSeconds, percentile), Baseline: health.Interval.Seconds()},
-		"health, median": {Value: frame.Median(healthSeconds), Baseline: health.Interval.Seconds()},
+	return runner.Samples{
+		"drift, p95":     {Value: runner.Percentile(driftSeconds, percentile), Baseline: drift.Interval.Seconds()},
+		"drift, median":  {Value: runner.Median(driftSeconds), Baseline: drift.Interval.Seconds()},
+		"health, p95":    {Value: runner.Percentile(healthSeconds, percentile), Baseline: health.Interval.Seconds()},
+		"health, median": {Value: runner.Median(healthSeconds), Baseline: health.Interval.Seconds()},
 	}, err
 }
 
@@ -92,7 +92,7 @@ func (s *fixture) injectAll(ctx context.Context, t fault, n int) (seconds []floa
 			if err := pause(ctx, faultOffset(i, n, t.interval)); err != nil {
 				return err
 			}
-			elapsed, err := s.injectAndWait(ctx, t, live.Name(t.from+i))
+			elapsed, err := s.injectAndWait(ctx, t, livefleet.Name(t.from+i))
 			mu.Lock()
 			defer mu.Unlock()
 			seconds = append(seconds, elapsed.Seconds())
@@ -110,7 +110,7 @@ func faultOffset(i, n int, interval time.Duration) time.Duration {
 
 // injectAndWait injects a fault into one proxy and returns the detection time.
 func (s *fixture) injectAndWait(ctx context.Context, t fault, name string) (time.Duration, error) {
-	before, err := s.Get(ctx, live.Namespace, name)
+	before, err := s.Get(ctx, livefleet.Namespace, name)
 	if err != nil {
 		return 0, err
 	}
@@ -120,7 +120,7 @@ func (s *fixture) injectAndWait(ctx context.Context, t fault, name string) (time
 	t.inject(before)
 	start := time.Now()
 	err = waitFor(ctx, func(ctx context.Context) (bool, error) {
-		now, err := s.Get(ctx, live.Namespace, name)
+		now, err := s.Get(ctx, livefleet.Namespace, name)
 		return err == nil && t.detected(before, now), err
 	})
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	"go.temporal.io/sdk/client"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/egressfleet/egressfleet/testsuite/bench/live"
+	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 )
 
 const (
@@ -123,7 +123,7 @@ func (m *meter) countRun(ctx context.Context, run *workflow.WorkflowExecutionInf
 	if err != nil {
 		return counts{}, err
 	}
-	events, err := live.History(ctx, m.temporal, run.GetExecution().GetWorkflowId(), run.GetExecution().GetRunId())
+	events, err := livefleet.History(ctx, m.temporal, run.GetExecution().GetWorkflowId(), run.GetExecution().GetRunId())
 	if err != nil {
 		return counts{}, err
 	}

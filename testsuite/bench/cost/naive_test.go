@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/testsuite/bench/live"
+	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 )
 
@@ -15,7 +15,7 @@ func TestMeter_HistoryAgreesWithServerMetric(t *testing.T) {
 	t.Parallel()
 	port, err := ports.Take()
 	require.NoError(t, err)
-	f, err := live.StartServer(t.Context(), "--metrics-port", strconv.Itoa(port))
+	f, err := livefleet.StartServer(t.Context(), "--metrics-port", strconv.Itoa(port))
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, f.Close()) })
 	m := &meter{temporal: f.Temporal, port: port, closedRuns: map[string]counts{}}

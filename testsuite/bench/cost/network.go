@@ -7,20 +7,20 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/activities/probe"
-	"github.com/egressfleet/egressfleet/testsuite/bench/street"
+	"github.com/egressfleet/egressfleet/testsuite/bench/proxyfarm"
 )
 
 // network makes in-memory instances reachable. It redirects their addresses to one working proxy
 // or one hanging proxy.
 type network struct {
-	farm *street.Farm
+	farm *proxyfarm.Farm
 
 	mu   sync.Mutex
 	hung map[string]bool // by address
 }
 
 func newNetwork(ctx context.Context) (*network, error) {
-	s, err := street.Open(ctx, 2, 1)
+	s, err := proxyfarm.Open(ctx, 2, 1)
 	return &network{farm: s, hung: map[string]bool{}}, err
 }
 

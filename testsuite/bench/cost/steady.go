@@ -11,7 +11,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/bench/live"
+	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/workflows/health"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -93,7 +93,7 @@ func (s *fixture) countNewRun(ctx context.Context) (source, error) {
 	group.SetLimit(readConcurrency)
 	for n := range s.size {
 		group.Go(func() error {
-			p := v1.Proxy{Metadata: v1.Metadata{Namespace: live.Namespace, Name: live.Name(n)}}
+			p := v1.Proxy{Metadata: v1.Metadata{Namespace: livefleet.Namespace, Name: livefleet.Name(n)}}
 			return s.Hint(groupCtx, p, proxy.Hint{Renew: true})
 		})
 	}

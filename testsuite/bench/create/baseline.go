@@ -13,7 +13,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/testsuite/bench/stage"
+	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -123,7 +123,7 @@ func (b baselineClient) id(namespace string, n int) string {
 
 // put uses update-with-start, as a PUT does.
 func (b baselineClient) put(ctx context.Context, namespace string, n int) error {
-	id, p := b.id(namespace, n), stage.Proxies(1)[0]
+	id, p := b.id(namespace, n), stubfleet.Proxies(1)[0]
 	p.Status.Phase = v1.PhasePending
 	start := b.temporal.NewWithStartWorkflowOperation(client.StartWorkflowOptions{
 		ID: id, TaskQueue: baselineQueue, WorkflowIDConflictPolicy: useExisting,

@@ -13,9 +13,9 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
-	"github.com/egressfleet/egressfleet/testsuite/bench/live"
-	"github.com/egressfleet/egressfleet/testsuite/bench/stage"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -28,33 +28,33 @@ const (
 )
 
 // Part returns the throughput benchmark by number of proxies.
-func Part() frame.Part {
-	return frame.Part{
+func Part() runner.Part {
+	return runner.Part{
 		Name:        "create",
 		Description: "create and delete throughput, against minimal workflows with the same steps",
 		Sizes:       []int{100, 300, maxSize},
-		Open: func(ctx context.Context, size int) (frame.Fixture, error) {
+		Open: func(ctx context.Context, size int) (runner.Fixture, error) {
 			return open(ctx, workload{size, defaultClients})
 		},
-		Figures: figures(frame.RatioAtLeast(minRatio), maxSize),
+		Figures: figures(runner.RatioAtLeast(minRatio), maxSize),
 	}
 }
 
 // Clients returns the throughput benchmark by number of concurrent clients.
-func Clients() frame.Part {
-	return frame.Part{
+func Clients() runner.Part {
+	return runner.Part{
 		Name: "clients", Description: "create and delete throughput for 300 proxies, by concurrent clients",
 		Sizes: []int{1, 4, defaultClients, 64}, Runs: 3,
-		Open: func(ctx context.Context, size int) (frame.Fixture, error) {
+		Open: func(ctx context.Context, size int) (runner.Fixture, error) {
 			const count = 300
 			return open(ctx, workload{count, size})
 		},
-		Figures: figures(frame.Limit{}, 0),
+		Figures: figures(runner.Limit{}, 0),
 	}
 }
 
-func figures(limit frame.Limit, atSize int) []frame.Figure {
-	return []frame.Figure{
+func figures(limit runner.Limit, atSize int) []runner.Figure {
+	return []runner.Figure{
 		{Name: "rate", Unit: "proxies/s", Limit: limit, AtSize: atSize},
 		{Name: "delete rate", Unit: "proxies/s", Limit: limit, AtSize: atSize},
 		{Name: "rate, of one activity", Unit: "proxies/s"},
@@ -72,7 +72,7 @@ func figures(limit frame.Limit, atSize int) []frame.Figure {
 // fixture is a fleet and a baseline worker on one server.
 type fixture struct {
 	workload     workload
-	fleet        *live.Fleet
+	fleet        *livefleet.Fleet
 	baseline     baselineClient
 	backend      *fake.Provider
 	stopBaseline func()
@@ -80,29 +80,29 @@ type fixture struct {
 	name         string // prefix of the namespaces that this fixture uses
 }
 
-func open(ctx context.Context, c workload) (_ frame.Fixture, err error) {
+func open(ctx context.Context, c workload) (_ runner.Fixture, err error) {
 	s := &fixture{
 		workload: c, name: "b" + strconv.FormatInt(time.Now().UnixMilli(), 36), stopBaseline: func() {},
-		backend: fake.New(stage.Provider, fake.WithInstallation(live.Installation)),
+		backend: fake.New(stubfleet.Provider, fake.WithInstallation(livefleet.Installation)),
 	}
-	s.fleet, s.processes, err = openFleet(ctx, live.Options{
-		Backends: map[string]providers.Provider{stage.Provider: s.backend},
-		Timing:   proxy.DefaultTiming(), Worker: live.ProductionOptions(),
+	s.fleet, s.processes, err = openFleet(ctx, livefleet.Options{
+		Backends: map[string]providers.Provider{stubfleet.Provider: s.backend},
+		Timing:   proxy.DefaultTiming(), Worker: livefleet.ProductionOptions(),
 	})
 	if err != nil {
-		return frame.Fixture{}, err
+		return runner.Fixture{}, err
 	}
 	s.baseline.temporal = s.fleet.Temporal
-	s.stopBaseline, err = startBaselineWorker(s.fleet.Temporal, live.ProductionOptions())
+	s.stopBaseline, err = startBaselineWorker(s.fleet.Temporal, livefleet.ProductionOptions())
 	for _, step := range []func(context.Context) error{s.warmUp, s.checkBaseline} {
 		if err == nil {
 			err = step(ctx)
 		}
 	}
 	if err != nil {
-		return frame.Fixture{}, errors.Join(err, s.close())
+		return runner.Fixture{}, errors.Join(err, s.close())
 	}
-	return frame.Fixture{Run: s.run, Close: s.close}, nil
+	return runner.Fixture{Run: s.run, Close: s.close}, nil
 }
 
 func (s *fixture) close() error {
@@ -111,8 +111,8 @@ func (s *fixture) close() error {
 }
 
 func (s *fixture) put(ctx context.Context, namespace string, n int) error {
-	p := stage.Proxies(1)[0]
-	p.Metadata = v1.Metadata{Namespace: namespace, Name: live.Name(n), Labels: p.Metadata.Labels}
+	p := stubfleet.Proxies(1)[0]
+	p.Metadata = v1.Metadata{Namespace: namespace, Name: livefleet.Name(n), Labels: p.Metadata.Labels}
 	_, created, err := s.fleet.Apply(ctx, v1.Proxy{Metadata: p.Metadata, Spec: p.Spec}, fleet.Request{ID: "put"})
 	if err == nil && !created {
 		err = fmt.Errorf("proxy %s/%s already exists", namespace, p.Metadata.Name)
@@ -121,7 +121,7 @@ func (s *fixture) put(ctx context.Context, namespace string, n int) error {
 }
 
 func (s *fixture) remove(ctx context.Context, namespace string, n int) error {
-	_, err := s.fleet.Delete(ctx, namespace, live.Name(n), "bench", fleet.Request{ID: "delete"})
+	_, err := s.fleet.Delete(ctx, namespace, livefleet.Name(n), "bench", fleet.Request{ID: "delete"})
 	return err
 }
 
@@ -158,11 +158,11 @@ func (s *fixture) createAndDelete(ctx context.Context, namespace string, t targe
 	return l, err
 }
 
-func (s *fixture) run(ctx context.Context, iteration int) (frame.Samples, error) {
+func (s *fixture) run(ctx context.Context, iteration int) (runner.Samples, error) {
 	namespace := fmt.Sprintf("%s-%d", s.name, iteration)
 	var baseline, actual lifecycleCost
 	var plain cost
-	err := frame.Alternate(iteration,
+	err := runner.Alternate(iteration,
 		func() (err error) { baseline, err = s.createAndDelete(ctx, namespace, s.baseline); return err },
 		func() (err error) { actual, err = s.createAndDelete(ctx, namespace, s); return err })
 	if err != nil {
@@ -177,9 +177,9 @@ func (s *fixture) run(ctx context.Context, iteration int) (frame.Samples, error)
 	return samples(actual, baseline, plain), err
 }
 
-func samples(actual, baseline lifecycleCost, plain cost) frame.Samples {
-	sample := func(actual, baseline float64) frame.Sample { return frame.Sample{Value: actual, Baseline: baseline} }
-	all := frame.Samples{
+func samples(actual, baseline lifecycleCost, plain cost) runner.Samples {
+	sample := func(actual, baseline float64) runner.Sample { return runner.Sample{Value: actual, Baseline: baseline} }
+	all := runner.Samples{
 		"rate": sample(actual.create.rate, baseline.create.rate), "delete rate": sample(actual.remove.rate, baseline.remove.rate),
 		"rate, of one activity": sample(actual.create.rate, plain.rate),
 		"PUT p99":               sample(actual.create.p99, baseline.create.p99), "DELETE p99": sample(actual.remove.p99, baseline.remove.p99),
@@ -217,11 +217,11 @@ func (s *fixture) checkBaseline(ctx context.Context) error {
 			return err
 		}
 	}
-	baseline, err := live.History(ctx, s.fleet.Temporal, s.baseline.id(namespace, 0), "")
+	baseline, err := livefleet.History(ctx, s.fleet.Temporal, s.baseline.id(namespace, 0), "")
 	if err != nil {
 		return err
 	}
-	actual, err := live.History(ctx, s.fleet.Temporal, proxy.WorkflowID(namespace, live.Name(0)), "")
+	actual, err := livefleet.History(ctx, s.fleet.Temporal, proxy.WorkflowID(namespace, livefleet.Name(0)), "")
 	if err != nil {
 		return err
 	}

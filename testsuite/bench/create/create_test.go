@@ -6,13 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 )
 
 // This catches an outdated baseline workflow without a full benchmark run.
 func TestPart_RunsAtSmallSize(t *testing.T) {
 	t.Parallel()
-	results, err := frame.Measure(t.Context(), Part(), frame.Options{Sizes: []int{3}, Runs: 1, Progress: io.Discard})
+	results, err := runner.Measure(t.Context(), Part(), runner.Options{Sizes: []int{3}, Runs: 1, Progress: io.Discard})
 	require.NoError(t, err)
 	for _, r := range results {
 		if r.Bench != "create "+cpuDatabase && r.Bench != "create delete, "+cpuDatabase {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/testsuite/bench/live"
+	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
 
@@ -74,11 +74,11 @@ func processCPU(pid int) (time.Duration, error) {
 }
 
 // openFleet starts a fleet on the server in EnvTemporal, or on a temporary one.
-func openFleet(ctx context.Context, o live.Options) (*live.Fleet, processes, error) {
+func openFleet(ctx context.Context, o livefleet.Options) (*livefleet.Fleet, processes, error) {
 	self := []int{os.Getpid()}
 	address := os.Getenv(EnvTemporal)
 	if address == "" {
-		f, err := live.Open(ctx, o)
+		f, err := livefleet.Open(ctx, o)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -89,6 +89,6 @@ func openFleet(ctx context.Context, o live.Options) (*live.Fleet, processes, err
 		return nil, nil, err
 	}
 	pids[cpuSelf] = self
-	f, err := live.Join(ctx, live.Endpoint{Address: address, Namespace: os.Getenv(EnvNamespace)}, o)
+	f, err := livefleet.Join(ctx, livefleet.Endpoint{Address: address, Namespace: os.Getenv(EnvNamespace)}, o)
 	return f, pids, err
 }

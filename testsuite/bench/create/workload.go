@@ -10,7 +10,7 @@ import (
 	"go.temporal.io/sdk/client"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 )
 
 // workload is a number of requests spread over concurrent clients.
@@ -85,7 +85,7 @@ func (s *fixture) measure(ctx context.Context, query string, do func(context.Con
 	}
 	const percentile, milli = 99, 1000
 	count := float64(s.workload.count)
-	c := cost{rate: count / seconds, p99: milli * frame.Percentile(elapsed, percentile), cpu: map[string]float64{}}
+	c := cost{rate: count / seconds, p99: milli * runner.Percentile(elapsed, percentile), cpu: map[string]float64{}}
 	for role := range after {
 		c.cpu[role] = milli * (after[role] - before[role]).Seconds() / count
 	}

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
-	"github.com/egressfleet/egressfleet/testsuite/bench/load"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+	"github.com/egressfleet/egressfleet/testsuite/bench/loadgen"
 )
 
 const (
@@ -44,21 +44,21 @@ var requestKinds = []requestKind{
 }
 
 // Part returns the throughput benchmark for full and conditional requests.
-func Part() frame.Part {
-	p := frame.Part{
+func Part() runner.Part {
+	p := runner.Part{
 		Name: "discovery", Description: "request rate and p99 latency, against nginx serving the same bytes",
 		Sizes: []int{100, 1000, maxSize}, Open: open,
 	}
 	for _, kind := range requestKinds {
-		must := frame.RatioAtLeast(0.7)
+		must := runner.RatioAtLeast(0.7)
 		if kind.conditional {
-			must = frame.RatioAtLeast(0.4)
+			must = runner.RatioAtLeast(0.4)
 		}
 		p.Figures = append(p.Figures,
-			frame.Figure{Name: kind.name, Unit: "1/s", Limit: must, AtSize: maxSize}, frame.Figure{Name: kind.name + " p99", Unit: "ms"},
-			frame.Figure{Name: kind.name + cpu, Unit: "us"})
+			runner.Figure{Name: kind.name, Unit: "1/s", Limit: must, AtSize: maxSize}, runner.Figure{Name: kind.name + " p99", Unit: "ms"},
+			runner.Figure{Name: kind.name + cpu, Unit: "us"})
 	}
-	p.Figures = append(p.Figures, frame.Figure{Name: generator, Unit: "cores"})
+	p.Figures = append(p.Figures, runner.Figure{Name: generator, Unit: "cores"})
 	return p
 }
 
@@ -69,20 +69,20 @@ type fixture struct {
 	etags map[string]string // by address and path
 }
 
-func open(ctx context.Context, size int) (frame.Fixture, error) {
+func open(ctx context.Context, size int) (runner.Fixture, error) {
 	api, err := startAPIServer(ctx, size)
 	if err != nil {
-		return frame.Fixture{}, err
+		return runner.Fixture{}, err
 	}
 	s := &fixture{api: api, etags: map[string]string{}}
 	files := map[string][]byte{}
 	for _, kind := range requestKinds {
 		if files[kind.file], err = s.fetch(ctx, api.address, kind.path); err != nil {
-			return frame.Fixture{}, errors.Join(err, s.close())
+			return runner.Fixture{}, errors.Join(err, s.close())
 		}
 	}
 	if s.nginx, err = newNginx(ctx, files); err != nil {
-		return frame.Fixture{}, errors.Join(err, s.close())
+		return runner.Fixture{}, errors.Join(err, s.close())
 	}
 	for _, kind := range requestKinds {
 		body, err := s.fetch(ctx, s.nginx.address, "/"+kind.file)
@@ -90,10 +90,10 @@ func open(ctx context.Context, size int) (frame.Fixture, error) {
 			err = fmt.Errorf("nginx serves %d bytes of %s, want %d", len(body), kind.file, len(files[kind.file]))
 		}
 		if err != nil {
-			return frame.Fixture{}, errors.Join(err, s.close())
+			return runner.Fixture{}, errors.Join(err, s.close())
 		}
 	}
-	return frame.Fixture{Run: s.run, Close: s.close}, nil
+	return runner.Fixture{Run: s.run, Close: s.close}, nil
 }
 
 func (s *fixture) close() error {
@@ -123,32 +123,32 @@ func (s *fixture) fetch(ctx context.Context, address, path string) ([]byte, erro
 	return body, err
 }
 
-func (s *fixture) run(ctx context.Context, _ int) (frame.Samples, error) {
-	samples := frame.Samples{}
+func (s *fixture) run(ctx context.Context, _ int) (runner.Samples, error) {
+	samples := runner.Samples{}
 	var nginx, api series // totals for the generator figure
 	for _, kind := range requestKinds {
 		var base, value series
 		for turn := range turns {
-			err := frame.Alternate(turn,
+			err := runner.Alternate(turn,
 				func() error { return base.add(ctx, s.load(kind, s.nginx.address, "/"+kind.file), s.nginx.cpuTime) },
 				func() error { return value.add(ctx, s.load(kind, s.api.address, kind.path), s.api.cpuTime) })
 			if err != nil {
 				return nil, err
 			}
 		}
-		samples[kind.name] = frame.Sample{Value: value.rate(), Baseline: base.rate()}
-		samples[kind.name+" p99"] = frame.Sample{Value: value.p99(), Baseline: base.p99()}
-		samples[kind.name+cpu] = frame.Sample{Value: value.cpuPerRequest(), Baseline: base.cpuPerRequest()}
+		samples[kind.name] = runner.Sample{Value: value.rate(), Baseline: base.rate()}
+		samples[kind.name+" p99"] = runner.Sample{Value: value.p99(), Baseline: base.p99()}
+		samples[kind.name+cpu] = runner.Sample{Value: value.cpuPerRequest(), Baseline: base.cpuPerRequest()}
 		nginx.elapsed, nginx.generatorCPU = nginx.elapsed+base.elapsed, nginx.generatorCPU+base.generatorCPU
 		api.elapsed, api.generatorCPU = api.elapsed+value.elapsed, api.generatorCPU+value.generatorCPU
 	}
-	samples[generator] = frame.Sample{Value: api.generatorCPU / api.elapsed, Baseline: nginx.generatorCPU / nginx.elapsed}
+	samples[generator] = runner.Sample{Value: api.generatorCPU / api.elapsed, Baseline: nginx.generatorCPU / nginx.elapsed}
 	return samples, nil
 }
 
 // load returns the load for one turn.
-func (s *fixture) load(kind requestKind, address, path string) load.Load {
-	l := load.Load{Address: address, Path: path, WantStatus: http.StatusOK, Connections: connections, Duration: turnDuration}
+func (s *fixture) load(kind requestKind, address, path string) loadgen.Load {
+	l := loadgen.Load{Address: address, Path: path, WantStatus: http.StatusOK, Connections: connections, Duration: turnDuration}
 	if kind.conditional {
 		l.WantStatus, l.Header = http.StatusNotModified, "If-None-Match: "+s.etags[address+path]+"\r\n"
 	}
@@ -162,7 +162,7 @@ type series struct {
 	serverCPU             time.Duration
 }
 
-func (s *series) add(ctx context.Context, l load.Load, serverCPU func() (time.Duration, error)) error {
+func (s *series) add(ctx context.Context, l loadgen.Load, serverCPU func() (time.Duration, error)) error {
 	before := selfCPUSeconds()
 	cpuBefore, err := serverCPU()
 	if err != nil {
@@ -184,7 +184,7 @@ func (s *series) rate() float64 { return float64(len(s.latencies)) / s.elapsed }
 
 // p99 is in milliseconds.
 func (s *series) p99() float64 {
-	return frame.Percentile(s.latencies, percentile) * float64(time.Second/time.Millisecond)
+	return runner.Percentile(s.latencies, percentile) * float64(time.Second/time.Millisecond)
 }
 
 // selfCPUSeconds returns the CPU time used by this process.

@@ -14,8 +14,8 @@ import (
 	"github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
-	"github.com/egressfleet/egressfleet/testsuite/bench/stage"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 )
 
 const (
@@ -30,28 +30,28 @@ const (
 )
 
 // Refresh returns the benchmark of a list refresh from a real Temporal server.
-func Refresh() frame.Part {
-	return frame.Part{
+func Refresh() runner.Part {
+	return runner.Part{
 		Name: "discovery-refresh",
 		Description: "time to refresh the list from Temporal after 1% of the proxies changed, " +
 			"including JSON and text rendering",
 		Sizes: []int{100, 1000, maxSize}, Open: openRefresh,
-		Figures: []frame.Figure{
+		Figures: []runner.Figure{
 			// Baseline: reading and discarding a full Visibility listing.
-			{Name: "time", Unit: "s", Limit: frame.AtMost(maxRefreshSeconds), AtSize: maxSize},
+			{Name: "time", Unit: "s", Limit: runner.AtMost(maxRefreshSeconds), AtSize: maxSize},
 			// A full scan, as at startup or with older workers. Same baseline.
 			{Name: "full", Unit: "s"},
 			{Name: "allocated", Unit: "B"},
 			// Baseline: the live heap before the run.
-			{Name: "held", Unit: "B", Limit: frame.RatioAtMost(1.1), AtSize: maxSize},
+			{Name: "held", Unit: "B", Limit: runner.RatioAtMost(1.1), AtSize: maxSize},
 		},
 	}
 }
 
 // refreshFixture is an API server with a manually advanced clock.
 type refreshFixture struct {
-	stubs   *stage.Server
-	mutable *stage.Mutable
+	stubs   *stubfleet.Server
+	mutable *stubfleet.Mutable
 	size    int
 	clock   *clock
 	server  *server.Server
@@ -59,17 +59,17 @@ type refreshFixture struct {
 	last    time.Time // start of the last measured refresh
 }
 
-func openRefresh(ctx context.Context, size int) (frame.Fixture, error) {
-	proxies := stage.Proxies(size)
-	s, err := stage.Open(ctx, proxies[size/changeOneIn:])
+func openRefresh(ctx context.Context, size int) (runner.Fixture, error) {
+	proxies := stubfleet.Proxies(size)
+	s, err := stubfleet.Open(ctx, proxies[size/changeOneIn:])
 	if err != nil {
-		return frame.Fixture{}, err
+		return runner.Fixture{}, err
 	}
 	r := &refreshFixture{stubs: s, size: size, clock: &clock{}, stop: func() error { return nil }}
 	if err := r.start(ctx, proxies[:size/changeOneIn]); err != nil {
-		return frame.Fixture{}, errors.Join(err, r.close())
+		return runner.Fixture{}, errors.Join(err, r.close())
 	}
-	return frame.Fixture{Run: r.run, Close: r.close}, nil
+	return runner.Fixture{Run: r.run, Close: r.close}, nil
 }
 
 // start adds the mutable proxies, waits out the lookback window and starts the server.
@@ -80,7 +80,7 @@ func (r *refreshFixture) start(ctx context.Context, proxies []v1.Proxy) (err err
 	if err := r.stubs.WaitVisible(ctx, r.size); err != nil {
 		return err
 	}
-	if err := pause(ctx, stage.Lookback); err != nil {
+	if err := pause(ctx, stubfleet.Lookback); err != nil {
 		return err
 	}
 	if err := r.mutable.CompleteWorkflow(ctx); err != nil {
@@ -106,10 +106,10 @@ func (r *refreshFixture) close() error {
 	return errors.Join(err, r.stubs.Close())
 }
 
-func (r *refreshFixture) run(ctx context.Context, iteration int) (frame.Samples, error) {
-	var elapsed, full, allocated, retained frame.Sample
-	retained.Baseline = stage.LiveHeap()
-	err := frame.Alternate(iteration, func() error {
+func (r *refreshFixture) run(ctx context.Context, iteration int) (runner.Samples, error) {
+	var elapsed, full, allocated, retained runner.Sample
+	retained.Baseline = stubfleet.LiveHeap()
+	err := runner.Alternate(iteration, func() error {
 		start := time.Now()
 		n, err := r.stubs.List(ctx)
 		elapsed.Baseline = time.Since(start).Seconds()
@@ -121,29 +121,29 @@ func (r *refreshFixture) run(ctx context.Context, iteration int) (frame.Samples,
 	for range repeats {
 		err = errors.Join(err, r.mutable.Update(ctx), r.refresh(ctx))
 	}
-	retained.Value = stage.LiveHeap()
+	retained.Value = stubfleet.LiveHeap()
 	start := time.Now()
-	view, listErr := fleet.New(r.stubs.Temporal, stage.Installation).Follow(ctx)
-	full = frame.Sample{Value: time.Since(start).Seconds(), Baseline: elapsed.Baseline}
+	view, listErr := fleet.New(r.stubs.Temporal, stubfleet.Installation).Follow(ctx)
+	full = runner.Sample{Value: time.Since(start).Seconds(), Baseline: elapsed.Baseline}
 	if err = errors.Join(err, listErr); err == nil && len(view.Proxies) != r.size {
 		err = fmt.Errorf("the full scan found %d proxies, want %d", len(view.Proxies), r.size)
 	}
-	return frame.Samples{"time": elapsed, "full": full, "allocated": allocated, "held": retained}, err
+	return runner.Samples{"time": elapsed, "full": full, "allocated": allocated, "held": retained}, err
 }
 
 // measure changes the mutable proxies and times one refresh. It waits a real period after the
 // previous one, so that the refresh includes the scan for missed changes, as in production.
-func (r *refreshFixture) measure(ctx context.Context, elapsed, allocated *frame.Sample) error {
+func (r *refreshFixture) measure(ctx context.Context, elapsed, allocated *runner.Sample) error {
 	err := r.mutable.Update(ctx)
 	if err = errors.Join(err, pause(ctx, period-time.Since(r.last))); err != nil {
 		return err
 	}
-	before, start := stage.Allocated(), time.Now()
+	before, start := stubfleet.Allocated(), time.Now()
 	r.last = start
 	if err := r.refresh(ctx); err != nil {
 		return err
 	}
-	elapsed.Value, allocated.Value = time.Since(start).Seconds(), stage.Allocated()-before
+	elapsed.Value, allocated.Value = time.Since(start).Seconds(), stubfleet.Allocated()-before
 	return nil
 }
 

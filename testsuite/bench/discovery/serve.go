@@ -19,7 +19,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/bench/stage"
+	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 )
 
 // ServeCommand is the subcommand that runs ServeMain.
@@ -44,7 +44,7 @@ func ServeMain(ctx context.Context, args []string, out io.Writer) error {
 	if err != nil {
 		return err
 	}
-	source, err := newMemoFleet(stage.Proxies(*size))
+	source, err := newMemoFleet(stubfleet.Proxies(*size))
 	if err != nil {
 		return err
 	}

@@ -15,8 +15,8 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
-	"github.com/egressfleet/egressfleet/testsuite/bench/live"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -46,53 +46,53 @@ const (
 func busyPoll() time.Duration { return proxy.DefaultTiming().Busy.Poll }
 
 // Part returns the latency benchmark by number of idle proxies.
-func Part() frame.Part {
-	return frame.Part{
+func Part() runner.Part {
+	return runner.Part{
 		Name: "latency", Description: "worst-case delay until a proxy is Running and until a delete reaches the backend",
 		Sizes: []int{100, 300, maxSize}, Open: open,
-		Figures: []frame.Figure{
-			{Name: figureReady, Unit: "s", Limit: frame.AtMost((busyPoll() + maxOverhead).Seconds()), AtSize: maxSize},
-			{Name: figureDelete, Unit: "s", Limit: frame.AtMost(maxOverhead.Seconds()), AtSize: maxSize},
-			{Name: figureChange, Unit: "s", Limit: frame.AtMost(maxOverhead.Seconds()), AtSize: maxSize},
+		Figures: []runner.Figure{
+			{Name: figureReady, Unit: "s", Limit: runner.AtMost((busyPoll() + maxOverhead).Seconds()), AtSize: maxSize},
+			{Name: figureDelete, Unit: "s", Limit: runner.AtMost(maxOverhead.Seconds()), AtSize: maxSize},
+			{Name: figureChange, Unit: "s", Limit: runner.AtMost(maxOverhead.Seconds()), AtSize: maxSize},
 		},
 	}
 }
 
 // fixture is a fleet of idle proxies. Instances of its slow provider run only after Finish.
 type fixture struct {
-	fleet      *live.Fleet
+	fleet      *livefleet.Fleet
 	size       int
 	next       int // index of the next new proxy
 	idle, slow *spyProvider
 	log        io.Writer // receives the histories of slow samples
 }
 
-func open(ctx context.Context, size int) (_ frame.Fixture, err error) {
-	installation := fake.WithInstallation(live.Installation)
+func open(ctx context.Context, size int) (_ runner.Fixture, err error) {
+	installation := fake.WithInstallation(livefleet.Installation)
 	s := &fixture{
 		size: size, next: size, log: os.Stderr,
 		idle: newSpyProvider(fake.New(idle, installation)), slow: newSpyProvider(fake.New(slow, installation, fake.WithProvisioning())),
 	}
-	s.fleet, err = live.Open(ctx, live.Options{
+	s.fleet, err = livefleet.Open(ctx, livefleet.Options{
 		Backends: map[string]providers.Provider{idle: s.idle, slow: s.slow}, Timing: proxy.DefaultTiming(),
-		Worker: live.ProductionOptions(),
+		Worker: livefleet.ProductionOptions(),
 	})
 	if err != nil {
-		return frame.Fixture{}, err
+		return runner.Fixture{}, err
 	}
 	err = s.put(ctx, 0, size, idle)
 	if err == nil {
 		err = s.fleet.Await(ctx, size, v1.PhaseRunning)
 	}
 	if err != nil {
-		return frame.Fixture{}, errors.Join(err, s.fleet.Close())
+		return runner.Fixture{}, errors.Join(err, s.fleet.Close())
 	}
-	return frame.Fixture{Run: s.run, Close: s.fleet.Close}, nil
+	return runner.Fixture{Run: s.run, Close: s.fleet.Close}, nil
 }
 
 // run measures each figure and restores the fleet's size.
-func (s *fixture) run(ctx context.Context, _ int) (frame.Samples, error) {
-	all := frame.Samples{}
+func (s *fixture) run(ctx context.Context, _ int) (runner.Samples, error) {
+	all := runner.Samples{}
 	for figure, measure := range map[string]func(context.Context) ([]time.Duration, error){
 		figureReady: s.measureReady, figureDelete: s.measureDelete, figureChange: s.measureChange,
 	} {
@@ -100,9 +100,9 @@ func (s *fixture) run(ctx context.Context, _ int) (frame.Samples, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", figure, err)
 		}
-		all[figure] = frame.Sample{Value: slices.Max(elapsed).Seconds()}
+		all[figure] = runner.Sample{Value: slices.Max(elapsed).Seconds()}
 	}
-	all[figureReady] = frame.Sample{Value: all[figureReady].Value, Baseline: busyPoll().Seconds()}
+	all[figureReady] = runner.Sample{Value: all[figureReady].Value, Baseline: busyPoll().Seconds()}
 	return all, nil
 }
 
@@ -165,7 +165,7 @@ func (s *fixture) measureChange(ctx context.Context) (elapsed []time.Duration, e
 // timeToDelete returns the time from calling request until the provider's Delete call for proxy
 // n.
 func (s *fixture) timeToDelete(ctx context.Context, n int, request func(v1.Proxy) error) (time.Duration, error) {
-	p, err := s.fleet.Get(ctx, live.Namespace, live.Name(n))
+	p, err := s.fleet.Get(ctx, livefleet.Namespace, livefleet.Name(n))
 	if err != nil {
 		return 0, err
 	}

@@ -9,7 +9,7 @@ import (
 	"go.temporal.io/api/history/v1"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/testsuite/bench/live"
+	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -20,7 +20,7 @@ func (s *fixture) logIfSlow(ctx context.Context, p v1.Proxy, start time.Time, el
 	}
 	_, _ = fmt.Fprintf(s.log, "%s took %s:\n", p.Metadata.Name, elapsed.Round(time.Millisecond))
 	id := proxy.WorkflowID(p.Metadata.Namespace, p.Metadata.Name)
-	events, err := live.History(ctx, s.fleet.Temporal, id, "")
+	events, err := livefleet.History(ctx, s.fleet.Temporal, id, "")
 	if err != nil {
 		_, _ = fmt.Fprintln(s.log, "no history:", err)
 		return

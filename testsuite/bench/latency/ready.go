@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/testsuite/bench/live"
+	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -47,7 +47,7 @@ func (s *fixture) measureReady(ctx context.Context) ([]time.Duration, error) {
 	}
 	elapsed := make([]time.Duration, samples)
 	for n := range elapsed {
-		elapsed[n] = visibleAt[proxy.WorkflowID(live.Namespace, live.Name(first+n))].Sub(readyAt[n])
+		elapsed[n] = visibleAt[proxy.WorkflowID(livefleet.Namespace, livefleet.Name(first+n))].Sub(readyAt[n])
 	}
 	err = s.fleet.Remove(ctx, first, first+samples)
 	return elapsed, errors.Join(err, s.fleet.Await(ctx, s.size, v1.PhaseRunning))
@@ -60,7 +60,7 @@ func (s *fixture) waitPolled(ctx context.Context, first int) ([]string, error) {
 	ids := make([]string, samples)
 	for n := range ids {
 		for !s.slow.wasPolled(ids[n]) {
-			p, err := s.fleet.Get(ctx, live.Namespace, live.Name(first+n))
+			p, err := s.fleet.Get(ctx, livefleet.Namespace, livefleet.Name(first+n))
 			if err != nil {
 				return nil, err
 			}

@@ -17,9 +17,9 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
-	"github.com/egressfleet/egressfleet/testsuite/bench/live"
-	"github.com/egressfleet/egressfleet/testsuite/bench/stage"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -34,39 +34,39 @@ const (
 	warmUpCount = 250
 )
 
-var cachedSpec = v1.ProxySpec{Provider: stage.Provider, Port: 3128}
+var cachedSpec = v1.ProxySpec{Provider: stubfleet.Provider, Port: 3128}
 
 // Cached returns the benchmark of memory per workflow in the sticky cache.
-func Cached() frame.Part {
-	return frame.Part{
+func Cached() runner.Part {
+	return runner.Part{
 		Name: "memory-kept", Description: "heap and stack per cached proxy, against a workflow that only waits",
 		Sizes: []int{250, 500, 1000}, Open: openCached,
-		Figures: []frame.Figure{{Name: figurePerWorkflow, Unit: "B", Limit: frame.RatioAtMost(1.5)}},
+		Figures: []runner.Figure{{Name: figurePerWorkflow, Unit: "B", Limit: runner.RatioAtMost(1.5)}},
 	}
 }
 
 // cacheFixture holds a server. Each run starts its own workers.
 type cacheFixture struct {
-	fleet *live.Fleet
+	fleet *livefleet.Fleet
 	size  int
 }
 
-func openCached(ctx context.Context, size int) (frame.Fixture, error) {
-	f, err := live.StartServer(ctx)
+func openCached(ctx context.Context, size int) (runner.Fixture, error) {
+	f, err := livefleet.StartServer(ctx)
 	if err != nil {
-		return frame.Fixture{}, err
+		return runner.Fixture{}, err
 	}
 	k := &cacheFixture{f, size}
-	return frame.Fixture{Run: k.run, Close: f.Close}, nil
+	return runner.Fixture{Run: k.run, Close: f.Close}, nil
 }
 
-func (k *cacheFixture) run(ctx context.Context, iteration int) (frame.Samples, error) {
-	var s frame.Sample
+func (k *cacheFixture) run(ctx context.Context, iteration int) (runner.Samples, error) {
+	var s runner.Sample
 	// Use new workflow IDs in each run.
 	first := iteration * (warmUpCount + k.size)
 	baselineID := func(n int) string { return "bare-" + strconv.Itoa(first+n) }
-	proxyID := func(n int) string { return proxy.WorkflowID(live.Namespace, live.Name(first+n)) }
-	err := frame.Alternate(iteration,
+	proxyID := func(n int) string { return proxy.WorkflowID(livefleet.Namespace, livefleet.Name(first+n)) }
+	err := runner.Alternate(iteration,
 		func() (err error) {
 			s.Baseline, err = k.measure(ctx, kindBaseline, func(ctx context.Context, from, count int) error {
 				return k.startBaselines(ctx, from, count, baselineID)
@@ -79,7 +79,7 @@ func (k *cacheFixture) run(ctx context.Context, iteration int) (frame.Samples, e
 			}, proxyID)
 			return err
 		})
-	return frame.Samples{figurePerWorkflow: s}, err
+	return runner.Samples{figurePerWorkflow: s}, err
 }
 
 // measure starts a worker and returns its memory growth per workflow after the warm-up.
@@ -127,7 +127,7 @@ func (k *cacheFixture) startProxies(ctx context.Context, first, from, count int)
 	if err := k.fleet.Await(ctx, from+count, v1.PhaseRunning); err != nil {
 		return err
 	}
-	listed, err := k.fleet.List(ctx, live.Namespace)
+	listed, err := k.fleet.List(ctx, livefleet.Namespace)
 	if err != nil {
 		return err
 	}
@@ -138,7 +138,7 @@ func (k *cacheFixture) startProxies(ctx context.Context, first, from, count int)
 }
 
 // put creates count proxies.
-func put(ctx context.Context, f *live.Fleet, first, count int, spec v1.ProxySpec) error {
+func put(ctx context.Context, f *livefleet.Fleet, first, count int, spec v1.ProxySpec) error {
 	return forEach(ctx, count, func(ctx context.Context, n int) error {
 		return retryUnavailable(ctx, func(ctx context.Context) error { return f.Put(ctx, first+n, first+n+1, spec) })
 	})

@@ -11,9 +11,9 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
-	"github.com/egressfleet/egressfleet/testsuite/bench/live"
-	"github.com/egressfleet/egressfleet/testsuite/bench/shipped"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
 	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -48,17 +48,17 @@ check: {interval: 20s}
 log: {format: json}
 `
 
-var spec = v1.ProxySpec{Provider: shipped.Provider, Port: 3128, Placement: v1.Placement{Region: "us-central1"}}
+var spec = v1.ProxySpec{Provider: workerproc.Provider, Port: 3128, Placement: v1.Placement{Region: "us-central1"}}
 
 // Part returns the resident memory benchmark. Creating the fleet takes minutes, so each size
 // runs once.
-func Part() frame.Part {
-	return frame.Part{
+func Part() runner.Part {
+	return runner.Part{
 		Name: "memory", Description: "worker RSS with idle proxies, and the cost of replay",
 		Sizes: []int{1000, 3000, maxSize}, Runs: 1, Open: open,
-		Figures: []frame.Figure{
-			{Name: figureRSS, Unit: "B", Limit: frame.AtMost(limit)},
-			{Name: figureCached, Unit: "workflows", Limit: frame.AtMost(maxCached)},
+		Figures: []runner.Figure{
+			{Name: figureRSS, Unit: "B", Limit: runner.AtMost(limit)},
+			{Name: figureCached, Unit: "workflows", Limit: runner.AtMost(maxCached)},
 			// Baseline: the same update to cached workflows.
 			{Name: figureLatency, Unit: "ms"},
 			{Name: figureCPU, Unit: "ms"},
@@ -69,37 +69,37 @@ func Part() frame.Part {
 // fixture is an existing fleet without a worker.
 type fixture struct {
 	size  int
-	fleet *live.Fleet
-	cloud *shipped.Cloud
+	fleet *livefleet.Fleet
+	cloud *workerproc.Cloud
 }
 
 // open creates the fleet with a temporary worker that has no memory limit.
-func open(ctx context.Context, size int) (_ frame.Fixture, err error) {
+func open(ctx context.Context, size int) (_ runner.Fixture, err error) {
 	s := &fixture{size: size}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.close())
 		}
 	}()
-	if s.fleet, err = live.StartServer(ctx); err != nil {
-		return frame.Fixture{}, err
+	if s.fleet, err = livefleet.StartServer(ctx); err != nil {
+		return runner.Fixture{}, err
 	}
-	if s.cloud, err = shipped.NewCloud(ctx, size); err != nil {
-		return frame.Fixture{}, err
+	if s.cloud, err = workerproc.NewCloud(ctx, size); err != nil {
+		return runner.Fixture{}, err
 	}
 	w, err := s.startWorker(ctx, "", "log: {level: warn}")
 	if err != nil {
-		return frame.Fixture{}, err
+		return runner.Fixture{}, err
 	}
 	err = put(ctx, s.fleet, 0, size, spec)
 	if err == nil {
 		err = s.fleet.Await(ctx, size, v1.PhaseRunning)
 	}
-	return frame.Fixture{Run: s.run, Close: s.close}, errors.Join(err, w.Close())
+	return runner.Fixture{Run: s.run, Close: s.close}, errors.Join(err, w.Close())
 }
 
-func (s *fixture) startWorker(ctx context.Context, memLimit, config string) (*shipped.Worker, error) {
-	return shipped.Start(ctx, shipped.Options{
+func (s *fixture) startWorker(ctx context.Context, memLimit, config string) (*workerproc.Worker, error) {
+	return workerproc.Start(ctx, workerproc.Options{
 		Temporal: s.fleet.Server.Address, Backend: s.cloud.URL, Heap: memLimit, Settings: config,
 	})
 }
@@ -116,7 +116,7 @@ func (s *fixture) close() error {
 }
 
 // run starts a new worker and measures it.
-func (s *fixture) run(ctx context.Context, iteration int) (_ frame.Samples, err error) {
+func (s *fixture) run(ctx context.Context, iteration int) (_ runner.Samples, err error) {
 	w, err := s.startWorker(ctx, heapLimit, settings)
 	if err != nil {
 		return nil, err
@@ -144,7 +144,7 @@ func (s *fixture) run(ctx context.Context, iteration int) (_ frame.Samples, err 
 	}
 	used, err := w.Usage()
 	_, _ = fmt.Fprintf(os.Stderr, "memory at %d: kept=%d idle=%.3f cores %s\n", s.size, cached, idleCores, used)
-	return frame.Samples{
+	return runner.Samples{
 		figureRSS:     {Value: float64(used.PeakRSS)},
 		figureCached:  {Value: float64(cached)},
 		figureLatency: {Value: first.median, Baseline: second.median},
@@ -153,7 +153,7 @@ func (s *fixture) run(ctx context.Context, iteration int) (_ frame.Samples, err 
 }
 
 // measureIdle returns the worker's average CPU use while idle.
-func (s *fixture) measureIdle(ctx context.Context, w *shipped.Worker) (cores float64, err error) {
+func (s *fixture) measureIdle(ctx context.Context, w *workerproc.Worker) (cores float64, err error) {
 	before, err := w.Usage()
 	if err != nil {
 		return 0, err
@@ -177,7 +177,7 @@ func (s *fixture) wake(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
-		p := v1.Proxy{Metadata: v1.Metadata{Namespace: live.Namespace, Name: live.Name(n)}}
+		p := v1.Proxy{Metadata: v1.Metadata{Namespace: livefleet.Namespace, Name: livefleet.Name(n)}}
 		if err := s.fleet.Hint(ctx, p, proxy.Hint{Reason: "bench"}); err != nil {
 			return err
 		}
@@ -198,7 +198,7 @@ func (c cost) cpuPerUpdate(idleCores float64) float64 {
 }
 
 // measureUpdates sends sequential updates to the last updateCount proxies.
-func (s *fixture) measureUpdates(ctx context.Context, w *shipped.Worker, reason string) (c cost, err error) {
+func (s *fixture) measureUpdates(ctx context.Context, w *workerproc.Worker, reason string) (c cost, err error) {
 	var before, after usage.Usage
 	if before, err = w.Usage(); err != nil {
 		return c, err
@@ -207,19 +207,19 @@ func (s *fixture) measureUpdates(ctx context.Context, w *shipped.Worker, reason 
 	times := make([]float64, updateCount)
 	for i := range times {
 		sent := time.Now()
-		if err := s.hold(ctx, live.Name(s.size-1-i), reason); err != nil {
+		if err := s.hold(ctx, livefleet.Name(s.size-1-i), reason); err != nil {
 			return c, err
 		}
 		times[i] = float64(time.Since(sent)) / float64(time.Millisecond)
 	}
 	after, err = w.Usage()
-	return cost{frame.Median(times), time.Since(start), after.CPU() - before.CPU()}, err
+	return cost{runner.Median(times), time.Since(start), after.CPU() - before.CPU()}, err
 }
 
 // hold sends an update that returns once it has taken effect.
 func (s *fixture) hold(ctx context.Context, name, reason string) error {
 	return retryUnavailable(ctx, func(ctx context.Context) error {
-		_, err := s.fleet.Hold(ctx, live.Namespace, name, v1.Hold{Reason: reason}, fleet.Request{ID: reason})
+		_, err := s.fleet.Hold(ctx, livefleet.Namespace, name, v1.Hold{Reason: reason}, fleet.Request{ID: reason})
 		return err
 	})
 }

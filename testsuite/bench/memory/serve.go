@@ -22,8 +22,8 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/bench/discovery"
-	"github.com/egressfleet/egressfleet/testsuite/bench/live"
-	"github.com/egressfleet/egressfleet/testsuite/bench/stage"
+	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -107,8 +107,8 @@ func startWorker(ctx context.Context, c client.Client, kind string) (stop func()
 	}
 	timing := proxy.DefaultTiming()
 	timing.Busy.Poll, timing.Busy.Max = time.Second, time.Second
-	return live.StartWorker(ctx, c, live.Options{
-		Backends: map[string]providers.Provider{stage.Provider: statelessProvider{}}, Timing: timing, Worker: options(),
+	return livefleet.StartWorker(ctx, c, livefleet.Options{
+		Backends: map[string]providers.Provider{stubfleet.Provider: statelessProvider{}}, Timing: timing, Worker: options(),
 	})
 }
 
@@ -173,7 +173,7 @@ func (statelessProvider) Create(_ context.Context, req providers.CreateRequest) 
 
 func (statelessProvider) Get(_ context.Context, id string) (*providers.Instance, error) {
 	return &providers.Instance{
-		ID: id, IP: "192.0.2.1", State: providers.StateRunning, Installation: live.Installation,
+		ID: id, IP: "192.0.2.1", State: providers.StateRunning, Installation: livefleet.Installation,
 		UID: strings.TrimPrefix(id, idPrefix), CreatedAt: time.Unix(0, 0),
 	}, nil
 }

@@ -16,9 +16,9 @@ import (
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
-	"github.com/egressfleet/egressfleet/testsuite/bench/stage"
-	"github.com/egressfleet/egressfleet/testsuite/bench/street"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/proxyfarm"
 	"github.com/egressfleet/egressfleet/worker/hands"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/health"
@@ -35,13 +35,13 @@ const (
 )
 
 // Part returns the benchmark with working proxies.
-func Part() frame.Part {
-	return frame.Part{
+func Part() runner.Part {
+	return runner.Part{
 		Name: "probes", Description: "one health round, against a plain loop of the same CONNECT requests",
 		Sizes: []int{100, 300, maxSize},
-		Open:  func(ctx context.Context, size int) (frame.Fixture, error) { return open(ctx, size, 0) },
-		Figures: []frame.Figure{
-			{Name: "round", Unit: "proxies/s", Limit: frame.RatioAtLeast(0.8), AtSize: maxSize},
+		Open:  func(ctx context.Context, size int) (runner.Fixture, error) { return open(ctx, size, 0) },
+		Figures: []runner.Figure{
+			{Name: "round", Unit: "proxies/s", Limit: runner.RatioAtLeast(0.8), AtSize: maxSize},
 			{Name: "prober alone", Unit: "proxies/s"},
 		},
 	}
@@ -49,13 +49,13 @@ func Part() frame.Part {
 
 // Hanging returns the benchmark in which 10% of the proxies accept connections and never
 // respond.
-func Hanging() frame.Part {
-	return frame.Part{
+func Hanging() runner.Part {
+	return runner.Part{
 		Name: "probes-hanging", Description: "one health round with 10% hanging proxies, against the probe timeouts",
 		Sizes: []int{100, 300, maxSize},
-		Open:  func(ctx context.Context, size int) (frame.Fixture, error) { return open(ctx, size, size/hangOneIn) },
-		Figures: []frame.Figure{
-			{Name: "round", Unit: "s", Limit: frame.AtMost((timeToUnhealthy() + maxOverhead).Seconds())},
+		Open:  func(ctx context.Context, size int) (runner.Fixture, error) { return open(ctx, size, size/hangOneIn) },
+		Figures: []runner.Figure{
+			{Name: "round", Unit: "s", Limit: runner.AtMost((timeToUnhealthy() + maxOverhead).Seconds())},
 		},
 	}
 }
@@ -68,39 +68,39 @@ func timeToUnhealthy() time.Duration {
 
 // fixture is a set of proxies and a worker that probes them.
 type fixture struct {
-	farm    *street.Farm
-	stubs   *stage.Server
+	farm    *proxyfarm.Farm
+	stubs   *stubfleet.Server
 	worker  worker.Worker
 	prober  *probe.Prober
 	hanging int
 }
 
-func open(ctx context.Context, size, hanging int) (frame.Fixture, error) {
-	farm, err := street.Open(ctx, size, hanging)
+func open(ctx context.Context, size, hanging int) (runner.Fixture, error) {
+	farm, err := proxyfarm.Open(ctx, size, hanging)
 	if err != nil {
-		return frame.Fixture{}, err
+		return runner.Fixture{}, err
 	}
 	s := &fixture{farm: farm, prober: &probe.Prober{}, hanging: hanging}
-	if s.stubs, err = stage.Open(ctx, farm.Proxies); err != nil {
-		return frame.Fixture{}, errors.Join(err, farm.Close())
+	if s.stubs, err = stubfleet.Open(ctx, farm.Proxies); err != nil {
+		return runner.Fixture{}, errors.Join(err, farm.Close())
 	}
-	s.worker = worker.New(s.stubs.Temporal, stage.Queue, worker.Options{})
+	s.worker = worker.New(s.stubs.Temporal, stubfleet.Queue, worker.Options{})
 	workflows.Register(s.worker, proxy.DefaultTiming())
 	activities.Register(s.worker, &activities.Instances{}, &activities.Health{
 		Fleet: hands.Probed{Client: s.stubs.Fleet}, Prober: s.prober,
 		TargetOf: func(string) probe.Target { return farm.Target },
 	})
 	if err := s.worker.Start(); err != nil {
-		return frame.Fixture{}, errors.Join(err, s.stubs.Close(), farm.Close())
+		return runner.Fixture{}, errors.Join(err, s.stubs.Close(), farm.Close())
 	}
 	if err := s.warmUp(ctx); err != nil {
-		return frame.Fixture{}, errors.Join(err, s.close())
+		return runner.Fixture{}, errors.Join(err, s.close())
 	}
 	run := s.measure
 	if hanging > 0 {
 		run = s.measureHanging
 	}
-	return frame.Fixture{Run: run, Close: s.close}, nil
+	return runner.Fixture{Run: run, Close: s.close}, nil
 }
 
 // warmUp waits out the lookback window, so that measured rounds read only changes. The first
@@ -110,7 +110,7 @@ func (s *fixture) warmUp(ctx context.Context) error {
 		return err
 	}
 	select {
-	case <-time.After(stage.Lookback):
+	case <-time.After(stubfleet.Lookback):
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -122,29 +122,29 @@ func (s *fixture) close() error {
 	return errors.Join(s.stubs.Close(), s.farm.Close())
 }
 
-func (s *fixture) measure(ctx context.Context, iteration int) (frame.Samples, error) {
+func (s *fixture) measure(ctx context.Context, iteration int) (runner.Samples, error) {
 	var loop, round, proberOnly float64 // seconds
-	err := frame.Alternate(iteration,
+	err := runner.Alternate(iteration,
 		func() (err error) {
-			loop, err = frame.Timed(func() error { return probeDirectly(ctx, s.farm.Proxies, s.farm.Target, concurrency) })
+			loop, err = runner.Timed(func() error { return probeDirectly(ctx, s.farm.Proxies, s.farm.Target, concurrency) })
 			return err
 		},
 		func() (err error) {
-			if round, err = frame.Timed(func() error { return s.round(ctx) }); err != nil {
+			if round, err = runner.Timed(func() error { return s.round(ctx) }); err != nil {
 				return err
 			}
-			proberOnly, err = frame.Timed(func() error { return s.batch(ctx) })
+			proberOnly, err = runner.Timed(func() error { return s.batch(ctx) })
 			return err
 		})
 	n := float64(len(s.farm.Proxies))
-	return frame.Samples{
+	return runner.Samples{
 		"round": {Value: n / round, Baseline: n / loop}, "prober alone": {Value: n / proberOnly, Baseline: n / loop},
 	}, err
 }
 
-func (s *fixture) measureHanging(ctx context.Context, _ int) (frame.Samples, error) {
-	elapsed, err := frame.Timed(func() error { return s.round(ctx) })
-	return frame.Samples{"round": {Value: elapsed, Baseline: timeToUnhealthy().Seconds()}}, err
+func (s *fixture) measureHanging(ctx context.Context, _ int) (runner.Samples, error) {
+	elapsed, err := runner.Timed(func() error { return s.round(ctx) })
+	return runner.Samples{"round": {Value: elapsed, Baseline: timeToUnhealthy().Seconds()}}, err
 }
 
 // round runs one health round and verifies its result.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/testsuite/bench/live"
+	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -60,7 +60,7 @@ func (w *sampler) run(ctx context.Context, duration time.Duration) error {
 func (w *sampler) sample(ctx context.Context, at time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
-	listed, err := w.fleet.List(ctx, live.Namespace)
+	listed, err := w.fleet.List(ctx, livefleet.Namespace)
 	if err != nil {
 		return err
 	}

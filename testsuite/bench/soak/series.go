@@ -3,7 +3,7 @@ package soak
 import (
 	"math"
 
-	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 )
 
 // warmUp is the share of the run that is ignored while caches fill and the proxies' ages spread
@@ -45,16 +45,16 @@ func (s series) growth() float64 {
 	var at, value []float64
 	for i := range blocks {
 		from, to := i*len(s.at)/blocks, (i+1)*len(s.at)/blocks
-		at, value = append(at, frame.Median(s.at[from:to])), append(value, frame.Median(s.value[from:to]))
+		at, value = append(at, runner.Median(s.at[from:to])), append(value, runner.Median(s.value[from:to]))
 	}
 	duration := s.at[len(s.at)-1] - s.at[0]
-	return frame.Ratio(frame.Slope(at, value)*duration, frame.Median(s.value))
+	return runner.Ratio(runner.Slope(at, value)*duration, runner.Median(s.value))
 }
 
 // halves returns the median of the second half, with that of the first half as the baseline.
-func (s series) halves() frame.Sample {
+func (s series) halves() runner.Sample {
 	middle := len(s.value) / 2
-	return frame.Sample{Value: frame.Median(s.value[middle:]), Baseline: frame.Median(s.value[:middle])}
+	return runner.Sample{Value: runner.Median(s.value[middle:]), Baseline: runner.Median(s.value[:middle])}
 }
 
 // Names of the series that must not grow.
@@ -74,29 +74,29 @@ var seriesNames = []string{rss, goroutines, descriptors, history}
 const tolerance = 0.1
 
 // stabilityFigures declares the halves and growth figures of each series.
-func stabilityFigures(enforced bool, size int) (figures []frame.Figure) {
+func stabilityFigures(enforced bool, size int) (figures []runner.Figure) {
 	for _, name := range seriesNames {
-		half, rise := frame.RatioAtMost(1+tolerance), frame.AtMost(tolerance)
+		half, rise := runner.RatioAtMost(1+tolerance), runner.AtMost(tolerance)
 		if !enforced {
-			half, rise = frame.Limit{}, frame.Limit{}
+			half, rise = runner.Limit{}, runner.Limit{}
 		}
 		figures = append(figures,
 			// Baseline: the first half after the warm-up.
-			frame.Figure{Name: name, Unit: units[name], Limit: half, AtSize: size},
-			frame.Figure{Name: name + " growth", Unit: "of median", Limit: rise, AtSize: size})
+			runner.Figure{Name: name, Unit: units[name], Limit: half, AtSize: size},
+			runner.Figure{Name: name + " growth", Unit: "of median", Limit: rise, AtSize: size})
 	}
 	return figures
 }
 
 // samplesOf computes the samples for stabilityFigures.
-func samplesOf(all map[string]*series) frame.Samples {
-	samples := frame.Samples{}
+func samplesOf(all map[string]*series) runner.Samples {
+	samples := runner.Samples{}
 	for _, name := range seriesNames {
 		s := series{}
 		if recorded := all[name]; recorded != nil {
 			s = recorded.afterWarmUp()
 		}
-		samples[name], samples[name+" growth"] = s.halves(), frame.Sample{Value: s.growth()}
+		samples[name], samples[name+" growth"] = s.halves(), runner.Sample{Value: s.growth()}
 	}
 	return samples
 }

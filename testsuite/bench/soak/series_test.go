@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 )
 
 // sampled returns 30 minutes of samples of value, a function of seconds.
@@ -31,13 +31,13 @@ func brokenFigures(t *testing.T, name string, s *series) (figures []string) {
 		all[other] = sampled(func(float64) float64 { return 100 })
 	}
 	all[name] = s
-	part := frame.Part{
+	part := runner.Part{
 		Name: "soak", Sizes: []int{size}, Runs: 1, Figures: stabilityFigures(true, size),
-		Open: func(context.Context, int) (frame.Fixture, error) {
-			return frame.Fixture{Run: func(context.Context, int) (frame.Samples, error) { return samplesOf(all), nil }}, nil
+		Open: func(context.Context, int) (runner.Fixture, error) {
+			return runner.Fixture{Run: func(context.Context, int) (runner.Samples, error) { return samplesOf(all), nil }}, nil
 		},
 	}
-	results, err := frame.Measure(t.Context(), part, frame.Options{Progress: io.Discard})
+	results, err := runner.Measure(t.Context(), part, runner.Options{Progress: io.Discard})
 	require.NoError(t, err)
 	require.Len(t, results, 2*len(seriesNames))
 	for _, r := range results {

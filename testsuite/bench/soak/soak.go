@@ -11,9 +11,9 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
-	"github.com/egressfleet/egressfleet/testsuite/bench/live"
-	"github.com/egressfleet/egressfleet/testsuite/bench/shipped"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
 )
 
 const (
@@ -60,22 +60,22 @@ func parseDuration(text string) (d time.Duration, err error) {
 }
 
 // Part returns the soak test.
-func Part() frame.Part {
+func Part() runner.Part {
 	d, err := parseDuration(os.Getenv(DurationEnv))
 	enforced := err == nil && d >= defaultDuration
 	description := fmt.Sprintf("worker resource use while %d proxies change for %s", size, d)
 	if !enforced {
 		description += "; too short for growth limits"
 	}
-	p := frame.Part{
+	p := runner.Part{
 		Name: "soak", Description: description, Sizes: []int{size}, Runs: 1,
 		SingleSizeReason: "it measures growth over time",
 		Figures: append(stabilityFigures(enforced, size),
-			frame.Figure{Name: figureLongestHistory, Unit: "events", Limit: frame.AtMost(maxHistoryEvents)},
-			frame.Figure{Name: figureRate, Unit: "1/s", Limit: frame.AtLeast(minRate)}),
-		Open: func(ctx context.Context, size int) (frame.Fixture, error) {
+			runner.Figure{Name: figureLongestHistory, Unit: "events", Limit: runner.AtMost(maxHistoryEvents)},
+			runner.Figure{Name: figureRate, Unit: "1/s", Limit: runner.AtLeast(minRate)}),
+		Open: func(ctx context.Context, size int) (runner.Fixture, error) {
 			if err != nil {
-				return frame.Fixture{}, err
+				return runner.Fixture{}, err
 			}
 			return open(ctx, size, d)
 		},
@@ -89,13 +89,13 @@ type fixture struct {
 	duration time.Duration
 	log      io.Writer
 
-	fleet    *live.Fleet
-	cloud    *shipped.Cloud
-	worker   *shipped.Worker
+	fleet    *livefleet.Fleet
+	cloud    *workerproc.Cloud
+	worker   *workerproc.Worker
 	workload *workload
 }
 
-func open(ctx context.Context, size int, duration time.Duration) (_ frame.Fixture, err error) {
+func open(ctx context.Context, size int, duration time.Duration) (_ runner.Fixture, err error) {
 	s := &fixture{size: size, duration: duration, log: os.Stderr}
 	defer func() {
 		if err != nil {
@@ -103,23 +103,23 @@ func open(ctx context.Context, size int, duration time.Duration) (_ frame.Fixtur
 		}
 	}()
 	suggest := fmt.Sprintf("limit.historyCount.suggestContinueAsNew=%d", continueAsNewEvents)
-	if s.fleet, err = live.StartServer(ctx, "--dynamic-config-value", suggest); err != nil {
-		return frame.Fixture{}, err
+	if s.fleet, err = livefleet.StartServer(ctx, "--dynamic-config-value", suggest); err != nil {
+		return runner.Fixture{}, err
 	}
-	if s.cloud, err = shipped.NewCloud(ctx, size); err != nil {
-		return frame.Fixture{}, err
+	if s.cloud, err = workerproc.NewCloud(ctx, size); err != nil {
+		return runner.Fixture{}, err
 	}
-	s.worker, err = shipped.Start(ctx, shipped.Options{
+	s.worker, err = workerproc.Start(ctx, workerproc.Options{
 		Temporal: s.fleet.Server.Address, Backend: s.cloud.URL, Settings: settings,
 	})
 	if err != nil {
-		return frame.Fixture{}, err
+		return runner.Fixture{}, err
 	}
 	s.workload = newWorkload(s)
 	if err := s.workload.populate(ctx); err != nil {
-		return frame.Fixture{}, err
+		return runner.Fixture{}, err
 	}
-	return frame.Fixture{Run: s.run, Close: s.close}, s.settle(ctx)
+	return runner.Fixture{Run: s.run, Close: s.close}, s.settle(ctx)
 }
 
 func (s *fixture) close() error {
@@ -143,7 +143,7 @@ func (s *fixture) settle(ctx context.Context) error {
 
 // run performs one soak. Every proxy must be running afterwards, because a shrinking fleet could
 // mask a leak.
-func (s *fixture) run(ctx context.Context, _ int) (frame.Samples, error) {
+func (s *fixture) run(ctx context.Context, _ int) (runner.Samples, error) {
 	workloadCtx, stop := context.WithCancel(ctx)
 	defer stop()
 	done := make(chan struct{})
@@ -156,7 +156,7 @@ func (s *fixture) run(ctx context.Context, _ int) (frame.Samples, error) {
 		return nil, err
 	}
 	samples := samplesOf(w.all)
-	samples[figureLongestHistory] = frame.Sample{Value: w.longest}
-	samples[figureRate] = frame.Sample{Value: float64(s.workload.total()) / s.duration.Seconds()}
+	samples[figureLongestHistory] = runner.Sample{Value: w.longest}
+	samples[figureRate] = runner.Sample{Value: float64(s.workload.total()) / s.duration.Seconds()}
 	return samples, s.settle(ctx)
 }

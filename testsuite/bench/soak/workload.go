@@ -16,8 +16,8 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/bench/live"
-	"github.com/egressfleet/egressfleet/testsuite/bench/shipped"
+	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -76,7 +76,7 @@ func newWorkload(s *fixture) *workload {
 
 func (c *workload) nextName() string {
 	c.created++
-	return live.Name(c.created - 1)
+	return livefleet.Name(c.created - 1)
 }
 
 // populate creates the initial proxies.
@@ -143,7 +143,7 @@ func (c *workload) count(kind string, err error) {
 
 // status returns the HTTP status in err, or 0.
 func status(err error) int {
-	if s, ok := errors.AsType[*shipped.StatusError](err); ok {
+	if s, ok := errors.AsType[*workerproc.StatusError](err); ok {
 		return s.Status
 	}
 	return 0
@@ -220,11 +220,11 @@ func (c *workload) randomInt(n int) int {
 	return c.random.IntN(n)
 }
 
-func path(name string) string { return "/v1/namespaces/" + live.Namespace + "/proxies/" + name }
+func path(name string) string { return "/v1/namespaces/" + livefleet.Namespace + "/proxies/" + name }
 
 func (c *workload) put(ctx context.Context, name string, port int, team string) error {
 	body := fmt.Sprintf(`{"metadata": {"labels": {"team": %q}}, "spec": {"provider": %q, "port": %d, `+
-		`"placement": {"region": "us-central1"}}}`, team, shipped.Provider, port)
+		`"placement": {"region": "us-central1"}}}`, team, workerproc.Provider, port)
 	_, err := c.worker.Request(ctx, http.MethodPut, path(name), body)
 	return err
 }

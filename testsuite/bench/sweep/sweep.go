@@ -15,9 +15,9 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
-	"github.com/egressfleet/egressfleet/testsuite/bench/live"
-	"github.com/egressfleet/egressfleet/testsuite/bench/stage"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/worker/hands"
 	"github.com/egressfleet/egressfleet/workflows"
@@ -33,16 +33,16 @@ const (
 )
 
 // Part returns the sweep benchmark, in which 1% of the instances are orphans.
-func Part() frame.Part {
-	return frame.Part{
+func Part() runner.Part {
+	return runner.Part{
 		Name: "sweep", Description: "OrphanGC and DriftSweep, against one backend listing plus one Visibility listing",
 		Sizes: []int{100, 1000, maxSize}, Open: open,
-		Figures: []frame.Figure{
-			{Name: "gc", Unit: "s", Limit: frame.RatioAtMost(2), AtSize: maxSize},
-			{Name: "drift", Unit: "s", Limit: frame.RatioAtMost(2), AtSize: maxSize},
-			{Name: "largest event", Unit: "B", Limit: frame.AtMost(maxEventBytes)},
+		Figures: []runner.Figure{
+			{Name: "gc", Unit: "s", Limit: runner.RatioAtMost(2), AtSize: maxSize},
+			{Name: "drift", Unit: "s", Limit: runner.RatioAtMost(2), AtSize: maxSize},
+			{Name: "largest event", Unit: "B", Limit: runner.AtMost(maxEventBytes)},
 			// Baseline: the live heap before the sweeps.
-			{Name: "held", Unit: "B", Limit: frame.RatioAtMost(1.1), AtSize: maxSize},
+			{Name: "held", Unit: "B", Limit: runner.RatioAtMost(1.1), AtSize: maxSize},
 			{Name: "allocated", Unit: "B"},
 		},
 	}
@@ -50,49 +50,49 @@ func Part() frame.Part {
 
 // fixture is a stub fleet, an in-memory backend and a worker for the sweeps.
 type fixture struct {
-	stubs   *stage.Server
+	stubs   *stubfleet.Server
 	backend *fake.Provider
 	worker  worker.Worker
 	orphans []v1.Proxy // whose workflows were terminated
 	active  int
 }
 
-func open(ctx context.Context, size int) (frame.Fixture, error) {
-	proxies := stage.Proxies(size)
-	backend := fake.New(stage.Provider, fake.WithInstallation(stage.Installation))
+func open(ctx context.Context, size int) (runner.Fixture, error) {
+	proxies := stubfleet.Proxies(size)
+	backend := fake.New(stubfleet.Provider, fake.WithInstallation(stubfleet.Installation))
 	for _, p := range proxies {
 		addInstance(backend, p)
 	}
-	stubs, err := stage.Open(ctx, proxies)
+	stubs, err := stubfleet.Open(ctx, proxies)
 	if err != nil {
-		return frame.Fixture{}, err
+		return runner.Fixture{}, err
 	}
 	orphans := max(size/orphanOneIn, 1)
 	s := &fixture{stubs: stubs, backend: backend, orphans: proxies[:orphans], active: size - orphans}
 	if err := s.terminateOwners(ctx); err != nil {
-		return frame.Fixture{}, errors.Join(err, stubs.Close())
+		return runner.Fixture{}, errors.Join(err, stubs.Close())
 	}
 	quiet := providers.WithLogger(context.WithoutCancel(ctx), slog.New(slog.DiscardHandler))
-	s.worker = worker.New(stubs.Temporal, stage.Queue, worker.Options{BackgroundActivityContext: quiet})
+	s.worker = worker.New(stubs.Temporal, stubfleet.Queue, worker.Options{BackgroundActivityContext: quiet})
 	workflows.Register(s.worker, proxy.DefaultTiming())
 	instances := &activities.Instances{
 		Lookup:       func(string) (providers.Provider, func(), bool) { return backend, func() {}, true },
-		Installation: stage.Installation,
+		Installation: stubfleet.Installation,
 	}
-	names := func() []string { return []string{stage.Provider} }
+	names := func() []string { return []string{stubfleet.Provider} }
 	activities.Register(s.worker, instances,
 		&activities.Orphans{Instances: instances, Names: names, Owners: hands.Owners{Client: stubs.Fleet}},
 		&activities.Drift{Instances: instances, Names: names, Fleet: hands.Watched{Client: stubs.Fleet}})
 	if err := s.worker.Start(); err != nil {
-		return frame.Fixture{}, errors.Join(err, stubs.Close())
+		return runner.Fixture{}, errors.Join(err, stubs.Close())
 	}
-	return frame.Fixture{Run: s.run, Close: s.close}, nil
+	return runner.Fixture{Run: s.run, Close: s.close}, nil
 }
 
 // addInstance adds p's instance to the backend, old enough for GC to consider it.
 func addInstance(backend *fake.Provider, p v1.Proxy) {
 	backend.Plant(providers.Instance{
-		ID: p.Status.ProviderID, UID: p.Metadata.UID, Installation: stage.Installation,
+		ID: p.Status.ProviderID, UID: p.Metadata.UID, Installation: stubfleet.Installation,
 		Owner: p.Metadata.Namespace + "/" + p.Metadata.Name, State: providers.StateRunning, IP: p.Status.IP,
 		CreatedAt: p.Metadata.CreatedAt,
 	})
@@ -114,29 +114,29 @@ func (s *fixture) close() error {
 	return s.stubs.Close()
 }
 
-func (s *fixture) run(ctx context.Context, iteration int) (frame.Samples, error) {
+func (s *fixture) run(ctx context.Context, iteration int) (runner.Samples, error) {
 	for _, p := range s.orphans {
 		addInstance(s.backend, p)
 	}
 	var listSeconds, gcSeconds, driftSeconds float64
-	before, allocated := stage.LiveHeap(), stage.Allocated()
-	err := frame.Alternate(iteration,
-		func() (err error) { listSeconds, err = frame.Timed(func() error { return s.list(ctx) }); return err },
+	before, allocated := stubfleet.LiveHeap(), stubfleet.Allocated()
+	err := runner.Alternate(iteration,
+		func() (err error) { listSeconds, err = runner.Timed(func() error { return s.list(ctx) }); return err },
 		func() (err error) {
 			// Run the drift sweep before GC deletes the orphans.
-			if driftSeconds, err = frame.Timed(func() error { return s.runDrift(ctx) }); err != nil {
+			if driftSeconds, err = runner.Timed(func() error { return s.runDrift(ctx) }); err != nil {
 				return err
 			}
-			gcSeconds, err = frame.Timed(func() error { return s.runGC(ctx) })
+			gcSeconds, err = runner.Timed(func() error { return s.runGC(ctx) })
 			return err
 		})
 	if err != nil {
 		return nil, err
 	}
-	allocated = stage.Allocated() - allocated
-	retained := frame.Sample{Value: stage.LiveHeap(), Baseline: before}
+	allocated = stubfleet.Allocated() - allocated
+	retained := runner.Sample{Value: stubfleet.LiveHeap(), Baseline: before}
 	largest, err := s.largestEvent(ctx)
-	return frame.Samples{
+	return runner.Samples{
 		"gc": {Value: gcSeconds, Baseline: listSeconds}, "drift": {Value: driftSeconds, Baseline: listSeconds},
 		"largest event": {Value: largest}, "held": retained, "allocated": {Value: allocated},
 	}, err
@@ -182,7 +182,7 @@ func (s *fixture) runDrift(ctx context.Context) error {
 // largestEvent returns the size in bytes of the largest history event of either sweep.
 func (s *fixture) largestEvent(ctx context.Context) (bytes float64, err error) {
 	for _, schedule := range []fleet.Schedule{fleet.OrphanGC(), fleet.DriftSweep()} {
-		events, err := live.History(ctx, s.stubs.Temporal, schedule.ID+"/by-hand", "")
+		events, err := livefleet.History(ctx, s.stubs.Temporal, schedule.ID+"/by-hand", "")
 		if err != nil {
 			return 0, err
 		}

@@ -1,4 +1,4 @@
-package start
+package startup
 
 import (
 	"strings"

@@ -1,6 +1,6 @@
 // Package loadgen is a closed-loop HTTP load generator with persistent connections. It shares
 // CPUs with the server under test, so it parses only the status and Content-Length.
-package load
+package loadgen
 
 import (
 	"bytes"

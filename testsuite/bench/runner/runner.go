@@ -1,6 +1,6 @@
 // Package runner runs a benchmark several times at several sizes, compares it with a baseline
 // from the same run, and checks the results against limits.
-package frame
+package runner
 
 import (
 	"context"

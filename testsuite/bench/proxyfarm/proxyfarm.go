@@ -1,5 +1,5 @@
 // Package proxyfarm runs many minimal forward proxies and one probe target on loopback.
-package street
+package proxyfarm
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/echo"
-	"github.com/egressfleet/egressfleet/testsuite/bench/stage"
+	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 )
 
 // Farm is a set of proxies, each on its own port. The caller must close it.
@@ -26,7 +26,7 @@ type Farm struct {
 
 // Open starts size proxies, of which hanging accept connections and never respond.
 func Open(ctx context.Context, size, hanging int) (f *Farm, err error) {
-	f = &Farm{Proxies: stage.Proxies(size), done: make(chan error, 1)}
+	f = &Farm{Proxies: stubfleet.Proxies(size), done: make(chan error, 1)}
 	f.ctx, f.stop = context.WithCancel(ctx)
 	if f.Target, err = f.serveTarget(); err != nil {
 		return nil, err

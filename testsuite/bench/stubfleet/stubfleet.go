@@ -1,6 +1,6 @@
 // Package stubfleet fills a real Temporal server with stub workflows that look like proxies in
 // Visibility. It serves benchmarks that list, sweep or probe a large fleet without running it.
-package stage
+package stubfleet
 
 import (
 	"context"

@@ -1,5 +1,5 @@
 // Package startup measures the time from `make run` to working proxies, with warm build caches.
-package start
+package startup
 
 import (
 	"bufio"
@@ -15,7 +15,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/egressfleet/egressfleet/testsuite/bench/frame"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 )
@@ -30,13 +30,13 @@ const (
 )
 
 // Part returns the startup benchmark.
-func Part() frame.Part {
-	return frame.Part{
+func Part() runner.Part {
+	return runner.Part{
 		Name: "start", Description: "make run, with everything compiled, until its proxies carry traffic",
 		Sizes: []int{sampleProxies}, SingleSizeReason: "`make run` starts two", Open: open,
-		Figures: []frame.Figure{
+		Figures: []runner.Figure{
 			// Baseline: starting only the Temporal server.
-			{Name: "start", Unit: "s", Limit: frame.AtMost(maxSeconds), AtSize: sampleProxies},
+			{Name: "start", Unit: "s", Limit: runner.AtMost(maxSeconds), AtSize: sampleProxies},
 			// The build step, which is included in "start".
 			{Name: "make", Unit: "s"},
 		},
@@ -48,16 +48,16 @@ type fixture struct {
 	root string
 }
 
-func open(ctx context.Context, _ int) (frame.Fixture, error) {
+func open(ctx context.Context, _ int) (runner.Fixture, error) {
 	root, err := devserver.Root()
 	if err != nil {
-		return frame.Fixture{}, err
+		return runner.Fixture{}, err
 	}
 	s := &fixture{root: root}
 	if err := s.build(ctx); err != nil { // warm the caches
-		return frame.Fixture{}, err
+		return runner.Fixture{}, err
 	}
-	return frame.Fixture{Run: s.run}, nil
+	return runner.Fixture{Run: s.run}, nil
 }
 
 // build runs the prerequisites of `make run`.
@@ -71,13 +71,13 @@ func (s *fixture) build(ctx context.Context) error {
 }
 
 // run times the server alone and the whole fleet, each with empty state.
-func (s *fixture) run(ctx context.Context, iteration int) (frame.Samples, error) {
+func (s *fixture) run(ctx context.Context, iteration int) (runner.Samples, error) {
 	var serverTime, buildTime, fleetTime time.Duration
 	dir, err := os.MkdirTemp("", "bench-start-")
 	if err != nil {
 		return nil, err
 	}
-	err = frame.Alternate(iteration,
+	err = runner.Alternate(iteration,
 		func() (err error) { serverTime, err = timeServer(ctx, dir); return err },
 		func() (err error) {
 			start := time.Now()
@@ -91,7 +91,7 @@ func (s *fixture) run(ctx context.Context, iteration int) (frame.Samples, error)
 	if err := errors.Join(err, os.RemoveAll(dir)); err != nil {
 		return nil, err
 	}
-	return frame.Samples{
+	return runner.Samples{
 		"start": {Value: (buildTime + fleetTime).Seconds(), Baseline: serverTime.Seconds()},
 		"make":  {Value: buildTime.Seconds()},
 	}, nil

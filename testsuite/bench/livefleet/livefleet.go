@@ -1,6 +1,6 @@
 // Package livefleet runs a complete fleet for benchmarks: a Temporal development server on a
 // SQLite file, and the production workflows and activities with the caller's providers.
-package live
+package livefleet
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package live
+package livefleet
 
 import (
 	"context"
@@ -7,15 +7,15 @@ import (
 	"go.temporal.io/api/workflowservice/v1"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/testsuite/bench/stage"
+	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 )
 
 // counts returns the number of active proxies in Visibility, in total and in phase.
 func (f *Fleet) counts(ctx context.Context, phase v1.Phase) (all, inPhase int, err error) {
-	if all, err = f.count(ctx, stage.ActiveQuery); err != nil {
+	if all, err = f.count(ctx, stubfleet.ActiveQuery); err != nil {
 		return 0, 0, err
 	}
-	inPhase, err = f.count(ctx, fmt.Sprintf("%s AND ProxyPhase = '%s'", stage.ActiveQuery, phase))
+	inPhase, err = f.count(ctx, fmt.Sprintf("%s AND ProxyPhase = '%s'", stubfleet.ActiveQuery, phase))
 	return all, inPhase, err
 }
 

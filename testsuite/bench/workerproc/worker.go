@@ -1,6 +1,6 @@
 // Package workerproc runs the release worker binary as a subprocess, with the gcp provider on
 // gcefake. It applies no cgroup limit; testsuite/integration/memory does.
-package shipped
+package workerproc
 
 import (
 	"bytes"
@@ -19,7 +19,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/egressfleet/egressfleet/testsuite/bench/live"
+	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
@@ -102,7 +102,7 @@ func (w *Worker) configure(o Options) error {
 	return errors.Join(
 		os.WriteFile(providers, gcefake.Providers(o.Backend), 0o600),
 		os.WriteFile(filepath.Join(w.dir, "worker.yaml"),
-			fmt.Appendf(nil, settings, live.Installation, providers, api, metrics, temporal, o.Settings), 0o600))
+			fmt.Appendf(nil, settings, livefleet.Installation, providers, api, metrics, temporal, o.Settings), 0o600))
 }
 
 func (w *Worker) run(program, heap string) error {
