@@ -1,4 +1,4 @@
-package main
+package fleetsweeps
 
 import (
 	"context"
@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
@@ -16,10 +17,7 @@ var (
 	_ providers.Inventorier = (*cloud)(nil)
 )
 
-const (
-	providerName = "fake"
-	installation = "life"
-)
+const providerName = "fake"
 
 // Kinds of backend event.
 const (
@@ -46,8 +44,9 @@ type cloud struct {
 	log []event
 }
 
-func newCloud(e *proxyServer) *cloud {
-	return &cloud{backend: fake.WithFaults(fake.New(providerName, fake.WithInstallation(installation))), proxyServer: e}
+func newCloud(ps *proxyServer) *cloud {
+	backend := fake.New(providerName, fake.WithInstallation(scenario.Installation))
+	return &cloud{backend: fake.WithFaults(backend), proxyServer: ps}
 }
 
 // Create creates an instance that serves immediately.

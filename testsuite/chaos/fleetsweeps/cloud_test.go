@@ -1,4 +1,4 @@
-package main
+package fleetsweeps
 
 import (
 	"net"
@@ -11,6 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
 )
 
 // newTestCloud returns a cloud with one instance, and a function that probes it.
@@ -23,7 +24,7 @@ func newTestCloud(t *testing.T) (c *cloud, s *probeTarget, probeReason func() st
 	require.NoError(t, err)
 	t.Cleanup(e.close)
 	c = newCloud(e)
-	_, err = c.Create(t.Context(), providers.CreateRequest{Name: "a", UID: "u", Installation: installation})
+	_, err = c.Create(t.Context(), providers.CreateRequest{Name: "a", UID: "u", Installation: scenario.Installation})
 	require.NoError(t, err)
 	address := net.JoinHostPort(c.instancesOf("u")[0].IP, strconv.Itoa(e.Port))
 	return c, s, func() string {
@@ -59,7 +60,7 @@ func TestCloud_LogsEvents(t *testing.T) {
 	t.Parallel()
 	start := time.Now()
 	c, _, _ := newTestCloud(t)
-	req := providers.CreateRequest{Name: "a", UID: "u", Installation: installation}
+	req := providers.CreateRequest{Name: "a", UID: "u", Installation: scenario.Installation}
 	_, err := c.Create(t.Context(), req)
 	require.NoError(t, err)
 	c.lose("u")
@@ -76,11 +77,11 @@ func TestCloud_LogsEvents(t *testing.T) {
 	instances, log := c.snapshot()
 	require.Empty(t, instances)
 	var got []string
-	for i, h := range log {
-		require.Equal(t, "u", h.UID)
-		require.WithinRange(t, h.At, start, time.Now())
-		require.False(t, i > 0 && h.Kind == created && h.IP == log[i-1].IP, "a new instance gets a new address")
-		got = append(got, h.Kind)
+	for i, ev := range log {
+		require.Equal(t, "u", ev.UID)
+		require.WithinRange(t, ev.At, start, time.Now())
+		require.False(t, i > 0 && ev.Kind == created && ev.IP == log[i-1].IP, "a new instance gets a new address")
+		got = append(got, ev.Kind)
 	}
 	require.Equal(t, []string{created, lost, created, deleted}, got)
 }

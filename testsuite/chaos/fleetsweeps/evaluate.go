@@ -1,4 +1,4 @@
-package main
+package fleetsweeps
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
 )
 
 // reasonReplace is the timeline reason for a requested replacement.
@@ -19,6 +20,8 @@ type proxyRecord struct {
 	Proxy      v1.Proxy  // final state
 	Timeline   []v1.Event
 }
+
+func (p proxyRecord) wasTerminated() bool { return !p.Terminated.IsZero() }
 
 // refusal is a period in which an instance denied every request. A zero To means that the
 // instance never recovered.
@@ -64,107 +67,116 @@ type result struct {
 	FalseUnhealthy                               int // working proxies marked unhealthy while the target was down
 	NotServing                                   int // proxies that are not running and healthy at the end
 	DriftP95, HealthP95                          time.Duration
-	Violations                                   []string
+	Violations                                   scenario.Violations
 }
 
 // passed ignores DriftP95 and HealthP95, which depend on the machine and are only reported.
-func (v result) passed() bool {
-	return v.FalseDeletes == 0 && v.FalseReplacements == 0 && v.OrphansLeft == 0 && v.Undetected == 0 &&
-		v.FalseUnhealthy == 0 && v.NotServing == 0
+func (res result) passed() bool {
+	return res.FalseDeletes == 0 && res.FalseReplacements == 0 && res.OrphansLeft == 0 && res.Undetected == 0 &&
+		res.FalseUnhealthy == 0 && res.NotServing == 0
 }
 
-func (v *result) note(count *int, format string, args ...any) {
-	*count++
-	v.Violations = append(v.Violations, fmt.Sprintf(format, args...))
+func newReport(o observations) scenario.Report {
+	const precision = 10 * time.Millisecond
+	res := evaluate(o)
+	return scenario.Report{
+		InvariantsHold: res.passed(), Violations: res.Violations, Gaps: coverageGaps(o),
+		Summary: fmt.Sprintf(
+			"fleet: proxies=%d false_deletes=%d false_replacements=%d drift_p95=%s health_p95=%s orphans_left=%d",
+			len(o.Proxies), res.FalseDeletes, res.FalseReplacements,
+			res.DriftP95.Round(precision), res.HealthP95.Round(precision), res.OrphansLeft),
+	}
 }
 
 // evaluate checks the scenario's invariants.
-func evaluate(e observations) (v result) {
-	for _, l := range e.Proxies {
-		e.checkDeletes(&v, l)
-		e.checkReplacements(&v, l)
-		e.checkHealthReasons(&v, l)
-		e.checkFinalState(&v, l)
+func evaluate(o observations) (res result) {
+	for _, p := range o.Proxies {
+		o.checkDeletes(&res, p)
+		o.checkReplacements(&res, p)
+		o.checkHealthReasons(&res, p)
+		o.checkFinalState(&res, p)
 	}
-	for _, r := range e.Rounds {
+	for _, r := range o.Rounds {
 		if r.Breaker && r.Replaced > 0 {
-			v.note(&v.FalseReplacements, "false replacement: %d by a round whose breaker was open", r.Replaced)
+			res.Violations.Addf(&res.FalseReplacements, "false replacement: %d by a round whose breaker was open", r.Replaced)
 		}
 	}
-	e.checkOrphans(&v)
-	v.DriftP95 = p95(e.driftLatencies(&v))
-	v.HealthP95 = p95(e.healthLatencies(&v))
-	return v
+	o.checkOrphans(&res)
+	res.DriftP95 = p95(o.driftLatencies(&res))
+	res.HealthP95 = p95(o.healthLatencies(&res))
+	return res
 }
 
 // checkDeletes counts instances of an active proxy that were deleted without a replace request.
-func (e observations) checkDeletes(v *result, l proxyRecord) {
-	requests := l.times(reasonReplace)
-	for _, h := range e.events(l.UID, deleted) {
+func (o observations) checkDeletes(res *result, p proxyRecord) {
+	requests := p.times(reasonReplace)
+	for _, ev := range o.events(p.UID, deleted) {
 		switch {
-		case !l.Terminated.IsZero() && h.At.After(l.Terminated):
-		case len(requests) > 0 && !requests[0].After(h.At):
+		case !p.Terminated.IsZero() && ev.At.After(p.Terminated):
+		case len(requests) > 0 && !requests[0].After(ev.At):
 			requests = requests[1:]
 		default:
-			v.note(&v.FalseDeletes, "false delete: %s of %s, which was active and had no replace request", h.IP, l.Name)
+			res.Violations.Addf(&res.FalseDeletes,
+				"false delete: %s of %s, which was active and had no replace request", ev.IP, p.Name)
 		}
 	}
 }
 
 // checkReplacements counts replacements of working proxies, replacements while they must be
 // suspended, and creates without a preceding delete or loss.
-func (e observations) checkReplacements(v *result, l proxyRecord) {
-	requests := l.times(reasonReplace)
+func (o observations) checkReplacements(res *result, p proxyRecord) {
+	requests := p.times(reasonReplace)
 	for _, at := range requests {
 		switch {
-		case e.TargetDown.contains(at):
-			v.note(&v.FalseReplacements, "false replacement: of %s while the target was down", l.Name)
-		case e.MassFailure.contains(at):
-			v.note(&v.FalseReplacements, "false replacement: of %s while most proxies failed", l.Name)
-		case !e.wasFailing(l.UID, at):
-			v.note(&v.FalseReplacements, "false replacement: of %s, which was working", l.Name)
+		case o.TargetDown.contains(at):
+			res.Violations.Addf(&res.FalseReplacements, "false replacement: of %s while the target was down", p.Name)
+		case o.MassFailure.contains(at):
+			res.Violations.Addf(&res.FalseReplacements, "false replacement: of %s while most proxies failed", p.Name)
+		case !o.wasFailing(p.UID, at):
+			res.Violations.Addf(&res.FalseReplacements, "false replacement: of %s, which was working", p.Name)
 		}
 	}
-	creates, reasons := len(e.events(l.UID, created)), 1+len(e.events(l.UID, deleted))+len(e.events(l.UID, lost))
+	creates, reasons := len(o.events(p.UID, created)), 1+len(o.events(p.UID, deleted))+len(o.events(p.UID, lost))
 	for range creates - reasons {
-		v.note(&v.FalseReplacements, "false replacement: %s created an extra instance", l.Name)
+		res.Violations.Addf(&res.FalseReplacements, "false replacement: %s created an extra instance", p.Name)
 	}
 }
 
 // wasFailing reports whether a proxy's instance was refusing or missing at the given time.
-func (e observations) wasFailing(uid string, at time.Time) bool {
+func (o observations) wasFailing(uid string, at time.Time) bool {
 	ip := ""
-	for _, h := range e.Log {
-		if h.UID != uid || h.At.After(at) {
+	for _, ev := range o.Log {
+		if ev.UID != uid || ev.At.After(at) {
 			continue
 		}
-		if ip = ""; h.Kind == created {
-			ip = h.IP
+		if ip = ""; ev.Kind == created {
+			ip = ev.IP
 		}
 	}
-	return ip == "" || slices.ContainsFunc(e.Refusals, func(r refusal) bool {
+	return ip == "" || slices.ContainsFunc(o.Refusals, func(r refusal) bool {
 		return r.IP == ip && !r.From.After(at) && (r.To.IsZero() || !r.To.Add(decisionDelay).Before(at))
 	})
 }
 
 // checkHealthReasons counts working proxies that were marked unhealthy during the target outage.
-func (e observations) checkHealthReasons(v *result, l proxyRecord) {
+func (o observations) checkHealthReasons(res *result, p proxyRecord) {
 	for _, reason := range []string{
 		v1.ReasonUnreachable, v1.ReasonNoEgress, v1.ReasonBadResponse, v1.ReasonTLSIntercepted,
 	} {
-		for _, at := range l.times(reason) {
-			if e.TargetDown.contains(at) && !e.wasFailing(l.UID, at) {
-				v.note(&v.FalseUnhealthy, "falsely unhealthy: %s was marked %s while the target was down", l.Name, reason)
+		for _, at := range p.times(reason) {
+			if o.TargetDown.contains(at) && !o.wasFailing(p.UID, at) {
+				res.Violations.Addf(&res.FalseUnhealthy,
+					"falsely unhealthy: %s was marked %s while the target was down", p.Name, reason)
 			}
 		}
 	}
 }
 
 // checkFinalState counts an active proxy that is not running and healthy at the end.
-func (e observations) checkFinalState(v *result, l proxyRecord) {
-	s := l.Proxy.Status
-	if l.Terminated.IsZero() && (s.Phase != v1.PhaseRunning || s.Healthy == nil || !*s.Healthy) {
-		v.note(&v.NotServing, "not serving at the end: %s is %s (%v)", l.Name, s.Phase, s.Conditions)
+func (o observations) checkFinalState(res *result, p proxyRecord) {
+	s := p.Proxy.Status
+	if p.Terminated.IsZero() && (s.Phase != v1.PhaseRunning || s.Healthy == nil || !*s.Healthy) {
+		res.Violations.Addf(&res.NotServing, "not serving at the end: %s is %s (%v)", p.Name, s.Phase, s.Conditions)
 	}
 }
 
@@ -172,24 +184,24 @@ func (e observations) checkFinalState(v *result, l proxyRecord) {
 const maxOrphanSweeps = 2
 
 // checkOrphans counts unowned instances at the end, and orphans that survived too many sweeps.
-func (e observations) checkOrphans(v *result) {
+func (o observations) checkOrphans(res *result) {
 	instanceByUID := map[string]string{}
-	for _, l := range e.Proxies {
-		if l.Terminated.IsZero() {
-			instanceByUID[l.UID] = l.Proxy.Status.ProviderID
+	for _, p := range o.Proxies {
+		if p.Terminated.IsZero() {
+			instanceByUID[p.UID] = p.Proxy.Status.ProviderID
 			continue
 		}
-		for _, h := range e.events(l.UID, deleted) {
-			due := l.Terminated.Add(minAge)
-			survived := count(e.GCSweeps, func(s gcSweep) bool { return s.At.After(due) && s.At.Before(h.At) })
+		for _, ev := range o.events(p.UID, deleted) {
+			due := p.Terminated.Add(minAge)
+			survived := count(o.GCSweeps, func(s gcSweep) bool { return s.At.After(due) && s.At.Before(ev.At) })
 			if survived > maxOrphanSweeps {
-				v.note(&v.OrphansLeft, "orphan deleted late: %s of %s survived %d sweeps", h.IP, l.Name, survived)
+				res.Violations.Addf(&res.OrphansLeft, "orphan deleted late: %s of %s survived %d sweeps", ev.IP, p.Name, survived)
 			}
 		}
 	}
-	for _, i := range e.Instances {
+	for _, i := range o.Instances {
 		if id, ok := instanceByUID[i.UID]; !ok || id != i.ID {
-			v.note(&v.OrphansLeft, "orphan remains: %s with UID %s", i.ID, i.UID)
+			res.Violations.Addf(&res.OrphansLeft, "orphan remains: %s with UID %s", i.ID, i.UID)
 		}
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package fleetsweeps
 
 import (
 	"bytes"
@@ -61,184 +61,184 @@ func validObservations() observations {
 
 func TestEvaluate_PassesValidRun(t *testing.T) {
 	t.Parallel()
-	v := evaluate(validObservations())
-	require.Empty(t, v.Violations)
-	require.True(t, v.passed())
-	require.Equal(t, 2*time.Second, v.DriftP95)
-	require.Equal(t, 3*time.Second, v.HealthP95)
+	res := evaluate(validObservations())
+	require.Empty(t, res.Violations)
+	require.True(t, res.passed())
+	require.Equal(t, 2*time.Second, res.DriftP95)
+	require.Equal(t, 3*time.Second, res.HealthP95)
 }
 
 func TestEvaluate_CountsViolations(t *testing.T) {
 	t.Parallel()
-	d := func(e *observations) *proxyRecord { return &e.Proxies[3] }
+	d := func(o *observations) *proxyRecord { return &o.Proxies[3] }
 	for name, c := range map[string]struct {
 		mutate  func(*observations)
 		want    result // without Violations
 		message string
 	}{
 		"instance of an active proxy deleted": {
-			func(e *observations) {
-				e.Log = append(e.Log, event{at(80), deleted, "u-d", "4"})
-				e.Instances = e.Instances[:2]
+			func(o *observations) {
+				o.Log = append(o.Log, event{at(80), deleted, "u-d", "4"})
+				o.Instances = o.Instances[:2]
 			},
 			result{FalseDeletes: 1},
 			"false delete: 4 of d",
 		},
 		"a replacement deletes twice": {
-			func(e *observations) { e.Log = append(e.Log, event{at(80), deleted, "u-b", "6"}) },
+			func(o *observations) { o.Log = append(o.Log, event{at(80), deleted, "u-b", "6"}) },
 			result{FalseDeletes: 1},
 			"false delete: 6 of b",
 		},
 		"instance deleted before the replace request": {
-			func(e *observations) { e.Log[7].At = at(65) },
+			func(o *observations) { o.Log[7].At = at(65) },
 			result{FalseDeletes: 1},
 			"false delete: 2 of b",
 		},
 		"an instance is deleted before its workflow is terminated": {
-			func(e *observations) { e.Log[6].At = at(19) },
+			func(o *observations) { o.Log[6].At = at(19) },
 			result{FalseDeletes: 1},
 			"false delete: 3 of c",
 		},
 		"working proxy replaced": {
-			func(e *observations) {
-				d(e).Timeline = append(d(e).Timeline, timelineEvent(80, reasonReplace))
-				e.Log = append(e.Log, event{at(81), deleted, "u-d", "4"}, event{at(82), created, "u-d", "7"})
+			func(o *observations) {
+				d(o).Timeline = append(d(o).Timeline, timelineEvent(80, reasonReplace))
+				o.Log = append(o.Log, event{at(81), deleted, "u-d", "4"}, event{at(82), created, "u-d", "7"})
 			},
 			result{FalseReplacements: 1},
 			"of d, which was working",
 		},
 		"replacement replaced again": {
-			func(e *observations) {
-				e.Proxies[1].Timeline = append(e.Proxies[1].Timeline, timelineEvent(70, reasonReplace))
+			func(o *observations) {
+				o.Proxies[1].Timeline = append(o.Proxies[1].Timeline, timelineEvent(70, reasonReplace))
 			},
 			result{FalseReplacements: 1},
 			"of b, which was working",
 		},
 		"recovered proxy replaced": {
-			func(e *observations) { e.Refusals[0].To = at(60) },
+			func(o *observations) { o.Refusals[0].To = at(60) },
 			result{FalseReplacements: 1},
 			"of b, which was working",
 		},
 		"replaced before refusing": {
-			func(e *observations) {
-				e.Proxies[1].Timeline = []v1.Event{timelineEvent(48, reasonReplace), timelineEvent(53, v1.ReasonRefused)}
+			func(o *observations) {
+				o.Proxies[1].Timeline = []v1.Event{timelineEvent(48, reasonReplace), timelineEvent(53, v1.ReasonRefused)}
 			},
 			result{FalseReplacements: 1},
 			"of b, which was working",
 		},
 		"replaced during the target outage": {
-			func(e *observations) { e.TargetDown.To = at(70) },
+			func(o *observations) { o.TargetDown.To = at(70) },
 			result{FalseReplacements: 1},
 			"of b while the target was down",
 		},
 		"replaced just after the target outage started": {
-			func(e *observations) { e.TargetDown = span{at(65), at(70)} }, result{}, "",
+			func(o *observations) { o.TargetDown = span{at(65), at(70)} }, result{}, "",
 		},
 		"replaced during the mass failure": {
-			func(e *observations) { e.MassFailure.From = at(60) },
+			func(o *observations) { o.MassFailure.From = at(60) },
 			result{FalseReplacements: 1},
 			"of b while most proxies failed",
 		},
 		"a round replaces although its breaker is open": {
-			func(e *observations) { e.Rounds[0].Replaced = 1 },
+			func(o *observations) { o.Rounds[0].Replaced = 1 },
 			result{FalseReplacements: 1},
 			"whose breaker was open",
 		},
 		"extra instance": {
-			func(e *observations) { e.Log = append(e.Log, event{at(80), created, "u-d", "7"}) },
+			func(o *observations) { o.Log = append(o.Log, event{at(80), created, "u-d", "7"}) },
 			result{FalseReplacements: 1},
 			"d created an extra instance",
 		},
 		"undetected loss": {
-			func(e *observations) {
-				e.Proxies[0].Timeline = nil
-				e.Log = append(e.Log[:5:5], e.Log[6:]...)
+			func(o *observations) {
+				o.Proxies[0].Timeline = nil
+				o.Log = append(o.Log[:5:5], o.Log[6:]...)
 			},
 			result{Undetected: 1, DriftP95: 190 * time.Second},
 			"undetected: loss of 1 of a",
 		},
 		"undetected loss near the end": {
-			func(e *observations) {
-				e.Proxies[0].Timeline = nil
-				e.Log, e.End = append(e.Log[:5:5], e.Log[6:]...), at(14)
+			func(o *observations) {
+				o.Proxies[0].Timeline = nil
+				o.Log, o.End = append(o.Log[:5:5], o.Log[6:]...), at(14)
 			},
 			result{Undetected: 1, DriftP95: 4 * time.Second},
 			"undetected: loss of 1 of a",
 		},
 		"loss evident only from the new instance": {
-			func(e *observations) { e.Proxies[0].Timeline = nil }, result{DriftP95: 7 * time.Second}, "",
+			func(o *observations) { o.Proxies[0].Timeline = nil }, result{DriftP95: 7 * time.Second}, "",
 		},
 		"loss detected late": {
-			func(e *observations) { e.Proxies[0].Timeline[0].At, e.Log[5].At = at(21), at(22) },
+			func(o *observations) { o.Proxies[0].Timeline[0].At, o.Log[5].At = at(21), at(22) },
 			result{DriftP95: 11 * time.Second},
 			"",
 		},
 		"undetected refusal": {
-			func(e *observations) { e.Proxies[1].Timeline = e.Proxies[1].Timeline[1:] },
+			func(o *observations) { o.Proxies[1].Timeline = o.Proxies[1].Timeline[1:] },
 			result{Undetected: 1, HealthP95: 150 * time.Second},
 			"undetected: b refuses",
 		},
 		"refusal detected late": {
-			func(e *observations) { e.Proxies[1].Timeline[0].At = at(58) }, result{HealthP95: 8 * time.Second}, "",
+			func(o *observations) { o.Proxies[1].Timeline[0].At = at(58) }, result{HealthP95: 8 * time.Second}, "",
 		},
 		"working proxy marked unhealthy during the target outage": {
-			func(e *observations) { d(e).Timeline = []v1.Event{timelineEvent(30, v1.ReasonNoEgress)} },
+			func(o *observations) { d(o).Timeline = []v1.Event{timelineEvent(30, v1.ReasonNoEgress)} },
 			result{FalseUnhealthy: 1},
 			"d was marked NoEgress",
 		},
 		"lost instance marked unreachable during the target outage": {
-			func(e *observations) {
-				e.Proxies[0].Timeline = append(e.Proxies[0].Timeline, timelineEvent(16, v1.ReasonUnreachable))
-				e.TargetDown.From = at(11)
+			func(o *observations) {
+				o.Proxies[0].Timeline = append(o.Proxies[0].Timeline, timelineEvent(16, v1.ReasonUnreachable))
+				o.TargetDown.From = at(11)
 			}, result{}, "",
 		},
 		"the instance of a terminated workflow is left": {
-			func(e *observations) {
-				e.Log = append(e.Log[:6:6], e.Log[7:]...)
-				e.Instances = append(e.Instances, providers.Instance{ID: "mem/c", UID: "u-c"})
+			func(o *observations) {
+				o.Log = append(o.Log[:6:6], o.Log[7:]...)
+				o.Instances = append(o.Instances, providers.Instance{ID: "mem/c", UID: "u-c"})
 			},
 			result{OrphansLeft: 1},
 			"orphan remains: mem/c",
 		},
 		"an orphan is deleted late because sweeps are slow": {
-			func(e *observations) {
-				e.Log[6].At, e.GCSweeps = at(180), []gcSweep{{At: at(30)}, {At: at(60)}, {At: at(120)}, {At: at(181)}}
+			func(o *observations) {
+				o.Log[6].At, o.GCSweeps = at(180), []gcSweep{{At: at(30)}, {At: at(60)}, {At: at(120)}, {At: at(181)}}
 			}, result{}, "",
 		},
 		"orphan survives three sweeps": {
-			func(e *observations) {
-				e.Log[6].At, e.GCSweeps = at(101), []gcSweep{{At: at(41)}, {At: at(61)}, {At: at(81)}}
+			func(o *observations) {
+				o.Log[6].At, o.GCSweeps = at(101), []gcSweep{{At: at(41)}, {At: at(61)}, {At: at(81)}}
 			},
 			result{OrphansLeft: 1},
 			"deleted late: 3 of c survived 3 sweeps",
 		},
 		"active proxy with a second instance": {
-			func(e *observations) { e.Instances = append(e.Instances, providers.Instance{ID: "mem/x", UID: "u-d"}) },
+			func(o *observations) { o.Instances = append(o.Instances, providers.Instance{ID: "mem/x", UID: "u-d"}) },
 			result{OrphansLeft: 1},
 			"orphan remains: mem/x",
 		},
 		"unhealthy at the end": {
-			func(e *observations) { d(e).Proxy.Status.Healthy = nil },
+			func(o *observations) { d(o).Proxy.Status.Healthy = nil },
 			result{NotServing: 1},
 			"not serving at the end: d",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			e := validObservations()
-			c.mutate(&e)
-			v := evaluate(e)
-			report := strings.Join(v.Violations, "\n")
+			o := validObservations()
+			c.mutate(&o)
+			res := evaluate(o)
+			report := strings.Join(res.Violations, "\n")
 			require.Contains(t, report, c.message)
-			v.Violations = nil
+			res.Violations = nil
 			if c.want.DriftP95 == 0 {
 				c.want.DriftP95 = 2 * time.Second
 			}
 			if c.want.HealthP95 == 0 {
 				c.want.HealthP95 = 3 * time.Second
 			}
-			require.Equal(t, c.want, v, report)
-			require.Equal(t, c.message == "", v.passed())
+			require.Equal(t, c.want, res, report)
+			require.Equal(t, c.message == "", res.passed())
 		})
 	}
 }
@@ -257,16 +257,16 @@ func TestP95(t *testing.T) {
 func TestReport_SummarisesAndRequiresCoverage(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	require.True(t, conclude(&out, fullCoverage(), evaluate(fullCoverage())), out.String())
+	require.True(t, newReport(fullCoverage()).Print(&out), out.String())
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	require.Equal(t, "fleet: proxies=200 false_deletes=0 false_replacements=0 drift_p95=2s health_p95=3s orphans_left=0",
 		lines[len(lines)-1])
 
 	incomplete := fullCoverage()
 	incomplete.FailedLists = 0
-	require.False(t, conclude(&out, incomplete, evaluate(incomplete)), "a coverage gap fails the run")
+	require.False(t, newReport(incomplete).Print(&out), "a coverage gap fails the run")
 	require.Contains(t, out.String(), "insufficient coverage: failed listings: 0, want at least 3")
 	late := fullCoverage()
 	late.Bounds.Health = 0
-	require.True(t, conclude(&out, late, evaluate(late)), "latency is only reported")
+	require.True(t, newReport(late).Print(&out), "latency is only reported")
 }

@@ -1,4 +1,4 @@
-package main
+package fleetsweeps
 
 import (
 	"slices"
@@ -8,29 +8,29 @@ import (
 )
 
 // driftLatencies returns the time from each instance loss to its detection.
-func (e observations) driftLatencies(v *result) (all []time.Duration) {
-	for _, h := range e.Log {
-		l, known := e.proxyByUID(h.UID)
-		if h.Kind != lost || !known {
+func (o observations) driftLatencies(res *result) (all []time.Duration) {
+	for _, ev := range o.Log {
+		p, known := o.proxyByUID(ev.UID)
+		if ev.Kind != lost || !known {
 			continue
 		}
-		detections := l.times(v1.ReasonInstanceLost)
-		for _, c := range e.events(h.UID, created) {
+		detections := p.times(v1.ReasonInstanceLost)
+		for _, c := range o.events(ev.UID, created) {
 			detections = append(detections, c.At)
 		}
-		all = append(all, e.timeToFirst(h.At, detections, func() {
-			v.note(&v.Undetected, "undetected: loss of %s of %s", h.IP, l.Name)
+		all = append(all, o.timeToFirst(ev.At, detections, func() {
+			res.Violations.Addf(&res.Undetected, "undetected: loss of %s of %s", ev.IP, p.Name)
 		}))
 	}
 	return all
 }
 
 // healthLatencies returns the time from each refusal to the Refused condition.
-func (e observations) healthLatencies(v *result) (all []time.Duration) {
-	for _, r := range e.Refusals {
-		l, _ := e.proxyByUID(r.UID)
-		all = append(all, e.timeToFirst(r.From, l.times(v1.ReasonRefused), func() {
-			v.note(&v.Undetected, "undetected: %s refuses at %s", l.Name, r.IP)
+func (o observations) healthLatencies(res *result) (all []time.Duration) {
+	for _, r := range o.Refusals {
+		p, _ := o.proxyByUID(r.UID)
+		all = append(all, o.timeToFirst(r.From, p.times(v1.ReasonRefused), func() {
+			res.Violations.Addf(&res.Undetected, "undetected: %s refuses at %s", p.Name, r.IP)
 		}))
 	}
 	return all
@@ -38,36 +38,36 @@ func (e observations) healthLatencies(v *result) (all []time.Duration) {
 
 // timeToFirst returns the time from at to the next detection. If there is none, it calls
 // onMissing and returns the time to the end of the run.
-func (e observations) timeToFirst(at time.Time, detections []time.Time, onMissing func()) time.Duration {
+func (o observations) timeToFirst(at time.Time, detections []time.Time, onMissing func()) time.Duration {
 	slices.SortFunc(detections, time.Time.Compare)
 	i := slices.IndexFunc(detections, func(s time.Time) bool { return !s.Before(at) })
 	if i < 0 {
 		onMissing()
-		return e.End.Sub(at)
+		return o.End.Sub(at)
 	}
 	return detections[i].Sub(at)
 }
 
-func (e observations) events(uid, kind string) (out []event) {
-	for _, h := range e.Log {
-		if h.UID == uid && h.Kind == kind {
-			out = append(out, h)
+func (o observations) events(uid, kind string) (out []event) {
+	for _, ev := range o.Log {
+		if ev.UID == uid && ev.Kind == kind {
+			out = append(out, ev)
 		}
 	}
 	return out
 }
 
-func (e observations) proxyByUID(uid string) (proxyRecord, bool) {
-	i := slices.IndexFunc(e.Proxies, func(l proxyRecord) bool { return l.UID == uid })
+func (o observations) proxyByUID(uid string) (proxyRecord, bool) {
+	i := slices.IndexFunc(o.Proxies, func(p proxyRecord) bool { return p.UID == uid })
 	if i < 0 {
 		return proxyRecord{}, false
 	}
-	return e.Proxies[i], true
+	return o.Proxies[i], true
 }
 
 // times returns the times of the timeline events with the given reason.
-func (l proxyRecord) times(reason string) (out []time.Time) {
-	for _, ev := range l.Timeline {
+func (p proxyRecord) times(reason string) (out []time.Time) {
+	for _, ev := range p.Timeline {
 		if ev.Reason == reason {
 			out = append(out, ev.At)
 		}

@@ -1,4 +1,4 @@
-package main
+package fleetsweeps
 
 import (
 	"context"
@@ -41,22 +41,22 @@ type proxyServer struct {
 }
 
 func newProxyServer(ctx context.Context) (*proxyServer, error) {
-	e := &proxyServer{listeners: map[string]net.Listener{}, denying: map[string]bool{}}
+	ps := &proxyServer{listeners: map[string]net.Listener{}, denying: map[string]bool{}}
 	p := goproxy.NewProxyHttpServer()
 	p.Logger = log.New(io.Discard, "", 0)
-	p.OnRequest().HandleConnectFunc(e.connect)
-	e.server = &http.Server{Handler: p, ReadHeaderTimeout: headerTimeout, ErrorLog: log.New(io.Discard, "", 0)}
+	p.OnRequest().HandleConnectFunc(ps.connect)
+	ps.server = &http.Server{Handler: p, ReadHeaderTimeout: headerTimeout, ErrorLog: log.New(io.Discard, "", 0)}
 	var err error
-	e.guard, e.Port, err = reserve(ctx)
-	return e, err
+	ps.guard, ps.Port, err = reserve(ctx)
+	return ps, err
 }
 
 // connect rejects CONNECT requests that arrive on a denying address.
-func (e *proxyServer) connect(host string, ctx *goproxy.ProxyCtx) (*goproxy.ConnectAction, string) {
+func (ps *proxyServer) connect(host string, ctx *goproxy.ProxyCtx) (*goproxy.ConnectAction, string) {
 	local, _ := ctx.Req.Context().Value(http.LocalAddrContextKey).(*net.TCPAddr)
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if local == nil || e.denying[local.IP.String()] {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if local == nil || ps.denying[local.IP.String()] {
 		ctx.Resp = goproxy.NewResponse( //nolint:bodyclose // goproxy sends it
 			ctx.Req, goproxy.ContentTypeText, http.StatusForbidden, "denied")
 		return &goproxy.ConnectAction{Action: goproxy.ConnectReject}, host
@@ -65,38 +65,38 @@ func (e *proxyServer) connect(host string, ctx *goproxy.ProxyCtx) (*goproxy.Conn
 }
 
 // open starts listening on ip.
-func (e *proxyServer) open(ctx context.Context, ip string) error {
-	l, err := listen(context.WithoutCancel(ctx), ip, e.Port)
+func (ps *proxyServer) open(ctx context.Context, ip string) error {
+	l, err := listen(context.WithoutCancel(ctx), ip, ps.Port)
 	if err != nil {
 		return err
 	}
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.listeners[ip] = l
-	go func() { _ = e.server.Serve(l) }()
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	ps.listeners[ip] = l
+	go func() { _ = ps.server.Serve(l) }()
 	return nil
 }
 
 // closeAddress stops listening on ip.
-func (e *proxyServer) closeAddress(ip string) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if l, ok := e.listeners[ip]; ok {
+func (ps *proxyServer) closeAddress(ip string) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	if l, ok := ps.listeners[ip]; ok {
 		_ = l.Close()
-		delete(e.listeners, ip)
+		delete(ps.listeners, ip)
 	}
 }
 
 // refuse sets whether the addresses deny every request.
-func (e *proxyServer) refuse(on bool, ips ...string) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
+func (ps *proxyServer) refuse(on bool, ips ...string) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
 	for _, ip := range ips {
-		e.denying[ip] = on
+		ps.denying[ip] = on
 	}
 }
 
-func (e *proxyServer) close() { _, _ = e.server.Close(), e.guard.Close() }
+func (ps *proxyServer) close() { _, _ = ps.server.Close(), ps.guard.Close() }
 
 // probeTarget is an echo server that can be stopped and restarted on the same port.
 type probeTarget struct {

@@ -1,4 +1,4 @@
-package main
+package fleetsweeps
 
 import (
 	"context"
@@ -32,12 +32,10 @@ type indexRange struct{ first, count int }
 
 func (n indexRange) at(i int) int { return n.first + i }
 
-func nameOf(n int) string { return fmt.Sprintf("p%03d", n) }
-
 // spec returns the spec of every proxy. It enables replacement of unhealthy instances.
-func (w *suite) spec() v1.ProxySpec {
+func (s *suite) spec() v1.ProxySpec {
 	return v1.ProxySpec{
-		Provider: providerName, Port: w.proxyServer.Port,
+		Provider: providerName, Port: s.proxyServer.Port,
 		HealthCheck: v1.HealthCheck{ReplaceAfter: v1.Duration(replaceAfter.String())},
 	}
 }
@@ -52,38 +50,38 @@ const second = time.Second
 
 // steps returns the fault plan. Instance losses are far enough from the provider outage for the
 // drift sweep to detect them, but the proxies' recovery may overlap with it.
-func (w *suite) steps() []step {
+func (s *suite) steps() []step {
 	plan := []step{
-		{0, func(ctx context.Context) error { w.hide(true); return w.terminate(ctx, 0) }},
-		{2 * second, noError(w.refuse(0))},
+		{0, func(ctx context.Context) error { s.hide(true); return s.terminate(ctx, 0) }},
+		{2 * second, noError(s.refuse(0))},
 		// The first refusing proxy becomes overdue during the target outage and must outlast it.
-		{12 * second, noError(w.targetDown)},
-		{28 * second, w.until(w.sawTargetDown)},
-		{28 * second, w.targetUp},
-		{29 * second, w.until(w.sawLag)},
-		{29 * second, noError(func() { w.hide(false) })},
-		{30 * second, w.startOutage}, // three intervals of the drift sweep
-		{30*second + 3*driftInterval, w.until(w.sawProviderOut)},
-		{30*second + 3*driftInterval, noError(w.endOutage)},
+		{12 * second, noError(s.targetDown)},
+		{28 * second, s.until(s.sawTargetDown)},
+		{28 * second, s.targetUp},
+		{29 * second, s.until(s.sawLag)},
+		{29 * second, noError(func() { s.hide(false) })},
+		{30 * second, s.startOutage}, // three intervals of the drift sweep
+		{30*second + 3*driftInterval, s.until(s.sawProviderOut)},
+		{30*second + 3*driftInterval, noError(s.endOutage)},
 		{44 * second, func(ctx context.Context) error {
-			w.visibility.noLiving.Store(true)
-			return w.terminate(ctx, terminations/2)
+			s.visibility.noOwners.Store(true)
+			return s.terminate(ctx, terminations/2)
 		}},
-		{46 * second, noError(w.refuse(1, 2, 3))},
-		{70 * second, w.until(w.sawNoLiving)},
-		{70 * second, noError(func() { w.visibility.noLiving.Store(false) })},
-		{76 * second, noError(w.startMassFailure)},
-		{76*second + replaceAfter + 3*healthInterval, w.until(w.sawBreaker)},
-		{76*second + replaceAfter + 3*healthInterval, noError(w.endMassFailure)},
-		{98 * second, w.emptyInventory},
-		{99 * second, w.emptyVisibility},
+		{46 * second, noError(s.refuse(1, 2, 3))},
+		{70 * second, s.until(s.sawNoOwners)},
+		{70 * second, noError(func() { s.visibility.noOwners.Store(false) })},
+		{76 * second, noError(s.startMassFailure)},
+		{76*second + replaceAfter + 3*healthInterval, s.until(s.sawBreaker)},
+		{76*second + replaceAfter + 3*healthInterval, noError(s.endMassFailure)},
+		{98 * second, s.emptyInventory},
+		{99 * second, s.emptyVisibility},
 	}
 	for i := range kills {
 		at := time.Duration(i) * 3 * second // 0 to 12 s, up to the target outage
 		if i >= kills/2 {
 			at = 48*second + time.Duration(i-kills/2)*3*second // 48 to 60 s, while Visibility is empty
 		}
-		plan = append(plan, step{at, noError(func() { w.cloud.lose(w.records[killed.at(i)].UID) })})
+		plan = append(plan, step{at, noError(func() { s.cloud.lose(s.records[killed.at(i)].UID) })})
 	}
 	return plan
 }
@@ -94,28 +92,29 @@ func noError(do func()) func(context.Context) error {
 }
 
 // coverageGaps lists the planned faults that did not occur often enough.
-func coverageGaps(e observations) (gaps []string) {
+func coverageGaps(o observations) (gaps []string) {
 	need := func(name string, n, minimum int) {
 		if n < minimum {
 			gaps = append(gaps, fmt.Sprintf("%s: %d, want at least %d", name, n, minimum))
 		}
 	}
-	need("proxies", len(e.Proxies), proxies)
-	need("lost instances", count(e.Log, func(h event) bool { return h.Kind == lost }), kills)
-	need("terminated workflows", count(e.Proxies, func(l proxyRecord) bool { return !l.Terminated.IsZero() }), terminations)
-	need("failed listings", int(e.FailedLists), 3)
-	need("proxies that saw the provider outage", count(e.Proxies, e.sawOutage), polling/2)
-	need("rounds while the target was down", count(e.Rounds, e.missedTarget), 3)
-	need("proxies that were overdue while the target was down", count(e.Refusals, func(r refusal) bool {
-		return r.To.IsZero() && !r.From.Add(replaceAfter+e.Bounds.Health).After(e.TargetDown.To)
+	need("proxies", len(o.Proxies), proxies)
+	need("lost instances", count(o.Log, func(ev event) bool { return ev.Kind == lost }), kills)
+	need("terminated workflows", count(o.Proxies, proxyRecord.wasTerminated), terminations)
+	need("failed listings", int(o.FailedLists), 3)
+	need("proxies that saw the provider outage", count(o.Proxies, o.sawOutage), polling/2)
+	need("rounds while the target was down", count(o.Rounds, o.missedTarget), 3)
+	need("proxies that were overdue while the target was down", count(o.Refusals, func(r refusal) bool {
+		return r.To.IsZero() && !r.From.Add(replaceAfter+o.Bounds.Health).After(o.TargetDown.To)
 	}), 1)
-	need("proxies that refused and were replaced", count(e.Refusals, e.wasReplaced), refusing.count)
-	need("rounds with an open breaker and an overdue proxy", count(e.Rounds, round.blocked), 1)
-	need("proxies that refused all at once", count(e.Refusals, func(r refusal) bool { return !r.To.IsZero() }), massFailures)
-	need("GC sweeps while Visibility lagged", count(e.GCSweeps, func(s gcSweep) bool { return s.Lag }), 1)
-	need("GC sweeps with empty Visibility", count(e.GCSweeps, func(s gcSweep) bool { return s.Empty }), 1)
-	need("drift sweeps with an empty listing", count(e.DriftSweeps, driftSweep.allMissing), 1)
-	need("drift sweeps without a running proxy", count(e.DriftSweeps, driftSweep.noneRunning), 1)
+	need("proxies that refused and were replaced", count(o.Refusals, o.wasReplaced), refusing.count)
+	need("rounds with an open breaker and an overdue proxy", count(o.Rounds, round.blocked), 1)
+	need("proxies that refused all at once",
+		count(o.Refusals, func(r refusal) bool { return !r.To.IsZero() }), massFailures)
+	need("GC sweeps while Visibility lagged", count(o.GCSweeps, func(s gcSweep) bool { return s.Lag }), 1)
+	need("GC sweeps with empty Visibility", count(o.GCSweeps, func(s gcSweep) bool { return s.Empty }), 1)
+	need("drift sweeps with an empty listing", count(o.DriftSweeps, driftSweep.allMissing), 1)
+	need("drift sweeps without a running proxy", count(o.DriftSweeps, driftSweep.noneRunning), 1)
 	return gaps
 }
 
@@ -129,26 +128,26 @@ func count[T any](all []T, match func(T) bool) (n int) {
 }
 
 // sawOutage reports whether a proxy recorded an error during the provider outage.
-func (e observations) sawOutage(l proxyRecord) bool {
-	return count(l.times(v1.ReasonTransientError), func(at time.Time) bool {
-		return !at.Before(e.ProviderOutage.From) && !at.After(e.ProviderOutage.To)
+func (o observations) sawOutage(p proxyRecord) bool {
+	return count(p.times(v1.ReasonTransientError), func(at time.Time) bool {
+		return !at.Before(o.ProviderOutage.From) && !at.After(o.ProviderOutage.To)
 	}) > 0
 }
 
 // wasReplaced reports whether a permanently refusing instance was replaced.
-func (e observations) wasReplaced(r refusal) bool {
-	return r.To.IsZero() && count(e.events(r.UID, created), func(h event) bool { return h.At.After(r.From) }) > 0
+func (o observations) wasReplaced(r refusal) bool {
+	return r.To.IsZero() && count(o.events(r.UID, created), func(ev event) bool { return ev.At.After(r.From) }) > 0
 }
 
 // allMissing reports whether the sweep saw an empty provider listing.
-func (l driftSweep) allMissing() bool { return l.Listed == 0 && l.Hinted > proxies/2 }
+func (d driftSweep) allMissing() bool { return d.Listed == 0 && d.Hinted > proxies/2 }
 
 // noneRunning reports whether the sweep saw no running proxy.
-func (l driftSweep) noneRunning() bool { return l.Running == 0 }
+func (d driftSweep) noneRunning() bool { return d.Running == 0 }
 
 // missedTarget reports whether a round was undecided because the target was down.
-func (e observations) missedTarget(r round) bool {
-	return e.TargetDown.contains(r.At) && r.Tally.Undecided > r.Tally.Passed+r.Tally.Failed
+func (o observations) missedTarget(r round) bool {
+	return o.TargetDown.contains(r.At) && r.Tally.Undecided > r.Tally.Passed+r.Tally.Failed
 }
 
 // blocked reports whether the breaker held back an overdue replacement.

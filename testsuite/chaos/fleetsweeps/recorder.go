@@ -1,75 +1,12 @@
-package main
+package fleetsweeps
 
 import (
 	"context"
-	"maps"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/egressfleet/egressfleet/activities"
-	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/worker/hands"
 )
-
-// sight is what the sweeps see of Visibility, which may lag or be empty without an error.
-type visibility struct {
-	*fleet.Client
-	hidden    atomic.Pointer[map[string]bool] // UIDs that are not listed as living, though they are
-	noLiving  atomic.Bool                     // none is listed as living
-	noRunning atomic.Bool                     // none is listed as running
-}
-
-// ours asks for the owners of instances.
-type faultyOwners struct{ *visibility }
-
-func (o faultyOwners) LivingUIDs(ctx context.Context) (map[string]bool, error) {
-	if o.noLiving.Load() {
-		return map[string]bool{}, nil
-	}
-	living, err := o.Client.LivingUIDs(ctx)
-	if hidden := o.hidden.Load(); hidden != nil {
-		maps.DeleteFunc(living, func(uid string, _ bool) bool { return (*hidden)[uid] })
-	}
-	return living, err
-}
-
-func (o faultyOwners) Owner(ctx context.Context, owner, uid string) (activities.OwnerState, error) {
-	return hands.Owners{Client: o.Client}.Owner(ctx, owner, uid)
-}
-
-// watched asks for what should be at the backend.
-type faultyDriftFleet struct{ *visibility }
-
-func (w faultyDriftFleet) Running(ctx context.Context, provider string) ([]activities.Expected, error) {
-	if w.noRunning.Load() {
-		return nil, nil
-	}
-	return hands.Watched{Client: w.Client}.Running(ctx, provider)
-}
-
-func (w faultyDriftFleet) Hint(ctx context.Context, e activities.Expected, h activities.Hint) error {
-	return hands.Watched{Client: w.Client}.Hint(ctx, e, h)
-}
-
-// probed asks for what is to be probed.
-type faultyHealthFleet struct{ *visibility }
-
-func (p faultyHealthFleet) Pages(ctx context.Context, size int) ([][]byte, error) {
-	if p.noRunning.Load() {
-		return nil, nil
-	}
-	return p.Client.Pages(ctx, size)
-}
-
-func (p faultyHealthFleet) Report(ctx context.Context, of v1.Proxy, r activities.HealthReport) error {
-	return hands.Probed{Client: p.Client}.Report(ctx, of, r)
-}
-
-func (p faultyHealthFleet) Replace(ctx context.Context, f activities.Failing, reason, request string) (asked bool, err error) {
-	return hands.Probed{Client: p.Client}.Replace(ctx, f, reason, request)
-}
 
 // recorder collects the reports of sweeps and health rounds in order.
 type recorder struct {
@@ -81,9 +18,9 @@ type recorder struct {
 }
 
 // check evaluates cond with the recorder locked.
-func (d *recorder) check(cond func() bool) bool {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+func (r *recorder) check(cond func() bool) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
 	return cond()
 }
 
@@ -113,7 +50,7 @@ type (
 	recordingGC struct {
 		*activities.Orphans
 		*recorder
-		visibility *visibility
+		visibility *visibilityFaults
 	}
 	recordingDrift struct {
 		*activities.Drift
@@ -128,7 +65,7 @@ type (
 )
 
 func (c *recordingGC) SweepOrphans(ctx context.Context, in activities.SweepInput) (activities.SweepReport, error) {
-	lag, empty := c.visibility.hidden.Load() != nil, c.visibility.noLiving.Load()
+	lag, empty := c.visibility.hidden.Load() != nil, c.visibility.noOwners.Load()
 	r, err := c.Orphans.SweepOrphans(ctx, in)
 	if err == nil {
 		c.mu.Lock()
@@ -138,12 +75,12 @@ func (c *recordingGC) SweepOrphans(ctx context.Context, in activities.SweepInput
 	return r, err
 }
 
-func (l *recordingDrift) SweepDrift(ctx context.Context, in activities.DriftInput) (activities.DriftReport, error) {
-	r, err := l.Drift.SweepDrift(ctx, in)
+func (d *recordingDrift) SweepDrift(ctx context.Context, in activities.DriftInput) (activities.DriftReport, error) {
+	r, err := d.Drift.SweepDrift(ctx, in)
 	if err == nil {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		l.driftSweeps = append(l.driftSweeps, driftSweep{time.Now(), r})
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		d.driftSweeps = append(d.driftSweeps, driftSweep{time.Now(), r})
 	}
 	return r, err
 }
@@ -166,9 +103,4 @@ func (p *recordingHealth) NoteHealth(ctx context.Context, notes []activities.Pro
 	}
 	p.overdue = 0
 	return p.Health.NoteHealth(ctx, notes)
-}
-
-// wish is a proxy as its client writes it.
-func expectation(name string, spec v1.ProxySpec) v1.Proxy {
-	return v1.Proxy{Metadata: v1.Metadata{Namespace: namespace, Name: name}, Spec: spec}
 }

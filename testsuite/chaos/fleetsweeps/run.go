@@ -1,202 +1,146 @@
-package main
+// Package fleetsweeps is the "fleet" chaos scenario. It runs an hour of GC, drift sweeps and
+// health rounds in two minutes, while instances vanish, proxies refuse requests, workflows are
+// terminated, and the provider, the probe target and Visibility fail. The schedules must repair
+// every fault and must not delete or replace a working instance.
+package fleetsweeps
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
-	sdk "go.temporal.io/sdk/client"
-	"golang.org/x/sync/errgroup"
-
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 const (
-	namespace = "default"
-	// bornWithin and settleWithin bound the waits for all proxies to serve.
-	bornWithin, settleTimeout = 2 * time.Minute, time.Minute
-	pollInterval              = time.Second
-	concurrency               = 20 // requests at a time
+	startTimeout   = 2 * time.Minute
+	requestTimeout = 2 * time.Minute
+	settleTimeout  = time.Minute
 )
 
-// world is one run.
+// suite holds the state of one run.
 type suite struct {
+	*scenario.Env
 	recorder
-	out         io.Writer
 	probeTarget *probeTarget
 	proxyServer *proxyServer
 	cloud       *cloud
-	temporal    sdk.Client
-	visibility  *visibility
+	visibility  visibilityFaults
 	probeMu     sync.RWMutex
 	records     []proxyRecord
 	observed    observations
-	delay       time.Duration // by which until has postponed the plan
+	delay       time.Duration // total time by which waiting steps have postponed the plan
 }
 
-// run plays one life and returns the evidence.
-func (w *suite) run(ctx context.Context) (e observations, err error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	if w.probeTarget, err = newProbeTarget(ctx); err != nil {
-		return e, err
+// Run runs the scenario.
+func Run(ctx context.Context, env *scenario.Env) (_ scenario.Report, err error) {
+	s := &suite{Env: env, records: make([]proxyRecord, proxies)}
+	if s.probeTarget, err = newProbeTarget(ctx); err != nil {
+		return scenario.Report{}, err
 	}
-	defer w.probeTarget.close()
-	if w.proxyServer, err = newProxyServer(ctx); err != nil {
-		return e, err
+	defer s.probeTarget.close()
+	if s.proxyServer, err = newProxyServer(ctx); err != nil {
+		return scenario.Report{}, err
 	}
-	defer w.proxyServer.close()
-	w.cloud = newCloud(w.proxyServer)
-	server, err := devserver.Start(ctx)
+	defer s.proxyServer.close()
+	s.cloud = newCloud(s.proxyServer)
+	stop, err := scenario.Worker{
+		ProviderName: providerName, Provider: s.cloud, Timing: timing(), ExtraActivities: s.sweepActivities,
+	}.Start(ctx, s.Temporal)
 	if err != nil {
-		return e, err
-	}
-	defer func() { err = errors.Join(err, server.Stop()) }()
-	w.temporal, err = sdk.DialContext(ctx, sdk.Options{HostPort: server.Address, Logger: devserver.Quiet()})
-	if err != nil {
-		return e, err
-	}
-	defer w.temporal.Close()
-	w.visibility = &visibility{Client: fleet.New(w.temporal, installation)}
-	stop, err := w.hire(ctx, w.temporal)
-	if err != nil {
-		return e, err
+		return scenario.Report{}, err
 	}
 	defer stop()
-	if err := w.live(ctx); err != nil {
-		return e, err
+	for _, phase := range []func(context.Context) error{s.createFleet, s.runPlan, s.observe} {
+		if err := phase(ctx); err != nil {
+			return scenario.Report{}, err
+		}
 	}
-	return w.gather(ctx)
+	bounds := s.observed.Bounds
+	s.Logf("expected on an idle machine: drift_p95<=%s health_p95<=%s, orphans deleted within %s",
+		bounds.Drift, bounds.Health, bounds.Orphan)
+	return newReport(s.observed), nil
 }
 
-// live is one life: birth, what is planned, and the time to settle.
-func (w *suite) live(ctx context.Context) error {
-	if err := w.visibility.EnsureInstallation(ctx); err != nil {
+// createFleet creates the proxies and schedules, and waits until all proxies are healthy.
+func (s *suite) createFleet(ctx context.Context) error {
+	if err := s.Fleet.EnsureInstallation(ctx); err != nil {
 		return err
 	}
-	if err := w.born(ctx); err != nil {
+	err := scenario.ForEach(ctx, proxies, requestTimeout, func(ctx context.Context, n int) error {
+		p, err := s.Create(ctx, n, s.spec())
+		s.records[n] = proxyRecord{Name: scenario.ProxyName(n), UID: p.Metadata.UID}
+		return err
+	})
+	if err != nil {
 		return err
 	}
-	if err := w.visibility.EnsureSchedules(ctx, schedules()...); err != nil {
+	if err := s.Fleet.EnsureSchedules(ctx, schedules()...); err != nil {
 		return err
 	}
-	w.logf("%d proxies were made", proxies)
-	if !w.settle(ctx, bornWithin) {
-		return fmt.Errorf("not all proxies serve within %s", bornWithin)
+	s.Logf("created %d proxies", proxies)
+	if ok, err := s.waitHealthy(ctx, startTimeout); ok || err != nil {
+		return err
 	}
+	return errors.New("the fleet did not become healthy before the first fault")
+}
+
+// runPlan injects the faults and waits for recovery. A failure to recover is left for evaluate.
+func (s *suite) runPlan(ctx context.Context) error {
 	start := time.Now()
-	w.logf("all serve; the hour begins")
-	plan := w.steps()
-	slices.SortStableFunc(plan, func(a, b step) int { return int(a.at - b.at) })
-	for _, s := range plan {
-		if err := pause(ctx, time.Until(start.Add(s.at+w.delay))); err != nil {
+	plan := s.steps()
+	slices.SortStableFunc(plan, func(a, b step) int { return cmp.Compare(a.at, b.at) })
+	for _, next := range plan {
+		if err := pause.For(ctx, time.Until(start.Add(next.at+s.delay))); err != nil {
 			return err
 		}
-		if err := s.do(ctx); err != nil {
-			return fmt.Errorf("after %s: %w", s.at, err)
+		if err := next.do(ctx); err != nil {
+			return fmt.Errorf("step at %s: %w", next.at, err)
 		}
 	}
-	if start = time.Now(); w.settle(ctx, settleTimeout) {
-		w.logf("settled after %s", time.Since(start).Round(time.Second))
-	}
-	return ctx.Err()
+	_, err := s.waitHealthy(ctx, settleTimeout)
+	return err
 }
 
-// born makes all proxies.
-func (w *suite) born(ctx context.Context) error {
-	w.records = make([]proxyRecord, proxies)
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(concurrency)
-	for n := range proxies {
-		group.Go(func() error {
-			return answered(ctx, func() error {
-				p, _, err := w.visibility.Apply(ctx, expectation(nameOf(n), w.spec()), fleet.Request{ID: "born-" + strconv.Itoa(n)})
-				w.records[n] = proxyRecord{Name: nameOf(n), UID: p.Metadata.UID}
-				return err
-			})
-		})
-	}
-	return group.Wait()
-}
-
-// settle waits until all living proxies serve and nothing else is at the backend.
-func (w *suite) settle(ctx context.Context, within time.Duration) bool {
-	for start := time.Now(); time.Since(start) < within; {
-		listed, err := w.visibility.List(ctx, namespace)
-		instances, _ := w.cloud.snapshot()
-		well := count(listed, func(p v1.Proxy) bool {
+// waitHealthy waits until all active proxies are healthy and the backend has no other instances.
+func (s *suite) waitHealthy(ctx context.Context, timeout time.Duration) (bool, error) {
+	return s.Settle(ctx, "all proxies healthy", timeout, func() (bool, error) {
+		listed, err := s.Fleet.List(ctx, scenario.Namespace)
+		instances, _ := s.cloud.snapshot()
+		serving := count(listed, func(p v1.Proxy) bool {
 			return p.Status.Phase == v1.PhaseRunning && p.Status.Healthy != nil && *p.Status.Healthy
 		})
-		living := count(w.records, func(l proxyRecord) bool { return l.Terminated.IsZero() })
-		if err == nil && well == living && len(instances) == living {
-			return true
-		}
-		if pause(ctx, pollInterval) != nil {
-			return false
-		}
-	}
-	return false
+		active := len(s.records) - count(s.records, proxyRecord.wasTerminated)
+		return err == nil && serving == active && len(instances) == active, nil
+	})
 }
 
-// answered asks again as long as the fleet has no time to answer: on a busy machine a
-// worker may take longer than a client waits.
-func answered(ctx context.Context, ask func() error) error {
-	for start := time.Now(); ; {
-		err := ask()
-		if err == nil || !errors.Is(err, fleet.ErrUnavailable) || time.Since(start) > bornWithin {
-			return err
+// observe adds the final state and the recorded reports to the observations.
+func (s *suite) observe(ctx context.Context) error {
+	err := scenario.ForEach(ctx, proxies, requestTimeout, func(ctx context.Context, n int) (err error) {
+		p := &s.records[n]
+		if p.wasTerminated() {
+			return nil
 		}
-		if err := pause(ctx, pollInterval); err != nil {
-			return err
+		if p.Proxy, err = s.Fleet.Get(ctx, scenario.Namespace, p.Name); err == nil {
+			p.Timeline, err = s.Fleet.Timeline(ctx, scenario.Namespace, p.Name)
 		}
+		return err
+	})
+	if err != nil {
+		return err
 	}
+	o := &s.observed
+	o.Bounds, o.End, o.Proxies, o.FailedLists = expectedLimits(), time.Now(), s.records, s.cloud.failedLists.Load()
+	o.Instances, o.Log = s.cloud.snapshot()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	o.GCSweeps, o.DriftSweeps, o.Rounds = s.gcSweeps, s.driftSweeps, s.rounds
+	return nil
 }
-
-// gather puts the evidence together.
-func (w *suite) gather(ctx context.Context) (observations, error) {
-	group, asking := errgroup.WithContext(ctx)
-	group.SetLimit(concurrency)
-	for i := range w.records {
-		l := &w.records[i]
-		if !l.Terminated.IsZero() {
-			continue
-		}
-		group.Go(func() error {
-			return answered(asking, func() (err error) {
-				if l.Proxy, err = w.visibility.Get(asking, namespace, l.Name); err == nil {
-					l.Timeline, err = w.visibility.Timeline(asking, namespace, l.Name)
-				}
-				return err
-			})
-		})
-	}
-	if err := group.Wait(); err != nil {
-		return observations{}, err
-	}
-	e := w.observed
-	e.Bounds, e.End, e.Proxies, e.FailedLists = expectedLimits(), time.Now(), w.records, w.cloud.failedLists.Load()
-	e.Instances, e.Log = w.cloud.snapshot()
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	e.GCSweeps, e.DriftSweeps, e.Rounds = w.gcSweeps, w.driftSweeps, w.rounds
-	return e, nil
-}
-
-// pause waits, unless the run is ended.
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-func (w *suite) logf(format string, args ...any) { _, _ = fmt.Fprintf(w.out, format+"\n", args...) }

@@ -1,4 +1,4 @@
-package main
+package fleetsweeps
 
 import (
 	"time"
@@ -39,9 +39,10 @@ type limits struct{ Drift, Health, Orphan time.Duration }
 // within two intervals of reaching minAge.
 func expectedLimits() limits {
 	t := thresholds()
+	pauses := (time.Duration(t.Fall-1) * t.Pause).Round(second / 10)
 	return limits{
 		Drift:  driftInterval + driftInterval/jitterDivisor + 30*time.Second/speedup + unscaledDelay,
-		Health: healthInterval + healthInterval/jitterDivisor + (time.Duration(t.Fall-1) * t.Pause).Round(second/10) + unscaledDelay,
+		Health: healthInterval + healthInterval/jitterDivisor + pauses + unscaledDelay,
 		Orphan: minAge + 2*gcInterval,
 	}
 }

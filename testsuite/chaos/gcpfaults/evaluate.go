@@ -1,9 +1,10 @@
-package main
+package gcpfaults
 
 import (
 	"fmt"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 )
 
@@ -22,38 +23,42 @@ type observations struct {
 type result struct {
 	Proxies, Duplicates, Instances, Disks, Firewalls, Unsettled int
 	CallsPerProxy                                               float64
-	Violations                                                  []string
+	Violations                                                  scenario.Violations
 }
 
-func (v result) passed() bool {
-	return v.Duplicates+v.Instances+v.Disks+v.Firewalls+v.Unsettled == 0
-}
-
-func (v *result) note(count *int, format string, args ...any) {
-	*count++
-	v.Violations = append(v.Violations, fmt.Sprintf(format, args...))
+func (res result) passed() bool {
+	return res.Duplicates+res.Instances+res.Disks+res.Firewalls+res.Unsettled == 0
 }
 
 // evaluate checks the scenario's invariants.
-func evaluate(e observations) (v result) {
-	v.Proxies = e.Proxies
-	for _, h := range gcefake.Doubles(e.History, providers.MarkUID) {
-		v.note(&v.Duplicates, "duplicate: %s/%s of %s", h.Zone, h.Name, h.Labels[providers.MarkUID])
+func evaluate(o observations) (res result) {
+	res.Proxies = o.Proxies
+	for _, h := range gcefake.Doubles(o.History, providers.MarkUID) {
+		res.Violations.Addf(&res.Duplicates, "duplicate: %s/%s of %s", h.Zone, h.Name, h.Labels[providers.MarkUID])
 	}
-	for _, line := range e.Unsettled {
-		v.note(&v.Unsettled, "not settled: %s", line)
+	for _, line := range o.Unsettled {
+		res.Violations.Addf(&res.Unsettled, "not settled: %s", line)
 	}
-	for _, name := range e.Instances {
-		v.note(&v.Instances, "leaked instance: %s", name)
+	for _, name := range o.Instances {
+		res.Violations.Addf(&res.Instances, "leaked instance: %s", name)
 	}
-	for _, name := range e.Disks {
-		v.note(&v.Disks, "leaked disk: %s", name)
+	for _, name := range o.Disks {
+		res.Violations.Addf(&res.Disks, "leaked disk: %s", name)
 	}
-	for _, name := range e.Firewalls {
-		v.note(&v.Firewalls, "leaked firewall: %s", name)
+	for _, name := range o.Firewalls {
+		res.Violations.Addf(&res.Firewalls, "leaked firewall: %s", name)
 	}
-	if e.Proxies > 0 {
-		v.CallsPerProxy = float64(e.Calls) / float64(e.Proxies)
+	if o.Proxies > 0 {
+		res.CallsPerProxy = float64(o.Calls) / float64(o.Proxies)
 	}
-	return v
+	return res
+}
+
+func (res result) report(missingFaults []string) scenario.Report {
+	return scenario.Report{
+		InvariantsHold: res.passed(), Violations: res.Violations, Gaps: missingFaults,
+		Summary: fmt.Sprintf(
+			"gcp: proxies=%d duplicates=%d leaked_instances=%d leaked_disks=%d leaked_firewalls=%d calls_per_proxy=%.1f",
+			res.Proxies, res.Duplicates, res.Instances, res.Disks, res.Firewalls, res.CallsPerProxy),
+	}
 }

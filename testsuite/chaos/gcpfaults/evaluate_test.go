@@ -1,4 +1,4 @@
-package main
+package gcpfaults
 
 import (
 	"bytes"
@@ -32,7 +32,8 @@ func TestEvaluate_CountsViolations(t *testing.T) {
 			observations{History: []gcefake.Happening{created("u", "a"), deleted("u", "a"), created("u", "b")}}, result{},
 		},
 		"same UID in two zones": {
-			observations{History: []gcefake.Happening{created("u", "a"), created("u", "b"), deleted("u", "a")}}, result{Duplicates: 1},
+			observations{History: []gcefake.Happening{created("u", "a"), created("u", "b"), deleted("u", "a")}},
+			result{Duplicates: 1},
 		},
 		"different UIDs":  {observations{History: []gcefake.Happening{created("u", "a"), created("v", "a")}}, result{}},
 		"leaked instance": {observations{Instances: []string{"x"}}, result{Instances: 1}},
@@ -54,9 +55,9 @@ func TestEvaluate_CountsViolations(t *testing.T) {
 func TestReport_SummarisesAndRequiresCoverage(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
-	require.True(t, conclude(&out, evaluate(observations{Proxies: 200, Calls: 4430}), nil))
+	require.True(t, evaluate(observations{Proxies: 200, Calls: 4430}).report(nil).Print(&out))
 	require.Equal(t, "gcp: proxies=200 duplicates=0 leaked_instances=0 leaked_disks=0 leaked_firewalls=0 "+
 		"calls_per_proxy=22.1\n", out.String())
-	require.False(t, conclude(&out, evaluate(observations{Proxies: 200}), []string{"a stockout"}))
-	require.False(t, conclude(&out, evaluate(observations{Instances: []string{"x"}}), nil))
+	require.False(t, evaluate(observations{Proxies: 200}).report([]string{"a stockout"}).Print(&out))
+	require.False(t, evaluate(observations{Instances: []string{"x"}}).report(nil).Print(&out))
 }

@@ -1,4 +1,4 @@
-package main
+package lifecycle
 
 import (
 	"context"
@@ -10,15 +10,13 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/remote"
+	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
 var _ remote.Backend = (*backend)(nil)
 
-const (
-	providerName = "fake"
-	installation = "chaos"
-)
+const providerName = "fake"
 
 // zones are the locations that the backend accepts.
 var zones = []string{"zone-a", "zone-b", "zone-c"}
@@ -51,7 +49,7 @@ func newBackend() *backend {
 	b := &backend{zones: map[string]*fake.Provider{}, instances: map[string]instanceRecord{}}
 	for _, zone := range zones {
 		b.zones[zone] = fake.New(providerName,
-			fake.WithInstallation(installation), fake.WithProvisioning(), fake.WithSlowDelete())
+			fake.WithInstallation(scenario.Installation), fake.WithProvisioning(), fake.WithSlowDelete())
 	}
 	return b
 }
@@ -111,11 +109,11 @@ func (b *backend) Inventory(ctx context.Context) (all providers.Inventory, err e
 		}
 	}
 	instances, _ := b.snapshot()
-	for _, h := range instances {
-		if h.Failed {
+	for _, rec := range instances {
+		if rec.Failed {
 			all.Instances = append(all.Instances, providers.Instance{
-				ID: h.ID, UID: h.UID, Installation: installation, State: providers.StateStopped,
-				Reason: "create failed", CreatedAt: h.At,
+				ID: rec.ID, UID: rec.UID, Installation: scenario.Installation, State: providers.StateStopped,
+				Reason: "create failed", CreatedAt: rec.At,
 			})
 		}
 	}
@@ -129,27 +127,12 @@ func (b *backend) failNext(zone string, class providers.Class) {
 	}
 }
 
-// alter does something to an instance that nobody asked for, or moves it on.
-func (b *backend) alter(id string, do func(zone *fake.Provider, localID string)) {
-	zone, localID, err := b.locate(providers.OpGet, id)
-	if err != nil {
-		return
-	}
-	defer b.beginChange()()
-	do(b.zones[zone], localID)
-}
-
 // isLive reports whether an instance exists and is not being deleted.
 func (b *backend) isLive(id string) bool {
 	zone, localID, err := b.locate(providers.OpGet, id)
 	return err == nil && slices.ContainsFunc(b.zones[zone].Instances(), func(i providers.Instance) bool {
 		return i.ID == localID && !i.Deleting
 	})
-}
-
-func (b *backend) finishDeletes(zone string) {
-	defer b.beginChange()()
-	b.zones[zone].FinishDeletes()
 }
 
 // beginChange locks the backend. The returned function logs the changes and unlocks it.
@@ -169,14 +152,14 @@ func (b *backend) currentInstances() map[string]instanceRecord {
 	for _, zone := range zones {
 		for _, inst := range b.zones[zone].Instances() {
 			id := qualifiedID(zone, inst.ID)
-			h, known := b.instances[id]
+			rec, known := b.instances[id]
 			if !known {
-				h = instanceRecord{
+				rec = instanceRecord{
 					ID: id, UID: inst.UID, SpecMark: inst.SpecMark, At: inst.CreatedAt,
 					Failed: b.zones[zone].Failed(inst.ID),
 				}
 			}
-			now[id] = h
+			now[id] = rec
 		}
 	}
 	return now
@@ -184,14 +167,14 @@ func (b *backend) currentInstances() map[string]instanceRecord {
 
 // diffInstances returns deletions first, then creations.
 func diffInstances(before, now map[string]instanceRecord) (out []event) {
-	for id, h := range before {
+	for id, rec := range before {
 		if _, ok := now[id]; !ok {
-			out = append(out, event{h, true})
+			out = append(out, event{rec, true})
 		}
 	}
-	for id, h := range now {
+	for id, rec := range now {
 		if _, existed := before[id]; !existed {
-			out = append(out, event{h, false})
+			out = append(out, event{rec, false})
 		}
 	}
 	return out
@@ -201,8 +184,8 @@ func diffInstances(before, now map[string]instanceRecord) (out []event) {
 func (b *backend) snapshot() (instances []instanceRecord, log []event) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, h := range b.instances {
-		instances = append(instances, h)
+	for _, rec := range b.instances {
+		instances = append(instances, rec)
 	}
 	slices.SortFunc(instances, func(a, c instanceRecord) int { return strings.Compare(a.ID, c.ID) })
 	return instances, slices.Clone(b.log)

@@ -1,4 +1,4 @@
-package main
+package lifecycle
 
 import (
 	"testing"
@@ -6,12 +6,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/testsuite/fake"
+	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
 )
 
 func createRequest(zone string, attempt int) providers.CreateRequest {
 	return providers.CreateRequest{
-		Name: "a", UID: testUID, Attempt: attempt, Installation: installation, Placement: providers.Placement{Zone: zone},
+		Name: "a", UID: testUID, Attempt: attempt, Installation: scenario.Installation,
+		Placement: providers.Placement{Zone: zone},
 	}
 }
 
@@ -53,16 +54,18 @@ func TestBackend_SkippedDeleteIsLeak(t *testing.T) {
 	b := newBackend()
 	create(t, b, zones[0], 1)
 	instances, log := b.snapshot()
-	e := observations{Expected: []expectation{{Name: "a"}}, Instances: instances, Log: log}
-	require.Equal(t, 1, evaluate(e).Leaks)
+	o := observations{Expected: []expectation{{Name: "a"}}, Instances: instances, Log: log}
+	require.Equal(t, 1, evaluate(o).Leaks)
 
 	require.NoError(t, b.Delete(t.Context(), instances[0].ID))
 	_, err := b.Get(t.Context(), instances[0].ID)
 	require.NoError(t, err, "deletion is asynchronous")
-	b.finishDeletes(zones[0])
-	e.Instances, e.Log = b.snapshot()
-	require.True(t, evaluate(e).passed())
-	require.Len(t, e.Log, 2)
+	commit := b.beginChange()
+	b.zones[zones[0]].FinishDeletes()
+	commit()
+	o.Instances, o.Log = b.snapshot()
+	require.True(t, evaluate(o).passed())
+	require.Len(t, o.Log, 2)
 }
 
 func TestBackend_RecordsLateFailure(t *testing.T) {
@@ -88,7 +91,9 @@ func TestBackend_ListsAndGetsAcrossZones(t *testing.T) {
 	b := newBackend()
 	for i, zone := range zones {
 		id := create(t, b, zone, i)
-		b.alter(id, (*fake.Provider).Finish)
+		_, localID, err := b.locate(providers.OpGet, id)
+		require.NoError(t, err)
+		b.zones[zone].Finish(localID)
 	}
 	all, err := b.ListByTag(t.Context())
 	require.NoError(t, err)

@@ -1,4 +1,4 @@
-package main
+package lifecycle
 
 import (
 	"context"
@@ -11,11 +11,12 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
 const (
-	namespace     = "default"
 	updateTimeout = 8 * time.Second
 	retryInterval = 500 * time.Millisecond
 	// conflictTimeout is how long a client retries an operation that returns errConflict.
@@ -37,9 +38,7 @@ type proxyClient struct {
 // run executes ops until faultCtx is done. An operation in flight continues until ctx is done.
 func (c *proxyClient) run(ctx, faultCtx context.Context, ops []operation) {
 	for _, op := range ops {
-		select {
-		case <-time.After(op.After):
-		case <-faultCtx.Done():
+		if pause.For(faultCtx, op.After) != nil {
 			return
 		}
 		if op.Kind == kindCreate && !c.waitDeleted(faultCtx) {
@@ -70,9 +69,7 @@ func (c *proxyClient) sendUntilAccepted(ctx context.Context, op operation) bool 
 			return true
 		}
 		c.expectation.Pending = string(op.Kind) + ": " + err.Error()
-		select {
-		case <-time.After(retryInterval):
-		case <-ctx.Done():
+		if pause.For(ctx, retryInterval) != nil {
 			return false
 		}
 	}
@@ -102,11 +99,11 @@ func (c *proxyClient) accept(op operation, p v1.Proxy, attempt int) {
 func (c *proxyClient) send(ctx context.Context, op operation) (v1.Proxy, error) {
 	switch op.Kind {
 	case kindCreate, kindChange:
-		p := v1.Proxy{Metadata: v1.Metadata{Namespace: namespace, Name: c.expectation.Name}, Spec: op.Spec}
+		p := v1.Proxy{Metadata: v1.Metadata{Namespace: scenario.Namespace, Name: c.expectation.Name}, Spec: op.Spec}
 		p, _, err := c.fleet.Apply(ctx, p, fleet.Request{ID: op.RequestID})
 		return p, err
 	case kindDelete:
-		p, err := c.fleet.Delete(ctx, namespace, c.expectation.Name, "chaos", fleet.Request{})
+		p, err := c.fleet.Delete(ctx, scenario.Namespace, c.expectation.Name, "chaos", fleet.Request{})
 		if errors.Is(err, fleet.ErrNotFound) {
 			err = nil // an earlier attempt succeeded, but its response was lost
 		}
@@ -141,15 +138,13 @@ func (c *proxyClient) update(ctx context.Context, op operation, arg any) (v1.Pro
 // waitDeleted waits until the proxy does not exist. It returns false if faultCtx is done first.
 func (c *proxyClient) waitDeleted(faultCtx context.Context) bool {
 	for {
-		if _, err := c.fleet.Get(faultCtx, namespace, c.expectation.Name); errors.Is(err, fleet.ErrNotFound) {
+		if _, err := c.fleet.Get(faultCtx, scenario.Namespace, c.expectation.Name); errors.Is(err, fleet.ErrNotFound) {
 			return true
 		}
-		select {
-		case <-time.After(retryInterval):
-		case <-faultCtx.Done():
+		if pause.For(faultCtx, retryInterval) != nil {
 			return false
 		}
 	}
 }
 
-func (c *proxyClient) id() string { return proxy.WorkflowID(namespace, c.expectation.Name) }
+func (c *proxyClient) id() string { return proxy.WorkflowID(scenario.Namespace, c.expectation.Name) }

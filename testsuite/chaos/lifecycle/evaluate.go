@@ -1,4 +1,4 @@
-package main
+package lifecycle
 
 import (
 	"encoding/json"
@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
 )
 
 // expectation is the state that a proxy must reach, given its accepted operations.
@@ -31,83 +32,80 @@ type result struct {
 	Duplicates int // instances created while another with the same UID existed
 	Leaks      int // remaining instances that belong to no proxy
 	Lost       int // proxies that differ from their expectation
-	Violations []string
+	Violations scenario.Violations
 }
 
-func (v result) passed() bool { return v.settled() && v.Duplicates == 0 }
+func (res result) passed() bool { return res.settled() && res.Duplicates == 0 }
 
 // settled reports whether all violations that waiting could resolve are gone.
-func (v result) settled() bool { return v.Leaks == 0 && v.Lost == 0 }
+func (res result) settled() bool { return res.Leaks == 0 && res.Lost == 0 }
 
 // evaluate checks the scenario's invariants.
-func evaluate(e observations) (v result) {
-	v.duplicates(e.Log)
-	v.leaks(e)
-	for _, w := range e.Expected {
-		if failure := e.mismatch(w); failure != "" {
-			v.Lost++
-			v.Violations = append(v.Violations, "lost: "+w.Name+": "+failure)
+func evaluate(o observations) (res result) {
+	res.duplicates(o.Log)
+	res.leaks(o)
+	for _, exp := range o.Expected {
+		if failure := o.mismatch(exp); failure != "" {
+			res.Violations.Addf(&res.Lost, "lost: %s: %s", exp.Name, failure)
 		}
 	}
-	return v
+	return res
 }
 
 // duplicates counts instances created while another with the same UID existed, even one that was
 // being deleted. Failed creates do not count.
-func (v *result) duplicates(log []event) {
+func (res *result) duplicates(log []event) {
 	liveIDs := map[string][]string{} // by UID
-	for _, h := range log {
-		ids := liveIDs[h.UID]
+	for _, ev := range log {
+		ids := liveIDs[ev.UID]
 		switch {
-		case h.Failed:
-		case h.Deleted:
-			liveIDs[h.UID] = slices.DeleteFunc(ids, func(id string) bool { return id == h.ID })
+		case ev.Failed:
+		case ev.Deleted:
+			liveIDs[ev.UID] = slices.DeleteFunc(ids, func(id string) bool { return id == ev.ID })
 		default:
 			if len(ids) > 0 {
-				v.Duplicates++
-				v.Violations = append(v.Violations, fmt.Sprintf("duplicate: UID %s: %s was created while %v existed", h.UID, h.ID, ids))
+				res.Violations.Addf(&res.Duplicates, "duplicate: UID %s: %s was created while %v existed", ev.UID, ev.ID, ids)
 			}
-			liveIDs[h.UID] = append(ids, h.ID)
+			liveIDs[ev.UID] = append(ids, ev.ID)
 		}
 	}
 }
 
 // leaks counts instances other than the current instance of each expected proxy.
-func (v *result) leaks(e observations) {
+func (res *result) leaks(o observations) {
 	wanted := map[string]string{} // instance ID by UID
-	for _, w := range e.Expected {
-		if p, found := e.Proxies[w.Name]; found && w.Exists {
+	for _, exp := range o.Expected {
+		if p, found := o.Proxies[exp.Name]; found && exp.Exists {
 			wanted[p.Metadata.UID] = p.Status.ProviderID
 		}
 	}
-	for _, h := range e.Instances {
-		if id, exists := wanted[h.UID]; !exists || id != h.ID {
-			v.Leaks++
-			v.Violations = append(v.Violations, fmt.Sprintf("leak: %s with UID %s belongs to no proxy", h.ID, h.UID))
+	for _, rec := range o.Instances {
+		if id, exists := wanted[rec.UID]; !exists || id != rec.ID {
+			res.Violations.Addf(&res.Leaks, "leak: %s with UID %s belongs to no proxy", rec.ID, rec.UID)
 		}
 	}
 }
 
-// mismatch describes how a proxy differs from w, or returns "".
-func (e observations) mismatch(w expectation) string {
-	p, found := e.Proxies[w.Name]
+// mismatch describes how a proxy differs from exp, or returns "".
+func (o observations) mismatch(exp expectation) string {
+	p, found := o.Proxies[exp.Name]
 	switch {
-	case w.Pending != "":
-		return "was never accepted: " + w.Pending
-	case !w.Exists && found:
+	case exp.Pending != "":
+		return "was never accepted: " + exp.Pending
+	case !exp.Exists && found:
 		return fmt.Sprintf("was deleted but is %s (%v)", p.Status.Phase, p.Status.Conditions)
-	case !w.Exists:
+	case !exp.Exists:
 		return ""
 	case !found:
 		return "does not exist"
 	case p.Status.Phase != v1.PhaseRunning:
 		return fmt.Sprintf("is %s, not Running (%v)", p.Status.Phase, p.Status.Conditions)
-	case p.Status.Held != w.Held:
-		return fmt.Sprintf("held is %t, want %t", p.Status.Held, w.Held)
-	case p.Status.ProviderID == w.Replaced:
-		return fmt.Sprintf("instance %s was not replaced", w.Replaced)
+	case p.Status.Held != exp.Held:
+		return fmt.Sprintf("held is %t, want %t", p.Status.Held, exp.Held)
+	case p.Status.ProviderID == exp.Replaced:
+		return fmt.Sprintf("instance %s was not replaced", exp.Replaced)
 	default:
-		return e.specMismatch(w, p)
+		return o.specMismatch(exp, p)
 	}
 }
 
@@ -120,19 +118,21 @@ type specMark struct {
 }
 
 // specMismatch describes how a running proxy or its instance differs from the accepted spec.
-func (e observations) specMismatch(w expectation, p v1.Proxy) string {
-	i := slices.IndexFunc(e.Instances, func(h instanceRecord) bool { return h.ID == p.Status.ProviderID && !h.Failed })
+func (o observations) specMismatch(exp expectation, p v1.Proxy) string {
+	i := slices.IndexFunc(o.Instances, func(rec instanceRecord) bool {
+		return rec.ID == p.Status.ProviderID && !rec.Failed
+	})
 	if i < 0 {
 		return fmt.Sprintf("instance %q is missing from the backend", p.Status.ProviderID)
 	}
 	var have specMark
-	if err := json.Unmarshal([]byte(e.Instances[i].SpecMark), &have); err != nil {
-		return fmt.Sprintf("decoding the spec mark of %s: %v", e.Instances[i].ID, err)
+	if err := json.Unmarshal([]byte(o.Instances[i].SpecMark), &have); err != nil {
+		return fmt.Sprintf("decoding the spec mark of %s: %v", o.Instances[i].ID, err)
 	}
-	want := specMark{w.Spec.Placement, w.Spec.Port, v1.Digest(w.Spec.CloudInit.Bytes()), p.Status.SpecHash}
+	want := specMark{exp.Spec.Placement, exp.Spec.Port, v1.Digest(exp.Spec.CloudInit.Bytes()), p.Status.SpecHash}
 	switch {
-	case e.Instances[i].UID != p.Metadata.UID:
-		return fmt.Sprintf("instance %s has UID %s", e.Instances[i].ID, e.Instances[i].UID)
+	case o.Instances[i].UID != p.Metadata.UID:
+		return fmt.Sprintf("instance %s has UID %s", o.Instances[i].ID, o.Instances[i].UID)
 	case have != want:
 		return fmt.Sprintf("instance was created from %+v, want %+v", have, want)
 	case p.Status.ObservedGeneration != p.Metadata.Generation:

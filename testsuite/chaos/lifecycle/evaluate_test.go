@@ -1,4 +1,4 @@
-package main
+package lifecycle
 
 import (
 	"encoding/json"
@@ -37,87 +37,88 @@ func validObservations() observations {
 func TestEvaluate_CountsViolations(t *testing.T) {
 	t.Parallel()
 	failed := instanceRecord{ID: "zone-a/a-1", UID: testUID, Failed: true}
-	editProxy := func(e *observations, change func(*v1.Proxy)) {
-		p := e.Proxies["a"]
+	editProxy := func(o *observations, change func(*v1.Proxy)) {
+		p := o.Proxies["a"]
 		change(&p)
-		e.Proxies["a"] = p
+		o.Proxies["a"] = p
 	}
 	for name, c := range map[string]struct {
 		change                  func(*observations)
 		duplicates, leaks, lost int
 	}{
 		"no violations": {func(*observations) {}, 0, 0, 0},
-		"non-idempotent create": {func(e *observations) {
-			e.Log = append(e.Log, event{testInstance("zone-a/a-3", testUID), false})
-			e.Instances = append(e.Instances, testInstance("zone-a/a-3", testUID))
+		"non-idempotent create": {func(o *observations) {
+			o.Log = append(o.Log, event{testInstance("zone-a/a-3", testUID), false})
+			o.Instances = append(o.Instances, testInstance("zone-a/a-3", testUID))
 		}, 1, 1, 0},
-		"create before the previous delete finished": {func(e *observations) {
-			e.Log[1], e.Log[2] = e.Log[2], e.Log[1]
+		"create before the previous delete finished": {func(o *observations) {
+			o.Log[1], o.Log[2] = o.Log[2], o.Log[1]
 		}, 1, 0, 0},
-		"concurrent instances of different proxies": {func(e *observations) {
-			e.Log = append(e.Log, event{testInstance("zone-a/b-1", "uid-b"), false}, event{testInstance("zone-a/b-1", "uid-b"), true})
+		"concurrent instances of different proxies": {func(o *observations) {
+			other := testInstance("zone-a/b-1", "uid-b")
+			o.Log = append(o.Log, event{other, false}, event{other, true})
 		}, 0, 0, 0},
-		"failed create is not a duplicate": {func(e *observations) {
-			e.Log = append([]event{{failed, false}}, e.Log...)
+		"failed create is not a duplicate": {func(o *observations) {
+			o.Log = append([]event{{failed, false}}, o.Log...)
 		}, 0, 0, 0},
-		"remains of a failed create": {func(e *observations) {
-			e.Instances = append(e.Instances, failed)
+		"remains of a failed create": {func(o *observations) {
+			o.Instances = append(o.Instances, failed)
 		}, 0, 1, 0},
-		"delete never reached the backend": {func(e *observations) {
-			e.Expected[0].Exists = false
-			delete(e.Proxies, "a")
+		"delete never reached the backend": {func(o *observations) {
+			o.Expected[0].Exists = false
+			delete(o.Proxies, "a")
 		}, 0, 1, 0},
-		"unowned instance": {func(e *observations) {
-			e.Instances = append(e.Instances, testInstance("zone-a/b-1", "uid-b"))
+		"unowned instance": {func(o *observations) {
+			o.Instances = append(o.Instances, testInstance("zone-a/b-1", "uid-b"))
 		}, 0, 1, 0},
-		"successful delete": {func(e *observations) {
-			e.Expected[0].Exists, e.Instances = false, nil
-			delete(e.Proxies, "a")
+		"successful delete": {func(o *observations) {
+			o.Expected[0].Exists, o.Instances = false, nil
+			delete(o.Proxies, "a")
 		}, 0, 0, 0},
-		"ignored delete": {func(e *observations) { e.Expected[0].Exists = false }, 0, 1, 1},
-		"missing proxy": {func(e *observations) {
-			delete(e.Proxies, "a")
-			e.Instances = nil
+		"ignored delete": {func(o *observations) { o.Expected[0].Exists = false }, 0, 1, 1},
+		"missing proxy": {func(o *observations) {
+			delete(o.Proxies, "a")
+			o.Instances = nil
 		}, 0, 0, 1},
-		"missing instance": {func(e *observations) { e.Instances = nil }, 0, 0, 1},
-		"ignored apply": {func(e *observations) {
-			e.Expected[0].Spec.Port++
+		"missing instance": {func(o *observations) { o.Instances = nil }, 0, 0, 1},
+		"ignored apply": {func(o *observations) {
+			o.Expected[0].Spec.Port++
 		}, 0, 0, 1},
-		"wrong cloud-init": {func(e *observations) {
-			e.Expected[0].Spec.CloudInit.Inline = "two"
+		"wrong cloud-init": {func(o *observations) {
+			o.Expected[0].Spec.CloudInit.Inline = "two"
 		}, 0, 0, 1},
-		"wrong zone": {func(e *observations) {
-			e.Expected[0].Spec.Placement.Zone = zones[1]
+		"wrong zone": {func(o *observations) {
+			o.Expected[0].Spec.Placement.Zone = zones[1]
 		}, 0, 0, 1},
-		"wrong spec hash": {func(e *observations) {
-			editProxy(e, func(p *v1.Proxy) { p.Status.SpecHash = "v1:other" })
+		"wrong spec hash": {func(o *observations) {
+			editProxy(o, func(p *v1.Proxy) { p.Status.SpecHash = "v1:other" })
 		}, 0, 0, 1},
-		"unobserved generation": {func(e *observations) {
-			editProxy(e, func(p *v1.Proxy) { p.Metadata.Generation++ })
+		"unobserved generation": {func(o *observations) {
+			editProxy(o, func(p *v1.Proxy) { p.Metadata.Generation++ })
 		}, 0, 0, 1},
-		"ignored hold": {func(e *observations) { e.Expected[0].Held = true }, 0, 0, 1},
-		"ignored resume": {func(e *observations) {
-			editProxy(e, func(p *v1.Proxy) { p.Status.Held = true })
+		"ignored hold": {func(o *observations) { o.Expected[0].Held = true }, 0, 0, 1},
+		"ignored resume": {func(o *observations) {
+			editProxy(o, func(p *v1.Proxy) { p.Status.Held = true })
 		}, 0, 0, 1},
-		"ignored replace": {func(e *observations) {
-			e.Expected[0].Replaced = "zone-a/a-2"
+		"ignored replace": {func(o *observations) {
+			o.Expected[0].Replaced = "zone-a/a-2"
 		}, 0, 0, 1},
-		"successful replace": {func(e *observations) { e.Expected[0].Replaced = "zone-b/a-1" }, 0, 0, 0},
-		"not running": {func(e *observations) {
-			editProxy(e, func(p *v1.Proxy) { p.Status.Phase = v1.PhaseBlocked })
+		"successful replace": {func(o *observations) { o.Expected[0].Replaced = "zone-b/a-1" }, 0, 0, 0},
+		"not running": {func(o *observations) {
+			editProxy(o, func(p *v1.Proxy) { p.Status.Phase = v1.PhaseBlocked })
 		}, 0, 0, 1},
-		"operation never accepted": {func(e *observations) {
-			e.Expected[0].Pending = "hold"
+		"operation never accepted": {func(o *observations) {
+			o.Expected[0].Pending = "hold"
 		}, 0, 0, 1},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			e := validObservations()
-			c.change(&e)
-			v := evaluate(e)
-			require.Equal(t, []int{c.duplicates, c.leaks, c.lost}, []int{v.Duplicates, v.Leaks, v.Lost}, v.Violations)
-			require.Len(t, v.Violations, c.duplicates+c.leaks+c.lost, "one message per violation")
-			require.Equal(t, c.duplicates+c.leaks+c.lost == 0, v.passed())
+			o := validObservations()
+			c.change(&o)
+			res := evaluate(o)
+			require.Equal(t, []int{c.duplicates, c.leaks, c.lost}, []int{res.Duplicates, res.Leaks, res.Lost}, res.Violations)
+			require.Len(t, res.Violations, c.duplicates+c.leaks+c.lost, "one message per violation")
+			require.Equal(t, c.duplicates+c.leaks+c.lost == 0, res.passed())
 		})
 	}
 }

@@ -1,4 +1,4 @@
-package main
+package lifecycle
 
 import (
 	"context"
@@ -97,21 +97,21 @@ func newInjector(b *backend, random *rand.Rand) *injector {
 }
 
 // heal stops fault injection.
-func (f *injector) heal() {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	f.healed = true
+func (inj *injector) heal() {
+	inj.mu.Lock()
+	defer inj.mu.Unlock()
+	inj.healed = true
 }
 
 // missing returns the faults that have not been injected yet.
-func (f *injector) missing() (names []string) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (inj *injector) missing() (names []string) {
+	inj.mu.Lock()
+	defer inj.mu.Unlock()
 	for op, all := range faultTable() {
-		for _, t := range all {
+		for _, f := range all {
 			// List calls are too rare to require all of their faults.
-			if op != providers.OpList && f.counts[op+" "+t.name] == 0 {
-				names = append(names, op+" "+t.name)
+			if op != providers.OpList && inj.counts[op+" "+f.name] == 0 {
+				names = append(names, op+" "+f.name)
 			}
 		}
 	}
@@ -120,49 +120,49 @@ func (f *injector) missing() (names []string) {
 }
 
 // String lists how often each fault was injected.
-func (f *injector) String() string {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	parts := make([]string, 0, len(f.counts))
-	for _, name := range slices.Sorted(maps.Keys(f.counts)) {
-		parts = append(parts, fmt.Sprintf("%s %d", name, f.counts[name]))
+func (inj *injector) String() string {
+	inj.mu.Lock()
+	defer inj.mu.Unlock()
+	parts := make([]string, 0, len(inj.counts))
+	for _, name := range slices.Sorted(maps.Keys(inj.counts)) {
+		parts = append(parts, fmt.Sprintf("%s %d", name, inj.counts[name]))
 	}
 	return strings.Join(parts, ", ")
 }
 
 // draw picks the fault for a call. The zero fault has no effect.
-func (f *injector) draw(op, id string) fault {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	n := f.random.IntN(1000)
-	f.calls[op]++
-	if f.healed {
+func (inj *injector) draw(op, id string) fault {
+	inj.mu.Lock()
+	defer inj.mu.Unlock()
+	n := inj.random.IntN(1000)
+	inj.calls[op]++
+	if inj.healed {
 		return fault{}
 	}
-	for i, t := range faultTable()[op] {
-		n -= t.perMille
-		if n >= 0 && !f.overdue(op, i, t) || !f.allowed(t, id) {
+	for i, f := range faultTable()[op] {
+		n -= f.perMille
+		if n >= 0 && !inj.overdue(op, i, f) || !inj.allowed(f, id) {
 			continue
 		}
-		f.counts[op+" "+t.name]++
-		return t
+		inj.counts[op+" "+f.name]++
+		return f
 	}
 	return fault{}
 }
 
 // overdue reports whether an operation's i-th fault must be forced. Forcing gives full coverage
 // on a slow machine, which makes fewer calls.
-func (f *injector) overdue(op string, i int, t fault) bool {
-	return f.counts[op+" "+t.name] == 0 && f.calls[op] >= forceAfterCalls*(i+1)
+func (inj *injector) overdue(op string, i int, f fault) bool {
+	return inj.counts[op+" "+f.name] == 0 && inj.calls[op] >= forceAfterCalls*(i+1)
 }
 
-// allowed reports whether t may be injected for an instance ID or UID.
-func (f *injector) allowed(t fault, id string) bool {
-	switch t.name {
+// allowed reports whether f may be injected for an instance ID or UID.
+func (inj *injector) allowed(f fault, id string) bool {
+	switch f.name {
 	case falseNotFound:
-		return f.allowFalseNotFound(id)
+		return inj.allowFalseNotFound(id)
 	case lateFailure:
-		return markOnce(f.failed, id)
+		return markOnce(inj.failed, id)
 	default:
 		return true
 	}
@@ -170,16 +170,16 @@ func (f *injector) allowed(t fault, id string) bool {
 
 // allowFalseNotFound allows one false NotFound per instance. It allows none after a delete was
 // accepted, because the workflow then expects NotFound and trusts it.
-func (f *injector) allowFalseNotFound(id string) bool {
-	return f.isLive(id) && markOnce(f.falselyMissing, id)
+func (inj *injector) allowFalseNotFound(id string) bool {
+	return inj.isLive(id) && markOnce(inj.falselyMissing, id)
 }
 
 // randomClass picks an error class for a failed create.
-func (f *injector) randomClass() providers.Class {
-	f.mu.Lock()
-	defer f.mu.Unlock()
+func (inj *injector) randomClass() providers.Class {
+	inj.mu.Lock()
+	defer inj.mu.Unlock()
 	classes := []providers.Class{providers.ErrTransient, providers.ErrQuotaExceeded, providers.ErrPermanent}
-	return classes[f.random.IntN(len(classes))]
+	return classes[inj.random.IntN(len(classes))]
 }
 
 func markOnce(seen map[string]bool, id string) bool {
@@ -189,51 +189,51 @@ func markOnce(seen map[string]bool, id string) bool {
 }
 
 // Create calls the backend with fault injection.
-func (f *injector) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
-	t := f.draw(providers.OpCreate, req.UID)
-	if t.name == lateFailure {
-		f.failNext(req.Placement.Zone, f.randomClass())
+func (inj *injector) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
+	f := inj.draw(providers.OpCreate, req.UID)
+	if f.name == lateFailure {
+		inj.failNext(req.Placement.Zone, inj.randomClass())
 	}
-	return callWithFault(ctx, t, providers.OpCreate, func(ctx context.Context) (string, error) {
-		return f.backend.Create(ctx, req)
+	return callWithFault(ctx, f, providers.OpCreate, func(ctx context.Context) (string, error) {
+		return inj.backend.Create(ctx, req)
 	})
 }
 
 // Get calls the backend with fault injection.
-func (f *injector) Get(ctx context.Context, id string) (*providers.Instance, error) {
-	t := f.draw(providers.OpGet, id)
-	return callWithFault(ctx, t, providers.OpGet, func(ctx context.Context) (*providers.Instance, error) {
-		return f.backend.Get(ctx, id)
+func (inj *injector) Get(ctx context.Context, id string) (*providers.Instance, error) {
+	f := inj.draw(providers.OpGet, id)
+	return callWithFault(ctx, f, providers.OpGet, func(ctx context.Context) (*providers.Instance, error) {
+		return inj.backend.Get(ctx, id)
 	})
 }
 
 // Delete calls the backend with fault injection.
-func (f *injector) Delete(ctx context.Context, id string) error {
-	t := f.draw(providers.OpDelete, id)
-	_, err := callWithFault(ctx, t, providers.OpDelete, func(ctx context.Context) (any, error) {
-		return nil, f.backend.Delete(ctx, id)
+func (inj *injector) Delete(ctx context.Context, id string) error {
+	f := inj.draw(providers.OpDelete, id)
+	_, err := callWithFault(ctx, f, providers.OpDelete, func(ctx context.Context) (any, error) {
+		return nil, inj.backend.Delete(ctx, id)
 	})
 	return err
 }
 
 // Inventory calls the backend with fault injection.
-func (f *injector) Inventory(ctx context.Context) (providers.Inventory, error) {
-	return callWithFault(ctx, f.draw(providers.OpList, ""), providers.OpList, f.backend.Inventory)
+func (inj *injector) Inventory(ctx context.Context) (providers.Inventory, error) {
+	return callWithFault(ctx, inj.draw(providers.OpList, ""), providers.OpList, inj.backend.Inventory)
 }
 
 // callWithFault runs do between the fault's hooks. A delayed call is not cancelled with ctx.
 func callWithFault[T any](
-	ctx context.Context, t fault, op string, do func(context.Context) (T, error),
+	ctx context.Context, f fault, op string, do func(context.Context) (T, error),
 ) (out T, err error) {
 	var zero T
-	if t.before != nil {
-		if err := t.before(ctx); err != nil {
+	if f.before != nil {
+		if err := f.before(ctx); err != nil {
 			return zero, providerError(op, err)
 		}
 		ctx = context.WithoutCancel(ctx)
 	}
-	if out, err = do(ctx); err == nil && t.after != nil {
-		return zero, providerError(op, t.after(ctx))
+	if out, err = do(ctx); err == nil && f.after != nil {
+		return zero, providerError(op, f.after(ctx))
 	}
 	return out, err
 }

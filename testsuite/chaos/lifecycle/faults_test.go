@@ -1,4 +1,4 @@
-package main
+package lifecycle
 
 import (
 	"context"
@@ -57,11 +57,11 @@ func TestInjector_CoversAllFaultsUntilHealed(t *testing.T) {
 	}
 }
 
-func TestCallWithFault_LostResponseReachesBackend(t *testing.T) {
-	t.Parallel()
+func TestCallWithFault_LostResponseReachesBackend(f *testing.T) {
+	f.Parallel()
 	for _, fault := range faultTable()[providers.OpCreate] {
 		b := newBackend()
-		ctx, cancel := context.WithCancel(t.Context())
+		ctx, cancel := context.WithCancel(f.Context())
 		if fault.name == "slow" {
 			fault.before = func(context.Context) error { return nil }
 		}
@@ -77,10 +77,10 @@ func TestCallWithFault_LostResponseReachesBackend(t *testing.T) {
 		})
 		instances, _ := b.snapshot()
 		acted := fault.before == nil || fault.name == "slow"
-		require.Equal(t, acted, len(instances) == 1, fault.name)
+		require.Equal(f, acted, len(instances) == 1, fault.name)
 		if fault.name != "slow" && fault.name != lateFailure {
-			require.Error(t, err, fault.name)
-			require.Equal(t, "create", providersOp(t, err), fault.name)
+			require.Error(f, err, fault.name)
+			require.Equal(f, "create", providersOp(f, err), fault.name)
 		}
 		cancel()
 	}

@@ -1,10 +1,9 @@
-package main
+package lifecycle
 
 import (
 	"bytes"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -13,19 +12,19 @@ import (
 )
 
 // printReport returns the last output line and the outcome of a run with full fault coverage.
-func printReport(t *testing.T, v result) (last string, passed bool) {
+func printReport(t *testing.T, res result) (last string, passed bool) {
 	t.Helper()
 	var out bytes.Buffer
-	w := &suite{settings: settings{Seed: 7, Operations: defaultOperations}, out: &out, backend: testInjector(t)}
-	id := create(t, w.backend.backend, zones[0], 1)
+	s := &suite{settings: settings{Seed: 7, Operations: defaultOperations}, backend: testInjector(t)}
+	id := create(t, s.backend.backend, zones[0], 1)
 	for op := range faultTable() {
 		for range forceAfterCalls * len(faultTable()[op]) {
-			w.backend.draw(op, id)
+			s.backend.draw(op, id)
 		}
 	}
-	w.kills.Store(minKills)
-	w.accepted.Store(minAccepted)
-	passed = w.conclude(v, time.Minute)
+	s.kills.Store(minKills)
+	s.accepted.Store(minAccepted)
+	passed = s.report(res).Print(&out)
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	return lines[len(lines)-1], passed
 }

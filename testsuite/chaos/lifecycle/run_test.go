@@ -1,4 +1,4 @@
-package main
+package lifecycle
 
 import (
 	"math/rand/v2"
@@ -69,11 +69,11 @@ func TestParseSettings(t *testing.T) {
 func TestSimulator_BootsDisruptsAndDeletes(t *testing.T) {
 	t.Parallel()
 	b := newBackend()
-	w := &simulator{backend: b, random: rand.New(rand.NewPCG(1, 1)), disrupted: map[string]bool{}}
+	s := &simulator{backend: b, random: rand.New(rand.NewPCG(1, 1)), disrupted: map[string]bool{}}
 	id := create(t, b, zones[0], 1)
 	step := func(n int, faulty bool) {
 		for range n {
-			w.step(faulty)
+			s.step(faulty)
 		}
 	}
 	step(200, false)
@@ -98,14 +98,14 @@ func TestSimulator_BootsDisruptsAndDeletes(t *testing.T) {
 
 func TestCoverageGaps(t *testing.T) {
 	t.Parallel()
-	w := &suite{settings: settings{Operations: defaultOperations}, backend: testInjector(t)}
-	w.kills.Store(minKills - 1)
-	w.accepted.Store(minAccepted - 1)
-	require.Len(t, w.coverageGaps(), 2+len(w.backend.missing()))
-	w.kills.Store(minKills)
-	w.accepted.Store(minAccepted)
-	require.Len(t, w.coverageGaps(), len(w.backend.missing()))
-	require.NotEmpty(t, w.backend.missing())
+	s := &suite{settings: settings{Operations: defaultOperations}, backend: testInjector(t)}
+	s.kills.Store(minKills - 1)
+	s.accepted.Store(minAccepted - 1)
+	require.Len(t, s.coverageGaps(), 2+len(s.backend.missing()))
+	s.kills.Store(minKills)
+	s.accepted.Store(minAccepted)
+	require.Len(t, s.coverageGaps(), len(s.backend.missing()))
+	require.NotEmpty(t, s.backend.missing())
 }
 
 func TestOutage_EndsWithinFaultPhase(t *testing.T) {
@@ -115,12 +115,12 @@ func TestOutage_EndsWithinFaultPhase(t *testing.T) {
 
 func TestFaultPhaseDone_WaitsForCoverage(t *testing.T) {
 	t.Parallel()
-	w := &suite{settings: settings{Operations: defaultOperations}, backend: testInjector(t)}
-	w.accepted.Store(minAccepted)
-	w.kills.Store(minKills)
-	require.False(t, w.faultPhaseDone(minFaultPhase), "some faults have not been injected yet")
-	for _, name := range w.backend.missing() {
-		w.backend.counts[name]++
+	s := &suite{settings: settings{Operations: defaultOperations}, backend: testInjector(t)}
+	s.accepted.Store(minAccepted)
+	s.kills.Store(minKills)
+	require.False(t, s.faultPhaseDone(minFaultPhase), "some faults have not been injected yet")
+	for _, name := range s.backend.missing() {
+		s.backend.counts[name]++
 	}
 	for name, c := range map[string]struct {
 		elapsed  time.Duration
@@ -134,9 +134,9 @@ func TestFaultPhaseDone_WaitsForCoverage(t *testing.T) {
 		"too few kills":           {minFaultPhase, minAccepted, minKills - 1, false},
 		"maximum duration":        {maxFaultPhase, 0, 0, true},
 	} {
-		w.accepted.Store(c.accepted)
-		w.kills.Store(c.kills)
-		require.Equal(t, c.want, w.faultPhaseDone(c.elapsed), name)
+		s.accepted.Store(c.accepted)
+		s.kills.Store(c.kills)
+		require.Equal(t, c.want, s.faultPhaseDone(c.elapsed), name)
 	}
 }
 

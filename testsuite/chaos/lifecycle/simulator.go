@@ -1,4 +1,4 @@
-package main
+package lifecycle
 
 import (
 	"context"
@@ -26,7 +26,7 @@ type simulator struct {
 }
 
 // run steps the backend until ctx is done. Disruptions stop when faultsDone is closed.
-func (w *simulator) run(ctx context.Context, faultsDone <-chan struct{}) {
+func (s *simulator) run(ctx context.Context, faultsDone <-chan struct{}) {
 	tick := time.NewTicker(stepInterval)
 	defer tick.Stop()
 	for faulty := true; ; {
@@ -36,36 +36,36 @@ func (w *simulator) run(ctx context.Context, faultsDone <-chan struct{}) {
 		case <-faultsDone:
 			faulty, faultsDone = false, nil
 		case <-tick.C:
-			w.step(faulty)
+			s.step(faulty)
 		}
 	}
 }
 
-func (w *simulator) step(faulty bool) {
-	defer w.beginChange()()
+func (s *simulator) step(faulty bool) {
+	defer s.beginChange()()
 	for _, name := range zones {
-		zone := w.zones[name]
+		zone := s.zones[name]
 		for _, inst := range zone.Instances() {
-			w.stepInstance(zone, inst, faulty)
+			s.stepInstance(zone, inst, faulty)
 		}
-		if w.chance(deleteRate) {
+		if s.chance(deleteRate) {
 			zone.FinishDeletes()
 		}
 	}
 }
 
-func (w *simulator) stepInstance(zone *fake.Provider, inst providers.Instance, faulty bool) {
+func (s *simulator) stepInstance(zone *fake.Provider, inst providers.Instance, faulty bool) {
 	switch {
-	case inst.State == providers.StateProvisioning && w.chance(bootRate):
+	case inst.State == providers.StateProvisioning && s.chance(bootRate):
 		zone.Finish(inst.ID)
-	case !faulty || inst.State != providers.StateRunning || w.disrupted[inst.UID]:
-	case w.chance(vanishRate):
-		w.disrupted[inst.UID] = true
+	case !faulty || inst.State != providers.StateRunning || s.disrupted[inst.UID]:
+	case s.chance(vanishRate):
+		s.disrupted[inst.UID] = true
 		zone.Lose(inst.ID)
-	case w.chance(stopRate):
-		w.disrupted[inst.UID] = true
+	case s.chance(stopRate):
+		s.disrupted[inst.UID] = true
 		zone.SetState(inst.ID, providers.StateTerminated)
 	}
 }
 
-func (w *simulator) chance(perMille int) bool { return w.random.IntN(1000) < perMille }
+func (s *simulator) chance(perMille int) bool { return s.random.IntN(1000) < perMille }

@@ -1,4 +1,4 @@
-package main
+package lifecycle
 
 import (
 	"bufio"
@@ -95,7 +95,7 @@ func (s *supervisor) start() (*process, error) {
 		return nil, err
 	}
 	defer func() { _ = log.Close() }()
-	p := &process{cmd: exec.Command(self, s.args...), exited: make(chan struct{})} //nolint:noctx,gosec // ended by end
+	p := &process{cmd: exec.Command(self, s.args...), exited: make(chan struct{})} //nolint:noctx,gosec // stopped by kill
 	p.cmd.Stderr = log
 	if _, err = p.cmd.StdinPipe(); err != nil {
 		return nil, err

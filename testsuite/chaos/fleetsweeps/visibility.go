@@ -1,0 +1,66 @@
+package fleetsweeps
+
+import (
+	"context"
+	"maps"
+	"sync/atomic"
+
+	"github.com/egressfleet/egressfleet/activities"
+	"github.com/egressfleet/egressfleet/worker/hands"
+)
+
+// The activities fall back to other code paths if these optional interfaces are missing.
+var (
+	_ activities.ExpectedLister = faultyDriftFleet{}
+	_ activities.ProxyLister    = faultyHealthFleet{}
+)
+
+// visibilityFaults makes Visibility lag or appear empty without returning an error.
+type visibilityFaults struct {
+	hidden    atomic.Pointer[map[string]bool] // UIDs that GC does not see
+	noOwners  atomic.Bool                     // GC sees no proxies
+	noRunning atomic.Bool                     // drift sweeps and health rounds see no proxies
+}
+
+// faultyOwners is the production adapter for GC, with Visibility faults.
+type faultyOwners struct {
+	hands.Owners
+	faults *visibilityFaults
+}
+
+func (f faultyOwners) LivingUIDs(ctx context.Context) (map[string]bool, error) {
+	if f.faults.noOwners.Load() {
+		return map[string]bool{}, nil
+	}
+	uids, err := f.Owners.LivingUIDs(ctx)
+	if hidden := f.faults.hidden.Load(); hidden != nil {
+		maps.DeleteFunc(uids, func(uid string, _ bool) bool { return (*hidden)[uid] })
+	}
+	return uids, err
+}
+
+// faultyDriftFleet is the production adapter for drift sweeps, with Visibility faults.
+type faultyDriftFleet struct {
+	hands.Watched
+	faults *visibilityFaults
+}
+
+func (f faultyDriftFleet) Expected(ctx context.Context, provider string) ([]activities.Expected, error) {
+	if f.faults.noRunning.Load() {
+		return nil, nil
+	}
+	return f.Watched.Expected(ctx, provider)
+}
+
+// faultyHealthFleet is the production adapter for health rounds, with Visibility faults.
+type faultyHealthFleet struct {
+	hands.Probed
+	faults *visibilityFaults
+}
+
+func (f faultyHealthFleet) Pages(ctx context.Context, size int) ([][]byte, error) {
+	if f.faults.noRunning.Load() {
+		return nil, nil
+	}
+	return f.Probed.Pages(ctx, size)
+}

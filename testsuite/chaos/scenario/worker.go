@@ -1,0 +1,69 @@
+package scenario
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"go.opentelemetry.io/otel/trace/noop"
+	"go.temporal.io/sdk/client"
+	"go.temporal.io/sdk/worker"
+
+	"github.com/egressfleet/egressfleet/activities"
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/decorators"
+	"github.com/egressfleet/egressfleet/workflows"
+	"github.com/egressfleet/egressfleet/workflows/proxy"
+)
+
+// Worker describes a worker with the production workflows and one provider.
+type Worker struct {
+	ProviderName string
+	Provider     providers.Provider // Start adds the production decorators
+	Timing       proxy.Timing
+	Options      worker.Options
+	// Logger receives the provider's log. Nil discards it, since injected faults are expected.
+	Logger *slog.Logger
+	// ExtraActivities optionally returns activities to register besides the instance activities.
+	ExtraActivities func(*activities.Instances) []any
+}
+
+// Start runs the worker in this process until stop is called.
+func (w Worker) Start(ctx context.Context, temporal client.Client) (stop func(), err error) {
+	tracer, metrics := noop.NewTracerProvider().Tracer(""), decorators.NewMetrics(prometheus.NewRegistry())
+	provider := decorators.Stack(w.Provider, w.ProviderName, tracer, metrics)
+	instances := &activities.Instances{
+		Lookup: func(name string) (providers.Provider, func(), bool) {
+			return provider, func() {}, name == w.ProviderName
+		},
+		Installation: Installation,
+	}
+	var extra []any
+	if w.ExtraActivities != nil {
+		extra = w.ExtraActivities(instances)
+	}
+	logger := cmp.Or(w.Logger, slog.New(slog.DiscardHandler))
+	w.Options.BackgroundActivityContext = providers.WithLogger(context.WithoutCancel(ctx), logger)
+	sdkWorker := worker.New(temporal, proxy.TaskQueue, w.Options)
+	workflows.Register(sdkWorker, w.Timing)
+	activities.Register(sdkWorker, instances, extra...)
+	return sdkWorker.Stop, sdkWorker.Start()
+}
+
+// FastTiming returns the production timing with waits shortened to seconds. The workflow's
+// constants, such as the pause before it trusts a NotFound, are unaffected.
+func FastTiming(steadyPoll time.Duration) proxy.Timing {
+	t := proxy.DefaultTiming().WithSteadyPoll(steadyPoll)
+	t.Busy = proxy.Pace{Poll: time.Second, Max: time.Second, Lease: 10 * time.Second}
+	t.Retry = proxy.Pace{Poll: time.Second, Max: 4 * time.Second, Lease: time.Minute}
+	t.Quota = proxy.Pace{Poll: 3 * time.Second, Max: 3 * time.Second, Lease: time.Minute}
+	t.Probe = proxy.Pace{Poll: 5 * time.Second, Max: 5 * time.Second, Lease: time.Minute}
+	t.Remake = proxy.Pace{Poll: 5 * time.Second, Max: 5 * time.Second}
+	t.Create = activities.Limits{Attempt: 5 * time.Second, Total: 40 * time.Second}
+	t.Call = activities.Limits{Attempt: 5 * time.Second, Total: 30 * time.Second}
+	t.Look = activities.Limits{Attempt: 5 * time.Second, Total: 5 * time.Second}
+	t.Outlast = 2 * time.Second
+	return t
+}
