@@ -56,7 +56,7 @@ func TestSelectParts_MatchesNameOrPrefix(t *testing.T) {
 		})
 	}
 	_, err := selectParts(all, []string{"soak"})
-	require.EqualError(t, err, `"soak" is not a part; there are probes, probes-hanging, sweep, probesome`)
+	require.EqualError(t, err, `unknown part "soak"; use one of probes, probes-hanging, sweep, probesome`)
 }
 
 func TestParseArgs(t *testing.T) {

@@ -18,10 +18,10 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/cost"
 	"github.com/egressfleet/egressfleet/testsuite/bench/create"
 	"github.com/egressfleet/egressfleet/testsuite/bench/discovery"
-	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/latency"
 	"github.com/egressfleet/egressfleet/testsuite/bench/memory"
 	"github.com/egressfleet/egressfleet/testsuite/bench/probes"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/soak"
 	"github.com/egressfleet/egressfleet/testsuite/bench/startup"
 	"github.com/egressfleet/egressfleet/testsuite/bench/sweep"
@@ -72,20 +72,20 @@ func run(ctx context.Context, out io.Writer, args []string) (bool, error) {
 	return broken == 0, errors.Join(append(errs, err)...)
 }
 
-func measure(ctx context.Context, p runner.Part, c runner.Options, dir string) ([]runner.Result, error) {
+func measure(ctx context.Context, p runner.Part, opts runner.Options, dir string) ([]runner.Result, error) {
 	stop, err := startProfile(dir, p.Name)
 	if err != nil {
 		return nil, err
 	}
-	results, err := runner.Measure(ctx, p, c)
+	results, err := runner.Measure(ctx, p, opts)
 	return results, errors.Join(err, stop())
 }
 
 // parseArgs parses the command line. dir is the profile directory, or "".
-func parseArgs(args []string) (c runner.Options, dir string, names []string, err error) {
-	c.Progress = os.Stderr
+func parseArgs(args []string) (opts runner.Options, dir string, names []string, err error) {
+	opts.Progress = os.Stderr
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
-	flags.IntVar(&c.Runs, "runs", 0, "runs per size (default: set by each part)")
+	flags.IntVar(&opts.Runs, "runs", 0, "runs per size (default: set by each part)")
 	flags.StringVar(&dir, "profile", "", "directory for CPU and memory profiles")
 	const usage = "comma-separated sizes, such as 10,100,1000; most limits apply to one size only"
 	flags.Func("sizes", usage, func(text string) error {
@@ -94,14 +94,14 @@ func parseArgs(args []string) (c runner.Options, dir string, names []string, err
 			if err != nil || size < 1 {
 				return fmt.Errorf("invalid size %q; use a positive integer", field)
 			}
-			c.Sizes = append(c.Sizes, size)
+			opts.Sizes = append(opts.Sizes, size)
 		}
 		return nil
 	})
 	if err := flags.Parse(args); err != nil {
-		return c, dir, nil, err
+		return opts, dir, nil, err
 	}
-	return c, dir, flags.Args(), nil
+	return opts, dir, flags.Args(), nil
 }
 
 // selectParts returns the parts that match names in their original order, or all if names is

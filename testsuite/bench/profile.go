@@ -14,10 +14,10 @@ func startProfile(dir, name string) (stop func() error, err error) {
 	if dir == "" {
 		return func() error { return nil }, nil
 	}
-	if err := os.MkdirAll(dir, 0o750); err != nil { //nolint:gosec // where the caller says
+	if err := os.MkdirAll(dir, 0o750); err != nil { //nolint:gosec // a path chosen by the user
 		return nil, err
 	}
-	cpu, err := os.Create(filepath.Join(dir, name+".cpu")) //nolint:gosec // as above
+	cpu, err := os.Create(filepath.Join(dir, name+".cpu")) //nolint:gosec // a path chosen by the user
 	if err != nil {
 		return nil, err
 	}
@@ -32,7 +32,7 @@ func startProfile(dir, name string) (stop func() error, err error) {
 
 // writeAllocProfile writes all allocations since the process started.
 func writeAllocProfile(path string) error {
-	file, err := os.Create(path) //nolint:gosec // as above
+	file, err := os.Create(path) //nolint:gosec // a path chosen by the user
 	if err != nil {
 		return err
 	}

@@ -14,8 +14,8 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
@@ -89,55 +89,55 @@ type fixture struct {
 }
 
 func open(ctx context.Context, size int) (runner.Fixture, error) {
-	s, err := newFixture(ctx, size)
+	fx, err := newFixture(ctx, size)
 	if err != nil {
 		return runner.Fixture{}, err
 	}
-	return runner.Fixture{Run: s.run, Close: s.close}, nil
+	return runner.Fixture{Run: fx.run, Close: fx.close}, nil
 }
 
 // newFixture returns once all proxies are running and healthy.
-func newFixture(ctx context.Context, size int) (s *fixture, err error) {
-	s = &fixture{
+func newFixture(ctx context.Context, size int) (fx *fixture, err error) {
+	fx = &fixture{
 		size: size, stop: func() {},
 		backend: fake.New(stubfleet.Provider, fake.WithInstallation(livefleet.Installation)),
 	}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, s.close())
+			err = errors.Join(err, fx.close())
 		}
 	}()
-	if s.network, err = newNetwork(ctx); err != nil {
-		return s, err
+	if fx.network, err = newNetwork(ctx); err != nil {
+		return fx, err
 	}
 	port, err := ports.Take()
 	if err != nil {
-		return s, err
+		return fx, err
 	}
-	if s.Fleet, err = livefleet.StartServer(ctx, "--metrics-port", strconv.Itoa(port)); err != nil {
-		return s, err
+	if fx.Fleet, err = livefleet.StartServer(ctx, "--metrics-port", strconv.Itoa(port)); err != nil {
+		return fx, err
 	}
-	s.meter = &meter{temporal: s.Temporal, port: port, closedRuns: map[string]counts{}}
-	if err := s.restartWorker(ctx, proxy.DefaultTiming()); err != nil {
-		return s, err
+	fx.meter = &meter{temporal: fx.Temporal, port: port, closedRuns: map[string]counts{}}
+	if err := fx.restartWorker(ctx, proxy.DefaultTiming()); err != nil {
+		return fx, err
 	}
-	if err := s.put(ctx); err != nil {
-		return s, err
+	if err := fx.put(ctx); err != nil {
+		return fx, err
 	}
-	if err := s.Await(ctx, size, v1.PhaseRunning); err != nil {
-		return s, err
+	if err := fx.Await(ctx, size, v1.PhaseRunning); err != nil {
+		return fx, err
 	}
-	return s, s.probe(ctx)
+	return fx, fx.probe(ctx)
 }
 
 // put creates the proxies, retrying timeouts. The FirstHealthy deadline is a day, because its
 // expiry causes an extra poll that is not part of the steady state.
-func (s *fixture) put(ctx context.Context) error {
+func (fx *fixture) put(ctx context.Context) error {
 	spec := v1.ProxySpec{
 		Provider: stubfleet.Provider, Port: proxyPort, Deadlines: v1.Deadlines{FirstHealthy: v1.Duration(day.String())},
 	}
 	return waitFor(ctx, func(ctx context.Context) (bool, error) {
-		err := s.Put(ctx, 0, s.size, spec)
+		err := fx.Put(ctx, 0, fx.size, spec)
 		if errors.Is(err, fleet.ErrUnavailable) {
 			return false, nil
 		}
@@ -148,71 +148,71 @@ func (s *fixture) put(ctx context.Context) error {
 const proxyPort = 3128 // never dialled; network redirects every connection
 
 // restartWorker replaces the worker with one that uses t.
-func (s *fixture) restartWorker(ctx context.Context, t proxy.Timing) (err error) {
-	s.stop()
-	s.stop, err = livefleet.StartWorker(ctx, s.Temporal, livefleet.Options{
-		Backends: map[string]providers.Provider{stubfleet.Provider: s.backend}, Timing: t, Health: s.network.health(),
+func (fx *fixture) restartWorker(ctx context.Context, t proxy.Timing) (err error) {
+	fx.stop()
+	fx.stop, err = livefleet.StartWorker(ctx, fx.Temporal, livefleet.Options{
+		Backends: map[string]providers.Provider{stubfleet.Provider: fx.backend}, Timing: t, Health: fx.network.health(),
 	})
 	return err
 }
 
 // probe runs one health round, which every proxy has to pass.
-func (s *fixture) probe(ctx context.Context) error {
+func (fx *fixture) probe(ctx context.Context) error {
 	var r health.Result
-	if err := s.RunSweep(ctx, fleet.HealthRound(), health.Input{}, &r); err != nil {
+	if err := fx.RunSweep(ctx, fleet.HealthRound(), health.Input{}, &r); err != nil {
 		return err
 	}
-	if passed := r.Reasons[v1.ReasonHealthy]; passed != s.size {
-		return fmt.Errorf("%d of %d proxies passed a health round: %v", passed, s.size, r.Reasons)
+	if passed := r.Reasons[v1.ReasonHealthy]; passed != fx.size {
+		return fmt.Errorf("%d of %d proxies passed a health round: %v", passed, fx.size, r.Reasons)
 	}
 	return nil
 }
 
-func (s *fixture) close() error {
-	s.stop()
+func (fx *fixture) close() error {
+	fx.stop()
 	var errs []error
-	if s.Fleet != nil {
-		errs = append(errs, s.Close())
+	if fx.Fleet != nil {
+		errs = append(errs, fx.Close())
 	}
-	if s.network != nil {
-		errs = append(errs, s.network.farm.Close())
+	if fx.network != nil {
+		errs = append(errs, fx.network.farm.Close())
 	}
 	return errors.Join(errs...)
 }
 
 // run counts each cost source and the naive workflow in isolation.
-func (s *fixture) run(ctx context.Context, _ int) (runner.Samples, error) {
+func (fx *fixture) run(ctx context.Context, _ int) (runner.Samples, error) {
 	var measured []source
 	for _, schedule := range schedules() {
-		item, err := s.countSchedule(ctx, schedule)
+		item, err := fx.countSchedule(ctx, schedule)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", schedule.ID, err)
 		}
 		measured = append(measured, item)
 	}
 	// Count the baseline before the proxies start polling quickly and add to the counters.
-	naive, err := s.countNaive(ctx)
+	naive, err := fx.countNaive(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.restartWorker(ctx, timing(s.size)); err != nil { // applies to the runs started below
+	if err := fx.restartWorker(ctx, timing(fx.size)); err != nil { // applies to the runs started below
 		return nil, err
 	}
-	for _, count := range []func(context.Context) (source, error){s.countNewRun, s.countWatch} {
+	for _, count := range []func(context.Context) (source, error){fx.countNewRun, fx.countWatch} {
 		item, err := count(ctx)
 		if err != nil {
 			return nil, err
 		}
 		measured = append(measured, item)
 	}
-	return samplesOf(measured, s.size, naive)
+	return samplesOf(measured, fx.size, naive)
 }
 
 // countNaive returns the naive workflow's cost per proxy-day. The workflows are independent, so
 // maxNaive of them are enough.
-func (s *fixture) countNaive(ctx context.Context) (counts, error) {
-	workflows := min(s.size, maxNaive)
-	item, err := countNaive(ctx, s.Temporal, s.meter, workflows)
+func (fx *fixture) countNaive(ctx context.Context) (counts, error) {
+	workflows := min(fx.size, maxNaive)
+	item, err := countNaive(ctx, fx.Temporal, fx.meter, workflows)
 	if err != nil {
 		return counts{}, err
 	}
@@ -229,7 +229,8 @@ func samplesOf(measured []source, proxies int, baseline counts) (runner.Samples,
 			return nil, err
 		}
 		sum = sum.plus(c)
-		out["actions: "+item.name], out["events: "+item.name] = runner.Sample{Value: c.Actions}, runner.Sample{Value: c.Events}
+		out["actions: "+item.name] = runner.Sample{Value: c.Actions}
+		out["events: "+item.name] = runner.Sample{Value: c.Events}
 	}
 	out["actions"] = runner.Sample{Value: sum.Actions, Baseline: baseline.Actions}
 	out["events"] = runner.Sample{Value: sum.Events, Baseline: baseline.Events}

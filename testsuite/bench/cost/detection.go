@@ -10,8 +10,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/workflows/drift"
 	"github.com/egressfleet/egressfleet/workflows/health"
 )
@@ -33,11 +34,11 @@ func Detection() runner.Part {
 		Name: "cost-seen", Description: "time to detect a lost instance and a hanging proxy",
 		Sizes: []int{10, 100, maxSize}, Runs: 1,
 		Open: func(ctx context.Context, size int) (runner.Fixture, error) {
-			s, err := newFixture(ctx, size)
+			fx, err := newFixture(ctx, size)
 			if err != nil {
 				return runner.Fixture{}, err
 			}
-			return runner.Fixture{Run: s.measureDetection, Close: s.close}, nil
+			return runner.Fixture{Run: fx.measureDetection, Close: fx.close}, nil
 		},
 		Figures: []runner.Figure{
 			{Name: "drift, p95", Unit: "s", Limit: limitFor(drift.Interval)},
@@ -57,23 +58,23 @@ type fault struct {
 }
 
 // measureDetection injects both kinds of fault concurrently.
-func (s *fixture) measureDetection(ctx context.Context, _ int) (runner.Samples, error) {
-	if err := s.EnsureSchedules(ctx, schedules()...); err != nil {
+func (fx *fixture) measureDetection(ctx context.Context, _ int) (runner.Samples, error) {
+	if err := fx.EnsureSchedules(ctx, schedules()...); err != nil {
 		return nil, err
 	}
-	n := min(s.size/faultOneIn, maxFaults)
+	n := min(fx.size/faultOneIn, maxFaults)
 	lost := fault{
-		interval: drift.Interval, inject: func(p v1.Proxy) { s.backend.Lose(p.Status.ProviderID) },
+		interval: drift.Interval, inject: func(p v1.Proxy) { fx.backend.Lose(p.Status.ProviderID) },
 		detected: func(before, now v1.Proxy) bool { return !now.Status.Since.Equal(before.Status.Since) },
 	}
 	hangs := fault{
-		interval: health.Interval, from: n, inject: func(p v1.Proxy) { s.network.hang(p.Status.IP) },
+		interval: health.Interval, from: n, inject: func(p v1.Proxy) { fx.network.hang(p.Status.IP) },
 		detected: func(_, now v1.Proxy) bool { return now.Status.Healthy != nil && !*now.Status.Healthy },
 	}
 	var driftSeconds, healthSeconds []float64
 	group, groupCtx := errgroup.WithContext(ctx)
-	group.Go(func() (err error) { driftSeconds, err = s.injectAll(groupCtx, lost, n); return err })
-	group.Go(func() (err error) { healthSeconds, err = s.injectAll(groupCtx, hangs, n); return err })
+	group.Go(func() (err error) { driftSeconds, err = fx.injectAll(groupCtx, lost, n); return err })
+	group.Go(func() (err error) { healthSeconds, err = fx.injectAll(groupCtx, hangs, n); return err })
 	err := group.Wait()
 	return runner.Samples{
 		"drift, p95":     {Value: runner.Percentile(driftSeconds, percentile), Baseline: drift.Interval.Seconds()},
@@ -84,15 +85,15 @@ func (s *fixture) measureDetection(ctx context.Context, _ int) (runner.Samples, 
 }
 
 // injectAll injects a fault into n proxies and returns the detection times.
-func (s *fixture) injectAll(ctx context.Context, t fault, n int) (seconds []float64, err error) {
+func (fx *fixture) injectAll(ctx context.Context, f fault, n int) (seconds []float64, err error) {
 	var mu sync.Mutex
 	group, ctx := errgroup.WithContext(ctx)
 	for i := range n {
 		group.Go(func() error {
-			if err := pause(ctx, faultOffset(i, n, t.interval)); err != nil {
+			if err := pause.For(ctx, faultOffset(i, n, f.interval)); err != nil {
 				return err
 			}
-			elapsed, err := s.injectAndWait(ctx, t, livefleet.Name(t.from+i))
+			elapsed, err := fx.injectAndWait(ctx, f, livefleet.Name(f.from+i))
 			mu.Lock()
 			defer mu.Unlock()
 			seconds = append(seconds, elapsed.Seconds())
@@ -109,19 +110,19 @@ func faultOffset(i, n int, interval time.Duration) time.Duration {
 }
 
 // injectAndWait injects a fault into one proxy and returns the detection time.
-func (s *fixture) injectAndWait(ctx context.Context, t fault, name string) (time.Duration, error) {
-	before, err := s.Get(ctx, livefleet.Namespace, name)
+func (fx *fixture) injectAndWait(ctx context.Context, f fault, name string) (time.Duration, error) {
+	before, err := fx.Get(ctx, livefleet.Namespace, name)
 	if err != nil {
 		return 0, err
 	}
-	if t.detected(before, before) || before.Status.Phase != v1.PhaseRunning {
+	if f.detected(before, before) || before.Status.Phase != v1.PhaseRunning {
 		return 0, fmt.Errorf("%s is already failing: %+v", name, before.Status)
 	}
-	t.inject(before)
+	f.inject(before)
 	start := time.Now()
 	err = waitFor(ctx, func(ctx context.Context) (bool, error) {
-		now, err := s.Get(ctx, livefleet.Namespace, name)
-		return err == nil && t.detected(before, now), err
+		now, err := fx.Get(ctx, livefleet.Namespace, name)
+		return err == nil && f.detected(before, now), err
 	})
 	if err != nil {
 		err = errors.Join(fmt.Errorf("%s: the fault injected at %s was not detected", name, start), err)

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 const (
@@ -86,7 +87,7 @@ func (m *meter) readStable(ctx context.Context) (reading, error) {
 	const interval = time.Second
 	before, err := m.read(ctx)
 	for err == nil {
-		if err = pause(ctx, interval); err != nil {
+		if err = pause.For(ctx, interval); err != nil {
 			break
 		}
 		var now reading
@@ -180,13 +181,4 @@ func (m *meter) actions(ctx context.Context) (map[string]float64, error) {
 		return nil, fmt.Errorf("%s: the server has no counter %q for namespace %s", address, counter, namespace)
 	}
 	return out, nil
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -25,10 +25,10 @@ func newNetwork(ctx context.Context) (*network, error) {
 }
 
 // hang makes ip accept connections and never respond.
-func (e *network) hang(ip string) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.hung[ip] = true
+func (n *network) hang(ip string) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.hung[ip] = true
 }
 
 // probeConcurrency is low so that TLS handshakes do not time out on a busy machine, which would
@@ -36,31 +36,31 @@ func (e *network) hang(ip string) {
 const probeConcurrency = 40
 
 // health returns health activities that probe through this network.
-func (e *network) health() *activities.Health {
+func (n *network) health() *activities.Health {
 	return &activities.Health{
-		Prober:   &probe.Prober{Dial: e.dial, Concurrency: probeConcurrency},
-		TargetOf: func(string) probe.Target { return e.farm.Target },
+		Prober:   &probe.Prober{Dial: n.dial, Concurrency: probeConcurrency},
+		TargetOf: func(string) probe.Target { return n.farm.Target },
 	}
 }
 
 // dial connects to the probe target directly and treats any other address as an instance.
-func (e *network) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	if address != e.farm.Target.Address() {
+func (n *network) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if address != n.farm.Target.Address() {
 		host, _, err := net.SplitHostPort(address)
 		if err != nil {
 			return nil, err
 		}
-		address = e.proxyAddress(host)
+		address = n.proxyAddress(host)
 	}
 	return new(net.Dialer).DialContext(ctx, network, address)
 }
 
-func (e *network) proxyAddress(ip string) string {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	p := e.farm.Proxies[1]
-	if e.hung[ip] {
-		p = e.farm.Proxies[0]
+func (n *network) proxyAddress(ip string) string {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	p := n.farm.Proxies[1]
+	if n.hung[ip] {
+		p = n.farm.Proxies[0]
 	}
 	return addressOf(p)
 }

@@ -12,6 +12,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/workflows/health"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -40,18 +41,18 @@ func timing(size int) proxy.Timing {
 }
 
 // countSchedule counts several runs of one schedule while no other is active.
-func (s *fixture) countSchedule(ctx context.Context, schedule fleet.Schedule) (source, error) {
+func (fx *fixture) countSchedule(ctx context.Context, schedule fleet.Schedule) (source, error) {
 	production := schedule.Every
-	schedule.Every = scheduleInterval(schedule, s.size)
-	before, err := s.meter.readStable(ctx)
+	schedule.Every = scheduleInterval(schedule, fx.size)
+	before, err := fx.meter.readStable(ctx)
 	if err != nil {
 		return source{}, err
 	}
-	if err := s.EnsureSchedules(ctx, schedule); err != nil {
+	if err := fx.EnsureSchedules(ctx, schedule); err != nil {
 		return source{}, err
 	}
 	countRuns := func(ctx context.Context, status string) (int64, error) {
-		n, err := s.Temporal.CountWorkflow(ctx, &workflowservice.CountWorkflowExecutionsRequest{
+		n, err := fx.Temporal.CountWorkflow(ctx, &workflowservice.CountWorkflowExecutionsRequest{
 			Query: fmt.Sprintf("WorkflowId STARTS_WITH '%s-' AND ExecutionStatus %s", schedule.ID, status),
 		})
 		return n.GetCount(), err
@@ -60,11 +61,11 @@ func (s *fixture) countSchedule(ctx context.Context, schedule fleet.Schedule) (s
 		n, err := countRuns(ctx, "= 'Completed'")
 		return n >= scheduledRuns, err
 	})
-	err = errors.Join(err, s.PauseSchedule(ctx, schedule.ID, "counted"))
+	err = errors.Join(err, fx.PauseSchedule(ctx, schedule.ID, "counted"))
 	if err != nil {
 		return source{}, err
 	}
-	after, err := s.meter.readStable(ctx)
+	after, err := fx.meter.readStable(ctx)
 	if err != nil {
 		return source{}, err
 	}
@@ -84,60 +85,60 @@ func (s *fixture) countSchedule(ctx context.Context, schedule fleet.Schedule) (s
 
 // countNewRun counts one continue-as-new per proxy. It excludes the signal that triggers it,
 // because production continues as new by age.
-func (s *fixture) countNewRun(ctx context.Context) (source, error) {
-	before, err := s.meter.readStable(ctx)
+func (fx *fixture) countNewRun(ctx context.Context) (source, error) {
+	before, err := fx.meter.readStable(ctx)
 	if err != nil {
 		return source{}, err
 	}
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(readConcurrency)
-	for n := range s.size {
+	for n := range fx.size {
 		group.Go(func() error {
 			p := v1.Proxy{Metadata: v1.Metadata{Namespace: livefleet.Namespace, Name: livefleet.Name(n)}}
-			return s.Hint(groupCtx, p, proxy.Hint{Renew: true})
+			return fx.Hint(groupCtx, p, proxy.Hint{Renew: true})
 		})
 	}
 	if err := group.Wait(); err != nil {
 		return source{}, err
 	}
 	// Each new run begins with one watch.
-	err = s.waitForWatches(ctx, before, s.size)
+	err = fx.waitForWatches(ctx, before, fx.size)
 	if err != nil {
 		return source{}, err
 	}
-	after, err := s.meter.read(ctx)
+	after, err := fx.meter.read(ctx)
 	counted := after.since(before)
 	counted.Actions -= counted.counter[actionSignal] + counted.counter[actionRetry] // retries belong to sourceWatch
 	counted.Counter -= counted.counter[actionSignal] + counted.counter[actionRetry]
 	return source{
-		name: sourceNewRun, counted: counted.counts, cycles: float64(s.size),
-		perDay: float64(s.size) * cyclesPerDay(proxy.MaxRunAge),
+		name: sourceNewRun, counted: counted.counts, cycles: float64(fx.size),
+		perDay: float64(fx.size) * cyclesPerDay(proxy.MaxRunAge),
 	}, err
 }
 
 // countWatch counts every proxy's polls and lease renewals over several leases.
-func (s *fixture) countWatch(ctx context.Context) (source, error) {
-	before, err := s.meter.read(ctx)
+func (fx *fixture) countWatch(ctx context.Context) (source, error) {
+	before, err := fx.meter.read(ctx)
 	if err != nil {
 		return source{}, err
 	}
 	// Each lease renewal schedules one activity.
-	err = s.waitForWatches(ctx, before, leases*s.size)
+	err = fx.waitForWatches(ctx, before, leases*fx.size)
 	if err != nil {
 		return source{}, err
 	}
-	after, err := s.meter.read(ctx)
+	after, err := fx.meter.read(ctx)
 	counted := after.since(before)
 	return source{
 		name: sourceWatch, counted: counted.counts, cycles: counted.counter[actionRetry],
-		perDay: float64(s.size) * cyclesPerDay(proxy.DefaultTiming().Steady.Poll),
+		perDay: float64(fx.size) * cyclesPerDay(proxy.DefaultTiming().Steady.Poll),
 	}, err
 }
 
 // waitForWatches waits until the given number of activities were scheduled since before.
-func (s *fixture) waitForWatches(ctx context.Context, before reading, watches int) error {
+func (fx *fixture) waitForWatches(ctx context.Context, before reading, watches int) error {
 	return waitFor(ctx, func(ctx context.Context) (bool, error) {
-		now, err := s.meter.actions(ctx)
+		now, err := fx.meter.actions(ctx)
 		return now[actionActivity]-before.counter[actionActivity] >= float64(watches), err
 	})
 }
@@ -152,7 +153,7 @@ func waitFor(ctx context.Context, cond func(context.Context) (bool, error)) erro
 		if err != nil || done {
 			return err
 		}
-		if err := pause(ctx, interval); err != nil {
+		if err := pause.For(ctx, interval); err != nil {
 			return err
 		}
 	}

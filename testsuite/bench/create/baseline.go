@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"go.temporal.io/api/enums/v1"
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/temporal"
@@ -126,7 +127,7 @@ func (b baselineClient) put(ctx context.Context, namespace string, n int) error 
 	id, p := b.id(namespace, n), stubfleet.Proxies(1)[0]
 	p.Status.Phase = v1.PhasePending
 	start := b.temporal.NewWithStartWorkflowOperation(client.StartWorkflowOptions{
-		ID: id, TaskQueue: baselineQueue, WorkflowIDConflictPolicy: useExisting,
+		ID: id, TaskQueue: baselineQueue, WorkflowIDConflictPolicy: enums.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING,
 		Memo: map[string]any{proxy.MemoProxy: p},
 	}, baselineType, p)
 	h, err := b.temporal.UpdateWithStartWorkflow(ctx, client.UpdateWithStartWorkflowOptions{

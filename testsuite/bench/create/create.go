@@ -13,8 +13,8 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
@@ -60,12 +60,12 @@ func figures(limit runner.Limit, atSize int) []runner.Figure {
 		{Name: "rate, of one activity", Unit: "proxies/s"},
 		{Name: "PUT p99", Unit: "ms"},
 		{Name: "DELETE p99", Unit: "ms"},
-		{Name: cpuServer, Unit: "ms of a processor"},
-		{Name: cpuDatabase, Unit: "ms of a processor"},
-		{Name: cpuSelf, Unit: "ms of a processor"},
-		{Name: "delete, " + cpuServer, Unit: "ms of a processor"},
-		{Name: "delete, " + cpuDatabase, Unit: "ms of a processor"},
-		{Name: "delete, " + cpuSelf, Unit: "ms of a processor"},
+		{Name: cpuServer, Unit: "CPU ms"},
+		{Name: cpuDatabase, Unit: "CPU ms"},
+		{Name: cpuSelf, Unit: "CPU ms"},
+		{Name: "delete, " + cpuServer, Unit: "CPU ms"},
+		{Name: "delete, " + cpuDatabase, Unit: "CPU ms"},
+		{Name: "delete, " + cpuSelf, Unit: "CPU ms"},
 	}
 }
 
@@ -81,51 +81,51 @@ type fixture struct {
 }
 
 func open(ctx context.Context, c workload) (_ runner.Fixture, err error) {
-	s := &fixture{
+	fx := &fixture{
 		workload: c, name: "b" + strconv.FormatInt(time.Now().UnixMilli(), 36), stopBaseline: func() {},
 		backend: fake.New(stubfleet.Provider, fake.WithInstallation(livefleet.Installation)),
 	}
-	s.fleet, s.processes, err = openFleet(ctx, livefleet.Options{
-		Backends: map[string]providers.Provider{stubfleet.Provider: s.backend},
+	fx.fleet, fx.processes, err = openFleet(ctx, livefleet.Options{
+		Backends: map[string]providers.Provider{stubfleet.Provider: fx.backend},
 		Timing:   proxy.DefaultTiming(), Worker: livefleet.ProductionOptions(),
 	})
 	if err != nil {
 		return runner.Fixture{}, err
 	}
-	s.baseline.temporal = s.fleet.Temporal
-	s.stopBaseline, err = startBaselineWorker(s.fleet.Temporal, livefleet.ProductionOptions())
-	for _, step := range []func(context.Context) error{s.warmUp, s.checkBaseline} {
+	fx.baseline.temporal = fx.fleet.Temporal
+	fx.stopBaseline, err = startBaselineWorker(fx.fleet.Temporal, livefleet.ProductionOptions())
+	for _, step := range []func(context.Context) error{fx.warmUp, fx.checkBaseline} {
 		if err == nil {
 			err = step(ctx)
 		}
 	}
 	if err != nil {
-		return runner.Fixture{}, errors.Join(err, s.close())
+		return runner.Fixture{}, errors.Join(err, fx.close())
 	}
-	return runner.Fixture{Run: s.run, Close: s.close}, nil
+	return runner.Fixture{Run: fx.run, Close: fx.close}, nil
 }
 
-func (s *fixture) close() error {
-	s.stopBaseline()
-	return s.fleet.Close()
+func (fx *fixture) close() error {
+	fx.stopBaseline()
+	return fx.fleet.Close()
 }
 
-func (s *fixture) put(ctx context.Context, namespace string, n int) error {
+func (fx *fixture) put(ctx context.Context, namespace string, n int) error {
 	p := stubfleet.Proxies(1)[0]
 	p.Metadata = v1.Metadata{Namespace: namespace, Name: livefleet.Name(n), Labels: p.Metadata.Labels}
-	_, created, err := s.fleet.Apply(ctx, v1.Proxy{Metadata: p.Metadata, Spec: p.Spec}, fleet.Request{ID: "put"})
+	_, created, err := fx.fleet.Apply(ctx, v1.Proxy{Metadata: p.Metadata, Spec: p.Spec}, fleet.Request{ID: "put"})
 	if err == nil && !created {
 		err = fmt.Errorf("proxy %s/%s already exists", namespace, p.Metadata.Name)
 	}
 	return err
 }
 
-func (s *fixture) remove(ctx context.Context, namespace string, n int) error {
-	_, err := s.fleet.Delete(ctx, namespace, livefleet.Name(n), "bench", fleet.Request{ID: "delete"})
+func (fx *fixture) remove(ctx context.Context, namespace string, n int) error {
+	_, err := fx.fleet.Delete(ctx, namespace, livefleet.Name(n), "bench", fleet.Request{ID: "delete"})
 	return err
 }
 
-func (s *fixture) prefix(namespace string) string { return proxy.IDPrefix(namespace) }
+func (fx *fixture) prefix(namespace string) string { return proxy.IDPrefix(namespace) }
 
 // target creates and deletes either proxies (fixture) or baseline workflows (baselineClient).
 type target interface {
@@ -145,33 +145,33 @@ func completed(prefix string) string {
 
 type lifecycleCost struct{ create, remove cost }
 
-func (s *fixture) createAndDelete(ctx context.Context, namespace string, t target) (l lifecycleCost, err error) {
-	l.create, err = s.measure(ctx, running(t.prefix(namespace)), func(ctx context.Context, n int) error {
+func (fx *fixture) createAndDelete(ctx context.Context, namespace string, t target) (l lifecycleCost, err error) {
+	l.create, err = fx.measure(ctx, running(t.prefix(namespace)), func(ctx context.Context, n int) error {
 		return t.put(ctx, namespace, n)
 	})
 	if err != nil {
 		return l, err
 	}
-	l.remove, err = s.measure(ctx, completed(t.prefix(namespace)), func(ctx context.Context, n int) error {
+	l.remove, err = fx.measure(ctx, completed(t.prefix(namespace)), func(ctx context.Context, n int) error {
 		return t.remove(ctx, namespace, n)
 	})
 	return l, err
 }
 
-func (s *fixture) run(ctx context.Context, iteration int) (runner.Samples, error) {
-	namespace := fmt.Sprintf("%s-%d", s.name, iteration)
+func (fx *fixture) run(ctx context.Context, iteration int) (runner.Samples, error) {
+	namespace := fmt.Sprintf("%s-%d", fx.name, iteration)
 	var baseline, actual lifecycleCost
 	var plain cost
 	err := runner.Alternate(iteration,
-		func() (err error) { baseline, err = s.createAndDelete(ctx, namespace, s.baseline); return err },
-		func() (err error) { actual, err = s.createAndDelete(ctx, namespace, s); return err })
+		func() (err error) { baseline, err = fx.createAndDelete(ctx, namespace, fx.baseline); return err },
+		func() (err error) { actual, err = fx.createAndDelete(ctx, namespace, fx); return err })
 	if err != nil {
 		return nil, err
 	}
-	plain, err = s.measure(ctx, completed(plainPrefix(namespace)), func(ctx context.Context, n int) error {
-		return s.baseline.startPlain(ctx, namespace, n)
+	plain, err = fx.measure(ctx, completed(plainPrefix(namespace)), func(ctx context.Context, n int) error {
+		return fx.baseline.startPlain(ctx, namespace, n)
 	})
-	if left := len(s.backend.Instances()); err == nil && left > 0 {
+	if left := len(fx.backend.Instances()); err == nil && left > 0 {
 		err = fmt.Errorf("%d instances are left", left)
 	}
 	return samples(actual, baseline, plain), err
@@ -180,9 +180,11 @@ func (s *fixture) run(ctx context.Context, iteration int) (runner.Samples, error
 func samples(actual, baseline lifecycleCost, plain cost) runner.Samples {
 	sample := func(actual, baseline float64) runner.Sample { return runner.Sample{Value: actual, Baseline: baseline} }
 	all := runner.Samples{
-		"rate": sample(actual.create.rate, baseline.create.rate), "delete rate": sample(actual.remove.rate, baseline.remove.rate),
+		"rate":                  sample(actual.create.rate, baseline.create.rate),
+		"delete rate":           sample(actual.remove.rate, baseline.remove.rate),
 		"rate, of one activity": sample(actual.create.rate, plain.rate),
-		"PUT p99":               sample(actual.create.p99, baseline.create.p99), "DELETE p99": sample(actual.remove.p99, baseline.remove.p99),
+		"PUT p99":               sample(actual.create.p99, baseline.create.p99),
+		"DELETE p99":            sample(actual.remove.p99, baseline.remove.p99),
 	}
 	for _, role := range []string{cpuServer, cpuDatabase, cpuSelf} {
 		all[role] = sample(actual.create.cpu[role], baseline.create.cpu[role])
@@ -193,11 +195,11 @@ func samples(actual, baseline lifecycleCost, plain cost) runner.Samples {
 
 // warmUp starts baseline workflows until enough succeed in a row. Starts fail until every
 // Temporal service has loaded the new search attributes.
-func (s *fixture) warmUp(ctx context.Context) error {
+func (fx *fixture) warmUp(ctx context.Context) error {
 	const wantStreak = 20
 	deadline := time.Now().Add(warmUpTimeout)
 	for n, streak := 0, 0; streak < wantStreak; n++ {
-		err := s.baseline.put(ctx, s.name+"-warm", n)
+		err := fx.baseline.put(ctx, fx.name+"-warm", n)
 		if streak++; err == nil {
 			continue
 		}
@@ -209,19 +211,19 @@ func (s *fixture) warmUp(ctx context.Context) error {
 }
 
 // checkBaseline runs one proxy and one baseline workflow and compares their histories.
-func (s *fixture) checkBaseline(ctx context.Context) error {
-	namespace, single := s.name+"-first", *s
+func (fx *fixture) checkBaseline(ctx context.Context) error {
+	namespace, single := fx.name+"-first", *fx
 	single.workload = workload{1, 1}
-	for _, t := range []target{s.baseline, s} {
+	for _, t := range []target{fx.baseline, fx} {
 		if _, err := single.createAndDelete(ctx, namespace, t); err != nil {
 			return err
 		}
 	}
-	baseline, err := livefleet.History(ctx, s.fleet.Temporal, s.baseline.id(namespace, 0), "")
+	baseline, err := livefleet.History(ctx, fx.fleet.Temporal, fx.baseline.id(namespace, 0), "")
 	if err != nil {
 		return err
 	}
-	actual, err := livefleet.History(ctx, s.fleet.Temporal, proxy.WorkflowID(namespace, livefleet.Name(0)), "")
+	actual, err := livefleet.History(ctx, fx.fleet.Temporal, proxy.WorkflowID(namespace, livefleet.Name(0)), "")
 	if err != nil {
 		return err
 	}

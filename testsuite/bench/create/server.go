@@ -51,9 +51,9 @@ func parseProcesses(text string) (processes, error) {
 
 // cpuTimes returns the cumulative CPU time by role. Scanning for child processes is expensive,
 // so it is done only for the database, which forks per connection.
-func (s *fixture) cpuTimes() (map[string]time.Duration, error) {
+func (fx *fixture) cpuTimes() (map[string]time.Duration, error) {
 	all := map[string]time.Duration{}
-	for role, pids := range s.processes {
+	for role, pids := range fx.processes {
 		for _, pid := range pids {
 			elapsed, err := processCPU(pid)
 			if role == cpuDatabase {

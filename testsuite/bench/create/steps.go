@@ -7,8 +7,6 @@ import (
 	"go.temporal.io/api/history/v1"
 )
 
-const useExisting = enums.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING
-
 // changeVersions is the search attribute that the SDK sets for GetVersion.
 const changeVersions = "TemporalChangeVersion"
 
@@ -21,7 +19,7 @@ type steps struct {
 func stepsOf(events []*history.HistoryEvent) (create, remove steps) {
 	updates, current := 0, &create
 	for _, e := range events {
-		switch e.GetEventType() { //nolint:exhaustive // the others are no steps
+		switch e.GetEventType() { //nolint:exhaustive // other events are not steps
 		case enums.EVENT_TYPE_WORKFLOW_EXECUTION_UPDATE_ACCEPTED:
 			if updates++; updates == 2 {
 				current = &remove

@@ -31,9 +31,11 @@ func TestStepsOf_SplitsAtDelete(t *testing.T) {
 	activityDone := event(enums.EVENT_TYPE_ACTIVITY_TASK_COMPLETED)
 	memo := event(enums.EVENT_TYPE_WORKFLOW_PROPERTIES_MODIFIED)
 	create, remove := stepsOf([]*history.HistoryEvent{
-		event(enums.EVENT_TYPE_WORKFLOW_EXECUTION_STARTED), upsertEvent(changeVersions), accepted, memo, upsertEvent("ProxyPhase"),
+		event(enums.EVENT_TYPE_WORKFLOW_EXECUTION_STARTED), upsertEvent(changeVersions),
+		accepted, memo, upsertEvent("ProxyPhase"),
 		event(enums.EVENT_TYPE_ACTIVITY_TASK_SCHEDULED), activityDone, activityDone, memo,
-		accepted, memo, activityDone, event(enums.EVENT_TYPE_ACTIVITY_TASK_CANCELED), upsertEvent("ProxyPhase"), upsertEvent("ProxyReason"),
+		accepted, memo, activityDone, event(enums.EVENT_TYPE_ACTIVITY_TASK_CANCELED),
+		upsertEvent("ProxyPhase"), upsertEvent("ProxyReason"),
 	})
 	require.Equal(t, steps{Activities: 2, Memos: 2, Attributes: 1}, create)
 	require.Equal(t, steps{Activities: 1, Memos: 1, Attributes: 2}, remove)

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 // workload is a number of requests spread over concurrent clients.
@@ -42,9 +43,7 @@ func await(ctx context.Context, temporal client.Client, query string, want int) 
 		if err == nil && int(n.GetCount()) == want {
 			return nil
 		}
-		select {
-		case <-time.After(interval):
-		case <-ctx.Done():
+		if pause.For(ctx, interval) != nil {
 			return fmt.Errorf("%s: Visibility counts %d, want %d: %w", query, n.GetCount(), want,
 				errors.Join(err, ctx.Err()))
 		}
@@ -65,26 +64,26 @@ type cost struct {
 }
 
 // measure runs the workload and waits until query matches all of its workflows.
-func (s *fixture) measure(ctx context.Context, query string, do func(context.Context, int) error) (cost, error) {
-	before, err := s.cpuTimes()
+func (fx *fixture) measure(ctx context.Context, query string, do func(context.Context, int) error) (cost, error) {
+	before, err := fx.cpuTimes()
 	if err != nil {
 		return cost{}, err
 	}
 	start := time.Now()
-	elapsed, err := s.workload.each(ctx, do)
+	elapsed, err := fx.workload.each(ctx, do)
 	if err != nil {
 		return cost{}, err
 	}
-	if err := await(ctx, s.fleet.Temporal, query, s.workload.count); err != nil {
+	if err := await(ctx, fx.fleet.Temporal, query, fx.workload.count); err != nil {
 		return cost{}, err
 	}
 	seconds := time.Since(start).Seconds()
-	after, err := s.cpuTimes()
+	after, err := fx.cpuTimes()
 	if err != nil {
 		return cost{}, err
 	}
 	const percentile, milli = 99, 1000
-	count := float64(s.workload.count)
+	count := float64(fx.workload.count)
 	c := cost{rate: count / seconds, p99: milli * runner.Percentile(elapsed, percentile), cpu: map[string]float64{}}
 	for role := range after {
 		c.cpu[role] = milli * (after[role] - before[role]).Seconds() / count

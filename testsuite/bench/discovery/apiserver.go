@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
 
@@ -36,7 +37,7 @@ func startAPIServer(ctx context.Context, size int) (*apiServer, error) {
 	if dir := os.Getenv(ProfileEnv); dir != "" {
 		args = append(args, "-profile", filepath.Join(dir, fmt.Sprintf("discovery-server-%d.cpu", size)))
 	}
-	s := &apiServer{cmd: exec.Command(self, args...)} //nolint:gosec,noctx // closed by close
+	s := &apiServer{cmd: exec.Command(self, args...)} //nolint:gosec,noctx // stopped by close
 	s.cmd.Stderr = os.Stderr
 	if s.stdin, err = s.cmd.StdinPipe(); err != nil {
 		return nil, err
@@ -72,9 +73,7 @@ func (s *apiServer) waitReady(ctx context.Context) error {
 				return nil
 			}
 		}
-		select {
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
+		if pause.For(ctx, pollInterval) != nil {
 			return fmt.Errorf("waiting for the list of %s: %w", s.address, ctx.Err())
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
@@ -74,7 +75,7 @@ func newNginx(ctx context.Context, files map[string][]byte) (n *nginx, err error
 		return n, err
 	}
 	args := []string{"-p", n.dir, "-c", filepath.Join(n.dir, "conf"), "-e", "stderr"}
-	n.cmd = exec.Command(program, args...) //nolint:gosec,noctx // closed by close
+	n.cmd = exec.Command(program, args...) //nolint:gosec,noctx // stopped by close
 	n.cmd.Stderr = os.Stderr
 	if err := n.cmd.Start(); err != nil {
 		return n, err
@@ -114,9 +115,7 @@ func waitListening(ctx context.Context, address string) error {
 		if err == nil {
 			return conn.Close()
 		}
-		select {
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
+		if pause.For(ctx, pollInterval) != nil {
 			return fmt.Errorf("waiting for %s: %w", address, err)
 		}
 	}
@@ -125,7 +124,7 @@ func waitListening(ctx context.Context, address string) error {
 // cpuTime returns the total CPU time of the nginx workers.
 func (n *nginx) cpuTime() (sum time.Duration, err error) {
 	master := strconv.Itoa(n.cmd.Process.Pid)
-	workers, err := os.ReadFile(filepath.Join("/proc", master, "task", master, "children")) //nolint:gosec // of /proc
+	workers, err := os.ReadFile(filepath.Join("/proc", master, "task", master, "children")) //nolint:gosec // a /proc path
 	if err != nil {
 		return 0, err
 	}

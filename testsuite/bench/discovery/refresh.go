@@ -16,6 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 const (
@@ -80,13 +81,13 @@ func (r *refreshFixture) start(ctx context.Context, proxies []v1.Proxy) (err err
 	if err := r.stubs.WaitVisible(ctx, r.size); err != nil {
 		return err
 	}
-	if err := pause(ctx, stubfleet.Lookback); err != nil {
+	if err := pause.For(ctx, stubfleet.Lookback); err != nil {
 		return err
 	}
 	if err := r.mutable.CompleteWorkflow(ctx); err != nil {
 		return err
 	}
-	r.server = server.New(r.stubs.Fleet, server.Options{Clock: r.clock}) //nolint:contextcheck // every request has its own
+	r.server = server.New(r.stubs.Fleet, server.Options{Clock: r.clock}) //nolint:contextcheck // per-request contexts
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
@@ -135,7 +136,7 @@ func (r *refreshFixture) run(ctx context.Context, iteration int) (runner.Samples
 // previous one, so that the refresh includes the scan for missed changes, as in production.
 func (r *refreshFixture) measure(ctx context.Context, elapsed, allocated *runner.Sample) error {
 	err := r.mutable.Update(ctx)
-	if err = errors.Join(err, pause(ctx, period-time.Since(r.last))); err != nil {
+	if err = errors.Join(err, pause.For(ctx, period-time.Since(r.last))); err != nil {
 		return err
 	}
 	before, start := stubfleet.Allocated(), time.Now()
@@ -145,16 +146,6 @@ func (r *refreshFixture) measure(ctx context.Context, elapsed, allocated *runner
 	}
 	elapsed.Value, allocated.Value = time.Since(start).Seconds(), stubfleet.Allocated()-before
 	return nil
-}
-
-// pause waits for real, as what follows the fleet does.
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // refresh triggers a refresh and waits for it.
@@ -177,9 +168,7 @@ func (r *refreshFixture) waitFresh(ctx context.Context) error {
 			}
 			return nil
 		}
-		select {
-		case <-time.After(time.Millisecond):
-		case <-ctx.Done():
+		if pause.For(ctx, time.Millisecond) != nil {
 			return fmt.Errorf("waiting for a refresh: %w; %d: %.200s", ctx.Err(), resp.Code, resp.Body)
 		}
 	}

@@ -51,7 +51,7 @@ func ServeMain(ctx context.Context, args []string, out io.Writer) error {
 	// Log at info level, as the worker does.
 	log := telemetry.NewLogger(io.Discard, slog.LevelInfo, false)
 	options := server.Options{Logger: log, Metrics: prometheus.NewRegistry()}
-	s := server.New(source, options) //nolint:contextcheck // every request has its own
+	s := server.New(source, options) //nolint:contextcheck // per-request contexts
 	_, _ = fmt.Fprintln(out, l.Addr())
 	return errors.Join(s.Run(ctx, l), stop())
 }
@@ -60,7 +60,7 @@ func startProfile(path string) (stop func() error, err error) {
 	if path == "" {
 		return func() error { return nil }, nil
 	}
-	file, err := os.Create(path) //nolint:gosec // where the caller says
+	file, err := os.Create(path) //nolint:gosec // a path chosen by the user
 	if err != nil {
 		return nil, err
 	}

@@ -15,8 +15,8 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -69,32 +69,33 @@ type fixture struct {
 
 func open(ctx context.Context, size int) (_ runner.Fixture, err error) {
 	installation := fake.WithInstallation(livefleet.Installation)
-	s := &fixture{
+	fx := &fixture{
 		size: size, next: size, log: os.Stderr,
-		idle: newSpyProvider(fake.New(idle, installation)), slow: newSpyProvider(fake.New(slow, installation, fake.WithProvisioning())),
+		idle: newSpyProvider(fake.New(idle, installation)),
+		slow: newSpyProvider(fake.New(slow, installation, fake.WithProvisioning())),
 	}
-	s.fleet, err = livefleet.Open(ctx, livefleet.Options{
-		Backends: map[string]providers.Provider{idle: s.idle, slow: s.slow}, Timing: proxy.DefaultTiming(),
+	fx.fleet, err = livefleet.Open(ctx, livefleet.Options{
+		Backends: map[string]providers.Provider{idle: fx.idle, slow: fx.slow}, Timing: proxy.DefaultTiming(),
 		Worker: livefleet.ProductionOptions(),
 	})
 	if err != nil {
 		return runner.Fixture{}, err
 	}
-	err = s.put(ctx, 0, size, idle)
+	err = fx.put(ctx, 0, size, idle)
 	if err == nil {
-		err = s.fleet.Await(ctx, size, v1.PhaseRunning)
+		err = fx.fleet.Await(ctx, size, v1.PhaseRunning)
 	}
 	if err != nil {
-		return runner.Fixture{}, errors.Join(err, s.fleet.Close())
+		return runner.Fixture{}, errors.Join(err, fx.fleet.Close())
 	}
-	return runner.Fixture{Run: s.run, Close: s.fleet.Close}, nil
+	return runner.Fixture{Run: fx.run, Close: fx.fleet.Close}, nil
 }
 
 // run measures each figure and restores the fleet's size.
-func (s *fixture) run(ctx context.Context, _ int) (runner.Samples, error) {
+func (fx *fixture) run(ctx context.Context, _ int) (runner.Samples, error) {
 	all := runner.Samples{}
 	for figure, measure := range map[string]func(context.Context) ([]time.Duration, error){
-		figureReady: s.measureReady, figureDelete: s.measureDelete, figureChange: s.measureChange,
+		figureReady: fx.measureReady, figureDelete: fx.measureDelete, figureChange: fx.measureChange,
 	} {
 		elapsed, err := measure(ctx)
 		if err != nil {
@@ -107,16 +108,16 @@ func (s *fixture) run(ctx context.Context, _ int) (runner.Samples, error) {
 }
 
 // add creates one proxy per sample and returns the first index.
-func (s *fixture) add(ctx context.Context, provider string) (first int, err error) {
-	first = s.next
-	s.next += samples
-	return first, s.put(ctx, first, s.next, provider)
+func (fx *fixture) add(ctx context.Context, provider string) (first int, err error) {
+	first = fx.next
+	fx.next += samples
+	return first, fx.put(ctx, first, fx.next, provider)
 }
 
 // put creates proxies and retries timeouts. It is idempotent and is not measured.
-func (s *fixture) put(ctx context.Context, from, to int, provider string) (err error) {
+func (fx *fixture) put(ctx context.Context, from, to int, provider string) (err error) {
 	for range maxAttempts {
-		err = s.fleet.Put(ctx, from, to, v1.ProxySpec{Provider: provider, Port: port})
+		err = fx.fleet.Put(ctx, from, to, v1.ProxySpec{Provider: provider, Port: port})
 		if !errors.Is(err, fleet.ErrUnavailable) {
 			return err
 		}
@@ -125,17 +126,17 @@ func (s *fixture) put(ctx context.Context, from, to int, provider string) (err e
 }
 
 // measureDelete times sequential deletes.
-func (s *fixture) measureDelete(ctx context.Context) (elapsed []time.Duration, err error) {
-	first, err := s.add(ctx, idle)
+func (fx *fixture) measureDelete(ctx context.Context) (elapsed []time.Duration, err error) {
+	first, err := fx.add(ctx, idle)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.fleet.Await(ctx, s.size+samples, v1.PhaseRunning); err != nil {
+	if err := fx.fleet.Await(ctx, fx.size+samples, v1.PhaseRunning); err != nil {
 		return nil, err
 	}
 	for n := range samples {
-		d, err := s.timeToDelete(ctx, first+n, func(p v1.Proxy) error {
-			_, err := s.fleet.Delete(ctx, p.Metadata.Namespace, p.Metadata.Name, "bench", fleet.Request{})
+		d, err := fx.timeToDelete(ctx, first+n, func(p v1.Proxy) error {
+			_, err := fx.fleet.Delete(ctx, p.Metadata.Namespace, p.Metadata.Name, "bench", fleet.Request{})
 			return err
 		})
 		if err != nil {
@@ -143,15 +144,15 @@ func (s *fixture) measureDelete(ctx context.Context) (elapsed []time.Duration, e
 		}
 		elapsed = append(elapsed, d)
 	}
-	return elapsed, s.fleet.Await(ctx, s.size, v1.PhaseRunning)
+	return elapsed, fx.fleet.Await(ctx, fx.size, v1.PhaseRunning)
 }
 
 // measureChange times sequential spec changes.
-func (s *fixture) measureChange(ctx context.Context) (elapsed []time.Duration, err error) {
-	for n := range min(samples, s.size) {
-		d, err := s.timeToDelete(ctx, n, func(p v1.Proxy) error {
+func (fx *fixture) measureChange(ctx context.Context) (elapsed []time.Duration, err error) {
+	for n := range min(samples, fx.size) {
+		d, err := fx.timeToDelete(ctx, n, func(p v1.Proxy) error {
 			p.Spec.Port++
-			_, _, err := s.fleet.Apply(ctx, v1.Proxy{Metadata: p.Metadata, Spec: p.Spec}, fleet.Request{})
+			_, _, err := fx.fleet.Apply(ctx, v1.Proxy{Metadata: p.Metadata, Spec: p.Spec}, fleet.Request{})
 			return err
 		})
 		if err != nil {
@@ -159,24 +160,24 @@ func (s *fixture) measureChange(ctx context.Context) (elapsed []time.Duration, e
 		}
 		elapsed = append(elapsed, d)
 	}
-	return elapsed, s.fleet.Await(ctx, s.size, v1.PhaseRunning)
+	return elapsed, fx.fleet.Await(ctx, fx.size, v1.PhaseRunning)
 }
 
 // timeToDelete returns the time from calling request until the provider's Delete call for proxy
 // n.
-func (s *fixture) timeToDelete(ctx context.Context, n int, request func(v1.Proxy) error) (time.Duration, error) {
-	p, err := s.fleet.Get(ctx, livefleet.Namespace, livefleet.Name(n))
+func (fx *fixture) timeToDelete(ctx context.Context, n int, request func(v1.Proxy) error) (time.Duration, error) {
+	p, err := fx.fleet.Get(ctx, livefleet.Namespace, livefleet.Name(n))
 	if err != nil {
 		return 0, err
 	}
-	deleted := s.idle.notifyDelete(p.Status.ProviderID)
+	deleted := fx.idle.notifyDelete(p.Status.ProviderID)
 	start := time.Now()
 	if err := request(p); err != nil {
 		return 0, err
 	}
 	select {
 	case at := <-deleted:
-		s.logIfSlow(ctx, p, start, at.Sub(start))
+		fx.logIfSlow(ctx, p, start, at.Sub(start))
 		return at.Sub(start), nil
 	case <-time.After(waitTimeout):
 		return 0, fmt.Errorf("no Delete call for instance %s within %s", p.Status.ProviderID, waitTimeout)

@@ -14,18 +14,18 @@ import (
 )
 
 // logIfSlow prints the workflow history of a sample that exceeded maxOverhead.
-func (s *fixture) logIfSlow(ctx context.Context, p v1.Proxy, start time.Time, elapsed time.Duration) {
+func (fx *fixture) logIfSlow(ctx context.Context, p v1.Proxy, start time.Time, elapsed time.Duration) {
 	if elapsed <= maxOverhead {
 		return
 	}
-	_, _ = fmt.Fprintf(s.log, "%s took %s:\n", p.Metadata.Name, elapsed.Round(time.Millisecond))
+	_, _ = fmt.Fprintf(fx.log, "%s took %s:\n", p.Metadata.Name, elapsed.Round(time.Millisecond))
 	id := proxy.WorkflowID(p.Metadata.Namespace, p.Metadata.Name)
-	events, err := livefleet.History(ctx, s.fleet.Temporal, id, "")
+	events, err := livefleet.History(ctx, fx.fleet.Temporal, id, "")
 	if err != nil {
-		_, _ = fmt.Fprintln(s.log, "no history:", err)
+		_, _ = fmt.Fprintln(fx.log, "no history:", err)
 		return
 	}
-	printEvents(s.log, events, start)
+	printEvents(fx.log, events, start)
 }
 
 // printEvents prints the last event before from and all later ones, with times relative to from.

@@ -11,6 +11,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -20,23 +21,23 @@ const pollInterval = 50 * time.Millisecond
 // measureReady times the delay from an instance running to the Running phase. All proxies poll
 // at about the same time, so the instances start staggered over one interval to include the
 // worst case.
-func (s *fixture) measureReady(ctx context.Context) ([]time.Duration, error) {
-	first, err := s.add(ctx, slow)
+func (fx *fixture) measureReady(ctx context.Context) ([]time.Duration, error) {
+	first, err := fx.add(ctx, slow)
 	if err != nil {
 		return nil, err
 	}
-	ids, err := s.waitPolled(ctx, first)
+	ids, err := fx.waitPolled(ctx, first)
 	if err != nil {
 		return nil, err
 	}
 	readyAt, visibleAt := make([]time.Time, samples), map[string]time.Time{}
 	group, groupCtx := errgroup.WithContext(ctx)
-	group.Go(func() error { return s.await(groupCtx, visibleAt) })
+	group.Go(func() error { return fx.await(groupCtx, visibleAt) })
 	group.Go(func() error {
 		for n, id := range ids {
-			s.slow.Finish(id)
+			fx.slow.Finish(id)
 			readyAt[n] = time.Now()
-			if err := pause(groupCtx, busyPoll()/samples); err != nil {
+			if err := pause.For(groupCtx, busyPoll()/samples); err != nil {
 				return err
 			}
 		}
@@ -49,23 +50,23 @@ func (s *fixture) measureReady(ctx context.Context) ([]time.Duration, error) {
 	for n := range elapsed {
 		elapsed[n] = visibleAt[proxy.WorkflowID(livefleet.Namespace, livefleet.Name(first+n))].Sub(readyAt[n])
 	}
-	err = s.fleet.Remove(ctx, first, first+samples)
-	return elapsed, errors.Join(err, s.fleet.Await(ctx, s.size, v1.PhaseRunning))
+	err = fx.fleet.Remove(ctx, first, first+samples)
+	return elapsed, errors.Join(err, fx.fleet.Await(ctx, fx.size, v1.PhaseRunning))
 }
 
 // waitPolled waits until each provisioning instance has been polled, and returns their IDs.
-func (s *fixture) waitPolled(ctx context.Context, first int) ([]string, error) {
+func (fx *fixture) waitPolled(ctx context.Context, first int) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	ids := make([]string, samples)
 	for n := range ids {
-		for !s.slow.wasPolled(ids[n]) {
-			p, err := s.fleet.Get(ctx, livefleet.Namespace, livefleet.Name(first+n))
+		for !fx.slow.wasPolled(ids[n]) {
+			p, err := fx.fleet.Get(ctx, livefleet.Namespace, livefleet.Name(first+n))
 			if err != nil {
 				return nil, err
 			}
 			ids[n] = p.Status.ProviderID
-			if err := pause(ctx, pollInterval); err != nil {
+			if err := pause.For(ctx, pollInterval); err != nil {
 				return nil, fmt.Errorf("instance %q of proxy %d was never polled: %w", ids[n], first+n, err)
 			}
 		}
@@ -74,16 +75,16 @@ func (s *fixture) waitPolled(ctx context.Context, first int) ([]string, error) {
 }
 
 // await records when Visibility first lists each sample as Running.
-func (s *fixture) await(ctx context.Context, visibleAt map[string]time.Time) error {
+func (fx *fixture) await(ctx context.Context, visibleAt map[string]time.Time) error {
 	ctx, cancel := context.WithTimeout(ctx, waitTimeout)
 	defer cancel()
 	query := fmt.Sprintf("ExecutionStatus = 'Running' AND ProxyProvider = '%s' AND ProxyPhase = '%s'",
 		slow, v1.PhaseRunning)
 	for len(visibleAt) < samples {
-		if err := pause(ctx, pollInterval); err != nil {
+		if err := pause.For(ctx, pollInterval); err != nil {
 			return fmt.Errorf("%d of %d proxies are Running: %w", len(visibleAt), samples, err)
 		}
-		page, err := s.fleet.Temporal.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{Query: query})
+		page, err := fx.fleet.Temporal.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{Query: query})
 		if err != nil {
 			return err
 		}
@@ -94,13 +95,4 @@ func (s *fixture) await(ctx context.Context, visibleAt map[string]time.Time) err
 		}
 	}
 	return nil
-}
-
-func pause(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 // Endpoint identifies an existing Temporal server and namespace.
@@ -54,9 +55,7 @@ func (f *Fleet) prepare(ctx context.Context, namespace string) error {
 		if _, unknown := errors.AsType[*serviceerror.NamespaceNotFound](err); !unknown {
 			return err
 		}
-		select {
-		case <-time.After(retryInterval):
-		case <-ctx.Done():
+		if pause.For(ctx, retryInterval) != nil {
 			return err
 		}
 	}

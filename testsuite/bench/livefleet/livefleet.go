@@ -24,6 +24,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/worker/hands"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
@@ -119,7 +120,6 @@ func StartWorker(ctx context.Context, temporal client.Client, o Options) (stop f
 		extra = append(extra, &health)
 	}
 	o.Worker.BackgroundActivityContext = providers.WithLogger(context.WithoutCancel(ctx), slog.New(slog.DiscardHandler))
-	o.Worker.Interceptors = append(o.Worker.Interceptors, (&proxy.Workflow{Timing: o.Timing}).Direct())
 	w := worker.New(temporal, proxy.TaskQueue, o.Worker)
 	workflows.Register(w, o.Timing)
 	activities.Register(w, instances, extra...)
@@ -168,9 +168,7 @@ func (f *Fleet) Await(ctx context.Context, want int, phase v1.Phase) error {
 		if err == nil && all == want && inPhase == want {
 			return nil
 		}
-		select {
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
+		if pause.For(ctx, pollInterval) != nil {
 			return fmt.Errorf("%d proxies exist and %d are %s, want %d: %w",
 				all, inPhase, phase, want, errors.Join(err, ctx.Err()))
 		}

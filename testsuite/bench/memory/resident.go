@@ -11,9 +11,10 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -75,66 +76,66 @@ type fixture struct {
 
 // open creates the fleet with a temporary worker that has no memory limit.
 func open(ctx context.Context, size int) (_ runner.Fixture, err error) {
-	s := &fixture{size: size}
+	fx := &fixture{size: size}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, s.close())
+			err = errors.Join(err, fx.close())
 		}
 	}()
-	if s.fleet, err = livefleet.StartServer(ctx); err != nil {
+	if fx.fleet, err = livefleet.StartServer(ctx); err != nil {
 		return runner.Fixture{}, err
 	}
-	if s.cloud, err = workerproc.NewCloud(ctx, size); err != nil {
+	if fx.cloud, err = workerproc.NewCloud(ctx, size); err != nil {
 		return runner.Fixture{}, err
 	}
-	w, err := s.startWorker(ctx, "", "log: {level: warn}")
+	w, err := fx.startWorker(ctx, "", "log: {level: warn}")
 	if err != nil {
 		return runner.Fixture{}, err
 	}
-	err = put(ctx, s.fleet, 0, size, spec)
+	err = put(ctx, fx.fleet, 0, size, spec)
 	if err == nil {
-		err = s.fleet.Await(ctx, size, v1.PhaseRunning)
+		err = fx.fleet.Await(ctx, size, v1.PhaseRunning)
 	}
-	return runner.Fixture{Run: s.run, Close: s.close}, errors.Join(err, w.Close())
+	return runner.Fixture{Run: fx.run, Close: fx.close}, errors.Join(err, w.Close())
 }
 
-func (s *fixture) startWorker(ctx context.Context, memLimit, config string) (*workerproc.Worker, error) {
+func (fx *fixture) startWorker(ctx context.Context, memLimit, config string) (*workerproc.Worker, error) {
 	return workerproc.Start(ctx, workerproc.Options{
-		Temporal: s.fleet.Server.Address, Backend: s.cloud.URL, Heap: memLimit, Settings: config,
+		Temporal: fx.fleet.Server.Address, Backend: fx.cloud.URL, Heap: memLimit, Settings: config,
 	})
 }
 
-func (s *fixture) close() error {
+func (fx *fixture) close() error {
 	var errs []error
-	if s.cloud != nil {
-		errs = append(errs, s.cloud.Close())
+	if fx.cloud != nil {
+		errs = append(errs, fx.cloud.Close())
 	}
-	if s.fleet != nil {
-		errs = append(errs, s.fleet.Close())
+	if fx.fleet != nil {
+		errs = append(errs, fx.fleet.Close())
 	}
 	return errors.Join(errs...)
 }
 
 // run starts a new worker and measures it.
-func (s *fixture) run(ctx context.Context, iteration int) (_ runner.Samples, err error) {
-	w, err := s.startWorker(ctx, heapLimit, settings)
+func (fx *fixture) run(ctx context.Context, iteration int) (_ runner.Samples, err error) {
+	w, err := fx.startWorker(ctx, heapLimit, settings)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, w.Close()) }()
-	idleCores, err := s.measureIdle(ctx, w)
+	idleCores, err := fx.measureIdle(ctx, w)
 	if err != nil {
 		return nil, err
 	}
-	if err := s.wake(ctx); err != nil {
+	if err := fx.wake(ctx); err != nil {
 		return nil, err
 	}
 	// wake uses the first proxies and measureUpdates the last, so those are still uncached.
-	first, err := s.measureUpdates(ctx, w, fmt.Sprintf("first-%d", iteration))
+	first, err := fx.measureUpdates(ctx, w, fmt.Sprintf("first-%d", iteration))
 	if err != nil {
 		return nil, err
 	}
-	second, err := s.measureUpdates(ctx, w, fmt.Sprintf("second-%d", iteration))
+	second, err := fx.measureUpdates(ctx, w, fmt.Sprintf("second-%d", iteration))
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +144,7 @@ func (s *fixture) run(ctx context.Context, iteration int) (_ runner.Samples, err
 		return nil, err
 	}
 	used, err := w.Usage()
-	_, _ = fmt.Fprintf(os.Stderr, "memory at %d: kept=%d idle=%.3f cores %s\n", s.size, cached, idleCores, used)
+	_, _ = fmt.Fprintf(os.Stderr, "memory at %d: kept=%d idle=%.3f cores %s\n", fx.size, cached, idleCores, used)
 	return runner.Samples{
 		figureRSS:     {Value: float64(used.PeakRSS)},
 		figureCached:  {Value: float64(cached)},
@@ -153,32 +154,30 @@ func (s *fixture) run(ctx context.Context, iteration int) (_ runner.Samples, err
 }
 
 // measureIdle returns the worker's average CPU use while idle.
-func (s *fixture) measureIdle(ctx context.Context, w *workerproc.Worker) (cores float64, err error) {
+func (fx *fixture) measureIdle(ctx context.Context, w *workerproc.Worker) (cores float64, err error) {
 	before, err := w.Usage()
 	if err != nil {
 		return 0, err
 	}
-	select {
-	case <-time.After(idleDuration):
-	case <-ctx.Done():
-		return 0, ctx.Err()
+	if err := pause.For(ctx, idleDuration); err != nil {
+		return 0, err
 	}
 	after, err := w.Usage()
 	return (after.CPU() - before.CPU()).Seconds() / idleDuration.Seconds(), err
 }
 
 // wake signals proxies to poll their instances and start a new watch.
-func (s *fixture) wake(ctx context.Context) error {
+func (fx *fixture) wake(ctx context.Context) error {
 	ticks := time.NewTicker(wakeInterval)
 	defer ticks.Stop()
-	for n := range min(wakes, s.size-updateCount) {
+	for n := range min(wakes, fx.size-updateCount) {
 		select {
 		case <-ticks.C:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 		p := v1.Proxy{Metadata: v1.Metadata{Namespace: livefleet.Namespace, Name: livefleet.Name(n)}}
-		if err := s.fleet.Hint(ctx, p, proxy.Hint{Reason: "bench"}); err != nil {
+		if err := fx.fleet.Hint(ctx, p, proxy.Hint{Reason: "bench"}); err != nil {
 			return err
 		}
 	}
@@ -198,7 +197,7 @@ func (c cost) cpuPerUpdate(idleCores float64) float64 {
 }
 
 // measureUpdates sends sequential updates to the last updateCount proxies.
-func (s *fixture) measureUpdates(ctx context.Context, w *workerproc.Worker, reason string) (c cost, err error) {
+func (fx *fixture) measureUpdates(ctx context.Context, w *workerproc.Worker, reason string) (c cost, err error) {
 	var before, after usage.Usage
 	if before, err = w.Usage(); err != nil {
 		return c, err
@@ -207,7 +206,7 @@ func (s *fixture) measureUpdates(ctx context.Context, w *workerproc.Worker, reas
 	times := make([]float64, updateCount)
 	for i := range times {
 		sent := time.Now()
-		if err := s.hold(ctx, livefleet.Name(s.size-1-i), reason); err != nil {
+		if err := fx.hold(ctx, livefleet.Name(fx.size-1-i), reason); err != nil {
 			return c, err
 		}
 		times[i] = float64(time.Since(sent)) / float64(time.Millisecond)
@@ -217,9 +216,9 @@ func (s *fixture) measureUpdates(ctx context.Context, w *workerproc.Worker, reas
 }
 
 // hold sends an update that returns once it has taken effect.
-func (s *fixture) hold(ctx context.Context, name, reason string) error {
+func (fx *fixture) hold(ctx context.Context, name, reason string) error {
 	return retryUnavailable(ctx, func(ctx context.Context) error {
-		_, err := s.fleet.Hold(ctx, livefleet.Namespace, name, v1.Hold{Reason: reason}, fleet.Request{ID: reason})
+		_, err := fx.fleet.Hold(ctx, livefleet.Namespace, name, v1.Hold{Reason: reason}, fleet.Request{ID: reason})
 		return err
 	})
 }

@@ -89,7 +89,7 @@ func writeHeapProfile(dir, kind string, cached int) error {
 	if dir == "" {
 		return nil
 	}
-	file, err := os.Create(filepath.Join(dir, fmt.Sprintf("memory-%s-%d.mem", kind, cached))) //nolint:gosec // as told
+	file, err := os.Create(filepath.Join(dir, fmt.Sprintf("memory-%s-%d.mem", kind, cached))) //nolint:gosec // user's path
 	if err != nil {
 		return err
 	}
@@ -115,7 +115,9 @@ func startWorker(ctx context.Context, c client.Client, kind string) (stop func()
 // options returns the production poller settings.
 func options() worker.Options {
 	const pollers = 16
-	behavior := worker.NewPollerBehaviorAutoscaling(worker.PollerBehaviorAutoscalingOptions{MaximumNumberOfPollers: pollers})
+	behavior := worker.NewPollerBehaviorAutoscaling(worker.PollerBehaviorAutoscalingOptions{
+		MaximumNumberOfPollers: pollers,
+	})
 	return worker.Options{WorkflowTaskPollerBehavior: behavior, ActivityTaskPollerBehavior: behavior}
 }
 

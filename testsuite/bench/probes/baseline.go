@@ -57,7 +57,7 @@ func connect(ctx context.Context, address string, target probe.Target) error {
 }
 
 func readResponse(r *bufio.Reader, method string) error {
-	//nolint:bodyclose // a tunnel has none, and the other one ends with its connection
+	//nolint:bodyclose // the caller closes the connection
 	resp, err := http.ReadResponse(r, &http.Request{Method: method})
 	if err != nil {
 		return err

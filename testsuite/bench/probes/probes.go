@@ -16,9 +16,10 @@ import (
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/proxyfarm"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
-	"github.com/egressfleet/egressfleet/testsuite/bench/proxyfarm"
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/worker/hands"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/health"
@@ -80,93 +81,92 @@ func open(ctx context.Context, size, hanging int) (runner.Fixture, error) {
 	if err != nil {
 		return runner.Fixture{}, err
 	}
-	s := &fixture{farm: farm, prober: &probe.Prober{}, hanging: hanging}
-	if s.stubs, err = stubfleet.Open(ctx, farm.Proxies); err != nil {
+	fx := &fixture{farm: farm, prober: &probe.Prober{}, hanging: hanging}
+	if fx.stubs, err = stubfleet.Open(ctx, farm.Proxies); err != nil {
 		return runner.Fixture{}, errors.Join(err, farm.Close())
 	}
-	s.worker = worker.New(s.stubs.Temporal, stubfleet.Queue, worker.Options{})
-	workflows.Register(s.worker, proxy.DefaultTiming())
-	activities.Register(s.worker, &activities.Instances{}, &activities.Health{
-		Fleet: hands.Probed{Client: s.stubs.Fleet}, Prober: s.prober,
+	fx.worker = worker.New(fx.stubs.Temporal, stubfleet.Queue, worker.Options{})
+	workflows.Register(fx.worker, proxy.DefaultTiming())
+	activities.Register(fx.worker, &activities.Instances{}, &activities.Health{
+		Fleet: hands.Probed{Client: fx.stubs.Fleet}, Prober: fx.prober,
 		TargetOf: func(string) probe.Target { return farm.Target },
 	})
-	if err := s.worker.Start(); err != nil {
-		return runner.Fixture{}, errors.Join(err, s.stubs.Close(), farm.Close())
+	if err := fx.worker.Start(); err != nil {
+		return runner.Fixture{}, errors.Join(err, fx.stubs.Close(), farm.Close())
 	}
-	if err := s.warmUp(ctx); err != nil {
-		return runner.Fixture{}, errors.Join(err, s.close())
+	if err := fx.warmUp(ctx); err != nil {
+		return runner.Fixture{}, errors.Join(err, fx.close())
 	}
-	run := s.measure
+	run := fx.measure
 	if hanging > 0 {
-		run = s.measureHanging
+		run = fx.measureHanging
 	}
-	return runner.Fixture{Run: run, Close: s.close}, nil
+	return runner.Fixture{Run: run, Close: fx.close}, nil
 }
 
 // warmUp waits out the lookback window, so that measured rounds read only changes. The first
 // round does the full scan and estimates the server's time.
-func (s *fixture) warmUp(ctx context.Context) error {
-	if err := s.round(ctx); err != nil {
+func (fx *fixture) warmUp(ctx context.Context) error {
+	if err := fx.round(ctx); err != nil {
 		return err
 	}
-	select {
-	case <-time.After(stubfleet.Lookback):
-	case <-ctx.Done():
-		return ctx.Err()
+	if err := pause.For(ctx, stubfleet.Lookback); err != nil {
+		return err
 	}
-	return s.round(ctx)
+	return fx.round(ctx)
 }
 
-func (s *fixture) close() error {
-	s.worker.Stop()
-	return errors.Join(s.stubs.Close(), s.farm.Close())
+func (fx *fixture) close() error {
+	fx.worker.Stop()
+	return errors.Join(fx.stubs.Close(), fx.farm.Close())
 }
 
-func (s *fixture) measure(ctx context.Context, iteration int) (runner.Samples, error) {
+func (fx *fixture) measure(ctx context.Context, iteration int) (runner.Samples, error) {
 	var loop, round, proberOnly float64 // seconds
 	err := runner.Alternate(iteration,
 		func() (err error) {
-			loop, err = runner.Timed(func() error { return probeDirectly(ctx, s.farm.Proxies, s.farm.Target, concurrency) })
+			loop, err = runner.Timed(func() error { return probeDirectly(ctx, fx.farm.Proxies, fx.farm.Target, concurrency) })
 			return err
 		},
 		func() (err error) {
-			if round, err = runner.Timed(func() error { return s.round(ctx) }); err != nil {
+			if round, err = runner.Timed(func() error { return fx.round(ctx) }); err != nil {
 				return err
 			}
-			proberOnly, err = runner.Timed(func() error { return s.batch(ctx) })
+			proberOnly, err = runner.Timed(func() error { return fx.batch(ctx) })
 			return err
 		})
-	n := float64(len(s.farm.Proxies))
+	n := float64(len(fx.farm.Proxies))
 	return runner.Samples{
 		"round": {Value: n / round, Baseline: n / loop}, "prober alone": {Value: n / proberOnly, Baseline: n / loop},
 	}, err
 }
 
-func (s *fixture) measureHanging(ctx context.Context, _ int) (runner.Samples, error) {
-	elapsed, err := runner.Timed(func() error { return s.round(ctx) })
+func (fx *fixture) measureHanging(ctx context.Context, _ int) (runner.Samples, error) {
+	elapsed, err := runner.Timed(func() error { return fx.round(ctx) })
 	return runner.Samples{"round": {Value: elapsed, Baseline: timeToUnhealthy().Seconds()}}, err
 }
 
 // round runs one health round and verifies its result.
-func (s *fixture) round(ctx context.Context) error {
+func (fx *fixture) round(ctx context.Context) error {
 	var r health.Result
-	if err := s.stubs.Fleet.RunSweep(ctx, fleet.HealthRound(), health.Input{}, &r); err != nil {
+	if err := fx.stubs.Fleet.RunSweep(ctx, fleet.HealthRound(), health.Input{}, &r); err != nil {
 		return err
 	}
 	healthy := r.Reasons[v1.ReasonHealthy]
-	if r.Probed != len(s.farm.Proxies) || healthy != r.Probed-s.hanging || r.Reasons[v1.ReasonUnreachable] != s.hanging {
+	if r.Probed != len(fx.farm.Proxies) || healthy != r.Probed-fx.hanging ||
+		r.Reasons[v1.ReasonUnreachable] != fx.hanging {
 		return fmt.Errorf("%d of %d proxies were probed, with %v; %d hang",
-			r.Probed, len(s.farm.Proxies), r.Reasons, s.hanging)
+			r.Probed, len(fx.farm.Proxies), r.Reasons, fx.hanging)
 	}
 	return nil
 }
 
 // batch probes all proxies without Temporal.
-func (s *fixture) batch(ctx context.Context) error {
-	jobs := make([]probe.Job, len(s.farm.Proxies))
-	for i, p := range s.farm.Proxies {
+func (fx *fixture) batch(ctx context.Context) error {
+	jobs := make([]probe.Job, len(fx.farm.Proxies))
+	for i, p := range fx.farm.Proxies {
 		address := net.JoinHostPort(p.Status.IP, strconv.Itoa(p.Spec.Port))
-		jobs[i] = probe.Job{Proxy: probe.Proxy{Address: address}, Target: s.farm.Target, Before: probe.HealthHealthy}
+		jobs[i] = probe.Job{Proxy: probe.Proxy{Address: address}, Target: fx.farm.Target, Before: probe.HealthHealthy}
 	}
 	prober := probe.Prober{Concurrency: concurrency}
 	for i, r := range prober.Batch(ctx, jobs, nil) {

@@ -17,7 +17,7 @@ import (
 
 // Farm is a set of proxies, each on its own port. The caller must close it.
 type Farm struct {
-	ctx     context.Context //nolint:containedctx // of its listeners, until Close
+	ctx     context.Context //nolint:containedctx // bounds the listeners' lifetime
 	Target  probe.Target
 	Proxies []v1.Proxy // all marked running and healthy; the hanging ones come first
 	stop    context.CancelFunc

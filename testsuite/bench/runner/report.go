@@ -117,7 +117,7 @@ func Print(out io.Writer, results []Result) (checked, broken int, err error) {
 		}
 		if !r.OK {
 			broken++
-			status = "DOES NOT HOLD"
+			status = "FAIL"
 		}
 		size := strconv.Itoa(r.Size)
 		if r.Size == 0 {

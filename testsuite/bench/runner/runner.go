@@ -74,19 +74,19 @@ type Options struct {
 
 // Measure runs a part and returns the results for each size, followed by the growth exponents.
 // On error it also returns the results of the completed sizes.
-func Measure(ctx context.Context, p Part, c Options) ([]Result, error) {
-	if len(c.Sizes) == 0 {
-		c.Sizes = p.Sizes
+func Measure(ctx context.Context, p Part, opts Options) ([]Result, error) {
+	if len(opts.Sizes) == 0 {
+		opts.Sizes = p.Sizes
 	}
-	if c.Runs == 0 {
-		c.Runs = p.Runs
+	if opts.Runs == 0 {
+		opts.Runs = p.Runs
 	}
-	if c.Runs == 0 {
-		c.Runs = defaultRuns
+	if opts.Runs == 0 {
+		opts.Runs = defaultRuns
 	}
 	var all []Result
-	for _, size := range c.Sizes {
-		runs, err := measureSize(ctx, p, size, c)
+	for _, size := range opts.Sizes {
+		runs, err := measureSize(ctx, p, size, opts)
 		if err != nil {
 			return all, fmt.Errorf("%s at %d: %w", p.Name, size, err)
 		}
@@ -97,7 +97,7 @@ func Measure(ctx context.Context, p Part, c Options) ([]Result, error) {
 	return append(all, growthResults(p, all)...), nil
 }
 
-func measureSize(ctx context.Context, p Part, size int, c Options) (runs []Samples, err error) {
+func measureSize(ctx context.Context, p Part, size int, opts Options) (runs []Samples, err error) {
 	fixture, err := p.Open(ctx, size)
 	if err != nil {
 		return nil, err
@@ -105,7 +105,7 @@ func measureSize(ctx context.Context, p Part, size int, c Options) (runs []Sampl
 	if fixture.Close != nil {
 		defer func() { err = errors.Join(err, fixture.Close()) }()
 	}
-	for iteration := range c.Runs {
+	for iteration := range opts.Runs {
 		start := time.Now()
 		samples, err := fixture.Run(ctx, iteration)
 		if err != nil {
@@ -114,7 +114,7 @@ func measureSize(ctx context.Context, p Part, size int, c Options) (runs []Sampl
 		if err := checkComplete(p, samples); err != nil {
 			return nil, err
 		}
-		_, _ = fmt.Fprintf(c.Progress, "%s at %d: run %d of %d took %s\n", p.Name, size, iteration+1, c.Runs,
+		_, _ = fmt.Fprintf(opts.Progress, "%s at %d: run %d of %d took %s\n", p.Name, size, iteration+1, opts.Runs,
 			time.Since(start).Round(time.Millisecond))
 		runs = append(runs, samples)
 	}

@@ -165,7 +165,8 @@ func TestMeasure_ReportsSizesAndGrowth(t *testing.T) {
 	require.Equal(t, "linear time, growth", results[3].Bench)
 	require.Equal(t, 15, strings.Count(output.String(), "\n"), "five runs of each size")
 
-	partial, err := Measure(t.Context(), linear(Figure{Name: "time"}), Options{Sizes: []int{5, 6}, Runs: 2, Progress: io.Discard})
+	partial, err := Measure(t.Context(), linear(Figure{Name: "time"}),
+		Options{Sizes: []int{5, 6}, Runs: 2, Progress: io.Discard})
 	require.NoError(t, err)
 	require.Len(t, partial, 2, "two sizes give no growth estimate")
 	require.Equal(t, 2, partial[0].Runs)
@@ -210,7 +211,7 @@ func TestPrint(t *testing.T) {
 	require.Len(t, lines, 7)
 	require.Regexp(t, `^bench +size +figure +baseline +ratio +spread +must +$`, lines[0])
 	require.Regexp(t, `^discovery rate +10 +1234567 1/s +1000000 +1.235 +1.235 to 1.235 +ratio >= 0.7 +ok$`, lines[1])
-	require.Regexp(t, `^discovery refresh +10 +1.5 s +– +– +1.5 to 1.5 +figure <= 1 +DOES NOT HOLD$`, lines[2])
+	require.Regexp(t, `^discovery refresh +10 +1.5 s +– +– +1.5 to 1.5 +figure <= 1 +FAIL$`, lines[2])
 	require.JSONEq(t, `{"bench": "discovery rate", "size": 10, "figure": 1234570, "baseline": 1000000, "ratio": 1.23457,
 		"must": "ratio >= 0.7", "ok": true, "unit": "1/s", "runs": 1, "spread": [1.23457, 1.23457]}`, lines[4])
 	require.JSONEq(t, `{"bench": "discovery refresh", "size": 10, "figure": 1.5, "baseline": null, "ratio": null,

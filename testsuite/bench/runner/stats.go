@@ -35,30 +35,30 @@ func AtLeast(limit float64) Limit { return Limit{ofValue, true, limit} }
 func AtMost(limit float64) Limit { return Limit{ofValue, false, limit} }
 
 // String formats the limit, such as "ratio >= 0.7". It is empty for the zero Limit.
-func (m Limit) String() string {
-	if m == (Limit{}) {
+func (l Limit) String() string {
+	if l == (Limit{}) {
 		return ""
 	}
 	sign := "<="
-	if m.isMinimum {
+	if l.isMinimum {
 		sign = ">="
 	}
-	return fmt.Sprintf("%s %s %s", m.subject, sign, strconv.FormatFloat(m.bound, 'g', -1, 64))
+	return fmt.Sprintf("%s %s %s", l.subject, sign, strconv.FormatFloat(l.bound, 'g', -1, 64))
 }
 
 // met reports whether the limit is met. NaN fails every non-zero Limit.
-func (m Limit) met(value, ratio float64) bool {
+func (l Limit) met(value, ratio float64) bool {
 	actual := value
-	if m.subject == ofRatio {
+	if l.subject == ofRatio {
 		actual = ratio
 	}
 	switch {
-	case m == (Limit{}):
+	case l == (Limit{}):
 		return true
-	case m.isMinimum:
-		return actual >= m.bound
+	case l.isMinimum:
+		return actual >= l.bound
 	default:
-		return actual <= m.bound
+		return actual <= l.bound
 	}
 }
 

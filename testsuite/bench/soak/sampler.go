@@ -30,7 +30,7 @@ type sampler struct {
 }
 
 // run takes and prints samples for the given duration.
-func (w *sampler) run(ctx context.Context, duration time.Duration) error {
+func (s *sampler) run(ctx context.Context, duration time.Duration) error {
 	ticks := time.NewTicker(sampleInterval)
 	defer ticks.Stop()
 	start := time.Now()
@@ -42,14 +42,14 @@ func (w *sampler) run(ctx context.Context, duration time.Duration) error {
 			return ctx.Err()
 		}
 		at := time.Since(start)
-		err := w.sample(ctx, at)
-		switch exitErr := w.worker.Alive(); {
+		err := s.sample(ctx, at)
+		switch exitErr := s.worker.Alive(); {
 		case err == nil:
 			last = time.Now()
 		case exitErr != nil || time.Since(last) > maxStall || ctx.Err() != nil:
 			return errors.Join(err, exitErr)
 		default:
-			_, _ = fmt.Fprintf(w.log, "soak %s: no sample: %v; %s\n", at.Round(time.Second), err, w.workload)
+			_, _ = fmt.Fprintf(s.log, "soak %s: no sample: %v; %s\n", at.Round(time.Second), err, s.workload)
 		}
 		if at >= duration {
 			return nil
@@ -57,57 +57,57 @@ func (w *sampler) run(ctx context.Context, duration time.Duration) error {
 	}
 }
 
-func (w *sampler) sample(ctx context.Context, at time.Duration) error {
+func (s *sampler) sample(ctx context.Context, at time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, sampleTimeout)
 	defer cancel()
-	listed, err := w.fleet.List(ctx, livefleet.Namespace)
+	listed, err := s.fleet.List(ctx, livefleet.Namespace)
 	if err != nil {
 		return err
 	}
-	w.workload.setListed(listed)
-	used, err := w.worker.Usage()
+	s.workload.setListed(listed)
+	used, err := s.worker.Usage()
 	if err != nil {
 		return err
 	}
-	files, err := w.worker.Descriptors()
+	files, err := s.worker.Descriptors()
 	if err != nil {
 		return err
 	}
-	stats, err := w.worker.Metrics(ctx, "go_goroutines", "go_memstats_heap_inuse_bytes")
+	stats, err := s.worker.Metrics(ctx, "go_goroutines", "go_memstats_heap_inuse_bytes")
 	if err != nil {
 		return err
 	}
-	mean, longest, err := w.histories(ctx, listed)
+	mean, longest, err := s.histories(ctx, listed)
 	if err != nil {
 		return err
 	}
-	w.longest = max(w.longest, longest)
+	s.longest = max(s.longest, longest)
 	for name, value := range map[string]float64{
 		rss: float64(used.RSS), goroutines: stats[0], descriptors: float64(files), history: mean,
 	} {
-		if w.all[name] == nil {
-			w.all[name] = &series{}
+		if s.all[name] == nil {
+			s.all[name] = &series{}
 		}
-		w.all[name].add(at.Seconds(), value)
+		s.all[name].add(at.Seconds(), value)
 	}
-	_, _ = fmt.Fprintf(w.log, "soak %s: proxies=%d rss=%.1fMiB heap=%.1fMiB goroutines=%.0f files=%d "+
+	_, _ = fmt.Fprintf(s.log, "soak %s: proxies=%d rss=%.1fMiB heap=%.1fMiB goroutines=%.0f files=%d "+
 		"history=%.0f history_max=%.0f cpu=%s %s\n", at.Round(time.Second), len(listed), float64(used.RSS)/mebibyte,
-		stats[1]/mebibyte, stats[0], files, mean, longest, used.CPU().Round(time.Second), w.workload)
+		stats[1]/mebibyte, stats[0], files, mean, longest, used.CPU().Round(time.Second), s.workload)
 	return nil
 }
 
 // histories returns the mean and maximum history length of the next share of proxies.
-func (w *sampler) histories(ctx context.Context, listed []v1.Proxy) (mean, longest float64, err error) {
+func (s *sampler) histories(ctx context.Context, listed []v1.Proxy) (mean, longest float64, err error) {
 	n := 0
-	for i := w.turn % describeOneIn; i < len(listed); i += describeOneIn {
+	for i := s.turn % describeOneIn; i < len(listed); i += describeOneIn {
 		p := listed[i].Metadata
-		d, err := w.fleet.Temporal.DescribeWorkflow(ctx, proxy.WorkflowID(p.Namespace, p.Name), "")
+		d, err := s.fleet.Temporal.DescribeWorkflow(ctx, proxy.WorkflowID(p.Namespace, p.Name), "")
 		if err != nil {
 			return 0, 0, err
 		}
 		length := float64(d.RawResponse.GetWorkflowExecutionInfo().GetHistoryLength())
 		mean, longest, n = mean+length, max(longest, length), n+1
 	}
-	w.turn++
+	s.turn++
 	return mean / float64(max(n, 1)), longest, nil
 }

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
 )
 
@@ -96,67 +96,67 @@ type fixture struct {
 }
 
 func open(ctx context.Context, size int, duration time.Duration) (_ runner.Fixture, err error) {
-	s := &fixture{size: size, duration: duration, log: os.Stderr}
+	fx := &fixture{size: size, duration: duration, log: os.Stderr}
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, s.close())
+			err = errors.Join(err, fx.close())
 		}
 	}()
 	suggest := fmt.Sprintf("limit.historyCount.suggestContinueAsNew=%d", continueAsNewEvents)
-	if s.fleet, err = livefleet.StartServer(ctx, "--dynamic-config-value", suggest); err != nil {
+	if fx.fleet, err = livefleet.StartServer(ctx, "--dynamic-config-value", suggest); err != nil {
 		return runner.Fixture{}, err
 	}
-	if s.cloud, err = workerproc.NewCloud(ctx, size); err != nil {
+	if fx.cloud, err = workerproc.NewCloud(ctx, size); err != nil {
 		return runner.Fixture{}, err
 	}
-	s.worker, err = workerproc.Start(ctx, workerproc.Options{
-		Temporal: s.fleet.Server.Address, Backend: s.cloud.URL, Settings: settings,
+	fx.worker, err = workerproc.Start(ctx, workerproc.Options{
+		Temporal: fx.fleet.Server.Address, Backend: fx.cloud.URL, Settings: settings,
 	})
 	if err != nil {
 		return runner.Fixture{}, err
 	}
-	s.workload = newWorkload(s)
-	if err := s.workload.populate(ctx); err != nil {
+	fx.workload = newWorkload(fx)
+	if err := fx.workload.populate(ctx); err != nil {
 		return runner.Fixture{}, err
 	}
-	return runner.Fixture{Run: s.run, Close: s.close}, s.settle(ctx)
+	return runner.Fixture{Run: fx.run, Close: fx.close}, fx.settle(ctx)
 }
 
-func (s *fixture) close() error {
+func (fx *fixture) close() error {
 	var errs []error
-	if s.worker != nil {
-		errs = append(errs, s.worker.Close())
+	if fx.worker != nil {
+		errs = append(errs, fx.worker.Close())
 	}
-	if s.cloud != nil {
-		errs = append(errs, s.cloud.Close())
+	if fx.cloud != nil {
+		errs = append(errs, fx.cloud.Close())
 	}
-	if s.fleet != nil {
-		errs = append(errs, s.fleet.Close())
+	if fx.fleet != nil {
+		errs = append(errs, fx.fleet.Close())
 	}
 	return errors.Join(errs...)
 }
 
 // settle waits until every proxy runs.
-func (s *fixture) settle(ctx context.Context) error {
-	return s.fleet.Await(ctx, s.size, v1.PhaseRunning)
+func (fx *fixture) settle(ctx context.Context) error {
+	return fx.fleet.Await(ctx, fx.size, v1.PhaseRunning)
 }
 
 // run performs one soak. Every proxy must be running afterwards, because a shrinking fleet could
 // mask a leak.
-func (s *fixture) run(ctx context.Context, _ int) (runner.Samples, error) {
+func (fx *fixture) run(ctx context.Context, _ int) (runner.Samples, error) {
 	workloadCtx, stop := context.WithCancel(ctx)
 	defer stop()
 	done := make(chan struct{})
-	go func() { defer close(done); s.workload.run(workloadCtx) }()
-	w := &sampler{fixture: s, all: map[string]*series{}}
-	err := w.run(ctx, s.duration)
+	go func() { defer close(done); fx.workload.run(workloadCtx) }()
+	w := &sampler{fixture: fx, all: map[string]*series{}}
+	err := w.run(ctx, fx.duration)
 	stop()
 	<-done
-	if err := errors.Join(err, s.workload.check()); err != nil {
+	if err := errors.Join(err, fx.workload.check()); err != nil {
 		return nil, err
 	}
 	samples := samplesOf(w.all)
 	samples[figureLongestHistory] = runner.Sample{Value: w.longest}
-	samples[figureRate] = runner.Sample{Value: float64(s.workload.total()) / s.duration.Seconds()}
-	return samples, s.settle(ctx)
+	samples[figureRate] = runner.Sample{Value: float64(fx.workload.total()) / fx.duration.Seconds()}
+	return samples, fx.settle(ctx)
 }

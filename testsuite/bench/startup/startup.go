@@ -53,17 +53,17 @@ func open(ctx context.Context, _ int) (runner.Fixture, error) {
 	if err != nil {
 		return runner.Fixture{}, err
 	}
-	s := &fixture{root: root}
-	if err := s.build(ctx); err != nil { // warm the caches
+	fx := &fixture{root: root}
+	if err := fx.build(ctx); err != nil { // warm the caches
 		return runner.Fixture{}, err
 	}
-	return runner.Fixture{Run: s.run}, nil
+	return runner.Fixture{Run: fx.run}, nil
 }
 
 // build runs the prerequisites of `make run`.
-func (s *fixture) build(ctx context.Context) error {
+func (fx *fixture) build(ctx context.Context) error {
 	cmd := exec.CommandContext(ctx, "make", "tool-temporal", "build")
-	cmd.Dir = s.root
+	cmd.Dir = fx.root
 	if output, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("make tool-temporal build: %w\n%s", err, output)
 	}
@@ -71,7 +71,7 @@ func (s *fixture) build(ctx context.Context) error {
 }
 
 // run times the server alone and the whole fleet, each with empty state.
-func (s *fixture) run(ctx context.Context, iteration int) (runner.Samples, error) {
+func (fx *fixture) run(ctx context.Context, iteration int) (runner.Samples, error) {
 	var serverTime, buildTime, fleetTime time.Duration
 	dir, err := os.MkdirTemp("", "bench-start-")
 	if err != nil {
@@ -81,11 +81,11 @@ func (s *fixture) run(ctx context.Context, iteration int) (runner.Samples, error
 		func() (err error) { serverTime, err = timeServer(ctx, dir); return err },
 		func() (err error) {
 			start := time.Now()
-			if err := s.build(ctx); err != nil {
+			if err := fx.build(ctx); err != nil {
 				return err
 			}
 			buildTime = time.Since(start)
-			fleetTime, err = s.timeFleet(ctx, dir)
+			fleetTime, err = fx.timeFleet(ctx, dir)
 			return err
 		})
 	if err := errors.Join(err, os.RemoveAll(dir)); err != nil {
@@ -112,7 +112,7 @@ func timeServer(ctx context.Context, dir string) (elapsed time.Duration, err err
 }
 
 // timeFleet times `starter dev` until it is ready, then stops it and cleans up.
-func (s *fixture) timeFleet(ctx context.Context, dir string) (elapsed time.Duration, err error) {
+func (fx *fixture) timeFleet(ctx context.Context, dir string) (elapsed time.Duration, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("not ready within %s", startTimeout))
 	defer cancel()
 	env, err := environment(filepath.Join(dir, "dev"))
@@ -120,9 +120,9 @@ func (s *fixture) timeFleet(ctx context.Context, dir string) (elapsed time.Durat
 		return 0, err
 	}
 	defer func() {
-		err = errors.Join(err, s.starter(context.WithoutCancel(ctx), env, "dev", "clean").Run())
+		err = errors.Join(err, fx.starter(context.WithoutCancel(ctx), env, "dev", "clean").Run())
 	}()
-	dev := s.starter(ctx, env, "dev")
+	dev := fx.starter(ctx, env, "dev")
 	out, err := dev.StdoutPipe()
 	if err != nil {
 		return 0, err
@@ -135,7 +135,8 @@ func (s *fixture) timeFleet(ctx context.Context, dir string) (elapsed time.Durat
 	output, ready := readUntilReady(out)
 	elapsed = time.Since(start)
 	if !ready {
-		return 0, errors.Join(fmt.Errorf("starter dev exited before it was ready:\n%s", output), context.Cause(ctx), dev.Wait())
+		return 0, errors.Join(fmt.Errorf("starter dev exited before it was ready:\n%s", output),
+			context.Cause(ctx), dev.Wait())
 	}
 	if err := dev.Process.Signal(os.Interrupt); err != nil {
 		return 0, err
@@ -146,9 +147,9 @@ func (s *fixture) timeFleet(ctx context.Context, dir string) (elapsed time.Durat
 
 // starter returns a bin/starter command. Cancellation sends SIGTERM, so that it stops its
 // children.
-func (s *fixture) starter(ctx context.Context, env []string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, filepath.Join(s.root, "bin", "starter"), args...) //nolint:gosec // ours
-	cmd.Dir, cmd.Env, cmd.WaitDelay = s.root, env, stopTimeout
+func (fx *fixture) starter(ctx context.Context, env []string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, filepath.Join(fx.root, "bin", "starter"), args...) //nolint:gosec // trusted path
+	cmd.Dir, cmd.Env, cmd.WaitDelay = fx.root, env, stopTimeout
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	return cmd
 }

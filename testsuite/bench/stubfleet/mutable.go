@@ -50,30 +50,31 @@ func mutableWorkflow(ctx workflow.Context, p v1.Proxy) error {
 
 // AddMutable starts proxies that can be updated, and a worker for them.
 func (s *Server) AddMutable(ctx context.Context, proxies []v1.Proxy) (*Mutable, error) {
-	c := &Mutable{server: s, proxies: proxies, worker: worker.New(s.Temporal, Queue, worker.Options{})}
-	c.worker.RegisterWorkflowWithOptions(mutableWorkflow, workflow.RegisterOptions{Name: proxy.WorkflowType})
-	c.worker.RegisterWorkflowWithOptions(emptyWorkflow, workflow.RegisterOptions{Name: emptyType})
-	if err := c.worker.Start(); err != nil {
+	m := &Mutable{server: s, proxies: proxies, worker: worker.New(s.Temporal, Queue, worker.Options{})}
+	m.worker.RegisterWorkflowWithOptions(mutableWorkflow, workflow.RegisterOptions{Name: proxy.WorkflowType})
+	m.worker.RegisterWorkflowWithOptions(emptyWorkflow, workflow.RegisterOptions{Name: emptyType})
+	if err := m.worker.Start(); err != nil {
 		return nil, err
 	}
-	err := c.forEach(ctx, func(ctx context.Context, p v1.Proxy) error {
+	err := m.forEach(ctx, func(ctx context.Context, p v1.Proxy) error {
 		_, err := s.Temporal.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-			ID: workflowID(p), TaskQueue: Queue, TypedSearchAttributes: searchAttributes(p), Memo: map[string]any{proxy.MemoProxy: p},
+			ID: workflowID(p), TaskQueue: Queue, TypedSearchAttributes: searchAttributes(p),
+			Memo: map[string]any{proxy.MemoProxy: p},
 		}, proxy.WorkflowType, p)
 		return err
 	})
 	if err != nil {
-		c.Close()
+		m.Close()
 	}
-	return c, err
+	return m, err
 }
 
 // Update changes every proxy and returns once the changes are published.
-func (c *Mutable) Update(ctx context.Context) error {
-	c.revision++
-	message := fmt.Sprintf("running, status revision %d", c.revision)
-	return c.forEach(ctx, func(ctx context.Context, p v1.Proxy) error {
-		h, err := c.server.Temporal.UpdateWorkflow(ctx, client.UpdateWorkflowOptions{
+func (m *Mutable) Update(ctx context.Context) error {
+	m.revision++
+	message := fmt.Sprintf("running, status revision %d", m.revision)
+	return m.forEach(ctx, func(ctx context.Context, p v1.Proxy) error {
+		h, err := m.server.Temporal.UpdateWorkflow(ctx, client.UpdateWorkflowOptions{
 			WorkflowID: workflowID(p), UpdateName: changeUpdate, Args: []any{message},
 			WaitForStage: client.WorkflowUpdateStageCompleted,
 		})
@@ -90,9 +91,9 @@ func emptyWorkflow(workflow.Context) error { return nil }
 
 // CompleteWorkflow runs an empty workflow, standing in for a fleet's schedules. The watch cache
 // estimates the server's time from the last closed workflow.
-func (c *Mutable) CompleteWorkflow(ctx context.Context) error {
+func (m *Mutable) CompleteWorkflow(ctx context.Context) error {
 	options := client.StartWorkflowOptions{ID: "round", TaskQueue: Queue}
-	run, err := c.server.Temporal.ExecuteWorkflow(ctx, options, emptyType)
+	run, err := m.server.Temporal.ExecuteWorkflow(ctx, options, emptyType)
 	if err != nil {
 		return err
 	}
@@ -100,12 +101,12 @@ func (c *Mutable) CompleteWorkflow(ctx context.Context) error {
 }
 
 // Close stops the worker.
-func (c *Mutable) Close() { c.worker.Stop() }
+func (m *Mutable) Close() { m.worker.Stop() }
 
-func (c *Mutable) forEach(ctx context.Context, do func(context.Context, v1.Proxy) error) error {
+func (m *Mutable) forEach(ctx context.Context, do func(context.Context, v1.Proxy) error) error {
 	group, groupCtx := errgroup.WithContext(ctx)
 	group.SetLimit(concurrency)
-	for _, p := range c.proxies {
+	for _, p := range m.proxies {
 		group.Go(func() error { return do(groupCtx, p) })
 	}
 	return group.Wait()

@@ -17,6 +17,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/workflows/installation"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -121,9 +122,7 @@ func (s *Server) WaitVisible(ctx context.Context, want int) error {
 		if err == nil && n.GetCount() == int64(want) {
 			return nil
 		}
-		select {
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
+		if pause.For(ctx, pollInterval) != nil {
 			return fmt.Errorf("counted %d proxies in Visibility, want %d: %w",
 				n.GetCount(), want, errors.Join(err, ctx.Err()))
 		}

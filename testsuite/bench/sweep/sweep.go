@@ -15,8 +15,8 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/worker/hands"
@@ -68,25 +68,25 @@ func open(ctx context.Context, size int) (runner.Fixture, error) {
 		return runner.Fixture{}, err
 	}
 	orphans := max(size/orphanOneIn, 1)
-	s := &fixture{stubs: stubs, backend: backend, orphans: proxies[:orphans], active: size - orphans}
-	if err := s.terminateOwners(ctx); err != nil {
+	fx := &fixture{stubs: stubs, backend: backend, orphans: proxies[:orphans], active: size - orphans}
+	if err := fx.terminateOwners(ctx); err != nil {
 		return runner.Fixture{}, errors.Join(err, stubs.Close())
 	}
 	quiet := providers.WithLogger(context.WithoutCancel(ctx), slog.New(slog.DiscardHandler))
-	s.worker = worker.New(stubs.Temporal, stubfleet.Queue, worker.Options{BackgroundActivityContext: quiet})
-	workflows.Register(s.worker, proxy.DefaultTiming())
+	fx.worker = worker.New(stubs.Temporal, stubfleet.Queue, worker.Options{BackgroundActivityContext: quiet})
+	workflows.Register(fx.worker, proxy.DefaultTiming())
 	instances := &activities.Instances{
 		Lookup:       func(string) (providers.Provider, func(), bool) { return backend, func() {}, true },
 		Installation: stubfleet.Installation,
 	}
 	names := func() []string { return []string{stubfleet.Provider} }
-	activities.Register(s.worker, instances,
+	activities.Register(fx.worker, instances,
 		&activities.Orphans{Instances: instances, Names: names, Owners: hands.Owners{Client: stubs.Fleet}},
 		&activities.Drift{Instances: instances, Names: names, Fleet: hands.Watched{Client: stubs.Fleet}})
-	if err := s.worker.Start(); err != nil {
+	if err := fx.worker.Start(); err != nil {
 		return runner.Fixture{}, errors.Join(err, stubs.Close())
 	}
-	return runner.Fixture{Run: s.run, Close: s.close}, nil
+	return runner.Fixture{Run: fx.run, Close: fx.close}, nil
 }
 
 // addInstance adds p's instance to the backend, old enough for GC to consider it.
@@ -99,35 +99,35 @@ func addInstance(backend *fake.Provider, p v1.Proxy) {
 }
 
 // terminateOwners terminates the orphans' workflows, which leaves their instances behind.
-func (s *fixture) terminateOwners(ctx context.Context) error {
-	for _, p := range s.orphans {
+func (fx *fixture) terminateOwners(ctx context.Context) error {
+	for _, p := range fx.orphans {
 		id := proxy.WorkflowID(p.Metadata.Namespace, p.Metadata.Name)
-		if err := s.stubs.Temporal.TerminateWorkflow(ctx, id, "", "benchmark orphan"); err != nil {
+		if err := fx.stubs.Temporal.TerminateWorkflow(ctx, id, "", "benchmark orphan"); err != nil {
 			return err
 		}
 	}
-	return s.stubs.WaitVisible(ctx, s.active)
+	return fx.stubs.WaitVisible(ctx, fx.active)
 }
 
-func (s *fixture) close() error {
-	s.worker.Stop()
-	return s.stubs.Close()
+func (fx *fixture) close() error {
+	fx.worker.Stop()
+	return fx.stubs.Close()
 }
 
-func (s *fixture) run(ctx context.Context, iteration int) (runner.Samples, error) {
-	for _, p := range s.orphans {
-		addInstance(s.backend, p)
+func (fx *fixture) run(ctx context.Context, iteration int) (runner.Samples, error) {
+	for _, p := range fx.orphans {
+		addInstance(fx.backend, p)
 	}
 	var listSeconds, gcSeconds, driftSeconds float64
 	before, allocated := stubfleet.LiveHeap(), stubfleet.Allocated()
 	err := runner.Alternate(iteration,
-		func() (err error) { listSeconds, err = runner.Timed(func() error { return s.list(ctx) }); return err },
+		func() (err error) { listSeconds, err = runner.Timed(func() error { return fx.list(ctx) }); return err },
 		func() (err error) {
 			// Run the drift sweep before GC deletes the orphans.
-			if driftSeconds, err = runner.Timed(func() error { return s.runDrift(ctx) }); err != nil {
+			if driftSeconds, err = runner.Timed(func() error { return fx.runDrift(ctx) }); err != nil {
 				return err
 			}
-			gcSeconds, err = runner.Timed(func() error { return s.runGC(ctx) })
+			gcSeconds, err = runner.Timed(func() error { return fx.runGC(ctx) })
 			return err
 		})
 	if err != nil {
@@ -135,7 +135,7 @@ func (s *fixture) run(ctx context.Context, iteration int) (runner.Samples, error
 	}
 	allocated = stubfleet.Allocated() - allocated
 	retained := runner.Sample{Value: stubfleet.LiveHeap(), Baseline: before}
-	largest, err := s.largestEvent(ctx)
+	largest, err := fx.largestEvent(ctx)
 	return runner.Samples{
 		"gc": {Value: gcSeconds, Baseline: listSeconds}, "drift": {Value: driftSeconds, Baseline: listSeconds},
 		"largest event": {Value: largest}, "held": retained, "allocated": {Value: allocated},
@@ -143,46 +143,46 @@ func (s *fixture) run(ctx context.Context, iteration int) (runner.Samples, error
 }
 
 // list is the baseline.
-func (s *fixture) list(ctx context.Context) error {
-	all, err := s.backend.Inventory(ctx)
+func (fx *fixture) list(ctx context.Context) error {
+	all, err := fx.backend.Inventory(ctx)
 	if err != nil {
 		return err
 	}
-	n, err := s.stubs.List(ctx)
-	if want := s.active + len(s.orphans); err == nil && (n != s.active || len(all.Instances) < s.active) {
+	n, err := fx.stubs.List(ctx)
+	if want := fx.active + len(fx.orphans); err == nil && (n != fx.active || len(all.Instances) < fx.active) {
 		err = fmt.Errorf("listed %d workflows and %d instances, want %d and about %d",
-			n, len(all.Instances), s.active, want)
+			n, len(all.Instances), fx.active, want)
 	}
 	return err
 }
 
-func (s *fixture) runGC(ctx context.Context) error {
+func (fx *fixture) runGC(ctx context.Context) error {
 	var r gc.Result
-	if err := s.stubs.Fleet.RunSweep(ctx, fleet.OrphanGC(), gc.Input{}, &r); err != nil {
+	if err := fx.stubs.Fleet.RunSweep(ctx, fleet.OrphanGC(), gc.Input{}, &r); err != nil {
 		return err
 	}
-	if len(r.Sweeps) != 1 || r.Sweeps[0].Deleted != len(s.orphans) || r.Sweeps[0].Living != s.active {
-		return fmt.Errorf("GC returned %.2000s, want %d orphans deleted", r.Markdown(), len(s.orphans))
+	if len(r.Sweeps) != 1 || r.Sweeps[0].Deleted != len(fx.orphans) || r.Sweeps[0].Living != fx.active {
+		return fmt.Errorf("GC returned %.2000s, want %d orphans deleted", r.Markdown(), len(fx.orphans))
 	}
 	return nil
 }
 
-func (s *fixture) runDrift(ctx context.Context) error {
+func (fx *fixture) runDrift(ctx context.Context) error {
 	var r drift.Result
-	if err := s.stubs.Fleet.RunSweep(ctx, fleet.DriftSweep(), drift.Input{}, &r); err != nil {
+	if err := fx.stubs.Fleet.RunSweep(ctx, fleet.DriftSweep(), drift.Input{}, &r); err != nil {
 		return err
 	}
-	want := s.active + len(s.orphans)
-	if len(r.Sweeps) != 1 || r.Sweeps[0].Listed != want || r.Sweeps[0].Running != s.active || r.Sweeps[0].Hinted != 0 {
+	want := fx.active + len(fx.orphans)
+	if len(r.Sweeps) != 1 || r.Sweeps[0].Listed != want || r.Sweeps[0].Running != fx.active || r.Sweeps[0].Hinted != 0 {
 		return fmt.Errorf("the drift sweep returned %.2000s, want %d instances and no hints", r.Markdown(), want)
 	}
 	return nil
 }
 
 // largestEvent returns the size in bytes of the largest history event of either sweep.
-func (s *fixture) largestEvent(ctx context.Context) (bytes float64, err error) {
+func (fx *fixture) largestEvent(ctx context.Context) (bytes float64, err error) {
 	for _, schedule := range []fleet.Schedule{fleet.OrphanGC(), fleet.DriftSweep()} {
-		events, err := livefleet.History(ctx, s.stubs.Temporal, schedule.ID+"/by-hand", "")
+		events, err := livefleet.History(ctx, fx.stubs.Temporal, schedule.ID+"/by-hand", "")
 		if err != nil {
 			return 0, err
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
@@ -112,7 +113,7 @@ func (w *Worker) run(program, heap string) error {
 	}
 	defer func() { _ = out.Close() }()
 	file := filepath.Join(w.dir, "worker.yaml")
-	w.cmd = exec.Command(program, "--config", file) //nolint:gosec,noctx // closed by Close
+	w.cmd = exec.Command(program, "--config", file) //nolint:gosec,noctx // stopped by Close
 	w.cmd.Stdout, w.cmd.Stderr = out, out
 	w.cmd.Env = []string{"HOME=" + w.dir} // ignore the user's Temporal configuration
 	if heap != "" {
@@ -139,9 +140,7 @@ func (w *Worker) waitReady(ctx context.Context) error {
 		if exitErr := w.Alive(); exitErr != nil {
 			return exitErr
 		}
-		select {
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
+		if pause.For(ctx, pollInterval) != nil {
 			return fmt.Errorf("the worker is not ready: %w", err)
 		}
 	}

@@ -72,32 +72,32 @@ func NewStandalone(dir string) (*Standalone, error) {
 
 // Open starts the server, creates the default namespace and waits until it is usable. On success
 // the caller must stop the server.
-func (a *Standalone) Open(ctx context.Context) error {
-	if err := a.Start(); err != nil {
+func (s *Standalone) Open(ctx context.Context) error {
+	if err := s.Start(); err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for {
-		err := CheckNamespace(ctx, a.Address, namespace)
+		err := CheckNamespace(ctx, s.Address, namespace)
 		if _, unknown := errors.AsType[*serviceerror.NamespaceNotFound](err); unknown {
-			err = a.createNamespace(ctx)
+			err = s.createNamespace(ctx)
 		} else if err == nil {
 			return nil
 		}
-		if exitErr := a.Alive(); exitErr != nil {
+		if exitErr := s.Alive(); exitErr != nil {
 			return exitErr
 		}
 		select {
 		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("waiting for temporal-server on %s: %w", a.Address, err), a.Kill())
+			return errors.Join(fmt.Errorf("waiting for temporal-server on %s: %w", s.Address, err), s.Kill())
 		case <-time.After(pollInterval):
 		}
 	}
 }
 
-func (a *Standalone) createNamespace(ctx context.Context) error {
-	c, err := client.NewNamespaceClient(client.Options{HostPort: a.Address, Logger: devserver.Quiet()})
+func (s *Standalone) createNamespace(ctx context.Context) error {
+	c, err := client.NewNamespaceClient(client.Options{HostPort: s.Address, Logger: devserver.Quiet()})
 	if err != nil {
 		return err
 	}

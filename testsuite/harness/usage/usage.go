@@ -38,11 +38,11 @@ func mib(bytes int64) string { return fmt.Sprintf("%.1fMiB", float64(bytes)/mebi
 // Of returns the usage of a process, or an error if it has exited.
 func Of(pid int) (Usage, error) {
 	dir := filepath.Join("/proc", strconv.Itoa(pid))
-	status, err := os.ReadFile(filepath.Join(dir, "status")) //nolint:gosec // of /proc
+	status, err := os.ReadFile(filepath.Join(dir, "status")) //nolint:gosec // a /proc path
 	if err != nil {
 		return Usage{}, err
 	}
-	stat, err := os.ReadFile(filepath.Join(dir, "stat")) //nolint:gosec // of /proc
+	stat, err := os.ReadFile(filepath.Join(dir, "stat")) //nolint:gosec // a /proc path
 	if err != nil {
 		return Usage{}, err
 	}
@@ -64,8 +64,7 @@ func Parse(status, stat string) (u Usage, err error) {
 	} {
 		*dst = parseInt(name, Field(status, name)) << 10
 	}
-	// The program name is in parentheses and may contain spaces.
-	fields := strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
+	fields := statFields(stat)
 	const majflt, utime, stime, cutime, cstime = 9, 11, 12, 13, 14
 	if len(fields) <= cstime {
 		return u, fmt.Errorf("/proc/PID/stat has %d fields after the name", len(fields))
@@ -118,7 +117,7 @@ func TreeCPU(pid int) (total time.Duration, err error) {
 	}
 	for _, path := range paths {
 		id, _ := strconv.Atoi(filepath.Base(filepath.Dir(path)))
-		if text, err := os.ReadFile(path); err == nil { //nolint:gosec // of /proc; it may have ended since
+		if text, err := os.ReadFile(path); err == nil { //nolint:gosec // a /proc path
 			stats[id] = string(text)
 		}
 	}
@@ -131,7 +130,7 @@ func TreeCPU(pid int) (total time.Duration, err error) {
 // treeCPU sums a process tree from the contents of /proc/PID/stat, keyed by PID.
 func treeCPU(stats map[int]string, pid int) (time.Duration, error) {
 	const ppid, utime, cstime = 1, 11, 14 // field indexes after the program name
-	fields := strings.Fields(stats[pid][strings.LastIndexByte(stats[pid], ')')+1:])
+	fields := statFields(stats[pid])
 	if len(fields) <= cstime {
 		return 0, fmt.Errorf("/proc/%d/stat has %d fields after the name", pid, len(fields))
 	}
@@ -144,7 +143,7 @@ func treeCPU(stats map[int]string, pid int) (time.Duration, error) {
 		total += time.Duration(n) * time.Second / ticksPerSecond
 	}
 	for child, text := range stats {
-		if childFields := strings.Fields(text[strings.LastIndexByte(text, ')')+1:]); len(childFields) <= ppid || childFields[ppid] != strconv.Itoa(pid) {
+		if childFields := statFields(text); len(childFields) <= ppid || childFields[ppid] != strconv.Itoa(pid) {
 			continue
 		}
 		childCPU, err := treeCPU(stats, child)
@@ -154,4 +153,10 @@ func treeCPU(stats map[int]string, pid int) (time.Duration, error) {
 		total += childCPU
 	}
 	return total, nil
+}
+
+// statFields splits /proc/PID/stat after the program name, which is in parentheses and may
+// contain spaces.
+func statFields(stat string) []string {
+	return strings.Fields(stat[strings.LastIndexByte(stat, ')')+1:])
 }

@@ -40,7 +40,8 @@ func TestTreeCPU_IncludesDescendants(t *testing.T) {
 			childrenKernel + " 20 0"
 	}
 	stats := map[int]string{
-		10: statLine("1", "100", "10", "1000", "200"), 11: statLine("10", "5", "5", "0", "0"), 12: statLine("11", "30", "0", "0", "0"),
+		10: statLine("1", "100", "10", "1000", "200"), 11: statLine("10", "5", "5", "0", "0"),
+		12: statLine("11", "30", "0", "0", "0"),
 		20: statLine("1", "9999", "0", "0", "0"), 21: statLine("20", "7", "0", "0", "0"),
 	}
 	total, err := treeCPU(stats, 10)

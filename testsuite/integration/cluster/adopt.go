@@ -15,43 +15,43 @@ import (
 
 // adopt recovers all proxies with `starter adopt` and counts those that are unchanged. It then
 // reapplies every spec, because marks hold only part of it. That must replace no instance.
-func (w *suite) adopt(ctx context.Context, before []v1.Proxy) error {
-	planned, err := w.starterAdopt(ctx)
+func (s *suite) adopt(ctx context.Context, before []v1.Proxy) error {
+	planned, err := s.starterAdopt(ctx)
 	if err != nil {
 		return err
 	}
-	listed, err := w.listProxies(ctx, 0)
+	listed, err := s.listProxies(ctx, 0)
 	if err != nil {
 		return err
 	}
 	if len(listed) > 0 {
 		return fmt.Errorf("%d proxies exist before adoption", len(listed))
 	}
-	done, err := w.starterAdopt(ctx, "--yes")
+	done, err := s.starterAdopt(ctx, "--yes")
 	if err != nil {
 		return err
 	}
-	w.logf("starter adopt found %d adoptable instances and adopted %d", planned.Adoptable, done.Adopted)
-	if err := w.settle(ctx, "after the adoption"); err != nil {
+	s.logf("starter adopt found %d adoptable instances and adopted %d", planned.Adoptable, done.Adopted)
+	if err := s.settle(ctx, "after the adoption"); err != nil {
 		return err
 	}
-	after, err := w.listProxies(ctx, 0)
+	after, err := s.listProxies(ctx, 0)
 	if err != nil {
 		return err
 	}
-	w.Adopted = min(countUnchanged(before, after), done.Adopted)
-	if err := w.forAllClients(ctx, func(ctx context.Context, c *proxyClient) error { return c.reapply(ctx) }); err != nil {
+	s.Adopted = min(countUnchanged(before, after), done.Adopted)
+	if err := s.forAllClients(ctx, (*proxyClient).reapply); err != nil {
 		return err
 	}
-	return w.settle(ctx, "after all specs were applied again")
+	return s.settle(ctx, "after all specs were applied again")
 }
 
 // adoptionCounts is part of the JSON output of `starter adopt`.
 type adoptionCounts struct{ Adoptable, Adopted int }
 
-func (w *suite) starterAdopt(ctx context.Context, args ...string) (sum adoptionCounts, err error) {
+func (s *suite) starterAdopt(ctx context.Context, args ...string) (sum adoptionCounts, err error) {
 	args = append([]string{"adopt", "-o", "json"}, args...)
-	cmd := exec.CommandContext(ctx, w.binPath("starter"), args...) //nolint:gosec // ours
+	cmd := exec.CommandContext(ctx, s.binPath("starter"), args...) //nolint:gosec // trusted path
 	cmd.Env = append(os.Environ(), fmt.Sprintf("TEMPORAL_ADDRESS=%s:%d", frontends, frontendPort),
 		"TEMPORAL_NAMESPACE="+temporalNamespace)
 	var output bytes.Buffer

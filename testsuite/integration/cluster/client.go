@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 const (
@@ -61,16 +63,17 @@ type expectation struct {
 
 // proxyClient sends the requests for one proxy in order.
 type proxyClient struct {
-	w           *suite
+	suite       *suite
 	n           int
 	random      *rand.Rand
 	expectation expectation
 	requests    int // counter for idempotency keys
 }
 
-func newProxyClient(w *suite, n int) *proxyClient {
+func newProxyClient(s *suite, n int) *proxyClient {
 	return &proxyClient{
-		w: w, n: n, random: rand.New(rand.NewPCG(seed, uint64(n))), //nolint:gosec // it has to be the same again
+		suite: s, n: n,
+		random:      rand.New(rand.NewPCG(seed, uint64(n))), //nolint:gosec // runs must be reproducible
 		expectation: expectation{Name: fmt.Sprintf("p%03d", n)},
 	}
 }
@@ -113,6 +116,11 @@ func (c *proxyClient) put(ctx context.Context, op string) error {
 	return c.putPort(ctx, op, port)
 }
 
+func (c *proxyClient) changeAfterPause(ctx context.Context) error {
+	c.randomPause(ctx)
+	return c.change(ctx)
+}
+
 // reapply sends the current spec again.
 func (c *proxyClient) reapply(ctx context.Context) error {
 	return c.putPort(ctx, "repeat", c.expectation.Port)
@@ -129,7 +137,8 @@ func (c *proxyClient) putPort(ctx context.Context, op string, port int) error {
 }
 
 func (c *proxyClient) remove(ctx context.Context) error {
-	if err := c.sendUntilAccepted(ctx, "delete", http.MethodDelete, "", http.StatusAccepted, http.StatusNoContent); err != nil {
+	err := c.sendUntilAccepted(ctx, "delete", http.MethodDelete, "", http.StatusAccepted, http.StatusNoContent)
+	if err != nil {
 		return err
 	}
 	c.expectation.Exists = false
@@ -144,23 +153,21 @@ func (c *proxyClient) sendUntilAccepted(ctx context.Context, op, method, body st
 	c.expectation.Pending = op
 	for attempt := 0; ; attempt++ {
 		status, _, err := send(ctx, request{
-			Method: method, URL: "http://" + apiHost((c.n+attempt)%replicas) + ":8080/v1/namespaces/default/proxies/" + c.expectation.Name,
-			Body: body, Key: key,
+			URL:    "http://" + apiHost((c.n+attempt)%replicas) + ":8080/v1/namespaces/default/proxies/" + c.expectation.Name,
+			Method: method, Body: body, Key: key,
 		})
 		// A 404 on a retried delete means that an earlier response was lost.
 		if slices.Contains(accepted, status) || op == "delete" && attempt > 0 && status == http.StatusNotFound {
 			c.expectation.Pending = ""
-			c.w.accept(op, time.Since(start))
+			c.suite.accept(op, time.Since(start))
 			return nil
 		}
 		if isPermanent(status) || time.Since(start) > acceptTimeout {
 			return fmt.Errorf("%s of %s was not accepted within %s: %w", op, c.expectation.Name,
 				time.Since(start).Round(time.Second), err)
 		}
-		select {
-		case <-time.After(retryInterval):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := pause.For(ctx, retryInterval); err != nil {
+			return err
 		}
 	}
 }

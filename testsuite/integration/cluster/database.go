@@ -53,7 +53,7 @@ type database struct {
 }
 
 // openDatabase initialises and starts PostgreSQL, and creates Temporal's databases.
-func (w *suite) openDatabase(ctx context.Context) error {
+func (s *suite) openDatabase(ctx context.Context) error {
 	cred, err := postgresUser()
 	if err != nil {
 		return err
@@ -66,19 +66,19 @@ func (w *suite) openDatabase(ctx context.Context) error {
 		return err
 	}
 	all := postgresBinaries()
-	d := &database{bin: filepath.Dir(all[len(all)-1]), tool: w.binPath("temporal-sql-tool")}
-	d.Program = program.New(w.dir, "postgres", filepath.Join(d.bin, "postgres"), "-D", data, "-h", databaseHost,
+	d := &database{bin: filepath.Dir(all[len(all)-1]), tool: s.binPath("temporal-sql-tool")}
+	d.Program = program.New(s.dir, "postgres", filepath.Join(d.bin, "postgres"), "-D", data, "-h", databaseHost,
 		"-p", databasePort, "-k", data, "-c", "max_connections=200", "-c", "shared_buffers=256MB")
 	d.User = cred
-	w.database = d
-	if err := runCommand(ctx, cred, filepath.Join(d.bin, "initdb"), "-D", data, "-U", databaseUser, "--auth=trust", "-E", "UTF8",
-		"--locale=C.UTF-8"); err != nil {
+	s.database = d
+	if err := runCommand(ctx, cred, filepath.Join(d.bin, "initdb"), "-D", data, "-U", databaseUser,
+		"--auth=trust", "-E", "UTF8", "--locale=C.UTF-8"); err != nil {
 		return err
 	}
 	if err := d.Start(); err != nil {
 		return err
 	}
-	err = w.waitFor(ctx, startTimeout, "PostgreSQL accepts connections", func(ctx context.Context) error {
+	err = s.waitFor(ctx, startTimeout, "PostgreSQL accepts connections", func(ctx context.Context) error {
 		ready := runCommand(ctx, nil, filepath.Join(d.bin, "pg_isready"), "-h", databaseHost, "-p", databasePort)
 		if ready != nil {
 			return errors.Join(ready, d.Alive())
@@ -119,7 +119,7 @@ func (d *database) drop(ctx context.Context) error {
 func (d *database) size(ctx context.Context) (int64, error) {
 	query := "select sum(pg_database_size(datname)) from pg_database where datname like 'temporal%'"
 	psql := filepath.Join(d.bin, "psql")
-	cmd := exec.CommandContext(ctx, psql, "-h", databaseHost, "-p", databasePort, //nolint:gosec // Debian's
+	cmd := exec.CommandContext(ctx, psql, "-h", databaseHost, "-p", databasePort, //nolint:gosec // trusted path
 		"-U", databaseUser, "-d", "postgres", "-Atc", query)
 	text, err := cmd.Output()
 	if err != nil {
@@ -139,7 +139,7 @@ func (d *database) sql(ctx context.Context, name string, args ...string) error {
 func runCommand(ctx context.Context, cred *syscall.Credential, argv ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // ours, and PostgreSQL's
+	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...) //nolint:gosec // trusted programs
 	cmd.Dir, cmd.SysProcAttr = "/", &syscall.SysProcAttr{Credential: cred}
 	if output, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%v: %w\n%s", argv, err, output)

@@ -17,37 +17,37 @@ import (
 
 // loseDatabase drops Temporal's databases while the instances keep running, then recovers the
 // proxies from the instances' marks.
-func (w *suite) loseDatabase(ctx context.Context) error {
-	before, err := w.listProxies(ctx, 0)
+func (s *suite) loseDatabase(ctx context.Context) error {
+	before, err := s.listProxies(ctx, 0)
 	if err != nil {
 		return err
 	}
-	historyLen := len(w.cloud.History())
-	if err := w.killServers(); err != nil {
+	historyLen := len(s.cloud.History())
+	if err := s.killServers(); err != nil {
 		return err
 	}
-	if err := w.database.drop(ctx); err != nil {
+	if err := s.database.drop(ctx); err != nil {
 		return err
 	}
-	w.logf("dropped Temporal's databases")
-	if err := w.rebuild(ctx); err != nil {
+	s.logf("dropped Temporal's databases")
+	if err := s.rebuild(ctx); err != nil {
 		return err
 	}
-	if err := w.collect(ctx); err != nil {
+	if err := s.collect(ctx); err != nil {
 		return err
 	}
-	if err := w.adopt(ctx, before); err != nil {
+	if err := s.adopt(ctx, before); err != nil {
 		return err
 	}
-	for _, h := range w.cloud.History()[historyLen:] {
-		w.Touched = append(w.Touched, describeEvent(h))
+	for _, h := range s.cloud.History()[historyLen:] {
+		s.Touched = append(s.Touched, describeEvent(h))
 	}
 	return nil
 }
 
-func (w *suite) killServers() error {
-	for _, s := range w.servers {
-		if err := s.Kill(); err != nil {
+func (s *suite) killServers() error {
+	for _, server := range s.servers {
+		if err := server.Kill(); err != nil {
 			return err
 		}
 	}
@@ -64,34 +64,34 @@ func describeEvent(h gcefake.Happening) string {
 
 // rebuild follows the runbook: stop the fleet, create new databases and restart. The current
 // build was stored in the old database, so it is set again.
-func (w *suite) rebuild(ctx context.Context) error {
-	if err := w.stopFleet(ctx); err != nil {
+func (s *suite) rebuild(ctx context.Context) error {
+	if err := s.stopFleet(ctx); err != nil {
 		return err
 	}
-	if err := w.database.create(ctx); err != nil {
+	if err := s.database.create(ctx); err != nil {
 		return err
 	}
-	if err := w.startServers(ctx); err != nil {
+	if err := s.startServers(ctx); err != nil {
 		return err
 	}
-	if err := w.startFleet(ctx); err != nil {
+	if err := s.startFleet(ctx); err != nil {
 		return err
 	}
-	if err := w.makeCurrent(ctx, newest()); err != nil {
+	if err := s.makeCurrent(ctx, newest()); err != nil {
 		return err
 	}
-	w.logf("restarted with new databases")
+	s.logf("restarted with new databases")
 	return nil
 }
 
 // stopFleet records failed workflow tasks, then stops the workers and APIs gracefully.
-func (w *suite) stopFleet(ctx context.Context) error {
+func (s *suite) stopFleet(ctx context.Context) error {
 	var group errgroup.Group
 	for n := range replicas {
-		if err := w.recordFailedTasks(ctx, n); err != nil {
+		if err := s.recordFailedTasks(ctx, n); err != nil {
 			return err
 		}
-		for _, p := range []*program.Program{w.workers[n], w.apis[n]} {
+		for _, p := range []*program.Program{s.workers[n], s.apis[n]} {
 			group.Go(func() error {
 				_, err := p.Stop()
 				return err
@@ -106,39 +106,39 @@ func (w *suite) stopFleet(ctx context.Context) error {
 const anyAge = time.Millisecond
 
 // collect runs GC, which must examine every instance and delete none.
-func (w *suite) collect(ctx context.Context) error {
+func (s *suite) collect(ctx context.Context) error {
 	var r gc.Result
-	if err := w.fleet.RunSweep(ctx, fleet.OrphanGC(), gc.Input{MinAge: anyAge}, &r); err != nil {
+	if err := s.fleet.RunSweep(ctx, fleet.OrphanGC(), gc.Input{MinAge: anyAge}, &r); err != nil {
 		return fmt.Errorf("orphan collection: %w", err)
 	}
 	uncertain := 0
-	for _, s := range r.Sweeps {
-		if s.Fault != nil {
-			return fmt.Errorf("orphan collection of %s: %s", s.Provider, s.Fault.Text)
+	for _, sweep := range r.Sweeps {
+		if sweep.Fault != nil {
+			return fmt.Errorf("orphan collection of %s: %s", sweep.Provider, sweep.Fault.Text)
 		}
-		w.Collected += s.Deleted
-		uncertain += s.Doubts
+		s.Collected += sweep.Deleted
+		uncertain += sweep.Doubts
 	}
 	if uncertain != proxies {
-		w.Gaps = append(w.Gaps, fmt.Sprintf("GC was uncertain about %d of %d instances", uncertain, proxies))
+		s.Gaps = append(s.Gaps, fmt.Sprintf("GC was uncertain about %d of %d instances", uncertain, proxies))
 	}
-	w.logf("GC was uncertain about %d instances and deleted %d", uncertain, w.Collected)
+	s.logf("GC was uncertain about %d instances and deleted %d", uncertain, s.Collected)
 	return nil
 }
 
 // deleteAll deletes all proxies and waits until the backend is empty.
-func (w *suite) deleteAll(ctx context.Context) error {
-	if err := w.forAllClients(ctx, func(ctx context.Context, c *proxyClient) error { return c.remove(ctx) }); err != nil {
+func (s *suite) deleteAll(ctx context.Context) error {
+	if err := s.forAllClients(ctx, (*proxyClient).remove); err != nil {
 		return err
 	}
-	if err := w.settle(ctx, "after all were deleted"); err != nil {
+	if err := s.settle(ctx, "after all were deleted"); err != nil {
 		return err
 	}
 	for n := range replicas {
-		if err := w.recordFailedTasks(ctx, n); err != nil {
+		if err := s.recordFailedTasks(ctx, n); err != nil {
 			return err
 		}
 	}
-	w.logf("workers with failed workflow tasks after the kill phase: %d", len(w.FailedTasks))
+	s.logf("workers with failed workflow tasks after the kill phase: %d", len(s.FailedTasks))
 	return nil
 }

@@ -32,48 +32,48 @@ type result struct {
 	Violations       []string
 }
 
-func (v *result) note(format string, args ...any) {
-	v.Violations = append(v.Violations, fmt.Sprintf(format, args...))
+func (res *result) addf(format string, args ...any) {
+	res.Violations = append(res.Violations, fmt.Sprintf(format, args...))
 }
 
 // minKills covers both replicas of the server, the worker and the API.
 const minKills = 6
 
 // evaluate checks the suite's invariants.
-func evaluate(e observations) (v result) {
-	for _, line := range e.Mismatches {
-		v.Lost++
-		v.note("lost: %s", line)
+func evaluate(o observations) (res result) {
+	for _, line := range o.Mismatches {
+		res.Lost++
+		res.addf("lost: %s", line)
 	}
-	for _, h := range gcefake.Doubles(e.History, providers.MarkUID) {
-		v.Duplicates++
-		v.note("duplicate: %s/%s of %s", h.Zone, h.Name, h.Labels[providers.MarkUID])
+	for _, h := range gcefake.Doubles(o.History, providers.MarkUID) {
+		res.Duplicates++
+		res.addf("duplicate: %s/%s of %s", h.Zone, h.Name, h.Labels[providers.MarkUID])
 	}
-	for _, item := range e.Leaked {
-		v.note("leaked: %s", item)
+	for _, item := range o.Leaked {
+		res.addf("leaked: %s", item)
 	}
-	for _, item := range e.Touched {
-		v.note("changed after the loss: %s", item)
+	for _, item := range o.Touched {
+		res.addf("changed after the loss: %s", item)
 	}
-	for _, tasks := range e.FailedTasks {
-		v.note("workflow tasks failed: %s", tasks)
+	for _, tasks := range o.FailedTasks {
+		res.addf("workflow tasks failed: %s", tasks)
 	}
-	if e.Collected > 0 {
-		v.note("GC deleted %d instances after the database loss", e.Collected)
+	if o.Collected > 0 {
+		res.addf("GC deleted %d instances after the database loss", o.Collected)
 	}
-	if e.Adopted != e.Proxies {
-		v.note("%d of %d proxies were adopted", e.Adopted, e.Proxies)
+	if o.Adopted != o.Proxies {
+		res.addf("%d of %d proxies were adopted", o.Adopted, o.Proxies)
 	}
-	if e.Restored != groupSize {
-		v.note("%d of %d proxies newer than the backup were adopted", e.Restored, groupSize)
+	if o.Restored != groupSize {
+		res.addf("%d of %d proxies newer than the backup were adopted", o.Restored, groupSize)
 	}
-	for _, line := range e.Gaps {
-		v.note("insufficient coverage: %s", line)
+	for _, line := range o.Gaps {
+		res.addf("insufficient coverage: %s", line)
 	}
-	if e.Kills < minKills {
-		v.note("insufficient coverage: %d kills, want at least %d", e.Kills, minKills)
+	if o.Kills < minKills {
+		res.addf("insufficient coverage: %d kills, want at least %d", o.Kills, minKills)
 	}
-	return v
+	return res
 }
 
 // compare returns the sorted differences between the expectations, the listed proxies and the
@@ -84,12 +84,12 @@ func compare(expectations []expectation, listed []v1.Proxy, instances []string) 
 		byName[p.Metadata.Name] = p
 	}
 	used := 0
-	for _, w := range expectations {
-		p, found := byName[w.Name]
-		delete(byName, w.Name)
-		if diff := w.mismatch(p, found, instances); diff != "" {
-			lines = append(lines, w.Name+" "+diff)
-		} else if w.Exists {
+	for _, exp := range expectations {
+		p, found := byName[exp.Name]
+		delete(byName, exp.Name)
+		if diff := exp.mismatch(p, found, instances); diff != "" {
+			lines = append(lines, exp.Name+" "+diff)
+		} else if exp.Exists {
 			used++
 		}
 	}
@@ -104,19 +104,19 @@ func compare(expectations []expectation, listed []v1.Proxy, instances []string) 
 }
 
 // mismatch describes how p differs from the expectation, or returns "".
-func (w expectation) mismatch(p v1.Proxy, found bool, instances []string) string {
+func (exp expectation) mismatch(p v1.Proxy, found bool, instances []string) string {
 	instance := p.Status.ProviderID[strings.LastIndexByte(p.Status.ProviderID, '/')+1:]
 	switch {
-	case w.Pending != "":
-		return w.Pending + " was never accepted"
-	case found && !w.Exists:
+	case exp.Pending != "":
+		return exp.Pending + " was never accepted"
+	case found && !exp.Exists:
 		return "exists but was deleted"
-	case !found && w.Exists:
+	case !found && exp.Exists:
 		return "does not exist"
-	case !w.Exists:
+	case !exp.Exists:
 		return ""
-	case p.Spec.Port != w.Port:
-		return fmt.Sprintf("has port %d, want %d", p.Spec.Port, w.Port)
+	case p.Spec.Port != exp.Port:
+		return fmt.Sprintf("has port %d, want %d", p.Spec.Port, exp.Port)
 	case p.Status.Phase != v1.PhaseRunning || p.Status.ObservedGeneration != p.Metadata.Generation:
 		return fmt.Sprintf("is %s at generation %d of %d %v", p.Status.Phase, p.Status.ObservedGeneration,
 			p.Metadata.Generation, p.Status.Conditions)

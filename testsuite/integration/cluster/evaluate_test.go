@@ -30,31 +30,31 @@ func TestEvaluate_FailsOnEachViolation(t *testing.T) {
 		mutate func(*observations)
 		want   result // without Violations, which must have one entry
 	}{
-		"lost proxy":                   {func(e *observations) { e.Mismatches = []string{"p"} }, result{Lost: 1}},
-		"two instances of one UID":     {func(e *observations) { e.History = twoCreates("u", "u") }, result{Duplicates: 1}},
-		"leaked instance":              {func(e *observations) { e.Leaked = []string{"i"} }, result{}},
-		"instance changed by adoption": {func(e *observations) { e.Touched = []string{"i"} }, result{}},
-		"failed workflow task":         {func(e *observations) { e.FailedTasks = []string{"t"} }, result{}},
-		"instance deleted by GC":       {func(e *observations) { e.Collected = 1 }, result{}},
-		"proxy not adopted":            {func(e *observations) { e.Adopted-- }, result{}},
-		"proxy not restored":           {func(e *observations) { e.Restored-- }, result{}},
-		"coverage gap":                 {func(e *observations) { e.Gaps = []string{"x"} }, result{}},
-		"too few kills":                {func(e *observations) { e.Kills-- }, result{}},
+		"lost proxy":                   {func(o *observations) { o.Mismatches = []string{"p"} }, result{Lost: 1}},
+		"two instances of one UID":     {func(o *observations) { o.History = twoCreates("u", "u") }, result{Duplicates: 1}},
+		"leaked instance":              {func(o *observations) { o.Leaked = []string{"i"} }, result{}},
+		"instance changed by adoption": {func(o *observations) { o.Touched = []string{"i"} }, result{}},
+		"failed workflow task":         {func(o *observations) { o.FailedTasks = []string{"t"} }, result{}},
+		"instance deleted by GC":       {func(o *observations) { o.Collected = 1 }, result{}},
+		"proxy not adopted":            {func(o *observations) { o.Adopted-- }, result{}},
+		"proxy not restored":           {func(o *observations) { o.Restored-- }, result{}},
+		"coverage gap":                 {func(o *observations) { o.Gaps = []string{"x"} }, result{}},
+		"too few kills":                {func(o *observations) { o.Kills-- }, result{}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			e := validObservations()
-			c.mutate(&e)
-			got := evaluate(e)
+			o := validObservations()
+			c.mutate(&o)
+			got := evaluate(o)
 			require.Len(t, got.Violations, 1)
-			require.False(t, printReport(new(bytes.Buffer), e, got))
+			require.False(t, printReport(new(bytes.Buffer), o, got))
 			got.Violations = nil
 			require.Equal(t, c.want, got)
 		})
 	}
-	e := validObservations()
-	e.History = append(twoCreates("u", "v"), event(false, "u"), event(true, "u"))
-	require.Equal(t, result{}, evaluate(e), "different UIDs and sequential instances are not duplicates")
+	o := validObservations()
+	o.History = append(twoCreates("u", "v"), event(false, "u"), event(true, "u"))
+	require.Equal(t, result{}, evaluate(o), "different UIDs and sequential instances are not duplicates")
 }
 
 func twoCreates(first, second string) []gcefake.Happening {

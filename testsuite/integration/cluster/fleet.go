@@ -45,80 +45,80 @@ func pace() gcefake.Pace {
 }
 
 // openCloud serves the backend on loopback.
-func (w *suite) openCloud(ctx context.Context) error {
-	w.cloud = gcefake.New(gcefake.Options{Pace: pace()})
+func (s *suite) openCloud(ctx context.Context) error {
+	s.cloud = gcefake.New(gcefake.Options{Pace: pace()})
 	l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
 	if err != nil {
 		return err
 	}
-	srv := &http.Server{Handler: w.cloud, ReadHeaderTimeout: time.Minute}
+	srv := &http.Server{Handler: s.cloud, ReadHeaderTimeout: time.Minute}
 	context.AfterFunc(ctx, func() { _ = srv.Close() })
 	go func() { _ = srv.Serve(l) }()
-	return w.write("providers.yaml", string(gcefake.Providers("http://"+l.Addr().String())))
+	return s.write("providers.yaml", string(gcefake.Providers("http://"+l.Addr().String())))
 }
 
 // logFailedTasks logs and counts the workflow tasks that worker n has failed since it started.
 // Failures during its shutdown cannot be observed.
-func (w *suite) logFailedTasks(ctx context.Context, n int) (total int, err error) {
+func (s *suite) logFailedTasks(ctx context.Context, n int) (total int, err error) {
 	_, text, err := send(ctx, request{Method: http.MethodGet, URL: "http://" + workerHost(n) + ":9464/metrics"})
 	if err != nil {
 		return 0, err
 	}
 	total, lines, err := temporalserver.FailedTasks(text)
 	for _, line := range lines {
-		w.logf("%s has failed workflow tasks: %s", w.workers[n].Name, line)
+		s.logf("%s has failed workflow tasks: %s", s.workers[n].Name, line)
 	}
 	return total, err
 }
 
 // recordFailedTasks must be called before worker n stops. It tolerates failures from the kill
 // phase, because a killed server may leave a worker with an incomplete history.
-func (w *suite) recordFailedTasks(ctx context.Context, n int) error {
-	total, err := w.logFailedTasks(ctx, n)
-	if total > w.toleratedFailures[n] {
-		w.FailedTasks = append(w.FailedTasks, fmt.Sprintf("%d of %s", total-w.toleratedFailures[n], w.workers[n].Name))
+func (s *suite) recordFailedTasks(ctx context.Context, n int) error {
+	total, err := s.logFailedTasks(ctx, n)
+	if total > s.toleratedFailures[n] {
+		s.FailedTasks = append(s.FailedTasks, fmt.Sprintf("%d of %s", total-s.toleratedFailures[n], s.workers[n].Name))
 	}
-	w.toleratedFailures[n] = 0
+	s.toleratedFailures[n] = 0
 	return err
 }
 
 // openFleet starts the workers and the APIs.
-func (w *suite) openFleet(ctx context.Context) error {
+func (s *suite) openFleet(ctx context.Context) error {
 	for n := range replicas {
 		for _, p := range []struct {
 			role, host string
 			dst        **program.Program
-		}{{"worker", workerHost(n), &w.workers[n]}, {"api", apiHost(n), &w.apis[n]}} {
+		}{{"worker", workerHost(n), &s.workers[n]}, {"api", apiHost(n), &s.apis[n]}} {
 			name := p.role + "-" + strconv.Itoa(n+1)
-			text := fmt.Sprintf(processConfig, installation, p.role, filepath.Join(w.dir, "providers.yaml"),
+			text := fmt.Sprintf(processConfig, installation, p.role, filepath.Join(s.dir, "providers.yaml"),
 				frontends, frontendPort, temporalNamespace, p.host)
-			if err := w.write(name+".yaml", text); err != nil {
+			if err := s.write(name+".yaml", text); err != nil {
 				return err
 			}
-			*p.dst = program.New(w.dir, name, w.binPath("worker"), "--config", filepath.Join(w.dir, name+".yaml"))
+			*p.dst = program.New(s.dir, name, s.binPath("worker"), "--config", filepath.Join(s.dir, name+".yaml"))
 		}
 	}
-	return w.startFleet(ctx)
+	return s.startFleet(ctx)
 }
 
 // startFleet starts the workers and the APIs, one after the other, and waits for each.
-func (w *suite) startFleet(ctx context.Context) error {
+func (s *suite) startFleet(ctx context.Context) error {
 	for n := range replicas {
-		if err := w.startReady(ctx, w.workers[n], workerHost(n)); err != nil {
+		if err := s.startReady(ctx, s.workers[n], workerHost(n)); err != nil {
 			return err
 		}
-		if err := w.startReady(ctx, w.apis[n], apiHost(n)); err != nil {
+		if err := s.startReady(ctx, s.apis[n], apiHost(n)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (w *suite) startReady(ctx context.Context, p *program.Program, host string) error {
+func (s *suite) startReady(ctx context.Context, p *program.Program, host string) error {
 	if err := p.Start(); err != nil {
 		return err
 	}
-	return w.waitFor(ctx, startTimeout, p.Name+" is ready", func(ctx context.Context) error {
+	return s.waitFor(ctx, startTimeout, p.Name+" is ready", func(ctx context.Context) error {
 		if err := p.Alive(); err != nil {
 			return err
 		}

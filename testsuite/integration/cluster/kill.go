@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 )
 
@@ -31,31 +32,32 @@ const (
 )
 
 // killSteps kills one replica of each process, then the other.
-func (w *suite) killSteps() (all []killStep) {
+func (s *suite) killSteps() (all []killStep) {
 	for n := range replicas {
 		all = append(all,
-			killStep{&w.workers, n, workerHost(n), defaultDowntime},
-			killStep{&w.servers, replicas - 1 - n, serverHost(replicas - 1 - n), serverDowntime},
-			killStep{&w.apis, n, apiHost(n), defaultDowntime})
+			killStep{&s.workers, n, workerHost(n), defaultDowntime},
+			killStep{&s.servers, replicas - 1 - n, serverHost(replicas - 1 - n), serverDowntime},
+			killStep{&s.apis, n, apiHost(n), defaultDowntime})
 	}
 	return all
 }
 
 // killProcesses kills each process in turn while clients create, change and delete proxies.
-func (w *suite) killProcesses(ctx context.Context) error {
-	before := w.resourcesByKind()
+func (s *suite) killProcesses(ctx context.Context) error {
+	before := s.resourcesByKind()
 	group, ctx := errgroup.WithContext(ctx)
 	done := make(chan struct{})
 	group.Go(func() error {
-		return w.forAllClients(ctx, func(ctx context.Context, c *proxyClient) error { return c.churn(ctx, done) })
+		//nolint:revive // clientAction puts the receiver first
+		return s.forAllClients(ctx, func(c *proxyClient, ctx context.Context) error { return c.churn(ctx, done) })
 	})
 	group.Go(func() error {
 		defer close(done)
-		for _, step := range w.killSteps() {
-			if err := wait(ctx, killInterval); err != nil {
+		for _, step := range s.killSteps() {
+			if err := pause.For(ctx, killInterval); err != nil {
 				return err
 			}
-			if err := w.killAndRestart(ctx, step); err != nil {
+			if err := s.killAndRestart(ctx, step); err != nil {
 				return err
 			}
 		}
@@ -64,16 +66,16 @@ func (w *suite) killProcesses(ctx context.Context) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	w.logf("kill phase ended: %d requests accepted; the slowest change or delete took %s", w.acceptedSoFar(),
-		w.slowest.Round(time.Millisecond))
-	w.logf("CPU time and memory: %s", formatUsage(before, w.resourcesByKind()))
+	s.logf("kill phase ended: %d requests accepted; the slowest change or delete took %s", s.acceptedSoFar(),
+		s.slowest.Round(time.Millisecond))
+	s.logf("CPU time and memory: %s", formatUsage(before, s.resourcesByKind()))
 	ctx = context.WithoutCancel(ctx)
-	if err := w.settle(ctx, "after the kill phase"); err != nil {
+	if err := s.settle(ctx, "after the kill phase"); err != nil {
 		return err
 	}
 	for n := range replicas {
 		var err error
-		if w.toleratedFailures[n], err = w.logFailedTasks(ctx, n); err != nil {
+		if s.toleratedFailures[n], err = s.logFailedTasks(ctx, n); err != nil {
 			return err
 		}
 	}
@@ -81,32 +83,32 @@ func (w *suite) killProcesses(ctx context.Context) error {
 }
 
 // killAndRestart runs one step. Requests must still be accepted while the process is down.
-func (w *suite) killAndRestart(ctx context.Context, step killStep) error {
-	p, before := step.processes[step.n], w.acceptedSoFar()
-	if step.processes == &w.workers {
-		if _, err := w.logFailedTasks(ctx, step.n); err != nil {
+func (s *suite) killAndRestart(ctx context.Context, step killStep) error {
+	p, before := step.processes[step.n], s.acceptedSoFar()
+	if step.processes == &s.workers {
+		if _, err := s.logFailedTasks(ctx, step.n); err != nil {
 			return err
 		}
 	}
 	if err := p.Kill(); err != nil {
 		return err
 	}
-	w.Kills++
-	if err := wait(ctx, step.downtime); err != nil {
+	s.Kills++
+	if err := pause.For(ctx, step.downtime); err != nil {
 		return err
 	}
-	served := w.acceptedSoFar() - before
-	w.logf("killed %s; during %s of downtime %d requests were accepted", p.Name, step.downtime, served)
+	served := s.acceptedSoFar() - before
+	s.logf("killed %s; during %s of downtime %d requests were accepted", p.Name, step.downtime, served)
 	if served == 0 {
-		w.Gaps = append(w.Gaps, fmt.Sprintf("no request was accepted while %s was down", p.Name))
+		s.Gaps = append(s.Gaps, fmt.Sprintf("no request was accepted while %s was down", p.Name))
 	}
-	if step.processes != &w.servers {
-		return w.startReady(ctx, p, step.host)
+	if step.processes != &s.servers {
+		return s.startReady(ctx, p, step.host)
 	}
 	if err := p.Start(); err != nil {
 		return err
 	}
-	return w.waitFor(ctx, startTimeout, p.Name+" listens", func(ctx context.Context) error {
+	return s.waitFor(ctx, startTimeout, p.Name+" listens", func(ctx context.Context) error {
 		c, err := new(net.Dialer).DialContext(ctx, "tcp", net.JoinHostPort(step.host, strconv.Itoa(frontendPort)))
 		if err != nil {
 			return errors.Join(err, p.Alive())

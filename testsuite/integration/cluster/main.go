@@ -57,21 +57,21 @@ func run(ctx context.Context, out io.Writer) (passed bool, err error) {
 		return runWithCluster(ctx, out, os.Args[1:])
 	}
 	start := time.Now()
-	w := &suite{out: out, start: start, dir: os.Getenv(envDir)}
-	e, err := w.run(ctx)
+	s := &suite{out: out, start: start, dir: os.Getenv(envDir)}
+	e, err := s.run(ctx)
 	if err != nil {
 		return false, err
 	}
-	w.logf("took %s", time.Since(start).Round(time.Second))
+	s.logf("took %s", time.Since(start).Round(time.Second))
 	return printReport(out, e, evaluate(e)), nil
 }
 
 // printReport prints the violations and the summary line, and reports whether the run passed.
-func printReport(out io.Writer, e observations, v result) (passed bool) {
-	for _, line := range v.Violations {
+func printReport(out io.Writer, o observations, res result) (passed bool) {
+	for _, line := range res.Violations {
 		_, _ = fmt.Fprintln(out, line)
 	}
 	_, _ = fmt.Fprintf(out, "cluster: proxies=%d kills=%d lost=%d duplicates=%d adopted=%d\n",
-		e.Proxies, e.Kills, v.Lost, v.Duplicates, e.Adopted)
-	return len(v.Violations) == 0
+		o.Proxies, o.Kills, res.Lost, res.Duplicates, o.Adopted)
+	return len(res.Violations) == 0
 }

@@ -37,117 +37,121 @@ const (
 	blockResumeGC
 )
 
-func (w *suite) group(n int) []*proxyClient { return w.clients[n*groupSize : (n+1)*groupSize] }
+func (s *suite) group(n int) []*proxyClient { return s.clients[n*groupSize : (n+1)*groupSize] }
 
 // These groups are named after the change made to their proxies after the backup.
-func (w *suite) created() []*proxyClient   { return w.group(0) }
-func (w *suite) deleted() []*proxyClient   { return w.group(1) }
-func (w *suite) changed() []*proxyClient   { return w.group(2) }
-func (w *suite) recreated() []*proxyClient { return w.group(3) }
-func (w *suite) untouched() []*proxyClient { return w.clients[4*groupSize:] }
+func (s *suite) created() []*proxyClient   { return s.group(0) }
+func (s *suite) deleted() []*proxyClient   { return s.group(1) }
+func (s *suite) changed() []*proxyClient   { return s.group(2) }
+func (s *suite) recreated() []*proxyClient { return s.group(3) }
+func (s *suite) untouched() []*proxyClient { return s.clients[4*groupSize:] }
 
 // restoreBackup restores an outdated backup with the documented commands, then brings the fleet
 // back to the expected state.
-func (w *suite) restoreBackup(ctx context.Context) error {
-	if err := w.backUpAndDiverge(ctx); err != nil {
+func (s *suite) restoreBackup(ctx context.Context) error {
+	if err := s.backUpAndDiverge(ctx); err != nil {
 		return err
 	}
-	before, err := w.listProxies(ctx, 0)
+	before, err := s.listProxies(ctx, 0)
 	if err != nil {
 		return err
 	}
-	historyLen := len(w.cloud.History())
-	if err := w.restartFromBackup(ctx); err != nil {
+	historyLen := len(s.cloud.History())
+	if err := s.restartFromBackup(ctx); err != nil {
 		return err
 	}
-	after, err := w.adoptOrphans(ctx)
+	after, err := s.adoptOrphans(ctx)
 	if err != nil {
 		return err
 	}
-	w.Restored = countUnchanged(proxiesOf(before, w.created()), proxiesOf(after, w.created()))
-	safe := proxiesOf(before, slices.Concat(w.created(), w.untouched()))
+	s.Restored = countUnchanged(proxiesOf(before, s.created()), proxiesOf(after, s.created()))
+	safe := proxiesOf(before, slices.Concat(s.created(), s.untouched()))
 	if unchanged := countUnchanged(safe, after); unchanged != len(safe) {
-		w.Mismatches = append(w.Mismatches, fmt.Sprintf("after the restore, only %d of %d proxies are unchanged", unchanged, len(safe)))
+		s.Mismatches = append(s.Mismatches,
+			fmt.Sprintf("after the restore, only %d of %d proxies are unchanged", unchanged, len(safe)))
 	}
-	for _, h := range w.cloud.History()[historyLen:] {
+	for _, h := range s.cloud.History()[historyLen:] {
 		if slices.ContainsFunc(safe, func(p v1.Proxy) bool { return strings.HasSuffix(p.Status.ProviderID, "/"+h.Name) }) {
-			w.Touched = append(w.Touched, describeEvent(h))
+			s.Touched = append(s.Touched, describeEvent(h))
 		}
 	}
-	return w.catchUp(ctx)
+	return s.catchUp(ctx)
 }
 
 // backUpAndDiverge backs up the running fleet, then creates, deletes and changes proxies.
-func (w *suite) backUpAndDiverge(ctx context.Context) error {
-	if err := os.Symlink(filepath.Join(w.root, "bin"), filepath.Join(w.dir, "bin")); err != nil {
+func (s *suite) backUpAndDiverge(ctx context.Context) error {
+	if err := os.Symlink(filepath.Join(s.root, "bin"), filepath.Join(s.dir, "bin")); err != nil {
 		return err
 	}
-	if err := forEach(ctx, w.created(), func(ctx context.Context, c *proxyClient) error { return c.remove(ctx) }); err != nil {
+	if err := forEach(ctx, s.created(), (*proxyClient).remove); err != nil {
 		return err
 	}
-	if err := w.settle(ctx, "before the backup"); err != nil {
+	if err := s.settle(ctx, "before the backup"); err != nil {
 		return err
 	}
-	if err := w.runDocBlock(ctx, productionPage, backupSection, 0); err != nil {
+	if err := s.runDocBlock(ctx, productionPage, backupSection, 0); err != nil {
 		return err
 	}
-	w.logf("backed up Temporal's databases")
-	create := func(ctx context.Context, c *proxyClient) error { return c.create(ctx) }
-	remove := func(ctx context.Context, c *proxyClient) error { return c.remove(ctx) }
-	change := func(ctx context.Context, c *proxyClient) error { return c.change(ctx) }
+	s.logf("backed up Temporal's databases")
 	for _, step := range []struct {
 		clients []*proxyClient
-		do      func(context.Context, *proxyClient) error
-	}{{w.created(), create}, {w.deleted(), remove}, {w.changed(), change}, {w.recreated(), remove}, {w.recreated(), create}} {
+		do      clientAction
+	}{
+		{s.created(), (*proxyClient).create},
+		{s.deleted(), (*proxyClient).remove},
+		{s.changed(), (*proxyClient).change},
+		{s.recreated(), (*proxyClient).remove},
+		{s.recreated(), (*proxyClient).create},
+	} {
 		if err := forEach(ctx, step.clients, step.do); err != nil {
 			return err
 		}
 	}
-	return w.settle(ctx, "after the backup")
+	return s.settle(ctx, "after the backup")
 }
 
 // restartFromBackup stops the fleet and Temporal, restores the backup and restarts them.
-func (w *suite) restartFromBackup(ctx context.Context) error {
-	if err := w.stopFleet(ctx); err != nil {
+func (s *suite) restartFromBackup(ctx context.Context) error {
+	if err := s.stopFleet(ctx); err != nil {
 		return err
 	}
-	if err := w.killServers(); err != nil {
+	if err := s.killServers(); err != nil {
 		return err
 	}
-	if err := w.runDocBlock(ctx, lostDatabasePage, restoreSection, blockRestore); err != nil {
+	if err := s.runDocBlock(ctx, lostDatabasePage, restoreSection, blockRestore); err != nil {
 		return err
 	}
-	if err := w.startServers(ctx); err != nil {
+	if err := s.startServers(ctx); err != nil {
 		return err
 	}
-	if err := w.runDocBlock(ctx, lostDatabasePage, restoreSection, blockPauseGC); err != nil {
+	if err := s.runDocBlock(ctx, lostDatabasePage, restoreSection, blockPauseGC); err != nil {
 		return err
 	}
-	if err := w.startFleet(ctx); err != nil {
+	if err := s.startFleet(ctx); err != nil {
 		return err
 	}
-	w.logf("restarted from the backup")
+	s.logf("restarted from the backup")
 	return nil
 }
 
 // adoptOrphans adopts the instances that are newer than the backup and waits until all proxies
 // run. Each recreated name then has two instances: an orphan, and a new one for the restored
 // proxy.
-func (w *suite) adoptOrphans(ctx context.Context) (after []v1.Proxy, err error) {
-	orphans, _, err := w.runGC(ctx, gc.Input{Plan: true})
+func (s *suite) adoptOrphans(ctx context.Context) (after []v1.Proxy, err error) {
+	orphans, _, err := s.runGC(ctx, gc.Input{Plan: true})
 	if err != nil {
 		return nil, err
 	}
-	w.logf("GC would delete %d instances if it were not paused", orphans)
+	s.logf("GC would delete %d instances if it were not paused", orphans)
 	// Recreated proxies may not have published their UID yet, so GC may be uncertain about them.
-	if orphans < len(w.created()) {
-		w.Gaps = append(w.Gaps, fmt.Sprintf("only %d instances looked orphaned after the restore", orphans))
+	if orphans < len(s.created()) {
+		s.Gaps = append(s.Gaps, fmt.Sprintf("only %d instances looked orphaned after the restore", orphans))
 	}
-	if err := w.runDocBlock(ctx, lostDatabasePage, restoreSection, blockAdopt); err != nil {
+	if err := s.runDocBlock(ctx, lostDatabasePage, restoreSection, blockAdopt); err != nil {
 		return nil, err
 	}
-	err = w.waitFor(ctx, settleTimeout, "all restored and adopted proxies run", func(ctx context.Context) error {
-		if after, err = w.listProxies(ctx, 0); err != nil {
+	err = s.waitFor(ctx, settleTimeout, "all restored and adopted proxies run", func(ctx context.Context) error {
+		if after, err = s.listProxies(ctx, 0); err != nil {
 			return err
 		}
 		for _, p := range after {
@@ -165,46 +169,46 @@ func (w *suite) adoptOrphans(ctx context.Context) (after []v1.Proxy, err error) 
 
 // catchUp repeats the deletes, reapplies all specs, resumes GC and recreates the deleted
 // proxies.
-func (w *suite) catchUp(ctx context.Context) error {
-	if err := forEach(ctx, w.deleted(), func(ctx context.Context, c *proxyClient) error { return c.remove(ctx) }); err != nil {
+func (s *suite) catchUp(ctx context.Context) error {
+	if err := forEach(ctx, s.deleted(), (*proxyClient).remove); err != nil {
 		return err
 	}
-	rest := slices.Concat(w.created(), w.changed(), w.recreated(), w.untouched())
-	if err := forEach(ctx, rest, func(ctx context.Context, c *proxyClient) error { return c.reapply(ctx) }); err != nil {
+	rest := slices.Concat(s.created(), s.changed(), s.recreated(), s.untouched())
+	if err := forEach(ctx, rest, (*proxyClient).reapply); err != nil {
 		return err
 	}
-	if err := w.runDocBlock(ctx, lostDatabasePage, restoreSection, blockResumeGC); err != nil {
+	if err := s.runDocBlock(ctx, lostDatabasePage, restoreSection, blockResumeGC); err != nil {
 		return err
 	}
-	_, deleted, err := w.runGC(ctx, gc.Input{})
+	_, deleted, err := s.runGC(ctx, gc.Input{})
 	if err != nil {
 		return err
 	}
-	if deleted != len(w.recreated()) {
-		w.Gaps = append(w.Gaps, fmt.Sprintf("GC deleted %d of %d orphans", deleted, len(w.recreated())))
+	if deleted != len(s.recreated()) {
+		s.Gaps = append(s.Gaps, fmt.Sprintf("GC deleted %d of %d orphans", deleted, len(s.recreated())))
 	}
-	if err := w.settle(ctx, "after the backup was restored and all specs were applied again"); err != nil {
+	if err := s.settle(ctx, "after the backup was restored and all specs were applied again"); err != nil {
 		return err
 	}
-	if err := forEach(ctx, w.deleted(), func(ctx context.Context, c *proxyClient) error { return c.create(ctx) }); err != nil {
+	if err := forEach(ctx, s.deleted(), (*proxyClient).create); err != nil {
 		return err
 	}
-	return w.settle(ctx, "after recreating the deleted proxies")
+	return s.settle(ctx, "after recreating the deleted proxies")
 }
 
 // runGC runs GC over instances of any age.
-func (w *suite) runGC(ctx context.Context, in gc.Input) (orphans, deleted int, err error) {
+func (s *suite) runGC(ctx context.Context, in gc.Input) (orphans, deleted int, err error) {
 	var r gc.Result
 	in.MinAge = anyAge
-	if err := w.fleet.RunSweep(ctx, fleet.OrphanGC(), in, &r); err != nil {
+	if err := s.fleet.RunSweep(ctx, fleet.OrphanGC(), in, &r); err != nil {
 		return 0, 0, fmt.Errorf("orphan collection: %w", err)
 	}
-	for _, s := range r.Sweeps {
-		if s.Fault != nil {
-			return 0, 0, fmt.Errorf("orphan collection of %s: %s", s.Provider, s.Fault.Text)
+	for _, sweep := range r.Sweeps {
+		if sweep.Fault != nil {
+			return 0, 0, fmt.Errorf("orphan collection of %s: %s", sweep.Provider, sweep.Fault.Text)
 		}
-		orphans += s.Convicts
-		deleted += s.Deleted
+		orphans += sweep.Convicts
+		deleted += sweep.Deleted
 	}
 	return orphans, deleted, nil
 }
@@ -220,8 +224,8 @@ func proxiesOf(all []v1.Proxy, clients []*proxyClient) (found []v1.Proxy) {
 }
 
 // runDocBlock runs the n-th sh block in a section of a manual page.
-func (w *suite) runDocBlock(ctx context.Context, page, section string, n int) error {
-	text, err := os.ReadFile(filepath.Join(w.root, page)) //nolint:gosec // of the repository
+func (s *suite) runDocBlock(ctx context.Context, page, section string, n int) error {
+	text, err := os.ReadFile(filepath.Join(s.root, page)) //nolint:gosec // a repository file
 	if err != nil {
 		return err
 	}
@@ -231,10 +235,10 @@ func (w *suite) runDocBlock(ctx context.Context, page, section string, n int) er
 	}
 	ctx, cancel := context.WithTimeout(ctx, runbookTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", script) //nolint:gosec // the page's
-	cmd.Dir = w.dir
+	cmd := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", script) //nolint:gosec // commands from the manual
+	cmd.Dir = s.dir
 	cmd.Env = []string{
-		"PATH=" + w.database.bin + ":" + os.Getenv("PATH"), "HOME=" + w.dir,
+		"PATH=" + s.database.bin + ":" + os.Getenv("PATH"), "HOME=" + s.dir,
 		"PGHOST=" + databaseHost, "PGPORT=" + databasePort, "PGUSER=" + databaseUser,
 		fmt.Sprintf("TEMPORAL_ADDRESS=%s:%d", frontends, frontendPort), "TEMPORAL_NAMESPACE=" + temporalNamespace,
 	}

@@ -42,7 +42,7 @@ func TestShellBlock_ReportsMissingBlockOrSection(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, "one\n", script)
 	_, err = shellBlock(page, "A", 1)
-	require.ErrorContains(t, err, `section "A" lacks blocks`)
+	require.ErrorContains(t, err, `section "A" has too few sh blocks`)
 	_, err = shellBlock(page, "C", 0)
 	require.ErrorContains(t, err, `no section "C"`)
 }

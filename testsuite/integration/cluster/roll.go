@@ -19,28 +19,28 @@ func builds() []string { return []string{"v1", "v2"} }
 func newest() string { return builds()[len(builds())-1] }
 
 // roll upgrades the workers to each build in turn while every proxy changes.
-func (w *suite) roll(ctx context.Context) error {
+func (s *suite) roll(ctx context.Context) error {
 	for _, build := range builds() {
 		group, ctx := errgroup.WithContext(ctx)
 		group.Go(func() error {
-			return w.forAllClients(ctx, func(ctx context.Context, c *proxyClient) error { c.randomPause(ctx); return c.change(ctx) })
+			return s.forAllClients(ctx, (*proxyClient).changeAfterPause)
 		})
-		group.Go(func() error { return w.rollTo(ctx, build) })
+		group.Go(func() error { return s.rollTo(ctx, build) })
 		if err := group.Wait(); err != nil {
 			return err
 		}
-		if err := w.settle(context.WithoutCancel(ctx), "after the roll to "+build); err != nil {
+		if err := s.settle(context.WithoutCancel(ctx), "after the roll to "+build); err != nil {
 			return err
 		}
 	}
-	return w.migrateAll(ctx, newest())
+	return s.migrateAll(ctx, newest())
 }
 
 // rollTo restarts the workers one at a time with a new build. The build becomes current once the
 // first worker is ready; until then the other worker handles all tasks.
-func (w *suite) rollTo(ctx context.Context, build string) error {
-	for n, p := range w.workers {
-		if err := w.recordFailedTasks(ctx, n); err != nil {
+func (s *suite) rollTo(ctx context.Context, build string) error {
+	for n, p := range s.workers {
+		if err := s.recordFailedTasks(ctx, n); err != nil {
 			return err
 		}
 		elapsed, err := p.Stop()
@@ -48,43 +48,43 @@ func (w *suite) rollTo(ctx context.Context, build string) error {
 			return err
 		}
 		p.Argv = append(p.Argv[:3:3], "--deployment-name", deployment, "--deployment-build", build)
-		if err := w.startReady(ctx, p, workerHost(n)); err != nil {
+		if err := s.startReady(ctx, p, workerHost(n)); err != nil {
 			return err
 		}
-		w.logf("%s exited %s after SIGTERM and restarted as build %s", p.Name, elapsed.Round(time.Millisecond), build)
+		s.logf("%s exited %s after SIGTERM and restarted as build %s", p.Name, elapsed.Round(time.Millisecond), build)
 		if n > 0 {
 			continue
 		}
-		if err := w.makeCurrent(ctx, build); err != nil {
+		if err := s.makeCurrent(ctx, build); err != nil {
 			return err
 		}
-		w.logf("build %s is current", build)
+		s.logf("build %s is current", build)
 	}
 	return nil
 }
 
 // makeCurrent routes tasks to a build. It retries because Temporal registers a version after its
 // first poll, in a system workflow that is slow shortly after server kills.
-func (w *suite) makeCurrent(ctx context.Context, build string) error {
-	return w.waitFor(ctx, settleTimeout, "build "+build+" is current", func(ctx context.Context) error {
-		return w.cli(ctx, "worker", "deployment", "set-current-version", "--deployment-name", deployment,
+func (s *suite) makeCurrent(ctx context.Context, build string) error {
+	return s.waitFor(ctx, settleTimeout, "build "+build+" is current", func(ctx context.Context) error {
+		return s.cli(ctx, "worker", "deployment", "set-current-version", "--deployment-name", deployment,
 			"--build-id", build, "--yes")
 	})
 }
 
 // migrateAll makes every proxy continue as new and waits until all run on build.
-func (w *suite) migrateAll(ctx context.Context, build string) error {
-	for _, c := range w.clients {
+func (s *suite) migrateAll(ctx context.Context, build string) error {
+	for _, c := range s.clients {
 		id := proxy.WorkflowID("default", c.expectation.Name)
-		if err := w.temporal.SignalWorkflow(ctx, id, "", proxy.SignalHint, proxy.Hint{Renew: true}); err != nil {
+		if err := s.temporal.SignalWorkflow(ctx, id, "", proxy.SignalHint, proxy.Hint{Renew: true}); err != nil {
 			return err
 		}
 	}
 	query := fmt.Sprintf("WorkflowType = '%s' AND ExecutionStatus = 'Running' AND "+
 		"TemporalWorkerDeploymentVersion = '%s:%s' AND TemporalWorkflowVersioningBehavior = 'AutoUpgrade'",
 		proxy.WorkflowType, deployment, build)
-	err := w.waitFor(ctx, settleTimeout, "all proxies move to build "+build, func(ctx context.Context) error {
-		counted, err := w.temporal.CountWorkflow(ctx, &workflowservice.CountWorkflowExecutionsRequest{Query: query})
+	err := s.waitFor(ctx, settleTimeout, "all proxies move to build "+build, func(ctx context.Context) error {
+		counted, err := s.temporal.CountWorkflow(ctx, &workflowservice.CountWorkflowExecutionsRequest{Query: query})
 		if err == nil && counted.GetCount() != proxies {
 			err = fmt.Errorf("%d of %d have moved", counted.GetCount(), proxies)
 		}
@@ -93,6 +93,6 @@ func (w *suite) migrateAll(ctx context.Context, build string) error {
 	if err != nil {
 		return err
 	}
-	w.logf("all workflows run on build %s", build)
-	return w.settle(ctx, "after all moved to "+build)
+	s.logf("all workflows run on build %s", build)
+	return s.settle(ctx, "after all moved to "+build)
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 )
 
@@ -60,105 +61,108 @@ type suite struct {
 }
 
 // binPath returns the path of a program in the module's bin directory.
-func (w *suite) binPath(name string) string { return filepath.Join(w.root, "bin", name) }
+func (s *suite) binPath(name string) string { return filepath.Join(s.root, "bin", name) }
 
 // run starts the cluster and runs all phases.
-func (w *suite) run(ctx context.Context) (e observations, err error) {
+func (s *suite) run(ctx context.Context) (o observations, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	if w.root, err = devserver.Root(); err != nil {
-		return e, err
+	if s.root, err = devserver.Root(); err != nil {
+		return o, err
 	}
 	for n := range proxies {
-		w.clients = append(w.clients, newProxyClient(w, n))
+		s.clients = append(s.clients, newProxyClient(s, n))
 	}
-	w.Proxies = proxies
-	for _, open := range []func(context.Context) error{w.openCloud, w.openDatabase, w.openServers, w.openFleet} {
+	s.Proxies = proxies
+	for _, open := range []func(context.Context) error{s.openCloud, s.openDatabase, s.openServers, s.openFleet} {
 		if err := open(ctx); err != nil {
-			return e, err
+			return o, err
 		}
 	}
-	w.logf("two Temporal servers, two workers and two APIs are up")
-	if err := w.runPhases(ctx); err != nil {
-		return e, err
+	s.logf("two Temporal servers, two workers and two APIs are up")
+	if err := s.runPhases(ctx); err != nil {
+		return o, err
 	}
-	w.History = w.cloud.History()
-	for _, i := range w.cloud.Instances() {
-		w.Leaked = append(w.Leaked, i.GetSelfLink())
+	s.History = s.cloud.History()
+	for _, i := range s.cloud.Instances() {
+		s.Leaked = append(s.Leaked, i.GetSelfLink())
 	}
-	return w.observations, nil
+	return s.observations, nil
 }
 
 // runPhases runs the phases in order, then checks that no process has crashed.
-func (w *suite) runPhases(ctx context.Context) error {
+func (s *suite) runPhases(ctx context.Context) error {
 	for _, phase := range []func(context.Context) error{
-		w.killProcesses, w.roll, w.measureIdle, w.restoreBackup, w.loseDatabase, w.deleteAll,
+		s.killProcesses, s.roll, s.measureIdle, s.restoreBackup, s.loseDatabase, s.deleteAll,
 	} {
 		if err := phase(ctx); err != nil {
 			return err
 		}
 	}
-	return w.alive()
+	return s.alive()
 }
 
 // alive returns an error for each process that has exited unexpectedly.
-func (w *suite) alive() error {
-	errs := []error{w.database.Alive()}
+func (s *suite) alive() error {
+	errs := []error{s.database.Alive()}
 	for n := range replicas {
-		errs = append(errs, w.servers[n].Alive(), w.workers[n].Alive(), w.apis[n].Alive())
+		errs = append(errs, s.servers[n].Alive(), s.workers[n].Alive(), s.apis[n].Alive())
 	}
 	return errors.Join(errs...)
 }
 
+// clientAction is a method expression, such as (*proxyClient).create.
+type clientAction func(*proxyClient, context.Context) error
+
 // forAllClients calls do for every client concurrently.
-func (w *suite) forAllClients(ctx context.Context, do func(context.Context, *proxyClient) error) error {
-	return forEach(ctx, w.clients, do)
+func (s *suite) forAllClients(ctx context.Context, do clientAction) error {
+	return forEach(ctx, s.clients, do)
 }
 
-func forEach(ctx context.Context, clients []*proxyClient, do func(context.Context, *proxyClient) error) error {
+func forEach(ctx context.Context, clients []*proxyClient, do clientAction) error {
 	group, ctx := errgroup.WithContext(ctx)
 	for _, c := range clients {
-		group.Go(func() error { return do(ctx, c) })
+		group.Go(func() error { return do(c, ctx) })
 	}
 	return group.Wait()
 }
 
 // accept counts an accepted request. It ignores the latency of a create, which includes waiting
 // for the previous proxy's deletion.
-func (w *suite) accept(op string, latency time.Duration) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.accepted++
+func (s *suite) accept(op string, latency time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.accepted++
 	if op != "create" {
-		w.slowest = max(w.slowest, latency)
+		s.slowest = max(s.slowest, latency)
 	}
 }
 
-func (w *suite) acceptedSoFar() int {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.accepted
+func (s *suite) acceptedSoFar() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.accepted
 }
 
 // settle waits until the fleet meets all expectations, and records the mismatches on timeout.
-func (w *suite) settle(ctx context.Context, phase string) error {
+func (s *suite) settle(ctx context.Context, phase string) error {
 	start := time.Now()
 	for {
-		mismatches, err := w.mismatches(ctx)
+		mismatches, err := s.mismatches(ctx)
 		if err == nil && len(mismatches) == 0 {
-			w.logf("%s: settled in %s", phase, time.Since(start).Round(time.Second))
+			s.logf("%s: settled in %s", phase, time.Since(start).Round(time.Second))
 			return nil
 		}
 		if err == nil && time.Since(start) > settleTimeout {
 			for _, line := range mismatches {
-				w.Mismatches = append(w.Mismatches, phase+": "+line)
+				s.Mismatches = append(s.Mismatches, phase+": "+line)
 			}
 			return nil
 		}
 		if time.Since(start) > settleTimeout {
 			return fmt.Errorf("%s: %w", phase, err)
 		}
-		if err := wait(ctx, pollInterval); err != nil {
+		if err := pause.For(ctx, pollInterval); err != nil {
 			return err
 		}
 	}
@@ -166,17 +170,17 @@ func (w *suite) settle(ctx context.Context, phase string) error {
 
 // mismatches compares the expectations with each API's list and discovery output, and with the
 // backend.
-func (w *suite) mismatches(ctx context.Context) (lines []string, err error) {
+func (s *suite) mismatches(ctx context.Context) (lines []string, err error) {
 	var expectations []expectation
-	for _, c := range w.clients {
+	for _, c := range s.clients {
 		expectations = append(expectations, c.expectation)
 	}
 	var instances []string
-	for _, i := range w.cloud.Instances() {
+	for _, i := range s.cloud.Instances() {
 		instances = append(instances, i.GetName())
 	}
 	for n := range replicas {
-		listed, err := w.listProxies(ctx, n)
+		listed, err := s.listProxies(ctx, n)
 		if err != nil {
 			return nil, err
 		}
@@ -196,7 +200,7 @@ func (w *suite) mismatches(ctx context.Context) (lines []string, err error) {
 }
 
 // listProxies returns the proxies listed by API n.
-func (w *suite) listProxies(ctx context.Context, n int) ([]v1.Proxy, error) {
+func (s *suite) listProxies(ctx context.Context, n int) ([]v1.Proxy, error) {
 	var list struct{ Items []v1.Proxy }
 	_, text, err := send(ctx, request{Method: http.MethodGet, URL: "http://" + apiHost(n) + ":8080/v1/proxies"})
 	if err != nil {
@@ -207,7 +211,9 @@ func (w *suite) listProxies(ctx context.Context, n int) ([]v1.Proxy, error) {
 
 // waitFor polls check until it succeeds. It returns the last error on timeout or if a process
 // has exited.
-func (w *suite) waitFor(ctx context.Context, timeout time.Duration, condition string, check func(context.Context) error) error {
+func (s *suite) waitFor(
+	ctx context.Context, timeout time.Duration, condition string, check func(context.Context) error,
+) error {
 	for start := time.Now(); ; {
 		err := check(ctx)
 		if err == nil {
@@ -216,22 +222,12 @@ func (w *suite) waitFor(ctx context.Context, timeout time.Duration, condition st
 		if time.Since(start) > timeout || errors.Is(err, program.ErrEnded) {
 			return fmt.Errorf("waiting until %s: gave up after %s: %w", condition, time.Since(start).Round(time.Second), err)
 		}
-		if err := wait(ctx, pollInterval/5); err != nil {
+		if err := pause.For(ctx, pollInterval/5); err != nil {
 			return err
 		}
 	}
 }
 
-// wait lasts so long, unless the run is ended.
-func wait(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-func (w *suite) logf(format string, args ...any) {
-	_, _ = fmt.Fprintf(w.out, "%4ds "+format+"\n", append([]any{int(time.Since(w.start).Seconds())}, args...)...)
+func (s *suite) logf(format string, args ...any) {
+	_, _ = fmt.Fprintf(s.out, "%4ds "+format+"\n", append([]any{int(time.Since(s.start).Seconds())}, args...)...)
 }

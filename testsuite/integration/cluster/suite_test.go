@@ -20,18 +20,18 @@ func TestAlive_ReportsEachExitedProcess(t *testing.T) {
 		return p
 	}
 	alive := func() *program.Program { return started("/bin/sleep", "60") }
-	w := &suite{database: &database{Program: alive()}}
+	s := &suite{database: &database{Program: alive()}}
 	for n := range replicas {
-		w.servers[n], w.workers[n], w.apis[n] = alive(), alive(), alive()
+		s.servers[n], s.workers[n], s.apis[n] = alive(), alive(), alive()
 	}
-	require.NoError(t, w.alive())
+	require.NoError(t, s.alive())
 	for name, slot := range map[string]**program.Program{
-		"database": &w.database.Program, "server": &w.servers[1], "worker": &w.workers[0], "api": &w.apis[1],
+		"database": &s.database.Program, "server": &s.servers[1], "worker": &s.workers[0], "api": &s.apis[1],
 	} {
 		old, exited := *slot, started("/bin/false")
 		require.Eventually(t, func() bool { return exited.Alive() != nil }, time.Minute, time.Millisecond)
 		*slot = exited
-		require.ErrorIs(t, w.alive(), program.ErrEnded, name)
+		require.ErrorIs(t, s.alive(), program.ErrEnded, name)
 		*slot = old
 	}
 }

@@ -40,8 +40,8 @@ func store(name string, connections int) string {
 }
 
 // openServers starts two servers and dials them.
-func (w *suite) openServers(ctx context.Context) error {
-	if err := w.mountHostsFile(); err != nil {
+func (s *suite) openServers(ctx context.Context) error {
+	if err := s.mountHostsFile(); err != nil {
 		return err
 	}
 	for n := range replicas {
@@ -49,36 +49,36 @@ func (w *suite) openServers(ctx context.Context) error {
 		args, err := temporalserver.Config{
 			Host: serverHost(n), First: serverHost(0), Shards: 16, Ports: temporalserver.DefaultPorts(),
 			Main: store("temporal", 40), Visibility: store("temporal_visibility", 10),
-		}.Write(w.dir, name)
+		}.Write(s.dir, name)
 		if err != nil {
 			return err
 		}
-		w.servers[n] = program.New(w.dir, name, append([]string{w.binPath("temporal-server")}, args...)...)
+		s.servers[n] = program.New(s.dir, name, append([]string{s.binPath("temporal-server")}, args...)...)
 	}
-	if err := w.startServers(ctx); err != nil {
+	if err := s.startServers(ctx); err != nil {
 		return err
 	}
 	var err error
-	w.temporal, err = sdk.DialContext(ctx, sdk.Options{
+	s.temporal, err = sdk.DialContext(ctx, sdk.Options{
 		HostPort: fmt.Sprintf("%s:%d", frontends, frontendPort), Namespace: temporalNamespace, Logger: devserver.Quiet(),
 	})
 	if err != nil {
 		return err
 	}
-	w.fleet = fleet.New(w.temporal, installation)
+	s.fleet = fleet.New(s.temporal, installation)
 	return nil
 }
 
 // mountHostsFile makes frontends resolve to both servers, in this mount namespace only.
-func (w *suite) mountHostsFile() error {
+func (s *suite) mountHostsFile() error {
 	text := "127.0.0.1 localhost\n"
 	for n := range replicas {
 		text += serverHost(n) + " " + frontends + "\n"
 	}
-	if err := w.write("hosts", text); err != nil {
+	if err := s.write("hosts", text); err != nil {
 		return err
 	}
-	if err := syscall.Mount(filepath.Join(w.dir, "hosts"), "/etc/hosts", "", syscall.MS_BIND, ""); err != nil {
+	if err := syscall.Mount(filepath.Join(s.dir, "hosts"), "/etc/hosts", "", syscall.MS_BIND, ""); err != nil {
 		return fmt.Errorf("mounting over /etc/hosts: %w", err)
 	}
 	return nil
@@ -87,19 +87,19 @@ func (w *suite) mountHostsFile() error {
 // startServers starts the servers in sequence and creates the namespace on the first. If both
 // started at once on a new database, they would race to write the cluster metadata and one would
 // exit.
-func (w *suite) startServers(ctx context.Context) error {
-	for n, s := range w.servers {
-		if err := s.Start(); err != nil {
+func (s *suite) startServers(ctx context.Context) error {
+	for n, server := range s.servers {
+		if err := server.Start(); err != nil {
 			return err
 		}
 		address := net.JoinHostPort(serverHost(n), strconv.Itoa(frontendPort))
-		err := w.waitFor(ctx, startTimeout, s.Name+" serves the namespace", func(ctx context.Context) error {
+		err := s.waitFor(ctx, startTimeout, server.Name+" serves the namespace", func(ctx context.Context) error {
 			err := temporalserver.CheckNamespace(ctx, address, temporalNamespace)
 			if _, unknown := errors.AsType[*serviceerror.NamespaceNotFound](err); unknown && n == 0 {
-				err = w.cli(ctx, "operator", "namespace", "create", "--namespace", temporalNamespace, "--retention", retention)
+				err = s.cli(ctx, "operator", "namespace", "create", "--namespace", temporalNamespace, "--retention", retention)
 			}
 			if err != nil {
-				return errors.Join(err, s.Alive())
+				return errors.Join(err, server.Alive())
 			}
 			return nil
 		})
@@ -111,16 +111,16 @@ func (w *suite) startServers(ctx context.Context) error {
 }
 
 // cli runs the temporal command.
-func (w *suite) cli(ctx context.Context, args ...string) error {
+func (s *suite) cli(ctx context.Context, args ...string) error {
 	address := fmt.Sprintf("%s:%d", serverHost(0), frontendPort)
 	return runCommand(ctx, nil, append([]string{
-		w.binPath("temporal"), "--address", address, "--namespace", temporalNamespace,
+		s.binPath("temporal"), "--address", address, "--namespace", temporalNamespace,
 	}, args...)...)
 }
 
 // write creates a file in the run's directory.
-func (w *suite) write(name, text string) error {
-	path := filepath.Join(w.dir, name)
+func (s *suite) write(name, text string) error {
+	path := filepath.Join(s.dir, name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
@@ -32,10 +33,10 @@ func (u resources) add(proc usage.Usage, pss int64) resources {
 }
 
 // resourcesByKind returns the current usage. Exited processes contribute their CPU time.
-func (w *suite) resourcesByKind() map[string]resources {
+func (s *suite) resourcesByKind() map[string]resources {
 	all, kinds := map[string]resources{}, map[int]string{}
 	for kind, programs := range map[string][replicas]*program.Program{
-		"Temporal": w.servers, "workers": w.workers, "APIs": w.apis,
+		"Temporal": s.servers, "workers": s.workers, "APIs": s.apis,
 	} {
 		exited := resources{}
 		for _, p := range programs {
@@ -47,7 +48,7 @@ func (w *suite) resourcesByKind() map[string]resources {
 	found, _ := filepath.Glob("/proc/[0-9]*/comm")
 	for _, path := range found {
 		pid, _ := strconv.Atoi(filepath.Base(filepath.Dir(path)))
-		name, _ := os.ReadFile(path) //nolint:gosec // of /proc
+		name, _ := os.ReadFile(path) //nolint:gosec // a /proc path
 		kind := kinds[pid]
 		if string(name) == "postgres\n" {
 			kind = "PostgreSQL"
@@ -75,15 +76,15 @@ func formatUsage(before, now map[string]resources) string {
 }
 
 // measureIdle logs the usage of an idle fleet.
-func (w *suite) measureIdle(ctx context.Context) error {
-	before := w.resourcesByKind()
-	if err := wait(ctx, idleDuration); err != nil {
+func (s *suite) measureIdle(ctx context.Context) error {
+	before := s.resourcesByKind()
+	if err := pause.For(ctx, idleDuration); err != nil {
 		return err
 	}
-	size, err := w.database.size(ctx)
+	size, err := s.database.size(ctx)
 	if err != nil {
 		return err
 	}
-	w.logf("idle for %s: %s; database size %d MiB", idleDuration, formatUsage(before, w.resourcesByKind()), size>>20)
+	s.logf("idle for %s: %s; database size %d MiB", idleDuration, formatUsage(before, s.resourcesByKind()), size>>20)
 	return nil
 }

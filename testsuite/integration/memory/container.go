@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
 
 // imageUID is the unprivileged user of the worker image.
@@ -40,20 +42,21 @@ func newContainer(dir, worker string) (*container, error) {
 	}
 	c := &container{root: filepath.Join(dir, "root"), log: filepath.Join(dir, "worker.log"), exited: make(chan struct{})}
 	for _, subdir := range []string{"etc", "tmp", "proc", "sys/fs/cgroup"} {
-		err := os.MkdirAll(filepath.Join(c.root, subdir), 0o755) //nolint:gosec // for everybody, as in an image
+		err := os.MkdirAll(filepath.Join(c.root, subdir), 0o755) //nolint:gosec // world-readable, as in an image
 		if err != nil {
 			return nil, err
 		}
 	}
-	binary, err := os.ReadFile(worker) //nolint:gosec // ours
+	binary, err := os.ReadFile(worker) //nolint:gosec // trusted path
 	if err != nil {
 		return nil, err
 	}
 	c.binarySize = int64(len(binary))
-	if err := errors.Join(c.writeFile("worker", binary, 0o755), evictFromPageCache(filepath.Join(c.root, "worker"))); err != nil {
+	err = errors.Join(c.writeFile("worker", binary, 0o755), evictFromPageCache(filepath.Join(c.root, "worker")))
+	if err != nil {
 		return nil, err
 	}
-	if err := os.Chmod(dir, 0o755); err != nil { //nolint:gosec // the user of the image has to get in
+	if err := os.Chmod(dir, 0o755); err != nil { //nolint:gosec // imageUID needs access
 		return nil, err
 	}
 	return c, c.createCgroup()
@@ -77,7 +80,7 @@ func checkStatic(program string) error {
 // evictFromPageCache drops a file's cached pages. They are then charged to the worker's cgroup
 // when it reads them, as with a real image.
 func evictFromPageCache(path string) error {
-	f, err := os.Open(path) //nolint:gosec // ours
+	f, err := os.Open(path) //nolint:gosec // trusted path
 	if err != nil {
 		return err
 	}
@@ -85,7 +88,7 @@ func evictFromPageCache(path string) error {
 }
 
 func (c *container) writeFile(name string, text []byte, mode fs.FileMode) error {
-	return os.WriteFile(filepath.Join(c.root, name), text, mode) //nolint:gosec // the names are ours
+	return os.WriteFile(filepath.Join(c.root, name), text, mode) //nolint:gosec // constant names
 }
 
 // createCgroup creates a v1 or v2 cgroup with the memory limit.
@@ -99,7 +102,7 @@ func (c *container) createCgroup() error {
 		_ = os.WriteFile(filepath.Join(v2, "cgroup.subtree_control"), []byte("+memory"), 0o600)
 	}
 	c.cgroup = filepath.Join(parent, name)
-	if err := os.Mkdir(c.cgroup, 0o755); err != nil { //nolint:gosec // as others there are
+	if err := os.Mkdir(c.cgroup, 0o755); err != nil { //nolint:gosec // the usual cgroup mode
 		return fmt.Errorf("creating the cgroup: %w", err)
 	}
 	if err := os.WriteFile(filepath.Join(c.cgroup, file), []byte(strconv.Itoa(limit)), 0o600); err != nil {
@@ -124,7 +127,7 @@ func (c *container) run(args ...string) error {
 	}
 	defer func() { _ = out.Close() }()
 	initArgs := append([]string{initCommand, c.root, c.cgroup}, args...)
-	c.cmd = exec.Command(self, initArgs...) //nolint:gosec,noctx // ended by end
+	c.cmd = exec.Command(self, initArgs...) //nolint:gosec,noctx // stopped explicitly
 	c.cmd.Stdout, c.cmd.Stderr, c.cmd.Env = out, out, []string{}
 	c.cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	if err := c.cmd.Start(); err != nil {
@@ -165,6 +168,8 @@ func (c *container) remove() error { return os.Remove(c.cgroup) }
 // readProc reads a file in the worker's /proc directory.
 func (c *container) readProc(name string) (string, error) {
 	path := filepath.Join("/proc", strconv.Itoa(c.cmd.Process.Pid), name)
-	text, err := os.ReadFile(path) //nolint:gosec // the names are ours
+	text, err := os.ReadFile(path) //nolint:gosec // constant names
 	return string(text), err
 }
+
+func (c *container) usage() (usage.Usage, error) { return usage.Of(c.cmd.Process.Pid) }

@@ -24,7 +24,7 @@ func enter(root string, args []string) error {
 	runtime.LockOSThread() // no_new_privs is set per thread
 	pid := []byte(strconv.Itoa(os.Getpid()))
 	members := filepath.Join(args[0], "cgroup.procs")
-	if err := os.WriteFile(members, pid, 0o600); err != nil { //nolint:gosec // the group that the box made
+	if err := os.WriteFile(members, pid, 0o600); err != nil { //nolint:gosec // path from the parent process
 		return fmt.Errorf("joining the cgroup: %w", err)
 	}
 	if err := mountRoot(root); err != nil {
@@ -38,7 +38,7 @@ func enter(root string, args []string) error {
 	if err != nil {
 		return fmt.Errorf("dropping privileges: %w", err)
 	}
-	return syscall.Exec("/worker", append([]string{"/worker"}, args[1:]...), nil) //nolint:gosec // what the box holds
+	return syscall.Exec("/worker", append([]string{"/worker"}, args[1:]...), nil) //nolint:gosec // trusted arguments
 }
 
 // mountRoot turns root into a read-only mount with /proc, /sys/fs/cgroup and /tmp.

@@ -100,11 +100,11 @@ func measure(ctx context.Context, dir string, size int) (m measurements, err err
 		return m, err
 	}
 	defer func() { err = errors.Join(err, c.remove()) }()
-	w := &suite{cloud: cloud, container: c, started: time.Now(), size: size}
-	if err := w.start(ctx, server.Address); err != nil {
+	s := &suite{cloud: cloud, container: c, started: time.Now(), size: size}
+	if err := s.start(ctx, server.Address); err != nil {
 		return m, err
 	}
 	defer c.stop()
-	go w.logProgress(ctx)
-	return w.run(ctx)
+	go s.logProgress(ctx)
+	return s.run(ctx)
 }

@@ -35,14 +35,14 @@ func (m measurements) String() string {
 }
 
 // collectResults fills in m and checks the limits and the run's coverage.
-func (w *suite) collectResults(ctx context.Context, m *measurements) (err error) {
-	if err := w.container.alive(); err != nil {
+func (s *suite) collectResults(ctx context.Context, m *measurements) (err error) {
+	if err := s.container.alive(); err != nil {
 		return err
 	}
-	if m.Usage, err = w.container.usage(); err != nil {
+	if m.Usage, err = s.container.usage(); err != nil {
 		return err
 	}
-	metrics, err := send(ctx, http.MethodGet, w.metricsURL+"/metrics", "")
+	metrics, err := send(ctx, http.MethodGet, s.metricsURL+"/metrics", "")
 	if err != nil {
 		return err
 	}
@@ -50,9 +50,9 @@ func (w *suite) collectResults(ctx context.Context, m *measurements) (err error)
 	if m.failed, failed, err = temporalserver.FailedTasks(metrics); err != nil {
 		return err
 	}
-	m.faults = w.cloud.faultCount.Load()
-	m.paused = field(metrics, "go_gc_duration_seconds_sum")
-	m.collections, err = strconv.ParseInt(field(metrics, "go_gc_duration_seconds_count"), 10, 64)
+	m.faults = s.cloud.faultCount.Load()
+	m.paused = usage.Field(metrics, "go_gc_duration_seconds_sum")
+	m.collections, err = strconv.ParseInt(usage.Field(metrics, "go_gc_duration_seconds_count"), 10, 64)
 	switch {
 	case err != nil:
 		return fmt.Errorf("go_gc_duration_seconds_count: %w", err)
@@ -69,18 +69,18 @@ func (w *suite) collectResults(ctx context.Context, m *measurements) (err error)
 }
 
 // logUsage prints the worker's current usage.
-func (w *suite) logUsage(ctx context.Context, label string) error {
-	metrics, err := send(ctx, http.MethodGet, w.metricsURL+"/metrics", "")
+func (s *suite) logUsage(ctx context.Context, label string) error {
+	metrics, err := send(ctx, http.MethodGet, s.metricsURL+"/metrics", "")
 	if err != nil {
-		return errors.Join(err, w.container.alive())
+		return errors.Join(err, s.container.alive())
 	}
-	used, err := w.container.usage()
+	used, err := s.container.usage()
 	if err != nil {
 		return err
 	}
-	fmt.Printf("%s: %s, %s heap=%s goroutines=%s collections=%s\n", time.Since(w.started).Round(time.Second), label, used,
-		field(metrics, "go_memstats_heap_inuse_bytes"), field(metrics, "go_goroutines"),
-		field(metrics, "go_gc_duration_seconds_count"))
+	fmt.Printf("%s: %s, %s heap=%s goroutines=%s collections=%s\n", time.Since(s.started).Round(time.Second), label, used,
+		usage.Field(metrics, "go_memstats_heap_inuse_bytes"), usage.Field(metrics, "go_goroutines"),
+		usage.Field(metrics, "go_gc_duration_seconds_count"))
 	return nil
 }
 
@@ -104,9 +104,9 @@ func (c *container) checkConfinement() error {
 	}
 	var errs []error
 	for label, ok := range map[string]bool{
-		"run as the image's user":     field(status, "Uid:") == strconv.Itoa(imageUID),
-		"have no capabilities":        strings.Trim(field(status, "CapEff:"), "0") == "",
-		"have no_new_privs set":       field(status, "NoNewPrivs:") == "1",
+		"run as the image's user":     usage.Field(status, "Uid:") == strconv.Itoa(imageUID),
+		"have no capabilities":        strings.Trim(usage.Field(status, "CapEff:"), "0") == "",
+		"have no_new_privs set":       usage.Field(status, "NoNewPrivs:") == "1",
 		"have a read-only root":       rootIsReadOnly(mounts),
 		"be in the cgroup":            strings.Contains(cgroups, c.cgroup[strings.LastIndex(c.cgroup, "/"):]),
 		"leave memory for its binary": gomem > 0 && gomem+c.binarySize <= limit,
@@ -125,16 +125,6 @@ func rootIsReadOnly(mounts string) bool {
 		}
 	}
 	return false
-}
-
-// field is the first word after a name at the beginning of a line.
-func field(text, name string) string {
-	for line := range strings.Lines(text) {
-		if fields := strings.Fields(line); len(fields) > 1 && fields[0] == name {
-			return fields[1]
-		}
-	}
-	return ""
 }
 
 // heapLimit returns the GOMEMLIMIT that the worker logged at startup.

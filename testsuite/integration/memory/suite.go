@@ -16,7 +16,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 )
 
@@ -25,8 +27,6 @@ const (
 	settleTimeout     = 10 * time.Minute
 	pollInterval      = time.Second
 	progressInterval  = 10 * time.Second
-	project           = "example-proj"
-	region            = "us-central1"
 	discoveryDuration = 30 * time.Second // long enough for sweeps over the whole fleet
 	preemptOneIn      = 20               // share of the instances to preempt
 	// failOneIn is the share of backend calls that fail.
@@ -35,27 +35,17 @@ const (
 
 // cloud is a fake Compute Engine that fails some calls.
 type cloud struct {
-	*gcefake.Server
-	address    string
+	*workerproc.Cloud
 	faultCount atomic.Int64
 }
 
 func newCloud(ctx context.Context, proxies int) (*cloud, error) {
-	c := &cloud{Server: gcefake.New(gcefake.Options{Pace: gcefake.Pace{
-		Running: 200 * time.Millisecond, Staging: 300 * time.Millisecond, Retention: time.Minute,
-	}})}
-	// Room for all, and for those that are still going while others take their place.
-	for _, metric := range []string{"CPUS", "INSTANCES", "IN_USE_ADDRESSES", "DISKS_TOTAL_GB"} {
-		c.SetQuota(project, region, metric, float64(proxies*100))
-	}
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	backend, err := workerproc.NewCloud(ctx, proxies)
 	if err != nil {
 		return nil, err
 	}
-	c.address = "http://" + l.Addr().String()
-	srv := &http.Server{Handler: c, ReadHeaderTimeout: time.Minute}
-	context.AfterFunc(ctx, func() { _ = srv.Close() })
-	go func() { _ = srv.Serve(l) }()
+	context.AfterFunc(ctx, func() { _ = backend.Close() })
+	c := &cloud{Cloud: backend}
 	// A 429 would make a proxy back off for five minutes.
 	responses := []string{"get-503-backend", "get-500"}
 	for i, name := range responses {
@@ -95,7 +85,7 @@ temporal: {port: %s}
 `
 
 // start starts the worker and waits until it is ready.
-func (w *suite) start(ctx context.Context, temporal string) error {
+func (s *suite) start(ctx context.Context, temporal string) error {
 	api, err := ports.Take()
 	if err != nil {
 		return err
@@ -108,33 +98,33 @@ func (w *suite) start(ctx context.Context, temporal string) error {
 	if err != nil {
 		return err
 	}
-	w.apiURL, w.metricsURL = "http://127.0.0.1:"+strconv.Itoa(api), "http://127.0.0.1:"+strconv.Itoa(metrics)
+	s.apiURL, s.metricsURL = "http://127.0.0.1:"+strconv.Itoa(api), "http://127.0.0.1:"+strconv.Itoa(metrics)
 	err = errors.Join(
-		w.container.writeFile("etc/worker.yaml", fmt.Appendf(nil, settings, api, metrics, port), 0o644),
-		w.container.writeFile("etc/providers.yaml", gcefake.Providers(w.cloud.address), 0o644),
-		w.container.run("--config", "/etc/worker.yaml"))
+		s.container.writeFile("etc/worker.yaml", fmt.Appendf(nil, settings, api, metrics, port), 0o644),
+		s.container.writeFile("etc/providers.yaml", gcefake.Providers(s.cloud.URL), 0o644),
+		s.container.run("--config", "/etc/worker.yaml"))
 	if err != nil {
 		return err
 	}
-	if err := w.waitFor(ctx, "the worker is ready", func(ctx context.Context) bool {
-		_, err := send(ctx, http.MethodGet, w.metricsURL+"/readyz", "")
+	if err := s.waitFor(ctx, "the worker is ready", func(ctx context.Context) bool {
+		_, err := send(ctx, http.MethodGet, s.metricsURL+"/readyz", "")
 		return err == nil
 	}); err != nil {
 		return err
 	}
-	return w.container.checkConfinement()
+	return s.container.checkConfinement()
 }
 
 const proxyJSON = `{"spec": {"provider": "gcp", "port": 3128, "placement": {"region": "us-central1"}}}`
 
 // run creates the proxies, preempts some instances, waits for recovery and deletes everything.
-func (w *suite) run(ctx context.Context) (m measurements, err error) {
+func (s *suite) run(ctx context.Context) (m measurements, err error) {
 	sendAll := func(method, body string) error {
 		group, ctx := errgroup.WithContext(ctx)
 		group.SetLimit(concurrency)
-		for n := range w.size {
+		for n := range s.size {
 			group.Go(func() error {
-				return w.sendUntilAccepted(ctx, method, fmt.Sprintf("%s/v1/namespaces/default/proxies/p%d", w.apiURL, n), body)
+				return s.sendUntilAccepted(ctx, method, fmt.Sprintf("%s/v1/namespaces/default/proxies/p%d", s.apiURL, n), body)
 			})
 		}
 		return group.Wait()
@@ -142,40 +132,40 @@ func (w *suite) run(ctx context.Context) (m measurements, err error) {
 	if err := sendAll(http.MethodPut, proxyJSON); err != nil {
 		return m, err
 	}
-	if err := w.waitServing(ctx, w.size); err != nil {
+	if err := s.waitServing(ctx, s.size); err != nil {
 		return m, err
 	}
-	if err := w.logUsage(ctx, "all proxies serving"); err != nil {
+	if err := s.logUsage(ctx, "all proxies serving"); err != nil {
 		return m, err
 	}
-	if m.lists, m.misses, err = w.preemptAndDiscover(ctx); err != nil {
+	if m.lists, m.misses, err = s.preemptAndDiscover(ctx); err != nil {
 		return m, err
 	}
-	if err := w.waitServing(ctx, w.size); err != nil {
+	if err := s.waitServing(ctx, s.size); err != nil {
 		return m, err
 	}
-	if err := w.logUsage(ctx, "recovered from preemption"); err != nil {
+	if err := s.logUsage(ctx, "recovered from preemption"); err != nil {
 		return m, err
 	}
 	if err := sendAll(http.MethodDelete, ""); err != nil {
 		return m, err
 	}
-	gone := func(context.Context) bool { return len(w.cloud.Instances()) == 0 }
-	if err := w.waitFor(ctx, "all instances are deleted", gone); err != nil {
+	gone := func(context.Context) bool { return len(s.cloud.Instances()) == 0 }
+	if err := s.waitFor(ctx, "all instances are deleted", gone); err != nil {
 		return m, err
 	}
-	return m, w.collectResults(ctx, &m)
+	return m, s.collectResults(ctx, &m)
 }
 
 // preemptAndDiscover preempts some instances and then calls discovery in a tight loop. It
 // returns the number of successful calls and the number that failed from overload.
-func (w *suite) preemptAndDiscover(ctx context.Context) (lists, misses int, err error) {
-	for _, i := range w.cloud.Instances()[:w.size/preemptOneIn] {
+func (s *suite) preemptAndDiscover(ctx context.Context) (lists, misses int, err error) {
+	for _, i := range s.cloud.Instances()[:s.size/preemptOneIn] {
 		zone := i.GetZone()[strings.LastIndex(i.GetZone(), "/")+1:]
-		w.cloud.Instance(gcefake.Place{Zone: zone, Name: i.GetName()}).Preempt()
+		s.cloud.Instance(gcefake.Place{Zone: zone, Name: i.GetName()}).Preempt()
 	}
 	for end := time.Now().Add(discoveryDuration); time.Now().Before(end) && ctx.Err() == nil; {
-		_, err := w.countEndpoints(ctx)
+		_, err := s.countEndpoints(ctx)
 		switch {
 		case err == nil:
 			lists++
@@ -184,7 +174,7 @@ func (w *suite) preemptAndDiscover(ctx context.Context) (lists, misses int, err 
 		default:
 			return lists, misses, fmt.Errorf("discovery: %w", err)
 		}
-		if err := w.container.alive(); err != nil {
+		if err := s.container.alive(); err != nil {
 			return lists, misses, err
 		}
 	}
@@ -201,10 +191,10 @@ func isOverloaded(err error) bool {
 }
 
 // waitServing waits until discovery returns want endpoints.
-func (w *suite) waitServing(ctx context.Context, want int) error {
+func (s *suite) waitServing(ctx context.Context, want int) error {
 	got := 0
-	err := w.waitFor(ctx, fmt.Sprintf("%d proxies serve", want), func(ctx context.Context) bool {
-		got, _ = w.countEndpoints(ctx)
+	err := s.waitFor(ctx, fmt.Sprintf("%d proxies serve", want), func(ctx context.Context) bool {
+		got, _ = s.countEndpoints(ctx)
 		return got == want
 	})
 	if err != nil {
@@ -213,15 +203,15 @@ func (w *suite) waitServing(ctx context.Context, want int) error {
 	return nil
 }
 
-func (w *suite) countEndpoints(ctx context.Context) (int, error) {
-	text, err := send(ctx, http.MethodGet, w.apiURL+"/v1/discovery?format=txt", "")
+func (s *suite) countEndpoints(ctx context.Context) (int, error) {
+	text, err := send(ctx, http.MethodGet, s.apiURL+"/v1/discovery?format=txt", "")
 	return strings.Count(text, "\n"), err
 }
 
 // sendUntilAccepted retries a request, because a busy worker may reject it.
-func (w *suite) sendUntilAccepted(ctx context.Context, method, url, body string) error {
+func (s *suite) sendUntilAccepted(ctx context.Context, method, url, body string) error {
 	var last error
-	err := w.waitFor(ctx, method+" "+url, func(ctx context.Context) bool {
+	err := s.waitFor(ctx, method+" "+url, func(ctx context.Context) bool {
 		_, last = send(ctx, method, url, body)
 		return last == nil
 	})
@@ -231,18 +221,16 @@ func (w *suite) sendUntilAccepted(ctx context.Context, method, url, body string)
 	return nil
 }
 
-func (w *suite) waitFor(ctx context.Context, label string, cond func(context.Context) bool) error {
+func (s *suite) waitFor(ctx context.Context, label string, cond func(context.Context) bool) error {
 	for start := time.Now(); !cond(ctx); {
-		if err := w.container.alive(); err != nil {
+		if err := s.container.alive(); err != nil {
 			return fmt.Errorf("%s: %w", label, err)
 		}
 		if time.Since(start) > settleTimeout {
 			return fmt.Errorf("waiting until %s: timed out after %s", label, settleTimeout)
 		}
-		select {
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
-			return ctx.Err()
+		if err := pause.For(ctx, pollInterval); err != nil {
+			return err
 		}
 	}
 	return nil
