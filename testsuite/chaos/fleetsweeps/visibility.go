@@ -6,13 +6,15 @@ import (
 	"sync/atomic"
 
 	"github.com/egressfleet/egressfleet/activities"
+	"github.com/egressfleet/egressfleet/activities/drift"
+	"github.com/egressfleet/egressfleet/activities/health"
 	"github.com/egressfleet/egressfleet/worker/hands"
 )
 
 // The activities fall back to other code paths if these optional interfaces are missing.
 var (
-	_ activities.ExpectedLister = faultyDriftFleet{}
-	_ activities.ProxyLister    = faultyHealthFleet{}
+	_ drift.ExpectedLister = faultyDriftFleet{}
+	_ health.ProxyLister   = faultyHealthFleet{}
 )
 
 // visibilityFaults makes Visibility lag or appear empty without returning an error.
