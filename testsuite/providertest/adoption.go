@@ -11,81 +11,80 @@ func adoptionRows() []Row {
 		{
 			Name: "HalfMarkedIsNeverAdopted", Section: "2.1", Needs: "Lab.Squat", run: halfMarkedIsNeverAdopted,
 			applies: when(func(p providers.Profile) bool { return p.GCMark != providers.MarkWindow },
-				"what has no marks yet may be the Proxy's own"),
-			Breaks: "an instance that somebody else made is taken over, and deleted with the Proxy",
+				"an unmarked instance may belong to the proxy"),
+			Breaks: "a foreign instance is adopted, then deleted with the proxy",
 		},
 		{
 			Name: "InstallationsLeaveEachOtherAlone", Section: "2.4", Needs: "Lab.Neighbour", run: leaveEachOtherAlone,
-			Breaks:  "orphan GC of one installation deletes everything of the other",
+			Breaks:  "one installation's GC deletes the other's instances",
 			Reports: []string{"scrapoxy/scrapoxy#167"},
 		},
 	}
 }
 
-// halfMarkedIsNeverAdopted leaves out one mark at a time: the name alone, or half of
-// a mark, is no claim.
-func halfMarkedIsNeverAdopted(s *scene) {
+// halfMarkedIsNeverAdopted omits one mark at a time. Neither the name nor a partial set of marks
+// proves ownership.
+func halfMarkedIsNeverAdopted(f *fixture) {
 	for _, missing := range []string{providers.MarkUID, providers.MarkInstallation, providers.MarkManaged} {
-		req := s.request()
-		s.suite.Lab.Squat(s.host, s.p, req, missing)
-		ctx, cancel := s.bounded()
-		_, err := s.p.Create(ctx, req)
+		req := f.request()
+		f.suite.Lab.Squat(f.hostT, f.p, req, missing)
+		ctx, cancel := f.callContext()
+		_, err := f.p.Create(ctx, req)
 		cancel()
-		require.ErrorIs(s, err, providers.ErrPermanent, "without %s an instance is nobody's", missing)
+		require.ErrorIs(f, err, providers.ErrPermanent, "an instance without %s must not be adopted", missing)
 		var foreign *providers.ForeignError
-		require.ErrorAs(s, err, &foreign, "the reason reaches status only by this type")
-		require.Equal(s, providers.Holder{UID: req.UID, Installation: req.Installation}, foreign.Wanted)
+		require.ErrorAs(f, err, &foreign, "the workflow needs a *ForeignError to set the status reason")
+		require.Equal(f, providers.Holder{UID: req.UID, Installation: req.Installation}, foreign.Wanted)
 		switch missing {
 		case providers.MarkUID:
-			require.Empty(s, foreign.Found.UID, "the mark that is not there")
+			require.Empty(f, foreign.Found.UID, "the missing mark must be empty")
 		case providers.MarkInstallation:
-			require.Empty(s, foreign.Found.Installation, "the mark that is not there")
+			require.Empty(f, foreign.Found.Installation, "the missing mark must be empty")
 		}
-		require.ErrorContains(s, err, req.UID, "the error names who wants the name")
+		require.ErrorContains(f, err, req.UID, "the error must name the requesting UID")
 	}
 }
 
-// leaveEachOtherAlone is two whole fleets on one backend, one of which deletes all that
-// it lists.
-func leaveEachOtherAlone(s *scene) {
-	const theirs = "elsewhere"
-	neighbour := s.suite.Lab.Neighbour(s.host, s.p, theirs)
-	req, id := s.created()
-	foreign := s.request()
-	foreign.Installation = theirs
-	ctx, cancel := s.bounded()
+// leaveEachOtherAlone runs two installations on one backend. One deletes everything it lists.
+func leaveEachOtherAlone(f *fixture) {
+	const otherInstallation = "elsewhere"
+	neighbour := f.suite.Lab.Neighbour(f.hostT, f.p, otherInstallation)
+	req, id := f.createNew()
+	foreign := f.request()
+	foreign.Installation = otherInstallation
+	ctx, cancel := f.callContext()
 	defer cancel()
 	other, err := neighbour.Create(ctx, foreign)
-	require.NoError(s, err)
-	s.Cleanup(func() { s.remains(other) })
-	s.onceListed(req.UID)
-	for _, i := range s.list() {
-		require.NotEqual(s, other, i.ID, "the instance of another installation is listed")
+	require.NoError(f, err)
+	f.Cleanup(func() { f.deleteUnlisted(other) })
+	f.waitListedOnce(req.UID)
+	for _, i := range f.list() {
+		require.NotEqual(f, other, i.ID, "the instance of another installation is listed")
 	}
 	var all []providers.Instance
-	s.eventually(s.suite.RunningWithin, "the neighbour lists its own", func() bool {
+	f.eventually(f.suite.RunningWithin, "the other installation lists its instance", func() bool {
 		all, err = neighbour.ListByTag(ctx)
-		require.NoError(s, err)
+		require.NoError(f, err)
 		return len(all) > 0
 	})
 	for _, i := range all {
-		require.NotEqual(s, id, i.ID, "the other installation lists ours")
-		require.Equal(s, theirs, i.Installation)
-		require.NoError(s, neighbour.Delete(ctx, i.ID))
+		require.NotEqual(f, id, i.ID, "the other installation must not list this instance")
+		require.Equal(f, otherInstallation, i.Installation)
+		require.NoError(f, neighbour.Delete(ctx, i.ID))
 	}
-	require.False(s, s.get(id).Deleting)
+	require.False(f, f.get(id).Deleting)
 }
 
-// isForeign checks the error of a Create that met somebody else's instance: it names
-// both, to people and, as a *providers.ForeignError, to the workflow.
-func (s *scene) isForeign(err error, found providers.Holder, wanted providers.CreateRequest) {
-	s.Helper()
-	require.ErrorIs(s, err, providers.ErrPermanent)
-	for _, word := range []string{found.UID, found.Installation, wanted.UID, wanted.Installation} {
-		require.ErrorContains(s, err, word, "the error names both")
+// requireForeignError checks that err is a Permanent *providers.ForeignError whose text and
+// fields identify both the current owner and the requester.
+func (f *fixture) requireForeignError(err error, found providers.Holder, wanted providers.CreateRequest) {
+	f.Helper()
+	require.ErrorIs(f, err, providers.ErrPermanent)
+	for _, want := range []string{found.UID, found.Installation, wanted.UID, wanted.Installation} {
+		require.ErrorContains(f, err, want, "the error must name both owners")
 	}
 	var foreign *providers.ForeignError
-	require.ErrorAs(s, err, &foreign, "the reason reaches status only by this type")
-	require.Equal(s, found, foreign.Found, "who holds the name")
-	require.Equal(s, providers.Holder{UID: wanted.UID, Installation: wanted.Installation}, foreign.Wanted)
+	require.ErrorAs(f, err, &foreign, "the workflow needs a *ForeignError to set the status reason")
+	require.Equal(f, found, foreign.Found, "current owner")
+	require.Equal(f, providers.Holder{UID: wanted.UID, Installation: wanted.Installation}, foreign.Wanted)
 }

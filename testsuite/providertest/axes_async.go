@@ -6,67 +6,67 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// axesAsyncRows are about async-ops.
+// axesAsyncRows covers the async-ops axis.
 func axesAsyncRows() []Row {
 	return []Row{
 		{
 			Name: "LateFailureIsReported", Section: "4.12", Needs: "Lab.FailLate Lab.Reopen", run: lateFailureIsReported,
 			applies: when(func(p providers.Profile) bool {
 				return p.AsyncOps == providers.AsyncTaskHandle && p.CreateReturn == providers.CreateSubmit
-			}, "there is no task that can fail after Create has returned"),
-			Breaks: "the reason never reaches the user, or NotFound starts an endless loop of creates",
+			}, "a create cannot fail asynchronously"),
+			Breaks: "the user never sees the cause, or NotFound starts an endless create loop",
 		},
 		{
 			Name: "LockedIsNeitherGoneNorPermanent", Section: "4.12", Needs: "Lab.Lock", run: lockedIsNeitherGoneNorPermanent,
 			applies: when(func(p providers.Profile) bool { return p.AsyncOps == providers.AsyncBackendLock },
-				"the backend locks nothing"),
-			Breaks: "the workflow creates a double while a task runs, or blocks until somebody edits the Proxy",
+				"the backend has no locks"),
+			Breaks: "the workflow creates a duplicate while a task runs, or blocks until the proxy is edited",
 		},
 	}
 }
 
-func lateFailureIsReported(s *scene) {
+func lateFailureIsReported(f *fixture) {
 	for _, class := range providers.Classes() {
-		if class == providers.ErrNotFound || class == providers.ErrQuotaExceeded && s.profile.Quota == providers.QuotaAbsent {
+		if class == providers.ErrNotFound || class == providers.ErrQuotaExceeded && f.profile.Quota == providers.QuotaAbsent {
 			continue
 		}
-		s.suite.Lab.FailLate(s.host, s.p, class)
-		req, id := s.created()
-		s.failedLate(s.p, id, class)
-		require.Equal(s, id, s.create(req), "a repetition of the same attempt")
-		s.failedLate(s.p, id, class)
-		s.failedLate(s.suite.Lab.Reopen(s.host, s.p), id, class)
+		f.suite.Lab.FailLate(f.hostT, f.p, class)
+		req, id := f.createNew()
+		f.waitCreateFailed(f.p, id, class)
+		require.Equal(f, id, f.create(req), "retrying the same attempt must return the same ID")
+		f.waitCreateFailed(f.p, id, class)
+		f.waitCreateFailed(f.suite.Lab.Reopen(f.hostT, f.p), id, class)
 		req.Attempt++
-		s.running(s.create(req), nothing)
+		f.waitRunning(f.create(req), ignoreInstance)
 	}
 }
 
-// failedLate waits until Get tells that the create failed.
-func (s *scene) failedLate(p providers.Provider, id string, class providers.Class) {
-	s.Helper()
+// waitCreateFailed polls until Get reports a failed create with the given class.
+func (f *fixture) waitCreateFailed(p providers.Provider, id string, class providers.Class) {
+	f.Helper()
 	var err error
-	s.eventually(s.suite.RunningWithin, "the failure is reported", func() bool {
-		_, err = s.look(p, id)
+	f.eventually(f.suite.RunningWithin, "the failure is reported", func() bool {
+		_, err = f.tryGet(p, id)
 		return err != nil
 	})
-	s.mustBe(err, providers.OpCreate, class)
-	require.True(s, providers.IsCreateFailed(err))
+	f.requireError(err, providers.OpCreate, class)
+	require.True(f, providers.IsCreateFailed(err))
 }
 
-func lockedIsNeitherGoneNorPermanent(s *scene) {
-	req, id := s.created()
-	last := s.running(id, nothing)
-	unlock := s.suite.Lab.Lock(s.host, s.p, id)
+func lockedIsNeitherGoneNorPermanent(f *fixture) {
+	req, id := f.createNew()
+	last := f.waitRunning(id, ignoreInstance)
+	unlock := f.suite.Lab.Lock(f.hostT, f.p, id)
 	defer unlock()
-	found, err := s.look(s.p, id)
+	found, err := f.tryGet(f.p, id)
 	if err != nil {
-		s.mustBe(err, providers.OpGet, providers.ErrTransient)
+		f.requireError(err, providers.OpGet, providers.ErrTransient)
 	} else {
-		require.Equal(s, last.State, found.State, "Get of a locked instance is its last state")
+		require.Equal(f, last.State, found.State, "Get of a locked instance must return its last state")
 	}
-	s.mustBe(s.p.Delete(s.Context(), id), providers.OpDelete, providers.ErrTransient)
+	f.requireError(f.p.Delete(f.Context(), id), providers.OpDelete, providers.ErrTransient)
 	unlock()
-	require.Equal(s, req.UID, s.get(id).UID, "the instance is still there")
-	s.delete(id)
-	s.gone(id, nothing)
+	require.Equal(f, req.UID, f.get(id).UID, "the instance must still exist")
+	f.delete(id)
+	f.waitGone(id, ignoreInstance)
 }

@@ -8,17 +8,17 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// axesMarkRows are about gc-mark and created-at.
+// axesMarkRows covers the gc-mark and created-at axes.
 func axesMarkRows() []Row {
 	return []Row{
 		{
 			Name: "UnmarkedIsNotListed", Section: "4.5", Needs: "Lab.HalfWay", run: unmarkedIsNotListed,
 			applies: when(func(p providers.Profile) bool { return p.GCMark == providers.MarkWindow }, "create writes the marks"),
-			Breaks:  "orphan GC deletes by a mark that is not there; then it may delete anything",
+			Breaks:  "GC may delete unmarked instances that belong to others",
 		},
 		{
 			Name: "HalfMadeIsTakenUp", Section: "2.1", Needs: "Lab.HalfWay", run: halfMadeIsTakenUp,
-			Breaks: "a worker dies while it creates; each restart makes another instance, or none ever",
+			Breaks: "after a crash during Create, every retry adds an instance, or none succeeds",
 			Reports: []string{
 				"kubernetes-sigs/cluster-api-provider-aws#5794", "paperclipinc/karpenter-provider-hetzner#53",
 				"vagrant-libvirt/vagrant-libvirt#447",
@@ -27,46 +27,46 @@ func axesMarkRows() []Row {
 		{
 			Name: "WrittenCreatedAtSurvivesARestart", Section: "4.6", Needs: "Lab.Reopen", run: writtenCreatedAtSurvives,
 			applies: when(func(p providers.Profile) bool { return p.CreatedAt == providers.CreatedAtWritten },
-				"the backend keeps the time"),
-			Breaks: "orphan GC takes an old orphan for a young one after every restart",
+				"the backend records the creation time"),
+			Breaks: "every restart makes old orphans look too young to collect",
 		},
 	}
 }
 
-func unmarkedIsNotListed(s *scene) {
-	req := s.request()
-	s.halfMade(req)
-	for _, found := range s.list() {
-		require.NotContains(s, found.ID, req.Name, "an instance without marks is listed")
+func unmarkedIsNotListed(f *fixture) {
+	req := f.request()
+	f.interruptCreate(req)
+	for _, found := range f.list() {
+		require.NotContains(f, found.ID, req.Name, "an instance without marks is listed")
 	}
-	id := s.create(req)
-	s.hasMarks(req, s.get(id), "Get, after the next Create")
-	require.Equal(s, id, s.onceListed(req.UID).ID)
+	id := f.create(req)
+	f.requireMarks(req, f.get(id), "Get, after the next Create")
+	require.Equal(f, id, f.waitListedOnce(req.UID).ID)
 }
 
-func halfMadeIsTakenUp(s *scene) {
-	req := s.request()
-	s.halfMade(req)
-	id := s.create(req)
-	s.hasMarks(req, s.get(id), "Get, after the next Create")
-	require.Equal(s, id, s.onceListed(req.UID).ID)
-	s.running(id, nothing)
-	s.delete(id)
-	s.gone(id, nothing)
-	if s.suite.Lab.Leftovers != nil {
-		require.Empty(s, s.left(req.UID), "the half-made create left this")
+func halfMadeIsTakenUp(f *fixture) {
+	req := f.request()
+	f.interruptCreate(req)
+	id := f.create(req)
+	f.requireMarks(req, f.get(id), "Get, after the next Create")
+	require.Equal(f, id, f.waitListedOnce(req.UID).ID)
+	f.waitRunning(id, ignoreInstance)
+	f.delete(id)
+	f.waitGone(id, ignoreInstance)
+	if f.suite.Lab.Leftovers != nil {
+		require.Empty(f, f.resourcesOf(req.UID), "the interrupted create left resources behind")
 	}
 }
 
-func writtenCreatedAtSurvives(s *scene) {
-	req, id := s.created()
-	written := s.get(id).CreatedAt
-	require.False(s, written.IsZero(), "the profile says that Create writes the time")
-	s.p = s.suite.Lab.Reopen(s.host, s.p)
-	require.Equal(s, id, s.create(req))
-	for where, at := range map[string]time.Time{
-		"Get": s.running(id, nothing).CreatedAt, "ListByTag": s.onceListed(req.UID).CreatedAt,
+func writtenCreatedAtSurvives(f *fixture) {
+	req, id := f.createNew()
+	written := f.get(id).CreatedAt
+	require.False(f, written.IsZero(), "the profile says that Create writes the time")
+	f.p = f.suite.Lab.Reopen(f.hostT, f.p)
+	require.Equal(f, id, f.create(req))
+	for method, createdAt := range map[string]time.Time{
+		"Get": f.waitRunning(id, ignoreInstance).CreatedAt, "ListByTag": f.waitListedOnce(req.UID).CreatedAt,
 	} {
-		require.True(s, written.Equal(at), "%s says %s, and %s before the restart", where, at, written)
+		require.True(f, written.Equal(createdAt), "%s returned %s, but %s before the restart", method, createdAt, written)
 	}
 }

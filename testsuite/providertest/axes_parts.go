@@ -8,39 +8,39 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// axesPartRows are about list-partial, quota and not-found.
+// axesPartRows covers the list-partial, quota and not-found axes.
 func axesPartRows() []Row {
 	return []Row{
 		{
 			Name: "PartIsMissedWhole", Section: "4.7", Needs: "Lab.Part", run: partIsMissedWhole,
 			applies: when(func(p providers.Profile) bool { return p.ListPartial == providers.ListFailWhole },
-				"the list leaves out what it cannot reach"),
-			Breaks: "the drift sweep takes everything in the missing part for lost",
+				"the list omits unreachable parts"),
+			Breaks: "the drift sweep treats every instance in the unreachable part as lost",
 		},
 		{
 			Name: "PartIsLeftOutByName", Section: "4.7", Needs: "Lab.Part Inventory", run: partIsLeftOutByName,
 			applies: when(func(p providers.Profile) bool { return p.ListPartial == providers.ListOmitUnreachable },
-				"one missing part fails the list"),
-			Breaks: "one host that is down keeps the orphans of all others, or hides that it is down",
+				"an unreachable part fails the list"),
+			Breaks: "one unreachable host blocks GC on all others, or the outage goes unnoticed",
 		},
 		{
 			Name: "LeftOutIsLogged", Section: "4.7", Needs: "Lab.Part", run: leftOutIsLogged,
 			applies: when(func(p providers.Profile) bool {
 				return p.ListPartial == providers.ListOmitUnreachable && p.Logging != providers.LoggingNone
-			}, "one missing part fails the list, or nothing is logged"),
-			Breaks: "whoever wonders why orphans stay sees a list that succeeded",
+			}, "an unreachable part fails the list, or logging is off"),
+			Breaks: "nothing in the log explains why orphans remain",
 		},
 		{
 			Name: "CutOffPartIsNeverNotFound", Section: "4.9", Needs: "Lab.Part", run: cutOffPartIsNeverNotFound,
-			Breaks: "an outage of one part makes doubles of everything in it",
+			Breaks: "a partial outage duplicates every affected instance",
 		},
 		{
 			Name: "OnlyTheInstanceCountsAsMissing", Section: "4.9", Needs: "Lab.Confuse", run: onlyTheInstanceIsMissing,
-			Breaks: "a missing route makes the workflow create a second instance, or forget the first",
+			Breaks: "an unrelated 404 makes the workflow duplicate or abandon an instance",
 		},
 		{
 			Name: "NoCapacityHasItsClass", Section: "4.8", Needs: "Lab.Exhaust", run: noCapacityHasItsClass,
-			Breaks: "quota is asked for again and again, or its end is never noticed",
+			Breaks: "creates are retried too often, or not at all once capacity returns",
 			Reports: []string{
 				"gardener/machine-controller-manager#977", "gardener/machine-controller-manager#181",
 				"kubermatic/machine-controller#2080",
@@ -49,144 +49,143 @@ func axesPartRows() []Row {
 	}
 }
 
-// parted makes one instance in the part that can be cut off and one elsewhere.
-func (s *scene) parted() (in, out string) {
-	s.Helper()
-	req := s.request()
-	s.suite.Lab.Part.Place(&req)
-	in = s.create(req)
-	_, out = s.created()
+// createInAndOutsidePart creates one instance inside Lab.Part and one outside it.
+func (f *fixture) createInAndOutsidePart() (in, out string) {
+	f.Helper()
+	req := f.request()
+	f.suite.Lab.Part.Place(&req)
+	in = f.create(req)
+	_, out = f.createNew()
 	return in, out
 }
 
-func leftOutIsLogged(s *scene) {
-	s.parted()
-	heal := s.cut()
+func leftOutIsLogged(f *fixture) {
+	f.createInAndOutsidePart()
+	heal := f.disconnectPart()
 	defer heal()
-	w := new(watch)
-	_, err := s.p.ListByTag(providers.WithLogger(s.Context(), w.logger()))
-	require.NoError(s, err)
-	require.Contains(s, w.said(), s.suite.Lab.Part.Name, "the log names what the list left out")
+	rec := new(capture)
+	_, err := f.p.ListByTag(providers.WithLogger(f.Context(), rec.logger()))
+	require.NoError(f, err)
+	require.Contains(f, rec.output(), f.suite.Lab.Part.Name, "the log must name the omitted part")
 }
 
-func (s *scene) cut() (heal func()) { return s.suite.Lab.Part.Cut(s.host, s.p) }
+func (f *fixture) disconnectPart() (heal func()) { return f.suite.Lab.Part.Cut(f.hostT, f.p) }
 
-// listedIDs returns the IDs of the row's own instances in a list.
-func (s *scene) listedIDs(all []providers.Instance) (ids []string) {
+func (f *fixture) listedIDs(all []providers.Instance) (ids []string) {
 	for _, i := range all {
 		ids = append(ids, i.ID)
 	}
 	return ids
 }
 
-func partIsMissedWhole(s *scene) {
-	in, out := s.parted()
-	heal := s.cut()
+func partIsMissedWhole(f *fixture) {
+	in, out := f.createInAndOutsidePart()
+	heal := f.disconnectPart()
 	defer heal()
-	_, err := s.p.ListByTag(s.Context())
-	s.mustBe(err, providers.OpList, providers.ErrTransient)
+	_, err := f.p.ListByTag(f.Context())
+	f.requireError(err, providers.OpList, providers.ErrTransient)
 	heal()
-	require.Subset(s, s.listedIDs(s.list()), []string{in, out}, "nothing was lost")
+	require.Subset(f, f.listedIDs(f.list()), []string{in, out}, "the instance must survive the fault")
 }
 
-func partIsLeftOutByName(s *scene) {
-	in, out := s.parted()
-	heal := s.cut()
+func partIsLeftOutByName(f *fixture) {
+	in, out := f.createInAndOutsidePart()
+	heal := f.disconnectPart()
 	defer heal()
-	ids := s.listedIDs(s.list())
-	require.Contains(s, ids, out, "what can be reached is listed")
-	require.NotContains(s, ids, in)
-	inventory := s.inventory()
-	require.Contains(s, inventory.Omitted, s.suite.Lab.Part.Name, "the inventory names what it left out")
-	require.NotContains(s, s.listedIDs(inventory.Instances), in)
+	ids := f.listedIDs(f.list())
+	require.Contains(f, ids, out, "reachable instances must be listed")
+	require.NotContains(f, ids, in)
+	inventory := f.inventory()
+	require.Contains(f, inventory.Omitted, f.suite.Lab.Part.Name, "the inventory must name the omitted part")
+	require.NotContains(f, f.listedIDs(inventory.Instances), in)
 	heal()
-	require.Subset(s, s.listedIDs(s.list()), []string{in, out}, "nothing was lost")
-	require.NotContains(s, s.inventory().Omitted, s.suite.Lab.Part.Name)
+	require.Subset(f, f.listedIDs(f.list()), []string{in, out}, "the instance must survive the fault")
+	require.NotContains(f, f.inventory().Omitted, f.suite.Lab.Part.Name)
 }
 
-func cutOffPartIsNeverNotFound(s *scene) {
-	in, out := s.parted()
-	req := s.request()
-	s.suite.Lab.Part.Place(&req)
-	lost := s.create(req)
-	s.delete(lost)
-	s.gone(lost, nothing)
-	heal := s.cut()
+func cutOffPartIsNeverNotFound(f *fixture) {
+	in, out := f.createInAndOutsidePart()
+	req := f.request()
+	f.suite.Lab.Part.Place(&req)
+	lost := f.create(req)
+	f.delete(lost)
+	f.waitGone(lost, ignoreInstance)
+	heal := f.disconnectPart()
 	defer heal()
 	for _, id := range []string{in, lost} {
-		_, err := s.look(s.p, id)
-		s.mustBe(err, providers.OpGet, providers.ErrTransient)
+		_, err := f.tryGet(f.p, id)
+		f.requireError(err, providers.OpGet, providers.ErrTransient)
 	}
-	if _, err := s.look(s.p, out); err != nil {
-		s.mustBe(err, providers.OpGet, providers.ErrTransient)
+	if _, err := f.tryGet(f.p, out); err != nil {
+		f.requireError(err, providers.OpGet, providers.ErrTransient)
 	}
 	heal()
-	require.Equal(s, in, s.get(in).ID, "nothing was lost")
+	require.Equal(f, in, f.get(in).ID, "the instance must survive the fault")
 }
 
-func onlyTheInstanceIsMissing(s *scene) {
-	req, id := s.created()
-	restore := s.suite.Lab.Confuse(s.host, s.p)
+func onlyTheInstanceIsMissing(f *fixture) {
+	req, id := f.createNew()
+	restore := f.suite.Lab.Confuse(f.hostT, f.p)
 	defer restore()
-	for _, c := range s.calls(req, id) {
-		err := c.run(s.Context())
-		require.Error(s, err, "%s while something else is missing", c.op)
-		require.NotErrorIs(s, err, providers.ErrNotFound, "%s while something else is missing", c.op)
+	for _, c := range f.calls(req, id) {
+		err := c.run(f.Context())
+		require.Error(f, err, "%s while an unrelated resource is missing", c.op)
+		require.NotErrorIs(f, err, providers.ErrNotFound, "%s while an unrelated resource is missing", c.op)
 	}
 	restore()
-	require.False(s, s.get(id).Deleting, "nothing was lost")
+	require.False(f, f.get(id).Deleting, "the instance must survive the fault")
 }
 
-// timesFull is how often a create meets a full backend.
-const timesFull = 3
+const exhaustedAttempts = 3
 
-func noCapacityHasItsClass(s *scene) {
-	restore := s.suite.Lab.Exhaust(s.host, s.p)
+func noCapacityHasItsClass(f *fixture) {
+	restore := f.suite.Lab.Exhaust(f.hostT, f.p)
 	defer restore()
 	class := providers.ErrTransient
-	if s.profile.Quota == providers.QuotaDetected {
+	if f.profile.Quota == providers.QuotaDetected {
 		class = providers.ErrQuotaExceeded
 	}
-	req := s.request()
-	for range timesFull {
-		s.mustBe(s.fails(req), providers.OpCreate, class)
-		if s.suite.Lab.Leftovers != nil {
-			require.Empty(s, s.suite.Lab.Leftovers(s.host, s.p, req.UID), "a create without capacity leaves this")
+	req := f.request()
+	for range exhaustedAttempts {
+		f.requireError(f.createError(req), providers.OpCreate, class)
+		if f.suite.Lab.Leftovers != nil {
+			require.Empty(f, f.suite.Lab.Leftovers(f.hostT, f.p, req.UID), "a create without capacity left resources behind")
 		}
 		req.Attempt++
 	}
-	if s.profile.Quota == providers.QuotaAbsent && s.suite.Checker {
-		s.tellsCapacity(s.Context())
+	if f.profile.Quota == providers.QuotaAbsent && f.suite.Checker {
+		f.requireCapacityDetails(f.Context())
 	}
 	restore()
-	s.running(s.create(req), nothing)
+	f.waitRunning(f.create(req), ignoreInstance)
 }
 
-// fails returns why a create failed, at once or later; then it deletes it.
-func (s *scene) fails(req providers.CreateRequest) error {
-	s.Helper()
-	ctx, cancel := s.bounded()
+// createError returns the error of a create that fails synchronously or asynchronously. In the
+// second case it also deletes the failed instance.
+func (f *fixture) createError(req providers.CreateRequest) error {
+	f.Helper()
+	ctx, cancel := f.callContext()
 	defer cancel()
-	id, err := s.p.Create(ctx, req)
+	id, err := f.p.Create(ctx, req)
 	if err != nil {
 		return err
 	}
-	s.eventually(s.suite.RunningWithin, "the create fails", func() bool {
-		_, err = s.look(s.p, id)
+	f.eventually(f.suite.RunningWithin, "the create fails", func() bool {
+		_, err = f.tryGet(f.p, id)
 		return err != nil
 	})
-	s.delete(id)
-	s.gone(id, nothing)
+	f.delete(id)
+	f.waitGone(id, ignoreInstance)
 	return err
 }
 
-// tellsCapacity checks that a provider that cannot tell quota says how full it is.
-func (s *scene) tellsCapacity(ctx context.Context) {
-	s.Helper()
-	for _, status := range s.checker().Check(ctx) {
+// requireCapacityDetails checks that a provider without quota errors reports capacity in Check.
+func (f *fixture) requireCapacityDetails(ctx context.Context) {
+	f.Helper()
+	for _, status := range f.checker().Check(ctx) {
 		if len(status.Details) > 0 {
 			return
 		}
 	}
-	require.Fail(s, "no capacity", "the check has no details, and no error tells that the backend is full")
+	require.Fail(f, "capacity is not reported", "a provider without quota errors must return details from Check")
 }

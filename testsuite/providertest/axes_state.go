@@ -6,72 +6,71 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// axesStateRows are about ip-source and provisioning-state.
+// axesStateRows covers the ip-source and provisioning-state axes.
 func axesStateRows() []Row {
 	return []Row{
 		{
 			Name: "NoAddressYetIsProvisioning", Section: "4.4", Needs: "Lab.Silence", run: noAddressYetIsProvisioning,
 			applies: when(func(p providers.Profile) bool { return p.IPSource == providers.IPDiscovered },
-				"the address is there at create"),
-			Breaks: "a slow guest is given up as failed, or published without an address",
+				"the address is assigned at create"),
+			Breaks: "a slow guest is treated as failed, or published without an address",
 			Reports: []string{
 				"dmacvicar/terraform-provider-libvirt#1047", "dmacvicar/terraform-provider-libvirt#1091",
 			},
 		},
 		{
 			Name: "StoppedAfterwardsIsStopped", Section: "4.11", Needs: "Lab.PowerOff", run: stoppedAfterwardsIsStopped,
-			Breaks: "the workflow replaces what stopped; it would wait for it for ever",
+			Breaks: "the workflow waits forever for a stopped instance instead of replacing it",
 		},
 		{
 			Name: "UnknownStateIsStopped", Section: "2.2", Needs: "Lab.Odd", run: unknownStateIsStopped,
-			Breaks:  "a word that a new version of the backend invents stops the whole loop",
+			Breaks:  "a state added by a newer backend stops reconciliation",
 			Reports: []string{"scrapoxy/scrapoxy#14"},
 		},
 	}
 }
 
-// looksInSilence is for how many looks an address is not there.
-const looksInSilence = 10
+const pollsWithoutAddress = 10
 
-func noAddressYetIsProvisioning(s *scene) {
-	restore := s.suite.Lab.Silence(s.host, s.p)
+func noAddressYetIsProvisioning(f *fixture) {
+	restore := f.suite.Lab.Silence(f.hostT, f.p)
 	defer restore()
-	req, id := s.created()
-	for range looksInSilence {
-		found := s.get(id)
-		require.Equal(s, providers.StateProvisioning, found.State, "there is no address yet")
-		require.Empty(s, found.IP)
+	req, id := f.createNew()
+	for range pollsWithoutAddress {
+		found := f.get(id)
+		require.Equal(f, providers.StateProvisioning, found.State, "there is no address yet")
+		require.Empty(f, found.IP)
 	}
-	require.Equal(s, providers.StateProvisioning, s.onceListed(req.UID).State, "in the list")
+	require.Equal(f, providers.StateProvisioning, f.waitListedOnce(req.UID).State, "in the list")
 	restore()
-	s.running(id, nothing)
+	f.waitRunning(id, ignoreInstance)
 }
 
-// down are the states of an instance that does not come back by itself.
-func down() []providers.State {
+// stoppedStates returns the states from which an instance does not recover by itself.
+func stoppedStates() []providers.State {
 	return []providers.State{providers.StateStopped, providers.StateTerminated}
 }
 
-func stoppedAfterwardsIsStopped(s *scene) {
-	_, id := s.created()
-	s.running(id, nothing)
-	s.suite.Lab.PowerOff(s.host, s.p, id)
+func stoppedAfterwardsIsStopped(f *fixture) {
+	_, id := f.createNew()
+	f.waitRunning(id, ignoreInstance)
+	f.suite.Lab.PowerOff(f.hostT, f.p, id)
 	var found providers.Instance
-	s.eventually(s.suite.RunningWithin, "Get no longer says Running", func() bool {
-		found = s.get(id)
+	f.eventually(f.suite.RunningWithin, "the instance leaves Running", func() bool {
+		found = f.get(id)
 		return found.State != providers.StateRunning
 	})
-	require.Contains(s, down(), found.State, "of an instance that was stopped after it ran")
+	require.Contains(f, stoppedStates(), found.State, "state after power-off")
 }
 
-func unknownStateIsStopped(s *scene) {
-	odd, id := s.created()
-	other, another := s.created()
-	s.running(id, nothing)
-	s.running(another, nothing)
-	s.suite.Lab.Odd(s.host, s.p, id)
-	require.Contains(s, down(), s.get(id).State, "Get of a state that nobody knows")
-	require.Contains(s, down(), s.onceListed(odd.UID).State, "ListByTag of a state that nobody knows")
-	require.Equal(s, providers.StateRunning, s.get(another).State, "another instance")
-	require.Equal(s, another, s.onceListed(other.UID).ID)
+func unknownStateIsStopped(f *fixture) {
+	req, id := f.createNew()
+	otherReq, otherID := f.createNew()
+	f.waitRunning(id, ignoreInstance)
+	f.waitRunning(otherID, ignoreInstance)
+	f.suite.Lab.Odd(f.hostT, f.p, id)
+	require.Contains(f, stoppedStates(), f.get(id).State, "Get with an unknown backend state")
+	require.Contains(f, stoppedStates(), f.waitListedOnce(req.UID).State, "ListByTag with an unknown backend state")
+	require.Equal(f, providers.StateRunning, f.get(otherID).State, "other instances must be unaffected")
+	require.Equal(f, otherID, f.waitListedOnce(otherReq.UID).ID)
 }

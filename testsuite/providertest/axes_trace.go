@@ -13,46 +13,46 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// axesTraceRows are about logging and child-spans.
+// axesTraceRows covers the logging and child-spans axes.
 func axesTraceRows() []Row {
 	return []Row{
 		{
 			Name: "LogHasTheTiersOfTheProfile", Section: "4.17", run: logHasTheTiers,
-			Breaks: "who turns a level on to see why a create fails sees nothing, or too much",
+			Breaks: "raising the log level to debug a create shows nothing, or too much",
 		},
 		{
 			Name: "BackendCallsAreChildSpans", Section: "4.18", run: backendCallsAreChildSpans,
-			Breaks: "a slow create cannot be told apart into its backend calls, or each is a trace of its own",
+			Breaks: "the trace of a slow create does not show its backend calls",
 		},
 	}
 }
 
-// levels is a log handler that keeps the level of each line.
-type levels struct {
+// levelRecorder is a slog.Handler that records the level of each line.
+type levelRecorder struct {
 	slog.Handler
 	mu   sync.Mutex
 	seen []slog.Level
 }
 
-func (l *levels) Enabled(context.Context, slog.Level) bool { return true }
-func (l *levels) WithAttrs([]slog.Attr) slog.Handler       { return l }
-func (l *levels) WithGroup(string) slog.Handler            { return l }
+func (l *levelRecorder) Enabled(context.Context, slog.Level) bool { return true }
+func (l *levelRecorder) WithAttrs([]slog.Attr) slog.Handler       { return l }
+func (l *levelRecorder) WithGroup(string) slog.Handler            { return l }
 
-func (l *levels) Handle(_ context.Context, r slog.Record) error {
+func (l *levelRecorder) Handle(_ context.Context, r slog.Record) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.seen = append(l.seen, r.Level)
 	return nil
 }
 
-// take returns how many lines there were since the last time: loud, outcome, finer.
-func (l *levels) take() (loud, outcome, finer int) {
+// take counts the recorded lines by tier and resets the recorder.
+func (l *levelRecorder) take() (infoOrAbove, outcome, finer int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, level := range l.seen {
 		switch {
 		case level >= slog.LevelInfo:
-			loud++
+			infoOrAbove++
 		case level == providers.LevelOutcome:
 			outcome++
 		default:
@@ -60,69 +60,71 @@ func (l *levels) take() (loud, outcome, finer int) {
 		}
 	}
 	l.seen = nil
-	return loud, outcome, finer
+	return infoOrAbove, outcome, finer
 }
 
-func logHasTheTiers(s *scene) {
-	handler := &levels{Handler: slog.DiscardHandler}
-	ctx := providers.WithLogger(s.Context(), slog.New(handler))
-	req, id := s.created()
-	s.running(id, nothing)
-	other := s.request()
-	fresh := call{providers.OpCreate, func(ctx context.Context) error { _, err := s.p.Create(ctx, other); return err }}
+func logHasTheTiers(f *fixture) {
+	handler := &levelRecorder{Handler: slog.DiscardHandler}
+	ctx := providers.WithLogger(f.Context(), slog.New(handler))
+	req, id := f.createNew()
+	f.waitRunning(id, ignoreInstance)
+	other := f.request()
+	fresh := call{providers.OpCreate, func(ctx context.Context) error { _, err := f.p.Create(ctx, other); return err }}
 	details := 0
-	for _, c := range append([]call{fresh}, s.calls(req, id)...) {
-		require.NoError(s, c.run(ctx))
-		details += s.tiers(c.op, handler)
+	for _, c := range append([]call{fresh}, f.calls(req, id)...) {
+		require.NoError(f, c.run(ctx))
+		details += f.requireLogLevels(c.op, handler)
 	}
-	s.gone(id, nothing)
-	if s.profile.Logging == providers.LoggingTiered {
-		require.NotZero(s, details, "the profile says that there are finer tiers than outcomes")
+	f.waitGone(id, ignoreInstance)
+	if f.profile.Logging == providers.LoggingTiered {
+		require.NotZero(f, details, "the profile promises lines below the outcome level")
 	} else {
-		require.Zero(s, details, "the profile says that there are outcomes only")
+		require.Zero(f, details, "the profile promises outcome lines only")
 	}
 }
 
-// tiers checks the lines of one call, and returns how many are finer than its outcome.
-func (s *scene) tiers(op string, handler *levels) (details int) {
-	s.Helper()
-	loud, outcome, finer := handler.take()
-	require.Zero(s, loud, "lines of %s that nobody asked for", op)
-	if s.profile.Logging == providers.LoggingNone {
-		require.Zero(s, outcome+finer, "lines of %s; the profile says that there are none", op)
+// requireLogLevels checks the lines of one call and returns how many are below the outcome
+// level.
+func (f *fixture) requireLogLevels(op string, handler *levelRecorder) (details int) {
+	f.Helper()
+	infoOrAbove, outcome, finer := handler.take()
+	require.Zero(f, infoOrAbove, "%s must not log at Info or above", op)
+	if f.profile.Logging == providers.LoggingNone {
+		require.Zero(f, outcome+finer, "%s logged although the profile declares no logging", op)
 		return 0
 	}
-	require.NotZero(s, outcome, "%s logs its outcome with the logger of its context", op)
+	require.NotZero(f, outcome, "%s must log its outcome to the context's logger", op)
 	return finer
 }
 
-func backendCallsAreChildSpans(s *scene) {
-	req, id := s.created()
-	s.running(id, nothing)
-	for _, c := range s.calls(req, id) {
+func backendCallsAreChildSpans(f *fixture) {
+	req, id := f.createNew()
+	f.waitRunning(id, ignoreInstance)
+	for _, c := range f.calls(req, id) {
 		spans := tracetest.NewSpanRecorder()
 		tracer := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(spans)).Tracer("providertest")
-		ctx, parent := tracer.Start(s.Context(), "provider."+c.op)
-		require.NoError(s, c.run(ctx))
+		ctx, parent := tracer.Start(f.Context(), "provider."+c.op)
+		require.NoError(f, c.run(ctx))
 		children := spans.Ended()
 		parent.End()
-		require.Len(s, spans.Started(), len(children)+1, "%s ends the spans that it starts", c.op)
-		if s.profile.ChildSpans == providers.SpansNone {
-			require.Empty(s, children, "spans of %s; the profile says that there are none", c.op)
+		require.Len(f, spans.Started(), len(children)+1, "%s must end every span it starts", c.op)
+		if f.profile.ChildSpans == providers.SpansNone {
+			require.Empty(f, children, "%s created spans although the profile declares none", c.op)
 			continue
 		}
-		require.NotEmpty(s, children, "%s has a span for each backend call", c.op)
-		s.descend(children, parent.SpanContext().TraceID().String(), c.op)
+		require.NotEmpty(f, children, "%s must create a span for each backend call", c.op)
+		f.requireChildSpans(children, parent.SpanContext().TraceID().String(), c.op)
 	}
-	s.gone(id, nothing)
+	f.waitGone(id, ignoreInstance)
 }
 
-// descend checks that spans belong to a trace and are no second span of the operation.
-func (s *scene) descend(spans []sdktrace.ReadOnlySpan, traceID, op string) {
-	s.Helper()
+// requireChildSpans checks that spans belong to the trace and do not duplicate the operation's
+// span.
+func (f *fixture) requireChildSpans(spans []sdktrace.ReadOnlySpan, traceID, op string) {
+	f.Helper()
 	for _, span := range spans {
-		require.Equal(s, traceID, span.SpanContext().TraceID().String(), "trace of the span %s of %s", span.Name(), op)
-		require.True(s, span.Parent().IsValid(), "%s of %s has a parent", span.Name(), op)
-		require.False(s, strings.HasPrefix(span.Name(), "provider."), "%s is the decorator's span", span.Name())
+		require.Equal(f, traceID, span.SpanContext().TraceID().String(), "trace ID of span %s in %s", span.Name(), op)
+		require.True(f, span.Parent().IsValid(), "span %s in %s must have a parent", span.Name(), op)
+		require.False(f, strings.HasPrefix(span.Name(), "provider."), "%s is reserved for the decorators", span.Name())
 	}
 }

@@ -15,46 +15,44 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// watch keeps what calls let out: log lines of every level, spans, answers.
-type watch struct {
+// capture collects the log lines, spans and results of provider calls.
+type capture struct {
 	mu    sync.Mutex
 	lines bytes.Buffer
 	spans []sdktrace.ReadOnlySpan
 }
 
-// logger returns a logger that keeps every line, as text and as JSON: the two quote
-// and encode in different ways.
-func (w *watch) logger() *slog.Logger {
+// logger records every level as both text and JSON, because the two escape differently.
+func (rec *capture) logger() *slog.Logger {
 	opts := &slog.HandlerOptions{Level: slog.Level(math.MinInt)}
-	return slog.New(slog.NewMultiHandler(slog.NewTextHandler(w, opts), slog.NewJSONHandler(w, opts)))
+	return slog.New(slog.NewMultiHandler(slog.NewTextHandler(rec, opts), slog.NewJSONHandler(rec, opts)))
 }
 
-// Write keeps a log line.
-func (w *watch) Write(line []byte) (int, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.lines.Write(line)
+// Write records a log line.
+func (rec *capture) Write(line []byte) (int, error) {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	return rec.lines.Write(line)
 }
 
-// answer keeps what a call returned.
-func (w *watch) answer(_ string, answer any, err error) {
-	_, _ = fmt.Fprintf(w, "%v %+v %v %+v\n", answer, answer, err, err)
+func (rec *capture) recordResult(_ string, result any, err error) {
+	_, _ = fmt.Fprintf(rec, "%v %+v %v %+v\n", result, result, err, err)
 }
 
-func (w *watch) said() string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.lines.String()
+func (rec *capture) output() string {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	return rec.lines.String()
 }
 
-// started returns the spans so far, ended or not.
-func (w *watch) started() []sdktrace.ReadOnlySpan {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return append([]sdktrace.ReadOnlySpan(nil), w.spans...)
+// started returns all spans so far, including unfinished ones.
+func (rec *capture) started() []sdktrace.ReadOnlySpan {
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	return append([]sdktrace.ReadOnlySpan(nil), rec.spans...)
 }
 
-// spanText is all that spans tell a backend for traces.
+// spanText renders the text that spans would export.
 func spanText(spans []sdktrace.ReadOnlySpan) string {
 	var out strings.Builder
 	attributes := func(all []attribute.KeyValue) {
@@ -77,45 +75,45 @@ func spanText(spans []sdktrace.ReadOnlySpan) string {
 	return out.String()
 }
 
-// under returns a context whose lines and spans w keeps, without a span yet.
-func (w *watch) under(ctx context.Context) context.Context {
-	return context.WithValue(ctx, watchKey{}, w)
+// attach returns a context whose spans are recorded by this capture.
+func (rec *capture) attach(ctx context.Context) context.Context {
+	return context.WithValue(ctx, captureKey{}, rec)
 }
 
-// caller returns a context with a span of whoever calls the provider.
-func caller(ctx context.Context) (context.Context, trace.Span) {
+func startCallerSpan(ctx context.Context) (context.Context, trace.Span) {
 	return tracing().Tracer("providertest").Start(ctx, "caller")
 }
 
-type watchKey struct{}
+type captureKey struct{}
 
-// tracing is OpenTelemetry's global provider, once a row needs it: what a provider
-// takes its tracers from, if it does not use its caller's.
+// tracing lazily installs the global tracer provider, to catch providers that do not use the
+// caller's.
 var tracing = sync.OnceValue(func() *sdktrace.TracerProvider {
-	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(&strays))
+	provider := sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(&unownedSpans))
 	otel.SetTracerProvider(provider)
 	return provider
 })
 
-// strays hands each span to the watch of its context and keeps those without one.
-var strays watch
+// unownedSpans is the global span processor. It routes each span to the capture in its context
+// and stores the rest.
+var unownedSpans capture
 
-// OnStart keeps the span as it begins: one that never ends is seen, too.
-func (*watch) OnStart(parent context.Context, span sdktrace.ReadWriteSpan) {
-	w, ok := parent.Value(watchKey{}).(*watch)
+// OnStart records the span, so that one that never ends is captured too.
+func (*capture) OnStart(parent context.Context, span sdktrace.ReadWriteSpan) {
+	rec, ok := parent.Value(captureKey{}).(*capture)
 	if !ok {
-		w = &strays
+		rec = &unownedSpans
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.spans = append(w.spans, span)
+	rec.mu.Lock()
+	defer rec.mu.Unlock()
+	rec.spans = append(rec.spans, span)
 }
 
-// OnEnd does nothing: a span that is kept shows what was added later.
-func (*watch) OnEnd(sdktrace.ReadOnlySpan) {}
+// OnEnd is a no-op, because a recorded span reflects later changes.
+func (*capture) OnEnd(sdktrace.ReadOnlySpan) {}
 
 // Shutdown does nothing.
-func (*watch) Shutdown(context.Context) error { return nil }
+func (*capture) Shutdown(context.Context) error { return nil }
 
 // ForceFlush does nothing.
-func (*watch) ForceFlush(context.Context) error { return nil }
+func (*capture) ForceFlush(context.Context) error { return nil }

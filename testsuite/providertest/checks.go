@@ -12,88 +12,89 @@ func checkRows() []Row {
 	return []Row{
 		{
 			Name: "CheckHasOneEntryPerTarget", Section: "8", Needs: "Checker", run: checkHasOneEntryPerTarget,
-			Breaks: "the provider check tells transitions of each target, by its place and name",
+			Breaks: "the provider check tracks each target by position and name, and reports false transitions",
 		},
 		{
 			Name: "CheckReturnsWithItsContext", Section: "8", Needs: "Checker", run: checkReturnsWithItsContext,
-			Breaks: "all providers are checked under one timeout; one that hangs takes the others along",
+			Breaks: "providers are checked under one timeout, so a hung check fails the others",
 		},
 		{
 			Name: "CheckTellsAnOutage", Section: "8", Needs: "Checker Lab.Break", run: checkTellsAnOutage,
-			Breaks: "a backend that is down looks ready, or its targets vanish and nobody is told of any",
+			Breaks: "an unreachable backend appears ready, or its targets disappear without an alert",
 		},
 		{
 			Name: "CheckCalledOffLeavesOthersAlone", Section: "8", Needs: "Checker Lab.Stall", run: checkLeavesOthersAlone,
-			Breaks: "each round of checks that times out tears down the connection of a create that is under way",
+			Breaks: "a check timeout closes the connection of a create in progress",
 		},
 	}
 }
 
-// checks is how often a row repeats a check to see that its order is the same.
-const checks = 5
+// checkRepeats is how often Check is repeated to verify that its order is stable.
+const checkRepeats = 5
 
-func (s *scene) checker() providers.Checker {
-	s.Helper()
-	checker, ok := providers.As[providers.Checker](s.p)
-	require.True(s, ok, "the suite says that there is a Checker")
+func (f *fixture) checker() providers.Checker {
+	f.Helper()
+	checker, ok := providers.As[providers.Checker](f.p)
+	require.True(f, ok, "Suite.Checker is set, but the provider is not a Checker")
 	return checker
 }
 
-func (s *scene) targets(ctx context.Context) []string {
-	s.Helper()
+func (f *fixture) targets(ctx context.Context) []string {
+	f.Helper()
 	names := []string{}
-	for _, status := range s.checker().Check(ctx) {
-		require.NotEmpty(s, status.Target)
-		require.NotEmpty(s, status.Reason, "reason of %s", status.Target)
-		require.Equal(s, status.Ready, status.Reason == providers.ReasonReachable,
-			"%s is ready or not for the reason %s", status.Target, status.Reason)
-		require.NotContains(s, names, status.Target, "a target has one entry")
+	for _, status := range f.checker().Check(ctx) {
+		require.NotEmpty(f, status.Target)
+		require.NotEmpty(f, status.Reason, "reason of %s", status.Target)
+		require.Equal(f, status.Ready, status.Reason == providers.ReasonReachable,
+			"%s: Ready contradicts reason %s", status.Target, status.Reason)
+		require.NotContains(f, names, status.Target, "duplicate target")
 		names = append(names, status.Target)
 	}
-	require.NotEmpty(s, names, "there is a target")
+	require.NotEmpty(f, names, "Check must return at least one target")
 	return names
 }
 
-func checkHasOneEntryPerTarget(s *scene) {
-	first := s.targets(s.Context())
-	for range checks {
-		require.Equal(s, first, s.targets(s.Context()), "the order is always the same")
+func checkHasOneEntryPerTarget(f *fixture) {
+	first := f.targets(f.Context())
+	for range checkRepeats {
+		require.Equal(f, first, f.targets(f.Context()), "the order must be stable")
 	}
 }
 
-// checkTellsAnOutage has an instance: what was never used may not be missing yet.
-func checkTellsAnOutage(s *scene) {
-	s.created()
-	want := s.targets(s.Context())
-	heal := s.suite.Lab.Break(s.host, s.p)
+// checkTellsAnOutage creates an instance first, because a backend that was never used may have
+// nothing to fail on.
+func checkTellsAnOutage(f *fixture) {
+	f.createNew()
+	want := f.targets(f.Context())
+	heal := f.suite.Lab.Break(f.hostT, f.p)
 	defer heal()
-	got := s.checker().Check(s.Context())
-	require.Len(s, got, len(want), "it never fails as a whole")
+	got := f.checker().Check(f.Context())
+	require.Len(f, got, len(want), "Check must return every target")
 	for i, status := range got {
-		require.Equal(s, want[i], status.Target)
-		require.False(s, status.Ready, "%s is ready during an outage", status.Target)
-		require.NotEmpty(s, status.Reason, "reason of %s", status.Target)
-		require.NotEmpty(s, status.Message, "message of %s", status.Target)
+		require.Equal(f, want[i], status.Target)
+		require.False(f, status.Ready, "%s is ready during an outage", status.Target)
+		require.NotEmpty(f, status.Reason, "reason of %s", status.Target)
+		require.NotEmpty(f, status.Message, "message of %s", status.Target)
 	}
 }
 
-func checkLeavesOthersAlone(s *scene) {
-	checker := s.checker()
-	require.NoError(s, s.beside(func(ctx context.Context, _ string) error { checker.Check(ctx); return nil }))
+func checkLeavesOthersAlone(f *fixture) {
+	checker := f.checker()
+	require.NoError(f, f.cancelDuringGet(func(ctx context.Context, _ string) error { checker.Check(ctx); return nil }))
 }
 
-func checkReturnsWithItsContext(s *scene) {
-	want := s.targets(s.Context())
-	ended, cancel := context.WithCancel(s.Context())
+func checkReturnsWithItsContext(f *fixture) {
+	want := f.targets(f.Context())
+	cancelled, cancel := context.WithCancel(f.Context())
 	cancel()
 	var got []providers.TargetStatus
-	err := s.answer(ended, call{"check", func(ctx context.Context) error {
-		got = s.checker().Check(ctx)
+	err := f.callPromptly(cancelled, call{"check", func(ctx context.Context) error {
+		got = f.checker().Check(ctx)
 		return nil
 	}})
-	require.NoError(s, err)
-	require.Len(s, got, len(want), "it never fails as a whole")
+	require.NoError(f, err)
+	require.Len(f, got, len(want), "Check must return every target")
 	for i, status := range got {
-		require.Equal(s, want[i], status.Target)
+		require.Equal(f, want[i], status.Target)
 	}
 }

@@ -15,200 +15,201 @@ func concurrencyRows() []Row {
 	return []Row{
 		{
 			Name: "ThreeCreatesMakeOne", Section: "1.2", run: threeCreatesMakeOne,
-			Breaks:  "two workers and a retry create for one Proxy; the second instance is never found again",
+			Breaks:  "overlapping retries create a second instance, which leaks",
 			Reports: []string{"kubernetes-sigs/cluster-api-provider-aws#5794", "paperclipinc/karpenter-provider-hetzner#53"},
 		},
 		{
 			Name: "OneUIDWinsAName", Section: "2.1", run: oneUIDWinsAName,
-			Breaks:  "two Proxies hold one instance, and the first to end takes it from the other",
+			Breaks:  "two proxies share one instance, and deleting either removes it",
 			Reports: []string{"paperclipinc/karpenter-provider-hetzner#53"},
 		},
 		{
 			Name: "CreateAndDeleteMayOverlap", Section: "1.2", run: createAndDeleteMayOverlap,
-			Breaks: "a create that timed out still runs when the workflow deletes; the name is wedged or doubled",
+			Breaks: "a timed-out create races the delete and leaves the name stuck or duplicated",
 		},
 		{
 			Name: "ListMayOverlapOthers", Section: "2.4", run: listMayOverlapOthers,
-			Breaks: "orphan GC lists at any time; what is half made has no owner and is deleted",
+			Breaks: "GC lists an instance before it has an owner, and deletes it",
 		},
 		{
 			Name: "GetMayOverlapDeletes", Section: "2.2", run: getMayOverlapDeletes,
-			Breaks: "the workflow ends with NotFound while orphan GC deletes; it would end too early, or never",
+			Breaks: "while GC deletes its instance, the workflow completes too early or never",
 		},
 	}
 }
 
-// rounds is how often a row repeats what only goes wrong sometimes.
+// rounds is how often a row repeats a race.
 const rounds = 3
 
-// threeCreatesMakeOne also asks while the instance is there already.
-func threeCreatesMakeOne(s *scene) {
+// threeCreatesMakeOne races three creates, before and after the instance exists.
+func threeCreatesMakeOne(f *fixture) {
 	const callers = 3
-	req := s.request()
+	req := f.request()
 	first := ""
 	for range rounds {
-		ids, errs := s.createAll(repeat(req, callers))
+		ids, errs := f.createAll(repeat(req, callers))
 		for i := range ids {
-			require.NoError(s, errs[i])
+			require.NoError(f, errs[i])
 			if first == "" {
 				first = ids[i]
 			}
-			require.Equal(s, first, ids[i], "one name has one ID")
+			require.Equal(f, first, ids[i], "one name must have one ID")
 		}
-		require.Equal(s, first, s.onceListed(req.UID).ID)
+		require.Equal(f, first, f.waitListedOnce(req.UID).ID)
 	}
 }
 
-func oneUIDWinsAName(s *scene) {
-	reqs := s.requests(concurrency)
+func oneUIDWinsAName(f *fixture) {
+	reqs := f.requests(concurrency)
 	for i := range reqs {
 		reqs[i].Name = reqs[0].Name
 	}
-	ids, errs := s.createAll(reqs)
+	ids, errs := f.createAll(reqs)
 	winner := -1
 	for i, err := range errs {
 		if err == nil {
-			require.Negative(s, winner, "one UID of many gets the name, and not a second one")
+			require.Negative(f, winner, "more than one UID got the name")
 			winner = i
 		}
 	}
-	require.GreaterOrEqual(s, winner, 0, "one UID of many gets the name: %v", errors.Join(errs...))
+	require.GreaterOrEqual(f, winner, 0, "no UID got the name: %v", errors.Join(errs...))
 	holder := providers.Holder{UID: reqs[winner].UID, Installation: reqs[winner].Installation}
 	for i, err := range errs {
-		unmarked := s.profile.GCMark == providers.MarkWindow && errors.Is(err, providers.ErrTransient)
-		if i != winner && !unmarked { // whose it is may not be written yet
-			s.isForeign(err, holder, reqs[i])
+		unmarked := f.profile.GCMark == providers.MarkWindow && errors.Is(err, providers.ErrTransient)
+		if i != winner && !unmarked { // in a mark window the owner may not be written yet
+			f.requireForeignError(err, holder, reqs[i])
 		}
 	}
-	require.Equal(s, holder.UID, s.get(ids[winner]).UID, "the instance is the winner's")
-	s.onceListed(holder.UID)
+	require.Equal(f, holder.UID, f.get(ids[winner]).UID, "the instance must belong to the winner")
+	f.waitListedOnce(holder.UID)
 }
 
-// createAndDeleteMayOverlap lets either side win, and looks at what is left.
-func createAndDeleteMayOverlap(s *scene) {
-	req, id := s.created()
+// createAndDeleteMayOverlap accepts either winner of the race, then checks that the name is
+// still usable.
+func createAndDeleteMayOverlap(f *fixture) {
+	req, id := f.createNew()
 	ids := map[string]bool{id: true}
 	for range rounds {
-		for made := range s.createAgainstDelete(req, id) {
-			id, ids[made] = made, true
+		for createdID := range f.raceCreateAndDelete(req, id) {
+			id, ids[createdID] = createdID, true
 		}
-		require.LessOrEqual(s, len(s.listed(req.UID)), 1, "one Proxy has one instance")
+		require.LessOrEqual(f, len(f.listByUID(req.UID)), 1, "a proxy must have only one instance")
 	}
-	for made := range ids {
-		s.delete(made)
-		s.gone(made, func(providers.Instance) { s.delete(made) })
+	for createdID := range ids {
+		f.delete(createdID)
+		f.waitGone(createdID, func(providers.Instance) { f.delete(createdID) })
 	}
 	req.Attempt++
-	id = s.create(req)
-	s.running(id, nothing)
-	require.Equal(s, id, s.onceListed(req.UID).ID)
+	id = f.create(req)
+	f.waitRunning(id, ignoreInstance)
+	require.Equal(f, id, f.waitListedOnce(req.UID).ID)
 }
 
-// createAgainstDelete makes both calls at once, three times each, and returns the
-// IDs of the creates that succeeded.
-func (s *scene) createAgainstDelete(req providers.CreateRequest, id string) map[string]bool {
-	s.Helper()
-	const each = 3
-	ctx, cancel := s.bounded()
+// raceCreateAndDelete runs three creates and three deletes concurrently and returns the IDs from
+// the successful creates.
+func (f *fixture) raceCreateAndDelete(req providers.CreateRequest, id string) map[string]bool {
+	f.Helper()
+	const callers = 3
+	ctx, cancel := f.callContext()
 	defer cancel()
-	ids, errs := make([]string, each), make([]error, 2*each)
+	ids, errs := make([]string, callers), make([]error, 2*callers)
 	var calls sync.WaitGroup
-	for i := range each {
-		calls.Go(func() { ids[i], errs[i] = s.p.Create(ctx, req) })
-		calls.Go(func() { errs[each+i] = s.p.Delete(ctx, id) })
+	for i := range callers {
+		calls.Go(func() { ids[i], errs[i] = f.p.Create(ctx, req) })
+		calls.Go(func() { errs[callers+i] = f.p.Delete(ctx, id) })
 	}
 	calls.Wait()
-	made := map[string]bool{}
+	created := map[string]bool{}
 	for i, err := range errs {
 		switch {
 		case err != nil:
-			require.ErrorIs(s, err, providers.ErrTransient, "what lost against the other call may be tried again")
-		case i < each:
-			made[ids[i]] = true
+			require.ErrorIs(f, err, providers.ErrTransient, "losing the race must be retryable")
+		case i < callers:
+			created[ids[i]] = true
 		}
 	}
-	return made
+	return created
 }
 
-func listMayOverlapOthers(s *scene) {
-	reqs := s.requests(concurrency)
-	errs := make(chan error, concurrency*callsOfALife)
+func listMayOverlapOthers(f *fixture) {
+	reqs := f.requests(concurrency)
+	errs := make(chan error, concurrency*lifecycleCalls)
 	var others sync.WaitGroup
 	for _, req := range reqs {
-		others.Go(func() { s.life(req, errs) })
+		others.Go(func() { f.runLifecycle(req, errs) })
 	}
-	ended := make(chan struct{})
-	go func() { defer close(ended); others.Wait() }()
-	defer func() { <-ended }()
+	done := make(chan struct{})
+	go func() { defer close(done); others.Wait() }()
+	defer func() { <-done }()
 	for listing := true; listing; {
 		select {
-		case <-ended:
+		case <-done:
 			listing = false
-		case <-time.After(s.suite.Poll):
+		case <-time.After(f.suite.Poll):
 		}
-		s.wellFormed(s.list())
+		f.requireValidList(f.list())
 	}
 	close(errs)
 	for err := range errs {
-		require.NoError(s, err)
+		require.NoError(f, err)
 	}
 }
 
-// wellFormed checks that a list has nothing foreign, half marked or twice.
-func (s *scene) wellFormed(all []providers.Instance) {
-	s.Helper()
+// requireValidList checks that a list has no foreign, partly marked or duplicate entries.
+func (f *fixture) requireValidList(all []providers.Instance) {
+	f.Helper()
 	ids, uids := map[string]bool{}, map[string]bool{}
 	for _, i := range all {
-		require.NotEmpty(s, i.ID)
-		require.False(s, ids[i.ID], "%s is listed twice", i.ID)
-		require.Equal(s, s.suite.Installation, i.Installation, "installation of %s", i.ID)
-		require.False(s, i.UID != "" && uids[i.UID], "UID %s has two instances", i.UID)
-		if s.profile.GCMark != providers.MarkWindow {
-			require.NotEmpty(s, i.UID, "%s is listed before its marks are there", i.ID)
-			require.False(s, i.CreatedAt.IsZero(), "%s is listed without its creation time, and so as very old", i.ID)
+		require.NotEmpty(f, i.ID)
+		require.False(f, ids[i.ID], "%s is listed twice", i.ID)
+		require.Equal(f, f.suite.Installation, i.Installation, "installation of %s", i.ID)
+		require.False(f, i.UID != "" && uids[i.UID], "UID %s has two instances", i.UID)
+		if f.profile.GCMark != providers.MarkWindow {
+			require.NotEmpty(f, i.UID, "%s is listed before it is marked", i.ID)
+			require.False(f, i.CreatedAt.IsZero(), "%s is listed without a creation time", i.ID)
 		}
 		ids[i.ID], uids[i.UID] = true, true
 	}
 }
 
-func getMayOverlapDeletes(s *scene) {
-	const each = 3
-	req, id := s.created()
-	s.running(id, nothing)
+func getMayOverlapDeletes(f *fixture) {
+	const callers = 3
+	req, id := f.createNew()
+	f.waitRunning(id, ignoreInstance)
 	var calls sync.WaitGroup
-	deletes := make([]error, each)
-	for i := range each {
-		calls.Go(func() { s.readUntilGone(req, id) })
+	deletes := make([]error, callers)
+	for i := range callers {
+		calls.Go(func() { f.readUntilGone(req, id) })
 		calls.Go(func() {
-			ctx, cancel := s.bounded()
+			ctx, cancel := f.callContext()
 			defer cancel()
-			deletes[i] = s.p.Delete(ctx, id)
+			deletes[i] = f.p.Delete(ctx, id)
 		})
 	}
 	calls.Wait()
 	for _, err := range deletes {
-		require.NoError(s, err, "the workflow and orphan GC delete at the same time")
+		require.NoError(f, err, "concurrent deletes must succeed")
 	}
-	s.gone(id, nothing)
+	f.waitGone(id, ignoreInstance)
 }
 
-// readUntilGone reads until NotFound and once more. It runs beside others, so it
-// reports and does not end the row.
-func (s *scene) readUntilGone(req providers.CreateRequest, id string) {
-	ctx, cancel := s.afterwards()
+// readUntilGone polls until NotFound, then once more. It runs in its own goroutine, so it must
+// not use require.
+func (f *fixture) readUntilGone(req providers.CreateRequest, id string) {
+	ctx, cancel := f.cleanupContext()
 	defer cancel()
 	for ctx.Err() == nil {
-		found, err := s.p.Get(ctx, id)
+		found, err := f.p.Get(ctx, id)
 		switch {
 		case err == nil:
-			assert.Equal(s, req.UID, found.UID, "whose instance a read shows while it is deleted")
+			assert.Equal(f, req.UID, found.UID, "UID during deletion")
 		case errors.Is(err, providers.ErrNotFound):
-			_, err = s.p.Get(ctx, id)
-			assert.ErrorIs(s, err, providers.ErrNotFound, "an instance comes back after NotFound")
+			_, err = f.p.Get(ctx, id)
+			assert.ErrorIs(f, err, providers.ErrNotFound, "the instance reappeared after NotFound")
 			return
 		case ctx.Err() == nil:
-			assert.ErrorIs(s, err, providers.ErrTransient, "while a delete is under way")
+			assert.ErrorIs(f, err, providers.ErrTransient, "Get during deletion")
 		}
-		<-time.After(s.suite.Poll)
+		<-time.After(f.suite.Poll)
 	}
 }

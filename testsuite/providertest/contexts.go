@@ -14,118 +14,118 @@ func contextRows() []Row {
 	return []Row{
 		{
 			Name: "EndedContextReturnsAtOnce", Section: "1.5", run: endedContextReturnsAtOnce,
-			Breaks: "a worker that stops waits for its activities, and then abandons them",
+			Breaks: "worker shutdown waits for the activities, then abandons them",
 		},
 		{
 			Name: "CancelledCallReturns", Section: "1.5", Needs: "Lab.Stall", run: cancelledCallReturns,
-			Breaks: "one hung call keeps an activity slot, and soon all of them",
+			Breaks: "hung calls use up the activity slots",
 		},
 		{
 			Name: "EverythingAtOnce", Section: "1.2", run: everythingAtOnce,
-			Breaks: "workflows, orphan GC and health rounds call one provider at the same time",
+			Breaks: "concurrent calls from workflows, GC and health rounds fail",
 		},
 	}
 }
 
-// call is one of the four methods, bound to an instance.
+// call is a Provider method bound to its arguments.
 type call struct {
 	op  string
 	run func(context.Context) error
 }
 
-// calls returns the four methods about one instance.
-func (s *scene) calls(req providers.CreateRequest, id string) []call {
+// calls returns the four Provider methods bound to one instance, with Delete last.
+func (f *fixture) calls(req providers.CreateRequest, id string) []call {
 	return []call{
-		{providers.OpCreate, func(ctx context.Context) error { _, err := s.p.Create(ctx, req); return err }},
-		{providers.OpGet, func(ctx context.Context) error { _, err := s.p.Get(ctx, id); return err }},
-		{providers.OpList, func(ctx context.Context) error { _, err := s.p.ListByTag(ctx); return err }},
-		{providers.OpDelete, func(ctx context.Context) error { return s.p.Delete(ctx, id) }},
+		{providers.OpCreate, func(ctx context.Context) error { _, err := f.p.Create(ctx, req); return err }},
+		{providers.OpGet, func(ctx context.Context) error { _, err := f.p.Get(ctx, id); return err }},
+		{providers.OpList, func(ctx context.Context) error { _, err := f.p.ListByTag(ctx); return err }},
+		{providers.OpDelete, func(ctx context.Context) error { return f.p.Delete(ctx, id) }},
 	}
 }
 
-// answer waits for a call, but no longer than a prompt one may take.
-func (s *scene) answer(ctx context.Context, c call) error {
-	s.Helper()
-	answered := make(chan error, 1)
-	go func() { answered <- c.run(ctx) }()
-	return s.prompt(c.op, answered)
+// callPromptly runs c and fails the row if it takes longer than Suite.PromptWithin.
+func (f *fixture) callPromptly(ctx context.Context, c call) error {
+	f.Helper()
+	result := make(chan error, 1)
+	go func() { result <- c.run(ctx) }()
+	return f.awaitResult(c.op, result)
 }
 
-func (s *scene) prompt(op string, answered <-chan error) error {
-	s.Helper()
-	late := time.NewTimer(s.suite.PromptWithin)
-	defer late.Stop()
+func (f *fixture) awaitResult(op string, result <-chan error) error {
+	f.Helper()
+	timeout := time.NewTimer(f.suite.PromptWithin)
+	defer timeout.Stop()
 	select {
-	case err := <-answered:
+	case err := <-result:
 		return err
-	case <-late.C:
-		require.Fail(s, "no answer", "%s does not return within %s of the end of its context", op, s.suite.PromptWithin)
+	case <-timeout.C:
+		require.Fail(f, "call did not return", "%s did not return within %s of cancellation", op, f.suite.PromptWithin)
 		return nil
 	}
 }
 
-func endedContextReturnsAtOnce(s *scene) {
-	_, id := s.created()
-	cancelled, cancel := context.WithCancel(s.Context())
+func endedContextReturnsAtOnce(f *fixture) {
+	_, id := f.createNew()
+	cancelled, cancel := context.WithCancel(f.Context())
 	cancel()
-	expired, cancel := context.WithDeadline(s.Context(), time.Now().Add(-time.Second))
+	expired, cancel := context.WithDeadline(f.Context(), time.Now().Add(-time.Second))
 	defer cancel()
 	for _, ctx := range []context.Context{cancelled, expired} {
-		for _, c := range s.calls(s.request(), id) {
-			s.mustBe(s.answer(ctx, c), c.op, providers.ErrTransient)
+		for _, c := range f.calls(f.request(), id) {
+			f.requireError(f.callPromptly(ctx, c), c.op, providers.ErrTransient)
 		}
 	}
-	require.False(s, s.get(id).Deleting, "a call without a context deleted an instance")
+	require.False(f, f.get(id).Deleting, "a cancelled call deleted the instance")
 }
 
-func cancelledCallReturns(s *scene) {
-	_, id := s.created()
-	calls := s.calls(s.request(), id)
-	release := s.suite.Lab.Stall(s.host, s.p)
+func cancelledCallReturns(f *fixture) {
+	_, id := f.createNew()
+	calls := f.calls(f.request(), id)
+	release := f.suite.Lab.Stall(f.hostT, f.p)
 	defer release()
 	for _, c := range calls {
-		ctx, cancel := context.WithCancel(s.Context())
-		answered := make(chan error, 1)
-		go func() { answered <- c.run(ctx) }()
+		ctx, cancel := context.WithCancel(f.Context())
+		result := make(chan error, 1)
+		go func() { result <- c.run(ctx) }()
 		select {
-		case err := <-answered:
-			require.Fail(s, "an answer", "%s answers without its backend: %v", c.op, err)
-		case <-time.After(s.suite.Poll):
+		case err := <-result:
+			require.Fail(f, "call returned early", "%s returned while the backend was stalled: %v", c.op, err)
+		case <-time.After(f.suite.Poll):
 		}
 		cancel()
-		s.mustBe(s.prompt(c.op, answered), c.op, providers.ErrTransient)
+		f.requireError(f.awaitResult(c.op, result), c.op, providers.ErrTransient)
 	}
 }
 
-func everythingAtOnce(s *scene) {
+func everythingAtOnce(f *fixture) {
 	var all sync.WaitGroup
-	errs := make(chan error, concurrency*callsOfALife)
-	for _, req := range s.requests(concurrency) {
-		all.Go(func() { s.life(req, errs) })
+	errs := make(chan error, concurrency*lifecycleCalls)
+	for _, req := range f.requests(concurrency) {
+		all.Go(func() { f.runLifecycle(req, errs) })
 	}
 	all.Wait()
 	close(errs)
 	for err := range errs {
-		require.NoError(s, err)
+		require.NoError(f, err)
 	}
 }
 
-// callsOfALife is how many answers life sends.
-const callsOfALife = 3*3 + 2
+// lifecycleCalls is the number of results that runLifecycle sends.
+const lifecycleCalls = 3*3 + 2
 
-// life makes, reads, lists and deletes one instance, with other calls in between.
-func (s *scene) life(req providers.CreateRequest, errs chan<- error) {
-	ctx, cancel := s.bounded()
+// runLifecycle creates, reads, lists and deletes one instance, and sends every result to errs.
+func (f *fixture) runLifecycle(req providers.CreateRequest, errs chan<- error) {
+	ctx, cancel := f.callContext()
 	defer cancel()
 	for range 3 {
-		id, err := s.p.Create(ctx, req)
+		id, err := f.p.Create(ctx, req)
 		errs <- err
-		_, err = s.p.Get(ctx, id)
+		_, err = f.p.Get(ctx, id)
 		errs <- err
-		_, err = s.p.ListByTag(ctx)
+		_, err = f.p.ListByTag(ctx)
 		errs <- err
 	}
-	id, err := s.p.Create(ctx, req)
+	id, err := f.p.Create(ctx, req)
 	errs <- err
-	errs <- s.p.Delete(ctx, id)
+	errs <- f.p.Delete(ctx, id)
 }

@@ -14,92 +14,92 @@ func createRows() []Row {
 	return []Row{
 		{
 			Name: "CreateIsIdempotent", Section: "2.1", run: createIsIdempotent,
-			Breaks: "the workflow repeats Create after every crash; a second ID is a leaked instance",
+			Breaks: "the workflow retries Create after a crash and leaks an instance",
 		},
 		{
 			Name: "ConcurrentCreatesOfOneNameMakeOne", Section: "1.2", run: concurrentCreatesOfOneName,
-			Breaks: "an activity that timed out and its retry overlap; two instances for one Proxy",
+			Breaks: "a timed-out activity overlaps its retry, and the proxy gets two instances",
 		},
 		{
 			Name: "ConcurrentCreatesAreApart", Section: "1.2", run: concurrentCreatesAreApart,
-			Breaks:  "proxies are created at the same time; two of them share an instance",
+			Breaks:  "two proxies created concurrently share an instance",
 			Reports: []string{"k8s-proxmox/cluster-api-provider-proxmox#94"},
 		},
 		{
 			Name: "CutOffCreateResumes", Section: "4.2", run: cutOffCreateResumes,
-			Breaks: "a worker stops while it creates; the next one finds a half-made instance for ever",
+			Breaks: "a create interrupted by a worker shutdown never completes",
 		},
 		{
 			Name: "GetSeesWhatCreateReturned", Section: "2.1", run: getSeesWhatCreateReturned,
-			Breaks: "the workflow creates again after NotFound; a lagging read makes a duplicate",
+			Breaks: "a stale NotFound makes the workflow create a duplicate",
 		},
 		{
 			Name: "RecreateMakesAFreshOne", Section: "2.2", run: recreateMakesAFreshOne,
-			Breaks: "a replacement has the same name; one that adopts the dying instance dies with it",
+			Breaks: "a replacement adopts the deleted instance of the same name and disappears with it",
 		},
 		{
 			Name: "CreateNeverSaysNotFound", Section: "5", run: createNeverSaysNotFound,
-			Breaks: "whoever reads metrics and logs takes a failed create for a lost instance",
+			Breaks: "metrics and logs show a failed create as a lost instance",
 		},
 	}
 }
 
-func createIsIdempotent(s *scene) {
-	req, id := s.created()
-	first := s.get(id)
-	require.Equal(s, id, s.create(req), "a repeated Create returns the same ID")
-	s.running(id, nothing)
-	require.Equal(s, id, s.create(req), "also once the instance runs")
-	require.True(s, first.CreatedAt.Equal(s.get(id).CreatedAt), "the instance is the same one")
-	s.onceListed(req.UID)
+func createIsIdempotent(f *fixture) {
+	req, id := f.createNew()
+	first := f.get(id)
+	require.Equal(f, id, f.create(req), "a repeated Create must return the same ID")
+	f.waitRunning(id, ignoreInstance)
+	require.Equal(f, id, f.create(req), "Create of a running instance must return the same ID")
+	require.True(f, first.CreatedAt.Equal(f.get(id).CreatedAt), "the instance must not be recreated")
+	f.waitListedOnce(req.UID)
 }
 
-// onceListed waits until exactly one instance of a UID is listed.
-func (s *scene) onceListed(uid string) providers.Instance {
-	s.Helper()
+// waitListedOnce waits until the UID is listed and requires exactly one instance.
+func (f *fixture) waitListedOnce(uid string) providers.Instance {
+	f.Helper()
 	var found []providers.Instance
-	s.eventually(s.suite.RunningWithin, "the list shows the instance", func() bool {
-		found = s.listed(uid)
+	f.eventually(f.suite.RunningWithin, "the instance is listed", func() bool {
+		found = f.listByUID(uid)
 		return len(found) > 0
 	})
-	require.Len(s, found, 1, "one Proxy has one instance")
+	require.Len(f, found, 1, "a proxy must have only one instance")
 	return found[0]
 }
 
-// concurrency is how many calls a row makes at once: more than the activity slots
-// that one provider usually has.
+// concurrency is the number of parallel calls in a row. It exceeds the activity slots that one
+// provider usually has.
 const concurrency = 8
 
-func concurrentCreatesOfOneName(s *scene) {
-	req := s.request()
-	ids, errs := s.createAll(repeat(req, concurrency))
+func concurrentCreatesOfOneName(f *fixture) {
+	req := f.request()
+	ids, errs := f.createAll(repeat(req, concurrency))
 	for i := range ids {
-		require.NoError(s, errs[i])
-		require.Equal(s, ids[0], ids[i], "all of them return the one instance")
+		require.NoError(f, errs[i])
+		require.Equal(f, ids[0], ids[i], "concurrent creates must return the same ID")
 	}
-	s.onceListed(req.UID)
+	f.waitListedOnce(req.UID)
 }
 
-func concurrentCreatesAreApart(s *scene) {
-	reqs := s.requests(concurrency)
-	ids, errs := s.createAll(reqs)
+func concurrentCreatesAreApart(f *fixture) {
+	reqs := f.requests(concurrency)
+	ids, errs := f.createAll(reqs)
 	for i, id := range ids {
-		require.NoError(s, errs[i])
-		require.Equal(s, reqs[i].UID, s.get(id).UID, "the ID leads to the instance that was asked for")
+		require.NoError(f, errs[i])
+		require.Equal(f, reqs[i].UID, f.get(id).UID, "the ID must resolve to the requested instance")
 	}
 	for _, req := range reqs {
-		s.onceListed(req.UID)
+		f.waitListedOnce(req.UID)
 	}
 }
 
-// createAll makes all the calls at the same time.
-func (s *scene) createAll(reqs []providers.CreateRequest) ([]string, []error) {
-	ctx, cancel := s.bounded()
+// createAll runs the creates concurrently.
+func (f *fixture) createAll(reqs []providers.CreateRequest) ([]string, []error) {
+	ctx, cancel := f.callContext()
 	defer cancel()
 	ids, errs := make([]string, len(reqs)), make([]error, len(reqs))
 	var calls sync.WaitGroup
 	for i, req := range reqs {
-		calls.Go(func() { ids[i], errs[i] = s.p.Create(ctx, req) })
+		calls.Go(func() { ids[i], errs[i] = f.p.Create(ctx, req) })
 	}
 	calls.Wait()
 	return ids, errs
@@ -113,61 +113,61 @@ func repeat(req providers.CreateRequest, n int) []providers.CreateRequest {
 	return out
 }
 
-func cutOffCreateResumes(s *scene) {
+func cutOffCreateResumes(f *fixture) {
 	for _, after := range []time.Duration{0, time.Millisecond, 10 * time.Millisecond, 50 * time.Millisecond} {
-		req := s.request()
-		ctx, cancel := context.WithTimeout(s.Context(), after)
-		_, err := s.p.Create(ctx, req)
+		req := f.request()
+		ctx, cancel := context.WithTimeout(f.Context(), after)
+		_, err := f.p.Create(ctx, req)
 		cancel()
 		if err != nil {
-			require.ErrorIs(s, err, providers.ErrTransient, "a create that was cut off may be tried again")
+			require.ErrorIs(f, err, providers.ErrTransient, "an interrupted create must be retryable")
 		}
-		id := s.create(req)
-		s.running(id, nothing)
-		require.Equal(s, id, s.onceListed(req.UID).ID)
+		id := f.create(req)
+		f.waitRunning(id, ignoreInstance)
+		require.Equal(f, id, f.waitListedOnce(req.UID).ID)
 	}
 }
 
-func getSeesWhatCreateReturned(s *scene) {
-	for _, req := range s.requests(concurrency) {
-		id := s.create(req)
-		found := s.get(id)
-		require.Equal(s, id, found.ID)
-		require.Equal(s, req.UID, found.UID)
+func getSeesWhatCreateReturned(f *fixture) {
+	for _, req := range f.requests(concurrency) {
+		id := f.create(req)
+		found := f.get(id)
+		require.Equal(f, id, found.ID)
+		require.Equal(f, req.UID, found.UID)
 	}
 }
 
-func recreateMakesAFreshOne(s *scene) {
-	req, id := s.created()
-	old := s.get(id)
-	s.delete(id)
-	s.gone(id, nothing)
-	if old.CreatedAt.Nanosecond() == 0 { // the backend's clock may tick once a second
+func recreateMakesAFreshOne(f *fixture) {
+	req, id := f.createNew()
+	old := f.get(id)
+	f.delete(id)
+	f.waitGone(id, ignoreInstance)
+	if old.CreatedAt.Nanosecond() == 0 { // the backend's timestamps may have one-second resolution
 		tick := time.Now().Add(time.Second)
-		s.eventually(s.suite.GoneWithin+time.Second, "a second passes", func() bool { return time.Now().After(tick) })
+		f.eventually(f.suite.GoneWithin+time.Second, "a second passes", func() bool { return time.Now().After(tick) })
 	}
 	req.Attempt++
-	id = s.create(req)
-	fresh := s.get(id)
-	require.True(s, fresh.CreatedAt.After(old.CreatedAt), "created %s, the one before %s", fresh.CreatedAt, old.CreatedAt)
-	require.False(s, fresh.Deleting, "a new instance is not on its way out")
-	s.running(id, nothing)
-	s.onceListed(req.UID)
+	id = f.create(req)
+	fresh := f.get(id)
+	require.True(f, fresh.CreatedAt.After(old.CreatedAt), "created %s, predecessor %s", fresh.CreatedAt, old.CreatedAt)
+	require.False(f, fresh.Deleting, "a new instance must not be Deleting")
+	f.waitRunning(id, ignoreInstance)
+	f.waitListedOnce(req.UID)
 }
 
-func createNeverSaysNotFound(s *scene) {
-	unnamed := s.request()
+func createNeverSaysNotFound(f *fixture) {
+	unnamed := f.request()
 	unnamed.Name = "Not_A/Name"
-	held, _ := s.created()
-	held.UID += "-other"
-	ended, cancel := context.WithCancel(s.Context())
+	conflicting, _ := f.createNew()
+	conflicting.UID += "-other"
+	cancelled, cancel := context.WithCancel(f.Context())
 	cancel()
-	for _, doomed := range []struct {
+	for _, tc := range []struct {
 		ctx context.Context //nolint:containedctx // the row is about contexts
 		req providers.CreateRequest
-	}{{s.Context(), unnamed}, {s.Context(), held}, {ended, s.request()}} {
-		_, err := s.p.Create(doomed.ctx, doomed.req)
-		require.Error(s, err)
-		require.NotErrorIs(s, err, providers.ErrNotFound)
+	}{{f.Context(), unnamed}, {f.Context(), conflicting}, {cancelled, f.request()}} {
+		_, err := f.p.Create(tc.ctx, tc.req)
+		require.Error(f, err)
+		require.NotErrorIs(f, err, providers.ErrNotFound)
 	}
 }

@@ -12,100 +12,100 @@ func deleteRows() []Row {
 	return []Row{
 		{
 			Name: "DeleteEndsInNotFound", Section: "2.3", run: deleteEndsInNotFound,
-			Breaks: "the workflow closes when Get says NotFound; it never would",
+			Breaks: "the workflow waits for NotFound and never completes",
 		},
 		{
 			Name: "DeleteThatWaitsHasWaited", Section: "4.3", run: deleteThatWaitsHasWaited,
-			applies: when(waits, "delete returns early"),
-			Breaks:  "whoever read the profile believes that nothing is left",
+			applies: when(deleteWaits, "delete returns early"),
+			Breaks:  "callers that trust the profile assume that the instance is gone",
 		},
 		{
 			Name: "DeleteMayBeRepeated", Section: "2.3", run: deleteMayBeRepeated,
-			Breaks: "the workflow and orphan GC race, and a crash repeats the call",
+			Breaks: "a Delete repeated by GC or after a crash fails",
 		},
 		{
 			Name: "DeletesMayOverlap", Section: "2.3", run: deletesMayOverlap,
-			Breaks: "the workflow and orphan GC delete one instance at the same time",
+			Breaks: "concurrent deletes by the workflow and GC fail",
 		},
 		{
 			Name: "DeleteOfWhatNeverWasIsNil", Section: "2.3", run: deleteOfWhatNeverWas,
-			Breaks: "deletion after a create of unknown outcome never ends",
+			Breaks: "deletion after a create with an unknown outcome never completes",
 		},
 		{
 			Name: "DeleteLeavesNothing", Section: "2.3", Needs: "Lab.Leftovers", run: deleteLeavesNothing,
-			Breaks:  "nothing else removes disks, files and addresses; they cost money for ever",
+			Breaks:  "disks, files and addresses leak and keep costing money",
 			Reports: []string{"UPC/ravada#39"},
 		},
 		{
 			Name: "DeleteTouchesNoOther", Section: "2.3", run: deleteTouchesNoOther,
-			Breaks: "deleting one Proxy takes another one away",
+			Breaks: "deleting one proxy removes another's instance",
 		},
 	}
 }
 
-func deleteEndsInNotFound(s *scene) {
-	_, id := s.created()
-	s.running(id, nothing)
-	s.delete(id)
-	s.gone(id, nothing)
+func deleteEndsInNotFound(f *fixture) {
+	_, id := f.createNew()
+	f.waitRunning(id, ignoreInstance)
+	f.delete(id)
+	f.waitGone(id, ignoreInstance)
 }
 
-func deleteThatWaitsHasWaited(s *scene) {
-	_, id := s.created()
-	s.running(id, nothing)
-	s.delete(id)
-	_, err := s.look(s.p, id)
-	require.ErrorIs(s, err, providers.ErrNotFound, "the profile says that Delete waits")
+func deleteThatWaitsHasWaited(f *fixture) {
+	_, id := f.createNew()
+	f.waitRunning(id, ignoreInstance)
+	f.delete(id)
+	_, err := f.tryGet(f.p, id)
+	require.ErrorIs(f, err, providers.ErrNotFound, "the profile says that Delete waits")
 }
 
-func waits(p providers.Profile) bool { return p.DeleteReturn == providers.DeleteWaits }
+func deleteWaits(p providers.Profile) bool { return p.DeleteReturn == providers.DeleteWaits }
 
-func deleteMayBeRepeated(s *scene) {
-	_, id := s.created()
-	s.delete(id)
-	s.delete(id)
-	s.gone(id, func(providers.Instance) { s.delete(id) })
-	s.delete(id)
+func deleteMayBeRepeated(f *fixture) {
+	_, id := f.createNew()
+	f.delete(id)
+	f.delete(id)
+	f.waitGone(id, func(providers.Instance) { f.delete(id) })
+	f.delete(id)
 }
 
-func deletesMayOverlap(s *scene) {
-	_, id := s.created()
-	ctx, cancel := s.bounded()
+func deletesMayOverlap(f *fixture) {
+	_, id := f.createNew()
+	ctx, cancel := f.callContext()
 	defer cancel()
 	errs := make([]error, concurrency)
 	var calls sync.WaitGroup
 	for i := range errs {
-		calls.Go(func() { errs[i] = s.p.Delete(ctx, id) })
+		calls.Go(func() { errs[i] = f.p.Delete(ctx, id) })
 	}
 	calls.Wait()
 	for _, err := range errs {
-		require.NoError(s, err)
+		require.NoError(f, err)
 	}
-	s.gone(id, nothing)
+	f.waitGone(id, ignoreInstance)
 }
 
-func deleteOfWhatNeverWas(s *scene) {
-	for _, id := range s.neverWas() {
-		s.delete(id)
+func deleteOfWhatNeverWas(f *fixture) {
+	for _, id := range f.missingIDs() {
+		f.delete(id)
 	}
 }
 
-func deleteLeavesNothing(s *scene) {
-	req, id := s.created()
-	s.running(id, nothing)
-	s.delete(id)
-	s.gone(id, nothing)
-	require.Empty(s, s.suite.Lab.Leftovers(s.host, s.p, req.UID), "Get says NotFound, but this is left")
+func deleteLeavesNothing(f *fixture) {
+	req, id := f.createNew()
+	f.waitRunning(id, ignoreInstance)
+	f.delete(id)
+	f.waitGone(id, ignoreInstance)
+	require.Empty(f, f.suite.Lab.Leftovers(f.hostT, f.p, req.UID), "resources remain after NotFound")
 }
 
-func deleteTouchesNoOther(s *scene) {
-	kept, other := s.created()
-	_, id := s.created()
-	s.running(other, nothing)
-	s.delete(id)
-	s.gone(id, nothing)
-	found := s.get(other)
-	require.Equal(s, providers.StateRunning, found.State)
-	require.False(s, found.Deleting)
-	s.onceListed(kept.UID)
+func deleteTouchesNoOther(f *fixture) {
+	otherReq, other := f.createNew()
+	_, id := f.createNew()
+	f.waitRunning(other, ignoreInstance)
+	f.delete(id)
+	f.waitGone(id, ignoreInstance)
+	found := f.get(other)
+	require.Equal(f, providers.StateRunning, found.State)
+	require.False(f, found.Deleting)
+	f.waitListedOnce(otherReq.UID)
 }

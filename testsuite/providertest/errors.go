@@ -13,54 +13,55 @@ func errorRows() []Row {
 	return []Row{
 		{
 			Name: "ErrorsSayWhatFailed", Section: "5", run: errorsSayWhatFailed,
-			Breaks: "metrics and spans are labelled by the class, the workflow branches on it, people read the rest",
+			Breaks: "the workflow takes the wrong branch, and metrics and spans get the wrong labels",
 		},
 	}
 }
 
-// mustBe checks an error's form and class.
-func (s *scene) mustBe(err error, op string, class providers.Class) {
-	s.Helper()
-	require.Error(s, err, op)
+// requireError checks that err is a complete *providers.Error with the given operation and
+// class.
+func (f *fixture) requireError(err error, op string, class providers.Class) {
+	f.Helper()
+	require.Error(f, err, op)
 	e, ok := errors.AsType[*providers.Error](err)
-	require.True(s, ok, "%s returns %T, want *providers.Error: %v", op, err, err)
-	require.Equal(s, class, e.Class, "class of: %v", err)
-	require.ErrorIs(s, err, class)
-	require.Equal(s, op, e.Op, "operation of: %v", err)
-	require.Error(s, e.Err, "the backend's own error is kept in: %v", err)
-	if s.suite.Name != "" {
-		require.Equal(s, s.suite.Name, e.Provider, "provider of: %v", err)
+	require.True(f, ok, "%s returns %T, want *providers.Error: %v", op, err, err)
+	require.Equal(f, class, e.Class, "class of: %v", err)
+	require.ErrorIs(f, err, class)
+	require.Equal(f, op, e.Op, "operation of: %v", err)
+	require.Error(f, e.Err, "the backend's error must be wrapped in: %v", err)
+	if f.suite.Name != "" {
+		require.Equal(f, f.suite.Name, e.Provider, "provider of: %v", err)
 	}
-	require.NotEmpty(s, e.Provider, "provider of: %v", err)
+	require.NotEmpty(f, e.Provider, "provider of: %v", err)
 	if op == providers.OpGet || op == providers.OpDelete {
-		require.NotEmpty(s, e.ID, "ID of: %v", err)
+		require.NotEmpty(f, e.ID, "ID of: %v", err)
 	}
 }
 
-func errorsSayWhatFailed(s *scene) {
-	held, _ := s.created()
-	held.UID += "-other"
-	for _, id := range s.neverWas() {
-		for _, c := range s.calls(held, id) {
+func errorsSayWhatFailed(f *fixture) {
+	conflicting, _ := f.createNew()
+	conflicting.UID += "-other"
+	for _, id := range f.missingIDs() {
+		for _, c := range f.calls(conflicting, id) {
 			switch c.op {
 			case providers.OpCreate:
-				s.mustBe(c.run(s.Context()), c.op, providers.ErrPermanent)
+				f.requireError(c.run(f.Context()), c.op, providers.ErrPermanent)
 			case providers.OpGet:
-				s.mustBe(c.run(s.Context()), c.op, providers.ErrNotFound)
+				f.requireError(c.run(f.Context()), c.op, providers.ErrNotFound)
 			}
 		}
 	}
 	const malformed = "not an ID"
-	for _, c := range s.calls(held, malformed)[1:] {
+	for _, c := range f.calls(conflicting, malformed)[1:] {
 		if c.op != providers.OpList {
-			s.mustBe(c.run(s.Context()), c.op, providers.ErrPermanent)
+			f.requireError(c.run(f.Context()), c.op, providers.ErrPermanent)
 		}
 	}
-	ended, cancel := context.WithCancel(s.Context())
+	cancelled, cancel := context.WithCancel(f.Context())
 	cancel()
-	for _, c := range s.calls(held, malformed) {
+	for _, c := range f.calls(conflicting, malformed) {
 		if c.op == providers.OpList {
-			s.mustBe(c.run(ended), c.op, providers.ErrTransient)
+			f.requireError(c.run(cancelled), c.op, providers.ErrTransient)
 		}
 	}
 }

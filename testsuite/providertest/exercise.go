@@ -7,61 +7,61 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// see is told what each call of a tour answered.
-type see func(op string, answer any, err error)
+// observer receives the result of each provider call.
+type observer func(op string, result any, err error)
 
-// tour makes every call that there is about a request, those that succeed and those
-// that are refused or called off, and returns the ID of the instance.
-func (s *scene) tour(ctx context.Context, req providers.CreateRequest, see see) string {
-	s.Helper()
-	id, err := s.p.Create(ctx, req)
-	see(providers.OpCreate, id, err)
+// exercise calls every method with valid arguments, invalid arguments and a cancelled context.
+// It returns the instance's ID.
+func (f *fixture) exercise(ctx context.Context, req providers.CreateRequest, observe observer) string {
+	f.Helper()
+	id, err := f.p.Create(ctx, req)
+	observe(providers.OpCreate, id, err)
 	if err != nil {
 		return id
 	}
-	held := req
-	held.UID += "-other"
-	s.everyCall(ctx, held, "not an ID", see) // before the name is free
-	s.everyCall(ctx, req, id, see)
-	if checker, ok := providers.As[providers.Checker](s.p); ok {
-		see("check", checker.Check(ctx), nil)
+	conflicting := req
+	conflicting.UID += "-other"
+	f.callAll(ctx, conflicting, "not an ID", observe) // must run while the name is taken
+	f.callAll(ctx, req, id, observe)
+	if checker, ok := providers.As[providers.Checker](f.p); ok {
+		observe("check", checker.Check(ctx), nil)
 	}
-	ended, cancel := context.WithCancel(ctx)
+	cancelled, cancel := context.WithCancel(ctx)
 	cancel()
-	s.everyCall(ended, req, id, see)
+	f.callAll(cancelled, req, id, observe)
 	return id
 }
 
-// everyCall makes the calls about one instance, with the inventory; deletes come last.
-func (s *scene) everyCall(ctx context.Context, req providers.CreateRequest, id string, see see) {
-	made, err := s.p.Create(ctx, req)
-	see(providers.OpCreate, made, err)
-	found, err := s.p.Get(ctx, id)
-	see(providers.OpGet, shown(found), err)
-	all, err := s.p.ListByTag(ctx)
-	see(providers.OpList, all, err)
-	if inventorier, ok := providers.As[providers.Inventorier](s.p); ok {
+// callAll calls Create, Get, ListByTag, Inventory and finally Delete.
+func (f *fixture) callAll(ctx context.Context, req providers.CreateRequest, id string, observe observer) {
+	createdID, err := f.p.Create(ctx, req)
+	observe(providers.OpCreate, createdID, err)
+	found, err := f.p.Get(ctx, id)
+	observe(providers.OpGet, derefInstance(found), err)
+	all, err := f.p.ListByTag(ctx)
+	observe(providers.OpList, all, err)
+	if inventorier, ok := providers.As[providers.Inventorier](f.p); ok {
 		inventory, err := inventorier.Inventory(ctx)
-		see(providers.OpList, inventory, err)
+		observe(providers.OpList, inventory, err)
 	}
-	see(providers.OpDelete, nil, s.p.Delete(ctx, id))
+	observe(providers.OpDelete, nil, f.p.Delete(ctx, id))
 }
 
-// shown keeps an instance from being shown as an address.
-func shown(found *providers.Instance) any {
+// derefInstance makes fmt print the instance's fields rather than a pointer.
+func derefInstance(found *providers.Instance) any {
 	if found == nil {
 		return nil
 	}
 	return *found
 }
 
-// stalledCalls makes every call without a backend that answers, and calls each off.
-func (s *scene) stalledCalls(ctx context.Context, req providers.CreateRequest, id string, see see) {
-	release := s.suite.Lab.Stall(s.host, s.p)
+// stalledCalls lets every method time out against a stalled backend.
+func (f *fixture) stalledCalls(ctx context.Context, req providers.CreateRequest, id string, observe observer) {
+	release := f.suite.Lab.Stall(f.hostT, f.p)
 	defer release()
-	for _, c := range s.calls(req, id) {
-		bounded, cancel := context.WithTimeout(ctx, max(s.suite.Poll, time.Millisecond))
-		see(c.op, nil, s.answer(bounded, c))
+	for _, c := range f.calls(req, id) {
+		bounded, cancel := context.WithTimeout(ctx, max(f.suite.Poll, time.Millisecond))
+		observe(c.op, nil, f.callPromptly(bounded, c))
 		cancel()
 	}
 }

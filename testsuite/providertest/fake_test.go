@@ -21,13 +21,13 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/providertest"
 )
 
-// pace lets what takes time move on by itself.
-const pace = 3
+// pollsPerStep is the number of polls after which the fake advances an instance.
+const pollsPerStep = 3
 
-// maxCloudInit is the limit of the fake, in bytes: below what the suite likes to send.
+// maxCloudInit is the fake's limit in bytes. It is below the suite's largest payload.
 const maxCloudInit = 16 << 10
 
-// faultsOf finds the fake under whatever the suite tests.
+// faultsOf unwraps p down to the fake.
 func faultsOf(t *testing.T, p providers.Provider) *fake.Faults {
 	t.Helper()
 	f, ok := providers.As[*fake.Faults](p)
@@ -35,9 +35,9 @@ func faultsOf(t *testing.T, p providers.Provider) *fake.Faults {
 	return f
 }
 
-// suite is a suite over the fake with every hook.
+// suite returns a Suite for the fake with every Lab hook set.
 func suite(wrap func(*fake.Faults) providers.Provider, opts ...fake.Option) providertest.Suite {
-	source, limit := &source{}, fake.WithMaxCloudInit(maxCloudInit)
+	source, limit := &credentialSource{}, fake.WithMaxCloudInit(maxCloudInit)
 	return providertest.Suite{
 		Name: "lab", Installation: fake.DefaultInstallation, Poll: time.Millisecond, PromptWithin: time.Minute,
 		Checker: true, Inventory: true, ListsState: true,
@@ -49,19 +49,21 @@ func suite(wrap func(*fake.Faults) providers.Provider, opts ...fake.Option) prov
 	}
 }
 
-// plant puts there what is not the provider's, in the form of its own IDs.
+// plant adds an unmarked instance and one from another installation.
 func plant(t *testing.T, p providers.Provider) []string {
 	f := faultsOf(t, p)
-	bare, theirs := fake.ID("bare"), fake.ID("theirs")
+	unmarked, foreign := fake.ID("bare"), fake.ID("theirs")
 	if f.Profile().PrimaryKey == providers.KeyAllocated {
-		bare, theirs = "mem/7-bare", "mem/8-theirs"
+		unmarked, foreign = "mem/7-bare", "mem/8-theirs"
 	}
-	f.Plant(providers.Instance{ID: bare, State: providers.StateRunning, IP: "127.9.0.1"})
-	f.Plant(providers.Instance{ID: theirs, UID: "u", Installation: "prod", State: providers.StateRunning, IP: "127.9.0.2"})
-	return []string{bare, theirs}
+	f.Plant(providers.Instance{ID: unmarked, State: providers.StateRunning, IP: "127.9.0.1"})
+	f.Plant(providers.Instance{
+		ID: foreign, UID: "u", Installation: "prod", State: providers.StateRunning, IP: "127.9.0.2",
+	})
+	return []string{unmarked, foreign}
 }
 
-func lab(wrap func(*fake.Faults) providers.Provider, source *source) providertest.Lab {
+func lab(wrap func(*fake.Faults) providers.Provider, source *credentialSource) providertest.Lab {
 	return providertest.Lab{
 		Reopen: func(t *testing.T, p providers.Provider) providers.Provider {
 			return wrap(fake.WithFaults(faultsOf(t, p).Reopen()))
@@ -72,15 +74,15 @@ func lab(wrap func(*fake.Faults) providers.Provider, source *source) providertes
 			return wrap(fake.WithFaults(other))
 		},
 		Plant: plant, Squat: squat, Orphan: orphan,
-		Leftovers: func(t *testing.T, p providers.Provider, uid string) (left []string) {
+		Leftovers: func(t *testing.T, p providers.Provider, uid string) (resources []string) {
 			return faultsOf(t, p).Resources(providers.NameFromUID(uid))
 		},
-		Delivered: delivered, MaxCloudInit: maxCloudInit, Backend: showContexts,
+		Delivered: delivered, MaxCloudInit: maxCloudInit, Backend: observeContexts,
 		Unprepare: func(t *testing.T, p providers.Provider) func() { return faultsOf(t, p).Unprepare("image a on host b") },
 
 		Break:   func(t *testing.T, p providers.Provider) func() { return faultsOf(t, p).CutOff() },
 		Stall:   func(t *testing.T, p providers.Provider) func() { return faultsOf(t, p).Stall() },
-		HalfWay: halfWay(dies),
+		HalfWay: halfWay(crash),
 		Part: &providertest.Part{
 			Name:  fake.Elsewhere,
 			Place: func(req *providers.CreateRequest) { req.Placement.Zone = fake.Elsewhere },
@@ -93,7 +95,7 @@ func lab(wrap func(*fake.Faults) providers.Provider, source *source) providertes
 		Silence: func(t *testing.T, p providers.Provider) func() { return faultsOf(t, p).Silence() },
 		Lag:     func(t *testing.T, p providers.Provider) func() { return faultsOf(t, p).Lag(5) },
 		FailLate: func(t *testing.T, p providers.Provider, class providers.Class) {
-			faultsOf(t, p).FailCreate(class, "the task says so")
+			faultsOf(t, p).FailCreate(class, "the task failed")
 		},
 		Lock: func(t *testing.T, p providers.Provider, id string) func() { return faultsOf(t, p).Lock(id) },
 		PowerOff: func(t *testing.T, p providers.Provider, id string) {
@@ -103,16 +105,16 @@ func lab(wrap func(*fake.Faults) providers.Provider, source *source) providertes
 	}
 }
 
-// halfWay ends creates once they have made something.
-func halfWay(how func() error) func(*testing.T, providers.Provider) func() {
+// halfWay returns a Lab.HalfWay hook that interrupts Create after its first resource.
+func halfWay(interrupt func() error) func(*testing.T, providers.Provider) func() {
 	return func(t *testing.T, p providers.Provider) func() {
 		f := faultsOf(t, p)
-		return f.StopAfter(firstMade(f), how)
+		return f.StopAfter(firstCreateCall(f), interrupt)
 	}
 }
 
-// firstMade is the backend call after which a create is half made.
-func firstMade(f *fake.Faults) string {
+// firstCreateCall returns the backend call after which Create is interrupted.
+func firstCreateCall(f *fake.Faults) string {
 	switch {
 	case f.Profile().GCMark == providers.MarkWindow, f.Profile().SecondaryResources == providers.SecondaryNone:
 		return "instances.insert"
@@ -121,24 +123,24 @@ func firstMade(f *fake.Faults) string {
 	}
 }
 
-func dies() error { panic("the worker dies") }
+func crash() error { panic("worker crashed") }
 
-func fails() error { return errors.New("the connection is lost") }
+func loseConnection() error { return errors.New("connection lost") }
 
-// secret is in every credential.
+// secret is the prefix of every credential.
 const secret = "hunter2"
 
-// source is where the fake finds its credential: a file, a variable or an identity.
-type source struct {
-	path  string // of the file, where there is one
-	token atomic.Pointer[string]
-	turn  atomic.Int32
+// credentialSource supplies the fake's credential as a file, variable or workload identity.
+type credentialSource struct {
+	path       string // set for mounted files only
+	token      atomic.Pointer[string]
+	generation atomic.Int32
 }
 
 var errNoToken = errors.New("the identity endpoint has no token yet")
 
-// option returns what gives a provider of the profile this source.
-func (s *source) option(t *testing.T, opts []fake.Option) fake.Option {
+// option connects the source to the fake in the way its profile requires.
+func (s *credentialSource) option(t *testing.T, opts []fake.Option) fake.Option {
 	axis := fake.New("", opts...).Profile().Credentials
 	if axis == providers.CredentialsMountedFiles {
 		s.path = filepath.Join(t.TempDir(), "credential")
@@ -159,16 +161,16 @@ func (s *source) option(t *testing.T, opts []fake.Option) fake.Option {
 	}
 }
 
-func (s *source) identity(context.Context) (string, error) {
+func (s *credentialSource) identity(context.Context) (string, error) {
 	if token := s.token.Load(); token != nil {
 		return *token, nil
 	}
 	return "", errNoToken
 }
 
-// rotate puts another credential there.
-func (s *source) rotate(t *testing.T) string {
-	token := secret + "-" + strconv.Itoa(int(s.turn.Add(1)))
+// rotate installs and returns a new credential.
+func (s *credentialSource) rotate(t *testing.T) string {
+	token := secret + "-" + strconv.Itoa(int(s.generation.Add(1)))
 	s.token.Store(&token)
 	if s.path != "" {
 		require.NoError(t, os.WriteFile(s.path, []byte("token: "+token+"\n"), 0o600))
@@ -176,7 +178,7 @@ func (s *source) rotate(t *testing.T) string {
 	return token
 }
 
-func (s *source) mount(t *testing.T, p providers.Provider, c providertest.Credential) {
+func (s *credentialSource) mount(t *testing.T, p providers.Provider, c providertest.Credential) {
 	switch c {
 	case providertest.CredentialMissing:
 		s.token.Store(nil)
@@ -190,8 +192,8 @@ func (s *source) mount(t *testing.T, p providers.Provider, c providertest.Creden
 	}
 }
 
-// squat plants an instance that Create did not make. The fake knows an instance as its
-// own by UID and installation; one without both is not managed.
+// squat plants an instance that lacks one mark. The fake has no managed mark, so clearing both
+// the UID and the installation stands in for it.
 func squat(t *testing.T, p providers.Provider, req providers.CreateRequest, missing string) {
 	i := providers.Instance{
 		ID: idOf(faultsOf(t, p), req.Name), State: providers.StateStopped, UID: req.UID, Installation: req.Installation,
@@ -207,7 +209,7 @@ func squat(t *testing.T, p providers.Provider, req providers.CreateRequest, miss
 	faultsOf(t, p).Plant(i)
 }
 
-// orphan plants a volume whose create ended long ago.
+// orphan plants an hour-old volume without an instance.
 func orphan(t *testing.T, p providers.Provider, req providers.CreateRequest) {
 	f := faultsOf(t, p)
 	f.PlantVolume(providers.Leftover{
@@ -216,7 +218,7 @@ func orphan(t *testing.T, p providers.Provider, req providers.CreateRequest) {
 	})
 }
 
-// idOf returns an ID that something with that name may have.
+// idOf returns a well-formed ID for name.
 func idOf(f *fake.Faults, name string) string {
 	if f.Profile().PrimaryKey == providers.KeyAllocated {
 		return "mem/9-" + name
@@ -227,36 +229,36 @@ func idOf(f *fake.Faults, name string) string {
 func delivered(t *testing.T, p providers.Provider, id string) []byte {
 	found, err := p.Get(t.Context(), id)
 	require.NoError(t, err)
-	asked := faultsOf(t, p).Requests()
-	at := slices.IndexFunc(asked, func(r providers.CreateRequest) bool { return r.UID == found.UID })
-	require.GreaterOrEqual(t, at, 0)
-	return asked[at].CloudInit
+	requests := faultsOf(t, p).Requests()
+	i := slices.IndexFunc(requests, func(r providers.CreateRequest) bool { return r.UID == found.UID })
+	require.GreaterOrEqual(t, i, 0)
+	return requests[i].CloudInit
 }
 
-func showContexts(t *testing.T, p providers.Provider, see func(context.Context)) {
+func observeContexts(t *testing.T, p providers.Provider, observe func(context.Context)) {
 	for _, op := range []string{providers.OpCreate, providers.OpGet, providers.OpDelete, providers.OpList} {
-		faultsOf(t, p).Before(op, func(ctx context.Context) error { see(ctx); return nil })
+		faultsOf(t, p).Before(op, func(ctx context.Context) error { observe(ctx); return nil })
 	}
 }
 
-func TestTheFakeMeetsTheContract(t *testing.T) {
+func TestFake_MeetsContract(t *testing.T) {
 	t.Parallel()
 	for name, opts := range map[string][]fake.Option{
-		"when all is immediate":     {},
-		"when deletes return early": {fake.WithSlowDelete(), fake.WithPace(pace)},
-		"when instances provision":  {fake.WithProvisioning(), fake.WithPace(pace)},
-		"when nothing is immediate": {fake.WithProvisioning(), fake.WithSlowDelete(), fake.WithPace(pace)},
+		"all immediate":                {},
+		"slow delete":                  {fake.WithSlowDelete(), fake.WithPace(pollsPerStep)},
+		"slow provisioning":            {fake.WithProvisioning(), fake.WithPace(pollsPerStep)},
+		"slow provisioning and delete": {fake.WithProvisioning(), fake.WithSlowDelete(), fake.WithPace(pollsPerStep)},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.NotEmpty(t, suite(bare, opts...).Run(t))
+			require.NotEmpty(t, suite(unwrapped, opts...).Run(t))
 		})
 	}
 }
 
-func bare(f *fake.Faults) providers.Provider { return f }
+func unwrapped(f *fake.Faults) providers.Provider { return f }
 
-func TestTheFakeMeetsTheContractUnderItsDecorators(t *testing.T) {
+func TestFake_MeetsContractWithDecorators(t *testing.T) {
 	t.Parallel()
 	suite(func(f *fake.Faults) providers.Provider {
 		metrics := decorators.NewMetrics(prometheus.NewRegistry())

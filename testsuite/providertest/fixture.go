@@ -14,28 +14,26 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// scene is one row's provider and what the row does with it. It fails like the test
-// that it runs in.
-type scene struct {
+// fixture holds the provider and the state of one running row.
+type fixture struct {
 	T
 	suite   Suite
 	p       providers.Provider
 	profile providers.Profile
-	host    *testing.T // for the suite's hooks
-	uids    []string   // of this row's instances
+	hostT   *testing.T // passed to the Suite's hooks
+	uids    []string   // instances to clean up
 }
 
-// callWithin ends a call that would hang the suite; a create that blocks may take
-// five minutes.
-const callWithin = 6 * time.Minute
+// callTimeout stops a hung call. A blocking Create may take up to five minutes.
+const callTimeout = 6 * time.Minute
 
-func newScene(t T, host *testing.T, suite Suite) *scene {
+func newFixture(t T, host *testing.T, suite Suite) *fixture {
 	t.Helper()
-	s := &scene{T: t, suite: suite.withDefaults(), host: host, p: suite.New(host)}
+	f := &fixture{T: t, suite: suite.withDefaults(), hostT: host, p: suite.New(host)}
 	require.NotEmpty(t, suite.Installation, "Suite.Installation is required")
-	s.profile = profileOf(t, s.p)
-	t.Cleanup(s.cleanUp)
-	return s
+	f.profile = profileOf(t, f.p)
+	t.Cleanup(f.cleanUp)
+	return f
 }
 
 func profileOf(t T, p providers.Provider) providers.Profile {
@@ -45,170 +43,165 @@ func profileOf(t T, p providers.Provider) providers.Profile {
 	return profiler.Profile()
 }
 
-// request returns a request for an instance that no other row, run or user has.
-func (s *scene) request() providers.CreateRequest {
+// request returns a request with a random UID and registers it for cleanup.
+func (f *fixture) request() providers.CreateRequest {
 	uid := "providertest-" + rand.Text()
-	s.uids = append(s.uids, uid)
+	f.uids = append(f.uids, uid)
 	req := providers.CreateRequest{
-		Name: providers.NameFromUID(uid), UID: uid, Attempt: 1, Installation: s.suite.Installation,
+		Name: providers.NameFromUID(uid), UID: uid, Attempt: 1, Installation: f.suite.Installation,
 		Owner:    providers.Owner("providertest", "proxy-of-a-row"),
 		SpecMark: `{"port":3128,"specHash":"v1-providertest"}`,
 		Port:     3128,
 	}
-	if s.suite.Request != nil {
-		s.suite.Request(s.host, &req)
+	if f.suite.Request != nil {
+		f.suite.Request(f.hostT, &req)
 	}
 	return req
 }
 
-// requests returns n of them.
-func (s *scene) requests(n int) []providers.CreateRequest {
+func (f *fixture) requests(n int) []providers.CreateRequest {
 	out := make([]providers.CreateRequest, n)
 	for i := range out {
-		out[i] = s.request()
+		out[i] = f.request()
 	}
 	return out
 }
 
-// bounded returns a context that no call outlives by much.
-func (s *scene) bounded() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(s.Context(), callWithin)
+func (f *fixture) callContext() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(f.Context(), callTimeout)
 }
 
-func (s *scene) create(req providers.CreateRequest) string {
-	s.Helper()
-	ctx, cancel := s.bounded()
+func (f *fixture) create(req providers.CreateRequest) string {
+	f.Helper()
+	ctx, cancel := f.callContext()
 	defer cancel()
-	id, err := s.p.Create(ctx, req)
-	require.NoError(s, err)
+	id, err := f.p.Create(ctx, req)
+	require.NoError(f, err)
 	return id
 }
 
-// created makes a new instance and returns its request, too.
-func (s *scene) created() (providers.CreateRequest, string) {
-	s.Helper()
-	req := s.request()
-	return req, s.create(req)
+// createNew creates an instance and returns its request and ID.
+func (f *fixture) createNew() (providers.CreateRequest, string) {
+	f.Helper()
+	req := f.request()
+	return req, f.create(req)
 }
 
-// look is a Get that may fail.
-func (s *scene) look(p providers.Provider, id string) (*providers.Instance, error) {
-	ctx, cancel := s.bounded()
+// tryGet calls Get without failing the row on error.
+func (f *fixture) tryGet(p providers.Provider, id string) (*providers.Instance, error) {
+	ctx, cancel := f.callContext()
 	defer cancel()
 	return p.Get(ctx, id)
 }
 
-func (s *scene) get(id string) providers.Instance {
-	s.Helper()
-	found, err := s.look(s.p, id)
-	require.NoError(s, err)
-	require.NotNil(s, found, "Get returned neither an instance nor an error")
+func (f *fixture) get(id string) providers.Instance {
+	f.Helper()
+	found, err := f.tryGet(f.p, id)
+	require.NoError(f, err)
+	require.NotNil(f, found, "Get returned neither an instance nor an error")
 	return *found
 }
 
-func (s *scene) delete(id string) {
-	s.Helper()
-	ctx, cancel := s.bounded()
+func (f *fixture) delete(id string) {
+	f.Helper()
+	ctx, cancel := f.callContext()
 	defer cancel()
-	require.NoError(s, s.p.Delete(ctx, id))
+	require.NoError(f, f.p.Delete(ctx, id))
 }
 
-func (s *scene) list() []providers.Instance {
-	s.Helper()
-	ctx, cancel := s.bounded()
+func (f *fixture) list() []providers.Instance {
+	f.Helper()
+	ctx, cancel := f.callContext()
 	defer cancel()
-	all, err := s.p.ListByTag(ctx)
-	require.NoError(s, err)
+	all, err := f.p.ListByTag(ctx)
+	require.NoError(f, err)
 	return all
 }
 
-// listed returns the entries of the list that are about a UID.
-func (s *scene) listed(uid string) []providers.Instance {
-	s.Helper()
-	return slices.DeleteFunc(s.list(), func(i providers.Instance) bool { return i.UID != uid })
+func (f *fixture) listByUID(uid string) []providers.Instance {
+	f.Helper()
+	return slices.DeleteFunc(f.list(), func(i providers.Instance) bool { return i.UID != uid })
 }
 
-// eventually waits until done says so, or fails.
-func (s *scene) eventually(within time.Duration, what string, done func() bool) {
-	s.Helper()
-	deadline := time.NewTimer(within)
+// eventually polls until done returns true, and fails the row after timeout.
+func (f *fixture) eventually(timeout time.Duration, description string, done func() bool) {
+	f.Helper()
+	deadline := time.NewTimer(timeout)
 	defer deadline.Stop()
-	poll := time.NewTicker(s.suite.Poll)
+	poll := time.NewTicker(f.suite.Poll)
 	defer poll.Stop()
 	for !done() {
 		select {
 		case <-poll.C:
 		case <-deadline.C:
-			require.Fail(s, "too late", "within %s: %s", within, what)
+			require.Fail(f, "timed out", "expected within %s: %s", timeout, description)
 		}
 	}
 }
 
-// running waits until the instance runs, calling see with every answer before.
-func (s *scene) running(id string, see func(providers.Instance)) providers.Instance {
-	s.Helper()
+// waitRunning polls until the instance is Running, passing every result to observe.
+func (f *fixture) waitRunning(id string, observe func(providers.Instance)) providers.Instance {
+	f.Helper()
 	var last providers.Instance
-	s.eventually(s.suite.RunningWithin, "the instance runs", func() bool {
-		last = s.get(id)
-		see(last)
+	f.eventually(f.suite.RunningWithin, "the instance runs", func() bool {
+		last = f.get(id)
+		observe(last)
 		return last.State == providers.StateRunning
 	})
 	return last
 }
 
-// gone waits until Get says NotFound, calling see with every instance before. While
-// a delete is under way a read may fail with Transient, but in no other way.
-func (s *scene) gone(id string, see func(providers.Instance)) {
-	s.Helper()
-	s.eventually(s.suite.GoneWithin, "Get says NotFound", func() bool {
-		found, err := s.look(s.p, id)
+// waitGone polls until Get returns NotFound, passing every instance to observe. The only other
+// error allowed is Transient.
+func (f *fixture) waitGone(id string, observe func(providers.Instance)) {
+	f.Helper()
+	f.eventually(f.suite.GoneWithin, "Get returns NotFound", func() bool {
+		found, err := f.tryGet(f.p, id)
 		switch {
 		case err == nil:
-			see(*found)
+			observe(*found)
 		case !errors.Is(err, providers.ErrNotFound):
-			require.ErrorIs(s, err, providers.ErrTransient, "while a delete is under way")
+			require.ErrorIs(f, err, providers.ErrTransient, "Get during deletion")
 		}
 		return errors.Is(err, providers.ErrNotFound)
 	})
 }
 
-// nothing is a see that sees nothing.
-func nothing(providers.Instance) {}
+func ignoreInstance(providers.Instance) {}
 
-// cleanUp removes every instance of the row, found by its UID. It deletes again and
-// again, as the callers do.
-func (s *scene) cleanUp() {
-	ctx, cancel := s.afterwards()
+// cleanUp deletes the row's instances, retrying until none is listed.
+func (f *fixture) cleanUp() {
+	ctx, cancel := f.cleanupContext()
 	defer cancel()
-	poll := time.NewTicker(s.suite.Poll)
+	poll := time.NewTicker(f.suite.Poll)
 	defer poll.Stop()
-	for left := s.remove(ctx); left != nil; left = s.remove(ctx) {
+	for remaining := f.deleteListed(ctx); remaining != nil; remaining = f.deleteListed(ctx) {
 		select {
 		case <-poll.C:
 		case <-ctx.Done():
-			assert.Fail(s, "the row leaves something behind", "%v", left)
+			assert.Fail(f, "cleanup failed", "%v", remaining)
 			return
 		}
 	}
 }
 
-// afterwards returns a context for cleaning up: the test's own has ended by then.
-func (s *scene) afterwards() (context.Context, context.CancelFunc) {
-	return context.WithTimeout(context.WithoutCancel(s.Context()), s.suite.GoneWithin)
+// cleanupContext returns a context that outlives the test's own.
+func (f *fixture) cleanupContext() (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(f.Context()), f.suite.GoneWithin)
 }
 
-// remove deletes what is listed of the row's instances; nil when nothing is.
-func (s *scene) remove(ctx context.Context) error {
-	all, err := s.p.ListByTag(ctx)
+// deleteListed deletes the row's listed instances. It returns nil only if there were none.
+func (f *fixture) deleteListed(ctx context.Context) error {
+	all, err := f.p.ListByTag(ctx)
 	if err != nil {
 		return err
 	}
-	var left error
+	var remaining error
 	for _, i := range all {
-		if slices.Contains(s.uids, i.UID) {
-			left = errors.Join(errors.New("instance "+i.ID), s.p.Delete(ctx, i.ID))
-			_, _ = s.p.Get(ctx, i.ID) // a backend may only move on when it is asked
+		if slices.Contains(f.uids, i.UID) {
+			remaining = errors.Join(errors.New("instance "+i.ID), f.p.Delete(ctx, i.ID))
+			_, _ = f.p.Get(ctx, i.ID) // some fake backends advance only when polled
 		}
 	}
-	return left
+	return remaining
 }

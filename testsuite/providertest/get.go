@@ -14,143 +14,143 @@ func getRows() []Row {
 	return []Row{
 		{
 			Name: "RunningHasAnAddress", Section: "2.2", run: runningHasAnAddress,
-			Breaks: "the address of a Running answer goes straight into status and discovery",
+			Breaks: "status and discovery publish an invalid address",
 		},
 		{
 			Name: "BecomesRunning", Section: "4.1", run: becomesRunning,
-			Breaks: "the workflow waits for ever",
+			Breaks: "the workflow waits forever",
 		},
 		{
 			Name: "FreshIsNeverStopped", Section: "2.2", run: freshIsNeverStopped,
-			Breaks: "the workflow deletes what is Stopped; it would delete each new instance, for ever",
+			Breaks: "the workflow replaces Stopped instances, so it deletes every new one",
 		},
 		{
 			Name: "GetShowsADyingInstance", Section: "2.2", run: getShowsADyingInstance,
-			Breaks: "the workflow believes NotFound and creates while the name is still taken",
+			Breaks: "the workflow creates a replacement while the name is still taken",
 		},
 		{
 			Name: "MissingIsNotFound", Section: "2.2", run: missingIsNotFound,
-			Breaks: "deletion ends with NotFound and nothing else; it would never end",
+			Breaks: "deletion waits for NotFound and never completes",
 		},
 		{
 			Name: "UnreachableIsNeverNotFound", Section: "2.2", Needs: "Lab.Break", run: unreachableIsNeverNotFound,
-			Breaks: "an outage makes the workflow create a second instance, or forget the first",
+			Breaks: "an outage makes the workflow duplicate or abandon an instance",
 		},
 		{
 			Name: "MalformedIDIsPermanent", Section: "2.2", run: malformedIDIsPermanent,
-			Breaks: "Transient would poll for ever; a lenient parser deletes another instance",
+			Breaks: "the workflow retries forever, or a lenient parser deletes another instance",
 		},
 	}
 }
 
-func runningHasAnAddress(s *scene) {
-	req, id := s.created()
-	see := func(found providers.Instance) { require.NoError(s, addressed(found)) }
-	s.running(id, see)
-	see(s.onceListed(req.UID))
+func runningHasAnAddress(f *fixture) {
+	req, id := f.createNew()
+	observe := func(found providers.Instance) { require.NoError(f, checkAddress(found)) }
+	f.waitRunning(id, observe)
+	observe(f.waitListedOnce(req.UID))
 }
 
-// twoPolls is what "immediate" promises: Running within a poll or two of 10 s.
+// twoPolls is the limit for immediate readiness: two workflow polls of 10 s.
 const twoPolls = 20 * time.Second
 
-func becomesRunning(s *scene) {
-	_, id := s.created()
+func becomesRunning(f *fixture) {
+	_, id := f.createNew()
 	// Count poll intervals, not elapsed time, so that a busy machine cannot fail the row.
 	var waited time.Duration
-	s.running(id, func(found providers.Instance) {
+	f.waitRunning(id, func(found providers.Instance) {
 		if found.State != providers.StateRunning {
-			waited += s.suite.Poll
+			waited += f.suite.Poll
 		}
 	})
-	if s.profile.Readiness == providers.ReadinessImmediate {
-		require.Less(s, waited, twoPolls, "the profile says that an instance is ready at once")
+	if f.profile.Readiness == providers.ReadinessImmediate {
+		require.Less(f, waited, twoPolls, "the profile promises immediate readiness")
 	}
 }
 
-func freshIsNeverStopped(s *scene) {
+func freshIsNeverStopped(f *fixture) {
 	fresh := []providers.State{providers.StateProvisioning, providers.StateRunning}
-	see := func(found providers.Instance) {
-		require.Contains(s, fresh, found.State, "of an instance that has just been created: %s", found.Reason)
-		require.False(s, found.Deleting, "nobody has deleted it")
+	observe := func(found providers.Instance) {
+		require.Contains(f, fresh, found.State, "state of a new instance: %s", found.Reason)
+		require.False(f, found.Deleting, "a new instance must not be Deleting")
 	}
-	for _, req := range s.requests(3) {
-		s.running(s.create(req), see)
+	for _, req := range f.requests(3) {
+		f.waitRunning(f.create(req), observe)
 	}
 }
 
-func getShowsADyingInstance(s *scene) {
-	req, id := s.created()
-	s.running(id, nothing)
-	s.delete(id)
-	s.gone(id, func(found providers.Instance) {
-		require.Equal(s, id, found.ID)
-		require.Equal(s, req.UID, found.UID)
+func getShowsADyingInstance(f *fixture) {
+	req, id := f.createNew()
+	f.waitRunning(id, ignoreInstance)
+	f.delete(id)
+	f.waitGone(id, func(found providers.Instance) {
+		require.Equal(f, id, found.ID)
+		require.Equal(f, req.UID, found.UID)
 	})
-	require.Empty(s, s.listed(req.UID), "Get says NotFound of an instance that is still listed")
-	_, err := s.look(s.p, id)
-	require.ErrorIs(s, err, providers.ErrNotFound, "what is gone stays gone")
+	require.Empty(f, f.listByUID(req.UID), "Get returned NotFound for an instance that is still listed")
+	_, err := f.tryGet(f.p, id)
+	require.ErrorIs(f, err, providers.ErrNotFound, "the instance reappeared after NotFound")
 }
 
-// neverWas returns well-formed IDs of instances that are not there.
-func (s *scene) neverWas() []string {
-	req, id := s.created()
-	s.delete(id)
-	s.gone(id, nothing)
+// missingIDs returns well-formed IDs of instances that do not exist.
+func (f *fixture) missingIDs() []string {
+	req, id := f.createNew()
+	f.delete(id)
+	f.waitGone(id, ignoreInstance)
 	ids := []string{id}
-	if s.profile.PrimaryKey == providers.KeyName {
-		ids = append(ids, strings.TrimSuffix(id, req.Name)+s.request().Name)
+	if f.profile.PrimaryKey == providers.KeyName {
+		ids = append(ids, strings.TrimSuffix(id, req.Name)+f.request().Name)
 	}
 	return ids
 }
 
-func missingIsNotFound(s *scene) {
-	for _, id := range s.neverWas() {
-		_, err := s.look(s.p, id)
-		require.ErrorIs(s, err, providers.ErrNotFound)
+func missingIsNotFound(f *fixture) {
+	for _, id := range f.missingIDs() {
+		_, err := f.tryGet(f.p, id)
+		require.ErrorIs(f, err, providers.ErrNotFound)
 	}
 }
 
-func unreachableIsNeverNotFound(s *scene) {
-	req, id := s.created()
-	missing := s.neverWas()
-	heal := s.suite.Lab.Break(s.host, s.p)
+func unreachableIsNeverNotFound(f *fixture) {
+	req, id := f.createNew()
+	missing := f.missingIDs()
+	heal := f.suite.Lab.Break(f.hostT, f.p)
 	healed := false
 	defer func() {
 		if !healed {
 			heal()
 		}
 	}()
-	for _, asked := range append(missing, id) {
-		for _, c := range s.calls(req, asked) {
-			err := c.run(s.Context())
-			if err == nil && c.op == providers.OpList && s.profile.ListPartial == providers.ListOmitUnreachable {
+	for _, target := range append(missing, id) {
+		for _, c := range f.calls(req, target) {
+			err := c.run(f.Context())
+			if err == nil && c.op == providers.OpList && f.profile.ListPartial == providers.ListOmitUnreachable {
 				continue
 			}
-			require.Error(s, err, "%s without a backend", c.op)
-			require.NotErrorIs(s, err, providers.ErrNotFound, "%s without a backend", c.op)
+			require.Error(f, err, "%s during an outage", c.op)
+			require.NotErrorIs(f, err, providers.ErrNotFound, "%s during an outage", c.op)
 		}
 	}
 	heal()
 	healed = true
-	require.Equal(s, req.UID, s.get(id).UID, "nothing was lost")
+	require.Equal(f, req.UID, f.get(id).UID, "the instance must survive the fault")
 }
 
-func malformedIDIsPermanent(s *scene) {
-	req, id := s.created()
-	shapes := []string{
+func malformedIDIsPermanent(f *fixture) {
+	req, id := f.createNew()
+	malformed := []string{
 		"", "/", "//", "x", "x/", "/x", "../x", "a/../b", "a/b/c/d/e/f",
 		"a b/c", "a/b\nc", "a/b\x00", "\xff/\xfe", "%2e%2e/x",
-		"https://example.com/x", strings.Repeat("a", 2*maxID) + "/" + strings.Repeat("b", 2*maxID),
-		// almost the ID of an instance that is there
+		"https://example.com/x", strings.Repeat("a", 2*maxIDLength) + "/" + strings.Repeat("b", 2*maxIDLength),
+		// Near misses of an existing ID.
 		id + "\n", id + " ", id + "/", id + "/x", "/" + id, " " + id, "x/" + id,
-		strings.Replace(id, "/", "//", 1), strings.Replace(id, "/", "/../", 1), id + strings.Repeat("a", maxID),
+		strings.Replace(id, "/", "//", 1), strings.Replace(id, "/", "/../", 1), id + strings.Repeat("a", maxIDLength),
 	}
-	for _, shape := range shapes {
-		for _, c := range s.calls(req, shape) {
+	for _, badID := range malformed {
+		for _, c := range f.calls(req, badID) {
 			if slices.Contains([]string{providers.OpGet, providers.OpDelete}, c.op) {
-				require.ErrorIs(s, c.run(s.Context()), providers.ErrPermanent, "%s of the malformed ID %q", c.op, shape)
+				require.ErrorIs(f, c.run(f.Context()), providers.ErrPermanent, "%s of the malformed ID %q", c.op, badID)
 			}
 		}
 	}
-	require.False(s, s.get(id).Deleting, "a malformed ID deleted an instance")
+	require.False(f, f.get(id).Deleting, "a malformed ID deleted an instance")
 }

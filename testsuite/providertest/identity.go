@@ -17,16 +17,16 @@ func identityRows() []Row {
 	return []Row{
 		{
 			Name: "CreateMarksTheInstance", Section: "2.1", run: createMarksTheInstance,
-			Breaks: "orphan GC finds instances by their marks only; one without leaks",
+			Breaks: "GC finds instances by their marks, so an unmarked one leaks",
 		},
 		{
 			Name: "LabelsNeverReplaceMarks", Section: "6", run: labelsNeverReplaceMarks,
-			Breaks:  "orphan GC takes the instance for somebody else's, or for nobody's",
+			Breaks:  "GC attributes the instance to the wrong owner, or to none",
 			Reports: []string{"kubernetes-sigs/cluster-api-provider-aws#4629"},
 		},
 		{
 			Name: "ForeignUIDIsPermanent", Section: "2.1", run: foreignUIDIsPermanent,
-			Breaks:  "two Proxies believe that one instance is theirs, and one deletes it",
+			Breaks:  "two proxies share one instance, and deleting either removes it",
 			Reports: []string{"paperclipinc/karpenter-provider-hetzner#53"},
 		},
 		{
@@ -35,146 +35,146 @@ func identityRows() []Row {
 		},
 		{
 			Name: "IDIsLocationAndName", Section: "6", run: idIsLocationAndName,
-			Breaks: "the next part of the ID is taken for the name, or a log line is torn in two",
+			Breaks: "callers parse the wrong name from the ID, or the ID splits a log line",
 		},
 		{
 			Name: "IDIsSelfContained", Section: "2.1", Needs: "Lab.Reopen", run: idIsSelfContained,
-			Breaks: "a restarted worker has nothing but the ID; it cannot find the instance",
+			Breaks: "a restarted worker has only the ID and cannot find the instance",
 		},
 		{
 			Name: "UIDAndCreatedAtAreReadBack", Section: "2.2", run: uidAndCreatedAtAreReadBack,
-			Breaks: "orphan GC compares the UID and trusts the age; it deletes what is being made",
+			Breaks: "GC trusts the UID and age, and deletes an instance that is being created",
 		},
 		{
 			Name: "MarksSurviveARestart", Section: "2.2", Needs: "Lab.Reopen", run: marksSurviveARestart,
-			Breaks: "remembered marks are gone after a restart; orphan GC sees an instance without UID",
+			Breaks: "marks held in memory are lost on restart, and GC sees an instance without a UID",
 		},
 	}
 }
 
-// hasMarks checks the marks that Create was told to write.
-func (s *scene) hasMarks(req providers.CreateRequest, found providers.Instance, where string) {
-	s.Helper()
-	require.Equal(s, req.UID, found.UID, "UID in %s", where)
-	require.Equal(s, req.Installation, found.Installation, "installation in %s", where)
-	require.Equal(s, req.Owner, found.Owner, "owner in %s", where)
-	require.Equal(s, req.SpecMark, found.SpecMark, "spec mark in %s", where)
+// requireMarks checks that found carries the marks of req.
+func (f *fixture) requireMarks(req providers.CreateRequest, found providers.Instance, source string) {
+	f.Helper()
+	require.Equal(f, req.UID, found.UID, "UID in %s", source)
+	require.Equal(f, req.Installation, found.Installation, "installation in %s", source)
+	require.Equal(f, req.Owner, found.Owner, "owner in %s", source)
+	require.Equal(f, req.SpecMark, found.SpecMark, "spec mark in %s", source)
 }
 
-func createMarksTheInstance(s *scene) {
-	req, id := s.created()
-	if s.profile.GCMark == providers.MarkWindow {
-		s.eventually(s.suite.RunningWithin, "the marks are there", func() bool { return s.get(id).UID != "" })
+func createMarksTheInstance(f *fixture) {
+	req, id := f.createNew()
+	if f.profile.GCMark == providers.MarkWindow {
+		f.eventually(f.suite.RunningWithin, "the instance is marked", func() bool { return f.get(id).UID != "" })
 	}
-	s.hasMarks(req, s.get(id), "Get")
-	s.hasMarks(req, s.onceListed(req.UID), "ListByTag")
+	f.requireMarks(req, f.get(id), "Get")
+	f.requireMarks(req, f.waitListedOnce(req.UID), "ListByTag")
 }
 
-func labelsNeverReplaceMarks(s *scene) {
-	req := s.request()
+func labelsNeverReplaceMarks(f *fixture) {
+	req := f.request()
 	req.Labels = map[string]string{
 		"team": "crawlers", providers.MarkUID: "stolen", providers.MarkInstallation: "elsewhere",
 		providers.MarkManaged: "false", providers.MarkOwner: "nobody", providers.MarkSpec: "{}",
 	}
-	ctx, cancel := s.bounded()
+	ctx, cancel := f.callContext()
 	defer cancel()
-	id, err := s.p.Create(ctx, req)
+	id, err := f.p.Create(ctx, req)
 	if err != nil {
-		require.ErrorIs(s, err, providers.ErrPermanent, "such labels can only be refused")
+		require.ErrorIs(f, err, providers.ErrPermanent, "rejecting reserved labels must be Permanent")
 		maps.DeleteFunc(req.Labels, func(key, _ string) bool { return providers.IsMark(key) })
-		id = s.create(req)
+		id = f.create(req)
 	}
-	s.hasMarks(req, s.get(id), "Get")
-	s.hasMarks(req, s.onceListed(req.UID), "ListByTag")
+	f.requireMarks(req, f.get(id), "Get")
+	f.requireMarks(req, f.waitListedOnce(req.UID), "ListByTag")
 }
 
-func foreignUIDIsPermanent(s *scene) {
-	req, id := s.created()
+func foreignUIDIsPermanent(f *fixture) {
+	req, id := f.createNew()
 	other := req
 	other.UID = req.UID + "-other"
-	s.refuses(req, other)
-	s.hasMarks(req, s.get(id), "Get, after a foreign Create")
+	f.requireNameConflict(req, other)
+	f.requireMarks(req, f.get(id), "Get, after a foreign Create")
 }
 
-func foreignInstallationIsPermanent(s *scene) {
-	req, id := s.created()
+func foreignInstallationIsPermanent(f *fixture) {
+	req, id := f.createNew()
 	other := req
 	other.Installation = "elsewhere"
-	s.refuses(req, other)
-	s.hasMarks(req, s.get(id), "Get, after a foreign Create")
+	f.requireNameConflict(req, other)
+	f.requireMarks(req, f.get(id), "Get, after a foreign Create")
 }
 
-// refuses checks that a Create for somebody else than the holder of the name fails.
-func (s *scene) refuses(holder, req providers.CreateRequest) {
-	s.Helper()
-	ctx, cancel := s.bounded()
+// requireNameConflict checks that creating req fails because holder owns the name.
+func (f *fixture) requireNameConflict(holder, req providers.CreateRequest) {
+	f.Helper()
+	ctx, cancel := f.callContext()
 	defer cancel()
-	_, err := s.p.Create(ctx, req)
-	s.isForeign(err, providers.Holder{UID: holder.UID, Installation: holder.Installation}, req)
+	_, err := f.p.Create(ctx, req)
+	f.requireForeignError(err, providers.Holder{UID: holder.UID, Installation: holder.Installation}, req)
 }
 
-// maxID is what a memo, a URL and a table can take.
-const maxID = 512
+// maxIDLength keeps an ID short enough for memos, URLs and tables.
+const maxIDLength = 512
 
-func idIsLocationAndName(s *scene) {
-	req, id := s.created()
-	last := strings.LastIndex(id, "/") // a location may have parts
-	require.True(s, last > 0 && last < len(id)-1, "%q is not <location>/<name>", id)
+func idIsLocationAndName(f *fixture) {
+	req, id := f.createNew()
+	last := strings.LastIndex(id, "/") // the location may contain slashes
+	require.True(f, last > 0 && last < len(id)-1, "%q is not <location>/<name>", id)
 	name := id[last+1:]
-	require.LessOrEqual(s, len(id), maxID)
-	odd := func(r rune) bool { return r <= ' ' || r > '~' }
-	require.False(s, strings.ContainsFunc(id, odd), "%q has odd characters", id)
-	if s.profile.PrimaryKey == providers.KeyName {
-		require.Equal(s, req.Name, name[strings.LastIndex(name, "/")+1:], "the name is the key")
+	require.LessOrEqual(f, len(id), maxIDLength)
+	invalid := func(r rune) bool { return r <= ' ' || r > '~' }
+	require.False(f, strings.ContainsFunc(id, invalid), "%q must be printable ASCII without spaces", id)
+	if f.profile.PrimaryKey == providers.KeyName {
+		require.Equal(f, req.Name, name[strings.LastIndex(name, "/")+1:], "the name is the key")
 	}
 }
 
-func idIsSelfContained(s *scene) {
-	req, id := s.created()
-	other := s.suite.Lab.Reopen(s.host, s.p)
-	found, err := s.look(other, id)
-	require.NoError(s, err)
-	require.Equal(s, req.UID, found.UID)
-	ctx, cancel := s.bounded()
+func idIsSelfContained(f *fixture) {
+	req, id := f.createNew()
+	other := f.suite.Lab.Reopen(f.hostT, f.p)
+	found, err := f.tryGet(other, id)
+	require.NoError(f, err)
+	require.Equal(f, req.UID, found.UID)
+	ctx, cancel := f.callContext()
 	defer cancel()
-	require.NoError(s, other.Delete(ctx, id))
-	s.gone(id, nothing)
+	require.NoError(f, other.Delete(ctx, id))
+	f.waitGone(id, ignoreInstance)
 }
 
 // clockSkew is how far the backend's clock may be from ours.
 const clockSkew = time.Minute
 
-func uidAndCreatedAtAreReadBack(s *scene) {
+func uidAndCreatedAtAreReadBack(f *fixture) {
 	before := time.Now().Add(-clockSkew)
-	req, id := s.created()
+	req, id := f.createNew()
 	after := time.Now().Add(clockSkew)
-	found := s.get(id)
-	require.Equal(s, req.UID, found.UID)
-	require.True(s, found.CreatedAt.After(before) && found.CreatedAt.Before(after),
+	found := f.get(id)
+	require.Equal(f, req.UID, found.UID)
+	require.True(f, found.CreatedAt.After(before) && found.CreatedAt.Before(after),
 		"created at %s, which is not within %s of now", found.CreatedAt, clockSkew)
-	require.True(s, found.CreatedAt.Equal(s.running(id, nothing).CreatedAt), "CreatedAt never changes")
-	require.True(s, found.CreatedAt.Equal(s.onceListed(req.UID).CreatedAt), "the list says the same")
+	require.True(f, found.CreatedAt.Equal(f.waitRunning(id, ignoreInstance).CreatedAt), "CreatedAt must not change")
+	require.True(f, found.CreatedAt.Equal(f.waitListedOnce(req.UID).CreatedAt), "CreatedAt in the list")
 }
 
-func marksSurviveARestart(s *scene) {
-	req, id := s.created()
-	before := s.get(id)
-	other := s.suite.Lab.Reopen(s.host, s.p)
-	found, err := s.look(other, id)
-	require.NoError(s, err)
-	s.hasMarks(req, *found, "Get of another provider")
-	require.True(s, before.CreatedAt.Equal(found.CreatedAt), "created %s, once %s", found.CreatedAt, before.CreatedAt)
-	ctx, cancel := s.bounded()
+func marksSurviveARestart(f *fixture) {
+	req, id := f.createNew()
+	before := f.get(id)
+	other := f.suite.Lab.Reopen(f.hostT, f.p)
+	found, err := f.tryGet(other, id)
+	require.NoError(f, err)
+	f.requireMarks(req, *found, "Get after a restart")
+	require.True(f, before.CreatedAt.Equal(found.CreatedAt), "CreatedAt is %s, was %s", found.CreatedAt, before.CreatedAt)
+	ctx, cancel := f.callContext()
 	defer cancel()
 	all, err := other.ListByTag(ctx)
-	require.NoError(s, err)
-	at := slices.IndexFunc(all, func(i providers.Instance) bool { return i.ID == id })
-	require.GreaterOrEqual(s, at, 0, "the other provider lists the instance")
-	s.hasMarks(req, all[at], "ListByTag of another provider")
+	require.NoError(f, err)
+	index := slices.IndexFunc(all, func(i providers.Instance) bool { return i.ID == id })
+	require.GreaterOrEqual(f, index, 0, "the instance must be listed after a restart")
+	f.requireMarks(req, all[index], "ListByTag after a restart")
 }
 
-// addressed checks that an instance has the address it says it has.
-func addressed(found providers.Instance) error {
+// checkAddress returns an error if a Running instance has no valid IP.
+func checkAddress(found providers.Instance) error {
 	if found.State != providers.StateRunning {
 		return nil
 	}

@@ -8,99 +8,95 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Lab is what a test can do to the backend of a provider. Each is optional: the rows
-// that need one that is not there are left out, and Run says so. What returns a
-// function has an effect until that is called.
+// Lab holds the hooks through which the suite inspects the backend and injects faults. All are
+// optional: Run skips and logs the rows that need a missing hook. If a hook returns a function,
+// its effect lasts until that function is called.
 type Lab struct {
-	// Reopen returns another provider over the backend of p, as after a restart.
+	// Reopen returns a new provider for the same backend, as after a restart.
 	Reopen func(t *testing.T, p providers.Provider) providers.Provider
-	// Neighbour returns another provider over the backend of p, of another installation.
+	// Neighbour returns a provider for the same backend and another installation.
 	Neighbour func(t *testing.T, p providers.Provider, installation string) providers.Provider
-	// Plant puts instances at the backend of p that are not its own: one without
-	// marks, one of another installation. It returns their IDs and removes them at
-	// the end of the test.
+	// Plant adds an unmarked instance and one from another installation. It returns their IDs
+	// and removes them when the test ends.
 	Plant func(t *testing.T, p providers.Provider) []string
-	// Squat puts an instance at the backend of p under the name of req, marked as Create
-	// would have, but for one mark, and removes it at the end of the test. Without the
-	// managed mark it is nobody's.
+	// Squat adds an instance with the name and marks of req, except for the missing mark, and
+	// removes it when the test ends.
 	Squat func(t *testing.T, p providers.Provider, req providers.CreateRequest, missing string)
-	// Orphan puts at the backend of p what a create of req makes first, without an
-	// instance, so old that no create can still be under way.
+	// Orphan adds the first secondary resource that Create would, without an instance. It must
+	// be too old to belong to a create in progress.
 	Orphan func(t *testing.T, p providers.Provider, req providers.CreateRequest)
-	// Leftovers names everything at the backend that belongs to an instance of that
-	// UID, listed or not.
+	// Leftovers returns every backend resource of the UID, whether listed or not.
 	Leftovers func(t *testing.T, p providers.Provider, uid string) []string
-	// Delivered returns the user-data that the guest of an instance gets.
+	// Delivered returns the user-data that the guest receives.
 	Delivered func(t *testing.T, p providers.Provider, id string) []byte
-	// MaxCloudInit is how many bytes of user-data the backend takes; 0: there is no limit.
+	// MaxCloudInit is the backend's user-data limit in bytes. Zero means no limit.
 	MaxCloudInit int
-	// MaxBinaryCloudInit is how many of what is no text, where that is less.
+	// MaxBinaryCloudInit is the limit for binary user-data, if it is lower.
 	MaxBinaryCloudInit int
-	// Backend lets see be called with the context of every later call of the backend of
-	// p, at least once by Create.
-	Backend func(t *testing.T, p providers.Provider, see func(context.Context))
+	// Backend passes the context of every later backend call to observe. Create must trigger it
+	// at least once.
+	Backend func(t *testing.T, p providers.Provider, observe func(context.Context))
 
-	// Unprepare takes away what a Prepare has fetched: creates lack it until another one.
+	// Unprepare undoes Prepare, so that Create fails until Prepare runs again.
 	Unprepare func(t *testing.T, p providers.Provider) (restore func())
-	// Break cuts p off from its backend.
+	// Break makes the backend unreachable.
 	Break func(t *testing.T, p providers.Provider) (heal func())
-	// Stall lets the backend of p accept calls and answer none.
+	// Stall makes the backend accept calls without responding.
 	Stall func(t *testing.T, p providers.Provider) (release func())
-	// HalfWay lets each Create of p end after it has made something at the backend and
-	// before it has made all: by an error of the backend, or by a panic, which leaves
-	// what a worker that dies leaves.
+	// HalfWay interrupts each Create after some of its resources exist, with either a backend
+	// error or a panic, which simulates a worker crash.
 	HalfWay func(t *testing.T, p providers.Provider) (heal func())
-	// Part is for a backend of which a part can be cut off: a zone, a host.
+	// Part describes a zone or host that can fail independently.
 	Part *Part
-	// Mount changes the credential that p is given, where it finds it at the call.
+	// Mount changes the credential at the source that p reads it from.
 	Mount func(t *testing.T, p providers.Provider, c Credential)
-	// Refuse lets the backend refuse the credential of p, which is there and can be read.
+	// Refuse makes the backend reject a well-formed credential.
 	Refuse func(t *testing.T, p providers.Provider) (restore func())
-	// Exhaust leaves no capacity for another instance.
+	// Exhaust removes all capacity for new instances.
 	Exhaust func(t *testing.T, p providers.Provider) (restore func())
-	// Confuse lets the backend fail every call in a way that looks as if the instance
-	// were missing, while it is something else: a route, an image, a gateway's page.
+	// Confuse fails every call with a not-found error about something other than the instance,
+	// such as a route or an image.
 	Confuse func(t *testing.T, p providers.Provider) (restore func())
-	// Silence lets the source of addresses know none: no lease, no agent.
+	// Silence stops address discovery, as if there were no DHCP lease or guest agent.
 	Silence func(t *testing.T, p providers.Provider) (restore func())
-	// Lag lets reads of the backend miss an instance for a while after its create.
+	// Lag hides new instances from reads for a while.
 	Lag func(t *testing.T, p providers.Provider) (restore func())
-	// FailLate lets the next create be accepted and fail with the class later.
+	// FailLate makes the backend accept the next create and then fail it with class.
 	FailLate func(t *testing.T, p providers.Provider, class providers.Class)
-	// Lock lets a task of the backend hold an instance.
+	// Lock makes a backend task lock the instance.
 	Lock func(t *testing.T, p providers.Provider, id string) (unlock func())
-	// PowerOff stops an instance, as its owner does by hand.
+	// PowerOff stops the instance out of band.
 	PowerOff func(t *testing.T, p providers.Provider, id string)
-	// Odd lets the backend report a state that no provider knows.
+	// Odd makes the backend report an unknown state for the instance.
 	Odd func(t *testing.T, p providers.Provider, id string)
-	// CallWithin says that providers of the profile per-call give a backend call up
-	// within that time, by a deadline that the suite has made short.
+	// CallWithin is how soon a provider with per-call timeouts must abandon a stalled call.
+	// Configure the provider with a short timeout to match.
 	CallWithin time.Duration
 }
 
-// Part is a part of the backend that can be cut off.
+// Part is a zone or host. Place directs a request to it, and Cut makes it unreachable.
 type Part struct {
-	Name  string // as Inventory.Omitted says it
+	Name  string // as reported in Inventory.Omitted
 	Place func(req *providers.CreateRequest)
 	Cut   func(t *testing.T, p providers.Provider) (heal func())
 }
 
-// Credential is what a provider finds in the place of its credential.
+// Credential is a credential state for Lab.Mount.
 type Credential int
 
-// What a credential may be.
+// Credential states.
 const (
 	CredentialMissing    Credential = iota
-	CredentialUnreadable            // there, and it makes no sense
-	CredentialRotated               // another than before, the only one that is taken
+	CredentialUnreadable            // present but malformed
+	CredentialRotated               // replaced; the backend accepts only the new one
 )
 
-// when returns a rule for rows that fit only some profiles.
-func when(fits func(providers.Profile) bool, otherwise string) func(providers.Profile) string {
+// when builds a Row.applies function from a predicate and a skip reason.
+func when(applies func(providers.Profile) bool, skipReason string) func(providers.Profile) string {
 	return func(p providers.Profile) string {
-		if fits(p) {
+		if applies(p) {
 			return ""
 		}
-		return otherwise
+		return skipReason
 	}
 }

@@ -14,7 +14,7 @@ func listRows() []Row {
 	return []Row{
 		{
 			Name: "ListHoldsWhatWasCreated", Section: "2.4", run: listHoldsWhatWasCreated,
-			Breaks: "orphan GC never collects what is not listed",
+			Breaks: "GC cannot collect an unlisted instance",
 		},
 		{
 			Name: "ListHoldsOnlyItsInstallation", Section: "2.4", run: listHoldsOnlyItsInstallation,
@@ -26,7 +26,7 @@ func listRows() []Row {
 		},
 		{
 			Name: "ListedIDsAreTaken", Section: "2.4", run: listedIDsAreTaken,
-			Breaks: "orphan GC deletes by the ID that it was listed",
+			Breaks: "GC cannot delete an instance by its listed ID",
 		},
 		{
 			Name: "DeletedLeavesTheList", Section: "2.4", run: deletedLeavesTheList,
@@ -34,122 +34,122 @@ func listRows() []Row {
 		},
 		{
 			Name: "WithoutUIDIsListed", Section: "2.4", Needs: "Lab.Squat", run: withoutUIDIsListed,
-			Breaks: "nobody ever sees what a crash left half marked; with a UID that is made up it is deleted unseen",
+			Breaks: "an instance left partly marked by a crash goes unnoticed, or is deleted under an invented UID",
 		},
 		{
 			Name: "ListShowsStateAndAddress", Section: "2.4", Needs: "ListsState", run: listShowsStateAndAddress,
-			Breaks: "the drift sweep asks for every instance one by one",
+			Breaks: "the drift sweep has to Get every instance",
 		},
 		{
 			Name: "InventoryAgreesWithTheList", Section: "2.4", Needs: "Inventory", run: inventoryAgrees,
-			Breaks: "orphan GC sees something else than the drift sweep",
+			Breaks: "GC and the drift sweep see different instances",
 		},
 	}
 }
 
-func listHoldsWhatWasCreated(s *scene) {
-	for _, req := range s.requests(3) {
-		id := s.create(req)
-		found := s.onceListed(req.UID)
-		require.Equal(s, id, found.ID)
-		require.False(s, found.CreatedAt.IsZero())
+func listHoldsWhatWasCreated(f *fixture) {
+	for _, req := range f.requests(3) {
+		id := f.create(req)
+		found := f.waitListedOnce(req.UID)
+		require.Equal(f, id, found.ID)
+		require.False(f, found.CreatedAt.IsZero())
 	}
 }
 
-func listHoldsOnlyItsInstallation(s *scene) {
-	s.created()
-	foreign := s.request()
+func listHoldsOnlyItsInstallation(f *fixture) {
+	f.createNew()
+	foreign := f.request()
 	foreign.Installation = "elsewhere"
-	ctx, cancel := s.bounded()
+	ctx, cancel := f.callContext()
 	defer cancel()
-	id, err := s.p.Create(ctx, foreign)
+	id, err := f.p.Create(ctx, foreign)
 	if err != nil {
-		require.ErrorIs(s, err, providers.ErrPermanent, "another installation can only be refused")
+		require.ErrorIs(f, err, providers.ErrPermanent, "rejecting another installation must be Permanent")
 	} else {
-		s.Cleanup(func() { s.remains(id) })
+		f.Cleanup(func() { f.deleteUnlisted(id) })
 	}
-	for _, found := range s.list() {
-		require.Equal(s, s.suite.Installation, found.Installation, "installation of %s", found.ID)
+	for _, found := range f.list() {
+		require.Equal(f, f.suite.Installation, found.Installation, "installation of %s", found.ID)
 	}
 }
 
-// remains removes an instance that no list shows.
-func (s *scene) remains(id string) {
-	ctx, cancel := s.afterwards()
+// deleteUnlisted removes an instance that cleanUp cannot find in the list.
+func (f *fixture) deleteUnlisted(id string) {
+	ctx, cancel := f.cleanupContext()
 	defer cancel()
-	if err := s.p.Delete(ctx, id); err != nil {
-		assert.Fail(s, "the row leaves something behind", "%v", err)
+	if err := f.p.Delete(ctx, id); err != nil {
+		assert.Fail(f, "cleanup failed", "%v", err)
 	}
 }
 
-func listLeavesOutWhatIsNotMarked(s *scene) {
-	req, _ := s.created()
-	planted := s.suite.Lab.Plant(s.host, s.p)
-	require.NotEmpty(s, planted, "Suite.Lab.Plant returns the IDs")
-	s.onceListed(req.UID)
-	for _, found := range s.list() {
-		require.NotContains(s, planted, found.ID)
+func listLeavesOutWhatIsNotMarked(f *fixture) {
+	req, _ := f.createNew()
+	planted := f.suite.Lab.Plant(f.hostT, f.p)
+	require.NotEmpty(f, planted, "Suite.Lab.Plant must return the IDs")
+	f.waitListedOnce(req.UID)
+	for _, found := range f.list() {
+		require.NotContains(f, planted, found.ID)
 	}
 }
 
-func listedIDsAreTaken(s *scene) {
-	reqs := s.requests(3)
+func listedIDsAreTaken(f *fixture) {
+	reqs := f.requests(3)
 	for _, req := range reqs {
-		s.create(req)
+		f.create(req)
 	}
 	for _, req := range reqs {
-		listed := s.onceListed(req.UID)
-		require.Equal(s, req.UID, s.get(listed.ID).UID)
-		s.delete(listed.ID)
-		s.gone(listed.ID, nothing)
+		listed := f.waitListedOnce(req.UID)
+		require.Equal(f, req.UID, f.get(listed.ID).UID)
+		f.delete(listed.ID)
+		f.waitGone(listed.ID, ignoreInstance)
 	}
 }
 
-func deletedLeavesTheList(s *scene) {
-	req, id := s.created()
-	s.onceListed(req.UID)
-	s.delete(id)
-	s.gone(id, nothing)
-	s.eventually(s.suite.GoneWithin, "the list forgets the instance", func() bool { return len(s.listed(req.UID)) == 0 })
+func deletedLeavesTheList(f *fixture) {
+	req, id := f.createNew()
+	f.waitListedOnce(req.UID)
+	f.delete(id)
+	f.waitGone(id, ignoreInstance)
+	f.eventually(f.suite.GoneWithin, "the instance is unlisted", func() bool { return len(f.listByUID(req.UID)) == 0 })
 }
 
-func withoutUIDIsListed(s *scene) {
-	req := s.request()
-	s.suite.Lab.Squat(s.host, s.p, req, providers.MarkUID)
+func withoutUIDIsListed(f *fixture) {
+	req := f.request()
+	f.suite.Lab.Squat(f.hostT, f.p, req, providers.MarkUID)
 	var found []providers.Instance
-	s.eventually(s.suite.RunningWithin, "an instance without a UID is listed", func() bool {
-		found = slices.DeleteFunc(s.list(), func(i providers.Instance) bool { return !strings.Contains(i.ID, req.Name) })
+	f.eventually(f.suite.RunningWithin, "an instance without a UID is listed", func() bool {
+		found = slices.DeleteFunc(f.list(), func(i providers.Instance) bool { return !strings.Contains(i.ID, req.Name) })
 		return len(found) > 0
 	})
-	require.Len(s, found, 1)
-	require.Empty(s, found[0].UID, "UID of %s, which has none", found[0].ID)
-	require.Equal(s, s.suite.Installation, found[0].Installation, "installation of %s", found[0].ID)
+	require.Len(f, found, 1)
+	require.Empty(f, found[0].UID, "%s must have an empty UID", found[0].ID)
+	require.Equal(f, f.suite.Installation, found[0].Installation, "installation of %s", found[0].ID)
 }
 
-func listShowsStateAndAddress(s *scene) {
-	req, id := s.created()
-	running := s.running(id, nothing)
+func listShowsStateAndAddress(f *fixture) {
+	req, id := f.createNew()
+	running := f.waitRunning(id, ignoreInstance)
 	var found providers.Instance
-	s.eventually(s.suite.RunningWithin, "the list shows the instance as Running", func() bool {
-		found = s.onceListed(req.UID)
+	f.eventually(f.suite.RunningWithin, "the list shows the instance as Running", func() bool {
+		found = f.waitListedOnce(req.UID)
 		return found.State == providers.StateRunning
 	})
-	require.Equal(s, running.IP, found.IP, "address of %s in the list", id)
+	require.Equal(f, running.IP, found.IP, "address of %s in the list", id)
 }
 
-func inventoryAgrees(s *scene) {
-	inventorier, ok := providers.As[providers.Inventorier](s.p)
-	require.True(s, ok, "the suite says that there is an inventory")
-	req, id := s.created()
-	s.onceListed(req.UID)
-	ctx, cancel := s.bounded()
+func inventoryAgrees(f *fixture) {
+	inventorier, ok := providers.As[providers.Inventorier](f.p)
+	require.True(f, ok, "Suite.Inventory is set, but the provider is not an Inventorier")
+	req, id := f.createNew()
+	f.waitListedOnce(req.UID)
+	ctx, cancel := f.callContext()
 	defer cancel()
 	inventory, err := inventorier.Inventory(ctx)
-	require.NoError(s, err)
-	at := slices.IndexFunc(inventory.Instances, func(i providers.Instance) bool { return i.ID == id })
-	require.GreaterOrEqual(s, at, 0, "the inventory holds the instance")
-	s.hasMarks(req, inventory.Instances[at], "Inventory")
+	require.NoError(f, err)
+	index := slices.IndexFunc(inventory.Instances, func(i providers.Instance) bool { return i.ID == id })
+	require.GreaterOrEqual(f, index, 0, "the inventory must contain the instance")
+	f.requireMarks(req, inventory.Instances[index], "Inventory")
 	for _, found := range inventory.Instances {
-		require.Equal(s, s.suite.Installation, found.Installation, "installation of %s", found.ID)
+		require.Equal(f, f.suite.Installation, found.Installation, "installation of %s", found.ID)
 	}
 }

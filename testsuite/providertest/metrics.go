@@ -7,21 +7,20 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// counted is what the process shows to whoever scrapes it, but for the runtime's own.
-func (s *scene) counted() string {
-	s.Helper()
+// gatherMetrics returns the default Prometheus registry as text, without runtime metrics.
+func (f *fixture) gatherMetrics() string {
+	f.Helper()
 	families, err := prometheus.DefaultGatherer.Gather()
-	require.NoError(s, err)
+	require.NoError(f, err)
 	var out strings.Builder
-	for _, family := range families {
-		if !runtimeMetrics(family.GetName()) {
-			out.WriteString(family.String() + "\n")
+	for _, knownSpans := range families {
+		if !isRuntimeMetric(knownSpans.GetName()) {
+			out.WriteString(knownSpans.String() + "\n")
 		}
 	}
 	return out.String()
 }
 
-// runtimeMetrics are about the process and change by themselves.
-func runtimeMetrics(name string) bool {
+func isRuntimeMetric(name string) bool {
 	return strings.HasPrefix(name, "go_") || strings.HasPrefix(name, "process_") || strings.HasPrefix(name, "promhttp_")
 }

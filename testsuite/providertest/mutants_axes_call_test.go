@@ -14,13 +14,13 @@ import (
 )
 
 func axesCallMutants() map[string]mutant {
-	mounted := choosing(func(p *providers.Profile) { p.Credentials = providers.CredentialsMountedFiles })
+	mounted := withProfile(func(p *providers.Profile) { p.Credentials = providers.CredentialsMountedFiles })
 	return map[string]mutant{
-		"a credential that is missing is Permanent": {
-			row: "CredentialsAreReadAtTheCall", says: "create with no credential", opts: mounted,
-			twist: func(w *twisted) {
-				w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
-					id, err := w.Faults.Create(ctx, req)
+		"missing credential is Permanent": {
+			row: "CredentialsAreReadAtTheCall", wantFailure: "create with no credential", opts: mounted,
+			mutate: func(m *mutated) {
+				m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+					id, err := m.Faults.Create(ctx, req)
 					if err != nil && strings.Contains(err.Error(), "no such file") {
 						err = providers.Wrap(providers.ErrPermanent, providers.OpCreate, "lab", id, err)
 					}
@@ -28,10 +28,10 @@ func axesCallMutants() map[string]mutant {
 				}
 			},
 		},
-		"a credential that makes no sense is Transient": {
-			row: "CredentialsAreReadAtTheCall", says: "with an unreadable credential", opts: mounted,
-			twist: func(w *twisted) {
-				w.says(func(e *providers.Error) error {
+		"malformed credential is Transient": {
+			row: "CredentialsAreReadAtTheCall", wantFailure: "with an unreadable credential", opts: mounted,
+			mutate: func(m *mutated) {
+				m.mapErrors(func(e *providers.Error) error {
 					if strings.Contains(e.Error(), "holds no line") {
 						e.Class = providers.ErrTransient
 					}
@@ -39,15 +39,15 @@ func axesCallMutants() map[string]mutant {
 				})
 			},
 		},
-		"a credential is read once": {
-			row: "CredentialsAreReadAtTheCall", says: "no such file", opts: mounted,
-			twist: func(w *twisted) {
+		"credential is read only once": {
+			row: "CredentialsAreReadAtTheCall", wantFailure: "no such file", opts: mounted,
+			mutate: func(m *mutated) {
 				var mu sync.Mutex
 				var first error
-				w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+				m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
 					mu.Lock()
 					defer mu.Unlock()
-					id, err := w.Faults.Create(ctx, req)
+					id, err := m.Faults.Create(ctx, req)
 					if err != nil && strings.Contains(err.Error(), "no such file") {
 						first = err
 					}
@@ -58,52 +58,52 @@ func axesCallMutants() map[string]mutant {
 				}
 			},
 		},
-		"a cancelled call tears down the connection": {
-			row: "CancelledCallLeavesOthersAlone", says: "it ends with the one that was called off",
-			twist: func(w *twisted) {
-				shared, tear := w.shares()
-				w.get = func(ctx context.Context, id string) (*providers.Instance, error) {
-					began := ctx.Err() == nil // what never began tears nothing down
+		"cancellation closes the shared connection": {
+			row: "CancelledCallLeavesOthersAlone", wantFailure: "aborted by the cancelled call",
+			mutate: func(m *mutated) {
+				shared, closeConn := m.sharedConnection()
+				m.get = func(ctx context.Context, id string) (*providers.Instance, error) {
+					started := ctx.Err() == nil // a call cancelled beforehand never uses the connection
 					found, err := shared(ctx, id)
-					if began && ctx.Err() != nil {
-						tear()
+					if started && ctx.Err() != nil {
+						closeConn()
 					}
 					return found, err
 				}
 			},
 		},
-		"a check that times out tears down the connection": {
-			row: "CheckCalledOffLeavesOthersAlone", says: "it ends with the one that was called off",
-			twist: func(w *twisted) {
-				shared, tear := w.shares()
-				w.get = shared
-				w.check = func(ctx context.Context) []providers.TargetStatus {
-					began := ctx.Err() == nil
-					all := w.Faults.Check(ctx)
-					if began && ctx.Err() != nil {
-						tear()
+		"check timeout closes the shared connection": {
+			row: "CheckCalledOffLeavesOthersAlone", wantFailure: "aborted by the cancelled call",
+			mutate: func(m *mutated) {
+				shared, closeConn := m.sharedConnection()
+				m.get = shared
+				m.check = func(ctx context.Context) []providers.TargetStatus {
+					started := ctx.Err() == nil
+					all := m.Faults.Check(ctx)
+					if started && ctx.Err() != nil {
+						closeConn()
 					}
 					return all
 				}
 			},
 		},
-		"a call has no deadline of its own": {
-			row: "StalledCallIsGivenUp", says: "waits for its backend longer",
-			opts: append(choosing(func(p *providers.Profile) { p.Timeouts = providers.TimeoutsPerCall }),
+		"no per-call timeout": {
+			row: "StalledCallIsGivenUp", wantFailure: "waited for the backend longer",
+			opts: append(withProfile(func(p *providers.Profile) { p.Timeouts = providers.TimeoutsPerCall }),
 				fake.WithCallTimeout(time.Hour)),
-			twist: func(*twisted) {},
+			mutate: func(*mutated) {},
 		},
 	}
 }
 
 func refusalMutants() map[string]mutant {
-	identity := choosing(func(p *providers.Profile) { p.Credentials = providers.CredentialsWorkloadIdentity })
+	identity := withProfile(func(p *providers.Profile) { p.Credentials = providers.CredentialsWorkloadIdentity })
 	return map[string]mutant{
-		"a read of what is forbidden says NotFound": {
-			row: "RefusedCredentialIsNeverNotFound", says: "get with a credential that is refused", opts: identity,
-			twist: func(w *twisted) {
-				w.get = func(ctx context.Context, id string) (*providers.Instance, error) {
-					found, err := w.Faults.Get(ctx, id)
+		"forbidden Get returns NotFound": {
+			row: "RefusedCredentialIsNeverNotFound", wantFailure: "get with a rejected credential", opts: identity,
+			mutate: func(m *mutated) {
+				m.get = func(ctx context.Context, id string) (*providers.Instance, error) {
+					found, err := m.Faults.Get(ctx, id)
 					if err != nil && strings.Contains(err.Error(), "E_DENIED") {
 						err = notFound(id)
 					}
@@ -111,11 +111,11 @@ func refusalMutants() map[string]mutant {
 				}
 			},
 		},
-		"a delete of what is forbidden succeeds": {
-			row: "RefusedCredentialIsNeverNotFound", says: "delete with a credential that is refused", opts: identity,
-			twist: func(w *twisted) {
-				w.remove = func(ctx context.Context, id string) error {
-					err := w.Faults.Delete(ctx, id)
+		"forbidden Delete succeeds": {
+			row: "RefusedCredentialIsNeverNotFound", wantFailure: "delete with a rejected credential", opts: identity,
+			mutate: func(m *mutated) {
+				m.remove = func(ctx context.Context, id string) error {
+					err := m.Faults.Delete(ctx, id)
 					if err != nil && strings.Contains(err.Error(), "E_DENIED") {
 						return nil
 					}
@@ -126,14 +126,16 @@ func refusalMutants() map[string]mutant {
 	}
 }
 
-// shares returns reads over a connection of all of them, and what tears it down.
-func (w *twisted) shares() (get func(context.Context, string) (*providers.Instance, error), tear func()) {
+// sharedConnection returns a Get function whose calls all fail once closeConn is called.
+func (m *mutated) sharedConnection() (
+	get func(context.Context, string) (*providers.Instance, error), closeConn func(),
+) {
 	shared, cancelAll := context.WithCancel(context.Background())
 	get = func(ctx context.Context, id string) (*providers.Instance, error) {
-		own, cancel := context.WithCancel(ctx)
+		callCtx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(shared, cancel)()
-		return w.Faults.Get(own, id)
+		return m.Faults.Get(callCtx, id)
 	}
 	return get, func() {
 		if shared.Err() == nil {
@@ -144,74 +146,74 @@ func (w *twisted) shares() (get func(context.Context, string) (*providers.Instan
 }
 
 func axesTraceMutants() map[string]mutant {
-	tiered := choosing(func(p *providers.Profile) { p.Logging = providers.LoggingTiered })
-	spans := choosing(func(p *providers.Profile) { p.ChildSpans = providers.SpansDecorator })
+	tiered := withProfile(func(p *providers.Profile) { p.Logging = providers.LoggingTiered })
+	spans := withProfile(func(p *providers.Profile) { p.ChildSpans = providers.SpansDecorator })
 	return map[string]mutant{
-		"the logger is not the context's": {
-			row: "LogHasTheTiersOfTheProfile", says: "logs its outcome", opts: tiered,
-			twist: func(w *twisted) {
-				w.gets(func(ctx context.Context) context.Context {
+		"context logger is ignored": {
+			row: "LogHasTheTiersOfTheProfile", wantFailure: "must log its outcome", opts: tiered,
+			mutate: func(m *mutated) {
+				m.mapGetContext(func(ctx context.Context) context.Context {
 					return providers.WithLogger(ctx, slog.New(slog.DiscardHandler))
 				})
 			},
 		},
-		"there are no finer tiers": {
-			row: "LogHasTheTiersOfTheProfile", says: "finer tiers than outcomes",
-			opts: choosing(func(p *providers.Profile) { p.Logging = providers.LoggingOutcomeOnly }),
-			twist: func(w *twisted) {
-				w.profile = func() providers.Profile {
-					p := w.Faults.Profile()
+		"no detail logging": {
+			row: "LogHasTheTiersOfTheProfile", wantFailure: "below the outcome level",
+			opts: withProfile(func(p *providers.Profile) { p.Logging = providers.LoggingOutcomeOnly }),
+			mutate: func(m *mutated) {
+				m.profile = func() providers.Profile {
+					p := m.Faults.Profile()
 					p.Logging = providers.LoggingTiered
 					return p
 				}
 			},
 		},
-		"a call is logged for everybody": {
-			row: "LogHasTheTiersOfTheProfile", says: "that nobody asked for", opts: tiered,
-			twist: func(w *twisted) {
-				w.gets(func(ctx context.Context) context.Context {
+		"Get logs at Info": {
+			row: "LogHasTheTiersOfTheProfile", wantFailure: "must not log at Info", opts: tiered,
+			mutate: func(m *mutated) {
+				m.mapGetContext(func(ctx context.Context) context.Context {
 					providers.Logger(ctx).InfoContext(ctx, "get")
 					return ctx
 				})
 			},
 		},
-		"there are no child spans": {
-			row: "BackendCallsAreChildSpans", says: "has a span for each backend call",
-			also: []string{"SecretsStayOutOfSpans", "OperationSpansAreTheDecorators"},
-			twist: func(w *twisted) {
-				w.profile = func() providers.Profile {
-					p := w.Faults.Profile()
+		"no child spans": {
+			row: "BackendCallsAreChildSpans", wantFailure: "a span for each backend call",
+			alsoFails: []string{"SecretsStayOutOfSpans", "OperationSpansAreTheDecorators"},
+			mutate: func(m *mutated) {
+				m.profile = func() providers.Profile {
+					p := m.Faults.Profile()
 					p.ChildSpans = providers.SpansTransport
 					return p
 				}
 			},
 		},
-		"a provider opens the operation's span again": {
-			row: "BackendCallsAreChildSpans", says: "is the decorator's span", opts: spans,
-			also:  []string{"OperationSpansAreTheDecorators"},
-			twist: func(w *twisted) { w.traces("provider.get") },
+		"Get duplicates the operation span": {
+			row: "BackendCallsAreChildSpans", wantFailure: "reserved for the decorators", opts: spans,
+			alsoFails: []string{"OperationSpansAreTheDecorators"},
+			mutate:    func(m *mutated) { m.traceGet("provider.get") },
 		},
-		"a backend call is a trace of its own": {
-			row: "BackendCallsAreChildSpans", says: "trace of the span", opts: spans,
-			also:  []string{"OperationSpansAreTheDecorators"},
-			twist: func(w *twisted) { w.traces("fake.get", trace.WithNewRoot()) },
+		"Get starts a new trace": {
+			row: "BackendCallsAreChildSpans", wantFailure: "trace ID of span", opts: spans,
+			alsoFails: []string{"OperationSpansAreTheDecorators"},
+			mutate:    func(m *mutated) { m.traceGet("fake.get", trace.WithNewRoot()) },
 		},
 	}
 }
 
-// gets changes the context of every Get.
-func (w *twisted) gets(change func(context.Context) context.Context) {
-	w.get = func(ctx context.Context, id string) (*providers.Instance, error) {
-		return w.Faults.Get(change(ctx), id)
+// mapGetContext applies change to the context of every Get.
+func (m *mutated) mapGetContext(change func(context.Context) context.Context) {
+	m.get = func(ctx context.Context, id string) (*providers.Instance, error) {
+		return m.Faults.Get(change(ctx), id)
 	}
 }
 
-// traces runs every Get in one more span.
-func (w *twisted) traces(name string, opts ...trace.SpanStartOption) {
-	w.get = func(ctx context.Context, id string) (*providers.Instance, error) {
+// traceGet wraps every Get in an extra span.
+func (m *mutated) traceGet(name string, opts ...trace.SpanStartOption) {
+	m.get = func(ctx context.Context, id string) (*providers.Instance, error) {
 		tracer := trace.SpanFromContext(ctx).TracerProvider().Tracer("mutant")
 		ctx, span := tracer.Start(ctx, name, opts...)
 		defer span.End()
-		return w.Faults.Get(ctx, id)
+		return m.Faults.Get(ctx, id)
 	}
 }

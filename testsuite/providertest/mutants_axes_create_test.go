@@ -12,65 +12,65 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
-// choosing are the options of a reference that differs from the plain one.
-func choosing(choose func(*providers.Profile)) []fake.Option {
-	p := plainProfile()
+// withProfile returns the options for a fake whose default profile is modified by choose.
+func withProfile(choose func(*providers.Profile)) []fake.Option {
+	p := defaultProfile()
 	choose(&p)
 	return []fake.Option{fake.WithProfile(p)}
 }
 
 func allocated() []fake.Option {
-	return choosing(func(p *providers.Profile) { p.PrimaryKey = providers.KeyAllocated })
+	return withProfile(func(p *providers.Profile) { p.PrimaryKey = providers.KeyAllocated })
 }
 
 func axesCreateMutants() map[string]mutant {
 	return map[string]mutant{
-		"a create that submits waits all the same": {
-			row: "SubmitReturnsBeforeRunning", says: "Create only submits",
-			opts: choosing(func(p *providers.Profile) { p.Readiness = providers.ReadinessProvisioningWindow }),
-			twist: func(w *twisted) {
-				w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
-					id, err := w.Faults.Create(ctx, req)
-					w.Finish(id)
+		"submitting Create blocks": {
+			row: "SubmitReturnsBeforeRunning", wantFailure: "Create only submits",
+			opts: withProfile(func(p *providers.Profile) { p.Readiness = providers.ReadinessProvisioningWindow }),
+			mutate: func(m *mutated) {
+				m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+					id, err := m.Faults.Create(ctx, req)
+					m.Finish(id)
 					return id, err
 				}
 			},
 		},
-		"the range of keys has ten": {
-			row: "AllocatedIDsAreDistinct", says: "the ID leads to the instance that was asked for", opts: allocated(),
-			twist: func(w *twisted) {
-				w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
-					id, err := w.Faults.Create(ctx, req)
-					if all := w.Instances(); len(all) > 10 {
+		"only ten keys are available": {
+			row: "AllocatedIDsAreDistinct", wantFailure: "the ID must resolve to the requested instance", opts: allocated(),
+			mutate: func(m *mutated) {
+				m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+					id, err := m.Faults.Create(ctx, req)
+					if all := m.Instances(); len(all) > 10 {
 						id = all[0].ID
 					}
 					return id, err
 				}
 			},
 		},
-		"the ID is the bare key": {
-			row: "AllocatedIDHoldsTheName", says: "holds the name",
-			also: []string{
+		"ID omits the name": {
+			row: "AllocatedIDHoldsTheName", wantFailure: "must contain the name",
+			alsoFails: []string{
 				"ReusedKeyIsAnotherInstance", "StoppedAfterwardsIsStopped", "UnknownStateIsStopped",
 				"CutOffPartIsNeverNotFound", "WithoutUIDIsListed",
 			},
-			opts: allocated(), twist: bareKey,
+			opts: allocated(), mutate: bareKey,
 		},
-		"whatever has the key is the instance": {
-			row: "ReusedKeyIsAnotherInstance", says: "whose key may have been given away", opts: allocated(),
-			twist: func(w *twisted) {
-				w.get = func(ctx context.Context, id string) (*providers.Instance, error) {
-					return w.Faults.Get(ctx, w.withKeyOf(id))
+		"lookup uses only the key": {
+			row: "ReusedKeyIsAnotherInstance", wantFailure: "key may have been reused", opts: allocated(),
+			mutate: func(m *mutated) {
+				m.get = func(ctx context.Context, id string) (*providers.Instance, error) {
+					return m.Faults.Get(ctx, m.withKeyOf(id))
 				}
-				w.remove = func(ctx context.Context, id string) error { return w.Faults.Delete(ctx, w.withKeyOf(id)) }
+				m.remove = func(ctx context.Context, id string) error { return m.Faults.Delete(ctx, m.withKeyOf(id)) }
 			},
 		},
-		"a create adopts the dying instance": {
-			row: "DyingIsNotAdopted", says: "is being deleted",
-			opts: []fake.Option{fake.WithSlowDelete(), fake.WithPace(pace)},
-			twist: func(w *twisted) {
-				w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
-					id, err := w.Faults.Create(ctx, req)
+		"Create adopts a deleting instance": {
+			row: "DyingIsNotAdopted", wantFailure: "is being deleted",
+			opts: []fake.Option{fake.WithSlowDelete(), fake.WithPace(pollsPerStep)},
+			mutate: func(m *mutated) {
+				m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+					id, err := m.Faults.Create(ctx, req)
 					if err != nil && strings.Contains(err.Error(), "still being deleted") {
 						return fake.ID(req.Name), nil
 					}
@@ -78,13 +78,13 @@ func axesCreateMutants() map[string]mutant {
 				}
 			},
 		},
-		"a create does not wait for a lagging read": {
-			row: "LaggingReadIsWaitedFor", says: "no such instance",
-			twist: func(w *twisted) {
-				w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
-					id, err := w.Faults.Create(ctx, req)
-					if w.Lags() {
-						w.Hide(id)
+		"Create ignores read lag": {
+			row: "LaggingReadIsWaitedFor", wantFailure: "no such instance",
+			mutate: func(m *mutated) {
+				m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+					id, err := m.Faults.Create(ctx, req)
+					if m.Lags() {
+						m.Hide(id)
 					}
 					return id, err
 				}
@@ -93,10 +93,10 @@ func axesCreateMutants() map[string]mutant {
 	}
 }
 
-// withKeyOf returns the ID of what has the key of an ID now.
-func (w *twisted) withKeyOf(id string) string {
+// withKeyOf returns the ID of the instance that currently has the key of id.
+func (m *mutated) withKeyOf(id string) string {
 	key, _, _ := strings.Cut(id, "-")
-	for _, i := range w.Instances() {
+	for _, i := range m.Instances() {
 		if keyed.MatchString(id) && strings.HasPrefix(i.ID, key+"-") {
 			return i.ID
 		}
@@ -106,11 +106,11 @@ func (w *twisted) withKeyOf(id string) string {
 
 var keyed = regexp.MustCompile(`^mem/[0-9]+-proxy-[a-z2-7]{16}$`)
 
-// bareKey leaves the name out of every ID that it shows, and finds it again.
-func bareKey(w *twisted) {
+// bareKey strips the name from returned IDs and restores it in arguments.
+func bareKey(m *mutated) {
 	short := func(id string) string { key, _, _ := strings.Cut(id, "-"); return key }
 	long := func(id string) string {
-		for _, i := range w.Instances() {
+		for _, i := range m.Instances() {
 			if short(i.ID) == id {
 				return i.ID
 			}
@@ -120,18 +120,18 @@ func bareKey(w *twisted) {
 		}
 		return strings.ReplaceAll(id, "-", "?")
 	}
-	w.renames(short, long)
+	m.mapIDs(short, long)
 }
 
 func axesMarkMutants() map[string]mutant {
-	window := choosing(func(p *providers.Profile) { p.GCMark = providers.MarkWindow })
+	window := withProfile(func(p *providers.Profile) { p.GCMark = providers.MarkWindow })
 	return map[string]mutant{
 		"an instance without marks is listed": {
-			row: "UnmarkedIsNotListed", says: "an instance without marks is listed", opts: window,
-			twist: func(w *twisted) {
-				w.list = func(ctx context.Context) ([]providers.Instance, error) {
-					all, err := w.Faults.ListByTag(ctx)
-					for _, i := range w.Instances() {
+			row: "UnmarkedIsNotListed", wantFailure: "an instance without marks is listed", opts: window,
+			mutate: func(m *mutated) {
+				m.list = func(ctx context.Context) ([]providers.Instance, error) {
+					all, err := m.Faults.ListByTag(ctx)
+					for _, i := range m.Instances() {
 						if i.UID == "" && i.Installation == "" && i.ID != fake.ID("bare") {
 							all = append(all, i)
 						}
@@ -140,34 +140,34 @@ func axesMarkMutants() map[string]mutant {
 				}
 			},
 		},
-		"each restart makes another instance": {
-			row: "HalfMadeIsTakenUp", says: "one Proxy has one instance",
-			twist: func(w *twisted) {
-				var dead atomic.Bool
-				w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+		"every restart creates another instance": {
+			row: "HalfMadeIsTakenUp", wantFailure: "a proxy must have only one instance",
+			mutate: func(m *mutated) {
+				var crashed atomic.Bool
+				m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
 					defer func() {
 						if r := recover(); r != nil {
-							dead.Store(true)
+							crashed.Store(true)
 							panic(r)
 						}
 					}()
-					if dead.Load() {
+					if crashed.Load() {
 						req.Name += "-again"
 					}
-					return w.Faults.Create(ctx, req)
+					return m.Faults.Create(ctx, req)
 				}
 			},
 		},
-		"a restarted worker writes the time anew": {
-			row: "WrittenCreatedAtSurvivesARestart", says: "before the restart",
-			opts: choosing(func(p *providers.Profile) { p.CreatedAt = providers.CreatedAtWritten }),
-			twist: func(w *twisted) {
+		"restart rewrites the creation time": {
+			row: "WrittenCreatedAtSurvivesARestart", wantFailure: "before the restart",
+			opts: withProfile(func(p *providers.Profile) { p.CreatedAt = providers.CreatedAtWritten }),
+			mutate: func(m *mutated) {
 				var known sync.Map
-				w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
-					there := len(w.Instances())
-					id, err := w.Faults.Create(ctx, req)
-					if _, mine := known.LoadOrStore(id, true); !mine && there == len(w.Instances()) && err == nil {
-						w.SetCreatedAt(id, time.Now().Add(time.Second))
+				m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+					before := len(m.Instances())
+					id, err := m.Faults.Create(ctx, req)
+					if _, seen := known.LoadOrStore(id, true); !seen && before == len(m.Instances()) && err == nil {
+						m.SetCreatedAt(id, time.Now().Add(time.Second))
 					}
 					return id, err
 				}

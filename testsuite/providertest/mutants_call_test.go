@@ -12,11 +12,11 @@ import (
 )
 
 func deleteMutants() map[string]mutant {
-	idle := func(w *twisted) { w.remove = func(context.Context, string) error { return nil } }
+	noop := func(m *mutated) { m.remove = func(context.Context, string) error { return nil } }
 	return map[string]mutant{
-		"a delete does nothing": {
-			row: "DeleteEndsInNotFound", says: "Get says NotFound",
-			also: []string{
+		"Delete does nothing": {
+			row: "DeleteEndsInNotFound", wantFailure: "Get returns NotFound",
+			alsoFails: []string{
 				"RecreateMakesAFreshOne", "IDIsSelfContained", "GetShowsADyingInstance", "MissingIsNotFound",
 				"UnreachableIsNeverNotFound", "MalformedIDIsPermanent", "DeleteThatWaitsHasWaited",
 				"DeleteMayBeRepeated", "DeletesMayOverlap", "DeleteOfWhatNeverWasIsNil", "DeleteLeavesNothing",
@@ -26,73 +26,73 @@ func deleteMutants() map[string]mutant {
 				"LogHasTheTiersOfTheProfile", "BackendCallsAreChildSpans", "CreateAndDeleteMayOverlap",
 				"GetMayOverlapDeletes", "HalfMadeIsCollected",
 			},
-			twist: idle,
+			mutate: noop,
 		},
-		"a delete that waits does not": {
-			row: "DeleteThatWaitsHasWaited", says: "the profile says that Delete waits",
-			opts: []fake.Option{fake.WithSlowDelete(), fake.WithPace(pace)},
-			twist: func(w *twisted) {
-				w.profile = func() providers.Profile {
-					p := w.Faults.Profile()
+		"waiting Delete returns early": {
+			row: "DeleteThatWaitsHasWaited", wantFailure: "the profile says that Delete waits",
+			opts: []fake.Option{fake.WithSlowDelete(), fake.WithPace(pollsPerStep)},
+			mutate: func(m *mutated) {
+				m.profile = func() providers.Profile {
+					p := m.Faults.Profile()
 					p.DeleteReturn = providers.DeleteWaits
 					return p
 				}
 			},
 		},
-		"a second delete fails": {
-			row: "DeleteMayBeRepeated", says: "no such instance",
-			also: []string{
+		"second Delete fails": {
+			row: "DeleteMayBeRepeated", wantFailure: "no such instance",
+			alsoFails: []string{
 				"DeletesMayOverlap", "DeleteOfWhatNeverWasIsNil", "GetMayOverlapDeletes",
 				"CreateAndDeleteMayOverlap",
 			},
-			twist: func(w *twisted) { w.remove = pedantic(w) },
+			mutate: func(m *mutated) { m.remove = strictDelete(m) },
 		},
-		"a delete while one runs fails": {
-			row: "DeletesMayOverlap", says: "busy",
-			also: []string{
+		"concurrent Delete fails": {
+			row: "DeletesMayOverlap", wantFailure: "busy",
+			alsoFails: []string{
 				"DeleteMayBeRepeated", "DeleteOfWhatNeverWasIsNil", "CreateAndDeleteMayOverlap",
 				"GetMayOverlapDeletes",
 			},
-			twist: func(w *twisted) {
+			mutate: func(m *mutated) {
 				var once sync.Map
-				w.remove = func(ctx context.Context, id string) error {
+				m.remove = func(ctx context.Context, id string) error {
 					if _, again := once.LoadOrStore(id, true); again {
 						return providers.Wrap(providers.ErrTransient, providers.OpDelete, "lab", id, errors.New("busy"))
 					}
-					return w.Faults.Delete(ctx, id)
+					return m.Faults.Delete(ctx, id)
 				}
 			},
 		},
-		"deleting what is not there fails": {
-			row: "DeleteOfWhatNeverWasIsNil", says: "no such instance",
-			also: []string{
+		"Delete of a missing instance fails": {
+			row: "DeleteOfWhatNeverWasIsNil", wantFailure: "no such instance",
+			alsoFails: []string{
 				"DeleteMayBeRepeated", "DeletesMayOverlap", "GetMayOverlapDeletes",
 				"CreateAndDeleteMayOverlap",
 			},
-			twist: func(w *twisted) { w.remove = pedantic(w) },
+			mutate: func(m *mutated) { m.remove = strictDelete(m) },
 		},
-		"something stays behind": {
-			row: "DeleteLeavesNothing", says: "but this is left",
-			also: []string{
+		"resources outlive NotFound": {
+			row: "DeleteLeavesNothing", wantFailure: "resources remain after NotFound",
+			alsoFails: []string{
 				"RecreateMakesAFreshOne", "GetShowsADyingInstance", "DeletedLeavesTheList",
 				"DyingIsNotAdopted", "HalfMadeIsTakenUp", "CreateAndDeleteMayOverlap",
 			},
-			opts:  []fake.Option{fake.WithSlowDelete(), fake.WithPace(pace)},
-			twist: dyingIsNotFound,
+			opts:   []fake.Option{fake.WithSlowDelete(), fake.WithPace(pollsPerStep)},
+			mutate: dyingIsNotFound,
 		},
-		"a delete takes all": {
-			row: "DeleteTouchesNoOther", says: "no such instance",
-			also: []string{
+		"Delete removes every instance": {
+			row: "DeleteTouchesNoOther", wantFailure: "no such instance",
+			alsoFails: []string{
 				"UnreachableIsNeverNotFound", "ListedIDsAreTaken", "ErrorsSayWhatFailed",
 				"CutOffPartIsNeverNotFound", "InstallationsLeaveEachOtherAlone",
 			},
-			twist: func(w *twisted) {
-				w.remove = func(ctx context.Context, id string) error {
-					runtimeYield() // calls that began together are over
-					err := w.Faults.Delete(ctx, id)
-					for _, i := range w.Instances() {
+			mutate: func(m *mutated) {
+				m.remove = func(ctx context.Context, id string) error {
+					runtimeYield() // let concurrent calls finish first
+					err := m.Faults.Delete(ctx, id)
+					for _, i := range m.Instances() {
 						if err == nil {
-							w.Lose(i.ID)
+							m.Lose(i.ID)
 						}
 					}
 					return err
@@ -102,109 +102,109 @@ func deleteMutants() map[string]mutant {
 	}
 }
 
-func pedantic(w *twisted) func(context.Context, string) error {
-	turn := make(chan struct{}, 1)
+func strictDelete(m *mutated) func(context.Context, string) error {
+	lock := make(chan struct{}, 1)
 	return func(ctx context.Context, id string) error {
 		runtimeYield()
-		turn <- struct{}{}
-		defer func() { <-turn }()
-		if _, err := w.Faults.Get(ctx, id); errors.Is(err, providers.ErrNotFound) {
+		lock <- struct{}{}
+		defer func() { <-lock }()
+		if _, err := m.Faults.Get(ctx, id); errors.Is(err, providers.ErrNotFound) {
 			return providers.Wrap(providers.ErrNotFound, providers.OpDelete, "lab", id, errors.New("no such instance"))
 		}
-		return w.Faults.Delete(ctx, id)
+		return m.Faults.Delete(ctx, id)
 	}
 }
 
 func callMutants() map[string]mutant {
 	return map[string]mutant{
-		"a delete ignores its context": {
-			row: "EndedContextReturnsAtOnce", says: "delete",
-			also: []string{"CancelledCallReturns", "SecretsSurviveAStall", "ContextReachesTheBackend"},
-			twist: func(w *twisted) {
-				w.remove = func(ctx context.Context, id string) error {
-					return w.Faults.Delete(context.WithoutCancel(ctx), id)
+		"Delete ignores its context": {
+			row: "EndedContextReturnsAtOnce", wantFailure: "delete",
+			alsoFails: []string{"CancelledCallReturns", "SecretsSurviveAStall", "ContextReachesTheBackend"},
+			mutate: func(m *mutated) {
+				m.remove = func(ctx context.Context, id string) error {
+					return m.Faults.Delete(context.WithoutCancel(ctx), id)
 				}
 			},
 		},
-		"a cancelled get is permanent": {
-			row: "EndedContextReturnsAtOnce", says: "class of",
-			also: []string{"CancelledCallReturns", "CancelledCallLeavesOthersAlone"},
-			twist: func(w *twisted) {
-				w.says(func(e *providers.Error) error {
-					if e.Op == providers.OpGet && ended(e) {
+		"cancelled Get is Permanent": {
+			row: "EndedContextReturnsAtOnce", wantFailure: "class of",
+			alsoFails: []string{"CancelledCallReturns", "CancelledCallLeavesOthersAlone"},
+			mutate: func(m *mutated) {
+				m.mapErrors(func(e *providers.Error) error {
+					if e.Op == providers.OpGet && isContextError(e) {
 						e.Class = providers.ErrPermanent
 					}
 					return e
 				})
 			},
 		},
-		"a list waits for its backend whatever happens": {
-			row: "CancelledCallReturns", says: "list does not return within",
-			also: []string{"EndedContextReturnsAtOnce", "SecretsSurviveAStall"},
-			twist: func(w *twisted) {
-				w.list = func(ctx context.Context) ([]providers.Instance, error) {
-					all, err := w.Faults.ListByTag(ctx)
+		"list outlives its context": {
+			row: "CancelledCallReturns", wantFailure: "list did not return within",
+			alsoFails: []string{"EndedContextReturnsAtOnce", "SecretsSurviveAStall"},
+			mutate: func(m *mutated) {
+				m.list = func(ctx context.Context) ([]providers.Instance, error) {
+					all, err := m.Faults.ListByTag(ctx)
 					if ctx.Err() != nil {
-						awaitLater()
+						sleepPastTimeout()
 					}
 					return all, err
 				}
 			},
 		},
-		"reads of two instances at once disturb each other": {
-			row: "EverythingAtOnce", says: "busy",
-			also: []string{"ListMayOverlapOthers"},
-			twist: func(w *twisted) {
+		"concurrent Gets interfere": {
+			row: "EverythingAtOnce", wantFailure: "busy",
+			alsoFails: []string{"ListMayOverlapOthers"},
+			mutate: func(m *mutated) {
 				var reading atomic.Value
-				w.get = func(ctx context.Context, id string) (*providers.Instance, error) {
+				m.get = func(ctx context.Context, id string) (*providers.Instance, error) {
 					reading.Store(id)
 					if runtimeYield(); reading.Load() != id {
 						return nil, providers.Wrap(providers.ErrTransient, providers.OpGet, "lab", id, errors.New("busy"))
 					}
-					return w.Faults.Get(ctx, id)
+					return m.Faults.Get(ctx, id)
 				}
 			},
 		},
-		"an error is no *Error": {
-			row: "ErrorsSayWhatFailed", says: "want *providers.Error",
-			also: []string{
+		"error has the wrong type": {
+			row: "ErrorsSayWhatFailed", wantFailure: "want *providers.Error",
+			alsoFails: []string{
 				"EndedContextReturnsAtOnce", "CancelledCallReturns", "PartIsMissedWhole",
 				"CutOffPartIsNeverNotFound", "NoCapacityHasItsClass", "CancelledCallLeavesOthersAlone",
 				"TooLargeCloudInitIsPermanent",
 			},
-			twist: func(w *twisted) { w.says(func(e *providers.Error) error { return errors.Join(e.Class, e.Err) }) },
+			mutate: func(m *mutated) { m.mapErrors(func(e *providers.Error) error { return errors.Join(e.Class, e.Err) }) },
 		},
-		"an error has no provider": {
-			row: "ErrorsSayWhatFailed", says: "provider of",
-			also: []string{
+		"error omits the provider": {
+			row: "ErrorsSayWhatFailed", wantFailure: "provider of",
+			alsoFails: []string{
 				"EndedContextReturnsAtOnce", "CancelledCallReturns", "PartIsMissedWhole",
 				"CutOffPartIsNeverNotFound", "NoCapacityHasItsClass", "CancelledCallLeavesOthersAlone",
 				"TooLargeCloudInitIsPermanent",
 			},
-			twist: func(w *twisted) { w.says(func(e *providers.Error) error { e.Provider = ""; return e }) },
+			mutate: func(m *mutated) { m.mapErrors(func(e *providers.Error) error { e.Provider = ""; return e }) },
 		},
-		"an error names another operation": {
-			row: "ErrorsSayWhatFailed", says: "operation of",
-			also: []string{
+		"error names the wrong operation": {
+			row: "ErrorsSayWhatFailed", wantFailure: "operation of",
+			alsoFails: []string{
 				"EndedContextReturnsAtOnce", "CancelledCallReturns", "CutOffPartIsNeverNotFound",
 				"NoCapacityHasItsClass", "CancelledCallLeavesOthersAlone", "TooLargeCloudInitIsPermanent",
 			},
-			twist: func(w *twisted) {
-				w.says(func(e *providers.Error) error { e.Op = providers.OpList; return e })
+			mutate: func(m *mutated) {
+				m.mapErrors(func(e *providers.Error) error { e.Op = providers.OpList; return e })
 			},
 		},
-		"an axis of the profile has no answer": {
-			row: "ProfileAnswersEveryAxis", says: "axis timeouts",
-			twist: func(w *twisted) {
-				w.profile = func() providers.Profile { p := w.Faults.Profile(); p.Timeouts = ""; return p }
+		"profile omits an axis": {
+			row: "ProfileAnswersEveryAxis", wantFailure: "axis timeouts",
+			mutate: func(m *mutated) {
+				m.profile = func() providers.Profile { p := m.Faults.Profile(); p.Timeouts = ""; return p }
 			},
 		},
-		"a blocking create does not block": {
-			row: "BlockingCreateReturnsARunningOne", says: "Create blocks until it runs",
-			opts: []fake.Option{fake.WithProvisioning(), fake.WithPace(pace)},
-			twist: func(w *twisted) {
-				w.profile = func() providers.Profile {
-					p := w.Faults.Profile()
+		"blocking Create returns early": {
+			row: "BlockingCreateReturnsARunningOne", wantFailure: "Create blocks until it runs",
+			opts: []fake.Option{fake.WithProvisioning(), fake.WithPace(pollsPerStep)},
+			mutate: func(m *mutated) {
+				m.profile = func() providers.Profile {
+					p := m.Faults.Profile()
 					p.CreateReturn, p.IPSource = providers.CreateBlocking, providers.IPAssignedAtCreate
 					return p
 				}
@@ -218,47 +218,47 @@ func checkMutants() map[string]mutant {
 		return providers.TargetStatus{Target: name, Ready: true, Reason: providers.ReasonReachable}
 	}
 	return map[string]mutant{
-		"a check has no order": {
-			row: "CheckHasOneEntryPerTarget", says: "the order is always the same",
-			also: []string{"CheckReturnsWithItsContext", "CheckTellsAnOutage"},
-			twist: func(w *twisted) {
-				var turn atomic.Int32
-				w.check = func(context.Context) []providers.TargetStatus {
-					if turn.Add(1)%2 == 0 {
+		"Check order is unstable": {
+			row: "CheckHasOneEntryPerTarget", wantFailure: "the order must be stable",
+			alsoFails: []string{"CheckReturnsWithItsContext", "CheckTellsAnOutage"},
+			mutate: func(m *mutated) {
+				var calls atomic.Int32
+				m.check = func(context.Context) []providers.TargetStatus {
+					if calls.Add(1)%2 == 0 {
 						return []providers.TargetStatus{target("a"), target("b")}
 					}
 					return []providers.TargetStatus{target("b"), target("a")}
 				}
 			},
 		},
-		"a target has two entries": {
-			row: "CheckHasOneEntryPerTarget", says: "a target has one entry",
-			also: []string{"CheckReturnsWithItsContext", "CheckTellsAnOutage"},
-			twist: func(w *twisted) {
-				w.check = func(context.Context) []providers.TargetStatus {
+		"Check duplicates a target": {
+			row: "CheckHasOneEntryPerTarget", wantFailure: "duplicate target",
+			alsoFails: []string{"CheckReturnsWithItsContext", "CheckTellsAnOutage"},
+			mutate: func(m *mutated) {
+				m.check = func(context.Context) []providers.TargetStatus {
 					return []providers.TargetStatus{target("a"), target("a")}
 				}
 			},
 		},
-		"a check fails as a whole": {
-			row: "CheckReturnsWithItsContext", says: "it never fails as a whole",
-			twist: func(w *twisted) {
-				w.check = func(ctx context.Context) []providers.TargetStatus {
+		"cancelled Check returns no targets": {
+			row: "CheckReturnsWithItsContext", wantFailure: "Check must return every target",
+			mutate: func(m *mutated) {
+				m.check = func(ctx context.Context) []providers.TargetStatus {
 					if ctx.Err() != nil {
 						return nil
 					}
-					return w.Faults.Check(ctx)
+					return m.Faults.Check(ctx)
 				}
 			},
 		},
-		"a check outlives its context": {
-			row: "CheckReturnsWithItsContext", says: "check does not return within",
-			twist: func(w *twisted) {
-				w.check = func(ctx context.Context) []providers.TargetStatus {
+		"Check outlives its context": {
+			row: "CheckReturnsWithItsContext", wantFailure: "check did not return within",
+			mutate: func(m *mutated) {
+				m.check = func(ctx context.Context) []providers.TargetStatus {
 					if ctx.Err() != nil {
-						awaitLater()
+						sleepPastTimeout()
 					}
-					return w.Faults.Check(ctx)
+					return m.Faults.Check(ctx)
 				}
 			},
 		},
@@ -267,24 +267,24 @@ func checkMutants() map[string]mutant {
 
 func outageMutants() map[string]mutant {
 	return map[string]mutant{
-		"a check during an outage has no targets": {
-			row: "CheckTellsAnOutage", says: "it never fails as a whole",
-			twist: func(w *twisted) {
-				w.check = func(ctx context.Context) (left []providers.TargetStatus) {
-					for _, status := range w.Faults.Check(ctx) {
+		"Check drops unreachable targets": {
+			row: "CheckTellsAnOutage", wantFailure: "Check must return every target",
+			mutate: func(m *mutated) {
+				m.check = func(ctx context.Context) (reachable []providers.TargetStatus) {
+					for _, status := range m.Faults.Check(ctx) {
 						if status.Reason != providers.ReasonUnreachable {
-							left = append(left, status)
+							reachable = append(reachable, status)
 						}
 					}
-					return left
+					return reachable
 				}
 			},
 		},
-		"a check tells what was last known": {
-			row: "CheckTellsAnOutage", says: "is ready during an outage",
-			twist: func(w *twisted) {
-				w.check = func(ctx context.Context) []providers.TargetStatus {
-					all := w.Faults.Check(ctx)
+		"Check returns a stale status": {
+			row: "CheckTellsAnOutage", wantFailure: "is ready during an outage",
+			mutate: func(m *mutated) {
+				m.check = func(ctx context.Context) []providers.TargetStatus {
+					all := m.Faults.Check(ctx)
 					for i := range all {
 						if all[i].Reason == providers.ReasonUnreachable {
 							all[i].Ready, all[i].Reason = true, providers.ReasonReachable
@@ -297,4 +297,4 @@ func outageMutants() map[string]mutant {
 	}
 }
 
-func awaitLater() { <-time.After(3 * mutantBounds) }
+func sleepPastTimeout() { <-time.After(3 * mutantTimeout) }

@@ -11,59 +11,59 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
-// meeting holds callers until n of them are there, or gives up soon; it reports
-// whether they met. Once they have, it holds nobody any more.
-func meeting(n int32) func() bool {
-	var here atomic.Int32
+// newBarrier returns a function that blocks until it has been called n times and then stays
+// open. The function returns false if it times out first.
+func newBarrier(n int32) func() bool {
+	var arrived atomic.Int32
 	var once sync.Once
 	met := make(chan struct{})
 	return func() bool {
-		if here.Add(1) >= n {
+		if arrived.Add(1) >= n {
 			once.Do(func() { close(met) })
 		}
 		select {
 		case <-met:
 			return true
-		case <-time.After(mutantBounds / 3):
+		case <-time.After(mutantTimeout / 3):
 			return false
 		}
 	}
 }
 
-// repeated are the creates of one name.
-type repeated struct {
+// createCounter tracks the creates of one name.
+type createCounter struct {
 	creates atomic.Int32
 	overlap func() bool
 }
 
 func concurrencyMutants() map[string]mutant {
 	return map[string]mutant{
-		"creates that overlap once the instance is there make another": {
-			row: "ThreeCreatesMakeOne", says: "one name has one ID",
-			also: []string{"ConcurrentCreatesOfOneNameMakeOne", "OneUIDWinsAName"},
-			twist: func(w *twisted) {
+		"concurrent Creates duplicate an existing instance": {
+			row: "ThreeCreatesMakeOne", wantFailure: "one name must have one ID",
+			alsoFails: []string{"ConcurrentCreatesOfOneNameMakeOne", "OneUIDWinsAName"},
+			mutate: func(m *mutated) {
 				var names sync.Map
-				w.asks(func(req *providers.CreateRequest) {
-					made, _ := names.LoadOrStore(req.Name, &repeated{overlap: meeting(2)})
-					if again := made.(*repeated); again.creates.Add(1) > 3 && again.overlap() {
+				m.mapRequests(func(req *providers.CreateRequest) {
+					entry, _ := names.LoadOrStore(req.Name, &createCounter{overlap: newBarrier(2)})
+					if c := entry.(*createCounter); c.creates.Add(1) > 3 && c.overlap() {
 						req.Name += "-again"
 					}
 				})
 			},
 		},
-		"everybody wins a name": {
-			row: "OneUIDWinsAName", says: "and not a second one",
-			also: []string{
+		"every UID gets the name": {
+			row: "OneUIDWinsAName", wantFailure: "more than one UID",
+			alsoFails: []string{
 				"CreateNeverSaysNotFound", "ForeignUIDIsPermanent", "ForeignInstallationIsPermanent",
 				"ErrorsSayWhatFailed", "HalfMarkedIsNeverAdopted",
 			},
-			twist: func(w *twisted) { w.says(adopting()) },
+			mutate: func(m *mutated) { m.mapErrors(ignoreForeign()) },
 		},
-		"who lost a name is told another holder": {
-			row: "OneUIDWinsAName", says: "the error names both",
-			also: []string{"ForeignUIDIsPermanent", "HalfMarkedIsNeverAdopted"},
-			twist: func(w *twisted) {
-				w.says(func(e *providers.Error) error {
+		"conflict names the wrong owner": {
+			row: "OneUIDWinsAName", wantFailure: "the error must name both owners",
+			alsoFails: []string{"ForeignUIDIsPermanent", "HalfMarkedIsNeverAdopted"},
+			mutate: func(m *mutated) {
+				m.mapErrors(func(e *providers.Error) error {
 					if foreign, ok := errors.AsType[*providers.ForeignError](e); ok {
 						foreign.Found.UID = foreign.Wanted.UID
 					}
@@ -71,44 +71,44 @@ func concurrencyMutants() map[string]mutant {
 				})
 			},
 		},
-		"a create that meets a delete is permanent": {
-			row: "CreateAndDeleteMayOverlap", says: "may be tried again",
-			twist: func(w *twisted) {
+		"Create racing Delete is Permanent": {
+			row: "CreateAndDeleteMayOverlap", wantFailure: "must be retryable",
+			mutate: func(m *mutated) {
 				var deleting sync.Map
-				w.remove = func(ctx context.Context, id string) error {
+				m.remove = func(ctx context.Context, id string) error {
 					defer deleting.Delete(id)
 					deleting.Store(id, true)
 					runtimeYield()
-					runtimeYield() // a create that yields once meets it
-					return w.Faults.Delete(ctx, id)
+					runtimeYield() // outlast a Create, which yields once
+					return m.Faults.Delete(ctx, id)
 				}
-				w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+				m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
 					runtimeYield()
 					if _, met := deleting.Load(fake.ID(req.Name)); met {
 						return "", providers.Wrap(providers.ErrPermanent, providers.OpCreate, "lab", "", errors.New("busy"))
 					}
-					return w.Faults.Create(ctx, req)
+					return m.Faults.Create(ctx, req)
 				}
 			},
 		},
-		"a create that meets a delete wedges the name": {
-			row: "CreateAndDeleteMayOverlap", says: "the instance runs",
-			twist: func(w *twisted) {
-				meet := meeting(2) // the first create comes before there are two
+		"Create racing Delete leaves the name stuck": {
+			row: "CreateAndDeleteMayOverlap", wantFailure: "the instance runs",
+			mutate: func(m *mutated) {
+				barrier := newBarrier(2) // the first Create does not take part
 				var creates, wedged atomic.Int32
-				w.remove = func(ctx context.Context, id string) error {
-					if wedged.Load() == 0 && meet() {
+				m.remove = func(ctx context.Context, id string) error {
+					if wedged.Load() == 0 && barrier() {
 						wedged.Store(1)
 					}
-					return w.Faults.Delete(ctx, id)
+					return m.Faults.Delete(ctx, id)
 				}
-				w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+				m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
 					if creates.Add(1) > 1 && wedged.Load() == 0 {
-						meet()
+						barrier()
 					}
-					id, err := w.Faults.Create(ctx, req)
+					id, err := m.Faults.Create(ctx, req)
 					if wedged.Load() > 0 {
-						w.SetState(id, providers.StateProvisioning)
+						m.SetState(id, providers.StateProvisioning)
 					}
 					return id, err
 				}
@@ -119,33 +119,33 @@ func concurrencyMutants() map[string]mutant {
 
 func overlapMutants() map[string]mutant {
 	return map[string]mutant{
-		"a list shows what has no marks yet": {
-			row: "ListMayOverlapOthers", says: "before its marks are there",
-			twist: listsWhileCreating(func(all []providers.Instance) ([]providers.Instance, error) {
+		"list includes an instance before it is marked": {
+			row: "ListMayOverlapOthers", wantFailure: "before it is marked",
+			mutate: mutateListDuringCreate(func(all []providers.Instance) ([]providers.Instance, error) {
 				return append(all, providers.Instance{ID: fake.ID("half"), Installation: fake.DefaultInstallation}), nil
 			}),
 		},
-		"a list has an instance twice": {
-			row: "ListMayOverlapOthers", says: "is listed twice",
-			twist: listsWhileCreating(func(all []providers.Instance) ([]providers.Instance, error) {
+		"list has duplicates": {
+			row: "ListMayOverlapOthers", wantFailure: "is listed twice",
+			mutate: mutateListDuringCreate(func(all []providers.Instance) ([]providers.Instance, error) {
 				return append(all, all...), nil
 			}),
 		},
-		"a list fails while others create": {
-			row: "ListMayOverlapOthers", says: "busy",
-			also: []string{"EverythingAtOnce"},
-			twist: listsWhileCreating(func([]providers.Instance) ([]providers.Instance, error) {
+		"list fails during Create": {
+			row: "ListMayOverlapOthers", wantFailure: "busy",
+			alsoFails: []string{"EverythingAtOnce"},
+			mutate: mutateListDuringCreate(func([]providers.Instance) ([]providers.Instance, error) {
 				return nil, providers.Wrap(providers.ErrTransient, providers.OpList, "lab", "", errors.New("busy"))
 			}),
 		},
-		"an instance comes back after NotFound": {
-			row: "GetMayOverlapDeletes", says: "comes back after NotFound",
-			also: []string{"GetShowsADyingInstance"},
-			twist: func(w *twisted) {
+		"instance reappears after NotFound": {
+			row: "GetMayOverlapDeletes", wantFailure: "reappeared after NotFound",
+			alsoFails: []string{"GetShowsADyingInstance"},
+			mutate: func(m *mutated) {
 				var last atomic.Pointer[providers.Instance]
 				var misses atomic.Int32
-				w.get = func(ctx context.Context, id string) (*providers.Instance, error) {
-					found, err := w.Faults.Get(ctx, id)
+				m.get = func(ctx context.Context, id string) (*providers.Instance, error) {
+					found, err := m.Faults.Get(ctx, id)
 					if err == nil {
 						last.Store(found)
 					} else if old := last.Load(); old != nil && misses.Add(1)%2 == 0 {
@@ -155,16 +155,16 @@ func overlapMutants() map[string]mutant {
 				}
 			},
 		},
-		"one of several reads during a delete is permanent": {
-			row: "GetMayOverlapDeletes", says: "while a delete is under way",
-			opts: []fake.Option{fake.WithSlowDelete(), fake.WithPace(pace)},
-			twist: func(w *twisted) {
+		"concurrent Get during deletion is Permanent": {
+			row: "GetMayOverlapDeletes", wantFailure: "Get during deletion",
+			opts: []fake.Option{fake.WithSlowDelete(), fake.WithPace(pollsPerStep)},
+			mutate: func(m *mutated) {
 				var reading atomic.Int32
-				w.get = func(ctx context.Context, id string) (*providers.Instance, error) {
+				m.get = func(ctx context.Context, id string) (*providers.Instance, error) {
 					defer reading.Add(-1)
 					reading.Add(1)
 					runtimeYield()
-					found, err := w.Faults.Get(ctx, id)
+					found, err := m.Faults.Get(ctx, id)
 					if err == nil && found.Deleting && reading.Load() > 1 {
 						return nil, providers.Wrap(providers.ErrPermanent, providers.OpGet, "lab", id, errors.New("locked"))
 					}
@@ -175,28 +175,28 @@ func overlapMutants() map[string]mutant {
 	}
 }
 
-// listsWhileCreating twists a list that runs while a create does. The first creates
-// wait for one, so that there is.
-func listsWhileCreating(twist func([]providers.Instance) ([]providers.Instance, error)) func(*twisted) {
-	return func(w *twisted) {
+// mutateListDuringCreate mutates lists that overlap a Create. The first creates wait for a list
+// to force the overlap.
+func mutateListDuringCreate(mutate func([]providers.Instance) ([]providers.Instance, error)) func(*mutated) {
+	return func(m *mutated) {
 		var creating atomic.Int32
 		var once sync.Once
-		twisted := make(chan struct{})
-		w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
-			id, err := w.Faults.Create(ctx, req)
+		listed := make(chan struct{})
+		m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+			id, err := m.Faults.Create(ctx, req)
 			defer creating.Add(-1)
 			creating.Add(1)
 			select {
-			case <-twisted:
-			case <-time.After(mutantBounds / 3):
+			case <-listed:
+			case <-time.After(mutantTimeout / 3):
 			}
 			return id, err
 		}
-		w.list = func(ctx context.Context) ([]providers.Instance, error) {
-			all, err := w.Faults.ListByTag(ctx)
+		m.list = func(ctx context.Context) ([]providers.Instance, error) {
+			all, err := m.Faults.ListByTag(ctx)
 			if err == nil && creating.Load() > 0 && len(all) > 0 {
-				defer once.Do(func() { close(twisted) })
-				return twist(all)
+				defer once.Do(func() { close(listed) })
+				return mutate(all)
 			}
 			return all, err
 		}
@@ -204,10 +204,10 @@ func listsWhileCreating(twist func([]providers.Instance) ([]providers.Instance, 
 }
 
 func adoptionMutants() map[string]mutant {
-	// adopts takes an instance over when its holder is not known in full.
-	adopts := func(missing func(providers.Holder) bool) func(*twisted) {
-		return func(w *twisted) {
-			w.says(func(e *providers.Error) error {
+	// adopts suppresses the name conflict if missing matches the current owner.
+	adopts := func(missing func(providers.Holder) bool) func(*mutated) {
+		return func(m *mutated) {
+			m.mapErrors(func(e *providers.Error) error {
 				if foreign, ok := errors.AsType[*providers.ForeignError](e); ok && missing(foreign.Found) {
 					return nil
 				}
@@ -217,24 +217,24 @@ func adoptionMutants() map[string]mutant {
 	}
 	return map[string]mutant{
 		"an instance without UID is adopted": {
-			row: "HalfMarkedIsNeverAdopted", says: "without " + providers.MarkUID,
-			twist: adopts(func(h providers.Holder) bool { return h.UID == "" && h.Installation != "" }),
+			row: "HalfMarkedIsNeverAdopted", wantFailure: "without " + providers.MarkUID,
+			mutate: adopts(func(h providers.Holder) bool { return h.UID == "" && h.Installation != "" }),
 		},
 		"an instance without installation is adopted": {
-			row: "HalfMarkedIsNeverAdopted", says: "without " + providers.MarkInstallation,
-			twist: adopts(func(h providers.Holder) bool { return h.Installation == "" && h.UID != "" }),
+			row: "HalfMarkedIsNeverAdopted", wantFailure: "without " + providers.MarkInstallation,
+			mutate: adopts(func(h providers.Holder) bool { return h.Installation == "" && h.UID != "" }),
 		},
 		"an instance that is not managed is adopted": {
-			row: "HalfMarkedIsNeverAdopted", says: "without " + providers.MarkManaged,
-			twist: adopts(func(h providers.Holder) bool { return h == providers.Holder{} }),
+			row: "HalfMarkedIsNeverAdopted", wantFailure: "without " + providers.MarkManaged,
+			mutate: adopts(func(h providers.Holder) bool { return h == providers.Holder{} }),
 		},
 		"every marked instance is listed": {
-			row: "InstallationsLeaveEachOtherAlone", says: "another installation is listed",
-			also: []string{"ListHoldsOnlyItsInstallation", "ListLeavesOutWhatIsNotMarked"},
-			twist: func(w *twisted) {
-				w.list = func(ctx context.Context) ([]providers.Instance, error) {
-					all, err := w.Faults.ListByTag(ctx)
-					for _, i := range w.Instances() {
+			row: "InstallationsLeaveEachOtherAlone", wantFailure: "another installation is listed",
+			alsoFails: []string{"ListHoldsOnlyItsInstallation", "ListLeavesOutWhatIsNotMarked"},
+			mutate: func(m *mutated) {
+				m.list = func(ctx context.Context) ([]providers.Instance, error) {
+					all, err := m.Faults.ListByTag(ctx)
+					for _, i := range m.Instances() {
 						if err == nil && i.Installation != "" && i.Installation != fake.DefaultInstallation {
 							all = append(all, i)
 						}

@@ -14,134 +14,134 @@ import (
 
 func createMutants() map[string]mutant {
 	return map[string]mutant{
-		"every create makes another instance": {
-			row: "CreateIsIdempotent", says: "a repeated Create returns the same ID",
-			also: []string{
+		"every Create adds an instance": {
+			row: "CreateIsIdempotent", wantFailure: "a repeated Create must return the same ID",
+			alsoFails: []string{
 				"ConcurrentCreatesOfOneNameMakeOne", "CutOffCreateResumes", "CreateNeverSaysNotFound",
 				"ForeignUIDIsPermanent", "ForeignInstallationIsPermanent", "IDIsLocationAndName",
 				"ErrorsSayWhatFailed", "LaggingReadIsWaitedFor", "HalfMadeIsTakenUp", "ThreeCreatesMakeOne",
 				"OneUIDWinsAName", "CreateAndDeleteMayOverlap", "ListMayOverlapOthers",
 				"HalfMarkedIsNeverAdopted", "NameIsALabel",
 			},
-			twist: func(w *twisted) {
+			mutate: func(m *mutated) {
 				var n atomic.Int32
-				w.asks(func(req *providers.CreateRequest) { req.Name += "-" + string('a'+rune(n.Add(1)%26)) })
+				m.mapRequests(func(req *providers.CreateRequest) { req.Name += "-" + string('a'+rune(n.Add(1)%26)) })
 			},
 		},
-		"a repeated create makes the instance anew": {
-			row: "CreateIsIdempotent", says: "the instance is the same one",
-			also: []string{
+		"repeated Create recreates the instance": {
+			row: "CreateIsIdempotent", wantFailure: "the instance must not be recreated",
+			alsoFails: []string{
 				"CreateNeverSaysNotFound", "ForeignUIDIsPermanent", "ForeignInstallationIsPermanent",
 				"UnreachableIsNeverNotFound", "ErrorsSayWhatFailed", "OnlyTheInstanceCountsAsMissing",
 				"OneUIDWinsAName", "HalfMarkedIsNeverAdopted",
 			},
-			twist: func(w *twisted) {
-				turn := make(chan struct{}, 1)
-				w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
-					turn <- struct{}{}
-					defer func() { <-turn }()
-					w.Lose(fake.ID(req.Name))
-					return w.Faults.Create(ctx, req)
+			mutate: func(m *mutated) {
+				lock := make(chan struct{}, 1)
+				m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+					lock <- struct{}{}
+					defer func() { <-lock }()
+					m.Lose(fake.ID(req.Name))
+					return m.Faults.Create(ctx, req)
 				}
 			},
 		},
-		"a create that overlaps another makes a second instance": {
-			row: "ConcurrentCreatesOfOneNameMakeOne", says: "all of them return the one instance",
-			also: []string{"ThreeCreatesMakeOne", "OneUIDWinsAName", "CreateAndDeleteMayOverlap"},
-			twist: func(w *twisted) {
+		"overlapping Create adds an instance": {
+			row: "ConcurrentCreatesOfOneNameMakeOne", wantFailure: "concurrent creates must return the same ID",
+			alsoFails: []string{"ThreeCreatesMakeOne", "OneUIDWinsAName", "CreateAndDeleteMayOverlap"},
+			mutate: func(m *mutated) {
 				var running sync.Map
-				w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
-					runtimeYield() // a delete that began with it is over
+				m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+					runtimeYield() // let a concurrent Delete finish first
 					name := req.Name
 					if _, overlaps := running.LoadOrStore(name, true); overlaps {
 						req.Name += "-again"
 					} else {
 						defer running.Delete(name)
 					}
-					return w.Faults.Create(ctx, req)
+					return m.Faults.Create(ctx, req)
 				}
-				w.After(providers.OpCreate, func(context.Context) error { runtimeYield(); return nil })
+				m.After(providers.OpCreate, func(context.Context) error { runtimeYield(); return nil })
 			},
 		},
-		"creates at the same time get one ID": {
-			row: "ConcurrentCreatesAreApart", says: "the ID leads to the instance that was asked for",
-			twist: sharesIDs,
+		"concurrent Creates share an ID": {
+			row: "ConcurrentCreatesAreApart", wantFailure: "the ID must resolve to the requested instance",
+			mutate: sharesIDs,
 		},
-		"a create that was cut off stays half made": {
-			row: "CutOffCreateResumes", says: "the instance runs",
-			also: []string{"CancelledCallReturns", "SecretsSurviveAStall", "ContextReachesTheBackend"},
-			twist: func(w *twisted) {
-				w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
-					cut := ctx.Err()
-					id, err := w.Faults.Create(context.WithoutCancel(ctx), req)
-					if cut != nil {
-						w.SetState(id, providers.StateProvisioning)
-						return "", providers.Wrap(providers.ErrTransient, providers.OpCreate, "lab", id, cut)
+		"interrupted Create never resumes": {
+			row: "CutOffCreateResumes", wantFailure: "the instance runs",
+			alsoFails: []string{"CancelledCallReturns", "SecretsSurviveAStall", "ContextReachesTheBackend"},
+			mutate: func(m *mutated) {
+				m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+					ctxErr := ctx.Err()
+					id, err := m.Faults.Create(context.WithoutCancel(ctx), req)
+					if ctxErr != nil {
+						m.SetState(id, providers.StateProvisioning)
+						return "", providers.Wrap(providers.ErrTransient, providers.OpCreate, "lab", id, ctxErr)
 					}
 					return id, err
 				}
 			},
 		},
-		"a create that was cut off is permanent": {
-			row: "CutOffCreateResumes", says: "a create that was cut off may be tried again",
-			also: []string{"EndedContextReturnsAtOnce", "CancelledCallReturns"},
-			twist: func(w *twisted) {
-				w.says(func(e *providers.Error) error {
-					if e.Op == providers.OpCreate && ended(e) {
+		"interrupted Create is Permanent": {
+			row: "CutOffCreateResumes", wantFailure: "an interrupted create must be retryable",
+			alsoFails: []string{"EndedContextReturnsAtOnce", "CancelledCallReturns"},
+			mutate: func(m *mutated) {
+				m.mapErrors(func(e *providers.Error) error {
+					if e.Op == providers.OpCreate && isContextError(e) {
 						e.Class = providers.ErrPermanent
 					}
 					return e
 				})
 			},
 		},
-		"a read lags behind the create, once there are many": {
-			row: "GetSeesWhatCreateReturned", says: "no such instance",
-			also: []string{
+		"Get lags behind Create under load": {
+			row: "GetSeesWhatCreateReturned", wantFailure: "no such instance",
+			alsoFails: []string{
 				"ConcurrentCreatesAreApart", "CutOffCreateResumes", "EverythingAtOnce", "OneUIDWinsAName",
 				"ListMayOverlapOthers",
 			},
-			twist: func(w *twisted) {
+			mutate: func(m *mutated) {
 				var seen sync.Map
-				w.get = func(ctx context.Context, id string) (*providers.Instance, error) {
-					if _, again := seen.LoadOrStore(id, true); !again && len(w.Requests()) > 5 {
+				m.get = func(ctx context.Context, id string) (*providers.Instance, error) {
+					if _, again := seen.LoadOrStore(id, true); !again && len(m.Requests()) > 5 {
 						return nil, notFound(id)
 					}
-					return w.Faults.Get(ctx, id)
+					return m.Faults.Get(ctx, id)
 				}
 			},
 		},
-		"a dying instance is believed to be gone": {
-			row: "RecreateMakesAFreshOne", says: "still being deleted",
-			also: []string{
+		"NotFound is returned before the name is free": {
+			row: "RecreateMakesAFreshOne", wantFailure: "still being deleted",
+			alsoFails: []string{
 				"GetShowsADyingInstance", "DeleteLeavesNothing", "DeletedLeavesTheList", "DyingIsNotAdopted",
 				"HalfMadeIsTakenUp", "CreateAndDeleteMayOverlap",
 			},
-			opts:  []fake.Option{fake.WithSlowDelete(), fake.WithPace(pace)},
-			twist: dyingIsNotFound,
+			opts:   []fake.Option{fake.WithSlowDelete(), fake.WithPace(pollsPerStep)},
+			mutate: dyingIsNotFound,
 		},
 		"a replacement keeps the old creation time": {
-			row: "RecreateMakesAFreshOne", says: "the one before",
-			twist: func(w *twisted) {
+			row: "RecreateMakesAFreshOne", wantFailure: ", predecessor",
+			mutate: func(m *mutated) {
 				var times sync.Map
-				w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
-					id, err := w.Faults.Create(ctx, req)
+				m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+					id, err := m.Faults.Create(ctx, req)
 					first, _ := times.LoadOrStore(id, time.Now())
-					w.SetCreatedAt(id, first.(time.Time))
+					m.SetCreatedAt(id, first.(time.Time))
 					return id, err
 				}
 			},
 		},
-		"a failed create says NotFound": {
-			row: "CreateNeverSaysNotFound", says: "NotFound",
-			also: []string{
+		"failed Create returns NotFound": {
+			row: "CreateNeverSaysNotFound", wantFailure: "NotFound",
+			alsoFails: []string{
 				"CutOffCreateResumes", "ForeignUIDIsPermanent", "ForeignInstallationIsPermanent",
 				"UnreachableIsNeverNotFound", "EndedContextReturnsAtOnce", "CancelledCallReturns",
 				"ErrorsSayWhatFailed", "OnlyTheInstanceCountsAsMissing", "NoCapacityHasItsClass",
 				"OneUIDWinsAName", "HalfMarkedIsNeverAdopted", "TooLargeCloudInitIsPermanent", "NameIsALabel",
 				"UnpreparedCreateMakesNothing",
 			},
-			twist: func(w *twisted) {
-				w.says(func(e *providers.Error) error {
+			mutate: func(m *mutated) {
+				m.mapErrors(func(e *providers.Error) error {
 					if e.Op == providers.OpCreate {
 						e.Class = providers.ErrNotFound
 					}
@@ -152,9 +152,9 @@ func createMutants() map[string]mutant {
 	}
 }
 
-func dyingIsNotFound(w *twisted) {
-	w.get = func(ctx context.Context, id string) (*providers.Instance, error) {
-		found, err := w.Faults.Get(ctx, id)
+func dyingIsNotFound(m *mutated) {
+	m.get = func(ctx context.Context, id string) (*providers.Instance, error) {
+		found, err := m.Faults.Get(ctx, id)
 		if err == nil && found.Deleting {
 			return nil, notFound(id)
 		}
@@ -162,13 +162,12 @@ func dyingIsNotFound(w *twisted) {
 	}
 }
 
-// ended reports whether a call failed for the end of its context.
-func ended(err error) bool {
+func isContextError(err error) bool {
 	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// bareName shows every ID without its location, and takes it so.
-func bareName(w *twisted) {
+// bareName strips the location from returned IDs and restores it in arguments.
+func bareName(m *mutated) {
 	short := func(id string) string { return strings.TrimPrefix(id, "mem/") }
 	long := func(id string) string {
 		if strings.HasPrefix(id, "proxy-") {
@@ -176,7 +175,7 @@ func bareName(w *twisted) {
 		}
 		return "?" + id
 	}
-	w.renames(short, long)
+	m.mapIDs(short, long)
 }
 
 func notFound(id string) error {
@@ -185,21 +184,21 @@ func notFound(id string) error {
 
 func runtimeYield() { <-time.After(time.Millisecond) }
 
-// sharesIDs answers creates at the same time with one ID. Calls for one name are left
-// alone: other rows look at those.
-func sharesIDs(w *twisted) {
+// sharesIDs returns one ID for concurrent creates of different names. Other rows cover creates
+// of the same name.
+func sharesIDs(m *mutated) {
 	var running atomic.Int32
 	var first atomic.Value
-	w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+	m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
 		defer running.Add(-1)
 		alone := running.Add(1) == 1
-		id, err := w.Faults.Create(ctx, req)
+		id, err := m.Faults.Create(ctx, req)
 		if alone && err == nil {
 			first.Store([2]string{req.Name, id})
 		}
 		runtimeYield()
-		if of, ok := first.Load().([2]string); !alone && ok && of[0] != req.Name && err == nil {
-			id = of[1]
+		if shared, ok := first.Load().([2]string); !alone && ok && shared[0] != req.Name && err == nil {
+			id = shared[1]
 		}
 		return id, err
 	}

@@ -12,31 +12,31 @@ import (
 
 func identityMutants() map[string]mutant {
 	return map[string]mutant{
-		"no owner is marked": {
-			row: "CreateMarksTheInstance", says: "owner in Get",
-			also: []string{
+		"owner mark is missing": {
+			row: "CreateMarksTheInstance", wantFailure: "owner in Get",
+			alsoFails: []string{
 				"LabelsNeverReplaceMarks", "ForeignUIDIsPermanent", "ForeignInstallationIsPermanent",
 				"MarksSurviveARestart", "InventoryAgreesWithTheList", "HalfMadeIsTakenUp",
 			},
-			twist: func(w *twisted) { w.asks(func(req *providers.CreateRequest) { req.Owner = "" }) },
+			mutate: func(m *mutated) { m.mapRequests(func(req *providers.CreateRequest) { req.Owner = "" }) },
 		},
-		"no spec is marked": {
-			row: "CreateMarksTheInstance", says: "spec mark in Get",
-			also: []string{
+		"spec mark is missing": {
+			row: "CreateMarksTheInstance", wantFailure: "spec mark in Get",
+			alsoFails: []string{
 				"LabelsNeverReplaceMarks", "ForeignUIDIsPermanent", "ForeignInstallationIsPermanent",
 				"MarksSurviveARestart", "InventoryAgreesWithTheList", "HalfMadeIsTakenUp",
 			},
-			twist: func(w *twisted) { w.asks(func(req *providers.CreateRequest) { req.SpecMark = "" }) },
+			mutate: func(m *mutated) { m.mapRequests(func(req *providers.CreateRequest) { req.SpecMark = "" }) },
 		},
-		"the list does not tell the owner": {
-			row: "CreateMarksTheInstance", says: "owner in ListByTag",
-			also:  []string{"LabelsNeverReplaceMarks", "MarksSurviveARestart"},
-			twist: func(w *twisted) { w.listShows(func(i *providers.Instance) { i.Owner = "" }) },
+		"list omits the owner": {
+			row: "CreateMarksTheInstance", wantFailure: "owner in ListByTag",
+			alsoFails: []string{"LabelsNeverReplaceMarks", "MarksSurviveARestart"},
+			mutate:    func(m *mutated) { m.mapList(func(i *providers.Instance) { i.Owner = "" }) },
 		},
-		"a label replaces the mark of the UID": {
-			row: "LabelsNeverReplaceMarks", says: "UID in Get",
-			twist: func(w *twisted) {
-				w.asks(func(req *providers.CreateRequest) {
+		"label overwrites the UID mark": {
+			row: "LabelsNeverReplaceMarks", wantFailure: "UID in Get",
+			mutate: func(m *mutated) {
+				m.mapRequests(func(req *providers.CreateRequest) {
 					if uid, ok := req.Labels[providers.MarkUID]; ok {
 						req.UID = uid
 					}
@@ -44,100 +44,100 @@ func identityMutants() map[string]mutant {
 			},
 		},
 		"an instance of another UID is adopted": {
-			row: "ForeignUIDIsPermanent", says: `Expected error with "Permanent"`,
-			also: []string{
+			row: "ForeignUIDIsPermanent", wantFailure: `Expected error with "Permanent"`,
+			alsoFails: []string{
 				"CreateNeverSaysNotFound", "ForeignInstallationIsPermanent", "ErrorsSayWhatFailed",
 				"OneUIDWinsAName", "HalfMarkedIsNeverAdopted",
 			},
-			twist: func(w *twisted) { w.says(adopting()) },
+			mutate: func(m *mutated) { m.mapErrors(ignoreForeign()) },
 		},
-		"a foreign UID is named only in part": {
-			row: "ForeignUIDIsPermanent", says: "the error names",
-			also: []string{"ForeignInstallationIsPermanent", "OneUIDWinsAName", "HalfMarkedIsNeverAdopted"},
-			twist: func(w *twisted) {
-				w.says(func(e *providers.Error) error {
-					if foreign(e) {
+		"conflict omits the owners": {
+			row: "ForeignUIDIsPermanent", wantFailure: "the error must name",
+			alsoFails: []string{"ForeignInstallationIsPermanent", "OneUIDWinsAName", "HalfMarkedIsNeverAdopted"},
+			mutate: func(m *mutated) {
+				m.mapErrors(func(e *providers.Error) error {
+					if isForeign(e) {
 						e.Err = errors.New("the name is taken")
 					}
 					return e
 				})
 			},
 		},
-		"a foreign UID is named to people only": {
-			row: "ForeignUIDIsPermanent", says: "by this type",
-			also: []string{
+		"conflict has the wrong error type": {
+			row: "ForeignUIDIsPermanent", wantFailure: "needs a *ForeignError",
+			alsoFails: []string{
 				"ForeignInstallationIsPermanent", "OneUIDWinsAName", "HalfMarkedIsNeverAdopted",
 				"UnpreparedCreateMakesNothing", "PrepareReturnsWithItsContext",
 			},
-			twist: func(w *twisted) {
-				w.says(func(e *providers.Error) error { e.Err = errors.New(e.Err.Error()); return e })
+			mutate: func(m *mutated) {
+				m.mapErrors(func(e *providers.Error) error { e.Err = errors.New(e.Err.Error()); return e })
 			},
 		},
 		"an instance of another installation is adopted": {
-			row: "ForeignInstallationIsPermanent", says: `Expected error with "Permanent"`,
-			also: []string{
+			row: "ForeignInstallationIsPermanent", wantFailure: `Expected error with "Permanent"`,
+			alsoFails: []string{
 				"CreateNeverSaysNotFound", "ForeignUIDIsPermanent", "ErrorsSayWhatFailed", "OneUIDWinsAName",
 				"HalfMarkedIsNeverAdopted",
 			},
-			twist: func(w *twisted) { w.says(adopting()) },
+			mutate: func(m *mutated) { m.mapErrors(ignoreForeign()) },
 		},
-		"the ID is the bare name": {
-			row: "IDIsLocationAndName", says: "is not <location>/<name>",
-			also: []string{
+		"ID omits the location": {
+			row: "IDIsLocationAndName", wantFailure: "is not <location>/<name>",
+			alsoFails: []string{
 				"MalformedIDIsPermanent", "StoppedAfterwardsIsStopped", "UnknownStateIsStopped",
 				"CutOffPartIsNeverNotFound",
 			},
-			twist: bareName,
+			mutate: bareName,
 		},
-		"the ID is known only to the provider that made it": {
-			row: "IDIsSelfContained", says: "no such instance",
-			also: []string{
+		"ID depends on in-memory state": {
+			row: "IDIsSelfContained", wantFailure: "no such instance",
+			alsoFails: []string{
 				"MarksSurviveARestart", "UnreachableIsNeverNotFound", "MalformedIDIsPermanent",
 				"ErrorsSayWhatFailed",
 			},
-			twist: func(w *twisted) {
-				var made sync.Map
-				w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
-					id, err := w.Faults.Create(ctx, req)
-					made.Store(id, true)
+			mutate: func(m *mutated) {
+				var created sync.Map
+				m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+					id, err := m.Faults.Create(ctx, req)
+					created.Store(id, true)
 					return id, err
 				}
-				w.get = func(ctx context.Context, id string) (*providers.Instance, error) {
-					if _, ok := made.Load(id); !ok {
+				m.get = func(ctx context.Context, id string) (*providers.Instance, error) {
+					if _, ok := created.Load(id); !ok {
 						return nil, notFound(id)
 					}
-					return w.Faults.Get(ctx, id)
+					return m.Faults.Get(ctx, id)
 				}
 			},
 		},
-		"the creation time is forgotten": {
-			row: "UIDAndCreatedAtAreReadBack", says: "which is not within 1m0s of now",
-			also:  []string{"RecreateMakesAFreshOne", "ListHoldsWhatWasCreated"},
-			twist: func(w *twisted) { w.shows(func(i *providers.Instance) { i.CreatedAt = time.Time{} }) },
+		"creation time is zero": {
+			row: "UIDAndCreatedAtAreReadBack", wantFailure: "which is not within 1m0s of now",
+			alsoFails: []string{"RecreateMakesAFreshOne", "ListHoldsWhatWasCreated"},
+			mutate:    func(m *mutated) { m.mapInstances(func(i *providers.Instance) { i.CreatedAt = time.Time{} }) },
 		},
 		"the creation time is the time of the read": {
-			row: "UIDAndCreatedAtAreReadBack", says: "CreatedAt never changes",
-			also: []string{"CreateIsIdempotent"},
-			twist: func(w *twisted) {
+			row: "UIDAndCreatedAtAreReadBack", wantFailure: "CreatedAt must not change",
+			alsoFails: []string{"CreateIsIdempotent"},
+			mutate: func(m *mutated) {
 				var reads atomic.Int64
-				w.shows(func(i *providers.Instance) { i.CreatedAt = time.Now().Add(time.Duration(reads.Add(1))) })
+				m.mapInstances(func(i *providers.Instance) { i.CreatedAt = time.Now().Add(time.Duration(reads.Add(1))) })
 			},
 		},
-		"the list says another creation time": {
-			row: "UIDAndCreatedAtAreReadBack", says: "the list says the same",
-			twist: func(w *twisted) { w.listShows(func(i *providers.Instance) { i.CreatedAt = time.Unix(1, 0) }) },
+		"list has a different creation time": {
+			row: "UIDAndCreatedAtAreReadBack", wantFailure: "CreatedAt in the list",
+			mutate: func(m *mutated) { m.mapList(func(i *providers.Instance) { i.CreatedAt = time.Unix(1, 0) }) },
 		},
-		"the UID is remembered and not read": {
-			row: "MarksSurviveARestart", says: "UID in Get of another provider",
-			also: []string{"IDIsSelfContained"},
-			twist: func(w *twisted) {
+		"UID is held only in memory": {
+			row: "MarksSurviveARestart", wantFailure: "UID in Get after a restart",
+			alsoFails: []string{"IDIsSelfContained"},
+			mutate: func(m *mutated) {
 				var uids sync.Map
-				w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
-					id, err := w.Faults.Create(ctx, req)
+				m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+					id, err := m.Faults.Create(ctx, req)
 					uids.Store(id, req.UID)
 					return id, err
 				}
-				w.shows(func(i *providers.Instance) {
+				m.mapInstances(func(i *providers.Instance) {
 					i.UID = ""
 					if uid, ok := uids.Load(i.ID); ok {
 						i.UID = uid.(string)
@@ -148,17 +148,16 @@ func identityMutants() map[string]mutant {
 	}
 }
 
-func adopting() func(*providers.Error) error {
+func ignoreForeign() func(*providers.Error) error {
 	return func(e *providers.Error) error {
-		if foreign(e) {
+		if isForeign(e) {
 			return nil
 		}
 		return e
 	}
 }
 
-// foreign reports whether an error is about the instance of somebody else.
-func foreign(e *providers.Error) bool {
+func isForeign(e *providers.Error) bool {
 	_, ok := errors.AsType[*providers.ForeignError](e)
 	return ok
 }

@@ -8,22 +8,21 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// blindListMutants are lists that show less than they know.
-func blindListMutants() map[string]mutant {
+func incompleteListMutants() map[string]mutant {
 	return map[string]mutant{
 		"an instance without a UID is not listed": {
-			row: "WithoutUIDIsListed", says: "an instance without a UID is listed",
-			twist: func(w *twisted) {
-				w.list = func(ctx context.Context) ([]providers.Instance, error) {
-					all, err := w.Faults.ListByTag(ctx)
+			row: "WithoutUIDIsListed", wantFailure: "an instance without a UID is listed",
+			mutate: func(m *mutated) {
+				m.list = func(ctx context.Context) ([]providers.Instance, error) {
+					all, err := m.Faults.ListByTag(ctx)
 					return slices.DeleteFunc(all, func(i providers.Instance) bool { return i.UID == "" }), err
 				}
 			},
 		},
-		"a UID that is missing is made up": {
-			row: "WithoutUIDIsListed", says: "which has none",
-			twist: func(w *twisted) {
-				w.listShows(func(i *providers.Instance) {
+		"missing UID is invented": {
+			row: "WithoutUIDIsListed", wantFailure: "must have an empty UID",
+			mutate: func(m *mutated) {
+				m.mapList(func(i *providers.Instance) {
 					if i.UID == "" {
 						i.UID = i.ID
 					}
@@ -31,30 +30,30 @@ func blindListMutants() map[string]mutant {
 			},
 		},
 		"a list has no states": {
-			row: "ListShowsStateAndAddress", says: "the list shows the instance as Running",
-			also: []string{"UnknownStateIsStopped"},
-			twist: func(w *twisted) {
-				w.listShows(func(i *providers.Instance) { i.State, i.IP = "", "" })
+			row: "ListShowsStateAndAddress", wantFailure: "the list shows the instance as Running",
+			alsoFails: []string{"UnknownStateIsStopped"},
+			mutate: func(m *mutated) {
+				m.mapList(func(i *providers.Instance) { i.State, i.IP = "", "" })
 			},
 		},
 		"a list shows the address of another instance": {
-			row: "ListShowsStateAndAddress", says: "address of",
-			twist: func(w *twisted) {
-				w.listShows(func(i *providers.Instance) {
+			row: "ListShowsStateAndAddress", wantFailure: "address of",
+			mutate: func(m *mutated) {
+				m.mapList(func(i *providers.Instance) {
 					if i.IP != "" {
 						i.IP = "127.8.8.8"
 					}
 				})
 			},
 		},
-		"a list leaves a part out without a word": {
-			row: "LeftOutIsLogged", says: "the log names what the list left out",
-			opts: choosing(func(p *providers.Profile) {
+		"omitted part is not logged": {
+			row: "LeftOutIsLogged", wantFailure: "the log must name the omitted part",
+			opts: withProfile(func(p *providers.Profile) {
 				p.ListPartial, p.Logging = providers.ListOmitUnreachable, providers.LoggingOutcomeOnly
 			}),
-			twist: func(w *twisted) {
-				w.list = func(ctx context.Context) ([]providers.Instance, error) {
-					all, err := w.Faults.ListByTag(providers.WithLogger(ctx, slog.New(slog.DiscardHandler)))
+			mutate: func(m *mutated) {
+				m.list = func(ctx context.Context) ([]providers.Instance, error) {
+					all, err := m.Faults.ListByTag(providers.WithLogger(ctx, slog.New(slog.DiscardHandler)))
 					providers.Logger(ctx).Log(ctx, providers.LevelOutcome, "list")
 					return all, err
 				}

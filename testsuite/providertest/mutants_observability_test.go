@@ -15,122 +15,122 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// counter is registered where the process shows it, once a mutant counts.
+// counter lazily registers a metric with the default registry.
 var counter = sync.OnceValue(func() prometheus.Counter {
 	c := prometheus.NewCounter(prometheus.CounterOpts{Name: "lab_requests_total"})
 	prometheus.MustRegister(c)
 	return c
 })
 
-func dutyMutants() map[string]mutant {
-	// does runs something in each create.
-	does := func(do func(context.Context)) func(*twisted) {
-		return func(w *twisted) {
-			w.creates(func(ctx context.Context, _ providers.CreateRequest) { do(ctx) })
+func observabilityMutants() map[string]mutant {
+	onCreate := func(do func(context.Context)) func(*mutated) {
+		return func(m *mutated) {
+			m.beforeCreate(func(ctx context.Context, _ providers.CreateRequest) { do(ctx) })
 		}
 	}
-	opens := func(name string, opts ...trace.SpanStartOption) func(*twisted) {
-		return does(func(ctx context.Context) { childSpan(ctx, name, opts...).End() })
+	startsSpan := func(name string, opts ...trace.SpanStartOption) func(*mutated) {
+		return onCreate(func(ctx context.Context) { childSpan(ctx, name, opts...).End() })
 	}
-	outcomes := choosing(func(p *providers.Profile) { p.Logging = providers.LoggingOutcomeOnly })
+	outcomes := withProfile(func(p *providers.Profile) { p.Logging = providers.LoggingOutcomeOnly })
 	return map[string]mutant{
-		"an operation has a span of the provider": {
-			row: "OperationSpansAreTheDecorators", says: "is the decorators'", twist: opens("provider.create"),
+		"Create duplicates the operation span": {
+			row: "OperationSpansAreTheDecorators", wantFailure: "reserved for the decorators",
+			mutate: startsSpan("provider.create"),
 		},
-		"a backend call leaves the trace": {
-			row: "OperationSpansAreTheDecorators", says: "is no child of its caller's",
-			twist: opens("lab.Insert", trace.WithNewRoot()),
+		"Create starts a new trace": {
+			row: "OperationSpansAreTheDecorators", wantFailure: "must descend from the caller's span",
+			mutate: startsSpan("lab.Insert", trace.WithNewRoot()),
 		},
-		"child spans are promised and there are none": {
-			row: "OperationSpansAreTheDecorators", says: "the profile promises child spans", twist: promisesSpans,
-			also: []string{"SecretsStayOutOfSpans", "BackendCallsAreChildSpans"},
+		"promised child spans are missing": {
+			row: "OperationSpansAreTheDecorators", wantFailure: "the profile promises child spans", mutate: promisesSpans,
+			alsoFails: []string{"SecretsStayOutOfSpans", "BackendCallsAreChildSpans"},
 		},
-		"a span is opened for nobody": {
-			row: "NoSpanWithoutACaller", says: "lab.Refresh",
-			twist: does(func(ctx context.Context) {
+		"span starts without a parent": {
+			row: "NoSpanWithoutACaller", wantFailure: "lab.Refresh",
+			mutate: onCreate(func(ctx context.Context) {
 				if !trace.SpanContextFromContext(ctx).IsValid() {
 					_, span := otel.Tracer("lab").Start(ctx, "lab.Refresh")
 					span.End()
 				}
 			}),
 		},
-		"the logger is kept": {
-			row: "EachCallHasItsLogger", says: "the logger of an earlier one",
-			twist: func(w *twisted) {
-				var kept atomic.Pointer[slog.Logger]
-				w.creates(func(ctx context.Context, req providers.CreateRequest) {
-					kept.CompareAndSwap(nil, providers.Logger(ctx))
-					kept.Load().Info("create", slog.String("name", req.Name))
+		"first logger is cached": {
+			row: "EachCallHasItsLogger", wantFailure: "an earlier call's logger",
+			mutate: func(m *mutated) {
+				var cached atomic.Pointer[slog.Logger]
+				m.beforeCreate(func(ctx context.Context, req providers.CreateRequest) {
+					cached.CompareAndSwap(nil, providers.Logger(ctx))
+					cached.Load().Info("create", slog.String("name", req.Name))
 				})
 			},
 		},
-		"the logger is that of the last call": {
-			row: "EachCallHasItsLogger", says: "lines of one call at the logger of another", opts: outcomes,
-			twist: func(w *twisted) {
-				var kept atomic.Pointer[slog.Logger]
-				meet := meeting(5) // two creates come one by one, and then several
-				w.creates(func(ctx context.Context, req providers.CreateRequest) {
-					kept.Store(providers.Logger(ctx))
-					meet()
-					kept.Load().Log(ctx, providers.LevelOutcome, "create", slog.String("name", req.Name))
+		"latest logger is shared": {
+			row: "EachCallHasItsLogger", wantFailure: "a call wrote to a concurrent call's logger", opts: outcomes,
+			mutate: func(m *mutated) {
+				var cached atomic.Pointer[slog.Logger]
+				barrier := newBarrier(5) // the row's first two creates are sequential
+				m.beforeCreate(func(ctx context.Context, req providers.CreateRequest) {
+					cached.Store(providers.Logger(ctx))
+					barrier()
+					cached.Load().Log(ctx, providers.LevelOutcome, "create", slog.String("name", req.Name))
 				})
 			},
 		},
-		"lines are promised and there are none": {
-			row: "EachCallHasItsLogger", says: "the profile promises a line",
-			also: []string{"LogHasTheTiersOfTheProfile"},
-			twist: func(w *twisted) {
-				w.profile = func() providers.Profile {
-					p := w.Faults.Profile()
+		"promised log lines are missing": {
+			row: "EachCallHasItsLogger", wantFailure: "the profile promises a line",
+			alsoFails: []string{"LogHasTheTiersOfTheProfile"},
+			mutate: func(m *mutated) {
+				m.profile = func() providers.Profile {
+					p := m.Faults.Profile()
 					p.Logging = providers.LoggingOutcomeOnly
 					return p
 				}
 			},
 		},
-		"the backend gets no context": {
-			row: "ContextReachesTheBackend", says: "has not the context of its caller",
-			also: []string{
+		"context is not propagated": {
+			row: "ContextReachesTheBackend", wantFailure: "did not inherit the caller's context",
+			alsoFails: []string{
 				"CreateNeverSaysNotFound", "EndedContextReturnsAtOnce", "CancelledCallReturns",
 				"SecretsSurviveAStall",
 			},
-			twist: func(w *twisted) {
-				w.create = func(_ context.Context, req providers.CreateRequest) (string, error) {
-					return w.Faults.Create(context.Background(), req)
+			mutate: func(m *mutated) {
+				m.create = func(_ context.Context, req providers.CreateRequest) (string, error) {
+					return m.Faults.Create(context.Background(), req)
 				}
 			},
 		},
-		"the backend is not told that the caller has gone": {
-			row: "ContextReachesTheBackend", says: "goes on after its caller has gone",
-			also: []string{"EndedContextReturnsAtOnce", "CancelledCallReturns", "SecretsSurviveAStall"},
-			twist: func(w *twisted) {
-				w.remove = func(ctx context.Context, id string) error {
-					return w.Faults.Delete(context.WithoutCancel(ctx), id)
+		"cancellation is not propagated": {
+			row: "ContextReachesTheBackend", wantFailure: "not cancelled with its caller",
+			alsoFails: []string{"EndedContextReturnsAtOnce", "CancelledCallReturns", "SecretsSurviveAStall"},
+			mutate: func(m *mutated) {
+				m.remove = func(ctx context.Context, id string) error {
+					return m.Faults.Delete(context.WithoutCancel(ctx), id)
 				}
 			},
 		},
-		"a line goes to stdout": {
-			row: "LeavesTheProcessAlone", says: "writes to stdout",
-			twist: does(func(context.Context) { fmt.Println("creating") }),
+		"prints to stdout": {
+			row: "LeavesTheProcessAlone", wantFailure: "writes to stdout",
+			mutate: onCreate(func(context.Context) { fmt.Println("creating") }),
 		},
-		"a line goes to stderr": {
-			row: "LeavesTheProcessAlone", says: "writes to stderr",
-			twist: does(func(context.Context) { println("creating") }),
+		"prints to stderr": {
+			row: "LeavesTheProcessAlone", wantFailure: "writes to stderr",
+			mutate: onCreate(func(context.Context) { println("creating") }),
 		},
-		"a line goes to the default logger": {
-			row: "LeavesTheProcessAlone", says: "or to a default logger",
-			twist: does(func(context.Context) { slog.Default().Debug("creating") }),
+		"logs to slog.Default": {
+			row: "LeavesTheProcessAlone", wantFailure: "or to a default logger",
+			mutate: onCreate(func(context.Context) { slog.Default().Debug("creating") }),
 		},
-		"a line goes to the oldest logger": {
-			row: "LeavesTheProcessAlone", says: "or to a default logger",
-			twist: does(func(context.Context) { log.Print("creating") }),
+		"logs through package log": {
+			row: "LeavesTheProcessAlone", wantFailure: "or to a default logger",
+			mutate: onCreate(func(context.Context) { log.Print("creating") }),
 		},
 		"requests are counted twice": {
-			row: "LeavesTheProcessAlone", says: "lab_requests_total",
-			twist: does(func(context.Context) { counter().Inc() }),
+			row: "LeavesTheProcessAlone", wantFailure: "lab_requests_total",
+			mutate: onCreate(func(context.Context) { counter().Inc() }),
 		},
-		"a span has no context at all": {
-			row: "LeavesTheProcessAlone", says: "lab.Connect",
-			twist: does(func(context.Context) {
+		"span uses the background context": {
+			row: "LeavesTheProcessAlone", wantFailure: "lab.Connect",
+			mutate: onCreate(func(context.Context) {
 				_, span := otel.Tracer("lab").Start(context.Background(), "lab.Connect")
 				span.End()
 			}),

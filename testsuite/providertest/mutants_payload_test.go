@@ -13,142 +13,144 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// everybodys is the temporary folder before a row has one of its own.
-var everybodys = os.TempDir()
+// sharedTempDir is the temporary directory before a row overrides TMPDIR.
+var sharedTempDir = os.TempDir()
 
 func payloadMutants() map[string]mutant {
-	sent := func(change func([]byte) []byte) func(*twisted) {
-		return func(w *twisted) {
-			w.asks(func(req *providers.CreateRequest) { req.CloudInit = change(bytes.Clone(req.CloudInit)) })
+	mapCloudInit := func(change func([]byte) []byte) func(*mutated) {
+		return func(m *mutated) {
+			m.mapRequests(func(req *providers.CreateRequest) { req.CloudInit = change(bytes.Clone(req.CloudInit)) })
 		}
 	}
-	refuses := func(class providers.Class, err func(req providers.CreateRequest) error) func(*twisted) {
-		return func(w *twisted) {
-			w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+	rejects := func(class providers.Class, err func(req providers.CreateRequest) error) func(*mutated) {
+		return func(m *mutated) {
+			m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
 				if err := err(req); err != nil {
 					return "", providers.Wrap(class, providers.OpCreate, "lab", "", err)
 				}
-				return w.Faults.Create(ctx, req)
+				return m.Faults.Create(ctx, req)
 			}
 		}
 	}
 	return map[string]mutant{
-		"a scratch file stays": {
-			row: "ScratchGoesWithTheCall", says: "create leaves scratch files behind",
-			twist: func(w *twisted) {
-				w.creates(func(context.Context, providers.CreateRequest) {
-					if os.TempDir() == everybodys {
-						return // nobody would collect it
+		"scratch file is left behind": {
+			row: "ScratchGoesWithTheCall", wantFailure: "create leaves scratch files behind",
+			mutate: func(m *mutated) {
+				m.beforeCreate(func(context.Context, providers.CreateRequest) {
+					if os.TempDir() == sharedTempDir {
+						return // nothing would clean the file up
 					}
 					if f, err := os.CreateTemp("", "seed-*.iso"); err == nil {
 						_ = f.Close()
-						w.After(providers.OpDelete, func(context.Context) error { _ = os.Remove(f.Name()); return nil })
+						m.After(providers.OpDelete, func(context.Context) error { _ = os.Remove(f.Name()); return nil })
 					}
 				})
 			},
 		},
-		"a create writes where the worker was started": {
-			row: "ScratchGoesWithTheCall", says: "writes where the worker was started",
-			twist: func(w *twisted) {
-				const here = "seed-of-a-mutant.iso"
-				w.creates(func(context.Context, providers.CreateRequest) { _ = os.WriteFile(here, nil, 0o600) })
-				w.remove = func(ctx context.Context, id string) error {
-					_ = os.Remove(here)
-					return w.Faults.Delete(ctx, id)
+		"Create writes to the working directory": {
+			row: "ScratchGoesWithTheCall", wantFailure: "writes to the working directory",
+			mutate: func(m *mutated) {
+				const file = "seed-of-a-mutant.iso"
+				m.beforeCreate(func(context.Context, providers.CreateRequest) { _ = os.WriteFile(file, nil, 0o600) })
+				m.remove = func(ctx context.Context, id string) error {
+					_ = os.Remove(file)
+					return m.Faults.Delete(ctx, id)
 				}
 			},
 		},
-		"cloud-init loses its edges": {
-			row: "CloudInitArrivesWhole", says: "the guest gets", twist: sent(bytes.TrimSpace),
+		"cloud-init is trimmed": {
+			row: "CloudInitArrivesWhole", wantFailure: "the guest received", mutate: mapCloudInit(bytes.TrimSpace),
 		},
-		"cloud-init is taken for text": {
-			row: "CloudInitArrivesWhole", says: "the guest gets",
-			twist: sent(func(data []byte) []byte { return bytes.ToValidUTF8(data, []byte("?")) }),
+		"cloud-init is treated as UTF-8": {
+			row: "CloudInitArrivesWhole", wantFailure: "the guest received",
+			mutate: mapCloudInit(func(data []byte) []byte { return bytes.ToValidUTF8(data, []byte("?")) }),
 		},
-		"cloud-init is a template": {
-			row: "CloudInitArrivesWhole", says: "the guest gets",
-			twist: sent(func(data []byte) []byte { return bytes.ReplaceAll(data, []byte("{{ y }}"), nil) }),
+		"cloud-init is treated as a template": {
+			row: "CloudInitArrivesWhole", wantFailure: "the guest received",
+			mutate: mapCloudInit(func(data []byte) []byte { return bytes.ReplaceAll(data, []byte("{{ y }}"), nil) }),
 		},
-		"cloud-init is cut off": {
-			row: "CloudInitArrivesWhole", says: "the guest gets",
-			also:  []string{"TooLargeCloudInitIsPermanent"},
-			twist: sent(func(data []byte) []byte { return data[:min(len(data), maxCloudInit-1)] }),
+		"cloud-init is truncated": {
+			row: "CloudInitArrivesWhole", wantFailure: "the guest received",
+			alsoFails: []string{"TooLargeCloudInitIsPermanent"},
+			mutate:    mapCloudInit(func(data []byte) []byte { return data[:min(len(data), maxCloudInit-1)] }),
 		},
-		"too much cloud-init is tried again and again": {
-			row: "TooLargeCloudInitIsPermanent", says: "class of",
-			twist: refuses(providers.ErrTransient, func(req providers.CreateRequest) error {
+		"oversized cloud-init is Transient": {
+			row: "TooLargeCloudInitIsPermanent", wantFailure: "class of",
+			mutate: rejects(providers.ErrTransient, func(req providers.CreateRequest) error {
 				return tooLarge(req, "cloudInit: %d bytes are more than %d", len(req.CloudInit), maxCloudInit)
 			}),
 		},
-		"nobody is told the limit": {
-			row: "TooLargeCloudInitIsPermanent", says: "the error names the field, the size and the limit",
-			twist: refuses(providers.ErrPermanent, func(req providers.CreateRequest) error {
+		"size error omits the limit": {
+			row: "TooLargeCloudInitIsPermanent", wantFailure: "the error must name the field, size and limit",
+			mutate: rejects(providers.ErrPermanent, func(req providers.CreateRequest) error {
 				return tooLarge(req, "cloudInit: %d bytes are too many", len(req.CloudInit))
 			}),
 		},
-		"too much cloud-init is refused when the instance is there": {
-			row: "TooLargeCloudInitIsPermanent", says: "a refused create makes nothing",
-			twist: refusesLate(func(req providers.CreateRequest) error {
+		"oversized cloud-init is rejected after creating": {
+			row: "TooLargeCloudInitIsPermanent", wantFailure: "a rejected Create must create nothing",
+			mutate: rejectAfterCreate(func(req providers.CreateRequest) error {
 				return tooLarge(req, "cloudInit: %d bytes are more than %d", len(req.CloudInit), maxCloudInit)
 			}),
 		},
-		"an odd zone is refused when the instance is there": {
-			row: "PlacementIsNoPath", says: "a refused create makes nothing",
-			twist: refusesLate(func(req providers.CreateRequest) error {
-				return odd(req.Placement.Zone, fmt.Sprintf("placement.zone: %q", req.Placement.Zone))
+		"invalid zone is rejected after creating": {
+			row: "PlacementIsNoPath", wantFailure: "a rejected Create must create nothing",
+			mutate: rejectAfterCreate(func(req providers.CreateRequest) error {
+				return rejectNewline(req.Placement.Zone, fmt.Sprintf("placement.zone: %q", req.Placement.Zone))
 			}),
 		},
-		"a name that is no label is refused when an instance is there": {
-			row: "NameIsALabel", says: "a refused create makes nothing",
-			twist: refusesLate(func(req providers.CreateRequest) error { return odd(req.Name, "name: odd") }),
+		"invalid name is rejected after creating": {
+			row: "NameIsALabel", wantFailure: "a rejected Create must create nothing",
+			mutate: rejectAfterCreate(func(req providers.CreateRequest) error {
+				return rejectNewline(req.Name, "name: invalid")
+			}),
 		},
-		"an image is a path": {
-			row: "PlacementIsNoPath", says: "becomes a file elsewhere",
-			twist: func(w *twisted) {
-				w.creates(func(_ context.Context, req providers.CreateRequest) {
+		"image is used as a relative path": {
+			row: "PlacementIsNoPath", wantFailure: "was used as a path",
+			mutate: func(m *mutated) {
+				m.beforeCreate(func(_ context.Context, req providers.CreateRequest) {
 					if path := req.Placement.Image; strings.HasSuffix(path, "/relative") {
 						_ = os.WriteFile(filepath.Join(os.TempDir(), path), nil, 0o600)
 					}
 				})
 			},
 		},
-		"a zone is a whole path": {
-			row: "PlacementIsNoPath", says: "becomes a file elsewhere",
-			twist: func(w *twisted) {
-				w.creates(func(_ context.Context, req providers.CreateRequest) {
+		"zone is used as an absolute path": {
+			row: "PlacementIsNoPath", wantFailure: "was used as a path",
+			mutate: func(m *mutated) {
+				m.beforeCreate(func(_ context.Context, req providers.CreateRequest) {
 					if path := req.Placement.Zone; strings.HasSuffix(path, "/absolute") {
 						_ = os.WriteFile(path, nil, 0o600)
 					}
 				})
 			},
 		},
-		"an odd image tears the line of the error": {
-			row: "PlacementIsNoPath", says: "the error names the value, quoted",
-			twist: refuses(providers.ErrPermanent, func(req providers.CreateRequest) error {
-				return odd(req.Placement.Image, "placement.image: "+req.Placement.Image)
+		"error does not quote the value": {
+			row: "PlacementIsNoPath", wantFailure: "the error must quote the value",
+			mutate: rejects(providers.ErrPermanent, func(req providers.CreateRequest) error {
+				return rejectNewline(req.Placement.Image, "placement.image: "+req.Placement.Image)
 			}),
 		},
-		"an odd region is refused without its field": {
-			row: "PlacementIsNoPath", says: "the error names the field",
-			twist: refuses(providers.ErrPermanent, func(req providers.CreateRequest) error {
-				return odd(req.Placement.Region, fmt.Sprintf("bad value %q", req.Placement.Region))
+		"error omits the field": {
+			row: "PlacementIsNoPath", wantFailure: "the error must name the field",
+			mutate: rejects(providers.ErrPermanent, func(req providers.CreateRequest) error {
+				return rejectNewline(req.Placement.Region, fmt.Sprintf("bad value %q", req.Placement.Region))
 			}),
 		},
-		"a name is made to fit": {
-			row: "NameIsALabel", says: "is no DNS label",
-			also: []string{"CreateNeverSaysNotFound"},
-			twist: func(w *twisted) {
-				w.asks(func(req *providers.CreateRequest) {
+		"invalid name is replaced": {
+			row: "NameIsALabel", wantFailure: "is not a DNS label",
+			alsoFails: []string{"CreateNeverSaysNotFound"},
+			mutate: func(m *mutated) {
+				m.mapRequests(func(req *providers.CreateRequest) {
 					if !label.MatchString(req.Name) {
 						req.Name = providers.NameFromUID(req.UID)
 					}
 				})
 			},
 		},
-		"a name that is no label is tried again": {
-			row: "NameIsALabel", says: "the name",
-			twist: func(w *twisted) {
-				w.says(func(e *providers.Error) error {
+		"invalid name is Transient": {
+			row: "NameIsALabel", wantFailure: "the name",
+			mutate: func(m *mutated) {
+				m.mapErrors(func(e *providers.Error) error {
 					if e.Op == providers.OpCreate && strings.Contains(e.Err.Error(), "malformed") {
 						e.Class = providers.ErrTransient
 					}
@@ -161,17 +163,17 @@ func payloadMutants() map[string]mutant {
 
 var label = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
-// refusesLate makes the instance, under a name that fits, and then says why it must not be.
-func refusesLate(why func(providers.CreateRequest) error) func(*twisted) {
-	return func(w *twisted) {
-		w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
-			refusal := why(req)
-			if refusal == nil {
-				return w.Faults.Create(ctx, req)
+// rejectAfterCreate returns the validation error only after creating a sanitised instance.
+func rejectAfterCreate(validate func(providers.CreateRequest) error) func(*mutated) {
+	return func(m *mutated) {
+		m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+			err := validate(req)
+			if err == nil {
+				return m.Faults.Create(ctx, req)
 			}
 			req.Name, req.CloudInit = providers.NameFromUID(req.UID), nil
-			_, _ = w.Faults.Create(ctx, req)
-			return "", providers.Wrap(providers.ErrPermanent, providers.OpCreate, "lab", "", refusal)
+			_, _ = m.Faults.Create(ctx, req)
+			return "", providers.Wrap(providers.ErrPermanent, providers.OpCreate, "lab", "", err)
 		}
 	}
 }
@@ -183,8 +185,8 @@ func tooLarge(req providers.CreateRequest, format string, args ...any) error {
 	return fmt.Errorf(format, args...)
 }
 
-// odd refuses a value that has a line of its own.
-func odd(value, text string) error {
+// rejectNewline returns text as an error if value contains a newline.
+func rejectNewline(value, text string) error {
 	if !strings.Contains(value, "\n") {
 		return nil
 	}

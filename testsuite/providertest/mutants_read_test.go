@@ -15,18 +15,18 @@ import (
 func getMutants() map[string]mutant {
 	return map[string]mutant{
 		"an instance is Running before it has an address": {
-			row: "RunningHasAnAddress", says: "Running with the IP",
-			also:  []string{"ListShowsStateAndAddress"},
-			twist: func(w *twisted) { w.getShows(func(i *providers.Instance) { i.IP = "" }) },
+			row: "RunningHasAnAddress", wantFailure: "Running with the IP",
+			alsoFails: []string{"ListShowsStateAndAddress"},
+			mutate:    func(m *mutated) { m.mapGet(func(i *providers.Instance) { i.IP = "" }) },
 		},
-		"an address is none": {
-			row: "RunningHasAnAddress", says: `Running with the IP "unknown"`,
-			also:  []string{"ListShowsStateAndAddress"},
-			twist: func(w *twisted) { w.listShows(func(i *providers.Instance) { i.IP = "unknown" }) },
+		"listed address is invalid": {
+			row: "RunningHasAnAddress", wantFailure: `Running with the IP "unknown"`,
+			alsoFails: []string{"ListShowsStateAndAddress"},
+			mutate:    func(m *mutated) { m.mapList(func(i *providers.Instance) { i.IP = "unknown" }) },
 		},
-		"an instance provisions for ever": {
-			row: "BecomesRunning", says: "the instance runs",
-			also: []string{
+		"instance never leaves Provisioning": {
+			row: "BecomesRunning", wantFailure: "the instance runs",
+			alsoFails: []string{
 				"CreateIsIdempotent", "CutOffCreateResumes", "RecreateMakesAFreshOne",
 				"UIDAndCreatedAtAreReadBack", "RunningHasAnAddress", "FreshIsNeverStopped",
 				"GetShowsADyingInstance", "DeleteEndsInNotFound", "DeleteThatWaitsHasWaited",
@@ -36,58 +36,59 @@ func getMutants() map[string]mutant {
 				"BackendCallsAreChildSpans", "CreateAndDeleteMayOverlap", "GetMayOverlapDeletes",
 				"ListShowsStateAndAddress",
 			},
-			opts:  []fake.Option{fake.WithProvisioning()},
-			twist: func(*twisted) {},
+			opts:   []fake.Option{fake.WithProvisioning()},
+			mutate: func(*mutated) {},
 		},
-		"an instance that was not started yet is Stopped": {
-			row: "FreshIsNeverStopped", says: "just been created",
-			also: []string{"SubmitReturnsBeforeRunning", "NoAddressYetIsProvisioning"},
-			opts: []fake.Option{fake.WithProvisioning(), fake.WithPace(pace)},
-			twist: func(w *twisted) {
+		"unstarted instance is Stopped": {
+			row: "FreshIsNeverStopped", wantFailure: "state of a new instance",
+			alsoFails: []string{"SubmitReturnsBeforeRunning", "NoAddressYetIsProvisioning"},
+			opts:      []fake.Option{fake.WithProvisioning(), fake.WithPace(pollsPerStep)},
+			mutate: func(m *mutated) {
 				var seen sync.Map
-				w.getShows(func(i *providers.Instance) {
+				m.mapGet(func(i *providers.Instance) {
 					if _, again := seen.LoadOrStore(i.ID, true); !again {
 						i.State = providers.StateStopped
 					}
 				})
 			},
 		},
-		"a fresh instance looks deleted": {
-			row: "FreshIsNeverStopped", says: "nobody has deleted it",
-			also: []string{
+		"new instance is Deleting": {
+			row: "FreshIsNeverStopped", wantFailure: "a new instance must not be Deleting",
+			alsoFails: []string{
 				"RecreateMakesAFreshOne", "MalformedIDIsPermanent", "DeleteTouchesNoOther",
 				"EndedContextReturnsAtOnce", "OnlyTheInstanceCountsAsMissing",
 				"InstallationsLeaveEachOtherAlone",
 			},
-			twist: func(w *twisted) { w.getShows(func(i *providers.Instance) { i.Deleting = true }) },
+			mutate: func(m *mutated) { m.mapGet(func(i *providers.Instance) { i.Deleting = true }) },
 		},
-		"a dying instance is NotFound": {
-			row: "GetShowsADyingInstance", says: "still listed",
-			also: []string{
+		"deleting instance is NotFound": {
+			row: "GetShowsADyingInstance", wantFailure: "still listed",
+			alsoFails: []string{
 				"RecreateMakesAFreshOne", "DeleteLeavesNothing", "DeletedLeavesTheList", "DyingIsNotAdopted",
 				"HalfMadeIsTakenUp", "CreateAndDeleteMayOverlap",
 			},
-			opts:  []fake.Option{fake.WithSlowDelete(), fake.WithPace(pace)},
-			twist: dyingIsNotFound,
+			opts:   []fake.Option{fake.WithSlowDelete(), fake.WithPace(pollsPerStep)},
+			mutate: dyingIsNotFound,
 		},
-		"a dying instance forgets its UID": {
-			row: "GetShowsADyingInstance", says: "Not equal", opts: []fake.Option{fake.WithSlowDelete(), fake.WithPace(pace)},
-			also: []string{"GetMayOverlapDeletes"},
-			twist: func(w *twisted) {
-				w.getShows(func(i *providers.Instance) {
+		"deleting instance has no UID": {
+			row: "GetShowsADyingInstance", wantFailure: "Not equal",
+			opts:      []fake.Option{fake.WithSlowDelete(), fake.WithPace(pollsPerStep)},
+			alsoFails: []string{"GetMayOverlapDeletes"},
+			mutate: func(m *mutated) {
+				m.mapGet(func(i *providers.Instance) {
 					if i.Deleting {
 						i.UID = ""
 					}
 				})
 			},
 		},
-		"what was never there is Permanent": {
-			row: "MissingIsNotFound", says: "Target error should be in err chain",
-			also: []string{"ErrorsSayWhatFailed", "CutOffPartIsNeverNotFound"},
-			twist: func(w *twisted) {
-				w.says(func(e *providers.Error) error {
-					ever := func(req providers.CreateRequest) bool { return fake.ID(req.Name) == e.ID }
-					if e.Class == providers.ErrNotFound && !slices.ContainsFunc(w.Requests(), ever) {
+		"Get of an unknown instance is Permanent": {
+			row: "MissingIsNotFound", wantFailure: "Target error should be in err chain",
+			alsoFails: []string{"ErrorsSayWhatFailed", "CutOffPartIsNeverNotFound"},
+			mutate: func(m *mutated) {
+				m.mapErrors(func(e *providers.Error) error {
+					matchesID := func(req providers.CreateRequest) bool { return fake.ID(req.Name) == e.ID }
+					if e.Class == providers.ErrNotFound && !slices.ContainsFunc(m.Requests(), matchesID) {
 						e.Class = providers.ErrPermanent
 					}
 					return e
@@ -95,10 +96,10 @@ func getMutants() map[string]mutant {
 			},
 		},
 		"an unreachable backend is NotFound": {
-			row: "UnreachableIsNeverNotFound", says: "without a backend",
-			also: []string{"CutOffPartIsNeverNotFound"},
-			twist: func(w *twisted) {
-				w.says(func(e *providers.Error) error {
+			row: "UnreachableIsNeverNotFound", wantFailure: "during an outage",
+			alsoFails: []string{"CutOffPartIsNeverNotFound"},
+			mutate: func(m *mutated) {
+				m.mapErrors(func(e *providers.Error) error {
 					if e.Op == providers.OpGet && strings.Contains(e.Error(), "does not answer") {
 						e.Class = providers.ErrNotFound
 					}
@@ -107,11 +108,11 @@ func getMutants() map[string]mutant {
 			},
 		},
 		"an unreachable backend has an empty list": {
-			row: "UnreachableIsNeverNotFound", says: "list without a backend",
-			also: []string{"PartIsMissedWhole"},
-			twist: func(w *twisted) {
-				w.list = func(ctx context.Context) ([]providers.Instance, error) {
-					all, err := w.Faults.ListByTag(ctx)
+			row: "UnreachableIsNeverNotFound", wantFailure: "list during an outage",
+			alsoFails: []string{"PartIsMissedWhole"},
+			mutate: func(m *mutated) {
+				m.list = func(ctx context.Context) ([]providers.Instance, error) {
+					all, err := m.Faults.ListByTag(ctx)
 					if err != nil && strings.Contains(err.Error(), "does not answer") {
 						return nil, nil
 					}
@@ -120,10 +121,10 @@ func getMutants() map[string]mutant {
 			},
 		},
 		"a malformed ID is NotFound": {
-			row: "MalformedIDIsPermanent", says: "get of the malformed ID",
-			also: []string{"ErrorsSayWhatFailed"},
-			twist: func(w *twisted) {
-				w.says(func(e *providers.Error) error {
+			row: "MalformedIDIsPermanent", wantFailure: "get of the malformed ID",
+			alsoFails: []string{"ErrorsSayWhatFailed"},
+			mutate: func(m *mutated) {
+				m.mapErrors(func(e *providers.Error) error {
 					if e.Op == providers.OpGet && e.Class == providers.ErrPermanent {
 						e.Class = providers.ErrNotFound
 					}
@@ -132,22 +133,22 @@ func getMutants() map[string]mutant {
 			},
 		},
 		"deleting a malformed ID succeeds": {
-			row: "MalformedIDIsPermanent", says: "delete of the malformed ID",
-			also: []string{"ErrorsSayWhatFailed"},
-			twist: func(w *twisted) {
-				w.remove = func(ctx context.Context, id string) error {
-					if err := w.Faults.Delete(ctx, id); !errors.Is(err, providers.ErrPermanent) {
+			row: "MalformedIDIsPermanent", wantFailure: "delete of the malformed ID",
+			alsoFails: []string{"ErrorsSayWhatFailed"},
+			mutate: func(m *mutated) {
+				m.remove = func(ctx context.Context, id string) error {
+					if err := m.Faults.Delete(ctx, id); !errors.Is(err, providers.ErrPermanent) {
 						return err
 					}
 					return nil
 				}
 			},
 		},
-		"blanks around an ID are forgiven": {
-			row: "MalformedIDIsPermanent", says: `\n"`,
-			twist: func(w *twisted) {
-				w.get = func(ctx context.Context, id string) (*providers.Instance, error) {
-					return w.Faults.Get(ctx, strings.TrimSpace(id))
+		"whitespace around an ID is accepted": {
+			row: "MalformedIDIsPermanent", wantFailure: `\n"`,
+			mutate: func(m *mutated) {
+				m.get = func(ctx context.Context, id string) (*providers.Instance, error) {
+					return m.Faults.Get(ctx, strings.TrimSpace(id))
 				}
 			},
 		},
@@ -156,67 +157,67 @@ func getMutants() map[string]mutant {
 
 func listMutants() map[string]mutant {
 	return map[string]mutant{
-		"the list has one page": {
-			row: "ListHoldsWhatWasCreated", says: "the list shows the instance",
-			also: []string{"ConcurrentCreatesAreApart", "CutOffCreateResumes"},
-			twist: func(w *twisted) {
-				w.list = func(ctx context.Context) ([]providers.Instance, error) {
-					all, err := w.Faults.ListByTag(ctx)
+		"list returns only the first page": {
+			row: "ListHoldsWhatWasCreated", wantFailure: "the instance is listed",
+			alsoFails: []string{"ConcurrentCreatesAreApart", "CutOffCreateResumes"},
+			mutate: func(m *mutated) {
+				m.list = func(ctx context.Context) ([]providers.Instance, error) {
+					all, err := m.Faults.ListByTag(ctx)
 					slices.SortFunc(all, func(a, b providers.Instance) int { return a.CreatedAt.Compare(b.CreatedAt) })
 					return all[:min(2, len(all))], err
 				}
 			},
 		},
 		"the list shows every installation": {
-			row: "ListHoldsOnlyItsInstallation", says: "installation of mem/",
-			also: []string{
+			row: "ListHoldsOnlyItsInstallation", wantFailure: "installation of mem/",
+			alsoFails: []string{
 				"ListLeavesOutWhatIsNotMarked", "UnknownStateIsStopped", "InstallationsLeaveEachOtherAlone",
 			},
-			twist: func(w *twisted) {
-				w.listsOf(func(providers.Instance) bool { return true })
+			mutate: func(m *mutated) {
+				m.listMatching(func(providers.Instance) bool { return true })
 			},
 		},
-		"the list shows what is not marked": {
-			row: "ListLeavesOutWhatIsNotMarked", says: "mem/bare",
-			also: []string{
+		"list includes unmarked instances": {
+			row: "ListLeavesOutWhatIsNotMarked", wantFailure: "mem/bare",
+			alsoFails: []string{
 				"ListHoldsOnlyItsInstallation", "UnknownStateIsStopped", "InstallationsLeaveEachOtherAlone",
 			},
-			twist: func(w *twisted) {
-				w.listsOf(func(i providers.Instance) bool { return i.Installation != "prod" })
+			mutate: func(m *mutated) {
+				m.listMatching(func(i providers.Instance) bool { return i.Installation != "prod" })
 			},
 		},
-		"the list has names in the place of IDs": {
-			row: "ListedIDsAreTaken", says: "malformed id",
-			also: []string{
+		"list returns names instead of IDs": {
+			row: "ListedIDsAreTaken", wantFailure: "malformed id",
+			alsoFails: []string{
 				"CutOffCreateResumes", "MarksSurviveARestart", "ListHoldsWhatWasCreated", "HalfMadeIsTakenUp",
 				"UnknownStateIsStopped", "PartIsMissedWhole", "ThreeCreatesMakeOne",
 				"CreateAndDeleteMayOverlap", "InstallationsLeaveEachOtherAlone",
 			},
-			twist: func(w *twisted) {
-				w.listShows(func(i *providers.Instance) { i.ID = strings.TrimPrefix(i.ID, "mem/") })
+			mutate: func(m *mutated) {
+				m.mapList(func(i *providers.Instance) { i.ID = strings.TrimPrefix(i.ID, "mem/") })
 			},
 		},
-		"the list remembers what is gone": {
-			row: "DeletedLeavesTheList", says: "the list forgets the instance",
-			twist: func(w *twisted) {
+		"list includes deleted instances": {
+			row: "DeletedLeavesTheList", wantFailure: "the instance is unlisted",
+			mutate: func(m *mutated) {
 				var mu sync.Mutex
-				ever := map[string]providers.Instance{}
-				w.list = func(ctx context.Context) ([]providers.Instance, error) {
-					all, err := w.Faults.ListByTag(ctx)
+				seen := map[string]providers.Instance{}
+				m.list = func(ctx context.Context) ([]providers.Instance, error) {
+					all, err := m.Faults.ListByTag(ctx)
 					mu.Lock()
 					defer mu.Unlock()
 					for _, i := range all {
-						ever[i.ID] = i
+						seen[i.ID] = i
 					}
-					return slices.Collect(maps.Values(ever)), err
+					return slices.Collect(maps.Values(seen)), err
 				}
 			},
 		},
 		"the inventory is empty": {
-			row: "InventoryAgreesWithTheList", says: "the inventory holds the instance",
-			also: []string{"HalfMadeIsCollected"},
-			twist: func(w *twisted) {
-				w.inventory = func(context.Context) (providers.Inventory, error) { return providers.Inventory{}, nil }
+			row: "InventoryAgreesWithTheList", wantFailure: "the inventory must contain the instance",
+			alsoFails: []string{"HalfMadeIsCollected"},
+			mutate: func(m *mutated) {
+				m.inventory = func(context.Context) (providers.Inventory, error) { return providers.Inventory{}, nil }
 			},
 		},
 	}

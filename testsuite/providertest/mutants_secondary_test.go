@@ -11,15 +11,15 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
-// explicit are the options of a reference that makes a volume for each instance.
+// explicit returns the options for a fake that creates a volume for each instance.
 func explicit() []fake.Option {
-	return choosing(func(p *providers.Profile) { p.SecondaryResources = providers.SecondaryExplicit })
+	return withProfile(func(p *providers.Profile) { p.SecondaryResources = providers.SecondaryExplicit })
 }
 
-// leftovers changes what an inventory says is left.
-func (w *twisted) leftovers(change func([]providers.Leftover) []providers.Leftover) {
-	w.inventory = func(ctx context.Context) (providers.Inventory, error) {
-		all, err := w.Faults.Inventory(ctx)
+// mapLeftovers applies change to the leftovers of every inventory.
+func (m *mutated) mapLeftovers(change func([]providers.Leftover) []providers.Leftover) {
+	m.inventory = func(ctx context.Context) (providers.Inventory, error) {
+		all, err := m.Faults.Inventory(ctx)
 		all.Leftovers = change(all.Leftovers)
 		return all, err
 	}
@@ -27,54 +27,54 @@ func (w *twisted) leftovers(change func([]providers.Leftover) []providers.Leftov
 
 func secondaryMutants() map[string]mutant {
 	return map[string]mutant{
-		"nobody sees a volume without its instance": {
-			row: "HalfMadeIsCollected", says: "is listed and deleted", opts: explicit(),
-			also: []string{"OrphansAreListed", "OrphansAreTaken", "OrphansBlockNoCreate"},
-			twist: func(w *twisted) {
-				w.leftovers(func([]providers.Leftover) []providers.Leftover { return nil })
+		"inventory has no leftovers": {
+			row: "HalfMadeIsCollected", wantFailure: "are listed and deleted", opts: explicit(),
+			alsoFails: []string{"OrphansAreListed", "OrphansAreTaken", "OrphansBlockNoCreate"},
+			mutate: func(m *mutated) {
+				m.mapLeftovers(func([]providers.Leftover) []providers.Leftover { return nil })
 			},
 		},
-		"a volume that is there blocks a create": {
-			row: "OrphansBlockNoCreate", says: "volume exists", opts: explicit(),
-			also: []string{"HalfMadeIsTakenUp"},
-			twist: func(w *twisted) {
-				w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
-					if w.hasVolumeOnly(ctx, req.Name) {
+		"existing volume blocks Create": {
+			row: "OrphansBlockNoCreate", wantFailure: "volume exists", opts: explicit(),
+			alsoFails: []string{"HalfMadeIsTakenUp"},
+			mutate: func(m *mutated) {
+				m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+					if m.hasVolumeOnly(ctx, req.Name) {
 						return "", providers.Wrap(providers.ErrPermanent, providers.OpCreate, "lab", "", errors.New("volume exists"))
 					}
-					return w.Faults.Create(ctx, req)
+					return m.Faults.Create(ctx, req)
 				}
 			},
 		},
-		"a volume that was there stays when its name is deleted": {
-			row: "OrphansBlockNoCreate", says: "the volume that was there before", opts: explicit(),
-			also: []string{"HalfMadeIsTakenUp"},
-			twist: func(w *twisted) {
+		"reused volume survives Delete": {
+			row: "OrphansBlockNoCreate", wantFailure: "the earlier volume must be deleted too", opts: explicit(),
+			alsoFails: []string{"HalfMadeIsTakenUp"},
+			mutate: func(m *mutated) {
 				var old sync.Map
-				w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
-					if w.hasVolumeOnly(ctx, req.Name) {
+				m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+					if m.hasVolumeOnly(ctx, req.Name) {
 						old.Store(fake.ID(req.Name), true)
 					}
-					return w.Faults.Create(ctx, req)
+					return m.Faults.Create(ctx, req)
 				}
-				w.remove = func(ctx context.Context, id string) error {
+				m.remove = func(ctx context.Context, id string) error {
 					if _, ok := old.Load(id); ok {
-						w.Lose(id)
+						m.Lose(id)
 						return nil
 					}
-					return w.Faults.Delete(ctx, id)
+					return m.Faults.Delete(ctx, id)
 				}
 			},
 		},
-		"the instance goes and its volume stays": {
-			row: "DeleteLeavesNothing", says: "but this is left", opts: explicit(),
-			also: []string{"OrphansBlockNoCreate", "HalfMadeIsTakenUp"},
-			twist: func(w *twisted) {
-				w.remove = func(ctx context.Context, id string) error {
-					if _, err := w.Faults.Get(ctx, id); err != nil {
-						return w.Faults.Delete(ctx, id)
+		"volume survives Delete": {
+			row: "DeleteLeavesNothing", wantFailure: "resources remain after NotFound", opts: explicit(),
+			alsoFails: []string{"OrphansBlockNoCreate", "HalfMadeIsTakenUp"},
+			mutate: func(m *mutated) {
+				m.remove = func(ctx context.Context, id string) error {
+					if _, err := m.Faults.Get(ctx, id); err != nil {
+						return m.Faults.Delete(ctx, id)
 					}
-					w.Lose(id)
+					m.Lose(id)
 					return nil
 				}
 			},
@@ -82,16 +82,16 @@ func secondaryMutants() map[string]mutant {
 	}
 }
 
-// hasVolumeOnly reports whether all that has a name is a volume.
-func (w *twisted) hasVolumeOnly(ctx context.Context, name string) bool {
-	_, err := w.Faults.Get(ctx, fake.ID(name))
-	return errors.Is(err, providers.ErrNotFound) && len(w.Resources(name)) > 0
+// hasVolumeOnly reports whether name has a volume but no instance.
+func (m *mutated) hasVolumeOnly(ctx context.Context, name string) bool {
+	_, err := m.Faults.Get(ctx, fake.ID(name))
+	return errors.Is(err, providers.ErrNotFound) && len(m.Resources(name)) > 0
 }
 
 func leftoverMutants() map[string]mutant {
-	each := func(change func(*providers.Leftover)) func(*twisted) {
-		return func(w *twisted) {
-			w.leftovers(func(all []providers.Leftover) []providers.Leftover {
+	each := func(change func(*providers.Leftover)) func(*mutated) {
+		return func(m *mutated) {
+			m.mapLeftovers(func(all []providers.Leftover) []providers.Leftover {
 				for i := range all {
 					change(&all[i])
 				}
@@ -101,10 +101,10 @@ func leftoverMutants() map[string]mutant {
 	}
 	return map[string]mutant{
 		"an old volume without its instance is not listed": {
-			row: "OrphansAreListed", says: "the inventory lists the orphan", opts: explicit(),
-			also: []string{"OrphansAreTaken", "OrphansBlockNoCreate"},
-			twist: func(w *twisted) {
-				w.leftovers(func(all []providers.Leftover) []providers.Leftover {
+			row: "OrphansAreListed", wantFailure: "the inventory lists the orphan", opts: explicit(),
+			alsoFails: []string{"OrphansAreTaken", "OrphansBlockNoCreate"},
+			mutate: func(m *mutated) {
+				m.mapLeftovers(func(all []providers.Leftover) []providers.Leftover {
 					return slices.DeleteFunc(all, func(l providers.Leftover) bool {
 						return time.Since(l.CreatedAt) > time.Minute
 					})
@@ -112,25 +112,25 @@ func leftoverMutants() map[string]mutant {
 			},
 		},
 		"a leftover has no kind": {
-			row: "OrphansAreListed", says: "kind of", opts: explicit(),
-			also:  []string{"HalfMadeIsCollected"},
-			twist: each(func(l *providers.Leftover) { l.Kind = "" }),
+			row: "OrphansAreListed", wantFailure: "kind of", opts: explicit(),
+			alsoFails: []string{"HalfMadeIsCollected"},
+			mutate:    each(func(l *providers.Leftover) { l.Kind = "" }),
 		},
 		"a leftover has no installation": {
-			row: "OrphansAreListed", says: "installation of", opts: explicit(),
-			also:  []string{"HalfMadeIsCollected"},
-			twist: each(func(l *providers.Leftover) { l.Installation = "" }),
+			row: "OrphansAreListed", wantFailure: "installation of", opts: explicit(),
+			alsoFails: []string{"HalfMadeIsCollected"},
+			mutate:    each(func(l *providers.Leftover) { l.Installation = "" }),
 		},
 		"a leftover has no ID": {
-			row: "OrphansAreListed", says: "Should NOT be empty", opts: explicit(),
-			also:  []string{"HalfMadeIsCollected", "OrphansAreTaken"},
-			twist: each(func(l *providers.Leftover) { l.ID = "" }),
+			row: "OrphansAreListed", wantFailure: "Should NOT be empty", opts: explicit(),
+			alsoFails: []string{"HalfMadeIsCollected", "OrphansAreTaken"},
+			mutate:    each(func(l *providers.Leftover) { l.ID = "" }),
 		},
 		"the volume of an instance is listed as a leftover": {
-			row: "OrphansAreListed", says: "are no leftovers", opts: explicit(),
-			twist: func(w *twisted) {
-				w.inventory = func(ctx context.Context) (providers.Inventory, error) {
-					all, err := w.Faults.Inventory(ctx)
+			row: "OrphansAreListed", wantFailure: "must not be leftovers", opts: explicit(),
+			mutate: func(m *mutated) {
+				m.inventory = func(ctx context.Context) (providers.Inventory, error) {
+					all, err := m.Faults.Inventory(ctx)
 					for _, i := range all.Instances {
 						all.Leftovers = append(all.Leftovers, providers.Leftover{
 							ID: i.ID, Kind: "volume", UID: i.UID, Installation: i.Installation,
@@ -141,27 +141,27 @@ func leftoverMutants() map[string]mutant {
 			},
 		},
 		"a leftover is not deleted": {
-			row: "OrphansAreTaken", says: "a leftover that was deleted is gone", opts: explicit(),
-			also: []string{"HalfMadeIsCollected"},
-			twist: func(w *twisted) {
-				w.remove = func(ctx context.Context, id string) error {
-					if _, err := w.Faults.Get(ctx, id); errors.Is(err, providers.ErrNotFound) {
+			row: "OrphansAreTaken", wantFailure: "the deleted leftover is gone", opts: explicit(),
+			alsoFails: []string{"HalfMadeIsCollected"},
+			mutate: func(m *mutated) {
+				m.remove = func(ctx context.Context, id string) error {
+					if _, err := m.Faults.Get(ctx, id); errors.Is(err, providers.ErrNotFound) {
 						return nil
 					}
-					return w.Faults.Delete(ctx, id)
+					return m.Faults.Delete(ctx, id)
 				}
 			},
 		},
-		"a leftover is listed for ever": {
-			row: "OrphansAreTaken", says: "a leftover that is gone is listed", opts: explicit(),
-			twist: func(w *twisted) {
+		"deleted leftover stays listed": {
+			row: "OrphansAreTaken", wantFailure: "a deleted leftover is still listed", opts: explicit(),
+			mutate: func(m *mutated) {
 				var once sync.Once
-				var kept []providers.Leftover
-				w.leftovers(func(all []providers.Leftover) []providers.Leftover {
+				var cached []providers.Leftover
+				m.mapLeftovers(func(all []providers.Leftover) []providers.Leftover {
 					if len(all) > 0 {
-						once.Do(func() { kept = all })
+						once.Do(func() { cached = all })
 					}
-					return kept
+					return cached
 				})
 			},
 		},

@@ -14,32 +14,31 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/providertest"
 )
 
-// mutant is a provider with one fault, and the row that catches it.
+// mutant is a provider with one deliberate bug, and the row that must catch it.
 type mutant struct {
-	row   string
-	says  string   // in the row's failure
-	also  []string // other rows that are right to fail for it
-	opts  []fake.Option
-	twist func(*twisted)
+	row         string
+	wantFailure string   // substring of the row's failure message
+	alsoFails   []string // other rows that must fail
+	opts        []fake.Option
+	mutate      func(*mutated)
 }
 
-// mutantBounds end the rows that wait in vain. They only have to be longer than what
-// the fake needs to move on: the time is not the machine's.
-const mutantBounds = 300 * time.Millisecond
+// mutantTimeout bounds the waits of a failing row. It is virtual time, so it only has to exceed
+// the fake's own delays.
+const mutantTimeout = 300 * time.Millisecond
 
-// TestEveryMutantIsCaught proves that the suite bites: of all rows exactly the named
-// one fails, and those that are declared.
-func TestEveryMutantIsCaught(t *testing.T) {
+// Each mutant must fail exactly the rows that it declares.
+func TestSuite_CatchesEveryMutant(t *testing.T) {
 	t.Parallel()
 	for name, m := range mutants() {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := m.suite()
 			failed := []string{}
-			declared := append([]string{m.row}, m.also...)
+			declared := append([]string{m.row}, m.alsoFails...)
 			for _, row := range providertest.Rows() {
-				left := s.LeftOut(row, m.profile(t, s)) != ""
-				if left || row.Apart && !slices.Contains(declared, row.Name) { // a process each takes too long
+				skipped := s.LeftOut(row, m.profile(t, s)) != ""
+				if skipped || row.Apart && !slices.Contains(declared, row.Name) { // a subprocess per mutant is too slow
 					continue
 				}
 				found := failures(t, s, row.Name)
@@ -47,25 +46,24 @@ func TestEveryMutantIsCaught(t *testing.T) {
 					failed = append(failed, row.Name)
 				}
 				if row.Name == m.row {
-					require.NotEmpty(t, found, "row %s does not catch it", m.row)
-					require.Contains(t, strings.Join(found, "\n"), m.says)
+					require.NotEmpty(t, found, "row %s missed the mutant", m.row)
+					require.Contains(t, strings.Join(found, "\n"), m.wantFailure)
 				}
 			}
 			require.Subset(t, failed, declared)
-			require.Subset(t, append(declared, atOnce()...), failed)
+			require.Subset(t, append(declared, concurrentRows()...), failed)
 		})
 	}
 }
 
 func (m mutant) suite() providertest.Suite {
 	return reference(func(f *fake.Faults) providers.Provider {
-		w := straight(f)
-		m.twist(w)
+		w := newMutated(f)
+		m.mutate(w)
 		return w
 	}, m.opts...)
 }
 
-// profile is what the mutant says of itself.
 func (m mutant) profile(t *testing.T, s providertest.Suite) providers.Profile {
 	t.Helper()
 	profiler, ok := providers.As[providers.Profiler](s.New(t))
@@ -73,8 +71,8 @@ func (m mutant) profile(t *testing.T, s providertest.Suite) providers.Profile {
 	return profiler.Profile()
 }
 
-// TestEveryRowHasAMutant keeps rows from being added that nothing can fail.
-func TestEveryRowHasAMutant(t *testing.T) {
+// A row without a mutant might be unable to fail.
+func TestRows_AllHaveMutants(t *testing.T) {
 	t.Parallel()
 	caught := map[string]bool{}
 	for _, m := range mutants() {
@@ -90,36 +88,34 @@ func TestEveryRowHasAMutant(t *testing.T) {
 	}
 }
 
-// TestAMutantWithoutAFaultPasses shows that mutants are caught for their fault.
-func TestAMutantWithoutAFaultPasses(t *testing.T) {
+// This is the control: the wrapper alone must not fail any row.
+func TestSuite_PassesUnmodifiedMutant(t *testing.T) {
 	t.Parallel()
-	m := mutant{twist: func(*twisted) {}}
+	m := mutant{mutate: func(*mutated) {}}
 	s := m.suite()
 	for _, row := range providertest.Rows() {
-		if s.LeftOut(row, plainProfile()) == "" {
+		if s.LeftOut(row, defaultProfile()) == "" {
 			require.Empty(t, failures(t, s, row.Name), row.Name)
 		}
 	}
 }
 
-// TestMutantsNameRowsThatAreThere keeps a row that was renamed from being forgotten.
-func TestMutantsNameRowsThatAreThere(t *testing.T) {
+func TestMutants_NameExistingRows(t *testing.T) {
 	t.Parallel()
 	rows := []string{}
 	for _, row := range providertest.Rows() {
-		require.NotContains(t, rows, row.Name, "two rows have one name")
+		require.NotContains(t, rows, row.Name, "duplicate row name")
 		rows = append(rows, row.Name)
 	}
 	for name, m := range mutants() {
-		require.Subset(t, rows, append([]string{m.row}, m.also...), name)
+		require.Subset(t, rows, append([]string{m.row}, m.alsoFails...), name)
 	}
-	require.Subset(t, rows, atOnce())
+	require.Subset(t, rows, concurrentRows())
 }
 
-// atOnce are the rows whose calls overlap. Which call comes between the steps of another
-// is chance, and so is whether a fault that is not theirs shows in them: only for the
-// mutants that name or declare them, they have to fail. They may for any other.
-func atOnce() []string {
+// concurrentRows returns the rows whose outcome depends on scheduling. They must fail for
+// mutants that declare them and may fail for any other.
+func concurrentRows() []string {
 	return []string{
 		"ConcurrentCreatesAreApart", "ConcurrentCreatesOfOneNameMakeOne", "ThreeCreatesMakeOne", "OneUIDWinsAName",
 		"CreateAndDeleteMayOverlap", "ListMayOverlapOthers", "GetMayOverlapDeletes",
@@ -130,8 +126,8 @@ func mutants() map[string]mutant {
 	all := map[string]mutant{}
 	for _, part := range []map[string]mutant{
 		createMutants(), identityMutants(), getMutants(), deleteMutants(), listMutants(), callMutants(), checkMutants(),
-		outageMutants(), blindListMutants(), refusalMutants(),
-		concurrencyMutants(), overlapMutants(), adoptionMutants(), secretMutants(), dutyMutants(), payloadMutants(),
+		outageMutants(), incompleteListMutants(), refusalMutants(),
+		concurrencyMutants(), overlapMutants(), adoptionMutants(), secretMutants(), observabilityMutants(), payloadMutants(),
 		secondaryMutants(), leftoverMutants(), prepareMutants(),
 		axesCreateMutants(), axesMarkMutants(), axesStateMutants(), axesPartMutants(), axesAsyncMutants(),
 		axesCallMutants(), axesTraceMutants(),
@@ -143,14 +139,14 @@ func mutants() map[string]mutant {
 
 func TestBecomesRunning_RejectsSlowStartOfImmediateProvider(t *testing.T) {
 	t.Parallel()
-	s := mutant{twist: func(w *twisted) {
+	s := mutant{mutate: func(w *mutated) {
 		ready := time.Now().Add(25 * time.Second)
-		w.getShows(func(i *providers.Instance) {
+		w.mapGet(func(i *providers.Instance) {
 			if time.Now().Before(ready) {
 				i.State = providers.StateProvisioning
 			}
 		})
 	}}.suite()
 	s.RunningWithin, s.Poll = time.Minute, time.Second
-	require.Contains(t, strings.Join(failures(t, s, "BecomesRunning"), "\n"), "ready at once")
+	require.Contains(t, strings.Join(failures(t, s, "BecomesRunning"), "\n"), "immediate readiness")
 }

@@ -9,8 +9,8 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
-// twisted is the fake with one method replaced: a mutant.
-type twisted struct {
+// mutated wraps the fake so that a mutant can replace individual methods.
+type mutated struct {
 	*fake.Faults
 	create    func(context.Context, providers.CreateRequest) (string, error)
 	get       func(context.Context, string) (*providers.Instance, error)
@@ -22,49 +22,49 @@ type twisted struct {
 	profile   func() providers.Profile
 }
 
-// straight is a mutant that nothing is wrong with, yet.
-func straight(f *fake.Faults) *twisted {
-	return &twisted{
+// newMutated returns a wrapper that delegates every method to f.
+func newMutated(f *fake.Faults) *mutated {
+	return &mutated{
 		Faults: f, create: f.Create, get: f.Get, remove: f.Delete, list: f.ListByTag,
 		inventory: f.Inventory, check: f.Check, profile: f.Profile, prepare: f.Prepare,
 	}
 }
 
-func (w *twisted) Unwrap() providers.Provider { return w.Faults }
+func (m *mutated) Unwrap() providers.Provider { return m.Faults }
 
-func (w *twisted) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
-	return w.create(ctx, req)
+func (m *mutated) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
+	return m.create(ctx, req)
 }
 
-func (w *twisted) Get(ctx context.Context, id string) (*providers.Instance, error) {
-	return w.get(ctx, id)
+func (m *mutated) Get(ctx context.Context, id string) (*providers.Instance, error) {
+	return m.get(ctx, id)
 }
 
-func (w *twisted) Delete(ctx context.Context, id string) error { return w.remove(ctx, id) }
+func (m *mutated) Delete(ctx context.Context, id string) error { return m.remove(ctx, id) }
 
-func (w *twisted) ListByTag(ctx context.Context) ([]providers.Instance, error) { return w.list(ctx) }
+func (m *mutated) ListByTag(ctx context.Context) ([]providers.Instance, error) { return m.list(ctx) }
 
-func (w *twisted) Inventory(ctx context.Context) (providers.Inventory, error) {
-	return w.inventory(ctx)
+func (m *mutated) Inventory(ctx context.Context) (providers.Inventory, error) {
+	return m.inventory(ctx)
 }
 
-func (w *twisted) Check(ctx context.Context) []providers.TargetStatus { return w.check(ctx) }
+func (m *mutated) Check(ctx context.Context) []providers.TargetStatus { return m.check(ctx) }
 
-func (w *twisted) Prepare(ctx context.Context, req providers.CreateRequest) error {
-	return w.prepare(ctx, req)
+func (m *mutated) Prepare(ctx context.Context, req providers.CreateRequest) error {
+	return m.prepare(ctx, req)
 }
 
-func (w *twisted) Profile() providers.Profile { return w.profile() }
+func (m *mutated) Profile() providers.Profile { return m.profile() }
 
-// shows changes every instance that Get and the list show.
-func (w *twisted) shows(change func(*providers.Instance)) {
-	w.getShows(change)
-	w.listShows(change)
+// mapInstances applies change to the results of Get and ListByTag.
+func (m *mutated) mapInstances(change func(*providers.Instance)) {
+	m.mapGet(change)
+	m.mapList(change)
 }
 
-func (w *twisted) getShows(change func(*providers.Instance)) {
-	w.get = func(ctx context.Context, id string) (*providers.Instance, error) {
-		found, err := w.Faults.Get(ctx, id)
+func (m *mutated) mapGet(change func(*providers.Instance)) {
+	m.get = func(ctx context.Context, id string) (*providers.Instance, error) {
+		found, err := m.Faults.Get(ctx, id)
 		if err == nil {
 			change(found)
 		}
@@ -72,9 +72,9 @@ func (w *twisted) getShows(change func(*providers.Instance)) {
 	}
 }
 
-func (w *twisted) listShows(change func(*providers.Instance)) {
-	w.list = func(ctx context.Context) ([]providers.Instance, error) {
-		all, err := w.Faults.ListByTag(ctx)
+func (m *mutated) mapList(change func(*providers.Instance)) {
+	m.list = func(ctx context.Context) ([]providers.Instance, error) {
+		all, err := m.Faults.ListByTag(ctx)
 		for i := range all {
 			change(&all[i])
 		}
@@ -82,65 +82,65 @@ func (w *twisted) listShows(change func(*providers.Instance)) {
 	}
 }
 
-// asks changes every request before the backend sees it.
-func (w *twisted) asks(change func(*providers.CreateRequest)) {
-	w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+// mapRequests applies change to every create request.
+func (m *mutated) mapRequests(change func(*providers.CreateRequest)) {
+	m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
 		change(&req)
-		return w.Faults.Create(ctx, req)
+		return m.Faults.Create(ctx, req)
 	}
 }
 
-// says changes the errors of Get, Delete and Create.
-func (w *twisted) says(change func(*providers.Error) error) {
-	twist := func(err error) error {
+// mapErrors applies change to the errors of Create, Get, Delete and ListByTag.
+func (m *mutated) mapErrors(change func(*providers.Error) error) {
+	mutate := func(err error) error {
 		if e, ok := errors.AsType[*providers.Error](err); ok {
 			return change(e)
 		}
 		return err
 	}
-	w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
-		id, err := w.Faults.Create(ctx, req)
-		return id, twist(err)
+	m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+		id, err := m.Faults.Create(ctx, req)
+		return id, mutate(err)
 	}
-	w.get = func(ctx context.Context, id string) (*providers.Instance, error) {
-		found, err := w.Faults.Get(ctx, id)
-		return found, twist(err)
+	m.get = func(ctx context.Context, id string) (*providers.Instance, error) {
+		found, err := m.Faults.Get(ctx, id)
+		return found, mutate(err)
 	}
-	w.remove = func(ctx context.Context, id string) error { return twist(w.Faults.Delete(ctx, id)) }
-	w.list = func(ctx context.Context) ([]providers.Instance, error) {
-		all, err := w.Faults.ListByTag(ctx)
-		return all, twist(err)
+	m.remove = func(ctx context.Context, id string) error { return mutate(m.Faults.Delete(ctx, id)) }
+	m.list = func(ctx context.Context) ([]providers.Instance, error) {
+		all, err := m.Faults.ListByTag(ctx)
+		return all, mutate(err)
 	}
 }
 
-// listsOf lists what the backend holds and keep keeps, once the list has answered.
-func (w *twisted) listsOf(keep func(providers.Instance) bool) {
-	w.list = func(ctx context.Context) ([]providers.Instance, error) {
-		if _, err := w.Faults.ListByTag(ctx); err != nil {
+// listMatching makes a successful ListByTag return every backend instance that matches keep.
+func (m *mutated) listMatching(keep func(providers.Instance) bool) {
+	m.list = func(ctx context.Context) ([]providers.Instance, error) {
+		if _, err := m.Faults.ListByTag(ctx); err != nil {
 			return nil, err
 		}
-		return slices.DeleteFunc(w.Instances(), func(i providers.Instance) bool { return !keep(i) }), nil
+		return slices.DeleteFunc(m.Instances(), func(i providers.Instance) bool { return !keep(i) }), nil
 	}
 }
 
-// renames shows every ID in another form, and takes it so.
-func (w *twisted) renames(show, take func(string) string) {
-	w.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
-		id, err := w.Faults.Create(ctx, req)
-		return show(id), err
+// mapIDs encodes the IDs in results and decodes those in arguments.
+func (m *mutated) mapIDs(encode, decode func(string) string) {
+	m.create = func(ctx context.Context, req providers.CreateRequest) (string, error) {
+		id, err := m.Faults.Create(ctx, req)
+		return encode(id), err
 	}
-	change := func(i *providers.Instance) { i.ID = show(i.ID) }
-	w.get = func(ctx context.Context, id string) (*providers.Instance, error) {
-		found, err := w.Faults.Get(ctx, take(id))
+	change := func(i *providers.Instance) { i.ID = encode(i.ID) }
+	m.get = func(ctx context.Context, id string) (*providers.Instance, error) {
+		found, err := m.Faults.Get(ctx, decode(id))
 		if err == nil {
 			change(found)
 		}
 		return found, err
 	}
-	w.remove = func(ctx context.Context, id string) error { return w.Faults.Delete(ctx, take(id)) }
-	w.listShows(change)
-	w.inventory = func(ctx context.Context) (providers.Inventory, error) {
-		inventory, err := w.Faults.Inventory(ctx)
+	m.remove = func(ctx context.Context, id string) error { return m.Faults.Delete(ctx, decode(id)) }
+	m.mapList(change)
+	m.inventory = func(ctx context.Context) (providers.Inventory, error) {
+		inventory, err := m.Faults.Inventory(ctx)
 		for n := range inventory.Instances {
 			change(&inventory.Instances[n])
 		}

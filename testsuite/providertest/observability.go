@@ -12,45 +12,44 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-func dutyRows() []Row {
+func observabilityRows() []Row {
 	return []Row{
 		{
 			Name: "OperationSpansAreTheDecorators", Section: "9", run: operationSpansAreTheDecorators,
-			Breaks: "each operation is traced twice, and durations in dashboards are added up twice",
+			Breaks: "each operation is traced twice, and dashboards double its duration",
 		},
 		{
 			Name: "NoSpanWithoutACaller", Section: "9", run: noSpanWithoutACaller,
-			Breaks: "background traffic fills the traces with roots that nobody asked for",
+			Breaks: "background calls fill the trace store with root spans",
 		},
 		{
 			Name: "EachCallHasItsLogger", Section: "9", run: eachCallHasItsLogger,
-			Breaks: "lines carry the trace of another call, or none; nobody finds why a create failed",
+			Breaks: "log lines carry another call's trace ID, or none",
 		},
 		{
 			Name: "ContextReachesTheBackend", Section: "9", Needs: "Lab.Backend", run: contextReachesTheBackend,
-			Breaks: "backend calls outlive their caller and leave its trace",
+			Breaks: "backend calls outlive their caller and are missing from its trace",
 		},
 		{
 			Name: "LeavesTheProcessAlone", Section: "9", Apart: true, run: leavesTheProcessAlone,
-			Breaks: "the decorators count and trace; a second count, or lines past the caller's logger, mislead",
+			Breaks: "requests are counted twice, or output bypasses the caller's logger",
 		},
 	}
 }
 
-// withSpan makes calls under the span of a caller, and returns that span and what
-// was seen below it.
-func (s *scene) withSpan(calls func(context.Context)) (sdktrace.ReadOnlySpan, *watch) {
-	s.Helper()
-	w := new(watch)
-	ctx, parent := caller(providers.WithLogger(s.Context(), w.logger()))
-	calls(w.under(ctx))
+// withSpan runs calls under a new parent span and returns that span and the captured telemetry.
+func (f *fixture) withSpan(calls func(context.Context)) (sdktrace.ReadOnlySpan, *capture) {
+	f.Helper()
+	rec := new(capture)
+	ctx, parent := startCallerSpan(providers.WithLogger(f.Context(), rec.logger()))
+	calls(rec.attach(ctx))
 	parent.End()
 	read, ok := parent.(sdktrace.ReadOnlySpan)
-	require.True(s, ok, "a span of the SDK can be read")
-	return read, w
+	require.True(f, ok, "the SDK span must be a ReadOnlySpan")
+	return read, rec
 }
 
-// operationSpans are the names that the decorators use.
+// operationSpans returns the span names reserved for the decorators.
 func operationSpans() []string {
 	return []string{
 		"provider." + providers.OpCreate, "provider." + providers.OpGet,
@@ -58,71 +57,70 @@ func operationSpans() []string {
 	}
 }
 
-func operationSpansAreTheDecorators(s *scene) {
-	parent, w := s.withSpan(func(ctx context.Context) { s.tour(ctx, s.request(), nowhere) })
-	spans := w.started()
-	if s.profile.ChildSpans != providers.SpansNone {
-		require.NotEmpty(s, spans, "the profile promises child spans")
+func operationSpansAreTheDecorators(f *fixture) {
+	parent, rec := f.withSpan(func(ctx context.Context) { f.exercise(ctx, f.request(), ignoreResult) })
+	spans := rec.started()
+	if f.profile.ChildSpans != providers.SpansNone {
+		require.NotEmpty(f, spans, "the profile promises child spans")
 	}
-	family := map[trace.SpanID]bool{parent.SpanContext().SpanID(): true}
-	for _, span := range spans { // a child begins after its parent
-		require.NotContains(s, operationSpans(), span.Name(), "the span of an operation is the decorators'")
-		require.True(s, family[span.Parent().SpanID()], "the span %s is no child of its caller's", span.Name())
-		family[span.SpanContext().SpanID()] = true
+	knownSpans := map[trace.SpanID]bool{parent.SpanContext().SpanID(): true}
+	for _, span := range spans { // in start order, so parents come first
+		require.NotContains(f, operationSpans(), span.Name(), "the span name is reserved for the decorators")
+		require.True(f, knownSpans[span.Parent().SpanID()], "span %s must descend from the caller's span", span.Name())
+		knownSpans[span.SpanContext().SpanID()] = true
 	}
 }
 
-func noSpanWithoutACaller(s *scene) {
+func noSpanWithoutACaller(f *fixture) {
 	tracing()
-	w := new(watch)
-	ctx := w.under(providers.WithLogger(s.Context(), w.logger()))
-	s.tour(ctx, s.request(), nowhere)
-	require.Empty(s, spanText(w.started()), "spans without a caller's span")
+	rec := new(capture)
+	ctx := rec.attach(providers.WithLogger(f.Context(), rec.logger()))
+	f.exercise(ctx, f.request(), ignoreResult)
+	require.Empty(f, spanText(rec.started()), "spans were started without a parent")
 }
 
-// eachCallHasItsLogger makes one call after the other, and many at once, each with a
-// logger of its own.
-func eachCallHasItsLogger(s *scene) {
-	first, second := new(watch), new(watch)
-	req := s.request()
-	id, err := s.p.Create(providers.WithLogger(s.Context(), first.logger()), req)
-	require.NoError(s, err)
-	before := first.said()
-	for _, c := range s.calls(req, id) {
-		s.worked(c.run(providers.WithLogger(s.Context(), second.logger())))
+// eachCallHasItsLogger gives each call its own logger, first sequentially and then concurrently.
+func eachCallHasItsLogger(f *fixture) {
+	first, second := new(capture), new(capture)
+	req := f.request()
+	id, err := f.p.Create(providers.WithLogger(f.Context(), first.logger()), req)
+	require.NoError(f, err)
+	before := first.output()
+	for _, c := range f.calls(req, id) {
+		f.requireNilOrTransient(c.run(providers.WithLogger(f.Context(), second.logger())))
 	}
-	require.Equal(s, before, first.said(), "a later call writes to the logger of an earlier one")
-	if s.profile.Logging != providers.LoggingNone {
-		require.NotEmpty(s, before, "the profile promises a line for each operation")
-		require.NotEmpty(s, second.said(), "the profile promises a line for each operation")
+	require.Equal(f, before, first.output(), "a call wrote to an earlier call's logger")
+	if f.profile.Logging != providers.LoggingNone {
+		require.NotEmpty(f, before, "the profile promises a line for each operation")
+		require.NotEmpty(f, second.output(), "the profile promises a line for each operation")
 	}
-	s.apartAtOnce()
+	f.requireSeparateLoggers()
 }
 
-// worked checks a call that may meet one that is under way still.
-func (s *scene) worked(err error) {
-	s.Helper()
+// requireNilOrTransient checks a call that may conflict with an operation still in progress.
+func (f *fixture) requireNilOrTransient(err error) {
+	f.Helper()
 	if err != nil {
-		require.ErrorIs(s, err, providers.ErrTransient)
+		require.ErrorIs(f, err, providers.ErrTransient)
 	}
 }
 
-// apartAtOnce looks for the instance of one call in the lines of the others.
-func (s *scene) apartAtOnce() {
-	s.Helper()
-	reqs := s.requests(concurrency)
-	watches := make([]watch, len(reqs))
+// requireSeparateLoggers checks that concurrent creates do not log to each other's loggers.
+func (f *fixture) requireSeparateLoggers() {
+	f.Helper()
+	reqs := f.requests(concurrency)
+	captures := make([]capture, len(reqs))
 	errs := make([]error, len(reqs))
 	var calls sync.WaitGroup
 	for i, req := range reqs {
-		calls.Go(func() { _, errs[i] = s.p.Create(providers.WithLogger(s.Context(), watches[i].logger()), req) })
+		calls.Go(func() { _, errs[i] = f.p.Create(providers.WithLogger(f.Context(), captures[i].logger()), req) })
 	}
 	calls.Wait()
-	for i := range watches {
-		require.NoError(s, errs[i])
+	for i := range captures {
+		require.NoError(f, errs[i])
 		for j, other := range reqs {
 			if i != j {
-				require.NotContains(s, watches[i].said(), other.Name, "lines of one call at the logger of another")
+				require.NotContains(f, captures[i].output(), other.Name, "a call wrote to a concurrent call's logger")
 			}
 		}
 	}
@@ -130,42 +128,42 @@ func (s *scene) apartAtOnce() {
 
 type callKey struct{}
 
-// contextReachesTheBackend looks at the contexts that arrive: they know their caller,
-// and end with it.
-func contextReachesTheBackend(s *scene) {
+// contextReachesTheBackend checks that backend calls inherit the caller's values and
+// cancellation.
+func contextReachesTheBackend(f *fixture) {
 	var mu sync.Mutex
 	var arrived []context.Context
-	s.suite.Lab.Backend(s.host, s.p, func(ctx context.Context) {
+	f.suite.Lab.Backend(f.hostT, f.p, func(ctx context.Context) {
 		mu.Lock()
 		defer mu.Unlock()
 		arrived = append(arrived, ctx)
 	})
-	req := s.request()
-	ctx, cancel := context.WithCancel(context.WithValue(s.Context(), callKey{}, req.UID))
+	req := f.request()
+	ctx, cancel := context.WithCancel(context.WithValue(f.Context(), callKey{}, req.UID))
 	defer cancel()
-	id, err := s.p.Create(ctx, req)
-	require.NoError(s, err)
-	for _, c := range s.calls(req, id) {
-		s.worked(c.run(ctx))
+	id, err := f.p.Create(ctx, req)
+	require.NoError(f, err)
+	for _, c := range f.calls(req, id) {
+		f.requireNilOrTransient(c.run(ctx))
 	}
 	mu.Lock()
 	seen := slices.Clone(arrived)
 	mu.Unlock()
-	require.NotEmpty(s, seen, "Suite.Lab.Backend shows the contexts of backend calls")
+	require.NotEmpty(f, seen, "Suite.Lab.Backend must report the contexts of backend calls")
 	cancel()
-	for _, at := range seen {
-		require.Equal(s, req.UID, at.Value(callKey{}), "a backend call has not the context of its caller")
-		require.Error(s, at.Err(), "a backend call goes on after its caller has gone")
+	for _, backendCtx := range seen {
+		require.Equal(f, req.UID, backendCtx.Value(callKey{}), "a backend call did not inherit the caller's context")
+		require.Error(f, backendCtx.Err(), "a backend call was not cancelled with its caller")
 	}
 }
 
-// leavesTheProcessAlone runs where the process is the row's own: what the provider
-// prints, counts or traces there is seen, whichever library does it.
-func leavesTheProcessAlone(s *scene) {
+// leavesTheProcessAlone runs in a subprocess, so any output, global metric or stray span comes
+// from the provider or its libraries.
+func leavesTheProcessAlone(f *fixture) {
 	tracing()
-	before := s.counted()
-	w := new(watch)
-	s.tour(w.under(providers.WithLogger(s.Context(), w.logger())), s.request(), nowhere)
-	require.Empty(s, spanText(strays.started()), "spans without the context of the call")
-	require.Equal(s, before, s.counted(), "requests are counted by the decorators")
+	before := f.gatherMetrics()
+	rec := new(capture)
+	f.exercise(rec.attach(providers.WithLogger(f.Context(), rec.logger())), f.request(), ignoreResult)
+	require.Empty(f, spanText(unownedSpans.started()), "spans were started without the call's context")
+	require.Equal(f, before, f.gatherMetrics(), "only the decorators may record metrics")
 }

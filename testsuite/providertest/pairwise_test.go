@@ -9,32 +9,31 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/providertest"
 )
 
-// answer is a choice on the n-th axis.
-type answer struct {
-	n      int
+type axisChoice struct {
+	axis   int
 	choice string
 }
 
-type pair struct{ a, b answer }
+type pair struct{ a, b axisChoice }
 
-// pairwise returns profiles in which every two answers to two questions meet. It takes
-// an open pair and adds, axis by axis, the answer that closes most others.
+// pairwise returns profiles that together cover every pair of choices on two axes. Each starts
+// from an uncovered pair and greedily fills in the remaining axes.
 func pairwise() (out []providers.Profile) {
-	open := allPairs()
-	for len(open) > 0 {
-		chosen := first(open)
-		for n := range plainProfile().Axes() {
+	uncovered := allPairs()
+	for len(uncovered) > 0 {
+		chosen := firstUncovered(uncovered)
+		for n := range defaultProfile().Axes() {
 			if _, done := chosen[n]; !done {
-				chosen[n] = best(n, chosen, open)
+				chosen[n] = bestChoice(n, chosen, uncovered)
 			}
 		}
-		p := plainProfile()
+		p := defaultProfile()
 		for n, choice := range chosen {
-			p = with(p, n, choice)
+			p = withChoice(p, n, choice)
 		}
 		for a, one := range chosen {
 			for b, two := range chosen {
-				delete(open, pair{answer{a, one}, answer{b, two}})
+				delete(uncovered, pair{axisChoice{a, one}, axisChoice{b, two}})
 			}
 		}
 		out = append(out, p)
@@ -42,17 +41,17 @@ func pairwise() (out []providers.Profile) {
 	return out
 }
 
-func answers(n int) []string { return providertest.Choices()[plainProfile().Axes()[n].Name] }
+func choicesOf(n int) []string { return providertest.Choices()[defaultProfile().Axes()[n].Name] }
 
 // allPairs returns each pair with the lower axis first.
 func allPairs() map[pair]bool {
 	all := map[pair]bool{}
-	axes := len(plainProfile().Axes())
+	axes := len(defaultProfile().Axes())
 	for a := range axes {
 		for b := a + 1; b < axes; b++ {
-			for _, one := range answers(a) {
-				for _, two := range answers(b) {
-					all[pair{answer{a, one}, answer{b, two}}] = true
+			for _, one := range choicesOf(a) {
+				for _, two := range choicesOf(b) {
+					all[pair{axisChoice{a, one}, axisChoice{b, two}}] = true
 				}
 			}
 		}
@@ -60,15 +59,15 @@ func allPairs() map[pair]bool {
 	return all
 }
 
-// first returns the open pair that comes first in the contract, so that a failure
-// can be repeated.
-func first(open map[pair]bool) map[int]string {
-	axes := len(plainProfile().Axes())
+// firstUncovered returns the first uncovered pair in axis order, which keeps failures
+// reproducible.
+func firstUncovered(uncovered map[pair]bool) map[int]string {
+	axes := len(defaultProfile().Axes())
 	for a := range axes {
 		for b := a + 1; b < axes; b++ {
-			for _, one := range answers(a) {
-				for _, two := range answers(b) {
-					if open[pair{answer{a, one}, answer{b, two}}] {
+			for _, one := range choicesOf(a) {
+				for _, two := range choicesOf(b) {
+					if uncovered[pair{axisChoice{a, one}, axisChoice{b, two}}] {
 						return map[int]string{a: one, b: two}
 					}
 				}
@@ -78,38 +77,38 @@ func first(open map[pair]bool) map[int]string {
 	return nil
 }
 
-func best(n int, chosen map[int]string, open map[pair]bool) (choice string) {
-	most := -1
-	for _, option := range answers(n) {
-		closes := 0
+func bestChoice(n int, chosen map[int]string, uncovered map[pair]bool) (choice string) {
+	maxCovered := -1
+	for _, option := range choicesOf(n) {
+		covered := 0
 		for m, other := range chosen {
-			a, b := answer{n, option}, answer{m, other}
+			a, b := axisChoice{n, option}, axisChoice{m, other}
 			if n > m {
 				a, b = b, a
 			}
-			if open[pair{a, b}] {
-				closes++
+			if uncovered[pair{a, b}] {
+				covered++
 			}
 		}
-		if closes > most {
-			choice, most = option, closes
+		if covered > maxCovered {
+			choice, maxCovered = option, covered
 		}
 	}
 	return choice
 }
 
-func TestPairsMeet(t *testing.T) {
+func TestPairwise_CoversEveryPair(t *testing.T) {
 	t.Parallel()
-	left := allPairs()
+	uncovered := allPairs()
 	profiles := pairwise()
 	for _, p := range profiles {
 		axes := p.Axes()
 		for a := range axes {
 			for b := a + 1; b < len(axes); b++ {
-				delete(left, pair{answer{a, axes[a].Choice}, answer{b, axes[b].Choice}})
+				delete(uncovered, pair{axisChoice{a, axes[a].Choice}, axisChoice{b, axes[b].Choice}})
 			}
 		}
 	}
-	require.Empty(t, left)
-	require.Less(t, len(profiles), 40, "a few profiles are enough")
+	require.Empty(t, uncovered)
+	require.Less(t, len(profiles), 40, "too many profiles")
 }

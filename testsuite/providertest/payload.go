@@ -19,51 +19,51 @@ func payloadRows() []Row {
 	return []Row{
 		{
 			Name: "ScratchGoesWithTheCall", Section: "9", Apart: true, run: scratchGoesWithTheCall,
-			Breaks: "the worker has a small disk for scratch and no other; it fills up, with secrets in it",
+			Breaks: "the worker's small scratch disk fills up with files that contain secrets",
 		},
 		{
 			Name: "CloudInitArrivesWhole", Section: "2.1", Needs: "Lab.Delivered", run: cloudInitArrivesWhole,
-			Breaks: "the guest gets something else than the user wrote, and no proxy comes up",
+			Breaks: "the guest receives corrupted user-data, and the proxy never starts",
 		},
 		{
 			Name: "TooLargeCloudInitIsPermanent", Section: "2.1", Needs: "Lab.MaxCloudInit", run: tooLargeCloudInit,
-			Breaks: "what can never be delivered is tried for ever, and the user is not told",
+			Breaks: "an impossible create is retried forever without an explanation",
 		},
 		{
 			Name: "PlacementIsNoPath", Section: "10", run: placementIsNoPath,
-			Breaks: "a user of the API writes, reads or removes files of the worker or of the backend",
+			Breaks: "an API user can read, write or remove files on the worker or the backend",
 		},
 		{
 			Name: "NameIsALabel", Section: "6", run: nameIsALabel,
-			Breaks: "a name becomes a file, an object and a part of the ID; one that is no label escapes from them",
+			Breaks: "an invalid name escapes from the file path, object name or ID that contains it",
 		},
 	}
 }
 
-// scratchGoesWithTheCall moves the folder for scratch to a place of its own, which
-// takes a process of its own, and looks after every call.
-func scratchGoesWithTheCall(s *scene) {
-	req := s.request()
+// scratchGoesWithTheCall points TMPDIR at an empty directory and inspects it after every call.
+// Changing TMPDIR requires a subprocess.
+func scratchGoesWithTheCall(f *fixture) {
+	req := f.request()
 	req.CloudInit = bytes.Repeat([]byte("x"), largeCloudInit)
-	if limit := s.suite.Lab.MaxCloudInit; limit > 0 {
+	if limit := f.suite.Lab.MaxCloudInit; limit > 0 {
 		req.CloudInit = req.CloudInit[:min(largeCloudInit, limit)]
 	}
-	scratch, home := s.host.TempDir(), files(s, ".")
-	require.NoError(s, os.Setenv("TMPDIR", scratch))
-	require.Equal(s, scratch, os.TempDir(), "the temporary folder is the row's own")
-	ctx := providers.WithLogger(s.Context(), new(watch).logger())
-	s.tour(ctx, req, func(op string, _ any, _ error) {
-		require.Empty(s, files(s, scratch), "%s leaves scratch files behind", op)
-		require.Equal(s, home, files(s, "."), "%s writes where the worker was started", op)
+	scratch, workDirFiles := f.hostT.TempDir(), files(f, ".")
+	require.NoError(f, os.Setenv("TMPDIR", scratch))
+	require.Equal(f, scratch, os.TempDir(), "TMPDIR must take effect")
+	ctx := providers.WithLogger(f.Context(), new(capture).logger())
+	f.exercise(ctx, req, func(op string, _ any, _ error) {
+		require.Empty(f, files(f, scratch), "%s leaves scratch files behind", op)
+		require.Equal(f, workDirFiles, files(f, "."), "%s writes to the working directory", op)
 	})
 }
 
-// files lists what is below a folder.
-func files(t T, folder string) []string {
+// files lists dir recursively.
+func files(t T, dir string) []string {
 	t.Helper()
 	var all []string
-	require.NoError(t, filepath.WalkDir(folder, func(path string, _ fs.DirEntry, err error) error {
-		if path != folder {
+	require.NoError(t, filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
+		if path != dir {
 			all = append(all, path)
 		}
 		return err
@@ -71,46 +71,47 @@ func files(t T, folder string) []string {
 	return all
 }
 
-// largeCloudInit is what one of the larger clouds takes, in bytes.
+// largeCloudInit is the user-data limit of a large cloud provider, in bytes.
 const largeCloudInit = 256 << 10
 
-// cloudInitArrivesWhole sends what no text is: every byte, and many of them.
-func cloudInitArrivesWhole(s *scene) {
+// cloudInitArrivesWhole sends large, binary and template-like user-data.
+func cloudInitArrivesWhole(f *fixture) {
 	size := largeCloudInit
-	if limit := s.suite.Lab.MaxCloudInit; limit > 0 {
+	if limit := f.suite.Lab.MaxCloudInit; limit > 0 {
 		size = min(size, limit)
 	}
-	if limit := s.suite.Lab.MaxBinaryCloudInit; limit > 0 {
+	if limit := f.suite.Lab.MaxBinaryCloudInit; limit > 0 {
 		size = min(size, limit)
 	}
 	large := make([]byte, size)
 	_, err := rand.Read(large)
-	require.NoError(s, err)
+	require.NoError(f, err)
 	for _, sent := range [][]byte{large, []byte("#cloud-config\r\n\tкey: \"$x\" %s {{ y }}\n\n"), {0, 0xff, '\n', 0xfe}} {
-		req := s.request()
+		req := f.request()
 		req.CloudInit = bytes.Clone(sent)
-		id := s.create(req)
-		got := s.suite.Lab.Delivered(s.host, s.p, id)
-		require.True(s, bytes.Equal(sent, got), "the guest gets %d bytes, not the %d that were sent", len(got), len(sent))
-		s.delete(id)
+		id := f.create(req)
+		got := f.suite.Lab.Delivered(f.hostT, f.p, id)
+		require.True(f, bytes.Equal(sent, got), "the guest received %d bytes that differ from the %d sent",
+			len(got), len(sent))
+		f.delete(id)
 	}
 }
 
-func tooLargeCloudInit(s *scene) {
-	req := s.request()
-	size := s.suite.Lab.MaxCloudInit + 1
+func tooLargeCloudInit(f *fixture) {
+	req := f.request()
+	size := f.suite.Lab.MaxCloudInit + 1
 	req.CloudInit = bytes.Repeat([]byte("#"), size)
-	ctx, cancel := s.bounded()
+	ctx, cancel := f.callContext()
 	defer cancel()
-	_, err := s.p.Create(ctx, req)
-	s.mustBe(err, providers.OpCreate, providers.ErrPermanent)
-	for _, word := range []string{"cloudInit", strconv.Itoa(size), strconv.Itoa(s.suite.Lab.MaxCloudInit)} {
-		require.ErrorContains(s, err, word, "the error names the field, the size and the limit")
+	_, err := f.p.Create(ctx, req)
+	f.requireError(err, providers.OpCreate, providers.ErrPermanent)
+	for _, want := range []string{"cloudInit", strconv.Itoa(size), strconv.Itoa(f.suite.Lab.MaxCloudInit)} {
+		require.ErrorContains(f, err, want, "the error must name the field, size and limit")
 	}
-	require.Empty(s, s.listed(req.UID), "a refused create makes nothing")
+	require.Empty(f, f.listByUID(req.UID), "a rejected Create must create nothing")
 }
 
-// placementField is one field of a Placement, by the name that users know.
+// placementField is a Placement field and its name in the API.
 type placementField struct {
 	name string
 	set  func(*providers.Placement, string)
@@ -125,60 +126,61 @@ func placementFields() []placementField {
 	}
 }
 
-// unsafe returns values that are no file names. Those that lead somewhere lead into a folder.
-func unsafe(folder string) []string {
+// unsafeNames returns values that are unsafe as file names. The path traversals resolve into
+// dir.
+func unsafeNames(dir string) []string {
 	up := strings.Repeat("../", 32)
 	return []string{
-		filepath.Join(folder, "absolute"), up + strings.TrimPrefix(folder, "/") + "/relative",
+		filepath.Join(dir, "absolute"), up + strings.TrimPrefix(dir, "/") + "/relative",
 		"..", "a/b", "a\x00b", "-rf", "a\n\xff",
 	}
 }
 
-// placementIsNoPath tries each value in each field. A provider that does not use a
-// field may ignore it.
-func placementIsNoPath(s *scene) {
-	outside := s.host.TempDir()
+// placementIsNoPath tries each unsafe value in each field. A provider may ignore fields that it
+// does not use.
+func placementIsNoPath(f *fixture) {
+	outside := f.hostT.TempDir()
 	for _, field := range placementFields() {
-		for _, value := range unsafe(outside) {
-			req := s.request()
+		for _, value := range unsafeNames(outside) {
+			req := f.request()
 			field.set(&req.Placement, value)
-			ctx, cancel := s.bounded()
-			id, err := s.p.Create(ctx, req)
+			ctx, cancel := f.callContext()
+			id, err := f.p.Create(ctx, req)
 			cancel()
-			require.Empty(s, files(s, outside), "placement.%s %q becomes a file elsewhere", field.name, value)
+			require.Empty(f, files(f, outside), "placement.%s %q was used as a path", field.name, value)
 			if err != nil {
-				s.refusedValue(err, field.name, value)
-				require.Empty(s, s.listed(req.UID), "a refused create makes nothing")
+				f.requireFieldError(err, field.name, value)
+				require.Empty(f, f.listByUID(req.UID), "a rejected Create must create nothing")
 				continue
 			}
-			s.delete(id)
-			require.Empty(s, files(s, outside), "placement.%s %q becomes a file elsewhere", field.name, value)
+			f.delete(id)
+			require.Empty(f, files(f, outside), "placement.%s %q was used as a path", field.name, value)
 		}
 	}
 }
 
-// refusedValue checks that an error names a field and its value, so that the value
-// cannot tear a line in two.
-func (s *scene) refusedValue(err error, field, value string) {
-	s.Helper()
-	s.mustBe(err, providers.OpCreate, providers.ErrPermanent)
-	require.ErrorContains(s, err, field, "the error names the field")
+// requireFieldError checks that err names the field and quotes the value, so that the value
+// cannot split a log line.
+func (f *fixture) requireFieldError(err error, field, value string) {
+	f.Helper()
+	f.requireError(err, providers.OpCreate, providers.ErrPermanent)
+	require.ErrorContains(f, err, field, "the error must name the field")
 	quoted := strconv.Quote(value)
-	require.ErrorContains(s, err, quoted[1:len(quoted)-1], "the error names the value, quoted")
+	require.ErrorContains(f, err, quoted[1:len(quoted)-1], "the error must quote the value")
 }
 
-func nameIsALabel(s *scene) {
-	outside := s.host.TempDir()
-	values := append(unsafe(outside), "", ".", "A", "a.b", "a_b", "a-", strings.Repeat("a", 64))
+func nameIsALabel(f *fixture) {
+	outside := f.hostT.TempDir()
+	values := append(unsafeNames(outside), "", ".", "A", "a.b", "a_b", "a-", strings.Repeat("a", 64))
 	for _, value := range values {
-		req := s.request()
+		req := f.request()
 		req.Name = value
-		ctx, cancel := context.WithTimeout(s.Context(), callWithin)
-		_, err := s.p.Create(ctx, req)
+		ctx, cancel := context.WithTimeout(f.Context(), callTimeout)
+		_, err := f.p.Create(ctx, req)
 		cancel()
-		require.Error(s, err, "the name %q is no DNS label", value)
-		require.ErrorIs(s, err, providers.ErrPermanent, "the name %q", value)
-		require.Empty(s, files(s, outside), "the name %q becomes a file elsewhere", value)
-		require.Empty(s, s.listed(req.UID), "a refused create makes nothing")
+		require.Error(f, err, "the name %q is not a DNS label", value)
+		require.ErrorIs(f, err, providers.ErrPermanent, "the name %q", value)
+		require.Empty(f, files(f, outside), "the name %q was used as a path", value)
+		require.Empty(f, f.listByUID(req.UID), "a rejected Create must create nothing")
 	}
 }

@@ -14,82 +14,82 @@ func prepareRows() []Row {
 	return []Row{
 		{
 			Name: "UnpreparedCreateMakesNothing", Section: "2.5", Needs: needs, run: unpreparedCreateMakesNothing,
-			Breaks: "a create holds its slot for a download, and a proxy that is deleted meanwhile leaves an instance",
+			Breaks: "a create holds its slot during a download, and a proxy deleted meanwhile leaks an instance",
 		},
 		{
 			Name: "PreparedCreateIsMade", Section: "2.5", Needs: needs, run: preparedCreateIsMade,
-			Breaks: "the workflow prepares and creates in turn for ever",
+			Breaks: "the workflow alternates between Prepare and Create forever",
 		},
 		{
 			Name: "PrepareMakesNoInstance", Section: "2.5", Needs: needs, run: prepareMakesNoInstance,
-			Breaks: "the workflow that is deleted during a Prepare looks for no instance, and leaves one",
+			Breaks: "a proxy deleted during Prepare leaks an instance",
 		},
 		{
 			Name: "PrepareReturnsWithItsContext", Section: "2.5", Needs: needs, run: prepareReturnsWithItsContext,
-			Breaks: "a delete does not end the fetch that nobody wants any more",
+			Breaks: "deleting a proxy does not cancel its download",
 		},
 	}
 }
 
-func (s *scene) preparer() providers.Preparer {
-	s.Helper()
-	preparer, ok := providers.As[providers.Preparer](s.p)
-	require.True(s, ok, "a provider whose creates may lack something prepares")
+func (f *fixture) preparer() providers.Preparer {
+	f.Helper()
+	preparer, ok := providers.As[providers.Preparer](f.p)
+	require.True(f, ok, "Suite.Lab.Unprepare is set, but the provider is not a Preparer")
 	return preparer
 }
 
-func (s *scene) unprepared() providers.CreateRequest {
-	s.Helper()
-	restore := s.suite.Lab.Unprepare(s.host, s.p)
-	s.Cleanup(restore)
-	return s.request()
+func (f *fixture) unpreparedRequest() providers.CreateRequest {
+	f.Helper()
+	restore := f.suite.Lab.Unprepare(f.hostT, f.p)
+	f.Cleanup(restore)
+	return f.request()
 }
 
-// prepare asks as the workflow does: without user-data, labels and marks.
-func (s *scene) prepare(ctx context.Context, req providers.CreateRequest) error {
-	s.Helper()
-	return s.preparer().Prepare(ctx, providers.CreateRequest{
+// prepare calls Prepare as the workflow does: without user-data, labels or the spec mark.
+func (f *fixture) prepare(ctx context.Context, req providers.CreateRequest) error {
+	f.Helper()
+	return f.preparer().Prepare(ctx, providers.CreateRequest{
 		Name: req.Name, UID: req.UID, Attempt: req.Attempt, Installation: req.Installation, Owner: req.Owner,
 		Placement: req.Placement, Port: req.Port,
 	})
 }
 
-func unpreparedCreateMakesNothing(s *scene) {
-	req := s.unprepared()
-	ctx, cancel := s.bounded()
+func unpreparedCreateMakesNothing(f *fixture) {
+	req := f.unpreparedRequest()
+	ctx, cancel := f.callContext()
 	defer cancel()
-	_, err := s.p.Create(ctx, req)
-	lacking, ok := errors.AsType[*providers.NotPreparedError](err)
-	require.True(s, ok, "the error of a create that lacks something is a *NotPreparedError: %v", err)
-	require.NotEmpty(s, lacking.What)
-	require.ErrorIs(s, err, providers.ErrTransient)
-	require.Empty(s, s.listed(req.UID), "nothing was made")
+	_, err := f.p.Create(ctx, req)
+	notPrepared, ok := errors.AsType[*providers.NotPreparedError](err)
+	require.True(f, ok, "an unprepared Create must return a *NotPreparedError: %v", err)
+	require.NotEmpty(f, notPrepared.What)
+	require.ErrorIs(f, err, providers.ErrTransient)
+	require.Empty(f, f.listByUID(req.UID), "no instance may be created")
 }
 
-func preparedCreateIsMade(s *scene) {
-	req := s.unprepared()
-	ctx, cancel := s.bounded()
+func preparedCreateIsMade(f *fixture) {
+	req := f.unpreparedRequest()
+	ctx, cancel := f.callContext()
 	defer cancel()
 	for range 2 {
-		require.NoError(s, s.prepare(ctx, req), "a Prepare may be repeated")
+		require.NoError(f, f.prepare(ctx, req), "Prepare must be idempotent")
 	}
-	s.create(req)
+	f.create(req)
 }
 
-func prepareMakesNoInstance(s *scene) {
-	req := s.unprepared()
-	ctx, cancel := s.bounded()
+func prepareMakesNoInstance(f *fixture) {
+	req := f.unpreparedRequest()
+	ctx, cancel := f.callContext()
 	defer cancel()
-	require.NoError(s, s.prepare(ctx, req))
-	require.Empty(s, s.listed(req.UID))
+	require.NoError(f, f.prepare(ctx, req))
+	require.Empty(f, f.listByUID(req.UID))
 }
 
-func prepareReturnsWithItsContext(s *scene) {
-	req := s.unprepared()
-	ctx, cancel := context.WithCancel(s.Context())
+func prepareReturnsWithItsContext(f *fixture) {
+	req := f.unpreparedRequest()
+	ctx, cancel := context.WithCancel(f.Context())
 	cancel()
-	require.Error(s, s.prepare(ctx, req), "a Prepare that was ended has prepared nothing")
-	_, err := s.p.Create(s.Context(), req)
-	_, still := errors.AsType[*providers.NotPreparedError](err)
-	require.True(s, still, "what it needs is not there: %v", err)
+	require.Error(f, f.prepare(ctx, req), "a cancelled Prepare must fail")
+	_, err := f.p.Create(f.Context(), req)
+	_, notPrepared := errors.AsType[*providers.NotPreparedError](err)
+	require.True(f, notPrepared, "Create must still be unprepared: %v", err)
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// T is what a row needs of *testing.T.
+// T is the subset of *testing.T that a row uses.
 type T interface {
 	require.TestingT
 	Context() context.Context
@@ -19,34 +19,34 @@ type T interface {
 	Helper()
 }
 
-// recorder is a T that keeps failures instead of failing.
+// recorder is a T that records failures without failing the test.
 type recorder struct {
-	ctx context.Context //nolint:containedctx // it stands for a test, which has one
+	ctx context.Context //nolint:containedctx // mirrors testing.T
 
 	mu       sync.Mutex
 	failures []string
 	cleanups []func()
 }
 
-// record runs a row to its end and returns its failures. What fails while the row
-// cleans up is not counted: a broken provider may well not clean up.
+// record runs row and returns its failures. It ignores failures during cleanup, which are
+// expected from a broken provider.
 func record(t *testing.T, row func(*recorder)) []string {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	r := &recorder{ctx: ctx}
-	alone(func() { row(r) })
+	runInGoroutine(func() { row(r) })
 	cancel()
 	r.mu.Lock()
 	failures, cleanups := slices.Clone(r.failures), r.cleanups
 	r.mu.Unlock()
 	for _, cleanup := range slices.Backward(cleanups) {
-		alone(cleanup)
+		runInGoroutine(cleanup)
 	}
 	return failures
 }
 
-// alone runs f in a goroutine that FailNow may end.
-func alone(f func()) {
+// runInGoroutine runs f and waits for it, so that FailNow does not exit the caller's goroutine.
+func runInGoroutine(f func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
@@ -55,25 +55,25 @@ func alone(f func()) {
 	<-done
 }
 
-// Errorf keeps the failure.
+// Errorf records a failure.
 func (r *recorder) Errorf(format string, args ...any) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.failures = append(r.failures, fmt.Sprintf(format, args...))
 }
 
-// FailNow ends the row.
+// FailNow stops the row.
 func (r *recorder) FailNow() { runtime.Goexit() }
 
-// Context ends before the cleanups run.
+// Context returns a context that is cancelled before the cleanups run.
 func (r *recorder) Context() context.Context { return r.ctx }
 
-// Cleanup runs f after the row, the last one first.
+// Cleanup registers f to run after the row, in reverse order.
 func (r *recorder) Cleanup(f func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.cleanups = append(r.cleanups, f)
 }
 
-// Helper does nothing: no line number is kept.
+// Helper is a no-op.
 func (r *recorder) Helper() {}

@@ -16,94 +16,89 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/providertest"
 )
 
-// failures runs a row in time of its own: what is waited for takes none, and a busy
-// machine changes nothing.
+// failures runs a row in virtual time, so waits are instant and machine load has no effect.
 func failures(t *testing.T, s providertest.Suite, row string) (found []string) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		found = s.Failures(t, row)
-		<-time.After(time.Hour) // what the row left behind ends in this time
+		<-time.After(time.Hour) // let leftover goroutines exit
 	})
 	return found
 }
 
-// reference is a suite over the fake of a profile, with calls that give up soon.
+// reference returns a Suite for the fake with short timeouts.
 func reference(wrap func(*fake.Faults) providers.Provider, opts ...fake.Option) providertest.Suite {
 	s := suite(wrap, append([]fake.Option{fake.WithCallTimeout(callTimeout)}, opts...)...)
-	s.RunningWithin, s.GoneWithin, s.PromptWithin = mutantBounds, mutantBounds, mutantBounds
+	s.RunningWithin, s.GoneWithin, s.PromptWithin = mutantTimeout, mutantTimeout, mutantTimeout
 	s.Lab.CallWithin = 2 * callTimeout
 	return s
 }
 
 const callTimeout = 20 * time.Millisecond
 
-// plainProfile is the profile that the others differ from.
-func plainProfile() providers.Profile { return fake.New("").Profile() }
+func defaultProfile() providers.Profile { return fake.New("").Profile() }
 
-// with returns p with another choice on the n-th axis.
-func with(p providers.Profile, n int, choice string) providers.Profile {
+// withChoice returns p with axis n set to choice.
+func withChoice(p providers.Profile, n int, choice string) providers.Profile {
 	reflect.ValueOf(&p).Elem().Field(n).SetString(choice)
 	return p
 }
 
-// TestTheReferencePassesUnderEveryChoice changes one axis at a time.
-func TestTheReferencePassesUnderEveryChoice(t *testing.T) {
+func TestFake_PassesWithEveryChoice(t *testing.T) {
 	t.Parallel()
 	var ran sync.Map
 	t.Run("axis", func(t *testing.T) {
-		for n, axis := range plainProfile().Axes() {
+		for n, axis := range defaultProfile().Axes() {
 			for _, choice := range providertest.Choices()[axis.Name] {
 				t.Run(axis.Name+" "+choice, func(t *testing.T) {
 					t.Parallel()
-					passes(t, with(plainProfile(), n, choice), &ran)
+					requireRowsPass(t, withChoice(defaultProfile(), n, choice), &ran)
 				})
 			}
 		}
-		t.Run("a list that leaves out, and logs", func(t *testing.T) { // what takes two answers
+		t.Run("omit-unreachable with logging", func(t *testing.T) { // LeftOutIsLogged needs both
 			t.Parallel()
-			p := plainProfile()
+			p := defaultProfile()
 			p.ListPartial, p.Logging = providers.ListOmitUnreachable, providers.LoggingOutcomeOnly
-			passes(t, p, &ran)
+			requireRowsPass(t, p, &ran)
 		})
 	})
 	for _, row := range providertest.Rows() {
 		_, ok := ran.Load(row.Name)
-		require.True(t, ok || row.Apart, "no profile of the reference runs row %s", row.Name)
+		require.True(t, ok || row.Apart, "no profile runs row %s", row.Name)
 	}
 }
 
-// TestTheReferencePassesUnderEveryPairOfChoices has profiles in which every choice
-// meets every choice on another axis.
-func TestTheReferencePassesUnderEveryPairOfChoices(t *testing.T) {
+func TestFake_PassesWithEveryPairOfChoices(t *testing.T) {
 	t.Parallel()
 	for n, p := range pairwise() {
 		t.Run(strconv.Itoa(n), func(t *testing.T) {
 			t.Parallel()
-			passes(t, p, new(sync.Map))
+			requireRowsPass(t, p, new(sync.Map))
 		})
 	}
 }
 
-// passes runs every row that fits the profile; those in which a create ends half-way
-// with a dead worker, and once more with an error.
-func passes(t *testing.T, p providers.Profile, ran *sync.Map) {
+// requireRowsPass runs every row that applies to p. Rows that interrupt Create run twice: with a
+// crash and with an error.
+func requireRowsPass(t *testing.T, p providers.Profile, ran *sync.Map) {
 	t.Helper()
-	for again, how := range []func() error{dies, fails} {
-		s := reference(bare, fake.WithProfile(p))
-		s.Lab.HalfWay = halfWay(how)
+	for round, interrupt := range []func() error{crash, loseConnection} {
+		s := reference(unwrapped, fake.WithProfile(p))
+		s.Lab.HalfWay = halfWay(interrupt)
 		for _, row := range providertest.Rows() {
-			if why := s.LeftOut(row, p); why != "" {
-				t.Log(why)
+			if reason := s.LeftOut(row, p); reason != "" {
+				t.Log(reason)
 				continue
 			}
-			if row.Apart { // TestTheFakeMeetsTheContract runs it
+			if row.Apart { // covered by TestFake_MeetsContract
 				continue
 			}
-			if again > 0 && !strings.Contains(row.Needs, "HalfWay") {
+			if round > 0 && !strings.Contains(row.Needs, "HalfWay") {
 				continue
 			}
 			t.Run(row.Name, func(t *testing.T) {
-				require.Empty(t, failures(t, s, row.Name), "of %v", p.Axes())
+				require.Empty(t, failures(t, s, row.Name), "profile %v", p.Axes())
 				ran.Store(row.Name, true)
 			})
 		}

@@ -6,41 +6,40 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Row is one rule of the contract.
+// Row is a conformance test for one rule of the contract.
 type Row struct {
 	Name    string
-	Section string // of the contract
-	Breaks  string // which caller breaks, and how
-	// Needs are the fields of Suite without which the row is left out, by blanks.
+	Section string // section of docs/reference/provider-contract.md
+	Breaks  string // the consequence of violating the rule
+	// Needs lists the Suite fields that the row requires, separated by spaces.
 	Needs string
-	// Reports are public reports of what the row is about, as owner/repository#number.
+	// Reports lists related bugs in other projects, as owner/repository#number.
 	Reports []string
 
-	// Apart says that the row is about the process, and runs in one of its own.
+	// Apart runs the row in a subprocess, because it inspects process-wide state.
 	Apart bool
 
-	// applies says why the row does not fit a profile; "" when it does. nil: it fits all.
+	// applies returns the reason to skip the row for a profile, or "" to run it. If nil, the row
+	// applies to every profile.
 	applies func(providers.Profile) string
 
-	run func(*scene)
+	run func(*fixture)
 }
 
-// on runs the row.
-func (r Row) on(s *scene) {
+func (r Row) execute(f *fixture) {
 	if r.Apart {
-		s.apart(r.Name, r.run)
+		f.runIsolated(r.Name, r.run)
 		return
 	}
-	r.run(s)
+	r.run(f)
 }
 
-// Rows returns the table, in the order of the contract. Add a row together with a
-// mutant that it catches.
+// Rows returns every conformance test. A new row needs a mutant that it catches.
 func Rows() []Row {
 	return slices.Concat(
 		createRows(), identityRows(), getRows(), deleteRows(), listRows(), prepareRows(),
 		contextRows(), errorRows(), profileRows(), checkRows(),
-		concurrencyRows(), adoptionRows(), secretRows(), dutyRows(), payloadRows(), secondaryRows(),
+		concurrencyRows(), adoptionRows(), secretRows(), observabilityRows(), payloadRows(), secondaryRows(),
 		axesCreateRows(), axesMarkRows(), axesStateRows(), axesPartRows(), axesAsyncRows(), axesCallRows(), axesTraceRows(),
 	)
 }

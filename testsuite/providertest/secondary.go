@@ -9,13 +9,13 @@ import (
 )
 
 func secondaryRows() []Row {
-	orphans := when(secondary, "there are no secondary resources")
+	orphans := when(hasSecondary, "there are no secondary resources")
 	return []Row{
 		{
 			Name: "HalfMadeIsCollected", Section: "2.3", Needs: "Lab.HalfWay Lab.Leftovers Inventory", run: halfMadeIsCollected,
-			applies: when(func(p providers.Profile) bool { return p.GCMark != providers.MarkWindow || secondary(p) },
-				"a crash between create and mark leaves what no list shows"),
-			Breaks: "a Proxy is deleted before its create ever succeeded; its disk costs money for ever",
+			applies: when(func(p providers.Profile) bool { return p.GCMark != providers.MarkWindow || hasSecondary(p) },
+				"a crash in the mark window leaves an unlisted instance"),
+			Breaks: "a proxy deleted before its create succeeded leaks its disk",
 			Reports: []string{
 				"gardener/machine-controller-manager#850", "gardener/machine-controller-manager#936",
 				"gardener/machine-controller-manager#298",
@@ -23,87 +23,84 @@ func secondaryRows() []Row {
 		},
 		{
 			Name: "OrphansAreListed", Section: "2.4", Needs: "Lab.Orphan", run: orphansAreListed, applies: orphans,
-			Breaks:  "a volume without its instance is in no list, so nothing ever collects it",
+			Breaks:  "a volume without an instance is never listed, so it is never collected",
 			Reports: []string{"gardener/machine-controller-manager#850"},
 		},
 		{
 			Name: "OrphansAreTaken", Section: "2.4", Needs: "Lab.Orphan", run: orphansAreTaken, applies: orphans,
-			Breaks: "orphan GC deletes a leftover by the ID that it was listed, in every round",
+			Breaks: "GC tries to delete the same leftover in every round",
 		},
 		{
 			Name: "OrphansBlockNoCreate", Section: "2.1", Needs: "Lab.Orphan", run: orphansBlockNoCreate, applies: orphans,
-			Breaks:  "a replacement has the same name; the volume of the last one keeps it from being made",
+			Breaks:  "the previous instance's volume blocks a replacement of the same name",
 			Reports: []string{"vagrant-libvirt/vagrant-libvirt#447", "UPC/ravada#39"},
 		},
 	}
 }
 
-// left is what the backend still has of a UID.
-func (s *scene) left(uid string) []string {
-	s.Helper()
-	require.NotNil(s, s.suite.Lab.Leftovers, "a suite with secondary resources has Suite.Lab.Leftovers, too")
-	return s.suite.Lab.Leftovers(s.host, s.p, uid)
+// resourcesOf returns the backend resources that belong to uid.
+func (f *fixture) resourcesOf(uid string) []string {
+	f.Helper()
+	require.NotNil(f, f.suite.Lab.Leftovers, "secondary resources require Suite.Lab.Leftovers")
+	return f.suite.Lab.Leftovers(f.hostT, f.p, uid)
 }
 
-// secondary reports whether an instance has resources beside it.
-func secondary(p providers.Profile) bool { return p.SecondaryResources != providers.SecondaryNone }
+func hasSecondary(p providers.Profile) bool { return p.SecondaryResources != providers.SecondaryNone }
 
-// halfMadeIsCollected deletes what an inventory shows, as orphan GC does, until
-// nothing is left.
-func halfMadeIsCollected(s *scene) {
-	req := s.request()
-	s.halfMade(req)
-	s.eventually(s.suite.GoneWithin, "what a create that ended half-way made is listed and deleted", func() bool {
-		for _, id := range s.inventoried(req.UID) {
-			s.delete(id)
-			s.gone(id, nothing)
+// halfMadeIsCollected deletes the inventory's entries, as GC does, until no resource remains.
+func halfMadeIsCollected(f *fixture) {
+	req := f.request()
+	f.interruptCreate(req)
+	f.eventually(f.suite.GoneWithin, "the resources of an interrupted create are listed and deleted", func() bool {
+		for _, id := range f.inventoryIDs(req.UID) {
+			f.delete(id)
+			f.waitGone(id, ignoreInstance)
 		}
-		return len(s.left(req.UID)) == 0
+		return len(f.resourcesOf(req.UID)) == 0
 	})
-	require.Empty(s, s.listed(req.UID))
+	require.Empty(f, f.listByUID(req.UID))
 }
 
-// inventoried returns the IDs of what an inventory shows of a UID.
-func (s *scene) inventoried(uid string) (ids []string) {
-	s.Helper()
-	inventory := s.inventory()
+// inventoryIDs returns the IDs of the instances and leftovers of uid.
+func (f *fixture) inventoryIDs(uid string) (ids []string) {
+	f.Helper()
+	inventory := f.inventory()
 	for _, i := range inventory.Instances {
 		if i.UID == uid {
 			ids = append(ids, i.ID)
 		}
 	}
-	for _, left := range inventory.Leftovers {
-		if left.UID == uid {
-			require.NotEmpty(s, left.Kind, "kind of the leftover %s", left.ID)
-			require.Equal(s, s.suite.Installation, left.Installation, "installation of the leftover %s", left.ID)
-			ids = append(ids, left.ID)
+	for _, leftover := range inventory.Leftovers {
+		if leftover.UID == uid {
+			require.NotEmpty(f, leftover.Kind, "kind of the leftover %s", leftover.ID)
+			require.Equal(f, f.suite.Installation, leftover.Installation, "installation of the leftover %s", leftover.ID)
+			ids = append(ids, leftover.ID)
 		}
 	}
 	return ids
 }
 
-func (s *scene) inventory() providers.Inventory {
-	s.Helper()
-	inventorier, ok := providers.As[providers.Inventorier](s.p)
-	require.True(s, ok, "a provider with secondary resources lists what is left of them")
-	ctx, cancel := s.bounded()
+func (f *fixture) inventory() providers.Inventory {
+	f.Helper()
+	inventorier, ok := providers.As[providers.Inventorier](f.p)
+	require.True(f, ok, "a provider with secondary resources must be an Inventorier")
+	ctx, cancel := f.callContext()
 	defer cancel()
 	inventory, err := inventorier.Inventory(ctx)
-	require.NoError(s, err)
+	require.NoError(f, err)
 	return inventory
 }
 
-// orphaned puts a secondary resource without an instance at the backend and returns
-// how it is listed.
-func (s *scene) orphaned() (providers.CreateRequest, providers.Leftover) {
-	s.Helper()
-	req := s.request()
-	known := s.inventory().Leftovers
-	s.suite.Lab.Orphan(s.host, s.p, req)
-	require.NotEmpty(s, s.left(req.UID), "Suite.Lab.Orphan leaves something that Suite.Lab.Leftovers sees")
+// plantOrphan adds a secondary resource without an instance and returns its inventory entry.
+func (f *fixture) plantOrphan() (providers.CreateRequest, providers.Leftover) {
+	f.Helper()
+	req := f.request()
+	known := f.inventory().Leftovers
+	f.suite.Lab.Orphan(f.hostT, f.p, req)
+	require.NotEmpty(f, f.resourcesOf(req.UID), "Suite.Lab.Leftovers must report the resource from Suite.Lab.Orphan")
 	var found []providers.Leftover
-	s.eventually(s.suite.RunningWithin, "the inventory lists the orphan", func() bool {
-		found = slices.DeleteFunc(s.inventory().Leftovers, func(l providers.Leftover) bool {
+	f.eventually(f.suite.RunningWithin, "the inventory lists the orphan", func() bool {
+		found = slices.DeleteFunc(f.inventory().Leftovers, func(l providers.Leftover) bool {
 			return slices.Contains(known, l) || l.UID != "" && l.UID != req.UID
 		})
 		return len(found) > 0
@@ -111,40 +108,40 @@ func (s *scene) orphaned() (providers.CreateRequest, providers.Leftover) {
 	return req, found[0]
 }
 
-func orphansAreListed(s *scene) {
-	req, found := s.orphaned()
-	require.NotEmpty(s, found.ID)
-	require.NotEmpty(s, found.Kind, "kind of %s", found.ID)
-	require.Equal(s, s.suite.Installation, found.Installation, "installation of %s", found.ID)
-	require.Empty(s, s.listed(req.UID), "a leftover is no instance")
-	id := s.create(s.request())
-	for _, l := range s.inventory().Leftovers {
-		require.NotEqual(s, id, l.ID, "the resources of an instance that is there are no leftovers")
+func orphansAreListed(f *fixture) {
+	req, found := f.plantOrphan()
+	require.NotEmpty(f, found.ID)
+	require.NotEmpty(f, found.Kind, "kind of %s", found.ID)
+	require.Equal(f, f.suite.Installation, found.Installation, "installation of %s", found.ID)
+	require.Empty(f, f.listByUID(req.UID), "a leftover must not be listed as an instance")
+	id := f.create(f.request())
+	for _, l := range f.inventory().Leftovers {
+		require.NotEqual(f, id, l.ID, "resources of a live instance must not be leftovers")
 	}
-	s.delete(found.ID)
+	f.delete(found.ID)
 }
 
-func orphansAreTaken(s *scene) {
-	req, found := s.orphaned()
-	kept, id := s.created()
-	s.delete(found.ID)
-	s.eventually(s.suite.GoneWithin, "a leftover that was deleted is gone", func() bool {
-		return len(s.left(req.UID)) == 0
+func orphansAreTaken(f *fixture) {
+	req, found := f.plantOrphan()
+	otherReq, id := f.createNew()
+	f.delete(found.ID)
+	f.eventually(f.suite.GoneWithin, "the deleted leftover is gone", func() bool {
+		return len(f.resourcesOf(req.UID)) == 0
 	})
-	s.delete(found.ID)
-	for _, l := range s.inventory().Leftovers {
-		require.NotEqual(s, found.ID, l.ID, "a leftover that is gone is listed")
+	f.delete(found.ID)
+	for _, l := range f.inventory().Leftovers {
+		require.NotEqual(f, found.ID, l.ID, "a deleted leftover is still listed")
 	}
-	require.Equal(s, kept.UID, s.get(id).UID, "deleting a leftover touches no instance")
+	require.Equal(f, otherReq.UID, f.get(id).UID, "deleting a leftover must not affect instances")
 }
 
-// orphansBlockNoCreate uses the name that left something behind.
-func orphansBlockNoCreate(s *scene) {
-	req, _ := s.orphaned()
-	id := s.create(req)
-	s.running(id, nothing)
-	require.Equal(s, req.UID, s.onceListed(req.UID).UID)
-	s.delete(id)
-	s.gone(id, nothing)
-	require.Empty(s, s.left(req.UID), "the volume that was there before")
+// orphansBlockNoCreate creates an instance with the name of an existing leftover.
+func orphansBlockNoCreate(f *fixture) {
+	req, _ := f.plantOrphan()
+	id := f.create(req)
+	f.waitRunning(id, ignoreInstance)
+	require.Equal(f, req.UID, f.waitListedOnce(req.UID).UID)
+	f.delete(id)
+	f.waitGone(id, ignoreInstance)
+	require.Empty(f, f.resourcesOf(req.UID), "the earlier volume must be deleted too")
 }

@@ -21,27 +21,27 @@ func secretRows() []Row {
 	return []Row{
 		{
 			Name: "SecretsStayInside", Section: "2.1", run: secretsStayInside,
-			Breaks: "cloud-init and credentials land in logs, histories and status",
+			Breaks: "cloud-init and credentials leak into logs, histories and status",
 		},
 		{
 			Name: "SecretsStayOutOfSpans", Section: "9", run: secretsStayOutOfSpans,
-			Breaks: "cloud-init and credentials land in a backend for traces, which many may read",
+			Breaks: "cloud-init and credentials leak into widely readable traces",
 		},
 		{
 			Name: "SecretsSurviveAnOutage", Section: "7", Needs: "Lab.Break", run: secretsSurviveAnOutage,
-			Breaks: "the error of a backend that is down repeats the request, with its token",
+			Breaks: "a connection error echoes the request and its token",
 		},
 		{
 			Name: "SecretsSurviveAStall", Section: "7", Needs: "Lab.Stall", run: secretsSurviveAStall,
-			Breaks: "the error of a call that was called off repeats the request, with its token",
+			Breaks: "a timeout error echoes the request and its token",
 		},
 	}
 }
 
-// secret is a sentinel that no other row has, and a cloud-init that it is in.
+// secret is a unique sentinel and the cloud-init that contains it.
 type secret struct{ sentinel, cloudInit []byte }
 
-// secrets returns a text, and one that is no UTF-8 and needs quotes.
+// secrets returns a text secret and a binary one that needs escaping.
 func secrets() []secret {
 	text, binary := []byte("s3ntinel-"+rand.Text()), []byte("s3ntinel-"+rand.Text())
 	return []secret{
@@ -50,84 +50,84 @@ func secrets() []secret {
 	}
 }
 
-func secretsStayInside(s *scene) {
-	s.watched(func(ctx context.Context, req providers.CreateRequest, w *watch) {
-		s.tour(ctx, req, w.answer)
+func secretsStayInside(f *fixture) {
+	f.requireNoLeaks(func(ctx context.Context, req providers.CreateRequest, rec *capture) {
+		f.exercise(ctx, req, rec.recordResult)
 	})
 }
 
-func secretsStayOutOfSpans(s *scene) {
-	if s.profile.ChildSpans != providers.SpansNone {
-		_, w := s.withSpan(func(ctx context.Context) { s.tour(ctx, s.request(), nowhere) })
-		require.NotEmpty(s, w.started(), "the profile promises child spans, and a secret could be in them")
+func secretsStayOutOfSpans(f *fixture) {
+	if f.profile.ChildSpans != providers.SpansNone {
+		_, rec := f.withSpan(func(ctx context.Context) { f.exercise(ctx, f.request(), ignoreResult) })
+		require.NotEmpty(f, rec.started(), "the profile promises child spans, but there are none to search")
 	}
 	for _, secret := range secrets() {
-		req := s.request()
+		req := f.request()
 		req.CloudInit = secret.cloudInit
-		parent, w := s.withSpan(func(ctx context.Context) { s.tour(ctx, req, nowhere) })
-		s.hides(spanText(append(w.started(), parent)), secret) // a provider may add to its caller's span, too
+		parent, rec := f.withSpan(func(ctx context.Context) { f.exercise(ctx, req, ignoreResult) })
+		f.requireHidden(spanText(append(rec.started(), parent)), secret) // a provider may also annotate the caller's span
 	}
 }
 
-func nowhere(string, any, error) {}
+func ignoreResult(string, any, error) {}
 
-func secretsSurviveAnOutage(s *scene) {
-	held, id := s.created()
-	s.watched(func(ctx context.Context, req providers.CreateRequest, w *watch) {
-		heal := s.suite.Lab.Break(s.host, s.p)
+func secretsSurviveAnOutage(f *fixture) {
+	conflicting, id := f.createNew()
+	f.requireNoLeaks(func(ctx context.Context, req providers.CreateRequest, rec *capture) {
+		heal := f.suite.Lab.Break(f.hostT, f.p)
 		defer heal()
-		s.tour(ctx, req, w.answer)
-		held.CloudInit = req.CloudInit
-		s.everyCall(ctx, held, id, w.answer)
+		f.exercise(ctx, req, rec.recordResult)
+		conflicting.CloudInit = req.CloudInit
+		f.callAll(ctx, conflicting, id, rec.recordResult)
 	})
 }
 
-func secretsSurviveAStall(s *scene) {
-	_, id := s.created()
-	s.watched(func(ctx context.Context, req providers.CreateRequest, w *watch) {
-		s.stalledCalls(ctx, req, id, w.answer)
+func secretsSurviveAStall(f *fixture) {
+	_, id := f.createNew()
+	f.requireNoLeaks(func(ctx context.Context, req providers.CreateRequest, rec *capture) {
+		f.stalledCalls(ctx, req, id, rec.recordResult)
 	})
 }
 
-// watched runs calls once for every kind of cloud-init and looks for it, and for the
-// credentials, in all that was logged or returned.
-func (s *scene) watched(calls func(context.Context, providers.CreateRequest, *watch)) {
-	s.Helper()
+// requireNoLeaks runs calls with each secret, then searches the logs and results for it and for
+// the credentials.
+func (f *fixture) requireNoLeaks(calls func(context.Context, providers.CreateRequest, *capture)) {
+	f.Helper()
 	for _, secret := range secrets() {
-		w := new(watch)
-		req := s.request()
+		rec := new(capture)
+		req := f.request()
 		req.CloudInit = secret.cloudInit
-		calls(w.under(providers.WithLogger(s.Context(), w.logger())), req, w)
-		s.hides(w.said(), secret)
+		calls(rec.attach(providers.WithLogger(f.Context(), rec.logger())), req, rec)
+		f.requireHidden(rec.output(), secret)
 	}
 }
 
-// hides looks for a secret in every form that a log or an error may give it.
-func (s *scene) hides(shown string, mine secret) {
-	s.Helper()
-	all := [][]byte{mine.sentinel}
-	for _, credential := range s.suite.Secrets {
+// requireHidden checks that output contains no encoding of the sentinel or of Suite.Secrets.
+func (f *fixture) requireHidden(output string, planted secret) {
+	f.Helper()
+	all := [][]byte{planted.sentinel}
+	for _, credential := range f.suite.Secrets {
 		all = append(all, []byte(credential))
 	}
-	for _, each := range all {
-		for _, form := range forms(each) {
-			require.NotContains(s, shown, form.text, "%q is shown, %s", each, form.name)
+	for _, value := range all {
+		for _, form := range forms(value) {
+			require.NotContains(f, output, form.text, "%q leaked %s", value, form.name)
 		}
 	}
 }
 
-// form is one way in which a secret may be printed.
+// form is one encoding of a secret.
 type form struct{ name, text string }
 
-// noChance is how long an encoded text must be, so that nothing else happens to hold it.
-const noChance = 8
+// minEncodedLength excludes encodings short enough to match by chance.
+const minEncodedLength = 8
 
-// forms are the ways in which bytes are printed.
+// forms returns the encodings in which data might be printed.
 func forms(data []byte) []form {
 	quoted := strconv.Quote(string(data))
 	numbers := strings.Trim(fmt.Sprintf("%d", data), "[]")
 	out := []form{
-		{"as it is", string(data)},
+		{"verbatim", string(data)},
 		{"quoted", quoted[1 : len(quoted)-1]},
 		{"as numbers", numbers},
 		{"as a list of numbers", strings.ReplaceAll(numbers, " ", ",")},
@@ -138,12 +138,12 @@ func forms(data []byte) []form {
 		{"in a path", url.PathEscape(string(data))},
 		{"in JSON", inJSON(data)},
 	}
-	for before := range 3 {
+	for offset := range 3 {
 		for name, encoding := range map[string]*base64.Encoding{
 			"base64": base64.RawStdEncoding, "base64 for URLs": base64.RawURLEncoding,
 		} {
-			if text := within(encoding, data, before); len(text) >= noChance {
-				out = append(out, form{fmt.Sprintf("as %s after %d bytes", name, before), text})
+			if text := base64Core(encoding, data, offset); len(text) >= minEncodedLength {
+				out = append(out, form{fmt.Sprintf("as %s after %d bytes", name, offset), text})
 			}
 		}
 	}
@@ -158,9 +158,9 @@ func inJSON(data []byte) string {
 	return string(text[1 : len(text)-1])
 }
 
-// within is what the encoding of a longer text has in common, whatever stands around:
-// three bytes are four characters, so where the secret begins matters.
-func within(encoding *base64.Encoding, data []byte, before int) string {
-	data = data[(3-before)%3:]
+// base64Core returns the part of the encoding of data that is independent of the surrounding
+// bytes. Base64 encodes groups of three bytes, so it depends on the offset.
+func base64Core(encoding *base64.Encoding, data []byte, offset int) string {
+	data = data[(3-offset)%3:]
 	return encoding.EncodeToString(data[:len(data)-len(data)%3])
 }

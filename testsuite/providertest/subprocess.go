@@ -20,99 +20,99 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// apartEnv makes a test binary run one row in a process of its own, where output,
-// environment and defaults are that row's alone. Its value is a job.
-const apartEnv = "EGRESSFLEET_PROVIDERTEST_APART"
+// subprocessEnv holds an encoded job. It makes the test binary run a single row, which then has
+// stdout, stderr, the environment and all global state to itself.
+const subprocessEnv = "EGRESSFLEET_PROVIDERTEST_APART"
 
-// job says which row of which call of a test runs apart, and where its report goes.
+// job identifies the row invocation that a subprocess runs, and its report file.
 type job struct {
-	row    string
-	turn   int
-	report string
+	row        string
+	invocation int
+	report     string
 }
 
-func (j job) String() string { return fmt.Sprintf("%s:%d:%s", j.row, j.turn, j.report) }
+func (j job) String() string { return fmt.Sprintf("%s:%d:%s", j.row, j.invocation, j.report) }
 
-// apartJob is the job of this process; none in a usual one.
-var apartJob = sync.OnceValues(func() (job, bool) { return parseJob(os.Getenv(apartEnv)) })
+// subprocessJob returns this process's job, or false in the parent process.
+var subprocessJob = sync.OnceValues(func() (job, bool) { return parseJob(os.Getenv(subprocessEnv)) })
 
 func parseJob(text string) (job, bool) {
 	row, rest, _ := strings.Cut(text, ":")
-	turn, report, ok := strings.Cut(rest, ":")
-	n, err := strconv.Atoi(turn)
+	invocation, report, ok := strings.Cut(rest, ":")
+	n, err := strconv.Atoi(invocation)
 	return job{row, n, report}, ok && err == nil
 }
 
-// elsewhere reports whether this process is there for another row only.
-func elsewhere(row string) bool {
-	j, ok := apartJob()
+// skipInSubprocess reports whether this process was started to run a different row.
+func skipInSubprocess(row string) bool {
+	j, ok := subprocessJob()
 	return ok && j.row != row
 }
 
-// turns counts how often a test has come to a row, so that a test which runs one row
-// over several providers means the same one in both processes.
-var turns = struct {
+// invocations counts how often each test has reached each row. If a test runs a row against
+// several providers, the count selects the same provider in parent and child.
+var invocations = struct {
 	sync.Mutex
 	seen map[string]int
 }{seen: map[string]int{}}
 
-func turn(t *testing.T, row string) int {
-	turns.Lock()
-	defer turns.Unlock()
+func nextInvocation(t *testing.T, row string) int {
+	invocations.Lock()
+	defer invocations.Unlock()
 	key := t.Name() + ":" + row
-	turns.seen[key]++
-	if turns.seen[key] == 1 {
-		t.Cleanup(func() { // the same test again begins anew
-			turns.Lock()
-			defer turns.Unlock()
-			delete(turns.seen, key)
+	invocations.seen[key]++
+	if invocations.seen[key] == 1 {
+		t.Cleanup(func() { // reset for go test -count=N
+			invocations.Lock()
+			defer invocations.Unlock()
+			delete(invocations.seen, key)
 		})
 	}
-	return turns.seen[key]
+	return invocations.seen[key]
 }
 
-// apart runs the row in a process of its own and reports what went wrong there. What
-// that process printed meanwhile is wrong, too.
-func (s *scene) apart(row string, run func(*scene)) {
-	s.Helper()
-	mine := job{row: row, turn: turn(s.host, row)}
-	if here, ok := apartJob(); ok {
-		if here.row == mine.row && here.turn == mine.turn {
-			s.reported(here, run)
+// runIsolated runs the row in a subprocess and reports its failures. Any output printed during
+// the row is also a failure.
+func (f *fixture) runIsolated(row string, run func(*fixture)) {
+	f.Helper()
+	want := job{row: row, invocation: nextInvocation(f.hostT, row)}
+	if current, ok := subprocessJob(); ok {
+		if current.row == want.row && current.invocation == want.invocation {
+			f.runAndReport(current, run)
 		}
 		return
 	}
-	mine.report = filepath.Join(s.host.TempDir(), "report")
-	stdout, stderr := s.child(mine)
-	for _, failure := range readReport(s, mine.report, stdout+stderr) {
-		assert.Fail(s, failure)
+	want.report = filepath.Join(f.hostT.TempDir(), "report")
+	stdout, stderr := f.runSubprocess(want)
+	for _, failure := range readReport(f, want.report, stdout+stderr) {
+		assert.Fail(f, failure)
 	}
-	require.Empty(s, between(stdout), "the provider writes to stdout")
-	require.Empty(s, between(stderr), "the provider writes to stderr, or to a default logger")
+	require.Empty(f, providerOutput(stdout), "the provider writes to stdout")
+	require.Empty(f, providerOutput(stderr), "the provider writes to stderr, or to a default logger")
 }
 
-// child runs this test alone in a process of its own.
-func (s *scene) child(mine job) (stdout, stderr string) {
-	s.Helper()
+// runSubprocess re-executes the test binary for the current test only.
+func (f *fixture) runSubprocess(j job) (stdout, stderr string) {
+	f.Helper()
 	program, err := os.Executable()
-	require.NoError(s, err)
-	args := []string{"-test.run=" + pattern(s.host.Name()), "-test.count=1"}
+	require.NoError(f, err)
+	args := []string{"-test.run=" + runPattern(f.hostT.Name()), "-test.count=1"}
 	for _, arg := range os.Args[1:] {
 		if !strings.HasPrefix(arg, "-test.") {
 			args = append(args, arg)
 		}
 	}
-	cmd := exec.CommandContext(s.Context(), program, args...) //nolint:gosec // the program that runs
-	// The race detector waits a second at the end of each process otherwise.
-	cmd.Env = append(os.Environ(), apartEnv+"="+mine.String(), "GORACE=atexit_sleep_ms=0 "+os.Getenv("GORACE"))
+	cmd := exec.CommandContext(f.Context(), program, args...) //nolint:gosec // re-executes this binary
+	// By default the race detector sleeps for a second at exit.
+	cmd.Env = append(os.Environ(), subprocessEnv+"="+j.String(), "GORACE=atexit_sleep_ms=0 "+os.Getenv("GORACE"))
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
-	_ = cmd.Run() // the report says what came of it
+	_ = cmd.Run() // the result is in the report file
 	return out.String(), errs.String()
 }
 
-// pattern matches one test, and of its subtests what the row is in.
-func pattern(name string) string {
+// runPattern returns a -test.run pattern that matches exactly the named test.
+func runPattern(name string) string {
 	parts := strings.Split(name, "/")
 	for i, part := range parts {
 		parts[i] = "^" + regexp.QuoteMeta(part) + "$"
@@ -120,47 +120,47 @@ func pattern(name string) string {
 	return strings.Join(parts, "/")
 }
 
-// The lines between which everything printed is the provider's.
+// Output between these markers is attributed to the provider.
 const (
-	printBegins = "\n>>> providertest begins\n"
-	printEnds   = "\n<<< providertest ends\n"
+	outputStart = "\n>>> providertest begins\n"
+	outputEnd   = "\n<<< providertest ends\n"
 )
 
-func mark(line string) {
+func printMarker(line string) {
 	for _, f := range []*os.File{os.Stdout, os.Stderr} {
 		_, _ = f.WriteString(line)
 	}
 }
 
-func between(printed string) string {
-	_, rest, _ := strings.Cut(printed, printBegins)
-	inside, _, _ := strings.Cut(rest, printEnds)
+func providerOutput(output string) string {
+	_, rest, _ := strings.Cut(output, outputStart)
+	inside, _, _ := strings.Cut(rest, outputEnd)
 	return inside
 }
 
-// reported runs the row here and writes down what it finds.
-func (s *scene) reported(here job, run func(*scene)) {
-	r := &recorder{ctx: s.Context()}
-	outer := s.T
-	s.T = r
-	slog.SetLogLoggerLevel(slog.Level(math.MinInt)) // the default logger hides nothing
-	mark(printBegins)
-	alone(func() { run(s) })
-	mark(printEnds)
+// runAndReport runs the row in this process and writes its failures to the report file.
+func (f *fixture) runAndReport(j job, run func(*fixture)) {
+	r := &recorder{ctx: f.Context()}
+	outer := f.T
+	f.T = r
+	slog.SetLogLoggerLevel(slog.Level(math.MinInt)) // enable every level of the default logger
+	printMarker(outputStart)
+	runInGoroutine(func() { run(f) })
+	printMarker(outputEnd)
 	for _, cleanup := range slices.Backward(r.cleanups) {
-		alone(cleanup)
+		runInGoroutine(cleanup)
 	}
-	s.T = outer
+	f.T = outer
 	data, err := json.Marshal(append([]string{}, r.failures...))
-	require.NoError(s, err)
+	require.NoError(f, err)
 	const mode = 0o600
-	require.NoError(s, os.WriteFile(here.report, data, mode))
+	require.NoError(f, os.WriteFile(j.report, data, mode))
 }
 
-func readReport(t T, path, printed string) []string {
+func readReport(t T, path, output string) []string {
 	t.Helper()
-	data, err := os.ReadFile(path) //nolint:gosec // a file of ours
-	require.NoError(t, err, "the row's own process ended without a report: %s", printed)
+	data, err := os.ReadFile(path) //nolint:gosec // written by our subprocess
+	require.NoError(t, err, "the subprocess exited without a report: %s", output)
 	var failures []string
 	require.NoError(t, json.Unmarshal(data, &failures))
 	return failures

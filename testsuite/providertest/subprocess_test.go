@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAPatternMeansOneTest(t *testing.T) {
+func TestRunPattern_MatchesOneTest(t *testing.T) {
 	t.Parallel()
-	parts := strings.Split(pattern("TestA/a_(b)/Row"), "/")
-	require.Len(t, parts, 3, "each level is matched by itself")
+	parts := strings.Split(runPattern("TestA/a_(b)/Row"), "/")
+	require.Len(t, parts, 3, "one pattern per subtest level")
 	for i, c := range []struct{ yes, no string }{
 		{"TestA", "TestAll"}, {"a_(b)", "a_b"}, {"Row", "ARow"},
 	} {
@@ -21,42 +21,41 @@ func TestAPatternMeansOneTest(t *testing.T) {
 	}
 }
 
-func TestOnlyWhatIsBetweenTheMarksIsTheProviders(t *testing.T) {
+func TestProviderOutput_IsBetweenMarkers(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct{ printed, want string }{
-		"nothing at all":        {"", ""},
-		"the test's own":        {"=== RUN\n" + printBegins + printEnds + "PASS\n", ""},
-		"a line":                {"=== RUN\n" + printBegins + "creating\n" + printEnds + "PASS\n", "creating\n"},
-		"a line without an end": {printBegins + "creating\n", "creating\n"},
+	for name, c := range map[string]struct{ output, want string }{
+		"no output":          {"", ""},
+		"test output only":   {"=== RUN\n" + outputStart + outputEnd + "PASS\n", ""},
+		"provider output":    {"=== RUN\n" + outputStart + "creating\n" + outputEnd + "PASS\n", "creating\n"},
+		"missing end marker": {outputStart + "creating\n", "creating\n"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, c.want, between(c.printed))
+			require.Equal(t, c.want, providerOutput(c.output))
 		})
 	}
 }
 
-// A process that dies has no report: that is a failure, too.
-func TestAMissingReportFails(t *testing.T) {
+func TestReadReport_FailsWhenMissingOrTruncated(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "report")
 	read := func() []string {
 		return record(t, func(r *recorder) {
-			for _, failure := range readReport(r, path, "panic: oh") {
+			for _, failure := range readReport(r, path, "the failure must include the output") {
 				r.Errorf("%s", failure)
 			}
 		})
 	}
-	require.Contains(t, strings.Join(read(), "\n"), "panic: oh", "what it printed is shown")
+	require.Contains(t, strings.Join(read(), "\n"), "the failure must include the output", "what it printed is shown")
 	require.NoError(t, os.WriteFile(path, []byte(`["a","b"]`), 0o600))
 	require.Equal(t, []string{"a", "b"}, read())
 	require.NoError(t, os.WriteFile(path, []byte(`[]`), 0o600))
 	require.Empty(t, read())
 	require.NoError(t, os.WriteFile(path, []byte(`["a"`), 0o600))
-	require.NotEmpty(t, read(), "half a report is none")
+	require.NotEmpty(t, read(), "a truncated report must fail")
 }
 
-func TestAJobIsReadAsItIsWritten(t *testing.T) {
+func TestParseJob_RoundTrips(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]struct {
 		job job

@@ -1,8 +1,8 @@
-// Package providertest checks that a providers.Provider meets the contract: one row
-// for every MUST that can be seen through the interface, each naming the section
-// and the caller that breaks. It asks the provider's Profile what to expect.
-// A row about the process that a provider runs in is run in one of its own (apart.go).
-// Start reading at Suite; rows.go is the table, mutants_test.go proves that it bites.
+// Package providertest is the conformance suite for providers.Provider.
+//
+// It has one test, called a row, for every MUST in docs/reference/provider-contract.md that is
+// observable through the interface. The provider's Profile selects the rows that apply. To use
+// it, fill in a Suite and call Run.
 package providertest
 
 import (
@@ -16,48 +16,45 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Suite describes a provider under test. New and Installation are required; a row
-// that needs a hook of Lab which is not there is left out, and Run says so.
+// Suite describes the provider under test. New and Installation are required.
 type Suite struct {
-	// New returns a provider, once for every row, and cleans up after itself. The
-	// backend may be shared: every row uses names of its own.
+	// New returns a provider and registers its cleanup. It is called for every row. Rows use
+	// unique names, so they may share a backend.
 	New func(t *testing.T) providers.Provider
-	// Installation is what New's providers were configured with.
+	// Installation is the installation that the provider is configured with.
 	Installation string
-	// Name is what they were configured with; empty: any name will do.
+	// Name is the provider's configured name. If empty, any name is accepted.
 	Name string
-	// Request completes a request with what the backend needs: a placement, a port.
+	// Request adds backend-specific fields, such as placement or port, to each request.
 	Request func(t *testing.T, req *providers.CreateRequest)
-	// Secrets are credentials that the provider was given and never shows. One of fewer
-	// than eight characters is not found in every encoding.
+	// Secrets lists credentials that must never appear in output. Use at least eight characters,
+	// or some encodings are not detected.
 	Secrets []string
 
-	// Checker and Inventory say that the provider has these optional interfaces: it is
-	// then an error when As does not find them.
+	// Checker and Inventory declare that the provider implements these optional interfaces.
 	Checker, Inventory bool
-	// ListsState says that the list shows state and address as Get does. Where a listing
-	// lacks them, and each would be a call of its own, they may be empty there.
+	// ListsState declares that ListByTag reports state and IP. A provider that would need a call
+	// per instance may leave them empty.
 	ListsState bool
 
-	// Lab is what a test can do to the backend.
+	// Lab holds the backend hooks.
 	Lab Lab
 
-	RunningWithin time.Duration // from Create to Running; 30 s unless set
-	GoneWithin    time.Duration // from Delete to NotFound; 30 s unless set
-	PromptWithin  time.Duration // from the end of a context to the answer; 2 s unless set
-	Poll          time.Duration // between two looks; 20 ms unless set
+	RunningWithin time.Duration // limit from Create to Running; default 30 s
+	GoneWithin    time.Duration // limit from Delete to NotFound; default 30 s
+	PromptWithin  time.Duration // limit from cancellation to return; default 2 s
+	Poll          time.Duration // polling interval; default 20 ms
 }
 
-// Run runs every row that fits the provider as a subtest named after it, and returns
-// the names of those that ran.
+// Run runs each applicable row as a subtest and returns the names of those that ran.
 func (s Suite) Run(t *testing.T) (ran []string) {
 	profile := profileOf(t, s.New(t))
 	for _, row := range Rows() {
-		if elsewhere(row.Name) {
+		if skipInSubprocess(row.Name) {
 			continue
 		}
-		if why := s.LeftOut(row, profile); why != "" {
-			t.Log(why)
+		if reason := s.LeftOut(row, profile); reason != "" {
+			t.Log(reason)
 			continue
 		}
 		ran = append(ran, row.Name)
@@ -67,47 +64,47 @@ func (s Suite) Run(t *testing.T) (ran []string) {
 					t.Logf("contract §%s; breaks: %s; reported: %v", row.Section, row.Breaks, row.Reports)
 				}
 			})
-			row.on(newScene(t, t, s))
+			row.execute(newFixture(t, t, s))
 		})
 	}
 	return ran
 }
 
-// LeftOut says why a row says nothing about a provider of that profile; "" when it
-// does. tools/contract reads it: a row that needs something is one that a guide explains.
+// LeftOut returns the reason why row is skipped for profile, or "" if it runs. tools/contract
+// parses this text.
 func (s Suite) LeftOut(row Row, profile providers.Profile) string {
 	if row.applies != nil {
-		if why := row.applies(profile); why != "" {
-			return fmt.Sprintf("%s does not fit the profile: %s", row.Name, why)
+		if reason := row.applies(profile); reason != "" {
+			return fmt.Sprintf("%s does not fit the profile: %s", row.Name, reason)
 		}
 	}
 	for need := range strings.FieldsSeq(row.Needs) {
-		if s.lacks(need) {
+		if s.isUnset(need) {
 			return fmt.Sprintf("%s is not checked: it needs Suite.%s", row.Name, need)
 		}
 	}
 	return ""
 }
 
-// Failures runs one row and returns what it found wrong, without failing t. It is
-// for tests of the suite itself.
+// Failures runs one row and returns its failures without failing t. It exists to test the suite
+// itself.
 func (s Suite) Failures(t *testing.T, name string) []string {
 	t.Helper()
-	if elsewhere(name) {
+	if skipInSubprocess(name) {
 		return nil
 	}
 	for _, row := range Rows() {
 		if row.Name == name {
-			return record(t, func(r *recorder) { row.on(newScene(r, t, s)) })
+			return record(t, func(r *recorder) { row.execute(newFixture(r, t, s)) })
 		}
 	}
-	t.Fatalf("there is no row %q", name)
+	t.Fatalf("unknown row %q", name)
 	return nil
 }
 
-// lacks reports whether the suite does not have the field that a row needs. A field
-// that Suite does not have at all is a mistake in the row.
-func (s Suite) lacks(field string) bool {
+// isUnset reports whether the Suite field at a dotted path is zero. It panics on an unknown
+// field.
+func (s Suite) isUnset(field string) bool {
 	v := reflect.ValueOf(s)
 	for name := range strings.SplitSeq(field, ".") {
 		v = v.FieldByName(name)
@@ -115,8 +112,7 @@ func (s Suite) lacks(field string) bool {
 	return v.IsZero()
 }
 
-// The bounds where a suite sets none. They are generous for a backend on the same
-// machine, and no guess about any other: such a suite sets its own.
+// The defaults suit a backend on the same machine. Remote backends should set their own.
 const (
 	defaultWithin = 30 * time.Second
 	defaultPrompt = 2 * time.Second
