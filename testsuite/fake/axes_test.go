@@ -12,9 +12,9 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
-// What a choice means is proven by testsuite/providertest. Here is what it cannot see.
+// These tests cover behaviour that testsuite/providertest cannot observe.
 
-func TestABlockingCreateEndsWithFinishItsContextOrItsCap(t *testing.T) {
+func TestCreate_BlocksUntilFinishCancelOrTimeout(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		blocking := fake.With(func(p *providers.Profile) { p.CreateReturn = providers.CreateBlocking })
@@ -24,15 +24,15 @@ func TestABlockingCreateEndsWithFinishItsContextOrItsCap(t *testing.T) {
 			go func() { _, err := p.Create(ctx, request("a")); done <- err }()
 			synctest.Wait()
 		}
-		cut, cancel := context.WithCancel(t.Context())
-		begin(cut)
+		ctx, cancel := context.WithCancel(t.Context())
+		begin(ctx)
 		cancel()
 		require.ErrorIs(t, <-done, context.Canceled)
 
-		began := time.Now()
+		start := time.Now()
 		begin(t.Context())
-		require.ErrorIs(t, <-done, providers.ErrTransient, "nobody finishes it")
-		require.Equal(t, 30*time.Second, time.Since(began))
+		require.ErrorIs(t, <-done, providers.ErrTransient, "Create must time out without Finish")
+		require.Equal(t, 30*time.Second, time.Since(start))
 
 		begin(t.Context())
 		p.Finish(fake.ID("a"))
@@ -40,7 +40,7 @@ func TestABlockingCreateEndsWithFinishItsContextOrItsCap(t *testing.T) {
 	})
 }
 
-func TestAnAllocatedKeyIsTheLowestFreeOne(t *testing.T) {
+func TestCreate_AllocatesLowestFreeKey(t *testing.T) {
 	t.Parallel()
 	p := fake.New("f", fake.With(func(p *providers.Profile) { p.PrimaryKey = providers.KeyAllocated }))
 	first := create(t, p, request("a"))
@@ -50,7 +50,7 @@ func TestAnAllocatedKeyIsTheLowestFreeOne(t *testing.T) {
 	require.Equal(t, "mem/100-c", create(t, p, request("c")))
 }
 
-func TestAPlacementChoosesTheLocation(t *testing.T) {
+func TestCreate_PlacesByZone(t *testing.T) {
 	t.Parallel()
 	p := fake.New("f")
 	req := request("a")
@@ -66,29 +66,29 @@ func TestAPlacementChoosesTheLocation(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestAVolumeWithoutInstanceIsALeftoverThatDeleteTakes(t *testing.T) {
+func TestDelete_RemovesLeftoverVolume(t *testing.T) {
 	t.Parallel()
 	p := fake.New("f", fake.With(func(p *providers.Profile) { p.SecondaryResources = providers.SecondaryExplicit }))
-	left := providers.Leftover{ID: fake.ID("a"), Kind: "volume", UID: "uid-a", Installation: fake.DefaultInstallation}
-	p.PlantVolume(left)
+	leftover := providers.Leftover{ID: fake.ID("a"), Kind: "volume", UID: "uid-a", Installation: fake.DefaultInstallation}
+	p.PlantVolume(leftover)
 	inventory, err := p.Inventory(t.Context())
 	require.NoError(t, err)
-	require.Equal(t, []providers.Leftover{left}, inventory.Leftovers)
-	require.NoError(t, p.Delete(t.Context(), left.ID))
+	require.Equal(t, []providers.Leftover{leftover}, inventory.Leftovers)
+	require.NoError(t, p.Delete(t.Context(), leftover.ID))
 	require.Empty(t, p.Resources("a"))
 }
 
-func TestALeftVolumeOfAnotherIsNotTaken(t *testing.T) {
+func TestCreate_RejectsForeignVolume(t *testing.T) {
 	t.Parallel()
 	p := fake.New("f", fake.With(func(p *providers.Profile) { p.SecondaryResources = providers.SecondaryCascade }))
 	p.PlantVolume(providers.Leftover{ID: fake.ID("a"), Kind: "volume", UID: "theirs", Installation: "prod"})
 	_, err := p.Create(t.Context(), request("a"))
 	var foreign *providers.ForeignError
 	require.ErrorAs(t, err, &foreign)
-	require.Equal(t, []string{"volume mem/a"}, p.Resources("a"), "it is theirs, and stays")
+	require.Equal(t, []string{"the foreign volume must remain"}, p.Resources("a"), "it is theirs, and stays")
 }
 
-func TestAWrongCredentialIsPermanent(t *testing.T) {
+func TestList_WrongCredentialIsPermanent(t *testing.T) {
 	t.Parallel()
 	p := fake.New("f", fake.WithEnviron("TOKEN", func(string) (string, bool) { return "old", true }))
 	p.Accept("new")
@@ -97,7 +97,7 @@ func TestAWrongCredentialIsPermanent(t *testing.T) {
 	require.NotContains(t, err.Error(), "old")
 }
 
-func TestTooMuchCloudInitIsRefusedByItsSize(t *testing.T) {
+func TestCreate_RejectsOversizedCloudInit(t *testing.T) {
 	t.Parallel()
 	p := fake.New("f", fake.WithMaxCloudInit(3))
 	req := request("a")
@@ -110,20 +110,20 @@ func TestTooMuchCloudInitIsRefusedByItsSize(t *testing.T) {
 	create(t, p, req)
 }
 
-func TestWhatACreateUnderWayHasMadeIsNoLeftover(t *testing.T) {
+func TestInventory_SkipsVolumeOfCreateInProgress(t *testing.T) {
 	t.Parallel()
 	p := fake.New("f", fake.With(func(p *providers.Profile) { p.SecondaryResources = providers.SecondaryExplicit }))
-	var seen providers.Inventory
+	var inventory providers.Inventory
 	heal := p.StopAfter("volumes.insert", func() (err error) {
-		seen, err = p.Inventory(t.Context())
+		inventory, err = p.Inventory(t.Context())
 		require.NoError(t, err)
-		panic("the worker dies")
+		panic("worker crashed")
 	})
 	require.Panics(t, func() { _, _ = p.Create(t.Context(), request("a")) })
 	heal()
-	require.Empty(t, seen.Leftovers)
-	seen, err := p.Inventory(t.Context())
+	require.Empty(t, inventory.Leftovers)
+	inventory, err := p.Inventory(t.Context())
 	require.NoError(t, err)
-	require.Len(t, seen.Leftovers, 1)
+	require.Len(t, inventory.Leftovers, 1)
 	create(t, p, request("a"))
 }

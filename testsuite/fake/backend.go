@@ -11,45 +11,45 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// backend is what the provider talks to. It outlives the providers, and knows no
-// contract: it answers with *BackendError. Its methods are called with the lock held.
+// backend simulates a cloud API. It is shared across Reopen and returns unclassified
+// *BackendError values. The methods in this file require mu to be held.
 type backend struct {
 	mu        sync.Mutex
 	instances map[string]*instance // by ID
 	volumes   map[string]*volume   // by <location>/<name>
 	requests  []providers.CreateRequest
-	address   netip.Addr // the last one handed out
-	failNext  *failNext  // what the next create fails with, late
-	clock     time.Time  // what it showed last
+	address   netip.Addr    // last address assigned
+	failNext  *asyncFailure // applied to the next create
+	clock     time.Time     // last value returned by now
 	changed   chan struct{}
-	naming    naming
-	weather
+	nameLocks nameLocks
+	faultState
 }
 
-// instance is one entry of the backend, in its own words.
+// instance is the backend's record of an instance.
 type instance struct {
 	providers.Instance
-	at, name string
-	key      int
-	attempt  int
-	cascade  bool      // its volume goes with it
-	hidden   bool      // reads miss it, but for a create's
-	lag      int       // reads that still miss it
-	steps    int       // looks since it last moved on
-	found    bool      // its address has been discovered
-	fresh    bool      // never started: the marker that Create writes
-	locked   bool      // a task of the backend has it
-	failed   *failNext // the create was accepted and failed
+	loc, name    string
+	key          int
+	attempt      int
+	cascade      bool // delete the volume with the instance
+	hidden       bool // visible only to Create
+	lag          int  // remaining reads that miss the instance
+	polls        int  // since the last state change
+	ipDiscovered bool
+	neverStarted bool          // the provisioning marker
+	locked       bool          // held by a backend task
+	failed       *asyncFailure // set if the create failed after being accepted
 }
 
 // volume is the secondary resource of an instance.
 type volume struct {
 	providers.Leftover
-	at, name string
-	key      int
+	loc, name string
+	key       int
 }
 
-type failNext struct {
+type asyncFailure struct {
 	class providers.Class
 	text  string
 }
@@ -58,19 +58,19 @@ func newBackend() *backend {
 	return &backend{
 		instances: map[string]*instance{}, volumes: map[string]*volume{},
 		address: netip.AddrFrom4([4]byte{127, 0, 0, 0}), changed: make(chan struct{}),
-		naming: naming{held: map[string]chan struct{}{}},
+		nameLocks: nameLocks{held: map[string]chan struct{}{}},
 	}
 }
 
-// BackendError is what the backend says when it refuses.
+// BackendError is an error response from the simulated backend.
 type BackendError struct {
 	Status   int
 	Code     string
-	Resource string // what the answer is about
+	Resource string // the kind of resource that the error refers to
 	Message  string
 }
 
-// Error is the backend's own text.
+// Error implements error.
 func (e *BackendError) Error() string {
 	return fmt.Sprintf("%d %s %s: %s", e.Status, e.Code, e.Resource, e.Message)
 }
@@ -81,28 +81,27 @@ func (b *backend) insert(i *instance) error {
 		return errFull()
 	}
 	for _, other := range b.instances {
-		if other.at == i.at && (other.name == i.name || i.key != 0 && other.key == i.key) {
+		if other.loc == i.loc && (other.name == i.name || i.key != 0 && other.key == i.key) {
 			return errExists(i.name)
 		}
 	}
 	i.lag = b.lag
 	b.instances[i.ID] = i
-	b.change()
+	b.notify()
 	return nil
 }
 
-// named returns the instance with a name in a location, nil when there is none.
-func (b *backend) named(at, name string) *instance {
+// findByName returns the named instance in loc, or nil.
+func (b *backend) findByName(loc, name string) *instance {
 	for _, i := range b.instances {
-		if i.at == at && i.name == name {
+		if i.loc == loc && i.name == name {
 			return i
 		}
 	}
 	return nil
 }
 
-// visible reports whether a read shows an instance. Each read of one that lags brings
-// it nearer.
+// visible reports whether a read returns i. Each call uses up one lagging read.
 func (b *backend) visible(i *instance) bool {
 	if i.lag > 0 {
 		i.lag--
@@ -111,15 +110,15 @@ func (b *backend) visible(i *instance) bool {
 	return !i.hidden
 }
 
-// freeKey returns the lowest key that nothing in a location has. Nothing reserves it.
-func (b *backend) freeKey(at string) int {
+// freeKey returns the lowest unused key in loc without reserving it.
+func (b *backend) freeKey(loc string) int {
 	for key := firstKey; ; key++ {
 		taken := false
 		for _, i := range b.instances {
-			taken = taken || i.at == at && i.key == key
+			taken = taken || i.loc == loc && i.key == key
 		}
 		for _, v := range b.volumes {
-			taken = taken || v.at == at && v.key == key
+			taken = taken || v.loc == loc && v.key == key
 		}
 		if !taken {
 			return key
@@ -129,24 +128,24 @@ func (b *backend) freeKey(at string) int {
 
 const firstKey = 100
 
-// drop removes an instance, and its volume where that was asked for at create.
+// drop removes an instance and, with cascade, its volume.
 func (b *backend) drop(i *instance) {
 	delete(b.instances, i.ID)
 	if i.cascade {
-		delete(b.volumes, i.at+"/"+i.name)
+		delete(b.volumes, i.loc+"/"+i.name)
 	}
-	b.change()
+	b.notify()
 }
 
-// run gives an instance an address and lets it run.
-func (b *backend) run(i *instance) {
+// start assigns an address and sets the instance to Running.
+func (b *backend) start(i *instance) {
 	b.address = b.address.Next()
 	i.IP, i.State, i.Reason = b.address.String(), providers.StateRunning, ""
-	i.fresh, i.steps = false, 0
-	b.change()
+	i.neverStarted, i.polls = false, 0
+	b.notify()
 }
 
-// now is the time of the backend, which never shows one time twice.
+// now returns a strictly increasing time.
 func (b *backend) now() time.Time {
 	if now := time.Now(); now.After(b.clock) {
 		b.clock = now
@@ -156,41 +155,41 @@ func (b *backend) now() time.Time {
 	return b.clock
 }
 
-// change wakes whoever waits for the backend to move on.
-func (b *backend) change() {
+// notify wakes the calls that are waiting for a state change.
+func (b *backend) notify() {
 	close(b.changed)
 	b.changed = make(chan struct{})
 }
 
-func (b *backend) count(at string) (n int) {
+func (b *backend) count(loc string) (n int) {
 	for _, i := range b.instances {
-		if i.at == at {
+		if i.loc == loc {
 			n++
 		}
 	}
 	return n
 }
 
-// listed returns what is in a location, in the order of the IDs.
-func (b *backend) listed(at string) (all []*instance) {
+// list returns copies of the visible instances in loc, sorted by ID.
+func (b *backend) list(loc string) (all []*instance) {
 	for _, id := range slices.Sorted(maps.Keys(b.instances)) {
-		if i := b.instances[id]; i.at == at && b.visible(i) {
-			seen := *i
-			all = append(all, &seen)
+		if i := b.instances[id]; i.loc == loc && b.visible(i) {
+			snapshot := *i
+			all = append(all, &snapshot)
 		}
 	}
 	return all
 }
 
-// alone returns the volumes in a location that have no instance, or one that no mark
-// leads to. What a create under way has made is not alone.
-func (b *backend) alone(at string) (all []*volume) {
-	for _, where := range slices.Sorted(maps.Keys(b.volumes)) {
-		v := b.volumes[where]
-		i := b.named(at, v.name)
-		if v.at == at && (i == nil || i.UID == "" && i.Installation == "") && !b.naming.busy(v.name) {
-			seen := *v
-			all = append(all, &seen)
+// orphanVolumes returns the volumes in loc that have no marked instance and no create in
+// progress.
+func (b *backend) orphanVolumes(loc string) (all []*volume) {
+	for _, path := range slices.Sorted(maps.Keys(b.volumes)) {
+		v := b.volumes[path]
+		i := b.findByName(loc, v.name)
+		if v.loc == loc && (i == nil || i.UID == "" && i.Installation == "") && !b.nameLocks.busy(v.name) {
+			snapshot := *v
+			all = append(all, &snapshot)
 		}
 	}
 	return all

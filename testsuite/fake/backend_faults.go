@@ -2,110 +2,109 @@ package fake
 
 import "sync"
 
-// weather is what can be wrong with a backend. It is the state of the handles below,
-// each of which returns what ends it.
-type weather struct {
-	cut      map[string]bool // locations that do not answer
-	full     bool
-	confused bool
-	silent   bool          // addresses are not discovered
-	lag      int           // reads that miss a new instance
-	stalled  chan struct{} // calls wait for it
-	denied   bool          // no credential is taken
-	lacking  string        // what a create does not find
-	token    string        // the only credential that is taken; "" takes any
-	stop     *stop
+// faultState holds the faults injected into the backend.
+type faultState struct {
+	unreachable  map[string]bool // by location
+	full         bool
+	noRoute      bool
+	noDiscovery  bool          // addresses are not discovered
+	lag          int           // reads that miss a new instance
+	stalled      chan struct{} // calls block until it is closed
+	denied       bool          // reject every credential
+	unprepared   string        // the resource that Prepare must fetch
+	token        string        // the only accepted credential; "" accepts any
+	interruption *interruption
 }
 
-// stop ends a create between two of its calls.
-type stop struct {
-	after string
-	how   func() error
+// interruption aborts an operation after the named backend call.
+type interruption struct {
+	after     string
+	interrupt func() error
 }
 
-// with changes the weather and returns what changes it back, once.
-func (p *Provider) with(begin, end func(*weather)) (stop func()) {
+// inject applies a fault and returns an idempotent function that undoes it.
+func (p *Provider) inject(apply, undo func(*faultState)) (stop func()) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	begin(&p.weather)
+	apply(&p.faultState)
 	return sync.OnceFunc(func() {
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		end(&p.weather)
+		undo(&p.faultState)
 	})
 }
 
-// CutOff lets locations not answer; without arguments, none does.
-func (p *Provider) CutOff(at ...string) (heal func()) {
-	if len(at) == 0 {
-		at = locations()
+// CutOff makes the given locations unreachable, or all of them if none is given.
+func (p *Provider) CutOff(locs ...string) (heal func()) {
+	if len(locs) == 0 {
+		locs = locations()
 	}
-	return p.with(func(w *weather) {
-		w.cut = map[string]bool{}
-		for _, location := range at {
-			w.cut[location] = true
+	return p.inject(func(s *faultState) {
+		s.unreachable = map[string]bool{}
+		for _, location := range locs {
+			s.unreachable[location] = true
 		}
-	}, func(w *weather) { w.cut = nil })
+	}, func(s *faultState) { s.unreachable = nil })
 }
 
-// Stall lets the backend take calls and answer none until the end, and then all.
+// Stall blocks all backend calls until release is called.
 func (p *Provider) Stall() (release func()) {
 	gate := make(chan struct{})
-	return p.with(func(w *weather) { w.stalled = gate }, func(w *weather) { w.stalled = nil; close(gate) })
+	return p.inject(func(s *faultState) { s.stalled = gate }, func(s *faultState) { s.stalled = nil; close(gate) })
 }
 
-// Exhaust leaves no capacity for another instance.
+// Exhaust removes all capacity for new instances.
 func (p *Provider) Exhaust() (restore func()) {
-	return p.with(func(w *weather) { w.full = true }, func(w *weather) { w.full = false })
+	return p.inject(func(s *faultState) { s.full = true }, func(s *faultState) { s.full = false })
 }
 
-// Confuse lets every call fail since something is missing that is no instance.
+// Confuse fails every call with a 404 that is not about the instance.
 func (p *Provider) Confuse() (restore func()) {
-	return p.with(func(w *weather) { w.confused = true }, func(w *weather) { w.confused = false })
+	return p.inject(func(s *faultState) { s.noRoute = true }, func(s *faultState) { s.noRoute = false })
 }
 
-// Silence lets no address be discovered: there is no lease and no agent answers.
+// Silence stops address discovery, as if there were no DHCP lease or guest agent.
 func (p *Provider) Silence() (restore func()) {
-	return p.with(func(w *weather) { w.silent = true }, func(w *weather) { w.silent = false })
+	return p.inject(func(s *faultState) { s.noDiscovery = true }, func(s *faultState) { s.noDiscovery = false })
 }
 
-// Lag lets the backend's first reads of each new instance miss it, a create's own
-// reads among them.
+// Lag hides each new instance from its first reads, including those made by Create.
 func (p *Provider) Lag(reads int) (restore func()) {
-	return p.with(func(w *weather) { w.lag = reads }, func(w *weather) { w.lag = 0 })
+	return p.inject(func(s *faultState) { s.lag = reads }, func(s *faultState) { s.lag = 0 })
 }
 
-// Lags reports whether there is a lag.
+// Lags reports whether Lag is in effect.
 func (p *Provider) Lags() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.lag > 0
 }
 
-// Accept lets the backend take one credential only, as after a rotation.
+// Accept makes token the only valid credential, as after a rotation.
 func (p *Provider) Accept(token string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.token = token
 }
 
-// Deny lets the backend take no credential, as when it was revoked.
+// Deny rejects every credential, as after a revocation.
 func (p *Provider) Deny() (restore func()) {
-	return p.with(func(w *weather) { w.denied = true }, func(w *weather) { w.denied = false })
+	return p.inject(func(s *faultState) { s.denied = true }, func(s *faultState) { s.denied = false })
 }
 
-// StopAfter ends operations right after the backend has done a call of that name
-// ("instances.insert", "volumes.insert", …): with how's error, or its panic.
-func (p *Provider) StopAfter(what string, how func() error) (heal func()) {
-	return p.with(func(w *weather) { w.stop = &stop{what, how} }, func(w *weather) { w.stop = nil })
+// StopAfter calls interrupt after each backend call of method, such as "instances.insert". Its
+// error or panic aborts the operation.
+func (p *Provider) StopAfter(method string, interrupt func() error) (heal func()) {
+	return p.inject(func(s *faultState) { s.interruption = &interruption{method, interrupt} },
+		func(s *faultState) { s.interruption = nil })
 }
 
-// stopAfter returns how to end after a call; nil: the operation goes on.
-func (b *backend) stopAfter(what string) func() error {
+// stopAfter returns the interruption for method, or nil.
+func (b *backend) stopAfter(method string) func() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.stop == nil || b.stop.after != what {
+	if b.interruption == nil || b.interruption.after != method {
 		return nil
 	}
-	return b.stop.how
+	return b.interruption.interrupt
 }

@@ -8,66 +8,63 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// The handles below do to the backend what its owner, its operator or bad luck
-// would do. Naming an instance that is not there does nothing.
+// The methods in this file inspect or change the backend out of band. They ignore unknown IDs.
 
-// Lose makes an instance vanish, as if somebody deleted it by hand.
+// Lose removes an instance, as if it were deleted manually.
 func (p *Provider) Lose(id string) {
-	p.to(id, p.drop)
+	p.update(id, p.drop)
 }
 
-// SetState changes what the backend says; a word that is none of the four is one that
-// the provider does not know. Running gives an address to an instance that has none;
-// every other state takes it away.
+// SetState sets the backend's state, which may be one the provider does not know. Running
+// assigns an address if needed, and any other state clears it.
 func (p *Provider) SetState(id string, state providers.State) {
-	p.to(id, func(i *instance) {
+	p.update(id, func(i *instance) {
 		switch {
 		case state != providers.StateRunning:
-			i.State, i.IP, i.fresh = state, "", false
+			i.State, i.IP, i.neverStarted = state, "", false
 		case i.IP == "":
-			p.run(i)
+			p.start(i)
 		default:
 			i.State = state
 		}
-		i.found = true
+		i.ipDiscovered = true
 	})
 }
 
-// SetReason sets why an instance is in its state.
+// SetReason sets the reason for the instance's state.
 func (p *Provider) SetReason(id, reason string) {
-	p.to(id, func(i *instance) { i.Reason = reason })
+	p.update(id, func(i *instance) { i.Reason = reason })
 }
 
-// SetCreatedAt makes an instance older or younger; the zero time is one that the
-// backend cannot tell.
-func (p *Provider) SetCreatedAt(id string, at time.Time) {
-	p.to(id, func(i *instance) { i.CreatedAt = at })
+// SetCreatedAt sets the creation time. The zero time means unknown.
+func (p *Provider) SetCreatedAt(id string, createdAt time.Time) {
+	p.update(id, func(i *instance) { i.CreatedAt = createdAt })
 }
 
-// SetDeleting makes an instance look as if a delete were under way, or not.
+// SetDeleting sets the instance's Deleting flag.
 func (p *Provider) SetDeleting(id string, deleting bool) {
-	p.to(id, func(i *instance) { i.Deleting = deleting })
+	p.update(id, func(i *instance) { i.Deleting = deleting })
 }
 
 // SetIP moves a running instance to another address.
 func (p *Provider) SetIP(id, ip string) {
-	p.to(id, func(i *instance) { i.IP = ip })
+	p.update(id, func(i *instance) { i.IP = ip })
 }
 
-// Hide makes Get and ListByTag miss an instance that is there, as a backend with
-// eventual consistency does. Create still finds it. Show ends it.
-func (p *Provider) Hide(id string) { p.to(id, func(i *instance) { i.hidden = true }) }
+// Hide hides an instance from Get and ListByTag, simulating eventual consistency. Create still
+// finds it.
+func (p *Provider) Hide(id string) { p.update(id, func(i *instance) { i.hidden = true }) }
 
-// Show ends Hide.
-func (p *Provider) Show(id string) { p.to(id, func(i *instance) { i.hidden = false }) }
+// Show undoes Hide.
+func (p *Provider) Show(id string) { p.update(id, func(i *instance) { i.hidden = false }) }
 
-// Finish lets an instance that is provisioning run, and its address be found.
+// Finish completes provisioning and address discovery.
 func (p *Provider) Finish(id string) {
-	p.to(id, func(i *instance) {
+	p.update(id, func(i *instance) {
 		if i.State == providers.StateProvisioning {
-			p.run(i)
+			p.start(i)
 		}
-		i.found = true
+		i.ipDiscovered = true
 	})
 }
 
@@ -82,39 +79,36 @@ func (p *Provider) FinishDeletes() {
 	}
 }
 
-// Lock lets a task of the backend hold an instance: it can be read, but not deleted.
+// Lock makes Delete fail, as if a backend task held the instance. Reads still succeed.
 func (p *Provider) Lock(id string) (unlock func()) {
-	p.to(id, func(i *instance) { i.locked = true })
-	return func() { p.to(id, func(i *instance) { i.locked = false }) }
+	p.update(id, func(i *instance) { i.locked = true })
+	return func() { p.update(id, func(i *instance) { i.locked = false }) }
 }
 
-// FailCreate lets the next create that makes an instance be accepted and fail
-// late: Get then returns an error of that class whose Op is create, until the
-// instance is deleted or created with a higher Attempt.
+// FailCreate makes the next new instance fail asynchronously. Get then returns an error with
+// that class and OpCreate, until Delete or a Create with a higher Attempt.
 func (p *Provider) FailCreate(class providers.Class, text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.failNext = &failNext{class: class, text: text}
+	p.failNext = &asyncFailure{class: class, text: text}
 }
 
-// Plant puts an instance there as it is. One without an installation, or with
-// another, is not the provider's: it is never listed.
+// Plant stores i unchanged. It is listed only if its installation is the provider's.
 func (p *Provider) Plant(i providers.Instance) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	at, name := p.parts(i.ID)
-	p.instances[i.ID] = &instance{Instance: i, at: at, name: name, found: true}
+	loc, name := p.splitID(i.ID)
+	p.instances[i.ID] = &instance{Instance: i, loc: loc, name: name, ipDiscovered: true}
 }
 
-// Requests returns every create that was asked for, in order, with the repetitions.
+// Requests returns every create request in order, including retries.
 func (p *Provider) Requests() []providers.CreateRequest {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Clone(p.requests)
 }
 
-// Instances returns all that the backend holds, whoever owns it, in the order of
-// the IDs: nothing left is an empty list.
+// Instances returns all instances of any owner, sorted by ID. It never returns nil.
 func (p *Provider) Instances() []providers.Instance {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -125,7 +119,7 @@ func (p *Provider) Instances() []providers.Instance {
 	return out
 }
 
-// Failed reports whether the create of an instance was accepted and failed late.
+// Failed reports whether the instance's create failed asynchronously.
 func (p *Provider) Failed(id string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -133,8 +127,7 @@ func (p *Provider) Failed(id string) bool {
 	return ok && i.failed != nil
 }
 
-// Resources names everything that the backend holds under the name of an instance:
-// the instance, marked or not, and its volume.
+// Resources describes the instances, marked or not, and volumes with the given name.
 func (p *Provider) Resources(name string) (all []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -143,27 +136,27 @@ func (p *Provider) Resources(name string) (all []string) {
 			all = append(all, "instance "+id)
 		}
 	}
-	for _, where := range slices.Sorted(maps.Keys(p.volumes)) {
-		if p.volumes[where].name == name {
-			all = append(all, "volume "+where)
+	for _, path := range slices.Sorted(maps.Keys(p.volumes)) {
+		if p.volumes[path].name == name {
+			all = append(all, "volume "+path)
 		}
 	}
 	return all
 }
 
-func (p *Provider) to(id string, do func(*instance)) {
+func (p *Provider) update(id string, do func(*instance)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if i, ok := p.instances[id]; ok {
 		do(i)
-		p.change()
+		p.notify()
 	}
 }
 
-// PlantVolume puts a volume there that has no instance, as a create of long ago left it.
-func (p *Provider) PlantVolume(left providers.Leftover) {
+// PlantVolume stores a volume that has no instance.
+func (p *Provider) PlantVolume(leftover providers.Leftover) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	at, name := p.parts(left.ID)
-	p.volumes[at+"/"+name] = &volume{Leftover: left, at: at, name: name}
+	loc, name := p.splitID(leftover.ID)
+	p.volumes[loc+"/"+name] = &volume{Leftover: leftover, loc: loc, name: name}
 }

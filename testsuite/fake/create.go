@@ -10,115 +10,114 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Create is idempotent by name. A name that another UID or installation holds, and
-// one that is no DNS label, are Permanent; one that is still being deleted is
-// Transient. A create that failed late is made anew by a higher Attempt only.
+// Create is idempotent by name. An invalid name, or one held by another UID or installation, is
+// Permanent. A name that is still being deleted is Transient. After an asynchronous failure,
+// only a higher Attempt creates the instance again.
 func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
-	at := target{op: providers.OpCreate, id: placed(req) + "/" + req.Name, attempt: req.Attempt}
-	return operate(ctx, p, at, func(ctx context.Context) (string, error) {
+	tgt := target{op: providers.OpCreate, id: locationOf(req) + "/" + req.Name, attempt: req.Attempt}
+	return operate(ctx, p, tgt, func(ctx context.Context) (string, error) {
 		if size := len(req.CloudInit); p.maxCloudInit > 0 && size > p.maxCloudInit {
-			return "", p.wrap(providers.ErrPermanent, at.op, at.id,
+			return "", p.wrap(providers.ErrPermanent, tgt.op, tgt.id,
 				fmt.Errorf("cloudInit: %d bytes are more than the limit of %d", size, p.maxCloudInit))
 		}
-		p.remember(req)
+		p.recordRequest(req)
 		req.Installation = cmp.Or(req.Installation, p.installation)
-		leave, err := p.naming.enter(ctx, req.Name)
+		release, err := p.nameLocks.acquire(ctx, req.Name)
 		if err != nil {
 			return "", err
 		}
-		defer leave()
+		defer release()
 		return p.create(ctx, req)
 	})
 }
 
-// create takes up what is there, and makes what is missing. Every step may be the
-// last one of a worker that dies, and the first one of the next.
+// create reuses existing resources and adds the missing ones, so it can resume after a crash at
+// any step.
 func (p *Provider) create(ctx context.Context, req providers.CreateRequest) (string, error) {
-	have, err := p.find(ctx, req)
+	existing, err := p.find(ctx, req)
 	if err != nil {
 		return "", err
 	}
-	if have != nil && have.failed != nil && req.Attempt > have.attempt {
-		if err := p.remove(ctx, have.ID); err != nil {
+	if existing != nil && existing.failed != nil && req.Attempt > existing.attempt {
+		if err := p.remove(ctx, existing.ID); err != nil {
 			return "", err
 		}
-		have = nil
+		existing = nil
 	}
 	id := ""
 	switch {
-	case have == nil:
-		if err = p.prepared(req); err == nil {
-			id, err = p.make(ctx, req)
+	case existing == nil:
+		if err = p.checkPrepared(req); err == nil {
+			id, err = p.createResources(ctx, req)
 		}
-	case p.unmarked(have):
-		id = have.ID
+	case p.unmarked(existing):
+		id = existing.ID
 	default:
-		id, err = have.ID, holder(have.Instance, req)
+		id, err = existing.ID, checkOwner(existing.Instance, req)
 	}
 	if err != nil {
 		return "", err
 	}
-	if have != nil && have.Deleting {
-		return "", errDying(req.Name)
+	if existing != nil && existing.Deleting {
+		return "", errDeleting(req.Name)
 	}
 	return id, p.complete(ctx, id, req)
 }
 
-// complete does what comes after the instance is there: marks where the create call
-// took none, and the wait that the profile promises.
+// complete marks the instance if that takes a second call, then waits as the profile requires.
 func (p *Provider) complete(ctx context.Context, id string, req providers.CreateRequest) error {
 	if p.profile.GCMark == providers.MarkWindow {
 		if err := p.mark(ctx, id, req); err != nil {
 			return err
 		}
 	}
-	return p.settle(ctx, id)
+	return p.awaitCreated(ctx, id)
 }
 
-// find looks the name up where the request lands: what a lag hides from reads, too.
+// find looks up the requested name, ignoring read lag. It returns nil if the name is free.
 func (p *Provider) find(ctx context.Context, req providers.CreateRequest) (*instance, error) {
-	r := request{what: "instances.find", location: placed(req), name: req.Name}
+	r := request{method: "instances.find", location: locationOf(req), name: req.Name}
 	return call(ctx, p, r, func() (*instance, error) {
-		found := p.named(r.location, req.Name)
+		found := p.findByName(r.location, req.Name)
 		if found == nil {
-			return nil, nil //nolint:nilnil // nothing has that name, and that is no error
+			return nil, nil //nolint:nilnil // a free name is not an error
 		}
-		seen := *found
-		return &seen, nil
+		snapshot := *found
+		return &snapshot, nil
 	})
 }
 
-// unmarked reports whether an instance was left between a create and its mark. Its
-// name is the digest of a UID, so it is the Proxy's own.
+// unmarked reports whether i is in the mark window. Its name is derived from the UID, so
+// adopting it is safe.
 func (p *Provider) unmarked(i *instance) bool {
 	return p.profile.GCMark == providers.MarkWindow && i.UID == "" && i.Installation == ""
 }
 
-// make adds the volume and the instance. Where keys are allocated, somebody else may
-// take the free one first: then it looks for another.
-func (p *Provider) make(ctx context.Context, req providers.CreateRequest) (string, error) {
+// createResources adds the volume and the instance. It retries if a concurrent create takes the
+// allocated key first.
+func (p *Provider) createResources(ctx context.Context, req providers.CreateRequest) (string, error) {
 	for {
 		key, err := p.allocate(ctx, req)
 		if err != nil {
 			return "", err
 		}
 		id, err := p.insertBoth(ctx, req, key)
-		if p.profile.PrimaryKey != providers.KeyAllocated || !coded(err, codeExists) {
+		if p.profile.PrimaryKey != providers.KeyAllocated || !hasCode(err, codeExists) {
 			return id, err
 		}
 	}
 }
 
-// allocate returns a key that nothing has right now, 0 where the name is the key.
+// allocate returns a currently free key, or 0 if the name is the key.
 func (p *Provider) allocate(ctx context.Context, req providers.CreateRequest) (int, error) {
 	if p.profile.PrimaryKey != providers.KeyAllocated {
 		return 0, nil
 	}
-	r := request{what: "keys.next", location: placed(req), name: req.Name}
+	r := request{method: "keys.next", location: locationOf(req), name: req.Name}
 	return call(ctx, p, r, func() (int, error) { return p.freeKey(r.location), nil })
 }
 
-// insertBoth makes the volume first, and takes it away again when no instance follows.
+// insertBoth creates the volume and then the instance, rolling back the volume on failure.
 func (p *Provider) insertBoth(ctx context.Context, req providers.CreateRequest, key int) (string, error) {
 	err := p.insertVolume(ctx, req, key)
 	if err == nil {
@@ -130,88 +129,87 @@ func (p *Provider) insertBoth(ctx context.Context, req providers.CreateRequest, 
 	if err != nil {
 		return "", err
 	}
-	return p.id(placed(req), req.Name, key), nil
+	return p.id(locationOf(req), req.Name, key), nil
 }
 
-// discard removes the volume of a create that failed. An instance may be there all the
-// same, when only the answer was lost: then it stays. What cannot be removed now is
-// listed as a leftover, or taken up by the next create.
+// discard removes the volume of a failed create, unless the instance exists and only the
+// response was lost. If removal fails, GC or the next Create handles the volume.
 func (p *Provider) discard(ctx context.Context, req providers.CreateRequest) {
-	if have, err := p.find(ctx, req); err == nil && have == nil {
-		_ = p.removeVolume(ctx, placed(req), req.Name, providers.Holder{UID: req.UID, Installation: req.Installation})
+	if existing, err := p.find(ctx, req); err == nil && existing == nil {
+		_ = p.removeVolume(ctx, locationOf(req), req.Name, providers.Holder{UID: req.UID, Installation: req.Installation})
 	}
 }
 
 func (p *Provider) insertInstance(ctx context.Context, req providers.CreateRequest, key int) error {
-	r := request{what: "instances.insert", location: placed(req), name: req.Name, bytes: len(req.CloudInit)}
-	_, err := call(ctx, p, r, func() (any, error) { return nil, p.insert(p.wanted(req, key)) })
+	r := request{method: "instances.insert", location: locationOf(req), name: req.Name, bytes: len(req.CloudInit)}
+	_, err := call(ctx, p, r, func() (any, error) { return nil, p.insert(p.newInstance(req, key)) })
 	return err
 }
 
-// wanted returns the new entry. The caller holds the lock.
-func (p *Provider) wanted(req providers.CreateRequest, key int) *instance {
+// newInstance builds the record for req. The caller holds the lock.
+func (p *Provider) newInstance(req providers.CreateRequest, key int) *instance {
 	i := &instance{
-		at: placed(req), name: req.Name, key: key, attempt: req.Attempt, failed: p.failNext, fresh: true,
+		loc: locationOf(req), name: req.Name, key: key, attempt: req.Attempt, failed: p.failNext, neverStarted: true,
 		cascade:  p.profile.SecondaryResources == providers.SecondaryCascade,
-		Instance: providers.Instance{ID: p.id(placed(req), req.Name, key), State: providers.StateProvisioning},
+		Instance: providers.Instance{ID: p.id(locationOf(req), req.Name, key), State: providers.StateProvisioning},
 	}
 	p.failNext = nil
-	if p.profile.AsyncOps == providers.AsyncTaskHandle && p.full { // a task says so, later
-		i.failed = &failNext{p.classOf(errFull()), errFull().Error()}
+	if p.profile.AsyncOps == providers.AsyncTaskHandle && p.full { // the task fails asynchronously
+		i.failed = &asyncFailure{p.classOf(errFull()), errFull().Error()}
 	}
 	if p.profile.CreatedAt == providers.CreatedAtBackend {
 		i.CreatedAt = p.now()
 	}
 	if p.profile.GCMark != providers.MarkWindow {
-		p.write(i, req)
+		p.writeMarks(i, req)
 	}
 	if p.profile.Readiness == providers.ReadinessImmediate && i.failed == nil {
-		p.run(i)
-		i.found = p.profile.IPSource == providers.IPAssignedAtCreate
+		p.start(i)
+		i.ipDiscovered = p.profile.IPSource == providers.IPAssignedAtCreate
 	}
 	return i
 }
 
-// write puts the marks on an instance, with the time where the backend keeps none.
-func (p *Provider) write(i *instance, req providers.CreateRequest) {
+// writeMarks sets the marks and, if the backend does not record it, the creation time.
+func (p *Provider) writeMarks(i *instance, req providers.CreateRequest) {
 	i.UID, i.Installation, i.Owner, i.SpecMark = req.UID, req.Installation, req.Owner, req.SpecMark
 	if p.profile.CreatedAt == providers.CreatedAtWritten {
 		i.CreatedAt = p.now()
 	}
 }
 
-// mark writes the marks of an instance that has none; two creates may try.
+// mark marks an unmarked instance. Concurrent creates may race to do so.
 func (p *Provider) mark(ctx context.Context, id string, req providers.CreateRequest) error {
-	r := request{what: "instances.mark", location: placed(req), name: req.Name}
+	r := request{method: "instances.mark", location: locationOf(req), name: req.Name}
 	_, err := call(ctx, p, r, func() (any, error) {
 		i, ok := p.instances[id]
 		switch {
 		case !ok:
-			return nil, errGone(req.Name)
+			return nil, errNotFound(req.Name)
 		case p.unmarked(i):
-			p.write(i, req)
+			p.writeMarks(i, req)
 		}
-		return nil, holder(i.Instance, req)
+		return nil, checkOwner(i.Instance, req)
 	})
-	if coded(err, codeGone) { // it went between the two calls: no answer of a create
-		return errDying(req.Name)
+	if hasCode(err, codeNotFound) { // deleted between the two calls; Create must not return NotFound
+		return errDeleting(req.Name)
 	}
 	return err
 }
 
-// holder refuses an instance of another UID or installation, naming both.
-func holder(have providers.Instance, req providers.CreateRequest) error {
-	if have.UID == req.UID && have.Installation == req.Installation {
+// checkOwner returns a ForeignError if the instance has another UID or installation.
+func checkOwner(existing providers.Instance, req providers.CreateRequest) error {
+	if existing.UID == req.UID && existing.Installation == req.Installation {
 		return nil
 	}
 	return &providers.Error{Class: providers.ErrPermanent, Err: &providers.ForeignError{
-		Found:  providers.Holder{UID: have.UID, Installation: have.Installation},
+		Found:  providers.Holder{UID: existing.UID, Installation: existing.Installation},
 		Wanted: providers.Holder{UID: req.UID, Installation: req.Installation},
 	}}
 }
 
-// remember keeps a request as it was, whatever its caller does to its maps and bytes.
-func (p *Provider) remember(req providers.CreateRequest) {
+// recordRequest stores a deep copy of req.
+func (p *Provider) recordRequest(req providers.CreateRequest) {
 	req.Labels = maps.Clone(req.Labels)
 	req.CloudInit = slices.Clone(req.CloudInit)
 	p.mu.Lock()

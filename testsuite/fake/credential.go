@@ -8,27 +8,26 @@ import (
 	"strings"
 )
 
-// Credential returns the credential of a call. It is asked at every call, so that a
-// rotation needs no restart.
+// Credential returns the current credential. It is called for every backend call, so rotation
+// needs no restart.
 type Credential func(context.Context) (string, error)
 
 var (
 	errUnreadable = errors.New("the credential file holds no line that begins with " + tokenKey)
-	errUnset      = errors.New("the variable of the credential is not set")
+	errUnset      = errors.New("the credential variable is not set")
 )
 
-// tokenKey begins the line of a credential file.
+// tokenKey is the required prefix of a credential file.
 const tokenKey = "token: "
 
-// WithCredential takes credentials from a source: the pod's identity, a secret store.
+// WithCredential reads the credential from c, as with a workload identity.
 func WithCredential(c Credential) Option { return func(p *Provider) { p.credential = c } }
 
-// WithCredentialFile takes the credential from a mounted file with the line
-// "token: …". A file that is missing may still come; one without that line will not
-// mend itself.
+// WithCredentialFile reads the credential from a file of the form "token: VALUE". A missing file
+// is Transient and a malformed one is Permanent.
 func WithCredentialFile(path string) Option {
 	return WithCredential(func(context.Context) (string, error) {
-		content, err := os.ReadFile(path) //nolint:gosec // a test says which file
+		content, err := os.ReadFile(path) //nolint:gosec // the test chooses the path
 		if err != nil {
 			return "", fmt.Errorf("credential file: %w", err)
 		}
@@ -40,7 +39,7 @@ func WithCredentialFile(path string) Option {
 	})
 }
 
-// WithEnviron takes the credential from a variable, found with lookup.
+// WithEnviron reads the credential from the named variable, using lookup.
 func WithEnviron(name string, lookup func(string) (string, bool)) Option {
 	return WithCredential(func(context.Context) (string, error) {
 		token, ok := lookup(name)
@@ -51,7 +50,7 @@ func WithEnviron(name string, lookup func(string) (string, bool)) Option {
 	})
 }
 
-// currentToken is the credential where nothing else was said: always the right one.
+// currentToken is the default Credential. It always returns the accepted token.
 func (p *Provider) currentToken(context.Context) (string, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -1,9 +1,6 @@
-// Package fake is an in-memory provider that meets the contract in every way that
-// the contract allows, and Faults, which makes one fail. It is the backend of the
-// workflow and activity tests and the reference of testsuite/providertest. It imports
-// the contract and the API of OpenTelemetry.
-// Start reading at Provider; options.go has the choices, backend.go what it talks to,
-// handles.go and weather.go what a test can do to that.
+// Package fake is an in-memory provider that supports every profile in the contract, with fault
+// injection. It backs the workflow and activity tests and is the reference implementation for
+// testsuite/providertest.
 package fake
 
 import (
@@ -22,21 +19,21 @@ var (
 	_ providers.Inventorier = (*Provider)(nil)
 )
 
-// Provider keeps its instances in a backend in memory, in the way that its profile
-// says. It is safe for concurrent use.
+// Provider stores instances in memory and behaves as its profile specifies. It is safe for
+// concurrent use.
 type Provider struct {
 	name         string
 	installation string
 	profile      providers.Profile
-	pace         int
+	pollsPerStep int
 	callTimeout  time.Duration
-	maxCloudInit int // bytes; 0: no limit
+	maxCloudInit int // in bytes; 0 means no limit
 	credential   Credential
 	*backend
 }
 
-// New returns an empty provider of the installation "test". Without options an
-// instance runs as soon as it is created and is gone as soon as it is deleted.
+// New returns an empty provider. By default it belongs to DefaultInstallation, and creates and
+// deletes take effect immediately.
 func New(name string, opts ...Option) *Provider {
 	p := &Provider{
 		name: name, installation: DefaultInstallation, profile: defaultProfile(),
@@ -51,8 +48,8 @@ func New(name string, opts ...Option) *Provider {
 
 // Reopen returns another provider over the same backend, as after a restart.
 func (p *Provider) Reopen() *Provider {
-	again := *p
-	return &again
+	clone := *p
+	return &clone
 }
 
 // Get reads one instance.
@@ -65,13 +62,12 @@ func (p *Provider) Get(ctx context.Context, id string) (*providers.Instance, err
 		if found.failed != nil {
 			return nil, p.wrap(found.failed.class, providers.OpCreate, id, errors.New(found.failed.text))
 		}
-		shown := p.view(found)
-		return &shown, nil
+		out := p.view(found)
+		return &out, nil
 	})
 }
 
-// Delete removes the instance and its volume: at once, after a while, or when
-// FinishDeletes is called.
+// Delete removes the instance and its volume. WithSlowDelete and WithPace delay the removal.
 func (p *Provider) Delete(ctx context.Context, id string) error {
 	_, err := operate(ctx, p, target{op: providers.OpDelete, id: id}, func(ctx context.Context) (any, error) {
 		return nil, p.remove(ctx, id)
@@ -79,27 +75,25 @@ func (p *Provider) Delete(ctx context.Context, id string) error {
 	return err
 }
 
-// ListByTag returns the marked instances of the provider's installation, in the
-// order of their IDs.
+// ListByTag returns the installation's marked instances, sorted by location and ID.
 func (p *Provider) ListByTag(ctx context.Context) ([]providers.Instance, error) {
 	inventory, err := p.Inventory(ctx)
 	return inventory.Instances, err
 }
 
-// Check has one entry for each location. Where capacity cannot be told from other
-// failures, it tells how many instances there are.
+// Check returns one status per location. Without quota detection it includes the instance count.
 func (p *Provider) Check(ctx context.Context) []providers.TargetStatus {
 	targets := make([]providers.TargetStatus, 0, len(locations()))
-	for _, at := range locations() {
-		status := providers.TargetStatus{Target: at, Ready: true, Reason: providers.ReasonReachable}
-		count, err := call(ctx, p, request{what: "instances.count", location: at}, func() (int, error) {
-			return p.count(at), nil
+	for _, loc := range locations() {
+		status := providers.TargetStatus{Target: loc, Ready: true, Reason: providers.ReasonReachable}
+		count, err := call(ctx, p, request{method: "instances.count", location: loc}, func() (int, error) {
+			return p.count(loc), nil
 		})
 		switch {
 		case ctx.Err() != nil:
-			status = providers.TargetStatus{Target: at, Reason: providers.ReasonTimeout, Message: ctx.Err().Error()}
+			status = providers.TargetStatus{Target: loc, Reason: providers.ReasonTimeout, Message: ctx.Err().Error()}
 		case err != nil:
-			status = providers.TargetStatus{Target: at, Reason: providers.ReasonUnreachable, Message: err.Error()}
+			status = providers.TargetStatus{Target: loc, Reason: providers.ReasonUnreachable, Message: err.Error()}
 		case p.profile.Quota == providers.QuotaAbsent:
 			status.Details = map[string]string{"instances": fmt.Sprint(count)}
 		}
@@ -108,39 +102,38 @@ func (p *Provider) Check(ctx context.Context) []providers.TargetStatus {
 	return targets
 }
 
-// operate runs one operation: it refuses what cannot be asked, classifies what went
-// wrong and logs the outcome.
-func operate[T any](ctx context.Context, p *Provider, at target, run func(context.Context) (T, error)) (T, error) {
+// operate validates and runs one operation, classifies its error and logs the outcome.
+func operate[T any](ctx context.Context, p *Provider, tgt target, run func(context.Context) (T, error)) (T, error) {
 	out, err := func() (T, error) {
-		var none T
-		if err := p.check(ctx, at); err != nil {
-			return none, err
+		var zero T
+		if err := p.validateCall(ctx, tgt); err != nil {
+			return zero, err
 		}
 		return run(ctx)
 	}()
 	if err != nil {
-		var none T
-		out, err = none, p.classified(at, err)
+		var zero T
+		out, err = zero, p.classify(tgt, err)
 	}
-	p.logOutcome(ctx, at, err)
+	p.logOutcome(ctx, tgt, err)
 	return out, err
 }
 
-// check refuses a call whose context has ended or whose ID is malformed.
-func (p *Provider) check(ctx context.Context, at target) error {
+// validateCall rejects a cancelled context or a malformed ID.
+func (p *Provider) validateCall(ctx context.Context, tgt target) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if at.op == providers.OpList {
+	if tgt.op == providers.OpList {
 		return nil
 	}
-	form := p.idForm()
-	if at.op == providers.OpCreate || at.op == providers.OpPrepare {
-		form = nameIsKeyForm
+	pattern := p.idPattern()
+	if tgt.op == providers.OpCreate || tgt.op == providers.OpPrepare {
+		pattern = nameIDPattern
 	}
-	if !form.MatchString(at.id) {
-		return p.wrap(providers.ErrPermanent, at.op, at.id,
-			fmt.Errorf("malformed id %q, want <location>/<DNS label>", at.id))
+	if !pattern.MatchString(tgt.id) {
+		return p.wrap(providers.ErrPermanent, tgt.op, tgt.id,
+			fmt.Errorf("malformed id %q, want <location>/<DNS label>", tgt.id))
 	}
 	return nil
 }

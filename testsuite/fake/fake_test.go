@@ -22,7 +22,7 @@ func create(t *testing.T, p providers.Provider, req providers.CreateRequest) str
 	return id
 }
 
-func TestInstancesGetAddressesOfTheirOwn(t *testing.T) {
+func TestCreate_AssignsDistinctAddresses(t *testing.T) {
 	t.Parallel()
 	p := fake.New("f")
 	for _, want := range []string{"127.0.0.1", "127.0.0.2"} {
@@ -34,8 +34,8 @@ func TestInstancesGetAddressesOfTheirOwn(t *testing.T) {
 	}
 }
 
-// Report 42: elotl/kip#76, a delete that says OK and does not come to its end.
-func TestSlowDeleteKeepsTheInstanceUntilItIsFinished(t *testing.T) {
+// Simulates a delete that is accepted but never completes (elotl/kip#76).
+func TestSlowDelete_LastsUntilFinishDeletes(t *testing.T) {
 	t.Parallel()
 	p := fake.New("f", fake.WithSlowDelete())
 	id := create(t, p, request("a"))
@@ -48,7 +48,7 @@ func TestSlowDeleteKeepsTheInstanceUntilItIsFinished(t *testing.T) {
 	require.ErrorIs(t, err, providers.ErrNotFound)
 }
 
-func TestProvisioningLastsUntilItIsFinished(t *testing.T) {
+func TestProvisioning_LastsUntilFinish(t *testing.T) {
 	t.Parallel()
 	p := fake.New("f", fake.WithProvisioning())
 	id := create(t, p, request("a"))
@@ -63,13 +63,13 @@ func TestProvisioningLastsUntilItIsFinished(t *testing.T) {
 	require.NotEmpty(t, got.IP)
 }
 
-func TestALateFailureIsToldFromAFailedRead(t *testing.T) {
+func TestFailCreate_IsReportedByGet(t *testing.T) {
 	t.Parallel()
 	p := fake.New("f")
 	p.FailCreate(providers.ErrQuotaExceeded, "no capacity in zone a")
 	req := request("a")
 	id := create(t, p, req)
-	require.Equal(t, id, create(t, p, req), "a repetition returns the ID")
+	require.Equal(t, id, create(t, p, req), "a retry must return the same ID")
 	require.True(t, p.Failed(id))
 
 	_, err := p.Get(t.Context(), id)
@@ -83,12 +83,12 @@ func TestALateFailureIsToldFromAFailedRead(t *testing.T) {
 	req.Attempt++
 	require.Equal(t, id, create(t, p, req))
 	_, err = p.Get(t.Context(), id)
-	require.NoError(t, err, "a new attempt makes it")
+	require.NoError(t, err, "a higher attempt must create the instance")
 	require.False(t, p.Failed(id))
 	require.Len(t, p.Requests(), 3)
 }
 
-func TestDeleteEndsALateFailure(t *testing.T) {
+func TestFailCreate_IsClearedByDelete(t *testing.T) {
 	t.Parallel()
 	p := fake.New("f", fake.WithSlowDelete())
 	p.FailCreate(providers.ErrPermanent, "no such image")
@@ -98,14 +98,14 @@ func TestDeleteEndsALateFailure(t *testing.T) {
 	require.ErrorIs(t, err, providers.ErrNotFound)
 }
 
-func TestForeignInstancesAreNeitherAdoptedNorListed(t *testing.T) {
+func TestForeignInstance_IsNeitherAdoptedNorListed(t *testing.T) {
 	t.Parallel()
 	p := fake.New("f")
 	p.Plant(providers.Instance{ID: fake.ID("a"), UID: "theirs", Installation: "prod", State: providers.StateRunning})
 	_, err := p.Create(t.Context(), request("a"))
 	require.ErrorIs(t, err, providers.ErrPermanent)
-	for _, word := range []string{"theirs", "prod", "uid-a", "test"} {
-		require.ErrorContains(t, err, word)
+	for _, want := range []string{"theirs", "prod", "uid-a", "test"} {
+		require.ErrorContains(t, err, want)
 	}
 	listed, err := p.ListByTag(t.Context())
 	require.NoError(t, err)
@@ -113,7 +113,7 @@ func TestForeignInstancesAreNeitherAdoptedNorListed(t *testing.T) {
 	require.Len(t, p.Instances(), 1)
 }
 
-func TestAMarkedInstanceWithoutUIDIsListed(t *testing.T) {
+func TestList_IncludesInstanceWithoutUID(t *testing.T) {
 	t.Parallel()
 	p := fake.New("f", fake.WithInstallation("prod"))
 	p.Plant(providers.Instance{ID: fake.ID("a"), Installation: "prod", State: providers.StateStopped})
@@ -123,19 +123,19 @@ func TestAMarkedInstanceWithoutUIDIsListed(t *testing.T) {
 	require.Empty(t, listed[0].UID)
 }
 
-func TestHandlesChangeWhatGetSays(t *testing.T) {
+func TestSetters_ChangeGetResult(t *testing.T) {
 	t.Parallel()
 	p := fake.New("f")
 	id := create(t, p, request("a"))
-	at := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+	createdAt := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	p.SetState(id, providers.StateTerminated)
 	p.SetReason(id, "preempted")
-	p.SetCreatedAt(id, at)
+	p.SetCreatedAt(id, createdAt)
 	p.SetDeleting(id, true)
 	got, err := p.Get(t.Context(), id)
 	require.NoError(t, err)
 	require.Equal(t, providers.Instance{
-		ID: id, State: providers.StateTerminated, Reason: "preempted", Deleting: true, CreatedAt: at,
+		ID: id, State: providers.StateTerminated, Reason: "preempted", Deleting: true, CreatedAt: createdAt,
 		UID: "uid-a", Installation: "test", Owner: "default/a",
 	}, *got)
 
@@ -146,7 +146,7 @@ func TestHandlesChangeWhatGetSays(t *testing.T) {
 	require.Equal(t, "127.9.9.9", got.IP)
 }
 
-func TestAHiddenInstanceIsStillFoundByCreate(t *testing.T) {
+func TestHide_DoesNotAffectCreate(t *testing.T) {
 	t.Parallel()
 	p := fake.New("f")
 	id := create(t, p, request("a"))
@@ -165,7 +165,7 @@ func TestAHiddenInstanceIsStillFoundByCreate(t *testing.T) {
 	require.Empty(t, p.Instances())
 }
 
-func TestRequestsDoNotChangeAfterwards(t *testing.T) {
+func TestRequests_AreCopied(t *testing.T) {
 	t.Parallel()
 	p := fake.New("f")
 	req := request("a")
@@ -175,11 +175,11 @@ func TestRequestsDoNotChangeAfterwards(t *testing.T) {
 	require.Equal(t, "a", p.Requests()[0].Labels["team"])
 }
 
-func TestCheckSaysWhenItsContextHasEnded(t *testing.T) {
+func TestCheck_ReportsTimeoutWhenCancelled(t *testing.T) {
 	t.Parallel()
 	p := fake.New("f")
 	require.True(t, p.Check(t.Context())[0].Ready)
-	ended, cancel := context.WithCancel(t.Context())
+	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	require.Equal(t, providers.ReasonTimeout, p.Check(ended)[0].Reason)
+	require.Equal(t, providers.ReasonTimeout, p.Check(ctx)[0].Reason)
 }

@@ -14,36 +14,36 @@ var (
 	_ providers.Unwrapper   = (*Faults)(nil)
 )
 
-// Faults makes the calls of a provider fail, hang or lie, and counts them. A hook
-// before a call keeps it from the backend; after a call the backend has acted and
-// only the answer is lost. Operations are the Op constants of the contract.
+// Faults wraps a Provider to inject errors, delays and stale reads, and records its calls.
+// Operations are named by the providers.Op constants.
 type Faults struct {
 	*Provider
-	mu     sync.Mutex
-	before map[string]Hook
-	after  map[string]Hook
-	calls  map[string]int
-	next   map[string][]error // what the next calls fail with
-	ended  []Call
-	sight
+	mu       sync.Mutex
+	before   map[string]Hook
+	after    map[string]Hook
+	calls    map[string]int
+	next     map[string][]error // queued by NextErr
+	recorded []Call
+	visibility
 }
 
-// WithFaults wraps p with nothing broken yet.
+// WithFaults wraps p with no faults enabled.
 func WithFaults(p *Provider) *Faults {
 	return &Faults{
 		Provider: p, before: map[string]Hook{}, after: map[string]Hook{}, calls: map[string]int{},
-		next:  map[string][]error{},
-		sight: sight{unseen: map[string]int{}, made: map[string]bool{}, leftOut: map[string]bool{}},
+		next:       map[string][]error{},
+		visibility: visibility{unseen: map[string]int{}, created: map[string]bool{}, omitted: map[string]bool{}},
 	}
 }
 
-// Unwrap returns the healthy provider.
+// Unwrap returns the underlying provider.
 func (f *Faults) Unwrap() providers.Provider { return f.Provider }
 
-// Before sets the hook that runs instead of the backend when it errs; nil removes it.
+// Before sets a hook to run before op. If it fails, the backend is not called. A nil hook
+// removes it.
 func (f *Faults) Before(op string, h Hook) { f.set(f.before, op, h) }
 
-// After sets the hook that runs once the backend has acted; nil removes it.
+// After sets a hook to run after op. Its error simulates a lost response. A nil hook removes it.
 func (f *Faults) After(op string, h Hook) { f.set(f.after, op, h) }
 
 // Break makes every call fail with the class until Heal.
@@ -53,7 +53,7 @@ func (f *Faults) Break(class providers.Class) {
 	}
 }
 
-// Heal removes every hook, and every fault that was told to come.
+// Heal removes all hooks, queued errors and stale reads.
 func (f *Faults) Heal() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -63,14 +63,14 @@ func (f *Faults) Heal() {
 	f.clear()
 }
 
-// Calls says how often an operation was asked for, whether it failed or not.
+// Calls returns how often op was called, including failed calls.
 func (f *Faults) Calls(op string) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return f.calls[op]
 }
 
-// Create is the provider's, between the two hooks.
+// Create calls Provider.Create with faults applied.
 func (f *Faults) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
 	call := func() (string, error) {
 		id, err := f.Provider.Create(ctx, req)
@@ -79,87 +79,86 @@ func (f *Faults) Create(ctx context.Context, req providers.CreateRequest) (strin
 		}
 		return id, err
 	}
-	return around(ctx, f, target{providers.OpCreate, ID(req.Name), req.Attempt}, call)
+	return withHooks(ctx, f, target{providers.OpCreate, ID(req.Name), req.Attempt}, call)
 }
 
-// Get is the provider's, between the two hooks.
+// Get calls Provider.Get with faults applied.
 func (f *Faults) Get(ctx context.Context, id string) (*providers.Instance, error) {
 	call := func() (*providers.Instance, error) {
-		if f.missed(id) {
-			return nil, f.wrap(providers.ErrNotFound, providers.OpGet, id, errGone(id))
+		if f.consumeHiddenRead(id) {
+			return nil, f.wrap(providers.ErrNotFound, providers.OpGet, id, errNotFound(id))
 		}
 		return f.Provider.Get(ctx, id)
 	}
-	return around(ctx, f, target{op: providers.OpGet, id: id}, call)
+	return withHooks(ctx, f, target{op: providers.OpGet, id: id}, call)
 }
 
-// Delete is the provider's, between the two hooks.
+// Delete calls Provider.Delete with faults applied.
 func (f *Faults) Delete(ctx context.Context, id string) error {
 	call := func() (any, error) {
 		f.forget(id)
 		return nil, f.Provider.Delete(ctx, id)
 	}
-	_, err := around(ctx, f, target{op: providers.OpDelete, id: id}, call)
+	_, err := withHooks(ctx, f, target{op: providers.OpDelete, id: id}, call)
 	return err
 }
 
-// ListByTag is the provider's, between the two hooks.
+// ListByTag calls Provider.ListByTag with faults applied.
 func (f *Faults) ListByTag(ctx context.Context) ([]providers.Instance, error) {
 	call := func() ([]providers.Instance, error) {
 		all, err := f.Provider.ListByTag(ctx)
-		return f.shown(all), err
+		return f.filterVisible(all), err
 	}
-	return around(ctx, f, target{op: providers.OpList}, call)
+	return withHooks(ctx, f, target{op: providers.OpList}, call)
 }
 
-// Inventory is the provider's, between the hooks of list.
+// Inventory calls Provider.Inventory with the faults of OpList applied.
 func (f *Faults) Inventory(ctx context.Context) (providers.Inventory, error) {
 	call := func() (providers.Inventory, error) {
 		inventory, err := f.Provider.Inventory(ctx)
-		inventory.Instances = f.shown(inventory.Instances)
+		inventory.Instances = f.filterVisible(inventory.Instances)
 		return inventory, err
 	}
-	return around(ctx, f, target{op: providers.OpList}, call)
+	return withHooks(ctx, f, target{op: providers.OpList}, call)
 }
 
-// target is what a call is about.
+// target identifies the operation and instance of a call.
 type target struct {
 	op, id  string
-	attempt int // of a create
+	attempt int // Create only
 }
 
-func around[T any](ctx context.Context, f *Faults, at target, call func() (T, error)) (out T, err error) {
-	before, after := f.enter(at.op)
+func withHooks[T any](ctx context.Context, f *Faults, tgt target, call func() (T, error)) (out T, err error) {
+	before, after := f.beginCall(tgt.op)
 	panicked := true
-	defer func() { f.record(at, err, panicked) }()
-	var none T
+	defer func() { f.record(tgt, err, panicked) }()
+	var zero T
 	if err = before(ctx); err != nil {
-		panicked, err = false, f.sign(at, err)
-		return none, err
+		panicked, err = false, f.completeError(tgt, err)
+		return zero, err
 	}
 	out, err = call()
-	if lost := after(ctx); lost != nil {
-		out, err = none, f.sign(at, lost)
+	if hookErr := after(ctx); hookErr != nil {
+		out, err = zero, f.completeError(tgt, hookErr)
 	}
 	panicked = false
 	return out, err
 }
 
-// sign completes a hook's error as the provider would have made it: a hook does not
-// know which call it runs in.
-func (f *Faults) sign(at target, err error) error {
+// completeError adds the operation, provider and ID, which a hook does not know, to its error.
+func (f *Faults) completeError(tgt target, err error) error {
 	e, ok := errors.AsType[*providers.Error](err)
 	if !ok || e.Op != "" {
 		return err
 	}
-	return providers.Wrap(e.Class, at.op, f.name, at.id, e.Err)
+	return providers.Wrap(e.Class, tgt.op, f.name, tgt.id, e.Err)
 }
 
-func (f *Faults) enter(op string) (before, after Hook) {
+func (f *Faults) beginCall(op string) (before, after Hook) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.calls[op]++
-	before, after = orNothing(f.before[op]), orNothing(f.after[op])
+	before, after = orNoop(f.before[op]), orNoop(f.after[op])
 	if queue := f.next[op]; len(queue) > 0 {
 		f.next[op] = queue[1:]
 		before = func(context.Context) error { return queue[0] }
@@ -173,7 +172,7 @@ func (f *Faults) set(hooks map[string]Hook, op string, h Hook) {
 	hooks[op] = h
 }
 
-func orNothing(h Hook) Hook {
+func orNoop(h Hook) Hook {
 	if h == nil {
 		return func(context.Context) error { return nil }
 	}

@@ -13,7 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
-func TestBeforeKeepsTheCallFromTheBackend(t *testing.T) {
+func TestBefore_SkipsBackendOnError(t *testing.T) {
 	t.Parallel()
 	f := fake.WithFaults(fake.New("f"))
 	f.Before(providers.OpCreate, fake.FailingWith(providers.ErrPermanent, "no such zone"))
@@ -24,7 +24,7 @@ func TestBeforeKeepsTheCallFromTheBackend(t *testing.T) {
 	require.Empty(t, f.Instances())
 }
 
-func TestAfterLosesOnlyTheAnswer(t *testing.T) {
+func TestAfter_LosesOnlyResponse(t *testing.T) {
 	t.Parallel()
 	f := fake.WithFaults(fake.New("f"))
 	f.After(providers.OpCreate, fake.Once(providers.ErrTransient))
@@ -35,7 +35,7 @@ func TestAfterLosesOnlyTheAnswer(t *testing.T) {
 	require.Equal(t, 2, f.Calls(providers.OpCreate))
 }
 
-func TestABrokenProviderFailsEverywhereUntilItIsHealed(t *testing.T) {
+func TestBreak_FailsEveryCallUntilHeal(t *testing.T) {
 	t.Parallel()
 	f := fake.WithFaults(fake.New("f"))
 	calls := []struct {
@@ -61,7 +61,7 @@ func TestABrokenProviderFailsEverywhereUntilItIsHealed(t *testing.T) {
 	require.Equal(t, 4, f.Calls(providers.OpList), "the inventory counts as a list")
 }
 
-func TestAHangingCallEndsWithItsContext(t *testing.T) {
+func TestHanging_ReturnsOnCancel(t *testing.T) {
 	t.Parallel()
 	f := fake.WithFaults(fake.New("f"))
 	f.Before(providers.OpGet, fake.Hanging)
@@ -74,7 +74,7 @@ func TestAHangingCallEndsWithItsContext(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 }
 
-func TestAHookMayReturnAnErrorThatIsNoClass(t *testing.T) {
+func TestHook_MayReturnUnclassifiedError(t *testing.T) {
 	t.Parallel()
 	f := fake.WithFaults(fake.New("f"))
 	raw := errors.New("socket hang up")
@@ -84,8 +84,8 @@ func TestAHookMayReturnAnErrorThatIsNoClass(t *testing.T) {
 	require.Equal(t, providers.ErrTransient, providers.ClassOf(err))
 }
 
-// Report 2: kubernetes-sigs/cluster-api-provider-aws#2915, a NotFound that is false once.
-func TestNextErrorsComeOneByOne(t *testing.T) {
+// Simulates a single false NotFound (kubernetes-sigs/cluster-api-provider-aws#2915).
+func TestNextErr_ReturnsErrorsInOrder(t *testing.T) {
 	t.Parallel()
 	f := fake.WithFaults(fake.New("f"))
 	id := create(t, f, request("a"))
@@ -102,7 +102,7 @@ func TestNextErrorsComeOneByOne(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestEveryCallIsRecordedWithItsOutcome(t *testing.T) {
+func TestRecorded_IncludesOutcomes(t *testing.T) {
 	t.Parallel()
 	f := fake.WithFaults(fake.New("f"))
 	req := request("a")
@@ -120,7 +120,7 @@ func TestEveryCallIsRecordedWithItsOutcome(t *testing.T) {
 	}, f.Recorded())
 }
 
-func TestAGateHoldsCallsUntilItOpens(t *testing.T) {
+func TestGate_BlocksUntilOpen(t *testing.T) {
 	t.Parallel()
 	f := fake.WithFaults(fake.New("f"))
 	gate := fake.NewGate()
@@ -128,40 +128,40 @@ func TestAGateHoldsCallsUntilItOpens(t *testing.T) {
 	done := make(chan error)
 	go func() { _, err := f.Create(t.Context(), request("a")); done <- err }()
 	<-gate.Arrived()
-	require.Empty(t, f.Instances(), "the call waits")
+	require.Empty(t, f.Instances(), "the call must block at the gate")
 	gate.Open()
 	require.NoError(t, <-done)
 	create(t, f, request("b"))
 
-	ended, cancel := context.WithCancel(t.Context())
+	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	require.ErrorIs(t, fake.NewGate().Wait(ended), context.Canceled)
+	require.ErrorIs(t, fake.NewGate().Wait(ctx), context.Canceled)
 }
 
-func TestADelayTakesAsLongAsItsClockSays(t *testing.T) {
+func TestDelayed_UsesGivenClock(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		f := fake.WithFaults(fake.New("f"))
 		f.Before(providers.OpCreate, fake.Delayed(time.Hour, time.After))
-		began := time.Now()
+		start := time.Now()
 		create(t, f, request("a"))
-		require.Equal(t, time.Hour, time.Since(began))
-		short, cancel := context.WithTimeout(t.Context(), time.Minute)
+		require.Equal(t, time.Hour, time.Since(start))
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		_, err := f.Create(short, request("b"))
+		_, err := f.Create(ctx, request("b"))
 		require.ErrorIs(t, err, context.DeadlineExceeded)
 	})
 }
 
-// Report 7: gardener/machine-controller-manager-provider-aws#54, reads that lag behind.
-func TestANewInstanceIsHiddenForSomeLooks(t *testing.T) {
+// Simulates lagging reads (gardener/machine-controller-manager-provider-aws#54).
+func TestHideNew_LastsForGivenReads(t *testing.T) {
 	t.Parallel()
 	f := fake.WithFaults(fake.New("f"))
 	f.HideNew(2)
 	req := request("a")
-	for range 2 { // the second one is as new as the first
+	for range 2 { // a recreated instance is hidden again
 		id := create(t, f, req)
-		require.Equal(t, id, create(t, f, req), "a repetition hides nothing")
+		require.Equal(t, id, create(t, f, req), "a retry must return the same ID")
 		_, err := f.Get(t.Context(), id)
 		require.ErrorIs(t, err, providers.ErrNotFound)
 		listed, err := f.ListByTag(t.Context())
@@ -173,16 +173,16 @@ func TestANewInstanceIsHiddenForSomeLooks(t *testing.T) {
 	}
 }
 
-// Report 10: scrapoxy/scrapoxy#46, a list that does not show what was made.
-func TestAPartialListSaysNothing(t *testing.T) {
+// Simulates a list that omits existing instances (scrapoxy/scrapoxy#46).
+func TestPartialList_OmitsSilently(t *testing.T) {
 	t.Parallel()
 	f := fake.WithFaults(fake.New("f"))
-	left, kept := create(t, f, request("a")), create(t, f, request("b"))
-	f.PartialList(left)
+	omitted, visible := create(t, f, request("a")), create(t, f, request("b"))
+	f.PartialList(omitted)
 	listed, err := f.ListByTag(t.Context())
 	require.NoError(t, err)
 	require.Len(t, listed, 1)
-	require.Equal(t, kept, listed[0].ID)
+	require.Equal(t, visible, listed[0].ID)
 	inventory, err := f.Inventory(t.Context())
 	require.NoError(t, err)
 	require.Len(t, inventory.Instances, 1)

@@ -9,7 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Hook runs around a call; its error replaces the call's own result.
+// Hook runs before or after a call. Its error replaces the call's result.
 type Hook func(context.Context) error
 
 // Failing returns a hook that always fails with the class.
@@ -35,11 +35,11 @@ func Hanging(ctx context.Context) error {
 	return &providers.Error{Class: providers.ErrTransient, Err: ctx.Err()}
 }
 
-// Panicking is a hook that panics, as a bug in a provider does.
+// Panicking returns a hook that panics, simulating a provider bug.
 func Panicking(text string) Hook { return func(context.Context) error { panic(text) } }
 
-// Delayed is a hook that lets a call take a while, by a clock that the test has:
-// time.After in a bubble of testing/synctest, or one that it turns by hand.
+// Delayed returns a hook that waits for d. Pass time.After under testing/synctest, or a manual
+// clock's equivalent.
 func Delayed(d time.Duration, after func(time.Duration) <-chan time.Time) Hook {
 	return func(ctx context.Context) error {
 		select {
@@ -51,14 +51,14 @@ func Delayed(d time.Duration, after func(time.Duration) <-chan time.Time) Hook {
 	}
 }
 
-// Gate holds calls until a test opens it: Before(op, gate.Wait).
+// Gate blocks calls until a test opens it. Install it with Before(op, gate.Wait).
 type Gate struct {
 	arrived chan struct{}
 	open    chan struct{}
 	once    sync.Once
 }
 
-// NewGate returns a gate that is shut.
+// NewGate returns a closed gate.
 func NewGate() *Gate { return &Gate{arrived: make(chan struct{}), open: make(chan struct{})} }
 
 // Wait is a hook that returns when the gate opens, or when the call's context ends.
@@ -78,9 +78,8 @@ func (g *Gate) Wait(ctx context.Context) error {
 	}
 }
 
-// Arrived returns once for each call that is at the gate. A call goes on to wait only
-// after somebody has seen it there.
+// Arrived returns a channel that delivers one value for each blocked call.
 func (g *Gate) Arrived() <-chan struct{} { return g.arrived }
 
-// Open lets all calls pass, those that come later, too.
+// Open releases all current and future calls.
 func (g *Gate) Open() { g.once.Do(func() { close(g.open) }) }

@@ -8,51 +8,49 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// The two locations of the backend, each of which can be cut off alone.
+// The backend has two locations, which can fail independently.
 const (
-	location  = "mem"
-	Elsewhere = "mem-b" // a request lands there with this zone in its placement
+	defaultLocation = "mem"
+	Elsewhere       = "mem-b" // selected by Placement.Zone
 )
 
-func locations() []string { return []string{location, Elsewhere} }
+func locations() []string { return []string{defaultLocation, Elsewhere} }
 
-// The two forms of an ID: <location>/<DNS label>, and with an allocated key before it.
+// An ID is <location>/<name>, or <location>/<key>-<name> with allocated keys.
 var (
-	nameIsKeyForm = regexp.MustCompile(`^mem(-b)?/[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
-	allocatedForm = regexp.MustCompile(`^mem(-b)?/[1-9][0-9]{0,8}-[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	nameIDPattern      = regexp.MustCompile(`^mem(-b)?/[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	allocatedIDPattern = regexp.MustCompile(`^mem(-b)?/[1-9][0-9]{0,8}-[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
 )
 
-// ID returns the ID of the instance with a name, where the name is the key: mem/<name>.
-func ID(name string) string { return location + "/" + name }
+// ID returns "mem/<name>", the instance's ID under the default profile.
+func ID(name string) string { return defaultLocation + "/" + name }
 
-func (p *Provider) idForm() *regexp.Regexp {
+func (p *Provider) idPattern() *regexp.Regexp {
 	if p.profile.PrimaryKey == providers.KeyAllocated {
-		return allocatedForm
+		return allocatedIDPattern
 	}
-	return nameIsKeyForm
+	return nameIDPattern
 }
 
-// id returns the ID of what has a name and a key in a location.
-func (p *Provider) id(at, name string, key int) string {
+func (p *Provider) id(loc, name string, key int) string {
 	if p.profile.PrimaryKey == providers.KeyAllocated {
-		return fmt.Sprintf("%s/%d-%s", at, key, name)
+		return fmt.Sprintf("%s/%d-%s", loc, key, name)
 	}
-	return at + "/" + name
+	return loc + "/" + name
 }
 
-// parts returns the location and the name of an ID that is well-formed.
-func (p *Provider) parts(id string) (at, name string) {
-	at, name, _ = strings.Cut(id, "/")
-	if p.profile.PrimaryKey == providers.KeyAllocated && allocatedForm.MatchString(id) {
+// splitID returns the location and name of a well-formed ID.
+func (p *Provider) splitID(id string) (loc, name string) {
+	loc, name, _ = strings.Cut(id, "/")
+	if p.profile.PrimaryKey == providers.KeyAllocated && allocatedIDPattern.MatchString(id) {
 		_, name, _ = strings.Cut(name, "-")
 	}
-	return at, name
+	return loc, name
 }
 
-// placed returns where a request lands.
-func placed(req providers.CreateRequest) string {
+func locationOf(req providers.CreateRequest) string {
 	if req.Placement.Zone == Elsewhere {
 		return Elsewhere
 	}
-	return location
+	return defaultLocation
 }

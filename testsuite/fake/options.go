@@ -6,16 +6,15 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// DefaultInstallation is the installation of a provider made without WithInstallation.
+// DefaultInstallation is used unless WithInstallation is given.
 const DefaultInstallation = "test"
 
-// DefaultPace is how many looks a provider made WithProfile needs to move on.
+// DefaultPace is the number of polls per state change that WithProfile sets.
 const DefaultPace = 3
 
-// defaultCallTimeout bounds a backend call of a provider with deadlines of its own.
 const defaultCallTimeout = 30 * time.Second
 
-// Option changes how a new provider behaves.
+// Option configures a Provider.
 type Option func(*Provider)
 
 // WithInstallation sets the installation whose instances are listed.
@@ -23,42 +22,41 @@ func WithInstallation(installation string) Option {
 	return func(p *Provider) { p.installation = installation }
 }
 
-// WithProfile chooses on every axis at once. What takes time moves on by itself, at
-// DefaultPace.
+// WithProfile replaces the whole profile and applies WithPace(DefaultPace).
 func WithProfile(profile providers.Profile) Option {
-	return func(p *Provider) { p.profile, p.pace = profile, DefaultPace }
+	return func(p *Provider) { p.profile, p.pollsPerStep = profile, DefaultPace }
 }
 
-// With changes single axes of the profile.
+// With modifies individual axes of the profile.
 func With(choose func(*providers.Profile)) Option {
 	return func(p *Provider) { choose(&p.profile) }
 }
 
-// WithPace lets what takes time move on after that many looks at it; 0 leaves that to
-// Finish and FinishDeletes.
-func WithPace(looks int) Option { return func(p *Provider) { p.pace = looks } }
+// WithPace advances provisioning and deletion by one step after that many polls. With 0, only
+// Finish and FinishDeletes advance them.
+func WithPace(polls int) Option { return func(p *Provider) { p.pollsPerStep = polls } }
 
-// WithCallTimeout bounds each backend call of a provider with deadlines of its own.
+// WithCallTimeout sets the backend call timeout for profiles with per-call timeouts.
 func WithCallTimeout(d time.Duration) Option { return func(p *Provider) { p.callTimeout = d } }
 
-// WithMaxCloudInit limits user-data to that many bytes, as backends do.
+// WithMaxCloudInit limits the size of user-data.
 func WithMaxCloudInit(bytes int) Option { return func(p *Provider) { p.maxCloudInit = bytes } }
 
-// WithSlowDelete lets Delete return early: the instance stays, with Deleting set,
-// until FinishDeletes, or as long as the pace says.
+// WithSlowDelete makes Delete return early. The instance remains, with Deleting set, until
+// FinishDeletes is called or WithPace advances it.
 func WithSlowDelete() Option {
 	return With(func(p *providers.Profile) { p.DeleteReturn = providers.DeleteReturnsEarly })
 }
 
-// WithProvisioning lets instances start in Provisioning, without an address, until
-// Finish, or as long as the pace says.
+// WithProvisioning keeps new instances in Provisioning, without an address, until Finish is
+// called or WithPace advances them.
 func WithProvisioning() Option {
 	return With(func(p *providers.Profile) {
 		p.Readiness, p.IPSource = providers.ReadinessProvisioningWindow, providers.IPDiscovered
 	})
 }
 
-// Profile is what the options chose.
+// Profile returns the configured profile.
 func (p *Provider) Profile() providers.Profile { return p.profile }
 
 func defaultProfile() providers.Profile {

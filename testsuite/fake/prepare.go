@@ -11,41 +11,40 @@ var (
 	_ providers.Preparer = (*Faults)(nil)
 )
 
-// Unprepare lets creates of new instances lack something, until a Prepare has fetched it.
-func (p *Provider) Unprepare(what string) (restore func()) {
-	return p.with(func(w *weather) { w.lacking = what }, func(w *weather) { w.lacking = "" })
+// Unprepare makes new creates fail with a NotPreparedError until Prepare runs.
+func (p *Provider) Unprepare(missing string) (restore func()) {
+	return p.inject(func(s *faultState) { s.unprepared = missing }, func(s *faultState) { s.unprepared = "" })
 }
 
-// Prepare fetches what Unprepare took away, in ten parts.
+// Prepare undoes Unprepare and reports progress in ten steps.
 func (p *Provider) Prepare(ctx context.Context, req providers.CreateRequest) error {
-	at := target{op: providers.OpPrepare, id: placed(req) + "/" + req.Name}
-	_, err := operate(ctx, p, at, func(ctx context.Context) (any, error) {
+	tgt := target{op: providers.OpPrepare, id: locationOf(req) + "/" + req.Name}
+	_, err := operate(ctx, p, tgt, func(ctx context.Context) (any, error) {
 		for part := range int64(10) {
 			providers.Progress(ctx, part+1, 10, "parts")
 		}
-		return call(ctx, p, request{what: "images.put", location: placed(req)}, func() (any, error) {
-			p.lacking = ""
+		return call(ctx, p, request{method: "images.put", location: locationOf(req)}, func() (any, error) {
+			p.unprepared = ""
 			return nil, nil
 		})
 	})
 	return err
 }
 
-// Prepare is the provider's, between the two hooks.
+// Prepare calls Provider.Prepare with faults applied.
 func (f *Faults) Prepare(ctx context.Context, req providers.CreateRequest) error {
-	_, err := around(ctx, f, target{op: providers.OpPrepare, id: ID(req.Name)}, func() (any, error) {
+	_, err := withHooks(ctx, f, target{op: providers.OpPrepare, id: ID(req.Name)}, func() (any, error) {
 		return nil, f.Provider.Prepare(ctx, req)
 	})
 	return err
 }
 
-// prepared fails a create of something new that lacks what it needs.
-func (p *Provider) prepared(req providers.CreateRequest) error {
+func (p *Provider) checkPrepared(req providers.CreateRequest) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.lacking == "" {
+	if p.unprepared == "" {
 		return nil
 	}
-	return p.wrap(providers.ErrTransient, providers.OpCreate, placed(req)+"/"+req.Name,
-		&providers.NotPreparedError{What: p.lacking})
+	return p.wrap(providers.ErrTransient, providers.OpCreate, locationOf(req)+"/"+req.Name,
+		&providers.NotPreparedError{What: p.unprepared})
 }

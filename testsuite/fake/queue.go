@@ -6,19 +6,19 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// Call is one call that has ended.
+// Call records a completed call.
 type Call struct {
 	Op       string // one of the Op constants
 	ID       string // empty for a list
-	Attempt  int    // of a create
+	Attempt  int    // Create only
 	Class    providers.Class
-	Err      error // what the caller got; nil when it went well
+	Err      error // returned to the caller
 	Panicked bool
 }
 
-// NextErr lets the next calls of an operation fail, one with each error, before the
-// backend sees them; nil lets one pass. A Class is an error: NextErr(OpGet,
-// ErrNotFound) is one false NotFound.
+// NextErr queues one error for each of the next calls of op, which then skip the backend. A nil
+// entry lets a call through. A bare class is accepted, so NextErr(OpGet, ErrNotFound) injects
+// one false NotFound.
 func (f *Faults) NextErr(op string, errs ...error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -30,69 +30,69 @@ func (f *Faults) NextErr(op string, errs ...error) {
 	}
 }
 
-// Recorded returns every call, in the order in which they ended.
+// Recorded returns every call in order of completion.
 func (f *Faults) Recorded() []Call {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return slices.Clone(f.ended)
+	return slices.Clone(f.recorded)
 }
 
-func (f *Faults) record(at target, err error, panicked bool) {
+func (f *Faults) record(tgt target, err error, panicked bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.ended = append(f.ended, Call{at.op, at.id, at.attempt, providers.ClassOf(err), err, panicked})
+	f.recorded = append(f.recorded, Call{tgt.op, tgt.id, tgt.attempt, providers.ClassOf(err), err, panicked})
 }
 
-// sight is what a reader of the backend does not see though it is there.
-type sight struct {
-	looks   int             // at which a new instance is not seen yet
-	unseen  map[string]int  // how many are left, by ID
-	made    map[string]bool // IDs that are no longer new
-	leftOut map[string]bool
+// visibility tracks existing instances that reads should miss.
+type visibility struct {
+	polls   int             // reads that miss each new instance
+	unseen  map[string]int  // remaining misses, by ID
+	created map[string]bool // IDs already created, so that a retry does not hide them again
+	omitted map[string]bool
 }
 
-func (s *sight) clear() {
-	s.looks = 0
+func (s *visibility) clear() {
+	s.polls = 0
 	clear(s.unseen)
-	clear(s.leftOut)
+	clear(s.omitted)
 }
 
-// HideNew lets Get say NotFound of each new instance, and lists leave it out, for that
-// many looks: eventual consistency of a provider that does not wait for it.
-func (f *Faults) HideNew(looks int) {
+// HideNew hides each new instance from that many Get or list calls. It simulates a provider that
+// exposes its backend's eventual consistency.
+func (f *Faults) HideNew(polls int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.looks = looks
+	f.polls = polls
 }
 
-// PartialList lets lists leave instances out, without a word, until Heal.
+// PartialList silently omits the IDs from lists until Heal.
 func (f *Faults) PartialList(ids ...string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, id := range ids {
-		f.leftOut[id] = true
+		f.omitted[id] = true
 	}
 }
 
 func (f *Faults) hideNew(id string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !f.made[id] {
-		f.made[id] = true
-		f.unseen[id] = f.looks
+	if !f.created[id] {
+		f.created[id] = true
+		f.unseen[id] = f.polls
 	}
 }
 
-// forget makes the next instance of that ID a new one.
+// forget makes HideNew apply to the next instance with this ID.
 func (f *Faults) forget(id string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	delete(f.made, id)
+	delete(f.created, id)
 	delete(f.unseen, id)
 }
 
-// missed reports whether this look does not see an instance.
-func (f *Faults) missed(id string) bool {
+// consumeHiddenRead reports whether this read should miss the instance.
+func (f *Faults) consumeHiddenRead(id string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.unseen[id] == 0 {
@@ -102,12 +102,11 @@ func (f *Faults) missed(id string) bool {
 	return true
 }
 
-// shown takes out of a list what is not seen.
-func (f *Faults) shown(all []providers.Instance) []providers.Instance {
+func (f *Faults) filterVisible(all []providers.Instance) []providers.Instance {
 	return slices.DeleteFunc(all, func(i providers.Instance) bool {
 		f.mu.Lock()
-		out := f.leftOut[i.ID]
+		out := f.omitted[i.ID]
 		f.mu.Unlock()
-		return f.missed(i.ID) || out
+		return f.consumeHiddenRead(i.ID) || out
 	})
 }

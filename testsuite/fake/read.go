@@ -7,13 +7,13 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// read returns the entry of an instance, and errGone when it is not there. How that
-// is known, the profile says: where it is a listing, all of it must have answered.
+// read returns an instance's record or errNotFound. With list-and-miss, every location must
+// respond before the instance counts as missing.
 func (p *Provider) read(ctx context.Context, id string) (*instance, error) {
-	at, name := p.parts(id)
+	loc, name := p.splitID(id)
 	if p.profile.NotFound != providers.NotFoundListAndMiss {
-		return call(ctx, p, request{what: "instances.get", location: at, name: name}, func() (*instance, error) {
-			return p.seen(id, name)
+		return call(ctx, p, request{method: "instances.get", location: loc, name: name}, func() (*instance, error) {
+			return p.poll(id, name)
 		})
 	}
 	var found *instance
@@ -29,87 +29,87 @@ func (p *Provider) read(ctx context.Context, id string) (*instance, error) {
 		}
 	}
 	if found == nil {
-		return nil, errGone(name)
+		return nil, errNotFound(name)
 	}
 	return found, nil
 }
 
-// seen is one look at an instance. The caller holds the lock.
-func (p *Provider) seen(id, name string) (*instance, error) {
+// poll advances an instance and returns a copy. The caller holds the lock.
+func (p *Provider) poll(id, name string) (*instance, error) {
 	if i, ok := p.instances[id]; ok {
 		p.tick(i)
 	}
 	i, ok := p.instances[id]
 	if !ok || !p.visible(i) {
-		return nil, errGone(name)
+		return nil, errNotFound(name)
 	}
-	shown := *i
-	return &shown, nil
+	out := *i
+	return &out, nil
 }
 
-// listPart lists one location; a look at one of its instances may bring that one on.
-func (p *Provider) listPart(ctx context.Context, at, id string) ([]*instance, error) {
-	return call(ctx, p, request{what: "instances.list", location: at}, func() ([]*instance, error) {
-		if i, ok := p.instances[id]; ok && i.at == at {
+// listPart lists one location and counts as a poll of id.
+func (p *Provider) listPart(ctx context.Context, loc, id string) ([]*instance, error) {
+	return call(ctx, p, request{method: "instances.list", location: loc}, func() ([]*instance, error) {
+		if i, ok := p.instances[id]; ok && i.loc == loc {
 			p.tick(i)
 		}
-		return p.listed(at), nil
+		return p.list(loc), nil
 	})
 }
 
-// view is an instance in the contract's words.
+// view converts a backend record to a providers.Instance.
 func (p *Provider) view(i *instance) providers.Instance {
-	shown := i.Instance
-	switch shown.State {
+	out := i.Instance
+	switch out.State {
 	case providers.StateRunning:
-		if shown.IP == "" || !i.found {
-			shown.State, shown.IP = providers.StateProvisioning, ""
+		if out.IP == "" || !i.ipDiscovered {
+			out.State, out.IP = providers.StateProvisioning, ""
 		}
 	case providers.StateProvisioning:
-		// A backend without such a state shows a machine that is off, as one that stopped.
-		if p.profile.ProvisioningState != providers.ProvisioningNative && !i.fresh {
-			shown.State = providers.StateStopped
+		// Without a native provisioning state, only the marker distinguishes new from stopped.
+		if p.profile.ProvisioningState != providers.ProvisioningNative && !i.neverStarted {
+			out.State = providers.StateStopped
 		}
 	case providers.StateStopped, providers.StateTerminated:
 	default:
-		shown.State, shown.Reason = providers.StateStopped, "unknown state "+string(i.State)
+		out.State, out.Reason = providers.StateStopped, "unknown state "+string(i.State)
 	}
-	return shown
+	return out
 }
 
-// Inventory lists every location. One that does not answer fails the whole, or is
-// named and left out, as the profile says; but what nobody answered is no list.
+// Inventory lists every location. Depending on the profile, an unreachable one fails the call or
+// is reported in Omitted. The call always fails if all are unreachable.
 func (p *Provider) Inventory(ctx context.Context) (providers.Inventory, error) {
 	return operate(ctx, p, target{op: providers.OpList}, p.inventory)
 }
 
 func (p *Provider) inventory(ctx context.Context) (providers.Inventory, error) {
 	out := providers.Inventory{Instances: []providers.Instance{}}
-	for _, at := range locations() {
-		err := p.add(ctx, at, &out)
+	for _, loc := range locations() {
+		err := p.addToInventory(ctx, loc, &out)
 		switch {
 		case err == nil:
-		case p.profile.ListPartial == providers.ListFailWhole || ctx.Err() != nil || !coded(err, codeUnreachable):
+		case p.profile.ListPartial == providers.ListFailWhole || ctx.Err() != nil || !hasCode(err, codeUnreachable):
 			return providers.Inventory{}, err
 		default:
-			out.Omitted = append(out.Omitted, at)
+			out.Omitted = append(out.Omitted, loc)
 			if len(out.Omitted) == len(locations()) {
 				return providers.Inventory{}, err
 			}
-			p.logOmitted(ctx, at)
+			p.logOmitted(ctx, loc)
 		}
 	}
 	return out, nil
 }
 
-// add puts what is the installation's in one location into an inventory.
-func (p *Provider) add(ctx context.Context, at string, out *providers.Inventory) error {
-	all, err := p.listPart(ctx, at, "")
+// addToInventory appends the installation's instances and leftovers in loc.
+func (p *Provider) addToInventory(ctx context.Context, loc string, out *providers.Inventory) error {
+	all, err := p.listPart(ctx, loc, "")
 	if err != nil {
 		return err
 	}
-	volumes, err := call(ctx, p, request{what: "volumes.list", location: at}, func() ([]*volume, error) {
-		return p.alone(at), nil
+	volumes, err := call(ctx, p, request{method: "volumes.list", location: loc}, func() ([]*volume, error) {
+		return p.orphanVolumes(loc), nil
 	})
 	if err != nil {
 		return err
@@ -127,9 +127,9 @@ func (p *Provider) add(ctx context.Context, at string, out *providers.Inventory)
 	return nil
 }
 
-func (p *Provider) logOmitted(ctx context.Context, at string) {
+func (p *Provider) logOmitted(ctx context.Context, loc string) {
 	if p.profile.Logging != providers.LoggingNone {
-		providers.Logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "fake list leaves a location out",
-			slog.String("provider", p.name), slog.String("location", at))
+		providers.Logger(ctx).LogAttrs(ctx, providers.LevelOutcome, "fake list omitted a location",
+			slog.String("provider", p.name), slog.String("location", loc))
 	}
 }

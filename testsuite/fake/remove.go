@@ -6,12 +6,11 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// remove asks for the end of an instance, takes the volume where nobody else does,
-// and waits where the profile says so.
+// remove deletes an instance and its volume, and waits if the profile requires it.
 func (p *Provider) remove(ctx context.Context, id string) error {
-	at, name := p.parts(id)
-	_, err := call(ctx, p, request{what: "instances.delete", location: at, name: name}, func() (any, error) {
-		return nil, p.end(id)
+	loc, name := p.splitID(id)
+	_, err := call(ctx, p, request{method: "instances.delete", location: loc, name: name}, func() (any, error) {
+		return nil, p.beginDelete(id)
 	})
 	if err != nil {
 		return err
@@ -25,17 +24,17 @@ func (p *Provider) remove(ctx context.Context, id string) error {
 	return p.await(ctx, id, func(i *instance) (bool, error) { return i == nil, nil })
 }
 
-// end begins the end of an instance, or is all of it. The caller holds the lock.
-func (p *Provider) end(id string) error {
+// beginDelete removes the instance or sets Deleting. The caller holds the lock.
+func (p *Provider) beginDelete(id string) error {
 	i, ok := p.instances[id]
-	slow := p.pace > 0 || p.profile.DeleteReturn == providers.DeleteReturnsEarly
+	slow := p.pollsPerStep > 0 || p.profile.DeleteReturn == providers.DeleteReturnsEarly
 	switch {
 	case !ok:
 	case i.locked:
 		return errLocked(i.name)
 	case slow && i.failed == nil:
 		if !i.Deleting {
-			i.Deleting, i.steps = true, 0
+			i.Deleting, i.polls = true, 0
 		}
 	default:
 		p.drop(i)
@@ -43,17 +42,17 @@ func (p *Provider) end(id string) error {
 	return nil
 }
 
-// removeVolumeOf removes the volume that was made for this ID. Where the backend does
-// it with the instance, it is only there when there never was one.
+// removeVolumeOf removes the volume of id, unless it will be deleted by cascade or belongs to a
+// newer instance.
 func (p *Provider) removeVolumeOf(ctx context.Context, id string) error {
-	at, name := p.parts(id)
+	loc, name := p.splitID(id)
 	p.mu.Lock()
-	i := p.named(at, name)
-	v, ok := p.volumes[at+"/"+name]
+	i := p.findByName(loc, name)
+	v, ok := p.volumes[loc+"/"+name]
 	keep := !ok || v.ID != id || i != nil && (i.cascade || i.ID != id)
 	p.mu.Unlock()
 	if keep {
 		return nil
 	}
-	return p.removeVolume(ctx, at, name, providers.Holder{UID: v.UID, Installation: v.Installation})
+	return p.removeVolume(ctx, loc, name, providers.Holder{UID: v.UID, Installation: v.Installation})
 }

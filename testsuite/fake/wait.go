@@ -9,21 +9,21 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// The caps on a wait, so that no call hangs for ever whatever a test does.
+// These limits keep a call from hanging a test forever.
 const (
 	maxWait  = 30 * time.Second
-	maxLooks = 1000
+	maxPolls = 1000
 )
 
-var errTooLong = errors.New("the backend takes too long")
+var errWaitTimeout = errors.New("timed out waiting for the backend")
 
-// settle waits for what the profile promises of a create: that reads see it, that it
-// has been started, that it runs.
-func (p *Provider) settle(ctx context.Context, id string) error {
+// awaitCreated waits until the instance is visible and, if the profile requires it, started or
+// running.
+func (p *Provider) awaitCreated(ctx context.Context, id string) error {
 	return p.await(ctx, id, func(i *instance) (bool, error) {
 		switch {
 		case i == nil:
-			return false, errDying(id)
+			return false, errDeleting(id)
 		case i.lag > 0:
 			return false, nil
 		case p.profile.CreateReturn == providers.CreateBlocking && i.failed != nil:
@@ -31,26 +31,26 @@ func (p *Provider) settle(ctx context.Context, id string) error {
 		case p.profile.CreateReturn == providers.CreateBlocking:
 			return p.view(i).State != providers.StateProvisioning || p.undiscovered(i), nil
 		case p.profile.ProvisioningState == providers.ProvisioningCreateBlocks:
-			return i.failed != nil || !i.fresh, nil
+			return i.failed != nil || !i.neverStarted, nil
 		}
 		return true, nil
 	})
 }
 
-// undiscovered reports whether all that is missing is the address.
+// undiscovered reports whether a running instance lacks at most its address.
 func (p *Provider) undiscovered(i *instance) bool {
 	return p.profile.IPSource == providers.IPDiscovered && i.State == providers.StateRunning
 }
 
-// await looks until done says so. With a pace every look brings the backend on;
-// without, it waits for the handle that does.
+// await polls until done returns true. Under WithPace each poll advances the backend. Otherwise
+// it sleeps until the test changes something.
 func (p *Provider) await(ctx context.Context, id string, done func(*instance) (bool, error)) error {
-	late := time.NewTimer(maxWait)
-	defer late.Stop()
-	at, name := p.parts(id)
-	for range maxLooks {
+	timeout := time.NewTimer(maxWait)
+	defer timeout.Stop()
+	loc, name := p.splitID(id)
+	for range maxPolls {
 		var changed <-chan struct{}
-		over, err := call(ctx, p, request{what: "instances.wait", location: at, name: name}, func() (bool, error) {
+		finished, err := call(ctx, p, request{method: "instances.wait", location: loc, name: name}, func() (bool, error) {
 			changed = p.changed
 			i := p.instances[id]
 			if i != nil {
@@ -60,77 +60,76 @@ func (p *Provider) await(ctx context.Context, id string, done func(*instance) (b
 			}
 			return done(i)
 		})
-		if over || err != nil {
+		if finished || err != nil {
 			return err
 		}
-		if p.pace > 0 || p.catchingUp(id) {
+		if p.pollsPerStep > 0 || p.isLagging(id) {
 			continue
 		}
 		select {
 		case <-changed:
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-late.C:
-			return errTooLong
+		case <-timeout.C:
+			return errWaitTimeout
 		}
 	}
-	return errTooLong
+	return errWaitTimeout
 }
 
-func (p *Provider) catchingUp(id string) bool {
+func (p *Provider) isLagging(id string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	i, ok := p.instances[id]
 	return ok && i.lag > 0
 }
 
-// tick is a look at something that is under way; after as many as the pace says, the
-// backend has moved on: it runs, its address is found, it is gone.
+// tick counts a poll and advances the instance after every pollsPerStep polls.
 func (p *Provider) tick(i *instance) {
-	if i.steps++; p.pace == 0 || i.steps < p.pace {
+	if i.polls++; p.pollsPerStep == 0 || i.polls < p.pollsPerStep {
 		return
 	}
-	i.steps = 0
+	i.polls = 0
 	switch {
 	case i.Deleting:
 		p.drop(i)
 	case i.failed != nil:
 	case i.State == providers.StateProvisioning:
-		p.run(i)
-		i.found = p.profile.IPSource == providers.IPAssignedAtCreate
-	case !p.silent:
-		i.found = true
+		p.start(i)
+		i.ipDiscovered = p.profile.IPSource == providers.IPAssignedAtCreate
+	case !p.noDiscovery:
+		i.ipDiscovered = true
 	}
 }
 
-// naming lets one create of a name go on at a time.
-type naming struct {
+// nameLocks serialises the creates of each name.
+type nameLocks struct {
 	mu   sync.Mutex
 	held map[string]chan struct{}
 }
 
-// busy reports whether a create of a name is under way.
-func (n *naming) busy(name string) bool {
+// busy reports whether a create of name is in progress.
+func (n *nameLocks) busy(name string) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	_, busy := n.held[name]
 	return busy
 }
 
-// enter waits for the name, or for the end of ctx.
-func (n *naming) enter(ctx context.Context, name string) (leave func(), err error) {
+// acquire locks name, or fails when ctx is done.
+func (n *nameLocks) acquire(ctx context.Context, name string) (release func(), err error) {
 	for {
 		n.mu.Lock()
 		busy, taken := n.held[name]
 		if !taken {
-			mine := make(chan struct{})
-			n.held[name] = mine
+			released := make(chan struct{})
+			n.held[name] = released
 			n.mu.Unlock()
 			return func() {
 				n.mu.Lock()
 				defer n.mu.Unlock()
 				delete(n.held, name)
-				close(mine)
+				close(released)
 			}, nil
 		}
 		n.mu.Unlock()
