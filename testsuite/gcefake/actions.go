@@ -8,15 +8,17 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// notReady is the answer to what the state of an instance does not allow.
-// https://cloud.google.com/compute/docs/reference/rest/v1/errors, RESOURCE_NOT_READY
+// notReady returns the error for an action that the instance's state does not allow.
+// https://cloud.google.com/compute/docs/reference/rest/v1/errors
 func notReady(i *instance) Answer {
-	return refusal(http.StatusBadRequest, "resourceNotReady", "The resource '%s' is not ready", i.path("instances"))
+	return apiError(http.StatusBadRequest, "resourceNotReady", "The resource '%s' is not ready", i.path("instances"))
 }
 
-// verb is a method that changes an instance within an operation.
-func (c *call) verb(kind string, allowed func(*instance) bool, do func(*instance) (took task)) (any, error) {
-	if op, err := c.repeated(); op != nil || err != nil {
+// mutateInstance applies do to the call's instance and starts an operation for it.
+func (c *call) mutateInstance(
+	kind string, allowed func(*instance) bool, do func(*instance) operationSpec,
+) (any, error) {
+	if op, err := c.priorOperation(); op != nil || err != nil {
 		return opMessage(op), err
 	}
 	i, err := c.find()
@@ -27,49 +29,50 @@ func (c *call) verb(kind string, allowed func(*instance) bool, do func(*instance
 		return nil, notReady(i)
 	}
 	t := do(i)
-	t.kind, t.on, t.in, t.id = kind, i.key, "instances", i.msg.Id
-	return c.begin(t).msg, nil
+	t.kind, t.target, t.collection, t.id = kind, i.key, "instances", i.msg.Id
+	return c.beginOperation(t).msg, nil
 }
 
-// stopInstance is instances.stop: TERMINATED is stopped, with its name and its disks.
+func anyState(*instance) bool { return true }
+
+// stopInstance handles instances.stop. A TERMINATED instance retains its name and disks.
 // https://cloud.google.com/compute/docs/reference/rest/v1/instances/stop
 func stopInstance(c *call) (any, error) {
-	return c.verb("stop", func(i *instance) bool { return i.is(Running, Staging, Provisioning) },
-		func(i *instance) task {
+	return c.mutateInstance("stop", func(i *instance) bool { return i.inState(Running, Staging, Provisioning) },
+		func(i *instance) operationSpec {
 			c.halt(i, Stopping, Terminated, nil)
-			return task{took: c.pace.Stopping}
+			return operationSpec{minDuration: c.pace.Stopping}
 		})
 }
 
-// startInstance is instances.start and instances.resume.
+// startInstance handles instances.start and instances.resume.
 // https://cloud.google.com/compute/docs/reference/rest/v1/instances/start
 func startInstance(c *call) (any, error) {
-	return c.verb("start", func(i *instance) bool { return i.is(Terminated, Stopped, Suspended) },
-		func(i *instance) task {
+	return c.mutateInstance("start", func(i *instance) bool { return i.inState(Terminated, Stopped, Suspended) },
+		func(i *instance) operationSpec {
 			c.boot(i)
-			return task{took: c.pace.Provisioning + c.pace.Staging}
+			return operationSpec{minDuration: c.pace.Provisioning + c.pace.Staging}
 		})
 }
 
-// suspendInstance is instances.suspend.
+// suspendInstance handles instances.suspend.
 // https://cloud.google.com/compute/docs/reference/rest/v1/instances/suspend
 func suspendInstance(c *call) (any, error) {
-	return c.verb("suspend", func(i *instance) bool { return i.is(Running) },
-		func(i *instance) task {
+	return c.mutateInstance("suspend", func(i *instance) bool { return i.inState(Running) },
+		func(i *instance) operationSpec {
 			c.halt(i, Suspending, Suspended, nil)
-			return task{took: c.pace.Stopping}
+			return operationSpec{minDuration: c.pace.Stopping}
 		})
 }
 
-// setLabels is instances.setLabels: all labels at once, by the fingerprint of those
-// that are there.
+// setLabels handles instances.setLabels, which replaces all labels if the fingerprint matches.
 // https://cloud.google.com/compute/docs/reference/rest/v1/instances/setLabels
 func setLabels(c *call) (any, error) {
 	var req computepb.InstancesSetLabelsRequest
-	if err := c.read(&req); err != nil {
+	if err := c.decodeBody(&req); err != nil {
 		return nil, err
 	}
-	if op, err := c.repeated(); op != nil || err != nil {
+	if op, err := c.priorOperation(); op != nil || err != nil {
 		return opMessage(op), err
 	}
 	i, err := c.find()
@@ -77,36 +80,36 @@ func setLabels(c *call) (any, error) {
 		return nil, err
 	}
 	if req.GetLabelFingerprint() != i.msg.GetLabelFingerprint() {
-		return nil, stalePrint("Labels")
+		return nil, staleFingerprint("Labels")
 	}
 	if err := checkLabels(req.GetLabels()); err != nil {
 		return nil, err
 	}
-	return c.verb("setLabels", func(*instance) bool { return true }, func(i *instance) task {
+	return c.mutateInstance("setLabels", anyState, func(i *instance) operationSpec {
 		i.msg.Labels, i.msg.LabelFingerprint = req.GetLabels(), fingerprint(c.nextID())
-		return task{}
+		return operationSpec{}
 	})
 }
 
-// protect is instances.setDeletionProtection; without the parameter it is on.
+// protect handles instances.setDeletionProtection. The parameter defaults to true.
 // https://cloud.google.com/compute/docs/reference/rest/v1/instances/setDeletionProtection
 func protect(c *call) (any, error) {
 	on, err := strconv.ParseBool(c.query.Get("deletionProtection"))
 	if err != nil {
 		on = true
 	}
-	return c.verb("setDeletionProtection", func(*instance) bool { return true }, func(i *instance) task {
+	return c.mutateInstance("setDeletionProtection", anyState, func(i *instance) operationSpec {
 		i.msg.DeletionProtection = proto.Bool(on)
-		return task{}
+		return operationSpec{}
 	})
 }
 
-// testPermissions names those of the asked permissions that Forbid has not taken. An
-// instance that is not there is 404; the project's is Resource Manager's method.
+// testPermissions returns the requested permissions that Forbid has not revoked, for an instance
+// or a project. A missing instance is a 404.
 // https://cloud.google.com/compute/docs/reference/rest/v1/instances/testIamPermissions
 func testPermissions(c *call) (any, error) {
 	var req computepb.TestPermissionsRequest
-	if err := c.read(&req); err != nil {
+	if err := c.decodeBody(&req); err != nil {
 		return nil, err
 	}
 	if c.name != "" {

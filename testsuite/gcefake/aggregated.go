@@ -6,43 +6,41 @@ import (
 	"strconv"
 )
 
-// aggregate answers with the resources of all zones. Every zone is named on every
-// page; one without results has a warning in their place. A zone that cannot be
-// reached fails the call, unless it asked for partial success.
+// aggregate builds an aggregated list. Every page includes every zone, with a warning for those
+// without results. An unreachable zone fails the call unless returnPartialSuccess is set.
 // https://cloud.google.com/compute/docs/reference/rest/v1/instances/aggregatedList
-// and case gcp-list-unreachable.
-func (c *call) aggregate(kind, word string, all []entry) (any, error) {
-	cut := c.cutZones()
+func (c *call) aggregate(kind, collection string, all []entry) (any, error) {
+	unreachable := c.unreachableZones()
 	partial, _ := strconv.ParseBool(c.query.Get("returnPartialSuccess"))
-	if len(cut) > 0 && !partial {
+	if len(unreachable) > 0 && !partial {
 		return nil, Captured("get-503-backend")
 	}
-	all = slices.DeleteFunc(all, func(e entry) bool { return slices.Contains(cut, e.scope) })
+	all = slices.DeleteFunc(all, func(e entry) bool { return slices.Contains(unreachable, e.scope) })
 	page, next, err := c.page(all)
 	if err != nil {
 		return nil, err
 	}
-	byScope, err := render(page, word)
+	byScope, err := render(page, collection)
 	if err != nil {
 		return nil, err
 	}
-	c.warn(byScope, cut)
-	out := map[string]any{"kind": kind, "id": "projects/" + c.project + "/aggregated/" + word, "items": byScope}
+	c.addWarnings(byScope, unreachable)
+	out := map[string]any{"kind": kind, "id": "projects/" + c.project + "/aggregated/" + collection, "items": byScope}
 	if next != "" {
 		out["nextPageToken"] = next
 	}
-	if len(cut) > 0 {
-		out["unreachables"] = c.unreachables(cut)
+	if len(unreachable) > 0 {
+		out["unreachables"] = c.unreachables(unreachable)
 		out["warning"] = warning("PARTIAL_SUCCESS", "Success is reported, but some results may be missing due to errors", "")
 	}
 	return out, nil
 }
 
-func (c *call) warn(byScope map[string]scoped, cut []string) {
-	for zone := range c.world.zones {
+func (c *call) addWarnings(byScope map[string]scoped, unreachable []string) {
+	for zone := range c.resources.zones {
 		scope := "zones/" + zone
 		switch {
-		case slices.Contains(cut, scope):
+		case slices.Contains(unreachable, scope):
 			text := fmt.Sprintf("The zone 'projects/%s/%s' is currently unreachable.", c.project, scope)
 			byScope[scope] = scoped{"warning": warning("UNREACHABLE", text, scope)}
 		case byScope[scope] == nil:
@@ -52,9 +50,9 @@ func (c *call) warn(byScope map[string]scoped, cut []string) {
 	}
 }
 
-func (c *call) unreachables(cut []string) []string {
-	out := make([]string, 0, len(cut))
-	for _, scope := range cut {
+func (c *call) unreachables(unreachable []string) []string {
+	out := make([]string, 0, len(unreachable))
+	for _, scope := range unreachable {
 		out = append(out, "projects/"+c.project+"/"+scope)
 	}
 	return out

@@ -12,29 +12,28 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// call is a request on its way through a handler, under the server's lock.
+// call is a parsed API request. Handlers run with the server's lock held.
 type call struct {
 	*Server
-	method  string // as the reference names it: instances.insert
+	method  string // for example instances.insert
 	project string
 	scope   string // zones/us-central1-a, regions/us-central1, global
-	name    string // of the resource; "" for the collection
+	name    string // resource name; "" for a collection
 	query   url.Values
 	body    []byte
 	now     time.Time
 }
 
-// handler answers a call with a message, or whatever marshals to JSON, or an Answer
-// as its error.
+// handler returns a protobuf message or JSON value, or an Answer as its error.
 type handler func(c *call) (any, error)
 
-// maxBody is more than any request may have: metadata alone may have 512 KiB.
+// maxBody exceeds any valid request. Metadata alone may be 512 KiB.
 const maxBody = 4 << 20
 
 func (s *Server) newCall(r *http.Request, method string) (*call, error) {
 	body, err := io.ReadAll(io.LimitReader(r.Body, maxBody))
 	if err != nil {
-		return nil, refusal(http.StatusBadRequest, "badRequest", "the body cannot be read: %v", err)
+		return nil, apiError(http.StatusBadRequest, "badRequest", "the body cannot be read: %v", err)
 	}
 	c := &call{
 		Server: s, method: method, project: project(r), scope: "global", name: r.PathValue("name"),
@@ -46,18 +45,18 @@ func (s *Server) newCall(r *http.Request, method string) (*call, error) {
 	if region := r.PathValue("region"); region != "" {
 		c.scope = "regions/" + region
 	}
-	c.named()
+	c.nameFromBody()
 	return c, nil
 }
 
-// project is that of the address; Resource Manager puts its verb behind a colon.
+// project returns the project in the URL, without Resource Manager's method suffix.
 // https://cloud.google.com/resource-manager/reference/rest/v1/projects/testIamPermissions
 func project(r *http.Request) string {
 	return strings.TrimSuffix(r.PathValue("project"), ":testIamPermissions")
 }
 
-// named takes the name of what is inserted from the body, for faults and the journal.
-func (c *call) named() {
+// nameFromBody reads the resource name of an insert, for fault matching and the call log.
+func (c *call) nameFromBody() {
 	var body struct {
 		Name string `json:"name"`
 	}
@@ -66,7 +65,7 @@ func (c *call) named() {
 	}
 }
 
-// zone returns the zone of the call; "" for what is not of a zone.
+// zone returns the call's zone, or "" if it is not zonal.
 func (c *call) zone() string {
 	zone, _ := strings.CutPrefix(c.scope, "zones/")
 	if zone == c.scope {
@@ -77,16 +76,16 @@ func (c *call) zone() string {
 
 func (c *call) key() key { return key{c.project, c.scope, c.name} }
 
-// read parses the body. What the API does not know is refused:
-// https://cloud.google.com/apis/design/errors, INVALID_ARGUMENT.
-func (c *call) read(into proto.Message) error {
+// decodeBody parses the request body and rejects unknown fields.
+// https://cloud.google.com/apis/design/errors
+func (c *call) decodeBody(into proto.Message) error {
 	if err := protojson.Unmarshal(c.body, into); err != nil {
-		return refusal(http.StatusBadRequest, "badRequest", "Invalid JSON payload received. %v", err)
+		return apiError(http.StatusBadRequest, "badRequest", "Invalid JSON payload received. %v", err)
 	}
 	return nil
 }
 
-// encode renders what a handler returned.
+// encode marshals a handler's result.
 func encode(out any) ([]byte, error) {
 	if message, ok := out.(proto.Message); ok {
 		return protojson.Marshal(message)
@@ -97,8 +96,8 @@ func encode(out any) ([]byte, error) {
 // items renders messages for a list.
 func items[M proto.Message](all []M) ([]json.RawMessage, error) {
 	out := make([]json.RawMessage, 0, len(all))
-	for _, one := range all {
-		raw, err := protojson.Marshal(one)
+	for _, msg := range all {
+		raw, err := protojson.Marshal(msg)
 		if err != nil {
 			return nil, err
 		}

@@ -10,13 +10,13 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 )
 
-// Each file is one answer or one failed operation, with the id of its case, where it
-// is from, and how far it is real.
+// Each file holds an error response or failed operation, its source, and a note on which parts
+// were observed and which were constructed.
 //
 //go:embed testdata/*.json
 var testdata embed.FS
 
-// The names that stand in the captured texts.
+// Placeholder names used in the captured responses.
 const (
 	CapturedProject  = "example-proj"
 	CapturedZone     = "us-central1-a"
@@ -34,23 +34,23 @@ type capture struct {
 	Operation   json.RawMessage `json:"operation"`
 }
 
-func captured(name string) capture {
+func loadCapture(name string) capture {
 	raw, err := testdata.ReadFile("testdata/" + name + ".json")
 	if err != nil {
-		panic(fmt.Sprintf("no captured answer %q: testdata has the names", name))
+		panic(fmt.Sprintf("unknown captured response %q; use a name from testdata", name))
 	}
 	var c capture
 	if err := json.Unmarshal(raw, &c); err != nil {
-		panic(fmt.Sprintf("captured answer %q: %v", name, err))
+		panic(fmt.Sprintf("captured response %q: %v", name, err))
 	}
 	return c
 }
 
-// Captured returns the answer of testdata/<name>.json. It panics where there is none.
+// Captured returns the response in testdata/<name>.json. It panics if there is none.
 func Captured(name string) Answer {
-	c := captured(name)
+	c := loadCapture(name)
 	if c.Status == 0 {
-		panic(fmt.Sprintf("%q is a failed operation, not an answer: take Failed", name))
+		panic(fmt.Sprintf("%q is a failed operation, not a response; use Failed", name))
 	}
 	body := []byte(c.Text)
 	if c.Body != nil {
@@ -59,25 +59,25 @@ func Captured(name string) Answer {
 	return Answer{Status: c.Status, ContentType: c.ContentType, Body: body}
 }
 
-// About returns the answer with the names of a call in the place of the captured ones.
+// About returns a copy with the placeholder names replaced. Empty arguments are ignored.
 func (a Answer) About(project, zone, instance string) Answer {
-	a.Body = []byte(about(string(a.Body), project, zone, instance))
+	a.Body = []byte(replaceNames(string(a.Body), project, zone, instance))
 	return a
 }
 
-func about(text, project, zone, instance string) string {
+func replaceNames(text, project, zone, instance string) string {
 	pairs := []string{}
-	for old, now := range map[string]string{
+	for old, replacement := range map[string]string{
 		CapturedProject: project, CapturedZone: zone, CapturedInstance: instance,
 	} {
-		if now != "" {
-			pairs = append(pairs, old, now)
+		if replacement != "" {
+			pairs = append(pairs, old, replacement)
 		}
 	}
 	return strings.NewReplacer(pairs...).Replace(text)
 }
 
-// Failure is what an operation ends with when it fails after it was accepted.
+// Failure is the error of an operation that failed after it was accepted.
 // https://cloud.google.com/compute/docs/reference/rest/v1/zoneOperations
 type Failure struct {
 	Error   *computepb.Error
@@ -85,15 +85,15 @@ type Failure struct {
 	Message string // httpErrorMessage
 }
 
-// Failed returns the failure of testdata/<name>.json about the names of a call; empty
-// names keep the captured ones. It panics where there is none.
+// Failed returns the failure in testdata/<name>.json, with names replaced as by Answer.About. It
+// panics if there is none.
 func Failed(name, project, zone, instance string) Failure {
-	c := captured(name)
+	c := loadCapture(name)
 	if c.Operation == nil {
-		panic(fmt.Sprintf("%q is an answer, not a failed operation: take Captured", name))
+		panic(fmt.Sprintf("%q is a response, not a failed operation; use Captured", name))
 	}
 	var op computepb.Operation
-	if err := protojson.Unmarshal([]byte(about(string(c.Operation), project, zone, instance)), &op); err != nil {
+	if err := protojson.Unmarshal([]byte(replaceNames(string(c.Operation), project, zone, instance)), &op); err != nil {
 		panic(fmt.Sprintf("captured operation %q: %v", name, err))
 	}
 	return Failure{Error: op.GetError(), Code: op.GetHttpErrorStatusCode(), Message: op.GetHttpErrorMessage()}

@@ -13,7 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 )
 
-// rule is a firewall as an insert describes it.
+// rule returns a valid firewall for an insert.
 func rule(name string) *computepb.Firewall {
 	return &computepb.Firewall{
 		Name: &name, SourceRanges: []string{"203.0.113.0/24"}, TargetTags: []string{"egress"},
@@ -21,20 +21,20 @@ func rule(name string) *computepb.Firewall {
 	}
 }
 
-func TestFirewalls(t *testing.T) {
+func TestFirewalls_Lifecycle(t *testing.T) {
 	t.Parallel()
-	l := start(t, gcefake.Pace{})
-	c := client(t, l, compute.NewFirewallsRESTClient)
+	f := start(t, gcefake.Pace{})
+	c := client(t, f, compute.NewFirewallsRESTClient)
 	get := func() (*computepb.Firewall, error) {
 		return c.Get(t.Context(), &computepb.GetFirewallRequest{Project: project, Firewall: "egress"})
 	}
 	_, err := get()
-	require.Equal(t, "notFound", refused(t, err))
+	require.Equal(t, "notFound", errorReason(t, err))
 	insert := &computepb.InsertFirewallRequest{Project: project, FirewallResource: rule("egress")}
 	_, err = c.Insert(t.Context(), insert)
 	require.NoError(t, err)
 	_, err = c.Insert(t.Context(), insert)
-	require.Equal(t, "alreadyExists", refused(t, err))
+	require.Equal(t, "alreadyExists", errorReason(t, err))
 	_, err = c.Patch(t.Context(), &computepb.PatchFirewallRequest{
 		Project: project, Firewall: "egress",
 		FirewallResource: &computepb.Firewall{SourceRanges: []string{"198.51.100.7/32"}},
@@ -42,8 +42,8 @@ func TestFirewalls(t *testing.T) {
 	require.NoError(t, err)
 	got, err := get()
 	require.NoError(t, err)
-	require.Equal(t, []string{"198.51.100.7/32"}, got.GetSourceRanges(), "a list is replaced as a whole")
-	require.Equal(t, []string{"3128"}, got.GetAllowed()[0].GetPorts(), "what is not sent stays")
+	require.Equal(t, []string{"198.51.100.7/32"}, got.GetSourceRanges(), "patch must replace lists")
+	require.Equal(t, []string{"3128"}, got.GetAllowed()[0].GetPorts(), "patch must preserve omitted fields")
 	require.Equal(t, "INGRESS", got.GetDirection())
 	_, err = c.Update(t.Context(), &computepb.UpdateFirewallRequest{
 		Project: project, Firewall: "egress", FirewallResource: &computepb.Firewall{
@@ -51,23 +51,23 @@ func TestFirewalls(t *testing.T) {
 		},
 	})
 	require.NoError(t, err)
-	one, err := c.List(t.Context(), &computepb.ListFirewallsRequest{Project: project}).Next()
+	listed, err := c.List(t.Context(), &computepb.ListFirewallsRequest{Project: project}).Next()
 	require.NoError(t, err)
-	require.Empty(t, one.GetSourceRanges(), "what is not sent goes")
-	require.Equal(t, got.GetId(), one.GetId())
+	require.Empty(t, listed.GetSourceRanges(), "update must clear omitted fields")
+	require.Equal(t, got.GetId(), listed.GetId())
 	_, err = c.Delete(t.Context(), &computepb.DeleteFirewallRequest{Project: project, Firewall: "egress"})
 	require.NoError(t, err)
-	require.Empty(t, l.Firewalls())
+	require.Empty(t, f.Firewalls())
 	_, err = c.Insert(t.Context(), &computepb.InsertFirewallRequest{
 		Project: project, FirewallResource: &computepb.Firewall{Name: proto.String("none")},
 	})
-	require.Equal(t, "invalid", refused(t, err))
+	require.Equal(t, "invalid", errorReason(t, err))
 }
 
-func TestCatalogue(t *testing.T) {
+func TestCatalogue_ServesImagesMachineTypesAndLocations(t *testing.T) {
 	t.Parallel()
-	l := start(t, gcefake.Pace{})
-	images := client(t, l, compute.NewImagesRESTClient)
+	f := start(t, gcefake.Pace{})
+	images := client(t, f, compute.NewImagesRESTClient)
 	image, err := images.GetFromFamily(t.Context(), &computepb.GetFromFamilyImageRequest{
 		Project: "debian-cloud", Family: "debian-12",
 	})
@@ -78,8 +78,8 @@ func TestCatalogue(t *testing.T) {
 	_, err = images.GetFromFamily(t.Context(), &computepb.GetFromFamilyImageRequest{
 		Project: "debian-cloud", Family: "debian-10",
 	})
-	require.Equal(t, "notFound", refused(t, err))
-	machines := client(t, l, compute.NewMachineTypesRESTClient)
+	require.Equal(t, "notFound", errorReason(t, err))
+	machines := client(t, f, compute.NewMachineTypesRESTClient)
 	machine, err := machines.Get(t.Context(), &computepb.GetMachineTypeRequest{
 		Project: project, Zone: zoneA, MachineType: "e2-small",
 	})
@@ -88,31 +88,31 @@ func TestCatalogue(t *testing.T) {
 	_, err = machines.Get(t.Context(), &computepb.GetMachineTypeRequest{
 		Project: project, Zone: zoneA, MachineType: "f1-micro",
 	})
-	require.Equal(t, "notFound", refused(t, err))
+	require.Equal(t, "notFound", errorReason(t, err))
 	_, err = machines.List(t.Context(), &computepb.ListMachineTypesRequest{Project: project, Zone: zoneA}).Next()
 	require.NoError(t, err)
-	zones := client(t, l, compute.NewZonesRESTClient)
+	zones := client(t, f, compute.NewZonesRESTClient)
 	zone, err := zones.Get(t.Context(), &computepb.GetZoneRequest{Project: project, Zone: zoneA})
 	require.NoError(t, err)
 	require.Equal(t, "UP", zone.GetStatus())
 	first, err := zones.List(t.Context(), &computepb.ListZonesRequest{Project: project}).Next()
 	require.NoError(t, err)
 	require.Equal(t, "europe-west1-b", first.GetName())
-	regions := client(t, l, compute.NewRegionsRESTClient)
+	regions := client(t, f, compute.NewRegionsRESTClient)
 	region, err := regions.Get(t.Context(), &computepb.GetRegionRequest{Project: project, Region: "us-central1"})
 	require.NoError(t, err)
 	require.Len(t, region.GetZones(), 4)
-	one, err := regions.List(t.Context(), &computepb.ListRegionsRequest{Project: project}).Next()
+	listed, err := regions.List(t.Context(), &computepb.ListRegionsRequest{Project: project}).Next()
 	require.NoError(t, err)
-	require.Equal(t, "europe-west1", one.GetName())
+	require.Equal(t, "europe-west1", listed.GetName())
 }
 
-func TestQuotas(t *testing.T) {
+func TestQuotas_TrackUsageAndFailInserts(t *testing.T) {
 	t.Parallel()
-	l := start(t, gcefake.Pace{})
-	l.SetQuota(project, "us-central1", "CPUS", 3)
-	l.made(t, vm)
-	regions := client(t, l, compute.NewRegionsRESTClient)
+	f := start(t, gcefake.Pace{})
+	f.SetQuota(project, "us-central1", "CPUS", 3)
+	f.mustInsert(t, vm)
+	regions := client(t, f, compute.NewRegionsRESTClient)
 	used := func() (cpus, instances, limit float64) {
 		region, err := regions.Get(t.Context(), &computepb.GetRegionRequest{Project: project, Region: "us-central1"})
 		require.NoError(t, err)
@@ -128,39 +128,39 @@ func TestQuotas(t *testing.T) {
 	}
 	cpus, instances, limit := used()
 	require.Equal(t, []float64{2, 1, 3}, []float64{cpus, instances, limit})
-	op := l.made(t, "proxy-b")
-	done := l.operation(t, op.Name())
+	op := f.mustInsert(t, "proxy-b")
+	done := f.operation(t, op.Name())
 	require.Equal(t, "QUOTA_EXCEEDED", done.GetError().GetErrors()[0].GetCode())
 	require.Contains(t, done.GetError().GetErrors()[0].GetMessage(),
 		"Quota 'CPUS' exceeded.  Limit: 3.0 in region us-central1.")
-	l.Instance(at(vm)).PowerOff()
+	f.Instance(inZoneA(vm)).PowerOff()
 	cpus, instances, _ = used()
-	require.Equal(t, []float64{0, 1}, []float64{cpus, instances}, "what is stopped has no CPUs")
-	projects := client(t, l, compute.NewProjectsRESTClient)
-	whole, err := projects.Get(t.Context(), &computepb.GetProjectRequest{Project: project})
+	require.Equal(t, []float64{0, 1}, []float64{cpus, instances}, "a stopped instance uses no CPUs")
+	projects := client(t, f, compute.NewProjectsRESTClient)
+	proj, err := projects.Get(t.Context(), &computepb.GetProjectRequest{Project: project})
 	require.NoError(t, err)
-	require.NotEmpty(t, whole.GetQuotas())
+	require.NotEmpty(t, proj.GetQuotas())
 }
 
-func TestPermissions(t *testing.T) {
+func TestForbid_DeniesPermission(t *testing.T) {
 	t.Parallel()
-	l := start(t, gcefake.Pace{})
-	restore := l.Forbid("compute.instances.create")
-	_, err := l.insert(t, wanted(vm))
-	require.Equal(t, "forbidden", refused(t, err))
+	f := start(t, gcefake.Pace{})
+	restore := f.Forbid("compute.instances.create")
+	_, err := f.insert(t, newInstance(vm))
+	require.Equal(t, "forbidden", errorReason(t, err))
 	require.ErrorContains(t, err, "Required 'compute.instances.create' permission for "+
 		"'projects/example-proj/zones/us-central1-a/instances/"+vm)
-	ask := `{"permissions": ["compute.instances.create", "compute.instances.delete"]}`
-	where := l.URL + "/v1/projects/" + project + ":testIamPermissions"
-	answer, err := http.Post(where, "application/json", strings.NewReader(ask))
+	body := `{"permissions": ["compute.instances.create", "compute.instances.delete"]}`
+	url := f.URL + "/v1/projects/" + project + ":testIamPermissions"
+	resp, err := http.Post(url, "application/json", strings.NewReader(body))
 	require.NoError(t, err)
-	defer func() { require.NoError(t, answer.Body.Close()) }()
+	defer func() { require.NoError(t, resp.Body.Close()) }()
 	var got map[string][]string
-	decode(t, answer, &got)
+	decode(t, resp, &got)
 	require.Equal(t, []string{"compute.instances.delete"}, got["permissions"])
 	restore()
-	l.made(t, vm)
-	tested, err := l.instances.TestIamPermissions(t.Context(), &computepb.TestIamPermissionsInstanceRequest{
+	f.mustInsert(t, vm)
+	tested, err := f.instances.TestIamPermissions(t.Context(), &computepb.TestIamPermissionsInstanceRequest{
 		Project: project, Zone: zoneA, Resource: vm,
 		TestPermissionsRequestResource: &computepb.TestPermissionsRequest{Permissions: []string{"compute.instances.get"}},
 	})

@@ -26,8 +26,8 @@ const (
 	vm      = gcefake.CapturedInstance
 )
 
-// lab is a server, its clock, and the real clients of what it serves.
-type lab struct {
+// fixture connects Google's real clients to a server with a manual clock.
+type fixture struct {
 	*gcefake.Server
 	clock     *gcefake.Manual
 	instances *compute.InstancesClient
@@ -35,32 +35,32 @@ type lab struct {
 	disks     *compute.DisksClient
 }
 
-func start(t *testing.T, pace gcefake.Pace) *lab {
+func start(t *testing.T, pace gcefake.Pace) *fixture {
 	t.Helper()
 	clock := gcefake.NewManual(time.Date(2026, 3, 14, 9, 26, 53, 589e6, time.UTC))
-	l := &lab{clock: clock, Server: gcefake.Start(t, gcefake.Options{Clock: clock, Pace: pace})}
-	l.instances = client(t, l, compute.NewInstancesRESTClient)
-	l.ops = client(t, l, compute.NewZoneOperationsRESTClient)
-	l.disks = client(t, l, compute.NewDisksRESTClient)
-	// The client would repeat what is answered with 503, for minutes.
-	*l.instances.CallOptions = compute.InstancesCallOptions{}
-	return l
+	f := &fixture{clock: clock, Server: gcefake.Start(t, gcefake.Options{Clock: clock, Pace: pace})}
+	f.instances = client(t, f, compute.NewInstancesRESTClient)
+	f.ops = client(t, f, compute.NewZoneOperationsRESTClient)
+	f.disks = client(t, f, compute.NewDisksRESTClient)
+	// Disable retries, which would repeat a 503 for minutes.
+	*f.instances.CallOptions = compute.InstancesCallOptions{}
+	return f
 }
 
-// client makes a real client of the server, without credentials.
+// client returns an unauthenticated Google client for the server.
 func client[C interface{ Close() error }](
-	t *testing.T, l *lab, dial func(context.Context, ...option.ClientOption) (C, error), more ...option.ClientOption,
+	t *testing.T, f *fixture, dial func(context.Context, ...option.ClientOption) (C, error), more ...option.ClientOption,
 ) C {
 	t.Helper()
-	options := append([]option.ClientOption{option.WithEndpoint(l.URL), option.WithoutAuthentication()}, more...)
+	options := append([]option.ClientOption{option.WithEndpoint(f.URL), option.WithoutAuthentication()}, more...)
 	c, err := dial(t.Context(), options...)
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
 	return c
 }
 
-// wanted is an instance as an insert describes it.
-func wanted(name string) *computepb.Instance {
+// newInstance returns a valid instance for an insert.
+func newInstance(name string) *computepb.Instance {
 	return &computepb.Instance{
 		Name: &name, MachineType: proto.String("zones/" + zoneA + "/machineTypes/e2-small"),
 		Labels: map[string]string{"team": "egress"},
@@ -77,49 +77,48 @@ func wanted(name string) *computepb.Instance {
 	}
 }
 
-func (l *lab) insert(t *testing.T, msg *computepb.Instance) (*compute.Operation, error) {
+func (f *fixture) insert(t *testing.T, msg *computepb.Instance) (*compute.Operation, error) {
 	t.Helper()
-	return l.instances.Insert(t.Context(), &computepb.InsertInstanceRequest{
+	return f.instances.Insert(t.Context(), &computepb.InsertInstanceRequest{
 		Project: project, Zone: zoneA, InstanceResource: msg,
 	})
 }
 
-func (l *lab) made(t *testing.T, name string) *compute.Operation {
+func (f *fixture) mustInsert(t *testing.T, name string) *compute.Operation {
 	t.Helper()
-	op, err := l.insert(t, wanted(name))
+	op, err := f.insert(t, newInstance(name))
 	require.NoError(t, err)
 	return op
 }
 
-func (l *lab) get(t *testing.T, name string) (*computepb.Instance, error) {
+func (f *fixture) get(t *testing.T, name string) (*computepb.Instance, error) {
 	t.Helper()
-	return l.instances.Get(t.Context(), &computepb.GetInstanceRequest{Project: project, Zone: zoneA, Instance: name})
+	return f.instances.Get(t.Context(), &computepb.GetInstanceRequest{Project: project, Zone: zoneA, Instance: name})
 }
 
-func (l *lab) state(t *testing.T, name string) string {
+func (f *fixture) state(t *testing.T, name string) string {
 	t.Helper()
-	i, err := l.get(t, name)
+	i, err := f.get(t, name)
 	if err != nil {
-		return refused(t, err)
+		return errorReason(t, err)
 	}
 	return i.GetStatus()
 }
 
-func (l *lab) remove(t *testing.T, name string) (*compute.Operation, error) {
+func (f *fixture) remove(t *testing.T, name string) (*compute.Operation, error) {
 	t.Helper()
-	return l.instances.Delete(t.Context(), &computepb.DeleteInstanceRequest{Project: project, Zone: zoneA, Instance: name})
+	return f.instances.Delete(t.Context(), &computepb.DeleteInstanceRequest{Project: project, Zone: zoneA, Instance: name})
 }
 
-func (l *lab) operation(t *testing.T, name string) *computepb.Operation {
+func (f *fixture) operation(t *testing.T, name string) *computepb.Operation {
 	t.Helper()
-	op, err := l.ops.Get(t.Context(), &computepb.GetZoneOperationRequest{Project: project, Zone: zoneA, Operation: name})
+	op, err := f.ops.Get(t.Context(), &computepb.GetZoneOperationRequest{Project: project, Zone: zoneA, Operation: name})
 	require.NoError(t, err)
 	return op
 }
 
-// refused returns the reason of an answer as the real client tells it; without one,
-// the status alone.
-func refused(t *testing.T, err error) string {
+// errorReason returns the reason code of an API error, or its text if it has none.
+func errorReason(t *testing.T, err error) string {
 	t.Helper()
 	require.Error(t, err)
 	if api, ok := errors.AsType[*googleapi.Error](err); ok {
@@ -133,25 +132,27 @@ func refused(t *testing.T, err error) string {
 	return err.Error()
 }
 
-// all are the names in an aggregated list, with the zones that were left out.
-func (l *lab) all(t *testing.T, req *computepb.AggregatedListInstancesRequest) (names, omitted []string, err error) {
+// listAll returns the instance names and unreachable zones of an aggregated list.
+func (f *fixture) listAll(t *testing.T, req *computepb.AggregatedListInstancesRequest) (
+	names, omitted []string, err error,
+) {
 	t.Helper()
-	return l.allBy(t, l.instances, req)
+	return f.listWith(t, f.instances, req)
 }
 
-// some is the same with partial success, which the client's request has no field for.
-func (l *lab) some(t *testing.T) (names, omitted []string, err error) {
+// listPartial is listAll with returnPartialSuccess, for which the client has no field.
+func (f *fixture) listPartial(t *testing.T) (names, omitted []string, err error) {
 	t.Helper()
-	c, err := compute.NewInstancesRESTClient(t.Context(), option.WithEndpoint(l.URL),
-		option.WithHTTPClient(&http.Client{Transport: partial{}}))
+	c, err := compute.NewInstancesRESTClient(t.Context(), option.WithEndpoint(f.URL),
+		option.WithHTTPClient(&http.Client{Transport: partialSuccessTransport{}}))
 	require.NoError(t, err)
 	defer func() { require.NoError(t, c.Close()) }()
-	return l.allBy(t, c, &computepb.AggregatedListInstancesRequest{})
+	return f.listWith(t, c, &computepb.AggregatedListInstancesRequest{})
 }
 
-type partial struct{}
+type partialSuccessTransport struct{}
 
-func (partial) RoundTrip(r *http.Request) (*http.Response, error) {
+func (partialSuccessTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	query := r.URL.Query()
 	query.Set("returnPartialSuccess", "true")
@@ -159,7 +160,7 @@ func (partial) RoundTrip(r *http.Request) (*http.Response, error) {
 	return http.DefaultTransport.RoundTrip(r)
 }
 
-func (l *lab) allBy(t *testing.T, c *compute.InstancesClient, req *computepb.AggregatedListInstancesRequest) (
+func (f *fixture) listWith(t *testing.T, c *compute.InstancesClient, req *computepb.AggregatedListInstancesRequest) (
 	names, omitted []string, err error,
 ) {
 	t.Helper()

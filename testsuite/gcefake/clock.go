@@ -5,31 +5,31 @@ import (
 	"time"
 )
 
-// Clock tells the server the time. Nothing happens between two requests: what was due
-// is done at the next one, in its order and at its time.
+// Clock is the server's time source. Nothing runs in the background: each request first applies
+// the events that have become due, in order.
 type Clock interface{ Now() time.Time }
 
-// Wall is the clock of the machine.
+// Wall is the system clock.
 type Wall struct{}
 
-// Now is time.Now.
+// Now returns time.Now().
 func (Wall) Now() time.Time { return time.Now() }
 
-// Manual is a clock that a test turns.
+// Manual is a clock controlled by the test.
 type Manual struct {
 	mu   sync.Mutex
 	now  time.Time
 	step time.Duration
 }
 
-// NewManual returns a clock that stands at now.
+// NewManual returns a clock stopped at now.
 func NewManual(now time.Time) *Manual { return &Manual{now: now} }
 
-// Stepping returns a clock that goes on by step with each request, so that what polls
-// gets on, and nobody has to turn it.
+// Stepping returns a clock that advances by step on every request, so that a polling client
+// makes progress.
 func Stepping(now time.Time, step time.Duration) *Manual { return &Manual{now: now, step: step} }
 
-// Now returns the time, and then goes on by the clock's step.
+// Now returns the current time and then advances by the clock's step.
 func (m *Manual) Now() time.Time {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -38,7 +38,7 @@ func (m *Manual) Now() time.Time {
 	return now
 }
 
-// Advance turns the clock on by d.
+// Advance moves the clock forward by d.
 func (m *Manual) Advance(d time.Duration) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

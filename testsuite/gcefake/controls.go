@@ -10,111 +10,112 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Place is where something is.
+// Place identifies a zonal resource. Project defaults to CapturedProject.
 type Place struct{ Project, Zone, Name string }
 
-// Instance is one machine of the server in a test's hand. What a test does to it is
-// done at once; the machine need not be seen by get yet.
+// Instance is a handle for changing an instance out of band. It works even while the instance is
+// hidden from the API.
 type Instance struct {
 	s *Server
 	k key
 }
 
-// Instance returns the machine of that place. Methods panic where there is none.
-func (s *Server) Instance(at Place) Instance {
-	return Instance{s, key{cmp.Or(at.Project, CapturedProject), "zones/" + at.Zone, at.Name}}
+// Instance returns a handle. Except for Preempt and Vanish, its methods panic if the instance
+// does not exist.
+func (s *Server) Instance(place Place) Instance {
+	return Instance{s, key{cmp.Or(place.Project, CapturedProject), "zones/" + place.Zone, place.Name}}
 }
 
-func (i Instance) do(what func(*instance)) {
-	i.s.enter()
+func (i Instance) do(fn func(*instance)) {
+	i.s.lockAndAdvance()
 	defer i.s.mu.Unlock()
-	in, ok := i.s.world.instances[i.k]
+	inst, ok := i.s.resources.instances[i.k]
 	if !ok {
 		panic("gcefake: there is no instance " + i.k.path("instances"))
 	}
-	what(in)
+	fn(inst)
 }
 
-// Message returns the machine as get does.
+// Message returns a copy of the instance resource.
 func (i Instance) Message() (msg *computepb.Instance) {
-	i.do(func(in *instance) { msg = proto.CloneOf(in.msg) })
+	i.do(func(inst *instance) { msg = proto.CloneOf(inst.msg) })
 	return msg
 }
 
-// State puts the machine into a state, one that the API does not have, too; it stays
-// there until a call changes it.
+// State forces the instance into a state, valid or not, and cancels pending transitions.
 func (i Instance) State(state string) {
-	i.do(func(in *instance) {
-		in.turn++
-		in.status(state)
-		i.s.address(in)
+	i.do(func(inst *instance) {
+		inst.generation++
+		inst.setStatus(state)
+		i.s.updateExternalIP(inst)
 	})
 }
 
-// PowerOff stops the machine, as its owner does by hand.
+// PowerOff stops the instance.
 func (i Instance) PowerOff() {
-	i.do(func(in *instance) { i.s.halt(in, Stopping, Terminated, nil) })
+	i.do(func(inst *instance) { i.s.halt(inst, Stopping, Terminated, nil) })
 }
 
-// Boot starts it again, as what revives a preempted machine does.
+// Boot starts a stopped or preempted instance.
 func (i Instance) Boot() { i.do(i.s.boot) }
 
-// Preempt takes a spot machine back: it stops, or is deleted if its
-// instanceTerminationAction says so, by an operation of the system.
+// Preempt starts a system operation that stops or deletes the instance, according to its
+// instanceTerminationAction.
 // https://cloud.google.com/compute/docs/instances/spot#preemption
 func (i Instance) Preempt() {
-	i.try(func(in *instance) {
-		c := &call{Server: i.s, method: "system.preempt", project: in.project, scope: in.scope, name: in.name, now: i.s.now}
-		op := c.begin(task{
-			kind: "compute.instances.preempted", on: in.key, in: "instances", id: in.msg.Id, took: i.s.pace.Stopping,
+	i.doIfExists(func(inst *instance) {
+		c := &call{
+			Server: i.s, method: "system.preempt", project: inst.project, scope: inst.scope, name: inst.name, now: i.s.now,
+		}
+		op := c.beginOperation(operationSpec{
+			kind: "compute.instances.preempted", target: inst.key, collection: "instances", id: inst.msg.Id,
+			minDuration: i.s.pace.Stopping,
 		})
 		op.msg.User = proto.String("system")
 		op.msg.StatusMessage = proto.String("Instance was preempted.")
-		var gone func()
-		if in.msg.GetScheduling().GetInstanceTerminationAction() == "DELETE" {
-			gone = func() { i.s.remove(in) }
+		var onStopped func()
+		if inst.msg.GetScheduling().GetInstanceTerminationAction() == "DELETE" {
+			onStopped = func() { i.s.remove(inst) }
 		}
-		i.s.halt(in, Stopping, Terminated, gone)
+		i.s.halt(inst, Stopping, Terminated, onStopped)
 	})
 }
 
-// Protect switches the machine's deletion protection.
-func (i Instance) Protect(on bool) { i.do(func(in *instance) { in.msg.DeletionProtection = &on }) }
+// Protect sets deletion protection.
+func (i Instance) Protect(on bool) { i.do(func(inst *instance) { inst.msg.DeletionProtection = &on }) }
 
-// Silence takes the machine's external address, or gives it back.
+// Silence removes or restores the external address.
 func (i Instance) Silence(on bool) {
-	i.do(func(in *instance) {
-		in.addressOff = on
-		i.s.address(in)
+	i.do(func(inst *instance) {
+		inst.addressOff = on
+		i.s.updateExternalIP(inst)
 	})
 }
 
-// Vanish takes the machine and its disks away, with no operation that says so. One that
-// has gone meanwhile is what was wanted.
-func (i Instance) Vanish() { i.try(i.s.remove) }
+// Vanish removes the instance, if it exists, and its disks without an operation.
+func (i Instance) Vanish() { i.doIfExists(i.s.remove) }
 
-// try does something to the machine, if it is still there.
-func (i Instance) try(what func(*instance)) {
-	i.s.enter()
+func (i Instance) doIfExists(fn func(*instance)) {
+	i.s.lockAndAdvance()
 	defer i.s.mu.Unlock()
-	if in, ok := i.s.world.instances[i.k]; ok {
-		what(in)
+	if inst, ok := i.s.resources.instances[i.k]; ok {
+		fn(inst)
 	}
 }
 
-// Hide keeps the machine from get and from lists for so long: a false 404.
+// Hide hides the instance from get and list for d, causing a false 404.
 func (i Instance) Hide(d time.Duration) {
-	i.do(func(in *instance) { in.seen, in.listed = i.s.now.Add(d), i.s.now.Add(d) })
+	i.do(func(inst *instance) { inst.visibleAt, inst.listedAt = i.s.now.Add(d), i.s.now.Add(d) })
 }
 
-// Plant puts a machine there that nobody inserted, with its disk. What msg does not
-// say is as of an insert; its creationTimestamp stays.
-func (s *Server) Plant(at Place, msg *computepb.Instance) Instance {
-	s.enter()
+// Plant adds a running instance and its disk without an insert. Unset fields get defaults, and a
+// creationTimestamp in msg is preserved.
+func (s *Server) Plant(place Place, msg *computepb.Instance) Instance {
+	s.lockAndAdvance()
 	defer s.mu.Unlock()
-	c := s.by(at)
+	c := s.syntheticCall(place)
 	planted := proto.CloneOf(msg)
-	planted.Name = &at.Name
+	planted.Name = &place.Name
 	if planted.MachineType == nil {
 		planted.MachineType = proto.String(c.scope + "/machineTypes/e2-small")
 	}
@@ -130,72 +131,72 @@ func (s *Server) Plant(at Place, msg *computepb.Instance) Instance {
 		planted.CreationTimestamp = msg.CreationTimestamp
 	}
 	d.msg.Users = []string{i.link("instances")}
-	s.world.disks[d.key], s.world.instances[i.key] = d, i
-	s.write(i, true)
-	i.seen, i.listed = s.now, s.now
-	i.status(Running)
-	s.address(i)
+	s.resources.disks[d.key], s.resources.instances[i.key] = d, i
+	s.recordHistory(i, true)
+	i.visibleAt, i.listedAt = s.now, s.now
+	i.setStatus(Running)
+	s.updateExternalIP(i)
 	return Instance{s, i.key}
 }
 
-// PlantDisk puts a disk there that no instance has, such as a failed insert leaves.
-func (s *Server) PlantDisk(at Place, msg *computepb.Disk) {
-	s.enter()
+// PlantDisk adds an unattached disk, as left by a failed insert.
+func (s *Server) PlantDisk(place Place, msg *computepb.Disk) {
+	s.lockAndAdvance()
 	defer s.mu.Unlock()
-	c := s.by(at)
+	c := s.syntheticCall(place)
 	d := s.makeDisk(c.key(), c.diskKind(), 10, "")
 	proto.Merge(d.msg, msg)
-	d.msg.Name = &at.Name
-	s.world.disks[d.key] = d
+	d.msg.Name = &place.Name
+	s.resources.disks[d.key] = d
 }
 
-func (s *Server) by(at Place) *call {
-	project := cmp.Or(at.Project, CapturedProject)
-	return &call{Server: s, method: "test", project: project, scope: "zones/" + at.Zone, name: at.Name, now: s.now}
+func (s *Server) syntheticCall(place Place) *call {
+	project := cmp.Or(place.Project, CapturedProject)
+	return &call{Server: s, method: "test", project: project, scope: "zones/" + place.Zone, name: place.Name, now: s.now}
 }
 
 func (c *call) diskKind() string {
 	return fmt.Sprintf("%sprojects/%s/%s/diskTypes/pd-standard", host, c.project, c.scope)
 }
 
-// Instances are all machines, seen or not, in the order of their places.
+// Instances returns all instances, including hidden ones, sorted by selfLink.
 func (s *Server) Instances() (all []*computepb.Instance) {
-	s.enter()
+	s.lockAndAdvance()
 	defer s.mu.Unlock()
-	for _, i := range s.world.instances {
+	for _, i := range s.resources.instances {
 		all = append(all, proto.CloneOf(i.msg))
 	}
 	slices.SortFunc(all, func(a, b *computepb.Instance) int { return cmp.Compare(a.GetSelfLink(), b.GetSelfLink()) })
 	return all
 }
 
-// Disks are all disks, in the order of their places.
+// Disks returns all disks, sorted by selfLink.
 func (s *Server) Disks() (all []*computepb.Disk) {
-	s.enter()
+	s.lockAndAdvance()
 	defer s.mu.Unlock()
-	for _, d := range s.world.disks {
+	for _, d := range s.resources.disks {
 		all = append(all, proto.CloneOf(d.msg))
 	}
 	slices.SortFunc(all, func(a, b *computepb.Disk) int { return cmp.Compare(a.GetSelfLink(), b.GetSelfLink()) })
 	return all
 }
 
-// Firewalls are the rules of all projects, in the order of their places.
+// Firewalls returns the rules of all projects, sorted by selfLink.
 func (s *Server) Firewalls() (all []*computepb.Firewall) {
-	s.enter()
+	s.lockAndAdvance()
 	defer s.mu.Unlock()
-	for _, f := range s.world.firewalls {
+	for _, f := range s.resources.firewalls {
 		all = append(all, proto.CloneOf(f))
 	}
 	slices.SortFunc(all, func(a, b *computepb.Firewall) int { return cmp.Compare(a.GetSelfLink(), b.GetSelfLink()) })
 	return all
 }
 
-// Guest returns what the metadata server of a machine says for a key, as user-data.
+// Guest returns the metadata value that the guest would see for key, such as user-data.
 // https://cloud.google.com/compute/docs/metadata/overview
 func (i Instance) Guest(key string) (value string, ok bool) {
-	i.do(func(in *instance) {
-		for _, item := range in.msg.GetMetadata().GetItems() {
+	i.do(func(inst *instance) {
+		for _, item := range inst.msg.GetMetadata().GetItems() {
 			if item.GetKey() == key {
 				value, ok = item.GetValue(), true
 			}

@@ -1,11 +1,10 @@
 package gcefake
 
-// deleteInstance is instances.delete. Deletion protection refuses it (case
-// gcp-delete-400-protected). Asked again while it is under way, it is another
-// operation, which ends with 404 when the instance is gone: case gcp-op-delete-404.
+// deleteInstance handles instances.delete. A repeated delete starts another operation, which
+// fails with 404 once the instance is gone.
 // https://cloud.google.com/compute/docs/reference/rest/v1/instances/delete
 func deleteInstance(c *call) (any, error) {
-	if op, err := c.repeated(); op != nil || err != nil {
+	if op, err := c.priorOperation(); op != nil || err != nil {
 		return opMessage(op), err
 	}
 	i, err := c.find()
@@ -16,65 +15,68 @@ func deleteInstance(c *call) (any, error) {
 		return nil, Captured("delete-400-protected")
 	}
 	i.deletes++
-	if err := c.stormy(i); err != nil {
+	if err := c.checkDeleteStorm(i); err != nil {
 		return nil, err
 	}
-	t := task{kind: "delete", on: i.key, in: "instances", id: i.msg.Id, took: c.pace.Stopping + c.pace.Deprovisioning}
-	if i.deletes > 1 {
-		gone := Failed("op-delete-404", c.project, c.zone(), c.name)
-		t.failed = &gone
-		return c.begin(t).msg, nil
+	t := operationSpec{
+		kind: "delete", target: i.key, collection: "instances", id: i.msg.Id,
+		minDuration: c.pace.Stopping + c.pace.Deprovisioning,
 	}
-	before := i.msg.GetStatus()
-	t.ended = func(failed bool) { c.deleted(i, failed, before) }
-	op := c.begin(t)
+	if i.deletes > 1 {
+		failure := Failed("op-delete-404", c.project, c.zone(), c.name)
+		t.failure = &failure
+		return c.beginOperation(t).msg, nil
+	}
+	previousStatus := i.msg.GetStatus()
+	t.onDone = func(failed bool) { c.finishDelete(i, failed, previousStatus) }
+	op := c.beginOperation(t)
 	if i.insert != nil && op.failure == nil {
 		c.abort(i.insert, Failed("op-insert-409-deleted", "", "", ""))
 	}
-	c.takeDown(i)
+	c.beginDelete(i)
 	return op.msg, nil
 }
 
-// takeDown goes through the states of an instance that is being deleted.
-func (s *Server) takeDown(i *instance) {
-	i.turn++
-	i.status(Stopping)
-	s.then(i, s.pace.Stopping, func() {
-		i.status(Deprovisioning)
-		s.address(i)
+// beginDelete moves an instance through STOPPING and DEPROVISIONING.
+func (s *Server) beginDelete(i *instance) {
+	i.generation++
+	i.setStatus(Stopping)
+	s.scheduleStep(i, s.pace.Stopping, func() {
+		i.setStatus(Deprovisioning)
+		s.updateExternalIP(i)
 	})
 }
 
-// deleted ends a delete: the instance goes with its disks, or comes back as it was.
-func (s *Server) deleted(i *instance, failed bool, before string) {
+// finishDelete removes the instance, or restores its status if the operation failed.
+func (s *Server) finishDelete(i *instance, failed bool, previousStatus string) {
 	if failed {
-		i.turn++
+		i.generation++
 		i.deletes = 0
-		i.status(before)
-		s.address(i)
+		i.setStatus(previousStatus)
+		s.updateExternalIP(i)
 		return
 	}
 	s.remove(i)
 }
 
-// remove takes an instance away, with the disks that go with it.
-// https://cloud.google.com/compute/docs/disks/modify-persistent-disk: autoDelete.
+// remove deletes an instance and its autoDelete disks, and detaches the others.
+// https://cloud.google.com/compute/docs/disks/modify-persistent-disk
 func (s *Server) remove(i *instance) {
-	if s.world.instances[i.key] != i {
+	if s.resources.instances[i.key] != i {
 		return
 	}
-	delete(s.world.instances, i.key)
-	s.write(i, false)
+	delete(s.resources.instances, i.key)
+	s.recordHistory(i, false)
 	for _, attached := range i.msg.GetDisks() {
 		k := key{i.project, i.scope, base(attached.GetSource())}
-		d, ok := s.world.disks[k]
+		d, ok := s.resources.disks[k]
 		switch {
 		case !ok:
 		case attached.GetAutoDelete() && !s.leavesDisks:
-			delete(s.world.disks, k)
+			delete(s.resources.disks, k)
 		default:
 			d.msg.Users = nil
-			d.msg.LastDetachTimestamp = stamp(s.now)
+			d.msg.LastDetachTimestamp = timestamp(s.now)
 		}
 	}
 }

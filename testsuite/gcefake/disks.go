@@ -8,16 +8,15 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// disk is a persistent disk of a zone.
+// disk is a zonal persistent disk.
 type disk struct {
 	key
 	msg *computepb.Disk
 }
 
-// newDisks makes the disks that an insert describes by initializeParams, and puts
-// them in the instance as get returns them. A disk is called as its instance where it
-// has no name. A name that is taken is 409 about the disk, with no instance made.
-// https://cloud.google.com/compute/docs/reference/rest/v1/instances/insert, disks[]
+// newDisks builds the disks described by initializeParams and attaches them to msg. A disk's
+// name defaults to the instance's. If it is taken, the insert fails with a 409 about the disk.
+// https://cloud.google.com/compute/docs/reference/rest/v1/instances/insert
 func (c *call) newDisks(msg *computepb.Instance) ([]*disk, error) {
 	if len(msg.GetDisks()) == 0 || !msg.GetDisks()[0].GetBoot() {
 		return nil, badRequest("Invalid value for field 'resource.disks': ''. A boot disk is required.")
@@ -51,7 +50,7 @@ func (c *call) newDisk(n int, attached *computepb.AttachedDisk) (*disk, error) {
 			k.name = fmt.Sprintf("%s-%d", c.name, n)
 		}
 	}
-	if _, taken := c.world.disks[k]; taken {
+	if _, taken := c.resources.disks[k]; taken {
 		return nil, alreadyExists(k.path("disks"))
 	}
 	image, err := c.image(params.GetSourceImage())
@@ -73,14 +72,14 @@ func (c *call) newDisk(n int, attached *computepb.AttachedDisk) (*disk, error) {
 	return c.makeDisk(k, kind, size, image.GetSelfLink()), nil
 }
 
-// diskType checks the type, which is a name or a URL within the zone.
-func (c *call) diskType(n int, given string) (string, error) {
-	name := base(given)
-	if given == "" {
+// diskType validates a disk type name or URL and returns the full URL.
+func (c *call) diskType(n int, value string) (string, error) {
+	name := base(value)
+	if value == "" {
 		name = "pd-standard"
 	}
 	if !strings.HasPrefix(name, "pd-") && !strings.HasPrefix(name, "hyperdisk-") {
-		return "", invalidField(fmt.Sprintf("resource.disks[%d].initializeParams.diskType", n), given,
+		return "", invalidField(fmt.Sprintf("resource.disks[%d].initializeParams.diskType", n), value,
 			"The referenced diskType resource cannot be found.")
 	}
 	return host + "projects/" + c.project + "/" + c.scope + "/diskTypes/" + name, nil
@@ -89,7 +88,7 @@ func (c *call) diskType(n int, given string) (string, error) {
 func (s *Server) makeDisk(k key, kind string, size int64, image string) *disk {
 	d := &disk{key: k, msg: &computepb.Disk{
 		Kind: proto.String("compute#disk"), Id: s.nextID(), Name: &k.name, SizeGb: &size, Type: &kind,
-		Status: proto.String("READY"), CreationTimestamp: stamp(s.now), SelfLink: proto.String(k.link("disks")),
+		Status: proto.String("READY"), CreationTimestamp: timestamp(s.now), SelfLink: proto.String(k.link("disks")),
 		Zone: proto.String(host + "projects/" + k.project + "/" + k.scope), LabelFingerprint: fingerprint(s.nextID()),
 	}}
 	if image != "" {
@@ -100,7 +99,7 @@ func (s *Server) makeDisk(k key, kind string, size int64, image string) *disk {
 
 func (c *call) diskEntries(scope string) []entry {
 	var all []entry
-	for k, d := range c.world.disks {
+	for k, d := range c.resources.disks {
 		if k.project == c.project && (scope == "" || k.scope == scope) {
 			all = append(all, entry{k, d.msg})
 		}
@@ -109,7 +108,7 @@ func (c *call) diskEntries(scope string) []entry {
 }
 
 func getDisk(c *call) (any, error) {
-	if d, ok := c.world.disks[c.key()]; ok {
+	if d, ok := c.resources.disks[c.key()]; ok {
 		return d.msg, nil
 	}
 	return nil, notFound(c.key().path("disks"))
@@ -121,24 +120,27 @@ func aggregateDisks(c *call) (any, error) {
 	return c.aggregate("compute#diskAggregatedList", "disks", c.diskEntries(""))
 }
 
-// deleteDisk is disks.delete. One that an instance uses is refused: case
-// gcp-create-400-disk-in-use has the words.
+// deleteDisk handles disks.delete. An attached disk is rejected as in
+// testdata/create-400-disk-in-use.json.
 // https://cloud.google.com/compute/docs/reference/rest/v1/disks/delete
 func deleteDisk(c *call) (any, error) {
-	if op, err := c.repeated(); op != nil || err != nil {
+	if op, err := c.priorOperation(); op != nil || err != nil {
 		return opMessage(op), err
 	}
-	d, ok := c.world.disks[c.key()]
+	d, ok := c.resources.disks[c.key()]
 	if !ok {
 		return nil, notFound(c.key().path("disks"))
 	}
 	if users := d.msg.GetUsers(); len(users) > 0 {
-		return nil, refusal(400, "resourceInUseByAnotherResource", "The disk resource '%s' is already being used by '%s'",
-			d.path("disks"), short(users[0]))
+		return nil, apiError(400, "resourceInUseByAnotherResource", "The disk resource '%s' is already being used by '%s'",
+			d.path("disks"), trimHost(users[0]))
 	}
-	return c.begin(task{kind: "delete", on: d.key, in: "disks", id: d.msg.Id, ended: func(failed bool) {
-		if !failed && c.world.disks[d.key] == d {
-			delete(c.world.disks, d.key)
-		}
-	}}).msg, nil
+	return c.beginOperation(operationSpec{
+		kind: "delete", target: d.key, collection: "disks", id: d.msg.Id,
+		onDone: func(failed bool) {
+			if !failed && c.resources.disks[d.key] == d {
+				delete(c.resources.disks, d.key)
+			}
+		},
+	}).msg, nil
 }

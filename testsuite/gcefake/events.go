@@ -5,11 +5,10 @@ import (
 	"time"
 )
 
-// agenda is what will happen, in the order of its times; what is due at the same time
-// keeps the order in which it was planned.
-type agenda struct {
+// eventQueue holds scheduled events in time order. Ties run in insertion order.
+type eventQueue struct {
 	due []event
-	now time.Time // of what is happening
+	now time.Time // the running event's time, or else the current time
 }
 
 type event struct {
@@ -17,15 +16,15 @@ type event struct {
 	do func()
 }
 
-func (a *agenda) plan(at time.Time, do func()) {
+func (a *eventQueue) schedule(at time.Time, do func()) {
 	i := sort.Search(len(a.due), func(i int) bool { return a.due[i].at.After(at) })
 	a.due = append(a.due, event{})
 	copy(a.due[i+1:], a.due[i:])
 	a.due[i] = event{at: at, do: do}
 }
 
-// settle does what is due by now. What an event plans may be due, too.
-func (a *agenda) settle(now time.Time) {
+// runDue runs the events due by now, including any that they schedule.
+func (a *eventQueue) runDue(now time.Time) {
 	for len(a.due) > 0 && !a.due[0].at.After(now) {
 		next := a.due[0]
 		a.due = a.due[1:]

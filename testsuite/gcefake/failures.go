@@ -6,77 +6,77 @@ import (
 	"time"
 )
 
-// troubles are what makes the server fail, by its own rules or against them.
-type troubles struct {
-	faults      []*fault
-	lates       []*Late
-	cut         map[string]bool // zones that cannot be reached
-	soldOut     map[string]Stockout
-	forbidden   map[string]bool
-	tokens      []string
-	rates       map[string]*rate
-	storm       storm
-	leavesDisks bool
-	pageSize    int
-	addresses   func(serial uint64) string
+// faultState holds the injected faults and limits.
+type faultState struct {
+	faults        []*fault
+	asyncFailures []*Late
+	unreachable   map[string]bool // by zone
+	soldOut       map[string]Stockout
+	forbidden     map[string]bool
+	tokens        []string
+	rates         map[string]*rate
+	storm         storm
+	leavesDisks   bool
+	pageSize      int
+	addresses     func(serial uint64) string
 }
 
-func newTroubles() troubles {
-	return troubles{
-		cut: map[string]bool{}, soldOut: map[string]Stockout{}, forbidden: map[string]bool{},
-		rates: map[string]*rate{}, pageSize: mostResults,
+func newFaultState() faultState {
+	return faultState{
+		unreachable: map[string]bool{}, soldOut: map[string]Stockout{}, forbidden: map[string]bool{},
+		rates: map[string]*rate{}, pageSize: maxPageSize,
 	}
 }
 
-// Heal removes every trouble, and lets go what a fault holds. What has failed stays so.
+// Heal removes all faults and releases hung calls. It does not undo past failures.
 func (s *Server) Heal() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, f := range s.faults {
-		close(f.gone)
+		close(f.removed)
 	}
 	addresses, tokens := s.addresses, s.tokens
-	s.troubles = newTroubles()
-	s.addresses, s.tokens = addresses, tokens // not a trouble, but what the server is
+	s.faultState = newFaultState()
+	s.addresses, s.tokens = addresses, tokens // configuration, not faults
 }
 
-// Late is a task that is accepted and fails later.
+// Late selects operations that are accepted and then fail.
 type Late struct {
-	Method  string // a pattern; "" is instances.insert
-	Zone    string // "" is everywhere
-	Name    string // of the resource; "" is each
+	Method  string // path.Match pattern; default instances.insert
+	Zone    string // "" matches all
+	Name    string // resource name; "" matches all
 	When    func(Call) bool
-	Times   int // how many; 0: until it is removed
+	Times   int // number of operations; 0 means until removed
 	Failure Failure
 }
 
-// FailLate lets operations fail when they are DONE. An instance of which the insert
-// fails is seen until then, as case gcp-get-404-after-accepted-insert has it.
+// FailLate makes matching operations fail on completion. The instance of a failing insert is
+// visible until then.
 func (s *Server) FailLate(l Late) (remove func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if l.Method == "" {
 		l.Method = "instances.insert"
 	}
-	in := &l
-	s.lates = append(s.lates, in)
+	injected := &l
+	s.asyncFailures = append(s.asyncFailures, injected)
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.lates = slices.DeleteFunc(s.lates, func(l *Late) bool { return l == in })
+		s.asyncFailures = slices.DeleteFunc(s.asyncFailures, func(l *Late) bool { return l == injected })
 	}
 }
 
-// late says whether the operation of a call fails, and with what.
-func (c *call) late() *Failure {
-	asked := Call{Method: c.method, Zone: c.zone(), Name: c.name, At: c.now}
-	for n, l := range c.lates {
+// asyncFailure returns the failure injected for the call's operation, or nil.
+func (c *call) asyncFailure() *Failure {
+	info := Call{Method: c.method, Zone: c.zone(), Name: c.name, At: c.now}
+	for n, l := range c.asyncFailures {
 		f := fault{Fault: Fault{Method: l.Method, Zone: l.Zone, Name: l.Name, When: l.When}}
-		if !f.fits(asked) {
+		if !f.matches(info) {
 			continue
 		}
 		if l.Times--; l.Times == 0 {
-			c.lates = slices.Delete(c.lates, n, n+1)
+			c.asyncFailures = slices.Delete(c.asyncFailures, n, n+1)
 		}
 		failure := l.Failure
 		return &failure
@@ -88,81 +88,83 @@ func (c *call) late() *Failure {
 	return nil
 }
 
-// LeaveDisks lets the disks of instances stay when their instance goes, whatever
-// autoDelete says: gardener/machine-controller-manager#850.
+// LeaveDisks makes disks outlive their instance despite autoDelete, as in
+// gardener/machine-controller-manager#850.
 func (s *Server) LeaveDisks() (restore func()) {
-	return s.set(func(on bool) { s.leavesDisks = on })
+	return s.toggle(func(on bool) { s.leavesDisks = on })
 }
 
-// PageSize lets lists give no more than n on a page, whatever maxResults says.
-// https://cloud.google.com/compute/docs/reference/rest/v1/instances/list: at most.
+// PageSize caps list pages at n entries. The API allows fewer than maxResults.
+// https://cloud.google.com/compute/docs/reference/rest/v1/instances/list
 func (s *Server) PageSize(n int) (restore func()) {
-	return s.set(func(on bool) {
-		s.pageSize = mostResults
+	return s.toggle(func(on bool) {
+		s.pageSize = maxPageSize
 		if on {
 			s.pageSize = n
 		}
 	})
 }
 
-// Addresses sets what the external address of the n-th instance is.
-func (s *Server) Addresses(of func(n uint64) string) { s.set(func(bool) { s.addresses = of }) }
+// Addresses sets the function that maps an instance's serial number to its external address.
+func (s *Server) Addresses(addressOf func(n uint64) string) {
+	s.toggle(func(bool) { s.addresses = addressOf })
+}
 
-func (s *Server) set(put func(on bool)) (restore func()) {
+func (s *Server) toggle(set func(on bool)) (restore func()) {
 	do := func(on bool) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		put(on)
+		set(on)
 	}
 	do(true)
 	return func() { do(false) }
 }
 
-// storm is what becomes of deletes that are sent again and again.
-type storm struct{ accepts, refuses int }
+// storm holds the arguments of DeleteStorm.
+type storm struct{ accepts, rejects int }
 
-// DeleteStorm lets the deletes of one instance be taken so many times, be refused with
-// 403 so many times more, and from then on be answered with 404 while the instance is
-// still there: case gcp-delete-403-rateLimit.
-func (s *Server) DeleteStorm(accepts, refuses int) (restore func()) {
-	return s.set(func(on bool) {
+// DeleteStorm throttles repeated deletes of one instance. The first accepts calls succeed, the
+// next rejects calls get 403, and the rest get a false 404. See
+// testdata/delete-403-rateLimit.json.
+func (s *Server) DeleteStorm(accepts, rejects int) (restore func()) {
+	return s.toggle(func(on bool) {
 		s.storm = storm{}
 		if on {
-			s.storm = storm{accepts, refuses}
+			s.storm = storm{accepts, rejects}
 		}
 	})
 }
 
-func (c *call) stormy(i *instance) error {
+func (c *call) checkDeleteStorm(i *instance) error {
 	switch {
 	case c.storm.accepts == 0 || i.deletes <= c.storm.accepts:
 		return nil
-	case i.deletes <= c.storm.accepts+c.storm.refuses:
+	case i.deletes <= c.storm.accepts+c.storm.rejects:
 		return Captured("delete-403-rateLimit")
 	}
 	return Captured("delete-404").About(c.project, c.zone(), c.name)
 }
 
-// rate is a limit of calls in each whole minute.
+// rate is a fixed-window rate limiter.
 type rate struct {
-	most   int
+	limit  int
 	minute time.Time
 	used   int
 }
 
-// RateLimit lets methods be called so many times in a minute of the server's clock; a
-// whole minute later it is as much again. The pattern is as of Fault.Method.
-// https://cloud.google.com/compute/api-quota and case gcp-get-403-rateLimit-per-minute.
+// RateLimit limits the methods that match pattern, as in Fault.Method. The count resets at each
+// minute boundary of the server's clock.
+// https://cloud.google.com/compute/api-quota
 func (s *Server) RateLimit(pattern string, perMinute int) (restore func()) {
-	return s.set(func(on bool) {
+	return s.toggle(func(on bool) {
 		delete(s.rates, pattern)
 		if on {
-			s.rates[pattern] = &rate{most: perMinute}
+			s.rates[pattern] = &rate{limit: perMinute}
 		}
 	})
 }
 
-func (s *Server) withinRate(_ *http.Request, c *call) error {
+func (s *Server) checkRate(_ *http.Request, c *call) error {
 	for pattern, r := range s.rates {
 		if !match(pattern, c.method) {
 			continue
@@ -170,7 +172,7 @@ func (s *Server) withinRate(_ *http.Request, c *call) error {
 		if minute := c.now.Truncate(time.Minute); minute.After(r.minute) {
 			r.minute, r.used = minute, 0
 		}
-		if r.used++; r.used > r.most {
+		if r.used++; r.used > r.limit {
 			return Captured("get-403-rateLimit-per-minute")
 		}
 	}

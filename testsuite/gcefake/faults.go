@@ -7,28 +7,28 @@ import (
 	"time"
 )
 
-// Fault is one trouble of calls. One of Answer, Hang, Drop and Delay says which.
+// Fault selects calls and describes how they fail. Set one of Answer, Hang, Drop and Delay.
 type Fault struct {
-	Method string // a pattern as of path.Match: instances.insert, instances.*; "" is every method
-	Zone   string // "" is everywhere
-	Name   string // of the resource; "" is each
+	Method string // path.Match pattern such as instances.*; "" matches all
+	Zone   string // "" matches all
+	Name   string // resource name; "" matches all
 	When   func(Call) bool
-	Times  int  // how many calls; 0: until it is removed
-	After  bool // the server acts first, and only its answer is lost
+	Times  int  // number of calls; 0 means until removed
+	After  bool // run the call first, so that only its response is affected
 
-	Answer Answer        // instead of the server's
-	Hang   bool          // no answer, until the fault is removed or the client has gone
-	Drop   bool          // the connection is cut off
-	Delay  time.Duration // by the machine's clock
+	Answer Answer        // send this response
+	Hang   bool          // block until the fault is removed or the client disconnects
+	Drop   bool          // close the connection
+	Delay  time.Duration // wait this long in real time
 }
 
 type fault struct {
 	Fault
-	left int
-	gone chan struct{} // closed when it is removed
+	remaining int
+	removed   chan struct{} // closed on removal
 }
 
-func (f *fault) fits(c Call) bool {
+func (f *fault) matches(c Call) bool {
 	return match(f.Method, c.Method) && (f.Zone == "" || f.Zone == c.Zone) &&
 		(f.Name == "" || f.Name == c.Name) && (f.When == nil || f.When(c))
 }
@@ -38,35 +38,36 @@ func match(pattern, method string) bool {
 	return pattern == "" || err == nil && ok
 }
 
-// Inject makes calls fail until they were as many as the fault says, or remove is called.
+// Inject applies f until it has matched f.Times calls or remove is called.
 func (s *Server) Inject(f Fault) (remove func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	in := &fault{Fault: f, left: f.Times, gone: make(chan struct{})}
-	s.faults = append(s.faults, in)
+	injected := &fault{Fault: f, remaining: f.Times, removed: make(chan struct{})}
+	s.faults = append(s.faults, injected)
 	return func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.drop(in)
+		s.removeFault(injected)
 	}
 }
 
-func (s *Server) drop(f *fault) {
+func (s *Server) removeFault(f *fault) {
 	if i := slices.Index(s.faults, f); i >= 0 {
 		s.faults = slices.Delete(s.faults, i, i+1)
-		close(f.gone)
+		close(f.removed)
 	}
 }
 
-// meets takes the first fault for a call before the server acts, and after it.
-func (s *Server) meets(c *call) (before, after *fault) {
+// matchFaults consumes the first matching fault for before the handler, and the first for after
+// it.
+func (s *Server) matchFaults(c *call) (before, after *fault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	asked := Call{Method: c.method, Zone: c.zone(), Name: c.name, At: s.now}
+	info := Call{Method: c.method, Zone: c.zone(), Name: c.name, At: s.now}
 	take := func(after bool) *fault {
 		for _, f := range s.faults {
-			if f.After == after && f.fits(asked) {
-				s.used(f)
+			if f.After == after && f.matches(info) {
+				s.consumeFault(f)
 				return f
 			}
 		}
@@ -75,36 +76,36 @@ func (s *Server) meets(c *call) (before, after *fault) {
 	return take(false), take(true)
 }
 
-func (s *Server) used(f *fault) {
+func (s *Server) consumeFault(f *fault) {
 	if f.Times == 0 {
 		return
 	}
-	if f.left--; f.left > 0 {
+	if f.remaining--; f.remaining > 0 {
 		return
 	}
-	if f.Hang { // the call that it holds goes on when it is removed
+	if f.Hang { // removing the fault would release the blocked call, so only stop matching
 		f.Method = "no more calls"
 		return
 	}
-	s.drop(f)
+	s.removeFault(f)
 }
 
-// pass does to a call what the fault says. It returns whether the call goes on.
-func (f *fault) pass(s *Server, w http.ResponseWriter, r *http.Request, c *call) bool {
+// apply applies the fault and reports whether the call should continue.
+func (f *fault) apply(s *Server, w http.ResponseWriter, r *http.Request, c *call) bool {
 	switch {
 	case f.Hang:
 		select {
-		case <-f.gone:
+		case <-f.removed:
 			return true
 		case <-r.Context().Done():
-			s.note(c, 0)
+			s.recordCall(c, 0)
 			return false
 		}
 	case f.Drop:
-		s.note(c, 0)
+		s.recordCall(c, 0)
 		panic(http.ErrAbortHandler)
 	case f.Answer.Status != 0:
-		s.note(c, f.Answer.Status)
+		s.recordCall(c, f.Answer.Status)
 		f.Answer.About(c.project, c.zone(), c.name).send(w)
 		return false
 	}
@@ -117,7 +118,7 @@ func (f *fault) wait(r *http.Request) bool {
 	select {
 	case <-timer.C:
 		return true
-	case <-f.gone:
+	case <-f.removed:
 		return true
 	case <-r.Context().Done():
 		return false

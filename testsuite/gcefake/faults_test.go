@@ -19,15 +19,13 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 )
 
-func decode(t *testing.T, answer *http.Response, into any) {
+func decode(t *testing.T, resp *http.Response, into any) {
 	t.Helper()
-	require.Equal(t, http.StatusOK, answer.StatusCode)
-	require.NoError(t, json.NewDecoder(answer.Body).Decode(into))
+	require.Equal(t, http.StatusOK, resp.StatusCode)
+	require.NoError(t, json.NewDecoder(resp.Body).Decode(into))
 }
 
-// Every captured answer reaches the real client as it was captured, about the names
-// of the call, and each says where it is from.
-func TestEveryCapturedAnswer(t *testing.T) {
+func TestCaptured_HasSourceAndReachesClient(t *testing.T) {
 	t.Parallel()
 	files, err := os.ReadDir("testdata")
 	require.NoError(t, err)
@@ -50,97 +48,97 @@ func TestEveryCapturedAnswer(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := start(t, gcefake.Pace{})
-			l.Inject(gcefake.Fault{Method: "instances.get", Times: 1, Answer: gcefake.Captured(name)})
-			_, err := l.get(t, vm)
+			f := start(t, gcefake.Pace{})
+			f.Inject(gcefake.Fault{Method: "instances.get", Times: 1, Answer: gcefake.Captured(name)})
+			_, err := f.get(t, vm)
 			api, ok := errors.AsType[*googleapi.Error](err)
 			require.True(t, ok, "%v", err)
 			require.Equal(t, c.Status, api.Code)
-			l.made(t, vm)
-			require.Equal(t, gcefake.Running, l.state(t, vm), "once is once")
+			f.mustInsert(t, vm)
+			require.Equal(t, gcefake.Running, f.state(t, vm), "the fault must apply only once")
 		})
 	}
 }
 
-func TestCapturedAnswersAreAboutTheCall(t *testing.T) {
+func TestCaptured_UsesNamesOfCall(t *testing.T) {
 	t.Parallel()
-	l := start(t, gcefake.Pace{})
-	l.Inject(gcefake.Fault{Method: "instances.*", Name: "proxy-b", Answer: gcefake.Captured("get-404-instance")})
-	_, err := l.get(t, "proxy-b")
+	f := start(t, gcefake.Pace{})
+	f.Inject(gcefake.Fault{Method: "instances.*", Name: "proxy-b", Answer: gcefake.Captured("get-404-instance")})
+	_, err := f.get(t, "proxy-b")
 	require.ErrorContains(t, err, "zones/us-central1-a/instances/proxy-b' was not found")
 	failed := gcefake.Failed("op-stockout", "p", "z-a", "i").Error.GetErrors()[0]
 	require.Contains(t, failed.GetMessage(), "The zone 'projects/p/zones/z-a'")
 }
 
-func TestAnAnswerThatIsLost(t *testing.T) {
+func TestInject_LosesResponse(t *testing.T) {
 	t.Parallel()
-	for name, lost := range map[string]gcefake.Fault{
-		"by a connection that is cut off":    {Drop: true},
-		"by a gateway that fails":            {Answer: gcefake.Captured("get-502-html")},
-		"by a page that says it isn't there": {Answer: gcefake.Captured("get-404-html")},
+	for name, fault := range map[string]gcefake.Fault{
+		"dropped connection": {Drop: true},
+		"HTML 502":           {Answer: gcefake.Captured("get-502-html")},
+		"HTML 404":           {Answer: gcefake.Captured("get-404-html")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := start(t, gcefake.Pace{})
-			lost.Method, lost.After, lost.Times = "instances.insert", true, 1
-			l.Inject(lost)
-			_, err := l.insert(t, wanted(vm))
+			f := start(t, gcefake.Pace{})
+			fault.Method, fault.After, fault.Times = "instances.insert", true, 1
+			f.Inject(fault)
+			_, err := f.insert(t, newInstance(vm))
 			require.Error(t, err)
-			require.Equal(t, gcefake.Running, l.state(t, vm), "the server has acted")
+			require.Equal(t, gcefake.Running, f.state(t, vm), "the insert must have taken effect")
 		})
 	}
-	t.Run("before the server acts nothing is made", func(t *testing.T) {
+	t.Run("drop before the handler creates nothing", func(t *testing.T) {
 		t.Parallel()
-		l := start(t, gcefake.Pace{})
-		l.Inject(gcefake.Fault{Method: "instances.insert", Times: 1, Drop: true})
-		_, err := l.insert(t, wanted(vm))
+		f := start(t, gcefake.Pace{})
+		f.Inject(gcefake.Fault{Method: "instances.insert", Times: 1, Drop: true})
+		_, err := f.insert(t, newInstance(vm))
 		require.Error(t, err)
-		require.Empty(t, l.Instances())
-		require.Zero(t, l.Calls()[0].Status)
+		require.Empty(t, f.Instances())
+		require.Zero(t, f.Calls()[0].Status)
 	})
 }
 
-func TestAServerThatDoesNotAnswer(t *testing.T) {
+func TestInject_HangsUntilRemoved(t *testing.T) {
 	t.Parallel()
-	l := start(t, gcefake.Pace{})
-	l.made(t, vm)
-	remove := l.Inject(gcefake.Fault{Method: "instances.get", Hang: true})
+	f := start(t, gcefake.Pace{})
+	f.mustInsert(t, vm)
+	remove := f.Inject(gcefake.Fault{Method: "instances.get", Hang: true})
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
-	_, err := l.instances.Get(ctx, &computepb.GetInstanceRequest{Project: project, Zone: zoneA, Instance: vm})
+	_, err := f.instances.Get(ctx, &computepb.GetInstanceRequest{Project: project, Zone: zoneA, Instance: vm})
 	require.ErrorIs(t, err, context.DeadlineExceeded)
-	answered := make(chan error, 1)
+	result := make(chan error, 1)
 	go func() {
-		_, err := l.instances.Get(t.Context(), &computepb.GetInstanceRequest{Project: project, Zone: zoneA, Instance: vm})
-		answered <- err
+		_, err := f.instances.Get(t.Context(), &computepb.GetInstanceRequest{Project: project, Zone: zoneA, Instance: vm})
+		result <- err
 	}()
 	remove()
-	require.NoError(t, <-answered)
+	require.NoError(t, <-result)
 }
 
-func TestRates(t *testing.T) {
+func TestRateLimit_ResetsEachMinute(t *testing.T) {
 	t.Parallel()
-	l := start(t, gcefake.Pace{})
-	l.RateLimit("*.get", 2)
+	f := start(t, gcefake.Pace{})
+	f.RateLimit("*.get", 2)
 	for _, want := range []string{"notFound", "notFound", "rateLimitExceeded", "rateLimitExceeded"} {
-		require.Equal(t, want, l.state(t, vm))
+		require.Equal(t, want, f.state(t, vm))
 	}
-	l.made(t, vm) // what does not read has limits of its own
-	l.clock.Advance(7 * time.Second)
-	require.Equal(t, gcefake.Running, l.state(t, vm), "a whole minute later it is as much again")
+	f.mustInsert(t, vm) // inserts do not match the pattern
+	f.clock.Advance(7 * time.Second)
+	require.Equal(t, gcefake.Running, f.state(t, vm), "the limit must reset at the minute boundary")
 }
 
-func TestTokens(t *testing.T) {
+func TestAccept_RequiresToken(t *testing.T) {
 	t.Parallel()
-	l := start(t, gcefake.Pace{})
-	l.Accept("good")
-	require.Equal(t, "authError", l.state(t, vm))
+	f := start(t, gcefake.Pace{})
+	f.Accept("good")
+	require.Equal(t, "authError", f.state(t, vm))
 	dial := &http.Client{Transport: bearer("good")}
-	c, err := compute.NewInstancesRESTClient(t.Context(), option.WithEndpoint(l.URL), option.WithHTTPClient(dial))
+	c, err := compute.NewInstancesRESTClient(t.Context(), option.WithEndpoint(f.URL), option.WithHTTPClient(dial))
 	require.NoError(t, err)
 	defer func() { require.NoError(t, c.Close()) }()
 	_, err = c.Get(t.Context(), &computepb.GetInstanceRequest{Project: project, Zone: zoneA, Instance: vm})
-	require.Equal(t, "notFound", refused(t, err))
+	require.Equal(t, "notFound", errorReason(t, err))
 }
 
 type bearer string
@@ -151,21 +149,21 @@ func (b bearer) RoundTrip(r *http.Request) (*http.Response, error) {
 	return http.DefaultTransport.RoundTrip(r)
 }
 
-func TestAddressesThatAreNone(t *testing.T) {
+func TestGet_RejectsUnknownProjectOrZone(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		project, zone string
 		status        int
 		text          string
 	}{
-		"a project that is not there": {"another", zoneA, 404, "The resource 'projects/another' was not found"},
-		"a region for a zone":         {project, "us-central1", 400, "Unknown zone."},
-		"no project":                  {"", zoneA, 404, "Not Found"},
+		"unknown project":        {"another", zoneA, 404, "The resource 'projects/another' was not found"},
+		"region instead of zone": {project, "us-central1", 400, "Unknown zone."},
+		"no project":             {"", zoneA, 404, "Not Found"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := start(t, gcefake.Pace{})
-			_, err := l.instances.Get(t.Context(), &computepb.GetInstanceRequest{Project: c.project, Zone: c.zone, Instance: vm})
+			f := start(t, gcefake.Pace{})
+			_, err := f.instances.Get(t.Context(), &computepb.GetInstanceRequest{Project: c.project, Zone: c.zone, Instance: vm})
 			api, ok := errors.AsType[*googleapi.Error](err)
 			require.True(t, ok, "%v", err)
 			require.Equal(t, c.status, api.Code)
@@ -174,13 +172,13 @@ func TestAddressesThatAreNone(t *testing.T) {
 	}
 }
 
-func TestFieldsThatTheAPIHasNot(t *testing.T) {
+func TestInsert_RejectsUnknownFields(t *testing.T) {
 	t.Parallel()
-	l := start(t, gcefake.Pace{})
-	where := l.URL + "/compute/v1/projects/" + project + "/zones/" + zoneA + "/instances"
-	answer, err := http.Post(where, "application/json", strings.NewReader(`{"name": "a", "colour": "b"}`))
+	f := start(t, gcefake.Pace{})
+	url := f.URL + "/compute/v1/projects/" + project + "/zones/" + zoneA + "/instances"
+	resp, err := http.Post(url, "application/json", strings.NewReader(`{"name": "a", "colour": "b"}`))
 	require.NoError(t, err)
-	require.NoError(t, answer.Body.Close())
-	require.Equal(t, http.StatusBadRequest, answer.StatusCode)
-	require.Empty(t, l.Instances())
+	require.NoError(t, resp.Body.Close())
+	require.Equal(t, http.StatusBadRequest, resp.StatusCode)
+	require.Empty(t, f.Instances())
 }

@@ -9,22 +9,21 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// filtered keeps what a filter says: comparisons of a field with a value, by = and !=,
-// by : for a label that is there or a value that contains, and by the older eq and ne
-// with a regular expression. Comparisons stand in parentheses, or are joined by AND or
-// OR; side by side they are joined by AND. Other operators are refused, not ignored.
-// https://cloud.google.com/compute/docs/reference/rest/v1/instances/list, filter
+// filtered returns the entries that match a list filter. It supports =, !=, : (presence or
+// substring), the legacy regexp operators eq and ne, parentheses, OR, and explicit or implicit
+// AND. Other operators are an error.
+// https://cloud.google.com/compute/docs/reference/rest/v1/instances/list
 func filtered(all []entry, filter string) ([]entry, error) {
 	if strings.TrimSpace(filter) == "" {
 		return all, nil
 	}
-	keeps, err := parseFilter(filter)
+	cond, err := parseFilter(filter)
 	if err != nil {
 		return nil, err
 	}
 	var out []entry
 	for _, e := range all {
-		if keeps(e.msg.ProtoReflect()) {
+		if cond(e.msg.ProtoReflect()) {
 			out = append(out, e)
 		}
 	}
@@ -33,54 +32,52 @@ func filtered(all []entry, filter string) ([]entry, error) {
 
 type condition func(protoreflect.Message) bool
 
-var words = regexp.MustCompile(`\(|\)|"(?:[^"\\]|\\.)*"|!=|=|:|[^\s()=:!"]+`)
+var tokenPattern = regexp.MustCompile(`\(|\)|"(?:[^"\\]|\\.)*"|!=|=|:|[^\s()=:!"]+`)
 
 type parser struct{ rest []string }
 
 func parseFilter(filter string) (condition, error) {
-	p := &parser{rest: words.FindAllString(filter, -1)}
-	keeps, ok := p.any()
+	p := &parser{rest: tokenPattern.FindAllString(filter, -1)}
+	cond, ok := p.parseOr()
 	if !ok || len(p.rest) > 0 {
-		return nil, refusal(http.StatusBadRequest, "invalid",
+		return nil, apiError(http.StatusBadRequest, "invalid",
 			"Invalid value for field 'filter': '%s'. Invalid list filter expression.", filter)
 	}
-	return keeps, nil
+	return cond, nil
 }
 
-func (p *parser) take(word string) bool {
-	if len(p.rest) == 0 || p.rest[0] != word {
+func (p *parser) take(want string) bool {
+	if len(p.rest) == 0 || p.rest[0] != want {
 		return false
 	}
 	p.rest = p.rest[1:]
 	return true
 }
 
-// any is one or more groups of which one has to hold.
-func (p *parser) any() (condition, bool) {
-	one, ok := p.all()
+func (p *parser) parseOr() (condition, bool) {
+	cond, ok := p.parseAnd()
 	for ok && p.take("OR") {
-		left, right := one, condition(nil)
-		right, ok = p.all()
-		one = func(m protoreflect.Message) bool { return left(m) || right(m) }
+		left, right := cond, condition(nil)
+		right, ok = p.parseAnd()
+		cond = func(m protoreflect.Message) bool { return left(m) || right(m) }
 	}
-	return one, ok
+	return cond, ok
 }
 
-// all is one or more comparisons of which each has to hold.
-func (p *parser) all() (condition, bool) {
-	one, ok := p.one()
+func (p *parser) parseAnd() (condition, bool) {
+	cond, ok := p.parseTerm()
 	for ok && len(p.rest) > 0 && p.rest[0] != ")" && p.rest[0] != "OR" {
 		p.take("AND")
-		left, right := one, condition(nil)
-		right, ok = p.one()
-		one = func(m protoreflect.Message) bool { return left(m) && right(m) }
+		left, right := cond, condition(nil)
+		right, ok = p.parseTerm()
+		cond = func(m protoreflect.Message) bool { return left(m) && right(m) }
 	}
-	return one, ok
+	return cond, ok
 }
 
-func (p *parser) one() (condition, bool) {
+func (p *parser) parseTerm() (condition, bool) {
 	if p.take("(") {
-		inner, ok := p.any()
+		inner, ok := p.parseOr()
 		return inner, ok && p.take(")")
 	}
 	if len(p.rest) < 3 {
@@ -88,7 +85,7 @@ func (p *parser) one() (condition, bool) {
 	}
 	field, op, value := p.rest[0], p.rest[1], strings.Trim(p.rest[2], `"`)
 	p.rest = p.rest[3:]
-	for len(p.rest) > 1 && p.rest[0] == ":" { // a URL without quotes
+	for len(p.rest) > 1 && p.rest[0] == ":" { // rejoin an unquoted URL
 		value += ":" + p.rest[1]
 		p.rest = p.rest[2:]
 	}
@@ -97,8 +94,8 @@ func (p *parser) one() (condition, bool) {
 
 func comparison(field, op, value string) (condition, bool) {
 	path := strings.Split(field, ".")
-	is := func(m protoreflect.Message) (string, bool) { return lookup(m, path) }
-	equal := condition(func(m protoreflect.Message) bool { have, ok := is(m); return ok && have == value })
+	get := func(m protoreflect.Message) (string, bool) { return lookup(m, path) }
+	equal := condition(func(m protoreflect.Message) bool { got, ok := get(m); return ok && got == value })
 	not := func(c condition) condition { return func(m protoreflect.Message) bool { return !c(m) } }
 	switch {
 	case op == "=":
@@ -107,15 +104,15 @@ func comparison(field, op, value string) (condition, bool) {
 		return not(equal), true
 	case op == ":":
 		return func(m protoreflect.Message) bool {
-			have, ok := is(m)
-			return ok && (value == "*" || strings.Contains(have, value))
+			got, ok := get(m)
+			return ok && (value == "*" || strings.Contains(got, value))
 		}, true
 	case slices.Contains([]string{"eq", "ne"}, op):
-		whole, err := regexp.Compile("^(?:" + value + ")$")
+		re, err := regexp.Compile("^(?:" + value + ")$")
 		if err != nil {
 			return nil, false
 		}
-		matches := condition(func(m protoreflect.Message) bool { have, ok := is(m); return ok && whole.MatchString(have) })
+		matches := condition(func(m protoreflect.Message) bool { got, ok := get(m); return ok && re.MatchString(got) })
 		if op == "ne" {
 			return not(matches), true
 		}
@@ -124,8 +121,8 @@ func comparison(field, op, value string) (condition, bool) {
 	return nil, false
 }
 
-// lookup finds a field by its path, as it is called in JSON; one that is not set is not
-// there. A label's key may have no dots, so neither do ours.
+// lookup returns the field at a path of JSON names, or false if it is unset. Label keys cannot
+// contain dots, so the path is unambiguous.
 func lookup(m protoreflect.Message, path []string) (string, bool) {
 	field := m.Descriptor().Fields().ByJSONName(path[0])
 	switch {

@@ -6,19 +6,18 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// Firewalls have no fingerprint in compute/v1: what is written last is kept.
+// insertFirewall handles firewalls.insert. Firewalls have no fingerprint, so the last write
+// wins.
 // https://cloud.google.com/compute/docs/reference/rest/v1/firewalls
-//
-// insertFirewall is firewalls.insert.
 func insertFirewall(c *call) (any, error) {
 	var msg computepb.Firewall
-	if err := c.reads(&msg, msg.GetName); err != nil {
+	if err := c.decodeResource(&msg, msg.GetName); err != nil {
 		return nil, err
 	}
-	if op, err := c.repeated(); op != nil || err != nil {
+	if op, err := c.priorOperation(); op != nil || err != nil {
 		return opMessage(op), err
 	}
-	if _, taken := c.world.firewalls[c.key()]; taken {
+	if _, taken := c.resources.firewalls[c.key()]; taken {
 		return nil, alreadyExists(c.key().path("firewalls"))
 	}
 	if err := c.checkFirewall(&msg); err != nil {
@@ -26,7 +25,7 @@ func insertFirewall(c *call) (any, error) {
 	}
 	k := c.key()
 	msg.Kind, msg.Id = proto.String("compute#firewall"), c.nextID()
-	msg.SelfLink, msg.CreationTimestamp = proto.String(k.link("firewalls")), stamp(c.now)
+	msg.SelfLink, msg.CreationTimestamp = proto.String(k.link("firewalls")), timestamp(c.now)
 	if msg.Priority == nil {
 		msg.Priority = proto.Int32(1000)
 	}
@@ -37,20 +36,23 @@ func insertFirewall(c *call) (any, error) {
 		msg.Network = proto.String("global/networks/default")
 	}
 	msg.Network = proto.String(host + "projects/" + c.project + "/global/networks/" + base(msg.GetNetwork()))
-	c.world.firewalls[k] = &msg
-	return c.begin(task{kind: "insert", on: k, in: "firewalls", id: msg.Id, ended: func(failed bool) {
-		if failed && c.world.firewalls[k] == &msg {
-			delete(c.world.firewalls, k)
-		}
-	}}).msg, nil
+	c.resources.firewalls[k] = &msg
+	return c.beginOperation(operationSpec{
+		kind: "insert", target: k, collection: "firewalls", id: msg.Id,
+		onDone: func(failed bool) {
+			if failed && c.resources.firewalls[k] == &msg {
+				delete(c.resources.firewalls, k)
+			}
+		},
+	}).msg, nil
 }
 
-// checkFirewall: a rule allows or denies, in a network that is there.
+// checkFirewall requires an existing network and exactly one of allowed and denied.
 func (c *call) checkFirewall(msg *computepb.Firewall) error {
 	if (len(msg.GetAllowed()) == 0) == (len(msg.GetDenied()) == 0) {
 		return badRequest("Invalid value for field 'resource.allowed': ''. One of allowed and denied must be given.")
 	}
-	if network := base(msg.GetNetwork()); network != "" && !c.world.networks[network] {
+	if network := base(msg.GetNetwork()); network != "" && !c.resources.networks[network] {
 		return notFound("projects/" + c.project + "/global/networks/" + network)
 	}
 	for _, allowed := range msg.GetAllowed() {
@@ -62,7 +64,7 @@ func (c *call) checkFirewall(msg *computepb.Firewall) error {
 }
 
 func (c *call) firewall() (*computepb.Firewall, error) {
-	if f, ok := c.world.firewalls[c.key()]; ok {
+	if f, ok := c.resources.firewalls[c.key()]; ok {
 		return f, nil
 	}
 	return nil, notFound(c.key().path("firewalls"))
@@ -78,7 +80,7 @@ func getFirewall(c *call) (any, error) {
 
 func listFirewalls(c *call) (any, error) {
 	var all []entry
-	for k, f := range c.world.firewalls {
+	for k, f := range c.resources.firewalls {
 		if k.project == c.project {
 			all = append(all, entry{k, f})
 		}
@@ -86,34 +88,34 @@ func listFirewalls(c *call) (any, error) {
 	return c.list("compute#firewallList", all)
 }
 
-// patchFirewall is firewalls.patch: fields that are sent replace, lists as a whole.
+// patchFirewall handles firewalls.patch. It replaces the fields sent and does not merge lists.
 // https://cloud.google.com/compute/docs/reference/rest/v1/firewalls/patch
 func patchFirewall(c *call) (any, error) {
-	return c.changeFirewall("patch", func(now, sent *computepb.Firewall) {
+	return c.changeFirewall("patch", func(current, sent *computepb.Firewall) {
 		sent.ProtoReflect().Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
-			now.ProtoReflect().Set(field, value)
+			current.ProtoReflect().Set(field, value)
 			return true
 		})
 	})
 }
 
-// updateFirewall is firewalls.update: all that the client may set is replaced.
+// updateFirewall handles firewalls.update, which replaces every writable field.
 // https://cloud.google.com/compute/docs/reference/rest/v1/firewalls/update
 func updateFirewall(c *call) (any, error) {
-	return c.changeFirewall("update", func(now, sent *computepb.Firewall) {
-		sent.Kind, sent.Id, sent.SelfLink = now.Kind, now.Id, now.SelfLink
-		sent.CreationTimestamp, sent.Name = now.CreationTimestamp, now.Name
-		proto.Reset(now)
-		proto.Merge(now, sent)
+	return c.changeFirewall("update", func(current, sent *computepb.Firewall) {
+		sent.Kind, sent.Id, sent.SelfLink = current.Kind, current.Id, current.SelfLink
+		sent.CreationTimestamp, sent.Name = current.CreationTimestamp, current.Name
+		proto.Reset(current)
+		proto.Merge(current, sent)
 	})
 }
 
-func (c *call) changeFirewall(kind string, change func(now, sent *computepb.Firewall)) (any, error) {
+func (c *call) changeFirewall(kind string, change func(current, sent *computepb.Firewall)) (any, error) {
 	var sent computepb.Firewall
-	if err := c.read(&sent); err != nil {
+	if err := c.decodeBody(&sent); err != nil {
 		return nil, err
 	}
-	if op, err := c.repeated(); op != nil || err != nil {
+	if op, err := c.priorOperation(); op != nil || err != nil {
 		return opMessage(op), err
 	}
 	f, err := c.firewall()
@@ -128,12 +130,12 @@ func (c *call) changeFirewall(kind string, change func(now, sent *computepb.Fire
 	if err := c.checkFirewall(changed); err != nil {
 		return nil, err
 	}
-	c.world.firewalls[c.key()] = changed
-	return c.begin(task{kind: kind, on: c.key(), in: "firewalls", id: f.Id}).msg, nil
+	c.resources.firewalls[c.key()] = changed
+	return c.beginOperation(operationSpec{kind: kind, target: c.key(), collection: "firewalls", id: f.Id}).msg, nil
 }
 
 func deleteFirewall(c *call) (any, error) {
-	if op, err := c.repeated(); op != nil || err != nil {
+	if op, err := c.priorOperation(); op != nil || err != nil {
 		return opMessage(op), err
 	}
 	f, err := c.firewall()
@@ -141,9 +143,12 @@ func deleteFirewall(c *call) (any, error) {
 		return nil, err
 	}
 	k := c.key()
-	return c.begin(task{kind: "delete", on: k, in: "firewalls", id: f.Id, ended: func(failed bool) {
-		if !failed {
-			delete(c.world.firewalls, k)
-		}
-	}}).msg, nil
+	return c.beginOperation(operationSpec{
+		kind: "delete", target: k, collection: "firewalls", id: f.Id,
+		onDone: func(failed bool) {
+			if !failed {
+				delete(c.resources.firewalls, k)
+			}
+		},
+	}).msg, nil
 }

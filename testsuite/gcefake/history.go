@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Happening is a machine that came or went. One whose insert fails late has come, and
-// goes with the failure.
+// Happening records the creation (Came is true) or removal of an instance. An insert that fails
+// asynchronously records both.
 type Happening struct {
 	At   time.Time
 	Came bool
@@ -14,31 +14,31 @@ type Happening struct {
 	Labels map[string]string
 }
 
-// History is what has happened, in order.
+// History returns all creations and removals in order.
 func (s *Server) History() []Happening {
-	s.enter()
+	s.lockAndAdvance()
 	defer s.mu.Unlock()
-	return append([]Happening{}, s.past...)
+	return append([]Happening{}, s.history...)
 }
 
-// Doubles are the machines that came while another one with the same value of a label was
-// there, on its way out or not, one whose insert had yet to fail included. It is pure.
-func Doubles(history []Happening, label string) (doubles []Happening) {
-	there := map[string]int{}
+// Doubles returns the creations that occurred while another instance with the same value of
+// label existed, even one that was being deleted or about to fail.
+func Doubles(history []Happening, label string) (duplicates []Happening) {
+	live := map[string]int{}
 	for _, h := range history {
-		whose := h.Labels[label]
+		owner := h.Labels[label]
 		if !h.Came {
-			there[whose]--
+			live[owner]--
 			continue
 		}
-		if there[whose]++; there[whose] > 1 {
-			doubles = append(doubles, h)
+		if live[owner]++; live[owner] > 1 {
+			duplicates = append(duplicates, h)
 		}
 	}
-	return doubles
+	return duplicates
 }
 
-func (s *Server) write(i *instance, came bool) {
+func (s *Server) recordHistory(i *instance, created bool) {
 	zone, _ := cutScope(i.scope, "zones/")
-	s.past = append(s.past, Happening{s.now, came, Place{i.project, zone, i.name}, maps.Clone(i.msg.GetLabels())})
+	s.history = append(s.history, Happening{s.now, created, Place{i.project, zone, i.name}, maps.Clone(i.msg.GetLabels())})
 }

@@ -10,24 +10,24 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// nameRule is that of all resources; see case gcp-create-400-name.
+// nameRule applies to all resource names. See testdata/create-400-name.json.
 const nameRule = `(?:[a-z](?:[-a-z0-9]{0,61}[a-z0-9])?)`
 
 var resourceName = regexp.MustCompile("^" + nameRule + "$")
 
-// maxMetadata is the limit of one metadata value, in characters: case
-// gcp-create-400-metadata-too-large.
+// maxMetadata is the limit of one metadata value, in characters. See
+// testdata/create-400-metadata-too-large.json.
 const maxMetadata = 256 << 10
 
-// insertInstance is instances.insert. What can be seen at once is refused at once; what
-// only the zone knows, its capacity and the quota, is found out by the operation.
+// insertInstance handles instances.insert. Validation fails synchronously, while quota and most
+// capacity errors are reported by the operation.
 // https://cloud.google.com/compute/docs/reference/rest/v1/instances/insert
 func insertInstance(c *call) (any, error) {
 	var msg computepb.Instance
-	if err := c.reads(&msg, msg.GetName); err != nil {
+	if err := c.decodeResource(&msg, msg.GetName); err != nil {
 		return nil, err
 	}
-	if op, err := c.repeated(); op != nil || err != nil {
+	if op, err := c.priorOperation(); op != nil || err != nil {
 		return opMessage(op), err
 	}
 	for _, check := range []func(*computepb.Instance) error{
@@ -41,46 +41,46 @@ func insertInstance(c *call) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.noCapacity(); err != nil {
+	if err := c.checkCapacity(); err != nil {
 		return nil, err
 	}
 	return c.accept(&msg, disks).msg, nil
 }
 
-// accept makes the instance and its disks. When the operation fails they go again,
-// with the exception that LeaveDisks makes.
+// accept stores the instance and its disks. They are removed if the operation fails, except that
+// LeaveDisks preserves the disks.
 func (c *call) accept(msg *computepb.Instance, disks []*disk) *operation {
 	i := c.newInstance(msg)
 	failed := c.overQuota(i)
 	for _, d := range disks {
 		d.msg.Users = []string{i.link("instances")}
-		c.world.disks[d.key] = d
+		c.resources.disks[d.key] = d
 	}
-	c.world.instances[i.key] = i
-	c.write(i, true)
-	i.insert = c.begin(task{
-		kind: "insert", on: i.key, in: "instances", id: i.msg.Id, failed: failed,
-		ended: func(failed bool) {
+	c.resources.instances[i.key] = i
+	c.recordHistory(i, true)
+	i.insert = c.beginOperation(operationSpec{
+		kind: "insert", target: i.key, collection: "instances", id: i.msg.Id, failure: failed,
+		onDone: func(failed bool) {
 			if failed && i.deletes == 0 {
 				c.remove(i)
 			}
 		},
 	})
 	c.boot(i)
-	if i.insert.failure != nil { // it gets no further
-		i.turn++
+	if i.insert.failure != nil { // cancel the boot, so that it stays in PROVISIONING
+		i.generation++
 	}
 	return i.insert
 }
 
-// newInstance completes what the client sent, as get returns it.
+// newInstance fills in the server-assigned fields of msg.
 func (c *call) newInstance(msg *computepb.Instance) *instance {
-	i := &instance{key: c.key(), msg: msg, seen: c.now.Add(c.pace.GetLag), listed: c.now.Add(c.pace.ListLag)}
+	i := &instance{key: c.key(), msg: msg, visibleAt: c.now.Add(c.pace.GetLag), listedAt: c.now.Add(c.pace.ListLag)}
 	msg.Kind, msg.Id = proto.String("compute#instance"), c.nextID()
 	i.serial = msg.GetId() - firstID
-	msg.CreationTimestamp, msg.SelfLink = stamp(c.now), proto.String(i.link("instances"))
-	at := host + "projects/" + c.project + "/" + c.scope
-	msg.Zone, msg.MachineType = &at, proto.String(at+"/machineTypes/"+base(msg.GetMachineType()))
+	msg.CreationTimestamp, msg.SelfLink = timestamp(c.now), proto.String(i.link("instances"))
+	zoneURL := host + "projects/" + c.project + "/" + c.scope
+	msg.Zone, msg.MachineType = &zoneURL, proto.String(zoneURL+"/machineTypes/"+base(msg.GetMachineType()))
 	msg.LabelFingerprint, msg.Fingerprint = fingerprint(c.nextID()), fingerprint(c.nextID())
 	if msg.Metadata == nil {
 		msg.Metadata = &computepb.Metadata{}
@@ -96,16 +96,16 @@ func (c *call) newInstance(msg *computepb.Instance) *instance {
 	if msg.Scheduling.ProvisioningModel == nil {
 		msg.Scheduling.ProvisioningModel = proto.String("STANDARD")
 	}
-	c.plugIn(i)
+	c.initInterfaces(i)
 	return i
 }
 
-// plugIn names the interfaces and gives them their internal addresses. The external
-// ones come when the instance runs.
-func (c *call) plugIn(i *instance) {
+// initInterfaces assigns interface names and internal addresses. External addresses are assigned
+// once the instance runs.
+func (c *call) initInterfaces(i *instance) {
 	for n, nic := range i.msg.GetNetworkInterfaces() {
 		nic.Kind, nic.Name = proto.String("compute#networkInterface"), proto.String(fmt.Sprintf("nic%d", n))
-		nic.NetworkIP, nic.Fingerprint = proto.String(c.internal(i.serial, n)), fingerprint(c.nextID())
+		nic.NetworkIP, nic.Fingerprint = proto.String(c.internalIP(i.serial, n)), fingerprint(c.nextID())
 		for _, access := range nic.GetAccessConfigs() {
 			access.Kind, access.NatIP = proto.String("compute#accessConfig"), nil
 			if access.Type == nil {
@@ -118,21 +118,21 @@ func (c *call) plugIn(i *instance) {
 	}
 }
 
-// checkTaken: a name is taken until the instance is gone, whoever can see it.
+// checkTaken rejects a name in use, even by a hidden or deleting instance.
 func (c *call) checkTaken(*computepb.Instance) error {
-	if _, taken := c.world.instances[c.key()]; taken {
+	if _, taken := c.resources.instances[c.key()]; taken {
 		return alreadyExists(c.key().path("instances"))
 	}
 	return nil
 }
 
-// checkMachine: case gcp-create-400-machine-type.
+// checkMachine follows testdata/create-400-machine-type.json.
 func (c *call) checkMachine(msg *computepb.Instance) error {
 	name := base(msg.GetMachineType())
-	if want := c.scope + "/machineTypes/" + name; !suffixed(msg.GetMachineType(), want) {
+	if want := c.scope + "/machineTypes/" + name; !hasPathSuffix(msg.GetMachineType(), want) {
 		return invalidField("resource.machineType", msg.GetMachineType(), "The URL is malformed.")
 	}
-	if c.world.machines[name] == 0 {
+	if c.resources.machines[name] == 0 {
 		return invalidField("resource.machineType", c.scope+"/machineTypes/"+name,
 			fmt.Sprintf("Machine type with name '%s' does not exist in zone '%s'.", name, c.zone()))
 	}
@@ -145,11 +145,11 @@ func (c *call) checkNetworks(msg *computepb.Instance) error {
 	}
 	for n, nic := range msg.GetNetworkInterfaces() {
 		network := nic.GetNetwork()
-		if network != "" && !c.world.networks[base(network)] {
+		if network != "" && !c.resources.networks[base(network)] {
 			return notFound("projects/" + c.project + "/global/networks/" + base(network))
 		}
-		here := "regions/" + regionOf(c.zone()) + "/subnetworks/"
-		if nic.GetSubnetwork() != "" && !strings.Contains(nic.GetSubnetwork(), here) {
+		regionPath := "regions/" + regionOf(c.zone()) + "/subnetworks/"
+		if nic.GetSubnetwork() != "" && !strings.Contains(nic.GetSubnetwork(), regionPath) {
 			return invalidField(fmt.Sprintf("resource.networkInterfaces[%d].subnetwork", n), nic.GetSubnetwork(),
 				"The referenced subnetwork resource cannot be found.")
 		}
@@ -179,7 +179,7 @@ func (c *call) checkLabels(msg *computepb.Instance) error { return checkLabels(m
 
 func checkLabels(labels map[string]string) error {
 	if len(labels) > maxLabels {
-		return refusal(http.StatusBadRequest, "invalid", "Labels are limited to %d per resource.", maxLabels)
+		return apiError(http.StatusBadRequest, "invalid", "Labels are limited to %d per resource.", maxLabels)
 	}
 	for k, v := range labels {
 		if !labelKey.MatchString(k) {

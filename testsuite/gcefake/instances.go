@@ -26,22 +26,22 @@ const (
 	Repairing      = "REPAIRING"
 )
 
-// instance is a virtual machine, and what is under way about it.
+// instance is a virtual machine and its pending transitions.
 type instance struct {
 	key
 	msg        *computepb.Instance
-	serial     uint64    // by which its addresses are made
-	seen       time.Time // from when get shows it
-	listed     time.Time // from when lists show it
+	serial     uint64    // determines the addresses
+	visibleAt  time.Time // when get starts returning it
+	listedAt   time.Time // when lists start including it
 	insert     *operation
-	turn       int // of its life: what was planned before the last turn does not come
-	deletes    int // how often it was asked for, since the first
+	generation int // incremented to cancel scheduled steps
+	deletes    int // delete requests received
 	addressOff bool
 }
 
-func (i *instance) status(s string) { i.msg.Status = &s }
+func (i *instance) setStatus(s string) { i.msg.Status = &s }
 
-func (i *instance) is(states ...string) bool {
+func (i *instance) inState(states ...string) bool {
 	for _, s := range states {
 		if i.msg.GetStatus() == s {
 			return true
@@ -50,54 +50,55 @@ func (i *instance) is(states ...string) bool {
 	return false
 }
 
-// then plans the next turn of the instance's life, unless another comes first.
-func (s *Server) then(i *instance, in time.Duration, do func()) {
-	turn := i.turn
-	s.plan(s.now.Add(in), func() {
-		if i.turn == turn && s.world.instances[i.key] == i {
+// scheduleStep runs do after delay, unless the instance is removed or its generation changes
+// first.
+func (s *Server) scheduleStep(i *instance, delay time.Duration, do func()) {
+	generation := i.generation
+	s.schedule(s.now.Add(delay), func() {
+		if i.generation == generation && s.resources.instances[i.key] == i {
 			do()
 		}
 	})
 }
 
-// boot takes an instance to RUNNING, and to its external address.
+// boot schedules the transitions to RUNNING and the external address.
 func (s *Server) boot(i *instance) {
-	i.turn++
-	i.status(Provisioning)
-	s.then(i, s.pace.Provisioning, func() { i.status(Staging) })
-	s.then(i, s.pace.Provisioning+s.pace.Staging, func() {
-		i.status(Running)
-		i.msg.LastStartTimestamp = stamp(s.now)
+	i.generation++
+	i.setStatus(Provisioning)
+	s.scheduleStep(i, s.pace.Provisioning, func() { i.setStatus(Staging) })
+	s.scheduleStep(i, s.pace.Provisioning+s.pace.Staging, func() {
+		i.setStatus(Running)
+		i.msg.LastStartTimestamp = timestamp(s.now)
 	})
-	s.then(i, s.pace.Provisioning+s.pace.Staging+s.pace.Address, func() { s.address(i) })
+	s.scheduleStep(i, s.pace.Provisioning+s.pace.Staging+s.pace.Address, func() { s.updateExternalIP(i) })
 }
 
-// address gives the external addresses, or takes them: they are ephemeral, so a
-// stopped instance has none.
+// updateExternalIP sets or clears the external addresses. They are ephemeral, so only a running
+// instance has them.
 // https://cloud.google.com/compute/docs/ip-addresses/configure-static-external-ip-address
-func (s *Server) address(i *instance) {
+func (s *Server) updateExternalIP(i *instance) {
 	for n, nic := range i.msg.GetNetworkInterfaces() {
 		for _, access := range nic.GetAccessConfigs() {
 			access.NatIP = nil
-			if !i.addressOff && i.is(Running) {
-				access.NatIP = proto.String(s.external(i.serial, n))
+			if !i.addressOff && i.inState(Running) {
+				access.NatIP = proto.String(s.externalIP(i.serial, n))
 			}
 		}
 	}
 }
 
-// halt takes an instance to a state in which it does not run.
-func (s *Server) halt(i *instance, over, to string, done func()) {
-	i.turn++
-	i.status(over)
-	s.then(i, s.pace.Stopping, func() {
-		i.turn++
-		i.status(to)
-		s.address(i)
+// halt moves an instance through the state via to a stopped or suspended state.
+func (s *Server) halt(i *instance, via, to string, done func()) {
+	i.generation++
+	i.setStatus(via)
+	s.scheduleStep(i, s.pace.Stopping, func() {
+		i.generation++
+		i.setStatus(to)
+		s.updateExternalIP(i)
 		if to == Suspended {
-			i.msg.LastSuspendedTimestamp = stamp(s.now)
+			i.msg.LastSuspendedTimestamp = timestamp(s.now)
 		} else {
-			i.msg.LastStopTimestamp = stamp(s.now)
+			i.msg.LastStopTimestamp = timestamp(s.now)
 		}
 		if done != nil {
 			done()
@@ -105,16 +106,16 @@ func (s *Server) halt(i *instance, over, to string, done func()) {
 	})
 }
 
-// find returns the instance of a call, as far as get may see it.
+// find returns the call's instance, or a 404 if it is missing or hidden.
 func (c *call) find() (*instance, error) {
-	i, ok := c.world.instances[c.key()]
-	if !ok || c.now.Before(i.seen) {
+	i, ok := c.resources.instances[c.key()]
+	if !ok || c.now.Before(i.visibleAt) {
 		return nil, notFound(c.key().path("instances"))
 	}
 	return i, nil
 }
 
-// getInstance is instances.get.
+// getInstance handles instances.get.
 func getInstance(c *call) (any, error) {
 	i, err := c.find()
 	if err != nil {
@@ -123,11 +124,11 @@ func getInstance(c *call) (any, error) {
 	return i.msg, nil
 }
 
-// entries are the instances that lists show, of one zone or of all.
+// entries returns the listable instances in scope, or in all zones if scope is "".
 func (c *call) entries(scope string) []entry {
 	var all []entry
-	for k, i := range c.world.instances {
-		if k.project == c.project && (scope == "" || k.scope == scope) && !c.now.Before(i.listed) {
+	for k, i := range c.resources.instances {
+		if k.project == c.project && (scope == "" || k.scope == scope) && !c.now.Before(i.listedAt) {
 			all = append(all, entry{k, i.msg})
 		}
 	}
@@ -142,7 +143,7 @@ func aggregateInstances(c *call) (any, error) {
 	return c.aggregate("compute#instanceAggregatedList", "instances", c.entries(""))
 }
 
-// opMessage keeps a nil operation from becoming a message that is not nil.
+// opMessage returns the message of op, or an untyped nil if op is nil.
 func opMessage(op *operation) any {
 	if op == nil {
 		return nil
@@ -150,9 +151,9 @@ func opMessage(op *operation) any {
 	return op.msg
 }
 
-// body reads the resource of an insert, with the name of the call from it.
-func (c *call) reads(into proto.Message, name func() string) error {
-	if err := c.read(into); err != nil {
+// decodeResource parses the body of an insert and validates the resource's name.
+func (c *call) decodeResource(into proto.Message, name func() string) error {
+	if err := c.decodeBody(into); err != nil {
 		return err
 	}
 	c.name = name()
@@ -163,11 +164,11 @@ func (c *call) reads(into proto.Message, name func() string) error {
 }
 
 func badRequest(format string, args ...any) Answer {
-	return refusal(http.StatusBadRequest, "invalid", format, args...)
+	return apiError(http.StatusBadRequest, "invalid", format, args...)
 }
 
-// short is a URL or a part of one, without the host: projects/p/zones/z/... or zones/z/...
-func short(link string) string {
+// trimHost strips everything up to and including /compute/v1/ from link.
+func trimHost(link string) string {
 	if _, rest, ok := strings.Cut(link, "/compute/v1/"); ok {
 		return rest
 	}

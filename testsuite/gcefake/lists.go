@@ -17,35 +17,34 @@ type entry struct {
 	msg proto.Message
 }
 
-func byPlace(a, b entry) int {
+func byScopeAndName(a, b entry) int {
 	return cmp.Or(cmp.Compare(a.scope, b.scope), cmp.Compare(a.name, b.name))
 }
 
-// mostResults is the largest maxResults, and what is taken without one.
+// maxPageSize is both the maximum and the default of maxResults.
 // https://cloud.google.com/compute/docs/reference/rest/v1/instances/list
-const mostResults = 500
+const maxPageSize = 500
 
-// page sorts and filters, and returns what comes after the token, at most maxResults,
-// and the token of the page after it.
+// page filters and sorts all, and returns the requested page and the next page's token.
 func (c *call) page(all []entry) (page []entry, next string, err error) {
 	all, err = filtered(all, c.query.Get("filter"))
 	if err != nil {
 		return nil, "", err
 	}
-	slices.SortFunc(all, byPlace)
+	slices.SortFunc(all, byScopeAndName)
 	from := 0
 	if token := c.query.Get("pageToken"); token != "" {
-		if from, err = after(all, token); err != nil {
+		if from, err = indexAfter(all, token); err != nil {
 			return nil, "", err
 		}
 	}
-	most, err := c.maxResults()
+	limit, err := c.maxResults()
 	if err != nil {
 		return nil, "", err
 	}
-	to := min(from+most, len(all))
+	to := min(from+limit, len(all))
 	if to < len(all) {
-		next = token(all[to-1])
+		next = pageToken(all[to-1])
 	}
 	return all[from:to], next, nil
 }
@@ -55,26 +54,25 @@ func (c *call) maxResults() (int, error) {
 	if text == "" {
 		return c.pageSize, nil
 	}
-	most, err := strconv.Atoi(text)
-	if err != nil || most < 0 || most > mostResults {
+	limit, err := strconv.Atoi(text)
+	if err != nil || limit < 0 || limit > maxPageSize {
 		return 0, invalidField("maxResults", text, "Must be between 0 and 500.")
 	}
-	if most == 0 {
-		most = mostResults
+	if limit == 0 {
+		limit = maxPageSize
 	}
-	return min(most, c.pageSize), nil
+	return min(limit, c.pageSize), nil
 }
 
-// token is the place of the last entry of a page: what is added or removed between two
-// pages moves nothing else.
-func token(last entry) string {
+// pageToken encodes the last entry's key, so changes between requests do not shift later pages.
+func pageToken(last entry) string {
 	return base64.URLEncoding.EncodeToString([]byte(last.scope + " " + last.name))
 }
 
-func after(all []entry, token string) (int, error) {
+func indexAfter(all []entry, token string) (int, error) {
 	raw, err := base64.URLEncoding.DecodeString(token)
 	if err != nil {
-		return 0, refusal(http.StatusBadRequest, "invalid", "Invalid value for field 'pageToken': '%s'.", token)
+		return 0, apiError(http.StatusBadRequest, "invalid", "Invalid value for field 'pageToken': '%s'.", token)
 	}
 	for i, e := range all {
 		if e.scope+" "+e.name > string(raw) {
@@ -84,7 +82,7 @@ func after(all []entry, token string) (int, error) {
 	return len(all), nil
 }
 
-// list answers with the resources of one scope.
+// list builds the list response for one scope.
 func (c *call) list(kind string, all []entry) (any, error) {
 	page, next, err := c.page(all)
 	if err != nil {
@@ -112,7 +110,7 @@ func messages(page []entry) []proto.Message {
 	return out
 }
 
-// scoped is what an aggregated list has for one zone.
+// scoped is one zone's entry in an aggregated list.
 type scoped map[string]any
 
 func warning(code, message, scope string) map[string]any {
@@ -123,7 +121,7 @@ func warning(code, message, scope string) map[string]any {
 	return out
 }
 
-func render(page []entry, word string) (map[string]scoped, error) {
+func render(page []entry, collection string) (map[string]scoped, error) {
 	byScope := map[string][]json.RawMessage{}
 	for _, e := range page {
 		raw, err := items([]proto.Message{e.msg})
@@ -134,7 +132,7 @@ func render(page []entry, word string) (map[string]scoped, error) {
 	}
 	out := map[string]scoped{}
 	for scope, raw := range byScope {
-		out[scope] = scoped{word: raw}
+		out[scope] = scoped{collection: raw}
 	}
 	return out, nil
 }

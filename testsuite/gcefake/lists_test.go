@@ -11,11 +11,11 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 )
 
-// spread plants three instances in each of three zones.
-func spread(l *lab) (names []string) {
+// plantInZones plants three instances in each of three zones.
+func plantInZones(f *fixture) (names []string) {
 	for _, zone := range []string{"europe-west1-b", zoneA, zoneB} {
 		for _, n := range []string{"-1", "-2", "-3"} {
-			l.Plant(gcefake.Place{Zone: zone, Name: "in-" + zone + n}, &computepb.Instance{
+			f.Plant(gcefake.Place{Zone: zone, Name: "in-" + zone + n}, &computepb.Instance{
 				Labels: map[string]string{"zone": zone},
 			})
 			names = append(names, "in-"+zone+n)
@@ -24,135 +24,135 @@ func spread(l *lab) (names []string) {
 	return names
 }
 
-func TestPages(t *testing.T) {
+func TestList_Paginates(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		most, size, pages int
+		limit, size, pages int
 	}{
-		"one page is enough":               {0, 0, 1},
-		"pages end within a zone":          {2, 0, 5},
-		"pages end with a zone":            {3, 0, 3},
-		"the server gives less than asked": {4, 1, 9},
+		"one page is enough":                {0, 0, 1},
+		"pages end within a zone":           {2, 0, 5},
+		"pages end with a zone":             {3, 0, 3},
+		"server page size below maxResults": {4, 1, 9},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := start(t, gcefake.Pace{})
-			want := spread(l)
+			f := start(t, gcefake.Pace{})
+			want := plantInZones(f)
 			if c.size > 0 {
-				l.PageSize(c.size)
+				f.PageSize(c.size)
 			}
 			req := &computepb.AggregatedListInstancesRequest{}
-			if c.most > 0 {
-				req.MaxResults = proto.Uint32(uint32(c.most))
+			if c.limit > 0 {
+				req.MaxResults = proto.Uint32(uint32(c.limit))
 			}
-			names, omitted, err := l.all(t, req)
+			names, omitted, err := f.listAll(t, req)
 			require.NoError(t, err)
 			require.ElementsMatch(t, want, names)
 			require.Empty(t, omitted)
-			require.Equal(t, c.pages, l.Count("instances.aggregatedList"))
+			require.Equal(t, c.pages, f.Count("instances.aggregatedList"))
 		})
 	}
 }
 
-func TestWhatGoesBetweenTwoPages(t *testing.T) {
+func TestList_SurvivesDeletionBetweenPages(t *testing.T) {
 	t.Parallel()
-	l := start(t, gcefake.Pace{})
-	spread(l)
+	f := start(t, gcefake.Pace{})
+	plantInZones(f)
 	req := &computepb.ListInstancesRequest{Project: project, Zone: zoneA, MaxResults: proto.Uint32(1)}
-	it := l.instances.List(t.Context(), req)
+	it := f.instances.List(t.Context(), req)
 	first, err := it.Next()
 	require.NoError(t, err)
-	l.Instance(at(first.GetName())).Vanish()
+	f.Instance(inZoneA(first.GetName())).Vanish()
 	second, err := it.Next()
 	require.NoError(t, err)
-	require.Equal(t, "in-"+zoneA+"-2", second.GetName(), "nothing is left out")
+	require.Equal(t, "in-"+zoneA+"-2", second.GetName(), "no instance may be skipped")
 }
 
-func TestFilteredLists(t *testing.T) {
+func TestList_Filters(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		filter string
 		want   int
 	}{
-		"a label":                  {"labels.zone = " + zoneA, 3},
-		"a label that is not it":   {"labels.zone != " + zoneA, 6},
-		"a label that is there":    {"labels.zone:*", 9},
-		"a label that is not":      {"labels.team:*", 0},
-		"two, side by side":        {"(labels.zone = " + zoneA + ") (name = in-" + zoneA + "-1)", 1},
-		"two, of which one":        {"name = in-" + zoneA + "-1 OR name = in-" + zoneB + "-1", 2},
-		"a state":                  {`status = "RUNNING"`, 9},
-		"an expression":            {"name eq in-europe.*", 3},
-		"an expression that isn't": {"name ne in-europe.*", 6},
-		"a field within another":   {"scheduling.provisioningModel = STANDARD", 9},
+		"label equals":   {"labels.zone = " + zoneA, 3},
+		"label differs":  {"labels.zone != " + zoneA, 6},
+		"label present":  {"labels.zone:*", 9},
+		"label absent":   {"labels.team:*", 0},
+		"implicit AND":   {"(labels.zone = " + zoneA + ") (name = in-" + zoneA + "-1)", 1},
+		"OR":             {"name = in-" + zoneA + "-1 OR name = in-" + zoneB + "-1", 2},
+		"status":         {`status = "RUNNING"`, 9},
+		"regexp":         {"name eq in-europe.*", 3},
+		"negated regexp": {"name ne in-europe.*", 6},
+		"nested field":   {"scheduling.provisioningModel = STANDARD", 9},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			l := start(t, gcefake.Pace{})
-			spread(l)
-			names, _, err := l.all(t, &computepb.AggregatedListInstancesRequest{Filter: &c.filter})
+			f := start(t, gcefake.Pace{})
+			plantInZones(f)
+			names, _, err := f.listAll(t, &computepb.AggregatedListInstancesRequest{Filter: &c.filter})
 			require.NoError(t, err)
 			require.Len(t, names, c.want)
 		})
 	}
 }
 
-func TestAZoneThatCannotBeReached(t *testing.T) {
+func TestCutOff_FailsOrOmitsZone(t *testing.T) {
 	t.Parallel()
-	l := start(t, gcefake.Pace{})
-	spread(l)
-	heal := l.Zone(zoneA).CutOff()
-	names, omitted, err := l.some(t)
+	f := start(t, gcefake.Pace{})
+	plantInZones(f)
+	heal := f.Zone(zoneA).CutOff()
+	names, omitted, err := f.listPartial(t)
 	require.NoError(t, err)
 	require.Len(t, names, 6)
 	require.Equal(t, []string{"zones/" + zoneA}, omitted)
-	_, _, err = l.all(t, &computepb.AggregatedListInstancesRequest{})
-	require.Equal(t, "backendError", refused(t, err), "the caller did not ask for a part")
-	require.Equal(t, "backendError", l.state(t, "in-"+zoneA+"-1"))
-	_, err = l.insert(t, wanted(vm))
-	require.Equal(t, "backendError", refused(t, err))
+	_, _, err = f.listAll(t, &computepb.AggregatedListInstancesRequest{})
+	require.Equal(t, "backendError", errorReason(t, err), "the list must fail without returnPartialSuccess")
+	require.Equal(t, "backendError", f.state(t, "in-"+zoneA+"-1"))
+	_, err = f.insert(t, newInstance(vm))
+	require.Equal(t, "backendError", errorReason(t, err))
 	heal()
-	names, omitted, err = l.some(t)
+	names, omitted, err = f.listPartial(t)
 	require.NoError(t, err)
 	require.Len(t, names, 9)
 	require.Empty(t, omitted)
 }
 
-func TestASecondPageThatFails(t *testing.T) {
+func TestList_FailsOnSecondPage(t *testing.T) {
 	t.Parallel()
-	l := start(t, gcefake.Pace{})
-	spread(l)
-	l.PageSize(5)
+	f := start(t, gcefake.Pace{})
+	plantInZones(f)
+	f.PageSize(5)
 	first := true
-	l.Inject(gcefake.Fault{
+	f.Inject(gcefake.Fault{
 		Method: "instances.aggregatedList", Answer: gcefake.Captured("delete-403-rateLimit"),
 		When: func(gcefake.Call) bool { was := first; first = false; return !was },
 	})
-	_, _, err := l.all(t, &computepb.AggregatedListInstancesRequest{})
-	require.Equal(t, "rateLimitExceeded", refused(t, err))
+	_, _, err := f.listAll(t, &computepb.AggregatedListInstancesRequest{})
+	require.Equal(t, "rateLimitExceeded", errorReason(t, err))
 }
 
-func TestWhatIsNewIsNotSeenAtOnce(t *testing.T) {
+func TestLag_HidesNewInstance(t *testing.T) {
 	t.Parallel()
-	l := start(t, gcefake.Pace{GetLag: 5 * time.Second, ListLag: 20 * time.Second})
-	l.made(t, vm)
+	f := start(t, gcefake.Pace{GetLag: 5 * time.Second, ListLag: 20 * time.Second})
+	f.mustInsert(t, vm)
 	listed := func() int {
-		names, _, err := l.all(t, &computepb.AggregatedListInstancesRequest{})
+		names, _, err := f.listAll(t, &computepb.AggregatedListInstancesRequest{})
 		require.NoError(t, err)
 		return len(names)
 	}
-	require.Equal(t, "notFound", l.state(t, vm))
+	require.Equal(t, "notFound", f.state(t, vm))
 	require.Zero(t, listed())
-	_, err := l.remove(t, vm)
-	require.Equal(t, "notFound", refused(t, err))
-	_, err = l.insert(t, wanted(vm))
-	require.Equal(t, "alreadyExists", refused(t, err), "who makes it knows better")
-	l.clock.Advance(5 * time.Second)
-	require.Equal(t, gcefake.Running, l.state(t, vm))
+	_, err := f.remove(t, vm)
+	require.Equal(t, "notFound", errorReason(t, err))
+	_, err = f.insert(t, newInstance(vm))
+	require.Equal(t, "alreadyExists", errorReason(t, err), "insert must see the hidden instance")
+	f.clock.Advance(5 * time.Second)
+	require.Equal(t, gcefake.Running, f.state(t, vm))
 	require.Zero(t, listed())
-	l.clock.Advance(15 * time.Second)
+	f.clock.Advance(15 * time.Second)
 	require.Equal(t, 1, listed())
-	l.Instance(at(vm)).Hide(time.Minute)
-	require.Equal(t, "notFound", l.state(t, vm))
-	l.clock.Advance(time.Minute)
-	require.Equal(t, gcefake.Running, l.state(t, vm))
+	f.Instance(inZoneA(vm)).Hide(time.Minute)
+	require.Equal(t, "notFound", f.state(t, vm))
+	f.clock.Advance(time.Minute)
+	require.Equal(t, gcefake.Running, f.state(t, vm))
 }

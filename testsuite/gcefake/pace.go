@@ -2,25 +2,25 @@ package gcefake
 
 import "time"
 
-// Pace is how long the server takes. Zero is at once: done by the next request.
+// Pace sets the duration of each simulated step. A step of zero completes by the next request.
 type Pace struct {
-	Pending time.Duration // an operation waits in PENDING
-	Running time.Duration // and then runs
-	// A new instance is PROVISIONING, then STAGING, then RUNNING. Times run from the
-	// insert, so an operation may be DONE before its instance runs, or after.
+	Pending time.Duration // time an operation spends in PENDING
+	Running time.Duration // time an operation spends in RUNNING
+	// Provisioning and Staging are the states of a new instance before RUNNING. They are timed
+	// from the insert, independently of its operation.
 	// https://cloud.google.com/compute/docs/instances/instance-lifecycle
 	Provisioning time.Duration
 	Staging      time.Duration
-	Address      time.Duration // an instance runs, and has its external address that much later
-	// An instance that is stopped is STOPPING, one that is deleted is DEPROVISIONING
-	// after that. Both have the name, and count for quotas.
+	Address      time.Duration // delay from RUNNING to the external address
+	// Stopping and Deprovisioning are the states of an instance that is being deleted. In both
+	// it holds its name and counts towards quotas.
 	Stopping       time.Duration
 	Deprovisioning time.Duration
-	// What was inserted is not seen by get, and by lists, for so long.
+	// GetLag and ListLag hide a new instance from get and from lists.
 	GetLag  time.Duration
 	ListLag time.Duration
-	// Retention is how long an operation is kept once it is DONE; 0 is for ever.
-	// https://cloud.google.com/compute/docs/reference/rest/v1/zoneOperations/get: a
-	// limited time, which it does not tell.
+	// Retention is how long a DONE operation is stored. Zero means forever. Google documents
+	// only that it is limited.
+	// https://cloud.google.com/compute/docs/reference/rest/v1/zoneOperations/get
 	Retention time.Duration
 }

@@ -16,6 +16,5 @@ const providersFile = `providers:
       insecureNoAuthentication: true
 `
 
-// Providers is the file of providers of a worker whose provider gcp has its Compute Engine
-// at that URL.
+// Providers returns a providers file with one gcp provider whose endpoint is url.
 func Providers(url string) []byte { return fmt.Appendf(nil, providersFile, url) }

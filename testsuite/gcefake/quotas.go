@@ -8,50 +8,50 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// quotaKey is a metric of a region, or of the project where the region is "".
+// quotaKey identifies a quota. An empty region means project-wide.
 type quotaKey struct{ project, region, metric string }
 
-// usualLimits are those of a new project, roughly.
+// defaultQuotas approximates the limits of a new project.
 // https://cloud.google.com/compute/resource-usage
-func usualLimits() map[string]float64 {
+func defaultQuotas() map[string]float64 {
 	return map[string]float64{
 		"CPUS": 2400, "INSTANCES": 6000, "IN_USE_ADDRESSES": 2300, "DISKS_TOTAL_GB": 102400,
 	}
 }
 
-// SetQuota changes a limit of a region, or of the project where the region is "".
+// SetQuota sets a regional limit, or a project-wide one if region is "".
 func (s *Server) SetQuota(project, region, metric string, limit float64) {
-	s.enter()
+	s.lockAndAdvance()
 	defer s.mu.Unlock()
-	s.world.limits[quotaKey{project, region, metric}] = limit
+	s.resources.limits[quotaKey{project, region, metric}] = limit
 }
 
 func (s *Server) limit(project, region, metric string) float64 {
-	if l, ok := s.world.limits[quotaKey{project, region, metric}]; ok {
+	if l, ok := s.resources.limits[quotaKey{project, region, metric}]; ok {
 		return l
 	}
-	return usualLimits()[metric]
+	return defaultQuotas()[metric]
 }
 
-// usage counts what the instances of a region use. Those that are stopped have no CPUs
-// and no ephemeral address, and count as instances.
+// usage returns the current use of a quota. Stopped instances count as instances but use no CPUs
+// or ephemeral addresses.
 // https://cloud.google.com/compute/resource-usage
 func (s *Server) usage(project, region, metric string) (used float64) {
 	if metric == "DISKS_TOTAL_GB" {
 		return s.diskUsage(project, region)
 	}
-	for k, i := range s.world.instances {
+	for k, i := range s.resources.instances {
 		zone, _ := cutScope(k.scope, "zones/")
 		if k.project == project && (region == "" || regionOf(zone) == region) {
-			used += s.uses(i, metric)
+			used += s.instanceUsage(i, metric)
 		}
 	}
 	return used
 }
 
-// diskUsage counts disks, those that no instance has, too.
+// diskUsage returns the total size in GB of all disks, attached or not.
 func (s *Server) diskUsage(project, region string) (used float64) {
-	for k, d := range s.world.disks {
+	for k, d := range s.resources.disks {
 		zone, _ := cutScope(k.scope, "zones/")
 		if k.project == project && (region == "" || regionOf(zone) == region) {
 			used += float64(d.msg.GetSizeGb())
@@ -60,13 +60,13 @@ func (s *Server) diskUsage(project, region string) (used float64) {
 	return used
 }
 
-func (s *Server) uses(i *instance, metric string) float64 {
-	stopped := i.is(Terminated, Stopped, Suspended)
+func (s *Server) instanceUsage(i *instance, metric string) float64 {
+	stopped := i.inState(Terminated, Stopped, Suspended)
 	switch {
 	case metric == "INSTANCES":
 		return 1
 	case metric == "CPUS" && !stopped:
-		return float64(s.world.machines[base(i.msg.GetMachineType())])
+		return float64(s.resources.machines[base(i.msg.GetMachineType())])
 	case metric == "IN_USE_ADDRESSES" && !stopped:
 		n := 0
 		for _, nic := range i.msg.GetNetworkInterfaces() {
@@ -83,13 +83,12 @@ func (s *Server) uses(i *instance, metric string) float64 {
 	return 0
 }
 
-// overQuota says what an insert fails with when a limit of its region would be passed:
-// late, in the words of case gcp-op-quota.
+// overQuota returns the operation's failure if adding i would exceed a regional quota, or nil.
 func (c *call) overQuota(i *instance) *Failure {
 	region := regionOf(c.zone())
 	for _, metric := range metrics() {
 		limit := c.limit(c.project, region, metric)
-		if c.usage(c.project, region, metric)+c.uses(i, metric) <= limit {
+		if c.usage(c.project, region, metric)+c.instanceUsage(i, metric) <= limit {
 			continue
 		}
 		f := Failed("op-quota", c.project, c.zone(), c.name)
@@ -104,14 +103,14 @@ func (c *call) overQuota(i *instance) *Failure {
 
 func metrics() []string {
 	var names []string
-	for metric := range usualLimits() {
+	for metric := range defaultQuotas() {
 		names = append(names, metric)
 	}
 	slices.Sort(names)
 	return names
 }
 
-// quotas are as regions.get and projects.get show them.
+// quotas returns the quota list for regions.get and projects.get.
 func (s *Server) quotas(project, region string) []*computepb.Quota {
 	var out []*computepb.Quota
 	for _, metric := range metrics() {

@@ -8,62 +8,61 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-func usualZones() []string {
+func defaultZones() []string {
 	return []string{
 		"us-central1-a", "us-central1-b", "us-central1-c", "us-central1-f",
 		"europe-west1-b", "europe-west1-c", "europe-west1-d",
 	}
 }
 
-// usualMachines are machine types with their CPUs.
+// defaultMachineTypes maps machine types to their CPU counts.
 // https://cloud.google.com/compute/docs/general-purpose-machines
-func usualMachines() map[string]int32 {
+func defaultMachineTypes() map[string]int32 {
 	return map[string]int32{
 		"e2-micro": 2, "e2-small": 2, "e2-medium": 2, "e2-standard-2": 2, "e2-standard-4": 4, "n2-standard-2": 2,
 	}
 }
 
-func newWorld(o Options) world {
-	w := world{
-		projects: map[string]bool{}, zones: map[string]bool{}, machines: usualMachines(),
+func newResources(o Options) resources {
+	r := resources{
+		projects: map[string]bool{}, zones: map[string]bool{}, machines: defaultMachineTypes(),
 		images: map[key]*computepb.Image{}, networks: map[string]bool{"default": true},
 		instances: map[key]*instance{}, disks: map[key]*disk{}, firewalls: map[key]*computepb.Firewall{},
 		limits: map[quotaKey]float64{},
 	}
 	for _, p := range o.Projects {
-		w.projects[p] = true
+		r.projects[p] = true
 	}
 	for _, z := range o.Zones {
-		w.zones[z] = true
+		r.zones[z] = true
 	}
-	w.publish("debian-cloud", "debian-12", "debian-12-bookworm-v20260115", 10)
-	w.publish("debian-cloud", "debian-11", "debian-11-bullseye-v20260115", 10)
-	w.publish("ubuntu-os-cloud", "ubuntu-2404-lts-amd64", "ubuntu-2404-noble-amd64-v20260117", 10)
-	return w
+	r.addImage("debian-cloud", "debian-12", "debian-12-bookworm-v20260115", 10)
+	r.addImage("debian-cloud", "debian-11", "debian-11-bullseye-v20260115", 10)
+	r.addImage("ubuntu-os-cloud", "ubuntu-2404-lts-amd64", "ubuntu-2404-noble-amd64-v20260117", 10)
+	return r
 }
 
-func (w *world) regions() map[string]bool {
+func (r *resources) regions() map[string]bool {
 	out := map[string]bool{}
-	for zone := range w.zones {
+	for zone := range r.zones {
 		out[regionOf(zone)] = true
 	}
 	return out
 }
 
-// publish adds an image, as the projects of public images have them.
+// addImage adds a public image.
 // https://cloud.google.com/compute/docs/images/os-details
-func (w *world) publish(project, family, name string, sizeGB int64) {
+func (r *resources) addImage(project, family, name string, sizeGB int64) {
 	k := key{project, "global", name}
-	w.images[k] = &computepb.Image{
-		Kind: proto.String("compute#image"), Id: proto.Uint64(uint64(1000 + len(w.images))), Name: &name, Family: &family,
+	r.images[k] = &computepb.Image{
+		Kind: proto.String("compute#image"), Id: proto.Uint64(uint64(1000 + len(r.images))), Name: &name, Family: &family,
 		DiskSizeGb: &sizeGB, Status: proto.String("READY"), SelfLink: proto.String(k.link("images")),
 		Architecture: proto.String("X86_64"), CreationTimestamp: proto.String("2026-01-17T08:00:00.000-08:00"),
 	}
 }
 
-// publishes says whether a project is one that has images.
-func (w *world) publishes(project string) bool {
-	for k := range w.images {
+func (r *resources) hasImages(project string) bool {
+	for k := range r.images {
 		if k.project == project {
 			return true
 		}
@@ -71,10 +70,10 @@ func (w *world) publishes(project string) bool {
 	return false
 }
 
-// newest is the image of a family, the last by name.
-func (w *world) newest(project, family string) *computepb.Image {
+// newest returns the family's image with the greatest name, or nil.
+func (r *resources) newest(project, family string) *computepb.Image {
 	var found *computepb.Image
-	for k, image := range w.images {
+	for k, image := range r.images {
 		if k.project == project && image.GetFamily() == family && image.GetName() > found.GetName() {
 			found = image
 		}
@@ -82,12 +81,12 @@ func (w *world) newest(project, family string) *computepb.Image {
 	return found
 }
 
-// image resolves the sourceImage of a disk: projects/p/global/images/name or
-// projects/p/global/images/family/name, with or without the host, or without the
-// project for one's own. Case gcp-create-404-image-family.
+// image resolves a disk's sourceImage, which has the form
+// [projects/P/]global/images/[family/]NAME with an optional host. See
+// testdata/create-404-image-family.json.
 // https://cloud.google.com/compute/docs/reference/rest/v1/instances/insert
 func (c *call) image(source string) (*computepb.Image, error) {
-	path := short(source)
+	path := trimHost(source)
 	project, rest, ok := cutImage(path)
 	if !ok {
 		return nil, invalidField("resource.disks[0].initializeParams.sourceImage", source, "The URL is malformed.")
@@ -95,9 +94,9 @@ func (c *call) image(source string) (*computepb.Image, error) {
 	if project == "" {
 		project = c.project
 	}
-	found := c.world.images[key{project, "global", rest}]
-	if family, is := strings.CutPrefix(rest, "family/"); is {
-		found = c.world.newest(project, family)
+	found := c.resources.images[key{project, "global", rest}]
+	if family, hasPrefix := strings.CutPrefix(rest, "family/"); hasPrefix {
+		found = c.resources.newest(project, family)
 	}
 	if found == nil {
 		return nil, notFound(fmt.Sprintf("projects/%s/global/images/%s", project, rest))
@@ -110,20 +109,19 @@ func cutImage(path string) (project, rest string, ok bool) {
 		return "", rest, true
 	}
 	before, rest, ok := strings.Cut(path, "/global/images/")
-	project, is := strings.CutPrefix(before, "projects/")
-	return project, rest, ok && is && !strings.Contains(project, "/")
+	project, hasPrefix := strings.CutPrefix(before, "projects/")
+	return project, rest, ok && hasPrefix && !strings.Contains(project, "/")
 }
 
-// suffixed says whether a URL, or a part of one, ends with a path.
-func suffixed(link, path string) bool { return link == path || strings.HasSuffix(link, "/"+path) }
+// hasPathSuffix reports whether link ends with the whole segments of path.
+func hasPathSuffix(link, path string) bool { return link == path || strings.HasSuffix(link, "/"+path) }
 
-// internal and external make addresses of ranges that are kept for examples:
-// RFC 1918, and the benchmark range of RFC 2544.
-func (s *Server) internal(serial uint64, nic int) string {
+// internalIP and externalIP use unroutable ranges: RFC 1918 and RFC 2544, respectively.
+func (s *Server) internalIP(serial uint64, nic int) string {
 	return fmt.Sprintf("10.%d.%d.%d", 128+nic, serial/250%250, 2+serial%250)
 }
 
-func (s *Server) external(serial uint64, nic int) string {
+func (s *Server) externalIP(serial uint64, nic int) string {
 	if s.addresses != nil {
 		return s.addresses(serial)
 	}

@@ -6,8 +6,7 @@ import (
 	"net/http"
 )
 
-// Answer is an HTTP answer as it goes out. As an error of a handler it is the
-// server's answer instead of a result.
+// Answer is a raw HTTP response. Handlers return it as an error to send it instead of a result.
 type Answer struct {
 	Status      int
 	ContentType string
@@ -19,14 +18,13 @@ func (a Answer) Error() string { return fmt.Sprintf("%d %s", a.Status, a.Body) }
 func (a Answer) send(w http.ResponseWriter) {
 	w.Header().Set("Content-Type", a.ContentType)
 	w.WriteHeader(a.Status)
-	_, _ = w.Write(a.Body) // the client may be gone
+	_, _ = w.Write(a.Body) // the client may have disconnected
 }
 
 const jsonType = "application/json; charset=UTF-8"
 
-// refusal is an error in the envelope of Google's APIs: message, domain and reason
-// once for the whole and once in errors[].
-func refusal(status int, reason, format string, args ...any) Answer {
+// apiError builds a response in Google's JSON error envelope.
+func apiError(status int, reason, format string, args ...any) Answer {
 	message := fmt.Sprintf(format, args...)
 	type detail struct {
 		Message string `json:"message"`
@@ -37,32 +35,32 @@ func refusal(status int, reason, format string, args ...any) Answer {
 		"code": status, "message": message, "errors": []detail{{message, "global", reason}},
 	}})
 	if err != nil {
-		panic(err) // strings and numbers only
+		panic(err) // unreachable: only strings and numbers are encoded
 	}
 	return Answer{Status: status, ContentType: jsonType, Body: body}
 }
 
-// notFound names the resource as Google does, without the host: case gcp-get-404-instance.
+// notFound follows testdata/get-404-instance.json.
 func notFound(resource string) Answer {
-	return refusal(http.StatusNotFound, "notFound", "The resource '%s' was not found", resource)
+	return apiError(http.StatusNotFound, "notFound", "The resource '%s' was not found", resource)
 }
 
-// alreadyExists is the answer of case gcp-create-409-instance-exists.
+// alreadyExists follows testdata/create-409-instance-exists.json.
 func alreadyExists(resource string) Answer {
-	return refusal(http.StatusConflict, "alreadyExists", "The resource '%s' already exists", resource)
+	return apiError(http.StatusConflict, "alreadyExists", "The resource '%s' already exists", resource)
 }
 
-// invalidField is the answer of cases gcp-create-400-name and gcp-create-400-machine-type.
-func invalidField(field, value, why string) Answer {
-	return refusal(http.StatusBadRequest, "invalid", "Invalid value for field '%s': '%s'. %s", field, value, why)
+// invalidField follows testdata/create-400-name.json.
+func invalidField(field, value, detail string) Answer {
+	return apiError(http.StatusBadRequest, "invalid", "Invalid value for field '%s': '%s'. %s", field, value, detail)
 }
 
-// wrongRoute is what the front end says of an address that is none: case gcp-get-404-plain.
-func wrongRoute() Answer { return Captured("get-404-plain") }
+// unknownRoute returns the plain-text 404 that Google's front end sends for an unknown URL.
+func unknownRoute() Answer { return Captured("get-404-plain") }
 
-// stalePrint is the answer to a fingerprint that is not the current one.
-// https://cloud.google.com/compute/docs/reference/rest/v1/instances/setLabels: 412 conditionNotMet.
-func stalePrint(what string) Answer {
-	return refusal(http.StatusPreconditionFailed, "conditionNotMet",
-		"%s fingerprint either invalid or resource labels have changed", what)
+// staleFingerprint returns the 412 for an outdated fingerprint.
+// https://cloud.google.com/compute/docs/reference/rest/v1/instances/setLabels
+func staleFingerprint(kind string) Answer {
+	return apiError(http.StatusPreconditionFailed, "conditionNotMet",
+		"%s fingerprint either invalid or resource labels have changed", kind)
 }

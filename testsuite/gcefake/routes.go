@@ -18,8 +18,8 @@ type route struct {
 	handle          handler
 }
 
-// routes is what the server knows:
-// https://cloud.google.com/compute/docs/reference/rest/v1 has the same methods.
+// routes registers the supported subset of
+// https://cloud.google.com/compute/docs/reference/rest/v1.
 func (s *Server) routes() *http.ServeMux {
 	mux := http.NewServeMux()
 	for _, r := range slices.Concat(
@@ -27,7 +27,7 @@ func (s *Server) routes() *http.ServeMux {
 	) {
 		mux.HandleFunc(r.pattern, s.serve(r.method, r.handle))
 	}
-	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { wrongRoute().send(w) })
+	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { unknownRoute().send(w) })
 	return mux
 }
 

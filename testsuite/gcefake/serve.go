@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-// Call is a request that the server has had.
+// Call records one API request.
 type Call struct {
-	Method string // as the reference names it: instances.insert
-	Zone   string // "" for what is not of a zone
-	Name   string // of the resource; "" for a collection, and where the body names it
-	Status int    // 0: the connection was cut off
+	Method string // for example instances.insert
+	Zone   string // "" if not zonal
+	Name   string // resource name; "" for a collection
+	Status int    // 0 if the connection was closed
 	At     time.Time
 }
 
-// serve is the way of a request: troubles before it, the handler, troubles after it.
+// serve wraps a handler with request parsing and fault injection.
 func (s *Server) serve(method string, handle handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		c, err := s.newCall(r, method)
@@ -23,23 +23,23 @@ func (s *Server) serve(method string, handle handler) http.HandlerFunc {
 			s.reply(w, &call{method: method}, nil, err)
 			return
 		}
-		before, after := s.meets(c)
-		if before != nil && !before.pass(s, w, r, c) {
+		before, after := s.matchFaults(c)
+		if before != nil && !before.apply(s, w, r, c) {
 			return
 		}
-		out, err := s.act(r, c, handle)
-		if after != nil && !after.pass(s, w, r, c) {
+		out, err := s.runHandler(r, c, handle)
+		if after != nil && !after.apply(s, w, r, c) {
 			return
 		}
 		s.reply(w, c, out, err)
 	}
 }
 
-// act runs the handler, and renders its result while nobody else can change it.
-func (s *Server) act(r *http.Request, c *call, handle handler) ([]byte, error) {
-	c.now = s.enter()
+// runHandler runs handle and encodes its result under the lock, before it can change.
+func (s *Server) runHandler(r *http.Request, c *call, handle handler) ([]byte, error) {
+	c.now = s.lockAndAdvance()
 	defer s.mu.Unlock()
-	if err := s.admits(r, c); err != nil {
+	if err := s.checkRequest(r, c); err != nil {
 		return nil, err
 	}
 	out, err := handle(c)
@@ -50,33 +50,32 @@ func (s *Server) act(r *http.Request, c *call, handle handler) ([]byte, error) {
 }
 
 func (s *Server) reply(w http.ResponseWriter, c *call, body []byte, err error) {
-	answer := Answer{Status: http.StatusOK, ContentType: jsonType, Body: body}
+	resp := Answer{Status: http.StatusOK, ContentType: jsonType, Body: body}
 	if err != nil {
-		if refused, ok := errors.AsType[Answer](err); ok {
-			answer = refused
+		if apiErr, ok := errors.AsType[Answer](err); ok {
+			resp = apiErr
 		} else {
-			answer = refusal(http.StatusInternalServerError, "backendError", "%v", err)
+			resp = apiError(http.StatusInternalServerError, "backendError", "%v", err)
 		}
 	}
-	s.note(c, answer.Status)
-	answer.send(w)
+	s.recordCall(c, resp.Status)
+	resp.send(w)
 }
 
-// note keeps a call for Calls and Count.
-func (s *Server) note(c *call, status int) {
+func (s *Server) recordCall(c *call, status int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.journal = append(s.journal, Call{c.method, c.zone(), c.name, status, c.now})
+	s.calls = append(s.calls, Call{c.method, c.zone(), c.name, status, c.now})
 }
 
-// Calls returns what the server was asked, in the order of its answers.
+// Calls returns all requests in order of completion.
 func (s *Server) Calls() []Call {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return append([]Call{}, s.journal...)
+	return append([]Call{}, s.calls...)
 }
 
-// Count says how often a method was called, whatever came of it.
+// Count returns how often method was called, including failed calls.
 func (s *Server) Count(method string) int {
 	n := 0
 	for _, c := range s.Calls() {
@@ -87,11 +86,10 @@ func (s *Server) Count(method string) int {
 	return n
 }
 
-// admits says what holds for every call: its project and its zone are there, its
-// credential is taken, its rate is within the limit.
-func (s *Server) admits(r *http.Request, c *call) error {
+// checkRequest runs the checks common to every method.
+func (s *Server) checkRequest(r *http.Request, c *call) error {
 	for _, check := range []func(*http.Request, *call) error{
-		s.credential, s.known, s.reachable, s.permitted, s.withinRate,
+		s.checkToken, s.checkScope, s.checkReachable, s.checkPermission, s.checkRate,
 	} {
 		if err := check(r, c); err != nil {
 			return err
@@ -100,15 +98,15 @@ func (s *Server) admits(r *http.Request, c *call) error {
 	return nil
 }
 
-// known checks the names in the address: cases gcp-get-404-project, gcp-get-400-unknown-zone.
-func (s *Server) known(_ *http.Request, c *call) error {
-	if !s.world.projects[c.project] && !s.world.publishes(c.project) {
+// checkScope rejects an unknown project, zone or region. See testdata/get-400-unknown-zone.json.
+func (s *Server) checkScope(_ *http.Request, c *call) error {
+	if !s.resources.projects[c.project] && !s.resources.hasImages(c.project) {
 		return Captured("get-404-project").About(c.project, "", "")
 	}
-	if zone := c.zone(); zone != "" && !s.world.zones[zone] {
+	if zone := c.zone(); zone != "" && !s.resources.zones[zone] {
 		return invalidField("zone", zone, "Unknown zone.")
 	}
-	if region, ok := cutScope(c.scope, "regions/"); ok && !s.world.regions()[region] {
+	if region, ok := cutScope(c.scope, "regions/"); ok && !s.resources.regions()[region] {
 		return invalidField("region", region, "Unknown region.")
 	}
 	return nil

@@ -11,29 +11,29 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 )
 
-// Server is the Compute Engine of one or more projects, as an http.Handler.
+// Server is an http.Handler that simulates Compute Engine for one or more projects.
 type Server struct {
-	URL   string // of a server that Start has started
+	URL   string // set by Start
 	clock Clock
 	mux   *http.ServeMux
 
 	mu sync.Mutex
-	agenda
+	eventQueue
 	pace       Pace
-	world      world
+	resources  resources
 	operations map[key]*operation
 	requests   map[string]*operation // by project and request ID
 	serial     uint64
-	troubles
-	journal []Call
-	past    []Happening
+	faultState
+	calls   []Call
+	history []Happening
 }
 
-// world is what the projects have.
-type world struct {
+// resources holds the state of all projects.
+type resources struct {
 	projects  map[string]bool
 	zones     map[string]bool
-	machines  map[string]int32 // CPUs of a machine type, in every zone
+	machines  map[string]int32 // CPUs by machine type, the same in every zone
 	images    map[key]*computepb.Image
 	networks  map[string]bool
 	instances map[key]*instance
@@ -42,15 +42,15 @@ type world struct {
 	limits    map[quotaKey]float64
 }
 
-// Options are what a server begins with; zero values have defaults.
+// Options configures a Server.
 type Options struct {
-	Clock    Clock    // the machine's
-	Projects []string // CapturedProject
-	Zones    []string // four of us-central1, three of europe-west1
+	Clock    Clock    // default: Wall
+	Projects []string // default: CapturedProject
+	Zones    []string // default: four in us-central1 and three in europe-west1
 	Pace     Pace
 }
 
-// New returns a server with the usual zones, machine types and public images.
+// New returns a server with a default catalogue of machine types and public images.
 func New(o Options) *Server {
 	if o.Clock == nil {
 		o.Clock = Wall{}
@@ -59,58 +59,58 @@ func New(o Options) *Server {
 		o.Projects = []string{CapturedProject}
 	}
 	if o.Zones == nil {
-		o.Zones = usualZones()
+		o.Zones = defaultZones()
 	}
 	s := &Server{
-		clock: o.Clock, pace: o.Pace, world: newWorld(o), operations: map[key]*operation{},
-		requests: map[string]*operation{}, serial: firstID, troubles: newTroubles(),
+		clock: o.Clock, pace: o.Pace, resources: newResources(o), operations: map[key]*operation{},
+		requests: map[string]*operation{}, serial: firstID, faultState: newFaultState(),
 	}
 	s.mux = s.routes()
 	return s
 }
 
-// Start returns a server that listens on a port of loopback until the test ends.
+// Start returns a server that listens on loopback until the test ends.
 func Start(t testing.TB, o Options) *Server {
 	t.Helper()
 	s := New(o)
-	web := httptest.NewServer(s)
-	s.URL = web.URL
+	srv := httptest.NewServer(s)
+	s.URL = srv.URL
 	t.Cleanup(func() {
-		s.Heal() // a call that is held would keep the server
-		web.CloseClientConnections()
-		web.Close()
+		s.Heal() // a hung call would block Close
+		srv.CloseClientConnections()
+		srv.Close()
 	})
 	return s
 }
 
-// ServeHTTP answers one request.
+// ServeHTTP implements http.Handler.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if strings.Contains(r.URL.Path, "//") { // ServeMux would redirect
-		wrongRoute().send(w)
+		unknownRoute().send(w)
 		return
 	}
 	s.mux.ServeHTTP(w, r)
 }
 
-// SetPace changes how long things take, from now on.
+// SetPace changes the timings of future operations.
 func (s *Server) SetPace(p Pace) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.pace = p
 }
 
-// enter locks the server and brings its world to the present.
-func (s *Server) enter() time.Time {
+// lockAndAdvance locks the server and runs the events that are due. The caller must unlock.
+func (s *Server) lockAndAdvance() time.Time {
 	s.mu.Lock()
 	now := s.clock.Now()
-	if now.Before(s.now) { // a clock that was read before another call was
+	if now.Before(s.now) { // never move backwards
 		now = s.now
 	}
-	s.settle(now)
+	s.runDue(now)
 	return now
 }
 
-// firstID is as long as Google's are: clients must not read them as 32 or 53 bits.
+// firstID is as large as Google's IDs, to catch clients that truncate them to 32 or 53 bits.
 const firstID = 4_611_686_018_427_387_904
 
 func (s *Server) nextID() *uint64 {

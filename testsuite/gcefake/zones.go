@@ -6,50 +6,49 @@ import (
 	"strings"
 )
 
-// Stockout is how a zone says that it has no capacity.
+// Stockout is the way a zone reports that it has no capacity.
 type Stockout int
 
-// How a zone may say it.
+// Stockout modes.
 const (
-	SoldOutLate   Stockout = iota + 1 // the operation fails: case gcp-op-stockout
-	SoldOutAtOnce                     // the insert is refused: case gcp-create-503-stockout-sync
+	SoldOutLate   Stockout = iota + 1 // the operation fails
+	SoldOutAtOnce                     // the insert request fails with 503
 )
 
-// Zone is a part of the server that can be broken by itself.
+// Zone is a handle for injecting faults into one zone.
 type Zone struct {
 	s    *Server
 	name string
 }
 
-// Zone returns a zone of all projects. It need not exist.
+// Zone returns a handle that affects all projects. The zone need not exist.
 func (s *Server) Zone(name string) Zone { return Zone{s, name} }
 
-// Stockout leaves no capacity for another instance in the zone.
-func (z Zone) Stockout(how Stockout) (restore func()) {
-	return z.s.set(func(on bool) {
+// Stockout removes the zone's capacity for new instances.
+func (z Zone) Stockout(mode Stockout) (restore func()) {
+	return z.s.toggle(func(enabled bool) {
 		delete(z.s.soldOut, z.name)
-		if on {
-			z.s.soldOut[z.name] = how
+		if enabled {
+			z.s.soldOut[z.name] = mode
 		}
 	})
 }
 
-// CutOff lets nobody reach the zone: its calls are answered with 503, and aggregated
-// lists leave it out, or fail.
+// CutOff makes the zone unreachable. Its calls return 503, and aggregated lists omit it or fail.
 func (z Zone) CutOff() (heal func()) {
-	return z.s.set(func(on bool) {
-		delete(z.s.cut, z.name)
-		if on {
-			z.s.cut[z.name] = true
+	return z.s.toggle(func(enabled bool) {
+		delete(z.s.unreachable, z.name)
+		if enabled {
+			z.s.unreachable[z.name] = true
 		}
 	})
 }
 
-// cutZones are the scopes that cannot be reached, in order.
-func (s *Server) cutZones() []string {
+// unreachableZones returns the sorted scopes of the zones that are cut off.
+func (s *Server) unreachableZones() []string {
 	var out []string
-	for zone := range s.cut {
-		if s.world.zones[zone] {
+	for zone := range s.unreachable {
+		if s.resources.zones[zone] {
 			out = append(out, "zones/"+zone)
 		}
 	}
@@ -57,33 +56,32 @@ func (s *Server) cutZones() []string {
 	return out
 }
 
-func (s *Server) reachable(_ *http.Request, c *call) error {
-	if s.cut[c.zone()] {
+func (s *Server) checkReachable(_ *http.Request, c *call) error {
+	if s.unreachable[c.zone()] {
 		return Captured("get-503-backend")
 	}
 	return nil
 }
 
-// noCapacity refuses an insert where the zone says so at once.
-func (c *call) noCapacity() error {
+func (c *call) checkCapacity() error {
 	if c.soldOut[c.zone()] == SoldOutAtOnce {
 		return Captured("create-503-stockout-sync").About(c.project, c.zone(), "")
 	}
 	return nil
 }
 
-// Forbid takes a permission from the caller, as compute.instances.create: calls that
-// need it are refused, and testIamPermissions does not name it. Case gcp-create-403-iam.
+// Forbid revokes a permission such as compute.instances.create. Calls that need it fail as in
+// testdata/create-403-iam.json, and testIamPermissions omits it.
 func (s *Server) Forbid(permission string) (restore func()) {
-	return s.set(func(on bool) {
+	return s.toggle(func(enabled bool) {
 		delete(s.forbidden, permission)
-		if on {
+		if enabled {
 			s.forbidden[permission] = true
 		}
 	})
 }
 
-// permission is what a method needs.
+// permission returns the IAM permission that method requires.
 // https://cloud.google.com/compute/docs/access/iam-permissions
 func permission(method string) string {
 	collection, verb, _ := strings.Cut(method, ".")
@@ -96,36 +94,33 @@ func permission(method string) string {
 		verb = "update"
 	case "wait":
 		verb = "get"
-	case "getFromFamily":
-		verb = "getFromFamily"
 	}
 	return "compute." + collection + "." + verb
 }
 
-func (s *Server) permitted(_ *http.Request, c *call) error {
+func (s *Server) checkPermission(_ *http.Request, c *call) error {
 	need := permission(c.method)
 	if !s.forbidden[need] || strings.HasSuffix(c.method, ".testIamPermissions") {
 		return nil
 	}
 	collection, _, _ := strings.Cut(c.method, ".")
-	on := c.key().path(collection)
+	resource := c.key().path(collection)
 	if c.name == "" {
-		on = "projects/" + c.project
+		resource = "projects/" + c.project
 	}
-	return refusal(http.StatusForbidden, "forbidden", "Required '%s' permission for '%s'", need, on)
+	return apiError(http.StatusForbidden, "forbidden", "Required '%s' permission for '%s'", need, resource)
 }
 
-// Accept lets only calls with one of the access tokens in; none lets every call in.
-// Case gcp-get-401.
+// Accept requires one of the given access tokens. With none, authentication is disabled.
 func (s *Server) Accept(tokens ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.tokens = tokens
 }
 
-func (s *Server) credential(r *http.Request, _ *call) error {
-	given, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-	if len(s.tokens) > 0 && !slices.Contains(s.tokens, given) {
+func (s *Server) checkToken(r *http.Request, _ *call) error {
+	value, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+	if len(s.tokens) > 0 && !slices.Contains(s.tokens, value) {
 		return Captured("get-401")
 	}
 	return nil

@@ -20,36 +20,33 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 )
 
-// portKey is the metadata by which a guest knows the port of its Proxy.
+// portKey is the metadata key that holds the proxy's port.
 const portKey = providers.MarkPrefix + "port"
 
-// lookEvery is how soon a guest serves once its instance runs, and ends once it does not.
-const lookEvery = 100 * time.Millisecond
+const pollInterval = 100 * time.Millisecond
 
-// address is the external address of the n-th instance. Linux answers on all of
-// 127.0.0.0/8; elsewhere only one address exists without an administrator, and ports tell
-// the instances apart.
-func address(system string, n uint64) string {
-	if system != "linux" {
+// address returns the external address of instance n. Linux routes all of 127.0.0.0/8. Other
+// systems have only 127.0.0.1 by default, so their proxies need distinct ports.
+func address(goos string, n uint64) string {
+	if goos != "linux" {
 		return "127.0.0.1"
 	}
 	return fmt.Sprintf("127.32.%d.%d", n/250%250, 1+n%250)
 }
 
-// endpoints are where the guests of instances serve: at the external address and the
-// port of their metadata, while they run. Addresses beyond loopback are nobody's here.
-func endpoints(all []*computepb.Instance) (at []netip.AddrPort) {
+// endpoints returns the address and port of each running instance on loopback.
+func endpoints(all []*computepb.Instance) (addrs []netip.AddrPort) {
 	for _, i := range all {
-		ip, err := netip.ParseAddr(external(i))
+		ip, err := netip.ParseAddr(externalIP(i))
 		port, ok := portOf(i)
 		if err == nil && ok && ip.IsLoopback() && i.GetStatus() == gcefake.Running {
-			at = append(at, netip.AddrPortFrom(ip, port))
+			addrs = append(addrs, netip.AddrPortFrom(ip, port))
 		}
 	}
-	return at
+	return addrs
 }
 
-func external(i *computepb.Instance) string {
+func externalIP(i *computepb.Instance) string {
 	for _, nic := range i.GetNetworkInterfaces() {
 		for _, access := range nic.GetAccessConfigs() {
 			if ip := access.GetNatIP(); ip != "" {
@@ -70,30 +67,29 @@ func portOf(i *computepb.Instance) (uint16, bool) {
 	return 0, false
 }
 
-// guests are forward proxies of the kind that the provider local has, one for each
-// instance that runs.
+// guests runs the local provider's forward proxy for each running instance.
 type guests struct {
-	cloud *gcefake.Server
-	out   io.Writer
-	open  map[netip.AddrPort]context.CancelFunc
-	told  map[netip.AddrPort]string // why a guest does not serve
-	busy  sync.WaitGroup
+	cloud   *gcefake.Server
+	out     io.Writer
+	running map[netip.AddrPort]context.CancelFunc
+	lastErr map[netip.AddrPort]string // last listen error, to avoid logging it repeatedly
+	wg      sync.WaitGroup
 }
 
 func newGuests(cloud *gcefake.Server, out io.Writer) *guests {
 	cloud.Addresses(func(n uint64) string { return address(runtime.GOOS, n) })
 	return &guests{
-		cloud: cloud, out: out, open: map[netip.AddrPort]context.CancelFunc{}, told: map[netip.AddrPort]string{},
+		cloud: cloud, out: out, running: map[netip.AddrPort]context.CancelFunc{}, lastErr: map[netip.AddrPort]string{},
 	}
 }
 
-// live lets guests come and go with their instances, until ctx ends and none is left.
-func (g *guests) live(ctx context.Context) {
-	ticker := time.NewTicker(lookEvery)
+// run starts and stops guests until ctx is done, then waits for them to exit.
+func (g *guests) run(ctx context.Context) {
+	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
-	defer g.busy.Wait()
+	defer g.wg.Wait()
 	for {
-		g.look(ctx, endpoints(g.cloud.Instances()))
+		g.reconcile(ctx, endpoints(g.cloud.Instances()))
 		select {
 		case <-ctx.Done():
 			return
@@ -102,32 +98,32 @@ func (g *guests) live(ctx context.Context) {
 	}
 }
 
-func (g *guests) look(ctx context.Context, want []netip.AddrPort) {
-	for at, end := range g.open {
-		if !slices.Contains(want, at) {
-			end()
-			delete(g.open, at)
+func (g *guests) reconcile(ctx context.Context, want []netip.AddrPort) {
+	for addr, cancel := range g.running {
+		if !slices.Contains(want, addr) {
+			cancel()
+			delete(g.running, addr)
 		}
 	}
-	for _, at := range want {
-		if _, serves := g.open[at]; !serves {
-			g.boot(ctx, at)
+	for _, addr := range want {
+		if _, ok := g.running[addr]; !ok {
+			g.boot(ctx, addr)
 		}
 	}
 }
 
-// boot serves at an address. Where it is taken the next look tries again.
-func (g *guests) boot(ctx context.Context, at netip.AddrPort) {
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp4", at.String())
+// boot starts a guest. If addr is in use, the next poll retries.
+func (g *guests) boot(ctx context.Context, addr netip.AddrPort) {
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp4", addr.String())
 	if err != nil {
-		if g.told[at] != err.Error() {
-			g.told[at] = err.Error()
-			_, _ = fmt.Fprintln(g.out, "a guest does not serve:", err)
+		if g.lastErr[addr] != err.Error() {
+			g.lastErr[addr] = err.Error()
+			_, _ = fmt.Fprintln(g.out, "guest failed to listen:", err)
 		}
 		return
 	}
-	delete(g.told, at)
-	ctx, g.open[at] = context.WithCancel(ctx)
-	g.busy.Go(func() { _ = local.Serve(ctx, l, slog.New(slog.DiscardHandler)) })
-	_, _ = fmt.Fprintln(g.out, "a guest serves at", at)
+	delete(g.lastErr, addr)
+	ctx, g.running[addr] = context.WithCancel(ctx)
+	g.wg.Go(func() { _ = local.Serve(ctx, l, slog.New(slog.DiscardHandler)) })
+	_, _ = fmt.Fprintln(g.out, "guest listening on", addr)
 }

@@ -29,40 +29,39 @@ func machine(status, ip, port string) *computepb.Instance {
 	}
 }
 
-func TestGuestsServeWhereTheirInstanceRuns(t *testing.T) {
+func TestEndpoints_SelectsRunningLoopbackInstances(t *testing.T) {
 	t.Parallel()
 	one := []netip.AddrPort{netip.MustParseAddrPort("127.32.0.1:3128")}
-	for what, c := range map[string]struct {
+	for name, c := range map[string]struct {
 		in   *computepb.Instance
 		want []netip.AddrPort
 	}{
-		"it runs":                     {machine("RUNNING", "127.32.0.1", "3128"), one},
-		"it does not run yet":         {machine("STAGING", "127.32.0.1", "3128"), nil},
-		"it stops":                    {machine("STOPPING", "127.32.0.1", "3128"), nil},
-		"it has no address":           {machine("RUNNING", "", "3128"), nil},
-		"its address is not loopback": {machine("RUNNING", "198.18.0.2", "3128"), nil},
-		"its port is none":            {machine("RUNNING", "127.32.0.1", "0"), nil},
-		"its port is beyond":          {machine("RUNNING", "127.32.0.1", "65536"), nil},
-		"it has no port":              {&computepb.Instance{Status: proto.String("RUNNING")}, nil},
+		"running":           {machine("RUNNING", "127.32.0.1", "3128"), one},
+		"staging":           {machine("STAGING", "127.32.0.1", "3128"), nil},
+		"stopping":          {machine("STOPPING", "127.32.0.1", "3128"), nil},
+		"no address":        {machine("RUNNING", "", "3128"), nil},
+		"not loopback":      {machine("RUNNING", "198.18.0.2", "3128"), nil},
+		"port zero":         {machine("RUNNING", "127.32.0.1", "0"), nil},
+		"port out of range": {machine("RUNNING", "127.32.0.1", "65536"), nil},
+		"no port":           {&computepb.Instance{Status: proto.String("RUNNING")}, nil},
 	} {
-		require.Equal(t, c.want, endpoints([]*computepb.Instance{c.in}), what)
+		require.Equal(t, c.want, endpoints([]*computepb.Instance{c.in}), name)
 	}
 }
 
-func TestAddressesOfGuests(t *testing.T) {
+func TestAddress_IsUniqueLoopback(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, "127.0.0.1", address("darwin", 7), "it has no other")
+	require.Equal(t, "127.0.0.1", address("darwin", 7), "macOS has one loopback address")
 	seen := map[string]bool{}
 	for n := range uint64(62_500) {
-		at := address("linux", n)
-		require.True(t, netip.MustParseAddr(at).IsLoopback(), at)
-		seen[at] = true
+		addr := address("linux", n)
+		require.True(t, netip.MustParseAddr(addr).IsLoopback(), addr)
+		seen[addr] = true
 	}
-	require.Len(t, seen, 62_500, "each its own")
+	require.Len(t, seen, 62_500, "addresses must be unique")
 }
 
-// A guest carries a CONNECT while its instance is there, and none after that.
-func TestAGuestCarriesTrafficWhileItsInstanceRuns(t *testing.T) {
+func TestGuest_ProxiesWhileInstanceRuns(t *testing.T) {
 	t.Parallel()
 	target := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = io.WriteString(w, "through")
@@ -77,10 +76,10 @@ func TestAGuestCarriesTrafficWhileItsInstanceRuns(t *testing.T) {
 		Metadata: &computepb.Metadata{Items: []*computepb.Items{{Key: proto.String(portKey), Value: &text}}},
 	})
 	ctx, cancel := context.WithCancel(t.Context())
-	g.look(ctx, endpoints(cloud.Instances()))
-	at := net.JoinHostPort(external(vm.Message()), text)
+	g.reconcile(ctx, endpoints(cloud.Instances()))
+	addr := net.JoinHostPort(externalIP(vm.Message()), text)
 	client := target.Client()
-	client.Transport.(*http.Transport).Proxy = http.ProxyURL(&url.URL{Scheme: "http", Host: at})
+	client.Transport.(*http.Transport).Proxy = http.ProxyURL(&url.URL{Scheme: "http", Host: addr})
 	client.Transport.(*http.Transport).DisableKeepAlives = true
 	get := func() error {
 		req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, target.URL, nil)
@@ -93,8 +92,8 @@ func TestAGuestCarriesTrafficWhileItsInstanceRuns(t *testing.T) {
 	}
 	require.NoError(t, get())
 	vm.Vanish()
-	g.look(ctx, endpoints(cloud.Instances()))
-	g.busy.Wait()
+	g.reconcile(ctx, endpoints(cloud.Instances()))
+	g.wg.Wait()
 	require.Error(t, get())
 	cancel()
 }

@@ -1,7 +1,6 @@
-// Command gcefaked serves a Compute Engine that can be broken on loopback, for a
-// provider of type gcp whose endpoint it is. POST /admin/<trouble> breaks it; admin says
-// how. With -guests each instance that runs is a forward proxy on loopback, by guests.go.
-// It imports gcefake, and of providers what a guest is.
+// Command gcefaked serves a fake Compute Engine for use as a gcp provider's endpoint. POST
+// /admin/<fault> injects faults, and -guests runs a forward proxy for each instance. See
+// docs/internals/gcefake.md.
 package main
 
 import (
@@ -22,16 +21,16 @@ import (
 
 func main() {
 	listen := flag.String("listen", "127.0.0.1:8090", "host:port to listen on")
-	project := flag.String("project", gcefake.CapturedProject, "the project that it has")
-	task := flag.Duration("task", 2*time.Second, "how long an operation takes, and each state of an instance")
-	serve := flag.Bool("guests", false, "give instances addresses of loopback, and run a forward proxy in each")
+	project := flag.String("project", gcefake.CapturedProject, "project ID to serve")
+	task := flag.Duration("task", 2*time.Second, "duration of an operation; instance state changes scale with it")
+	withGuests := flag.Bool("guests", false, "give each instance a loopback address and run a forward proxy on it")
 	flag.Parse()
 	s := gcefake.New(gcefake.Options{Projects: []string{*project}, Pace: gcefake.Pace{
 		Pending: *task / 4, Running: *task, Provisioning: *task / 2, Staging: *task / 2,
 		Stopping: *task, Deprovisioning: *task / 2,
 	}})
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	if err := run(ctx, s, *listen, *serve); err != nil {
+	if err := run(ctx, s, *listen, *withGuests); err != nil {
 		fmt.Fprintln(os.Stderr, "gcefaked:", err)
 		stop()
 		os.Exit(1)
@@ -39,43 +38,42 @@ func main() {
 	stop()
 }
 
-// run serves until ctx ends, and returns once the guests are gone, too.
-func run(ctx context.Context, s *gcefake.Server, at string, serve bool) error {
+// run serves until ctx is done and all guests have exited.
+func run(ctx context.Context, s *gcefake.Server, addr string, withGuests bool) error {
 	ctx, stop := context.WithCancel(ctx)
-	var inside sync.WaitGroup
-	defer inside.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	defer stop()
-	l, err := new(net.ListenConfig).Listen(ctx, "tcp", at)
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", addr)
 	if err != nil {
 		return err
 	}
-	if serve {
-		inside.Go(func() { newGuests(s, os.Stdout).live(ctx) })
+	if withGuests {
+		wg.Go(func() { newGuests(s, os.Stdout).run(ctx) })
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/", s)
-	mux.Handle("POST /admin/{trouble}", admin(s))
-	web := &http.Server{Handler: mux, ReadHeaderTimeout: time.Minute}
-	context.AfterFunc(ctx, func() { _ = web.Close() })
+	mux.Handle("POST /admin/{fault}", admin(s))
+	srv := &http.Server{Handler: mux, ReadHeaderTimeout: time.Minute}
+	context.AfterFunc(ctx, func() { _ = srv.Close() })
 	fmt.Println("Compute Engine on http://" + l.Addr().String())
-	if err := web.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+	if err := srv.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil
 }
 
-// admin breaks the server: stockout?zone=, cut?zone=, preempt?zone=&name=,
-// late?failure= with a captured failure as op-quota, answer?method=&case= with a captured
-// answer as get-429, both once; heal ends all of it.
+// admin injects the fault named in the URL. The late and answer faults take a name from
+// testdata, such as op-quota or get-429, and apply once.
 func admin(s *gcefake.Server) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		defer func() { // a name that nobody captured
-			if why := recover(); why != nil {
-				http.Error(w, fmt.Sprint(why), http.StatusBadRequest)
+		defer func() { // Captured and Failed panic on an unknown name
+			if cause := recover(); cause != nil {
+				http.Error(w, fmt.Sprint(cause), http.StatusBadRequest)
 			}
 		}()
 		value := r.URL.Query().Get
-		switch trouble := r.PathValue("trouble"); trouble {
+		switch fault := r.PathValue("trouble"); fault {
 		case "stockout":
 			s.Zone(value("zone")).Stockout(gcefake.SoldOutLate)
 		case "cut":
@@ -89,7 +87,7 @@ func admin(s *gcefake.Server) http.HandlerFunc {
 		case "heal":
 			s.Heal()
 		default:
-			http.Error(w, "no such trouble: "+trouble, http.StatusNotFound)
+			http.Error(w, "unknown fault: "+fault, http.StatusNotFound)
 			return
 		}
 		w.WriteHeader(http.StatusNoContent)

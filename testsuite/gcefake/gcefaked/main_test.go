@@ -10,7 +10,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 )
 
-func TestTroublesOfTheCommand(t *testing.T) {
+func TestAdmin_ValidatesFaults(t *testing.T) {
 	t.Parallel()
 	for path, want := range map[string]int{
 		"stockout?zone=us-central1-a":            http.StatusNoContent,
@@ -24,7 +24,7 @@ func TestTroublesOfTheCommand(t *testing.T) {
 		"sleep":                                  http.StatusNotFound,
 	} {
 		mux := http.NewServeMux()
-		mux.Handle("POST /admin/{trouble}", admin(gcefake.New(gcefake.Options{})))
+		mux.Handle("POST /admin/{fault}", admin(gcefake.New(gcefake.Options{})))
 		w := httptest.NewRecorder()
 		mux.ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/admin/"+path, nil))
 		require.Equal(t, want, w.Code, path)
