@@ -16,7 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 )
 
-func TestFindNamesEveryToolWhenOneIsUnknown(t *testing.T) {
+func TestFind_ListsToolsOnError(t *testing.T) {
 	t.Parallel()
 	for name, names := range map[string][]string{"no name": {}, "an unknown name": {"temporal", "tctl"}} {
 		t.Run(name, func(t *testing.T) {
@@ -32,69 +32,70 @@ func TestFindNamesEveryToolWhenOneIsUnknown(t *testing.T) {
 	require.Equal(t, []string{"workflowcheck", "temporal"}, []string{found[0].name, found[1].name})
 }
 
-func TestEveryToolIsPinnedInItsModule(t *testing.T) {
+func TestTools_ArePinnedInTheirModules(t *testing.T) {
 	t.Parallel()
 	root, err := moduleRoot(t.Context())
 	require.NoError(t, err)
 	for _, known := range tools() {
 		mod, err := os.ReadFile(filepath.Join(root, "tools", known.module, "go.mod"))
 		require.NoError(t, err)
-		require.Contains(t, strings.Fields(string(mod)), known.pkg, "a tool line of tools/%s/go.mod", known.module)
+		require.Contains(t, strings.Fields(string(mod)), known.pkg, "tools/%s/go.mod needs a tool directive", known.module)
 	}
 }
 
-func TestTheStampIsThePinnedRelease(t *testing.T) {
+func TestKubernetesVersion_MatchesPinnedRelease(t *testing.T) {
 	t.Parallel()
 	root, err := moduleRoot(t.Context())
 	require.NoError(t, err)
-	require.Contains(t, read(t, filepath.Join(root, "tools", "kubernetes", "go.mod")), "k8s.io/kubernetes "+kubernetes+" ")
+	require.Contains(t, read(t, filepath.Join(root, "tools", "kubernetes", "go.mod")),
+		"k8s.io/kubernetes "+kubernetesVersion+" ")
 	const flags = "-X k8s.io/component-base/version."
-	require.Equal(t, flags+"gitVersion=v1.36.3 "+flags+"gitMajor=1 "+flags+"gitMinor=36", stampOf("v1.36.3"))
+	require.Equal(t, flags+"gitVersion=v1.36.3 "+flags+"gitMajor=1 "+flags+"gitMinor=36", kubernetesLDFlags("v1.36.3"))
 	require.Equal(t, "-ldflags=-s -w", tools()[0].flags()[1])
 	for _, known := range tools() {
-		require.Equal(t, known.module == "kubernetes", known.stamp != "", known.name)
+		require.Equal(t, known.module == "kubernetes", known.ldflags != "", known.name)
 	}
 }
 
-func TestTheKeyChangesWithEveryPart(t *testing.T) {
+func TestHashParts_DependsOnEveryPart(t *testing.T) {
 	t.Parallel()
 	seen := map[string]string{}
 	for name, parts := range map[string][]string{
-		"as it is":           {"go1.26 linux amd64", "pkg", "-trimpath", "module a", "a v1"},
-		"another toolchain":  {"go1.27 linux amd64", "pkg", "-trimpath", "module a", "a v1"},
-		"another package":    {"go1.26 linux amd64", "pkg2", "-trimpath", "module a", "a v1"},
-		"other flags":        {"go1.26 linux amd64", "pkg", "", "module a", "a v1"},
-		"another sum":        {"go1.26 linux amd64", "pkg", "-trimpath", "module a", "a v2"},
-		"a border elsewhere": {"go1.26 linux amd64", "pkg", "-trimpath", "module aa", " v1"},
+		"baseline":          {"go1.26 linux amd64", "pkg", "-trimpath", "module a", "a v1"},
+		"another toolchain": {"go1.27 linux amd64", "pkg", "-trimpath", "module a", "a v1"},
+		"another package":   {"go1.26 linux amd64", "pkg2", "-trimpath", "module a", "a v1"},
+		"other flags":       {"go1.26 linux amd64", "pkg", "", "module a", "a v1"},
+		"another sum":       {"go1.26 linux amd64", "pkg", "-trimpath", "module a", "a v2"},
+		"shifted boundary":  {"go1.26 linux amd64", "pkg", "-trimpath", "module aa", " v1"},
 	} {
 		raw := make([][]byte, len(parts))
 		for i, part := range parts {
 			raw[i] = []byte(part)
 		}
-		got := key(raw)
-		require.Len(t, got, keyChars)
-		require.Equal(t, got, key(raw), "the key is the same every time")
-		require.Empty(t, seen[got], "%s and %s have one key", name, seen[got])
+		got := hashParts(raw)
+		require.Len(t, got, keyLength)
+		require.Equal(t, got, hashParts(raw), "the key must be deterministic")
+		require.Empty(t, seen[got], "%s and %s collide", name, seen[got])
 		seen[got] = name
 	}
 }
 
-func TestTheIdentityChangesWithTheModule(t *testing.T) {
+func TestCacheKey_DependsOnGoSum(t *testing.T) {
 	t.Parallel()
 	root := t.TempDir()
 	dir := filepath.Join(root, "tools", "temporal")
-	require.NoError(t, os.MkdirAll(dir, executable))
+	require.NoError(t, os.MkdirAll(dir, executableMode))
 	temporal := tools()[0]
 	seen := map[string]bool{}
 	for _, sum := range []string{"one", "two"} {
 		write(t, filepath.Join(dir, "go.mod"), "module example.com/tools\n\ngo 1.26.0\n")
 		write(t, filepath.Join(dir, "go.sum"), sum)
-		id, err := identity(t.Context(), temporal, root)
+		id, err := cacheKey(t.Context(), temporal, root)
 		require.NoError(t, err)
 		seen[id] = true
 	}
 	require.Len(t, seen, 2)
-	_, err := identity(t.Context(), tools()[1], root)
+	_, err := cacheKey(t.Context(), tools()[1], root)
 	require.ErrorIs(t, err, os.ErrNotExist)
 }
 
@@ -110,7 +111,7 @@ func read(t *testing.T, path string) string {
 	return string(text)
 }
 
-func TestInstallReplacesAtomicallyAndOnlyWhatIsOld(t *testing.T) {
+func TestInstall_ReplacesOutdatedFileAtomically(t *testing.T) {
 	t.Parallel()
 	cached, to := filepath.Join(t.TempDir(), "tool-1"), filepath.Join(t.TempDir(), "bin", "tool")
 	write(t, cached, "version 1")
@@ -118,20 +119,20 @@ func TestInstallReplacesAtomicallyAndOnlyWhatIsOld(t *testing.T) {
 	require.Equal(t, "version 1", read(t, to))
 	info, err := os.Stat(to)
 	require.NoError(t, err)
-	require.Equal(t, os.FileMode(executable), info.Mode().Perm())
+	require.Equal(t, os.FileMode(executableMode), info.Mode().Perm())
 
-	running, err := os.Open(to) // as a running program holds its file
+	running, err := os.Open(to) // simulates a running program
 	require.NoError(t, err)
 	defer running.Close()
 	require.NoError(t, install(cached, to))
 	again, err := os.Stat(to)
 	require.NoError(t, err)
-	require.True(t, os.SameFile(info, again), "what is current is left alone")
+	require.True(t, os.SameFile(info, again), "an up-to-date file must not be replaced")
 
 	newer := filepath.Join(t.TempDir(), "tool-2")
-	write(t, newer, "version 2")
+	write(t, newer, "bin/ must hold a copy, not a link")
 	require.NoError(t, install(newer, to))
-	require.Equal(t, "version 2", read(t, to))
+	require.Equal(t, "bin/ must hold a copy, not a link", read(t, to))
 	held, err := running.Stat()
 	require.NoError(t, err)
 	require.True(t, os.SameFile(info, held), "a running program keeps its file")
@@ -139,127 +140,126 @@ func TestInstallReplacesAtomicallyAndOnlyWhatIsOld(t *testing.T) {
 	require.NoError(t, err)
 	require.False(t, os.SameFile(info, again))
 
-	write(t, to, "somebody writes into bin/")
-	require.Equal(t, "version 2", read(t, newer), "the cache is not a link to bin/")
-	left, err := os.ReadDir(filepath.Dir(to))
+	write(t, to, "overwritten")
+	require.Equal(t, "bin/ must hold a copy, not a link", read(t, newer), "the cache is not a link to bin/")
+	entries, err := os.ReadDir(filepath.Dir(to))
 	require.NoError(t, err)
-	require.Len(t, left, 1, "no unfinished copy stays")
+	require.Len(t, entries, 1, "no temporary file may remain")
 }
 
-func TestInstallsAtTheSameTimeLeaveAWholeFile(t *testing.T) {
+func TestInstall_IsSafeConcurrently(t *testing.T) {
 	t.Parallel()
 	to := filepath.Join(t.TempDir(), "tool")
-	whole := strings.Repeat("x", 1<<20)
-	var all sync.WaitGroup
+	content := strings.Repeat("x", 1<<20)
+	var wg sync.WaitGroup
 	for range 8 {
 		cached := filepath.Join(t.TempDir(), "tool")
-		write(t, cached, whole)
-		all.Go(func() {
+		write(t, cached, content)
+		wg.Go(func() {
 			if err := install(cached, to); err != nil {
 				t.Error(err)
 			}
 		})
 	}
-	all.Wait()
-	require.Len(t, read(t, to), len(whole))
+	wg.Wait()
+	require.Len(t, read(t, to), len(content))
 }
 
-func TestABuildThatFailsLeavesNothing(t *testing.T) {
+func TestEnsure_CleansUpFailedBuild(t *testing.T) {
 	t.Parallel()
 	root, cache := t.TempDir(), t.TempDir()
-	broken := tool{name: "broken", module: "broken", pkg: "example.com/tools/broken", takes: "no time"}
+	broken := tool{name: "broken", module: "broken", pkg: "example.com/tools/broken", buildTime: "no time"}
 	dir := filepath.Join(root, "tools", "broken")
-	require.NoError(t, os.MkdirAll(dir, executable))
+	require.NoError(t, os.MkdirAll(dir, executableMode))
 	write(t, filepath.Join(dir, "go.mod"), "module example.com/tools\n\ngo 1.26.0\n")
 	write(t, filepath.Join(dir, "go.sum"), "")
-	err := provide(t.Context(), broken, places{root: root, cache: cache, say: io.Discard})
+	err := ensure(t.Context(), broken, workspace{root: root, cache: cache, log: io.Discard})
 	require.ErrorContains(t, err, "go build in tools/broken")
-	require.ErrorContains(t, err, "example.com/tools/broken", "the compiler's words are shown")
-	left, err := os.ReadDir(cache)
+	require.ErrorContains(t, err, "example.com/tools/broken", "the error must include the compiler output")
+	entries, err := os.ReadDir(cache)
 	require.NoError(t, err)
-	require.Len(t, left, 1)
-	require.Equal(t, "broken.lock", left[0].Name(), "nothing but the lock, which nobody holds")
+	require.Len(t, entries, 1)
+	require.Equal(t, "broken.lock", entries[0].Name(), "only the lock file may remain")
 	require.NoFileExists(t, filepath.Join(root, "bin", "broken"))
 }
 
-func TestAToolIsBuiltOnce(t *testing.T) {
+func TestEnsure_UsesCache(t *testing.T) {
 	t.Parallel()
 	root, cache := t.TempDir(), t.TempDir()
-	tiny := tool{name: "tiny", module: "tiny", pkg: "example.com/tiny", takes: "a second"}
+	tiny := tool{name: "tiny", module: "tiny", pkg: "example.com/tiny", buildTime: "a second"}
 	dir := filepath.Join(root, "tools", "tiny")
-	require.NoError(t, os.MkdirAll(dir, executable))
+	require.NoError(t, os.MkdirAll(dir, executableMode))
 	write(t, filepath.Join(dir, "go.mod"), "module example.com/tiny\n\ngo 1.26.0\n")
 	write(t, filepath.Join(dir, "go.sum"), "")
 	write(t, filepath.Join(dir, "main.go"), "package main\n\nfunc main() {}\n")
-	at := places{root: root, cache: cache, say: io.Discard}
-	require.NoError(t, provide(t.Context(), tiny, at))
+	ws := workspace{root: root, cache: cache, log: io.Discard}
+	require.NoError(t, ensure(t.Context(), tiny, ws))
 	require.FileExists(t, filepath.Join(root, "bin", "tiny"))
 
 	write(t, filepath.Join(dir, "main.go"), "this does not compile")
 	require.NoError(t, os.Remove(filepath.Join(root, "bin", "tiny")))
-	require.NoError(t, provide(t.Context(), tiny, at), "the cache has it")
+	require.NoError(t, ensure(t.Context(), tiny, ws), "the cached binary must be used")
 	require.FileExists(t, filepath.Join(root, "bin", "tiny"))
 }
 
-// While somebody builds a tool another process waits, and takes what that one has made.
-func TestWhoComesWhileAToolIsBuiltTakesIt(t *testing.T) {
+func TestEnsure_WaitsForConcurrentBuild(t *testing.T) {
 	t.Parallel()
 	root, cache := t.TempDir(), t.TempDir()
-	said := new(output.Log)
-	at := places{root: root, cache: cache, say: said}
-	tiny := tool{name: "tiny", module: "tiny", pkg: "example.com/tiny", takes: "a second"}
+	log := new(output.Log)
+	ws := workspace{root: root, cache: cache, log: log}
+	tiny := tool{name: "tiny", module: "tiny", pkg: "example.com/tiny", buildTime: "a second"}
 	dir := filepath.Join(root, "tools", "tiny")
-	require.NoError(t, os.MkdirAll(dir, executable))
+	require.NoError(t, os.MkdirAll(dir, executableMode))
 	write(t, filepath.Join(dir, "go.mod"), "module example.com/tiny\n\ngo 1.26.0\n")
 	write(t, filepath.Join(dir, "go.sum"), "")
 	write(t, filepath.Join(dir, "main.go"), "this does not compile")
-	id, err := identity(t.Context(), tiny, root)
+	id, err := cacheKey(t.Context(), tiny, root)
 	require.NoError(t, err)
 	held := filepath.Join(cache, "tiny.lock")
 	unlock, err := lock(t.Context(), held, nil)
 	require.NoError(t, err)
 
 	second := make(chan error)
-	go func() { second <- provide(t.Context(), tiny, at) }()
-	require.Eventually(t, func() bool { return strings.Contains(said.String(), "somebody else is building tiny") },
+	go func() { second <- ensure(t.Context(), tiny, ws) }()
+	require.Eventually(t, func() bool { return strings.Contains(log.String(), "another process is building tiny") },
 		time.Minute, time.Millisecond)
-	waits := make(chan struct{})
+	waiting := make(chan struct{})
 	ctx, cancel := context.WithCancel(t.Context())
 	third := make(chan error)
 	go func() {
-		_, err := lock(ctx, held, func() { close(waits) })
+		_, err := lock(ctx, held, func() { close(waiting) })
 		third <- err
 	}()
-	<-waits
+	<-waiting
 	cancel()
-	require.ErrorIs(t, <-third, context.Canceled, "who waits can be stopped")
-	write(t, filepath.Join(cache, "tiny-"+id), "made by the first")
+	require.ErrorIs(t, <-third, context.Canceled, "waiting must be cancellable")
+	write(t, filepath.Join(cache, "tiny-"+id), "first build")
 	require.NoError(t, unlock())
-	require.NoError(t, <-second, "it has compiled nothing")
-	require.Equal(t, "made by the first", read(t, filepath.Join(root, "bin", "tiny")))
+	require.NoError(t, <-second, "the second call must not compile")
+	require.Equal(t, "first build", read(t, filepath.Join(root, "bin", "tiny")))
 }
 
-func TestOnlyOldUnfinishedBuildsAreForgotten(t *testing.T) {
+func TestRemoveStale_RemovesOnlyOldTempDirs(t *testing.T) {
 	t.Parallel()
 	cache := t.TempDir()
 	for name, age := range map[string]time.Duration{
-		unfinished + "old": 2 * abandoned, unfinished + "new": time.Minute, "temporal-0": 2 * abandoned,
+		tempPrefix + "old": 2 * staleAfter, tempPrefix + "new": time.Minute, "temporal-0": 2 * staleAfter,
 	} {
 		path := filepath.Join(cache, name)
-		require.NoError(t, os.Mkdir(path, executable))
+		require.NoError(t, os.Mkdir(path, executableMode))
 		then := time.Now().Add(-age)
 		require.NoError(t, os.Chtimes(path, then, then))
 	}
-	forget(cache)
-	require.NoDirExists(t, filepath.Join(cache, unfinished+"old"))
-	require.DirExists(t, filepath.Join(cache, unfinished+"new"))
+	removeStale(cache)
+	require.NoDirExists(t, filepath.Join(cache, tempPrefix+"old"))
+	require.DirExists(t, filepath.Join(cache, tempPrefix+"new"))
 	require.DirExists(t, filepath.Join(cache, "temporal-0"))
 }
 
-func TestProgressSaysWhatAndHowLong(t *testing.T) {
+func TestReportProgress_PrintsElapsedTime(t *testing.T) {
 	t.Parallel()
 	var out output.Log
-	done := report(&out, tools()[0], time.Millisecond)
+	done := reportProgress(&out, tools()[0], time.Millisecond)
 	require.Contains(t, out.String(), "building temporal, as pinned in tools/temporal: about 4 minutes")
 	require.Eventually(t, func() bool { return strings.Contains(out.String(), "still building temporal: 0s") },
 		time.Minute, time.Millisecond)
@@ -267,6 +267,6 @@ func TestProgressSaysWhatAndHowLong(t *testing.T) {
 	require.True(t, strings.HasSuffix(out.String(), "built temporal in 0s\n"), out.String())
 
 	var failed output.Log
-	report(&failed, tools()[0], time.Hour)(errors.New("no"))
+	reportProgress(&failed, tools()[0], time.Hour)(errors.New("no"))
 	require.NotContains(t, failed.String(), "built")
 }

@@ -12,22 +12,21 @@ import (
 )
 
 const (
-	executable = 0o755
-	// abandoned is the age at which an unfinished build is certainly nobody's: the
-	// longest takes minutes.
-	abandoned = 24 * time.Hour
-	// unfinished begins the name of every directory that is being built in.
-	unfinished = "unfinished-"
+	executableMode = 0o755
+	// staleAfter is the age at which a build directory is certainly abandoned. The longest build
+	// takes minutes.
+	staleAfter = 24 * time.Hour
+	tempPrefix = "unfinished-"
 )
 
-// build makes cached, or leaves nothing. Of several builds of a tool at once, in other
-// processes, too, one compiles and the others take what it has made.
-func build(ctx context.Context, t tool, at places, cached string) (err error) {
-	if err := os.MkdirAll(at.cache, executable); err != nil {
+// build compiles t to the path cached. If several processes try at once, one compiles and the
+// others use its result.
+func build(ctx context.Context, t tool, ws workspace, cached string) (err error) {
+	if err := os.MkdirAll(ws.cache, executableMode); err != nil {
 		return err
 	}
-	unlock, err := lock(ctx, filepath.Join(at.cache, t.name+".lock"), func() {
-		_, _ = fmt.Fprintf(at.say, "somebody else is building %s: waiting for it\n", t.name)
+	unlock, err := lock(ctx, filepath.Join(ws.cache, t.name+".lock"), func() {
+		_, _ = fmt.Fprintf(ws.log, "another process is building %s; waiting\n", t.name)
 	})
 	if err != nil {
 		return err
@@ -36,56 +35,56 @@ func build(ctx context.Context, t tool, at places, cached string) (err error) {
 	if _, err := os.Stat(cached); err == nil {
 		return nil
 	}
-	return buildAlone(ctx, t, at, cached)
+	return buildLocked(ctx, t, ws, cached)
 }
 
-// buildAlone builds in a directory of its own and renames what came out of it, so that
-// a build that was killed leaves nothing that would be taken for a tool.
-func buildAlone(ctx context.Context, t tool, at places, cached string) (err error) {
-	forget(at.cache)
-	dir, err := os.MkdirTemp(at.cache, unfinished)
+// buildLocked compiles in a temporary directory and renames the result, so a killed build cannot
+// leave a partial binary in the cache.
+func buildLocked(ctx context.Context, t tool, ws workspace, cached string) (err error) {
+	removeStale(ws.cache)
+	dir, err := os.MkdirTemp(ws.cache, tempPrefix)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
-	made := filepath.Join(dir, t.name)
-	done := report(at.say, t, reportEvery)
-	err = compile(ctx, t, at.root, made)
+	binary := filepath.Join(dir, t.name)
+	done := reportProgress(ws.log, t, progressInterval)
+	err = compile(ctx, t, ws.root, binary)
 	done(err)
 	if err != nil {
 		return err
 	}
-	return os.Rename(made, cached)
+	return os.Rename(binary, cached)
 }
 
-// compile shows the compiler's words only when it fails.
+// compile runs go build and includes its output in any error.
 func compile(ctx context.Context, t tool, root, to string) error {
 	args := append([]string{"build", "-o", to}, t.flags()...)
 	compiler := exec.CommandContext(ctx, "go", append(args, t.pkg)...) //nolint:gosec // from the table of tools
 	compiler.Dir, compiler.Env = filepath.Join(root, "tools", t.module), environment()
-	words, err := compiler.CombinedOutput()
+	out, err := compiler.CombinedOutput()
 	if ctx.Err() != nil {
-		return fmt.Errorf("the build was stopped: %w", context.Cause(ctx))
+		return fmt.Errorf("build cancelled: %w", context.Cause(ctx))
 	}
 	if err != nil {
-		return fmt.Errorf("go build in tools/%s: %w\n%s", t.module, err, words)
+		return fmt.Errorf("go build in tools/%s: %w\n%s", t.module, err, out)
 	}
 	return nil
 }
 
-// forget removes what builds that were killed have left.
-func forget(cache string) {
-	dirs, _ := filepath.Glob(filepath.Join(cache, unfinished+"*"))
+// removeStale deletes the temporary directories of killed builds.
+func removeStale(cache string) {
+	dirs, _ := filepath.Glob(filepath.Join(cache, tempPrefix+"*"))
 	for _, dir := range dirs {
-		if info, err := os.Stat(dir); err == nil && time.Since(info.ModTime()) > abandoned {
+		if info, err := os.Stat(dir); err == nil && time.Since(info.ModTime()) > staleAfter {
 			_ = os.RemoveAll(dir) // the next build tries again
 		}
 	}
 }
 
-// install copies a tool to a path, atomically and only if it is not there yet: the
-// old one may be running. It is a copy, so that nobody who writes into bin/ changes
-// the cache.
+// install copies a cached binary unless the destination is up to date. It replaces the file
+// atomically, because the old one may be running, and does not link, so that writes to bin/
+// cannot corrupt the cache.
 func install(from, to string) (err error) {
 	source, err := os.Open(from) //nolint:gosec // from the cache
 	if err != nil {
@@ -96,28 +95,27 @@ func install(from, to string) (err error) {
 	if err != nil {
 		return err
 	}
-	if there, err := os.Stat(to); err == nil && same(info, there) {
+	if installed, err := os.Stat(to); err == nil && isCurrent(info, installed) {
 		return nil
 	}
-	if err := os.MkdirAll(filepath.Dir(to), executable); err != nil {
+	if err := os.MkdirAll(filepath.Dir(to), executableMode); err != nil {
 		return err
 	}
-	fresh, err := os.CreateTemp(filepath.Dir(to), "."+filepath.Base(to)+"-")
+	tmp, err := os.CreateTemp(filepath.Dir(to), "."+filepath.Base(to)+"-")
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.Remove(fresh.Name()) }() // it is gone after the rename
-	_, copied := io.Copy(fresh, source)
-	if err := errors.Join(copied, fresh.Chmod(executable), fresh.Close()); err != nil {
+	defer func() { _ = os.Remove(tmp.Name()) }() // a no-op after the rename
+	_, copyErr := io.Copy(tmp, source)
+	if err := errors.Join(copyErr, tmp.Chmod(executableMode), tmp.Close()); err != nil {
 		return err
 	}
-	if err := os.Chtimes(fresh.Name(), time.Time{}, info.ModTime()); err != nil {
+	if err := os.Chtimes(tmp.Name(), time.Time{}, info.ModTime()); err != nil {
 		return err
 	}
-	return os.Rename(fresh.Name(), to)
+	return os.Rename(tmp.Name(), to)
 }
 
-// same reports whether a file in bin/ is the copy of a cached one.
-func same(cached, there os.FileInfo) bool {
-	return cached.Size() == there.Size() && cached.ModTime().Equal(there.ModTime())
+func isCurrent(cached, installed os.FileInfo) bool {
+	return cached.Size() == installed.Size() && cached.ModTime().Equal(installed.ModTime())
 }

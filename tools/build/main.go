@@ -1,7 +1,6 @@
-// Command build puts pinned tools into bin/: `go run ./tools/build temporal`. Each
-// tool is pinned by a go.mod of its own below tools/ and built once per user and
-// version, into a cache; after that it prints nothing and takes no time. It imports
-// only the standard library. Start reading at run; tool.go is the list of tools.
+// Command build installs pinned tools into bin/, as in `go run ./tools/build temporal`. Each
+// tool is pinned by its own go.mod under tools/, and each version is built once into the user's
+// cache.
 package main
 
 import (
@@ -25,7 +24,6 @@ func main() {
 	}
 }
 
-// run puts the named tools into bin/ of the module around the working directory.
 func run(ctx context.Context, names []string) error {
 	wanted, err := find(names)
 	if err != nil {
@@ -35,37 +33,37 @@ func run(ctx context.Context, names []string) error {
 	if err != nil {
 		return err
 	}
-	store := cacheDir(root)
+	cache := cacheDir(root)
 	for _, t := range wanted {
-		if err := provide(ctx, t, places{root: root, cache: store, say: os.Stderr}); err != nil {
+		if err := ensure(ctx, t, workspace{root: root, cache: cache, log: os.Stderr}); err != nil {
 			return fmt.Errorf("%s: %w", t.name, err)
 		}
 	}
 	return nil
 }
 
-// places are the directories of one run, and where it says what it does.
-type places struct {
+// workspace holds the module root, the cache directory and the progress output.
+type workspace struct {
 	root, cache string
-	say         io.Writer
+	log         io.Writer
 }
 
-// provide builds a tool unless the cache has it, and copies it into bin/.
-func provide(ctx context.Context, t tool, at places) error {
-	id, err := identity(ctx, t, at.root)
+// ensure builds t unless it is cached, and installs it into bin/.
+func ensure(ctx context.Context, t tool, ws workspace) error {
+	id, err := cacheKey(ctx, t, ws.root)
 	if err != nil {
 		return err
 	}
-	cached := filepath.Join(at.cache, t.name+"-"+id)
+	cached := filepath.Join(ws.cache, t.name+"-"+id)
 	if _, err := os.Stat(cached); err != nil {
-		if err := build(ctx, t, at, cached); err != nil {
+		if err := build(ctx, t, ws, cached); err != nil {
 			return err
 		}
 	}
-	return install(cached, filepath.Join(at.root, "bin", t.name))
+	return install(cached, filepath.Join(ws.root, "bin", t.name))
 }
 
-// moduleRoot returns the directory of the go.mod around the working directory.
+// moduleRoot returns the root directory of the current module.
 func moduleRoot(ctx context.Context) (string, error) {
 	out, err := exec.CommandContext(ctx, "go", "env", "GOMOD").Output()
 	if err != nil {
@@ -73,13 +71,13 @@ func moduleRoot(ctx context.Context) (string, error) {
 	}
 	mod := strings.TrimSpace(string(out))
 	if filepath.Base(mod) != "go.mod" {
-		return "", fmt.Errorf("no go.mod around the working directory: %q", mod)
+		return "", fmt.Errorf("not inside a Go module: GOMOD is %q", mod)
 	}
 	return filepath.Dir(mod), nil
 }
 
-// cacheDir is the user's own, so that every clone shares it; without a home
-// directory it is in bin/.
+// cacheDir returns a per-user directory that all clones share, or bin/.cache if there is no home
+// directory.
 func cacheDir(root string) string {
 	if dir, err := os.UserCacheDir(); err == nil {
 		return filepath.Join(dir, "egressfleet", "tools")

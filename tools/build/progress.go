@@ -7,20 +7,19 @@ import (
 	"time"
 )
 
-// reportEvery is often enough for a person not to wonder.
-const reportEvery = 10 * time.Second
+const progressInterval = 10 * time.Second
 
-// report says that a tool is being built, how long that takes and then, every so
-// often, that it still is. The returned function ends it with the outcome.
-func report(to io.Writer, t tool, every time.Duration) (done func(error)) {
-	began := time.Now()
-	elapsed := func() time.Duration { return time.Since(began).Round(time.Second) }
-	fmt.Fprintf(to, "building %s, as pinned in tools/%s: about %s on two cores, and only this once\n",
-		t.name, t.module, t.takes)
+// reportProgress announces a build and prints the elapsed time at each interval until done is
+// called.
+func reportProgress(to io.Writer, t tool, interval time.Duration) (done func(error)) {
+	start := time.Now()
+	elapsed := func() time.Duration { return time.Since(start).Round(time.Second) }
+	fmt.Fprintf(to, "building %s, as pinned in tools/%s: about %s on two cores, first time only\n",
+		t.name, t.module, t.buildTime)
 	stop := make(chan struct{})
-	var lines sync.WaitGroup
-	lines.Go(func() {
-		tick := time.NewTicker(every)
+	var wg sync.WaitGroup
+	wg.Go(func() {
+		tick := time.NewTicker(interval)
 		defer tick.Stop()
 		for {
 			select {
@@ -33,7 +32,7 @@ func report(to io.Writer, t tool, every time.Duration) (done func(error)) {
 	})
 	return func(err error) {
 		close(stop)
-		lines.Wait()
+		wg.Wait()
 		if err == nil {
 			fmt.Fprintf(to, "built %s in %s\n", t.name, elapsed())
 		}

@@ -14,27 +14,26 @@ import (
 
 // tool is one pinned command.
 type tool struct {
-	name   string // in bin/
-	module string // the directory below tools/ whose go.mod pins it
-	pkg    string // what to build
-	takes  string // about how long, on two cores and with cold caches
-	stamp  string // what a linker writes into it, or nothing
+	name      string // in bin/
+	module    string // the directory below tools/ whose go.mod pins it
+	pkg       string
+	buildTime string // estimate for two cores and a cold cache
+	ldflags   string // extra linker flags
 }
 
-// kubernetes is the release that tools/kubernetes pins.
-const kubernetes = "v1.36.3"
+// kubernetesVersion must match tools/kubernetes/go.mod.
+const kubernetesVersion = "v1.36.3"
 
-// stampOf is for the linker. The programs of Kubernetes tell each other their version,
-// and cannot read that of a build without it.
-func stampOf(release string) string {
+// kubernetesLDFlags sets the version of the Kubernetes components. They exchange versions and
+// cannot parse the placeholder of an unstamped build.
+func kubernetesLDFlags(release string) string {
 	const pkg = "-X k8s.io/component-base/version."
 	major, minor, _ := strings.Cut(strings.TrimPrefix(release, "v"), ".")
 	minor, _, _ = strings.Cut(minor, ".")
 	return pkg + "gitVersion=" + release + " " + pkg + "gitMajor=" + major + " " + pkg + "gitMinor=" + minor
 }
 
-// tools are all that there are; a new one needs a line here and a tool line in its
-// go.mod.
+// tools lists the known tools. A new one also needs a tool directive in its go.mod.
 func tools() []tool {
 	list := []tool{
 		{"temporal", "temporal", "github.com/temporalio/cli/cmd/temporal", "4 minutes", ""},
@@ -52,16 +51,16 @@ func tools() []tool {
 		{"govulncheck", "vuln", "golang.org/x/vuln/cmd/govulncheck", "30 seconds", ""},
 		{"benchstat", "benchstat", "golang.org/x/perf/cmd/benchstat", "5 seconds", ""},
 	}
-	// The parts of Kubernetes have most of their packages in common: who comes first pays.
-	takes := "5 minutes"
+	// The Kubernetes components share most packages, so only the first build is slow.
+	buildTime, ldflags := "5 minutes", kubernetesLDFlags(kubernetesVersion)
 	for _, part := range []string{"kube-apiserver", "kubelet", "kube-scheduler", "kube-controller-manager"} {
-		list = append(list, tool{part, "kubernetes", "k8s.io/kubernetes/cmd/" + part, takes, stampOf(kubernetes)})
-		takes = "a minute, or 5 without kube-apiserver before it,"
+		list = append(list, tool{part, "kubernetes", "k8s.io/kubernetes/cmd/" + part, buildTime, ldflags})
+		buildTime = "a minute (5 if kube-apiserver is not built yet)"
 	}
 	return list
 }
 
-// find returns the tools of the names, in that order.
+// find looks up tools by name, preserving the order.
 func find(names []string) ([]tool, error) {
 	known := tools()
 	list := make([]string, len(known))
@@ -69,35 +68,34 @@ func find(names []string) ([]tool, error) {
 		list[i] = t.name
 	}
 	if len(names) == 0 {
-		return nil, fmt.Errorf("name a tool: %s", strings.Join(list, ", "))
+		return nil, fmt.Errorf("no tool given; use any of %s", strings.Join(list, ", "))
 	}
 	found := make([]tool, 0, len(names))
 	for _, name := range names {
-		at := slices.Index(list, name)
-		if at < 0 {
-			return nil, fmt.Errorf("%q is not a tool; there are %s", name, strings.Join(list, ", "))
+		i := slices.Index(list, name)
+		if i < 0 {
+			return nil, fmt.Errorf("unknown tool %q; use any of %s", name, strings.Join(list, ", "))
 		}
-		found = append(found, known[at])
+		found = append(found, known[i])
 	}
 	return found, nil
 }
 
-// flags strip what only a debugger needs, and the paths of this machine.
+// flags returns build flags that strip debug information and local paths.
 func (t tool) flags() []string {
-	return []string{"-trimpath", strings.TrimSpace("-ldflags=-s -w " + t.stamp)}
+	return []string{"-trimpath", strings.TrimSpace("-ldflags=-s -w " + t.ldflags)}
 }
 
-// environment is what a build is made in: whoever asks for it gets the same. Without C a
-// machine that has no C compiler builds it, too.
+// environment overrides the user's build settings. It disables cgo so that no C compiler is
+// needed.
 func environment() []string { return append(os.Environ(), "CGO_ENABLED=0", "GOWORK=off", "GOFLAGS=") }
 
-// identity changes with everything that changes the tool: the pinned modules, the
-// toolchain, the platform and the flags.
-func identity(ctx context.Context, t tool, root string) (string, error) {
+// cacheKey hashes the inputs of a build: modules, toolchain, platform and flags.
+func cacheKey(ctx context.Context, t tool, root string) (string, error) {
 	dir := filepath.Join(root, "tools", t.module)
-	show := exec.CommandContext(ctx, "go", "env", "GOVERSION", "GOOS", "GOARCH", "GOAMD64", "GOARM64", "GOFLAGS")
-	show.Dir, show.Env = dir, environment()
-	platform, err := show.Output()
+	cmd := exec.CommandContext(ctx, "go", "env", "GOVERSION", "GOOS", "GOARCH", "GOAMD64", "GOARM64", "GOFLAGS")
+	cmd.Dir, cmd.Env = dir, environment()
+	platform, err := cmd.Output()
 	if err != nil {
 		return "", fmt.Errorf("go env: %w", err)
 	}
@@ -109,18 +107,17 @@ func identity(ctx context.Context, t tool, root string) (string, error) {
 		}
 		parts = append(parts, text)
 	}
-	return key(parts), nil
+	return hashParts(parts), nil
 }
 
-// keyChars of a digest tell two versions of a tool apart.
-const keyChars = 24
+const keyLength = 24
 
-// key is a digest over the parts and their borders.
-func key(parts [][]byte) string {
+// hashParts hashes parts with length prefixes, so that their boundaries matter.
+func hashParts(parts [][]byte) string {
 	digest := sha256.New()
 	for _, part := range parts {
 		fmt.Fprintf(digest, "%d:", len(part))
 		digest.Write(part)
 	}
-	return hex.EncodeToString(digest.Sum(nil))[:keyChars]
+	return hex.EncodeToString(digest.Sum(nil))[:keyLength]
 }

@@ -11,8 +11,7 @@ import (
 	"strings"
 )
 
-// event is one line of "go test -json". Package is empty and ImportPath set in the
-// lines of a build.
+// event is one line of "go test -json". Build events set ImportPath instead of Package.
 type event struct {
 	Action     string
 	Package    string
@@ -43,63 +42,62 @@ func decode(r io.Reader) ([]event, error) {
 	}
 }
 
-// endsOf returns how each test of each package ended; empty for one that began and
-// did not end.
-func endsOf(events []event) map[string]map[string]string {
-	ends := map[string]map[string]string{}
+// resultsOf returns the final action by package and test. It is "" for a test that never
+// finished.
+func resultsOf(events []event) map[string]map[string]string {
+	results := map[string]map[string]string{}
 	for _, e := range events {
-		if ends[e.Package] == nil {
-			ends[e.Package] = map[string]string{}
+		if results[e.Package] == nil {
+			results[e.Package] = map[string]string{}
 		}
 		switch e.Action {
 		case passed, failed, skipped:
-			ends[e.Package][e.Test] = e.Action
+			results[e.Package][e.Test] = e.Action
 		case "start", "run":
-			ends[e.Package][e.Test] = ""
+			results[e.Package][e.Test] = ""
 		}
 	}
-	return ends
+	return results
 }
 
-// rowsOf returns how each row ended; one that ran more than once, how it ended worst. A
-// skip says nothing about a row that ran elsewhere.
-func rowsOf(ends map[string]string, rows []string) map[string]string {
+// rowResults returns the worst result of each row. A skip counts only if the row never ran.
+func rowResults(results map[string]string, rows []string) map[string]string {
 	found := map[string]string{}
-	for name, end := range ends {
+	for name, result := range results {
 		row := path.Base(name)
-		if !slices.Contains(rows, row) || under(name, testMutants) {
+		if !slices.Contains(rows, row) || isSubtest(name, testMutants) {
 			continue
 		}
-		before, again := found[row]
-		if !again || before == skipped || before == passed && end != skipped {
-			found[row] = end
+		previous, seen := found[row]
+		if !seen || previous == skipped || previous == passed && result != skipped {
+			found[row] = result
 		}
 	}
 	return found
 }
 
-// unfit finds what a suite says of the rows that its provider's profile excludes.
-var unfit = regexp.MustCompile(`(\w+) does not fit the profile: `)
+// inapplicablePattern matches the text of providertest.Suite.LeftOut.
+var inapplicablePattern = regexp.MustCompile(`(\w+) does not fit the profile: `)
 
-// unfitOf returns the rows that do not fit the profile of a package's provider.
-func unfitOf(events []event, pkg string) (rows []string) {
+// inapplicableRows returns the rows that the profile of pkg's provider excludes.
+func inapplicableRows(events []event, pkg string) (rows []string) {
 	for _, e := range events {
-		if said := unfit.FindStringSubmatch(e.Output); e.Package == pkg && said != nil {
-			rows = append(rows, said[1])
+		if match := inapplicablePattern.FindStringSubmatch(e.Output); e.Package == pkg && match != nil {
+			rows = append(rows, match[1])
 		}
 	}
 	return rows
 }
 
-func under(name, test string) bool { return strings.HasPrefix(name, test+"/") }
+func isSubtest(name, test string) bool { return strings.HasPrefix(name, test+"/") }
 
-// outputOfFailures returns what the failed tests and builds printed, in their order.
+// outputOfFailures returns the output of failed tests and builds, in order.
 func outputOfFailures(events []event) string {
-	ends := endsOf(events)
+	results := resultsOf(events)
 	var text strings.Builder
 	for _, e := range events {
-		end, known := ends[e.Package][e.Test]
-		if e.Action == "build-output" || e.Action == "output" && (!known || end == failed || end == "") {
+		result, known := results[e.Package][e.Test]
+		if e.Action == "build-output" || e.Action == "output" && (!known || result == failed || result == "") {
 			text.WriteString(e.Output)
 		}
 	}

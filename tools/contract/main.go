@@ -1,8 +1,7 @@
-// Command contract runs the conformance suite over every provider and every mutant,
-// and says what was proven: `go run ./tools/contract`. A provider is found by its
-// factory and by its tests, never by a list kept here. It exits with 1 when a mutant
-// lives, a row has no mutant, a provider fails or has no suite, or nothing ran. It may
-// import everything. Start reading at run; tally.go counts.
+// Command contract runs the conformance suite against every provider and mutant and prints a
+// summary. Providers are discovered from their factories and test imports. It exits with 1 if a
+// mutant survives, a row has no mutant, a provider fails, lacks a suite or skips an unexpected
+// row, or nothing ran.
 package main
 
 import (
@@ -21,14 +20,13 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
-	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
 	"github.com/egressfleet/egressfleet/testsuite/providertest"
 )
 
 const (
-	module      = "github.com/egressfleet/egressfleet"
-	proof       = module + "/testsuite/providertest"
-	ofProviders = module + "/providers/"
+	module          = "github.com/egressfleet/egressfleet"
+	suitePackage    = module + "/testsuite/providertest"
+	providersPrefix = module + "/providers/"
 )
 
 func main() {
@@ -40,31 +38,27 @@ func main() {
 	}
 }
 
-// run tests what there is and prints the report; its last line is report.closing.
 func run(ctx context.Context, out io.Writer) error {
-	listed, err := list(ctx)
+	listed, err := listPackages(ctx)
 	if err != nil {
 		return err
 	}
-	p := plan{rows: rowNames(), proof: proof}
+	p := plan{rows: rowNames(), suitePackage: suitePackage, allowedSkips: allowedSkips()}
 	p.suites, p.others = suitesOf(listed, all.Factories())
-	if p.reasons, err = reasons(all.Factories()); err != nil {
-		return err
-	}
-	events, err := test(ctx, proof)
+	events, err := runTests(ctx, suitePackage)
 	if err != nil {
 		return err
 	}
-	more, err := test(ctx, slices.Concat([]string{"-run=^TestContract"}, p.suites, p.others)...)
+	more, err := runTests(ctx, slices.Concat([]string{"-run=^TestContract"}, p.suites, p.others)...)
 	if err != nil {
 		return err
 	}
 	events = append(events, more...)
-	return show(out, tally(events, p), events)
+	return printReport(out, tally(events, p), events)
 }
 
-// show prints a report and returns an error when it has problems.
-func show(out io.Writer, r report, events []event) error {
+// printReport prints r and returns an error if it has problems.
+func printReport(out io.Writer, r report, events []event) error {
 	var text strings.Builder
 	if len(r.Problems) > 0 {
 		text.WriteString(outputOfFailures(events) + "\n")
@@ -75,11 +69,11 @@ func show(out io.Writer, r report, events []event) error {
 	for _, problem := range r.Problems {
 		text.WriteString("PROBLEM: " + problem + "\n")
 	}
-	if _, err := io.WriteString(out, text.String()+r.closing()+"\n"); err != nil {
+	if _, err := io.WriteString(out, text.String()+r.summary()+"\n"); err != nil {
 		return err
 	}
 	if len(r.Problems) > 0 {
-		return fmt.Errorf("the contract is not proven: %d problems, the first is: %s", len(r.Problems), r.Problems[0])
+		return fmt.Errorf("conformance check failed with %d problems; the first is: %s", len(r.Problems), r.Problems[0])
 	}
 	return nil
 }
@@ -93,23 +87,22 @@ func rowNames() []string {
 	return names
 }
 
-// listing is a package with what its tests import.
-type listing struct {
+// packageInfo is the part of "go list -json" that suitesOf needs.
+type packageInfo struct {
 	ImportPath                string
 	TestImports, XTestImports []string
 }
 
-// suitesOf returns the packages that have to run the suite, and others whose tests use
-// it. A provider has to: the package of every registered type, whatever its tests do,
-// and one that is not registered yet.
-func suitesOf(listed []listing, factories []registry.Factory) (suites, others []string) {
+// suitesOf returns the packages that must run the suite: every registered provider, and any
+// package under providers/ that imports it. The remaining importers are returned as others.
+func suitesOf(listed []packageInfo, factories []registry.Factory) (suites, others []string) {
 	for _, f := range factories {
-		suites = append(suites, ofProviders+f.Type())
+		suites = append(suites, providersPrefix+f.Type())
 	}
 	for _, l := range listed {
 		switch {
-		case l.ImportPath == proof || !slices.Contains(append(l.TestImports, l.XTestImports...), proof):
-		case strings.HasPrefix(l.ImportPath, ofProviders):
+		case l.ImportPath == suitePackage || !slices.Contains(append(l.TestImports, l.XTestImports...), suitePackage):
+		case strings.HasPrefix(l.ImportPath, providersPrefix):
 			suites = append(suites, l.ImportPath)
 		default:
 			others = append(others, l.ImportPath)
@@ -119,33 +112,14 @@ func suitesOf(listed []listing, factories []registry.Factory) (suites, others []
 	return slices.Compact(suites), others
 }
 
-// reasons reads, from the guide of every type, what it says about the rows that it
-// leaves out. The working directory is the module's root.
-func reasons(factories []registry.Factory) (map[string]string, error) {
-	told := map[string]string{}
-	for _, f := range factories {
-		guide, err := os.ReadFile("docs/providers/" + f.Type() + ".md")
-		if err != nil {
-			return nil, fmt.Errorf("the guide of the type %q: %w", f.Type(), err)
-		}
-		for _, a := range guides.Answers(string(guide)) {
-			if a.Entry == "left-out" {
-				told[ofProviders+f.Type()] = a.Text
-			}
-		}
-	}
-	return told, nil
-}
-
-// list returns every package of the module around the working directory.
-func list(ctx context.Context) ([]listing, error) {
+func listPackages(ctx context.Context) ([]packageInfo, error) {
 	out, err := exec.CommandContext(ctx, "go", "list", "-json=ImportPath,TestImports,XTestImports", module+"/...").Output()
 	if err != nil {
 		return nil, fmt.Errorf("go list: %w", err)
 	}
-	var all []listing
+	var all []packageInfo
 	for decoder := json.NewDecoder(bytes.NewReader(out)); decoder.More(); {
-		var l listing
+		var l packageInfo
 		if err := decoder.Decode(&l); err != nil {
 			return nil, fmt.Errorf("go list: %w", err)
 		}
@@ -154,13 +128,14 @@ func list(ctx context.Context) ([]listing, error) {
 	return all, nil
 }
 
-// test runs tests anew and returns their events. A test that fails is no error.
-func test(ctx context.Context, args ...string) ([]event, error) {
+// runTests runs go test without its cache and returns the events. A failing test is not an
+// error.
+func runTests(ctx context.Context, args ...string) ([]event, error) {
 	args = append([]string{"test", "-json", "-count=1"}, args...)
 	cmd := exec.CommandContext(ctx, "go", args...) //nolint:gosec // the packages are our own
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
-	if exit, ended := errors.AsType[*exec.ExitError](err); err != nil && (!ended || !exit.Exited()) {
+	if exit, isExit := errors.AsType[*exec.ExitError](err); err != nil && (!isExit || !exit.Exited()) {
 		return nil, fmt.Errorf("go test: %w", err)
 	}
 	return decode(bytes.NewReader(out))

@@ -8,67 +8,67 @@ import (
 	"strings"
 )
 
-// The tests that prove the suite itself. Renaming one there renames it here.
+// These must match the test names in testsuite/providertest.
 const (
-	testMutants    = "TestEveryMutantIsCaught" // one subtest for each mutant
-	testHasMutants = "TestEveryRowHasAMutant"
+	testMutants    = "TestSuite_CatchesEveryMutant" // one subtest for each mutant
+	testHasMutants = "TestRows_AllHaveMutants"
 )
 
-// plan is what has to be in the events.
+// plan describes the tests that are expected to run.
 type plan struct {
-	rows   []string // the names of the suite's rows
-	proof  string   // the package that tests the suite
-	suites []string // the packages that have to run it over a provider
-	others []string // the packages whose tests use it; their TestContract counts, too
-	// reasons is what the guide of a package says about the rows that it leaves out.
-	reasons map[string]string
+	rows         []string // the names of the suite's rows
+	suitePackage string   // the package that tests the suite
+	suites       []string // provider packages, which must run the suite
+	others       []string // packages that may run it
+	// allowedSkips lists, by package, exactly the applicable rows that may be skipped.
+	allowedSkips map[string][]string
 }
 
-// report is what the events prove.
+// report summarises a run.
 type report struct {
 	Rows, Mutants, Killed int
 	Suites                []string // a line for each package that runs the suite
-	Problems              []string // empty: the contract holds
+	Problems              []string // empty on success
 }
 
-// closing is the last line of a run.
-func (r report) closing() string {
+// summary returns the last line of the output.
+func (r report) summary() string {
 	return fmt.Sprintf("providertest: %d rows, %d mutants, %d killed", r.Rows, r.Mutants, r.Killed)
 }
 
-// tally counts what ran, not what should have: a row counts once it has passed for
-// some provider, and a mutant is killed when its subtest passes.
+// tally compares the events with the plan. A row counts if it passed for any provider, and a
+// mutant is killed if its subtest passed.
 func tally(events []event, p plan) report {
-	ends := endsOf(events)
+	results := resultsOf(events)
 	var r report
-	proven := map[string]bool{}
-	for _, pkg := range slices.Concat([]string{p.proof}, p.suites, p.others) {
-		rows := rowsOf(ends[pkg], p.rows)
-		r.judgePackage(pkg, ends[pkg])
+	passedRows := map[string]bool{}
+	for _, pkg := range slices.Concat([]string{p.suitePackage}, p.suites, p.others) {
+		rows := rowResults(results[pkg], p.rows)
+		r.checkPackage(pkg, results[pkg])
 		if len(rows) == 0 {
 			if !slices.Contains(p.others, pkg) {
 				r.problem("%s ran no row: it needs a TestContract that runs providertest.Suite", pkg)
 			}
 			continue
 		}
-		for row, end := range rows {
-			proven[row] = proven[row] || end == passed
+		for row, result := range rows {
+			passedRows[row] = passedRows[row] || result == passed
 		}
-		excluded := unfitOf(events, pkg)
-		out := leftOut(rows, p.rows, excluded)
-		r.Suites = append(r.Suites, line(pkg, rows, out, len(p.rows)))
-		if reason, has := p.reasons[pkg]; has {
-			r.judgeReasons(pkg, reason, out, p.rows)
+		excluded := inapplicableRows(events, pkg)
+		out := skippedRows(rows, p.rows, excluded)
+		r.Suites = append(r.Suites, formatSuite(pkg, rows, out, len(p.rows)))
+		if allowed, ok := p.allowedSkips[pkg]; ok {
+			r.checkSkips(pkg, allowed, out, p.rows)
 		}
 	}
 	for _, row := range p.rows {
-		if !proven[row] {
+		if !passedRows[row] {
 			r.problem("row %s has passed for no provider", row)
 			continue
 		}
 		r.Rows++
 	}
-	r.judgeMutants(ends[p.proof])
+	r.checkMutants(results[p.suitePackage])
 	return r
 }
 
@@ -76,44 +76,43 @@ func (r *report) problem(format string, args ...any) {
 	r.Problems = append(r.Problems, fmt.Sprintf(format, args...))
 }
 
-// judgePackage finds what is wrong with a package: its own end is that of the test "".
-func (r *report) judgePackage(pkg string, ends map[string]string) {
+// checkPackage checks the package's overall result, which is stored under the test name "".
+func (r *report) checkPackage(pkg string, results map[string]string) {
 	switch {
-	case ends[""] == "":
+	case results[""] == "":
 		r.problem("%s did not end", pkg)
-	case ends[""] != passed:
-		r.problem("%s: %s", pkg, ends[""])
+	case results[""] != passed:
+		r.problem("%s: %s", pkg, results[""])
 	}
 }
 
-// judgeReasons holds what a guide says about the rows that are left out against those
-// that are.
-func (r *report) judgeReasons(pkg, reason string, out, rows []string) {
+// checkSkips reports unexpected skips and stale entries in allowedSkips.
+func (r *report) checkSkips(pkg string, allowed, actual, rows []string) {
 	for _, row := range rows {
-		switch named, left := strings.Contains(reason, "`"+row+"`"), slices.Contains(out, row); {
-		case left && !named:
-			r.problem("%s leaves out %s, and its guide has no reason under left-out", pkg, row)
-		case named && !left:
-			r.problem("%s does not leave out %s, and its guide says under left-out that it does", pkg, row)
+		switch isAllowed, isSkipped := slices.Contains(allowed, row), slices.Contains(actual, row); {
+		case isSkipped && !isAllowed:
+			r.problem("%s skips %s; add its Lab hook, or list it in tools/contract/skips.go", pkg, row)
+		case isAllowed && !isSkipped:
+			r.problem("%s no longer skips %s; remove it from tools/contract/skips.go", pkg, row)
 		}
 	}
 }
 
-// judgeMutants counts mutants and names those that live.
-func (r *report) judgeMutants(ends map[string]string) {
-	if ends[testHasMutants] != passed {
+// checkMutants counts the mutants and reports the survivors.
+func (r *report) checkMutants(results map[string]string) {
+	if results[testHasMutants] != passed {
 		r.problem("%s did not pass: a row has no mutant", testHasMutants)
 	}
-	if ends[testMutants] != passed {
+	if results[testMutants] != passed {
 		r.problem("%s did not pass", testMutants)
 	}
-	for _, name := range slices.Sorted(maps.Keys(ends)) {
-		mutant, is := strings.CutPrefix(name, testMutants+"/")
-		if !is || partOfAnother(name, ends) {
+	for _, name := range slices.Sorted(maps.Keys(results)) {
+		mutant, ok := strings.CutPrefix(name, testMutants+"/")
+		if !ok || isNestedSubtest(name, results) {
 			continue
 		}
 		r.Mutants++
-		if ends[name] == passed {
+		if results[name] == passed {
 			r.Killed++
 			continue
 		}
@@ -124,36 +123,36 @@ func (r *report) judgeMutants(ends map[string]string) {
 	}
 }
 
-// partOfAnother reports whether a test is a step of another one below testMutants.
-func partOfAnother(name string, ends map[string]string) bool {
-	for above := path.Dir(name); above != testMutants && above != "."; above = path.Dir(above) {
-		if _, is := ends[above]; is {
+// isNestedSubtest distinguishes a mutant's own subtests from mutants with a slash in their name.
+func isNestedSubtest(name string, results map[string]string) bool {
+	for parent := path.Dir(name); parent != testMutants && parent != "."; parent = path.Dir(parent) {
+		if _, ok := results[parent]; ok {
 			return true
 		}
 	}
 	return false
 }
 
-// leftOut returns the rows that a package did not run, though they fit its profile.
-func leftOut(ran map[string]string, rows, unfit []string) (out []string) {
+// skippedRows returns the rows that apply to a package's profile but did not run.
+func skippedRows(ran map[string]string, rows, inapplicable []string) (out []string) {
 	for _, row := range rows {
-		end, has := ran[row]
-		if (!has || end == skipped) && !slices.Contains(unfit, row) {
+		result, ok := ran[row]
+		if (!ok || result == skipped) && !slices.Contains(inapplicable, row) {
 			out = append(out, row)
 		}
 	}
 	return out
 }
 
-// line says what a package ran, and what of the suite it left out.
-func line(pkg string, ran map[string]string, out []string, rows int) string {
-	good := 0
-	for _, end := range ran {
-		if end == passed {
-			good++
+// formatSuite returns a package's line of the report.
+func formatSuite(pkg string, ran map[string]string, out []string, rows int) string {
+	passes := 0
+	for _, result := range ran {
+		if result == passed {
+			passes++
 		}
 	}
-	text := fmt.Sprintf("%s: %d of %d rows passed", pkg, good, rows)
+	text := fmt.Sprintf("%s: %d of %d rows passed", pkg, passes, rows)
 	if len(out) > 0 {
 		text += "; left out: " + strings.Join(out, ", ")
 	}

@@ -1,6 +1,6 @@
-// The parts of a Kubernetes cluster that the integration tests start. The module of
-// Kubernetes replaces its own parts by their folders, which only its main module may:
-// here each is replaced by the published module of the same release.
+// Kubernetes components for the integration tests. k8s.io/kubernetes replaces its staging
+// modules with local directories, which works only in the main module, so this file
+// replaces each with the published module of the same release.
 module github.com/egressfleet/egressfleet/tools/kubernetes
 
 go 1.26.0

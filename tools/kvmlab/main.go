@@ -1,5 +1,5 @@
-// Command kvmlab prepares what `make test-integration-kvm` needs: `check` says what is
-// missing on this machine, `images` makes the guests' images, once per user.
+// Command kvmlab prepares for `make test-integration-kvm`. "check" reports missing
+// prerequisites, and "images" builds the guest images into the user's cache.
 package main
 
 import (
@@ -29,7 +29,7 @@ func run(ctx context.Context, args []string) error {
 	if len(args) == 1 && args[0] == "images" {
 		return images(ctx)
 	}
-	return fmt.Errorf("%q is neither check nor images", args)
+	return fmt.Errorf("invalid arguments %q; use check or images", args)
 }
 
 func images(ctx context.Context) error {

@@ -1,9 +1,9 @@
-# What workflowcheck calls non-deterministic by mistake. Add a line only for what
-# gives the same answer whatever happens inside.
+# False positives of workflowcheck. Add a function only if its result is
+# deterministic regardless of its implementation.
 decls:
   # Allocation may start the garbage collector, which starts goroutines.
   runtime.mallocgc: false
-  # Goes over a map, but its answer does not depend on the order.
+  # Iterates over a map, but the result does not depend on the order.
   maps.Equal: false
-  # Goes over the keys of a map after sorting them.
+  # Iterates over sorted map keys.
   github.com/egressfleet/egressfleet/api/v1.ValidateLabels: false

@@ -1,7 +1,5 @@
-// Command profiles writes the table of providers into docs/providers/README.md: every
-// axis of the contract, and what each registered type answers. `make generate` runs it,
-// and `make verify` fails when the table was not current. It may import everything.
-// Start reading at table.
+// Command profiles generates the table of provider profiles in docs/providers/README.md. `make
+// generate` runs it.
 package main
 
 import (
@@ -17,10 +15,10 @@ import (
 
 //go:generate go run . ../..
 
-// The table stands between these lines; what is around them is written by hand.
+// Only the text between these markers is generated.
 const (
-	begin = "<!-- begin of the table that make generate writes -->\n"
-	end   = "<!-- end of the table that make generate writes -->\n"
+	beginMarker = "<!-- begin generated table; run make generate -->\n"
+	endMarker   = "<!-- end generated table -->\n"
 )
 
 func main() {
@@ -48,13 +46,13 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	return os.WriteFile(path, []byte(text), 0o644) //nolint:gosec // a page that everybody reads
+	return os.WriteFile(path, []byte(text), 0o644) //nolint:gosec // documentation is world-readable
 }
 
-// section is the one of the contract whose subsections are the axes, in their order.
+// section is the contract section that numbers the axes.
 const section = 4
 
-// table has a row for every axis and a column for every type.
+// table renders one row per axis and one column per provider type.
 func table(types []guides.Typed) string {
 	if len(types) == 0 {
 		return ""
@@ -75,13 +73,13 @@ func table(types []guides.Typed) string {
 	return rows.String()
 }
 
-// splice puts a table in the place of the one that a page has.
+// splice replaces the text between the markers with table.
 func splice(page, table string) (string, error) {
-	before, rest, found := strings.Cut(page, begin)
-	_, after, ended := strings.Cut(rest, end)
-	if !found || !ended {
-		return "", fmt.Errorf("the lines around the table are missing, want %q and %q",
-			strings.TrimSpace(begin), strings.TrimSpace(end))
+	before, rest, found := strings.Cut(page, beginMarker)
+	_, after, foundEnd := strings.Cut(rest, endMarker)
+	if !found || !foundEnd {
+		return "", fmt.Errorf("table markers are missing; add %q and %q",
+			strings.TrimSpace(beginMarker), strings.TrimSpace(endMarker))
 	}
-	return before + begin + "\n" + table + "\n" + end + after, nil
+	return before + beginMarker + "\n" + table + "\n" + endMarker + after, nil
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
 )
 
-func TestTheTableHasARowForEachAxisAndAColumnForEachType(t *testing.T) {
+func TestTable_HasRowPerAxisAndColumnPerType(t *testing.T) {
 	t.Parallel()
 	got := table([]guides.Typed{
 		{Type: "a", Profile: providers.Profile{Readiness: providers.ReadinessImmediate, BackendTest: providers.TestUnit}},
@@ -27,22 +27,22 @@ func TestTheTableHasARowForEachAxisAndAColumnForEachType(t *testing.T) {
 	require.Empty(t, table(nil))
 }
 
-func TestSpliceReplacesTheTableAndNothingElse(t *testing.T) {
+func TestSplice_ReplacesOnlyTable(t *testing.T) {
 	t.Parallel()
-	page := "before\n" + begin + "old\n" + end + "after\n"
+	page := "before\n" + beginMarker + "old\n" + endMarker + "after\n"
 	for range 2 {
 		var err error
 		page, err = splice(page, "new\n")
 		require.NoError(t, err)
-		require.Equal(t, "before\n"+begin+"\nnew\n\n"+end+"after\n", page)
+		require.Equal(t, "before\n"+beginMarker+"\nnew\n\n"+endMarker+"after\n", page)
 	}
-	for _, page := range []string{"", begin, end, end + begin} {
+	for _, page := range []string{"", beginMarker, endMarker, endMarker + beginMarker} {
 		_, err := splice(page, "new\n")
-		require.ErrorContains(t, err, "the lines around the table are missing")
+		require.ErrorContains(t, err, "table markers are missing")
 	}
 }
 
-func TestThePageIsWrittenAnew(t *testing.T) {
+func TestRun_RewritesPage(t *testing.T) {
 	t.Parallel()
 	require.ErrorContains(t, run(t.Context(), nil), "usage")
 	root := t.TempDir()
@@ -50,14 +50,14 @@ func TestThePageIsWrittenAnew(t *testing.T) {
 	require.NoError(t, os.CopyFS(filepath.Join(root, "docs", "samples"), os.DirFS("../../docs/samples")))
 	require.NoError(t, os.MkdirAll(filepath.Join(root, "docs", "providers"), 0o700))
 	path := filepath.Join(root, "docs", "providers", "README.md")
-	require.NoError(t, os.WriteFile(path, []byte(begin+end), 0o600))
+	require.NoError(t, os.WriteFile(path, []byte(beginMarker+endMarker), 0o600))
 	require.NoError(t, run(t.Context(), []string{root}))
 	page, err := os.ReadFile(path)
 	require.NoError(t, err)
 	require.Contains(t, string(page), "| 4.9 | not-found | error-code |")
 }
 
-func TestThePageIsCurrent(t *testing.T) {
+func TestPage_IsUpToDate(t *testing.T) {
 	t.Parallel()
 	types, err := guides.Profiles(t.Context(), "../..")
 	require.NoError(t, err)
@@ -65,5 +65,5 @@ func TestThePageIsCurrent(t *testing.T) {
 	require.NoError(t, err)
 	current, err := splice(string(page), table(types))
 	require.NoError(t, err)
-	require.Equal(t, current, string(page), "make generate writes it")
+	require.Equal(t, current, string(page), "run make generate")
 }

@@ -1,6 +1,5 @@
-// Command vet is `go vet` for a platform that nothing else is compiled for: it reads the
-// source of what is imported and compiles none of it, which takes a minute and not eight.
-// `make vet` has it look at what macOS would compile.
+// Command vet runs the go vet analysers without compiling dependencies. `make vet` uses it for
+// macOS, where the build cache is cold and go vet takes eight minutes instead of one.
 package main
 
 import (

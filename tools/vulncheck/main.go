@@ -1,7 +1,5 @@
-// Command vulncheck runs govulncheck over the module and says which of three things came
-// of it: nothing was found, something was found, or nobody could look, such as without
-// a way to the database. The last two fail, each with an exit code of its own. It
-// imports only the standard library. Start reading at judge.
+// Command vulncheck wraps govulncheck so that a failed scan is not mistaken for a result. It
+// exits with 0 if there are no vulnerabilities, 3 if there are, and 4 if the scan did not run.
 package main
 
 import (
@@ -17,14 +15,13 @@ import (
 	"syscall"
 )
 
-// Exit codes. Those of govulncheck itself are 3 where something was found, and 1 for
-// whatever else.
+// Exit codes of this command and of govulncheck.
 const (
-	exitNothing  = 0
-	exitFound    = 3
-	exitNoLook   = 4
-	foundByThem  = 3
-	failedByThem = 1
+	exitClean         = 0
+	exitFound         = 3
+	exitNotChecked    = 4
+	govulncheckFound  = 3
+	govulncheckFailed = 1
 )
 
 func main() {
@@ -33,46 +30,45 @@ func main() {
 	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
 }
 
-// run passes its arguments on; without, everything of this module is looked at.
+// run passes args to govulncheck. By default it scans the whole module, excluding tests.
 func run(ctx context.Context, args []string, out, errs io.Writer) int {
 	if len(args) == 0 {
 		args = []string{"-test=false", "./..."}
 	}
-	var words bytes.Buffer
+	var output bytes.Buffer
 	check := exec.CommandContext(ctx, "bin/govulncheck", args...) //nolint:gosec // pinned in tools/vuln
-	check.Stdout, check.Stderr = io.MultiWriter(out, &words), io.MultiWriter(errs, &words)
+	check.Stdout, check.Stderr = io.MultiWriter(out, &output), io.MultiWriter(errs, &output)
 	err := check.Run()
 	code := 0
 	if err != nil {
-		code = failedByThem
+		code = govulncheckFailed
 	}
-	if exit, is := errors.AsType[*exec.ExitError](err); is {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		code = exit.ExitCode()
 	} else if err != nil {
-		_, _ = fmt.Fprintln(&words, err)
+		_, _ = fmt.Fprintln(&output, err)
 	}
-	exit, verdict := judge(code, words.String())
+	exit, verdict := classify(code, output.String())
 	_, _ = fmt.Fprintln(out, verdict)
 	return exit
 }
 
-// judge tells apart what govulncheck's exit code alone does not.
-func judge(code int, words string) (exit int, verdict string) {
+// classify maps govulncheck's exit code and output to this command's.
+func classify(code int, output string) (exit int, verdict string) {
 	switch {
 	case code == 0:
-		return exitNothing, "vulncheck: nothing is known against what our code calls"
-	case code == foundByThem:
+		return exitClean, "vulncheck: no known vulnerabilities in reachable code"
+	case code == govulncheckFound:
 		return exitFound, "vulncheck: vulnerabilities were found, see above"
-	case isUnreachable(words):
-		return exitNoLook, "vulncheck: NOT CHECKED: the database of vulnerabilities cannot be reached; nothing was found " +
-			"out.\nIt is https://vuln.go.dev; a mirror, or a copy on disk, is given by: " +
+	case isUnreachable(output):
+		return exitNotChecked, "vulncheck: NOT CHECKED: the database at https://vuln.go.dev is unreachable.\n" +
+			"To use a mirror or a local copy, run: " +
 			"go run ./tools/vulncheck -db file:///COPY ./..."
 	default:
-		return exitNoLook, "vulncheck: NOT CHECKED: govulncheck failed, see above; nothing was found out"
+		return exitNotChecked, "vulncheck: NOT CHECKED: govulncheck failed, see above"
 	}
 }
 
-// isUnreachable reads what govulncheck says when it cannot fetch.
-func isUnreachable(words string) bool {
-	return strings.Contains(words, "fetching vulnerabilities:")
+func isUnreachable(output string) bool {
+	return strings.Contains(output, "fetching vulnerabilities:")
 }

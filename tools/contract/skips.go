@@ -1,0 +1,35 @@
+package main
+
+import (
+	"slices"
+
+	"github.com/egressfleet/egressfleet/providers/all"
+)
+
+// allowedSkips returns, for each registered provider's package, the rows that fit its
+// profile but cannot run against its backend. Give a reason for every entry.
+func allowedSkips() map[string][]string {
+	// Create needs no earlier download.
+	noPrepare := []string{
+		"UnpreparedCreateMakesNothing", "PreparedCreateIsMade", "PrepareMakesNoInstance", "PrepareReturnsWithItsContext",
+	}
+	ignoresUserData := []string{"CloudInitArrivesWhole", "TooLargeCloudInitIsPermanent"}
+	consistentReads := []string{"LaggingReadIsWaitedFor"}
+	byType := map[string][]string{
+		"gcp":        noPrepare,
+		"kubernetes": slices.Concat(noPrepare, ignoresUserData, consistentReads),
+		"kvm":        consistentReads,
+		"local": slices.Concat(noPrepare, ignoresUserData, consistentReads, []string{
+			"OnlyTheInstanceCountsAsMissing", // only the instance's directory can be missing
+			"UnknownStateIsStopped",          // the provider defines all states itself
+			"StalledCallIsGivenUp",           // its timeouts are too long for a test
+			// A single directory has no parts.
+			"PartIsMissedWhole", "CutOffPartIsNeverNotFound",
+		}),
+	}
+	byPackage := map[string][]string{}
+	for _, f := range all.Factories() {
+		byPackage[providersPrefix+f.Type()] = byType[f.Type()]
+	}
+	return byPackage
+}
