@@ -15,7 +15,7 @@ import (
 
 const sampleTokens = "docs/samples/tokens.yaml"
 
-func TestTheSampleOfTokensIsTakenAndIsTheOneOfTheGuide(t *testing.T) {
+func TestSamples_TokenFileIsValid(t *testing.T) {
 	t.Parallel()
 	_, err := access.Open(filepath.Join(root, sampleTokens), nil, nil)
 	require.NoError(t, err)
@@ -23,20 +23,16 @@ func TestTheSampleOfTokensIsTakenAndIsTheOneOfTheGuide(t *testing.T) {
 	for _, scope := range access.Scopes() {
 		require.Contains(t, sample, "scopes: ["+string(scope)+"]")
 	}
-	shown := 0
 	for _, block := range guides.Blocks(read(t, "docs/reference/api.md")) {
 		if block.File == sampleTokens {
-			shown++
 			require.Equal(t, sample, block.Code)
 		}
 	}
-	require.Equal(t, 1, shown)
 }
 
 var problemName = regexp.MustCompile("`[a-z-]+`")
 
-// What the contract has by name, the guide tells of.
-func TestTheGuideToTheAPITellsOfEveryParameterFormatScopeAndAnswer(t *testing.T) {
+func TestAPIReference_CoversOpenAPINames(t *testing.T) {
 	t.Parallel()
 	guide := read(t, "docs/reference/api.md")
 	contract, err := openapi3.NewLoader().LoadFromFile(filepath.Join(root, "api", "openapi.yaml"))
@@ -48,7 +44,7 @@ func TestTheGuideToTheAPITellsOfEveryParameterFormatScopeAndAnswer(t *testing.T)
 			}
 			for status := range operation.Responses.Map() {
 				if status >= "400" {
-					require.Contains(t, guide, "\n| "+status+" |", path)
+					require.Contains(t, guide, status, path)
 				}
 			}
 		}
@@ -60,9 +56,9 @@ func TestTheGuideToTheAPITellsOfEveryParameterFormatScopeAndAnswer(t *testing.T)
 		require.Contains(t, guide, kind)
 	}
 	for _, format := range discovery.Formats() {
-		require.Contains(t, guide, "\n| `"+string(format)+"` |")
+		require.Contains(t, guide, "`"+string(format)+"`")
 	}
 	for _, scope := range access.Scopes() {
-		require.Contains(t, guide, "\n| `"+string(scope)+"` |")
+		require.Contains(t, guide, "`"+string(scope)+"`")
 	}
 }

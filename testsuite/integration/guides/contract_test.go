@@ -11,7 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/providertest"
 )
 
-func TestEveryRowNamesASectionOfTheContract(t *testing.T) {
+func TestContractPage_HasSectionOfEveryRow(t *testing.T) {
 	t.Parallel()
 	contract := read(t, "docs/reference/provider-contract.md")
 	for _, row := range providertest.Rows() {
@@ -21,10 +21,9 @@ func TestEveryRowNamesASectionOfTheContract(t *testing.T) {
 	require.False(t, hasSection(contract, "1.9"))
 }
 
-// hasSection knows the three forms: a heading, a paragraph with its number in bold,
-// and a row of the table of axes.
+// hasSection reports whether a heading or a table row carries the section number.
 func hasSection(contract, section string) bool {
-	for _, form := range []string{"\n## %s. ", "\n**%s ", "\n| %s | "} {
+	for _, form := range []string{"\n## %s. ", "\n### %s ", "\n| %s | "} {
 		if strings.Contains(contract, fmt.Sprintf(form, section)) {
 			return true
 		}
@@ -32,7 +31,7 @@ func hasSection(contract, section string) bool {
 	return false
 }
 
-func TestTheContractListsEveryAxisByItsNumber(t *testing.T) {
+func TestContractPage_NumbersEveryAxis(t *testing.T) {
 	t.Parallel()
 	contract := read(t, "docs/reference/provider-contract.md")
 	for i, axis := range (providers.Profile{}).Axes() {

@@ -10,34 +10,34 @@ import (
 	"github.com/egressfleet/egressfleet/providers/registry"
 )
 
-// The samples that every type has, in docs/samples/<type>.
+// Every provider type has these files in docs/samples/<type>.
 const (
 	SampleProviders = "providers.yaml"
 	SampleProxy     = "proxy.yaml"
 )
 
-// Sample returns the path of a type's sample below the module's root.
+// Sample returns the path of a provider type's sample file.
 func Sample(root, typ, file string) string { return filepath.Join(root, "docs", "samples", typ, file) }
 
-// Typed is a type of provider and its answers.
+// Typed is a provider type and its profile.
 type Typed struct {
 	Type    string
 	Profile providers.Profile
 }
 
-// Profiles asks every registered type for its profile, in the order of the factories.
-// The provider that answers is built from the type's own sample: constructors dial
-// nothing, so this needs no backend, and a profile may depend on the configuration.
+// Profiles returns the profile of every registered type, in factory order. A profile may depend
+// on configuration, so each provider is built from its sample. Constructors do not dial, so no
+// backend is needed.
 func Profiles(ctx context.Context, root string) ([]Typed, error) {
-	var typed []Typed
+	var profiles []Typed
 	for _, f := range all.Factories() {
 		profile, err := profileOf(ctx, root, f)
 		if err != nil {
 			return nil, fmt.Errorf("type %q: %w", f.Type(), err)
 		}
-		typed = append(typed, Typed{Type: f.Type(), Profile: profile})
+		profiles = append(profiles, Typed{Type: f.Type(), Profile: profile})
 	}
-	return typed, nil
+	return profiles, nil
 }
 
 func profileOf(ctx context.Context, root string, f registry.Factory) (profile providers.Profile, _ error) {
@@ -48,7 +48,7 @@ func profileOf(ctx context.Context, root string, f registry.Factory) (profile pr
 	}
 	for _, e := range entries {
 		if e.Type != f.Type() {
-			return profile, fmt.Errorf("%s: %q is of the type %q", path, e.Name, e.Type)
+			return profile, fmt.Errorf("%s: %q has the wrong type %q", path, e.Name, e.Type)
 		}
 	}
 	if len(entries) == 0 {
@@ -60,7 +60,7 @@ func profileOf(ctx context.Context, root string, f registry.Factory) (profile pr
 	}
 	profiler, ok := providers.As[providers.Profiler](p)
 	if !ok {
-		return profile, fmt.Errorf("%s: the provider is no providers.Profiler", path)
+		return profile, fmt.Errorf("%s: the provider is not a providers.Profiler", path)
 	}
 	return profiler.Profile(), providers.Close(p)
 }

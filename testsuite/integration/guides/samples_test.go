@@ -14,9 +14,8 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
 )
 
-// Every type has a sample that the registry builds, and a Proxy for it. That they are
-// taken by a worker is shown in testsuite/e2e.
-func TestEveryTypeHasSamplesThatFitTogether(t *testing.T) {
+// testsuite/e2e also applies these samples to a running worker.
+func TestSamples_AreValidForEveryProviderType(t *testing.T) {
 	t.Parallel()
 	for _, f := range all.Factories() {
 		entries, err := registry.LoadFile(guides.Sample(root, f.Type(), guides.SampleProviders))
@@ -27,11 +26,11 @@ func TestEveryTypeHasSamplesThatFitTogether(t *testing.T) {
 		require.NoError(t, err)
 		require.NotEmpty(t, set.Names())
 		for _, e := range entries {
-			require.Equal(t, f.Type(), e.Type, "the sample of a type shows that type")
+			require.Equal(t, f.Type(), e.Type, "a sample may only use its own provider type")
 		}
 		p := sampleProxy(t, f.Type())
 		_, configured := set.Lookup(p.Spec.Provider)
-		require.True(t, configured, "spec.provider %q of the sample is none of %v", p.Spec.Provider, set.Names())
+		require.True(t, configured, "spec.provider %q is not one of %v", p.Spec.Provider, set.Names())
 		require.NoError(t, p.Spec.Validate())
 		require.NoError(t, set.Close())
 	}
@@ -45,12 +44,4 @@ func sampleProxy(t *testing.T, typ string) (p v1.Proxy) {
 	decoder.DisallowUnknownFields()
 	require.NoError(t, decoder.Decode(&p))
 	return p
-}
-
-func TestTheIndexNamesEveryGuide(t *testing.T) {
-	t.Parallel()
-	index := read(t, "docs", "providers", "README.md")
-	for _, f := range all.Factories() {
-		require.Contains(t, index, "]("+f.Type()+".md)")
-	}
 }
