@@ -1,5 +1,5 @@
-# A fleet with all that is around it, on one machine, for looking at: docs/operations/compose.md. Every port is on loopback of
-# the machine only. The passwords and the token are known to everybody; this is no installation for others to use.
+# A single-machine demo with Temporal and monitoring; see docs/operations/compose.md.
+# The passwords and token are public and all ports are on loopback. Do not use it in production.
 name: egressfleet
 
 services:
@@ -13,7 +13,7 @@ services:
       timeout: 5s
       retries: 20
 
-  # Ends once both databases are there, and are as this release has them.
+  # Creates or migrates both databases, then exits.
   temporal-schema:
     image: temporalio/admin-tools:1.32.0
     depends_on:
@@ -42,7 +42,7 @@ services:
       POSTGRES_USER: temporal
       POSTGRES_PWD: temporal
       POSTGRES_SEEDS: postgresql
-      DYNAMIC_CONFIG_FILE_PATH: /etc/temporal/dynamic.yaml # without a file it does not start
+      DYNAMIC_CONFIG_FILE_PATH: /etc/temporal/dynamic.yaml # the server does not start without it
     ports: ["127.0.0.1:7233:7233"]
     volumes: ["./deploy/compose/temporal-dynamic.yaml:/etc/temporal/dynamic.yaml:ro"]
     healthcheck:
@@ -51,7 +51,7 @@ services:
       timeout: 5s
       retries: 60
 
-  # Ends once the namespace is there.
+  # Creates the namespace, then exits.
   temporal-namespace:
     image: temporalio/admin-tools:1.32.0
     depends_on:
@@ -89,7 +89,7 @@ services:
       TEMPORAL_ADDRESS: temporal:7233
       OTEL_EXPORTER_OTLP_ENDPOINT: http://jaeger:4317
       OTEL_SERVICE_NAME: egressfleet
-      GOMEMLIMIT: 96MiB # not all that mem_limit leaves: the proxies of the provider "local" are processes in here, too
+      GOMEMLIMIT: 96MiB # leaves room under mem_limit for the local proxies, which run in this container
     ports: ["127.0.0.1:8080:8080", "127.0.0.1:9464:9464"]
     volumes:
       - ./deploy/compose/worker.yaml:/etc/egressfleet/worker.yaml:ro

@@ -1,4 +1,4 @@
-# Proxies are processes in the container of the worker, and end with it; the fleet makes them anew.
+# Proxies run inside the worker's container. They stop with it and are then recreated.
 providers:
   - name: local
     type: local

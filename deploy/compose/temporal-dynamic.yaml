@@ -1,2 +1,2 @@
-# What of the Temporal server can be changed while it runs: nothing is.
+# Temporal's dynamic configuration. The file is required, but nothing is overridden.
 {}

@@ -1,5 +1,5 @@
-# A component, since a worker without a provider of the type "kubernetes" needs none of it. The
-# rights on nodes are an own resource to add: rbac-nodes.yaml.
+# An optional component, needed only for providers of type kubernetes. To grant node access,
+# add rbac-nodes.yaml as a separate resource.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

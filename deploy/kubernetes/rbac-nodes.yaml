@@ -1,6 +1,6 @@
-# Optional: lets the provider see that a node is gone for good, and then end a Pod on it that nobody
-# else would. It is the only right beyond a namespace; without it such a Pod is waited for, until
-# the cluster's own garbage collection takes it.
+# Optional. Lets the provider confirm that a node is gone and force-delete the Pods stranded on it.
+# This is the only cluster-wide permission. Without it, the provider waits for the cluster's
+# garbage collector to remove those Pods.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -1,9 +1,9 @@
-# What a provider of the type "kubernetes" needs in one namespace, and no more: apply it once for
-# each namespace of the provider, and nowhere else. Before that, put your own words in place of
+# The minimum permissions of a kubernetes provider. Apply this file once in each of the
+# provider's namespaces, after replacing these placeholders:
 #   egress                  the namespace of the Pods
 #   egressfleet, worker     namespace and name of the service account that the worker runs as
 #   production, kubernetes  the worker's installation, the name of the provider
-# With networkPolicy: none, leave out the two rules about networkpolicies.
+# With networkPolicy: none, omit the two networkpolicies rules.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: Role
 metadata:
@@ -14,7 +14,7 @@ rules:
     resources: [pods]
     verbs: [create, get, list, delete]
   - apiGroups: [""]
-    resources: [configmaps] # the owner of all that the installation has here
+    resources: [configmaps] # one ConfigMap owns the installation's objects in this namespace
     verbs: [create]
   - apiGroups: [""]
     resources: [configmaps]

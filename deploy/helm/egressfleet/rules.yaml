@@ -1,8 +1,8 @@
-# The alerts, for Prometheus as it is and for the chart's PrometheusRule. Each has a page in docs/runbooks and is shown
-# to fire and not to fire by testsuite/integration/alerts; docs/operations/alerts.md is the list.
+# Alert rules, for plain Prometheus and for the chart's PrometheusRule. See docs/operations/alerts.md.
+# Each needs a runbook in docs/runbooks and test cases in testsuite/integration/alerts.
 #
-# Several processes of the role api tell the same, so "max". What a worker notes of a sweep is true until another one
-# notes a newer one, so "and on (...) ... == max".
+# Every API replica exports the same values, hence "max". A worker keeps exporting its last sweep after another
+# has run a newer one, so "and on (...) ... == max" selects the newest.
 groups:
   - name: egressfleet
     rules:
@@ -12,9 +12,9 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: No worker asks Temporal for work
+          summary: No worker is polling Temporal
           description: >-
-            No process that Prometheus scrapes polls the task queue egressfleet. Proxies go on serving; nothing is made,
+            No scraped process polls the egressfleet task queue. Existing proxies keep serving, but none is created,
             replaced, deleted or probed.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/no-workers.md
 
@@ -26,10 +26,10 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: A worker cannot carry on a workflow of type {{ $labels.workflow_type }}
+          summary: Workflow tasks of type {{ $labels.workflow_type }} are failing
           description: >-
-            Workflow tasks fail ({{ $labels.failure_reason }}) and are tried again. The workflow waits until a worker can
-            replay it; its instance goes on.
+            Tasks fail with {{ $labels.failure_reason }} and are retried. The workflow is blocked until a worker can
+            replay it. Its instance keeps running.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/workflow-task-failures.md
 
       - alert: EgressfleetGCRefused
@@ -39,8 +39,8 @@ groups:
         for: 15m
         labels: {severity: critical}
         annotations:
-          summary: The collection of orphans of {{ $labels.provider }} was refused
-          description: It would have deleted more than can be right, and deleted nothing.
+          summary: Garbage collection for {{ $labels.provider }} refused to delete orphans
+          description: The number of orphans exceeded the safety limit, so nothing was deleted.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/gc-refused.md
 
       - alert: EgressfleetBreakerOpen
@@ -50,8 +50,8 @@ groups:
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: More than half of the proxies of {{ $labels.provider }} fail their probes
-          description: None is replaced for bad health while so many fail at once.
+          summary: More than half of the proxies of {{ $labels.provider }} are failing health checks
+          description: The circuit breaker is open, so unhealthy proxies are not being replaced.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/breaker-open.md
 
       - alert: EgressfleetStuckDeleting
@@ -59,8 +59,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $value }} proxies of {{ $labels.provider }} are being deleted for longer than their deadline'
-          description: The removal is asked for again and again; what is at the backend goes on and costs.
+          summary: '{{ $value }} proxies of {{ $labels.provider }} are past their deletion deadline'
+          description: Deletion is still being retried. The instances may still be running and incurring costs.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/stuck-deleting.md
 
       - alert: EgressfleetQuotaExceeded
@@ -68,8 +68,8 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $value }} proxies of {{ $labels.provider }} wait for quota or capacity'
-          description: Each asks again every five minutes.
+          summary: '{{ $value }} proxies of {{ $labels.provider }} are waiting for quota or capacity'
+          description: Each proxy retries every five minutes.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/quota.md
 
       - alert: EgressfleetTargetDown
@@ -80,8 +80,8 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: Target {{ $labels.target }} of {{ $labels.provider }} cannot be used
-          description: Its last checks say that it is not ready. Nothing is made or deleted there.
+          summary: Target {{ $labels.target }} of {{ $labels.provider }} is down
+          description: The target is failing its checks. Instances cannot be created or deleted there.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/target-down.md
 
       - alert: EgressfleetSnapshotStale
@@ -89,8 +89,8 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: Discovery of {{ $labels.instance }} serves an old list
-          description: A list that is older than a minute is served to nobody, and clients get 503.
+          summary: The discovery snapshot on {{ $labels.instance }} is stale
+          description: Discovery returns 503 once the snapshot is more than a minute old.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/snapshot-stale.md
 
       - alert: EgressfleetScheduleNotRun
@@ -100,8 +100,8 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: Nothing that the schedule {{ $labels.schedule }} begins has ended well for three of its intervals
-          description: It is paused, its runs fail, or nobody takes them up.
+          summary: Schedule {{ $labels.schedule }} has had no successful run for three intervals
+          description: The schedule is paused, its runs are failing, or no worker is executing them.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/schedule-not-run.md
 
       - alert: EgressfleetOpenProxy
@@ -109,6 +109,6 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: '{{ $value }} proxies of {{ $labels.provider }} let strangers in'
-          description: Scanners find an open proxy within hours. It stays in discovery.
+          summary: '{{ $value }} proxies of {{ $labels.provider }} accept unauthorised clients'
+          description: Scanners find an open proxy within hours. These proxies remain in discovery.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/open-proxy.md

@@ -1,43 +1,43 @@
-# Everything that the chart knows. values.schema.json refuses a key that is not here.
+# All chart values. values.schema.json rejects unknown keys.
 
 # A DNS label, one per Temporal namespace. Required.
 installation: ""
 
 image:
   repository: ghcr.io/egressfleet/worker
-  tag: "" # the chart's appVersion where it is empty
+  tag: "" # defaults to the chart's appVersion
   pullPolicy: IfNotPresent
   pullSecrets: [] # names
 
 temporal:
   address: "" # host:port; required
   namespace: default
-  apiKeySecret: # a Secret with the API key; none where the name is empty
+  apiKeySecret: # optional Secret that holds the API key
     name: ""
     key: api-key
   tls:
     enabled: false
-    secret: "" # a Secret with tls.crt and tls.key for mutual TLS, and ca.crt; without, the system's authorities
-    serverCA: false # the Secret has ca.crt, and the server is verified by it
+    secret: "" # Secret with tls.crt and tls.key, for mutual TLS
+    serverCA: false # verify the server with ca.crt from that Secret instead of the system roots
     serverName: ""
 
-# One Deployment that plays worker and api, or one for each.
+# Run the worker and api roles in one Deployment. If false, each gets its own.
 together: true
 
 worker:
   replicas: 2
-  resources: # GOMEMLIMIT, and how much is done at one time, follow from the memory limit: docs/operations/memory.md
+  resources: # the memory limit determines GOMEMLIMIT and concurrency; see docs/operations/sizing.md
     requests: {cpu: 100m, memory: 128Mi}
     limits: {memory: 128Mi}
 
 api:
-  replicas: 2 # where it is apart
+  replicas: 2 # used only if together is false
   port: 8080
-  tokensFile: # the Secret with the file of tokens: the API is reached from elsewhere, and needs it
+  tokensFile: # Secret with the tokens file; required, because the API listens beyond loopback
     secret: ""
     key: tokens.yaml
   tls:
-    secret: "" # of the type kubernetes.io/tls; plain HTTP where it is empty
+    secret: "" # Secret of type kubernetes.io/tls; if empty, the API serves plain HTTP
   service:
     type: ClusterIP
     annotations: {}
@@ -45,7 +45,7 @@ api:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {memory: 128Mi}
 
-# The second prober. It has to run where its address is none that the proxies serve: mostly in another cluster.
+# The open-proxy prober. It must run from an address that the proxies should reject, usually in another cluster.
 outside:
   enabled: false
   replicas: 1
@@ -56,12 +56,12 @@ outside:
 metrics:
   port: 9464
 
-# The entries of the providers file, as docs/providers has them. Three keys are the chart's, and do not reach the file:
-#   secret  name of a Secret that the worker finds at /etc/egressfleet/providers/NAME; the worker starts without it,
-#           and calls of the provider are tried again until it is there
-#   rbac    for the type kubernetes in this cluster: the Role of deploy/kubernetes in each of its namespaces
-#           (they have to be there), and with nodes the right to see whether a node is gone
-# A provider that runs in this cluster without rbac.create gets its rights from you; see deploy/kubernetes.
+# Entries of the providers file; see docs/providers/README.md. The chart consumes two extra keys:
+#   secret  a Secret to mount at /etc/egressfleet/providers/NAME. The worker starts without it
+#           and retries the provider's calls until it exists.
+#   rbac    for type kubernetes in this cluster. create adds the Role from deploy/kubernetes to each of the
+#           provider's namespaces, which must exist. nodes also allows checking whether a node is gone.
+# Without rbac.create, grant these permissions yourself; see deploy/kubernetes.
 providers: []
 # - name: gcp
 #   type: gcp
@@ -78,29 +78,29 @@ cloudInitSecrets: [] # names
 namespaceSecrets: []
 # - {namespace: shop, name: probe, secret: shop-probe} # secret: a Secret in the release's namespace
 
-# docs/runbooks/encryption.md
+# Payload encryption; see docs/runbooks/encryption.md.
 codec:
-  keysSecret: "" # one key a file; nothing is encrypted without
+  keysSecret: "" # Secret with one key per file; if empty, encryption is off
   current: ""
-  tokensSecret: # who may have it decrypted by the API
+  tokensSecret: # tokens that may decrypt payloads through the API
     name: ""
     key: tokens
   origins: []
 
-# Any other setting of the worker, as "worker config" lists them: laid over what the chart writes.
+# Any other worker setting, as listed by "worker config". These override the chart's settings.
 config: {}
-# stickyCacheSize: 500 # else as many as worker.resources.limits.memory is enough for; so are
-# maxConcurrentActivities: 100 # and
+# stickyCacheSize: 500 # by default, these three are derived from the memory limit
+# maxConcurrentActivities: 100
 # maxConcurrentWorkflowTasks: 50
 # health: {target: probe.example:8443}
 # log: {level: info, format: json}
 
-# More variables of every container, such as OTEL_EXPORTER_OTLP_ENDPOINT.
+# Extra environment variables for every container, such as OTEL_EXPORTER_OTLP_ENDPOINT.
 env: []
 
 serviceAccount:
   create: true
-  name: "" # of one that is there, where it is not created
+  name: "" # if create is false, the existing account to use
   annotations: {}
 
 podAnnotations: {}
@@ -113,27 +113,27 @@ priorityClassName: ""
 podDisruptionBudget:
   enabled: true
 
-# What may reach the Pods. What they reach is not bounded unless egress says it: Temporal, the backends and, where
-# proxies are probed, every proxy.
+# Restricts ingress to the Pods. Egress is unrestricted unless rules are given. They must allow DNS, Temporal,
+# the backends and every proxy that is probed.
 networkPolicy:
   enabled: false
-  apiFrom: [] # peers of a NetworkPolicy; any where it is empty
+  apiFrom: [] # NetworkPolicy peers; empty allows all
   metricsFrom: []
-  egress: [] # rules of a NetworkPolicy
+  egress: [] # NetworkPolicy egress rules
 
-# Both need the CRDs of the Prometheus operator.
+# serviceMonitor and prometheusRule need the Prometheus operator's CRDs.
 serviceMonitor:
   enabled: false
   interval: 30s
   labels: {}
 
-# The alerts of rules.yaml: docs/operations/alerts.md.
+# Installs the alerts in rules.yaml; see docs/operations/alerts.md.
 prometheusRule:
   enabled: false
   labels: {}
-  groups: [] # of your own, beside them
+  groups: [] # additional rule groups
 
-# The dashboard of dashboard.json in a ConfigMap, which Grafana's sidecar finds by its label.
+# Installs dashboard.json as a ConfigMap, labelled for Grafana's sidecar.
 dashboard:
   enabled: false
   labels: {grafana_dashboard: "1"}

@@ -22,14 +22,14 @@ import (
 )
 
 const (
-	soon = 2 * time.Minute // generous: the machine may be busy
-	tick = 100 * time.Millisecond
+	waitTimeout  = 2 * time.Minute // generous: the machine may be busy
+	pollInterval = 100 * time.Millisecond
 )
 
-// restricted has the API server refuse every Pod that the profile does not allow.
+// restricted labels a namespace to enforce the restricted Pod Security Standard.
 var restricted = map[string]string{"pod-security.kubernetes.io/enforce": "restricted"}
 
-// cluster is an API server and the controllers; without nodes of kwok no Pod runs.
+// cluster is a control plane. Pods become ready only if kwok nodes are added.
 type cluster struct {
 	*kubelab.Cluster
 	client dynamic.Interface
@@ -51,22 +51,23 @@ func newCluster(t *testing.T, o kubelab.Options) *cluster {
 	return &cluster{Cluster: c, client: client, mapper: mapper}
 }
 
-// create makes an object; a field that the API server does not know is an error.
+// create creates an object with strict field validation.
 func (c *cluster) create(ctx context.Context, object *unstructured.Unstructured, dryRun ...string) error {
 	kind := object.GroupVersionKind()
 	mapping, err := c.mapper.RESTMapping(kind.GroupKind(), kind.Version)
 	if err != nil {
 		return err
 	}
-	var at dynamic.ResourceInterface = c.client.Resource(mapping.Resource)
+	var resource dynamic.ResourceInterface = c.client.Resource(mapping.Resource)
 	if mapping.Scope.Name() == "namespace" {
-		at = c.client.Resource(mapping.Resource).Namespace(object.GetNamespace())
+		resource = c.client.Resource(mapping.Resource).Namespace(object.GetNamespace())
 	}
-	_, err = at.Create(ctx, object, metav1.CreateOptions{DryRun: dryRun, FieldValidation: metav1.FieldValidationStrict})
+	_, err = resource.Create(ctx, object,
+		metav1.CreateOptions{DryRun: dryRun, FieldValidation: metav1.FieldValidationStrict})
 	return err
 }
 
-// install makes all that a case renders, in namespaces that are there.
+// install renders the named values file and creates its namespaces and objects.
 func (c *cluster) install(t *testing.T, name string) (objects []*unstructured.Unstructured) {
 	t.Helper()
 	objects = render(t, name)
@@ -87,8 +88,8 @@ func (c *cluster) install(t *testing.T, name string) (objects []*unstructured.Un
 	return objects
 }
 
-// crds installs those of the Prometheus operator, and waits until they are served.
-func (c *cluster) crds(t *testing.T) {
+// installCRDs installs the Prometheus operator's CRDs and waits until they are served.
+func (c *cluster) installCRDs(t *testing.T) {
 	t.Helper()
 	text, err := os.ReadFile("testdata/crds.yaml")
 	require.NoError(t, err)
@@ -105,37 +106,36 @@ func (c *cluster) crds(t *testing.T) {
 			probe.SetNamespace("default")
 			err := c.create(t.Context(), probe, metav1.DryRunAll)
 			return err == nil || apierrors.IsInvalid(err)
-		}, soon, tick, kind)
+		}, waitTimeout, pollInterval, kind)
 	}
 }
 
-func TestEveryObjectIsTakenByTheAPIServer(t *testing.T) {
+func TestChart_IsAcceptedByAPIServer(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, kubelab.Options{})
-	c.crds(t)
+	c.installCRDs(t)
 	for name := range valueFiles(t) {
 		t.Run(name, func(t *testing.T) {
-			for _, d := range typed[appsv1.Deployment](t, c.install(t, name), "Deployment") {
-				c.hasPods(t, name, d)
+			for _, d := range objectsOfKind[appsv1.Deployment](t, c.install(t, name), "Deployment") {
+				c.waitForPods(t, name, d)
 			}
 		})
 	}
-	t.Run("and nothing that it does not know", c.refusesWhatIsWrong)
+	t.Run("unknown fields are rejected", c.testRejectsUnknownFields)
 }
 
-// hasPods waits for the Pods of a Deployment: the profile of the namespace allows them.
-func (c *cluster) hasPods(t *testing.T, namespace string, d appsv1.Deployment) {
+// waitForPods waits for a Deployment's Pods to exist, which shows that they pass admission.
+func (c *cluster) waitForPods(t *testing.T, namespace string, d appsv1.Deployment) {
 	t.Helper()
 	selector := metav1.FormatLabelSelector(d.Spec.Selector)
 	require.Eventually(t, func() bool {
 		pods, err := c.Admin.CoreV1().Pods(namespace).List(t.Context(), metav1.ListOptions{LabelSelector: selector})
 		return err == nil && len(pods.Items) == int(*d.Spec.Replicas)
-	}, soon, tick, "the Pods of %s", d.Name)
+	}, waitTimeout, pollInterval, "the Pods of %s", d.Name)
 }
 
-// refusesWhatIsWrong shows that the API server of this test would find a wrong field,
-// wherever it is.
-func (c *cluster) refusesWhatIsWrong(t *testing.T) {
+// testRejectsUnknownFields verifies that strict validation is active for every kind.
+func (c *cluster) testRejectsUnknownFields(t *testing.T) {
 	for _, object := range render(t, "everything") {
 		object.SetNamespace("everything")
 		wrong := object.DeepCopy()

@@ -23,8 +23,8 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
 )
 
-// configuration is what the worker of a Deployment would read.
-func configuration(t *testing.T, dir string, d appsv1.Deployment) config.Config {
+// loadConfig loads the configuration that the Deployment's container would see.
+func loadConfig(t *testing.T, dir string, d appsv1.Deployment) config.Config {
 	t.Helper()
 	c := d.Spec.Template.Spec.Containers[0]
 	require.Equal(t, []string{"--config", "/etc/egressfleet/config/worker.yaml"}, c.Args)
@@ -35,14 +35,14 @@ func configuration(t *testing.T, dir string, d appsv1.Deployment) config.Config 
 		sources.Environ = append(sources.Environ, variable.Name+"="+variable.Value)
 	}
 	config.AddFlags(sources.Flags)
-	read, err := sources.Load()
+	cfg, err := sources.Load()
 	require.NoError(t, err, d.Name)
-	require.Empty(t, read.Warnings)
-	return read
+	require.Empty(t, cfg.Warnings)
+	return cfg
 }
 
-// files writes the ConfigMap as it is mounted.
-func files(t *testing.T, maps []corev1.ConfigMap) (dir string) {
+// writeConfigMap writes the worker's ConfigMap to a directory, as a volume mount would.
+func writeConfigMap(t *testing.T, maps []corev1.ConfigMap) (dir string) {
 	t.Helper()
 	maps = slices.DeleteFunc(maps, func(m corev1.ConfigMap) bool { return m.Labels["grafana_dashboard"] != "" })
 	require.Len(t, maps, 1)
@@ -53,8 +53,8 @@ func files(t *testing.T, maps []corev1.ConfigMap) (dir string) {
 	return dir
 }
 
-// needs are the paths that a process with this configuration opens.
-func needs(c config.Config) (paths []string) {
+// requiredPaths returns the paths that a process with configuration c opens.
+func requiredPaths(c config.Config) (paths []string) {
 	paths = []string{c.Codec.Keys}
 	if c.Plays(config.RoleAPI) {
 		paths = append(paths, c.API.TokensFile, c.API.TLS.Certificate, c.API.TLS.Key, c.Codec.TokensFile)
@@ -65,27 +65,27 @@ func needs(c config.Config) (paths []string) {
 	return slices.DeleteFunc(paths, func(path string) bool { return path == "" })
 }
 
-func TestTheWorkerReadsWhatItIsGiven(t *testing.T) {
+func TestChart_RendersValidWorkerConfig(t *testing.T) {
 	t.Parallel()
 	for name := range valueFiles(t) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			objects := render(t, name)
-			dir := files(t, typed[corev1.ConfigMap](t, objects, "ConfigMap"))
-			played := map[config.Role]bool{}
-			for _, d := range typed[appsv1.Deployment](t, objects, "Deployment") {
-				read := configuration(t, dir, d)
-				for _, role := range read.Roles {
-					played[role] = true
+			dir := writeConfigMap(t, objectsOfKind[corev1.ConfigMap](t, objects, "ConfigMap"))
+			roles := map[config.Role]bool{}
+			for _, d := range objectsOfKind[appsv1.Deployment](t, objects, "Deployment") {
+				cfg := loadConfig(t, dir, d)
+				for _, role := range cfg.Roles {
+					roles[role] = true
 				}
 				mounts := d.Spec.Template.Spec.Containers[0].VolumeMounts
-				for _, path := range needs(read) {
+				for _, path := range requiredPaths(cfg) {
 					require.True(t, slices.ContainsFunc(mounts, func(m corev1.VolumeMount) bool {
 						return path == m.MountPath || strings.HasPrefix(path, m.MountPath+"/")
 					}), "%s: nothing is mounted at %s", d.Name, path)
 				}
 			}
-			require.True(t, played[config.RoleWorker] && played[config.RoleAPI], played)
+			require.True(t, roles[config.RoleWorker] && roles[config.RoleAPI], roles)
 			entries, err := registry.LoadFile(filepath.Join(dir, "providers.yaml"))
 			require.NoError(t, err)
 			for _, entry := range entries {
@@ -97,11 +97,11 @@ func TestTheWorkerReadsWhatItIsGiven(t *testing.T) {
 	}
 }
 
-func TestCredentialsAreTheWorkersAlone(t *testing.T) {
+func TestChart_MountsCredentialsOnlyInWorker(t *testing.T) {
 	t.Parallel()
-	mounts := func(more ...string) map[string]string {
+	mounts := func(extraArgs ...string) map[string]string {
 		found := map[string]string{}
-		for _, d := range typed[appsv1.Deployment](t, render(t, "providers", more...), "Deployment") {
+		for _, d := range objectsOfKind[appsv1.Deployment](t, render(t, "providers", extraArgs...), "Deployment") {
 			var text strings.Builder
 			for _, m := range d.Spec.Template.Spec.Containers[0].VolumeMounts {
 				text.WriteString(m.MountPath + " ")
@@ -114,36 +114,37 @@ func TestCredentialsAreTheWorkersAlone(t *testing.T) {
 		return found
 	}
 	const shared, tokens = "/tmp /etc/egressfleet/config ", "/etc/egressfleet/api-tokens "
-	const own = "/etc/egressfleet/providers/gcp /etc/egressfleet/secrets/squid-users " +
+	const workerOnly = "/etc/egressfleet/providers/gcp /etc/egressfleet/secrets/squid-users " +
 		"/etc/egressfleet/secrets/tls-of-proxies token"
-	require.Equal(t, map[string]string{"worker": shared + tokens + own}, mounts())
-	require.Equal(t, map[string]string{"worker": shared + own, "api": shared + tokens, "outside": shared},
+	require.Equal(t, map[string]string{"worker": shared + tokens + workerOnly}, mounts())
+	require.Equal(t, map[string]string{"worker": shared + workerOnly, "api": shared + tokens, "outside": shared},
 		mounts("--set", "together=false,outside.enabled=true"))
 }
 
-// A worker that waits for one backend's Secret serves none of the others. What guards
-// something, such as keys and tokens, is never left out in silence.
-func TestOnlyWhatABackendOrAProxyAsksForMayBeMissing(t *testing.T) {
+// One backend's missing Secret must not stop the worker from serving the others. Keys and tokens
+// protect data, so they are always required.
+func TestChart_OnlyProviderAndCloudInitSecretsAreOptional(t *testing.T) {
 	t.Parallel()
-	mayBeMissing, must := []string{}, []string{}
-	for _, d := range typed[appsv1.Deployment](t, render(t, "providers", "--set", "codec.keysSecret=keys"), "Deployment") {
+	optional, required := []string{}, []string{}
+	objects := render(t, "providers", "--set", "codec.keysSecret=keys")
+	for _, d := range objectsOfKind[appsv1.Deployment](t, objects, "Deployment") {
 		for _, v := range d.Spec.Template.Spec.Volumes {
 			switch {
 			case v.Secret == nil:
 			case v.Secret.Optional != nil && *v.Secret.Optional:
-				mayBeMissing = append(mayBeMissing, v.Name)
+				optional = append(optional, v.Name)
 			default:
-				must = append(must, v.Name)
+				required = append(required, v.Name)
 			}
 		}
 	}
-	require.ElementsMatch(t, []string{"provider-gcp", "cloud-init-0", "cloud-init-1"}, mayBeMissing)
-	require.ElementsMatch(t, []string{"api-tokens", "codec-keys"}, must)
+	require.ElementsMatch(t, []string{"provider-gcp", "cloud-init-0", "cloud-init-1"}, optional)
+	require.ElementsMatch(t, []string{"api-tokens", "codec-keys"}, required)
 }
 
-func TestAContainerIsBound(t *testing.T) {
+func TestChart_SetsLimitsAndProbes(t *testing.T) {
 	t.Parallel()
-	for _, d := range typed[appsv1.Deployment](t, render(t, "apart"), "Deployment") {
+	for _, d := range objectsOfKind[appsv1.Deployment](t, render(t, "apart"), "Deployment") {
 		pod, component := d.Spec.Template.Spec, d.Spec.Template.Labels["app.kubernetes.io/component"]
 		c := pod.Containers[0]
 		require.True(t, *c.SecurityContext.ReadOnlyRootFilesystem)
@@ -162,13 +163,13 @@ func TestAContainerIsBound(t *testing.T) {
 	}
 }
 
-func TestTheRightsAreThoseThatAreShipped(t *testing.T) {
+func TestChart_RBACMatchesManifests(t *testing.T) {
 	t.Parallel()
 	objects := render(t, "providers")
-	shipped := kubeapi.Rules(t, path(t, "deploy/kubernetes/rbac.yaml"), "production")
-	of := map[string][]string{}
-	for _, role := range typed[rbacv1.Role](t, objects, "Role") {
-		of[role.Name] = append(of[role.Name], role.Namespace)
+	shipped := kubeapi.Rules(t, repoPath(t, "deploy/kubernetes/rbac.yaml"), "production")
+	namespaces := map[string][]string{}
+	for _, role := range objectsOfKind[rbacv1.Role](t, objects, "Role") {
+		namespaces[role.Name] = append(namespaces[role.Name], role.Namespace)
 		want := shipped
 		if role.Name == "providers-egressfleet-no-policy" {
 			want = slices.DeleteFunc(slices.Clone(shipped), func(rule rbacv1.PolicyRule) bool {
@@ -180,32 +181,32 @@ func TestTheRightsAreThoseThatAreShipped(t *testing.T) {
 	require.Equal(t, map[string][]string{
 		"providers-egressfleet-kubernetes": {"egress", "egress-large", "egress-old"},
 		"providers-egressfleet-no-policy":  {"egress"},
-	}, sorted(of))
-	nodes := typed[rbacv1.ClusterRole](t, objects, "ClusterRole")
+	}, sorted(namespaces))
+	nodes := objectsOfKind[rbacv1.ClusterRole](t, objects, "ClusterRole")
 	require.Len(t, nodes, 1)
-	require.Equal(t, kubeapi.Rules(t, path(t, "deploy/kubernetes/rbac-nodes.yaml"), "production"), nodes[0].Rules)
-	for _, binding := range typed[rbacv1.RoleBinding](t, objects, "RoleBinding") {
+	require.Equal(t, kubeapi.Rules(t, repoPath(t, "deploy/kubernetes/rbac-nodes.yaml"), "production"), nodes[0].Rules)
+	for _, binding := range objectsOfKind[rbacv1.RoleBinding](t, objects, "RoleBinding") {
 		require.Equal(t, []rbacv1.Subject{{
 			Kind: "ServiceAccount", Name: "providers-egressfleet", Namespace: "providers",
 		}}, binding.Subjects)
 	}
 }
 
-func TestAlertsAndDashboardAreThoseThatAreShipped(t *testing.T) {
+func TestChart_IncludesAlertsAndDashboard(t *testing.T) {
 	t.Parallel()
 	objects := render(t, "everything")
 	var shipped map[string]any
-	text, err := os.ReadFile(path(t, "deploy/helm/egressfleet/rules.yaml"))
+	text, err := os.ReadFile(repoPath(t, "deploy/helm/egressfleet/rules.yaml"))
 	require.NoError(t, err)
 	require.NoError(t, yaml.Unmarshal(text, &shipped))
 	i := slices.IndexFunc(objects, func(o *unstructured.Unstructured) bool { return o.GetKind() == "PrometheusRule" })
 	groups, _, err := unstructured.NestedSlice(objects[i].Object, "spec", "groups")
 	require.NoError(t, err)
-	require.Len(t, groups, 2, "what the values add is there, too")
+	require.Len(t, groups, 2, "the custom group must be included")
 	require.Equal(t, shipped["groups"].([]any)[0], groups[1])
-	text, err = os.ReadFile(path(t, "deploy/helm/egressfleet/dashboard.json"))
+	text, err = os.ReadFile(repoPath(t, "deploy/helm/egressfleet/dashboard.json"))
 	require.NoError(t, err)
-	for _, m := range typed[corev1.ConfigMap](t, objects, "ConfigMap") {
+	for _, m := range objectsOfKind[corev1.ConfigMap](t, objects, "ConfigMap") {
 		if m.Labels["grafana_dashboard"] != "" {
 			require.Equal(t, map[string]string{"egressfleet.json": string(text)}, m.Data)
 			return
@@ -224,8 +225,8 @@ func sorted(lists map[string][]string) map[string][]string {
 func TestChart_MountsNamespaceSecrets(t *testing.T) {
 	t.Parallel()
 	objects := render(t, "everything")
-	d := typed[appsv1.Deployment](t, objects, "Deployment")[0]
-	c := configuration(t, files(t, typed[corev1.ConfigMap](t, objects, "ConfigMap")), d)
+	d := objectsOfKind[appsv1.Deployment](t, objects, "Deployment")[0]
+	c := loadConfig(t, writeConfigMap(t, objectsOfKind[corev1.ConfigMap](t, objects, "ConfigMap")), d)
 	require.Contains(t, d.Spec.Template.Spec.Containers[0].VolumeMounts,
 		corev1.VolumeMount{Name: "namespace-secret-0", MountPath: c.SecretsDir + "/@shop/probe", ReadOnly: true})
 }

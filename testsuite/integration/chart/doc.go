@@ -1,5 +1,3 @@
-// Package chart holds what deploy/helm/egressfleet renders against those who read it: a
-// real API server with strict validation, the worker's own configuration, and the Role
-// of deploy/kubernetes. Its tests are under the build tag "integration"; `make
-// test-chart` runs them. Start reading at TestEveryObjectIsTakenByTheAPIServer.
+// Package chart tests the Helm chart against a real API server, the worker's configuration
+// loader and the Role in deploy/kubernetes. Run it with `make test-chart`.
 package chart

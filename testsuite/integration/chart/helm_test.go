@@ -20,22 +20,20 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 )
 
-// kubernetesVersion is what the charts are rendered for: a helm that is built from its
-// module knows none by itself.
+// kubernetesVersion is passed explicitly, because helm built from source has no usable default.
 const kubernetesVersion = "v1.36.3"
 
-// path is below the folder of the module.
-func path(t *testing.T, below string) string {
+func repoPath(t *testing.T, rel string) string {
 	t.Helper()
 	root, err := devserver.Root()
 	require.NoError(t, err)
-	return filepath.Join(root, below)
+	return filepath.Join(root, rel)
 }
 
-// valueFiles are the cases, by the name of their file.
+// valueFiles returns the paths of the chart's example values files by base name.
 func valueFiles(t *testing.T) map[string]string {
 	t.Helper()
-	files, err := filepath.Glob(path(t, "deploy/helm/egressfleet/ci/*.yaml"))
+	files, err := filepath.Glob(repoPath(t, "deploy/helm/egressfleet/ci/*.yaml"))
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 	byName := map[string]string{}
@@ -48,21 +46,21 @@ func valueFiles(t *testing.T) map[string]string {
 // helm runs a command on the chart.
 func helm(t *testing.T, args ...string) (string, error) {
 	t.Helper()
-	args = append(args, path(t, "deploy/helm/egressfleet"), "--kube-version", kubernetesVersion)
-	cmd := exec.CommandContext(t.Context(), path(t, "bin/helm"), args...)
-	var words bytes.Buffer
-	cmd.Stderr = &words
+	args = append(args, repoPath(t, "deploy/helm/egressfleet"), "--kube-version", kubernetesVersion)
+	cmd := exec.CommandContext(t.Context(), repoPath(t, "bin/helm"), args...)
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
 	out, err := cmd.Output()
 	if err != nil {
-		err = fmt.Errorf("helm %s: %w\n%s%s", strings.Join(args, " "), err, words.String(), out)
+		err = fmt.Errorf("helm %s: %w\n%s%s", strings.Join(args, " "), err, stderr.String(), out)
 	}
 	return string(out), err
 }
 
-// render returns the objects of a release of the case's name in a namespace of that name.
-func render(t *testing.T, name string, more ...string) (objects []*unstructured.Unstructured) {
+// render renders the named values file, using name as the release and namespace too.
+func render(t *testing.T, name string, extraArgs ...string) (objects []*unstructured.Unstructured) {
 	t.Helper()
-	args := append([]string{"template", name, "--namespace", name, "-f", valueFiles(t)[name]}, more...)
+	args := append([]string{"template", name, "--namespace", name, "-f", valueFiles(t)[name]}, extraArgs...)
 	out, err := helm(t, args...)
 	require.NoError(t, err)
 	return documents(t, out)
@@ -84,20 +82,19 @@ func documents(t *testing.T, text string) (objects []*unstructured.Unstructured)
 	}
 }
 
-// typed are the objects of a kind.
-func typed[T any](t *testing.T, objects []*unstructured.Unstructured, kind string) (found []T) {
+func objectsOfKind[T any](t *testing.T, objects []*unstructured.Unstructured, kind string) (found []T) {
 	t.Helper()
 	for _, object := range objects {
 		if object.GetKind() == kind {
-			var one T
-			require.NoError(t, runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(object.Object, &one, true))
-			found = append(found, one)
+			var item T
+			require.NoError(t, runtime.DefaultUnstructuredConverter.FromUnstructuredWithValidation(object.Object, &item, true))
+			found = append(found, item)
 		}
 	}
 	return found
 }
 
-func TestTheChartHasNothingToComplainOf(t *testing.T) {
+func TestChart_PassesLint(t *testing.T) {
 	t.Parallel()
 	for name, file := range valueFiles(t) {
 		t.Run(name, func(t *testing.T) {
@@ -108,19 +105,19 @@ func TestTheChartHasNothingToComplainOf(t *testing.T) {
 	}
 }
 
-func TestValuesThatCannotWorkAreRefused(t *testing.T) {
+func TestChart_RejectsInvalidValues(t *testing.T) {
 	t.Parallel()
 	for name, test := range map[string]struct {
 		set  []string
 		want []string
 	}{
-		"no installation":               {[]string{"installation="}, []string{"/installation"}},
-		"an installation with capitals": {[]string{"installation=Prod"}, []string{"/installation"}},
-		"no Temporal":                   {[]string{"temporal.address="}, []string{"/temporal/address"}},
-		"an API that asks for no token": {[]string{"api.tokensFile.secret="}, []string{"api.tokensFile.secret"}},
-		"a key that nobody knows":       {[]string{"worker.replcas=1"}, []string{"replcas"}},
-		"a port of root's":              {[]string{"api.port=80"}, []string{"/api/port"}},
-		"rights of Kubernetes for another": {
+		"no installation":        {[]string{"installation="}, []string{"/installation"}},
+		"uppercase installation": {[]string{"installation=Prod"}, []string{"/installation"}},
+		"no Temporal":            {[]string{"temporal.address="}, []string{"/temporal/address"}},
+		"no API tokens":          {[]string{"api.tokensFile.secret="}, []string{"api.tokensFile.secret"}},
+		"unknown key":            {[]string{"worker.replcas=1"}, []string{"replcas"}},
+		"privileged port":        {[]string{"api.port=80"}, []string{"/api/port"}},
+		"rbac on a gcp provider": {
 			[]string{"providers[0].name=a", "providers[0].type=gcp", "providers[0].rbac.create=true"},
 			[]string{"/providers/0/rbac"},
 		},
@@ -128,7 +125,7 @@ func TestValuesThatCannotWorkAreRefused(t *testing.T) {
 			[]string{"providers[0].name=a", "providers[0].type=kubernetes"},
 			[]string{"/providers/0", "kubernetes"},
 		},
-		"a dashboard that nobody finds": {[]string{"dashboard.enabled=true", "dashboard.labels=null"}, []string{"dashboard"}},
+		"dashboard without labels": {[]string{"dashboard.enabled=true", "dashboard.labels=null"}, []string{"dashboard"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

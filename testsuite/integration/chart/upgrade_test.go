@@ -20,69 +20,69 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
 )
 
-// home and deployed are the namespace and the Deployment of docs/operations/helm.md.
-const home, deployed = "egressfleet", "fleet-egressfleet-worker"
+// The names used in docs/operations/helm.md.
+const releaseNamespace, workerDeployment = "egressfleet", "fleet-egressfleet-worker"
 
-// operator is who types what docs/operations/helm.md says.
+// operator runs the commands in docs/operations/helm.md against a cluster.
 type operator struct {
 	*cluster
 	t   *testing.T
-	dir string // with deploy/ of the repository, and values.yaml
+	dir string // holds values.yaml and a link to deploy/
 }
 
 func newOperator(t *testing.T) *operator {
 	t.Helper()
 	o := &operator{cluster: newCluster(t, kubelab.Options{Kwok: true}), t: t, dir: t.TempDir()}
 	require.NoError(t, o.AddNode(t.Context(), "node", "zone"))
-	for _, namespace := range []string{home, "egress", "egress-old"} {
+	for _, namespace := range []string{releaseNamespace, "egress", "egress-old"} {
 		require.NoError(t, o.Namespace(t.Context(), namespace, restricted))
 	}
-	require.NoError(t, os.Symlink(path(t, "deploy"), filepath.Join(o.dir, "deploy")))
+	require.NoError(t, os.Symlink(repoPath(t, "deploy"), filepath.Join(o.dir, "deploy")))
 	return o
 }
 
-// types runs the one block of the page in which the words are.
-func (o *operator) types(words string) {
+// runDocumented runs the page's only code block that contains substr.
+func (o *operator) runDocumented(substr string) {
 	o.t.Helper()
-	page, err := os.ReadFile(path(o.t, "docs/operations/helm.md"))
+	page, err := os.ReadFile(repoPath(o.t, "docs/operations/helm.md"))
 	require.NoError(o.t, err)
 	var found []string
 	for _, block := range guides.Blocks(string(page)) {
-		if strings.Contains(block.Code, words) {
+		if strings.Contains(block.Code, substr) {
 			found = append(found, block.Code)
 		}
 	}
-	require.Len(o.t, found, 1, "blocks of docs/operations/helm.md with %q", words)
+	require.Len(o.t, found, 1, "blocks of docs/operations/helm.md with %q", substr)
 	o.run(found[0])
 }
 
-// run runs a line of bash, which finds the helm of tools/helm before any other.
+// run runs a bash command with the pinned helm first on PATH.
 func (o *operator) run(line string) (out string) {
 	o.t.Helper()
 	cmd := exec.CommandContext(o.t.Context(), "bash", "-euo", "pipefail", "-c", line)
 	cmd.Dir = o.dir
 	cmd.Env = []string{
-		"PATH=" + path(o.t, "bin") + ":" + os.Getenv("PATH"), "HOME=" + o.dir, "KUBECONFIG=" + o.AdminFile(),
+		"PATH=" + repoPath(o.t, "bin") + ":" + os.Getenv("PATH"), "HOME=" + o.dir, "KUBECONFIG=" + o.AdminFile(),
 	}
-	said, err := cmd.CombinedOutput()
-	require.NoError(o.t, err, "%s\n%s", line, said)
-	return string(said)
+	output, err := cmd.CombinedOutput()
+	require.NoError(o.t, err, "%s\n%s", line, output)
+	return string(output)
 }
 
-// upgrades writes the values and types the upgrade.
-func (o *operator) upgrades(values string) {
+// upgrade writes values.yaml and runs the documented upgrade.
+func (o *operator) upgrade(values string) {
 	o.t.Helper()
 	require.NoError(o.t, os.WriteFile(filepath.Join(o.dir, "values.yaml"), []byte(values), 0o600))
-	o.types("helm upgrade")
+	o.runDocumented("helm upgrade")
 }
 
-// thing is an object of the release as the API server has it.
-type thing struct {
+// releaseObject is a snapshot of an object on the API server.
+type releaseObject struct {
 	uid     string
 	content map[string]any
 }
 
-// kinds are those of which the chart makes objects by itself or by values of this test.
+// kinds returns the kinds that the chart renders in this test.
 func kinds() []schema.GroupKind {
 	return []schema.GroupKind{
 		{Kind: "ConfigMap"},
@@ -98,11 +98,11 @@ func kinds() []schema.GroupKind {
 	}
 }
 
-// things are all objects of the release, by kind, namespace and name; they are those of
-// its manifest.
-func (o *operator) things() map[string]thing {
+// objects returns the release's live objects, keyed by nameOf, and checks them against its
+// manifest.
+func (o *operator) objects() map[string]releaseObject {
 	o.t.Helper()
-	found := map[string]thing{}
+	found := map[string]releaseObject{}
 	for _, kind := range kinds() {
 		mapping, err := o.mapper.RESTMapping(kind)
 		require.NoError(o.t, err)
@@ -110,22 +110,22 @@ func (o *operator) things() map[string]thing {
 			metav1.ListOptions{LabelSelector: "app.kubernetes.io/instance=fleet,helm.sh/chart"})
 		require.NoError(o.t, err)
 		for _, object := range list.Items {
-			found[nameOf(&object, "")] = thing{string(object.GetUID()), contentOf(object)}
+			found[nameOf(&object, "")] = releaseObject{string(object.GetUID()), contentOf(object)}
 		}
 	}
 	var want []string
-	for _, object := range documents(o.t, o.run("helm get manifest fleet -n "+home)) {
-		namespace := home
+	for _, object := range documents(o.t, o.run("helm get manifest fleet -n "+releaseNamespace)) {
+		namespace := releaseNamespace
 		if strings.HasPrefix(object.GetKind(), "Cluster") {
 			namespace = ""
 		}
 		want = append(want, nameOf(object, namespace))
 	}
-	var have []string
+	var got []string
 	for name := range found {
-		have = append(have, name)
+		got = append(got, name)
 	}
-	require.ElementsMatch(o.t, want, have, "what the release made, and what is there")
+	require.ElementsMatch(o.t, want, got, "live objects must match the manifest")
 	return found
 }
 
@@ -136,7 +136,7 @@ func nameOf(object *unstructured.Unstructured, namespace string) string {
 	return object.GetKind() + " " + namespace + "/" + object.GetName()
 }
 
-// contentOf leaves out what the API server and the controllers write.
+// contentOf strips metadata and status.
 func contentOf(object unstructured.Unstructured) map[string]any {
 	content := object.DeepCopy().Object
 	delete(content, "metadata")
@@ -144,15 +144,15 @@ func contentOf(object unstructured.Unstructured) map[string]any {
 	return content
 }
 
-// runs returns the ReplicaSet that has the Pods of the Deployment: all of them, and ready.
-func (o *operator) runs() (replicaSet string, d *appsv1.Deployment) {
+// activeReplicaSet requires a completed rollout and returns the only ReplicaSet with Pods.
+func (o *operator) activeReplicaSet() (replicaSet string, d *appsv1.Deployment) {
 	o.t.Helper()
 	apps := o.Admin.AppsV1()
-	d, err := apps.Deployments(home).Get(o.t.Context(), deployed, metav1.GetOptions{})
+	d, err := apps.Deployments(releaseNamespace).Get(o.t.Context(), workerDeployment, metav1.GetOptions{})
 	require.NoError(o.t, err)
 	require.Equal(o.t, d.Generation, d.Status.ObservedGeneration)
 	require.Equal(o.t, *d.Spec.Replicas, d.Status.AvailableReplicas)
-	sets, err := apps.ReplicaSets(home).List(o.t.Context(), metav1.ListOptions{
+	sets, err := apps.ReplicaSets(releaseNamespace).List(o.t.Context(), metav1.ListOptions{
 		LabelSelector: metav1.FormatLabelSelector(d.Spec.Selector),
 	})
 	require.NoError(o.t, err)
@@ -166,40 +166,38 @@ func (o *operator) runs() (replicaSet string, d *appsv1.Deployment) {
 	return found[0], d
 }
 
-// access is a verb, a resource and a namespace.
 type access struct{ verb, resource, namespace string }
 
-// has waits until the worker's service account may do what it should, and no more: the
-// API server learns of a new Role a moment after it has made it.
-func (o *operator) has(rights map[access]bool) {
+// waitForAccess checks the permissions of the worker's service account. It polls because the
+// authoriser sees Role changes after a delay.
+func (o *operator) waitForAccess(permissions map[access]bool) {
 	o.t.Helper()
-	for a, want := range rights {
+	for a, want := range permissions {
 		require.Eventually(o.t, func() bool {
 			review := &authorizationv1.SubjectAccessReview{Spec: authorizationv1.SubjectAccessReviewSpec{
-				User: "system:serviceaccount:" + home + ":fleet-egressfleet",
+				User: "system:serviceaccount:" + releaseNamespace + ":fleet-egressfleet",
 				ResourceAttributes: &authorizationv1.ResourceAttributes{
 					Verb: a.verb, Resource: a.resource, Namespace: a.namespace,
 				},
 			}}
 			reviews := o.Admin.AuthorizationV1().SubjectAccessReviews()
-			answer, err := reviews.Create(o.t.Context(), review, metav1.CreateOptions{})
-			return err == nil && answer.Status.Allowed == want
-		}, soon, tick, "%v: %t", a, want)
+			result, err := reviews.Create(o.t.Context(), review, metav1.CreateOptions{})
+			return err == nil && result.Status.Allowed == want
+		}, waitTimeout, pollInterval, "%v: %t", a, want)
 	}
 }
 
-// kept fails where an object that was there is another one now: made anew, for want of a
-// way to change it.
-func kept(t *testing.T, before, after map[string]thing) {
+// requireSameUIDs fails if an object was recreated instead of updated.
+func requireSameUIDs(t *testing.T, before, after map[string]releaseObject) {
 	t.Helper()
-	for name, was := range before {
-		if is, there := after[name]; there {
-			require.Equal(t, was.uid, is.uid, name)
+	for name, old := range before {
+		if current, ok := after[name]; ok {
+			require.Equal(t, old.uid, current.uid, name)
 		}
 	}
 }
 
-// minimal are the values that the install of the page sets.
+// minimal holds the values of the documented install command.
 const minimal = `installation: production
 temporal: {address: "temporal-frontend.temporal:7233"}
 api: {tokensFile: {secret: egressfleet-api-tokens}}
@@ -212,96 +210,96 @@ const (
   rbac: {create: true}
   kubernetes: {namespace: egress, clusterRanges: [10.244.0.0/16]}
 `
-	moved = `providers:
+	withFormerNamespace = `providers:
 - name: kubernetes
   type: kubernetes
   rbac: {create: true, nodes: true}
   kubernetes: {namespace: egress, formerNamespaces: [egress-old], clusterRanges: [10.244.0.0/16]}
 `
-	google = `- name: gcp
+	gcpProvider = `- name: gcp
   type: gcp
   secret: gcp-key
   gcp: {project: example-proj, zones: [us-central1-a], credentialsFile: /etc/egressfleet/providers/gcp/key.json}
 `
-	release = "image: {tag: 1.2.3}\nconfig: {log: {level: debug}}\n"
-	apart   = "together: false\noutside: {enabled: true}\nnetworkPolicy: {enabled: true}\nworker: {replicas: 3}\n"
+	newImage   = "image: {tag: 1.2.3}\nconfig: {log: {level: debug}}\n"
+	splitRoles = "together: false\noutside: {enabled: true}\nnetworkPolicy: {enabled: true}\nworker: {replicas: 3}\n"
 )
 
-func TestAReleaseIsUpgradedAndRolledBackAsThePageSays(t *testing.T) {
+func TestChart_UpgradesAndRollsBackAsDocumented(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t)
-	o.types("helm install")
-	o.upgrades(minimal) // the same by a file, and it waits
-	bare := o.things()
-	o.has(map[access]bool{{"create", "pods", "egress"}: false})
-	o.getsProviders(bare)
-	o.isReleased()
-	o.run("helm rollback fleet 2 --wait -n " + home)
-	require.Equal(t, contents(bare), contents(o.things()))
-	o.has(map[access]bool{{"create", "pods", "egress"}: false, {"get", "nodes", ""}: false})
+	o.runDocumented("helm install")
+	o.upgrade(minimal) // same values, but waits for the rollout
+	initial := o.objects()
+	o.waitForAccess(map[access]bool{{"create", "pods", "egress"}: false})
+	o.testProviderChanges(initial)
+	o.testRolloutAndRollback()
+	o.run("helm rollback fleet 2 --wait -n " + releaseNamespace)
+	require.Equal(t, contents(initial), contents(o.objects()))
+	o.waitForAccess(map[access]bool{{"create", "pods", "egress"}: false, {"get", "nodes", ""}: false})
 }
 
-// getsProviders gives the worker its first provider, and then changes it.
-func (o *operator) getsProviders(bare map[string]thing) {
+// testProviderChanges adds the first provider and then edits it.
+func (o *operator) testProviderChanges(initial map[string]releaseObject) {
 	o.t.Helper()
-	bareSet, _ := o.runs()
-	o.upgrades(minimal + inCluster)
-	with := o.things()
-	kept(o.t, bare, with)
-	withSet, d := o.runs()
-	require.NotEqual(o.t, bareSet, withSet, "the Pods have the token of the account now")
+	initialSet, _ := o.activeReplicaSet()
+	o.upgrade(minimal + inCluster)
+	withProvider := o.objects()
+	requireSameUIDs(o.t, initial, withProvider)
+	withSet, d := o.activeReplicaSet()
+	require.NotEqual(o.t, initialSet, withSet, "mounting the service account token must roll the Pods")
 	require.True(o.t, *d.Spec.Template.Spec.AutomountServiceAccountToken)
-	o.has(map[access]bool{
+	o.waitForAccess(map[access]bool{
 		{"create", "pods", "egress"}: true, {"create", "pods", "egress-old"}: false, {"get", "nodes", ""}: false,
 	})
 
-	o.upgrades(minimal + moved)
-	changed := o.things()
-	kept(o.t, with, changed)
-	set, now := o.runs()
-	require.Equal(o.t, withSet, set, "another entry rolls no Pod")
+	o.upgrade(minimal + withFormerNamespace)
+	changed := o.objects()
+	requireSameUIDs(o.t, withProvider, changed)
+	set, now := o.activeReplicaSet()
+	require.Equal(o.t, withSet, set, "editing a provider must not roll the Pods")
 	require.Equal(o.t, d.Generation, now.Generation)
 	const configuration = "ConfigMap egressfleet/fleet-egressfleet"
-	require.NotEqual(o.t, with[configuration].content, changed[configuration].content)
-	o.has(map[access]bool{{"list", "pods", "egress-old"}: true, {"get", "nodes", ""}: true})
+	require.NotEqual(o.t, withProvider[configuration].content, changed[configuration].content)
+	o.waitForAccess(map[access]bool{{"list", "pods", "egress-old"}: true, {"get", "nodes", ""}: true})
 }
 
-// isReleased brings another image and setting, and a Secret; then the roles apart, which
-// is taken back.
-func (o *operator) isReleased() {
+// testRolloutAndRollback changes the image, a setting and a Secret, then splits the roles and
+// rolls that back.
+func (o *operator) testRolloutAndRollback() {
 	o.t.Helper()
-	before := o.things()
-	oldSet, old := o.runs()
-	o.upgrades(minimal + release + moved + google)
-	after := o.things()
-	kept(o.t, before, after)
-	newSet, d := o.runs()
+	before := o.objects()
+	oldSet, old := o.activeReplicaSet()
+	o.upgrade(minimal + newImage + withFormerNamespace + gcpProvider)
+	after := o.objects()
+	requireSameUIDs(o.t, before, after)
+	newSet, d := o.activeReplicaSet()
 	require.NotEqual(o.t, oldSet, newSet)
 	require.Equal(o.t, "ghcr.io/egressfleet/worker:1.2.3", d.Spec.Template.Spec.Containers[0].Image)
 	require.NotEqual(o.t, checksum(old), checksum(d))
 	require.Contains(o.t, mounted(d), "/etc/egressfleet/providers/gcp")
 
-	o.upgrades(minimal + release + moved + google + apart)
-	split := o.things()
-	kept(o.t, after, split)
+	o.upgrade(minimal + newImage + withFormerNamespace + gcpProvider + splitRoles)
+	split := o.objects()
+	requireSameUIDs(o.t, after, split)
 	require.Contains(o.t, split, "Deployment egressfleet/fleet-egressfleet-api")
 	require.Contains(o.t, split, "NetworkPolicy egressfleet/fleet-egressfleet")
-	o.serve("api")
+	o.waitForServicePods("api")
 
-	o.types("helm rollback")
-	back := o.things()
-	kept(o.t, split, back)
-	require.Equal(o.t, contents(after), contents(back))
-	set, _ := o.runs()
-	require.Equal(o.t, newSet, set, "the Pods are made of what they were made of")
-	o.serve("worker")
-	o.has(map[access]bool{{"create", "pods", "egress-old"}: true, {"get", "secrets", "egress"}: false})
+	o.runDocumented("helm rollback")
+	rolledBack := o.objects()
+	requireSameUIDs(o.t, split, rolledBack)
+	require.Equal(o.t, contents(after), contents(rolledBack))
+	set, _ := o.activeReplicaSet()
+	require.Equal(o.t, newSet, set, "the rollback must reuse the ReplicaSet")
+	o.waitForServicePods("worker")
+	o.waitForAccess(map[access]bool{{"create", "pods", "egress-old"}: true, {"get", "secrets", "egress"}: false})
 }
 
-func contents(things map[string]thing) map[string]map[string]any {
+func contents(objects map[string]releaseObject) map[string]map[string]any {
 	found := map[string]map[string]any{}
-	for name, one := range things {
-		found[name] = one.content
+	for name, item := range objects {
+		found[name] = item.content
 	}
 	return found
 }
@@ -315,14 +313,15 @@ func mounted(d *appsv1.Deployment) (paths []string) {
 	return paths
 }
 
-// serve waits until the Service has the Pods of one component, and those alone.
-func (o *operator) serve(component string) {
+// waitForServicePods waits until the API Service selects only the component's Pods.
+func (o *operator) waitForServicePods(component string) {
 	o.t.Helper()
-	service, err := o.Admin.CoreV1().Services(home).Get(o.t.Context(), "fleet-egressfleet-api", metav1.GetOptions{})
+	service, err := o.Admin.CoreV1().Services(releaseNamespace).Get(o.t.Context(), "fleet-egressfleet-api",
+		metav1.GetOptions{})
 	require.NoError(o.t, err)
 	selector := metav1.FormatLabelSelector(&metav1.LabelSelector{MatchLabels: service.Spec.Selector})
 	require.Eventually(o.t, func() bool {
-		pods, err := o.Admin.CoreV1().Pods(home).List(o.t.Context(), metav1.ListOptions{LabelSelector: selector})
+		pods, err := o.Admin.CoreV1().Pods(releaseNamespace).List(o.t.Context(), metav1.ListOptions{LabelSelector: selector})
 		found := map[string]bool{}
 		if err == nil {
 			for _, pod := range pods.Items {
@@ -330,5 +329,5 @@ func (o *operator) serve(component string) {
 			}
 		}
 		return len(found) == 1 && found[component]
-	}, soon, tick, "the Pods of %s", component)
+	}, waitTimeout, pollInterval, "the Pods of %s", component)
 }

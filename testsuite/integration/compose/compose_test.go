@@ -24,8 +24,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 )
 
-// load reads the file as an engine does: a key that the specification does not have is
-// an error.
+// load parses docker-compose.yaml and validates it against the Compose specification.
 func load(t *testing.T) *types.Project {
 	t.Helper()
 	root, err := devserver.Root()
@@ -38,8 +37,8 @@ func load(t *testing.T) *types.Project {
 	return project
 }
 
-// mounted is the file of this machine that a container has at a path.
-func mounted(t *testing.T, s types.ServiceConfig, target string) string {
+// mountSource returns the host file mounted at target.
+func mountSource(t *testing.T, s types.ServiceConfig, target string) string {
 	t.Helper()
 	for _, volume := range s.Volumes {
 		if volume.Target == target {
@@ -50,7 +49,7 @@ func mounted(t *testing.T, s types.ServiceConfig, target string) string {
 	return ""
 }
 
-func TestEverythingIsThere(t *testing.T) {
+func TestCompose_HasAllServices(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, []string{
 		"grafana", "jaeger", "postgresql", "prometheus", "temporal", "temporal-namespace", "temporal-schema", "temporal-ui",
@@ -58,7 +57,7 @@ func TestEverythingIsThere(t *testing.T) {
 	}, slices.Sorted(maps.Keys(load(t).Services)))
 }
 
-func TestEveryImageIsNamedExactly(t *testing.T) {
+func TestCompose_PinsImages(t *testing.T) {
 	t.Parallel()
 	release := regexp.MustCompile(`^[a-z0-9/.-]+:v?[0-9]+\.[0-9]+(\.[0-9]+)?$`)
 	for name, s := range load(t).Services {
@@ -70,7 +69,7 @@ func TestEveryImageIsNamedExactly(t *testing.T) {
 	}
 }
 
-func TestWhatIsMountedIsAFileOfTheRepository(t *testing.T) {
+func TestCompose_MountsExistingFilesReadOnly(t *testing.T) {
 	t.Parallel()
 	for name, s := range load(t).Services {
 		for _, volume := range s.Volumes {
@@ -84,26 +83,27 @@ func TestWhatIsMountedIsAFileOfTheRepository(t *testing.T) {
 	}
 }
 
-func TestPortsAreOnesOwnAndOnLoopback(t *testing.T) {
+func TestCompose_PublishesUniqueLoopbackPorts(t *testing.T) {
 	t.Parallel()
-	users := map[string]string{}
+	publishers := map[string]string{}
 	for name, s := range load(t).Services {
 		for _, port := range s.Ports {
 			require.Equal(t, "127.0.0.1", port.HostIP, name)
 			require.NotEmpty(t, port.Published, name)
-			require.Empty(t, users[port.Published], "%s and %s publish port %s", users[port.Published], name, port.Published)
-			users[port.Published] = name
+			require.Empty(t, publishers[port.Published],
+				"%s and %s publish port %s", publishers[port.Published], name, port.Published)
+			publishers[port.Published] = name
 		}
 	}
 }
 
-func TestNobodyWaitsForWhatCannotComeAbout(t *testing.T) {
+func TestCompose_DependenciesCanBeSatisfied(t *testing.T) {
 	t.Parallel()
 	project := load(t)
-	ends := []string{"temporal-namespace", "temporal-schema"}
+	oneShot := []string{"temporal-namespace", "temporal-schema"}
 	for name, s := range project.Services {
-		if slices.Contains(ends, name) {
-			require.Nil(t, s.HealthCheck, "%s ends", name)
+		if slices.Contains(oneShot, name) {
+			require.Nil(t, s.HealthCheck, "%s is a one-shot job", name)
 		} else {
 			require.NotNil(t, s.HealthCheck, name)
 			require.NotEmpty(t, s.HealthCheck.Test, name)
@@ -112,7 +112,7 @@ func TestNobodyWaitsForWhatCannotComeAbout(t *testing.T) {
 		for needed, dependency := range s.DependsOn {
 			require.Contains(t, project.Services, needed, name)
 			want := types.ServiceConditionHealthy
-			if slices.Contains(ends, needed) {
+			if slices.Contains(oneShot, needed) {
 				want = types.ServiceConditionCompletedSuccessfully
 			}
 			require.Equal(t, want, dependency.Condition, "%s on %s", name, needed)
@@ -120,52 +120,52 @@ func TestNobodyWaitsForWhatCannotComeAbout(t *testing.T) {
 	}
 }
 
-// The server takes no older schema, and a tool may not know a newer one.
-func TestTheServerAndWhatSetsItUpAreOfOneRelease(t *testing.T) {
+// The server rejects an older schema, and an older tool may not know a newer one.
+func TestCompose_TemporalImagesShareVersion(t *testing.T) {
 	t.Parallel()
 	services := load(t).Services
-	of := func(name string) string {
+	tagOf := func(name string) string {
 		_, release, _ := strings.Cut(services[name].Image, ":")
 		return release
 	}
-	require.NotEmpty(t, of("temporal"))
-	require.Equal(t, of("temporal"), of("temporal-schema"))
-	require.Equal(t, of("temporal"), of("temporal-namespace"))
+	require.NotEmpty(t, tagOf("temporal"))
+	require.Equal(t, tagOf("temporal"), tagOf("temporal-schema"))
+	require.Equal(t, tagOf("temporal"), tagOf("temporal-namespace"))
 }
 
-// workerConfig is what our worker reads in its container.
+// workerConfig loads the configuration that the worker's container would see.
 func workerConfig(t *testing.T, s types.ServiceConfig) config.Config {
 	t.Helper()
 	require.Equal(t, types.ShellCommand{"--config", "/etc/egressfleet/worker.yaml"}, s.Command)
 	sources := config.Sources{
-		File: mounted(t, s, s.Command[1]), Flags: pflag.NewFlagSet("worker", pflag.ContinueOnError),
+		File: mountSource(t, s, s.Command[1]), Flags: pflag.NewFlagSet("worker", pflag.ContinueOnError),
 	}
 	for name, value := range s.Environment {
 		sources.Environ = append(sources.Environ, name+"="+*value)
 	}
 	config.AddFlags(sources.Flags)
-	read, err := sources.Load()
+	cfg, err := sources.Load()
 	require.NoError(t, err)
-	require.Empty(t, read.Warnings)
-	return read
+	require.Empty(t, cfg.Warnings)
+	return cfg
 }
 
-func TestTheWorkerReadsWhatItIsGiven(t *testing.T) {
+func TestCompose_WorkerConfigIsValid(t *testing.T) {
 	t.Parallel()
 	project := load(t)
 	worker := project.Services["worker"]
-	read := workerConfig(t, worker)
-	require.True(t, read.Plays(config.RoleWorker) && read.Plays(config.RoleAPI))
-	_, err := access.Open(mounted(t, worker, read.API.TokensFile), nil, nil)
+	cfg := workerConfig(t, worker)
+	require.True(t, cfg.Plays(config.RoleWorker) && cfg.Plays(config.RoleAPI))
+	_, err := access.Open(mountSource(t, worker, cfg.API.TokensFile), nil, nil)
 	require.NoError(t, err)
-	entries, err := registry.LoadFile(mounted(t, worker, read.ProvidersFile))
+	entries, err := registry.LoadFile(mountSource(t, worker, cfg.ProvidersFile))
 	require.NoError(t, err)
 	set, err := registry.Build(t.Context(), registry.Options{
-		Installation: read.Installation, Entries: entries, Factories: all.Factories(),
+		Installation: cfg.Installation, Entries: entries, Factories: all.Factories(),
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, set.Close()) })
-	for _, port := range []int{read.API.Port, read.Metrics.Port} {
+	for _, port := range []int{cfg.API.Port, cfg.Metrics.Port} {
 		require.True(t, slices.ContainsFunc(worker.Ports, func(p types.ServicePortConfig) bool {
 			return int(p.Target) == port
 		}), "port %d is not published", port)
@@ -181,7 +181,7 @@ func hostOf(t *testing.T, text string) string {
 	return address.Hostname()
 }
 
-func TestOthersAskWhoIsThere(t *testing.T) {
+func TestCompose_MonitoringTargetsExist(t *testing.T) {
 	t.Parallel()
 	project := load(t)
 	var prometheus struct {
@@ -189,19 +189,19 @@ func TestOthersAskWhoIsThere(t *testing.T) {
 			StaticConfigs []struct{ Targets []string } `json:"static_configs"`
 		} `json:"scrape_configs"`
 	}
-	decode(t, mounted(t, project.Services["prometheus"], "/etc/prometheus/prometheus.yml"), &prometheus)
+	decode(t, mountSource(t, project.Services["prometheus"], "/etc/prometheus/prometheus.yml"), &prometheus)
 	require.Equal(t, net.JoinHostPort("worker", "9464"), prometheus.ScrapeConfigs[0].StaticConfigs[0].Targets[0])
 	require.Equal(t, 9464, workerConfig(t, project.Services["worker"]).Metrics.Port)
 	var grafana struct{ Datasources []struct{ URL string } }
-	decode(t, mounted(t, project.Services["grafana"], "/etc/grafana/provisioning/datasources/egressfleet.yaml"), &grafana)
+	decode(t, mountSource(t, project.Services["grafana"],
+		"/etc/grafana/provisioning/datasources/egressfleet.yaml"), &grafana)
 	require.NotEmpty(t, grafana.Datasources)
 	for _, source := range grafana.Datasources {
 		require.Contains(t, project.Services, hostOf(t, source.URL))
 	}
 }
 
-// The chart has the one copy: what is mounted is it.
-func TestAlertsAndDashboardAreThoseOfTheChart(t *testing.T) {
+func TestCompose_UsesChartAlertsAndDashboard(t *testing.T) {
 	t.Parallel()
 	project := load(t)
 	root, err := devserver.Root()
@@ -211,20 +211,20 @@ func TestAlertsAndDashboardAreThoseOfTheChart(t *testing.T) {
 	var rules struct {
 		Files []string `json:"rule_files"`
 	}
-	decode(t, mounted(t, prometheus, "/etc/prometheus/prometheus.yml"), &rules)
+	decode(t, mountSource(t, prometheus, "/etc/prometheus/prometheus.yml"), &rules)
 	require.Len(t, rules.Files, 1)
-	require.Equal(t, filepath.Join(chart, "rules.yaml"), mounted(t, prometheus, rules.Files[0]))
-	var boards struct {
+	require.Equal(t, filepath.Join(chart, "rules.yaml"), mountSource(t, prometheus, rules.Files[0]))
+	var dashboards struct {
 		Providers []struct {
 			Type    string
 			Options struct{ Path string }
 		}
 	}
-	decode(t, mounted(t, grafana, "/etc/grafana/provisioning/dashboards/egressfleet.yaml"), &boards)
-	require.Len(t, boards.Providers, 1)
-	require.Equal(t, "file", boards.Providers[0].Type)
+	decode(t, mountSource(t, grafana, "/etc/grafana/provisioning/dashboards/egressfleet.yaml"), &dashboards)
+	require.Len(t, dashboards.Providers, 1)
+	require.Equal(t, "file", dashboards.Providers[0].Type)
 	require.Equal(t, filepath.Join(chart, "dashboard.json"),
-		mounted(t, grafana, boards.Providers[0].Options.Path+"/egressfleet.json"))
+		mountSource(t, grafana, dashboards.Providers[0].Options.Path+"/egressfleet.json"))
 }
 
 func decode(t *testing.T, file string, to any) {

@@ -1,4 +1,4 @@
-# The roles apart, a second prober, mutual TLS to Temporal, TLS of the API, encryption.
+# Separate roles, the open-proxy prober, mutual TLS to Temporal, API TLS and payload encryption.
 installation: production
 together: false
 temporal:

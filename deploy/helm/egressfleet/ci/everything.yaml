@@ -1,4 +1,4 @@
-# Every option that is off by itself.
+# Enables every option that is off by default.
 installation: production
 temporal: {address: "temporal-frontend.temporal:7233"}
 image: {repository: registry.example/egressfleet/worker, tag: 1.2.3, pullPolicy: Always, pullSecrets: [registry]}

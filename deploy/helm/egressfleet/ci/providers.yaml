@@ -1,4 +1,4 @@
-# A provider of each kind that a worker in a cluster has, with their Secrets and rights.
+# The provider types that are useful in a cluster, with their Secrets and RBAC.
 installation: production
 temporal:
   address: production.a1b2c.tmprl.cloud:7233

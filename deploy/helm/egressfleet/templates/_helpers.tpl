@@ -26,7 +26,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- end -}}
 {{- end -}}
 
-{{/* Deployments, as a list under "parts": name, roles, replicas, resources, and what each needs. */}}
+{{/* Lists the Deployments and their roles under "parts". */}}
 {{- define "egressfleet.parts" -}}
 parts:
 {{- if .Values.together }}
@@ -40,16 +40,16 @@ parts:
 {{- end }}
 {{- end -}}
 
-{{/* Whether a provider works in this cluster as the service account: the only use of its token. */}}
+{{/* Non-empty if a provider uses in-cluster credentials, the only reason to mount the service account token. */}}
 {{- define "egressfleet.inCluster" -}}
 {{- range .Values.providers -}}
 {{- if and (eq .type "kubernetes") (not (dig "kubernetes" "kubeconfig" "" .)) -}}true{{- end -}}
 {{- end -}}
 {{- end -}}
 
-{{/* worker.yaml. Roles differ between Deployments, and are a variable of each. */}}
+{{/* Renders the shared worker.yaml. Each Deployment sets its roles through the environment. */}}
 {{- define "egressfleet.config" -}}
-installation: {{ required "installation: a DNS label, one per Temporal namespace, is required" .Values.installation | quote }}
+installation: {{ required "installation is required; set it to a DNS label, one per Temporal namespace" .Values.installation | quote }}
 {{- if or .Values.cloudInitSecrets .Values.namespaceSecrets }}
 secretsDir: /etc/egressfleet/secrets
 {{- end }}

@@ -1,6 +1,6 @@
 {{- define "egressfleet.temporal" -}}
 {{- with .Values.temporal -}}
-- {name: TEMPORAL_ADDRESS, value: {{ required "temporal.address: host:port of the Temporal server is required" .address | quote }}}
+- {name: TEMPORAL_ADDRESS, value: {{ required "temporal.address is required; set it to the host:port of the Temporal server" .address | quote }}}
 - {name: TEMPORAL_NAMESPACE, value: {{ .namespace | quote }}}
 {{- if .apiKeySecret.name }}
 - name: TEMPORAL_API_KEY
@@ -24,8 +24,8 @@
 {{- end -}}
 
 {{/*
-Secrets of a Pod, as a list under "secrets": volume, Secret, path below /etc/egressfleet. Those of backends and of
-cloud-init are the worker's alone.
+Lists a Pod's Secrets under "secrets", with paths relative to /etc/egressfleet. Only the worker role gets
+backend and cloud-init Secrets.
 */}}
 {{- define "egressfleet.secrets" -}}
 {{- $part := .part -}}
@@ -74,7 +74,7 @@ secrets:
 - {name: tmp, emptyDir: {sizeLimit: 64Mi}}
 - {name: config, configMap: {name: {{ include "egressfleet.fullname" .root }}}}
 {{- range (include "egressfleet.secrets" . | fromYaml).secrets }}
-# Keys that everybody can read are refused; the group is that of the Pod.
+# The worker rejects world-readable keys. It reads these through the Pod's fsGroup.
 - {name: {{ .volume }}, secret: {secretName: {{ .secret }}, defaultMode: 0440{{ if .optional }}, optional: true{{ end }}}}
 {{- end }}
 {{- end -}}

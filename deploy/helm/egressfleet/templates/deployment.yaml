@@ -5,7 +5,7 @@
 {{- with $ }}
 {{- $own := get .Values $part.name }}
 {{- if and $part.api (not .Values.api.tokensFile.secret) }}
-{{- fail "api.tokensFile.secret: the API is reached from elsewhere and needs a file of tokens; name the Secret that has it" }}
+{{- fail "api.tokensFile.secret is required because the API listens beyond loopback; set it to the Secret with the tokens file" }}
 {{- end }}
 ---
 apiVersion: apps/v1
@@ -31,7 +31,7 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
       annotations:
-        # Read at the start only; the providers file is followed instead.
+        # Settings are read only at startup, so a change must roll the Pods. The providers file is reloaded.
         checksum/config: {{ list (include "egressfleet.config" .) .Values.config | toJson | sha256sum }}
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
@@ -39,7 +39,7 @@ spec:
     spec:
       serviceAccountName: {{ include "egressfleet.serviceAccount" . }}
       automountServiceAccountToken: {{ and $part.worker $inCluster }}
-      # A worker lets activities end for a minute.
+      # On shutdown the worker waits up to a minute for its activities.
       terminationGracePeriodSeconds: 75
       enableServiceLinks: false
       securityContext:
@@ -74,7 +74,7 @@ spec:
           env:
             - {name: EGRESSFLEET_ROLES, value: {{ $part.roles | quote }}}
             {{- if $part.worker }}
-            # The others have no credentials of backends, and cannot read it.
+            # Other roles have no backend credentials, so they cannot load this file.
             - {name: EGRESSFLEET_PROVIDERS_FILE, value: /etc/egressfleet/config/providers.yaml}
             {{- end }}
             {{- include "egressfleet.temporal" . | nindent 12 }}

@@ -7,7 +7,7 @@ metadata:
   name: {{ include "egressfleet.fullname" $ }}-{{ .name }}
   labels: {{- include "egressfleet.labels" $ | nindent 4 }}
 spec:
-  # Not minAvailable: with one replica no node could be drained.
+  # With one replica, minAvailable would block node drains.
   maxUnavailable: 1
   selector:
     matchLabels:

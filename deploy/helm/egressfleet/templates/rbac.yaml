@@ -1,4 +1,4 @@
-{{- /* The rules are those of deploy/kubernetes, word for word; a test compares them. */ -}}
+{{- /* These rules must match deploy/kubernetes; a test compares them. */ -}}
 {{- $fullname := include "egressfleet.fullname" . -}}
 {{- range $provider := .Values.providers }}
 {{- if and (eq .type "kubernetes") (dig "rbac" "create" false .) }}

@@ -14,7 +14,7 @@ spec:
   ports:
     - {name: api, port: {{ .Values.api.port }}, targetPort: api}
 ---
-# Without an address of its own: Prometheus asks each Pod.
+# Headless, because Prometheus scrapes each Pod.
 apiVersion: v1
 kind: Service
 metadata:
@@ -24,7 +24,7 @@ metadata:
     app.kubernetes.io/component: metrics
 spec:
   clusterIP: None
-  # Also those that are not ready: they are what somebody wants to know of.
+  # The metrics of unready Pods are needed to diagnose them.
   publishNotReadyAddresses: true
   selector: {{- include "egressfleet.selector" . | nindent 4 }}
   ports:

@@ -1,9 +1,9 @@
-# promtool test rules: each alert fires, not before its time, and keeps quiet. What is told of two instances is what two
-# workers or two APIs show.
+# Cases for "promtool test rules". Each alert must fire, but not early and not on healthy input.
+# Different instance labels stand for different worker or API replicas.
 rule_files: [../../../../deploy/helm/egressfleet/rules.yaml]
 evaluation_interval: 1m
 tests:
-  - name: nobody polls
+  - name: no pollers
     interval: 1m
     input_series:
       - {series: 'temporal_num_pollers{task_queue="egressfleet", poller_type="workflow_task", instance="a"}', values: '2x9 0x20'}
@@ -14,7 +14,7 @@ tests:
       - expr: ALERTS{alertname="EgressfleetNoWorkers", alertstate="firing"}
         eval_time: 16m
         exp_samples: [{labels: 'ALERTS{alertname="EgressfleetNoWorkers", alertstate="firing", severity="critical"}', value: 1}]
-  - name: no worker is there at all
+  - name: no workers
     interval: 1m
     input_series: [{series: 'up{job="egressfleet"}', values: '0x30'}]
     promql_expr_test:
@@ -85,7 +85,7 @@ tests:
       - expr: ALERTS{alertname="EgressfleetBreakerOpen", alertstate="firing"}
         eval_time: 4m
         exp_samples: [{labels: 'ALERTS{alertname="EgressfleetBreakerOpen", alertstate="firing", severity="critical", provider="gcp"}', value: 1}]
-  - name: a breaker was open by the book of another worker
+  - name: open breaker on a worker with stale results
     interval: 1m
     input_series:
       - {series: 'egressfleet_health_breaker_open{provider="gcp", job="e", instance="a"}', values: '1x60'}
@@ -95,7 +95,7 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{alertname="EgressfleetBreakerOpen"}', eval_time: 30m, exp_samples: []}
 
-  - name: removals are stuck
+  - name: deletions are stuck
     interval: 1m
     input_series:
       - {series: 'egressfleet_proxies_stuck_deleting{provider="gcp", instance="a"}', values: '2x30'}
@@ -106,7 +106,7 @@ tests:
       - expr: ALERTS{alertname="EgressfleetStuckDeleting", alertstate="firing"}
         eval_time: 6m
         exp_samples: [{labels: 'ALERTS{alertname="EgressfleetStuckDeleting", alertstate="firing", severity="warning", provider="gcp"}', value: 1}]
-  - name: removals take their time
+  - name: deletions are slow but within their deadline
     interval: 1m
     input_series:
       - {series: 'egressfleet_proxies_stuck_deleting{provider="gcp", instance="a"}', values: '0x30'}
@@ -145,7 +145,7 @@ tests:
       - expr: ALERTS{alertname="EgressfleetTargetDown", alertstate="firing"}
         eval_time: 6m
         exp_samples: [{labels: 'ALERTS{alertname="EgressfleetTargetDown", alertstate="firing", severity="critical", provider="kvm", target="host-a"}', value: 1}]
-  - name: a target was down by the book of another worker
+  - name: target down on a worker with stale results
     interval: 1m
     input_series:
       - {series: 'egressfleet_provider_target_up{provider="kvm", target="host-a", job="e", instance="a"}', values: '0x30'}
@@ -155,7 +155,7 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{alertname="EgressfleetTargetDown"}', eval_time: 20m, exp_samples: []}
 
-  - name: a list is old
+  - name: snapshot is stale
     interval: 1m
     input_series:
       - {series: 'egressfleet_discovery_snapshot_age_seconds{job="e", instance="a"}', values: '4x9 60+60x20'}
@@ -165,12 +165,12 @@ tests:
       - expr: ALERTS{alertname="EgressfleetSnapshotStale", alertstate="firing"}
         eval_time: 12m
         exp_samples: [{labels: 'ALERTS{alertname="EgressfleetSnapshotStale", alertstate="firing", severity="critical", job="e", instance="a"}', value: 1}]
-  - name: a list is as old as it may be
+  - name: snapshot age is at the threshold
     interval: 1m
     input_series: [{series: 'egressfleet_discovery_snapshot_age_seconds{job="e", instance="a"}', values: '9x30'}]
     promql_expr_test:
       - {expr: 'ALERTS{alertname="EgressfleetSnapshotStale"}', eval_time: 20m, exp_samples: []}
-  - name: there is no list
+  - name: no snapshot
     interval: 1m
     input_series: [{series: 'egressfleet_discovery_snapshot_age_seconds{job="e", instance="a"}', values: 'Inf Inf Inf Inf Inf Inf'}]
     promql_expr_test:
