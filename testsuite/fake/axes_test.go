@@ -85,7 +85,7 @@ func TestCreate_RejectsForeignVolume(t *testing.T) {
 	_, err := p.Create(t.Context(), request("a"))
 	var foreign *providers.ForeignError
 	require.ErrorAs(t, err, &foreign)
-	require.Equal(t, []string{"the foreign volume must remain"}, p.Resources("a"), "it is theirs, and stays")
+	require.Equal(t, []string{"volume mem/a"}, p.Resources("a"), "the foreign volume must remain")
 }
 
 func TestList_WrongCredentialIsPermanent(t *testing.T) {

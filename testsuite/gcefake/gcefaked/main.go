@@ -73,7 +73,7 @@ func admin(s *gcefake.Server) http.HandlerFunc {
 			}
 		}()
 		value := r.URL.Query().Get
-		switch fault := r.PathValue("trouble"); fault {
+		switch fault := r.PathValue("fault"); fault {
 		case "stockout":
 			s.Zone(value("zone")).Stockout(gcefake.SoldOutLate)
 		case "cut":
