@@ -41,12 +41,12 @@ func TestReadReport_FailsWhenMissingOrTruncated(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "report")
 	read := func() []string {
 		return record(t, func(r *recorder) {
-			for _, failure := range readReport(r, path, "the failure must include the output") {
+			for _, failure := range readReport(r, path, "panic: oh") {
 				r.Errorf("%s", failure)
 			}
 		})
 	}
-	require.Contains(t, strings.Join(read(), "\n"), "the failure must include the output", "what it printed is shown")
+	require.Contains(t, strings.Join(read(), "\n"), "panic: oh", "the failure must include the output")
 	require.NoError(t, os.WriteFile(path, []byte(`["a","b"]`), 0o600))
 	require.Equal(t, []string{"a", "b"}, read())
 	require.NoError(t, os.WriteFile(path, []byte(`[]`), 0o600))

@@ -130,9 +130,9 @@ func TestInstall_ReplacesOutdatedFileAtomically(t *testing.T) {
 	require.True(t, os.SameFile(info, again), "an up-to-date file must not be replaced")
 
 	newer := filepath.Join(t.TempDir(), "tool-2")
-	write(t, newer, "bin/ must hold a copy, not a link")
+	write(t, newer, "version 2")
 	require.NoError(t, install(newer, to))
-	require.Equal(t, "bin/ must hold a copy, not a link", read(t, to))
+	require.Equal(t, "version 2", read(t, to))
 	held, err := running.Stat()
 	require.NoError(t, err)
 	require.True(t, os.SameFile(info, held), "a running program keeps its file")
@@ -141,7 +141,7 @@ func TestInstall_ReplacesOutdatedFileAtomically(t *testing.T) {
 	require.False(t, os.SameFile(info, again))
 
 	write(t, to, "overwritten")
-	require.Equal(t, "bin/ must hold a copy, not a link", read(t, newer), "the cache is not a link to bin/")
+	require.Equal(t, "version 2", read(t, newer), "bin/ must hold a copy, not a link")
 	entries, err := os.ReadDir(filepath.Dir(to))
 	require.NoError(t, err)
 	require.Len(t, entries, 1, "no temporary file may remain")

@@ -247,7 +247,7 @@ func TestPrintReport_FailsOnProblems(t *testing.T) {
 	events, err = decode(strings.NewReader(passingStream(t)))
 	require.NoError(t, err)
 	require.NoError(t, printReport(&out, tally(events, testPlan()), events))
-	require.NotContains(t, out.String(), "output of passing tests must be hidden", "what passed is not printed")
+	require.NotContains(t, out.String(), "=== RUN", "output of passing tests must be hidden")
 	require.True(t, strings.HasSuffix(out.String(), "\nprovidertest: 2 rows, 2 mutants, 2 killed\n"))
 }
 
