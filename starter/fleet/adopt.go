@@ -13,39 +13,38 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// Marked is an instance as its marks tell of it.
+// Marked describes an instance by the ownership marks stored on it.
 type Marked struct {
 	Provider, ID, UID, Owner, SpecMark string
-	// Orphan takes it over also where a workflow of its owner has ended.
+	// Orphan allows adoption even if the owner has a closed workflow.
 	Orphan bool
 }
 
-// Adoption is the workflow that brings proxies back. It has no schedule: only a person
-// knows that a database was lost.
+// Adoption describes the workflow that recreates proxies from their instances. It is never
+// scheduled, because only an operator can know that Temporal's database was lost.
 func Adoption() Schedule {
 	return Schedule{
 		ID: adoption.WorkflowID, Workflow: adoption.WorkflowType, Within: adoption.Within,
-		Summary: "adopt the instances that no proxy owns any more",
+		Summary: "adopt instances that have no proxy",
 	}
 }
 
-// FromMarks returns the proxy that an instance's marks tell of, with the UID of the
-// instance and without the content of its user-data. An error names the mark that cannot
-// be read. It asks nobody.
+// FromMarks reconstructs a proxy from an instance's marks, without calling Temporal. The proxy
+// has the instance's UID and no user-data content. An error names the invalid mark.
 func FromMarks(m Marked) (v1.Proxy, error) {
 	p, _, err := m.proxy()
 	return p, err
 }
 
-// Adopt starts the proxy that an instance's marks tell of. It takes over the instance and
-// its UID, and looks at it before it does anything else. Errors: *ConflictError where a
-// workflow of that name is there, ErrUnavailable, or what FromMarks says.
+// Adopt starts the proxy described by an instance's marks. The workflow takes over the instance
+// and its UID, and observes the instance before changing anything.
+// Errors: *ConflictError if the workflow exists, ErrUnavailable, or those of FromMarks.
 func (c *Client) Adopt(ctx context.Context, m Marked) error {
 	p, in, err := m.proxy()
 	if err != nil {
 		return err
 	}
-	p.Metadata.UID = "" // the workflow itself publishes it: one that never began proves nothing
+	p.Metadata.UID = "" // only a workflow that has run may claim the UID
 	reuse := enums.WORKFLOW_ID_REUSE_POLICY_REJECT_DUPLICATE
 	if m.Orphan {
 		reuse = enums.WORKFLOW_ID_REUSE_POLICY_ALLOW_DUPLICATE
@@ -55,17 +54,17 @@ func (c *Client) Adopt(ctx context.Context, m Marked) error {
 		WorkflowIDConflictPolicy: enums.WORKFLOW_ID_CONFLICT_POLICY_FAIL, WorkflowIDReusePolicy: reuse,
 		WorkflowExecutionErrorWhenAlreadyStarted: true,
 		StaticSummary:                            fmt.Sprintf("proxy %s on %s, adopted", m.Owner, m.Provider),
-		Memo:                                     map[string]any{proxy.MemoProxy: pending(p)},
+		Memo:                                     map[string]any{proxy.MemoProxy: initialMemo(p)},
 	}, proxy.WorkflowType, in)
-	if isAny[*serviceerror.WorkflowExecutionAlreadyStarted](err) {
-		return &ConflictError{Field: "owner mark", Value: m.Owner, Problem: "has a workflow by now"}
+	if HasType[*serviceerror.WorkflowExecutionAlreadyStarted](err) {
+		return &ConflictError{Field: "owner mark", Value: m.Owner, Problem: "already has a workflow"}
 	}
-	return translate(err)
+	return Translate(err)
 }
 
 func (m Marked) proxy() (v1.Proxy, proxy.Input, error) {
-	namespace, name, two := v1.NamesOf(m.Owner)
-	if !two {
+	namespace, name, ok := v1.NamesOf(m.Owner)
+	if !ok {
 		return v1.Proxy{}, proxy.Input{}, fmt.Errorf("owner mark: %.80q is not <namespace>/<name> of two DNS labels", m.Owner)
 	}
 	in, err := proxy.FromMark(m.Provider, m.UID, m.ID, m.SpecMark)

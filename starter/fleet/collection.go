@@ -11,9 +11,8 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/gc"
 )
 
-// LastCollection returns what the last collection of orphans that a schedule began came
-// to. Where none has ended well or was refused it has no providers. Errors: ErrNoSchedule,
-// ErrUnavailable.
+// LastCollection returns the outcome of the latest scheduled orphan collection. Providers is
+// empty until a run has succeeded or been refused. Errors: ErrNoSchedule, ErrUnavailable.
 func (c *Client) LastCollection(ctx context.Context) (v1.Collection, error) {
 	state, err := c.ScheduleState(ctx, gc.Schedule)
 	if err != nil {
@@ -21,10 +20,10 @@ func (c *Client) LastCollection(ctx context.Context) (v1.Collection, error) {
 	}
 	last := v1.Collection{BeganAt: state.LastRun, NextAt: state.NextRun, Paused: state.Paused}
 	var r gc.Result
-	ended, err := c.LastResult(ctx, gc.Schedule, &r)
+	closedAt, err := c.LastResult(ctx, gc.Schedule, &r)
 	switch {
 	case err == nil:
-		last.EndedAt, last.Providers = ended, collected(r)
+		last.EndedAt, last.Providers = closedAt, summarizeGC(r)
 	case !errors.Is(err, ErrNoRun):
 		return v1.Collection{}, err
 	}
@@ -35,13 +34,13 @@ func (c *Client) LastCollection(ctx context.Context) (v1.Collection, error) {
 	if err != nil || !at.After(last.EndedAt) {
 		return last, err
 	}
-	return failed(last, at, failure), nil
+	return withFailure(last, at, failure), nil
 }
 
-// LastFailure returns when the last run that a schedule began and that failed did so, and
-// its error; a zero time where none is kept. Errors: ErrUnavailable.
+// LastFailure returns the close time and error of a schedule's latest failed run, or the zero
+// time if Temporal retains none. Errors: ErrUnavailable.
 func (c *Client) LastFailure(ctx context.Context, schedule string) (at time.Time, failure, _ error) {
-	info, err := c.lastRun(ctx, schedule, endedBadly)
+	info, err := c.lastRun(ctx, schedule, statusFailed)
 	if info == nil {
 		return at, nil, err
 	}
@@ -49,26 +48,26 @@ func (c *Client) LastFailure(ctx context.Context, schedule string) (at time.Time
 	return info.GetCloseTime().AsTime(), run.Get(ctx, nil), nil
 }
 
-// failed is a collection whose last run failed, or was refused: its error then holds what
-// it saw.
-func failed(last v1.Collection, at time.Time, failure error) v1.Collection {
-	last.FailedAt, last.Failure = at, "its error could not be read"
+// withFailure adds a failed run to a collection. A refused run carries its result in the error
+// details.
+func withFailure(last v1.Collection, at time.Time, failure error) v1.Collection {
+	last.FailedAt, last.Failure = at, "the run's error is unavailable"
 	if failure != nil {
 		last.Failure = failure.Error()
 	}
-	app, says := errors.AsType[*temporal.ApplicationError](failure)
-	if !says {
+	app, ok := errors.AsType[*temporal.ApplicationError](failure)
+	if !ok {
 		return last
 	}
 	last.Failure, last.Refused = app.Message(), app.Type() == gc.ErrRefused
 	var r gc.Result
 	if last.Refused && app.Details(&r) == nil {
-		last.Providers = collected(r)
+		last.Providers = summarizeGC(r)
 	}
 	return last
 }
 
-func collected(r gc.Result) (all []v1.Collected) {
+func summarizeGC(r gc.Result) (all []v1.Collected) {
 	for _, s := range r.Sweeps {
 		c := v1.Collected{
 			Provider: s.Provider, Listed: s.Listed, Living: s.Living, Young: s.Young,

@@ -8,22 +8,21 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// What can be wrong with a call, for errors.Is. A *v1.FieldError says that the
-// input cannot be right; everything else is a fault of the fleet itself.
+// Sentinel errors, for errors.Is. Invalid input is reported as a *v1.FieldError.
 var (
-	// ErrNotFound: there is no such Proxy, or it is gone.
+	// ErrNotFound means that the proxy does not exist or has been deleted.
 	ErrNotFound = errors.New("no such proxy")
-	// ErrConflict: the Proxy there is does not allow it, now or ever.
+	// ErrConflict means that the proxy's state does not allow the request.
 	ErrConflict = errors.New("conflict")
-	// ErrUnavailable: Temporal, or every worker, cannot be reached. Trying again helps.
+	// ErrUnavailable means that Temporal or all workers are unreachable. It is retryable.
 	ErrUnavailable = errors.New("the fleet is unavailable")
-	// ErrNoSchedule: there is no such schedule. A worker makes them at its start.
-	ErrNoSchedule = errors.New("there is no such schedule: a worker makes it at its start")
-	// ErrNoRun: of the runs that are kept, none has ended well.
-	ErrNoRun = errors.New("no run that is kept has ended well")
-	// ErrNoWorker is an ErrUnavailable where the server answers and no worker does. What
-	// was asked for may stand with the server already.
-	ErrNoWorker = fmt.Errorf("%w: no worker answers", ErrUnavailable)
+	// ErrNoSchedule means that the schedule does not exist.
+	ErrNoSchedule = errors.New("no such schedule; start a worker to create it")
+	// ErrNoRun means that Temporal retains no successful run of the schedule.
+	ErrNoRun = errors.New("no successful run found")
+	// ErrNoWorker is an ErrUnavailable in which Temporal responded but no worker did. The
+	// request may already be stored.
+	ErrNoWorker = fmt.Errorf("%w: no worker responded", ErrUnavailable)
 )
 
 // ConflictError is an ErrConflict about one field.
@@ -31,35 +30,33 @@ type ConflictError struct {
 	Field, Value, Problem string
 }
 
-// Error names the field, the value and what stands against it.
 func (e *ConflictError) Error() string { return e.Field + ": \"" + e.Value + "\" " + e.Problem }
 
 // Is makes errors.Is(err, ErrConflict) true.
 func (e *ConflictError) Is(target error) bool { return target == ErrConflict }
 
-// LeftError says that a proxy has ended and what may still be at its backend, because
-// somebody wanted it so.
+// LeftError reports that a proxy was deleted with cleanup skipped, so its instance may still
+// exist.
 type LeftError struct {
-	Proxy  v1.Proxy // as it was shown in the end; empty where that cannot be read
-	Left   string   // "instance x on provider y"
-	Reason string   // why it was left
+	Proxy  v1.Proxy // final state; zero if unreadable
+	Left   string   // for example "instance x on provider y"
+	Reason string   // why cleanup was skipped
 }
 
-// Error names what is left and why.
 func (e *LeftError) Error() string {
 	return e.Left + " is left behind, not verified (" + e.Reason + ")"
 }
 
-// FirstRunError is an ErrNoRun that says nothing bad: the first run of a schedule is due
-// at a time that is still to come, or has just begun.
+// FirstRunError is a harmless ErrNoRun: the schedule's first run is not due yet or has just
+// started.
 type FirstRunError struct {
 	Schedule string
 	At       time.Time
 }
 
 func (e *FirstRunError) Error() string {
-	return fmt.Sprintf("schedule %s: the first run is that of %s", e.Schedule, e.At.UTC().Format(time.RFC3339))
+	return fmt.Sprintf("schedule %s: the first run is scheduled for %s", e.Schedule, e.At.UTC().Format(time.RFC3339))
 }
 
-// Is makes it an ErrNoRun.
+// Is makes errors.Is(err, ErrNoRun) true.
 func (e *FirstRunError) Is(target error) bool { return target == ErrNoRun }

@@ -12,49 +12,49 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/feedback"
 )
 
-// What the workflow of feedback is told and answers, for those who must not know it.
+// Messages of the feedback workflow, for callers that must not import workflows.
 type (
-	// FeedbackBatch is what a process of the API has heard, at most MaxFeedback reports.
+	// FeedbackBatch holds up to MaxFeedback reports from one API process.
 	FeedbackBatch = feedback.Batch
-	// FeedbackReport is what a client said of an instance.
+	// FeedbackReport is one client report about an instance.
 	FeedbackReport = feedback.Report
-	// FeedbackPolicy is what reports lead to.
+	// FeedbackPolicy configures how reports lead to bans, holds and replacements.
 	FeedbackPolicy = feedback.Policy
-	// Bans are which sites turn which egress IPs away, and until when.
+	// Bans lists the egress IPs that each site has banned, with expiry times.
 	Bans = feedback.Snapshot
 )
 
-// MaxFeedback is how many reports one batch may carry.
+// MaxFeedback is the maximum number of reports in a batch.
 const MaxFeedback = feedback.MaxBatch
 
-// bansWithin is how long a worker has to tell the bans: discovery asks every few seconds.
-const bansWithin = 2 * time.Second
+// bansTimeout is short because discovery polls the bans every few seconds.
+const bansTimeout = 2 * time.Second
 
-// SendFeedback leaves a batch with Temporal, for which no worker is needed. Repeating it
-// changes nothing. Errors: ErrUnavailable.
+// SendFeedback signals a batch to the feedback workflow. It is idempotent and needs no worker.
+// Errors: ErrUnavailable.
 func (c *Client) SendFeedback(ctx context.Context, b FeedbackBatch) error {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
 	id := feedback.WorkflowID(c.installation)
 	_, err := c.temporal.SignalWithStartWorkflow(ctx, id, feedback.SignalReports, b, client.StartWorkflowOptions{
-		ID: id, TaskQueue: c.taskQueue, StaticSummary: "what clients report of proxies",
+		ID: id, TaskQueue: c.taskQueue, StaticSummary: "client reports about proxies",
 	}, feedback.WorkflowType, feedback.Input{})
-	return translate(err)
+	return Translate(err)
 }
 
-// Bans returns what is banned, or only the revision where the caller has it. Nothing was
-// ever reported: none. It needs a worker. Errors: ErrUnavailable.
-func (c *Client) Bans(ctx context.Context, known int64) (bans Bans, err error) {
-	ctx, cancel := context.WithTimeout(ctx, bansWithin)
+// Bans returns the current bans, or only their revision if it equals the given one. The result
+// is empty if nothing was ever reported. It needs a worker. Errors: ErrUnavailable.
+func (c *Client) Bans(ctx context.Context, revision int64) (bans Bans, err error) {
+	ctx, cancel := context.WithTimeout(ctx, bansTimeout)
 	defer cancel()
-	answer, err := c.temporal.QueryWorkflow(ctx, feedback.WorkflowID(c.installation), "", feedback.QueryBans, known)
-	switch err = translate(err); {
+	resp, err := c.temporal.QueryWorkflow(ctx, feedback.WorkflowID(c.installation), "", feedback.QueryBans, revision)
+	switch err = Translate(err); {
 	case errors.Is(err, ErrNotFound):
 		return Bans{}, nil
 	case err != nil:
 		return Bans{}, err
 	default:
-		return bans, answer.Get(&bans)
+		return bans, resp.Get(&bans)
 	}
 }
 
@@ -64,24 +64,24 @@ func (c *Client) OfProvider(ctx context.Context, provider string) ([]v1.Proxy, e
 	if !v1.IsName(provider) {
 		return nil, &v1.FieldError{Field: "provider", Value: provider, Problem: "is not a DNS label"}
 	}
-	return c.allShown(ctx, fmt.Sprintf("%s AND ProxyProvider = '%s'", running(""), provider))
+	return c.allShown(ctx, fmt.Sprintf("%s AND ProxyProvider = '%s'", OpenRuns(""), provider))
 }
 
-// HoldInstance is Hold for the instance that a proxy showed when somebody looked at it:
-// another one by now, or one that is held already, is a *ConflictError.
-func (c *Client) HoldInstance(ctx context.Context, of v1.Proxy, h v1.Hold, requestID string) (v1.Proxy, error) {
-	is, err := c.Get(ctx, of.Metadata.Namespace, of.Metadata.Name)
+// HoldInstance is like Hold, but returns a *ConflictError if the proxy is already held or no
+// longer has the observed instance.
+func (c *Client) HoldInstance(ctx context.Context, observed v1.Proxy, h v1.Hold, requestID string) (v1.Proxy, error) {
+	current, err := c.Get(ctx, observed.Metadata.Namespace, observed.Metadata.Name)
 	switch {
 	case err != nil:
 		return v1.Proxy{}, err
-	case is.Status.Held: // whoever held it knows why, and for how long
-		return is, &ConflictError{Field: "status.held", Value: "true", Problem: "is the wish of somebody else"}
-	case is.Metadata.UID != of.Metadata.UID || !is.Status.InstanceCreatedAt.Equal(of.Status.InstanceCreatedAt):
-		return is, &ConflictError{
-			Field: "status.instanceCreatedAt", Value: is.Status.InstanceCreatedAt.UTC().Format(time.RFC3339Nano),
-			Problem: "is of another instance than the one to be held",
+	case current.Status.Held: // keep the existing hold's reason and duration
+		return current, &ConflictError{Field: "status.held", Value: "true", Problem: "is already set by another request"}
+	case current.Metadata.UID != observed.Metadata.UID || !current.Status.InstanceCreatedAt.Equal(observed.Status.InstanceCreatedAt):
+		return current, &ConflictError{
+			Field: "status.instanceCreatedAt", Value: current.Status.InstanceCreatedAt.UTC().Format(time.RFC3339Nano),
+			Problem: "belongs to a different instance than the one to hold",
 		}
 	default:
-		return c.Hold(ctx, of.Metadata.Namespace, of.Metadata.Name, h, Request{ID: requestID})
+		return c.Hold(ctx, observed.Metadata.Namespace, observed.Metadata.Name, h, Request{ID: requestID})
 	}
 }

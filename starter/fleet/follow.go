@@ -16,30 +16,29 @@ import (
 )
 
 const (
-	// usualLag is how late Visibility may be and still nothing is missed. What happened
-	// within it is listed again every time.
-	usualLag = time.Minute
-	// checkEvery is how often the proxies are counted and one page of all of them is listed,
-	// beside what has changed: so what was missed all the same is found.
-	checkEvery = 5 * time.Second
-	// misfitsToList are the counts in a row that must not fit before everything is listed
-	// at once: one may be of a moment ago.
-	misfitsToList = 2
+	// DefaultLag is the Visibility delay that is tolerated without missing a change. Every poll
+	// re-reads this window.
+	DefaultLag = time.Minute
+	// verifyInterval is how often the cache counts the proxies and reads one page of a rolling
+	// scan, to repair anything that polling missed.
+	verifyInterval = 5 * time.Second
+	// maxMismatches consecutive wrong counts force a full scan. A single one may be lag.
+	maxMismatches = 2
 )
 
-// WithLag follows a fleet whose Visibility may be so late; a minute without it.
+// WithLag sets the Visibility delay that Follow tolerates. The default is one minute.
 func WithLag(d time.Duration) Option {
-	return func(c *Client) { c.following.lag = d }
+	return func(c *Client) { c.cache.lag = d }
 }
 
-// Living are the living proxies of a fleet.
+// Listing is a list of all proxies with an open workflow.
 type Living struct {
-	// Revision is another one where anything else is. It belongs to one Client.
+	// Revision changes whenever Proxies does. It is local to one cache; 0 means unknown.
 	Revision int64
-	Proxies  []*v1.Proxy // in order of namespace and name; not to be changed
+	Proxies  []*v1.Proxy // sorted by namespace and name; read-only
 }
 
-// LivingOf is a fleet of these Proxies, which it takes over.
+// NewListing returns a Listing that points into proxies.
 func LivingOf(proxies []v1.Proxy, revision int64) Living {
 	l := Living{Revision: revision, Proxies: make([]*v1.Proxy, len(proxies))}
 	for i := range proxies {
@@ -48,175 +47,171 @@ func LivingOf(proxies []v1.Proxy, revision int64) Living {
 	return l
 }
 
-// Follow returns what List of all namespaces would. It keeps that, and asks Visibility
-// only for what has changed, where every proxy says when it does; with an older worker
-// it lists them all. It is one at a time, and its errors are those of List: nothing is
-// lost by them.
+// Follow updates the cache and returns all proxies. It queries only for changes, unless a proxy
+// runs on an older worker that does not set ProxyChanged. Calls are serialised, and a failed
+// call loses no change.
 func (c *Client) Follow(ctx context.Context) (Living, error) {
-	f := c.following
+	f := c.cache
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if err := f.update(ctx); err != nil {
 		return Living{}, err
 	}
-	if f.living.Revision != f.known.revision {
-		f.living = Living{Revision: f.known.revision, Proxies: f.known.proxies()}
+	if f.listing.Revision != f.store.revision {
+		f.listing = Living{Revision: f.store.revision, Proxies: f.store.proxies()}
 	}
-	return f.living, nil
+	return f.listing, nil
 }
 
-// follower keeps the proxies that a Client follows. All of it is behind mu.
-type follower struct {
+// Cache is an incrementally updated copy of all proxies. It is safe for concurrent use.
+type Cache struct {
 	mu     sync.Mutex
 	client *Client
 	lag    time.Duration
 	now    func() time.Time
 
-	known   knowledge
-	words   words
-	offset  offset
-	living  Living
-	listed  bool      // everything was listed once
-	since   time.Time // of Temporal's clock: what happened until then is known
-	misfits int       // counts in a row
-	// turn numbers the listings of everything; next is where the one that goes on page
-	// after page is, and checked when it went on last, by our clock.
-	turn    int
-	next    []byte
-	checked time.Time
-	looked  time.Time // for the clock of Temporal, by ours
+	store      store
+	interned   interner
+	skew       clockSkew
+	listing    Living
+	scanned    bool      // a full scan has completed
+	since      time.Time // server time up to which all changes are known
+	mismatches int       // consecutive wrong counts
+	// scan numbers the scans, and scanToken is the position of the rolling one.
+	scan           int
+	scanToken      []byte
+	verifiedAt     time.Time
+	clockSampledAt time.Time
 }
 
-func newFollower(c *Client) *follower {
-	return &follower{
-		client: c, lag: usualLag, now: time.Now,
-		known: knowledge{lives: map[string]life{}, revision: 1}, words: words{},
+func newCache(c *Client) *Cache {
+	return &Cache{
+		client: c, lag: DefaultLag, now: time.Now,
+		store: store{entries: map[string]entry{}, revision: 1}, interned: interner{},
 	}
 }
 
-// update makes known what is. What has changed during a listing is asked for after it.
-func (f *follower) update(ctx context.Context) error {
-	if f.mustList() {
-		if err := f.list(ctx); err != nil || f.mustList() {
+// update refreshes the store. A full scan is followed by a poll for changes made during it.
+func (f *Cache) update(ctx context.Context) error {
+	if f.needsFullScan() {
+		if err := f.fullScan(ctx); err != nil || f.needsFullScan() {
 			return err
 		}
 	}
-	err := f.catchUp(ctx)
-	if isAny[*serviceerror.InvalidArgument](err) { // somebody took the attribute away
-		return f.list(ctx)
+	err := f.pollChanges(ctx)
+	if HasType[*serviceerror.InvalidArgument](err) { // the ProxyChanged attribute was removed
+		return f.fullScan(ctx)
 	}
 	return err
 }
 
-// mustList reports whether asking for changes alone would miss some.
-func (f *follower) mustList() bool {
-	return !f.listed || !f.offset.known || f.misfits >= misfitsToList || f.known.undated(f.since)
+// needsFullScan reports whether polling alone could miss changes.
+func (f *Cache) needsFullScan() bool {
+	return !f.scanned || !f.skew.known || f.mismatches >= maxMismatches || f.store.hasUndated(f.since)
 }
 
-// list lists everything.
-func (f *follower) list(ctx context.Context) error {
-	begun := f.now()
-	f.turn++
-	f.listed = false
-	if err := f.read(ctx, running("")); err != nil {
+func (f *Cache) fullScan(ctx context.Context) error {
+	start := f.now()
+	f.scan++
+	f.scanned = false
+	if err := f.read(ctx, OpenRuns("")); err != nil {
 		return err
 	}
-	if err := f.look(ctx); err != nil {
+	if err := f.sampleClock(ctx); err != nil {
 		return err
 	}
-	f.endTurn()
-	f.listed, f.misfits, f.checked = true, 0, begun
-	f.reach(begun)
+	f.finishScan()
+	f.scanned, f.mismatches, f.verifiedAt = true, 0, start
+	f.advance(start)
 	return nil
 }
 
-// catchUp asks for what has changed. What has ended comes first: a proxy that goes on in
-// another run meanwhile is then not taken for one that is gone.
-func (f *follower) catchUp(ctx context.Context) error {
-	begun, due := f.now(), f.due()
-	before, count := f.known.settled(f.since), int64(0)
-	if due { // before the rest: what ends meanwhile is then in what was known, and in the count
-		answer, err := f.client.temporal.CountWorkflow(ctx, &workflowservice.CountWorkflowExecutionsRequest{
-			Query: running("") + " AND " + proxy.BegunUntil(f.since),
+// pollChanges reads the runs that closed, started or changed. Closed runs come first, so that a
+// proxy that continues as new during the poll is not mistaken for a deleted one.
+func (f *Cache) pollChanges(ctx context.Context) error {
+	start, due := f.now(), f.verifyDue()
+	before, count := f.store.countOpen(f.since), int64(0)
+	if due { // count first, so that a run that closes during the poll is in both before and count
+		resp, err := f.client.temporal.CountWorkflow(ctx, &workflowservice.CountWorkflowExecutionsRequest{
+			Query: OpenRuns("") + " AND " + proxy.BegunUntil(f.since),
 		})
 		if err != nil {
-			return translate(err)
+			return Translate(err)
 		}
-		count = answer.GetCount()
+		count = resp.GetCount()
 	}
 	for _, query := range []string{
-		runs("!=", "") + " AND " + proxy.ClosedSince(f.since),
-		running("") + " AND " + proxy.BegunSince(f.since),
-		running("") + " AND " + proxy.ChangedSince(f.since),
+		runsQuery("!=", "") + " AND " + proxy.ClosedSince(f.since),
+		OpenRuns("") + " AND " + proxy.BegunSince(f.since),
+		OpenRuns("") + " AND " + proxy.ChangedSince(f.since),
 	} {
 		if err := f.read(ctx, query); err != nil {
 			return err
 		}
 	}
 	if due {
-		f.compare(count, before)
-		if err := errors.Join(f.turnPage(ctx, begun), f.look(ctx)); err != nil {
+		f.checkCount(count, before)
+		if err := errors.Join(f.scanNextPage(ctx, start), f.sampleClock(ctx)); err != nil {
 			return err
 		}
 	}
-	f.reach(begun)
+	f.advance(start)
 	return nil
 }
 
-// due reports whether it is time to look for what was missed.
-func (f *follower) due() bool {
-	since := f.now().Sub(f.checked)
-	return since < 0 || since >= checkEvery
+func (f *Cache) verifyDue() bool {
+	elapsed := f.now().Sub(f.verifiedAt)
+	return elapsed < 0 || elapsed >= verifyInterval
 }
 
-// compare takes over a count of what is settled, and how many were known before it.
-func (f *follower) compare(count, before int64) {
-	if fits(count, before, f.known.settled(f.since)) {
-		f.misfits = 0
+// checkCount compares the server's count with the store's size before and after a poll.
+func (f *Cache) checkCount(count, before int64) {
+	if countMatches(count, before, f.store.countOpen(f.since)) {
+		f.mismatches = 0
 		return
 	}
-	f.misfits++
+	f.mismatches++
 }
 
-// turnPage lists one page more of everything.
-func (f *follower) turnPage(ctx context.Context, now time.Time) error {
-	f.checked = now
-	if len(f.next) == 0 {
-		f.turn++
+// scanNextPage advances the rolling scan by one page.
+func (f *Cache) scanNextPage(ctx context.Context, now time.Time) error {
+	f.verifiedAt = now
+	if len(f.scanToken) == 0 {
+		f.scan++
 	}
-	page, err := f.client.page(ctx, running(""), pageSize, f.next)
+	page, err := f.client.ListPage(ctx, OpenRuns(""), PageSize, f.scanToken)
 	if err != nil {
-		f.next = nil // it may be the page that cannot be had
+		f.scanToken = nil // the token may have expired
 		return err
 	}
 	at := f.now()
 	for _, info := range page.GetExecutions() {
-		if err := f.take(info, at); err != nil {
+		if err := f.ingest(info, at); err != nil {
 			return err
 		}
 	}
-	if f.next = page.GetNextPageToken(); len(f.next) == 0 {
-		f.endTurn()
+	if f.scanToken = page.GetNextPageToken(); len(f.scanToken) == 0 {
+		f.finishScan()
 	}
 	return nil
 }
 
-// endTurn forgets what runs, as far as is known, and was on no page.
-func (f *follower) endTurn() {
-	f.known.forget(func(l life) bool { return l.runs() && l.turn != f.turn })
+// finishScan evicts open runs that the scan did not return.
+func (f *Cache) finishScan() {
+	f.store.evict(func(e entry) bool { return e.isOpen() && e.scan != f.scan })
 }
 
-// reach ends an update that began at a time of ours: all that had happened by then and
-// was shown is known. What ended a while ago does not come back.
-func (f *follower) reach(begun time.Time) {
-	f.since = f.offset.at(begun).Add(-f.lag)
-	f.known.forget(func(l life) bool { return !l.runs() && l.ended.Before(f.since.Add(-f.lag)) })
+// advance moves the poll window after an update that began at local time start, and evicts
+// tombstones that are too old for a late row to contradict.
+func (f *Cache) advance(start time.Time) {
+	f.since = f.skew.serverTime(start).Add(-f.lag)
+	f.store.evict(func(e entry) bool { return !e.isOpen() && e.closed.Before(f.since.Add(-f.lag)) })
 }
 
-func (f *follower) read(ctx context.Context, query string) error {
-	for info, err := range f.client.find(ctx, query) {
+func (f *Cache) read(ctx context.Context, query string) error {
+	for info, err := range f.client.Scan(ctx, query) {
 		if err == nil {
-			err = f.take(info, f.now())
+			err = f.ingest(info, f.now())
 		}
 		if err != nil {
 			return err
@@ -225,42 +220,41 @@ func (f *follower) read(ctx context.Context, query string) error {
 	return nil
 }
 
-// take makes known what a row that was read at a time of ours says. Only a memo that is
-// another one is decoded.
-func (f *follower) take(info *workflow.WorkflowExecutionInfo, at time.Time) error {
+// ingest merges a Visibility row, read at local time at, into the store.
+func (f *Cache) ingest(info *workflow.WorkflowExecutionInfo, at time.Time) error {
 	id, r := info.GetExecution().GetWorkflowId(), rowOf(info)
-	f.offset.saw(r.latest(), at)
-	was, known := f.known.lives[id]
-	next := life{row: r, turn: f.turn}
-	switch judge(was, known, r) {
-	case fateNone:
-		if next = was; r.run == was.run {
-			next.turn = f.turn
+	f.skew.observe(r.latest(), at)
+	prev, known := f.store.entries[id]
+	next := entry{row: r, scan: f.scan}
+	switch classify(prev, known, r) {
+	case actionIgnore:
+		if next = prev; r.run == prev.run {
+			next.scan = f.scan
 		}
-	case fateFollowed:
-		next.shown = was.shown
-	case fateTaken:
-		shown, err := f.show(was, r, info)
+	case actionKeep:
+		next.proxy = prev.proxy
+	case actionUpdate:
+		p, err := f.decode(prev, r, info)
 		if err != nil {
 			return err
 		}
-		next.shown = shown
-	case fateOver:
+		next.proxy = p
+	case actionRemove:
 	}
-	f.known.put(id, next)
+	f.store.put(id, next)
 	return nil
 }
 
-// show is the Proxy of a row. One that cannot be shown does not hide the others; without
-// a key there would be none of them, or too few.
-func (f *follower) show(was life, r row, info *workflow.WorkflowExecutionInfo) (*v1.Proxy, error) {
-	if was.run == r.run && was.memo == r.memo && was.shown != nil {
-		return was.shown, nil
+// decode returns a row's proxy, reusing the previous one if the memo is unchanged. A corrupt
+// memo is skipped. A missing codec key is an error, because it could hide most of the fleet.
+func (f *Cache) decode(prev entry, r row, info *workflow.WorkflowExecutionInfo) (*v1.Proxy, error) {
+	if prev.run == r.run && prev.memoHash == r.memoHash && prev.proxy != nil {
+		return prev.proxy, nil
 	}
-	p, err := f.client.shown(info)
+	p, err := f.client.Proxy(info)
 	switch {
 	case err == nil:
-		f.words.share(&p)
+		f.interned.internProxy(&p)
 		return &p, nil
 	case codec.IsUnreadable(err):
 		return nil, err

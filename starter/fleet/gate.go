@@ -5,56 +5,53 @@ import (
 	"sync"
 )
 
-// atOnce is how many updates of one workflow this client has under way. A server
-// takes ten. It answers an eleventh with an error that aborts the other ten, so a
-// crowd of callers that try again keeps all of them from ever being served (measured
-// on server 1.29.1: 78 of 100 updates-with-start stood still for as long as anyone
-// retried). Two API processes stay below the limit together.
+// maxConcurrentUpdates limits this client's in-flight updates per workflow. The server allows
+// ten, and rejects an eleventh with an error that aborts the other ten, so retrying callers can
+// livelock (seen on server 1.29.1). Two API processes together stay below the limit.
 const atOnce = 4
 
-// gate lets a bounded number of calls about one workflow through at a time.
-type gate struct {
-	mu    *sync.Mutex
-	lanes map[string]*lane
+// Semaphore limits concurrency separately for each key. Waiters are served in arrival order.
+type Semaphore struct {
+	mu   *sync.Mutex
+	keys map[string]*keyState
 }
 
-// lane is one workflow's places, and how many callers have or want one.
-type lane struct {
-	places chan struct{}
-	users  int
+// keyState holds one key's slots and counts their holders and waiters.
+type keyState struct {
+	slots chan struct{}
+	users int
 }
 
-func newGate() gate { return gate{mu: &sync.Mutex{}, lanes: map[string]*lane{}} }
+func newGate() Semaphore { return Semaphore{mu: &sync.Mutex{}, keys: map[string]*keyState{}} }
 
-// enter waits for a place and returns what gives it back, or the context's error.
-func (g gate) enter(ctx context.Context, id string) (leave func(), err error) {
-	l := g.join(id)
+// Acquire blocks until key has a free slot or ctx is done.
+func (s Semaphore) Acquire(ctx context.Context, key string) (release func(), err error) {
+	state := s.ref(key)
 	select {
-	case l.places <- struct{}{}:
-		return func() { <-l.places; g.part(id, l) }, nil
+	case state.slots <- struct{}{}:
+		return func() { <-state.slots; s.unref(key, state) }, nil
 	case <-ctx.Done():
-		g.part(id, l)
+		s.unref(key, state)
 		return nil, ctx.Err()
 	}
 }
 
-func (g gate) join(id string) *lane {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	l, ok := g.lanes[id]
+func (s Semaphore) ref(key string) *keyState {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	state, ok := s.keys[key]
 	if !ok {
-		l = &lane{places: make(chan struct{}, atOnce)}
-		g.lanes[id] = l
+		state = &keyState{slots: make(chan struct{}, atOnce)}
+		s.keys[key] = state
 	}
-	l.users++
-	return l
+	state.users++
+	return state
 }
 
-// part forgets a workflow that nobody asks about any more.
-func (g gate) part(id string, l *lane) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	if l.users--; l.users == 0 {
-		delete(g.lanes, id)
+func (s Semaphore) unref(key string, state *keyState) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if state.users--; state.users == 0 {
+		delete(s.keys, key)
 	}
 }

@@ -7,31 +7,31 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestTheGateLetsAFewThroughAtATime(t *testing.T) {
+func TestSemaphore_LimitsEachKey(t *testing.T) {
 	t.Parallel()
-	g := newGate()
-	var leaves []func()
+	s := newGate()
+	var releases []func()
 	for range atOnce {
-		leave, err := g.enter(t.Context(), "a")
+		release, err := s.Acquire(t.Context(), "a")
 		require.NoError(t, err)
-		leaves = append(leaves, leave)
+		releases = append(releases, release)
 	}
-	ended, cancel := context.WithCancel(t.Context())
+	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err := g.enter(ended, "a")
-	require.ErrorIs(t, err, context.Canceled, "there is no place")
-	other, err := g.enter(t.Context(), "b")
-	require.NoError(t, err, "another workflow has places of its own")
+	_, err := s.Acquire(cancelled, "a")
+	require.ErrorIs(t, err, context.Canceled, "all slots are taken")
+	other, err := s.Acquire(t.Context(), "b")
+	require.NoError(t, err, "keys are independent")
 
-	entered := make(chan func())
+	acquired := make(chan func())
 	go func() {
-		leave, _ := g.enter(context.WithoutCancel(t.Context()), "a")
-		entered <- leave
+		release, _ := s.Acquire(context.WithoutCancel(t.Context()), "a")
+		acquired <- release
 	}()
-	leaves[0]()
-	(<-entered)() // the place that was given back was taken
-	for _, leave := range append(leaves[1:], other) {
-		leave()
+	releases[0]()
+	(<-acquired)() // the waiter got the released slot
+	for _, release := range append(releases[1:], other) {
+		release()
 	}
-	require.Empty(t, g.lanes, "nothing is kept of who has left")
+	require.Empty(t, s.keys, "unused keys are removed")
 }

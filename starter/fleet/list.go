@@ -17,59 +17,58 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// pageSize is how many proxies one request to Visibility returns. Each takes about 10 KiB
-// as the SDK decodes it, several times what is kept of it.
-const pageSize = 250
+// PageSize is the number of rows per request. A decoded row takes about 10 KiB, several times
+// the size of the proxy extracted from it.
+const PageSize = 250
 
-// List returns the living proxies of a namespace, or of all for "", sorted by
-// namespace and name. It reads Visibility, which lags by a moment. One that no
-// worker has taken up is left out, unless this client started it.
+// List returns the proxies of a namespace, or of all namespaces for "", sorted by namespace and
+// name. It is eventually consistent. A workflow started without a memo, as by the Temporal CLI,
+// is omitted until a worker has run it.
 func (c *Client) List(ctx context.Context, namespace string) ([]v1.Proxy, error) {
 	if namespace != "" && !v1.IsName(namespace) {
 		return nil, &v1.FieldError{Field: "metadata.namespace", Value: namespace, Problem: "is not a DNS label"}
 	}
 	var all []v1.Proxy
-	for info, err := range c.find(ctx, running(namespace)) {
+	for info, err := range c.Scan(ctx, OpenRuns(namespace)) {
 		if err != nil {
 			return nil, err
 		}
-		p, err := c.shown(info)
+		p, err := c.Proxy(info)
 		switch {
 		case err == nil:
 			all = append(all, p)
 		case codec.IsUnreadable(err):
-			// Without a key there would be none of them, or too few: no list at all is safer.
+			// A missing codec key could hide most of the fleet, so fail the whole list.
 			return nil, err
-		default: // one that cannot be shown does not hide the others; Get says why
+		default: // skip a corrupt memo; Get reports the error
 		}
 	}
-	return once(all), nil
+	return SortUnique(all), nil
 }
 
-// once is what was listed in order, and each proxy once: one that continues as new between
-// two pages is on both.
-func once(all []v1.Proxy) []v1.Proxy {
-	slices.SortFunc(all, inOrder)
-	return slices.CompactFunc(all, func(a, b v1.Proxy) bool { return inOrder(a, b) == 0 })
+// SortUnique sorts proxies and removes duplicates. A proxy that continues as new between two
+// pages appears on both.
+func SortUnique(all []v1.Proxy) []v1.Proxy {
+	slices.SortFunc(all, Compare)
+	return slices.CompactFunc(all, func(a, b v1.Proxy) bool { return Compare(a, b) == 0 })
 }
 
-// running is the query for the living proxies of a namespace, or of all for "".
-func running(namespace string) string {
-	return runs("=", namespace)
+// OpenRuns returns the query for the proxies of a namespace, or of all namespaces for "".
+func OpenRuns(namespace string) string {
+	return runsQuery("=", namespace)
 }
 
-// runs is the query for the runs whose status is Running, or is not.
-func runs(is, namespace string) string {
+func runsQuery(operator, namespace string) string {
 	return fmt.Sprintf("WorkflowType = '%s' AND ExecutionStatus %s 'Running' AND WorkflowId STARTS_WITH '%s'",
-		proxy.WorkflowType, is, proxy.IDPrefix(namespace))
+		proxy.WorkflowType, operator, proxy.IDPrefix(namespace))
 }
 
-// find yields what Visibility finds, and holds one page of it at a time. An error is the
-// last that it yields.
-func (c *Client) find(ctx context.Context, query string) iter.Seq2[*workflow.WorkflowExecutionInfo, error] {
+// Scan yields the rows that match query, holding one page in memory at a time. It stops after
+// yielding an error.
+func (c *Client) Scan(ctx context.Context, query string) iter.Seq2[*workflow.WorkflowExecutionInfo, error] {
 	return func(yield func(*workflow.WorkflowExecutionInfo, error) bool) {
 		for next, more := []byte(nil), true; more; more = len(next) > 0 {
-			page, err := c.page(ctx, query, pageSize, next)
+			page, err := c.ListPage(ctx, query, PageSize, next)
 			if err != nil {
 				yield(nil, err)
 				return
@@ -84,76 +83,77 @@ func (c *Client) find(ctx context.Context, query string) iter.Seq2[*workflow.Wor
 	}
 }
 
-// page is one page of what Visibility finds, with so many at the most.
-func (c *Client) page(
+// ListPage returns one page of at most size rows.
+func (c *Client) ListPage(
 	ctx context.Context, query string, size int, token []byte,
 ) (*workflowservice.ListWorkflowExecutionsResponse, error) {
 	page, err := c.temporal.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{
 		Query: query, PageSize: int32(size), NextPageToken: token, //nolint:gosec // a constant of a few hundred
 	})
-	return page, translate(err)
+	return page, Translate(err)
 }
 
 // allShown returns the proxies that a query finds, without those that cannot be shown.
 func (c *Client) allShown(ctx context.Context, query string) ([]v1.Proxy, error) {
-	return shownAs(ctx, c, query, func(p v1.Proxy) v1.Proxy { return p })
+	return Collect(ctx, c, query, func(p v1.Proxy) v1.Proxy { return p })
 }
 
-// shownAs returns what as takes of them. A part of the list is none.
-func shownAs[T any](ctx context.Context, c *Client, query string, as func(v1.Proxy) T) (all []T, _ error) {
-	for info, err := range c.find(ctx, query) {
+// Collect returns project(p) for each decodable proxy that matches query. It never returns a
+// partial list.
+func Collect[T any](ctx context.Context, c *Client, query string, project func(v1.Proxy) T) (all []T, _ error) {
+	for info, err := range c.Scan(ctx, query) {
 		if err != nil {
 			return nil, err
 		}
-		if p, err := c.shown(info); err == nil {
-			all = append(all, as(p))
+		if p, err := c.Proxy(info); err == nil {
+			all = append(all, project(p))
 		}
 	}
 	return all, nil
 }
 
-func inOrder(a, b v1.Proxy) int {
+func Compare(a, b v1.Proxy) int {
 	return cmp.Or(
 		strings.Compare(a.Metadata.Namespace, b.Metadata.Namespace),
 		strings.Compare(a.Metadata.Name, b.Metadata.Name),
 	)
 }
 
-// errNotTaken is a proxy that was started without this client, and that no worker
-// has looked at: whether its input can be right is not known.
-var errNotTaken = errors.New("no worker has taken the proxy up yet")
+// ErrNotStarted means that a workflow has no memo: it was started by another client, and no
+// worker has validated its input yet.
+var ErrNotStarted = errors.New("no worker has picked up the proxy yet")
 
-// shown is the Proxy that a workflow publishes, or is to be as it was started.
-func (c *Client) shown(info *workflow.WorkflowExecutionInfo) (v1.Proxy, error) {
-	p, err := c.published(info)
-	if err == nil && p.Metadata.UID == "" { // as it was started
+// Proxy decodes a workflow's memo and fills in the derived fields.
+func (c *Client) Proxy(info *workflow.WorkflowExecutionInfo) (v1.Proxy, error) {
+	p, err := c.Memo(info)
+	if err == nil && p.Metadata.UID == "" { // still the initial memo
 		p.Metadata.UID, p.Metadata.CreatedAt = info.GetFirstRunId(), info.GetStartTime().AsTime()
 		p.Status.Since = p.Metadata.CreatedAt
 	}
-	return withOpenProxy(p), err
+	return WithOpenProxy(p), err
 }
 
-// withOpenProxy says of a running proxy that nobody has looked at from outside, where it
-// shows nothing else. No workflow says so itself: it would be one event more in each.
-func withOpenProxy(p v1.Proxy) v1.Proxy {
+// WithOpenProxy adds the default OpenProxy condition to a serving proxy that has none. Setting
+// it in the workflow would cost a history event per proxy.
+func WithOpenProxy(p v1.Proxy) v1.Proxy {
 	if _, known := p.Status.Condition(v1.ConditionOpenProxy); known || !p.Status.Serving() {
 		return p
 	}
 	c := v1.NoSecondProber()
 	c.LastTransitionTime = p.Status.Since
-	// No room for more than that: there are thousands.
+	// Allocate the exact size; append would waste capacity on thousands of cached proxies.
 	all := make([]v1.Condition, len(p.Status.Conditions)+1)
 	all[copy(all, p.Status.Conditions)] = c
 	p.Status.Conditions = all
 	return p
 }
 
-// published reads the memo of a workflow as it is.
-func (c *Client) published(info *workflow.WorkflowExecutionInfo) (v1.Proxy, error) {
+// Memo decodes a workflow's memo as stored.
+func (c *Client) Memo(info *workflow.WorkflowExecutionInfo) (v1.Proxy, error) {
 	id := info.GetExecution().GetWorkflowId()
 	memo, ok := info.GetMemo().GetFields()[proxy.MemoProxy]
 	if !ok {
-		return v1.Proxy{}, fmt.Errorf("%w: %s: %w", ErrNoWorker, id, errNotTaken)
+		return v1.Proxy{}, fmt.Errorf("%w: %s: %w", ErrNoWorker, id, ErrNotStarted)
 	}
 	var p v1.Proxy
 	if err := c.memos.FromPayload(memo, &p); err != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 )
 
-func TestANamespaceThatIsNoneIsNotAskedFor(t *testing.T) {
+func TestList_RejectsInvalidNamespace(t *testing.T) {
 	t.Parallel()
 	for _, bad := range []string{"Default", "a' OR WorkflowType = 'x", "a/b", "-"} {
 		_, err := fleet.New(nil, "test").List(t.Context(), bad)

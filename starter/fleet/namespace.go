@@ -16,25 +16,24 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// EnsureSearchAttributes makes the namespace know the search attributes of proxies.
-// Repeating it changes nothing. Where it may not, or one has another type, its error
-// has the command that a person can run.
+// EnsureSearchAttributes registers the proxies' search attributes in a Temporal namespace. It is
+// idempotent. If registration fails, the error includes the equivalent CLI command.
 func (c *Client) EnsureSearchAttributes(ctx context.Context, namespace string) error {
 	op := c.temporal.OperatorService()
-	have, err := op.ListSearchAttributes(ctx, &operatorservice.ListSearchAttributesRequest{Namespace: namespace})
+	existing, err := op.ListSearchAttributes(ctx, &operatorservice.ListSearchAttributesRequest{Namespace: namespace})
 	switch {
-	case isAny[*serviceerror.PermissionDenied](err), isAny[*serviceerror.Unimplemented](err):
-		return c.findSearchAttributes(ctx, namespace, err)
+	case HasType[*serviceerror.PermissionDenied](err), HasType[*serviceerror.Unimplemented](err):
+		return c.probeSearchAttributes(ctx, namespace, err)
 	case err != nil:
-		return attributesHint(namespace, wanted(), translate(err))
+		return attributesHint(namespace, requiredAttributes(), Translate(err))
 	}
 	missing := map[string]enums.IndexedValueType{}
-	for name, kind := range wanted() {
-		switch is, known := have.GetCustomAttributes()[name]; {
+	for name, kind := range requiredAttributes() {
+		switch actual, known := existing.GetCustomAttributes()[name]; {
 		case !known:
 			missing[name] = kind
-		case is != kind:
-			return fmt.Errorf("search attribute %s of namespace %q is %s, and must be %s", name, namespace, is, kind)
+		case actual != kind:
+			return fmt.Errorf("search attribute %s of namespace %q has type %s, but must be %s", name, namespace, actual, kind)
 		}
 	}
 	if len(missing) == 0 {
@@ -46,13 +45,13 @@ func (c *Client) EnsureSearchAttributes(ctx context.Context, namespace string) e
 	if _, exists := errors.AsType[*serviceerror.AlreadyExists](err); err == nil || exists {
 		return nil
 	}
-	return attributesHint(namespace, missing, translate(err))
+	return attributesHint(namespace, missing, Translate(err))
 }
 
-// findSearchAttributes asks for proxies by them: Temporal Cloud serves no operator's
-// calls, and elsewhere a client may lack the right to make them. It tells whether each
-// is there, and not of which type it is. The refusal is what its error has.
-func (c *Client) findSearchAttributes(ctx context.Context, namespace string, refusal error) error {
+// probeSearchAttributes checks that the attributes exist by using them in a query. It cannot
+// check their types. It is the fallback when the operator API is unavailable, as on Temporal
+// Cloud, or forbidden.
+func (c *Client) probeSearchAttributes(ctx context.Context, namespace string, operatorErr error) error {
 	var terms []string
 	for _, key := range proxy.SearchAttributes() {
 		terms = append(terms, key.GetName()+" IS NOT NULL")
@@ -61,16 +60,16 @@ func (c *Client) findSearchAttributes(ctx context.Context, namespace string, ref
 		Namespace: namespace, Query: strings.Join(terms, " AND "),
 	})
 	switch {
-	case isAny[*serviceerror.InvalidArgument](err):
-		return attributesHint(namespace, wanted(), errors.Join(translate(refusal), err))
+	case HasType[*serviceerror.InvalidArgument](err):
+		return attributesHint(namespace, requiredAttributes(), errors.Join(Translate(operatorErr), err))
 	case err != nil:
-		return attributesHint(namespace, wanted(), translate(err))
+		return attributesHint(namespace, requiredAttributes(), Translate(err))
 	default:
 		return nil
 	}
 }
 
-func wanted() map[string]enums.IndexedValueType {
+func requiredAttributes() map[string]enums.IndexedValueType {
 	all := map[string]enums.IndexedValueType{}
 	for _, key := range proxy.SearchAttributes() {
 		all[key.GetName()] = key.GetValueType()
@@ -89,30 +88,29 @@ func attributesHint(namespace string, missing map[string]enums.IndexedValueType,
 	return fmt.Errorf("registering the search attributes: %w; run: %s", err, b.String())
 }
 
-// EnsureInstallation starts the birth record of the installation if there is none. A
-// namespace of Temporal belongs to one installation: the record of another one is an
-// error.
+// EnsureInstallation starts the workflow that records when the installation was created. It
+// fails if the Temporal namespace belongs to another installation.
 func (c *Client) EnsureInstallation(ctx context.Context) error {
-	if err := c.refuseOther(ctx); err != nil {
+	if err := c.checkNoOtherInstallation(ctx); err != nil {
 		return err
 	}
 	_, err := c.temporal.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
 		ID: installation.WorkflowID(c.installation), TaskQueue: c.taskQueue,
 		WorkflowIDConflictPolicy: enums.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING,
-		StaticSummary:            "birth record of installation " + c.installation,
+		StaticSummary:            "creation record of installation " + c.installation,
 	}, installation.WorkflowType)
 	if err != nil {
-		return fmt.Errorf("starting the birth record of installation %q: %w", c.installation, translate(err))
+		return fmt.Errorf("starting the workflow of installation %q: %w", c.installation, Translate(err))
 	}
 	return nil
 }
 
-func (c *Client) refuseOther(ctx context.Context) error {
+func (c *Client) checkNoOtherInstallation(ctx context.Context) error {
 	page, err := c.temporal.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{
 		Query: fmt.Sprintf("WorkflowType = '%s' AND ExecutionStatus = 'Running'", installation.WorkflowType),
 	})
 	if err != nil {
-		return fmt.Errorf("looking for other installations: %w", translate(err))
+		return fmt.Errorf("checking for other installations: %w", Translate(err))
 	}
 	for _, info := range page.GetExecutions() {
 		id := info.GetExecution().GetWorkflowId()

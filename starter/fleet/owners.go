@@ -13,59 +13,59 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// OwnerState is what primary storage says about an owner, and about the life of one UID.
+// OwnerState describes an instance's owner, as read from primary storage.
 type OwnerState struct {
 	Found   bool
-	Running bool   // the last workflow of that name
-	UID     string // its effective UID; empty while no worker has published it
-	Status  string // of that workflow, in Temporal's words
-	// Ended says that the life of the UID in question is closed, whatever came after.
+	Running bool   // the latest workflow with the owner's name is open
+	UID     string // its effective UID; empty until a worker publishes it
+	Status  string // its Temporal execution status
+	// Ended is true if the proxy with the requested UID is known to have closed.
 	Ended bool
 	// InstanceID is the instance that a settled proxy runs on, and Provider its provider.
 	// Both are empty while the proxy may be creating, replacing or deleting an instance.
 	Provider, InstanceID string
 }
 
-// LivingUIDs returns the UIDs of the proxies that Visibility shows as running. It lags.
+// LivingUIDs returns the UIDs of all open proxies. It is eventually consistent.
 func (c *Client) LivingUIDs(ctx context.Context) (map[string]bool, error) {
-	living := map[string]bool{}
-	for info, err := range c.find(ctx, running("")) {
+	uids := map[string]bool{}
+	for info, err := range c.Scan(ctx, OpenRuns("")) {
 		if err != nil {
 			return nil, err
 		}
-		living[info.GetFirstRunId()] = true
-		if p, err := c.shown(info); err == nil {
-			living[p.Metadata.UID] = true // an adopted one has another UID
+		uids[info.GetFirstRunId()] = true
+		if p, err := c.Proxy(info); err == nil {
+			uids[p.Metadata.UID] = true // differs from the run ID after adoption
 		}
 	}
-	return living, nil
+	return uids, nil
 }
 
-// Owner reads the last workflow of an owner, and whether the life of a UID is over. It
-// is never behind. An owner that is no namespace/name is an error: nobody can be asked.
+// Owner reads the latest workflow of owner, a namespace/name, and reports whether the proxy with
+// the given UID has closed. It is strongly consistent.
 func (c *Client) Owner(ctx context.Context, owner, uid string) (OwnerState, error) {
 	id := proxy.IDPrefix("") + owner
 	if _, _, err := proxy.NamesOf(id); err != nil {
 		return OwnerState{}, fmt.Errorf("owner mark: %w", err)
 	}
-	info, err := c.settled(ctx, id)
+	info, err := c.latestRun(ctx, id)
 	if errors.Is(err, ErrNotFound) {
 		return OwnerState{}, nil
 	}
 	if err != nil {
 		return OwnerState{}, err
 	}
-	runs := info.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_RUNNING
-	state := OwnerState{Found: true, Running: runs, UID: c.publishedUID(info), Status: info.GetStatus().String()}
+	open := info.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_RUNNING
+	state := OwnerState{Found: true, Running: open, UID: c.publishedUID(info), Status: info.GetStatus().String()}
 	switch {
-	case runs:
+	case open:
 		state.Provider, state.InstanceID = c.instanceInUse(info)
-	case info.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW: // it went on somewhere
+	case info.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW: // another run follows
 	case state.UID == uid || info.GetFirstRunId() == uid:
 		state.Ended = true
 	default:
-		// The name was used again since. The first run of the UID says that it was known;
-		// a closed last workflow, that none of that name is open.
+		// The name was reused. The UID has ended if its first run exists, because no workflow
+		// with this name is open.
 		first, err := c.describe(ctx, id, uid)
 		if err != nil && !errors.Is(err, ErrNotFound) {
 			return OwnerState{}, err
@@ -75,54 +75,52 @@ func (c *Client) Owner(ctx context.Context, owner, uid string) (OwnerState, erro
 	return state, nil
 }
 
-// settled returns the last run of a workflow, and an error where that cannot be told. A
-// server finds the last run and then reads it: one that was followed by another in
-// between, by continue-as-new or a reset, looks closed. So a closed run is looked for twice.
-func (c *Client) settled(ctx context.Context, id string) (*workflow.WorkflowExecutionInfo, error) {
+// latestRun describes a workflow's latest run. The server resolves the run and then reads it, so
+// a continue-as-new or reset in between makes the workflow look closed. A closed result is
+// therefore confirmed by a second read.
+func (c *Client) latestRun(ctx context.Context, id string) (*workflow.WorkflowExecutionInfo, error) {
 	first, err := c.describe(ctx, id, "")
 	if err != nil || first.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_RUNNING {
 		return first, err
 	}
-	again, err := c.describe(ctx, id, "")
-	if err != nil || again.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_RUNNING {
-		return again, err
+	second, err := c.describe(ctx, id, "")
+	if err != nil || second.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_RUNNING {
+		return second, err
 	}
-	if again.GetExecution().GetRunId() != first.GetExecution().GetRunId() {
-		return nil, fmt.Errorf("%s went on with another run while it was asked for", id)
+	if second.GetExecution().GetRunId() != first.GetExecution().GetRunId() {
+		return nil, fmt.Errorf("%s started another run while it was being read", id)
 	}
-	return again, nil
+	return second, nil
 }
 
 func (c *Client) describe(ctx context.Context, id, run string) (*workflow.WorkflowExecutionInfo, error) {
 	d, err := c.temporal.DescribeWorkflow(ctx, id, run)
 	if err != nil {
-		return nil, translate(err)
+		return nil, Translate(err)
 	}
 	return d.RawResponse.GetWorkflowExecutionInfo(), nil
 }
 
 // instanceInUse returns the instance of a settled proxy, and empty strings for any other.
 func (c *Client) instanceInUse(info *workflow.WorkflowExecutionInfo) (provider, id string) {
-	p, err := c.published(info)
+	p, err := c.Memo(info)
 	if err != nil || !p.Settled() {
 		return "", ""
 	}
 	return p.Spec.Provider, p.Status.ProviderID
 }
 
-// publishedUID is the effective UID that the workflow itself has published; empty
-// while it has not. One that was ended before that never had another than its first run
-// ID, unless it was to adopt an instance.
+// publishedUID returns the UID in the workflow's memo, or "" if none is published yet. Until
+// then the UID is the first run ID, except during adoption.
 func (c *Client) publishedUID(info *workflow.WorkflowExecutionInfo) string {
-	p, err := c.published(info)
+	p, err := c.Memo(info)
 	if err != nil {
 		return ""
 	}
 	return p.Metadata.UID
 }
 
-// Birth returns when the birth record of this installation was made; zero where there
-// is none.
+// Birth returns the installation's creation time, or the zero time if it is unknown.
 func (c *Client) Birth(ctx context.Context) (time.Time, error) {
 	info, err := c.describe(ctx, installation.WorkflowID(c.installation), "")
 	switch {
@@ -131,7 +129,7 @@ func (c *Client) Birth(ctx context.Context) (time.Time, error) {
 	case err != nil:
 		return time.Time{}, err
 	case info.GetStatus() != enums.WORKFLOW_EXECUTION_STATUS_RUNNING:
-		return time.Time{}, nil // somebody ended it: when we began is not known any more
+		return time.Time{}, nil // the record was terminated
 	default:
 		return info.GetStartTime().AsTime(), nil
 	}

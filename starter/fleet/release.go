@@ -12,25 +12,22 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// releasesAtOnce is how many proxies are told at a time.
-const releasesAtOnce = 8
+const releaseConcurrency = 8
 
-// Released counts what a release came to.
+// Released is the result of Release.
 type Released struct {
-	Found int // proxies that wait for another configuration, as Visibility shows them
-	Told  int // of them; one that has ended meanwhile is not
+	Found int // proxies blocked on the provider's configuration
+	Told  int // those that were still open and received the signal
 }
 
-// Release tells every proxy that waits for another configuration of a provider that
-// there is one: each tries again now. A proxy that began to wait within the last moment
-// may be missed, since Visibility lags. After an error some are told; repeating is
-// harmless. Errors: *v1.FieldError, ErrUnavailable.
+// Release signals a configuration change to every proxy blocked on a provider, so that each
+// retries now. Visibility lags, so a proxy that has just become blocked may be missed. It is
+// safe to repeat after a partial failure. Errors: *v1.FieldError, ErrUnavailable.
 func (c *Client) Release(ctx context.Context, provider string) (Released, error) {
 	return c.release(ctx, provider, "")
 }
 
-// ReleaseUnconfigured is Release for those only that wait because no worker knew the
-// provider.
+// ReleaseUnconfigured is like Release, but only for proxies blocked with ProviderNotConfigured.
 func (c *Client) ReleaseUnconfigured(ctx context.Context, provider string) (Released, error) {
 	return c.release(ctx, provider, v1.ReasonProviderNotConfigured)
 }
@@ -39,24 +36,24 @@ func (c *Client) release(ctx context.Context, provider, reason string) (Released
 	if !v1.IsName(provider) {
 		return Released{}, &v1.FieldError{Field: "provider", Value: provider, Problem: "is not a DNS label"}
 	}
-	var found []string // all of them, before the first is told: who is told leaves the list
-	for info, err := range c.find(ctx, proxy.LatchedOn(provider, reason)) {
+	var ids []string // list first, because signalled proxies drop out of the query
+	for info, err := range c.Scan(ctx, proxy.LatchedOn(provider, reason)) {
 		if err != nil {
 			return Released{}, err
 		}
-		found = append(found, info.GetExecution().GetWorkflowId())
+		ids = append(ids, info.GetExecution().GetWorkflowId())
 	}
 	hint := proxy.Hint{
-		ProviderChanged: true, Reason: fmt.Sprintf("the configuration of provider %q is another one", provider),
+		ProviderChanged: true, Reason: fmt.Sprintf("the configuration of provider %q changed", provider),
 	}
-	var told atomic.Int64
+	var signalled atomic.Int64
 	var group errgroup.Group
-	group.SetLimit(releasesAtOnce)
-	for _, id := range found {
+	group.SetLimit(releaseConcurrency)
+	for _, id := range ids {
 		group.Go(func() error {
 			err := c.hint(ctx, id, hint)
 			if err == nil {
-				told.Add(1)
+				signalled.Add(1)
 			}
 			if errors.Is(err, ErrNotFound) {
 				return nil
@@ -65,10 +62,10 @@ func (c *Client) release(ctx context.Context, provider, reason string) (Released
 		})
 	}
 	err := group.Wait()
-	return Released{Found: len(found), Told: int(told.Load())}, err
+	return Released{Found: len(ids), Told: int(signalled.Load())}, err
 }
 
-// hint signals whatever runs under the ID now: a hint is true of every proxy.
+// hint signals the current run. A hint is harmless even if the proxy was recreated.
 func (c *Client) hint(ctx context.Context, workflowID string, h proxy.Hint) error {
-	return translate(c.temporal.SignalWorkflow(ctx, workflowID, "", proxy.SignalHint, h))
+	return Translate(c.temporal.SignalWorkflow(ctx, workflowID, "", proxy.SignalHint, h))
 }

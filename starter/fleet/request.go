@@ -2,17 +2,16 @@ package fleet
 
 import "github.com/egressfleet/egressfleet/workflows/proxy"
 
-// Request is how a caller asks, beside what. The zero value is good.
+// Request holds the options of a write. The zero value is valid.
 type Request struct {
-	// ID names the request: repeating one has one effect; an empty one counts for itself.
+	// ID is an idempotency key. If it is empty, each call is a separate request.
 	ID string
-	// IfGeneration is the generation that the caller has seen; 0 is any. Another one, by
-	// now, is a *ConflictError that IsPrecondition knows; a Proxy that is not there is
-	// ErrNotFound, and none is made.
+	// IfGeneration, unless 0, makes the write conditional. A mismatch returns a *ConflictError
+	// whose IsPrecondition is true. A missing proxy returns ErrNotFound and is not created.
 	IfGeneration int64
 }
 
-func (r Request) only() proxy.Only { return proxy.Only{IfGeneration: r.IfGeneration} }
+func (r Request) precondition() proxy.Only { return proxy.Only{IfGeneration: r.IfGeneration} }
 
-// IsPrecondition reports whether a conflict is that another generation was expected.
+// IsPrecondition reports whether the conflict is a generation mismatch.
 func (e *ConflictError) IsPrecondition() bool { return e.Field == proxy.FieldGeneration }

@@ -22,105 +22,101 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )
 
-// catchUp is how late a run may still begin after an outage; the server's default is a
-// year, and a sweep of yesterday is of no use.
-const catchUp = 10 * time.Minute
+// catchUpWindow limits how late a missed run may start. The server's default is a year.
+const catchUpWindow = 10 * time.Minute
 
-// overlap lets a run that is late have its time: two sweeps at once find the same.
-const overlap = enums.SCHEDULE_OVERLAP_POLICY_SKIP
+// overlapPolicy lets a slow run finish; a concurrent one would repeat its work.
+const overlapPolicy = enums.SCHEDULE_OVERLAP_POLICY_SKIP
 
-// jitterPart is the part of an interval that starts are spread over.
-const jitterPart = 10
+// jitterDivisor spreads starts over a tenth of the interval.
+const jitterDivisor = 10
 
-// Schedule is one workflow that runs by itself.
+// Schedule describes a periodic workflow.
 type Schedule struct {
-	ID       string // of the schedule; the IDs of its runs begin with it
-	Workflow string // type
+	ID       string // also the prefix of its workflow IDs
+	Workflow string // workflow type
 	Every    time.Duration
 	Summary  string
-	Within   time.Duration // bounds one run
-	// Input is what every run is given; nil is nothing, which asks for all there is. One
-	// that is there already keeps its own.
+	Within   time.Duration // execution timeout of one run
+	// Input is the optional workflow argument. A change to Input alone does not update an
+	// existing schedule.
 	Input any
 }
 
-// ScheduleState is what Temporal says about a schedule.
+// State is the status of a schedule in Temporal.
 type ScheduleState struct {
 	ID      string        `json:"id"`
 	Every   time.Duration `json:"every"`
 	Paused  bool          `json:"paused"`
 	Note    string        `json:"note,omitempty"`
-	LastRun time.Time     `json:"lastRun,omitzero"` // when the last one began
+	LastRun time.Time     `json:"lastRun,omitzero"` // start of the latest run
 	NextRun time.Time     `json:"nextRun,omitzero"`
-	// LastSuccess is when a run last ended well; zero where none is kept.
+	// LastSuccess is the close time of the latest successful run, if one is retained.
 	LastSuccess time.Time `json:"lastSuccess,omitzero"`
-	Made        time.Time `json:"-"` // when the schedule was
-	Runs        int       `json:"-"` // that it has begun, ever
+	Made        time.Time `json:"-"` // creation time
+	Runs        int       `json:"-"` // total number of runs started
 }
 
-// EnsureSchedules makes the schedules that are not there, and makes those that are as
-// they are wanted: the last one to ask wins. One that somebody paused stays paused. An
-// error names the command that does it by hand.
-func (c *Client) EnsureSchedules(ctx context.Context, wanted ...Schedule) error {
-	for _, s := range wanted {
+// EnsureSchedules creates or updates schedules. The last caller wins, and a paused schedule
+// stays paused. An error includes the equivalent CLI command.
+func (c *Client) EnsureSchedules(ctx context.Context, desired ...Schedule) error {
+	for _, s := range desired {
 		if verb, err := c.ensureSchedule(ctx, s); err != nil {
-			return fmt.Errorf("schedule %s: %w; run: temporal schedule %s", s.ID, translate(err), c.byHand(verb, s))
+			return fmt.Errorf("schedule %s: %w; run: temporal schedule %s", s.ID, Translate(err), c.cliArgs(verb, s))
 		}
 	}
 	return nil
 }
 
-// ensureSchedule returns what could not be done: create or update.
+// ensureSchedule returns the verb that failed, "create" or "update", with its error.
 func (c *Client) ensureSchedule(ctx context.Context, s Schedule) (verb string, _ error) {
-	_, fault := c.temporal.ScheduleClient().Create(ctx, client.ScheduleOptions{
-		ID: s.ID, Spec: s.spec(), Action: c.action(s), Overlap: overlap, CatchupWindow: catchUp,
+	_, createErr := c.temporal.ScheduleClient().Create(ctx, client.ScheduleOptions{
+		ID: s.ID, Spec: s.spec(), Action: c.action(s), Overlap: overlapPolicy, CatchupWindow: catchUpWindow,
 	})
-	if fault == nil {
+	if createErr == nil {
 		return "", nil
 	}
 	h := c.temporal.ScheduleClient().GetHandle(ctx, s.ID)
-	have, err := h.Describe(ctx)
+	existing, err := h.Describe(ctx)
 	switch {
-	case err != nil && !errors.Is(fault, temporal.ErrScheduleAlreadyRunning):
-		return "create", fault
+	case err != nil && !errors.Is(createErr, temporal.ErrScheduleAlreadyRunning):
+		return "create", createErr
 	case err != nil:
 		return "update", err
-	case c.isWanted(s, have.Schedule):
-		return "", nil // also where this worker may not make one
+	case c.upToDate(s, existing.Schedule):
+		return "", nil // even if this client may not create schedules
 	}
 	change := func(in client.ScheduleUpdateInput) (*client.ScheduleUpdate, error) {
-		spec, is := s.spec(), in.Description.Schedule
-		is.Spec, is.Action = &spec, c.action(s)
-		is.Policy = &client.SchedulePolicies{Overlap: overlap, CatchupWindow: catchUp}
-		return &client.ScheduleUpdate{Schedule: &is}, nil // its state is as it was: it may be paused
+		spec, actual := s.spec(), in.Description.Schedule
+		actual.Spec, actual.Action = &spec, c.action(s)
+		actual.Policy = &client.SchedulePolicies{Overlap: overlapPolicy, CatchupWindow: catchUpWindow}
+		return &client.ScheduleUpdate{Schedule: &actual}, nil // preserves the paused state
 	}
 	return "update", h.Update(ctx, client.ScheduleUpdateOptions{DoUpdate: change})
 }
 
-// byHand are the arguments of the Temporal CLI that make a schedule as it is wanted.
-func (c *Client) byHand(verb string, s Schedule) string {
+// cliArgs returns the arguments of "temporal schedule" that apply s.
+func (c *Client) cliArgs(verb string, s Schedule) string {
 	return fmt.Sprintf("%s --schedule-id %s --interval %s --jitter %s --overlap-policy Skip --catchup-window %s "+
 		"--workflow-id %s --type %s --task-queue %s --execution-timeout %s",
-		verb, s.ID, s.Every, s.Every/jitterPart, catchUp, s.ID, s.Workflow, c.taskQueue, s.Within)
+		verb, s.ID, s.Every, s.Every/jitterDivisor, catchUpWindow, s.ID, s.Workflow, c.taskQueue, s.Within)
 }
 
-// isWanted reports whether a schedule needs no change.
-func (c *Client) isWanted(s Schedule, is client.Schedule) bool {
-	runs, ok := is.Action.(*client.ScheduleWorkflowAction)
-	return ok && runs.Workflow == s.Workflow && runs.TaskQueue == c.taskQueue && runs.ID == s.ID &&
-		runs.WorkflowExecutionTimeout == s.Within && is.Spec != nil && s.due(is.Spec) &&
-		is.Policy != nil && is.Policy.Overlap == overlap && is.Policy.CatchupWindow == catchUp
+func (c *Client) upToDate(s Schedule, actual client.Schedule) bool {
+	action, ok := actual.Action.(*client.ScheduleWorkflowAction)
+	return ok && action.Workflow == s.Workflow && action.TaskQueue == c.taskQueue && action.ID == s.ID &&
+		action.WorkflowExecutionTimeout == s.Within && actual.Spec != nil && s.matchesSpec(actual.Spec) &&
+		actual.Policy != nil && actual.Policy.Overlap == overlapPolicy && actual.Policy.CatchupWindow == catchUpWindow
 }
 
-// due reports whether a schedule begins its runs when it is to.
-func (s Schedule) due(is *client.ScheduleSpec) bool {
+func (s Schedule) matchesSpec(actual *client.ScheduleSpec) bool {
 	want := s.spec()
-	return slices.Equal(is.Intervals, want.Intervals) && is.Jitter == want.Jitter && len(is.Calendars) == 0
+	return slices.Equal(actual.Intervals, want.Intervals) && actual.Jitter == want.Jitter && len(actual.Calendars) == 0
 }
 
 func (s Schedule) spec() client.ScheduleSpec {
 	return client.ScheduleSpec{
-		Intervals: []client.ScheduleIntervalSpec{{Every: s.Every}}, Jitter: s.Every / jitterPart,
+		Intervals: []client.ScheduleIntervalSpec{{Every: s.Every}}, Jitter: s.Every / jitterDivisor,
 	}
 }
 
@@ -135,31 +131,30 @@ func (c *Client) action(s Schedule) *client.ScheduleWorkflowAction {
 	return action
 }
 
-// PauseSchedule stops a schedule until ResumeSchedule. Errors: ErrNoSchedule, ErrUnavailable.
+// PauseSchedule pauses a schedule. Errors: ErrNoSchedule, ErrUnavailable.
 func (c *Client) PauseSchedule(ctx context.Context, schedule, note string) error {
 	err := c.temporal.ScheduleClient().GetHandle(ctx, schedule).Pause(ctx, client.SchedulePauseOptions{Note: note})
-	return ofSchedule(err)
+	return translateSchedule(err)
 }
 
-// ResumeSchedule ends PauseSchedule.
+// ResumeSchedule unpauses a schedule. Errors: ErrNoSchedule, ErrUnavailable.
 func (c *Client) ResumeSchedule(ctx context.Context, schedule, note string) error {
 	err := c.temporal.ScheduleClient().GetHandle(ctx, schedule).Unpause(ctx, client.ScheduleUnpauseOptions{Note: note})
-	return ofSchedule(err)
+	return translateSchedule(err)
 }
 
-// ofSchedule is translate for what is asked of a schedule.
-func ofSchedule(err error) error {
-	if isAny[*serviceerror.NotFound](err) {
+func translateSchedule(err error) error {
+	if HasType[*serviceerror.NotFound](err) {
 		return ErrNoSchedule
 	}
-	return translate(err)
+	return Translate(err)
 }
 
-// ScheduleState says what a schedule did last and does next.
+// ScheduleState returns a schedule's status. Errors: ErrNoSchedule, ErrUnavailable.
 func (c *Client) ScheduleState(ctx context.Context, schedule string) (ScheduleState, error) {
 	d, err := c.temporal.ScheduleClient().GetHandle(ctx, schedule).Describe(ctx)
 	if err != nil {
-		return ScheduleState{}, ofSchedule(err)
+		return ScheduleState{}, translateSchedule(err)
 	}
 	state := ScheduleState{
 		ID: schedule, Paused: d.Schedule.State.Paused, Note: d.Schedule.State.Note, Made: d.Info.CreatedAt,
@@ -178,85 +173,84 @@ func (c *Client) ScheduleState(ctx context.Context, schedule string) (ScheduleSt
 	return state, err
 }
 
-// RunSweep starts a sweep by hand and waits for its result. What it came to is decoded
-// into result, also where the run failed and its error carries it. Only one at a time is
-// run by hand; a run of the schedule may go on beside it, and finds the same. Errors:
-// *ConflictError, ErrUnavailable, *temporal.ApplicationError of the run.
+// RunSweep runs a schedule's workflow now and decodes its result, which a failed run may carry
+// in its error details. Only one manual run is allowed at a time; a scheduled run may overlap
+// it. Errors: *ConflictError, ErrUnavailable, or the run's *temporal.ApplicationError.
 func (c *Client) RunSweep(ctx context.Context, s Schedule, input, result any) error {
 	run, err := c.temporal.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
 		ID: s.ID + "/by-hand", TaskQueue: c.taskQueue, WorkflowExecutionTimeout: s.Within,
-		WorkflowIDConflictPolicy: enums.WORKFLOW_ID_CONFLICT_POLICY_FAIL, StaticSummary: s.Summary + ", by hand",
-		// Otherwise the result of the other one, which may be a plan, were taken for this one's.
+		WorkflowIDConflictPolicy: enums.WORKFLOW_ID_CONFLICT_POLICY_FAIL, StaticSummary: s.Summary + " (manual run)",
+		// Otherwise the SDK returns the result of the other run, which may be a dry run.
 		WorkflowExecutionErrorWhenAlreadyStarted: true,
 	}, s.Workflow, input)
-	if isAny[*serviceerror.WorkflowExecutionAlreadyStarted](err) {
-		return &ConflictError{Field: "sweep", Value: s.ID, Problem: "is being run by hand already; wait for its end"}
+	if HasType[*serviceerror.WorkflowExecutionAlreadyStarted](err) {
+		return &ConflictError{Field: "sweep", Value: s.ID, Problem: "already has a manual run in progress; wait for it to finish"}
 	}
 	if err != nil {
-		return translate(err)
+		return Translate(err)
 	}
 	err = run.Get(ctx, result)
 	if app, ok := errors.AsType[*temporal.ApplicationError](err); ok && app.HasDetails() {
 		return errors.Join(app, app.Details(result))
 	}
-	return translate(err)
+	return Translate(err)
 }
 
-// lastSuccess is when a run that a schedule began last completed; zero where none is
-// kept. A run by hand, which may only have planned, does not count.
+// lastSuccess returns the close time of the latest successful scheduled run, or zero. Manual
+// runs do not count, because they may be dry runs.
 func (c *Client) lastSuccess(ctx context.Context, schedule string) (time.Time, error) {
-	info, err := c.lastRun(ctx, schedule, endedWell)
+	info, err := c.lastRun(ctx, schedule, statusCompleted)
 	if info == nil {
 		return time.Time{}, err
 	}
 	return info.GetCloseTime().AsTime(), nil
 }
 
-// How a run ended, as Visibility writes it.
+// Values of ExecutionStatus in Visibility queries.
 const (
-	endedWell  = "Completed"
-	endedBadly = "Failed"
+	statusCompleted = "Completed"
+	statusFailed    = "Failed"
 )
 
-// lastRun is the last run that a schedule began and that ended so; nil where none is kept.
-func (c *Client) lastRun(ctx context.Context, schedule, ended string) (*workflow.WorkflowExecutionInfo, error) {
+// lastRun returns the latest scheduled run with a status, or nil if none is retained.
+func (c *Client) lastRun(ctx context.Context, schedule, status string) (*workflow.WorkflowExecutionInfo, error) {
 	page, err := c.temporal.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{
-		Query: fmt.Sprintf("WorkflowId STARTS_WITH '%s-' AND ExecutionStatus = '%s'", schedule, ended), PageSize: 1,
+		Query: fmt.Sprintf("WorkflowId STARTS_WITH '%s-' AND ExecutionStatus = '%s'", schedule, status), PageSize: 1,
 	})
 	if err != nil || len(page.GetExecutions()) == 0 {
-		return nil, translate(err)
+		return nil, Translate(err)
 	}
 	return page.GetExecutions()[0], nil
 }
 
-// OrphanGC is the schedule that collects orphans.
+// OrphanGC returns the schedule that deletes orphaned instances.
 func OrphanGC() Schedule {
 	return Schedule{
 		ID: gc.Schedule, Workflow: gc.WorkflowType, Every: gc.Interval, Within: gc.Within,
-		Summary: "collect what no proxy owns any more",
+		Summary: "delete orphaned instances",
 	}
 }
 
-// DriftSweep is the schedule that notices drift.
+// DriftSweep returns the schedule that detects drift.
 func DriftSweep() Schedule {
 	return Schedule{
 		ID: drift.Schedule, Workflow: drift.WorkflowType, Every: drift.Interval, Within: drift.Within,
-		Summary: "compare what providers list with what their proxies show",
+		Summary: "detect drift between proxies and their instances",
 	}
 }
 
-// ProviderCheck is the schedule that checks the providers.
+// ProviderCheck returns the schedule that checks each provider's backend.
 func ProviderCheck() Schedule {
 	return Schedule{
 		ID: providercheck.Schedule, Workflow: providercheck.WorkflowType, Every: providercheck.Interval,
-		Within: providercheck.Within, Summary: "ask every provider whether its backend could be used",
+		Within: providercheck.Within, Summary: "check that each provider's backend is usable",
 	}
 }
 
-// LastResult decodes what the last run that a schedule began, and that ended well, came
-// to, and says when that was. Errors: ErrNoRun, ErrUnavailable.
+// LastResult decodes the result of the latest successful scheduled run and returns its close
+// time. Errors: ErrNoRun, ErrUnavailable.
 func (c *Client) LastResult(ctx context.Context, schedule string, result any) (time.Time, error) {
-	info, err := c.lastRun(ctx, schedule, endedWell)
+	info, err := c.lastRun(ctx, schedule, statusCompleted)
 	if err != nil {
 		return time.Time{}, err
 	}
@@ -264,26 +258,25 @@ func (c *Client) LastResult(ctx context.Context, schedule string, result any) (t
 		return time.Time{}, fmt.Errorf("schedule %s: %w", schedule, ErrNoRun)
 	}
 	run := c.temporal.GetWorkflow(ctx, info.GetExecution().GetWorkflowId(), info.GetExecution().GetRunId())
-	return info.GetCloseTime().AsTime(), translate(run.Get(ctx, result))
+	return info.GetCloseTime().AsTime(), Translate(run.Get(ctx, result))
 }
 
-// firstRunWithin is how long the first run may take before it counts as none.
-const firstRunWithin = time.Minute
+// firstRunGrace is how long the first run may take before it is overdue.
+const firstRunGrace = time.Minute
 
-// firstRun says of a schedule without a run that ended well whether there can be one. It
-// is none, unless that is known.
-func firstRun(s ScheduleState, now time.Time, none error) error {
+// firstRun returns a *FirstRunError if the first run is not overdue, and errNoRun otherwise.
+func firstRun(s ScheduleState, now time.Time, errNoRun error) error {
 	at := s.LastRun
 	if at.IsZero() {
 		at = s.NextRun
 	}
-	if s.Paused || s.Runs > 1 || !now.Before(at.Add(firstRunWithin)) || s.LastRun.IsZero() && now.After(at) {
-		return none
+	if s.Paused || s.Runs > 1 || !now.Before(at.Add(firstRunGrace)) || s.LastRun.IsZero() && now.After(at) {
+		return errNoRun
 	}
 	return &FirstRunError{Schedule: s.ID, At: at}
 }
 
-// HealthRound is the schedule that probes every running proxy.
+// HealthRound returns the schedule that probes every serving proxy.
 func HealthRound() Schedule {
 	return Schedule{
 		ID: health.Schedule, Workflow: health.WorkflowType, Every: health.Interval, Within: health.Within,
@@ -291,22 +284,22 @@ func HealthRound() Schedule {
 	}
 }
 
-// LastChecks returns what the last round of checks found, by the provider's name, and
-// when that was. Errors: *FirstRunError, ErrNoRun, ErrNoSchedule, ErrUnavailable.
+// LastChecks returns the time and per-provider results of the latest provider check.
+// Errors: *FirstRunError, ErrNoRun, ErrNoSchedule, ErrUnavailable.
 func (c *Client) LastChecks(ctx context.Context) (time.Time, map[string]v1.ProviderCheck, error) {
 	var round providercheck.Result
 	_, err := c.LastResult(ctx, providercheck.Schedule, &round)
 	if errors.Is(err, ErrNoRun) {
 		var state ScheduleState
-		none := err
+		errNoRun := err
 		if state, err = c.ScheduleState(ctx, providercheck.Schedule); err == nil {
-			err = firstRun(state, time.Now(), none)
+			err = firstRun(state, time.Now(), errNoRun)
 		}
 	}
 	if err != nil {
 		return time.Time{}, nil, err
 	}
-	found := map[string]v1.ProviderCheck{}
+	checks := map[string]v1.ProviderCheck{}
 	for _, h := range round.Providers {
 		check := v1.ProviderCheck{Supported: h.Supported, CheckedAt: round.At, Unlisted: h.Unlisted}
 		for _, t := range h.Targets {
@@ -314,16 +307,16 @@ func (c *Client) LastChecks(ctx context.Context) (time.Time, map[string]v1.Provi
 				Target: t.Target, Ready: t.Ready, Reason: t.Reason, Message: t.Message, Details: t.Details,
 			})
 		}
-		found[h.Provider] = check
+		checks[h.Provider] = check
 	}
-	return round.At, found, nil
+	return round.At, checks, nil
 }
 
-// OpenProxyCheck is the schedule that asks every running proxy as a stranger. The second
-// prober ensures it.
+// OpenProxyCheck returns the schedule that probes every proxy as an unauthorised client. The
+// worker that runs the second prober creates it.
 func OpenProxyCheck() Schedule {
 	return Schedule{
 		ID: openproxy.Schedule, Workflow: openproxy.WorkflowType, Every: openproxy.Interval, Within: openproxy.Within,
-		Summary: "ask every running proxy as a stranger",
+		Summary: "check that proxies refuse unauthorised clients",
 	}
 }

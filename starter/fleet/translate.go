@@ -13,24 +13,24 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// translate turns what Temporal says into the errors of this room.
-func translate(err error) error {
+// Translate maps a Temporal error to the errors of this package.
+func Translate(err error) error {
 	if err == nil {
 		return nil
 	}
 	if app, ok := errors.AsType[*temporal.ApplicationError](err); ok {
-		return refused(app)
+		return fromRejection(app)
 	}
-	if isAny[*serviceerror.NotFound](err) {
+	if HasType[*serviceerror.NotFound](err) {
 		return fmt.Errorf("%w: %w", ErrNotFound, err)
 	}
 	switch {
-	case isAny[*client.WorkflowUpdateServiceTimeoutOrCanceledError](err), isAny[*serviceerror.QueryFailed](err),
-		isAny[*serviceerror.WorkflowNotReady](err):
+	case HasType[*client.WorkflowUpdateServiceTimeoutOrCanceledError](err), HasType[*serviceerror.QueryFailed](err),
+		HasType[*serviceerror.WorkflowNotReady](err):
 		return fmt.Errorf("%w: %w", ErrNoWorker, err)
-	case isAny[*serviceerror.Unavailable](err), isAny[*serviceerror.DeadlineExceeded](err),
-		isAny[*serviceerror.ResourceExhausted](err), isAny[*serviceerror.FailedPrecondition](err),
-		isAny[*serviceerror.NamespaceNotFound](err), isAny[*serviceerror.PermissionDenied](err),
+	case HasType[*serviceerror.Unavailable](err), HasType[*serviceerror.DeadlineExceeded](err),
+		HasType[*serviceerror.ResourceExhausted](err), HasType[*serviceerror.FailedPrecondition](err),
+		HasType[*serviceerror.NamespaceNotFound](err), HasType[*serviceerror.PermissionDenied](err),
 		errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
 	default:
@@ -38,13 +38,13 @@ func translate(err error) error {
 	}
 }
 
-func isAny[E error](err error) bool {
+func HasType[E error](err error) bool {
 	_, ok := errors.AsType[E](err)
 	return ok
 }
 
-// refused reads the refusal that a Proxy workflow sent.
-func refused(app *temporal.ApplicationError) error {
+// fromRejection decodes the error with which a proxy workflow rejected an update.
+func fromRejection(app *temporal.ApplicationError) error {
 	var r proxy.Refusal
 	if !app.HasDetails() || app.Details(&r) != nil {
 		return app

@@ -18,32 +18,31 @@ import (
 )
 
 const (
-	stillRuns  = enums.WORKFLOW_EXECUTION_STATUS_RUNNING
+	running    = enums.WORKFLOW_EXECUTION_STATUS_RUNNING
 	continued  = enums.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW
 	terminated = enums.WORKFLOW_EXECUTION_STATUS_TERMINATED
 )
 
-// seen is one answer about the last run of a workflow.
-type seen struct {
+type runState struct {
 	run    string
 	status enums.WorkflowExecutionStatus
 }
 
-// describing answers once with each of what it has seen. All runs are of one life.
-type describing struct {
+// describeClient returns each of its responses once. All runs share a first run ID.
+type describeClient struct {
 	client.Client
-	answers []seen
-	memo    map[string]*common.Payload
+	responses []runState
+	memo      map[string]*common.Payload
 }
 
-func (d *describing) DescribeWorkflow(
+func (d *describeClient) DescribeWorkflow(
 	_ context.Context, id, run string,
 ) (*client.WorkflowExecutionDescription, error) {
-	if run != "" || len(d.answers) == 0 {
+	if run != "" || len(d.responses) == 0 {
 		return nil, serviceerror.NewNotFound("no such run")
 	}
-	a := d.answers[0]
-	d.answers = d.answers[1:]
+	a := d.responses[0]
+	d.responses = d.responses[1:]
 	return &client.WorkflowExecutionDescription{RawResponse: &workflowservice.DescribeWorkflowExecutionResponse{
 		WorkflowExecutionInfo: &workflow.WorkflowExecutionInfo{
 			Execution: &common.WorkflowExecution{WorkflowId: id, RunId: a.run}, FirstRunId: "life", Status: a.status,
@@ -52,34 +51,34 @@ func (d *describing) DescribeWorkflow(
 	}}, nil
 }
 
-func TestARunThatWasFollowedByAnotherConvictsNobody(t *testing.T) {
+func TestOwner_ConfirmsClosedRun(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		answers []seen
-		want    OwnerState
-		fault   string
+		responses []runState
+		want      OwnerState
+		wantErr   string
 	}{
-		"runs": {[]seen{{"1", stillRuns}}, OwnerState{Found: true, Running: true, Status: "Running"}, ""},
+		"runs": {[]runState{{"1", running}}, OwnerState{Found: true, Running: true, Status: "Running"}, ""},
 		"closed": {
-			[]seen{{"1", terminated}, {"1", terminated}}, OwnerState{Found: true, Ended: true, Status: "Terminated"}, "",
+			[]runState{{"1", terminated}, {"1", terminated}}, OwnerState{Found: true, Ended: true, Status: "Terminated"}, "",
 		},
-		"was never there": {nil, OwnerState{}, ""},
-		"continued as new while it was asked for": {
-			[]seen{{"1", continued}, {"2", stillRuns}}, OwnerState{Found: true, Running: true, Status: "Running"}, "",
+		"not found": {nil, OwnerState{}, ""},
+		"continued as new during the read": {
+			[]runState{{"1", continued}, {"2", running}}, OwnerState{Found: true, Running: true, Status: "Running"}, "",
 		},
-		"reset while it was asked for": {
-			[]seen{{"1", terminated}, {"2", stillRuns}}, OwnerState{Found: true, Running: true, Status: "Running"}, "",
+		"reset during the read": {
+			[]runState{{"1", terminated}, {"2", running}}, OwnerState{Found: true, Running: true, Status: "Running"}, "",
 		},
 		"continued as new, next run not visible": {
-			[]seen{{"1", continued}, {"1", continued}}, OwnerState{Found: true, Status: "ContinuedAsNew"}, "",
+			[]runState{{"1", continued}, {"1", continued}}, OwnerState{Found: true, Status: "ContinuedAsNew"}, "",
 		},
-		"goes on and on": {[]seen{{"1", continued}, {"2", continued}}, OwnerState{}, "went on"},
+		"keeps continuing": {[]runState{{"1", continued}, {"2", continued}}, OwnerState{}, "started another run"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			got, err := New(&describing{answers: tc.answers}, "test").Owner(t.Context(), "default/a", "life")
-			if tc.fault != "" {
-				require.ErrorContains(t, err, tc.fault)
+			got, err := New(&describeClient{responses: tc.responses}, "test").Owner(t.Context(), "default/a", "life")
+			if tc.wantErr != "" {
+				require.ErrorContains(t, err, tc.wantErr)
 				return
 			}
 			require.NoError(t, err)
@@ -97,7 +96,7 @@ func TestOwner_NamesInstanceOnlyWhenSettled(t *testing.T) {
 				Status: v1.ProxyStatus{Phase: phase, ProviderID: "zone/a", ObservedGeneration: 1},
 			})
 			require.NoError(t, err)
-			d := &describing{answers: []seen{{"1", stillRuns}}, memo: map[string]*common.Payload{proxy.MemoProxy: memo}}
+			d := &describeClient{responses: []runState{{"1", running}}, memo: map[string]*common.Payload{proxy.MemoProxy: memo}}
 			got, err := New(d, "test").Owner(t.Context(), "default/a", "life")
 			require.NoError(t, err)
 			want := OwnerState{Found: true, Running: true, Status: "Running"}
@@ -111,7 +110,7 @@ func TestOwner_NamesInstanceOnlyWhenSettled(t *testing.T) {
 
 func TestOwner_UnknownUIDHasNotEnded(t *testing.T) {
 	t.Parallel()
-	d := &describing{answers: []seen{{"1", terminated}, {"1", terminated}}}
+	d := &describeClient{responses: []runState{{"1", terminated}, {"1", terminated}}}
 	got, err := New(d, "test").Owner(t.Context(), "default/a", "other")
 	require.NoError(t, err)
 	require.False(t, got.Ended)
@@ -119,7 +118,7 @@ func TestOwner_UnknownUIDHasNotEnded(t *testing.T) {
 
 func TestBirth_IsUnknownAfterTermination(t *testing.T) {
 	t.Parallel()
-	birth, err := New(&describing{answers: []seen{{"1", terminated}}}, "test").Birth(t.Context())
+	birth, err := New(&describeClient{responses: []runState{{"1", terminated}}}, "test").Birth(t.Context())
 	require.NoError(t, err)
 	require.Zero(t, birth)
 }

@@ -13,21 +13,21 @@ import (
 	"go.temporal.io/sdk/client"
 )
 
-// paged lists so many pages of two workflows, and fails after them where it has a fault.
-type paged struct {
+// pagingClient returns pages of two workflows each, followed by failure if it is set.
+type pagingClient struct {
 	client.Client
-	pages int
-	fault error
-	asked []string // the tokens
+	pages   int
+	failure error
+	tokens  []string
 }
 
-func (p *paged) ListWorkflow(
+func (p *pagingClient) ListWorkflow(
 	_ context.Context, r *workflowservice.ListWorkflowExecutionsRequest,
 ) (*workflowservice.ListWorkflowExecutionsResponse, error) {
-	p.asked = append(p.asked, string(r.GetNextPageToken()))
-	n := len(p.asked)
-	if p.fault != nil && n > p.pages {
-		return nil, p.fault
+	p.tokens = append(p.tokens, string(r.GetNextPageToken()))
+	n := len(p.tokens)
+	if p.failure != nil && n > p.pages {
+		return nil, p.failure
 	}
 	page := &workflowservice.ListWorkflowExecutionsResponse{}
 	for i := range 2 {
@@ -36,42 +36,42 @@ func (p *paged) ListWorkflow(
 			Execution: &common.WorkflowExecution{WorkflowId: id},
 		})
 	}
-	if n < p.pages || p.fault != nil {
+	if n < p.pages || p.failure != nil {
 		page.NextPageToken = []byte(strconv.Itoa(n))
 	}
 	return page, nil
 }
 
-func TestEveryPageIsReadInItsOrder(t *testing.T) {
+func TestScan_ReadsPagesInOrder(t *testing.T) {
 	t.Parallel()
-	p := &paged{pages: 3}
+	p := &pagingClient{pages: 3}
 	var ids []string
-	for info, err := range New(p, "test").find(t.Context(), "") {
+	for info, err := range New(p, "test").Scan(t.Context(), "") {
 		require.NoError(t, err)
 		ids = append(ids, info.GetExecution().GetWorkflowId())
 	}
 	require.Equal(t, []string{"1-0", "1-1", "2-0", "2-1", "3-0", "3-1"}, ids)
-	require.Equal(t, []string{"", "1", "2"}, p.asked)
+	require.Equal(t, []string{"", "1", "2"}, p.tokens)
 }
 
-func TestAPageThatCannotBeReadIsNoEnd(t *testing.T) {
+func TestScan_YieldsPageError(t *testing.T) {
 	t.Parallel()
-	p := &paged{pages: 2, fault: serviceerror.NewUnavailable("away")}
+	p := &pagingClient{pages: 2, failure: serviceerror.NewUnavailable("away")}
 	var last error
-	for _, err := range New(p, "test").find(t.Context(), "") {
+	for _, err := range New(p, "test").Scan(t.Context(), "") {
 		last = err
 	}
 	require.ErrorIs(t, last, ErrUnavailable)
-	_, err := New(&paged{fault: serviceerror.NewUnavailable("away")}, "test").List(t.Context(), "")
+	_, err := New(&pagingClient{failure: serviceerror.NewUnavailable("away")}, "test").List(t.Context(), "")
 	require.ErrorIs(t, err, ErrUnavailable)
 }
 
-func TestWhoStopsReadsNoFurtherPage(t *testing.T) {
+func TestScan_StopsWhenCallerBreaks(t *testing.T) {
 	t.Parallel()
-	p := &paged{pages: 100}
-	for _, err := range New(p, "test").find(t.Context(), "") {
+	p := &pagingClient{pages: 100}
+	for _, err := range New(p, "test").Scan(t.Context(), "") {
 		require.NoError(t, err)
 		break
 	}
-	require.Len(t, p.asked, 1)
+	require.Len(t, p.tokens, 1)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/gc"
 )
 
-func TestACollectionIsToldAsNumbersAndAReason(t *testing.T) {
+func TestSummarizeGC_CountsPerProvider(t *testing.T) {
 	t.Parallel()
 	r := gc.Result{Sweeps: []gc.Sweep{
 		{SweepReport: activities.SweepReport{
@@ -27,10 +27,10 @@ func TestACollectionIsToldAsNumbersAndAReason(t *testing.T) {
 		{Provider: "a", Listed: 9, Living: 4, Young: 1, Doubts: 1, Orphans: 3, Deleted: 2, Failed: 1},
 		{Provider: "b", Note: "too many"},
 		{Provider: "c", Note: "it hangs"},
-	}, collected(r))
+	}, summarizeGC(r))
 }
 
-func TestACollectionThatFailedSaysWhyAndWhetherThatWasOnPurpose(t *testing.T) {
+func TestWithFailure_DistinguishesRefusal(t *testing.T) {
 	t.Parallel()
 	at := time.Unix(1e9, 0)
 	before := v1.Collection{EndedAt: at.Add(-time.Hour), Providers: []v1.Collected{{Provider: "a", Listed: 1}}}
@@ -51,7 +51,7 @@ func TestACollectionThatFailedSaysWhyAndWhetherThatWasOnPurpose(t *testing.T) {
 				c.Failure, c.Refused, c.Providers = "b: too many", true, []v1.Collected{{Provider: "b", Note: "too many"}}
 			}),
 		},
-		"refused, without what it saw": {
+		"refused without details": {
 			temporal.NewNonRetryableApplicationError("b: too many", gc.ErrRefused, nil),
 			with(func(c *v1.Collection) { c.Failure, c.Refused = "b: too many", true }),
 		},
@@ -59,31 +59,31 @@ func TestACollectionThatFailedSaysWhyAndWhetherThatWasOnPurpose(t *testing.T) {
 			temporal.NewNonRetryableApplicationError("it hangs", "Transient", nil),
 			with(func(c *v1.Collection) { c.Failure = "it hangs" }),
 		},
-		"out of time": {errors.New("timeout"), with(func(c *v1.Collection) { c.Failure = "timeout" })},
-		"not to tell": {nil, with(func(c *v1.Collection) { c.Failure = "its error could not be read" })},
+		"timed out":     {errors.New("timeout"), with(func(c *v1.Collection) { c.Failure = "timeout" })},
+		"unknown error": {nil, with(func(c *v1.Collection) { c.Failure = "the run's error is unavailable" })},
 	} {
-		require.Equal(t, c.want, failed(before, at, c.failure), name)
+		require.Equal(t, c.want, withFailure(before, at, c.failure), name)
 	}
 }
 
-func TestASchedulesFirstRunIsStillToCome(t *testing.T) {
+func TestFirstRun_PendingOrOverdue(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(1e9, 0)
-	began := now.Add(-59 * time.Second)
+	started := now.Add(-59 * time.Second)
 	for name, c := range map[string]struct {
 		state ScheduleState
-		at    time.Time // zero: it is late
+		at    time.Time // zero if overdue
 	}{
-		"it is due later":           {ScheduleState{NextRun: now.Add(time.Minute)}, now.Add(time.Minute)},
-		"it is due now":             {ScheduleState{NextRun: now}, now},
-		"it was due":                {ScheduleState{NextRun: now.Add(-time.Second)}, time.Time{}},
-		"it is not planned":         {ScheduleState{}, time.Time{}},
-		"it is paused":              {ScheduleState{Paused: true, NextRun: now.Add(time.Minute)}, time.Time{}},
-		"it has just begun":         {ScheduleState{LastRun: began, NextRun: now.Add(1)}, began},
-		"it began long ago":         {ScheduleState{LastRun: now.Add(-time.Minute), NextRun: now.Add(1)}, time.Time{}},
-		"it is not the first":       {ScheduleState{Runs: 2, LastRun: began, NextRun: now.Add(1)}, time.Time{}},
-		"an earlier one went badly": {ScheduleState{Runs: 2, NextRun: now.Add(time.Minute)}, time.Time{}},
-		"it began by another clock": {ScheduleState{LastRun: now.Add(time.Second)}, now.Add(time.Second)},
+		"due later":          {ScheduleState{NextRun: now.Add(time.Minute)}, now.Add(time.Minute)},
+		"due now":            {ScheduleState{NextRun: now}, now},
+		"overdue":            {ScheduleState{NextRun: now.Add(-time.Second)}, time.Time{}},
+		"not scheduled":      {ScheduleState{}, time.Time{}},
+		"paused":             {ScheduleState{Paused: true, NextRun: now.Add(time.Minute)}, time.Time{}},
+		"just started":       {ScheduleState{LastRun: started, NextRun: now.Add(1)}, started},
+		"started long ago":   {ScheduleState{LastRun: now.Add(-time.Minute), NextRun: now.Add(1)}, time.Time{}},
+		"second run":         {ScheduleState{Runs: 2, LastRun: started, NextRun: now.Add(1)}, time.Time{}},
+		"earlier run failed": {ScheduleState{Runs: 2, NextRun: now.Add(time.Minute)}, time.Time{}},
+		"clock skew":         {ScheduleState{LastRun: now.Add(time.Second)}, now.Add(time.Second)},
 	} {
 		var first *FirstRunError
 		err := firstRun(c.state, now, ErrNoRun)
@@ -91,7 +91,7 @@ func TestASchedulesFirstRunIsStillToCome(t *testing.T) {
 		require.Equal(t, !c.at.IsZero(), errors.As(err, &first), name)
 		if first != nil {
 			require.Equal(t, c.at, first.At, name)
-			require.NotContains(t, first.Error(), "ended well", name)
+			require.NotContains(t, first.Error(), "no successful run", name)
 		}
 	}
 }

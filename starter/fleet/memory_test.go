@@ -19,26 +19,25 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-const pagesThere = 6
+const totalPages = 6
 
-// shelf is Visibility with so many pages of one proxy each. It remembers its pages
-// without keeping them.
-type shelf struct {
+// weakPageClient serves pages of one proxy, and checks that earlier pages are collectable.
+type weakPageClient struct {
 	client.Client
 	t      *testing.T
-	breaks int // the page that cannot be had; 0: none
-	given  []weak.Pointer[workflow.WorkflowExecutionInfo]
+	failAt int // number of the page that fails, or 0
+	served []weak.Pointer[workflow.WorkflowExecutionInfo]
 }
 
-func (s *shelf) ListWorkflow(
+func (s *weakPageClient) ListWorkflow(
 	_ context.Context, _ *workflowservice.ListWorkflowExecutionsRequest,
 ) (*workflowservice.ListWorkflowExecutionsResponse, error) {
 	runtime.GC()
-	for i, page := range s.given[:max(0, len(s.given)-1)] { // the last one may still be in a register
-		require.Nil(s.t, page.Value(), "page %d is kept while page %d is asked for", i+1, len(s.given)+1)
+	for i, page := range s.served[:max(0, len(s.served)-1)] { // the last one may still be in a register
+		require.Nil(s.t, page.Value(), "page %d is still referenced when page %d is requested", i+1, len(s.served)+1)
 	}
-	number := len(s.given) + 1
-	if number == s.breaks {
+	number := len(s.served) + 1
+	if number == s.failAt {
 		return nil, errors.New("away")
 	}
 	p := v1.Proxy{Metadata: v1.Metadata{Namespace: "default", Name: fmt.Sprintf("p%d", number), UID: fmt.Sprint(number)}}
@@ -48,26 +47,26 @@ func (s *shelf) ListWorkflow(
 		Execution:  &common.WorkflowExecution{WorkflowId: proxy.WorkflowID("default", p.Metadata.Name)},
 		FirstRunId: p.Metadata.UID, Memo: &common.Memo{Fields: map[string]*common.Payload{proxy.MemoProxy: memo}},
 	}
-	s.given = append(s.given, weak.Make(info))
-	answer := &workflowservice.ListWorkflowExecutionsResponse{Executions: []*workflow.WorkflowExecutionInfo{info}}
-	if number < pagesThere {
-		answer.NextPageToken = []byte{byte(number)}
+	s.served = append(s.served, weak.Make(info))
+	resp := &workflowservice.ListWorkflowExecutionsResponse{Executions: []*workflow.WorkflowExecutionInfo{info}}
+	if number < totalPages {
+		resp.NextPageToken = []byte{byte(number)}
 	}
-	return answer, nil
+	return resp, nil
 }
 
-func TestAListingHoldsOnePageAtATime(t *testing.T) {
+func TestList_HoldsOnePageAtATime(t *testing.T) {
 	t.Parallel()
 	for name, list := range map[string]func(context.Context, *Client) (int, error){
 		"all": func(ctx context.Context, c *Client) (int, error) {
 			all, err := c.List(ctx, "")
 			return len(all), err
 		},
-		"those of a provider": func(ctx context.Context, c *Client) (int, error) {
+		"by provider": func(ctx context.Context, c *Client) (int, error) {
 			all, err := c.OfProvider(ctx, "local")
 			return len(all), err
 		},
-		"those that run": func(ctx context.Context, c *Client) (int, error) {
+		"running": func(ctx context.Context, c *Client) (int, error) {
 			all, err := Running(ctx, c, "local", func(p v1.Proxy) string { return p.Metadata.Name })
 			return len(all), err
 		},
@@ -78,13 +77,13 @@ func TestAListingHoldsOnePageAtATime(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			found, err := list(t.Context(), New(&shelf{t: t}, "test"))
+			found, err := list(t.Context(), New(&weakPageClient{t: t}, "test"))
 			require.NoError(t, err)
-			require.Equal(t, pagesThere, found)
+			require.Equal(t, totalPages, found)
 
-			found, err = list(t.Context(), New(&shelf{t: t, breaks: 3}, "test"))
+			found, err = list(t.Context(), New(&weakPageClient{t: t, failAt: 3}, "test"))
 			require.ErrorContains(t, err, "away")
-			require.Zero(t, found, "a part of the list is none")
+			require.Zero(t, found, "no partial result")
 		})
 	}
 }

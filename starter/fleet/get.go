@@ -13,71 +13,71 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// Get returns a living proxy. It reads primary storage, so it is never behind, and
-// needs no worker. Errors: ErrNotFound, also for one that is gone; ErrUnavailable.
+// Get returns a proxy whose workflow is open. It reads primary storage, so it is strongly
+// consistent and needs no worker. Errors: ErrNotFound, ErrUnavailable.
 func (c *Client) Get(ctx context.Context, namespace, name string) (v1.Proxy, error) {
 	id := proxy.WorkflowID(namespace, name)
 	d, err := c.temporal.DescribeWorkflow(ctx, id, "")
 	if err != nil {
-		return v1.Proxy{}, translate(err)
+		return v1.Proxy{}, Translate(err)
 	}
 	info := d.RawResponse.GetWorkflowExecutionInfo()
 	if info.GetStatus() != enums.WORKFLOW_EXECUTION_STATUS_RUNNING {
 		return v1.Proxy{}, fmt.Errorf("%w: %s/%s", ErrNotFound, namespace, name)
 	}
-	return c.shown(info)
+	return c.Proxy(info)
 }
 
-// Timeline returns the last transitions of a living proxy, oldest first. It asks a
-// worker. Errors: ErrNotFound, also for one that is gone; ErrUnavailable.
+// Timeline returns a proxy's recent events, oldest first. It needs a worker.
+// Errors: ErrNotFound, ErrUnavailable.
 func (c *Client) Timeline(ctx context.Context, namespace, name string) (events []v1.Event, err error) {
-	ctx, cancel := context.WithTimeout(ctx, answerWithin)
+	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
-	answer, err := c.temporal.QueryWorkflowWithOptions(ctx, &client.QueryWorkflowWithOptionsRequest{
+	resp, err := c.temporal.QueryWorkflowWithOptions(ctx, &client.QueryWorkflowWithOptionsRequest{
 		WorkflowID: proxy.WorkflowID(namespace, name), QueryType: proxy.QueryTimeline,
 		QueryRejectCondition: enums.QUERY_REJECT_CONDITION_NOT_OPEN,
 	})
 	switch {
 	case err != nil:
-		return nil, translate(err)
-	case answer.QueryRejected != nil:
+		return nil, Translate(err)
+	case resp.QueryRejected != nil:
 		return nil, fmt.Errorf("%w: %s/%s", ErrNotFound, namespace, name)
 	}
-	return events, answer.QueryResult.Get(&events)
+	return events, resp.QueryResult.Get(&events)
 }
 
-// WaitGone returns once the proxy's workflow has closed with nothing left. Errors:
-// *LeftError when it was told to leave what is there; another one when it was ended by
-// force, and its instance is left, too.
+// WaitGone blocks until the proxy's workflow has closed. It returns a *LeftError if cleanup was
+// skipped, and another error if the workflow was terminated, which also leaves the instance
+// behind.
 func (c *Client) WaitGone(ctx context.Context, namespace, name string) error {
 	var r proxy.Result
 	id := proxy.WorkflowID(namespace, name)
 	err := c.temporal.GetWorkflow(ctx, id, "").Get(ctx, &r)
-	if ended, ok := errors.AsType[*temporal.WorkflowExecutionError](err); ok {
-		return fmt.Errorf("the workflow of %s/%s was ended before its instance was removed: %w", namespace, name, ended)
+	if failure, ok := errors.AsType[*temporal.WorkflowExecutionError](err); ok {
+		return fmt.Errorf("the workflow of %s/%s closed before its instance was deleted: %w", namespace, name, failure)
 	}
-	switch err = translate(err); {
+	switch err = Translate(err); {
 	case errors.Is(err, ErrNotFound):
 		return nil
 	case err == nil && r.Left != "":
-		p, _ := c.last(ctx, id) // what is left is told all the same
+		p, _ := c.finalState(ctx, id) // best effort
 		return &LeftError{Proxy: p, Left: r.Left, Reason: r.Reason}
 	default:
 		return err
 	}
 }
 
-// last returns a proxy as its last workflow showed it in the end.
-func (c *Client) last(ctx context.Context, id string) (v1.Proxy, error) {
+// finalState returns the proxy as its latest run last published it.
+func (c *Client) finalState(ctx context.Context, id string) (v1.Proxy, error) {
 	d, err := c.temporal.DescribeWorkflow(ctx, id, "")
 	if err != nil {
-		return v1.Proxy{}, translate(err)
+		return v1.Proxy{}, Translate(err)
 	}
-	return c.shown(d.RawResponse.GetWorkflowExecutionInfo())
+	return c.Proxy(d.RawResponse.GetWorkflowExecutionInfo())
 }
 
-// Ready returns nil when Temporal answers.
+// Ready returns nil if Temporal is reachable.
 func (c *Client) Ready(ctx context.Context) error {
 	_, err := c.temporal.CheckHealth(ctx, &client.CheckHealthRequest{})
-	return translate(err)
+	return Translate(err)
 }

@@ -10,9 +10,9 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 )
 
-func TestAMessageThatCannotBeRightIsNotSent(t *testing.T) {
+func TestUpdates_ValidateBeforeSending(t *testing.T) {
 	t.Parallel()
-	f, ctx := fleet.New(nil, "test"), t.Context() // which sends nothing
+	f, ctx := fleet.New(nil, "test"), t.Context() // any call to Temporal would panic
 	long := strings.Repeat("x", v1.MaxReason+1)
 	for name, c := range map[string]struct {
 		field string
@@ -31,7 +31,7 @@ func TestAMessageThatCannotBeRightIsNotSent(t *testing.T) {
 		"leave": {"reason", func() (v1.Proxy, error) {
 			return f.LeaveBehind(ctx, "default", "a", long, fleet.Request{})
 		}},
-		"leave unsaid": {"reason", func() (v1.Proxy, error) {
+		"leave without reason": {"reason", func() (v1.Proxy, error) {
 			return f.LeaveBehind(ctx, "default", "a", " ", fleet.Request{})
 		}},
 	} {
