@@ -1,10 +1,9 @@
-// Package api holds the HTTP contract, openapi.yaml, as a server hands it out. Its rooms
-// are api/v1, the words; api/server; api/discovery; api/access; and api/client.
+// Package api embeds the OpenAPI document of the HTTP API.
 package api
 
 import _ "embed"
 
-// OpenAPI is the contract as it is written.
+// OpenAPI is the content of openapi.yaml.
 //
 //go:embed openapi.yaml
 var OpenAPI []byte

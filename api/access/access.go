@@ -1,6 +1,5 @@
-// Package access says who may ask the API for what: tokens, what each is for, and the
-// file that lists them. It imports libraries only, and knows neither HTTP nor the fleet.
-// Start reading at Grant, then File.
+// Package access loads the API's tokens file and defines what each token is allowed to do. It is
+// independent of HTTP.
 package access
 
 import (
@@ -12,114 +11,116 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// Scope is what a token is for. Each one but the first holds those before it.
+// Scope is a level of access. Each scope includes the lower ones.
 type Scope string
 
-// The scopes, from the least to the most.
+// Scopes, from lowest to highest.
 const (
-	ScopeDiscovery Scope = "discovery" // what crawlers ask: which proxies to use, and what became of them
-	ScopeRead      Scope = "read"      // what people look at: proxies, timelines, providers, the page
-	ScopeWrite     Scope = "write"     // what changes a proxy
-	ScopeAdmin     Scope = "admin"     // what leaves something behind at a backend
+	ScopeDiscovery Scope = "discovery" // list usable proxies and report bans
+	ScopeRead      Scope = "read"      // read proxies, timelines, providers and the page
+	ScopeWrite     Scope = "write"     // create, change and delete proxies
+	ScopeAdmin     Scope = "admin"     // delete with skipCleanup
 )
 
-// Scopes returns every scope, the least first.
+// Scopes returns all scopes, lowest first.
 func Scopes() []Scope { return []Scope{ScopeDiscovery, ScopeRead, ScopeWrite, ScopeAdmin} }
 
-// Grant is what one token may do. It is never changed, apart from its allowance and its
-// end.
+// Grant holds one token's permissions. They are immutable: editing the token revokes the Grant
+// and creates a new one.
 type Grant struct {
-	Name       string // who has it; what the audit log says
-	scope      Scope  // the most of its scopes
+	Name       string // identifies the token in the audit log
+	scope      Scope  // the highest scope
 	namespaces []string
 	selector   labels.Selector
-	allowance  *rate.Limiter // nil: none
-	over       chan struct{} // nil: it never is
-	removed    bool          // set before over is closed
+	limiter    *rate.Limiter // nil for no rate limit
+	done       chan struct{} // nil if it cannot be revoked
+	removed    bool          // written before done is closed
 
 	sharedSecrets    []string // NAME/KEY
 	allSharedSecrets bool
 }
 
-// Everything is the grant where no tokens are required.
+// Everything returns an unrestricted grant, for servers without a tokens file.
 func Everything() *Grant {
 	return &Grant{Name: "anybody", scope: ScopeAdmin, selector: labels.Everything(), allSharedSecrets: true}
 }
 
-// May reports whether the grant holds a scope.
+// May reports whether the grant includes scope s.
 func (g *Grant) May(s Scope) bool {
 	return slices.Index(Scopes(), s) <= slices.Index(Scopes(), g.scope)
 }
 
-// Only reports whether the grant holds a scope and none above it.
+// Only reports whether s is the grant's highest scope.
 func (g *Grant) Only(s Scope) bool { return g.scope == s }
 
-// Enters reports whether the grant is for a namespace.
+// Enters reports whether the grant allows a namespace.
 func (g *Grant) Enters(namespace string) bool {
 	return len(g.namespaces) == 0 || slices.Contains(g.namespaces, namespace)
 }
 
-// Sees reports whether the grant is for a proxy.
-func (g *Grant) Sees(namespace string, of map[string]string) bool {
-	return g.Enters(namespace) && g.selector.Matches(labels.Set(of))
+// Sees reports whether the grant allows a proxy with the given namespace and labels.
+func (g *Grant) Sees(namespace string, proxyLabels map[string]string) bool {
+	return g.Enters(namespace) && g.selector.Matches(labels.Set(proxyLabels))
 }
 
-// Restricted reports whether there may be proxies that the grant is not for.
+// Restricted reports whether the grant is limited by namespace or labels.
 func (g *Grant) Restricted() bool { return len(g.namespaces) > 0 || g.Labelled() }
 
-// Labelled reports whether the labels of a proxy decide.
+// Labelled reports whether the grant has a label selector.
 func (g *Grant) Labelled() bool { return !g.selector.Empty() }
 
-// Labels is the selector that proxies have to match, as it was written.
+// Labels returns the grant's label selector.
 func (g *Grant) Labels() string { return g.selector.String() }
 
-// Take uses up one request of the allowance, or says after which time there is one.
+// Take counts one request against the rate limit. It returns 0 if the request is allowed, and
+// otherwise the time to wait.
 func (g *Grant) Take(now time.Time) (wait time.Duration) {
-	if g.allowance == nil {
+	if g.limiter == nil {
 		return 0
 	}
-	r := g.allowance.ReserveN(now, 1)
+	r := g.limiter.ReserveN(now, 1)
 	if wait = r.DelayFrom(now); wait > 0 {
-		r.CancelAt(now) // who is refused has used nothing up
+		r.CancelAt(now) // a rejected request costs nothing
 	}
 	return wait
 }
 
-// Over is closed when the file says something else of the token, or nothing: whoever is
-// answered for long by this grant has to ask again. It is nil where that never happens.
-func (g *Grant) Over() <-chan struct{} { return g.over }
+// Over returns a channel that is closed when the token is edited or removed. Long-running
+// requests must then end. It is nil for a grant that cannot be revoked.
+func (g *Grant) Over() <-chan struct{} { return g.done }
 
-// Removed reports whether a grant that is over is so because its token is known no more.
+// Removed reports whether the token was removed from the file, as opposed to edited.
 func (g *Grant) Removed() bool {
 	select {
-	case <-g.over:
+	case <-g.done:
 		return g.removed
 	default:
 		return false
 	}
 }
 
-// end is called once.
-func (g *Grant) end(removed bool) {
+// revoke must be called at most once.
+func (g *Grant) revoke(removed bool) {
 	g.removed = removed
-	close(g.over)
+	close(g.done)
 }
 
-// same reports whether both let in for the same, by the same name.
-func (g *Grant) same(other *Grant) bool {
+func (g *Grant) equal(other *Grant) bool {
 	return g.Name == other.Name && g.scope == other.scope && slices.Equal(g.namespaces, other.namespaces) &&
-		g.Labels() == other.Labels() && g.allowance.Limit() == other.allowance.Limit() &&
+		g.Labels() == other.Labels() && g.limiter.Limit() == other.limiter.Limit() &&
 		g.allSharedSecrets == other.allSharedSecrets && slices.Equal(g.sharedSecrets, other.sharedSecrets)
 }
 
-type key struct{}
+type contextKey struct{}
 
 // With returns a context that carries a grant.
-func With(ctx context.Context, g *Grant) context.Context { return context.WithValue(ctx, key{}, g) }
+func With(ctx context.Context, g *Grant) context.Context {
+	return context.WithValue(ctx, contextKey{}, g)
+}
 
-// Of returns the grant of a request. One that nobody let in has none, and may nothing.
+// Of returns the grant in ctx, or a grant that allows nothing.
 func Of(ctx context.Context) *Grant {
-	if g, ok := ctx.Value(key{}).(*Grant); ok {
+	if g, ok := ctx.Value(contextKey{}).(*Grant); ok {
 		return g
 	}
 	return &Grant{Name: "nobody", selector: labels.Nothing()}

@@ -10,7 +10,7 @@ import (
 func TestCompat_TokenFileKeys(t *testing.T) {
 	t.Parallel()
 	var keys []string
-	for field := range reflect.TypeFor[entry]().Fields() {
+	for field := range reflect.TypeFor[tokenConfig]().Fields() {
 		if key := field.Tag.Get("yaml"); key != "" {
 			keys = append(keys, key)
 		}

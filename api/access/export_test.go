@@ -2,11 +2,11 @@ package access
 
 import "time"
 
-// Forge is what a reader of the file can make, who knows its keys and no token.
+// Forge builds a session from the file's hashes and a guessed token.
 func (f *File) Forge(name, guess string, until time.Time) string {
-	for _, p := range f.current() {
-		if p.grant.Name == name {
-			return p.session(guess, until)
+	for _, entry := range f.current() {
+		if entry.grant.Name == name {
+			return entry.session(guess, until)
 		}
 	}
 	return ""

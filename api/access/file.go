@@ -9,24 +9,24 @@ import (
 	"time"
 )
 
-// lookEvery is between two looks at the file: that late is a change at most.
-const lookEvery = time.Second
+// reloadInterval is the minimum time between reads of the file.
+const reloadInterval = time.Second
 
-// File is the list of tokens, as it is now. Safe for concurrent use.
+// File is a tokens file that is reloaded when it changes. It is safe for concurrent use.
 type File struct {
 	path string
 	log  *slog.Logger
 	now  func() time.Time
 
-	mu     sync.Mutex
-	looked time.Time
-	text   []byte // as it was read last
-	book   book   // of the last text that was right
-	fault  string // that the log has told: one look every other second would fill it
+	mu        sync.Mutex
+	checkedAt time.Time
+	text      []byte   // last content read
+	tokens    tokenSet // from the last valid content
+	lastErr   string   // suppresses repeated log lines
 }
 
-// Open reads a file of tokens. Its error names the file, the key and the value; no
-// token and no hash is in it. Now is the clock; nil is the system's.
+// Open loads a tokens file. An error names the file, the key and the value, but never a token or
+// hash. Both log and now may be nil.
 func Open(path string, log *slog.Logger, now func() time.Time) (*File, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -34,12 +34,12 @@ func Open(path string, log *slog.Logger, now func() time.Time) (*File, error) {
 	if now == nil {
 		now = time.Now
 	}
-	f := &File{path: path, log: log, now: now, looked: now()}
+	f := &File{path: path, log: log, now: now, checkedAt: now()}
 	text, err := os.ReadFile(path) //nolint:gosec // it is configuration
 	if err != nil {
 		return nil, fmt.Errorf("api.tokensFile: %w", err)
 	}
-	if f.book, err = parse(text); err != nil {
+	if f.tokens, err = parse(text); err != nil {
 		return nil, fmt.Errorf("api.tokensFile: %s: %w", path, err)
 	}
 	f.text = text
@@ -47,50 +47,49 @@ func Open(path string, log *slog.Logger, now func() time.Time) (*File, error) {
 	return f, nil
 }
 
-// Find returns what a token may do, or nil for one that is not in the file. A file that
-// turned bad changes nothing, and the log says why: whoever is taken out of it is let in
-// until it can be read again.
+// Find returns a token's grant, or nil if the token is unknown. While the file is invalid, the
+// last valid tokens stay in effect, including any that the edit meant to remove.
 func (f *File) Find(token string) *Grant {
 	return f.current().find(token)
 }
 
-// Look reads the file again, where that is due: a grant is over also while nobody asks.
+// Look reloads the file if a reload is due. Call it periodically, so that grants are revoked
+// even when no request arrives.
 func (f *File) Look() { f.current() }
 
-func (f *File) current() book {
+func (f *File) current() tokenSet {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.look()
-	return f.book
+	f.reload()
+	return f.tokens
 }
 
-// look reads the file again, where that is due.
-func (f *File) look() {
+func (f *File) reload() {
 	now := f.now()
-	if now.Sub(f.looked) < lookEvery {
+	if now.Sub(f.checkedAt) < reloadInterval {
 		return
 	}
-	f.looked = now
+	f.checkedAt = now
 	text, err := os.ReadFile(f.path)
 	if err == nil && bytes.Equal(text, f.text) {
-		f.fault = ""
+		f.lastErr = ""
 		return
 	}
-	var next book
+	var next tokenSet
 	if err == nil {
 		f.text = text
 		next, err = parse(text)
 	}
-	if err != nil && err.Error() == f.fault {
+	if err != nil && err.Error() == f.lastErr {
 		return
 	}
 	if err != nil {
-		f.fault = err.Error()
-		f.log.Error("the tokens are those of before", slog.String("file", f.path), slog.String("error", err.Error()))
+		f.lastErr = err.Error()
+		f.log.Error("cannot reload the tokens file; keeping the previous tokens", slog.String("file", f.path), slog.String("error", err.Error()))
 		return
 	}
-	f.book.become(next)
-	f.book, f.fault = next, ""
-	f.log.Info("the tokens were read anew", slog.String("file", f.path), slog.Int("tokens", len(next)))
+	f.tokens.carryOver(next)
+	f.tokens, f.lastErr = next, ""
+	f.log.Info("reloaded the tokens file", slog.String("file", f.path), slog.Int("tokens", len(next)))
 	f.warnSharedSecrets()
 }

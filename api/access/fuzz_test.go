@@ -11,17 +11,16 @@ import (
 	"github.com/egressfleet/egressfleet/api/access"
 )
 
-// A file is read or refused, and a token that it does not list is nobody's. Its error
-// holds no hash.
-func FuzzAFileOfTokensIsReadOrRefused(f *testing.F) {
-	for _, more := range []string{
+// FuzzOpen checks that errors leak no hash and that an accepted file yields valid grants.
+func FuzzOpen(f *testing.F) {
+	for _, fields := range []string{
 		"scopes: [read]", "scopes: [write, discovery], namespaces: [a, b], labels: 'team in (x, y), !old'",
 		"scopes: [admin], requestsPerSecond: 0.5", "scopes: []", "scopes: [read], labels: \"\\0a=b\"",
 		"scopes: [read], requestsPerSecond: .nan", "scopes: &a [read], namespaces: *a", "<<: {scopes: [read]}",
 	} {
-		f.Add(one(more))
+		f.Add(oneToken(fields))
 	}
-	f.Add(sum(secret) + ": a\n")
+	f.Add(hashOf(secret) + ": a\n")
 	f.Add("tokens: []\n---\n")
 	f.Add("tokens: {}\n")
 	f.Add("")
@@ -31,14 +30,14 @@ func FuzzAFileOfTokensIsReadOrRefused(f *testing.F) {
 		file, err := access.Open(path, nil, nil)
 		if err != nil {
 			require.ErrorContains(t, err, "api.tokensFile: ")
-			require.NotContains(t, err.Error(), sum(secret))
+			require.NotContains(t, err.Error(), hashOf(secret))
 			return
 		}
 		require.Nil(t, file.Find(""))
 		if grant := file.Find(secret); grant != nil {
 			require.Regexp(t, `^[a-z0-9-]{1,63}$`, grant.Name)
 			require.Equal(t, grant.Labels() != "", grant.Labelled())
-			require.Zero(t, grant.Take(time.Now()), "the first request is never one too many")
+			require.Zero(t, grant.Take(time.Now()), "the first request is within the rate limit")
 		}
 	})
 }

@@ -21,86 +21,83 @@ import (
 	"k8s.io/apimachinery/pkg/selection"
 )
 
-// entry is one token in the file.
-type entry struct {
+// tokenConfig is one item of the file's tokens list.
+type tokenConfig struct {
 	Name       string   `yaml:"name"`
 	SHA256     string   `yaml:"sha256"`
 	Scopes     []Scope  `yaml:"scopes"`
 	Namespaces []string `yaml:"namespaces"`
-	Labels     string   `yaml:"labels"` // a selector
+	Labels     string   `yaml:"labels"` // label selector
 	// SharedSecrets lists the NAME/KEY pairs that its specs may refer to; nil allows all.
 	SharedSecrets []string `yaml:"sharedSecrets"`
-	// PerSecond is how many requests a second it may make for long; twice as many at once.
+	// PerSecond is the sustained request rate.
 	PerSecond *float64 `yaml:"requestsPerSecond"`
 }
 
 const (
-	usualPerSecond = 50 // of a token that says nothing
-	atOnce         = 2  // seconds' worth of requests
+	defaultRate  = 50 // requests per second
+	burstSeconds = 2  // the burst is this many seconds of requests
 )
 
-// book is what a file says.
-type book []page
+// tokenSet is a parsed tokens file.
+type tokenSet []tokenEntry
 
-type page struct {
+type tokenEntry struct {
 	sum   []byte
 	grant *Grant
 }
 
 // find returns the grant of a token, or nil.
-func (b book) find(token string) *Grant {
-	if at := b.index(token); at >= 0 {
-		return b[at].grant
+func (s tokenSet) find(token string) *Grant {
+	if index := s.index(token); index >= 0 {
+		return s[index].grant
 	}
 	return nil
 }
 
-// index returns where a token is, or -1. It compares with every page, so that the time
-// it takes says nothing.
-func (b book) index(token string) int {
-	sum, at := sha256.Sum256([]byte(token)), -1
-	for i, p := range b {
-		at = subtle.ConstantTimeSelect(subtle.ConstantTimeCompare(sum[:], p.sum), i, at)
+// index returns a token's position, or -1. It runs in constant time for a given set.
+func (s tokenSet) index(token string) int {
+	sum, index := sha256.Sum256([]byte(token)), -1
+	for i, entry := range s {
+		index = subtle.ConstantTimeSelect(subtle.ConstantTimeCompare(sum[:], entry.sum), i, index)
 	}
 	if token == "" {
 		return -1
 	}
-	return at
+	return index
 }
 
-// become hands the grants of tokens that may what they might before to the next book,
-// allowance and all, and ends the others.
-func (b book) become(next book) {
-	for _, was := range b {
-		at := slices.IndexFunc(next, func(p page) bool { return bytes.Equal(p.sum, was.sum) })
-		if at >= 0 && next[at].grant.same(was.grant) {
-			next[at].grant = was.grant
+// carryOver moves unchanged grants, with their rate limiters, into next and revokes the rest.
+func (s tokenSet) carryOver(next tokenSet) {
+	for _, old := range s {
+		index := slices.IndexFunc(next, func(entry tokenEntry) bool { return bytes.Equal(entry.sum, old.sum) })
+		if index >= 0 && next[index].grant.equal(old.grant) {
+			next[index].grant = old.grant
 			continue
 		}
-		was.grant.end(at < 0)
+		old.grant.revoke(index < 0)
 	}
 }
 
-// mayBeHash is what a hash looks like, and a token as well.
-var mayBeHash = regexp.MustCompile(`[0-9a-fA-F]{16,}`)
+// hashPattern matches text that may be a hash or a token.
+var hashPattern = regexp.MustCompile(`[0-9a-fA-F]{16,}`)
 
-// parse reads a file. Errors name the key and the value, but never a hash, also where one
-// stands in the place of a key.
-func parse(text []byte) (book, error) {
-	all, err := read(text)
+// parse decodes a tokens file. It masks hashes in errors, even one misplaced as a key.
+func parse(text []byte) (tokenSet, error) {
+	tokens, err := decode(text)
 	if err != nil {
-		return nil, errors.New(mayBeHash.ReplaceAllString(err.Error(), "(hidden)"))
+		return nil, errors.New(hashPattern.ReplaceAllString(err.Error(), "(hidden)"))
 	}
-	return all, nil
+	return tokens, nil
 }
 
-func read(text []byte) (book, error) {
+func decode(text []byte) (tokenSet, error) {
 	doc, err := parseDocument(text)
 	if err != nil {
 		return nil, err
 	}
 	var file struct {
-		Tokens []entry `yaml:"tokens"`
+		Tokens []tokenConfig `yaml:"tokens"`
 	}
 	decoder := yaml.NewDecoder(bytes.NewReader(text))
 	decoder.KnownFields(true)
@@ -109,71 +106,71 @@ func read(text []byte) (book, error) {
 	case err != nil:
 		return nil, errors.New(strings.ReplaceAll(err.Error(), "access.", ""))
 	case decoder.Decode(new(any)) != io.EOF: //nolint:errorlint // anything else is one document too many
-		return nil, errors.New("holds more than one YAML document")
+		return nil, errors.New("contains more than one YAML document")
 	}
-	all, err := parseEntries(file.Tokens)
+	tokens, err := parseEntries(file.Tokens)
 	if err != nil {
 		return nil, doc.withLine(err)
 	}
-	return all, nil
+	return tokens, nil
 }
 
-func parseEntries(entries []entry) (book, error) {
+func parseEntries(entries []tokenConfig) (tokenSet, error) {
 	if len(entries) == 0 {
-		return nil, errors.New("tokens: is empty: nobody could ask for anything")
+		return nil, errors.New("tokens: is empty; add at least one token")
 	}
-	var all book
-	for i, e := range entries {
-		at := "tokens[" + strconv.Itoa(i) + "]"
-		p, err := e.page()
+	var tokens tokenSet
+	for i, c := range entries {
+		path := "tokens[" + strconv.Itoa(i) + "]"
+		entry, err := c.build()
 		if err != nil {
-			return nil, fmt.Errorf("%s.%w", at, err)
+			return nil, fmt.Errorf("%s.%w", path, err)
 		}
-		for j, other := range all {
-			if other.grant.Name == e.Name {
-				return nil, fmt.Errorf("%s.name: %q is that of tokens[%d], too", at, e.Name, j)
+		for j, other := range tokens {
+			if other.grant.Name == c.Name {
+				return nil, fmt.Errorf("%s.name: %q duplicates tokens[%d]", path, c.Name, j)
 			}
-			if bytes.Equal(other.sum, p.sum) {
-				return nil, fmt.Errorf("%s.sha256: is that of tokens[%d], too", at, j)
+			if bytes.Equal(other.sum, entry.sum) {
+				return nil, fmt.Errorf("%s.sha256: duplicates tokens[%d]", path, j)
 			}
 		}
-		all = append(all, p)
+		tokens = append(tokens, entry)
 	}
-	return all, nil
+	return tokens, nil
 }
 
 var dnsLabel = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 
-func (e entry) page() (page, error) {
-	if !dnsLabel.MatchString(e.Name) {
-		return page{}, fmt.Errorf("name: %q is not a DNS label: lower-case letters, digits and -, at most 63", e.Name)
+func (c tokenConfig) build() (tokenEntry, error) {
+	if !dnsLabel.MatchString(c.Name) {
+		return tokenEntry{}, fmt.Errorf("name: %q is not a DNS label: lower-case letters, digits and -, at most 63", c.Name)
 	}
-	sum, err := hex.DecodeString(e.SHA256)
+	sum, err := hex.DecodeString(c.SHA256)
 	if err != nil || len(sum) != sha256.Size {
-		return page{}, fmt.Errorf("sha256: is not a SHA-256 of %d hexadecimal digits", 2*sha256.Size)
+		return tokenEntry{}, fmt.Errorf("sha256: is not a SHA-256 of %d hexadecimal digits", 2*sha256.Size)
 	}
-	scope, err := e.most()
+	scope, err := c.highestScope()
 	if err != nil {
-		return page{}, err
+		return tokenEntry{}, err
 	}
-	if err := cmp.Or(checkNamespaces(e.Namespaces), checkSharedSecrets(e.SharedSecrets)); err != nil {
-		return page{}, err
+	if err := cmp.Or(checkNamespaces(c.Namespaces), checkSharedSecrets(c.SharedSecrets)); err != nil {
+		return tokenEntry{}, err
 	}
-	selector, err := selectorOf(e.Labels)
+	selector, err := parseSelector(c.Labels)
 	if err != nil {
-		return page{}, err
+		return tokenEntry{}, err
 	}
-	perSecond := usualPerSecond * 1.0
-	if e.PerSecond != nil {
-		perSecond = *e.PerSecond
+	perSecond := defaultRate * 1.0
+	if c.PerSecond != nil {
+		perSecond = *c.PerSecond
 	}
 	if math.IsNaN(perSecond) || perSecond <= 0 || perSecond > 1e6 {
-		return page{}, fmt.Errorf("requestsPerSecond: %v is not above 0 and at most 1000000", perSecond)
+		return tokenEntry{}, fmt.Errorf("requestsPerSecond: %v is out of range; use a rate above 0, up to 1000000", perSecond)
 	}
-	return page{sum, &Grant{
-		Name: e.Name, scope: scope, namespaces: e.Namespaces, selector: selector,
-		sharedSecrets: e.SharedSecrets, allSharedSecrets: e.SharedSecrets == nil,
-		allowance: rate.NewLimiter(rate.Limit(perSecond), max(1, int(atOnce*perSecond))), over: make(chan struct{}),
+	return tokenEntry{sum, &Grant{
+		Name: c.Name, scope: scope, namespaces: c.Namespaces, selector: selector,
+		sharedSecrets: c.SharedSecrets, allSharedSecrets: c.SharedSecrets == nil,
+		limiter: rate.NewLimiter(rate.Limit(perSecond), max(1, int(burstSeconds*perSecond))), done: make(chan struct{}),
 	}}, nil
 }
 
@@ -186,10 +183,10 @@ func checkNamespaces(namespaces []string) error {
 	return nil
 }
 
-func selectorOf(text string) (labels.Selector, error) {
+func parseSelector(text string) (labels.Selector, error) {
 	selector, err := labels.Parse(text)
-	if err == nil && strings.Contains(text, "\x00") { // behind which Parse reads nothing
-		err = errors.New("it holds a zero byte")
+	if err == nil && strings.Contains(text, "\x00") { // Parse ignores everything after a NUL
+		err = errors.New("it contains a NUL byte")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("labels: %q is not a label selector: %w", text, err)
@@ -204,17 +201,16 @@ func selectorOf(text string) (labels.Selector, error) {
 	return selector, nil
 }
 
-// most is the highest of the scopes, which holds the others.
-func (e entry) most() (Scope, error) {
-	if len(e.Scopes) == 0 {
+func (c tokenConfig) highestScope() (Scope, error) {
+	if len(c.Scopes) == 0 {
 		return "", fmt.Errorf("scopes: is empty; the scopes are %v", Scopes())
 	}
-	for i, s := range e.Scopes {
+	for i, s := range c.Scopes {
 		if !slices.Contains(Scopes(), s) {
 			return "", fmt.Errorf("scopes[%d]: %q is not one of %v", i, s, Scopes())
 		}
 	}
-	return slices.MaxFunc(e.Scopes, func(a, b Scope) int {
+	return slices.MaxFunc(c.Scopes, func(a, b Scope) int {
 		return cmp.Compare(slices.Index(Scopes(), a), slices.Index(Scopes(), b))
 	}), nil
 }

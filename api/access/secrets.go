@@ -27,8 +27,8 @@ func checkSharedSecrets(secrets []string) error {
 }
 
 func (f *File) warnSharedSecrets() {
-	for _, p := range f.book {
-		if g := p.grant; g.May(ScopeWrite) && g.Restricted() && g.allSharedSecrets {
+	for _, entry := range f.tokens {
+		if g := entry.grant; g.May(ScopeWrite) && g.Restricted() && g.allSharedSecrets {
 			f.log.Warn("a restricted write token can read every shared secret; "+
 				"set its sharedSecrets to the NAME/KEY pairs it needs, or to []",
 				slog.String("file", f.path), slog.String("name", g.Name))

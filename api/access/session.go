@@ -12,46 +12,43 @@ import (
 	"time"
 )
 
-// A session is what a browser keeps of a token: who has it, until when, and a seal that
-// nobody makes without the token, nor opens without the file:
+// A session cookie has the form v1.NAME.UNIXSECONDS.CIPHERTEXT. The ciphertext is the token,
+// encrypted with AES-GCM under a key derived from the token's hash.
 //
-//	v1.NAME.UNIXSECONDS.SEAL
-//
-// Whoever finds one has no token, and what it opens ends with its time. It holds for every
-// process that has the same file, and as long as that lists the token: nothing is kept
-// about it anywhere. A code keyed by the file alone would not do: the file is there to be
-// read, and whoever reads it must not be let in by it.
+// Creating a session requires the token, and decrypting one requires the file. A MAC keyed by
+// the file alone would let anyone who can read the file forge a session. Sessions are stateless,
+// so every process with the same file accepts them.
 const (
 	sessionVersion = "v1"
 	sessionKeyInfo = "egressfleet session " + sessionVersion
 )
 
-// Session seals a token that is known, until a time; it is empty for any other token.
+// Session returns a session that expires at until, or "" if the token is unknown.
 func (f *File) Session(token string, until time.Time) string {
-	known := f.current()
-	at := known.index(token)
-	if at < 0 {
+	tokens := f.current()
+	i := tokens.index(token)
+	if i < 0 {
 		return ""
 	}
-	return known[at].session(token, until)
+	return tokens[i].session(token, until)
 }
 
-// session is a session of this page, whatever is sealed in it.
-func (p page) session(token string, until time.Time) string {
-	seal, err := p.seal()
+// session encrypts token under e's key without verifying it.
+func (e tokenEntry) session(token string, until time.Time) string {
+	aead, err := e.aead()
 	if err != nil {
 		return ""
 	}
-	open := sessionVersion + "." + p.grant.Name + "." + strconv.FormatInt(until.Unix(), 10)
-	sealed := seal.Seal(nil, nil, []byte(token), []byte(open)) //nolint:gosec // it draws its nonces itself
-	return open + "." + base64.RawURLEncoding.EncodeToString(sealed)
+	header := sessionVersion + "." + e.grant.Name + "." + strconv.FormatInt(until.Unix(), 10)
+	sealed := aead.Seal(nil, nil, []byte(token), []byte(header)) //nolint:gosec // it draws its nonces itself
+	return header + "." + base64.RawURLEncoding.EncodeToString(sealed)
 }
 
-// Resume returns the grant of a session and when that ends, or nil for one that is over,
-// is nobody's or was changed, and for one whose token the file does not list any more.
+// Resume returns a session's grant and expiry. The grant is nil if the session is invalid or
+// expired, or if its token has been removed.
 func (f *File) Resume(session string, now time.Time) (*Grant, time.Time) {
-	known := f.current()
-	cut := strings.LastIndexByte(session, '.')
+	tokens := f.current()
+	lastDot := strings.LastIndexByte(session, '.')
 	parts := strings.Split(session, ".")
 	if len(parts) != 4 || parts[0] != sessionVersion {
 		return nil, time.Time{}
@@ -65,28 +62,28 @@ func (f *File) Resume(session string, now time.Time) (*Grant, time.Time) {
 	if err != nil {
 		return nil, time.Time{}
 	}
-	for _, p := range known {
-		if p.grant.Name == parts[1] && p.opens(sealed, session[:cut]) {
-			return p.grant, until
+	for _, e := range tokens {
+		if e.grant.Name == parts[1] && e.verify(sealed, session[:lastDot]) {
+			return e.grant, until
 		}
 	}
 	return nil, time.Time{}
 }
 
-// opens reports whether what is sealed for this page is its token.
-func (p page) opens(sealed []byte, open string) bool {
-	seal, err := p.seal()
+// verify reports whether sealed decrypts to e's token.
+func (e tokenEntry) verify(sealed []byte, header string) bool {
+	aead, err := e.aead()
 	if err != nil {
 		return false
 	}
-	token, err := seal.Open(nil, nil, sealed, []byte(open))
+	token, err := aead.Open(nil, nil, sealed, []byte(header))
 	sum := sha256.Sum256(token)
-	return err == nil && subtle.ConstantTimeCompare(sum[:], p.sum) == 1
+	return err == nil && subtle.ConstantTimeCompare(sum[:], e.sum) == 1
 }
 
-func (p page) seal() (cipher.AEAD, error) {
+func (e tokenEntry) aead() (cipher.AEAD, error) {
 	const keyBytes = 32
-	key, err := hkdf.Key(sha256.New, p.sum, nil, sessionKeyInfo, keyBytes)
+	key, err := hkdf.Key(sha256.New, e.sum, nil, sessionKeyInfo, keyBytes)
 	if err != nil {
 		return nil, err
 	}

@@ -15,7 +15,7 @@ import (
 
 // writer returns a file with one write token. The extra text starts on line 5.
 func writer(extra string) string {
-	return "tokens:\n- name: me\n  sha256: " + sum(secret) + "\n  scopes: [write]\n  " + extra + "\n"
+	return "tokens:\n- name: me\n  sha256: " + hashOf(secret) + "\n  scopes: [write]\n  " + extra + "\n"
 }
 
 func TestOpen_RefusesLostRestrictions(t *testing.T) {
@@ -56,7 +56,7 @@ func TestOpen_AcceptsUnambiguousYAML(t *testing.T) {
 		"labels: &a a\n  namespaces: [*a]", "namespaces: &unused [a]", "<<: {namespaces: [a]}",
 		"namespaces: [a]\n  requestsPerSecond:",
 	} {
-		assert.False(t, newDesk(t, writer(line)).Find(secret).Sees("b", map[string]string{"gold": ""}), line)
+		assert.False(t, newFixture(t, writer(line)).Find(secret).Sees("b", map[string]string{"gold": ""}), line)
 	}
 }
 
@@ -70,21 +70,21 @@ func TestFile_WarnsWhenRestrictedWriterReachesSharedSecrets(t *testing.T) {
 		"scopes: [write], namespaces: [a], sharedSecrets: []":    0,
 		"scopes: [write], namespaces: [a], sharedSecrets: [a/b]": 0,
 	} {
-		d := newDesk(t, one(fields))
-		assert.Equal(t, want, strings.Count(d.log.String(), "level=WARN"), fields)
-		d.write(one(fields) + "# edited\n")
-		d.now = d.now.Add(time.Second)
-		d.Look()
-		assert.Equal(t, 2*want, strings.Count(d.log.String(), "level=WARN"), fields)
+		f := newFixture(t, oneToken(fields))
+		assert.Equal(t, want, strings.Count(f.log.String(), "level=WARN"), fields)
+		f.write(oneToken(fields) + "# edited\n")
+		f.now = f.now.Add(time.Second)
+		f.Look()
+		assert.Equal(t, 2*want, strings.Count(f.log.String(), "level=WARN"), fields)
 	}
 }
 
 func TestFile_ReloadsSharedSecrets(t *testing.T) {
 	t.Parallel()
-	d := newDesk(t, writer(""))
+	f := newFixture(t, writer(""))
 	for _, list := range []string{"[]", "[a/b]", "[a/c]"} {
-		d.write(writer("sharedSecrets: " + list))
-		d.now = d.now.Add(time.Second)
-		assert.Equal(t, list == "[a/b]", d.Find(secret).MayUseSharedSecret("a", "b"), list)
+		f.write(writer("sharedSecrets: " + list))
+		f.now = f.now.Add(time.Second)
+		assert.Equal(t, list == "[a/b]", f.Find(secret).MayUseSharedSecret("a", "b"), list)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-func TestTheClientShowsItsTokenAndReadsThePublicWords(t *testing.T) {
+func TestClient_SendsTokenAndDecodesProxies(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer s3cret" || r.URL.Path != "/v1/namespaces/default/proxies" ||
@@ -27,20 +27,20 @@ func TestTheClientShowsItsTokenAndReadsThePublicWords(t *testing.T) {
 	t.Cleanup(server.Close)
 	c, err := client.NewClientWithResponses(server.URL, client.WithToken("s3cret"))
 	require.NoError(t, err)
-	answer, err := c.ListProxiesWithResponse(t.Context(), "default", &client.ListProxiesParams{
+	resp, err := c.ListProxiesWithResponse(t.Context(), "default", &client.ListProxiesParams{
 		Limit: new(1), Phase: new(client.ListPhase(v1.PhaseRunning)),
 	})
 	require.NoError(t, err)
-	require.Equal(t, http.StatusOK, answer.StatusCode(), "%s", answer.Body)
-	require.Len(t, answer.JSON200.Items, 1)
-	require.Equal(t, v1.PhaseRunning, answer.JSON200.Items[0].Status.Phase)
+	require.Equal(t, http.StatusOK, resp.StatusCode(), "%s", resp.Body)
+	require.Len(t, resp.JSON200.Items, 1)
+	require.Equal(t, v1.PhaseRunning, resp.JSON200.Items[0].Status.Phase)
 }
 
-func TestWhatIsNoSuccessIsAProblem(t *testing.T) {
+func TestProblemOf(t *testing.T) {
 	t.Parallel()
-	const told = `{"type": "urn:egressfleet:problem:conflict", "title": "Conflict", "status": 409, "detail": "no"}`
+	const body = `{"type": "urn:egressfleet:problem:conflict", "title": "Conflict", "status": 409, "detail": "no"}`
 	require.NoError(t, client.ProblemOf(http.StatusNotModified, nil))
-	err := client.ProblemOf(http.StatusConflict, []byte(told))
+	err := client.ProblemOf(http.StatusConflict, []byte(body))
 	var problem *client.Problem
 	require.ErrorAs(t, err, &problem)
 	require.Equal(t, "urn:egressfleet:problem:conflict", problem.Type)

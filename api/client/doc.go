@@ -1,6 +1,5 @@
-// Package client asks the HTTP API: one method for each operation of api/openapi.yaml.
-// All of it is generated but this file; the types that people know are those of api/v1.
-// Start reading at NewClientWithResponses, WithToken and ProblemOf.
+// Package client is a Go client for the HTTP API, generated from api/openapi.yaml. Create one
+// with NewClientWithResponses, and check each response with ProblemOf.
 package client
 
 import (
@@ -12,7 +11,7 @@ import (
 
 //go:generate go tool -modfile=../../tools/openapi/go.mod oapi-codegen -config ../oapi-client.yaml ../openapi.yaml
 
-// WithToken shows a token with every request.
+// WithToken sends a bearer token with every request.
 func WithToken(token string) ClientOption {
 	return WithRequestEditorFn(func(_ context.Context, r *http.Request) error {
 		r.Header.Set("Authorization", "Bearer "+token)
@@ -20,15 +19,14 @@ func WithToken(token string) ClientOption {
 	})
 }
 
-// Error says what is wrong and what helps, so that a problem can be returned as an error.
+// Error returns the problem's detail, type and status.
 func (p *Problem) Error() string { return fmt.Sprintf("%s (%s, %d)", p.Detail, p.Type, p.Status) }
 
-// shownBody of an answer that is no problem document, in bytes.
-const shownBody = 200
+// maxBodyExcerpt limits how many bytes of an unexpected body an error quotes.
+const maxBodyExcerpt = 200
 
-// ProblemOf returns nil for an answer of a status below 400. Any other is an error: the
-// *Problem that the server tells, or what the body begins with, where something on the way
-// has answered.
+// ProblemOf returns nil for a status below 400. Otherwise it returns the server's *Problem or,
+// if an intermediary responded, an error that quotes the start of the body.
 func ProblemOf(status int, body []byte) error {
 	if status < http.StatusBadRequest {
 		return nil
@@ -37,5 +35,5 @@ func ProblemOf(status int, body []byte) error {
 	if err := json.Unmarshal(body, &p); err == nil && p.Type != "" {
 		return &p
 	}
-	return fmt.Errorf("%d %s: %q", status, http.StatusText(status), body[:min(len(body), shownBody)])
+	return fmt.Errorf("%d %s: %q", status, http.StatusText(status), body[:min(len(body), maxBodyExcerpt)])
 }

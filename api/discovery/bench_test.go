@@ -12,8 +12,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// many are so many running proxies, with labels and a place.
-func many(n int) []v1.Proxy {
+func runningProxies(n int) []v1.Proxy {
 	all := make([]v1.Proxy, n)
 	for i := range all {
 		healthy, region := i%10 != 0, []string{"europe-west1", "us-central1", "asia-east1"}[i%3]
@@ -33,7 +32,7 @@ func many(n int) []v1.Proxy {
 }
 
 func BenchmarkSelectors(b *testing.B) {
-	endpoints := endpointsOf(many(10_000))
+	endpoints := endpointsOf(runningProxies(10_000))
 	for _, text := range []string{"", "team=crawlers", "team in (crawlers,others),tier!=gold", "!old"} {
 		selector, err := labels.Parse(text)
 		require.NoError(b, err)
@@ -49,7 +48,7 @@ func BenchmarkSelectors(b *testing.B) {
 
 func BenchmarkEndpoints(b *testing.B) {
 	for _, n := range []int{100, 1000, 10_000} {
-		proxies := pointers(many(n))
+		proxies := pointers(runningProxies(n))
 		b.Run(fmt.Sprint(n), func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
@@ -62,7 +61,7 @@ func BenchmarkEndpoints(b *testing.B) {
 func BenchmarkRender(b *testing.B) {
 	for _, format := range []discovery.Format{discovery.JSON, discovery.Text} {
 		for _, n := range []int{100, 1000, 10_000} {
-			list := v1.Discovery{GeneratedAt: time.Unix(1_800_000_000, 123456789), Proxies: endpointsOf(many(n))}
+			list := v1.Discovery{GeneratedAt: time.Unix(1_800_000_000, 123456789), Proxies: endpointsOf(runningProxies(n))}
 			b.Run(fmt.Sprintf("%s/%d", format, n), func(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {

@@ -33,10 +33,10 @@ func proxy(namespace, name, ip string) v1.Proxy {
 	}
 }
 
-func TestOnlyWhatClientsMayUseIsListed(t *testing.T) {
+func TestEndpoints_ListsOnlyUsableProxies(t *testing.T) {
 	t.Parallel()
 	yes, no := true, false
-	for name, of := range map[string]struct {
+	for name, tc := range map[string]struct {
 		change func(*v1.Proxy)
 		listed bool
 	}{
@@ -55,15 +55,15 @@ func TestOnlyWhatClientsMayUseIsListed(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			p := proxy("default", "a", "203.0.113.7")
-			of.change(&p)
+			tc.change(&p)
 			endpoints := discovery.Part(endpointsOf([]v1.Proxy{p}), discovery.Filter{}.Keeps)
 			require.NotNil(t, endpoints)
-			require.Equal(t, of.listed, len(endpoints) == 1)
+			require.Equal(t, tc.listed, len(endpoints) == 1)
 		})
 	}
 }
 
-func TestEndpointsAreSorted(t *testing.T) {
+func TestEndpoints_AreSorted(t *testing.T) {
 	t.Parallel()
 	var got []string
 	for _, e := range endpointsOf([]v1.Proxy{
@@ -74,7 +74,7 @@ func TestEndpointsAreSorted(t *testing.T) {
 	require.Equal(t, []string{"203.0.113.3", "203.0.113.2", "203.0.113.1"}, got)
 }
 
-func TestTheTextIsOneURLALine(t *testing.T) {
+func TestRender_Text(t *testing.T) {
 	t.Parallel()
 	list := v1.Discovery{Proxies: endpointsOf([]v1.Proxy{
 		proxy("a", "a", "203.0.113.7"), proxy("a", "b", "2001:db8::7"),
@@ -85,9 +85,9 @@ func TestTheTextIsOneURLALine(t *testing.T) {
 	require.Equal(t, "text/plain; charset=utf-8", document.ContentType)
 }
 
-func TestAnEmptyListIsAnAnswerInEveryFormat(t *testing.T) {
+func TestRender_EmptyList(t *testing.T) {
 	t.Parallel()
-	wanted := map[discovery.Format]string{
+	bodies := map[discovery.Format]string{
 		discovery.JSON:       `{"version":"v1","generatedAt":"2026-01-02T11:00:00Z","stale":false,"proxies":[]}` + "\n",
 		discovery.Text:       "",
 		discovery.Prometheus: "[]\n",
@@ -98,16 +98,16 @@ func TestAnEmptyListIsAnAnswerInEveryFormat(t *testing.T) {
 		document, err := discovery.Render(format, v1.Discovery{GeneratedAt: noon})
 		require.NoError(t, err)
 		require.NotEmpty(t, document.ETag)
-		if want, told := wanted[format]; told {
+		if want, ok := bodies[format]; ok {
 			require.Equal(t, want, string(document.Body))
 			continue
 		}
 		require.Equal(t, discovery.PAC, format)
-		require.Contains(t, string(document.Body), `var proxies = ["PROXY 127.0.0.1:9"];`, "nobody goes without a proxy")
+		require.Contains(t, string(document.Body), `var proxies = ["PROXY 127.0.0.1:9"];`, "must not fall back to DIRECT")
 	}
 }
 
-func TestEveryFormatWritesItsOwnWay(t *testing.T) {
+func TestRender_Formats(t *testing.T) {
 	t.Parallel()
 	one := proxy("a", "b", "2001:db8::7")
 	one.Metadata.Labels = map[string]string{"example.com/tier": "gold"}
@@ -140,7 +140,7 @@ func TestEveryFormatWritesItsOwnWay(t *testing.T) {
 	}
 }
 
-func TestTheETagIsAboutTheProxiesAndNotTheTime(t *testing.T) {
+func TestRender_ETagIgnoresTime(t *testing.T) {
 	t.Parallel()
 	etag := func(format discovery.Format, list v1.Discovery) string {
 		document, err := discovery.Render(format, list)
@@ -158,11 +158,11 @@ func TestTheETagIsAboutTheProxiesAndNotTheTime(t *testing.T) {
 		require.Equal(t, etag(format, one), etag(format, later))
 		require.NotEqual(t, etag(format, one), etag(format, other))
 	}
-	require.NotEqual(t, etag(discovery.JSON, one), etag(discovery.JSON, stale), "only the body says that it is stale")
+	require.NotEqual(t, etag(discovery.JSON, one), etag(discovery.JSON, stale), "staleness changes the ETag")
 	require.NotEqual(t, etag(discovery.JSON, one), etag(discovery.Text, one))
 }
 
-func TestTheJSONIsTheListItself(t *testing.T) {
+func TestRender_JSONRoundTrips(t *testing.T) {
 	t.Parallel()
 	want := v1.Discovery{
 		Version: v1.DiscoveryVersion, GeneratedAt: noon.UTC(), Stale: true,
@@ -175,7 +175,7 @@ func TestTheJSONIsTheListItself(t *testing.T) {
 	require.Equal(t, want, got)
 }
 
-func TestAnUnknownFormatIsNamed(t *testing.T) {
+func TestRender_Errors(t *testing.T) {
 	t.Parallel()
 	_, err := discovery.Render("xml", v1.Discovery{})
 	require.ErrorContains(t, err, `"xml"`)
@@ -183,13 +183,13 @@ func TestAnUnknownFormatIsNamed(t *testing.T) {
 	require.ErrorContains(t, err, "json")
 }
 
-func TestTheDocumentIsWhatTheWordsAre(t *testing.T) {
+func TestRender_JSONMatchesEncodingJSON(t *testing.T) {
 	t.Parallel()
 	for name, list := range map[string]v1.Discovery{
 		"none":  {GeneratedAt: noon},
-		"some":  {GeneratedAt: noon, Proxies: endpointsOf(many(3))},
-		"stale": {GeneratedAt: noon, Stale: true, AgeSeconds: 7, Proxies: endpointsOf(many(1))},
-		"what HTML would read": {GeneratedAt: noon, Proxies: []v1.Endpoint{
+		"some":  {GeneratedAt: noon, Proxies: endpointsOf(runningProxies(3))},
+		"stale": {GeneratedAt: noon, Stale: true, AgeSeconds: 7, Proxies: endpointsOf(runningProxies(1))},
+		"HTML characters": {GeneratedAt: noon, Proxies: []v1.Endpoint{
 			{Name: "a", Labels: map[string]string{"<b>&": "\u2028"}},
 		}},
 	} {
@@ -207,7 +207,7 @@ func TestTheDocumentIsWhatTheWordsAre(t *testing.T) {
 			list.GeneratedAt, list.AgeSeconds = noon.Add(time.Hour), 99
 			later, err := discovery.Render(discovery.JSON, list)
 			require.NoError(t, err)
-			require.Equal(t, document.ETag, later.ETag, "the times are no news")
+			require.Equal(t, document.ETag, later.ETag, "timestamps do not change the ETag")
 			list.Stale = !list.Stale
 			other, err := discovery.Render(discovery.JSON, list)
 			require.NoError(t, err)

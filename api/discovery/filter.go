@@ -9,32 +9,32 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Health is which proxies are wanted by what probes say of them.
+// Health selects proxies by probe result.
 type Health string
 
-// The choices of ?healthy=.
+// Values of the ?healthy= parameter.
 const (
 	HealthyOnly   Health = "true" // includes proxies that are not probed
 	UnhealthyOnly Health = "false"
 	HealthAny     Health = "any"
 )
 
-// Healths are every choice.
+// Healths returns all Health values.
 func Healths() []Health { return []Health{HealthyOnly, UnhealthyOnly, HealthAny} }
 
-// Filter is which part of the list is wanted. The zero value wants what clients may use.
+// Filter selects endpoints. The zero value selects all usable ones.
 type Filter struct {
 	Namespace, Provider, Region, Zone string          // empty: any
 	Labels                            labels.Selector // nil: any
 	Health                            Health          // empty: HealthyOnly
 }
 
-// Keeps reports whether a proxy is wanted.
+// Keeps reports whether e matches the filter.
 func (f Filter) Keeps(e v1.Endpoint) bool {
-	for _, is := range []struct{ wanted, found string }{
+	for _, field := range []struct{ want, got string }{
 		{f.Namespace, e.Namespace}, {f.Provider, e.Provider}, {f.Region, e.Region}, {f.Zone, e.Zone},
 	} {
-		if is.wanted != "" && is.wanted != is.found {
+		if field.want != "" && field.want != field.got {
 			return false
 		}
 	}
@@ -54,25 +54,25 @@ func (f Filter) healthy(e v1.Endpoint) bool {
 	}
 }
 
-// Part returns the proxies that keep wants, in their order; never nil.
+// Part returns the endpoints for which keep is true, in order. The result is never nil.
 func Part(all []v1.Endpoint, keep func(v1.Endpoint) bool) []v1.Endpoint {
-	part := make([]v1.Endpoint, 0, len(all))
+	matching := make([]v1.Endpoint, 0, len(all))
 	for _, e := range all {
 		if keep(e) {
-			part = append(part, e)
+			matching = append(matching, e)
 		}
 	}
-	return part
+	return matching
 }
 
-// Shuffled returns the proxies in another order.
+// Shuffled returns a copy in random order.
 func Shuffled(all []v1.Endpoint) []v1.Endpoint {
 	all = slices.Clone(all)
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] }) //nolint:gosec // any will do
 	return all
 }
 
-// First returns at most n proxies; 0 is all.
+// First returns the first n endpoints, or all of them if n is 0.
 func First(all []v1.Endpoint, n int) []v1.Endpoint {
 	if n == 0 || n > len(all) {
 		return all

@@ -15,52 +15,51 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// The formats.
+// Supported formats.
 const (
 	JSON       Format = "json"       // the v1.Discovery document
-	Text       Format = "txt"        // one http://ip:port a line, as rotating-proxy middlewares read it
+	Text       Format = "txt"        // one http://ip:port per line
 	Prometheus Format = "prometheus" // HTTP service discovery
 	PAC        Format = "pac"        // a proxy auto-configuration script
 	CSV        Format = "csv"        // with a header
-	Env        Format = "env"        // HTTPS_PROXY= and so on, of the first proxy
+	Env        Format = "env"        // HTTPS_PROXY and related variables, for the first proxy
 )
 
 var renderers = map[Format]renderer{
 	JSON:       {"application/json", renderJSON},
-	Text:       {"text/plain; charset=utf-8", always(renderText)},
-	Prometheus: {"application/json", always(renderPrometheus)},
-	PAC:        {"application/x-ns-proxy-autoconfig", always(renderPAC)},
-	CSV:        {"text/csv; charset=utf-8; header=present", always(renderCSV)},
-	Env:        {"text/plain; charset=utf-8", always(renderEnv)},
+	Text:       {"text/plain; charset=utf-8", hashWholeBody(renderText)},
+	Prometheus: {"application/json", hashWholeBody(renderPrometheus)},
+	PAC:        {"application/x-ns-proxy-autoconfig", hashWholeBody(renderPAC)},
+	CSV:        {"text/csv; charset=utf-8; header=present", hashWholeBody(renderCSV)},
+	Env:        {"text/plain; charset=utf-8", hashWholeBody(renderEnv)},
 }
 
-// renderJSON writes the proxies once, since they are what takes long, and around them the
-// list as it is and as it would be without its times.
-func renderJSON(list v1.Discovery) (body, timeless []byte, err error) {
+// renderJSON encodes the proxies once, which is the expensive part, and wraps them twice.
+func renderJSON(list v1.Discovery) (body, etagInput []byte, err error) {
 	if list.Proxies == nil {
-		list.Proxies = []v1.Endpoint{} // clients range over it; null breaks some
+		list.Proxies = []v1.Endpoint{} // encode as [], not null
 	}
 	proxies, err := json.Marshal(list.Proxies)
 	if err != nil {
 		return nil, nil, err
 	}
 	list.Version, list.GeneratedAt, list.Proxies = v1.DiscoveryVersion, list.GeneratedAt.UTC(), []v1.Endpoint{}
-	if body, err = around(proxies, list); err != nil {
+	if body, err = wrapProxies(proxies, list); err != nil {
 		return nil, nil, err
 	}
 	list.GeneratedAt, list.AgeSeconds = time.Time{}, 0
-	timeless, err = around(proxies, list)
-	return body, timeless, err
+	etagInput, err = wrapProxies(proxies, list)
+	return body, etagInput, err
 }
 
-// around writes a list that has no proxies with those, which are its last field.
-func around(proxies []byte, list v1.Discovery) ([]byte, error) {
+// wrapProxies encodes an empty list and splices the proxies into its last field.
+func wrapProxies(proxies []byte, list v1.Discovery) ([]byte, error) {
 	head, err := json.Marshal(list)
 	if err != nil {
 		return nil, err
 	}
-	const none, end = "[]}", "}\n"
-	head, empty := bytes.CutSuffix(head, []byte(none))
+	const emptyTail, end = "[]}", "}\n"
+	head, empty := bytes.CutSuffix(head, []byte(emptyTail))
 	if !empty {
 		return nil, fmt.Errorf("the proxies are not the last field: %s", head)
 	}
@@ -75,19 +74,18 @@ func renderText(list v1.Discovery) ([]byte, error) {
 	return out.Bytes(), nil
 }
 
-// group is a target as Prometheus reads it: prometheus.io, "HTTP SD".
-type group struct {
+// targetGroup is an item of a Prometheus HTTP service discovery response.
+type targetGroup struct {
 	Targets []string          `json:"targets"`
 	Labels  map[string]string `json:"labels"`
 }
 
 var notInLabelName = regexp.MustCompile(`[^a-zA-Z0-9_]`)
 
-// renderPrometheus gives labels that relabelling can use; those that begin with __ do
-// not stay on the series by themselves. An empty list is [], without which Prometheus
-// keeps the targets of before.
+// renderPrometheus emits __meta labels for relabelling. An empty list must be [], or Prometheus
+// keeps its previous targets.
 func renderPrometheus(list v1.Discovery) ([]byte, error) {
-	groups := make([]group, 0, len(list.Proxies))
+	groups := make([]targetGroup, 0, len(list.Proxies))
 	for _, e := range list.Proxies {
 		const meta = "__meta_egressfleet_"
 		labels := map[string]string{
@@ -98,20 +96,20 @@ func renderPrometheus(list v1.Discovery) ([]byte, error) {
 		for key, value := range e.Labels {
 			labels[meta+"label_"+notInLabelName.ReplaceAllString(key, "_")] = value
 		}
-		groups = append(groups, group{[]string{address(e)}, labels})
+		groups = append(groups, targetGroup{[]string{address(e)}, labels})
 	}
 	raw, err := json.Marshal(groups)
 	return append(raw, '\n'), err
 }
 
-// nowhere takes the place of a proxy in a script when there is none: to go without would
-// show a site the client's own address.
-const nowhere = "127.0.0.1:9"
+// discardAddress makes requests fail when there is no proxy. DIRECT would reveal the client's
+// address.
+const discardAddress = "127.0.0.1:9"
 
-// renderPAC spreads hosts over the proxies and always sends one host the same way first;
-// the others follow, for when that does not answer. Only this machine is asked directly.
+// renderPAC hashes each host to a proxy and adds up to four fallbacks. Only loopback hosts
+// bypass the proxies.
 func renderPAC(list v1.Discovery) ([]byte, error) {
-	proxies := []string{"PROXY " + nowhere}
+	proxies := []string{"PROXY " + discardAddress}
 	if len(list.Proxies) > 0 {
 		proxies = proxies[:0]
 	}
@@ -151,8 +149,8 @@ func renderCSV(list v1.Discovery) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// renderEnv is for a shell: set -a; . FILE. Some programs read only the names in small
-// letters, some only the others. Without a proxy it sets nothing.
+// renderEnv emits assignments for "set -a; . FILE", or nothing for an empty list. It sets both
+// spellings because programs differ in which they read.
 func renderEnv(list v1.Discovery) ([]byte, error) {
 	if len(list.Proxies) == 0 {
 		return nil, nil

@@ -8,11 +8,11 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// How much of the traffic a proxy gets, beside one that probes found healthy.
+// Relative shares of traffic.
 const (
 	weightHealthy   = 1.0
 	weightUnprobed  = 0.25
-	weightUnhealthy = 0.01 // only where somebody asked for those, too
+	weightUnhealthy = 0.01 // only if the filter includes unhealthy proxies
 )
 
 func weight(e v1.Endpoint) float64 {
@@ -26,22 +26,22 @@ func weight(e v1.Endpoint) float64 {
 	}
 }
 
-// Pick returns one proxy, or nil where there is none. The same key gets the same one as
-// long as that is there: when proxies come or go, only the keys of those move (a
-// weighted rendezvous hash: Schindelhauer and Schomaker 2005). Without a key it is
-// drawn. One that is about to leave is never picked.
+// Pick chooses an endpoint by weight, or returns nil if there is none. It skips endpoints with
+// LeaveAt set. An empty key picks at random. Any other key uses weighted rendezvous hashing
+// (Schindelhauer and Schomaker 2005), so a key moves only to a new proxy or away from a removed
+// one.
 func Pick(all []v1.Endpoint, key string) *v1.Endpoint {
 	best, score := -1, math.Inf(-1)
 	for i, e := range all {
 		if !e.LeaveAt.IsZero() {
 			continue
 		}
-		chance := rand.Float64() //nolint:gosec // any will do
+		u := rand.Float64() //nolint:gosec // any will do
 		if key != "" {
-			chance = chanceOf(key, e.Namespace+"/"+e.Name)
+			u = hashToUnit(key, e.Namespace+"/"+e.Name)
 		}
-		// The highest of ln(chance)/weight is a draw by weight.
-		if s := math.Log(chance) / weight(e); best < 0 || s > score {
+		// Maximising ln(u)/weight selects in proportion to weight.
+		if s := math.Log(u) / weight(e); best < 0 || s > score {
 			best, score = i, s
 		}
 	}
@@ -52,18 +52,18 @@ func Pick(all []v1.Endpoint, key string) *v1.Endpoint {
 	return &picked
 }
 
-// chanceOf is a number within 0 and 1 that depends on nothing but its two texts. It is
-// the name that counts, not the instance: a replaced proxy keeps its keys.
-func chanceOf(key, name string) float64 {
+// hashToUnit maps a key and a proxy name into (0, 1). Hashing the name lets a proxy keep its
+// keys when its instance is replaced.
+func hashToUnit(key, name string) float64 {
 	h := fnv.New64a()
 	_, _ = h.Write([]byte(key))
 	_, _ = h.Write([]byte{0})
 	_, _ = h.Write([]byte(name))
-	return (float64(mixed(h.Sum64())>>11) + 0.5) / (1 << 53)
+	return (float64(mix(h.Sum64())>>11) + 0.5) / (1 << 53)
 }
 
-// mixed spreads what FNV leaves close together (the finalizer of SplitMix64).
-func mixed(x uint64) uint64 {
+// mix is the SplitMix64 finalizer. FNV alone clusters similar inputs.
+func mix(x uint64) uint64 {
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb
 	return x ^ x>>31

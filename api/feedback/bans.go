@@ -10,8 +10,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fairshare"
 )
 
-// bansKept bounds the bans of a process; the workflow stores fewer.
-const bansKept = 20_000
+// maxBans bounds the bans of a process; the workflow stores fewer.
+const maxBans = 20_000
 
 type banKey struct{ domain, ip string }
 
@@ -68,7 +68,7 @@ func (b *bans) put(namespace string, k banKey, until int64) {
 // shrink frees at least a tenth of a full table. The namespace with the most bans loses
 // those that expire first.
 func (b *bans) shrink() {
-	if len(b.all) <= bansKept {
+	if len(b.all) <= maxBans {
 		return
 	}
 	type entry struct {
@@ -87,7 +87,7 @@ func (b *bans) shrink() {
 		delete(b.all, k)
 	}
 	slices.SortFunc(entries, func(x, y entry) int { return cmp.Compare(y.until, x.until) })
-	keep, _ := fairshare.Split(entries, bansKept*9/10-len(b.all), func(e entry) (string, int) { return e.namespace, 1 })
+	keep, _ := fairshare.Split(entries, maxBans*9/10-len(b.all), func(e entry) (string, int) { return e.namespace, 1 })
 	for _, e := range keep {
 		b.put(e.namespace, e.banKey, e.until)
 	}
@@ -100,8 +100,8 @@ func (b *bans) has(domains []string, ip string, now time.Time) bool {
 	return slices.ContainsFunc(domains, func(domain string) bool { return b.all[banKey{domain, ip}].until > now.Unix() })
 }
 
-// now counts the bans that have not expired.
-func (b *bans) now(now time.Time) (n int) {
+// countActive counts the bans that have not expired.
+func (b *bans) countActive(now time.Time) (n int) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
 	for _, v := range b.all {

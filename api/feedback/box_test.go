@@ -23,221 +23,220 @@ import (
 
 var _ feedback.Fleet = (*fleet.Client)(nil)
 
-var birth = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+var epoch = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// desk is a box whose time stands still until it is moved, and the fleet behind it.
-type desk struct {
+// fixture is a Box together with its fake Fleet and Clock.
+type fixture struct {
 	*feedback.Box
 	registry *prometheus.Registry
 	ticks    chan time.Time
 	log      bytes.Buffer
 
-	mu      sync.Mutex
-	now     time.Time
-	fail    error
-	bans    fleet.Bans
-	known   []int64 // revisions that were asked with
-	batches []fleet.FeedbackBatch
+	mu        sync.Mutex
+	now       time.Time
+	fail      error
+	bans      fleet.Bans
+	revisions []int64 // passed to Bans
+	batches   []fleet.FeedbackBatch
 }
 
-func newDesk() *desk {
-	d := &desk{now: birth, registry: prometheus.NewRegistry(), ticks: make(chan time.Time)}
-	d.Box = feedback.New(d, feedback.Options{
-		Logger: slog.New(slog.NewTextHandler(&d.log, nil)), Clock: d, Metrics: feedback.NewMetrics(d.registry),
+func newFixture() *fixture {
+	f := &fixture{now: epoch, registry: prometheus.NewRegistry(), ticks: make(chan time.Time)}
+	f.Box = feedback.New(f, feedback.Options{
+		Logger: slog.New(slog.NewTextHandler(&f.log, nil)), Clock: f, Metrics: feedback.NewMetrics(f.registry),
 	})
-	return d
+	return f
 }
 
-func (d *desk) Now() time.Time {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	return d.now
+func (f *fixture) Now() time.Time {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.now
 }
 
-func (d *desk) Ticker(time.Duration) (<-chan time.Time, func()) { return d.ticks, func() {} }
+func (f *fixture) Ticker(time.Duration) (<-chan time.Time, func()) { return f.ticks, func() {} }
 
-func (d *desk) set(change func()) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+func (f *fixture) set(change func()) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	change()
 }
 
-func (d *desk) SendFeedback(_ context.Context, b fleet.FeedbackBatch) error {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.fail == nil {
-		d.batches = append(d.batches, b)
+func (f *fixture) SendFeedback(_ context.Context, b fleet.FeedbackBatch) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.fail == nil {
+		f.batches = append(f.batches, b)
 	}
-	return d.fail
+	return f.fail
 }
 
-func (d *desk) Bans(_ context.Context, known int64) (fleet.Bans, error) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.known = append(d.known, known)
-	return d.bans, d.fail
+func (f *fixture) Bans(_ context.Context, revision int64) (fleet.Bans, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.revisions = append(f.revisions, revision)
+	return f.bans, f.fail
 }
 
-// works runs the box, and returns what ends it.
-func (d *desk) works(t *testing.T, hurry bool) (stop func()) {
+func (f *fixture) start(t *testing.T, watched bool) (stop func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
-	go func() { defer close(done); d.Run(ctx, func() bool { return hurry }) }()
+	go func() { defer close(done); f.Run(ctx, func() bool { return watched }) }()
 	stop = func() { cancel(); <-done }
 	t.Cleanup(stop)
 	return stop
 }
 
-// tick moves the time, and returns when what was due then is done, apart from a load.
-func (d *desk) tick(by time.Duration) {
-	d.set(func() { d.now = d.now.Add(by) })
-	d.ticks <- birth
-	d.ticks <- birth // which is taken when the beat before it is over
+// tick advances the clock and waits for the work that is due, except a background load.
+func (f *fixture) tick(by time.Duration) {
+	f.set(func() { f.now = f.now.Add(by) })
+	f.ticks <- epoch
+	f.ticks <- epoch // received only after the previous tick is handled
 }
 
-func (d *desk) sent() (n int) {
-	d.set(func() { n = len(d.batches) })
+func (f *fixture) sent() (n int) {
+	f.set(func() { n = len(f.batches) })
 	return n
 }
 
-func of(domain, ip string, kind v1.ReportKind) fleet.FeedbackReport {
+func newReport(domain, ip string, kind v1.ReportKind) fleet.FeedbackReport {
 	return fleet.FeedbackReport{
-		Provider: "gcp", Namespace: "default", Name: "a", UID: "u", EgressIP: ip, Domain: domain, Kind: kind, At: birth,
+		Provider: "gcp", Namespace: "default", Name: "a", UID: "u", EgressIP: ip, Domain: domain, Kind: kind, At: epoch,
 	}
 }
 
-func TestBatchesAreASecondApartAndBounded(t *testing.T) {
+func TestBox_LimitsBatchRateAndSize(t *testing.T) {
 	t.Parallel()
-	d := newDesk()
+	f := newFixture()
 	for i := range fleet.MaxFeedback + 3 {
-		d.Take(of(fmt.Sprintf("site-%d.example", i), "203.0.113.7", v1.ReportSlow))
+		f.Take(newReport(fmt.Sprintf("site-%d.example", i), "203.0.113.7", v1.ReportSlow))
 	}
-	d.works(t, false)
-	d.tick(0)
-	d.tick(time.Millisecond)
-	d.tick(time.Second - time.Millisecond - 1)
-	require.Equal(t, 1, d.sent())
-	d.tick(1)
-	require.Equal(t, 2, d.sent())
-	d.set(func() {
-		require.Len(t, d.batches[0].Reports, fleet.MaxFeedback)
-		require.Len(t, d.batches[1].Reports, 3)
+	f.start(t, false)
+	f.tick(0)
+	f.tick(time.Millisecond)
+	f.tick(time.Second - time.Millisecond - 1)
+	require.Equal(t, 1, f.sent())
+	f.tick(1)
+	require.Equal(t, 2, f.sent())
+	f.set(func() {
+		require.Len(t, f.batches[0].Reports, fleet.MaxFeedback)
+		require.Len(t, f.batches[1].Reports, 3)
 	})
-	d.tick(time.Minute)
-	require.Equal(t, 2, d.sent(), "nothing waits")
+	f.tick(time.Minute)
+	require.Equal(t, 2, f.sent(), "the queue is empty")
 }
 
-func TestWhatCouldNotBeSentIsSentLaterAndWhatIsLeftAtTheEnd(t *testing.T) {
+func TestBox_RetriesAndFlushes(t *testing.T) {
 	t.Parallel()
-	d := newDesk()
-	d.fail = errors.New("away")
-	d.Take(of("example.com", "203.0.113.7", v1.ReportBanned))
-	stop := d.works(t, false)
+	f := newFixture()
+	f.fail = errors.New("away")
+	f.Take(newReport("example.com", "203.0.113.7", v1.ReportBanned))
+	stop := f.start(t, false)
 	for range 3 {
-		d.tick(time.Second)
+		f.tick(time.Second)
 	}
-	d.set(func() { d.fail = nil })
-	require.Zero(t, d.sent())
-	d.tick(time.Second)
-	require.Equal(t, 1, d.sent())
-	d.Take(of("last.example", "203.0.113.7", v1.ReportBanned))
+	f.set(func() { f.fail = nil })
+	require.Zero(t, f.sent())
+	f.tick(time.Second)
+	require.Equal(t, 1, f.sent())
+	f.Take(newReport("last.example", "203.0.113.7", v1.ReportBanned))
 	stop()
-	require.Len(t, d.batches, 2)
-	require.Equal(t, "last.example", d.batches[1].Reports[0].Domain)
-	require.Equal(t, 1, strings.Count(d.log.String(), "reports wait"), "one line for an outage")
-	require.NotContains(t, d.log.String(), "example.com")
+	require.Len(t, f.batches, 2)
+	require.Equal(t, "last.example", f.batches[1].Reports[0].Domain)
+	require.Equal(t, 1, strings.Count(f.log.String(), "cannot send reports"), "one line per outage")
+	require.NotContains(t, f.log.String(), "example.com")
 }
 
-func TestTheSameAgainWhileItWaitsIsOneReport(t *testing.T) {
+func TestBox_DeduplicatesQueuedReports(t *testing.T) {
 	t.Parallel()
-	d := newDesk()
+	f := newFixture()
 	for range 3 {
-		require.Equal(t, birth.Add(time.Hour), d.Take(of("example.com", "203.0.113.7", v1.ReportBanned)))
-		require.Zero(t, d.Take(of("example.com", "203.0.113.7", v1.ReportSlow)))
+		require.Equal(t, epoch.Add(time.Hour), f.Take(newReport("example.com", "203.0.113.7", v1.ReportBanned)))
+		require.Zero(t, f.Take(newReport("example.com", "203.0.113.7", v1.ReportSlow)))
 	}
-	d.works(t, false)()
-	require.Len(t, d.batches, 1)
-	require.Len(t, d.batches[0].Reports, 2)
-	require.Equal(t, feedback.DefaultPolicy(), d.batches[0].Policy)
+	f.start(t, false)()
+	require.Len(t, f.batches, 1)
+	require.Len(t, f.batches[0].Reports, 2)
+	require.Equal(t, feedback.DefaultPolicy(), f.batches[0].Policy)
 }
 
-func TestTheBansOfTheFleetAndThoseOfThisProcessCountTogether(t *testing.T) {
+func TestBox_MergesStoredAndLocalBans(t *testing.T) {
 	t.Parallel()
-	d := newDesk()
-	require.False(t, d.Known())
-	d.fail = errors.New("no worker")
-	d.Load(t.Context())
-	require.False(t, d.Known(), "that nobody answers is not that there are none")
-	d.fail = nil
-	d.bans = fleet.Bans{Revision: 7, Bans: map[string]map[string]int64{
-		"example.com": {"203.0.113.1": birth.Add(time.Minute).Unix(), "203.0.113.2": birth.Unix()},
+	f := newFixture()
+	require.False(t, f.Known())
+	f.fail = errors.New("no worker")
+	f.Load(t.Context())
+	require.False(t, f.Known(), "a failed load is not an empty list")
+	f.fail = nil
+	f.bans = fleet.Bans{Revision: 7, Bans: map[string]map[string]int64{
+		"example.com": {"203.0.113.1": epoch.Add(time.Minute).Unix(), "203.0.113.2": epoch.Unix()},
 	}}
-	d.Take(of("example.com", "203.0.113.3", v1.ReportCaptcha))
-	d.Load(t.Context())
-	require.True(t, d.Known())
-	banned := d.For("www.example.com")
+	f.Take(newReport("example.com", "203.0.113.3", v1.ReportCaptcha))
+	f.Load(t.Context())
+	require.True(t, f.Known())
+	banned := f.For("www.example.com")
 	for ip, want := range map[string]bool{
 		"203.0.113.1": true, "203.0.113.2": false, "203.0.113.3": true, "203.0.113.4": false, "": false,
 	} {
 		require.Equal(t, want, banned(ip), ip)
 	}
-	require.False(t, d.For("com")("203.0.113.1"), "a ban covers what is below, not what is above")
-	require.False(t, d.For("example.org")("203.0.113.1"))
-	d.bans.Bans = nil // as the fleet answers who knows the revision
-	d.Load(t.Context())
-	require.Equal(t, []int64{0, 0, 7}, d.known)
+	require.False(t, f.For("com")("203.0.113.1"), "a ban does not cover parent domains")
+	require.False(t, f.For("example.org")("203.0.113.1"))
+	f.bans.Bans = nil // the response for a current revision
+	f.Load(t.Context())
+	require.Equal(t, []int64{0, 0, 7}, f.revisions)
 	require.True(t, banned("203.0.113.1"))
-	d.set(func() { d.now = d.now.Add(time.Minute) })
+	f.set(func() { f.now = f.now.Add(time.Minute) })
 	require.False(t, banned("203.0.113.1"))
 	require.True(t, banned("203.0.113.3"))
 }
 
-func TestAnAddressHasNothingAboveIt(t *testing.T) {
+func TestBox_IPAddressHasNoParentDomain(t *testing.T) {
 	t.Parallel()
-	d := newDesk()
-	d.Take(of("113.7", "203.0.113.1", v1.ReportBanned))
-	require.False(t, d.For("203.0.113.7")("203.0.113.1"))
-	require.True(t, d.For("x.113.7")("203.0.113.1"))
+	f := newFixture()
+	f.Take(newReport("113.7", "203.0.113.1", v1.ReportBanned))
+	require.False(t, f.For("203.0.113.7")("203.0.113.1"))
+	require.True(t, f.For("x.113.7")("203.0.113.1"))
 }
 
-func TestBansAreLoadedEveryFiveSecondsAndEverySecondWhileSomebodyWaits(t *testing.T) {
+func TestBox_PollsFasterWhileWatched(t *testing.T) {
 	t.Parallel()
-	for hurry, want := range map[bool]int{false: 3, true: 11} {
-		d := newDesk()
-		stop := d.works(t, hurry)
-		d.tick(0)
-		loads := func() (n int) { d.set(func() { n = len(d.known) }); return n }
+	for watched, want := range map[bool]int{false: 3, true: 11} {
+		f := newFixture()
+		stop := f.start(t, watched)
+		f.tick(0)
+		loads := func() (n int) { f.set(func() { n = len(f.revisions) }); return n }
 		for i := range 10 {
-			d.tick(time.Second)
-			least := 1 + (i+1)/5
-			if hurry {
-				least = i + 2
+			f.tick(time.Second)
+			atLeast := 1 + (i+1)/5
+			if watched {
+				atLeast = i + 2
 			}
-			require.Eventually(t, func() bool { d.tick(0); return loads() >= least }, time.Minute, time.Millisecond)
+			require.Eventually(t, func() bool { f.tick(0); return loads() >= atLeast }, time.Minute, time.Millisecond)
 		}
 		stop()
 		require.Equal(t, want, loads())
 	}
 }
 
-func TestTooMuchIsBoundedAndCounted(t *testing.T) {
+func TestBox_BoundsAndCountsOverflow(t *testing.T) {
 	t.Parallel()
-	d := newDesk()
+	f := newFixture()
 	for i := range 25_000 {
-		r := of(fmt.Sprintf("site-%d.example", i), "203.0.113.7", v1.ReportBanned)
-		r.At = birth.Add(time.Duration(i) * time.Second)
-		d.Take(r)
+		r := newReport(fmt.Sprintf("site-%d.example", i), "203.0.113.7", v1.ReportBanned)
+		r.At = epoch.Add(time.Duration(i) * time.Second)
+		f.Take(r)
 	}
-	d.bans.Dropped = 3
-	d.Load(t.Context())
-	require.True(t, d.For("site-24999.example")("203.0.113.7"), "the newest stay")
-	require.False(t, d.For("site-0.example")("203.0.113.7"))
-	bans, err := gauge(d, "egressfleet_feedback_bans")
+	f.bans.Dropped = 3
+	f.Load(t.Context())
+	require.True(t, f.For("site-24999.example")("203.0.113.7"), "the newest stay")
+	require.False(t, f.For("site-0.example")("203.0.113.7"))
+	bans, err := gauge(f, "egressfleet_feedback_bans")
 	require.NoError(t, err)
 	require.LessOrEqual(t, bans, 20_000.0)
 	require.GreaterOrEqual(t, bans, 18_000.0)
-	require.NoError(t, testutil.GatherAndCompare(d.registry, strings.NewReader(`
+	require.NoError(t, testutil.GatherAndCompare(f.registry, strings.NewReader(`
 # HELP egressfleet_feedback_bans_dropped Bans that were forgotten early because there are too many.
 # TYPE egressfleet_feedback_bans_dropped gauge
 egressfleet_feedback_bans_dropped 3
@@ -257,23 +256,23 @@ egressfleet_feedback_waiting 5000
 		"egressfleet_feedback_waiting"))
 }
 
-func TestBansThatAllEndAtOnceAreBoundedToo(t *testing.T) {
+func TestBox_BoundsBansWithEqualExpiry(t *testing.T) {
 	t.Parallel()
-	d := newDesk()
+	f := newFixture()
 	for i := range 25_000 {
-		d.Take(of(fmt.Sprintf("site-%d.example", i), "203.0.113.7", v1.ReportBanned))
+		f.Take(newReport(fmt.Sprintf("site-%d.example", i), "203.0.113.7", v1.ReportBanned))
 	}
-	bans, err := gauge(d, "egressfleet_feedback_bans")
+	bans, err := gauge(f, "egressfleet_feedback_bans")
 	require.NoError(t, err)
 	require.LessOrEqual(t, bans, 20_000.0)
 	require.GreaterOrEqual(t, bans, 18_000.0)
 }
 
-func gauge(d *desk, name string) (float64, error) {
-	families, err := d.registry.Gather()
-	for _, f := range families {
-		if f.GetName() == name {
-			return f.GetMetric()[0].GetGauge().GetValue(), err
+func gauge(f *fixture, name string) (float64, error) {
+	families, err := f.registry.Gather()
+	for _, family := range families {
+		if family.GetName() == name {
+			return family.GetMetric()[0].GetGauge().GetValue(), err
 		}
 	}
 	return 0, errors.Join(err, errors.New("no "+name))
@@ -282,26 +281,26 @@ func gauge(d *desk, name string) (float64, error) {
 func TestBox_FloodKeepsOtherNamespaces(t *testing.T) {
 	t.Parallel()
 	const ip = "203.0.113.7"
-	d := newDesk()
-	d.bans.Bans = map[string]map[string]int64{"loaded.example": {ip: birth.Unix() + 1}}
-	d.Load(t.Context())
+	f := newFixture()
+	f.bans.Bans = map[string]map[string]int64{"loaded.example": {ip: epoch.Unix() + 1}}
+	f.Load(t.Context())
 	busy := func(domain string, after time.Duration) {
-		r := of(domain, ip, v1.ReportBanned)
-		r.Namespace, r.At = "busy", birth.Add(after)
-		d.Take(r)
+		r := newReport(domain, ip, v1.ReportBanned)
+		r.Namespace, r.At = "busy", epoch.Add(after)
+		f.Take(r)
 	}
 	busy("loaded.example", 0)
 	busy("early.example", 0)
-	d.Take(of("early.example", ip, v1.ReportBanned))
+	f.Take(newReport("early.example", ip, v1.ReportBanned))
 	for i := range 21_000 {
 		busy(fmt.Sprintf("site-%d.example", i), time.Minute)
 	}
-	late := of("late.example", ip, v1.ReportBanned)
-	d.Take(late)
+	late := newReport("late.example", ip, v1.ReportBanned)
+	f.Take(late)
 	for _, domain := range []string{"loaded.example", "early.example", "late.example"} {
-		assert.True(t, d.For(domain)(ip), domain)
+		assert.True(t, f.For(domain)(ip), domain)
 	}
-	d.works(t, false)()
-	assert.Contains(t, d.batches[0].Reports[:4], late, "a full queue neither drops nor delays it")
-	assert.Len(t, d.batches, 5000/fleet.MaxFeedback)
+	f.start(t, false)()
+	assert.Contains(t, f.batches[0].Reports[:4], late, "a full queue neither drops nor delays it")
+	assert.Len(t, f.batches, 5000/fleet.MaxFeedback)
 }

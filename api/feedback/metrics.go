@@ -6,67 +6,65 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Metrics are the figures of reports, of which no label is a domain. A nil one counts
-// nothing.
+// Metrics counts reports and bans. No label contains a domain. A nil *Metrics does nothing.
 type Metrics struct {
-	registry prometheus.Registerer
-	reports  *prometheus.CounterVec
-	unheard  prometheus.Counter
-	early    prometheus.Gauge
+	registry    prometheus.Registerer
+	reports     *prometheus.CounterVec
+	lostReports prometheus.Counter
+	evictedBans prometheus.Gauge
 }
 
-// NewMetrics registers them, for one box.
+// NewMetrics registers the metrics of one Box.
 func NewMetrics(r prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		registry: r,
 		reports: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "egressfleet_feedback_reports_total", Help: "Reports of clients that were counted, by kind.",
+			Name: "egressfleet_feedback_reports_total", Help: "Client reports accepted, by kind.",
 		}, []string{"kind"}),
-		unheard: prometheus.NewCounter(prometheus.CounterOpts{
+		lostReports: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "egressfleet_feedback_lost_total",
-			Help: "Reports that were given up because too many waited while Temporal was away.",
+			Help: "Reports dropped because the send queue was full.",
 		}),
-		early: prometheus.NewGauge(prometheus.GaugeOpts{
+		evictedBans: prometheus.NewGauge(prometheus.GaugeOpts{
 			Name: "egressfleet_feedback_bans_dropped",
-			Help: "Bans that were forgotten early because there are too many.",
+			Help: "Bans evicted before expiry because the ban list was full.",
 		}),
 	}
 	for _, kind := range v1.ReportKinds() {
 		m.reports.WithLabelValues(string(kind))
 	}
-	r.MustRegister(m.reports, m.unheard, m.early)
+	r.MustRegister(m.reports, m.lostReports, m.evictedBans)
 	return m
 }
 
-// follow adds what a box knows by itself.
-func (m *Metrics) follow(b *Box) {
+func (m *Metrics) registerGauges(b *Box) {
 	if m == nil {
 		return
 	}
 	m.registry.MustRegister(
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "egressfleet_feedback_bans", Help: "Egress IPs that are left out for a domain now, by this process.",
-		}, func() float64 { return float64(b.bans.now(b.clock.Now())) }),
+			Name: "egressfleet_feedback_bans", Help: "Active bans (domain and egress IP) in this process.",
+		}, func() float64 { return float64(b.bans.countActive(b.clock.Now())) }),
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "egressfleet_feedback_waiting", Help: "Reports that are not left with the fleet yet.",
-		}, func() float64 { return float64(b.waiting()) }),
+			Name: "egressfleet_feedback_waiting", Help: "Reports queued for sending to Temporal.",
+		}, func() float64 { return float64(b.queued()) }),
 	)
 }
 
-func (m *Metrics) took(kind v1.ReportKind) {
+func (m *Metrics) countReport(kind v1.ReportKind) {
 	if m != nil {
 		m.reports.WithLabelValues(string(kind)).Inc()
 	}
 }
 
-func (m *Metrics) lost() {
+func (m *Metrics) countLost() {
 	if m != nil {
-		m.unheard.Inc()
+		m.lostReports.Inc()
 	}
 }
 
-func (m *Metrics) dropped(n int64) {
+func (m *Metrics) setEvicted(n int64) {
 	if m != nil {
-		m.early.Set(float64(n))
+		m.evictedBans.Set(float64(n))
 	}
 }

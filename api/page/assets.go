@@ -12,33 +12,32 @@ import (
 //go:embed assets
 var assets embed.FS
 
-// Asset is a file that pages load.
+// Asset is a static file used by the pages.
 type Asset struct {
-	Type    string // of its content
+	Type    string // Content-Type
 	Content []byte
 	Sum     string // SHA-256, hexadecimal
 }
 
-// served are the files that a browser may have; licences and versions are for readers of
-// the source.
+// served excludes the licence and version files.
 var served = []string{"htmx.min.js", "icon.svg", "page.css"}
 
-// Assets returns every file that pages load, by its name.
+// Assets returns the static files by name.
 var Assets = sync.OnceValue(func() map[string]Asset {
 	all := map[string]Asset{}
 	for _, name := range served {
 		content, err := assets.ReadFile("assets/" + name)
 		if err != nil {
-			continue // TestEveryAssetIsThere
+			continue // cannot happen: the files are embedded
 		}
 		sum := sha256.Sum256(content)
-		all[name] = Asset{typeOf(name), content, hex.EncodeToString(sum[:])}
+		all[name] = Asset{contentType(name), content, hex.EncodeToString(sum[:])}
 	}
 	return all
 })
 
-// typeOf does not ask the machine, whose tables differ.
-func typeOf(name string) string {
+// contentType avoids the system's MIME tables, which vary between machines.
+func contentType(name string) string {
 	switch path.Ext(name) {
 	case ".js":
 		return "text/javascript; charset=utf-8"
@@ -51,11 +50,10 @@ func typeOf(name string) string {
 	}
 }
 
-// versionLength of a sum, in characters, tells two versions apart.
+// versionLength is the number of checksum digits in an asset's URL.
 const versionLength = 12
 
-// AssetPath is where a file is served. It holds a part of its sum, so that a browser may
-// keep it for good.
+// AssetPath returns an asset's URL. It includes a checksum, so browsers may cache it forever.
 func AssetPath(name string) string {
 	sum := Assets()[name].Sum
 	return "/assets/" + name + "?v=" + sum[:min(versionLength, len(sum))]

@@ -13,8 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/page"
 )
 
-// TestHTMXIsTheFileThatWasReleased compares it with the sum that is noted beside it.
-func TestHTMXIsTheFileThatWasReleased(t *testing.T) {
+func TestHTMX_MatchesRecordedChecksum(t *testing.T) {
 	t.Parallel()
 	note, err := os.ReadFile("assets/htmx.VERSION")
 	require.NoError(t, err)
@@ -27,7 +26,7 @@ func TestHTMXIsTheFileThatWasReleased(t *testing.T) {
 	require.Contains(t, string(licence), "Zero-Clause BSD")
 }
 
-func TestEveryAssetIsThere(t *testing.T) {
+func TestAssets_AreEmbedded(t *testing.T) {
 	t.Parallel()
 	require.Len(t, page.Assets(), 3)
 	for name, asset := range page.Assets() {
@@ -37,8 +36,8 @@ func TestEveryAssetIsThere(t *testing.T) {
 	}
 }
 
-// readable are the pairs of colours that text is written with: what is written, and on what.
-var readable = map[string][]string{
+// textPairs maps each text colour to the backgrounds on which it appears.
+var textPairs = map[string][]string{
 	"--text":  {"--bg", "--surface", "--hover"},
 	"--muted": {"--bg", "--surface", "--hover"}, "--accent": {"--bg", "--surface", "--hover"},
 	"--on-accent": {"--accent"}, "--danger": {"--surface", "--hover"}, "--on-danger": {"--danger"},
@@ -46,26 +45,26 @@ var readable = map[string][]string{
 	"--warn": {"--warn-bg"}, "--wait": {"--wait-bg"}, "--off": {"--off-bg"},
 }
 
-// seen are what only has to be told apart from what is behind it.
-var seen = map[string][]string{"--control": {"--bg", "--surface"}, "--accent": {"--bg", "--surface"}}
+// controlPairs does the same for borders and other non-text elements.
+var controlPairs = map[string][]string{"--control": {"--bg", "--surface"}, "--accent": {"--bg", "--surface"}}
 
-func TestEveryTextCanBeReadInLightAndDark(t *testing.T) {
+func TestCSS_MeetsContrastRatios(t *testing.T) {
 	t.Parallel()
 	css := string(page.Assets()["page.css"].Content)
-	light, dark, two := strings.Cut(css, "@media (prefers-color-scheme: dark)")
-	require.True(t, two)
+	light, dark, ok := strings.Cut(css, "@media (prefers-color-scheme: dark)")
+	require.True(t, ok)
 	dark, _, _ = strings.Cut(dark, "\n}\n")
 	for theme, text := range map[string]string{"light": light, "dark": dark} {
 		colours := coloursOf(t, text)
 		for name := range colours {
 			if text := !strings.HasSuffix(name, "-bg") && !strings.HasPrefix(name, "--bar-"); text && !background[name] {
-				require.True(t, readable[name] != nil || seen[name] != nil, "nothing is said about %s", name)
+				require.True(t, textPairs[name] != nil || controlPairs[name] != nil, "no contrast pair for %s", name)
 			}
 		}
-		for least, pairs := range map[float64]map[string][]string{4.5: readable, 3: seen} {
-			for front, behind := range pairs {
-				for _, back := range behind {
-					require.GreaterOrEqual(t, contrast(t, colours, front, back), least, "%s: %s on %s", theme, front, back)
+		for minRatio, pairs := range map[float64]map[string][]string{4.5: textPairs, 3: controlPairs} {
+			for fg, backgrounds := range pairs {
+				for _, bg := range backgrounds {
+					require.GreaterOrEqual(t, contrast(t, colours, fg, bg), minRatio, "%s: %s on %s", theme, fg, bg)
 				}
 			}
 		}
@@ -74,8 +73,7 @@ func TestEveryTextCanBeReadInLightAndDark(t *testing.T) {
 
 var background = map[string]bool{"--bg": true, "--surface": true, "--hover": true, "--line": true}
 
-// TestNoColourIsOutsideTheTable keeps a rule from having a colour of its own.
-func TestNoColourIsOutsideTheTable(t *testing.T) {
+func TestCSS_UsesOnlyColourVariables(t *testing.T) {
 	t.Parallel()
 	css := string(page.Assets()["page.css"].Content)
 	_, rules, _ := strings.Cut(css, "\n  }\n}\n")
@@ -83,7 +81,7 @@ func TestNoColourIsOutsideTheTable(t *testing.T) {
 	require.NotRegexp(t, `#[0-9a-fA-F]{3,8}\b|rgb|hsl`, rules)
 	for _, used := range regexp.MustCompile(`[^-]color: ([^;} ]+)`).FindAllStringSubmatch(rules, -1) {
 		name := strings.TrimSuffix(strings.TrimPrefix(used[1], "var("), ")")
-		require.Contains(t, readable, name, "text has a colour that nobody has computed the contrast of")
+		require.Contains(t, textPairs, name, "this text colour is missing from textPairs")
 	}
 }
 
@@ -97,10 +95,10 @@ func coloursOf(t *testing.T, css string) map[string]string {
 	return all
 }
 
-// contrast is the ratio of WCAG 2, 1 to 21.
-func contrast(t *testing.T, colours map[string]string, front, back string) float64 {
+// contrast returns the WCAG 2 contrast ratio, from 1 to 21.
+func contrast(t *testing.T, colours map[string]string, fg, bg string) float64 {
 	t.Helper()
-	a, b := luminance(t, colours[front]), luminance(t, colours[back])
+	a, b := luminance(t, colours[fg]), luminance(t, colours[bg])
 	return (max(a, b) + 0.05) / (min(a, b) + 0.05)
 }
 

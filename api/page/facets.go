@@ -10,23 +10,23 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Facet counts the proxies by one thing, and links to each part.
+// Facet counts the proxies by one attribute.
 type Facet struct {
 	Title, Param string
 	Choices      []Choice
 }
 
-// Choice is one part of a facet.
+// Choice is one value of a facet.
 type Choice struct {
 	Label, Value string
 	Tone         Tone
 	Count        int
 	Chosen       bool
-	URL          string // adds the choice to the filter, or takes it away
-	X, Width     string // in a bar of 100
+	URL          string // toggles this value in the filter
+	X, Width     string // position in the bar, in percent
 }
 
-// facets are counts by phase, health and provider.
+// facets counts the proxies by phase, health and provider.
 func facets(all []v1.Proxy, query url.Values) []Facet {
 	phases, healths, providers := map[string]int{}, map[string]int{}, map[string]int{}
 	for _, p := range all {
@@ -56,7 +56,7 @@ func facets(all []v1.Proxy, query url.Values) []Facet {
 	return f
 }
 
-// HealthOf is the choice of the filter that a proxy fits: true, false or unknown.
+// HealthOf returns a proxy's value for the health filter: true, false or unknown.
 func HealthOf(p v1.Proxy) string {
 	if p.Status.Healthy == nil {
 		return unknown
@@ -69,9 +69,9 @@ func (f *Facet) add(c Choice, count int) {
 	f.Choices = append(f.Choices, c)
 }
 
-// finish links and measures the choices.
+// finish sets each choice's link and position in the bar.
 func (f *Facet) finish(total int, query url.Values) {
-	const whole = 100.0
+	const barWidth = 100.0
 	before := 0
 	for i := range f.Choices {
 		c := &f.Choices[i]
@@ -80,18 +80,18 @@ func (f *Facet) finish(total int, query url.Values) {
 		if c.Chosen {
 			value = ""
 		}
-		c.URL = with(query, f.Param, value)
+		c.URL = urlWith(query, f.Param, value)
 		if total > 0 {
-			c.X = strconv.FormatFloat(whole*float64(before)/float64(total), 'f', 2, 64)
-			c.Width = strconv.FormatFloat(whole*float64(c.Count)/float64(total), 'f', 2, 64)
+			c.X = strconv.FormatFloat(barWidth*float64(before)/float64(total), 'f', 2, 64)
+			c.Width = strconv.FormatFloat(barWidth*float64(c.Count)/float64(total), 'f', 2, 64)
 		}
 		before += c.Count
 	}
 }
 
-// with is the address of the table under another filter; no value is no filter. It
-// begins at the first page.
-func with(query url.Values, name, value string) string {
+// urlWith returns the URL of the table's first page with one parameter set, or removed if value
+// is empty.
+func urlWith(query url.Values, name, value string) string {
 	next := maps.Clone(query)
 	if next == nil {
 		next = url.Values{}
@@ -100,17 +100,17 @@ func with(query url.Values, name, value string) string {
 	if next.Del(name); value != "" {
 		next.Set(name, value)
 	}
-	return addressWith(next)
+	return fleetURL(next)
 }
 
-func addressWith(query url.Values) string {
+func fleetURL(query url.Values) string {
 	if len(query) == 0 {
 		return "/"
 	}
 	return "/?" + query.Encode()
 }
 
-// Clean is a query without what was left empty, and the address of the table that it is.
+// Clean removes empty parameters from a query and returns it with its canonical URL.
 func Clean(query url.Values) (cleaned url.Values, address string) {
 	cleaned = url.Values{}
 	for name, values := range query {
@@ -118,11 +118,11 @@ func Clean(query url.Values) (cleaned url.Values, address string) {
 			cleaned.Set(name, value)
 		}
 	}
-	return cleaned, addressWith(cleaned)
+	return cleaned, fleetURL(cleaned)
 }
 
-// Matches reports whether a proxy holds every word of a search, in its names, addresses,
-// provider, place or labels.
+// Matches reports whether every word of search occurs in a proxy's name, addresses, provider,
+// placement, phase or labels.
 func Matches(p v1.Proxy, search string) bool {
 	words := strings.Fields(strings.ToLower(search))
 	if len(words) == 0 {

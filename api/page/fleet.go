@@ -10,42 +10,42 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// FleetInput is what the page of the fleet is made from.
+// FleetInput is the input of NewFleet.
 type FleetInput struct {
 	Viewer    Viewer
 	Now, AsOf time.Time
 	Stale     bool
-	All       []v1.Proxy // that the viewer may see
-	Found     int        // how many of them fit the filter
-	Items     []v1.Proxy // the part of those that is shown
-	Continue  string     // what the next part is asked for with; empty: there is none
+	All       []v1.Proxy // visible to the viewer
+	Found     int        // number that match the filter
+	Items     []v1.Proxy // the current page
+	Continue  string     // token of the next page, if any
 	Query     url.Values // the filter, without empty values
 	Workflow  func(namespace, name string) string
 	Providers Providers
 	Orphans   Orphans
 }
 
-// Fleet is the page of the fleet.
+// Fleet is the view model of the overview page.
 type Fleet struct {
 	Viewer
 	Title    string
-	Address  string // of this very page
-	Next     string // of the next part; empty: there is none
-	First    string // of the first part; empty: this is it
+	Address  string // URL of this page
+	Next     string // URL of the next page, if any
+	First    string // URL of the first page; empty on that page
 	Reset    string
-	Turn     string // of the same page that goes on by itself, or does not
+	Turn     string // URL that toggles auto-refresh
 	Live     bool
-	Paused   bool // somebody stopped it
+	Paused   bool // auto-refresh is off
 	Total    string
 	Found    string
 	Filtered bool
-	Count    string // a sentence
+	Count    string // such as "7 of 20 proxies"
 	AsOf     string
 	Stale    bool
 	Facets   []Facet
 	Controls []Control
 	More     []Field
-	Open     bool // more filters are in use
+	Open     bool // expands "More filters"
 	Search   string
 	Rows     []Row
 	WebUI    bool
@@ -53,52 +53,50 @@ type Fleet struct {
 	Orphans
 }
 
-// Control is one list of the filter.
+// Control is a drop-down in the filter form.
 type Control struct {
 	ID, Label, Value string
 	Choices          []Choice
 }
 
-// Field is one text of the filter.
+// Field is a text input in the filter form.
 type Field struct{ ID, Label, Value, Hint string }
 
-// NewFleet is what the page of the fleet shows.
+// NewFleet builds the overview page.
 func NewFleet(in FleetInput) Fleet {
 	f := Fleet{
-		Viewer: in.Viewer, Title: "Fleet", Address: addressWith(in.Query), Reset: "/",
+		Viewer: in.Viewer, Title: "Fleet", Address: fleetURL(in.Query), Reset: "/",
 		Total: thousands(len(in.All)), Found: thousands(in.Found), Search: in.Query.Get("q"),
 		AsOf: in.AsOf.UTC().Format("15:04:05 UTC"), Stale: in.Stale, Facets: facets(in.All, in.Query),
 		Paused: in.Query.Get("live") == "off", Providers: in.Providers, Orphans: in.Orphans, WebUI: in.Workflow != nil,
 	}
 	f.Live = !f.Paused
-	f.Turn = with(in.Query, "live", "off")
+	f.Turn = urlWith(in.Query, "live", "off")
 	if f.Paused {
-		f.Turn = with(in.Query, "live", "")
+		f.Turn = urlWith(in.Query, "live", "")
 		f.Reset = "/?live=off"
 	}
-	f.pages(in)
-	f.filter(in)
+	f.setPagination(in)
+	f.setFilterForm(in)
 	for _, p := range in.Items {
 		f.Rows = append(f.Rows, rowOf(in.Now, p, in.Workflow))
 	}
-	f.Count = count(in.Found, len(in.All), f.Filtered)
+	f.Count = countText(in.Found, len(in.All), f.Filtered)
 	return f
 }
 
-// pages links to the parts of the table.
-func (f *Fleet) pages(in FleetInput) {
+func (f *Fleet) setPagination(in FleetInput) {
 	if in.Continue != "" {
 		next := maps.Clone(in.Query)
 		next.Set("continue", in.Continue)
-		f.Next = addressWith(next)
+		f.Next = fleetURL(next)
 	}
 	if in.Query.Has("continue") {
-		f.First = with(in.Query, "continue", "")
+		f.First = urlWith(in.Query, "continue", "")
 	}
 }
 
-// filter fills the form.
-func (f *Fleet) filter(in FleetInput) {
+func (f *Fleet) setFilterForm(in FleetInput) {
 	namespaces := map[string]bool{}
 	for _, p := range in.All {
 		namespaces[p.Metadata.Namespace] = true
@@ -125,8 +123,8 @@ func (f *Fleet) filter(in FleetInput) {
 	}
 }
 
-// count is what a screen reader is told when the table changes.
-func count(found, total int, filtered bool) string {
+// countText is also announced by screen readers when the table changes.
+func countText(found, total int, filtered bool) string {
 	noun := " proxies"
 	if total == 1 {
 		noun = " proxy"
@@ -137,11 +135,11 @@ func count(found, total int, filtered bool) string {
 	return thousands(found) + " of " + thousands(total) + noun
 }
 
-// thousands writes a number so that it can be read.
+// thousands formats n with digit grouping.
 func thousands(n int) string {
 	text := strconv.Itoa(n)
 	for i := len(text) - 3; i > 0; i -= 3 {
-		text = text[:i] + "\u202f" + text[i:] // a narrow space, which no line breaks at
+		text = text[:i] + "\u202f" + text[i:] // narrow no-break space
 	}
 	return text
 }

@@ -1,7 +1,5 @@
-// Package page is the fleet as people look at it in a browser: views, which are pure
-// functions of api/v1, and the templates that write them as HTML. It imports api/v1 and
-// knows neither the fleet nor who serves it. Nothing here looks at a cloud-init.
-// Start reading at NewFleet and NewProxy.
+// Package page renders the web UI. View models are pure functions of api/v1 types, and never
+// include cloud-init content.
 package page
 
 import (
@@ -14,20 +12,19 @@ import (
 //go:embed templates/*.html
 var templates embed.FS
 
-// ContentSecurityPolicy is what every page is served with: nothing but its own files, and
-// nothing inline.
+// ContentSecurityPolicy allows only same-origin resources and no inline code.
 const ContentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
 	"connect-src 'self'; form-action 'self'; frame-ancestors 'none'; base-uri 'none'"
 
-// Viewer is who looks at a page.
+// Viewer describes the current user.
 type Viewer struct {
-	Who string // the name of the token
-	// Known says that tokens are asked for, so that there is a session to leave.
+	Who string // token name
+	// Known is true if the user is logged in with a token.
 	Known    bool
 	MayWrite bool
 }
 
-// parsed are the templates of each page, by the name of its file.
+// parsed returns the templates by page name.
 var parsed = sync.OnceValues(func() (map[string]*template.Template, error) {
 	all := map[string]*template.Template{}
 	for _, name := range []string{"fleet", "proxy", "ask", "sorry"} {
@@ -49,33 +46,33 @@ func write(w io.Writer, name string, view any) error {
 	return all[name].Execute(w, view)
 }
 
-// Write writes the page.
+// Write renders the page as HTML.
 func (f Fleet) Write(w io.Writer) error { return write(w, "fleet", f) }
 
-// Write writes the page.
+// Write renders the page as HTML.
 func (p Proxy) Write(w io.Writer) error { return write(w, "proxy", p) }
 
-// Ask is a page that asks whether something is meant.
+// Ask is the view model of a confirmation page.
 type Ask struct {
 	Viewer
 	Title, Namespace, Name string
-	Path                   string // of the proxy
+	Path                   string // URL of the proxy's page
 	Action, Label          string
-	Says                   []string // what it will do
-	Key                    string   // names the request, so that a form sent twice has one effect
+	Says                   []string // paragraphs that describe the action
+	Key                    string   // idempotency key of the form
 	Danger                 bool
 }
 
-// Write writes the page.
+// Write renders the page as HTML.
 func (a Ask) Write(w io.Writer) error { return write(w, "ask", a) }
 
-// Sorry is a page that says what went wrong.
+// Sorry is the view model of an error page.
 type Sorry struct {
 	Viewer
 	Status        int
 	Title, Detail string
-	Says          string // what to do
+	Says          string // advice for the user
 }
 
-// Write writes the page.
+// Write renders the page as HTML.
 func (s Sorry) Write(w io.Writer) error { return write(w, "sorry", s) }

@@ -28,48 +28,46 @@ func proxy(name string, change func(*v1.Proxy)) v1.Proxy {
 	return p
 }
 
-// conditioned has one condition.
-func conditioned(kind string, status v1.ConditionStatus, reason, message string) v1.Proxy {
+func withCondition(kind string, status v1.ConditionStatus, reason, message string) v1.Proxy {
 	return proxy("a", func(p *v1.Proxy) {
 		p.Status.SetCondition(now, v1.Condition{Type: kind, Status: status, Reason: reason, Message: message})
 	})
 }
 
-// fleetOf is the page of some proxies under a filter.
-func fleetOf(query string, all ...v1.Proxy) page.Fleet {
+func fleetPage(query string, all ...v1.Proxy) page.Fleet {
 	values, _ := url.ParseQuery(query)
 	return page.NewFleet(page.FleetInput{Now: now, AsOf: now, All: all, Found: len(all), Items: all, Query: values})
 }
 
-func TestTheLastErrorIsWhatSomebodyMayHaveToLookAt(t *testing.T) {
+func TestRow_ShowsFailingCondition(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		proxy v1.Proxy
 		want  string
 	}{
-		"nothing is known":           {proxy("a", nil), ""},
-		"it was made":                {conditioned("Provisioned", "True", "Created", "with an address"), ""},
-		"it is being made":           {conditioned("Provisioned", "False", "Provisioning", "soon"), ""},
-		"it is being replaced":       {conditioned("Provisioned", "False", "Replacing", "soon"), ""},
-		"no quota is left":           {conditioned("Provisioned", "False", "QuotaExceeded", "0"), "QuotaExceeded: 0"},
-		"it says no more":            {conditioned("Provisioned", "False", "InstanceLost", ""), "InstanceLost"},
-		"it refuses":                 {conditioned("Healthy", "False", "Refused", "403"), "Refused: 403"},
-		"nobody knows":               {conditioned("Healthy", "Unknown", "Inconclusive", "the target is away"), ""},
-		"it goes":                    {conditioned("Deleting", "True", "InProgress", ""), ""},
-		"it goes, and is stuck":      {conditioned("Deleting", "True", "StuckDeleting", "30m"), "StuckDeleting: 30m"},
-		"strangers may use it":       {conditioned("OpenProxy", "True", "OpenProxy", "yes"), "OpenProxy: yes"},
-		"strangers may not":          {conditioned("OpenProxy", "False", "Closed", ""), ""},
-		"somebody holds it":          {conditioned("Held", "True", "billing", ""), ""},
-		"a condition of another day": {conditioned("Shiny", "False", "Dull", ""), ""},
+		"no conditions":  {proxy("a", nil), ""},
+		"created":        {withCondition("Provisioned", "True", "Created", "with an address"), ""},
+		"provisioning":   {withCondition("Provisioned", "False", "Provisioning", "soon"), ""},
+		"replacing":      {withCondition("Provisioned", "False", "Replacing", "soon"), ""},
+		"out of quota":   {withCondition("Provisioned", "False", "QuotaExceeded", "0"), "QuotaExceeded: 0"},
+		"no message":     {withCondition("Provisioned", "False", "InstanceLost", ""), "InstanceLost"},
+		"unhealthy":      {withCondition("Healthy", "False", "Refused", "403"), "Refused: 403"},
+		"inconclusive":   {withCondition("Healthy", "Unknown", "Inconclusive", "the target is down"), ""},
+		"deleting":       {withCondition("Deleting", "True", "InProgress", ""), ""},
+		"stuck deleting": {withCondition("Deleting", "True", "StuckDeleting", "30m"), "StuckDeleting: 30m"},
+		"open proxy":     {withCondition("OpenProxy", "True", "OpenProxy", "yes"), "OpenProxy: yes"},
+		"closed proxy":   {withCondition("OpenProxy", "False", "Closed", ""), ""},
+		"held":           {withCondition("Held", "True", "billing", ""), ""},
+		"unknown type":   {withCondition("Shiny", "False", "Dull", ""), ""},
 	} {
-		require.Equal(t, c.want, fleetOf("", c.proxy).Rows[0].Error, name)
+		require.Equal(t, c.want, fleetPage("", c.proxy).Rows[0].Error, name)
 	}
 }
 
-func TestARowIsReadable(t *testing.T) {
+func TestRow_Fields(t *testing.T) {
 	t.Parallel()
 	no := false
-	row := fleetOf("", proxy("a", func(p *v1.Proxy) {
+	row := fleetPage("", proxy("a", func(p *v1.Proxy) {
 		p.Status.Healthy, p.Status.Held, p.Status.Phase = &no, true, v1.PhaseBlocked
 		p.Status.Since, p.Status.NextAttemptAt = now.Add(-90*time.Minute), now.Add(20*time.Second)
 	})).Rows[0]
@@ -80,12 +78,12 @@ func TestARowIsReadable(t *testing.T) {
 		Since: page.Moment{At: "2026-01-02T01:34:05Z", Text: "1 h ago"},
 		Next:  page.Moment{At: "2026-01-02T03:04:25Z", Text: "in 20 s"},
 	}, row)
-	six := fleetOf("", proxy("a", func(p *v1.Proxy) { p.Status.IP = "2001:db8::7" })).Rows[0]
-	require.Equal(t, "[2001:db8::7]:3128", six.Address)
-	require.Empty(t, fleetOf("", proxy("a", func(p *v1.Proxy) { p.Status.IP = "" })).Rows[0].Address)
+	ipv6 := fleetPage("", proxy("a", func(p *v1.Proxy) { p.Status.IP = "2001:db8::7" })).Rows[0]
+	require.Equal(t, "[2001:db8::7]:3128", ipv6.Address)
+	require.Empty(t, fleetPage("", proxy("a", func(p *v1.Proxy) { p.Status.IP = "" })).Rows[0].Address)
 }
 
-func TestEveryPhaseHasATone(t *testing.T) {
+func TestRow_PhaseTones(t *testing.T) {
 	t.Parallel()
 	want := map[v1.Phase]page.Tone{
 		v1.PhasePending: page.Wait, v1.PhaseProvisioning: page.Wait, v1.PhaseRunning: page.Good,
@@ -94,11 +92,11 @@ func TestEveryPhaseHasATone(t *testing.T) {
 	require.Len(t, want, len(v1.Phases()))
 	for _, phase := range v1.Phases() {
 		p := proxy("a", func(p *v1.Proxy) { p.Status.Phase = phase })
-		require.Equal(t, page.Badge{Text: string(phase), Tone: want[phase]}, fleetOf("", p).Rows[0].Phase)
+		require.Equal(t, page.Badge{Text: string(phase), Tone: want[phase]}, fleetPage("", p).Rows[0].Phase)
 	}
 }
 
-func TestTimesAreSaidInTheirLargestUnit(t *testing.T) {
+func TestRow_RelativeTimes(t *testing.T) {
 	t.Parallel()
 	for since, want := range map[time.Duration]string{
 		0: "now", 500 * time.Millisecond: "now", time.Second: "1 s ago", 59 * time.Second: "59 s ago",
@@ -106,12 +104,12 @@ func TestTimesAreSaidInTheirLargestUnit(t *testing.T) {
 		-time.Millisecond: "in 1 s", -90 * time.Second: "in 1 min",
 	} {
 		p := proxy("a", func(p *v1.Proxy) { p.Status.Since = now.Add(-since) })
-		require.Equal(t, want, fleetOf("", p).Rows[0].Since.Text, since)
+		require.Equal(t, want, fleetPage("", p).Rows[0].Since.Text, since)
 	}
-	require.Equal(t, page.Moment{}, fleetOf("", proxy("a", nil)).Rows[0].Since)
+	require.Equal(t, page.Moment{}, fleetPage("", proxy("a", nil)).Rows[0].Since)
 }
 
-func TestASearchFindsWhatHoldsEveryWord(t *testing.T) {
+func TestMatches_RequiresEveryWord(t *testing.T) {
 	t.Parallel()
 	p := proxy("web-7", func(p *v1.Proxy) { p.Spec.CloudInit.Inline = "s3nt1nel" })
 	for search, want := range map[string]bool{
@@ -123,7 +121,7 @@ func TestASearchFindsWhatHoldsEveryWord(t *testing.T) {
 	}
 }
 
-func TestFacetsCountAndToggle(t *testing.T) {
+func TestFacets_CountAndToggle(t *testing.T) {
 	t.Parallel()
 	yes := true
 	all := []v1.Proxy{
@@ -131,13 +129,13 @@ func TestFacetsCountAndToggle(t *testing.T) {
 		proxy("b", func(p *v1.Proxy) { p.Status.Phase, p.Spec.Provider = v1.PhaseBlocked, "kvm" }),
 		proxy("c", nil), proxy("d", nil),
 	}
-	f := fleetOf("phase=Running&q=x&continue=v1.abc", all...)
+	f := fleetPage("phase=Running&q=x&continue=v1.abc", all...)
 	running := f.Facets[0].Choices[2]
 	require.Equal(t, page.Choice{
 		Label: "Running", Value: "Running", Tone: page.Good, Count: 3, Chosen: true, URL: "/?q=x", X: "0.00", Width: "75.00",
 	}, running)
 	blocked := f.Facets[0].Choices[4]
-	require.Equal(t, "/?phase=Blocked&q=x", blocked.URL, "it begins at the first part")
+	require.Equal(t, "/?phase=Blocked&q=x", blocked.URL, "changing a filter returns to the first page")
 	require.Equal(t, "75.00", blocked.X)
 	var healths, providers []int
 	for _, c := range f.Facets[1].Choices {
@@ -148,21 +146,21 @@ func TestFacetsCountAndToggle(t *testing.T) {
 	}
 	require.Equal(t, []int{1, 0, 3}, healths)
 	require.Equal(t, []int{3, 1}, providers)
-	require.Empty(t, fleetOf("").Facets[0].Choices[0].Width, "nothing is no part of nothing")
+	require.Empty(t, fleetPage("").Facets[0].Choices[0].Width, "no division by zero")
 }
 
-func TestThePageSaysHowMuchItShows(t *testing.T) {
+func TestFleet_CountText(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		query, want string
 		all         int
 		found       int
 	}{
-		"none":                {"", "0 proxies", 0, 0},
-		"one":                 {"", "1 proxy", 1, 1},
-		"many":                {"", "2\u202f000 proxies", 2000, 2000},
-		"some":                {"phase=Running", "7 of 2\u202f000 proxies", 2000, 7},
-		"a part is no filter": {"continue=v1.x&live=off", "12 proxies", 12, 12},
+		"none":              {"", "0 proxies", 0, 0},
+		"one":               {"", "1 proxy", 1, 1},
+		"many":              {"", "2\u202f000 proxies", 2000, 2000},
+		"some":              {"phase=Running", "7 of 2\u202f000 proxies", 2000, 7},
+		"paged, unfiltered": {"continue=v1.x&live=off", "12 proxies", 12, 12},
 	} {
 		values, _ := url.ParseQuery(c.query)
 		f := page.NewFleet(page.FleetInput{Now: now, All: make([]v1.Proxy, c.all), Found: c.found, Query: values})
@@ -170,18 +168,18 @@ func TestThePageSaysHowMuchItShows(t *testing.T) {
 	}
 }
 
-func TestUpdatesCanBePaused(t *testing.T) {
+func TestFleet_PausesAutoRefresh(t *testing.T) {
 	t.Parallel()
-	f := fleetOf("phase=Running")
+	f := fleetPage("phase=Running")
 	require.True(t, f.Live)
 	require.Equal(t, "/?live=off&phase=Running", f.Turn)
-	f = fleetOf("phase=Running&live=off")
+	f = fleetPage("phase=Running&live=off")
 	require.False(t, f.Live)
 	require.Equal(t, "/?phase=Running", f.Turn)
 	require.Equal(t, "/?live=off", f.Reset)
 }
 
-func TestAQueryIsCleaned(t *testing.T) {
+func TestClean(t *testing.T) {
 	t.Parallel()
 	for raw, want := range map[string]string{
 		"": "/", "q=&phase=": "/", "q=+x+&phase=": "/?q=x", "b=1&a=2": "/?a=2&b=1", "q=a%26b%3D%22": "/?q=a%26b%3D%22",
@@ -193,42 +191,42 @@ func TestAQueryIsCleaned(t *testing.T) {
 	}
 }
 
-func TestACollectionIsJudged(t *testing.T) {
+func TestNewOrphans_State(t *testing.T) {
 	t.Parallel()
 	ago := func(d time.Duration) time.Time { return now.Add(-d) }
 	for name, c := range map[string]struct {
-		is   v1.Collection
-		want page.Badge
-		note string
+		collection v1.Collection
+		want       page.Badge
+		note       string
 	}{
 		"well": {
 			v1.Collection{BeganAt: ago(2 * time.Minute), EndedAt: ago(time.Minute), NextAt: ago(-time.Minute)},
-			page.Badge{Text: "ended well", Tone: page.Good},
+			page.Badge{Text: "succeeded", Tone: page.Good},
 			"",
 		},
-		"under way": {
+		"running": {
 			v1.Collection{BeganAt: ago(time.Minute), EndedAt: ago(time.Hour)},
-			page.Badge{Text: "a run is under way", Tone: page.Wait},
+			page.Badge{Text: "running", Tone: page.Wait},
 			"",
 		},
-		"out of time": {
+		"timed out": {
 			v1.Collection{BeganAt: ago(time.Hour), EndedAt: ago(2 * time.Hour)},
-			page.Badge{Text: "the last run did not end in time", Tone: page.Bad},
+			page.Badge{Text: "last run timed out", Tone: page.Bad},
 			"",
 		},
 		"failed": {
 			v1.Collection{BeganAt: ago(3 * time.Minute), EndedAt: ago(time.Hour), FailedAt: ago(time.Minute), Failure: "x"},
-			page.Badge{Text: "the last run failed", Tone: page.Bad},
-			"Why: x",
+			page.Badge{Text: "last run failed", Tone: page.Bad},
+			"Error: x",
 		},
 		"refused": {
 			v1.Collection{BeganAt: ago(3 * time.Minute), FailedAt: ago(2 * time.Minute), Failure: "x: many", Refused: true},
-			page.Badge{Text: "the last run was refused", Tone: page.Bad},
+			page.Badge{Text: "last run refused", Tone: page.Bad},
 			"starter gc run --force",
 		},
-		"refused, and the next one is under way": {
+		"refused, next run started": {
 			v1.Collection{BeganAt: ago(time.Second), FailedAt: ago(2 * time.Minute), Refused: true},
-			page.Badge{Text: "the last run was refused", Tone: page.Bad},
+			page.Badge{Text: "last run refused", Tone: page.Bad},
 			"starter gc plan",
 		},
 		"refused, and paused": {
@@ -239,33 +237,33 @@ func TestACollectionIsJudged(t *testing.T) {
 		"paused": {
 			v1.Collection{Paused: true, EndedAt: ago(time.Hour), NextAt: now}, page.Badge{Text: "paused", Tone: page.Warn}, "",
 		},
-		"the first is to come": {
-			v1.Collection{NextAt: ago(-time.Minute)}, page.Badge{Text: "the first run is still to come", Tone: page.Off}, "",
+		"first run pending": {
+			v1.Collection{NextAt: ago(-time.Minute)}, page.Badge{Text: "first run pending", Tone: page.Off}, "",
 		},
-		"the first was due": {
-			v1.Collection{NextAt: ago(time.Second)}, page.Badge{Text: "no run has ended well yet", Tone: page.Bad}, "",
+		"first run overdue": {
+			v1.Collection{NextAt: ago(time.Second)}, page.Badge{Text: "no successful run yet", Tone: page.Bad}, "",
 		},
-		"the first is under way": {
+		"first run started": {
 			v1.Collection{BeganAt: ago(time.Minute), NextAt: ago(-time.Minute)},
-			page.Badge{Text: "the first run is under way", Tone: page.Wait},
+			page.Badge{Text: "first run in progress", Tone: page.Wait},
 			"",
 		},
 		"none": {
 			v1.Collection{BeganAt: ago(time.Hour), NextAt: ago(-time.Minute)},
-			page.Badge{Text: "no run has ended well yet", Tone: page.Bad},
+			page.Badge{Text: "no successful run yet", Tone: page.Bad},
 			"",
 		},
 	} {
-		shown := page.NewOrphans(now, c.is)
-		require.Equal(t, c.want, shown.OrphansState, name)
-		require.Contains(t, shown.OrphansNote, c.note, name)
-		require.Equal(t, c.note == "", shown.OrphansNote == "", name)
+		panel := page.NewOrphans(now, c.collection)
+		require.Equal(t, c.want, panel.OrphansState, name)
+		require.Contains(t, panel.OrphansNote, c.note, name)
+		require.Equal(t, c.note == "", panel.OrphansNote == "", name)
 	}
 	require.Equal(t, "2 min ago", page.NewOrphans(now, v1.Collection{FailedAt: ago(2 * time.Minute)}).OrphansAt.Text)
 	require.Empty(t, page.NewOrphans(now, v1.Collection{Paused: true, NextAt: now}).OrphansNext)
 }
 
-func TestChecksOfProvidersAreOneLineEach(t *testing.T) {
+func TestNewProviders_OneRowPerTarget(t *testing.T) {
 	t.Parallel()
 	list := v1.ProviderList{
 		Configuration: v1.ProviderConfiguration{State: v1.ConfigurationRetained, Error: "line 3"},
@@ -278,38 +276,38 @@ func TestChecksOfProvidersAreOneLineEach(t *testing.T) {
 			{Name: "c", Type: "kvm"},
 		},
 	}
-	shown := page.NewProviders(now, list)
-	require.Equal(t, "The providers file is not served as it is now: line 3", shown.ProvidersNote)
+	panel := page.NewProviders(now, list)
+	require.Equal(t, "The providers file could not be loaded: line 3", panel.ProvidersNote)
 	require.Equal(t, []page.Check{
 		{"a", "gcp", "zone-1", page.Badge{Text: "Ready", Tone: page.Good}, "a=1 b=2"},
 		{"a", "gcp", "zone-2", page.Badge{Text: "Full", Tone: page.Bad}, "no address"},
 		{"a", "gcp", "and 2 more", page.Badge{Text: "not listed", Tone: page.Off}, ""},
-		{"b", "local", "", page.Badge{Text: "has no check", Tone: page.Off}, ""},
+		{"b", "local", "", page.Badge{Text: "no check available", Tone: page.Off}, ""},
 		{"c", "kvm", "", page.Badge{Text: "not checked yet", Tone: page.Off}, ""},
-	}, shown.Checks)
+	}, panel.Checks)
 }
 
-func TestChecksThatAreStillToComeAreNoFault(t *testing.T) {
+func TestNewProviders_BeforeFirstCheck(t *testing.T) {
 	t.Parallel()
 	loaded := v1.ProviderConfiguration{State: v1.ConfigurationLoaded}
 	for name, c := range map[string]struct {
 		checks     v1.ProviderChecks
 		soon, note string
 	}{
-		"to come": {
-			v1.ProviderChecks{FirstAt: now.Add(40 * time.Second)}, "The first round of checks is still to come, in 40 s.", "",
+		"pending": {
+			v1.ProviderChecks{FirstAt: now.Add(40 * time.Second)}, "The first check runs in 40 s.", "",
 		},
-		"under way": {v1.ProviderChecks{FirstAt: now.Add(-time.Second)}, "The first round of checks is under way.", ""},
-		"late":      {v1.ProviderChecks{Error: "no run"}, "", "no run"},
-		"there":     {v1.ProviderChecks{CheckedAt: now}, "", ""},
+		"running": {v1.ProviderChecks{FirstAt: now.Add(-time.Second)}, "The first check is running.", ""},
+		"late":    {v1.ProviderChecks{Error: "no run"}, "", "no run"},
+		"there":   {v1.ProviderChecks{CheckedAt: now}, "", ""},
 	} {
-		shown := page.NewProviders(now, v1.ProviderList{Configuration: loaded, Checks: c.checks})
-		require.Equal(t, c.soon, shown.ProvidersSoon, name)
-		require.Equal(t, c.note, shown.ProvidersNote, name)
+		panel := page.NewProviders(now, v1.ProviderList{Configuration: loaded, Checks: c.checks})
+		require.Equal(t, c.soon, panel.ProvidersSoon, name)
+		require.Equal(t, c.note, panel.ProvidersNote, name)
 	}
 }
 
-func TestThePageOfAProxyHasTheNewestFirst(t *testing.T) {
+func TestNewProxy_NewestEventFirst(t *testing.T) {
 	t.Parallel()
 	p := page.NewProxy(page.ProxyInput{
 		Now: now, Done: "hold", Proxy: proxy("a", func(p *v1.Proxy) { p.Metadata.Generation = 2 }),
@@ -322,25 +320,25 @@ func TestThePageOfAProxyHasTheNewestFirst(t *testing.T) {
 	require.Equal(t, []string{"Created", "Failed", "Applied"}, reasons)
 	require.Equal(t, "Failed", p.LastError.Reason)
 	require.Contains(t, p.Notice, "out of discovery")
-	require.Contains(t, p.Facts, page.Fact{Label: "Generation", Value: "2 (the instance is of 0)"})
+	require.Contains(t, p.Facts, page.Fact{Label: "Generation", Value: "2 (observed: 0)"})
 	require.Empty(t, page.NewProxy(page.ProxyInput{Done: "<b>anything"}).Notice)
 }
 
-func TestWhatCannotBeTakenBackIsAskedFor(t *testing.T) {
+func TestNewAsk_ConfirmsDestructiveActions(t *testing.T) {
 	t.Parallel()
-	for action, asks := range map[string]bool{"delete": true, "replace": true, "hold": false, "resume": false, "": false} {
+	for action, want := range map[string]bool{"delete": true, "replace": true, "hold": false, "resume": false, "": false} {
 		_, got := page.NewAsk(page.Viewer{}, "default", "a", action, "K")
-		require.Equal(t, asks, got, action)
+		require.Equal(t, want, got, action)
 	}
 }
 
-// views are one of each page.
+// views returns an example of each page.
 func views() map[string]interface{ Write(w io.Writer) error } {
-	ask, _ := page.NewAsk(page.Viewer{MayWrite: true}, "default", "a", "delete", "K")
+	confirm, _ := page.NewAsk(page.Viewer{MayWrite: true}, "default", "a", "delete", "K")
 	viewer := page.Viewer{MayWrite: true, Known: true, Who: "me"}
 	held := proxy("a", func(p *v1.Proxy) { p.Status.Held = true })
 	return map[string]interface{ Write(w io.Writer) error }{
-		"fleet": fleetOf("", held), "nothing": fleetOf("phase=Running"), "ask": ask,
+		"fleet": fleetPage("", held), "nothing": fleetPage("phase=Running"), "ask": confirm,
 		"proxy": page.NewProxy(page.ProxyInput{Now: now, Proxy: held, Events: []v1.Event{{Reason: "x"}}, Viewer: viewer}),
 		"held":  page.NewProxy(page.ProxyInput{Now: now, Proxy: proxy("b", nil), Viewer: viewer}),
 		"sorry": page.NewSorry(viewer, 403, "Not allowed", "no"),
@@ -353,7 +351,7 @@ var (
 	ids     = regexp.MustCompile(`\sid="([^"]+)"`)
 )
 
-func TestEveryPageHasWhatAssistiveTechnologyNeeds(t *testing.T) {
+func TestPages_AreAccessible(t *testing.T) {
 	t.Parallel()
 	for name, view := range views() {
 		var out strings.Builder
@@ -370,7 +368,7 @@ func TestEveryPageHasWhatAssistiveTechnologyNeeds(t *testing.T) {
 			labels[l[1]] = true
 		}
 		for _, id := range ids.FindAllStringSubmatch(html, -1) {
-			require.False(t, seen[id[1]], "%s: two have the id %s", name, id[1])
+			require.False(t, seen[id[1]], "%s: duplicate id %s", name, id[1])
 			seen[id[1]] = true
 		}
 		for _, c := range control.FindAllString(html, -1) {
@@ -384,7 +382,7 @@ func TestEveryPageHasWhatAssistiveTechnologyNeeds(t *testing.T) {
 
 func TestProxyPage_ShowsInstanceAndStoppedReplacements(t *testing.T) {
 	t.Parallel()
-	p := conditioned(v1.ConditionReplacementStopped, v1.ConditionTrue, v1.ReasonNeverHealthy, "")
+	p := withCondition(v1.ConditionReplacementStopped, v1.ConditionTrue, v1.ReasonNeverHealthy, "")
 	p.Status.InstanceSpec = &v1.InstanceSpec{Port: 8080, Placement: v1.Placement{Zone: "old-zone"}}
 	p.Status.AwaitingProbe = true
 	got := page.NewProxy(page.ProxyInput{Now: now, Proxy: p})

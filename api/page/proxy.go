@@ -11,19 +11,19 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// ProxyInput is what the page of a proxy is made from.
+// ProxyInput is the input of NewProxy.
 type ProxyInput struct {
 	Viewer   Viewer
 	Now      time.Time
 	Proxy    v1.Proxy
-	Events   []v1.Event // the newest last
-	NoEvents string     // why there are none
+	Events   []v1.Event // oldest first
+	NoEvents string     // why the timeline is unavailable
 	Workflow func(namespace, name string) string
-	Done     string // what was just asked for: the name of an action
-	Key      string // names the next request
+	Done     string // the action just completed, if any
+	Key      string // idempotency key for the page's forms
 }
 
-// Proxy is the page of a proxy.
+// Proxy is the view model of a proxy's page.
 type Proxy struct {
 	Viewer
 	Title string
@@ -31,32 +31,32 @@ type Proxy struct {
 	Facts      []Fact
 	Labels     []string
 	Conditions []Condition
-	Events     []Event // the newest first
+	Events     []Event // newest first
 	NoEvents   string
 	LastError  *Event
 	Notice     string
 	Key        string
-	Gone       bool // it is being deleted: nothing else can be asked of it
+	Gone       bool // being deleted, so no action is offered
 }
 
-// Fact is a word and what it is.
+// Fact is a row of the details list.
 type Fact struct{ Label, Value string }
 
-// Condition is a condition as it is shown.
+// Condition is a row of the conditions table.
 type Condition struct {
 	Type, Reason, Message string
 	Status                Badge
 	Since                 Moment
 }
 
-// Event is a line of the timeline.
+// Event is a row of the timeline.
 type Event struct {
 	Phase                 Badge
 	Reason, Class, Detail string
 	At                    Moment
 }
 
-// NewProxy is what the page of a proxy shows.
+// NewProxy builds a proxy's page.
 func NewProxy(in ProxyInput) Proxy {
 	p := Proxy{
 		Viewer: in.Viewer, Title: in.Proxy.Metadata.Name, Row: rowOf(in.Now, in.Proxy, in.Workflow), Facts: facts(in),
@@ -71,19 +71,18 @@ func NewProxy(in ProxyInput) Proxy {
 		})
 	}
 	for _, e := range slices.Backward(in.Events) {
-		shown := Event{phaseBadge(e.Phase), e.Reason, e.Class, e.Detail, momentOf(in.Now, e.At)}
-		p.Events = append(p.Events, shown)
+		event := Event{phaseBadge(e.Phase), e.Reason, e.Class, e.Detail, momentOf(in.Now, e.At)}
+		p.Events = append(p.Events, event)
 		if e.Class != "" && p.LastError == nil {
-			p.LastError = &shown
+			p.LastError = &event
 		}
 	}
 	return p
 }
 
-// conditionTone is how the status of a condition is to be taken.
 func conditionTone(c v1.Condition) Tone {
 	switch {
-	case isFault(c):
+	case isFailing(c):
 		return Bad
 	case c.Type == v1.ConditionHeld && c.Status == v1.ConditionTrue, c.Type == v1.ConditionReplacementPending:
 		return Warn
@@ -94,23 +93,23 @@ func conditionTone(c v1.Condition) Tone {
 	}
 }
 
-// facts are what is known of a proxy, without what is empty.
+// facts returns the non-empty details of a proxy.
 func facts(in ProxyInput) (known []Fact) {
 	p, place := in.Proxy, in.Proxy.InstanceSpec().Placement
 	for _, f := range []Fact{
 		{"Address", addressOf(p)},
-		{"Egress address", p.Status.EgressIP},
+		{"Egress IP", p.Status.EgressIP},
 		{"Provider", p.Spec.Provider},
 		{"Instance", p.Status.ProviderID},
 		{"Region", place.Region},
 		{"Zone", place.Zone},
 		{"Machine type", place.MachineType},
 		{"Image", place.Image},
-		{"Instance made", momentOf(in.Now, p.Status.InstanceCreatedAt).Text},
-		{"Proxy made", momentOf(in.Now, p.Metadata.CreatedAt).Text},
+		{"Instance created", momentOf(in.Now, p.Status.InstanceCreatedAt).Text},
+		{"Proxy created", momentOf(in.Now, p.Metadata.CreatedAt).Text},
 		{"Generation", generation(p)},
 		{"UID", p.Metadata.UID},
-		{"Replaced when unhealthy for", string(p.Spec.HealthCheck.ReplaceAfter)},
+		{"Replace if unhealthy for", string(p.Spec.HealthCheck.ReplaceAfter)},
 		{"Replacement due", momentOf(in.Now, p.ReplaceAt()).Text},
 		{"Health check", disabled(p.Spec.HealthCheck.Disabled)},
 	} {
@@ -121,32 +120,32 @@ func facts(in ProxyInput) (known []Fact) {
 	return known
 }
 
-func disabled(is bool) string {
-	if is {
+func disabled(off bool) string {
+	if off {
 		return "disabled"
 	}
 	return ""
 }
 
-// generation says how far the instance follows the spec.
+// generation includes the observed generation while it lags.
 func generation(p v1.Proxy) string {
 	text := strconv.FormatInt(p.Metadata.Generation, 10)
 	if p.Status.ObservedGeneration != p.Metadata.Generation {
-		text += " (the instance is of " + strconv.FormatInt(p.Status.ObservedGeneration, 10) + ")"
+		text += " (observed: " + strconv.FormatInt(p.Status.ObservedGeneration, 10) + ")"
 	}
 	return text
 }
 
-// notices say what was asked for, by the name of the action.
+// notices maps each action to its confirmation message.
 var notices = map[string]string{
-	"hold":    "Held: it is out of discovery until it is resumed.",
-	"resume":  "Resumed: it is in discovery again.",
-	"replace": "Replacing: another instance takes the place of this one.",
-	"retry":   "Asked to try again now.",
-	"delete":  "Deleting: the proxy goes once its instance is gone.",
+	"hold":    "Held: the proxy is out of discovery until the hold ends.",
+	"resume":  "Resumed: the proxy is back in discovery.",
+	"replace": "Replacing: the proxy will get a new instance.",
+	"retry":   "Retry requested.",
+	"delete":  "Deleting: the proxy will disappear once its instance is deleted.",
 }
 
-// NewAsk asks whether a replace or a delete is meant; false for what needs no asking.
+// NewAsk builds the confirmation page for replace or delete. It returns false for other actions.
 func NewAsk(viewer Viewer, namespace, name, action, key string) (Ask, bool) {
 	a := Ask{
 		Viewer: viewer, Namespace: namespace, Name: name, Path: Path(namespace, name), Action: action, Key: key,
@@ -155,38 +154,38 @@ func NewAsk(viewer Viewer, namespace, name, action, key string) (Ask, bool) {
 	case "replace":
 		a.Title, a.Label = "Replace the instance of "+name+"?", "Replace the instance"
 		a.Says = []string{
-			"The instance is deleted, and another one is made from the same spec.",
-			"The proxy leaves discovery until the new instance runs. Its address may be another one.",
+			"This deletes the instance and creates a new one from the same spec.",
+			"The proxy leaves discovery until the new instance is ready. Its address may change.",
 		}
 	case "delete":
 		a.Title, a.Label, a.Danger = "Delete "+name+"?", "Delete the proxy", true
 		a.Says = []string{
-			"The instance is deleted at its backend, and then the proxy itself.",
-			"This cannot be taken back. A proxy that is only to leave discovery is held instead.",
+			"This deletes the instance and then the proxy.",
+			"It cannot be undone. To take the proxy out of discovery without deleting it, hold it instead.",
 		}
 	}
 	return a, a.Title != ""
 }
 
-// NewSorry says what went wrong, and what to do.
+// NewSorry builds an error page.
 func NewSorry(viewer Viewer, status int, title, detail string) Sorry {
 	s := Sorry{Viewer: viewer, Status: status, Title: title, Detail: sentence(detail)}
 	switch status {
 	case 403:
-		s.Says = "Nothing was changed. If this is your work, ask whoever runs the fleet for a token with that scope."
+		s.Says = "Nothing was changed. If you need access, ask the fleet's operator for a suitable token."
 	case 404:
-		s.Says = "It may have been deleted meanwhile, or the address has a slip in it."
+		s.Says = "It may have been deleted, or the URL may be wrong."
 	case 429, 503:
-		s.Says = "The proxies themselves are not affected by that. Try again in a few seconds."
+		s.Says = "The proxies are not affected. Try again in a few seconds."
 	case 409, 412, 422, 400:
-		s.Says = "Nothing was changed. Go back, correct it, and try again."
+		s.Says = "Nothing was changed. Go back, correct the input and try again."
 	default:
-		s.Says = "The log of the API says more."
+		s.Says = "See the API server's log for details."
 	}
 	return s
 }
 
-// sentence begins with a capital and ends with a full stop.
+// sentence capitalises text and ends it with a full stop.
 func sentence(text string) string {
 	if text == "" {
 		return ""

@@ -10,15 +10,15 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Tone is how something is to be taken; it chooses a colour, which never says it alone.
+// Tone selects a badge's colour. Colour is never the only indicator.
 type Tone string
 
-// The tones.
+// Tones, which are also CSS class names.
 const (
 	Good Tone = "good"
 	Bad  Tone = "bad"
 	Warn Tone = "warn"
-	Wait Tone = "wait" // under way
+	Wait Tone = "wait" // in progress
 	Off  Tone = "off"
 )
 
@@ -29,13 +29,13 @@ type Row struct {
 	Phase                 Badge
 	Health                Badge
 	Held                  bool
-	Address               string // host:port; empty while there is none
+	Address               string // host:port, if assigned
 	Since, Next           Moment
-	Error                 string // why it is not as it should be; empty where it is
-	WorkflowURL           string // in the Temporal Web UI; empty where none is known
+	Error                 string // the first failing condition, if any
+	WorkflowURL           string // link to the Temporal Web UI, if configured
 }
 
-// Badge is a word with a tone.
+// Badge is a short coloured label.
 type Badge struct {
 	Text string
 	Tone Tone
@@ -47,7 +47,7 @@ func rowOf(now time.Time, p v1.Proxy, workflow func(namespace, name string) stri
 		Namespace: p.Metadata.Namespace, Name: p.Metadata.Name, Path: Path(p.Metadata.Namespace, p.Metadata.Name),
 		Provider: p.Spec.Provider, Place: cmp.Or(place.Zone, place.Region),
 		Phase: phaseBadge(p.Status.Phase), Health: healthBadge(p), Held: p.Status.Held, Address: addressOf(p),
-		Since: momentOf(now, p.Status.Since), Next: momentOf(now, p.Status.NextAttemptAt), Error: fault(p),
+		Since: momentOf(now, p.Status.Since), Next: momentOf(now, p.Status.NextAttemptAt), Error: errorText(p),
 	}
 	if workflow != nil {
 		r.WorkflowURL = workflow(p.Metadata.Namespace, p.Metadata.Name)
@@ -55,7 +55,7 @@ func rowOf(now time.Time, p v1.Proxy, workflow func(namespace, name string) stri
 	return r
 }
 
-// Path is where the page of a proxy is.
+// Path returns the URL path of a proxy's page.
 func Path(namespace, name string) string {
 	return "/proxies/" + url.PathEscape(namespace) + "/" + url.PathEscape(name)
 }
@@ -83,7 +83,7 @@ func phaseBadge(phase v1.Phase) Badge {
 	return b
 }
 
-// The words for health, by the choice of the filter.
+// Health labels.
 const healthy, unhealthy, unknown = "healthy", "unhealthy", "unknown"
 
 func healthBadge(p v1.Proxy) Badge {
@@ -99,13 +99,13 @@ func healthBadge(p v1.Proxy) Badge {
 	}
 }
 
-// fault is the condition that says why a proxy is not as it should be, in a line.
-func fault(p v1.Proxy) string {
+// errorText summarises the most important failing condition.
+func errorText(p v1.Proxy) string {
 	for _, kind := range []string{
 		v1.ConditionDeleting, v1.ConditionProvisioned, v1.ConditionReplacementStopped, v1.ConditionHealthy,
 		v1.ConditionOpenProxy,
 	} {
-		if c, there := p.Status.Condition(kind); there && isFault(c) {
+		if c, ok := p.Status.Condition(kind); ok && isFailing(c) {
 			if c.Message == "" {
 				return c.Reason
 			}
@@ -115,8 +115,8 @@ func fault(p v1.Proxy) string {
 	return ""
 }
 
-// isFault reports whether a condition is one that somebody may have to look at.
-func isFault(c v1.Condition) bool {
+// isFailing reports whether a condition may need an operator's attention.
+func isFailing(c v1.Condition) bool {
 	switch c.Type {
 	case v1.ConditionDeleting:
 		return c.Reason != v1.ReasonInProgress

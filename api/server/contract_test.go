@@ -25,7 +25,7 @@ func loadContract(t *testing.T) *openapi3.T {
 	return document
 }
 
-func TestTheContractIsValid(t *testing.T) {
+func TestContract_IsValid(t *testing.T) {
 	t.Parallel()
 	document := loadContract(t)
 	require.NoError(t, document.Validate(t.Context(), openapi3.EnableSchemaFormatValidation()))
@@ -42,28 +42,28 @@ func TestTheContractIsValid(t *testing.T) {
 	}
 }
 
-func TestEveryRouteOfTheContractIsServedAndNoOther(t *testing.T) {
+func TestContract_MatchesRoutes(t *testing.T) {
 	t.Parallel()
-	var written, served []string
+	var declared, served []string
 	for path, item := range loadContract(t).Paths.Map() {
 		for method := range item.Operations() {
-			written = append(written, method+" "+strings.NewReplacer("{", ":", "}", "").Replace(path))
+			declared = append(declared, method+" "+strings.NewReplacer("{", ":", "}", "").Replace(path))
 		}
 	}
-	own := []string{"/openapi.yaml", "/docs"} // the contract itself
-	for _, route := range newStage().server.Routes() {
-		if slices.Contains(own, route.Path) || server.IsPage(route.Path) {
+	docsRoutes := []string{"/openapi.yaml", "/docs"}
+	for _, route := range newFixture().server.Routes() {
+		if slices.Contains(docsRoutes, route.Path) || server.IsPage(route.Path) {
 			continue
 		}
 		served = append(served, route.Method+" "+route.Path)
 	}
-	require.Len(t, written, 17)
-	require.ElementsMatch(t, written, served)
+	require.Len(t, declared, 17)
+	require.ElementsMatch(t, declared, served)
 }
 
-func TestEveryOperationTakesTheQueryOfTheContractAndNoOther(t *testing.T) {
+func TestContract_MatchesQueryParameters(t *testing.T) {
 	t.Parallel()
-	taken := server.QueryParameters()
+	allowed := server.QueryParameters()
 	for path, item := range loadContract(t).Paths.Map() {
 		for _, operation := range item.Operations() {
 			var want []string
@@ -73,26 +73,26 @@ func TestEveryOperationTakesTheQueryOfTheContractAndNoOther(t *testing.T) {
 				}
 			}
 			if operation.Security != nil {
-				for _, way := range *operation.Security {
-					if _, query := way["query"]; query {
+				for _, requirement := range *operation.Security {
+					if _, query := requirement["query"]; query {
 						want = append(want, "token")
 					}
 				}
 			}
-			got, checked := taken[operation.OperationID]
+			got, checked := allowed[operation.OperationID]
 			require.Equal(t, strings.HasPrefix(path, "/v1/"), checked, operation.OperationID)
 			require.ElementsMatch(t, want, got, operation.OperationID)
 		}
 	}
 }
 
-func TestEveryOperationNeedsTheScopeOfTheContract(t *testing.T) {
+func TestContract_MatchesScopes(t *testing.T) {
 	t.Parallel()
 	scopes := server.Scopes()
 	for path, item := range loadContract(t).Paths.Map() {
 		for _, operation := range item.Operations() {
 			if operation.Security != nil && len(*operation.Security) == 0 {
-				require.Contains(t, []string{"/healthz", "/readyz"}, path, "nothing else is open")
+				require.Contains(t, []string{"/healthz", "/readyz"}, path, "only health checks are public")
 				continue
 			}
 			want, _ := operation.Extensions["x-scope"].(string)
@@ -101,40 +101,40 @@ func TestEveryOperationNeedsTheScopeOfTheContract(t *testing.T) {
 	}
 }
 
-func TestEveryAnswerKeepsTheContract(t *testing.T) {
+func TestContract_AcceptsGoldenResponses(t *testing.T) {
 	t.Parallel()
 	router := contractRouter(t)
-	for name, call := range answers {
+	for name, call := range goldenCases {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			r := call.request(t)
 			route, path, err := router.FindRoute(r)
-			if strings.HasPrefix(name, "a ") { // a path or a method that is not there
+			if strings.HasPrefix(name, "unknown ") { // unknown path or method
 				require.Error(t, err)
 				return
 			}
 			require.NoError(t, err)
-			answer := call.send(t)
-			request := &openapi3filter.RequestValidationInput{Request: r, PathParams: path, Route: route, Options: anybody()}
-			if answer.Code < http.StatusBadRequest {
+			resp := call.send(t)
+			request := &openapi3filter.RequestValidationInput{Request: r, PathParams: path, Route: route, Options: skipAuth()}
+			if resp.Code < http.StatusBadRequest {
 				require.NoError(t, openapi3filter.ValidateRequest(t.Context(), request))
 			}
 			response := openapi3filter.ResponseValidationInput{
-				RequestValidationInput: request, Status: answer.Code, Header: answer.Header(),
+				RequestValidationInput: request, Status: resp.Code, Header: resp.Header(),
 				Options: &openapi3filter.Options{IncludeResponseStatus: true},
 			}
-			require.NoError(t, openapi3filter.ValidateResponse(t.Context(), response.SetBodyBytes(answer.Body.Bytes())))
+			require.NoError(t, openapi3filter.ValidateResponse(t.Context(), response.SetBodyBytes(resp.Body.Bytes())))
 		})
 	}
 }
 
-func TestTheContractRefusesWhatTheServerRefuses(t *testing.T) {
+func TestContract_RejectsInvalidProxies(t *testing.T) {
 	t.Parallel()
 	router := contractRouter(t)
 	for name, body := range map[string]string{
-		"an unknown field":      `{"spec": {"provider": "gcp", "port": 1, "placement": {"zon": "b"}}}`,
-		"a port out of range":   `{"spec": {"provider": "gcp", "port": 65536}}`,
-		"a port that is a text": `{"spec": {"provider": "gcp", "port": "1"}}`,
+		"an unknown field":    `{"spec": {"provider": "gcp", "port": 1, "placement": {"zon": "b"}}}`,
+		"a port out of range": `{"spec": {"provider": "gcp", "port": 65536}}`,
+		"port as a string":    `{"spec": {"provider": "gcp", "port": "1"}}`,
 		"two kinds of cloud-init": `{"spec": {"provider": "gcp", "port": 1,
 			"cloudInit": {"inline": "a", "inlineBase64": "YQ=="}}}`,
 		"no spec":                `{"metadata": {"name": "a"}}`,
@@ -145,48 +145,47 @@ func TestTheContractRefusesWhatTheServerRefuses(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			put := call{method: "PUT", target: proxyA, body: body}
+			put := testCall{method: "PUT", target: proxyA, body: body}
 			require.GreaterOrEqual(t, put.send(t).Code, http.StatusBadRequest)
 			r := put.request(t)
 			route, path, err := router.FindRoute(r)
 			require.NoError(t, err)
-			input := &openapi3filter.RequestValidationInput{Request: r, PathParams: path, Route: route, Options: anybody()}
+			input := &openapi3filter.RequestValidationInput{Request: r, PathParams: path, Route: route, Options: skipAuth()}
 			require.Error(t, openapi3filter.ValidateRequest(t.Context(), input))
 		})
 	}
 }
 
-func TestTheContractRefusesTheMessagesThatTheServerRefuses(t *testing.T) {
+func TestContract_RejectsInvalidActions(t *testing.T) {
 	t.Parallel()
 	router := contractRouter(t)
-	for name, refused := range map[string]call{
-		"an unknown field":       {method: "POST", target: proxyA + "/hold", body: `{"until": "noon"}`},
-		"a field of another one": {method: "POST", target: proxyA + "/replace", body: `{"for": "1h"}`},
+	for name, call := range map[string]testCall{
+		"an unknown field":        {method: "POST", target: proxyA + "/hold", body: `{"until": "noon"}`},
+		"field of another action": {method: "POST", target: proxyA + "/replace", body: `{"for": "1h"}`},
 		"a reason too long": {
 			method: "POST", target: proxyA + "/retry", body: `{"reason": "` + strings.Repeat("x", 1025) + `"}`,
 		},
-		"a time without a unit": {method: "POST", target: proxyA + "/hold", body: `{"for": "60"}`},
-		"a switch that is none": {method: "DELETE", target: proxyA + "?skipCleanup=yes&reason=x"},
+		"duration without a unit": {method: "POST", target: proxyA + "/hold", body: `{"for": "60"}`},
+		"invalid boolean":         {method: "DELETE", target: proxyA + "?skipCleanup=yes&reason=x"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.GreaterOrEqual(t, refused.send(t).Code, http.StatusBadRequest)
-			r := refused.request(t)
+			require.GreaterOrEqual(t, call.send(t).Code, http.StatusBadRequest)
+			r := call.request(t)
 			route, path, err := router.FindRoute(r)
 			require.NoError(t, err)
-			input := &openapi3filter.RequestValidationInput{Request: r, PathParams: path, Route: route, Options: anybody()}
+			input := &openapi3filter.RequestValidationInput{Request: r, PathParams: path, Route: route, Options: skipAuth()}
 			require.Error(t, openapi3filter.ValidateRequest(t.Context(), input))
 		})
 	}
 }
 
-// anybody leaves tokens to the tests that are about them.
-func anybody() *openapi3filter.Options {
+func skipAuth() *openapi3filter.Options {
 	return &openapi3filter.Options{AuthenticationFunc: openapi3filter.NoopAuthenticationFunc}
 }
 
-// request is the call as the contract judges it.
-func (c call) request(t *testing.T) *http.Request {
+// request builds the call's http.Request for the OpenAPI validator.
+func (c testCall) request(t *testing.T) *http.Request {
 	t.Helper()
 	r, err := http.NewRequestWithContext(t.Context(), c.method, c.target, strings.NewReader(c.body))
 	require.NoError(t, err)
@@ -203,7 +202,7 @@ func contractRouter(t *testing.T) routers.Router {
 	return router
 }
 
-func TestEveryExampleBodyIsTaken(t *testing.T) {
+func TestContract_ProxyExamplesAreAccepted(t *testing.T) {
 	t.Parallel()
 	put := loadContract(t).Paths.Find("/v1/namespaces/{namespace}/proxies/{name}").Put
 	examples := put.RequestBody.Value.Content["application/json"].Examples
@@ -211,12 +210,12 @@ func TestEveryExampleBodyIsTaken(t *testing.T) {
 	for name, example := range examples {
 		body, err := json.Marshal(example.Value.Value)
 		require.NoError(t, err)
-		answer := newStage().ask(t, "PUT", proxyA, string(body))
-		require.Equal(t, http.StatusCreated, answer.Code, "%s: %s", name, answer.Body)
+		resp := newFixture().do(t, "PUT", proxyA, string(body))
+		require.Equal(t, http.StatusCreated, resp.Code, "%s: %s", name, resp.Body)
 	}
 }
 
-func TestEveryExampleMessageIsTaken(t *testing.T) {
+func TestContract_ActionExamplesAreAccepted(t *testing.T) {
 	t.Parallel()
 	for path, item := range loadContract(t).Paths.Map() {
 		if item.Post == nil {
@@ -227,9 +226,9 @@ func TestEveryExampleMessageIsTaken(t *testing.T) {
 		body, err := json.Marshal(example)
 		require.NoError(t, err)
 		target := strings.NewReplacer("{namespace}", "default", "{name}", "a").Replace(path)
-		s := newStage(pool()...)
+		s := newFixture(sampleProxies()...)
 		s.server.Refresh(t.Context())
-		answer := s.ask(t, "POST", target, string(body))
-		require.Less(t, answer.Code, http.StatusBadRequest, "%s: %s", path, answer.Body)
+		resp := s.do(t, "POST", target, string(body))
+		require.Less(t, resp.Code, http.StatusBadRequest, "%s: %s", path, resp.Body)
 	}
 }

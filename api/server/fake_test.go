@@ -25,31 +25,31 @@ import (
 
 var _ server.Fleet = (*fleet.Client)(nil)
 
-var birth = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+var epoch = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 
-// fakeFleet keeps Proxies in memory, and fails or hangs when told to.
+// fakeFleet is an in-memory Fleet with fault injection.
 type fakeFleet struct {
-	mu      sync.Mutex
-	proxies map[string]v1.Proxy
-	fail    error // of every call
-	hang    bool  // every call waits for the end of its context
-	late    error // what a call that hangs returns, instead of its context's error
-	boom    any   // every call panics with it
-	ids     []string
-	reasons []string
-	lists   []string
-	left    []string // names that LeaveBehind was asked for
-	told    []string // messages and their reasons
-	events  []v1.Event
-	limit   time.Duration // of the last call
-	checks  map[string]v1.ProviderCheck
-	rounds  int       // how often they were asked for
-	first   time.Time // when the first one is due
-	orphans v1.Collection
-	batches []fleet.FeedbackBatch
-	bans    fleet.Bans
+	mu          sync.Mutex
+	proxies     map[string]v1.Proxy
+	fail        error // returned by every call
+	hang        bool  // every call blocks until its context is done
+	hangErr     error // replaces the context's error after a hang
+	panicValue  any
+	ids         []string
+	reasons     []string
+	lists       []string
+	leftBehind  []string // names passed to LeaveBehind
+	actions     []string // "action: reason"
+	events      []v1.Event
+	lastTimeout time.Duration
+	checks      map[string]v1.ProviderCheck
+	checkCalls  int
+	firstCheck  time.Time
+	orphans     v1.Collection
+	batches     []fleet.FeedbackBatch
+	bans        fleet.Bans
 
-	revision int64 // of what Follow returns; 0: it is always another list
+	revision int64 // returned by Follow
 }
 
 func newFleet(proxies ...v1.Proxy) *fakeFleet {
@@ -60,28 +60,28 @@ func newFleet(proxies ...v1.Proxy) *fakeFleet {
 	return f
 }
 
-// set changes the fleet while a server uses it.
+// set mutates the fleet under its lock.
 func (f *fakeFleet) set(change func(*fakeFleet)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	change(f)
 }
 
-// enter is called, and left locked, by every call that neither fails nor hangs.
+// enter applies the injected faults. If it returns nil, the caller must unlock mu.
 func (f *fakeFleet) enter(ctx context.Context) error {
 	f.mu.Lock()
 	if deadline, bounded := ctx.Deadline(); bounded {
-		f.limit = time.Until(deadline)
+		f.lastTimeout = time.Until(deadline)
 	}
 	switch {
-	case f.boom != nil:
+	case f.panicValue != nil:
 		defer f.mu.Unlock()
-		panic(f.boom)
+		panic(f.panicValue)
 	case f.hang:
-		late := f.late
+		hangErr := f.hangErr
 		f.mu.Unlock()
 		<-ctx.Done()
-		return cmp.Or(late, ctx.Err())
+		return cmp.Or(hangErr, ctx.Err())
 	case f.fail != nil:
 		defer f.mu.Unlock()
 		return f.fail
@@ -97,35 +97,35 @@ func (f *fakeFleet) Apply(
 	}
 	defer f.mu.Unlock()
 	key := p.Metadata.Namespace + "/" + p.Metadata.Name
-	was, there := f.proxies[key]
-	if err := holds(was, there, r); err != nil {
+	old, exists := f.proxies[key]
+	if err := checkGeneration(old, exists, r); err != nil {
 		return v1.Proxy{}, false, err
 	}
-	if there && was.Spec.Provider != p.Spec.Provider {
+	if exists && old.Spec.Provider != p.Spec.Provider {
 		return v1.Proxy{}, false, &fleet.ConflictError{
-			Field: "spec.provider", Value: p.Spec.Provider, Problem: `cannot change from "` + was.Spec.Provider + `"`,
+			Field: "spec.provider", Value: p.Spec.Provider, Problem: `cannot change from "` + old.Spec.Provider + `"`,
 		}
 	}
-	restored, err := p.Spec.Restored(was.Spec)
+	restored, err := p.Spec.Restored(old.Spec)
 	if err != nil {
 		return v1.Proxy{}, false, err
 	}
 	p.Spec = restored
 	f.ids = append(f.ids, r.ID)
-	p.Metadata.UID, p.Metadata.Generation, p.Metadata.CreatedAt = "uid-"+p.Metadata.Name, was.Metadata.Generation+1, birth
-	p.Status = was.Status
-	if there && reflect.DeepEqual(p.Spec, was.Spec) { // nothing for the workflow to act on
-		if maps.Equal(p.Metadata.Labels, was.Metadata.Labels) {
+	p.Metadata.UID, p.Metadata.Generation, p.Metadata.CreatedAt = "uid-"+p.Metadata.Name, old.Metadata.Generation+1, epoch
+	p.Status = old.Status
+	if exists && reflect.DeepEqual(p.Spec, old.Spec) { // nothing for the workflow to act on
+		if maps.Equal(p.Metadata.Labels, old.Metadata.Labels) {
 			p.Metadata.Generation--
 		} else {
 			p.Status.ObservedGeneration++
 		}
 	}
-	if !there {
-		p.Status = v1.ProxyStatus{Phase: v1.PhasePending, Since: birth}
+	if !exists {
+		p.Status = v1.ProxyStatus{Phase: v1.PhasePending, Since: epoch}
 	}
 	f.proxies[key] = p
-	return p, !there, nil
+	return p, !exists, nil
 }
 
 func (f *fakeFleet) Get(ctx context.Context, namespace, name string) (v1.Proxy, error) {
@@ -133,8 +133,8 @@ func (f *fakeFleet) Get(ctx context.Context, namespace, name string) (v1.Proxy, 
 		return v1.Proxy{}, err
 	}
 	defer f.mu.Unlock()
-	p, there := f.proxies[namespace+"/"+name]
-	if !there {
+	p, exists := f.proxies[namespace+"/"+name]
+	if !exists {
 		return v1.Proxy{}, fleet.ErrNotFound
 	}
 	return p, nil
@@ -145,7 +145,7 @@ func (f *fakeFleet) Delete(
 ) (v1.Proxy, error) {
 	p, err := f.Get(ctx, namespace, name)
 	if err == nil {
-		err = holds(p, true, r)
+		err = checkGeneration(p, true, r)
 	}
 	if err != nil {
 		return v1.Proxy{}, err
@@ -160,7 +160,7 @@ func (f *fakeFleet) LeaveBehind(
 ) (v1.Proxy, error) {
 	p, err := f.Delete(ctx, namespace, name, reason, r)
 	if err == nil {
-		f.set(func(f *fakeFleet) { f.left = append(f.left, name) })
+		f.set(func(f *fakeFleet) { f.leftBehind = append(f.leftBehind, name) })
 	}
 	return p, err
 }
@@ -168,7 +168,7 @@ func (f *fakeFleet) LeaveBehind(
 func (f *fakeFleet) Replace(
 	ctx context.Context, namespace, name, reason string, r fleet.Request,
 ) (v1.Proxy, error) {
-	return f.tell(ctx, namespace, name, "replace: "+reason, r, func(p *v1.Proxy) error {
+	return f.act(ctx, namespace, name, "replace: "+reason, r, func(p *v1.Proxy) error {
 		if p.Status.Phase == v1.PhasePending {
 			return &fleet.ConflictError{Field: "status.providerID", Problem: "is empty: there is no instance to replace"}
 		}
@@ -180,13 +180,13 @@ func (f *fakeFleet) Replace(
 func (f *fakeFleet) Retry(
 	ctx context.Context, namespace, name, reason string, r fleet.Request,
 ) (v1.Proxy, error) {
-	return f.tell(ctx, namespace, name, "retry: "+reason, r, func(*v1.Proxy) error { return nil })
+	return f.act(ctx, namespace, name, "retry: "+reason, r, func(*v1.Proxy) error { return nil })
 }
 
 func (f *fakeFleet) Hold(
 	ctx context.Context, namespace, name string, h v1.Hold, r fleet.Request,
 ) (v1.Proxy, error) {
-	return f.tell(ctx, namespace, name, "hold "+string(h.For)+": "+h.Reason, r, func(p *v1.Proxy) error {
+	return f.act(ctx, namespace, name, "hold "+string(h.For)+": "+h.Reason, r, func(p *v1.Proxy) error {
 		p.Status.Held = true
 		return nil
 	})
@@ -195,39 +195,38 @@ func (f *fakeFleet) Hold(
 func (f *fakeFleet) Resume(
 	ctx context.Context, namespace, name, reason string, r fleet.Request,
 ) (v1.Proxy, error) {
-	return f.tell(ctx, namespace, name, "resume: "+reason, r, func(p *v1.Proxy) error {
+	return f.act(ctx, namespace, name, "resume: "+reason, r, func(p *v1.Proxy) error {
 		p.Status.Held = false
 		return nil
 	})
 }
 
-func (f *fakeFleet) tell(
-	ctx context.Context, namespace, name, said string, r fleet.Request, change func(*v1.Proxy) error,
+func (f *fakeFleet) act(
+	ctx context.Context, namespace, name, action string, r fleet.Request, change func(*v1.Proxy) error,
 ) (v1.Proxy, error) {
 	p, err := f.Get(ctx, namespace, name)
 	if err == nil {
-		err = errors.Join(holds(p, true, r), change(&p))
+		err = errors.Join(checkGeneration(p, true, r), change(&p))
 	}
 	if err != nil {
 		return v1.Proxy{}, err
 	}
 	f.set(func(f *fakeFleet) {
-		f.told, f.ids = append(f.told, said), append(f.ids, r.ID)
+		f.actions, f.ids = append(f.actions, action), append(f.ids, r.ID)
 		f.proxies[namespace+"/"+name] = p
 	})
 	return p, nil
 }
 
-// holds is what a fleet says where a condition does not hold.
-func holds(p v1.Proxy, there bool, r fleet.Request) error {
+func checkGeneration(p v1.Proxy, exists bool, r fleet.Request) error {
 	switch want := r.IfGeneration; {
-	case want == 0 || there && want == p.Metadata.Generation:
+	case want == 0 || exists && want == p.Metadata.Generation:
 		return nil
-	case !there:
+	case !exists:
 		return fleet.ErrNotFound
 	default:
 		return &fleet.ConflictError{
-			Field: "metadata.generation", Value: strconv.FormatInt(p.Metadata.Generation, 10), Problem: "is another one",
+			Field: "metadata.generation", Value: strconv.FormatInt(p.Metadata.Generation, 10), Problem: "does not match",
 		}
 	}
 }
@@ -254,7 +253,6 @@ func (f *fakeFleet) List(ctx context.Context, namespace string) ([]v1.Proxy, err
 	return found, nil
 }
 
-// Follow lists them, with a revision where the test gives one.
 func (f *fakeFleet) Follow(ctx context.Context) (fleet.Living, error) {
 	proxies, err := f.List(ctx, "")
 	slices.SortFunc(proxies, func(a, b v1.Proxy) int {
@@ -288,7 +286,7 @@ func (f *fakeFleet) Ready(ctx context.Context) error {
 	return nil
 }
 
-// fakeClock stands still until it is moved, and ticks when it is told to.
+// fakeClock is a Clock that tests advance and tick manually.
 type fakeClock struct {
 	mu     sync.Mutex
 	now    time.Time
@@ -297,7 +295,7 @@ type fakeClock struct {
 }
 
 func newClock() *fakeClock {
-	return &fakeClock{now: birth, ticks: make(chan time.Time), others: map[time.Duration]chan time.Time{}}
+	return &fakeClock{now: epoch, ticks: make(chan time.Time), others: map[time.Duration]chan time.Time{}}
 }
 
 func (c *fakeClock) Now() time.Time {
@@ -306,16 +304,15 @@ func (c *fakeClock) Now() time.Time {
 	return c.now
 }
 
-// Ticker is the snapshot's for a second, and of its own for any other period.
+// Ticker returns one channel per period. The one-second ticker drives the view's refresh.
 func (c *fakeClock) Ticker(period time.Duration) (<-chan time.Time, func()) {
 	if period == time.Second {
 		return c.ticks, func() {}
 	}
-	return c.of(period), func() {}
+	return c.ticker(period), func() {}
 }
 
-// of are the ticks of a period.
-func (c *fakeClock) of(period time.Duration) chan time.Time {
+func (c *fakeClock) ticker(period time.Duration) chan time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.others[period] == nil {
@@ -324,19 +321,19 @@ func (c *fakeClock) of(period time.Duration) chan time.Time {
 	return c.others[period]
 }
 
-func (c *fakeClock) move(d time.Duration) {
+func (c *fakeClock) advance(d time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.now = c.now.Add(d)
 }
 
-// running returns a Proxy that clients may use.
+// running returns a healthy, running proxy.
 func running(namespace, name, ip string) v1.Proxy {
 	healthy := true
 	return v1.Proxy{
 		Metadata: v1.Metadata{
 			Namespace: namespace, Name: name, UID: "uid-" + name, Generation: 1,
-			Labels: map[string]string{"team": "crawlers"}, CreatedAt: birth,
+			Labels: map[string]string{"team": "crawlers"}, CreatedAt: epoch,
 		},
 		Spec: v1.ProxySpec{
 			Provider: "gcp", Placement: v1.Placement{Region: "europe-west1", Zone: "europe-west1-b"}, Port: 3128,
@@ -344,10 +341,10 @@ func running(namespace, name, ip string) v1.Proxy {
 		},
 		Status: v1.ProxyStatus{
 			Phase: v1.PhaseRunning, ProviderID: "europe-west1-b/proxy-x", IP: ip, EgressIP: ip,
-			Healthy: &healthy, ObservedGeneration: 1, SpecHash: "v1:00ff", Since: birth, InstanceCreatedAt: birth,
+			Healthy: &healthy, ObservedGeneration: 1, SpecHash: "v1:00ff", Since: epoch, InstanceCreatedAt: epoch,
 			Conditions: []v1.Condition{{
 				Type: v1.ConditionProvisioned, Status: v1.ConditionTrue, Reason: v1.ReasonCreated,
-				Message: "running with an address", LastTransitionTime: birth,
+				Message: "running with an address", LastTransitionTime: epoch,
 			}},
 		},
 	}
@@ -358,14 +355,14 @@ func (f *fakeFleet) LastChecks(ctx context.Context) (time.Time, map[string]v1.Pr
 		return time.Time{}, nil, err
 	}
 	defer f.mu.Unlock()
-	f.rounds++
-	if f.checks == nil && !f.first.IsZero() {
-		return time.Time{}, nil, &fleet.FirstRunError{Schedule: "provider-check", At: f.first}
+	f.checkCalls++
+	if f.checks == nil && !f.firstCheck.IsZero() {
+		return time.Time{}, nil, &fleet.FirstRunError{Schedule: "provider-check", At: f.firstCheck}
 	}
 	if f.checks == nil {
 		return time.Time{}, nil, fleet.ErrNoRun
 	}
-	return birth.Add(time.Minute), f.checks, nil
+	return epoch.Add(time.Minute), f.checks, nil
 }
 
 func (f *fakeFleet) LastCollection(ctx context.Context) (v1.Collection, error) {
@@ -376,38 +373,37 @@ func (f *fakeFleet) LastCollection(ctx context.Context) (v1.Collection, error) {
 	return f.orphans, nil
 }
 
-// stage is a server with everything that a test looks at.
-type stage struct {
-	tls       *tls.Config // nil: plain
+// fixture is a server with its fakes.
+type fixture struct {
+	tls       *tls.Config // nil for plain HTTP
 	fleet     *fakeFleet
 	clock     *fakeClock
 	log       *output.Log
-	providers *v1.ProviderList // nil: the process has none to tell of
+	providers *v1.ProviderList // nil for no providers file
 	server    *server.Server
-	keys      server.Keys // nil: no token is asked for
+	keys      server.Keys // nil for no authentication
 }
 
-// configured are two providers, of which a load has kept one.
-func configured() *v1.ProviderList {
+// sampleProviders returns two providers, one of which survived a reload unchanged.
+func sampleProviders() *v1.ProviderList {
 	return &v1.ProviderList{
 		Configuration: v1.ProviderConfiguration{
-			State: v1.ConfigurationLoaded, File: "providers.yaml", LoadedAt: birth.Add(time.Second),
+			State: v1.ConfigurationLoaded, File: "providers.yaml", LoadedAt: epoch.Add(time.Second),
 		},
 		Items: []v1.Provider{
-			{Name: "gcp", Type: "gcp", LoadedAt: birth.Add(time.Second)},
+			{Name: "gcp", Type: "gcp", LoadedAt: epoch.Add(time.Second)},
 			{
-				Name: "local", Type: "local", LoadedAt: birth,
+				Name: "local", Type: "local", LoadedAt: epoch,
 				Profile: map[string]string{"quota": "absent", "readiness": "immediate"},
 			},
 		},
 	}
 }
 
-func newStage(proxies ...v1.Proxy) *stage { return newStageWith(nil, proxies...) }
+func newFixture(proxies ...v1.Proxy) *fixture { return newFixtureWithKeys(nil, proxies...) }
 
-// newStageWith requires the tokens of keys.
-func newStageWith(keys server.Keys, proxies ...v1.Proxy) *stage {
-	s := &stage{fleet: newFleet(proxies...), clock: newClock(), log: new(output.Log), providers: configured(), keys: keys}
+func newFixtureWithKeys(keys server.Keys, proxies ...v1.Proxy) *fixture {
+	s := &fixture{fleet: newFleet(proxies...), clock: newClock(), log: new(output.Log), providers: sampleProviders(), keys: keys}
 	logger := slog.New(slog.NewJSONHandler(s.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	s.server = server.New(s.fleet, server.Options{
 		Logger: logger, Clock: s.clock, Keys: keys,
@@ -421,20 +417,19 @@ func newStageWith(keys server.Keys, proxies ...v1.Proxy) *stage {
 	return s
 }
 
-// ask sends a request to the handler itself. A body is sent as JSON, unless the
-// headers say otherwise; headers alternate names and values.
-func (s *stage) ask(t *testing.T, method, target, body string, headers ...string) *httptest.ResponseRecorder {
+// do calls the handler directly. Headers alternate names and values, and Content-Type defaults
+// to JSON.
+func (s *fixture) do(t *testing.T, method, target, body string, headers ...string) *httptest.ResponseRecorder {
 	t.Helper()
-	return s.askWithin(t.Context(), method, target, body, headers...)
+	return s.doContext(t.Context(), method, target, body, headers...)
 }
 
-// askWithin is ask for a client that goes when ctx ends.
-func (s *stage) askWithin(
+func (s *fixture) doContext(
 	ctx context.Context, method, target, body string, headers ...string,
 ) *httptest.ResponseRecorder {
 	r := httptest.NewRequestWithContext(ctx, method, "http://127.0.0.1/", strings.NewReader(body))
-	u, err := url.ParseRequestURI(target) // as net/http has it: dots and double slashes stay
-	if err != nil {                       // also of a goroutine, which must not end the test
+	u, err := url.ParseRequestURI(target) // like net/http, keeps dots and double slashes
+	if err != nil {                       // may run outside the test's goroutine
 		panic(err)
 	}
 	r.URL, r.RequestURI = u, target
@@ -447,7 +442,7 @@ func (s *stage) askWithin(
 			r.Header["Content-Type"] = []string{headers[i+1]}
 		}
 	}
-	answer := httptest.NewRecorder()
-	s.server.Handler().ServeHTTP(answer, r)
-	return answer
+	resp := httptest.NewRecorder()
+	s.server.Handler().ServeHTTP(resp, r)
+	return resp
 }

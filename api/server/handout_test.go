@@ -17,9 +17,9 @@ import (
 )
 
 // quiet is a stage whose log has no line for what reads, as that of a worker.
-func quiet(t *testing.T, keys server.Keys) *stage {
+func quiet(t *testing.T, keys server.Keys) *fixture {
 	t.Helper()
-	s := newStageWith(keys, pool()...)
+	s := newFixtureWithKeys(keys, sampleProxies()...)
 	log := slog.New(slog.NewTextHandler(s.log, nil))
 	s.server = server.New(s.fleet, server.Options{Logger: log, Clock: s.clock, Keys: keys})
 	s.server.Refresh(t.Context())
@@ -41,7 +41,7 @@ func question(t *testing.T, method, target string, headers ...string) *http.Requ
 
 // alike asks for the list by both ways, and returns the answer, and whether it was handed
 // out. What was handed out must be what the route answers.
-func (s *stage) alike(t *testing.T, r *http.Request) (answer *httptest.ResponseRecorder, handed bool) {
+func (s *fixture) alike(t *testing.T, r *http.Request) (answer *httptest.ResponseRecorder, handed bool) {
 	t.Helper()
 	short, long := httptest.NewRecorder(), httptest.NewRecorder()
 	handed = s.server.HandOut(short, r.Clone(r.Context()))
@@ -65,7 +65,7 @@ const (
 func TestWhatIsHandedOutIsWhatTheRouteAnswers(t *testing.T) {
 	t.Parallel()
 	s := quiet(t, nil)
-	tag := s.ask(t, "GET", listPath, "").Header().Get("ETag")
+	tag := s.do(t, "GET", listPath, "").Header().Get("ETag")
 	for name, c := range map[string]struct {
 		query   string
 		headers []string
@@ -87,7 +87,7 @@ func TestWhatIsHandedOutIsWhatTheRouteAnswers(t *testing.T) {
 		"something else is known": {"", []string{"If-None-Match", `"%22,"`}, 200},
 		"nothing is known":        {"", []string{"If-None-Match", ""}, 200},
 		"a part":                  {"", []string{"Range", "bytes=0-1", "Accept", "text/html"}, 200},
-		"a token that none needs": {"", as("boss"), 200},
+		"a token that none needs": {"", authHeader("boss"), 200},
 		"two lists of known ones": {"", []string{"If-None-Match", `"x"`, "If-None-Match", "*"}, 304},
 		"the page of another site, which a GET does not harm": {"", []string{"Sec-Fetch-Site", "cross-site"}, 200},
 		"one If-Match": {"", []string{"If-Match", `"1"`}, 200},
@@ -141,11 +141,11 @@ func TestWhatIsLeftToTheRoute(t *testing.T) {
 	}))
 	_, handed = s.alike(t, question(t, "GET", listPath).WithContext(traced))
 	require.False(t, handed, "a trace that this process is in")
-	_, handed = newStage(pool()...).refreshed(t).alike(t, question(t, "GET", listPath))
+	_, handed = newFixture(sampleProxies()...).refreshed(t).alike(t, question(t, "GET", listPath))
 	require.False(t, handed, "a log of every request")
 }
 
-func (s *stage) refreshed(t *testing.T) *stage {
+func (s *fixture) refreshed(t *testing.T) *fixture {
 	t.Helper()
 	s.server.Refresh(t.Context())
 	return s
@@ -167,7 +167,7 @@ func TestAListThatMayBeUntrueIsNotHandedOut(t *testing.T) {
 		"of a clock that went back": {-time.Hour, false, true, 200},
 	} {
 		s := quiet(t, nil)
-		s.clock.move(c.age)
+		s.clock.advance(c.age)
 		if c.fails {
 			s.fleet.fail = fleet.ErrUnavailable
 			s.server.Refresh(t.Context())
@@ -178,7 +178,7 @@ func TestAListThatMayBeUntrueIsNotHandedOut(t *testing.T) {
 			require.Equal(t, c.handed, handed, name)
 		}
 	}
-	s := newStage(pool()...)
+	s := newFixture(sampleProxies()...)
 	s.server = server.New(s.fleet, server.Options{Clock: s.clock})
 	answer, handed := s.alike(t, question(t, "GET", listPath))
 	require.False(t, handed, "there is none yet")
@@ -192,20 +192,20 @@ func TestWhoIsHandedTheWholeList(t *testing.T) {
 		handed  bool
 		status  int
 	}{
-		"a crawler":                    {as("crawler"), true, 200},
-		"who may more":                 {as("boss"), true, 200},
+		"a crawler":                    {authHeader("crawler"), true, 200},
+		"who may more":                 {authHeader("boss"), true, 200},
 		"nobody":                       {nil, false, 401},
 		"an unknown token":             {[]string{"Authorization", "Bearer x"}, false, 401},
 		"an empty token":               {[]string{"Authorization", "Bearer  "}, false, 401},
 		"another scheme":               {[]string{"Authorization", "Basic " + secretOf("boss")}, false, 401},
-		"two tokens":                   {append(as("boss"), as("boss")...), false, 401},
+		"two tokens":                   {append(authHeader("boss"), authHeader("boss")...), false, 401},
 		"a scheme in small letters":    {[]string{"Authorization", "bearer " + secretOf("boss")}, false, 200},
-		"a token for one namespace":    {as("crawl-only"), false, 200},
-		"a token for some labels":      {as("gold-only"), false, 200},
+		"a token for one namespace":    {authHeader("crawl-only"), false, 200},
+		"a token for some labels":      {authHeader("gold-only"), false, 200},
 		"a session":                    {[]string{"Cookie", "egressfleet_session=" + sessionOf("boss")}, false, 200},
-		"a token, in spite of cookies": {append(as("boss"), "Cookie", "egressfleet_session=x"), true, 200},
+		"a token, in spite of cookies": {append(authHeader("boss"), "Cookie", "egressfleet_session=x"), true, 200},
 	} {
-		answer, handed := quiet(t, guarded(t).keys).alike(t, question(t, "GET", listPath, c.headers...))
+		answer, handed := quiet(t, newAuthFixture(t).keys).alike(t, question(t, "GET", listPath, c.headers...))
 		require.Equal(t, c.status, answer.Code, name)
 		require.Equal(t, c.handed, handed, name)
 	}
@@ -213,15 +213,15 @@ func TestWhoIsHandedTheWholeList(t *testing.T) {
 
 func TestAnAllowanceIsUsedUpByWhatIsHandedOut(t *testing.T) {
 	t.Parallel()
-	s := quiet(t, guarded(t).keys)
-	ask := func(query string) int { return s.ask(t, "GET", listPath+query, "", as("hasty")...).Code }
+	s := quiet(t, newAuthFixture(t).keys)
+	ask := func(query string) int { return s.do(t, "GET", listPath+query, "", authHeader("hasty")...).Code }
 	s.fleet.fail = fleet.ErrUnavailable
 	s.server.Refresh(t.Context())
 	require.Equal(t, 200, ask(""), "by the route, which takes the only request")
 	s.fleet.fail = nil
 	s.server.Refresh(t.Context())
 	require.Equal(t, 429, ask(""))
-	s.clock.move(2 * time.Second)
+	s.clock.advance(2 * time.Second)
 	require.Equal(t, 200, ask("?format=txt"))
 	require.Equal(t, 429, ask("?format=txt"))
 }

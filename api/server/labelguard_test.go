@@ -27,13 +27,13 @@ func TestLabelGuard_RefusesWriteAfterConcurrentRelabel(t *testing.T) {
 			body = `{"metadata": {"labels": {"tier": "gold"}}, "spec": {"provider": "gcp", "port": 3128}}`
 		}
 		send := func(edited v1.Proxy, headers ...string) int {
-			s, f := lagging(t, otherProcess(), tiered("gold", 1))
+			s, f := lagging(t, replicaKeys(), tiered("gold", 1))
 			f.afterGet = func(n int64) {
 				if n == 2 { // the last check before the write
 					f.put(edited)
 				}
 			}
-			return s.ask(t, method, proxyA+suffix, body, append(as("gold-only"), headers...)...).Code
+			return s.do(t, method, proxyA+suffix, body, append(authHeader("gold-only"), headers...)...).Code
 		}
 		require.Equal(t, want, send(tiered("silver", 2)), call)
 		require.Equal(t, 412, send(tiered("silver", 2), "If-Match", `"2"`), call)
@@ -43,20 +43,20 @@ func TestLabelGuard_RefusesWriteAfterConcurrentRelabel(t *testing.T) {
 
 func TestLabelGuard_GivesUpUnderConstantEdits(t *testing.T) {
 	t.Parallel()
-	s, f := lagging(t, otherProcess(), tiered("gold", 1))
+	s, f := lagging(t, replicaKeys(), tiered("gold", 1))
 	f.afterGet = func(n int64) { f.put(tiered("gold", n+1)) }
-	require.Equal(t, 409, s.ask(t, "POST", proxyA+"/hold", "", as("gold-only")...).Code)
+	require.Equal(t, 409, s.do(t, "POST", proxyA+"/hold", "", authHeader("gold-only")...).Code)
 }
 
 func TestWait_HidesProxyRelabelledMeanwhile(t *testing.T) {
 	t.Parallel()
-	s, f := lagging(t, otherProcess(), tiered("gold", 1))
+	s, f := lagging(t, replicaKeys(), tiered("gold", 1))
 	f.afterGet = func(int64) {
-		if len(f.told) > 0 {
+		if len(f.actions) > 0 {
 			f.put(tiered("silver", 2))
 		}
 	}
-	response := s.ask(t, "POST", proxyA+"/retry?wait=30s", "", as("gold-only")...)
+	response := s.do(t, "POST", proxyA+"/retry?wait=30s", "", authHeader("gold-only")...)
 	require.Equal(t, 202, response.Code)
 	require.NotContains(t, response.Body.String(), "silver")
 }

@@ -17,10 +17,10 @@ import (
 	"github.com/egressfleet/egressfleet/api/server"
 )
 
-func TestASilentFleetIsAnsweredForInTime(t *testing.T) {
+func TestLimits_HandlerTimeout(t *testing.T) {
 	t.Parallel()
 	for name, r := range map[string]struct{ method, target, body, kind string }{
-		"put":       {"PUT", proxyA, minimal, "unavailable"},
+		"put":       {"PUT", proxyA, minimalBody, "unavailable"},
 		"get":       {"GET", proxyA, "", "unavailable"},
 		"delete":    {"DELETE", proxyA, "", "unavailable"},
 		"list":      {"GET", "/v1/namespaces/default/proxies", "", "unavailable"},
@@ -35,89 +35,89 @@ func TestASilentFleetIsAnsweredForInTime(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				s := newStage(pool()...)
+				s := newFixture(sampleProxies()...)
 				s.server = server.New(s.fleet, server.Options{Limits: server.Limits{Handler: 20 * time.Millisecond}})
 				s.server.Refresh(t.Context())
 				s.fleet.hang = true
 				if name != "readiness" {
-					s.fleet.late = errors.New("rpc error: code = DeadlineExceeded") // which is no context.DeadlineExceeded
+					s.fleet.hangErr = errors.New("rpc error: code = DeadlineExceeded") // does not wrap context.DeadlineExceeded
 				}
-				began := time.Now()
-				answer := s.ask(t, r.method, r.target, r.body)
-				require.Equal(t, 20*time.Millisecond, time.Since(began))
-				require.Equal(t, "5", answer.Header().Get("Retry-After"))
-				require.Equal(t, refusal{503, r.kind, "", ""}, told(t, answer))
-				require.Equal(t, 200, s.ask(t, "GET", "/v1/discovery", "").Code, "discovery does not need the fleet")
+				start := time.Now()
+				resp := s.do(t, r.method, r.target, r.body)
+				require.Equal(t, 20*time.Millisecond, time.Since(start))
+				require.Equal(t, "5", resp.Header().Get("Retry-After"))
+				require.Equal(t, apiError{503, r.kind, "", ""}, parseError(t, resp))
+				require.Equal(t, 200, s.do(t, "GET", "/v1/discovery", "").Code, "discovery does not need the fleet")
 			})
 		})
 	}
 }
 
-func TestEveryCallToTheFleetIsBounded(t *testing.T) {
+func TestLimits_EveryFleetCallHasDeadline(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		s := newStage(pool()...)
-		within := func(limit time.Duration) {
+		s := newFixture(sampleProxies()...)
+		requireTimeout := func(limit time.Duration) {
 			t.Helper()
-			require.Equal(t, limit, s.fleet.limit)
+			require.Equal(t, limit, s.fleet.lastTimeout)
 		}
 		s.server.Refresh(t.Context())
-		within(30 * time.Second) // the first list of all
+		requireTimeout(30 * time.Second) // the first refresh
 		s.server.Refresh(t.Context())
-		within(4 * time.Second)
-		s.ask(t, "GET", "/readyz", "")
-		within(3 * time.Second)
-		s.ask(t, "POST", proxyA+"/hold", "")
-		within(2 * time.Second)         // the read after a write
+		requireTimeout(4 * time.Second)
+		s.do(t, "GET", "/readyz", "")
+		requireTimeout(3 * time.Second)
+		s.do(t, "POST", proxyA+"/hold", "")
+		requireTimeout(2 * time.Second) // the read after a write
 		s.fleet.fail = context.Canceled // no read follows a failed write
 		for _, method := range []string{"GET", "PUT", "DELETE"} {
-			s.ask(t, method, proxyA, minimal)
-			within(10 * time.Second)
+			s.do(t, method, proxyA, minimalBody)
+			requireTimeout(10 * time.Second)
 		}
 	})
 }
 
-func TestASlowBodyIsEndedByTheServer(t *testing.T) {
+func TestLimits_SlowBody(t *testing.T) {
 	t.Parallel()
-	l := run(t, newStage(), server.Limits{ReadHeader: patience, Read: 50 * time.Millisecond})
-	answer, conn := l.raw(t, "PUT "+proxyA+" HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"+
+	l := startServer(t, newFixture(), server.Limits{ReadHeader: testTimeout, Read: 50 * time.Millisecond})
+	resp, conn := l.raw(t, "PUT "+proxyA+" HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"+
 		"Content-Length: 100\r\n\r\n{\"spec\"")
-	require.Equal(t, 408, answer.StatusCode)
-	require.True(t, answer.Close)
+	require.Equal(t, 408, resp.StatusCode)
+	require.True(t, resp.Close)
 	_, err := io.Copy(io.Discard, conn)
-	require.NoError(t, err, "the connection ends")
+	require.NoError(t, err, "the server closes the connection")
 }
 
-func TestWhatIsLeftOfALargeBodyIsNotWaitedFor(t *testing.T) {
+func TestLimits_OversizedBodyClosesConnection(t *testing.T) {
 	t.Parallel()
-	l := run(t, newStage(), server.Limits{Read: 10 * patience})
+	l := startServer(t, newFixture(), server.Limits{Read: 10 * testTimeout})
 	head := "PUT " + proxyA + " HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n"
 	for _, body := range []string{
 		"Transfer-Encoding: chunked\r\n\r\n110000\r\n" + strings.Repeat(" ", 0x110000),
 		"Content-Length: 99999999\r\n\r\n" + strings.Repeat(" ", 1<<20+1),
 	} {
-		answer, _ := l.raw(t, head+body)
-		require.Equal(t, 413, answer.StatusCode)
-		require.True(t, answer.Close)
+		resp, _ := l.raw(t, head+body)
+		require.Equal(t, 413, resp.StatusCode)
+		require.True(t, resp.Close)
 	}
 }
 
-func TestSlowHeadersAreEndedByTheServer(t *testing.T) {
+func TestLimits_SlowHeaders(t *testing.T) {
 	t.Parallel()
-	l := run(t, newStage(), server.Limits{ReadHeader: 50 * time.Millisecond})
+	l := startServer(t, newFixture(), server.Limits{ReadHeader: 50 * time.Millisecond})
 	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", l.address)
 	require.NoError(t, err)
 	defer conn.Close()
-	require.NoError(t, conn.SetDeadline(time.Now().Add(patience)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(testTimeout)))
 	_, err = io.WriteString(conn, "GET /healthz HT")
 	require.NoError(t, err)
 	_, err = io.Copy(io.Discard, conn)
-	require.NoError(t, err, "the connection ends")
+	require.NoError(t, err, "the server closes the connection")
 }
 
-func TestWhatNetHTTPRefusesNeverReachesAHandler(t *testing.T) {
+func TestServer_RejectsMalformedHTTP(t *testing.T) {
 	t.Parallel()
-	l := run(t, newStage(), server.Limits{})
+	l := startServer(t, newFixture(), server.Limits{})
 	const get, put = "GET /healthz HTTP/1.1\r\nHost: localhost\r\n", "PUT " + proxyA + " HTTP/1.1\r\nHost: localhost\r\n"
 	for name, r := range map[string]struct {
 		sent   string
@@ -132,35 +132,35 @@ func TestWhatNetHTTPRefusesNeverReachesAHandler(t *testing.T) {
 		"an unknown encoding":     {put + "Transfer-Encoding: gzip\r\n\r\n{}", 501},
 		"a header with a newline": {get + "A b: c\r\n\r\n", 400},
 	} {
-		answer, _ := l.raw(t, r.sent)
-		require.Equal(t, r.status, answer.StatusCode, name)
+		resp, _ := l.raw(t, r.sent)
+		require.Equal(t, r.status, resp.StatusCode, name)
 	}
 }
 
-func TestWhatReachesAHandlerFromAnOddConnection(t *testing.T) {
+func TestServer_HandlesUnusualRequests(t *testing.T) {
 	t.Parallel()
-	l := run(t, newStage(), server.Limits{})
+	l := startServer(t, newFixture(), server.Limits{})
 	const untyped = "PUT " + proxyA + " HTTP/1.1\r\nHost: localhost\r\n"
 	const chunked = untyped + "Content-Type: application/json\r\nTransfer-Encoding: chunked\r\n\r\n"
 	for name, r := range map[string]struct {
 		sent   string
 		status int
 	}{
-		"a client that wants a forward proxy":  {"CONNECT example.com:443 HTTP/1.1\r\nHost: example.com:443\r\n\r\n", 404},
-		"a whole URL for a path":               {"GET http://example.com/x HTTP/1.1\r\nHost: example.com\r\n\r\n", 404},
-		"a whole URL for the page":             {"GET http://example.com/ HTTP/1.1\r\nHost: example.com\r\n\r\n", 403},
-		"a chunk that is no chunk":             {chunked + "zz\r\n", 400},
-		"a wrong type is refused without body": {untyped + "Expect: 100-continue\r\nContent-Length: 9\r\n\r\n", 415},
-		"a body that is sent in chunks":        {chunked + "2d\r\n" + minimal + "\r\n0\r\n\r\n", 201},
+		"CONNECT":                  {"CONNECT example.com:443 HTTP/1.1\r\nHost: example.com:443\r\n\r\n", 404},
+		"absolute URL":             {"GET http://example.com/x HTTP/1.1\r\nHost: example.com\r\n\r\n", 404},
+		"absolute URL of the page": {"GET http://example.com/ HTTP/1.1\r\nHost: example.com\r\n\r\n", 403},
+		"malformed chunk":          {chunked + "zz\r\n", 400},
+		"wrong type with Expect":   {untyped + "Expect: 100-continue\r\nContent-Length: 9\r\n\r\n", 415},
+		"chunked body":             {chunked + "2d\r\n" + minimalBody + "\r\n0\r\n\r\n", 201},
 	} {
-		answer, _ := l.raw(t, r.sent)
-		require.Equal(t, r.status, answer.StatusCode, name)
+		resp, _ := l.raw(t, r.sent)
+		require.Equal(t, r.status, resp.StatusCode, name)
 	}
 }
 
-func TestManyClientsAtOnce(t *testing.T) {
+func TestServer_ConcurrentClients(t *testing.T) {
 	t.Parallel()
-	s := newStage(pool()...)
+	s := newFixture(sampleProxies()...)
 	s.server.Refresh(t.Context())
 	var clients sync.WaitGroup
 	for i := range 16 {
@@ -180,7 +180,7 @@ func TestManyClientsAtOnce(t *testing.T) {
 					{"DELETE", name, "", []int{202}},
 					{"GET", "/readyz", "", []int{200}},
 				} {
-					if code := s.ask(t, r.method, r.target, r.body).Code; !slices.Contains(r.statuses, code) {
+					if code := s.do(t, r.method, r.target, r.body).Code; !slices.Contains(r.statuses, code) {
 						t.Errorf("%s %s: %d", r.method, r.target, code)
 					}
 				}

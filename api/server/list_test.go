@@ -19,11 +19,11 @@ type page struct {
 	Continue string
 }
 
-func (s *stage) page(t *testing.T, target string, headers ...string) (p page) {
+func (s *fixture) page(t *testing.T, target string, headers ...string) (p page) {
 	t.Helper()
-	answer := s.ask(t, "GET", target, "", headers...)
-	require.Equal(t, 200, answer.Code, answer.Body)
-	require.NoError(t, json.Unmarshal(answer.Body.Bytes(), &p))
+	resp := s.do(t, "GET", target, "", headers...)
+	require.Equal(t, 200, resp.Code, resp.Body)
+	require.NoError(t, json.Unmarshal(resp.Body.Bytes(), &p))
 	return p
 }
 
@@ -34,9 +34,9 @@ func (p page) names() (names []string) {
 	return names
 }
 
-func TestAListTakesFilters(t *testing.T) {
+func TestList_Filters(t *testing.T) {
 	t.Parallel()
-	s := newStage(pool()...)
+	s := newFixture(sampleProxies()...)
 	all := []string{"crawl/v6", "default/a", "default/b", "default/held", "default/pending", "default/sick"}
 	for query, want := range map[string][]string{
 		"":                          all,
@@ -55,12 +55,12 @@ func TestAListTakesFilters(t *testing.T) {
 		require.Equal(t, want, s.page(t, "/v1/proxies?"+query).names(), query)
 	}
 	require.Equal(t, all[1:], s.page(t, "/v1/namespaces/default/proxies").names())
-	require.Equal(t, []string{"crawl/v6"}, guarded(t, pool()...).page(t, "/v1/proxies", as("crawl-only")...).names())
+	require.Equal(t, []string{"crawl/v6"}, newAuthFixture(t, sampleProxies()...).page(t, "/v1/proxies", authHeader("crawl-only")...).names())
 }
 
-func TestPagesGoOnBehindTheLastNameWhateverComesAndGoes(t *testing.T) {
+func TestList_PaginationSurvivesChanges(t *testing.T) {
 	t.Parallel()
-	s := newStage()
+	s := newFixture()
 	for i := range 25 {
 		p := running("default", "p"+strconv.Itoa(100+i), "203.0.113.7")
 		s.fleet.proxies["default/"+p.Metadata.Name] = p
@@ -70,7 +70,7 @@ func TestPagesGoOnBehindTheLastNameWhateverComesAndGoes(t *testing.T) {
 	for pages := 0; ; pages++ {
 		p := s.page(t, "/v1/proxies?limit=10&continue="+url.QueryEscape(next))
 		seen = append(seen, p.names()...)
-		delete(s.fleet.proxies, p.names()[9%len(p.Items)]) // the one that the token names
+		delete(s.fleet.proxies, p.names()[9%len(p.Items)]) // the proxy named by the continue token
 		s.fleet.proxies["default/a"] = running("default", "a", "203.0.113.8")
 		if next = p.Continue; next == "" {
 			require.Equal(t, 2, pages)
@@ -78,14 +78,14 @@ func TestPagesGoOnBehindTheLastNameWhateverComesAndGoes(t *testing.T) {
 		}
 		require.Len(t, p.Items, 10)
 	}
-	require.Len(t, seen, 25, "none twice, none left out")
+	require.Len(t, seen, 25, "no duplicates or gaps")
 	require.IsIncreasing(t, seen)
 }
 
-func TestAListThatCannotBeAskedForIsNamed(t *testing.T) {
+func TestList_RejectsInvalidQuery(t *testing.T) {
 	t.Parallel()
-	s := newStage()
-	for query, want := range map[string]refusal{
+	s := newFixture()
+	for query, want := range map[string]apiError{
 		"labels=,":            {422, "invalid-field", "labels", ","},
 		"phase=Runs":          {422, "invalid-field", "phase", "Runs"},
 		"health=yes":          {422, "invalid-field", "health", "yes"},
@@ -95,65 +95,65 @@ func TestAListThatCannotBeAskedForIsNamed(t *testing.T) {
 		"continue=v1.Li4gLi4": {422, "invalid-field", "continue", "v1.Li4gLi4"},
 		"sort=name":           {400, "unknown-field", "sort", "name"},
 	} {
-		require.Equal(t, want, told(t, s.ask(t, "GET", "/v1/proxies?"+query, "")), query)
+		require.Equal(t, want, parseError(t, s.do(t, "GET", "/v1/proxies?"+query, "")), query)
 	}
 }
 
-func TestAWriteForAnotherGenerationIsRefused(t *testing.T) {
+func TestWrite_EnforcesIfMatch(t *testing.T) {
 	t.Parallel()
 	for _, call := range []string{"PUT ", "DELETE ", "POST /hold", "POST /resume", "POST /retry", "POST /replace"} {
 		method, suffix, _ := strings.Cut(call, " ")
 		path, body := proxyA+suffix, ""
 		if method == "PUT" {
-			body = unchanged
+			body = gcpBody
 		}
-		s := newStage(pool()...)
-		require.Less(t, s.ask(t, method, path, body, "If-Match", `"1"`).Code, 300, call)
-		s = newStage(pool()...)
-		answer := s.ask(t, method, path, body, "If-Match", `"7"`)
-		require.Equal(t, refusal{412, "precondition-failed", "metadata.generation", "1"}, told(t, answer), call)
-		require.Empty(t, s.fleet.told, call)
+		s := newFixture(sampleProxies()...)
+		require.Less(t, s.do(t, method, path, body, "If-Match", `"1"`).Code, 300, call)
+		s = newFixture(sampleProxies()...)
+		resp := s.do(t, method, path, body, "If-Match", `"7"`)
+		require.Equal(t, apiError{412, "precondition-failed", "metadata.generation", "1"}, parseError(t, resp), call)
+		require.Empty(t, s.fleet.actions, call)
 		for _, wrong := range []string{`7`, `W/"7"`, `*`, `"0"`, `"x"`, `"1", "2"`} {
-			require.Equal(t, refusal{422, "invalid-field", "If-Match", wrong},
-				told(t, s.ask(t, method, path, body, "If-Match", wrong)), call)
+			require.Equal(t, apiError{422, "invalid-field", "If-Match", wrong},
+				parseError(t, s.do(t, method, path, body, "If-Match", wrong)), call)
 		}
 		missing := "/v1/namespaces/default/proxies/nobody" + suffix
-		require.Equal(t, 412, s.ask(t, method, missing, body, "If-Match", `"1"`).Code, call)
+		require.Equal(t, 412, s.do(t, method, missing, body, "If-Match", `"1"`).Code, call)
 	}
-	require.Equal(t, `"1"`, newStage(pool()...).ask(t, "GET", proxyA, "").Header().Get("ETag"))
+	require.Equal(t, `"1"`, newFixture(sampleProxies()...).do(t, "GET", proxyA, "").Header().Get("ETag"))
 }
 
-// waited sends a write that waits, and returns what came of it.
-func waited(t *testing.T, l *live, during func()) int {
+// putAndWait sends a PUT with ?wait=, calls during once it is polling, and returns the status.
+func putAndWait(t *testing.T, l *liveServer, during func()) int {
 	t.Helper()
-	answers := make(chan int, 1)
-	go func() { answers <- l.ask(t, "PUT", proxyA+"?wait=20s", unchanged).Code }()
+	responses := make(chan int, 1)
+	go func() { responses <- l.do(t, "PUT", proxyA+"?wait=20s", gcpBody).Code }()
 	select {
-	case l.clock.of(server.LookEvery) <- birth: // somebody looks, and sees no change
-	case code := <-answers:
+	case l.clock.ticker(server.LookEvery) <- epoch: // the first poll saw no change
+	case code := <-responses:
 		return code
 	}
 	during()
 	for {
 		select {
-		case l.clock.of(server.LookEvery) <- birth:
-		case code := <-answers:
+		case l.clock.ticker(server.LookEvery) <- epoch:
+		case code := <-responses:
 			return code
 		}
 	}
 }
 
-func TestAWriteWaitsUntilTheProxyRunsOrIsGone(t *testing.T) {
+func TestWait_EndsWhenReadyGoneOrTimedOut(t *testing.T) {
 	t.Parallel()
-	pending := func() *live {
+	pending := func() *liveServer {
 		p := running("default", "a", "203.0.113.7")
 		p.Status.Phase = v1.PhasePending
-		return run(t, newStage(p), server.Limits{})
+		return startServer(t, newFixture(p), server.Limits{})
 	}
 	l := pending()
-	require.Equal(t, 200, waited(t, l, func() {
-		l.fleet.set(func(f *fakeFleet) { f.fail = errors.New("a hiccup is looked past") })
-		l.clock.of(server.LookEvery) <- birth
+	require.Equal(t, 200, putAndWait(t, l, func() {
+		l.fleet.set(func(f *fakeFleet) { f.fail = errors.New("transient error") })
+		l.clock.ticker(server.LookEvery) <- epoch
 		l.fleet.set(func(f *fakeFleet) {
 			p := f.proxies["default/a"]
 			p.Status.Phase, p.Status.ObservedGeneration = v1.PhaseRunning, p.Metadata.Generation
@@ -161,7 +161,7 @@ func TestAWriteWaitsUntilTheProxyRunsOrIsGone(t *testing.T) {
 		})
 	}))
 	l = pending()
-	require.Equal(t, 204, waited(t, l, func() { l.fleet.set(func(f *fakeFleet) { f.proxies = nil }) }))
+	require.Equal(t, 204, putAndWait(t, l, func() { l.fleet.set(func(f *fakeFleet) { f.proxies = nil }) }))
 	l = pending()
-	require.Equal(t, 200, waited(t, l, func() { l.clock.of(20e9) <- birth }), "the time is over")
+	require.Equal(t, 200, putAndWait(t, l, func() { l.clock.ticker(20e9) <- epoch }), "timeout")
 }

@@ -14,8 +14,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// standingProxy is a Proxy of a provider in a phase, for a reason.
-func standingProxy(name, provider string, phase v1.Phase, reason string) v1.Proxy {
+func proxyInPhase(name, provider string, phase v1.Phase, reason string) v1.Proxy {
 	p := v1.Proxy{Metadata: v1.Metadata{Namespace: "a", Name: name}, Spec: v1.ProxySpec{Provider: provider}}
 	p.Status.Phase = phase
 	if reason != "" {
@@ -24,49 +23,49 @@ func standingProxy(name, provider string, phase v1.Phase, reason string) v1.Prox
 	return p
 }
 
-func TestTheFleetIsCountedByWhereItStands(t *testing.T) {
+func TestMetrics_CountByPhase(t *testing.T) {
 	t.Parallel()
 	got := server.Standings([]v1.Proxy{
-		standingProxy("a", "gcp", v1.PhaseRunning, "Running"), standingProxy("b", "gcp", v1.PhaseRunning, "Running"),
-		standingProxy("c", "gcp", v1.PhasePending, ""),
+		proxyInPhase("a", "gcp", v1.PhaseRunning, "Running"), proxyInPhase("b", "gcp", v1.PhaseRunning, "Running"),
+		proxyInPhase("c", "gcp", v1.PhasePending, ""),
 	})
 	require.Equal(t, map[string]int{"Running gcp Running": 2, "Pending gcp Pending": 1}, got)
 }
 
-func TestProvidersThatASpecInventsAreCountedTogether(t *testing.T) {
+func TestMetrics_LimitProviderLabel(t *testing.T) {
 	t.Parallel()
 	var proxies []v1.Proxy
 	for i := range 200 {
-		proxies = append(proxies, standingProxy("a", fmt.Sprintf("p%03d", i), v1.PhaseBlocked, "ProviderNotConfigured"))
+		proxies = append(proxies, proxyInPhase("a", fmt.Sprintf("p%03d", i), v1.PhaseBlocked, "ProviderNotConfigured"))
 	}
 	got := server.Standings(proxies)
 	require.Len(t, got, 51)
 	require.Equal(t, 150, got["Blocked (other) ProviderNotConfigured"])
 }
 
-func TestARemovalIsStuckPastItsDeadline(t *testing.T) {
+func TestMetrics_CountStuckDeletes(t *testing.T) {
 	t.Parallel()
 	now := time.Unix(100000, 0)
 	since := func(name, provider string, phase v1.Phase, ago time.Duration) v1.Proxy {
-		p := standingProxy(name, provider, phase, "")
+		p := proxyInPhase(name, provider, phase, "")
 		p.Status.Since = now.Add(-ago)
 		return p
 	}
-	patient := since("a", "gcp", v1.PhaseDeleting, 2*time.Hour)
-	patient.Spec.Deadlines.Delete = "3h"
-	hasty := since("b", "gcp", v1.PhaseDeleting, 2*time.Second)
-	hasty.Spec.Deadlines.Delete = "1s"
+	longDeadline := since("a", "gcp", v1.PhaseDeleting, 2*time.Hour)
+	longDeadline.Spec.Deadlines.Delete = "3h"
+	shortDeadline := since("b", "gcp", v1.PhaseDeleting, 2*time.Second)
+	shortDeadline.Spec.Deadlines.Delete = "1s"
 	require.Equal(t, map[string]int{"gcp": 2, "kvm": 0}, server.Stuck([]v1.Proxy{
-		patient, hasty, since("c", "gcp", v1.PhaseDeleting, 31*time.Minute),
+		longDeadline, shortDeadline, since("c", "gcp", v1.PhaseDeleting, 31*time.Minute),
 		since("d", "gcp", v1.PhaseDeleting, 29*time.Minute),
 		since("e", "kvm", v1.PhaseBlocked, 9*time.Hour),
 	}, now))
 }
 
-func TestAnOpenProxyIsCountedByItsCondition(t *testing.T) {
+func TestMetrics_CountOpenProxies(t *testing.T) {
 	t.Parallel()
 	with := func(status v1.ConditionStatus) v1.Proxy {
-		p := standingProxy("a", "gcp", v1.PhaseRunning, "")
+		p := proxyInPhase("a", "gcp", v1.PhaseRunning, "")
 		p.Status.Conditions = append(p.Status.Conditions, v1.Condition{Type: v1.ConditionOpenProxy, Status: status})
 		return p
 	}
@@ -75,9 +74,9 @@ func TestAnOpenProxyIsCountedByItsCondition(t *testing.T) {
 	}))
 }
 
-func TestWhatIsStuckAndWhatIsOpenAreFiguresOfTheirOwn(t *testing.T) {
+func TestMetrics_ExportStuckAndOpen(t *testing.T) {
 	t.Parallel()
-	stuck, open := standingProxy("a", "kvm", v1.PhaseDeleting, ""), standingProxy("b", "gcp", v1.PhaseRunning, "")
+	stuck, open := proxyInPhase("a", "kvm", v1.PhaseDeleting, ""), proxyInPhase("b", "gcp", v1.PhaseRunning, "")
 	open.Status.Conditions = []v1.Condition{{Type: v1.ConditionOpenProxy, Status: v1.ConditionTrue}}
 	registry := prometheus.NewRegistry()
 	s := server.New(newFleet(stuck, open), server.Options{Metrics: registry, Clock: newClock()})
@@ -99,12 +98,12 @@ func TestWhatIsStuckAndWhatIsOpenAreFiguresOfTheirOwn(t *testing.T) {
 	require.Equal(t, map[string]float64{"kvm": 0, "gcp": 1}, value("egressfleet_proxies_open"))
 }
 
-func TestAListThatWasNeverLoadedIsOfNoAge(t *testing.T) {
+func TestMetrics_AgeIsInfiniteBeforeLoad(t *testing.T) {
 	t.Parallel()
 	registry := prometheus.NewRegistry()
 	server.New(newFleet(), server.Options{Metrics: registry})
 	require.NoError(t, testutil.GatherAndCompare(registry, strings.NewReader(
-		"# HELP egressfleet_discovery_snapshot_age_seconds How old the list is that discovery is served from; +Inf while "+
-			"there is none.\n# TYPE egressfleet_discovery_snapshot_age_seconds gauge\n"+
+		"# HELP egressfleet_discovery_snapshot_age_seconds Age of the list that discovery serves; +Inf until "+
+			"it has loaded.\n# TYPE egressfleet_discovery_snapshot_age_seconds gauge\n"+
 			"egressfleet_discovery_snapshot_age_seconds +Inf\n")))
 }

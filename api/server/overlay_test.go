@@ -64,7 +64,7 @@ func (f *laggingFleet) Hold(ctx context.Context, namespace, name string, h v1.Ho
 // Delete behaves as it does without a worker: it succeeds, and the status does not change.
 func (f *laggingFleet) Delete(ctx context.Context, namespace, name, _ string, r fleet.Request) (v1.Proxy, error) {
 	p, err := f.fakeFleet.Get(ctx, namespace, name)
-	return p, cmp.Or(err, holds(p, true, r))
+	return p, cmp.Or(err, checkGeneration(p, true, r))
 }
 
 // LeaveBehind ends the proxy at once.
@@ -82,9 +82,9 @@ func (f *laggingFleet) list(proxies ...v1.Proxy) {
 	f.listing = fleet.LivingOf(proxies, f.listing.Revision+1)
 }
 
-func lagging(t *testing.T, keys server.Keys, proxies ...v1.Proxy) (*stage, *laggingFleet) {
+func lagging(t *testing.T, keys server.Keys, proxies ...v1.Proxy) (*fixture, *laggingFleet) {
 	t.Helper()
-	s := newStage(proxies...)
+	s := newFixture(proxies...)
 	f := &laggingFleet{fakeFleet: s.fleet}
 	f.list(proxies...)
 	s.server = server.New(f, server.Options{Clock: s.clock, Keys: keys})
@@ -96,7 +96,7 @@ func oldInstance() v1.Proxy { return running("default", "a", oldIP) }
 
 func newInstance() v1.Proxy {
 	p := running("default", "a", newIP)
-	p.Status.Since, p.Status.InstanceCreatedAt = birth.Add(time.Hour), birth.Add(time.Hour)
+	p.Status.Since, p.Status.InstanceCreatedAt = epoch.Add(time.Hour), epoch.Add(time.Hour)
 	return p
 }
 
@@ -107,7 +107,7 @@ func heldInstance() v1.Proxy {
 }
 
 // requireListed checks every format of discovery, and pick, before and after a refresh.
-func (s *stage) requireListed(t *testing.T, ip string, want bool) {
+func (s *fixture) requireListed(t *testing.T, ip string, want bool) {
 	t.Helper()
 	targets := []string{"/v1/discovery/pick", "/v1/discovery?namespace=default"}
 	for _, format := range render.Formats() {
@@ -115,7 +115,7 @@ func (s *stage) requireListed(t *testing.T, ip string, want bool) {
 	}
 	for refreshes := range 2 {
 		for _, target := range targets {
-			response := s.ask(t, "GET", target, "")
+			response := s.do(t, "GET", target, "")
 			require.Equal(t, http.StatusOK, response.Code)
 			require.Equal(t, want, strings.Contains(response.Body.String(), ip), "%s after %d refreshes", target, refreshes)
 		}
@@ -124,13 +124,13 @@ func (s *stage) requireListed(t *testing.T, ip string, want bool) {
 }
 
 // writeAndWait sends a write with ?wait=, which must outlast every state but the last.
-func (s *stage) writeAndWait(t *testing.T, f *laggingFleet, method, target, body string, states ...v1.Proxy) v1.Proxy {
+func (s *fixture) writeAndWait(t *testing.T, f *laggingFleet, method, target, body string, states ...v1.Proxy) v1.Proxy {
 	t.Helper()
 	responses := make(chan *httptest.ResponseRecorder, 1)
-	go func() { responses <- s.ask(t, method, target+"?wait=30s", body) }()
+	go func() { responses <- s.do(t, method, target+"?wait=30s", body) }()
 	for tick := range 100 {
 		select {
-		case s.clock.of(server.LookEvery) <- birth:
+		case s.clock.ticker(server.LookEvery) <- epoch:
 			if tick%3 == 0 && len(states) > 0 { // three ticks enclose a whole poll
 				f.put(states[0])
 				states = states[1:]
@@ -164,10 +164,10 @@ func TestDiscovery_DropsProxyOnceWriteIsAcknowledged(t *testing.T) {
 				if strings.HasPrefix(target, "/proxies") {
 					body, headers = "key=k&sure=1", form
 				}
-				require.Less(t, s.ask(t, method, target, body, headers...).Code, 400)
+				require.Less(t, s.do(t, method, target, body, headers...).Code, 400)
 				s.requireListed(t, oldIP, false)
 				f.getErr = nil
-				s.clock.move(time.Hour)
+				s.clock.advance(time.Hour)
 				s.server.Refresh(t.Context())
 				s.requireListed(t, oldIP, false)
 			})
@@ -180,15 +180,15 @@ func TestDiscovery_ListsProxyOnceWaitReturns(t *testing.T) {
 	s, f := lagging(t, nil)
 	unprobed := newInstance()
 	unprobed.Status.AwaitingProbe = true
-	require.True(t, s.writeAndWait(t, f, "PUT", proxyA, unchanged, unprobed, newInstance()).Settled())
+	require.True(t, s.writeAndWait(t, f, "PUT", proxyA, gcpBody, unprobed, newInstance()).Settled())
 	s.requireListed(t, newIP, true)
 }
 
 func TestDiscovery_IgnoresHoldListedAfterResume(t *testing.T) {
 	t.Parallel()
 	s, f := lagging(t, nil, oldInstance())
-	s.ask(t, "POST", proxyA+"/hold", "")
-	s.ask(t, "POST", proxyA+"/resume", "")
+	s.do(t, "POST", proxyA+"/hold", "")
+	s.do(t, "POST", proxyA+"/resume", "")
 	s.requireListed(t, oldIP, true)
 	f.list(heldInstance())
 	s.requireListed(t, oldIP, true)
@@ -198,7 +198,7 @@ func TestDiscovery_IgnoresReceiptOfRepeatedKey(t *testing.T) {
 	t.Parallel()
 	s, f := lagging(t, nil, oldInstance())
 	f.receipt = new(heldInstance())
-	s.ask(t, "POST", proxyA+"/hold", "")
+	s.do(t, "POST", proxyA+"/hold", "")
 	s.requireListed(t, oldIP, true)
 }
 
@@ -209,16 +209,16 @@ func TestDiscovery_ShowsLabelEditAtOnce(t *testing.T) {
 	p.Metadata.Labels = map[string]string{"tier": "gold"}
 	body, err := json.Marshal(p)
 	require.NoError(t, err)
-	require.Equal(t, `"2"`, s.ask(t, "PUT", proxyA, string(body), "If-Match", `"1"`).Header().Get("ETag"))
+	require.Equal(t, `"2"`, s.do(t, "PUT", proxyA, string(body), "If-Match", `"1"`).Header().Get("ETag"))
 	require.Equal(t, []string{"a"}, s.names(t, "/v1/discovery?labels=tier=gold"))
-	require.Equal(t, 412, s.ask(t, "PUT", proxyA, string(body), "If-Match", `"1"`).Code)
+	require.Equal(t, 412, s.do(t, "PUT", proxyA, string(body), "If-Match", `"1"`).Code)
 }
 
 func TestDiscovery_ShowsLaterChange(t *testing.T) {
 	t.Parallel()
 	recreated, pending := oldInstance(), oldInstance()
 	recreated.Metadata.UID = "another"
-	pending.Status.SetCondition(birth, v1.Condition{Type: v1.ConditionReplacementPending})
+	pending.Status.SetCondition(epoch, v1.Condition{Type: v1.ConditionReplacementPending})
 	for name, c := range map[string]struct {
 		method, suffix string
 		later          v1.Proxy
@@ -232,7 +232,7 @@ func TestDiscovery_ShowsLaterChange(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s, f := lagging(t, nil, oldInstance())
-			s.ask(t, c.method, proxyA+c.suffix, "")
+			s.do(t, c.method, proxyA+c.suffix, "")
 			s.requireListed(t, oldIP, !c.listed)
 			f.put(c.later)
 			f.list(c.later)
@@ -245,15 +245,15 @@ func TestDiscovery_ShowsLaterChange(t *testing.T) {
 func TestDiscovery_StopsReadingOnceListingCatchesUp(t *testing.T) {
 	t.Parallel()
 	s, f := lagging(t, nil, oldInstance())
-	s.ask(t, "POST", proxyA+"/hold", "")
+	s.do(t, "POST", proxyA+"/hold", "")
 	f.list(heldInstance())
 	s.requireListed(t, oldIP, false)
-	s.clock.move(2 * time.Minute)
+	s.clock.advance(2 * time.Minute)
 	s.server.Refresh(t.Context())
 	f.list(oldInstance())
 	s.server.Refresh(t.Context())
 	s.requireListed(t, oldIP, true)
-	s.ask(t, "POST", proxyA+"/replace", "")
+	s.do(t, "POST", proxyA+"/replace", "")
 	f.list(newInstance())
 	s.server.Refresh(t.Context())
 	s.requireListed(t, newIP, true)
@@ -262,24 +262,24 @@ func TestDiscovery_StopsReadingOnceListingCatchesUp(t *testing.T) {
 
 func TestDiscovery_WriteWakesLongPollsAndStreams(t *testing.T) {
 	t.Parallel()
-	l := run(t, newStage(oldInstance()), server.Limits{})
+	l := startServer(t, newFixture(oldInstance()), server.Limits{})
 	l.tick(t)
 	const target = "/v1/discovery?format=txt&wait=30s"
 	polls := l.get(t, target, "If-None-Match", l.etag(t, target))
-	l.waiting(t)
-	stream := soon(t, l.get(t, "/v1/discovery/events"))
+	l.awaitWaiter(t)
+	stream := receive(t, l.get(t, "/v1/discovery/events"))
 	defer func() { _ = stream.Body.Close() }()
 	events := bufio.NewReader(stream.Body)
-	_, _, list := event(t, events)
+	_, _, list := readEvent(t, events)
 	require.Len(t, list.Proxies, 1)
 
-	l.ask(t, "POST", proxyA+"/hold", "")
-	poll := soon(t, polls)
+	l.do(t, "POST", proxyA+"/hold", "")
+	poll := receive(t, polls)
 	defer func() { _ = poll.Body.Close() }()
 	body, err := io.ReadAll(poll.Body)
 	require.NoError(t, err)
 	require.Empty(t, body)
-	_, _, list = event(t, events)
+	_, _, list = readEvent(t, events)
 	require.Empty(t, list.Proxies)
 }
 
@@ -288,7 +288,7 @@ func TestReplace_WaitReturnsNewInstance(t *testing.T) {
 	requested := []v1.Event{{Phase: v1.PhaseRunning, Reason: v1.ReasonReplaceRequested}}
 	finished := []v1.Event{requested[0], {Phase: v1.PhaseReplacing}, {Phase: v1.PhaseRunning}}
 	pending := oldInstance()
-	pending.Status.SetCondition(birth, v1.Condition{Type: v1.ConditionReplacementPending})
+	pending.Status.SetCondition(epoch, v1.Condition{Type: v1.ConditionReplacementPending})
 	for name, c := range map[string]struct {
 		receipt  *v1.Proxy
 		timeline []v1.Event
@@ -314,9 +314,9 @@ func TestReplace_OldRunServesAgainIfReplacementNeverStarts(t *testing.T) {
 	t.Parallel()
 	s, f := lagging(t, nil, oldInstance())
 	f.receipt, f.events = new(oldInstance()), []v1.Event{{Phase: v1.PhaseRunning, Reason: v1.ReasonReplaceRequested}}
-	require.Contains(t, s.ask(t, "POST", proxyA+"/replace", "").Body.String(), `"phase":"Replacing"`)
+	require.Contains(t, s.do(t, "POST", proxyA+"/replace", "").Body.String(), `"phase":"Replacing"`)
 	s.requireListed(t, oldIP, false)
-	s.clock.move(2 * time.Minute)
+	s.clock.advance(2 * time.Minute)
 	s.server.Refresh(t.Context())
 	s.requireListed(t, oldIP, true)
 }
@@ -324,15 +324,15 @@ func TestReplace_OldRunServesAgainIfReplacementNeverStarts(t *testing.T) {
 // BenchmarkWriteBurst is 1,000 writes to a fleet of 10,000, with a pick after every nth.
 func BenchmarkWriteBurst(b *testing.B) {
 	for _, nth := range []int{1, 1000} {
-		srv, _ := busy(b, 10_000)
-		s, verbs := &stage{server: srv}, [2]string{"hold", "resume"}
+		srv, _ := newBenchServer(b, 10_000)
+		s, verbs := &fixture{server: srv}, [2]string{"hold", "resume"}
 		b.Run(fmt.Sprint(nth), func(b *testing.B) {
 			for b.Loop() {
 				for i := 1; i <= 1000; i++ {
 					target := fmt.Sprintf("/v1/namespaces/default/proxies/p%05d/%s", 2*i, verbs[0])
-					require.Equal(b, http.StatusOK, s.askWithin(b.Context(), "POST", target, "").Code)
+					require.Equal(b, http.StatusOK, s.doContext(b.Context(), "POST", target, "").Code)
 					if i%nth == 0 {
-						s.askWithin(b.Context(), "GET", "/v1/discovery/pick", "")
+						s.doContext(b.Context(), "GET", "/v1/discovery/pick", "")
 					}
 				}
 				verbs[0], verbs[1] = verbs[1], verbs[0]

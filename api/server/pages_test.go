@@ -18,58 +18,57 @@ import (
 
 const pageA = "/proxies/default/a"
 
-// form is a request that a browser sends from the page itself.
+// form holds the headers of a same-origin form submission.
 var form = []string{"Content-Type", "application/x-www-form-urlencoded", "Sec-Fetch-Site", "same-origin"}
 
-// session is the cookie of a browser that has logged in.
+// session returns the Cookie header of a logged-in browser.
 func session(name string) []string {
 	return []string{"Cookie", "egressfleet_session=" + sessionOf(name)}
 }
 
-// opened is a stage whose list is loaded.
-func opened(t *testing.T, proxies ...v1.Proxy) *stage {
+func newLoadedFixture(t *testing.T, proxies ...v1.Proxy) *fixture {
 	t.Helper()
-	s := newStage(proxies...)
+	s := newFixture(proxies...)
 	s.server.Refresh(t.Context())
 	return s
 }
 
-func TestThePageShowsTheFleet(t *testing.T) {
+func TestPage_ShowsFleet(t *testing.T) {
 	t.Parallel()
-	s := opened(t, pool()...)
-	s.fleet.checks = map[string]v1.ProviderCheck{"gcp": {Supported: true, CheckedAt: birth, Targets: []v1.ProviderTarget{
+	s := newLoadedFixture(t, sampleProxies()...)
+	s.fleet.checks = map[string]v1.ProviderCheck{"gcp": {Supported: true, CheckedAt: epoch, Targets: []v1.ProviderTarget{
 		{Target: "europe-west1", Ready: false, Reason: "QuotaExceeded", Message: "no address is left"},
 	}}}
-	s.fleet.orphans = v1.Collection{EndedAt: birth, Providers: []v1.Collected{{Provider: "gcp", Listed: 41, Note: "many"}}}
-	answer := s.ask(t, "GET", "/", "")
-	require.Equal(t, http.StatusOK, answer.Code, answer.Body)
+	s.fleet.orphans = v1.Collection{EndedAt: epoch, Providers: []v1.Collected{{Provider: "gcp", Listed: 41, Note: "many"}}}
+	resp := s.do(t, "GET", "/", "")
+	require.Equal(t, http.StatusOK, resp.Code, resp.Body)
 	for _, want := range []string{
 		`href="/proxies/default/a"`, "203.0.113.7:3128", "6 proxies", "no address is left", `<td class="r">41</td>`, "many",
 	} {
-		require.Contains(t, answer.Body.String(), want)
+		require.Contains(t, resp.Body.String(), want)
 	}
-	require.Equal(t, "text/html; charset=UTF-8", answer.Header().Get("Content-Type"))
-	require.Equal(t, "no-store", answer.Header().Get("Cache-Control"))
+	require.Equal(t, "text/html; charset=UTF-8", resp.Header().Get("Content-Type"))
+	require.Equal(t, "no-store", resp.Header().Get("Cache-Control"))
 }
 
-func TestNoPageHasAnythingInline(t *testing.T) {
+func TestPage_HasNoInlineCode(t *testing.T) {
 	t.Parallel()
-	s := opened(t, pool()...)
+	s := newLoadedFixture(t, sampleProxies()...)
 	for _, target := range []string{"/", pageA, pageA + "/delete", "/proxies/default/nobody"} {
-		answer := s.ask(t, "GET", target, "")
-		policy := answer.Header().Get("Content-Security-Policy")
+		resp := s.do(t, "GET", target, "")
+		policy := resp.Header().Get("Content-Security-Policy")
 		require.Contains(t, policy, "default-src 'none'; script-src 'self'; style-src 'self'", target)
 		require.Contains(t, policy, "frame-ancestors 'none'", target)
 		require.NotContains(t, policy, "unsafe", target)
 		for _, inline := range []string{`<style`, `\sstyle=`, `<script>`, `\son[a-z]+=`, `javascript:`, `hx-on`} {
-			require.NotRegexp(t, inline, answer.Body.String(), target)
+			require.NotRegexp(t, inline, resp.Body.String(), target)
 		}
 	}
 }
 
-func TestThePageIsFilteredByItsAddress(t *testing.T) {
+func TestPage_FiltersByQuery(t *testing.T) {
 	t.Parallel()
-	s := opened(t, pool()...)
+	s := newLoadedFixture(t, sampleProxies()...)
 	name := regexp.MustCompile(`<tr id="p-([^"]+)"`)
 	for query, want := range map[string][]string{
 		"q=DEFAULT%2FB":              {"default.b"},
@@ -82,45 +81,45 @@ func TestThePageIsFilteredByItsAddress(t *testing.T) {
 		"labels=team%3Dnobody":       nil,
 		"reason=Created&q=held":      {"default.held"},
 	} {
-		answer := s.ask(t, "GET", "/?"+query, "")
-		require.Equal(t, http.StatusOK, answer.Code, query)
+		resp := s.do(t, "GET", "/?"+query, "")
+		require.Equal(t, http.StatusOK, resp.Code, query)
 		var got []string
-		for _, found := range name.FindAllStringSubmatch(answer.Body.String(), -1) {
+		for _, found := range name.FindAllStringSubmatch(resp.Body.String(), -1) {
 			got = append(got, found[1])
 		}
 		require.Equal(t, want, got, query)
 	}
-	answer := s.ask(t, "GET", "/?phase=Pending&q=&health=", "")
-	require.Equal(t, http.StatusSeeOther, answer.Code)
-	require.Equal(t, "/?phase=Pending", answer.Header().Get("Location"))
-	answer = s.ask(t, "GET", "/?phase=Pending&q=", "", "HX-Request", "true")
-	require.Equal(t, http.StatusOK, answer.Code)
-	require.Equal(t, "/?phase=Pending", answer.Header().Get("HX-Replace-Url"))
+	resp := s.do(t, "GET", "/?phase=Pending&q=&health=", "")
+	require.Equal(t, http.StatusSeeOther, resp.Code)
+	require.Equal(t, "/?phase=Pending", resp.Header().Get("Location"))
+	resp = s.do(t, "GET", "/?phase=Pending&q=", "", "HX-Request", "true")
+	require.Equal(t, http.StatusOK, resp.Code)
+	require.Equal(t, "/?phase=Pending", resp.Header().Get("HX-Replace-Url"))
 	for _, query := range []string{"phase=Nonsense", "labels=((", "continue=x", "colour=red", "q=a&q=b"} {
-		answer := s.ask(t, "GET", "/?"+query, "")
-		require.GreaterOrEqual(t, answer.Code, 400, query)
-		require.Less(t, answer.Code, 500, query)
-		require.Contains(t, answer.Body.String(), "<h1", query)
+		resp := s.do(t, "GET", "/?"+query, "")
+		require.GreaterOrEqual(t, resp.Code, 400, query)
+		require.Less(t, resp.Code, 500, query)
+		require.Contains(t, resp.Body.String(), "<h1", query)
 	}
 }
 
-const large = 2000
+const largeFleetSize = 2000
 
 func largeFleet() []v1.Proxy {
-	proxies := make([]v1.Proxy, large)
+	proxies := make([]v1.Proxy, largeFleetSize)
 	for i := range proxies {
 		proxies[i] = running("default", "p"+strconv.Itoa(10000+i), "203.0.113.7")
 	}
 	return proxies
 }
 
-func TestALargeFleetComesInParts(t *testing.T) {
+func TestPage_Paginates(t *testing.T) {
 	t.Parallel()
-	s := opened(t, largeFleet()...)
+	s := newLoadedFixture(t, largeFleet()...)
 	next := regexp.MustCompile(`href="([^"]+)" rel="next"`)
 	seen, target := 0, "/?provider=gcp"
 	for target != "" {
-		body := s.ask(t, "GET", target, "").Body.String()
+		body := s.do(t, "GET", target, "").Body.String()
 		rows := strings.Count(body, "<tr id=")
 		require.LessOrEqual(t, rows, 100)
 		seen, target = seen+rows, ""
@@ -129,119 +128,118 @@ func TestALargeFleetComesInParts(t *testing.T) {
 			require.Contains(t, target, "provider=gcp")
 		}
 	}
-	require.Equal(t, large, seen)
+	require.Equal(t, largeFleetSize, seen)
 }
 
-// BenchmarkThePageOfALargeFleet is about a second, which it must stay far below.
-func BenchmarkThePageOfALargeFleet(b *testing.B) {
-	s := newStage(largeFleet()...)
+func BenchmarkFleetPage(b *testing.B) {
+	s := newFixture(largeFleet()...)
 	s.server.Refresh(b.Context())
 	for b.Loop() {
 		r := httptest.NewRequestWithContext(b.Context(), "GET", "http://localhost/?q=p1&provider=gcp", nil)
-		answer := httptest.NewRecorder()
-		s.server.Handler().ServeHTTP(answer, r)
-		require.Equal(b, http.StatusOK, answer.Code)
+		resp := httptest.NewRecorder()
+		s.server.Handler().ServeHTTP(resp, r)
+		require.Equal(b, http.StatusOK, resp.Code)
 	}
 }
 
-func TestThePageOfAProxyTellsItsLife(t *testing.T) {
+func TestPage_ShowsTimeline(t *testing.T) {
 	t.Parallel()
-	s := opened(t, pool()...)
+	s := newLoadedFixture(t, sampleProxies()...)
 	s.fleet.events = []v1.Event{
-		{At: birth, Phase: v1.PhasePending, Reason: "Applied"},
-		{At: birth, Phase: v1.PhaseProvisioning, Reason: "QuotaExceeded", Class: "Quota", Detail: "no <address> is left"},
+		{At: epoch, Phase: v1.PhasePending, Reason: "Applied"},
+		{At: epoch, Phase: v1.PhaseProvisioning, Reason: "QuotaExceeded", Class: "Quota", Detail: "no <address> is left"},
 	}
-	body := s.ask(t, "GET", pageA, "").Body.String()
+	body := s.do(t, "GET", pageA, "").Body.String()
 	require.Contains(t, body, "no &lt;address&gt; is left")
 	require.Less(t, strings.Index(body, `<th scope="row">QuotaExceeded`), strings.Index(body, `<th scope="row">Applied`))
 	require.Contains(t, body, "<b>Last error:</b> QuotaExceeded")
 	require.Contains(t, body, `action="/proxies/default/a/hold"`)
-	require.Equal(t, http.StatusNotFound, s.ask(t, "GET", "/proxies/default/nobody", "").Code)
-	require.Equal(t, http.StatusUnprocessableEntity, s.ask(t, "GET", "/proxies/default/..%2Fa", "").Code)
+	require.Equal(t, http.StatusNotFound, s.do(t, "GET", "/proxies/default/nobody", "").Code)
+	require.Equal(t, http.StatusUnprocessableEntity, s.do(t, "GET", "/proxies/default/..%2Fa", "").Code)
 
 	s.fleet.set(func(f *fakeFleet) { f.proxies["default/a"] = running("default", "a", "203.0.113.7") })
-	require.NotContains(t, s.ask(t, "GET", pageA, "").Body.String(), "user-data")
+	require.NotContains(t, s.do(t, "GET", pageA, "").Body.String(), "user-data")
 }
 
-func TestACloudInitIsOnNoPage(t *testing.T) {
+func TestPage_NeverShowsCloudInit(t *testing.T) {
 	t.Parallel()
 	p := running("default", "a", "203.0.113.7")
 	p.Spec.CloudInit = v1.CloudInit{Inline: sentinel}
-	s := opened(t, p)
+	s := newLoadedFixture(t, p)
 	for _, target := range []string{"/", "/?q=" + sentinel, pageA, pageA + "/delete"} {
-		body := s.ask(t, "GET", target, "").Body.String()
+		body := s.do(t, "GET", target, "").Body.String()
 		require.NotContains(t, strings.ReplaceAll(body, `value="`+sentinel, ""), `>`+sentinel, target)
 		require.NotContains(t, body, "cloudInit", target)
 	}
-	require.Contains(t, s.ask(t, "GET", "/?q="+sentinel, "").Body.String(), "No proxy fits", "it is not searched either")
+	require.Contains(t, s.do(t, "GET", "/?q="+sentinel, "").Body.String(), "No proxies match", "search ignores it")
 }
 
-func TestAFormAsksForWhatTheOperationDoes(t *testing.T) {
+func TestPage_FormsCallOperations(t *testing.T) {
 	t.Parallel()
 	for action, c := range map[string]struct {
-		sent, told string
+		sent, action string
 	}{
 		"hold":    {"reason=billing&for=1h", "hold 1h: billing"},
-		"resume":  {"", "resume: asked for through the API"},
+		"resume":  {"", "resume: requested through the API"},
 		"retry":   {"reason=now", "retry: now"},
 		"replace": {"reason=banned", "replace: banned"},
 	} {
-		s := opened(t, pool()...)
-		answer := s.ask(t, "POST", pageA+"/"+action, c.sent+"&key=KEY", form...)
-		require.Equal(t, http.StatusSeeOther, answer.Code, answer.Body)
-		require.Equal(t, pageA+"?done="+action, answer.Header().Get("Location"))
-		require.Equal(t, []string{c.told}, s.fleet.told)
-		require.True(t, strings.HasPrefix(s.fleet.ids[0], "KEY-"), "the form names the request: %s", s.fleet.ids[0])
-		require.Contains(t, s.ask(t, "GET", pageA+"?done="+action, "").Body.String(), `role="status" tabindex="-1" autofocus`)
+		s := newLoadedFixture(t, sampleProxies()...)
+		resp := s.do(t, "POST", pageA+"/"+action, c.sent+"&key=KEY", form...)
+		require.Equal(t, http.StatusSeeOther, resp.Code, resp.Body)
+		require.Equal(t, pageA+"?done="+action, resp.Header().Get("Location"))
+		require.Equal(t, []string{c.action}, s.fleet.actions)
+		require.True(t, strings.HasPrefix(s.fleet.ids[0], "KEY-"), "the form's key is the idempotency key: %s", s.fleet.ids[0])
+		require.Contains(t, s.do(t, "GET", pageA+"?done="+action, "").Body.String(), `role="status" tabindex="-1" autofocus`)
 	}
-	s := opened(t, pool()...)
-	require.Equal(t, http.StatusBadRequest, s.ask(t, "POST", pageA+"/delete", "", form...).Code, "it was not asked")
-	require.Equal(t, http.StatusUnprocessableEntity, s.ask(t, "POST", pageA+"/hold", "key=K&for=soon", form...).Code)
-	require.Equal(t, http.StatusNotFound, s.ask(t, "POST", pageA+"/explode", "key=K", form...).Code)
-	require.Equal(t, http.StatusBadRequest, s.ask(t, "POST", pageA+"/hold", "%zz", form...).Code)
-	require.Empty(t, s.fleet.told)
-	require.Equal(t, http.StatusSeeOther, s.ask(t, "POST", pageA+"/delete", "sure=yes&reason=done", form...).Code)
+	s := newLoadedFixture(t, sampleProxies()...)
+	require.Equal(t, http.StatusBadRequest, s.do(t, "POST", pageA+"/delete", "", form...).Code, "not confirmed")
+	require.Equal(t, http.StatusUnprocessableEntity, s.do(t, "POST", pageA+"/hold", "key=K&for=soon", form...).Code)
+	require.Equal(t, http.StatusNotFound, s.do(t, "POST", pageA+"/explode", "key=K", form...).Code)
+	require.Equal(t, http.StatusBadRequest, s.do(t, "POST", pageA+"/hold", "%zz", form...).Code)
+	require.Empty(t, s.fleet.actions)
+	require.Equal(t, http.StatusSeeOther, s.do(t, "POST", pageA+"/delete", "sure=yes&reason=done", form...).Code)
 	require.Equal(t, []string{"done"}, s.fleet.reasons)
-	require.Contains(t, s.ask(t, "GET", pageA+"/delete", "").Body.String(), "Delete a?")
-	require.Equal(t, http.StatusSeeOther, s.ask(t, "GET", pageA+"/hold", "").Code)
+	require.Contains(t, s.do(t, "GET", pageA+"/delete", "").Body.String(), "Delete a?")
+	require.Equal(t, http.StatusSeeOther, s.do(t, "GET", pageA+"/hold", "").Code)
 }
 
-func TestNoOtherSiteSendsAForm(t *testing.T) {
+func TestPage_RejectsCrossSiteForms(t *testing.T) {
 	t.Parallel()
-	typed := []string{"Content-Type", "application/x-www-form-urlencoded"}
+	contentType := []string{"Content-Type", "application/x-www-form-urlencoded"}
 	for name, sent := range map[string][]string{
-		"of another site":            {"Sec-Fetch-Site", "cross-site"},
-		"of a sibling":               {"Sec-Fetch-Site", "same-site"},
-		"of another origin":          {"Origin", "http://evil.test"},
-		"of an origin that is none":  {"Origin", "null"},
-		"that nobody says sent it":   {},
-		"of another port":            {"Origin", "http://127.0.0.1:9"},
-		"of an origin that is close": {"Origin", "http://127.0.0.1.evil.test"},
+		"cross-site":        {"Sec-Fetch-Site", "cross-site"},
+		"same-site":         {"Sec-Fetch-Site", "same-site"},
+		"other origin":      {"Origin", "http://evil.test"},
+		"null origin":       {"Origin", "null"},
+		"no origin headers": {},
+		"other port":        {"Origin", "http://127.0.0.1:9"},
+		"lookalike origin":  {"Origin", "http://127.0.0.1.evil.test"},
 	} {
-		open := opened(t, pool()...)
-		answer := open.ask(t, "POST", pageA+"/hold", "key=K", append(typed, sent...)...)
-		require.Equal(t, http.StatusForbidden, answer.Code, name)
-		require.Contains(t, answer.Body.String(), "<h1", name)
-		require.Empty(t, open.fleet.told, name)
+		withoutAuth := newLoadedFixture(t, sampleProxies()...)
+		resp := withoutAuth.do(t, "POST", pageA+"/hold", "key=K", append(contentType, sent...)...)
+		require.Equal(t, http.StatusForbidden, resp.Code, name)
+		require.Contains(t, resp.Body.String(), "<h1", name)
+		require.Empty(t, withoutAuth.fleet.actions, name)
 
-		closed := guarded(t, pool()...)
-		headers := append(append(typed, sent...), session("editor")...)
-		require.Equal(t, http.StatusForbidden, closed.ask(t, "POST", pageA+"/hold", "key=K", headers...).Code, name)
-		require.Empty(t, closed.fleet.told, name)
-		headers = append(append(typed, sent...), as("editor")...)
-		require.Equal(t, http.StatusForbidden, closed.ask(t, "POST", pageA+"/hold", "key=K", headers...).Code, name)
-		require.Empty(t, closed.fleet.told, name)
+		withAuth := newAuthFixture(t, sampleProxies()...)
+		headers := append(append(contentType, sent...), session("editor")...)
+		require.Equal(t, http.StatusForbidden, withAuth.do(t, "POST", pageA+"/hold", "key=K", headers...).Code, name)
+		require.Empty(t, withAuth.fleet.actions, name)
+		headers = append(append(contentType, sent...), authHeader("editor")...)
+		require.Equal(t, http.StatusForbidden, withAuth.do(t, "POST", pageA+"/hold", "key=K", headers...).Code, name)
+		require.Empty(t, withAuth.fleet.actions, name)
 	}
-	s := guarded(t, pool()...)
-	own := append(append([]string{}, form...), session("editor")...)
-	require.Equal(t, http.StatusSeeOther, s.ask(t, "POST", pageA+"/hold", "key=K", own...).Code)
-	require.Equal(t, http.StatusSeeOther, s.ask(t, "POST", pageA+"/hold", "key=K",
-		append(append(typed, "Origin", "http://127.0.0.1"), session("editor")...)...).Code)
+	s := newAuthFixture(t, sampleProxies()...)
+	sameOrigin := append(append([]string{}, form...), session("editor")...)
+	require.Equal(t, http.StatusSeeOther, s.do(t, "POST", pageA+"/hold", "key=K", sameOrigin...).Code)
+	require.Equal(t, http.StatusSeeOther, s.do(t, "POST", pageA+"/hold", "key=K",
+		append(append(contentType, "Origin", "http://127.0.0.1"), session("editor")...)...).Code)
 }
 
-func TestWithoutTokensOnlyThisMachineIsAnswered(t *testing.T) {
+func TestNoAuth_RequiresLocalHost(t *testing.T) {
 	t.Parallel()
-	s := opened(t, pool()...)
+	s := newLoadedFixture(t, sampleProxies()...)
 	for host, want := range map[string]int{
 		"127.0.0.1:8080": 200, "localhost": 200, "LOCALHOST:8080": 200, "localhost.:8080": 200, "fleet.localhost": 200,
 		"[::1]:8080": 200, "[::1]": 200, "192.0.2.7": 200,
@@ -251,105 +249,105 @@ func TestWithoutTokensOnlyThisMachineIsAnswered(t *testing.T) {
 		for _, target := range []string{"/", pageA, "/v1/discovery", "/v1/proxies", "/docs"} {
 			r := httptest.NewRequestWithContext(t.Context(), "GET", "http://localhost"+target, nil)
 			r.Host = host
-			answer := httptest.NewRecorder()
-			s.server.Handler().ServeHTTP(answer, r)
-			require.Equal(t, want, answer.Code, "%s %s", host, target)
+			resp := httptest.NewRecorder()
+			s.server.Handler().ServeHTTP(resp, r)
+			require.Equal(t, want, resp.Code, "%s %s", host, target)
 		}
 	}
-	answer := s.ask(t, "POST", proxyA+"/hold", "", "Sec-Fetch-Site", "cross-site")
-	require.Equal(t, http.StatusForbidden, answer.Code, "nor is a page of another site answered")
-	require.Empty(t, s.fleet.told)
+	resp := s.do(t, "POST", proxyA+"/hold", "", "Sec-Fetch-Site", "cross-site")
+	require.Equal(t, http.StatusForbidden, resp.Code, "cross-site requests are refused too")
+	require.Empty(t, s.fleet.actions)
 }
 
-func TestThePageKeepsToWhatATokenMay(t *testing.T) {
+func TestPage_EnforcesToken(t *testing.T) {
 	t.Parallel()
-	s := guarded(t, pool()...)
-	answer := s.ask(t, "GET", "/", "")
-	require.Equal(t, http.StatusUnauthorized, answer.Code)
-	require.Contains(t, answer.Body.String(), `action="/login"`)
-	require.Equal(t, "true", answer.Header().Get("HX-Refresh"))
-	answer = s.ask(t, "GET", "/", "", session("crawler")...)
-	require.Equal(t, http.StatusForbidden, answer.Code)
-	require.Contains(t, answer.Body.String(), "has not the scope read")
-	require.Contains(t, answer.Body.String(), "Nothing was changed")
+	s := newAuthFixture(t, sampleProxies()...)
+	resp := s.do(t, "GET", "/", "")
+	require.Equal(t, http.StatusUnauthorized, resp.Code)
+	require.Contains(t, resp.Body.String(), `action="/login"`)
+	require.Equal(t, "true", resp.Header().Get("HX-Refresh"))
+	resp = s.do(t, "GET", "/", "", session("crawler")...)
+	require.Equal(t, http.StatusForbidden, resp.Code)
+	require.Contains(t, resp.Body.String(), "lacks the read scope")
+	require.Contains(t, resp.Body.String(), "Nothing was changed")
 
-	viewed := s.ask(t, "GET", pageA, "", session("viewer")...).Body.String()
+	viewed := s.do(t, "GET", pageA, "", session("viewer")...).Body.String()
 	require.NotContains(t, viewed, `/hold"`)
-	require.Contains(t, viewed, "Your token may look")
-	answer = s.ask(t, "POST", pageA+"/hold", "key=K", append(form, session("viewer")...)...)
-	require.Equal(t, http.StatusForbidden, answer.Code)
-	require.Contains(t, answer.Body.String(), "has not the scope write")
-	require.Equal(t, http.StatusForbidden, s.ask(t, "GET", pageA+"/delete", "", session("viewer")...).Code)
-	require.Empty(t, s.fleet.told)
+	require.Contains(t, viewed, "Your token is read-only")
+	resp = s.do(t, "POST", pageA+"/hold", "key=K", append(form, session("viewer")...)...)
+	require.Equal(t, http.StatusForbidden, resp.Code)
+	require.Contains(t, resp.Body.String(), "lacks the write scope")
+	require.Equal(t, http.StatusForbidden, s.do(t, "GET", pageA+"/delete", "", session("viewer")...).Code)
+	require.Empty(t, s.fleet.actions)
 
-	part := s.ask(t, "GET", "/", "", session("crawl-only")...).Body.String()
-	require.Contains(t, part, `p-crawl.v6`)
-	require.NotContains(t, part, `p-default.`)
-	require.Contains(t, part, "1 proxy", "what it may not see is not counted")
-	require.Contains(t, part, "for a part of the fleet")
-	require.Equal(t, http.StatusForbidden, s.ask(t, "GET", pageA, "", session("crawl-only")...).Code)
-	require.Equal(t, http.StatusNotFound, s.ask(t, "GET", pageA, "", session("gold-only")...).Code)
-	require.Equal(t, http.StatusNotFound, s.ask(t, "GET", pageA+"/delete", "", session("gold-only")...).Code)
-	require.Equal(t, http.StatusUnauthorized, s.ask(t, "GET", "/assets/page.css", "").Code)
+	restricted := s.do(t, "GET", "/", "", session("crawl-only")...).Body.String()
+	require.Contains(t, restricted, `p-crawl.v6`)
+	require.NotContains(t, restricted, `p-default.`)
+	require.Contains(t, restricted, "1 proxy", "hidden proxies are not counted")
+	require.Contains(t, restricted, "restricted to part of the fleet")
+	require.Equal(t, http.StatusForbidden, s.do(t, "GET", pageA, "", session("crawl-only")...).Code)
+	require.Equal(t, http.StatusNotFound, s.do(t, "GET", pageA, "", session("gold-only")...).Code)
+	require.Equal(t, http.StatusNotFound, s.do(t, "GET", pageA+"/delete", "", session("gold-only")...).Code)
+	require.Equal(t, http.StatusUnauthorized, s.do(t, "GET", "/assets/page.css", "").Code)
 }
 
-func TestALoginLeadsToThePageThatWasAskedFor(t *testing.T) {
+func TestLogin_RedirectsOnlyToOwnPages(t *testing.T) {
 	t.Parallel()
-	s := guarded(t, pool()...)
-	body := s.ask(t, "GET", "/?phase=Running&q=a", "").Body.String()
+	s := newAuthFixture(t, sampleProxies()...)
+	body := s.do(t, "GET", "/?phase=Running&q=a", "").Body.String()
 	require.Contains(t, body, `name="next" value="/?phase=Running&amp;q=a"`)
 	require.NotContains(t, body, "http-equiv")
-	require.Contains(t, s.ask(t, "GET", pageA, "").Body.String(), `value="`+pageA+`"`)
-	require.Contains(t, s.ask(t, "GET", "/", "", "Sec-Fetch-Site", "cross-site").Body.String(), `http-equiv="refresh"`)
+	require.Contains(t, s.do(t, "GET", pageA, "").Body.String(), `value="`+pageA+`"`)
+	require.Contains(t, s.do(t, "GET", "/", "", "Sec-Fetch-Site", "cross-site").Body.String(), `http-equiv="refresh"`)
 	for next, want := range map[string]string{
 		"": "/", "/": "/", "/?q=x": "/?q=x", pageA: pageA, "//evil.test": "/", "/\\evil.test": "/", "https://evil.test/": "/",
 		"/v1/proxies": "/", "/logout": "/", "/proxies/..//evil.test": "/proxies/..//evil.test",
 	} {
-		answer := s.ask(t, "POST", "/login", "token="+secretOf("viewer")+"&next="+url.QueryEscape(next), form...)
-		require.Equal(t, http.StatusSeeOther, answer.Code)
-		require.Equal(t, want, answer.Header().Get("Location"), next)
+		resp := s.do(t, "POST", "/login", "token="+secretOf("viewer")+"&next="+url.QueryEscape(next), form...)
+		require.Equal(t, http.StatusSeeOther, resp.Code)
+		require.Equal(t, want, resp.Header().Get("Location"), next)
 	}
 }
 
-func TestThePageSaysWhatItDoesNotKnow(t *testing.T) {
+func TestPage_ReportsOutages(t *testing.T) {
 	t.Parallel()
-	s := newStage(pool()...)
-	answer := s.ask(t, "GET", "/", "")
-	require.Equal(t, http.StatusServiceUnavailable, answer.Code)
-	require.NotEmpty(t, answer.Header().Get("Retry-After"))
-	require.Contains(t, answer.Body.String(), "No list has been loaded yet")
+	s := newFixture(sampleProxies()...)
+	resp := s.do(t, "GET", "/", "")
+	require.Equal(t, http.StatusServiceUnavailable, resp.Code)
+	require.NotEmpty(t, resp.Header().Get("Retry-After"))
+	require.Contains(t, resp.Body.String(), "The proxy list has not loaded yet")
 
 	s.server.Refresh(t.Context())
 	s.fleet.set(func(f *fakeFleet) { f.fail = fleet.ErrUnavailable })
 	s.server.Refresh(t.Context())
-	body := s.ask(t, "GET", "/", "").Body.String()
+	body := s.do(t, "GET", "/", "").Body.String()
 	require.Contains(t, body, "The list could not be refreshed")
-	require.Contains(t, body, "It could not be asked for just now")
+	require.Contains(t, body, "The last run could not be loaded")
 	require.Contains(t, body, `p-default.a`)
-	require.Equal(t, http.StatusServiceUnavailable, s.ask(t, "GET", pageA, "").Code)
+	require.Equal(t, http.StatusServiceUnavailable, s.do(t, "GET", pageA, "").Code)
 
 	s.fleet.set(func(f *fakeFleet) { f.fail = errors.New("a secret fault") })
-	answer = s.ask(t, "GET", pageA, "")
-	require.Equal(t, http.StatusInternalServerError, answer.Code)
-	require.NotContains(t, answer.Body.String(), "secret fault")
+	resp = s.do(t, "GET", pageA, "")
+	require.Equal(t, http.StatusInternalServerError, resp.Code)
+	require.NotContains(t, resp.Body.String(), "secret fault")
 	require.Contains(t, s.log.String(), "a secret fault")
 }
 
-func TestAssetsAreKeptByTheBrowser(t *testing.T) {
+func TestPage_AssetsAreCacheable(t *testing.T) {
 	t.Parallel()
-	s := opened(t)
-	body := s.ask(t, "GET", "/", "").Body.String()
+	s := newLoadedFixture(t)
+	body := s.do(t, "GET", "/", "").Body.String()
 	loaded := regexp.MustCompile(`(?:src|href)="(/assets/[^"]+)"`).FindAllStringSubmatch(body, -1)
 	require.Len(t, loaded, 3)
 	for _, l := range loaded {
 		u, err := url.Parse(l[1])
 		require.NoError(t, err)
-		answer := s.ask(t, "GET", u.String(), "")
-		require.Equal(t, http.StatusOK, answer.Code, l[1])
-		require.Contains(t, answer.Header().Get("Cache-Control"), "immutable")
+		resp := s.do(t, "GET", u.String(), "")
+		require.Equal(t, http.StatusOK, resp.Code, l[1])
+		require.Contains(t, resp.Header().Get("Cache-Control"), "immutable")
 		require.NotEmpty(t, u.Query().Get("v"))
 	}
 	for _, target := range []string{"/assets/htmx.LICENSE", "/assets/..%2Fpage.go", "/assets/", "/assets/x"} {
-		require.Equal(t, http.StatusNotFound, s.ask(t, "GET", target, "").Code, target)
+		require.Equal(t, http.StatusNotFound, s.do(t, "GET", target, "").Code, target)
 	}
 }

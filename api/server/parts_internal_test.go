@@ -11,13 +11,13 @@ import (
 	"github.com/egressfleet/egressfleet/api/discovery"
 )
 
-func TestAPartOfAListIsMadeOnce(t *testing.T) {
+func TestDocumentCache_RendersOnce(t *testing.T) {
 	t.Parallel()
-	p := newParts()
-	var made atomic.Int64
-	ask := func(limit int) string {
-		document, err := p.document(part{limit: limit}, func() (discovery.Document, error) {
-			made.Add(1)
+	c := newParts()
+	var renders atomic.Int64
+	get := func(limit int) string {
+		document, err := c.document(part{limit: limit}, func() (discovery.Document, error) {
+			renders.Add(1)
 			return discovery.Document{Body: []byte(strings.Repeat("x", limit))}, nil
 		})
 		require.NoError(t, err)
@@ -25,34 +25,34 @@ func TestAPartOfAListIsMadeOnce(t *testing.T) {
 	}
 	var group sync.WaitGroup
 	for range 10 {
-		group.Go(func() { ask(1); ask(2) })
+		group.Go(func() { get(1); get(2) })
 	}
 	group.Wait()
-	require.EqualValues(t, 2, made.Load())
-	require.Equal(t, []string{"x", "xx"}, []string{ask(1), ask(2)})
+	require.EqualValues(t, 2, renders.Load())
+	require.Equal(t, []string{"x", "xx"}, []string{get(1), get(2)})
 }
 
-func TestOnlySoManyBytesOfPartsAreKept(t *testing.T) {
+func TestDocumentCache_IsBounded(t *testing.T) {
 	t.Parallel()
-	p := newParts()
-	made := 0
-	ask := func(limit, size int) {
-		document, err := p.document(part{limit: limit}, func() (discovery.Document, error) {
-			made++
+	c := newParts()
+	renders := 0
+	get := func(limit, size int) {
+		document, err := c.document(part{limit: limit}, func() (discovery.Document, error) {
+			renders++
 			return discovery.Document{Body: make([]byte, size)}, nil
 		})
 		require.NoError(t, err)
-		require.Len(t, document.Body, size, "it is answered all the same")
+		require.Len(t, document.Body, size, "uncached documents are still served")
 	}
 	for range 2 {
-		ask(1, partBytes)
-		ask(2, 1)
+		get(1, partBytes)
+		get(2, 1)
 	}
-	require.Equal(t, 3, made, "the first is kept, and there is no room for the second")
+	require.Equal(t, 3, renders, "only the first document fits")
 
-	p = newParts()
+	c = newParts()
 	for limit := range 2 * partBytes / questionBytes {
-		ask(limit, 0)
+		get(limit, 0)
 	}
-	require.Len(t, p.kept, partBytes/questionBytes, "nor for many questions without an answer")
+	require.Len(t, c.kept, partBytes/questionBytes, "keys count towards the limit")
 }

@@ -10,37 +10,37 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-func TestPutTakesWhatGetAnswers(t *testing.T) {
+func TestPut_AcceptsGetResponse(t *testing.T) {
 	t.Parallel()
-	s := newStage(running("default", "a", "203.0.113.7"))
-	was := s.fleet.proxies["default/a"]
-	answer := s.ask(t, "GET", proxyA, "")
-	back := s.ask(t, "PUT", proxyA, answer.Body.String())
-	require.Equal(t, 200, back.Code, back.Body)
-	is := s.fleet.proxies["default/a"]
-	require.Equal(t, was.Spec, is.Spec)
-	require.Equal(t, was.Metadata.Labels, is.Metadata.Labels)
+	s := newFixture(running("default", "a", "203.0.113.7"))
+	before := s.fleet.proxies["default/a"]
+	resp := s.do(t, "GET", proxyA, "")
+	putResp := s.do(t, "PUT", proxyA, resp.Body.String())
+	require.Equal(t, 200, putResp.Code, putResp.Body)
+	after := s.fleet.proxies["default/a"]
+	require.Equal(t, before.Spec, after.Spec)
+	require.Equal(t, before.Metadata.Labels, after.Metadata.Labels)
 }
 
-func TestPutIgnoresWhatOnlyTheFleetDecides(t *testing.T) {
+func TestPut_IgnoresServerOwnedFields(t *testing.T) {
 	t.Parallel()
 	for name, body := range map[string]string{
 		"other values": `{"metadata": {"uid": "mine", "generation": 77, "createdAt": "2001-01-01T00:00:00Z",
 			"labels": {"a": "b"}}, "status": {"phase": "Running", "ip": "192.0.2.1"}, "spec": {"provider": "local", "port": 1}}`,
-		"what a newer server may say": `{"metadata": {"uid": {"new": null}, "generation": "x", "createdAt": 3,
+		"fields of a newer server": `{"metadata": {"uid": {"new": null}, "generation": "x", "createdAt": 3,
 			"labels": {"a": "b"}}, "status": {"novelty": [null, {"a": {}}]}, "spec": {"provider": "local", "port": 1}}`,
 		"nulls": `{"metadata": {"uid": null, "generation": null, "createdAt": null,
 			"labels": {"a": "b"}}, "status": null, "spec": {"provider": "local", "port": 1}}`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newStage()
-			answer := s.ask(t, "PUT", proxyA, body)
-			require.Equal(t, 201, answer.Code, answer.Body)
+			s := newFixture()
+			resp := s.do(t, "PUT", proxyA, body)
+			require.Equal(t, 201, resp.Code, resp.Body)
 			p := s.fleet.proxies["default/a"]
 			require.Equal(t, v1.Metadata{
 				Namespace: "default", Name: "a", UID: "uid-a", Generation: 1,
-				Labels: map[string]string{"a": "b"}, CreatedAt: birth,
+				Labels: map[string]string{"a": "b"}, CreatedAt: epoch,
 			}, p.Metadata)
 			require.Equal(t, v1.PhasePending, p.Status.Phase)
 			require.Empty(t, p.Status.IP)
@@ -48,7 +48,7 @@ func TestPutIgnoresWhatOnlyTheFleetDecides(t *testing.T) {
 	}
 }
 
-func TestPutReadsEveryField(t *testing.T) {
+func TestPut_DecodesEveryField(t *testing.T) {
 	t.Parallel()
 	want := v1.ProxySpec{
 		Provider: "gcp", Port: 65535,
@@ -62,36 +62,36 @@ func TestPutReadsEveryField(t *testing.T) {
 	}
 	body, err := json.Marshal(v1.Proxy{Spec: want})
 	require.NoError(t, err)
-	s := newStage()
-	answer := s.ask(t, "PUT", proxyA, string(body), "Content-Type", "application/json; charset=UTF-8")
-	require.Equal(t, 201, answer.Code, answer.Body)
+	s := newFixture()
+	resp := s.do(t, "PUT", proxyA, string(body), "Content-Type", "application/json; charset=UTF-8")
+	require.Equal(t, 201, resp.Code, resp.Body)
 	require.Equal(t, want, s.fleet.proxies["default/a"].Spec)
 }
 
-func TestABodyOfExactlyTheLimitIsTaken(t *testing.T) {
+func TestPut_AcceptsBodyAtLimit(t *testing.T) {
 	t.Parallel()
-	answer := newStage().ask(t, "PUT", proxyA, minimal+strings.Repeat("\n", 1<<20-len(minimal)))
-	require.Equal(t, 201, answer.Code, answer.Body)
+	resp := newFixture().do(t, "PUT", proxyA, minimalBody+strings.Repeat("\n", 1<<20-len(minimalBody)))
+	require.Equal(t, 201, resp.Code, resp.Body)
 }
 
-func TestANameThatFitsIsTakenInAnyWriting(t *testing.T) {
+func TestPut_AcceptsValidNames(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"a", "0", "a-b", strings.Repeat("a", 63), "%61"} {
-		answer := newStage().ask(t, "PUT", "/v1/namespaces/default/proxies/"+name, minimal)
-		require.Equal(t, 201, answer.Code, answer.Body)
+		resp := newFixture().do(t, "PUT", "/v1/namespaces/default/proxies/"+name, minimalBody)
+		require.Equal(t, 201, resp.Code, resp.Body)
 		want := strings.ReplaceAll(name, "%61", "a")
-		require.Equal(t, "/v1/namespaces/default/proxies/"+want, answer.Header().Get("Location"))
+		require.Equal(t, "/v1/namespaces/default/proxies/"+want, resp.Header().Get("Location"))
 	}
 }
 
-func TestARequestIsNamedByItsKeyOrByANameOfItsOwn(t *testing.T) {
+func TestPut_RequestID(t *testing.T) {
 	t.Parallel()
-	s := newStage()
+	s := newFixture()
 	longest := strings.Repeat("~", 128)
-	s.ask(t, "PUT", proxyA, minimal, "Idempotency-Key", "deploy 42")
-	s.ask(t, "PUT", proxyA, minimal, "Idempotency-Key", longest)
-	s.ask(t, "PUT", proxyA, minimal)
-	s.ask(t, "PUT", proxyA, minimal)
+	s.do(t, "PUT", proxyA, minimalBody, "Idempotency-Key", "deploy 42")
+	s.do(t, "PUT", proxyA, minimalBody, "Idempotency-Key", longest)
+	s.do(t, "PUT", proxyA, minimalBody)
+	s.do(t, "PUT", proxyA, minimalBody)
 	require.Len(t, s.fleet.ids, 4)
 	require.Regexp(t, `^deploy 42-[0-9a-f]{16}$`, s.fleet.ids[0])
 	require.Regexp(t, `^~{128}-[0-9a-f]{16}$`, s.fleet.ids[1])
@@ -99,15 +99,15 @@ func TestARequestIsNamedByItsKeyOrByANameOfItsOwn(t *testing.T) {
 	require.NotEqual(t, s.fleet.ids[2], s.fleet.ids[3])
 }
 
-func TestAKeyNamesARequestTogetherWithWhatItAsksFor(t *testing.T) {
+func TestPut_RequestIDCoversContent(t *testing.T) {
 	t.Parallel()
 	const first = `{"metadata": {"labels": {"a": "1", "b": "2"}}, "spec": {"provider": "local", "port": 3128}}`
-	for name, again := range map[string]struct {
+	for name, second := range map[string]struct {
 		target, body string
 		repeated     bool
 	}{
 		"the same body": {proxyA, first, true},
-		"the same in another writing": {proxyA, `{"spec": {"port": 3128, "provider": "local"},
+		"reordered body": {proxyA, `{"spec": {"port": 3128, "provider": "local"},
 			"metadata": {"name": "a", "labels": {"b": "2", "a": "1"}}}`, true},
 		"another port":      {proxyA, strings.Replace(first, "3128", "3129", 1), false},
 		"another label":     {proxyA, strings.Replace(first, `"2"`, `"3"`, 1), false},
@@ -116,47 +116,47 @@ func TestAKeyNamesARequestTogetherWithWhatItAsksFor(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newStage()
-			s.ask(t, "PUT", proxyA, first, "Idempotency-Key", "k")
-			answer := s.ask(t, "PUT", again.target, again.body, "Idempotency-Key", "k")
-			require.Less(t, answer.Code, 300, answer.Body)
+			s := newFixture()
+			s.do(t, "PUT", proxyA, first, "Idempotency-Key", "k")
+			resp := s.do(t, "PUT", second.target, second.body, "Idempotency-Key", "k")
+			require.Less(t, resp.Code, 300, resp.Body)
 			require.Len(t, s.fleet.ids, 2)
-			require.Equal(t, again.repeated, s.fleet.ids[0] == s.fleet.ids[1], s.fleet.ids)
+			require.Equal(t, second.repeated, s.fleet.ids[0] == s.fleet.ids[1], s.fleet.ids)
 		})
 	}
 }
 
-func TestADeleteSaysWhereItCameFrom(t *testing.T) {
+func TestDelete_DefaultReason(t *testing.T) {
 	t.Parallel()
-	s := newStage(pool()...)
-	require.Equal(t, 202, s.ask(t, "DELETE", proxyA, "").Code)
-	require.Equal(t, []string{"asked for through the API"}, s.fleet.reasons)
+	s := newFixture(sampleProxies()...)
+	require.Equal(t, 202, s.do(t, "DELETE", proxyA, "").Code)
+	require.Equal(t, []string{"requested through the API"}, s.fleet.reasons)
 }
 
-func TestADeleteThatLeavesIsAskedForAsSuch(t *testing.T) {
+func TestDelete_SkipCleanup(t *testing.T) {
 	t.Parallel()
 	for query, want := range map[string]struct {
 		reason string
 		left   []string
 	}{
 		"?reason=banned":                            {"banned", nil},
-		"?skipCleanup=false":                        {"asked for through the API", nil},
+		"?skipCleanup=false":                        {"requested through the API", nil},
 		"?skipCleanup=true&reason=the+zone+is+gone": {"the zone is gone", []string{"a"}},
 	} {
-		s := newStage(pool()...)
-		answer := s.ask(t, "DELETE", proxyA+query, "")
-		require.Equal(t, 202, answer.Code, answer.Body)
+		s := newFixture(sampleProxies()...)
+		resp := s.do(t, "DELETE", proxyA+query, "")
+		require.Equal(t, 202, resp.Code, resp.Body)
 		require.Equal(t, []string{want.reason}, s.fleet.reasons, query)
-		require.Equal(t, want.left, s.fleet.left, query)
+		require.Equal(t, want.left, s.fleet.leftBehind, query)
 	}
 }
 
-func TestEveryMessageReachesTheFleet(t *testing.T) {
+func TestActions_ReachFleet(t *testing.T) {
 	t.Parallel()
 	for route, c := range map[string]struct {
 		body   string
 		status int
-		told   string
+		action string
 	}{
 		"replace": {`{"reason": "banned"}`, 202, "replace: banned"},
 		"retry":   {`{"reason": "there now"}`, 202, "retry: there now"},
@@ -165,57 +165,57 @@ func TestEveryMessageReachesTheFleet(t *testing.T) {
 	} {
 		t.Run(route, func(t *testing.T) {
 			t.Parallel()
-			s := newStage(pool()...)
-			require.Equal(t, c.status, s.ask(t, "POST", proxyA+"/"+route, c.body).Code)
-			require.Equal(t, c.status, s.ask(t, "POST", proxyA+"/"+route, "").Code, "the body may be left out")
-			require.Equal(t, c.status, s.ask(t, "POST", proxyA+"/"+route, "{}").Code)
-			require.Len(t, s.fleet.told, 3)
-			require.Equal(t, c.told, s.fleet.told[0])
-			for _, unsaid := range s.fleet.told[1:] {
-				require.Regexp(t, "^"+route+" ?: asked for through the API$", unsaid)
+			s := newFixture(sampleProxies()...)
+			require.Equal(t, c.status, s.do(t, "POST", proxyA+"/"+route, c.body).Code)
+			require.Equal(t, c.status, s.do(t, "POST", proxyA+"/"+route, "").Code, "the body is optional")
+			require.Equal(t, c.status, s.do(t, "POST", proxyA+"/"+route, "{}").Code)
+			require.Len(t, s.fleet.actions, 3)
+			require.Equal(t, c.action, s.fleet.actions[0])
+			for _, action := range s.fleet.actions[1:] {
+				require.Regexp(t, "^"+route+" ?: requested through the API$", action)
 			}
 		})
 	}
 }
 
-func TestAMessageIsNamedByItsKeyTogetherWithWhatItAsksFor(t *testing.T) {
+func TestActions_RequestIDCoversContent(t *testing.T) {
 	t.Parallel()
-	hold := func(more string) string { return `{"reason": "billing"` + more + `}` }
-	for name, again := range map[string]struct {
+	hold := func(fields string) string { return `{"reason": "billing"` + fields + `}` }
+	for name, second := range map[string]struct {
 		target, body string
 		repeated     bool
 	}{
 		"the same":          {proxyA + "/hold", hold(""), true},
-		"another writing":   {proxyA + "/hold", ` {"reason" : "b\u0069lling"}`, true},
-		"another time":      {proxyA + "/hold", hold(`, "for": "1h"`), false},
-		"another message":   {proxyA + "/retry", hold(""), false},
+		"equivalent JSON":   {proxyA + "/hold", ` {"reason" : "b\u0069lling"}`, true},
+		"another duration":  {proxyA + "/hold", hold(`, "for": "1h"`), false},
+		"another action":    {proxyA + "/retry", hold(""), false},
 		"another name":      {"/v1/namespaces/default/proxies/b/hold", hold(""), false},
 		"another namespace": {"/v1/namespaces/crawl/proxies/v6/hold", hold(""), false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newStage(pool()...)
-			s.ask(t, "POST", proxyA+"/hold", hold(""), "Idempotency-Key", "k")
-			answer := s.ask(t, "POST", again.target, again.body, "Idempotency-Key", "k")
-			require.Less(t, answer.Code, 300, answer.Body)
+			s := newFixture(sampleProxies()...)
+			s.do(t, "POST", proxyA+"/hold", hold(""), "Idempotency-Key", "k")
+			resp := s.do(t, "POST", second.target, second.body, "Idempotency-Key", "k")
+			require.Less(t, resp.Code, 300, resp.Body)
 			require.Len(t, s.fleet.ids, 2)
 			require.Regexp(t, `^k-[0-9a-f]{16}$`, s.fleet.ids[0])
-			require.Equal(t, again.repeated, s.fleet.ids[0] == s.fleet.ids[1], s.fleet.ids)
+			require.Equal(t, second.repeated, s.fleet.ids[0] == s.fleet.ids[1], s.fleet.ids)
 		})
 	}
-	s := newStage(pool()...)
-	s.ask(t, "POST", proxyA+"/hold", hold(""))
-	s.ask(t, "POST", proxyA+"/hold", hold(""))
-	require.NotEqual(t, s.fleet.ids[0], s.fleet.ids[1], "without a key, each counts for itself")
+	s := newFixture(sampleProxies()...)
+	s.do(t, "POST", proxyA+"/hold", hold(""))
+	s.do(t, "POST", proxyA+"/hold", hold(""))
+	require.NotEqual(t, s.fleet.ids[0], s.fleet.ids[1], "requests without a key are distinct")
 }
 
-func TestAListIsOfOneNamespaceAndSorted(t *testing.T) {
+func TestList_IsScopedAndSorted(t *testing.T) {
 	t.Parallel()
-	s := newStage(pool()...)
+	s := newFixture(sampleProxies()...)
 	for range 20 { // the fleet's order is random
 		var list struct{ Items []v1.Proxy }
-		answer := s.ask(t, "GET", "/v1/namespaces/default/proxies", "")
-		require.NoError(t, json.Unmarshal(answer.Body.Bytes(), &list))
+		resp := s.do(t, "GET", "/v1/namespaces/default/proxies", "")
+		require.NoError(t, json.Unmarshal(resp.Body.Bytes(), &list))
 		var names []string
 		for _, p := range list.Items {
 			names = append(names, p.Metadata.Name)
@@ -225,7 +225,7 @@ func TestAListIsOfOneNamespaceAndSorted(t *testing.T) {
 	require.Equal(t, "default", s.fleet.lists[0])
 }
 
-func TestARedactedCloudInitThatIsSentBackIsKept(t *testing.T) {
+func TestPut_KeepsRedactedCloudInit(t *testing.T) {
 	t.Parallel()
 	const content, base64 = "#cloud-config secret", "I2Nsb3VkLWNvbmZpZwo="
 	for name, cloudInit := range map[string]v1.CloudInit{
@@ -236,39 +236,39 @@ func TestARedactedCloudInitThatIsSentBackIsKept(t *testing.T) {
 			t.Parallel()
 			p := running("default", "a", "203.0.113.7")
 			p.Spec.CloudInit = cloudInit
-			s := newStage(p)
-			got := s.ask(t, "GET", proxyA, "").Body.String()
+			s := newFixture(p)
+			got := s.do(t, "GET", proxyA, "").Body.String()
 			require.Contains(t, got, "redacted:sha256:")
 			require.NotContains(t, got, content)
 			require.NotContains(t, got, base64)
-			answer := s.ask(t, "PUT", proxyA, got)
-			require.Equal(t, 200, answer.Code, answer.Body)
+			resp := s.do(t, "PUT", proxyA, got)
+			require.Equal(t, 200, resp.Code, resp.Body)
 			require.Equal(t, cloudInit, s.fleet.proxies["default/a"].Spec.CloudInit)
-			require.NotContains(t, answer.Body.String(), content)
-			require.NotContains(t, answer.Body.String(), base64)
+			require.NotContains(t, resp.Body.String(), content)
+			require.NotContains(t, resp.Body.String(), base64)
 
-			elsewhere := s.ask(t, "PUT", "/v1/namespaces/default/proxies/b",
+			copied := s.do(t, "PUT", "/v1/namespaces/default/proxies/b",
 				strings.Replace(got, `"name":"a"`, `"name":"b"`, 1))
-			refused := told(t, elsewhere)
-			require.Equal(t, 422, refused.status)
-			require.Equal(t, "spec.cloudInit.inline", refused.field)
+			apiErr := parseError(t, copied)
+			require.Equal(t, 422, apiErr.status)
+			require.Equal(t, "spec.cloudInit.inline", apiErr.field)
 		})
 	}
 }
 
-func TestHeadIsGetWithoutABody(t *testing.T) {
+func TestHead_IsServedLikeGet(t *testing.T) {
 	t.Parallel()
-	s := newStage(pool()...)
+	s := newFixture(sampleProxies()...)
 	s.server.Refresh(t.Context())
 	for _, target := range []string{"/healthz", "/readyz", "/v1/discovery", proxyA} {
-		require.Equal(t, 200, s.ask(t, "HEAD", target, "").Code, target)
+		require.Equal(t, 200, s.do(t, "HEAD", target, "").Code, target)
 	}
-	require.Equal(t, 404, s.ask(t, "HEAD", "/nothing", "").Code)
+	require.Equal(t, 404, s.do(t, "HEAD", "/nothing", "").Code)
 }
 
-func TestOptionsNamesTheMethods(t *testing.T) {
+func TestOptions_ListsMethods(t *testing.T) {
 	t.Parallel()
-	answer := newStage().ask(t, "OPTIONS", proxyA, "")
-	require.Equal(t, 204, answer.Code)
-	require.Equal(t, "OPTIONS, DELETE, GET, PUT, HEAD", answer.Header().Get("Allow"))
+	resp := newFixture().do(t, "OPTIONS", proxyA, "")
+	require.Equal(t, 204, resp.Code)
+	require.Equal(t, "OPTIONS, DELETE, GET, PUT, HEAD", resp.Header().Get("Allow"))
 }

@@ -40,8 +40,8 @@ func TestApply_RestrictsSecrets(t *testing.T) {
 			ref := strings.TrimSuffix(fmt.Sprintf(`"name":%q,"key":%q,"namespace":%q`, c.name, c.key, c.namespace),
 				`,"namespace":""`)
 			body := fmt.Sprintf(`{"spec":{"provider":"gcp","port":3128,%q:{%q:{%s}}}}`, outer, inner, ref)
-			s := newStageWith(keys)
-			response := s.ask(t, "PUT", "/v1/namespaces/shop/proxies/a", body, as("me")...)
+			s := newFixtureWithKeys(keys)
+			response := s.do(t, "PUT", "/v1/namespaces/shop/proxies/a", body, authHeader("me")...)
 			require.Equal(t, c.want, response.Code, "%+v: %s", c, response.Body)
 			if c.want != http.StatusCreated {
 				require.Contains(t, response.Body.String(), "spec."+field)

@@ -15,25 +15,25 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// patience is how long a test waits for what should come at once.
-const patience = 20 * time.Second
+// testTimeout bounds waits that should end immediately.
+const testTimeout = 20 * time.Second
 
-// live is a server that runs on loopback.
-type live struct {
-	*stage
+// liveServer is a fixture that listens on loopback.
+type liveServer struct {
+	*fixture
 	address string
 	stop    context.CancelFunc
-	ended   chan error
+	done    chan error
 }
 
-func run(t *testing.T, s *stage, limits server.Limits) *live {
+func startServer(t *testing.T, s *fixture, limits server.Limits) *liveServer {
 	t.Helper()
 	s.server = server.New(s.fleet, server.Options{Clock: s.clock, Limits: limits, Keys: s.keys, TLS: s.tls})
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(t.Context())
-	l := &live{stage: s, address: listener.Addr().String(), stop: stop, ended: make(chan error, 1)}
-	go func() { l.ended <- s.server.Run(ctx, listener) }()
+	l := &liveServer{fixture: s, address: listener.Addr().String(), stop: stop, done: make(chan error, 1)}
+	go func() { l.done <- s.server.Run(ctx, listener) }()
 	t.Cleanup(func() {
 		stop()
 		require.NoError(t, l.wait(t))
@@ -41,108 +41,107 @@ func run(t *testing.T, s *stage, limits server.Limits) *live {
 	return l
 }
 
-// wait returns what Run returned, as often as it is asked.
-func (l *live) wait(t *testing.T) error {
+// wait returns Run's result. It may be called repeatedly.
+func (l *liveServer) wait(t *testing.T) error {
 	t.Helper()
 	select {
-	case err := <-l.ended:
-		l.ended <- err
+	case err := <-l.done:
+		l.done <- err
 		return err
-	case <-time.After(patience):
-		require.FailNow(t, "the server does not end")
+	case <-time.After(testTimeout):
+		require.FailNow(t, "the server did not stop")
 		return nil
 	}
 }
 
-// raw sends bytes as they are and returns the first answer and the connection.
-func (l *live) raw(t *testing.T, sent string) (*http.Response, net.Conn) {
+// raw writes bytes to a new connection and returns the first response.
+func (l *liveServer) raw(t *testing.T, sent string) (*http.Response, net.Conn) {
 	t.Helper()
 	conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", l.address)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = conn.Close() })
-	require.NoError(t, conn.SetDeadline(time.Now().Add(patience)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(testTimeout)))
 	_, err = io.WriteString(conn, sent)
 	require.NoError(t, err)
-	answer, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	resp, err := http.ReadResponse(bufio.NewReader(conn), nil)
 	require.NoError(t, err)
-	t.Cleanup(func() { _ = answer.Body.Close() })
-	return answer, conn
+	t.Cleanup(func() { _ = resp.Body.Close() })
+	return resp, conn
 }
 
-// tick sends one tick; it is taken only when the refresh before it has ended.
-func (l *live) tick(t *testing.T) {
+// tick sends a refresh tick, which is received only after the previous refresh has finished.
+func (l *liveServer) tick(t *testing.T) {
 	t.Helper()
 	select {
 	case l.clock.ticks <- l.clock.Now():
-	case <-time.After(patience):
-		require.FailNow(t, "nobody takes the tick")
+	case <-time.After(testTimeout):
+		require.FailNow(t, "the tick was not received")
 	}
 }
 
-func TestRunRefreshesAtOnceAndEveryFiveSeconds(t *testing.T) {
+func TestRun_RefreshesEveryFiveSeconds(t *testing.T) {
 	t.Parallel()
-	l := run(t, newStage(pool()...), server.Limits{})
+	l := startServer(t, newFixture(sampleProxies()...), server.Limits{})
 	l.tick(t) // the first refresh has ended
-	require.Equal(t, 200, l.ask(t, "GET", "/readyz", "").Code)
+	require.Equal(t, 200, l.do(t, "GET", "/readyz", "").Code)
 	require.Len(t, l.discovery(t).Proxies, 3)
 	l.fleet.set(func(f *fakeFleet) { f.proxies = nil })
 	for range 4 {
-		l.clock.move(time.Second)
+		l.clock.advance(time.Second)
 		l.tick(t)
 	}
-	require.Len(t, l.discovery(t).Proxies, 3, "nobody waits for news")
+	require.Len(t, l.discovery(t).Proxies, 3, "no early refresh without watchers")
 	l.fleet.set(func(f *fakeFleet) { require.Len(t, f.lists, 1) })
-	l.clock.move(time.Second)
+	l.clock.advance(time.Second)
 	l.tick(t)
-	l.tick(t) // the refresh of the tick before has ended
+	l.tick(t) // waits for the previous tick's refresh
 	require.Empty(t, l.discovery(t).Proxies)
 	l.fleet.set(func(f *fakeFleet) { require.Len(t, f.lists, 2) })
 }
 
-func TestARefreshNeverOverlapsItself(t *testing.T) {
+func TestRun_RefreshesDoNotOverlap(t *testing.T) {
 	t.Parallel()
-	s := newStage()
+	s := newFixture()
 	s.fleet.hang = true
-	l := run(t, s, server.Limits{})
+	l := startServer(t, s, server.Limits{})
 	require.Eventually(t, func() bool {
 		l.fleet.mu.Lock()
 		defer l.fleet.mu.Unlock()
 		return len(l.fleet.lists) == 1
-	}, patience, time.Millisecond)
+	}, testTimeout, time.Millisecond)
 	select {
-	case l.clock.ticks <- birth:
+	case l.clock.ticks <- epoch:
 		require.FailNow(t, "a tick was taken while a refresh was running")
 	default:
 	}
 	l.fleet.set(func(f *fakeFleet) { require.Len(t, f.lists, 1) })
 }
 
-func TestRunEndsInOrder(t *testing.T) {
+func TestRun_ShutsDownCleanly(t *testing.T) {
 	t.Parallel()
-	l := run(t, newStage(), server.Limits{})
+	l := startServer(t, newFixture(), server.Limits{})
 	l.tick(t)
-	answer, _ := l.raw(t, "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
-	require.Equal(t, 200, answer.StatusCode)
+	resp, _ := l.raw(t, "GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	require.Equal(t, 200, resp.StatusCode)
 	l.stop()
 	require.NoError(t, l.wait(t))
-	refused(t, l.address)
+	requireNotListening(t, l.address)
 	select {
-	case l.clock.ticks <- birth:
+	case l.clock.ticks <- epoch:
 		require.FailNow(t, "the refresher outlives the server")
 	default:
 	}
 }
 
-func TestRunTellsWhenItCannotServe(t *testing.T) {
+func TestRun_ReturnsListenerError(t *testing.T) {
 	t.Parallel()
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	require.NoError(t, listener.Close())
-	require.ErrorIs(t, newStage().server.Run(t.Context(), listener), net.ErrClosed)
+	require.ErrorIs(t, newFixture().server.Run(t.Context(), listener), net.ErrClosed)
 }
 
-// refused waits until nobody listens at an address.
-func refused(t *testing.T, address string) {
+func requireNotListening(t *testing.T, address string) {
 	t.Helper()
 	require.Eventually(t, func() bool {
 		conn, err := (&net.Dialer{}).DialContext(t.Context(), "tcp", address)
@@ -150,41 +149,41 @@ func refused(t *testing.T, address string) {
 			_ = conn.Close()
 		}
 		return err != nil
-	}, patience, time.Millisecond)
+	}, testTimeout, time.Millisecond)
 }
 
-func TestARunningRequestIsAnsweredWhileTheServerEnds(t *testing.T) {
+func TestRun_DrainsRequests(t *testing.T) {
 	t.Parallel()
-	s := newStage()
+	s := newFixture()
 	slow := &slowFleet{fakeFleet: s.fleet, entered: make(chan struct{}), release: make(chan struct{})}
 	listener, err := (&net.ListenConfig{}).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	ended := make(chan error, 1)
-	go func() { ended <- server.New(slow, server.Options{Clock: s.clock}).Run(ctx, listener) }()
+	done := make(chan error, 1)
+	go func() { done <- server.New(slow, server.Options{Clock: s.clock}).Run(ctx, listener) }()
 	status := make(chan int, 1)
 	go func() {
 		r, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+listener.Addr().String()+proxyA, nil)
-		answer, err := http.DefaultTransport.(*http.Transport).Clone().RoundTrip(r)
+		resp, err := http.DefaultTransport.(*http.Transport).Clone().RoundTrip(r)
 		if err != nil {
 			status <- 0
 			return
 		}
-		_ = answer.Body.Close()
-		status <- answer.StatusCode
+		_ = resp.Body.Close()
+		status <- resp.StatusCode
 	}()
 	<-slow.entered
 	stop()
-	refused(t, listener.Addr().String())
+	requireNotListening(t, listener.Addr().String())
 	select {
-	case err := <-ended:
-		require.FailNow(t, "the server ended before its request", err)
+	case err := <-done:
+		require.FailNow(t, "the server stopped before the request finished", err)
 	default:
 	}
 	close(slow.release)
 	require.Equal(t, 200, <-status)
-	require.NoError(t, <-ended)
+	require.NoError(t, <-done)
 }
 
 // slowFleet holds every Get until it is released.

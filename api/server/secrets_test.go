@@ -11,7 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 )
 
-// sentinel is a secret in a cloud-init, and in base64. Neither may come out again.
+// sentinel is a secret that must appear in no response or log, plain or encoded.
 const (
 	sentinel       = "s3nt1n3l-cloud-init"
 	sentinelBase64 = "czNudDFuM2wtY2xvdWQtaW5pdA=="
@@ -25,7 +25,7 @@ var bodiesWithSecrets = map[string]string{
 		"cloudInit": {"inline": "%s", "inlineBase64": "%[2]s"}}}`,
 	"bad base64":                  `{"spec": {"provider": "gcp", "port": 1, "cloudInit": {"inlineBase64": "%s!"}}}`,
 	"twice":                       `{"spec": {"cloudInit": {"inline": "a", "inline": "%s"}}}`,
-	"twice, the first the secret": `{"spec": {"cloudInit": {"inline": "%s", "inline": "a"}}}`,
+	"twice, secret first":         `{"spec": {"cloudInit": {"inline": "%s", "inline": "a"}}}`,
 	"in an array":                 `{"spec": {"cloudInit": {"inline": ["%s"]}}}`,
 	"in an object":                `{"spec": {"cloudInit": {"inline": {"%s": 1}}}}`,
 	"as the cloud-init":           `{"spec": {"cloudInit": "%s"}}`,
@@ -47,84 +47,84 @@ var bodiesWithSecrets = map[string]string{
 	"cut off":                     `{"spec": {"cloudInit": {"inline": "%s`,
 	"with a bad escape":           `{"spec": {"cloudInit": {"inline": "%s\q"}}}`,
 	"with a lone surrogate":       `{"spec": {"cloudInit": {"inline": "%s\ud800"}}}`,
-	"with a byte of no UTF-8":     "{\"spec\": {\"cloudInit\": {\"inline\": \"%s\xff\"}}}",
+	"with invalid UTF-8":          "{\"spec\": {\"cloudInit\": {\"inline\": \"%s\xff\"}}}",
 	"after the value":             `{"spec": {}} "%s"`,
 	"in the status, ignored":      `{"status": {"x": "%s"}, "spec": {"provider": "gcp", "port": 1}}`,
 }
 
-func TestACloudInitNeverComesOut(t *testing.T) {
+func TestCloudInit_NeverLeaks(t *testing.T) {
 	t.Parallel()
 	for name, body := range bodiesWithSecrets {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			s := newStage()
-			answer := s.ask(t, "PUT", proxyA, strings.NewReplacer("%[2]s", sentinelBase64, "%s", sentinel).Replace(body))
+			s := newFixture()
+			resp := s.do(t, "PUT", proxyA, strings.NewReplacer("%[2]s", sentinelBase64, "%s", sentinel).Replace(body))
 			for _, request := range []string{"GET", "DELETE", "PUT"} {
-				again := s.ask(t, request, proxyA, minimal)
-				list := s.ask(t, "GET", "/v1/namespaces/default/proxies", "")
-				for _, said := range []string{answer.Body.String(), again.Body.String(), list.Body.String(), s.log.String()} {
-					require.NotContains(t, said, sentinel)
-					require.NotContains(t, said, sentinelBase64)
+				again := s.do(t, request, proxyA, minimalBody)
+				list := s.do(t, "GET", "/v1/namespaces/default/proxies", "")
+				for _, output := range []string{resp.Body.String(), again.Body.String(), list.Body.String(), s.log.String()} {
+					require.NotContains(t, output, sentinel)
+					require.NotContains(t, output, sentinelBase64)
 				}
 			}
 		})
 	}
 }
 
-func TestTheLogTellsWhatTheClientIsNot(t *testing.T) {
+func TestLog_HasInternalErrorHiddenFromClient(t *testing.T) {
 	t.Parallel()
-	s := newStage()
+	s := newFixture()
 	s.fleet.fail = errors.New("dial 192.0.2.1: refused")
-	answer := s.ask(t, "GET", proxyA, "")
-	require.Equal(t, 500, answer.Code)
-	require.NotContains(t, answer.Body.String(), "192.0.2.1")
+	resp := s.do(t, "GET", proxyA, "")
+	require.Equal(t, 500, resp.Code)
+	require.NotContains(t, resp.Body.String(), "192.0.2.1")
 	require.Contains(t, s.log.String(), "192.0.2.1")
 	require.Contains(t, s.log.String(), `"level":"ERROR"`)
 }
 
-func TestTheLogNamesTheRouteAndNotTheValues(t *testing.T) {
+func TestLog_HasRouteWithoutValues(t *testing.T) {
 	t.Parallel()
-	s := newStage(running("default", "a", "203.0.113.7"))
-	s.ask(t, "GET", proxyA+"?token=s3cret", "")
+	s := newFixture(running("default", "a", "203.0.113.7"))
+	s.do(t, "GET", proxyA+"?token=s3cret", "")
 	require.Contains(t, s.log.String(), `"level":"INFO","msg":"request","method":"GET",`+
 		`"route":"/v1/namespaces/:namespace/proxies/:name","status":400,"duration":0`)
 	require.NotContains(t, s.log.String(), "s3cret")
-	s.ask(t, "GET", "/v1/s3cret/path", "")
+	s.do(t, "GET", "/v1/s3cret/path", "")
 	require.NotContains(t, s.log.String(), "s3cret")
-	s.ask(t, "GET", proxyA, "")
+	s.do(t, "GET", proxyA, "")
 	require.Contains(t, s.log.String(), `"level":"DEBUG","msg":"request","method":"GET"`)
 }
 
-func TestTheLogSaysWhichProxyAndWhatWasWrong(t *testing.T) {
+func TestLog_NamesProxyAndProblem(t *testing.T) {
 	t.Parallel()
-	s := newStage(running("default", "a", "203.0.113.7"))
-	s.ask(t, "PUT", proxyA, `{"spec": {"provider": "S3cret", "port": 1}}`)
+	s := newFixture(running("default", "a", "203.0.113.7"))
+	s.do(t, "PUT", proxyA, `{"spec": {"provider": "S3cret", "port": 1}}`)
 	require.Contains(t, s.log.String(), `"status":422,"duration":0,"namespace":"default","name":"a",`+
 		`"problem":"invalid-field","field":"spec.provider"}`)
-	s.ask(t, "GET", "/v1/namespaces/other/proxies/S3cret", "")
+	s.do(t, "GET", "/v1/namespaces/other/proxies/S3cret", "")
 	require.Contains(t, s.log.String(), `"namespace":"other","problem":"invalid-field","field":"metadata.name"}`)
 	require.NotContains(t, s.log.String(), "S3cret")
 	s.fleet.fail = fleet.ErrNoWorker
-	s.ask(t, "GET", proxyA, "")
+	s.do(t, "GET", proxyA, "")
 	require.Contains(t, s.log.String(), `"name":"a","problem":"unavailable","error":"`)
 }
 
-func TestAPanicIsLoggedAndTheNextRequestIsServed(t *testing.T) {
+func TestPanic_IsLoggedAndRecovered(t *testing.T) {
 	t.Parallel()
-	s := newStage(running("default", "a", "203.0.113.7"))
-	s.fleet.boom = "index out of range"
-	require.Equal(t, refusal{500, "internal", "", ""}, told(t, s.ask(t, "GET", proxyA, "")))
+	s := newFixture(running("default", "a", "203.0.113.7"))
+	s.fleet.panicValue = "index out of range"
+	require.Equal(t, apiError{500, "internal", "", ""}, parseError(t, s.do(t, "GET", proxyA, "")))
 	require.Contains(t, s.log.String(), "index out of range")
 	require.Contains(t, s.log.String(), "handlers.go")
-	s.fleet.boom = nil
-	require.Equal(t, 200, s.ask(t, "GET", proxyA, "").Code)
+	s.fleet.panicValue = nil
+	require.Equal(t, 200, s.do(t, "GET", proxyA, "").Code)
 }
 
-func TestWhatIsMaskedIsACopy(t *testing.T) {
+func TestRedaction_DoesNotMutateProxy(t *testing.T) {
 	t.Parallel()
 	p := running("default", "a", "203.0.113.7")
 	p.Spec.CloudInit = v1.CloudInit{Inline: sentinel}
-	s := newStage(p)
-	s.ask(t, "GET", proxyA, "")
+	s := newFixture(p)
+	s.do(t, "GET", proxyA, "")
 	require.Equal(t, sentinel, s.fleet.proxies["default/a"].Spec.CloudInit.Inline)
 }

@@ -7,42 +7,42 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestALargeFleetHasTimeToBeListed(t *testing.T) {
+func TestRefreshTimeout_ScalesWithFleet(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		loaded bool
-		took   time.Duration
-		want   time.Duration
+		loaded   bool
+		duration time.Duration
+		want     time.Duration
 	}{
-		"nothing is known yet":             {false, 0, 30 * time.Second},
-		"a small fleet":                    {true, 20 * time.Millisecond, 4 * time.Second},
-		"a large one":                      {true, 3 * time.Second, 9 * time.Second},
-		"one that is far too slow":         {true, 25 * time.Second, 30 * time.Second},
-		"a clock that went back meanwhile": {true, -time.Hour, 4 * time.Second},
+		"first refresh":        {false, 0, 30 * time.Second},
+		"small fleet":          {true, 20 * time.Millisecond, 4 * time.Second},
+		"large fleet":          {true, 3 * time.Second, 9 * time.Second},
+		"capped":               {true, 25 * time.Second, 30 * time.Second},
+		"clock went backwards": {true, -time.Hour, 4 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, c.want, within(c.loaded, c.took))
+			require.Equal(t, c.want, within(c.loaded, c.duration))
 		})
 	}
 }
 
-func TestAListIsStaleWhereTheNextOneShouldBeThere(t *testing.T) {
+func TestOverdue_AllowsForSlowRefresh(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		age, took time.Duration
-		want      bool
+		age, duration time.Duration
+		want          bool
 	}{
-		"a small fleet, in time":                        {6 * time.Second, 20 * time.Millisecond, false},
-		"a small fleet whose refresh hangs":             {11 * time.Second, 20 * time.Millisecond, true},
-		"a fleet that takes long, as it comes":          {12 * time.Second, 12 * time.Second, false},
-		"a fleet that takes long, before the next list": {25 * time.Second, 12 * time.Second, false},
-		"a fleet that takes long, and longer still":     {30 * time.Second, 12 * time.Second, true},
-		"a clock that went back meanwhile":              {9 * time.Second, -time.Hour, false},
+		"fast refresh, on time":      {6 * time.Second, 20 * time.Millisecond, false},
+		"fast refresh, stalled":      {11 * time.Second, 20 * time.Millisecond, true},
+		"slow refresh, just done":    {12 * time.Second, 12 * time.Second, false},
+		"slow refresh, next one due": {25 * time.Second, 12 * time.Second, false},
+		"slow refresh, stalled":      {30 * time.Second, 12 * time.Second, true},
+		"clock went backwards":       {9 * time.Second, -time.Hour, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, c.want, overdue(c.age, c.took))
+			require.Equal(t, c.want, overdue(c.age, c.duration))
 		})
 	}
 }

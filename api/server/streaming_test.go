@@ -13,39 +13,38 @@ import (
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 )
 
-// gauge is a client that keeps nothing, and knows how much came, and how much at once.
-type gauge struct {
-	header    http.Header
-	sum, most int
+// countingWriter records the total and the largest write.
+type countingWriter struct {
+	header         http.Header
+	total, largest int
 }
 
-func (g *gauge) Header() http.Header { return g.header }
-func (g *gauge) WriteHeader(int)     {}
+func (w *countingWriter) Header() http.Header { return w.header }
+func (w *countingWriter) WriteHeader(int)     {}
 
-func (g *gauge) Write(p []byte) (int, error) {
-	g.sum, g.most = g.sum+len(p), max(g.most, len(p))
+func (w *countingWriter) Write(p []byte) (int, error) {
+	w.total, w.largest = w.total+len(p), max(w.largest, len(p))
 	return len(p), nil
 }
 
-// get sends one request to a client that only measures.
-func (s *stage) get(t *testing.T, target string) *gauge {
+func (s *fixture) measure(t *testing.T, target string) *countingWriter {
 	t.Helper()
-	g := &gauge{header: http.Header{}}
-	s.server.Handler().ServeHTTP(g, httptest.NewRequestWithContext(t.Context(), "GET", "http://127.0.0.1"+target, nil))
-	return g
+	w := &countingWriter{header: http.Header{}}
+	s.server.Handler().ServeHTTP(w, httptest.NewRequestWithContext(t.Context(), "GET", "http://127.0.0.1"+target, nil))
+	return w
 }
 
-func TestAListIsWrittenOneProxyAtATime(t *testing.T) {
+func TestList_StreamsItems(t *testing.T) {
 	t.Parallel()
-	s := newStage(largeFleet()...)
+	s := newFixture(largeFleet()...)
 	for _, target := range []string{"/v1/proxies", "/v1/namespaces/default/proxies", "/v1/proxies?limit=1000"} {
-		g := s.get(t, target)
-		require.Greater(t, g.sum, 100<<10, target)
-		require.Less(t, g.most, g.sum/100, "%s: bytes that are held at once, of %d", target, g.sum)
+		w := s.measure(t, target)
+		require.Greater(t, w.total, 100<<10, target)
+		require.Less(t, w.largest, w.total/100, "%s: largest write, of %d bytes in total", target, w.total)
 	}
 }
 
-func TestAListIsWhatItsShapeSays(t *testing.T) {
+func TestList_MatchesEncodingJSON(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string]struct {
 		fleet  int
@@ -56,7 +55,7 @@ func TestAListIsWhatItsShapeSays(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			got := newStage(largeFleet()[:row.fleet]...).ask(t, "GET", row.target, "").Body.String()
+			got := newFixture(largeFleet()[:row.fleet]...).do(t, "GET", row.target, "").Body.String()
 			var list openapi.ProxyList
 			require.NoError(t, json.Unmarshal([]byte(got), &list))
 			var want strings.Builder
@@ -66,21 +65,21 @@ func TestAListIsWhatItsShapeSays(t *testing.T) {
 	}
 }
 
-// TestReadersShareOneDocument is not parallel: it measures what the process allocates.
-func TestReadersShareOneDocument(t *testing.T) {
+// Not parallel, because it measures the allocations of the whole process.
+func TestDiscovery_ReadersShareDocument(t *testing.T) {
 	const readers = 100
-	s := opened(t, largeFleet()...)
+	s := newLoadedFixture(t, largeFleet()...)
 	for _, format := range []string{"json", "txt"} {
 		target := "/v1/discovery?format=" + format
-		size := s.get(t, target).sum // the first reader has it made
+		size := s.measure(t, target).total // fills the cache
 		require.Greater(t, size, 20<<10, target)
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		for range readers {
-			require.Equal(t, size, s.get(t, target).sum)
+			require.Equal(t, size, s.measure(t, target).total)
 		}
 		runtime.ReadMemStats(&after)
 		require.Less(t, (after.TotalAlloc-before.TotalAlloc)/readers, uint64(size)/2,
-			"%s: bytes that a reader takes, of %d", target, size)
+			"%s: allocation per reader of a %d-byte document", target, size)
 	}
 }

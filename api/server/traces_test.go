@@ -13,18 +13,18 @@ import (
 	"github.com/egressfleet/egressfleet/api/server"
 )
 
-func TestWhatChangesBeginsATraceAndWhatReadsJoinsOne(t *testing.T) {
+func TestTracing_WritesStartAndReadsJoin(t *testing.T) {
 	t.Parallel()
 	const route = "/v1/namespaces/:namespace/proxies/:name"
-	const theirs = "4bf92f3577b34da6a3ce929d0e0e4736"
+	const parentTrace = "4bf92f3577b34da6a3ce929d0e0e4736"
 	for name, c := range map[string]struct {
 		method, path, parent, want string
 	}{
-		"a change":                  {http.MethodPost, "/v1/namespaces/a/proxies/b/hold", "", "POST " + route + "/hold"},
-		"a change in a trace":       {http.MethodDelete, "/v1/namespaces/a/proxies/b", theirs, "DELETE " + route},
-		"a read":                    {http.MethodGet, "/v1/discovery", "", ""},
-		"a read in a trace":         {http.MethodGet, "/v1/discovery", theirs, "GET /v1/discovery"},
-		"a path that leads nowhere": {http.MethodPut, "/s3cret", "", "PUT /…"},
+		"write":             {http.MethodPost, "/v1/namespaces/a/proxies/b/hold", "", "POST " + route + "/hold"},
+		"write with parent": {http.MethodDelete, "/v1/namespaces/a/proxies/b", parentTrace, "DELETE " + route},
+		"read":              {http.MethodGet, "/v1/discovery", "", ""},
+		"read with parent":  {http.MethodGet, "/v1/discovery", parentTrace, "GET /v1/discovery"},
+		"unknown route":     {http.MethodPut, "/s3cret", "", "PUT /…"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -43,7 +43,7 @@ func TestWhatChangesBeginsATraceAndWhatReadsJoinsOne(t *testing.T) {
 			}
 			span := spans.Ended()[0]
 			require.Equal(t, c.want, span.Name())
-			require.Equal(t, c.parent != "", span.SpanContext().TraceID().String() == theirs)
+			require.Equal(t, c.parent != "", span.SpanContext().TraceID().String() == parentTrace)
 			for _, a := range span.Attributes() {
 				require.NotContains(t, a.Value.String(), "s3cret")
 			}

@@ -13,22 +13,22 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// violation is a value that breaks one keyword of a schema, and where.
+// violation is a value that violates one schema keyword.
 type violation struct {
 	keyword string
-	field   string // a path in the value; empty: the value itself
+	field   string // path within the value; empty for the root
 	value   any
 }
 
-// broken are the ways to break each keyword of a schema. A keyword that is in neither of
-// the two tables fails the test: nobody would know whether the server holds it.
-func broken() map[string]func(*testing.T, *openapi3.Schema, string) []violation {
+// generators maps each schema keyword to a function that violates it. An unlisted keyword fails
+// the test.
+func generators() map[string]func(*testing.T, *openapi3.Schema, string) []violation {
 	return map[string]func(*testing.T, *openapi3.Schema, string) []violation{
 		"type":                 breakType,
-		"enum":                 one("enum", func(*openapi3.Schema) any { return "nonsense" }),
-		"minimum":              one("minimum", func(s *openapi3.Schema) any { return *s.Min - 1 }),
-		"maximum":              one("maximum", func(s *openapi3.Schema) any { return *s.Max + 1 }),
-		"minLength":            one("minLength", tooShort),
+		"enum":                 single("enum", func(*openapi3.Schema) any { return "nonsense" }),
+		"minimum":              single("minimum", func(s *openapi3.Schema) any { return *s.Min - 1 }),
+		"maximum":              single("maximum", func(s *openapi3.Schema) any { return *s.Max + 1 }),
+		"minLength":            single("minLength", tooShort),
 		"maxLength":            breakMaxLength,
 		"pattern":              breakPattern,
 		"format":               breakFormat,
@@ -40,10 +40,10 @@ func broken() map[string]func(*testing.T, *openapi3.Schema, string) []violation 
 	}
 }
 
-// words say nothing about what is valid.
-var words = []string{"title", "description", "example", "default"}
+// annotations are keywords that do not constrain values.
+var annotations = []string{"title", "description", "example", "default"}
 
-// violations returns every way to break a schema that the schema itself names.
+// violations returns values that violate each keyword of a schema.
 func violations(t *testing.T, schema *openapi3.Schema, field string) (all []violation) {
 	t.Helper()
 	text, err := schema.MarshalJSON()
@@ -51,17 +51,17 @@ func violations(t *testing.T, schema *openapi3.Schema, field string) (all []viol
 	var keywords map[string]any
 	require.NoError(t, json.Unmarshal(text, &keywords))
 	for _, keyword := range slices.Sorted(maps.Keys(keywords)) {
-		if slices.Contains(words, keyword) || strings.HasPrefix(keyword, "x-") {
+		if slices.Contains(annotations, keyword) || strings.HasPrefix(keyword, "x-") {
 			continue
 		}
-		breaks, known := broken()[keyword]
-		require.True(t, known, "%s: no test knows how to break the keyword %s", field, keyword)
-		all = append(all, breaks(t, schema, field)...)
+		generate, known := generators()[keyword]
+		require.True(t, known, "%s: no generator for keyword %s", field, keyword)
+		all = append(all, generate(t, schema, field)...)
 	}
 	return all
 }
 
-func one(
+func single(
 	keyword string, value func(*openapi3.Schema) any,
 ) func(*testing.T, *openapi3.Schema, string) []violation {
 	return func(_ *testing.T, s *openapi3.Schema, field string) []violation {
@@ -71,20 +71,20 @@ func one(
 
 func tooShort(s *openapi3.Schema) any { return strings.Repeat("a", int(s.MinLength)-1) }
 
-// breakMaxLength is a character too many, of those that the pattern takes where that can be
-// told, and of whole words: a server may refuse one for another reason than its length.
+// breakMaxLength tries several strings that are one character too long, because the server may
+// reject some of them for another reason.
 func breakMaxLength(_ *testing.T, s *openapi3.Schema, field string) (all []violation) {
 	length := int(*s.MaxLength) + 1
 	for _, word := range []string{"a", "1", "a,", "a.", "a "} {
 		text := strings.Repeat(word, length)[:length]
-		if fits(s.Pattern, text) || word == "a" {
+		if matchesPattern(s.Pattern, text) || word == "a" {
 			all = append(all, violation{"maxLength", field, text})
 		}
 	}
 	return all
 }
 
-func fits(pattern, text string) bool { return regexp.MustCompile(pattern).MatchString(text) }
+func matchesPattern(pattern, text string) bool { return regexp.MustCompile(pattern).MatchString(text) }
 
 func breakType(t *testing.T, s *openapi3.Schema, field string) (all []violation) {
 	t.Helper()
@@ -94,7 +94,7 @@ func breakType(t *testing.T, s *openapi3.Schema, field string) (all []violation)
 	}{
 		{"string", "text"}, {"integer", 7.0}, {"number", 1.5}, {"boolean", true}, {"object", map[string]any{}}, {"null", nil},
 	} {
-		// kin-openapi puts the default where a null is, which the server does not.
+		// kin-openapi replaces null with the default; the server does not.
 		if !s.Type.Is(other.kind) && (other.value != nil || s.Default == nil) {
 			all = append(all, violation{"type", field, other.value})
 		}
@@ -106,7 +106,7 @@ func breakPattern(t *testing.T, s *openapi3.Schema, field string) []violation {
 	t.Helper()
 	var all []violation
 	for _, text := range []string{"!", "\u00fc", "a b", "A", "-1s", "../a", "a\n"} {
-		if !fits(s.Pattern, text) {
+		if !matchesPattern(s.Pattern, text) {
 			all = append(all, violation{"pattern", field, text})
 		}
 	}
@@ -115,16 +115,16 @@ func breakPattern(t *testing.T, s *openapi3.Schema, field string) []violation {
 
 func breakFormat(t *testing.T, s *openapi3.Schema, field string) []violation {
 	t.Helper()
-	require.Equal(t, "byte", s.Format, "%s: no test knows how to break the format", field)
+	require.Equal(t, "byte", s.Format, "%s: no generator for this format", field)
 	return []violation{{"format", field, "%%%"}}
 }
 
 func breakRequired(t *testing.T, s *openapi3.Schema, field string) (all []violation) {
 	t.Helper()
 	for _, name := range s.Required {
-		without := valid(t, s).(map[string]any)
+		without := validValue(t, s).(map[string]any)
 		delete(without, name)
-		all = append(all, violation{"required", under(field, name), without})
+		all = append(all, violation{"required", joinPath(field, name), without})
 	}
 	return all
 }
@@ -132,8 +132,8 @@ func breakRequired(t *testing.T, s *openapi3.Schema, field string) (all []violat
 func breakProperties(t *testing.T, s *openapi3.Schema, field string) (all []violation) {
 	t.Helper()
 	for _, name := range slices.Sorted(maps.Keys(s.Properties)) {
-		for _, inner := range violations(t, s.Properties[name].Value, under(field, name)) {
-			all = append(all, violation{inner.keyword, inner.field, with(t, s, name, inner.value)})
+		for _, inner := range violations(t, s.Properties[name].Value, joinPath(field, name)) {
+			all = append(all, violation{inner.keyword, inner.field, withMember(t, s, name, inner.value)})
 		}
 	}
 	return all
@@ -143,10 +143,10 @@ func breakAdditional(t *testing.T, s *openapi3.Schema, field string) (all []viol
 	t.Helper()
 	if s.AdditionalProperties.Schema == nil {
 		require.False(t, *s.AdditionalProperties.Has, field)
-		return []violation{{"additionalProperties", under(field, "nonsense"), with(t, s, "nonsense", "x")}}
+		return []violation{{"additionalProperties", joinPath(field, "nonsense"), withMember(t, s, "nonsense", "x")}}
 	}
-	for _, inner := range violations(t, s.AdditionalProperties.Schema.Value, under(field, "key")) {
-		all = append(all, violation{inner.keyword, inner.field, with(t, s, "key", inner.value)})
+	for _, inner := range violations(t, s.AdditionalProperties.Schema.Value, joinPath(field, "key")) {
+		all = append(all, violation{inner.keyword, inner.field, withMember(t, s, "key", inner.value)})
 	}
 	return all
 }
@@ -155,7 +155,7 @@ func breakMaxProperties(t *testing.T, s *openapi3.Schema, field string) []violat
 	t.Helper()
 	full := map[string]any{}
 	for _, name := range slices.Sorted(maps.Keys(s.Properties))[:*s.MaxProps+1] {
-		full[name] = valid(t, s.Properties[name].Value)
+		full[name] = validValue(t, s.Properties[name].Value)
 	}
 	return []violation{{"maxProperties", field, full}}
 }
@@ -168,21 +168,21 @@ func breakAllOf(t *testing.T, s *openapi3.Schema, field string) (all []violation
 	return all
 }
 
-// with is a valid object with one member more, or another one.
-func with(t *testing.T, s *openapi3.Schema, name string, value any) map[string]any {
+// withMember returns a valid object with one member set.
+func withMember(t *testing.T, s *openapi3.Schema, name string, value any) map[string]any {
 	t.Helper()
-	object := valid(t, s).(map[string]any)
+	object := validValue(t, s).(map[string]any)
 	object[name] = value
 	return object
 }
 
-// valid is the smallest value that a schema takes, as far as it takes one of these.
-func valid(t *testing.T, s *openapi3.Schema) any {
+// validValue returns a minimal value that satisfies a schema.
+func validValue(t *testing.T, s *openapi3.Schema) any {
 	t.Helper()
 	if s.Type != nil && s.Type.Is("object") {
 		object := map[string]any{}
 		for _, name := range s.Required {
-			object[name] = valid(t, s.Properties[name].Value)
+			object[name] = validValue(t, s.Properties[name].Value)
 		}
 		return object
 	}
@@ -192,11 +192,11 @@ func valid(t *testing.T, s *openapi3.Schema) any {
 			return candidate
 		}
 	}
-	require.FailNow(t, "no test knows a valid value", s.Description)
+	require.FailNow(t, "no valid candidate value", s.Description)
 	return nil
 }
 
-func under(field, name string) string {
+func joinPath(field, name string) string {
 	if field == "" {
 		return name
 	}

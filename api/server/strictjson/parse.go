@@ -13,8 +13,8 @@ import (
 
 const jsonSpace = " \t\r\n"
 
-// parse returns the one value in text, known to be valid JSON in valid UTF-8. Its
-// errors give positions and never a character of the text, which may be a secret.
+// parse checks that text is exactly one JSON value in valid UTF-8. Errors give a position and
+// never quote the text, which may be secret.
 func parse(text []byte) (json.RawMessage, error) {
 	if !utf8.Valid(text) {
 		return nil, malformed(text, invalidByte(text), "is not UTF-8")
@@ -28,20 +28,20 @@ func parse(text []byte) (json.RawMessage, error) {
 	case errors.As(err, &syntax):
 		return nil, malformed(text, int(syntax.Offset)-1, "is not JSON")
 	case err != nil:
-		return nil, malformed(text, len(text), "ends too early")
+		return nil, malformed(text, len(text), "ends unexpectedly")
 	}
 	if rest := bytes.TrimLeft(text[dec.InputOffset():], jsonSpace); len(rest) > 0 {
-		return nil, malformed(text, len(text)-len(rest), "has something after the JSON value")
+		return nil, malformed(text, len(text)-len(rest), "has data after the JSON value")
 	}
-	if at := loneSurrogate(text); at >= 0 {
-		return nil, malformed(text, at, "holds half a character (a lone surrogate)")
+	if i := loneSurrogate(text); i >= 0 {
+		return nil, malformed(text, i, "contains an unpaired UTF-16 surrogate")
 	}
 	return value, nil
 }
 
 func newDecoder(value json.RawMessage) *json.Decoder {
 	dec := json.NewDecoder(bytes.NewReader(value))
-	dec.UseNumber() // a number is judged by its digits, not by what a float makes of it
+	dec.UseNumber() // avoid rounding through float64
 	return dec
 }
 
@@ -53,33 +53,33 @@ func malformed(text []byte, offset int, problem string) *Error {
 }
 
 func invalidByte(text []byte) int {
-	for at := 0; at < len(text); {
-		r, size := utf8.DecodeRune(text[at:])
+	for i := 0; i < len(text); {
+		r, size := utf8.DecodeRune(text[i:])
 		if r == utf8.RuneError && size == 1 {
-			return at
+			return i
 		}
-		at += size
+		i += size
 	}
 	return len(text)
 }
 
-// loneSurrogate returns where valid JSON escapes half a UTF-16 pair, or -1.
-// encoding/json would put U+FFFD there and so change what was sent.
+// loneSurrogate returns the offset of an unpaired surrogate escape, or -1. encoding/json would
+// silently replace it with U+FFFD.
 func loneSurrogate(text []byte) int {
-	for at := 0; at < len(text); at++ {
-		if text[at] != '\\' {
+	for i := 0; i < len(text); i++ {
+		if text[i] != '\\' {
 			continue
 		}
-		first := escaped(text[at:])
+		first := escaped(text[i:])
 		if !utf16.IsSurrogate(first) {
-			at++ // the escaped character, which may be a backslash
+			i++ // skip the escaped character, which may be a backslash
 			continue
 		}
 		const escape = len(`\u0000`)
-		if utf16.DecodeRune(first, escaped(text[at+escape:])) == utf8.RuneError {
-			return at
+		if utf16.DecodeRune(first, escaped(text[i+escape:])) == utf8.RuneError {
+			return i
 		}
-		at += 2*escape - 1
+		i += 2*escape - 1
 	}
 	return -1
 }

@@ -1,7 +1,6 @@
-// Package strictjson decodes a JSON text that must be exactly right: UTF-8, one
-// value, known and exact names, none of them twice, no null, the right types. What
-// is wrong is reported with the full path of the field, which encoding/json does
-// not know. It imports only the standard library; start reading at Decode.
+// Package strictjson decodes JSON and rejects input that encoding/json tolerates: invalid UTF-8,
+// trailing data, null, and unknown, duplicate or wrongly cased names. Errors include the field's
+// full path.
 package strictjson
 
 import (
@@ -11,44 +10,43 @@ import (
 	"slices"
 )
 
-// Kind says what sort of wrong an Error is.
+// Kind classifies an Error.
 type Kind int
 
-// The kinds.
+// Error kinds.
 const (
-	Malformed  Kind = iota + 1 // no JSON, no UTF-8, or more than one value
-	Duplicate                  // a name twice in one object
+	Malformed  Kind = iota + 1 // invalid JSON or UTF-8, or trailing data
+	Duplicate                  // a repeated name in one object
 	Unknown                    // a name that the type does not have
-	WrongType                  // a value of another type, null included
-	OutOfRange                 // a whole number that its type cannot hold
+	WrongType                  // including null
+	OutOfRange                 // an integer that overflows its type
 )
 
-// Root is the Field of an Error about the whole text.
+// Root is the Field of an Error about the whole document.
 const Root = "body"
 
-// Error is the first thing that is wrong with a text. It never holds what the
-// rules hide.
+// Error describes the first problem in a document. It never contains a hidden value.
 type Error struct {
 	Kind    Kind
 	Field   string // spec.placement.zon, or Root
-	Value   string // not cut; "{…}", "[…]" and "(hidden)" stand for what is not shown
+	Value   string // untruncated, or one of the placeholders "{…}", "[…]" and "(hidden)"
 	Problem string
 }
 
 // Error names the field, the value and the problem.
 func (e *Error) Error() string { return fmt.Sprintf("%s: %q %s", e.Field, e.Value, e.Problem) }
 
-// Rules are what a type cannot say about its text.
+// Rules customises decoding by field path.
 type Rules struct {
-	// Ignored paths are read past: whatever they hold is neither checked against the
-	// type nor decoded. A name twice is refused there, too.
+	// Ignored paths are neither type-checked nor decoded. Duplicate names in them are still
+	// rejected.
 	Ignored []string
-	// Hidden reports whether an Error must not show what a path holds. Nil hides none.
+	// Hidden, if set, reports whether errors must mask the value at a path.
 	Hidden func(path string, known bool) bool
 }
 
-// Decode sets into, a pointer, to what the text says. An error is an *Error;
-// nothing is decoded then.
+// Decode decodes text into the pointer into. On failure it returns an *Error and leaves into
+// unchanged.
 func Decode(text []byte, into any, rules Rules) error {
 	value, err := parse(text)
 	if err != nil {
@@ -63,7 +61,7 @@ func Decode(text []byte, into any, rules Rules) error {
 	if err != nil {
 		return &Error{Malformed, Root, "", "cannot be read"}
 	}
-	if json.Unmarshal(clean, into) != nil { // cannot be: every value was tried
+	if json.Unmarshal(clean, into) != nil { // unreachable: the walker checked every value
 		return &Error{Malformed, Root, "", "cannot be read"}
 	}
 	return nil

@@ -37,7 +37,7 @@ var rules = strictjson.Rules{
 	},
 }
 
-func TestAGoodTextIsDecodedWhole(t *testing.T) {
+func TestDecode_ValidDocument(t *testing.T) {
 	t.Parallel()
 	const text = ` {"text": "ü \ud83d\ude00 \\ud800 \u2028 \"", "number": -7, "big": 9223372036854775807, "switch": true,
 		"inner": {"word": "w", "words": {"a.b": "c", "": "d"}}, "maybe": {"word": "m"},
@@ -56,65 +56,65 @@ func malformed(problem string) *strictjson.Error {
 }
 
 func unknown(field, value string) *strictjson.Error {
-	there := "text, number, big, switch, inner, maybe, list, time, secret, gone"
+	fields := "text, number, big, switch, inner, maybe, list, time, secret, gone"
 	if strings.HasPrefix(field, "inner.") {
-		there = "word, words"
+		fields = "word, words"
 	}
 	return &strictjson.Error{
-		Kind: strictjson.Unknown, Field: field, Value: value, Problem: "is not a field; there are " + there,
+		Kind: strictjson.Unknown, Field: field, Value: value, Problem: "is not a known field; use one of " + fields,
 	}
 }
 
-func twice(field, value string) *strictjson.Error {
-	return &strictjson.Error{Kind: strictjson.Duplicate, Field: field, Value: value, Problem: "is there twice"}
+func duplicate(field, value string) *strictjson.Error {
+	return &strictjson.Error{Kind: strictjson.Duplicate, Field: field, Value: value, Problem: "appears more than once"}
 }
 
-func outside(field, value string) *strictjson.Error {
+func outOfRange(field, value string) *strictjson.Error {
 	return &strictjson.Error{Kind: strictjson.OutOfRange, Field: field, Value: value, Problem: "is out of range"}
 }
 
-func mistyped(field, value, problem string) *strictjson.Error {
+func wrongType(field, value, problem string) *strictjson.Error {
 	return &strictjson.Error{Kind: strictjson.WrongType, Field: field, Value: value, Problem: problem}
 }
 
-func TestABadTextSaysWhatIsWrong(t *testing.T) {
+func TestDecode_ReportsFirstError(t *testing.T) {
 	t.Parallel()
 	for name, bad := range map[string]struct {
 		text string
 		want *strictjson.Error
 	}{
 		"nothing":        {"", malformed("is empty")},
-		"an early end":   {`{"text": `, malformed("ends too early at line 1, column 10")},
+		"truncated":      {`{"text": `, malformed("ends unexpectedly at line 1, column 10")},
 		"a later line":   {"{\n\t\"text\": ü}", malformed("is not JSON at line 2, column 10")},
-		"a second value": {"{}\n {}", malformed("has something after the JSON value at line 2, column 2")},
+		"a second value": {"{}\n {}", malformed("has data after the JSON value at line 2, column 2")},
 		"a bad byte":     {"{\"text\": \"ü\xc3\"}", malformed("is not UTF-8 at line 1, column 12")},
-		"a lone high half": {
+		"lone high surrogate": {
 			`{"text": "\ud83d"}`,
-			malformed("holds half a character (a lone surrogate) at line 1, column 11"),
+			malformed("contains an unpaired UTF-16 surrogate at line 1, column 11"),
 		},
-		"a lone low half": {
+		"lone low surrogate": {
 			`{"text": "a\\\ude00"}`,
-			malformed("holds half a character (a lone surrogate) at line 1, column 14"),
+			malformed("contains an unpaired UTF-16 surrogate at line 1, column 14"),
 		},
-		"two high halves": {
+		"two high surrogates": {
 			`{"text": "\ud83d\ud83d\ude00"}`,
-			malformed("holds half a character (a lone surrogate) at line 1, column 11"),
+			malformed("contains an unpaired UTF-16 surrogate at line 1, column 11"),
 		},
-		"a half in a name": {
+		"surrogate in a name": {
 			`{"\ud83dx": 1}`,
-			malformed("holds half a character (a lone surrogate) at line 1, column 3"),
+			malformed("contains an unpaired UTF-16 surrogate at line 1, column 3"),
 		},
 		"too deep": {
 			`{"gone": ` + strings.Repeat("[", 40) + strings.Repeat("]", 40) + `}`,
 			malformed("is nested more than 32 deep"),
 		},
-		"null":               {`null`, mistyped("body", "null", "is not an object")},
-		"an inner null":      {`{"maybe": null}`, mistyped("maybe", "null", "is not an object")},
-		"an unknown name":    {`{"inner": {"wort": 1.50}}`, unknown("inner.wort", "1.50")},
-		"other capitals":     {`{"Text": "a"}`, unknown("Text", "a")},
-		"a field of no name": {`{"Unseen": "a"}`, unknown("Unseen", "a")},
-		"a dash":             {`{"-": "a"}`, unknown("-", "a")},
-		"an ignored path that is no field": {
+		"null":            {`null`, wrongType("body", "null", "is not an object")},
+		"an inner null":   {`{"maybe": null}`, wrongType("maybe", "null", "is not an object")},
+		"an unknown name": {`{"inner": {"wort": 1.50}}`, unknown("inner.wort", "1.50")},
+		"wrong case":      {`{"Text": "a"}`, unknown("Text", "a")},
+		"excluded field":  {`{"Unseen": "a"}`, unknown("Unseen", "a")},
+		"a dash":          {`{"-": "a"}`, unknown("-", "a")},
+		"ignored path that is not a field": {
 			`{"inner": {"ignored": []}}`,
 			unknown("inner.ignored", "[…]"),
 		},
@@ -123,35 +123,35 @@ func TestABadTextSaysWhatIsWrong(t *testing.T) {
 			unknown("inner.wort", "(hidden)"),
 		},
 		"a hidden name":             {`{"lost": "x"}`, unknown("lost", "(hidden)")},
-		"a hidden number":           {`{"secret": 5}`, mistyped("secret", "(hidden)", "is not a string")},
+		"a hidden number":           {`{"secret": 5}`, wrongType("secret", "(hidden)", "is not a string")},
 		"a name that may be hidden": {`{"secret key": {}}`, unknown("(hidden)", "{…}")},
-		"a name twice":              {`{"text": "a", "text": "b c"}`, twice("text", "b c")},
-		"a map's name twice":        {`{"inner": {"words": {"a": "1", "\u0061": "2"}}}`, twice("inner.words.a", "2")},
-		"an ignored name twice":     {`{"gone": {"a": 1, "a": "x y"}}`, twice("gone.a", "(hidden)")},
+		"a name twice":              {`{"text": "a", "text": "b c"}`, duplicate("text", "b c")},
+		"a map's name twice":        {`{"inner": {"words": {"a": "1", "\u0061": "2"}}}`, duplicate("inner.words.a", "2")},
+		"an ignored name twice":     {`{"gone": {"a": 1, "a": "x y"}}`, duplicate("gone.a", "(hidden)")},
 		"a list's member": {
 			`{"list": [{}, {"word": 1}]}`,
-			mistyped("list[1].word", "1", "is not a string"),
+			wrongType("list[1].word", "1", "is not a string"),
 		},
-		"a list that is none":    {`{"list": {}}`, mistyped("list", "{…}", "is not an array")},
-		"an object that is none": {`{"inner": "x y"}`, mistyped("inner", "(hidden)", "is not an object")},
-		"a map that is none": {
+		"object for array":  {`{"list": {}}`, wrongType("list", "{…}", "is not an array")},
+		"string for object": {`{"inner": "x y"}`, wrongType("inner", "(hidden)", "is not an object")},
+		"boolean for map": {
 			`{"inner": {"words": true}}`,
-			mistyped("inner.words", "true", "is not an object"),
+			wrongType("inner.words", "true", "is not an object"),
 		},
-		"a text that is none":      {`{"text": true}`, mistyped("text", "true", "is not a string")},
-		"a switch that is none":    {`{"switch": 0}`, mistyped("switch", "0", "is not true or false")},
-		"a number that is none":    {`{"number": "x y"}`, mistyped("number", "x y", "is not a whole number")},
-		"a fraction":               {`{"number": 1.0}`, mistyped("number", "1.0", "is not a whole number")},
-		"a number that is too big": {`{"big": 9223372036854775808}`, outside("big", "9223372036854775808")},
-		"a time that is none":      {`{"time": "noon"}`, mistyped("time", "noon", "is not of the right form")},
-		"a time that is an object": {`{"time": {}}`, mistyped("time", "{…}", "is not of the right form")},
+		"boolean for string": {`{"text": true}`, wrongType("text", "true", "is not a string")},
+		"number for boolean": {`{"switch": 0}`, wrongType("switch", "0", "is not true or false")},
+		"string for number":  {`{"number": "x y"}`, wrongType("number", "x y", "is not a whole number")},
+		"a fraction":         {`{"number": 1.0}`, wrongType("number", "1.0", "is not a whole number")},
+		"integer overflow":   {`{"big": 9223372036854775808}`, outOfRange("big", "9223372036854775808")},
+		"malformed time":     {`{"time": "noon"}`, wrongType("time", "noon", "is not in the expected format")},
+		"object for time":    {`{"time": {}}`, wrongType("time", "{…}", "is not in the expected format")},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var into sample
 			err := strictjson.Decode([]byte(bad.text), &into, rules)
 			require.Equal(t, bad.want, err)
-			require.Empty(t, into, "a bad text decodes nothing")
+			require.Empty(t, into, "the target is unchanged on error")
 		})
 	}
 }

@@ -8,18 +8,18 @@ import (
 	"strings"
 )
 
-// plainText is what a name looks like, and a document does not.
-var plainText = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,63}$`)
+// namePattern matches short identifiers, which are safe to quote in errors.
+var namePattern = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,63}$`)
 
-func plain(s string) bool { return plainText.MatchString(s) }
+func looksLikeName(s string) bool { return namePattern.MatchString(s) }
 
-// is reports whether t is of one of the kinds and is written as such. Nil is of
-// every kind; a type with a form of its own, such as time.Time, is of none.
-func is(t reflect.Type, kinds ...reflect.Kind) bool {
+// hasKind reports whether t has one of the kinds and no custom unmarshaler. A nil type matches
+// every kind.
+func hasKind(t reflect.Type, kinds ...reflect.Kind) bool {
 	return t == nil || slices.Contains(kinds, t.Kind()) && !reflect.PointerTo(t).Implements(unmarshaler)
 }
 
-// membersOf returns what finds the type of a member by its exact name.
+// membersOf returns a case-sensitive lookup of t's member types.
 func membersOf(t reflect.Type) func(name string) (reflect.Type, bool) {
 	if t == nil || t.Kind() == reflect.Map {
 		return func(string) (reflect.Type, bool) { return element(t), true }
@@ -36,7 +36,7 @@ func membersOf(t reflect.Type) func(name string) (reflect.Type, bool) {
 	}
 }
 
-// memberNames lists the members of a struct in its order.
+// memberNames returns a struct's JSON names in declaration order.
 func memberNames(t reflect.Type) (names []string) {
 	for _, field := range reflect.VisibleFields(t) {
 		if name := memberName(field); name != "" {
@@ -46,7 +46,7 @@ func memberNames(t reflect.Type) (names []string) {
 	return names
 }
 
-// memberName is what JSON calls a field; empty when it does not know it.
+// memberName returns a field's JSON name, or "" if it has none.
 func memberName(field reflect.StructField) string {
 	name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
 	if name == "-" {
@@ -55,7 +55,7 @@ func memberName(field reflect.StructField) string {
 	return name
 }
 
-// element returns what a map or slice holds; nil holds anything.
+// element returns the element type of a map or slice, or nil for nil.
 func element(t reflect.Type) reflect.Type {
 	if t == nil {
 		return nil
@@ -63,8 +63,7 @@ func element(t reflect.Type) reflect.Type {
 	return t.Elem()
 }
 
-// wantedNames say in an Error what a type takes.
-var wantedNames = map[reflect.Kind]string{
+var kindNames = map[reflect.Kind]string{
 	reflect.String: "a string",
 	reflect.Bool:   "true or false",
 	reflect.Int:    "a whole number",
@@ -74,11 +73,11 @@ var wantedNames = map[reflect.Kind]string{
 	reflect.Map:    "an object",
 }
 
-func wanted(t reflect.Type) string {
-	if reflect.PointerTo(t).Implements(unmarshaler) { // written in a form of its own
-		return "of the right form"
+func describeType(t reflect.Type) string {
+	if reflect.PointerTo(t).Implements(unmarshaler) {
+		return "in the expected format"
 	}
-	return cmp.Or(wantedNames[t.Kind()], "of the right type")
+	return cmp.Or(kindNames[t.Kind()], "of the expected type")
 }
 
 func join(path, name string) string {
@@ -88,5 +87,4 @@ func join(path, name string) string {
 	return path + "." + name
 }
 
-// named is how an Error calls a path.
-func named(path string) string { return cmp.Or(path, Root) }
+func fieldName(path string) string { return cmp.Or(path, Root) }

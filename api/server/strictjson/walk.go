@@ -7,31 +7,31 @@ import (
 	"strings"
 )
 
-// maxDepth is far above what any type of ours needs, and far below what a stack bears.
+// maxDepth bounds recursion. The API's types nest far less deeply.
 const maxDepth = 32
 
-// What an Error shows in place of a value.
+// Placeholders for Error.Value.
 const (
-	anObject = "{…}"
-	anArray  = "[…]"
-	// Hidden stands for what may be a secret.
+	objectPlaceholder = "{…}"
+	arrayPlaceholder  = "[…]"
+	// Hidden replaces a value that may be secret.
 	Hidden = "(hidden)"
 )
 
 var unmarshaler = reflect.TypeFor[json.Unmarshaler]()
 
-// walker reads valid JSON along a type. The type is nil where anything goes.
+// walker checks valid JSON against a Go type. A nil type accepts any value.
 type walker struct {
 	dec   *json.Decoder
 	rules Rules
 	depth int
 }
 
-// value reads one value and returns what there is to decode of it.
+// value reads one value and returns it without its ignored members.
 func (w *walker) value(path string, t reflect.Type) (any, error) {
 	token, err := w.dec.Token()
 	if err != nil {
-		return nil, &Error{Malformed, Root, "", "cannot be read"} // cannot be: it was parsed before
+		return nil, &Error{Malformed, Root, "", "cannot be read"} // unreachable: already parsed
 	}
 	for t != nil && t.Kind() == reflect.Pointer {
 		t = t.Elem()
@@ -42,9 +42,9 @@ func (w *walker) value(path string, t reflect.Type) (any, error) {
 		return nil, &Error{Malformed, Root, "", fmt.Sprintf("is nested more than %d deep", maxDepth)}
 	}
 	switch {
-	case token == json.Delim('{') && is(t, reflect.Struct, reflect.Map):
+	case token == json.Delim('{') && hasKind(t, reflect.Struct, reflect.Map):
 		return w.object(path, t)
-	case token == json.Delim('[') && is(t, reflect.Slice):
+	case token == json.Delim('[') && hasKind(t, reflect.Slice):
 		return w.array(path, t)
 	case t == nil:
 		return token, nil
@@ -58,25 +58,25 @@ func (w *walker) object(path string, t reflect.Type) (any, error) {
 	seen := map[string]bool{}
 	members := membersOf(t)
 	for w.dec.More() {
-		token, _ := w.dec.Token() // More says that there is a name
+		token, _ := w.dec.Token() // More guarantees a token
 		key, _ := token.(string)
-		at := join(path, key)
+		memberPath := join(path, key)
 		member, known := members(key)
 		switch {
 		case seen[key]:
-			return nil, &Error{Duplicate, at, w.next(at, known && member != nil), "is there twice"}
+			return nil, &Error{Duplicate, memberPath, w.displayNext(memberPath, known && member != nil), "appears more than once"}
 		case !known:
 			return nil, &Error{
-				Unknown, w.unknown(path, key), w.next(at, false),
-				"is not a field; there are " + strings.Join(memberNames(t), ", "),
+				Unknown, w.unknownPath(path, key), w.displayNext(memberPath, false),
+				"is not a known field; use one of " + strings.Join(memberNames(t), ", "),
 			}
 		}
 		seen[key] = true
-		ignored := w.rules.ignored(at)
+		ignored := w.rules.ignored(memberPath)
 		if ignored {
 			member = nil
 		}
-		value, err := w.value(at, member)
+		value, err := w.value(memberPath, member)
 		if err != nil {
 			return nil, err
 		}
@@ -84,7 +84,7 @@ func (w *walker) object(path string, t reflect.Type) (any, error) {
 			out[key] = value
 		}
 	}
-	_, _ = w.dec.Token() // the brace
+	_, _ = w.dec.Token() // closing brace
 	return out, nil
 }
 
@@ -97,55 +97,53 @@ func (w *walker) array(path string, t reflect.Type) (any, error) {
 		}
 		out = append(out, value)
 	}
-	_, _ = w.dec.Token() // the bracket
+	_, _ = w.dec.Token() // closing bracket
 	return out, nil
 }
 
-// leaf reports whether encoding/json would take token for t; null is never taken.
+// leaf checks that token decodes into t. It always rejects null.
 func (w *walker) leaf(path string, t reflect.Type, token json.Token) error {
-	if _, opens := token.(json.Delim); !opens && token != nil {
+	if _, isDelim := token.(json.Delim); !isDelim && token != nil {
 		text, err := json.Marshal(token)
 		if err == nil && json.Unmarshal(text, reflect.New(t).Interface()) == nil {
 			return nil
 		}
 	}
 	number, numeric := token.(json.Number)
-	if numeric && is(t, reflect.Int, reflect.Int64) && !strings.ContainsAny(number.String(), ".eE") {
-		return &Error{OutOfRange, named(path), w.show(path, true, token), "is out of range"}
+	if numeric && hasKind(t, reflect.Int, reflect.Int64) && !strings.ContainsAny(number.String(), ".eE") {
+		return &Error{OutOfRange, fieldName(path), w.display(path, true, token), "is out of range"}
 	}
-	// A text where an object belongs may be a whole document, so it is not shown.
-	misplaced := is(t, reflect.Struct, reflect.Map, reflect.Slice)
-	return &Error{WrongType, named(path), w.show(path, !misplaced, token), "is not " + wanted(t)}
+	// A string in place of an object may be a misplaced secret document.
+	misplaced := hasKind(t, reflect.Struct, reflect.Map, reflect.Slice)
+	return &Error{WrongType, fieldName(path), w.display(path, !misplaced, token), "is not " + describeType(t)}
 }
 
-// unknown returns the path of a member that the type does not have. Its name is
-// shown, too, unless it may be a piece of what is hidden.
-func (w *walker) unknown(path, key string) string {
-	if !plain(key) && w.rules.hidden(join(path, key), false) {
+// unknownPath returns the path of an unknown member, masking a name that may be secret.
+func (w *walker) unknownPath(path, key string) string {
+	if !looksLikeName(key) && w.rules.hidden(join(path, key), false) {
 		key = Hidden
 	}
 	return join(path, key)
 }
 
-// next reads on, to show the value of the member whose name was just read.
-func (w *walker) next(path string, known bool) string {
+// displayNext consumes and formats the value of the current member.
+func (w *walker) displayNext(path string, known bool) string {
 	token, _ := w.dec.Token()
-	return w.show(path, known, token)
+	return w.display(path, known, token)
 }
 
-// show returns how an Error writes a value. Known says that its field is one that
-// holds single values.
-func (w *walker) show(path string, known bool, token json.Token) string {
+// display formats a value for an Error. known is true if path is a declared scalar field.
+func (w *walker) display(path string, known bool, token json.Token) string {
 	switch value := token.(type) {
 	case json.Delim:
 		if value == '{' {
-			return anObject
+			return objectPlaceholder
 		}
-		return anArray
+		return arrayPlaceholder
 	case nil:
 		return "null"
 	case string:
-		if !known && !plain(value) || w.rules.hidden(path, known) {
+		if !known && !looksLikeName(value) || w.rules.hidden(path, known) {
 			return Hidden
 		}
 		return value

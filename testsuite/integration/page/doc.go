@@ -1,3 +1,3 @@
-// Package page looks at the page in a real Chromium, by `make test-tools`: a fleet that is
-// only told, in every state that one can be in, and its pictures.
+// Package page tests the web UI in Chromium against a fake fleet, and takes screenshots. Run it
+// with "make test-tools".
 package page

@@ -12,15 +12,15 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 )
 
-// told is a fleet that nobody runs.
-type told struct {
+// fakeFleet is an in-memory server.Fleet with canned results.
+type fakeFleet struct {
 	now time.Time
 
 	mu      sync.Mutex
 	proxies []v1.Proxy
 }
 
-func (f *told) find(namespace, name string) (*v1.Proxy, error) {
+func (f *fakeFleet) find(namespace, name string) (*v1.Proxy, error) {
 	for i := range f.proxies {
 		if m := f.proxies[i].Metadata; m.Namespace == namespace && m.Name == name {
 			return &f.proxies[i], nil
@@ -29,7 +29,7 @@ func (f *told) find(namespace, name string) (*v1.Proxy, error) {
 	return nil, fleet.ErrNotFound
 }
 
-func (f *told) change(namespace, name string, change func(*v1.Proxy)) (v1.Proxy, error) {
+func (f *fakeFleet) change(namespace, name string, change func(*v1.Proxy)) (v1.Proxy, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p, err := f.find(namespace, name)
@@ -40,60 +40,59 @@ func (f *told) change(namespace, name string, change func(*v1.Proxy)) (v1.Proxy,
 	return *p, nil
 }
 
-func (f *told) Get(_ context.Context, namespace, name string) (v1.Proxy, error) {
+func (f *fakeFleet) Get(_ context.Context, namespace, name string) (v1.Proxy, error) {
 	return f.change(namespace, name, func(*v1.Proxy) {})
 }
 
-func (f *told) List(context.Context, string) ([]v1.Proxy, error) {
+func (f *fakeFleet) List(context.Context, string) ([]v1.Proxy, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return append([]v1.Proxy{}, f.proxies...), nil
 }
 
-// Follow lists them; each list is another one.
-func (f *told) Follow(ctx context.Context) (fleet.Living, error) {
+func (f *fakeFleet) Follow(ctx context.Context) (fleet.Living, error) {
 	all, err := f.List(ctx, "")
 	return fleet.LivingOf(all, 0), err
 }
 
-func (f *told) Hold(_ context.Context, namespace, name string, h v1.Hold, _ fleet.Request) (v1.Proxy, error) {
+func (f *fakeFleet) Hold(_ context.Context, namespace, name string, h v1.Hold, _ fleet.Request) (v1.Proxy, error) {
 	return f.change(namespace, name, func(p *v1.Proxy) {
 		p.Status.Held = true
 		p.Status.SetCondition(f.now, v1.Condition{Type: v1.ConditionHeld, Status: v1.ConditionTrue, Reason: h.Reason})
 	})
 }
 
-func (f *told) Resume(_ context.Context, namespace, name, _ string, _ fleet.Request) (v1.Proxy, error) {
+func (f *fakeFleet) Resume(_ context.Context, namespace, name, _ string, _ fleet.Request) (v1.Proxy, error) {
 	return f.change(namespace, name, func(p *v1.Proxy) { p.Status.Held = false })
 }
 
-func (f *told) Replace(ctx context.Context, namespace, name, _ string, _ fleet.Request) (v1.Proxy, error) {
+func (f *fakeFleet) Replace(ctx context.Context, namespace, name, _ string, _ fleet.Request) (v1.Proxy, error) {
 	return f.Get(ctx, namespace, name)
 }
 
-func (f *told) Retry(ctx context.Context, namespace, name, _ string, _ fleet.Request) (v1.Proxy, error) {
+func (f *fakeFleet) Retry(ctx context.Context, namespace, name, _ string, _ fleet.Request) (v1.Proxy, error) {
 	return f.Get(ctx, namespace, name)
 }
 
-func (f *told) Delete(_ context.Context, namespace, name, _ string, _ fleet.Request) (v1.Proxy, error) {
+func (f *fakeFleet) Delete(_ context.Context, namespace, name, _ string, _ fleet.Request) (v1.Proxy, error) {
 	return f.change(namespace, name, func(p *v1.Proxy) { p.Status.Phase = v1.PhaseDeleting })
 }
 
-func (f *told) LeaveBehind(ctx context.Context, namespace, name, _ string, _ fleet.Request) (v1.Proxy, error) {
+func (f *fakeFleet) LeaveBehind(ctx context.Context, namespace, name, _ string, _ fleet.Request) (v1.Proxy, error) {
 	return f.Get(ctx, namespace, name)
 }
 
-func (f *told) Apply(context.Context, v1.Proxy, fleet.Request) (v1.Proxy, bool, error) {
+func (f *fakeFleet) Apply(context.Context, v1.Proxy, fleet.Request) (v1.Proxy, bool, error) {
 	return v1.Proxy{}, false, fleet.ErrUnavailable
 }
 
-func (f *told) Ready(context.Context) error { return nil }
+func (f *fakeFleet) Ready(context.Context) error { return nil }
 
-func (f *told) SendFeedback(context.Context, fleet.FeedbackBatch) error { return nil }
+func (f *fakeFleet) SendFeedback(context.Context, fleet.FeedbackBatch) error { return nil }
 
-func (f *told) Bans(context.Context, int64) (fleet.Bans, error) { return fleet.Bans{}, nil }
+func (f *fakeFleet) Bans(context.Context, int64) (fleet.Bans, error) { return fleet.Bans{}, nil }
 
-func (f *told) LastCollection(context.Context) (v1.Collection, error) {
+func (f *fakeFleet) LastCollection(context.Context) (v1.Collection, error) {
 	return v1.Collection{
 		BeganAt: f.now.Add(-4 * time.Minute), EndedAt: f.now.Add(-239 * time.Second), NextAt: f.now.Add(6 * time.Minute),
 		Providers: []v1.Collected{
@@ -104,7 +103,7 @@ func (f *told) LastCollection(context.Context) (v1.Collection, error) {
 	}, nil
 }
 
-func (f *told) LastChecks(context.Context) (time.Time, map[string]v1.ProviderCheck, error) {
+func (f *fakeFleet) LastChecks(context.Context) (time.Time, map[string]v1.ProviderCheck, error) {
 	at := f.now.Add(-24 * time.Second)
 	check := func(targets ...v1.ProviderTarget) v1.ProviderCheck {
 		return v1.ProviderCheck{Supported: true, CheckedAt: at, Targets: targets}
@@ -122,7 +121,7 @@ func (f *told) LastChecks(context.Context) (time.Time, map[string]v1.ProviderChe
 	}, nil
 }
 
-func (f *told) Timeline(_ context.Context, _, name string) ([]v1.Event, error) {
+func (f *fakeFleet) Timeline(_ context.Context, _, name string) ([]v1.Event, error) {
 	at := func(d time.Duration) time.Time { return f.now.Add(-d) }
 	return []v1.Event{
 		{At: at(3 * time.Hour), Phase: v1.PhasePending, Reason: "Applied", Detail: "generation 1"},
@@ -131,18 +130,18 @@ func (f *told) Timeline(_ context.Context, _, name string) ([]v1.Event, error) {
 			Detail: "IN_USE_ADDRESSES: 8 of 8 are in use; next attempt in 5m",
 		},
 		{At: at(175 * time.Minute), Phase: v1.PhaseProvisioning, Reason: "Created", Detail: "europe-west1-b/" + name},
-		{At: at(174 * time.Minute), Phase: v1.PhaseRunning, Reason: "Created", Detail: "it runs at 34.76.10.21"},
+		{At: at(174 * time.Minute), Phase: v1.PhaseRunning, Reason: "Created", Detail: "running at 34.76.10.21"},
 		{At: at(173 * time.Minute), Phase: v1.PhaseRunning, Reason: "Healthy", Detail: "CONNECT in 41 ms"},
-		{At: at(40 * time.Minute), Phase: v1.PhaseReplacing, Reason: "Replacing", Detail: "asked for: banned"},
+		{At: at(40 * time.Minute), Phase: v1.PhaseReplacing, Reason: "Replacing", Detail: "requested: banned"},
 		{At: at(38 * time.Minute), Phase: v1.PhaseProvisioning, Reason: "Created", Detail: "europe-west1-b/" + name + "-2"},
-		{At: at(37 * time.Minute), Phase: v1.PhaseRunning, Reason: "Created", Detail: "it runs at 34.76.88.4"},
+		{At: at(37 * time.Minute), Phase: v1.PhaseRunning, Reason: "Created", Detail: "running at 34.76.88.4"},
 		{At: at(36 * time.Minute), Phase: v1.PhaseRunning, Reason: "Healthy", Detail: "CONNECT in 38 ms"},
 	}, nil
 }
 
-// newTold is a fleet in which every state occurs.
-func newTold(now time.Time, count int) *told {
-	f := &told{now: now}
+// newFakeFleet returns count proxies in a mix of states.
+func newFakeFleet(now time.Time, count int) *fakeFleet {
+	f := &fakeFleet{now: now}
 	places := []struct{ provider, region, zone string }{
 		{"gcp-eu", "europe-west1", "europe-west1-b"},
 		{"kvm-rack1", "rack1", "host-a"},
@@ -180,15 +179,15 @@ func newTold(now time.Time, count int) *told {
 				},
 			},
 		}
-		f.proxies = append(f.proxies, strike(p, i, now))
+		f.proxies = append(f.proxies, varyState(p, i, now))
 	}
 	return f
 }
 
-// strike gives some proxies a trouble.
-func strike(p v1.Proxy, i int, now time.Time) v1.Proxy {
+// varyState puts some proxies into a state other than healthy.
+func varyState(p v1.Proxy, i int, now time.Time) v1.Proxy {
 	no := false
-	unmade := func(phase v1.Phase, reason, message string, next time.Duration) {
+	unprovisioned := func(phase v1.Phase, reason, message string, next time.Duration) {
 		p.Status = v1.ProxyStatus{Phase: phase, Since: now.Add(-time.Duration(i) * 9 * time.Second)}
 		p.Status.SetCondition(now, v1.Condition{
 			Type: v1.ConditionProvisioned, Status: v1.ConditionFalse, Reason: reason, Message: message,
@@ -199,19 +198,19 @@ func strike(p v1.Proxy, i int, now time.Time) v1.Proxy {
 	}
 	switch i % 16 {
 	case 2:
-		unmade(v1.PhasePending, v1.ReasonQuotaExceeded, "IN_USE_ADDRESSES: 8 of 8 are in use", 213*time.Second)
+		unprovisioned(v1.PhasePending, v1.ReasonQuotaExceeded, "IN_USE_ADDRESSES: 8 of 8 are in use", 213*time.Second)
 	case 5:
 		p.Status.Healthy = &no
 		p.Status.SetCondition(now, v1.Condition{
 			Type: v1.ConditionHealthy, Status: v1.ConditionFalse, Reason: v1.ReasonNoEgress,
-			Message: "503 from the proxy after 2.1 s; the target answers directly",
+			Message: "503 from the proxy after 2.1 s; the target is reachable directly",
 		})
 	case 7:
-		unmade(v1.PhaseProvisioning, v1.ReasonProvisioning, "the guest has no address yet", 0)
+		unprovisioned(v1.PhaseProvisioning, v1.ReasonProvisioning, "the guest has no address yet", 0)
 	case 9:
 		p.Status.Held = true
 	case 11:
-		unmade(v1.PhaseBlocked, v1.ReasonPermanentError, "image debian-11-squid is not there", time.Hour)
+		unprovisioned(v1.PhaseBlocked, v1.ReasonPermanentError, "image debian-11-squid not found", time.Hour)
 	case 14:
 		p.Status.Phase, p.Status.Healthy = v1.PhaseReplacing, nil
 	}

@@ -27,13 +27,13 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/browser"
 )
 
-// pictures is where they are kept; it is ignored by git.
-const pictures = "../../../bin/pictures"
+// screenshotDir is ignored by git.
+const screenshotDir = "../../../bin/pictures"
 
-const soon, look = 30 * time.Second, 20 * time.Millisecond
+const timeout, pollInterval = 30 * time.Second, 20 * time.Millisecond
 
-// serve is the page of a told fleet, and its address.
-func serve(t *testing.T, f *told, keys server.Keys) string {
+// serve starts an API server and returns its URL once it is ready.
+func serve(t *testing.T, f *fakeFleet, keys server.Keys) string {
 	t.Helper()
 	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -50,31 +50,30 @@ func serve(t *testing.T, f *told, keys server.Keys) string {
 		},
 	})
 	ctx, stop := context.WithCancel(context.WithoutCancel(t.Context()))
-	ended := make(chan error, 1)
-	go func() { ended <- s.Run(ctx, listener) }()
-	t.Cleanup(func() { stop(); require.NoError(t, <-ended) })
+	done := make(chan error, 1)
+	go func() { done <- s.Run(ctx, listener) }()
+	t.Cleanup(func() { stop(); require.NoError(t, <-done) })
 	address := "http://" + listener.Addr().String()
 	require.Eventually(t, func() bool {
 		r, err := http.NewRequestWithContext(t.Context(), http.MethodGet, address+"/readyz", nil)
 		require.NoError(t, err)
-		answer, err := http.DefaultClient.Do(r)
+		resp, err := http.DefaultClient.Do(r)
 		if err == nil {
-			_ = answer.Body.Close()
+			_ = resp.Body.Close()
 		}
-		return err == nil && answer.StatusCode == http.StatusOK
-	}, soon, look)
+		return err == nil && resp.StatusCode == http.StatusOK
+	}, timeout, pollInterval)
 	return address
 }
 
 func open(t *testing.T, o browser.Options) *browser.Window {
 	t.Helper()
-	w, closes, err := browser.Open(t.Context(), o)
+	w, closeBrowser, err := browser.Open(t.Context(), o)
 	require.NoError(t, err)
-	t.Cleanup(closes)
+	t.Cleanup(closeBrowser)
 	return w
 }
 
-// visit opens a page that has its list.
 func visit(t *testing.T, w *browser.Window, address string) {
 	t.Helper()
 	require.NoError(t, w.Go(address))
@@ -89,11 +88,11 @@ func eval[T any](t *testing.T, w *browser.Window, expression string) T {
 }
 
 //go:embed testdata/faint.js
-var tooFaint string
+var lowContrastScript string
 
-func TestThePageInLightAndDark(t *testing.T) {
-	address := serve(t, newTold(time.Now(), 47), nil)
-	grounds := map[bool]string{false: "rgb(246, 247, 249)", true: "rgb(17, 21, 26)"}
+func TestPage_LightDarkAndNarrow(t *testing.T) {
+	address := serve(t, newFakeFleet(time.Now(), 47), nil)
+	backgrounds := map[bool]string{false: "rgb(246, 247, 249)", true: "rgb(17, 21, 26)"}
 	for name, o := range map[string]browser.Options{
 		"light": {}, "dark": {Dark: true}, "narrow": {Width: 420, Height: 900},
 	} {
@@ -103,55 +102,55 @@ func TestThePageInLightAndDark(t *testing.T) {
 			"delete": "/proxies/crawl/exit-001/delete", "nobody": "/proxies/crawl/nobody", "filtered": "/?phase=Blocked",
 		} {
 			visit(t, w, address+path)
-			require.Equal(t, grounds[o.Dark], eval[string](t, w, "getComputedStyle(document.documentElement).backgroundColor"))
-			require.Empty(t, eval[[]string](t, w, tooFaint), "%s %s", name, page)
+			require.Equal(t, backgrounds[o.Dark], eval[string](t, w, "getComputedStyle(document.documentElement).backgroundColor"))
+			require.Empty(t, eval[[]string](t, w, lowContrastScript), "%s %s", name, page)
 			require.LessOrEqual(t, eval[float64](t, w, "document.documentElement.scrollWidth - innerWidth"), 0.0,
 				"%s %s is wider than its window", name, page)
-			require.NoError(t, w.Picture(pictures, page+"-"+name, true))
+			require.NoError(t, w.Picture(screenshotDir, page+"-"+name, true))
 		}
-		var serious []string
-		for _, complaint := range w.Complaints() {
-			if !isMissing(complaint) {
-				serious = append(serious, complaint)
+		var unexpected []string
+		for _, message := range w.Complaints() {
+			if !isExpected404(message) {
+				unexpected = append(unexpected, message)
 			}
 		}
-		require.Empty(t, serious, name)
+		require.Empty(t, unexpected, name)
 	}
 }
 
-// TestThePicturesOfTheDocumentation takes what docs/images has: copy them when the page changes.
-func TestThePicturesOfTheDocumentation(t *testing.T) {
-	address := serve(t, newTold(time.Now(), 15), nil)
+// Copy these screenshots to docs/images when the page changes.
+func TestPage_DocumentationScreenshots(t *testing.T) {
+	address := serve(t, newFakeFleet(time.Now(), 15), nil)
 	w := open(t, browser.Options{})
 	visit(t, w, address+"/")
-	require.NoError(t, w.Picture(pictures, "page", true))
+	require.NoError(t, w.Picture(screenshotDir, "page", true))
 	visit(t, w, address+"/docs")
-	require.NoError(t, w.Picture(pictures, "openapi", false))
+	require.NoError(t, w.Picture(screenshotDir, "openapi", false))
 }
 
-// isMissing is what a browser says of the page that says 404.
-func isMissing(complaint string) bool {
-	return filepath.Base(complaint) == "nobody)"
+// isExpected404 matches the console message caused by visiting the missing proxy.
+func isExpected404(message string) bool {
+	return filepath.Base(message) == "nobody)"
 }
 
-func TestTheTableIsFilteredWhileOneTypes(t *testing.T) {
+func TestPage_FiltersWhileTyping(t *testing.T) {
 	w := open(t, browser.Options{})
-	visit(t, w, serve(t, newTold(time.Now(), 47), nil)+"/")
+	visit(t, w, serve(t, newFakeFleet(time.Now(), 47), nil)+"/")
 	require.Equal(t, "47 proxies", eval[string](t, w, "document.querySelector('#count').innerText"))
 	require.NoError(t, w.TabTo("#q"))
 	require.NoError(t, w.Press("exit-00"))
 	require.NoError(t, w.Until("document.querySelector('#count').innerText === '9 of 47 proxies'"))
-	require.NoError(t, w.Until("location.search === '?q=exit-00'"), "the address can be passed on")
+	require.NoError(t, w.Until("location.search === '?q=exit-00'"), "the URL reflects the filter")
 	require.True(t, eval[bool](t, w, "document.activeElement.id === 'q' && document.activeElement.value === 'exit-00'"))
 	require.Equal(t, "polite", eval[string](t, w, "document.querySelector('#count').getAttribute('aria-live')"))
 	require.NoError(t, w.TabTo("#phase"))
-	require.NoError(t, w.Press("Bl")) // as one chooses in a list
+	require.NoError(t, w.Press("Bl")) // type-ahead selects Blocked
 	require.NoError(t, w.Until("document.querySelector('#count').innerText === '0 of 47 proxies'"))
 	require.Empty(t, w.Complaints())
 }
 
-func TestATableThatGoesOnByItselfKeepsTheFocus(t *testing.T) {
-	f := newTold(time.Now(), 20)
+func TestPage_RefreshKeepsFocus(t *testing.T) {
+	f := newFakeFleet(time.Now(), 20)
 	w := open(t, browser.Options{})
 	visit(t, w, serve(t, f, nil)+"/")
 	require.NoError(t, w.TabTo("a[href='/proxies/crawl/exit-002']"))
@@ -162,22 +161,22 @@ func TestATableThatGoesOnByItselfKeepsTheFocus(t *testing.T) {
 	require.Empty(t, w.Complaints())
 }
 
-func TestTwoThousandProxiesAreShown(t *testing.T) {
+func TestPage_PaginatesLargeFleet(t *testing.T) {
 	w := open(t, browser.Options{})
-	visit(t, w, serve(t, newTold(time.Now(), 2000), nil)+"/")
+	visit(t, w, serve(t, newFakeFleet(time.Now(), 2000), nil)+"/")
 	require.Equal(t, 100, eval[int](t, w, "document.querySelectorAll('tbody tr[id]').length"))
-	took := eval[float64](t, w, "performance.getEntriesByType('navigation')[0].loadEventEnd")
-	t.Logf("2000 proxies: loaded after %.0f ms", took)
+	loadTime := eval[float64](t, w, "performance.getEntriesByType('navigation')[0].loadEventEnd")
+	t.Logf("2000 proxies: loaded after %.0f ms", loadTime)
 	require.NoError(t, w.TabTo("a[rel=next]"))
 	require.NoError(t, w.Press(kb.Enter))
 	require.NoError(t, w.Until("location.search.startsWith('?continue=')"))
 	require.NoError(t, w.Until("document.querySelectorAll('tbody tr[id]').length === 100"))
-	require.NoError(t, w.Picture(pictures, "large", false))
+	require.NoError(t, w.Picture(screenshotDir, "large", false))
 }
 
-func TestABrowserLogsInAndMayWhatItsTokenMay(t *testing.T) {
+func TestPage_LoginAndScopes(t *testing.T) {
 	keys := tokens(t, map[string]string{"viewer": "read", "editor": "write"})
-	address := serve(t, newTold(time.Now(), 12), keys)
+	address := serve(t, newFakeFleet(time.Now(), 12), keys)
 	w := open(t, browser.Options{})
 	login := func(name string) {
 		visit(t, w, address+"/")
@@ -187,10 +186,10 @@ func TestABrowserLogsInAndMayWhatItsTokenMay(t *testing.T) {
 	}
 	login("viewer")
 	visit(t, w, address+"/proxies/crawl/exit-001")
-	require.Contains(t, eval[string](t, w, "document.querySelector('.actions').innerText"), "Your token may look")
+	require.Contains(t, eval[string](t, w, "document.querySelector('.actions').innerText"), "Your token is read-only")
 	visit(t, w, address+"/proxies/crawl/exit-001/delete")
-	require.Contains(t, eval[string](t, w, "document.querySelector('main').innerText"), "has not the scope write")
-	require.NoError(t, w.Picture(pictures, "forbidden", false))
+	require.Contains(t, eval[string](t, w, "document.querySelector('main').innerText"), "lacks the write scope")
+	require.NoError(t, w.Picture(screenshotDir, "forbidden", false))
 	require.NoError(t, w.TabTo("form[action='/logout'] button"))
 	require.NoError(t, w.Press(kb.Enter))
 	require.NoError(t, w.Until("document.querySelector('#token') !== null"))
@@ -204,10 +203,10 @@ func TestABrowserLogsInAndMayWhatItsTokenMay(t *testing.T) {
 	require.NoError(t, w.Until("document.querySelector('.notice')?.innerText.startsWith('Deleting')"))
 }
 
-// TestALinkOfAnotherSiteFindsTheSession follows a link from a page of another site, with
-// which a browser does not send the session.
-func TestALinkOfAnotherSiteFindsTheSession(t *testing.T) {
-	address := serve(t, newTold(time.Now(), 12), tokens(t, map[string]string{"viewer": "read"}))
+// Browsers omit a SameSite=Strict cookie when following a cross-site link, so the login page
+// reloads itself once.
+func TestPage_CrossSiteLinkKeepsSession(t *testing.T) {
+	address := serve(t, newFakeFleet(time.Now(), 12), tokens(t, map[string]string{"viewer": "read"}))
 	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = fmt.Fprintf(w, "<title>other</title><a id=link href='%s/?q=exit-001'>look</a>", address)
 	}))

@@ -9,29 +9,29 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Providers is the part of the page about the checks of providers.
+// Providers is the provider checks panel.
 type Providers struct {
-	ProvidersNote string // why there is less to see
-	ProvidersSoon string // why there is nothing to see yet
+	ProvidersNote string // a warning, if any
+	ProvidersSoon string // shown until the first check has run
 	CheckedAt     Moment
 	Checks        []Check
 }
 
-// Check is one thing at a backend that has to answer, or a provider without such.
+// Check is the result for one target, or a placeholder for a provider without results.
 type Check struct {
 	Provider, Type, Target string
 	State                  Badge
 	Says                   string
 }
 
-// NewProviders shows what the last round of checks found.
+// NewProviders builds the provider checks panel.
 func NewProviders(now time.Time, list v1.ProviderList) Providers {
 	p := Providers{CheckedAt: momentOf(now, list.Checks.CheckedAt), ProvidersNote: list.Checks.Error}
 	if list.Configuration.State != v1.ConfigurationLoaded {
-		p.ProvidersNote = strings.TrimSpace("The providers file is not served as it is now: " + list.Configuration.Error)
+		p.ProvidersNote = strings.TrimSpace("The providers file could not be loaded: " + list.Configuration.Error)
 	}
 	if first := list.Checks.FirstAt; !first.IsZero() {
-		p.ProvidersSoon = firstRun(now, first)
+		p.ProvidersSoon = firstCheckText(now, first)
 	}
 	for _, provider := range list.Items {
 		p.Checks = append(p.Checks, checksOf(provider)...)
@@ -44,7 +44,7 @@ func checksOf(p v1.Provider) (all []Check) {
 	case p.Check == nil:
 		return []Check{{p.Name, p.Type, "", Badge{"not checked yet", Off}, ""}}
 	case !p.Check.Supported:
-		return []Check{{p.Name, p.Type, "", Badge{"has no check", Off}, ""}}
+		return []Check{{p.Name, p.Type, "", Badge{"no check available", Off}, ""}}
 	}
 	for _, t := range p.Check.Targets {
 		c := Check{p.Name, p.Type, t.Target, Badge{t.Reason, Bad}, t.Message}
@@ -62,32 +62,30 @@ func checksOf(p v1.Provider) (all []Check) {
 	return all
 }
 
-// firstRun says when the first round of checks comes.
-func firstRun(now, at time.Time) string {
+func firstCheckText(now, at time.Time) string {
 	if at.After(now) {
-		return "The first round of checks is still to come, " + momentOf(now, at).Text + "."
+		return "The first check runs " + momentOf(now, at).Text + "."
 	}
-	return "The first round of checks is under way."
+	return "The first check is running."
 }
 
-// Orphans is the part of the page about the collection of orphans.
+// Orphans is the orphan collection panel.
 type Orphans struct {
-	OrphansNote  string // why there is less to see
+	OrphansNote  string // a warning, if any
 	OrphansAt    Moment
 	OrphansNext  Moment
 	OrphansState Badge
 	Collected    []v1.Collected
 }
 
-// slack is how much later than its beginning a run that ended well ends at most.
-const slack = 30 * time.Minute
+// maxRunTime is how long after its start an unfinished run counts as timed out.
+const maxRunTime = 30 * time.Minute
 
-// refusedHelp is what to do about a collection that was refused.
-const refusedHelp = "It found more than can be right, and deleted nothing where that is said below. Look at the " +
-	"proofs with “starter gc plan”. Where they are right, “starter gc run --force” deletes them; where they are not, " +
-	"stop it with “starter gc pause”, and see whether the worker talks to the right Temporal namespace."
+const refusedHelp = "Too many instances look orphaned, so nothing was deleted at the providers noted below. " +
+	"Review them with “starter gc plan”. If they are orphans, delete them with “starter gc run --force”. " +
+	"If not, run “starter gc pause” and check that the worker uses the right Temporal namespace."
 
-// NewOrphans shows what the last collection came to.
+// NewOrphans builds the orphan collection panel.
 func NewOrphans(now time.Time, c v1.Collection) Orphans {
 	o := Orphans{
 		OrphansAt: momentOf(now, later(c.EndedAt, c.FailedAt)), OrphansNext: momentOf(now, c.NextAt),
@@ -100,40 +98,39 @@ func NewOrphans(now time.Time, c v1.Collection) Orphans {
 	case c.Refused:
 		o.OrphansNote = refusedHelp
 	case !c.FailedAt.IsZero():
-		o.OrphansNote = "Why: " + c.Failure
+		o.OrphansNote = "Error: " + c.Failure
 	}
 	return o
 }
 
-// orphansState is the collection in a few words.
 func orphansState(now time.Time, c v1.Collection) Badge {
 	switch {
 	case c.Paused:
 		return Badge{"paused", Warn}
 	case c.Refused:
-		return Badge{"the last run was refused", Bad}
+		return Badge{"last run refused", Bad}
 	case !c.FailedAt.IsZero():
-		return Badge{"the last run failed", Bad}
+		return Badge{"last run failed", Bad}
 	case c.EndedAt.IsZero():
 		return firstState(now, c)
 	case !c.BeganAt.After(c.EndedAt):
-		return Badge{"ended well", Good}
-	case now.Sub(c.BeganAt) < slack:
-		return Badge{"a run is under way", Wait}
+		return Badge{"succeeded", Good}
+	case now.Sub(c.BeganAt) < maxRunTime:
+		return Badge{"running", Wait}
 	default:
-		return Badge{"the last run did not end in time", Bad}
+		return Badge{"last run timed out", Bad}
 	}
 }
 
-// firstState is a collection of which no run has ended.
+// firstState returns the badge for a schedule with no finished run.
 func firstState(now time.Time, c v1.Collection) Badge {
 	switch {
 	case c.BeganAt.IsZero() && c.NextAt.After(now):
-		return Badge{"the first run is still to come", Off}
-	case !c.BeganAt.IsZero() && now.Sub(c.BeganAt) < slack:
-		return Badge{"the first run is under way", Wait}
+		return Badge{"first run pending", Off}
+	case !c.BeganAt.IsZero() && now.Sub(c.BeganAt) < maxRunTime:
+		return Badge{"first run in progress", Wait}
 	default:
-		return Badge{"no run has ended well yet", Bad}
+		return Badge{"no successful run yet", Bad}
 	}
 }
 

@@ -21,66 +21,66 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 )
 
-var update = flag.Bool("update", false, "write the golden answers anew")
+var update = flag.Bool("update", false, "rewrite the golden files")
 
-// call is one request and what the fleet is like when it comes.
-type call struct {
+// testCall is a request with an optional set-up step.
+type testCall struct {
 	method, target, body string
 	headers              []string
-	before               func(*stage, *testing.T)
+	setup                func(*fixture, *testing.T)
 }
 
 const proxyA = "/v1/namespaces/default/proxies/a"
 
-const minimal = `{"spec": {"provider": "local", "port": 3128}}`
+const minimalBody = `{"spec": {"provider": "local", "port": 3128}}`
 
-func pool() []v1.Proxy {
+func sampleProxies() []v1.Proxy {
 	held := running("default", "held", "203.0.113.9")
 	held.Status.Held = true
 	pending := running("default", "pending", "")
 	pending.Status.Phase = v1.PhasePending
-	sick := running("default", "sick", "203.0.113.10")
-	*sick.Status.Healthy = false
+	unhealthy := running("default", "sick", "203.0.113.10")
+	*unhealthy.Status.Healthy = false
 	return []v1.Proxy{
 		running("default", "b", "203.0.113.8"), running("default", "a", "203.0.113.7"),
-		running("crawl", "v6", "2001:db8::7"), held, pending, sick,
+		running("crawl", "v6", "2001:db8::7"), held, pending, unhealthy,
 	}
 }
 
-func refreshed(s *stage, t *testing.T) { s.server.Refresh(t.Context()) }
+func refreshed(s *fixture, t *testing.T) { s.server.Refresh(t.Context()) }
 
-func failing(err error) func(*stage, *testing.T) {
-	return func(s *stage, _ *testing.T) { s.fleet.fail = err }
+func failing(err error) func(*fixture, *testing.T) {
+	return func(s *fixture, _ *testing.T) { s.fleet.fail = err }
 }
 
-func panicking(with any) func(*stage, *testing.T) {
-	return func(s *stage, _ *testing.T) { s.fleet.boom = with }
+func panicking(value any) func(*fixture, *testing.T) {
+	return func(s *fixture, _ *testing.T) { s.fleet.panicValue = value }
 }
 
-// banned is a fleet that remembers a ban, and one that is over.
-func banned(s *stage, t *testing.T) {
-	later := birth.Add(time.Hour).Unix()
+// banned loads active bans and an expired one.
+func banned(s *fixture, t *testing.T) {
+	later := epoch.Add(time.Hour).Unix()
 	s.fleet.bans = fleet.Bans{Revision: 1, Bans: map[string]map[string]int64{
-		"example.com": {"203.0.113.7": later, "203.0.113.8": birth.Unix()}, "other.example": {"203.0.113.8": later},
+		"example.com": {"203.0.113.7": later, "203.0.113.8": epoch.Unix()}, "other.example": {"203.0.113.8": later},
 	}}
 	refreshed(s, t)
 }
 
-func bansUnknown(s *stage, t *testing.T) { s.server.RefreshList(t.Context()) }
+func bansUnknown(s *fixture, t *testing.T) { s.server.RefreshList(t.Context()) }
 
-func stale(age time.Duration) func(*stage, *testing.T) {
-	return func(s *stage, t *testing.T) {
+func stale(age time.Duration) func(*fixture, *testing.T) {
+	return func(s *fixture, t *testing.T) {
 		refreshed(s, t)
-		s.clock.move(age)
+		s.clock.advance(age)
 		s.fleet.fail = fleet.ErrUnavailable
 		refreshed(s, t)
 	}
 }
 
-var answers = map[string]call{
-	"put of a new proxy":      {"PUT", "/v1/namespaces/default/proxies/new", minimal, nil, nil},
+var goldenCases = map[string]testCall{
+	"put of a new proxy":      {"PUT", "/v1/namespaces/default/proxies/new", minimalBody, nil, nil},
 	"put of a changed proxy":  {"PUT", proxyA, `{"spec": {"provider": "gcp", "port": 3129}}`, nil, nil},
-	"put of another provider": {"PUT", proxyA, minimal, nil, nil},
+	"put of another provider": {"PUT", proxyA, minimalBody, nil, nil},
 	"put with a field too many": {
 		"PUT", proxyA,
 		`{"spec": {"provider": "gcp", "port": 3128, "placement": {"zon": "europe-west1-b"}}}`, nil, nil,
@@ -96,12 +96,12 @@ var answers = map[string]call{
 		"PUT", "/v1/namespaces/default/proxies/new",
 		`{"spec": {"provider": "local", "port": 1, "cloudInit": {"inline": "#cloud-config"}}}`, nil, nil,
 	},
-	"put while temporal is away":   {"PUT", proxyA, minimal, nil, failing(fleet.ErrUnavailable)},
-	"put while no worker answers":  {"PUT", proxyA, minimal, nil, failing(fmt.Errorf("apply: %w", fleet.ErrNoWorker))},
+	"put while temporal is away":   {"PUT", proxyA, minimalBody, nil, failing(fleet.ErrUnavailable)},
+	"put while no worker answers":  {"PUT", proxyA, minimalBody, nil, failing(fmt.Errorf("apply: %w", fleet.ErrNoWorker))},
 	"get while no worker answers":  {"GET", proxyA, "", nil, failing(fleet.ErrNoWorker)},
-	"put against a plain conflict": {"PUT", proxyA, minimal, nil, failing(fleet.ErrConflict)},
-	"put that fails inside":        {"PUT", proxyA, minimal, nil, failing(fmt.Errorf("dial tcp 10.0.0.1: secret"))},
-	"put that panics":              {"PUT", proxyA, minimal, nil, panicking("secret")},
+	"put against a plain conflict": {"PUT", proxyA, minimalBody, nil, failing(fleet.ErrConflict)},
+	"put that fails inside":        {"PUT", proxyA, minimalBody, nil, failing(fmt.Errorf("dial tcp 10.0.0.1: secret"))},
+	"put that panics":              {"PUT", proxyA, minimalBody, nil, panicking("secret")},
 
 	"get":               {"GET", proxyA, "", nil, nil},
 	"get of nothing":    {"GET", "/v1/namespaces/default/proxies/gone", "", nil, nil},
@@ -137,13 +137,13 @@ var answers = map[string]call{
 	"hold until resumed": {"POST", proxyA + "/hold", "", nil, nil},
 	"hold for no time":   {"POST", proxyA + "/hold", `{"for": "0s"}`, nil, nil},
 	"resume":             {"POST", "/v1/namespaces/default/proxies/held/resume", "{}", nil, nil},
-	"timeline": {"GET", proxyA + "/timeline", "", nil, func(s *stage, _ *testing.T) {
+	"timeline": {"GET", proxyA + "/timeline", "", nil, func(s *fixture, _ *testing.T) {
 		s.fleet.events = []v1.Event{
 			{
-				At: birth, Phase: v1.PhasePending, Reason: "QuotaExceeded", Class: "QuotaExceeded",
+				At: epoch, Phase: v1.PhasePending, Reason: "QuotaExceeded", Class: "QuotaExceeded",
 				Detail: "no more addresses; next attempt at 2026-01-02T03:09:05Z",
 			},
-			{At: birth.Add(5 * time.Minute), Phase: v1.PhaseProvisioning, Reason: "Provisioning"},
+			{At: epoch.Add(5 * time.Minute), Phase: v1.PhaseProvisioning, Reason: "Provisioning"},
 		}
 	}},
 	"timeline of no events":            {"GET", proxyA + "/timeline", "", nil, nil},
@@ -157,11 +157,11 @@ var answers = map[string]call{
 	"discovery that is stale":         {"GET", "/v1/discovery", "", nil, stale(7 * time.Second)},
 	"discovery as text that is stale": {"GET", "/v1/discovery?format=txt", "", nil, stale(7 * time.Second)},
 	"discovery that is too old":       {"GET", "/v1/discovery", "", nil, stale(61 * time.Second)},
-	"discovery of an empty pool": {"GET", "/v1/discovery", "", nil, func(s *stage, t *testing.T) {
+	"discovery of an empty pool": {"GET", "/v1/discovery", "", nil, func(s *fixture, t *testing.T) {
 		s.fleet.proxies = nil
 		refreshed(s, t)
 	}},
-	"discovery as text of an empty pool": {"GET", "/v1/discovery?format=txt", "", nil, func(s *stage, t *testing.T) {
+	"discovery as text of an empty pool": {"GET", "/v1/discovery?format=txt", "", nil, func(s *fixture, t *testing.T) {
 		s.fleet.proxies = nil
 		refreshed(s, t)
 	}},
@@ -199,8 +199,8 @@ var answers = map[string]call{
 	"discovery before the bans":      {"GET", "/v1/discovery?for=example.com", "", nil, bansUnknown},
 
 	"providers": {"GET", "/v1/providers", "", nil, nil},
-	"providers after a check": {"GET", "/v1/providers", "", nil, func(s *stage, _ *testing.T) {
-		at := birth.Add(time.Minute)
+	"providers after a check": {"GET", "/v1/providers", "", nil, func(s *fixture, _ *testing.T) {
+		at := epoch.Add(time.Minute)
 		s.fleet.set(func(f *fakeFleet) {
 			f.checks = map[string]v1.ProviderCheck{
 				"gcp": {Supported: true, CheckedAt: at, Unlisted: 1, Targets: []v1.ProviderTarget{
@@ -212,20 +212,20 @@ var answers = map[string]call{
 			}
 		})
 	}},
-	"providers while the fleet is away": {"GET", "/v1/providers", "", nil, func(s *stage, _ *testing.T) {
+	"providers while the fleet is away": {"GET", "/v1/providers", "", nil, func(s *fixture, _ *testing.T) {
 		s.fleet.set(func(f *fakeFleet) { f.fail = fmt.Errorf("%w: connection refused", fleet.ErrUnavailable) })
 	}},
-	"providers while the file is wrong": {"GET", "/v1/providers", "", nil, func(s *stage, _ *testing.T) {
+	"providers while the file is wrong": {"GET", "/v1/providers", "", nil, func(s *fixture, _ *testing.T) {
 		s.providers.Configuration.State = v1.ConfigurationRetained
 		s.providers.Configuration.Error = `providers.yaml: providers[1].name: "Gcp" is not a DNS label`
-		s.providers.Configuration.Since = birth.Add(time.Minute)
+		s.providers.Configuration.Since = epoch.Add(time.Minute)
 	}},
-	"providers of a file that was never right": {"GET", "/v1/providers", "", nil, func(s *stage, _ *testing.T) {
+	"providers of a file that was never right": {"GET", "/v1/providers", "", nil, func(s *fixture, _ *testing.T) {
 		*s.providers = v1.ProviderList{Items: []v1.Provider{}, Configuration: v1.ProviderConfiguration{
-			State: v1.ConfigurationFailed, File: "providers.yaml", Since: birth, Error: "providers.yaml: is not YAML: line 3",
+			State: v1.ConfigurationFailed, File: "providers.yaml", Since: epoch, Error: "providers.yaml: is not YAML: line 3",
 		}}
 	}},
-	"providers of a process without a file": {"GET", "/v1/providers", "", nil, func(s *stage, _ *testing.T) {
+	"providers of a process without a file": {"GET", "/v1/providers", "", nil, func(s *fixture, _ *testing.T) {
 		s.providers = nil
 	}},
 	"providers with a filter":    {"GET", "/v1/providers?type=local", "", nil, nil},
@@ -237,15 +237,15 @@ var answers = map[string]call{
 	"a method that is not there": {"POST", proxyA, "", nil, nil},
 }
 
-func TestEveryAnswerIsAsWritten(t *testing.T) {
+func TestResponses_MatchGoldenFiles(t *testing.T) {
 	t.Parallel()
 	golden := filepath.Join("testdata", "answers")
 	t.Run("answers", func(t *testing.T) {
 		t.Parallel()
-		for name, call := range answers {
+		for name, call := range goldenCases {
 			t.Run(name, func(t *testing.T) {
 				t.Parallel()
-				got := written(t, call, call.send(t))
+				got := formatResponse(t, call, call.send(t))
 				path := filepath.Join(golden, strings.ReplaceAll(name, " ", "-")+".txt")
 				if *update {
 					require.NoError(t, os.WriteFile(path, []byte(got), 0o600))
@@ -259,34 +259,34 @@ func TestEveryAnswerIsAsWritten(t *testing.T) {
 	files, err := os.ReadDir(golden)
 	require.NoError(t, err)
 	for _, file := range files {
-		_, given := answers[strings.ReplaceAll(strings.TrimSuffix(file.Name(), ".txt"), "-", " ")]
-		require.True(t, given, "nobody gives the answer of %s", file.Name())
+		_, ok := goldenCases[strings.ReplaceAll(strings.TrimSuffix(file.Name(), ".txt"), "-", " ")]
+		require.True(t, ok, "no test case for %s", file.Name())
 	}
 }
 
-// send asks a server of its own.
-func (c call) send(t *testing.T) *httptest.ResponseRecorder {
+// send sends the request to a new server.
+func (c testCall) send(t *testing.T) *httptest.ResponseRecorder {
 	t.Helper()
-	s := newStage(pool()...)
-	if c.before != nil {
-		c.before(s, t)
+	s := newFixture(sampleProxies()...)
+	if c.setup != nil {
+		c.setup(s, t)
 	}
-	return s.ask(t, c.method, c.target, c.body, c.headers...)
+	return s.do(t, c.method, c.target, c.body, c.headers...)
 }
 
-// written is a request line and an answer as a person reads them.
-func written(t *testing.T, c call, answer *httptest.ResponseRecorder) string {
+// formatResponse renders an exchange in the format of the golden files.
+func formatResponse(t *testing.T, c testCall, resp *httptest.ResponseRecorder) string {
 	t.Helper()
 	var out bytes.Buffer
-	fmt.Fprintf(&out, "%s %s\n\n%d %s\n", c.method, c.target, answer.Code, http.StatusText(answer.Code))
-	for _, name := range slices.Sorted(maps.Keys(answer.Header())) {
-		fmt.Fprintf(&out, "%s: %s\n", name, strings.Join(answer.Header()[name], ", "))
+	fmt.Fprintf(&out, "%s %s\n\n%d %s\n", c.method, c.target, resp.Code, http.StatusText(resp.Code))
+	for _, name := range slices.Sorted(maps.Keys(resp.Header())) {
+		fmt.Fprintf(&out, "%s: %s\n", name, strings.Join(resp.Header()[name], ", "))
 	}
 	out.WriteByte('\n')
-	if strings.Contains(answer.Header().Get("Content-Type"), "json") {
-		require.NoError(t, json.Indent(&out, answer.Body.Bytes(), "", "  "))
+	if strings.Contains(resp.Header().Get("Content-Type"), "json") {
+		require.NoError(t, json.Indent(&out, resp.Body.Bytes(), "", "  "))
 	} else {
-		out.Write(answer.Body.Bytes())
+		out.Write(resp.Body.Bytes())
 	}
 	return out.String()
 }
