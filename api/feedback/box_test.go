@@ -18,7 +18,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 var _ feedback.Fleet = (*fleet.Client)(nil)

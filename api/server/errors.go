@@ -10,7 +10,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/server/strictjson"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 // problemOf returns what a client is told about an error. What it does not know is

@@ -10,7 +10,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 // Refresh loads the snapshot as a tick does.
@@ -91,7 +91,7 @@ func Scopes() map[string]access.Scope {
 // HTTPServer is what Run serves with.
 func (s *Server) HTTPServer() *http.Server { return s.httpServer() }
 
-func pointers(proxies []v1.Proxy) []*v1.Proxy { return fleet.LivingOf(proxies, 0).Proxies }
+func pointers(proxies []v1.Proxy) []*v1.Proxy { return fleet.NewListing(proxies, 0).Proxies }
 
 // Standings counts Proxies by "phase provider reason".
 func Standings(proxies []v1.Proxy) map[string]int {

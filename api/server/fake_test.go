@@ -19,7 +19,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 )
 
@@ -253,12 +253,12 @@ func (f *fakeFleet) List(ctx context.Context, namespace string) ([]v1.Proxy, err
 	return found, nil
 }
 
-func (f *fakeFleet) Follow(ctx context.Context) (fleet.Living, error) {
+func (f *fakeFleet) Follow(ctx context.Context) (fleet.Listing, error) {
 	proxies, err := f.List(ctx, "")
 	slices.SortFunc(proxies, func(a, b v1.Proxy) int {
 		return cmp.Or(cmp.Compare(a.Metadata.Namespace, b.Metadata.Namespace), cmp.Compare(a.Metadata.Name, b.Metadata.Name))
 	})
-	return fleet.LivingOf(proxies, f.revision), err
+	return fleet.NewListing(proxies, f.revision), err
 }
 
 func (f *fakeFleet) SendFeedback(ctx context.Context, b fleet.FeedbackBatch) error {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 // Fleet is what the server asks; starter/fleet has it. Errors are those of
@@ -42,7 +42,7 @@ type Fleet interface {
 	List(ctx context.Context, namespace string) ([]v1.Proxy, error)
 	// Follow returns the Proxies of every namespace, as List does, for who asks all the time.
 	// What has the same revision as before is the same.
-	Follow(ctx context.Context) (fleet.Living, error)
+	Follow(ctx context.Context) (fleet.Listing, error)
 	// LastChecks returns what the last round of checks found, by the provider's name, and
 	// when that was.
 	LastChecks(ctx context.Context) (time.Time, map[string]v1.ProviderCheck, error)

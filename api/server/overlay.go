@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 const (
@@ -219,7 +219,7 @@ func (o *overlay) expire() {
 
 // merge applies the overrides to a listing, and drops those that it supersedes. A result
 // with overrides has revision 0.
-func (o *overlay) merge(listing fleet.Living) (merged fleet.Living, version int64) {
+func (o *overlay) merge(listing fleet.Listing) (merged fleet.Listing, version int64) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if len(o.overrides) == 0 {

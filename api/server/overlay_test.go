@@ -19,7 +19,7 @@ import (
 	render "github.com/egressfleet/egressfleet/api/discovery"
 	"github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 const oldIP, newIP = "203.0.113.7", "203.0.113.99"
@@ -28,14 +28,14 @@ const oldIP, newIP = "203.0.113.7", "203.0.113.99"
 type laggingFleet struct {
 	*fakeFleet
 
-	listing  fleet.Living
+	listing  fleet.Listing
 	receipt  *v1.Proxy // if set, Replace and Hold return it and have no effect
 	getErr   error
 	afterGet func(n int64)
 	gets     atomic.Int64
 }
 
-func (f *laggingFleet) Follow(context.Context) (fleet.Living, error) { return f.listing, nil }
+func (f *laggingFleet) Follow(context.Context) (fleet.Listing, error) { return f.listing, nil }
 
 func (f *laggingFleet) Get(ctx context.Context, namespace, name string) (v1.Proxy, error) {
 	if n := f.gets.Add(1); f.afterGet != nil {
@@ -79,7 +79,7 @@ func (f *laggingFleet) LeaveBehind(
 func (f *laggingFleet) put(p v1.Proxy) { f.set(func(f *fakeFleet) { f.proxies["default/a"] = p }) }
 
 func (f *laggingFleet) list(proxies ...v1.Proxy) {
-	f.listing = fleet.LivingOf(proxies, f.listing.Revision+1)
+	f.listing = fleet.NewListing(proxies, f.listing.Revision+1)
 }
 
 func lagging(t *testing.T, keys server.Keys, proxies ...v1.Proxy) (*fixture, *laggingFleet) {

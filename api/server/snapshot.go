@@ -9,7 +9,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/discovery"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 const (
@@ -51,7 +51,7 @@ type snapshot struct {
 
 	overlay *overlay
 	mu      sync.Mutex // guards listing and stores to last
-	listing fleet.Living
+	listing fleet.Listing
 }
 
 // list is one state of the snapshot. It is never changed.
@@ -167,7 +167,7 @@ func within(loaded bool, took time.Duration) time.Duration {
 
 // next is the list of what lives. Where that is what it was, only the time is another one,
 // and what is written with it.
-func (s *snapshot) next(at time.Time, living fleet.Living) *list {
+func (s *snapshot) next(at time.Time, living fleet.Listing) *list {
 	last := s.last.Load()
 	if last == nil || last.revision != living.Revision || living.Revision == 0 {
 		last = newList(living)
@@ -185,7 +185,7 @@ func (s *snapshot) next(at time.Time, living fleet.Living) *list {
 }
 
 // newList lacks what depends on the time.
-func newList(living fleet.Living) *list {
+func newList(living fleet.Listing) *list {
 	proxies, endpoints := living.Proxies, discovery.Endpoints(living.Proxies)
 	return &list{
 		revision: living.Revision, endpoints: endpoints,

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 // writeThrough is the Fleet that handlers and pages use. It ties each write to the token's

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 // fakeFleet is an in-memory server.Fleet with canned results.
@@ -50,9 +50,9 @@ func (f *fakeFleet) List(context.Context, string) ([]v1.Proxy, error) {
 	return append([]v1.Proxy{}, f.proxies...), nil
 }
 
-func (f *fakeFleet) Follow(ctx context.Context) (fleet.Living, error) {
+func (f *fakeFleet) Follow(ctx context.Context) (fleet.Listing, error) {
 	all, err := f.List(ctx, "")
-	return fleet.LivingOf(all, 0), err
+	return fleet.NewListing(all, 0), err
 }
 
 func (f *fakeFleet) Hold(_ context.Context, namespace, name string, h v1.Hold, _ fleet.Request) (v1.Proxy, error) {

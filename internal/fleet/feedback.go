@@ -1,0 +1,78 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"go.temporal.io/sdk/client"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/workflows/feedback"
+)
+
+// Messages of the feedback workflow, for callers that must not import workflows.
+type (
+	// FeedbackBatch holds up to MaxFeedback reports from one API process.
+	FeedbackBatch = feedback.Batch
+	// FeedbackReport is one client report about an instance.
+	FeedbackReport = feedback.Report
+	// FeedbackPolicy configures how reports lead to bans, holds and replacements.
+	FeedbackPolicy = feedback.Policy
+	// Bans lists the egress IPs that each site has banned, with expiry times.
+	Bans = feedback.Snapshot
+)
+
+// MaxFeedback is the maximum number of reports in a batch.
+const MaxFeedback = feedback.MaxBatch
+
+// bansTimeout is short because discovery polls the bans every few seconds.
+const bansTimeout = 2 * time.Second
+
+// SendFeedback signals a batch to the feedback workflow. It is idempotent and needs no worker.
+// Errors: ErrUnavailable.
+func (c *Client) SendFeedback(ctx context.Context, b FeedbackBatch) error {
+	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
+	defer cancel()
+	id := feedback.WorkflowID(c.installation)
+	_, err := c.temporal.SignalWithStartWorkflow(ctx, id, feedback.SignalReports, b, client.StartWorkflowOptions{
+		ID: id, TaskQueue: c.taskQueue, StaticSummary: "client reports about proxies",
+	}, feedback.WorkflowType, feedback.Input{})
+	return fleeterr.Translate(err)
+}
+
+// Bans returns the current bans, or only their revision if it equals the given one. The result
+// is empty if nothing was ever reported. It needs a worker. Errors: ErrUnavailable.
+func (c *Client) Bans(ctx context.Context, revision int64) (bans Bans, err error) {
+	ctx, cancel := context.WithTimeout(ctx, bansTimeout)
+	defer cancel()
+	resp, err := c.temporal.QueryWorkflow(ctx, feedback.WorkflowID(c.installation), "", feedback.QueryBans, revision)
+	switch err = fleeterr.Translate(err); {
+	case errors.Is(err, ErrNotFound):
+		return Bans{}, nil
+	case err != nil:
+		return Bans{}, err
+	default:
+		return bans, resp.Get(&bans)
+	}
+}
+
+// HoldInstance is like Hold, but returns a *ConflictError if the proxy is already held or no
+// longer has the observed instance.
+func (c *Client) HoldInstance(ctx context.Context, observed v1.Proxy, h v1.Hold, requestID string) (v1.Proxy, error) {
+	current, err := c.Get(ctx, observed.Metadata.Namespace, observed.Metadata.Name)
+	switch {
+	case err != nil:
+		return v1.Proxy{}, err
+	case current.Status.Held: // keep the existing hold's reason and duration
+		return current, &ConflictError{Field: "status.held", Value: "true", Problem: "is already set by another request"}
+	case current.Metadata.UID != observed.Metadata.UID || !current.Status.InstanceCreatedAt.Equal(observed.Status.InstanceCreatedAt):
+		return current, &ConflictError{
+			Field: "status.instanceCreatedAt", Value: current.Status.InstanceCreatedAt.UTC().Format(time.RFC3339Nano),
+			Problem: "belongs to a different instance than the one to hold",
+		}
+	default:
+		return c.Hold(ctx, observed.Metadata.Namespace, observed.Metadata.Name, h, Request{ID: requestID})
+	}
+}

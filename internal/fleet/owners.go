@@ -1,0 +1,138 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.temporal.io/api/enums/v1"
+	"go.temporal.io/api/workflow/v1"
+
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
+	"github.com/egressfleet/egressfleet/workflows/installation"
+	"github.com/egressfleet/egressfleet/workflows/proxy"
+)
+
+// OwnerState describes an instance's owner, as read from primary storage.
+type OwnerState struct {
+	Found   bool
+	Running bool   // the latest workflow with the owner's name is open
+	UID     string // its effective UID; empty until a worker publishes it
+	Status  string // its Temporal execution status
+	// Ended is true if the proxy with the requested UID is known to have closed.
+	Ended bool
+	// InstanceID is the instance that a settled proxy runs on, and Provider its provider.
+	// Both are empty while the proxy may be creating, replacing or deleting an instance.
+	Provider, InstanceID string
+}
+
+// LivingUIDs returns the UIDs of all open proxies. It is eventually consistent.
+func (c *Client) LivingUIDs(ctx context.Context) (map[string]bool, error) {
+	uids := map[string]bool{}
+	for info, err := range c.reader.Scan(ctx, visibility.OpenRuns("")) {
+		if err != nil {
+			return nil, err
+		}
+		uids[info.GetFirstRunId()] = true
+		if p, err := c.reader.Proxy(info); err == nil {
+			uids[p.Metadata.UID] = true // differs from the run ID after adoption
+		}
+	}
+	return uids, nil
+}
+
+// Owner reads the latest workflow of owner, a namespace/name, and reports whether the proxy with
+// the given UID has closed. It is strongly consistent.
+func (c *Client) Owner(ctx context.Context, owner, uid string) (OwnerState, error) {
+	id := proxy.IDPrefix("") + owner
+	if _, _, err := proxy.NamesOf(id); err != nil {
+		return OwnerState{}, fmt.Errorf("owner mark: %w", err)
+	}
+	info, err := c.latestRun(ctx, id)
+	if errors.Is(err, ErrNotFound) {
+		return OwnerState{}, nil
+	}
+	if err != nil {
+		return OwnerState{}, err
+	}
+	open := info.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_RUNNING
+	state := OwnerState{Found: true, Running: open, UID: c.publishedUID(info), Status: info.GetStatus().String()}
+	switch {
+	case open:
+		state.Provider, state.InstanceID = c.instanceInUse(info)
+	case info.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_CONTINUED_AS_NEW: // another run follows
+	case state.UID == uid || info.GetFirstRunId() == uid:
+		state.Ended = true
+	default:
+		// The name was reused. The UID has ended if its first run exists, because no workflow
+		// with this name is open.
+		first, err := c.describe(ctx, id, uid)
+		if err != nil && !errors.Is(err, ErrNotFound) {
+			return OwnerState{}, err
+		}
+		state.Ended = err == nil && first.GetFirstRunId() == uid
+	}
+	return state, nil
+}
+
+// latestRun describes a workflow's latest run. The server resolves the run and then reads it, so
+// a continue-as-new or reset in between makes the workflow look closed. A closed result is
+// therefore confirmed by a second read.
+func (c *Client) latestRun(ctx context.Context, id string) (*workflow.WorkflowExecutionInfo, error) {
+	first, err := c.describe(ctx, id, "")
+	if err != nil || first.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_RUNNING {
+		return first, err
+	}
+	second, err := c.describe(ctx, id, "")
+	if err != nil || second.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_RUNNING {
+		return second, err
+	}
+	if second.GetExecution().GetRunId() != first.GetExecution().GetRunId() {
+		return nil, fmt.Errorf("%s started another run while it was being read", id)
+	}
+	return second, nil
+}
+
+func (c *Client) describe(ctx context.Context, id, run string) (*workflow.WorkflowExecutionInfo, error) {
+	d, err := c.temporal.DescribeWorkflow(ctx, id, run)
+	if err != nil {
+		return nil, fleeterr.Translate(err)
+	}
+	return d.RawResponse.GetWorkflowExecutionInfo(), nil
+}
+
+// instanceInUse returns the instance of a settled proxy, and empty strings for any other.
+func (c *Client) instanceInUse(info *workflow.WorkflowExecutionInfo) (provider, id string) {
+	p, err := c.reader.Memo(info)
+	if err != nil || !p.Settled() {
+		return "", ""
+	}
+	return p.Spec.Provider, p.Status.ProviderID
+}
+
+// publishedUID returns the UID in the workflow's memo, or "" if none is published yet. Until
+// then the UID is the first run ID, except during adoption.
+func (c *Client) publishedUID(info *workflow.WorkflowExecutionInfo) string {
+	p, err := c.reader.Memo(info)
+	if err != nil {
+		return ""
+	}
+	return p.Metadata.UID
+}
+
+// Birth returns the installation's creation time, or the zero time if it is unknown.
+func (c *Client) Birth(ctx context.Context) (time.Time, error) {
+	info, err := c.describe(ctx, installation.WorkflowID(c.installation), "")
+	switch {
+	case errors.Is(err, ErrNotFound):
+		return time.Time{}, nil
+	case err != nil:
+		return time.Time{}, err
+	case info.GetStatus() != enums.WORKFLOW_EXECUTION_STATUS_RUNNING:
+		return time.Time{}, nil // the record was terminated
+	default:
+		return info.GetStartTime().AsTime(), nil
+	}
+}

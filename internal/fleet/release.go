@@ -1,0 +1,72 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+
+	"golang.org/x/sync/errgroup"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/workflows/proxy"
+)
+
+const releaseConcurrency = 8
+
+// Released is the result of Release.
+type Released struct {
+	Found int // proxies blocked on the provider's configuration
+	Told  int // those that were still open and received the signal
+}
+
+// Release signals a configuration change to every proxy blocked on a provider, so that each
+// retries now. Visibility lags, so a proxy that has just become blocked may be missed. It is
+// safe to repeat after a partial failure. Errors: *v1.FieldError, ErrUnavailable.
+func (c *Client) Release(ctx context.Context, provider string) (Released, error) {
+	return c.release(ctx, provider, "")
+}
+
+// ReleaseUnconfigured is like Release, but only for proxies blocked with ProviderNotConfigured.
+func (c *Client) ReleaseUnconfigured(ctx context.Context, provider string) (Released, error) {
+	return c.release(ctx, provider, v1.ReasonProviderNotConfigured)
+}
+
+func (c *Client) release(ctx context.Context, provider, reason string) (Released, error) {
+	if err := checkName("provider", provider); err != nil {
+		return Released{}, err
+	}
+	var ids []string // list first, because signalled proxies drop out of the query
+	for info, err := range c.reader.Scan(ctx, proxy.LatchedOn(provider, reason)) {
+		if err != nil {
+			return Released{}, err
+		}
+		ids = append(ids, info.GetExecution().GetWorkflowId())
+	}
+	hint := proxy.Hint{
+		ProviderChanged: true, Reason: fmt.Sprintf("the configuration of provider %q changed", provider),
+	}
+	var signalled atomic.Int64
+	var group errgroup.Group
+	group.SetLimit(releaseConcurrency)
+	for _, id := range ids {
+		group.Go(func() error {
+			err := c.hint(ctx, id, hint)
+			if err == nil {
+				signalled.Add(1)
+			}
+			if errors.Is(err, ErrNotFound) {
+				return nil
+			}
+			return err
+		})
+	}
+	err := group.Wait()
+	return Released{Found: len(ids), Told: int(signalled.Load())}, err
+}
+
+// hint signals the current run. A hint is harmless even if the proxy was recreated.
+func (c *Client) hint(ctx context.Context, workflowID string, h proxy.Hint) error {
+	return fleeterr.Translate(c.temporal.SignalWorkflow(ctx, workflowID, "", proxy.SignalHint, h))
+}

@@ -1,0 +1,14 @@
+package fleet
+
+import "github.com/egressfleet/egressfleet/workflows/proxy"
+
+// Request holds the options of a write. The zero value is valid.
+type Request struct {
+	// ID is an idempotency key. If it is empty, each call is a separate request.
+	ID string
+	// IfGeneration, unless 0, makes the write conditional. A mismatch returns a *ConflictError
+	// whose IsPrecondition is true. A missing proxy returns ErrNotFound and is not created.
+	IfGeneration int64
+}
+
+func (r Request) precondition() proxy.Only { return proxy.Only{IfGeneration: r.IfGeneration} }

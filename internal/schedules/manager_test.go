@@ -1,0 +1,84 @@
+package schedules
+
+import (
+	"context"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"go.temporal.io/api/serviceerror"
+	"go.temporal.io/sdk/client"
+
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+)
+
+// readOnlyClient denies all changes to schedules.
+type readOnlyClient struct {
+	client.Client
+	schedules readOnlySchedules
+}
+
+func (g readOnlyClient) ScheduleClient() client.ScheduleClient { return g.schedules }
+
+type readOnlySchedules struct {
+	client.ScheduleClient
+	existing *client.ScheduleDescription
+}
+
+func (d readOnlySchedules) Create(context.Context, client.ScheduleOptions) (client.ScheduleHandle, error) {
+	return nil, serviceerror.NewPermissionDenied("denied", "")
+}
+
+func (d readOnlySchedules) GetHandle(context.Context, string) client.ScheduleHandle {
+	return readOnlyHandle{existing: d.existing}
+}
+
+type readOnlyHandle struct {
+	client.ScheduleHandle
+	existing *client.ScheduleDescription
+}
+
+func (d readOnlyHandle) Describe(context.Context) (*client.ScheduleDescription, error) {
+	if d.existing == nil {
+		return nil, serviceerror.NewNotFound("no such schedule")
+	}
+	return d.existing, nil
+}
+
+func (d readOnlyHandle) Update(context.Context, client.ScheduleUpdateOptions) error {
+	return serviceerror.NewPermissionDenied("denied", "")
+}
+
+func TestEnsureSchedules_ErrorIncludesCLICommand(t *testing.T) {
+	t.Parallel()
+	s := OrphanGC()
+	describe := func(s Schedule) *client.ScheduleDescription {
+		spec := s.spec()
+		return &client.ScheduleDescription{Schedule: client.Schedule{
+			Spec: &spec, Action: NewManager(nil, "egressfleet").action(s),
+			Policy: &client.SchedulePolicies{Overlap: overlapPolicy, CatchupWindow: catchUpWindow},
+		}}
+	}
+	other := s
+	other.Every *= 2
+	for name, tc := range map[string]struct {
+		existing *client.ScheduleDescription
+		want     string
+	}{
+		"missing": {nil, "run: temporal schedule create --schedule-id orphan-gc --interval 10m0s --jitter 1m0s " +
+			"--overlap-policy Skip --catchup-window 10m0s --workflow-id orphan-gc --type OrphanGC " +
+			"--task-queue egressfleet --execution-timeout 20m0s"},
+		"outdated":   {describe(other), "run: temporal schedule update --schedule-id orphan-gc"},
+		"up to date": {describe(s), ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			err := NewManager(readOnlyClient{schedules: readOnlySchedules{existing: tc.existing}}, "egressfleet").EnsureSchedules(t.Context(), s)
+			if tc.want == "" {
+				require.NoError(t, err)
+				return
+			}
+			require.ErrorContains(t, err, tc.want)
+			require.ErrorIs(t, err, fleeterr.ErrUnavailable)
+		})
+	}
+}

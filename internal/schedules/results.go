@@ -1,0 +1,176 @@
+package schedules
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"go.temporal.io/api/workflow/v1"
+	"go.temporal.io/api/workflowservice/v1"
+	"go.temporal.io/sdk/temporal"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/workflows/gc"
+	"github.com/egressfleet/egressfleet/workflows/providercheck"
+)
+
+// Values of ExecutionStatus in Visibility queries.
+const (
+	statusCompleted = "Completed"
+	statusFailed    = "Failed"
+)
+
+// LastResult decodes the result of the latest successful scheduled run and returns its close
+// time. Errors: ErrNoRun, ErrUnavailable.
+func (m *Manager) LastResult(ctx context.Context, schedule string, result any) (time.Time, error) {
+	info, err := m.lastRun(ctx, schedule, statusCompleted)
+	if err != nil {
+		return time.Time{}, err
+	}
+	if info == nil {
+		return time.Time{}, fmt.Errorf("schedule %s: %w", schedule, fleeterr.ErrNoRun)
+	}
+	run := m.temporal.GetWorkflow(ctx, info.GetExecution().GetWorkflowId(), info.GetExecution().GetRunId())
+	return info.GetCloseTime().AsTime(), fleeterr.Translate(run.Get(ctx, result))
+}
+
+// lastSuccess returns the close time of the latest successful scheduled run, or zero. Manual
+// runs do not count, because they may be dry runs.
+func (m *Manager) lastSuccess(ctx context.Context, schedule string) (time.Time, error) {
+	info, err := m.lastRun(ctx, schedule, statusCompleted)
+	if info == nil {
+		return time.Time{}, err
+	}
+	return info.GetCloseTime().AsTime(), nil
+}
+
+// lastRun returns the latest scheduled run with a status, or nil if none is retained.
+func (m *Manager) lastRun(ctx context.Context, schedule, status string) (*workflow.WorkflowExecutionInfo, error) {
+	page, err := m.temporal.ListWorkflow(ctx, &workflowservice.ListWorkflowExecutionsRequest{
+		Query: fmt.Sprintf("WorkflowId STARTS_WITH '%s-' AND ExecutionStatus = '%s'", schedule, status), PageSize: 1,
+	})
+	if err != nil || len(page.GetExecutions()) == 0 {
+		return nil, fleeterr.Translate(err)
+	}
+	return page.GetExecutions()[0], nil
+}
+
+// LastChecks returns the time and per-provider results of the latest provider check.
+// Errors: *FirstRunError, ErrNoRun, ErrNoSchedule, ErrUnavailable.
+func (m *Manager) LastChecks(ctx context.Context) (time.Time, map[string]v1.ProviderCheck, error) {
+	var round providercheck.Result
+	_, err := m.LastResult(ctx, providercheck.Schedule, &round)
+	if errors.Is(err, fleeterr.ErrNoRun) {
+		var state State
+		errNoRun := err
+		if state, err = m.ScheduleState(ctx, providercheck.Schedule); err == nil {
+			err = firstRun(state, time.Now(), errNoRun)
+		}
+	}
+	if err != nil {
+		return time.Time{}, nil, err
+	}
+	checks := map[string]v1.ProviderCheck{}
+	for _, h := range round.Providers {
+		check := v1.ProviderCheck{Supported: h.Supported, CheckedAt: round.At, Unlisted: h.Unlisted}
+		for _, t := range h.Targets {
+			check.Targets = append(check.Targets, v1.ProviderTarget{
+				Target: t.Target, Ready: t.Ready, Reason: t.Reason, Message: t.Message, Details: t.Details,
+			})
+		}
+		checks[h.Provider] = check
+	}
+	return round.At, checks, nil
+}
+
+// firstRunGrace is how long the first run may take before it is overdue.
+const firstRunGrace = time.Minute
+
+// firstRun returns a *FirstRunError if the first run is not overdue, and errNoRun otherwise.
+func firstRun(s State, now time.Time, errNoRun error) error {
+	at := s.LastRun
+	if at.IsZero() {
+		at = s.NextRun
+	}
+	if s.Paused || s.Runs > 1 || !now.Before(at.Add(firstRunGrace)) || s.LastRun.IsZero() && now.After(at) {
+		return errNoRun
+	}
+	return &fleeterr.FirstRunError{Schedule: s.ID, At: at}
+}
+
+// LastCollection returns the outcome of the latest scheduled orphan collection. Providers is
+// empty until a run has succeeded or been refused. Errors: ErrNoSchedule, ErrUnavailable.
+func (m *Manager) LastCollection(ctx context.Context) (v1.Collection, error) {
+	state, err := m.ScheduleState(ctx, gc.Schedule)
+	if err != nil {
+		return v1.Collection{}, err
+	}
+	last := v1.Collection{BeganAt: state.LastRun, NextAt: state.NextRun, Paused: state.Paused}
+	var r gc.Result
+	closedAt, err := m.LastResult(ctx, gc.Schedule, &r)
+	switch {
+	case err == nil:
+		last.EndedAt, last.Providers = closedAt, summarizeGC(r)
+	case !errors.Is(err, fleeterr.ErrNoRun):
+		return v1.Collection{}, err
+	}
+	if !last.BeganAt.After(last.EndedAt) {
+		return last, nil
+	}
+	at, failure, err := m.LastFailure(ctx, gc.Schedule)
+	if err != nil || !at.After(last.EndedAt) {
+		return last, err
+	}
+	return withFailure(last, at, failure), nil
+}
+
+// LastFailure returns the close time and error of a schedule's latest failed run, or the zero
+// time if Temporal retains none. Errors: ErrUnavailable.
+func (m *Manager) LastFailure(ctx context.Context, schedule string) (at time.Time, failure, _ error) {
+	info, err := m.lastRun(ctx, schedule, statusFailed)
+	if info == nil {
+		return at, nil, err
+	}
+	run := m.temporal.GetWorkflow(ctx, info.GetExecution().GetWorkflowId(), info.GetExecution().GetRunId())
+	return info.GetCloseTime().AsTime(), run.Get(ctx, nil), nil
+}
+
+// withFailure adds a failed run to a collection. A refused run carries its result in the error
+// details.
+func withFailure(last v1.Collection, at time.Time, failure error) v1.Collection {
+	last.FailedAt, last.Failure = at, "the run's error is unavailable"
+	if failure != nil {
+		last.Failure = failure.Error()
+	}
+	app, ok := errors.AsType[*temporal.ApplicationError](failure)
+	if !ok {
+		return last
+	}
+	last.Failure, last.Refused = app.Message(), app.Type() == gc.ErrRefused
+	var r gc.Result
+	if last.Refused && app.Details(&r) == nil {
+		last.Providers = summarizeGC(r)
+	}
+	return last
+}
+
+func summarizeGC(r gc.Result) (all []v1.Collected) {
+	for _, s := range r.Sweeps {
+		c := v1.Collected{
+			Provider: s.Provider, Listed: s.Listed, Living: s.Living, Young: s.Young,
+			Doubts: s.Doubts, Orphans: s.Convicts, Deleted: s.Deleted, Note: s.Refused,
+		}
+		for _, f := range s.Findings {
+			if f.Error != "" {
+				c.Failed++
+			}
+		}
+		if s.Fault != nil {
+			c.Note = s.Fault.Text
+		}
+		all = append(all, c)
+	}
+	return all
+}
