@@ -16,115 +16,115 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
-// proxyAnswer is a Proxy as every route about one answers with it.
-type proxyAnswer struct {
+// proxyResponse is the response of every operation that returns one proxy.
+type proxyResponse struct {
 	status   int
 	proxy    v1.Proxy
-	location string // of a new one
+	location string // set on 201
 }
 
-func (a proxyAnswer) write(w http.ResponseWriter) error {
+func (r proxyResponse) write(w http.ResponseWriter) error {
 	header := w.Header()
-	if a.location != "" {
-		header.Set(echo.HeaderLocation, a.location)
+	if r.location != "" {
+		header.Set(echo.HeaderLocation, r.location)
 	}
-	if a.status == http.StatusNoContent {
-		w.WriteHeader(a.status)
+	if r.status == http.StatusNoContent {
+		w.WriteHeader(r.status)
 		return nil
 	}
-	header.Set("ETag", etagOf(a.proxy))
+	header.Set("ETag", etagOf(r.proxy))
 	header.Set(echo.HeaderContentType, echo.MIMEApplicationJSON)
-	w.WriteHeader(a.status)
-	return json.NewEncoder(w).Encode(redacted(a.proxy))
+	w.WriteHeader(r.status)
+	return json.NewEncoder(w).Encode(redacted(r.proxy))
 }
 
-// Each Visit… writes the answer of one operation.
+// These methods implement the generated response interfaces.
 
-func (a proxyAnswer) VisitGetProxyResponse(w http.ResponseWriter) error     { return a.write(w) }
-func (a proxyAnswer) VisitApplyProxyResponse(w http.ResponseWriter) error   { return a.write(w) }
-func (a proxyAnswer) VisitDeleteProxyResponse(w http.ResponseWriter) error  { return a.write(w) }
-func (a proxyAnswer) VisitReplaceProxyResponse(w http.ResponseWriter) error { return a.write(w) }
-func (a proxyAnswer) VisitRetryProxyResponse(w http.ResponseWriter) error   { return a.write(w) }
-func (a proxyAnswer) VisitHoldProxyResponse(w http.ResponseWriter) error    { return a.write(w) }
-func (a proxyAnswer) VisitResumeProxyResponse(w http.ResponseWriter) error  { return a.write(w) }
+func (r proxyResponse) VisitGetProxyResponse(w http.ResponseWriter) error     { return r.write(w) }
+func (r proxyResponse) VisitApplyProxyResponse(w http.ResponseWriter) error   { return r.write(w) }
+func (r proxyResponse) VisitDeleteProxyResponse(w http.ResponseWriter) error  { return r.write(w) }
+func (r proxyResponse) VisitReplaceProxyResponse(w http.ResponseWriter) error { return r.write(w) }
+func (r proxyResponse) VisitRetryProxyResponse(w http.ResponseWriter) error   { return r.write(w) }
+func (r proxyResponse) VisitHoldProxyResponse(w http.ResponseWriter) error    { return r.write(w) }
+func (r proxyResponse) VisitResumeProxyResponse(w http.ResponseWriter) error  { return r.write(w) }
 
 // etagOf identifies the spec and labels of a Proxy, not its status.
 func etagOf(p v1.Proxy) string { return strconv.Quote(strconv.FormatInt(p.Metadata.Generation, 10)) }
 
 var generationTag = regexp.MustCompile(`^"([1-9][0-9]{0,17})"$`)
 
-// expected reads If-Match: a generation that this server gave as an ETag.
-func expected(tag *string) (generation int64, err error) {
+// parseIfMatch returns the generation in an If-Match header, or 0 if there is no header.
+func parseIfMatch(tag *string) (generation int64, err error) {
 	if tag == nil {
 		return 0, nil
 	}
-	found := generationTag.FindStringSubmatch(*tag)
-	if found == nil {
+	match := generationTag.FindStringSubmatch(*tag)
+	if match == nil {
 		return 0, &v1.FieldError{
-			Field: ifMatch, Value: *tag, Problem: `is not the ETag of one Proxy, its generation in quotes: "3"`,
+			Field: IfMatch, Value: *tag, Problem: `is not the ETag of one Proxy, its generation in quotes: "3"`,
 		}
 	}
-	return strconv.ParseInt(found[1], 10, 64)
+	return strconv.ParseInt(match[1], 10, 64)
 }
 
-// unmatched turns "there is no such Proxy" into what If-Match makes of it.
-func unmatched(asked fleet.Request, err error) error {
-	if asked.IfGeneration > 0 && errors.Is(err, fleet.ErrNotFound) {
-		return &problem{kind: preconditionFailed, detail: ifMatch + ": there is no such Proxy, or it is gone"}
+// notFoundAsPrecondition turns a 404 into a 412 if the request had If-Match.
+func notFoundAsPrecondition(req fleet.Request, err error) error {
+	if req.IfGeneration > 0 && errors.Is(err, fleet.ErrNotFound) {
+		return &problem{kind: preconditionFailed, detail: IfMatch + ": the proxy does not exist"}
 	}
 	return err
 }
 
-// lookEvery is between two looks at a Proxy that somebody waits for.
-const lookEvery = 500 * time.Millisecond
+// PollInterval is how often a write with ?wait= reads its proxy.
+const PollInterval = 500 * time.Millisecond
 
-// settled waits until a Proxy is Settled, or is gone, or the time is over, and
-// then answers with what is there; a status of 204 says that it is gone. Where too many
-// wait, it is answered at once: what was asked for stands, and is not to be asked again.
-func (h handlers) settled(ctx context.Context, text string, a proxyAnswer) (proxyAnswer, error) {
-	patience, err := waitOf(text)
-	if err != nil || patience == 0 {
-		return a, err
+// awaitSettled implements ?wait=. It returns when the proxy is settled or gone (204), or the
+// wait ends. The write has already succeeded, so running out of time or of wait slots returns
+// the current state instead of an error.
+func (h handlers) awaitSettled(ctx context.Context, waitParam string, r proxyResponse) (proxyResponse, error) {
+	timeout, err := waitOf(waitParam)
+	if err != nil || timeout == 0 {
+		return r, err
 	}
-	leave, full := h.waits.take(ctx)
+	release, full := h.waits.take(ctx)
 	if full != nil {
-		return a, nil
+		return r, nil
 	}
-	defer leave()
-	late, stop := h.snapshot.clock.Ticker(patience)
+	defer release()
+	deadline, stop := h.snapshot.clock.Ticker(timeout)
 	defer stop()
-	looks, stopLooking := h.snapshot.clock.Ticker(lookEvery)
-	defer stopLooking()
-	for !h.poll(ctx, &a) {
+	ticks, stopTicks := h.snapshot.clock.Ticker(PollInterval)
+	defer stopTicks()
+	for !h.poll(ctx, &r) {
 		select {
-		case <-looks:
-		case <-late:
-			return a, nil
+		case <-ticks:
+		case <-deadline:
+			return r, nil
 		case <-access.Of(ctx).Over():
-			return a, nil
+			return r, nil
 		case <-h.snapshot.ending:
-			return a, nil
+			return r, nil
 		case <-ctx.Done():
-			return a, nil // what was asked for stands, and this is its answer
+			return r, nil
 		}
 	}
-	return a, nil
+	return r, nil
 }
 
-// poll updates a response from primary storage and reports whether the wait is over. It
-// reads through the overlay, so discovery is never behind the response.
-func (h handlers) poll(ctx context.Context, a *proxyAnswer) (done bool) {
-	p, err := h.snapshot.overlay.read(ctx, proxyKeyOf(&a.proxy), nil)
+// poll updates a response from primary storage and reports whether the wait is over. It reads
+// through the view, so discovery is never behind the response.
+func (h handlers) poll(ctx context.Context, r *proxyResponse) (done bool) {
+	p, err := h.snapshot.overlay.read(ctx, proxyKeyOf(&r.proxy), nil)
 	switch {
 	case errors.Is(err, fleet.ErrNotFound):
-		*a = proxyAnswer{status: http.StatusNoContent}
+		*r = proxyResponse{status: http.StatusNoContent}
 		return true
 	case err != nil: // the next poll may succeed
 		return false
 	case !access.Of(ctx).Sees(p.Metadata.Namespace, p.Metadata.Labels): // relabelled during the wait
 		return true
 	default:
-		a.proxy = p
+		r.proxy = p
 		return p.Settled()
 	}
 }

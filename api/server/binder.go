@@ -14,14 +14,14 @@ import (
 	"github.com/egressfleet/egressfleet/api/server/strictjson"
 )
 
-// binder reads the body of a request; the generated code calls it.
-type binder struct {
-	limit int64 // bytes
+// Binder is an echo.Binder that decodes request bodies as strict JSON.
+type Binder struct {
+	MaxBytes int64
 }
 
-// Bind decodes the body into target, or says exactly what is wrong with it. Where a
-// body may be left out and is, it returns io.EOF, as the generated code expects.
-func (b binder) Bind(target any, c echo.Context) error {
+// Bind decodes the body into target. If an optional body is absent it returns io.EOF, as the
+// generated code expects.
+func (b Binder) Bind(target any, c echo.Context) error {
 	if c.Request().Method == http.MethodPost && c.Request().ContentLength == 0 && c.Path() != reportPath {
 		return io.EOF
 	}
@@ -32,65 +32,64 @@ func (b binder) Bind(target any, c echo.Context) error {
 	if err != nil {
 		return err
 	}
-	return strictjson.Decode(body, target, proxyRules)
+	return strictjson.Decode(body, target, bodyRules)
 }
 
 func checkMediaType(header http.Header) error {
-	given := header.Get(echo.HeaderContentType)
-	media, params, err := mime.ParseMediaType(given)
+	contentType := header.Get(echo.HeaderContentType)
+	media, params, err := mime.ParseMediaType(contentType)
 	charset, hasCharset := params["charset"]
 	if err != nil || media != echo.MIMEApplicationJSON || hasCharset && !strings.EqualFold(charset, "utf-8") {
-		return &problem{unsupportedMedia, echo.HeaderContentType, given, "is not application/json in UTF-8"}
+		return &problem{unsupportedMedia, echo.HeaderContentType, contentType, "is not application/json in UTF-8"}
 	}
 	if encoding := header.Get(echo.HeaderContentEncoding); encoding != "" {
-		return &problem{unsupportedMedia, echo.HeaderContentEncoding, encoding, "is not supported; send the plain body"}
+		return &problem{unsupportedMedia, echo.HeaderContentEncoding, encoding, "is not supported; send an uncompressed body"}
 	}
 	return nil
 }
 
-func (b binder) read(c echo.Context) ([]byte, error) {
-	// MaxBytesReader must see net/http's own writer, or the rest of the body is waited for.
-	body, err := io.ReadAll(http.MaxBytesReader(c.Response().Writer, c.Request().Body, b.limit))
+func (b Binder) read(c echo.Context) ([]byte, error) {
+	// MaxBytesReader needs net/http's own writer to close the connection without draining it.
+	body, err := io.ReadAll(http.MaxBytesReader(c.Response().Writer, c.Request().Body, b.MaxBytes))
 	var tooLarge *http.MaxBytesError
 	switch {
 	case err == nil:
 		return body, nil
 	case errors.As(err, &tooLarge):
 		return nil, &problem{
-			bodyTooLarge, strictjson.Root, size(c.Request()),
-			fmt.Sprintf("is more than %d bytes", b.limit),
+			bodyTooLarge, strictjson.Root, describeLength(c.Request()),
+			fmt.Sprintf("is more than %d bytes", b.MaxBytes),
 		}
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		return nil, &problem{kind: bodyTooSlow, detail: "the body did not arrive in time"}
 	default:
-		return nil, &problem{kind: malformedRequest, detail: "the body ended before its announced end"}
+		return nil, &problem{kind: malformedRequest, detail: "the body is truncated or badly framed"}
 	}
 }
 
-// size is what a request says about the length of its body.
-func size(r *http.Request) string {
+func describeLength(r *http.Request) string {
 	if r.ContentLength < 0 {
 		return "of unknown length"
 	}
 	return fmt.Sprintf("%d bytes", r.ContentLength)
 }
 
-// proxyRules are how a body is read. What only the fleet decides is read
-// past, so that an answer of GET can be sent back, also to an older server.
-var proxyRules = strictjson.Rules{
+// bodyRules ignore server-owned fields, so that a GET response can be sent back with PUT, even
+// to an older server.
+var bodyRules = strictjson.Rules{
 	Ignored: []string{"status", "metadata.uid", "metadata.generation", "metadata.createdAt"},
 	Hidden:  mayBeSecret,
 }
 
-// mayBeSecret reports whether a path holds a cloud-init, or what may be one in the
-// wrong place: a text under an unknown name, at the top or in the spec.
+// mayBeSecret reports whether a path holds cloud-init content, or could hold misplaced content:
+// an unknown field at the top level or in the spec.
 func mayBeSecret(path string, known bool) bool {
 	inSpec, isSpec := strings.CutPrefix(path, "spec.")
 	inCloudInit, isCloudInit := strings.CutPrefix(path, "spec.cloudInit.")
 	switch {
 	case strings.HasSuffix(path, "inline"), strings.HasSuffix(path, "inlineBase64"), path == "spec.cloudInit":
 		return true
-	case isCloudInit: // a reference is no secret
+	case isCloudInit: // a reference is not secret
 		return !known || !strings.HasPrefix(inCloudInit, "secretRef.")
 	case isSpec:
 		return !known && !strings.Contains(inSpec, ".")

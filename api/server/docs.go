@@ -16,17 +16,15 @@ import (
 )
 
 //go:embed docs.html
-var docsText string
+var docsTemplate string
 
-// docsPage is openapi.yaml for people, made when somebody asks first.
+// docsPage renders openapi.yaml as HTML on first use.
 var docsPage = sync.OnceValues(renderDocs)
 
-// showContract answers with the contract itself.
-func showContract(c echo.Context) error {
+func showOpenAPI(c echo.Context) error {
 	return c.Blob(http.StatusOK, "application/yaml", api.OpenAPI)
 }
 
-// showDocs answers with the contract as a page, which loads nothing.
 func showDocs(c echo.Context) error {
 	page, err := docsPage()
 	if err != nil {
@@ -37,14 +35,13 @@ func showDocs(c echo.Context) error {
 	return c.HTMLBlob(http.StatusOK, page)
 }
 
-// operationDoc is one route of the page.
 type operationDoc struct {
 	ID, Method, Path, Scope string
 	*openapi3.Operation
-	Answers []answerDoc
+	Responses []responseDoc
 }
 
-type answerDoc struct{ Code, Description string }
+type responseDoc struct{ Code, Description string }
 
 type tagDoc struct {
 	*openapi3.Tag
@@ -52,28 +49,28 @@ type tagDoc struct {
 }
 
 func renderDocs() ([]byte, error) {
-	contract, err := openapi3.NewLoader().LoadFromData(api.OpenAPI)
+	spec, err := openapi3.NewLoader().LoadFromData(api.OpenAPI)
 	if err != nil {
 		return nil, err
 	}
-	page, err := template.New("docs").Funcs(template.FuncMap{"blocks": blocks}).Parse(docsText)
+	page, err := template.New("docs").Funcs(template.FuncMap{"blocks": blocks}).Parse(docsTemplate)
 	if err != nil {
 		return nil, err
 	}
 	var out bytes.Buffer
 	err = page.Execute(&out, map[string]any{
-		"Info": contract.Info, "Tags": tagsOf(contract), "Schemas": schemasOf(contract),
+		"Info": spec.Info, "Tags": tagsOf(spec), "Schemas": schemasOf(spec),
 	})
 	return out.Bytes(), err
 }
 
-func tagsOf(contract *openapi3.T) (tags []tagDoc) {
-	for _, tag := range contract.Tags {
+func tagsOf(spec *openapi3.T) (tags []tagDoc) {
+	for _, tag := range spec.Tags {
 		t := tagDoc{Tag: tag}
-		for _, path := range contract.Paths.InMatchingOrder() {
-			for method, operation := range contract.Paths.Find(path).Operations() {
+		for _, path := range spec.Paths.InMatchingOrder() {
+			for method, operation := range spec.Paths.Find(path).Operations() {
 				if slices.Contains(operation.Tags, tag.Name) {
-					t.Operations = append(t.Operations, operationOf(contract.Paths.Find(path), path, method, operation))
+					t.Operations = append(t.Operations, operationOf(spec.Paths.Find(path), path, method, operation))
 				}
 			}
 		}
@@ -87,19 +84,18 @@ func tagsOf(contract *openapi3.T) (tags []tagDoc) {
 
 func operationOf(item *openapi3.PathItem, path, method string, operation *openapi3.Operation) operationDoc {
 	scope, _ := operation.Extensions["x-scope"].(string)
-	whole := *operation
-	whole.Parameters = append(slices.Clone(item.Parameters), operation.Parameters...)
-	doc := operationDoc{ID: operation.OperationID, Method: method, Path: path, Scope: scope, Operation: &whole}
-	for code, answer := range operation.Responses.Map() {
-		if answer.Value.Description != nil {
-			doc.Answers = append(doc.Answers, answerDoc{code, *answer.Value.Description})
+	merged := *operation
+	merged.Parameters = append(slices.Clone(item.Parameters), operation.Parameters...)
+	doc := operationDoc{ID: operation.OperationID, Method: method, Path: path, Scope: scope, Operation: &merged}
+	for code, response := range operation.Responses.Map() {
+		if response.Value.Description != nil {
+			doc.Responses = append(doc.Responses, responseDoc{code, *response.Value.Description})
 		}
 	}
-	slices.SortFunc(doc.Answers, func(a, b answerDoc) int { return strings.Compare(a.Code, b.Code) })
+	slices.SortFunc(doc.Responses, func(a, b responseDoc) int { return strings.Compare(a.Code, b.Code) })
 	return doc
 }
 
-// schemaDoc is one kind of document.
 type schemaDoc struct {
 	Name string
 	*openapi3.Schema
@@ -111,12 +107,12 @@ type fieldDoc struct {
 	Required                bool
 }
 
-func schemasOf(contract *openapi3.T) (schemas []schemaDoc) {
-	for name, ref := range contract.Components.Schemas {
+func schemasOf(spec *openapi3.T) (schemas []schemaDoc) {
+	for name, ref := range spec.Components.Schemas {
 		s := schemaDoc{Name: name, Schema: ref.Value}
-		for field, of := range ref.Value.Properties {
+		for field, property := range ref.Value.Properties {
 			s.Fields = append(s.Fields, fieldDoc{
-				field, typeOf(of), of.Value.Description, slices.Contains(ref.Value.Required, field),
+				field, typeOf(property), property.Value.Description, slices.Contains(ref.Value.Required, field),
 			})
 		}
 		slices.SortFunc(s.Fields, func(a, b fieldDoc) int { return strings.Compare(a.Name, b.Name) })
@@ -126,7 +122,7 @@ func schemasOf(contract *openapi3.T) (schemas []schemaDoc) {
 	return schemas
 }
 
-// typeOf is what a field holds: a type, or the name of a kind of document.
+// typeOf returns a field's JSON type or schema name.
 func typeOf(ref *openapi3.SchemaRef) string {
 	const prefix = "#/components/schemas/"
 	switch {
@@ -143,20 +139,20 @@ func typeOf(ref *openapi3.SchemaRef) string {
 	}
 }
 
-// blocks are the paragraphs and lists of a description.
+// blocks converts the Markdown paragraphs and lists of a description to HTML.
 func blocks(text string) (all []template.HTML) {
 	for part := range strings.SplitSeq(strings.TrimSpace(text), "\n\n") {
-		block := "<p>" + marked(part) + "</p>"
+		block := "<p>" + inlineCode(part) + "</p>"
 		if list, ok := strings.CutPrefix(part, "- "); ok {
-			block = "<ul><li>" + strings.Join(strings.Split(marked(list), "\n- "), "</li><li>") + "</li></ul>"
+			block = "<ul><li>" + strings.Join(strings.Split(inlineCode(list), "\n- "), "</li><li>") + "</li></ul>"
 		}
 		all = append(all, template.HTML(block)) //nolint:gosec // escaped by marked
 	}
 	return all
 }
 
-// marked is a text with what is `so` as code.
-func marked(text string) string {
+// inlineCode escapes text and wraps its backquoted spans in code elements.
+func inlineCode(text string) string {
 	var out strings.Builder
 	for i, piece := range strings.Split(template.HTMLEscapeString(text), "`") {
 		if i%2 == 1 {

@@ -84,8 +84,8 @@ func again(c echo.Context) string {
 		return "try again"
 	case r.Method != http.MethodPost:
 		return "what was asked may stand already, and asking again is harmless"
-	case r.Header.Get(idempotencyKey) != "":
-		return "what was asked may stand already, and asking again with the same " + idempotencyKey + " is harmless"
+	case r.Header.Get(IdempotencyKey) != "":
+		return "what was asked may stand already, and asking again with the same " + IdempotencyKey + " is harmless"
 	default:
 		return "what was asked may stand already; read the Proxy before asking again"
 	}

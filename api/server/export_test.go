@@ -62,7 +62,7 @@ func NoPlace(all, own int) (kind string) {
 }
 
 // LookEvery is between two looks at a Proxy that a write waits for.
-const LookEvery = lookEvery
+const LookEvery = PollInterval
 
 // Routes lists what is served.
 func (s *Server) Routes() []*echo.Route { return s.echo.Routes() }
@@ -96,7 +96,7 @@ func pointers(proxies []v1.Proxy) []*v1.Proxy { return fleet.NewListing(proxies,
 // Standings counts Proxies by "phase provider reason".
 func Standings(proxies []v1.Proxy) map[string]int {
 	out := map[string]int{}
-	for at, n := range standings(pointers(proxies)) {
+	for at, n := range countByPhase(pointers(proxies)) {
 		out[at.phase+" "+at.provider+" "+at.reason] = n
 	}
 	return out
@@ -104,11 +104,11 @@ func Standings(proxies []v1.Proxy) map[string]int {
 
 // Stuck counts the Proxies of each provider whose removal takes too long.
 func Stuck(proxies []v1.Proxy, at time.Time) map[string]int {
-	return worries(pointers(proxies), stuckAt(at))
+	return countByProvider(pointers(proxies), stuckAt(at))
 }
 
 // Open counts the Proxies of each provider that let strangers in.
-func Open(proxies []v1.Proxy) map[string]int { return worries(pointers(proxies), open) }
+func Open(proxies []v1.Proxy) map[string]int { return countByProvider(pointers(proxies), isOpenProxy) }
 
 // HandOut answers as crawlers are answered all the time, or leaves it to the route.
 func (s *Server) HandOut(w http.ResponseWriter, r *http.Request) bool { return s.handOut(w, r) }

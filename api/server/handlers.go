@@ -28,79 +28,78 @@ type handlers struct {
 
 var _ openapi.StrictServerInterface = handlers{}
 
-// ApplyProxy makes a Proxy wanted.
+// ApplyProxy creates or updates a proxy.
 func (h handlers) ApplyProxy(
 	ctx context.Context, r openapi.ApplyProxyRequestObject,
 ) (openapi.ApplyProxyResponseObject, error) {
 	if err := checkKey(r.Params.IdempotencyKey); err != nil {
 		return nil, err
 	}
-	wanted, err := wantedProxy(r.Namespace, r.Name, *r.Body)
+	desired, err := desiredProxy(r.Namespace, r.Name, *r.Body)
 	if err != nil {
 		return nil, err
 	}
-	id, err := requestID(r.Params.IdempotencyKey, wanted)
+	id, err := requestID(r.Params.IdempotencyKey, desired)
 	if err != nil {
 		return nil, err
 	}
-	if err := h.mayApply(ctx, wanted); err != nil {
+	if err := h.mayApply(ctx, desired); err != nil {
 		return nil, err
 	}
-	generation, err := expected(r.Params.IfMatch)
+	generation, err := parseIfMatch(r.Params.IfMatch)
 	if err != nil {
 		return nil, err
 	}
-	asked := fleet.Request{ID: id, IfGeneration: generation}
-	applied, created, err := h.fleet.Apply(ctx, wanted, asked)
+	req := fleet.Request{ID: id, IfGeneration: generation}
+	applied, created, err := h.fleet.Apply(ctx, desired, req)
 	switch {
 	case err != nil:
-		return nil, unmatched(asked, err)
+		return nil, notFoundAsPrecondition(req, err)
 	case !created:
-		return h.settled(ctx, r.Params.Wait, proxyAnswer{http.StatusOK, applied, ""})
+		return h.awaitSettled(ctx, r.Params.Wait, proxyResponse{http.StatusOK, applied, ""})
 	default:
-		return h.settled(ctx, r.Params.Wait, proxyAnswer{http.StatusCreated, applied, proxyPath(r.Namespace, r.Name)})
+		return h.awaitSettled(ctx, r.Params.Wait, proxyResponse{http.StatusCreated, applied, proxyPath(r.Namespace, r.Name)})
 	}
 }
 
-// GetProxy reads a Proxy.
+// GetProxy reads a proxy.
 func (h handlers) GetProxy(
 	ctx context.Context, r openapi.GetProxyRequestObject,
 ) (openapi.GetProxyResponseObject, error) {
 	if err := checkNames(r.Namespace, r.Name); err != nil {
 		return nil, err
 	}
-	found, err := h.seen(ctx, r.Namespace, r.Name)
+	p, err := h.seen(ctx, r.Namespace, r.Name)
 	if err != nil {
 		return nil, err
 	}
-	return proxyAnswer{http.StatusOK, found, ""}, nil
+	return proxyResponse{http.StatusOK, p, ""}, nil
 }
 
-// wantedProxy is what a body asks for under the names of its path.
-func wantedProxy(namespace, name string, body v1.Proxy) (v1.Proxy, error) {
-	for _, given := range []struct{ field, body, path string }{
+// desiredProxy combines the names in the path with a request body, and validates the result.
+func desiredProxy(namespace, name string, body v1.Proxy) (v1.Proxy, error) {
+	for _, pair := range []struct{ field, body, path string }{
 		{"metadata.namespace", body.Metadata.Namespace, namespace},
 		{"metadata.name", body.Metadata.Name, name},
 	} {
-		if given.body != "" && given.body != given.path {
+		if pair.body != "" && pair.body != pair.path {
 			return v1.Proxy{}, &v1.FieldError{
-				Field: given.field, Value: given.body,
-				Problem: "is not " + strconv.Quote(cut(given.path, shownValue)) + ", the one in the path",
+				Field: pair.field, Value: pair.body,
+				Problem: "does not match " + strconv.Quote(cut(pair.path, shownValue)) + " in the path",
 			}
 		}
 	}
-	wanted := v1.Proxy{
+	desired := v1.Proxy{
 		Metadata: v1.Metadata{Namespace: namespace, Name: name, Labels: body.Metadata.Labels},
 		Spec:     body.Spec,
 	}
-	if err := wanted.Metadata.Validate(); err != nil {
+	if err := desired.Metadata.Validate(); err != nil {
 		return v1.Proxy{}, err
 	}
-	return wanted, wanted.Spec.ValidateIn(namespace)
+	return desired, desired.Spec.ValidateIn(namespace)
 }
 
-// redacted returns p as answers show it: without the content of its cloud-init.
-// The fleet leaves it out already; this is the last door.
+// redacted masks inline cloud-init content. The fleet already does so; this is defence in depth.
 func redacted(p v1.Proxy) v1.Proxy {
 	p.Spec = p.Spec.Redacted()
 	return p
@@ -120,24 +119,23 @@ func checkKey(key *string) error {
 	if key == nil || printable.MatchString(*key) {
 		return nil
 	}
-	return &v1.FieldError{Field: idempotencyKey, Value: *key, Problem: "is not 1 to 128 printable ASCII characters"}
+	return &v1.FieldError{Field: IdempotencyKey, Value: *key, Problem: "is not 1 to 128 printable ASCII characters"}
 }
 
-// contentBytes of a hash tell apart what is sent with one key; nobody gains by a
-// collision, since the key is the client's own.
-const contentBytes = 8
+// requestHashBytes can be short, because a collision affects only the key's owner.
+const requestHashBytes = 8
 
-// requestID is the client's Idempotency-Key and a hash of what is asked with it, or
-// one that nobody else has. A key that is used again for something else must not be
-// answered with what came of the first.
-func requestID(key *string, asked any) (string, error) {
+// requestID derives an update ID from the Idempotency-Key and the request's content, so that
+// reusing a key for a different request does not replay the first result. Without a key the ID
+// is random.
+func requestID(key *string, request any) (string, error) {
 	if key == nil {
 		return rand.Text(), nil
 	}
-	content, err := json.Marshal(asked) // sorts the labels
+	content, err := json.Marshal(request) // sorts the labels
 	if err != nil {
 		return "", err
 	}
 	hash := sha256.Sum256(content)
-	return *key + "-" + hex.EncodeToString(hash[:contentBytes]), nil
+	return *key + "-" + hex.EncodeToString(hash[:requestHashBytes]), nil
 }

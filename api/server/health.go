@@ -8,27 +8,27 @@ import (
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 )
 
-// readyTimeout is short, because those who ask for readiness do not wait long either.
+// readyTimeout is short because readiness probes time out quickly.
 const readyTimeout = 3 * time.Second
 
-// GetHealth says that the process serves.
+// GetHealth is the liveness check.
 func (h handlers) GetHealth(
 	context.Context, openapi.GetHealthRequestObject,
 ) (openapi.GetHealthResponseObject, error) {
 	return openapi.GetHealth200JSONResponse{Status: openapi.Ok}, nil
 }
 
-// GetReadiness says whether Temporal answers and discovery has a list.
+// GetReadiness succeeds if Temporal is reachable and the proxy list has loaded.
 func (h handlers) GetReadiness(
 	ctx context.Context, _ openapi.GetReadinessRequestObject,
 ) (openapi.GetReadinessResponseObject, error) {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	if err := h.fleet.Ready(ctx); err != nil {
-		return nil, fmt.Errorf("%w: %w", &problem{kind: notReady, detail: "Temporal does not answer"}, err)
+		return nil, fmt.Errorf("%w: %w", &problem{kind: notReady, detail: "Temporal is unreachable"}, err)
 	}
 	if !h.snapshot.loaded() {
-		return nil, &problem{kind: notReady, detail: "the list of discovery has not been loaded yet"}
+		return nil, &problem{kind: notReady, detail: "the proxy list has not loaded yet"}
 	}
 	return openapi.GetReadiness200JSONResponse{Status: openapi.Ok}, nil
 }

@@ -9,38 +9,38 @@ import (
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 )
 
-// listAnswer is a 200 with a list of Proxies. It is written one Proxy after the other:
-// what the generated answer would hold as one text is several times a large fleet's list.
-type listAnswer openapi.ProxyList
+// listResponse encodes one proxy at a time. The generated response type would buffer the whole
+// list.
+type listResponse openapi.ProxyList
 
-func (l listAnswer) VisitListProxiesResponse(w http.ResponseWriter) error    { return l.write(w) }
-func (l listAnswer) VisitListAllProxiesResponse(w http.ResponseWriter) error { return l.write(w) }
+func (l listResponse) VisitListProxiesResponse(w http.ResponseWriter) error    { return l.write(w) }
+func (l listResponse) VisitListAllProxiesResponse(w http.ResponseWriter) error { return l.write(w) }
 
-// write is what encoding/json would write of the whole.
-func (l listAnswer) write(w http.ResponseWriter) error {
+// write produces the same bytes as encoding/json.
+func (l listResponse) write(w http.ResponseWriter) error {
 	w.Header().Set(echo.HeaderContentType, echo.MIMEApplicationJSON)
 	w.WriteHeader(http.StatusOK)
-	before := `{"items":[`
+	prefix := `{"items":[`
 	if l.Continue != "" {
 		token, err := json.Marshal(l.Continue)
 		if err != nil {
 			return err
 		}
-		before = `{"continue":` + string(token) + `,"items":[`
+		prefix = `{"continue":` + string(token) + `,"items":[`
 	}
 	for _, p := range l.Items {
 		item, err := json.Marshal(p)
 		if err != nil {
 			return err
 		}
-		if _, err := w.Write(append([]byte(before), item...)); err != nil {
+		if _, err := w.Write(append([]byte(prefix), item...)); err != nil {
 			return err
 		}
-		before = ","
+		prefix = ","
 	}
 	if len(l.Items) > 0 {
-		before = ""
+		prefix = ""
 	}
-	_, err := w.Write([]byte(before + "]}\n"))
+	_, err := w.Write([]byte(prefix + "]}\n"))
 	return err
 }

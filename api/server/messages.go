@@ -12,117 +12,116 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
-// noReason is what a Proxy's timeline says about a message that gives no reason.
-const noReason = "asked for through the API"
+const defaultReason = "requested through the API"
 
-// DeleteProxy begins to delete a Proxy, or ends it and leaves what is there.
+// DeleteProxy starts deleting a proxy. With skipCleanup it leaves the instance behind.
 func (h handlers) DeleteProxy(
 	ctx context.Context, r openapi.DeleteProxyRequestObject,
 ) (openapi.DeleteProxyResponseObject, error) {
 	if err := checkNames(r.Namespace, r.Name); err != nil {
 		return nil, err
 	}
-	wish := v1.Deletion{Reason: r.Params.Reason, SkipCleanup: r.Params.SkipCleanup}
-	if wish.SkipCleanup && strings.TrimSpace(wish.Reason) == "" {
+	deletion := v1.Deletion{Reason: r.Params.Reason, SkipCleanup: r.Params.SkipCleanup}
+	if deletion.SkipCleanup && strings.TrimSpace(deletion.Reason) == "" {
 		return nil, &problem{
-			missingParameter, "reason", wish.Reason,
-			"is missing: skipCleanup leaves what is at the backend, and needs a reason",
+			missingParameter, "reason", deletion.Reason,
+			"is required with skipCleanup",
 		}
 	}
-	if grant := access.Of(ctx); wish.SkipCleanup && !grant.May(access.ScopeAdmin) {
+	if grant := access.Of(ctx); deletion.SkipCleanup && !grant.May(access.ScopeAdmin) {
 		return nil, &problem{
 			forbidden, skipCleanup, "true",
-			"leaves something behind, for which the token " + grant.Name + " needs the scope admin",
+			"requires the admin scope, which token " + grant.Name + " lacks",
 		}
 	}
-	if err := wish.Validate(); err != nil {
+	if err := deletion.Validate(); err != nil {
 		return nil, err
 	}
 	if err := h.mayTouch(ctx, r.Namespace, r.Name); err != nil {
 		return nil, err
 	}
 	remove := h.fleet.Delete
-	if wish.SkipCleanup {
+	if deletion.SkipCleanup {
 		remove = h.fleet.LeaveBehind
 	}
-	generation, err := expected(r.Params.IfMatch)
+	generation, err := parseIfMatch(r.Params.IfMatch)
 	if err != nil {
 		return nil, err
 	}
-	asked := fleet.Request{IfGeneration: generation}
-	deleting, err := remove(ctx, r.Namespace, r.Name, cmp.Or(wish.Reason, noReason), asked)
+	req := fleet.Request{IfGeneration: generation}
+	deleting, err := remove(ctx, r.Namespace, r.Name, cmp.Or(deletion.Reason, defaultReason), req)
 	if err != nil {
-		return nil, unmatched(asked, err)
+		return nil, notFoundAsPrecondition(req, err)
 	}
-	return h.settled(ctx, r.Params.Wait, proxyAnswer{http.StatusAccepted, deleting, ""})
+	return h.awaitSettled(ctx, r.Params.Wait, proxyResponse{http.StatusAccepted, deleting, ""})
 }
 
-// ReplaceProxy begins to replace the instance of a Proxy.
+// ReplaceProxy starts replacing a proxy's instance.
 func (h handlers) ReplaceProxy(
 	ctx context.Context, r openapi.ReplaceProxyRequestObject,
 ) (openapi.ReplaceProxyResponseObject, error) {
 	to := target{r.Namespace, r.Name, "replace"}
-	why, asked, err := received(ctx, h, to, named{r.Params.IdempotencyKey, r.Params.IfMatch}, r.Body)
+	why, req, err := prepareAction(ctx, h, to, actionHeaders{r.Params.IdempotencyKey, r.Params.IfMatch}, r.Body)
 	if err != nil {
 		return nil, err
 	}
-	replacing, err := h.fleet.Replace(ctx, r.Namespace, r.Name, cmp.Or(why.Reason, noReason), asked)
+	replacing, err := h.fleet.Replace(ctx, r.Namespace, r.Name, cmp.Or(why.Reason, defaultReason), req)
 	if err != nil {
-		return nil, unmatched(asked, err)
+		return nil, notFoundAsPrecondition(req, err)
 	}
-	return h.settled(ctx, r.Params.Wait, proxyAnswer{http.StatusAccepted, replacing, ""})
+	return h.awaitSettled(ctx, r.Params.Wait, proxyResponse{http.StatusAccepted, replacing, ""})
 }
 
-// RetryProxy tries again now what a Proxy waits for.
+// RetryProxy retries a failed operation now.
 func (h handlers) RetryProxy(
 	ctx context.Context, r openapi.RetryProxyRequestObject,
 ) (openapi.RetryProxyResponseObject, error) {
 	to := target{r.Namespace, r.Name, "retry"}
-	why, asked, err := received(ctx, h, to, named{r.Params.IdempotencyKey, r.Params.IfMatch}, r.Body)
+	why, req, err := prepareAction(ctx, h, to, actionHeaders{r.Params.IdempotencyKey, r.Params.IfMatch}, r.Body)
 	if err != nil {
 		return nil, err
 	}
-	trying, err := h.fleet.Retry(ctx, r.Namespace, r.Name, cmp.Or(why.Reason, noReason), asked)
+	retrying, err := h.fleet.Retry(ctx, r.Namespace, r.Name, cmp.Or(why.Reason, defaultReason), req)
 	if err != nil {
-		return nil, unmatched(asked, err)
+		return nil, notFoundAsPrecondition(req, err)
 	}
-	return h.settled(ctx, r.Params.Wait, proxyAnswer{http.StatusAccepted, trying, ""})
+	return h.awaitSettled(ctx, r.Params.Wait, proxyResponse{http.StatusAccepted, retrying, ""})
 }
 
-// HoldProxy takes a Proxy out of discovery.
+// HoldProxy takes a proxy out of discovery.
 func (h handlers) HoldProxy(
 	ctx context.Context, r openapi.HoldProxyRequestObject,
 ) (openapi.HoldProxyResponseObject, error) {
 	to := target{r.Namespace, r.Name, "hold"}
-	hold, asked, err := received(ctx, h, to, named{r.Params.IdempotencyKey, r.Params.IfMatch}, r.Body)
+	hold, req, err := prepareAction(ctx, h, to, actionHeaders{r.Params.IdempotencyKey, r.Params.IfMatch}, r.Body)
 	if err != nil {
 		return nil, err
 	}
-	hold.Reason = cmp.Or(hold.Reason, noReason)
-	held, err := h.fleet.Hold(ctx, r.Namespace, r.Name, hold, asked)
+	hold.Reason = cmp.Or(hold.Reason, defaultReason)
+	held, err := h.fleet.Hold(ctx, r.Namespace, r.Name, hold, req)
 	if err != nil {
-		return nil, unmatched(asked, err)
+		return nil, notFoundAsPrecondition(req, err)
 	}
-	return h.settled(ctx, r.Params.Wait, proxyAnswer{http.StatusOK, held, ""})
+	return h.awaitSettled(ctx, r.Params.Wait, proxyResponse{http.StatusOK, held, ""})
 }
 
-// ResumeProxy gives a held Proxy back to discovery.
+// ResumeProxy returns a held proxy to discovery.
 func (h handlers) ResumeProxy(
 	ctx context.Context, r openapi.ResumeProxyRequestObject,
 ) (openapi.ResumeProxyResponseObject, error) {
 	to := target{r.Namespace, r.Name, "resume"}
-	why, asked, err := received(ctx, h, to, named{r.Params.IdempotencyKey, r.Params.IfMatch}, r.Body)
+	why, req, err := prepareAction(ctx, h, to, actionHeaders{r.Params.IdempotencyKey, r.Params.IfMatch}, r.Body)
 	if err != nil {
 		return nil, err
 	}
-	resumed, err := h.fleet.Resume(ctx, r.Namespace, r.Name, cmp.Or(why.Reason, noReason), asked)
+	resumed, err := h.fleet.Resume(ctx, r.Namespace, r.Name, cmp.Or(why.Reason, defaultReason), req)
 	if err != nil {
-		return nil, unmatched(asked, err)
+		return nil, notFoundAsPrecondition(req, err)
 	}
-	return h.settled(ctx, r.Params.Wait, proxyAnswer{http.StatusOK, resumed, ""})
+	return h.awaitSettled(ctx, r.Params.Wait, proxyResponse{http.StatusOK, resumed, ""})
 }
 
-// GetTimeline reads what became of a Proxy.
+// GetTimeline returns a proxy's recent events.
 func (h handlers) GetTimeline(
 	ctx context.Context, r openapi.GetTimelineRequestObject,
 ) (openapi.GetTimelineResponseObject, error) {
@@ -136,48 +135,46 @@ func (h handlers) GetTimeline(
 	if err != nil {
 		return nil, err
 	}
-	items := append([]v1.Event{}, events...) // an empty list is [], never null
+	items := append([]v1.Event{}, events...) // encode as [], not null
 	return openapi.GetTimeline200JSONResponse{Items: items}, nil
 }
 
-// target is what a message is for.
+// target identifies an action on a proxy.
 type target struct{ Namespace, Name, Message string }
 
-// message is the body of one, which may be left out.
-type message interface {
+type actionBody interface {
 	v1.Why | v1.Hold
 	Validate() error
 }
 
-// named is how a request names itself and what it expects.
-type named struct{ key, match *string }
+type actionHeaders struct{ key, ifMatch *string }
 
-// received checks a message and names its request: by its key together with what it
-// asks for, or by a name of its own.
-func received[M message](
-	ctx context.Context, h handlers, to target, n named, body *M,
-) (said M, asked fleet.Request, err error) {
-	if err = checkKey(n.key); err == nil {
+// prepareAction validates and authorises an action, whose body is optional. The field names of
+// target and of the struct below are hashed into request IDs, so they must not change.
+func prepareAction[M actionBody](
+	ctx context.Context, h handlers, to target, headers actionHeaders, body *M,
+) (input M, req fleet.Request, err error) {
+	if err = checkKey(headers.key); err == nil {
 		err = checkNames(to.Namespace, to.Name)
 	}
 	if err == nil {
-		asked.IfGeneration, err = expected(n.match)
+		req.IfGeneration, err = parseIfMatch(headers.ifMatch)
 	}
 	if err != nil {
-		return said, asked, err
+		return input, req, err
 	}
 	if body != nil {
-		said = *body
+		input = *body
 	}
-	if err = said.Validate(); err == nil {
+	if err = input.Validate(); err == nil {
 		err = h.mayTouch(ctx, to.Namespace, to.Name)
 	}
 	if err != nil {
-		return said, asked, err
+		return input, req, err
 	}
-	asked.ID, err = requestID(n.key, struct {
+	req.ID, err = requestID(headers.key, struct {
 		To   target
 		Said M
-	}{to, said})
-	return said, asked, err
+	}{to, input})
+	return input, req, err
 }

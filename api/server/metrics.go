@@ -11,34 +11,32 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// shownProviders bounds the label provider: a spec may name anything. The rest, in the
-// order of names, is "other".
-const shownProviders = 50
+// maxProviderLabels bounds the cardinality of the provider label, because a spec may name any
+// provider. Those that sort after the limit are counted as otherProviders.
+const maxProviderLabels = 50
 
-// otherProviders is what the rest is called; a provider cannot be.
+// otherProviders is not a valid provider name.
 const otherProviders = "(other)"
 
-// standing is where Proxies stand, as the labels of a gauge.
-type standing struct{ phase, provider, reason string }
+type phaseLabels struct{ phase, provider, reason string }
 
-// standings counts Proxies by where they stand.
-func standings(proxies []*v1.Proxy) map[standing]int {
-	shown := shownOf(proxies)
-	counts := map[standing]int{}
+func countByPhase(proxies []*v1.Proxy) map[phaseLabels]int {
+	label := providerLabeler(proxies)
+	counts := map[phaseLabels]int{}
 	for _, p := range proxies {
-		counts[standing{phase: string(p.Status.Phase), provider: shown(p), reason: reasonOf(*p)}]++
+		counts[phaseLabels{phase: string(p.Status.Phase), provider: label(p), reason: reasonOf(*p)}]++
 	}
 	return counts
 }
 
-// shownOf returns what the provider of each of these Proxies is called as a label.
-func shownOf(proxies []*v1.Proxy) func(*v1.Proxy) string {
+// providerLabeler returns a function that maps a proxy to its provider label.
+func providerLabeler(proxies []*v1.Proxy) func(*v1.Proxy) string {
 	names := map[string]bool{}
 	for _, p := range proxies {
 		names[p.Spec.Provider] = true
 	}
 	sorted := slices.Sorted(maps.Keys(names))
-	sorted = sorted[:min(len(sorted), shownProviders)]
+	sorted = sorted[:min(len(sorted), maxProviderLabels)]
 	return func(p *v1.Proxy) string {
 		if _, found := slices.BinarySearch(sorted, p.Spec.Provider); !found {
 			return otherProviders
@@ -47,65 +45,62 @@ func shownOf(proxies []*v1.Proxy) func(*v1.Proxy) string {
 	}
 }
 
-// reasonOf says why a Proxy stands where it does; its phase until its workflow has said.
+// reasonOf returns the reason for a proxy's phase, or the phase if it has no condition yet.
 func reasonOf(p v1.Proxy) string {
-	about := v1.ConditionProvisioned
+	conditionType := v1.ConditionProvisioned
 	if p.Status.Phase == v1.PhaseDeleting {
-		about = v1.ConditionDeleting
+		conditionType = v1.ConditionDeleting
 	}
 	for _, c := range p.Status.Conditions {
-		if c.Type == about {
+		if c.Type == conditionType {
 			return c.Reason
 		}
 	}
 	return string(p.Status.Phase)
 }
 
-// worries counts the Proxies of each provider that somebody has to look after. One that
-// has Proxies and none like that has 0.
-func worries(proxies []*v1.Proxy, is func(v1.Proxy) bool) map[string]int {
-	shown := shownOf(proxies)
+// countByProvider counts the matching proxies. A provider without a match gets 0.
+func countByProvider(proxies []*v1.Proxy, match func(v1.Proxy) bool) map[string]int {
+	label := providerLabeler(proxies)
 	counts := map[string]int{}
 	for _, p := range proxies {
-		provider := shown(p)
+		provider := label(p)
 		counts[provider] += 0
-		if is(*p) {
+		if match(*p) {
 			counts[provider]++
 		}
 	}
 	return counts
 }
 
-// stuckAt reports whether a Proxy is being deleted for longer than it may, whatever the
-// reason.
+// stuckAt matches proxies that have exceeded their delete deadline.
 func stuckAt(now time.Time) func(v1.Proxy) bool {
 	return func(p v1.Proxy) bool {
 		return p.Status.Phase == v1.PhaseDeleting && now.Sub(p.Status.Since) > p.Spec.Deadlines.Delete.Or(v1.DefaultDelete)
 	}
 }
 
-// open reports whether a Proxy lets strangers in.
-func open(p v1.Proxy) bool {
+func isOpenProxy(p v1.Proxy) bool {
 	c, _ := p.Status.Condition(v1.ConditionOpenProxy)
 	return c.Status == v1.ConditionTrue
 }
 
 var (
 	stuckDesc = prometheus.NewDesc("egressfleet_proxies_stuck_deleting",
-		"Proxies of a provider that are being deleted for longer than their deadline, as the list of discovery has them.",
+		"Proxies that have been in phase Deleting for longer than their deadline, by provider.",
 		[]string{"provider"}, nil)
 	openDesc = prometheus.NewDesc("egressfleet_proxies_open",
-		"Proxies of a provider that let strangers in, by their condition OpenProxy, as the list of discovery has them.",
+		"Proxies that accept unauthorised clients (condition OpenProxy), by provider.",
 		[]string{"provider"}, nil)
 	proxiesDesc = prometheus.NewDesc("egressfleet_proxies",
 		"Proxies by phase, provider and the reason of their condition Provisioned, or Deleting, as the list of discovery "+
 			"has them.",
 		[]string{"phase", "provider", "reason"}, nil)
 	ageDesc = prometheus.NewDesc("egressfleet_discovery_snapshot_age_seconds",
-		"How old the list is that discovery is served from; +Inf while there is none.", nil, nil)
+		"Age of the list that discovery serves; +Inf until it has loaded.", nil, nil)
 )
 
-// Describe names what Collect tells.
+// Describe implements prometheus.Collector.
 func (s *snapshot) Describe(out chan<- *prometheus.Desc) {
 	out <- proxiesDesc
 	out <- ageDesc
@@ -113,21 +108,21 @@ func (s *snapshot) Describe(out chan<- *prometheus.Desc) {
 	out <- openDesc
 }
 
-// Collect tells of the list as it is; nobody is asked.
+// Collect implements prometheus.Collector. It does not call Temporal.
 func (s *snapshot) Collect(out chan<- prometheus.Metric) {
-	last := s.latest()
-	if last == nil {
+	snapshot := s.latest()
+	if snapshot == nil {
 		out <- prometheus.MustNewConstMetric(ageDesc, prometheus.GaugeValue, math.Inf(1))
 		return
 	}
-	age := max(0, s.clock.Now().Sub(last.at))
+	age := max(0, s.clock.Now().Sub(snapshot.at))
 	out <- prometheus.MustNewConstMetric(ageDesc, prometheus.GaugeValue, age.Seconds())
-	for at, n := range last.standings() {
+	for key, n := range snapshot.standings() {
 		out <- prometheus.MustNewConstMetric(proxiesDesc, prometheus.GaugeValue, float64(n),
-			at.phase, at.provider, at.reason)
+			key.phase, key.provider, key.reason)
 	}
-	for desc, is := range map[*prometheus.Desc]func(v1.Proxy) bool{stuckDesc: stuckAt(s.clock.Now()), openDesc: open} {
-		for provider, n := range worries(last.proxies(), is) {
+	for desc, match := range map[*prometheus.Desc]func(v1.Proxy) bool{stuckDesc: stuckAt(s.clock.Now()), openDesc: isOpenProxy} {
+		for provider, n := range countByProvider(snapshot.proxies(), match) {
 			out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(n), provider)
 		}
 	}

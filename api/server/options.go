@@ -16,58 +16,55 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
-// Options are what a server may be given. The zero value is good.
+// Options configures a Server. The zero value is valid.
 type Options struct {
-	Logger *slog.Logger // nil discards
-	Clock  Clock        // nil is the system's
+	Logger *slog.Logger // nil discards logs
+	Clock  Clock        // nil uses the system clock
 	Limits Limits       // a zero field takes its default
-	// Providers returns the providers of this process, and whether it has any to tell
-	// of; nil has none. It must not block.
+	// Providers, if set, returns this process's providers, or false if it has no providers file.
+	// It must not block.
 	Providers func() (v1.ProviderList, bool)
-	// Keys say what tokens may do; nil: none is required.
+	// Keys authenticates requests. If it is nil, no token is required.
 	Keys Keys
-	// TLS is what Run serves with; nil: plain HTTP.
+	// TLS, if set, makes Run serve HTTPS.
 	TLS *tls.Config
-	// WorkflowURL is where the workflow of a Proxy is shown, in the Temporal Web UI; nil:
-	// pages link to none.
+	// WorkflowURL, if set, returns a proxy's link to the Temporal Web UI.
 	WorkflowURL func(namespace, name string) string
-	// Codec serves /codec/…, authentication included; nil: there is nothing there.
+	// Codec, if set, serves /codec/*. It must do its own authentication.
 	Codec http.Handler
-	// Traces makes the spans of requests; nil: there are none.
+	// Traces, if set, receives request spans.
 	Traces trace.TracerProvider
-	// Metrics takes the figures of the fleet and of the list of discovery; nil: nobody does.
+	// Metrics, if set, registers the fleet and discovery gauges.
 	Metrics prometheus.Registerer
-	// Feedback is what reports of clients lead to; the zero one is the default.
+	// Feedback is the policy for client reports. The zero value is feedback.DefaultPolicy.
 	Feedback fleet.FeedbackPolicy
-	// FeedbackMetrics may be nil; they are of this server alone.
+	// FeedbackMetrics may be nil. It must not be shared between servers.
 	FeedbackMetrics *feedback.Metrics
 }
 
-// Limits bound every request, so that neither a slow client nor a silent Temporal
-// holds anything forever.
+// Limits bounds the time and size of requests. Each comment gives the default.
 type Limits struct {
-	Handler    time.Duration // from the headers to the answer; 10 s
+	Handler    time.Duration // deadline of the request context; 10 s
 	ReadHeader time.Duration // 5 s
 	Read       time.Duration // headers and body; 10 s
-	// Write is from the headers to the end of the answer; 30 s, since a slow body and
-	// a slow handler come before the answer.
+	// Write runs from the end of the headers to the end of the response, so it must cover Read
+	// and Handler; 30 s.
 	Write       time.Duration
-	Idle        time.Duration // between requests of a connection; 2 min
-	Shutdown    time.Duration // for what is running when Run ends; 15 s
-	HeaderBytes int           // 16 KiB; above it, net/http answers 431 by itself
+	Idle        time.Duration // keep-alive timeout; 2 min
+	Shutdown    time.Duration // grace period for requests in flight; 15 s
+	HeaderBytes int           // 16 KiB; net/http responds 431 above it
 	BodyBytes   int64         // 1 MiB
 }
 
-// The defaults of Limits.
 const (
-	handlerLimit    = 10 * time.Second
-	readHeaderLimit = 5 * time.Second
-	readLimit       = 10 * time.Second
-	writeLimit      = 30 * time.Second
-	idleLimit       = 2 * time.Minute
-	shutdownLimit   = 15 * time.Second // longer than a handler may take
-	headerBytes     = 16 << 10
-	bodyBytes       = 1 << 20
+	defaultHandlerTimeout    = 10 * time.Second
+	defaultReadHeaderTimeout = 5 * time.Second
+	defaultReadTimeout       = 10 * time.Second
+	defaultWriteTimeout      = 30 * time.Second
+	defaultIdleTimeout       = 2 * time.Minute
+	defaultShutdownTimeout   = 15 * time.Second // longer than the handler timeout
+	defaultHeaderBytes       = 16 << 10
+	defaultBodyBytes         = 1 << 20
 )
 
 func (o Options) withDefaults() Options {
@@ -89,13 +86,13 @@ func (o Options) withDefaults() Options {
 
 func (l Limits) withDefaults() Limits {
 	return Limits{
-		Handler:     cmp.Or(l.Handler, handlerLimit),
-		ReadHeader:  cmp.Or(l.ReadHeader, readHeaderLimit),
-		Read:        cmp.Or(l.Read, readLimit),
-		Write:       cmp.Or(l.Write, writeLimit),
-		Idle:        cmp.Or(l.Idle, idleLimit),
-		Shutdown:    cmp.Or(l.Shutdown, shutdownLimit),
-		HeaderBytes: cmp.Or(l.HeaderBytes, headerBytes),
-		BodyBytes:   cmp.Or(l.BodyBytes, bodyBytes),
+		Handler:     cmp.Or(l.Handler, defaultHandlerTimeout),
+		ReadHeader:  cmp.Or(l.ReadHeader, defaultReadHeaderTimeout),
+		Read:        cmp.Or(l.Read, defaultReadTimeout),
+		Write:       cmp.Or(l.Write, defaultWriteTimeout),
+		Idle:        cmp.Or(l.Idle, defaultIdleTimeout),
+		Shutdown:    cmp.Or(l.Shutdown, defaultShutdownTimeout),
+		HeaderBytes: cmp.Or(l.HeaderBytes, defaultHeaderBytes),
+		BodyBytes:   cmp.Or(l.BodyBytes, defaultBodyBytes),
 	}
 }

@@ -45,9 +45,9 @@ func (p *pages) register(e *echo.Echo) {
 	read, change := allow(access.ScopeRead), allow(access.ScopeWrite)
 	e.GET(fleetPath, p.showFleet, read)
 	e.GET(assetRoute, showAsset, allow(access.ScopeDiscovery))
-	e.GET(proxyRoute, p.showProxy, read, checkParameters([]string{"done"}))
-	e.GET(proxyRoute+"/:action", p.ask, change, checkParameters(nil))
-	e.POST(proxyRoute+"/:action", p.act, change, fromAPage, checkParameters(nil))
+	e.GET(proxyRoute, p.showProxy, read, CheckParameters([]string{"done"}))
+	e.GET(proxyRoute+"/:action", p.ask, change, CheckParameters(nil))
+	e.POST(proxyRoute+"/:action", p.act, change, fromAPage, CheckParameters(nil))
 }
 
 // isPage reports whether a route is for people.
@@ -64,7 +64,7 @@ func (p *pages) showFleet(c echo.Context) error {
 	case len(query) != len(c.QueryParams()): // a form sends what is empty, too
 		return c.Redirect(http.StatusSeeOther, address)
 	}
-	if err := checkQuery(c.Request().URL, pageFilters); err != nil {
+	if err := CheckQuery(c.Request().URL, pageFilters); err != nil {
 		return err
 	}
 	in, err := p.table(c.Request().Context(), query)
@@ -78,16 +78,16 @@ func (p *pages) showFleet(c echo.Context) error {
 // table is what the page of the fleet is made from. It asks the snapshot, as discovery
 // does: who leaves a page open asks nobody else.
 func (p *pages) table(ctx context.Context, query url.Values) (in page.FleetInput, err error) {
-	l := listed{
-		labels: query.Get("labels"), provider: query.Get("provider"), region: query.Get("region"),
-		phase: query.Get("phase"), health: query.Get("health"), reason: query.Get("reason"),
-		continued: query.Get("continue"), limit: shownRows,
+	l := ListQuery{
+		Labels: query.Get("labels"), Provider: query.Get("provider"), Region: query.Get("region"),
+		Phase: query.Get("phase"), Health: query.Get("health"), Reason: query.Get("reason"),
+		Continue: query.Get("continue"), Limit: shownRows,
 	}
-	keeps, err := l.filter()
+	keeps, err := l.Matcher()
 	if err != nil {
 		return in, err
 	}
-	behind, err := l.behind()
+	behind, err := l.After()
 	if err != nil {
 		return in, err
 	}
@@ -104,11 +104,11 @@ func (p *pages) table(ctx context.Context, query url.Values) (in page.FleetInput
 			continue
 		}
 		in.All = append(in.All, proxy)
-		if fits(namespace, proxy.Metadata.Namespace) && keeps(proxy) && page.Matches(proxy, query.Get("q")) {
+		if emptyOrEqual(namespace, proxy.Metadata.Namespace) && keeps(proxy) && page.Matches(proxy, query.Get("q")) {
 			found = append(found, proxy)
 		}
 	}
-	part := l.part(found, behind)
+	part := l.Page(found, behind)
 	in.Found, in.Items, in.Continue = len(found), part.Items, part.Continue
 	in.Providers, in.Orphans = p.keepers(ctx, in.Now)
 	return in, nil

@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	idempotencyKey = "Idempotency-Key"
+	IdempotencyKey = "Idempotency-Key"
 	ifNoneMatch    = "If-None-Match"
-	ifMatch        = "If-Match"
+	IfMatch        = "If-Match"
 	skipCleanup    = "skipCleanup"
 	limit          = "limit"
 	shuffle        = "shuffle"
@@ -65,19 +65,19 @@ var listFilters = []string{"labels", "provider", "region", "phase", "health", "r
 func operationChecks() map[string][]echo.MiddlewareFunc {
 	checks := map[string][]echo.MiddlewareFunc{}
 	for name, o := range operations {
-		checks[name] = []echo.MiddlewareFunc{allow(o.scope), checkParameters(o.query)}
+		checks[name] = []echo.MiddlewareFunc{allow(o.scope), CheckParameters(o.query)}
 	}
 	return checks
 }
 
-// checkParameters refuses what the generated code would refuse without naming it, or
-// not at all.
-func checkParameters(query []string) echo.MiddlewareFunc {
+// CheckParameters returns middleware that validates the path, query and headers. The generated
+// code would accept these errors, or reject them without naming the parameter.
+func CheckParameters(allowed []string) echo.MiddlewareFunc {
 	return func(next echo.HandlerFunc) echo.HandlerFunc {
 		return func(c echo.Context) error {
-			for _, check := range []error{checkPath(c), checkQuery(c.Request().URL, query), checkHeaders(c.Request().Header)} {
-				if check != nil {
-					return check
+			for _, err := range []error{checkPath(c), CheckQuery(c.Request().URL, allowed), checkHeaders(c.Request().Header)} {
+				if err != nil {
+					return err
 				}
 			}
 			return next(c)
@@ -97,20 +97,20 @@ func checkPath(c echo.Context) error {
 	return nil
 }
 
-func checkQuery(u *url.URL, allowed []string) error {
+func CheckQuery(u *url.URL, allowed []string) error {
 	if u.RawQuery == "" {
 		return nil
 	}
 	query, err := url.ParseQuery(u.RawQuery)
 	if err != nil {
-		return &problem{kind: malformedRequest, detail: "the query cannot be read"}
+		return &problem{kind: malformedRequest, detail: "the query string is malformed"}
 	}
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		switch values := query[name]; {
 		case !slices.Contains(allowed, name):
-			return &problem{unknownField, name, unlessToken(name, values[0]), "is not a query parameter of this route"}
+			return &problem{unknownField, name, maskToken(name, values[0]), "is not a query parameter of this route"}
 		case len(values) > 1:
-			return &problem{duplicateField, name, unlessToken(name, strings.Join(values, ", ")), "is there more than once"}
+			return &problem{duplicateField, name, maskToken(name, strings.Join(values, ", ")), "appears more than once"}
 		}
 		if err := checkValue(name, query[name][0]); err != nil {
 			return err
@@ -119,24 +119,24 @@ func checkQuery(u *url.URL, allowed []string) error {
 	return nil
 }
 
-// unlessToken keeps a token out of an answer, also where it has no business to be.
-func unlessToken(name, value string) string {
+// maskToken keeps tokens out of error responses.
+func maskToken(name, value string) string {
 	if strings.EqualFold(name, tokenParameter) {
 		return strictjson.Hidden
 	}
 	return value
 }
 
-// checkValue holds what is the same for a parameter wherever it is taken. A wait is read
-// here already: what is refused must have had no effect.
+// checkValue applies the rules that are the same on every route. It parses wait up front, so
+// that an invalid value is rejected before the write.
 func checkValue(name, value string) error {
 	switch {
 	case (name == skipCleanup || name == shuffle) && value != "true" && value != "false":
 		return &problem{wrongType, name, value, "is not true or false"}
-	case name == limit && !digits.MatchString(value):
-		return &problem{wrongType, name, value, "is not a number within 0 to 100000"}
-	case longest[name] > 0 && len(value) > longest[name]:
-		return tooLong(name, value, longest[name])
+	case name == limit && !limitPattern.MatchString(value):
+		return &problem{wrongType, name, value, "is not an integer from 0 to 100000"}
+	case maxValueBytes[name] > 0 && len(value) > maxValueBytes[name]:
+		return TooLong(name, value, maxValueBytes[name])
 	case name == wait && value == "":
 		return &v1.FieldError{Field: wait, Problem: `is empty: a duration such as "30s", or no such parameter`}
 	case name == wait:
@@ -147,30 +147,29 @@ func checkValue(name, value string) error {
 	}
 }
 
-// nameBytes bound what no name is longer than, in bytes: a DNS name.
-const nameBytes = 253
+// MaxNameBytes is the maximum length of a DNS name.
+const MaxNameBytes = 253
 
-// longest are the bytes that a parameter may have, where no handler says it better.
-var longest = map[string]int{
-	"namespace": nameBytes, "provider": nameBytes, "region": nameBytes, "zone": nameBytes,
+// maxValueBytes limits the parameters that no handler validates.
+var maxValueBytes = map[string]int{
+	"namespace": MaxNameBytes, "provider": MaxNameBytes, "region": MaxNameBytes, "zone": MaxNameBytes,
 	"labels": 4096, "continue": 1024, "sticky": 1024,
 }
 
-func tooLong(field, value string, most int) error {
-	return &v1.FieldError{Field: field, Value: value, Problem: "is more than " + strconv.Itoa(most) + " bytes"}
+func TooLong(field, value string, maxBytes int) error {
+	return &v1.FieldError{Field: field, Value: value, Problem: "is more than " + strconv.Itoa(maxBytes) + " bytes"}
 }
 
-// digits are a number that no parser has trouble with.
-var digits = regexp.MustCompile(`^(100000|[0-9]{1,5})$`)
+var limitPattern = regexp.MustCompile(`^(100000|[0-9]{1,5})$`)
 
 func checkHeaders(header http.Header) error {
-	for _, name := range []string{idempotencyKey, ifMatch} {
+	for _, name := range []string{IdempotencyKey, IfMatch} {
 		if values := header.Values(name); len(values) > 1 {
-			return &problem{duplicateField, name, strings.Join(values, ", "), "is there more than once"}
+			return &problem{duplicateField, name, strings.Join(values, ", "), "appears more than once"}
 		}
 	}
-	if known := header.Values(ifNoneMatch); len(known) > 1 {
-		header.Set(ifNoneMatch, strings.Join(known, ", ")) // which is what several lines mean
+	if etags := header.Values(ifNoneMatch); len(etags) > 1 {
+		header.Set(ifNoneMatch, strings.Join(etags, ", ")) // equivalent, by RFC 9110
 	}
 	return nil
 }

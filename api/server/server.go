@@ -49,7 +49,7 @@ func New(fleet Fleet, opts Options) *Server {
 	s.feedback = feedback.New(fleet, feedback.Options{
 		Policy: opts.Feedback, Metrics: opts.FeedbackMetrics, Logger: opts.Logger, Clock: opts.Clock,
 	})
-	s.echo.Binder = binder{limit: s.limits.BodyBytes}
+	s.echo.Binder = Binder{MaxBytes: s.limits.BodyBytes}
 	operated := handlers{
 		writeThrough{fleet, s.snapshot.overlay},
 		s.snapshot, opts.Providers, &checks{fleet: fleet, clock: opts.Clock}, s.feedback, new(places),
@@ -69,7 +69,7 @@ func New(fleet Fleet, opts Options) *Server {
 		s.echo.POST(loginPath, desk.enter)
 		s.echo.POST("/logout", desk.leave)
 	}
-	s.echo.GET("/openapi.yaml", showContract, allow(access.ScopeDiscovery))
+	s.echo.GET("/openapi.yaml", showOpenAPI, allow(access.ScopeDiscovery))
 	s.echo.GET("/docs", showDocs, allow(access.ScopeDiscovery))
 	people.register(s.echo)
 	// Every other route is in the generated table.

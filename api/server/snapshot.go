@@ -61,8 +61,8 @@ type list struct {
 	version   int64     // of the overlay
 	failed    bool      // a refresh after it failed
 	endpoints []v1.Endpoint
-	standings func() map[standing]int // of every Proxy, for metrics
-	proxies   func() []*v1.Proxy      // all of them, redacted, for pages
+	standings func() map[phaseLabels]int // of every Proxy, for metrics
+	proxies   func() []*v1.Proxy         // all of them, redacted, for pages
 	// everything is what clients may use.
 	everything func() []v1.Endpoint
 	// usable is that in each format, made when somebody asks first.
@@ -190,7 +190,7 @@ func newList(living fleet.Listing) *list {
 	return &list{
 		revision: living.Revision, endpoints: endpoints,
 		proxies:    sync.OnceValue(func() []*v1.Proxy { return shown(proxies) }),
-		standings:  sync.OnceValue(func() map[standing]int { return standings(proxies) }),
+		standings:  sync.OnceValue(func() map[phaseLabels]int { return countByPhase(proxies) }),
 		everything: sync.OnceValue(func() []v1.Endpoint { return discovery.Part(endpoints, discovery.Filter{}.Keeps) }),
 		instances:  sync.OnceValue(func() map[string]instance { return instances(proxies) }),
 	}

@@ -11,28 +11,27 @@ import (
 	"go.opentelemetry.io/otel/trace"
 )
 
-// traceparent names the trace that a client is in.
 const traceparent = "Traceparent"
 
-// noRoute is what a path that leads nowhere is called.
+// noRoute is the route in the spans of unmatched requests.
 const noRoute = "/…"
 
-// trace begins a trace for each request that changes something. Crawlers, supervisors
-// and whoever waits ask again and again: what only reads joins the trace that it names,
-// and begins none. A path is anybody's text, and may hold what belongs into a body: only
-// the route is told. It is no handler around the server, since net/http closes the
-// connection of a body that is too large only by its own writer.
+// Trace starts a span for each write. Reads are frequent, so they get a span only inside an
+// existing trace. Spans hold the route and not the path, which is untrusted input.
+//
+// This is echo middleware, not an http.Handler wrapper, because wrapping the ResponseWriter
+// stops net/http from closing the connection after an oversized body.
 func (s *Server) trace(next echo.HandlerFunc) echo.HandlerFunc {
 	tracer := s.traces.Tracer("github.com/egressfleet/egressfleet/api/server")
 	return func(c echo.Context) error {
 		r := c.Request()
-		reads := r.Method == http.MethodGet || r.Method == http.MethodHead
-		joins := r.Header.Get(traceparent) != "" || trace.SpanContextFromContext(r.Context()).IsValid()
-		if reads && !joins { // as most requests are
+		isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
+		hasParent := r.Header.Get(traceparent) != "" || trace.SpanContextFromContext(r.Context()).IsValid()
+		if isRead && !hasParent {
 			return next(c)
 		}
 		ctx := propagation.TraceContext{}.Extract(r.Context(), propagation.HeaderCarrier(r.Header))
-		if reads && !trace.SpanContextFromContext(ctx).IsValid() {
+		if isRead && !trace.SpanContextFromContext(ctx).IsValid() {
 			return next(c)
 		}
 		method, route := cut(r.Method, shownValue), cmp.Or(c.Path(), noRoute)
