@@ -13,6 +13,7 @@ import (
 	"github.com/getkin/kin-openapi/routers/legacy"
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/api/internal/web"
 	"github.com/egressfleet/egressfleet/api/server"
 )
 
@@ -52,7 +53,7 @@ func TestContract_MatchesRoutes(t *testing.T) {
 	}
 	docsRoutes := []string{"/openapi.yaml", "/docs"}
 	for _, route := range newFixture().server.Routes() {
-		if slices.Contains(docsRoutes, route.Path) || server.IsPage(route.Path) {
+		if slices.Contains(docsRoutes, route.Path) || web.IsPage(route.Path) {
 			continue
 		}
 		served = append(served, route.Method+" "+route.Path)

@@ -22,14 +22,15 @@ func TestLabelGuard_RefusesWriteAfterConcurrentRelabel(t *testing.T) {
 		"PUT ": 403, "POST /hold": 404, "POST /resume": 404, "POST /retry": 404, "POST /replace": 404,
 	} {
 		method, suffix, _ := strings.Cut(call, " ")
-		body := ""
+		body, lastCheck := "", int64(2)
 		if method == "PUT" {
+			lastCheck = 1
 			body = `{"metadata": {"labels": {"tier": "gold"}}, "spec": {"provider": "gcp", "port": 3128}}`
 		}
 		send := func(edited v1.Proxy, headers ...string) int {
 			s, f := lagging(t, replicaKeys(), tiered("gold", 1))
 			f.afterGet = func(n int64) {
-				if n == 2 { // the last check before the write
+				if n == lastCheck { // the last read before the write
 					f.put(edited)
 				}
 			}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/api/internal/rest"
 	"github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
@@ -129,14 +130,14 @@ func putAndWait(t *testing.T, l *liveServer, during func()) int {
 	responses := make(chan int, 1)
 	go func() { responses <- l.do(t, "PUT", proxyA+"?wait=20s", gcpBody).Code }()
 	select {
-	case l.clock.ticker(server.LookEvery) <- epoch: // the first poll saw no change
+	case l.clock.ticker(rest.PollInterval) <- epoch: // the first poll saw no change
 	case code := <-responses:
 		return code
 	}
 	during()
 	for {
 		select {
-		case l.clock.ticker(server.LookEvery) <- epoch:
+		case l.clock.ticker(rest.PollInterval) <- epoch:
 		case code := <-responses:
 			return code
 		}
@@ -153,7 +154,7 @@ func TestWait_EndsWhenReadyGoneOrTimedOut(t *testing.T) {
 	l := pending()
 	require.Equal(t, 200, putAndWait(t, l, func() {
 		l.fleet.set(func(f *fakeFleet) { f.fail = errors.New("transient error") })
-		l.clock.ticker(server.LookEvery) <- epoch
+		l.clock.ticker(rest.PollInterval) <- epoch
 		l.fleet.set(func(f *fakeFleet) {
 			p := f.proxies["default/a"]
 			p.Status.Phase, p.Status.ObservedGeneration = v1.PhaseRunning, p.Metadata.Generation

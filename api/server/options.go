@@ -12,9 +12,34 @@ import (
 	"go.opentelemetry.io/otel/trace/noop"
 
 	"github.com/egressfleet/egressfleet/api/feedback"
+	"github.com/egressfleet/egressfleet/api/internal/auth"
+	"github.com/egressfleet/egressfleet/api/internal/rest"
+	"github.com/egressfleet/egressfleet/api/internal/web"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 )
+
+// Fleet is a Server's backend. The Client of package starter/fleet implements it. Methods
+// must return that package's errors or a *v1.FieldError; any other error becomes a 500. They
+// must return promptly when their context is done.
+type Fleet interface {
+	rest.Fleet
+	web.Fleet
+	fleetview.Source
+}
+
+// Keys looks up tokens and browser sessions. *access.File implements it.
+type Keys interface {
+	auth.Keys
+}
+
+// Clock abstracts time for tests.
+type Clock interface {
+	Now() time.Time
+	// Ticker behaves like time.NewTicker.
+	Ticker(period time.Duration) (ticks <-chan time.Time, stop func())
+}
 
 // Options configures a Server. The zero value is valid.
 type Options struct {
@@ -72,7 +97,7 @@ func (o Options) withDefaults() Options {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	if o.Clock == nil {
-		o.Clock = systemClock{}
+		o.Clock = fleetview.SystemClock{}
 	}
 	if o.Providers == nil {
 		o.Providers = func() (v1.ProviderList, bool) { return v1.ProviderList{}, false }

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	render "github.com/egressfleet/egressfleet/api/discovery"
+	"github.com/egressfleet/egressfleet/api/internal/rest"
 	"github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
@@ -130,7 +131,7 @@ func (s *fixture) writeAndWait(t *testing.T, f *laggingFleet, method, target, bo
 	go func() { responses <- s.do(t, method, target+"?wait=30s", body) }()
 	for tick := range 100 {
 		select {
-		case s.clock.ticker(server.LookEvery) <- epoch:
+		case s.clock.ticker(rest.PollInterval) <- epoch:
 			if tick%3 == 0 && len(states) > 0 { // three ticks enclose a whole poll
 				f.put(states[0])
 				states = states[1:]

@@ -30,10 +30,10 @@ func (s *fixture) report(t *testing.T, target, proxy, domain string, kind v1.Rep
 	return r
 }
 
-func (s *fixture) names(t *testing.T, target string) (names []string) {
+func (s *fixture) names(t *testing.T, target string, headers ...string) (names []string) {
 	t.Helper()
 	var list v1.Discovery
-	resp := s.do(t, "GET", target, "")
+	resp := s.do(t, "GET", target, "", headers...)
 	require.Equal(t, 200, resp.Code, resp.Body)
 	require.NoError(t, json.Unmarshal(resp.Body.Bytes(), &list))
 	for _, e := range list.Proxies {

@@ -115,7 +115,7 @@ func TestPanic_IsLoggedAndRecovered(t *testing.T) {
 	s.fleet.panicValue = "index out of range"
 	require.Equal(t, apiError{500, "internal", "", ""}, parseError(t, s.do(t, "GET", proxyA, "")))
 	require.Contains(t, s.log.String(), "index out of range")
-	require.Contains(t, s.log.String(), "handlers.go")
+	require.Contains(t, s.log.String(), "proxies.go")
 	s.fleet.panicValue = nil
 	require.Equal(t, 200, s.do(t, "GET", proxyA, "").Code)
 }

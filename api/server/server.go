@@ -1,7 +1,4 @@
-// Package server is the HTTP front door: the routes of api/openapi.yaml, answers
-// that name the field and the value, and the snapshot that discovery is served
-// from. It imports api/v1, api/discovery, api/feedback, echo and the errors of starter/fleet, and
-// knows nothing of Temporal or providers. Start reading at New, then handlers.go.
+// Package server serves the HTTP API described by api/openapi.yaml, and the web UI.
 package server
 
 import (
@@ -14,103 +11,56 @@ import (
 	"sync"
 
 	"github.com/labstack/echo/v4"
-	"go.opentelemetry.io/otel/trace"
 
-	"github.com/egressfleet/egressfleet/api/access"
-	"github.com/egressfleet/egressfleet/api/feedback"
-	"github.com/egressfleet/egressfleet/api/server/openapi"
+	"github.com/egressfleet/egressfleet/api/internal/auth"
+	"github.com/egressfleet/egressfleet/api/internal/middleware"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
 )
 
-// Server answers for one fleet.
+// Server serves the HTTP API of one fleet.
 type Server struct {
 	echo     *echo.Echo
-	snapshot *snapshot
-	clock    Clock
+	view     *fleetview.View
+	auth     *auth.Authenticator
+	watchers *auth.WaitSlots // discovery's long polls and event streams
+	stopping chan struct{}   // closed when shutdown begins
 	log      *slog.Logger
 	limits   Limits
-	keys     Keys
-	traces   trace.TracerProvider
 	tls      *tls.Config
-	feedback *feedback.Box
 }
 
-// New builds a server. It asks nobody anything before Run.
+// New returns a Server. It makes no calls to fleet.
 func New(fleet Fleet, opts Options) *Server {
 	opts = opts.withDefaults()
 	s := &Server{
-		echo:     echo.New(),
-		snapshot: &snapshot{fleet: fleet, clock: opts.Clock, log: opts.Logger, ending: make(chan struct{})},
-		clock:    opts.Clock, log: opts.Logger, limits: opts.Limits, keys: opts.Keys, tls: opts.TLS, traces: opts.Traces,
+		echo: echo.New(),
+		view: fleetview.New(fleet, fleetview.Options{
+			Policy: opts.Feedback, Metrics: opts.FeedbackMetrics, Logger: opts.Logger, Clock: opts.Clock,
+		}),
+		auth: auth.New(opts.Keys, opts.Clock), watchers: new(auth.WaitSlots), stopping: make(chan struct{}),
+		log: opts.Logger, limits: opts.Limits, tls: opts.TLS,
 	}
-	s.snapshot.overlay = newOverlay(fleet, opts.Clock, s.snapshot.news.wakeSoon)
 	if opts.Metrics != nil {
-		opts.Metrics.MustRegister(s.snapshot)
+		opts.Metrics.MustRegister(s.view)
 	}
-	s.feedback = feedback.New(fleet, feedback.Options{
-		Policy: opts.Feedback, Metrics: opts.FeedbackMetrics, Logger: opts.Logger, Clock: opts.Clock,
-	})
-	s.echo.Binder = Binder{MaxBytes: s.limits.BodyBytes}
-	operated := handlers{
-		writeThrough{fleet, s.snapshot.overlay},
-		s.snapshot, opts.Providers, &checks{fleet: fleet, clock: opts.Clock}, s.feedback, new(places),
-	}
-	people := &pages{
-		handlers: operated, clock: s.clock, workflow: opts.WorkflowURL,
-		collected: &collections{fleet: fleet, clock: s.clock},
-	}
-	s.echo.Use(s.trace, s.logRequest, s.bound, setHeaders, answerErrors, people.forPeople, s.authenticate)
-	if opts.Codec != nil { // Temporal's own protocol, which is not ours to describe
-		s.echo.Any("/codec/*", echo.WrapHandler(opts.Codec))
-	}
-	if s.keys != nil { // for browsers, which is not what the contract is about
-		desk := newLogin(s.keys, s.clock)
-		people.desk = desk
-		s.echo.GET(loginPath, desk.show)
-		s.echo.POST(loginPath, desk.enter)
-		s.echo.POST("/logout", desk.leave)
-	}
-	s.echo.GET("/openapi.yaml", showOpenAPI, allow(access.ScopeDiscovery))
-	s.echo.GET("/docs", showDocs, allow(access.ScopeDiscovery))
-	people.register(s.echo)
-	// Every other route is in the generated table.
-	operations := openapi.NewStrictHandler(operated, nil)
-	openapi.RegisterHandlersWithOptions(s.echo, operations,
-		openapi.RegisterHandlersOptions{OperationMiddlewares: operationChecks()})
+	s.registerRoutes(fleet, opts)
 	return s
 }
 
-// Handler returns the routes. Discovery stays unknown until Run has loaded it.
-func (s *Server) Handler() http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if s.handOut(w, r) {
-			return
-		}
-		if r.Method == http.MethodHead { // net/http leaves the body out by its own request
-			r = r.WithContext(r.Context())
-			r.Method = http.MethodGet
-		}
-		s.echo.ServeHTTP(w, r)
-	})
-}
+// Handler returns the routes. Discovery responds 503 until Run has loaded the proxy list.
+func (s *Server) Handler() http.Handler { return middleware.HeadAsGet(s.echo) }
 
-// Run serves on the listener and keeps the snapshot fresh, both until ctx ends. Then
-// it takes no new request, lets the running ones end and closes the listener. It
-// returns nil after an orderly end.
+// Run serves on listener and refreshes the proxy list until ctx is done. It then closes the
+// listener and waits for requests in flight. It returns nil after a clean shutdown.
 func (s *Server) Run(ctx context.Context, listener net.Listener) error {
-	refreshing, stopRefreshing := context.WithCancel(context.WithoutCancel(ctx))
-	var refreshed sync.WaitGroup
-	asked := make(chan struct{})
-	s.snapshot.after = asked
-	refreshed.Go(func() { defer close(asked); s.feedback.Load(refreshing) })
-	refreshed.Go(func() { s.snapshot.run(refreshing) })
-	refreshed.Go(func() { s.feedback.Run(refreshing, s.snapshot.news.awaited) })
-	if s.keys != nil {
-		refreshed.Go(func() { s.followKeys(refreshing) })
-	}
-	defer func() {
-		stopRefreshing()
-		refreshed.Wait()
-	}()
+	// The background work outlives ctx, because draining requests still depend on it.
+	background, stop := context.WithCancel(context.WithoutCancel(ctx))
+	var wg sync.WaitGroup
+	wg.Go(func() { s.view.Run(background, func() bool { return s.watchers.InUse() > 0 }) })
+	wg.Go(func() { s.auth.Run(background) })
+	defer wg.Wait()
+	defer stop()
+
 	server := s.httpServer()
 	served := make(chan error, 1)
 	go func() { served <- s.serve(server, listener) }()
@@ -118,10 +68,10 @@ func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 	case err := <-served:
 		return errors.Join(err, server.Close())
 	case <-ctx.Done():
-		close(s.snapshot.ending)
+		close(s.stopping)
 		err := s.shutdown(context.WithoutCancel(ctx), server)
-		if ended := <-served; !errors.Is(ended, http.ErrServerClosed) {
-			err = errors.Join(err, ended)
+		if serveErr := <-served; !errors.Is(serveErr, http.ErrServerClosed) {
+			err = errors.Join(err, serveErr)
 		}
 		return err
 	}
@@ -129,7 +79,7 @@ func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 
 func (s *Server) serve(server *http.Server, listener net.Listener) error {
 	if s.tls == nil {
-		return server.Serve(gathering{listener})
+		return server.Serve(listener)
 	}
 	server.TLSConfig = s.tls.Clone()
 	return server.ServeTLS(listener, "", "")
@@ -147,12 +97,11 @@ func (s *Server) shutdown(ctx context.Context, server *http.Server) error {
 func (s *Server) httpServer() *http.Server {
 	return &http.Server{
 		Handler:           s.Handler(),
-		ConnContext:       withGathers,
 		ReadHeaderTimeout: s.limits.ReadHeader,
 		ReadTimeout:       s.limits.Read,
 		WriteTimeout:      s.limits.Write,
 		IdleTimeout:       s.limits.Idle,
 		MaxHeaderBytes:    s.limits.HeaderBytes,
-		ErrorLog:          slog.NewLogLogger(s.log.Handler(), slog.LevelDebug), // clients that break off
+		ErrorLog:          slog.NewLogLogger(s.log.Handler(), slog.LevelDebug), // mostly client disconnects
 	}
 }

@@ -25,7 +25,7 @@ func TestDiscovery_OverHTTP(t *testing.T) {
 		l.tick(t)
 		for range 2 { // reuses the connection
 			for _, query := range []string{"?format=txt", "", "?format=txt&healthy=true"} {
-				want := s.do(t, "GET", listPath+query, "")
+				want := s.do(t, "GET", "/v1/discovery"+query, "")
 				require.Equal(t, 200, want.Code)
 				require.Equal(t, want.Body.String(), l.fetch(t, "GET", query), "%d proxies, %q", n, query)
 				require.Empty(t, l.fetch(t, "HEAD", query))
@@ -44,12 +44,12 @@ func TestDiscovery_OverTLS(t *testing.T) {
 	l.tick(t)
 	for proto, client := range map[string]*http.Client{"HTTP/1.1": certSource.Client(), "HTTP/2.0": http2Client(t, certSource)} {
 		for _, query := range []string{"?format=txt", ""} {
-			resp, err := client.Get("https://" + l.address + listPath + query) //nolint:noctx // the server is ours
+			resp, err := client.Get("https://" + l.address + "/v1/discovery" + query) //nolint:noctx // the server is ours
 			require.NoError(t, err)
 			body, err := io.ReadAll(resp.Body)
 			require.NoError(t, errors.Join(err, resp.Body.Close()))
 			require.Equal(t, proto, resp.Proto)
-			require.Equal(t, s.do(t, "GET", listPath+query, "").Body.String(), string(body))
+			require.Equal(t, s.do(t, "GET", "/v1/discovery"+query, "").Body.String(), string(body))
 			require.NotEmpty(t, body)
 		}
 	}
@@ -78,7 +78,7 @@ func (l *liveServer) fetch(t *testing.T, method, query string) string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testTimeout)
 	defer cancel()
-	r, err := http.NewRequestWithContext(ctx, method, "http://"+l.address+listPath+query, nil)
+	r, err := http.NewRequestWithContext(ctx, method, "http://"+l.address+"/v1/discovery"+query, nil)
 	require.NoError(t, err)
 	resp, err := http.DefaultClient.Do(r)
 	require.NoError(t, err)

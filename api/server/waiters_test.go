@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/internal/auth"
+	"github.com/egressfleet/egressfleet/api/internal/rest"
 	"github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
@@ -26,7 +28,7 @@ func (l *liveServer) editTokens(t *testing.T, path, old, replacement string) {
 	require.NoError(t, os.WriteFile(path, []byte(changed), 0o600))
 	l.clock.advance(time.Second)
 	select {
-	case l.clock.ticker(server.KeysPeriod) <- epoch:
+	case l.clock.ticker(auth.PollInterval) <- epoch:
 	case <-time.After(testTimeout):
 		require.FailNow(t, "the server does not poll the tokens file")
 	}
@@ -130,7 +132,7 @@ func TestWait_EndsWithToken(t *testing.T) {
 		responses <- l.do(t, "PUT", "/v1/namespaces/default/proxies/new?wait=1m", minimalBody, authHeader("editor")...).Code
 	}()
 	select {
-	case l.clock.ticker(server.LookEvery) <- epoch:
+	case l.clock.ticker(rest.PollInterval) <- epoch:
 	case <-time.After(testTimeout):
 		require.FailNow(t, "the write did not wait")
 	}
@@ -148,29 +150,12 @@ func TestEvents_EndWithSession(t *testing.T) {
 	readToEOF(t, resp.Body)
 }
 
-func TestOneTokenDoesNotTakeEveryPlace(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		all, own int
-		want     string
-	}{
-		"nobody waits":                     {0, 0, ""},
-		"the last of its own":              {server.OwnPlaces - 1, server.OwnPlaces - 1, ""},
-		"one more than its own":            {server.OwnPlaces, server.OwnPlaces, "too-many-requests"},
-		"its own while others have theirs": {server.AllPlaces, server.OwnPlaces, "too-many-requests"},
-		"the last of all":                  {server.AllPlaces - 1, 0, ""},
-		"one more than all":                {server.AllPlaces, 0, "unavailable"},
-	} {
-		require.Equal(t, c.want, server.NoPlace(c.all, c.own), name)
-	}
-}
-
 func TestWaitSlots_PerTokenAndTotal(t *testing.T) {
 	t.Parallel()
 	l, _ := startWithAuth(t, sampleProxies()...)
 	crawler := access.With(t.Context(), l.keys.Find(secretOf("crawler")))
-	require.NoError(t, l.server.TakePlaces(crawler, server.OwnPlaces))
-	require.Error(t, l.server.TakePlaces(crawler, 1))
+	require.NoError(t, l.server.TakeSlots(crawler, auth.MaxWaitersPerToken))
+	require.Error(t, l.server.TakeSlots(crawler, 1))
 	etag := l.do(t, "GET", "/v1/discovery", "", authHeader("crawler")...).Header().Get("ETag")
 	for target, headers := range map[string][]string{
 		"/v1/discovery/events":  authHeader("crawler"),
@@ -184,8 +169,9 @@ func TestWaitSlots_PerTokenAndTotal(t *testing.T) {
 	}
 	require.Equal(t, http.StatusOK, l.do(t, "GET", "/v1/discovery?wait=1m", "", authHeader("crawler")...).Code, "needs no slot")
 	for _, name := range []string{"viewer", "editor", "boss"} {
-		require.NoError(t, l.server.TakePlaces(access.With(t.Context(), l.keys.Find(secretOf(name))), server.OwnPlaces), name)
+		require.NoError(t, l.server.TakeSlots(access.With(t.Context(), l.keys.Find(secretOf(name))), auth.MaxWaitersPerToken), name)
 	}
+	require.ErrorContains(t, l.server.TakeSlots(crawler, 1), "too-many-requests", "the token's limit comes first")
 	resp := l.do(t, "GET", "/v1/discovery/events", "", authHeader("gold-only")...)
 	require.Equal(t, http.StatusServiceUnavailable, resp.Code)
 	require.Equal(t, "unavailable", problemKind(t, resp.Body.Bytes()))
@@ -196,7 +182,7 @@ func TestWaitSlots_NoPerTokenLimitWithoutAuth(t *testing.T) {
 	t.Parallel()
 	l := startServer(t, newFixture(sampleProxies()...), server.Limits{})
 	l.tick(t)
-	for range server.OwnPlaces + 1 {
+	for range auth.MaxWaitersPerToken + 1 {
 		resp := receive(t, l.get(t, "/v1/discovery/events"))
 		require.Equal(t, http.StatusOK, resp.StatusCode)
 		t.Cleanup(func() { _ = resp.Body.Close() })
@@ -207,10 +193,10 @@ func TestWaitSlots_ReleasedOnDisconnect(t *testing.T) {
 	t.Parallel()
 	l, _ := startWithAuth(t, sampleProxies()...)
 	crawler := access.With(t.Context(), l.keys.Find(secretOf("crawler")))
-	require.NoError(t, l.server.TakePlaces(crawler, server.OwnPlaces-1))
+	require.NoError(t, l.server.TakeSlots(crawler, auth.MaxWaitersPerToken-1))
 	resp := receive(t, l.get(t, "/v1/discovery/events", authHeader("crawler")...))
 	require.Equal(t, http.StatusTooManyRequests, l.do(t, "GET", "/v1/discovery/events", "", authHeader("crawler")...).Code)
 	require.NoError(t, resp.Body.Close())
-	require.Eventually(t, func() bool { return l.server.Waiting() == server.OwnPlaces-1 }, testTimeout, time.Millisecond)
-	require.NoError(t, l.server.TakePlaces(crawler, 1))
+	require.Eventually(t, func() bool { return l.server.Waiting() == auth.MaxWaitersPerToken-1 }, testTimeout, time.Millisecond)
+	require.NoError(t, l.server.TakeSlots(crawler, 1))
 }

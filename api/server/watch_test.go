@@ -206,16 +206,7 @@ func TestDiscovery_Filters(t *testing.T) {
 	t.Parallel()
 	s := newFixture(sampleProxies()...)
 	s.server.Refresh(t.Context())
-	names := func(query string) (names []string) {
-		resp := s.do(t, "GET", "/v1/discovery?"+query, "")
-		require.Equal(t, 200, resp.Code, resp.Body)
-		var list v1.Discovery
-		require.NoError(t, json.Unmarshal(resp.Body.Bytes(), &list))
-		for _, e := range list.Proxies {
-			names = append(names, e.Name)
-		}
-		return names
-	}
+	names := func(query string) []string { return s.names(t, "/v1/discovery?"+query) }
 	for query, want := range map[string][]string{
 		"":                                 {"v6", "a", "b"},
 		"healthy=any":                      {"v6", "a", "b", "sick"},

@@ -1,0 +1,103 @@
+package auth
+
+import (
+	_ "embed"
+	"html/template"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/labstack/echo/v4"
+
+	"github.com/egressfleet/egressfleet/api/internal/request"
+)
+
+const (
+	loginPath     = "/login"
+	sessionCookie = "egressfleet_session"
+	sessionTTL    = 12 * time.Hour
+	// Login attempts per second, shared by all clients.
+	loginRate, loginBurst = 5, 20
+)
+
+//go:embed login.html
+var loginHTML string
+
+var loginPage = template.Must(template.New("login").Parse(loginHTML))
+
+// Register adds the login and logout routes if tokens are required.
+func (a *Authenticator) Register(e *echo.Echo) {
+	if a.Enabled() {
+		e.GET(loginPath, ShowLogin)
+		e.POST(loginPath, a.login)
+		e.POST("/logout", logout)
+	}
+}
+
+// ShowLogin responds with the login form and status 401.
+func ShowLogin(c echo.Context) error { return renderLogin(c, http.StatusUnauthorized, "") }
+
+// login exchanges a token for a session cookie.
+func (a *Authenticator) login(c echo.Context) error {
+	r := c.Request()
+	if err := checkSameOrigin(r); err != nil {
+		return err
+	}
+	r.Body = http.MaxBytesReader(c.Response().Writer, r.Body, request.MaxFormBytes)
+	if !a.logins.AllowN(a.clock.Now(), 1) {
+		c.Response().Header().Set(echo.HeaderRetryAfter, "1")
+		return renderLogin(c, http.StatusTooManyRequests, "Too many login attempts. Try again in a second.")
+	}
+	token := r.PostFormValue("token")
+	grant := a.keys.Find(token)
+	if grant == nil {
+		return renderLogin(c, http.StatusUnauthorized, "Unknown token.")
+	}
+	c.Set(grantKey, grant)
+	setSessionCookie(c, a.keys.Session(token, a.clock.Now().Add(sessionTTL)), int(sessionTTL.Seconds()))
+	return c.Redirect(http.StatusSeeOther, nextPage(c))
+}
+
+func logout(c echo.Context) error {
+	if err := checkSameOrigin(c.Request()); err != nil {
+		return err
+	}
+	setSessionCookie(c, "", -1)
+	return c.Redirect(http.StatusSeeOther, loginPath)
+}
+
+func setSessionCookie(c echo.Context, value string, maxAge int) {
+	c.SetCookie(&http.Cookie{
+		Name: sessionCookie, Value: value, Path: "/", MaxAge: maxAge,
+		HttpOnly: true, Secure: true, SameSite: http.SameSiteStrictMode,
+	})
+}
+
+func renderLogin(c echo.Context, status int, message string) error {
+	header := c.Response().Header()
+	header.Set(echo.HeaderContentType, echo.MIMETextHTMLCharsetUTF8)
+	header.Set(echo.HeaderContentSecurityPolicy,
+		"default-src 'none'; style-src 'unsafe-inline'; form-action 'self'; frame-ancestors 'none'; base-uri 'none'")
+	if status == http.StatusUnauthorized {
+		header.Set(echo.HeaderWWWAuthenticate, `Bearer realm="egressfleet"`)
+	}
+	c.Response().WriteHeader(status)
+	// Browsers omit the session cookie when following a cross-site link, but send it on reload.
+	reload := c.Request().Method == http.MethodGet && c.Request().Header.Get("Sec-Fetch-Site") == "cross-site"
+	return loginPage.Execute(c.Response(), map[string]any{
+		"Problem": message, "Hours": int(sessionTTL.Hours()), "Next": nextPage(c), "Reload": reload,
+	})
+}
+
+// nextPage returns the redirect target after login. It allows only known prefixes, because
+// a path such as //example.com would be an open redirect.
+func nextPage(c echo.Context) string {
+	next := c.Request().URL.RequestURI()
+	if c.Path() == loginPath {
+		next = c.Request().PostFormValue("next")
+	}
+	if strings.HasPrefix(next, "/?") || strings.HasPrefix(next, "/proxies/") {
+		return next
+	}
+	return "/"
+}

@@ -1,0 +1,54 @@
+package auth
+
+import (
+	"net"
+	"net/http"
+	"strings"
+
+	"github.com/labstack/echo/v4"
+
+	"github.com/egressfleet/egressfleet/api/internal/problem"
+)
+
+var crossOrigin = http.NewCrossOriginProtection()
+
+// checkSameOrigin prevents cross-site request forgery.
+func checkSameOrigin(r *http.Request) error {
+	if crossOrigin.Check(r) != nil {
+		return problem.Forbidden.New("cross-origin requests are not allowed")
+	}
+	return nil
+}
+
+// RequireSameOrigin is middleware for HTML forms. It also rejects requests without origin
+// headers, because browsers always send one and other clients use the REST API.
+func RequireSameOrigin(next echo.HandlerFunc) echo.HandlerFunc {
+	return func(c echo.Context) error {
+		r := c.Request()
+		if r.Header.Get("Sec-Fetch-Site") == "" && r.Header.Get(echo.HeaderOrigin) == "" {
+			return problem.Forbidden.New("this form requires an Origin or Sec-Fetch-Site header; scripts should use /v1")
+		}
+		if err := checkSameOrigin(r); err != nil {
+			return err
+		}
+		return next(c)
+	}
+}
+
+// checkLocal protects a server without tokens from DNS rebinding and cross-site requests.
+func checkLocal(r *http.Request) error {
+	if !isLocalhostOrIP(r.Host) {
+		return problem.Forbidden.ForField("Host", r.Host,
+			"is not allowed without a tokens file; use localhost or an IP address")
+	}
+	return checkSameOrigin(r)
+}
+
+func isLocalhostOrIP(host string) bool {
+	name, _, err := net.SplitHostPort(host)
+	if err != nil {
+		name = host
+	}
+	name = strings.ToLower(strings.TrimSuffix(strings.Trim(name, "[]"), "."))
+	return name == "localhost" || strings.HasSuffix(name, ".localhost") || net.ParseIP(name) != nil
+}

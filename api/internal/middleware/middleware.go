@@ -1,0 +1,72 @@
+// Package middleware provides logging, tracing, timeouts and default headers for the API.
+package middleware
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/labstack/echo/v4"
+
+	"github.com/egressfleet/egressfleet/api/internal/request"
+)
+
+// Timeout sets the deadline of the request context. A wait parameter extends both it and
+// the connection's write deadline. Event streams have no deadline.
+func Timeout(handlerTimeout, writeTimeout time.Duration) echo.MiddlewareFunc {
+	return func(next echo.HandlerFunc) echo.HandlerFunc {
+		return func(c echo.Context) error {
+			if c.Path() == request.EventsPath {
+				return next(c)
+			}
+			wait, _ := request.ParseWait(c.QueryParam("wait")) // validated later
+			if wait > 0 {
+				deadline := time.Now().Add(wait + writeTimeout)
+				_ = http.NewResponseController(c.Response()).SetWriteDeadline(deadline) // not every writer has one
+			}
+			ctx, cancel := context.WithTimeout(c.Request().Context(), handlerTimeout+wait)
+			defer cancel()
+			c.SetRequest(c.Request().WithContext(ctx))
+			return next(c)
+		}
+	}
+}
+
+// DefaultHeaders disables caching and content sniffing. Handlers may override the headers.
+func DefaultHeaders(next echo.HandlerFunc) echo.HandlerFunc {
+	return func(c echo.Context) error {
+		header := c.Response().Header()
+		header.Set(echo.HeaderXContentTypeOptions, "nosniff")
+		header.Set(echo.HeaderCacheControl, "no-store")
+		return next(c)
+	}
+}
+
+// HeadAsGet routes HEAD like GET. It modifies a copy of the request, so net/http still
+// omits the body.
+func HeadAsGet(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodHead {
+			r = r.WithContext(r.Context())
+			r.Method = http.MethodGet
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// AllowHead adds HEAD to the router's Allow header, which does not know about HeadAsGet.
+func AllowHead(next echo.HandlerFunc) echo.HandlerFunc {
+	return func(c echo.Context) error {
+		header := c.Response().Header()
+		addHead := func() {
+			allow := header.Get(echo.HeaderAllow)
+			if strings.Contains(allow, http.MethodGet) && !strings.Contains(allow, http.MethodHead) {
+				header.Set(echo.HeaderAllow, allow+", "+http.MethodHead)
+			}
+		}
+		c.Response().Before(addHead) // for OPTIONS
+		defer addHead()              // for a 405, whose problem document quotes the header
+		return next(c)
+	}
+}

@@ -1,0 +1,98 @@
+package problem
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/labstack/echo/v4"
+
+	"github.com/egressfleet/egressfleet/api/server/strictjson"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+)
+
+// From maps an error to a problem. An unrecognised error becomes a 500 that omits its text.
+func From(c echo.Context, err error) *Error {
+	known, _ := errors.AsType[*Error](err)
+	return cmp.Or(known, fromInput(err), fromRouter(c, err), fromFleet(c, err),
+		Internal.New("internal error; see the server's log"))
+}
+
+var jsonKinds = map[strictjson.Kind]Kind{
+	strictjson.Duplicate:  DuplicateField,
+	strictjson.Unknown:    UnknownField,
+	strictjson.WrongType:  WrongType,
+	strictjson.OutOfRange: InvalidField,
+}
+
+func fromInput(err error) *Error {
+	if e, ok := errors.AsType[*v1.FieldError](err); ok {
+		return InvalidField.ForField(e.Field, e.Value, e.Problem)
+	}
+	switch e, ok := errors.AsType[*strictjson.Error](err); {
+	case !ok:
+		return nil
+	case e.Kind == strictjson.Malformed:
+		return MalformedRequest.New("the body " + e.Problem)
+	default:
+		return jsonKinds[e.Kind].ForField(e.Field, e.Value, e.Problem)
+	}
+}
+
+// fromRouter handles the errors of echo and the generated code.
+func fromRouter(c echo.Context, err error) *Error {
+	httpErr, ok := errors.AsType[*echo.HTTPError](err)
+	if !ok {
+		return nil
+	}
+	switch httpErr.Code {
+	case http.StatusNotFound:
+		return NoSuchRoute.New("no route matches this path")
+	case http.StatusMethodNotAllowed:
+		allowed := c.Response().Header().Get(echo.HeaderAllow)
+		return MethodNotAllowed.ForField("method", c.Request().Method, "is not one of "+allowed)
+	case http.StatusBadRequest:
+		return MalformedRequest.New("a parameter is malformed")
+	default:
+		return nil
+	}
+}
+
+func fromFleet(c echo.Context, err error) *Error {
+	switch conflict, ok := errors.AsType[*fleet.ConflictError](err); {
+	case ok && conflict.IsPrecondition():
+		return PreconditionFailed.ForField(conflict.Field, conflict.Value, conflict.Problem)
+	case ok:
+		return Conflict.ForField(conflict.Field, conflict.Value, conflict.Problem)
+	case errors.Is(err, fleet.ErrConflict):
+		return Conflict.New("the proxy's current state does not allow this request")
+	case errors.Is(err, fleet.ErrNotFound):
+		return NotFound.ForField("metadata.name", c.Param("name"),
+			fmt.Sprintf("does not exist in namespace %q", c.Param("namespace")))
+	case errors.Is(err, fleet.ErrNoWorker):
+		return Unavailable.New("no worker responded; " + retryAdvice(c.Request()))
+	case errors.Is(err, fleet.ErrUnavailable):
+		return Unavailable.New("Temporal cannot be reached; " + retryAdvice(c.Request()))
+	case errors.Is(err, context.DeadlineExceeded), c.Request().Context().Err() != nil:
+		return Unavailable.New("Temporal did not respond in time; " + retryAdvice(c.Request()))
+	default:
+		return nil
+	}
+}
+
+// retryAdvice explains how to retry. A write that timed out may still have reached Temporal.
+func retryAdvice(r *http.Request) string {
+	switch {
+	case r.Method == http.MethodGet:
+		return "try again"
+	case r.Method != http.MethodPost:
+		return "the request may have been accepted, and is safe to retry"
+	case r.Header.Get("Idempotency-Key") != "":
+		return "the request may have been accepted, and is safe to retry with the same Idempotency-Key"
+	default:
+		return "the request may have been accepted, so read the proxy before retrying"
+	}
+}

@@ -1,0 +1,48 @@
+// Package rest implements the proxy, provider and health operations of the HTTP API.
+package rest
+
+import (
+	"context"
+	"time"
+
+	"github.com/egressfleet/egressfleet/api/internal/auth"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
+)
+
+// Fleet is the part of *fleet.Client that the handlers use.
+type Fleet interface {
+	Apply(ctx context.Context, p v1.Proxy, r fleet.Request) (applied v1.Proxy, created bool, err error)
+	Get(ctx context.Context, namespace, name string) (v1.Proxy, error)
+	Delete(ctx context.Context, namespace, name, reason string, r fleet.Request) (v1.Proxy, error)
+	LeaveBehind(ctx context.Context, namespace, name, reason string, r fleet.Request) (v1.Proxy, error)
+	Replace(ctx context.Context, namespace, name, reason string, r fleet.Request) (v1.Proxy, error)
+	Retry(ctx context.Context, namespace, name, reason string, r fleet.Request) (v1.Proxy, error)
+	Hold(ctx context.Context, namespace, name string, h v1.Hold, r fleet.Request) (v1.Proxy, error)
+	Resume(ctx context.Context, namespace, name, reason string, r fleet.Request) (v1.Proxy, error)
+	Timeline(ctx context.Context, namespace, name string) ([]v1.Event, error)
+	List(ctx context.Context, namespace string) ([]v1.Proxy, error)
+	LastChecks(ctx context.Context) (time.Time, map[string]v1.ProviderCheck, error)
+	Ready(ctx context.Context) error
+}
+
+// Handler has one method per OpenAPI operation. Callers must check the token's scope and
+// namespace first; the methods check its label selector.
+type Handler struct {
+	fleet     Fleet
+	view      *fleetview.View
+	clock     fleetview.Clock
+	providers func() (v1.ProviderList, bool)
+	shutdown  <-chan struct{}
+	checks    checkCache
+	waitSlots auth.WaitSlots
+}
+
+// New returns a Handler that records its writes in view. Closing shutdown ends all waits.
+func New(
+	f Fleet, view *fleetview.View, clock fleetview.Clock,
+	providers func() (v1.ProviderList, bool), shutdown <-chan struct{},
+) *Handler {
+	return &Handler{fleet: writeThrough{f, view}, view: view, clock: clock, providers: providers, shutdown: shutdown}
+}

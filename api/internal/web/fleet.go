@@ -1,0 +1,133 @@
+package web
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+	"sync"
+	"time"
+
+	"github.com/labstack/echo/v4"
+
+	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/internal/problem"
+	"github.com/egressfleet/egressfleet/api/internal/request"
+	"github.com/egressfleet/egressfleet/api/internal/rest"
+	"github.com/egressfleet/egressfleet/api/page"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
+)
+
+const (
+	pageSize      = 100
+	maxErrorRunes = 300
+	collectionTTL = 10 * time.Second
+	// collectionTimeout is short because the page is useful without that panel.
+	collectionTimeout = 2 * time.Second
+)
+
+var fleetParameters = append([]string{"q", "namespace", "live"}, rest.ListParameters...)
+
+func (h *Handler) showFleet(c echo.Context) error {
+	query, canonicalURL := page.Clean(c.QueryParams())
+	switch {
+	case c.Request().Header.Get("HX-Request") != "":
+		c.Response().Header().Set("HX-Replace-Url", canonicalURL)
+	case len(query) != len(c.QueryParams()): // forms submit their empty fields too
+		return c.Redirect(http.StatusSeeOther, canonicalURL)
+	}
+	if err := request.CheckQuery(c.Request().URL, fleetParameters); err != nil {
+		return err
+	}
+	ctx := c.Request().Context()
+	in, err := h.table(ctx, query)
+	if err != nil {
+		return err
+	}
+	in.Viewer, in.Workflow = h.viewer(c), h.WorkflowURL
+	in.Providers, in.Orphans = h.providersPanel(ctx, in.Now), h.orphansPanel(ctx, in.Now)
+	return render(c, http.StatusOK, page.NewFleet(in))
+}
+
+// table reads the fleet view, so refreshing it puts no load on Temporal.
+func (h *Handler) table(ctx context.Context, query url.Values) (in page.FleetInput, err error) {
+	q := rest.ListQuery{
+		Labels: query.Get("labels"), Provider: query.Get("provider"), Region: query.Get("region"),
+		Phase: query.Get("phase"), Health: query.Get("health"), Reason: query.Get("reason"),
+		Continue: query.Get("continue"), Limit: pageSize,
+	}
+	match, err := q.Matcher()
+	if err != nil {
+		return in, err
+	}
+	after, err := q.After()
+	if err != nil {
+		return in, err
+	}
+	state, err := h.Current()
+	if err != nil {
+		return in, err
+	}
+	in = page.FleetInput{Now: h.Clock.Now(), AsOf: state.At, Stale: state.Stale, Query: query}
+	var matching []v1.Proxy
+	grant, namespace := access.Of(ctx), query.Get("namespace")
+	for _, shared := range state.Proxies {
+		if !grant.Sees(shared.Metadata.Namespace, shared.Metadata.Labels) {
+			continue
+		}
+		p := *shared
+		p.Spec = p.Spec.Redacted()
+		in.All = append(in.All, p)
+		if (namespace == "" || namespace == p.Metadata.Namespace) && match(p) && page.Matches(p, query.Get("q")) {
+			matching = append(matching, p)
+		}
+	}
+	list := q.Page(matching, after)
+	in.Found, in.Items, in.Continue = len(matching), list.Items, list.Continue
+	return in, nil
+}
+
+func (h *Handler) providersPanel(ctx context.Context, now time.Time) page.Providers {
+	list, ok := h.REST.Providers(ctx)
+	if !ok {
+		return page.Providers{ProvidersNote: "This process has no providers file."}
+	}
+	return page.NewProviders(now, list)
+}
+
+func (h *Handler) orphansPanel(ctx context.Context, now time.Time) page.Orphans {
+	if access.Of(ctx).Restricted() {
+		return page.Orphans{OrphansNote: "Hidden because your token is restricted to part of the fleet."}
+	}
+	switch last, err := h.collection.get(ctx, h.Fleet, h.Clock); {
+	case errors.Is(err, fleet.ErrNoSchedule):
+		return page.Orphans{OrphansNote: "No worker has created the schedule yet."}
+	case err != nil:
+		return page.Orphans{OrphansNote: "The last run could not be loaded: " + problem.Truncate(err.Error(), maxErrorRunes)}
+	default:
+		return page.NewOrphans(now, last)
+	}
+}
+
+// collectionCache caches the outcome of the latest orphan collection.
+type collectionCache struct {
+	mu     sync.Mutex
+	expiry time.Time
+	result v1.Collection
+	err    error
+}
+
+func (c *collectionCache) get(ctx context.Context, f Fleet, clock fleetview.Clock) (v1.Collection, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now := clock.Now(); !now.Before(c.expiry) {
+		// Detach from the request, so that a client's disconnect is not cached as an error.
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), collectionTimeout)
+		defer cancel()
+		c.result, c.err = f.LastCollection(ctx)
+		c.expiry = now.Add(collectionTTL)
+	}
+	return c.result, c.err
+}

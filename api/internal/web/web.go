@@ -1,0 +1,114 @@
+// Package web serves the HTML pages that package page renders, and the API documentation.
+package web
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net/http"
+	"strings"
+
+	"github.com/labstack/echo/v4"
+
+	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/internal/auth"
+	"github.com/egressfleet/egressfleet/api/internal/problem"
+	"github.com/egressfleet/egressfleet/api/internal/request"
+	"github.com/egressfleet/egressfleet/api/internal/rest"
+	"github.com/egressfleet/egressfleet/api/page"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
+)
+
+const (
+	fleetRoute = "/"
+	proxyRoute = "/proxies/:namespace/:name"
+	assetRoute = "/assets/:file"
+)
+
+// Fleet is the part of *fleet.Client that the pages call directly.
+type Fleet interface {
+	Timeline(ctx context.Context, namespace, name string) ([]v1.Event, error)
+	LastCollection(ctx context.Context) (v1.Collection, error)
+}
+
+// Handler serves the pages. Forms call the REST operations, so the same checks apply.
+type Handler struct {
+	Fleet         Fleet
+	REST          *rest.Handler
+	Current       func() (fleetview.State, error)
+	Clock         fleetview.Clock
+	LoginRequired bool
+	WorkflowURL   func(namespace, name string) string // optional
+
+	collection collectionCache
+}
+
+// Register adds the routes of the pages and of the API documentation.
+func (h *Handler) Register(e *echo.Echo) {
+	anyToken := auth.Require(access.ScopeDiscovery)
+	read, write := auth.Require(access.ScopeRead), auth.Require(access.ScopeWrite)
+	e.GET("/openapi.yaml", showOpenAPI, anyToken)
+	e.GET("/docs", showDocs, anyToken)
+	e.GET(assetRoute, showAsset, anyToken)
+	e.GET(fleetRoute, h.showFleet, read)
+	e.GET(proxyRoute, h.showProxy, read, request.CheckParameters([]string{"done"}))
+	e.GET(proxyRoute+"/:action", h.confirmAction, write, request.CheckParameters(nil))
+	e.POST(proxyRoute+"/:action", h.submitAction, write, auth.RequireSameOrigin, request.CheckParameters(nil))
+}
+
+// IsPage reports whether a route belongs to the web UI.
+func IsPage(route string) bool {
+	return route == fleetRoute || strings.HasPrefix(route, proxyRoute) || route == assetRoute
+}
+
+// RenderErrors is middleware that renders the errors of page routes as HTML.
+func (h *Handler) RenderErrors(next echo.HandlerFunc) echo.HandlerFunc {
+	return func(c echo.Context) error {
+		err := next(c)
+		if err == nil || !IsPage(c.Path()) || c.Response().Committed {
+			return err
+		}
+		p := problem.Record(c, err)
+		if p.Kind == problem.Unauthenticated && h.LoginRequired {
+			c.Response().Header().Set("HX-Refresh", "true") // makes an open page show the login form
+			return auth.ShowLogin(c)
+		}
+		return render(c, p.Kind.Status, page.NewSorry(h.viewer(c), p.Kind.Status, p.Kind.Title, p.Detail()))
+	}
+}
+
+// render buffers a page, so that a template error cannot produce a truncated 200.
+func render(c echo.Context, status int, view interface{ Write(w io.Writer) error }) error {
+	var buf bytes.Buffer
+	if err := view.Write(&buf); err != nil {
+		return err
+	}
+	header := c.Response().Header()
+	header.Set(echo.HeaderContentSecurityPolicy, page.ContentSecurityPolicy)
+	header.Set("Cross-Origin-Opener-Policy", "same-origin")
+	header.Set("Cross-Origin-Resource-Policy", "same-origin")
+	// With no-referrer, browsers would submit forms with "Origin: null".
+	header.Set(echo.HeaderReferrerPolicy, "same-origin")
+	return c.HTMLBlob(status, buf.Bytes())
+}
+
+func (h *Handler) viewer(c echo.Context) page.Viewer {
+	grant := auth.Identity(c)
+	if grant == nil {
+		return page.Viewer{}
+	}
+	return page.Viewer{Who: grant.Name, Known: h.LoginRequired, MayWrite: grant.May(access.ScopeWrite)}
+}
+
+// showAsset serves a static file. Its URL includes a checksum, so it can be cached forever.
+func showAsset(c echo.Context) error {
+	asset, ok := page.Assets()[c.Param("file")]
+	if !ok {
+		return echo.ErrNotFound
+	}
+	header := c.Response().Header()
+	header.Set(echo.HeaderCacheControl, "private, max-age=31536000, immutable")
+	header.Set(echo.HeaderContentSecurityPolicy, "default-src 'none'")
+	return c.Blob(http.StatusOK, asset.Type, asset.Content)
+}

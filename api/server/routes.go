@@ -1,0 +1,90 @@
+package server
+
+import (
+	"github.com/labstack/echo/v4"
+
+	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/internal/auth"
+	"github.com/egressfleet/egressfleet/api/internal/discoveryapi"
+	"github.com/egressfleet/egressfleet/api/internal/middleware"
+	"github.com/egressfleet/egressfleet/api/internal/problem"
+	"github.com/egressfleet/egressfleet/api/internal/request"
+	"github.com/egressfleet/egressfleet/api/internal/rest"
+	"github.com/egressfleet/egressfleet/api/internal/web"
+	"github.com/egressfleet/egressfleet/api/server/openapi"
+)
+
+type (
+	restHandler      = rest.Handler
+	discoveryHandler = discoveryapi.Handler
+)
+
+// handlers implements openapi.StrictServerInterface.
+type handlers struct {
+	*restHandler
+	*discoveryHandler
+}
+
+var (
+	waitParameter       = []string{"wait"}
+	endpointFilters     = []string{"namespace", "provider", "region", "zone", "labels", "healthy"}
+	discoveryParameters = append([]string{"for", request.TokenParameter}, endpointFilters...)
+)
+
+// operations holds the required scope and the allowed query parameters by operationId. The
+// health checks are absent, because they need no token and ignore their query.
+var operations = map[string]struct {
+	scope access.Scope
+	query []string
+}{
+	"listProviders":  {access.ScopeRead, nil},
+	"listProxies":    {access.ScopeRead, rest.ListParameters},
+	"listAllProxies": {access.ScopeRead, rest.ListParameters},
+	"getProxy":       {access.ScopeRead, nil},
+	"getTimeline":    {access.ScopeRead, nil},
+	"applyProxy":     {access.ScopeWrite, waitParameter},
+	"deleteProxy":    {access.ScopeWrite, []string{"skipCleanup", "reason", "wait"}},
+	"replaceProxy":   {access.ScopeWrite, waitParameter},
+	"retryProxy":     {access.ScopeWrite, waitParameter},
+	"holdProxy":      {access.ScopeWrite, waitParameter},
+	"resumeProxy":    {access.ScopeWrite, waitParameter},
+	"pickProxy":      {access.ScopeDiscovery, append([]string{"format", "sticky"}, discoveryParameters...)},
+	"watchDiscovery": {access.ScopeDiscovery, discoveryParameters},
+	"reportProxy":    {access.ScopeDiscovery, endpointFilters},
+	"getDiscovery": {
+		access.ScopeDiscovery, append([]string{"format", "limit", "shuffle", "wait"}, discoveryParameters...),
+	},
+}
+
+func (s *Server) registerRoutes(fleet Fleet, opts Options) {
+	proxies := rest.New(fleet, s.view, opts.Clock, opts.Providers, s.stopping)
+	discovery := &discoveryapi.Handler{View: s.view, Clock: opts.Clock, Slots: s.watchers, Shutdown: s.stopping}
+	pages := &web.Handler{
+		Fleet: fleet, REST: proxies, Current: discovery.Current, Clock: opts.Clock,
+		LoginRequired: s.auth.Enabled(), WorkflowURL: opts.WorkflowURL,
+	}
+
+	s.echo.Binder = request.Binder{MaxBytes: s.limits.BodyBytes}
+	s.echo.Use(
+		middleware.Trace(opts.Traces),
+		middleware.Log(s.log, opts.Clock.Now),
+		middleware.Timeout(s.limits.Handler, s.limits.Write),
+		middleware.DefaultHeaders,
+		problem.Respond,
+		pages.RenderErrors,
+		middleware.AllowHead,
+		s.auth.Authenticate,
+	)
+	if opts.Codec != nil { // Temporal's remote codec protocol
+		s.echo.Any("/codec/*", echo.WrapHandler(opts.Codec))
+	}
+	s.auth.Register(s.echo)
+	pages.Register(s.echo)
+
+	checks := map[string][]echo.MiddlewareFunc{}
+	for id, op := range operations {
+		checks[id] = []echo.MiddlewareFunc{auth.Require(op.scope), request.CheckParameters(op.query)}
+	}
+	openapi.RegisterHandlersWithOptions(s.echo, openapi.NewStrictHandler(handlers{proxies, discovery}, nil),
+		openapi.RegisterHandlersOptions{OperationMiddlewares: checks})
+}

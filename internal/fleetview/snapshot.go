@@ -1,0 +1,87 @@
+package fleetview
+
+import (
+	"net"
+	"net/netip"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/egressfleet/egressfleet/api/discovery"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+)
+
+// State is a Snapshot with its freshness at the time of reading.
+type State struct {
+	*Snapshot
+	Age   time.Duration
+	Stale bool // the latest refresh failed or is overdue
+}
+
+// Snapshot is the fleet at one point in time. It is shared and must not be modified.
+type Snapshot struct {
+	Seq       int64         // increases with each snapshot of a View
+	At        time.Time     // start of the refresh that produced it
+	Proxies   []*v1.Proxy   // in every phase
+	Endpoints []v1.Endpoint // reachable proxies, including unhealthy ones
+
+	revision       int64 // of the listing
+	overlayVersion int64
+	refreshFailed  bool // a later refresh failed
+	index          func() map[string]*v1.Proxy
+}
+
+// Lookup finds a proxy by namespace/name or, if it is serving, by ip:port. Held proxies are
+// included. It returns nil if there is no match.
+func (s *Snapshot) Lookup(key string) *v1.Proxy { return s.index()[canonicalAddress(key)] }
+
+func buildIndex(proxies []*v1.Proxy) map[string]*v1.Proxy {
+	index := make(map[string]*v1.Proxy, 2*len(proxies))
+	for _, p := range proxies {
+		index[p.Metadata.Namespace+"/"+p.Metadata.Name] = p
+		if p.Status.Serving() {
+			e, _ := v1.ReachableOf(*p)
+			index[canonicalAddress(net.JoinHostPort(e.IP, strconv.Itoa(e.Port)))] = p
+		}
+	}
+	return index
+}
+
+// canonicalAddress normalises an ip:port and returns any other string unchanged.
+func canonicalAddress(s string) string {
+	if addr, err := netip.ParseAddrPort(s); err == nil {
+		return netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port()).String()
+	}
+	return s
+}
+
+// latest returns a snapshot with every write recorded so far, or nil before the first
+// refresh. Rebuilding on read lets a burst of writes share one rebuild.
+func (v *View) latest() *Snapshot {
+	version := v.overlay.version.Load()
+	if last := v.snapshot.Load(); last == nil || last.overlayVersion >= version {
+		return last
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if last := v.snapshot.Load(); last.overlayVersion < version {
+		v.publish(last.At, last.refreshFailed)
+	}
+	return v.snapshot.Load()
+}
+
+// publish builds a snapshot from the listing and the overlay. The caller holds v.mu.
+func (v *View) publish(at time.Time, refreshFailed bool) {
+	merged, version := v.overlay.merge(v.listing)
+	var next Snapshot
+	if last := v.snapshot.Load(); last != nil {
+		next = *last
+	}
+	if merged.Revision == 0 || merged.Revision != next.revision {
+		next.revision, next.Proxies, next.Endpoints = merged.Revision, merged.Proxies, discovery.Endpoints(merged.Proxies)
+		next.index = sync.OnceValue(func() map[string]*v1.Proxy { return buildIndex(merged.Proxies) })
+	}
+	next.Seq++
+	next.At, next.overlayVersion, next.refreshFailed = at, version, refreshFailed
+	v.snapshot.Store(&next)
+}

@@ -1,0 +1,164 @@
+// Package fleetview serves the fleet's current endpoints and bans from memory, and notifies
+// readers of changes. Writes recorded with the view show at once, although Temporal
+// Visibility lags.
+package fleetview
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/egressfleet/egressfleet/api/feedback"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+)
+
+const (
+	refreshInterval = 5 * time.Second
+	// watchedInterval replaces refreshInterval while a client is waiting for changes.
+	watchedInterval = time.Second
+
+	minRefreshTimeout = 4 * time.Second
+	maxRefreshTimeout = 30 * time.Second
+	// staleAfter catches a refresh that hangs without failing, or a suspended process.
+	staleAfter = 2 * refreshInterval
+)
+
+// Source is the part of *fleet.Client that a View uses.
+type Source interface {
+	feedback.Fleet
+	Follow(ctx context.Context) (fleet.Listing, error)
+	Get(ctx context.Context, namespace, name string) (v1.Proxy, error)
+	Timeline(ctx context.Context, namespace, name string) ([]v1.Event, error)
+}
+
+// Options configures a View and its bans. Logger and Clock are required.
+type Options = feedback.Options
+
+// View holds the fleet's current proxies and bans in memory. It is safe for concurrent use.
+type View struct {
+	source  Source
+	clock   Clock
+	log     *slog.Logger
+	bans    *feedback.Box
+	overlay *overlay
+	changes notifier
+
+	snapshot     atomic.Pointer[Snapshot] // nil until a refresh succeeds
+	lastDuration atomic.Int64             // of the latest refresh, in nanoseconds
+	maxDuration  atomic.Int64             // of the slowest successful refresh
+	firstBans    sync.WaitGroup           // Run's first attempt to load the bans
+
+	mu      sync.Mutex // guards listing and stores to snapshot
+	listing fleet.Listing
+}
+
+// New returns an empty View. Call Run to fill it.
+func New(source Source, opts Options) *View {
+	v := &View{source: source, clock: opts.Clock, log: opts.Logger, bans: feedback.New(source, opts)}
+	v.overlay = newOverlay(source, opts.Clock, v.changes.notifySoon)
+	return v
+}
+
+// Bans returns the ban list, which also accepts new reports.
+func (v *View) Bans() *feedback.Box { return v.bans }
+
+// Loaded reports whether a refresh has ever succeeded.
+func (v *View) Loaded() bool { return v.snapshot.Load() != nil }
+
+// Changed returns a channel that is closed when the view may have changed. Call it before
+// Current, so that no change is missed.
+func (v *View) Changed() <-chan struct{} { return v.changes.wait() }
+
+// Current returns the latest state, or false if none has loaded. It never calls Temporal.
+// The caller decides how old a state it accepts.
+func (v *View) Current() (State, bool) {
+	s := v.latest()
+	if s == nil {
+		return State{}, false
+	}
+	age := max(0, v.clock.Now().Sub(s.At))
+	stale := s.refreshFailed || overdue(age, time.Duration(v.lastDuration.Load()))
+	return State{Snapshot: s, Age: age, Stale: stale}, true
+}
+
+// overdue reports whether a newer snapshot should exist. A snapshot is already one refresh
+// duration old when it is published, and the next takes as long again.
+func overdue(age, refreshDuration time.Duration) bool {
+	return age > max(staleAfter, 2*refreshDuration+refreshInterval)
+}
+
+// Run refreshes the proxies and bans until ctx is done: every five seconds, or every second
+// while watched returns true. It flushes queued reports before it returns.
+func (v *View) Run(ctx context.Context, watched func() bool) {
+	v.firstBans.Go(func() { v.bans.Load(ctx) })
+	defer v.firstBans.Wait()
+	var wg sync.WaitGroup
+	wg.Go(func() { v.bans.Run(ctx, watched) })
+	defer wg.Wait()
+
+	ticks, stop := v.clock.Ticker(watchedInterval)
+	defer stop()
+	var last time.Time
+	for {
+		// Allow for early ticks and for a clock that goes backwards.
+		now := v.clock.Now()
+		if elapsed := now.Sub(last); watched() || elapsed < 0 || elapsed >= refreshInterval-watchedInterval/2 {
+			last = now
+			v.Refresh(ctx)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticks:
+		}
+	}
+}
+
+// Refresh loads the proxies once. On failure the previous snapshot remains and becomes stale.
+func (v *View) Refresh(ctx context.Context) {
+	slowest := time.Duration(max(v.lastDuration.Load(), v.maxDuration.Load()))
+	followCtx, cancel := context.WithTimeout(ctx, refreshTimeout(v.Loaded(), slowest))
+	defer cancel()
+	start := v.clock.Now()
+	listing, err := v.source.Follow(followCtx)
+	duration := int64(v.clock.Now().Sub(start))
+	v.lastDuration.Store(duration)
+	if err != nil {
+		v.log.LogAttrs(ctx, slog.LevelWarn, "cannot refresh the proxy list", slog.String("error", err.Error()))
+		v.markStale()
+		return
+	}
+	v.maxDuration.Store(max(duration, v.maxDuration.Load()))
+	// Do not become ready before the bans have loaded, unless loading them fails.
+	v.firstBans.Wait()
+	v.overlay.recheck(ctx, listing.Proxies)
+
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.listing = listing
+	v.overlay.expire()
+	v.publish(start, false)
+	v.changes.notify()
+}
+
+// refreshTimeout scales with earlier refreshes, because any refresh may need a full scan.
+func refreshTimeout(loaded bool, slowest time.Duration) time.Duration {
+	if !loaded {
+		return maxRefreshTimeout
+	}
+	return min(max(minRefreshTimeout, 3*slowest), maxRefreshTimeout)
+}
+
+func (v *View) markStale() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if last := v.snapshot.Load(); last != nil {
+		stale := *last
+		stale.refreshFailed = true
+		v.snapshot.Store(&stale)
+		v.changes.notify()
+	}
+}
