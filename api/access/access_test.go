@@ -154,14 +154,14 @@ func TestOpen_ErrorNamesKeyAndValue(t *testing.T) {
 		{oneToken("scopes: [read], namespaces: [A]"), `tokens[0].namespaces[0]: "A" is not a DNS label`},
 		{oneToken("scopes: [read], labels: 'a in b'"), `tokens[0].labels: "a in b" is not a label selector`},
 		{oneToken(`scopes: [read], labels: "\0team=a"`), `tokens[0].labels: "\x00team=a" is not a label selector`},
-		{oneToken("scopes: [read], requestsPerSecond: 0"), "tokens[0].requestsPerSecond: 0 is not above 0"},
-		{oneToken("scopes: [read], requestsPerSecond: -1"), "tokens[0].requestsPerSecond: -1 is not above 0"},
+		{oneToken("scopes: [read], requestsPerSecond: 0"), "tokens[0].requestsPerSecond: 0 is out of range"},
+		{oneToken("scopes: [read], requestsPerSecond: -1"), "tokens[0].requestsPerSecond: -1 is out of range"},
 		{"tokens:\n- {scopes: [read], " + hash + "}\n", `tokens[0].name: "" is not a DNS label`},
 		{"tokens:\n- {name: a, scopes: [read]}\n", "tokens[0].sha256: is not a SHA-256 of 64 hexadecimal digits"},
 		{"tokens:\n- {name: a, scopes: [read], sha256: " + secret + "}\n", "tokens[0].sha256: is not a SHA-256"},
 		{
 			oneToken("scopes: [read]") + "- {name: crawler, scopes: [read], sha256: " + hashOf("b") + "}\n",
-			`tokens[1].name: "crawler" is that of tokens[0], too`,
+			`tokens[1].name: "crawler" duplicates tokens[0]`,
 		},
 		{
 			oneToken("scopes: [read]") + "- {name: b, scopes: [read], " + hash + "}\n",

@@ -35,7 +35,7 @@ func Open(path string, log *slog.Logger, now func() time.Time) (*File, error) {
 		now = time.Now
 	}
 	f := &File{path: path, log: log, now: now, checkedAt: now()}
-	text, err := os.ReadFile(path) //nolint:gosec // it is configuration
+	text, err := os.ReadFile(path) //nolint:gosec // the operator chooses the path
 	if err != nil {
 		return nil, fmt.Errorf("api.tokensFile: %w", err)
 	}
@@ -85,7 +85,8 @@ func (f *File) reload() {
 	}
 	if err != nil {
 		f.lastErr = err.Error()
-		f.log.Error("cannot reload the tokens file; keeping the previous tokens", slog.String("file", f.path), slog.String("error", err.Error()))
+		f.log.Error("cannot reload the tokens file; keeping the previous tokens",
+			slog.String("file", f.path), slog.String("error", err.Error()))
 		return
 	}
 	f.tokens.carryOver(next)

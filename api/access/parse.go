@@ -105,7 +105,7 @@ func decode(text []byte) (tokenSet, error) {
 	case errors.Is(err, io.EOF):
 	case err != nil:
 		return nil, errors.New(strings.ReplaceAll(err.Error(), "access.", ""))
-	case decoder.Decode(new(any)) != io.EOF: //nolint:errorlint // anything else is one document too many
+	case decoder.Decode(new(any)) != io.EOF: //nolint:errorlint // Decode returns a bare io.EOF
 		return nil, errors.New("contains more than one YAML document")
 	}
 	tokens, err := parseEntries(file.Tokens)

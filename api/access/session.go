@@ -40,7 +40,7 @@ func (e tokenEntry) session(token string, until time.Time) string {
 		return ""
 	}
 	header := sessionVersion + "." + e.grant.Name + "." + strconv.FormatInt(until.Unix(), 10)
-	sealed := aead.Seal(nil, nil, []byte(token), []byte(header)) //nolint:gosec // it draws its nonces itself
+	sealed := aead.Seal(nil, nil, []byte(token), []byte(header)) //nolint:gosec // the AEAD generates its own nonces
 	return header + "." + base64.RawURLEncoding.EncodeToString(sealed)
 }
 

@@ -100,7 +100,8 @@ func TestSession_EndsWithToken(t *testing.T) {
 
 func TestGrant_RevokedWhenEntryChanges(t *testing.T) {
 	t.Parallel()
-	const base, sameRate = "scopes: [read], namespaces: [a], labels: team=x, requestsPerSecond: 1", "requestsPerSecond: 1.0"
+	const base = "scopes: [read], namespaces: [a], labels: team=x, requestsPerSecond: 1"
+	const sameRate = "requestsPerSecond: 1.0"
 	admin := "tokens:\n" + strings.TrimPrefix(twoTokens(base), oneToken(base))
 	for name, c := range map[string]struct {
 		text             string

@@ -248,17 +248,17 @@ func (e ListAllProxiesParamsHealth) Valid() bool {
 	}
 }
 
-// CloudInit The user-data of the instance; at most one of the three. Answers show a reference as it is, and
-// in place of a content its stand-in in `inline`: `redacted:sha256:<hex>:<bytes>`.
+// CloudInit The instance's user data. Set at most one field. Responses replace literal content with
+// `redacted:sha256:<hex>:<bytes>` in `inline`.
 type CloudInit = v1.CloudInit
 
-// Condition One named truth about a Proxy.
+// Condition One aspect of a proxy's state.
 type Condition = v1.Condition
 
 // ConditionStatus defines model for ConditionStatus.
 type ConditionStatus = v1.ConditionStatus
 
-// Deadlines When waiting becomes a condition. Passing one never stops the work.
+// Deadlines Time limits. Exceeding one sets a condition, but does not stop the operation.
 type Deadlines = v1.Deadlines
 
 // Discovery The proxies that clients may use now. Fields may be added.
@@ -267,7 +267,7 @@ type Discovery = v1.Discovery
 // DiscoveryFormat defines model for DiscoveryFormat.
 type DiscoveryFormat string
 
-// Duration A duration as Go writes it; not negative.
+// Duration A non-negative Go duration.
 //
 // Example: 1h30m
 type Duration = v1.Duration
@@ -275,35 +275,35 @@ type Duration = v1.Duration
 // Endpoint One proxy as clients see it. Fields may be added.
 type Endpoint = v1.Endpoint
 
-// Event One transition or message. Fields may be added.
+// Event A transition or request. Fields may be added.
 type Event = v1.Event
 
 // Health defines model for Health.
 type Health struct {
-	// Status Always `ok`; anything else is a problem document.
+	// Status Always `ok`; failures return a problem document.
 	Status HealthStatus `json:"status"`
 }
 
-// HealthStatus Always `ok`; anything else is a problem document.
+// HealthStatus Always `ok`; failures return a problem document.
 type HealthStatus string
 
-// HealthCheck How the proxy is probed, once a minute, and what bad health leads to. Without `replaceAfter` it is
-// never replaced for that; it only leaves discovery until it passes again.
+// HealthCheck Settings of the health probe, which runs once a minute. Without `replaceAfter`, an unhealthy proxy
+// only leaves discovery until it recovers.
 type HealthCheck = v1.HealthCheck
 
-// Hold What a hold is asked with. The body may be left out.
+// Hold The optional body of hold.
 type Hold = v1.Hold
 
-// Labels Labels as Kubernetes has them: a key is up to 63 characters, with an optional DNS name and a `/`
-// before it. Keys that begin with `proxy-operator-` are refused.
+// Labels Kubernetes-style labels. A key has up to 63 characters and an optional DNS prefix that ends in `/`.
+// Keys that begin with `proxy-operator-` are reserved.
 //
 // Example: {"example.com/tier":"gold","team":"crawlers"}
 type Labels = map[string]string
 
-// Metadata Names a Proxy.
+// Metadata A proxy's identity and labels.
 type Metadata = v1.Metadata
 
-// MetadataInput Metadata as PUT takes it. The names may be left out or must equal those of the path.
+// MetadataInput Metadata in a PUT. Names are optional, and must match the path.
 type MetadataInput = v1.Metadata
 
 // Name A DNS-1123 label.
@@ -311,26 +311,26 @@ type MetadataInput = v1.Metadata
 // Example: default
 type Name = string
 
-// NameOfThePath A name as the path has it; empty is left out.
+// NameOfThePath The same name as in the path, or empty.
 type NameOfThePath = string
 
-// Phase - `Pending`: nothing at the backend yet
-// - `Provisioning`: created, not yet running with an address
-// - `Running`: running with an address
-// - `Replacing`: the old instance is being removed
+// Phase - `Pending`: no instance yet
+// - `Provisioning`: the instance is starting
+// - `Running`: the instance is running and has an address
+// - `Replacing`: the old instance is being deleted
 // - `Blocked`: provider calls have stopped; a running instance stays in service
-// - `Deleting`: being removed for good
+// - `Deleting`: the proxy is being deleted
 type Phase = v1.Phase
 
 // Pick One proxy to use now. Fields may be added.
 type Pick = v1.Pick
 
-// Placement Where the instance runs and on what. The provider's guide says which of the four it uses.
+// Placement The instance's location, machine type and image. Each provider documents the fields it uses.
 type Placement = v1.Placement
 
-// Problem An error, after RFC 9457.
+// Problem An RFC 9457 problem document.
 type Problem struct {
-	// Type Names the kind of problem and never changes. One of `urn:egressfleet:problem:` followed by
+	// Type A stable identifier of the problem type. One of `urn:egressfleet:problem:` followed by
 	// `malformed-request`, `wrong-type`, `unknown-field`, `duplicate-field`, `missing-parameter`,
 	// `invalid-field`, `not-found`, `no-such-route`, `method-not-allowed`, `body-too-slow`, `conflict`,
 	// `body-too-large`, `unsupported-media-type`, `unavailable`, `not-ready`,
@@ -341,34 +341,34 @@ type Problem struct {
 	// Example: urn:egressfleet:problem:invalid-field
 	Type string `json:"type"`
 
-	// Title The kind of problem in words; the same for every problem of a type.
+	// Title A short summary of the problem type.
 	Title string `json:"title"`
 
-	// Status The status code, once more.
+	// Status The HTTP status code.
 	Status int `json:"status"`
 
-	// Detail What is wrong with this request and what helps.
+	// Detail An explanation specific to this request.
 	Detail string `json:"detail"`
 
-	// Instance The path that was asked.
+	// Instance The request path.
 	Instance string `json:"instance"`
 
-	// Field What is to blame: a path in the body (`spec.placement.zone`), a query parameter or a header;
-	// `body` is the body as a whole.
+	// Field The offending body field (`spec.placement.zone`), query parameter or header. `body` means the
+	// whole body.
 	//
 	//
 	// Example: spec.port
 	Field *string `json:"field,omitempty"`
 
-	// Value What it holds, cut to 80 characters; `{…}` and `[…]` stand for an object and an array,
-	// `(hidden)` for what may be a secret.
+	// Value The offending value, truncated to 80 characters. `{…}` stands for an object, `[…]` for an array
+	// and `(hidden)` for a possible secret.
 	//
 	//
 	// Example: 65536
 	Value *string `json:"value,omitempty"`
 }
 
-// PrometheusTargets Targets as HTTP service discovery of Prometheus reads them.
+// PrometheusTargets A Prometheus HTTP service discovery response.
 type PrometheusTargets = []struct {
 	Labels  map[string]string `json:"labels"`
 	Targets []string          `json:"targets"`
@@ -377,10 +377,10 @@ type PrometheusTargets = []struct {
 // Provider One configured provider. Fields may be added.
 type Provider = v1.Provider
 
-// ProviderCheck What the last round of checks found of a provider. Fields may be added.
+// ProviderCheck A provider's latest check. Fields may be added.
 type ProviderCheck = v1.ProviderCheck
 
-// ProviderChecks How far the checks of the items can be relied on. Fields may be added.
+// ProviderChecks The freshness of the provider checks. Fields may be added.
 type ProviderChecks = v1.ProviderChecks
 
 // ProviderConfiguration The state of the providers file. Fields may be added.
@@ -389,46 +389,46 @@ type ProviderConfiguration = v1.ProviderConfiguration
 // ProviderList The providers of one process. Fields may be added.
 type ProviderList = v1.ProviderList
 
-// ProviderTarget One thing at a backend that has to answer, such as a zone or a host. Fields may be added.
+// ProviderTarget A checked part of a backend, such as a zone or a host. Fields may be added.
 type ProviderTarget = v1.ProviderTarget
 
-// Proxy What a person asks for and what became of it.
+// Proxy A proxy's desired and observed state.
 type Proxy = v1.Proxy
 
-// ProxyInput A Proxy as PUT takes it.
+// ProxyInput The body of a PUT.
 type ProxyInput = v1.Proxy
 
 // ProxyList Proxies, sorted by namespace and name.
 type ProxyList struct {
-	// Continue Where the next page begins; absent on the last one.
+	// Continue The token of the next page; absent on the last page.
 	Continue *string `json:"continue,omitempty"`
 	Items    []Proxy `json:"items"`
 }
 
-// ProxySpec What is asked.
+// ProxySpec A proxy's desired state.
 type ProxySpec = v1.ProxySpec
 
-// ProxyStatus What the fleet last saw and what happens next. Fields may be added.
+// ProxyStatus A proxy's observed state. Fields may be added.
 type ProxyStatus = v1.ProxyStatus
 
-// Reason Why something is asked for, for people; at most 1024 bytes. It is kept with the Proxy.
+// Reason A note for the timeline, at most 1024 bytes.
 type Reason = string
 
-// Report What a client met at a site through a proxy.
+// Report A client's report of a problem with a proxy at a site.
 type Report = v1.Report
 
-// Reported What became of a report, and the next proxy. Fields may be added.
+// Reported The result of a report, and the next proxy. Fields may be added.
 type Reported = v1.Reported
 
-// SecretRef One key of one secret.
+// SecretRef A reference to one key of a secret.
 type SecretRef = v1.SecretRef
 
-// Timeline What became of a Proxy, the newest last.
+// Timeline A proxy's recent events, oldest first.
 type Timeline struct {
 	Items []Event `json:"items"`
 }
 
-// Why What replace, retry and resume are asked with. The body may be left out.
+// Why The optional body of replace, retry and resume.
 type Why = v1.Why
 
 // FilterFor defines model for filterFor.
@@ -467,12 +467,12 @@ type ListHealth string
 // ListLimit defines model for listLimit.
 type ListLimit = int
 
-// ListPhase - `Pending`: nothing at the backend yet
-// - `Provisioning`: created, not yet running with an address
-// - `Running`: running with an address
-// - `Replacing`: the old instance is being removed
+// ListPhase - `Pending`: no instance yet
+// - `Provisioning`: the instance is starting
+// - `Running`: the instance is running and has an address
+// - `Replacing`: the old instance is being deleted
 // - `Blocked`: provider calls have stopped; a running instance stays in service
-// - `Deleting`: being removed for good
+// - `Deleting`: the proxy is being deleted
 type ListPhase = Phase
 
 // ListReason defines model for listReason.
@@ -486,89 +486,91 @@ type Namespace = Name
 // Wait defines model for wait.
 type Wait = string
 
-// Conflict An error, after RFC 9457.
+// Conflict An RFC 9457 problem document.
 type Conflict = Problem
 
-// Forbidden An error, after RFC 9457.
+// Forbidden An RFC 9457 problem document.
 type Forbidden = Problem
 
-// Internal An error, after RFC 9457.
+// Internal An RFC 9457 problem document.
 type Internal = Problem
 
-// Invalid An error, after RFC 9457.
+// Invalid An RFC 9457 problem document.
 type Invalid = Problem
 
-// NoProviders An error, after RFC 9457.
+// NoProviders An RFC 9457 problem document.
 type NoProviders = Problem
 
-// NotFound An error, after RFC 9457.
+// NotFound An RFC 9457 problem document.
 type NotFound = Problem
 
-// Precondition An error, after RFC 9457.
+// Precondition An RFC 9457 problem document.
 type Precondition = Problem
 
-// TooLarge An error, after RFC 9457.
+// TooLarge An RFC 9457 problem document.
 type TooLarge = Problem
 
-// TooMany An error, after RFC 9457.
+// TooMany An RFC 9457 problem document.
 type TooMany = Problem
 
-// TooSlow An error, after RFC 9457.
+// TooSlow An RFC 9457 problem document.
 type TooSlow = Problem
 
-// Unauthenticated An error, after RFC 9457.
+// Unauthenticated An RFC 9457 problem document.
 type Unauthenticated = Problem
 
-// Unavailable An error, after RFC 9457.
+// Unavailable An RFC 9457 problem document.
 type Unavailable = Problem
 
-// Unreadable An error, after RFC 9457.
+// Unreadable An RFC 9457 problem document.
 type Unreadable = Problem
 
-// WrongType An error, after RFC 9457.
+// WrongType An RFC 9457 problem document.
 type WrongType = Problem
 
 // GetDiscoveryParams defines parameters for GetDiscovery.
 type GetDiscoveryParams struct {
-	// Format `json` is the document below; `txt` is one `http://ip:port` a line, an IPv6 address in brackets;
-	// `prometheus` is HTTP service discovery; `pac` is a proxy auto-configuration script that never goes without a
-	// proxy; `csv` has a header; `env` is `HTTPS_PROXY=…` and so on for a shell, of the first proxy.
+	// Format `json` is the Discovery document. `txt` is one `http://ip:port` per line, with IPv6 addresses in
+	// brackets. `prometheus` is HTTP service discovery. `pac` is a proxy auto-configuration script
+	// that never falls back to a direct connection. `csv` has a header row. `env` sets `HTTPS_PROXY`
+	// and related variables to the first proxy.
 	Format *DiscoveryFormat `form:"format,omitempty" json:"format,omitempty"`
 
-	// Namespace Only those of this namespace.
+	// Namespace Filter by namespace.
 	Namespace *FilterNamespace `form:"namespace,omitempty" json:"namespace,omitempty"`
 
-	// Provider Only those of this provider.
+	// Provider Filter by provider.
 	Provider *FilterProvider `form:"provider,omitempty" json:"provider,omitempty"`
 
-	// Region Only those of this region.
+	// Region Filter by region.
 	Region *FilterRegion `form:"region,omitempty" json:"region,omitempty"`
 
-	// Zone Only those of this zone.
+	// Zone Filter by zone.
 	Zone *FilterZone `form:"zone,omitempty" json:"zone,omitempty"`
 
-	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
+	// Labels A Kubernetes label selector, such as `team=crawlers,tier in (gold, silver),!old`.
 	Labels *FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Healthy `true`: those that are neither unhealthy nor awaiting their first probe; `false`: the others; `any`: all.
+	// Healthy `true` selects proxies that are neither unhealthy nor awaiting their first probe, `false` the
+	// others, and `any` both.
 	Healthy *GetDiscoveryParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 
-	// For The host name of a site: without those whose egress IP it, or what is above it, was reported to ban. 503 while
-	// the bans are not known yet.
+	// For A site's host name. Omits proxies whose egress IP is banned by it or by a parent domain. Returns 503
+	// until the ban list has loaded.
 	For *FilterFor `form:"for,omitempty" json:"for,omitempty"`
 
-	// Limit At most so many; 0 is all.
+	// Limit The maximum number of proxies; 0 means no limit.
 	Limit *int `form:"limit,omitempty" json:"limit,omitempty"`
 
-	// Shuffle In another order with each answer; the ETag is that of the whole list in its own order.
+	// Shuffle Randomise the order. The ETag is then that of the full, sorted list.
 	Shuffle *bool `form:"shuffle,omitempty" json:"shuffle,omitempty"`
 
-	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
-	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
-	// current state.
+	// Wait How long to wait, as a Go duration of at most 1m. A write returns once the proxy is gone or ready:
+	// Running at its current generation, without `awaitingProbe` or the condition `ReplacementPending`. On
+	// timeout it returns the current state.
 	Wait *Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
-	// IfNoneMatch The `ETag` of the list you have, in quotes as it was given.
+	// IfNoneMatch The `ETag` of a previous response, including its quotes.
 	IfNoneMatch *string `json:"If-None-Match,omitempty"`
 }
 
@@ -582,29 +584,30 @@ type GetDiscovery200JSONResponseBody struct {
 
 // WatchDiscoveryParams defines parameters for WatchDiscovery.
 type WatchDiscoveryParams struct {
-	// Namespace Only those of this namespace.
+	// Namespace Filter by namespace.
 	Namespace *FilterNamespace `form:"namespace,omitempty" json:"namespace,omitempty"`
 
-	// Provider Only those of this provider.
+	// Provider Filter by provider.
 	Provider *FilterProvider `form:"provider,omitempty" json:"provider,omitempty"`
 
-	// Region Only those of this region.
+	// Region Filter by region.
 	Region *FilterRegion `form:"region,omitempty" json:"region,omitempty"`
 
-	// Zone Only those of this zone.
+	// Zone Filter by zone.
 	Zone *FilterZone `form:"zone,omitempty" json:"zone,omitempty"`
 
-	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
+	// Labels A Kubernetes label selector, such as `team=crawlers,tier in (gold, silver),!old`.
 	Labels *FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Healthy `true`: those that are neither unhealthy nor awaiting their first probe; `false`: the others; `any`: all.
+	// Healthy `true` selects proxies that are neither unhealthy nor awaiting their first probe, `false` the
+	// others, and `any` both.
 	Healthy *WatchDiscoveryParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 
-	// For The host name of a site: without those whose egress IP it, or what is above it, was reported to ban. 503 while
-	// the bans are not known yet.
+	// For A site's host name. Omits proxies whose egress IP is banned by it or by a parent domain. Returns 503
+	// until the ban list has loaded.
 	For *FilterFor `form:"for,omitempty" json:"for,omitempty"`
 
-	// LastEventID The ID of the last event that was seen.
+	// LastEventID The ID of the last event received.
 	LastEventID *string `json:"Last-Event-ID,omitempty"`
 }
 
@@ -613,32 +616,33 @@ type WatchDiscoveryParamsHealthy string
 
 // PickProxyParams defines parameters for PickProxy.
 type PickProxyParams struct {
-	// Format `json`, or `txt`: the address alone.
+	// Format `json`, or `txt` for the URL alone.
 	Format *PickProxyParamsFormat `form:"format,omitempty" json:"format,omitempty"`
 
-	// Sticky What should stay with one proxy, such as an account or a site; at most 1024 bytes.
+	// Sticky A key that should stay on one proxy, such as an account or a site; at most 1024 bytes.
 	Sticky *string `form:"sticky,omitempty" json:"sticky,omitempty"`
 
-	// Namespace Only those of this namespace.
+	// Namespace Filter by namespace.
 	Namespace *FilterNamespace `form:"namespace,omitempty" json:"namespace,omitempty"`
 
-	// Provider Only those of this provider.
+	// Provider Filter by provider.
 	Provider *FilterProvider `form:"provider,omitempty" json:"provider,omitempty"`
 
-	// Region Only those of this region.
+	// Region Filter by region.
 	Region *FilterRegion `form:"region,omitempty" json:"region,omitempty"`
 
-	// Zone Only those of this zone.
+	// Zone Filter by zone.
 	Zone *FilterZone `form:"zone,omitempty" json:"zone,omitempty"`
 
-	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
+	// Labels A Kubernetes label selector, such as `team=crawlers,tier in (gold, silver),!old`.
 	Labels *FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Healthy `true`: those that are neither unhealthy nor awaiting their first probe; `false`: the others; `any`: all.
+	// Healthy `true` selects proxies that are neither unhealthy nor awaiting their first probe, `false` the
+	// others, and `any` both.
 	Healthy *PickProxyParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 
-	// For The host name of a site: without those whose egress IP it, or what is above it, was reported to ban. 503 while
-	// the bans are not known yet.
+	// For A site's host name. Omits proxies whose egress IP is banned by it or by a parent domain. Returns 503
+	// until the ban list has loaded.
 	For *FilterFor `form:"for,omitempty" json:"for,omitempty"`
 }
 
@@ -650,22 +654,23 @@ type PickProxyParamsHealthy string
 
 // ReportProxyParams defines parameters for ReportProxy.
 type ReportProxyParams struct {
-	// Namespace Only those of this namespace.
+	// Namespace Filter by namespace.
 	Namespace *FilterNamespace `form:"namespace,omitempty" json:"namespace,omitempty"`
 
-	// Provider Only those of this provider.
+	// Provider Filter by provider.
 	Provider *FilterProvider `form:"provider,omitempty" json:"provider,omitempty"`
 
-	// Region Only those of this region.
+	// Region Filter by region.
 	Region *FilterRegion `form:"region,omitempty" json:"region,omitempty"`
 
-	// Zone Only those of this zone.
+	// Zone Filter by zone.
 	Zone *FilterZone `form:"zone,omitempty" json:"zone,omitempty"`
 
-	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
+	// Labels A Kubernetes label selector, such as `team=crawlers,tier in (gold, silver),!old`.
 	Labels *FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Healthy `true`: those that are neither unhealthy nor awaiting their first probe; `false`: the others; `any`: all.
+	// Healthy `true` selects proxies that are neither unhealthy nor awaiting their first probe, `false` the
+	// others, and `any` both.
 	Healthy *ReportProxyParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 }
 
@@ -674,28 +679,28 @@ type ReportProxyParamsHealthy string
 
 // ListProxiesParams defines parameters for ListProxies.
 type ListProxiesParams struct {
-	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
+	// Labels A Kubernetes label selector, such as `team=crawlers,tier in (gold, silver),!old`.
 	Labels *FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Provider Only those of this provider.
+	// Provider Filter by provider.
 	Provider *FilterProvider `form:"provider,omitempty" json:"provider,omitempty"`
 
-	// Region Only those of this region.
+	// Region Filter by region.
 	Region *FilterRegion `form:"region,omitempty" json:"region,omitempty"`
 
-	// Phase Only those in this phase.
+	// Phase Filter by phase.
 	Phase *ListPhase `form:"phase,omitempty" json:"phase,omitempty"`
 
-	// Health Only those of which the last probe says so; `unknown` is not yet probed.
+	// Health Filter by the latest probe verdict; `unknown` means not yet probed.
 	Health *ListProxiesParamsHealth `form:"health,omitempty" json:"health,omitempty"`
 
-	// Reason Only those with a condition of this reason.
+	// Reason Select proxies that have a condition with this reason.
 	Reason *ListReason `form:"reason,omitempty" json:"reason,omitempty"`
 
-	// Limit At most so many; 0 is all.
+	// Limit The maximum number of proxies; 0 means no limit.
 	Limit *ListLimit `form:"limit,omitempty" json:"limit,omitempty"`
 
-	// Continue What the page before gave to go on.
+	// Continue The `continue` token of the previous page.
 	Continue *ListContinue `form:"continue,omitempty" json:"continue,omitempty"`
 }
 
@@ -704,138 +709,132 @@ type ListProxiesParamsHealth string
 
 // DeleteProxyParams defines parameters for DeleteProxy.
 type DeleteProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
-	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
-	// current state.
+	// Wait How long to wait, as a Go duration of at most 1m. A write returns once the proxy is gone or ready:
+	// Running at its current generation, without `awaitingProbe` or the condition `ReplacementPending`. On
+	// timeout it returns the current state.
 	Wait *Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
-	// SkipCleanup Leave what is at the backend; `reason` is then required.
+	// SkipCleanup Leave the instance at the backend. Requires `reason`.
 	SkipCleanup *bool `form:"skipCleanup,omitempty" json:"skipCleanup,omitempty"`
 
-	// Reason Why, for people; at most 1024 bytes.
+	// Reason A note for the timeline, at most 1024 bytes.
 	Reason *Reason `form:"reason,omitempty" json:"reason,omitempty"`
 
-	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
-	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
+	// IfMatch The proxy's `ETag`, which is its quoted generation, such as `"3"`. The write fails with 412 if the
+	// generation differs or the proxy does not exist. Retrying a successful write with its
+	// `Idempotency-Key` still succeeds. The generation counts changes to the spec and labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // ApplyProxyParams defines parameters for ApplyProxy.
 type ApplyProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
-	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
-	// current state.
+	// Wait How long to wait, as a Go duration of at most 1m. A write returns once the proxy is gone or ready:
+	// Running at its current generation, without `awaitingProbe` or the condition `ReplacementPending`. On
+	// timeout it returns the current state.
 	Wait *Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
-	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
-	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
+	// IfMatch The proxy's `ETag`, which is its quoted generation, such as `"3"`. The write fails with 412 if the
+	// generation differs or the proxy does not exist. Retrying a successful write with its
+	// `Idempotency-Key` still succeeds. The generation counts changes to the spec and labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 
-	// IdempotencyKey Names this request together with the Proxy and what the body asks for: the same once more, with
-	// the same key, takes effect once. With another body or for another Proxy, a key that was used
-	// before is a request of its own. 1 to 128 printable ASCII characters. Without one, every request
-	// counts for itself.
+	// IdempotencyKey Makes retries safe. Requests with the same key, proxy, route and body take effect once; any
+	// difference makes a new request. 1 to 128 printable ASCII characters.
 	IdempotencyKey *string `json:"Idempotency-Key,omitempty"`
 }
 
 // HoldProxyParams defines parameters for HoldProxy.
 type HoldProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
-	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
-	// current state.
+	// Wait How long to wait, as a Go duration of at most 1m. A write returns once the proxy is gone or ready:
+	// Running at its current generation, without `awaitingProbe` or the condition `ReplacementPending`. On
+	// timeout it returns the current state.
 	Wait *Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
-	// IdempotencyKey Names this request together with the Proxy, the route and the body: the same once more, with the
-	// same key, takes effect once. 1 to 128 printable ASCII characters. Without one, every request counts
-	// for itself.
+	// IdempotencyKey Makes retries safe. Requests with the same key, proxy, route and body take effect once; any
+	// difference makes a new request. 1 to 128 printable ASCII characters.
 	IdempotencyKey *IdempotencyKey `json:"Idempotency-Key,omitempty"`
 
-	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
-	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
+	// IfMatch The proxy's `ETag`, which is its quoted generation, such as `"3"`. The write fails with 412 if the
+	// generation differs or the proxy does not exist. Retrying a successful write with its
+	// `Idempotency-Key` still succeeds. The generation counts changes to the spec and labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // ReplaceProxyParams defines parameters for ReplaceProxy.
 type ReplaceProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
-	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
-	// current state.
+	// Wait How long to wait, as a Go duration of at most 1m. A write returns once the proxy is gone or ready:
+	// Running at its current generation, without `awaitingProbe` or the condition `ReplacementPending`. On
+	// timeout it returns the current state.
 	Wait *Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
-	// IdempotencyKey Names this request together with the Proxy, the route and the body: the same once more, with the
-	// same key, takes effect once. 1 to 128 printable ASCII characters. Without one, every request counts
-	// for itself.
+	// IdempotencyKey Makes retries safe. Requests with the same key, proxy, route and body take effect once; any
+	// difference makes a new request. 1 to 128 printable ASCII characters.
 	IdempotencyKey *IdempotencyKey `json:"Idempotency-Key,omitempty"`
 
-	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
-	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
+	// IfMatch The proxy's `ETag`, which is its quoted generation, such as `"3"`. The write fails with 412 if the
+	// generation differs or the proxy does not exist. Retrying a successful write with its
+	// `Idempotency-Key` still succeeds. The generation counts changes to the spec and labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // ResumeProxyParams defines parameters for ResumeProxy.
 type ResumeProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
-	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
-	// current state.
+	// Wait How long to wait, as a Go duration of at most 1m. A write returns once the proxy is gone or ready:
+	// Running at its current generation, without `awaitingProbe` or the condition `ReplacementPending`. On
+	// timeout it returns the current state.
 	Wait *Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
-	// IdempotencyKey Names this request together with the Proxy, the route and the body: the same once more, with the
-	// same key, takes effect once. 1 to 128 printable ASCII characters. Without one, every request counts
-	// for itself.
+	// IdempotencyKey Makes retries safe. Requests with the same key, proxy, route and body take effect once; any
+	// difference makes a new request. 1 to 128 printable ASCII characters.
 	IdempotencyKey *IdempotencyKey `json:"Idempotency-Key,omitempty"`
 
-	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
-	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
+	// IfMatch The proxy's `ETag`, which is its quoted generation, such as `"3"`. The write fails with 412 if the
+	// generation differs or the proxy does not exist. Retrying a successful write with its
+	// `Idempotency-Key` still succeeds. The generation counts changes to the spec and labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // RetryProxyParams defines parameters for RetryProxy.
 type RetryProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
-	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
-	// current state.
+	// Wait How long to wait, as a Go duration of at most 1m. A write returns once the proxy is gone or ready:
+	// Running at its current generation, without `awaitingProbe` or the condition `ReplacementPending`. On
+	// timeout it returns the current state.
 	Wait *Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
-	// IdempotencyKey Names this request together with the Proxy, the route and the body: the same once more, with the
-	// same key, takes effect once. 1 to 128 printable ASCII characters. Without one, every request counts
-	// for itself.
+	// IdempotencyKey Makes retries safe. Requests with the same key, proxy, route and body take effect once; any
+	// difference makes a new request. 1 to 128 printable ASCII characters.
 	IdempotencyKey *IdempotencyKey `json:"Idempotency-Key,omitempty"`
 
-	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
-	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
+	// IfMatch The proxy's `ETag`, which is its quoted generation, such as `"3"`. The write fails with 412 if the
+	// generation differs or the proxy does not exist. Retrying a successful write with its
+	// `Idempotency-Key` still succeeds. The generation counts changes to the spec and labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // ListAllProxiesParams defines parameters for ListAllProxies.
 type ListAllProxiesParams struct {
-	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
+	// Labels A Kubernetes label selector, such as `team=crawlers,tier in (gold, silver),!old`.
 	Labels *FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Provider Only those of this provider.
+	// Provider Filter by provider.
 	Provider *FilterProvider `form:"provider,omitempty" json:"provider,omitempty"`
 
-	// Region Only those of this region.
+	// Region Filter by region.
 	Region *FilterRegion `form:"region,omitempty" json:"region,omitempty"`
 
-	// Phase Only those in this phase.
+	// Phase Filter by phase.
 	Phase *ListPhase `form:"phase,omitempty" json:"phase,omitempty"`
 
-	// Health Only those of which the last probe says so; `unknown` is not yet probed.
+	// Health Filter by the latest probe verdict; `unknown` means not yet probed.
 	Health *ListAllProxiesParamsHealth `form:"health,omitempty" json:"health,omitempty"`
 
-	// Reason Only those with a condition of this reason.
+	// Reason Select proxies that have a condition with this reason.
 	Reason *ListReason `form:"reason,omitempty" json:"reason,omitempty"`
 
-	// Limit At most so many; 0 is all.
+	// Limit The maximum number of proxies; 0 means no limit.
 	Limit *ListLimit `form:"limit,omitempty" json:"limit,omitempty"`
 
-	// Continue What the page before gave to go on.
+	// Continue The `continue` token of the previous page.
 	Continue *ListContinue `form:"continue,omitempty" json:"continue,omitempty"`
 }
 
@@ -996,271 +995,269 @@ func WithRequestEditorFn(fn RequestEditorFn) ClientOption {
 // The interface specification for the client above.
 type ClientInterface interface {
 
-	// GetHealth Whether the process serves
+	// GetHealth Check liveness
 	//
-	// Also while Temporal is away, and before it was reached for the first time.
+	// Succeeds even while Temporal is unreachable.
 	//
 	// Corresponds with GET /healthz (the `GetHealth` operationId).
 	GetHealth(ctx context.Context, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// GetReadiness Whether the process can do its work
+	// GetReadiness Check readiness
 	//
-	// Ready when Temporal answers and the discovery list has been loaded once.
+	// Succeeds if Temporal is reachable and the discovery list has loaded at least once.
 	//
 	// Corresponds with GET /readyz (the `GetReadiness` operationId).
 	GetReadiness(ctx context.Context, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// GetDiscovery List the proxies that a client may use now
+	// GetDiscovery List usable proxies
 	//
-	// Proxies with a running instance that are not held, unhealthy or awaiting their first probe. Writes made
-	// through this server show at once. Sorted by namespace and name. Served from memory
-	// and refreshed every 5 seconds, every second while somebody waits, so ask as often as you like, best with
-	// `If-None-Match`.
+	// Lists proxies with a running instance that are not held, unhealthy or awaiting their first probe,
+	// sorted by namespace and name. The list is served from memory, so polling is cheap, especially with
+	// `If-None-Match`. It is refreshed every 5 seconds, or every second while a client is waiting. Writes
+	// made through this server show at once.
 	//
-	// An empty list means that there is no proxy to use, in every format. When the list cannot be refreshed, the last
-	// one is served with its `Age`, as JSON with `stale: true` and `ageSeconds`; after 60 seconds the answer is 503,
-	// because a list that old would be a guess.
+	// An empty list always means that no proxy is usable. If a refresh fails, the previous list is served
+	// with its `Age` and, in JSON, `stale: true` and `ageSeconds`. After 60 seconds the response is 503.
 	//
-	// With `wait` and `If-None-Match` the answer comes when the list has changed, at most a second or two after it
-	// did, or as 304 when the time is over.
+	// With `wait` and `If-None-Match` the request is a long poll. It returns within a second or two of a
+	// change, or with 304 on timeout.
 	//
 	// Corresponds with GET /v1/discovery (the `GetDiscovery` operationId).
 	GetDiscovery(ctx context.Context, params *GetDiscoveryParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// WatchDiscovery Be told of every change
+	// WatchDiscovery Stream changes to the list
 	//
-	// Server-sent events, as a browser's EventSource reads them: an event `discovery` with the list as JSON at once
-	// and after each change, its ETag as the event's ID, and a comment every 15 seconds. Who comes back with
-	// `Last-Event-ID` is told only what is news. While the list is unknown there is no event. The stream ends when the
-	// token is taken out of the file, or its entry changes.
+	// Server-sent events. A `discovery` event carries the list as JSON, with its ETag as the event ID. One
+	// is sent on connecting, unless `Last-Event-ID` is current, and after each change. A keep-alive
+	// comment is sent every 15 seconds. No event is sent while the list is unavailable. The stream ends if
+	// the token is edited or removed.
 	//
 	// Corresponds with GET /v1/discovery/events (the `WatchDiscovery` operationId).
 	WatchDiscovery(ctx context.Context, params *WatchDiscoveryParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// PickProxy Give me one proxy
+	// PickProxy Pick one proxy
 	//
-	// Drawn by weight: one that probes found healthy four times as often as one that none has looked at yet. The
-	// same `sticky` key gets the same proxy as long as that is there; when proxies come or go, only the keys of
-	// those move. One that is held, or about to be replaced, is never picked.
+	// Picks at random, choosing a healthy proxy four times as often as an unprobed one. A `sticky` key
+	// keeps its proxy, and moves only to a new proxy or away from a removed one. Proxies that are held or
+	// due for replacement are never picked.
 	//
-	// With no proxy to use, `proxy` is null, and the text is empty.
+	// If no proxy is usable, `proxy` is null, or the text is empty.
 	//
 	// Corresponds with GET /v1/discovery/pick (the `PickProxy` operationId).
 	PickProxy(ctx context.Context, params *PickProxyParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ReportProxyWithBody Say what a site did to a proxy, and get the next one
+	// ReportProxyWithBody Report a ban or failure, and get another proxy
 	//
-	// `banned` and `captcha` are remembered by egress IP and domain, an hour unless configured otherwise: `?for=` of
-	// that domain, or of one below it, leaves the proxy out at once. `timeout` and `slow` speak against the proxy.
+	// `banned` and `captcha` ban the egress IP for the domain and its subdomains, for one hour by default.
+	// Requests with `?for=` omit the proxy at once. `timeout` and `slow` count against the proxy itself.
 	//
-	// A proxy that enough domains speak against within a while is replaced or held, within a budget for each provider
-	// and never below a floor of usable ones. That happens later; the timeline of the proxy says why.
+	// A proxy reported for enough domains within a time window is later replaced or held, subject to a
+	// per-provider budget and a minimum of usable proxies. Its timeline records why.
 	//
-	// The answer is the next proxy, as pick draws it for the domain, and never the one that was reported. A report of
-	// an instance that is not there any more counts for nothing, and says so. Repeating a report changes nothing.
+	// The response picks a different proxy for the domain. A report about an earlier instance is ignored,
+	// with `counted: false`. Repeating a report is harmless.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /v1/discovery/report (the `ReportProxy` operationId).
 	ReportProxyWithBody(ctx context.Context, params *ReportProxyParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ReportProxy Say what a site did to a proxy, and get the next one
+	// ReportProxy Report a ban or failure, and get another proxy
 	//
-	// `banned` and `captcha` are remembered by egress IP and domain, an hour unless configured otherwise: `?for=` of
-	// that domain, or of one below it, leaves the proxy out at once. `timeout` and `slow` speak against the proxy.
+	// `banned` and `captcha` ban the egress IP for the domain and its subdomains, for one hour by default.
+	// Requests with `?for=` omit the proxy at once. `timeout` and `slow` count against the proxy itself.
 	//
-	// A proxy that enough domains speak against within a while is replaced or held, within a budget for each provider
-	// and never below a floor of usable ones. That happens later; the timeline of the proxy says why.
+	// A proxy reported for enough domains within a time window is later replaced or held, subject to a
+	// per-provider budget and a minimum of usable proxies. Its timeline records why.
 	//
-	// The answer is the next proxy, as pick draws it for the domain, and never the one that was reported. A report of
-	// an instance that is not there any more counts for nothing, and says so. Repeating a report changes nothing.
+	// The response picks a different proxy for the domain. A report about an earlier instance is ignored,
+	// with `counted: false`. Repeating a report is harmless.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /v1/discovery/report (the `ReportProxy` operationId).
 	ReportProxy(ctx context.Context, params *ReportProxyParams, body ReportProxyJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ListProxies List the Proxies of a namespace
+	// ListProxies List proxies in a namespace
 	//
-	// Sorted by name. A namespace is only a part of a name, so one without Proxies is an empty list, not
-	// a 404. The list is eventually consistent: a Proxy made a moment ago may be missing for a second.
+	// Sorted by name. Namespaces are implicit, so an unused one returns an empty list. The list is
+	// eventually consistent, and a new proxy may take a second to appear.
 	//
-	// With `limit` it comes in pages: ask again with the `continue` of the page before, until there is none.
+	// To paginate, set `limit` and pass each page's `continue` token until it is absent.
 	//
 	// Corresponds with GET /v1/namespaces/{namespace}/proxies (the `ListProxies` operationId).
 	ListProxies(ctx context.Context, namespace Namespace, params *ListProxiesParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// DeleteProxy Delete a Proxy and everything that was made for it
+	// DeleteProxy Delete a proxy and its resources
 	//
-	// Accepted at once; the Proxy stays readable in phase Deleting until nothing is left, then GET says
-	// 404. Deleting it again meanwhile is accepted, too.
+	// Deletion is asynchronous and idempotent. The proxy stays in phase Deleting until its resources are
+	// gone, after which GET returns 404.
 	//
-	// With `skipCleanup=true` the Proxy ends without waiting for its backend: what is there stays until
-	// orphan collection removes it. It is for a backend that is gone for good, also after a DELETE that
-	// is stuck, and needs a `reason`.
+	// With `skipCleanup=true` the proxy is removed at once, and its instance is left to orphan collection.
+	// Use this when a backend is permanently gone or a delete is stuck. It requires a `reason` and the
+	// `admin` scope.
 	//
 	// Corresponds with DELETE /v1/namespaces/{namespace}/proxies/{name} (the `DeleteProxy` operationId).
 	DeleteProxy(ctx context.Context, namespace Namespace, name Name, params *DeleteProxyParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// GetProxy Read a Proxy
+	// GetProxy Get a proxy
 	//
 	// Corresponds with GET /v1/namespaces/{namespace}/proxies/{name} (the `GetProxy` operationId).
 	GetProxy(ctx context.Context, namespace Namespace, name Name, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ApplyProxyWithBody Make a Proxy wanted
+	// ApplyProxyWithBody Create or update a proxy
 	//
-	// Creates the Proxy, or changes it to what the body says. The names in the path count; the body may
-	// leave them out or repeat them. `metadata.uid`, `metadata.generation`, `metadata.createdAt` and
-	// `status` are ignored, so that an answer of GET can be changed and sent back.
+	// The path names the proxy; the body may omit or repeat the names. `metadata.uid`,
+	// `metadata.generation`, `metadata.createdAt` and `status` are ignored, so you can edit a GET response
+	// and send it back.
 	//
-	// An unchanged spec changes nothing. Another placement, cloud-init or port replaces the instance;
-	// labels, health check and deadlines do not. The provider never changes (409); one that is not
-	// configured is accepted and shows as a condition until it is.
+	// An unchanged spec has no effect. Changing the placement, cloud-init or port replaces the instance;
+	// changing labels, the health check or deadlines does not. The provider is immutable (409). A provider
+	// that is not configured yet is accepted and reported in a condition.
 	//
-	// Answers show a stand-in, `redacted:sha256:<hex>:<bytes>`, in place of an inline cloud-init. Sent
-	// back, it means the content that is there; a stand-in of any other content is refused.
+	// Responses replace inline cloud-init with the placeholder `redacted:sha256:<hex>:<bytes>`. Sending it
+	// back keeps the current content. A placeholder for any other content is rejected.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with PUT /v1/namespaces/{namespace}/proxies/{name} (the `ApplyProxy` operationId).
 	ApplyProxyWithBody(ctx context.Context, namespace Namespace, name Name, params *ApplyProxyParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ApplyProxy Make a Proxy wanted
+	// ApplyProxy Create or update a proxy
 	//
-	// Creates the Proxy, or changes it to what the body says. The names in the path count; the body may
-	// leave them out or repeat them. `metadata.uid`, `metadata.generation`, `metadata.createdAt` and
-	// `status` are ignored, so that an answer of GET can be changed and sent back.
+	// The path names the proxy; the body may omit or repeat the names. `metadata.uid`,
+	// `metadata.generation`, `metadata.createdAt` and `status` are ignored, so you can edit a GET response
+	// and send it back.
 	//
-	// An unchanged spec changes nothing. Another placement, cloud-init or port replaces the instance;
-	// labels, health check and deadlines do not. The provider never changes (409); one that is not
-	// configured is accepted and shows as a condition until it is.
+	// An unchanged spec has no effect. Changing the placement, cloud-init or port replaces the instance;
+	// changing labels, the health check or deadlines does not. The provider is immutable (409). A provider
+	// that is not configured yet is accepted and reported in a condition.
 	//
-	// Answers show a stand-in, `redacted:sha256:<hex>:<bytes>`, in place of an inline cloud-init. Sent
-	// back, it means the content that is there; a stand-in of any other content is refused.
+	// Responses replace inline cloud-init with the placeholder `redacted:sha256:<hex>:<bytes>`. Sending it
+	// back keeps the current content. A placeholder for any other content is rejected.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with PUT /v1/namespaces/{namespace}/proxies/{name} (the `ApplyProxy` operationId).
 	ApplyProxy(ctx context.Context, namespace Namespace, name Name, params *ApplyProxyParams, body ApplyProxyJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// HoldProxyWithBody Take a Proxy out of discovery
+	// HoldProxyWithBody Take a proxy out of discovery
 	//
-	// Nothing happens at its backend, and what runs through it goes on: this server's discovery drops it at
-	// once, and other servers' at their next refresh. A hold ends by itself after `for`, or with `resume`; another one
-	// takes its place. 409 once the Proxy is being deleted.
+	// The instance keeps running, and open connections continue. This server's discovery drops the proxy
+	// at once, and other servers do at their next refresh. A hold lasts for `for` or until `resume`, and
+	// overrides any earlier hold. Returns 409 if the proxy is being deleted.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /v1/namespaces/{namespace}/proxies/{name}/hold (the `HoldProxy` operationId).
 	HoldProxyWithBody(ctx context.Context, namespace Namespace, name Name, params *HoldProxyParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// HoldProxy Take a Proxy out of discovery
+	// HoldProxy Take a proxy out of discovery
 	//
-	// Nothing happens at its backend, and what runs through it goes on: this server's discovery drops it at
-	// once, and other servers' at their next refresh. A hold ends by itself after `for`, or with `resume`; another one
-	// takes its place. 409 once the Proxy is being deleted.
+	// The instance keeps running, and open connections continue. This server's discovery drops the proxy
+	// at once, and other servers do at their next refresh. A hold lasts for `for` or until `resume`, and
+	// overrides any earlier hold. Returns 409 if the proxy is being deleted.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /v1/namespaces/{namespace}/proxies/{name}/hold (the `HoldProxy` operationId).
 	HoldProxy(ctx context.Context, namespace Namespace, name Name, params *HoldProxyParams, body HoldProxyJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ReplaceProxyWithBody Remove a Proxy's instance and make another
+	// ReplaceProxyWithBody Replace a proxy's instance
 	//
-	// Accepted at once. 409 while there is no instance, and once the Proxy is being deleted. Without an
-	// `Idempotency-Key` every request counts for itself: one that comes after the new instance is there
-	// replaces that, too. With `wait`, the response comes once the new instance is ready.
+	// Replacement is asynchronous. Returns 409 if the proxy has no instance or is being deleted. Send an
+	// `Idempotency-Key`, or a retry may replace the new instance too. With `wait`, the response comes once
+	// the new instance is ready.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /v1/namespaces/{namespace}/proxies/{name}/replace (the `ReplaceProxy` operationId).
 	ReplaceProxyWithBody(ctx context.Context, namespace Namespace, name Name, params *ReplaceProxyParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ReplaceProxy Remove a Proxy's instance and make another
+	// ReplaceProxy Replace a proxy's instance
 	//
-	// Accepted at once. 409 while there is no instance, and once the Proxy is being deleted. Without an
-	// `Idempotency-Key` every request counts for itself: one that comes after the new instance is there
-	// replaces that, too. With `wait`, the response comes once the new instance is ready.
+	// Replacement is asynchronous. Returns 409 if the proxy has no instance or is being deleted. Send an
+	// `Idempotency-Key`, or a retry may replace the new instance too. With `wait`, the response comes once
+	// the new instance is ready.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /v1/namespaces/{namespace}/proxies/{name}/replace (the `ReplaceProxy` operationId).
 	ReplaceProxy(ctx context.Context, namespace Namespace, name Name, params *ReplaceProxyParams, body ReplaceProxyJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ResumeProxyWithBody Give a held Proxy back to discovery
+	// ResumeProxyWithBody Return a held proxy to discovery
 	//
-	// Nothing is wrong with asking a Proxy that is not held. 409 once it is being deleted.
+	// Has no effect if the proxy is not held. Returns 409 if it is being deleted.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /v1/namespaces/{namespace}/proxies/{name}/resume (the `ResumeProxy` operationId).
 	ResumeProxyWithBody(ctx context.Context, namespace Namespace, name Name, params *ResumeProxyParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ResumeProxy Give a held Proxy back to discovery
+	// ResumeProxy Return a held proxy to discovery
 	//
-	// Nothing is wrong with asking a Proxy that is not held. 409 once it is being deleted.
+	// Has no effect if the proxy is not held. Returns 409 if it is being deleted.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /v1/namespaces/{namespace}/proxies/{name}/resume (the `ResumeProxy` operationId).
 	ResumeProxy(ctx context.Context, namespace Namespace, name Name, params *ResumeProxyParams, body ResumeProxyJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// RetryProxyWithBody Try again now what a Proxy waits for
+	// RetryProxyWithBody Retry a failed operation now
 	//
-	// Releases a Proxy in phase Blocked, ends a wait, and looks at the content of its secret again.
-	// Nothing is wrong with asking a Proxy that waits for nothing.
+	// Unblocks a proxy in phase Blocked, skips any backoff and reads its secret again. It is harmless if
+	// nothing has failed.
 	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /v1/namespaces/{namespace}/proxies/{name}/retry (the `RetryProxy` operationId).
 	RetryProxyWithBody(ctx context.Context, namespace Namespace, name Name, params *RetryProxyParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// RetryProxy Try again now what a Proxy waits for
+	// RetryProxy Retry a failed operation now
 	//
-	// Releases a Proxy in phase Blocked, ends a wait, and looks at the content of its secret again.
-	// Nothing is wrong with asking a Proxy that waits for nothing.
+	// Unblocks a proxy in phase Blocked, skips any backoff and reads its secret again. It is harmless if
+	// nothing has failed.
 	//
 	// Takes a body of the `application/json` content type.
 	//
 	// Corresponds with POST /v1/namespaces/{namespace}/proxies/{name}/retry (the `RetryProxy` operationId).
 	RetryProxy(ctx context.Context, namespace Namespace, name Name, params *RetryProxyParams, body RetryProxyJSONRequestBody, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// GetTimeline Read what became of a Proxy, step by step
+	// GetTimeline Get a proxy's recent events
 	//
-	// The last 50 transitions and messages, the newest last. It needs a worker; GET of the Proxy itself
-	// does not.
+	// The last 50 transitions and requests, oldest first. Unlike reading the proxy, this needs a running
+	// worker.
 	//
 	// Corresponds with GET /v1/namespaces/{namespace}/proxies/{name}/timeline (the `GetTimeline` operationId).
 	GetTimeline(ctx context.Context, namespace Namespace, name Name, reqEditors ...RequestEditorFn) (*http.Response, error)
 
 	// ListProviders List the configured providers
 	//
-	// Those of the process that answers, sorted by name, with the state of the providers file that they
-	// come from. The file is followed: a change takes effect within seconds, and one that is wrong
-	// leaves everything as it was, with `state: Retained` and an `error` that names the file, the key
-	// and the value. Nothing of a provider's own block is shown.
+	// Returns this process's providers, sorted by name, and the state of its providers file. Edits to the
+	// file take effect within seconds. An invalid edit keeps the previous providers and sets `state:
+	// Retained` and `error`. Provider settings are never shown.
 	//
-	// With each comes what the last check of its backend found; workers make it every two minutes. The list does
-	// not depend on it: while it cannot be read, `checks.error` says why, and what is shown is older.
+	// Each provider includes its latest backend check, which workers run every two minutes. If the checks
+	// cannot be read, older results are shown and `checks.error` explains why.
 	//
-	// A process that only serves the API reads the file for this answer alone; it was given a file of
-	// its own, and workers may have another one. One that was given none answers 404.
+	// An API-only process reads its own providers file, which may differ from the workers'. Without one it
+	// returns 404.
 	//
 	// Corresponds with GET /v1/providers (the `ListProviders` operationId).
 	ListProviders(ctx context.Context, reqEditors ...RequestEditorFn) (*http.Response, error)
 
-	// ListAllProxies List the Proxies of every namespace
+	// ListAllProxies List proxies in all namespaces
 	//
-	// Sorted by namespace and name; otherwise as the list of one namespace. A token that is for some namespaces
-	// lists the Proxies of those.
+	// Sorted by namespace and name, and limited to the namespaces that the token allows. Filters and
+	// pagination work as for a single namespace.
 	//
 	// Corresponds with GET /v1/proxies (the `ListAllProxies` operationId).
 	ListAllProxies(ctx context.Context, params *ListAllProxiesParams, reqEditors ...RequestEditorFn) (*http.Response, error)
 }
 
-// GetHealth Whether the process serves
+// GetHealth Check liveness
 //
-// Also while Temporal is away, and before it was reached for the first time.
+// Succeeds even while Temporal is unreachable.
 //
 // Corresponds with GET /healthz (the `GetHealth` operationId).
 func (c *Client) GetHealth(ctx context.Context, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -1275,9 +1272,9 @@ func (c *Client) GetHealth(ctx context.Context, reqEditors ...RequestEditorFn) (
 	return c.Client.Do(req)
 }
 
-// GetReadiness Whether the process can do its work
+// GetReadiness Check readiness
 //
-// Ready when Temporal answers and the discovery list has been loaded once.
+// Succeeds if Temporal is reachable and the discovery list has loaded at least once.
 //
 // Corresponds with GET /readyz (the `GetReadiness` operationId).
 func (c *Client) GetReadiness(ctx context.Context, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -1292,19 +1289,18 @@ func (c *Client) GetReadiness(ctx context.Context, reqEditors ...RequestEditorFn
 	return c.Client.Do(req)
 }
 
-// GetDiscovery List the proxies that a client may use now
+// GetDiscovery List usable proxies
 //
-// Proxies with a running instance that are not held, unhealthy or awaiting their first probe. Writes made
-// through this server show at once. Sorted by namespace and name. Served from memory
-// and refreshed every 5 seconds, every second while somebody waits, so ask as often as you like, best with
-// `If-None-Match`.
+// Lists proxies with a running instance that are not held, unhealthy or awaiting their first probe,
+// sorted by namespace and name. The list is served from memory, so polling is cheap, especially with
+// `If-None-Match`. It is refreshed every 5 seconds, or every second while a client is waiting. Writes
+// made through this server show at once.
 //
-// An empty list means that there is no proxy to use, in every format. When the list cannot be refreshed, the last
-// one is served with its `Age`, as JSON with `stale: true` and `ageSeconds`; after 60 seconds the answer is 503,
-// because a list that old would be a guess.
+// An empty list always means that no proxy is usable. If a refresh fails, the previous list is served
+// with its `Age` and, in JSON, `stale: true` and `ageSeconds`. After 60 seconds the response is 503.
 //
-// With `wait` and `If-None-Match` the answer comes when the list has changed, at most a second or two after it
-// did, or as 304 when the time is over.
+// With `wait` and `If-None-Match` the request is a long poll. It returns within a second or two of a
+// change, or with 304 on timeout.
 //
 // Corresponds with GET /v1/discovery (the `GetDiscovery` operationId).
 func (c *Client) GetDiscovery(ctx context.Context, params *GetDiscoveryParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -1319,12 +1315,12 @@ func (c *Client) GetDiscovery(ctx context.Context, params *GetDiscoveryParams, r
 	return c.Client.Do(req)
 }
 
-// WatchDiscovery Be told of every change
+// WatchDiscovery Stream changes to the list
 //
-// Server-sent events, as a browser's EventSource reads them: an event `discovery` with the list as JSON at once
-// and after each change, its ETag as the event's ID, and a comment every 15 seconds. Who comes back with
-// `Last-Event-ID` is told only what is news. While the list is unknown there is no event. The stream ends when the
-// token is taken out of the file, or its entry changes.
+// Server-sent events. A `discovery` event carries the list as JSON, with its ETag as the event ID. One
+// is sent on connecting, unless `Last-Event-ID` is current, and after each change. A keep-alive
+// comment is sent every 15 seconds. No event is sent while the list is unavailable. The stream ends if
+// the token is edited or removed.
 //
 // Corresponds with GET /v1/discovery/events (the `WatchDiscovery` operationId).
 func (c *Client) WatchDiscovery(ctx context.Context, params *WatchDiscoveryParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -1339,13 +1335,13 @@ func (c *Client) WatchDiscovery(ctx context.Context, params *WatchDiscoveryParam
 	return c.Client.Do(req)
 }
 
-// PickProxy Give me one proxy
+// PickProxy Pick one proxy
 //
-// Drawn by weight: one that probes found healthy four times as often as one that none has looked at yet. The
-// same `sticky` key gets the same proxy as long as that is there; when proxies come or go, only the keys of
-// those move. One that is held, or about to be replaced, is never picked.
+// Picks at random, choosing a healthy proxy four times as often as an unprobed one. A `sticky` key
+// keeps its proxy, and moves only to a new proxy or away from a removed one. Proxies that are held or
+// due for replacement are never picked.
 //
-// With no proxy to use, `proxy` is null, and the text is empty.
+// If no proxy is usable, `proxy` is null, or the text is empty.
 //
 // Corresponds with GET /v1/discovery/pick (the `PickProxy` operationId).
 func (c *Client) PickProxy(ctx context.Context, params *PickProxyParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -1360,16 +1356,16 @@ func (c *Client) PickProxy(ctx context.Context, params *PickProxyParams, reqEdit
 	return c.Client.Do(req)
 }
 
-// ReportProxyWithBody Say what a site did to a proxy, and get the next one
+// ReportProxyWithBody Report a ban or failure, and get another proxy
 //
-// `banned` and `captcha` are remembered by egress IP and domain, an hour unless configured otherwise: `?for=` of
-// that domain, or of one below it, leaves the proxy out at once. `timeout` and `slow` speak against the proxy.
+// `banned` and `captcha` ban the egress IP for the domain and its subdomains, for one hour by default.
+// Requests with `?for=` omit the proxy at once. `timeout` and `slow` count against the proxy itself.
 //
-// A proxy that enough domains speak against within a while is replaced or held, within a budget for each provider
-// and never below a floor of usable ones. That happens later; the timeline of the proxy says why.
+// A proxy reported for enough domains within a time window is later replaced or held, subject to a
+// per-provider budget and a minimum of usable proxies. Its timeline records why.
 //
-// The answer is the next proxy, as pick draws it for the domain, and never the one that was reported. A report of
-// an instance that is not there any more counts for nothing, and says so. Repeating a report changes nothing.
+// The response picks a different proxy for the domain. A report about an earlier instance is ignored,
+// with `counted: false`. Repeating a report is harmless.
 //
 // Takes any type of body and a specified content type.
 //
@@ -1386,16 +1382,16 @@ func (c *Client) ReportProxyWithBody(ctx context.Context, params *ReportProxyPar
 	return c.Client.Do(req)
 }
 
-// ReportProxy Say what a site did to a proxy, and get the next one
+// ReportProxy Report a ban or failure, and get another proxy
 //
-// `banned` and `captcha` are remembered by egress IP and domain, an hour unless configured otherwise: `?for=` of
-// that domain, or of one below it, leaves the proxy out at once. `timeout` and `slow` speak against the proxy.
+// `banned` and `captcha` ban the egress IP for the domain and its subdomains, for one hour by default.
+// Requests with `?for=` omit the proxy at once. `timeout` and `slow` count against the proxy itself.
 //
-// A proxy that enough domains speak against within a while is replaced or held, within a budget for each provider
-// and never below a floor of usable ones. That happens later; the timeline of the proxy says why.
+// A proxy reported for enough domains within a time window is later replaced or held, subject to a
+// per-provider budget and a minimum of usable proxies. Its timeline records why.
 //
-// The answer is the next proxy, as pick draws it for the domain, and never the one that was reported. A report of
-// an instance that is not there any more counts for nothing, and says so. Repeating a report changes nothing.
+// The response picks a different proxy for the domain. A report about an earlier instance is ignored,
+// with `counted: false`. Repeating a report is harmless.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -1412,12 +1408,12 @@ func (c *Client) ReportProxy(ctx context.Context, params *ReportProxyParams, bod
 	return c.Client.Do(req)
 }
 
-// ListProxies List the Proxies of a namespace
+// ListProxies List proxies in a namespace
 //
-// Sorted by name. A namespace is only a part of a name, so one without Proxies is an empty list, not
-// a 404. The list is eventually consistent: a Proxy made a moment ago may be missing for a second.
+// Sorted by name. Namespaces are implicit, so an unused one returns an empty list. The list is
+// eventually consistent, and a new proxy may take a second to appear.
 //
-// With `limit` it comes in pages: ask again with the `continue` of the page before, until there is none.
+// To paginate, set `limit` and pass each page's `continue` token until it is absent.
 //
 // Corresponds with GET /v1/namespaces/{namespace}/proxies (the `ListProxies` operationId).
 func (c *Client) ListProxies(ctx context.Context, namespace Namespace, params *ListProxiesParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -1432,14 +1428,14 @@ func (c *Client) ListProxies(ctx context.Context, namespace Namespace, params *L
 	return c.Client.Do(req)
 }
 
-// DeleteProxy Delete a Proxy and everything that was made for it
+// DeleteProxy Delete a proxy and its resources
 //
-// Accepted at once; the Proxy stays readable in phase Deleting until nothing is left, then GET says
-// 404. Deleting it again meanwhile is accepted, too.
+// Deletion is asynchronous and idempotent. The proxy stays in phase Deleting until its resources are
+// gone, after which GET returns 404.
 //
-// With `skipCleanup=true` the Proxy ends without waiting for its backend: what is there stays until
-// orphan collection removes it. It is for a backend that is gone for good, also after a DELETE that
-// is stuck, and needs a `reason`.
+// With `skipCleanup=true` the proxy is removed at once, and its instance is left to orphan collection.
+// Use this when a backend is permanently gone or a delete is stuck. It requires a `reason` and the
+// `admin` scope.
 //
 // Corresponds with DELETE /v1/namespaces/{namespace}/proxies/{name} (the `DeleteProxy` operationId).
 func (c *Client) DeleteProxy(ctx context.Context, namespace Namespace, name Name, params *DeleteProxyParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -1454,7 +1450,7 @@ func (c *Client) DeleteProxy(ctx context.Context, namespace Namespace, name Name
 	return c.Client.Do(req)
 }
 
-// GetProxy Read a Proxy
+// GetProxy Get a proxy
 //
 // Corresponds with GET /v1/namespaces/{namespace}/proxies/{name} (the `GetProxy` operationId).
 func (c *Client) GetProxy(ctx context.Context, namespace Namespace, name Name, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -1469,18 +1465,18 @@ func (c *Client) GetProxy(ctx context.Context, namespace Namespace, name Name, r
 	return c.Client.Do(req)
 }
 
-// ApplyProxyWithBody Make a Proxy wanted
+// ApplyProxyWithBody Create or update a proxy
 //
-// Creates the Proxy, or changes it to what the body says. The names in the path count; the body may
-// leave them out or repeat them. `metadata.uid`, `metadata.generation`, `metadata.createdAt` and
-// `status` are ignored, so that an answer of GET can be changed and sent back.
+// The path names the proxy; the body may omit or repeat the names. `metadata.uid`,
+// `metadata.generation`, `metadata.createdAt` and `status` are ignored, so you can edit a GET response
+// and send it back.
 //
-// An unchanged spec changes nothing. Another placement, cloud-init or port replaces the instance;
-// labels, health check and deadlines do not. The provider never changes (409); one that is not
-// configured is accepted and shows as a condition until it is.
+// An unchanged spec has no effect. Changing the placement, cloud-init or port replaces the instance;
+// changing labels, the health check or deadlines does not. The provider is immutable (409). A provider
+// that is not configured yet is accepted and reported in a condition.
 //
-// Answers show a stand-in, `redacted:sha256:<hex>:<bytes>`, in place of an inline cloud-init. Sent
-// back, it means the content that is there; a stand-in of any other content is refused.
+// Responses replace inline cloud-init with the placeholder `redacted:sha256:<hex>:<bytes>`. Sending it
+// back keeps the current content. A placeholder for any other content is rejected.
 //
 // Takes any type of body and a specified content type.
 //
@@ -1497,18 +1493,18 @@ func (c *Client) ApplyProxyWithBody(ctx context.Context, namespace Namespace, na
 	return c.Client.Do(req)
 }
 
-// ApplyProxy Make a Proxy wanted
+// ApplyProxy Create or update a proxy
 //
-// Creates the Proxy, or changes it to what the body says. The names in the path count; the body may
-// leave them out or repeat them. `metadata.uid`, `metadata.generation`, `metadata.createdAt` and
-// `status` are ignored, so that an answer of GET can be changed and sent back.
+// The path names the proxy; the body may omit or repeat the names. `metadata.uid`,
+// `metadata.generation`, `metadata.createdAt` and `status` are ignored, so you can edit a GET response
+// and send it back.
 //
-// An unchanged spec changes nothing. Another placement, cloud-init or port replaces the instance;
-// labels, health check and deadlines do not. The provider never changes (409); one that is not
-// configured is accepted and shows as a condition until it is.
+// An unchanged spec has no effect. Changing the placement, cloud-init or port replaces the instance;
+// changing labels, the health check or deadlines does not. The provider is immutable (409). A provider
+// that is not configured yet is accepted and reported in a condition.
 //
-// Answers show a stand-in, `redacted:sha256:<hex>:<bytes>`, in place of an inline cloud-init. Sent
-// back, it means the content that is there; a stand-in of any other content is refused.
+// Responses replace inline cloud-init with the placeholder `redacted:sha256:<hex>:<bytes>`. Sending it
+// back keeps the current content. A placeholder for any other content is rejected.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -1525,11 +1521,11 @@ func (c *Client) ApplyProxy(ctx context.Context, namespace Namespace, name Name,
 	return c.Client.Do(req)
 }
 
-// HoldProxyWithBody Take a Proxy out of discovery
+// HoldProxyWithBody Take a proxy out of discovery
 //
-// Nothing happens at its backend, and what runs through it goes on: this server's discovery drops it at
-// once, and other servers' at their next refresh. A hold ends by itself after `for`, or with `resume`; another one
-// takes its place. 409 once the Proxy is being deleted.
+// The instance keeps running, and open connections continue. This server's discovery drops the proxy
+// at once, and other servers do at their next refresh. A hold lasts for `for` or until `resume`, and
+// overrides any earlier hold. Returns 409 if the proxy is being deleted.
 //
 // Takes any type of body and a specified content type.
 //
@@ -1546,11 +1542,11 @@ func (c *Client) HoldProxyWithBody(ctx context.Context, namespace Namespace, nam
 	return c.Client.Do(req)
 }
 
-// HoldProxy Take a Proxy out of discovery
+// HoldProxy Take a proxy out of discovery
 //
-// Nothing happens at its backend, and what runs through it goes on: this server's discovery drops it at
-// once, and other servers' at their next refresh. A hold ends by itself after `for`, or with `resume`; another one
-// takes its place. 409 once the Proxy is being deleted.
+// The instance keeps running, and open connections continue. This server's discovery drops the proxy
+// at once, and other servers do at their next refresh. A hold lasts for `for` or until `resume`, and
+// overrides any earlier hold. Returns 409 if the proxy is being deleted.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -1567,11 +1563,11 @@ func (c *Client) HoldProxy(ctx context.Context, namespace Namespace, name Name, 
 	return c.Client.Do(req)
 }
 
-// ReplaceProxyWithBody Remove a Proxy's instance and make another
+// ReplaceProxyWithBody Replace a proxy's instance
 //
-// Accepted at once. 409 while there is no instance, and once the Proxy is being deleted. Without an
-// `Idempotency-Key` every request counts for itself: one that comes after the new instance is there
-// replaces that, too. With `wait`, the response comes once the new instance is ready.
+// Replacement is asynchronous. Returns 409 if the proxy has no instance or is being deleted. Send an
+// `Idempotency-Key`, or a retry may replace the new instance too. With `wait`, the response comes once
+// the new instance is ready.
 //
 // Takes any type of body and a specified content type.
 //
@@ -1588,11 +1584,11 @@ func (c *Client) ReplaceProxyWithBody(ctx context.Context, namespace Namespace, 
 	return c.Client.Do(req)
 }
 
-// ReplaceProxy Remove a Proxy's instance and make another
+// ReplaceProxy Replace a proxy's instance
 //
-// Accepted at once. 409 while there is no instance, and once the Proxy is being deleted. Without an
-// `Idempotency-Key` every request counts for itself: one that comes after the new instance is there
-// replaces that, too. With `wait`, the response comes once the new instance is ready.
+// Replacement is asynchronous. Returns 409 if the proxy has no instance or is being deleted. Send an
+// `Idempotency-Key`, or a retry may replace the new instance too. With `wait`, the response comes once
+// the new instance is ready.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -1609,9 +1605,9 @@ func (c *Client) ReplaceProxy(ctx context.Context, namespace Namespace, name Nam
 	return c.Client.Do(req)
 }
 
-// ResumeProxyWithBody Give a held Proxy back to discovery
+// ResumeProxyWithBody Return a held proxy to discovery
 //
-// Nothing is wrong with asking a Proxy that is not held. 409 once it is being deleted.
+// Has no effect if the proxy is not held. Returns 409 if it is being deleted.
 //
 // Takes any type of body and a specified content type.
 //
@@ -1628,9 +1624,9 @@ func (c *Client) ResumeProxyWithBody(ctx context.Context, namespace Namespace, n
 	return c.Client.Do(req)
 }
 
-// ResumeProxy Give a held Proxy back to discovery
+// ResumeProxy Return a held proxy to discovery
 //
-// Nothing is wrong with asking a Proxy that is not held. 409 once it is being deleted.
+// Has no effect if the proxy is not held. Returns 409 if it is being deleted.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -1647,10 +1643,10 @@ func (c *Client) ResumeProxy(ctx context.Context, namespace Namespace, name Name
 	return c.Client.Do(req)
 }
 
-// RetryProxyWithBody Try again now what a Proxy waits for
+// RetryProxyWithBody Retry a failed operation now
 //
-// Releases a Proxy in phase Blocked, ends a wait, and looks at the content of its secret again.
-// Nothing is wrong with asking a Proxy that waits for nothing.
+// Unblocks a proxy in phase Blocked, skips any backoff and reads its secret again. It is harmless if
+// nothing has failed.
 //
 // Takes any type of body and a specified content type.
 //
@@ -1667,10 +1663,10 @@ func (c *Client) RetryProxyWithBody(ctx context.Context, namespace Namespace, na
 	return c.Client.Do(req)
 }
 
-// RetryProxy Try again now what a Proxy waits for
+// RetryProxy Retry a failed operation now
 //
-// Releases a Proxy in phase Blocked, ends a wait, and looks at the content of its secret again.
-// Nothing is wrong with asking a Proxy that waits for nothing.
+// Unblocks a proxy in phase Blocked, skips any backoff and reads its secret again. It is harmless if
+// nothing has failed.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -1687,10 +1683,10 @@ func (c *Client) RetryProxy(ctx context.Context, namespace Namespace, name Name,
 	return c.Client.Do(req)
 }
 
-// GetTimeline Read what became of a Proxy, step by step
+// GetTimeline Get a proxy's recent events
 //
-// The last 50 transitions and messages, the newest last. It needs a worker; GET of the Proxy itself
-// does not.
+// The last 50 transitions and requests, oldest first. Unlike reading the proxy, this needs a running
+// worker.
 //
 // Corresponds with GET /v1/namespaces/{namespace}/proxies/{name}/timeline (the `GetTimeline` operationId).
 func (c *Client) GetTimeline(ctx context.Context, namespace Namespace, name Name, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -1707,16 +1703,15 @@ func (c *Client) GetTimeline(ctx context.Context, namespace Namespace, name Name
 
 // ListProviders List the configured providers
 //
-// Those of the process that answers, sorted by name, with the state of the providers file that they
-// come from. The file is followed: a change takes effect within seconds, and one that is wrong
-// leaves everything as it was, with `state: Retained` and an `error` that names the file, the key
-// and the value. Nothing of a provider's own block is shown.
+// Returns this process's providers, sorted by name, and the state of its providers file. Edits to the
+// file take effect within seconds. An invalid edit keeps the previous providers and sets `state:
+// Retained` and `error`. Provider settings are never shown.
 //
-// With each comes what the last check of its backend found; workers make it every two minutes. The list does
-// not depend on it: while it cannot be read, `checks.error` says why, and what is shown is older.
+// Each provider includes its latest backend check, which workers run every two minutes. If the checks
+// cannot be read, older results are shown and `checks.error` explains why.
 //
-// A process that only serves the API reads the file for this answer alone; it was given a file of
-// its own, and workers may have another one. One that was given none answers 404.
+// An API-only process reads its own providers file, which may differ from the workers'. Without one it
+// returns 404.
 //
 // Corresponds with GET /v1/providers (the `ListProviders` operationId).
 func (c *Client) ListProviders(ctx context.Context, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -1731,10 +1726,10 @@ func (c *Client) ListProviders(ctx context.Context, reqEditors ...RequestEditorF
 	return c.Client.Do(req)
 }
 
-// ListAllProxies List the Proxies of every namespace
+// ListAllProxies List proxies in all namespaces
 //
-// Sorted by namespace and name; otherwise as the list of one namespace. A token that is for some namespaces
-// lists the Proxies of those.
+// Sorted by namespace and name, and limited to the namespaces that the token allows. Filters and
+// pagination work as for a single namespace.
 //
 // Corresponds with GET /v1/proxies (the `ListAllProxies` operationId).
 func (c *Client) ListAllProxies(ctx context.Context, params *ListAllProxiesParams, reqEditors ...RequestEditorFn) (*http.Response, error) {
@@ -3488,255 +3483,254 @@ func WithBaseURL(baseURL string) ClientOption {
 // ClientWithResponsesInterface is the interface specification for the client with responses above.
 type ClientWithResponsesInterface interface {
 
-	// GetHealthWithResponse Whether the process serves
+	// GetHealthWithResponse Check liveness
 	//
-	// Also while Temporal is away, and before it was reached for the first time.
+	// Succeeds even while Temporal is unreachable.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with GET /healthz (the `GetHealth` operationId).
 	GetHealthWithResponse(ctx context.Context, reqEditors ...RequestEditorFn) (*GetHealthResponse, error)
 
-	// GetReadinessWithResponse Whether the process can do its work
+	// GetReadinessWithResponse Check readiness
 	//
-	// Ready when Temporal answers and the discovery list has been loaded once.
+	// Succeeds if Temporal is reachable and the discovery list has loaded at least once.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with GET /readyz (the `GetReadiness` operationId).
 	GetReadinessWithResponse(ctx context.Context, reqEditors ...RequestEditorFn) (*GetReadinessResponse, error)
 
-	// GetDiscoveryWithResponse List the proxies that a client may use now
+	// GetDiscoveryWithResponse List usable proxies
 	//
-	// Proxies with a running instance that are not held, unhealthy or awaiting their first probe. Writes made
-	// through this server show at once. Sorted by namespace and name. Served from memory
-	// and refreshed every 5 seconds, every second while somebody waits, so ask as often as you like, best with
-	// `If-None-Match`.
+	// Lists proxies with a running instance that are not held, unhealthy or awaiting their first probe,
+	// sorted by namespace and name. The list is served from memory, so polling is cheap, especially with
+	// `If-None-Match`. It is refreshed every 5 seconds, or every second while a client is waiting. Writes
+	// made through this server show at once.
 	//
-	// An empty list means that there is no proxy to use, in every format. When the list cannot be refreshed, the last
-	// one is served with its `Age`, as JSON with `stale: true` and `ageSeconds`; after 60 seconds the answer is 503,
-	// because a list that old would be a guess.
+	// An empty list always means that no proxy is usable. If a refresh fails, the previous list is served
+	// with its `Age` and, in JSON, `stale: true` and `ageSeconds`. After 60 seconds the response is 503.
 	//
-	// With `wait` and `If-None-Match` the answer comes when the list has changed, at most a second or two after it
-	// did, or as 304 when the time is over.
+	// With `wait` and `If-None-Match` the request is a long poll. It returns within a second or two of a
+	// change, or with 304 on timeout.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with GET /v1/discovery (the `GetDiscovery` operationId).
 	GetDiscoveryWithResponse(ctx context.Context, params *GetDiscoveryParams, reqEditors ...RequestEditorFn) (*GetDiscoveryResponse, error)
 
-	// WatchDiscoveryWithResponse Be told of every change
+	// WatchDiscoveryWithResponse Stream changes to the list
 	//
-	// Server-sent events, as a browser's EventSource reads them: an event `discovery` with the list as JSON at once
-	// and after each change, its ETag as the event's ID, and a comment every 15 seconds. Who comes back with
-	// `Last-Event-ID` is told only what is news. While the list is unknown there is no event. The stream ends when the
-	// token is taken out of the file, or its entry changes.
+	// Server-sent events. A `discovery` event carries the list as JSON, with its ETag as the event ID. One
+	// is sent on connecting, unless `Last-Event-ID` is current, and after each change. A keep-alive
+	// comment is sent every 15 seconds. No event is sent while the list is unavailable. The stream ends if
+	// the token is edited or removed.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with GET /v1/discovery/events (the `WatchDiscovery` operationId).
 	WatchDiscoveryWithResponse(ctx context.Context, params *WatchDiscoveryParams, reqEditors ...RequestEditorFn) (*WatchDiscoveryResponse, error)
 
-	// PickProxyWithResponse Give me one proxy
+	// PickProxyWithResponse Pick one proxy
 	//
-	// Drawn by weight: one that probes found healthy four times as often as one that none has looked at yet. The
-	// same `sticky` key gets the same proxy as long as that is there; when proxies come or go, only the keys of
-	// those move. One that is held, or about to be replaced, is never picked.
+	// Picks at random, choosing a healthy proxy four times as often as an unprobed one. A `sticky` key
+	// keeps its proxy, and moves only to a new proxy or away from a removed one. Proxies that are held or
+	// due for replacement are never picked.
 	//
-	// With no proxy to use, `proxy` is null, and the text is empty.
+	// If no proxy is usable, `proxy` is null, or the text is empty.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with GET /v1/discovery/pick (the `PickProxy` operationId).
 	PickProxyWithResponse(ctx context.Context, params *PickProxyParams, reqEditors ...RequestEditorFn) (*PickProxyResponse, error)
 
-	// ReportProxyWithBodyWithResponse Say what a site did to a proxy, and get the next one
+	// ReportProxyWithBodyWithResponse Report a ban or failure, and get another proxy
 	//
-	// `banned` and `captcha` are remembered by egress IP and domain, an hour unless configured otherwise: `?for=` of
-	// that domain, or of one below it, leaves the proxy out at once. `timeout` and `slow` speak against the proxy.
+	// `banned` and `captcha` ban the egress IP for the domain and its subdomains, for one hour by default.
+	// Requests with `?for=` omit the proxy at once. `timeout` and `slow` count against the proxy itself.
 	//
-	// A proxy that enough domains speak against within a while is replaced or held, within a budget for each provider
-	// and never below a floor of usable ones. That happens later; the timeline of the proxy says why.
+	// A proxy reported for enough domains within a time window is later replaced or held, subject to a
+	// per-provider budget and a minimum of usable proxies. Its timeline records why.
 	//
-	// The answer is the next proxy, as pick draws it for the domain, and never the one that was reported. A report of
-	// an instance that is not there any more counts for nothing, and says so. Repeating a report changes nothing.
+	// The response picks a different proxy for the domain. A report about an earlier instance is ignored,
+	// with `counted: false`. Repeating a report is harmless.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /v1/discovery/report (the `ReportProxy` operationId).
 	ReportProxyWithBodyWithResponse(ctx context.Context, params *ReportProxyParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ReportProxyResponse, error)
 
-	// ReportProxyWithResponse Say what a site did to a proxy, and get the next one
+	// ReportProxyWithResponse Report a ban or failure, and get another proxy
 	//
-	// `banned` and `captcha` are remembered by egress IP and domain, an hour unless configured otherwise: `?for=` of
-	// that domain, or of one below it, leaves the proxy out at once. `timeout` and `slow` speak against the proxy.
+	// `banned` and `captcha` ban the egress IP for the domain and its subdomains, for one hour by default.
+	// Requests with `?for=` omit the proxy at once. `timeout` and `slow` count against the proxy itself.
 	//
-	// A proxy that enough domains speak against within a while is replaced or held, within a budget for each provider
-	// and never below a floor of usable ones. That happens later; the timeline of the proxy says why.
+	// A proxy reported for enough domains within a time window is later replaced or held, subject to a
+	// per-provider budget and a minimum of usable proxies. Its timeline records why.
 	//
-	// The answer is the next proxy, as pick draws it for the domain, and never the one that was reported. A report of
-	// an instance that is not there any more counts for nothing, and says so. Repeating a report changes nothing.
+	// The response picks a different proxy for the domain. A report about an earlier instance is ignored,
+	// with `counted: false`. Repeating a report is harmless.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /v1/discovery/report (the `ReportProxy` operationId).
 	ReportProxyWithResponse(ctx context.Context, params *ReportProxyParams, body ReportProxyJSONRequestBody, reqEditors ...RequestEditorFn) (*ReportProxyResponse, error)
 
-	// ListProxiesWithResponse List the Proxies of a namespace
+	// ListProxiesWithResponse List proxies in a namespace
 	//
-	// Sorted by name. A namespace is only a part of a name, so one without Proxies is an empty list, not
-	// a 404. The list is eventually consistent: a Proxy made a moment ago may be missing for a second.
+	// Sorted by name. Namespaces are implicit, so an unused one returns an empty list. The list is
+	// eventually consistent, and a new proxy may take a second to appear.
 	//
-	// With `limit` it comes in pages: ask again with the `continue` of the page before, until there is none.
+	// To paginate, set `limit` and pass each page's `continue` token until it is absent.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with GET /v1/namespaces/{namespace}/proxies (the `ListProxies` operationId).
 	ListProxiesWithResponse(ctx context.Context, namespace Namespace, params *ListProxiesParams, reqEditors ...RequestEditorFn) (*ListProxiesResponse, error)
 
-	// DeleteProxyWithResponse Delete a Proxy and everything that was made for it
+	// DeleteProxyWithResponse Delete a proxy and its resources
 	//
-	// Accepted at once; the Proxy stays readable in phase Deleting until nothing is left, then GET says
-	// 404. Deleting it again meanwhile is accepted, too.
+	// Deletion is asynchronous and idempotent. The proxy stays in phase Deleting until its resources are
+	// gone, after which GET returns 404.
 	//
-	// With `skipCleanup=true` the Proxy ends without waiting for its backend: what is there stays until
-	// orphan collection removes it. It is for a backend that is gone for good, also after a DELETE that
-	// is stuck, and needs a `reason`.
+	// With `skipCleanup=true` the proxy is removed at once, and its instance is left to orphan collection.
+	// Use this when a backend is permanently gone or a delete is stuck. It requires a `reason` and the
+	// `admin` scope.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with DELETE /v1/namespaces/{namespace}/proxies/{name} (the `DeleteProxy` operationId).
 	DeleteProxyWithResponse(ctx context.Context, namespace Namespace, name Name, params *DeleteProxyParams, reqEditors ...RequestEditorFn) (*DeleteProxyResponse, error)
 
-	// GetProxyWithResponse Read a Proxy
+	// GetProxyWithResponse Get a proxy
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with GET /v1/namespaces/{namespace}/proxies/{name} (the `GetProxy` operationId).
 	GetProxyWithResponse(ctx context.Context, namespace Namespace, name Name, reqEditors ...RequestEditorFn) (*GetProxyResponse, error)
 
-	// ApplyProxyWithBodyWithResponse Make a Proxy wanted
+	// ApplyProxyWithBodyWithResponse Create or update a proxy
 	//
-	// Creates the Proxy, or changes it to what the body says. The names in the path count; the body may
-	// leave them out or repeat them. `metadata.uid`, `metadata.generation`, `metadata.createdAt` and
-	// `status` are ignored, so that an answer of GET can be changed and sent back.
+	// The path names the proxy; the body may omit or repeat the names. `metadata.uid`,
+	// `metadata.generation`, `metadata.createdAt` and `status` are ignored, so you can edit a GET response
+	// and send it back.
 	//
-	// An unchanged spec changes nothing. Another placement, cloud-init or port replaces the instance;
-	// labels, health check and deadlines do not. The provider never changes (409); one that is not
-	// configured is accepted and shows as a condition until it is.
+	// An unchanged spec has no effect. Changing the placement, cloud-init or port replaces the instance;
+	// changing labels, the health check or deadlines does not. The provider is immutable (409). A provider
+	// that is not configured yet is accepted and reported in a condition.
 	//
-	// Answers show a stand-in, `redacted:sha256:<hex>:<bytes>`, in place of an inline cloud-init. Sent
-	// back, it means the content that is there; a stand-in of any other content is refused.
+	// Responses replace inline cloud-init with the placeholder `redacted:sha256:<hex>:<bytes>`. Sending it
+	// back keeps the current content. A placeholder for any other content is rejected.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with PUT /v1/namespaces/{namespace}/proxies/{name} (the `ApplyProxy` operationId).
 	ApplyProxyWithBodyWithResponse(ctx context.Context, namespace Namespace, name Name, params *ApplyProxyParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ApplyProxyResponse, error)
 
-	// ApplyProxyWithResponse Make a Proxy wanted
+	// ApplyProxyWithResponse Create or update a proxy
 	//
-	// Creates the Proxy, or changes it to what the body says. The names in the path count; the body may
-	// leave them out or repeat them. `metadata.uid`, `metadata.generation`, `metadata.createdAt` and
-	// `status` are ignored, so that an answer of GET can be changed and sent back.
+	// The path names the proxy; the body may omit or repeat the names. `metadata.uid`,
+	// `metadata.generation`, `metadata.createdAt` and `status` are ignored, so you can edit a GET response
+	// and send it back.
 	//
-	// An unchanged spec changes nothing. Another placement, cloud-init or port replaces the instance;
-	// labels, health check and deadlines do not. The provider never changes (409); one that is not
-	// configured is accepted and shows as a condition until it is.
+	// An unchanged spec has no effect. Changing the placement, cloud-init or port replaces the instance;
+	// changing labels, the health check or deadlines does not. The provider is immutable (409). A provider
+	// that is not configured yet is accepted and reported in a condition.
 	//
-	// Answers show a stand-in, `redacted:sha256:<hex>:<bytes>`, in place of an inline cloud-init. Sent
-	// back, it means the content that is there; a stand-in of any other content is refused.
+	// Responses replace inline cloud-init with the placeholder `redacted:sha256:<hex>:<bytes>`. Sending it
+	// back keeps the current content. A placeholder for any other content is rejected.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with PUT /v1/namespaces/{namespace}/proxies/{name} (the `ApplyProxy` operationId).
 	ApplyProxyWithResponse(ctx context.Context, namespace Namespace, name Name, params *ApplyProxyParams, body ApplyProxyJSONRequestBody, reqEditors ...RequestEditorFn) (*ApplyProxyResponse, error)
 
-	// HoldProxyWithBodyWithResponse Take a Proxy out of discovery
+	// HoldProxyWithBodyWithResponse Take a proxy out of discovery
 	//
-	// Nothing happens at its backend, and what runs through it goes on: this server's discovery drops it at
-	// once, and other servers' at their next refresh. A hold ends by itself after `for`, or with `resume`; another one
-	// takes its place. 409 once the Proxy is being deleted.
+	// The instance keeps running, and open connections continue. This server's discovery drops the proxy
+	// at once, and other servers do at their next refresh. A hold lasts for `for` or until `resume`, and
+	// overrides any earlier hold. Returns 409 if the proxy is being deleted.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /v1/namespaces/{namespace}/proxies/{name}/hold (the `HoldProxy` operationId).
 	HoldProxyWithBodyWithResponse(ctx context.Context, namespace Namespace, name Name, params *HoldProxyParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*HoldProxyResponse, error)
 
-	// HoldProxyWithResponse Take a Proxy out of discovery
+	// HoldProxyWithResponse Take a proxy out of discovery
 	//
-	// Nothing happens at its backend, and what runs through it goes on: this server's discovery drops it at
-	// once, and other servers' at their next refresh. A hold ends by itself after `for`, or with `resume`; another one
-	// takes its place. 409 once the Proxy is being deleted.
+	// The instance keeps running, and open connections continue. This server's discovery drops the proxy
+	// at once, and other servers do at their next refresh. A hold lasts for `for` or until `resume`, and
+	// overrides any earlier hold. Returns 409 if the proxy is being deleted.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /v1/namespaces/{namespace}/proxies/{name}/hold (the `HoldProxy` operationId).
 	HoldProxyWithResponse(ctx context.Context, namespace Namespace, name Name, params *HoldProxyParams, body HoldProxyJSONRequestBody, reqEditors ...RequestEditorFn) (*HoldProxyResponse, error)
 
-	// ReplaceProxyWithBodyWithResponse Remove a Proxy's instance and make another
+	// ReplaceProxyWithBodyWithResponse Replace a proxy's instance
 	//
-	// Accepted at once. 409 while there is no instance, and once the Proxy is being deleted. Without an
-	// `Idempotency-Key` every request counts for itself: one that comes after the new instance is there
-	// replaces that, too. With `wait`, the response comes once the new instance is ready.
+	// Replacement is asynchronous. Returns 409 if the proxy has no instance or is being deleted. Send an
+	// `Idempotency-Key`, or a retry may replace the new instance too. With `wait`, the response comes once
+	// the new instance is ready.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /v1/namespaces/{namespace}/proxies/{name}/replace (the `ReplaceProxy` operationId).
 	ReplaceProxyWithBodyWithResponse(ctx context.Context, namespace Namespace, name Name, params *ReplaceProxyParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ReplaceProxyResponse, error)
 
-	// ReplaceProxyWithResponse Remove a Proxy's instance and make another
+	// ReplaceProxyWithResponse Replace a proxy's instance
 	//
-	// Accepted at once. 409 while there is no instance, and once the Proxy is being deleted. Without an
-	// `Idempotency-Key` every request counts for itself: one that comes after the new instance is there
-	// replaces that, too. With `wait`, the response comes once the new instance is ready.
+	// Replacement is asynchronous. Returns 409 if the proxy has no instance or is being deleted. Send an
+	// `Idempotency-Key`, or a retry may replace the new instance too. With `wait`, the response comes once
+	// the new instance is ready.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /v1/namespaces/{namespace}/proxies/{name}/replace (the `ReplaceProxy` operationId).
 	ReplaceProxyWithResponse(ctx context.Context, namespace Namespace, name Name, params *ReplaceProxyParams, body ReplaceProxyJSONRequestBody, reqEditors ...RequestEditorFn) (*ReplaceProxyResponse, error)
 
-	// ResumeProxyWithBodyWithResponse Give a held Proxy back to discovery
+	// ResumeProxyWithBodyWithResponse Return a held proxy to discovery
 	//
-	// Nothing is wrong with asking a Proxy that is not held. 409 once it is being deleted.
+	// Has no effect if the proxy is not held. Returns 409 if it is being deleted.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /v1/namespaces/{namespace}/proxies/{name}/resume (the `ResumeProxy` operationId).
 	ResumeProxyWithBodyWithResponse(ctx context.Context, namespace Namespace, name Name, params *ResumeProxyParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*ResumeProxyResponse, error)
 
-	// ResumeProxyWithResponse Give a held Proxy back to discovery
+	// ResumeProxyWithResponse Return a held proxy to discovery
 	//
-	// Nothing is wrong with asking a Proxy that is not held. 409 once it is being deleted.
+	// Has no effect if the proxy is not held. Returns 409 if it is being deleted.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /v1/namespaces/{namespace}/proxies/{name}/resume (the `ResumeProxy` operationId).
 	ResumeProxyWithResponse(ctx context.Context, namespace Namespace, name Name, params *ResumeProxyParams, body ResumeProxyJSONRequestBody, reqEditors ...RequestEditorFn) (*ResumeProxyResponse, error)
 
-	// RetryProxyWithBodyWithResponse Try again now what a Proxy waits for
+	// RetryProxyWithBodyWithResponse Retry a failed operation now
 	//
-	// Releases a Proxy in phase Blocked, ends a wait, and looks at the content of its secret again.
-	// Nothing is wrong with asking a Proxy that waits for nothing.
+	// Unblocks a proxy in phase Blocked, skips any backoff and reads its secret again. It is harmless if
+	// nothing has failed.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /v1/namespaces/{namespace}/proxies/{name}/retry (the `RetryProxy` operationId).
 	RetryProxyWithBodyWithResponse(ctx context.Context, namespace Namespace, name Name, params *RetryProxyParams, contentType string, body io.Reader, reqEditors ...RequestEditorFn) (*RetryProxyResponse, error)
 
-	// RetryProxyWithResponse Try again now what a Proxy waits for
+	// RetryProxyWithResponse Retry a failed operation now
 	//
-	// Releases a Proxy in phase Blocked, ends a wait, and looks at the content of its secret again.
-	// Nothing is wrong with asking a Proxy that waits for nothing.
+	// Unblocks a proxy in phase Blocked, skips any backoff and reads its secret again. It is harmless if
+	// nothing has failed.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /v1/namespaces/{namespace}/proxies/{name}/retry (the `RetryProxy` operationId).
 	RetryProxyWithResponse(ctx context.Context, namespace Namespace, name Name, params *RetryProxyParams, body RetryProxyJSONRequestBody, reqEditors ...RequestEditorFn) (*RetryProxyResponse, error)
 
-	// GetTimelineWithResponse Read what became of a Proxy, step by step
+	// GetTimelineWithResponse Get a proxy's recent events
 	//
-	// The last 50 transitions and messages, the newest last. It needs a worker; GET of the Proxy itself
-	// does not.
+	// The last 50 transitions and requests, oldest first. Unlike reading the proxy, this needs a running
+	// worker.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
@@ -3745,26 +3739,25 @@ type ClientWithResponsesInterface interface {
 
 	// ListProvidersWithResponse List the configured providers
 	//
-	// Those of the process that answers, sorted by name, with the state of the providers file that they
-	// come from. The file is followed: a change takes effect within seconds, and one that is wrong
-	// leaves everything as it was, with `state: Retained` and an `error` that names the file, the key
-	// and the value. Nothing of a provider's own block is shown.
+	// Returns this process's providers, sorted by name, and the state of its providers file. Edits to the
+	// file take effect within seconds. An invalid edit keeps the previous providers and sets `state:
+	// Retained` and `error`. Provider settings are never shown.
 	//
-	// With each comes what the last check of its backend found; workers make it every two minutes. The list does
-	// not depend on it: while it cannot be read, `checks.error` says why, and what is shown is older.
+	// Each provider includes its latest backend check, which workers run every two minutes. If the checks
+	// cannot be read, older results are shown and `checks.error` explains why.
 	//
-	// A process that only serves the API reads the file for this answer alone; it was given a file of
-	// its own, and workers may have another one. One that was given none answers 404.
+	// An API-only process reads its own providers file, which may differ from the workers'. Without one it
+	// returns 404.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with GET /v1/providers (the `ListProviders` operationId).
 	ListProvidersWithResponse(ctx context.Context, reqEditors ...RequestEditorFn) (*ListProvidersResponse, error)
 
-	// ListAllProxiesWithResponse List the Proxies of every namespace
+	// ListAllProxiesWithResponse List proxies in all namespaces
 	//
-	// Sorted by namespace and name; otherwise as the list of one namespace. A token that is for some namespaces
-	// lists the Proxies of those.
+	// Sorted by namespace and name, and limited to the namespaces that the token allows. Filters and
+	// pagination work as for a single namespace.
 	//
 	// Returns a wrapper object for the known response body format(s).
 	//
@@ -5886,9 +5879,9 @@ func (r ListAllProxiesResponse) ContentType() string {
 	return ""
 }
 
-// GetHealthWithResponse Whether the process serves
+// GetHealthWithResponse Check liveness
 //
-// Also while Temporal is away, and before it was reached for the first time.
+// Succeeds even while Temporal is unreachable.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -5901,9 +5894,9 @@ func (c *ClientWithResponses) GetHealthWithResponse(ctx context.Context, reqEdit
 	return ParseGetHealthResponse(rsp)
 }
 
-// GetReadinessWithResponse Whether the process can do its work
+// GetReadinessWithResponse Check readiness
 //
-// Ready when Temporal answers and the discovery list has been loaded once.
+// Succeeds if Temporal is reachable and the discovery list has loaded at least once.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -5916,19 +5909,18 @@ func (c *ClientWithResponses) GetReadinessWithResponse(ctx context.Context, reqE
 	return ParseGetReadinessResponse(rsp)
 }
 
-// GetDiscoveryWithResponse List the proxies that a client may use now
+// GetDiscoveryWithResponse List usable proxies
 //
-// Proxies with a running instance that are not held, unhealthy or awaiting their first probe. Writes made
-// through this server show at once. Sorted by namespace and name. Served from memory
-// and refreshed every 5 seconds, every second while somebody waits, so ask as often as you like, best with
-// `If-None-Match`.
+// Lists proxies with a running instance that are not held, unhealthy or awaiting their first probe,
+// sorted by namespace and name. The list is served from memory, so polling is cheap, especially with
+// `If-None-Match`. It is refreshed every 5 seconds, or every second while a client is waiting. Writes
+// made through this server show at once.
 //
-// An empty list means that there is no proxy to use, in every format. When the list cannot be refreshed, the last
-// one is served with its `Age`, as JSON with `stale: true` and `ageSeconds`; after 60 seconds the answer is 503,
-// because a list that old would be a guess.
+// An empty list always means that no proxy is usable. If a refresh fails, the previous list is served
+// with its `Age` and, in JSON, `stale: true` and `ageSeconds`. After 60 seconds the response is 503.
 //
-// With `wait` and `If-None-Match` the answer comes when the list has changed, at most a second or two after it
-// did, or as 304 when the time is over.
+// With `wait` and `If-None-Match` the request is a long poll. It returns within a second or two of a
+// change, or with 304 on timeout.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -5941,12 +5933,12 @@ func (c *ClientWithResponses) GetDiscoveryWithResponse(ctx context.Context, para
 	return ParseGetDiscoveryResponse(rsp)
 }
 
-// WatchDiscoveryWithResponse Be told of every change
+// WatchDiscoveryWithResponse Stream changes to the list
 //
-// Server-sent events, as a browser's EventSource reads them: an event `discovery` with the list as JSON at once
-// and after each change, its ETag as the event's ID, and a comment every 15 seconds. Who comes back with
-// `Last-Event-ID` is told only what is news. While the list is unknown there is no event. The stream ends when the
-// token is taken out of the file, or its entry changes.
+// Server-sent events. A `discovery` event carries the list as JSON, with its ETag as the event ID. One
+// is sent on connecting, unless `Last-Event-ID` is current, and after each change. A keep-alive
+// comment is sent every 15 seconds. No event is sent while the list is unavailable. The stream ends if
+// the token is edited or removed.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -5959,13 +5951,13 @@ func (c *ClientWithResponses) WatchDiscoveryWithResponse(ctx context.Context, pa
 	return ParseWatchDiscoveryResponse(rsp)
 }
 
-// PickProxyWithResponse Give me one proxy
+// PickProxyWithResponse Pick one proxy
 //
-// Drawn by weight: one that probes found healthy four times as often as one that none has looked at yet. The
-// same `sticky` key gets the same proxy as long as that is there; when proxies come or go, only the keys of
-// those move. One that is held, or about to be replaced, is never picked.
+// Picks at random, choosing a healthy proxy four times as often as an unprobed one. A `sticky` key
+// keeps its proxy, and moves only to a new proxy or away from a removed one. Proxies that are held or
+// due for replacement are never picked.
 //
-// With no proxy to use, `proxy` is null, and the text is empty.
+// If no proxy is usable, `proxy` is null, or the text is empty.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -5978,16 +5970,16 @@ func (c *ClientWithResponses) PickProxyWithResponse(ctx context.Context, params 
 	return ParsePickProxyResponse(rsp)
 }
 
-// ReportProxyWithBodyWithResponse Say what a site did to a proxy, and get the next one
+// ReportProxyWithBodyWithResponse Report a ban or failure, and get another proxy
 //
-// `banned` and `captcha` are remembered by egress IP and domain, an hour unless configured otherwise: `?for=` of
-// that domain, or of one below it, leaves the proxy out at once. `timeout` and `slow` speak against the proxy.
+// `banned` and `captcha` ban the egress IP for the domain and its subdomains, for one hour by default.
+// Requests with `?for=` omit the proxy at once. `timeout` and `slow` count against the proxy itself.
 //
-// A proxy that enough domains speak against within a while is replaced or held, within a budget for each provider
-// and never below a floor of usable ones. That happens later; the timeline of the proxy says why.
+// A proxy reported for enough domains within a time window is later replaced or held, subject to a
+// per-provider budget and a minimum of usable proxies. Its timeline records why.
 //
-// The answer is the next proxy, as pick draws it for the domain, and never the one that was reported. A report of
-// an instance that is not there any more counts for nothing, and says so. Repeating a report changes nothing.
+// The response picks a different proxy for the domain. A report about an earlier instance is ignored,
+// with `counted: false`. Repeating a report is harmless.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -6000,16 +5992,16 @@ func (c *ClientWithResponses) ReportProxyWithBodyWithResponse(ctx context.Contex
 	return ParseReportProxyResponse(rsp)
 }
 
-// ReportProxyWithResponse Say what a site did to a proxy, and get the next one
+// ReportProxyWithResponse Report a ban or failure, and get another proxy
 //
-// `banned` and `captcha` are remembered by egress IP and domain, an hour unless configured otherwise: `?for=` of
-// that domain, or of one below it, leaves the proxy out at once. `timeout` and `slow` speak against the proxy.
+// `banned` and `captcha` ban the egress IP for the domain and its subdomains, for one hour by default.
+// Requests with `?for=` omit the proxy at once. `timeout` and `slow` count against the proxy itself.
 //
-// A proxy that enough domains speak against within a while is replaced or held, within a budget for each provider
-// and never below a floor of usable ones. That happens later; the timeline of the proxy says why.
+// A proxy reported for enough domains within a time window is later replaced or held, subject to a
+// per-provider budget and a minimum of usable proxies. Its timeline records why.
 //
-// The answer is the next proxy, as pick draws it for the domain, and never the one that was reported. A report of
-// an instance that is not there any more counts for nothing, and says so. Repeating a report changes nothing.
+// The response picks a different proxy for the domain. A report about an earlier instance is ignored,
+// with `counted: false`. Repeating a report is harmless.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -6022,12 +6014,12 @@ func (c *ClientWithResponses) ReportProxyWithResponse(ctx context.Context, param
 	return ParseReportProxyResponse(rsp)
 }
 
-// ListProxiesWithResponse List the Proxies of a namespace
+// ListProxiesWithResponse List proxies in a namespace
 //
-// Sorted by name. A namespace is only a part of a name, so one without Proxies is an empty list, not
-// a 404. The list is eventually consistent: a Proxy made a moment ago may be missing for a second.
+// Sorted by name. Namespaces are implicit, so an unused one returns an empty list. The list is
+// eventually consistent, and a new proxy may take a second to appear.
 //
-// With `limit` it comes in pages: ask again with the `continue` of the page before, until there is none.
+// To paginate, set `limit` and pass each page's `continue` token until it is absent.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -6040,14 +6032,14 @@ func (c *ClientWithResponses) ListProxiesWithResponse(ctx context.Context, names
 	return ParseListProxiesResponse(rsp)
 }
 
-// DeleteProxyWithResponse Delete a Proxy and everything that was made for it
+// DeleteProxyWithResponse Delete a proxy and its resources
 //
-// Accepted at once; the Proxy stays readable in phase Deleting until nothing is left, then GET says
-// 404. Deleting it again meanwhile is accepted, too.
+// Deletion is asynchronous and idempotent. The proxy stays in phase Deleting until its resources are
+// gone, after which GET returns 404.
 //
-// With `skipCleanup=true` the Proxy ends without waiting for its backend: what is there stays until
-// orphan collection removes it. It is for a backend that is gone for good, also after a DELETE that
-// is stuck, and needs a `reason`.
+// With `skipCleanup=true` the proxy is removed at once, and its instance is left to orphan collection.
+// Use this when a backend is permanently gone or a delete is stuck. It requires a `reason` and the
+// `admin` scope.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -6060,7 +6052,7 @@ func (c *ClientWithResponses) DeleteProxyWithResponse(ctx context.Context, names
 	return ParseDeleteProxyResponse(rsp)
 }
 
-// GetProxyWithResponse Read a Proxy
+// GetProxyWithResponse Get a proxy
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -6073,18 +6065,18 @@ func (c *ClientWithResponses) GetProxyWithResponse(ctx context.Context, namespac
 	return ParseGetProxyResponse(rsp)
 }
 
-// ApplyProxyWithBodyWithResponse Make a Proxy wanted
+// ApplyProxyWithBodyWithResponse Create or update a proxy
 //
-// Creates the Proxy, or changes it to what the body says. The names in the path count; the body may
-// leave them out or repeat them. `metadata.uid`, `metadata.generation`, `metadata.createdAt` and
-// `status` are ignored, so that an answer of GET can be changed and sent back.
+// The path names the proxy; the body may omit or repeat the names. `metadata.uid`,
+// `metadata.generation`, `metadata.createdAt` and `status` are ignored, so you can edit a GET response
+// and send it back.
 //
-// An unchanged spec changes nothing. Another placement, cloud-init or port replaces the instance;
-// labels, health check and deadlines do not. The provider never changes (409); one that is not
-// configured is accepted and shows as a condition until it is.
+// An unchanged spec has no effect. Changing the placement, cloud-init or port replaces the instance;
+// changing labels, the health check or deadlines does not. The provider is immutable (409). A provider
+// that is not configured yet is accepted and reported in a condition.
 //
-// Answers show a stand-in, `redacted:sha256:<hex>:<bytes>`, in place of an inline cloud-init. Sent
-// back, it means the content that is there; a stand-in of any other content is refused.
+// Responses replace inline cloud-init with the placeholder `redacted:sha256:<hex>:<bytes>`. Sending it
+// back keeps the current content. A placeholder for any other content is rejected.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -6097,18 +6089,18 @@ func (c *ClientWithResponses) ApplyProxyWithBodyWithResponse(ctx context.Context
 	return ParseApplyProxyResponse(rsp)
 }
 
-// ApplyProxyWithResponse Make a Proxy wanted
+// ApplyProxyWithResponse Create or update a proxy
 //
-// Creates the Proxy, or changes it to what the body says. The names in the path count; the body may
-// leave them out or repeat them. `metadata.uid`, `metadata.generation`, `metadata.createdAt` and
-// `status` are ignored, so that an answer of GET can be changed and sent back.
+// The path names the proxy; the body may omit or repeat the names. `metadata.uid`,
+// `metadata.generation`, `metadata.createdAt` and `status` are ignored, so you can edit a GET response
+// and send it back.
 //
-// An unchanged spec changes nothing. Another placement, cloud-init or port replaces the instance;
-// labels, health check and deadlines do not. The provider never changes (409); one that is not
-// configured is accepted and shows as a condition until it is.
+// An unchanged spec has no effect. Changing the placement, cloud-init or port replaces the instance;
+// changing labels, the health check or deadlines does not. The provider is immutable (409). A provider
+// that is not configured yet is accepted and reported in a condition.
 //
-// Answers show a stand-in, `redacted:sha256:<hex>:<bytes>`, in place of an inline cloud-init. Sent
-// back, it means the content that is there; a stand-in of any other content is refused.
+// Responses replace inline cloud-init with the placeholder `redacted:sha256:<hex>:<bytes>`. Sending it
+// back keeps the current content. A placeholder for any other content is rejected.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -6121,11 +6113,11 @@ func (c *ClientWithResponses) ApplyProxyWithResponse(ctx context.Context, namesp
 	return ParseApplyProxyResponse(rsp)
 }
 
-// HoldProxyWithBodyWithResponse Take a Proxy out of discovery
+// HoldProxyWithBodyWithResponse Take a proxy out of discovery
 //
-// Nothing happens at its backend, and what runs through it goes on: this server's discovery drops it at
-// once, and other servers' at their next refresh. A hold ends by itself after `for`, or with `resume`; another one
-// takes its place. 409 once the Proxy is being deleted.
+// The instance keeps running, and open connections continue. This server's discovery drops the proxy
+// at once, and other servers do at their next refresh. A hold lasts for `for` or until `resume`, and
+// overrides any earlier hold. Returns 409 if the proxy is being deleted.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -6138,11 +6130,11 @@ func (c *ClientWithResponses) HoldProxyWithBodyWithResponse(ctx context.Context,
 	return ParseHoldProxyResponse(rsp)
 }
 
-// HoldProxyWithResponse Take a Proxy out of discovery
+// HoldProxyWithResponse Take a proxy out of discovery
 //
-// Nothing happens at its backend, and what runs through it goes on: this server's discovery drops it at
-// once, and other servers' at their next refresh. A hold ends by itself after `for`, or with `resume`; another one
-// takes its place. 409 once the Proxy is being deleted.
+// The instance keeps running, and open connections continue. This server's discovery drops the proxy
+// at once, and other servers do at their next refresh. A hold lasts for `for` or until `resume`, and
+// overrides any earlier hold. Returns 409 if the proxy is being deleted.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -6155,11 +6147,11 @@ func (c *ClientWithResponses) HoldProxyWithResponse(ctx context.Context, namespa
 	return ParseHoldProxyResponse(rsp)
 }
 
-// ReplaceProxyWithBodyWithResponse Remove a Proxy's instance and make another
+// ReplaceProxyWithBodyWithResponse Replace a proxy's instance
 //
-// Accepted at once. 409 while there is no instance, and once the Proxy is being deleted. Without an
-// `Idempotency-Key` every request counts for itself: one that comes after the new instance is there
-// replaces that, too. With `wait`, the response comes once the new instance is ready.
+// Replacement is asynchronous. Returns 409 if the proxy has no instance or is being deleted. Send an
+// `Idempotency-Key`, or a retry may replace the new instance too. With `wait`, the response comes once
+// the new instance is ready.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -6172,11 +6164,11 @@ func (c *ClientWithResponses) ReplaceProxyWithBodyWithResponse(ctx context.Conte
 	return ParseReplaceProxyResponse(rsp)
 }
 
-// ReplaceProxyWithResponse Remove a Proxy's instance and make another
+// ReplaceProxyWithResponse Replace a proxy's instance
 //
-// Accepted at once. 409 while there is no instance, and once the Proxy is being deleted. Without an
-// `Idempotency-Key` every request counts for itself: one that comes after the new instance is there
-// replaces that, too. With `wait`, the response comes once the new instance is ready.
+// Replacement is asynchronous. Returns 409 if the proxy has no instance or is being deleted. Send an
+// `Idempotency-Key`, or a retry may replace the new instance too. With `wait`, the response comes once
+// the new instance is ready.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -6189,9 +6181,9 @@ func (c *ClientWithResponses) ReplaceProxyWithResponse(ctx context.Context, name
 	return ParseReplaceProxyResponse(rsp)
 }
 
-// ResumeProxyWithBodyWithResponse Give a held Proxy back to discovery
+// ResumeProxyWithBodyWithResponse Return a held proxy to discovery
 //
-// Nothing is wrong with asking a Proxy that is not held. 409 once it is being deleted.
+// Has no effect if the proxy is not held. Returns 409 if it is being deleted.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -6204,9 +6196,9 @@ func (c *ClientWithResponses) ResumeProxyWithBodyWithResponse(ctx context.Contex
 	return ParseResumeProxyResponse(rsp)
 }
 
-// ResumeProxyWithResponse Give a held Proxy back to discovery
+// ResumeProxyWithResponse Return a held proxy to discovery
 //
-// Nothing is wrong with asking a Proxy that is not held. 409 once it is being deleted.
+// Has no effect if the proxy is not held. Returns 409 if it is being deleted.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -6219,10 +6211,10 @@ func (c *ClientWithResponses) ResumeProxyWithResponse(ctx context.Context, names
 	return ParseResumeProxyResponse(rsp)
 }
 
-// RetryProxyWithBodyWithResponse Try again now what a Proxy waits for
+// RetryProxyWithBodyWithResponse Retry a failed operation now
 //
-// Releases a Proxy in phase Blocked, ends a wait, and looks at the content of its secret again.
-// Nothing is wrong with asking a Proxy that waits for nothing.
+// Unblocks a proxy in phase Blocked, skips any backoff and reads its secret again. It is harmless if
+// nothing has failed.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -6235,10 +6227,10 @@ func (c *ClientWithResponses) RetryProxyWithBodyWithResponse(ctx context.Context
 	return ParseRetryProxyResponse(rsp)
 }
 
-// RetryProxyWithResponse Try again now what a Proxy waits for
+// RetryProxyWithResponse Retry a failed operation now
 //
-// Releases a Proxy in phase Blocked, ends a wait, and looks at the content of its secret again.
-// Nothing is wrong with asking a Proxy that waits for nothing.
+// Unblocks a proxy in phase Blocked, skips any backoff and reads its secret again. It is harmless if
+// nothing has failed.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -6251,10 +6243,10 @@ func (c *ClientWithResponses) RetryProxyWithResponse(ctx context.Context, namesp
 	return ParseRetryProxyResponse(rsp)
 }
 
-// GetTimelineWithResponse Read what became of a Proxy, step by step
+// GetTimelineWithResponse Get a proxy's recent events
 //
-// The last 50 transitions and messages, the newest last. It needs a worker; GET of the Proxy itself
-// does not.
+// The last 50 transitions and requests, oldest first. Unlike reading the proxy, this needs a running
+// worker.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -6269,16 +6261,15 @@ func (c *ClientWithResponses) GetTimelineWithResponse(ctx context.Context, names
 
 // ListProvidersWithResponse List the configured providers
 //
-// Those of the process that answers, sorted by name, with the state of the providers file that they
-// come from. The file is followed: a change takes effect within seconds, and one that is wrong
-// leaves everything as it was, with `state: Retained` and an `error` that names the file, the key
-// and the value. Nothing of a provider's own block is shown.
+// Returns this process's providers, sorted by name, and the state of its providers file. Edits to the
+// file take effect within seconds. An invalid edit keeps the previous providers and sets `state:
+// Retained` and `error`. Provider settings are never shown.
 //
-// With each comes what the last check of its backend found; workers make it every two minutes. The list does
-// not depend on it: while it cannot be read, `checks.error` says why, and what is shown is older.
+// Each provider includes its latest backend check, which workers run every two minutes. If the checks
+// cannot be read, older results are shown and `checks.error` explains why.
 //
-// A process that only serves the API reads the file for this answer alone; it was given a file of
-// its own, and workers may have another one. One that was given none answers 404.
+// An API-only process reads its own providers file, which may differ from the workers'. Without one it
+// returns 404.
 //
 // Returns a wrapper object for the known response body format(s).
 //
@@ -6291,10 +6282,10 @@ func (c *ClientWithResponses) ListProvidersWithResponse(ctx context.Context, req
 	return ParseListProvidersResponse(rsp)
 }
 
-// ListAllProxiesWithResponse List the Proxies of every namespace
+// ListAllProxiesWithResponse List proxies in all namespaces
 //
-// Sorted by namespace and name; otherwise as the list of one namespace. A token that is for some namespaces
-// lists the Proxies of those.
+// Sorted by namespace and name, and limited to the namespaces that the token allows. Filters and
+// pagination work as for a single namespace.
 //
 // Returns a wrapper object for the known response body format(s).
 //

@@ -36,7 +36,7 @@ func Pick(all []v1.Endpoint, key string) *v1.Endpoint {
 		if !e.LeaveAt.IsZero() {
 			continue
 		}
-		u := rand.Float64() //nolint:gosec // any will do
+		u := rand.Float64() //nolint:gosec // not security-sensitive
 		if key != "" {
 			u = hashToUnit(key, e.Namespace+"/"+e.Name)
 		}

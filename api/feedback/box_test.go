@@ -130,7 +130,7 @@ func TestBox_LimitsBatchRateAndSize(t *testing.T) {
 func TestBox_RetriesAndFlushes(t *testing.T) {
 	t.Parallel()
 	f := newFixture()
-	f.fail = errors.New("away")
+	f.fail = errors.New("unreachable")
 	f.Take(newReport("example.com", "203.0.113.7", v1.ReportBanned))
 	stop := f.start(t, false)
 	for range 3 {
@@ -237,19 +237,19 @@ func TestBox_BoundsAndCountsOverflow(t *testing.T) {
 	require.LessOrEqual(t, bans, 20_000.0)
 	require.GreaterOrEqual(t, bans, 18_000.0)
 	require.NoError(t, testutil.GatherAndCompare(f.registry, strings.NewReader(`
-# HELP egressfleet_feedback_bans_dropped Bans that were forgotten early because there are too many.
+# HELP egressfleet_feedback_bans_dropped Bans evicted before expiry because the ban list was full.
 # TYPE egressfleet_feedback_bans_dropped gauge
 egressfleet_feedback_bans_dropped 3
-# HELP egressfleet_feedback_lost_total Reports that were given up because too many waited while Temporal was away.
+# HELP egressfleet_feedback_lost_total Reports dropped because the send queue was full.
 # TYPE egressfleet_feedback_lost_total counter
 egressfleet_feedback_lost_total 20000
-# HELP egressfleet_feedback_reports_total Reports of clients that were counted, by kind.
+# HELP egressfleet_feedback_reports_total Client reports accepted, by kind.
 # TYPE egressfleet_feedback_reports_total counter
 egressfleet_feedback_reports_total{kind="banned"} 25000
 egressfleet_feedback_reports_total{kind="captcha"} 0
 egressfleet_feedback_reports_total{kind="slow"} 0
 egressfleet_feedback_reports_total{kind="timeout"} 0
-# HELP egressfleet_feedback_waiting Reports that are not left with the fleet yet.
+# HELP egressfleet_feedback_waiting Reports queued for sending to Temporal.
 # TYPE egressfleet_feedback_waiting gauge
 egressfleet_feedback_waiting 5000
 `), "egressfleet_feedback_bans_dropped", "egressfleet_feedback_lost_total", "egressfleet_feedback_reports_total",

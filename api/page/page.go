@@ -27,7 +27,7 @@ type Viewer struct {
 // parsed returns the templates by page name.
 var parsed = sync.OnceValues(func() (map[string]*template.Template, error) {
 	all := map[string]*template.Template{}
-	for _, name := range []string{"fleet", "proxy", "ask", "sorry"} {
+	for _, name := range []string{"fleet", "proxy", "confirm", "error"} {
 		t, err := template.New("layout.html").Funcs(template.FuncMap{"asset": AssetPath}).
 			ParseFS(templates, "templates/layout.html", "templates/"+name+".html")
 		if err != nil {
@@ -64,7 +64,7 @@ type Ask struct {
 }
 
 // Write renders the page as HTML.
-func (a Ask) Write(w io.Writer) error { return write(w, "ask", a) }
+func (a Ask) Write(w io.Writer) error { return write(w, "confirm", a) }
 
 // Sorry is the view model of an error page.
 type Sorry struct {
@@ -75,4 +75,4 @@ type Sorry struct {
 }
 
 // Write renders the page as HTML.
-func (s Sorry) Write(w io.Writer) error { return write(w, "sorry", s) }
+func (s Sorry) Write(w io.Writer) error { return write(w, "error", s) }

@@ -338,10 +338,10 @@ func views() map[string]interface{ Write(w io.Writer) error } {
 	viewer := page.Viewer{MayWrite: true, Known: true, Who: "me"}
 	held := proxy("a", func(p *v1.Proxy) { p.Status.Held = true })
 	return map[string]interface{ Write(w io.Writer) error }{
-		"fleet": fleetPage("", held), "nothing": fleetPage("phase=Running"), "ask": confirm,
+		"fleet": fleetPage("", held), "nothing": fleetPage("phase=Running"), "confirm": confirm,
 		"proxy": page.NewProxy(page.ProxyInput{Now: now, Proxy: held, Events: []v1.Event{{Reason: "x"}}, Viewer: viewer}),
 		"held":  page.NewProxy(page.ProxyInput{Now: now, Proxy: proxy("b", nil), Viewer: viewer}),
-		"sorry": page.NewSorry(viewer, 403, "Not allowed", "no"),
+		"error": page.NewSorry(viewer, 403, "Not allowed", "no"),
 	}
 }
 

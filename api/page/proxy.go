@@ -1,7 +1,6 @@
 package page
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strconv"
@@ -190,5 +189,5 @@ func sentence(text string) string {
 	if text == "" {
 		return ""
 	}
-	return cmp.Or(strings.ToUpper(text[:1]), "") + strings.TrimSuffix(text[1:], ".") + "."
+	return strings.ToUpper(text[:1]) + strings.TrimSuffix(text[1:], ".") + "."
 }

@@ -25,10 +25,10 @@ tokens:
 - {name: crawler, sha256: SUM-crawler, scopes: [discovery]}
 - {name: viewer, sha256: SUM-viewer, scopes: [read]}
 - {name: editor, sha256: SUM-editor, scopes: [write]}
-- {name: boss, sha256: SUM-boss, scopes: [admin]}
+- {name: admin, sha256: SUM-admin, scopes: [admin]}
 - {name: crawl-only, sha256: SUM-crawl-only, scopes: [admin], namespaces: [crawl]}
 - {name: gold-only, sha256: SUM-gold-only, scopes: [admin], labels: tier=gold}
-- {name: hasty, sha256: SUM-hasty, scopes: [read], requestsPerSecond: 0.5}
+- {name: limited, sha256: SUM-limited, scopes: [read], requestsPerSecond: 0.5}
 `
 
 const gcpBody = `{"spec": {"provider": "gcp", "port": 3128}}`
@@ -37,7 +37,7 @@ func secretOf(name string) string { return "s3cret-of-" + name }
 
 func writeTokensFile(dir string) (path string, err error) {
 	text := tokensTemplate
-	for _, name := range []string{"crawler", "viewer", "editor", "boss", "crawl-only", "gold-only", "hasty"} {
+	for _, name := range []string{"crawler", "viewer", "editor", "admin", "crawl-only", "gold-only", "limited"} {
 		sum := sha256.Sum256([]byte(secretOf(name)))
 		text = strings.Replace(text, "SUM-"+name+",", hex.EncodeToString(sum[:])+",", 1)
 	}
@@ -80,7 +80,7 @@ func sessionOf(name string) string {
 	return replicaKeys().Session(secretOf(name), epoch.Add(time.Hour))
 }
 
-func authHeader(name string) []string { return []string{"Authorization", "Bearer " + secretOf(name)} }
+func authAs(name string) []string { return []string{"Authorization", "Bearer " + secretOf(name)} }
 
 func TestAuth_OnlyHealthChecksArePublic(t *testing.T) {
 	t.Parallel()
@@ -110,15 +110,15 @@ func TestAuth_RejectsInvalidCredentials(t *testing.T) {
 	for name, headers := range map[string][]string{
 		"empty token":    {"Authorization", "Bearer "},
 		"unknown token":  {"Authorization", "Bearer nonsense"},
-		"another scheme": {"Authorization", "Basic " + secretOf("boss")},
-		"no scheme":      {"Authorization", secretOf("boss")},
-		"two headers":    {"Authorization", "Bearer " + secretOf("boss"), "Authorization", "Bearer " + secretOf("viewer")},
+		"another scheme": {"Authorization", "Basic " + secretOf("admin")},
+		"no scheme":      {"Authorization", secretOf("admin")},
+		"two headers":    {"Authorization", "Bearer " + secretOf("admin"), "Authorization", "Bearer " + secretOf("viewer")},
 		"bad token with good session": {
-			"Authorization", "Bearer nonsense", "Cookie", "egressfleet_session=" + sessionOf("boss"),
+			"Authorization", "Bearer nonsense", "Cookie", "egressfleet_session=" + sessionOf("admin"),
 		},
-		"a token as a session": {"Cookie", "egressfleet_session=" + secretOf("boss")},
+		"a token as a session": {"Cookie", "egressfleet_session=" + secretOf("admin")},
 		"a bad session":        {"Cookie", "egressfleet_session=nonsense"},
-		"another cookie":       {"Cookie", "session=" + sessionOf("boss")},
+		"another cookie":       {"Cookie", "session=" + sessionOf("admin")},
 	} {
 		resp := s.do(t, "GET", "/v1/providers", "", headers...)
 		require.Equal(t, http.StatusUnauthorized, resp.Code, name)
@@ -131,7 +131,7 @@ func TestAuth_RejectsInvalidCredentials(t *testing.T) {
 func TestAuth_EnforcesScopes(t *testing.T) {
 	t.Parallel()
 	for target, want := range map[string]map[string]int{
-		"GET /v1/discovery":                               {"crawler": 200, "viewer": 200, "boss": 200},
+		"GET /v1/discovery":                               {"crawler": 200, "viewer": 200, "admin": 200},
 		"GET /v1/providers":                               {"crawler": 403, "viewer": 200},
 		"GET " + proxyA:                                   {"crawler": 403, "viewer": 200, "editor": 200},
 		"GET " + proxyA + "/timeline":                     {"crawler": 403, "viewer": 200},
@@ -139,7 +139,7 @@ func TestAuth_EnforcesScopes(t *testing.T) {
 		"PUT " + proxyA:                                   {"crawler": 403, "viewer": 403, "editor": 200},
 		"POST " + proxyA + "/hold":                        {"crawler": 403, "viewer": 403, "editor": 200},
 		"DELETE " + proxyA:                                {"crawler": 403, "viewer": 403, "editor": 202},
-		"DELETE " + proxyA + "?skipCleanup=true&reason=x": {"editor": 403, "boss": 202},
+		"DELETE " + proxyA + "?skipCleanup=true&reason=x": {"editor": 403, "admin": 202},
 	} {
 		for name, status := range want {
 			method, path, _ := strings.Cut(target, " ")
@@ -148,7 +148,7 @@ func TestAuth_EnforcesScopes(t *testing.T) {
 				body = gcpBody
 			}
 			s := newAuthFixture(t, sampleProxies()...)
-			resp := s.do(t, method, path, body, authHeader(name)...)
+			resp := s.do(t, method, path, body, authAs(name)...)
 			require.Equal(t, status, resp.Code, "%s as %s: %s", target, name, resp.Body)
 			if status == http.StatusForbidden {
 				require.Equal(t, "forbidden", problemKind(t, resp.Body.Bytes()))
@@ -162,18 +162,18 @@ func TestAuth_EnforcesScopes(t *testing.T) {
 func TestAuth_EnforcesNamespaces(t *testing.T) {
 	t.Parallel()
 	s := newAuthFixture(t, sampleProxies()...)
-	require.Equal(t, http.StatusOK, s.do(t, "GET", "/v1/namespaces/crawl/proxies/v6", "", authHeader("crawl-only")...).Code)
+	require.Equal(t, http.StatusOK, s.do(t, "GET", "/v1/namespaces/crawl/proxies/v6", "", authAs("crawl-only")...).Code)
 	for _, target := range []string{proxyA, "/v1/namespaces/default/proxies", proxyA + "/timeline"} {
-		resp := s.do(t, "GET", target, "", authHeader("crawl-only")...)
+		resp := s.do(t, "GET", target, "", authAs("crawl-only")...)
 		require.Equal(t, http.StatusForbidden, resp.Code, target)
 		require.Contains(t, resp.Body.String(), `"field":"metadata.namespace","value":"default"`)
 	}
 	var list v1.Discovery
-	require.NoError(t, json.Unmarshal(s.do(t, "GET", "/v1/discovery", "", authHeader("crawl-only")...).Body.Bytes(), &list))
+	require.NoError(t, json.Unmarshal(s.do(t, "GET", "/v1/discovery", "", authAs("crawl-only")...).Body.Bytes(), &list))
 	require.Len(t, list.Proxies, 1)
 	require.Equal(t, "v6", list.Proxies[0].Name)
 	require.Equal(t, "http://[2001:db8::7]:3128\n",
-		s.do(t, "GET", "/v1/discovery?format=txt", "", authHeader("crawl-only")...).Body.String())
+		s.do(t, "GET", "/v1/discovery?format=txt", "", authAs("crawl-only")...).Body.String())
 }
 
 func TestAuth_HidesProxiesOutsideSelector(t *testing.T) {
@@ -181,7 +181,7 @@ func TestAuth_HidesProxiesOutsideSelector(t *testing.T) {
 	gold := running("default", "gold", "203.0.113.20")
 	gold.Metadata.Labels = map[string]string{"tier": "gold"}
 	s := newAuthFixture(t, append(sampleProxies(), gold)...)
-	token := authHeader("gold-only")
+	token := authAs("gold-only")
 	require.Equal(t, http.StatusOK, s.do(t, "GET", "/v1/namespaces/default/proxies/gold", "", token...).Code)
 	for _, call := range []string{
 		"GET " + proxyA, "GET " + proxyA + "/timeline", "DELETE " + proxyA, "POST " + proxyA + "/hold",
@@ -222,12 +222,12 @@ func TestAuth_QueryTokenOnlyForDiscovery(t *testing.T) {
 func TestAuth_RateLimitsPerToken(t *testing.T) {
 	t.Parallel()
 	s := newAuthFixture(t)
-	require.Equal(t, http.StatusOK, s.do(t, "GET", "/v1/providers", "", authHeader("hasty")...).Code)
-	resp := s.do(t, "GET", "/v1/providers", "", authHeader("hasty")...)
+	require.Equal(t, http.StatusOK, s.do(t, "GET", "/v1/providers", "", authAs("limited")...).Code)
+	resp := s.do(t, "GET", "/v1/providers", "", authAs("limited")...)
 	require.Equal(t, http.StatusTooManyRequests, resp.Code)
 	require.Equal(t, "too-many-requests", problemKind(t, resp.Body.Bytes()))
 	require.Equal(t, "2", resp.Header().Get("Retry-After"))
-	require.Equal(t, http.StatusOK, s.do(t, "GET", "/v1/providers", "", authHeader("viewer")...).Code, "other tokens are unaffected")
+	require.Equal(t, http.StatusOK, s.do(t, "GET", "/v1/providers", "", authAs("viewer")...).Code, "another token")
 }
 
 func TestAuth_RejectsCrossSiteSession(t *testing.T) {
@@ -241,7 +241,7 @@ func TestAuth_RejectsCrossSiteSession(t *testing.T) {
 	require.Equal(t, http.StatusForbidden, hold("Sec-Fetch-Site", "cross-site"))
 	require.Equal(t, http.StatusForbidden, hold("Origin", "https://evil.example"))
 	require.Equal(t, http.StatusOK, s.do(t, "POST", proxyA+"/hold", "",
-		append(authHeader("editor"), "Sec-Fetch-Site", "cross-site")...).Code, "bearer tokens need no CSRF check")
+		append(authAs("editor"), "Sec-Fetch-Site", "cross-site")...).Code, "bearer tokens need no CSRF check")
 }
 
 func TestLogin_SessionLifecycle(t *testing.T) {
@@ -297,9 +297,9 @@ func TestLogin_IsRateLimited(t *testing.T) {
 func TestAudit_LogsEveryWrite(t *testing.T) {
 	t.Parallel()
 	s := newAuthFixture(t, sampleProxies()...)
-	s.do(t, "GET", proxyA, "", authHeader("editor")...)
-	s.do(t, "PUT", proxyA, gcpBody, authHeader("editor")...)
-	s.do(t, "DELETE", proxyA, "", authHeader("viewer")...)
+	s.do(t, "GET", proxyA, "", authAs("editor")...)
+	s.do(t, "PUT", proxyA, gcpBody, authAs("editor")...)
+	s.do(t, "DELETE", proxyA, "", authAs("viewer")...)
 	s.do(t, "DELETE", proxyA, "")
 	var lines []map[string]any
 	for line := range strings.Lines(s.log.String()) {

@@ -30,6 +30,7 @@ func invalid(field, value string) apiError   { return apiError{422, "invalid-fie
 func unknown(field, value string) apiError   { return apiError{400, "unknown-field", field, value} }
 func wrongType(field, value string) apiError { return apiError{400, "wrong-type", field, value} }
 func duplicate(field, value string) apiError { return apiError{400, "duplicate-field", field, value} }
+
 func media(field, value string) apiError {
 	return apiError{415, "unsupported-media-type", field, value}
 }

@@ -10,10 +10,10 @@ func TestDiscoveryCache_IsPerToken(t *testing.T) {
 	t.Parallel()
 	s := newAuthFixture(t, sampleProxies()...)
 	for range 2 {
-		require.Equal(t, []string{"v6", "a", "b"}, s.names(t, "/v1/discovery?healthy=true", authHeader("boss")...))
-		require.Equal(t, []string{"v6"}, s.names(t, "/v1/discovery?healthy=true", authHeader("crawl-only")...))
-		require.Empty(t, s.names(t, "/v1/discovery?healthy=true", authHeader("gold-only")...))
-		require.Equal(t, []string{"v6", "a", "b"}, s.names(t, "/v1/discovery?healthy=true", authHeader("crawler")...))
+		require.Equal(t, []string{"v6", "a", "b"}, s.names(t, "/v1/discovery?healthy=true", authAs("admin")...))
+		require.Equal(t, []string{"v6"}, s.names(t, "/v1/discovery?healthy=true", authAs("crawl-only")...))
+		require.Empty(t, s.names(t, "/v1/discovery?healthy=true", authAs("gold-only")...))
+		require.Equal(t, []string{"v6", "a", "b"}, s.names(t, "/v1/discovery?healthy=true", authAs("crawler")...))
 	}
 }
 

@@ -30,7 +30,7 @@ func TestDiscovery_StaleUntilRefreshSucceeds(t *testing.T) {
 	require.False(t, s.discovery(t).Stale)
 
 	s.clock.advance(5 * time.Second)
-	s.fleet.fail = errors.New("away")
+	s.fleet.fail = errors.New("unreachable")
 	s.server.Refresh(t.Context())
 	old := s.discovery(t)
 	require.True(t, old.Stale)
@@ -53,7 +53,7 @@ func TestDiscovery_ReusesUnchangedRevision(t *testing.T) {
 	require.Len(t, s.discovery(t).Proxies, 3)
 	s.fleet.proxies = nil
 	s.clock.advance(5 * time.Second)
-	s.fleet.fail = errors.New("away")
+	s.fleet.fail = errors.New("unreachable")
 	s.server.Refresh(t.Context())
 	s.fleet.fail = nil
 	s.server.Refresh(t.Context())

@@ -33,5 +33,5 @@ func TestDocs_CoverEveryOperation(t *testing.T) {
 	}
 	require.Contains(t, page, "<code>If-Match</code>")
 	require.NotContains(t, page, "`")
-	require.Contains(t, page, "</li><li>HEAD is")
+	require.Contains(t, page, "do not time out.</li><li>HEAD is")
 }

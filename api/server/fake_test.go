@@ -403,7 +403,9 @@ func sampleProviders() *v1.ProviderList {
 func newFixture(proxies ...v1.Proxy) *fixture { return newFixtureWithKeys(nil, proxies...) }
 
 func newFixtureWithKeys(keys server.Keys, proxies ...v1.Proxy) *fixture {
-	s := &fixture{fleet: newFleet(proxies...), clock: newClock(), log: new(output.Log), providers: sampleProviders(), keys: keys}
+	s := &fixture{
+		fleet: newFleet(proxies...), clock: newClock(), log: new(output.Log), providers: sampleProviders(), keys: keys,
+	}
 	logger := slog.New(slog.NewJSONHandler(s.log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 	s.server = server.New(s.fleet, server.Options{
 		Logger: logger, Clock: s.clock, Keys: keys,

@@ -78,64 +78,64 @@ func stale(age time.Duration) func(*fixture, *testing.T) {
 }
 
 var goldenCases = map[string]testCall{
-	"put of a new proxy":      {"PUT", "/v1/namespaces/default/proxies/new", minimalBody, nil, nil},
-	"put of a changed proxy":  {"PUT", proxyA, `{"spec": {"provider": "gcp", "port": 3129}}`, nil, nil},
-	"put of another provider": {"PUT", proxyA, minimalBody, nil, nil},
-	"put with a field too many": {
+	"put new proxy":        {"PUT", "/v1/namespaces/default/proxies/new", minimalBody, nil, nil},
+	"put changed proxy":    {"PUT", proxyA, `{"spec": {"provider": "gcp", "port": 3129}}`, nil, nil},
+	"put another provider": {"PUT", proxyA, minimalBody, nil, nil},
+	"put with unknown field": {
 		"PUT", proxyA,
 		`{"spec": {"provider": "gcp", "port": 3128, "placement": {"zon": "europe-west1-b"}}}`, nil, nil,
 	},
-	"put with a document in a wrong place": {"PUT", proxyA, `{"cloudInit": "#cloud-config\n"}`, nil, nil},
-	"put without a port":                   {"PUT", proxyA, `{"spec": {"provider": "gcp"}}`, nil, nil},
-	"put without a provider":               {"PUT", proxyA, `{"spec": {"port": 3128}}`, nil, nil},
-	"put of a value that cannot be right":  {"PUT", proxyA, `{"spec": {"provider": "gcp", "port": 65536}}`, nil, nil},
-	"put that is no json":                  {"PUT", proxyA, "{\n  \"spec\": oops}", nil, nil},
-	"put of yaml":                          {"PUT", proxyA, "spec: {}", []string{"Content-Type", "application/yaml"}, nil},
-	"put of too much":                      {"PUT", proxyA, strings.Repeat(" ", 1<<20+1), nil, nil},
-	"put with a cloud init in it": {
+	"put with misplaced secret": {"PUT", proxyA, `{"cloudInit": "#cloud-config\n"}`, nil, nil},
+	"put without port":          {"PUT", proxyA, `{"spec": {"provider": "gcp"}}`, nil, nil},
+	"put without provider":      {"PUT", proxyA, `{"spec": {"port": 3128}}`, nil, nil},
+	"put invalid value":         {"PUT", proxyA, `{"spec": {"provider": "gcp", "port": 65536}}`, nil, nil},
+	"put malformed json":        {"PUT", proxyA, "{\n  \"spec\": oops}", nil, nil},
+	"put yaml":                  {"PUT", proxyA, "spec: {}", []string{"Content-Type", "application/yaml"}, nil},
+	"put oversized body":        {"PUT", proxyA, strings.Repeat(" ", 1<<20+1), nil, nil},
+	"put with cloud init": {
 		"PUT", "/v1/namespaces/default/proxies/new",
 		`{"spec": {"provider": "local", "port": 1, "cloudInit": {"inline": "#cloud-config"}}}`, nil, nil,
 	},
-	"put while temporal is away":   {"PUT", proxyA, minimalBody, nil, failing(fleet.ErrUnavailable)},
-	"put while no worker answers":  {"PUT", proxyA, minimalBody, nil, failing(fmt.Errorf("apply: %w", fleet.ErrNoWorker))},
-	"get while no worker answers":  {"GET", proxyA, "", nil, failing(fleet.ErrNoWorker)},
-	"put against a plain conflict": {"PUT", proxyA, minimalBody, nil, failing(fleet.ErrConflict)},
-	"put that fails inside":        {"PUT", proxyA, minimalBody, nil, failing(fmt.Errorf("dial tcp 10.0.0.1: secret"))},
-	"put that panics":              {"PUT", proxyA, minimalBody, nil, panicking("secret")},
+	"put while temporal is down": {"PUT", proxyA, minimalBody, nil, failing(fleet.ErrUnavailable)},
+	"put without worker":         {"PUT", proxyA, minimalBody, nil, failing(fmt.Errorf("apply: %w", fleet.ErrNoWorker))},
+	"get without worker":         {"GET", proxyA, "", nil, failing(fleet.ErrNoWorker)},
+	"put generic conflict":       {"PUT", proxyA, minimalBody, nil, failing(fleet.ErrConflict)},
+	"put internal error":         {"PUT", proxyA, minimalBody, nil, failing(fmt.Errorf("dial tcp 10.0.0.1: secret"))},
+	"put that panics":            {"PUT", proxyA, minimalBody, nil, panicking("secret")},
 
-	"get":               {"GET", proxyA, "", nil, nil},
-	"get of nothing":    {"GET", "/v1/namespaces/default/proxies/gone", "", nil, nil},
-	"get of a bad name": {"GET", "/v1/namespaces/default/proxies/Bad_Name", "", nil, nil},
-	"delete":            {"DELETE", proxyA, "", nil, nil},
-	"delete of nothing": {"DELETE", "/v1/namespaces/default/proxies/gone", "", nil, nil},
-	"delete that leaves what is there": {
+	"get":              {"GET", proxyA, "", nil, nil},
+	"get not found":    {"GET", "/v1/namespaces/default/proxies/gone", "", nil, nil},
+	"get bad name":     {"GET", "/v1/namespaces/default/proxies/Bad_Name", "", nil, nil},
+	"delete":           {"DELETE", proxyA, "", nil, nil},
+	"delete not found": {"DELETE", "/v1/namespaces/default/proxies/gone", "", nil, nil},
+	"delete skipping cleanup": {
 		"DELETE", proxyA + "?skipCleanup=true&reason=the+zone+is+closed", "", nil, nil,
 	},
-	"delete that leaves without a reason": {
+	"delete skipping cleanup without reason": {
 		"DELETE", proxyA + "?skipCleanup=true", "", nil, nil,
 	},
-	"list":                  {"GET", "/v1/namespaces/default/proxies", "", nil, nil},
-	"list of nothing":       {"GET", "/v1/namespaces/empty/proxies", "", nil, nil},
-	"list of a bad name":    {"GET", "/v1/namespaces/-/proxies", "", nil, nil},
-	"list while it is away": {"GET", "/v1/namespaces/default/proxies", "", nil, failing(fleet.ErrUnavailable)},
+	"list":                        {"GET", "/v1/namespaces/default/proxies", "", nil, nil},
+	"list empty":                  {"GET", "/v1/namespaces/empty/proxies", "", nil, nil},
+	"list bad name":               {"GET", "/v1/namespaces/-/proxies", "", nil, nil},
+	"list while temporal is down": {"GET", "/v1/namespaces/default/proxies", "", nil, failing(fleet.ErrUnavailable)},
 
 	"replace": {"POST", proxyA + "/replace", `{"reason": "banned"}`, nil, nil},
-	"replace of nothing": {
+	"replace not found": {
 		"POST", "/v1/namespaces/default/proxies/gone/replace", "", nil, nil,
 	},
-	"replace of what has no instance": {
+	"replace without instance": {
 		"POST", "/v1/namespaces/default/proxies/pending/replace", "", nil, nil,
 	},
-	"replace while no worker answers": {
+	"replace without worker": {
 		"POST", proxyA + "/replace", "", nil, failing(fleet.ErrNoWorker),
 	},
-	"replace with a key while no worker answers": {
+	"replace with key without worker": {
 		"POST", proxyA + "/replace", "", []string{"Idempotency-Key", "k"}, failing(fleet.ErrNoWorker),
 	},
 	"retry":              {"POST", proxyA + "/retry", `{"reason": "the image is there now"}`, nil, nil},
 	"hold":               {"POST", proxyA + "/hold", `{"reason": "billing", "for": "1h"}`, nil, nil},
 	"hold until resumed": {"POST", proxyA + "/hold", "", nil, nil},
-	"hold for no time":   {"POST", proxyA + "/hold", `{"for": "0s"}`, nil, nil},
+	"hold zero duration": {"POST", proxyA + "/hold", `{"for": "0s"}`, nil, nil},
 	"resume":             {"POST", "/v1/namespaces/default/proxies/held/resume", "{}", nil, nil},
 	"timeline": {"GET", proxyA + "/timeline", "", nil, func(s *fixture, _ *testing.T) {
 		s.fleet.events = []v1.Event{
@@ -146,60 +146,60 @@ var goldenCases = map[string]testCall{
 			{At: epoch.Add(5 * time.Minute), Phase: v1.PhaseProvisioning, Reason: "Provisioning"},
 		}
 	}},
-	"timeline of no events":            {"GET", proxyA + "/timeline", "", nil, nil},
-	"timeline of nothing":              {"GET", "/v1/namespaces/default/proxies/gone/timeline", "", nil, nil},
-	"timeline while no worker answers": {"GET", proxyA + "/timeline", "", nil, failing(fleet.ErrNoWorker)},
+	"timeline no events":      {"GET", proxyA + "/timeline", "", nil, nil},
+	"timeline not found":      {"GET", "/v1/namespaces/default/proxies/gone/timeline", "", nil, nil},
+	"timeline without worker": {"GET", proxyA + "/timeline", "", nil, failing(fleet.ErrNoWorker)},
 
-	"discovery":                       {"GET", "/v1/discovery", "", nil, refreshed},
-	"discovery as text":               {"GET", "/v1/discovery?format=txt", "", nil, refreshed},
-	"discovery of an unknown kind":    {"GET", "/v1/discovery?format=xml", "", nil, refreshed},
-	"discovery before the first list": {"GET", "/v1/discovery", "", nil, nil},
-	"discovery that is stale":         {"GET", "/v1/discovery", "", nil, stale(7 * time.Second)},
-	"discovery as text that is stale": {"GET", "/v1/discovery?format=txt", "", nil, stale(7 * time.Second)},
-	"discovery that is too old":       {"GET", "/v1/discovery", "", nil, stale(61 * time.Second)},
-	"discovery of an empty pool": {"GET", "/v1/discovery", "", nil, func(s *fixture, t *testing.T) {
+	"discovery":                   {"GET", "/v1/discovery", "", nil, refreshed},
+	"discovery as text":           {"GET", "/v1/discovery?format=txt", "", nil, refreshed},
+	"discovery unknown format":    {"GET", "/v1/discovery?format=xml", "", nil, refreshed},
+	"discovery before first list": {"GET", "/v1/discovery", "", nil, nil},
+	"discovery stale":             {"GET", "/v1/discovery", "", nil, stale(7 * time.Second)},
+	"discovery as text stale":     {"GET", "/v1/discovery?format=txt", "", nil, stale(7 * time.Second)},
+	"discovery too old":           {"GET", "/v1/discovery", "", nil, stale(61 * time.Second)},
+	"discovery empty pool": {"GET", "/v1/discovery", "", nil, func(s *fixture, t *testing.T) {
 		s.fleet.proxies = nil
 		refreshed(s, t)
 	}},
-	"discovery as text of an empty pool": {"GET", "/v1/discovery?format=txt", "", nil, func(s *fixture, t *testing.T) {
+	"discovery as text empty pool": {"GET", "/v1/discovery?format=txt", "", nil, func(s *fixture, t *testing.T) {
 		s.fleet.proxies = nil
 		refreshed(s, t)
 	}},
 
-	"report of a ban": {
+	"report ban": {
 		"POST", "/v1/discovery/report",
 		`{"proxy": "http://203.0.113.7:3128", "domain": "WWW.Example.com", "kind": "banned", "sticky": "k"}`, nil, refreshed,
 	},
-	"report of a timeout": {
+	"report timeout": {
 		"POST", "/v1/discovery/report?namespace=crawl",
 		`{"proxy": "default/a", "domain": "example.com", "kind": "timeout"}`, nil, refreshed,
 	},
-	"report of an instance that is gone": {
+	"report old instance": {
 		"POST", "/v1/discovery/report?namespace=crawl",
 		`{"proxy": "default/a", "domain": "example.com", "kind": "banned", "egressIP": "192.0.2.1"}`, nil, refreshed,
 	},
-	"report with no proxy to follow": {
+	"report without alternative": {
 		"POST", "/v1/discovery/report?namespace=nobody",
 		`{"proxy": "default/a", "domain": "example.com", "kind": "slow"}`, nil, refreshed,
 	},
-	"report of a proxy that is not there": {
+	"report unknown proxy": {
 		"POST", "/v1/discovery/report",
 		`{"proxy": "http://user:secret@192.0.2.1:3128", "domain": "example.com", "kind": "slow"}`, nil, refreshed,
 	},
-	"report of an unknown kind": {
+	"report unknown kind": {
 		"POST", "/v1/discovery/report", `{"proxy": "default/a", "domain": "example.com", "kind": "angry"}`, nil, refreshed,
 	},
-	"report before the first list": {
+	"report before first list": {
 		"POST", "/v1/discovery/report", `{"proxy": "default/a", "domain": "example.com", "kind": "slow"}`, nil, nil,
 	},
-	"discovery for a site that bans": {"GET", "/v1/discovery?format=txt&for=www.example.com", "", nil, banned},
-	"pick for a site that bans":      {"GET", "/v1/discovery/pick?namespace=default&for=example.com", "", nil, banned},
-	"discovery for no host name":     {"GET", "/v1/discovery?for=a%20b", "", nil, banned},
-	"discovery for every site":       {"GET", "/v1/discovery?for=co.uk", "", nil, banned},
-	"discovery before the bans":      {"GET", "/v1/discovery?for=example.com", "", nil, bansUnknown},
+	"discovery for site that bans": {"GET", "/v1/discovery?format=txt&for=www.example.com", "", nil, banned},
+	"pick for site that bans":      {"GET", "/v1/discovery/pick?namespace=default&for=example.com", "", nil, banned},
+	"discovery for invalid host":   {"GET", "/v1/discovery?for=a%20b", "", nil, banned},
+	"discovery for public suffix":  {"GET", "/v1/discovery?for=co.uk", "", nil, banned},
+	"discovery before bans load":   {"GET", "/v1/discovery?for=example.com", "", nil, bansUnknown},
 
 	"providers": {"GET", "/v1/providers", "", nil, nil},
-	"providers after a check": {"GET", "/v1/providers", "", nil, func(s *fixture, _ *testing.T) {
+	"providers after check": {"GET", "/v1/providers", "", nil, func(s *fixture, _ *testing.T) {
 		at := epoch.Add(time.Minute)
 		s.fleet.set(func(f *fakeFleet) {
 			f.checks = map[string]v1.ProviderCheck{
@@ -212,35 +212,35 @@ var goldenCases = map[string]testCall{
 			}
 		})
 	}},
-	"providers while the fleet is away": {"GET", "/v1/providers", "", nil, func(s *fixture, _ *testing.T) {
+	"providers while temporal is down": {"GET", "/v1/providers", "", nil, func(s *fixture, _ *testing.T) {
 		s.fleet.set(func(f *fakeFleet) { f.fail = fmt.Errorf("%w: connection refused", fleet.ErrUnavailable) })
 	}},
-	"providers while the file is wrong": {"GET", "/v1/providers", "", nil, func(s *fixture, _ *testing.T) {
+	"providers invalid file": {"GET", "/v1/providers", "", nil, func(s *fixture, _ *testing.T) {
 		s.providers.Configuration.State = v1.ConfigurationRetained
 		s.providers.Configuration.Error = `providers.yaml: providers[1].name: "Gcp" is not a DNS label`
 		s.providers.Configuration.Since = epoch.Add(time.Minute)
 	}},
-	"providers of a file that was never right": {"GET", "/v1/providers", "", nil, func(s *fixture, _ *testing.T) {
+	"providers never loaded": {"GET", "/v1/providers", "", nil, func(s *fixture, _ *testing.T) {
 		*s.providers = v1.ProviderList{Items: []v1.Provider{}, Configuration: v1.ProviderConfiguration{
 			State: v1.ConfigurationFailed, File: "providers.yaml", Since: epoch, Error: "providers.yaml: is not YAML: line 3",
 		}}
 	}},
-	"providers of a process without a file": {"GET", "/v1/providers", "", nil, func(s *fixture, _ *testing.T) {
+	"providers without file": {"GET", "/v1/providers", "", nil, func(s *fixture, _ *testing.T) {
 		s.providers = nil
 	}},
-	"providers with a filter":    {"GET", "/v1/providers?type=local", "", nil, nil},
+	"providers with filter":      {"GET", "/v1/providers?type=local", "", nil, nil},
 	"health":                     {"GET", "/healthz", "", nil, failing(fleet.ErrUnavailable)},
 	"readiness":                  {"GET", "/readyz", "", nil, refreshed},
-	"readiness before a list":    {"GET", "/readyz", "", nil, nil},
+	"readiness before list":      {"GET", "/readyz", "", nil, nil},
 	"readiness without temporal": {"GET", "/readyz", "", nil, stale(0)},
-	"a path that is not there":   {"GET", "/v2", "", nil, nil},
-	"a method that is not there": {"POST", proxyA, "", nil, nil},
+	"unknown path":               {"GET", "/v2", "", nil, nil},
+	"unknown method":             {"POST", proxyA, "", nil, nil},
 }
 
 func TestResponses_MatchGoldenFiles(t *testing.T) {
 	t.Parallel()
-	golden := filepath.Join("testdata", "answers")
-	t.Run("answers", func(t *testing.T) {
+	golden := filepath.Join("testdata", "golden")
+	t.Run("golden", func(t *testing.T) {
 		t.Parallel()
 		for name, call := range goldenCases {
 			t.Run(name, func(t *testing.T) {

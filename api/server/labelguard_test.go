@@ -34,7 +34,7 @@ func TestLabelGuard_RefusesWriteAfterConcurrentRelabel(t *testing.T) {
 					f.put(edited)
 				}
 			}
-			return s.do(t, method, proxyA+suffix, body, append(authHeader("gold-only"), headers...)...).Code
+			return s.do(t, method, proxyA+suffix, body, append(authAs("gold-only"), headers...)...).Code
 		}
 		require.Equal(t, want, send(tiered("silver", 2)), call)
 		require.Equal(t, 412, send(tiered("silver", 2), "If-Match", `"2"`), call)
@@ -46,7 +46,7 @@ func TestLabelGuard_GivesUpUnderConstantEdits(t *testing.T) {
 	t.Parallel()
 	s, f := lagging(t, replicaKeys(), tiered("gold", 1))
 	f.afterGet = func(n int64) { f.put(tiered("gold", n+1)) }
-	require.Equal(t, 409, s.do(t, "POST", proxyA+"/hold", "", authHeader("gold-only")...).Code)
+	require.Equal(t, 409, s.do(t, "POST", proxyA+"/hold", "", authAs("gold-only")...).Code)
 }
 
 func TestWait_HidesProxyRelabelledMeanwhile(t *testing.T) {
@@ -57,7 +57,7 @@ func TestWait_HidesProxyRelabelledMeanwhile(t *testing.T) {
 			f.put(tiered("silver", 2))
 		}
 	}
-	response := s.do(t, "POST", proxyA+"/retry?wait=30s", "", authHeader("gold-only")...)
+	response := s.do(t, "POST", proxyA+"/retry?wait=30s", "", authAs("gold-only")...)
 	require.Equal(t, 202, response.Code)
 	require.NotContains(t, response.Body.String(), "silver")
 }

@@ -56,7 +56,8 @@ func TestList_Filters(t *testing.T) {
 		require.Equal(t, want, s.page(t, "/v1/proxies?"+query).names(), query)
 	}
 	require.Equal(t, all[1:], s.page(t, "/v1/namespaces/default/proxies").names())
-	require.Equal(t, []string{"crawl/v6"}, newAuthFixture(t, sampleProxies()...).page(t, "/v1/proxies", authHeader("crawl-only")...).names())
+	s = newAuthFixture(t, sampleProxies()...)
+	require.Equal(t, []string{"crawl/v6"}, s.page(t, "/v1/proxies", authAs("crawl-only")...).names())
 }
 
 func TestList_PaginationSurvivesChanges(t *testing.T) {

@@ -125,7 +125,9 @@ func (s *fixture) requireListed(t *testing.T, ip string, want bool) {
 }
 
 // writeAndWait sends a write with ?wait=, which must outlast every state but the last.
-func (s *fixture) writeAndWait(t *testing.T, f *laggingFleet, method, target, body string, states ...v1.Proxy) v1.Proxy {
+func (s *fixture) writeAndWait(
+	t *testing.T, f *laggingFleet, method, target, body string, states ...v1.Proxy,
+) v1.Proxy {
 	t.Helper()
 	responses := make(chan *httptest.ResponseRecorder, 1)
 	go func() { responses <- s.do(t, method, target+"?wait=30s", body) }()

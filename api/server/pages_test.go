@@ -189,7 +189,7 @@ func TestPage_FormsCallOperations(t *testing.T) {
 		require.Equal(t, http.StatusSeeOther, resp.Code, resp.Body)
 		require.Equal(t, pageA+"?done="+action, resp.Header().Get("Location"))
 		require.Equal(t, []string{c.action}, s.fleet.actions)
-		require.True(t, strings.HasPrefix(s.fleet.ids[0], "KEY-"), "the form's key is the idempotency key: %s", s.fleet.ids[0])
+		require.True(t, strings.HasPrefix(s.fleet.ids[0], "KEY-"), "request ID %s", s.fleet.ids[0])
 		require.Contains(t, s.do(t, "GET", pageA+"?done="+action, "").Body.String(), `role="status" tabindex="-1" autofocus`)
 	}
 	s := newLoadedFixture(t, sampleProxies()...)
@@ -226,7 +226,7 @@ func TestPage_RejectsCrossSiteForms(t *testing.T) {
 		headers := append(append(contentType, sent...), session("editor")...)
 		require.Equal(t, http.StatusForbidden, withAuth.do(t, "POST", pageA+"/hold", "key=K", headers...).Code, name)
 		require.Empty(t, withAuth.fleet.actions, name)
-		headers = append(append(contentType, sent...), authHeader("editor")...)
+		headers = append(append(contentType, sent...), authAs("editor")...)
 		require.Equal(t, http.StatusForbidden, withAuth.do(t, "POST", pageA+"/hold", "key=K", headers...).Code, name)
 		require.Empty(t, withAuth.fleet.actions, name)
 	}
@@ -326,11 +326,11 @@ func TestPage_ReportsOutages(t *testing.T) {
 	require.Contains(t, body, `p-default.a`)
 	require.Equal(t, http.StatusServiceUnavailable, s.do(t, "GET", pageA, "").Code)
 
-	s.fleet.set(func(f *fakeFleet) { f.fail = errors.New("a secret fault") })
+	s.fleet.set(func(f *fakeFleet) { f.fail = errors.New("a secret error") })
 	resp = s.do(t, "GET", pageA, "")
 	require.Equal(t, http.StatusInternalServerError, resp.Code)
-	require.NotContains(t, resp.Body.String(), "secret fault")
-	require.Contains(t, s.log.String(), "a secret fault")
+	require.NotContains(t, resp.Body.String(), "secret error")
+	require.Contains(t, s.log.String(), "a secret error")
 }
 
 func TestPage_AssetsAreCacheable(t *testing.T) {

@@ -135,7 +135,8 @@ func TestReport_HonoursTokenRestrictions(t *testing.T) {
 	t.Parallel()
 	s := newAuthFixture(t, sampleProxies()...)
 	send := func(token, proxy string) *httptest.ResponseRecorder {
-		return s.do(t, "POST", reportPath, `{"proxy": "`+proxy+`", "domain": "example.com", "kind": "banned"}`, authHeader(token)...)
+		body := `{"proxy": "` + proxy + `", "domain": "example.com", "kind": "banned"}`
+		return s.do(t, "POST", reportPath, body, authAs(token)...)
 	}
 	require.Equal(t, 200, send("crawler", "default/a").Code)
 	require.Equal(t, 200, send("crawl-only", "crawl/v6").Code)

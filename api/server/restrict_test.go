@@ -41,7 +41,7 @@ func TestApply_RestrictsSecrets(t *testing.T) {
 				`,"namespace":""`)
 			body := fmt.Sprintf(`{"spec":{"provider":"gcp","port":3128,%q:{%q:{%s}}}}`, outer, inner, ref)
 			s := newFixtureWithKeys(keys)
-			response := s.do(t, "PUT", "/v1/namespaces/shop/proxies/a", body, authHeader("me")...)
+			response := s.do(t, "PUT", "/v1/namespaces/shop/proxies/a", body, authAs("me")...)
 			require.Equal(t, c.want, response.Code, "%+v: %s", c, response.Body)
 			if c.want != http.StatusCreated {
 				require.Contains(t, response.Body.String(), "spec."+field)

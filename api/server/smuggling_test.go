@@ -34,11 +34,11 @@ func TestServer_RejectsRequestSmuggling(t *testing.T) {
 		"two lengths": {
 			rawPut + "Content-Length: 0\r\nContent-Length: 44\r\n\r\n" + smuggled, "400",
 		},
-		"two lengths in one":      {rawPut + "Content-Length: 0, 44\r\n\r\n" + smuggled, "400"},
-		"a length with a sign":    {rawPut + "Content-Length: +5\r\n\r\n" + smuggled, "400"},
-		"a length in hexadecimal": {rawPut + "Content-Length: 0x5\r\n\r\n" + smuggled, "400"},
-		"empty length":            {rawPut + "Content-Length: \r\n\r\n" + smuggled, "400"},
-		"overflowing length":      {rawPut + "Content-Length: 99999999999999999999\r\n\r\n" + smuggled, "400"},
+		"two lengths in one":    {rawPut + "Content-Length: 0, 44\r\n\r\n" + smuggled, "400"},
+		"length with a sign":    {rawPut + "Content-Length: +5\r\n\r\n" + smuggled, "400"},
+		"length in hexadecimal": {rawPut + "Content-Length: 0x5\r\n\r\n" + smuggled, "400"},
+		"empty length":          {rawPut + "Content-Length: \r\n\r\n" + smuggled, "400"},
+		"overflowing length":    {rawPut + "Content-Length: 99999999999999999999\r\n\r\n" + smuggled, "400"},
 		"chunks twice": {
 			rawPut + "Transfer-Encoding: chunked, chunked\r\n\r\n0\r\n\r\n" + smuggled, "501",
 		},
@@ -49,23 +49,23 @@ func TestServer_RejectsRequestSmuggling(t *testing.T) {
 		"chunks with a tab": {
 			rawPut + "Transfer-Encoding:\x0bchunked\r\n\r\n0\r\n\r\n" + smuggled, "400",
 		},
-		"a space before the colon":  {rawPut + "Content-Length : 5\r\n\r\n" + smuggled, "400"},
-		"a name with a space":       {rawPut + "Content Length: 5\r\n\r\n" + smuggled, "400"},
-		"a name with a zero byte":   {rawPut + "X\x00: 5\r\n\r\n" + smuggled, "400"},
-		"a value with a zero byte":  {rawPut + "X: \x00\r\n\r\n" + smuggled, "400"},
-		"a value with a bare CR":    {rawPut + "X: a\rY: b\r\n\r\n" + smuggled, "400"},
-		"a line without a colon":    {rawPut + "Content-Length\r\n\r\n" + smuggled, "400"},
-		"empty header name":         {rawPut + ": 5\r\n\r\n" + smuggled, "400"},
-		"two hosts":                 {"GET /healthz HTTP/1.1\r\nHost: localhost\r\nHost: y\r\n\r\n" + smuggled, "400"},
-		"a host with a slash":       {"GET /healthz HTTP/1.1\r\nHost: x/y\r\n\r\n" + smuggled, "400"},
-		"unknown version":           {"GET /healthz HTTP/3.7\r\nHost: localhost\r\n\r\n" + smuggled, "505"},
-		"no version":                {"GET /healthz\r\n\r\n" + smuggled, "400"},
-		"a path with a space":       {"GET /health z HTTP/1.1\r\nHost: localhost\r\n\r\n" + smuggled, "400"},
-		"a path with a zero byte":   {"GET /health\x00 HTTP/1.1\r\nHost: localhost\r\n\r\n" + smuggled, "400"},
-		"a method with a bracket":   {"G(T /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n" + smuggled, "400"},
-		"a chunk of a bad size":     {rawPut + rawChunked + "\r\n-1\r\n" + smuggled, "400"},
-		"a chunk of a huge size":    {rawPut + rawChunked + "\r\nfffffffffffffffff\r\n" + smuggled, "400"},
-		"a chunk that is too short": {rawPut + rawChunked + "\r\n1\r\nab\r\n0\r\n\r\n" + smuggled, "400"},
+		"space before the colon":  {rawPut + "Content-Length : 5\r\n\r\n" + smuggled, "400"},
+		"name with a space":       {rawPut + "Content Length: 5\r\n\r\n" + smuggled, "400"},
+		"name with a zero byte":   {rawPut + "X\x00: 5\r\n\r\n" + smuggled, "400"},
+		"value with a zero byte":  {rawPut + "X: \x00\r\n\r\n" + smuggled, "400"},
+		"value with a bare CR":    {rawPut + "X: a\rY: b\r\n\r\n" + smuggled, "400"},
+		"line without a colon":    {rawPut + "Content-Length\r\n\r\n" + smuggled, "400"},
+		"empty header name":       {rawPut + ": 5\r\n\r\n" + smuggled, "400"},
+		"two hosts":               {"GET /healthz HTTP/1.1\r\nHost: localhost\r\nHost: y\r\n\r\n" + smuggled, "400"},
+		"host with a slash":       {"GET /healthz HTTP/1.1\r\nHost: x/y\r\n\r\n" + smuggled, "400"},
+		"unknown version":         {"GET /healthz HTTP/3.7\r\nHost: localhost\r\n\r\n" + smuggled, "505"},
+		"no version":              {"GET /healthz\r\n\r\n" + smuggled, "400"},
+		"path with a space":       {"GET /health z HTTP/1.1\r\nHost: localhost\r\n\r\n" + smuggled, "400"},
+		"path with a zero byte":   {"GET /health\x00 HTTP/1.1\r\nHost: localhost\r\n\r\n" + smuggled, "400"},
+		"method with a bracket":   {"G(T /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n" + smuggled, "400"},
+		"chunk of a bad size":     {rawPut + rawChunked + "\r\n-1\r\n" + smuggled, "400"},
+		"chunk of a huge size":    {rawPut + rawChunked + "\r\nfffffffffffffffff\r\n" + smuggled, "400"},
+		"chunk that is too short": {rawPut + rawChunked + "\r\n1\r\nab\r\n0\r\n\r\n" + smuggled, "400"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -82,31 +82,31 @@ func TestServer_FramesPipelinedRequests(t *testing.T) {
 	for name, r := range map[string]struct{ sent, want string }{
 		// net/http prefers chunked encoding to Content-Length (RFC 9112, section 6.1). A reverse
 		// proxy in front of the API must do the same.
-		"a length and chunks": {
+		"length and chunks": {
 			rawHold + "Content-Length: 9\r\n" + rawChunked + "\r\n2\r\n{}\r\n0\r\n\r\n" + end, "200 200",
 		},
 		"chunks and a length": {
 			rawHold + rawChunked + "Content-Length: 2\r\n\r\n2\r\n{}\r\n0\r\n\r\n" + end, "200 200",
 		},
 		"two": {rawGet + "\r\n" + end, "200 200"},
-		"a length twice, the same": {
+		"length twice, the same": {
 			rawHold + "Content-Length: 2\r\nContent-Length: 2\r\n\r\n{}" + end, "200 200",
 		},
 		"body that looks like a request": {
 			rawHold + "Content-Length: " + strconv.Itoa(len(smuggled)) + "\r\n\r\n" + smuggled + end, "400 200",
 		},
-		"a body of a GET": {rawGet + "Content-Length: 2\r\n\r\n{}" + end, "200 200"},
-		"a method in another header": {
+		"body of a GET": {rawGet + "Content-Length: 2\r\n\r\n{}" + end, "200 200"},
+		"method in another header": {
 			rawGet + "X-HTTP-Method-Override: DELETE\r\n\r\n" + end, "200 200",
 		},
-		"a path in another header": {
+		"path in another header": {
 			rawGet + "X-Original-URL: /v1/providers\r\n\r\n" + end, "200 200",
 		},
 		"hop-by-hop Authorization": {rawGet + "Connection: Authorization\r\n\r\n" + end, "200 200"},
-		"a trailer that is a header": {
+		"trailer that is a header": {
 			rawHold + rawChunked + "\r\n2\r\n{}\r\n0\r\nIf-Match: x\r\n\r\n" + end, "200 200",
 		},
-		"an upgrade to HTTP/2": {
+		"upgrade to HTTP/2": {
 			rawGet + "Connection: Upgrade\r\nUpgrade: h2c\r\n\r\n" + end, "200 200",
 		},
 		"HTTP/2 preface": {"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "404"},
@@ -117,7 +117,7 @@ func TestServer_FramesPipelinedRequests(t *testing.T) {
 		"unknown expectation": {
 			rawHold + "Expect: miracles\r\nContent-Length: 2\r\n\r\n{}", "417",
 		},
-		"an asterisk": {
+		"asterisk": {
 			"OPTIONS * HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n", "200",
 		},
 		"truncated body":  {rawPut + "Content-Length: 100\r\n\r\n{}", "400"},

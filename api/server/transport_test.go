@@ -42,7 +42,8 @@ func TestDiscovery_OverTLS(t *testing.T) {
 	s.tls = &tls.Config{Certificates: certSource.TLS.Certificates, MinVersion: tls.VersionTLS12}
 	l := startServer(t, s, server.Limits{})
 	l.tick(t)
-	for proto, client := range map[string]*http.Client{"HTTP/1.1": certSource.Client(), "HTTP/2.0": http2Client(t, certSource)} {
+	clients := map[string]*http.Client{"HTTP/1.1": certSource.Client(), "HTTP/2.0": http2Client(t, certSource)}
+	for proto, client := range clients {
 		for _, query := range []string{"?format=txt", ""} {
 			resp, err := client.Get("https://" + l.address + "/v1/discovery" + query) //nolint:noctx // the server is ours
 			require.NoError(t, err)

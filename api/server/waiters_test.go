@@ -85,7 +85,7 @@ func TestEvents_EndWithToken(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			l, path := startWithAuth(t, sampleProxies()...)
-			resp := receive(t, l.get(t, "/v1/discovery/events", authHeader("crawler")...))
+			resp := receive(t, l.get(t, "/v1/discovery/events", authAs("crawler")...))
 			defer func() { _ = resp.Body.Close() }()
 			require.Equal(t, http.StatusOK, resp.StatusCode)
 			r := bufio.NewReader(resp.Body)
@@ -101,8 +101,8 @@ func TestLongPoll_EndsWithToken(t *testing.T) {
 	t.Parallel()
 	l, path := startWithAuth(t, sampleProxies()...)
 	wait := func(name string) <-chan *http.Response {
-		etag := l.do(t, "GET", "/v1/discovery", "", authHeader(name)...).Header().Get("ETag")
-		return l.get(t, "/v1/discovery?wait=1m", append(authHeader(name), "If-None-Match", etag)...)
+		etag := l.do(t, "GET", "/v1/discovery", "", authAs(name)...).Header().Get("ETag")
+		return l.get(t, "/v1/discovery?wait=1m", append(authAs(name), "If-None-Match", etag)...)
 	}
 	removed, changed, unaffected := wait("crawler"), wait("crawl-only"), wait("viewer")
 	require.Eventually(t, func() bool { return l.server.Waiting() == 3 }, testTimeout, time.Millisecond)
@@ -129,7 +129,7 @@ func TestWait_EndsWithToken(t *testing.T) {
 	l, path := startWithAuth(t, sampleProxies()...)
 	responses := make(chan int, 1)
 	go func() {
-		responses <- l.do(t, "PUT", "/v1/namespaces/default/proxies/new?wait=1m", minimalBody, authHeader("editor")...).Code
+		responses <- l.do(t, "PUT", "/v1/namespaces/default/proxies/new?wait=1m", minimalBody, authAs("editor")...).Code
 	}()
 	select {
 	case l.clock.ticker(rest.PollInterval) <- epoch:
@@ -156,10 +156,10 @@ func TestWaitSlots_PerTokenAndTotal(t *testing.T) {
 	crawler := access.With(t.Context(), l.keys.Find(secretOf("crawler")))
 	require.NoError(t, l.server.TakeSlots(crawler, auth.MaxWaitersPerToken))
 	require.Error(t, l.server.TakeSlots(crawler, 1))
-	etag := l.do(t, "GET", "/v1/discovery", "", authHeader("crawler")...).Header().Get("ETag")
+	etag := l.do(t, "GET", "/v1/discovery", "", authAs("crawler")...).Header().Get("ETag")
 	for target, headers := range map[string][]string{
-		"/v1/discovery/events":  authHeader("crawler"),
-		"/v1/discovery?wait=1m": append(authHeader("crawler"), "If-None-Match", etag),
+		"/v1/discovery/events":  authAs("crawler"),
+		"/v1/discovery?wait=1m": append(authAs("crawler"), "If-None-Match", etag),
 	} {
 		resp := l.do(t, "GET", target, "", headers...)
 		require.Equal(t, http.StatusTooManyRequests, resp.Code, target)
@@ -167,12 +167,14 @@ func TestWaitSlots_PerTokenAndTotal(t *testing.T) {
 		require.Contains(t, resp.Body.String(), "token crawler already has 250 waiting requests")
 		require.Equal(t, "5", resp.Header().Get("Retry-After"))
 	}
-	require.Equal(t, http.StatusOK, l.do(t, "GET", "/v1/discovery?wait=1m", "", authHeader("crawler")...).Code, "needs no slot")
-	for _, name := range []string{"viewer", "editor", "boss"} {
-		require.NoError(t, l.server.TakeSlots(access.With(t.Context(), l.keys.Find(secretOf(name))), auth.MaxWaitersPerToken), name)
+	require.Equal(t, http.StatusOK, l.do(t, "GET", "/v1/discovery?wait=1m", "", authAs("crawler")...).Code,
+		"a request that does not wait needs no slot")
+	for _, name := range []string{"viewer", "editor", "admin"} {
+		ctx := access.With(t.Context(), l.keys.Find(secretOf(name)))
+		require.NoError(t, l.server.TakeSlots(ctx, auth.MaxWaitersPerToken), name)
 	}
 	require.ErrorContains(t, l.server.TakeSlots(crawler, 1), "too-many-requests", "the token's limit comes first")
-	resp := l.do(t, "GET", "/v1/discovery/events", "", authHeader("gold-only")...)
+	resp := l.do(t, "GET", "/v1/discovery/events", "", authAs("gold-only")...)
 	require.Equal(t, http.StatusServiceUnavailable, resp.Code)
 	require.Equal(t, "unavailable", problemKind(t, resp.Body.Bytes()))
 	require.Equal(t, "5", resp.Header().Get("Retry-After"))
@@ -194,9 +196,10 @@ func TestWaitSlots_ReleasedOnDisconnect(t *testing.T) {
 	l, _ := startWithAuth(t, sampleProxies()...)
 	crawler := access.With(t.Context(), l.keys.Find(secretOf("crawler")))
 	require.NoError(t, l.server.TakeSlots(crawler, auth.MaxWaitersPerToken-1))
-	resp := receive(t, l.get(t, "/v1/discovery/events", authHeader("crawler")...))
-	require.Equal(t, http.StatusTooManyRequests, l.do(t, "GET", "/v1/discovery/events", "", authHeader("crawler")...).Code)
+	resp := receive(t, l.get(t, "/v1/discovery/events", authAs("crawler")...))
+	require.Equal(t, http.StatusTooManyRequests, l.do(t, "GET", "/v1/discovery/events", "", authAs("crawler")...).Code)
 	require.NoError(t, resp.Body.Close())
-	require.Eventually(t, func() bool { return l.server.Waiting() == auth.MaxWaitersPerToken-1 }, testTimeout, time.Millisecond)
+	require.Eventually(t, func() bool { return l.server.Waiting() == auth.MaxWaitersPerToken-1 },
+		testTimeout, time.Millisecond)
 	require.NoError(t, l.server.TakeSlots(crawler, 1))
 }

@@ -151,7 +151,7 @@ func TestEvents_StreamEveryChange(t *testing.T) {
 
 	l.fleet.set(func(f *fakeFleet) { delete(f.proxies, "crawl/v6") })
 	l.tick(t) // no change in this namespace
-	l.fleet.set(func(f *fakeFleet) { f.fail = errors.New("away") })
+	l.fleet.set(func(f *fakeFleet) { f.fail = errors.New("unreachable") })
 	l.tick(t)
 	_, second, list := readEvent(t, reader)
 	require.True(t, list.Stale, "becoming stale is a change")

@@ -67,7 +67,8 @@ func (c *Client) HoldInstance(ctx context.Context, observed v1.Proxy, h v1.Hold,
 		return v1.Proxy{}, err
 	case current.Status.Held: // keep the existing hold's reason and duration
 		return current, &ConflictError{Field: "status.held", Value: "true", Problem: "is already set by another request"}
-	case current.Metadata.UID != observed.Metadata.UID || !current.Status.InstanceCreatedAt.Equal(observed.Status.InstanceCreatedAt):
+	case current.Metadata.UID != observed.Metadata.UID ||
+		!current.Status.InstanceCreatedAt.Equal(observed.Status.InstanceCreatedAt):
 		return current, &ConflictError{
 			Field: "status.instanceCreatedAt", Value: current.Status.InstanceCreatedAt.UTC().Format(time.RFC3339Nano),
 			Problem: "belongs to a different instance than the one to hold",

@@ -54,7 +54,9 @@ func AllPhases[T any](ctx context.Context, c *Client, provider string, project f
 	return mapProvider(ctx, c, provider, "", project)
 }
 
-func mapProvider[T any](ctx context.Context, c *Client, provider, filter string, project func(v1.Proxy) T) ([]T, error) {
+func mapProvider[T any](
+	ctx context.Context, c *Client, provider, filter string, project func(v1.Proxy) T,
+) ([]T, error) {
 	if err := checkName("provider", provider); err != nil {
 		return nil, err
 	}
@@ -69,8 +71,8 @@ func (c *Client) Busy(ctx context.Context, provider string) (int, error) {
 		return 0, err
 	}
 	n, err := c.temporal.CountWorkflow(ctx, &workflowservice.CountWorkflowExecutionsRequest{
-		Query: fmt.Sprintf("%s AND ProxyProvider = '%s' AND ProxyPhase IN ('%s', '%s', '%s')", visibility.OpenRuns(""), provider,
-			v1.PhasePending, v1.PhaseProvisioning, v1.PhaseReplacing),
+		Query: fmt.Sprintf("%s AND ProxyProvider = '%s' AND ProxyPhase IN ('%s', '%s', '%s')",
+			visibility.OpenRuns(""), provider, v1.PhasePending, v1.PhaseProvisioning, v1.PhaseReplacing),
 	})
 	return int(n.GetCount()), fleeterr.Translate(err)
 }

@@ -38,7 +38,7 @@ func (s *weakPageClient) ListWorkflow(
 	}
 	number := len(s.served) + 1
 	if number == s.failAt {
-		return nil, errors.New("away")
+		return nil, errors.New("unreachable")
 	}
 	p := v1.Proxy{Metadata: v1.Metadata{Namespace: "default", Name: fmt.Sprintf("p%d", number), UID: fmt.Sprint(number)}}
 	memo, err := converter.GetDefaultDataConverter().ToPayload(p)
@@ -82,7 +82,7 @@ func TestList_HoldsOnePageAtATime(t *testing.T) {
 			require.Equal(t, totalPages, found)
 
 			found, err = list(t.Context(), New(&weakPageClient{t: t, failAt: 3}, "test"))
-			require.ErrorContains(t, err, "away")
+			require.ErrorContains(t, err, "unreachable")
 			require.Zero(t, found, "no partial result")
 		})
 	}

@@ -19,7 +19,7 @@ import (
 func (c *Client) Replace(
 	ctx context.Context, namespace, name, reason string, r Request,
 ) (v1.Proxy, error) {
-	return c.replace(ctx, namespace, name, r.ID, proxy.ReplaceInput{Only: r.precondition(), Reason: reason})
+	return c.ReplaceInstance(ctx, namespace, name, r.ID, proxy.ReplaceInput{Only: r.precondition(), Reason: reason})
 }
 
 // ReplaceInstance is like Replace, but returns a *ConflictError if the instance or the proxy
@@ -27,14 +27,8 @@ func (c *Client) Replace(
 func (c *Client) ReplaceInstance(
 	ctx context.Context, namespace, name, requestID string, in proxy.ReplaceInput,
 ) (v1.Proxy, error) {
-	return c.replace(ctx, namespace, name, requestID, in)
-}
-
-func (c *Client) replace(
-	ctx context.Context, namespace, name, requestID string, in proxy.ReplaceInput,
-) (v1.Proxy, error) {
-	return c.validateAndSend(ctx, v1.Why{Reason: in.Reason},
-		updateOptions(proxy.WorkflowID(namespace, name), requestID, proxy.UpdateReplace, in))
+	opts := updateOptions(proxy.WorkflowID(namespace, name), requestID, proxy.UpdateReplace, in)
+	return c.validateAndSend(ctx, v1.Why{Reason: in.Reason}, opts)
 }
 
 // Retry retries a proxy's failed operation now. Errors are as for Replace, except that it is
@@ -42,8 +36,9 @@ func (c *Client) replace(
 func (c *Client) Retry(
 	ctx context.Context, namespace, name, reason string, r Request,
 ) (v1.Proxy, error) {
-	return c.validateAndSend(ctx, v1.Why{Reason: reason}, updateOptions(proxy.WorkflowID(namespace, name), r.ID, proxy.UpdateRetry,
-		proxy.Why{Only: r.precondition(), Reason: reason}))
+	opts := updateOptions(proxy.WorkflowID(namespace, name), r.ID, proxy.UpdateRetry,
+		proxy.Why{Only: r.precondition(), Reason: reason})
+	return c.validateAndSend(ctx, v1.Why{Reason: reason}, opts)
 }
 
 // Hold removes a proxy from discovery for a duration or until Resume. It overrides any earlier
@@ -51,16 +46,18 @@ func (c *Client) Retry(
 func (c *Client) Hold(
 	ctx context.Context, namespace, name string, h v1.Hold, r Request,
 ) (v1.Proxy, error) {
-	return c.validateAndSend(ctx, h, updateOptions(proxy.WorkflowID(namespace, name), r.ID, proxy.UpdateHold,
-		proxy.HoldInput{Only: r.precondition(), Reason: h.Reason, For: h.For}))
+	opts := updateOptions(proxy.WorkflowID(namespace, name), r.ID, proxy.UpdateHold,
+		proxy.HoldInput{Only: r.precondition(), Reason: h.Reason, For: h.For})
+	return c.validateAndSend(ctx, h, opts)
 }
 
 // Resume ends a hold. Errors are as for Replace.
 func (c *Client) Resume(
 	ctx context.Context, namespace, name, reason string, r Request,
 ) (v1.Proxy, error) {
-	return c.validateAndSend(ctx, v1.Why{Reason: reason}, updateOptions(proxy.WorkflowID(namespace, name), r.ID, proxy.UpdateResume,
-		proxy.Why{Only: r.precondition(), Reason: reason}))
+	opts := updateOptions(proxy.WorkflowID(namespace, name), r.ID, proxy.UpdateResume,
+		proxy.Why{Only: r.precondition(), Reason: reason})
+	return c.validateAndSend(ctx, v1.Why{Reason: reason}, opts)
 }
 
 // Delete starts deleting a proxy and returns its current state. If no worker responds, it queues
@@ -87,7 +84,8 @@ func (c *Client) remove(
 	defer cancel()
 	r, err := c.send(updateCtx, opts)
 	// A signal cannot be rejected, so a conditional delete never falls back to one.
-	if err == nil || precondition != (proxy.Only{}) || errors.Is(err, ErrNotFound) || isRejection(err) || ctx.Err() != nil {
+	conditional := precondition != proxy.Only{}
+	if err == nil || conditional || errors.Is(err, ErrNotFound) || isRejection(err) || ctx.Err() != nil {
 		return r.Proxy, err
 	}
 	p, err := c.signalDelete(ctx, namespace, name, in)

@@ -176,7 +176,9 @@ func (m *Manager) RunSweep(ctx context.Context, s Schedule, input, result any) e
 		WorkflowExecutionErrorWhenAlreadyStarted: true,
 	}, s.Workflow, input)
 	if fleeterr.HasType[*serviceerror.WorkflowExecutionAlreadyStarted](err) {
-		return &fleeterr.ConflictError{Field: "sweep", Value: s.ID, Problem: "already has a manual run in progress; wait for it to finish"}
+		return &fleeterr.ConflictError{
+			Field: "sweep", Value: s.ID, Problem: "already has a manual run in progress; wait for it to finish",
+		}
 	}
 	if err != nil {
 		return fleeterr.Translate(err)

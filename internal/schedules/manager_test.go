@@ -72,7 +72,8 @@ func TestEnsureSchedules_ErrorIncludesCLICommand(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			err := NewManager(readOnlyClient{schedules: readOnlySchedules{existing: tc.existing}}, "egressfleet").EnsureSchedules(t.Context(), s)
+			m := NewManager(readOnlyClient{schedules: readOnlySchedules{existing: tc.existing}}, "egressfleet")
+			err := m.EnsureSchedules(t.Context(), s)
 			if tc.want == "" {
 				require.NoError(t, err)
 				return

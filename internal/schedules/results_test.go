@@ -22,12 +22,12 @@ func TestSummarizeGC_CountsPerProvider(t *testing.T) {
 			Findings: []activities.Finding{{ID: "x", Error: "no"}, {ID: "y"}},
 		}},
 		{SweepReport: activities.SweepReport{Provider: "b", Refused: "too many"}},
-		{SweepReport: activities.SweepReport{Provider: "c"}, Fault: &activities.Fault{Text: "it hangs"}},
+		{SweepReport: activities.SweepReport{Provider: "c"}, Fault: &activities.Fault{Text: "timed out"}},
 	}}
 	require.Equal(t, []v1.Collected{
 		{Provider: "a", Listed: 9, Living: 4, Young: 1, Doubts: 1, Orphans: 3, Deleted: 2, Failed: 1},
 		{Provider: "b", Note: "too many"},
-		{Provider: "c", Note: "it hangs"},
+		{Provider: "c", Note: "timed out"},
 	}, summarizeGC(r))
 }
 
@@ -57,8 +57,8 @@ func TestWithFailure_DistinguishesRefusal(t *testing.T) {
 			with(func(c *v1.Collection) { c.Failure, c.Refused = "b: too many", true }),
 		},
 		"failed": {
-			temporal.NewNonRetryableApplicationError("it hangs", "Transient", nil),
-			with(func(c *v1.Collection) { c.Failure = "it hangs" }),
+			temporal.NewNonRetryableApplicationError("timed out", "Transient", nil),
+			with(func(c *v1.Collection) { c.Failure = "timed out" }),
 		},
 		"timed out":     {errors.New("timeout"), with(func(c *v1.Collection) { c.Failure = "timeout" })},
 		"unknown error": {nil, with(func(c *v1.Collection) { c.Failure = "the run's error is unavailable" })},

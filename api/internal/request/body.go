@@ -44,7 +44,8 @@ func checkMediaType(header http.Header) error {
 		return problem.UnsupportedMedia.ForField(echo.HeaderContentType, contentType, "is not application/json in UTF-8")
 	}
 	if encoding := header.Get(echo.HeaderContentEncoding); encoding != "" {
-		return problem.UnsupportedMedia.ForField(echo.HeaderContentEncoding, encoding, "is not supported; send an uncompressed body")
+		return problem.UnsupportedMedia.ForField(echo.HeaderContentEncoding, encoding,
+			"is not supported; send an uncompressed body")
 	}
 	return nil
 }

@@ -17,7 +17,9 @@ func checkKey(key *string) error {
 	if key == nil || printable.MatchString(*key) {
 		return nil
 	}
-	return &v1.FieldError{Field: request.IdempotencyKey, Value: *key, Problem: "is not 1 to 128 printable ASCII characters"}
+	return &v1.FieldError{
+		Field: request.IdempotencyKey, Value: *key, Problem: "is not 1 to 128 printable ASCII characters",
+	}
 }
 
 // requestHashBytes can be short, because a collision affects only the key's owner.

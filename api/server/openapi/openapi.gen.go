@@ -248,17 +248,17 @@ func (e ListAllProxiesParamsHealth) Valid() bool {
 	}
 }
 
-// CloudInit The user-data of the instance; at most one of the three. Answers show a reference as it is, and
-// in place of a content its stand-in in `inline`: `redacted:sha256:<hex>:<bytes>`.
+// CloudInit The instance's user data. Set at most one field. Responses replace literal content with
+// `redacted:sha256:<hex>:<bytes>` in `inline`.
 type CloudInit = v1.CloudInit
 
-// Condition One named truth about a Proxy.
+// Condition One aspect of a proxy's state.
 type Condition = v1.Condition
 
 // ConditionStatus defines model for ConditionStatus.
 type ConditionStatus = v1.ConditionStatus
 
-// Deadlines When waiting becomes a condition. Passing one never stops the work.
+// Deadlines Time limits. Exceeding one sets a condition, but does not stop the operation.
 type Deadlines = v1.Deadlines
 
 // Discovery The proxies that clients may use now. Fields may be added.
@@ -267,7 +267,7 @@ type Discovery = v1.Discovery
 // DiscoveryFormat defines model for DiscoveryFormat.
 type DiscoveryFormat string
 
-// Duration A duration as Go writes it; not negative.
+// Duration A non-negative Go duration.
 //
 // Example: 1h30m
 type Duration = v1.Duration
@@ -275,35 +275,35 @@ type Duration = v1.Duration
 // Endpoint One proxy as clients see it. Fields may be added.
 type Endpoint = v1.Endpoint
 
-// Event One transition or message. Fields may be added.
+// Event A transition or request. Fields may be added.
 type Event = v1.Event
 
 // Health defines model for Health.
 type Health struct {
-	// Status Always `ok`; anything else is a problem document.
+	// Status Always `ok`; failures return a problem document.
 	Status HealthStatus `json:"status"`
 }
 
-// HealthStatus Always `ok`; anything else is a problem document.
+// HealthStatus Always `ok`; failures return a problem document.
 type HealthStatus string
 
-// HealthCheck How the proxy is probed, once a minute, and what bad health leads to. Without `replaceAfter` it is
-// never replaced for that; it only leaves discovery until it passes again.
+// HealthCheck Settings of the health probe, which runs once a minute. Without `replaceAfter`, an unhealthy proxy
+// only leaves discovery until it recovers.
 type HealthCheck = v1.HealthCheck
 
-// Hold What a hold is asked with. The body may be left out.
+// Hold The optional body of hold.
 type Hold = v1.Hold
 
-// Labels Labels as Kubernetes has them: a key is up to 63 characters, with an optional DNS name and a `/`
-// before it. Keys that begin with `proxy-operator-` are refused.
+// Labels Kubernetes-style labels. A key has up to 63 characters and an optional DNS prefix that ends in `/`.
+// Keys that begin with `proxy-operator-` are reserved.
 //
 // Example: {"example.com/tier":"gold","team":"crawlers"}
 type Labels = map[string]string
 
-// Metadata Names a Proxy.
+// Metadata A proxy's identity and labels.
 type Metadata = v1.Metadata
 
-// MetadataInput Metadata as PUT takes it. The names may be left out or must equal those of the path.
+// MetadataInput Metadata in a PUT. Names are optional, and must match the path.
 type MetadataInput = v1.Metadata
 
 // Name A DNS-1123 label.
@@ -311,26 +311,26 @@ type MetadataInput = v1.Metadata
 // Example: default
 type Name = string
 
-// NameOfThePath A name as the path has it; empty is left out.
+// NameOfThePath The same name as in the path, or empty.
 type NameOfThePath = string
 
-// Phase - `Pending`: nothing at the backend yet
-// - `Provisioning`: created, not yet running with an address
-// - `Running`: running with an address
-// - `Replacing`: the old instance is being removed
+// Phase - `Pending`: no instance yet
+// - `Provisioning`: the instance is starting
+// - `Running`: the instance is running and has an address
+// - `Replacing`: the old instance is being deleted
 // - `Blocked`: provider calls have stopped; a running instance stays in service
-// - `Deleting`: being removed for good
+// - `Deleting`: the proxy is being deleted
 type Phase = v1.Phase
 
 // Pick One proxy to use now. Fields may be added.
 type Pick = v1.Pick
 
-// Placement Where the instance runs and on what. The provider's guide says which of the four it uses.
+// Placement The instance's location, machine type and image. Each provider documents the fields it uses.
 type Placement = v1.Placement
 
-// Problem An error, after RFC 9457.
+// Problem An RFC 9457 problem document.
 type Problem struct {
-	// Type Names the kind of problem and never changes. One of `urn:egressfleet:problem:` followed by
+	// Type A stable identifier of the problem type. One of `urn:egressfleet:problem:` followed by
 	// `malformed-request`, `wrong-type`, `unknown-field`, `duplicate-field`, `missing-parameter`,
 	// `invalid-field`, `not-found`, `no-such-route`, `method-not-allowed`, `body-too-slow`, `conflict`,
 	// `body-too-large`, `unsupported-media-type`, `unavailable`, `not-ready`,
@@ -341,34 +341,34 @@ type Problem struct {
 	// Example: urn:egressfleet:problem:invalid-field
 	Type string `json:"type"`
 
-	// Title The kind of problem in words; the same for every problem of a type.
+	// Title A short summary of the problem type.
 	Title string `json:"title"`
 
-	// Status The status code, once more.
+	// Status The HTTP status code.
 	Status int `json:"status"`
 
-	// Detail What is wrong with this request and what helps.
+	// Detail An explanation specific to this request.
 	Detail string `json:"detail"`
 
-	// Instance The path that was asked.
+	// Instance The request path.
 	Instance string `json:"instance"`
 
-	// Field What is to blame: a path in the body (`spec.placement.zone`), a query parameter or a header;
-	// `body` is the body as a whole.
+	// Field The offending body field (`spec.placement.zone`), query parameter or header. `body` means the
+	// whole body.
 	//
 	//
 	// Example: spec.port
 	Field string `json:"field,omitempty"`
 
-	// Value What it holds, cut to 80 characters; `{…}` and `[…]` stand for an object and an array,
-	// `(hidden)` for what may be a secret.
+	// Value The offending value, truncated to 80 characters. `{…}` stands for an object, `[…]` for an array
+	// and `(hidden)` for a possible secret.
 	//
 	//
 	// Example: 65536
 	Value *string `json:"value,omitempty"`
 }
 
-// PrometheusTargets Targets as HTTP service discovery of Prometheus reads them.
+// PrometheusTargets A Prometheus HTTP service discovery response.
 type PrometheusTargets = []struct {
 	Labels  map[string]string `json:"labels"`
 	Targets []string          `json:"targets"`
@@ -377,10 +377,10 @@ type PrometheusTargets = []struct {
 // Provider One configured provider. Fields may be added.
 type Provider = v1.Provider
 
-// ProviderCheck What the last round of checks found of a provider. Fields may be added.
+// ProviderCheck A provider's latest check. Fields may be added.
 type ProviderCheck = v1.ProviderCheck
 
-// ProviderChecks How far the checks of the items can be relied on. Fields may be added.
+// ProviderChecks The freshness of the provider checks. Fields may be added.
 type ProviderChecks = v1.ProviderChecks
 
 // ProviderConfiguration The state of the providers file. Fields may be added.
@@ -389,46 +389,46 @@ type ProviderConfiguration = v1.ProviderConfiguration
 // ProviderList The providers of one process. Fields may be added.
 type ProviderList = v1.ProviderList
 
-// ProviderTarget One thing at a backend that has to answer, such as a zone or a host. Fields may be added.
+// ProviderTarget A checked part of a backend, such as a zone or a host. Fields may be added.
 type ProviderTarget = v1.ProviderTarget
 
-// Proxy What a person asks for and what became of it.
+// Proxy A proxy's desired and observed state.
 type Proxy = v1.Proxy
 
-// ProxyInput A Proxy as PUT takes it.
+// ProxyInput The body of a PUT.
 type ProxyInput = v1.Proxy
 
 // ProxyList Proxies, sorted by namespace and name.
 type ProxyList struct {
-	// Continue Where the next page begins; absent on the last one.
+	// Continue The token of the next page; absent on the last page.
 	Continue string  `json:"continue,omitempty"`
 	Items    []Proxy `json:"items"`
 }
 
-// ProxySpec What is asked.
+// ProxySpec A proxy's desired state.
 type ProxySpec = v1.ProxySpec
 
-// ProxyStatus What the fleet last saw and what happens next. Fields may be added.
+// ProxyStatus A proxy's observed state. Fields may be added.
 type ProxyStatus = v1.ProxyStatus
 
-// Reason Why something is asked for, for people; at most 1024 bytes. It is kept with the Proxy.
+// Reason A note for the timeline, at most 1024 bytes.
 type Reason = string
 
-// Report What a client met at a site through a proxy.
+// Report A client's report of a problem with a proxy at a site.
 type Report = v1.Report
 
-// Reported What became of a report, and the next proxy. Fields may be added.
+// Reported The result of a report, and the next proxy. Fields may be added.
 type Reported = v1.Reported
 
-// SecretRef One key of one secret.
+// SecretRef A reference to one key of a secret.
 type SecretRef = v1.SecretRef
 
-// Timeline What became of a Proxy, the newest last.
+// Timeline A proxy's recent events, oldest first.
 type Timeline struct {
 	Items []Event `json:"items"`
 }
 
-// Why What replace, retry and resume are asked with. The body may be left out.
+// Why The optional body of replace, retry and resume.
 type Why = v1.Why
 
 // FilterFor defines model for filterFor.
@@ -467,12 +467,12 @@ type ListHealth string
 // ListLimit defines model for listLimit.
 type ListLimit = int
 
-// ListPhase - `Pending`: nothing at the backend yet
-// - `Provisioning`: created, not yet running with an address
-// - `Running`: running with an address
-// - `Replacing`: the old instance is being removed
+// ListPhase - `Pending`: no instance yet
+// - `Provisioning`: the instance is starting
+// - `Running`: the instance is running and has an address
+// - `Replacing`: the old instance is being deleted
 // - `Blocked`: provider calls have stopped; a running instance stays in service
-// - `Deleting`: being removed for good
+// - `Deleting`: the proxy is being deleted
 type ListPhase = Phase
 
 // ListReason defines model for listReason.
@@ -486,89 +486,91 @@ type Namespace = Name
 // Wait defines model for wait.
 type Wait = string
 
-// Conflict An error, after RFC 9457.
+// Conflict An RFC 9457 problem document.
 type Conflict = Problem
 
-// Forbidden An error, after RFC 9457.
+// Forbidden An RFC 9457 problem document.
 type Forbidden = Problem
 
-// Internal An error, after RFC 9457.
+// Internal An RFC 9457 problem document.
 type Internal = Problem
 
-// Invalid An error, after RFC 9457.
+// Invalid An RFC 9457 problem document.
 type Invalid = Problem
 
-// NoProviders An error, after RFC 9457.
+// NoProviders An RFC 9457 problem document.
 type NoProviders = Problem
 
-// NotFound An error, after RFC 9457.
+// NotFound An RFC 9457 problem document.
 type NotFound = Problem
 
-// Precondition An error, after RFC 9457.
+// Precondition An RFC 9457 problem document.
 type Precondition = Problem
 
-// TooLarge An error, after RFC 9457.
+// TooLarge An RFC 9457 problem document.
 type TooLarge = Problem
 
-// TooMany An error, after RFC 9457.
+// TooMany An RFC 9457 problem document.
 type TooMany = Problem
 
-// TooSlow An error, after RFC 9457.
+// TooSlow An RFC 9457 problem document.
 type TooSlow = Problem
 
-// Unauthenticated An error, after RFC 9457.
+// Unauthenticated An RFC 9457 problem document.
 type Unauthenticated = Problem
 
-// Unavailable An error, after RFC 9457.
+// Unavailable An RFC 9457 problem document.
 type Unavailable = Problem
 
-// Unreadable An error, after RFC 9457.
+// Unreadable An RFC 9457 problem document.
 type Unreadable = Problem
 
-// WrongType An error, after RFC 9457.
+// WrongType An RFC 9457 problem document.
 type WrongType = Problem
 
 // GetDiscoveryParams defines parameters for GetDiscovery.
 type GetDiscoveryParams struct {
-	// Format `json` is the document below; `txt` is one `http://ip:port` a line, an IPv6 address in brackets;
-	// `prometheus` is HTTP service discovery; `pac` is a proxy auto-configuration script that never goes without a
-	// proxy; `csv` has a header; `env` is `HTTPS_PROXY=…` and so on for a shell, of the first proxy.
+	// Format `json` is the Discovery document. `txt` is one `http://ip:port` per line, with IPv6 addresses in
+	// brackets. `prometheus` is HTTP service discovery. `pac` is a proxy auto-configuration script
+	// that never falls back to a direct connection. `csv` has a header row. `env` sets `HTTPS_PROXY`
+	// and related variables to the first proxy.
 	Format *DiscoveryFormat `form:"format,omitempty" json:"format,omitempty"`
 
-	// Namespace Only those of this namespace.
+	// Namespace Filter by namespace.
 	Namespace FilterNamespace `form:"namespace,omitempty" json:"namespace,omitempty"`
 
-	// Provider Only those of this provider.
+	// Provider Filter by provider.
 	Provider FilterProvider `form:"provider,omitempty" json:"provider,omitempty"`
 
-	// Region Only those of this region.
+	// Region Filter by region.
 	Region FilterRegion `form:"region,omitempty" json:"region,omitempty"`
 
-	// Zone Only those of this zone.
+	// Zone Filter by zone.
 	Zone FilterZone `form:"zone,omitempty" json:"zone,omitempty"`
 
-	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
+	// Labels A Kubernetes label selector, such as `team=crawlers,tier in (gold, silver),!old`.
 	Labels FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Healthy `true`: those that are neither unhealthy nor awaiting their first probe; `false`: the others; `any`: all.
+	// Healthy `true` selects proxies that are neither unhealthy nor awaiting their first probe, `false` the
+	// others, and `any` both.
 	Healthy GetDiscoveryParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 
-	// For The host name of a site: without those whose egress IP it, or what is above it, was reported to ban. 503 while
-	// the bans are not known yet.
+	// For A site's host name. Omits proxies whose egress IP is banned by it or by a parent domain. Returns 503
+	// until the ban list has loaded.
 	For FilterFor `form:"for,omitempty" json:"for,omitempty"`
 
-	// Limit At most so many; 0 is all.
+	// Limit The maximum number of proxies; 0 means no limit.
 	Limit int `form:"limit,omitempty" json:"limit,omitempty"`
 
-	// Shuffle In another order with each answer; the ETag is that of the whole list in its own order.
+	// Shuffle Randomise the order. The ETag is then that of the full, sorted list.
 	Shuffle bool `form:"shuffle,omitempty" json:"shuffle,omitempty"`
 
-	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
-	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
-	// current state.
+	// Wait How long to wait, as a Go duration of at most 1m. A write returns once the proxy is gone or ready:
+	// Running at its current generation, without `awaitingProbe` or the condition `ReplacementPending`. On
+	// timeout it returns the current state.
 	Wait Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
-	// IfNoneMatch The `ETag` of the list you have, in quotes as it was given.
+	// IfNoneMatch The `ETag` of a previous response, including its quotes.
 	IfNoneMatch *string `json:"If-None-Match,omitempty"`
 }
 
@@ -582,29 +584,30 @@ type GetDiscovery200JSONResponseBody struct {
 
 // WatchDiscoveryParams defines parameters for WatchDiscovery.
 type WatchDiscoveryParams struct {
-	// Namespace Only those of this namespace.
+	// Namespace Filter by namespace.
 	Namespace FilterNamespace `form:"namespace,omitempty" json:"namespace,omitempty"`
 
-	// Provider Only those of this provider.
+	// Provider Filter by provider.
 	Provider FilterProvider `form:"provider,omitempty" json:"provider,omitempty"`
 
-	// Region Only those of this region.
+	// Region Filter by region.
 	Region FilterRegion `form:"region,omitempty" json:"region,omitempty"`
 
-	// Zone Only those of this zone.
+	// Zone Filter by zone.
 	Zone FilterZone `form:"zone,omitempty" json:"zone,omitempty"`
 
-	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
+	// Labels A Kubernetes label selector, such as `team=crawlers,tier in (gold, silver),!old`.
 	Labels FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Healthy `true`: those that are neither unhealthy nor awaiting their first probe; `false`: the others; `any`: all.
+	// Healthy `true` selects proxies that are neither unhealthy nor awaiting their first probe, `false` the
+	// others, and `any` both.
 	Healthy WatchDiscoveryParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 
-	// For The host name of a site: without those whose egress IP it, or what is above it, was reported to ban. 503 while
-	// the bans are not known yet.
+	// For A site's host name. Omits proxies whose egress IP is banned by it or by a parent domain. Returns 503
+	// until the ban list has loaded.
 	For FilterFor `form:"for,omitempty" json:"for,omitempty"`
 
-	// LastEventID The ID of the last event that was seen.
+	// LastEventID The ID of the last event received.
 	LastEventID *string `json:"Last-Event-ID,omitempty"`
 }
 
@@ -613,32 +616,33 @@ type WatchDiscoveryParamsHealthy string
 
 // PickProxyParams defines parameters for PickProxy.
 type PickProxyParams struct {
-	// Format `json`, or `txt`: the address alone.
+	// Format `json`, or `txt` for the URL alone.
 	Format PickProxyParamsFormat `form:"format,omitempty" json:"format,omitempty"`
 
-	// Sticky What should stay with one proxy, such as an account or a site; at most 1024 bytes.
+	// Sticky A key that should stay on one proxy, such as an account or a site; at most 1024 bytes.
 	Sticky string `form:"sticky,omitempty" json:"sticky,omitempty"`
 
-	// Namespace Only those of this namespace.
+	// Namespace Filter by namespace.
 	Namespace FilterNamespace `form:"namespace,omitempty" json:"namespace,omitempty"`
 
-	// Provider Only those of this provider.
+	// Provider Filter by provider.
 	Provider FilterProvider `form:"provider,omitempty" json:"provider,omitempty"`
 
-	// Region Only those of this region.
+	// Region Filter by region.
 	Region FilterRegion `form:"region,omitempty" json:"region,omitempty"`
 
-	// Zone Only those of this zone.
+	// Zone Filter by zone.
 	Zone FilterZone `form:"zone,omitempty" json:"zone,omitempty"`
 
-	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
+	// Labels A Kubernetes label selector, such as `team=crawlers,tier in (gold, silver),!old`.
 	Labels FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Healthy `true`: those that are neither unhealthy nor awaiting their first probe; `false`: the others; `any`: all.
+	// Healthy `true` selects proxies that are neither unhealthy nor awaiting their first probe, `false` the
+	// others, and `any` both.
 	Healthy PickProxyParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 
-	// For The host name of a site: without those whose egress IP it, or what is above it, was reported to ban. 503 while
-	// the bans are not known yet.
+	// For A site's host name. Omits proxies whose egress IP is banned by it or by a parent domain. Returns 503
+	// until the ban list has loaded.
 	For FilterFor `form:"for,omitempty" json:"for,omitempty"`
 }
 
@@ -650,22 +654,23 @@ type PickProxyParamsHealthy string
 
 // ReportProxyParams defines parameters for ReportProxy.
 type ReportProxyParams struct {
-	// Namespace Only those of this namespace.
+	// Namespace Filter by namespace.
 	Namespace FilterNamespace `form:"namespace,omitempty" json:"namespace,omitempty"`
 
-	// Provider Only those of this provider.
+	// Provider Filter by provider.
 	Provider FilterProvider `form:"provider,omitempty" json:"provider,omitempty"`
 
-	// Region Only those of this region.
+	// Region Filter by region.
 	Region FilterRegion `form:"region,omitempty" json:"region,omitempty"`
 
-	// Zone Only those of this zone.
+	// Zone Filter by zone.
 	Zone FilterZone `form:"zone,omitempty" json:"zone,omitempty"`
 
-	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
+	// Labels A Kubernetes label selector, such as `team=crawlers,tier in (gold, silver),!old`.
 	Labels FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Healthy `true`: those that are neither unhealthy nor awaiting their first probe; `false`: the others; `any`: all.
+	// Healthy `true` selects proxies that are neither unhealthy nor awaiting their first probe, `false` the
+	// others, and `any` both.
 	Healthy ReportProxyParamsHealthy `form:"healthy,omitempty" json:"healthy,omitempty"`
 }
 
@@ -674,28 +679,28 @@ type ReportProxyParamsHealthy string
 
 // ListProxiesParams defines parameters for ListProxies.
 type ListProxiesParams struct {
-	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
+	// Labels A Kubernetes label selector, such as `team=crawlers,tier in (gold, silver),!old`.
 	Labels FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Provider Only those of this provider.
+	// Provider Filter by provider.
 	Provider FilterProvider `form:"provider,omitempty" json:"provider,omitempty"`
 
-	// Region Only those of this region.
+	// Region Filter by region.
 	Region FilterRegion `form:"region,omitempty" json:"region,omitempty"`
 
-	// Phase Only those in this phase.
+	// Phase Filter by phase.
 	Phase ListPhase `form:"phase,omitempty" json:"phase,omitempty"`
 
-	// Health Only those of which the last probe says so; `unknown` is not yet probed.
+	// Health Filter by the latest probe verdict; `unknown` means not yet probed.
 	Health ListProxiesParamsHealth `form:"health,omitempty" json:"health,omitempty"`
 
-	// Reason Only those with a condition of this reason.
+	// Reason Select proxies that have a condition with this reason.
 	Reason ListReason `form:"reason,omitempty" json:"reason,omitempty"`
 
-	// Limit At most so many; 0 is all.
+	// Limit The maximum number of proxies; 0 means no limit.
 	Limit ListLimit `form:"limit,omitempty" json:"limit,omitempty"`
 
-	// Continue What the page before gave to go on.
+	// Continue The `continue` token of the previous page.
 	Continue ListContinue `form:"continue,omitempty" json:"continue,omitempty"`
 }
 
@@ -704,138 +709,132 @@ type ListProxiesParamsHealth string
 
 // DeleteProxyParams defines parameters for DeleteProxy.
 type DeleteProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
-	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
-	// current state.
+	// Wait How long to wait, as a Go duration of at most 1m. A write returns once the proxy is gone or ready:
+	// Running at its current generation, without `awaitingProbe` or the condition `ReplacementPending`. On
+	// timeout it returns the current state.
 	Wait Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
-	// SkipCleanup Leave what is at the backend; `reason` is then required.
+	// SkipCleanup Leave the instance at the backend. Requires `reason`.
 	SkipCleanup bool `form:"skipCleanup,omitempty" json:"skipCleanup,omitempty"`
 
-	// Reason Why, for people; at most 1024 bytes.
+	// Reason A note for the timeline, at most 1024 bytes.
 	Reason Reason `form:"reason,omitempty" json:"reason,omitempty"`
 
-	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
-	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
+	// IfMatch The proxy's `ETag`, which is its quoted generation, such as `"3"`. The write fails with 412 if the
+	// generation differs or the proxy does not exist. Retrying a successful write with its
+	// `Idempotency-Key` still succeeds. The generation counts changes to the spec and labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // ApplyProxyParams defines parameters for ApplyProxy.
 type ApplyProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
-	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
-	// current state.
+	// Wait How long to wait, as a Go duration of at most 1m. A write returns once the proxy is gone or ready:
+	// Running at its current generation, without `awaitingProbe` or the condition `ReplacementPending`. On
+	// timeout it returns the current state.
 	Wait Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
-	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
-	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
+	// IfMatch The proxy's `ETag`, which is its quoted generation, such as `"3"`. The write fails with 412 if the
+	// generation differs or the proxy does not exist. Retrying a successful write with its
+	// `Idempotency-Key` still succeeds. The generation counts changes to the spec and labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 
-	// IdempotencyKey Names this request together with the Proxy and what the body asks for: the same once more, with
-	// the same key, takes effect once. With another body or for another Proxy, a key that was used
-	// before is a request of its own. 1 to 128 printable ASCII characters. Without one, every request
-	// counts for itself.
+	// IdempotencyKey Makes retries safe. Requests with the same key, proxy, route and body take effect once; any
+	// difference makes a new request. 1 to 128 printable ASCII characters.
 	IdempotencyKey *string `json:"Idempotency-Key,omitempty"`
 }
 
 // HoldProxyParams defines parameters for HoldProxy.
 type HoldProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
-	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
-	// current state.
+	// Wait How long to wait, as a Go duration of at most 1m. A write returns once the proxy is gone or ready:
+	// Running at its current generation, without `awaitingProbe` or the condition `ReplacementPending`. On
+	// timeout it returns the current state.
 	Wait Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
-	// IdempotencyKey Names this request together with the Proxy, the route and the body: the same once more, with the
-	// same key, takes effect once. 1 to 128 printable ASCII characters. Without one, every request counts
-	// for itself.
+	// IdempotencyKey Makes retries safe. Requests with the same key, proxy, route and body take effect once; any
+	// difference makes a new request. 1 to 128 printable ASCII characters.
 	IdempotencyKey *IdempotencyKey `json:"Idempotency-Key,omitempty"`
 
-	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
-	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
+	// IfMatch The proxy's `ETag`, which is its quoted generation, such as `"3"`. The write fails with 412 if the
+	// generation differs or the proxy does not exist. Retrying a successful write with its
+	// `Idempotency-Key` still succeeds. The generation counts changes to the spec and labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // ReplaceProxyParams defines parameters for ReplaceProxy.
 type ReplaceProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
-	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
-	// current state.
+	// Wait How long to wait, as a Go duration of at most 1m. A write returns once the proxy is gone or ready:
+	// Running at its current generation, without `awaitingProbe` or the condition `ReplacementPending`. On
+	// timeout it returns the current state.
 	Wait Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
-	// IdempotencyKey Names this request together with the Proxy, the route and the body: the same once more, with the
-	// same key, takes effect once. 1 to 128 printable ASCII characters. Without one, every request counts
-	// for itself.
+	// IdempotencyKey Makes retries safe. Requests with the same key, proxy, route and body take effect once; any
+	// difference makes a new request. 1 to 128 printable ASCII characters.
 	IdempotencyKey *IdempotencyKey `json:"Idempotency-Key,omitempty"`
 
-	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
-	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
+	// IfMatch The proxy's `ETag`, which is its quoted generation, such as `"3"`. The write fails with 412 if the
+	// generation differs or the proxy does not exist. Retrying a successful write with its
+	// `Idempotency-Key` still succeeds. The generation counts changes to the spec and labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // ResumeProxyParams defines parameters for ResumeProxy.
 type ResumeProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
-	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
-	// current state.
+	// Wait How long to wait, as a Go duration of at most 1m. A write returns once the proxy is gone or ready:
+	// Running at its current generation, without `awaitingProbe` or the condition `ReplacementPending`. On
+	// timeout it returns the current state.
 	Wait Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
-	// IdempotencyKey Names this request together with the Proxy, the route and the body: the same once more, with the
-	// same key, takes effect once. 1 to 128 printable ASCII characters. Without one, every request counts
-	// for itself.
+	// IdempotencyKey Makes retries safe. Requests with the same key, proxy, route and body take effect once; any
+	// difference makes a new request. 1 to 128 printable ASCII characters.
 	IdempotencyKey *IdempotencyKey `json:"Idempotency-Key,omitempty"`
 
-	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
-	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
+	// IfMatch The proxy's `ETag`, which is its quoted generation, such as `"3"`. The write fails with 412 if the
+	// generation differs or the proxy does not exist. Retrying a successful write with its
+	// `Idempotency-Key` still succeeds. The generation counts changes to the spec and labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // RetryProxyParams defines parameters for RetryProxy.
 type RetryProxyParams struct {
-	// Wait How long to wait, as Go writes it; at most 1m. A write returns once the Proxy is gone or ready: Running at its
-	// current generation, without `awaitingProbe` or the condition `ReplacementPending`. On timeout it returns the
-	// current state.
+	// Wait How long to wait, as a Go duration of at most 1m. A write returns once the proxy is gone or ready:
+	// Running at its current generation, without `awaitingProbe` or the condition `ReplacementPending`. On
+	// timeout it returns the current state.
 	Wait Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
-	// IdempotencyKey Names this request together with the Proxy, the route and the body: the same once more, with the
-	// same key, takes effect once. 1 to 128 printable ASCII characters. Without one, every request counts
-	// for itself.
+	// IdempotencyKey Makes retries safe. Requests with the same key, proxy, route and body take effect once; any
+	// difference makes a new request. 1 to 128 printable ASCII characters.
 	IdempotencyKey *IdempotencyKey `json:"Idempotency-Key,omitempty"`
 
-	// IfMatch The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
-	// there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-	// `Idempotency-Key`, is answered as before. The generation counts changes of the spec and the labels.
+	// IfMatch The proxy's `ETag`, which is its quoted generation, such as `"3"`. The write fails with 412 if the
+	// generation differs or the proxy does not exist. Retrying a successful write with its
+	// `Idempotency-Key` still succeeds. The generation counts changes to the spec and labels.
 	IfMatch *IfMatch `json:"If-Match,omitempty"`
 }
 
 // ListAllProxiesParams defines parameters for ListAllProxies.
 type ListAllProxiesParams struct {
-	// Labels Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
+	// Labels A Kubernetes label selector, such as `team=crawlers,tier in (gold, silver),!old`.
 	Labels FilterLabels `form:"labels,omitempty" json:"labels,omitempty"`
 
-	// Provider Only those of this provider.
+	// Provider Filter by provider.
 	Provider FilterProvider `form:"provider,omitempty" json:"provider,omitempty"`
 
-	// Region Only those of this region.
+	// Region Filter by region.
 	Region FilterRegion `form:"region,omitempty" json:"region,omitempty"`
 
-	// Phase Only those in this phase.
+	// Phase Filter by phase.
 	Phase ListPhase `form:"phase,omitempty" json:"phase,omitempty"`
 
-	// Health Only those of which the last probe says so; `unknown` is not yet probed.
+	// Health Filter by the latest probe verdict; `unknown` means not yet probed.
 	Health ListAllProxiesParamsHealth `form:"health,omitempty" json:"health,omitempty"`
 
-	// Reason Only those with a condition of this reason.
+	// Reason Select proxies that have a condition with this reason.
 	Reason ListReason `form:"reason,omitempty" json:"reason,omitempty"`
 
-	// Limit At most so many; 0 is all.
+	// Limit The maximum number of proxies; 0 means no limit.
 	Limit ListLimit `form:"limit,omitempty" json:"limit,omitempty"`
 
-	// Continue What the page before gave to go on.
+	// Continue The `continue` token of the previous page.
 	Continue ListContinue `form:"continue,omitempty" json:"continue,omitempty"`
 }
 
@@ -924,55 +923,55 @@ func (t *GetDiscovery200JSONResponseBody) UnmarshalJSON(b []byte) error {
 
 // ServerInterface represents all server handlers.
 type ServerInterface interface {
-	// GetHealth Whether the process serves
+	// GetHealth Check liveness
 	// (GET /healthz)
 	GetHealth(ctx echo.Context) error
-	// GetReadiness Whether the process can do its work
+	// GetReadiness Check readiness
 	// (GET /readyz)
 	GetReadiness(ctx echo.Context) error
-	// GetDiscovery List the proxies that a client may use now
+	// GetDiscovery List usable proxies
 	// (GET /v1/discovery)
 	GetDiscovery(ctx echo.Context, params GetDiscoveryParams) error
-	// WatchDiscovery Be told of every change
+	// WatchDiscovery Stream changes to the list
 	// (GET /v1/discovery/events)
 	WatchDiscovery(ctx echo.Context, params WatchDiscoveryParams) error
-	// PickProxy Give me one proxy
+	// PickProxy Pick one proxy
 	// (GET /v1/discovery/pick)
 	PickProxy(ctx echo.Context, params PickProxyParams) error
-	// ReportProxy Say what a site did to a proxy, and get the next one
+	// ReportProxy Report a ban or failure, and get another proxy
 	// (POST /v1/discovery/report)
 	ReportProxy(ctx echo.Context, params ReportProxyParams) error
-	// ListProxies List the Proxies of a namespace
+	// ListProxies List proxies in a namespace
 	// (GET /v1/namespaces/{namespace}/proxies)
 	ListProxies(ctx echo.Context, namespace Namespace, params ListProxiesParams) error
-	// DeleteProxy Delete a Proxy and everything that was made for it
+	// DeleteProxy Delete a proxy and its resources
 	// (DELETE /v1/namespaces/{namespace}/proxies/{name})
 	DeleteProxy(ctx echo.Context, namespace Namespace, name Name, params DeleteProxyParams) error
-	// GetProxy Read a Proxy
+	// GetProxy Get a proxy
 	// (GET /v1/namespaces/{namespace}/proxies/{name})
 	GetProxy(ctx echo.Context, namespace Namespace, name Name) error
-	// ApplyProxy Make a Proxy wanted
+	// ApplyProxy Create or update a proxy
 	// (PUT /v1/namespaces/{namespace}/proxies/{name})
 	ApplyProxy(ctx echo.Context, namespace Namespace, name Name, params ApplyProxyParams) error
-	// HoldProxy Take a Proxy out of discovery
+	// HoldProxy Take a proxy out of discovery
 	// (POST /v1/namespaces/{namespace}/proxies/{name}/hold)
 	HoldProxy(ctx echo.Context, namespace Namespace, name Name, params HoldProxyParams) error
-	// ReplaceProxy Remove a Proxy's instance and make another
+	// ReplaceProxy Replace a proxy's instance
 	// (POST /v1/namespaces/{namespace}/proxies/{name}/replace)
 	ReplaceProxy(ctx echo.Context, namespace Namespace, name Name, params ReplaceProxyParams) error
-	// ResumeProxy Give a held Proxy back to discovery
+	// ResumeProxy Return a held proxy to discovery
 	// (POST /v1/namespaces/{namespace}/proxies/{name}/resume)
 	ResumeProxy(ctx echo.Context, namespace Namespace, name Name, params ResumeProxyParams) error
-	// RetryProxy Try again now what a Proxy waits for
+	// RetryProxy Retry a failed operation now
 	// (POST /v1/namespaces/{namespace}/proxies/{name}/retry)
 	RetryProxy(ctx echo.Context, namespace Namespace, name Name, params RetryProxyParams) error
-	// GetTimeline Read what became of a Proxy, step by step
+	// GetTimeline Get a proxy's recent events
 	// (GET /v1/namespaces/{namespace}/proxies/{name}/timeline)
 	GetTimeline(ctx echo.Context, namespace Namespace, name Name) error
 	// ListProviders List the configured providers
 	// (GET /v1/providers)
 	ListProviders(ctx echo.Context) error
-	// ListAllProxies List the Proxies of every namespace
+	// ListAllProxies List proxies in all namespaces
 	// (GET /v1/proxies)
 	ListAllProxies(ctx echo.Context, params ListAllProxiesParams) error
 }
@@ -5007,55 +5006,55 @@ func (response ListAllProxies503ApplicationProblemPlusJSONResponse) VisitListAll
 
 // StrictServerInterface represents all server handlers.
 type StrictServerInterface interface {
-	// GetHealth Whether the process serves
+	// GetHealth Check liveness
 	// (GET /healthz)
 	GetHealth(ctx context.Context, request GetHealthRequestObject) (GetHealthResponseObject, error)
-	// GetReadiness Whether the process can do its work
+	// GetReadiness Check readiness
 	// (GET /readyz)
 	GetReadiness(ctx context.Context, request GetReadinessRequestObject) (GetReadinessResponseObject, error)
-	// GetDiscovery List the proxies that a client may use now
+	// GetDiscovery List usable proxies
 	// (GET /v1/discovery)
 	GetDiscovery(ctx context.Context, request GetDiscoveryRequestObject) (GetDiscoveryResponseObject, error)
-	// WatchDiscovery Be told of every change
+	// WatchDiscovery Stream changes to the list
 	// (GET /v1/discovery/events)
 	WatchDiscovery(ctx context.Context, request WatchDiscoveryRequestObject) (WatchDiscoveryResponseObject, error)
-	// PickProxy Give me one proxy
+	// PickProxy Pick one proxy
 	// (GET /v1/discovery/pick)
 	PickProxy(ctx context.Context, request PickProxyRequestObject) (PickProxyResponseObject, error)
-	// ReportProxy Say what a site did to a proxy, and get the next one
+	// ReportProxy Report a ban or failure, and get another proxy
 	// (POST /v1/discovery/report)
 	ReportProxy(ctx context.Context, request ReportProxyRequestObject) (ReportProxyResponseObject, error)
-	// ListProxies List the Proxies of a namespace
+	// ListProxies List proxies in a namespace
 	// (GET /v1/namespaces/{namespace}/proxies)
 	ListProxies(ctx context.Context, request ListProxiesRequestObject) (ListProxiesResponseObject, error)
-	// DeleteProxy Delete a Proxy and everything that was made for it
+	// DeleteProxy Delete a proxy and its resources
 	// (DELETE /v1/namespaces/{namespace}/proxies/{name})
 	DeleteProxy(ctx context.Context, request DeleteProxyRequestObject) (DeleteProxyResponseObject, error)
-	// GetProxy Read a Proxy
+	// GetProxy Get a proxy
 	// (GET /v1/namespaces/{namespace}/proxies/{name})
 	GetProxy(ctx context.Context, request GetProxyRequestObject) (GetProxyResponseObject, error)
-	// ApplyProxy Make a Proxy wanted
+	// ApplyProxy Create or update a proxy
 	// (PUT /v1/namespaces/{namespace}/proxies/{name})
 	ApplyProxy(ctx context.Context, request ApplyProxyRequestObject) (ApplyProxyResponseObject, error)
-	// HoldProxy Take a Proxy out of discovery
+	// HoldProxy Take a proxy out of discovery
 	// (POST /v1/namespaces/{namespace}/proxies/{name}/hold)
 	HoldProxy(ctx context.Context, request HoldProxyRequestObject) (HoldProxyResponseObject, error)
-	// ReplaceProxy Remove a Proxy's instance and make another
+	// ReplaceProxy Replace a proxy's instance
 	// (POST /v1/namespaces/{namespace}/proxies/{name}/replace)
 	ReplaceProxy(ctx context.Context, request ReplaceProxyRequestObject) (ReplaceProxyResponseObject, error)
-	// ResumeProxy Give a held Proxy back to discovery
+	// ResumeProxy Return a held proxy to discovery
 	// (POST /v1/namespaces/{namespace}/proxies/{name}/resume)
 	ResumeProxy(ctx context.Context, request ResumeProxyRequestObject) (ResumeProxyResponseObject, error)
-	// RetryProxy Try again now what a Proxy waits for
+	// RetryProxy Retry a failed operation now
 	// (POST /v1/namespaces/{namespace}/proxies/{name}/retry)
 	RetryProxy(ctx context.Context, request RetryProxyRequestObject) (RetryProxyResponseObject, error)
-	// GetTimeline Read what became of a Proxy, step by step
+	// GetTimeline Get a proxy's recent events
 	// (GET /v1/namespaces/{namespace}/proxies/{name}/timeline)
 	GetTimeline(ctx context.Context, request GetTimelineRequestObject) (GetTimelineResponseObject, error)
 	// ListProviders List the configured providers
 	// (GET /v1/providers)
 	ListProviders(ctx context.Context, request ListProvidersRequestObject) (ListProvidersResponseObject, error)
-	// ListAllProxies List the Proxies of every namespace
+	// ListAllProxies List proxies in all namespaces
 	// (GET /v1/proxies)
 	ListAllProxies(ctx context.Context, request ListAllProxiesRequestObject) (ListAllProxiesResponseObject, error)
 }

@@ -64,7 +64,8 @@ func (w *walker) object(path string, t reflect.Type) (any, error) {
 		member, known := members(key)
 		switch {
 		case seen[key]:
-			return nil, &Error{Duplicate, memberPath, w.displayNext(memberPath, known && member != nil), "appears more than once"}
+			value := w.displayNext(memberPath, known && member != nil)
+			return nil, &Error{Duplicate, memberPath, value, "appears more than once"}
 		case !known:
 			return nil, &Error{
 				Unknown, w.unknownPath(path, key), w.displayNext(memberPath, false),

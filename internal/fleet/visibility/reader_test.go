@@ -58,13 +58,13 @@ func TestScan_ReadsPagesInOrder(t *testing.T) {
 
 func TestScan_YieldsPageError(t *testing.T) {
 	t.Parallel()
-	p := &pagingClient{pages: 2, failure: serviceerror.NewUnavailable("away")}
+	p := &pagingClient{pages: 2, failure: serviceerror.NewUnavailable("unreachable")}
 	var last error
 	for _, err := range NewReader(p).Scan(t.Context(), "") {
 		last = err
 	}
 	require.ErrorIs(t, last, fleeterr.ErrUnavailable)
-	_, err := Collect(t.Context(), NewReader(&pagingClient{failure: serviceerror.NewUnavailable("away")}), "", WithOpenProxy)
+	_, err := Collect(t.Context(), NewReader(&pagingClient{failure: p.failure}), "", WithOpenProxy)
 	require.ErrorIs(t, err, fleeterr.ErrUnavailable)
 }
 

@@ -126,7 +126,9 @@ func (v *fakeVisibility) ListWorkflow(
 	}
 	page := &workflowservice.ListWorkflowExecutionsResponse{}
 	if r.GetQuery() == completedQuery && !v.lastCompleted.IsZero() {
-		page.Executions = append(page.Executions, &workflow.WorkflowExecutionInfo{CloseTime: timestamppb.New(v.lastCompleted)})
+		page.Executions = append(page.Executions, &workflow.WorkflowExecutionInfo{
+			CloseTime: timestamppb.New(v.lastCompleted),
+		})
 	}
 	for _, r := range found[min(from, len(found)):min(from+perPage, len(found))] {
 		page.Executions = append(page.Executions, v.info(r))
@@ -530,7 +532,7 @@ func TestFollow_SurvivesRemovedSearchAttribute(t *testing.T) {
 func TestFollow_LosesNoChangeOnError(t *testing.T) {
 	t.Parallel()
 	v, c := newTestCache(t, "a", "b", "c")
-	v.failure = serviceerror.NewUnavailable("away")
+	v.failure = serviceerror.NewUnavailable("unreachable")
 	for range 2 {
 		v.advance(testLag)
 		_, err := c.Follow(t.Context())
@@ -562,7 +564,7 @@ func TestFollow_RepeatsFailedScan(t *testing.T) {
 	t.Parallel()
 	v, c := newTestCache(t)
 	v.start("a", "run-a")
-	v.failure = serviceerror.NewUnavailable("away")
+	v.failure = serviceerror.NewUnavailable("unreachable")
 	_, err := c.Follow(t.Context())
 	require.ErrorIs(t, err, fleeterr.ErrUnavailable)
 	v.failure = nil

@@ -18,7 +18,7 @@ func TestInterner_SharesCommonStrings(t *testing.T) {
 		"spec":{"provider":"gcp","placement":{"region":"us"}},
 		"status":{"phase":"Running","specHash":"v1:0","conditions":[
 			{"type":"Provisioned","status":"True","reason":"Created","message":"the instance runs at 10.0.0.1"},
-			{"type":"Healthy","status":"Unknown","reason":"NotProbed","message":"no probe has looked"}]}}`
+			{"type":"Healthy","status":"Unknown","reason":"NotProbed","message":"not probed yet"}]}}`
 	in := interner{}
 	decode := func() (p v1.Proxy) {
 		require.NoError(t, json.Unmarshal([]byte(memo), &p))

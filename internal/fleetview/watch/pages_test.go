@@ -57,11 +57,11 @@ func TestPages_EmptyFleetAndErrors(t *testing.T) {
 	pages, err := c.Pages(t.Context(), 2)
 	require.NoError(t, err)
 	require.Empty(t, pages)
-	v.failure = errors.New("away")
+	v.failure = errors.New("unreachable")
 	_, err = c.Pages(t.Context(), 2)
-	require.ErrorContains(t, err, "away")
+	require.ErrorContains(t, err, "unreachable")
 	_, err = c.Page(t.Context(), 2, nameRange{From: "a"}.encode())
-	require.ErrorContains(t, err, "away")
+	require.ErrorContains(t, err, "unreachable")
 }
 
 // Older workers planned rounds with Visibility tokens.

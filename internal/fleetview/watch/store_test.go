@@ -24,7 +24,7 @@ func TestClassify(t *testing.T) {
 	closed := func(run string, started, closedAt float64) row {
 		return row{run: run, started: after(started), changed: after(started), closed: after(closedAt)}
 	}
-	continuedRow := func(run string, started, closedAt float64) row {
+	continues := func(run string, started, closedAt float64) row {
 		r := closed(run, started, closedAt)
 		r.continued = true
 		return r
@@ -37,7 +37,7 @@ func TestClassify(t *testing.T) {
 		"new":                         {nil, open("a", 0, 1), actionUpdate},
 		"new, undated":                {nil, old("a", 0), actionUpdate},
 		"closed before first seen":    {nil, closed("a", 0, 5), actionRemove},
-		"continued before first seen": {nil, continuedRow("a", 0, 5), actionRemove},
+		"continued before first seen": {nil, continues("a", 0, 5), actionRemove},
 		"duplicate":                   {&entry{row: open("a", 0, 1), proxy: p}, open("a", 0, 1), actionUpdate},
 		"newer change":                {&entry{row: open("a", 0, 1), proxy: p}, open("a", 0, 2), actionUpdate},
 		"older change":                {&entry{row: open("a", 0, 2), proxy: p}, open("a", 0, 1), actionIgnore},
@@ -48,24 +48,24 @@ func TestClassify(t *testing.T) {
 		"closed, undecodable":         {&entry{row: open("a", 0, 1)}, closed("a", 0, 5), actionRemove},
 		"duplicate close":             {&entry{row: closed("a", 0, 5)}, closed("a", 0, 5), actionIgnore},
 		"late row after close":        {&entry{row: closed("a", 0, 5)}, open("a", 0, 4), actionIgnore},
-		"continued":                   {&entry{row: open("a", 0, 1), proxy: p}, continuedRow("a", 0, 5), actionKeep},
-		"duplicate continue":          {&entry{row: continuedRow("a", 0, 5), proxy: p}, continuedRow("a", 0, 5), actionIgnore},
-		"late row after continue":     {&entry{row: continuedRow("a", 0, 5), proxy: p}, open("a", 0, 4), actionIgnore},
-		"next run":                    {&entry{row: continuedRow("a", 0, 5), proxy: p}, open("b", 5, 5.1), actionUpdate},
-		"next run, undated":           {&entry{row: continuedRow("a", 0, 5), proxy: p}, old("b", 5), actionUpdate},
+		"continued":                   {&entry{row: open("a", 0, 1), proxy: p}, continues("a", 0, 5), actionKeep},
+		"duplicate continue":          {&entry{row: continues("a", 0, 5), proxy: p}, continues("a", 0, 5), actionIgnore},
+		"late row after continue":     {&entry{row: continues("a", 0, 5), proxy: p}, open("a", 0, 4), actionIgnore},
+		"next run":                    {&entry{row: continues("a", 0, 5), proxy: p}, open("b", 5, 5.1), actionUpdate},
+		"next run, undated":           {&entry{row: continues("a", 0, 5), proxy: p}, old("b", 5), actionUpdate},
 		"next run arrives before the close": {
 			&entry{row: open("a", 0, 1), proxy: p}, open("b", 5, 5.1), actionUpdate,
 		},
 		"close arrives after the next run": {
-			&entry{row: open("b", 5, 5.1), proxy: p}, continuedRow("a", 0, 5), actionIgnore,
+			&entry{row: open("b", 5, 5.1), proxy: p}, continues("a", 0, 5), actionIgnore,
 		},
 		"late row of previous run":  {&entry{row: open("b", 5, 5.1), proxy: p}, open("a", 0, 4), actionIgnore},
 		"recreated after close":     {&entry{row: closed("a", 0, 5)}, open("b", 6, 6.1), actionUpdate},
 		"recreated before close":    {&entry{row: open("a", 0, 1), proxy: p}, open("b", 6, 6.1), actionUpdate},
 		"close of previous proxy":   {&entry{row: open("b", 6, 6.1), proxy: p}, closed("a", 0, 5), actionIgnore},
 		"recreated and closed":      {&entry{row: open("a", 0, 1), proxy: p}, closed("b", 6, 7), actionRemove},
-		"later run continued":       {&entry{row: open("a", 0, 1), proxy: p}, continuedRow("b", 6, 7), actionKeep},
-		"tombstone, then continued": {&entry{row: closed("a", 0, 5)}, continuedRow("b", 6, 7), actionRemove},
+		"later run continued":       {&entry{row: open("a", 0, 1), proxy: p}, continues("b", 6, 7), actionKeep},
+		"tombstone, then continued": {&entry{row: closed("a", 0, 5)}, continues("b", 6, 7), actionRemove},
 		"reset after close":         {&entry{row: closed("a", 0, 5)}, open("b", 0, 1), actionUpdate},
 		"reset to before the last change": {
 			&entry{row: row{run: "a", started: after(0), changed: after(3), closed: after(5)}}, open("b", 0, 1), actionUpdate,

@@ -87,7 +87,7 @@ func eval[T any](t *testing.T, w *browser.Window, expression string) T {
 	return got
 }
 
-//go:embed testdata/faint.js
+//go:embed testdata/low-contrast.js
 var lowContrastScript string
 
 func TestPage_LightDarkAndNarrow(t *testing.T) {
@@ -102,7 +102,8 @@ func TestPage_LightDarkAndNarrow(t *testing.T) {
 			"delete": "/proxies/crawl/exit-001/delete", "nobody": "/proxies/crawl/nobody", "filtered": "/?phase=Blocked",
 		} {
 			visit(t, w, address+path)
-			require.Equal(t, backgrounds[o.Dark], eval[string](t, w, "getComputedStyle(document.documentElement).backgroundColor"))
+			require.Equal(t, backgrounds[o.Dark],
+				eval[string](t, w, "getComputedStyle(document.documentElement).backgroundColor"))
 			require.Empty(t, eval[[]string](t, w, lowContrastScript), "%s %s", name, page)
 			require.LessOrEqual(t, eval[float64](t, w, "document.documentElement.scrollWidth - innerWidth"), 0.0,
 				"%s %s is wider than its window", name, page)
