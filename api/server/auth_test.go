@@ -292,6 +292,8 @@ func TestLogin_IsRateLimited(t *testing.T) {
 		last = s.do(t, "POST", "/login", "token=guess", "Content-Type", "application/x-www-form-urlencoded").Code
 	}
 	require.Equal(t, http.StatusTooManyRequests, last)
+	oversized := s.do(t, "POST", "/login", "next=/proxies/"+strings.Repeat("x", 5000), form...)
+	require.NotContains(t, oversized.Body.String(), "xxx", "the form size limit still applies")
 }
 
 func TestAudit_LogsEveryWrite(t *testing.T) {

@@ -133,7 +133,7 @@ var badLists = map[string]badRequest{
 	"providers with continue":        {"GET", "/v1/providers?continue=x", "", nil, unknown("continue", "x")},
 	"Proxy with filter":              {"GET", proxyA + "?labels=a", "", nil, unknown("labels", "a")},
 	"Proxy with wait":                {"GET", proxyA + "?wait=1s", "", nil, unknown("wait", "1s")},
-	"action that waits for word":     {"POST", proxyA + "/retry?wait=long", "", nil, invalid("wait", "long")},
+	"action with malformed wait":     {"POST", proxyA + "/retry?wait=long", "", nil, invalid("wait", "long")},
 	"delete that waits for too long": remove("wait=1h", invalid("wait", "1h")),
 	"put that waits for too long":    {"PUT", proxyA + "?wait=1m1s", minimalBody, nil, invalid("wait", "1m1s")},
 }

@@ -83,7 +83,7 @@ var badBodies = map[string]badRequest{
 	"body is form":                    withType("application/x-www-form-urlencoded"),
 	"body is another JSON media type": withType("application/merge-patch+json"),
 	"body in another charset":         withType("application/json; charset=latin1"),
-	"body of type is nonsense":        withType("application/json;;;="),
+	"malformed content type":          withType("application/json;;;="),
 	"body is compressed": put(minimalBody,
 		media("Content-Encoding", "gzip"), "Content-Encoding", "gzip"),
 }

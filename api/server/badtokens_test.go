@@ -43,7 +43,7 @@ var badTokens = map[string]badRequest{
 	"token in quotes":              bearer(`Bearer "` + secretOf("admin") + `"`),
 	"token with trailing text":     bearer("Bearer " + secretOf("admin") + ", Bearer x"),
 	"token in upper case":          bearer("Bearer " + strings.ToUpper(secretOf("admin"))),
-	"half token":                   bearer("Bearer " + secretOf("admin")[:6]),
+	"truncated token":              bearer("Bearer " + secretOf("admin")[:6]),
 	"token with NUL":               bearer("Bearer " + secretOf("admin") + "\x00"),
 	"token is invalid UTF-8":       bearer("Bearer \xff\xfe"),
 	"token is long":                bearer("Bearer " + strings.Repeat("x", 8000)),
