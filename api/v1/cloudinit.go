@@ -9,49 +9,44 @@ import (
 	"strings"
 )
 
-// MaxInlineCloudInit bounds the user-data inside a spec, in bytes after decoding:
-// it travels in every history of the Proxy. Larger user-data goes by secretRef.
+// MaxInlineCloudInit is the maximum decoded size of inline user-data, which is stored in every
+// run's history. Use secretRef for more.
 const MaxInlineCloudInit = 512 << 10
 
-// redactedPrefix begins the stand-in for inline user-data in everything that is
-// read: "redacted:sha256:<hex>:<bytes>". Written back, it means "as it was".
+// redactedPrefix starts the placeholder "redacted:sha256:<hex>:<bytes>", which replaces inline
+// user-data in all output. Applying the placeholder keeps the stored content.
 const redactedPrefix = "redacted:sha256:"
 
-// standIn is the whole of it.
-var standIn = regexp.MustCompile(`^` + redactedPrefix + `([0-9a-f]{64}):[1-9][0-9]{0,9}$`)
+var placeholder = regexp.MustCompile(`^` + redactedPrefix + `([0-9a-f]{64}):[1-9][0-9]{0,9}$`)
 
-// Bytes returns inline user-data, decoded. It returns nil for a secretRef, whose
-// content only an activity reads.
+// Bytes returns the decoded inline user-data. It is empty for a secretRef.
 func (c CloudInit) Bytes() []byte {
 	if c.InlineBase64 == "" {
 		return []byte(c.Inline)
 	}
-	raw, _ := base64.StdEncoding.DecodeString(c.InlineBase64) // Validate has decoded it before
+	raw, _ := base64.StdEncoding.DecodeString(c.InlineBase64) // checked by Validate
 	return raw
 }
 
-// Digest returns the SHA-256 of user-data in hexadecimal. Inline text and the same
-// bytes in base64 have one digest.
+// Digest returns the hexadecimal SHA-256 of userData.
 func Digest(userData []byte) string {
 	sum := sha256.Sum256(userData)
 	return hex.EncodeToString(sum[:])
 }
 
-// IsRedacted reports whether the user-data is a stand-in.
+// IsRedacted reports whether the user-data is a placeholder.
 func (c CloudInit) IsRedacted() bool { return strings.HasPrefix(c.Inline, redactedPrefix) }
 
-// StandsFor returns the SHA-256 in hexadecimal of the content that a stand-in stands
-// for, and whether it is a stand-in as Redacted writes it.
+// StandsFor returns the digest in a placeholder, and whether c is a well-formed placeholder.
 func (c CloudInit) StandsFor() (digest string, ok bool) {
-	of := standIn.FindStringSubmatch(c.Inline)
-	if of == nil || c.InlineBase64 != "" || c.SecretRef != nil {
+	match := placeholder.FindStringSubmatch(c.Inline)
+	if match == nil || c.InlineBase64 != "" || c.SecretRef != nil {
 		return "", false
 	}
-	return of[1], true
+	return match[1], true
 }
 
-// Redacted returns the user-data as it may be shown: a reference as it is, a
-// content as its digest and size.
+// Redacted replaces inline user-data with a placeholder that holds its digest and size.
 func (c CloudInit) Redacted() CloudInit {
 	raw := c.Bytes()
 	if c.SecretRef != nil || len(raw) == 0 || c.IsRedacted() {
@@ -60,25 +55,24 @@ func (c CloudInit) Redacted() CloudInit {
 	return CloudInit{Inline: fmt.Sprintf("%s%s:%d", redactedPrefix, Digest(raw), len(raw))}
 }
 
-// Redacted returns the spec without the content of its user-data. Memo, API and
-// command line show this one.
+// Redacted returns the spec with its user-data redacted.
 func (s ProxySpec) Redacted() ProxySpec {
 	s.CloudInit = s.CloudInit.Redacted()
 	return s
 }
 
-// Restored returns the spec with the stand-in of was replaced by what it stands
-// for. Any other stand-in is a *FieldError: its content is not known here.
-func (s ProxySpec) Restored(was ProxySpec) (ProxySpec, error) {
+// Restored replaces a placeholder in s with the user-data of stored. It returns a *FieldError if
+// the placeholder is for other content.
+func (s ProxySpec) Restored(stored ProxySpec) (ProxySpec, error) {
 	if !s.CloudInit.IsRedacted() {
 		return s, nil
 	}
-	if s.CloudInit != was.CloudInit.Redacted() {
+	if s.CloudInit != stored.CloudInit.Redacted() {
 		return s, &FieldError{
 			"spec.cloudInit.inline", s.CloudInit.Inline,
-			"stands for another content than the proxy has; give the content itself",
+			"does not match the stored cloud-init; send the content instead of the placeholder",
 		}
 	}
-	s.CloudInit = was.CloudInit
+	s.CloudInit = stored.CloudInit
 	return s, nil
 }

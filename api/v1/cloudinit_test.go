@@ -13,11 +13,11 @@ import (
 
 const (
 	userData = "#cloud-config\npassword: hunter2\n"
-	// userDataDigest is what sha256sum says.
+	// userDataDigest was computed with sha256sum.
 	userDataDigest = "fd2dccab4801c86a3fd9bfaf7d937827680adbfbd4d899f7b7f53cb98592cd18"
 )
 
-func TestTextAndItsBytesAreOneUserData(t *testing.T) {
+func TestCloudInit_EncodingsAreEquivalent(t *testing.T) {
 	t.Parallel()
 	text := v1.CloudInit{Inline: userData}
 	raw := v1.CloudInit{InlineBase64: base64.StdEncoding.EncodeToString([]byte(userData))}
@@ -27,18 +27,18 @@ func TestTextAndItsBytesAreOneUserData(t *testing.T) {
 	require.Empty(t, v1.CloudInit{SecretRef: &v1.SecretRef{Name: "a", Key: "b"}}.Bytes())
 }
 
-func TestUserDataIsShownAsDigestAndSize(t *testing.T) {
+func TestRedacted_ShowsDigestAndSize(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, userDataDigest, v1.Digest([]byte(userData)))
 	spec := v1.ProxySpec{Provider: "local", Port: 3128, CloudInit: v1.CloudInit{Inline: userData}}
-	shown := spec.Redacted()
-	require.Equal(t, fmt.Sprintf("redacted:sha256:%s:%d", userDataDigest, len(userData)), shown.CloudInit.Inline)
-	require.True(t, shown.CloudInit.IsRedacted())
-	require.Equal(t, shown, shown.Redacted(), "what is redacted stays so")
-	require.Equal(t, userData, spec.CloudInit.Inline, "the spec itself is left alone")
+	redacted := spec.Redacted()
+	require.Equal(t, fmt.Sprintf("redacted:sha256:%s:%d", userDataDigest, len(userData)), redacted.CloudInit.Inline)
+	require.True(t, redacted.CloudInit.IsRedacted())
+	require.Equal(t, redacted, redacted.Redacted(), "Redacted is idempotent")
+	require.Equal(t, userData, spec.CloudInit.Inline, "the receiver is unchanged")
 }
 
-func TestWhatHoldsNoContentIsShownAsItIs(t *testing.T) {
+func TestRedacted_KeepsReference(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]v1.CloudInit{
 		"nothing":     {},
@@ -49,36 +49,36 @@ func TestWhatHoldsNoContentIsShownAsItIs(t *testing.T) {
 	}
 }
 
-func TestAStandInWrittenBackMeansAsItWas(t *testing.T) {
+func TestRestored_ResolvesPlaceholder(t *testing.T) {
 	t.Parallel()
-	for name, was := range map[string]v1.CloudInit{
-		"of text":  {Inline: userData},
-		"of bytes": {InlineBase64: base64.StdEncoding.EncodeToString([]byte(userData))},
+	for name, stored := range map[string]v1.CloudInit{
+		"text":   {Inline: userData},
+		"base64": {InlineBase64: base64.StdEncoding.EncodeToString([]byte(userData))},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			old := v1.ProxySpec{Provider: "local", Port: 3128, CloudInit: was}
+			old := v1.ProxySpec{Provider: "local", Port: 3128, CloudInit: stored}
 			written := old.Redacted()
 			written.Port = 3129
 			got, err := written.Restored(old)
 			require.NoError(t, err)
-			require.Equal(t, v1.ProxySpec{Provider: "local", Port: 3129, CloudInit: was}, got)
+			require.Equal(t, v1.ProxySpec{Provider: "local", Port: 3129, CloudInit: stored}, got)
 		})
 	}
 }
 
-func TestAStandInOfAnotherContentIsRefused(t *testing.T) {
+func TestRestored_RejectsOtherPlaceholder(t *testing.T) {
 	t.Parallel()
 	other := v1.ProxySpec{CloudInit: v1.CloudInit{Inline: "other"}}.Redacted()
 	_, err := other.Restored(v1.ProxySpec{CloudInit: v1.CloudInit{Inline: userData}})
-	refused(t, err, "spec.cloudInit.inline", other.CloudInit.Inline)
+	requireFieldError(t, err, "spec.cloudInit.inline", other.CloudInit.Inline)
 	require.NotContains(t, err.Error(), "hunter2")
 
 	_, err = other.Restored(v1.ProxySpec{})
-	refused(t, err, "spec.cloudInit.inline", other.CloudInit.Inline)
+	requireFieldError(t, err, "spec.cloudInit.inline", other.CloudInit.Inline)
 }
 
-func TestANewContentReplacesTheOldOne(t *testing.T) {
+func TestRestored_KeepsNewContent(t *testing.T) {
 	t.Parallel()
 	fresh := v1.ProxySpec{CloudInit: v1.CloudInit{Inline: "new"}}
 	got, err := fresh.Restored(v1.ProxySpec{CloudInit: v1.CloudInit{Inline: userData}})
@@ -86,25 +86,25 @@ func TestANewContentReplacesTheOldOne(t *testing.T) {
 	require.Equal(t, fresh, got)
 }
 
-func TestAStandInSaysWhatItStandsFor(t *testing.T) {
+func TestCloudInit_StandsFor(t *testing.T) {
 	t.Parallel()
-	shown := v1.CloudInit{Inline: "password: hunter2"}.Redacted()
-	digest, stands := shown.StandsFor()
-	require.True(t, stands)
+	redacted := v1.CloudInit{Inline: "password: hunter2"}.Redacted()
+	digest, ok := redacted.StandsFor()
+	require.True(t, ok)
 	require.Equal(t, v1.Digest([]byte("password: hunter2")), digest)
 	for name, c := range map[string]v1.CloudInit{
-		"nothing":              {},
-		"a content":            {Inline: "password: hunter2"},
-		"a reference":          {SecretRef: &v1.SecretRef{Name: "a", Key: "b"}},
-		"no size":              {Inline: "redacted:sha256:" + digest},
-		"a size of nothing":    {Inline: "redacted:sha256:" + digest + ":0"},
-		"no digest":            {Inline: "redacted:sha256:abc:17"},
-		"a text after it":      {Inline: shown.Inline + "\nrun: x"},
-		"beside another one":   {Inline: shown.Inline, InlineBase64: "eA=="},
-		"beside a secret":      {Inline: shown.Inline, SecretRef: &v1.SecretRef{Name: "a", Key: "b"}},
-		"a digest in capitals": {Inline: "redacted:sha256:" + strings.ToUpper(digest) + ":17"},
+		"nothing":           {},
+		"content":           {Inline: "password: hunter2"},
+		"a reference":       {SecretRef: &v1.SecretRef{Name: "a", Key: "b"}},
+		"no size":           {Inline: "redacted:sha256:" + digest},
+		"zero size":         {Inline: "redacted:sha256:" + digest + ":0"},
+		"no digest":         {Inline: "redacted:sha256:abc:17"},
+		"trailing text":     {Inline: redacted.Inline + "\nrun: x"},
+		"with inlineBase64": {Inline: redacted.Inline, InlineBase64: "eA=="},
+		"with secretRef":    {Inline: redacted.Inline, SecretRef: &v1.SecretRef{Name: "a", Key: "b"}},
+		"upper-case digest": {Inline: "redacted:sha256:" + strings.ToUpper(digest) + ":17"},
 	} {
-		_, stands := c.StandsFor()
-		require.False(t, stands, name)
+		_, ok := c.StandsFor()
+		require.False(t, ok, name)
 	}
 }

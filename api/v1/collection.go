@@ -2,27 +2,28 @@ package v1
 
 import "time"
 
-// Collection is what the last collection of orphans came to, and when there is another one.
+// Collection is the status of orphan collection. Unknown times are zero.
 type Collection struct {
-	EndedAt time.Time // of the last one that ended well; zero: none is kept
-	BeganAt time.Time // of the last one, however it ended; zero: none is known
-	NextAt  time.Time // zero: none is planned
+	EndedAt time.Time // end of the last successful run
+	BeganAt time.Time // start of the last run
+	NextAt  time.Time // start of the next run
 	Paused  bool
-	// FailedAt is when the last one failed, and Failure why; zero where none did since EndedAt.
+	// FailedAt and Failure describe the last run if it failed.
 	FailedAt time.Time
 	Failure  string
-	// Refused says that it failed on purpose: it found more than can be right, and deleted
-	// nothing at the providers whose Note says so.
+	// Refused reports that the run found implausibly many orphans. It deleted nothing at the
+	// providers whose Note says so.
 	Refused bool
-	// Providers are of the last one that ended well or was refused, by name.
+	// Providers holds the results of the last successful or refused run, sorted by name.
 	Providers []Collected
 }
 
-// Collected is what a collection saw and did at one provider.
+// Collected counts instances at one provider. Living ones have a running owner, Young ones are
+// too recent to collect, and Doubts are those whose owner could not be determined.
 type Collected struct {
 	Provider                         string
 	Listed, Living, Young            int
 	Doubts, Orphans, Deleted, Failed int
-	// Note says why the provider was skipped or refused; usually empty.
+	// Note explains why the provider was skipped or refused.
 	Note string
 }

@@ -2,7 +2,7 @@ package v1
 
 import "time"
 
-// Condition is one named truth about a Proxy.
+// Condition describes one aspect of a Proxy's state, as in Kubernetes.
 type Condition struct {
 	Type    string          `json:"type"`
 	Status  ConditionStatus `json:"status"`
@@ -29,8 +29,8 @@ const (
 	ConditionHeld        = "Held"
 	ConditionDeleting    = "Deleting"
 	ConditionOpenProxy   = "OpenProxy"
-	// ConditionAdopted is true of a Proxy that was brought back from the marks of its
-	// instance, until its spec is applied again.
+	// ConditionAdopted is present on a Proxy restored from instance marks, until its spec is
+	// applied again.
 	ConditionAdopted = "Adopted"
 	// ConditionReplacementPending is present while the instance is due to be replaced
 	// and has not been deleted yet.
@@ -67,11 +67,11 @@ const (
 	ReasonInProgress            = "InProgress"
 	ReasonStuckDeleting         = "StuckDeleting"
 	ReasonLeftBehind            = "LeftBehind"
-	// ReasonCloudInitUnknown is one of Adopted, too.
+	// ReasonCloudInitUnknown is also a reason of Adopted.
 	ReasonCloudInitUnknown = "CloudInitUnknown"
 )
 
-// The reason of Adopted where nothing of what makes an instance is missing.
+// ReasonFromMarks is the reason of Adopted if the marks suffice to create a new instance.
 const ReasonFromMarks = "FromMarks"
 
 // The reasons of Healthy, which are the verdicts of a probe.
@@ -95,12 +95,11 @@ const (
 	ReasonNoSecondProber = "NoSecondProber"
 )
 
-// NoSecondProber is the condition OpenProxy of a proxy that nobody has looked at from
-// outside, as it is shown where there is none. It has no time: nothing changed.
+// NoSecondProber returns the OpenProxy condition to display for a proxy that has none.
 func NoSecondProber() Condition {
 	return Condition{
 		Type: ConditionOpenProxy, Status: ConditionUnknown, Reason: ReasonNoSecondProber,
-		Message: "no second prober has tried it from an address that is none of its clients'",
+		Message: "not checked from an unauthorised address: no second prober has probed it",
 	}
 }
 
@@ -114,16 +113,16 @@ func (s ProxyStatus) Condition(kind string) (Condition, bool) {
 	return Condition{}, false
 }
 
-// SetCondition puts c in the place of the condition of its type. The transition
-// time moves to now only when status or reason change.
+// SetCondition adds or replaces the condition of c's type. The transition time changes only with
+// the status or reason.
 func (s *ProxyStatus) SetCondition(now time.Time, c Condition) {
 	c.LastTransitionTime = now
-	for i, was := range s.Conditions {
-		if was.Type != c.Type {
+	for i, old := range s.Conditions {
+		if old.Type != c.Type {
 			continue
 		}
-		if was.Status == c.Status && was.Reason == c.Reason {
-			c.LastTransitionTime = was.LastTransitionTime
+		if old.Status == c.Status && old.Reason == c.Reason {
+			c.LastTransitionTime = old.LastTransitionTime
 		}
 		s.Conditions[i] = c
 		return

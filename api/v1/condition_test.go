@@ -9,10 +9,10 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-func TestAConditionMovesOnlyWhenStatusOrReasonChange(t *testing.T) {
+func TestSetCondition_TransitionTime(t *testing.T) {
 	t.Parallel()
 	first, later := at(1, 0, 0), at(2, 0, 0)
-	was := v1.Condition{
+	old := v1.Condition{
 		Type: v1.ConditionProvisioned, Status: v1.ConditionFalse, Reason: v1.ReasonProvisioning, Message: "no address yet",
 	}
 	for name, c := range map[string]struct {
@@ -27,20 +27,20 @@ func TestAConditionMovesOnlyWhenStatusOrReasonChange(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			var s v1.ProxyStatus
-			s.SetCondition(first, was)
-			now := was
-			c.change(&now)
-			s.SetCondition(later, now)
+			s.SetCondition(first, old)
+			updated := old
+			c.change(&updated)
+			s.SetCondition(later, updated)
 			require.Len(t, s.Conditions, 1)
-			now.LastTransitionTime = c.want
+			updated.LastTransitionTime = c.want
 			got, ok := s.Condition(v1.ConditionProvisioned)
 			require.True(t, ok)
-			require.Equal(t, now, got)
+			require.Equal(t, updated, got)
 		})
 	}
 }
 
-func TestConditionsKeepTheirOrder(t *testing.T) {
+func TestSetCondition_KeepsOrder(t *testing.T) {
 	t.Parallel()
 	var s v1.ProxyStatus
 	for _, kind := range []string{v1.ConditionProvisioned, v1.ConditionHealthy, v1.ConditionHeld, v1.ConditionHealthy} {

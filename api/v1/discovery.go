@@ -6,25 +6,24 @@ import (
 	"time"
 )
 
-// DiscoveryVersion is the shape of the documents of discovery. Fields are added to a
-// version; none is renamed or taken away.
+// DiscoveryVersion is the schema version of discovery responses. A version may gain fields, but
+// never loses any.
 const DiscoveryVersion = "v1"
 
-// Pick is the answer of discovery to who wants one proxy.
+// Pick is the response to a request for one proxy.
 type Pick struct {
 	Version     string    `json:"version"`
 	GeneratedAt time.Time `json:"generatedAt"`
 	Stale       bool      `json:"stale"`
 	AgeSeconds  int       `json:"ageSeconds,omitempty"`
-	Proxy       *Endpoint `json:"proxy"` // null: there is none to use
+	Proxy       *Endpoint `json:"proxy"` // nil if none is available
 }
 
 // Discovery is the list of proxies that clients may use now.
 type Discovery struct {
 	Version     string    `json:"version"` // DiscoveryVersion
 	GeneratedAt time.Time `json:"generatedAt"`
-	// Stale is true when the list could not be refreshed; it is then as old as
-	// generatedAt says.
+	// Stale reports that the list could not be refreshed since GeneratedAt.
 	Stale bool `json:"stale"`
 	// AgeSeconds is how old a stale list is.
 	AgeSeconds int        `json:"ageSeconds,omitempty"`
@@ -46,14 +45,14 @@ type Endpoint struct {
 	Healthy   bool   `json:"healthy"`
 	// Unprobed is true while no probe has reached a verdict.
 	Unprobed bool `json:"unprobed,omitempty"`
-	// LeaveAt is when the proxy is replaced, unless something changes before: a client
-	// that keeps connections should be gone by then.
+	// LeaveAt is the time of a planned replacement. Clients should close their connections by
+	// then.
 	LeaveAt time.Time         `json:"leaveAt,omitzero"`
 	Labels  map[string]string `json:"labels,omitempty"`
 }
 
-// EndpointOf returns what clients see of a Proxy, and whether they may use it: it
-// is serving, not held, not unhealthy and not waiting for its first probe.
+// EndpointOf returns p's endpoint and whether clients may use it: it is serving, not held, not
+// unhealthy and not waiting for its first probe.
 func EndpointOf(p Proxy) (Endpoint, bool) {
 	endpoint, reachable := ReachableOf(p)
 	return endpoint, reachable && endpoint.Healthy

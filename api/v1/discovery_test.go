@@ -10,26 +10,26 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-func TestClientsUseWhatRunsAndNothingSpeaksAgainst(t *testing.T) {
+func TestEndpointOf_Usable(t *testing.T) {
 	t.Parallel()
 	yes, no := true, false
 	for name, c := range map[string]struct {
 		change func(*v1.Proxy)
 		usable bool
 	}{
-		"a proxy that runs and was probed":     {func(*v1.Proxy) {}, true},
-		"a proxy that was not probed yet":      {func(p *v1.Proxy) { p.Status.Healthy = nil }, true},
-		"a proxy that failed its probe":        {func(p *v1.Proxy) { p.Status.Healthy = &no }, false},
-		"a proxy that is held":                 {func(p *v1.Proxy) { p.Status.Held = true }, false},
-		"a proxy without an address":           {func(p *v1.Proxy) { p.Status.IP = "" }, false},
-		"a proxy that is not there yet":        {func(p *v1.Proxy) { p.Status.Phase = v1.PhasePending }, false},
-		"a proxy that is being made":           {func(p *v1.Proxy) { p.Status.Phase = v1.PhaseProvisioning }, false},
-		"a proxy that is being replaced":       {func(p *v1.Proxy) { p.Status.Phase = v1.PhaseReplacing }, false},
-		"a proxy that is latched":              {func(p *v1.Proxy) { p.Status.Phase = v1.PhaseBlocked }, true},
-		"a proxy that is being deleted":        {func(p *v1.Proxy) { p.Status.Phase = v1.PhaseDeleting }, false},
-		"a proxy of which nothing is known":    {func(p *v1.Proxy) { p.Status = v1.ProxyStatus{} }, false},
-		"a held proxy that passed its probe":   {func(p *v1.Proxy) { p.Status.Held, p.Status.Healthy = true, &yes }, false},
-		"a proxy that runs but lost its probe": {func(p *v1.Proxy) { p.Status.Healthy, p.Status.Held = &no, true }, false},
+		"healthy":            {func(*v1.Proxy) {}, true},
+		"not probed":         {func(p *v1.Proxy) { p.Status.Healthy = nil }, true},
+		"unhealthy":          {func(p *v1.Proxy) { p.Status.Healthy = &no }, false},
+		"held":               {func(p *v1.Proxy) { p.Status.Held = true }, false},
+		"no address":         {func(p *v1.Proxy) { p.Status.IP = "" }, false},
+		"pending":            {func(p *v1.Proxy) { p.Status.Phase = v1.PhasePending }, false},
+		"provisioning":       {func(p *v1.Proxy) { p.Status.Phase = v1.PhaseProvisioning }, false},
+		"replacing":          {func(p *v1.Proxy) { p.Status.Phase = v1.PhaseReplacing }, false},
+		"blocked":            {func(p *v1.Proxy) { p.Status.Phase = v1.PhaseBlocked }, true},
+		"deleting":           {func(p *v1.Proxy) { p.Status.Phase = v1.PhaseDeleting }, false},
+		"no status":          {func(p *v1.Proxy) { p.Status = v1.ProxyStatus{} }, false},
+		"held and healthy":   {func(p *v1.Proxy) { p.Status.Held, p.Status.Healthy = true, &yes }, false},
+		"held and unhealthy": {func(p *v1.Proxy) { p.Status.Healthy, p.Status.Held = &no, true }, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -43,7 +43,7 @@ func TestClientsUseWhatRunsAndNothingSpeaksAgainst(t *testing.T) {
 	}
 }
 
-func TestAnEndpointInJSON(t *testing.T) {
+func TestEndpoint_JSON(t *testing.T) {
 	t.Parallel()
 	p := full()
 	p.Status.Held = false
@@ -63,7 +63,7 @@ func TestAnEndpointInJSON(t *testing.T) {
 	}`, string(got))
 }
 
-func TestTheURLOfAnIPv6AddressHasBrackets(t *testing.T) {
+func TestEndpointOf_IPv6(t *testing.T) {
 	t.Parallel()
 	p := full()
 	p.Status.IP = "fd00::7"
@@ -72,7 +72,7 @@ func TestTheURLOfAnIPv6AddressHasBrackets(t *testing.T) {
 	require.Equal(t, "fd00::7", endpoint.IP)
 }
 
-func TestAnUnhealthyProxyLeavesWhenItIsReplaced(t *testing.T) {
+func TestEndpoint_LeaveAt(t *testing.T) {
 	t.Parallel()
 	since := at(5, 0, 0)
 	for name, c := range map[string]struct {
@@ -80,10 +80,10 @@ func TestAnUnhealthyProxyLeavesWhenItIsReplaced(t *testing.T) {
 		health v1.ConditionStatus
 		want   time.Time
 	}{
-		"unhealthy, and replaced for that": {"15m", v1.ConditionFalse, since.Add(15 * time.Minute)},
-		"unhealthy, and left as it is":     {"", v1.ConditionFalse, time.Time{}},
-		"healthy":                          {"15m", v1.ConditionTrue, time.Time{}},
-		"undecided":                        {"15m", v1.ConditionUnknown, time.Time{}},
+		"unhealthy with replaceAfter": {"15m", v1.ConditionFalse, since.Add(15 * time.Minute)},
+		"unhealthy":                   {"", v1.ConditionFalse, time.Time{}},
+		"healthy":                     {"15m", v1.ConditionTrue, time.Time{}},
+		"undecided":                   {"15m", v1.ConditionUnknown, time.Time{}},
 	} {
 		p := full()
 		p.Spec.HealthCheck.ReplaceAfter = c.after

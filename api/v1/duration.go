@@ -2,12 +2,11 @@ package v1
 
 import "time"
 
-// Duration is a time.Duration as Go writes it: "90s", "1h30m". It is kept as text,
-// so that Validate can name the field that holds a wrong one.
+// Duration is a duration in Go syntax, such as "90s" or "1h30m". It is a string so that
+// validation errors can name the field.
 type Duration string
 
-// Or returns the duration, or fallback where none is set. It is only called after
-// Validate, so what does not parse counts as not set.
+// Or returns the duration, or fallback if it is empty or invalid.
 func (d Duration) Or(fallback time.Duration) time.Duration {
 	if parsed, err := time.ParseDuration(string(d)); err == nil {
 		return parsed
@@ -15,7 +14,7 @@ func (d Duration) Or(fallback time.Duration) time.Duration {
 	return fallback
 }
 
-// validate returns nil for no duration and for one that is not negative.
+// validate accepts an empty or non-negative duration.
 func (d Duration) validate(field string) error {
 	if d == "" {
 		return nil
@@ -23,9 +22,9 @@ func (d Duration) validate(field string) error {
 	parsed, err := time.ParseDuration(string(d))
 	switch {
 	case err != nil:
-		return &FieldError{field, show(string(d)), `is not a duration such as "90s" or "1h30m"`}
+		return &FieldError{field, truncate(string(d)), `is not a duration such as "90s" or "1h30m"`}
 	case parsed < 0:
-		return &FieldError{field, show(string(d)), "is negative"}
+		return &FieldError{field, truncate(string(d)), "is negative"}
 	default:
 		return nil
 	}

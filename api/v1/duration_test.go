@@ -9,7 +9,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-func TestADurationOrItsDefault(t *testing.T) {
+func TestDuration_Or(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[v1.Duration]time.Duration{
 		"90s": 90 * time.Second, "1h30m": 90 * time.Minute, "0": 0, "0s": 0,

@@ -2,34 +2,33 @@ package v1
 
 import "time"
 
-// ProviderList is the providers of one process, and the state of the configuration
-// that they come from.
+// ProviderList describes the providers loaded by one process.
 type ProviderList struct {
 	Configuration ProviderConfiguration `json:"configuration"`
-	Items         []Provider            `json:"items"` // by name
+	Items         []Provider            `json:"items"` // sorted by name
 	Checks        ProviderChecks        `json:"checks"`
 }
 
-// ProviderChecks says how far the checks of the items can be relied on.
+// ProviderChecks is the status of the scheduled provider check.
 type ProviderChecks struct {
-	CheckedAt time.Time `json:"checkedAt,omitzero"` // of the last round
-	// FirstAt is when the first round begins or began, while none can have ended.
+	CheckedAt time.Time `json:"checkedAt,omitzero"` // time of the last run
+	// FirstAt is the start of the first run, until that run completes.
 	FirstAt time.Time `json:"firstAt,omitzero"`
-	// Error says why there is none, or why it could not be asked for just now.
+	// Error explains why no current result is available.
 	Error string `json:"error,omitempty"`
 }
 
-// ProviderCheck is what the last round of checks found of one provider.
+// ProviderCheck is the latest check result of one provider.
 type ProviderCheck struct {
-	// Supported is false where the provider has no check, which is no failure.
+	// Supported is false if the provider does not implement checks.
 	Supported bool             `json:"supported"`
 	CheckedAt time.Time        `json:"checkedAt"`
 	Targets   []ProviderTarget `json:"targets,omitempty"`
-	// Unlisted counts the targets that are too many to list.
+	// Unlisted is the number of targets omitted from a long list.
 	Unlisted int `json:"unlisted,omitempty"`
 }
 
-// ProviderTarget is one thing at a backend that has to answer.
+// ProviderTarget is the check result of one backend resource, such as a host or zone.
 type ProviderTarget struct {
 	Target  string            `json:"target"`
 	Ready   bool              `json:"ready"`
@@ -41,32 +40,31 @@ type ProviderTarget struct {
 // ProviderConfiguration is the state of a providers file in one process.
 type ProviderConfiguration struct {
 	State    ConfigurationState `json:"state"`
-	File     string             `json:"file"`              // its name without the folder
-	LoadedAt time.Time          `json:"loadedAt,omitzero"` // of the items
-	// Error says why the file as it is now is not served, and since when.
+	File     string             `json:"file"`              // base name
+	LoadedAt time.Time          `json:"loadedAt,omitzero"` // time of the last successful load
+	// Error and Since describe why and since when the file fails to load.
 	Error string    `json:"error,omitempty"`
 	Since time.Time `json:"since,omitzero"`
 }
 
-// ConfigurationState says how the items and the file belong together.
+// ConfigurationState is the result of loading the providers file.
 type ConfigurationState string
 
 // The states of a configuration.
 const (
-	ConfigurationLoaded   ConfigurationState = "Loaded"   // the items are what the file says
-	ConfigurationRetained ConfigurationState = "Retained" // the file is wrong; the items are from before
-	ConfigurationFailed   ConfigurationState = "Failed"   // the file is wrong, and was never right
+	ConfigurationLoaded   ConfigurationState = "Loaded"   // the providers match the file
+	ConfigurationRetained ConfigurationState = "Retained" // the file is invalid; earlier providers remain
+	ConfigurationFailed   ConfigurationState = "Failed"   // the file has never loaded
 )
 
-// Provider is one configured provider. Nothing of its block is shown: it may hold
-// secrets.
+// Provider describes a configured provider. It omits the settings, which may hold secrets.
 type Provider struct {
 	Name string `json:"name"`
 	Type string `json:"type"`
-	// Profile is the provider's answer on each axis of the contract, by the axis.
+	// Profile maps each axis of the provider contract to the provider's behaviour.
 	Profile map[string]string `json:"profile,omitempty"`
-	// LoadedAt is when it was constructed; later loads found it unchanged and kept it.
+	// LoadedAt is when the provider was constructed. A reload keeps unchanged providers.
 	LoadedAt time.Time `json:"loadedAt"`
-	// Check is nil while no round of checks has asked it.
+	// Check is nil until the provider has been checked.
 	Check *ProviderCheck `json:"check,omitempty"`
 }

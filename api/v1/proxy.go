@@ -1,18 +1,16 @@
-// Package v1 is the fleet's public vocabulary: the words that the HTTP API, the
-// workflows and the operators share. It imports only the standard library.
-// Start reading at Proxy; ProxySpec is what is asked, ProxyStatus what is true.
+// Package v1 defines the types shared by the HTTP API, the CLI and the workflows.
 package v1
 
 import "time"
 
-// Proxy is what a person asks for and what became of it.
+// Proxy is a forward proxy: its desired and its observed state.
 type Proxy struct {
 	Metadata Metadata    `json:"metadata"`
 	Spec     ProxySpec   `json:"spec"`
 	Status   ProxyStatus `json:"status,omitzero"`
 }
 
-// Metadata names a Proxy. UID, generation and createdAt are the fleet's.
+// Metadata identifies a Proxy. The server sets UID, Generation and CreatedAt.
 type Metadata struct {
 	Namespace string `json:"namespace"`
 	Name      string `json:"name"`
@@ -23,20 +21,20 @@ type Metadata struct {
 	CreatedAt  time.Time         `json:"createdAt,omitzero"`
 }
 
-// ProxySpec is what a person asks for. Serialised in running workflows: add
-// fields, never rename or retype.
+// ProxySpec is the desired state of a Proxy. It is stored in workflow histories: never rename or
+// retype a field.
 type ProxySpec struct {
 	// Provider is the configured name of a provider. It never changes.
 	Provider    string      `json:"provider"`
 	Placement   Placement   `json:"placement,omitzero"`
 	CloudInit   CloudInit   `json:"cloudInit,omitzero"`
-	Port        int         `json:"port"` // 1 to 65535, where the proxy listens
+	Port        int         `json:"port"` // listening port, 1 to 65535
 	HealthCheck HealthCheck `json:"healthCheck,omitzero"`
 	Deadlines   Deadlines   `json:"deadlines,omitzero"`
 }
 
-// Placement is where the instance runs and on what. The provider says which of
-// the four it uses.
+// Placement selects the location, size and image of an instance. Each provider documents the
+// fields it uses.
 type Placement struct {
 	Region      string `json:"region,omitempty"`
 	Zone        string `json:"zone,omitempty"`
@@ -44,11 +42,11 @@ type Placement struct {
 	Image       string `json:"image,omitempty"`
 }
 
-// CloudInit is the user-data of the instance; at most one field is set. It may
-// hold secrets: an answer of the API never shows the content of inline.
+// CloudInit is the user-data of an instance. At most one field is set. It may hold secrets, so
+// the API redacts inline content.
 type CloudInit struct {
 	Inline       string     `json:"inline,omitempty"`
-	InlineBase64 string     `json:"inlineBase64,omitempty"` // for bytes that are no text
+	InlineBase64 string     `json:"inlineBase64,omitempty"` // for binary data
 	SecretRef    *SecretRef `json:"secretRef,omitempty"`
 }
 
@@ -60,44 +58,44 @@ type SecretRef struct {
 	Namespace string `json:"namespace,omitempty"`
 }
 
-// HealthCheck says how the proxy is probed and what bad health leads to.
+// HealthCheck configures probing and the replacement of unhealthy instances.
 type HealthCheck struct {
 	Disabled     bool       `json:"disabled,omitempty"`
-	Target       string     `json:"target,omitempty"`       // host:port instead of the provider's
+	Target       string     `json:"target,omitempty"`       // overrides the provider's target
 	ReplaceAfter Duration   `json:"replaceAfter,omitempty"` // empty: never replaced for bad health
 	ProxyAuthRef *SecretRef `json:"proxyAuthRef,omitempty"`
 }
 
-// Deadlines say when waiting becomes a condition. Passing one stops no work.
+// Deadlines set when a slow operation is reported in a condition. They do not abort it.
 type Deadlines struct {
 	Provisioning Duration `json:"provisioning,omitempty"`
 	FirstHealthy Duration `json:"firstHealthy,omitempty"`
 	Delete       Duration `json:"delete,omitempty"`
 }
 
-// DefaultDelete is the deadline of a removal where the spec says none.
+// DefaultDelete is the default of Deadlines.Delete.
 const DefaultDelete = 30 * time.Minute
 
-// Phase is where a Proxy is in its life.
+// Phase is the lifecycle stage of a Proxy.
 type Phase string
 
-// The phases, in the order that a Proxy usually meets them.
+// The phases of a Proxy.
 const (
-	PhasePending      Phase = "Pending"      // nothing at the backend yet
+	PhasePending      Phase = "Pending"      // no instance yet
 	PhaseProvisioning Phase = "Provisioning" // created, not yet running with an address
 	PhaseRunning      Phase = "Running"      // running with an address
 	PhaseReplacing    Phase = "Replacing"    // the old instance is being removed
-	PhaseBlocked      Phase = "Blocked"      // latched by a permanent error
-	PhaseDeleting     Phase = "Deleting"     // being removed for good
+	PhaseBlocked      Phase = "Blocked"      // waiting for a permanent error to be fixed
+	PhaseDeleting     Phase = "Deleting"     // the proxy is being deleted
 )
 
-// Phases returns every phase, in the order of a life.
+// Phases returns all phases in lifecycle order.
 func Phases() []Phase {
 	return []Phase{PhasePending, PhaseProvisioning, PhaseRunning, PhaseReplacing, PhaseBlocked, PhaseDeleting}
 }
 
-// ProxyStatus is what the fleet last saw and what happens next. Serialised in
-// running workflows: add fields, never rename or retype.
+// ProxyStatus is the observed state of a Proxy. It is stored in workflow histories: never rename
+// or retype a field.
 type ProxyStatus struct {
 	Phase      Phase  `json:"phase,omitempty"`
 	ProviderID string `json:"providerID,omitempty"`
@@ -107,10 +105,10 @@ type ProxyStatus struct {
 	Healthy            *bool       `json:"healthy,omitempty"`
 	Held               bool        `json:"held,omitempty"` // out of discovery, not deleted
 	ObservedGeneration int64       `json:"observedGeneration,omitempty"`
-	SpecHash           string      `json:"specHash,omitempty"` // of the spec that the instance was made from
+	SpecHash           string      `json:"specHash,omitempty"` // hash of the instance's spec
 	Conditions         []Condition `json:"conditions,omitempty"`
 	Since              time.Time   `json:"since,omitzero"`         // when the phase began
-	NextAttemptAt      time.Time   `json:"nextAttemptAt,omitzero"` // when the workflow itself tries again
+	NextAttemptAt      time.Time   `json:"nextAttemptAt,omitzero"` // time of the next automatic retry
 	InstanceCreatedAt  time.Time   `json:"instanceCreatedAt,omitzero"`
 	// InstanceSpec is set while the instance has another port or placement than the spec.
 	InstanceSpec *InstanceSpec `json:"instanceSpec,omitempty"`
@@ -123,11 +121,11 @@ type ProxyStatus struct {
 	FailedInstances int `json:"failedInstances,omitempty"`
 }
 
-// Event is one line of a Proxy's timeline.
+// Event is an entry in a Proxy's timeline.
 type Event struct {
 	At     time.Time `json:"at"`
 	Phase  Phase     `json:"phase"`
 	Reason string    `json:"reason"`
-	Class  string    `json:"class,omitempty"` // of the error, where there was one
+	Class  string    `json:"class,omitempty"` // error class, if any
 	Detail string    `json:"detail,omitempty"`
 }

@@ -12,12 +12,12 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// at is a moment of the golden Proxy.
+// at returns a time on the day of testdata/proxy.json.
 func at(hour, minute, second int) time.Time {
 	return time.Date(2026, time.January, 2, hour, minute, second, 0, time.UTC)
 }
 
-// full has a value in every field that has JSON.
+// full returns the Proxy in testdata/proxy.json.
 func full() v1.Proxy {
 	yes := true
 	return v1.Proxy{
@@ -52,8 +52,7 @@ func full() v1.Proxy {
 	}
 }
 
-// TestAProxyInJSON pins the names that clients, histories and the command line read.
-func TestAProxyInJSON(t *testing.T) {
+func TestProxy_JSON(t *testing.T) {
 	t.Parallel()
 	golden, err := os.ReadFile("testdata/proxy.json")
 	require.NoError(t, err)
@@ -68,14 +67,14 @@ func TestAProxyInJSON(t *testing.T) {
 	require.Equal(t, full(), read)
 }
 
-func TestAProxyInJSONLeavesOutWhatIsNotSet(t *testing.T) {
+func TestProxy_JSONOmitsUnsetFields(t *testing.T) {
 	t.Parallel()
 	got, err := json.Marshal(v1.Proxy{})
 	require.NoError(t, err)
 	require.JSONEq(t, `{"metadata":{"namespace":"","name":""},"spec":{"provider":"","port":0}}`, string(got))
 }
 
-func TestInlineUserDataInJSON(t *testing.T) {
+func TestCloudInit_JSON(t *testing.T) {
 	t.Parallel()
 	got, err := json.Marshal([]v1.CloudInit{{Inline: "#!/bin/sh"}, {InlineBase64: "AP8="}})
 	require.NoError(t, err)

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// ReportKind is what a client met at a site through a proxy.
+// ReportKind is a problem that a client had with a site through a proxy.
 type ReportKind string
 
-// The kinds. Banned and captcha speak of a site and an egress IP, the others of the proxy.
+// Report kinds. Banned and captcha apply to a site and an egress IP, the others to the proxy.
 const (
 	ReportBanned  ReportKind = "banned"
 	ReportCaptcha ReportKind = "captcha"
@@ -21,39 +21,38 @@ func ReportKinds() []ReportKind {
 	return []ReportKind{ReportBanned, ReportCaptcha, ReportTimeout, ReportSlow}
 }
 
-// Bans reports whether the kind says that a site turns an egress IP away.
+// Bans reports whether k means that a site blocks the egress IP.
 func (k ReportKind) Bans() bool { return k == ReportBanned || k == ReportCaptcha }
 
-// What bounds a report, in bytes.
+// Field limits, in bytes.
 const (
-	maxReported = 512
-	// MaxSticky bounds the key of a pick.
+	maxProxyLen = 512
+	// MaxSticky is the maximum length of a sticky key.
 	MaxSticky = 1024
 )
 
-// Report is what a client says of a proxy.
+// Report is a client's feedback about a proxy.
 type Report struct {
 	Proxy    string     `json:"proxy"`  // its URL, host:port, or namespace/name
 	Domain   string     `json:"domain"` // the site's host name
 	Kind     ReportKind `json:"kind"`
-	EgressIP string     `json:"egressIP,omitempty"` // that the site saw; empty: the proxy's of now
-	Sticky   string     `json:"sticky,omitempty"`   // key of the pick that follows
+	EgressIP string     `json:"egressIP,omitempty"` // defaults to the proxy's current one
+	Sticky   string     `json:"sticky,omitempty"`   // sticky key for picking the next proxy
 }
 
-// Validate returns nil or a *FieldError. Domain is only looked at where it is empty:
-// what a host name may be needs tables.
+// Validate returns nil or a *FieldError. It does not check the syntax of Domain.
 func (r Report) Validate() error {
 	switch {
 	case r.Proxy == "":
 		return &FieldError{"proxy", "", "is empty: name the proxy by its URL, host:port, or namespace/name"}
-	case len(r.Proxy) > maxReported:
-		return &FieldError{"proxy", show(r.Proxy), "is more than 512 bytes"}
+	case len(r.Proxy) > maxProxyLen:
+		return &FieldError{"proxy", truncate(r.Proxy), "is more than 512 bytes"}
 	case r.Domain == "":
 		return &FieldError{"domain", "", "is empty: give the host name of the site"}
 	case !validKind(r.Kind):
-		return &FieldError{"kind", show(string(r.Kind)), "is not one of " + kindNames()}
+		return &FieldError{"kind", truncate(string(r.Kind)), "is not one of " + kindNames()}
 	case len(r.Sticky) > MaxSticky:
-		return &FieldError{"sticky", show(r.Sticky), "is more than 1024 bytes"}
+		return &FieldError{"sticky", truncate(r.Sticky), "is more than 1024 bytes"}
 	default:
 		return nil
 	}
@@ -76,16 +75,15 @@ func kindNames() string {
 	return strings.Join(names, ", ")
 }
 
-// Reported is the answer to a report.
+// Reported is the response to a Report.
 type Reported struct {
 	Version     string    `json:"version"`
 	GeneratedAt time.Time `json:"generatedAt"`
 	Stale       bool      `json:"stale"`
 	AgeSeconds  int       `json:"ageSeconds,omitempty"`
-	// Counted is false where the report is about an instance that is not there any more:
-	// nothing was remembered.
+	// Counted is false if the report was ignored because its instance no longer exists.
 	Counted bool `json:"counted"`
-	// BannedUntil is how long the egress IP is left out for the domain.
+	// BannedUntil is when the ban of the egress IP for this domain expires.
 	BannedUntil time.Time `json:"bannedUntil,omitzero"`
-	Proxy       *Endpoint `json:"proxy"` // the next one; null: there is none to use
+	Proxy       *Endpoint `json:"proxy"` // the proxy to try next, if any
 }

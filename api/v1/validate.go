@@ -10,8 +10,7 @@ import (
 	"unicode"
 )
 
-// FieldError says which field cannot be right, what it holds and why. Its value is
-// never a secret.
+// FieldError describes an invalid field. Value never holds a secret.
 type FieldError struct {
 	Field   string
 	Value   string
@@ -26,8 +25,8 @@ func (e *FieldError) Error() string {
 const (
 	maxPlacement = 253
 	maxPort      = 65535
-	shownValue   = 80 // of a value that is quoted in an error
-	// reservedLabels are the marks on an instance, which a label may not stand in for.
+	maxQuotedLen = 80 // bytes of a value quoted in an error
+	// reservedLabels is the prefix of instance marks.
 	reservedLabels = "proxy-operator-"
 )
 
@@ -38,12 +37,11 @@ var (
 	secretPart = regexp.MustCompile(`^[A-Za-z0-9_-][A-Za-z0-9._-]{0,252}$`)
 )
 
-// IsName reports whether s is a DNS-1123 label of at most 63 characters, as every
-// namespace, name, provider and installation is.
+// IsName reports whether s is a DNS-1123 label, as the names of namespaces, proxies, providers
+// and installations must be.
 func IsName(s string) bool { return dnsLabel.MatchString(s) }
 
-// NamesOf takes <namespace>/<name> apart, as marks and workflow IDs name a proxy. It is
-// not ok where these are not two names.
+// NamesOf splits "namespace/name" and reports whether both parts are valid names.
 func NamesOf(owner string) (namespace, name string, ok bool) {
 	namespace, name, ok = strings.Cut(owner, "/")
 	if !ok || !IsName(namespace) || !IsName(name) {
@@ -54,10 +52,10 @@ func NamesOf(owner string) (namespace, name string, ok bool) {
 
 // Validate returns nil or a *FieldError about the names or the labels.
 func (m Metadata) Validate() error {
-	if err := name("metadata.namespace", m.Namespace); err != nil {
+	if err := validateName("metadata.namespace", m.Namespace); err != nil {
 		return err
 	}
-	if err := name("metadata.name", m.Name); err != nil {
+	if err := validateName("metadata.name", m.Name); err != nil {
 		return err
 	}
 	return ValidateLabels(m.Labels)
@@ -65,14 +63,14 @@ func (m Metadata) Validate() error {
 
 // Validate returns nil or a *FieldError.
 func (s ProxySpec) Validate() error {
-	if err := name("spec.provider", s.Provider); err != nil {
+	if err := validateName("spec.provider", s.Provider); err != nil {
 		return err
 	}
 	if s.Port == 0 {
 		return &FieldError{"spec.port", "0", "is required: 1 to 65535"}
 	}
 	if s.Port < 1 || s.Port > maxPort {
-		return &FieldError{"spec.port", fmt.Sprint(s.Port), "is not within 1 to 65535"}
+		return &FieldError{"spec.port", fmt.Sprint(s.Port), "is out of range; use 1 to 65535"}
 	}
 	for _, check := range []func() error{
 		s.Placement.validate, s.CloudInit.validate, s.HealthCheck.validate, s.Deadlines.validate,
@@ -101,13 +99,13 @@ func (r *SecretRef) validateIn(field, namespace string) error {
 		return nil
 	}
 	return &FieldError{
-		field + ".namespace", show(r.Namespace),
+		field + ".namespace", truncate(r.Namespace),
 		fmt.Sprintf("is not the proxy's namespace; use %q, or omit it for a shared secret", namespace),
 	}
 }
 
-// ValidateLabels returns nil or a *FieldError: labels are as Kubernetes has them,
-// and none has the prefix of the marks.
+// ValidateLabels returns a *FieldError unless the labels follow Kubernetes syntax and avoid the
+// prefix of instance marks.
 func ValidateLabels(labels map[string]string) error {
 	for _, key := range slices.Sorted(maps.Keys(labels)) {
 		prefix, part, prefixed := strings.Cut(key, "/")
@@ -116,18 +114,18 @@ func ValidateLabels(labels map[string]string) error {
 		}
 		switch {
 		case strings.HasPrefix(key, reservedLabels), strings.HasPrefix(part, reservedLabels):
-			return &FieldError{"metadata.labels", show(key), "is kept for the marks on an instance"}
+			return &FieldError{"metadata.labels", truncate(key), "uses a prefix reserved for instance marks"}
 		case !labelPart.MatchString(part), prefixed && (len(prefix) > maxPlacement || !dnsDomain.MatchString(prefix)):
-			return &FieldError{"metadata.labels", show(key), "is not a label key"}
+			return &FieldError{"metadata.labels", truncate(key), "is not a label key"}
 		}
 		if v := labels[key]; v != "" && !labelPart.MatchString(v) {
-			return &FieldError{"metadata.labels." + key, show(v), "is not a label value"}
+			return &FieldError{"metadata.labels." + key, truncate(v), "is not a label value"}
 		}
 	}
 	return nil
 }
 
-func name(field, value string) error {
+func validateName(field, value string) error {
 	const form = "a DNS label: 1 to 63 of a-z, 0-9 and -, beginning and ending with a letter or digit"
 	switch {
 	case IsName(value):
@@ -135,7 +133,7 @@ func name(field, value string) error {
 	case value == "":
 		return &FieldError{field, "", "is required: " + form}
 	default:
-		return &FieldError{field, show(value), "is not " + form}
+		return &FieldError{field, truncate(value), "is not " + form}
 	}
 }
 
@@ -145,12 +143,12 @@ func (p Placement) validate() error {
 	} {
 		if len(f.value) > maxPlacement {
 			return &FieldError{
-				"spec.placement." + f.field, show(f.value),
+				"spec.placement." + f.field, truncate(f.value),
 				fmt.Sprintf("has %d characters, more than %d", len(f.value), maxPlacement),
 			}
 		}
 		if strings.ContainsFunc(f.value, unicode.IsControl) {
-			return &FieldError{"spec.placement." + f.field, show(f.value), "has a control character"}
+			return &FieldError{"spec.placement." + f.field, truncate(f.value), "has a control character"}
 		}
 	}
 	return nil
@@ -158,8 +156,8 @@ func (p Placement) validate() error {
 
 func (c CloudInit) validate() error {
 	set := 0
-	for _, is := range []bool{c.Inline != "", c.InlineBase64 != "", c.SecretRef != nil} {
-		if is {
+	for _, present := range []bool{c.Inline != "", c.InlineBase64 != "", c.SecretRef != nil} {
+		if present {
 			set++
 		}
 	}
@@ -192,13 +190,13 @@ func (r *SecretRef) validate(field string) error {
 		return nil
 	}
 	if !secretPart.MatchString(r.Name) {
-		return &FieldError{field + ".name", show(r.Name), "is not the name of a secret"}
+		return &FieldError{field + ".name", truncate(r.Name), "is not a valid secret name; use letters, digits, -, _ and ."}
 	}
 	if !secretPart.MatchString(r.Key) {
-		return &FieldError{field + ".key", show(r.Key), "is not the key of a secret"}
+		return &FieldError{field + ".key", truncate(r.Key), "is not a valid secret key; use letters, digits, -, _ and ."}
 	}
 	if r.Namespace != "" {
-		return name(field+".namespace", r.Namespace)
+		return validateName(field+".namespace", r.Namespace)
 	}
 	return nil
 }
@@ -208,7 +206,7 @@ func (h HealthCheck) validate() error {
 		return err
 	}
 	if len(h.Target) > maxPlacement {
-		return &FieldError{"spec.healthCheck.target", show(h.Target), "is too long"}
+		return &FieldError{"spec.healthCheck.target", truncate(h.Target), "is too long"}
 	}
 	return h.ProxyAuthRef.validate("spec.healthCheck.proxyAuthRef")
 }
@@ -225,10 +223,10 @@ func (d Deadlines) validate() error {
 	return nil
 }
 
-// show cuts a value to what fits in an error.
-func show(value string) string {
-	if len(value) > shownValue {
-		return strings.ToValidUTF8(value[:shownValue], "") + "…"
+// truncate shortens a value for an error message.
+func truncate(value string) string {
+	if len(value) > maxQuotedLen {
+		return strings.ToValidUTF8(value[:maxQuotedLen], "") + "…"
 	}
 	return value
 }

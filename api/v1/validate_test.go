@@ -34,45 +34,45 @@ func TestIsName(t *testing.T) {
 	}
 }
 
-// good is a spec that nothing is wrong with.
-func good(change func(*v1.ProxySpec)) v1.ProxySpec {
+// specWith returns a minimal valid spec after applying change.
+func specWith(change func(*v1.ProxySpec)) v1.ProxySpec {
 	s := v1.ProxySpec{Provider: "local", Port: 3128}
 	change(&s)
 	return s
 }
 
-func TestASpecIsTaken(t *testing.T) {
+func TestProxySpec_Valid(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*v1.ProxySpec){
-		"with no more than it needs":   func(*v1.ProxySpec) {},
-		"with everything":              func(s *v1.ProxySpec) { *s = full().Spec },
-		"on the lowest port":           func(s *v1.ProxySpec) { s.Port = 1 },
-		"on the highest port":          func(s *v1.ProxySpec) { s.Port = 65535 },
-		"with a long placement":        func(s *v1.ProxySpec) { s.Placement.Image = strings.Repeat("i", 253) },
-		"with text":                    func(s *v1.ProxySpec) { s.CloudInit.Inline = "#cloud-config" },
-		"with bytes":                   func(s *v1.ProxySpec) { s.CloudInit.InlineBase64 = "AP8=" },
-		"with as much as there may be": func(s *v1.ProxySpec) { s.CloudInit.Inline = long(v1.MaxInlineCloudInit) },
-		"with a dotted secret":         func(s *v1.ProxySpec) { s.CloudInit.SecretRef = secret("a.b_c", "user-data.yaml") },
-		"with no time at all":          func(s *v1.ProxySpec) { s.Deadlines.Delete = "0" },
+		"minimal":                    func(*v1.ProxySpec) {},
+		"with everything":            func(s *v1.ProxySpec) { *s = full().Spec },
+		"on the lowest port":         func(s *v1.ProxySpec) { s.Port = 1 },
+		"on the highest port":        func(s *v1.ProxySpec) { s.Port = 65535 },
+		"with a long placement":      func(s *v1.ProxySpec) { s.Placement.Image = strings.Repeat("i", 253) },
+		"with text":                  func(s *v1.ProxySpec) { s.CloudInit.Inline = "#cloud-config" },
+		"with bytes":                 func(s *v1.ProxySpec) { s.CloudInit.InlineBase64 = "AP8=" },
+		"with the largest user-data": func(s *v1.ProxySpec) { s.CloudInit.Inline = long(v1.MaxInlineCloudInit) },
+		"with a dotted secret":       func(s *v1.ProxySpec) { s.CloudInit.SecretRef = secret("a.b_c", "user-data.yaml") },
+		"with a zero deadline":       func(s *v1.ProxySpec) { s.Deadlines.Delete = "0" },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			require.NoError(t, good(change).Validate())
+			require.NoError(t, specWith(change).Validate())
 		})
 	}
 }
 
-func TestASpecIsRefusedAndTheFieldNamed(t *testing.T) {
+func TestProxySpec_Invalid(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		change       func(*v1.ProxySpec)
 		field, value string
 	}{
-		"no provider":       {func(s *v1.ProxySpec) { s.Provider = "" }, "spec.provider", ""},
-		"a provider's type": {func(s *v1.ProxySpec) { s.Provider = "GCP" }, "spec.provider", "GCP"},
-		"no port":           {func(s *v1.ProxySpec) { s.Port = 0 }, "spec.port", "0"},
-		"a port below":      {func(s *v1.ProxySpec) { s.Port = -1 }, "spec.port", "-1"},
-		"a port above":      {func(s *v1.ProxySpec) { s.Port = 65536 }, "spec.port", "65536"},
+		"no provider":         {func(s *v1.ProxySpec) { s.Provider = "" }, "spec.provider", ""},
+		"upper-case provider": {func(s *v1.ProxySpec) { s.Provider = "GCP" }, "spec.provider", "GCP"},
+		"no port":             {func(s *v1.ProxySpec) { s.Port = 0 }, "spec.port", "0"},
+		"negative port":       {func(s *v1.ProxySpec) { s.Port = -1 }, "spec.port", "-1"},
+		"port too high":       {func(s *v1.ProxySpec) { s.Port = 65536 }, "spec.port", "65536"},
 		"a line break in an image": {
 			func(s *v1.ProxySpec) { s.Placement.Image = "a\nb" }, "spec.placement.image", "a\nb",
 		},
@@ -88,17 +88,17 @@ func TestASpecIsRefusedAndTheFieldNamed(t *testing.T) {
 		"a long image": {
 			func(s *v1.ProxySpec) { s.Placement.Image = long(254) }, "spec.placement.image", long(80) + "…",
 		},
-		"two user-datas": {
+		"two user-data fields": {
 			func(s *v1.ProxySpec) { s.CloudInit = v1.CloudInit{Inline: "a", SecretRef: secret("a", "b")} },
 			"spec.cloudInit", "2 fields",
 		},
-		"three user-datas": {
+		"three user-data fields": {
 			func(s *v1.ProxySpec) {
 				s.CloudInit = v1.CloudInit{Inline: "a", InlineBase64: "YQ==", SecretRef: secret("a", "b")}
 			},
 			"spec.cloudInit", "3 fields",
 		},
-		"user-data that is no base64": {
+		"invalid base64": {
 			func(s *v1.ProxySpec) { s.CloudInit.InlineBase64 = "hunter2!" }, "spec.cloudInit.inlineBase64", "8 characters",
 		},
 		"too much user-data": {
@@ -112,28 +112,28 @@ func TestASpecIsRefusedAndTheFieldNamed(t *testing.T) {
 		"a secret without a name": {
 			func(s *v1.ProxySpec) { s.CloudInit.SecretRef = secret("", "k") }, "spec.cloudInit.secretRef.name", "",
 		},
-		"a secret elsewhere": {
+		"path traversal in the name": {
 			func(s *v1.ProxySpec) { s.CloudInit.SecretRef = secret("../etc", "k") }, "spec.cloudInit.secretRef.name", "../etc",
 		},
-		"a key elsewhere": {
+		"path traversal in the key": {
 			func(s *v1.ProxySpec) { s.CloudInit.SecretRef = secret("a", "..") }, "spec.cloudInit.secretRef.key", "..",
 		},
 		"a key that is a path": {
 			func(s *v1.ProxySpec) { s.CloudInit.SecretRef = secret("a", "b/c") }, "spec.cloudInit.secretRef.key", "b/c",
 		},
-		"a proxy's password elsewhere": {
+		"proxyAuthRef without a key": {
 			func(s *v1.ProxySpec) { s.HealthCheck.ProxyAuthRef = secret("a", "") }, "spec.healthCheck.proxyAuthRef.key", "",
 		},
 		"a long target": {
 			func(s *v1.ProxySpec) { s.HealthCheck.Target = long(254) }, "spec.healthCheck.target", long(80) + "…",
 		},
-		"a wait that is no time": {
+		"invalid replaceAfter": {
 			func(s *v1.ProxySpec) { s.HealthCheck.ReplaceAfter = "soon" }, "spec.healthCheck.replaceAfter", "soon",
 		},
 		"a deadline without a unit": {
 			func(s *v1.ProxySpec) { s.Deadlines.Provisioning = "30" }, "spec.deadlines.provisioning", "30",
 		},
-		"a deadline in the past": {
+		"negative deadline": {
 			func(s *v1.ProxySpec) { s.Deadlines.FirstHealthy = "-1s" }, "spec.deadlines.firstHealthy", "-1s",
 		},
 		"a deadline in days": {
@@ -142,12 +142,12 @@ func TestASpecIsRefusedAndTheFieldNamed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			refused(t, good(c.change).Validate(), c.field, c.value)
+			requireFieldError(t, specWith(c.change).Validate(), c.field, c.value)
 		})
 	}
 }
 
-func TestWhatIsMissingIsCalledRequired(t *testing.T) {
+func TestValidate_RequiredFields(t *testing.T) {
 	t.Parallel()
 	const label = "is required: a DNS label: 1 to 63 of a-z, 0-9 and -, beginning and ending with a letter or digit"
 	require.EqualError(t, v1.ProxySpec{Port: 1}.Validate(), `spec.provider: "" `+label)
@@ -160,28 +160,28 @@ func secret(name, key string) *v1.SecretRef { return &v1.SecretRef{Name: name, K
 
 func long(n int) string { return strings.Repeat("x", n) }
 
-// refused checks a *FieldError and that its text names the field and the value.
-func refused(t *testing.T, err error, field, value string) {
+// requireFieldError checks that err is a *FieldError that names the field and value.
+func requireFieldError(t *testing.T, err error, field, value string) {
 	t.Helper()
-	var wrong *v1.FieldError
-	require.ErrorAs(t, err, &wrong)
-	require.Equal(t, field, wrong.Field)
-	require.Equal(t, value, wrong.Value)
-	require.NotEmpty(t, wrong.Problem)
-	require.EqualError(t, err, fmt.Sprintf("%s: %q %s", field, value, wrong.Problem))
+	var fieldErr *v1.FieldError
+	require.ErrorAs(t, err, &fieldErr)
+	require.Equal(t, field, fieldErr.Field)
+	require.Equal(t, value, fieldErr.Value)
+	require.NotEmpty(t, fieldErr.Problem)
+	require.EqualError(t, err, fmt.Sprintf("%s: %q %s", field, value, fieldErr.Problem))
 }
 
-func TestNamesAreChecked(t *testing.T) {
+func TestMetadata_Validate(t *testing.T) {
 	t.Parallel()
 	require.NoError(t, v1.Metadata{Namespace: "default", Name: "a"}.Validate())
-	refused(t, v1.Metadata{Namespace: "de/fault", Name: "a"}.Validate(), "metadata.namespace", "de/fault")
-	refused(t, v1.Metadata{Namespace: "default", Name: "A"}.Validate(), "metadata.name", "A")
-	refused(t, v1.Metadata{Namespace: "default"}.Validate(), "metadata.name", "")
+	requireFieldError(t, v1.Metadata{Namespace: "de/fault", Name: "a"}.Validate(), "metadata.namespace", "de/fault")
+	requireFieldError(t, v1.Metadata{Namespace: "default", Name: "A"}.Validate(), "metadata.name", "A")
+	requireFieldError(t, v1.Metadata{Namespace: "default"}.Validate(), "metadata.name", "")
 	labels := map[string]string{"a b": "c"}
-	refused(t, v1.Metadata{Namespace: "default", Name: "a", Labels: labels}.Validate(), "metadata.labels", "a b")
+	requireFieldError(t, v1.Metadata{Namespace: "default", Name: "a", Labels: labels}.Validate(), "metadata.labels", "a b")
 }
 
-func TestALabelIsTaken(t *testing.T) {
+func TestValidateLabels_Valid(t *testing.T) {
 	t.Parallel()
 	require.NoError(t, v1.ValidateLabels(nil))
 	for _, key := range []string{
@@ -194,24 +194,24 @@ func TestALabelIsTaken(t *testing.T) {
 	}
 }
 
-func TestALabelIsRefused(t *testing.T) {
+func TestValidateLabels_Invalid(t *testing.T) {
 	t.Parallel()
 	for _, key := range []string{
 		"", "/", "/a", "a/", "a/b/c", "-a", "a-", "a b", "Ex.com/a", "a..b/c", "ä", "a\n", long(64),
 		"proxy-operator-uid", "proxy-operator-", "example.com/proxy-operator-uid", "proxy-operator-x/a",
 	} {
-		refused(t, v1.ValidateLabels(map[string]string{key: ""}), "metadata.labels", key)
+		requireFieldError(t, v1.ValidateLabels(map[string]string{key: ""}), "metadata.labels", key)
 	}
 	for _, value := range []string{"a b", "-", "a/b", "ä", long(64)} {
-		refused(t, v1.ValidateLabels(map[string]string{"team": value}), "metadata.labels.team", value)
+		requireFieldError(t, v1.ValidateLabels(map[string]string{"team": value}), "metadata.labels.team", value)
 	}
 	require.Error(t, v1.ValidateLabels(map[string]string{strings.Repeat("a.", 127) + "a/b": ""}), "a long prefix")
 	both := map[string]string{"b b": "", "a a": ""}
-	refused(t, v1.ValidateLabels(both), "metadata.labels", "a a")
+	requireFieldError(t, v1.ValidateLabels(both), "metadata.labels", "a a")
 }
 
-func TestALongValueIsCutBetweenCharacters(t *testing.T) {
+func TestFieldError_TruncatesAtRuneBoundary(t *testing.T) {
 	t.Parallel()
 	err := v1.Metadata{Namespace: "x" + strings.Repeat("ä", 100), Name: "a"}.Validate()
-	refused(t, err, "metadata.namespace", "x"+strings.Repeat("ä", 39)+"…")
+	requireFieldError(t, err, "metadata.namespace", "x"+strings.Repeat("ä", 39)+"…")
 }

@@ -6,17 +6,16 @@ import (
 	"time"
 )
 
-// MaxReason bounds what a person gives as a reason, in bytes: it is kept with the Proxy
-// and in its timeline.
+// MaxReason is the maximum length of a reason, in bytes.
 const MaxReason = 1 << 10
 
-// What bounds a hold that ends by itself.
+// Limits of Hold.For.
 const (
 	MinHold = time.Second
 	MaxHold = 365 * 24 * time.Hour
 )
 
-// Why is what replace, retry and resume are asked with: a sentence for the timeline.
+// Why is a replace, retry or resume request. Its reason appears in the timeline.
 type Why struct {
 	Reason string `json:"reason,omitempty"` // at most MaxReason bytes
 }
@@ -24,7 +23,7 @@ type Why struct {
 // Validate returns nil or a *FieldError.
 func (w Why) Validate() error { return validateReason(w.Reason) }
 
-// Hold is what a hold is asked with.
+// Hold is a request to take a proxy out of discovery.
 type Hold struct {
 	Reason string   `json:"reason,omitempty"` // at most MaxReason bytes
 	For    Duration `json:"for,omitempty"`    // empty: until it is resumed
@@ -40,19 +39,18 @@ func (h Hold) Validate() error {
 	}
 	switch d := h.For.Or(0); {
 	case d < MinHold:
-		return &FieldError{"for", show(string(h.For)), "is less than 1s"}
+		return &FieldError{"for", truncate(string(h.For)), "is less than 1s"}
 	case d > MaxHold:
-		return &FieldError{"for", show(string(h.For)), "is more than a year; leave it out and end the hold with resume"}
+		return &FieldError{"for", truncate(string(h.For)), "is more than a year; leave it out and end the hold with resume"}
 	default:
 		return nil
 	}
 }
 
-// Deletion is what a delete is asked with.
+// Deletion is a request to delete a proxy.
 type Deletion struct {
 	Reason string // at most MaxReason bytes
-	// SkipCleanup ends the Proxy without waiting for its backend, and leaves what is
-	// there. It needs a reason.
+	// SkipCleanup closes the Proxy without deleting its instance. It requires a reason.
 	SkipCleanup bool
 }
 
@@ -60,8 +58,8 @@ type Deletion struct {
 func (d Deletion) Validate() error {
 	if d.SkipCleanup && strings.TrimSpace(d.Reason) == "" {
 		return &FieldError{
-			"reason", show(d.Reason),
-			"is empty: skipCleanup leaves what is at the backend, and needs a reason",
+			"reason", truncate(d.Reason),
+			"is required with skipCleanup, which may leave an instance behind",
 		}
 	}
 	return validateReason(d.Reason)
@@ -71,5 +69,5 @@ func validateReason(reason string) error {
 	if len(reason) <= MaxReason {
 		return nil
 	}
-	return &FieldError{"reason", show(reason), fmt.Sprintf("has %d bytes, more than %d", len(reason), MaxReason)}
+	return &FieldError{"reason", truncate(reason), fmt.Sprintf("has %d bytes, more than %d", len(reason), MaxReason)}
 }
