@@ -14,8 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// BenchmarkReplay is what a worker does for a task of a proxy that it does not keep, but
-// for fetching the history.
+// BenchmarkReplay measures a workflow cache miss, without the history fetch.
 func BenchmarkReplay(b *testing.B) {
 	for _, name := range []string{"create-run-delete", "lost-instance"} {
 		b.Run(name, func(b *testing.B) {
@@ -30,7 +29,7 @@ func BenchmarkReplay(b *testing.B) {
 			}
 			b.ReportAllocs()
 			for b.Loop() {
-				// Replaying changes the history; a copy of it stands for decoding what the server sent.
+				// Replay mutates the history. Cloning it approximates the cost of decoding.
 				h := proto.CloneOf(h)
 				replayer := worker.NewWorkflowReplayer()
 				workflows.Register(replayer, proxy.DefaultTiming())

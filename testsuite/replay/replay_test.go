@@ -23,7 +23,7 @@ import (
 const advice = "a running workflow of the release that recorded this would be stuck: put the change behind a new " +
 	"version in versions.go; see docs/internals/testing.md#recorded-histories"
 
-func TestRecordedHistoriesReplay(t *testing.T) {
+func TestReplay_RecordedHistories(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("../../workflows/*/testdata/replay/*.json")
 	require.NoError(t, err)
@@ -49,7 +49,7 @@ func (l *typeList) RegisterWorkflowWithOptions(_ any, o workflow.RegisterOptions
 	l.names = append(l.names, o.Name)
 }
 
-func TestEveryWorkflowTypeHasARecordedHistory(t *testing.T) {
+func TestReplay_CoversEveryWorkflowType(t *testing.T) {
 	t.Parallel()
 	files, err := filepath.Glob("../../workflows/*/testdata/replay/*.json")
 	require.NoError(t, err)
@@ -63,8 +63,7 @@ func TestEveryWorkflowTypeHasARecordedHistory(t *testing.T) {
 		"list a test of the workflow in testsuite/integration/realserver/record_test.go and run `make replay-record`")
 }
 
-// A replayer that takes anything would prove nothing.
-func TestAHistoryOfOtherCommandsDoesNotReplay(t *testing.T) {
+func TestReplay_DetectsChangedCommands(t *testing.T) {
 	t.Parallel()
 	h := read(t, "../../workflows/proxy/testdata/replay/create-run-delete.0.json")
 	for _, ev := range h.Events {
@@ -87,21 +86,21 @@ func read(t *testing.T, file string) *history.History {
 	return h
 }
 
-// traced is what a worker has around its workflows where tracing is on.
+// traced returns the interceptors of a worker with tracing enabled.
 func traced(t *testing.T) []interceptor.WorkerInterceptor {
 	t.Helper()
 	traces, err := tracing.New(t.Context(), "test")
 	require.NoError(t, err)
-	asks, does, err := traces.Interceptors(tracing.TemporalOptions{})
+	forClient, forWorker, err := traces.Interceptors(tracing.TemporalOptions{})
 	require.NoError(t, err)
-	return []interceptor.WorkerInterceptor{asks.(interceptor.WorkerInterceptor), does}
+	return []interceptor.WorkerInterceptor{forClient.(interceptor.WorkerInterceptor), forWorker}
 }
 
-// replay uses the ID that the history has: it is part of the input.
-func replay(t *testing.T, h *history.History, around ...interceptor.WorkerInterceptor) error {
+// replay replays h under its original workflow ID, which the workflow parses.
+func replay(t *testing.T, h *history.History, interceptors ...interceptor.WorkerInterceptor) error {
 	t.Helper()
 	r, err := worker.NewWorkflowReplayerWithOptions(worker.WorkflowReplayerOptions{
-		Interceptors: around, DisableDeadlockDetection: true, // its one-second limit fails on a busy machine
+		Interceptors: interceptors, DisableDeadlockDetection: true, // its one-second limit fails on a busy machine
 	})
 	require.NoError(t, err)
 	workflows.Register(r, proxy.DefaultTiming())

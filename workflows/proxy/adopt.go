@@ -9,27 +9,26 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Adoption says which instance a new Proxy takes over. Serialised: add fields, never
-// rename or retype.
+// Adoption identifies the instance that a new Proxy takes over. It is serialised: never rename
+// or retype a field.
 type Adoption struct {
-	ID       string `json:"id"`       // of the instance, which carries the UID of the input
-	MadeFrom string `json:"madeFrom"` // the spec hash that it was made from
+	ID       string `json:"id"`       // the instance, which must carry Input.UID
+	MadeFrom string `json:"madeFrom"` // its spec hash
 }
 
 func (a *Adoption) validate(uid string) error {
 	if a == nil || uid != "" && a.ID != "" && a.MadeFrom != "" {
 		return nil
 	}
-	return &v1.FieldError{Field: "adopt", Value: a.ID, Problem: "needs id, madeFrom and, beside it, uid"}
+	return &v1.FieldError{Field: "adopt", Value: a.ID, Problem: "requires adopt.id, adopt.madeFrom and uid"}
 }
 
-// FromMark returns the input that brings a Proxy back from the marks of its instance. A
-// mark that was not written by this workflow, or not whole, is an error that names what
-// is wrong with it. Labels, health check and deadlines are in no mark.
+// FromMark returns the input that restores a Proxy from its instance's spec mark, or an error if
+// the mark is malformed. Marks do not store labels, the health check or deadlines.
 func FromMark(provider, uid, id, mark string) (Input, error) {
 	var m specMark
 	if err := json.Unmarshal([]byte(mark), &m); err != nil {
-		return Input{}, errors.New("spec mark: is no JSON of a spec") // what it holds is not repeated
+		return Input{}, errors.New("spec mark: invalid JSON") // err could quote secrets
 	}
 	in := Input{
 		Spec: v1.ProxySpec{Provider: provider, Placement: m.Placement, Port: m.Port, CloudInit: m.CloudInit},
@@ -41,64 +40,61 @@ func FromMark(provider, uid, id, mark string) (Input, error) {
 	return in, in.validate()
 }
 
-// validate returns nil for a mark that fits itself: one that does not would have its
-// instance replaced.
+// validate checks that the mark matches its own hash. Adopting from an inconsistent mark would
+// replace the instance.
 func (m specMark) validate(spec v1.ProxySpec) error {
-	of, stands := m.CloudInit.StandsFor()
+	digest, redacted := m.CloudInit.StandsFor()
 	switch ref := m.CloudInit.SecretRef; {
 	case m.CloudInit == v1.CloudInit{} && m.Digest == "", ref != nil && m.CloudInit.Inline+m.CloudInit.InlineBase64 == "":
-	case stands && of == m.Digest:
+	case redacted && digest == m.Digest:
 	default:
-		return fmt.Errorf("cloudInit: is neither a reference nor the stand-in of cloudInitSHA256 %q", short(m.Digest))
+		return fmt.Errorf("cloudInit: is neither a secretRef nor the placeholder for cloudInitSHA256 %q", abbreviate(m.Digest))
 	}
 	if !madeFrom(m.SpecHash, spec, m.Digest) {
-		return fmt.Errorf("specHash: %q is not of its placement, port and cloud-init, or of a newer release",
-			short(m.SpecHash))
+		return fmt.Errorf("specHash: %q does not match the placement, port and cloud-init, or is from a newer release",
+			abbreviate(m.SpecHash))
 	}
 	return nil
 }
 
-// short keeps what stands where a digest should from filling a report, or telling more
-// than a digest would.
-func short(digest string) string {
-	const enough = 12
-	if len(digest) <= enough {
+// abbreviate shortens a digest for an error message. A corrupt mark could hold anything there.
+func abbreviate(digest string) string {
+	const maxLen = 12
+	if len(digest) <= maxLen {
 		return digest
 	}
-	return digest[:enough] + "…"
+	return digest[:maxLen] + "…"
 }
 
-// adopt begins with an instance that is there: the first thing to do is to look at it.
-// The attempts of the life before are not known; one that is counted in seconds is above
-// all of them, so that no request ID of then is used again.
+// adopt initialises the state from an existing instance. Earlier attempt numbers are unknown, so
+// Attempt starts at the Unix time to avoid reusing a request ID.
 func (s *State) adopt(a Adoption, now time.Time) {
 	s.Status.ProviderID, s.Status.SpecHash, s.MadeFrom = a.ID, a.MadeFrom, a.MadeFrom
 	s.Attempt, s.Began, s.Seen = int(now.Unix()), now, true
 	s.Status.Phase = s.phase()
-	s.Status.SetCondition(now, s.adopted())
+	s.Status.SetCondition(now, s.adoptedCondition())
 }
 
-// unknown reports whether the content of the user-data is known by its digest only, so
-// that no instance can be made.
-func (s State) unknown() bool { return s.Spec.CloudInit.IsRedacted() }
+// cloudInitUnknown reports whether only the digest of the user-data is known, in which case no
+// instance can be created.
+func (s State) cloudInitUnknown() bool { return s.Spec.CloudInit.IsRedacted() }
 
-// adopted is the condition of a Proxy that was brought back from marks.
-func (s State) adopted() v1.Condition {
+func (s State) adoptedCondition() v1.Condition {
 	c := v1.Condition{
 		Type: v1.ConditionAdopted, Status: v1.ConditionTrue, Reason: v1.ReasonFromMarks,
-		Message: "brought back from the marks of its instance, which hold no labels, health check and deadlines; " +
+		Message: "adopted from instance marks, which do not store labels, the health check or deadlines; " +
 			"apply the spec again",
 	}
-	if s.unknown() {
+	if s.cloudInitUnknown() {
 		c.Reason = v1.ReasonCloudInitUnknown
-		c.Message = "brought back from the marks of its instance, which hold no labels, health check and deadlines, " +
-			"and of the cloud-init its digest only; apply the spec again before another instance is needed"
+		c.Message = "adopted from instance marks, which do not store labels, the health check, deadlines " +
+			"or inline cloud-init; apply the spec again before the instance needs replacing"
 	}
 	return c
 }
 
-// confirm takes note that a person has given the spec.
-func (e *entity) confirm(spec v1.ProxySpec) {
+// clearAdopted drops the Adopted condition once a complete spec is applied.
+func (e *entity) clearAdopted(spec v1.ProxySpec) {
 	if _, adopted := e.state.Status.Condition(v1.ConditionAdopted); !adopted || spec.CloudInit.IsRedacted() {
 		return
 	}
@@ -106,25 +102,24 @@ func (e *entity) confirm(spec v1.ProxySpec) {
 	e.dirty = true
 }
 
-// refuseUnmakeable refuses what would need an instance that cannot be made.
-func (e *entity) refuseUnmakeable(kind string, spec v1.ProxySpec, replace bool) error {
-	digest, stands := spec.CloudInit.StandsFor()
-	if !stands || !replace && madeFrom(e.state.MadeFrom, spec, digest) {
+// requireCloudInit rejects a change that needs a new instance if the user-data is redacted.
+func (e *entity) requireCloudInit(kind string, spec v1.ProxySpec, replace bool) error {
+	digest, redacted := spec.CloudInit.StandsFor()
+	if !redacted || !replace && madeFrom(e.state.MadeFrom, spec, digest) {
 		return nil
 	}
-	return refuse(kind, Refusal{
+	return reject(kind, Refusal{
 		"spec.cloudInit.inline", spec.CloudInit.Inline,
-		"is known by its digest only, and this needs another instance; apply the spec with the content itself",
+		"is redacted, but this change needs a new instance; apply the spec with its cloud-init",
 	})
 }
 
-// cannotMake is the plan where an instance is wanted and cannot be made. What is there
-// stays: it may still serve, and nothing could take its place.
-func cannotMake() plan {
-	return plan{actionNone, v1.PhaseBlocked, v1.ReasonCloudInitUnknown, park(paceProbe)}
+// blockOnCloudInit is the plan when a new instance is needed but its user-data is unknown. The
+// old instance stays because it may recover.
+func blockOnCloudInit() plan {
+	return plan{actionNone, v1.PhaseBlocked, v1.ReasonCloudInitUnknown, park(intervalBlocked)}
 }
 
-// unmakeable says why none is made, and what would help.
 func (s State) unmakeable() string {
 	what := "there is no instance"
 	if s.Status.ProviderID != "" {

@@ -13,7 +13,6 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
-// inline is a cloud-init that an adopted proxy knows by its digest only.
 const inline = "#cloud-config\npassword: hunter2\n"
 
 func inlineSpec() v1.ProxySpec {
@@ -22,153 +21,153 @@ func inlineSpec() v1.ProxySpec {
 	return s
 }
 
-// survived is the backend with an instance of a life before.
-func (sc *scene) survived(was v1.ProxySpec) (id string, in Input) {
-	sc.t.Helper()
-	state := State{Spec: was}
+// plantOrphan creates an instance without a workflow and returns the input that adopts it.
+func (f *fixture) plantOrphan(s v1.ProxySpec) (id string, in Input) {
+	f.t.Helper()
+	state := State{Spec: s}
 	inst := providers.Instance{
 		ID: fake.ID(providers.NameFromUID("life-before")), UID: "life-before", Installation: fake.DefaultInstallation,
-		Owner: "default/a", SpecMark: specMarkOf(was, state.userData()), State: providers.StateRunning, IP: "127.0.0.9",
+		Owner: "default/a", SpecMark: specMarkOf(s, state.userData()), State: providers.StateRunning, IP: "127.0.0.9",
 	}
-	sc.backend.Plant(inst)
+	f.backend.Plant(inst)
 	in, err := FromMark("fake", inst.UID, inst.ID, inst.SpecMark)
-	require.NoError(sc.t, err)
+	require.NoError(f.t, err)
 	return inst.ID, in
 }
 
-// adopts executes the proxy of the life before until it closes.
-func (sc *scene) adopts(in Input) {
-	sc.t.Helper()
-	sc.ExecuteWorkflow(WorkflowType, in)
-	require.True(sc.t, sc.IsWorkflowCompleted())
-	require.NoError(sc.t, sc.GetWorkflowError())
-	require.Empty(sc.t, sc.backend.Instances())
+// runAdopted is like runToEnd for the given input.
+func (f *fixture) runAdopted(in Input) {
+	f.t.Helper()
+	f.ExecuteWorkflow(WorkflowType, in)
+	require.True(f.t, f.IsWorkflowCompleted())
+	require.NoError(f.t, f.GetWorkflowError())
+	require.Empty(f.t, f.backend.Instances())
 }
 
-func TestAnAdoptedProxyKeepsItsInstanceAndItsUID(t *testing.T) {
-	sc := newScene(t)
-	id, in := sc.survived(spec)
-	sc.at(time.Hour, func() {
-		require.Equal(t, v1.PhaseRunning, sc.status().Phase)
-		require.Equal(t, id, sc.status().ProviderID)
-		require.Equal(t, v1.ReasonFromMarks, sc.condition(v1.ConditionAdopted).Reason)
-		require.Equal(t, v1.ReasonFromMarks, sc.timeline()[0].Reason)
-		require.Zero(t, sc.backend.Calls(providers.OpCreate))
-		require.Zero(t, sc.backend.Calls(providers.OpDelete))
+func TestAdopt_KeepsInstance(t *testing.T) {
+	f := newFixture(t)
+	id, in := f.plantOrphan(spec)
+	f.at(time.Hour, func() {
+		require.Equal(t, v1.PhaseRunning, f.status().Phase)
+		require.Equal(t, id, f.status().ProviderID)
+		require.Equal(t, v1.ReasonFromMarks, f.condition(v1.ConditionAdopted).Reason)
+		require.Equal(t, v1.ReasonFromMarks, f.timeline()[0].Reason)
+		require.Zero(t, f.backend.Calls(providers.OpCreate))
+		require.Zero(t, f.backend.Calls(providers.OpDelete))
 	})
-	sc.deleteAt(2 * time.Hour)
-	sc.adopts(in)
-	require.Zero(t, sc.backend.Calls(providers.OpCreate))
+	f.deleteAt(2 * time.Hour)
+	f.runAdopted(in)
+	require.Zero(t, f.backend.Calls(providers.OpCreate))
 }
 
-func TestAnInstanceThatWentBeforeItWasAdoptedIsMadeFromItsMarks(t *testing.T) {
-	sc := newScene(t)
-	id, in := sc.survived(spec)
-	sc.backend.Lose(id)
-	sc.at(time.Hour, func() { require.Equal(t, v1.PhaseRunning, sc.status().Phase) })
-	sc.deleteAt(2 * time.Hour)
-	sc.adopts(in)
-	made := sc.backend.Requests()
-	require.Len(t, made, 1)
-	require.Equal(t, "life-before", made[0].UID)
-	require.Greater(t, made[0].Attempt, 1_000_000, "above every attempt of the life before")
-	require.Equal(t, providers.OpGet, sc.backend.Recorded()[0].Op, "it is looked at first")
+func TestAdopt_RecreatesLostInstanceWithSameUID(t *testing.T) {
+	f := newFixture(t)
+	id, in := f.plantOrphan(spec)
+	f.backend.Lose(id)
+	f.at(time.Hour, func() { require.Equal(t, v1.PhaseRunning, f.status().Phase) })
+	f.deleteAt(2 * time.Hour)
+	f.runAdopted(in)
+	creates := f.backend.Requests()
+	require.Len(t, creates, 1)
+	require.Equal(t, "life-before", creates[0].UID)
+	require.Greater(t, creates[0].Attempt, 1_000_000, "attempt numbers must not be reused")
+	require.Equal(t, providers.OpGet, f.backend.Recorded()[0].Op, "Get must come first")
 }
 
-func TestWithoutItsCloudInitNothingIsMade(t *testing.T) {
-	for name, lose := range map[string]func(*scene, string){
-		"it is gone":       func(sc *scene, id string) { sc.backend.Lose(id) },
-		"it has stopped":   func(sc *scene, id string) { sc.backend.SetState(id, providers.StateStopped) },
-		"its host is gone": func(sc *scene, id string) { sc.backend.SetState(id, providers.StateTerminated) },
+func TestAdopt_BlocksWithoutCloudInit(t *testing.T) {
+	for name, lose := range map[string]func(*fixture, string){
+		"lost":       func(f *fixture, id string) { f.backend.Lose(id) },
+		"stopped":    func(f *fixture, id string) { f.backend.SetState(id, providers.StateStopped) },
+		"terminated": func(f *fixture, id string) { f.backend.SetState(id, providers.StateTerminated) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			sc := newScene(t)
-			id, in := sc.survived(inlineSpec())
-			lose(sc, id)
-			held := len(sc.backend.Instances())
-			sc.at(3*time.Hour, func() {
-				require.Equal(t, v1.PhaseBlocked, sc.status().Phase)
-				c := sc.condition(v1.ConditionProvisioned)
+			f := newFixture(t)
+			id, in := f.plantOrphan(inlineSpec())
+			lose(f, id)
+			before := len(f.backend.Instances())
+			f.at(3*time.Hour, func() {
+				require.Equal(t, v1.PhaseBlocked, f.status().Phase)
+				c := f.condition(v1.ConditionProvisioned)
 				require.Equal(t, v1.ReasonCloudInitUnknown, c.Reason)
 				require.Contains(t, c.Message, "apply the spec again")
-				require.Equal(t, v1.ReasonCloudInitUnknown, sc.condition(v1.ConditionAdopted).Reason)
-				require.Zero(t, sc.backend.Calls(providers.OpCreate))
-				require.Zero(t, sc.backend.Calls(providers.OpDelete), "what may come back is not thrown away")
-				require.Len(t, sc.backend.Instances(), held)
-				sc.tell(UpdateApply, "again", ApplyInput{Spec: inlineSpec()})
+				require.Equal(t, v1.ReasonCloudInitUnknown, f.condition(v1.ConditionAdopted).Reason)
+				require.Zero(t, f.backend.Calls(providers.OpCreate))
+				require.Zero(t, f.backend.Calls(providers.OpDelete), "the instance may recover")
+				require.Len(t, f.backend.Instances(), before)
+				f.update(UpdateApply, "again", ApplyInput{Spec: inlineSpec()})
 			})
-			sc.at(4*time.Hour, func() {
-				require.Equal(t, v1.PhaseRunning, sc.status().Phase)
-				_, told := sc.status().Condition(v1.ConditionAdopted)
-				require.False(t, told)
+			f.at(4*time.Hour, func() {
+				require.Equal(t, v1.PhaseRunning, f.status().Phase)
+				_, present := f.status().Condition(v1.ConditionAdopted)
+				require.False(t, present)
 			})
-			sc.deleteAt(5 * time.Hour)
-			sc.adopts(in)
-			require.Len(t, sc.backend.Requests(), 1)
-			require.Equal(t, inline, string(sc.backend.Requests()[0].CloudInit))
+			f.deleteAt(5 * time.Hour)
+			f.runAdopted(in)
+			require.Len(t, f.backend.Requests(), 1)
+			require.Equal(t, inline, string(f.backend.Requests()[0].CloudInit))
 		})
 	}
 }
 
-func TestOneThatIsBlockedForItsCloudInitCanBeDeleted(t *testing.T) {
-	sc := newScene(t)
-	id, in := sc.survived(inlineSpec())
-	sc.backend.SetState(id, providers.StateStopped)
-	sc.deleteAt(time.Hour)
-	sc.adopts(in)
-	require.Zero(t, sc.backend.Calls(providers.OpCreate))
+func TestAdopt_BlockedProxyCanBeDeleted(t *testing.T) {
+	f := newFixture(t)
+	id, in := f.plantOrphan(inlineSpec())
+	f.backend.SetState(id, providers.StateStopped)
+	f.deleteAt(time.Hour)
+	f.runAdopted(in)
+	require.Zero(t, f.backend.Calls(providers.OpCreate))
 }
 
-func TestWhatIsAppliedToAnAdoptedProxy(t *testing.T) {
-	standIn, moved, other := inlineSpec().Redacted(), inlineSpec(), inlineSpec()
+func TestAdopt_Apply(t *testing.T) {
+	redacted, moved, other := inlineSpec().Redacted(), inlineSpec(), inlineSpec()
 	moved.Placement.Zone, other.CloudInit.Inline = "b", "#cloud-config\n"
-	health := standIn
+	health := redacted
 	health.HealthCheck.ReplaceAfter = "10m"
 	for name, tc := range map[string]struct {
 		spec    v1.ProxySpec
-		made    int  // instances, besides that of the life before
-		adopted bool // it says so still
+		creates int
+		adopted bool // the condition remains
 	}{
-		"the same":                            {inlineSpec(), 0, false},
-		"another placement, with the content": {moved, 1, false},
-		"another cloud-init":                  {other, 1, false},
-		"what is shown":                       {standIn, 0, true},
-		"another health check to what is shown": {
+		"same spec":          {inlineSpec(), 0, false},
+		"new placement":      {moved, 1, false},
+		"another cloud-init": {other, 1, false},
+		"redacted spec":      {redacted, 0, true},
+		"redacted spec with a new health check": {
 			health, 0, true,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			sc := newScene(t)
-			_, in := sc.survived(inlineSpec())
-			sc.at(time.Hour, func() { sc.tell(UpdateApply, "again", ApplyInput{Spec: tc.spec}) })
-			sc.at(2*time.Hour, func() {
-				require.Equal(t, v1.PhaseRunning, sc.status().Phase)
-				_, told := sc.status().Condition(v1.ConditionAdopted)
-				require.Equal(t, tc.adopted, told)
+			f := newFixture(t)
+			_, in := f.plantOrphan(inlineSpec())
+			f.at(time.Hour, func() { f.update(UpdateApply, "again", ApplyInput{Spec: tc.spec}) })
+			f.at(2*time.Hour, func() {
+				require.Equal(t, v1.PhaseRunning, f.status().Phase)
+				_, present := f.status().Condition(v1.ConditionAdopted)
+				require.Equal(t, tc.adopted, present)
 			})
-			sc.deleteAt(3 * time.Hour)
-			sc.adopts(in)
-			require.Len(t, sc.backend.Requests(), tc.made)
+			f.deleteAt(3 * time.Hour)
+			f.runAdopted(in)
+			require.Len(t, f.backend.Requests(), tc.creates)
 		})
 	}
 }
 
-func TestWhatNeedsAnotherInstanceIsRefusedWhileTheCloudInitIsNotKnown(t *testing.T) {
-	sc := newScene(t)
-	_, in := sc.survived(inlineSpec())
+func TestAdopt_RejectsReplacementWithoutCloudInit(t *testing.T) {
+	f := newFixture(t)
+	_, in := f.plantOrphan(inlineSpec())
 	moved := inlineSpec().Redacted()
 	moved.Placement.Zone = "b"
-	sc.at(time.Hour, func() {
+	f.at(time.Hour, func() {
 		refused := rejected(t, "spec.cloudInit.inline")
-		sc.UpdateWorkflow(UpdateReplace, "replace", refused, ReplaceInput{})
-		sc.UpdateWorkflow(UpdateApply, "move", refused, ApplyInput{Spec: moved})
+		f.UpdateWorkflow(UpdateReplace, "replace", refused, ReplaceInput{})
+		f.UpdateWorkflow(UpdateApply, "move", refused, ApplyInput{Spec: moved})
 	})
-	sc.deleteAt(2 * time.Hour)
-	sc.adopts(in)
-	require.Zero(t, sc.backend.Calls(providers.OpCreate))
+	f.deleteAt(2 * time.Hour)
+	f.runAdopted(in)
+	require.Zero(t, f.backend.Calls(providers.OpCreate))
 }
 
-func TestReadingASpecMark(t *testing.T) {
+func TestFromMark(t *testing.T) {
 	t.Parallel()
 	ref := spec
 	ref.CloudInit.SecretRef = &v1.SecretRef{Name: "squid", Key: "conf"}
@@ -187,38 +186,38 @@ func TestReadingASpecMark(t *testing.T) {
 		require.Equal(t, tc.spec.Redacted(), in.Spec, name)
 		require.Equal(t, specHash(tc.spec, tc.digest), in.Adopt.MadeFrom, name)
 	}
-	whole := specMarkOf(inlineSpec(), digest)
-	for name, tc := range map[string]struct{ mark, says string }{
+	valid := specMarkOf(inlineSpec(), digest)
+	for name, tc := range map[string]struct{ mark, wantErr string }{
 		"nothing":                 {"", "spec mark"},
 		"no JSON":                 {"hunter2", "spec mark"},
-		"another port":            {strings.Replace(whole, "3128", "3129", 1), "specHash"},
-		"no hash":                 {strings.Replace(whole, `"specHash"`, `"x"`, 1), "specHash"},
-		"a hash to come":          {strings.Replace(whole, `"v1:`, `"v9:`, 1), "newer release"},
-		"another digest":          {strings.Replace(whole, `256":"`+digest, `256":"`+v1.Digest(nil), 1), "cloudInitSHA256"},
-		"a stand-in cut off":      {strings.Replace(whole, "d:sha256:"+digest, "d:sha256:hunter2", 1), "cloudInit"},
-		"a content":               {`{"port":3128,"cloudInit":{"inline":"hunter2"},"specHash":"x"}`, "cloudInit"},
-		"a port that is none":     {specMarkOf(v1.ProxySpec{Provider: "fake"}, ""), "spec.port"},
+		"another port":            {strings.Replace(valid, "3128", "3129", 1), "specHash"},
+		"no hash":                 {strings.Replace(valid, `"specHash"`, `"x"`, 1), "specHash"},
+		"future hash version":     {strings.Replace(valid, `"v1:`, `"v9:`, 1), "newer release"},
+		"another digest":          {strings.Replace(valid, `256":"`+digest, `256":"`+v1.Digest(nil), 1), "cloudInitSHA256"},
+		"malformed placeholder":   {strings.Replace(valid, "d:sha256:"+digest, "d:sha256:hunter2", 1), "cloudInit"},
+		"unredacted content":      {`{"port":3128,"cloudInit":{"inline":"hunter2"},"specHash":"x"}`, "cloudInit"},
+		"no port":                 {specMarkOf(v1.ProxySpec{Provider: "fake"}, ""), "spec.port"},
 		"a reference with spaces": {strings.Replace(specMarkOf(ref, digest), "squid", "a b", 1), "secretRef"},
 	} {
 		_, err := FromMark("fake", "u", "mem/a", tc.mark)
-		require.ErrorContains(t, err, tc.says, name)
+		require.ErrorContains(t, err, tc.wantErr, name)
 		require.NotContains(t, err.Error(), "hunter2", name)
 	}
-	_, err := FromMark("fake", "no label", "mem/a", whole)
+	_, err := FromMark("fake", "no label", "mem/a", valid)
 	require.ErrorContains(t, err, "uid")
 }
 
-func TestTheInputOfAnAdoption(t *testing.T) {
+func TestInput_ValidatesAdoption(t *testing.T) {
 	t.Parallel()
-	standIn := `{"provider":"fake","port":3128,"cloudInit":{"inline":"` + inlineSpec().Redacted().CloudInit.Inline + `"}}`
+	redacted := `{"provider":"fake","port":3128,"cloudInit":{"inline":"` + inlineSpec().Redacted().CloudInit.Inline + `"}}`
 	for name, tc := range map[string]struct{ input, field string }{
-		"whole":               {`{"spec":` + standIn + `,"uid":"u","adopt":{"id":"mem/a","madeFrom":"v1:x"}}`, ""},
-		"without a UID":       {`{"spec":` + standIn + `,"adopt":{"id":"mem/a","madeFrom":"v1:x"}}`, "adopt"},
-		"without an instance": {`{"spec":` + standIn + `,"uid":"u","adopt":{"madeFrom":"v1:x"}}`, "adopt"},
-		"without a hash":      {`{"spec":` + standIn + `,"uid":"u","adopt":{"id":"mem/a"}}`, "adopt"},
-		"a stand-in alone":    {`{"spec":` + standIn + `}`, "spec.cloudInit.inline"},
-		"a stand-in with a UID": {
-			`{"spec":` + standIn + `,"uid":"u"}`, "spec.cloudInit.inline",
+		"whole":               {`{"spec":` + redacted + `,"uid":"u","adopt":{"id":"mem/a","madeFrom":"v1:x"}}`, ""},
+		"without a UID":       {`{"spec":` + redacted + `,"adopt":{"id":"mem/a","madeFrom":"v1:x"}}`, "adopt"},
+		"without an instance": {`{"spec":` + redacted + `,"uid":"u","adopt":{"madeFrom":"v1:x"}}`, "adopt"},
+		"without a hash":      {`{"spec":` + redacted + `,"uid":"u","adopt":{"id":"mem/a"}}`, "adopt"},
+		"placeholder only":    {`{"spec":` + redacted + `}`, "spec.cloudInit.inline"},
+		"placeholder with a UID": {
+			`{"spec":` + redacted + `,"uid":"u"}`, "spec.cloudInit.inline",
 		},
 	} {
 		var in Input
@@ -231,22 +230,25 @@ func TestTheInputOfAnAdoption(t *testing.T) {
 	}
 }
 
-func unknown(s *State) { s.Spec = inlineSpec().Redacted(); s.MadeFrom = specHash(s.Spec, s.userData()) }
+func withRedactedSpec(s *State) {
+	s.Spec = inlineSpec().Redacted()
+	s.MadeFrom = specHash(s.Spec, s.userData())
+}
 
-func TestDecideWithoutACloudInit(t *testing.T) {
-	runs := plan{actionNone, v1.PhaseRunning, v1.ReasonCreated, watch(paceSteady)}
-	forget := cannotMake()
-	forget.Do = actionForget
-	leaves := plan{actionNone, v1.PhaseReplacing, v1.ReasonReplacing, watch(paceBusy)}
-	decides(t, map[string]decision{
-		"it runs":                         {made(unknown), running, runs},
-		"it has stopped":                  {made(unknown), seeing(providers.StateStopped), cannotMake()},
-		"another spec is wanted":          {made(unknown, moved), running, cannotMake()},
-		"a replacement was asked for":     {made(unknown, banned), running, cannotMake()},
-		"it is gone for sure":             {made(unknown, missed), gone, forget},
-		"there is none":                   {State{Spec: inlineSpec().Redacted()}, nothing, cannotMake()},
-		"the backend is deleting it":      {made(unknown), leaving(running), leaves},
-		"it is to be deleted for good":    {made(unknown, deleting), running, remove},
-		"it is gone and deleted for good": {made(unknown, deleting, missed), gone, finish},
+func TestDecide_WithoutCloudInit(t *testing.T) {
+	steady := plan{actionNone, v1.PhaseRunning, v1.ReasonCreated, watch(intervalSteady)}
+	forget := blockOnCloudInit()
+	forget.Action = actionForget
+	awaitDeletion := plan{actionNone, v1.PhaseReplacing, v1.ReasonReplacing, watch(intervalBusy)}
+	checkDecisions(t, map[string]decision{
+		"running":                      {existing(withRedactedSpec), running, steady},
+		"stopped":                      {existing(withRedactedSpec), observed(providers.StateStopped), blockOnCloudInit()},
+		"spec changed":                 {existing(withRedactedSpec, moved), running, blockOnCloudInit()},
+		"replace requested":            {existing(withRedactedSpec, replaceRequested), running, blockOnCloudInit()},
+		"loss confirmed":               {existing(withRedactedSpec, notFoundOnce), gone, forget},
+		"no instance":                  {State{Spec: inlineSpec().Redacted()}, nothing, blockOnCloudInit()},
+		"the backend is deleting it":   {existing(withRedactedSpec), beingDeleted(running), awaitDeletion},
+		"proxy deleted":                {existing(withRedactedSpec, deleting), running, remove},
+		"proxy deleted, instance gone": {existing(withRedactedSpec, deleting, notFoundOnce), gone, finish},
 	})
 }

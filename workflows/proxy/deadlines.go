@@ -9,82 +9,77 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// The deadlines, as the spec calls them. Passing one stops no work.
+// Field names of spec.deadlines. A missed deadline is reported but stops no work.
 const (
 	deadlineProvisioning = "provisioning"
 	deadlineFirstHealthy = "firstHealthy"
 	deadlineDelete       = "delete"
 )
 
-// deadline is what a proxy has to reach, and by when.
 type deadline struct {
 	name  string
 	limit time.Duration
 	at    time.Time
 }
 
-// deadline returns the one that the proxy is under now; the zero one while it is under
-// none. It is pure.
+// deadline returns the deadline that currently applies, or the zero value.
 func (s State) deadline() deadline {
 	limits := s.Spec.Deadlines
 	switch {
 	case s.Deleting:
-		return s.within(deadlineDelete, s.Began, limits.Delete.Or(defaultDelete))
-	case s.RanAt.IsZero() && s.Ran: // it was made in time; what it is now has reasons of its own
+		return s.newDeadline(deadlineDelete, s.Began, limits.Delete.Or(defaultDelete))
+	case s.RanAt.IsZero() && s.Ran: // the instance ran before, so provisioning is over
 		return deadline{}
 	case s.RanAt.IsZero():
-		return s.within(deadlineProvisioning, s.Began, limits.Provisioning.Or(defaultProvisioning))
+		return s.newDeadline(deadlineProvisioning, s.Began, limits.Provisioning.Or(defaultProvisioning))
 	case !s.EverHealthy && !s.Undecided && !s.Spec.HealthCheck.Disabled:
-		return s.within(deadlineFirstHealthy, s.RanAt, limits.FirstHealthy.Or(defaultFirstHealthy))
+		return s.newDeadline(deadlineFirstHealthy, s.RanAt, limits.FirstHealthy.Or(defaultFirstHealthy))
 	default:
 		return deadline{}
 	}
 }
 
-func (s State) within(name string, since time.Time, limit time.Duration) deadline {
+func (s State) newDeadline(name string, since time.Time, limit time.Duration) deadline {
 	if since.IsZero() {
 		return deadline{}
 	}
 	return deadline{name, limit, since.Add(limit)}
 }
 
-// overdue reports whether the proxy is past a deadline.
 func (d deadline) overdue(now time.Time) bool { return d.name != "" && !now.Before(d.at) }
 
-// passDeadline remembers a deadline that has been passed, and reports whether that is
-// news. A run that began before there were deadlines keeps its course.
-func (e *entity) passDeadline(now time.Time) (news bool) {
+// updateOverdue records a missed deadline and reports whether it is newly missed.
+func (e *entity) updateOverdue(now time.Time) (missed bool) {
 	if e.version < versionDeadlines {
 		return false
 	}
 	d := e.state.deadline()
-	was := e.state.Overdue
+	previous := e.state.Overdue
 	e.state.Overdue = ""
 	if d.overdue(now) {
 		e.state.Overdue = d.name
 	}
-	return e.state.Overdue != "" && was != e.state.Overdue
+	return e.state.Overdue != "" && previous != e.state.Overdue
 }
 
-// noteDeadline tells once that a deadline has passed.
-func (e *entity) noteDeadline(ctx workflow.Context) {
+func (e *entity) addDeadlineEvent(ctx workflow.Context) {
 	reason := map[string]string{
 		deadlineProvisioning: v1.ReasonProvisioningTimeout,
 		deadlineFirstHealthy: "FirstHealthyTimeout",
 		deadlineDelete:       v1.ReasonStuckDeleting,
 	}[e.state.Overdue]
-	e.note(ctx, reason, "", "the deadline has passed"+e.state.late()+"; the work goes on")
+	e.addEvent(ctx, reason, "", "deadline exceeded"+e.state.overdueSuffix()+"; still trying")
 }
 
-// late says which deadline has passed; empty for none.
-func (s State) late() string {
+// overdueSuffix returns the text appended to a condition's message after a missed deadline.
+func (s State) overdueSuffix() string {
 	if s.Overdue == "" {
 		return ""
 	}
 	return fmt.Sprintf("; past deadlines.%s of %s", s.Overdue, s.deadline().limit)
 }
 
-// pendingDeadline is when the deadline passes that the proxy is under; zero for none.
+// pendingDeadline returns the next deadline, or the zero time.
 func (e *entity) pendingDeadline(now time.Time) time.Time {
 	d := e.state.deadline()
 	if e.version < versionDeadlines || d.name == "" || d.overdue(now) {
@@ -93,7 +88,7 @@ func (e *entity) pendingDeadline(now time.Time) time.Time {
 	return d.at
 }
 
-// watchedDeadline is the one that a wait notices by itself: a watch ends in time for it.
+// watchedDeadline returns the deadline by which w's activity returns on its own, if any.
 func (e *entity) watchedDeadline(ctx workflow.Context, w wait) time.Time {
 	if w.kind != kindWatch && w.kind != kindFirstProbe {
 		return time.Time{}
@@ -101,8 +96,8 @@ func (e *entity) watchedDeadline(ctx workflow.Context, w wait) time.Time {
 	return e.pendingDeadline(workflow.Now(ctx))
 }
 
-// unwatched is the deadline that a clock has to tell of: any but the watched one.
-func (e *entity) unwatched(ctx workflow.Context, watched time.Time) time.Time {
+// unwatchedDeadline returns the deadline that needs an alarm, if any.
+func (e *entity) unwatchedDeadline(ctx workflow.Context, watched time.Time) time.Time {
 	at := e.pendingDeadline(workflow.Now(ctx))
 	if at.Equal(watched) {
 		return time.Time{}
@@ -110,11 +105,10 @@ func (e *entity) unwatched(ctx workflow.Context, watched time.Time) time.Time {
 	return at
 }
 
-// passWaiting tells of a deadline that passes while a proxy waits: for quota, for a
-// release, or with a verdict that came after its watch had begun. It is no round.
-func (e *entity) passWaiting(ctx workflow.Context) {
+// onDeadline reports a deadline missed during a wait, without calling the provider.
+func (e *entity) onDeadline(ctx workflow.Context) {
 	now, s := workflow.Now(ctx), &e.state
-	if !e.passDeadline(now) {
+	if !e.updateOverdue(now) {
 		return
 	}
 	kind := v1.ConditionProvisioned
@@ -125,15 +119,15 @@ func (e *entity) passWaiting(ctx workflow.Context) {
 		kind = v1.ConditionHealthy
 	}
 	if c, ok := s.Status.Condition(kind); ok {
-		c.Message += s.late()
+		c.Message += s.overdueSuffix()
 		s.Status.SetCondition(now, c)
 	}
 	e.dirty = true
-	e.noteDeadline(ctx)
+	e.addDeadlineEvent(ctx)
 }
 
-// reportWithin is how soon a watch has to end for a deadline to be noticed; 0 for never.
-func (e *entity) reportWithin(now time.Time) time.Duration {
+// untilDeadline returns the time to the next deadline, or 0 if there is none.
+func (e *entity) untilDeadline(now time.Time) time.Duration {
 	at := e.pendingDeadline(now)
 	if at.IsZero() {
 		return 0

@@ -13,51 +13,49 @@ const (
 	actionNone   action = "none"
 	actionCreate action = "create"
 	actionDelete action = "delete"
-	actionForget action = "forget" // what is known to be gone
+	actionForget action = "forget" // drop the record of an instance that is gone
 )
 
-// plan is what one round does, the phase it leads to, the reason it gives, and what
-// ends the wait for the next round.
+// plan is the outcome of decide: an action, the resulting status, and the wait before the next
+// round.
 type plan struct {
-	Do   action
-	Then v1.Phase
-	Why  string // a condition's reason
-	Next wait
+	Action action
+	Phase  v1.Phase
+	Reason string
+	Next   wait
 }
 
-// wait is what a round waits for. Every kind is one future raced against the
-// messages, so there is one way to wait and no hidden "forever". The zero wait is
-// not valid: take one of the constructors.
+// wait describes how the workflow blocks between rounds. A message can end any wait. The zero
+// value is invalid.
 type wait struct {
-	kind kind
-	pace pace
+	kind     waitKind
+	interval interval
 }
 
-type kind string
+type waitKind string
 
 const (
-	kindAfter kind = "after"
-	kindWatch kind = "watch"
-	kindPark  kind = "park"
-	// kindPrepare has the provider fetch what the create lacked.
-	kindPrepare kind = "prepare"
+	kindAfter waitKind = "after"
+	kindWatch waitKind = "watch"
+	kindPark  waitKind = "park"
+	// kindPrepare fetches a prerequisite of Create, such as an image.
+	kindPrepare waitKind = "prepare"
 	// kindFirstProbe probes a new instance until it passes.
-	kindFirstProbe kind = "firstProbe"
-	kindDone       kind = "done"
+	kindFirstProbe waitKind = "firstProbe"
+	kindDone       waitKind = "done"
 )
 
 // after waits for a timer.
-func after(p pace) wait { return wait{kindAfter, p} }
+func after(p interval) wait { return wait{kindAfter, p} }
 
-// watch waits until the backend's answer changes.
-func watch(p pace) wait { return wait{kindWatch, p} }
+// watch polls the provider until the instance changes.
+func watch(p interval) wait { return wait{kindWatch, p} }
 
-// park waits for a release: only a message that changes something ends it, or the
-// slow probe.
-func park(p pace) wait { return wait{kindPark, p} }
+// park waits for a message that may fix a permanent error, with a slow retry as a fallback.
+func park(p interval) wait { return wait{kindPark, p} }
 
-// prepare waits until the provider has fetched what a create needs. It is a wait and no
-// call: it may take hours, and every message ends it that changes what is wanted.
+// prepare waits for the provider's Prepare. It can take hours, so messages must be able to
+// interrupt it.
 func prepare() wait { return wait{kind: kindPrepare} }
 
 // firstProbe waits until a new instance passes a probe.
@@ -66,45 +64,44 @@ func firstProbe() wait { return wait{kind: kindFirstProbe} }
 // done closes the workflow.
 func done() wait { return wait{kind: kindDone} }
 
-// decide picks the next action from the state and what was just seen. It is pure:
-// no workflow.Context, no clock.
+// decide picks the next action from the state and the latest observation. It is pure.
 func decide(s State, o observation) plan {
 	switch {
 	case s.SkipCleanup != "":
-		return decideLeaving(s)
+		return decideSkipCleanup(s)
 	case o.Failure != nil:
 		return decideFailure(s, *o.Failure)
-	case o.Gone && !s.believes(o):
-		return decideDoubtful(s, o)
+	case o.Gone && !s.lossConfirmed(o):
+		return decideUnconfirmedLoss(s, o)
 	case s.Deleting:
 		return decideDeleting(o)
 	case o.CreateFailed != nil:
 		return decideCreateFailed(s, *o.CreateFailed)
 	default:
-		return decideLiving(s, o)
+		return decideActive(s, o)
 	}
 }
 
-// decideDoubtful waits before a NotFound is believed: a little, or as long as the
-// backend may hide what it has just made.
-func decideDoubtful(s State, o observation) plan {
-	p := plan{actionNone, s.phase(), v1.ReasonInstanceLost, after(paceConfirm)}
+// decideUnconfirmedLoss waits before acting on a NotFound, and waits longer if the backend may
+// not list a new instance yet.
+func decideUnconfirmedLoss(s State, o observation) plan {
+	p := plan{actionNone, s.phase(), v1.ReasonInstanceLost, after(intervalConfirm)}
 	switch {
 	case s.Removing:
-		p.Why = v1.ReasonReplacing
-	case s.settling(o.At):
-		p.Next, p.Why = after(paceBusy), v1.ReasonProvisioning
+		p.Reason = v1.ReasonReplacing
+	case s.mayBeInvisible(o.At):
+		p.Next, p.Reason = after(intervalBusy), v1.ReasonProvisioning
 	case s.Status.ProviderID == "":
-		p.Why = v1.ReasonProvisioning
+		p.Reason = v1.ReasonProvisioning
 	}
 	if o.StillListed {
-		p.Next = after(paceBusy)
+		p.Next = after(intervalBusy)
 		if (s.Deleting || s.Removing) && o.DeleteDue {
-			p.Do = actionDelete
+			p.Action = actionDelete
 		}
 	}
 	if s.Deleting {
-		p.Why = v1.ReasonInProgress
+		p.Reason = v1.ReasonInProgress
 	}
 	return p
 }
@@ -113,144 +110,139 @@ func decideDeleting(o observation) plan {
 	if o.Instance == nil && o.CreateFailed == nil {
 		return plan{actionForget, v1.PhaseDeleting, v1.ReasonInProgress, done()}
 	}
-	p := plan{actionDelete, v1.PhaseDeleting, v1.ReasonInProgress, watch(paceBusy)}
+	p := plan{actionDelete, v1.PhaseDeleting, v1.ReasonInProgress, watch(intervalBusy)}
 	if !o.mayDelete() {
-		p.Do = actionNone
+		p.Action = actionNone
 	}
 	return p
 }
 
-// mayDelete is false while the backend says that it is deleting, and shortly after a
-// Delete was accepted.
+// mayDelete reports whether to call Delete: not during a deletion, nor soon after the last call.
 func (o observation) mayDelete() bool {
 	return o.DeleteDue && (o.Instance == nil || !o.Instance.Deleting)
 }
 
-func decideLiving(s State, o observation) plan {
+func decideActive(s State, o observation) plan {
 	inst := o.Instance
 	if inst == nil {
-		return decideMaking(s, o)
+		return decideCreate(s, o)
 	}
-	why := s.unwanted(inst)
-	if why != "" && s.unknown() && !s.Removing {
-		return cannotMake()
+	reason := s.replaceReason(inst)
+	if reason != "" && s.cloudInitUnknown() && !s.Removing {
+		return blockOnCloudInit()
 	}
 	// Keep a working instance as long as its replacement could not be created.
-	deferred := why == v1.ReasonReplacing && o.Secret != nil && s.pendingReplacement() != ""
-	if why != "" && !deferred {
-		p := plan{actionDelete, v1.PhaseReplacing, why, watch(paceBusy)}
+	deferred := reason == v1.ReasonReplacing && o.Secret != nil && s.pendingReplacement() != ""
+	if reason != "" && !deferred {
+		p := plan{actionDelete, v1.PhaseReplacing, reason, watch(intervalBusy)}
 		if !o.mayDelete() {
-			p.Do = actionNone
+			p.Action = actionNone
 		}
 		return p
 	}
-	return decideKeeping(s, o)
+	return decideWatch(s, o)
 }
 
 // decideKeeping picks how to watch an instance that stays.
-func decideKeeping(s State, o observation) plan {
+func decideWatch(s State, o observation) plan {
 	switch {
 	case o.Instance.State != providers.StateRunning || o.Instance.IP == "":
-		return plan{actionNone, v1.PhaseProvisioning, v1.ReasonProvisioning, watch(paceBusy)}
+		return plan{actionNone, v1.PhaseProvisioning, v1.ReasonProvisioning, watch(intervalBusy)}
 	case o.Secret != nil:
-		return plan{actionNone, v1.PhaseRunning, o.Secret.reason(), watch(paceSecret)}
+		return plan{actionNone, v1.PhaseRunning, o.Secret.reason(), watch(intervalSecret)}
 	case s.Status.AwaitingProbe && !s.Spec.HealthCheck.Disabled:
 		return plan{actionNone, v1.PhaseRunning, v1.ReasonCreated, firstProbe()}
 	default:
-		return plan{actionNone, v1.PhaseRunning, v1.ReasonCreated, watch(paceSteady)}
+		return plan{actionNone, v1.PhaseRunning, v1.ReasonCreated, watch(intervalSteady)}
 	}
 }
 
-// decideMaking makes an instance where there is none, unless it has to wait. What is
-// known to be gone is then forgotten; what may be there never is.
-func decideMaking(s State, o observation) plan {
-	p := plan{actionCreate, v1.PhaseProvisioning, lossOf(s, o), watch(paceBusy)}
+// decideCreate creates a missing instance, unless a backoff or unavailable user-data delays it.
+func decideCreate(s State, o observation) plan {
+	p := plan{actionCreate, v1.PhaseProvisioning, createReason(s, o), watch(intervalBusy)}
 	switch {
-	case s.unknown():
-		p = cannotMake()
+	case s.cloudInitUnknown():
+		p = blockOnCloudInit()
 	case o.Secret != nil:
 		p = decideFailure(s, *o.Secret)
 	case !o.CreateDue && s.crashLooping():
-		p = plan{actionNone, v1.PhaseBlocked, v1.ReasonNeverHealthy, park(paceProbe)}
+		p = plan{actionNone, v1.PhaseBlocked, v1.ReasonNeverHealthy, park(intervalBlocked)}
 	case !o.CreateDue:
-		p = plan{actionNone, v1.PhasePending, lossOf(s, o), after(paceRemake)}
+		p = plan{actionNone, v1.PhasePending, createReason(s, o), after(intervalRecreate)}
 	default:
 		return p
 	}
 	if o.Gone {
-		p.Do = actionForget
+		p.Action = actionForget
 		if p.Next.kind == kindWatch { // there is nothing to watch
-			p.Next = after(p.Next.pace)
+			p.Next = after(p.Next.interval)
 		}
-		if p.Then != v1.PhaseBlocked {
-			p.Then = v1.PhasePending
+		if p.Phase != v1.PhaseBlocked {
+			p.Phase = v1.PhasePending
 		}
 	}
 	return p
 }
 
-// lossOf says why an instance is made: the first one, or one for another.
-func lossOf(s State, o observation) string {
+// createReason returns the condition reason for creating an instance.
+func createReason(s State, o observation) string {
 	switch {
 	case o.Gone && s.Status.ProviderID != "" && !s.Removing:
 		return v1.ReasonInstanceLost
 	case o.CreateDue:
 		return v1.ReasonProvisioning
 	default:
-		return cmp.Or(s.reason(), v1.ReasonInstanceLost) // of the loss before
+		return cmp.Or(s.reason(), v1.ReasonInstanceLost) // keep the reason during the backoff
 	}
 }
 
-// decideCreateFailed waits once as the class says; the round after the wait removes
-// what the create may have left, and the next one creates anew. What is not wanted any
-// more is not waited for.
+// decideCreateFailed handles an asynchronous create failure: wait according to its class, then
+// delete any remains. It skips the wait if the spec changed or a replacement was requested.
 func decideCreateFailed(s State, f failure) plan {
 	if s.Lapsed == s.Attempt || s.Replace != "" || !s.current() {
-		return plan{actionDelete, v1.PhaseReplacing, v1.ReasonCreateFailed, watch(paceBusy)}
+		return plan{actionDelete, v1.PhaseReplacing, v1.ReasonCreateFailed, watch(intervalBusy)}
 	}
-	p := plan{actionNone, v1.PhaseProvisioning, v1.ReasonCreateFailed, after(paceRetry)}
+	p := plan{actionNone, v1.PhaseProvisioning, v1.ReasonCreateFailed, after(intervalRetry)}
 	switch f.Class {
 	case providers.ErrPermanent:
-		p.Then, p.Next = v1.PhaseBlocked, park(paceProbe)
+		p.Phase, p.Next = v1.PhaseBlocked, park(intervalBlocked)
 	case providers.ErrQuotaExceeded:
-		p.Next = after(paceQuota)
+		p.Next = after(intervalQuota)
 	case providers.ErrNotFound, providers.ErrTransient:
 	}
 	return p
 }
 
-// decideFailure picks what to do about a classified error. The workflow never fails
-// on one: the proxy outlives every outage.
+// decideFailure handles a provider error. The workflow never fails on one.
 func decideFailure(s State, f failure) plan {
-	p := plan{Do: actionNone, Then: s.phase(), Why: f.reason()}
+	p := plan{Action: actionNone, Phase: s.phase(), Reason: f.reason()}
 	switch {
 	case f.Class == providers.ErrPermanent && !s.Deleting:
-		p.Then, p.Next = v1.PhaseBlocked, park(paceProbe)
+		p.Phase, p.Next = v1.PhaseBlocked, park(intervalBlocked)
 	case f.Reason == v1.ReasonLeftBehind:
-		// Its place cannot be asked and will not be: waiting changes nothing. No history from
-		// before this answer holds it, so it needs no version.
+		// The instance's host is no longer configured, so retrying cannot help.
 		p.Next = done()
-	case f.Class == providers.ErrPermanent && f.Look && s.Status.ProviderID != "":
-		// Get can never answer for this ID; a Delete that works is the end (contract §2.2).
+	case f.Class == providers.ErrPermanent && f.Read && s.Status.ProviderID != "":
+		// Get will never succeed for this ID, so a successful Delete is final (contract §2.2).
 		return plan{actionDelete, v1.PhaseDeleting, v1.ReasonInProgress, done()}
 	case f.Class == providers.ErrPermanent, f.Class == providers.ErrQuotaExceeded:
-		p.Next = s.again(f, paceQuota)
+		p.Next = s.retryWait(f, intervalQuota)
 	default:
-		p.Next = s.again(f, paceRetry)
+		p.Next = s.retryWait(f, intervalRetry)
 	}
 	return p
 }
 
-// again watches a failing look, which costs no history while the outage lasts;
-// anything else is done again after a timer.
-func (s State) again(f failure, p pace) wait {
-	if f.Look && s.Status.ProviderID != "" {
+// retryWait retries a failed read with a watch, which adds no history during an outage, and
+// anything else with a timer.
+func (s State) retryWait(f failure, p interval) wait {
+	if f.Read && s.Status.ProviderID != "" {
 		return watch(p)
 	}
 	return after(p)
 }
 
-// reason is the word that a condition gives for a failure.
+// reason returns the condition reason for f.
 func (f failure) reason() string {
 	if f.Reason != "" {
 		return f.Reason

@@ -11,48 +11,46 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-var instances *activities.Instances // nil on purpose: only its method names are used
+var instances *activities.Instances // nil: only its method names are used
 
-// call makes a provider call and returns when it has ended, or when the proxy is to be
-// left as it is: who asked for that does not wait for a backend. The function that it
-// returns ends a call that goes on.
+// call runs an activity and returns when it completes or skipCleanup is requested. The returned
+// function cancels the activity.
 func (e *entity) call(ctx workflow.Context, activity, arg any) (workflow.Future, workflow.CancelFunc) {
-	ctx, end := workflow.WithCancel(ctx)
+	ctx, cancel := workflow.WithCancel(ctx)
 	f := workflow.ExecuteActivity(ctx, activity, arg)
 	for {
 		_ = workflow.Await(ctx, func() bool {
 			if e.version >= versionDeadlines {
-				e.state.Messages += take(e.mail.delete, e.onDelete) // the wish may come as a signal
+				e.state.Messages += receiveAll(e.signals.delete, e.onDelete) // skipCleanup can arrive as a signal
 			}
-			return f.IsReady() || e.state.SkipCleanup != "" || e.unseen()
+			return f.IsReady() || e.state.SkipCleanup != "" || e.needsPublish()
 		})
-		if !e.unseen() {
-			return f, end
+		if !e.needsPublish() {
+			return f, cancel
 		}
 		e.publish(ctx)
 	}
 }
 
-// unseen reports whether a message changed what is shown while the backend is asked:
-// who reads after an answer must find what it said.
-func (e *entity) unseen() bool { return e.dirty && e.version >= versionShown }
+// needsPublish reports whether a message changed the proxy during a call. Publishing at once
+// lets the sender read its own write.
+func (e *entity) needsPublish() bool { return e.dirty && e.version >= versionEagerPublish }
 
-// errLeft is the outcome of a call that was not waited for.
-var errLeft = errors.New("the call was not waited for: the proxy is left as it is")
+var errAbandoned = errors.New("call abandoned because of skipCleanup")
 
-// get returns how a call ended.
-func (e *entity) get(ctx workflow.Context, activity, arg, out any) error {
-	f, end := e.call(ctx, activity, arg)
-	defer end()
+// callResult is like call, but decodes the result into out.
+func (e *entity) callResult(ctx workflow.Context, activity, arg, out any) error {
+	f, cancel := e.call(ctx, activity, arg)
+	defer cancel()
 	if !f.IsReady() {
-		return errLeft
+		return errAbandoned
 	}
 	return f.Get(ctx, out)
 }
 
-// execute carries a plan out. It returns nil, or what the backend had against it.
+// execute performs the plan's action and returns its failure, if any.
 func (e *entity) execute(ctx workflow.Context, p plan) *failure {
-	switch p.Do {
+	switch p.Action {
 	case actionCreate:
 		e.withdraw(ctx, v1.PhasePending)
 		return e.create(ctx)
@@ -66,8 +64,8 @@ func (e *entity) execute(ctx workflow.Context, p plan) *failure {
 	return nil
 }
 
-// create remembers the attempt before it makes it: whatever becomes of the call, the
-// state says that there may be an instance.
+// create calls Create. It records the attempt first, because even a failed call may leave an
+// instance.
 func (e *entity) create(ctx workflow.Context) *failure {
 	before := e.state
 	e.state.beginCreate(workflow.Now(ctx))
@@ -75,32 +73,32 @@ func (e *entity) create(ctx workflow.Context) *failure {
 		Limits: e.timing.Create, Summary: "create the instance on " + e.state.Spec.Provider,
 		Priority: activities.PriorityCreate,
 	})
-	var made activities.Created
-	if err := e.get(ctx, instances.CreateInstance, e.createInput(), &made); err != nil {
+	var created activities.Created
+	if err := e.callResult(ctx, instances.CreateInstance, e.createInput(), &created); err != nil {
 		f := &failure{Fault: activities.FaultOf(err)}
 		e.state.SecretStale = true
 		switch {
-		case f.Reason == v1.ReasonProviderNotConfigured: // no backend was asked
+		case f.Reason == v1.ReasonProviderNotConfigured: // the backend was not called
 			e.state.Creating, e.state.AnswerAt = before.Creating, before.AnswerAt
 			if e.version >= versionDeadlines && !before.Ran && !before.Began.IsZero() {
-				e.state.Began, e.state.Overdue = before.Began, before.Overdue // it is late since then
+				e.state.Began, e.state.Overdue = before.Began, before.Overdue // the deadline keeps running
 			}
-		case f.Reason == v1.ReasonNotPrepared && e.version >= versionPrepare: // nothing was made
+		case f.Reason == v1.ReasonNotPrepared && e.version >= versionPrepare: // nothing was created
 			e.state.Creating, e.state.AnswerAt, e.state.Lacking = before.Creating, before.AnswerAt, f.Text
 			return nil
-		case f.Class == providers.ErrTransient: // it may have been made
+		case f.Class == providers.ErrTransient: // the outcome is unknown
 			e.state.AnswerAt = workflow.Now(ctx)
 		}
 		return f
 	}
-	e.state.Status.ProviderID, e.state.Creating, e.state.AnswerAt = made.ID, false, workflow.Now(ctx)
+	e.state.Status.ProviderID, e.state.Creating, e.state.AnswerAt = created.ID, false, workflow.Now(ctx)
 	return nil
 }
 
-// remove asks for the instance to go; the looks that follow say when it has.
+// remove calls Delete. Later rounds confirm that the instance is gone.
 func (e *entity) remove(ctx workflow.Context) *failure {
-	ctx = e.calling(ctx, "delete the instance", activities.PriorityDelete)
-	if err := e.get(ctx, instances.DeleteInstance, e.ref(), nil); err != nil {
+	ctx = e.callContext(ctx, "delete the instance", activities.PriorityDelete)
+	if err := e.callResult(ctx, instances.DeleteInstance, e.ref(), nil); err != nil {
 		f := &failure{Fault: activities.FaultOf(err)}
 		e.state.MaybeDeleted = !e.state.beforeV9 && f.Class == providers.ErrTransient
 		return f
@@ -109,7 +107,7 @@ func (e *entity) remove(ctx workflow.Context) *failure {
 	return nil
 }
 
-// start returns the future that a plan waits for.
+// start starts the activity or timer of w.
 func (e *entity) start(ctx workflow.Context, w wait) workflow.Future {
 	if w.kind == kindPrepare {
 		e.state.Wait = nil
@@ -120,21 +118,21 @@ func (e *entity) start(ctx workflow.Context, w wait) workflow.Future {
 		return e.startFirstProbe(ctx)
 	}
 	if w.kind != kindWatch {
-		return workflow.NewTimerWithOptions(ctx, e.rest(ctx, w), workflow.TimerOptions{Summary: w.pace.summary()})
+		return workflow.NewTimerWithOptions(ctx, e.remaining(ctx, w), workflow.TimerOptions{Summary: w.interval.summary()})
 	}
 	e.state.Wait = nil
-	pace := e.timing.of(w.pace)
+	interval := e.timing.of(w.interval)
 	ctx = activities.WithWatch(ctx, activities.Call{
-		Limits: e.timing.watchLimits(pace), Summary: w.pace.summary(), Attempts: e.timing.Looks,
+		Limits: e.timing.watchLimits(interval), Summary: w.interval.summary(), Attempts: e.timing.Looks,
 	})
 	return workflow.ExecuteActivity(ctx, instances.AwaitChange, activities.WatchInput{
-		Ref: e.ref(), Known: e.state.Known, Fresh: e.looked,
-		Poll: pace.Poll, MaxPoll: pace.Max, Lease: pace.Lease, Outlast: e.timing.Outlast,
-		Within: e.reportWithin(workflow.Now(ctx)),
+		Ref: e.ref(), Known: e.state.Known, Fresh: e.fresh,
+		Poll: interval.Poll, MaxPoll: interval.Max, Lease: interval.Lease, Outlast: e.timing.Outlast,
+		Within: e.untilDeadline(workflow.Now(ctx)),
 	})
 }
 
-// prepare begins to fetch what the create lacked. It ends with its wait.
+// prepare starts the Prepare activity, which is cancelled when the wait ends.
 func (e *entity) prepare(ctx workflow.Context) workflow.Future {
 	ctx = activities.WithCall(ctx, activities.Call{
 		Limits: e.timing.Prepare, Summary: "prepare " + e.state.Spec.Provider + " for the instance",
@@ -147,33 +145,33 @@ func (e *entity) prepare(ctx workflow.Context) workflow.Future {
 	})
 }
 
-// prepared is what a Prepare that has ended says against the create that follows.
-func prepared(ctx workflow.Context, f workflow.Future) *observation {
+// prepareFailure returns the failure of a completed Prepare, or nil.
+func prepareFailure(ctx workflow.Context, f workflow.Future) *observation {
 	if err := f.Get(ctx, nil); err != nil {
 		return &observation{Failure: &failure{Fault: activities.FaultOf(err)}}
 	}
 	return nil
 }
 
-// rest is how long a timer still has to run: what the run before left of it, or all.
-// A timer of 0 would be no event.
-func (e *entity) rest(ctx workflow.Context, w wait) time.Duration {
+// remaining returns the duration of w's timer, continuing one from the previous run. It is never
+// zero, which would record no event.
+func (e *entity) remaining(ctx workflow.Context, w wait) time.Duration {
 	now := workflow.Now(ctx)
 	if e.state.Wait == nil {
-		e.state.Wait = &pending{Pace: w.pace, Until: now.Add(e.pause(w.pace))}
+		e.state.Wait = &pending{Pace: w.interval, Until: now.Add(e.backoff(w.interval))}
 	}
 	return max(e.state.Wait.Until.Sub(now), time.Second)
 }
 
-// pause is how long a timer of a pace runs now.
-func (e *entity) pause(p pace) time.Duration {
-	if p == paceRemake {
-		return e.timing.pause(p, e.state.Makes-1)
+// backoff returns the current delay for an interval.
+func (e *entity) backoff(p interval) time.Duration {
+	if p == intervalRecreate {
+		return e.timing.backoff(p, e.state.Makes-1)
 	}
-	return e.timing.pause(p, e.state.Failures)
+	return e.timing.backoff(p, e.state.Failures)
 }
 
-func (e *entity) calling(ctx workflow.Context, summary string, priority int) workflow.Context {
+func (e *entity) callContext(ctx workflow.Context, summary string, priority int) workflow.Context {
 	return activities.WithCall(ctx, activities.Call{
 		Limits: e.timing.Call, Summary: summary, Priority: priority,
 	})

@@ -28,7 +28,7 @@ func (s *State) gateOnProbe(o observation) {
 // that the instance still exists.
 func (e *entity) startFirstProbe(ctx workflow.Context) workflow.Future {
 	timeout := e.timing.Busy.Lease
-	if deadline := e.reportWithin(workflow.Now(ctx)); deadline > 0 {
+	if deadline := e.untilDeadline(workflow.Now(ctx)); deadline > 0 {
 		timeout = min(timeout, deadline)
 	}
 	ctx = activities.WithWatch(ctx, activities.Call{

@@ -16,48 +16,46 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Only is what has to be true of the proxy for a message to be taken.
+// Only is the precondition of an update.
 type Only struct {
-	// IfGeneration is the generation that the caller has seen; 0 is any.
+	// IfGeneration is the required generation; 0 matches any.
 	IfGeneration int64 `json:"ifGeneration,omitempty"`
 }
 
-func (o Only) expects() int64 { return o.IfGeneration }
+func (o Only) requiredGeneration() int64 { return o.IfGeneration }
 
-// ApplyInput is the wanted spec, whole, and the labels.
+// ApplyInput is the input of apply. It replaces the spec and the labels.
 type ApplyInput struct {
 	Only
 	Spec   v1.ProxySpec      `json:"spec"`
 	Labels map[string]string `json:"labels,omitempty"`
 }
 
-// fromBefore is what is wrong with a wish that the release which began a run does not
-// know: a worker of that release would do something else.
-const fromBefore = "is not possible in a run that an older release began; send the signal hint with " +
+// unsupportedByRun explains the rejection of an option that is newer than the run's version.
+const unsupportedByRun = "is not supported by a run that an older release started; send the signal hint with " +
 	`{"renew": true} and ask again`
 
-// ReplaceInput is the input of replace. Of, where it is set, is what has to be there
-// still; what was made since is left alone.
+// ReplaceInput is the input of replace. If Of is set, only that instance is replaced.
 type ReplaceInput struct {
 	Only
 	Reason string  `json:"reason,omitempty"`
 	Of     Subject `json:"of,omitzero"`
 }
 
-// Subject is the instance that somebody looked at. The zero one is whatever is there.
+// Subject identifies one instance of a proxy. The zero value matches any instance.
 type Subject struct {
 	UID       string    `json:"uid,omitempty"`
 	CreatedAt time.Time `json:"createdAt,omitzero"` // status.instanceCreatedAt
 }
 
-// SubjectOf is what a proxy shows.
+// SubjectOf returns the Subject of p's current instance.
 func SubjectOf(p v1.Proxy) Subject { return Subject{p.Metadata.UID, p.Status.InstanceCreatedAt} }
 
-func (s Subject) isOf(uid string, is v1.ProxyStatus) bool {
-	return s == Subject{} || s.UID == uid && s.CreatedAt.Equal(is.InstanceCreatedAt)
+func (s Subject) matches(uid string, status v1.ProxyStatus) bool {
+	return s == Subject{} || s.UID == uid && s.CreatedAt.Equal(status.InstanceCreatedAt)
 }
 
-// Why is the input of retry and resume: a sentence for the timeline.
+// Why is the input of retry and resume. Its reason appears in the timeline.
 type Why struct {
 	Only
 	Reason string `json:"reason,omitempty"`
@@ -71,48 +69,46 @@ type DeleteInput struct {
 	SkipCleanup bool   `json:"skipCleanup,omitempty"`
 }
 
-// HoldInput is the input of hold. For is how long it lasts; empty: until resume.
+// HoldInput is the input of hold. Without For, the hold lasts until resume.
 type HoldInput struct {
 	Only
 	Reason string      `json:"reason,omitempty"`
 	For    v1.Duration `json:"for,omitempty"`
 }
 
-// Receipt is what every update returns: the proxy as it is now, without the content
-// of its user-data.
+// Receipt is the result of every update. Its user-data is redacted.
 type Receipt struct {
 	Proxy v1.Proxy `json:"proxy"`
-	// BornOf is the request whose start made the proxy.
+	// BornOf is the ID of the request that created the proxy.
 	BornOf string `json:"bornOf,omitempty"`
 }
 
-// register makes every message known before the run blocks for the first time.
+// register installs the update and query handlers. It must run before the workflow first blocks.
 func (e *entity) register(ctx workflow.Context) error {
 	return errors.Join(
-		update(ctx, e, updateName{UpdateApply, "want this spec and these labels"}, e.validateApply, e.handleApply),
-		update(ctx, e, updateName{UpdateDelete, "remove the instance and end the proxy"}, e.validateDelete, e.handleDelete),
-		update(ctx, e, updateName{UpdateReplace, "remove the instance and make another"}, e.validateReplace, e.handleReplace),
-		update(ctx, e, updateName{UpdateRetry, "try again now; releases a blocked proxy"}, e.validateRetry, e.handleRetry),
-		update(ctx, e, updateName{UpdateHold, "take the proxy out of discovery"}, e.validateHold, e.handleHold),
-		update(ctx, e, updateName{UpdateResume, "end a hold"}, e.validateResume, e.handleResume),
+		update(ctx, e, updateInfo{UpdateApply, "set the spec and labels"}, e.validateApply, e.handleApply),
+		update(ctx, e, updateInfo{UpdateDelete, "delete the proxy and its instance"}, e.validateDelete, e.handleDelete),
+		update(ctx, e, updateInfo{UpdateReplace, "replace the instance"}, e.validateReplace, e.handleReplace),
+		update(ctx, e, updateInfo{UpdateRetry, "retry a failed operation now"}, e.validateRetry, e.handleRetry),
+		update(ctx, e, updateInfo{UpdateHold, "take the proxy out of discovery"}, e.validateHold, e.handleHold),
+		update(ctx, e, updateInfo{UpdateResume, "end a hold"}, e.validateResume, e.handleResume),
 		workflow.SetQueryHandler(ctx, QueryStatus, func() (v1.ProxyStatus, error) { return e.state.Status, nil }),
 		workflow.SetQueryHandler(ctx, QueryTimeline, func() ([]v1.Event, error) { return e.state.Timeline, nil }),
 		workflow.SetQueryHandler(ctx, QueryMessages, func() (int64, error) { return e.state.Messages, nil }),
 	)
 }
 
-// updateName is an update on the wire, and what it says of itself.
-type updateName struct{ name, description string }
+type updateInfo struct{ name, description string }
 
-// update ties a validator, which writes no history when it refuses, to a handler.
-func update[T interface{ expects() int64 }](
-	ctx workflow.Context, e *entity, u updateName,
+// update registers an update handler. Updates that its validator rejects add no history.
+func update[T interface{ requiredGeneration() int64 }](
+	ctx workflow.Context, e *entity, u updateInfo,
 	validate func(T) error, handle func(workflow.Context, T) (Receipt, error),
 ) error {
 	return workflow.SetUpdateHandlerWithOptions(ctx, u.name, handle, workflow.UpdateHandlerOptions{
 		Description: u.description,
 		Validator: func(ctx workflow.Context, in T) error {
-			if err := e.expected(in.expects(), workflow.GetCurrentUpdateInfo(ctx).ID); err != nil {
+			if err := e.checkGeneration(in.requiredGeneration(), workflow.GetCurrentUpdateInfo(ctx).ID); err != nil {
 				return err
 			}
 			return validate(in)
@@ -120,20 +116,19 @@ func update[T interface{ expects() int64 }](
 	})
 }
 
-// expected refuses a message for a generation that is not there any more, unless it has
-// had its effect already: its caller did not hear of that, and asks again.
-func (e *entity) expected(generation int64, id string) error {
+// checkGeneration enforces IfGeneration. The retry of an update that was already applied passes.
+func (e *entity) checkGeneration(generation int64, id string) error {
 	if generation == 0 || generation == e.state.Generation || slices.Contains(e.state.Handled, id) {
 		return nil
 	}
-	return refuse(ErrConflict, Refusal{
+	return reject(ErrConflict, Refusal{
 		FieldGeneration, strconv.FormatInt(e.state.Generation, 10),
-		fmt.Sprintf("is not %d, which was expected", generation),
+		fmt.Sprintf("does not match the expected generation %d", generation),
 	})
 }
 
 func (e *entity) validateApply(in ApplyInput) error {
-	if err := e.refuseDeleting(); err != nil {
+	if err := e.rejectIfDeleting(); err != nil {
 		return err
 	}
 	spec, err := in.Spec.Restored(e.state.Spec)
@@ -141,24 +136,24 @@ func (e *entity) validateApply(in ApplyInput) error {
 		err = errors.Join(spec.ValidateIn(e.namespace), v1.ValidateLabels(in.Labels))
 	}
 	if field, ok := errors.AsType[*v1.FieldError](err); ok {
-		return refuse(ErrInvalid, Refusal{field.Field, field.Value, field.Problem})
+		return reject(ErrInvalid, Refusal{field.Field, field.Value, field.Problem})
 	}
-	if is := e.state.Spec.Provider; in.Spec.Provider != is {
-		return refuse(ErrConflict, Refusal{
+	if current := e.state.Spec.Provider; in.Spec.Provider != current {
+		return reject(ErrConflict, Refusal{
 			"spec.provider", in.Spec.Provider,
-			fmt.Sprintf("cannot take the place of %q: a proxy never moves; delete it and make another", is),
+			fmt.Sprintf("differs from %q and cannot change; delete the proxy and create a new one", current),
 		})
 	}
-	return e.refuseUnmakeable(ErrInvalid, spec, false)
+	return e.requireCloudInit(ErrInvalid, spec, false)
 }
 
 func (e *entity) handleApply(ctx workflow.Context, in ApplyInput) (Receipt, error) {
 	return e.once(ctx, func() {
 		spec, err := in.Spec.Restored(e.state.Spec)
 		if err != nil {
-			return // the validator has refused it
+			return // the validator rejects this
 		}
-		e.confirm(spec)
+		e.clearAdopted(spec)
 		e.state.SecretStale = e.state.SecretStale || spec.CloudInit.SecretRef != nil
 		relabelled := !maps.Equal(in.Labels, e.state.Labels)
 		if relabelled {
@@ -168,7 +163,7 @@ func (e *entity) handleApply(ctx workflow.Context, in ApplyInput) (Receipt, erro
 			if relabelled {
 				e.state.countLabelEdit()
 			}
-			// The secret may hold something else. A latch or a back-off goes on all the same.
+			// Re-read the secret, unless that would cut a backoff short.
 			e.woken = e.woken || e.state.SecretStale && !e.state.Patient
 			return
 		}
@@ -191,13 +186,13 @@ func (s *State) countLabelEdit() {
 	s.Generation++
 }
 
-// validateDelete accepts a repetition. What is left at a backend has a reason.
+// validateDelete accepts repeated deletes.
 func (e *entity) validateDelete(in DeleteInput) error {
 	if in.SkipCleanup && strings.TrimSpace(in.Reason) == "" {
-		return refuse(ErrInvalid, Refusal{"reason", "", "is empty: skipCleanup leaves an instance, and needs a reason"})
+		return reject(ErrInvalid, Refusal{"reason", "", "is required with skipCleanup, which may leave an instance behind"})
 	}
 	if in.SkipCleanup && e.version < versionDeadlines {
-		return refuse(ErrConflict, Refusal{"skipCleanup", "true", fromBefore})
+		return reject(ErrConflict, Refusal{"skipCleanup", "true", unsupportedByRun})
 	}
 	return nil
 }
@@ -208,42 +203,41 @@ func (e *entity) handleDelete(ctx workflow.Context, in DeleteInput) (Receipt, er
 
 func (e *entity) validateRetry(Why) error { return nil }
 
-func (e *entity) handleRetry(ctx workflow.Context, why Why) (Receipt, error) {
+func (e *entity) handleRetry(ctx workflow.Context, in Why) (Receipt, error) {
 	return e.once(ctx, func() {
 		e.state.SecretStale = true
 		e.state.resetBackoff()
-		e.wake(ctx, "RetryRequested", why.Reason)
+		e.wake(ctx, "RetryRequested", in.Reason)
 	}), nil
 }
 
-// once lets an update have its effect a single time, also when a caller sends its ID
-// again to a later run: the server only remembers IDs within a run.
+// once applies an update at most once. Temporal deduplicates update IDs only within a run.
 func (e *entity) once(ctx workflow.Context, effect func()) Receipt {
-	if e.state.once(workflow.GetCurrentUpdateInfo(ctx).ID) {
+	if e.state.markHandled(workflow.GetCurrentUpdateInfo(ctx).ID) {
 		effect()
 		e.state.setReplacementConditions(workflow.Now(ctx))
 	}
 	return Receipt{Proxy: e.proxy(), BornOf: e.state.BornOf}
 }
 
-// wake asks for a round; it also releases the latch, which is only a wait.
+// wake ends the current wait, whatever its kind, and adds a timeline event.
 func (e *entity) wake(ctx workflow.Context, reason, detail string) {
 	e.woken, e.dirty = true, true
-	e.state.Wait = nil                         // a run that hands over now leaves no timer in its way
-	e.state.Status.NextAttemptAt = time.Time{} // it is now
-	e.note(ctx, reason, "", detail)
+	e.state.Wait = nil // do not carry the timer across continue-as-new
+	e.state.Status.NextAttemptAt = time.Time{}
+	e.addEvent(ctx, reason, "", detail)
 }
 
-// refuseDeleting also sees a delete that came as a signal in the same workflow task: an
-// update is handled before the mail is taken, and what it promises would go with the proxy.
-func (e *entity) refuseDeleting() error {
-	if e.state.Deleting || e.mail.leaving() {
-		return refuse(ErrConflict, Refusal{"status.phase", string(v1.PhaseDeleting), "is final: the proxy is being deleted"})
+// rejectIfDeleting also checks for a pending delete signal, because updates in the same workflow
+// task are handled before signals.
+func (e *entity) rejectIfDeleting() error {
+	if e.state.Deleting || e.signals.deletePending() {
+		return reject(ErrConflict, Refusal{"status.phase", string(v1.PhaseDeleting), "allows no changes: the proxy is being deleted"})
 	}
 	return nil
 }
 
-func refuse(kind string, r Refusal) error {
+func reject(kind string, r Refusal) error {
 	text := fmt.Sprintf("%s: %q %s", r.Field, r.Value, r.Problem)
 	return temporal.NewNonRetryableApplicationError(text, kind, nil, r)
 }

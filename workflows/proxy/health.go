@@ -6,18 +6,16 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// HealthReport is signalled when the verdict about a proxy changes.
+// HealthReport is the payload of the health signal, sent when a probe verdict changes.
 type HealthReport struct {
 	Healthy  bool   `json:"healthy"`
 	Reason   string `json:"reason"` // a verdict
 	Message  string `json:"message,omitempty"`
 	EgressIP string `json:"egressIP,omitempty"` // as the target saw it
-	// IP and Of are the address and the instance that were probed, where the sender says
-	// so: a verdict about the instance before is none about this one.
+	// IP and Of optionally identify the probed instance. A report about another is ignored.
 	IP string  `json:"ip,omitempty"`
 	Of Subject `json:"of,omitzero"`
-	// Undecided says that nothing speaks for or against the proxy. It only gives a reason
-	// why nothing is known.
+	// Undecided marks an inconclusive probe, which never overrides a verdict.
 	Undecided bool `json:"undecided,omitempty"`
 	// Initial marks a probe that started before the instance's first pass. Its failure is
 	// obsolete once that pass has arrived.
@@ -41,13 +39,13 @@ func (e *entity) onHealth(r HealthReport) {
 		s.Status.AwaitingProbe, s.Status.FailedInstances = false, 0
 	}
 	e.recordVerdict(r)
-	s.setReplacementConditions(workflow.Now(e.mail.ctx))
+	s.setReplacementConditions(workflow.Now(e.signals.ctx))
 }
 
 // isObsolete reports whether a verdict is about another instance, or has been overtaken.
 func (e *entity) isObsolete(r HealthReport) bool {
 	s := &e.state
-	if s.Status.ProviderID == "" || e.version >= versionDeadlines && !r.about(e.uid, s.Status) {
+	if s.Status.ProviderID == "" || e.version >= versionDeadlines && !r.matches(e.uid, s.Status) {
 		return true
 	}
 	return !s.beforeV9 && (s.Spec.HealthCheck.Disabled || r.Initial && !r.Healthy && s.EverHealthy)
@@ -61,24 +59,24 @@ func (s *State) clearVerdict() {
 func (e *entity) recordVerdict(r HealthReport) {
 	s := &e.state.Status
 	r.Undecided = r.Undecided && e.version >= versionDeadlines
-	r.Reason, r.Message, r.EgressIP = brief(r.Reason, wordKept), brief(r.Message, textKept), brief(r.EgressIP, wordKept)
+	r.Reason, r.Message, r.EgressIP = truncate(r.Reason, maxReasonLen), truncate(r.Message, maxMessageLen), truncate(r.EgressIP, maxReasonLen)
 	c := r.condition()
-	was, _ := s.Condition(v1.ConditionHealthy)
-	at := workflow.Now(e.mail.ctx)
-	if was.Status == c.Status { // another reason does not begin it anew
-		at = was.LastTransitionTime
+	previous, _ := s.Condition(v1.ConditionHealthy)
+	at := workflow.Now(e.signals.ctx)
+	if previous.Status == c.Status { // a new reason alone does not restart replaceAfter
+		at = previous.LastTransitionTime
 	}
 	s.SetCondition(at, c)
 	e.dirty, e.state.Undecided = true, r.Undecided
 	if healthy := r.Healthy; !r.Undecided {
-		s.Healthy = &healthy // and not the whole report with it
+		s.Healthy = &healthy
 	}
 	e.state.EverHealthy = e.state.EverHealthy || r.Healthy
 	if r.EgressIP != "" {
 		s.EgressIP = r.EgressIP
 	}
-	if was.Status != c.Status || was.Reason != r.Reason && r.Undecided {
-		e.note(e.mail.ctx, r.Reason, "", r.Message)
+	if previous.Status != c.Status || previous.Reason != r.Reason && r.Undecided {
+		e.addEvent(e.signals.ctx, r.Reason, "", r.Message)
 	}
 }
 
@@ -93,7 +91,7 @@ func (r HealthReport) condition() v1.Condition {
 	return c
 }
 
-// about reports whether the verdict concerns the current instance.
-func (r HealthReport) about(uid string, is v1.ProxyStatus) bool {
-	return (r.IP == "" || r.IP == is.IP) && r.Of.isOf(uid, is)
+// matches reports whether the verdict concerns the current instance.
+func (r HealthReport) matches(uid string, status v1.ProxyStatus) bool {
+	return (r.IP == "" || r.IP == status.IP) && r.Of.matches(uid, status)
 }

@@ -8,45 +8,43 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Input starts a Proxy. A person gives the spec, as plain JSON:
-// {"spec": {"provider": "local", "port": 3128}}.
+// Input is the input of the Proxy workflow. The minimum is {"spec": {"provider": "local",
+// "port": 3128}}.
 type Input struct {
 	Spec   v1.ProxySpec      `json:"spec,omitzero"`
 	Labels map[string]string `json:"labels,omitempty"`
-	// UID is only given to adopt an instance that exists.
+	// UID is set to adopt an existing instance.
 	UID string `json:"uid,omitempty"`
-	// Adopt says which one, where that is known: it is looked at before anything is made.
-	// The cloud-init of the spec may then be a stand-in.
+	// Adopt identifies that instance, if known. Spec may then have redacted user-data.
 	Adopt *Adoption `json:"adopt,omitempty"`
-	// RequestID tells the caller of apply whether its own start made the proxy.
+	// RequestID is returned as Receipt.BornOf, so that a caller can tell a create from an
+	// update.
 	RequestID string `json:"requestID,omitempty"`
-	// State is only given by continue-as-new.
+	// State is set by continue-as-new.
 	State *State `json:"state,omitempty"`
 
-	fault error // why the JSON cannot be right
+	decodeErr error
 }
 
-// UnmarshalJSON keeps the fault for validate: an error from here would fail the run
-// as retryable, again and again. What a person wrote may hold no unknown field; what
-// another version of this workflow handed over may.
+// UnmarshalJSON defers decoding errors to validate, because the SDK would treat them as
+// retryable. Unknown fields are errors, except in state from another workflow version.
 func (in *Input) UnmarshalJSON(raw []byte) error {
 	type plain Input
-	in.fault = json.Unmarshal(raw, (*plain)(in))
-	if in.fault == nil && in.State == nil {
+	in.decodeErr = json.Unmarshal(raw, (*plain)(in))
+	if in.decodeErr == nil && in.State == nil {
 		strict := json.NewDecoder(bytes.NewReader(raw))
 		strict.DisallowUnknownFields()
-		in.fault = strict.Decode((*plain)(in))
+		in.decodeErr = strict.Decode((*plain)(in))
 	}
 	return nil
 }
 
-// validate returns nil, or an error that names the field.
 func (in *Input) validate() error {
-	if in.fault != nil {
-		return fmt.Errorf("input: %w", in.fault)
+	if in.decodeErr != nil {
+		return fmt.Errorf("input: %w", in.decodeErr)
 	}
 	if in.State != nil {
-		return nil // it was right when the first run began
+		return nil // validated by the first run
 	}
 	if in.UID != "" && !v1.IsName(in.UID) {
 		return &v1.FieldError{Field: "uid", Value: in.UID, Problem: "is not a DNS label"}
@@ -57,10 +55,10 @@ func (in *Input) validate() error {
 	if err := in.Adopt.validate(in.UID); err != nil {
 		return err
 	}
-	if _, stands := in.Spec.CloudInit.StandsFor(); in.Spec.CloudInit.IsRedacted() && (in.Adopt == nil || !stands) {
+	if _, wellFormed := in.Spec.CloudInit.StandsFor(); in.Spec.CloudInit.IsRedacted() && (in.Adopt == nil || !wellFormed) {
 		return &v1.FieldError{
 			Field: "spec.cloudInit.inline", Value: in.Spec.CloudInit.Inline,
-			Problem: "stands for a content that a new proxy does not have",
+			Problem: "is redacted; a new proxy needs the cloud-init itself",
 		}
 	}
 	return in.Spec.Validate()

@@ -14,62 +14,62 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
-// requireInstance expects exactly one instance, built from the scene's spec.
-func (sc *scene) requireInstance(userDataDigest string) {
-	sc.t.Helper()
-	require.Len(sc.t, sc.backend.Instances(), 1)
-	require.Equal(sc.t, SpecMark(sc.spec, userDataDigest), sc.backend.Instances()[0].SpecMark)
+// requireInstance expects exactly one instance, built from the fixture's spec.
+func (f *fixture) requireInstance(userDataDigest string) {
+	f.t.Helper()
+	require.Len(f.t, f.backend.Instances(), 1)
+	require.Equal(f.t, SpecMark(f.spec, userDataDigest), f.backend.Instances()[0].SpecMark)
 }
 
-// plant creates an instance of the scene's UID that the workflow knows nothing about.
-func (sc *scene) plant(s v1.ProxySpec) {
-	sc.t.Helper()
-	_, err := sc.backend.Provider.Create(sc.t.Context(), providers.CreateRequest{
+// plant creates an instance with the fixture's UID that the workflow does not know about.
+func (f *fixture) plant(s v1.ProxySpec) {
+	f.t.Helper()
+	_, err := f.backend.Provider.Create(f.t.Context(), providers.CreateRequest{
 		Name: providers.NameFromUID(testUID), UID: testUID, Attempt: 1, Owner: "default/a",
 		SpecMark: SpecMark(s, ""), Placement: providers.Placement(s.Placement), Port: s.Port,
 	})
-	require.NoError(sc.t, err)
+	require.NoError(f.t, err)
 }
 
 func TestLostCreate_IsResolvedBeforeANewSecretIsUsed(t *testing.T) {
-	for name, edit := range map[string]func(*scene){
-		"rotated secret": func(sc *scene) { sc.writeSecret("a", "#new") },
-		"new secretRef and zone": func(sc *scene) {
-			sc.spec.CloudInit.SecretRef, sc.spec.Placement.Zone = sc.writeSecret("b", "#new"), fake.Elsewhere
-			sc.applySpec()
+	for name, edit := range map[string]func(*fixture){
+		"rotated secret": func(f *fixture) { f.writeSecret("a", "#new") },
+		"new secretRef and zone": func(f *fixture) {
+			f.spec.CloudInit.SecretRef, f.spec.Placement.Zone = f.writeSecret("b", "#new"), fake.Elsewhere
+			f.applySpec()
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			sc := newScene(t)
-			sc.spec.CloudInit.SecretRef = sc.writeSecret("a", "#old")
-			sc.backend.After(providers.OpCreate, fake.Failing(providers.ErrTransient))
-			sc.timing.Retry.Poll = time.Hour
-			sc.at(30*time.Minute, func() { sc.backend.Heal(); edit(sc) })
-			sc.at(2*time.Hour, func() { sc.requireInstance(v1.Digest([]byte("#new"))) })
-			sc.deleteAt(3 * time.Hour)
-			sc.runs()
+			f := newFixture(t)
+			f.spec.CloudInit.SecretRef = f.writeSecret("a", "#old")
+			f.backend.After(providers.OpCreate, fake.Failing(providers.ErrTransient))
+			f.timing.Retry.Poll = time.Hour
+			f.at(30*time.Minute, func() { f.backend.Heal(); edit(f) })
+			f.at(2*time.Hour, func() { f.requireInstance(v1.Digest([]byte("#new"))) })
+			f.deleteAt(3 * time.Hour)
+			f.runToEnd()
 		})
 	}
 }
 
 func TestReset_ReplacesInstanceOfAnotherSpec(t *testing.T) {
-	sc := newScene(t)
-	sc.plant(v1.ProxySpec{Provider: "fake", Port: 8080})
-	sc.at(10*time.Minute, func() { sc.requireInstance("") })
-	sc.deleteAt(time.Hour)
-	sc.runs()
+	f := newFixture(t)
+	f.plant(v1.ProxySpec{Provider: "fake", Port: 8080})
+	f.at(10*time.Minute, func() { f.requireInstance("") })
+	f.deleteAt(time.Hour)
+	f.runToEnd()
 }
 
 func TestReset_FindsInstanceUnderAnotherID(t *testing.T) {
-	sc := newScene(t)
-	sc.at(time.Minute, func() {
-		sc.backend.Lose(sc.status().ProviderID)
-		sc.plant(v1.ProxySpec{Provider: "fake", Port: 3128, Placement: v1.Placement{Zone: fake.Elsewhere}})
-		sc.SignalWorkflow(SignalHint, Hint{})
+	f := newFixture(t)
+	f.at(time.Minute, func() {
+		f.backend.Lose(f.status().ProviderID)
+		f.plant(v1.ProxySpec{Provider: "fake", Port: 3128, Placement: v1.Placement{Zone: fake.Elsewhere}})
+		f.SignalWorkflow(SignalHint, Hint{})
 	})
-	sc.at(10*time.Minute, func() { sc.requireInstance("") })
-	sc.deleteAt(time.Hour)
-	sc.runs()
+	f.at(10*time.Minute, func() { f.requireInstance("") })
+	f.deleteAt(time.Hour)
+	f.runToEnd()
 }
 
 func TestDelete_SurvivesFalseNotFound(t *testing.T) {
@@ -80,23 +80,23 @@ func TestDelete_SurvivesFalseNotFound(t *testing.T) {
 		"always":                  {fake.Failing(providers.ErrNotFound), nil},
 	} {
 		t.Run(name, func(t *testing.T) {
-			sc := newScene(t, fake.WithSlowDelete())
-			sc.deleteAt(time.Minute)
-			sc.at(time.Minute+time.Second, func() {
-				sc.backend.Before(providers.OpGet, hooks.get)
-				sc.backend.Before(providers.OpList, hooks.list)
+			f := newFixture(t, fake.WithSlowDelete())
+			f.deleteAt(time.Minute)
+			f.at(time.Minute+time.Second, func() {
+				f.backend.Before(providers.OpGet, hooks.get)
+				f.backend.Before(providers.OpList, hooks.list)
 			})
-			sc.at(5*time.Minute, sc.backend.FinishDeletes)
-			sc.runs()
+			f.at(5*time.Minute, f.backend.FinishDeletes)
+			f.runToEnd()
 		})
 	}
 }
 
 func TestContinueAsNew_KeepsAdoptedUID(t *testing.T) {
-	sc := newScene(t)
-	sc.SetContinueAsNewSuggested(true)
-	sc.ExecuteWorkflow(WorkflowType, Input{Spec: spec, UID: "adopted-uid"})
-	next, ok := errors.AsType[*workflow.ContinueAsNewError](sc.GetWorkflowError())
+	f := newFixture(t)
+	f.SetContinueAsNewSuggested(true)
+	f.ExecuteWorkflow(WorkflowType, Input{Spec: spec, UID: "adopted-uid"})
+	next, ok := errors.AsType[*workflow.ContinueAsNewError](f.GetWorkflowError())
 	require.True(t, ok)
 	var in Input
 	require.NoError(t, converter.GetDefaultDataConverter().FromPayloads(next.Input, &in))

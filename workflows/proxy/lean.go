@@ -52,7 +52,7 @@ func frequent() map[string]*commonpb.Payload {
 		add(enumspb.INDEXED_VALUE_TYPE_KEYWORD, strconv.Quote(string(phase)))
 	}
 	add(enumspb.INDEXED_VALUE_TYPE_KEYWORD, strconv.Quote(v1.ReasonCreated))
-	add(enumspb.INDEXED_VALUE_TYPE_KEYWORD_LIST, fmt.Sprintf("[%q]", fmt.Sprint(changeRound, "-", versionNewest)))
+	add(enumspb.INDEXED_VALUE_TYPE_KEYWORD_LIST, fmt.Sprintf("[%q]", fmt.Sprint(changeID, "-", versionNewest)))
 	return all
 }
 

@@ -51,9 +51,9 @@ func TestProxy_Model(t *testing.T) {
 	})
 }
 
-// model is what the user wants, and the world around the workflow's current run.
+// model tracks the desired state and the injected faults across runs.
 type model struct {
-	*scene
+	*fixture
 	rt         *rapid.T
 	contents   map[string]string // by secret name
 	updates    int
@@ -71,7 +71,7 @@ func newModel(t *testing.T, rt *rapid.T) *model {
 	if rapid.Bool().Draw(rt, "slow delete") {
 		opts = append(opts, fake.WithSlowDelete())
 	}
-	m := &model{scene: buildScene(t, opts...), rt: rt, contents: map[string]string{}}
+	m := &model{fixture: buildFixture(t, opts...), rt: rt, contents: map[string]string{}}
 	m.spec = rapid.Custom(drawSpec).Draw(rt, "spec")
 	m.heal()
 	return m

@@ -9,7 +9,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Names on the wire. Changing one breaks running workflows and their callers.
+// Names used in Temporal. Changing one breaks running workflows and their callers.
 const (
 	WorkflowType = "Proxy"
 	TaskQueue    = "egressfleet"
@@ -24,66 +24,61 @@ const (
 	SignalDelete = "delete"
 	SignalHealth = "health"
 	SignalHint   = "hint"
-	// SignalOpenProxy tells what a stranger meets.
+	// SignalOpenProxy carries an OpenProxyReport.
 	SignalOpenProxy = "openProxy"
 
 	QueryStatus   = "status"
 	QueryTimeline = "timeline"
-	// QueryMessages counts the signals taken since the start, over all runs.
+	// QueryMessages returns the number of signals handled by all runs.
 	QueryMessages = "messages"
 
-	// MemoProxy holds a v1.Proxy without the content of its user-data: what listing,
-	// discovery and liveness need.
+	// MemoProxy is the memo key of the redacted v1.Proxy, which listings and discovery read.
 	MemoProxy = "proxy"
 
-	// FieldGeneration is what a refusal names where another generation was expected.
+	// FieldGeneration is the Refusal.Field of a failed IfGeneration.
 	FieldGeneration = "metadata.generation"
 
 	idPrefix = "proxy/"
 )
 
-// Error types of the workflow itself and of a refused message; the latter carries a
-// Refusal.
+// Application error types. ErrInvalid and ErrConflict reject an update and carry a Refusal.
 const (
 	ErrInvalidInput = "InvalidInput"
-	ErrInvalid      = "Invalid"  // the message can never be right
-	ErrConflict     = "Conflict" // this proxy does not allow it
+	ErrInvalid      = "Invalid"  // the update is malformed
+	ErrConflict     = "Conflict" // the proxy's state does not allow it
 )
 
-// Refusal is the detail of a refused message. Serialised.
+// Refusal explains a rejected update. It is serialised.
 type Refusal struct {
 	Field   string `json:"field"`
 	Value   string `json:"value"`
 	Problem string `json:"problem"`
 }
 
-// The search attributes, which the namespace must know before the first start.
-// They are never encrypted: no secret, ever.
+// Search attributes are never encrypted and must not hold secrets.
 var (
 	attrPhase    = temporal.NewSearchAttributeKeyKeyword("ProxyPhase")
 	attrProvider = temporal.NewSearchAttributeKeyKeyword("ProxyProvider")
 	attrRegion   = temporal.NewSearchAttributeKeyKeyword("ProxyRegion")
 	attrReason   = temporal.NewSearchAttributeKeyKeyword("ProxyReason")
 	attrHealthy  = temporal.NewSearchAttributeKeyBool("ProxyHealthy")
-	// attrChanged is when the run published last: who follows the fleet lists what is
-	// later than what it knows.
+	// attrChanged is the time of the last publish, for incremental listings.
 	attrChanged = temporal.NewSearchAttributeKeyTime("ProxyChanged")
 )
 
-// SearchAttributes lists what the namespace must know.
+// SearchAttributes returns the attributes that must be registered in the namespace.
 func SearchAttributes() []temporal.SearchAttributeKey {
 	return []temporal.SearchAttributeKey{attrPhase, attrProvider, attrRegion, attrReason, attrHealthy, attrChanged}
 }
 
-// LatchedReasons are those with which a proxy that is being deleted waits for another
-// configuration of its provider. One that is not is Blocked then.
+// LatchedReasons returns the reasons for which a Deleting proxy needs a new provider
+// configuration. In other phases such a proxy is Blocked.
 func LatchedReasons() []string {
 	return []string{v1.ReasonProviderNotConfigured, v1.ReasonPermanentError}
 }
 
-// LatchedOn returns the query of Visibility for the proxies that wait for another
-// configuration of a provider, or for those of them with a reason. The name must be a
-// DNS label.
+// LatchedOn returns a Visibility query for the proxies that need a new configuration of
+// provider, optionally limited to one reason. provider must be a DNS label.
 func LatchedOn(provider, reason string) string {
 	query := fmt.Sprintf("WorkflowType = '%s' AND ExecutionStatus = 'Running' AND %s = '%s' AND "+
 		"(%s = '%s' OR (%s = '%s' AND %s IN ('%s')))",
@@ -95,10 +90,10 @@ func LatchedOn(provider, reason string) string {
 	return query
 }
 
-// WorkflowID is the only place where the ID is written.
+// WorkflowID returns the workflow ID of a proxy.
 func WorkflowID(namespace, name string) string { return idPrefix + namespace + "/" + name }
 
-// IDPrefix returns what the IDs of a namespace begin with; of every one for "".
+// IDPrefix returns the workflow ID prefix of a namespace, or of all proxies for "".
 func IDPrefix(namespace string) string {
 	if namespace == "" {
 		return idPrefix
@@ -106,12 +101,12 @@ func IDPrefix(namespace string) string {
 	return idPrefix + namespace + "/"
 }
 
-// NamesOf is the only place where the ID is read.
+// NamesOf is the inverse of WorkflowID.
 func NamesOf(workflowID string) (namespace, name string, err error) {
 	rest, ok := strings.CutPrefix(workflowID, idPrefix)
-	namespace, name, two := v1.NamesOf(rest)
-	if !ok || !two {
-		return "", "", fmt.Errorf("workflow ID: %q is not %s<namespace>/<name> of two DNS labels", workflowID, idPrefix)
+	namespace, name, valid := v1.NamesOf(rest)
+	if !ok || !valid {
+		return "", "", fmt.Errorf("workflow ID: %q is invalid; use %s<namespace>/<name> with DNS labels", workflowID, idPrefix)
 	}
 	return namespace, name, nil
 }

@@ -7,28 +7,28 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// observe looks at the backend, unless the wait has just done so, and then reads what
-// the spec's secret holds: a message may have changed the spec during the look.
+// observe reads the instance, unless the last wait did. It reads the secret afterwards, because
+// a message may change the spec in the meantime.
 func (e *entity) observe(ctx workflow.Context) observation {
-	o := e.seen
-	e.seen = nil
+	o := e.observed
+	e.observed = nil
 	if e.state.SkipCleanup != "" {
 		o = &observation{} // the backend is not asked any more
 	}
 	if o == nil {
-		o = e.look(ctx)
+		o = e.readInstance(ctx)
 	}
 	e.observeSecret(ctx, o)
 	// The secret, or a message that arrived while it was read, may have made an unfinished
 	// Create obsolete. Its instance has to be found before anything else happens.
 	if !e.state.beforeV9 && o.empty() && e.state.unresolved() && e.state.SkipCleanup == "" {
-		o = e.look(ctx)
+		o = e.readInstance(ctx)
 		e.observeSecret(ctx, o)
 	}
 	o.At = workflow.Now(ctx)
-	o.DeleteDue = o.At.Sub(e.state.AskedAt) >= deleteEvery
+	o.DeleteDue = o.At.Sub(e.state.AskedAt) >= deleteInterval
 	o.CreateDue = e.state.createDue(o.At)
-	return e.state.settle(*o, e.uid)
+	return e.state.interpret(*o, e.uid)
 }
 
 // observeSecret reads the secret's digest if it is unknown or stale, and always before a
@@ -51,29 +51,29 @@ func (s State) mayReplace(o observation) bool {
 	return o.Mark != nil && o.Mark.SpecHash != s.MadeFrom || s.pendingReplacement() != ""
 }
 
-// look asks the provider. An instance whose ID is unknown is looked for by UID, but
-// only where that matters.
-func (e *entity) look(ctx workflow.Context) *observation {
-	ctx = e.calling(ctx, "look at the instance", activities.PriorityRead)
+// readInstance gets the instance by ID, or finds it by UID after an obsolete Create of unknown
+// outcome.
+func (e *entity) readInstance(ctx workflow.Context) *observation {
+	ctx = e.callContext(ctx, "get the instance", activities.PriorityRead)
 	switch {
 	case e.state.Status.ProviderID != "":
-		return e.answer(ctx, instances.GetInstance, e.ref())
+		return e.read(ctx, instances.GetInstance, e.ref())
 	case e.state.unresolved():
-		own := activities.OwnRef{Provider: e.state.Spec.Provider, UID: e.uid}
-		return e.answer(ctx, instances.FindInstance, own)
+		ref := activities.OwnRef{Provider: e.state.Spec.Provider, UID: e.uid}
+		return e.read(ctx, instances.FindInstance, ref)
 	default:
 		return &observation{}
 	}
 }
 
-// answer runs a read activity. It returns an empty observation if the call is abandoned.
-func (e *entity) answer(ctx workflow.Context, activity, arg any) *observation {
-	f, end := e.call(ctx, activity, arg)
-	defer end()
+// read runs a read activity. It returns an empty observation if the call is abandoned.
+func (e *entity) read(ctx workflow.Context, activity, arg any) *observation {
+	f, cancel := e.call(ctx, activity, arg)
+	defer cancel()
 	if !f.IsReady() {
 		return &observation{}
 	}
-	return answerOf(ctx, f)
+	return observationOf(ctx, f)
 }
 
 // refreshDigest reads the digest of the cloud-init secret. A refresh requested during the
@@ -81,15 +81,15 @@ func (e *entity) answer(ctx workflow.Context, activity, arg any) *observation {
 func (e *entity) refreshDigest(ctx workflow.Context) *failure {
 	ref := *e.state.Spec.CloudInit.SecretRef
 	e.state.SecretStale = false
-	ctx = e.calling(ctx, "read the digest of the cloud-init secret", activities.PriorityRead)
+	ctx = e.callContext(ctx, "read the digest of the cloud-init secret", activities.PriorityRead)
 	in := activities.DigestInput{Provider: e.state.Spec.Provider, Ref: ref, RefuseBlank: e.state.MadeFrom != ""}
 	if e.state.Secret != nil {
 		in.Known = e.state.Secret.SHA256
 	}
 	var digest activities.SecretDigest
-	if err := e.get(ctx, instances.DigestCloudInit, in, &digest); err != nil {
+	if err := e.callResult(ctx, instances.DigestCloudInit, in, &digest); err != nil {
 		e.state.SecretStale = true
-		return &failure{Fault: activities.FaultOf(err), Look: true}
+		return &failure{Fault: activities.FaultOf(err), Read: true}
 	}
 	if !e.state.beforeV9 && digest.SHA256 != in.Known {
 		e.state.resetBackoff()
@@ -98,32 +98,32 @@ func (e *entity) refreshDigest(ctx workflow.Context) *failure {
 	return nil
 }
 
-// answerOf converts a read activity's result to an observation.
-func answerOf(ctx workflow.Context, f workflow.Future) *observation {
+// observationOf converts a read activity's result to an observation.
+func observationOf(ctx workflow.Context, f workflow.Future) *observation {
 	var a activities.Answer
 	if err := f.Get(ctx, &a); err != nil {
-		return &observation{Failure: &failure{Fault: activities.FaultOf(err), Look: true}}
+		return &observation{Failure: &failure{Fault: activities.FaultOf(err), Read: true}}
 	}
 	switch {
 	case a.CreateFailed != nil:
-		return &observation{CreateFailed: &failure{Fault: *a.CreateFailed, Look: true}}
+		return &observation{CreateFailed: &failure{Fault: *a.CreateFailed, Read: true}}
 	case a.Instance != nil || a.Gone:
 		return &observation{
 			Instance: a.Instance, Mark: a.Mark, HasProbeTarget: a.HasProbeTarget,
 			Gone: a.Gone, StillListed: a.StillListed, Unconfirmed: a.Gone && !a.Unlisted,
 		}
 	default:
-		return &observation{Failure: &failure{Look: true, Fault: activities.Fault{
+		return &observation{Failure: &failure{Read: true, Fault: activities.Fault{
 			Class: providers.ErrTransient, Text: "the look had an answer that this version does not know",
 		}}}
 	}
 }
 
-// newsOf returns a watch's observation, or nil if the watch failed without a provider
+// watchResult returns a watch's observation, or nil if the watch failed without a provider
 // error, as when no worker started it in time.
-func newsOf(ctx workflow.Context, f workflow.Future) *observation {
+func watchResult(ctx workflow.Context, f workflow.Future) *observation {
 	if err := f.Get(ctx, nil); err != nil && !activities.Classified(err) {
 		return nil
 	}
-	return answerOf(ctx, f)
+	return observationOf(ctx, f)
 }

@@ -12,18 +12,18 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// note adds one line to the timeline, and to the worker's log.
-func (e *entity) note(ctx workflow.Context, reason, class, detail string) {
+// addEvent adds an event to the timeline and logs it.
+func (e *entity) addEvent(ctx workflow.Context, reason, class, detail string) {
 	ev := v1.Event{
-		At: workflow.Now(ctx), Phase: e.state.Status.Phase, Reason: reason, Class: class, Detail: brief(detail, detailKept),
+		At: workflow.Now(ctx), Phase: e.state.Status.Phase, Reason: reason, Class: class, Detail: truncate(detail, maxDetailLen),
 	}
-	e.state.note(ev)
+	e.state.addEvent(ev)
 	workflow.GetLogger(ctx).Info("proxy changed",
 		"proxy", e.namespace+"/"+e.name, "provider", e.state.Spec.Provider, "providerID", e.state.Status.ProviderID,
 		"phase", string(ev.Phase), "reason", ev.Reason, "class", ev.Class, "detail", ev.Detail)
 }
 
-// proxy is the Proxy as everybody may see it.
+// proxy returns the Proxy with its user-data redacted.
 func (e *entity) proxy() v1.Proxy {
 	s := e.state
 	return v1.Proxy{
@@ -35,14 +35,14 @@ func (e *entity) proxy() v1.Proxy {
 	}
 }
 
-// publish shows the proxy in the memo and the search attributes, once per real
-// change and not once per round: each upsert is an event.
+// publish writes the proxy to the memo and search attributes if it changed. Each upsert adds a
+// history event.
 func (e *entity) publish(ctx workflow.Context) {
 	e.dirty = false
 	p := e.proxy()
 	workflow.SetCurrentDetails(ctx, details(p))
 	raw, err := json.Marshal(p)
-	if err != nil || v1.Digest(raw) == e.state.Published && !e.undated() {
+	if err != nil || v1.Digest(raw) == e.state.Published && !e.needsTimestamp() {
 		return
 	}
 	if v1.Digest(raw) != e.state.Published {
@@ -51,11 +51,11 @@ func (e *entity) publish(ctx workflow.Context) {
 			workflow.GetLogger(ctx).Error("publishing the memo", "error", err)
 		}
 	}
-	found := searchable(p, e.state.reason())
+	attrs := searchable(p, e.state.reason())
 	if e.state.beforeV9 { // whether an upsert happens depends on this value, so replay needs the old rule
-		found.Healthy = found.Healthy && p.Status.Phase == v1.PhaseRunning
+		attrs.Healthy = attrs.Healthy && p.Status.Phase == v1.PhaseRunning
 	}
-	updates := e.updates(ctx, found)
+	updates := e.attributeUpdates(ctx, attrs)
 	if len(updates) == 0 {
 		return
 	}
@@ -64,11 +64,11 @@ func (e *entity) publish(ctx workflow.Context) {
 	}
 }
 
-// updates are the search attributes that say something new.
-func (e *entity) updates(ctx workflow.Context, found attributes) (all []temporal.SearchAttributeUpdate) {
-	if found != e.state.Searchable {
-		e.state.Searchable = found
-		all = found.updates()
+// attributeUpdates returns the search attributes to upsert.
+func (e *entity) attributeUpdates(ctx workflow.Context, attrs attributes) (all []temporal.SearchAttributeUpdate) {
+	if attrs != e.state.Searchable {
+		e.state.Searchable = attrs
+		all = attrs.updates()
 	}
 	if e.version < versionChanged {
 		return all
@@ -77,12 +77,11 @@ func (e *entity) updates(ctx workflow.Context, found attributes) (all []temporal
 	return append(all, attrChanged.ValueSet(e.changed))
 }
 
-// undated reports whether the run has not said yet when it published. The attribute of
-// the run before is still there then, and may be followed by changes that a worker of
-// before does not date: so every run begins with a time of its own.
-func (e *entity) undated() bool { return e.version >= versionChanged && e.changed.IsZero() }
+// needsTimestamp reports whether this run has yet to set ProxyChanged. Every run sets it, so
+// that Followed can distinguish it from a value inherited by an older version.
+func (e *entity) needsTimestamp() bool { return e.version >= versionChanged && e.changed.IsZero() }
 
-// details is what a person reads first in the Web UI, as Markdown.
+// details returns the Markdown summary for the Temporal Web UI.
 func details(p v1.Proxy) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "**%s** on `%s`", p.Status.Phase, p.Spec.Provider)
@@ -99,10 +98,10 @@ func details(p v1.Proxy) string {
 			fmt.Fprintf(&b, ": %s", c.Message)
 		}
 	}
-	return strings.Clone(b.String()) // it is kept, and the builder has room to spare
+	return strings.Clone(b.String())
 }
 
-// attributes are the searchable part of a proxy. Serialised.
+// attributes holds the values of the search attributes. It is serialised.
 type attributes struct {
 	Phase    string `json:"phase,omitempty"`
 	Provider string `json:"provider,omitempty"`

@@ -12,24 +12,24 @@ import (
 
 func (e *entity) validateReplace(in ReplaceInput) error {
 	if e.state.Status.ProviderID == "" {
-		return refuse(ErrConflict, Refusal{"status.providerID", "", "is empty: there is no instance to replace"})
+		return reject(ErrConflict, Refusal{"status.providerID", "", "is empty: there is no instance to replace"})
 	}
-	if !in.Of.isOf(e.uid, e.state.Status) {
-		return refuse(ErrConflict, Refusal{
+	if !in.Of.matches(e.uid, e.state.Status) {
+		return reject(ErrConflict, Refusal{
 			"status.instanceCreatedAt", e.state.Status.InstanceCreatedAt.UTC().Format(time.RFC3339Nano),
-			"is of another instance than the one to be replaced",
+			"shows that another instance has already replaced the requested one",
 		})
 	}
 	if in.Of != (Subject{}) && e.state.replacementStopped() {
-		return refuse(ErrConflict, Refusal{
+		return reject(ErrConflict, Refusal{
 			"status.failedInstances", strconv.Itoa(e.state.Status.FailedInstances),
 			"has stopped automatic replacements; retry to resume them",
 		})
 	}
-	if err := e.refuseUnmakeable(ErrConflict, e.state.Spec, true); err != nil {
+	if err := e.requireCloudInit(ErrConflict, e.state.Spec, true); err != nil {
 		return err
 	}
-	return e.refuseDeleting()
+	return e.rejectIfDeleting()
 }
 
 // handleReplace counts automatic replacements, which name their subject, and resets the
@@ -65,8 +65,8 @@ func (s State) replacementStopped() bool {
 	return s.Status.ReplacementStopped() && s.neverHealthy() && s.Replace == ""
 }
 
-// crashLooping reports whether instances keep dying before they become healthy. Creates
-// that fail are excluded: their error class sets the pace.
+// crashLooping reports whether instances keep dying before they become healthy. Failed creates
+// are excluded: their error class sets the retry interval.
 func (s State) crashLooping() bool {
 	return !s.beforeV9 && s.Makes >= crashLoopAfter && !s.EverHealthy && s.Lapsed != s.Attempt
 }
@@ -130,7 +130,7 @@ func (e *entity) withdraw(ctx workflow.Context, phase v1.Phase) {
 		return
 	}
 	now := workflow.Now(ctx)
-	s.arrive(now, s.Status.Phase, phase)
+	s.trackProvisioning(now, s.Status.Phase, phase)
 	s.Status.Phase, s.Status.Since, s.Status.IP = phase, now, ""
 	e.publish(ctx)
 }

@@ -11,203 +11,200 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 )
 
-// The tests below carry the numbers of docs/field-reports.md: what went wrong in
-// systems of this kind. Those that need a real server are in testsuite/integration/realserver.
-
-func TestReport02ALiveInstanceThatIsNotShownOnce(t *testing.T) {
-	sc := newScene(t)
-	sc.at(30*time.Minute, func() { sc.backend.Before(providers.OpGet, fake.Once(providers.ErrNotFound)) })
-	sc.deleteAt(2 * time.Hour)
-	sc.runs()
-	require.Equal(t, 1, sc.backend.Calls(providers.OpCreate))
+func TestDrop_1(t *testing.T) {
+	f := newFixture(t)
+	f.at(30*time.Minute, func() { f.backend.Before(providers.OpGet, fake.Once(providers.ErrNotFound)) })
+	f.deleteAt(2 * time.Hour)
+	f.runToEnd()
+	require.Equal(t, 1, f.backend.Calls(providers.OpCreate))
 }
 
-func TestReport05TheNameIsTakenByItself(t *testing.T) {
-	sc := newScene(t)
-	sc.backend.After(providers.OpCreate, fake.Once(providers.ErrTransient)) // made, and nobody was told
-	sc.at(10*time.Minute, func() {
-		require.Equal(t, v1.PhaseRunning, sc.status().Phase)
-		require.Len(t, sc.backend.Instances(), 1)
+func TestCreate_RetriesLostResponse(t *testing.T) {
+	f := newFixture(t)
+	f.backend.After(providers.OpCreate, fake.Once(providers.ErrTransient)) // the response is lost
+	f.at(10*time.Minute, func() {
+		require.Equal(t, v1.PhaseRunning, f.status().Phase)
+		require.Len(t, f.backend.Instances(), 1)
 	})
-	sc.deleteAt(time.Hour)
-	sc.runs()
-	for _, req := range sc.backend.Requests() {
-		require.Equal(t, 1, req.Attempt, "it is the same create")
+	f.deleteAt(time.Hour)
+	f.runToEnd()
+	for _, req := range f.backend.Requests() {
+		require.Equal(t, 1, req.Attempt, "retries share the attempt number")
 	}
 }
 
-func TestReport10AListThatShowsNothing(t *testing.T) {
-	sc := newScene(t)
-	sc.backend.After(providers.OpCreate, fake.Failing(providers.ErrTransient))
-	sc.at(time.Minute, func() { sc.backend.Hide(sc.backend.Instances()[0].ID) })
-	sc.at(time.Hour, func() {
-		require.Len(t, sc.backend.Instances(), 1, "however often it was asked for")
-		sc.backend.Show(sc.backend.Instances()[0].ID)
-		sc.backend.Heal()
+func TestCreate_RetriesWhileInstanceIsInvisible(t *testing.T) {
+	f := newFixture(t)
+	f.backend.After(providers.OpCreate, fake.Failing(providers.ErrTransient))
+	f.at(time.Minute, func() { f.backend.Hide(f.backend.Instances()[0].ID) })
+	f.at(time.Hour, func() {
+		require.Len(t, f.backend.Instances(), 1, "retries must not duplicate the instance")
+		f.backend.Show(f.backend.Instances()[0].ID)
+		f.backend.Heal()
 	})
-	sc.deleteAt(3 * time.Hour)
-	sc.runs()
+	f.deleteAt(3 * time.Hour)
+	f.runToEnd()
 }
 
-func TestReport11AReplacementWaitsForTheDyingOne(t *testing.T) {
-	sc := newScene(t, fake.WithSlowDelete())
-	sc.at(10*time.Minute, func() { sc.tell(UpdateReplace, "replace", Why{}) })
-	sc.at(10*time.Minute+50*time.Second, func() {
-		require.Equal(t, 1, sc.backend.Calls(providers.OpCreate), "the name is still taken")
-		require.Equal(t, v1.PhaseReplacing, sc.status().Phase)
+func TestReplace_WaitsForDeletion(t *testing.T) {
+	f := newFixture(t, fake.WithSlowDelete())
+	f.at(10*time.Minute, func() { f.update(UpdateReplace, "replace", Why{}) })
+	f.at(10*time.Minute+50*time.Second, func() {
+		require.Equal(t, 1, f.backend.Calls(providers.OpCreate), "the name is still taken")
+		require.Equal(t, v1.PhaseReplacing, f.status().Phase)
 	})
-	sc.at(11*time.Minute, sc.backend.FinishDeletes)
-	sc.at(20*time.Minute, func() {
-		require.Equal(t, v1.PhaseRunning, sc.status().Phase)
-		require.Equal(t, 2, sc.backend.Requests()[1].Attempt)
-		require.False(t, sc.backend.Instances()[0].Deleting, "nothing dying was adopted")
-		sc.tell(UpdateDelete, "delete", DeleteInput{})
+	f.at(11*time.Minute, f.backend.FinishDeletes)
+	f.at(20*time.Minute, func() {
+		require.Equal(t, v1.PhaseRunning, f.status().Phase)
+		require.Equal(t, 2, f.backend.Requests()[1].Attempt)
+		require.False(t, f.backend.Instances()[0].Deleting, "the old instance must not be reused")
+		f.update(UpdateDelete, "delete", DeleteInput{})
 	})
-	sc.at(21*time.Minute, sc.backend.FinishDeletes)
-	sc.runs()
+	f.at(21*time.Minute, f.backend.FinishDeletes)
+	f.runToEnd()
 }
 
-func TestReport13ADeleteOfWhatWasNeverMade(t *testing.T) {
-	sc := newScene(t)
-	sc.backend.Before(providers.OpCreate, fake.Failing(providers.ErrQuotaExceeded))
-	sc.deleteAt(time.Hour)
-	begin := sc.Now()
-	sc.runs()
-	require.Zero(t, sc.backend.Calls(providers.OpDelete))
-	require.Less(t, sc.Now().Sub(begin), time.Hour+3*time.Minute)
+func TestDelete_WithoutInstance(t *testing.T) {
+	f := newFixture(t)
+	f.backend.Before(providers.OpCreate, fake.Failing(providers.ErrQuotaExceeded))
+	f.deleteAt(time.Hour)
+	begin := f.Now()
+	f.runToEnd()
+	require.Zero(t, f.backend.Calls(providers.OpDelete))
+	require.Less(t, f.Now().Sub(begin), time.Hour+3*time.Minute)
 }
 
-func TestReport21AnInstanceThatSomebodyTerminated(t *testing.T) {
-	sc := newScene(t)
+func TestReplace_LostInstanceOnHint(t *testing.T) {
+	f := newFixture(t)
 	lost := 30 * time.Minute
-	sc.at(lost, func() {
-		sc.backend.Lose(sc.backend.Instances()[0].ID)
-		sc.SignalWorkflow(SignalHint, Hint{Reason: "not listed"})
+	f.at(lost, func() {
+		f.backend.Lose(f.backend.Instances()[0].ID)
+		f.SignalWorkflow(SignalHint, Hint{Reason: "not listed"})
 	})
-	sc.at(lost+time.Minute, func() {
-		require.Equal(t, v1.PhaseRunning, sc.status().Phase)
-		require.Equal(t, 2, sc.backend.Calls(providers.OpCreate))
+	f.at(lost+time.Minute, func() {
+		require.Equal(t, v1.PhaseRunning, f.status().Phase)
+		require.Equal(t, 2, f.backend.Calls(providers.OpCreate))
 	})
-	sc.deleteAt(time.Hour)
-	sc.runs()
+	f.deleteAt(time.Hour)
+	f.runToEnd()
 }
 
-func TestReport22ADeleteThatTheCredentialsForbid(t *testing.T) {
-	sc := newScene(t)
-	sc.at(20*time.Minute, func() { sc.backend.SetState(sc.backend.Instances()[0].ID, providers.StateTerminated) })
-	sc.backend.Before(providers.OpDelete, fake.FailingWith(providers.ErrPermanent, "403 credentials revoked"))
-	sc.deleteAt(time.Hour)
-	sc.at(2*time.Hour, func() {
-		c := sc.condition(v1.ConditionDeleting)
+func TestDelete_ReportsRevokedCredentials(t *testing.T) {
+	f := newFixture(t)
+	f.at(20*time.Minute, func() { f.backend.SetState(f.backend.Instances()[0].ID, providers.StateTerminated) })
+	f.backend.Before(providers.OpDelete, fake.FailingWith(providers.ErrPermanent, "403 credentials revoked"))
+	f.deleteAt(time.Hour)
+	f.at(2*time.Hour, func() {
+		c := f.condition(v1.ConditionDeleting)
 		require.Equal(t, v1.ReasonPermanentError, c.Reason)
 		require.Contains(t, c.Message, "403 credentials revoked")
-		sc.tell(UpdateDelete, "leave", leave)
+		f.update(UpdateDelete, "leave", skipCleanup)
 	})
-	require.NotEmpty(t, sc.result().Left)
-	require.Equal(t, 1, sc.told("SkipCleanupRequested"), "it is recorded")
+	require.NotEmpty(t, f.result().Left)
+	require.Equal(t, 1, f.countEvents("SkipCleanupRequested"), "it is recorded")
 }
 
-func TestReport24NoStormWhileTheQuotaIsUsedUp(t *testing.T) {
-	sc := newScene(t)
-	sc.backend.Before(providers.OpCreate, fake.Failing(providers.ErrQuotaExceeded))
-	sc.at(time.Hour, func() {
-		require.LessOrEqual(t, sc.backend.Calls(providers.OpCreate), 12)
-		require.Greater(t, sc.backend.Calls(providers.OpCreate), 1, "it is tried again")
-		require.Empty(t, sc.backend.Instances())
+func TestDrop_2(t *testing.T) {
+	f := newFixture(t)
+	f.backend.Before(providers.OpCreate, fake.Failing(providers.ErrQuotaExceeded))
+	f.at(time.Hour, func() {
+		require.LessOrEqual(t, f.backend.Calls(providers.OpCreate), 12)
+		require.Greater(t, f.backend.Calls(providers.OpCreate), 1, "it is tried again")
+		require.Empty(t, f.backend.Instances())
 	})
-	sc.deleteAt(2 * time.Hour)
-	sc.runs()
+	f.deleteAt(2 * time.Hour)
+	f.runToEnd()
 }
 
-func TestReport25TheUserSeesThatItIsQuota(t *testing.T) {
-	sc := newScene(t)
-	sc.backend.Before(providers.OpCreate, fake.FailingWith(providers.ErrQuotaExceeded, "CPUS limit 24 in europe-west1"))
-	sc.at(time.Hour, func() {
-		c := sc.condition(v1.ConditionProvisioned)
+func TestRetry_ReportsQuotaError(t *testing.T) {
+	f := newFixture(t)
+	f.backend.Before(providers.OpCreate, fake.FailingWith(providers.ErrQuotaExceeded, "CPUS limit 24 in europe-west1"))
+	f.at(time.Hour, func() {
+		c := f.condition(v1.ConditionProvisioned)
 		require.Equal(t, v1.ReasonQuotaExceeded, c.Reason)
 		require.Contains(t, c.Message, "CPUS limit 24 in europe-west1")
 		require.Contains(t, c.Message, "next attempt at ")
-		require.False(t, sc.status().NextAttemptAt.IsZero())
-		last := sc.timeline()[0]
+		require.False(t, f.status().NextAttemptAt.IsZero())
+		last := f.timeline()[0]
 		require.Equal(t, string(providers.ErrQuotaExceeded), last.Class)
 	})
-	sc.deleteAt(2 * time.Hour)
-	sc.runs()
+	f.deleteAt(2 * time.Hour)
+	f.runToEnd()
 }
 
-func TestReport26AQuotaThatIsRaisedAndAProviderThatIsAdded(t *testing.T) {
-	for name, tc := range map[string]struct{ broken, healed func(*scene) }{
+func TestRetry_RecoversUnaided(t *testing.T) {
+	for name, tc := range map[string]struct{ broken, healed func(*fixture) }{
 		"quota": {
-			func(sc *scene) { sc.backend.Before(providers.OpCreate, fake.Failing(providers.ErrQuotaExceeded)) },
-			func(sc *scene) { sc.backend.Heal() },
+			func(f *fixture) { f.backend.Before(providers.OpCreate, fake.Failing(providers.ErrQuotaExceeded)) },
+			func(f *fixture) { f.backend.Heal() },
 		},
 		"a provider": {
-			func(sc *scene) { sc.configured = false }, func(sc *scene) { sc.configured = true },
+			func(f *fixture) { f.configured = false }, func(f *fixture) { f.configured = true },
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			sc := newScene(t)
-			tc.broken(sc)
-			sc.at(16*time.Minute, func() { tc.healed(sc) })
-			sc.at(62*time.Minute, func() { require.Equal(t, v1.PhaseRunning, sc.status().Phase, "no human acted") })
-			sc.deleteAt(2 * time.Hour)
-			sc.runs()
+			f := newFixture(t)
+			tc.broken(f)
+			f.at(16*time.Minute, func() { tc.healed(f) })
+			f.at(62*time.Minute, func() { require.Equal(t, v1.PhaseRunning, f.status().Phase, "recovers unaided") })
+			f.deleteAt(2 * time.Hour)
+			f.runToEnd()
 		})
 	}
 }
 
-func TestReport29AStateThatNobodyKnows(t *testing.T) {
-	sc := newScene(t)
-	sc.at(20*time.Minute, func() { sc.backend.SetState(sc.backend.Instances()[0].ID, "WEIRD") })
-	sc.at(40*time.Minute, func() {
-		require.Equal(t, v1.PhaseRunning, sc.status().Phase)
-		require.Equal(t, 1, sc.told(v1.ReasonInstanceStopped))
+func TestReplace_UnknownState(t *testing.T) {
+	f := newFixture(t)
+	f.at(20*time.Minute, func() { f.backend.SetState(f.backend.Instances()[0].ID, "WEIRD") })
+	f.at(40*time.Minute, func() {
+		require.Equal(t, v1.PhaseRunning, f.status().Phase)
+		require.Equal(t, 1, f.countEvents(v1.ReasonInstanceStopped))
 	})
-	sc.deleteAt(time.Hour)
-	sc.runs()
-	require.Equal(t, 2, sc.backend.Calls(providers.OpCreate))
+	f.deleteAt(time.Hour)
+	f.runToEnd()
+	require.Equal(t, 2, f.backend.Calls(providers.OpCreate))
 }
 
-func TestReport39ASlowBootIsNotMadeAgain(t *testing.T) {
+func TestCreate_ReportsDeadlineOnce(t *testing.T) {
 	for limit, late := range map[v1.Duration]int{"30m": 0, "10m": 1} {
 		t.Run(string(limit), func(t *testing.T) {
-			sc := newScene(t, fake.WithProvisioning()).impatient()
-			sc.spec.Deadlines.Provisioning = limit
-			sc.at(25*time.Minute, func() {
-				require.Equal(t, late, sc.told(v1.ReasonProvisioningTimeout))
-				sc.backend.Finish(sc.backend.Instances()[0].ID)
+			f := newFixture(t, fake.WithProvisioning()).withShortLeases()
+			f.spec.Deadlines.Provisioning = limit
+			f.at(25*time.Minute, func() {
+				require.Equal(t, late, f.countEvents(v1.ReasonProvisioningTimeout))
+				f.backend.Finish(f.backend.Instances()[0].ID)
 			})
-			sc.at(40*time.Minute, func() { require.Equal(t, v1.PhaseRunning, sc.status().Phase) })
-			sc.deleteAt(time.Hour)
-			sc.runs()
-			require.Equal(t, 1, sc.backend.Calls(providers.OpCreate))
+			f.at(40*time.Minute, func() { require.Equal(t, v1.PhaseRunning, f.status().Phase) })
+			f.deleteAt(time.Hour)
+			f.runToEnd()
+			require.Equal(t, 1, f.backend.Calls(providers.OpCreate))
 		})
 	}
 }
 
-func TestReport40NoAddressYetIsNeitherDoneNorAnError(t *testing.T) {
-	sc := newScene(t, fake.WithProvisioning())
-	sc.at(time.Second, func() {
-		sc.backend.Finish(sc.backend.Instances()[0].ID)
-		sc.backend.SetIP(sc.backend.Instances()[0].ID, "") // it runs, and no lease is seen yet
+func TestCreate_WaitsForAddress(t *testing.T) {
+	f := newFixture(t, fake.WithProvisioning())
+	f.at(time.Second, func() {
+		f.backend.Finish(f.backend.Instances()[0].ID)
+		f.backend.SetIP(f.backend.Instances()[0].ID, "") // no DHCP lease yet
 	})
-	sc.at(5*time.Minute, func() {
-		require.Equal(t, v1.PhaseProvisioning, sc.status().Phase)
-		require.Equal(t, v1.ReasonProvisioning, sc.condition(v1.ConditionProvisioned).Reason)
-		sc.backend.SetIP(sc.backend.Instances()[0].ID, "127.0.0.7")
+	f.at(5*time.Minute, func() {
+		require.Equal(t, v1.PhaseProvisioning, f.status().Phase)
+		require.Equal(t, v1.ReasonProvisioning, f.condition(v1.ConditionProvisioned).Reason)
+		f.backend.SetIP(f.backend.Instances()[0].ID, "127.0.0.7")
 	})
-	sc.at(6*time.Minute, func() { require.Equal(t, "127.0.0.7", sc.status().IP) })
-	sc.deleteAt(time.Hour)
-	sc.runs()
+	f.at(6*time.Minute, func() { require.Equal(t, "127.0.0.7", f.status().IP) })
+	f.deleteAt(time.Hour)
+	f.runToEnd()
 }
 
-func TestReport42ADeleteThatWasTakenAndNeverCameToAnything(t *testing.T) {
-	sc := newScene(t, fake.WithSlowDelete()).impatient()
-	sc.deleteAt(time.Minute)
-	sc.at(time.Hour, func() {
-		require.Equal(t, v1.ReasonStuckDeleting, sc.condition(v1.ConditionDeleting).Reason)
-		require.Equal(t, 1, sc.told(v1.ReasonStuckDeleting))
-		sc.backend.FinishDeletes()
+func TestDelete_ReportsStuckOnce(t *testing.T) {
+	f := newFixture(t, fake.WithSlowDelete()).withShortLeases()
+	f.deleteAt(time.Minute)
+	f.at(time.Hour, func() {
+		require.Equal(t, v1.ReasonStuckDeleting, f.condition(v1.ConditionDeleting).Reason)
+		require.Equal(t, 1, f.countEvents(v1.ReasonStuckDeleting))
+		f.backend.FinishDeletes()
 	})
-	sc.runs()
+	f.runToEnd()
 }

@@ -23,211 +23,211 @@ var (
 	probeFailed = HealthReport{Reason: v1.ReasonUnreachable}
 )
 
-func (sc *scene) reportAt(d time.Duration, r HealthReport) {
-	sc.at(d, func() { sc.SignalWorkflow(SignalHealth, r) })
+func (f *fixture) reportAt(d time.Duration, r HealthReport) {
+	f.at(d, func() { f.SignalWorkflow(SignalHealth, r) })
 }
 
 // expectListed checks at a time whether discovery hands the proxy out.
-func (sc *scene) expectListed(d time.Duration, want bool) {
-	sc.at(d, func() {
-		_, listed := v1.EndpointOf(sc.proxy())
-		require.Equal(sc.t, want, listed, "after %s: %+v", d, sc.status())
+func (f *fixture) expectListed(d time.Duration, want bool) {
+	f.at(d, func() {
+		_, listed := v1.EndpointOf(f.proxy())
+		require.Equal(f.t, want, listed, "after %s: %+v", d, f.status())
 	})
 }
 
-func TestPermanentGet_LatchesButKeepsServing(t *testing.T) {
-	sc := newScene(t)
-	sc.at(time.Minute, func() { sc.backend.Break(providers.ErrPermanent); sc.SignalWorkflow(SignalHint, Hint{}) })
-	sc.at(2*time.Minute, func() { require.Equal(t, v1.PhaseBlocked, sc.status().Phase) })
-	sc.expectListed(3*time.Minute, true)
-	sc.reportAt(4*time.Minute, probeFailed)
-	sc.expectListed(5*time.Minute, false)
-	sc.at(6*time.Minute, sc.backend.Heal)
-	sc.deleteAt(time.Hour)
-	sc.runs()
+func TestPermanentGet_BlocksButKeepsServing(t *testing.T) {
+	f := newFixture(t)
+	f.at(time.Minute, func() { f.backend.Break(providers.ErrPermanent); f.SignalWorkflow(SignalHint, Hint{}) })
+	f.at(2*time.Minute, func() { require.Equal(t, v1.PhaseBlocked, f.status().Phase) })
+	f.expectListed(3*time.Minute, true)
+	f.reportAt(4*time.Minute, probeFailed)
+	f.expectListed(5*time.Minute, false)
+	f.at(6*time.Minute, f.backend.Heal)
+	f.deleteAt(time.Hour)
+	f.runToEnd()
 }
 
 func TestPortChange_PublishesOldPortDuringOutage(t *testing.T) {
-	sc := newScene(t)
+	f := newFixture(t)
 	expectPort := func(port int, settled bool) {
-		endpoint, listed := v1.EndpointOf(sc.proxy())
+		endpoint, listed := v1.EndpointOf(f.proxy())
 		require.True(t, listed)
 		require.Equal(t, port, endpoint.Port)
-		require.Equal(t, settled, sc.proxy().Settled())
+		require.Equal(t, settled, f.proxy().Settled())
 	}
-	sc.at(time.Minute, func() { sc.backend.Break(providers.ErrTransient); sc.spec.Port = 8080; sc.applySpec() })
-	sc.at(time.Minute+time.Second, func() { expectPort(3128, false) })
-	sc.at(20*time.Minute, func() { expectPort(3128, false); sc.backend.Heal() })
-	sc.at(40*time.Minute, func() { expectPort(8080, true) })
-	sc.deleteAt(time.Hour)
-	sc.runs()
+	f.at(time.Minute, func() { f.backend.Break(providers.ErrTransient); f.spec.Port = 8080; f.applySpec() })
+	f.at(time.Minute+time.Second, func() { expectPort(3128, false) })
+	f.at(20*time.Minute, func() { expectPort(3128, false); f.backend.Heal() })
+	f.at(40*time.Minute, func() { expectPort(8080, true) })
+	f.deleteAt(time.Hour)
+	f.runToEnd()
 }
 
 func TestLostInstance_IsWithdrawnWhileCreateRetries(t *testing.T) {
-	sc := newScene(t)
-	sc.at(time.Minute, func() {
-		sc.backend.Before(providers.OpCreate, fake.Failing(providers.ErrTransient))
-		sc.backend.Lose(sc.status().ProviderID)
-		sc.SignalWorkflow(SignalHint, Hint{})
+	f := newFixture(t)
+	f.at(time.Minute, func() {
+		f.backend.Before(providers.OpCreate, fake.Failing(providers.ErrTransient))
+		f.backend.Lose(f.status().ProviderID)
+		f.SignalWorkflow(SignalHint, Hint{})
 	})
-	sc.expectListed(90*time.Second, false)
-	sc.deleteAt(10 * time.Minute)
-	sc.runs()
+	f.expectListed(90*time.Second, false)
+	f.deleteAt(10 * time.Minute)
+	f.runToEnd()
 }
 
 func TestReplacement_WaitsForUsableSecret(t *testing.T) {
-	for damaged, damage := range map[string]func(*scene){
-		"missing": func(sc *scene) { require.NoError(sc.t, os.RemoveAll(sc.secrets)) },
-		"empty":   func(sc *scene) { sc.writeSecret("a", "") },
-		"blank":   func(sc *scene) { sc.writeSecret("a", "\n") },
+	for damaged, damage := range map[string]func(*fixture){
+		"missing": func(f *fixture) { require.NoError(f.t, os.RemoveAll(f.secrets)) },
+		"empty":   func(f *fixture) { f.writeSecret("a", "") },
+		"blank":   func(f *fixture) { f.writeSecret("a", "\n") },
 	} {
-		for triggered, trigger := range map[string]func(*scene){
-			"apply":   func(sc *scene) { sc.spec.Placement.Zone = fake.Elsewhere; sc.applySpec() },
-			"replace": func(sc *scene) { sc.tell(UpdateReplace, "r", ReplaceInput{}) },
-			"hint":    func(sc *scene) { sc.SignalWorkflow(SignalHint, Hint{Secret: true}) },
+		for triggered, trigger := range map[string]func(*fixture){
+			"apply":   func(f *fixture) { f.spec.Placement.Zone = fake.Elsewhere; f.applySpec() },
+			"replace": func(f *fixture) { f.update(UpdateReplace, "r", ReplaceInput{}) },
+			"hint":    func(f *fixture) { f.SignalWorkflow(SignalHint, Hint{Secret: true}) },
 		} {
 			t.Run(damaged+"/"+triggered, func(t *testing.T) {
-				sc := newScene(t)
-				sc.spec.CloudInit.SecretRef = sc.writeSecret("a", "#old")
-				sc.at(time.Minute, func() { damage(sc); trigger(sc) })
-				sc.expectListed(9*time.Minute, true)
-				sc.at(10*time.Minute, func() {
-					require.Zero(t, sc.backend.Calls(providers.OpDelete))
-					require.Contains(t, sc.condition(v1.ConditionProvisioned).Message, "spec.cloudInit.secretRef")
-					sc.writeSecret("a", "#new")
+				f := newFixture(t)
+				f.spec.CloudInit.SecretRef = f.writeSecret("a", "#old")
+				f.at(time.Minute, func() { damage(f); trigger(f) })
+				f.expectListed(9*time.Minute, true)
+				f.at(10*time.Minute, func() {
+					require.Zero(t, f.backend.Calls(providers.OpDelete))
+					require.Contains(t, f.condition(v1.ConditionProvisioned).Message, "spec.cloudInit.secretRef")
+					f.writeSecret("a", "#new")
 				})
-				sc.at(50*time.Minute, func() { sc.requireInstance(v1.Digest([]byte("#new"))) })
-				sc.deleteAt(time.Hour)
-				sc.runs()
+				f.at(50*time.Minute, func() { f.requireInstance(v1.Digest([]byte("#new"))) })
+				f.deleteAt(time.Hour)
+				f.runToEnd()
 			})
 		}
 	}
 }
 
 func TestSecretHint_ReleasesProxyBlockedByItsSecret(t *testing.T) {
-	sc := newScene(t)
-	sc.spec.CloudInit.SecretRef = sc.writeSecret("a", "#refused")
-	sc.backend.Before(providers.OpCreate, fake.Once(providers.ErrPermanent))
-	sc.expectListed(time.Minute, false)
-	sc.at(2*time.Minute, func() { sc.writeSecret("a", "#fixed"); sc.SignalWorkflow(SignalHint, Hint{Secret: true}) })
-	sc.expectListed(5*time.Minute, true)
-	sc.at(6*time.Minute, func() { require.Zero(t, sc.status().Replacements) })
-	sc.deleteAt(time.Hour)
-	sc.runs()
+	f := newFixture(t)
+	f.spec.CloudInit.SecretRef = f.writeSecret("a", "#refused")
+	f.backend.Before(providers.OpCreate, fake.Once(providers.ErrPermanent))
+	f.expectListed(time.Minute, false)
+	f.at(2*time.Minute, func() { f.writeSecret("a", "#fixed"); f.SignalWorkflow(SignalHint, Hint{Secret: true}) })
+	f.expectListed(5*time.Minute, true)
+	f.at(6*time.Minute, func() { require.Zero(t, f.status().Replacements) })
+	f.deleteAt(time.Hour)
+	f.runToEnd()
 }
 
 func TestReplace_ReceiptIsNotRunning(t *testing.T) {
-	sc := newScene(t)
+	f := newFixture(t)
 	var receipt Receipt
-	sc.at(time.Minute, func() {
-		sc.UpdateWorkflow(UpdateReplace, "r", &sdktest.TestUpdateCallback{
+	f.at(time.Minute, func() {
+		f.UpdateWorkflow(UpdateReplace, "r", &sdktest.TestUpdateCallback{
 			OnAccept: func() {}, OnComplete: func(r any, _ error) { receipt = r.(Receipt) },
 		}, ReplaceInput{})
 	})
-	sc.deleteAt(time.Hour)
-	sc.runs()
+	f.deleteAt(time.Hour)
+	f.runToEnd()
 	require.Equal(t, v1.PhaseReplacing, receipt.Proxy.Status.Phase)
 }
 
 func TestUnhealthyVerdict_IsLiftedWhenProbesEnd(t *testing.T) {
-	for name, end := range map[string]func(*scene){
-		"check disabled": func(sc *scene) { sc.spec.HealthCheck.Disabled = true; sc.applySpec() },
-		"target removed": func(sc *scene) {
-			sc.SignalWorkflow(SignalHealth, HealthReport{Undecided: true, Reason: v1.ReasonNoTarget})
+	for name, end := range map[string]func(*fixture){
+		"check disabled": func(f *fixture) { f.spec.HealthCheck.Disabled = true; f.applySpec() },
+		"target removed": func(f *fixture) {
+			f.SignalWorkflow(SignalHealth, HealthReport{Undecided: true, Reason: v1.ReasonNoTarget})
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			sc := newScene(t)
-			sc.reportAt(time.Minute, probeFailed)
-			sc.expectListed(2*time.Minute, false)
-			sc.at(3*time.Minute, func() { end(sc) })
-			sc.expectListed(4*time.Minute, true)
-			sc.deleteAt(time.Hour)
-			sc.runs()
+			f := newFixture(t)
+			f.reportAt(time.Minute, probeFailed)
+			f.expectListed(2*time.Minute, false)
+			f.at(3*time.Minute, func() { end(f) })
+			f.expectListed(4*time.Minute, true)
+			f.deleteAt(time.Hour)
+			f.runToEnd()
 		})
 	}
 }
 
 func TestNeverHealthy_BacksOffAndStops(t *testing.T) {
-	sc := newScene(t)
-	sc.spec.HealthCheck.ReplaceAfter = "5m"
-	automatic := func() ReplaceInput { return ReplaceInput{Of: SubjectOf(sc.proxy())} }
+	f := newFixture(t)
+	f.spec.HealthCheck.ReplaceAfter = "5m"
+	automatic := func() ReplaceInput { return ReplaceInput{Of: SubjectOf(f.proxy())} }
 	var replacedAt []int
 	for minute := 1; minute < 180; minute++ { // the health rounds
-		sc.at(time.Duration(minute)*time.Minute, func() {
-			if due := sc.proxy().ReplaceAt(); due.IsZero() {
-				sc.SignalWorkflow(SignalHealth, probeFailed)
-			} else if sc.Now().Add(time.Second).After(due) {
+		f.at(time.Duration(minute)*time.Minute, func() {
+			if due := f.proxy().ReplaceAt(); due.IsZero() {
+				f.SignalWorkflow(SignalHealth, probeFailed)
+			} else if f.Now().Add(time.Second).After(due) {
 				replacedAt = append(replacedAt, minute)
-				sc.tell(UpdateReplace, strconv.Itoa(minute), automatic())
+				f.update(UpdateReplace, strconv.Itoa(minute), automatic())
 			}
 		})
 	}
-	sc.at(3*time.Hour, func() {
+	f.at(3*time.Hour, func() {
 		require.Equal(t, []int{6, 17, 33, 59}, replacedAt)
-		require.Equal(t, 4, sc.status().Replacements)
-		require.Equal(t, v1.ReasonNeverHealthy, sc.condition(v1.ConditionReplacementStopped).Reason)
-		sc.UpdateWorkflow(UpdateReplace, "late", rejected(t, "status.failedInstances"), automatic())
+		require.Equal(t, 4, f.status().Replacements)
+		require.Equal(t, v1.ReasonNeverHealthy, f.condition(v1.ConditionReplacementStopped).Reason)
+		f.UpdateWorkflow(UpdateReplace, "late", rejected(t, "status.failedInstances"), automatic())
 	})
-	sc.at(4*time.Hour, func() { sc.tell(UpdateRetry, "retry", Why{}) })
-	sc.at(5*time.Hour, func() {
-		_, stopped := sc.status().Condition(v1.ConditionReplacementStopped)
+	f.at(4*time.Hour, func() { f.update(UpdateRetry, "retry", Why{}) })
+	f.at(5*time.Hour, func() {
+		_, stopped := f.status().Condition(v1.ConditionReplacementStopped)
 		require.False(t, stopped)
-		require.NotZero(t, sc.proxy().ReplaceAt())
+		require.NotZero(t, f.proxy().ReplaceAt())
 	})
-	sc.deleteAt(6 * time.Hour)
-	sc.runs()
+	f.deleteAt(6 * time.Hour)
+	f.runToEnd()
 }
 
 func TestCrashLoop_CreatesOneInstanceAnHour(t *testing.T) {
-	sc := newScene(t)
-	sc.backend.After(providers.OpCreate, func(context.Context) error {
-		sc.backend.SetState(sc.backend.Instances()[0].ID, providers.StateStopped)
+	f := newFixture(t)
+	f.backend.After(providers.OpCreate, func(context.Context) error {
+		f.backend.SetState(f.backend.Instances()[0].ID, providers.StateStopped)
 		return nil
 	})
-	sc.at(6*time.Hour, func() {
-		require.Equal(t, crashLoopAfter+5, sc.backend.Calls(providers.OpCreate))
-		require.Equal(t, v1.PhaseBlocked, sc.status().Phase)
-		require.Equal(t, v1.ReasonNeverHealthy, sc.condition(v1.ConditionProvisioned).Reason)
+	f.at(6*time.Hour, func() {
+		require.Equal(t, crashLoopAfter+5, f.backend.Calls(providers.OpCreate))
+		require.Equal(t, v1.PhaseBlocked, f.status().Phase)
+		require.Equal(t, v1.ReasonNeverHealthy, f.condition(v1.ConditionProvisioned).Reason)
 	})
-	sc.deleteAt(7 * time.Hour)
-	sc.runs()
+	f.deleteAt(7 * time.Hour)
+	f.runToEnd()
 }
 
-// probeWith gives the scene a probe target, and a prober that returns the stored verdict:
-// a pass at once, and any other after a few retries.
-func (sc *scene) probeWith(first activities.HealthReport) *atomic.Pointer[activities.HealthReport] {
+// probeWith gives the fixture a probe target, and a prober that returns the stored verdict: a
+// pass at once, and any other after a few retries.
+func (f *fixture) probeWith(first activities.HealthReport) *atomic.Pointer[activities.HealthReport] {
 	var verdict atomic.Pointer[activities.HealthReport]
 	verdict.Store(&first)
-	sc.spec.HealthCheck.Target = "target.example:443"
+	f.spec.HealthCheck.Target = "target.example:443"
 	probe := func(ctx context.Context, _ activities.FirstProbeInput) (activities.HealthReport, error) {
 		if r := verdict.Load(); r.Healthy || activity.GetInfo(ctx).Attempt > 6 {
 			return *r, nil
 		}
 		return activities.HealthReport{}, os.ErrDeadlineExceeded
 	}
-	sc.RegisterActivityWithOptions(probe, activity.RegisterOptions{Name: "AwaitFirstProbe"})
+	f.RegisterActivityWithOptions(probe, activity.RegisterOptions{Name: "AwaitFirstProbe"})
 	return &verdict
 }
 
 func TestFirstProbe_GatesEveryNewInstance(t *testing.T) {
-	sc := newScene(t)
+	f := newFixture(t)
 	booting := activities.HealthReport{Reason: v1.ReasonUnreachable}
-	verdict := sc.probeWith(booting)
-	sc.expectListed(30*time.Second, false)
-	sc.at(3*time.Minute, func() { verdict.Store(&activities.HealthReport{Healthy: true, Reason: v1.ReasonHealthy}) })
-	sc.expectListed(4*time.Minute, true)
+	verdict := f.probeWith(booting)
+	f.expectListed(30*time.Second, false)
+	f.at(3*time.Minute, func() { verdict.Store(&activities.HealthReport{Healthy: true, Reason: v1.ReasonHealthy}) })
+	f.expectListed(4*time.Minute, true)
 
 	// A round that probed during the boot reports late.
-	sc.reportAt(5*time.Minute, HealthReport{Reason: v1.ReasonUnreachable, Initial: true})
-	sc.expectListed(6*time.Minute, true)
+	f.reportAt(5*time.Minute, HealthReport{Reason: v1.ReasonUnreachable, Initial: true})
+	f.expectListed(6*time.Minute, true)
 
-	sc.at(7*time.Minute, func() { verdict.Store(&booting); sc.tell(UpdateReplace, "r", ReplaceInput{}) })
-	sc.expectListed(7*time.Minute+30*time.Second, false)
-	sc.reportAt(9*time.Minute, probePassed)
-	sc.expectListed(12*time.Minute, true)
-	sc.deleteAt(time.Hour)
-	sc.runs()
+	f.at(7*time.Minute, func() { verdict.Store(&booting); f.update(UpdateReplace, "r", ReplaceInput{}) })
+	f.expectListed(7*time.Minute+30*time.Second, false)
+	f.reportAt(9*time.Minute, probePassed)
+	f.expectListed(12*time.Minute, true)
+	f.deleteAt(time.Hour)
+	f.runToEnd()
 }
 
 func TestFirstProbe_LatestVerdictStandsAfterDeadline(t *testing.T) {
@@ -235,41 +235,41 @@ func TestFirstProbe_LatestVerdictStandsAfterDeadline(t *testing.T) {
 		{Reason: v1.ReasonUnreachable}, {Reason: v1.ReasonInconclusive, Undecided: true},
 	} {
 		t.Run(r.Reason, func(t *testing.T) {
-			sc := newScene(t)
-			sc.probeWith(r)
-			sc.expectListed(14*time.Minute, false)
-			sc.expectListed(18*time.Minute, r.Undecided)
-			sc.deleteAt(time.Hour)
-			sc.runs()
+			f := newFixture(t)
+			f.probeWith(r)
+			f.expectListed(14*time.Minute, false)
+			f.expectListed(18*time.Minute, r.Undecided)
+			f.deleteAt(time.Hour)
+			f.runToEnd()
 		})
 	}
 }
 
 func TestApply_LabelEditIsANewGeneration(t *testing.T) {
-	sc := newScene(t)
+	f := newFixture(t)
 	edit := func(team string) ApplyInput {
 		return ApplyInput{Only: Only{IfGeneration: 1}, Spec: spec, Labels: map[string]string{"team": team}}
 	}
-	sc.at(time.Minute, func() { sc.tell(UpdateApply, "a", edit("a")) })
-	sc.at(2*time.Minute, func() {
-		require.EqualValues(t, 2, sc.status().ObservedGeneration)
-		sc.UpdateWorkflow(UpdateApply, "b", rejected(t, FieldGeneration), edit("b"))
+	f.at(time.Minute, func() { f.update(UpdateApply, "a", edit("a")) })
+	f.at(2*time.Minute, func() {
+		require.EqualValues(t, 2, f.status().ObservedGeneration)
+		f.UpdateWorkflow(UpdateApply, "b", rejected(t, FieldGeneration), edit("b"))
 	})
-	sc.deleteAt(time.Hour)
-	sc.runs()
+	f.deleteAt(time.Hour)
+	f.runToEnd()
 }
 
 func TestSecretOfAnotherNamespace_IsRefused(t *testing.T) {
-	sc := newScene(t)
+	f := newFixture(t)
 	foreign := spec
 	foreign.HealthCheck.ProxyAuthRef = &v1.SecretRef{Namespace: "other", Name: "a", Key: "k"}
 	const field = "spec.healthCheck.proxyAuthRef.namespace"
-	sc.at(time.Minute, func() { sc.UpdateWorkflow(UpdateApply, "a", rejected(t, field), ApplyInput{Spec: foreign}) })
-	sc.deleteAt(time.Hour)
-	sc.runs()
+	f.at(time.Minute, func() { f.UpdateWorkflow(UpdateApply, "a", rejected(t, field), ApplyInput{Spec: foreign}) })
+	f.deleteAt(time.Hour)
+	f.runToEnd()
 
-	sc.newRun()
-	sc.deleteAt(time.Hour)
-	sc.ExecuteWorkflow(WorkflowType, Input{Spec: foreign})
-	require.ErrorContains(t, sc.GetWorkflowError(), field)
+	f.newRun()
+	f.deleteAt(time.Hour)
+	f.ExecuteWorkflow(WorkflowType, Input{Spec: foreign})
+	require.ErrorContains(t, f.GetWorkflowError(), field)
 }

@@ -9,19 +9,19 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// hashers holds every version of the spec hash that a running workflow may carry.
-// A recorded hash is compared under its own version: a new one replaces nothing.
+// hashers holds every version of the spec hash. A stored hash is checked with its own version,
+// so adding one does not replace instances.
 var hashers = map[string]func(s v1.ProxySpec, userData string) string{"v1": hashV1}
 
 const hashNewest = "v1"
 
-// specHash covers what replaces an instance when it changes; userData is the digest
-// of the user-data.
+// specHash hashes the fields whose change replaces the instance. userData is a digest.
 func specHash(s v1.ProxySpec, userData string) string {
 	return hashNewest + ":" + hashers[hashNewest](s, userData)
 }
 
-// madeFrom reports whether a recorded hash still stands for the spec.
+// MadeFrom reports whether a recorded spec hash matches s. userData is the digest of its
+// user-data.
 func madeFrom(recorded string, s v1.ProxySpec, userData string) bool {
 	version, sum, _ := strings.Cut(recorded, ":")
 	hash, known := hashers[version]
@@ -33,8 +33,7 @@ func MadeFrom(recorded string, s v1.ProxySpec, userData string) bool {
 	return madeFrom(recorded, s, userData)
 }
 
-// hashV1 covers placement, user-data and port. Fields are named, so that a new field
-// of the spec does not change it.
+// hashV1 lists its fields explicitly, so that new spec fields do not change it.
 func hashV1(s v1.ProxySpec, userData string) string {
 	p := s.Placement
 	in, _ := json.Marshal([]any{p.Region, p.Zone, p.MachineType, p.Image, userData, s.Port})
@@ -42,18 +41,17 @@ func hashV1(s v1.ProxySpec, userData string) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// specMark is what an instance remembers of its Proxy, so that it can be brought
-// back when the database is lost. Serialised on instances: add fields only.
+// specMark is stored on an instance so that its Proxy can be adopted after a database loss.
+// Never rename or retype a field.
 type specMark struct {
 	Placement v1.Placement `json:"placement,omitzero"`
 	Port      int          `json:"port"`
-	CloudInit v1.CloudInit `json:"cloudInit,omitzero"` // a reference or a stand-in, never content
+	CloudInit v1.CloudInit `json:"cloudInit,omitzero"` // redacted
 	Digest    string       `json:"cloudInitSHA256,omitempty"`
 	SpecHash  string       `json:"specHash"`
 }
 
-// SpecMark is the mark of an instance that is made from a spec; userData is the digest of
-// its user-data.
+// SpecMark returns the mark for an instance of s. userData is the digest of its user-data.
 func SpecMark(s v1.ProxySpec, userData string) string { return specMarkOf(s, userData) }
 
 func specMarkOf(s v1.ProxySpec, userData string) string {

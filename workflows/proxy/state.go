@@ -11,102 +11,102 @@ import (
 )
 
 const (
-	missesToBelieve = 2   // a single unexpected NotFound may be a lie (contract §2.2)
-	handledKept     = 64  // update IDs that are remembered across runs
-	timelineKept    = 50  // lines
-	detailKept      = 300 // bytes of a timeline's line
-	// What a caller says is cut where it comes in: a server ends a workflow whose memo
-	// grows beyond its limit.
-	textKept = 1024
-	wordKept = 64
+	notFoundThreshold = 2   // a single unexpected NotFound may be wrong (contract §2.2)
+	maxHandled        = 64  // update IDs stored across runs
+	maxTimeline       = 50  // events
+	maxDetailLen      = 300 // bytes
+	// Text from callers is truncated to these lengths, because Temporal terminates a workflow
+	// whose memo exceeds its limit.
+	maxMessageLen = 1024
+	maxReasonLen  = 64
 )
 
-// State is everything the entity remembers; it crosses continue-as-new.
-// Serialised: add fields, never rename or retype.
+// State is the workflow state that survives continue-as-new. It is serialised: never rename or
+// retype a field.
 type State struct {
 	Spec       v1.ProxySpec      `json:"spec"`
 	Labels     map[string]string `json:"labels,omitempty"`
 	Generation int64             `json:"generation"`
 	CreatedAt  time.Time         `json:"createdAt"`
-	BornOf     string            `json:"bornOf,omitempty"` // the request whose start made the proxy
+	BornOf     string            `json:"bornOf,omitempty"` // ID of the request that created the proxy
 	Status     v1.ProxyStatus    `json:"status"`
 
-	Known    activities.Known `json:"known"`              // the backend's last answer
-	Creating bool             `json:"creating,omitempty"` // a Create began and no ID came of it yet
-	Attempt  int              `json:"attempt,omitempty"`  // of the Create; the same when it is repeated
-	MadeFrom string           `json:"madeFrom,omitempty"` // specHash of that Create
-	Began    time.Time        `json:"began,omitzero"`     // of making, or of deleting for good
-	Seen     bool             `json:"seen,omitempty"`     // a look has shown what that Create made
-	AnswerAt time.Time        `json:"answerAt,omitzero"`  // when that Create returned, or was given up
-	RanAt    time.Time        `json:"ranAt,omitzero"`     // since when it runs
-	Wanted   time.Time        `json:"wanted,omitzero"`    // since when an instance is waited for
-	Makes    int              `json:"makes,omitempty"`    // Creates in a row whose instances did not stay
-	Misses   int              `json:"misses,omitempty"`   // NotFounds in a row
-	MissedAt time.Time        `json:"missedAt,omitzero"`  // the first of them
-	Failures int              `json:"failures,omitempty"` // failed rounds in a row
-	Removing bool             `json:"removing,omitempty"` // a Delete was accepted: NotFound is expected
-	AskedAt  time.Time        `json:"askedAt,omitzero"`   // of the last Delete that was accepted
-	Lapsed   int              `json:"lapsed,omitempty"`   // the Attempt whose late failure was waited for
-	// Lacking is what the last Create did not find, and a Prepare fetches; that Create
-	// made nothing, and the next one is the same attempt.
+	Known    activities.Known `json:"known"`              // last observed state of the instance
+	Creating bool             `json:"creating,omitempty"` // a Create has started but returned no ID
+	Attempt  int              `json:"attempt,omitempty"`  // number of the Create; retries share it
+	MadeFrom string           `json:"madeFrom,omitempty"` // spec hash of the instance
+	Began    time.Time        `json:"began,omitzero"`     // start of the create or the proxy's deletion
+	Seen     bool             `json:"seen,omitempty"`     // a read has returned the instance
+	AnswerAt time.Time        `json:"answerAt,omitzero"`  // when Create last returned
+	RanAt    time.Time        `json:"ranAt,omitzero"`     // start of the current uptime
+	Wanted   time.Time        `json:"wanted,omitzero"`    // start of the wait for a running instance
+	Makes    int              `json:"makes,omitempty"`    // consecutive short-lived instances
+	Misses   int              `json:"misses,omitempty"`   // consecutive NotFounds
+	MissedAt time.Time        `json:"missedAt,omitzero"`  // time of the first one
+	Failures int              `json:"failures,omitempty"` // consecutive failed rounds
+	Removing bool             `json:"removing,omitempty"` // a Delete was accepted, so NotFound is expected
+	AskedAt  time.Time        `json:"askedAt,omitzero"`   // time of the last accepted Delete
+	Lapsed   int              `json:"lapsed,omitempty"`   // last Attempt that failed late and backed off
+	// Lacking names the prerequisite that Prepare must fetch. The Create that follows keeps its
+	// attempt number.
 	Lacking string `json:"lacking,omitempty"`
 	// MaybeDeleted is set after a Delete of unknown outcome, until the instance is seen again.
 	MaybeDeleted bool `json:"maybeDeleted,omitempty"`
 
 	Deleting bool `json:"deleting,omitempty"`
-	// SkipCleanup says why the workflow closes without waiting for the backend.
+	// SkipCleanup is the reason for closing without deleting the instance.
 	SkipCleanup string `json:"skipCleanup,omitempty"`
-	Replace     string `json:"replace,omitempty"` // why a replacement was asked for
-	Patient     bool   `json:"patient,omitempty"` // waits with a reason: a hint does not wake it
-	// Wait is the timer that a run did not wait for to its end, for the next run.
+	Replace     string `json:"replace,omitempty"` // reason of a requested replacement
+	Patient     bool   `json:"patient,omitempty"` // backing off; hints do not start a round
+	// Wait is the unfinished timer that the next run continues.
 	Wait *pending `json:"wait,omitempty"`
 
-	// Secret is the digest of the spec's secretRef; SecretStale asks for a new look.
+	// Secret is the digest of the spec's secretRef. SecretStale requests another read.
 	Secret      *activities.SecretDigest `json:"secret,omitempty"`
 	SecretStale bool                     `json:"secretStale,omitempty"`
 
-	HoldUntil   time.Time `json:"holdUntil,omitzero"`    // when a hold ends by itself
-	Ran         bool      `json:"ran,omitempty"`         // what that Create made has run
-	EverHealthy bool      `json:"everHealthy,omitempty"` // what that Create made passed a probe
-	Undecided   bool      `json:"undecided,omitempty"`   // probes say nothing about it, and why
-	Overdue     string    `json:"overdue,omitempty"`     // the deadline that was passed and told
+	HoldUntil   time.Time `json:"holdUntil,omitzero"`    // expiry of the hold
+	Ran         bool      `json:"ran,omitempty"`         // the instance has reached Running
+	EverHealthy bool      `json:"everHealthy,omitempty"` // the instance has passed a probe
+	Undecided   bool      `json:"undecided,omitempty"`   // probes have been inconclusive
+	Overdue     string    `json:"overdue,omitempty"`     // name of the missed deadline
 
-	Handled    []string   `json:"handled,omitempty"` // update IDs that had their effect
+	Handled    []string   `json:"handled,omitempty"` // IDs of applied updates
 	Timeline   []v1.Event `json:"timeline,omitempty"`
-	Messages   int64      `json:"messages,omitempty"`  // signals taken since the start
-	Published  string     `json:"published,omitempty"` // digest of what the memo shows
+	Messages   int64      `json:"messages,omitempty"`  // signals handled by all runs
+	Published  string     `json:"published,omitempty"` // digest of the memo
 	Searchable attributes `json:"searchable"`
 
-	// beforeV9 is set in runs pinned to a version before versionVerified. It is part of
-	// the state so that decisions stay pure, and is not serialised.
+	// beforeV9 and beforeV10 reflect the run's version. They are part of the state so that
+	// decisions stay pure, and are not serialised.
 	beforeV9 bool
 }
 
-// pending is a timer that crosses continue-as-new. Serialised.
+// pending is a timer that survives continue-as-new. It is serialised.
 type pending struct {
-	Pace  pace      `json:"pace"`
+	Pace  interval  `json:"pace"`
 	Until time.Time `json:"until"`
 }
 
-// unresolved reports whether a Create of unknown outcome stands in the way. Doing it
-// again would settle it, except where its instance is no longer wanted.
+// unresolved reports whether a Create of unknown outcome is obsolete. It cannot be resolved by
+// repeating it, so its instance must be found by UID.
 func (s State) unresolved() bool { return s.Creating && (s.Deleting || !s.current()) }
 
-// current reports whether what was made, or is being made, is of the wanted spec. As
-// long as the content of a secret is not known, nothing speaks against it.
+// current reports whether the instance matches the spec. It assumes so while the secret is
+// unread.
 func (s State) current() bool {
 	return !s.digestKnown() || madeFrom(s.MadeFrom, s.Spec, s.userData())
 }
 
-// digestKnown reports whether the spec has no secretRef, or its content was looked at.
+// digestKnown reports whether the digest of the user-data is available.
 func (s State) digestKnown() bool {
 	ref := s.Spec.CloudInit.SecretRef
 	return ref == nil || s.Secret != nil && s.Secret.Ref == *ref
 }
 
-// userData returns the digest of the spec's user-data; empty for none.
+// userData returns the digest of the user-data, or "" if there is none.
 func (s State) userData() string {
-	if digest, stands := s.Spec.CloudInit.StandsFor(); stands {
+	if digest, redacted := s.Spec.CloudInit.StandsFor(); redacted {
 		return digest
 	}
 	switch ref := s.Spec.CloudInit.SecretRef; {
@@ -121,20 +121,20 @@ func (s State) userData() string {
 	}
 }
 
-// needsDigest reports whether the content of the spec's secretRef has to be looked at.
+// needsDigest reports whether the spec's secretRef must be read.
 func (s State) needsDigest() bool {
 	return s.Spec.CloudInit.SecretRef != nil && !s.Deleting && (s.SecretStale || !s.digestKnown())
 }
 
-// unwanted says why the instance has to go; empty when it may stay.
-func (s State) unwanted(inst *providers.Instance) string {
+// replaceReason returns why inst must be replaced, or "".
+func (s State) replaceReason(inst *providers.Instance) string {
 	switch inst.State {
 	case providers.StateRunning, providers.StateProvisioning:
 	case providers.StateTerminated:
 		return v1.ReasonInstanceTerminated
 	case providers.StateStopped:
 		return v1.ReasonInstanceStopped
-	default: // a word that is not in the contract is Stopped, too
+	default: // the contract treats unknown states as Stopped
 		return v1.ReasonInstanceStopped
 	}
 	if s.Removing || s.Replace != "" || !s.current() {
@@ -143,9 +143,9 @@ func (s State) unwanted(inst *providers.Instance) string {
 	return ""
 }
 
-// latched reports whether the proxy waits for something that another configuration
-// of its provider may mend. LatchedOn finds the same ones from outside.
-func (s State) latched() bool {
+// awaitsNewConfig reports whether a new provider configuration may unblock the proxy. It must
+// agree with LatchedOn.
+func (s State) awaitsNewConfig() bool {
 	switch s.Status.Phase {
 	case v1.PhaseBlocked:
 		return true
@@ -156,7 +156,7 @@ func (s State) latched() bool {
 	}
 }
 
-// phase is where the proxy is while nothing is done.
+// phase derives the phase for a round that takes no action.
 func (s State) phase() v1.Phase {
 	switch {
 	case s.Deleting:
@@ -172,8 +172,8 @@ func (s State) phase() v1.Phase {
 	}
 }
 
-// beginCreate forgets the former instance and remembers that a Create is out. It is
-// the same attempt as long as the outcome of the one before is unknown.
+// beginCreate records the start of a Create. Repeating one of unknown outcome keeps the attempt
+// number.
 func (s *State) beginCreate(now time.Time) {
 	if !s.Creating && s.Lacking == "" || !s.current() {
 		s.Attempt++
@@ -185,7 +185,7 @@ func (s *State) beginCreate(now time.Time) {
 	s.Creating, s.MadeFrom, s.Replace = true, specHash(s.Spec, s.userData()), ""
 }
 
-// forget drops what is known not to be there.
+// forget clears the record of the instance.
 func (s *State) forget() {
 	if !s.beforeV9 && s.Ran && s.Status.ProviderID != "" && !s.Deleting {
 		s.Status.Replacements++
@@ -195,30 +195,29 @@ func (s *State) forget() {
 	s.Creating, s.Removing, s.Misses, s.AskedAt = false, false, 0, time.Time{}
 	s.MissedAt, s.Lacking, s.MaybeDeleted = time.Time{}, "", false
 	s.Status.InstanceSpec, s.Status.AwaitingProbe = nil, false
-	s.Status.DropCondition(v1.ConditionOpenProxy) // another instance may have other rules
+	s.Status.DropCondition(v1.ConditionOpenProxy) // the next instance may be configured differently
 }
 
-// note adds one line to the timeline.
-func (s *State) note(e v1.Event) {
-	e.Detail = brief(e.Detail, detailKept)
-	s.Timeline = lastOf(append(s.Timeline, e), timelineKept)
+func (s *State) addEvent(e v1.Event) {
+	e.Detail = truncate(e.Detail, maxDetailLen)
+	s.Timeline = lastN(append(s.Timeline, e), maxTimeline)
 }
 
-// once reports whether an update ID is new, and remembers it.
-func (s *State) once(id string) bool {
+// markHandled records an update ID and reports whether it is new.
+func (s *State) markHandled(id string) bool {
 	if slices.Contains(s.Handled, id) {
 		return false
 	}
-	s.Handled = lastOf(append(s.Handled, id), handledKept)
+	s.Handled = lastN(append(s.Handled, id), maxHandled)
 	return true
 }
 
-// brief cuts a text to so many bytes, between two characters.
-func brief(text string, most int) string {
-	if len(text) <= most {
+// truncate cuts text to at most limit bytes at a rune boundary, and adds an ellipsis.
+func truncate(text string, limit int) string {
+	if len(text) <= limit {
 		return text
 	}
-	return strings.ToValidUTF8(text[:most], "") + "…"
+	return strings.ToValidUTF8(text[:limit], "") + "…"
 }
 
-func lastOf[T any](all []T, n int) []T { return slices.Clone(all[max(0, len(all)-n):]) }
+func lastN[T any](all []T, n int) []T { return slices.Clone(all[max(0, len(all)-n):]) }

@@ -11,9 +11,8 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// The recorded hash of an old release is compared under its own version, so these
-// may never change: a change would replace every fleet.
-func TestGoldenSpecHashes(t *testing.T) {
+// These hashes are stored on instances. Changing one would replace every instance on upgrade.
+func TestSpecHash_Golden(t *testing.T) {
 	t.Parallel()
 	for want, s := range map[string]v1.ProxySpec{
 		"v1:dbd604432527c9ea26869e4c2888244c": {Provider: "local", Port: 3128},
@@ -26,15 +25,15 @@ func TestGoldenSpecHashes(t *testing.T) {
 	}
 }
 
-func TestARecordedHashIsComparedUnderItsOwnVersion(t *testing.T) {
+func TestMadeFrom(t *testing.T) {
 	t.Parallel()
 	require.True(t, madeFrom(specHash(spec, ""), spec, ""))
 	require.False(t, madeFrom(specHash(spec, ""), spec, "other"))
-	require.False(t, madeFrom("", spec, ""), "nothing recorded stands for nothing")
-	require.False(t, madeFrom("v0:1", spec, ""), "a version that nobody knows stands for nothing")
+	require.False(t, madeFrom("", spec, ""), "empty hash")
+	require.False(t, madeFrom("v0:1", spec, ""), "unknown version")
 }
 
-func TestInlineTextAndItsBase64AreTheSameUserData(t *testing.T) {
+func TestState_UserDataIgnoresEncoding(t *testing.T) {
 	t.Parallel()
 	text := State{Spec: v1.ProxySpec{CloudInit: v1.CloudInit{Inline: "hello"}}}
 	encoded := State{Spec: v1.ProxySpec{CloudInit: v1.CloudInit{InlineBase64: "aGVsbG8="}}}
@@ -42,44 +41,44 @@ func TestInlineTextAndItsBase64AreTheSameUserData(t *testing.T) {
 	require.Empty(t, State{}.userData())
 }
 
-func TestOnce(t *testing.T) {
+func TestState_MarkHandled(t *testing.T) {
 	t.Parallel()
 	var s State
-	require.True(t, s.once("a"))
-	require.False(t, s.once("a"))
-	for range handledKept + 5 {
-		s.once(rand.Text())
+	require.True(t, s.markHandled("a"))
+	require.False(t, s.markHandled("a"))
+	for range maxHandled + 5 {
+		s.markHandled(rand.Text())
 	}
-	require.Len(t, s.Handled, handledKept)
+	require.Len(t, s.Handled, maxHandled)
 }
 
-func TestTheTimelineIsBounded(t *testing.T) {
+func TestState_TimelineIsBounded(t *testing.T) {
 	t.Parallel()
 	var s State
-	for range timelineKept + 5 {
-		s.note(v1.Event{Detail: strings.Repeat("é", 1000)})
+	for range maxTimeline + 5 {
+		s.addEvent(v1.Event{Detail: strings.Repeat("é", 1000)})
 	}
-	require.Len(t, s.Timeline, timelineKept)
-	require.LessOrEqual(t, len(s.Timeline[0].Detail), detailKept+len("…"))
+	require.Len(t, s.Timeline, maxTimeline)
+	require.LessOrEqual(t, len(s.Timeline[0].Detail), maxDetailLen+len("…"))
 }
 
-func TestPausesDoubleUpToTheirBound(t *testing.T) {
+func TestTiming_Backoff(t *testing.T) {
 	t.Parallel()
 	timing := DefaultTiming()
-	require.Equal(t, 30*time.Second, timing.pause(paceRetry, 0))
-	require.Equal(t, 30*time.Second, timing.pause(paceRetry, 1))
-	require.Equal(t, time.Minute, timing.pause(paceRetry, 2))
-	require.Equal(t, 5*time.Minute, timing.pause(paceRetry, 9))
-	require.Equal(t, 5*time.Minute, timing.pause(paceQuota, 9))
+	require.Equal(t, 30*time.Second, timing.backoff(intervalRetry, 0))
+	require.Equal(t, 30*time.Second, timing.backoff(intervalRetry, 1))
+	require.Equal(t, time.Minute, timing.backoff(intervalRetry, 2))
+	require.Equal(t, 5*time.Minute, timing.backoff(intervalRetry, 9))
+	require.Equal(t, 5*time.Minute, timing.backoff(intervalQuota, 9))
 }
 
-func TestWhoWaitsForAnotherConfiguration(t *testing.T) {
+func TestState_AwaitsNewConfig(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		phase     v1.Phase
 		condition string
 		reason    string
-		latched   bool
+		want      bool
 	}{
 		"blocked, whatever the reason": {v1.PhaseBlocked, v1.ConditionProvisioned, v1.ReasonForeignInstance, true},
 		"blocked, no provider": {
@@ -87,19 +86,19 @@ func TestWhoWaitsForAnotherConfiguration(t *testing.T) {
 		},
 		"deleting without a provider":        {v1.PhaseDeleting, v1.ConditionDeleting, v1.ReasonProviderNotConfigured, true},
 		"deleting against a permanent error": {v1.PhaseDeleting, v1.ConditionDeleting, v1.ReasonPermanentError, true},
-		"deleting, full":                     {v1.PhaseDeleting, v1.ConditionDeleting, v1.ReasonQuotaExceeded, false},
-		"deleting as it should":              {v1.PhaseDeleting, v1.ConditionDeleting, v1.ReasonInProgress, false},
+		"deleting, out of quota":             {v1.PhaseDeleting, v1.ConditionDeleting, v1.ReasonQuotaExceeded, false},
+		"deleting normally":                  {v1.PhaseDeleting, v1.ConditionDeleting, v1.ReasonInProgress, false},
 		"running":                            {v1.PhaseRunning, v1.ConditionProvisioned, v1.ReasonCreated, false},
 		"full":                               {v1.PhasePending, v1.ConditionProvisioned, v1.ReasonQuotaExceeded, false},
 	} {
 		s := State{Deleting: c.phase == v1.PhaseDeleting}
 		s.Status.Phase = c.phase
 		s.Status.SetCondition(noon, v1.Condition{Type: c.condition, Reason: c.reason})
-		require.Equal(t, c.latched, s.latched(), name)
+		require.Equal(t, c.want, s.awaitsNewConfig(), name)
 	}
 }
 
-func TestLatchedOnAsksForOneProvider(t *testing.T) {
+func TestLatchedOn(t *testing.T) {
 	t.Parallel()
 	all := "WorkflowType = 'Proxy' AND ExecutionStatus = 'Running' AND ProxyProvider = 'gcp' AND " +
 		"(ProxyPhase = 'Blocked' OR (ProxyPhase = 'Deleting' AND ProxyReason IN ('ProviderNotConfigured', 'PermanentError')))"

@@ -7,30 +7,28 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// What a branch of the workflow depends on is a constant: a worker's configuration
-// would break replay.
+// The workflow branches on these durations, so making them configurable would break replay.
 const (
-	// MaxRunAge bounds how long an idle proxy stays on the code it started with: at
-	// twelve events a day the server would suggest a new run only after a year.
+	// MaxRunAge limits how long a run stays on its version. Temporal would suggest
+	// continue-as-new for an idle proxy only after about a year.
 	MaxRunAge = 7 * 24 * time.Hour
-	// deleteEvery is how soon a Delete is repeated while the instance is still there.
-	deleteEvery = 2 * time.Minute
+	// deleteInterval is the minimum time between Deletes of one instance.
+	deleteInterval = 2 * time.Minute
 
-	// steadyPoll is the safety net: the drift sweep sees a loss within two minutes, with
-	// one listing per provider instead of one call per proxy.
+	// steadyPoll is only a fallback: the drift sweep detects a loss sooner, with one listing per
+	// provider.
 	steadyPoll = time.Hour
 
-	// confirmAfter is how far apart two NotFounds are that are believed.
+	// confirmAfter is the minimum time between two NotFounds that confirm a loss.
 	confirmAfter = 4 * time.Second
-	// settleFor is how long a backend may hide what it has just made.
-	settleFor = time.Minute
-	// stayed is how long an instance has to run before its loss is one of its own, and
-	// not the next of a row.
-	stayed = 10 * time.Minute
-	// firstRemake is the pause before the third make in a row; it doubles up to
-	// longestRemake. The second is made at once: one loss is no pattern.
-	firstRemake   = 30 * time.Second
-	longestRemake = 5 * time.Minute
+	// consistencyWindow is how long a backend may take to show a new instance.
+	consistencyWindow = time.Minute
+	// stableUptime is the uptime that resets the recreate backoff.
+	stableUptime = 10 * time.Minute
+	// The first short-lived instance is recreated at once. Later ones back off between these
+	// bounds.
+	minRecreateDelay = 30 * time.Second
+	maxRecreateDelay = 5 * time.Minute
 	// After crashLoopAfter short-lived instances, one is created per crashLoopInterval.
 	crashLoopAfter    = 10
 	crashLoopInterval = time.Hour
@@ -40,65 +38,64 @@ const (
 	defaultDelete       = v1.DefaultDelete
 )
 
-// pace names why the entity waits; Timing says how long that is. Plans carry the
-// name, so that decide knows no clock and its table reads as words.
-type pace string
+// interval names an entry of Timing. Plans hold names rather than durations, so that decide does
+// not depend on configuration. The values are serialised.
+type interval string
 
 const (
-	paceBusy    pace = "busy"    // an instance is being made or removed
-	paceSteady  pace = "steady"  // it runs; the drift sweep is the quick eye
-	paceConfirm pace = "confirm" // between a NotFound and believing it
-	paceRetry   pace = "retry"   // the backend failed; it may be better soon
-	paceQuota   pace = "quota"   // the backend is full, or refuses a delete
-	paceProbe   pace = "probe"   // latched: look once in a while all the same
-	paceRemake  pace = "remake"  // what was made did not stay
-	paceSecret  pace = "secret"  // it runs, and the digest of its secret cannot be read
+	intervalBusy     interval = "busy"    // an instance is being created or deleted
+	intervalSteady   interval = "steady"  // the instance is running
+	intervalConfirm  interval = "confirm" // after an unexpected NotFound
+	intervalRetry    interval = "retry"   // after a transient error
+	intervalQuota    interval = "quota"   // after a quota error or a rejected Delete
+	intervalBlocked  interval = "probe"   // after a permanent error
+	intervalRecreate interval = "remake"  // after short-lived instances
+	intervalSecret   interval = "secret"  // the secret of a running instance is unreadable
 )
 
-// summary says in the Web UI what a watch or a timer of this pace is for.
-func (p pace) summary() string {
+// summary returns the label of a watch or timer in the Temporal Web UI.
+func (p interval) summary() string {
 	switch p {
-	case paceBusy:
-		return "watch the instance come or go"
-	case paceSteady:
+	case intervalBusy:
+		return "wait for the instance to start or be deleted"
+	case intervalSteady:
 		return "watch the running instance"
-	case paceConfirm:
-		return "wait before a NotFound is believed"
-	case paceQuota:
-		return "wait until the backend may have room"
-	case paceProbe:
-		return "latched: wait for a change, or look once an hour"
-	case paceRemake:
-		return "wait before another instance is made: the last ones did not stay"
-	case paceSecret:
+	case intervalConfirm:
+		return "wait to confirm NotFound"
+	case intervalQuota:
+		return "wait for quota"
+	case intervalBlocked:
+		return "blocked: wait for a change, or retry in an hour"
+	case intervalRecreate:
+		return "back off after short-lived instances"
+	case intervalSecret:
 		return "watch the running instance until its secret is read again"
-	case paceRetry:
+	case intervalRetry:
 	}
-	return "wait until the backend may answer"
+	return "back off after a provider error"
 }
 
-// Pace is how often to look, what that doubles up to, and for how long before
-// reporting anyway.
+// Pace is a polling schedule. The delay starts at Poll and doubles up to Max. A watch returns
+// after Lease even if nothing changed.
 type Pace struct{ Poll, Max, Lease time.Duration }
 
-// Timing holds the waits of the entity. Workers may differ in it: no branch depends
-// on a duration here, so histories replay under another. No poll may be 0: a timer
-// of 0 is no event.
+// Timing holds the workflow's intervals and timeouts. No branch depends on them, so workers may
+// differ. Poll must not be zero, because a zero timer records no event.
 type Timing struct {
 	Busy, Steady, Confirm, Retry, Quota, Probe, Remake, Secret Pace
 
-	Create activities.Limits // one create, which may block while it reports progress
+	Create activities.Limits // one Create
 	Call   activities.Limits // any other provider call
-	// Prepare is one Prepare, which goes on as long as it reports progress.
+	// Prepare limits one Prepare, which must also keep reporting progress.
 	Prepare activities.Limits
 	Look    activities.Limits // one attempt of a watch
-	// Outlast is how long such an attempt repeats a Transient look; below Look.Attempt.
+	// Outlast is how long that attempt retries transient errors. It must be below Look.Attempt.
 	Outlast time.Duration
-	// Looks bounds the attempts of a watch; 0 is no bound.
+	// Looks limits the attempts of a watch; 0 means no limit.
 	Looks int32
 }
 
-// DefaultTiming is what production runs with.
+// DefaultTiming returns the production timing.
 func DefaultTiming() Timing {
 	const lease = 12 * time.Hour
 	return Timing{
@@ -108,7 +105,7 @@ func DefaultTiming() Timing {
 		Retry:   Pace{30 * time.Second, 5 * time.Minute, lease},
 		Quota:   Pace{5 * time.Minute, 5 * time.Minute, lease},
 		Probe:   Pace{time.Hour, time.Hour, lease},
-		Remake:  Pace{firstRemake, longestRemake, 0},
+		Remake:  Pace{minRecreateDelay, maxRecreateDelay, 0},
 		Secret:  Pace{time.Minute, time.Minute, 5 * time.Minute},
 		Create:  activities.Limits{Attempt: 6 * time.Minute, Total: 9 * time.Minute},
 		Call:    activities.Limits{Attempt: 30 * time.Second, Total: 3 * time.Minute},
@@ -118,47 +115,49 @@ func DefaultTiming() Timing {
 	}
 }
 
-// WithSteadyPoll returns the timing with another look at running instances.
+// WithSteadyPoll returns t with the given poll interval for running instances.
 func (t Timing) WithSteadyPoll(d time.Duration) Timing {
 	t.Steady.Poll, t.Steady.Max = d, d
 	return t
 }
 
-func (t Timing) of(p pace) Pace {
+func (t Timing) of(p interval) Pace {
 	switch p {
-	case paceBusy:
+	case intervalBusy:
 		return t.Busy
-	case paceSteady:
+	case intervalSteady:
 		return t.Steady
-	case paceConfirm:
+	case intervalConfirm:
 		return t.Confirm
-	case paceRetry:
+	case intervalRetry:
 		return t.Retry
-	case paceQuota:
+	case intervalQuota:
 		return t.Quota
-	case paceProbe:
+	case intervalBlocked:
 		return t.Probe
-	case paceRemake:
+	case intervalRecreate:
 		return t.Remake
-	case paceSecret:
+	case intervalSecret:
 		return t.Secret
 	default:
 		return t.Retry
 	}
 }
 
-// pause is how long a timer of a pace runs the n-th time in a row.
-func (t Timing) pause(p pace, n int) time.Duration { return doubled(t.of(p).Poll, t.of(p).Max, n) }
+// backoff returns the nth consecutive delay of an interval.
+func (t Timing) backoff(p interval, n int) time.Duration {
+	return exponential(t.of(p).Poll, t.of(p).Max, n)
+}
 
-// doubled is first the first time, and twice as much each time after, up to most.
-func doubled(first, most time.Duration, n int) time.Duration {
-	for ; n > 1 && first < most; n-- {
-		first = min(2*first, most)
+// exponential returns first doubled n-1 times, capped at limit.
+func exponential(first, limit time.Duration, n int) time.Duration {
+	for ; n > 1 && first < limit; n-- {
+		first = min(2*first, limit)
 	}
 	return first
 }
 
-// watchLimits lets a watch outlive its lease by its jitter and a last look.
+// watchLimits allows for the lease, its jitter and a final read.
 func (t Timing) watchLimits(p Pace) activities.Limits {
 	return activities.Limits{Attempt: t.Look.Attempt, Total: 2*p.Lease + 2*p.Max + t.Look.Total}
 }

@@ -1,7 +1,8 @@
-// Package proxy is the entity workflow that owns one Proxy for its whole life: it
-// makes the instance, watches it, replaces it, and closes once nothing is left. It
-// may import api/v1, activities and the provider contract. Start reading at
-// Workflow.Run, then decide.go and its table.
+// Package proxy implements the Proxy workflow, which creates an instance, watches it, replaces
+// it when needed, and closes once it is deleted.
+//
+// The workflow is a loop of rounds. Each round observes the backend, picks a plan with the pure
+// function decide, executes it, publishes the status and waits.
 package proxy
 
 import (
@@ -14,41 +15,37 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Workflow is the workflow type Proxy; workflows.Register gives it its name.
+// Workflow implements the Proxy workflow type.
 type Workflow struct{ Timing Timing }
 
-// entity is one Proxy while a run holds it in memory. Only state survives.
+// entity is the in-memory state of one run. Only its state field survives continue-as-new.
 type entity struct {
 	uid, namespace, name string
-	timing               *Timing          // of the worker, and never changed
-	version              workflow.Version // of this run
+	timing               *Timing
+	version              workflow.Version
 	state                State
-	mail                 mailbox
-	waiting              *waiting     // nil between waits
-	seen                 *observation // what the last wait saw, if it ended by seeing
-	woken                bool         // a message wants a round
-	dirty                bool         // a message changed what is published
-	looked               bool         // the last round only looked: what is known is fresh
-	renew                bool         // a message wants a new run
-	changed              time.Time    // when this run published last
+	signals              signals
+	waiting              *activeWait  // nil between waits
+	observed             *observation // result of the last wait, if any
+	woken                bool         // a message requested a round
+	dirty                bool         // there are unpublished changes
+	fresh                bool         // the last round took no action, so state.Known is current
+	renew                bool         // a message requested continue-as-new
+	changed              time.Time    // time of this run's last publish
 }
 
-// Run owns one Proxy from its start until nothing is left of it. It fails at once on
-// input that cannot be right, and never on a provider's error.
-//
-// This is where a proxy waits that is kept, and its stack with it, which is 4 KiB as long
-// as all that is on it is below a quarter of 8 KiB (docs/internals/performance.md). So nothing is
-// called in between, and what it waits with is on the heap.
+// Run manages one Proxy until it is deleted. It fails on invalid input, but never on a provider
+// error.
 func (w *Workflow) Run(ctx workflow.Context, in *Input) (Result, error) {
 	e, err := w.begin(ctx, in)
 	if err != nil {
 		return Result{}, err
 	}
-	// A cancel request means delete, so work goes on in a context it does not reach.
+	// A cancel request means delete, so it must not cancel the activities.
 	ctx, _ = workflow.NewDisconnectedContext(ctx)
 	e.publish(ctx) // the UID is visible before the first provider call
 	for {
-		if over, err := e.proceed(ctx); over {
+		if finished, err := e.advance(ctx); finished {
 			return e.result(), err
 		}
 		for e.waits(ctx) {
@@ -58,7 +55,7 @@ func (w *Workflow) Run(ctx workflow.Context, in *Input) (Result, error) {
 	}
 }
 
-// begin makes the entity, which every message reaches from then on.
+// begin creates the entity and registers its handlers.
 func (w *Workflow) begin(ctx workflow.Context, in *Input) (*entity, error) {
 	version := pinVersion(ctx)
 	e, err := newEntity(ctx, &w.Timing, in)
@@ -69,10 +66,10 @@ func (w *Workflow) begin(ctx workflow.Context, in *Input) (*entity, error) {
 	return e, e.register(ctx)
 }
 
-// newEntity takes over the state of the run before, or begins with the spec.
+// newEntity restores the previous run's state, or initialises it from the spec.
 func newEntity(ctx workflow.Context, t *Timing, in *Input) (*entity, error) {
 	if in == nil {
-		in = &Input{} // nothing was given, or null
+		in = &Input{}
 	}
 	info := workflow.GetInfo(ctx)
 	namespace, name, err := NamesOf(info.WorkflowExecution.ID)
@@ -88,7 +85,7 @@ func newEntity(ctx workflow.Context, t *Timing, in *Input) (*entity, error) {
 	e := &entity{
 		// The SDK's test environment has no first run ID.
 		uid:       cmp.Or(in.UID, info.FirstRunID, info.WorkflowExecution.RunID),
-		namespace: namespace, name: name, timing: t, mail: newMailbox(ctx),
+		namespace: namespace, name: name, timing: t, signals: newSignals(ctx),
 	}
 	if in.State != nil {
 		e.state = *in.State
@@ -103,28 +100,28 @@ func newEntity(ctx workflow.Context, t *Timing, in *Input) (*entity, error) {
 	switch {
 	case in.Adopt != nil:
 		e.state.adopt(*in.Adopt, info.WorkflowStartTime)
-		e.state.Wanted = time.Time{} // it has run before
-		e.note(ctx, v1.ReasonFromMarks, "", "instance "+in.Adopt.ID+" and its UID are kept")
-	case in.UID != "": // it exists: what is not looked for would be left
+		e.state.Wanted = time.Time{} // do not measure its time to running
+		e.addEvent(ctx, v1.ReasonFromMarks, "", "instance "+in.Adopt.ID+" and its UID are kept")
+	case in.UID != "": // treat it as a Create of unknown outcome, so that a delete finds the instance
 		e.state.Creating, e.state.Attempt, e.state.Began = true, 1, info.WorkflowStartTime
 		e.state.MadeFrom, e.state.Wanted = specHash(in.Spec, e.state.userData()), time.Time{}
 	}
 	return e, nil
 }
 
-// proceed ends a wait, runs a round and begins the wait that follows. Where nothing is to
-// be waited for the run is over, and err is how it ends.
-func (e *entity) proceed(ctx workflow.Context) (over bool, err error) {
+// advance ends the current wait, runs a round and starts the next wait. If finished is true, the
+// run returns err.
+func (e *entity) advance(ctx workflow.Context) (finished bool, err error) {
 	if e.waiting != nil {
 		ended := e.waiting.plan
 		e.endWait(ctx)
-		if e.outgrown(ctx) {
+		if e.shouldContinueAsNew(ctx) {
 			e.drain(ctx)
-			return true, workflow.NewContinueAsNewError(ctx, WorkflowType, e.carry())
+			return true, workflow.NewContinueAsNewError(ctx, WorkflowType, e.nextInput())
 		}
 		if e.firstProbeDone(ended) && !e.woken { // no need to call the provider again
 			e.publish(ctx)
-			e.wait(ctx, watch(paceSteady))
+			e.startWait(ctx, watch(intervalSteady))
 			return false, nil
 		}
 	}
@@ -133,15 +130,15 @@ func (e *entity) proceed(ctx workflow.Context) (over bool, err error) {
 		next = e.round(ctx).Next
 	}
 	if next.kind == kindDone {
-		e.depart(ctx)
+		e.recordTimeToGone(ctx)
 		e.drain(ctx)
 		return true, nil
 	}
-	e.wait(ctx, next)
+	e.startWait(ctx, next)
 	return false, nil
 }
 
-// resume returns the timer that the run before did not wait for to its end, if any.
+// resume returns the timer that the previous run left unfinished, if any.
 func (e *entity) resume() (next wait, ok bool) {
 	if e.state.Wait == nil {
 		return wait{}, false
@@ -149,46 +146,43 @@ func (e *entity) resume() (next wait, ok bool) {
 	return after(e.state.Wait.Pace), true
 }
 
-// round observes, decides and executes once. It has no error result on purpose: a
-// failure is one more thing to decide about.
+// round observes, decides and executes once. A failed action is passed to decide again.
 func (e *entity) round(ctx workflow.Context) plan {
 	e.woken = false
 	o := e.observe(ctx)
-	e.state = e.state.learn(o)
-	// A run of before measures from the create also once its instance has run.
+	e.state = e.state.apply(o)
+	// Older versions keep the provisioning timeout running after the instance has started.
 	e.state.Ran = e.state.Ran && e.version >= versionDeadlines
 	p, spec, generation := decide(e.state, o), e.state.Spec, e.state.Generation
-	e.looked = p.Do == actionNone
+	e.fresh = p.Action == actionNone
 	if f := e.execute(ctx, p); f != nil {
 		o = observation{Failure: f, At: workflow.Now(ctx)}
 		p = decide(e.state, o)
 	}
-	if p.Do == actionCreate && e.state.Lacking != "" {
+	if p.Action == actionCreate && e.state.Lacking != "" {
 		p.Next = prepare()
 	}
 	if !e.state.beforeV9 && spec == e.state.Spec {
 		generation = e.state.Generation // only the labels changed during the call, if anything
 	}
 	e.state.Status.ObservedGeneration = generation
-	e.record(ctx, p, o)
+	e.updateStatus(ctx, p, o)
 	return p
 }
 
-// outgrown reports whether the run should hand over. A wait ends when it is; it is
-// acted on between rounds only, when no Create or Delete is in flight. A timer that
-// was not waited for to its end goes along.
-func (e *entity) outgrown(ctx workflow.Context) bool {
+// shouldContinueAsNew reports whether to start a new run. It is checked only between rounds,
+// when no Create or Delete is in flight.
+func (e *entity) shouldContinueAsNew(ctx workflow.Context) bool {
 	info := workflow.GetInfo(ctx)
 	return e.renew || info.GetContinueAsNewSuggested() ||
 		workflow.Now(ctx).Sub(info.WorkflowStartTime) > MaxRunAge
 }
 
-// drain takes the mail and lets running handlers finish before the run closes, and
-// shows what they did: their callers are answered with it. The condition that ends it
-// took the mail last, so nothing arrives in between.
+// drain handles the remaining signals, waits for update handlers and publishes their changes.
+// Nothing blocks afterwards, so no signal is lost.
 func (e *entity) drain(ctx workflow.Context) {
 	_ = workflow.Await(ctx, func() bool {
-		e.takeMail()
+		e.handleSignals()
 		return workflow.AllHandlersFinished(ctx)
 	})
 	if e.dirty {
@@ -196,8 +190,8 @@ func (e *entity) drain(ctx workflow.Context) {
 	}
 }
 
-// carry is the input of the next run. The UID goes along because an adopted one is
-// not the first run ID.
-func (e *entity) carry() Input {
+// nextInput returns the input of the next run. It includes the UID, because an adopted UID
+// differs from the first run ID.
+func (e *entity) nextInput() Input {
 	return Input{UID: e.uid, State: &e.state}
 }

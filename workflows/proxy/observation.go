@@ -8,8 +8,8 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// observation is one look at the backend; at most one of the first four is set. None
-// is set when there was nothing to look for.
+// observation is the result of reading the backend. At most one of the first four fields is set,
+// and none if there was no instance to read.
 type observation struct {
 	Instance     *providers.Instance
 	Gone         bool
@@ -24,11 +24,10 @@ type observation struct {
 	// could not confirm it.
 	StillListed, Unconfirmed bool
 
-	// Secret says why the digest of the spec's secretRef is not known.
+	// Secret is the failure to read the spec's secretRef.
 	Secret *failure
 	At     time.Time
-	// DeleteDue says that no Delete was accepted recently, CreateDue that another
-	// instance may be made now.
+	// DeleteDue and CreateDue report whether the backoff allows those calls.
 	DeleteDue, CreateDue bool
 }
 
@@ -37,20 +36,19 @@ func (o observation) empty() bool {
 	return o.Instance == nil && !o.Gone && o.CreateFailed == nil && o.Failure == nil
 }
 
-// failure is a provider's error inside the workflow.
+// failure is a provider error as the workflow sees it.
 type failure struct {
 	activities.Fault
-	Look bool // it was a look, so a watch can tell when it is over
+	Read bool // a read failed, so a watch can detect the recovery
 }
 
-// settle says what an answer means for this proxy. An instance that carries another
-// UID is somebody else's: ours is gone, and nothing there may be touched. One without
-// a UID was ours, and nobody can tell any more. A create that failed late leaves
-// nothing once a Delete was accepted.
-func (s State) settle(o observation, uid string) observation {
+// interpret adjusts an observation for this proxy. An instance with another UID belongs to
+// another proxy, so ours is gone. One without a UID is a permanent error, since its owner is
+// unknown. A failed create counts as gone once a Delete was accepted.
+func (s State) interpret(o observation, uid string) observation {
 	switch {
 	case o.Instance != nil && o.Instance.UID == "":
-		o.Failure = &failure{Look: true, Fault: activities.Fault{
+		o.Failure = &failure{Read: true, Fault: activities.Fault{
 			Class: providers.ErrPermanent,
 			Text:  fmt.Sprintf("instance %s carries no UID, where %q was written", o.Instance.ID, uid),
 		}}
@@ -63,8 +61,8 @@ func (s State) settle(o observation, uid string) observation {
 	return o
 }
 
-// learn returns the state after an observation. It is pure.
-func (s State) learn(o observation) State {
+// apply returns the state after an observation. It is pure.
+func (s State) apply(o observation) State {
 	if o.Failure == nil {
 		s.Known.Failure = ""
 	}
@@ -74,7 +72,7 @@ func (s State) learn(o observation) State {
 	case o.StillListed:
 		s.Misses = 0
 	case o.Gone:
-		s = s.missed(o.At)
+		s = s.countNotFound(o.At)
 	case o.CreateFailed != nil:
 		s.Misses = 0
 		s.Known = activities.Known{CreateFailed: true}
@@ -84,13 +82,13 @@ func (s State) learn(o observation) State {
 		}
 		s.Status.ProviderID, s.Creating, s.Misses, s.Seen = o.Instance.ID, false, 0, true
 		if o.Instance.State != providers.StateRunning {
-			s = s.rested(o.At)
+			s = s.endUptime(o.At)
 		} else if s.RanAt.IsZero() {
 			s.RanAt, s.Ran = o.At, true
 		}
 		s.Status.InstanceCreatedAt = o.Instance.CreatedAt
 		s.Known = activities.KnownOf(o.Instance)
-		s.Removing = s.Removing || o.Instance.Deleting // by whoever: there is no way back
+		s.Removing = s.Removing || o.Instance.Deleting // also a deletion started elsewhere
 	}
 	return s
 }
@@ -117,47 +115,46 @@ func (s State) isOtherInstance(inst *providers.Instance) bool {
 	return !s.beforeV9 && inst != nil && s.Status.ProviderID != "" && inst.ID != s.Status.ProviderID
 }
 
-// missed counts a NotFound, if the last one that counts is long enough ago.
-func (s State) missed(at time.Time) State {
+// countNotFound counts a NotFound, unless it comes too soon after the first.
+func (s State) countNotFound(at time.Time) State {
 	switch {
 	case s.Misses == 0:
 		s.Misses, s.MissedAt = 1, at
 	case at.Sub(s.MissedAt) >= confirmAfter:
 		s.Misses++
 	}
-	return s.rested(at)
+	return s.endUptime(at)
 }
 
-// rested ends the time that an instance ran. One that stayed begins a new row.
-func (s State) rested(at time.Time) State {
-	if !s.RanAt.IsZero() && at.Sub(s.RanAt) >= stayed {
+// endUptime records that the instance is not running. It resets the backoff after stableUptime.
+func (s State) endUptime(at time.Time) State {
+	if !s.RanAt.IsZero() && at.Sub(s.RanAt) >= stableUptime {
 		s.Makes = 0
 	}
 	s.RanAt = time.Time{}
 	return s
 }
 
-// believes reports whether a NotFound may be acted on. One is enough after a Delete if
-// the listing agrees. Otherwise it must repeat, after the backend has had time to show a
-// new instance.
-func (s State) believes(o observation) bool {
+// lossConfirmed reports whether a NotFound may be acted on. One is enough after a Delete if the
+// listing agrees. Otherwise it must repeat, after the backend has had time to show a new
+// instance.
+func (s State) lossConfirmed(o observation) bool {
 	if o.StillListed {
 		return false
 	}
 	if s.Removing {
-		return s.beforeV9 || !o.Unconfirmed || s.Misses >= missesToBelieve
+		return s.beforeV9 || !o.Unconfirmed || s.Misses >= notFoundThreshold
 	}
-	return s.Misses >= missesToBelieve && !s.settling(o.At)
+	return s.Misses >= notFoundThreshold && !s.mayBeInvisible(o.At)
 }
 
-// settling reports whether a Create that may have worked was so recent that the
-// backend may still hide what it made.
-func (s State) settling(at time.Time) bool {
-	return !s.Seen && !s.AnswerAt.IsZero() && at.Sub(s.AnswerAt) < settleFor
+// mayBeInvisible reports whether an eventually consistent backend may not show the new instance
+// yet.
+func (s State) mayBeInvisible(at time.Time) bool {
+	return !s.Seen && !s.AnswerAt.IsZero() && at.Sub(s.AnswerAt) < consistencyWindow
 }
 
-// createDue reports whether another instance may be made: at once, unless the last
-// ones did not stay.
+// createDue reports whether the backoff for short-lived instances allows a Create.
 func (s State) createDue(at time.Time) bool {
 	if s.Makes < 2 || s.Creating || s.Lacking != "" {
 		return true
@@ -165,5 +162,5 @@ func (s State) createDue(at time.Time) bool {
 	if s.crashLooping() {
 		return at.Sub(s.Began) >= crashLoopInterval
 	}
-	return at.Sub(s.Began) >= doubled(firstRemake, longestRemake, s.Makes-1)
+	return at.Sub(s.Began) >= exponential(minRecreateDelay, maxRecreateDelay, s.Makes-1)
 }

@@ -1,0 +1,122 @@
+package proxy
+
+import (
+	"time"
+
+	"go.temporal.io/sdk/workflow"
+)
+
+// activeWait is a wait in progress.
+type activeWait struct {
+	plan        wait
+	future      workflow.Future     // the activity or timer
+	cancelWatch workflow.CancelFunc // cancels the steady watch
+	ctx         workflow.Context    // for everything else; created lazily
+	cancel      workflow.CancelFunc // cancels ctx
+	hold        alarm
+	deadline    alarm
+	// watched is the deadline by which the activity returns on its own.
+	watched time.Time
+	// roused is the condition of its Await: a message or a clock has to be heeded, or it is over.
+	roused func() bool
+}
+
+// startWait starts the activity or timer of a wait.
+func (e *entity) startWait(ctx workflow.Context, plan wait) {
+	w := &activeWait{plan: plan}
+	e.waiting = w
+	w.future = e.start(e.waitContext(ctx), plan)
+	w.watched = e.watchedDeadline(ctx, plan)
+	w.roused = func() bool {
+		e.handleSignals()
+		return e.dirty || w.hold.fired() || w.deadline.fired() || e.waitOver(ctx)
+	}
+}
+
+// waitContext returns the context for the wait's future. The steady watch gets its own, so that
+// a delete can leave it running: cancelling it would cost another workflow task.
+func (e *entity) waitContext(ctx workflow.Context) workflow.Context {
+	w := e.waiting
+	if e.version < versionKeepWatch || w.plan != watch(intervalSteady) {
+		return w.context(ctx)
+	}
+	ctx, w.cancelWatch = workflow.WithCancel(ctx)
+	return ctx
+}
+
+func (w *activeWait) context(ctx workflow.Context) workflow.Context {
+	if w.ctx == nil {
+		w.ctx, w.cancel = workflow.WithCancel(ctx)
+	}
+	return w.ctx
+}
+
+// waitOver reports whether the current wait should end.
+func (e *entity) waitOver(ctx workflow.Context) bool {
+	return e.woken || e.waiting.future.IsReady() || e.firstProbeDone(e.waiting.plan) || e.shouldContinueAsNew(ctx)
+}
+
+// waits reports whether there is something to wait for, and sets the clocks of that.
+func (e *entity) waits(ctx workflow.Context) bool {
+	if e.waitOver(ctx) {
+		return false
+	}
+	w := e.waiting
+	w.setAlarm(ctx, &w.hold, "the hold ends by itself", e.state.HoldUntil)
+	w.setAlarm(ctx, &w.deadline, "a deadline passes", e.unwatchedDeadline(ctx, w.watched))
+	lean(workflow.GetInfo(ctx))
+	return true
+}
+
+func (w *activeWait) setAlarm(ctx workflow.Context, a *alarm, summary string, until time.Time) {
+	if !a.until.Equal(until) {
+		a.set(w.context(ctx), summary, until)
+	}
+}
+
+// heed acts on the clocks that rang during a wait, and shows what messages changed.
+func (e *entity) heed(ctx workflow.Context) {
+	w := e.waiting
+	if w.hold.firedFor(e.state.HoldUntil) {
+		e.endHold(ctx, "the hold expired")
+	}
+	if w.deadline.fired() {
+		e.onDeadline(ctx)
+	}
+	if e.dirty {
+		e.publish(ctx)
+	}
+}
+
+// endWait stores the wait's result and cancels its activity and timers.
+func (e *entity) endWait(ctx workflow.Context) {
+	w := e.waiting
+	if e.woken || w.future.IsReady() {
+		e.state.Wait = nil
+	}
+	e.observed = e.waitResult(ctx)
+	if w.plan.kind == kindFirstProbe && w.future.IsReady() {
+		e.takeFirstProbe(ctx, w.future)
+	}
+	if w.cancelWatch != nil && !e.state.Deleting {
+		w.cancelWatch()
+	}
+	if w.cancel != nil {
+		w.cancel()
+	}
+	e.waiting = nil
+}
+
+// waitResult returns the wait's observation, or nil. A message may have made a failed Prepare
+// obsolete.
+func (e *entity) waitResult(ctx workflow.Context) *observation {
+	w := e.waiting
+	switch {
+	case !w.future.IsReady():
+	case w.plan.kind == kindWatch:
+		return watchResult(ctx, w.future)
+	case w.plan.kind == kindPrepare && !e.woken:
+		return prepareFailure(ctx, w.future)
+	}
+	return nil
+}
