@@ -1,6 +1,7 @@
 package v1
 
 import (
+	"slices"
 	"strings"
 	"time"
 )
@@ -49,22 +50,13 @@ func (r Report) Validate() error {
 		return &FieldError{"proxy", truncate(r.Proxy), "is more than 512 bytes"}
 	case r.Domain == "":
 		return &FieldError{"domain", "", "is empty: give the host name of the site"}
-	case !validKind(r.Kind):
+	case !slices.Contains(ReportKinds(), r.Kind):
 		return &FieldError{"kind", truncate(string(r.Kind)), "is not one of " + kindNames()}
 	case len(r.Sticky) > MaxSticky:
 		return &FieldError{"sticky", truncate(r.Sticky), "is more than 1024 bytes"}
 	default:
 		return nil
 	}
-}
-
-func validKind(k ReportKind) bool {
-	for _, known := range ReportKinds() {
-		if k == known {
-			return true
-		}
-	}
-	return false
 }
 
 func kindNames() string {

@@ -48,9 +48,10 @@ func (m specMark) validate(spec v1.ProxySpec) error {
 	case m.CloudInit == v1.CloudInit{} && m.Digest == "", ref != nil && m.CloudInit.Inline+m.CloudInit.InlineBase64 == "":
 	case redacted && digest == m.Digest:
 	default:
-		return fmt.Errorf("cloudInit: is neither a secretRef nor the placeholder for cloudInitSHA256 %q", abbreviate(m.Digest))
+		return fmt.Errorf("cloudInit: is neither a secretRef nor the placeholder for cloudInitSHA256 %q",
+			abbreviate(m.Digest))
 	}
-	if !madeFrom(m.SpecHash, spec, m.Digest) {
+	if !MadeFrom(m.SpecHash, spec, m.Digest) {
 		return fmt.Errorf("specHash: %q does not match the placement, port and cloud-init, or is from a newer release",
 			abbreviate(m.SpecHash))
 	}
@@ -105,7 +106,7 @@ func (e *entity) clearAdopted(spec v1.ProxySpec) {
 // requireCloudInit rejects a change that needs a new instance if the user-data is redacted.
 func (e *entity) requireCloudInit(kind string, spec v1.ProxySpec, replace bool) error {
 	digest, redacted := spec.CloudInit.StandsFor()
-	if !redacted || !replace && madeFrom(e.state.MadeFrom, spec, digest) {
+	if !redacted || !replace && MadeFrom(e.state.MadeFrom, spec, digest) {
 		return nil
 	}
 	return reject(kind, Refusal{
@@ -118,13 +119,4 @@ func (e *entity) requireCloudInit(kind string, spec v1.ProxySpec, replace bool) 
 // old instance stays because it may recover.
 func blockOnCloudInit() plan {
 	return plan{actionNone, v1.PhaseBlocked, v1.ReasonCloudInitUnknown, park(intervalBlocked)}
-}
-
-func (s State) unmakeable() string {
-	what := "there is no instance"
-	if s.Status.ProviderID != "" {
-		what = "instance " + s.Status.ProviderID + " has to be replaced" + s.because()
-	}
-	return what + ", and none can be made: of the cloud-init only the digest is known; apply the spec again, with " +
-		"its cloud-init"
 }

@@ -27,7 +27,7 @@ func (f *fixture) plantOrphan(s v1.ProxySpec) (id string, in Input) {
 	state := State{Spec: s}
 	inst := providers.Instance{
 		ID: fake.ID(providers.NameFromUID("life-before")), UID: "life-before", Installation: fake.DefaultInstallation,
-		Owner: "default/a", SpecMark: specMarkOf(s, state.userData()), State: providers.StateRunning, IP: "127.0.0.9",
+		Owner: "default/a", SpecMark: SpecMark(s, state.userData()), State: providers.StateRunning, IP: "127.0.0.9",
 	}
 	f.backend.Plant(inst)
 	in, err := FromMark("fake", inst.UID, inst.ID, inst.SpecMark)
@@ -181,12 +181,12 @@ func TestFromMark(t *testing.T) {
 		"no cloud-init": {spec, ""}, "a placement": {placed, ""},
 		"inline": {inlineSpec(), digest}, "a reference": {ref, digest},
 	} {
-		in, err := FromMark("fake", "u", "mem/a", specMarkOf(tc.spec, tc.digest))
+		in, err := FromMark("fake", "u", "mem/a", SpecMark(tc.spec, tc.digest))
 		require.NoError(t, err, name)
 		require.Equal(t, tc.spec.Redacted(), in.Spec, name)
 		require.Equal(t, specHash(tc.spec, tc.digest), in.Adopt.MadeFrom, name)
 	}
-	valid := specMarkOf(inlineSpec(), digest)
+	valid := SpecMark(inlineSpec(), digest)
 	for name, tc := range map[string]struct{ mark, wantErr string }{
 		"nothing":                 {"", "spec mark"},
 		"no JSON":                 {"hunter2", "spec mark"},
@@ -196,8 +196,8 @@ func TestFromMark(t *testing.T) {
 		"another digest":          {strings.Replace(valid, `256":"`+digest, `256":"`+v1.Digest(nil), 1), "cloudInitSHA256"},
 		"malformed placeholder":   {strings.Replace(valid, "d:sha256:"+digest, "d:sha256:hunter2", 1), "cloudInit"},
 		"unredacted content":      {`{"port":3128,"cloudInit":{"inline":"hunter2"},"specHash":"x"}`, "cloudInit"},
-		"no port":                 {specMarkOf(v1.ProxySpec{Provider: "fake"}, ""), "spec.port"},
-		"a reference with spaces": {strings.Replace(specMarkOf(ref, digest), "squid", "a b", 1), "secretRef"},
+		"no port":                 {SpecMark(v1.ProxySpec{Provider: "fake"}, ""), "spec.port"},
+		"a reference with spaces": {strings.Replace(SpecMark(ref, digest), "squid", "a b", 1), "secretRef"},
 	} {
 		_, err := FromMark("fake", "u", "mem/a", tc.mark)
 		require.ErrorContains(t, err, tc.wantErr, name)

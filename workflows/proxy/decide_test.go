@@ -153,17 +153,21 @@ func TestDecide_Active(t *testing.T) {
 		"an external deletion is awaited":  {existing(), beingDeleted(running), replace.withoutAction()},
 		"an immediate NotFound is ignored": {existing(notFoundJustNow), gone, confirm},
 		"a new instance may be invisible": {
-			existing(notFoundOnce, justCreated), gone, plan{actionNone, v1.PhaseRunning, v1.ReasonProvisioning, after(intervalBusy)},
+			existing(notFoundOnce, justCreated), gone,
+			plan{actionNone, v1.PhaseRunning, v1.ReasonProvisioning, after(intervalBusy)},
 		},
 		"short-lived instances back off": {
 			existing(removing, wasStopped), notDue(gone),
 			plan{actionForget, v1.PhasePending, v1.ReasonInstanceStopped, after(intervalRecreate)},
 		},
 		"an unreadable secret keeps the instance": {
-			existing(), withUnreadableSecret(running), plan{actionNone, v1.PhaseRunning, v1.ReasonTransientError, watch(intervalSecret)},
+			existing(), withUnreadableSecret(running),
+			plan{actionNone, v1.PhaseRunning, v1.ReasonTransientError, watch(intervalSecret)},
 		},
 		"an unreadable secret delays Create": {
-			State{Spec: spec}, withUnreadableSecret(nothing), plan{actionNone, v1.PhasePending, v1.ReasonTransientError, after(intervalRetry)},
+			State{Spec: spec},
+			withUnreadableSecret(nothing),
+			plan{actionNone, v1.PhasePending, v1.ReasonTransientError, after(intervalRetry)},
 		},
 		"a missing UID blocks": {
 			existing(), withoutUID(), plan{actionNone, v1.PhaseBlocked, v1.ReasonPermanentError, park(intervalBlocked)},
@@ -255,7 +259,9 @@ func TestDecide_CreateFailed(t *testing.T) {
 func TestDecide_AlwaysReturnsValidPlan(t *testing.T) {
 	t.Parallel()
 	valid := map[waitKind]bool{kindAfter: true, kindWatch: true, kindPark: true, kindDone: true}
-	states := []State{existing(), existing(deleting), existing(removing), existing(moved), {Spec: spec}, {Spec: spec, Deleting: true}}
+	states := []State{
+		existing(), existing(deleting), existing(removing), existing(moved), {Spec: spec}, {Spec: spec, Deleting: true},
+	}
 	for _, s := range states {
 		for _, o := range []observation{
 			nothing, gone, running, provisioning, observed("WEIRD"), foreign(),

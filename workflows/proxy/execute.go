@@ -190,7 +190,7 @@ func (e *entity) createInput() activities.CreateInput {
 	return activities.CreateInput{
 		Provider: spec.Provider, UID: e.uid, Attempt: e.state.Attempt,
 		Owner: providers.Owner(e.namespace, e.name), Labels: e.state.Labels,
-		SpecMark:  specMarkOf(spec, e.state.userData()),
+		SpecMark:  SpecMark(spec, e.state.userData()),
 		Placement: providers.Placement(spec.Placement), CloudInit: spec.CloudInit,
 		Digest: e.state.userData(), Port: spec.Port,
 	}

@@ -76,6 +76,11 @@ func (f *fixture) newRun() {
 	})
 }
 
+// useVersion pins the run to an older workflow version.
+func (f *fixture) useVersion(v workflow.Version) {
+	f.OnGetVersion(changeID, workflow.Version(versionFirst), workflow.Version(versionNewest)).Return(v)
+}
+
 func (f *fixture) writeSecret(name, content string) *v1.SecretRef {
 	f.t.Helper()
 	require.NoError(f.t, os.MkdirAll(filepath.Join(f.secrets, name), 0o700))

@@ -33,7 +33,7 @@ type ApplyInput struct {
 
 // unsupportedByRun explains the rejection of an option that is newer than the run's version.
 const unsupportedByRun = "is not supported by a run that an older release started; send the signal hint with " +
-	`{"renew": true} and ask again`
+	`{"renew": true} and retry`
 
 // ReplaceInput is the input of replace. If Of is set, only that instance is replaced.
 type ReplaceInput struct {
@@ -232,7 +232,7 @@ func (e *entity) wake(ctx workflow.Context, reason, detail string) {
 // task are handled before signals.
 func (e *entity) rejectIfDeleting() error {
 	if e.state.Deleting || e.signals.deletePending() {
-		return reject(ErrConflict, Refusal{"status.phase", string(v1.PhaseDeleting), "allows no changes: the proxy is being deleted"})
+		return reject(ErrConflict, Refusal{"status.phase", string(v1.PhaseDeleting), "is final: the proxy is being deleted"})
 	}
 	return nil
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/temporal"
-	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
@@ -63,8 +62,7 @@ func TestBlocked_RetriesOnlyOnRelevantMessages(t *testing.T) {
 
 func TestProviderChanged_IgnoredByOldVersion(t *testing.T) {
 	f := newFixture(t)
-	f.OnGetVersion(changeID, workflow.Version(versionFirst), workflow.Version(versionNewest)).
-		Return(workflow.Version(versionFirst))
+	f.useVersion(versionFirst)
 	f.backend.Before(providers.OpCreate, fake.Failing(providers.ErrPermanent))
 	f.at(20*time.Minute, func() { f.SignalWorkflow(SignalHint, Hint{ProviderChanged: true}) })
 	f.at(30*time.Minute, func() {

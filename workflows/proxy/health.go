@@ -59,7 +59,8 @@ func (s *State) clearVerdict() {
 func (e *entity) recordVerdict(r HealthReport) {
 	s := &e.state.Status
 	r.Undecided = r.Undecided && e.version >= versionDeadlines
-	r.Reason, r.Message, r.EgressIP = truncate(r.Reason, maxReasonLen), truncate(r.Message, maxMessageLen), truncate(r.EgressIP, maxReasonLen)
+	r.Reason, r.EgressIP = truncate(r.Reason, maxReasonLen), truncate(r.EgressIP, maxReasonLen)
+	r.Message = truncate(r.Message, maxMessageLen)
 	c := r.condition()
 	previous, _ := s.Condition(v1.ConditionHealthy)
 	at := workflow.Now(e.signals.ctx)

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
@@ -100,8 +99,7 @@ func TestOpenProxy_SetsCondition(t *testing.T) {
 
 func TestOpenProxy_IgnoredByOldVersion(t *testing.T) {
 	f := newFixture(t)
-	f.OnGetVersion(changeID, workflow.Version(versionFirst), workflow.Version(versionNewest)).
-		Return(workflow.Version(versionDeadlines))
+	f.useVersion(versionDeadlines)
 	f.at(time.Minute, func() {
 		f.SignalWorkflow(SignalOpenProxy, OpenProxyReport{Status: v1.ConditionTrue, Reason: v1.ReasonOpenProxy})
 	})

@@ -30,6 +30,7 @@ func (*metricsRecorder) Gauge(name string) client.MetricsGauge {
 func (t *metricsRecorder) WithTags(tags map[string]string) client.MetricsHandler {
 	return taggedRecorder{t, tags[LabelProvider]}
 }
+
 func (t *metricsRecorder) Timer(name string) client.MetricsTimer {
 	return taggedRecorder{t, ""}.Timer(name)
 }

@@ -106,7 +106,7 @@ func NamesOf(workflowID string) (namespace, name string, err error) {
 	rest, ok := strings.CutPrefix(workflowID, idPrefix)
 	namespace, name, valid := v1.NamesOf(rest)
 	if !ok || !valid {
-		return "", "", fmt.Errorf("workflow ID: %q is invalid; use %s<namespace>/<name> with DNS labels", workflowID, idPrefix)
+		return "", "", fmt.Errorf("workflow ID: %q is not %s<namespace>/<name> with two DNS labels", workflowID, idPrefix)
 	}
 	return namespace, name, nil
 }

@@ -113,6 +113,7 @@ func observationOf(ctx workflow.Context, f workflow.Future) *observation {
 			Gone: a.Gone, StillListed: a.StillListed, Unconfirmed: a.Gone && !a.Unlisted,
 		}
 	default:
+		// The text becomes a condition message, so rewording it needs a version.
 		return &observation{Failure: &failure{Read: true, Fault: activities.Fault{
 			Class: providers.ErrTransient, Text: "the look had an answer that this version does not know",
 		}}}

@@ -10,7 +10,6 @@ import (
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/temporal"
-	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
@@ -167,8 +166,7 @@ func TestPrepare_FailureFollowsErrorClass(t *testing.T) {
 
 func TestPrepare_SkippedByOldVersion(t *testing.T) {
 	f := newPrepareFixture(t)
-	f.OnGetVersion(changeID, workflow.Version(versionFirst), workflow.Version(versionNewest)).
-		Return(workflow.Version(versionEagerPublish))
+	f.useVersion(versionEagerPublish)
 	f.at(time.Minute, func() {
 		provisioned := f.condition(v1.ConditionProvisioned)
 		require.Equal(t, v1.ReasonNotPrepared, provisioned.Reason)

@@ -15,7 +15,8 @@ import (
 // addEvent adds an event to the timeline and logs it.
 func (e *entity) addEvent(ctx workflow.Context, reason, class, detail string) {
 	ev := v1.Event{
-		At: workflow.Now(ctx), Phase: e.state.Status.Phase, Reason: reason, Class: class, Detail: truncate(detail, maxDetailLen),
+		At: workflow.Now(ctx), Phase: e.state.Status.Phase, Reason: reason, Class: class,
+		Detail: truncate(detail, maxDetailLen),
 	}
 	e.state.addEvent(ev)
 	workflow.GetLogger(ctx).Info("proxy changed",
@@ -98,7 +99,7 @@ func details(p v1.Proxy) string {
 			fmt.Fprintf(&b, ": %s", c.Message)
 		}
 	}
-	return strings.Clone(b.String())
+	return b.String()
 }
 
 // attributes holds the values of the search attributes. It is serialised.

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
@@ -100,8 +99,7 @@ func TestSkipCleanup_BySignal(t *testing.T) {
 
 func TestUpdate_OldVersionRejectsNewOptions(t *testing.T) {
 	f := newFixture(t, fake.WithSlowDelete())
-	f.OnGetVersion(changeID, workflow.Version(versionFirst), workflow.Version(versionNewest)).
-		Return(workflow.Version(versionFirst))
+	f.useVersion(versionFirst)
 	f.at(time.Minute, func() {
 		f.UpdateWorkflow(UpdateDelete, "a", rejected(t, "older release"), skipCleanup)
 		f.UpdateWorkflow(UpdateHold, "b", rejected(t, "older release"), HoldInput{For: "1h"})

@@ -50,8 +50,8 @@ func (s signals) deletePending() bool { return s.delete.Len() > 0 || s.ctx.Err()
 
 // handleSignals handles pending signals without blocking. Await conditions call it.
 func (e *entity) handleSignals() {
-	n := receiveAll(e.signals.delete, e.onDelete) + receiveAll(e.signals.health, e.onHealth) + receiveAll(e.signals.hint, e.onHint) +
-		receiveAll(e.signals.openProxy, e.onOpenProxy)
+	n := receiveAll(e.signals.delete, e.onDelete) + receiveAll(e.signals.health, e.onHealth) +
+		receiveAll(e.signals.hint, e.onHint) + receiveAll(e.signals.openProxy, e.onOpenProxy)
 	e.state.Messages += n
 	if e.signals.ctx.Err() != nil {
 		e.requestDelete(e.signals.ctx, DeleteInput{Reason: "cancelled"})

@@ -22,15 +22,10 @@ func specHash(s v1.ProxySpec, userData string) string {
 
 // MadeFrom reports whether a recorded spec hash matches s. userData is the digest of its
 // user-data.
-func madeFrom(recorded string, s v1.ProxySpec, userData string) bool {
+func MadeFrom(recorded string, s v1.ProxySpec, userData string) bool {
 	version, sum, _ := strings.Cut(recorded, ":")
 	hash, known := hashers[version]
 	return known && hash(s, userData) == sum
-}
-
-// MadeFrom is madeFrom for those who compare from outside: the drift sweep.
-func MadeFrom(recorded string, s v1.ProxySpec, userData string) bool {
-	return madeFrom(recorded, s, userData)
 }
 
 // hashV1 lists its fields explicitly, so that new spec fields do not change it.
@@ -52,9 +47,7 @@ type specMark struct {
 }
 
 // SpecMark returns the mark for an instance of s. userData is the digest of its user-data.
-func SpecMark(s v1.ProxySpec, userData string) string { return specMarkOf(s, userData) }
-
-func specMarkOf(s v1.ProxySpec, userData string) string {
+func SpecMark(s v1.ProxySpec, userData string) string {
 	out, _ := json.Marshal(specMark{
 		Placement: s.Placement, Port: s.Port, CloudInit: s.CloudInit.Redacted(),
 		Digest: userData, SpecHash: specHash(s, userData),

@@ -79,7 +79,7 @@ type State struct {
 
 	// beforeV9 and beforeV10 reflect the run's version. They are part of the state so that
 	// decisions stay pure, and are not serialised.
-	beforeV9 bool
+	beforeV9, beforeV10 bool
 }
 
 // pending is a timer that survives continue-as-new. It is serialised.
@@ -95,7 +95,7 @@ func (s State) unresolved() bool { return s.Creating && (s.Deleting || !s.curren
 // current reports whether the instance matches the spec. It assumes so while the secret is
 // unread.
 func (s State) current() bool {
-	return !s.digestKnown() || madeFrom(s.MadeFrom, s.Spec, s.userData())
+	return !s.digestKnown() || MadeFrom(s.MadeFrom, s.Spec, s.userData())
 }
 
 // digestKnown reports whether the digest of the user-data is available.

@@ -27,10 +27,10 @@ func TestSpecHash_Golden(t *testing.T) {
 
 func TestMadeFrom(t *testing.T) {
 	t.Parallel()
-	require.True(t, madeFrom(specHash(spec, ""), spec, ""))
-	require.False(t, madeFrom(specHash(spec, ""), spec, "other"))
-	require.False(t, madeFrom("", spec, ""), "empty hash")
-	require.False(t, madeFrom("v0:1", spec, ""), "unknown version")
+	require.True(t, MadeFrom(specHash(spec, ""), spec, ""))
+	require.False(t, MadeFrom(specHash(spec, ""), spec, "other"))
+	require.False(t, MadeFrom("", spec, ""), "empty hash")
+	require.False(t, MadeFrom("v0:1", spec, ""), "unknown version")
 }
 
 func TestState_UserDataIgnoresEncoding(t *testing.T) {

@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
@@ -105,7 +104,7 @@ func (s *State) setHealthyCondition(now time.Time) {
 	if !ok || s.Status.Healthy == nil && !s.Undecided {
 		c = v1.Condition{
 			Type: v1.ConditionHealthy, Status: v1.ConditionUnknown, Reason: v1.ReasonNotProbed,
-			Message: "no probe has looked at this instance yet",
+			Message: s.format(msgNotProbed),
 		}
 	}
 	if suffix := s.overdueSuffix(); s.Overdue == deadlineFirstHealthy && !strings.HasSuffix(c.Message, suffix) {
@@ -148,73 +147,6 @@ func (s State) reason() string {
 	}
 	c, _ := s.Status.Condition(kind)
 	return c.Reason
-}
-
-// sentence says what was done or what stands against it, and what happens next.
-func (s *State) message(p plan, f *failure) string {
-	switch {
-	case f != nil:
-		return f.Text + "; " + s.next(p)
-	case p.Next.kind == kindDone:
-		return s.lastSentence(p)
-	case p.Reason == v1.ReasonCloudInitUnknown:
-		return s.unmakeable()
-	case p.Next.kind == kindPrepare:
-		return s.Lacking + " is being fetched; the instance is created once it is there"
-	case p.Action == actionCreate:
-		return "the backend was asked for an instance; watching until it runs with an address"
-	case p.Action == actionDelete:
-		return "the backend was asked to remove the instance" + s.because() + "; watching until it is gone"
-	case p.Next.interval == intervalRecreate, p.Reason == v1.ReasonNeverHealthy:
-		return fmt.Sprintf("%d instances in a row did not stay%s; another one is made at %s",
-			s.Makes, s.because(), s.Status.NextAttemptAt.UTC().Format(time.RFC3339))
-	case p.Next.kind == kindAfter:
-		return "the backend does not show the instance; looking again before that is believed"
-	case p.Phase == v1.PhaseRunning:
-		return fmt.Sprintf("the instance runs at %s", s.Known.IP)
-	case p.Phase == v1.PhaseProvisioning:
-		return "the instance is there" + s.because() + "; watching until it runs with an address"
-	default:
-		return "the backend is removing the instance; watching until it is gone"
-	}
-}
-
-// lastSentence says what is left when the workflow closes.
-func (s *State) lastSentence(p plan) string {
-	switch {
-	case p.Reason == v1.ReasonLeftBehind:
-		return s.leftover() + " is left behind, not verified (" + s.SkipCleanup + "); the workflow closes, and orphan " +
-			"collection removes it once the provider can be reached"
-	case p.Action == actionDelete:
-		return "the backend took the removal and does not answer for the instance: nothing could be verified; " +
-			"the workflow closes"
-	default:
-		return "nothing is left at the backend; the workflow closes"
-	}
-}
-
-// because is the backend's own reason for a state, where it gave one.
-func (s *State) because() string {
-	if s.Known.Reason == "" {
-		return ""
-	}
-	return " (" + truncate(s.Known.Reason, maxDetailLen) + ")"
-}
-
-// next says what ends the wait after a failure.
-func (s *State) next(p plan) string {
-	at := s.Status.NextAttemptAt.UTC().Format(time.RFC3339)
-	switch p.Next.kind {
-	case kindPark:
-		return "no more calls until the spec or the provider's configuration changes, or a retry is asked for; " +
-			"one look at " + at
-	case kindWatch:
-		return "looking again until it answers"
-	case kindAfter:
-		return "next attempt at " + at
-	case kindDone, kindPrepare, kindFirstProbe:
-	}
-	return "the workflow closes"
 }
 
 func classOf(f *failure) string {

@@ -18,7 +18,8 @@ const (
 	// Spec marks and NotFound are verified, new instances wait for a probe, replacements wait
 	// for their secret and back off, and labels count as a generation.
 	versionVerified = 9
-	versionNewest   = versionVerified
+	versionMessages = 10 // reworded condition messages
+	versionNewest   = versionMessages
 )
 
 // pinVersion is called once, at the start of a run, never in a loop.

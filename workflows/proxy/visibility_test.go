@@ -10,7 +10,6 @@ import (
 	"go.temporal.io/api/common/v1"
 	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/temporal"
-	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
@@ -113,8 +112,7 @@ func TestPublish_TimestampsUnchangedRun(t *testing.T) {
 
 func TestPublish_OldVersionSetsNoTimestamp(t *testing.T) {
 	f := newFixture(t)
-	f.OnGetVersion(changeID, workflow.Version(versionFirst), workflow.Version(versionNewest)).
-		Return(workflow.Version(versionPrepare))
+	f.useVersion(versionPrepare)
 	times, memos := f.recordUpserts()
 	f.deleteAt(time.Hour)
 	f.runToEnd()

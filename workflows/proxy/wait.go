@@ -17,8 +17,6 @@ type activeWait struct {
 	deadline    alarm
 	// watched is the deadline by which the activity returns on its own.
 	watched time.Time
-	// roused is the condition of its Await: a message or a clock has to be heeded, or it is over.
-	roused func() bool
 }
 
 // startWait starts the activity or timer of a wait.
@@ -27,10 +25,6 @@ func (e *entity) startWait(ctx workflow.Context, plan wait) {
 	e.waiting = w
 	w.future = e.start(e.waitContext(ctx), plan)
 	w.watched = e.watchedDeadline(ctx, plan)
-	w.roused = func() bool {
-		e.handleSignals()
-		return e.dirty || w.hold.fired() || w.deadline.fired() || e.waitOver(ctx)
-	}
 }
 
 // waitContext returns the context for the wait's future. The steady watch gets its own, so that
@@ -56,35 +50,32 @@ func (e *entity) waitOver(ctx workflow.Context) bool {
 	return e.woken || e.waiting.future.IsReady() || e.firstProbeDone(e.waiting.plan) || e.shouldContinueAsNew(ctx)
 }
 
-// waits reports whether there is something to wait for, and sets the clocks of that.
-func (e *entity) waits(ctx workflow.Context) bool {
-	if e.waitOver(ctx) {
-		return false
-	}
+// await blocks until the current wait is over. Meanwhile it handles alarms and publishes
+// changes that need no round.
+func (e *entity) await(ctx workflow.Context) {
 	w := e.waiting
-	w.setAlarm(ctx, &w.hold, "the hold ends by itself", e.state.HoldUntil)
-	w.setAlarm(ctx, &w.deadline, "a deadline passes", e.unwatchedDeadline(ctx, w.watched))
-	lean(workflow.GetInfo(ctx))
-	return true
+	for !e.waitOver(ctx) {
+		w.setAlarm(ctx, &w.hold, "hold expiry", e.state.HoldUntil)
+		w.setAlarm(ctx, &w.deadline, "deadline", e.unwatchedDeadline(ctx, w.watched))
+		_ = workflow.Await(ctx, func() bool {
+			e.handleSignals()
+			return e.dirty || w.hold.fired() || w.deadline.fired() || e.waitOver(ctx)
+		})
+		if w.hold.firedFor(e.state.HoldUntil) {
+			e.endHold(ctx, "the hold expired")
+		}
+		if w.deadline.fired() {
+			e.onDeadline(ctx)
+		}
+		if e.dirty {
+			e.publish(ctx)
+		}
+	}
 }
 
 func (w *activeWait) setAlarm(ctx workflow.Context, a *alarm, summary string, until time.Time) {
 	if !a.until.Equal(until) {
 		a.set(w.context(ctx), summary, until)
-	}
-}
-
-// heed acts on the clocks that rang during a wait, and shows what messages changed.
-func (e *entity) heed(ctx workflow.Context) {
-	w := e.waiting
-	if w.hold.firedFor(e.state.HoldUntil) {
-		e.endHold(ctx, "the hold expired")
-	}
-	if w.deadline.fired() {
-		e.onDeadline(ctx)
-	}
-	if e.dirty {
-		e.publish(ctx)
 	}
 }
 

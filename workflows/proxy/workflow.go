@@ -48,10 +48,7 @@ func (w *Workflow) Run(ctx workflow.Context, in *Input) (Result, error) {
 		if finished, err := e.advance(ctx); finished {
 			return e.result(), err
 		}
-		for e.waits(ctx) {
-			_ = workflow.Await(ctx, e.waiting.roused)
-			e.heed(ctx)
-		}
+		e.await(ctx)
 	}
 }
 
@@ -62,7 +59,8 @@ func (w *Workflow) begin(ctx workflow.Context, in *Input) (*entity, error) {
 	if err != nil {
 		return nil, temporal.NewNonRetryableApplicationError(err.Error(), ErrInvalidInput, nil)
 	}
-	e.version, e.state.beforeV9 = version, version < versionVerified
+	e.version = version
+	e.state.beforeV9, e.state.beforeV10 = version < versionVerified, version < versionMessages
 	return e, e.register(ctx)
 }
 
@@ -101,7 +99,7 @@ func newEntity(ctx workflow.Context, t *Timing, in *Input) (*entity, error) {
 	case in.Adopt != nil:
 		e.state.adopt(*in.Adopt, info.WorkflowStartTime)
 		e.state.Wanted = time.Time{} // do not measure its time to running
-		e.addEvent(ctx, v1.ReasonFromMarks, "", "instance "+in.Adopt.ID+" and its UID are kept")
+		e.addEvent(ctx, v1.ReasonFromMarks, "", "adopted instance "+in.Adopt.ID)
 	case in.UID != "": // treat it as a Create of unknown outcome, so that a delete finds the instance
 		e.state.Creating, e.state.Attempt, e.state.Began = true, 1, info.WorkflowStartTime
 		e.state.MadeFrom, e.state.Wanted = specHash(in.Spec, e.state.userData()), time.Time{}

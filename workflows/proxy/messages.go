@@ -1,0 +1,139 @@
+package proxy
+
+import (
+	"fmt"
+	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+)
+
+// template is the format of a condition message, and its wording before version 10.
+//
+// A run inherits its conditions from the previous run and upserts the memo only if they
+// change. Rewording a message that every round sets would therefore add a command during
+// replay, so it needs a new version.
+type template struct{ current, beforeV10 string }
+
+var (
+	msgCreated = template{
+		"instance requested; waiting for it to start",
+		"the backend was asked for an instance; watching until it runs with an address",
+	}
+	msgStarting = template{
+		"the instance exists%s; waiting for it to run and get an address",
+		"the instance is there%s; watching until it runs with an address",
+	}
+	msgRunning = template{
+		"the instance is running at %s",
+		"the instance runs at %s",
+	}
+	msgDeleteSent = template{
+		"deletion requested%s; waiting for it to finish",
+		"the backend was asked to remove the instance%s; watching until it is gone",
+	}
+	msgDeleting = template{
+		"the instance is being deleted",
+		"the backend is removing the instance; watching until it is gone",
+	}
+	msgNotFound = template{
+		"the instance was not found; checking again to confirm",
+		"the backend does not show the instance; looking again before that is believed",
+	}
+	msgShortLived = template{
+		"%d consecutive instances were short-lived%s; next attempt at %s",
+		"%d instances in a row did not stay%s; another one is made at %s",
+	}
+	msgNoCloudInit = template{
+		"%s, but the adopted spec has no cloud-init content; apply the spec again with its cloud-init",
+		"%s, and none can be made: of the cloud-init only the digest is known; apply the spec again, with its cloud-init",
+	}
+	msgBlocked = template{
+		"fix the spec or the provider configuration, or retry; next attempt at %s",
+		"no more calls until the spec or the provider's configuration changes, or a retry is asked for; one look at %s",
+	}
+	msgPolling = template{
+		"retrying until the provider responds",
+		"looking again until it answers",
+	}
+	msgNotProbed = template{
+		"the instance has not been probed yet",
+		"no probe has looked at this instance yet",
+	}
+)
+
+func (s *State) format(t template, args ...any) string {
+	if s.beforeV10 {
+		return fmt.Sprintf(t.beforeV10, args...)
+	}
+	return fmt.Sprintf(t.current, args...)
+}
+
+// message describes the outcome of a round and the next step.
+func (s *State) message(p plan, f *failure) string {
+	switch {
+	case f != nil:
+		return f.Text + "; " + s.retryMessage(p)
+	case p.Next.kind == kindDone:
+		return s.finalMessage(p)
+	case p.Reason == v1.ReasonCloudInitUnknown:
+		return s.noCloudInitMessage()
+	case p.Next.kind == kindPrepare:
+		return s.Lacking + " is being fetched; the instance is created once it is there"
+	case p.Action == actionCreate:
+		return s.format(msgCreated)
+	case p.Action == actionDelete:
+		return s.format(msgDeleteSent, s.backendReason())
+	case p.Next.interval == intervalRecreate, p.Reason == v1.ReasonNeverHealthy:
+		return s.format(msgShortLived, s.Makes, s.backendReason(), s.nextAttempt())
+	case p.Next.kind == kindAfter:
+		return s.format(msgNotFound)
+	case p.Phase == v1.PhaseRunning:
+		return s.format(msgRunning, s.Known.IP)
+	case p.Phase == v1.PhaseProvisioning:
+		return s.format(msgStarting, s.backendReason())
+	default:
+		return s.format(msgDeleting)
+	}
+}
+
+func (s *State) retryMessage(p plan) string {
+	switch p.Next.kind {
+	case kindPark:
+		return s.format(msgBlocked, s.nextAttempt())
+	case kindWatch:
+		return s.format(msgPolling)
+	case kindAfter:
+		return "next attempt at " + s.nextAttempt()
+	default:
+		return "the workflow closes"
+	}
+}
+
+func (s *State) finalMessage(p plan) string {
+	switch {
+	case p.Reason == v1.ReasonLeftBehind:
+		return s.leftover() + " is left behind (" + s.SkipCleanup +
+			"); orphan collection deletes it once the provider is reachable"
+	case p.Action == actionDelete:
+		return "the provider accepted the deletion, but it could not be verified"
+	default:
+		return "nothing is left at the backend"
+	}
+}
+
+func (s *State) noCloudInitMessage() string {
+	if s.Status.ProviderID == "" {
+		return s.format(msgNoCloudInit, "there is no instance")
+	}
+	return s.format(msgNoCloudInit, "instance "+s.Status.ProviderID+" has to be replaced"+s.backendReason())
+}
+
+// backendReason returns the backend's explanation of the instance state in parentheses, or "".
+func (s *State) backendReason() string {
+	if s.Known.Reason == "" {
+		return ""
+	}
+	return " (" + truncate(s.Known.Reason, maxDetailLen) + ")"
+}
+
+func (s *State) nextAttempt() string { return s.Status.NextAttemptAt.UTC().Format(time.RFC3339) }
