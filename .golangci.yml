@@ -54,7 +54,7 @@ linters:
           arguments: [disableStutteringCheck]
         - name: package-comments
         - name: argument-limit
-          arguments: [5] # a context and four; more is a struct
+          arguments: [5] # use a struct for more
         - name: blank-imports
         - name: context-as-argument
         - name: dot-imports
@@ -73,113 +73,129 @@ linters:
         - name: unused-parameter
         - name: var-declaration
 
-    # The import table of docs/internals/architecture.md, where one file can tell.
-    # testsuite/layers proves it over the whole module.
+    # Import rules; see docs/internals/architecture.md. "$" ends an exact match.
     depguard:
       rules:
-        words:
+        stdlib-only:
           list-mode: strict
-          files: ["**/api/v1/*.go", "!$test"]
+          files: ["${base-path}/api/v1/*.go", "${base-path}/providers/*.go", "!$test"]
           allow: [$gostd]
-        contract:
-          list-mode: strict
-          files: ["**/providers/*.go", "!$test"]
-          allow: [$gostd]
-        provider:
+        # Providers depend only on the contract.
+        providers:
           list-mode: lax
-          files:
-            - "**/providers/*/*.go"
-            - "!**/providers/all/*.go"
-            - "!**/providers/registry/*.go"
-            - "!**/providers/decorators/*.go"
-            - "!$test"
-          deny: &rooms-above-providers
-            - {pkg: go.temporal.io, desc: "a provider knows no Temporal; the activities do"}
-            - {pkg: github.com/labstack/echo, desc: "a provider serves no HTTP API"}
-            - {pkg: github.com/egressfleet/egressfleet/api, desc: "a provider knows the contract only"}
-            - {pkg: github.com/egressfleet/egressfleet/activities, desc: "imports point downwards"}
-            - {pkg: github.com/egressfleet/egressfleet/workflows, desc: "imports point downwards"}
-            - {pkg: github.com/egressfleet/egressfleet/starter, desc: "imports point downwards"}
-            - {pkg: github.com/egressfleet/egressfleet/worker, desc: "nothing imports the worker"}
-        registry:
+          files: ["${base-path}/providers/**", "!$test"]
+          deny:
+            - pkg: go.temporal.io
+            - pkg: github.com/labstack/echo
+            - pkg: github.com/egressfleet/egressfleet/api
+            - pkg: github.com/egressfleet/egressfleet/activities
+            - pkg: github.com/egressfleet/egressfleet/workflows
+            - pkg: github.com/egressfleet/egressfleet/internal/fleet
+        # Backends are independent of each other. The decorators export their telemetry.
+        backends:
           list-mode: lax
-          files: ["**/providers/registry/*.go", "**/providers/decorators/*.go", "!$test"]
-          deny: *rooms-above-providers
+          files: ["${base-path}/providers/*/**", "!${base-path}/providers/all/*", "!${base-path}/providers/registry/*", "!${base-path}/providers/decorators/*", "!$test"]
+          deny:
+            - pkg: github.com/egressfleet/egressfleet/providers/gcp$
+            - pkg: github.com/egressfleet/egressfleet/providers/kubernetes$
+            - pkg: github.com/egressfleet/egressfleet/providers/kvm$
+            - pkg: github.com/egressfleet/egressfleet/providers/local$
+            - pkg: github.com/egressfleet/egressfleet/providers/registry
+            - pkg: github.com/egressfleet/egressfleet/providers/decorators
+            - pkg: github.com/prometheus
+            - pkg: go.opentelemetry.io/otel/metric
+            - pkg: go.opentelemetry.io/otel/sdk
+            - pkg: expvar
+            - pkg: log$
+        # Activities reach the fleet and the providers through interfaces.
         activities:
           list-mode: lax
-          files: ["**/activities/**/*.go", "!$test"]
+          files: ["${base-path}/activities/**", "!$test"]
           deny:
-            - {pkg: github.com/egressfleet/egressfleet/workflows, desc: "an activity knows no workflow; it is told what it needs"}
-            - {pkg: github.com/egressfleet/egressfleet/starter, desc: "declare the small interface that is needed; worker/run.go passes it in"}
-            - {pkg: github.com/egressfleet/egressfleet/providers/, desc: "activities know the contract, no implementation"}
-            - {pkg: github.com/egressfleet/egressfleet/worker, desc: "nothing imports the worker"}
-        probe:
+            - pkg: github.com/labstack/echo
+            - pkg: github.com/egressfleet/egressfleet/workflows
+            - pkg: github.com/egressfleet/egressfleet/internal/fleet
+            - pkg: github.com/egressfleet/egressfleet/providers/
+            - pkg: github.com/egressfleet/egressfleet/api/server
+        # These packages do no I/O.
+        deterministic:
           list-mode: lax
-          files: ["**/activities/probe/*.go", "!$test"]
+          files: ["${base-path}/workflows/**", "${base-path}/internal/disruption/*", "${base-path}/starter/explain/*", "!$test"]
           deny:
-            - {pkg: go.temporal.io, desc: "the prober knows no Temporal"}
-        workflows:
+            - pkg: net$
+            - pkg: net/http
+            - pkg: os
+            - pkg: io/fs
+            - pkg: syscall
+            - pkg: database/sql
+            - pkg: math/rand
+            - pkg: crypto/rand
+            - pkg: log/slog
+            - pkg: sync
+            - pkg: go.temporal.io/sdk/client
+            - pkg: go.temporal.io/sdk/activity
+            - pkg: cloud.google.com
+            - pkg: k8s.io
+            - pkg: github.com/digitalocean
+            - pkg: github.com/labstack/echo
+            - pkg: github.com/egressfleet/egressfleet/providers/
+            - pkg: github.com/egressfleet/egressfleet/internal/fleet
+        # The API uses Temporal only through internal/fleet.
+        no-temporal:
           list-mode: lax
-          files: ["**/workflows/**/*.go", "!$test"]
+          files: ["${base-path}/api/**", "${base-path}/activities/probe/*", "${base-path}/internal/disruption/*", "${base-path}/starter/explain/*", "${base-path}/starter/terminal/*", "!$test"]
           deny:
-            - {pkg: net/http, desc: "a workflow does no I/O; call an activity"}
-            - {pkg: os, desc: "a workflow does no I/O; call an activity"}
-            - {pkg: database/sql, desc: "a workflow does no I/O; call an activity"}
-            - {pkg: math/rand, desc: "a workflow is deterministic; use workflow.SideEffect"}
-            - {pkg: crypto/rand, desc: "a workflow is deterministic; use workflow.SideEffect"}
-            - {pkg: log/slog, desc: "use workflow.GetLogger, which is silent in a replay"}
-            - {pkg: sync, desc: "a workflow has one coroutine at a time; use workflow.Channel and workflow.Await"}
-            - {pkg: go.temporal.io/sdk/client, desc: "a workflow starts nothing by itself; use workflow.ExecuteChildWorkflow"}
-            - {pkg: github.com/labstack/echo, desc: "a workflow serves no HTTP"}
-            - {pkg: github.com/egressfleet/egressfleet/starter, desc: "imports point downwards"}
-            - {pkg: github.com/egressfleet/egressfleet/worker, desc: "nothing imports the worker"}
-            - {pkg: github.com/egressfleet/egressfleet/providers/, desc: "a workflow knows State and Class, no implementation"}
-        front-door:
+            - pkg: go.temporal.io
+            - pkg: github.com/egressfleet/egressfleet/workflows
+            - pkg: github.com/egressfleet/egressfleet/activities
+            - pkg: github.com/egressfleet/egressfleet/providers
+        # These packages work without the HTTP server and with any provider.
+        no-server:
           list-mode: lax
-          files: ["**/api/server/**/*.go", "**/api/discovery/**/*.go", "!$test"]
+          files: ["${base-path}/internal/**", "${base-path}/api/access/*", "${base-path}/api/client/*", "${base-path}/api/feedback/*", "${base-path}/api/page/*", "${base-path}/starter/fleet/*", "!$test"]
           deny:
-            - {pkg: go.temporal.io, desc: "the API knows starter/fleet, not Temporal"}
-            - {pkg: github.com/egressfleet/egressfleet/workflows, desc: "the API knows starter/fleet, no workflow"}
-            - {pkg: github.com/egressfleet/egressfleet/activities, desc: "the API knows starter/fleet, no activity"}
-            - {pkg: github.com/egressfleet/egressfleet/providers, desc: "the API knows no provider"}
-        fleet:
+            - pkg: github.com/labstack/echo
+            - pkg: github.com/egressfleet/egressfleet/api/server
+            - pkg: github.com/egressfleet/egressfleet/providers/
+        # Libraries do not import the commands.
+        libraries:
           list-mode: lax
-          files: ["**/starter/fleet/**/*.go", "!$test"]
+          files: ["${base-path}/api/**", "${base-path}/activities/**", "${base-path}/internal/**", "${base-path}/providers/**", "${base-path}/workflows/**", "!$test"]
           deny:
-            - {pkg: github.com/labstack/echo, desc: "the fleet client serves no HTTP"}
-            - {pkg: github.com/egressfleet/egressfleet/api/server, desc: "imports point downwards"}
-            - {pkg: github.com/egressfleet/egressfleet/providers/, desc: "the fleet client knows no provider implementation"}
-            - {pkg: github.com/egressfleet/egressfleet/activities, desc: "the fleet client knows workflow names and inputs"}
+            - pkg: github.com/egressfleet/egressfleet/starter
+            - pkg: github.com/egressfleet/egressfleet/worker
+        # Test code stays out of the binaries.
         product:
           list-mode: lax
-          files: ["$all", "!$test", "!**/testsuite/**", "!**/tools/**"]
+          files: ["$all", "!${base-path}/testsuite/**", "!${base-path}/tools/**", "!$test"]
           deny:
-            - {pkg: github.com/egressfleet/egressfleet/testsuite, desc: "only tests import the testsuite"}
-            - {pkg: github.com/egressfleet/egressfleet/tools, desc: "nothing imports the tools"}
-            - {pkg: github.com/stretchr/testify, desc: "only tests use testify"}
+            - pkg: github.com/egressfleet/egressfleet/testsuite
+            - pkg: github.com/egressfleet/egressfleet/tools
+            - pkg: github.com/stretchr/testify
 
     forbidigo:
       analyze-types: true
       forbid:
-        - {pattern: '^time\.Sleep$', msg: "sleeping hides a race: wait for the thing itself, in workflows with workflow.Sleep"}
+        - {pattern: '^time\.Sleep$', msg: "wait for the condition instead, or use workflow.Sleep"}
         - {pattern: '^time\.Now$', msg: "in a workflow use workflow.Now"}
         - {pattern: '^time\.Since$', msg: "in a workflow use workflow.Now(ctx).Sub"}
         - {pattern: '^time\.Until$', msg: "in a workflow use workflow.Now"}
         - {pattern: '^time\.(After|AfterFunc|Tick|NewTimer|NewTicker)$', msg: "in a workflow use workflow.NewTimer"}
         - {pattern: '^rand\.', pkg: 'rand(/v2)?$', msg: "in a workflow use workflow.SideEffect"}
-        - {pattern: '^os\.', pkg: '^os$', msg: "in a workflow call an activity: it does no I/O"}
-        - {pattern: '^http\.', pkg: '^net/http$', msg: "in a workflow call an activity: it does no I/O"}
-        - {pattern: '^context\.(Background|TODO)$', msg: "in a workflow use the workflow.Context that it was given"}
-        - {pattern: '^sync\.', pkg: '^sync$', msg: "in a workflow use workflow.Channel and workflow.Await"}
+        - {pattern: '^context\.(Background|TODO)$', msg: "pass the caller's context on"}
+        - {pattern: '^(fmt\.Print.*|os\.Std(out|err)|slog\.(Default|SetDefault|With|Log|LogAttrs|(Debug|Info|Warn|Error)(Context)?))$', msg: "in a provider use providers.Logger(ctx)"}
+        - {pattern: '^(os\.(Getenv|LookupEnv|Environ|ExpandEnv|Args)|flag\.(Parse|CommandLine))$', msg: "in a provider use its configuration"}
 
   exclusions:
     generated: strict
     presets: [std-error-handling]
     rules:
-      # Everywhere but in workflows these are right.
+      # Most forbidigo patterns apply only to workflows or providers.
       - {linters: [forbidigo], path-except: '^workflows/', text: "in a workflow"}
-      - {linters: [forbidigo], path: '^workflows/.*_test\.go$', text: "in a workflow"}
-      # Tables are data, test servers are not attacked, and a test's fixture may be looked at.
+      - {linters: [forbidigo], path-except: '^providers/(gcp|kubernetes|kvm|local|providerkit)/', text: "in a provider"}
+      - {linters: [forbidigo], path-except: '^(workflows|providers/(gcp|kubernetes|kvm|local|providerkit))/', text: "caller's context"}
+      - {linters: [forbidigo], path: '_test\.go$', text: "in a workflow|in a provider|caller's context"}
+      # Tests have long tables and trusted input.
       - {linters: [funlen, gosec, bodyclose, forcetypeassert, containedctx], path: '_test\.go$'}
       - {linters: [revive], path: '_test\.go$', text: "exported|package-comments|argument-limit"}
       - {linters: [contextcheck], path: '_test\.go$'}
