@@ -8,14 +8,12 @@ import (
 	"go/token"
 	"go/types"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-	"golang.org/x/exp/apidiff"
 	"golang.org/x/tools/go/gcexportdata"
 	"golang.org/x/tools/go/packages"
 )
@@ -52,27 +50,15 @@ func TestCompat_GoAPI(t *testing.T) {
 	if recording() {
 		writeGoBaseline(t, current)
 	}
+	byPath := map[string]*types.Package{}
+	for _, p := range current {
+		byPath[p.PkgPath] = p.Types
+	}
 	for _, released := range readGoBaseline(t) {
-		i := slices.IndexFunc(current, func(p *packages.Package) bool { return p.PkgPath == released.Path() })
-		if i < 0 {
-			t.Errorf("%s: package removed\n%s", released.Path(), advice)
-		} else if broken := breakingChanges(released, current[i].Types); len(broken) > 0 {
-			t.Errorf("%s:\n\t%s\n%s", released.Path(), strings.Join(broken, "\n\t"), advice)
+		if broken := breakingChanges(released, byPath); len(broken) > 0 {
+			t.Errorf("%s: removed or changed:\n\t%s\n%s", released.Path(), strings.Join(broken, "\n\t"), advice)
 		}
 	}
-}
-
-// newRoute matches a method added to an interface that oapi-codegen generates. Those
-// interfaces have a method per route, and routes may be added.
-var newRoute = regexp.MustCompile(`^(Client|ClientWithResponses|Server|StrictServer)Interface\.\w+: added$`)
-
-func breakingChanges(released, current *types.Package) (messages []string) {
-	for _, c := range apidiff.Changes(released, current).Changes {
-		if !c.Compatible && !newRoute.MatchString(c.Message) {
-			messages = append(messages, c.Message)
-		}
-	}
-	return messages
 }
 
 func writeGoBaseline(t *testing.T, pkgs []*packages.Package) {
@@ -106,28 +92,22 @@ func readGoBaseline(t *testing.T) (pkgs []*types.Package) {
 	return pkgs
 }
 
-func TestBreakingChanges(t *testing.T) {
-	t.Parallel()
-	for _, c := range []struct {
-		name, released, current string
-		want                    []string
-	}{
-		{"new function", "func A() {}", "func A() {}; func B() {}", nil},
-		{"rename with an alias", "type A int", "type B int; type A = B", nil},
-		{"new route", "type ClientInterface interface{ A() }", "type ClientInterface interface{ A(); B() }", nil},
-		{"removed function", "func A() {}", "", []string{"A: removed"}},
-		{"new method to implement", "type P interface{ A() }", "type P interface{ A(); B() }", []string{"P.B: added"}},
-	} {
-		require.Equal(t, c.want, breakingChanges(typeCheck(t, c.released), typeCheck(t, c.current)), c.name)
+// sourceImporter type-checks packages from source text, by import path.
+type sourceImporter map[string]string
+
+func (s sourceImporter) Import(path string) (*types.Package, error) {
+	fset := token.NewFileSet()
+	file, err := parser.ParseFile(fset, "p.go", s[path], 0)
+	if err != nil {
+		return nil, err
 	}
+	return (&types.Config{Importer: s}).Check(module+path, fset, []*ast.File{file}, nil)
 }
 
+// typeCheck returns package p with the given declarations, which may import package q.
 func typeCheck(t *testing.T, source string) *types.Package {
 	t.Helper()
-	fset := token.NewFileSet()
-	file, err := parser.ParseFile(fset, "p.go", "package p;"+source, 0)
-	require.NoError(t, err)
-	p, err := new(types.Config).Check(module+"p", fset, []*ast.File{file}, nil)
+	p, err := sourceImporter{"p": "package p;" + source, "q": "package q; type B struct{ X int }"}.Import("p")
 	require.NoError(t, err)
 	return p
 }

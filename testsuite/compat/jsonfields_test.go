@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// apidiff ignores struct tags, but they name the keys of provider settings, workflow
+// The Go API check ignores struct tags, but they name the keys of provider settings, workflow
 // state, memos and `-o json` output.
 func TestCompat_JSONFields(t *testing.T) {
 	t.Parallel()
