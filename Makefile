@@ -140,8 +140,8 @@ test-tools: tool-temporal build ## test with real browsers, clients, proxies and
 	@$(need-root)
 	@$(call need,browser,squid tinyproxy xorriso ip unshare curl prometheus chromium scrapy node npm bash zsh fish)
 	$(TEST_TOOLS) $(SUITES)/stockproxies ./providers/kvm/seed $(SUITES)/snippets $(SUITES)/page
-	$(TEST_TOOLS) -run '^TestShell|^TestThePicture' ./starter/internal/cli
-	$(TEST_TOOLS) -run '^TestThePage' ./testsuite/e2e
+	$(TEST_TOOLS) -run '^TestShell|^TestScreenshot' ./starter/internal/cli
+	$(TEST_TOOLS) -run '^TestPage_' ./testsuite/e2e
 
 test-traces: tool-temporal tool-jaeger ## check traces in Jaeger
 	$(TEST_TOOLS) $(SUITES)/traces
@@ -220,7 +220,17 @@ profile: tool-bench ## write CPU and heap profiles of PART=discovery to bin/prof
 
 ##@ Release (see docs/internals/releasing.md)
 
-#RELEASE
+dist: tool-sbom ## build binaries, SBOMs, licences and checksums into dist/; VERSION=v1.2.3 PLATFORMS=linux-amd64
+	@tools/release.sh dist
+
+release-check: ## build twice and check that the binaries are identical
+	@tools/release.sh check
+
+release-notes: ## print the changelog section for VERSION=v1.2.3
+	@tools/release.sh notes
+
+licences: ## check dependency licences and write bin/THIRD_PARTY_LICENCES
+	@tools/release.sh licences
 
 compat-record: clean-tree compat ## make HEAD the baseline of `make compat`
 	COMPAT_RECORD=1 go test -count=1 -run '^TestCompat_' $(COMPAT)

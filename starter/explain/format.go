@@ -47,7 +47,10 @@ func quoted(label, text string) string {
 // note about the next attempt, which Explanation.Next covers.
 func cleanMessage(text string) string {
 	text = strings.Join(strings.Fields(text), " ")
-	for _, suffix := range []string{"; next attempt at ", "; no more calls until ", "; looking again until "} {
+	for _, suffix := range []string{
+		"; next attempt at ", "; retrying until ", "; fix the spec or the provider configuration",
+		"; no more calls until ", "; looking again until ", // before workflow version 10
+	} {
 		text, _, _ = strings.Cut(text, suffix)
 	}
 	runes := []rune(strings.Map(func(r rune) rune {
