@@ -9,12 +9,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
+	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
 )
 
 func TestTable_HasRowPerAxisAndColumnPerType(t *testing.T) {
 	t.Parallel()
-	got := table([]guides.Typed{
+	got := table([]manual.Typed{
 		{Type: "a", Profile: providers.Profile{Readiness: providers.ReadinessImmediate, BackendTest: providers.TestUnit}},
 		{Type: "b", Profile: providers.Profile{Readiness: providers.ReadinessProvisioningWindow}},
 	})
@@ -59,7 +59,7 @@ func TestRun_RewritesPage(t *testing.T) {
 
 func TestPage_IsUpToDate(t *testing.T) {
 	t.Parallel()
-	types, err := guides.Profiles(t.Context(), "../..")
+	types, err := manual.Profiles(t.Context(), "../..")
 	require.NoError(t, err)
 	page, err := os.ReadFile("../../docs/providers/README.md")
 	require.NoError(t, err)

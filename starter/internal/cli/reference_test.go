@@ -17,7 +17,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/terminal"
-	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
+	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
 )
 
 //go:generate go test -count=1 -run ^TestReference_IsCurrent$ . -args -update
@@ -147,7 +147,7 @@ func TestReference_IsCurrent(t *testing.T) {
 	require.NoError(t, err)
 	want, _, found := strings.Cut(string(page), generatedMarker)
 	require.True(t, found, "the page lacks the generated marker")
-	for _, b := range guides.Blocks(want) {
+	for _, b := range manual.Blocks(want) {
 		if b.Language == "console" {
 			want = strings.Replace(want, b.Code, transcript(t, b.Code, terminal.Screen{}), 1)
 		}

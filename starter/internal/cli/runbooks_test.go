@@ -10,7 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
+	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
 )
 
 // starterCall matches a starter command up to the next shell operator.
@@ -24,7 +24,7 @@ func TestRunbooks_UseValidCommands(t *testing.T) {
 	for _, page := range append(pages, "../../../docs/operations/production.md") {
 		text, err := os.ReadFile(page)
 		require.NoError(t, err)
-		for _, block := range guides.Blocks(string(text)) {
+		for _, block := range manual.Blocks(string(text)) {
 			for _, found := range starterCall.FindAllStringSubmatch(strings.ReplaceAll(block.Code, "\\\n", " "), -1) {
 				calls++
 				var out bytes.Buffer

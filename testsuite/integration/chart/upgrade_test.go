@@ -17,7 +17,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/schema"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubelab"
-	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
+	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
 )
 
 // The names used in docs/operations/helm.md.
@@ -47,7 +47,7 @@ func (o *operator) runDocumented(substr string) {
 	page, err := os.ReadFile(repoPath(o.t, "docs/operations/helm.md"))
 	require.NoError(o.t, err)
 	var found []string
-	for _, block := range guides.Blocks(string(page)) {
+	for _, block := range manual.Blocks(string(page)) {
 		if strings.Contains(block.Code, substr) {
 			found = append(found, block.Code)
 		}

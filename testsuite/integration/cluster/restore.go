@@ -14,7 +14,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
+	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 )
 
@@ -256,7 +256,7 @@ func shellBlock(page, section string, n int) (string, error) {
 		return "", fmt.Errorf("there is no section %q", section)
 	}
 	text, _, _ = strings.Cut(text, "\n## ")
-	for _, block := range guides.Blocks(text) {
+	for _, block := range manual.Blocks(text) {
 		if block.Language != "sh" {
 			continue
 		}

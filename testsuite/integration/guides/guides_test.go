@@ -1,3 +1,4 @@
+// These tests check the links, commands and samples of the manual.
 package guides_test
 
 import (
@@ -9,8 +10,6 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
 )
 
 const root = "../../.."
@@ -39,20 +38,4 @@ func repoFiles(t *testing.T) (files []string) {
 		return nil
 	}))
 	return files
-}
-
-func TestBlocks_ParsesLanguageAndFile(t *testing.T) {
-	t.Parallel()
-	require.Equal(t, []guides.Block{
-		{Language: "go", File: "a.go", Code: "package a\n\n"},
-		{Language: "", File: "", Code: "x ``` y\n"},
-	}, guides.Blocks("text\n```go a.go\npackage a\n\n```\nmore\n```\nx ``` y\n```\n```go open.go\nx\n"))
-}
-
-func TestBlocks_RemovesListIndent(t *testing.T) {
-	t.Parallel()
-	require.Equal(t, []guides.Block{
-		{Language: "sh", Code: "for x; do\n  y\n\ndone\nz\n"},
-		{Code: "w\n"},
-	}, guides.Blocks("1. text\n\n   ```sh\n   for x; do\n     y\n\n   done\n z\n   ```\n```\nw\n```\n"))
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
+	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
 )
 
 var (
@@ -50,7 +50,7 @@ func TestRunbooks_UseExistingTargetsAndSettings(t *testing.T) {
 // code returns a page's fenced and inline code.
 func code(text string) string {
 	var b strings.Builder
-	for _, block := range guides.Blocks(text) {
+	for _, block := range manual.Blocks(text) {
 		b.WriteString(block.Code + "\n")
 	}
 	for _, inline := range inlineCode.FindAllString(text, -1) {

@@ -11,14 +11,14 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
-	"github.com/egressfleet/egressfleet/testsuite/integration/guides"
+	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
 )
 
 // testsuite/e2e also applies these samples to a running worker.
 func TestSamples_AreValidForEveryProviderType(t *testing.T) {
 	t.Parallel()
 	for _, f := range all.Factories() {
-		entries, err := registry.LoadFile(guides.Sample(root, f.Type(), guides.SampleProviders))
+		entries, err := registry.LoadFile(manual.Sample(root, f.Type(), manual.SampleProviders))
 		require.NoError(t, err)
 		set, err := registry.Build(t.Context(), registry.Options{
 			Installation: "sample", Entries: entries, Factories: all.Factories(),
@@ -38,7 +38,7 @@ func TestSamples_AreValidForEveryProviderType(t *testing.T) {
 
 func sampleProxy(t *testing.T, typ string) (p v1.Proxy) {
 	t.Helper()
-	asJSON, err := yaml.YAMLToJSONStrict([]byte(read(t, "docs", "samples", typ, guides.SampleProxy)))
+	asJSON, err := yaml.YAMLToJSONStrict([]byte(read(t, "docs", "samples", typ, manual.SampleProxy)))
 	require.NoError(t, err)
 	decoder := json.NewDecoder(strings.NewReader(string(asJSON)))
 	decoder.DisallowUnknownFields()

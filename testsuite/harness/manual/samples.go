@@ -1,4 +1,4 @@
-package guides
+package manual
 
 import (
 	"context"

@@ -1,6 +1,6 @@
-// Package guides extracts code blocks and samples from docs/, so that tests can run them
+// Package manual extracts code blocks and samples from docs/, so that tests can run them
 // and check them against the code.
-package guides
+package manual
 
 import "strings"
 
