@@ -28,7 +28,6 @@ type (
 	InstanceRef        = instance.Ref
 	OwnRef             = instance.FindInput
 	Answer             = instance.Observation
-	SpecMark           = instance.SpecMark
 	SecretDigest       = instance.SecretDigest
 	DigestInput        = instance.DigestInput
 	PrepareInput       = instance.PrepareInput
@@ -66,7 +65,6 @@ type (
 	Replaced           = health.ReplaceResult
 	ProviderHealthNote = health.Summary
 	HealthMetrics      = health.Metrics
-	FirstProbeInput    = health.FirstProbeInput
 	Feedback           = feedback.Activities
 	Judged             = feedback.Fleet
 	Accused            = feedback.Accused

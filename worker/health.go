@@ -8,12 +8,13 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/echo"
 	"github.com/egressfleet/egressfleet/providers/local"
-	"github.com/egressfleet/egressfleet/worker/hands"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
+	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/activities/health"
 )
 
 func (p *process) parseProbeTarget(context.Context) (err error) {
@@ -23,10 +24,10 @@ func (p *process) parseProbeTarget(context.Context) (err error) {
 	return nil
 }
 
-func (p *process) healthActivities(instances *activities.Instances) *activities.Health {
-	return &activities.Health{
-		Instances: instances, Fleet: hands.Probed{Client: p.fleet}, Prober: &probe.Prober{}, TargetOf: p.probeTarget,
-		Metrics: activities.NewHealthMetrics(p.registry), Disruption: p.cfg.Disruption,
+func (p *process) healthActivities(instances *instance.Activities) *health.Activities {
+	return &health.Activities{
+		Instances: instances, Fleet: fleetadapter.Health{Client: p.fleet}, Prober: &probe.Prober{}, TargetOf: p.probeTarget,
+		Metrics: health.NewMetrics(p.registry), Disruption: p.cfg.Disruption,
 	}
 }
 

@@ -14,11 +14,15 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/client"
 
-	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/api/feedback"
 	"github.com/egressfleet/egressfleet/api/server"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/providers/decorators"
+	"github.com/egressfleet/egressfleet/activities/gc"
+	"github.com/egressfleet/egressfleet/activities/health"
+	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
+	"github.com/egressfleet/egressfleet/activities/providercheck"
+	"github.com/egressfleet/egressfleet/activities/openproxy"
 )
 
 //go:generate go test -count=1 -run ^TestMetricsReference_IsCurrent$ . -args -update
@@ -117,11 +121,11 @@ func registered() *catalogue {
 	c := &catalogue{}
 	newReloadMetrics(c)
 	decorators.NewMetrics(c)
-	activities.NewSweepMetrics(c)
-	activities.NewHealthMetrics(c)
-	activities.NewCheckMetrics(c)
-	activities.NewOpenProxyMetrics(c)
-	activities.NewFeedbackMetrics(c)
+	gc.NewSweepMetrics(c)
+	health.NewMetrics(c)
+	providercheck.NewMetrics(c)
+	openproxy.NewMetrics(c)
+	feedbackact.NewMetrics(c)
 	newLifecycleMetrics(c, client.MetricsNopHandler)
 	server.New(newLazyFleet(), server.Options{Metrics: c, FeedbackMetrics: feedback.NewMetrics(c)})
 	c.MustRegister(newScheduleMetrics(nil, nil))

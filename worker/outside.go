@@ -7,15 +7,15 @@ import (
 
 	"go.temporal.io/sdk/worker"
 
-	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/echo"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/worker/hands"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
 	"github.com/egressfleet/egressfleet/workflows/openproxy"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
+	openproxyact "github.com/egressfleet/egressfleet/activities/openproxy"
 )
 
 // prepareOutside creates the open-proxy schedule, which exists only in fleets with an outside
@@ -37,8 +37,8 @@ func (p *process) startOutside(ctx context.Context) error {
 		BackgroundActivityContext:          providers.WithLogger(context.WithoutCancel(ctx), p.log),
 		OnFatalError:                       func(err error) { p.fail("outside worker", err) },
 	})
-	w.RegisterActivity(&activities.Outside{
-		Fleet: hands.Probed{Client: p.fleet}, Prober: &probe.Prober{}, Echo: p.trustEcho,
+	w.RegisterActivity(&openproxyact.Outside{
+		Fleet: fleetadapter.Health{Client: p.fleet}, Prober: &probe.Prober{}, Echo: p.trustEcho,
 	})
 	if err := w.Start(); err != nil {
 		return fmt.Errorf("outside worker: %w", err)

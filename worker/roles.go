@@ -20,6 +20,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
+	"github.com/egressfleet/egressfleet/activities/instance"
 )
 
 const (
@@ -86,7 +87,7 @@ func (p *process) startWorker(ctx context.Context) error {
 		DeploymentOptions:                      deploymentOptions(p.cfg.Deployment),
 	})
 	workflows.Register(w, proxy.DefaultTiming().WithSteadyPoll(p.cfg.SteadyPoll))
-	instances := &activities.Instances{
+	instances := &instance.Activities{
 		Lookup: p.providers.Lookup, Installation: p.cfg.Installation, SecretsDir: p.cfg.SecretsDir,
 		Getenv: os.Getenv, HasProbeTarget: func(provider string) bool { return !p.probeTarget(provider).IsZero() },
 	}

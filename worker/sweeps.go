@@ -3,10 +3,16 @@ package main
 import (
 	"cmp"
 
-	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/worker/hands"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
+	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/activities/gc"
+	"github.com/egressfleet/egressfleet/activities/feedback"
+	"github.com/egressfleet/egressfleet/activities/adoption"
+	"github.com/egressfleet/egressfleet/activities/openproxy"
+	"github.com/egressfleet/egressfleet/activities/providercheck"
+	"github.com/egressfleet/egressfleet/activities/drift"
 )
 
 // configuredSchedules returns the worker role's schedules with the configured intervals.
@@ -19,27 +25,27 @@ func configuredSchedules(every config.Intervals) []fleet.Schedule {
 }
 
 // sweepActivities returns the activities of the scheduled, adoption and feedback workflows.
-func (p *process) sweepActivities(instances *activities.Instances) []any {
-	metrics := activities.NewSweepMetrics(p.registry)
+func (p *process) sweepActivities(instances *instance.Activities) []any {
+	metrics := gc.NewSweepMetrics(p.registry)
 	return []any{
-		&activities.Orphans{
-			Instances: instances, Names: p.providers.Names, Owners: hands.Owners{Client: p.fleet}, Metrics: metrics,
+		&gc.Activities{
+			Instances: instances, Names: p.providers.Names, Owners: fleetadapter.Ownership{Client: p.fleet}, Metrics: metrics,
 		},
-		&activities.Adoption{Instances: instances, Fleet: hands.Adopters{Client: p.fleet}},
+		&adoption.Activities{Instances: instances, Fleet: fleetadapter.Adoption{Client: p.fleet}},
 		p.healthActivities(instances),
-		&activities.OpenProxies{
-			Fleet: hands.Probed{Client: p.fleet}, Names: p.providers.Names, TargetOf: p.probeTarget,
-			Metrics: activities.NewOpenProxyMetrics(p.registry),
+		&openproxy.Activities{
+			Fleet: fleetadapter.Health{Client: p.fleet}, Names: p.providers.Names, TargetOf: p.probeTarget,
+			Metrics: openproxy.NewMetrics(p.registry),
 		},
-		&activities.Checks{
-			Lookup: p.providers.Lookup, Names: p.providers.Names, Metrics: activities.NewCheckMetrics(p.registry),
+		&providercheck.Activities{
+			Lookup: p.providers.Lookup, Names: p.providers.Names, Metrics: providercheck.NewMetrics(p.registry),
 		},
-		&activities.Drift{
-			Instances: instances, Names: p.providers.Names, Fleet: hands.Watched{Client: p.fleet}, Metrics: metrics,
+		&drift.Activities{
+			Instances: instances, Names: p.providers.Names, Fleet: fleetadapter.Drift{Client: p.fleet}, Metrics: metrics,
 			Disruption: p.cfg.Disruption,
 		},
-		&activities.Feedback{
-			Fleet: hands.Judged{Client: p.fleet}, Metrics: activities.NewFeedbackMetrics(p.registry),
+		&feedback.Activities{
+			Fleet: fleetadapter.Feedback{Client: p.fleet}, Metrics: feedback.NewMetrics(p.registry),
 			Disruption: p.cfg.Disruption,
 		},
 	}

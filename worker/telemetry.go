@@ -10,11 +10,11 @@ import (
 	"go.temporal.io/sdk/contrib/opentelemetry"
 	"go.temporal.io/sdk/interceptor"
 
-	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/internal/tracing"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 // openTraces must run before anything that creates spans. The global provider, which libraries
@@ -40,7 +40,7 @@ func (p *process) openTraces(ctx context.Context) (err error) {
 // addTracing installs the tracing interceptors for the client and its workers.
 func (p *process) addTracing(options *client.Options) error {
 	clientInterceptor, workerInterceptor, err := p.traces.Interceptors(tracing.TemporalOptions{
-		Expected:   func(err error) bool { return activities.FaultOf(err).Class == providers.ErrNotFound },
+		Expected:   func(err error) bool { return providererr.Decode(err).Class == providers.ErrNotFound },
 		Background: []string{activityAwaitChange, "AwaitFirstProbe"},
 	})
 	if err != nil || clientInterceptor == nil {

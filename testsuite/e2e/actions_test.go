@@ -40,7 +40,7 @@ func TestProxy_HoldResumeReplaceRetry(t *testing.T) {
 	f.post("a", "replace", http.StatusAccepted, v1.Why{})
 	f.waitReplaced("a", second)
 	f.post("a", "retry", http.StatusAccepted, v1.Why{})
-	require.Equal(t, "default/a is tried again\n", f.starter("retry", "a"))
+	require.Equal(t, "default/a is being retried\n", f.starter("retry", "a"))
 
 	reasons := f.timeline("a")
 	for _, want := range []string{"HoldRequested", "Resumed", "ReplaceRequested", "RetryRequested"} {

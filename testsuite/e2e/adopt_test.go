@@ -66,7 +66,7 @@ func TestAdopt_RecoversFromLostDatabase(t *testing.T) {
 
 	f.loseDatabase()
 	require.Empty(t, f.List())
-	require.Contains(t, f.starter("adopt"), "nothing was adopted; --yes adopts these, 3 in all")
+	require.Contains(t, f.starter("adopt"), "nothing was adopted; pass --yes to adopt these 3")
 	require.Empty(t, f.List())
 	out := f.starter("adopt", "--yes")
 	require.Contains(t, out, "adopted  default/c")

@@ -114,11 +114,11 @@ func TestWorker_WaitsForNamespace(t *testing.T) {
 	f.Setenv("TEMPORAL_NAMESPACE", "later")
 	f.LaunchWorker("worker.yaml")
 	fleettest.Eventually(t, func() bool {
-		return strings.Contains(f.Worker.Log.String(), "temporal does not know the namespace yet")
+		return strings.Contains(f.Worker.Log.String(), "temporal namespace does not exist yet")
 	})
 	f.Run("temporal", "operator", "namespace", "create", "--namespace", "later")
 	f.Worker.WaitUntil(f.Ready)
-	require.Equal(t, 1, strings.Count(f.Worker.Log.String(), "does not know the namespace"), f.Worker.Log)
+	require.Equal(t, 1, strings.Count(f.Worker.Log.String(), "namespace does not exist"), f.Worker.Log)
 	f.Create("a", spec)
 	f.WaitRunning("a")
 	f.workflowCLI("describe", "--workflow-id", "installation/e2e")

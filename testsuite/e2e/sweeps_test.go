@@ -84,7 +84,7 @@ func TestDrain_DeletesProxiesAndReportsOrphans(t *testing.T) {
 		f.Create(name, spec)
 		f.WaitRunning(name)
 	}
-	require.Contains(t, f.starterFails("drain", "--all"), "--yes deletes these, 3 in all")
+	require.Contains(t, f.starterFails("drain", "--all"), "pass --yes to delete these 3")
 	require.Len(t, f.Instances(), 3)
 	f.workflowCLI("terminate", "--workflow-id", "proxy/default/c")
 	f.waitListed(2)

@@ -33,7 +33,7 @@ func run(ctx context.Context, args []string) error {
 	if len(args) != 1 {
 		return errors.New("usage: profiles ROOT")
 	}
-	types, err := manual.Profiles(ctx, args[0])
+	types, err := loadProfiles(ctx, args[0])
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func run(ctx context.Context, args []string) error {
 const section = 4
 
 // table renders one row per axis and one column per provider type.
-func table(types []manual.Typed) string {
+func table(types []typeProfile) string {
 	if len(types) == 0 {
 		return ""
 	}

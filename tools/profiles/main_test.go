@@ -14,7 +14,7 @@ import (
 
 func TestTable_HasRowPerAxisAndColumnPerType(t *testing.T) {
 	t.Parallel()
-	got := table([]manual.Typed{
+	got := table([]typeProfile{
 		{Type: "a", Profile: providers.Profile{Readiness: providers.ReadinessImmediate, BackendTest: providers.TestUnit}},
 		{Type: "b", Profile: providers.Profile{Readiness: providers.ReadinessProvisioningWindow}},
 	})
@@ -59,7 +59,7 @@ func TestRun_RewritesPage(t *testing.T) {
 
 func TestPage_IsUpToDate(t *testing.T) {
 	t.Parallel()
-	types, err := manual.Profiles(t.Context(), "../..")
+	types, err := loadProfiles(t.Context(), "../..")
 	require.NoError(t, err)
 	page, err := os.ReadFile("../../docs/providers/README.md")
 	require.NoError(t, err)

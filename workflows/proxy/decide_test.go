@@ -6,15 +6,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/activities"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 // existing returns the state of a proxy with a running instance of spec.
 func existing(changes ...func(*State)) State {
 	s := State{Spec: spec, MadeFrom: specHash(spec, ""), Attempt: 1}
-	s.Known = activities.Known{State: providers.StateRunning, IP: "127.0.0.1"}
+	s.Known = instance.Snapshot{State: providers.StateRunning, IP: "127.0.0.1"}
 	s.Status.ProviderID, s.Status.Phase = "mem/a", v1.PhaseRunning
 	for _, change := range changes {
 		change(&s)
@@ -38,7 +39,7 @@ func observed(state providers.State) observation {
 }
 
 func failing(class providers.Class, read bool) observation {
-	return atNoon(observation{Failure: &failure{Read: read, Fault: activities.Fault{Class: class}}})
+	return atNoon(observation{Failure: &failure{Read: read, Fault: providererr.Fault{Class: class}}})
 }
 
 type decision struct {
@@ -92,7 +93,7 @@ func notDue(o observation) observation {
 }
 
 func withUnreadableSecret(o observation) observation {
-	o.Secret = &failure{Read: true, Fault: activities.Fault{Class: providers.ErrTransient}}
+	o.Secret = &failure{Read: true, Fault: providererr.Fault{Class: providers.ErrTransient}}
 	return o
 }
 
@@ -208,7 +209,7 @@ func TestDecide_Failure(t *testing.T) {
 	pending := func(reason string, next wait) plan { return plan{actionNone, v1.PhasePending, reason, next} }
 	blocked := plan{actionNone, v1.PhaseBlocked, v1.ReasonPermanentError, park(intervalBlocked)}
 	full := failing(providers.ErrQuotaExceeded, false)
-	missing := observation{Failure: &failure{Fault: activities.Fault{
+	missing := observation{Failure: &failure{Fault: providererr.Fault{
 		Class: providers.ErrPermanent, Reason: v1.ReasonProviderNotConfigured,
 	}}}
 	checkDecisions(t, map[string]decision{
@@ -232,7 +233,7 @@ func TestDecide_Failure(t *testing.T) {
 
 func TestDecide_CreateFailed(t *testing.T) {
 	late := func(class providers.Class) observation {
-		return atNoon(observation{CreateFailed: &failure{Fault: activities.Fault{Class: class}, Read: true}})
+		return atNoon(observation{CreateFailed: &failure{Fault: providererr.Fault{Class: class}, Read: true}})
 	}
 	waits := func(phase v1.Phase, next wait) plan {
 		return plan{actionNone, phase, v1.ReasonCreateFailed, next}

@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/activity"
 
-	"github.com/egressfleet/egressfleet/activities"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 func TestDelete_AfterLongOutage(t *testing.T) {
@@ -25,7 +25,7 @@ func TestDelete_AfterLongOutage(t *testing.T) {
 				f.at(from+time.Second, func() { f.backend.Break(class) })
 				f.at(from+time.Hour+5*time.Minute, func() {
 					c := f.condition(v1.ConditionProvisioned)
-					require.Equal(t, failure{Fault: activities.Fault{Class: class}}.reason(), c.Reason)
+					require.Equal(t, failure{Fault: providererr.Fault{Class: class}}.reason(), c.Reason)
 					require.Contains(t, c.Message, "injected")
 					require.NotEqual(t, v1.ConditionTrue, c.Status)
 					f.update(UpdateDelete, "delete", Why{})

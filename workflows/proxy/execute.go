@@ -9,9 +9,11 @@ import (
 	"github.com/egressfleet/egressfleet/activities"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
-var instances *activities.Instances // nil: only its method names are used
+var instances *instance.Activities // nil: only its method names are used
 
 // call runs an activity and returns when it completes or skipCleanup is requested. The returned
 // function cancels the activity.
@@ -73,9 +75,9 @@ func (e *entity) create(ctx workflow.Context) *failure {
 		Limits: e.timing.Create, Summary: "create the instance on " + e.state.Spec.Provider,
 		Priority: activities.PriorityCreate,
 	})
-	var created activities.Created
+	var created instance.CreateResult
 	if err := e.callResult(ctx, instances.CreateInstance, e.createInput(), &created); err != nil {
-		f := &failure{Fault: activities.FaultOf(err)}
+		f := &failure{Fault: providererr.Decode(err)}
 		e.state.SecretStale = true
 		switch {
 		case f.Reason == v1.ReasonProviderNotConfigured: // the backend was not called
@@ -99,7 +101,7 @@ func (e *entity) create(ctx workflow.Context) *failure {
 func (e *entity) remove(ctx workflow.Context) *failure {
 	ctx = e.callContext(ctx, "delete the instance", activities.PriorityDelete)
 	if err := e.callResult(ctx, instances.DeleteInstance, e.ref(), nil); err != nil {
-		f := &failure{Fault: activities.FaultOf(err)}
+		f := &failure{Fault: providererr.Decode(err)}
 		e.state.MaybeDeleted = !e.state.beforeV9 && f.Class == providers.ErrTransient
 		return f
 	}
@@ -125,7 +127,7 @@ func (e *entity) start(ctx workflow.Context, w wait) workflow.Future {
 	ctx = activities.WithWatch(ctx, activities.Call{
 		Limits: e.timing.watchLimits(interval), Summary: w.interval.summary(), Attempts: e.timing.Looks,
 	})
-	return workflow.ExecuteActivity(ctx, instances.AwaitChange, activities.WatchInput{
+	return workflow.ExecuteActivity(ctx, instances.AwaitChange, instance.WatchInput{
 		Ref: e.ref(), Known: e.state.Known, Fresh: e.fresh,
 		Poll: interval.Poll, MaxPoll: interval.Max, Lease: interval.Lease, Outlast: e.timing.Outlast,
 		Within: e.untilDeadline(workflow.Now(ctx)),
@@ -139,7 +141,7 @@ func (e *entity) prepare(ctx workflow.Context) workflow.Future {
 		Priority: activities.PriorityCreate,
 	})
 	spec := e.state.Spec
-	return workflow.ExecuteActivity(ctx, instances.PrepareInstance, activities.PrepareInput{
+	return workflow.ExecuteActivity(ctx, instances.PrepareInstance, instance.PrepareInput{
 		Provider: spec.Provider, UID: e.uid, Attempt: e.state.Attempt,
 		Owner: providers.Owner(e.namespace, e.name), Placement: providers.Placement(spec.Placement), Port: spec.Port,
 	})
@@ -148,7 +150,7 @@ func (e *entity) prepare(ctx workflow.Context) workflow.Future {
 // prepareFailure returns the failure of a completed Prepare, or nil.
 func prepareFailure(ctx workflow.Context, f workflow.Future) *observation {
 	if err := f.Get(ctx, nil); err != nil {
-		return &observation{Failure: &failure{Fault: activities.FaultOf(err)}}
+		return &observation{Failure: &failure{Fault: providererr.Decode(err)}}
 	}
 	return nil
 }
@@ -177,17 +179,17 @@ func (e *entity) callContext(ctx workflow.Context, summary string, priority int)
 	})
 }
 
-func (e *entity) ref() activities.InstanceRef {
-	ref := activities.InstanceRef{Provider: e.state.Spec.Provider, ID: e.state.Status.ProviderID}
+func (e *entity) ref() instance.Ref {
+	ref := instance.Ref{Provider: e.state.Spec.Provider, ID: e.state.Status.ProviderID}
 	if !e.state.beforeV9 {
 		ref.UID, ref.Deleting = e.uid, e.state.Deleting
 	}
 	return ref
 }
 
-func (e *entity) createInput() activities.CreateInput {
+func (e *entity) createInput() instance.CreateInput {
 	spec := e.state.Spec
-	return activities.CreateInput{
+	return instance.CreateInput{
 		Provider: spec.Provider, UID: e.uid, Attempt: e.state.Attempt,
 		Owner: providers.Owner(e.namespace, e.name), Labels: e.state.Labels,
 		SpecMark:  SpecMark(spec, e.state.userData()),

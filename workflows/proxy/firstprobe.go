@@ -4,9 +4,10 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/egressfleet/egressfleet/activities"
+	"github.com/egressfleet/egressfleet/activities/health"
 )
 
-var prober *activities.Health // nil: only its method names are used
+var prober *health.Activities // nil: only its method names are used
 
 // gateOnProbe keeps a new instance out of discovery until it passes a probe, because a
 // VM runs long before cloud-init has installed the proxy. After deadlines.firstHealthy
@@ -36,13 +37,13 @@ func (e *entity) startFirstProbe(ctx workflow.Context) workflow.Future {
 	})
 	p := e.proxy()
 	p.Status.Conditions, p.Metadata.Labels = nil, nil // keep the history small
-	return workflow.ExecuteActivity(ctx, prober.AwaitFirstProbe, activities.FirstProbeInput{Proxy: p, Timeout: timeout})
+	return workflow.ExecuteActivity(ctx, prober.AwaitFirstProbe, health.FirstProbeInput{Proxy: p, Timeout: timeout})
 }
 
 // takeFirstProbe applies the verdict of a finished first probe. If the activity failed,
 // the next round starts another.
 func (e *entity) takeFirstProbe(ctx workflow.Context, f workflow.Future) {
-	var r activities.HealthReport
+	var r health.Report
 	if f.Get(ctx, &r) == nil {
 		e.onHealth(HealthReport{
 			Healthy: r.Healthy, Undecided: r.Undecided, Reason: r.Reason, Message: r.Message, EgressIP: r.EgressIP,

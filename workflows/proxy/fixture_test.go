@@ -14,11 +14,11 @@ import (
 	sdktest "go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/egressfleet/egressfleet/activities"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
+	"github.com/egressfleet/egressfleet/activities/instance"
 )
 
 // testUID is the run ID in the test environment, which has no first run ID.
@@ -68,7 +68,7 @@ func (f *fixture) newRun() {
 	f.RegisterWorkflowWithOptions(func(ctx workflow.Context, in *Input) (Result, error) {
 		return (&Workflow{Timing: f.timing}).Run(ctx, in)
 	}, workflow.RegisterOptions{Name: WorkflowType})
-	f.RegisterActivity(&activities.Instances{
+	f.RegisterActivity(&instance.Activities{
 		Lookup: func(name string) (providers.Provider, func(), bool) {
 			return f.backend, func() {}, f.configured && name == "fake"
 		},

@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 // observation is the result of reading the backend. At most one of the first four fields is set,
@@ -17,7 +18,7 @@ type observation struct {
 	Failure      *failure
 
 	// Mark is the spec mark of Instance, if it has one.
-	Mark *activities.SpecMark
+	Mark *instance.SpecMark
 	// HasProbeTarget reports whether the provider has a default probe target.
 	HasProbeTarget bool
 	// StillListed and Unconfirmed qualify Gone: the provider's listing contradicts it, or
@@ -38,7 +39,7 @@ func (o observation) empty() bool {
 
 // failure is a provider error as the workflow sees it.
 type failure struct {
-	activities.Fault
+	providererr.Fault
 	Read bool // a read failed, so a watch can detect the recovery
 }
 
@@ -48,7 +49,7 @@ type failure struct {
 func (s State) interpret(o observation, uid string) observation {
 	switch {
 	case o.Instance != nil && o.Instance.UID == "":
-		o.Failure = &failure{Read: true, Fault: activities.Fault{
+		o.Failure = &failure{Read: true, Fault: providererr.Fault{
 			Class: providers.ErrPermanent,
 			Text:  fmt.Sprintf("instance %s carries no UID, where %q was written", o.Instance.ID, uid),
 		}}
@@ -75,7 +76,7 @@ func (s State) apply(o observation) State {
 		s = s.countNotFound(o.At)
 	case o.CreateFailed != nil:
 		s.Misses = 0
-		s.Known = activities.Known{CreateFailed: true}
+		s.Known = instance.Snapshot{CreateFailed: true}
 	case o.Instance != nil:
 		if !s.beforeV9 {
 			s.verify(o)
@@ -87,7 +88,7 @@ func (s State) apply(o observation) State {
 			s.RanAt, s.Ran = o.At, true
 		}
 		s.Status.InstanceCreatedAt = o.Instance.CreatedAt
-		s.Known = activities.KnownOf(o.Instance)
+		s.Known = instance.SnapshotOf(o.Instance)
 		s.Removing = s.Removing || o.Instance.Deleting // also a deletion started elsewhere
 	}
 	return s

@@ -5,6 +5,8 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 // observe reads the instance, unless the last wait did. It reads the secret afterwards, because
@@ -59,7 +61,7 @@ func (e *entity) readInstance(ctx workflow.Context) *observation {
 	case e.state.Status.ProviderID != "":
 		return e.read(ctx, instances.GetInstance, e.ref())
 	case e.state.unresolved():
-		ref := activities.OwnRef{Provider: e.state.Spec.Provider, UID: e.uid}
+		ref := instance.FindInput{Provider: e.state.Spec.Provider, UID: e.uid}
 		return e.read(ctx, instances.FindInstance, ref)
 	default:
 		return &observation{}
@@ -82,14 +84,14 @@ func (e *entity) refreshDigest(ctx workflow.Context) *failure {
 	ref := *e.state.Spec.CloudInit.SecretRef
 	e.state.SecretStale = false
 	ctx = e.callContext(ctx, "read the digest of the cloud-init secret", activities.PriorityRead)
-	in := activities.DigestInput{Provider: e.state.Spec.Provider, Ref: ref, RefuseBlank: e.state.MadeFrom != ""}
+	in := instance.DigestInput{Provider: e.state.Spec.Provider, Ref: ref, RefuseBlank: e.state.MadeFrom != ""}
 	if e.state.Secret != nil {
 		in.Known = e.state.Secret.SHA256
 	}
-	var digest activities.SecretDigest
+	var digest instance.SecretDigest
 	if err := e.callResult(ctx, instances.DigestCloudInit, in, &digest); err != nil {
 		e.state.SecretStale = true
-		return &failure{Fault: activities.FaultOf(err), Read: true}
+		return &failure{Fault: providererr.Decode(err), Read: true}
 	}
 	if !e.state.beforeV9 && digest.SHA256 != in.Known {
 		e.state.resetBackoff()
@@ -100,9 +102,9 @@ func (e *entity) refreshDigest(ctx workflow.Context) *failure {
 
 // observationOf converts a read activity's result to an observation.
 func observationOf(ctx workflow.Context, f workflow.Future) *observation {
-	var a activities.Answer
+	var a instance.Observation
 	if err := f.Get(ctx, &a); err != nil {
-		return &observation{Failure: &failure{Fault: activities.FaultOf(err), Read: true}}
+		return &observation{Failure: &failure{Fault: providererr.Decode(err), Read: true}}
 	}
 	switch {
 	case a.CreateFailed != nil:
@@ -114,7 +116,7 @@ func observationOf(ctx workflow.Context, f workflow.Future) *observation {
 		}
 	default:
 		// The text becomes a condition message, so rewording it needs a version.
-		return &observation{Failure: &failure{Read: true, Fault: activities.Fault{
+		return &observation{Failure: &failure{Read: true, Fault: providererr.Fault{
 			Class: providers.ErrTransient, Text: "the look had an answer that this version does not know",
 		}}}
 	}
@@ -123,7 +125,7 @@ func observationOf(ctx workflow.Context, f workflow.Future) *observation {
 // watchResult returns a watch's observation, or nil if the watch failed without a provider
 // error, as when no worker started it in time.
 func watchResult(ctx workflow.Context, f workflow.Future) *observation {
-	if err := f.Get(ctx, nil); err != nil && !activities.Classified(err) {
+	if err := f.Get(ctx, nil); err != nil && !providererr.HasClass(err) {
 		return nil
 	}
 	return observationOf(ctx, f)

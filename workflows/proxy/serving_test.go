@@ -12,10 +12,10 @@ import (
 	"go.temporal.io/sdk/activity"
 	sdktest "go.temporal.io/sdk/testsuite"
 
-	"github.com/egressfleet/egressfleet/activities"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
+	"github.com/egressfleet/egressfleet/activities/health"
 )
 
 var (
@@ -196,15 +196,15 @@ func TestCrashLoop_CreatesOneInstanceAnHour(t *testing.T) {
 
 // probeWith gives the fixture a probe target, and a prober that returns the stored verdict: a
 // pass at once, and any other after a few retries.
-func (f *fixture) probeWith(first activities.HealthReport) *atomic.Pointer[activities.HealthReport] {
-	var verdict atomic.Pointer[activities.HealthReport]
+func (f *fixture) probeWith(first health.Report) *atomic.Pointer[health.Report] {
+	var verdict atomic.Pointer[health.Report]
 	verdict.Store(&first)
 	f.spec.HealthCheck.Target = "target.example:443"
-	probe := func(ctx context.Context, _ activities.FirstProbeInput) (activities.HealthReport, error) {
+	probe := func(ctx context.Context, _ health.FirstProbeInput) (health.Report, error) {
 		if r := verdict.Load(); r.Healthy || activity.GetInfo(ctx).Attempt > 6 {
 			return *r, nil
 		}
-		return activities.HealthReport{}, os.ErrDeadlineExceeded
+		return health.Report{}, os.ErrDeadlineExceeded
 	}
 	f.RegisterActivityWithOptions(probe, activity.RegisterOptions{Name: "AwaitFirstProbe"})
 	return &verdict
@@ -212,10 +212,10 @@ func (f *fixture) probeWith(first activities.HealthReport) *atomic.Pointer[activ
 
 func TestFirstProbe_GatesEveryNewInstance(t *testing.T) {
 	f := newFixture(t)
-	booting := activities.HealthReport{Reason: v1.ReasonUnreachable}
+	booting := health.Report{Reason: v1.ReasonUnreachable}
 	verdict := f.probeWith(booting)
 	f.expectListed(30*time.Second, false)
-	f.at(3*time.Minute, func() { verdict.Store(&activities.HealthReport{Healthy: true, Reason: v1.ReasonHealthy}) })
+	f.at(3*time.Minute, func() { verdict.Store(&health.Report{Healthy: true, Reason: v1.ReasonHealthy}) })
 	f.expectListed(4*time.Minute, true)
 
 	// A round that probed during the boot reports late.
@@ -231,7 +231,7 @@ func TestFirstProbe_GatesEveryNewInstance(t *testing.T) {
 }
 
 func TestFirstProbe_LatestVerdictStandsAfterDeadline(t *testing.T) {
-	for _, r := range []activities.HealthReport{
+	for _, r := range []health.Report{
 		{Reason: v1.ReasonUnreachable}, {Reason: v1.ReasonInconclusive, Undecided: true},
 	} {
 		t.Run(r.Reason, func(t *testing.T) {

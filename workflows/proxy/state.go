@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/activities"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/activities/instance"
 )
 
 const (
@@ -31,7 +31,7 @@ type State struct {
 	BornOf     string            `json:"bornOf,omitempty"` // ID of the request that created the proxy
 	Status     v1.ProxyStatus    `json:"status"`
 
-	Known    activities.Known `json:"known"`              // last observed state of the instance
+	Known    instance.Snapshot `json:"known"`              // last observed state of the instance
 	Creating bool             `json:"creating,omitempty"` // a Create has started but returned no ID
 	Attempt  int              `json:"attempt,omitempty"`  // number of the Create; retries share it
 	MadeFrom string           `json:"madeFrom,omitempty"` // spec hash of the instance
@@ -62,7 +62,7 @@ type State struct {
 	Wait *pending `json:"wait,omitempty"`
 
 	// Secret is the digest of the spec's secretRef. SecretStale requests another read.
-	Secret      *activities.SecretDigest `json:"secret,omitempty"`
+	Secret      *instance.SecretDigest `json:"secret,omitempty"`
 	SecretStale bool                     `json:"secretStale,omitempty"`
 
 	HoldUntil   time.Time `json:"holdUntil,omitzero"`    // expiry of the hold
@@ -190,7 +190,7 @@ func (s *State) forget() {
 	if !s.beforeV9 && s.Ran && s.Status.ProviderID != "" && !s.Deleting {
 		s.Status.Replacements++
 	}
-	s.Status.ProviderID, s.Known = "", activities.Known{}
+	s.Status.ProviderID, s.Known = "", instance.Snapshot{}
 	s.Status.InstanceCreatedAt, s.Status.Healthy, s.Undecided = time.Time{}, nil, false
 	s.Creating, s.Removing, s.Misses, s.AskedAt = false, false, 0, time.Time{}
 	s.MissedAt, s.Lacking, s.MaybeDeleted = time.Time{}, "", false

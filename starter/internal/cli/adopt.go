@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/workflows/adoption"
+	adoptionact "github.com/egressfleet/egressfleet/activities/adoption"
 )
 
 const adoptHelp = `Start a workflow for each instance of this installation that has none, for example after
@@ -110,7 +110,7 @@ func adoptTable(v view, r adoption.Result, plan bool) string {
 	return text + notes.String()
 }
 
-func claimAction(c activities.Claim, plan bool) string {
+func claimAction(c adoptionact.Finding, plan bool) string {
 	switch {
 	case c.Adopted:
 		return "adopted"

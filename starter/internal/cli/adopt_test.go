@@ -6,9 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/workflows/adoption"
+	adoptionact "github.com/egressfleet/egressfleet/activities/adoption"
+	"github.com/egressfleet/egressfleet/activities/providererr"
+	"github.com/egressfleet/egressfleet/activities/ownership"
 )
 
 // fakeAdoption returns a fixed report and records the workflow input.
@@ -41,7 +43,7 @@ func TestAdopt_IsDryRunWithoutYes(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			b := fakeAdoption{input: &adoption.Input{}, found: adoption.Provider{AdoptReport: activities.AdoptReport{
+			b := fakeAdoption{input: &adoption.Input{}, found: adoption.Provider{AdoptReport: adoptionact.AdoptReport{
 				Provider: "gcp", Listed: 7, Living: 7,
 			}}}
 			_, errOut, code := run(t.Context(), &b, "", tc.args...)
@@ -53,7 +55,7 @@ func TestAdopt_IsDryRunWithoutYes(t *testing.T) {
 
 func TestAdopt_FailsWhenIncomplete(t *testing.T) {
 	t.Parallel()
-	claim := activities.Claim{ID: "a/b", Owner: "default/x", Why: activities.WhyAdoptable, Adopt: true}
+	claim := adoptionact.Finding{ID: "a/b", Owner: "default/x", Why: ownership.ReasonAdoptable, Adopt: true}
 	failed := claim
 	failed.Error = "not adopted: connection refused"
 	for name, tc := range map[string]struct {
@@ -61,18 +63,18 @@ func TestAdopt_FailsWhenIncomplete(t *testing.T) {
 		wantErr string // expected on stderr; empty for success
 	}{
 		"all were adopted": {
-			adoption.Provider{AdoptReport: activities.AdoptReport{Adopted: 1, Claims: []activities.Claim{claim}}}, "",
+			adoption.Provider{AdoptReport: adoptionact.AdoptReport{Adopted: 1, Claims: []adoptionact.Finding{claim}}}, "",
 		},
-		"orphans are ignored": {adoption.Provider{AdoptReport: activities.AdoptReport{Orphans: 3, Leaving: 1}}, ""},
+		"orphans are ignored": {adoption.Provider{AdoptReport: adoptionact.AdoptReport{Orphans: 3, Leaving: 1}}, ""},
 		"listing failed": {
-			adoption.Provider{Fault: &activities.Fault{Text: "no route"}}, "was skipped: no route",
+			adoption.Provider{Fault: &providererr.Fault{Text: "no route"}}, "was skipped: no route",
 		},
 		"partial listing": {
-			adoption.Provider{AdoptReport: activities.AdoptReport{Omitted: []string{"host-b"}}}, "could not list host-b",
+			adoption.Provider{AdoptReport: adoptionact.AdoptReport{Omitted: []string{"host-b"}}}, "could not list host-b",
 		},
-		"one was left": {adoption.Provider{AdoptReport: activities.AdoptReport{Left: 2}}, "could not be adopted: 2"},
+		"one was left": {adoption.Provider{AdoptReport: adoptionact.AdoptReport{Left: 2}}, "could not be adopted: 2"},
 		"one failed": {
-			adoption.Provider{AdoptReport: activities.AdoptReport{Adoptable: 1, Claims: []activities.Claim{failed}}},
+			adoption.Provider{AdoptReport: adoptionact.AdoptReport{Adoptable: 1, Claims: []adoptionact.Finding{failed}}},
 			"could not be adopted: 1",
 		},
 	} {
@@ -93,11 +95,11 @@ func TestAdopt_FailsWhenIncomplete(t *testing.T) {
 
 func TestAdopt_TableShowsActions(t *testing.T) {
 	t.Parallel()
-	claims := []activities.Claim{
+	claims := []adoptionact.Finding{
 		{ID: "a/1", Owner: "default/x", Why: "Unreadable", Proof: "bad mark"},
 		{ID: "a/2", Owner: "default/y", Why: "Adoptable", Adopt: true, CloudInit: "secret", CreatedAt: noon.Add(-day)},
 	}
-	r := adoption.Result{Providers: []adoption.Provider{{AdoptReport: activities.AdoptReport{
+	r := adoption.Result{Providers: []adoption.Provider{{AdoptReport: adoptionact.AdoptReport{
 		Provider: "gcp", Listed: 9, Living: 4, Adoptable: 2, Left: 3, Claims: claims,
 	}}}}
 	require.Equal(t, `PROVIDER  LISTED  OWNED  ADOPTABLE  ADOPTED  SKIPPED  ORPHANS

@@ -11,10 +11,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/activities"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/workflows/gc"
+	gcact "github.com/egressfleet/egressfleet/activities/gc"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 // drainFleet removes deleted proxies, unless they are stuck.
@@ -49,7 +50,7 @@ func (d *drainFleet) RunSweep(ctx context.Context, s fleet.Schedule, input, resu
 
 // listing returns fakeSweeps that report one backend listing, modified by change.
 func listing(change func(*gc.Sweep)) *fakeSweeps {
-	s := gc.Sweep{SweepReport: activities.SweepReport{Provider: "gcp"}}
+	s := gc.Sweep{SweepReport: gcact.SweepReport{Provider: "gcp"}}
 	change(&s)
 	return &fakeSweeps{result: gc.Result{Sweeps: []gc.Sweep{s}}}
 }
@@ -117,18 +118,18 @@ func TestDrain_IgnoresOtherProviders(t *testing.T) {
 
 func TestDrain_ListsLeftoversOnTimeout(t *testing.T) {
 	t.Parallel()
-	left := activities.Finding{ID: "zone-a/x", Kind: "instance", Owner: "default/x", Why: "Young"}
+	left := gcact.Finding{ID: "zone-a/x", Kind: "instance", Owner: "default/x", Why: "Young"}
 	for name, tc := range map[string]struct {
 		fleet *drainFleet
 		want  string
 	}{
 		"an instance": {newDrainFleet(listing(func(s *gc.Sweep) {
-			s.Listed, s.Young, s.Findings = 1, 1, []activities.Finding{left}
+			s.Listed, s.Young, s.Findings = 1, 1, []gcact.Finding{left}
 		})), "zone-a/x"},
 		"count without findings": {newDrainFleet(listing(func(s *gc.Sweep) { s.Listed = 1 })), "gcp       1"},
 		"partial listing":        {newDrainFleet(listing(func(s *gc.Sweep) { s.Omitted = []string{"zone-b"} })), "zone-b"},
 		"unreachable backend": {
-			newDrainFleet(listing(func(s *gc.Sweep) { s.Fault = &activities.Fault{Text: "no route"} })),
+			newDrainFleet(listing(func(s *gc.Sweep) { s.Fault = &providererr.Fault{Text: "no route"} })),
 			"gcp was skipped: no route",
 		},
 		"no worker": {

@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/workflows/drift"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 func (a *app) driftCommand() *cobra.Command {
@@ -46,7 +46,7 @@ func (a *app) sweepDrift(ctx context.Context, f Fleet, in drift.Input) error {
 	if err := f.RunSweep(ctx, fleet.DriftSweep(), in, &r); err != nil {
 		return fmt.Errorf("drift: %w", err)
 	}
-	skipped := map[string]*activities.Fault{}
+	skipped := map[string]*providererr.Fault{}
 	for _, s := range r.Sweeps {
 		skipped[s.Provider] = s.Fault
 	}
@@ -54,7 +54,7 @@ func (a *app) sweepDrift(ctx context.Context, f Fleet, in drift.Input) error {
 }
 
 // skippedError returns an error for each provider that was named in --provider but skipped.
-func skippedError(command string, names []string, skipped map[string]*activities.Fault) error {
+func skippedError(command string, names []string, skipped map[string]*providererr.Fault) error {
 	var errs []error
 	for _, name := range names {
 		if f := skipped[name]; f != nil {

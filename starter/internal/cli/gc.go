@@ -11,9 +11,9 @@ import (
 	"github.com/spf13/cobra"
 	"go.temporal.io/sdk/temporal"
 
-	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/workflows/gc"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 func (a *app) gcCommand() *cobra.Command {
@@ -64,7 +64,7 @@ func (a *app) sweepOrphans(ctx context.Context, f Fleet, in gc.Input) error {
 	if runErr != nil {
 		return errors.New("gc: too many orphans; nothing was deleted on the providers marked above")
 	}
-	skipped := map[string]*activities.Fault{}
+	skipped := map[string]*providererr.Fault{}
 	for _, s := range r.Sweeps {
 		skipped[s.Provider] = s.Fault
 	}

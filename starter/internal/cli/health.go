@@ -9,10 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/egressfleet/egressfleet/activities"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/workflows/health"
+	healthact "github.com/egressfleet/egressfleet/activities/health"
 )
 
 func (a *app) healthCommand() *cobra.Command {
@@ -72,7 +72,7 @@ func breakerState(p health.Provider) string {
 }
 
 // changeHealth returns a proxy's health after a change. Inconclusive probes leave it unknown.
-func changeHealth(c activities.Change) string {
+func changeHealth(c healthact.Change) string {
 	switch {
 	case c.Healthy:
 		return "healthy"

@@ -9,10 +9,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/activities"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/workflows/health"
+	healthact "github.com/egressfleet/egressfleet/activities/health"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 // fakeHealth returns a fixed health round result and records calls.
@@ -59,26 +60,26 @@ func TestHealthRun_PrintsTable(t *testing.T) {
 	}{
 		"no proxies": {health.Result{}, "no running proxies\n"},
 		"all healthy": {
-			health.Result{Providers: []health.Provider{{Name: "gcp", Tally: activities.Tally{Passed: 4}}}},
+			health.Result{Providers: []health.Provider{{Name: "gcp", Tally: healthact.Tally{Passed: 4}}}},
 			head + "gcp       4       0       0          closed   0        -\n",
 		},
 		"one was replaced": {
 			health.Result{Providers: []health.Provider{{
-				Name: "gcp", Tally: activities.Tally{Passed: 3, Failed: 2}, Failing: 2, Replaced: []string{"default/a"},
+				Name: "gcp", Tally: healthact.Tally{Passed: 3, Failed: 2}, Failing: 2, Replaced: []string{"default/a"},
 			}}},
 			head + "gcp       3       2       0          closed   2        default/a\n",
 		},
 		"most fail": {
 			health.Result{Providers: []health.Provider{{
-				Name: "gcp", Tally: activities.Tally{Passed: 1, Failed: 3}, Failing: 3, Breaker: true,
+				Name: "gcp", Tally: healthact.Tally{Passed: 1, Failed: 3}, Failing: 3, Breaker: true,
 			}}},
 			head + "gcp       1       3       0          OPEN     3        -\n" +
 				"\ngcp: more than half of the proxies are failing; replacements are suspended\n",
 		},
 		"some changed": {
 			health.Result{
-				Providers: []health.Provider{{Name: "gcp", Tally: activities.Tally{Passed: 1, Failed: 1, Undecided: 1}}},
-				Changed: []activities.Change{
+				Providers: []health.Provider{{Name: "gcp", Tally: healthact.Tally{Passed: 1, Failed: 1, Undecided: 1}}},
+				Changed: []healthact.Change{
 					{Proxy: "default/a", Healthy: true, Reason: v1.ReasonHealthy, Text: "200"},
 					{Proxy: "default/b", Reason: v1.ReasonRefused, Text: "403\nForbidden"},
 					{Proxy: "default/c", Reason: v1.ReasonInconclusive},
@@ -94,8 +95,8 @@ func TestHealthRun_PrintsTable(t *testing.T) {
 		},
 		"partial failure": {
 			health.Result{
-				Providers: []health.Provider{{Name: "gcp", Failing: 1, Fault: &activities.Fault{Text: "no\nanswer"}}},
-				Faults:    []activities.Fault{{Text: "timed out"}}, Untold: 1,
+				Providers: []health.Provider{{Name: "gcp", Failing: 1, Fault: &providererr.Fault{Text: "no\nanswer"}}},
+				Faults:    []providererr.Fault{{Text: "timed out"}}, Untold: 1,
 			},
 			head + "gcp       0       0       0          closed   1        -\n" +
 				"\ngcp: requesting replacements failed: no answer\n" +
@@ -116,7 +117,7 @@ func TestHealthRun_PrintsTable(t *testing.T) {
 
 func TestHealthRun_PrintsJSON(t *testing.T) {
 	t.Parallel()
-	want := health.Result{Probed: 1, Providers: []health.Provider{{Name: "gcp", Tally: activities.Tally{Passed: 1}}}}
+	want := health.Result{Probed: 1, Providers: []health.Provider{{Name: "gcp", Tally: healthact.Tally{Passed: 1}}}}
 	f := &fakeHealth{fakeFleet: &fakeFleet{}, result: want}
 	out, errOut, code := run(t.Context(), f, "", "health", "run", "-o", "json")
 	require.Zero(t, code, errOut)

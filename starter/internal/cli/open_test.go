@@ -10,10 +10,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/temporal"
 
-	"github.com/egressfleet/egressfleet/activities"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/workflows/openproxy"
+	openproxyact "github.com/egressfleet/egressfleet/activities/openproxy"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 // fakeOpenCheck returns a fixed open-proxy check result.
@@ -51,12 +52,12 @@ func (c *fakeOpenCheck) LastResult(context.Context, string, any) (time.Time, err
 }
 
 var openResult = openproxy.Result{
-	Asked: 4, Counts: map[string]activities.Openings{"local": {Closed: 1}, "gcp": {Open: 1, Unknown: 2}},
+	Asked: 4, Counts: map[string]openproxyact.Counts{"local": {Closed: 1}, "gcp": {Open: 1, Unknown: 2}},
 	Open: []string{"default/a"},
-	Changed: []activities.OpenProxyChange{{
+	Changed: []openproxyact.Change{{
 		Proxy: "default/a", Status: v1.ConditionTrue, Reason: v1.ReasonOpenProxy, Text: "granted:\n200",
 	}},
-	Untold: 1, Unlisted: 3, Faults: []activities.Fault{{Text: "Visibility is unavailable"}},
+	Untold: 1, Unlisted: 3, Faults: []providererr.Fault{{Text: "Visibility is unavailable"}},
 }
 
 func TestOpenRun_ListsOpenProxies(t *testing.T) {
@@ -91,7 +92,7 @@ a page failed: Visibility is unavailable
 func TestOpenRun_FailsWithoutOutsideWorker(t *testing.T) {
 	t.Parallel()
 	c := &fakeOpenCheck{
-		result: openproxy.Result{Counts: map[string]activities.Openings{"gcp": {Unknown: 2}}, NoSecondProber: true},
+		result: openproxy.Result{Counts: map[string]openproxyact.Counts{"gcp": {Unknown: 2}}, NoSecondProber: true},
 		err: temporal.NewNonRetryableApplicationError(
 			"start a worker with the outside role", openproxy.ErrNoSecondProber, nil),
 	}

@@ -8,23 +8,25 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/activities"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/workflows/drift"
 	"github.com/egressfleet/egressfleet/workflows/gc"
+	gcact "github.com/egressfleet/egressfleet/activities/gc"
+	driftact "github.com/egressfleet/egressfleet/activities/drift"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 // unknownProviderFleet reports in every sweep that the provider is not configured.
 type unknownProviderFleet struct{ fakeFleet }
 
 func (s *unknownProviderFleet) RunSweep(_ context.Context, _ fleet.Schedule, _, result any) error {
-	fault := &activities.Fault{Reason: v1.ReasonProviderNotConfigured, Text: "no provider of that name is configured"}
+	fault := &providererr.Fault{Reason: v1.ReasonProviderNotConfigured, Text: "no provider of that name is configured"}
 	switch r := result.(type) {
 	case *gc.Result:
-		r.Sweeps = []gc.Sweep{{SweepReport: activities.SweepReport{Provider: "nope"}, Fault: fault}}
+		r.Sweeps = []gc.Sweep{{SweepReport: gcact.SweepReport{Provider: "nope"}, Fault: fault}}
 	case *drift.Result:
-		r.Sweeps = []drift.Sweep{{DriftReport: activities.DriftReport{Provider: "nope"}, Fault: fault}}
+		r.Sweeps = []drift.Sweep{{DriftReport: driftact.DriftReport{Provider: "nope"}, Fault: fault}}
 	}
 	return nil
 }

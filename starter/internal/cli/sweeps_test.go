@@ -12,12 +12,15 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/temporal"
 
-	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/workflows/drift"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
+	gcact "github.com/egressfleet/egressfleet/activities/gc"
+	providercheckact "github.com/egressfleet/egressfleet/activities/providercheck"
+	driftact "github.com/egressfleet/egressfleet/activities/drift"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 // fakeSweeps returns a fixed result and records calls.
@@ -75,10 +78,10 @@ func (f *fakeSweeps) LastFailure(context.Context, string) (at time.Time, failure
 
 func gcResult() gc.Result {
 	return gc.Result{Sweeps: []gc.Sweep{
-		{SweepReport: activities.SweepReport{
+		{SweepReport: gcact.SweepReport{
 			Provider: "gcp", Listed: 9, Living: 4, Young: 1, Convicts: 2, Doubts: 2, Deleted: 1, Unlisted: 3,
 			Omitted: []string{"zone-b", "zone-c"},
-			Findings: []activities.Finding{
+			Findings: []gcact.Finding{
 				{
 					ID: "zone-a/x", Kind: "instance", Owner: "default/x", CreatedAt: noon.Add(-time.Hour),
 					Why: "OwnerClosed", Proof: "it is\nTerminated", Convict: true, Deleted: true,
@@ -91,8 +94,8 @@ func gcResult() gc.Result {
 			},
 		}},
 		{
-			SweepReport: activities.SweepReport{Provider: "kvm"},
-			Fault:       &activities.Fault{Class: providers.ErrTransient, Text: "no\nroute"},
+			SweepReport: gcact.SweepReport{Provider: "kvm"},
+			Fault:       &providererr.Fault{Class: providers.ErrTransient, Text: "no\nroute"},
 		},
 	}}
 }
@@ -116,19 +119,19 @@ kvm was skipped: no route
 `
 
 func gcPlanResult() gc.Result {
-	return gc.Result{Sweeps: []gc.Sweep{{SweepReport: activities.SweepReport{
+	return gc.Result{Sweeps: []gc.Sweep{{SweepReport: gcact.SweepReport{
 		Provider: "gcp", Listed: 1, Convicts: 1,
-		Findings: []activities.Finding{{ID: "zone-a/x", Kind: "instance", Why: "OwnerClosed", Proof: "ended", Convict: true}},
+		Findings: []gcact.Finding{{ID: "zone-a/x", Kind: "instance", Why: "OwnerClosed", Proof: "ended", Convict: true}},
 	}}}}
 }
 
 func driftResult() drift.Result {
 	return drift.Result{Sweeps: []drift.Sweep{
-		{DriftReport: activities.DriftReport{
+		{DriftReport: driftact.DriftReport{
 			Provider: "gcp", Running: 5, Listed: 4, Hinted: 2, Unlisted: 1, Omitted: []string{"zone-b"},
-			Hints: []activities.Hint{{Proxy: "default/a", ID: "zone-a/x", Reason: "is not listed", Error: "no\nworker"}},
+			Hints: []driftact.Hint{{Proxy: "default/a", ID: "zone-a/x", Reason: "is not listed", Error: "no\nworker"}},
 		}},
-		{DriftReport: activities.DriftReport{Provider: "kvm"}, Fault: &activities.Fault{Text: "no route"}},
+		{DriftReport: driftact.DriftReport{Provider: "kvm"}, Fault: &providererr.Fault{Text: "no route"}},
 	}}
 }
 
@@ -149,7 +152,7 @@ kvm was skipped: no route
 func checkResult() providercheck.Result {
 	return providercheck.Result{
 		At: noon.Add(-2 * time.Minute),
-		Providers: []activities.ProviderHealth{
+		Providers: []providercheckact.Result{
 			{Provider: "bare"},
 			{Provider: "kvm", Supported: true, Targets: []providers.TargetStatus{
 				{Target: "host-a", Ready: true, Reason: "Reachable"},

@@ -5,9 +5,9 @@ import (
 	"net"
 	"sync"
 
-	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/testsuite/bench/proxyfarm"
+	"github.com/egressfleet/egressfleet/activities/health"
 )
 
 // network makes in-memory instances reachable. It redirects their addresses to one working proxy
@@ -36,8 +36,8 @@ func (n *network) hang(ip string) {
 const probeConcurrency = 40
 
 // health returns health activities that probe through this network.
-func (n *network) health() *activities.Health {
-	return &activities.Health{
+func (n *network) health() *health.Activities {
+	return &health.Activities{
 		Prober:   &probe.Prober{Dial: n.dial, Concurrency: probeConcurrency},
 		TargetOf: func(string) probe.Target { return n.farm.Target },
 	}

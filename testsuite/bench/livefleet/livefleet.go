@@ -25,9 +25,14 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
-	"github.com/egressfleet/egressfleet/worker/hands"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
+	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/activities/gc"
+	"github.com/egressfleet/egressfleet/activities/health"
+	"github.com/egressfleet/egressfleet/activities/providercheck"
+	"github.com/egressfleet/egressfleet/activities/drift"
 )
 
 const (
@@ -46,7 +51,7 @@ type Options struct {
 	Backends map[string]providers.Provider // by provider name
 	Timing   proxy.Timing
 	Worker   worker.Options     // zero means the SDK's defaults
-	Health   *activities.Health // nil disables probing; Instances and Fleet are filled in
+	Health   *health.Activities // nil disables probing; Instances and Fleet are filled in
 	Server   []string           // extra arguments for `temporal server start-dev`
 }
 
@@ -108,15 +113,15 @@ func StartWorker(ctx context.Context, temporal client.Client, o Options) (stop f
 	}
 	names := func() []string { return slices.Sorted(maps.Keys(o.Backends)) }
 	fleetClient := fleet.New(temporal, Installation)
-	instances := &activities.Instances{Lookup: lookup, Installation: Installation}
+	instances := &instance.Activities{Lookup: lookup, Installation: Installation}
 	extra := []any{
-		&activities.Orphans{Instances: instances, Names: names, Owners: hands.Owners{Client: fleetClient}},
-		&activities.Drift{Instances: instances, Names: names, Fleet: hands.Watched{Client: fleetClient}},
-		&activities.Checks{Lookup: lookup, Names: names},
+		&gc.Activities{Instances: instances, Names: names, Owners: fleetadapter.Ownership{Client: fleetClient}},
+		&drift.Activities{Instances: instances, Names: names, Fleet: fleetadapter.Drift{Client: fleetClient}},
+		&providercheck.Activities{Lookup: lookup, Names: names},
 	}
 	if o.Health != nil {
 		health := *o.Health
-		health.Instances, health.Fleet = instances, hands.Probed{Client: fleetClient}
+		health.Instances, health.Fleet = instances, fleetadapter.Health{Client: fleetClient}
 		extra = append(extra, &health)
 	}
 	o.Worker.BackgroundActivityContext = providers.WithLogger(context.WithoutCancel(ctx), slog.New(slog.DiscardHandler))

@@ -20,10 +20,12 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
-	"github.com/egressfleet/egressfleet/worker/hands"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/health"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
+	"github.com/egressfleet/egressfleet/activities/instance"
+	healthact "github.com/egressfleet/egressfleet/activities/health"
 )
 
 const (
@@ -87,8 +89,8 @@ func open(ctx context.Context, size, hanging int) (runner.Fixture, error) {
 	}
 	fx.worker = worker.New(fx.stubs.Temporal, stubfleet.Queue, worker.Options{})
 	workflows.Register(fx.worker, proxy.DefaultTiming())
-	activities.Register(fx.worker, &activities.Instances{}, &activities.Health{
-		Fleet: hands.Probed{Client: fx.stubs.Fleet}, Prober: fx.prober,
+	activities.Register(fx.worker, &instance.Activities{}, &healthact.Activities{
+		Fleet: fleetadapter.Health{Client: fx.stubs.Fleet}, Prober: fx.prober,
 		TargetOf: func(string) probe.Target { return farm.Target },
 	})
 	if err := fx.worker.Start(); err != nil {

@@ -19,11 +19,14 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
-	"github.com/egressfleet/egressfleet/worker/hands"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/drift"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
+	"github.com/egressfleet/egressfleet/activities/instance"
+	gcact "github.com/egressfleet/egressfleet/activities/gc"
+	driftact "github.com/egressfleet/egressfleet/activities/drift"
 )
 
 const (
@@ -75,14 +78,14 @@ func open(ctx context.Context, size int) (runner.Fixture, error) {
 	quiet := providers.WithLogger(context.WithoutCancel(ctx), slog.New(slog.DiscardHandler))
 	fx.worker = worker.New(stubs.Temporal, stubfleet.Queue, worker.Options{BackgroundActivityContext: quiet})
 	workflows.Register(fx.worker, proxy.DefaultTiming())
-	instances := &activities.Instances{
+	instances := &instance.Activities{
 		Lookup:       func(string) (providers.Provider, func(), bool) { return backend, func() {}, true },
 		Installation: stubfleet.Installation,
 	}
 	names := func() []string { return []string{stubfleet.Provider} }
 	activities.Register(fx.worker, instances,
-		&activities.Orphans{Instances: instances, Names: names, Owners: hands.Owners{Client: stubs.Fleet}},
-		&activities.Drift{Instances: instances, Names: names, Fleet: hands.Watched{Client: stubs.Fleet}})
+		&gcact.Activities{Instances: instances, Names: names, Owners: fleetadapter.Ownership{Client: stubs.Fleet}},
+		&driftact.Activities{Instances: instances, Names: names, Fleet: fleetadapter.Drift{Client: stubs.Fleet}})
 	if err := fx.worker.Start(); err != nil {
 		return runner.Fixture{}, errors.Join(err, stubs.Close())
 	}

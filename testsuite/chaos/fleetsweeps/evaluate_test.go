@@ -8,9 +8,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/activities"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/activities/health"
 )
 
 var (
@@ -55,7 +55,7 @@ func validObservations() observations {
 		Instances:  []providers.Instance{{ID: "mem/a", UID: "u-a"}, {ID: "mem/b", UID: "u-b"}, {ID: "mem/d", UID: "u-d"}},
 		Refusals:   []refusal{{UID: "u-b", IP: "2", span: span{From: at(50)}}},
 		TargetDown: span{at(20), at(45)}, ProviderOutage: span{at(100), at(112)}, MassFailure: span{at(120), at(140)},
-		Rounds: []round{{At: at(130), Overdue: 3, ProviderHealthNote: activities.ProviderHealthNote{Breaker: true}}},
+		Rounds: []round{{At: at(130), Overdue: 3, Summary: health.Summary{Breaker: true}}},
 	}
 }
 

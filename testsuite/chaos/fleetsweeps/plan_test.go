@@ -7,11 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/activities"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
 	"github.com/egressfleet/egressfleet/workflows/gc"
+	"github.com/egressfleet/egressfleet/activities/health"
+	"github.com/egressfleet/egressfleet/activities/drift"
 )
 
 // fullCoverage describes a run in which every planned fault occurred.
@@ -50,16 +51,16 @@ func fullCoverage() observations {
 	}
 	o.GCSweeps = []gcSweep{{Lag: true}, {Empty: true}}
 	o.DriftSweeps = []driftSweep{
-		{DriftReport: activities.DriftReport{Running: 180, Listed: 180}},
-		{DriftReport: activities.DriftReport{Running: 180, Hinted: 180}},
-		{DriftReport: activities.DriftReport{Listed: 180}},
+		{DriftReport: drift.DriftReport{Running: 180, Listed: 180}},
+		{DriftReport: drift.DriftReport{Running: 180, Hinted: 180}},
+		{DriftReport: drift.DriftReport{Listed: 180}},
 	}
-	down := activities.ProviderHealthNote{Tally: activities.Tally{Failed: 1, Undecided: 189}}
+	down := health.Summary{Tally: health.Tally{Failed: 1, Undecided: 189}}
 	o.Rounds = []round{
-		{At: at(25), ProviderHealthNote: down},
-		{At: at(30), ProviderHealthNote: down},
-		{At: at(35), ProviderHealthNote: down},
-		{At: at(135), Overdue: 1, ProviderHealthNote: activities.ProviderHealthNote{Breaker: true}},
+		{At: at(25), Summary: down},
+		{At: at(30), Summary: down},
+		{At: at(35), Summary: down},
+		{At: at(135), Overdue: 1, Summary: health.Summary{Breaker: true}},
 	}
 	return o
 }

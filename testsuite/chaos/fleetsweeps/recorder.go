@@ -5,7 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/egressfleet/egressfleet/activities"
+	"github.com/egressfleet/egressfleet/activities/gc"
+	"github.com/egressfleet/egressfleet/activities/health"
+	"github.com/egressfleet/egressfleet/activities/drift"
 )
 
 // recorder collects the reports of sweeps and health rounds in order.
@@ -30,11 +32,11 @@ type (
 		At    time.Time
 		Lag   bool // Visibility omitted some proxies
 		Empty bool // Visibility listed no proxies
-		activities.SweepReport
+		gc.SweepReport
 	}
 	driftSweep struct {
 		At time.Time
-		activities.DriftReport
+		drift.DriftReport
 	}
 )
 
@@ -42,31 +44,31 @@ type (
 type round struct {
 	At      time.Time // completion time
 	Overdue int       // proxies that have been unhealthy for longer than replaceAfter
-	activities.ProviderHealthNote
+	health.Summary
 }
 
 // These types wrap the production activities and record their reports.
 type (
 	recordingGC struct {
-		*activities.Orphans
+		*gc.Activities
 		*recorder
 		visibility *visibilityFaults
 	}
 	recordingDrift struct {
-		*activities.Drift
+		*drift.Activities
 		*recorder
 	}
 	recordingHealth struct {
-		*activities.Health
+		*health.Activities
 		*recorder
 		// probeMu is read-locked during a batch, so faults can be switched between batches.
 		probeMu *sync.RWMutex
 	}
 )
 
-func (c *recordingGC) SweepOrphans(ctx context.Context, in activities.SweepInput) (activities.SweepReport, error) {
+func (c *recordingGC) SweepOrphans(ctx context.Context, in gc.Input) (gc.SweepReport, error) {
 	lag, empty := c.visibility.hidden.Load() != nil, c.visibility.noOwners.Load()
-	r, err := c.Orphans.SweepOrphans(ctx, in)
+	r, err := c.Activities.SweepOrphans(ctx, in)
 	if err == nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -75,8 +77,8 @@ func (c *recordingGC) SweepOrphans(ctx context.Context, in activities.SweepInput
 	return r, err
 }
 
-func (d *recordingDrift) SweepDrift(ctx context.Context, in activities.DriftInput) (activities.DriftReport, error) {
-	r, err := d.Drift.SweepDrift(ctx, in)
+func (d *recordingDrift) SweepDrift(ctx context.Context, in drift.Input) (drift.DriftReport, error) {
+	r, err := d.Activities.SweepDrift(ctx, in)
 	if err == nil {
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -85,22 +87,22 @@ func (d *recordingDrift) SweepDrift(ctx context.Context, in activities.DriftInpu
 	return r, err
 }
 
-func (p *recordingHealth) ProbeBatch(ctx context.Context, pageToken []byte) (activities.BatchReport, error) {
+func (p *recordingHealth) ProbeBatch(ctx context.Context, pageToken []byte) (health.BatchReport, error) {
 	p.probeMu.RLock()
 	defer p.probeMu.RUnlock()
-	r, err := p.Health.ProbeBatch(ctx, pageToken)
+	r, err := p.Activities.ProbeBatch(ctx, pageToken)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.overdue += len(r.Failing)
 	return r, err
 }
 
-func (p *recordingHealth) NoteHealth(ctx context.Context, notes []activities.ProviderHealthNote) error {
+func (p *recordingHealth) NoteHealth(ctx context.Context, notes []health.Summary) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, n := range notes {
 		p.rounds = append(p.rounds, round{time.Now(), p.overdue, n})
 	}
 	p.overdue = 0
-	return p.Health.NoteHealth(ctx, notes)
+	return p.Activities.NoteHealth(ctx, notes)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/health"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
+	"github.com/egressfleet/egressfleet/activities/ownership"
 )
 
 // speedup compresses an hour of production into two minutes.
@@ -20,7 +21,7 @@ const (
 	gcInterval     = gc.Interval / speedup     // 20 s
 	driftInterval  = drift.Interval / speedup  // 4 s
 	healthInterval = health.Interval / speedup // 2 s
-	minAge         = activities.MinAge / speedup
+	minAge         = ownership.MinAge / speedup
 	// replaceAfter is how long a proxy may stay unhealthy.
 	replaceAfter = 6 * time.Minute / speedup
 

@@ -5,10 +5,9 @@ import (
 	"maps"
 	"sync/atomic"
 
-	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/activities/drift"
 	"github.com/egressfleet/egressfleet/activities/health"
-	"github.com/egressfleet/egressfleet/worker/hands"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
 )
 
 // The activities fall back to other code paths if these optional interfaces are missing.
@@ -26,7 +25,7 @@ type visibilityFaults struct {
 
 // faultyOwners is the production adapter for GC, with Visibility faults.
 type faultyOwners struct {
-	hands.Owners
+	fleetadapter.Ownership
 	faults *visibilityFaults
 }
 
@@ -34,7 +33,7 @@ func (f faultyOwners) LivingUIDs(ctx context.Context) (map[string]bool, error) {
 	if f.faults.noOwners.Load() {
 		return map[string]bool{}, nil
 	}
-	uids, err := f.Owners.LivingUIDs(ctx)
+	uids, err := f.Ownership.LivingUIDs(ctx)
 	if hidden := f.faults.hidden.Load(); hidden != nil {
 		maps.DeleteFunc(uids, func(uid string, _ bool) bool { return (*hidden)[uid] })
 	}
@@ -43,20 +42,20 @@ func (f faultyOwners) LivingUIDs(ctx context.Context) (map[string]bool, error) {
 
 // faultyDriftFleet is the production adapter for drift sweeps, with Visibility faults.
 type faultyDriftFleet struct {
-	hands.Watched
+	fleetadapter.Drift
 	faults *visibilityFaults
 }
 
-func (f faultyDriftFleet) Expected(ctx context.Context, provider string) ([]activities.Expected, error) {
+func (f faultyDriftFleet) Expected(ctx context.Context, provider string) ([]drift.Expected, error) {
 	if f.faults.noRunning.Load() {
 		return nil, nil
 	}
-	return f.Watched.Expected(ctx, provider)
+	return f.Drift.Expected(ctx, provider)
 }
 
 // faultyHealthFleet is the production adapter for health rounds, with Visibility faults.
 type faultyHealthFleet struct {
-	hands.Probed
+	fleetadapter.Health
 	faults *visibilityFaults
 }
 
@@ -64,5 +63,5 @@ func (f faultyHealthFleet) Pages(ctx context.Context, size int) ([][]byte, error
 	if f.faults.noRunning.Load() {
 		return nil, nil
 	}
-	return f.Probed.Pages(ctx, size)
+	return f.Health.Pages(ctx, size)
 }

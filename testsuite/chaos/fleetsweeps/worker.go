@@ -3,27 +3,31 @@ package fleetsweeps
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/activities/probe"
-	"github.com/egressfleet/egressfleet/worker/hands"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
+	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/activities/gc"
+	"github.com/egressfleet/egressfleet/activities/health"
+	"github.com/egressfleet/egressfleet/activities/providercheck"
+	"github.com/egressfleet/egressfleet/activities/drift"
 )
 
 // sweepActivities returns the activities behind the schedules, with fault injection and recording.
-func (s *suite) sweepActivities(instances *activities.Instances) []any {
+func (s *suite) sweepActivities(instances *instance.Activities) []any {
 	registry := prometheus.NewRegistry()
-	metrics := activities.NewSweepMetrics(registry)
+	metrics := gc.NewSweepMetrics(registry)
 	names := func() []string { return []string{providerName} }
-	orphans := &activities.Orphans{
+	orphans := &gc.Activities{
 		Instances: instances, Names: names, Metrics: metrics,
-		Owners: faultyOwners{hands.Owners{Client: s.Fleet}, &s.visibility},
+		Owners: faultyOwners{fleetadapter.Ownership{Client: s.Fleet}, &s.visibility},
 	}
-	drifts := &activities.Drift{
+	drifts := &drift.Activities{
 		Instances: instances, Names: names, Metrics: metrics,
-		Fleet: faultyDriftFleet{hands.Watched{Client: s.Fleet}, &s.visibility},
+		Fleet: faultyDriftFleet{fleetadapter.Drift{Client: s.Fleet}, &s.visibility},
 	}
-	probes := &activities.Health{
-		Instances: instances, Metrics: activities.NewHealthMetrics(registry),
-		Fleet:    faultyHealthFleet{hands.Probed{Client: s.Fleet}, &s.visibility},
+	probes := &health.Activities{
+		Instances: instances, Metrics: health.NewMetrics(registry),
+		Fleet:    faultyHealthFleet{fleetadapter.Health{Client: s.Fleet}, &s.visibility},
 		Prober:   &probe.Prober{Thresholds: thresholds()},
 		TargetOf: func(string) probe.Target { return s.probeTarget.target() },
 	}
@@ -31,6 +35,6 @@ func (s *suite) sweepActivities(instances *activities.Instances) []any {
 		&recordingGC{orphans, &s.recorder, &s.visibility},
 		&recordingDrift{drifts, &s.recorder},
 		&recordingHealth{probes, &s.recorder, &s.probeMu},
-		&activities.Checks{Lookup: instances.Lookup, Names: names, Metrics: activities.NewCheckMetrics(registry)},
+		&providercheck.Activities{Lookup: instances.Lookup, Names: names, Metrics: providercheck.NewMetrics(registry)},
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers/decorators"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
+	"github.com/egressfleet/egressfleet/activities/instance"
 )
 
 // Worker describes a worker with the production workflows and one provider.
@@ -27,14 +28,14 @@ type Worker struct {
 	// Logger receives the provider's log. Nil discards it, since injected faults are expected.
 	Logger *slog.Logger
 	// ExtraActivities optionally returns activities to register besides the instance activities.
-	ExtraActivities func(*activities.Instances) []any
+	ExtraActivities func(*instance.Activities) []any
 }
 
 // Start runs the worker in this process until stop is called.
 func (w Worker) Start(ctx context.Context, temporal client.Client) (stop func(), err error) {
 	tracer, metrics := noop.NewTracerProvider().Tracer(""), decorators.NewMetrics(prometheus.NewRegistry())
 	provider := decorators.Stack(w.Provider, w.ProviderName, tracer, metrics)
-	instances := &activities.Instances{
+	instances := &instance.Activities{
 		Lookup: func(name string) (providers.Provider, func(), bool) {
 			return provider, func() {}, name == w.ProviderName
 		},

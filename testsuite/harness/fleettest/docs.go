@@ -2,15 +2,14 @@ package fleettest
 
 import (
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
-)
 
-var shellFence = regexp.MustCompile("(?ms)^( *)```sh\n(.*?)^ *```$")
+	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
+)
 
 // ReadRepoFile returns the contents of a file relative to the repository root.
 func ReadRepoFile(t testing.TB, path string) string {
@@ -24,9 +23,10 @@ func ReadRepoFile(t testing.TB, path string) string {
 // indentation.
 func ShellBlocks(t testing.TB, page string) (blocks []string) {
 	t.Helper()
-	for _, match := range shellFence.FindAllStringSubmatch(ReadRepoFile(t, page), -1) {
-		indent, code := match[1], match[2]
-		blocks = append(blocks, strings.ReplaceAll(strings.TrimPrefix(code, indent), "\n"+indent, "\n"))
+	for _, block := range manual.Blocks(ReadRepoFile(t, page)) {
+		if block.Language == "sh" {
+			blocks = append(blocks, block.Code)
+		}
 	}
 	return blocks
 }

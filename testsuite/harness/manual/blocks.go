@@ -1,4 +1,4 @@
-// Package manual extracts code blocks and samples from docs/, so that tests can run them
+// Package manual extracts code blocks from docs/, so that tests can run them
 // and check them against the code.
 package manual
 

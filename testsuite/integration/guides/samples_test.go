@@ -18,7 +18,7 @@ import (
 func TestSamples_AreValidForEveryProviderType(t *testing.T) {
 	t.Parallel()
 	for _, f := range all.Factories() {
-		entries, err := registry.LoadFile(manual.Sample(root, f.Type(), manual.SampleProviders))
+		entries, err := registry.LoadFile(filepath.Join(root, "docs", "samples", f.Type(), "providers.yaml"))
 		require.NoError(t, err)
 		set, err := registry.Build(t.Context(), registry.Options{
 			Installation: "sample", Entries: entries, Factories: all.Factories(),
@@ -38,7 +38,7 @@ func TestSamples_AreValidForEveryProviderType(t *testing.T) {
 
 func sampleProxy(t *testing.T, typ string) (p v1.Proxy) {
 	t.Helper()
-	asJSON, err := yaml.YAMLToJSONStrict([]byte(read(t, "docs", "samples", typ, manual.SampleProxy)))
+	asJSON, err := yaml.YAMLToJSONStrict([]byte(read(t, "docs", "samples", typ, "proxy.yaml")))
 	require.NoError(t, err)
 	decoder := json.NewDecoder(strings.NewReader(string(asJSON)))
 	decoder.DisallowUnknownFields()

@@ -16,11 +16,14 @@ import (
 	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
-	"github.com/egressfleet/egressfleet/worker/hands"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/health"
 	"github.com/egressfleet/egressfleet/workflows/openproxy"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
+	"github.com/egressfleet/egressfleet/activities/instance"
+	openproxyact "github.com/egressfleet/egressfleet/activities/openproxy"
+	healthact "github.com/egressfleet/egressfleet/activities/health"
 )
 
 // fixedIPProvider reports proxyIP as the address of every instance.
@@ -37,7 +40,7 @@ func (p fixedIPProvider) Get(ctx context.Context, id string) (*providers.Instanc
 // probeFleet adapts the fleet client for the probe activities, and never replaces a proxy.
 type probeFleet struct{ *fleet.Client }
 
-func (f probeFleet) Report(ctx context.Context, p v1.Proxy, r activities.HealthReport) error {
+func (f probeFleet) Report(ctx context.Context, p v1.Proxy, r healthact.Report) error {
 	return f.Client.Report(ctx, p, proxy.HealthReport{
 		Healthy: r.Healthy, Undecided: r.Undecided, Reason: r.Reason, Message: r.Message, EgressIP: r.EgressIP,
 		IP: p.Status.IP,
@@ -50,7 +53,7 @@ func (f probeFleet) ReportOpenProxy(ctx context.Context, p v1.Proxy, result prob
 	})
 }
 
-func (f probeFleet) Replace(context.Context, activities.Failing, string, string) (bool, error) {
+func (f probeFleet) Replace(context.Context, healthact.Failing, string, string) (bool, error) {
 	return false, nil
 }
 
@@ -72,18 +75,18 @@ func (nw *network) startFleet(target probe.Target) *testFleet {
 
 	main := worker.New(c, proxy.TaskQueue, worker.Options{})
 	workflows.Register(main, proxy.DefaultTiming())
-	instances := &activities.Instances{
+	instances := &instance.Activities{
 		Lookup:       func(name string) (providers.Provider, func(), bool) { return backend, func() {}, name == "fake" },
 		Installation: fake.DefaultInstallation,
 	}
 	activities.Register(main, instances,
-		&activities.Health{Instances: instances, Fleet: adapter, Prober: nw.client.prober(), TargetOf: targetOf},
-		&activities.OpenProxies{Fleet: adapter, TargetOf: targetOf, Names: func() []string { return []string{"fake"} }})
+		&healthact.Activities{Instances: instances, Fleet: adapter, Prober: nw.client.prober(), TargetOf: targetOf},
+		&openproxyact.Activities{Fleet: adapter, TargetOf: targetOf, Names: func() []string { return []string{"fake"} }})
 	require.NoError(nw.t, main.Start())
 	nw.t.Cleanup(main.Stop)
 
 	outside := worker.New(c, openproxy.QueueOf(proxy.TaskQueue), worker.Options{DisableWorkflowWorker: true})
-	outside.RegisterActivity(&activities.Outside{
+	outside.RegisterActivity(&openproxyact.Outside{
 		Fleet: adapter, Prober: nw.outsider.prober(),
 		Echo: func(t probe.Target) probe.Target { t.Roots = target.Roots; return t },
 	})
@@ -103,7 +106,7 @@ func (f *testFleet) createProxies() {
 		require.NoError(f.t, err)
 	}
 	fleettest.Eventually(f.t, func() bool {
-		running, err := hands.Watched{Client: f.Client}.Running(f.t.Context(), "fake")
+		running, err := fleetadapter.Drift{Client: f.Client}.Running(f.t.Context(), "fake")
 		return err == nil && len(running) == len(stock())
 	})
 }

@@ -237,12 +237,12 @@ func TestAdopt_StartsWithGetInstance(t *testing.T) {
 func TestAdopt_UnknownCloudInitBlocksCreate(t *testing.T) {
 	g := newAdoptedProxy(t, v1.CloudInit{Inline: sentinel})
 	_, err := g.tryAction("replace", proxy.UpdateReplace)
-	require.ErrorContains(t, err, "known by its digest only")
+	require.ErrorContains(t, err, "is redacted")
 	other := spec
 	other.CloudInit = g.get().Spec.CloudInit
 	other.Port = 3129
 	_, _, err = g.Apply(t.Context(), g.proxyWith(other), fleet.Request{ID: rand.Text()})
-	require.ErrorContains(t, err, "known by its digest only")
+	require.ErrorContains(t, err, "is redacted")
 
 	g.backend.Lose(g.get().Status.ProviderID)
 	g.signal(proxy.SignalHint, proxy.Hint{})

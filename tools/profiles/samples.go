@@ -1,4 +1,4 @@
-package manual
+package main
 
 import (
 	"context"
@@ -10,38 +10,29 @@ import (
 	"github.com/egressfleet/egressfleet/providers/registry"
 )
 
-// Every provider type has these files in docs/samples/<type>.
-const (
-	SampleProviders = "providers.yaml"
-	SampleProxy     = "proxy.yaml"
-)
-
-// Sample returns the path of a provider type's sample file.
-func Sample(root, typ, file string) string { return filepath.Join(root, "docs", "samples", typ, file) }
-
-// Typed is a provider type and its profile.
-type Typed struct {
+// typeProfile is a provider type and its profile.
+type typeProfile struct {
 	Type    string
 	Profile providers.Profile
 }
 
-// Profiles returns the profile of every registered type, in factory order. A profile may depend
+// loadProfiles returns the profile of every registered type, in factory order. A profile may depend
 // on configuration, so each provider is built from its sample. Constructors do not dial, so no
 // backend is needed.
-func Profiles(ctx context.Context, root string) ([]Typed, error) {
-	var profiles []Typed
+func loadProfiles(ctx context.Context, root string) ([]typeProfile, error) {
+	var profiles []typeProfile
 	for _, f := range all.Factories() {
 		profile, err := profileOf(ctx, root, f)
 		if err != nil {
 			return nil, fmt.Errorf("type %q: %w", f.Type(), err)
 		}
-		profiles = append(profiles, Typed{Type: f.Type(), Profile: profile})
+		profiles = append(profiles, typeProfile{Type: f.Type(), Profile: profile})
 	}
 	return profiles, nil
 }
 
 func profileOf(ctx context.Context, root string, f registry.Factory) (profile providers.Profile, _ error) {
-	path := Sample(root, f.Type(), SampleProviders)
+	path := filepath.Join(root, "docs", "samples", f.Type(), "providers.yaml")
 	entries, err := registry.LoadFile(path)
 	if err != nil {
 		return profile, err
