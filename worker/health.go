@@ -8,13 +8,13 @@ import (
 	"net"
 	"strconv"
 
+	"github.com/egressfleet/egressfleet/activities/health"
+	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/echo"
-	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/internal/fleetadapter"
-	"github.com/egressfleet/egressfleet/activities/instance"
-	"github.com/egressfleet/egressfleet/activities/health"
+	"github.com/egressfleet/egressfleet/providers/local"
 )
 
 func (p *process) parseProbeTarget(context.Context) (err error) {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 var errNotConnected = fmt.Errorf("%w: this process has not reached Temporal yet", fleet.ErrUnavailable)
@@ -112,12 +112,12 @@ func (l *lazyFleet) List(ctx context.Context, namespace string) ([]v1.Proxy, err
 
 // Follow waits for the connection instead of failing, so that discovery gets its first snapshot
 // without waiting another poll interval.
-func (l *lazyFleet) Follow(ctx context.Context) (fleet.Living, error) {
+func (l *lazyFleet) Follow(ctx context.Context) (fleet.Listing, error) {
 	select {
 	case <-l.ready:
 	case <-ctx.Done():
 	}
-	return withClient(l, func(f *fleet.Client) (fleet.Living, error) { return f.Follow(ctx) })
+	return withClient(l, func(f *fleet.Client) (fleet.Listing, error) { return f.Follow(ctx) })
 }
 
 func (l *lazyFleet) LastChecks(ctx context.Context) (time.Time, map[string]v1.ProviderCheck, error) {

@@ -11,7 +11,7 @@ import (
 	"go.temporal.io/sdk/client"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 func TestLazyFleet_UnavailableBeforeConnect(t *testing.T) {

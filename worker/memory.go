@@ -96,7 +96,7 @@ const outsideShare = 4
 // splitActivitySlots divides the slots between the worker and outside roles. A role on its own
 // gets all of them, and each gets at least one.
 func splitActivitySlots(cfg config.Config, activities int) (worker, outside int) {
-	if !cfg.Plays(config.RoleWorker) || !cfg.Plays(config.RoleOutside) {
+	if !cfg.HasRole(config.RoleWorker) || !cfg.HasRole(config.RoleOutside) {
 		return activities, activities
 	}
 	outside = max(1, activities/outsideShare)

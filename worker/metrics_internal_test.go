@@ -14,15 +14,15 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/client"
 
+	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
+	"github.com/egressfleet/egressfleet/activities/gc"
+	"github.com/egressfleet/egressfleet/activities/health"
+	"github.com/egressfleet/egressfleet/activities/openproxy"
+	"github.com/egressfleet/egressfleet/activities/providercheck"
 	"github.com/egressfleet/egressfleet/api/feedback"
 	"github.com/egressfleet/egressfleet/api/server"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/providers/decorators"
-	"github.com/egressfleet/egressfleet/activities/gc"
-	"github.com/egressfleet/egressfleet/activities/health"
-	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
-	"github.com/egressfleet/egressfleet/activities/providercheck"
-	"github.com/egressfleet/egressfleet/activities/openproxy"
 )
 
 //go:generate go test -count=1 -run ^TestMetricsReference_IsCurrent$ . -args -update

@@ -7,15 +7,15 @@ import (
 
 	"go.temporal.io/sdk/worker"
 
+	openproxyact "github.com/egressfleet/egressfleet/activities/openproxy"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/echo"
-	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleetadapter"
+	"github.com/egressfleet/egressfleet/internal/schedules"
+	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/workflows/openproxy"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
-	openproxyact "github.com/egressfleet/egressfleet/activities/openproxy"
 )
 
 // prepareOutside creates the open-proxy schedule, which exists only in fleets with an outside
@@ -23,7 +23,7 @@ import (
 func (p *process) prepareOutside(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, prepareTimeout)
 	defer cancel()
-	return p.fleet.EnsureSchedules(ctx, fleet.OpenProxyCheck())
+	return p.fleet.EnsureSchedules(ctx, schedules.OpenProxyCheck())
 }
 
 // startOutside starts the activity worker that probes proxies as an unauthorised client.

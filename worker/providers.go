@@ -18,8 +18,8 @@ const tracerName = "github.com/egressfleet/egressfleet"
 // worker role; the api role calls no provider and only reports the error. The outside role never
 // reads the file, so it needs no backend credentials.
 func (p *process) loadProviders(ctx context.Context) error {
-	forAPI := p.cfg.ProvidersFile != "" && p.cfg.Plays(config.RoleAPI)
-	if !forAPI && !p.cfg.Plays(config.RoleWorker) {
+	forAPI := p.cfg.ProvidersFile != "" && p.cfg.HasRole(config.RoleAPI)
+	if !forAPI && !p.cfg.HasRole(config.RoleWorker) {
 		return nil
 	}
 	p.releaser = newReleaser(p.log)
@@ -36,13 +36,13 @@ func (p *process) loadProviders(ctx context.Context) error {
 		Reloaded: func(o registry.Outcome) {
 			reloads.observe(o)
 			p.logReload(o)
-			if p.cfg.Plays(config.RoleWorker) {
+			if p.cfg.HasRole(config.RoleWorker) {
 				p.releaser.reloaded(o)
 			}
 		},
 	})
 	ctx = providers.WithLogger(ctx, p.log)
-	if err := p.providers.Load(ctx); err != nil && p.cfg.Plays(config.RoleWorker) {
+	if err := p.providers.Load(ctx); err != nil && p.cfg.HasRole(config.RoleWorker) {
 		return usageError{err}
 	}
 	p.onStop(p.providers.Close)

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/providers/registry"
-	"github.com/egressfleet/egressfleet/starter/fleet"
 )
 
 const (

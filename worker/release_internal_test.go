@@ -14,8 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/providers/registry"
-	"github.com/egressfleet/egressfleet/starter/fleet"
 )
 
 // fakeReleaseClient records calls, and fails the given number of times before succeeding.

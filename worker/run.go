@@ -22,10 +22,10 @@ import (
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/echo"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/internal/tracing"
 	"github.com/egressfleet/egressfleet/providers/registry"
-	"github.com/egressfleet/egressfleet/starter/fleet"
 )
 
 // Options are the dependencies of Run.
@@ -106,7 +106,7 @@ func (p *process) steps() []func(context.Context) error {
 	type step = func(context.Context) error
 	steps := []step{p.openTraces, p.serveMetrics, p.readKeys}
 	add := func(role config.Role, more ...step) {
-		if p.cfg.Plays(role) {
+		if p.cfg.HasRole(role) {
 			steps = append(steps, more...)
 		}
 	}

@@ -10,7 +10,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 )
 
 const (
@@ -22,11 +23,11 @@ const (
 // so the metrics are available even when no worker is running.
 type scheduleMetrics struct {
 	ids   []string
-	state func(ctx context.Context, schedule string) (fleet.ScheduleState, error)
+	state func(ctx context.Context, schedule string) (schedules.State, error)
 	log   *slog.Logger
 
 	mu     sync.Mutex
-	cached map[string]fleet.ScheduleState // by schedule ID
+	cached map[string]schedules.State // by schedule ID
 }
 
 var (
@@ -43,11 +44,11 @@ var (
 // newScheduleMetrics returns a collector for all known schedules. Missing schedules have no
 // series.
 func newScheduleMetrics(
-	state func(context.Context, string) (fleet.ScheduleState, error), log *slog.Logger,
+	state func(context.Context, string) (schedules.State, error), log *slog.Logger,
 ) *scheduleMetrics {
-	m := &scheduleMetrics{state: state, log: log, cached: map[string]fleet.ScheduleState{}}
-	for _, s := range []fleet.Schedule{
-		fleet.OrphanGC(), fleet.DriftSweep(), fleet.ProviderCheck(), fleet.HealthRound(), fleet.OpenProxyCheck(),
+	m := &scheduleMetrics{state: state, log: log, cached: map[string]schedules.State{}}
+	for _, s := range []schedules.Schedule{
+		schedules.OrphanGC(), schedules.DriftSweep(), schedules.ProviderCheck(), schedules.HealthRound(), schedules.OpenProxyCheck(),
 	} {
 		m.ids = append(m.ids, s.ID)
 	}

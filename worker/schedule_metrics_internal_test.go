@@ -11,20 +11,21 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 )
 
 // fakeSchedules maps schedule IDs to a state or an error.
 type fakeSchedules map[string]any
 
-func (a fakeSchedules) state(_ context.Context, id string) (fleet.ScheduleState, error) {
+func (a fakeSchedules) state(_ context.Context, id string) (schedules.State, error) {
 	switch value := a[id].(type) {
-	case fleet.ScheduleState:
+	case schedules.State:
 		return value, nil
 	case error:
-		return fleet.ScheduleState{}, value
+		return schedules.State{}, value
 	default:
-		return fleet.ScheduleState{}, fleet.ErrNoSchedule
+		return schedules.State{}, fleet.ErrNoSchedule
 	}
 }
 
@@ -32,8 +33,8 @@ func TestScheduleMetrics_MirrorTemporal(t *testing.T) {
 	t.Parallel()
 	at := time.Unix(1700000000, 0)
 	states := fakeSchedules{
-		"orphan-gc":   fleet.ScheduleState{Every: 10 * time.Minute, LastSuccess: at},
-		"drift-sweep": fleet.ScheduleState{Every: 2 * time.Minute, Paused: true, Made: at.Add(time.Second)},
+		"orphan-gc":   schedules.State{Every: 10 * time.Minute, LastSuccess: at},
+		"drift-sweep": schedules.State{Every: 2 * time.Minute, Paused: true, Made: at.Add(time.Second)},
 	}
 	p := newScheduleMetrics(states.state, slog.New(slog.DiscardHandler))
 	scrape := func() string {

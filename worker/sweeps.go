@@ -3,25 +3,25 @@ package main
 import (
 	"cmp"
 
-	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleetadapter"
-	"github.com/egressfleet/egressfleet/activities/instance"
-	"github.com/egressfleet/egressfleet/activities/gc"
-	"github.com/egressfleet/egressfleet/activities/feedback"
 	"github.com/egressfleet/egressfleet/activities/adoption"
+	"github.com/egressfleet/egressfleet/activities/drift"
+	"github.com/egressfleet/egressfleet/activities/feedback"
+	"github.com/egressfleet/egressfleet/activities/gc"
+	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/openproxy"
 	"github.com/egressfleet/egressfleet/activities/providercheck"
-	"github.com/egressfleet/egressfleet/activities/drift"
+	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 )
 
 // configuredSchedules returns the worker role's schedules with the configured intervals.
-func configuredSchedules(every config.Intervals) []fleet.Schedule {
-	gc, drift, check := fleet.OrphanGC(), fleet.DriftSweep(), fleet.ProviderCheck()
+func configuredSchedules(every config.Intervals) []schedules.Schedule {
+	gc, drift, check := schedules.OrphanGC(), schedules.DriftSweep(), schedules.ProviderCheck()
 	gc.Every = cmp.Or(every.GC, gc.Every)
 	drift.Every = cmp.Or(every.Drift, drift.Every)
 	check.Every = cmp.Or(every.Check, check.Every)
-	return []fleet.Schedule{gc, drift, check, fleet.HealthRound()}
+	return []schedules.Schedule{gc, drift, check, schedules.HealthRound()}
 }
 
 // sweepActivities returns the activities of the scheduled, adoption and feedback workflows.

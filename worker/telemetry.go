@@ -10,11 +10,11 @@ import (
 	"go.temporal.io/sdk/contrib/opentelemetry"
 	"go.temporal.io/sdk/interceptor"
 
+	"github.com/egressfleet/egressfleet/activities/providererr"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/internal/tracing"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 // openTraces must run before anything that creates spans. The global provider, which libraries
@@ -65,7 +65,7 @@ func (p *process) addMetrics(options *client.Options) error {
 		OnError: func(err error) { p.log.Warn("cannot create Temporal SDK metric", slog.String("error", err.Error())) },
 	})
 	var names []string
-	if p.cfg.Plays(config.RoleWorker) {
+	if p.cfg.HasRole(config.RoleWorker) {
 		names = p.providers.Names()
 	}
 	options.MetricsHandler = newLifecycleMetrics(p.registry, sdkHandler, names...)

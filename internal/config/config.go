@@ -185,7 +185,7 @@ const (
 )
 
 // HasRole reports whether the process has role r.
-func (c Config) Plays(r Role) bool { return slices.Contains(c.Roles, r) }
+func (c Config) HasRole(r Role) bool { return slices.Contains(c.Roles, r) }
 
 // RoleNames returns the roles separated by commas.
 func (c Config) RoleNames() string {

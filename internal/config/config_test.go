@@ -163,8 +163,8 @@ func TestLoad_APIRoleNeedsNoProviders(t *testing.T) {
 	t.Parallel()
 	got, err := load(t, "", nil, []string{"--installation=dev", "--role=api"})
 	require.NoError(t, err)
-	require.True(t, got.Plays(config.RoleAPI))
-	require.False(t, got.Plays(config.RoleWorker))
+	require.True(t, got.HasRole(config.RoleAPI))
+	require.False(t, got.HasRole(config.RoleWorker))
 }
 
 func TestLoad_OutsideRoleNeedsNoProviders(t *testing.T) {

@@ -127,11 +127,11 @@ func (l *layers) config() (Config, error) {
 			errs = append(errs, fmt.Errorf("%s: %w (%s)", s.key, err, l.source(s)))
 		}
 	}
-	if c.Plays(RoleWorker) && c.ProvidersFile == "" {
+	if c.HasRole(RoleWorker) && c.ProvidersFile == "" {
 		errs = append(errs, errors.New("providersFile: is required for the worker role "+
 			"(--providers-file, "+EnvPrefix+"PROVIDERS_FILE, or the configuration file)"))
 	}
-	if c.Plays(RoleAPI) {
+	if c.HasRole(RoleAPI) {
 		errs = append(errs, c.API.validate())
 	}
 	return c, errors.Join(append(errs, c.Codec.validate(), c.Deployment.validate())...)

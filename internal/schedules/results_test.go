@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/temporal"
 
-	"github.com/egressfleet/egressfleet/activities"
+	gcact "github.com/egressfleet/egressfleet/activities/gc"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 	"github.com/egressfleet/egressfleet/workflows/gc"
@@ -17,12 +18,12 @@ import (
 func TestSummarizeGC_CountsPerProvider(t *testing.T) {
 	t.Parallel()
 	r := gc.Result{Sweeps: []gc.Sweep{
-		{SweepReport: activities.SweepReport{
+		{SweepReport: gcact.SweepReport{
 			Provider: "a", Listed: 9, Living: 4, Young: 1, Doubts: 1, Convicts: 3, Deleted: 2,
-			Findings: []activities.Finding{{ID: "x", Error: "no"}, {ID: "y"}},
+			Findings: []gcact.Finding{{ID: "x", Error: "no"}, {ID: "y"}},
 		}},
-		{SweepReport: activities.SweepReport{Provider: "b", Refused: "too many"}},
-		{SweepReport: activities.SweepReport{Provider: "c"}, Fault: &activities.Fault{Text: "timed out"}},
+		{SweepReport: gcact.SweepReport{Provider: "b", Refused: "too many"}},
+		{SweepReport: gcact.SweepReport{Provider: "c"}, Fault: &providererr.Fault{Text: "timed out"}},
 	}}
 	require.Equal(t, []v1.Collected{
 		{Provider: "a", Listed: 9, Living: 4, Young: 1, Doubts: 1, Orphans: 3, Deleted: 2, Failed: 1},
@@ -35,7 +36,7 @@ func TestWithFailure_DistinguishesRefusal(t *testing.T) {
 	t.Parallel()
 	at := time.Unix(1e9, 0)
 	before := v1.Collection{EndedAt: at.Add(-time.Hour), Providers: []v1.Collected{{Provider: "a", Listed: 1}}}
-	result := gc.Result{Sweeps: []gc.Sweep{{SweepReport: activities.SweepReport{Provider: "b", Refused: "too many"}}}}
+	result := gc.Result{Sweeps: []gc.Sweep{{SweepReport: gcact.SweepReport{Provider: "b", Refused: "too many"}}}}
 	with := func(change func(*v1.Collection)) v1.Collection {
 		c := before
 		c.FailedAt = at

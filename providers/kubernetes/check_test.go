@@ -62,13 +62,13 @@ func TestCheck_Reasons(t *testing.T) {
 		fault kubeapi.Fault
 		want  string
 	}{
-		"the token has expired": {kubeapi.Answer(apierrors.NewUnauthorized("Unauthorized")), providers.ReasonUnauthorized},
-		"no connection":         {kubeapi.CutOff, providers.ReasonUnreachable},
+		"the token has expired": {kubeapi.FailWith(apierrors.NewUnauthorized("Unauthorized")), providers.ReasonUnauthorized},
+		"no connection":         {kubeapi.DropConnection, providers.ReasonUnreachable},
 		"gateway error page":    {kubeapi.Body(http.StatusBadGateway, html, []byte("<html>")), providers.ReasonUnreachable},
 		"a login page":          {kubeapi.Body(http.StatusOK, html, []byte("<html>login")), providers.ReasonUnreachable},
-		"internal server error": {kubeapi.Answer(apierrors.NewInternalError(context.Canceled)), providers.ReasonAPIError},
+		"internal server error": {kubeapi.FailWith(apierrors.NewInternalError(context.Canceled)), providers.ReasonAPIError},
 		"reviews are not allowed": {
-			kubeapi.Only("create", "selfsubjectaccessreviews", kubeapi.Answer(kubeapi.OverQuota())), providers.ReasonForbidden,
+			kubeapi.Only("create", "selfsubjectaccessreviews", kubeapi.FailWith(kubeapi.OverQuota())), providers.ReasonForbidden,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

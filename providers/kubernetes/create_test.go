@@ -30,7 +30,7 @@ func (f *fixture) conflictWith(t *testing.T, pod *corev1.Pod) kubeapi.Fault {
 			f.server.Put(t, kubeapi.PodIn(namespace, pod.Name), pod)
 		}
 		exists := apierrors.NewAlreadyExists(schema.GroupResource{Resource: "pods"}, a.Name)
-		return kubeapi.Answer(exists)(w, r, a)
+		return kubeapi.FailWith(exists)(w, r, a)
 	})
 }
 
@@ -69,11 +69,11 @@ func TestCreate_ChecksOwnerAfterConflict(t *testing.T) {
 func TestCreate_FindsOwnPodWhenQuotaIsFull(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	restore := f.server.Break(kubeapi.Only("create", "pods", f.server.LosesTheAnswer))
+	restore := f.server.Break(kubeapi.Only("create", "pods", f.server.DropResponse))
 	_, err := f.Create(t.Context(), request("u"))
 	require.ErrorIs(t, err, providers.ErrTransient)
 	restore()
-	f.server.Break(kubeapi.Only("create", "pods", kubeapi.Answer(kubeapi.OverQuota())))
+	f.server.Break(kubeapi.Only("create", "pods", kubeapi.FailWith(kubeapi.OverQuota())))
 	_, err = f.Create(t.Context(), request("u"))
 	require.NoError(t, err)
 	_, err = f.Create(t.Context(), request("v"))

@@ -50,7 +50,7 @@ func TestCall_RetriesWithRotatedToken(t *testing.T) {
 	id, err := f.Create(t.Context(), request("u"))
 	require.NoError(t, err)
 	next := f.server.SwapToken()
-	f.server.Unauthorized(func() { f.server.WriteKubeconfig(t, f.kubeconfig, next) })
+	f.server.OnUnauthorized(func() { f.server.WriteKubeconfig(t, f.kubeconfig, next) })
 	_, err = f.Get(t.Context(), id)
 	require.NoError(t, err)
 }

@@ -125,7 +125,7 @@ func (m *fixtures) hooks() providertest.Lab {
 			Name:  otherNamespace,
 			Place: func(req *providers.CreateRequest) { req.Placement.MachineType = otherMachineType },
 			Cut: func(t *testing.T, p providers.Provider) func() {
-				unavailable := kubeapi.Answer(apierrors.NewServiceUnavailable("no endpoints"))
+				unavailable := kubeapi.FailWith(apierrors.NewServiceUnavailable("no endpoints"))
 				return m.lookup(t, p).server.Break(kubeapi.OnlyIn(otherNamespace, unavailable))
 			},
 		},
@@ -133,7 +133,7 @@ func (m *fixtures) hooks() providertest.Lab {
 			m.lookup(t, p).setCredential(t, c)
 		},
 		Silence: func(t *testing.T, p providers.Provider) func() {
-			return m.lookup(t, p).server.Silence()
+			return m.lookup(t, p).server.KeepPending()
 		},
 		PowerOff:   func(t *testing.T, p providers.Provider, id string) { m.setPhase(t, p, id, corev1.PodSucceeded) },
 		Odd:        func(t *testing.T, p providers.Provider, id string) { m.setPhase(t, p, id, "Hibernated") },
@@ -147,10 +147,10 @@ func (m *fixtures) addFaults(lab *providertest.Lab) {
 	inject := func(fault kubeapi.Fault) func(*testing.T, providers.Provider) func() {
 		return func(t *testing.T, p providers.Provider) func() { return m.lookup(t, p).server.Break(fault) }
 	}
-	lab.Break = inject(kubeapi.CutOff)
-	lab.Confuse = inject(kubeapi.Confused)
-	lab.Refuse = inject(kubeapi.Answer(apierrors.NewUnauthorized("Unauthorized")))
-	lab.Exhaust = inject(kubeapi.Only("create", "pods", kubeapi.Answer(kubeapi.OverQuota())))
+	lab.Break = inject(kubeapi.DropConnection)
+	lab.Confuse = inject(kubeapi.GatewayNotFound)
+	lab.Refuse = inject(kubeapi.FailWith(apierrors.NewUnauthorized("Unauthorized")))
+	lab.Exhaust = inject(kubeapi.Only("create", "pods", kubeapi.FailWith(kubeapi.OverQuota())))
 	lab.Stall = func(t *testing.T, p providers.Provider) func() {
 		f := m.lookup(t, p)
 		provider := f.Provider.(*kubernetes.Provider)
@@ -165,7 +165,7 @@ func (m *fixtures) addFaults(lab *providertest.Lab) {
 	}
 	lab.HalfWay = func(t *testing.T, p providers.Provider) func() {
 		f := m.lookup(t, p)
-		return f.server.Break(kubeapi.Only("create", "pods", f.server.LosesTheAnswer))
+		return f.server.Break(kubeapi.Only("create", "pods", f.server.DropResponse))
 	}
 }
 

@@ -26,7 +26,7 @@ func TestList_Paginates(t *testing.T) {
 	f := newFixture(t, func(cfg *kubernetes.Config) { cfg.MachineTypes = nil })
 	f.createPods(t, 7)
 	f.addForeignPods(t)
-	f.server.Pages(3)
+	f.server.LimitPageSize(3)
 	before := len(f.server.Calls())
 	found, err := f.ListByTag(t.Context())
 	require.NoError(t, err)
@@ -47,7 +47,7 @@ func expireContinueToken(n int) kubeapi.Fault {
 			return false
 		}
 		n--
-		return kubeapi.Answer(expired)(w, r, a)
+		return kubeapi.FailWith(expired)(w, r, a)
 	})
 }
 
@@ -55,7 +55,7 @@ func TestList_RestartsWhenTokenExpires(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, func(cfg *kubernetes.Config) { cfg.MachineTypes = nil })
 	f.createPods(t, 5)
-	f.server.Pages(3)
+	f.server.LimitPageSize(3)
 	restore := f.server.Break(expireContinueToken(2))
 	found, err := f.ListByTag(t.Context())
 	require.NoError(t, err)
@@ -85,7 +85,7 @@ func TestList_CoversEveryNamespace(t *testing.T) {
 	inventory, err := f.Provider.(*kubernetes.Provider).Inventory(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, inventory.Omitted)
-	f.server.Break(kubeapi.OnlyIn("egress-old", kubeapi.CutOff))
+	f.server.Break(kubeapi.OnlyIn("egress-old", kubeapi.DropConnection))
 	inventory, err = f.Provider.(*kubernetes.Provider).Inventory(t.Context())
 	require.NoError(t, err)
 	require.Len(t, inventory.Instances, 2)

@@ -44,10 +44,10 @@ func TestCall_DenialAfterRotationIsPermanent(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	next := f.server.SwapToken()
-	f.server.Unauthorized(func() { f.server.WriteKubeconfig(t, f.kubeconfig, next) })
+	f.server.OnUnauthorized(func() { f.server.WriteKubeconfig(t, f.kubeconfig, next) })
 	denied := apierrors.NewForbidden(schema.GroupResource{Resource: "pods"}, "some",
 		errors.New(`User "worker" cannot get resource "pods" in API group ""`))
-	f.server.Break(kubeapi.Only("get", "pods", kubeapi.Answer(denied)))
+	f.server.Break(kubeapi.Only("get", "pods", kubeapi.FailWith(denied)))
 	_, err := f.Get(t.Context(), namespace+"/some")
 	require.ErrorIs(t, err, providers.ErrPermanent)
 }

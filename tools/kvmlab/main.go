@@ -24,7 +24,7 @@ func main() {
 
 func run(ctx context.Context, args []string) error {
 	if len(args) == 1 && args[0] == "check" {
-		return kvmlab.CheckNeeds()
+		return kvmlab.CheckPrerequisites()
 	}
 	if len(args) == 1 && args[0] == "images" {
 		return images(ctx)
@@ -38,7 +38,7 @@ func images(ctx context.Context) error {
 		return err
 	}
 	for _, i := range image.All() {
-		if _, err := i.Make(ctx, cache, os.Stderr); err != nil {
+		if _, err := i.Build(ctx, cache, os.Stderr); err != nil {
 			return err
 		}
 	}

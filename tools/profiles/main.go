@@ -9,8 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-
-	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
 )
 
 //go:generate go run . ../..

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
 )
 
 func TestTable_HasRowPerAxisAndColumnPerType(t *testing.T) {

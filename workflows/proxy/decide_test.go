@@ -6,10 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/providererr"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/providers"
 )
 
 // existing returns the state of a proxy with a running instance of spec.

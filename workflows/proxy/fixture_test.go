@@ -14,11 +14,11 @@ import (
 	sdktest "go.temporal.io/sdk/testsuite"
 	"go.temporal.io/sdk/workflow"
 
+	"github.com/egressfleet/egressfleet/activities/instance"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
-	"github.com/egressfleet/egressfleet/activities/instance"
 )
 
 // testUID is the run ID in the test environment, which has no first run ID.

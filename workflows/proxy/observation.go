@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/providererr"
+	"github.com/egressfleet/egressfleet/providers"
 )
 
 // observation is the result of reading the backend. At most one of the first four fields is set,

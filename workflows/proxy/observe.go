@@ -4,9 +4,9 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	"github.com/egressfleet/egressfleet/activities"
-	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/providererr"
+	"github.com/egressfleet/egressfleet/providers"
 )
 
 // observe reads the instance, unless the last wait did. It reads the secret afterwards, because

@@ -12,10 +12,10 @@ import (
 	"go.temporal.io/sdk/activity"
 	sdktest "go.temporal.io/sdk/testsuite"
 
+	"github.com/egressfleet/egressfleet/activities/health"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
-	"github.com/egressfleet/egressfleet/activities/health"
 )
 
 var (

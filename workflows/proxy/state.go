@@ -5,9 +5,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egressfleet/egressfleet/activities/instance"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/activities/instance"
 )
 
 const (
@@ -32,21 +32,21 @@ type State struct {
 	Status     v1.ProxyStatus    `json:"status"`
 
 	Known    instance.Snapshot `json:"known"`              // last observed state of the instance
-	Creating bool             `json:"creating,omitempty"` // a Create has started but returned no ID
-	Attempt  int              `json:"attempt,omitempty"`  // number of the Create; retries share it
-	MadeFrom string           `json:"madeFrom,omitempty"` // spec hash of the instance
-	Began    time.Time        `json:"began,omitzero"`     // start of the create or the proxy's deletion
-	Seen     bool             `json:"seen,omitempty"`     // a read has returned the instance
-	AnswerAt time.Time        `json:"answerAt,omitzero"`  // when Create last returned
-	RanAt    time.Time        `json:"ranAt,omitzero"`     // start of the current uptime
-	Wanted   time.Time        `json:"wanted,omitzero"`    // start of the wait for a running instance
-	Makes    int              `json:"makes,omitempty"`    // consecutive short-lived instances
-	Misses   int              `json:"misses,omitempty"`   // consecutive NotFounds
-	MissedAt time.Time        `json:"missedAt,omitzero"`  // time of the first one
-	Failures int              `json:"failures,omitempty"` // consecutive failed rounds
-	Removing bool             `json:"removing,omitempty"` // a Delete was accepted, so NotFound is expected
-	AskedAt  time.Time        `json:"askedAt,omitzero"`   // time of the last accepted Delete
-	Lapsed   int              `json:"lapsed,omitempty"`   // last Attempt that failed late and backed off
+	Creating bool              `json:"creating,omitempty"` // a Create has started but returned no ID
+	Attempt  int               `json:"attempt,omitempty"`  // number of the Create; retries share it
+	MadeFrom string            `json:"madeFrom,omitempty"` // spec hash of the instance
+	Began    time.Time         `json:"began,omitzero"`     // start of the create or the proxy's deletion
+	Seen     bool              `json:"seen,omitempty"`     // a read has returned the instance
+	AnswerAt time.Time         `json:"answerAt,omitzero"`  // when Create last returned
+	RanAt    time.Time         `json:"ranAt,omitzero"`     // start of the current uptime
+	Wanted   time.Time         `json:"wanted,omitzero"`    // start of the wait for a running instance
+	Makes    int               `json:"makes,omitempty"`    // consecutive short-lived instances
+	Misses   int               `json:"misses,omitempty"`   // consecutive NotFounds
+	MissedAt time.Time         `json:"missedAt,omitzero"`  // time of the first one
+	Failures int               `json:"failures,omitempty"` // consecutive failed rounds
+	Removing bool              `json:"removing,omitempty"` // a Delete was accepted, so NotFound is expected
+	AskedAt  time.Time         `json:"askedAt,omitzero"`   // time of the last accepted Delete
+	Lapsed   int               `json:"lapsed,omitempty"`   // last Attempt that failed late and backed off
 	// Lacking names the prerequisite that Prepare must fetch. The Create that follows keeps its
 	// attempt number.
 	Lacking string `json:"lacking,omitempty"`
@@ -63,7 +63,7 @@ type State struct {
 
 	// Secret is the digest of the spec's secretRef. SecretStale requests another read.
 	Secret      *instance.SecretDigest `json:"secret,omitempty"`
-	SecretStale bool                     `json:"secretStale,omitempty"`
+	SecretStale bool                   `json:"secretStale,omitempty"`
 
 	HoldUntil   time.Time `json:"holdUntil,omitzero"`    // expiry of the hold
 	Ran         bool      `json:"ran,omitempty"`         // the instance has reached Running

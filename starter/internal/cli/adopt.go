@@ -10,9 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/workflows/adoption"
 	adoptionact "github.com/egressfleet/egressfleet/activities/adoption"
+	"github.com/egressfleet/egressfleet/internal/schedules"
+	"github.com/egressfleet/egressfleet/workflows/adoption"
 )
 
 const adoptHelp = `Start a workflow for each instance of this installation that has none, for example after
@@ -46,7 +46,7 @@ func (a *app) adoptCommand() *cobra.Command {
 
 func (a *app) adopt(ctx context.Context, f Fleet, in adoption.Input) error {
 	var r adoption.Result
-	if err := f.RunSweep(ctx, fleet.Adoption(), in, &r); err != nil {
+	if err := f.RunSweep(ctx, schedules.Adoption(), in, &r); err != nil {
 		return fmt.Errorf("adopt: %w", err)
 	}
 	return errors.Join(a.printResult(r, adoptTable(a.view(), r, in.Plan)), adoptionError(r))

@@ -6,11 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/workflows/adoption"
 	adoptionact "github.com/egressfleet/egressfleet/activities/adoption"
-	"github.com/egressfleet/egressfleet/activities/providererr"
 	"github.com/egressfleet/egressfleet/activities/ownership"
+	"github.com/egressfleet/egressfleet/activities/providererr"
+	"github.com/egressfleet/egressfleet/internal/schedules"
+	"github.com/egressfleet/egressfleet/workflows/adoption"
 )
 
 // fakeAdoption returns a fixed report and records the workflow input.
@@ -20,7 +20,7 @@ type fakeAdoption struct {
 	input *adoption.Input
 }
 
-func (b fakeAdoption) RunSweep(_ context.Context, s fleet.Schedule, in, result any) error {
+func (b fakeAdoption) RunSweep(_ context.Context, s schedules.Schedule, in, result any) error {
 	if s.Workflow == adoption.WorkflowType {
 		*b.input = in.(adoption.Input)
 		result.(*adoption.Result).Providers = []adoption.Provider{b.found}

@@ -11,13 +11,13 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )
 
 func (a *app) checkCommand() *cobra.Command {
 	return a.sweepCommand(sweep{
-		use: "check", short: "Check that provider backends are usable", schedule: fleet.ProviderCheck(),
+		use: "check", short: "Check that provider backends are usable", schedule: schedules.ProviderCheck(),
 		plan: a.checkPlanCommand,
 		run:  a.checkRunCommand,
 		last: func() (any, func(time.Time) string) {
@@ -34,7 +34,7 @@ func (a *app) checkRunCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
 				var r providercheck.Result
-				if err := f.RunSweep(ctx, fleet.ProviderCheck(), in, &r); err != nil {
+				if err := f.RunSweep(ctx, schedules.ProviderCheck(), in, &r); err != nil {
 					return fmt.Errorf("check: %w", err)
 				}
 				return a.printResult(r, checkTable(a.view(), r))

@@ -12,7 +12,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 )
 
@@ -173,7 +174,7 @@ func (d *drainer) poll(ctx context.Context) {
 	if !slices.ContainsFunc(d.remaining.Sweeps, func(s gc.Sweep) bool { return s.Listed > 0 }) {
 		d.setProgress("listing backend resources")
 	}
-	s := fleet.OrphanGC()
+	s := schedules.OrphanGC()
 	s.ID, s.Summary = s.ID+"/drain", "list remaining resources"
 	var r gc.Result
 	err = d.RunSweep(ctx, s, gc.Input{Providers: d.providers, Plan: true, Everything: true}, &r)

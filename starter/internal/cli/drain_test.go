@@ -11,11 +11,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/workflows/gc"
 	gcact "github.com/egressfleet/egressfleet/activities/gc"
 	"github.com/egressfleet/egressfleet/activities/providererr"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
+	"github.com/egressfleet/egressfleet/workflows/gc"
 )
 
 // drainFleet removes deleted proxies, unless they are stuck.
@@ -41,7 +42,7 @@ func (d *drainFleet) WaitGone(ctx context.Context, _, name string) error {
 	return nil
 }
 
-func (d *drainFleet) RunSweep(ctx context.Context, s fleet.Schedule, input, result any) error {
+func (d *drainFleet) RunSweep(ctx context.Context, s schedules.Schedule, input, result any) error {
 	if d.late != nil {
 		d.proxies, d.late = append(d.proxies, *d.late), nil
 	}

@@ -10,14 +10,14 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/workflows/drift"
 	"github.com/egressfleet/egressfleet/activities/providererr"
+	"github.com/egressfleet/egressfleet/internal/schedules"
+	"github.com/egressfleet/egressfleet/workflows/drift"
 )
 
 func (a *app) driftCommand() *cobra.Command {
 	return a.sweepCommand(sweep{
-		use: "drift", short: "Detect drift between proxies and their instances", schedule: fleet.DriftSweep(),
+		use: "drift", short: "Detect drift between proxies and their instances", schedule: schedules.DriftSweep(),
 		plan: func() *cobra.Command { return a.sweepDriftCommand("plan", "List drift without acting on it", true) },
 		run: func() *cobra.Command {
 			return a.sweepDriftCommand("run", "Detect drift now and signal the affected proxies", false)
@@ -43,7 +43,7 @@ func (a *app) sweepDriftCommand(use, short string, plan bool) *cobra.Command {
 
 func (a *app) sweepDrift(ctx context.Context, f Fleet, in drift.Input) error {
 	var r drift.Result
-	if err := f.RunSweep(ctx, fleet.DriftSweep(), in, &r); err != nil {
+	if err := f.RunSweep(ctx, schedules.DriftSweep(), in, &r); err != nil {
 		return fmt.Errorf("drift: %w", err)
 	}
 	skipped := map[string]*providererr.Fault{}

@@ -11,14 +11,14 @@ import (
 	"github.com/spf13/cobra"
 	"go.temporal.io/sdk/temporal"
 
-	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/workflows/gc"
 	"github.com/egressfleet/egressfleet/activities/providererr"
+	"github.com/egressfleet/egressfleet/internal/schedules"
+	"github.com/egressfleet/egressfleet/workflows/gc"
 )
 
 func (a *app) gcCommand() *cobra.Command {
 	return a.sweepCommand(sweep{
-		use: "gc", short: "Garbage-collect resources that no proxy owns", schedule: fleet.OrphanGC(),
+		use: "gc", short: "Garbage-collect resources that no proxy owns", schedule: schedules.OrphanGC(),
 		plan: func() *cobra.Command {
 			return a.sweepOrphansCommand("plan", "List orphans without deleting them", true)
 		},
@@ -53,7 +53,7 @@ func (a *app) sweepOrphansCommand(use, short string, plan bool) *cobra.Command {
 
 func (a *app) sweepOrphans(ctx context.Context, f Fleet, in gc.Input) error {
 	var r gc.Result
-	runErr := f.RunSweep(ctx, fleet.OrphanGC(), in, &r)
+	runErr := f.RunSweep(ctx, schedules.OrphanGC(), in, &r)
 	appErr, ok := errors.AsType[*temporal.ApplicationError](runErr)
 	if runErr != nil && (!ok || appErr.Type() != gc.ErrRefused) {
 		return fmt.Errorf("gc: %w", runErr)

@@ -9,15 +9,15 @@ import (
 
 	"github.com/spf13/cobra"
 
-	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/workflows/health"
 	healthact "github.com/egressfleet/egressfleet/activities/health"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/schedules"
+	"github.com/egressfleet/egressfleet/workflows/health"
 )
 
 func (a *app) healthCommand() *cobra.Command {
 	return a.sweepCommand(sweep{
-		use: "health", short: "Probe the health of running proxies", schedule: fleet.HealthRound(),
+		use: "health", short: "Probe the health of running proxies", schedule: schedules.HealthRound(),
 		plan: a.healthPlanCommand,
 		run: func() *cobra.Command {
 			return &cobra.Command{
@@ -35,7 +35,7 @@ func (a *app) healthCommand() *cobra.Command {
 
 func (a *app) probeRound(ctx context.Context, f Fleet) error {
 	var r health.Result
-	if err := f.RunSweep(ctx, fleet.HealthRound(), health.Input{}, &r); err != nil {
+	if err := f.RunSweep(ctx, schedules.HealthRound(), health.Input{}, &r); err != nil {
 		return fmt.Errorf("health: %w", err)
 	}
 	return a.printResult(r, healthTable(a.view(), r))

@@ -9,11 +9,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/workflows/health"
 	healthact "github.com/egressfleet/egressfleet/activities/health"
 	"github.com/egressfleet/egressfleet/activities/providererr"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
+	"github.com/egressfleet/egressfleet/workflows/health"
 )
 
 // fakeHealth returns a fixed health round result and records calls.
@@ -24,7 +25,7 @@ type fakeHealth struct {
 	calls  []string
 }
 
-func (f *fakeHealth) RunSweep(_ context.Context, s fleet.Schedule, _, result any) error {
+func (f *fakeHealth) RunSweep(_ context.Context, s schedules.Schedule, _, result any) error {
 	f.calls = append(f.calls, "run "+s.ID)
 	if f.err != nil {
 		return f.err
@@ -43,9 +44,9 @@ func (f *fakeHealth) ResumeSchedule(_ context.Context, schedule, note string) er
 	return f.err
 }
 
-func (f *fakeHealth) ScheduleState(_ context.Context, schedule string) (fleet.ScheduleState, error) {
+func (f *fakeHealth) ScheduleState(_ context.Context, schedule string) (schedules.State, error) {
 	f.calls = append(f.calls, "status "+schedule)
-	return fleet.ScheduleState{
+	return schedules.State{
 		ID: schedule, Every: time.Minute, LastSuccess: noon.Add(-40 * time.Second), LastRun: noon.Add(-42 * time.Second),
 		NextRun: noon.Add(18 * time.Second),
 	}, f.err

@@ -12,13 +12,13 @@ import (
 	"github.com/spf13/cobra"
 	"go.temporal.io/sdk/temporal"
 
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/workflows/openproxy"
 )
 
 func (a *app) openCommand() *cobra.Command {
 	return a.sweepCommand(sweep{
-		use: "open", short: "Find proxies that accept unauthorised clients", schedule: fleet.OpenProxyCheck(),
+		use: "open", short: "Find proxies that accept unauthorised clients", schedule: schedules.OpenProxyCheck(),
 		run: a.runOpenCommand,
 		last: func() (any, func(time.Time) string) {
 			var r openproxy.Result
@@ -42,7 +42,7 @@ func (a *app) runOpenCommand() *cobra.Command {
 // checkOpen prints the result even if the run failed for lack of an outside worker.
 func (a *app) checkOpen(ctx context.Context, f Fleet, in openproxy.Input) error {
 	var r openproxy.Result
-	runErr := f.RunSweep(ctx, fleet.OpenProxyCheck(), in, &r)
+	runErr := f.RunSweep(ctx, schedules.OpenProxyCheck(), in, &r)
 	appErr, ok := errors.AsType[*temporal.ApplicationError](runErr)
 	if runErr != nil && (!ok || appErr.Type() != openproxy.ErrNoSecondProber) {
 		return fmt.Errorf("open: %w", runErr)

@@ -10,11 +10,12 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/temporal"
 
-	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/workflows/openproxy"
 	openproxyact "github.com/egressfleet/egressfleet/activities/openproxy"
 	"github.com/egressfleet/egressfleet/activities/providererr"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
+	"github.com/egressfleet/egressfleet/workflows/openproxy"
 )
 
 // fakeOpenCheck returns a fixed open-proxy check result.
@@ -26,7 +27,7 @@ type fakeOpenCheck struct {
 	paused []string
 }
 
-func (c *fakeOpenCheck) RunSweep(_ context.Context, s fleet.Schedule, input, result any) error {
+func (c *fakeOpenCheck) RunSweep(_ context.Context, s schedules.Schedule, input, result any) error {
 	if s.ID != "open-proxy-check" {
 		return errors.New("another schedule: " + s.ID)
 	}
@@ -34,8 +35,8 @@ func (c *fakeOpenCheck) RunSweep(_ context.Context, s fleet.Schedule, input, res
 	return c.err
 }
 
-func (c *fakeOpenCheck) ScheduleState(_ context.Context, schedule string) (fleet.ScheduleState, error) {
-	return fleet.ScheduleState{ID: schedule, Every: 10 * time.Minute}, c.err
+func (c *fakeOpenCheck) ScheduleState(_ context.Context, schedule string) (schedules.State, error) {
+	return schedules.State{ID: schedule, Every: 10 * time.Minute}, c.err
 }
 
 func (c *fakeOpenCheck) PauseSchedule(_ context.Context, schedule, note string) error {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/starter/terminal"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 )
@@ -107,7 +107,7 @@ type leftoverFleet struct {
 	polls int
 }
 
-func (l *leftoverFleet) RunSweep(_ context.Context, _ fleet.Schedule, _, result any) error {
+func (l *leftoverFleet) RunSweep(_ context.Context, _ schedules.Schedule, _, result any) error {
 	l.polls++
 	if l.polls > 1 {
 		l.advance(3)

@@ -8,19 +8,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	driftact "github.com/egressfleet/egressfleet/activities/drift"
+	gcact "github.com/egressfleet/egressfleet/activities/gc"
+	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/workflows/drift"
 	"github.com/egressfleet/egressfleet/workflows/gc"
-	gcact "github.com/egressfleet/egressfleet/activities/gc"
-	driftact "github.com/egressfleet/egressfleet/activities/drift"
-	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 // unknownProviderFleet reports in every sweep that the provider is not configured.
 type unknownProviderFleet struct{ fakeFleet }
 
-func (s *unknownProviderFleet) RunSweep(_ context.Context, _ fleet.Schedule, _, result any) error {
+func (s *unknownProviderFleet) RunSweep(_ context.Context, _ schedules.Schedule, _, result any) error {
 	fault := &providererr.Fault{Reason: v1.ReasonProviderNotConfigured, Text: "no provider of that name is configured"}
 	switch r := result.(type) {
 	case *gc.Result:

@@ -69,9 +69,9 @@ func TestScreenshot_FitsAndHasColours(t *testing.T) {
 	w, closeBrowser, err := browser.Open(t.Context(), browser.Options{Width: 990, Height: 300})
 	require.NoError(t, err)
 	t.Cleanup(closeBrowser)
-	require.NoError(t, w.Go(page.URL))
+	require.NoError(t, w.Navigate(page.URL))
 	overflow, err := browser.Eval[float64](w, "document.documentElement.scrollWidth - innerWidth")
 	require.NoError(t, err)
 	require.LessOrEqual(t, overflow, 0.0, "the terminal is wider than the picture")
-	require.NoError(t, w.Picture(screenshotDir, "cli", true))
+	require.NoError(t, w.Screenshot(screenshotDir, "cli", true))
 }

@@ -10,17 +10,18 @@ import (
 	"github.com/spf13/cobra"
 	"go.temporal.io/sdk/temporal"
 
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 	"github.com/egressfleet/egressfleet/workflows/openproxy"
 )
 
 // Sweeps is the part of the fleet client that manages scheduled workflows.
 type Sweeps interface {
-	RunSweep(ctx context.Context, s fleet.Schedule, input, result any) error
+	RunSweep(ctx context.Context, s schedules.Schedule, input, result any) error
 	PauseSchedule(ctx context.Context, schedule, note string) error
 	ResumeSchedule(ctx context.Context, schedule, note string) error
-	ScheduleState(ctx context.Context, schedule string) (fleet.ScheduleState, error)
+	ScheduleState(ctx context.Context, schedule string) (schedules.State, error)
 	LastResult(ctx context.Context, schedule string, result any) (time.Time, error)
 	LastFailure(ctx context.Context, schedule string) (at time.Time, failure, err error)
 }
@@ -28,7 +29,7 @@ type Sweeps interface {
 // sweep describes the commands for one scheduled workflow.
 type sweep struct {
 	use, short string
-	schedule   fleet.Schedule
+	schedule   schedules.Schedule
 	// plan and run build the subcommands of those names. Either may be nil.
 	plan, run func() *cobra.Command
 	// last returns a value to decode the last result into, and a function that renders it.
@@ -102,7 +103,7 @@ func scheduleError(schedule string, err error) error {
 
 // sweepStatus is the JSON and YAML output of status.
 type sweepStatus struct {
-	fleet.ScheduleState
+	schedules.State
 	Every  string `json:"every"` // a Go duration
 	Result any    `json:"result,omitempty"`
 	// FailedAt and Failure are set if the last run failed or was refused.
@@ -124,7 +125,7 @@ func (a *app) status(ctx context.Context, f Fleet, s sweep) error {
 	if lookupErr != nil {
 		return lookupErr
 	}
-	status := sweepStatus{ScheduleState: state, Every: state.Every.String()}
+	status := sweepStatus{State: state, Every: state.Every.String()}
 	text := a.stateText(state)
 	if failedAt.After(at) {
 		status.FailedAt, status.Failure = failedAt, failureText(failure)
@@ -150,7 +151,7 @@ func failureText(failure error) string {
 	}
 }
 
-func (a *app) stateText(s fleet.ScheduleState) string {
+func (a *app) stateText(s schedules.State) string {
 	var b strings.Builder
 	paused := ""
 	if s.Paused {

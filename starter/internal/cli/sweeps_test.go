@@ -12,15 +12,16 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/temporal"
 
+	driftact "github.com/egressfleet/egressfleet/activities/drift"
+	gcact "github.com/egressfleet/egressfleet/activities/gc"
+	providercheckact "github.com/egressfleet/egressfleet/activities/providercheck"
+	"github.com/egressfleet/egressfleet/activities/providererr"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/workflows/drift"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
-	gcact "github.com/egressfleet/egressfleet/activities/gc"
-	providercheckact "github.com/egressfleet/egressfleet/activities/providercheck"
-	driftact "github.com/egressfleet/egressfleet/activities/drift"
-	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
 // fakeSweeps returns a fixed result and records calls.
@@ -31,11 +32,11 @@ type fakeSweeps struct {
 	endedAt  time.Time // time of the last result; zero means noon
 	failedAt time.Time
 	failure  error // returned by LastFailure
-	state    fleet.ScheduleState
+	state    schedules.State
 	calls    []string
 }
 
-func (f *fakeSweeps) RunSweep(_ context.Context, s fleet.Schedule, input, result any) error {
+func (f *fakeSweeps) RunSweep(_ context.Context, s schedules.Schedule, input, result any) error {
 	in, _ := json.Marshal(input)
 	f.calls = append(f.calls, fmt.Sprintf("run %s %s", s.ID, in))
 	return errors.Join(f.err, f.fill(result))
@@ -56,7 +57,7 @@ func (f *fakeSweeps) ResumeSchedule(_ context.Context, schedule, note string) er
 	return f.err
 }
 
-func (f *fakeSweeps) ScheduleState(_ context.Context, schedule string) (fleet.ScheduleState, error) {
+func (f *fakeSweeps) ScheduleState(_ context.Context, schedule string) (schedules.State, error) {
 	s := f.state
 	s.ID = schedule
 	return s, f.err
@@ -260,7 +261,7 @@ func TestSweeps_PauseAndResume(t *testing.T) {
 
 func TestSweeps_Status(t *testing.T) {
 	t.Parallel()
-	state := fleet.ScheduleState{
+	state := schedules.State{
 		Every: time.Minute, LastRun: noon.Add(-30 * time.Second), LastSuccess: noon.Add(-90 * time.Second),
 		NextRun: noon.Add(30 * time.Second),
 	}
@@ -301,14 +302,14 @@ func TestSweeps_Status(t *testing.T) {
 		},
 		"never succeeded": {
 			"drift status", &fakeSweeps{
-				state: fleet.ScheduleState{Every: time.Minute, LastRun: noon.Add(-time.Minute)}, noRun: true,
+				state: schedules.State{Every: time.Minute, LastRun: noon.Add(-time.Minute)}, noRun: true,
 				failedAt: noon.Add(-time.Second), failure: errors.New("no\nworker"),
 			},
 			"drift-sweep: every 1m0s\nlast success: none on record\nlast run:     1m0s ago\n" +
 				"last failure: 1s ago; no worker\n",
 		},
 		"never": {
-			"gc status", &fakeSweeps{state: fleet.ScheduleState{Every: time.Minute}, noRun: true},
+			"gc status", &fakeSweeps{state: schedules.State{Every: time.Minute}, noRun: true},
 			"orphan-gc: every 1m0s\nlast success: none on record\nlast run:     none on record\n",
 		},
 	} {

@@ -9,10 +9,10 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
-	"github.com/egressfleet/egressfleet/starter/fleet"
 )
 
 // devFixture is a dev directory with real local backends. It implements proxyDatabase.

@@ -19,7 +19,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/docs/samples"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 
 // fakeServer acts as both the API and a forward proxy. Its counters set how many polls report a

@@ -12,8 +12,9 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
@@ -66,15 +67,15 @@ const (
 
 // sources lists the cost sources in the order in which they are counted.
 func sources() (names []string) {
-	for _, s := range schedules() {
+	for _, s := range fleetSchedules() {
 		names = append(names, s.ID)
 	}
 	return append(names, sourceNewRun, sourceWatch)
 }
 
-// schedules returns the schedules that every fleet runs.
-func schedules() []fleet.Schedule {
-	return []fleet.Schedule{fleet.OrphanGC(), fleet.DriftSweep(), fleet.ProviderCheck(), fleet.HealthRound()}
+// fleetSchedules returns the schedules that every fleet runs.
+func fleetSchedules() []schedules.Schedule {
+	return []schedules.Schedule{schedules.OrphanGC(), schedules.DriftSweep(), schedules.ProviderCheck(), schedules.HealthRound()}
 }
 
 // fixture is a running fleet with a replaceable worker.
@@ -159,7 +160,7 @@ func (fx *fixture) restartWorker(ctx context.Context, t proxy.Timing) (err error
 // probe runs one health round, which every proxy has to pass.
 func (fx *fixture) probe(ctx context.Context) error {
 	var r health.Result
-	if err := fx.RunSweep(ctx, fleet.HealthRound(), health.Input{}, &r); err != nil {
+	if err := fx.RunSweep(ctx, schedules.HealthRound(), health.Input{}, &r); err != nil {
 		return err
 	}
 	if passed := r.Reasons[v1.ReasonHealthy]; passed != fx.size {
@@ -183,7 +184,7 @@ func (fx *fixture) close() error {
 // run counts each cost source and the naive workflow in isolation.
 func (fx *fixture) run(ctx context.Context, _ int) (runner.Samples, error) {
 	var measured []source
-	for _, schedule := range schedules() {
+	for _, schedule := range fleetSchedules() {
 		item, err := fx.countSchedule(ctx, schedule)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", schedule.ID, err)

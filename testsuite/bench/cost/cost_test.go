@@ -14,7 +14,7 @@ import (
 	"go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/history/v1"
 
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -214,11 +214,11 @@ func TestTiming_KeepsProportions(t *testing.T) {
 		require.Less(t, short.Steady.Poll, time.Minute)
 		require.Equal(t, production.Steady.Lease/production.Steady.Poll, short.Steady.Lease/short.Steady.Poll)
 		require.Equal(t, production.Steady.Max/production.Steady.Poll, short.Steady.Max/short.Steady.Poll)
-		for _, s := range schedules() {
+		for _, s := range fleetSchedules() {
 			require.Less(t, scheduleInterval(s, size), s.Every)
 		}
 	}
-	require.Contains(t, schedules(), fleet.ProviderCheck(), "every default schedule is counted")
+	require.Contains(t, fleetSchedules(), schedules.ProviderCheck(), "every default schedule is counted")
 }
 
 func TestFaultOffset_HasDistinctPhases(t *testing.T) {

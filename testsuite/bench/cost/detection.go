@@ -59,7 +59,7 @@ type fault struct {
 
 // measureDetection injects both kinds of fault concurrently.
 func (fx *fixture) measureDetection(ctx context.Context, _ int) (runner.Samples, error) {
-	if err := fx.EnsureSchedules(ctx, schedules()...); err != nil {
+	if err := fx.EnsureSchedules(ctx, fleetSchedules()...); err != nil {
 		return nil, err
 	}
 	n := min(fx.size/faultOneIn, maxFaults)

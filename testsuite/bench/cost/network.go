@@ -5,9 +5,9 @@ import (
 	"net"
 	"sync"
 
+	"github.com/egressfleet/egressfleet/activities/health"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/testsuite/bench/proxyfarm"
-	"github.com/egressfleet/egressfleet/activities/health"
 )
 
 // network makes in-memory instances reachable. It redirects their addresses to one working proxy

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/workflows/health"
@@ -19,7 +19,7 @@ import (
 
 // scheduleInterval returns a shortened interval. It does not affect the counts as long as runs
 // do not overlap.
-func scheduleInterval(s fleet.Schedule, size int) time.Duration {
+func scheduleInterval(s schedules.Schedule, size int) time.Duration {
 	const small, large = 2 * time.Second, 6 * time.Second
 	if s.ID == health.Schedule && size > maxNaive {
 		return large
@@ -41,7 +41,7 @@ func timing(size int) proxy.Timing {
 }
 
 // countSchedule counts several runs of one schedule while no other is active.
-func (fx *fixture) countSchedule(ctx context.Context, schedule fleet.Schedule) (source, error) {
+func (fx *fixture) countSchedule(ctx context.Context, schedule schedules.Schedule) (source, error) {
 	production := schedule.Every
 	schedule.Every = scheduleInterval(schedule, fx.size)
 	before, err := fx.meter.readStable(ctx)

@@ -17,8 +17,8 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
-	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 )
 
@@ -101,14 +101,14 @@ func (m *memoFleet) decode(i int) error {
 }
 
 // Follow decodes the next share of proxies. It is not safe for concurrent use.
-func (m *memoFleet) Follow(context.Context) (fleet.Living, error) {
+func (m *memoFleet) Follow(context.Context) (fleet.Listing, error) {
 	m.revision++
 	for i := int(m.revision) % oneIn; i < len(m.raw); i += oneIn {
 		if err := m.decode(i); err != nil {
-			return fleet.Living{}, err
+			return fleet.Listing{}, err
 		}
 	}
-	return fleet.Living{Revision: m.revision, Proxies: slices.Clone(m.decoded)}, nil
+	return fleet.Listing{Revision: m.revision, Proxies: slices.Clone(m.decoded)}, nil
 }
 
 // Bans returns an empty list.

@@ -20,19 +20,19 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/egressfleet/egressfleet/activities"
-	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/starter/fleet"
-	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
-	"github.com/egressfleet/egressfleet/internal/fleetadapter"
-	"github.com/egressfleet/egressfleet/workflows"
-	"github.com/egressfleet/egressfleet/workflows/proxy"
-	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/activities/drift"
 	"github.com/egressfleet/egressfleet/activities/gc"
 	"github.com/egressfleet/egressfleet/activities/health"
+	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/providercheck"
-	"github.com/egressfleet/egressfleet/activities/drift"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/workflows"
+	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
 const (
@@ -139,7 +139,7 @@ func (f *Fleet) Close() error {
 		f.Temporal.Close()
 	}
 	if f.Server != nil {
-		errs = append(errs, f.Server.End(syscall.SIGTERM))
+		errs = append(errs, f.Server.Stop(syscall.SIGTERM))
 	}
 	return errors.Join(append(errs, os.RemoveAll(f.dir))...)
 }

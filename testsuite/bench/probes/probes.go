@@ -13,19 +13,19 @@ import (
 	"go.temporal.io/sdk/worker"
 
 	"github.com/egressfleet/egressfleet/activities"
+	healthact "github.com/egressfleet/egressfleet/activities/health"
+	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/testsuite/bench/proxyfarm"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
-	"github.com/egressfleet/egressfleet/internal/fleetadapter"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/health"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
-	"github.com/egressfleet/egressfleet/activities/instance"
-	healthact "github.com/egressfleet/egressfleet/activities/health"
 )
 
 const (
@@ -151,7 +151,7 @@ func (fx *fixture) measureHanging(ctx context.Context, _ int) (runner.Samples, e
 // round runs one health round and verifies its result.
 func (fx *fixture) round(ctx context.Context) error {
 	var r health.Result
-	if err := fx.stubs.Fleet.RunSweep(ctx, fleet.HealthRound(), health.Input{}, &r); err != nil {
+	if err := fx.stubs.Fleet.RunSweep(ctx, schedules.HealthRound(), health.Input{}, &r); err != nil {
 		return err
 	}
 	healthy := r.Reasons[v1.ReasonHealthy]

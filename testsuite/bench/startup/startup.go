@@ -108,7 +108,7 @@ func timeServer(ctx context.Context, dir string) (elapsed time.Duration, err err
 		return 0, err
 	}
 	elapsed = time.Since(start)
-	return elapsed, server.End(os.Interrupt)
+	return elapsed, server.Stop(os.Interrupt)
 }
 
 // timeFleet times `starter dev` until it is ready, then stops it and cleans up.

@@ -12,21 +12,21 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/egressfleet/egressfleet/activities"
+	driftact "github.com/egressfleet/egressfleet/activities/drift"
+	gcact "github.com/egressfleet/egressfleet/activities/gc"
+	"github.com/egressfleet/egressfleet/activities/instance"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
-	"github.com/egressfleet/egressfleet/internal/fleetadapter"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/drift"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
-	"github.com/egressfleet/egressfleet/activities/instance"
-	gcact "github.com/egressfleet/egressfleet/activities/gc"
-	driftact "github.com/egressfleet/egressfleet/activities/drift"
 )
 
 const (
@@ -161,7 +161,7 @@ func (fx *fixture) list(ctx context.Context) error {
 
 func (fx *fixture) runGC(ctx context.Context) error {
 	var r gc.Result
-	if err := fx.stubs.Fleet.RunSweep(ctx, fleet.OrphanGC(), gc.Input{}, &r); err != nil {
+	if err := fx.stubs.Fleet.RunSweep(ctx, schedules.OrphanGC(), gc.Input{}, &r); err != nil {
 		return err
 	}
 	if len(r.Sweeps) != 1 || r.Sweeps[0].Deleted != len(fx.orphans) || r.Sweeps[0].Living != fx.active {
@@ -172,7 +172,7 @@ func (fx *fixture) runGC(ctx context.Context) error {
 
 func (fx *fixture) runDrift(ctx context.Context) error {
 	var r drift.Result
-	if err := fx.stubs.Fleet.RunSweep(ctx, fleet.DriftSweep(), drift.Input{}, &r); err != nil {
+	if err := fx.stubs.Fleet.RunSweep(ctx, schedules.DriftSweep(), drift.Input{}, &r); err != nil {
 		return err
 	}
 	want := fx.active + len(fx.orphans)
@@ -184,7 +184,7 @@ func (fx *fixture) runDrift(ctx context.Context) error {
 
 // largestEvent returns the size in bytes of the largest history event of either sweep.
 func (fx *fixture) largestEvent(ctx context.Context) (bytes float64, err error) {
-	for _, schedule := range []fleet.Schedule{fleet.OrphanGC(), fleet.DriftSweep()} {
+	for _, schedule := range []schedules.Schedule{schedules.OrphanGC(), schedules.DriftSweep()} {
 		events, err := livefleet.History(ctx, fx.stubs.Temporal, schedule.ID+"/by-hand", "")
 		if err != nil {
 			return 0, err

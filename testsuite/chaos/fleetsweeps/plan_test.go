@@ -7,12 +7,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/activities/drift"
+	"github.com/egressfleet/egressfleet/activities/health"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
 	"github.com/egressfleet/egressfleet/workflows/gc"
-	"github.com/egressfleet/egressfleet/activities/health"
-	"github.com/egressfleet/egressfleet/activities/drift"
 )
 
 // fullCoverage describes a run in which every planned fault occurred.
@@ -114,11 +114,11 @@ func TestTiming_IsProductionScaledBy30(t *testing.T) {
 	require.Equal(t, 4*time.Second+400*time.Millisecond+time.Second+5*time.Second, b.Drift)
 	require.Equal(t, 2*time.Second+200*time.Millisecond+300*time.Millisecond+5*time.Second, b.Health)
 	require.Equal(t, time.Minute, b.Orphan)
-	for _, s := range schedules() {
+	for _, s := range fastSchedules() {
 		require.LessOrEqual(t, s.Every, gcInterval, s.ID)
 		require.Equal(t, s.ID == gc.Schedule, s.Input != nil, s.ID)
 	}
-	require.Equal(t, gc.Input{MinAge: 20 * time.Second}, schedules()[0].Input)
+	require.Equal(t, gc.Input{MinAge: 20 * time.Second}, fastSchedules()[0].Input)
 }
 
 // One fault could mask another on the same proxy.

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/egressfleet/egressfleet/activities/drift"
 	"github.com/egressfleet/egressfleet/activities/gc"
 	"github.com/egressfleet/egressfleet/activities/health"
-	"github.com/egressfleet/egressfleet/activities/drift"
 )
 
 // recorder collects the reports of sweeps and health rounds in order.

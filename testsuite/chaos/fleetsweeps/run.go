@@ -81,7 +81,7 @@ func (s *suite) createFleet(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := s.Fleet.EnsureSchedules(ctx, schedules()...); err != nil {
+	if err := s.Fleet.EnsureSchedules(ctx, fastSchedules()...); err != nil {
 		return err
 	}
 	s.Logf("created %d proxies", proxies)

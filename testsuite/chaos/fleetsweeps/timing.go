@@ -4,14 +4,14 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/activities"
+	"github.com/egressfleet/egressfleet/activities/ownership"
 	"github.com/egressfleet/egressfleet/activities/probe"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/workflows/drift"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 	"github.com/egressfleet/egressfleet/workflows/health"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
-	"github.com/egressfleet/egressfleet/activities/ownership"
 )
 
 // speedup compresses an hour of production into two minutes.
@@ -54,9 +54,9 @@ func thresholds() probe.Thresholds {
 	return t
 }
 
-// schedules returns the production schedules with shortened intervals.
-func schedules() []fleet.Schedule {
-	all := []fleet.Schedule{fleet.OrphanGC(), fleet.DriftSweep(), fleet.HealthRound(), fleet.ProviderCheck()}
+// fastSchedules returns the production schedules with shortened intervals.
+func fastSchedules() []schedules.Schedule {
+	all := []schedules.Schedule{schedules.OrphanGC(), schedules.DriftSweep(), schedules.HealthRound(), schedules.ProviderCheck()}
 	every := map[string]time.Duration{
 		gc.Schedule: gcInterval, drift.Schedule: driftInterval, health.Schedule: healthInterval,
 		providercheck.Schedule: max(time.Second, providercheck.Interval/speedup),

@@ -3,13 +3,13 @@ package fleetsweeps
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/egressfleet/egressfleet/activities/probe"
-	"github.com/egressfleet/egressfleet/internal/fleetadapter"
-	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/activities/drift"
 	"github.com/egressfleet/egressfleet/activities/gc"
 	"github.com/egressfleet/egressfleet/activities/health"
+	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/activities/providercheck"
-	"github.com/egressfleet/egressfleet/activities/drift"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
 )
 
 // sweepActivities returns the activities behind the schedules, with fault injection and recording.

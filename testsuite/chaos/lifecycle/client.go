@@ -10,7 +10,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/workflows/proxy"

@@ -17,7 +17,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/remote"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
@@ -147,7 +147,7 @@ func (s *suite) restartServer(ctx context.Context) error {
 		return err
 	}
 	s.Logf("stopping Temporal for %s (%s)", outage, sig)
-	if err := s.Server.End(sig); err != nil {
+	if err := s.Server.Stop(sig); err != nil {
 		return err
 	}
 	if err := pause.For(ctx, outage); err != nil {

@@ -15,7 +15,7 @@ import (
 
 	"go.temporal.io/sdk/client"
 
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
@@ -97,7 +97,7 @@ func (s Scenario) startServer(ctx context.Context, env *Env) (address string, st
 		return "", nil, err
 	}
 	stop = func() error {
-		_ = env.Server.End(os.Kill) // an aborted scenario may have stopped it already
+		_ = env.Server.Stop(os.Kill) // an aborted scenario may have stopped it already
 		return nil
 	}
 	return env.Server.Address, stop, env.Server.Start(ctx)

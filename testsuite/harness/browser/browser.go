@@ -120,14 +120,16 @@ func (w *Window) recordError(text string) {
 }
 
 // ConsoleErrors returns the errors, warnings and exceptions logged to the console so far.
-func (w *Window) Complaints() []string {
+func (w *Window) ConsoleErrors() []string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.Clone(w.consoleErrors)
 }
 
 // Navigate opens a URL and waits for it to load.
-func (w *Window) Go(address string) error { return chromedp.Do(w.ctx, chromedp.Navigate(address)) }
+func (w *Window) Navigate(address string) error {
+	return chromedp.Do(w.ctx, chromedp.Navigate(address))
+}
 
 // Eval evaluates a JavaScript expression.
 func Eval[T any](w *Window, expression string) (T, error) {
@@ -135,7 +137,7 @@ func Eval[T any](w *Window, expression string) (T, error) {
 }
 
 // WaitFor polls until a JavaScript expression is true.
-func (w *Window) Until(expression string) error {
+func (w *Window) WaitFor(expression string) error {
 	for {
 		if ok, err := Eval[bool](w, expression); err == nil && ok {
 			return nil
@@ -166,7 +168,7 @@ func (w *Window) TabTo(selector string) error {
 func (w *Window) Press(keys string) error { return chromedp.Do(w.ctx, chromedp.KeyEvent(keys)) }
 
 // Screenshot saves the viewport, or the full page, as name.png in dir.
-func (w *Window) Picture(dir, name string, fullPage bool) error {
+func (w *Window) Screenshot(dir, name string, fullPage bool) error {
 	capture := chromedp.CaptureScreenshot()
 	if fullPage {
 		const quality = 100

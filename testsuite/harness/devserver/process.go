@@ -54,7 +54,7 @@ func (p *Process) Start(ctx context.Context) error {
 		return err
 	}
 	if err := p.waitReady(ctx); err != nil {
-		return errors.Join(err, p.End(os.Kill))
+		return errors.Join(err, p.Stop(os.Kill))
 	}
 	return nil
 }
@@ -63,7 +63,7 @@ func (p *Process) Start(ctx context.Context) error {
 func (p *Process) PID() int { return p.cmd.Process.Pid }
 
 // Stop sends the server a signal and waits for it to exit.
-func (p *Process) End(s os.Signal) error {
+func (p *Process) Stop(s os.Signal) error {
 	if err := p.cmd.Process.Signal(s); err != nil {
 		return err
 	}

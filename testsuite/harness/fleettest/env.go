@@ -125,7 +125,7 @@ func (e *Env) StartPersistentTemporal() *devserver.Process {
 	server, err := devserver.NewProcess(e.Path("temporal.db"))
 	require.NoError(e.T, err)
 	require.NoError(e.T, server.Start(e.T.Context()))
-	e.T.Cleanup(func() { _ = server.End(os.Kill) })
+	e.T.Cleanup(func() { _ = server.Stop(os.Kill) })
 	e.useTemporal(server.Address)
 	return server
 }

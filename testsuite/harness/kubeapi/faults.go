@@ -39,7 +39,7 @@ func Once(f Fault) Fault {
 }
 
 // FailWith responds with err as a Kubernetes Status.
-func Answer(err error) Fault {
+func FailWith(err error) Fault {
 	return func(w http.ResponseWriter, _ *http.Request, _ Action) bool { writeError(w, err); return true }
 }
 
@@ -56,11 +56,11 @@ func Body(status int, header map[string]string, body []byte) Fault {
 }
 
 // DropConnection aborts the request without executing it.
-func CutOff(http.ResponseWriter, *http.Request, Action) bool { panic(http.ErrAbortHandler) }
+func DropConnection(http.ResponseWriter, *http.Request, Action) bool { panic(http.ErrAbortHandler) }
 
 // GatewayNotFound responds with the generic 404 of a misrouted request, which does not mean that
 // the object is missing.
-func Confused(w http.ResponseWriter, r *http.Request, a Action) bool {
+func GatewayNotFound(w http.ResponseWriter, r *http.Request, a Action) bool {
 	if a.Verb == "list" {
 		writeError(w,
 			apierrors.NewGenericServerResponse(http.StatusNotFound, "get", schema.GroupResource{}, "", "", 0, false))
@@ -79,13 +79,13 @@ func OverQuota() error {
 }
 
 // KeepPending keeps Pods from starting until restore is called.
-func (s *Server) Silence() (restore func()) {
+func (s *Server) KeepPending() (restore func()) {
 	s.withLock(func() { s.faults.keepPending = true })
 	return func() { s.withLock(func() { s.faults.keepPending = false }) }
 }
 
 // LimitPageSize caps the number of items in a list response.
-func (s *Server) Pages(size int64) { s.withLock(func() { s.faults.pageSize = size }) }
+func (s *Server) LimitPageSize(size int64) { s.withLock(func() { s.faults.pageSize = size }) }
 
 // SwapToken invalidates the current token and returns its replacement.
 func (s *Server) SwapToken() (token string) {
@@ -116,7 +116,7 @@ func (s *Server) Stall() (release func()) {
 }
 
 // DropResponse executes the request and then aborts it without responding.
-func (s *Server) LosesTheAnswer(_ http.ResponseWriter, r *http.Request, a Action) bool {
+func (s *Server) DropResponse(_ http.ResponseWriter, r *http.Request, a Action) bool {
 	if _, err := s.handle(r, a); err != nil {
 		return false
 	}
@@ -129,7 +129,7 @@ func Do(fn func()) Fault {
 }
 
 // OnUnauthorized calls fn once, just before the next token is rejected.
-func (s *Server) Unauthorized(fn func()) {
+func (s *Server) OnUnauthorized(fn func()) {
 	s.withLock(func() { s.faults.unauthorized = sync.OnceFunc(fn) })
 }
 

@@ -76,7 +76,7 @@ func runInside(m *testing.M) (int, error) {
 	if _, ok := os.LookupEnv(labEnv); ok {
 		return m.Run(), nil
 	}
-	if err := errors.Join(CheckNeeds(), os.Setenv("PATH", systemPath+":"+os.Getenv("PATH"))); err != nil {
+	if err := errors.Join(CheckPrerequisites(), os.Setenv("PATH", systemPath+":"+os.Getenv("PATH"))); err != nil {
 		return 0, err
 	}
 	lab, err := start()

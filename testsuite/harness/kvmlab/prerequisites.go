@@ -33,7 +33,7 @@ func requiredFiles() map[string]string {
 }
 
 // CheckPrerequisites returns an error that lists anything the lab needs and this machine lacks.
-func CheckNeeds() error {
+func CheckPrerequisites() error {
 	if runtime.GOOS != "linux" || runtime.GOARCH != "amd64" {
 		return fmt.Errorf("the KVM lab requires linux/amd64, not %s/%s", runtime.GOOS, runtime.GOARCH)
 	}

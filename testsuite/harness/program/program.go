@@ -20,17 +20,17 @@ const (
 )
 
 // ErrExited means that a program exited without being stopped.
-var ErrEnded = errors.New("exited unexpectedly")
+var ErrExited = errors.New("exited unexpectedly")
 
 // Program is a restartable process. It inherits only PATH from the environment.
 type Program struct {
-	Name   string
-	Argv   []string
-	User   *syscall.Credential // nil means the current user
-	Spent  time.Duration       // total of the runs before the current one
-	log    string
-	cmd    *exec.Cmd
-	exited chan struct{}
+	Name    string
+	Argv    []string
+	User    *syscall.Credential // nil means the current user
+	CPUTime time.Duration       // total of the runs before the current one
+	log     string
+	cmd     *exec.Cmd
+	exited  chan struct{}
 }
 
 // New returns an unstarted program that logs to name.log in dir.
@@ -41,7 +41,7 @@ func New(dir, name string, argv ...string) *Program {
 // Start starts the program, appending to its log. The caller must stop it.
 func (p *Program) Start() error {
 	if p.cmd != nil {
-		p.Spent += p.cmd.ProcessState.UserTime() + p.cmd.ProcessState.SystemTime()
+		p.CPUTime += p.cmd.ProcessState.UserTime() + p.cmd.ProcessState.SystemTime()
 	}
 	out, err := os.OpenFile(p.log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -67,7 +67,7 @@ func (p *Program) PID() int { return p.cmd.Process.Pid }
 func (p *Program) Alive() error {
 	select {
 	case <-p.exited:
-		return fmt.Errorf("%s: %w (%s); %s", p.Name, ErrEnded, p.cmd.ProcessState, p.logTail())
+		return fmt.Errorf("%s: %w (%s); %s", p.Name, ErrExited, p.cmd.ProcessState, p.logTail())
 	default:
 		return nil
 	}

@@ -12,7 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 	sdk "go.temporal.io/sdk/client"
 
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/workflows/drift"
@@ -79,10 +80,10 @@ func (f *fixture) causeAlerts() {
 	}
 	f.deleteProxy(stuckProxy)
 	f.deleteProxy("local-2")
-	require.NoError(f.T, f.fleet.RunSweep(f.T.Context(), fleet.DriftSweep(), drift.Input{}, nil))
+	require.NoError(f.T, f.fleet.RunSweep(f.T.Context(), schedules.DriftSweep(), drift.Input{}, nil))
 	f.other.Inject(gcefake.Fault{Answer: gcefake.Captured("get-503-backend")})
-	require.NoError(f.T, f.fleet.RunSweep(f.T.Context(), fleet.HealthRound(), health.Input{}, nil))
-	require.NoError(f.T, f.fleet.RunSweep(f.T.Context(), fleet.OpenProxyCheck(), openproxy.Input{}, nil))
+	require.NoError(f.T, f.fleet.RunSweep(f.T.Context(), schedules.HealthRound(), health.Input{}, nil))
+	require.NoError(f.T, f.fleet.RunSweep(f.T.Context(), schedules.OpenProxyCheck(), openproxy.Input{}, nil))
 	f.waitPhase("local-2", "")
 	for n := range orphans {
 		require.NoError(f.T, f.temporal.TerminateWorkflow(f.T.Context(),
@@ -90,7 +91,7 @@ func (f *fixture) causeAlerts() {
 	}
 	require.Eventually(f.T, func() bool {
 		in := gc.Input{Providers: []string{"gcp"}, MinAge: time.Second}
-		return f.fleet.RunSweep(f.T.Context(), fleet.OrphanGC(), in, nil) != nil
+		return f.fleet.RunSweep(f.T.Context(), schedules.OrphanGC(), in, nil) != nil
 	}, fleettest.Timeout, time.Second, "GC refuses the sweep")
 }
 
@@ -102,7 +103,7 @@ func (f *fixture) injectFaults() {
 	f.cloud.Inject(gcefake.Fault{
 		Method: "instances.delete", Zone: "us-central1-c", Answer: gcefake.Captured("get-503-backend"),
 	})
-	require.NoError(f.T, f.fleet.PauseSchedule(f.T.Context(), fleet.DriftSweep().ID, "trigger the alert"))
+	require.NoError(f.T, f.fleet.PauseSchedule(f.T.Context(), schedules.DriftSweep().ID, "trigger the alert"))
 	_, err := f.temporal.ExecuteWorkflow(f.T.Context(), sdk.StartWorkflowOptions{
 		ID: unknownWorkflow, TaskQueue: proxy.TaskQueue,
 	}, "UnknownType")
@@ -179,7 +180,7 @@ func (f *fixture) followRunbook(alert string) {
 func (f *fixture) checkOutageAlerts() {
 	f.workerRole.Kill()
 	f.waitFiring("EgressfleetNoWorkers", true)
-	require.NoError(f.T, f.server.End(syscall.SIGTERM))
+	require.NoError(f.T, f.server.Stop(syscall.SIGTERM))
 	f.waitFiring("EgressfleetSnapshotStale", true)
 	require.NoError(f.T, f.server.Start(f.T.Context()))
 	f.startRole("worker", f.MetricsPort)

@@ -56,10 +56,10 @@ func writeConfigMap(t *testing.T, maps []corev1.ConfigMap) (dir string) {
 // requiredPaths returns the paths that a process with configuration c opens.
 func requiredPaths(c config.Config) (paths []string) {
 	paths = []string{c.Codec.Keys}
-	if c.Plays(config.RoleAPI) {
+	if c.HasRole(config.RoleAPI) {
 		paths = append(paths, c.API.TokensFile, c.API.TLS.Certificate, c.API.TLS.Key, c.Codec.TokensFile)
 	}
-	if c.Plays(config.RoleWorker) {
+	if c.HasRole(config.RoleWorker) {
 		paths = append(paths, c.ProvidersFile)
 	}
 	return slices.DeleteFunc(paths, func(path string) bool { return path == "" })

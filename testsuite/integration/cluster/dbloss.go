@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 	"github.com/egressfleet/egressfleet/workflows/gc"
@@ -108,7 +108,7 @@ const anyAge = time.Millisecond
 // collect runs GC, which must examine every instance and delete none.
 func (s *suite) collect(ctx context.Context) error {
 	var r gc.Result
-	if err := s.fleet.RunSweep(ctx, fleet.OrphanGC(), gc.Input{MinAge: anyAge}, &r); err != nil {
+	if err := s.fleet.RunSweep(ctx, schedules.OrphanGC(), gc.Input{MinAge: anyAge}, &r); err != nil {
 		return fmt.Errorf("orphan collection: %w", err)
 	}
 	uncertain := 0

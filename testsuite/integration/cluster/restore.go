@@ -13,7 +13,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 )
@@ -200,7 +200,7 @@ func (s *suite) catchUp(ctx context.Context) error {
 func (s *suite) runGC(ctx context.Context, in gc.Input) (orphans, deleted int, err error) {
 	var r gc.Result
 	in.MinAge = anyAge
-	if err := s.fleet.RunSweep(ctx, fleet.OrphanGC(), in, &r); err != nil {
+	if err := s.fleet.RunSweep(ctx, schedules.OrphanGC(), in, &r); err != nil {
 		return 0, 0, fmt.Errorf("orphan collection: %w", err)
 	}
 	for _, sweep := range r.Sweeps {

@@ -19,7 +19,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
@@ -219,7 +219,7 @@ func (s *suite) waitFor(
 		if err == nil {
 			return nil
 		}
-		if time.Since(start) > timeout || errors.Is(err, program.ErrEnded) {
+		if time.Since(start) > timeout || errors.Is(err, program.ErrExited) {
 			return fmt.Errorf("waiting until %s: gave up after %s: %w", condition, time.Since(start).Round(time.Second), err)
 		}
 		if err := pause.For(ctx, pollInterval/5); err != nil {

@@ -31,7 +31,7 @@ func TestAlive_ReportsEachExitedProcess(t *testing.T) {
 		old, exited := *slot, started("/bin/false")
 		require.Eventually(t, func() bool { return exited.Alive() != nil }, time.Minute, time.Millisecond)
 		*slot = exited
-		require.ErrorIs(t, s.alive(), program.ErrEnded, name)
+		require.ErrorIs(t, s.alive(), program.ErrExited, name)
 		*slot = old
 	}
 }

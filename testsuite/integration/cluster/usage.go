@@ -40,7 +40,7 @@ func (s *suite) resourcesByKind() map[string]resources {
 	} {
 		exited := resources{}
 		for _, p := range programs {
-			exited.CPU += p.Spent
+			exited.CPU += p.CPUTime
 			kinds[p.PID()] = kind
 		}
 		all[kind] = exited

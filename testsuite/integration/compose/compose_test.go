@@ -155,7 +155,7 @@ func TestCompose_WorkerConfigIsValid(t *testing.T) {
 	project := load(t)
 	worker := project.Services["worker"]
 	cfg := workerConfig(t, worker)
-	require.True(t, cfg.Plays(config.RoleWorker) && cfg.Plays(config.RoleAPI))
+	require.True(t, cfg.HasRole(config.RoleWorker) && cfg.HasRole(config.RoleAPI))
 	_, err := access.Open(mountSource(t, worker, cfg.API.TokensFile), nil, nil)
 	require.NoError(t, err)
 	entries, err := registry.LoadFile(mountSource(t, worker, cfg.ProvidersFile))

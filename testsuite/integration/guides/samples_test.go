@@ -2,6 +2,7 @@ package guides_test
 
 import (
 	"encoding/json"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -11,7 +12,6 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
-	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
 )
 
 // testsuite/e2e also applies these samples to a running worker.

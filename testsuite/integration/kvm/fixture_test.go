@@ -16,7 +16,8 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/echo"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/jaeger"
 	"github.com/egressfleet/egressfleet/testsuite/harness/kvmlab"
@@ -80,7 +81,7 @@ func (f *fixture) waitDiscovered(endpoint string) {
 func (f *fixture) probe() {
 	f.T.Helper()
 	var r health.Result
-	require.NoError(f.T, f.fleet.RunSweep(f.T.Context(), fleet.HealthRound(), health.Input{}, &r))
+	require.NoError(f.T, f.fleet.RunSweep(f.T.Context(), schedules.HealthRound(), health.Input{}, &r))
 	require.Empty(f.T, r.Faults)
 }
 

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/kvmlab"
 	"github.com/egressfleet/egressfleet/workflows/drift"
@@ -91,9 +91,9 @@ func (f *fixture) partition(p v1.Proxy, endpoint string) (replaced int) {
 	f.probe()
 	fleettest.Eventually(f.T, func() bool { return len(f.endpoints()) == 0 })
 	var drifted drift.Result
-	require.NoError(f.T, f.fleet.RunSweep(f.T.Context(), fleet.DriftSweep(), drift.Input{}, &drifted))
+	require.NoError(f.T, f.fleet.RunSweep(f.T.Context(), schedules.DriftSweep(), drift.Input{}, &drifted))
 	var collected gc.Result
-	require.NoError(f.T, f.fleet.RunSweep(f.T.Context(), fleet.OrphanGC(), gc.Input{}, &collected))
+	require.NoError(f.T, f.fleet.RunSweep(f.T.Context(), schedules.OrphanGC(), gc.Input{}, &collected))
 	require.NotEmpty(f.T, drifted.Sweeps)
 	require.NotEmpty(f.T, collected.Sweeps)
 

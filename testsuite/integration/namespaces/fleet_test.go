@@ -10,20 +10,21 @@ import (
 	"go.temporal.io/sdk/worker"
 
 	"github.com/egressfleet/egressfleet/activities"
+	healthact "github.com/egressfleet/egressfleet/activities/health"
+	"github.com/egressfleet/egressfleet/activities/instance"
+	openproxyact "github.com/egressfleet/egressfleet/activities/openproxy"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleetadapter"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
-	"github.com/egressfleet/egressfleet/internal/fleetadapter"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/health"
 	"github.com/egressfleet/egressfleet/workflows/openproxy"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
-	"github.com/egressfleet/egressfleet/activities/instance"
-	openproxyact "github.com/egressfleet/egressfleet/activities/openproxy"
-	healthact "github.com/egressfleet/egressfleet/activities/health"
 )
 
 // fixedIPProvider reports proxyIP as the address of every instance.
@@ -113,14 +114,14 @@ func (f *testFleet) createProxies() {
 
 func (f *testFleet) probe() (r health.Result) {
 	f.t.Helper()
-	require.NoError(f.t, f.RunSweep(f.t.Context(), fleet.HealthRound(), health.Input{}, &r))
+	require.NoError(f.t, f.RunSweep(f.t.Context(), schedules.HealthRound(), health.Input{}, &r))
 	require.Empty(f.t, r.Faults)
 	return r
 }
 
 func (f *testFleet) checkOpen() (r openproxy.Result) {
 	f.t.Helper()
-	require.NoError(f.t, f.RunSweep(f.t.Context(), fleet.OpenProxyCheck(), openproxy.Input{}, &r))
+	require.NoError(f.t, f.RunSweep(f.t.Context(), schedules.OpenProxyCheck(), openproxy.Input{}, &r))
 	require.Empty(f.t, r.Faults)
 	require.Equal(f.t, len(stock()), r.Asked)
 	return r

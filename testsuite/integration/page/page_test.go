@@ -76,8 +76,8 @@ func open(t *testing.T, o browser.Options) *browser.Window {
 
 func visit(t *testing.T, w *browser.Window, address string) {
 	t.Helper()
-	require.NoError(t, w.Go(address))
-	require.NoError(t, w.Until("document.querySelector('main') !== null"))
+	require.NoError(t, w.Navigate(address))
+	require.NoError(t, w.WaitFor("document.querySelector('main') !== null"))
 }
 
 func eval[T any](t *testing.T, w *browser.Window, expression string) T {
@@ -107,10 +107,10 @@ func TestPage_LightDarkAndNarrow(t *testing.T) {
 			require.Empty(t, eval[[]string](t, w, lowContrastScript), "%s %s", name, page)
 			require.LessOrEqual(t, eval[float64](t, w, "document.documentElement.scrollWidth - innerWidth"), 0.0,
 				"%s %s is wider than its window", name, page)
-			require.NoError(t, w.Picture(screenshotDir, page+"-"+name, true))
+			require.NoError(t, w.Screenshot(screenshotDir, page+"-"+name, true))
 		}
 		var unexpected []string
-		for _, message := range w.Complaints() {
+		for _, message := range w.ConsoleErrors() {
 			if !isExpected404(message) {
 				unexpected = append(unexpected, message)
 			}
@@ -124,9 +124,9 @@ func TestPage_DocumentationScreenshots(t *testing.T) {
 	address := serve(t, newFakeFleet(time.Now(), 15), nil)
 	w := open(t, browser.Options{})
 	visit(t, w, address+"/")
-	require.NoError(t, w.Picture(screenshotDir, "page", true))
+	require.NoError(t, w.Screenshot(screenshotDir, "page", true))
 	visit(t, w, address+"/docs")
-	require.NoError(t, w.Picture(screenshotDir, "openapi", false))
+	require.NoError(t, w.Screenshot(screenshotDir, "openapi", false))
 }
 
 // isExpected404 matches the console message caused by visiting the missing proxy.
@@ -140,14 +140,14 @@ func TestPage_FiltersWhileTyping(t *testing.T) {
 	require.Equal(t, "47 proxies", eval[string](t, w, "document.querySelector('#count').innerText"))
 	require.NoError(t, w.TabTo("#q"))
 	require.NoError(t, w.Press("exit-00"))
-	require.NoError(t, w.Until("document.querySelector('#count').innerText === '9 of 47 proxies'"))
-	require.NoError(t, w.Until("location.search === '?q=exit-00'"), "the URL reflects the filter")
+	require.NoError(t, w.WaitFor("document.querySelector('#count').innerText === '9 of 47 proxies'"))
+	require.NoError(t, w.WaitFor("location.search === '?q=exit-00'"), "the URL reflects the filter")
 	require.True(t, eval[bool](t, w, "document.activeElement.id === 'q' && document.activeElement.value === 'exit-00'"))
 	require.Equal(t, "polite", eval[string](t, w, "document.querySelector('#count').getAttribute('aria-live')"))
 	require.NoError(t, w.TabTo("#phase"))
 	require.NoError(t, w.Press("Bl")) // type-ahead selects Blocked
-	require.NoError(t, w.Until("document.querySelector('#count').innerText === '0 of 47 proxies'"))
-	require.Empty(t, w.Complaints())
+	require.NoError(t, w.WaitFor("document.querySelector('#count').innerText === '0 of 47 proxies'"))
+	require.Empty(t, w.ConsoleErrors())
 }
 
 func TestPage_RefreshKeepsFocus(t *testing.T) {
@@ -157,9 +157,9 @@ func TestPage_RefreshKeepsFocus(t *testing.T) {
 	require.NoError(t, w.TabTo("a[href='/proxies/crawl/exit-002']"))
 	_, err := f.Hold(t.Context(), "crawl", "exit-001", v1.Hold{}, fleet.Request{})
 	require.NoError(t, err)
-	require.NoError(t, w.Until(`document.querySelector("[id='p-crawl.exit-001']").innerText.includes('held')`))
+	require.NoError(t, w.WaitFor(`document.querySelector("[id='p-crawl.exit-001']").innerText.includes('held')`))
 	require.True(t, eval[bool](t, w, "document.activeElement.matches(\"a[href='/proxies/crawl/exit-002']\")"))
-	require.Empty(t, w.Complaints())
+	require.Empty(t, w.ConsoleErrors())
 }
 
 func TestPage_PaginatesLargeFleet(t *testing.T) {
@@ -170,9 +170,9 @@ func TestPage_PaginatesLargeFleet(t *testing.T) {
 	t.Logf("2000 proxies: loaded after %.0f ms", loadTime)
 	require.NoError(t, w.TabTo("a[rel=next]"))
 	require.NoError(t, w.Press(kb.Enter))
-	require.NoError(t, w.Until("location.search.startsWith('?continue=')"))
-	require.NoError(t, w.Until("document.querySelectorAll('tbody tr[id]').length === 100"))
-	require.NoError(t, w.Picture(screenshotDir, "large", false))
+	require.NoError(t, w.WaitFor("location.search.startsWith('?continue=')"))
+	require.NoError(t, w.WaitFor("document.querySelectorAll('tbody tr[id]').length === 100"))
+	require.NoError(t, w.Screenshot(screenshotDir, "large", false))
 }
 
 func TestPage_LoginAndScopes(t *testing.T) {
@@ -183,25 +183,25 @@ func TestPage_LoginAndScopes(t *testing.T) {
 		visit(t, w, address+"/")
 		require.NoError(t, w.TabTo("#token"))
 		require.NoError(t, w.Press("secret-of-"+name+kb.Enter))
-		require.NoError(t, w.Until("document.querySelector('#count') !== null"))
+		require.NoError(t, w.WaitFor("document.querySelector('#count') !== null"))
 	}
 	login("viewer")
 	visit(t, w, address+"/proxies/crawl/exit-001")
 	require.Contains(t, eval[string](t, w, "document.querySelector('.actions').innerText"), "Your token is read-only")
 	visit(t, w, address+"/proxies/crawl/exit-001/delete")
 	require.Contains(t, eval[string](t, w, "document.querySelector('main').innerText"), "lacks the write scope")
-	require.NoError(t, w.Picture(screenshotDir, "forbidden", false))
+	require.NoError(t, w.Screenshot(screenshotDir, "forbidden", false))
 	require.NoError(t, w.TabTo("form[action='/logout'] button"))
 	require.NoError(t, w.Press(kb.Enter))
-	require.NoError(t, w.Until("document.querySelector('#token') !== null"))
+	require.NoError(t, w.WaitFor("document.querySelector('#token') !== null"))
 	login("editor")
 	visit(t, w, address+"/proxies/crawl/exit-001")
 	require.NoError(t, w.TabTo("a[href$='/delete']"))
 	require.NoError(t, w.Press(kb.Enter))
-	require.NoError(t, w.Until("document.querySelector('h1').innerText === 'Delete exit-001?'"))
+	require.NoError(t, w.WaitFor("document.querySelector('h1').innerText === 'Delete exit-001?'"))
 	require.NoError(t, w.TabTo("button.danger"))
 	require.NoError(t, w.Press(kb.Enter))
-	require.NoError(t, w.Until("document.querySelector('.notice')?.innerText.startsWith('Deleting')"))
+	require.NoError(t, w.WaitFor("document.querySelector('.notice')?.innerText.startsWith('Deleting')"))
 }
 
 // Browsers omit a SameSite=Strict cookie when following a cross-site link, so the login page
@@ -213,14 +213,14 @@ func TestPage_CrossSiteLinkKeepsSession(t *testing.T) {
 	}))
 	t.Cleanup(other.Close)
 	w := open(t, browser.Options{})
-	require.NoError(t, w.Go(address+"/?phase=Running"))
+	require.NoError(t, w.Navigate(address+"/?phase=Running"))
 	require.NoError(t, w.TabTo("#token"))
 	require.NoError(t, w.Press("secret-of-viewer"+kb.Enter))
-	require.NoError(t, w.Until("location.search === '?phase=Running' && document.querySelector('#count') !== null"))
-	require.NoError(t, w.Go(strings.Replace(other.URL, "127.0.0.1", "localhost", 1)))
+	require.NoError(t, w.WaitFor("location.search === '?phase=Running' && document.querySelector('#count') !== null"))
+	require.NoError(t, w.Navigate(strings.Replace(other.URL, "127.0.0.1", "localhost", 1)))
 	require.NoError(t, w.TabTo("#link"))
 	require.NoError(t, w.Press(kb.Enter))
-	require.NoError(t, w.Until("document.querySelector('#count')?.innerText === '1 of 12 proxies'"))
+	require.NoError(t, w.WaitFor("document.querySelector('#count')?.innerText === '1 of 12 proxies'"))
 }
 
 func tokens(t *testing.T, scopes map[string]string) server.Keys {

@@ -19,8 +19,9 @@ import (
 	"github.com/egressfleet/egressfleet/activities/ownership"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/codec"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/workflows/adoption"
 	"github.com/egressfleet/egressfleet/workflows/gc"
@@ -60,7 +61,7 @@ func (g *gcFixture) adopt(in adoption.Input) adoptionact.AdoptReport {
 }
 
 func (g *gcFixture) tryAdopt(id string, in adoption.Input) (r adoption.Result, err error) {
-	s := fleet.Adoption()
+	s := schedules.Adoption()
 	s.ID = g.name + "-adopt" + id
 	if len(in.Providers) == 0 {
 		in.Providers = []string{"fake"}

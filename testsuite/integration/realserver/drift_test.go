@@ -13,9 +13,10 @@ import (
 	driftact "github.com/egressfleet/egressfleet/activities/drift"
 	gcact "github.com/egressfleet/egressfleet/activities/gc"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleetadapter"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/workflows/drift"
 )
 
@@ -50,7 +51,7 @@ func newDriftFixture(t *testing.T) *fixture {
 // sweepDrift sweeps until Visibility lists the proxy, and returns that sweep.
 func (fx *fixture) sweepDrift() (s drift.Sweep) {
 	fx.t.Helper()
-	schedule := fleet.DriftSweep()
+	schedule := schedules.DriftSweep()
 	schedule.ID = fx.name
 	require.Eventually(fx.t, func() bool {
 		var r drift.Result
@@ -126,7 +127,7 @@ func TestDrift_RollsSharedSecretThroughItsProxies(t *testing.T) {
 	}
 	sweep := func() drift.Sweep {
 		var r drift.Result
-		schedule := fleet.DriftSweep()
+		schedule := schedules.DriftSweep()
 		schedule.ID = fx.name
 		require.NoError(t, fx.RunSweep(t.Context(), schedule, drift.Input{Providers: []string{fx.name}}, &r))
 		return r.Sweeps[0]

@@ -18,8 +18,8 @@ import (
 	apifeedback "github.com/egressfleet/egressfleet/api/feedback"
 	apiserver "github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleetadapter"
-	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/workflows/feedback"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )

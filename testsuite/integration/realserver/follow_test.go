@@ -21,7 +21,7 @@ import (
 	apiserver "github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/codec"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -142,7 +142,7 @@ func TestFollow_SeesEveryChange(t *testing.T) {
 		require.NoError(c, err)
 		snapshot, err := f.follower.Follow(t.Context())
 		require.NoError(c, err)
-		require.Equal(c, fleet.LivingOf(listed, 0).Proxies, snapshot.Proxies)
+		require.Equal(c, fleet.NewListing(listed, 0).Proxies, snapshot.Proxies)
 	}, waitFor, tick)
 	f.remove(f.name)
 	f.remove("c")

@@ -20,9 +20,10 @@ import (
 	gcact "github.com/egressfleet/egressfleet/activities/gc"
 	"github.com/egressfleet/egressfleet/activities/ownership"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleetadapter"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/workflows/gc"
 	"github.com/egressfleet/egressfleet/workflows/installation"
@@ -127,7 +128,7 @@ func (g *gcFixture) collect(in gc.Input) gc.Sweep {
 }
 
 func (g *gcFixture) tryCollect(in gc.Input) (r gc.Result, err error) {
-	s := fleet.OrphanGC()
+	s := schedules.OrphanGC()
 	s.ID = g.name
 	return r, g.RunSweep(g.t.Context(), s, in, &r)
 }
@@ -314,7 +315,7 @@ func TestGC_ContinuesAfterProviderError(t *testing.T) {
 func TestGC_RunsOnSchedule(t *testing.T) {
 	g := newGCFixture(t)
 	g.startRunning()
-	s := fleet.OrphanGC()
+	s := schedules.OrphanGC()
 	s.ID, s.Every, s.Input = "gc-"+g.name, time.Second, gc.Input{MinAge: time.Nanosecond}
 	require.NoError(t, g.EnsureSchedules(t.Context(), s))
 	t.Cleanup(func() {
@@ -344,8 +345,8 @@ func TestGC_RunsOnSchedule(t *testing.T) {
 }
 
 // dailySchedule returns a schedule that is deleted when the test ends.
-func (g *gcFixture) dailySchedule() fleet.Schedule {
-	s := fleet.OrphanGC()
+func (g *gcFixture) dailySchedule() schedules.Schedule {
+	s := schedules.OrphanGC()
 	s.ID, s.Every = "gc-"+g.name, 24*time.Hour
 	g.t.Cleanup(func() {
 		ctx := context.WithoutCancel(g.t.Context())

@@ -17,8 +17,8 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/echo"
 	"github.com/egressfleet/egressfleet/internal/fleetadapter"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/starter/fleet"
 	"github.com/egressfleet/egressfleet/workflows/health"
 )
 
@@ -112,7 +112,7 @@ func (h *healthFixture) startProxy(s v1.HealthCheck) {
 
 func (h *healthFixture) runRound() (r health.Result) {
 	h.t.Helper()
-	s := fleet.HealthRound()
+	s := schedules.HealthRound()
 	s.ID = h.name
 	require.NoError(h.t, h.RunSweep(h.t.Context(), s, health.Input{}, &r))
 	require.Empty(h.t, r.Faults)

@@ -14,7 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleetadapter"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/workflows/openproxy"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -53,7 +53,7 @@ func (h *healthFixture) tryCheck() (r openproxy.Result, err error) {
 }
 
 func (h *healthFixture) checkWithin(startTimeout time.Duration) (r openproxy.Result, err error) {
-	s := fleet.OpenProxyCheck()
+	s := schedules.OpenProxyCheck()
 	s.ID = "open-" + h.name
 	err = h.RunSweep(h.t.Context(), s, openproxy.Input{Patience: startTimeout}, &r)
 	require.Empty(h.t, r.Faults)

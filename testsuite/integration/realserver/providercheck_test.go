@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	providercheckact "github.com/egressfleet/egressfleet/activities/providercheck"
-	"github.com/egressfleet/egressfleet/starter/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )
 
@@ -16,7 +16,7 @@ func TestProviderCheck_ReportsEveryProvider(t *testing.T) {
 		Lookup: fx.instances().Lookup, Names: func() []string { return []string{"fake", "removed"} },
 	})
 	fx.startWorker()
-	schedule := fleet.ProviderCheck()
+	schedule := schedules.ProviderCheck()
 	schedule.ID = fx.name
 	var r providercheck.Result
 	require.NoError(t, fx.RunSweep(t.Context(), schedule, providercheck.Input{}, &r))

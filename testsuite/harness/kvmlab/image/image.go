@@ -104,7 +104,7 @@ func (i Image) Find(cache string) (string, error) {
 
 // Build builds the image unless it is cached, and returns its path. Concurrent callers wait for
 // one build. An interrupted build never leaves a partial image.
-func (i Image) Make(ctx context.Context, cache string, log io.Writer) (path string, err error) {
+func (i Image) Build(ctx context.Context, cache string, log io.Writer) (path string, err error) {
 	if path, err = i.Path(cache); err != nil {
 		return "", err
 	}

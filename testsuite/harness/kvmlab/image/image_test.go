@@ -71,7 +71,7 @@ func TestBuild_RunsOnceForConcurrentCallers(t *testing.T) {
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {
-			path, err := i.Make(t.Context(), cache, io.Discard)
+			path, err := i.Build(t.Context(), cache, io.Discard)
 			if err == nil {
 				_, err = os.Stat(path)
 			}
@@ -94,7 +94,7 @@ func TestBuild_StopsWaitingWhenCancelled(t *testing.T) {
 	require.NoError(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, err = fake("s").Make(ctx, cache, io.Discard)
+	_, err = fake("s").Build(ctx, cache, io.Discard)
 	require.ErrorIs(t, err, context.Canceled)
 	require.NoError(t, unlock())
 }
@@ -106,7 +106,7 @@ func TestBuild_LeavesNoPartialImage(t *testing.T) {
 	i.builder = func(_ context.Context, _, file string) error {
 		return errors.Join(os.WriteFile(file, []byte("half"), 0o600), errors.New("the disk is full"))
 	}
-	_, err := i.Make(t.Context(), cache, io.Discard)
+	_, err := i.Build(t.Context(), cache, io.Discard)
 	require.ErrorContains(t, err, "the disk is full")
 	_, err = i.Find(cache)
 	require.ErrorIs(t, err, os.ErrNotExist)
@@ -115,7 +115,7 @@ func TestBuild_LeavesNoPartialImage(t *testing.T) {
 	require.NoError(t, os.Mkdir(killed, 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(killed, "made.qcow2"), []byte("half"), 0o600))
 	i.builder = func(_ context.Context, _, file string) error { return os.WriteFile(file, []byte("whole"), 0o600) }
-	path, err := i.Make(t.Context(), cache, io.Discard)
+	path, err := i.Build(t.Context(), cache, io.Discard)
 	require.NoError(t, err)
 	content, err := os.ReadFile(path)
 	require.NoError(t, err)
