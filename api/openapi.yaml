@@ -1003,7 +1003,7 @@ components:
             type: urn:egressfleet:problem:invalid-field
             title: Invalid value
             status: 422
-            detail: 'spec.port: "65536" is not within 1 to 65535'
+            detail: 'spec.port: "65536" is out of range; use 1 to 65535'
             instance: /v1/namespaces/default/proxies/a
             field: spec.port
             value: '65536'

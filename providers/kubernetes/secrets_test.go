@@ -57,7 +57,8 @@ func TestSecrets_AbsentFromLogsErrorsAndSpans(t *testing.T) {
 	require.NoError(t, err)
 	require.NotContains(t, string(stored), cloudInit, "cloud-init must not be stored in the Pod")
 	for _, fault := range []kubeapi.Fault{
-		kubeapi.DropConnection, kubeapi.GatewayNotFound, kubeapi.FailWith(kubeapi.OverQuota()), kubeapi.FailWith(errors.New("internal")),
+		kubeapi.DropConnection, kubeapi.GatewayNotFound,
+		kubeapi.FailWith(kubeapi.OverQuota()), kubeapi.FailWith(errors.New("internal")),
 	} {
 		restore := f.server.Break(fault)
 		callAll()

@@ -89,11 +89,6 @@ func Running[T any](ctx context.Context, c *Client, provider string, project fun
 	return fleet.Running(ctx, c, provider, project)
 }
 
-// AllPhases is like Running, but includes the proxies in every phase.
-func AllPhases[T any](ctx context.Context, c *Client, provider string, project func(v1.Proxy) T) ([]T, error) {
-	return fleet.AllPhases(ctx, c, provider, project)
-}
-
 // OrphanGC returns the schedule that deletes orphaned instances.
 func OrphanGC() Schedule { return schedules.OrphanGC() }
 

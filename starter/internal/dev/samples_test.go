@@ -186,7 +186,7 @@ func TestApplySample_RetriesUntilAvailable(t *testing.T) {
 
 func TestApplySample_DoesNotRetryInvalidSpec(t *testing.T) {
 	t.Parallel()
-	invalid := &v1.FieldError{Field: "spec.port", Value: "0", Problem: "is not within 1 to 65535"}
+	invalid := &v1.FieldError{Field: "spec.port", Value: "0", Problem: "is out of range; use 1 to 65535"}
 	f := &flakyFleet{errs: []error{invalid, nil}}
 	require.ErrorIs(t, applySample(t.Context(), f, v1.Proxy{}), invalid)
 	require.Len(t, f.errs, 1)

@@ -149,7 +149,7 @@ func TestDecode_ErrorsNameDocumentFieldAndValue(t *testing.T) {
 		},
 		"a port out of range": {
 			"metadata: {name: b}\nspec: {provider: local, port: 70000}\n",
-			[]string{`document 1: spec.port: "70000" is not within 1 to 65535`},
+			[]string{`document 1: spec.port: "70000" is out of range; use 1 to 65535`},
 		},
 		"a name that is a number": {
 			"metadata: {name: 7}\n", []string{`metadata.name: "7" is not a string; put it in quotes`},

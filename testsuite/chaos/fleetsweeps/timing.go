@@ -56,7 +56,9 @@ func thresholds() probe.Thresholds {
 
 // fastSchedules returns the production schedules with shortened intervals.
 func fastSchedules() []schedules.Schedule {
-	all := []schedules.Schedule{schedules.OrphanGC(), schedules.DriftSweep(), schedules.HealthRound(), schedules.ProviderCheck()}
+	all := []schedules.Schedule{
+		schedules.OrphanGC(), schedules.DriftSweep(), schedules.HealthRound(), schedules.ProviderCheck(),
+	}
 	every := map[string]time.Duration{
 		gc.Schedule: gcInterval, drift.Schedule: driftInterval, health.Schedule: healthInterval,
 		providercheck.Schedule: max(time.Second, providercheck.Interval/speedup),
