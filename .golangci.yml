@@ -195,6 +195,8 @@ linters:
       - {linters: [forbidigo], path-except: '^providers/(gcp|kubernetes|kvm|local|providerkit)/', text: "in a provider"}
       - {linters: [forbidigo], path-except: '^(workflows|providers/(gcp|kubernetes|kvm|local|providerkit))/', text: "caller's context"}
       - {linters: [forbidigo], path: '_test\.go$', text: "in a workflow|in a provider|caller's context"}
+      # The local proxy's own process has no caller.
+      - {linters: [forbidigo], path: '^providers/local/serve\.go$', text: "in a provider|caller's context"}
       # Tests have long tables and trusted input.
       - {linters: [funlen, gosec, bodyclose, forcetypeassert, containedctx], path: '_test\.go$'}
       - {linters: [revive], path: '_test\.go$', text: "exported|package-comments|argument-limit"}

@@ -48,7 +48,8 @@ func newScheduleMetrics(
 ) *scheduleMetrics {
 	m := &scheduleMetrics{state: state, log: log, cached: map[string]schedules.State{}}
 	for _, s := range []schedules.Schedule{
-		schedules.OrphanGC(), schedules.DriftSweep(), schedules.ProviderCheck(), schedules.HealthRound(), schedules.OpenProxyCheck(),
+		schedules.OrphanGC(), schedules.DriftSweep(), schedules.ProviderCheck(), schedules.HealthRound(),
+		schedules.OpenProxyCheck(),
 	} {
 		m.ids = append(m.ids, s.ID)
 	}

@@ -285,7 +285,7 @@ func TestAPIRole_IsLiveWithoutTemporal(t *testing.T) {
 			require.NotEmpty(t, retryAfter, request)
 		}
 		if want.kind == "not-ready" {
-			require.Contains(t, body, "Temporal does not answer")
+			require.Contains(t, body, "Temporal is unreachable")
 		}
 	}
 	cancel()

@@ -32,7 +32,7 @@ func (a *Activities) budget(ctx context.Context, in ReplaceInput) (*disruption.B
 }
 
 // replaceable reports whether a health round may request a replacement. A request in every
-// round would release a Blocked proxy's latch, and use up the slot of a proxy that can act.
+// round would retry a Blocked proxy, and use up the slot of a proxy that can act.
 func replaceable(p v1.Proxy) bool {
 	_, pending := p.Status.Condition(v1.ConditionReplacementPending)
 	return p.Status.Phase != v1.PhaseBlocked && !pending

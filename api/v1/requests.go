@@ -59,7 +59,7 @@ func (d Deletion) Validate() error {
 	if d.SkipCleanup && strings.TrimSpace(d.Reason) == "" {
 		return &FieldError{
 			"reason", truncate(d.Reason),
-			"is required with skipCleanup, which may leave an instance behind",
+			"is empty; skipCleanup may leave an instance behind and needs a reason",
 		}
 	}
 	return validateReason(d.Reason)

@@ -105,7 +105,7 @@ var inheritedEnv = []string{"GODEBUG", "GORACE", "GOCOVERDIR"}
 func environment() []string {
 	env := []string{} // nil would inherit everything
 	for _, key := range inheritedEnv {
-		if value, ok := os.LookupEnv(key); ok {
+		if value, ok := os.LookupEnv(key); ok { //nolint:forbidigo // Go runtime settings for the child
 			env = append(env, key+"="+value)
 		}
 	}

@@ -75,7 +75,7 @@ func TestAdopt_RecoversFromLostDatabase(t *testing.T) {
 	require.Equal(t, before, f.identities())
 	require.Equal(t, processes, f.Instances())
 	require.Contains(t, f.starter("explain", "c"), v1.ReasonCloudInitUnknown)
-	require.Contains(t, f.starter("adopt", "--yes"), "local     2       2       0", "a second run adopts nothing")
+	require.Contains(t, f.starter("adopt", "--yes"), "local     2       2      0", "a second run adopts nothing")
 
 	spec, err := json.Marshal(v1.Proxy{Metadata: v1.Metadata{Namespace: "default", Name: "c"}, Spec: cloud})
 	require.NoError(t, err)

@@ -79,14 +79,14 @@ func TestCreate_SlowBootOnlySetsCondition(t *testing.T) {
 func TestCreate_LeavesForeignInstance(t *testing.T) {
 	f := newFixture(t)
 	foreign := providers.Instance{
-		ID: fake.ID(providers.NameFromUID(testUID)), UID: "somebody-else", State: providers.StateRunning, IP: "127.0.0.9",
+		ID: fake.ID(providers.NameFromUID(testUID)), UID: "other-uid", State: providers.StateRunning, IP: "127.0.0.9",
 	}
 	f.backend.Plant(foreign)
 	f.at(time.Minute, func() {
 		require.Equal(t, v1.PhaseBlocked, f.status().Phase)
 		c := f.condition(v1.ConditionProvisioned)
 		require.Equal(t, v1.ReasonForeignInstance, c.Reason)
-		require.Contains(t, c.Message, "somebody-else")
+		require.Contains(t, c.Message, "other-uid")
 		require.Contains(t, c.Message, testUID)
 		f.update(UpdateDelete, "delete", Why{})
 	})

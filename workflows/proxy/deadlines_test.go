@@ -155,7 +155,7 @@ func TestDeadline_ExpiresDuringWait(t *testing.T) {
 		event   string
 		creates int
 	}{
-		"latched": {
+		"blocked": {
 			func(f *fixture) { f.backend.Before(providers.OpCreate, fake.Failing(providers.ErrPermanent)) },
 			v1.ReasonProvisioningTimeout, 1,
 		},

@@ -117,7 +117,7 @@ func beingDeleted(o observation) observation {
 
 func foreign() observation {
 	o := observed(providers.StateRunning)
-	o.Instance.UID = "somebody-else"
+	o.Instance.UID = "other-uid"
 	return o
 }
 

@@ -189,7 +189,7 @@ func (s *State) countLabelEdit() {
 // validateDelete accepts repeated deletes.
 func (e *entity) validateDelete(in DeleteInput) error {
 	if in.SkipCleanup && strings.TrimSpace(in.Reason) == "" {
-		return reject(ErrInvalid, Refusal{"reason", "", "is required with skipCleanup, which may leave an instance behind"})
+		return reject(ErrInvalid, Refusal{"reason", "", "is empty; skipCleanup needs a reason"})
 	}
 	if in.SkipCleanup && e.version < versionDeadlines {
 		return reject(ErrConflict, Refusal{"skipCleanup", "true", unsupportedByRun})

@@ -81,7 +81,7 @@ func TestAPI_SendsTokenFromFile(t *testing.T) {
 		"wrong scope": {
 			[]string{"--api-token-file", tempFile(t, "token", crawlToken)},
 			exitFailure,
-			"returned 403 Forbidden: the token crawler has not the scope read",
+			"returned 403 Forbidden: token crawler lacks the read scope",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -75,7 +75,9 @@ func sources() (names []string) {
 
 // fleetSchedules returns the schedules that every fleet runs.
 func fleetSchedules() []schedules.Schedule {
-	return []schedules.Schedule{schedules.OrphanGC(), schedules.DriftSweep(), schedules.ProviderCheck(), schedules.HealthRound()}
+	return []schedules.Schedule{
+		schedules.OrphanGC(), schedules.DriftSweep(), schedules.ProviderCheck(), schedules.HealthRound(),
+	}
 }
 
 // fixture is a running fleet with a replaceable worker.

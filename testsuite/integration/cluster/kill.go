@@ -48,7 +48,6 @@ func (s *suite) killProcesses(ctx context.Context) error {
 	group, ctx := errgroup.WithContext(ctx)
 	done := make(chan struct{})
 	group.Go(func() error {
-		//nolint:revive // clientAction puts the receiver first
 		return s.forAllClients(ctx, func(c *proxyClient, ctx context.Context) error { return c.churn(ctx, done) })
 	})
 	group.Go(func() error {

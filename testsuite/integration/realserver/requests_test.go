@@ -90,7 +90,7 @@ func TestUpdates_CheckGeneration(t *testing.T) {
 	var conflict *fleet.ConflictError
 	require.ErrorAs(t, err, &conflict)
 	require.True(t, conflict.IsPrecondition())
-	require.Equal(t, `metadata.generation: "2" is not 1, which was expected`, conflict.Error())
+	require.Equal(t, `metadata.generation: "2" does not match the expected generation 1`, conflict.Error())
 	_, err = fx.Delete(t.Context(), "default", fx.name, "", first)
 	require.ErrorAs(t, err, &conflict)
 	_, err = fx.Hold(t.Context(), "default", fx.name, v1.Hold{}, first)
