@@ -40,7 +40,7 @@ type Option func(*Client)
 
 // WithTaskQueue overrides the task queue on which workflows start.
 func WithTaskQueue(name string) Option {
-	return func(c *Client) { c.taskQueue = name }
+	return func(c *Client) { c.taskQueue, c.Manager = name, schedules.NewManager(c.temporal, name) }
 }
 
 // WithDataConverter sets the converter for memos. It must match the Temporal client's.
@@ -59,10 +59,10 @@ func New(c client.Client, installation string, opts ...Option) *Client {
 	fleet := &Client{
 		temporal: c, installation: installation, taskQueue: proxy.TaskQueue,
 		updates: keysem.New(maxConcurrentUpdates), reader: reader, cache: watch.NewCache(reader),
+		Manager: schedules.NewManager(c, proxy.TaskQueue),
 	}
 	for _, opt := range opts {
 		opt(fleet)
 	}
-	fleet.Manager = schedules.NewManager(c, fleet.taskQueue)
 	return fleet
 }

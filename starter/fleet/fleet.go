@@ -1,5 +1,8 @@
 // Package fleet is the public Go client for managing proxies directly through Temporal.
 // To use the HTTP API instead, see package api/client.
+//
+// The types are aliases. Their methods and fields are documented in internal/fleet and
+// internal/schedules.
 package fleet
 
 import (
