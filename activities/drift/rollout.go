@@ -22,7 +22,7 @@ type secretVersion struct {
 // secretVersions holds one reading of each cloud-init secret.
 type secretVersions map[v1.SecretRef]secretVersion
 
-func (a *Activities) readSecrets(provider string, proxies []Expected) secretVersions {
+func (a *Activities) readSecrets(proxies []Expected) secretVersions {
 	versions := secretVersions{}
 	for _, e := range proxies {
 		if e.SecretRef == nil {
@@ -32,7 +32,7 @@ func (a *Activities) readSecrets(provider string, proxies []Expected) secretVers
 			continue
 		}
 		var version secretVersion
-		if content, err := instance.ReadSecret(a.Instances, provider, *e.SecretRef); err == nil {
+		if content, err := instance.ReadSecret(a.Instances, *e.SecretRef); err == nil {
 			version = secretVersion{digest: v1.Digest(content), empty: len(bytes.TrimSpace(content)) == 0}
 		}
 		versions[*e.SecretRef] = version
@@ -59,7 +59,7 @@ type secretHint struct {
 func (a *Activities) secretHints(
 	ctx context.Context, provider string, proxies []Expected, drifting map[string]bool,
 ) ([]secretHint, error) {
-	versions := a.readSecrets(provider, proxies)
+	versions := a.readSecrets(proxies)
 	if !slices.ContainsFunc(proxies, versions.outdated) {
 		return nil, nil
 	}

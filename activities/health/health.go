@@ -159,7 +159,7 @@ func (a *Activities) job(p v1.Proxy) (probe.Job, error) {
 	if ref == nil {
 		return job, nil
 	}
-	content, err := instance.ReadSecret(a.Instances, p.Spec.Provider, *ref)
+	content, err := instance.ReadSecret(a.Instances, *ref)
 	if err == nil {
 		job.Proxy.Credentials, err = probe.ParseCredentials(string(content))
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -182,6 +183,20 @@ func TestHealth_SkipsDisabledChecks(t *testing.T) {
 		Spec: v1.ProxySpec{HealthCheck: v1.HealthCheck{Disabled: true}}, Status: v1.ProxyStatus{IP: "127.0.0.1"},
 	}})
 	require.Empty(t, jobs)
+}
+
+func TestHealth_MissingSecretErrorNamesProxyAuthRef(t *testing.T) {
+	t.Parallel()
+	a := Activities{
+		Instances: &instance.Activities{SecretsDir: t.TempDir()},
+		TargetOf:  func(string) probe.Target { return probe.Target{} },
+	}
+	_, err := a.job(v1.Proxy{
+		Spec:   v1.ProxySpec{HealthCheck: v1.HealthCheck{ProxyAuthRef: &v1.SecretRef{Name: "probe", Key: "login"}}},
+		Status: v1.ProxyStatus{IP: "127.0.0.1"},
+	})
+	require.ErrorContains(t, err, `spec.healthCheck.proxyAuthRef: "probe", key "login": it is not in secretsDir`)
+	require.NotContains(t, err.Error(), "cloudInit")
 }
 
 func TestHealth_SetupErrorIsInconclusive(t *testing.T) {

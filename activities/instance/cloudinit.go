@@ -35,9 +35,9 @@ type DigestInput struct {
 // DigestCloudInit returns a secret's digest, never its content. A missing file is a transient
 // error, because it may be about to be mounted.
 func (a *Activities) DigestCloudInit(ctx context.Context, in DigestInput) (SecretDigest, error) {
-	content, err := ReadSecret(a, in.Provider, in.Ref)
+	content, err := a.readCloudInit(in.Provider, in.Ref)
 	if err == nil && in.RefuseBlank && len(bytes.TrimSpace(content)) == 0 && v1.Digest(content) != in.Known {
-		err = wrapSecret(providers.ErrTransient, in.Provider, in.Ref,
+		err = cloudInitError(providers.ErrTransient, in.Provider, in.Ref,
 			errors.New("it is empty; restore its content, or remove secretRef from the spec"))
 	}
 	if err != nil {
@@ -56,10 +56,24 @@ func (a *Activities) userData(in CreateInput) ([]byte, error) {
 	if in.CloudInit.SecretRef == nil {
 		return in.CloudInit.Bytes(), nil
 	}
-	content, err := ReadSecret(a, in.Provider, *in.CloudInit.SecretRef)
+	content, err := a.readCloudInit(in.Provider, *in.CloudInit.SecretRef)
 	if err == nil && v1.Digest(content) != in.Digest {
-		err = wrapSecret(providers.ErrTransient, in.Provider, *in.CloudInit.SecretRef,
+		err = cloudInitError(providers.ErrTransient, in.Provider, *in.CloudInit.SecretRef,
 			errors.New("its content changed after its digest was taken"))
 	}
 	return content, err
+}
+
+func (a *Activities) readCloudInit(provider string, ref v1.SecretRef) ([]byte, error) {
+	content, class, err := a.readSecret(ref)
+	if err != nil {
+		return nil, cloudInitError(class, provider, ref, err)
+	}
+	return content, nil
+}
+
+// cloudInitError reports a problem with the cloud-init secret as a failed create.
+func cloudInitError(class providers.Class, provider string, ref v1.SecretRef, err error) error {
+	return providers.Wrap(class, providers.OpCreate, provider, "",
+		fmt.Errorf("spec.cloudInit.secretRef %w", secretError(ref, err)))
 }

@@ -46,32 +46,41 @@ func secretDir(ref v1.SecretRef) string {
 //
 // It must not be a method: exported methods become activities, whose results are stored in
 // history.
-func ReadSecret(a *Activities, provider string, ref v1.SecretRef) ([]byte, error) {
+func ReadSecret(a *Activities, ref v1.SecretRef) ([]byte, error) {
+	content, _, err := a.readSecret(ref)
+	if err != nil {
+		return nil, secretError(ref, err)
+	}
+	return content, nil
+}
+
+// readSecret returns a secret's content, or an error and its class.
+func (a *Activities) readSecret(ref v1.SecretRef) ([]byte, providers.Class, error) {
 	content, err := a.secretFile(ref)
 	text, variable := a.secretEnv(ref)
 	switch {
 	case err == nil && text != "":
-		return nil, wrapSecret(providers.ErrPermanent, provider, ref,
-			fmt.Errorf("it is in secretsDir and in the variable %s; remove one of them", variable))
+		return nil, providers.ErrPermanent,
+			fmt.Errorf("it is in secretsDir and in the variable %s; remove one of them", variable)
 	case errors.Is(err, errTooLarge), errors.Is(err, errInvalidRef):
-		return nil, wrapSecret(providers.ErrPermanent, provider, ref, err)
+		return nil, providers.ErrPermanent, err
 	case err == nil:
-		return content, nil
+		return content, "", nil
 	case errors.Is(err, errNoDirectory) && text == "":
-		return nil, wrapSecret(providers.ErrPermanent, provider, ref,
-			fmt.Errorf("%w, and the variable %s is not set", err, variable))
+		return nil, providers.ErrPermanent,
+			fmt.Errorf("%w, and the variable %s is not set", err, variable)
 	case errors.Is(err, fs.ErrNotExist) && text == "":
-		return nil, wrapSecret(providers.ErrTransient, provider, ref,
-			fmt.Errorf("it is not in secretsDir (%w), and the variable %s is not set", stripPath(err), variable))
+		return nil, providers.ErrTransient,
+			fmt.Errorf("it is not in secretsDir (%w), and the variable %s is not set", stripPath(err), variable)
 	case !errors.Is(err, errNoDirectory) && !errors.Is(err, fs.ErrNotExist):
-		return nil, wrapSecret(providers.ErrTransient, provider, ref, stripPath(err)) // exists, but is unreadable
+		return nil, providers.ErrTransient, stripPath(err) // exists, but is unreadable
 	}
 	if other := a.claimVariable(variable, ref); other != ref {
-		return nil, wrapSecret(providers.ErrPermanent, provider, ref, fmt.Errorf(
+		return nil, providers.ErrPermanent, fmt.Errorf(
 			"the variable %s is already used by secretRef %q, key %q; "+
-				"rename one of them, or move it to secretsDir", variable, other.Name, other.Key))
+				"rename one of them, or move it to secretsDir", variable, other.Name, other.Key)
 	}
-	return []byte(text), nil
+	return []byte(text), "", nil
 }
 
 var (
@@ -118,9 +127,9 @@ func (a *Activities) claimVariable(variable string, ref v1.SecretRef) v1.SecretR
 	return owner
 }
 
-func wrapSecret(class providers.Class, provider string, ref v1.SecretRef, err error) error {
-	return providers.Wrap(class, providers.OpCreate, provider, "",
-		fmt.Errorf("spec.cloudInit.secretRef %q, key %q: %w", secretDir(ref), ref.Key, err))
+// secretError names the secret in err. The caller adds the spec field that refers to it.
+func secretError(ref v1.SecretRef, err error) error {
+	return fmt.Errorf("%q, key %q: %w", secretDir(ref), ref.Key, err)
 }
 
 // stripPath keeps the worker's file paths out of user-visible errors.
