@@ -73,7 +73,8 @@ const (
 	deleteLimitPercent = 10
 )
 
-// deleteLimit returns how many of the listed resources one sweep may delete.
+// deleteLimit returns how many of the listed resources one sweep may delete. A higher count is
+// more likely to come from a fault than from real orphans.
 func deleteLimit(listed int) int { return max(minDeleteLimit, listed*deleteLimitPercent/100) }
 
 // checkDeleteLimit returns why the sweep must be refused, or "". Instances are also checked on

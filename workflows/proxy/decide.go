@@ -143,7 +143,7 @@ func decideActive(s State, o observation) plan {
 	return decideWatch(s, o)
 }
 
-// decideKeeping picks how to watch an instance that stays.
+// decideWatch picks how to watch an instance that needs no replacement.
 func decideWatch(s State, o observation) plan {
 	switch {
 	case o.Instance.State != providers.StateRunning || o.Instance.IP == "":

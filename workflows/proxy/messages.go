@@ -11,7 +11,8 @@ import (
 //
 // A run inherits its conditions from the previous run and upserts the memo only if they
 // change. Rewording a message that every round sets would therefore add a command during
-// replay, so it needs a new version.
+// replay, so it needs a new version. The same holds for such text outside the templates, for
+// example in overdueSuffix, interpret and setReplacementConditions.
 type template struct{ current, beforeV10 string }
 
 var (

@@ -15,7 +15,7 @@ func (e *entity) observe(ctx workflow.Context) observation {
 	o := e.observed
 	e.observed = nil
 	if e.state.SkipCleanup != "" {
-		o = &observation{} // the backend is not asked any more
+		o = &observation{} // no further provider calls
 	}
 	if o == nil {
 		o = e.readInstance(ctx)

@@ -27,7 +27,7 @@ func (f *fixture) reportAt(d time.Duration, r HealthReport) {
 	f.at(d, func() { f.SignalWorkflow(SignalHealth, r) })
 }
 
-// expectListed checks at a time whether discovery hands the proxy out.
+// expectListed checks whether discovery lists the proxy at the given time.
 func (f *fixture) expectListed(d time.Duration, want bool) {
 	f.at(d, func() {
 		_, listed := v1.EndpointOf(f.proxy())
