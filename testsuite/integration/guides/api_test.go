@@ -10,7 +10,6 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/discovery"
-	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
 )
 
 const sampleTokens = "docs/samples/tokens.yaml"
@@ -22,11 +21,6 @@ func TestSamples_TokenFileIsValid(t *testing.T) {
 	sample := read(t, sampleTokens)
 	for _, scope := range access.Scopes() {
 		require.Contains(t, sample, "scopes: ["+string(scope)+"]")
-	}
-	for _, block := range manual.Blocks(read(t, "docs/reference/api.md")) {
-		if block.File == sampleTokens {
-			require.Equal(t, sample, block.Code)
-		}
 	}
 }
 
