@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
 )
 
 const (
@@ -68,7 +69,10 @@ func TestAlerts_HaveRunbooks(t *testing.T) {
 	for _, r := range alerts(t) {
 		runbook := r.runbook(t)
 		require.Contains(t, fleettest.ReadRepoFile(t, runbook), r.Alert)
-		require.NotEmpty(t, fleettest.ShellBlocks(t, runbook), "%s has no commands", runbook)
+		commands := fleettest.ShellBlocks(t, runbook)
+		require.NotEmpty(t, commands, "%s has no commands", runbook)
+		require.Len(t, manual.Blocks(fleettest.ReadRepoFile(t, runbook)), len(commands),
+			"%s: mark every block as sh, so that it is tested", runbook)
 		require.Contains(t, index, "["+r.Alert+"](../runbooks/"+filepath.Base(runbook)+")")
 		require.Contains(t, []string{"critical", "warning"}, r.Labels["severity"], r.Alert)
 		require.NotEmpty(t, r.Annotations["summary"], r.Alert)
