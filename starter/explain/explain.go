@@ -55,7 +55,7 @@ func (x explainer) phase() string {
 	}
 	duration := ""
 	if !s.Since.IsZero() {
-		duration = " for " + formatDuration(x.now.Sub(s.Since))
+		duration = " (for " + formatDuration(x.now.Sub(s.Since)) + ")"
 	}
 	meaning, known := phaseMeanings()[s.Phase]
 	if !known {
@@ -221,5 +221,5 @@ func (x explainer) since(c v1.Condition) string {
 	if c.LastTransitionTime.IsZero() {
 		return ""
 	}
-	return " for " + formatDuration(x.now.Sub(c.LastTransitionTime))
+	return ", " + formatDuration(x.now.Sub(c.LastTransitionTime)) + " ago"
 }

@@ -11,15 +11,15 @@ const maxShown = 20
 // Markdown renders the result for the Temporal UI.
 func (r *Result) Markdown() string {
 	var b strings.Builder
-	b.WriteString("| provider | listed | owned | too new | uncertain | orphans | deleted | |\n" +
-		"|---|---|---|---|---|---|---|---|\n")
+	b.WriteString("| provider | listed | recent | uncertain | orphans | deleted | |\n" +
+		"|---|---|---|---|---|---|---|\n")
 	for _, s := range r.Sweeps {
 		note := s.Refused
 		if s.Fault != nil {
 			note = "skipped: " + s.Fault.Text
 		}
-		fmt.Fprintf(&b, "| %s | %d | %d | %d | %d | %d | %d | %s |\n",
-			s.Provider, s.Listed, s.Living, s.Young, s.Doubts, s.Convicts, s.Deleted, escapeCell(note))
+		fmt.Fprintf(&b, "| %s | %d | %d | %d | %d | %d | %s |\n",
+			s.Provider, s.Listed, s.Young, s.Doubts, s.Convicts, s.Deleted, escapeCell(note))
 	}
 	left := maxShown
 	for _, s := range r.Sweeps {

@@ -605,6 +605,7 @@ func TestCommand_UsageErrors(t *testing.T) {
 			t.Parallel()
 			_, errOut, code := run(t.Context(), fleetOfThree(), "", args...)
 			require.Contains(t, errOut, want)
+			require.NotContains(t, errOut, "starter: starter")
 			require.Equal(t, exitUsage, code)
 		})
 	}

@@ -68,7 +68,12 @@ func ExitCode(w io.Writer, err error) int {
 	if err == nil {
 		return exitOK
 	}
-	_, _ = fmt.Fprintf(w, "starter: %v\n", err)
+	text := err.Error()
+	// Usage errors already start with the command's path.
+	if !strings.HasPrefix(text, "starter ") && !strings.HasPrefix(text, "starter:") {
+		text = "starter: " + text
+	}
+	_, _ = fmt.Fprintln(w, text)
 	return exitCodeOf(err)
 }
 

@@ -73,12 +73,12 @@ func (a *app) sweepOrphans(ctx context.Context, f Fleet, in gc.Input) error {
 
 // gcTable renders the counts per provider and each finding with its evidence.
 func gcTable(v view, r gc.Result, plan bool) string {
-	rows := [][]string{{"PROVIDER", "LISTED", "OWNED", "RECENT", "UNCERTAIN", "ORPHANS", "DELETED"}}
+	rows := [][]string{{"PROVIDER", "LISTED", "RECENT", "UNCERTAIN", "ORPHANS", "DELETED"}}
 	var findings [][]string
 	var notes strings.Builder
 	for _, s := range r.Sweeps {
 		rows = append(rows, []string{
-			s.Provider, strconv.Itoa(s.Listed), strconv.Itoa(s.Living), strconv.Itoa(s.Young),
+			s.Provider, strconv.Itoa(s.Listed), strconv.Itoa(s.Young),
 			strconv.Itoa(s.Doubts), strconv.Itoa(s.Convicts), strconv.Itoa(s.Deleted),
 		})
 		for _, f := range s.Findings {

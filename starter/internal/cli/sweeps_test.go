@@ -101,9 +101,9 @@ func gcResult() gc.Result {
 	}}
 }
 
-const wantGCTable = `PROVIDER  LISTED  OWNED  RECENT  UNCERTAIN  ORPHANS  DELETED
-gcp       9       4      1       2          2        1
-kvm       0       0      0       0          0        0
+const wantGCTable = `PROVIDER  LISTED  RECENT  UNCERTAIN  ORPHANS  DELETED
+gcp       9       1       2          2        1
+kvm       0       0       0          0        0
 
 -        ID        KIND      OWNER      AGE  REASON        DETAIL
 deleted  zone-a/x  instance  default/x  1h   OwnerClosed   it is Terminated
@@ -182,8 +182,8 @@ func TestSweeps_RunAndPlan(t *testing.T) {
 	}{
 		"gc plan": {
 			"gc plan", gcPlanResult(), `run orphan-gc {"plan":true}`,
-			"PROVIDER  LISTED  OWNED  RECENT  UNCERTAIN  ORPHANS  DELETED\n" +
-				"gcp       1       0      0       0          1        0\n\n" +
+			"PROVIDER  LISTED  RECENT  UNCERTAIN  ORPHANS  DELETED\n" +
+				"gcp       1       0       0          1        0\n\n" +
 				"-       ID        KIND      OWNER  AGE  REASON       DETAIL\n" +
 				"orphan  zone-a/x  instance  -      -    OwnerClosed  ended\n",
 		},
@@ -292,7 +292,7 @@ func TestSweeps_Status(t *testing.T) {
 			},
 			"orphan-gc: every 1m0s\n" + times + "next run:     in 30s\n" +
 				"last failure: 30s ago; REFUSED: gcp: 9 of 10 are orphans\n\n" +
-				"PROVIDER  LISTED  OWNED  RECENT  UNCERTAIN  ORPHANS  DELETED\n",
+				"PROVIDER  LISTED  RECENT  UNCERTAIN  ORPHANS  DELETED\n",
 		},
 		"succeeded after failure": {
 			"check status", &fakeSweeps{
