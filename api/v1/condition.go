@@ -62,6 +62,7 @@ const (
 	ReasonInstanceStopped       = "InstanceStopped"
 	ReasonInstanceTerminated    = "InstanceTerminated"
 	ReasonReplacing             = "Replacing"
+	ReasonDraining              = "Draining"
 	ReasonForeignInstance       = "ForeignInstance"
 	ReasonNotPrepared           = "NotPrepared"
 	ReasonInProgress            = "InProgress"

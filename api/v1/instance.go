@@ -6,16 +6,34 @@ import "time"
 type InstanceSpec struct {
 	Port      int       `json:"port"`
 	Placement Placement `json:"placement,omitzero"`
+	AuthRef   SecretRef `json:"authRef,omitzero"` // zero if the instance has none
 }
 
-// InstanceSpec returns the port and placement of the current instance. They differ from
+// InstanceSpec returns the port, placement and authRef of the current instance. They differ from
 // the spec's until an edit has replaced the instance.
 func (p Proxy) InstanceSpec() InstanceSpec {
 	if p.Status.InstanceSpec != nil {
 		return *p.Status.InstanceSpec
 	}
-	return InstanceSpec{Port: p.Spec.Port, Placement: p.Spec.Placement}
+	instance := InstanceSpec{Port: p.Spec.Port, Placement: p.Spec.Placement}
+	if p.Spec.AuthRef != nil {
+		instance.AuthRef = *p.Spec.AuthRef
+	}
+	return instance
 }
+
+// LoginRef returns the secret that holds the current instance's login: its authRef, or else
+// healthCheck.proxyAuthRef. It returns nil if there is neither.
+func (p Proxy) LoginRef() *SecretRef {
+	if ref := p.InstanceSpec().AuthRef; ref != (SecretRef{}) {
+		return &ref
+	}
+	return p.Spec.HealthCheck.ProxyAuthRef
+}
+
+// Draining reports whether the instance is kept only so that its open connections can finish.
+// A draining proxy is Replacing or Deleting and still shows its addresses.
+func (s ProxyStatus) Draining() bool { return !s.DrainUntil.IsZero() }
 
 // Serving reports whether the instance was running when it was last seen. That includes
 // a Blocked proxy: a provider error stops provider calls, not the instance.

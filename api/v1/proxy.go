@@ -31,7 +31,16 @@ type ProxySpec struct {
 	Port        int         `json:"port"` // listening port, 1 to 65535
 	HealthCheck HealthCheck `json:"healthCheck,omitzero"`
 	Deadlines   Deadlines   `json:"deadlines,omitzero"`
+	// AuthRef names a secret that holds the proxy's login as user:password. Changing the
+	// reference or the secret replaces the instance.
+	AuthRef *SecretRef `json:"authRef,omitempty"`
+	// DrainTimeout is how long an instance keeps running after a planned delete or replace
+	// has taken it out of discovery and the gateway. Empty means 0.
+	DrainTimeout Duration `json:"drainTimeout,omitempty"`
 }
+
+// MaxDrainTimeout is the limit of ProxySpec.DrainTimeout.
+const MaxDrainTimeout = 24 * time.Hour
 
 // Placement selects the location, size and image of an instance. Each provider documents the
 // fields it uses.
@@ -110,7 +119,7 @@ type ProxyStatus struct {
 	Since              time.Time   `json:"since,omitzero"`         // when the phase began
 	NextAttemptAt      time.Time   `json:"nextAttemptAt,omitzero"` // time of the next automatic retry
 	InstanceCreatedAt  time.Time   `json:"instanceCreatedAt,omitzero"`
-	// InstanceSpec is set while the instance has another port or placement than the spec.
+	// InstanceSpec is set while the instance has another port, placement or authRef than the spec.
 	InstanceSpec *InstanceSpec `json:"instanceSpec,omitempty"`
 	// AwaitingProbe keeps a new instance out of discovery until it passes a probe.
 	AwaitingProbe bool `json:"awaitingProbe,omitempty"`
@@ -119,6 +128,8 @@ type ProxyStatus struct {
 	// FailedInstances counts consecutive instances that were replaced for bad health
 	// without ever passing a probe.
 	FailedInstances int `json:"failedInstances,omitempty"`
+	// DrainUntil is set while the instance drains, and is when it will be deleted.
+	DrainUntil time.Time `json:"drainUntil,omitzero"`
 }
 
 // Event is an entry in a Proxy's timeline.

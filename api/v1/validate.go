@@ -73,13 +73,21 @@ func (s ProxySpec) Validate() error {
 		return &FieldError{"spec.port", fmt.Sprint(s.Port), "is out of range; use 1 to 65535"}
 	}
 	for _, check := range []func() error{
-		s.Placement.validate, s.CloudInit.validate, s.HealthCheck.validate, s.Deadlines.validate,
+		s.Placement.validate, s.CloudInit.validate, s.HealthCheck.validate, s.Deadlines.validate, s.validateDrainTimeout,
 	} {
 		if err := check(); err != nil {
 			return err
 		}
 	}
-	return nil
+	return s.AuthRef.validate("spec.authRef")
+}
+
+func (s ProxySpec) validateDrainTimeout() error {
+	const field = "spec.drainTimeout"
+	if s.DrainTimeout.Or(0) > MaxDrainTimeout {
+		return &FieldError{field, truncate(string(s.DrainTimeout)), "is out of range; use 0s to 24h"}
+	}
+	return s.DrainTimeout.validate(field)
 }
 
 // ValidateIn is Validate for a proxy in the given namespace. It also refuses references
@@ -89,6 +97,9 @@ func (s ProxySpec) ValidateIn(namespace string) error {
 		return err
 	}
 	if err := s.CloudInit.SecretRef.validateIn("spec.cloudInit.secretRef", namespace); err != nil {
+		return err
+	}
+	if err := s.AuthRef.validateIn("spec.authRef", namespace); err != nil {
 		return err
 	}
 	return s.HealthCheck.ProxyAuthRef.validateIn("spec.healthCheck.proxyAuthRef", namespace)
