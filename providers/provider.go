@@ -88,4 +88,7 @@ type CreateRequest struct {
 	// size may appear in logs, spans and errors.
 	CloudInit []byte
 	Port      int // 1 to 65535, where the proxy listens
+	// Login is what the proxy must require of its clients. A provider that configures the proxy
+	// itself enforces it; elsewhere that is the job of CloudInit.
+	Login Login
 }

@@ -32,7 +32,7 @@ func (a *Activities) readSecrets(proxies []Expected) secretVersions {
 			continue
 		}
 		var version secretVersion
-		if content, err := instance.ReadSecret(a.Instances, *e.SecretRef); err == nil {
+		if content, err := instance.Secrets(a.Instances).Read(*e.SecretRef); err == nil {
 			version = secretVersion{digest: v1.Digest(content), empty: len(bytes.TrimSpace(content)) == 0}
 		}
 		versions[*e.SecretRef] = version

@@ -159,7 +159,7 @@ func (a *Activities) job(p v1.Proxy) (probe.Job, error) {
 	if ref == nil {
 		return job, nil
 	}
-	content, err := instance.ReadSecret(a.Instances, *ref)
+	content, err := instance.Secrets(a.Instances).Read(*ref)
 	if err == nil {
 		job.Proxy.Credentials, err = probe.ParseCredentials(string(content))
 	}

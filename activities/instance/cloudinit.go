@@ -11,8 +11,11 @@ import (
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/providers"
 )
+
+const cloudInitField = "spec.cloudInit.secretRef"
 
 // SecretDigest identifies a secret's content and is safe to store in workflow history. SHA256 is
 // hexadecimal.
@@ -37,7 +40,7 @@ type DigestInput struct {
 func (a *Activities) DigestCloudInit(ctx context.Context, in DigestInput) (SecretDigest, error) {
 	content, err := a.readCloudInit(in.Provider, in.Ref)
 	if err == nil && in.RefuseBlank && len(bytes.TrimSpace(content)) == 0 && v1.Digest(content) != in.Known {
-		err = cloudInitError(providers.ErrTransient, in.Provider, in.Ref,
+		err = cloudInitError(in.Provider, in.Ref,
 			errors.New("it is empty; restore its content, or remove secretRef from the spec"))
 	}
 	if err != nil {
@@ -58,22 +61,21 @@ func (a *Activities) userData(in CreateInput) ([]byte, error) {
 	}
 	content, err := a.readCloudInit(in.Provider, *in.CloudInit.SecretRef)
 	if err == nil && v1.Digest(content) != in.Digest {
-		err = cloudInitError(providers.ErrTransient, in.Provider, *in.CloudInit.SecretRef,
+		err = cloudInitError(in.Provider, *in.CloudInit.SecretRef,
 			errors.New("its content changed after its digest was taken"))
 	}
 	return content, err
 }
 
 func (a *Activities) readCloudInit(provider string, ref v1.SecretRef) ([]byte, error) {
-	content, class, err := a.readSecret(ref)
+	content, err := Secrets(a).Read(ref)
 	if err != nil {
-		return nil, cloudInitError(class, provider, ref, err)
+		return nil, secretError(provider, cloudInitField, err)
 	}
 	return content, nil
 }
 
-// cloudInitError reports a problem with the cloud-init secret as a failed create.
-func cloudInitError(class providers.Class, provider string, ref v1.SecretRef, err error) error {
-	return providers.Wrap(class, providers.OpCreate, provider, "",
-		fmt.Errorf("spec.cloudInit.secretRef %w", secretError(ref, err)))
+// cloudInitError reports unusable content, which rewriting the secret may fix.
+func cloudInitError(provider string, ref v1.SecretRef, err error) error {
+	return secretError(provider, cloudInitField, &secrets.Error{Ref: ref, Class: providers.ErrTransient, Err: err})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -30,10 +31,11 @@ type Activities struct {
 	// HasProbeTarget reports whether a provider has a default probe target; nil for none.
 	HasProbeTarget func(provider string) bool
 
-	listings       singleflight.Group // by provider
-	nextListing    sync.Map           // by provider, the end of its listingCooldown
-	variableOwners sync.Map           // by environment variable, the first secretRef to use it
-	preparing      prepareLimiter
+	listings    singleflight.Group // by provider
+	nextListing sync.Map           // by provider, the end of its listingCooldown
+	secrets     secrets.Store
+	secretsOnce sync.Once
+	preparing   prepareLimiter
 }
 
 // CreateInput is the input of CreateInstance. It is stored in history, so it holds user data

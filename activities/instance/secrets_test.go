@@ -80,12 +80,13 @@ func TestSecret_RejectsBothFileAndVariable(t *testing.T) {
 	t.Parallel()
 	fx := newFixture(t)
 	activitytest.WriteSecret(t, fx.acts.SecretsDir, userData, []byte("s3nt1nel-file"))
-	fx.setEnv(map[string]string{instance.SecretVariable(userData): "s3nt1nel-variable"})
+	env := map[string]string{instance.SecretVariable(userData): "s3nt1nel-variable"}
+	fx.setEnv(env)
 	_, err := fx.digest(userData)
 	require.Equal(t, providers.ErrPermanent, providererr.ClassOf(err))
 	require.ErrorContains(t, err, "it is in secretsDir and in the variable EGRESSFLEET_SECRET_SQUID_INIT_USER_DATA_YAML")
 	require.NotContains(t, err.Error(), "s3nt1nel")
-	fx.setEnv(nil)
+	clear(env)
 	_, err = fx.digest(userData)
 	require.NoError(t, err)
 }
@@ -117,6 +118,7 @@ func TestSecret_MissingErrorNamesBothSources(t *testing.T) {
 	require.Equal(t, providers.ErrTransient, providererr.ClassOf(err), "the file may be mounted later")
 	require.ErrorContains(t, err, "it is not in secretsDir")
 	require.ErrorContains(t, err, "the variable EGRESSFLEET_SECRET_SQUID_INIT_USER_DATA_YAML is not set")
+	fx = newFixture(t)
 	fx.acts.SecretsDir = ""
 	_, err = fx.digest(userData)
 	require.Equal(t, providers.ErrPermanent, providererr.ClassOf(err), "the environment cannot change")
