@@ -128,6 +128,8 @@ type ProxyStatus struct {
 	// FailedInstances counts consecutive instances that were replaced for bad health
 	// without ever passing a probe.
 	FailedInstances int `json:"failedInstances,omitempty"`
+	// LoginDigest is a salted hash of the login that the instance was created with, if any.
+	LoginDigest string `json:"loginDigest,omitempty"`
 	// DrainUntil is set while the instance drains, and is when it will be deleted.
 	DrainUntil time.Time `json:"drainUntil,omitzero"`
 }
