@@ -1,0 +1,130 @@
+package proxylist
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+var (
+	schemePrefix = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9]*)://`)
+	threeFields  = regexp.MustCompile(`^(\[[^\]]+\]|[^:]+):\d+:[^:]*$`)
+)
+
+// parseLine parses a trimmed line that is neither a comment nor a CSV row. The entry has no ID.
+func (p parser) parseLine(line string) (Entry, error) {
+	if strings.ContainsFunc(line, unicode.IsSpace) {
+		return Entry{}, errors.New("the line contains a space; put one proxy on each line, and use %20 in a URL")
+	}
+	scheme, split := p.scheme, p.splitBare
+	if prefix := schemePrefix.FindStringSubmatch(line); prefix != nil {
+		var err error
+		if scheme, err = parseScheme(prefix[1]); err != nil {
+			return Entry{}, err
+		}
+		line, split = line[len(prefix[0]):], p.splitAfterScheme
+	}
+	if unbracketedIPv6(line) {
+		return Entry{}, errors.New("the line is ambiguous; put an IPv6 address in brackets")
+	}
+	f, err := split(line)
+	if err != nil {
+		return Entry{}, err
+	}
+	return f.entry(scheme)
+}
+
+func (f fields) entry(scheme string) (Entry, error) {
+	address, err := parseAddress(f.host, f.port)
+	if err != nil {
+		return Entry{}, err
+	}
+	e := Entry{Scheme: scheme, Addr: address.String(), User: f.user, Password: f.password}
+	return e, e.validateLogin()
+}
+
+func (p parser) splitBare(line string) (fields, error) {
+	f, err := p.splitUnambiguous(line)
+	if err != nil || f.qualified() || f.layout == urlLayout.name {
+		return f, err
+	}
+	// Otherwise the login ann:1234 and the message error:429 would be proxies.
+	if p.format != f.layout {
+		return fields{}, errors.New("the host has no dot; if it is correct, start the line with a scheme such as http://")
+	}
+	return f, nil
+}
+
+// splitAfterScheme prefers the URL layout in any format, and percent-decodes only that layout.
+func (p parser) splitAfterScheme(line string) (fields, error) {
+	urls, urlErr := fitting([]layout{urlLayout, tokenLayout}, line)
+	if urlErr != nil {
+		return p.splitUnambiguous(line)
+	}
+	f := urls[0]
+	if !f.qualified() {
+		if other, err := p.splitUnambiguous(line); err == nil && other.qualified() {
+			return fields{}, errors.New("the line is ambiguous; write it as scheme://user:password@host:port " +
+				"with a full host name")
+		}
+	}
+	var userErr, passwordErr error
+	f.user, userErr = url.PathUnescape(f.user)
+	f.password, passwordErr = url.PathUnescape(f.password)
+	if userErr != nil || passwordErr != nil {
+		return fields{}, errors.New("the login has an invalid escape; write a percent sign as %25")
+	}
+	return f, nil
+}
+
+// splitUnambiguous never guesses: a wrong guess would send the login to the wrong host.
+func (p parser) splitUnambiguous(line string) (fields, error) {
+	fits, err := fitting(p.layouts, line)
+	if err != nil {
+		return fields{}, err
+	}
+	if slices.ContainsFunc(fits, fields.qualified) {
+		fits = slices.DeleteFunc(fits, func(f fields) bool { return !f.qualified() })
+	}
+	if len(fits) > 1 {
+		return fields{}, fmt.Errorf("the line is ambiguous; set gateway.upstreamsFormat to %s or %s",
+			fits[0].layout, fits[1].layout)
+	}
+	return fits[0], nil
+}
+
+// fitting returns the readings of line that have a valid address, or an error if there are none.
+func fitting(layouts []layout, line string) ([]fields, error) {
+	var fits []fields
+	var addressErr error
+	for _, l := range layouts {
+		f, ok := l.split(line)
+		if !ok {
+			continue
+		}
+		if _, addressErr = parseAddress(f.host, f.port); addressErr == nil {
+			fits = append(fits, f)
+		}
+	}
+	switch {
+	case len(fits) > 0:
+		return fits, nil
+	case addressErr != nil:
+		return nil, addressErr
+	case threeFields.MatchString(line):
+		return nil, errors.New("the line is ambiguous; give both a user and a password after the port")
+	}
+	return nil, errors.New("found no address with a port in the list's format; use scheme://user:password@host:port")
+}
+
+func unbracketedIPv6(line string) bool {
+	address := line[strings.LastIndexByte(line, '@')+1:]
+	whole, _ := netip.ParseAddr(address)
+	withoutPort, _ := netip.ParseAddr(address[:max(0, strings.LastIndexByte(address, ':'))])
+	return whole.Is6() || withoutPort.Is6()
+}

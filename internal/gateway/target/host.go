@@ -1,0 +1,119 @@
+package target
+
+import (
+	"net/netip"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/net/idna"
+)
+
+const (
+	maxName  = 253
+	maxLabel = 63
+)
+
+// idnaProfile maps names as browsers do, which allow underscores and hyphens anywhere.
+var idnaProfile = idna.New(idna.MapForLookup(), idna.BidiRule(), idna.Transitional(false),
+	idna.StrictDomainName(false), idna.CheckHyphens(false))
+
+func parseHost(host string) (Target, error) {
+	switch {
+	case len(host) > maxName*utf8.UTFMax: // Punycode takes quadratic time
+		return Target{}, errHost
+	case strings.HasPrefix(host, "[") && strings.HasSuffix(host, "]"):
+		return parseIPv6(host[1 : len(host)-1])
+	case strings.Contains(host, ":"):
+		return Target{}, errBrackets
+	}
+	// Validate after mapping, which can produce digits, dots, spaces and slashes.
+	name := strings.TrimSuffix(toASCII(host), ".")
+	switch {
+	case !validName(name):
+		return Target{}, errHost
+	case endsInNumber(name):
+		return parseIPv4(name)
+	}
+	return Target{Host: name}, nil
+}
+
+// toASCII returns the lower-case ASCII form of host, or "" if it has none.
+func toASCII(host string) string {
+	if !strings.ContainsFunc(host, func(r rune) bool { return r >= utf8.RuneSelf }) {
+		return strings.ToLower(host)
+	}
+	name, err := idnaProfile.ToASCII(host)
+	if err != nil || !utf8.ValidString(host) {
+		return ""
+	}
+	return name
+}
+
+func validName(name string) bool {
+	for label := range strings.SplitSeq(name, ".") {
+		if label == "" || len(label) > maxLabel || strings.ContainsFunc(label, invalidInLabel) {
+			return false
+		}
+	}
+	return len(name) <= maxName
+}
+
+func invalidInLabel(r rune) bool {
+	return (r < 'a' || r > 'z') && (r < 'A' || r > 'Z') && (r < '0' || r > '9') && r != '-' && r != '_'
+}
+
+func parseIPv6(host string) (Target, error) {
+	ip, err := netip.ParseAddr(host)
+	// ParseAddr accepts any bytes in a zone.
+	if err != nil || !ip.Is6() || (ip.Zone() != "" && !validName(ip.Zone())) {
+		return Target{}, errHost
+	}
+	if ip.Zone() == "" {
+		ip = ip.Unmap()
+	}
+	return Target{Host: ip.String(), ip: ip}, nil
+}
+
+// endsInNumber reports whether name must be an IPv4 address, by the rule of the WHATWG URL standard.
+func endsInNumber(name string) bool {
+	last := name[strings.LastIndexByte(name, '.')+1:]
+	if digits, ok := strings.CutPrefix(last, "0x"); ok {
+		return strings.TrimLeft(digits, "0123456789abcdef") == ""
+	}
+	return strings.TrimLeft(last, "0123456789") == ""
+}
+
+// parseIPv4 accepts the forms of inet_aton: one to four numbers, of which the last fills the remaining bytes.
+func parseIPv4(name string) (Target, error) {
+	var octets [4]byte
+	parts := strings.Split(name, ".")
+	if len(parts) > len(octets) {
+		return Target{}, errHost
+	}
+	for i, part := range parts {
+		size := 1
+		if i == len(parts)-1 {
+			size = len(octets) - i
+		}
+		n, err := parseNumber(part, 8*size)
+		if err != nil {
+			return Target{}, errHost
+		}
+		for j := i + size - 1; j >= i; j-- {
+			octets[j], n = byte(n&0xff), n>>8
+		}
+	}
+	ip := netip.AddrFrom4(octets)
+	return Target{Host: ip.String(), ip: ip}, nil
+}
+
+func parseNumber(text string, bits int) (uint64, error) {
+	switch {
+	case strings.HasPrefix(text, "0x"):
+		return strconv.ParseUint("0"+text[2:], 16, bits) // a bare 0x is zero
+	case strings.HasPrefix(text, "0"):
+		return strconv.ParseUint(text, 8, bits)
+	}
+	return strconv.ParseUint(text, 10, bits)
+}
