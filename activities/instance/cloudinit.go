@@ -11,7 +11,6 @@ import (
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -25,7 +24,7 @@ type SecretDigest struct {
 	Bytes  int          `json:"bytes"`
 }
 
-// DigestInput is the input of DigestCloudInit.
+// DigestInput is the input of DigestCloudInit and DigestLogin.
 type DigestInput struct {
 	Provider string       `json:"provider"`
 	Ref      v1.SecretRef `json:"ref"`
@@ -40,7 +39,7 @@ type DigestInput struct {
 func (a *Activities) DigestCloudInit(ctx context.Context, in DigestInput) (SecretDigest, error) {
 	content, err := a.readCloudInit(in.Provider, in.Ref)
 	if err == nil && in.RefuseBlank && len(bytes.TrimSpace(content)) == 0 && v1.Digest(content) != in.Known {
-		err = cloudInitError(in.Provider, in.Ref,
+		err = contentError(in.Provider, cloudInitField, in.Ref,
 			errors.New("it is empty; restore its content, or remove secretRef from the spec"))
 	}
 	if err != nil {
@@ -61,8 +60,7 @@ func (a *Activities) userData(in CreateInput) ([]byte, error) {
 	}
 	content, err := a.readCloudInit(in.Provider, *in.CloudInit.SecretRef)
 	if err == nil && v1.Digest(content) != in.Digest {
-		err = cloudInitError(in.Provider, *in.CloudInit.SecretRef,
-			errors.New("its content changed after its digest was taken"))
+		err = contentError(in.Provider, cloudInitField, *in.CloudInit.SecretRef, errChanged)
 	}
 	return content, err
 }
@@ -73,9 +71,4 @@ func (a *Activities) readCloudInit(provider string, ref v1.SecretRef) ([]byte, e
 		return nil, secretError(provider, cloudInitField, err)
 	}
 	return content, nil
-}
-
-// cloudInitError reports unusable content, which rewriting the secret may fix.
-func cloudInitError(provider string, ref v1.SecretRef, err error) error {
-	return secretError(provider, cloudInitField, &secrets.Error{Ref: ref, Class: providers.ErrTransient, Err: err})
 }

@@ -52,6 +52,9 @@ type CreateInput struct {
 	// Digest is the expected SHA-256 of the secretRef's content.
 	Digest string `json:"digest,omitempty"`
 	Port   int    `json:"port"`
+	// AuthRef is the spec's authRef, and LoginDigest the expected digest of its content.
+	AuthRef     *v1.SecretRef `json:"authRef,omitempty"`
+	LoginDigest string        `json:"loginDigest,omitempty"`
 }
 
 // CreateResult is the result of CreateInstance.
@@ -115,10 +118,14 @@ func (a *Activities) CreateInstance(ctx context.Context, in CreateInput) (Create
 		if err != nil {
 			return CreateResult{}, err
 		}
+		login, err := a.login(in)
+		if err != nil {
+			return CreateResult{}, err
+		}
 		id, err := p.Create(ctx, providers.CreateRequest{
 			Name: providers.NameFromUID(in.UID), UID: in.UID, Attempt: in.Attempt,
 			Installation: a.Installation, Owner: in.Owner, Labels: in.Labels, SpecMark: in.SpecMark,
-			Placement: in.Placement, CloudInit: userData, Port: in.Port,
+			Placement: in.Placement, CloudInit: userData, Port: in.Port, Login: login,
 		})
 		return CreateResult{ID: id}, err
 	})

@@ -29,3 +29,10 @@ func secretError(provider, field string, err error) error {
 	}
 	return providers.Wrap(class, providers.OpCreate, provider, "", fmt.Errorf("%s %w", field, err))
 }
+
+var errChanged = errors.New("its content changed after its digest was taken")
+
+// contentError reports unusable content, which rewriting the secret may fix.
+func contentError(provider, field string, ref v1.SecretRef, err error) error {
+	return secretError(provider, field, &secrets.Error{Ref: ref, Class: providers.ErrTransient, Err: err})
+}

@@ -2,9 +2,9 @@ package probe
 
 import (
 	"encoding/base64"
-	"errors"
 	"log/slog"
-	"strings"
+
+	"github.com/egressfleet/egressfleet/internal/secrets"
 )
 
 const redacted = "[redacted]"
@@ -16,14 +16,8 @@ type Credentials struct{ user, password string }
 // ParseCredentials parses "user:password", ignoring trailing newlines. Errors never include the
 // input.
 func ParseCredentials(text string) (Credentials, error) {
-	user, password, found := strings.Cut(strings.TrimRight(text, "\r\n"), ":")
-	if !found || user == "" {
-		return Credentials{}, errors.New("the proxy's credentials are not in the form user:password")
-	}
-	if strings.ContainsAny(user+password, "\r\n\x00") {
-		return Credentials{}, errors.New("the proxy's credentials contain a control character")
-	}
-	return Credentials{user: user, password: password}, nil
+	user, password, err := secrets.ParseLogin(text)
+	return Credentials{user: user, password: password}, err
 }
 
 // IsZero reports whether c is empty.

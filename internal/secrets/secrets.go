@@ -27,6 +27,9 @@ type Store struct {
 	Getenv func(string) string
 
 	variableOwners sync.Map // by environment variable, the first reference to use it
+
+	mu      sync.Mutex             // also serialises hashing, which bounds its memory
+	digests map[string]hashedLogin // by salt, the latest login
 }
 
 // Error is a problem with a secret. The caller adds the spec field that refers to it.
