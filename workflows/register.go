@@ -23,6 +23,7 @@ func Register(w worker.WorkflowRegistry, timing proxy.Timing) {
 	w.RegisterWorkflowWithOptions(drift.Run, workflow.RegisterOptions{Name: drift.WorkflowType})
 	w.RegisterWorkflowWithOptions(providercheck.Run, workflow.RegisterOptions{Name: providercheck.WorkflowType})
 	w.RegisterWorkflowWithOptions(health.Run, workflow.RegisterOptions{Name: health.WorkflowType})
+	w.RegisterWorkflowWithOptions(health.Probe, workflow.RegisterOptions{Name: health.ProbeWorkflowType})
 	w.RegisterWorkflowWithOptions(openproxy.Run, workflow.RegisterOptions{Name: openproxy.WorkflowType})
 	w.RegisterWorkflowWithOptions(gc.Run, workflow.RegisterOptions{Name: gc.WorkflowType})
 	w.RegisterWorkflowWithOptions(adoption.Run, workflow.RegisterOptions{Name: adoption.WorkflowType})

@@ -107,6 +107,10 @@ func (a *Activities) ProbeBatch(ctx context.Context, cursor []byte) (BatchReport
 	if err != nil {
 		return BatchReport{}, fmt.Errorf("listing the running proxies: %w", err)
 	}
+	return a.probeAll(ctx, page), nil
+}
+
+func (a *Activities) probeAll(ctx context.Context, page []v1.Proxy) BatchReport {
 	ctx, cancel := invoke.AttemptContext(ctx)
 	defer cancel()
 	report := BatchReport{Tallies: map[string]Tally{}, Reasons: map[string]int{}}
@@ -117,7 +121,7 @@ func (a *Activities) ProbeBatch(ctx context.Context, cursor []byte) (BatchReport
 	for i, p := range proxies {
 		a.record(ctx, &report, p, withSetupError(results[i], errs[i]))
 	}
-	return report, nil
+	return report
 }
 
 // delayProgress drops progress during the first heartbeat interval. A batch that finishes sooner

@@ -16,6 +16,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/disruption"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -28,6 +29,7 @@ var (
 
 	_ drift.ExpectedLister = Drift{}
 	_ health.ProxyLister   = Health{}
+	_ health.ProxyChecker  = Health{}
 )
 
 // Ownership implements ownership.Reader.
@@ -104,6 +106,28 @@ func (f Health) Report(ctx context.Context, p v1.Proxy, r health.Report) error {
 	return f.Client.Report(ctx, p, proxy.HealthReport{
 		Healthy: r.Healthy, Undecided: r.Undecided, Reason: r.Reason, Message: r.Message, EgressIP: r.EgressIP,
 	})
+}
+
+// Find returns a proxy, or the zero Proxy if it does not exist.
+func (f Health) Find(ctx context.Context, namespace, name string) (v1.Proxy, error) {
+	p, err := f.Get(ctx, namespace, name)
+	if errors.Is(err, fleet.ErrNotFound) {
+		return v1.Proxy{}, nil
+	}
+	return p, err
+}
+
+// RoundsPaused reports whether the health schedule is paused.
+func (f Health) RoundsPaused(ctx context.Context) (bool, error) {
+	return f.SchedulePaused(ctx, schedules.HealthRound().ID)
+}
+
+// CheckInstance prompts a proxy to check its instance, unless the drift schedule is paused.
+func (f Health) CheckInstance(ctx context.Context, p v1.Proxy) error {
+	if paused, err := f.SchedulePaused(ctx, schedules.DriftSweep().ID); paused || err != nil {
+		return err
+	}
+	return f.Hint(ctx, p, proxy.Hint{Reason: "a gateway ejected the proxy"})
 }
 
 // ReportOpenProxy signals an open-proxy check result to a proxy.

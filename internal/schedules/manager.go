@@ -135,6 +135,15 @@ func (m *Manager) ResumeSchedule(ctx context.Context, schedule, note string) err
 	return translateSchedule(err)
 }
 
+// SchedulePaused reports whether a schedule exists and is paused. Errors: ErrUnavailable.
+func (m *Manager) SchedulePaused(ctx context.Context, schedule string) (bool, error) {
+	d, err := m.temporal.ScheduleClient().GetHandle(ctx, schedule).Describe(ctx)
+	if fleeterr.HasType[*serviceerror.NotFound](err) {
+		return false, nil
+	}
+	return err == nil && d.Schedule.State.Paused, fleeterr.Translate(err)
+}
+
 func translateSchedule(err error) error {
 	if fleeterr.HasType[*serviceerror.NotFound](err) {
 		return fleeterr.ErrNoSchedule
