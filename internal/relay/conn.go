@@ -1,0 +1,47 @@
+package relay
+
+import (
+	"errors"
+	"io"
+	"net"
+	"net/http"
+)
+
+// Hijack takes the listener's connection from the HTTP server, without deadlines. buffered holds
+// what the client has already sent after the request head.
+func Hijack(w http.ResponseWriter) (conn net.Conn, buffered []byte, err error) {
+	conn, rw, err := http.NewResponseController(w).Hijack()
+	if err != nil {
+		return nil, nil, err
+	}
+	if n := rw.Reader.Buffered(); n > 0 {
+		buffered = make([]byte, n) // a copy, so that the server's buffer can be collected
+		_, _ = rw.Read(buffered)
+	}
+	return conn, buffered, nil
+}
+
+// wrapper is a connection layered on another, such as a *tls.Conn.
+type wrapper interface{ NetConn() net.Conn }
+
+// closeWrite half-closes c, or returns errors.ErrUnsupported.
+func closeWrite(c io.Closer) error {
+	switch c := c.(type) {
+	case interface{ CloseWrite() error }:
+		return c.CloseWrite()
+	case wrapper:
+		return closeWrite(c.NetConn())
+	}
+	return errors.ErrUnsupported
+}
+
+// reset closes c with a TCP reset, so that the peer cannot take a cut stream for a complete one.
+func reset(c io.Closer) {
+	switch c := c.(type) {
+	case interface{ SetLinger(seconds int) error }:
+		_ = c.SetLinger(0)
+	case wrapper:
+		reset(c.NetConn()) // first, or TLS would announce a clean end
+	}
+	_ = c.Close()
+}

@@ -1,0 +1,3 @@
+// Package relay carries a forward proxy's traffic: Tunnel copies bytes between two connections, and
+// Forwarder passes on plain HTTP. The gateway and the local provider share it.
+package relay

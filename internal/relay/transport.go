@@ -1,0 +1,191 @@
+package relay
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"net/url"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// TransportOptions configures a Transport.
+type TransportOptions struct {
+	// Dial connects to the proxy or, without one, to the site. The default is a plain net.Dialer.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Proxy returns the next proxy, with its login in URL.User. With a nil function or URL, the
+	// request is sent in origin form.
+	Proxy             func(*http.Request) (*url.URL, error)
+	DisableKeepAlives bool
+}
+
+// Transport sends http:// requests with the path and query of their RequestURI, byte for byte.
+type Transport struct {
+	proxy func(*http.Request) (*url.URL, error)
+	// A pooled connection may be closing, as tinyproxy's always are. Requests that net/http could
+	// not repeat after that get a fresh one.
+	pooled, fresh *http.Transport
+}
+
+type proxyKey struct{}
+
+// NewTransport returns a Transport that ignores the environment's proxy settings.
+func NewTransport(o TransportOptions) *Transport {
+	if o.Dial == nil {
+		o.Dial = new(net.Dialer).DialContext
+	}
+	pooled := &http.Transport{
+		Proxy: func(r *http.Request) (*url.URL, error) {
+			proxy, _ := r.Context().Value(proxyKey{}).(*url.URL)
+			return proxy, nil
+		},
+		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			c, err := o.Dial(ctx, network, addr)
+			if err != nil {
+				return nil, err
+			}
+			return &serverConn{Conn: c, closed: make(chan struct{})}, nil
+		},
+		DisableKeepAlives:      o.DisableKeepAlives,
+		DisableCompression:     true,
+		TLSHandshakeTimeout:    10 * time.Second,
+		ExpectContinueTimeout:  time.Second,
+		MaxIdleConns:           128,
+		MaxIdleConnsPerHost:    32,
+		IdleConnTimeout:        30 * time.Second,
+		MaxResponseHeaderBytes: 256 << 10,
+	}
+	fresh := pooled.Clone()
+	fresh.DisableKeepAlives = true
+	return &Transport{proxy: o.Proxy, pooled: pooled, fresh: fresh}
+}
+
+// CloseIdleConnections empties the connection pool.
+func (t *Transport) CloseIdleConnections() { t.pooled.CloseIdleConnections() }
+
+// RoundTrip implements http.RoundTripper. It closes r's body but does not modify r.
+func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
+	proxy, err := t.proxyFor(r)
+	if err != nil {
+		return nil, err
+	}
+	target := opaqueTarget(r, proxy)
+	var conn net.Conn
+	trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
+		conn = info.Conn
+		if c, ok := conn.(*serverConn); ok {
+			c.guarded.Store(strings.HasPrefix(target, slashGuard))
+			c.uploading.Store(hasBody(r))
+		}
+	}}
+	out := r.WithContext(httptrace.WithClientTrace(context.WithValue(r.Context(), proxyKey{}, proxy), trace))
+	out.URL = &url.URL{Scheme: r.URL.Scheme, Host: r.URL.Host, Opaque: target}
+	transport := t.fresh
+	if repeatable(r) {
+		transport = t.pooled
+	}
+	res, err := transport.RoundTrip(out)
+	if err != nil {
+		return nil, err
+	}
+	res.Request = r
+	if body, ok := res.Body.(io.ReadWriteCloser); ok {
+		res.Body = &upgradedConn{Conn: conn, body: body}
+	}
+	return res, nil
+}
+
+func (t *Transport) proxyFor(r *http.Request) (*url.URL, error) {
+	if t.proxy == nil {
+		return nil, nil
+	}
+	proxy, err := t.proxy(r)
+	if err != nil && r.Body != nil {
+		_ = r.Body.Close()
+	}
+	return proxy, err
+}
+
+func hasBody(r *http.Request) bool { return r.Body != nil && r.Body != http.NoBody }
+
+func repeatable(r *http.Request) bool {
+	switch r.Method {
+	case http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace:
+		return !hasBody(r)
+	}
+	return false
+}
+
+// slashGuard precedes a path that starts with "//", which net/url would take for an authority.
+// serverConn removes it.
+const slashGuard = "."
+
+// opaqueTarget returns the request target as a URL.Opaque, which net/http does not escape.
+func opaqueTarget(r *http.Request, proxy *url.URL) string {
+	path := pathAndQuery(r)
+	switch {
+	case proxy != nil && !strings.HasPrefix(proxy.Scheme, "socks5"):
+		return (&url.URL{Host: r.URL.Host}).String() + path
+	case strings.HasPrefix(path, "//"):
+		return slashGuard + path
+	}
+	return path
+}
+
+func pathAndQuery(r *http.Request) string {
+	scheme, rest, _ := strings.Cut(r.RequestURI, "://")
+	if !strings.EqualFold(scheme, "http") {
+		return r.URL.RequestURI()
+	}
+	if i := strings.IndexAny(rest, "/?"); i >= 0 {
+		return "/" + strings.TrimPrefix(rest[i:], "/")
+	}
+	return "/"
+}
+
+// serverConn is a Transport's connection to a site or proxy.
+type serverConn struct {
+	net.Conn
+	guarded   atomic.Bool // the next write starts a request line with a slashGuard
+	uploading atomic.Bool // the request has a body
+	closed    chan struct{}
+	closeOnce sync.Once
+}
+
+func (c *serverConn) NetConn() net.Conn { return c.Conn }
+
+func (c *serverConn) Write(p []byte) (int, error) {
+	wire := p
+	if c.guarded.Swap(false) {
+		wire = bytes.Replace(p, []byte(" "+slashGuard), []byte(" "), 1)
+	}
+	n, err := c.Conn.Write(wire)
+	if err == nil {
+		return len(p), nil
+	}
+	if c.uploading.Load() {
+		// A site may refuse an upload and close. net/http would drop that response on seeing the
+		// write error, so wait until its reader has finished.
+		<-c.closed
+	}
+	return n, err
+}
+
+func (c *serverConn) Close() error {
+	c.closeOnce.Do(func() { close(c.closed) })
+	return c.Conn.Close()
+}
+
+// upgradedConn is the body of a 101 response, with the deadlines and resets of its connection.
+type upgradedConn struct {
+	net.Conn
+	body io.Reader // starts with the bytes that arrived with the response head
+}
+
+func (c *upgradedConn) NetConn() net.Conn          { return c.Conn }
+func (c *upgradedConn) Read(p []byte) (int, error) { return c.body.Read(p) }

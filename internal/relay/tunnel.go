@@ -1,0 +1,149 @@
+package relay
+
+import (
+	"errors"
+	"io"
+	"net"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+)
+
+// Tunnel holds the settings for relaying between pairs of connections. A zero timeout is no limit.
+type Tunnel struct {
+	// IdleTimeout ends a tunnel that delivers nothing in either direction, whether its peers are
+	// silent or have stopped reading.
+	IdleTimeout time.Duration
+	// HalfCloseTimeout shortens IdleTimeout once one direction has ended.
+	HalfCloseTimeout time.Duration
+	// Count, if set, is called concurrently with increments. Sent bytes go from client to server.
+	Count func(sent, received int64)
+}
+
+// Start relays in the background until both directions have ended, then closes both connections
+// and calls done with the totals. Closing both connections ends the tunnel early.
+//
+// A bare *net.TCPConn is fastest. A wrapper passes on half-closes and resets if it has the methods
+// CloseWrite and SetLinger, or NetConn.
+func (t *Tunnel) Start(client, server net.Conn, done func(sent, received int64)) {
+	t.start(client, server, done)
+}
+
+func (t *Tunnel) start(client, server io.ReadWriteCloser, done func(sent, received int64)) {
+	p := &pair{Tunnel: *t, done: done}
+	p.up = stream{pair: p, src: client, dst: server}
+	p.down = stream{pair: p, src: server, dst: client}
+	p.idle = newIdleTimer(p.expire)
+	p.idle.limit(t.IdleTimeout)
+	// New goroutines have small stacks, unlike the one that parsed the request.
+	go p.up.run()
+	go p.down.run()
+}
+
+// pair is one running tunnel.
+type pair struct {
+	Tunnel
+	up, down stream
+	idle     *idleTimer
+	done     func(sent, received int64)
+
+	ended     atomic.Int32 // streams that have stopped copying
+	exited    atomic.Int32 // streams that have also passed their end on
+	aborted   atomic.Bool  // close with a reset
+	closeOnce sync.Once
+}
+
+func (p *pair) expire() {
+	if p.up.writing.Load() || p.down.writing.Load() {
+		p.aborted.Store(true) // bytes are lost
+	}
+	p.close()
+}
+
+func (p *pair) close() {
+	p.closeOnce.Do(func() {
+		if p.aborted.Load() {
+			reset(p.up.src)
+			reset(p.up.dst)
+			return
+		}
+		_ = p.up.src.Close()
+		_ = p.up.dst.Close()
+	})
+}
+
+// errWrite ends a stream whose destination has failed.
+var errWrite = errors.New("write failed")
+
+// stream is one direction of a tunnel.
+type stream struct {
+	pair     *pair
+	src, dst io.ReadWriteCloser
+	total    int64
+	writing  atomic.Bool
+}
+
+func (s *stream) run() {
+	s.end(s.copy())
+	if p := s.pair; p.exited.Add(1) == 2 {
+		p.idle.stop()
+		if p.done != nil {
+			p.done(p.up.total, p.down.total)
+		}
+	}
+}
+
+// end passes on the reason why copying stopped.
+func (s *stream) end(err error) {
+	p := s.pair
+	last := p.ended.Add(1) == 2
+	switch {
+	case errors.Is(err, errWrite):
+		// The other stream still delivers what dst sent before it failed.
+		if !last {
+			p.idle.limit(p.HalfCloseTimeout)
+			return
+		}
+	case errors.Is(err, io.EOF):
+		if !last && !p.aborted.Load() {
+			p.idle.limit(p.HalfCloseTimeout)
+			if !errors.Is(closeWrite(s.dst), errors.ErrUnsupported) {
+				return
+			}
+		}
+	case !errors.Is(err, net.ErrClosed):
+		p.aborted.Store(true)
+	}
+	p.close()
+}
+
+func (s *stream) write(b []byte) error {
+	s.writing.Store(true)
+	n, err := s.dst.Write(b)
+	return s.wrote(n, err)
+}
+
+// wrote records the result of a write.
+func (s *stream) wrote(n int, err error) error {
+	p := s.pair
+	if errors.Is(err, syscall.ECONNRESET) {
+		p.aborted.Store(true) // the kernel reports a reset once, so the other stream will read EOF
+	}
+	s.writing.Store(false)
+	if n > 0 {
+		s.total += int64(n)
+		p.idle.touch()
+		switch {
+		case p.Count == nil:
+		case s == &p.up:
+			p.Count(int64(n), 0)
+		default:
+			p.Count(0, int64(n))
+		}
+	}
+	if err != nil {
+		return errWrite
+	}
+	return nil
+}
