@@ -11,7 +11,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 )
 
-// Scope is a level of access. Each scope includes the lower ones.
+// Scope is a level of access. Each scope except ScopeGateway includes the lower ones.
 type Scope string
 
 // Scopes, from lowest to highest.
@@ -22,14 +22,19 @@ const (
 	ScopeAdmin     Scope = "admin"     // delete with skipCleanup
 )
 
-// Scopes returns all scopes, lowest first.
+// ScopeGateway allows sending traffic through the gateway and reporting bans. It includes no
+// other scope, and only ScopeAdmin includes it.
+const ScopeGateway Scope = "gateway"
+
+// Scopes returns the ordered scopes, lowest first. ScopeGateway is not among them.
 func Scopes() []Scope { return []Scope{ScopeDiscovery, ScopeRead, ScopeWrite, ScopeAdmin} }
 
 // Grant holds one token's permissions. They are immutable: editing the token revokes the Grant
 // and creates a new one.
 type Grant struct {
 	Name       string // identifies the token in the audit log
-	scope      Scope  // the highest scope
+	scope      Scope  // the highest ordered scope, if any
+	gateway    bool   // ScopeGateway is listed
 	namespaces []string
 	selector   labels.Selector
 	limiter    *rate.Limiter // nil for no rate limit
@@ -47,11 +52,19 @@ func Everything() *Grant {
 
 // May reports whether the grant includes scope s.
 func (g *Grant) May(s Scope) bool {
+	if s == ScopeGateway {
+		return g.gateway || g.scope == ScopeAdmin
+	}
 	return slices.Index(Scopes(), s) <= slices.Index(Scopes(), g.scope)
 }
 
-// Only reports whether s is the grant's highest scope.
-func (g *Grant) Only(s Scope) bool { return g.scope == s }
+// Only reports whether the grant has scope s and nothing that s does not include.
+func (g *Grant) Only(s Scope) bool {
+	if s == ScopeGateway {
+		return g.gateway && g.scope == ""
+	}
+	return g.scope == s && (!g.gateway || s == ScopeAdmin)
+}
 
 // Enters reports whether the grant allows a namespace.
 func (g *Grant) Enters(namespace string) bool {
@@ -106,7 +119,8 @@ func (g *Grant) revoke(removed bool) {
 }
 
 func (g *Grant) equal(other *Grant) bool {
-	return g.Name == other.Name && g.scope == other.scope && slices.Equal(g.namespaces, other.namespaces) &&
+	return g.Name == other.Name && g.scope == other.scope && g.gateway == other.gateway &&
+		slices.Equal(g.namespaces, other.namespaces) &&
 		g.Labels() == other.Labels() && g.limiter.Limit() == other.limiter.Limit() &&
 		g.allSharedSecrets == other.allSharedSecrets && slices.Equal(g.sharedSecrets, other.sharedSecrets)
 }

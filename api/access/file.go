@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -18,11 +19,12 @@ type File struct {
 	log  *slog.Logger
 	now  func() time.Time
 
-	mu        sync.Mutex
+	tokens atomic.Pointer[tokenSet] // from the last valid content
+
+	mu        sync.Mutex // serialises reloads
 	checkedAt time.Time
-	text      []byte   // last content read
-	tokens    tokenSet // from the last valid content
-	lastErr   string   // suppresses repeated log lines
+	text      []byte // last content read
+	lastErr   string // suppresses repeated log lines
 }
 
 // Open loads a tokens file. An error names the file, the key and the value, but never a token or
@@ -39,9 +41,11 @@ func Open(path string, log *slog.Logger, now func() time.Time) (*File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("api.tokensFile: %w", err)
 	}
-	if f.tokens, err = parse(text); err != nil {
+	tokens, err := parse(text)
+	if err != nil {
 		return nil, fmt.Errorf("api.tokensFile: %s: %w", path, err)
 	}
+	f.tokens.Store(tokens)
 	f.text = text
 	f.warnSharedSecrets()
 	return f, nil
@@ -50,18 +54,28 @@ func Open(path string, log *slog.Logger, now func() time.Time) (*File, error) {
 // Find returns a token's grant, or nil if the token is unknown. While the file is invalid, the
 // last valid tokens stay in effect, including any that the edit meant to remove.
 func (f *File) Find(token string) *Grant {
-	return f.current().find(token)
+	return f.current().find(token).grant
 }
+
+// Named returns the grant of the token with a name, or nil. It authenticates nobody.
+func (f *File) Named(name string) *Grant { return f.current().named(name).grant }
 
 // Look reloads the file if a reload is due. Call it periodically, so that grants are revoked
 // even when no request arrives.
-func (f *File) Look() { f.current() }
-
-func (f *File) current() tokenSet {
+func (f *File) Look() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.reload()
-	return f.tokens
+}
+
+// current does not wait for another caller's reload, which would stall every new connection
+// of a gateway.
+func (f *File) current() *tokenSet {
+	if f.mu.TryLock() {
+		defer f.mu.Unlock()
+		f.reload()
+	}
+	return f.tokens.Load()
 }
 
 func (f *File) reload() {
@@ -75,7 +89,7 @@ func (f *File) reload() {
 		f.lastErr = ""
 		return
 	}
-	var next tokenSet
+	var next *tokenSet
 	if err == nil {
 		f.text = text
 		next, err = parse(text)
@@ -89,8 +103,9 @@ func (f *File) reload() {
 			slog.String("file", f.path), slog.String("error", err.Error()))
 		return
 	}
-	f.tokens.carryOver(next)
-	f.tokens, f.lastErr = next, ""
-	f.log.Info("reloaded the tokens file", slog.String("file", f.path), slog.Int("tokens", len(next)))
+	f.tokens.Load().carryOver(next)
+	f.tokens.Swap(next).revokeChanged(next) // in this order, so that a client that reconnects gets its new grant
+	f.lastErr = ""
+	f.log.Info("reloaded the tokens file", slog.String("file", f.path), slog.Int("tokens", len(next.entries)))
 	f.warnSharedSecrets()
 }

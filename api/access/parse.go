@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
-	"crypto/subtle"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -39,51 +38,11 @@ const (
 	burstSeconds = 2  // the burst is this many seconds of requests
 )
 
-// tokenSet is a parsed tokens file.
-type tokenSet []tokenEntry
-
-type tokenEntry struct {
-	sum   []byte
-	grant *Grant
-}
-
-// find returns the grant of a token, or nil.
-func (s tokenSet) find(token string) *Grant {
-	if index := s.index(token); index >= 0 {
-		return s[index].grant
-	}
-	return nil
-}
-
-// index returns a token's position, or -1. It runs in constant time for a given set.
-func (s tokenSet) index(token string) int {
-	sum, index := sha256.Sum256([]byte(token)), -1
-	for i, entry := range s {
-		index = subtle.ConstantTimeSelect(subtle.ConstantTimeCompare(sum[:], entry.sum), i, index)
-	}
-	if token == "" {
-		return -1
-	}
-	return index
-}
-
-// carryOver moves unchanged grants, with their rate limiters, into next and revokes the rest.
-func (s tokenSet) carryOver(next tokenSet) {
-	for _, old := range s {
-		index := slices.IndexFunc(next, func(entry tokenEntry) bool { return bytes.Equal(entry.sum, old.sum) })
-		if index >= 0 && next[index].grant.equal(old.grant) {
-			next[index].grant = old.grant
-			continue
-		}
-		old.grant.revoke(index < 0)
-	}
-}
-
 // hashPattern matches text that may be a hash or a token.
 var hashPattern = regexp.MustCompile(`[0-9a-fA-F]{16,}`)
 
 // parse decodes a tokens file. It masks hashes in errors, even one misplaced as a key.
-func parse(text []byte) (tokenSet, error) {
+func parse(text []byte) (*tokenSet, error) {
 	tokens, err := decode(text)
 	if err != nil {
 		return nil, errors.New(hashPattern.ReplaceAllString(err.Error(), "(hidden)"))
@@ -91,7 +50,7 @@ func parse(text []byte) (tokenSet, error) {
 	return tokens, nil
 }
 
-func decode(text []byte) (tokenSet, error) {
+func decode(text []byte) (*tokenSet, error) {
 	doc, err := parseDocument(text)
 	if err != nil {
 		return nil, err
@@ -115,26 +74,25 @@ func decode(text []byte) (tokenSet, error) {
 	return tokens, nil
 }
 
-func parseEntries(entries []tokenConfig) (tokenSet, error) {
+func parseEntries(entries []tokenConfig) (*tokenSet, error) {
 	if len(entries) == 0 {
 		return nil, errors.New("tokens: is empty; add at least one token")
 	}
-	var tokens tokenSet
+	tokens := &tokenSet{bySum: map[string]int{}, byName: map[string]int{}}
 	for i, c := range entries {
 		path := "tokens[" + strconv.Itoa(i) + "]"
 		entry, err := c.build()
 		if err != nil {
 			return nil, fmt.Errorf("%s.%w", path, err)
 		}
-		for j, other := range tokens {
-			if other.grant.Name == c.Name {
-				return nil, fmt.Errorf("%s.name: %q duplicates tokens[%d]", path, c.Name, j)
-			}
-			if bytes.Equal(other.sum, entry.sum) {
-				return nil, fmt.Errorf("%s.sha256: duplicates tokens[%d]", path, j)
-			}
+		if j, ok := tokens.byName[c.Name]; ok {
+			return nil, fmt.Errorf("%s.name: %q duplicates tokens[%d]", path, c.Name, j)
 		}
-		tokens = append(tokens, entry)
+		if j, ok := tokens.bySum[string(entry.sum)]; ok {
+			return nil, fmt.Errorf("%s.sha256: duplicates tokens[%d]", path, j)
+		}
+		tokens.byName[c.Name], tokens.bySum[string(entry.sum)] = i, i
+		tokens.entries = append(tokens.entries, entry)
 	}
 	return tokens, nil
 }
@@ -168,7 +126,8 @@ func (c tokenConfig) build() (tokenEntry, error) {
 		return tokenEntry{}, fmt.Errorf("requestsPerSecond: %v is out of range; use a rate above 0, up to 1000000", perSecond)
 	}
 	return tokenEntry{sum, &Grant{
-		Name: c.Name, scope: scope, namespaces: c.Namespaces, selector: selector,
+		Name: c.Name, scope: scope, gateway: slices.Contains(c.Scopes, ScopeGateway),
+		namespaces: c.Namespaces, selector: selector,
 		sharedSecrets: c.SharedSecrets, allSharedSecrets: c.SharedSecrets == nil,
 		limiter: rate.NewLimiter(rate.Limit(perSecond), max(1, int(burstSeconds*perSecond))), done: make(chan struct{}),
 	}}, nil
@@ -201,16 +160,19 @@ func parseSelector(text string) (labels.Selector, error) {
 	return selector, nil
 }
 
-func (c tokenConfig) highestScope() (Scope, error) {
+// highestScope returns the highest ordered scope, or "" for a token with only ScopeGateway.
+func (c tokenConfig) highestScope() (highest Scope, err error) {
+	known := append(Scopes(), ScopeGateway)
 	if len(c.Scopes) == 0 {
-		return "", fmt.Errorf("scopes: is empty; the scopes are %v", Scopes())
+		return "", fmt.Errorf("scopes: is empty; the scopes are %v", known)
 	}
 	for i, s := range c.Scopes {
-		if !slices.Contains(Scopes(), s) {
-			return "", fmt.Errorf("scopes[%d]: %q is not one of %v", i, s, Scopes())
+		if !slices.Contains(known, s) {
+			return "", fmt.Errorf("scopes[%d]: %q is not one of %v", i, s, known)
+		}
+		if slices.Index(Scopes(), s) > slices.Index(Scopes(), highest) {
+			highest = s
 		}
 	}
-	return slices.MaxFunc(c.Scopes, func(a, b Scope) int {
-		return cmp.Compare(slices.Index(Scopes(), a), slices.Index(Scopes(), b))
-	}), nil
+	return highest, nil
 }

@@ -27,7 +27,7 @@ func checkSharedSecrets(secrets []string) error {
 }
 
 func (f *File) warnSharedSecrets() {
-	for _, entry := range f.tokens {
+	for _, entry := range f.tokens.Load().entries {
 		if g := entry.grant; g.May(ScopeWrite) && g.Restricted() && g.allSharedSecrets {
 			f.log.Warn("a restricted write token can read every shared secret; "+
 				"set its sharedSecrets to the NAME/KEY pairs it needs, or to []",

@@ -25,12 +25,11 @@ const (
 
 // Session returns a session that expires at until, or "" if the token is unknown.
 func (f *File) Session(token string, until time.Time) string {
-	tokens := f.current()
-	i := tokens.index(token)
-	if i < 0 {
+	entry := f.current().find(token)
+	if entry.grant == nil {
 		return ""
 	}
-	return tokens[i].session(token, until)
+	return entry.session(token, until)
 }
 
 // session encrypts token under e's key without verifying it.
@@ -62,10 +61,8 @@ func (f *File) Resume(session string, now time.Time) (*Grant, time.Time) {
 	if err != nil {
 		return nil, time.Time{}
 	}
-	for _, e := range tokens {
-		if e.grant.Name == parts[1] && e.verify(sealed, session[:lastDot]) {
-			return e.grant, until
-		}
+	if e := tokens.named(parts[1]); e.grant != nil && e.verify(sealed, session[:lastDot]) {
+		return e.grant, until
 	}
 	return nil, time.Time{}
 }
