@@ -16,7 +16,7 @@ const maxBans = 20_000
 type banKey struct{ domain, ip string }
 
 type ban struct {
-	until int64 // Unix seconds
+	until int64 // Unix seconds, except in Box.sessions
 	// namespaces reported the ban to this process. "" stands for the workflow.
 	namespaces []string
 }
@@ -40,8 +40,8 @@ func (b *bans) add(namespace, domain, ip string, until int64) {
 	b.shrink()
 }
 
-// merge adds the workflow's bans, which are nil if unchanged, and removes expired ones.
-func (b *bans) merge(stored map[string]map[string]int64, now time.Time) {
+// merge adds the workflow's bans, which are nil if unchanged, and removes those up to cutoff.
+func (b *bans) merge(stored map[string]map[string]int64, cutoff int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if stored != nil {
@@ -52,7 +52,7 @@ func (b *bans) merge(stored map[string]map[string]int64, now time.Time) {
 			b.put("", banKey{domain, ip}, until)
 		}
 	}
-	maps.DeleteFunc(b.all, func(_ banKey, v ban) bool { return v.until <= now.Unix() })
+	maps.DeleteFunc(b.all, func(_ banKey, v ban) bool { return v.until <= cutoff })
 	b.shrink()
 }
 
@@ -93,11 +93,22 @@ func (b *bans) shrink() {
 	}
 }
 
-// has reports whether one of the domains bans an egress IP now.
-func (b *bans) has(domains []string, ip string, now time.Time) bool {
+// latest returns which of the domains bans an egress IP the longest, or zero values.
+func (b *bans) latest(domains []string, ip string) (domain string, until int64) {
 	b.mu.RLock()
 	defer b.mu.RUnlock()
-	return slices.ContainsFunc(domains, func(domain string) bool { return b.all[banKey{domain, ip}].until > now.Unix() })
+	for _, d := range domains {
+		if u := b.all[banKey{d, ip}].until; u > until {
+			domain, until = d, u
+		}
+	}
+	return domain, until
+}
+
+func (b *bans) empty() bool {
+	b.mu.RLock()
+	defer b.mu.RUnlock()
+	return len(b.all) == 0
 }
 
 // countActive counts the bans that have not expired.

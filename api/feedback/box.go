@@ -53,13 +53,14 @@ type Options struct {
 
 // Box queues reports and caches bans. It is safe for concurrent use.
 type Box struct {
-	fleet   Fleet
-	policy  fleet.FeedbackPolicy
-	log     *slog.Logger
-	clock   Clock
-	metrics *Metrics
-	bans    *bans
-	queue   *queue
+	fleet    Fleet
+	policy   fleet.FeedbackPolicy
+	log      *slog.Logger
+	clock    Clock
+	metrics  *Metrics
+	bans     *bans
+	sessions *bans // Unix nanoseconds of the latest report, by domain and sessionKey
+	queue    *queue
 
 	revision    atomic.Int64
 	loaded      atomic.Bool
@@ -70,14 +71,15 @@ type Box struct {
 	sendFailing bool
 }
 
-// New returns a Box. It makes no calls until Run or Load.
+// New returns a Box. It makes no calls until Run or Load. With a nil Fleet the bans stay in
+// this process, and Run only expires them.
 func New(f Fleet, o Options) *Box {
 	if o.Policy == (fleet.FeedbackPolicy{}) {
 		o.Policy = DefaultPolicy()
 	}
 	b := &Box{
 		fleet: f, policy: o.Policy, log: o.Logger, clock: o.Clock, metrics: o.Metrics, bans: newBans(),
-		queue: newQueue(),
+		sessions: newBans(), queue: newQueue(),
 	}
 	o.Metrics.registerGauges(b)
 	return b
@@ -85,27 +87,37 @@ func New(f Fleet, o Options) *Box {
 
 // Take queues a report and applies its ban locally at once. It returns the ban's expiry, or the
 // zero time for kinds that do not ban. Queued reports are lost if the process is killed.
+// A report without a Name only bans: it counts toward no hold or replacement.
 func (b *Box) Take(r fleet.FeedbackReport) (until time.Time) {
 	b.metrics.countReport(r.Kind)
 	if r.Kind.Bans() {
 		until = r.At.Add(b.policy.BanFor).UTC().Truncate(time.Second)
 		b.bans.add(r.Namespace, r.Domain, r.EgressIP, until.Unix())
 	}
-	if b.queue.add(r) {
-		b.metrics.countLost()
+	if r.Name != "" || r.Kind.Bans() {
+		b.enqueue(r)
 	}
 	return until
+}
+
+func (b *Box) enqueue(r fleet.FeedbackReport) {
+	if b.fleet != nil && b.queue.add(r) {
+		b.metrics.countLost()
+	}
 }
 
 // For returns a function that reports whether a site currently bans an egress IP. The domain
 // must be normalised by Domain.
 func (b *Box) For(domain string) (banned func(ip string) bool) {
 	names := withParents(domain)
-	return func(ip string) bool { return b.bans.has(names, ip, b.clock.Now()) }
+	return func(ip string) bool {
+		_, until := b.bans.latest(names, ip)
+		return until != 0 && until > b.clock.Now().Unix()
+	}
 }
 
 // Known reports whether the bans have been loaded. Until then For sees only local reports.
-func (b *Box) Known() bool { return b.loaded.Load() }
+func (b *Box) Known() bool { return b.fleet == nil || b.loaded.Load() }
 
 // Run sends reports and polls the bans until ctx is done, then flushes the queue. It polls
 // faster while watched returns true.
@@ -150,6 +162,10 @@ func isDue(since, now time.Time, d time.Duration) bool {
 
 // Load fetches the bans. On failure the cached ones remain.
 func (b *Box) Load(ctx context.Context) {
+	if b.fleet == nil {
+		b.merge(nil)
+		return
+	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	got, err := b.fleet.Bans(ctx, b.revision.Load())
@@ -157,10 +173,18 @@ func (b *Box) Load(ctx context.Context) {
 		b.log.LogAttrs(ctx, slog.LevelDebug, "cannot load bans", slog.String("error", err.Error()))
 		return
 	}
-	b.bans.merge(got.Bans, b.clock.Now())
+	b.merge(got.Bans)
 	b.revision.Store(got.Revision)
 	b.loaded.Store(true)
 	b.metrics.setEvicted(got.Dropped)
+}
+
+// merge adds the workflow's list, which is nil if unchanged, and removes expired entries.
+func (b *Box) merge(stored map[string]map[string]int64) {
+	now := b.clock.Now()
+	exits, sessions := splitSessions(stored)
+	b.bans.merge(exits, now.Unix())
+	b.sessions.merge(sessions, now.Add(-b.policy.BanFor).UnixNano())
 }
 
 // send sends one batch and reports success. A failed batch stays queued.
@@ -168,7 +192,7 @@ func (b *Box) send(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	batch := b.queue.peek()
-	err := b.fleet.SendFeedback(ctx, fleet.FeedbackBatch{Policy: b.policy, Reports: batch})
+	err := b.fleet.SendFeedback(ctx, batchOf(b.policy, batch))
 	if err != nil {
 		if !b.sendFailing { // log once per outage
 			b.log.LogAttrs(ctx, slog.LevelWarn, "cannot send reports; they stay queued",

@@ -37,7 +37,7 @@ func Domain(field, text string) (string, error) {
 
 // withParents returns a domain and its parent domains. A ban on any of them applies.
 func withParents(domain string) []string {
-	names := []string{domain}
+	names := append(make([]string, 0, strings.Count(domain, ".")+1), domain)
 	if _, err := netip.ParseAddr(domain); err == nil {
 		return names
 	}

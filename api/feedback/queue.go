@@ -2,6 +2,7 @@ package feedback
 
 import (
 	"slices"
+	"strings"
 	"sync"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -28,7 +29,8 @@ type key struct {
 }
 
 func keyOf(r fleet.FeedbackReport) key {
-	return key{r.Namespace, r.Name, r.UID, r.EgressIP, r.Domain, r.Kind, r.MadeAt.UnixNano()}
+	ip, _, _ := strings.Cut(r.EgressIP, timeSeparator)
+	return key{r.Namespace, r.Name, r.UID, ip, r.Domain, r.Kind, r.MadeAt.UnixNano()}
 }
 
 func newQueue() *queue { return &queue{queued: map[key]bool{}, counts: map[string]int{}} }

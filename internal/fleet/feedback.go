@@ -18,6 +18,8 @@ type (
 	FeedbackBatch = feedback.Batch
 	// FeedbackReport is one client report about an instance.
 	FeedbackReport = feedback.Report
+	// FeedbackBan is a ban that counts against no proxy.
+	FeedbackBan = feedback.Ban
 	// FeedbackPolicy configures how reports lead to bans, holds and replacements.
 	FeedbackPolicy = feedback.Policy
 	// Bans lists the egress IPs that each site has banned, with expiry times.

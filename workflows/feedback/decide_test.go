@@ -94,7 +94,7 @@ func reportsFor(n int, name string, kind v1.ReportKind, at time.Time) (all []Rep
 
 func stateWith(now time.Time, reports ...Report) *State {
 	s := &State{}
-	s.applyAndPrune(now, Batch{policy, reports})
+	s.applyAndPrune(now, Batch{Policy: policy, Reports: reports})
 	return s
 }
 
@@ -163,7 +163,7 @@ func stateWithoutThresholds() *State {
 	p := policy
 	p.Replace, p.Hold = 0, 0
 	s := &State{}
-	s.applyAndPrune(epoch, Batch{p, append(reportsFor(9, "a", "banned", epoch), reportsFor(9, "a", "slow", epoch)...)})
+	s.applyAndPrune(epoch, Batch{Policy: p, Reports: append(reportsFor(9, "a", "banned", epoch), reportsFor(9, "a", "slow", epoch)...)})
 	return s
 }
 
@@ -183,7 +183,7 @@ func TestDecideAll_LimitsMassReports(t *testing.T) {
 			capacity := feedbackact.Capacity{Providers: map[string]feedbackact.Counts{"gcp": counts(c.total, c.total)}}
 			for i := range c.total {
 				name := fmt.Sprintf("p%02d", i)
-				s.applyAndPrune(epoch, Batch{p, reportsFor(3, name, v1.ReportBanned, epoch)})
+				s.applyAndPrune(epoch, Batch{Policy: p, Reports: reportsFor(3, name, v1.ReportBanned, epoch)})
 				capacity.There = append(capacity.There, "default/"+name)
 			}
 			done := 0
@@ -223,7 +223,7 @@ func TestState_IgnoresReportOfPreviousInstance(t *testing.T) {
 	newer := report("a", "new.example", v1.ReportBanned, epoch)
 	newer.MadeAt = epoch.Add(time.Minute)
 	late := report("a", "late.example", v1.ReportBanned, epoch)
-	s.applyAndPrune(epoch, Batch{policy, []Report{newer, late}})
+	s.applyAndPrune(epoch, Batch{Policy: policy, Reports: []Report{newer, late}})
 	require.Len(t, s.Cases["default/a"].Bans, 1)
 	require.True(t, s.Cases["default/a"].MadeAt.Equal(newer.MadeAt))
 }
@@ -235,10 +235,10 @@ func TestState_ExpiresBansAndBumpsRevision(t *testing.T) {
 	until := epoch.Add(time.Hour).Unix()
 	require.Equal(t, map[string]map[string]int64{"example.com": {"203.0.113.7": until}}, s.Bans)
 	previous := s.Revision
-	s.applyAndPrune(epoch, Batch{policy, []Report{ban}})
+	s.applyAndPrune(epoch, Batch{Policy: policy, Reports: []Report{ban}})
 	require.Equal(t, previous, s.Revision, "a duplicate report changes nothing")
 	ban.At = epoch.Add(time.Minute)
-	s.applyAndPrune(ban.At, Batch{policy, []Report{ban}})
+	s.applyAndPrune(ban.At, Batch{Policy: policy, Reports: []Report{ban}})
 	require.Equal(t, until+60, s.Bans["example.com"]["203.0.113.7"])
 	require.Greater(t, s.Revision, previous)
 	previous = s.Revision

@@ -37,7 +37,7 @@ func TestState_FloodKeepsOtherNamespaces(t *testing.T) {
 		var s State
 		require.NoError(t, json.Unmarshal(raw, &s))
 		later := epoch.Add(time.Minute)
-		s.applyAndPrune(later, Batch{policy, flood(later)})
+		s.applyAndPrune(later, Batch{Policy: policy, Reports: flood(later)})
 		assert.NotEmpty(t, s.Bans["shop.example"], name)
 		assert.NotEmpty(t, s.Cases["default/a"], name)
 		assert.Greater(t, len(s.Bans), 1700, "one namespace may use the free space")
@@ -50,7 +50,7 @@ func TestState_FloodKeepsReleasedBans(t *testing.T) {
 	var s State
 	released := fmt.Appendf(nil, `{"bans":{"shop.example":{"203.0.113.7":%d}}}`, epoch.Unix()+1)
 	require.NoError(t, json.Unmarshal(released, &s))
-	s.applyAndPrune(epoch, Batch{policy, flood(epoch)})
+	s.applyAndPrune(epoch, Batch{Policy: policy, Reports: flood(epoch)})
 	require.NotEmpty(t, s.Bans["shop.example"])
 }
 
@@ -73,7 +73,7 @@ func TestState_OlderRunsEvictOldestCase(t *testing.T) {
 	s := stateWith(epoch, report("a", "shop.example", v1.ReportBanned, epoch))
 	s.pooledCases = true
 	later := epoch.Add(time.Minute)
-	s.applyAndPrune(later, Batch{policy, flood(later)})
+	s.applyAndPrune(later, Batch{Policy: policy, Reports: flood(later)})
 	require.Empty(t, s.Cases["default/a"], "replay depends on it")
 	require.NotEmpty(t, s.Bans["shop.example"])
 }

@@ -58,7 +58,7 @@ func (s *testEnv) act(_ context.Context, in feedbackact.ActInput) (feedbackact.A
 }
 
 func (s *testEnv) signalAfter(after time.Duration, reports ...Report) {
-	s.RegisterDelayedCallback(func() { s.SignalWorkflow(SignalReports, Batch{policy, reports}) }, after)
+	s.RegisterDelayedCallback(func() { s.SignalWorkflow(SignalReports, Batch{Policy: policy, Reports: reports}) }, after)
 }
 
 // runUntil executes the workflow, cancels it after until and returns its error.

@@ -30,8 +30,8 @@ func checkID(workflowID string) error {
 	return nil
 }
 
-// MaxBatch is the most reports in a Batch. It keeps the payload below 200 KiB with the longest
-// names.
+// MaxBatch is the most reports and bans in a Batch. It keeps the payload below 200 KiB with the
+// longest names.
 const MaxBatch = 250
 
 // Batch holds the reports that an API process received since its last signal. It is stored in
@@ -39,6 +39,19 @@ const MaxBatch = 250
 type Batch struct {
 	Policy  Policy   `json:"policy"` // the sender's settings; the latest batch wins
 	Reports []Report `json:"reports,omitempty"`
+	// Bans is separate from Reports, because an older worker would count them against a proxy.
+	// No command depends on it, so it needs no workflow version.
+	Bans []Ban `json:"bans,omitempty"`
+}
+
+// Ban is an entry for the ban list that counts toward no hold or replacement.
+type Ban struct {
+	Owner  string `json:"owner"` // charged for the storage, like a report's namespace
+	Domain string `json:"domain"`
+	// Key is an egress IP, the ID of a proxy list entry, or SESSION@TIME for a gateway session
+	// whose exit is unknown. Only the latest TIME of a session is stored.
+	Key string    `json:"key"`
+	At  time.Time `json:"at"`
 }
 
 // Report is a client's complaint about an instance. Applying it is idempotent.
@@ -69,7 +82,7 @@ type Policy struct {
 type Snapshot struct {
 	// Revision changes whenever the bans do. Bans is omitted if the caller already has it.
 	Revision int64 `json:"revision"`
-	// Bans holds Unix expiry times by domain and egress IP.
+	// Bans holds Unix expiry times by domain and egress IP, or another Ban.Key.
 	Bans map[string]map[string]int64 `json:"bans,omitempty"`
 	// Dropped counts the bans evicted before they expired.
 	Dropped int64 `json:"dropped,omitempty"`

@@ -4,6 +4,7 @@ import (
 	"hash/fnv"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"go.temporal.io/sdk/workflow"
@@ -77,6 +78,9 @@ func (s *State) apply(now time.Time, b Batch) {
 	for _, r := range b.Reports {
 		s.addReport(now, r)
 	}
+	for _, ban := range b.Bans {
+		s.addBan(now, ban)
+	}
 }
 
 // prune drops expired and excess entries, in time proportional to the size of the state.
@@ -91,9 +95,8 @@ func (s *State) addReport(now time.Time, r Report) {
 	if at.After(now) {
 		at = now
 	}
-	if r.Kind.Bans() && r.EgressIP != "" && r.Domain != "" {
-		s.ban(r.Domain, r.EgressIP, at.Add(s.Policy.BanFor).Unix())
-		s.addReporter(r.Namespace, r.Domain, r.EgressIP)
+	if r.Kind.Bans() {
+		s.addBan(now, Ban{Owner: r.Namespace, Domain: r.Domain, Key: r.EgressIP, At: at})
 	}
 	if s.Cases == nil {
 		s.Cases = map[string]Case{}
@@ -113,6 +116,14 @@ func (s *State) addReport(now time.Time, r Report) {
 	}
 	c.addDomain(r, at)
 	s.Cases[id.Key()] = c
+}
+
+func (s *State) addBan(now time.Time, b Ban) {
+	if b.Key == "" || b.Domain == "" {
+		return
+	}
+	s.ban(b.Domain, b.Key, min(b.At.Add(s.Policy.BanFor).Unix(), now.Add(s.Policy.BanFor).Unix()))
+	s.addReporter(b.Owner, b.Domain, b.Key)
 }
 
 func (s *State) ban(domain, ip string, until int64) {
@@ -153,9 +164,10 @@ func hashDomain(domain string) string {
 
 func (s *State) expire(now time.Time) {
 	for _, domain := range workflow.DeterministicKeys(s.Bans) {
-		for _, ip := range workflow.DeterministicKeys(s.Bans[domain]) {
-			if s.Bans[domain][ip] <= now.Unix() {
-				s.unban(domain, ip)
+		keys := workflow.DeterministicKeys(s.Bans[domain])
+		for i, key := range keys {
+			if s.Bans[domain][key] <= now.Unix() || i+1 < len(keys) && sameSession(key, keys[i+1]) {
+				s.unban(domain, key)
 			}
 		}
 	}
@@ -167,6 +179,12 @@ func (s *State) expire(now time.Time) {
 		}
 	}
 	s.Acts = slices.DeleteFunc(s.Acts, func(a Act) bool { return now.Sub(a.At) >= budgetWindow })
+}
+
+// sameSession reports whether two ban keys are SESSION@TIME for one session.
+func sameSession(a, b string) bool {
+	i := strings.IndexByte(a, '@')
+	return i >= 0 && strings.HasPrefix(b, a[:i+1])
 }
 
 func (s *State) unban(domain, ip string) {

@@ -1,0 +1,71 @@
+package feedback
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/fleet"
+)
+
+// timeSeparator precedes the report's time in a session's ban key. The expiry cannot stand in
+// for it: a session is often pinned and reported within one second.
+const timeSeparator = "@"
+
+// sessionKey keeps sticky ids, which may name accounts, out of workflow history.
+func sessionKey(token, id string) string {
+	sum := sha256.Sum256([]byte(token + " " + id)) // a token's name has no space
+	return base64.RawURLEncoding.EncodeToString(sum[:12])
+}
+
+// ForwardSession passes a ban report on to whichever gateway has pinned a sticky id of the named
+// token. It returns false if the Box reaches no other process.
+func (b *Box) ForwardSession(token, id, domain string) bool {
+	if b.fleet == nil {
+		return false
+	}
+	now, key := b.clock.Now().UTC(), sessionKey(token, id)
+	owner := "token:" + token // each token has its own share of the storage
+	b.sessions.add(owner, domain, key, now.UnixNano())
+	b.enqueue(fleet.FeedbackReport{
+		Namespace: owner, EgressIP: key + timeSeparator + strconv.FormatInt(now.UnixNano(), 10), Domain: domain, At: now,
+	})
+	return true
+}
+
+// SessionReportedAt returns the latest forwarded report about a sticky id of the named token,
+// for host or a parent domain. It returns zero values if there is none.
+func (b *Box) SessionReportedAt(token, id, host string) (domain string, at time.Time) {
+	if b.sessions.empty() {
+		return "", time.Time{}
+	}
+	domain, nanos := b.sessions.latest(withParents(host), sessionKey(token, id))
+	if nanos <= b.clock.Now().Add(-b.policy.BanFor).UnixNano() {
+		return "", time.Time{}
+	}
+	return domain, time.Unix(0, nanos).UTC()
+}
+
+// splitSessions divides the workflow's list into ban expiries and the times of session reports.
+func splitSessions(stored map[string]map[string]int64) (exits, sessions map[string]map[string]int64) {
+	if stored == nil {
+		return nil, nil
+	}
+	exits, sessions = map[string]map[string]int64{}, map[string]map[string]int64{}
+	for domain, keys := range stored {
+		for key, value := range keys {
+			table := exits
+			if session, at, ok := strings.Cut(key, timeSeparator); ok {
+				table, key = sessions, session
+				value, _ = strconv.ParseInt(at, 10, 64) // malformed text gives 0, which has expired
+			}
+			if table[domain] == nil {
+				table[domain] = map[string]int64{}
+			}
+			table[domain][key] = max(table[domain][key], value)
+		}
+	}
+	return exits, sessions
+}
