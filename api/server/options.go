@@ -11,6 +11,7 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"go.opentelemetry.io/otel/trace/noop"
 
+	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/feedback"
 	"github.com/egressfleet/egressfleet/api/internal/auth"
 	"github.com/egressfleet/egressfleet/api/internal/rest"
@@ -18,6 +19,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleetview"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 )
 
 // Fleet is a Server's backend. The Client of package starter/fleet implements it. Methods
@@ -76,6 +78,16 @@ type Options struct {
 	Feedback fleet.FeedbackPolicy
 	// FeedbackMetrics may be nil. It must not be shared between servers.
 	FeedbackMetrics *feedback.Metrics
+
+	// The remaining fields connect the server to a gateway in the same process.
+
+	// View, if set, replaces the server's own view. The caller runs it and registers its metrics,
+	// so Metrics, Feedback and FeedbackMetrics are unused.
+	View *fleetview.View
+	// Sessions, if set, returns the exit to which the gateway has pinned a sticky id.
+	Sessions func(grant *access.Grant, id string) (exit, egressIP string, ok bool)
+	// List, if set, is the gateway's proxy list.
+	List *proxylist.File
 }
 
 // Limits bounds the time and size of requests. Each comment gives the default.

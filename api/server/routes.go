@@ -56,25 +56,32 @@ var operations = map[string]struct {
 	},
 }
 
+// newRouter returns a router with the middleware that precedes authentication.
+func newRouter(opts Options) *echo.Echo {
+	e := echo.New()
+	e.Binder = request.Binder{MaxBytes: opts.Limits.BodyBytes}
+	e.Use(
+		middleware.Trace(opts.Traces),
+		middleware.Log(opts.Logger, opts.Clock.Now),
+		middleware.Timeout(opts.Limits.Handler, opts.Limits.Write),
+		middleware.DefaultHeaders,
+		problem.Respond,
+	)
+	return e
+}
+
 func (s *Server) registerRoutes(fleet Fleet, opts Options) {
 	proxies := rest.New(fleet, s.view, opts.Clock, opts.Providers, s.stopping)
-	discovery := &discoveryapi.Handler{View: s.view, Clock: opts.Clock, Slots: s.watchers, Shutdown: s.stopping}
+	discovery := &discoveryapi.Handler{
+		View: s.view, Bans: s.view.Bans(), Clock: opts.Clock, Slots: s.watchers, Shutdown: s.stopping,
+		Sessions: opts.Sessions, List: opts.List,
+	}
 	pages := &web.Handler{
 		Fleet: fleet, REST: proxies, Current: discovery.Current, Clock: opts.Clock,
 		LoginRequired: s.auth.Enabled(), WorkflowURL: opts.WorkflowURL,
 	}
 
-	s.echo.Binder = request.Binder{MaxBytes: s.limits.BodyBytes}
-	s.echo.Use(
-		middleware.Trace(opts.Traces),
-		middleware.Log(s.log, opts.Clock.Now),
-		middleware.Timeout(s.limits.Handler, s.limits.Write),
-		middleware.DefaultHeaders,
-		problem.Respond,
-		pages.RenderErrors,
-		middleware.AllowHead,
-		s.auth.Authenticate,
-	)
+	s.echo.Use(pages.RenderErrors, middleware.AllowHead, s.auth.Authenticate)
 	if opts.Codec != nil { // Temporal's remote codec protocol
 		s.echo.Any("/codec/*", echo.WrapHandler(opts.Codec))
 	}

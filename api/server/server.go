@@ -21,6 +21,7 @@ import (
 type Server struct {
 	echo     *echo.Echo
 	view     *fleetview.View
+	ownsView bool
 	auth     *auth.Authenticator
 	watchers *auth.WaitSlots // discovery's long polls and event streams
 	stopping chan struct{}   // closed when shutdown begins
@@ -33,15 +34,17 @@ type Server struct {
 func New(fleet Fleet, opts Options) *Server {
 	opts = opts.withDefaults()
 	s := &Server{
-		echo: echo.New(),
-		view: fleetview.New(fleet, fleetview.Options{
-			Policy: opts.Feedback, Metrics: opts.FeedbackMetrics, Logger: opts.Logger, Clock: opts.Clock,
-		}),
+		echo: newRouter(opts), view: opts.View, ownsView: opts.View == nil,
 		auth: auth.New(opts.Keys, opts.Clock), watchers: new(auth.WaitSlots), stopping: make(chan struct{}),
 		log: opts.Logger, limits: opts.Limits, tls: opts.TLS,
 	}
-	if opts.Metrics != nil {
-		opts.Metrics.MustRegister(s.view)
+	if s.ownsView {
+		s.view = fleetview.New(fleet, fleetview.Options{
+			Policy: opts.Feedback, Metrics: opts.FeedbackMetrics, Logger: opts.Logger, Clock: opts.Clock,
+		})
+		if opts.Metrics != nil {
+			opts.Metrics.MustRegister(s.view)
+		}
 	}
 	s.registerRoutes(fleet, opts)
 	return s
@@ -50,13 +53,18 @@ func New(fleet Fleet, opts Options) *Server {
 // Handler returns the routes. Discovery responds 503 until Run has loaded the proxy list.
 func (s *Server) Handler() http.Handler { return middleware.HeadAsGet(s.echo) }
 
+// Watched reports whether a client is waiting for discovery to change.
+func (s *Server) Watched() bool { return s.watchers.InUse() > 0 }
+
 // Run serves on listener and refreshes the proxy list until ctx is done. It then closes the
 // listener and waits for requests in flight. It returns nil after a clean shutdown.
 func (s *Server) Run(ctx context.Context, listener net.Listener) error {
 	// The background work outlives ctx, because draining requests still depend on it.
 	background, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var wg sync.WaitGroup
-	wg.Go(func() { s.view.Run(background, func() bool { return s.watchers.InUse() > 0 }) })
+	if s.ownsView {
+		wg.Go(func() { s.view.Run(background, s.Watched) })
+	}
 	wg.Go(func() { s.auth.Run(background) })
 	defer wg.Wait()
 	defer stop()

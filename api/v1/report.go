@@ -34,7 +34,9 @@ const (
 
 // Report is a client's feedback about a proxy.
 type Report struct {
-	Proxy    string     `json:"proxy"`  // its URL, host:port, or namespace/name
+	// Proxy is a URL, host:port or namespace/name; or the gateway's Proxy-Status value, or its
+	// next-hop or exit-ip. If it is empty, Sticky is a gateway session whose exit is reported.
+	Proxy    string     `json:"proxy"`
 	Domain   string     `json:"domain"` // the site's host name
 	Kind     ReportKind `json:"kind"`
 	EgressIP string     `json:"egressIP,omitempty"` // defaults to the proxy's current one
@@ -44,8 +46,8 @@ type Report struct {
 // Validate returns nil or a *FieldError. It does not check the syntax of Domain.
 func (r Report) Validate() error {
 	switch {
-	case r.Proxy == "":
-		return &FieldError{"proxy", "", "is empty: name the proxy by its URL, host:port, or namespace/name"}
+	case r.Proxy == "" && r.Sticky == "":
+		return &FieldError{"proxy", "", "is empty: give a URL, host:port, namespace/name or Proxy-Status, or set sticky"}
 	case len(r.Proxy) > maxProxyLen:
 		return &FieldError{"proxy", truncate(r.Proxy), "is more than 512 bytes"}
 	case r.Domain == "":
@@ -73,9 +75,13 @@ type Reported struct {
 	GeneratedAt time.Time `json:"generatedAt"`
 	Stale       bool      `json:"stale"`
 	AgeSeconds  int       `json:"ageSeconds,omitempty"`
-	// Counted is false if the report was ignored because its instance no longer exists.
+	// Counted is false if the report was only forwarded, or was ignored, as when its instance
+	// no longer exists.
 	Counted bool `json:"counted"`
 	// BannedUntil is when the ban of the egress IP for this domain expires.
 	BannedUntil time.Time `json:"bannedUntil,omitzero"`
 	Proxy       *Endpoint `json:"proxy"` // the proxy to try next, if any
+	// Forwarded is true if the session's exit is unknown to this process, which passed the ban
+	// on to the gateways. It has no effect unless one of them knows the session.
+	Forwarded bool `json:"forwarded,omitempty"`
 }

@@ -181,11 +181,13 @@ func Identity(c echo.Context) *access.Grant {
 }
 
 // Require returns middleware that checks the token's scope and the namespace in the path.
+// The gateway scope also opens the report route.
 func Require(scope access.Scope) echo.MiddlewareFunc {
 	return func(next echo.HandlerFunc) echo.HandlerFunc {
 		return func(c echo.Context) error {
 			grant := access.Of(c.Request().Context())
-			if !grant.May(scope) {
+			gatewayReport := c.Path() == request.ReportPath && grant.May(access.ScopeGateway)
+			if !grant.May(scope) && !gatewayReport {
 				return problem.Forbidden.New(fmt.Sprintf("token %s lacks the %s scope", grant.Name, scope))
 			}
 			if namespace := c.Param("namespace"); namespace != "" && !grant.Enters(namespace) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/labstack/echo/v4"
 
+	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/internal/request"
 )
 
@@ -54,6 +55,9 @@ func (a *Authenticator) login(c echo.Context) error {
 		return renderLogin(c, http.StatusUnauthorized, "Unknown token.")
 	}
 	c.Set(grantKey, grant)
+	if grant.Only(access.ScopeGateway) {
+		return renderLogin(c, http.StatusForbidden, "This token is only for the gateway. Use one with the read scope.")
+	}
 	setSessionCookie(c, a.keys.Session(token, a.clock.Now().Add(sessionTTL)), int(sessionTTL.Seconds()))
 	return c.Redirect(http.StatusSeeOther, nextPage(c))
 }

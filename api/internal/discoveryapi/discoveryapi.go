@@ -8,20 +8,30 @@ import (
 
 	"github.com/labstack/echo/v4"
 
+	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/feedback"
 	"github.com/egressfleet/egressfleet/api/internal/auth"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	"github.com/egressfleet/egressfleet/internal/fleetview"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 )
 
 // maxAge is the age at which a stale list is no longer served.
 const maxAge = time.Minute
 
-// Handler has one method per OpenAPI operation. All exported fields are required.
+// Handler has one method per OpenAPI operation.
 type Handler struct {
-	View     *fleetview.View
+	View     *fleetview.View // only ReportProxy works without it
+	Bans     *feedback.Box
 	Clock    fleetview.Clock
 	Slots    *auth.WaitSlots // limits long polls and event streams
 	Shutdown <-chan struct{} // closing it ends them
+
+	// Sessions and List belong to this process's gateway. Both may be nil.
+	Sessions func(grant *access.Grant, id string) (exit, egressIP string, ok bool)
+	List     *proxylist.File
+	// OnGateway accepts reports however old the view is, because a gateway serves through outages.
+	OnGateway bool
 
 	documents documentCache
 }

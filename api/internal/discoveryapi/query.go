@@ -41,7 +41,7 @@ func (h *Handler) parseQuery(ctx context.Context, key queryKey, formats ...disco
 		if key.site, err = feedback.Domain("for", key.site); err != nil {
 			return q, err
 		}
-		if !h.View.Bans().Known() {
+		if !h.Bans.Known() {
 			return q, problem.DiscoveryUnknown.New("the ban list has not loaded yet")
 		}
 	}
@@ -66,7 +66,7 @@ func (h *Handler) matcher(ctx context.Context, f filters) (match func(v1.Endpoin
 	if filter.Labels, err = request.ParseSelector(f.labels); err != nil {
 		return nil, err
 	}
-	grant, banned := access.Of(ctx), h.View.Bans().For(f.site)
+	grant, banned := access.Of(ctx), h.Bans.For(f.site)
 	return func(e v1.Endpoint) bool {
 		return filter.Keeps(e) && grant.Sees(e.Namespace, e.Labels) && (f.site == "" || !banned(egressIP(e)))
 	}, nil

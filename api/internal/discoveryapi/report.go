@@ -4,9 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
-	"net/netip"
-	"net/url"
-	"strings"
 	"time"
 
 	"github.com/labstack/echo/v4"
@@ -17,7 +14,6 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleetview"
 )
 
@@ -38,67 +34,56 @@ func (h *Handler) ReportProxy(
 	if err != nil {
 		return nil, err
 	}
-	state, err := h.Current()
+	state, err := h.reportState()
 	if err != nil {
 		return nil, err
 	}
-	proxy, err := findProxy(ctx, state, report.Proxy)
+	grant := access.Of(ctx)
+	report.Domain = domain
+	resolver := exitResolver{handler: h, grant: grant, state: state, report: report, now: h.Clock.Now().UTC()}
+	exit, err := resolver.resolve()
 	if err != nil {
 		return nil, err
 	}
-	reported, _ := v1.ReachableOf(*proxy) // a held proxy may still be in use
-	current, err := hasEgressIP(reported, report.EgressIP)
+	result, err := h.record(grant, report, exit)
 	if err != nil {
 		return nil, err
 	}
-	result := v1.Reported{
-		Version: v1.DiscoveryVersion, GeneratedAt: state.At.UTC(), Stale: state.Stale, AgeSeconds: staleSeconds(state),
-		Counted: current && proxy.Status.Serving(),
+	result.Version, result.GeneratedAt = v1.DiscoveryVersion, state.At.UTC()
+	result.Stale, result.AgeSeconds = state.Stale, staleSeconds(state)
+	// With an unknown exit, the pick could be the very proxy that was reported.
+	if grant.May(access.ScopeDiscovery) && !exit.unknown && state.Age <= maxAge {
+		others := discovery.Part(state.Endpoints, func(e v1.Endpoint) bool { return !exit.is(e) && match(e) })
+		result.Proxy = discovery.Pick(others, report.Sticky)
 	}
-	if result.Counted {
-		result.BannedUntil = h.View.Bans().Take(fleet.FeedbackReport{
-			Provider: reported.Provider, Namespace: reported.Namespace, Name: reported.Name, UID: reported.UID,
-			MadeAt: proxy.Status.InstanceCreatedAt, EgressIP: egressIP(reported),
-			Domain: domain, Kind: report.Kind, At: h.Clock.Now().UTC(),
-		})
-	}
-	others := discovery.Part(state.Endpoints, func(e v1.Endpoint) bool {
-		return (e.Namespace != reported.Namespace || e.Name != reported.Name) && match(e)
-	})
-	result.Proxy = discovery.Pick(others, report.Sticky)
 	return reportResponse{result, state.Age}, nil
 }
 
-// findProxy resolves a URL, host:port or namespace/name to a proxy that the token may see.
-func findProxy(ctx context.Context, state fleetview.State, ref string) (*v1.Proxy, error) {
-	key := ref
-	if _, authority, isURL := strings.Cut(ref, "://"); isURL {
-		key = authority
-		if u, err := url.Parse(ref); err == nil {
-			key = u.Host
+// reportState returns the state in which to look up an exit. On a gateway it may be empty.
+func (h *Handler) reportState() (fleetview.State, error) {
+	if !h.OnGateway {
+		return h.Current()
+	}
+	if h.View != nil {
+		if state, ok := h.View.Current(); ok {
+			return state, nil
 		}
 	}
-	if p := state.Lookup(key); p != nil && access.Of(ctx).Sees(p.Metadata.Namespace, p.Metadata.Labels) {
-		return p, nil
-	}
-	if _, host, hasCredentials := strings.Cut(key, "@"); hasCredentials {
-		key = host // keep them out of the response
-	}
-	return nil, problem.NotFound.ForField("proxy", key, "is not a known proxy; give its URL, host:port or namespace/name")
+	return fleetview.State{Snapshot: &fleetview.Snapshot{At: h.Clock.Now()}, Stale: h.View != nil}, nil
 }
 
-// hasEgressIP reports whether ip is empty or is e's egress IP. Any other address belongs to
-// an earlier instance.
-func hasEgressIP(e v1.Endpoint, ip string) (bool, error) {
-	if ip == "" {
-		return true, nil
+func (h *Handler) record(grant *access.Grant, report v1.Report, exit reportedExit) (result v1.Reported, err error) {
+	switch {
+	case exit.gone, exit.Name == "" && !report.Kind.Bans(): // timeouts count only against a proxy
+	case !exit.unknown:
+		result.Counted, result.BannedUntil = true, h.Bans.Take(exit.FeedbackReport)
+	case h.Bans.ForwardSession(grant.Name, report.Sticky, report.Domain):
+		result.Forwarded = true
+	default:
+		err = problem.NotFound.ForField("sticky", report.Sticky,
+			"is not a session of token "+grant.Name+" on this gateway; report to the gateway that served it")
 	}
-	reported, err := netip.ParseAddr(ip)
-	if err != nil {
-		return false, &v1.FieldError{Field: "egressIP", Value: ip, Problem: "is not an IP address"}
-	}
-	actual, err := netip.ParseAddr(egressIP(e))
-	return err == nil && actual.Unmap() == reported.Unmap(), nil
+	return result, err
 }
 
 type reportResponse struct {

@@ -1,0 +1,34 @@
+package server
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/egressfleet/egressfleet/api/feedback"
+	"github.com/egressfleet/egressfleet/api/internal/auth"
+	"github.com/egressfleet/egressfleet/api/internal/discoveryapi"
+	"github.com/egressfleet/egressfleet/api/internal/middleware"
+	"github.com/egressfleet/egressfleet/api/internal/request"
+	"github.com/egressfleet/egressfleet/api/server/openapi"
+)
+
+// NewReportHandler returns a handler of only POST /v1/discovery/report, for a gateway's port.
+// Without Temporal opts.View is nil; otherwise bans must be that view's. The caller runs both.
+func NewReportHandler(bans *feedback.Box, opts Options) http.Handler {
+	opts = opts.withDefaults()
+	discovery := &discoveryapi.Handler{
+		View: opts.View, Bans: bans, Clock: opts.Clock, Sessions: opts.Sessions, List: opts.List, OnGateway: true,
+	}
+	api := openapi.ServerInterfaceWrapper{Handler: openapi.NewStrictHandler(handlers{discoveryHandler: discovery}, nil)}
+	op, router := operations["reportProxy"], newRouter(opts)
+	router.Use(auth.New(opts.Keys, opts.Clock).Authenticate)
+	router.POST(request.ReportPath, api.ReportProxy, auth.Require(op.scope), request.CheckParameters(op.query))
+
+	return middleware.HeadAsGet(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// A gateway's server sets no deadlines for bodies, because it relays long transfers.
+		controller, now := http.NewResponseController(w), time.Now()
+		_ = controller.SetReadDeadline(now.Add(opts.Limits.Read)) // not every writer has deadlines
+		_ = controller.SetWriteDeadline(now.Add(opts.Limits.Write))
+		router.ServeHTTP(w, r)
+	}))
+}
