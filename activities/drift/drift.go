@@ -52,6 +52,10 @@ type Expected struct {
 	// Made reports whether the instance was created from user data with that digest. It is nil
 	// without a SecretRef.
 	Made func(digest string) bool
+	// AuthRef is the source of the instance's login, if it has one. LoginDigest is
+	// status.loginDigest.
+	AuthRef     *v1.SecretRef
+	LoginDigest string
 	// SpecHash is status.specHash.
 	SpecHash string
 	// NotRunning is true in every phase but Running. Such a proxy is not compared with the listing.
@@ -67,7 +71,7 @@ type Hint struct {
 	Proxy  string `json:"proxy"` // namespace/name
 	ID     string `json:"id"`
 	Reason string `json:"reason"`
-	Secret bool   `json:"secret,omitempty"` // the cloud-init secret has changed
+	Secret bool   `json:"secret,omitempty"` // the cloud-init or login secret has changed
 	Error  string `json:"error,omitempty"`  // why the signal failed
 	// Deferred is why the hint was left to a later sweep.
 	Deferred string `json:"deferred,omitempty"`

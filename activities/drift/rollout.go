@@ -1,52 +1,14 @@
 package drift
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"fmt"
-	"path"
 	"slices"
 	"time"
 
-	"github.com/egressfleet/egressfleet/activities/instance"
-	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/disruption"
 )
-
-// secretVersion identifies the content of a secret. It is zero for an unreadable one.
-type secretVersion struct {
-	digest string
-	empty  bool
-}
-
-// secretVersions holds one reading of each cloud-init secret.
-type secretVersions map[v1.SecretRef]secretVersion
-
-func (a *Activities) readSecrets(proxies []Expected) secretVersions {
-	versions := secretVersions{}
-	for _, e := range proxies {
-		if e.SecretRef == nil {
-			continue
-		}
-		if _, read := versions[*e.SecretRef]; read {
-			continue
-		}
-		var version secretVersion
-		if content, err := instance.Secrets(a.Instances).Read(*e.SecretRef); err == nil {
-			version = secretVersion{digest: v1.Digest(content), empty: len(bytes.TrimSpace(content)) == 0}
-		}
-		versions[*e.SecretRef] = version
-	}
-	return versions
-}
-
-func (v secretVersions) readable(e Expected) bool {
-	return e.SecretRef != nil && v[*e.SecretRef].digest != ""
-}
-
-func (v secretVersions) outdated(e Expected) bool {
-	return v.readable(e) && !e.Made(v[*e.SecretRef].digest)
-}
 
 // secretHint is a hint about a changed secret, and its recipient.
 type secretHint struct {
@@ -76,36 +38,63 @@ func (v secretVersions) plan(
 	size disruption.Size, proxies []Expected, drifting map[string]bool, now time.Time,
 ) (hints []secretHint) {
 	members := make([]disruption.Member, len(proxies))
-	byKey := map[string]Expected{}
+	pending := map[string]secretHint{}
 	var targets []disruption.Target
 	for i, e := range proxies {
 		members[i] = e.Member
 		members[i].Key = e.key()
-		switch outdated := v.outdated(e); {
-		case !v.readable(e), outdated && drifting[e.key()]:
-		case outdated && v[*e.SecretRef].empty:
-			hints = append(hints, newSecretHint(e, "the secret is empty; restore its content"))
+		changed, outdated := v.changed(e)
+		switch problem := v.problem(e); {
+		case outdated && drifting[e.key()]:
+		case outdated && problem != "":
+			hints = append(hints, newSecretHint(e, changed, problem))
 		default:
-			target := disruption.Target{Member: members[i], Rollout: e.secretName(), Updated: !outdated}
+			member := members[i]
 			if drifting[e.key()] { // its status does not show the fault yet
-				target.State = disruption.Down
+				member.State = disruption.Down
 			}
-			byKey[e.key()], targets = e, append(targets, target)
+			targets = append(targets, v.targets(e, member)...)
+			if outdated {
+				pending[e.key()] = newSecretHint(e, changed, "")
+			}
 		}
 	}
-	for _, step := range disruption.New(size, members, now).Roll(targets, now) {
-		hints = append(hints, newSecretHint(byKey[step.Key], step.Deferred))
+	for _, step := range mergeSteps(disruption.New(size, members, now).Roll(targets, now)) {
+		h := pending[step.Key]
+		h.hint.Deferred = step.Deferred
+		hints = append(hints, h)
 	}
 	return hints
 }
 
-func newSecretHint(e Expected, deferred string) secretHint {
-	return secretHint{e, Hint{
-		Proxy: e.key(), ID: e.ID, Secret: true, Deferred: deferred,
-		Reason: fmt.Sprintf("secret %s has changed", e.secretName()),
-	}}
+// targets enters a proxy in the rollout of each of its readable secrets.
+func (v secretVersions) targets(e Expected, m disruption.Member) (targets []disruption.Target) {
+	for _, s := range e.secrets() {
+		if digest := v[s].digest; digest != "" {
+			targets = append(targets, disruption.Target{Member: m, Rollout: s.name(), Updated: e.madeWith(s, digest)})
+		}
+	}
+	return targets
 }
 
-func (e Expected) secretName() string {
-	return path.Join(e.SecretRef.Namespace, e.SecretRef.Name, e.SecretRef.Key)
+// mergeSteps leaves one step per proxy. A replacement applies all of its changed secrets, so it
+// waits if any of their rollouts does.
+func mergeSteps(steps []disruption.Step) (merged []disruption.Step) {
+	index := map[string]int{}
+	for _, step := range steps {
+		if i, seen := index[step.Key]; seen {
+			merged[i].Deferred = cmp.Or(merged[i].Deferred, step.Deferred)
+			continue
+		}
+		index[step.Key] = len(merged)
+		merged = append(merged, step)
+	}
+	return merged
+}
+
+func newSecretHint(e Expected, changed secret, deferred string) secretHint {
+	return secretHint{e, Hint{
+		Proxy: e.key(), ID: e.ID, Secret: true, Deferred: deferred,
+		Reason: fmt.Sprintf("secret %s has changed", changed.name()),
+	}}
 }

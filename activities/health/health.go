@@ -16,6 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/disruption"
+	"github.com/egressfleet/egressfleet/providers"
 )
 
 // BatchSize is the number of proxies that one activity probes. Each batch costs up to six
@@ -159,18 +160,36 @@ func (a *Activities) job(p v1.Proxy) (probe.Job, error) {
 		}
 		job.Target = target
 	}
-	ref := p.Spec.HealthCheck.ProxyAuthRef
-	if ref == nil {
-		return job, nil
-	}
-	content, err := instance.Secrets(a.Instances).Read(*ref)
-	if err == nil {
-		job.Proxy.Credentials, err = probe.ParseCredentials(string(content))
-	}
-	if err != nil {
-		return probe.Job{Before: job.Before}, fmt.Errorf("spec.healthCheck.proxyAuthRef: %w", err)
+	if err := a.setLogin(&job, p); err != nil {
+		return probe.Job{Before: job.Before}, err
 	}
 	return job, nil
+}
+
+// setLogin gives job the login of p's instance. After an edit of the secret, an instance keeps
+// its old login until the rollout reaches it, and must stay in service meanwhile.
+func (a *Activities) setLogin(job *probe.Job, p v1.Proxy) (err error) {
+	ref := p.LoginRef()
+	if ref == nil {
+		return nil
+	}
+	store := instance.Secrets(a.Instances)
+	var login providers.Login
+	field, digest := "spec.authRef", p.Status.LoginDigest
+	if *ref == p.InstanceSpec().AuthRef {
+		login, digest, err = store.InstanceLogin(a.Instances.Installation, *ref)
+	} else {
+		field = "spec.healthCheck.proxyAuthRef"
+		login.User, login.Password, err = store.Login(*ref)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", field, err)
+	}
+	// Send no login rather than a wrong one, which would evict the right one from Squid's cache.
+	if job.LoginUnknown = digest != p.Status.LoginDigest; !job.LoginUnknown {
+		job.Proxy.Credentials, err = probe.ParseCredentials(login.User + ":" + login.Password)
+	}
+	return err
 }
 
 // withSetupError makes r inconclusive if the probe could not be set up.

@@ -151,6 +151,7 @@ func TestDigestCloudInit_NamesUnreadableSecret(t *testing.T) {
 		require.NotContains(t, err.Error(), fx.acts.SecretsDir)
 		require.NotContains(t, err.Error(), "not for you")
 	}
+	fx = newFixture(t)
 	fx.acts.SecretsDir = ""
 	_, err := activitytest.Run[any](t, fx.acts.DigestCloudInit, instance.DigestInput{
 		Provider: "fake", Ref: v1.SecretRef{Name: "a", Key: "b"},

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
 // defaultConcurrency is limited because more attempts would slow each other into timeouts.
@@ -15,6 +17,9 @@ type Job struct {
 	Proxy  Proxy
 	Target Target
 	Before Health // health before this batch
+	// LoginUnknown means that the proxy requires a login that the prober no longer has. A demand
+	// for credentials is then inconclusive, while other failures still count.
+	LoginUnknown bool
 }
 
 // Batch probes the jobs concurrently, retrying as Judge requires, and returns their results in
@@ -113,6 +118,12 @@ func (b *batch) try(ctx context.Context, j Job) Verdict {
 	}
 	out := b.prober.attempt(ctx, j.Target, j.Proxy)
 	<-b.slots
+	if j.LoginUnknown && out.cause == CauseAuthRequired {
+		return Verdict{
+			Reason: v1.ReasonInconclusive, Cause: out.cause, Took: out.took,
+			Text: "the proxy responds, but the secret of spec.authRef has changed since its instance was created",
+		}
+	}
 	if !out.cause.Excused() {
 		return verdictOf(out, Control{})
 	}

@@ -89,6 +89,10 @@ func expected(p v1.Proxy) drift.Expected {
 		hash, spec := p.Status.SpecHash, p.Spec
 		e.Made = func(digest string) bool { return proxy.MadeFrom(hash, spec, digest) }
 	}
+	// If the reference itself was edited, the proxy is already replacing its instance.
+	if ref := p.Spec.AuthRef; ref != nil && p.Status.LoginDigest != "" && *ref == p.InstanceSpec().AuthRef {
+		e.AuthRef, e.LoginDigest = ref, p.Status.LoginDigest
+	}
 	return e
 }
 
