@@ -33,7 +33,7 @@ func Classify(err error, op, name string) providers.Class { return classify(err,
 
 func Hint(err error) string { return certificateHint(err) }
 
-func SquidConf(p *Provider, port int) string { return squidConf(port, p.settings.ranges) }
+func SquidConf(p *Provider, port int) string { return squidConf(port, p.settings.ranges, false) }
 
 func SetClock(p *Provider, now func() time.Time) { p.now = now }
 

@@ -16,9 +16,10 @@ import (
 
 // These keys use the reserved prefix, so user labels and podTemplate cannot override them.
 const (
-	labelProvider     = providers.MarkPrefix + "provider" // selected by the NetworkPolicy
-	annotationConf    = providers.MarkPrefix + "squid.conf"
-	annotationAttempt = providers.MarkPrefix + "attempt"
+	labelProvider       = providers.MarkPrefix + "provider" // selected by the NetworkPolicy
+	annotationConf      = providers.MarkPrefix + "squid.conf"
+	annotationPasswords = providers.MarkPrefix + passwordFile
+	annotationAttempt   = providers.MarkPrefix + "attempt"
 )
 
 const (
@@ -50,6 +51,9 @@ func checkRequest(set settings, req providers.CreateRequest) error {
 			req.UID)
 	}
 	if err := checkPlacement(set, req.Placement); err != nil {
+		return err
+	}
+	if err := checkLogin(req.Login); err != nil {
 		return err
 	}
 	return checkLabels(req.Labels)
@@ -114,7 +118,10 @@ func buildPod(p podParams) (*corev1.Pod, error) {
 	pod.Name, pod.Namespace = ref.name, ref.namespace
 	pod.OwnerReferences = []metav1.OwnerReference{p.owner}
 	setMarks(pod, p)
-	return pod, nil
+	if !p.req.Login.IsZero() {
+		pod.Annotations[annotationPasswords], err = htpasswd(p.req.Login)
+	}
+	return pod, err
 }
 
 func setMarks(pod *corev1.Pod, p podParams) {
@@ -128,7 +135,7 @@ func setMarks(pod *corev1.Pod, p podParams) {
 		providers.MarkOwner: p.req.Owner,
 		providers.MarkSpec:  p.req.SpecMark,
 		annotationAttempt:   strconv.Itoa(p.req.Attempt),
-		annotationConf:      squidConf(p.req.Port, p.settings.ranges),
+		annotationConf:      squidConf(p.req.Port, p.settings.ranges, !p.req.Login.IsZero()),
 	})
 }
 
@@ -143,7 +150,7 @@ func mergeMaps(into, from map[string]string) map[string]string {
 }
 
 func podSpec(p podParams) corev1.PodSpec {
-	volumes, mounts := podVolumes()
+	volumes, mounts := podVolumes(!p.req.Login.IsZero())
 	return corev1.PodSpec{
 		RestartPolicy:                 corev1.RestartPolicyAlways,
 		AutomountServiceAccountToken:  new(false),
@@ -207,14 +214,15 @@ func containerSecurity() *corev1.SecurityContext {
 	}
 }
 
-// podVolumes mounts the configuration annotation, and scratch directories because the root file
+// podVolumes mounts the configuration annotations, and scratch directories because the root file
 // system is read-only.
-func podVolumes() ([]corev1.Volume, []corev1.VolumeMount) {
+func podVolumes(login bool) ([]corev1.Volume, []corev1.VolumeMount) {
+	files := []corev1.DownwardAPIVolumeFile{annotationFile(configFile, annotationConf)}
+	if login {
+		files = append(files, annotationFile(passwordFile, annotationPasswords))
+	}
 	volumes := []corev1.Volume{{Name: "config", VolumeSource: corev1.VolumeSource{
-		DownwardAPI: &corev1.DownwardAPIVolumeSource{Items: []corev1.DownwardAPIVolumeFile{{
-			Path:     configFile,
-			FieldRef: &corev1.ObjectFieldSelector{FieldPath: "metadata.annotations['" + annotationConf + "']"},
-		}}},
+		DownwardAPI: &corev1.DownwardAPIVolumeSource{Items: files},
 	}}}
 	mounts := []corev1.VolumeMount{{Name: "config", MountPath: configDir, ReadOnly: true}}
 	limit := resource.MustParse(scratchSizeLimit)
@@ -227,4 +235,10 @@ func podVolumes() ([]corev1.Volume, []corev1.VolumeMount) {
 		mounts = append(mounts, corev1.VolumeMount{Name: scratch.name, MountPath: scratch.path})
 	}
 	return volumes, mounts
+}
+
+func annotationFile(path, key string) corev1.DownwardAPIVolumeFile {
+	return corev1.DownwardAPIVolumeFile{
+		Path: path, FieldRef: &corev1.ObjectFieldSelector{FieldPath: "metadata.annotations['" + key + "']"},
+	}
 }

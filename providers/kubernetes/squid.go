@@ -8,13 +8,14 @@ import (
 
 // The paths within the container.
 const (
-	configDir  = "/etc/egressfleet"
-	configFile = "squid.conf"
+	configDir    = "/etc/egressfleet"
+	configFile   = "squid.conf"
+	passwordFile = "htpasswd"
 )
 
 // squidConf renders a deny-by-default Squid configuration. It disables the PID file, which would
 // survive a container restart and stop the next Squid from starting.
-func squidConf(port int, r ranges) string {
+func squidConf(port int, r ranges, login bool) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "http_port %d\n", port)
 	writeACL(&b, "clients src", r.clients)
@@ -23,7 +24,11 @@ func squidConf(port int, r ranges) string {
 acl tunnel_ports port 443 80
 acl plain_ports port 80 443 1025-65535
 http_access deny !clients
-http_access deny tunnel !tunnel_ports
+`)
+	if login {
+		b.WriteString(loginConf)
+	}
+	b.WriteString(`http_access deny tunnel !tunnel_ports
 http_access deny !tunnel !plain_ports
 http_access deny manager
 http_access deny denied_targets

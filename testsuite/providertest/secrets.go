@@ -41,6 +41,10 @@ func secretRows() []Row {
 // secret is a unique sentinel and the cloud-init that contains it.
 type secret struct{ sentinel, cloudInit []byte }
 
+func (s secret) login() providers.Login {
+	return providers.Login{User: "user", Password: string(s.sentinel)}
+}
+
 // secrets returns a text secret and a binary one that needs escaping.
 func secrets() []secret {
 	text, binary := []byte("s3ntinel-"+rand.Text()), []byte("s3ntinel-"+rand.Text())
@@ -63,7 +67,7 @@ func secretsStayOutOfSpans(f *fixture) {
 	}
 	for _, secret := range secrets() {
 		req := f.request()
-		req.CloudInit = secret.cloudInit
+		req.CloudInit, req.Login = secret.cloudInit, secret.login()
 		parent, rec := f.withSpan(func(ctx context.Context) { f.exercise(ctx, req, ignoreResult) })
 		f.requireHidden(spanText(append(rec.started(), parent)), secret) // a provider may also annotate the caller's span
 	}
@@ -96,7 +100,7 @@ func (f *fixture) requireNoLeaks(calls func(context.Context, providers.CreateReq
 	for _, secret := range secrets() {
 		rec := new(capture)
 		req := f.request()
-		req.CloudInit = secret.cloudInit
+		req.CloudInit, req.Login = secret.cloudInit, secret.login()
 		calls(rec.attach(providers.WithLogger(f.Context(), rec.logger())), req, rec)
 		f.requireHidden(rec.output(), secret)
 	}
