@@ -31,7 +31,7 @@ var (
 
 func newLayout(name, userPattern string) layout {
 	pattern := strings.NewReplacer(
-		"host", `(?P<host>\[[^\]]+\]|[^:@,]+)`,
+		"host", `(?P<host>\[[^\]]+\]|[^:@,\[\]]+)`,
 		"port", `(?P<port>\d+)`,
 		"user", `(?P<user>`+userPattern+`)`,
 		"password", `(?P<password>.*)`,

@@ -69,8 +69,10 @@ func (p parser) splitAfterScheme(line string) (fields, error) {
 	f := urls[0]
 	if !f.qualified() {
 		if other, err := p.splitUnambiguous(line); err == nil && other.qualified() {
-			return fields{}, errors.New("the line is ambiguous; write it as scheme://user:password@host:port " +
-				"with a full host name")
+			if other.layout == p.format {
+				return other, nil
+			}
+			return fields{}, ambiguous(urlLayout.name, other.layout)
 		}
 	}
 	var userErr, passwordErr error
@@ -92,10 +94,13 @@ func (p parser) splitUnambiguous(line string) (fields, error) {
 		fits = slices.DeleteFunc(fits, func(f fields) bool { return !f.qualified() })
 	}
 	if len(fits) > 1 {
-		return fields{}, fmt.Errorf("the line is ambiguous; set gateway.upstreamsFormat to %s or %s",
-			fits[0].layout, fits[1].layout)
+		return fields{}, ambiguous(fits[0].layout, fits[1].layout)
 	}
 	return fits[0], nil
+}
+
+func ambiguous(layout, other string) error {
+	return fmt.Errorf("the line is ambiguous; set gateway.upstreamsFormat to %s or %s", layout, other)
 }
 
 // fitting returns the readings of line that have a valid address, or an error if there are none.

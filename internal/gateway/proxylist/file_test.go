@@ -1,0 +1,185 @@
+package proxylist
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+)
+
+func write(t testing.TB, path, text string) {
+	t.Helper()
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+}
+
+func open(t testing.TB, text string) (*File, *bytes.Buffer) {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "list")
+	write(t, path, text)
+	var log bytes.Buffer
+	f, err := Open(path, Options{Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	require.NoError(t, err)
+	return f, &log
+}
+
+func gauges(t *testing.T, f *File) map[string]int {
+	t.Helper()
+	registry := prometheus.NewPedanticRegistry()
+	require.NoError(t, registry.Register(f))
+	families, err := registry.Gather()
+	require.NoError(t, err)
+	values := map[string]int{}
+	for _, family := range families {
+		key := strings.TrimPrefix(family.GetName(), "egressfleet_gateway_list_")
+		values[key] = int(family.GetMetric()[0].GetGauge().GetValue())
+	}
+	return values
+}
+
+func TestOpen_RejectsUnknownOptions(t *testing.T) {
+	_, err := Open("list", Options{Scheme: "ftp"})
+	require.ErrorContains(t, err, `gateway.upstreamsScheme: "ftp"`)
+	_, err = Open("list", Options{Format: "xml"})
+	require.ErrorContains(t, err, `gateway.upstreamsFormat: "xml"`)
+	require.ErrorContains(t, err, "host:port:user:password")
+}
+
+func TestFile_LogsBadLinesOnceByNumber(t *testing.T) {
+	f, log := open(t, ip+"\n\n"+strings.Repeat("ann:plum\n", 100))
+	require.False(t, f.Reload())
+	require.Equal(t, maxReported, strings.Count(log.String(), "level=WARN"))
+	require.Contains(t, log.String(), "line=3 ")
+	require.NotContains(t, log.String(), "plum")
+	require.Equal(t, 100, gauges(t, f)["skipped_lines"])
+}
+
+func TestID_DiffersByPasswordAndSurvivesEdits(t *testing.T) {
+	const plum, pear, fig = ip + ":ann:plum\n", ip + ":ann:pear\n", ip + ":ann:fig\n"
+	f, _ := open(t, plum+pear+fig+plum+"http://ann:plum@"+ip)
+	before := f.Entries()
+	require.Len(t, before, 3)
+	require.Len(t, map[string]bool{before[0].ID: true, before[1].ID: true, before[2].ID: true}, 3)
+	write(t, f.path, fig+plum)
+	require.True(t, f.Reload())
+	require.Equal(t, []Entry{before[2], before[0]}, f.Entries())
+	other, _ := open(t, pear)
+	require.Equal(t, before[1:2], other.Entries())
+}
+
+func TestID_IsStableAcrossReleases(t *testing.T) {
+	f, _ := open(t, ip+"\n"+ip+":ann:plum")
+	require.Equal(t, "[static-853df79354f3117a static-ecd8c101ca6b70a4]", fmt.Sprint(f.Entries()))
+}
+
+func TestReload_KeepsPreviousListWhenFileIsUnusable(t *testing.T) {
+	content := func(text string) func(string) error {
+		return func(path string) error { return os.WriteFile(path, []byte(text), 0o600) }
+	}
+	for label, test := range map[string]struct {
+		create func(path string) error
+		want   string
+	}{
+		"HTML":       {content("\n<html>Cannot reach\n" + name + "\n</html>"), "HTML or JSON"},
+		"JSON":       {content(`{"error":"wrong key plum"}`), "HTML or JSON"},
+		"text error": {content("error:429"), "no line is valid"},
+		"empty":      {content(""), "lists no proxy"},
+		"header":     {content("ip,port\n"), "lists no proxy"},
+		"UTF-16":     {content("\xff\xfe1\x009\x00"), "save it as UTF-8"},
+		"too large":  {content(name + "\n" + strings.Repeat("#", maxFileBytes)), "8 MiB"},
+		"missing":    {func(string) error { return nil }, "no such file"},
+		"FIFO":       {func(path string) error { return syscall.Mkfifo(path, 0o600) }, "not a regular file"},
+	} {
+		t.Run(label, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f, log := open(t, ip)
+				before := f.Entries()
+				require.NoError(t, os.Remove(f.path))
+				require.NoError(t, test.create(f.path))
+				for range 2 {
+					<-time.After(time.Minute)
+					require.False(t, f.Reload())
+				}
+				require.Equal(t, before, f.Entries())
+				require.Equal(t, 1, strings.Count(log.String(), test.want), log.String())
+				require.Contains(t, log.String(), "age=1m0s")
+				require.NotContains(t, log.String(), "plum")
+				require.Equal(t, map[string]int{"entries": 1, "skipped_lines": 0, "age_seconds": 120, "error": 1}, gauges(t, f))
+				_, err := Open(f.path, Options{})
+				require.ErrorContains(t, err, test.want)
+
+				require.NoError(t, os.RemoveAll(f.path))
+				write(t, f.path, ip)
+				require.False(t, f.Reload())
+				require.Equal(t, map[string]int{"entries": 1, "skipped_lines": 0, "age_seconds": 0, "error": 0}, gauges(t, f))
+			})
+		})
+	}
+}
+
+func TestReload_NoticesEditsWithSameSizeAndTime(t *testing.T) {
+	f, _ := open(t, "192.0.2.9:80")
+	info, err := os.Stat(f.path)
+	require.NoError(t, err)
+	inPlace := func(text string) { write(t, f.path, text) }
+	rename := func(text string) {
+		write(t, f.path+".new", text)
+		require.NoError(t, os.Rename(f.path+".new", f.path))
+	}
+	symlink := func(text string) {
+		write(t, f.path+text, text)
+		require.NoError(t, os.Symlink(f.path+text, f.path+".new"))
+		require.NoError(t, os.Rename(f.path+".new", f.path))
+	}
+	for i, edit := range []func(string){inPlace, rename, rename, symlink, symlink, inPlace} {
+		addr := fmt.Sprintf("192.0.2.%d:80", i)
+		edit(addr)
+		require.NoError(t, os.Chtimes(f.path, info.ModTime(), info.ModTime()))
+		require.True(t, f.Reload(), i)
+		require.Equal(t, addr, f.Entries()[0].Addr)
+	}
+}
+
+func TestReload_ReportsChangedLabels(t *testing.T) {
+	f, _ := open(t, "ip,port,team\n192.0.2.1,80,shop")
+	id := f.Entries()[0].ID
+	write(t, f.path, "ip,port,team\n192.0.2.1,80,news")
+	require.True(t, f.Reload())
+	require.Equal(t, id, f.Entries()[0].ID)
+}
+
+func largeList(login string) string {
+	var text strings.Builder
+	for i := range 10_000 {
+		fmt.Fprintf(&text, "gw.example.net:%d%s\n", i+1, login)
+	}
+	return text.String()
+}
+
+func TestReload_DoesNotParseUnchangedFile(t *testing.T) {
+	f, _ := open(t, largeList(""))
+	require.Len(t, f.Entries(), 10_000)
+	require.Less(t, testing.AllocsPerRun(5, func() { f.Reload() }), 100.0)
+}
+
+func BenchmarkOpen(b *testing.B) {
+	text := largeList(":ann:plum")
+	for b.Loop() {
+		open(b, text)
+	}
+}
+
+func BenchmarkReload_Unchanged(b *testing.B) {
+	f, _ := open(b, largeList(":ann:plum"))
+	for b.Loop() {
+		f.Reload()
+	}
+}
