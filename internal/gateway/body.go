@@ -1,0 +1,64 @@
+package gateway
+
+import (
+	"bytes"
+	"errors"
+	"io"
+	"net/http"
+	"sync/atomic"
+)
+
+// maxReplayBytes is the largest body that is buffered so that its request can be repeated.
+const maxReplayBytes = 64 << 10
+
+var errRequestBody = badRequest("the request body is incomplete or malformed")
+
+// requestBody supplies a plain request's body to each attempt.
+type requestBody struct {
+	replayable bool // the request may be sent more than once
+	buffered   []byte
+	stream     io.Reader
+	failed     atomic.Bool // reading from the client failed, which is no upstream's fault
+}
+
+// newRequestBody buffers the small body of an idempotent request (RFC 9110, section 9.2.2).
+func newRequestBody(req *http.Request) (*requestBody, error) {
+	idempotent := isSafe(req.Method) || req.Method == http.MethodPut || req.Method == http.MethodDelete
+	switch {
+	case req.ContentLength == 0:
+		return &requestBody{replayable: idempotent}, nil
+	case !idempotent, req.ContentLength < 0, req.ContentLength > maxReplayBytes, req.Header.Get("Expect") != "":
+		return &requestBody{stream: req.Body}, nil
+	}
+	buffered, err := io.ReadAll(req.Body)
+	if err != nil {
+		return nil, errRequestBody
+	}
+	return &requestBody{replayable: true, buffered: buffered}, nil
+}
+
+func isSafe(method string) bool {
+	return method == http.MethodGet || method == http.MethodHead || method == http.MethodOptions ||
+		method == http.MethodTrace
+}
+
+// open returns the body for one attempt, or nil if there is none. Closing it has no effect,
+// because the transport closes a body even if it cannot connect.
+func (b *requestBody) open() io.ReadCloser {
+	switch {
+	case b.stream != nil:
+		return io.NopCloser(b)
+	case b.buffered != nil:
+		return io.NopCloser(bytes.NewReader(b.buffered))
+	default:
+		return nil
+	}
+}
+
+func (b *requestBody) Read(p []byte) (int, error) {
+	n, err := b.stream.Read(p)
+	if err != nil && !errors.Is(err, io.EOF) {
+		b.failed.Store(true)
+	}
+	return n, err
+}

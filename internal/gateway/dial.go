@@ -1,0 +1,137 @@
+package gateway
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
+)
+
+const (
+	schemeHTTP  = "http"
+	schemeHTTPS = "https"
+	schemeSOCKS = "socks5"
+
+	maxConnectResponse = 32 << 10
+	connectBufferSize  = 512 // holds a typical response
+)
+
+// dialer connects to upstreams.
+type dialer struct {
+	timeout time.Duration // for a whole handshake; TCP and TLS may take half of it
+	dialTCP func(ctx context.Context, network, addr string) (net.Conn, error)
+	roots   *x509.CertPool // nil for the system's
+}
+
+func newDialer(timeout time.Duration) *dialer {
+	// Idle timeouts make TCP keep-alives unnecessary.
+	return &dialer{timeout: timeout, dialTCP: (&net.Dialer{KeepAlive: -1}).DialContext}
+}
+
+// dial returns a connection to u itself.
+func (d *dialer) dial(ctx context.Context, u *upstream) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, d.timeout/2)
+	defer cancel()
+	conn, err := d.dialTCP(ctx, "tcp", u.addr)
+	if err != nil {
+		return nil, dialError(err)
+	}
+	if u.scheme != schemeHTTPS {
+		return conn, nil
+	}
+	host, _, _ := net.SplitHostPort(u.addr)
+	secure := tls.Client(conn, &tls.Config{ServerName: host, RootCAs: d.roots, MinVersion: tls.VersionTLS12})
+	if err = secure.HandshakeContext(ctx); err == nil {
+		return secure, nil
+	}
+	_ = conn.Close()
+	if errors.As(err, new(*tls.CertificateVerificationError)) {
+		return nil, errCertificate
+	}
+	if isTimeout(err) {
+		return nil, errTLSTimeout
+	}
+	return nil, errTLS
+}
+
+// tunnel returns a connection through u to hostport, and any of the target's data that was read
+// with the upstream's response.
+func (d *dialer) tunnel(
+	ctx context.Context, u *upstream, l login, hostport string,
+) (conn net.Conn, early []byte, err error) {
+	deadline := time.Now().Add(d.timeout)
+	socket, err := d.dial(ctx, u)
+	if err != nil {
+		return nil, nil, err
+	}
+	_ = socket.SetDeadline(deadline)
+	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
+	if u.scheme == schemeSOCKS {
+		err = socks5.Connect(socket, l.user, l.password, hostport)
+	} else {
+		early, err = connect(socket, l, hostport)
+	}
+	if !stop() {
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		_ = socket.Close()
+		return nil, nil, err
+	}
+	_ = socket.SetDeadline(time.Time{})
+	return socket, early, nil
+}
+
+// connect sends an HTTP CONNECT request, and returns any bytes that it read past the response.
+func connect(conn io.ReadWriter, l login, hostport string) (early []byte, err error) {
+	head := "CONNECT " + hostport + " HTTP/1.1\r\nHost: " + hostport + "\r\n"
+	if l != (login{}) {
+		head += "Proxy-Authorization: " + l.basic() + "\r\n"
+	}
+	if _, err := io.WriteString(conn, head+"\r\n"); err != nil {
+		return nil, err
+	}
+	reader := bufio.NewReaderSize(io.LimitReader(conn, maxConnectResponse), connectBufferSize)
+	for {
+		resp, err := http.ReadResponse(reader, nil) //nolint:bodyclose // what follows the head is the tunnel
+		switch {
+		case err != nil:
+			return nil, err
+		case resp.StatusCode >= http.StatusMultipleChoices:
+			return nil, connectError(resp.StatusCode)
+		case resp.StatusCode >= http.StatusOK:
+			early, _ = reader.Peek(reader.Buffered())
+			return bytes.Clone(early), nil
+		}
+	}
+}
+
+// ping sends u a message that a proxy answers itself. Any reaction counts, even a hang-up.
+func (d *dialer) ping(ctx context.Context, u *upstream) error {
+	ctx, cancel := context.WithTimeout(ctx, d.timeout/2)
+	defer cancel()
+	conn, err := d.dial(ctx, u)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
+	message := []byte("OPTIONS / HTTP/1.0\r\n\r\n")
+	if u.scheme == schemeSOCKS {
+		message = socks5.Greeting()
+	}
+	_, _ = conn.Write(message)
+	if _, err := conn.Read(make([]byte, 1)); err != nil && ctx.Err() != nil {
+		return errSilent
+	}
+	u.lastResponse.touch()
+	return nil
+}

@@ -1,0 +1,145 @@
+// Package gateway is a forward proxy that spreads its clients' traffic over upstream proxies.
+// It serves HTTP CONNECT, plain HTTP and SOCKS5 on one port.
+//
+// Each protocol's handler builds a request, passes it to admit, and then runs failover, which
+// takes upstreams from the balancer. The gateway never resolves or connects to a target
+// itself, and never calls Temporal on the request path.
+package gateway
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/relay"
+)
+
+const (
+	maintenanceInterval = time.Second
+	busyWindow          = 10 * time.Second
+)
+
+// Gateway is a forward proxy in front of other proxies.
+type Gateway struct {
+	opts      Options
+	log       *slog.Logger
+	metrics   *metrics
+	inventory *inventory
+	balancer  *balancer
+	active    *activeRequests
+	sites     *siteLimiter
+	probes    *probeQueue
+	dialer    *dialer
+	tunnel    *relay.Tunnel
+	plain     *plainHTTP
+
+	lastRequest timestamp
+	stopping    atomic.Bool
+}
+
+// New returns a Gateway. Call Run to serve clients.
+func New(opts Options) *Gateway {
+	limits := opts.Limits
+	g := &Gateway{
+		opts: opts, log: opts.Logger,
+		inventory: newInventory(opts),
+		balancer:  newBalancer(opts.Bans, limits),
+		active:    newActiveRequests(limits.MaxConnectionsPerToken),
+		sites:     newSiteLimiter(limits.SiteRate),
+		probes:    newProbeQueue(opts.Probe, opts.Logger),
+		dialer:    newDialer(limits.AttemptTimeout),
+	}
+	g.metrics = newMetrics(g)
+	g.tunnel = &relay.Tunnel{
+		IdleTimeout: limits.IdleTimeout, HalfCloseTimeout: limits.HalfCloseTimeout, Count: g.metrics.countBytes,
+	}
+	g.plain = newPlainHTTP(g)
+	return g
+}
+
+// Ready reports whether the gateway accepts clients and knows its upstreams. An empty fleet is ready.
+func (g *Gateway) Ready() bool {
+	return !g.stopping.Load() && (g.opts.List != nil || g.inventory.snapshot() != nil)
+}
+
+// Busy reports whether an authenticated request arrived in the last ten seconds.
+func (g *Gateway) Busy() bool { return g.lastRequest.within(busyWindow) }
+
+// Run serves l until ctx is done. It then closes l, and gives active requests and tunnels
+// Limits.ShutdownGrace to finish.
+func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
+	// Requests and background work outlive ctx by the grace period.
+	base, abort := context.WithCancel(context.WithoutCancel(ctx))
+	clients := newListener(l, g.opts, g.metrics.connections, func(c *clientConn) { g.serveSOCKS(base, c) })
+	server := &http.Server{
+		Handler:           http.HandlerFunc(g.serveHTTP),
+		ReadHeaderTimeout: g.opts.Limits.HeaderTimeout,
+		IdleTimeout:       g.opts.Limits.IdleTimeout,
+		MaxHeaderBytes:    g.opts.Limits.MaxHeaderBytes,
+		BaseContext:       func(net.Listener) context.Context { return base },
+		ConnContext:       withClient,
+		ErrorLog:          slog.NewLogLogger(g.log.Handler(), slog.LevelWarn),
+
+		DisableGeneralOptionsHandler: true,
+	}
+	var background sync.WaitGroup
+	background.Go(func() { g.maintain(base) })
+	background.Go(func() { g.probes.run(base) })
+	failed := make(chan error, 1)
+	background.Go(func() { failed <- server.Serve(clients) })
+
+	var err error
+	select {
+	case <-ctx.Done():
+	case err = <-failed:
+	}
+	g.stopping.Store(true)
+	grace, cancel := context.WithTimeout(base, g.opts.Limits.ShutdownGrace)
+	defer cancel()
+	_ = server.Shutdown(grace) // does not wait for tunnels
+	clients.wait(grace)
+
+	abort()
+	g.active.each(func(r *request) { r.cancel() })
+	clients.closeAll()
+	background.Wait()
+	g.plain.pooled.CloseIdleConnections()
+	return err
+}
+
+// maintain applies edits of the list and the tokens, and readmits upstreams that have recovered.
+func (g *Gateway) maintain(ctx context.Context) {
+	rechecks := newRecheckGroup()
+	defer rechecks.Wait() //nolint:errcheck // rechecks return no errors
+	ticker := time.NewTicker(maintenanceInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		g.inventory.reloadList()
+		if g.opts.Tokens != nil {
+			g.opts.Tokens.Look()
+			g.active.cancelRevoked(g.opts.Tokens)
+		}
+		g.active.each(g.balancer.touchSession) // an open tunnel keeps its sticky id pinned
+		g.balancer.expireSessions()
+		g.recheckEjected(ctx, rechecks)
+	}
+}
+
+// timestamp is a time that is safe for concurrent use. The zero value is long ago.
+type timestamp struct{ at atomic.Pointer[time.Time] }
+
+func (t *timestamp) touch() { t.at.Store(new(time.Now())) }
+
+func (t *timestamp) within(d time.Duration) bool {
+	at := t.at.Load()
+	return at != nil && time.Since(*at) < d
+}

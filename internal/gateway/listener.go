@@ -1,0 +1,221 @@
+package gateway
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"maps"
+	"net"
+	"net/netip"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
+)
+
+const (
+	// maxRefusals is how many connections over the limit may wait for an error response.
+	// Any more are closed at once.
+	maxRefusals = 64
+	// lingerTimeout is how long a refused client has to read the response.
+	lingerTimeout = 500 * time.Millisecond
+)
+
+var errUnknownProtocol = errors.New("neither HTTP nor SOCKS5")
+
+// listener tracks and limits client connections, including those that net/http has handed over.
+type listener struct {
+	net.Listener
+	tls        *tls.Config
+	limit      int
+	gauge      prometheus.Gauge
+	serveSOCKS func(*clientConn)
+	drained    chan struct{} // receives when the last connection closes
+
+	mu      sync.Mutex
+	conns   map[*clientConn]struct{}
+	refused int // open connections that are over the limit
+}
+
+func newListener(l net.Listener, opts Options, gauge prometheus.Gauge, serveSOCKS func(*clientConn)) *listener {
+	return &listener{
+		Listener: l, tls: opts.TLS, limit: opts.Limits.MaxConnections, gauge: gauge, serveSOCKS: serveSOCKS,
+		drained: make(chan struct{}, 1), conns: map[*clientConn]struct{}{},
+	}
+}
+
+func (l *listener) Accept() (net.Conn, error) {
+	for {
+		socket, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		c := &clientConn{Conn: socket, socket: socket, listener: l}
+		if addr, ok := socket.RemoteAddr().(*net.TCPAddr); ok {
+			c.addr = addr.AddrPort().Addr().Unmap().WithZone("")
+		}
+		if l.tls != nil {
+			c.Conn = tls.Server(socket, l.tls) // the first read does the handshake, within the header timeout
+		}
+		if l.add(c) {
+			return &httpConn{clientConn: c}, nil
+		}
+		_ = socket.Close()
+	}
+}
+
+func (l *listener) add(c *clientConn) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if c.overLimit = len(l.conns)-l.refused >= l.limit; c.overLimit {
+		if l.refused >= maxRefusals {
+			return false
+		}
+		l.refused++
+	}
+	l.conns[c] = struct{}{}
+	l.gauge.Inc()
+	return true
+}
+
+func (l *listener) remove(c *clientConn) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, open := l.conns[c]; !open {
+		return
+	}
+	delete(l.conns, c)
+	l.gauge.Dec()
+	if c.overLimit {
+		l.refused--
+	}
+	if len(l.conns) == 0 && len(l.drained) == 0 {
+		l.drained <- struct{}{}
+	}
+}
+
+func (l *listener) open() []*clientConn {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Keys(l.conns))
+}
+
+// wait returns when no connection is open or ctx is done.
+func (l *listener) wait(ctx context.Context) {
+	for len(l.open()) > 0 {
+		select {
+		case <-l.drained:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (l *listener) closeAll() {
+	for _, c := range l.open() {
+		c.reset()
+	}
+}
+
+// clientConn is a client's connection.
+type clientConn struct {
+	net.Conn
+	socket    net.Conn // below any TLS
+	listener  *listener
+	addr      netip.Addr
+	overLimit bool
+	pending   []byte // read from Conn but not yet consumed
+}
+
+func (c *clientConn) Read(p []byte) (int, error) {
+	if len(c.pending) == 0 {
+		return c.Conn.Read(p)
+	}
+	n := copy(p, c.pending)
+	c.pending = c.pending[n:]
+	return n, nil
+}
+
+func (c *clientConn) Close() error {
+	c.listener.remove(c)
+	return c.Conn.Close()
+}
+
+// CloseWrite shuts down the sending side.
+func (c *clientConn) CloseWrite() error {
+	if conn, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+		return conn.CloseWrite()
+	}
+	return errors.ErrUnsupported
+}
+
+// reset aborts the connection, so that the client cannot mistake a cut-off stream for a complete one.
+func (c *clientConn) reset() {
+	if tcp, ok := c.socket.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0)
+	}
+	_ = c.socket.Close()
+}
+
+// closeGracefully discards input before it closes. Closing with unread input sends a reset,
+// which can destroy the response (RFC 9112, section 9.6).
+func (c *clientConn) closeGracefully() {
+	_ = c.SetDeadline(time.Now().Add(lingerTimeout))
+	_ = c.CloseWrite()
+	_, _ = io.Copy(io.Discard, c)
+	_ = c.Close()
+}
+
+// httpConn is a clientConn as net/http sees it. Its first read detects the protocol. A SOCKS5
+// connection is handed over, and appears closed to net/http.
+type httpConn struct {
+	*clientConn
+	detected bool
+	socks    atomic.Bool
+}
+
+func (c *httpConn) Read(p []byte) (int, error) {
+	if c.socks.Load() {
+		return 0, io.EOF
+	}
+	n, err := c.Conn.Read(p)
+	if c.detected || n == 0 {
+		return n, err
+	}
+	c.detected = true
+	switch {
+	case p[0] == socks5.Version:
+		c.socks.Store(true)
+		c.pending = slices.Clone(p[:n])
+		go c.listener.serveSOCKS(c.clientConn)
+		return 0, io.EOF
+	case p[0] <= ' ' || p[0] > '~':
+		// net/http would wait for the end of the line from a SOCKS4 or TLS client.
+		return 0, errUnknownProtocol
+	default:
+		return n, err
+	}
+}
+
+func (c *httpConn) Close() error {
+	if c.socks.Load() {
+		return nil
+	}
+	return c.clientConn.Close()
+}
+
+type clientKey struct{}
+
+func withClient(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(ctx, clientKey{}, c)
+}
+
+func clientOf(ctx context.Context) *clientConn {
+	c, _ := ctx.Value(clientKey{}).(*httpConn)
+	return c.clientConn
+}

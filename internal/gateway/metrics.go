@@ -1,0 +1,95 @@
+package gateway
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promauto"
+)
+
+// metrics has no label that clients or the size of the fleet can add values to.
+type metrics struct {
+	requests             *prometheus.CounterVec
+	sent, received       prometheus.Counter
+	failovers, ejections prometheus.Counter
+	connections          prometheus.Gauge
+	connectSeconds       prometheus.Histogram
+}
+
+func newMetrics(g *Gateway) *metrics {
+	factory := promauto.With(g.opts.Metrics)
+	bytes := factory.NewCounterVec(prometheus.CounterOpts{
+		Name: "egressfleet_gateway_bytes_total", Help: "Tunnel and body bytes sent to targets and received from them.",
+	}, []string{"direction"})
+	m := &metrics{
+		sent: bytes.WithLabelValues("sent"), received: bytes.WithLabelValues("received"),
+		requests: factory.NewCounterVec(prometheus.CounterOpts{
+			Name: "egressfleet_gateway_requests_total", Help: "Tunnel and plain HTTP requests, by protocol and result.",
+		}, []string{"protocol", "result"}),
+		failovers: factory.NewCounter(prometheus.CounterOpts{
+			Name: "egressfleet_gateway_failovers_total", Help: "Attempts on another upstream after a failed one.",
+		}),
+		ejections: factory.NewCounter(prometheus.CounterOpts{
+			Name: "egressfleet_gateway_ejections_total", Help: "Upstreams taken out of rotation after a fault.",
+		}),
+		connections: factory.NewGauge(prometheus.GaugeOpts{
+			Name: "egressfleet_gateway_connections", Help: "Open client connections.",
+		}),
+		connectSeconds: factory.NewHistogram(prometheus.HistogramOpts{
+			Name: "egressfleet_gateway_connect_seconds", Help: "Time to open a tunnel, including failovers.",
+			Buckets: []float64{.005, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30},
+		}),
+	}
+	for _, p := range []protocol{protocolConnect, protocolHTTP, protocolSOCKS} {
+		for _, r := range []result{
+			resultOK, resultBadRequest, resultUnauthorized, resultForbidden, resultLimited, resultNoUpstream,
+			resultUpstreamError, resultTargetError, resultCanceled,
+		} {
+			m.requests.WithLabelValues(string(p), string(r))
+		}
+	}
+	registerSelectionGauges(factory, g)
+	if g.opts.View != nil {
+		registerViewGauges(factory, g.opts.View)
+	}
+	return m
+}
+
+func registerSelectionGauges(factory promauto.Factory, g *Gateway) {
+	factory.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "egressfleet_gateway_sessions", Help: "Pinned sticky ids.",
+	}, func() float64 { return float64(g.balancer.sessionCount()) })
+	for state, ejected := range map[string]bool{"ready": false, "ejected": true} {
+		factory.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "egressfleet_gateway_upstreams", Help: "Upstreams known to this gateway, by state.",
+			ConstLabels: prometheus.Labels{"state": state},
+		}, func() (n float64) {
+			for _, m := range g.inventory.current().members {
+				if m.ejected.Load() == ejected {
+					n++
+				}
+			}
+			return n
+		})
+	}
+}
+
+func registerViewGauges(factory promauto.Factory, view View) {
+	factory.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "egressfleet_gateway_view_age_seconds", Help: "Age of the gateway's list of fleet proxies.",
+	}, func() float64 {
+		state, _ := view.Current()
+		return state.Age.Seconds()
+	})
+	factory.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "egressfleet_gateway_view_stale", Help: "1 if the gateway cannot load or refresh its list of fleet proxies.",
+	}, func() float64 {
+		if state, ok := view.Current(); ok && !state.Stale {
+			return 0
+		}
+		return 1
+	})
+}
+
+func (m *metrics) countBytes(sent, received int64) {
+	m.sent.Add(float64(sent))
+	m.received.Add(float64(received))
+}

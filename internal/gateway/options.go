@@ -1,0 +1,82 @@
+package gateway
+
+import (
+	"context"
+	"crypto/tls"
+	"log/slog"
+	"net/http"
+	"net/netip"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/feedback"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
+)
+
+// Options configures a Gateway. Bans, Limits and Logger are required.
+type Options struct {
+	View View            // nil without Temporal
+	List *proxylist.File // nil without an upstream list
+	Bans *feedback.Box
+
+	// Tokens authenticates clients. If it is nil, only loopback clients are served.
+	Tokens  *access.File
+	Sources []Source
+
+	// ReadLogin reads the secret that holds a fleet proxy's login. It is required with View.
+	ReadLogin func(v1.SecretRef) (user, password string, err error)
+	// Probe, if set, requests a health check of a fleet proxy. Calls are sequential,
+	// rate-limited and off the request path.
+	Probe func(ctx context.Context, namespace, name string) error
+	// Handler, if set, serves requests for the gateway's own paths under /v1/.
+	Handler http.Handler
+
+	TLS                 *tls.Config // nil serves plain TCP
+	AllowPrivateTargets bool
+	AccessLog           bool
+	Limits              Limits
+	Logger              *slog.Logger
+	Metrics             prometheus.Registerer
+}
+
+// View is the part of *fleetview.View that a Gateway uses.
+type View interface {
+	Current() (fleetview.State, bool)
+}
+
+// Source gives a token's permissions to clients in Prefix that send no password.
+type Source struct {
+	Prefix netip.Prefix
+	Token  string // the token's name
+}
+
+// Limits bounds a Gateway's resources. Start from DefaultLimits.
+type Limits struct {
+	MaxConnections         int
+	MaxConnectionsPerToken int // tunnels and active plain requests; 0 is unlimited
+	MaxHeaderBytes         int
+	MaxSessions            int     // pinned sticky ids
+	SiteRate               float64 // tunnels and plain requests per site and second; 0 is unlimited
+
+	HeaderTimeout    time.Duration // for a client's headers or SOCKS5 handshake
+	AttemptTimeout   time.Duration // for one upstream to open a tunnel
+	IdleTimeout      time.Duration
+	HalfCloseTimeout time.Duration // replaces IdleTimeout once one side of a tunnel has closed
+	SessionTimeout   time.Duration // how long an unused sticky id stays pinned
+	MaxStale         time.Duration // age at which the fleet view is no longer used
+	ShutdownGrace    time.Duration
+}
+
+// DefaultLimits returns the limits of an unconfigured gateway.
+func DefaultLimits() Limits {
+	return Limits{
+		MaxConnections: 10_000, MaxHeaderBytes: 64 << 10, MaxSessions: 100_000,
+		HeaderTimeout: 10 * time.Second, AttemptTimeout: 10 * time.Second, IdleTimeout: 5 * time.Minute,
+		HalfCloseTimeout: 30 * time.Second, SessionTimeout: 30 * time.Minute, MaxStale: time.Hour,
+		ShutdownGrace: 30 * time.Second,
+	}
+}

@@ -1,0 +1,166 @@
+package gateway
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/egressfleet/egressfleet/internal/relay"
+)
+
+// plainHTTP forwards requests for http:// URLs.
+type plainHTTP struct {
+	gateway   *Gateway
+	forwarder *relay.Forwarder
+	// A pooled connection may be closed by the upstream just as it is reused. Requests that
+	// net/http would not repeat after that get a fresh one.
+	pooled, fresh *relay.Transport
+}
+
+// route tells the transports where to send one attempt.
+type route struct {
+	request    *request
+	upstream   *upstream
+	login      login
+	replayable bool
+}
+
+type (
+	requestKey struct{}
+	routeKey   struct{}
+)
+
+func requestOf(req *http.Request) *request {
+	r, _ := req.Context().Value(requestKey{}).(*request)
+	return r
+}
+
+func routeOf(ctx context.Context) route {
+	r, _ := ctx.Value(routeKey{}).(route)
+	return r
+}
+
+func newPlainHTTP(g *Gateway) *plainHTTP {
+	p := &plainHTTP{gateway: g}
+	p.pooled = relay.NewTransport(relay.TransportOptions{Dial: p.dial, Proxy: proxyURL})
+	p.fresh = relay.NewTransport(relay.TransportOptions{Dial: p.dial, Proxy: proxyURL, DisableKeepAlives: true})
+	p.forwarder = &relay.Forwarder{
+		Transport: p, ModifyResponse: p.nameExit, ErrorHandler: p.fail, IdleTimeout: g.opts.Limits.IdleTimeout,
+		Count: func(req *http.Request, sent, received int64) { g.countBytes(requestOf(req), sent, received) },
+	}
+	return p
+}
+
+func (p *plainHTTP) serve(w http.ResponseWriter, req *http.Request) {
+	ctx, r := newRequest(req.Context(), protocolHTTP, clientOf(req.Context()))
+	defer p.gateway.finish(ctx, r)
+	req = req.WithContext(context.WithValue(ctx, requestKey{}, r))
+	if err := p.admit(ctx, r, req); err != nil {
+		closeAfterResponse(w, lingerTimeout)
+		p.fail(w, req, err)
+		return
+	}
+	p.forwarder.ServeHTTP(w, req)
+}
+
+func (p *plainHTTP) admit(ctx context.Context, r *request, req *http.Request) error {
+	if req.URL.Scheme != "http" {
+		return badRequest("this is a forward proxy: send CONNECT host:port, or a request for an absolute http:// URL")
+	}
+	if err := p.gateway.authenticate(r, parseBasic(req.Header.Get("Proxy-Authorization"))); err != nil {
+		return err
+	}
+	return p.gateway.admit(ctx, r, req.URL.Host)
+}
+
+func (p *plainHTTP) fail(w http.ResponseWriter, req *http.Request, err error) {
+	e := asProxyError(err)
+	p.gateway.record(requestOf(req), e)
+	e.respond(w)
+}
+
+func (p *plainHTTP) nameExit(resp *http.Response) error {
+	r := requestOf(resp.Request)
+	p.gateway.record(r, nil)
+	// A site that forged our entry could get another exit reported as banned.
+	others := slices.DeleteFunc(resp.Header["Proxy-Status"], func(s string) bool { return strings.Contains(s, proxyName) })
+	resp.Header["Proxy-Status"] = append(others, r.exit.Load().proxyStatus())
+	return nil
+}
+
+// RoundTrip sends req through an upstream, with failover.
+func (p *plainHTTP) RoundTrip(req *http.Request) (resp *http.Response, err error) {
+	body, err := newRequestBody(req)
+	if err != nil {
+		return nil, err
+	}
+	r := requestOf(req)
+	err = p.gateway.failover(req.Context(), r, func(ctx context.Context, u *upstream, l login) (err error) {
+		out := req.WithContext(context.WithValue(ctx, routeKey{}, route{r, u, l, body.replayable}))
+		out.Body = body.open()
+		resp, err = p.send(out, u) //nolint:bodyclose // returned to the caller
+		if err != nil && body.failed.Load() {
+			return errRequestBody
+		}
+		return err
+	})
+	return resp, err
+}
+
+func (p *plainHTTP) send(req *http.Request, u *upstream) (*http.Response, error) {
+	transport := p.fresh
+	// The pool would not tell SOCKS5 upstreams apart, because their connections lead to the site.
+	if isSafe(req.Method) && req.Body == nil && u.scheme != schemeSOCKS {
+		transport = p.pooled
+	}
+	resp, err := transport.RoundTrip(req)
+	switch {
+	case err != nil && u.scheme == schemeSOCKS && asProxyError(err).fault == faultUnclear:
+		return nil, attemptError(faultTarget, "connection_terminated", "the target sent no valid response")
+	case err != nil:
+		return nil, err
+	case !demandsProxyLogin(resp):
+		return resp, nil
+	}
+	_ = resp.Body.Close()
+	// The site can send this response too, so it does not outweigh a login that has worked.
+	if u.served.Load() {
+		return nil, loginRefused(faultTarget)
+	}
+	return nil, loginRefused(faultUnclear)
+}
+
+// demandsProxyLogin also recognises the 401 that tinyproxy sends for a wrong password.
+func demandsProxyLogin(resp *http.Response) bool {
+	return resp.StatusCode == http.StatusProxyAuthRequired ||
+		resp.StatusCode == http.StatusUnauthorized && strings.HasPrefix(resp.Header.Get("Server"), "tinyproxy")
+}
+
+// proxyURL gives the transport the attempt's login and pool key. The scheme is always http,
+// because dial adds any TLS.
+func proxyURL(req *http.Request) (proxy *url.URL, _ error) {
+	if to := routeOf(req.Context()); to.upstream.scheme != schemeSOCKS {
+		proxy = &url.URL{Scheme: schemeHTTP, Host: to.upstream.addr, Path: to.upstream.name}
+		if to.login != (login{}) {
+			proxy.User = url.UserPassword(to.login.user, to.login.password)
+		}
+	}
+	return proxy, nil
+}
+
+// dial ignores the transport's address, so that it can only ever connect to an upstream.
+func (p *plainHTTP) dial(ctx context.Context, _, _ string) (conn net.Conn, err error) {
+	to := routeOf(ctx)
+	if to.upstream.scheme == schemeSOCKS {
+		conn, _, err = p.gateway.dialer.tunnel(ctx, to.upstream, to.login, to.request.target.String())
+	} else {
+		conn, err = p.gateway.dialer.dial(ctx, to.upstream)
+	}
+	if err == nil && !to.replayable {
+		to.request.committed.Store(true)
+	}
+	return conn, err
+}

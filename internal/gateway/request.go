@@ -1,0 +1,122 @@
+package gateway
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
+)
+
+type protocol string
+
+const (
+	protocolConnect protocol = "connect"
+	protocolHTTP    protocol = "http"
+	protocolSOCKS   protocol = "socks5"
+)
+
+// request is one tunnel or one plain HTTP exchange.
+type request struct {
+	protocol protocol
+	client   *clientConn
+	start    time.Time
+	cancel   context.CancelFunc
+
+	grant    *access.Grant
+	selector selector
+	session  string // sticky id
+	target   target.Target
+
+	tried []*member
+	exit  atomic.Pointer[member] // the upstream of the latest attempt
+	// committed is set once an upstream may have received a request that cannot be repeated.
+	committed atomic.Bool
+
+	result         result
+	errorKind      string
+	sent, received atomic.Int64
+}
+
+// newRequest returns a request and its context. The caller must call finish.
+func newRequest(ctx context.Context, p protocol, c *clientConn) (context.Context, *request) {
+	r := &request{protocol: p, client: c, start: time.Now()}
+	ctx, r.cancel = context.WithCancel(ctx) //nolint:gosec // finish calls it
+	return ctx, r
+}
+
+// admit checks an authenticated request against the destination filter and the limits. It may
+// wait for the site's rate limit.
+func (g *Gateway) admit(ctx context.Context, r *request, hostport string) (err error) {
+	g.lastRequest.touch()
+	var defaultPort uint16
+	if r.protocol == protocolHTTP {
+		defaultPort = 80
+	}
+	r.target, err = target.Parse(hostport, defaultPort)
+	switch {
+	case err != nil:
+		return badRequest(err.Error())
+	case r.client.overLimit:
+		return errOverloaded
+	case !g.opts.AllowPrivateTargets && r.target.Private():
+		return forbidden("destination_ip_prohibited",
+			"the target is a private address; start the gateway with --gateway-allow-private-targets to allow it")
+	case r.selector.namespace != "" && !r.grant.Enters(r.selector.namespace):
+		return forbidden("http_request_denied", "the token may not use the namespace in the user name")
+	case !g.active.add(r):
+		return tooManyRequests("the token has too many connections; close some, or raise gateway.maxConnectionsPerToken")
+	default:
+		return g.sites.wait(ctx, r.target)
+	}
+}
+
+// record counts the outcome of a request, where nil is success. Only the first outcome counts.
+func (g *Gateway) record(r *request, e *proxyError) {
+	if r.result != "" {
+		return
+	}
+	r.result = resultOK
+	if e != nil {
+		r.result, r.errorKind = e.result, e.kind
+	}
+	g.metrics.requests.WithLabelValues(string(r.protocol), string(r.result)).Inc()
+}
+
+// finish releases a request and writes its access log entry. The entry omits the path and the
+// user name, which may hold secrets.
+func (g *Gateway) finish(ctx context.Context, r *request) {
+	r.cancel()
+	g.active.remove(r)
+	g.record(r, errCanceled)
+	if !g.opts.AccessLog {
+		return
+	}
+	attrs := []slog.Attr{
+		slog.String("protocol", string(r.protocol)), slog.String("client", r.client.addr.String()),
+		slog.String("result", string(r.result)), slog.Int("attempts", len(r.tried)),
+		slog.Int64("sent", r.sent.Load()), slog.Int64("received", r.received.Load()),
+		slog.Duration("duration", time.Since(r.start)),
+	}
+	if r.grant != nil {
+		attrs = append(attrs, slog.String("who", r.grant.Name))
+	}
+	if r.target.Host != "" {
+		attrs = append(attrs, slog.String("target", r.target.String()))
+	}
+	if m := r.exit.Load(); m != nil {
+		attrs = append(attrs, slog.String("exit", m.name))
+	}
+	if r.errorKind != "" {
+		attrs = append(attrs, slog.String("error", r.errorKind))
+	}
+	g.log.LogAttrs(ctx, slog.LevelInfo, "gateway request", attrs...)
+}
+
+func (g *Gateway) countBytes(r *request, sent, received int64) {
+	r.sent.Add(sent)
+	r.received.Add(received)
+	g.metrics.countBytes(sent, received)
+}

@@ -1,0 +1,109 @@
+package gateway
+
+import (
+	"context"
+	"io"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
+	"github.com/egressfleet/egressfleet/internal/relay"
+)
+
+// replyFunc answers a tunnel request in the client's protocol.
+type replyFunc func(io.Writer, *member, *proxyError) error
+
+func (g *Gateway) serveConnect(w http.ResponseWriter, req *http.Request) {
+	c := clientOf(req.Context())
+	var err error
+	if _, c.pending, err = relay.Hijack(w); err != nil {
+		panic(http.ErrAbortHandler)
+	}
+	// The tunnel outlives this handler, and a half-close by the client, which both cancel req's context.
+	ctx, r := newRequest(context.WithoutCancel(req.Context()), protocolConnect, c)
+	if err := g.authenticate(r, parseBasic(req.Header.Get("Proxy-Authorization"))); err != nil {
+		g.refuseTunnel(ctx, r, err, replyConnect)
+		return
+	}
+	g.serveTunnel(ctx, r, req.RequestURI, replyConnect)
+}
+
+func (g *Gateway) serveSOCKS(ctx context.Context, c *clientConn) {
+	ctx, r := newRequest(ctx, protocolSOCKS, c)
+	_ = c.SetDeadline(r.start.Add(g.opts.Limits.HeaderTimeout))
+	authErr := g.authenticate(r, login{})
+	hostport, err := socks5.Accept(c, authErr == nil, func(user, password string) bool {
+		authErr = g.authenticate(r, login{user, password})
+		return authErr == nil
+	})
+	if err != nil { // Accept has sent the refusal
+		if authErr == nil {
+			authErr = badRequest("invalid SOCKS5 handshake")
+		}
+		g.record(r, asProxyError(authErr))
+		g.finish(ctx, r)
+		c.closeGracefully()
+		return
+	}
+	_ = c.SetDeadline(time.Time{})
+	g.serveTunnel(ctx, r, hostport, replySOCKS)
+}
+
+// serveTunnel opens a tunnel for an authenticated request, and relays it in the background. The
+// client is told of success only after an upstream has connected to the target.
+func (g *Gateway) serveTunnel(ctx context.Context, r *request, hostport string, reply replyFunc) {
+	if err := g.admit(ctx, r, hostport); err != nil {
+		g.refuseTunnel(ctx, r, err, reply)
+		return
+	}
+	var server net.Conn
+	var early []byte
+	start := time.Now()
+	err := g.failover(ctx, r, func(ctx context.Context, u *upstream, l login) (err error) {
+		server, early, err = g.dialer.tunnel(ctx, u, l, r.target.String())
+		return err
+	})
+	if err != nil {
+		g.refuseTunnel(ctx, r, err, reply)
+		return
+	}
+	g.metrics.connectSeconds.Observe(time.Since(start).Seconds())
+	g.record(r, nil)
+
+	c := r.client
+	abort := func() {
+		c.reset()
+		_ = server.Close()
+	}
+	stop := context.AfterFunc(ctx, abort)
+	// Either side may have sent data right behind its handshake.
+	if reply(c, r.exit.Load(), nil) != nil || writeEarly(c, early) != nil || writeEarly(server, c.pending) != nil {
+		abort()
+	}
+	g.countBytes(r, int64(len(c.pending)), int64(len(early)))
+	c.pending = nil
+	g.tunnel.Start(c.Conn, server, func(sent, received int64) {
+		stop()
+		r.sent.Add(sent)
+		r.received.Add(received)
+		g.finish(ctx, r)
+		c.listener.remove(c)
+	})
+}
+
+func writeEarly(w io.Writer, data []byte) (err error) {
+	if len(data) > 0 {
+		_, err = w.Write(data)
+	}
+	return err
+}
+
+func (g *Gateway) refuseTunnel(ctx context.Context, r *request, err error, reply replyFunc) {
+	e := asProxyError(err)
+	g.record(r, e)
+	g.finish(ctx, r)
+	_ = r.client.SetWriteDeadline(time.Now().Add(g.opts.Limits.HeaderTimeout))
+	_ = reply(r.client, nil, e)
+	r.client.closeGracefully()
+}
