@@ -21,6 +21,8 @@ type Role string
 const (
 	RoleWorker Role = "worker" // runs workflows and activities; needs providers
 	RoleAPI    Role = "api"    // serves HTTP
+	// RoleGateway serves one proxy URL for the whole fleet. It needs no providers.
+	RoleGateway Role = "gateway"
 	// RoleOutside checks for open proxies from a network that they should reject. It needs no
 	// providers.
 	RoleOutside Role = "outside"
@@ -28,10 +30,11 @@ const (
 
 // Config is a worker's configuration. It contains paths to credentials, but no secrets.
 type Config struct {
-	Installation string // DNS label; one per Temporal namespace
+	Installation string // DNS label; one per Temporal namespace; empty if Standalone
 	Roles        []Role // sorted, at least one
 	Temporal     Temporal
 	API          API
+	Gateway      Gateway
 	Metrics      Listen
 	Echo         Echo
 	Health       Health
@@ -132,19 +135,25 @@ type API struct {
 // TLS holds the paths of a certificate and its key. The zero value selects plain HTTP.
 type TLS struct{ Certificate, Key string }
 
-// validate rejects an incomplete key pair, and an unauthenticated API beyond loopback.
-func (a API) validate() error {
+// validate rejects an incomplete key pair. section is the prefix of its settings.
+func (t TLS) validate(section string) error {
 	switch {
-	case a.TLS.Certificate == "" && a.TLS.Key != "":
-		return fmt.Errorf("api.tls.key: %q needs api.tls.certificate", a.TLS.Key)
-	case a.TLS.Certificate != "" && a.TLS.Key == "":
-		return fmt.Errorf("api.tls.certificate: %q needs api.tls.key", a.TLS.Certificate)
-	case a.TokensFile == "" && !isLoopback(a.Host):
-		return fmt.Errorf("api.host: %q is not a loopback address and needs api.tokensFile: without tokens "+
-			"every client has full access", a.Host)
+	case t.Certificate == "" && t.Key != "":
+		return fmt.Errorf("%s.key: %q needs %s.certificate", section, t.Key, section)
+	case t.Certificate != "" && t.Key == "":
+		return fmt.Errorf("%s.certificate: %q needs %s.key", section, t.Certificate, section)
 	default:
 		return nil
 	}
+}
+
+// validate rejects an incomplete key pair, and an unauthenticated API beyond loopback.
+func (a API) validate() error {
+	if a.TokensFile == "" && !isLoopback(a.Host) {
+		return fmt.Errorf("api.host: %q is not a loopback address and needs api.tokensFile: without tokens "+
+			"every client has full access", a.Host)
+	}
+	return a.TLS.validate("api.tls")
 }
 
 func isLoopback(host string) bool {
@@ -186,6 +195,15 @@ const (
 
 // HasRole reports whether the process has role r.
 func (c Config) HasRole(r Role) bool { return slices.Contains(c.Roles, r) }
+
+// GatewayOnly reports whether the gateway is the only role.
+func (c Config) GatewayOnly() bool { return slices.Equal(c.Roles, []Role{RoleGateway}) }
+
+// Standalone reports whether the process is a gateway that serves an upstreams file without
+// Temporal.
+func (c Config) Standalone() bool {
+	return c.GatewayOnly() && c.Installation == "" && c.Gateway.UpstreamsFile != ""
+}
 
 // RoleNames returns the roles separated by commas.
 func (c Config) RoleNames() string {

@@ -2,6 +2,7 @@ package config_test
 
 import (
 	"log/slog"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"strings"
@@ -34,8 +35,13 @@ func TestLoad_Defaults(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, config.Config{
 		Installation: "dev", Roles: []config.Role{config.RoleAPI, config.RoleWorker}, ProvidersFile: "p.yaml",
-		Temporal:   config.Temporal{Host: "127.0.0.1", Port: 7233, Namespace: "default"},
-		API:        config.API{Listen: config.Listen{Host: "127.0.0.1", Port: 8080}},
+		Temporal: config.Temporal{Host: "127.0.0.1", Port: 7233, Namespace: "default"},
+		API:      config.API{Listen: config.Listen{Host: "127.0.0.1", Port: 8080}},
+		Gateway: config.Gateway{
+			Listen: config.Listen{Host: "127.0.0.1", Port: 8888}, UpstreamsScheme: "http", MaxHeaderBytes: 64 << 10,
+			HeaderTimeout: 10 * time.Second, IdleTimeout: 5 * time.Minute, SessionTimeout: 30 * time.Minute,
+			MaxStale: time.Hour, ShutdownGrace: 30 * time.Second,
+		},
 		Metrics:    config.Listen{Host: "127.0.0.1", Port: 9464},
 		Echo:       config.Echo{Port: 8443},
 		Log:        config.Log{Format: "text"},
@@ -67,6 +73,11 @@ check: {interval: 45s}
 disruption: {budget: 3}
 feedback: {banFor: 30m, window: 10m, replaceAt: 3, holdAt: 0, holdFor: 2m, budget: 1, floor: 90}
 api: {host: "::1", port: 1, tokensFile: /run/api-tokens.yaml, tls: {certificate: /run/tls.crt, key: /run/tls.key}}
+gateway:
+  {host: 0.0.0.0, port: 5, tls: {certificate: g.crt, key: g.key}, upstreamsFile: list.txt, upstreamsScheme: socks5,
+   upstreamsFormat: "host:port:user:password", sources: [10.0.0.0/8=a, "fd00::/8=b"], allowPrivateTargets: true,
+   accessLog: true, maxConnections: 11, maxConnectionsPerToken: 12, maxSessions: 13, maxHeaderBytes: 2048,
+   siteRate: 0.5, headerTimeout: 1s, idleTimeout: 2s, sessionTimeout: 3s, maxStale: 4m, shutdownGrace: 5s}
 metrics: {port: 2}
 echo: {port: 4, certificate: /run/echo.pem}
 health: {target: "probe.example:8443"}
@@ -94,6 +105,16 @@ func TestLoad_ReadsEveryFileKey(t *testing.T) {
 		API: config.API{
 			Listen: config.Listen{Host: "::1", Port: 1}, TokensFile: "/run/api-tokens.yaml",
 			TLS: config.TLS{Certificate: "/run/tls.crt", Key: "/run/tls.key"},
+		},
+		Gateway: config.Gateway{
+			Listen: config.Listen{Host: "0.0.0.0", Port: 5}, TLS: config.TLS{Certificate: "g.crt", Key: "g.key"},
+			UpstreamsFile: "list.txt", UpstreamsScheme: "socks5", UpstreamsFormat: "host:port:user:password",
+			Sources: []config.Source{
+				{Prefix: netip.MustParsePrefix("10.0.0.0/8"), Token: "a"}, {Prefix: netip.MustParsePrefix("fd00::/8"), Token: "b"},
+			},
+			AllowPrivateTargets: true, AccessLog: true, MaxConnections: 11, MaxConnectionsPerToken: 12, MaxSessions: 13,
+			MaxHeaderBytes: 2048, SiteRate: 0.5, HeaderTimeout: time.Second, IdleTimeout: 2 * time.Second,
+			SessionTimeout: 3 * time.Second, MaxStale: 4 * time.Minute, ShutdownGrace: 5 * time.Second,
 		},
 		Metrics: config.Listen{Host: "127.0.0.1", Port: 2},
 		Echo:    config.Echo{Port: 4, Certificate: "/run/echo.pem"},
@@ -223,6 +244,9 @@ func TestLoad_ErrorsNameKeyValueAndSource(t *testing.T) {
 		"list instead of value": {
 			text: "api: {port: [80, 81]}\n", want: []string{"worker.yaml:1: api.port: is not a single value"},
 		},
+		"mapping in a list": {
+			text: "gateway: {sources: [{10.0.0.0/8: a}]}\n", want: []string{"gateway.sources: entry 1 is not a single value"},
+		},
 		"not a mapping": {
 			text: "dev\n", want: []string{`worker.yaml:1: the file: "dev" is not a mapping`},
 		},
@@ -245,11 +269,12 @@ func TestLoad_ErrorsNameKeyValueAndSource(t *testing.T) {
 			want: []string{`temporal.port: "-1" is not within 0 to 65535 (from --temporal-port)`},
 		},
 		"an unknown role": {
-			text: fullConfig, args: []string{"--role=worker,gateway"},
-			want: []string{`roles: "gateway" is not a role; use "worker", "api" or "outside" (from --role)`},
+			text: fullConfig, args: []string{"--role=worker,proxy"},
+			want: []string{`roles: "proxy" is not a role; use "worker", "api", "gateway" or "outside" (from --role)`},
 		},
 		"no role": {
-			text: "installation: dev\nroles: []\n", want: []string{`roles: "" is not a role; use "worker", "api" or "outside"`},
+			text: "installation: dev\nroles: []\n",
+			want: []string{`roles: "" is not a role; use "worker", "api", "gateway" or "outside"`},
 		},
 		"outside combined with worker": {
 			text: fullConfig, args: []string{"--role=outside,worker"},
@@ -381,5 +406,9 @@ func TestWriteReference_ListsEveryFlagOnce(t *testing.T) {
 	require.Contains(t, b.String(), "| `providersFile` | `EGRESSFLEET_PROVIDERS_FILE` | `--providers-file` | – |")
 	require.Contains(t, b.String(), "| `api.port` | `EGRESSFLEET_API_PORT` | `--api-port` | `8080` |")
 	lines := strings.Split(strings.TrimSpace(b.String()), "\n")[2:]
-	require.IsNonDecreasing(t, lines, "keys are sorted")
+	keys := make([]string, len(lines))
+	for i, line := range lines {
+		keys[i] = strings.Split(line, "`")[1]
+	}
+	require.IsIncreasing(t, keys, "keys are sorted")
 }

@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"strconv"
 	"time"
 )
 
@@ -70,14 +69,5 @@ func setFeedbackDuration(dst *time.Duration, text string, upper time.Duration) e
 		return fmt.Errorf("%q is not a duration within %s to %s, such as 15m", text, minFeedbackDuration, upper)
 	}
 	*dst = d
-	return nil
-}
-
-func setUpTo(dst *int, text string, upper int) error {
-	n, err := strconv.Atoi(text)
-	if err != nil || n < 0 || n > upper {
-		return fmt.Errorf("%q is not a whole number within 0 to %d", text, upper)
-	}
-	*dst = n
 	return nil
 }

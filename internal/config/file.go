@@ -80,9 +80,12 @@ func (r *fileReader) section(prefix string, n *yaml.Node) {
 func (r *fileReader) value(key string, n *yaml.Node) {
 	text := n.Value
 	switch {
-	case n.Kind == yaml.SequenceNode && (key == "roles" || key == "codec.origins"):
+	case n.Kind == yaml.SequenceNode && (key == "roles" || key == "codec.origins" || key == keySources):
 		items := make([]string, len(n.Content))
 		for i, item := range n.Content {
+			if item.Kind != yaml.ScalarNode {
+				r.errorf(item, "%s: entry %d is not a single value", key, i+1)
+			}
 			items[i] = item.Value
 		}
 		text = strings.Join(items, ",")

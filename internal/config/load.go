@@ -22,11 +22,14 @@ type Sources struct {
 func AddFlags(flags *pflag.FlagSet) {
 	for _, s := range settings() {
 		usage := s.help + " (" + s.env() + ")"
-		if s.key == "roles" {
-			flags.StringSlice(s.flag, strings.Split(s.def, ","), usage)
-			continue
+		switch {
+		case s.key == "roles" || s.key == keySources:
+			flags.StringSlice(s.flag, strings.FieldsFunc(s.def, func(r rune) bool { return r == ',' }), usage)
+		case s.def == off:
+			flags.Bool(s.flag, false, usage)
+		default:
+			flags.String(s.flag, s.def, usage)
 		}
-		flags.String(s.flag, s.def, usage)
 	}
 }
 
@@ -127,6 +130,9 @@ func (l *layers) config() (Config, error) {
 			errs = append(errs, fmt.Errorf("%s: %w (%s)", s.key, err, l.source(s)))
 		}
 	}
+	if l.values.GetString("installation") == "" && !c.Standalone() {
+		errs = append(errs, missingInstallation(c))
+	}
 	if c.HasRole(RoleWorker) && c.ProvidersFile == "" {
 		errs = append(errs, errors.New("providersFile: is required for the worker role "+
 			"(--providers-file, "+EnvPrefix+"PROVIDERS_FILE, or the configuration file)"))
@@ -134,7 +140,19 @@ func (l *layers) config() (Config, error) {
 	if c.HasRole(RoleAPI) {
 		errs = append(errs, c.API.validate())
 	}
+	if c.HasRole(RoleGateway) {
+		errs = append(errs, c.Gateway.validate(c.API.TokensFile))
+	}
 	return c, errors.Join(append(errs, c.Codec.validate(), c.Deployment.validate())...)
+}
+
+func missingInstallation(c Config) error {
+	text := `installation: is required: a DNS label that names this installation, such as "prod" ` +
+		"(--installation, " + EnvPrefix + "INSTALLATION, or the configuration file)"
+	if c.HasRole(RoleGateway) || c.Gateway.UpstreamsFile != "" {
+		text += "; to serve a proxy list without Temporal, use only --role gateway and --gateway-upstreams-file"
+	}
+	return errors.New(text)
 }
 
 // source describes where a value was set or, for a default, how to set it.

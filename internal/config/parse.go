@@ -52,6 +52,27 @@ func setCount(dst *int, text string, lower int) error {
 	return nil
 }
 
+func setUpTo(dst *int, text string, upper int) error { return setWithin(dst, text, 0, upper) }
+
+func setWithin(dst *int, text string, lower, upper int) error {
+	n, err := strconv.Atoi(text)
+	if err != nil || n < lower || n > upper {
+		return fmt.Errorf("%q is not a whole number within %d to %d", text, lower, upper)
+	}
+	*dst = n
+	return nil
+}
+
+// off is the default of every boolean setting. Their flags take no value.
+const off = "false"
+
+func setBool(dst *bool, text string) (err error) {
+	if *dst, err = strconv.ParseBool(text); err != nil {
+		return fmt.Errorf("%q is neither true nor false", text)
+	}
+	return nil
+}
+
 // minInterval prevents busy polling of backends.
 const minInterval = time.Second
 
@@ -73,10 +94,7 @@ func setNonEmpty(dst *string, text string) error {
 }
 
 func setLabel(dst *string, text string) error {
-	if text == "" {
-		return errors.New("is required: a DNS label that names this installation, such as \"prod\"")
-	}
-	if !dnsLabel.MatchString(text) {
+	if text != "" && !dnsLabel.MatchString(text) {
 		return fmt.Errorf("%q is not a DNS label: 1 to 63 of a-z, 0-9 and -, "+
 			"beginning and ending with a letter or digit", text)
 	}
@@ -135,10 +153,10 @@ func setRoles(dst *[]Role, text string) error {
 	for name := range strings.SplitSeq(text, ",") {
 		role := Role(strings.TrimSpace(name))
 		switch role {
-		case RoleWorker, RoleAPI, RoleOutside:
+		case RoleWorker, RoleAPI, RoleGateway, RoleOutside:
 			roles = append(roles, role)
 		default:
-			return fmt.Errorf("%q is not a role; use %q, %q or %q", role, RoleWorker, RoleAPI, RoleOutside)
+			return fmt.Errorf("%q is not a role; use %q, %q, %q or %q", role, RoleWorker, RoleAPI, RoleGateway, RoleOutside)
 		}
 	}
 	if slices.Contains(roles, RoleWorker) && slices.Contains(roles, RoleOutside) {

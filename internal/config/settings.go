@@ -13,6 +13,8 @@ const EnvPrefix = "EGRESSFLEET_"
 // Variables that other packages read or name in errors.
 const (
 	EnvAPIPort         = EnvPrefix + "API_PORT"
+	EnvGatewayPort     = EnvPrefix + "GATEWAY_PORT"
+	EnvSecretsDir      = EnvPrefix + "SECRETS_DIR"
 	EnvMetricsPort     = EnvPrefix + "METRICS_PORT"
 	EnvTemporalPort    = EnvPrefix + "TEMPORAL_PORT"
 	EnvTemporalKeyFile = EnvPrefix + "TEMPORAL_API_KEY_FILE"
@@ -61,7 +63,7 @@ func (s setting) env() string {
 func settings() []setting {
 	all := slices.Concat(
 		apiSettings(), addressSettings(), processSettings(), capacitySettings(), deploymentSettings(), sweepSettings(),
-		codecSettings(), feedbackSettings(),
+		codecSettings(), feedbackSettings(), gatewaySettings(), gatewayLimitSettings(),
 	)
 	slices.SortFunc(all, func(a, b setting) int { return strings.Compare(a.key, b.key) })
 	return all
@@ -88,7 +90,7 @@ func apiSettings() []setting {
 		},
 		{
 			"api.tokensFile", "api-tokens-file", "", "file of API tokens and their permissions, reloaded on change; " +
-				"unset disables authentication and requires a loopback api.host",
+				"unset disables authentication and requires a loopback api.host and gateway.host",
 			func(c *Config, v string) error { c.API.TokensFile = v; return nil },
 		},
 	}
@@ -142,7 +144,8 @@ func addressSettings() []setting {
 func processSettings() []setting {
 	return []setting{
 		{
-			"installation", "installation", "", "name of the installation, a DNS label; required, one per Temporal namespace",
+			"installation", "installation", "", "name of the installation, a DNS label, one per Temporal namespace; " +
+				"required unless a gateway serves only gateway.upstreamsFile",
 			func(c *Config, v string) error { return setLabel(&c.Installation, v) },
 		},
 		{
@@ -165,8 +168,8 @@ func processSettings() []setting {
 			func(c *Config, v string) error { c.ProvidersFile = v; return nil },
 		},
 		{
-			"roles", "role", "api,worker", "roles to run: worker, api, or outside (checks for open proxies from an " +
-				"unauthorised network; excludes worker)",
+			"roles", "role", "api,worker", "roles to run: worker, api, gateway, or outside (checks for open proxies " +
+				"from an unauthorised network; excludes worker)",
 			func(c *Config, v string) error { return setRoles(&c.Roles, v) },
 		},
 		{

@@ -1,0 +1,214 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Gateway configures the gateway role. Its tokens come from API.TokensFile.
+type Gateway struct {
+	Listen
+	TLS TLS
+	// UpstreamsFile optionally lists proxies outside the fleet.
+	UpstreamsFile   string
+	UpstreamsScheme string
+	UpstreamsFormat string // empty detects the layout of each line
+
+	Sources             []Source
+	AllowPrivateTargets bool
+	AccessLog           bool
+
+	MaxConnections         int // 0 derives it from the memory and descriptor limits
+	MaxSessions            int // 0 derives it from the memory limit
+	MaxConnectionsPerToken int // 0 is unlimited
+	MaxHeaderBytes         int
+	SiteRate               float64 // per second; 0 is unlimited
+
+	HeaderTimeout, IdleTimeout, SessionTimeout, MaxStale, ShutdownGrace time.Duration
+}
+
+// Source gives the clients in a network the permissions of a token, without a login.
+type Source struct {
+	Prefix netip.Prefix
+	Token  string // the token's name
+}
+
+const keySources = "gateway.sources"
+
+// Bounds of the gateway's limits.
+const (
+	minHeaderBytes = 1 << 10
+	maxHeaderBytes = 1 << 20
+	maxPerToken    = 1_000_000
+)
+
+func (g Gateway) validate(tokensFile string) error {
+	errs := []error{g.TLS.validate("gateway.tls")}
+	if tokensFile == "" && !isLoopback(g.Host) {
+		errs = append(errs, fmt.Errorf("gateway.host: %q is not a loopback address and needs api.tokensFile: "+
+			"without tokens the gateway would be an open proxy", g.Host))
+	}
+	if tokensFile == "" && len(g.Sources) > 0 {
+		errs = append(errs, fmt.Errorf("gateway.sources: %s names a token and needs api.tokensFile", g.Sources[0].Prefix))
+	}
+	return errors.Join(errs...)
+}
+
+func gatewaySettings() []setting {
+	return []setting{
+		{
+			"gateway.host", "gateway-host", "127.0.0.1", "gateway listen address; beyond loopback it needs api.tokensFile",
+			func(c *Config, v string) error { return setNonEmpty(&c.Gateway.Host, v) },
+		},
+		{
+			"gateway.port", "gateway-port", "8888", "gateway port for HTTP and SOCKS5; 0 picks a free one",
+			func(c *Config, v string) error { return setPort(&c.Gateway.Port, v) },
+		},
+		{
+			"gateway.tls.certificate", "gateway-tls-certificate", "", "PEM certificate chain for the gateway, " +
+				"reloaded on change; unset disables TLS",
+			func(c *Config, v string) error { c.Gateway.TLS.Certificate = v; return nil },
+		},
+		{
+			"gateway.tls.key", "gateway-tls-key", "", "PEM private key for gateway.tls.certificate",
+			func(c *Config, v string) error { c.Gateway.TLS.Key = v; return nil },
+		},
+		{
+			"gateway.upstreamsFile", "gateway-upstreams-file", "", "file of proxies outside the fleet, one per line, " +
+				"reloaded on change; without installation, the gateway uses only these and needs no Temporal",
+			func(c *Config, v string) error { c.Gateway.UpstreamsFile = v; return nil },
+		},
+		{
+			"gateway.upstreamsScheme", "gateway-upstreams-scheme", "http", "scheme of upstreams that name none: " +
+				"http, https or socks5",
+			func(c *Config, v string) error { c.Gateway.UpstreamsScheme = v; return nil },
+		},
+		{
+			"gateway.upstreamsFormat", "gateway-upstreams-format", "", "layout of the upstreams file's lines, such as " +
+				"host:port:user:password; unset detects it",
+			func(c *Config, v string) error { c.Gateway.UpstreamsFormat = v; return nil },
+		},
+		{
+			keySources, "gateway-sources", "", "comma-separated CIDR=TOKEN_NAME; clients in that network " +
+				"get the token's permissions without a login",
+			func(c *Config, v string) error { return setSources(&c.Gateway.Sources, v) },
+		},
+		{
+			"gateway.allowPrivateTargets", "gateway-allow-private-targets", off, "allow localhost and loopback, private " +
+				"and link-local addresses as destinations",
+			func(c *Config, v string) error { return setBool(&c.Gateway.AllowPrivateTargets, v) },
+		},
+		{
+			"gateway.accessLog", "gateway-access-log", off, "log every gateway request",
+			func(c *Config, v string) error { return setBool(&c.Gateway.AccessLog, v) },
+		},
+	}
+}
+
+func gatewayLimitSettings() []setting {
+	return []setting{
+		{
+			"gateway.maxConnections", "gateway-max-connections", auto, "concurrent client connections; " +
+				"auto scales with the memory and descriptor limits, up to 10000",
+			func(c *Config, v string) error { return setCount(&c.Gateway.MaxConnections, v, 1) },
+		},
+		{
+			"gateway.maxConnectionsPerToken", "gateway-max-connections-per-token", "0", "concurrent tunnels and requests " +
+				"of one token; 0 is unlimited",
+			func(c *Config, v string) error { return setUpTo(&c.Gateway.MaxConnectionsPerToken, v, maxPerToken) },
+		},
+		{
+			"gateway.maxSessions", "gateway-max-sessions", auto, "sticky ids pinned to an exit; " +
+				"auto scales with the memory limit, up to 100000",
+			func(c *Config, v string) error { return setCount(&c.Gateway.MaxSessions, v, 1) },
+		},
+		{
+			"gateway.maxHeaderBytes", "gateway-max-header-bytes", "65536", "size of a request's headers; 1024 to 1048576",
+			func(c *Config, v string) error {
+				return setWithin(&c.Gateway.MaxHeaderBytes, v, minHeaderBytes, maxHeaderBytes)
+			},
+		},
+		{
+			"gateway.siteRate", "gateway-site-rate", "0", "new connections per second to one site, such as 0.5; " +
+				"0 is unlimited",
+			func(c *Config, v string) error { return setRate(&c.Gateway.SiteRate, v) },
+		},
+		{
+			"gateway.headerTimeout", "gateway-header-timeout", "10s", "time for a client to send its headers or " +
+				"handshake; at least 1s",
+			func(c *Config, v string) error { return setInterval(&c.Gateway.HeaderTimeout, v) },
+		},
+		{
+			"gateway.idleTimeout", "gateway-idle-timeout", "5m", "how long a connection may carry no data; at least 1s",
+			func(c *Config, v string) error { return setInterval(&c.Gateway.IdleTimeout, v) },
+		},
+		{
+			"gateway.sessionTimeout", "gateway-session-timeout", "30m", "how long an unused sticky id stays pinned; " +
+				"at least 1s",
+			func(c *Config, v string) error { return setInterval(&c.Gateway.SessionTimeout, v) },
+		},
+		{
+			"gateway.maxStale", "gateway-max-stale", "1h", "how long the last known proxies are used while Temporal " +
+				"is unreachable; at least 1s",
+			func(c *Config, v string) error { return setInterval(&c.Gateway.MaxStale, v) },
+		},
+		{
+			"gateway.shutdownGrace", "gateway-shutdown-grace", "30s", "time for open tunnels to finish at shutdown; " +
+				"at least 1s",
+			func(c *Config, v string) error { return setInterval(&c.Gateway.ShutdownGrace, v) },
+		},
+	}
+}
+
+func setRate(dst *float64, text string) error {
+	rate, err := strconv.ParseFloat(text, 64)
+	if err != nil || rate < 0 || math.IsNaN(rate) || math.IsInf(rate, 0) {
+		return fmt.Errorf("%q is not a number of at least 0, such as 0.5", text)
+	}
+	*dst = rate
+	return nil
+}
+
+func setSources(dst *[]Source, text string) error {
+	var sources []Source
+	for i, item := range strings.Split(text, ",") {
+		if strings.TrimSpace(item) == "" {
+			continue
+		}
+		source, err := parseSource(item)
+		if err != nil {
+			return fmt.Errorf("entry %d: %w", i+1, err)
+		}
+		if slices.ContainsFunc(sources, func(s Source) bool { return s.Prefix == source.Prefix }) {
+			return fmt.Errorf("%s is listed twice; give each network one token", source.Prefix)
+		}
+		sources = append(sources, source)
+	}
+	*dst = sources
+	return nil
+}
+
+// parseSource never quotes the token name, because an operator may have pasted the token itself.
+func parseSource(item string) (Source, error) {
+	network, name, _ := strings.Cut(item, "=")
+	network, name = strings.TrimSpace(network), strings.TrimSpace(name)
+	if name == "" {
+		return Source{}, errors.New("is not CIDR=TOKEN_NAME, such as 10.0.0.0/8=crawlers")
+	}
+	prefix, err := netip.ParsePrefix(network)
+	switch {
+	case err != nil || prefix.Addr().Is4In6():
+		return Source{}, fmt.Errorf("%q is not a CIDR, such as 10.0.0.0/8 or 10.1.2.3/32", network)
+	case prefix != prefix.Masked():
+		return Source{}, fmt.Errorf("%q has host bits set; use %s for the network or %s/%d for the host",
+			network, prefix.Masked(), prefix.Addr(), prefix.Addr().BitLen())
+	default:
+		return Source{Prefix: prefix, Token: name}, nil
+	}
+}

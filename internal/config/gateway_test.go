@@ -1,0 +1,63 @@
+package config_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestLoad_GatewayFlags(t *testing.T) {
+	t.Parallel()
+	got, err := load(t, "gateway: {accessLog: true}", nil, []string{
+		"--gateway-allow-private-targets", "--role", "gateway", "--installation=dev", "--gateway-access-log=false",
+		"--gateway-host=0.0.0.0", "--api-tokens-file=t", "--gateway-sources=10.0.0.0/8=a", "--gateway-sources=::1/128=b",
+	})
+	require.NoError(t, err, "a gateway needs no providers file")
+	require.True(t, got.Gateway.AllowPrivateTargets)
+	require.False(t, got.Gateway.AccessLog)
+	require.Len(t, got.Gateway.Sources, 2)
+}
+
+func TestLoad_StandaloneNeedsListAndNoInstallation(t *testing.T) {
+	t.Parallel()
+	const list = "gateway: {upstreamsFile: list.txt}"
+	got, err := load(t, list, nil, []string{"--role=gateway"})
+	require.NoError(t, err)
+	require.True(t, got.Standalone())
+
+	got, err = load(t, list, nil, []string{"--role=gateway", "--installation=dev"})
+	require.NoError(t, err)
+	require.False(t, got.Standalone())
+
+	for role, text := range map[string]string{"gateway": "", "gateway,api": list, "api": list} {
+		_, err = load(t, text, nil, []string{"--role", role})
+		require.ErrorContains(t, err, "installation: is required", role)
+		require.ErrorContains(t, err, "use only --role gateway and --gateway-upstreams-file", role)
+	}
+}
+
+func TestLoad_RejectsInvalidGatewaySettings(t *testing.T) {
+	t.Parallel()
+	for variable, want := range map[string]string{
+		"HOST=0.0.0.0":            `gateway.host: "0.0.0.0" is not a loopback address and needs api.tokensFile`,
+		"TLS_KEY=k":               `gateway.tls.key: "k" needs gateway.tls.certificate`,
+		"TLS_CERTIFICATE=c":       `gateway.tls.certificate: "c" needs gateway.tls.key`,
+		"SOURCES=10.0.0.0/8=NAME": "gateway.sources: 10.0.0.0/8 names a token and needs api.tokensFile",
+		"SOURCES=::1/128=a,NAME":  "gateway.sources: entry 2: is not CIDR=TOKEN_NAME",
+		"SOURCES=10.0.0.1=NAME":   `"10.0.0.1" is not a CIDR`,
+		"SOURCES=10.0.0.1/8=NAME": "use 10.0.0.0/8 for the network or 10.0.0.1/32 for the host",
+		"SOURCES=::/0=a,::/0=b":   "::/0 is listed twice",
+		"ACCESS_LOG=maybe":        `gateway.accessLog: "maybe" is neither true nor false`,
+		"SITE_RATE=-1":            `gateway.siteRate: "-1" is not a number of at least 0`,
+		"SITE_RATE=NaN":           `gateway.siteRate: "NaN"`,
+		"MAX_HEADER_BYTES=64":     `gateway.maxHeaderBytes: "64" is not a whole number within 1024 to 1048576`,
+		"MAX_CONNECTIONS=0":       `gateway.maxConnections: "0" is neither auto nor`,
+		"IDLE_TIMEOUT=5":          `gateway.idleTimeout: "5" is not a duration`,
+	} {
+		environ := []string{"EGRESSFLEET_GATEWAY_" + strings.ReplaceAll(variable, "NAME", "s3nt1nel")}
+		_, err := load(t, "{installation: dev, roles: [gateway]}", environ, nil)
+		require.ErrorContains(t, err, want)
+		require.NotContains(t, err.Error(), "s3nt1nel", "the name may be a pasted token")
+	}
+}
