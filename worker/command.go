@@ -18,8 +18,9 @@ func NewCommand(run RunFunc) *cobra.Command {
 	var file string
 	root := &cobra.Command{
 		Use:   "worker",
-		Short: "Run the fleet's workflows and activities, and serve its API",
-		Long: "worker runs workflows and activities (role worker) and serves the API (role api).\n" +
+		Short: "Run the fleet's workflows and activities, and serve its API and gateway",
+		Long: "worker runs workflows and activities (role worker), serves the API (role api),\n" +
+			"and offers the whole fleet at one proxy URL (role gateway).\n" +
 			"Flags override EGRESSFLEET_* variables, which override the configuration file.\n" +
 			"TEMPORAL_ADDRESS, TEMPORAL_NAMESPACE, TEMPORAL_API_KEY and TEMPORAL_TLS_* configure the Temporal client.",
 		SilenceUsage: true, SilenceErrors: true,

@@ -19,7 +19,7 @@ func TestCompat_CommandLine(t *testing.T) {
 func TestCompat_Metrics(t *testing.T) {
 	t.Parallel()
 	var names []string
-	for _, m := range registered().metrics(t) {
+	for _, m := range registered(t).metrics(t) {
 		names = append(names, m.name+" "+m.kind)
 		for _, label := range m.labels {
 			names = append(names, m.name+"{"+label+"}")

@@ -12,8 +12,8 @@ import (
 
 var errNotConnected = fmt.Errorf("%w: this process has not reached Temporal yet", fleet.ErrUnavailable)
 
-// lazyFleet lets the API start before Temporal is connected. Calls return ErrUnavailable until
-// set is called.
+// lazyFleet lets the API and the gateway start before Temporal is connected. Calls return
+// ErrUnavailable until set is called.
 type lazyFleet struct {
 	ready  chan struct{} // closed once client is set
 	client *fleet.Client // valid once ready is closed
@@ -155,4 +155,12 @@ func (l *lazyFleet) Ready(ctx context.Context) error {
 		return err
 	}
 	return f.Ready(ctx)
+}
+
+func (l *lazyFleet) RequestProbe(ctx context.Context, namespace, name string) error {
+	f, err := l.get()
+	if err != nil {
+		return err
+	}
+	return f.RequestProbe(ctx, namespace, name)
 }

@@ -1,5 +1,5 @@
 // Command worker is the egressfleet server. Depending on its roles, it runs workflows and
-// activities, serves the API, or checks for open proxies from an outside network.
+// activities, serves the API or the gateway, or checks for open proxies from an outside network.
 package main
 
 import (

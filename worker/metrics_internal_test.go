@@ -3,8 +3,10 @@ package main
 import (
 	"flag"
 	"fmt"
+	"log/slog"
 	"maps"
 	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,7 +22,9 @@ import (
 	"github.com/egressfleet/egressfleet/activities/openproxy"
 	"github.com/egressfleet/egressfleet/activities/providercheck"
 	"github.com/egressfleet/egressfleet/api/feedback"
-	"github.com/egressfleet/egressfleet/api/server"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
+	"github.com/egressfleet/egressfleet/internal/gateway"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/providers/decorators"
 )
@@ -46,13 +50,17 @@ func labelValues() map[string]string {
 		"sweep":    "`orphan-gc`, `drift-sweep`",
 		"kind": "GC: `listed`, `living`, `young`, `doubts`, `orphans`; feedback: `banned`, `captcha`, `timeout`, " +
 			"`slow`",
-		"schedule":  "schedule IDs",
-		"verdict":   "`hold`, `replace`",
-		"why":       "`budget`, `disruption`, `floor`, `gone`",
-		"outcome":   "`passed`, `failed`, `undecided`",
-		"target":    "checked targets, such as hosts or zones",
-		"resource":  "quota names",
-		"result":    "`ok`, `failed`",
+		"schedule": "schedule IDs",
+		"verdict":  "`hold`, `replace`",
+		"why":      "`budget`, `disruption`, `floor`, `gone`",
+		"outcome":  "`passed`, `failed`, `undecided`",
+		"target":   "checked targets, such as hosts or zones",
+		"resource": "quota names",
+		"result": "reloads: `ok`, `failed`; gateway: `ok`, `bad_request`, `unauthorized`, `forbidden`, `limited`, " +
+			"`no_upstream`, `upstream_error`, `target_error`, `canceled`",
+		"protocol":  "`connect`, `http`, `socks5`",
+		"direction": "`sent` by clients, `received` by clients",
+		"state":     "`ready`, `ejected`",
 		"version":   "the egressfleet version",
 		"goversion": "the Go version",
 	}
@@ -107,7 +115,8 @@ func (c *catalogue) rows(t *testing.T) (rows []string, labels map[string]bool) {
 }
 
 func kindOf(c prometheus.Collector, name string) string {
-	if _, ok := c.(*prometheus.HistogramVec); ok {
+	switch c.(type) {
+	case *prometheus.HistogramVec, prometheus.Histogram:
 		return "histogram"
 	}
 	if strings.HasSuffix(name, "_total") {
@@ -117,7 +126,8 @@ func kindOf(c prometheus.Collector, name string) string {
 }
 
 // registered returns all egressfleet collectors that a worker exports.
-func registered() *catalogue {
+func registered(t *testing.T) *catalogue {
+	t.Helper()
 	c := &catalogue{}
 	newReloadMetrics(c)
 	decorators.NewMetrics(c)
@@ -127,7 +137,18 @@ func registered() *catalogue {
 	openproxy.NewMetrics(c)
 	feedbackact.NewMetrics(c)
 	newLifecycleMetrics(c, client.MetricsNopHandler)
-	server.New(newLazyFleet(), server.Options{Metrics: c, FeedbackMetrics: feedback.NewMetrics(c)})
+	log := slog.New(slog.DiscardHandler)
+	view := fleetview.New(newLazyFleet(), fleetview.Options{
+		Metrics: feedback.NewMetrics(c), Logger: log, Clock: fleetview.SystemClock{},
+	})
+	c.MustRegister(view)
+	path := filepath.Join(t.TempDir(), "list.txt")
+	require.NoError(t, os.WriteFile(path, []byte("127.0.0.1:1"), 0o600))
+	list, err := proxylist.Open(path, proxylist.Options{})
+	require.NoError(t, err)
+	gateway.New(gateway.Options{
+		View: view, Bans: view.Bans(), List: list, Logger: log, Metrics: c, Limits: gateway.DefaultLimits(),
+	})
 	c.MustRegister(newScheduleMetrics(nil, nil))
 	c.MustRegister(telemetry.NewBuildInfo())
 	return c
@@ -135,7 +156,7 @@ func registered() *catalogue {
 
 func TestMetricsReference_IsCurrent(t *testing.T) {
 	t.Parallel()
-	rows, labels := registered().rows(t)
+	rows, labels := registered(t).rows(t)
 	table := "| Metric | Type | Labels | Description |\n|---|---|---|---|\n" + strings.Join(rows, "") +
 		"\n| Label | Values |\n|---|---|\n"
 	for _, label := range slices.Sorted(maps.Keys(labels)) {

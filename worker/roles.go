@@ -13,11 +13,9 @@ import (
 	"github.com/egressfleet/egressfleet/activities"
 	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/api/access"
-	"github.com/egressfleet/egressfleet/api/feedback"
 	"github.com/egressfleet/egressfleet/api/server"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
@@ -128,7 +126,7 @@ func (p *process) listenAPI(ctx context.Context) (err error) {
 	return nil
 }
 
-// serveAPI starts the API. Until connectAPI runs, /healthz succeeds and fleet requests return
+// serveAPI starts the API. Until connectView runs, /healthz succeeds and fleet requests return
 // 503.
 func (p *process) serveAPI(ctx context.Context) error {
 	endpoint, err := p.codecEndpoint()
@@ -139,47 +137,37 @@ func (p *process) serveAPI(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	options := server.Options{
-		Logger: p.log, Providers: p.providerList, Codec: endpoint, WorkflowURL: links,
-		Feedback: feedbackPolicy(p.cfg.Feedback), FeedbackMetrics: feedback.NewMetrics(p.registry),
-		Traces: p.traces.Requests(), Metrics: p.registry,
-	}
-	if err := p.configureAPISecurity(&options); err != nil {
+	options := p.serverOptions()
+	options.Providers, options.Codec, options.WorkflowURL = p.providerList, endpoint, links
+	if options.TLS, err = serverTLS(p.cfg.API.TLS, "api.tls", p.log); err != nil {
 		return usageError{err}
 	}
-	p.apiFleet = newLazyFleet()
-	s := server.New(p.apiFleet, options) //nolint:contextcheck // handlers use the request context
-	p.stopAPI = p.background(ctx, "API", func(ctx context.Context) error { return s.Run(ctx, p.api) })
+	p.registry.MustRegister(p.view)       // only this role exports the fleet's gauges
+	s := server.New(p.lazyFleet, options) //nolint:contextcheck // handlers use the request context
+	p.watchers = append(p.watchers, s.Watched)
+	p.drains = append(p.drains, p.background(ctx, "API", func(ctx context.Context) error { return s.Run(ctx, p.api) }))
 	return nil
 }
 
-func feedbackPolicy(f config.Feedback) fleet.FeedbackPolicy {
-	return fleet.FeedbackPolicy{
-		BanFor: f.BanFor, Window: f.Window, Replace: f.ReplaceAt, Hold: f.HoldAt, HoldFor: f.HoldFor,
-		Budget: f.Budget, Floor: f.Floor,
+// serverOptions returns the options common to the API and the gateway's report route.
+func (p *process) serverOptions() server.Options {
+	options := server.Options{Logger: p.log, Traces: p.traces.Requests(), View: p.view, List: p.upstreams}
+	if p.tokens != nil {
+		options.Keys = p.tokens
 	}
+	if p.cfg.HasRole(config.RoleGateway) {
+		options.Sessions = p.sessionExit
+	}
+	return options
 }
 
-// configureAPISecurity adds the configured tokens and TLS certificate to options.
-func (p *process) configureAPISecurity(options *server.Options) error {
-	if p.cfg.API.TokensFile != "" {
-		keys, err := access.Open(p.cfg.API.TokensFile, p.log, nil)
-		if err != nil {
-			return err
-		}
-		options.Keys = keys
+// readTokens loads the optional tokens of the API and the gateway.
+func (p *process) readTokens(context.Context) (err error) {
+	if p.cfg.API.TokensFile == "" {
+		return nil
 	}
-	if p.cfg.API.TLS != (config.TLS{}) {
-		tlsConfig, err := serverTLS(p.cfg.API.TLS, p.log)
-		if err != nil {
-			return err
-		}
-		options.TLS = tlsConfig
+	if p.tokens, err = access.Open(p.cfg.API.TokensFile, p.log, nil); err != nil {
+		return usageError{err}
 	}
-	return nil
-}
-
-func (p *process) connectAPI(context.Context) error {
-	p.apiFleet.set(p.fleet)
 	return nil
 }

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"net"
 	"os"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -19,10 +21,15 @@ import (
 	"go.temporal.io/sdk/log"
 
 	"github.com/egressfleet/egressfleet/activities/probe"
+	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/feedback"
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/echo"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
+	"github.com/egressfleet/egressfleet/internal/gateway"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/internal/tracing"
 	"github.com/egressfleet/egressfleet/providers/registry"
@@ -34,17 +41,18 @@ type Options struct {
 	// Environment supplies the TEMPORAL_* variables. Nil means the process environment.
 	Environment envconfig.EnvLookup
 	// DialTimeout is how long to wait for Temporal, and then again for its namespace. The
-	// default is one minute.
+	// default is one minute. With the gateway role, the wait for Temporal has no limit.
 	DialTimeout time.Duration
 	// Up, if set, is called when startup is complete.
 	Up func(Addresses)
 }
 
 // Addresses are the bound host:port addresses. Those of disabled roles are empty.
-type Addresses struct{ API, Metrics, Echo string }
+type Addresses struct{ API, Gateway, Metrics, Echo string }
 
 // Run runs the configured roles until a component fails or ctx is done, which is not an error.
-// It stops the API first, lets activities finish, and then closes connections and providers.
+// It fails readiness, drains the API and the gateway, lets activities finish, and then closes
+// connections and providers.
 func Run(ctx context.Context, cfg config.Config, opts Options) (err error) {
 	p := &process{
 		cfg: cfg, opts: opts, registry: telemetry.NewRegistry(), failed: make(chan error, 1),
@@ -81,7 +89,7 @@ type process struct {
 	registry *prometheus.Registry
 	failed   chan error // receives the first component failure
 	stops    []func() error
-	stopAPI  func() error // runs before stops, although the API starts early
+	drains   []func() error // stop the API and the gateway; they run concurrently, before stops
 
 	traces       *tracing.Traces // nil if tracing is disabled
 	interceptors []interceptor.WorkerInterceptor
@@ -94,41 +102,74 @@ type process struct {
 	releaser  *releaser
 	api       net.Listener
 	echo      *echo.Server // nil without the api role
-	apiFleet  *lazyFleet
 	addresses Addresses
 	up        atomic.Bool // startup is complete
+	stopping  atomic.Bool
+
+	// The api and gateway roles share these.
+	lazyFleet *lazyFleet      // nil without Temporal
+	view      *fleetview.View // nil without Temporal
+	watchers  []func() bool   // see viewWatched; complete before runView
+	bans      *feedback.Box
+	tokens    *access.File    // nil disables authentication
+	upstreams *proxylist.File // may be nil
+	gateway   atomic.Pointer[gateway.Gateway]
 }
 
 // steps returns the startup sequence. Ports and providers come first, so that local errors
-// surface before the wait for Temporal. The API is served during that wait, so that a supervisor
-// does not mistake a Temporal outage for a dead process.
+// surface before the wait for Temporal. The API and the gateway are served during that wait, so
+// that a supervisor does not mistake a Temporal outage for a dead process.
 func (p *process) steps() []func(context.Context) error {
 	type step = func(context.Context) error
 	steps := []step{p.openTraces, p.serveMetrics, p.readKeys}
-	add := func(role config.Role, more ...step) {
-		if p.cfg.HasRole(role) {
+	add := func(wanted bool, more ...step) {
+		if wanted {
 			steps = append(steps, more...)
 		}
 	}
-	add(config.RoleAPI, p.listenAPI, p.listenEcho)
-	add(config.RoleWorker, p.parseProbeTarget)
+	has := p.cfg.HasRole
+	needsView, needsTemporal := has(config.RoleAPI) || has(config.RoleGateway), !p.cfg.Standalone()
+	add(has(config.RoleAPI), p.listenAPI, p.listenEcho)
+	add(has(config.RoleWorker), p.parseProbeTarget)
 	steps = append(steps, p.loadProviders)
-	add(config.RoleAPI, p.serveAPI)
-	steps = append(steps, p.connect)
-	add(config.RoleWorker, p.inNamespace(p.prepareNamespace), p.startWorker, p.openReleaser)
-	add(config.RoleOutside, p.inNamespace(p.prepareOutside), p.startOutside)
-	add(config.RoleAPI, p.connectAPI, p.watchSchedules)
+	add(has(config.RoleAPI) || has(config.RoleGateway), p.readTokens)
+	add(needsView, p.openView)
+	add(has(config.RoleGateway), p.readUpstreams, p.serveGateway)
+	add(has(config.RoleAPI), p.serveAPI)
+	add(needsTemporal, p.connect)
+	add(needsView, p.runView)
+	add(has(config.RoleWorker), p.inNamespace(p.prepareNamespace), p.startWorker, p.openReleaser)
+	add(has(config.RoleOutside), p.inNamespace(p.prepareOutside), p.startOutside)
+	add(needsView && needsTemporal, p.connectView)
+	add(has(config.RoleAPI), p.watchSchedules)
 	return steps
+}
+
+// ready reports whether every role can do its job. A gateway on its own may be ready before it
+// has reached Temporal, if it has an upstreams file.
+func (p *process) ready() bool {
+	g := p.gateway.Load()
+	switch {
+	case p.stopping.Load():
+		return false
+	case g == nil:
+		return p.up.Load()
+	default:
+		return g.Ready() && (p.up.Load() || p.cfg.GatewayOnly())
+	}
 }
 
 // onStop registers a cleanup. Cleanups run in reverse order.
 func (p *process) onStop(f func() error) { p.stops = append(p.stops, f) }
 
 func (p *process) stop() error {
-	var errs []error
-	if p.stopAPI != nil {
-		errs = append(errs, p.stopAPI())
+	p.stopping.Store(true)
+	errs := make([]error, len(p.drains))
+	var wg sync.WaitGroup
+	for i, drain := range p.drains {
+		wg.Go(func() { errs[i] = drain() })
 	}
+	wg.Wait()
 	for i := len(p.stops) - 1; i >= 0; i-- {
 		errs = append(errs, p.stops[i]())
 	}
@@ -173,7 +214,7 @@ func (p *process) serveMetrics(ctx context.Context) error {
 	}
 	p.addresses.Metrics = l.Addr().String()
 	p.onStop(p.background(ctx, "metrics", func(ctx context.Context) error {
-		return telemetry.ServeMetrics(ctx, l, p.registry, p.up.Load, p.log)
+		return telemetry.ServeMetrics(ctx, l, p.registry, p.ready, p.log)
 	}))
 	return nil
 }
@@ -190,7 +231,11 @@ func (p *process) connect(ctx context.Context) error {
 	if err := errors.Join(p.addTracing(&server.Options), p.addMetrics(&server.Options)); err != nil {
 		return err
 	}
-	p.temporal, err = dial(ctx, server, p.dialTimeout(), p.log)
+	timeout := p.dialTimeout()
+	if p.cfg.HasRole(config.RoleGateway) {
+		timeout = math.MaxInt64 // exiting would cut the tunnels through the upstreams file
+	}
+	p.temporal, err = dial(ctx, server, timeout, p.log)
 	if err != nil {
 		return err
 	}
@@ -214,6 +259,7 @@ func (p *process) logStartup() {
 		slog.String("installation", p.cfg.Installation), slog.String("roles", p.cfg.RoleNames()),
 		slog.Any("providers", names), slog.String("api", p.addresses.API),
 		slog.String("metrics", p.addresses.Metrics), slog.String("echo", p.addresses.Echo),
+		slog.String("gateway", p.addresses.Gateway),
 		slog.Int64("memoryLimit", currentHeapLimit()), slog.Int("workflowsKept", limits.workflows),
 		slog.Int("workflowTasks", limits.tasks), slog.Int("activities", limits.activities), slog.Int("pid", os.Getpid()))
 	if p.opts.Up != nil {

@@ -18,8 +18,11 @@ func TestProcess_StopsInReverseOrder(t *testing.T) {
 			return errors.New(name + " failed")
 		})
 	}
-	p.stopAPI = func() error { order = append(order, "api"); return nil }
+	p.up.Store(true)
+	wasReady := true
+	p.drains = append(p.drains, func() error { order, wasReady = append(order, "api"), p.ready(); return nil })
 	err := p.stop()
+	require.False(t, wasReady, "readiness fails first")
 	require.Equal(t, []string{"api", "worker", "temporal", "metrics"}, order)
 	require.ErrorContains(t, err, "worker failed")
 	require.ErrorContains(t, err, "metrics failed")

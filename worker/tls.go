@@ -8,12 +8,15 @@ import (
 	"github.com/egressfleet/egressfleet/internal/keypair"
 )
 
-// serverTLS returns the API's TLS configuration. A rotated certificate applies to new
-// handshakes.
-func serverTLS(files config.TLS, log *slog.Logger) (*tls.Config, error) {
+// serverTLS returns the TLS configuration of the settings under section, or nil if they are
+// unset. A rotated certificate applies to new handshakes.
+func serverTLS(files config.TLS, section string, log *slog.Logger) (*tls.Config, error) {
+	if files == (config.TLS{}) {
+		return nil, nil //nolint:nilnil // TLS is optional
+	}
 	pair, err := keypair.Open(keypair.Files{
-		Certificate: files.Certificate, CertificateSetting: "api.tls.certificate",
-		Key: files.Key, KeySetting: "api.tls.key",
+		Certificate: files.Certificate, CertificateSetting: section + ".certificate",
+		Key: files.Key, KeySetting: section + ".key",
 	}, log)
 	if err != nil {
 		return nil, err

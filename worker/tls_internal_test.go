@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/api/server"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
@@ -36,6 +35,8 @@ func TestAPI_ServesTLSWithTokens(t *testing.T) {
 		failed: make(chan error, 1), registry: telemetry.NewRegistry(),
 	}
 	require.NoError(t, p.listenAPI(t.Context()))
+	require.NoError(t, p.readTokens(t.Context()))
+	require.NoError(t, p.openView(t.Context()))
 	require.NoError(t, p.serveAPI(t.Context()))
 	defer func() { require.NoError(t, p.stop()) }()
 	client := &http.Client{Transport: &http.Transport{
@@ -57,14 +58,4 @@ func TestAPI_ServesTLSWithTokens(t *testing.T) {
 	require.Equal(t, http.StatusOK, get("/healthz", "").StatusCode)
 	require.Equal(t, http.StatusUnauthorized, get("/v1/providers", "").StatusCode)
 	require.Equal(t, http.StatusNotFound, get("/v1/providers", "token").StatusCode, "authorised; no providers file")
-}
-
-func TestAPI_RejectsMissingSecurityFiles(t *testing.T) {
-	t.Parallel()
-	for _, api := range []config.API{
-		{TokensFile: "nowhere"}, {TLS: config.TLS{Certificate: "nowhere", Key: "nowhere"}},
-	} {
-		p := &process{log: slog.New(slog.DiscardHandler), cfg: config.Config{API: api}}
-		require.Error(t, p.configureAPISecurity(new(server.Options)))
-	}
 }

@@ -6,9 +6,13 @@ tokens:
     scopes: [discovery] # the only scope whose token may be passed in a URL
     requestsPerSecond: 200 # sustained rate, with bursts of twice that; default 50
 
+  - name: spider
+    sha256: 9d2e7b41c05f8a63e1b74d90a6c3f528b07e19d4c8a5362f71e0b9d45a8c6f13
+    scopes: [gateway] # the gateway's password; among the other scopes, only admin includes it
+
   - name: dashboard
     sha256: 1f0e62c4b73a95d87dc08a9be5513fd26c2b6f04a19d87e3350c6bd4f2819ea7
-    scopes: [read] # each scope includes those above it
+    scopes: [read] # read includes discovery, write includes read, and admin all
 
   - name: shop-deploy
     sha256: e29d10b6f7483ca5510de2c97fb86a34ad95c7130b8e42f6d3a1740f5c9b862e

@@ -2,7 +2,7 @@
 # Every key can also be set by a variable (EGRESSFLEET_API_PORT) or a flag (--api-port);
 # see docs/reference/settings.md. TEMPORAL_* variables override the temporal section.
 installation: dev # required: a DNS label, one per Temporal namespace
-roles: [api, worker] # or [outside] on another network: docs/runbooks/open-proxy.md
+roles: [api, worker] # optionally gateway; or [outside] on another network: docs/runbooks/open-proxy.md
 providersFile: docs/samples/providers.yaml
 # secretsDir: /run/secrets/egressfleet   # secretRef {name, key} is the file <name>/<key>
 
@@ -24,6 +24,13 @@ api:
   # tls:                                 # the default is plain HTTP
   #   certificate: /run/tls/tls.crt
   #   key: /run/tls/tls.key
+
+# One proxy URL for the whole fleet, served by the gateway role: docs/guides/gateway.md.
+gateway:
+  host: 127.0.0.1                        # a non-loopback address needs api.tokensFile
+  port: 8888
+  # upstreamsFile: proxies.txt           # bought proxies: docs/guides/proxy-lists.md
+  # sources: [10.20.0.0/16=spider]       # these clients get that token's permissions
 
 metrics:
   host: 127.0.0.1
