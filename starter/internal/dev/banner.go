@@ -15,6 +15,9 @@ import (
 // banner holds the values printed once the fleet is ready.
 type banner struct {
 	API, Metrics, Temporal, UI string // host:port
+	Gateway                    string // URL
+	GatewayFlags               string // for curl
+	Direct                     string // ip:port of a sample that needs no login, if any
 	Dir                        string
 	Proxies                    []string // ip:port of each sample
 	Starter                    string   // command line that connects to this fleet
@@ -23,6 +26,7 @@ type banner struct {
 }
 
 const bannerTemplate = `
+Gateway      {{.Gateway}}  (HTTP and SOCKS5)
 Page         http://{{.API}}/
 API          http://{{.API}}/v1/namespaces/default/proxies
 Discovery    http://{{.API}}/v1/discovery  (?format=txt: one proxy per line)
@@ -34,11 +38,13 @@ Logs         {{.Dir}}/log/worker.log
              {{.Dir}}/log/temporal.log
 
 Proxies      {{range $i, $p := .Proxies}}{{if $i}}, {{end}}http://{{$p}}{{end}}
-{{with index .Proxies 0}}
-Call the API through a proxy:
-  curl{{$.CurlFlags}} -x http://{{.}} http://{{$.API}}/healthz
+
+Call the API through the gateway, which takes the next proxy each time:
+  curl{{.CurlFlags}}{{.GatewayFlags}} -x {{.Gateway}} http://{{.API}}/healthz
 Fetch an HTTPS site (uses CONNECT):
-  curl{{$.CurlFlags}} -x http://{{.}} https://example.com/
+  curl{{.CurlFlags}}{{.GatewayFlags}} -x {{.Gateway}} https://example.com/
+{{with .Direct}}Use one proxy directly:
+  curl{{$.CurlFlags}} -x http://{{.}} http://{{$.API}}/healthz
 {{end}}
 List them:   {{.Starter}} get
 {{if .Ephemeral}}Stop:        Ctrl-C; instances and state are removed
@@ -62,7 +68,7 @@ func (r *runner) printBanner(ctx context.Context) error {
 	p := banner{
 		API: s.api.address(), Metrics: s.metrics.address(), Temporal: s.temporal.address(), UI: s.ui.address(),
 		Dir: s.dir, Starter: s.starterCommand(), CurlFlags: curlFlags(os.Getenv),
-		Ephemeral: s.ephemeral(),
+		Ephemeral: s.ephemeral(), Gateway: s.gateway.url(), GatewayFlags: s.gateway.curlFlags(),
 	}
 	samples, err := s.sampleProxies()
 	if err != nil {
@@ -74,6 +80,9 @@ func (r *runner) printBanner(ctx context.Context) error {
 			return err
 		}
 		p.Proxies = append(p.Proxies, summary.Address(current))
+		if p.Direct == "" && current.LoginRef() == nil {
+			p.Direct = summary.Address(current)
+		}
 	}
 	text, err := p.text()
 	if err != nil {

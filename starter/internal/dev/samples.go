@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,7 +18,9 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/starter/internal/summary"
 )
 
@@ -162,7 +165,11 @@ func (r *runner) checkServing(ctx context.Context, p v1.Proxy) error {
 		return errors.New(statusLine(p))
 	}
 	via := &url.URL{Scheme: "http", Host: summary.Address(p)}
-	if _, err := r.api().through(via).get(ctx, "/healthz"); err != nil {
+	login, err := sampleLogin(p)
+	if err != nil {
+		return err
+	}
+	if _, err := r.api().through(&url.URL{Scheme: via.Scheme, Host: via.Host, User: login}).get(ctx, "/healthz"); err != nil {
 		return fmt.Errorf("through %s/%s: %w", p.Metadata.Namespace, p.Metadata.Name, err)
 	}
 	listed, err := r.api().get(ctx, "/v1/discovery?format=txt")
@@ -170,6 +177,17 @@ func (r *runner) checkServing(ctx context.Context, p v1.Proxy) error {
 		err = fmt.Errorf("%s/%s: discovery does not list %s yet", p.Metadata.Namespace, p.Metadata.Name, via)
 	}
 	return err
+}
+
+// sampleLogin reads a proxy's login as the worker does. It returns nil if the proxy has none.
+func sampleLogin(p v1.Proxy) (*url.Userinfo, error) {
+	ref := p.LoginRef()
+	if ref == nil {
+		return nil, nil //nolint:nilnil // the login is optional
+	}
+	store := secrets.Store{Dir: os.Getenv(config.EnvSecretsDir), Getenv: os.Getenv}
+	user, password, err := store.Login(*ref)
+	return url.UserPassword(user, password), err
 }
 
 // apiClient calls the API of this run.

@@ -21,6 +21,7 @@ const (
 	defaultMetricsPort = 9464
 	defaultUIPort      = 8233
 	defaultEchoPort    = 8443
+	defaultGatewayPort = 8888
 )
 
 // Settings configures Run and Clean.
@@ -32,6 +33,7 @@ type Settings struct {
 	temporal portSetting
 	ui       portSetting
 	echo     portSetting
+	gateway  gatewaySettings
 	backend
 }
 
@@ -47,6 +49,9 @@ func (p portSetting) address() string { return net.JoinHostPort(env.Loopback, st
 // RunSettings returns the settings for Run from the environment and the flags of "starter dev".
 func RunSettings(providers, proxies string, beside []string) (Settings, error) {
 	s, err := settingsFromEnv(os.Getenv)
+	if err == nil {
+		err = s.gateway.readEnv(os.Environ())
+	}
 	if err == nil {
 		s.backend, err = backend{providers: providers, proxies: proxies}.resolve(beside)
 	}
@@ -69,6 +74,10 @@ func settingsFromEnv(getenv func(string) string) (Settings, error) {
 		temporal: portSetting{config.EnvTemporalPort, "Temporal", env.DefaultTemporalPort},
 		ui:       portSetting{config.EnvUIPort, "the Web UI", defaultUIPort},
 		echo:     portSetting{config.EnvEchoPort, "the echo server", defaultEchoPort},
+		gateway: gatewaySettings{
+			portSetting: portSetting{config.EnvGatewayPort, "the gateway", defaultGatewayPort},
+			explicit:    getenv(config.EnvGatewayPort) != "", host: env.Loopback,
+		},
 	}
 	var errs []error
 	for _, p := range s.ports() {
@@ -90,8 +99,13 @@ func settingsFromEnv(getenv func(string) string) (Settings, error) {
 	return s, errors.Join(append(errs, err)...)
 }
 
+// ports returns the ports that must be free.
 func (s *Settings) ports() []*portSetting {
-	return []*portSetting{&s.api, &s.metrics, &s.temporal, &s.ui, &s.echo}
+	ports := []*portSetting{&s.api, &s.metrics, &s.temporal, &s.ui, &s.echo}
+	if s.gateway.explicit {
+		ports = append(ports, &s.gateway.portSetting)
+	}
+	return ports
 }
 
 func (s *Settings) checkDistinct() error {

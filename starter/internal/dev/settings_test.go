@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"strconv"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -163,9 +164,11 @@ func TestWriteConfig_IsLoadable(t *testing.T) {
 	cfg, err := config.Sources{File: state.path("worker.yaml")}.Load()
 	require.NoError(t, err)
 	require.Equal(t, "dev", cfg.Installation)
-	require.Equal(t, "api,worker", cfg.RoleNames())
+	require.Equal(t, "api,gateway,worker", cfg.RoleNames())
 	require.Equal(t, []string{"127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:7233", "127.0.0.1:3"},
 		[]string{cfg.API.Address(), cfg.Metrics.Address(), cfg.Temporal.Address(), cfg.Echo.Listen().Address()})
+	require.Equal(t, "127.0.0.1:8888", cfg.Gateway.Address())
+	require.Equal(t, time.Second, cfg.Gateway.ShutdownGrace, "idle tunnels must not delay Ctrl-C")
 	require.Equal(t, "http://127.0.0.1:8233", cfg.Temporal.UI)
 	require.Equal(t, []string{"local"}, providerNames(t, cfg.ProvidersFile))
 }
@@ -195,7 +198,7 @@ func TestBanner_Golden(t *testing.T) {
 	text, err := banner{
 		API: "127.0.0.1:8080", Metrics: "127.0.0.1:9464", Temporal: "127.0.0.1:7233", UI: "127.0.0.1:8233",
 		Dir: "/somewhere/.dev", Proxies: []string{"127.64.0.1:3128", "127.64.0.2:3129"}, Starter: "bin/starter",
-		CurlFlags: curlFlags(fakeEnv(nil)),
+		CurlFlags: curlFlags(fakeEnv(nil)), Gateway: "http://127.0.0.1:8888", Direct: "127.64.0.1:3128",
 	}.text()
 	require.NoError(t, err)
 	want, err := os.ReadFile("testdata/page.txt")

@@ -2,6 +2,7 @@ package dev
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -82,22 +83,51 @@ func (r *runner) dialServer(ctx context.Context) (client.Client, error) {
 	return client.DialContext(ctx, options)
 }
 
-// startWorker configures and starts the worker, and waits until its API is ready.
-func (r *runner) startWorker(ctx context.Context) (err error) {
+// startWorker starts the worker, moving the gateway off its default port if that is taken. It
+// retries because another run may take the port between the check and the worker's start.
+func (r *runner) startWorker(ctx context.Context) error {
+	for move := r.settings.gateway.mustMove(ctx); ; move = true {
+		if move {
+			if err := r.moveGateway(ctx); err != nil {
+				return err
+			}
+		}
+		if err := r.launchWorker(ctx); !errors.Is(err, errGatewayPortTaken) {
+			return err
+		}
+	}
+}
+
+// launchWorker configures and starts the worker, and waits until its API is ready.
+func (r *runner) launchWorker(ctx context.Context) (err error) {
 	if err := r.settings.writeConfig(r.state); err != nil {
 		return err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	exited := func(cause error) {
+		if r.settings.gateway.lostPort(cause) {
+			cancel(errGatewayPortTaken)
+			return
+		}
+		r.abort(cause)
 	}
 	r.worker, err = start(program{
 		name: "the worker", path: filepath.Join(r.settings.binaries, workerBinary),
 		args: []string{"--config", r.state.path(workerFile)}, log: r.state.path(logDir, "worker.log"),
-		env: append(childEnv(os.Environ(), "CODEC_", "SECRET_"),
+		env: append(workerEnv(os.Environ()),
 			"TEMPORAL_ADDRESS="+r.settings.temporal.address(), "TEMPORAL_NAMESPACE="+devNamespace,
 			"TEMPORAL_CONFIG_FILE="+os.DevNull),
-	}, r.abort)
+	}, exited)
 	if err != nil {
 		return err
 	}
 	return poll(ctx, r.api().ready)
+}
+
+// workerEnv returns the variables that the worker inherits.
+func workerEnv(environ []string) []string {
+	return childEnv(environ, "CODEC_", "SECRET_", "SECRETS_DIR=", "GATEWAY_")
 }
 
 // childEnv drops the TEMPORAL_* and EGRESSFLEET_* variables, which could point a child at
@@ -123,12 +153,14 @@ func (s *Settings) writeConfig(state *stateDir) error {
 		providers = state.path(providersFile)
 	}
 	worker := m{
-		"installation": devInstallation, "roles": []string{"worker", "api"}, "providersFile": providers,
+		"installation": devInstallation, "roles": []string{"worker", "api", "gateway"}, "providersFile": providers,
 		"temporal": m{
 			"host": env.Loopback, "port": s.temporal.port, "namespace": devNamespace, "ui": "http://" + s.ui.address(),
 		},
 		"api": m{"host": env.Loopback, "port": s.api.port}, "metrics": m{"host": env.Loopback, "port": s.metrics.port},
 		"echo": m{"port": s.echo.port},
+		// A short grace period keeps Ctrl-C prompt while a browser holds idle tunnels.
+		"gateway": m{"port": s.gateway.port, "allowPrivateTargets": true, "shutdownGrace": "1s"},
 		// Local polls are cheap, and short intervals give a developer quick feedback.
 		"steadyPoll": "5s",
 		"drift":      m{"interval": "10s"}, "check": m{"interval": "15s"}, "gc": m{"interval": "1m"},
