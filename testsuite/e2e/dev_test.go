@@ -27,6 +27,7 @@ func TestDev_KeepsInstancesAcrossRestart(t *testing.T) {
 	dev := f.StartDev()
 	proxy, url := curlExample(t, dev)
 	require.Contains(t, fleettest.Fetch(t, proxy, url, nil), "ok")
+	endpoints := f.Endpoints()
 	instances := f.Instances()
 	require.Len(t, instances, 2)
 	require.Contains(t, f.starterFails("dev"), f.Path("dev"), "a second run names the locked directory")
@@ -38,6 +39,7 @@ func TestDev_KeepsInstancesAcrossRestart(t *testing.T) {
 	require.Equal(t, instances, f.Instances())
 	proxyAfter, _ := curlExample(t, dev)
 	require.Equal(t, proxy, proxyAfter)
+	require.Equal(t, endpoints, f.Endpoints())
 	dev.Interrupt()
 
 	f.starter("dev", "clean")
@@ -47,14 +49,17 @@ func TestDev_KeepsInstancesAcrossRestart(t *testing.T) {
 
 func TestDev_NamesVariableOfBusyPort(t *testing.T) {
 	t.Parallel()
-	f := newDevFixture(t)
-	port := strconv.Itoa(f.APIPort)
+	port := strconv.Itoa(fleettest.Port(t))
 	listener, err := net.Listen("tcp", "127.0.0.1:"+port)
 	require.NoError(t, err)
 	defer listener.Close()
-	out := f.starterFails("dev")
-	require.Contains(t, out, port)
-	require.Contains(t, out, "EGRESSFLEET_API_PORT")
+	for _, variable := range []string{"EGRESSFLEET_API_PORT", "EGRESSFLEET_GATEWAY_PORT"} {
+		f := newDevFixture(t)
+		f.Setenv(variable, port)
+		out := f.starterFails("dev")
+		require.Contains(t, out, port)
+		require.Contains(t, out, variable)
+	}
 }
 
 func TestDevClean_DeletesInstancesOfOwnProviders(t *testing.T) {

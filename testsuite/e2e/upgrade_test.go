@@ -63,6 +63,8 @@ func TestUpgrade_KeepsProxiesHoldAndBan(t *testing.T) {
 	}
 	require.EventuallyWithT(t, unchanged, fleettest.Timeout, fleettest.Tick, "after moving to the newest workflow version")
 	require.Contains(t, fleettest.Fetch(t, before.NotBanned[0], f.URL+"/healthz", nil), "ok")
+	gateway, url := curlExample(t, dev)
+	require.Contains(t, fleettest.Fetch(t, gateway, url, nil), "ok", "the gateway uses the released instances")
 
 	for _, name := range names {
 		f.Delete(name)

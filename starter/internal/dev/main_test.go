@@ -26,6 +26,10 @@ func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == local.Command {
 		os.Exit(local.Main(os.Args[2:]))
 	}
+	if len(os.Args) == 3 && os.Args[1] == "--config" {
+		fmt.Println(fakeWorker(os.Args[2]))
+		os.Exit(1)
+	}
 	if mode := os.Getenv(helperModeVar); mode != "" {
 		os.Exit(runHelper(mode))
 	}
