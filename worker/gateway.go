@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net"
 	"os"
 
 	"github.com/egressfleet/egressfleet/api/access"
@@ -36,7 +37,10 @@ func (p *process) serveGateway(ctx context.Context) error {
 	if err != nil {
 		return usageError{err}
 	}
-	l, err := listen(ctx, p.cfg.Gateway.Listen, "the gateway", config.EnvGatewayPort)
+	// Keep-alive and MPTCP cost CPU per tunnel, and the idle timeout already covers dead peers.
+	tcp := &net.ListenConfig{KeepAlive: -1}
+	tcp.SetMultipathTCP(false)
+	l, err := listenWith(ctx, tcp, p.cfg.Gateway.Listen, "the gateway", config.EnvGatewayPort)
 	if err != nil {
 		return err
 	}

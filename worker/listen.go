@@ -12,7 +12,13 @@ import (
 
 // listen opens a TCP port. Errors name the listener and the variable that sets its port.
 func listen(ctx context.Context, addr config.Listen, name, variable string) (net.Listener, error) {
-	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", addr.Address())
+	return listenWith(ctx, &net.ListenConfig{}, addr, name, variable)
+}
+
+func listenWith(
+	ctx context.Context, options *net.ListenConfig, addr config.Listen, name, variable string,
+) (net.Listener, error) {
+	l, err := options.Listen(ctx, "tcp", addr.Address())
 	switch {
 	case errors.Is(err, syscall.EADDRINUSE):
 		return nil, fmt.Errorf("port %d for %s is in use on %s: free it, or set %s to another port",

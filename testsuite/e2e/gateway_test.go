@@ -124,7 +124,9 @@ func TestDev_GatewayRotatesOverProxiesWithLogin(t *testing.T) {
 	f.Setenv("EGRESSFLEET_SECRETS_DIR", "secrets")
 	f.Setenv("EGRESSFLEET_GATEWAY_ACCESS_LOG", true)
 	const document = "metadata: {name: %s}\nspec: {provider: local, port: 3128, authRef: {name: proxy, key: login}}\n"
-	dev := f.StartDev("--proxies", f.Write("proxies.yaml", fmt.Sprintf(document+"---\n"+document, "a", "b")))
+	f.writeProviders("local")
+	dev := f.StartDev("--providers", f.Path("providers.yaml"),
+		"--proxies", f.Write("proxies.yaml", fmt.Sprintf(document+"---\n"+document, "a", "b")))
 	gateway, target := curlExample(t, dev)
 	require.Contains(t, fleettest.Fetch(t, gateway, target, nil), "ok")
 
