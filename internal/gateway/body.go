@@ -23,7 +23,9 @@ type requestBody struct {
 
 // newRequestBody buffers the small body of an idempotent request (RFC 9110, section 9.2.2).
 func newRequestBody(req *http.Request) (*requestBody, error) {
-	idempotent := isSafe(req.Method) || req.Method == http.MethodPut || req.Method == http.MethodDelete
+	idempotent := slices.Contains([]string{
+		http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace, http.MethodPut, http.MethodDelete,
+	}, req.Method)
 	switch {
 	case req.ContentLength == 0:
 		return &requestBody{replayable: idempotent}, nil
@@ -35,11 +37,6 @@ func newRequestBody(req *http.Request) (*requestBody, error) {
 		return nil, errRequestBody
 	}
 	return &requestBody{replayable: true, buffered: buffered}, nil
-}
-
-func isSafe(method string) bool {
-	return method == http.MethodGet || method == http.MethodHead || method == http.MethodOptions ||
-		method == http.MethodTrace
 }
 
 // open returns the body for one attempt, or nil if there is none. Closing it has no effect,

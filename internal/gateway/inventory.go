@@ -145,9 +145,8 @@ func (inv *inventory) listMembers() (members []*member) {
 		return nil
 	}
 	for _, e := range inv.list.Entries() {
-		l := &login{e.User, e.Password}
-		u := inv.upstream(upstreamKey{name: e.ID, scheme: e.Scheme, addr: e.Addr}, func() *login { return l })
-		u.login.Store(l) // an edited password may keep its ID
+		key := upstreamKey{name: e.ID, scheme: e.Scheme, addr: e.Addr}
+		u := inv.upstream(key, func() *login { return &login{e.User, e.Password} })
 		members = append(members, &member{
 			upstream: u, labels: e.Labels, exit: e.ID, attrs: selector{provider: staticProvider, region: e.Region},
 		})

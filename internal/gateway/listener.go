@@ -146,6 +146,9 @@ func (c *clientConn) Close() error {
 	return c.Conn.Close()
 }
 
+// NetConn lets the relay reset the connection.
+func (c *clientConn) NetConn() net.Conn { return c.Conn }
+
 // CloseWrite shuts down the sending side.
 func (c *clientConn) CloseWrite() error {
 	if conn, ok := c.Conn.(interface{ CloseWrite() error }); ok {

@@ -47,6 +47,9 @@ func newMetrics(g *Gateway) *metrics {
 		}
 	}
 	registerSelectionGauges(factory, g)
+	if g.opts.List != nil && g.opts.Metrics != nil {
+		g.opts.Metrics.MustRegister(g.opts.List)
+	}
 	if g.opts.View != nil {
 		registerViewGauges(factory, g.opts.View)
 	}

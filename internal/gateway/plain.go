@@ -15,8 +15,8 @@ import (
 type plainHTTP struct {
 	gateway   *Gateway
 	forwarder *relay.Forwarder
-	// A pooled connection may be closed by the upstream just as it is reused. Requests that
-	// net/http would not repeat after that get a fresh one.
+	// Connections through SOCKS5 are always fresh: they lead to the site, so the pool would not
+	// tell the upstreams apart.
 	pooled, fresh *relay.Transport
 }
 
@@ -111,10 +111,9 @@ func (p *plainHTTP) RoundTrip(req *http.Request) (resp *http.Response, err error
 }
 
 func (p *plainHTTP) send(req *http.Request, u *upstream) (*http.Response, error) {
-	transport := p.fresh
-	// The pool would not tell SOCKS5 upstreams apart, because their connections lead to the site.
-	if isSafe(req.Method) && req.Body == nil && u.scheme != schemeSOCKS {
-		transport = p.pooled
+	transport := p.pooled
+	if u.scheme == schemeSOCKS {
+		transport = p.fresh
 	}
 	resp, err := transport.RoundTrip(req)
 	switch {
@@ -159,7 +158,7 @@ func (p *plainHTTP) dial(ctx context.Context, _, _ string) (conn net.Conn, err e
 	} else {
 		conn, err = p.gateway.dialer.dial(ctx, to.upstream)
 	}
-	if err == nil && !to.replayable {
+	if err == nil && !to.replayable { // such a request never takes a pooled connection
 		to.request.committed.Store(true)
 	}
 	return conn, err

@@ -1,0 +1,213 @@
+package gateway
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+
+	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/feedback"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
+	"github.com/egressfleet/egressfleet/testsuite/harness/output"
+)
+
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+
+// site is a name that only the test upstreams know.
+const site = "shop.invalid"
+
+// lab is a gateway with its clients and upstreams.
+type lab struct {
+	*Gateway
+	t         *testing.T
+	opts      Options
+	logs      output.Log
+	fleet     atomic.Pointer[fleetview.State]
+	addr      string
+	stop      context.CancelFunc
+	stopped   chan struct{}
+	clientIP  string
+	roots *x509.CertPool
+	simulated bool
+	listeners sync.Map // by address; the only places that dial connects to
+	nextPort  int
+	exits     int
+}
+
+// newLab returns a lab on loopback TCP.
+func newLab(t *testing.T) *lab {
+	l := &lab{t: t, clientIP: "127.0.0.1", stopped: make(chan struct{})}
+	log := slog.New(slog.NewTextHandler(&l.logs, nil))
+	l.opts = Options{
+		View: l, Bans: feedback.New(nil, feedback.Options{Logger: log, Clock: fleetview.SystemClock{}}),
+		Limits: DefaultLimits(), Logger: log, Metrics: prometheus.NewRegistry(),
+	}
+	return l
+}
+
+// simulate runs test in a lab with an in-memory network and a simulated clock.
+func simulate(t *testing.T, test func(*testing.T, *lab)) {
+	synctest.Test(t, func(t *testing.T) {
+		t.Cleanup(func() { advance(time.Minute) }) // lets abandoned pings time out
+		l := newLab(t)
+		l.simulated = true
+		test(t, l)
+	})
+}
+
+func advance(d time.Duration) {
+	<-time.After(d)
+	synctest.Wait()
+}
+
+func (l *lab) Current() (fleetview.State, bool) {
+	if state := l.fleet.Load(); state != nil {
+		return *state, true
+	}
+	return fleetview.State{}, false
+}
+
+func (l *lab) setFleet(upstreams ...*testUpstream) {
+	snapshot := new(fleetview.Snapshot)
+	for _, u := range upstreams {
+		snapshot.Proxies = append(snapshot.Proxies, new(u.Proxy))
+	}
+	l.fleet.Store(&fleetview.State{Snapshot: snapshot})
+}
+
+// start runs the gateway. The first request tries the upstreams in the order of their creation.
+func (l *lab) start(upstreams ...*testUpstream) {
+	l.setFleet(upstreams...)
+	l.Gateway = New(l.opts)
+	l.dialer.dialTCP, l.dialer.roots = l.dial, l.roots
+	listener := l.listen()
+	l.addr = listener.Addr().String()
+	var ctx context.Context
+	ctx, l.stop = context.WithCancel(l.t.Context())
+	var err error
+	go func() {
+		defer close(l.stopped)
+		err = l.Run(ctx, listener)
+	}()
+	l.t.Cleanup(func() {
+		<-l.stopped
+		require.NoError(l.t, err)
+	})
+}
+
+func (l *lab) listen() (listener net.Listener) {
+	if l.simulated {
+		l.nextPort++
+		listener = &pipeListener{port: l.nextPort, conns: make(chan net.Conn), closed: make(chan struct{})}
+	} else {
+		var err error
+		listener, err = net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(l.t, err)
+	}
+	l.listeners.Store(listener.Addr().String(), listener)
+	return listener
+}
+
+func (l *lab) dial(ctx context.Context, network, addr string) (net.Conn, error) {
+	switch listener, _ := l.listeners.Load(addr); listener := listener.(type) {
+	case nil:
+		l.t.Errorf("direct connection to %s", addr)
+	case *pipeListener:
+		near, far := net.Pipe()
+		select {
+		case listener.conns <- pipeConn{far, netip.MustParseAddr(l.clientIP)}:
+			return near, nil
+		case <-listener.closed:
+		}
+	case net.Listener:
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}
+	return nil, syscall.ECONNREFUSED
+}
+
+type pipeListener struct {
+	port   int
+	conns  chan net.Conn
+	closed chan struct{}
+}
+
+func (p *pipeListener) Addr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: p.port} }
+func (p *pipeListener) Close() error   { close(p.closed); return nil }
+
+func (p *pipeListener) Accept() (net.Conn, error) {
+	select {
+	case c := <-p.conns:
+		return c, nil
+	case <-p.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+type pipeConn struct {
+	net.Conn
+	from netip.Addr
+}
+
+func (c pipeConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: c.from.AsSlice()} }
+
+// useTokens configures tokens from "name: YAML fields", each with the password "secret-NAME".
+func (l *lab) useTokens(tokens ...string) (rewrite func(...string)) {
+	path := filepath.Join(l.t.TempDir(), "tokens.yaml")
+	rewrite = func(tokens ...string) {
+		text := "tokens:\n"
+		for _, token := range tokens {
+			name, fields, _ := strings.Cut(token, ": ")
+			text += fmt.Sprintf("  - {name: %s, sha256: %x, %s}\n", name, sha256.Sum256([]byte("secret-"+name)), fields)
+		}
+		writeLines(l.t, path, text)
+	}
+	rewrite(tokens...)
+	var err error
+	l.opts.Tokens, err = access.Open(path, l.opts.Logger, nil)
+	require.NoError(l.t, err)
+	return rewrite
+}
+
+func (l *lab) useList(lines ...string) (path string) {
+	path = filepath.Join(l.t.TempDir(), "upstreams.txt")
+	writeLines(l.t, path, lines...)
+	var err error
+	l.opts.List, err = proxylist.Open(path, proxylist.Options{Logger: l.opts.Logger})
+	require.NoError(l.t, err)
+	return path
+}
+
+func writeLines(t *testing.T, path string, lines ...string) {
+	require.NoError(t, os.WriteFile(path, []byte(strings.Join(lines, "\n")+"\n"), 0o600))
+}
+
+func (l *lab) ejected() (names []string) {
+	for _, m := range l.inventory.current().members {
+		if m.ejected.Load() {
+			names = append(names, strings.TrimPrefix(m.name, "default/"))
+		}
+	}
+	return names
+}
+
+func (l *lab) ban(u *testUpstream, domain string) {
+	l.opts.Bans.Take(feedback.ReportOf(u.Proxy, domain, v1.ReportBanned, time.Now()))
+}

@@ -1,0 +1,72 @@
+package gateway
+
+import (
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/feedback"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
+	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
+)
+
+func openFiles(t require.TestingT) int {
+	dir, err := os.Open("/dev/fd")
+	require.NoError(t, err)
+	defer dir.Close()
+	names, err := dir.Readdirnames(0)
+	require.NoError(t, err)
+	return len(names)
+}
+
+func TestResources_TwoDescriptorsPerTunnel(t *testing.T) {
+	l := newLab(t)
+	l.start(l.upstream("a", working))
+	before := openFiles(t)
+	var tunnels []*client
+	for range 400 {
+		tunnels = append(tunnels, l.openTunnel(""))
+	}
+	for _, c := range tunnels {
+		require.True(t, c.echoes())
+	}
+	// The client and the upstream hold one more each.
+	assert.LessOrEqual(t, openFiles(t)-before, 400*(2+2))
+}
+
+func TestResources_ReturnToBaseline(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(-1)) // finalizers would close leaked sockets
+	l := newLab(t)
+	l.opts.Limits.HalfCloseTimeout = 10 * time.Millisecond
+	release := make(chan struct{})
+	l.start(l.upstream("a", httpProxy(func(u *testUpstream, c net.Conn, req *http.Request) {
+		serveSite(u, c, req)
+		<-release // neither responds nor closes
+	})))
+	l.openTunnel("") // the gateway's own goroutines are running by now
+	files, goroutines := openFiles(t), runtime.NumGoroutine()
+
+	var clients []*client
+	for range 100 {
+		c := l.openTunnel("")
+		require.NoError(t, c.Conn.(*net.TCPConn).CloseWrite())
+		clients = append(clients, c)
+	}
+	for request := range malformed {
+		c := l.client()
+		c.send(request)
+		clients = append(clients, c)
+	}
+	for _, c := range clients {
+		c.rest() // returns when the gateway closes
+		require.NoError(t, c.Close())
+	}
+	close(release)
+	assert.EventuallyWithT(t, func(t *assert.CollectT) {
+		assert.LessOrEqual(t, openFiles(t), files)
+		assert.LessOrEqual(t, runtime.NumGoroutine(), goroutines+1) // this check runs in one
+		assert.InDelta(t, 1, testutil.ToFloat64(l.metrics.connections), 0)
+	}, time.Minute, 10*time.Millisecond)
+}

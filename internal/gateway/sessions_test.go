@@ -1,0 +1,98 @@
+package gateway
+
+import (
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/feedback"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
+	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
+)
+
+func (l *lab) sessionExits(n int) (exits []string) {
+	for i := range n {
+		exits = append(exits, l.exit(fmt.Sprint("session-", i)))
+	}
+	return exits
+}
+
+func TestSessions_MoveOnlyWithTheirProxy(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		fleet := l.upstreams(working, strings.Split("abcdefghij", "")...)
+		l.start(fleet...)
+		before := l.sessionExits(1000)
+		for _, u := range fleet {
+			assert.InDelta(t, 100, len(u.received()), 35)
+		}
+
+		slices.Reverse(fleet)
+		l.setFleet(fleet[1:]...)
+		after := l.sessionExits(1000)
+		for i := range before {
+			require.Equal(t, before[i] == "j", before[i] != after[i], "session %d", i)
+		}
+
+		l.setFleet(append(fleet, l.upstream("new", working))...)
+		assert.Equal(t, after, l.sessionExits(1000))
+	})
+}
+
+func TestSessions_AreBoundedAndExpire(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		l.opts.Limits.MaxSessions, l.opts.Limits.SessionTimeout = 10, time.Minute
+		l.start(l.upstreams(working, "a", "b", "c")...)
+		before := l.sessionExits(30)
+		assert.Equal(t, 10, l.balancer.sessionCount())
+		l.openTunnel("session-open")
+		advance(2 * time.Minute)
+		assert.Equal(t, 1, l.balancer.sessionCount())
+		assert.Equal(t, before, l.sessionExits(30), "hashing gives the same exits without pins")
+	})
+}
+
+func TestSessions_MoveOnUpstreamFaultOnly(t *testing.T) {
+	for want, failure := range map[string]behaviour{"a": respondsStatus(503), "b": silent} {
+		simulate(t, func(t *testing.T, l *lab) {
+			a := l.upstream("a", working)
+			l.start(a)
+			require.Equal(t, "a", l.exit("session-cart"))
+			l.setFleet(a, l.upstream("b", working))
+			a.set(failure)
+			assert.Equal(t, "b", l.exit("session-cart"))
+			a.set(working)
+			advance(time.Minute)
+			assert.Equal(t, want, l.exit("session-cart"))
+		})
+	}
+}
+
+func TestSessions_BelongToTheirToken(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		l.useTokens("one: scopes: [gateway]", "two: scopes: [gateway]")
+		a := l.upstream("a", working)
+		l.start(a)
+		l.exit("session-cart:secret-one")
+		exit, ip, _ := l.SessionExit(l.opts.Tokens.Named("one"), "cart")
+		assert.Equal(t, []string{"default/a", a.Status.EgressIP}, []string{exit, ip})
+		_, _, ok := l.SessionExit(l.opts.Tokens.Named("two"), "cart")
+		assert.False(t, ok)
+	})
+}
+
+func TestSessions_ForwardedReportBansOneExit(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		unused := struct{ feedback.Fleet }{}
+		l.opts.Bans = feedback.New(unused, feedback.Options{Logger: l.opts.Logger, Clock: fleetview.SystemClock{}})
+		l.start(l.upstreams(working, "a", "b", "c")...)
+		first := l.exit("session-cart")
+		advance(time.Second)
+		l.opts.Bans.ForwardSession(access.Everything().Name, "cart", site)
+		moved := l.countExits(3, "session-cart")
+		assert.Len(t, moved, 1)
+		assert.NotContains(t, moved, first)
+		assert.Len(t, l.countExits(6, ""), 2)
+	})
+}
