@@ -140,10 +140,10 @@ linters:
             - pkg: github.com/labstack/echo
             - pkg: github.com/egressfleet/egressfleet/providers/
             - pkg: github.com/egressfleet/egressfleet/internal/fleet
-        # The API uses Temporal only through internal/fleet.
+        # The API and the gateway use Temporal only through internal/fleet.
         no-temporal:
           list-mode: lax
-          files: ["${base-path}/api/**", "${base-path}/activities/probe/*", "${base-path}/internal/disruption/*", "${base-path}/starter/explain/*", "${base-path}/starter/terminal/*", "!$test"]
+          files: ["${base-path}/api/**", "${base-path}/internal/gateway/**", "${base-path}/internal/relay/*", "${base-path}/activities/probe/*", "${base-path}/internal/disruption/*", "${base-path}/starter/explain/*", "${base-path}/starter/terminal/*", "!$test"]
           deny:
             - pkg: go.temporal.io
             - pkg: github.com/egressfleet/egressfleet/workflows

@@ -34,7 +34,7 @@ help: ## list the targets
 	@awk 'BEGIN {FS = ":.*## "} /^##@/ {print substr($$0, 5)} /^[a-z0-9-]+:.*## / {printf "  %-28s %s\n", $$1, $$2}' \
 	$(MAKEFILE_LIST)
 
-run: tool-temporal build ## run Temporal, the worker, the API and two sample proxies
+run: tool-temporal build ## run Temporal, the worker, the API, the gateway and two sample proxies
 	@exec bin/starter dev
 
 run-gcp-fake: tool-temporal build ## like run, with a fake Compute Engine and temporary state
@@ -136,10 +136,14 @@ chaos-fleet: tool-chaos ## test drift, health and orphan collection under faults
 chaos-gcp: tool-chaos ## test the gcp provider against a failing fake
 	@bin/chaos gcp
 
+chaos-gateway: tool-chaos worker-static ## send requests through the gateway while proxies and Temporal fail
+	@$(need-linux)
+	@bin/chaos gateway $(if $(OUTAGE),-outage $(OUTAGE))
+
 test-tools: tool-temporal build ## test with real browsers, clients, proxies and shells (root)
 	@$(need-root)
 	@$(call need,browser,squid tinyproxy xorriso ip unshare curl prometheus chromium scrapy node npm bash zsh fish)
-	$(TEST_TOOLS) $(SUITES)/stockproxies ./providers/kvm/seed $(SUITES)/snippets $(SUITES)/page
+	$(TEST_TOOLS) $(SUITES)/stockproxies ./providers/kvm/seed $(SUITES)/snippets $(SUITES)/page $(SUITES)/fidelity
 	$(TEST_TOOLS) -run '^TestShell|^TestScreenshot' ./starter/internal/cli
 	$(TEST_TOOLS) -run '^TestPage_' ./testsuite/e2e
 
@@ -199,7 +203,7 @@ e2e-cluster: tool-cluster ## test failover and recovery on a Temporal cluster (r
 ##@ Benchmarks (see docs/internals/performance.md)
 
 BENCH := $(if $(SIZES),-sizes $(SIZES)) $(if $(RUNS),-runs $(RUNS))
-bench: tool-bench ## run all, for over an hour (needs nginx); bench-NAME runs one
+bench: tool-bench ## run all, for over an hour (needs nginx, haproxy and squid); bench-NAME runs one
 	@bin/bench $(BENCH)
 
 bench-%: tool-bench

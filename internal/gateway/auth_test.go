@@ -1,15 +1,13 @@
 package gateway
 
 import (
-	"github.com/prometheus/client_golang/prometheus/testutil"
+	"net/http"
+	"net/netip"
+	"strings"
+	"testing"
+
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/egressfleet/egressfleet/api/access"
-	"github.com/egressfleet/egressfleet/api/feedback"
-	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleetview"
-	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
 
 func TestAuth_NeedsGatewayScope(t *testing.T) {

@@ -1,15 +1,13 @@
 package gateway
 
 import (
-	"github.com/prometheus/client_golang/prometheus/testutil"
-	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
+	"fmt"
+	"net/http"
+	"testing"
 
-	"github.com/egressfleet/egressfleet/api/access"
-	"github.com/egressfleet/egressfleet/api/feedback"
+	"github.com/stretchr/testify/assert"
+
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleetview"
-	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
 
 func TestSelection_IsEvenOverExitIPs(t *testing.T) {

@@ -43,7 +43,8 @@ type proxyError struct {
 	result   result
 	kind     string // an error type of RFC 9209, section 2.3
 	details  string
-	received int // the upstream's status code, if any
+	received int    // the upstream's status code, if any
+	nextHop  string // the last upstream tried, if any
 
 	fault        fault
 	loginRefused bool

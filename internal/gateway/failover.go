@@ -43,7 +43,9 @@ func (g *Gateway) failover(ctx context.Context, r *request, send sendFunc) error
 		}
 		failures = append(failures, failure)
 	}
-	return failures[len(failures)-1]
+	last := *failures[len(failures)-1]
+	last.nextHop = r.exit.Load().name
+	return &last
 }
 
 // attempt sends r through u. An instance keeps the password that it was created with, so the

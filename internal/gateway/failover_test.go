@@ -1,23 +1,29 @@
 package gateway
 
 import (
+	"context"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/api/access"
-	"github.com/egressfleet/egressfleet/api/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleetview"
-	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
 
 func TestFailover_EjectsFaultyUpstream(t *testing.T) {
 	for name, faulty := range map[string]behaviour{
 		"refuses": nil, "silent": silent, "hangs up": hangsUp, "not HTTP": responds("SSH-2.0-OpenSSH\r\n"),
-		"wrong login":            respondsStatus(http.StatusProxyAuthRequired),
+		"wrong login":           respondsStatus(http.StatusProxyAuthRequired),
 		"wrong tinyproxy login": responds("HTTP/1.0 401 Unauthorized\r\nServer: tinyproxy/1.11.1\r\n\r\n"),
-		"endless head":           responds("HTTP/1.1 200 OK\r\nX: " + strings.Repeat("x", 1<<20)),
+		"endless head":          responds("HTTP/1.1 200 OK\r\nX: " + strings.Repeat("x", 1<<20)),
 	} {
 		t.Run(name, func(t *testing.T) {
 			eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
@@ -49,7 +55,7 @@ func TestFailover_ReportsLastFailure(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 				l.start(l.upstreams(test.faulty, "a", "b", "c", "d")...)
-				l.request(p, site, "").assertRefused(t, test.status, "error="+kind)
+				l.request(p, site, "").assertRefused(t, test.status, "error="+kind+`; next-hop="default/c"`)
 				assert.InDelta(t, 2, testutil.ToFloat64(l.metrics.failovers), 0)
 			})
 		})

@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"crypto/sha256"
+	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"net"
@@ -45,7 +46,7 @@ type lab struct {
 	stop      context.CancelFunc
 	stopped   chan struct{}
 	clientIP  string
-	roots *x509.CertPool
+	roots     *x509.CertPool
 	simulated bool
 	listeners sync.Map // by address; the only places that dial connects to
 	nextPort  int

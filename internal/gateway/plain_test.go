@@ -1,15 +1,12 @@
 package gateway
 
 import (
-	"github.com/prometheus/client_golang/prometheus/testutil"
-	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
+	"io"
+	"net"
+	"net/http"
+	"testing"
 
-	"github.com/egressfleet/egressfleet/api/access"
-	"github.com/egressfleet/egressfleet/api/feedback"
-	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleetview"
-	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
+	"github.com/stretchr/testify/assert"
 )
 
 func TestPlain_HidesClientAndNamesExit(t *testing.T) {

@@ -1,15 +1,17 @@
 package gateway
 
 import (
+	"net"
+	"net/http"
+	"os"
+	"runtime"
+	"runtime/debug"
+	"testing"
+	"time"
+
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/egressfleet/egressfleet/api/access"
-	"github.com/egressfleet/egressfleet/api/feedback"
-	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleetview"
-	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
 
 func openFiles(t require.TestingT) int {

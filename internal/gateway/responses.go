@@ -38,6 +38,9 @@ func quote(s string) string {
 
 func (e *proxyError) header() http.Header {
 	status := proxyName + "; error=" + e.kind
+	if e.nextHop != "" {
+		status += "; next-hop=" + quote(e.nextHop)
+	}
 	if e.received != 0 {
 		status += "; received-status=" + strconv.Itoa(e.received)
 	}

@@ -1,15 +1,15 @@
 package gateway
 
 import (
-	"github.com/prometheus/client_golang/prometheus/testutil"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/egressfleet/egressfleet/api/access"
-	"github.com/egressfleet/egressfleet/api/feedback"
-	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleetview"
-	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
 
 func TestTunnel_KeepsDataSentWithHandshake(t *testing.T) {
