@@ -18,6 +18,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/cost"
 	"github.com/egressfleet/egressfleet/testsuite/bench/create"
 	"github.com/egressfleet/egressfleet/testsuite/bench/discovery"
+	"github.com/egressfleet/egressfleet/testsuite/bench/gateway"
 	"github.com/egressfleet/egressfleet/testsuite/bench/latency"
 	"github.com/egressfleet/egressfleet/testsuite/bench/memory"
 	"github.com/egressfleet/egressfleet/testsuite/bench/probes"
@@ -32,6 +33,7 @@ import (
 func parts() []runner.Part {
 	return []runner.Part{
 		discovery.Part(), discovery.Refresh(), probes.Part(), probes.Hanging(), sweep.Part(), create.Part(), create.Clients(),
+		gateway.Tunnels(), gateway.Bulk(), gateway.Small(), gateway.Idle(), gateway.Upstreams(), gateway.HTTP(),
 		latency.Part(), startup.Part(), cost.Part(), cost.Detection(),
 		memory.Part(), memory.Cached(), soak.Part(),
 	}
@@ -40,6 +42,7 @@ func parts() []runner.Part {
 // subcommands are the entry points of the subprocesses that parts start.
 var subcommands = map[string]func(ctx context.Context, args []string, out io.Writer) error{
 	discovery.ServeCommand: discovery.ServeMain, memory.ServeCommand: memory.ServeMain,
+	gateway.StubCommand: gateway.StubMain,
 }
 
 func main() {

@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
@@ -25,16 +26,13 @@ type apiServer struct {
 	stdin   io.Closer
 }
 
-// ProfileEnv names the variable that holds the directory for subprocess profiles.
-const ProfileEnv = "BENCH_PROFILE"
-
 func startAPIServer(ctx context.Context, size int) (*apiServer, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
 	}
 	args := []string{ServeCommand, "-size", strconv.Itoa(size)}
-	if dir := os.Getenv(ProfileEnv); dir != "" {
+	if dir := os.Getenv(runner.ProfileEnv); dir != "" {
 		args = append(args, "-profile", filepath.Join(dir, fmt.Sprintf("discovery-server-%d.cpu", size)))
 	}
 	s := &apiServer{cmd: exec.Command(self, args...)} //nolint:gosec,noctx // stopped by close

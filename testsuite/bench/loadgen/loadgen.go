@@ -15,7 +15,7 @@ import (
 // Load describes a request to send repeatedly.
 type Load struct {
 	Address     string // host:port
-	Path        string
+	Path        string // an absolute URL if Address is a proxy
 	Header      string // lines that end in \r\n
 	WantStatus  int    // any other status is an error
 	Connections int
@@ -30,6 +30,9 @@ type Result struct {
 
 // bufferSize is the read buffer size. Larger buffers were no faster.
 const bufferSize = 256 << 10
+
+// responseTimeout turns a hanging server into an error.
+const responseTimeout = 30 * time.Second
 
 // Run sends requests until Duration has elapsed or ctx is done.
 func (l Load) Run(ctx context.Context) (Result, error) {
@@ -48,7 +51,7 @@ func (l Load) Run(ctx context.Context) (Result, error) {
 	o := Result{Elapsed: time.Since(start).Seconds()}
 	for i, c := range clients {
 		if errs[i] != nil {
-			return o, fmt.Errorf("GET http://%s%s: %w", l.Address, l.Path, errs[i])
+			return o, fmt.Errorf("GET %s from %s: %w", l.Path, l.Address, errs[i])
 		}
 		o.Latencies = append(o.Latencies, c.latencies...)
 	}
@@ -69,6 +72,9 @@ func (c *client) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { _ = c.conn.Close() }()
+	if err := c.conn.SetDeadline(time.Now().Add(c.load.Duration + responseTimeout)); err != nil {
+		return err
+	}
 	request := []byte("GET " + c.load.Path + " HTTP/1.1\r\nHost: " + c.load.Address + "\r\n" + c.load.Header + "\r\n")
 	for ctx.Err() == nil {
 		start := time.Now()

@@ -21,8 +21,8 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/testsuite/bench/discovery"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
@@ -69,7 +69,7 @@ func ServeMain(ctx context.Context, args []string, out io.Writer) error {
 		return err
 	}
 	defer stop()
-	dir := os.Getenv(discovery.ProfileEnv)
+	dir := os.Getenv(runner.ProfileEnv)
 	if dir != "" {
 		runtime.MemProfileRate = memProfileRate
 	}

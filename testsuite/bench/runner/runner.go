@@ -50,6 +50,9 @@ type Samples map[string]Sample
 // Sample is one measurement. Baseline is 0 if there is none.
 type Sample struct{ Value, Baseline float64 }
 
+// ProfileEnv names the variable that holds the directory for subprocess profiles.
+const ProfileEnv = "BENCH_PROFILE"
+
 const defaultRuns = 5
 
 // Alternate runs baseline and subject in sequence. It swaps their order on odd iterations, so

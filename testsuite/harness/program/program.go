@@ -3,6 +3,7 @@
 package program
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -11,9 +12,13 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
 const (
+	startTimeout = 2 * time.Minute
+	pollInterval = 50 * time.Millisecond
 	// stopTimeout exceeds the worker's grace period for running activities.
 	stopTimeout = 75 * time.Second
 	tailBytes   = 3000 // log output included in an error
@@ -26,6 +31,7 @@ var ErrExited = errors.New("exited unexpectedly")
 type Program struct {
 	Name    string
 	Argv    []string
+	Env     []string            // added to PATH
 	User    *syscall.Credential // nil means the current user
 	CPUTime time.Duration       // total of the runs before the current one
 	log     string
@@ -49,6 +55,7 @@ func (p *Program) Start() error {
 	}
 	p.cmd, p.exited = exec.Command(p.Argv[0], p.Argv[1:]...), make(chan struct{}) //nolint:gosec,noctx // see Stop
 	p.cmd.Stdout, p.cmd.Stderr, p.cmd.Dir, p.cmd.Env = out, out, "/", []string{"PATH=" + os.Getenv("PATH")}
+	p.cmd.Env = append(p.cmd.Env, p.Env...)
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Credential: p.User}
 	if err := errors.Join(p.cmd.Start(), out.Close()); err != nil {
 		return fmt.Errorf("starting %s: %w", p.Name, err)
@@ -76,6 +83,24 @@ func (p *Program) Alive() error {
 func (p *Program) logTail() string {
 	text, _ := os.ReadFile(p.log)
 	return "end of log:\n" + strings.TrimSpace(string(text[max(0, len(text)-tailBytes):]))
+}
+
+// WaitUntil polls ready until it returns nil. It fails if the program exits or is too slow.
+func (p *Program) WaitUntil(ctx context.Context, ready func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	defer cancel()
+	for {
+		err := ready(ctx)
+		if err == nil {
+			return nil
+		}
+		if exitErr := p.Alive(); exitErr != nil {
+			return exitErr
+		}
+		if pause.For(ctx, pollInterval) != nil {
+			return fmt.Errorf("%s is not ready: %w; %s", p.Name, err, p.logTail())
+		}
+	}
 }
 
 // Kill simulates a crash. It fails if the program has already exited.

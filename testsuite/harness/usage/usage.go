@@ -49,6 +49,12 @@ func Of(pid int) (Usage, error) {
 	return Parse(string(status), string(stat))
 }
 
+// Descriptors returns the number of files that a process has open.
+func Descriptors(pid int) (int, error) {
+	all, err := os.ReadDir(filepath.Join("/proc", strconv.Itoa(pid), "fd"))
+	return len(all), err
+}
+
 // Parse parses the contents of /proc/PID/status and /proc/PID/stat.
 func Parse(status, stat string) (u Usage, err error) {
 	var errs []error

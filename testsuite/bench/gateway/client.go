@@ -1,0 +1,81 @@
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"strconv"
+	"time"
+)
+
+const (
+	// siteName is a name, so that the gateway does the same work as for a real site. Nobody dials it.
+	siteName = "www.site.test"
+	anyExit  = "crawler" // a user name that selects every upstream
+	// connTimeout turns a hanging proxy into an error.
+	connTimeout = time.Minute
+)
+
+var errRefused = errors.New("CONNECT was refused")
+
+func (b *testbed) site() string { return siteName + ":" + strconv.Itoa(b.upstreams[0]) }
+
+func (b *testbed) loginHeader(user string) string {
+	return "Proxy-Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+b.token)) + "\r\n"
+}
+
+// connect opens a tunnel. buffer is scratch space.
+func (b *testbed) connect(ctx context.Context, user string, buffer []byte) (net.Conn, error) {
+	conn, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, "tcp", b.address)
+	if err != nil {
+		return nil, err
+	}
+	_ = conn.SetDeadline(time.Now().Add(connTimeout))
+	_, err = fmt.Fprintf(conn, "CONNECT %[1]s HTTP/1.1\r\nHost: %[1]s\r\n%[2]s\r\n", b.site(), b.loginHeader(user))
+	if err == nil {
+		err = readEstablished(conn, buffer)
+	}
+	if err != nil {
+		return nil, errors.Join(err, conn.Close())
+	}
+	return conn, nil
+}
+
+func readEstablished(conn net.Conn, buffer []byte) error {
+	got := 0
+	for got < len(buffer) && !bytes.Contains(buffer[:got], []byte("\r\n\r\n")) {
+		n, err := conn.Read(buffer[got:])
+		if err != nil {
+			return fmt.Errorf("reading the response to CONNECT: %w", err)
+		}
+		got += n
+	}
+	if !bytes.HasPrefix(buffer[:got], []byte("HTTP/1.1 200 ")) {
+		return fmt.Errorf("%w: %.400q", errRefused, buffer[:got])
+	}
+	return nil
+}
+
+// fetch requests size bytes through a tunnel and discards them.
+func fetch(conn net.Conn, size uint32, buffer []byte) error {
+	binary.BigEndian.PutUint32(buffer, size)
+	if _, err := conn.Write(buffer[:requestBytes]); err != nil {
+		return err
+	}
+	got := 0
+	for got < int(size) {
+		n, err := conn.Read(buffer)
+		if err != nil {
+			return fmt.Errorf("got %d of %d bytes: %w", got, size, err)
+		}
+		got += n
+	}
+	if got > int(size) {
+		return fmt.Errorf("got %d bytes, want %d", got, size)
+	}
+	return nil
+}

@@ -1,0 +1,189 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"slices"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/egressfleet/egressfleet/testsuite/bench/loadgen"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
+)
+
+const (
+	warmUp          = 200 * time.Millisecond
+	loadDuration    = 3 * time.Second
+	latencyDuration = time.Second
+	idleDuration    = 2 * time.Second
+	idleBytes       = 32 << 10 // fetched by each tunnel before it goes idle
+)
+
+// operation is one unit of work of the numbered client. buffer is that client's scratch space.
+type operation func(client int, buffer []byte) error
+
+// repeat runs op at least once per client, until duration has passed or a call fails.
+func repeat(ctx context.Context, clients int, duration time.Duration, op operation) (int64, error) {
+	var count atomic.Int64
+	group, ctx := errgroup.WithContext(ctx)
+	deadline := time.Now().Add(duration)
+	for client := range clients {
+		group.Go(func() error {
+			for buffer := make([]byte, chunkBytes); ctx.Err() == nil; {
+				count.Add(1)
+				if err := op(client, buffer); err != nil || !time.Now().Before(deadline) {
+					return err
+				}
+			}
+			return ctx.Err()
+		})
+	}
+	err := group.Wait()
+	return count.Load(), err
+}
+
+// cpuPer returns the subject's CPU seconds per operation.
+func (b *testbed) cpuPer(ctx context.Context, clients int, op operation) (float64, error) {
+	if _, err := repeat(ctx, clients, warmUp, op); err != nil {
+		return 0, err
+	}
+	before, err := usage.Of(b.pid)
+	if err != nil {
+		return 0, err
+	}
+	count, err := repeat(ctx, clients, loadDuration, op)
+	if err != nil {
+		return 0, err
+	}
+	after, err := usage.Of(b.pid)
+	return (after.CPU() - before.CPU()).Seconds() / float64(count), err
+}
+
+// cpuPerTunnel returns microseconds. The tunnels cycle through stickyIDs ids, unless that is 0.
+func cpuPerTunnel(clients int, stickyIDs int64) measurement[float64] {
+	return func(ctx context.Context, b *testbed) (float64, error) {
+		var sequence atomic.Int64
+		seconds, err := b.cpuPer(ctx, clients, func(_ int, buffer []byte) error {
+			user := anyExit
+			if stickyIDs > 0 {
+				user = "session-" + strconv.FormatInt(sequence.Add(1)%stickyIDs, 10)
+			}
+			conn, err := b.connect(ctx, user, buffer)
+			if err != nil {
+				return err
+			}
+			return errors.Join(fetch(conn, pageBytes, buffer), conn.Close())
+		})
+		return seconds * 1e6, err
+	}
+}
+
+// cpuPerGiB returns seconds.
+func cpuPerGiB(tunnels int, responseBytes uint32) measurement[float64] {
+	return func(ctx context.Context, b *testbed) (float64, error) {
+		conns, err := b.openTunnels(ctx, tunnels)
+		if err != nil {
+			return 0, err
+		}
+		seconds, err := b.cpuPer(ctx, tunnels, func(client int, buffer []byte) error {
+			return fetch(conns[client], responseBytes, buffer)
+		})
+		return seconds / float64(responseBytes) * (1 << 30), err
+	}
+}
+
+// openTunnels returns tunnels that have each fetched idleBytes. They are closed after the subject
+// has stopped, so that its heap profile includes them.
+func (b *testbed) openTunnels(ctx context.Context, count int) ([]net.Conn, error) {
+	conns := make([]net.Conn, count)
+	b.cleanups = slices.Insert(b.cleanups, 0, func() error {
+		for _, conn := range conns {
+			if conn != nil {
+				_ = conn.Close()
+			}
+		}
+		return nil
+	})
+	_, err := repeat(ctx, clients, 0, func(client int, buffer []byte) (err error) {
+		for i := client; i < count && err == nil; i += clients {
+			if conns[i], err = b.connect(ctx, anyExit, buffer); err == nil {
+				err = fetch(conns[i], idleBytes, buffer)
+			}
+		}
+		return err
+	})
+	return conns, err
+}
+
+type footprint struct{ kib, descriptors float64 }
+
+func (b *testbed) footprint() (footprint, error) {
+	u, err := usage.Of(b.pid)
+	if err != nil {
+		return footprint{}, err
+	}
+	descriptors, err := usage.Descriptors(b.pid)
+	return footprint{kib: float64(u.RSS) / (1 << 10), descriptors: float64(descriptors)}, err
+}
+
+// idleFootprint returns the subject's growth per idle tunnel.
+func idleFootprint(tunnels int) measurement[footprint] {
+	return func(ctx context.Context, b *testbed) (footprint, error) {
+		// One tunnel pages the code in. A longer warm-up would leave free heap for the tunnels to use.
+		if _, err := b.openTunnels(ctx, 1); err != nil {
+			return footprint{}, err
+		}
+		before, err := b.footprint()
+		if err != nil {
+			return footprint{}, err
+		}
+		conns, err := b.openTunnels(ctx, tunnels)
+		if err != nil {
+			return footprint{}, err
+		}
+		if err := pause.For(ctx, idleDuration); err != nil {
+			return footprint{}, err
+		}
+		after, err := b.footprint()
+		// A proxy that had dropped its tunnels would look cheap.
+		for i, buffer := 0, make([]byte, requestBytes); i < tunnels && err == nil; i++ {
+			err = fetch(conns[i], 1, buffer)
+		}
+		n := float64(tunnels)
+		return footprint{kib: (after.kib - before.kib) / n, descriptors: (after.descriptors - before.descriptors) / n}, err
+	}
+}
+
+type speed struct {
+	rate     float64 // requests per second
+	addedP99 float64 // milliseconds
+}
+
+// plainSpeed measures latency on one connection, because under saturation it is mostly queueing.
+func plainSpeed(connections int) measurement[speed] {
+	return func(ctx context.Context, b *testbed) (_ speed, err error) {
+		run := func(address string, connections int, duration time.Duration) (result loadgen.Result) {
+			if err == nil {
+				result, err = loadgen.Load{
+					Address: address, Path: "http://" + b.site() + "/", Header: b.loginHeader(anyExit),
+					WantStatus: http.StatusOK, Connections: connections, Duration: duration,
+				}.Run(ctx)
+			}
+			return result
+		}
+		direct := run(loopback(b.upstreams[0]), 1, latencyDuration/2)
+		run(b.address, connections, warmUp)
+		busy, single := run(b.address, connections, loadDuration), run(b.address, 1, latencyDuration)
+		return speed{
+			rate:     float64(len(busy.Latencies)) / busy.Elapsed,
+			addedP99: (runner.Percentile(single.Latencies, 99) - runner.Percentile(direct.Latencies, 99)) * 1e3,
+		}, err
+	}
+}

@@ -1,0 +1,112 @@
+// Package gateway measures the worker binary's gateway role beside HAProxy and Squid. The client,
+// the proxy under test and a stub upstream are separate processes.
+package gateway
+
+import (
+	"context"
+	"math"
+
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+)
+
+const (
+	clients      = 32
+	fewUpstreams = 100
+	reusedIDs    = 100 // few enough that the warm-up pins them all
+)
+
+// newPart returns a part without a shared fixture, since each measurement starts its own processes.
+func newPart(
+	name, description string, size int, figures []runner.Figure, run func(context.Context, round) ([]runner.Sample, error),
+) runner.Part {
+	return runner.Part{
+		Name: "gateway-" + name, Description: description, Figures: figures,
+		Sizes: []int{size}, SingleSizeReason: "the comparison is defined at one size",
+		Open: func(_ context.Context, size int) (runner.Fixture, error) {
+			return runner.Fixture{Run: func(ctx context.Context, iteration int) (runner.Samples, error) {
+				values, err := run(ctx, round{name: name, size: size, iteration: iteration})
+				samples := runner.Samples{}
+				for i, value := range values {
+					samples[figures[i].Name] = value
+				}
+				return samples, err
+			}}, nil
+		},
+	}
+}
+
+// Tunnels measures the cost of setting up a tunnel. The size is the number of clients.
+func Tunnels() runner.Part {
+	return newPart("tunnels", "CPU per short tunnel, against HAProxy in TCP mode and Squid.", clients, []runner.Figure{
+		{Name: "CPU against HAProxy", Unit: "µs/tunnel", Limit: runner.RatioAtMost(2)},
+		{Name: "CPU against Squid", Unit: "µs/tunnel", Limit: runner.RatioAtMost(0.9)},
+	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
+		cpu, err := compare(ctx, r, cpuPerTunnel(r.size, 0), egressfleet(stubPorts), haproxy(""), squid())
+		return []runner.Sample{{Value: cpu[0], Baseline: cpu[1]}, {Value: cpu[0], Baseline: cpu[2]}}, err
+	})
+}
+
+// Bulk measures the cost of relaying 16 MiB responses. The size is the number of tunnels.
+func Bulk() runner.Part { return transfer("bulk", 4, 16<<20, 1.1) }
+
+// Small measures the cost of relaying 16 KiB responses. The size is the number of tunnels.
+func Small() runner.Part { return transfer("small", clients, 16<<10, 1.3) }
+
+func transfer(name string, tunnels int, responseBytes uint32, limit float64) runner.Part {
+	return newPart(name, "CPU per GiB in "+name+" responses, against HAProxy with splice.", tunnels, []runner.Figure{
+		{Name: "CPU against HAProxy with splice", Unit: "s/GiB", Limit: runner.RatioAtMost(limit)},
+	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
+		cpu, err := compare(ctx, r, cpuPerGiB(r.size, responseBytes), egressfleet(stubPorts), haproxy(spliceOptions))
+		return []runner.Sample{{Value: cpu[0], Baseline: cpu[1]}}, err
+	})
+}
+
+// Idle measures the cost of keeping a tunnel open. The size is the number of tunnels.
+func Idle() runner.Part {
+	const tunnels = 5000
+	return newPart("idle", "Memory and descriptors per idle tunnel, beside HAProxy.", tunnels, []runner.Figure{
+		{Name: "RSS beside HAProxy", Unit: "KiB/tunnel", Limit: runner.AtMost(16), AtSize: tunnels},
+		{Name: "descriptors beside HAProxy", Unit: "per tunnel", Limit: runner.AtMost(2.5), AtSize: tunnels},
+	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
+		cost, err := compare(ctx, r, idleFootprint(r.size), egressfleet(stubPorts), haproxy(""))
+		return []runner.Sample{
+			{Value: cost[0].kib, Baseline: cost[1].kib}, {Value: cost[0].descriptors, Baseline: cost[1].descriptors},
+		}, err
+	})
+}
+
+// Upstreams measures how selection scales. The size is the number of upstreams.
+func Upstreams() runner.Part {
+	limit := runner.RatioAtMost(1.3)
+	return newPart("upstreams", "CPU per tunnel with many upstreams, against 100.", 10000, []runner.Figure{
+		{Name: "CPU against 100, no sticky ids", Unit: "µs/tunnel", Limit: limit},
+		{Name: "CPU against 100, reused ids", Unit: "µs/tunnel", Limit: limit},
+		{Name: "CPU against 100, new ids", Unit: "µs/tunnel", Limit: limit},
+	}, func(ctx context.Context, r round) (samples []runner.Sample, _ error) {
+		for _, c := range []struct {
+			name string
+			ids  int64
+		}{{"no-ids", 0}, {"reused-ids", reusedIDs}, {"new-ids", math.MaxInt64}} {
+			r.name = "upstreams-" + c.name
+			cpu, err := compare(ctx, r, cpuPerTunnel(clients, c.ids), egressfleet(r.size), egressfleet(fewUpstreams))
+			if err != nil {
+				return nil, err
+			}
+			samples = append(samples, runner.Sample{Value: cpu[0], Baseline: cpu[1]})
+		}
+		return samples, nil
+	})
+}
+
+// HTTP measures plain requests. The size is the number of connections.
+func HTTP() runner.Part {
+	return newPart("http", "Plain HTTP throughput and added latency, beside Squid.", clients, []runner.Figure{
+		{Name: "rate beside Squid", Unit: "requests/s"},
+		{Name: "added p99 beside Squid", Unit: "ms"},
+	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
+		speed, err := compare(ctx, r, plainSpeed(r.size), egressfleet(stubPorts), squid())
+		return []runner.Sample{
+			{Value: speed[0].rate, Baseline: speed[1].rate}, {Value: speed[0].addedP99, Baseline: speed[1].addedP99},
+		}, err
+	})
+}

@@ -1,0 +1,107 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/program"
+)
+
+// round is one run of a part.
+type round struct {
+	name            string // names the profiles
+	size, iteration int
+}
+
+// subject is a proxy under test. start sets the testbed's address and pid.
+type subject struct {
+	name  string
+	start func(context.Context, *testbed) error
+}
+
+// measurement applies load to a testbed.
+type measurement[T any] func(context.Context, *testbed) (T, error)
+
+// compare returns one result per subject, even on error. Each round starts with another subject.
+func compare[T any](ctx context.Context, r round, measure measurement[T], subjects ...subject) ([]T, error) {
+	results := make([]T, len(subjects))
+	for n := range subjects {
+		i := (n + r.iteration) % len(subjects)
+		bed := &testbed{round: r}
+		err := bed.open(ctx, subjects[i])
+		if err == nil {
+			results[i], err = measure(ctx, bed)
+		}
+		if err := errors.Join(err, bed.close()); err != nil {
+			return results, fmt.Errorf("%s: %w", subjects[i].name, err)
+		}
+	}
+	return results, nil
+}
+
+// testbed is a stub and one subject. It serves a single measurement, because sockets that an
+// earlier one left in TIME_WAIT would make connecting to the same ports more expensive.
+type testbed struct {
+	round     round
+	dir       string
+	upstreams [stubPorts]int // the stub's ports
+	address   string         // of the subject
+	pid       int
+	token     string // ignored by the baselines
+	cleanups  []func() error
+}
+
+func (b *testbed) open(ctx context.Context, s subject) (err error) {
+	if b.dir, err = os.MkdirTemp("", "bench-gateway-"); err != nil {
+		return err
+	}
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	stub := program.New(b.dir, "stub", self, StubCommand)
+	for i := range b.upstreams {
+		if b.upstreams[i], err = ports.Take(); err != nil {
+			return err
+		}
+		stub.Argv = append(stub.Argv, loopback(b.upstreams[i]))
+	}
+	if err := b.serve(ctx, stub, loopback(b.upstreams[stubPorts-1])); err != nil {
+		return err
+	}
+	return s.start(ctx, b)
+}
+
+// serve runs p until the testbed is closed, and waits until it listens on address.
+func (b *testbed) serve(ctx context.Context, p *program.Program, address string) error {
+	if err := p.Start(); err != nil {
+		return err
+	}
+	b.cleanups = append(b.cleanups, func() error {
+		err := p.Alive()
+		_, _ = p.Stop() // a killed Squid would leave its shared memory behind; HAProxy exits with an error
+		return err
+	})
+	return p.WaitUntil(ctx, func(ctx context.Context) error {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		if err != nil {
+			return err
+		}
+		return conn.Close()
+	})
+}
+
+func (b *testbed) close() (err error) {
+	for _, cleanup := range slices.Backward(b.cleanups) {
+		err = errors.Join(err, cleanup())
+	}
+	return errors.Join(err, os.RemoveAll(b.dir))
+}
+
+func loopback(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }

@@ -1,0 +1,70 @@
+package gateway
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
+)
+
+// egressfleet is the worker binary with a list of upstreams. They differ by login, as the entries
+// of a proxy vendor do, so that the stub needs no listener for each.
+func egressfleet(upstreams int) subject {
+	name := fmt.Sprintf("egressfleet with %d upstreams", upstreams)
+	return subject{name: name, start: func(ctx context.Context, b *testbed) error {
+		var list []byte
+		for n := range upstreams {
+			list = fmt.Appendf(list, "http://user%d:password@%s\n", n, loopback(b.upstreams[n%stubPorts]))
+		}
+		file := filepath.Join(b.dir, "upstreams.txt")
+		if err := os.WriteFile(file, list, 0o600); err != nil {
+			return err
+		}
+		g, err := workerproc.NewGateway(b.dir, "--gateway-upstreams-file", file)
+		if err != nil {
+			return err
+		}
+		stop, err := withProfile(ctx, g.Program, fmt.Sprintf("worker-%s-%d", b.round.name, upstreams))
+		if err != nil {
+			return err
+		}
+		if err := g.Launch(ctx); err != nil {
+			return err
+		}
+		b.cleanups = append(b.cleanups, stop, func() error { return checkUpstreams(ctx, g, upstreams) })
+		b.address, b.pid = g.Address, g.PID()
+		if err := b.checkLoginRequired(ctx); err != nil {
+			return err
+		}
+		b.token = g.Token
+		return nil
+	}}
+}
+
+// checkLoginRequired must run before the testbed has its token.
+func (b *testbed) checkLoginRequired(ctx context.Context) error {
+	conn, err := b.connect(ctx, anyExit, make([]byte, pageBytes))
+	if err == nil {
+		return errors.Join(errors.New("the gateway accepted a client without a token"), conn.Close())
+	}
+	if errors.Is(err, errRefused) {
+		return nil
+	}
+	return err
+}
+
+// checkUpstreams rejects a measurement with a shorter list than intended, or with failures that
+// the gateway hid from its clients.
+func checkUpstreams(ctx context.Context, g *workerproc.Gateway, want int) error {
+	values, err := g.Metrics(ctx, `egressfleet_gateway_upstreams{state="ready"}`, "egressfleet_gateway_failovers_total")
+	if err != nil {
+		return err
+	}
+	if ready, failovers := int(values[0]), int(values[1]); ready != want || failovers != 0 {
+		return fmt.Errorf("got %d ready upstreams and %d failovers, want %d and 0", ready, failovers, want)
+	}
+	return nil
+}
