@@ -1,12 +1,13 @@
 // Command chaos runs a fleet under injected faults and checks its invariants.
 //
-//	chaos SCENARIO
+//	chaos SCENARIO [FLAGS]
 //
 // The last output line is the summary. A run fails if an invariant is violated or a planned
 // fault never occurred.
 package main
 
 import (
+	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/egressfleet/egressfleet/testsuite/chaos/fleetsweeps"
+	"github.com/egressfleet/egressfleet/testsuite/chaos/gatewayfaults"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/gcpfaults"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/lifecycle"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
@@ -24,6 +26,7 @@ var scenarios = map[string]scenario.Scenario{
 	"lifecycle": {Run: lifecycle.Run, RestartsServer: true},
 	"fleet":     {Run: fleetsweeps.Run},
 	"gcp":       {Run: gcpfaults.Run},
+	"gateway":   gatewayfaults.Scenario(),
 }
 
 func main() {
@@ -32,9 +35,20 @@ func main() {
 		lifecycle.RunWorker(args[1], args[2])
 		return
 	}
-	if len(args) != 1 || scenarios[args[0]].Run == nil {
-		fmt.Fprintln(os.Stderr, "usage: chaos", strings.Join(slices.Sorted(maps.Keys(scenarios)), "|"))
-		os.Exit(2)
+	if len(args) == 0 || scenarios[args[0]].Run == nil {
+		usage()
 	}
-	outcome.Main("chaos "+args[0], scenarios[args[0]].Execute)
+	selected, flags := scenarios[args[0]], flag.NewFlagSet("chaos "+args[0], flag.ExitOnError)
+	if selected.Flags != nil {
+		selected.Flags(flags)
+	}
+	if flags.Parse(args[1:]) != nil || flags.NArg() > 0 {
+		usage()
+	}
+	outcome.Main(flags.Name(), selected.Execute)
+}
+
+func usage() {
+	fmt.Fprintln(os.Stderr, "usage: chaos", strings.Join(slices.Sorted(maps.Keys(scenarios)), "|"), "[flags]")
+	os.Exit(2)
 }

@@ -5,6 +5,7 @@ package scenario
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -35,6 +36,8 @@ type Scenario struct {
 	Run func(context.Context, *Env) (Report, error)
 	// RestartsServer puts Temporal on a database file and sets Env.Server.
 	RestartsServer bool
+	// Flags optionally defines the scenario's command-line flags.
+	Flags func(*flag.FlagSet)
 }
 
 // Env is a Temporal server without workers, and clients for it.
