@@ -169,7 +169,7 @@ func readUntilReady(out io.Reader) (output string, ready bool) {
 // environment gives a run its own directory and ports.
 func environment(dir string) ([]string, error) {
 	env := append(os.Environ(), "EGRESSFLEET_DEV_DIR="+dir)
-	for _, name := range []string{"API", "METRICS", "TEMPORAL", "UI", "ECHO"} {
+	for _, name := range []string{"API", "METRICS", "TEMPORAL", "UI", "ECHO", "GATEWAY"} {
 		port, err := ports.Take()
 		if err != nil {
 			return nil, err

@@ -181,6 +181,7 @@ func (e *Env) ConfigureDev() {
 	e.Setenv("EGRESSFLEET_DEV_DIR", e.Path("dev"))
 	for name, port := range map[string]int{
 		"API": e.APIPort, "METRICS": e.MetricsPort, "ECHO": e.EchoPort, "TEMPORAL": temporalPort, "UI": Port(e.T),
+		"GATEWAY": Port(e.T),
 	} {
 		e.Setenv("EGRESSFLEET_"+name+"_PORT", port)
 	}
