@@ -24,6 +24,7 @@ info:
     - If the server has a tokens file, every operation except `/healthz` and `/readyz` needs a token. A
       missing token gets 401, an insufficient scope (`x-scope`) or a forbidden namespace 403, and an
       exceeded rate limit 429. Each scope includes the previous ones: `discovery`, `read`, `write`, `admin`.
+      The scope `gateway`, which only `admin` includes, allows using the gateway and sending reports.
       Proxies outside a token's label selector are hidden from it.
 security:
   - bearer: []
@@ -222,7 +223,8 @@ paths:
       summary: Delete a proxy and its resources
       description: |
         Deletion is asynchronous and idempotent. The proxy stays in phase Deleting until its resources are
-        gone, after which GET returns 404.
+        gone, after which GET returns 404. It leaves discovery and the gateway at once, and its instance is
+        deleted after `spec.drainTimeout`.
 
         With `skipCleanup=true` the proxy is removed at once, and its instance is left to orphan collection.
         Use this when a backend is permanently gone or a delete is stuck. It requires a `reason` and the
@@ -230,6 +232,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/ifMatch'
         - $ref: '#/components/parameters/wait'
+        - $ref: '#/components/parameters/force'
         - name: skipCleanup
           in: query
           required: false
@@ -274,11 +277,13 @@ paths:
       description: |
         Replacement is asynchronous. Returns 409 if the proxy has no instance or is being deleted. Send an
         `Idempotency-Key`, or a retry may replace the new instance too. With `wait`, the response comes once
-        the new instance is ready.
+        the new instance is ready. The old instance leaves discovery and the gateway at once, and is deleted
+        after `spec.drainTimeout`.
       parameters:
         - $ref: '#/components/parameters/idempotencyKey'
         - $ref: '#/components/parameters/ifMatch'
         - $ref: '#/components/parameters/wait'
+        - $ref: '#/components/parameters/force'
       requestBody:
         required: false
         content:
@@ -691,6 +696,8 @@ paths:
 
         The response picks a different proxy for the domain. A report about an earlier instance is ignored,
         with `counted: false`. Repeating a report is harmless.
+
+        A token with the scope `gateway` may also report.
       parameters:
         - $ref: '#/components/parameters/filterNamespace'
         - $ref: '#/components/parameters/filterProvider'
@@ -878,6 +885,12 @@ components:
       required: false
       description: The `continue` token of the previous page.
       schema: { type: string, maxLength: 1024 }
+    force:
+      name: force
+      in: query
+      required: false
+      description: Delete the instance without waiting for `spec.drainTimeout`. Also ends a drain under way.
+      schema: { type: boolean, default: false }
     ifMatch:
       name: If-Match
       in: header
@@ -1216,6 +1229,16 @@ components:
           example: 3128
         healthCheck: { $ref: '#/components/schemas/HealthCheck' }
         deadlines: { $ref: '#/components/schemas/Deadlines' }
+        authRef:
+          description: |
+            A secret that holds the proxy's login as `user:password`. The prober and the gateway send it, and
+            the `local` and `kubernetes` providers enforce it. Changing it replaces the instance.
+          allOf: [{ $ref: '#/components/schemas/SecretRef' }]
+        drainTimeout:
+          description: |
+            How long the instance keeps running after a planned delete or replace has taken it out of
+            discovery and the gateway. 0 by default, and at most 24h.
+          allOf: [{ $ref: '#/components/schemas/Duration' }]
       x-go-type: v1.ProxySpec
       x-go-type-import: *v1
 
@@ -1282,7 +1305,7 @@ components:
           description: Replace the instance after it has been unhealthy for this long. The default is never.
           allOf: [{ $ref: '#/components/schemas/Duration' }]
         proxyAuthRef:
-          description: Proxy credentials for the probe.
+          description: The login for the prober and the gateway, if `spec.authRef` is not set.
           allOf: [{ $ref: '#/components/schemas/SecretRef' }]
       x-go-type: v1.HealthCheck
       x-go-type-import: *v1
@@ -1299,7 +1322,7 @@ components:
           description: Time to pass the first probe; 15m by default.
           allOf: [{ $ref: '#/components/schemas/Duration' }]
         delete:
-          description: Time to finish deleting; 30m by default.
+          description: Time to finish deleting, after any drain; 30m by default.
           allOf: [{ $ref: '#/components/schemas/Duration' }]
       x-go-type: v1.Deadlines
       x-go-type-import: *v1
@@ -1310,7 +1333,7 @@ components:
         - `Pending`: no instance yet
         - `Provisioning`: the instance is starting
         - `Running`: the instance is running and has an address
-        - `Replacing`: the old instance is being deleted
+        - `Replacing`: the old instance is draining or being deleted
         - `Blocked`: provider calls have stopped; a running instance stays in service
         - `Deleting`: the proxy is being deleted
       enum: [Pending, Provisioning, Running, Replacing, Blocked, Deleting]
@@ -1362,10 +1385,11 @@ components:
           format: date-time
         instanceSpec:
           type: object
-          description: The instance's port and placement, present while they differ from the spec's.
+          description: The instance's port, placement and authRef, present while they differ from the spec's.
           properties:
             port: { type: integer }
             placement: { $ref: '#/components/schemas/Placement' }
+            authRef: { $ref: '#/components/schemas/SecretRef' }
         awaitingProbe:
           type: boolean
           description: The instance is new and stays out of discovery until it passes a probe.
@@ -1375,6 +1399,13 @@ components:
         failedInstances:
           type: integer
           description: Consecutive instances that were replaced for bad health without ever passing a probe.
+        loginDigest:
+          type: string
+          description: A salted hash of the login that the instance was created with, if any.
+        drainUntil:
+          type: string
+          format: date-time
+          description: Present while the instance drains. It is deleted at this time.
       x-go-type: v1.ProxyStatus
       x-go-type-import: *v1
 
@@ -1450,13 +1481,14 @@ components:
       type: object
       description: A client's report of a problem with a proxy at a site.
       additionalProperties: false
-      required: [proxy, domain, kind]
+      required: [domain, kind]
       properties:
         proxy:
           type: string
-          minLength: 1
           maxLength: 512
-          description: The proxy's URL from discovery, its `host:port`, or its `namespace/name`.
+          description: |
+            The proxy's URL from discovery, its `host:port`, its `namespace/name`, or the `next-hop` of the
+            gateway's `Proxy-Status` header. Required unless `sticky` is given.
         domain:
           type: string
           minLength: 1
@@ -1473,7 +1505,9 @@ components:
         sticky:
           type: string
           maxLength: 1024
-          description: The sticky key with which to pick the next proxy.
+          description: |
+            The sticky key with which to pick the next proxy. Without `proxy`, it is a gateway session id: the
+            report is about that session's exit, and a ban moves the session to another.
       x-go-type: v1.Report
       x-go-type-import: *v1
 

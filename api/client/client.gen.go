@@ -317,7 +317,7 @@ type NameOfThePath = string
 // Phase - `Pending`: no instance yet
 // - `Provisioning`: the instance is starting
 // - `Running`: the instance is running and has an address
-// - `Replacing`: the old instance is being deleted
+// - `Replacing`: the old instance is draining or being deleted
 // - `Blocked`: provider calls have stopped; a running instance stays in service
 // - `Deleting`: the proxy is being deleted
 type Phase = v1.Phase
@@ -452,6 +452,9 @@ type FilterRegion = string
 // FilterZone defines model for filterZone.
 type FilterZone = string
 
+// Force defines model for force.
+type Force = bool
+
 // IdempotencyKey defines model for idempotencyKey.
 type IdempotencyKey = string
 
@@ -470,7 +473,7 @@ type ListLimit = int
 // ListPhase - `Pending`: no instance yet
 // - `Provisioning`: the instance is starting
 // - `Running`: the instance is running and has an address
-// - `Replacing`: the old instance is being deleted
+// - `Replacing`: the old instance is draining or being deleted
 // - `Blocked`: provider calls have stopped; a running instance stays in service
 // - `Deleting`: the proxy is being deleted
 type ListPhase = Phase
@@ -714,6 +717,9 @@ type DeleteProxyParams struct {
 	// timeout it returns the current state.
 	Wait *Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
+	// Force Delete the instance without waiting for `spec.drainTimeout`. Also ends a drain under way.
+	Force *Force `form:"force,omitempty" json:"force,omitempty"`
+
 	// SkipCleanup Leave the instance at the backend. Requires `reason`.
 	SkipCleanup *bool `form:"skipCleanup,omitempty" json:"skipCleanup,omitempty"`
 
@@ -766,6 +772,9 @@ type ReplaceProxyParams struct {
 	// Running at its current generation, without `awaitingProbe` or the condition `ReplacementPending`. On
 	// timeout it returns the current state.
 	Wait *Wait `form:"wait,omitempty" json:"wait,omitempty"`
+
+	// Force Delete the instance without waiting for `spec.drainTimeout`. Also ends a drain under way.
+	Force *Force `form:"force,omitempty" json:"force,omitempty"`
 
 	// IdempotencyKey Makes retries safe. Requests with the same key, proxy, route and body take effect once; any
 	// difference makes a new request. 1 to 128 printable ASCII characters.
@@ -1057,6 +1066,8 @@ type ClientInterface interface {
 	// The response picks a different proxy for the domain. A report about an earlier instance is ignored,
 	// with `counted: false`. Repeating a report is harmless.
 	//
+	// A token with the scope `gateway` may also report.
+	//
 	// Takes any type of body and a specified content type.
 	//
 	// Corresponds with POST /v1/discovery/report (the `ReportProxy` operationId).
@@ -1072,6 +1083,8 @@ type ClientInterface interface {
 	//
 	// The response picks a different proxy for the domain. A report about an earlier instance is ignored,
 	// with `counted: false`. Repeating a report is harmless.
+	//
+	// A token with the scope `gateway` may also report.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -1091,7 +1104,8 @@ type ClientInterface interface {
 	// DeleteProxy Delete a proxy and its resources
 	//
 	// Deletion is asynchronous and idempotent. The proxy stays in phase Deleting until its resources are
-	// gone, after which GET returns 404.
+	// gone, after which GET returns 404. It leaves discovery and the gateway at once, and its instance is
+	// deleted after `spec.drainTimeout`.
 	//
 	// With `skipCleanup=true` the proxy is removed at once, and its instance is left to orphan collection.
 	// Use this when a backend is permanently gone or a delete is stuck. It requires a `reason` and the
@@ -1167,7 +1181,8 @@ type ClientInterface interface {
 	//
 	// Replacement is asynchronous. Returns 409 if the proxy has no instance or is being deleted. Send an
 	// `Idempotency-Key`, or a retry may replace the new instance too. With `wait`, the response comes once
-	// the new instance is ready.
+	// the new instance is ready. The old instance leaves discovery and the gateway at once, and is deleted
+	// after `spec.drainTimeout`.
 	//
 	// Takes any type of body and a specified content type.
 	//
@@ -1178,7 +1193,8 @@ type ClientInterface interface {
 	//
 	// Replacement is asynchronous. Returns 409 if the proxy has no instance or is being deleted. Send an
 	// `Idempotency-Key`, or a retry may replace the new instance too. With `wait`, the response comes once
-	// the new instance is ready.
+	// the new instance is ready. The old instance leaves discovery and the gateway at once, and is deleted
+	// after `spec.drainTimeout`.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -1367,6 +1383,8 @@ func (c *Client) PickProxy(ctx context.Context, params *PickProxyParams, reqEdit
 // The response picks a different proxy for the domain. A report about an earlier instance is ignored,
 // with `counted: false`. Repeating a report is harmless.
 //
+// A token with the scope `gateway` may also report.
+//
 // Takes any type of body and a specified content type.
 //
 // Corresponds with POST /v1/discovery/report (the `ReportProxy` operationId).
@@ -1392,6 +1410,8 @@ func (c *Client) ReportProxyWithBody(ctx context.Context, params *ReportProxyPar
 //
 // The response picks a different proxy for the domain. A report about an earlier instance is ignored,
 // with `counted: false`. Repeating a report is harmless.
+//
+// A token with the scope `gateway` may also report.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -1431,7 +1451,8 @@ func (c *Client) ListProxies(ctx context.Context, namespace Namespace, params *L
 // DeleteProxy Delete a proxy and its resources
 //
 // Deletion is asynchronous and idempotent. The proxy stays in phase Deleting until its resources are
-// gone, after which GET returns 404.
+// gone, after which GET returns 404. It leaves discovery and the gateway at once, and its instance is
+// deleted after `spec.drainTimeout`.
 //
 // With `skipCleanup=true` the proxy is removed at once, and its instance is left to orphan collection.
 // Use this when a backend is permanently gone or a delete is stuck. It requires a `reason` and the
@@ -1567,7 +1588,8 @@ func (c *Client) HoldProxy(ctx context.Context, namespace Namespace, name Name, 
 //
 // Replacement is asynchronous. Returns 409 if the proxy has no instance or is being deleted. Send an
 // `Idempotency-Key`, or a retry may replace the new instance too. With `wait`, the response comes once
-// the new instance is ready.
+// the new instance is ready. The old instance leaves discovery and the gateway at once, and is deleted
+// after `spec.drainTimeout`.
 //
 // Takes any type of body and a specified content type.
 //
@@ -1588,7 +1610,8 @@ func (c *Client) ReplaceProxyWithBody(ctx context.Context, namespace Namespace, 
 //
 // Replacement is asynchronous. Returns 409 if the proxy has no instance or is being deleted. Send an
 // `Idempotency-Key`, or a retry may replace the new instance too. With `wait`, the response comes once
-// the new instance is ready.
+// the new instance is ready. The old instance leaves discovery and the gateway at once, and is deleted
+// after `spec.drainTimeout`.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -2604,6 +2627,18 @@ func NewDeleteProxyRequest(server string, namespace Namespace, name Name, params
 
 		}
 
+		if params.Force != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "force", *params.Force, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "boolean", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
 		if params.SkipCleanup != nil {
 
 			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "skipCleanup", *params.SkipCleanup, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "boolean", Format: ""}); err != nil {
@@ -2968,6 +3003,18 @@ func NewReplaceProxyRequestWithBody(server string, namespace Namespace, name Nam
 		if params.Wait != nil {
 
 			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "wait", *params.Wait, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "string", Format: ""}); err != nil {
+				return nil, err
+			} else {
+				for _, qp := range strings.Split(queryFrag, "&") {
+					rawQueryFragments = append(rawQueryFragments, qp)
+				}
+			}
+
+		}
+
+		if params.Force != nil {
+
+			if queryFrag, err := runtime.StyleParamWithOptions("form", true, "force", *params.Force, runtime.StyleParamOptions{ParamLocation: runtime.ParamLocationQuery, Type: "boolean", Format: ""}); err != nil {
 				return nil, err
 			} else {
 				for _, qp := range strings.Split(queryFrag, "&") {
@@ -3555,6 +3602,8 @@ type ClientWithResponsesInterface interface {
 	// The response picks a different proxy for the domain. A report about an earlier instance is ignored,
 	// with `counted: false`. Repeating a report is harmless.
 	//
+	// A token with the scope `gateway` may also report.
+	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
 	// Corresponds with POST /v1/discovery/report (the `ReportProxy` operationId).
@@ -3570,6 +3619,8 @@ type ClientWithResponsesInterface interface {
 	//
 	// The response picks a different proxy for the domain. A report about an earlier instance is ignored,
 	// with `counted: false`. Repeating a report is harmless.
+	//
+	// A token with the scope `gateway` may also report.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -3591,7 +3642,8 @@ type ClientWithResponsesInterface interface {
 	// DeleteProxyWithResponse Delete a proxy and its resources
 	//
 	// Deletion is asynchronous and idempotent. The proxy stays in phase Deleting until its resources are
-	// gone, after which GET returns 404.
+	// gone, after which GET returns 404. It leaves discovery and the gateway at once, and its instance is
+	// deleted after `spec.drainTimeout`.
 	//
 	// With `skipCleanup=true` the proxy is removed at once, and its instance is left to orphan collection.
 	// Use this when a backend is permanently gone or a delete is stuck. It requires a `reason` and the
@@ -3671,7 +3723,8 @@ type ClientWithResponsesInterface interface {
 	//
 	// Replacement is asynchronous. Returns 409 if the proxy has no instance or is being deleted. Send an
 	// `Idempotency-Key`, or a retry may replace the new instance too. With `wait`, the response comes once
-	// the new instance is ready.
+	// the new instance is ready. The old instance leaves discovery and the gateway at once, and is deleted
+	// after `spec.drainTimeout`.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -3682,7 +3735,8 @@ type ClientWithResponsesInterface interface {
 	//
 	// Replacement is asynchronous. Returns 409 if the proxy has no instance or is being deleted. Send an
 	// `Idempotency-Key`, or a retry may replace the new instance too. With `wait`, the response comes once
-	// the new instance is ready.
+	// the new instance is ready. The old instance leaves discovery and the gateway at once, and is deleted
+	// after `spec.drainTimeout`.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -5981,6 +6035,8 @@ func (c *ClientWithResponses) PickProxyWithResponse(ctx context.Context, params 
 // The response picks a different proxy for the domain. A report about an earlier instance is ignored,
 // with `counted: false`. Repeating a report is harmless.
 //
+// A token with the scope `gateway` may also report.
+//
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
 // Corresponds with POST /v1/discovery/report (the `ReportProxy` operationId).
@@ -6002,6 +6058,8 @@ func (c *ClientWithResponses) ReportProxyWithBodyWithResponse(ctx context.Contex
 //
 // The response picks a different proxy for the domain. A report about an earlier instance is ignored,
 // with `counted: false`. Repeating a report is harmless.
+//
+// A token with the scope `gateway` may also report.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //
@@ -6035,7 +6093,8 @@ func (c *ClientWithResponses) ListProxiesWithResponse(ctx context.Context, names
 // DeleteProxyWithResponse Delete a proxy and its resources
 //
 // Deletion is asynchronous and idempotent. The proxy stays in phase Deleting until its resources are
-// gone, after which GET returns 404.
+// gone, after which GET returns 404. It leaves discovery and the gateway at once, and its instance is
+// deleted after `spec.drainTimeout`.
 //
 // With `skipCleanup=true` the proxy is removed at once, and its instance is left to orphan collection.
 // Use this when a backend is permanently gone or a delete is stuck. It requires a `reason` and the
@@ -6151,7 +6210,8 @@ func (c *ClientWithResponses) HoldProxyWithResponse(ctx context.Context, namespa
 //
 // Replacement is asynchronous. Returns 409 if the proxy has no instance or is being deleted. Send an
 // `Idempotency-Key`, or a retry may replace the new instance too. With `wait`, the response comes once
-// the new instance is ready.
+// the new instance is ready. The old instance leaves discovery and the gateway at once, and is deleted
+// after `spec.drainTimeout`.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -6168,7 +6228,8 @@ func (c *ClientWithResponses) ReplaceProxyWithBodyWithResponse(ctx context.Conte
 //
 // Replacement is asynchronous. Returns 409 if the proxy has no instance or is being deleted. Send an
 // `Idempotency-Key`, or a retry may replace the new instance too. With `wait`, the response comes once
-// the new instance is ready.
+// the new instance is ready. The old instance leaves discovery and the gateway at once, and is deleted
+// after `spec.drainTimeout`.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //

@@ -9,6 +9,8 @@ type Request struct {
 	// IfGeneration, unless 0, makes the write conditional. A mismatch returns a *ConflictError
 	// whose IsPrecondition is true. A missing proxy returns ErrNotFound and is not created.
 	IfGeneration int64
+	// Force makes a delete or replace skip spec.drainTimeout, or end a drain under way.
+	Force bool
 }
 
 func (r Request) precondition() proxy.Only { return proxy.Only{IfGeneration: r.IfGeneration} }

@@ -317,7 +317,7 @@ type NameOfThePath = string
 // Phase - `Pending`: no instance yet
 // - `Provisioning`: the instance is starting
 // - `Running`: the instance is running and has an address
-// - `Replacing`: the old instance is being deleted
+// - `Replacing`: the old instance is draining or being deleted
 // - `Blocked`: provider calls have stopped; a running instance stays in service
 // - `Deleting`: the proxy is being deleted
 type Phase = v1.Phase
@@ -452,6 +452,9 @@ type FilterRegion = string
 // FilterZone defines model for filterZone.
 type FilterZone = string
 
+// Force defines model for force.
+type Force = bool
+
 // IdempotencyKey defines model for idempotencyKey.
 type IdempotencyKey = string
 
@@ -470,7 +473,7 @@ type ListLimit = int
 // ListPhase - `Pending`: no instance yet
 // - `Provisioning`: the instance is starting
 // - `Running`: the instance is running and has an address
-// - `Replacing`: the old instance is being deleted
+// - `Replacing`: the old instance is draining or being deleted
 // - `Blocked`: provider calls have stopped; a running instance stays in service
 // - `Deleting`: the proxy is being deleted
 type ListPhase = Phase
@@ -714,6 +717,9 @@ type DeleteProxyParams struct {
 	// timeout it returns the current state.
 	Wait Wait `form:"wait,omitempty" json:"wait,omitempty"`
 
+	// Force Delete the instance without waiting for `spec.drainTimeout`. Also ends a drain under way.
+	Force Force `form:"force,omitempty" json:"force,omitempty"`
+
 	// SkipCleanup Leave the instance at the backend. Requires `reason`.
 	SkipCleanup bool `form:"skipCleanup,omitempty" json:"skipCleanup,omitempty"`
 
@@ -766,6 +772,9 @@ type ReplaceProxyParams struct {
 	// Running at its current generation, without `awaitingProbe` or the condition `ReplacementPending`. On
 	// timeout it returns the current state.
 	Wait Wait `form:"wait,omitempty" json:"wait,omitempty"`
+
+	// Force Delete the instance without waiting for `spec.drainTimeout`. Also ends a drain under way.
+	Force Force `form:"force,omitempty" json:"force,omitempty"`
 
 	// IdempotencyKey Makes retries safe. Requests with the same key, proxy, route and body take effect once; any
 	// difference makes a new request. 1 to 128 printable ASCII characters.
@@ -1410,6 +1419,13 @@ func (w *ServerInterfaceWrapper) DeleteProxy(ctx echo.Context) error {
 		return echo.NewHTTPError(http.StatusBadRequest, fmt.Sprintf("Invalid format for parameter wait: %s", err))
 	}
 
+	// ------------- Optional query parameter "force" -------------
+
+	err = runtime.BindQueryParameterWithOptions("form", true, false, "force", ctx.QueryParams(), &params.Force, runtime.BindQueryParameterOptions{Type: "boolean", Format: ""})
+	if err != nil {
+		return echo.NewHTTPError(http.StatusBadRequest, fmt.Sprintf("Invalid format for parameter force: %s", err))
+	}
+
 	// ------------- Optional query parameter "skipCleanup" -------------
 
 	err = runtime.BindQueryParameterWithOptions("form", true, false, "skipCleanup", ctx.QueryParams(), &params.SkipCleanup, runtime.BindQueryParameterOptions{Type: "boolean", Format: ""})
@@ -1626,6 +1642,13 @@ func (w *ServerInterfaceWrapper) ReplaceProxy(ctx echo.Context) error {
 	err = runtime.BindQueryParameterWithOptions("form", true, false, "wait", ctx.QueryParams(), &params.Wait, runtime.BindQueryParameterOptions{Type: "string", Format: ""})
 	if err != nil {
 		return echo.NewHTTPError(http.StatusBadRequest, fmt.Sprintf("Invalid format for parameter wait: %s", err))
+	}
+
+	// ------------- Optional query parameter "force" -------------
+
+	err = runtime.BindQueryParameterWithOptions("form", true, false, "force", ctx.QueryParams(), &params.Force, runtime.BindQueryParameterOptions{Type: "boolean", Format: ""})
+	if err != nil {
+		return echo.NewHTTPError(http.StatusBadRequest, fmt.Sprintf("Invalid format for parameter force: %s", err))
 	}
 
 	headers := ctx.Request().Header
