@@ -99,7 +99,8 @@ type Observation struct {
 // SpecMark is the part of an instance's spec mark that the workflow compares.
 type SpecMark struct {
 	v1.InstanceSpec
-	SpecHash string `json:"specHash"`
+	SpecHash    string `json:"specHash"`
+	LoginDigest string `json:"loginDigest,omitempty"`
 }
 
 // ParseSpecMark returns nil for a missing or unreadable mark.

@@ -14,6 +14,8 @@ import (
 type Adoption struct {
 	ID       string `json:"id"`       // the instance, which must carry Input.UID
 	MadeFrom string `json:"madeFrom"` // its spec hash
+	// LoginDigest identifies its login, if the spec has an authRef.
+	LoginDigest string `json:"loginDigest,omitempty"`
 }
 
 func (a *Adoption) validate(uid string) error {
@@ -24,15 +26,17 @@ func (a *Adoption) validate(uid string) error {
 }
 
 // FromMark returns the input that restores a Proxy from its instance's spec mark, or an error if
-// the mark is malformed. Marks do not store labels, the health check or deadlines.
+// the mark is malformed. Marks do not store labels, the health check, deadlines or drainTimeout.
 func FromMark(provider, uid, id, mark string) (Input, error) {
 	var m specMark
 	if err := json.Unmarshal([]byte(mark), &m); err != nil {
 		return Input{}, errors.New("spec mark: invalid JSON") // err could quote secrets
 	}
 	in := Input{
-		Spec: v1.ProxySpec{Provider: provider, Placement: m.Placement, Port: m.Port, CloudInit: m.CloudInit},
-		UID:  uid, Adopt: &Adoption{ID: id, MadeFrom: m.SpecHash},
+		Spec: v1.ProxySpec{
+			Provider: provider, Placement: m.Placement, Port: m.Port, CloudInit: m.CloudInit, AuthRef: m.AuthRef,
+		},
+		UID: uid, Adopt: &Adoption{ID: id, MadeFrom: m.SpecHash, LoginDigest: m.LoginDigest},
 	}
 	if err := m.validate(in.Spec); err != nil {
 		return Input{}, fmt.Errorf("spec mark: %w", err)
@@ -50,6 +54,9 @@ func (m specMark) validate(spec v1.ProxySpec) error {
 	default:
 		return fmt.Errorf("cloudInit: is neither a secretRef nor the placeholder for cloudInitSHA256 %q",
 			abbreviate(m.Digest))
+	}
+	if (m.AuthRef == nil) != (m.LoginDigest == "") {
+		return errors.New("authRef and loginDigest: only one of them is set")
 	}
 	if !MadeFrom(m.SpecHash, spec, m.Digest) {
 		return fmt.Errorf("specHash: %q does not match the placement, port and cloud-init, or is from a newer release",
@@ -72,6 +79,7 @@ func abbreviate(digest string) string {
 func (s *State) adopt(a Adoption, now time.Time) {
 	s.Status.ProviderID, s.Status.SpecHash, s.MadeFrom = a.ID, a.MadeFrom, a.MadeFrom
 	s.Attempt, s.Began, s.Seen = int(now.Unix()), now, true
+	s.Status.LoginDigest, s.Served = a.LoginDigest, true
 	s.Status.Phase = s.phase()
 	s.Status.SetCondition(now, s.adoptedCondition())
 }
@@ -83,12 +91,12 @@ func (s State) cloudInitUnknown() bool { return s.Spec.CloudInit.IsRedacted() }
 func (s State) adoptedCondition() v1.Condition {
 	c := v1.Condition{
 		Type: v1.ConditionAdopted, Status: v1.ConditionTrue, Reason: v1.ReasonFromMarks,
-		Message: "adopted from instance marks, which do not store labels, the health check or deadlines; " +
+		Message: "adopted from instance marks, which do not store labels, the health check, deadlines or drainTimeout; " +
 			"apply the spec again",
 	}
 	if s.cloudInitUnknown() {
 		c.Reason = v1.ReasonCloudInitUnknown
-		c.Message = "adopted from instance marks, which do not store labels, the health check, deadlines " +
+		c.Message = "adopted from instance marks, which do not store labels, the health check, deadlines, drainTimeout " +
 			"or inline cloud-init; apply the spec again before the instance needs replacing"
 	}
 	return c
@@ -106,7 +114,7 @@ func (e *entity) clearAdopted(spec v1.ProxySpec) {
 // requireCloudInit rejects a change that needs a new instance if the user-data is redacted.
 func (e *entity) requireCloudInit(kind string, spec v1.ProxySpec, replace bool) error {
 	digest, redacted := spec.CloudInit.StandsFor()
-	if !redacted || !replace && MadeFrom(e.state.MadeFrom, spec, digest) {
+	if !redacted || !replace && MadeFrom(e.state.MadeFrom, spec, digest) && e.state.hasAuthRefOf(spec) {
 		return nil
 	}
 	return reject(kind, Refusal{

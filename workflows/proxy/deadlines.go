@@ -26,6 +26,8 @@ type deadline struct {
 func (s State) deadline() deadline {
 	limits := s.Spec.Deadlines
 	switch {
+	case s.Deleting && s.Status.Draining():
+		return deadline{}
 	case s.Deleting:
 		return s.newDeadline(deadlineDelete, s.Began, limits.Delete.Or(defaultDelete))
 	case s.RanAt.IsZero() && s.Ran: // the instance ran before, so provisioning is over

@@ -65,7 +65,9 @@ func firstProbe() wait { return wait{kind: kindFirstProbe} }
 func done() wait { return wait{kind: kindDone} }
 
 // decide picks the next action from the state and the latest observation. It is pure.
-func decide(s State, o observation) plan {
+func decide(s State, o observation) plan { return s.deferForDrain(decideWithoutDrain(s, o), o) }
+
+func decideWithoutDrain(s State, o observation) plan {
 	switch {
 	case s.SkipCleanup != "":
 		return decideSkipCleanup(s)

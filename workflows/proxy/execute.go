@@ -192,8 +192,9 @@ func (e *entity) createInput() instance.CreateInput {
 	return instance.CreateInput{
 		Provider: spec.Provider, UID: e.uid, Attempt: e.state.Attempt,
 		Owner: providers.Owner(e.namespace, e.name), Labels: e.state.Labels,
-		SpecMark:  SpecMark(spec, e.state.userData()),
+		SpecMark:  markWithLogin(spec, e.state.userData(), e.state.loginDigest()),
 		Placement: providers.Placement(spec.Placement), CloudInit: spec.CloudInit,
 		Digest: e.state.userData(), Port: spec.Port,
+		AuthRef: spec.AuthRef, LoginDigest: e.state.loginDigest(),
 	}
 }

@@ -40,6 +40,7 @@ type ReplaceInput struct {
 	Only
 	Reason string  `json:"reason,omitempty"`
 	Of     Subject `json:"of,omitzero"`
+	Force  bool    `json:"force,omitempty"` // skip or end the drain
 }
 
 // Subject identifies one instance of a proxy. The zero value matches any instance.
@@ -67,6 +68,7 @@ type DeleteInput struct {
 	Only
 	Reason      string `json:"reason,omitempty"`
 	SkipCleanup bool   `json:"skipCleanup,omitempty"`
+	Force       bool   `json:"force,omitempty"` // skip or end the drain
 }
 
 // HoldInput is the input of hold. Without For, the hold lasts until resume.
@@ -153,8 +155,9 @@ func (e *entity) handleApply(ctx workflow.Context, in ApplyInput) (Receipt, erro
 		if err != nil {
 			return // the validator rejects this
 		}
+		spec = e.upgradeFor(ctx, spec)
 		e.clearAdopted(spec)
-		e.state.SecretStale = e.state.SecretStale || spec.CloudInit.SecretRef != nil
+		e.state.SecretStale = e.state.SecretStale || usesSecrets(spec)
 		relabelled := !maps.Equal(in.Labels, e.state.Labels)
 		if relabelled {
 			e.state.Labels, e.dirty = in.Labels, true

@@ -72,6 +72,8 @@ func (s *State) format(t template, args ...any) string {
 // message describes the outcome of a round and the next step.
 func (s *State) message(p plan, f *failure) string {
 	switch {
+	case p.Reason == v1.ReasonDraining:
+		return s.drainMessage(f)
 	case f != nil:
 		return f.Text + "; " + s.retryMessage(p)
 	case p.Next.kind == kindDone:
@@ -80,6 +82,13 @@ func (s *State) message(p plan, f *failure) string {
 		return s.noCloudInitMessage()
 	case p.Next.kind == kindPrepare:
 		return s.Lacking + " is being fetched; the instance is created once it is there"
+	default:
+		return s.progressMessage(p)
+	}
+}
+
+func (s *State) progressMessage(p plan) string {
+	switch {
 	case p.Action == actionCreate:
 		return s.format(msgCreated)
 	case p.Action == actionDelete:

@@ -6,6 +6,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/instance"
 	"github.com/egressfleet/egressfleet/activities/providererr"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -25,7 +26,7 @@ type observation struct {
 	// could not confirm it.
 	StillListed, Unconfirmed bool
 
-	// Secret is the failure to read the spec's secretRef.
+	// Secret is the failure to read the spec's secretRef or authRef.
 	Secret *failure
 	At     time.Time
 	// DeleteDue and CreateDue report whether the backoff allows those calls.
@@ -103,8 +104,12 @@ func (s *State) verify(o observation) {
 	}
 	s.MaybeDeleted = false
 	if o.Mark != nil {
-		s.MadeFrom = o.Mark.SpecHash
-		s.setInstanceSpec(o.Mark.InstanceSpec)
+		mark := *o.Mark
+		if s.beforeV11 {
+			mark.AuthRef, mark.LoginDigest = v1.SecretRef{}, ""
+		}
+		s.MadeFrom, s.Status.LoginDigest = mark.SpecHash, mark.LoginDigest
+		s.setInstanceSpec(mark.InstanceSpec)
 	}
 	if o.Instance.State == providers.StateRunning {
 		s.gateOnProbe(o)

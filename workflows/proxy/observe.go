@@ -33,7 +33,7 @@ func (e *entity) observe(ctx workflow.Context) observation {
 	return e.state.interpret(*o, e.uid)
 }
 
-// observeSecret reads the secret's digest if it is unknown or stale, and always before a
+// observeSecret reads the secrets' digests if they are unknown or stale, and always before a
 // replacement.
 func (e *entity) observeSecret(ctx workflow.Context, o *observation) {
 	s := &e.state
@@ -41,7 +41,7 @@ func (e *entity) observeSecret(ctx workflow.Context, o *observation) {
 		s.SecretStale = true
 	}
 	for o.Secret == nil && s.needsDigest() {
-		o.Secret = e.refreshDigest(ctx)
+		o.Secret = e.refreshDigests(ctx)
 	}
 }
 
@@ -50,7 +50,8 @@ func (s State) mayReplace(o observation) bool {
 	if o.Instance == nil {
 		return o.Gone && (s.Removing || s.Misses > 0)
 	}
-	return o.Mark != nil && o.Mark.SpecHash != s.MadeFrom || s.pendingReplacement() != ""
+	otherLogin := !s.beforeV11 && o.Mark != nil && o.Mark.LoginDigest != s.Status.LoginDigest
+	return otherLogin || o.Mark != nil && o.Mark.SpecHash != s.MadeFrom || s.pendingReplacement() != ""
 }
 
 // readInstance gets the instance by ID, or finds it by UID after an obsolete Create of unknown
@@ -78,20 +79,35 @@ func (e *entity) read(ctx workflow.Context, activity, arg any) *observation {
 	return observationOf(ctx, f)
 }
 
-// refreshDigest reads the digest of the cloud-init secret. A refresh requested during the
-// read stays pending.
-func (e *entity) refreshDigest(ctx workflow.Context) *failure {
-	ref := *e.state.Spec.CloudInit.SecretRef
+// refreshDigests reads the digests of the spec's secrets. A refresh requested during the
+// reads stays pending.
+func (e *entity) refreshDigests(ctx workflow.Context) *failure {
 	e.state.SecretStale = false
+	err := e.readCloudInitDigest(ctx)
+	if err == nil {
+		err = e.readLoginDigest(ctx)
+	}
+	if err != nil {
+		e.state.SecretStale = true
+		return &failure{Fault: providererr.Decode(err), Read: true}
+	}
+	return nil
+}
+
+// readCloudInitDigest reads the digest of the spec's secretRef, if it has one.
+func (e *entity) readCloudInitDigest(ctx workflow.Context) error {
+	ref := e.state.Spec.CloudInit.SecretRef
+	if ref == nil {
+		return nil
+	}
 	ctx = e.callContext(ctx, "read the digest of the cloud-init secret", activities.PriorityRead)
-	in := instance.DigestInput{Provider: e.state.Spec.Provider, Ref: ref, RefuseBlank: e.state.MadeFrom != ""}
+	in := instance.DigestInput{Provider: e.state.Spec.Provider, Ref: *ref, RefuseBlank: e.state.MadeFrom != ""}
 	if e.state.Secret != nil {
 		in.Known = e.state.Secret.SHA256
 	}
 	var digest instance.SecretDigest
 	if err := e.callResult(ctx, instances.DigestCloudInit, in, &digest); err != nil {
-		e.state.SecretStale = true
-		return &failure{Fault: providererr.Decode(err), Read: true}
+		return err
 	}
 	if !e.state.beforeV9 && digest.SHA256 != in.Known {
 		e.state.resetBackoff()

@@ -40,6 +40,7 @@ func (e *entity) proxy() v1.Proxy {
 // history event.
 func (e *entity) publish(ctx workflow.Context) {
 	e.dirty = false
+	e.state.noteServed()
 	p := e.proxy()
 	workflow.SetCurrentDetails(ctx, details(p))
 	raw, err := json.Marshal(p)

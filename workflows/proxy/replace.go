@@ -49,6 +49,7 @@ func (e *entity) handleReplace(ctx workflow.Context, in ReplaceInput) (Receipt, 
 			s.SecretStale = true
 			s.Status.Phase, s.Status.Since = v1.PhaseReplacing, workflow.Now(ctx)
 		}
+		e.requestDrain(ctx, in.Force)
 	}), nil
 }
 
@@ -90,7 +91,7 @@ func (s *State) setReplacementConditions(now time.Time) {
 	if reason := s.pendingReplacement(); reason != "" {
 		s.Status.SetCondition(now, v1.Condition{
 			Type: v1.ConditionReplacementPending, Status: v1.ConditionTrue, Reason: reason,
-			Message: "the instance is replaced once the provider responds and the cloud-init can be read",
+			Message: s.pendingMessage(),
 		})
 	} else {
 		s.Status.DropCondition(v1.ConditionReplacementPending)
@@ -106,7 +107,18 @@ func (s *State) setReplacementConditions(now time.Time) {
 	}
 }
 
-// setSpec changes the spec. The published port and placement remain the instance's.
+func (s State) pendingMessage() string {
+	switch {
+	case s.Status.Draining():
+		return "the instance is replaced once it has drained"
+	case s.Spec.AuthRef != nil:
+		return "the instance is replaced once the provider responds and the spec's secrets can be read"
+	default:
+		return "the instance is replaced once the provider responds and the cloud-init can be read"
+	}
+}
+
+// setSpec changes the spec. The published port, placement and authRef remain the instance's.
 func (s *State) setSpec(spec v1.ProxySpec) {
 	instance := v1.Proxy{Spec: s.Spec, Status: s.Status}.InstanceSpec()
 	s.Spec = spec

@@ -13,7 +13,7 @@ type Hint struct {
 	Reason          string `json:"reason,omitempty"`
 	Renew           bool   `json:"renew,omitempty"`
 	ProviderChanged bool   `json:"providerChanged,omitempty"`
-	// Secret reports that the content of the secretRef changed.
+	// Secret reports that the content of the secretRef or authRef changed.
 	Secret bool `json:"secret,omitempty"`
 }
 
@@ -125,7 +125,13 @@ func (e *entity) requestDelete(ctx workflow.Context, in DeleteInput) {
 		e.wake(ctx, "SkipCleanupRequested", reason)
 	}
 	if e.state.Deleting {
+		if in.Force || in.SkipCleanup {
+			e.requestDrain(ctx, in.Force)
+		}
 		return
+	}
+	if e.state.Status.Serving() {
+		e.state.Force = false // it belonged to a replacement that could not proceed
 	}
 	e.state.Deleting, e.state.Began, e.state.Overdue = true, now, ""
 	e.state.Status.Phase, e.state.Status.Since = v1.PhaseDeleting, now
@@ -133,4 +139,5 @@ func (e *entity) requestDelete(ctx workflow.Context, in DeleteInput) {
 		Type: v1.ConditionDeleting, Status: v1.ConditionTrue, Reason: v1.ReasonInProgress, Message: reason,
 	})
 	e.wake(ctx, "DeleteRequested", reason)
+	e.requestDrain(ctx, in.Force)
 }

@@ -15,7 +15,8 @@ var hashers = map[string]func(s v1.ProxySpec, userData string) string{"v1": hash
 
 const hashNewest = "v1"
 
-// specHash hashes the fields whose change replaces the instance. userData is a digest.
+// specHash hashes the fields whose change replaces the instance, except the login. userData is a
+// digest.
 func specHash(s v1.ProxySpec, userData string) string {
 	return hashNewest + ":" + hashers[hashNewest](s, userData)
 }
@@ -44,13 +45,19 @@ type specMark struct {
 	CloudInit v1.CloudInit `json:"cloudInit,omitzero"` // redacted
 	Digest    string       `json:"cloudInitSHA256,omitempty"`
 	SpecHash  string       `json:"specHash"`
+
+	AuthRef     *v1.SecretRef `json:"authRef,omitempty"`
+	LoginDigest string        `json:"loginDigest,omitempty"`
 }
 
-// SpecMark returns the mark for an instance of s. userData is the digest of its user-data.
-func SpecMark(s v1.ProxySpec, userData string) string {
+// SpecMark returns the mark for an instance of s, which must have no authRef. userData is the
+// digest of its user-data.
+func SpecMark(s v1.ProxySpec, userData string) string { return markWithLogin(s, userData, "") }
+
+func markWithLogin(s v1.ProxySpec, userData, loginDigest string) string {
 	out, _ := json.Marshal(specMark{
 		Placement: s.Placement, Port: s.Port, CloudInit: s.CloudInit.Redacted(),
-		Digest: userData, SpecHash: specHash(s, userData),
+		Digest: userData, SpecHash: specHash(s, userData), AuthRef: s.AuthRef, LoginDigest: loginDigest,
 	})
 	return string(out)
 }

@@ -61,7 +61,13 @@ type State struct {
 	// Wait is the unfinished timer that the next run continues.
 	Wait *pending `json:"wait,omitempty"`
 
-	// Secret is the digest of the spec's secretRef. SecretStale requests another read.
+	Served    bool      `json:"served,omitempty"`   // the instance may have client connections
+	Force     bool      `json:"force,omitempty"`    // it is deleted without a drain
+	DrainFrom time.Time `json:"drainFrom,omitzero"` // start of the drain under way
+
+	// Secret and Login are the digests of the spec's secretRef and authRef. SecretStale requests
+	// another read of both.
+	Login       *instance.LoginDigest  `json:"login,omitempty"`
 	Secret      *instance.SecretDigest `json:"secret,omitempty"`
 	SecretStale bool                   `json:"secretStale,omitempty"`
 
@@ -77,9 +83,9 @@ type State struct {
 	Published  string     `json:"published,omitempty"` // digest of the memo
 	Searchable attributes `json:"searchable"`
 
-	// beforeV9 and beforeV10 reflect the run's version. They are part of the state so that
+	// These reflect the run's version. They are part of the state so that
 	// decisions stay pure, and are not serialised.
-	beforeV9, beforeV10 bool
+	beforeV9, beforeV10, beforeV11 bool
 }
 
 // pending is a timer that survives continue-as-new. It is serialised.
@@ -92,14 +98,16 @@ type pending struct {
 // repeating it, so its instance must be found by UID.
 func (s State) unresolved() bool { return s.Creating && (s.Deleting || !s.current()) }
 
-// current reports whether the instance matches the spec. It assumes so while the secret is
+// current reports whether the instance matches the spec. It assumes so while a secret is
 // unread.
 func (s State) current() bool {
-	return !s.digestKnown() || MadeFrom(s.MadeFrom, s.Spec, s.userData())
+	return !s.digestKnown() || MadeFrom(s.MadeFrom, s.Spec, s.userData()) && s.loginCurrent()
 }
 
-// digestKnown reports whether the digest of the user-data is available.
-func (s State) digestKnown() bool {
+// digestKnown reports whether the digests of the spec's secrets are available.
+func (s State) digestKnown() bool { return s.userDataKnown() && s.loginKnown() }
+
+func (s State) userDataKnown() bool {
 	ref := s.Spec.CloudInit.SecretRef
 	return ref == nil || s.Secret != nil && s.Secret.Ref == *ref
 }
@@ -114,16 +122,21 @@ func (s State) userData() string {
 		return ""
 	case ref == nil:
 		return v1.Digest(s.Spec.CloudInit.Bytes())
-	case s.digestKnown():
+	case s.userDataKnown():
 		return s.Secret.SHA256
 	default:
 		return ""
 	}
 }
 
-// needsDigest reports whether the spec's secretRef must be read.
+// needsDigest reports whether the spec's secrets must be read.
 func (s State) needsDigest() bool {
-	return s.Spec.CloudInit.SecretRef != nil && !s.Deleting && (s.SecretStale || !s.digestKnown())
+	return usesSecrets(s.Spec) && !s.Deleting && (s.SecretStale || !s.digestKnown())
+}
+
+// usesSecrets reports whether instances of spec are created from a secret.
+func usesSecrets(spec v1.ProxySpec) bool {
+	return spec.CloudInit.SecretRef != nil || spec.AuthRef != nil
 }
 
 // replaceReason returns why inst must be replaced, or "".
@@ -183,6 +196,7 @@ func (s *State) beginCreate(now time.Time) {
 	s.forget()
 	s.Seen, s.AnswerAt, s.RanAt, s.Ran, s.EverHealthy = false, time.Time{}, time.Time{}, false, false
 	s.Creating, s.MadeFrom, s.Replace = true, specHash(s.Spec, s.userData()), ""
+	s.Status.LoginDigest = s.loginDigest()
 }
 
 // forget clears the record of the instance.
@@ -195,6 +209,7 @@ func (s *State) forget() {
 	s.Creating, s.Removing, s.Misses, s.AskedAt = false, false, 0, time.Time{}
 	s.MissedAt, s.Lacking, s.MaybeDeleted = time.Time{}, "", false
 	s.Status.InstanceSpec, s.Status.AwaitingProbe = nil, false
+	s.Served, s.Force = false, false
 	s.Status.DropCondition(v1.ConditionOpenProxy) // the next instance may be configured differently
 }
 

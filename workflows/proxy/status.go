@@ -78,7 +78,8 @@ func (s *State) countFailure(f *failure, p plan) {
 func (s *State) setAddress(p plan) {
 	s.Status.IP = ""
 	deleted := !s.beforeV9 && (s.Removing || s.MaybeDeleted)
-	if s.Known.State == providers.StateRunning && !deleted && (p.Phase == v1.PhaseRunning || p.Phase == v1.PhaseBlocked) {
+	inUse := p.Phase == v1.PhaseRunning || p.Phase == v1.PhaseBlocked || s.Status.Draining()
+	if s.Known.State == providers.StateRunning && !deleted && inUse {
 		s.Status.IP = s.Known.IP
 	}
 	if s.Known.EgressIP != "" || s.Status.IP == "" {
@@ -119,21 +120,26 @@ func (s *State) provisionedCondition(now time.Time, p plan, f *failure) v1.Condi
 		c.Message += s.overdueSuffix()
 	}
 	switch {
+	case s.Status.Draining():
 	case f != nil && f.Read && s.Known.State == providers.StateRunning:
 		c.Status = v1.ConditionUnknown // it was running at the last successful read
 	case p.Phase == v1.PhaseRunning && f == nil && p.Reason == v1.ReasonCreated:
 		c.Status = v1.ConditionTrue
-	case p.Phase == v1.PhaseProvisioning && f == nil && !s.Ran &&
-		now.Sub(s.Began) > s.Spec.Deadlines.Provisioning.Or(defaultProvisioning):
+	case p.Phase == v1.PhaseProvisioning && f == nil && s.provisioningLate(now):
 		c.Reason = v1.ReasonProvisioningTimeout
 	}
 	return c
 }
 
+func (s *State) provisioningLate(now time.Time) bool {
+	return !s.Ran && now.Sub(s.Began) > s.Spec.Deadlines.Provisioning.Or(defaultProvisioning)
+}
+
 func (s *State) deletingCondition(now time.Time, p plan, f *failure) v1.Condition {
 	c := v1.Condition{Type: v1.ConditionDeleting, Status: v1.ConditionTrue, Reason: p.Reason, Message: s.message(p, f)}
 	c.Message += s.overdueSuffix()
-	if f == nil && p.Reason != v1.ReasonLeftBehind && now.Sub(s.Began) > s.Spec.Deadlines.Delete.Or(defaultDelete) {
+	late := !s.Status.Draining() && now.Sub(s.Began) > s.Spec.Deadlines.Delete.Or(defaultDelete)
+	if f == nil && p.Reason != v1.ReasonLeftBehind && late {
 		c.Reason = v1.ReasonStuckDeleting
 	}
 	return c
@@ -147,6 +153,15 @@ func (s State) reason() string {
 	}
 	c, _ := s.Status.Condition(kind)
 	return c.Reason
+}
+
+// setReason sets the condition that reason reads, for a proxy that is out of service.
+func (s *State) setReason(now time.Time, reason, message string) {
+	c := v1.Condition{Type: v1.ConditionProvisioned, Status: v1.ConditionFalse, Reason: reason, Message: message}
+	if s.Deleting {
+		c.Type, c.Status = v1.ConditionDeleting, v1.ConditionTrue
+	}
+	s.Status.SetCondition(now, c)
 }
 
 func classOf(f *failure) string {

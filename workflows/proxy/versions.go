@@ -2,7 +2,7 @@ package proxy
 
 import "go.temporal.io/sdk/workflow"
 
-// changeID is the workflow's only GetVersion change ID. A run keeps the version it started with
+// changeID is the GetVersion change ID of a run's version. A run keeps the version it started with
 // until it continues as new.
 const changeID = "round"
 
@@ -19,7 +19,8 @@ const (
 	// for their secret and back off, and labels count as a generation.
 	versionVerified = 9
 	versionMessages = 10 // reworded condition messages
-	versionNewest   = versionMessages
+	versionDrain    = 11 // drainTimeout and authRef; see upgradeFor
+	versionNewest   = versionDrain
 )
 
 // pinVersion is called once, at the start of a run, never in a loop.

@@ -15,6 +15,7 @@ type activeWait struct {
 	cancel      workflow.CancelFunc // cancels ctx
 	hold        alarm
 	deadline    alarm
+	drain       alarm
 	// watched is the deadline by which the activity returns on its own.
 	watched time.Time
 }
@@ -57,10 +58,12 @@ func (e *entity) await(ctx workflow.Context) {
 	for !e.waitOver(ctx) {
 		w.setAlarm(ctx, &w.hold, "hold expiry", e.state.HoldUntil)
 		w.setAlarm(ctx, &w.deadline, "deadline", e.unwatchedDeadline(ctx, w.watched))
+		w.setAlarm(ctx, &w.drain, "drain", e.state.Status.DrainUntil)
 		_ = workflow.Await(ctx, func() bool {
 			e.handleSignals()
-			return e.dirty || w.hold.fired() || w.deadline.fired() || e.waitOver(ctx)
+			return e.dirty || w.hold.fired() || w.deadline.fired() || w.drain.fired() || e.waitOver(ctx)
 		})
+		e.woken = e.woken || w.drain.fired()
 		if w.hold.firedFor(e.state.HoldUntil) {
 			e.endHold(ctx, "the hold expired")
 		}

@@ -32,6 +32,7 @@ type entity struct {
 	fresh                bool         // the last round took no action, so state.Known is current
 	renew                bool         // a message requested continue-as-new
 	changed              time.Time    // time of this run's last publish
+	upgrades             int          // version checks made by upgradeFor
 }
 
 // Run manages one Proxy until it is deleted. It fails on invalid input, but never on a provider
@@ -60,7 +61,7 @@ func (w *Workflow) begin(ctx workflow.Context, in *Input) (*entity, error) {
 		return nil, temporal.NewNonRetryableApplicationError(err.Error(), ErrInvalidInput, nil)
 	}
 	e.version = version
-	e.state.beforeV9, e.state.beforeV10 = version < versionVerified, version < versionMessages
+	e.state.setVersion(version)
 	return e, e.register(ctx)
 }
 
@@ -114,7 +115,7 @@ func (e *entity) advance(ctx workflow.Context) (finished bool, err error) {
 		ended := e.waiting.plan
 		e.endWait(ctx)
 		if e.shouldContinueAsNew(ctx) {
-			e.drain(ctx)
+			e.flush(ctx)
 			return true, workflow.NewContinueAsNewError(ctx, WorkflowType, e.nextInput())
 		}
 		if e.firstProbeDone(ended) && !e.woken { // no need to call the provider again
@@ -129,7 +130,7 @@ func (e *entity) advance(ctx workflow.Context) (finished bool, err error) {
 	}
 	if next.kind == kindDone {
 		e.recordTimeToGone(ctx)
-		e.drain(ctx)
+		e.flush(ctx)
 		return true, nil
 	}
 	e.startWait(ctx, next)
@@ -153,6 +154,7 @@ func (e *entity) round(ctx workflow.Context) plan {
 	e.state.Ran = e.state.Ran && e.version >= versionDeadlines
 	p, spec, generation := decide(e.state, o), e.state.Spec, e.state.Generation
 	e.fresh = p.Action == actionNone
+	e.syncDrain(ctx, p)
 	if f := e.execute(ctx, p); f != nil {
 		o = observation{Failure: f, At: workflow.Now(ctx)}
 		p = decide(e.state, o)
@@ -176,9 +178,9 @@ func (e *entity) shouldContinueAsNew(ctx workflow.Context) bool {
 		workflow.Now(ctx).Sub(info.WorkflowStartTime) > MaxRunAge
 }
 
-// drain handles the remaining signals, waits for update handlers and publishes their changes.
+// flush handles the remaining signals, waits for update handlers and publishes their changes.
 // Nothing blocks afterwards, so no signal is lost.
-func (e *entity) drain(ctx workflow.Context) {
+func (e *entity) flush(ctx workflow.Context) {
 	_ = workflow.Await(ctx, func() bool {
 		e.handleSignals()
 		return workflow.AllHandlersFinished(ctx)

@@ -1,0 +1,152 @@
+package proxy
+
+import (
+	"cmp"
+	"time"
+
+	"go.temporal.io/sdk/workflow"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/providers"
+)
+
+// eventDrainEnded is the timeline entry that follows each v1.ReasonDraining.
+const eventDrainEnded = "DrainEnded"
+
+// noteServed records that clients may have been given the instance. A later hold or failed probe
+// does not close their connections.
+func (s *State) noteServed() {
+	if s.Status.Serving() && s.Status.ProviderID != "" && !s.Status.AwaitingProbe && !s.neverHealthy() {
+		s.Served = true
+	}
+}
+
+// drainEnd returns the end of the drain under way, or of one that would start now.
+func (s State) drainEnd(now time.Time) time.Time {
+	return cmp.Or(s.DrainFrom, now).Add(s.Spec.DrainTimeout.Or(0))
+}
+
+// needsDrain reports whether deleting the instance now would cut its drain short.
+func (s State) needsDrain(now time.Time) bool {
+	return s.Served && s.Known.State == providers.StateRunning && !s.Removing &&
+		!s.Force && s.SkipCleanup == "" && now.Before(s.drainEnd(now))
+}
+
+// deferForDrain returns a plan that waits if p would delete an instance that has yet to drain. A
+// failed read or an unconfirmed NotFound does not end a drain.
+func (s State) deferForDrain(p plan, o observation) plan {
+	if !s.needsDrain(o.At) {
+		return p
+	}
+	drain := plan{actionNone, s.drainPhase(), v1.ReasonDraining, watch(intervalBusy)}
+	underWay := s.Status.Draining() && (s.Deleting || s.pendingReplacement() != "")
+	switch {
+	case o.Instance != nil && p.Action == actionDelete, underWay && o.Failure != nil:
+		return drain
+	case underWay && o.Gone && !s.lossConfirmed(o):
+		drain.Next = p.Next
+		return drain
+	default:
+		return p
+	}
+}
+
+func (s State) drainPhase() v1.Phase {
+	if s.Deleting {
+		return v1.PhaseDeleting
+	}
+	return v1.PhaseReplacing
+}
+
+// requestDrain starts or ends the drain for a delete or replace request, so that its receipt
+// shows the result.
+func (e *entity) requestDrain(ctx workflow.Context, force bool) {
+	s := &e.state
+	s.Force = s.Force || force
+	switch {
+	case s.needsDrain(workflow.Now(ctx)):
+		e.startDrain(ctx)
+	case s.Status.Draining():
+		e.finishDrain(ctx)
+		e.woken, s.Wait = true, nil
+	}
+}
+
+// syncDrain brings the drain in line with a plan that is about to be executed.
+func (e *entity) syncDrain(ctx workflow.Context, p plan) {
+	s := &e.state
+	switch {
+	case p.Reason == v1.ReasonDraining:
+		e.startDrain(ctx)
+	case !s.Status.Draining():
+	case p.Action == actionNone && (p.Phase == v1.PhaseRunning || p.Phase == v1.PhaseBlocked):
+		s.Wanted = time.Time{}
+		e.endDrain(ctx, "the replacement is no longer needed or cannot proceed, so the instance stays")
+	default:
+		e.finishDrain(ctx)
+	}
+	if p.Action == actionDelete {
+		s.Served = false // a repeated Delete does not drain again
+	}
+}
+
+// startDrain takes the proxy out of service. During a drain it only updates the status, since
+// drainTimeout may have been edited or a delete may have overtaken a replace.
+func (e *entity) startDrain(ctx workflow.Context) {
+	s, now := &e.state, workflow.Now(ctx)
+	starting := !s.Status.Draining()
+	if starting {
+		s.DrainFrom, s.Status.Phase, s.Status.Since = now, s.drainPhase(), now
+	}
+	s.Status.DrainUntil = s.drainEnd(now)
+	s.setReason(now, v1.ReasonDraining, s.drainMessage(nil))
+	if starting {
+		e.addEvent(ctx, v1.ReasonDraining, "", s.drainMessage(nil))
+	}
+}
+
+// finishDrain ends the drain of an instance that will not serve again. The delete deadline, the
+// disruption slot and the duration metrics count from here.
+func (e *entity) finishDrain(ctx workflow.Context) {
+	s, now := &e.state, workflow.Now(ctx)
+	detail := s.drainOutcome(now)
+	s.Served, s.Status.IP, s.Status.Since = false, "", now
+	if s.Deleting {
+		s.Began = now
+		s.setReason(now, v1.ReasonInProgress, detail)
+	} else {
+		s.Wanted = now
+		s.setReason(now, v1.ReasonReplacing, detail)
+	}
+	e.endDrain(ctx, detail)
+}
+
+func (e *entity) endDrain(ctx workflow.Context, detail string) {
+	e.state.DrainFrom, e.state.Status.DrainUntil, e.dirty = time.Time{}, time.Time{}, true
+	e.state.setReplacementConditions(workflow.Now(ctx))
+	e.addEvent(ctx, eventDrainEnded, "", detail)
+}
+
+// drainOutcome explains why a drain is over.
+func (s State) drainOutcome(now time.Time) string {
+	switch {
+	case !now.Before(s.drainEnd(now)):
+		return "spec.drainTimeout has passed"
+	case s.SkipCleanup != "":
+		return "skipCleanup ended the drain early"
+	case s.Force:
+		return "force ended the drain early"
+	default:
+		return "the instance is no longer running"
+	}
+}
+
+// drainMessage is the condition message during a drain. f may be nil.
+func (s State) drainMessage(f *failure) string {
+	text := "open connections may finish until " + s.Status.DrainUntil.UTC().Format(time.RFC3339) +
+		"; then the instance is deleted"
+	if f != nil {
+		text += "; reading it failed: " + f.Text
+	}
+	return text
+}
