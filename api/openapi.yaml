@@ -1375,7 +1375,7 @@ components:
         since:
           type: string
           format: date-time
-          description: When the phase began.
+          description: When the phase began, or when its drain ended.
         nextAttemptAt:
           type: string
           format: date-time

@@ -78,5 +78,6 @@ var badDeletes = map[string]badRequest{
 		duplicate("skipCleanup", "false, true")),
 	"delete with two reasons":       remove("reason=a&reason=b", duplicate("reason", "a, b")),
 	"delete with mistyped boolean":  remove("skipcleanup=true&reason=x", unknown("skipcleanup", "true")),
-	"delete with unknown parameter": remove("force=true", unknown("force", "true")),
+	"delete with unknown parameter": remove("cascade=true", unknown("cascade", "true")),
+	"delete with force is 1":        remove("force=1", wrongType("force", "1")),
 }

@@ -1,12 +1,14 @@
 package disruption
 
 import (
+	"cmp"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// slotTimeout is how long a replacement may stay in one phase before it loses its slot.
+// slotTimeout is how long a replacement may stay in one phase before it loses its slot. A drain
+// does not count.
 const slotTimeout = 10 * time.Minute
 
 // State classifies a proxy by what replacing it would cost.
@@ -34,7 +36,7 @@ type Member struct {
 // MemberOf classifies a proxy.
 func MemberOf(p v1.Proxy) Member {
 	m := Member{Key: p.Metadata.Namespace + "/" + p.Metadata.Name, State: stateOf(p)}
-	since := p.Status.Since
+	since := cmp.Or(p.Status.DrainUntil, p.Status.Since)
 	if c, pending := p.Status.Condition(v1.ConditionReplacementPending); pending && p.Status.Serving() {
 		since = c.LastTransitionTime
 	}

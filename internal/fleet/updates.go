@@ -19,7 +19,8 @@ import (
 func (c *Client) Replace(
 	ctx context.Context, namespace, name, reason string, r Request,
 ) (v1.Proxy, error) {
-	return c.ReplaceInstance(ctx, namespace, name, r.ID, proxy.ReplaceInput{Only: r.precondition(), Reason: reason})
+	in := proxy.ReplaceInput{Only: r.precondition(), Reason: reason, Force: r.Force}
+	return c.ReplaceInstance(ctx, namespace, name, r.ID, in)
 }
 
 // ReplaceInstance is like Replace, but returns a *ConflictError if the instance or the proxy
@@ -63,28 +64,28 @@ func (c *Client) Resume(
 // Delete starts deleting a proxy and returns its current state. If no worker responds, it queues
 // the request as a signal. Errors: ErrNotFound, *v1.FieldError, ErrUnavailable.
 func (c *Client) Delete(ctx context.Context, namespace, name, reason string, r Request) (v1.Proxy, error) {
-	return c.remove(ctx, namespace, name, v1.Deletion{Reason: reason}, r.precondition())
+	return c.remove(ctx, namespace, name, v1.Deletion{Reason: reason}, r)
 }
 
 // LeaveBehind is like Delete, but leaves the instance to orphan collection. It requires a reason
 // and may follow a stuck Delete. WaitGone reports the resources left behind.
 func (c *Client) LeaveBehind(ctx context.Context, namespace, name, reason string, r Request) (v1.Proxy, error) {
-	return c.remove(ctx, namespace, name, v1.Deletion{Reason: reason, SkipCleanup: true}, r.precondition())
+	return c.remove(ctx, namespace, name, v1.Deletion{Reason: reason, SkipCleanup: true}, r)
 }
 
 func (c *Client) remove(
-	ctx context.Context, namespace, name string, d v1.Deletion, precondition proxy.Only,
+	ctx context.Context, namespace, name string, d v1.Deletion, req Request,
 ) (v1.Proxy, error) {
 	if err := d.Validate(); err != nil {
 		return v1.Proxy{}, err
 	}
-	in := proxy.DeleteInput{Only: precondition, Reason: d.Reason, SkipCleanup: d.SkipCleanup}
+	in := proxy.DeleteInput{Only: req.precondition(), Reason: d.Reason, SkipCleanup: d.SkipCleanup, Force: req.Force}
 	opts := updateOptions(proxy.WorkflowID(namespace, name), rand.Text(), proxy.UpdateDelete, in)
 	updateCtx, cancel := context.WithTimeout(ctx, updateTimeout/2)
 	defer cancel()
 	r, err := c.send(updateCtx, opts)
 	// A signal cannot be rejected, so a conditional delete never falls back to one.
-	conditional := precondition != proxy.Only{}
+	conditional := in.Only != proxy.Only{}
 	if err == nil || conditional || errors.Is(err, ErrNotFound) || isRejection(err) || ctx.Err() != nil {
 		return r.Proxy, err
 	}

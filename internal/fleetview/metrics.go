@@ -1,6 +1,7 @@
 package fleetview
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -73,10 +74,11 @@ func countByProvider(proxies []*v1.Proxy, match func(v1.Proxy) bool) map[string]
 	return counts
 }
 
-// stuckAt matches proxies that have exceeded their delete deadline.
+// stuckAt matches proxies that have exceeded their delete deadline, which starts after any drain.
 func stuckAt(now time.Time) func(v1.Proxy) bool {
 	return func(p v1.Proxy) bool {
-		return p.Status.Phase == v1.PhaseDeleting && now.Sub(p.Status.Since) > p.Spec.Deadlines.Delete.Or(v1.DefaultDelete)
+		since := cmp.Or(p.Status.DrainUntil, p.Status.Since)
+		return p.Status.Phase == v1.PhaseDeleting && now.Sub(since) > p.Spec.Deadlines.Delete.Or(v1.DefaultDelete)
 	}
 }
 

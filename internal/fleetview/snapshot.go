@@ -31,15 +31,15 @@ type Snapshot struct {
 	index          func() map[string]*v1.Proxy
 }
 
-// Lookup finds a proxy by namespace/name or, if it is serving, by ip:port. Held proxies are
-// included. It returns nil if there is no match.
+// Lookup finds a proxy by namespace/name or, if it is serving or draining, by ip:port. Held proxies
+// are included. It returns nil if there is no match.
 func (s *Snapshot) Lookup(key string) *v1.Proxy { return s.index()[canonicalAddress(key)] }
 
 func buildIndex(proxies []*v1.Proxy) map[string]*v1.Proxy {
 	index := make(map[string]*v1.Proxy, 2*len(proxies))
 	for _, p := range proxies {
 		index[p.Metadata.Namespace+"/"+p.Metadata.Name] = p
-		if p.Status.Serving() {
+		if p.Status.Serving() || p.Status.Draining() {
 			e, _ := v1.ReachableOf(*p)
 			index[canonicalAddress(net.JoinHostPort(e.IP, strconv.Itoa(e.Port)))] = p
 		}

@@ -23,7 +23,7 @@ type (
 	Client = fleet.Client
 	// Option configures a Client.
 	Option = fleet.Option
-	// Request holds a write's idempotency key and precondition.
+	// Request holds a write's idempotency key, precondition and force option.
 	Request = fleet.Request
 	// Living is the result of Client.Follow.
 	Living = fleet.Listing

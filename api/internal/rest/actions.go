@@ -45,7 +45,7 @@ func (h *Handler) DeleteProxy(
 	if err != nil {
 		return nil, err
 	}
-	req := fleet.Request{IfGeneration: generation}
+	req := fleet.Request{IfGeneration: generation, Force: r.Params.Force}
 	deleting, err := remove(ctx, r.Namespace, r.Name, cmp.Or(deletion.Reason, defaultReason), req)
 	if err != nil {
 		return nil, notFoundAsPrecondition(req, err)
@@ -58,10 +58,14 @@ func (h *Handler) ReplaceProxy(
 	ctx context.Context, r openapi.ReplaceProxyRequestObject,
 ) (openapi.ReplaceProxyResponseObject, error) {
 	to := target{r.Namespace, r.Name, "replace"}
+	if r.Params.Force {
+		to.Message = "force replace" // not a repeat of a plain replace with the same key
+	}
 	why, req, err := prepareAction(ctx, h, to, actionHeaders{r.Params.IdempotencyKey, r.Params.IfMatch}, r.Body)
 	if err != nil {
 		return nil, err
 	}
+	req.Force = r.Params.Force
 	replacing, err := h.fleet.Replace(ctx, r.Namespace, r.Name, cmp.Or(why.Reason, defaultReason), req)
 	if err != nil {
 		return nil, notFoundAsPrecondition(req, err)

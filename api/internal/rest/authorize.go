@@ -36,6 +36,7 @@ func authorizeApply(ctx context.Context, desired v1.Proxy) error {
 	grant := access.Of(ctx)
 	if err := cmp.Or(
 		authorizeSecret(grant, "spec.cloudInit.secretRef", desired.Spec.CloudInit.SecretRef),
+		authorizeSecret(grant, "spec.authRef", desired.Spec.AuthRef),
 		authorizeSecret(grant, "spec.healthCheck.proxyAuthRef", desired.Spec.HealthCheck.ProxyAuthRef),
 	); err != nil {
 		return err
