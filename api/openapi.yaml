@@ -524,8 +524,9 @@ paths:
           description: |
             `json` is the Discovery document. `txt` is one `http://ip:port` per line, with IPv6 addresses in
             brackets. `prometheus` is HTTP service discovery. `pac` is a proxy auto-configuration script
-            that never falls back to a direct connection. `csv` has a header row. `env` sets `HTTPS_PROXY`
-            and related variables to the first proxy.
+            that never falls back to a direct connection. Download it first: a browser that cannot load a PAC
+            URL connects directly. `csv` has a header row. `env` sets `HTTPS_PROXY` and related variables to
+            the first proxy. With no proxy, `pac` and `env` name 127.0.0.1:9, so requests fail.
           schema: { $ref: '#/components/schemas/DiscoveryFormat' }
           x-go-type-skip-optional-pointer: false
         - $ref: '#/components/parameters/filterNamespace'
@@ -695,9 +696,10 @@ paths:
         per-provider budget and a minimum of usable proxies. Its timeline records why.
 
         The response picks a different proxy for the domain. A report about an earlier instance is ignored,
-        with `counted: false`. Repeating a report is harmless.
+        with `counted: false`. Repeating a report that names a proxy is harmless. A report with only `sticky`
+        applies to the session's current exit.
 
-        A token with the scope `gateway` may also report.
+        A token with the `gateway` scope may also call this route, here or on the gateway's port.
       parameters:
         - $ref: '#/components/parameters/filterNamespace'
         - $ref: '#/components/parameters/filterProvider'
@@ -1487,8 +1489,8 @@ components:
           type: string
           maxLength: 512
           description: |
-            The proxy's URL from discovery, its `host:port`, its `namespace/name`, or the `next-hop` of the
-            gateway's `Proxy-Status` header. Required unless `sticky` is given.
+            The proxy's URL from discovery, its `host:port` or `namespace/name`; or the gateway's
+            `Proxy-Status` value, or its `next-hop` or `exit-ip`. Required unless `sticky` is given.
         domain:
           type: string
           minLength: 1
@@ -1524,13 +1526,16 @@ components:
         ageSeconds: { type: integer }
         counted:
           type: boolean
-          description: False if the report concerns an instance that is no longer serving.
+          description: False if the report was ignored or only forwarded.
+        forwarded:
+          type: boolean
+          description: True if this process does not know the session's exit, and passed the ban on to the gateways.
         bannedUntil:
           type: string
           format: date-time
           description: When the domain's ban on the egress IP expires.
         proxy:
-          description: Null if no proxy is usable.
+          description: Null if no proxy is usable, or if the token has only the `gateway` scope.
           nullable: true
           allOf: [{ $ref: '#/components/schemas/Endpoint' }]
       x-go-type: v1.Reported

@@ -535,8 +535,9 @@ type WrongType = Problem
 type GetDiscoveryParams struct {
 	// Format `json` is the Discovery document. `txt` is one `http://ip:port` per line, with IPv6 addresses in
 	// brackets. `prometheus` is HTTP service discovery. `pac` is a proxy auto-configuration script
-	// that never falls back to a direct connection. `csv` has a header row. `env` sets `HTTPS_PROXY`
-	// and related variables to the first proxy.
+	// that never falls back to a direct connection. Download it first: a browser that cannot load a PAC
+	// URL connects directly. `csv` has a header row. `env` sets `HTTPS_PROXY` and related variables to
+	// the first proxy. With no proxy, `pac` and `env` name 127.0.0.1:9, so requests fail.
 	Format *DiscoveryFormat `form:"format,omitempty" json:"format,omitempty"`
 
 	// Namespace Filter by namespace.
@@ -1064,9 +1065,10 @@ type ClientInterface interface {
 	// per-provider budget and a minimum of usable proxies. Its timeline records why.
 	//
 	// The response picks a different proxy for the domain. A report about an earlier instance is ignored,
-	// with `counted: false`. Repeating a report is harmless.
+	// with `counted: false`. Repeating a report that names a proxy is harmless. A report with only `sticky`
+	// applies to the session's current exit.
 	//
-	// A token with the scope `gateway` may also report.
+	// A token with the `gateway` scope may also call this route, here or on the gateway's port.
 	//
 	// Takes any type of body and a specified content type.
 	//
@@ -1082,9 +1084,10 @@ type ClientInterface interface {
 	// per-provider budget and a minimum of usable proxies. Its timeline records why.
 	//
 	// The response picks a different proxy for the domain. A report about an earlier instance is ignored,
-	// with `counted: false`. Repeating a report is harmless.
+	// with `counted: false`. Repeating a report that names a proxy is harmless. A report with only `sticky`
+	// applies to the session's current exit.
 	//
-	// A token with the scope `gateway` may also report.
+	// A token with the `gateway` scope may also call this route, here or on the gateway's port.
 	//
 	// Takes a body of the `application/json` content type.
 	//
@@ -1381,9 +1384,10 @@ func (c *Client) PickProxy(ctx context.Context, params *PickProxyParams, reqEdit
 // per-provider budget and a minimum of usable proxies. Its timeline records why.
 //
 // The response picks a different proxy for the domain. A report about an earlier instance is ignored,
-// with `counted: false`. Repeating a report is harmless.
+// with `counted: false`. Repeating a report that names a proxy is harmless. A report with only `sticky`
+// applies to the session's current exit.
 //
-// A token with the scope `gateway` may also report.
+// A token with the `gateway` scope may also call this route, here or on the gateway's port.
 //
 // Takes any type of body and a specified content type.
 //
@@ -1409,9 +1413,10 @@ func (c *Client) ReportProxyWithBody(ctx context.Context, params *ReportProxyPar
 // per-provider budget and a minimum of usable proxies. Its timeline records why.
 //
 // The response picks a different proxy for the domain. A report about an earlier instance is ignored,
-// with `counted: false`. Repeating a report is harmless.
+// with `counted: false`. Repeating a report that names a proxy is harmless. A report with only `sticky`
+// applies to the session's current exit.
 //
-// A token with the scope `gateway` may also report.
+// A token with the `gateway` scope may also call this route, here or on the gateway's port.
 //
 // Takes a body of the `application/json` content type.
 //
@@ -3600,9 +3605,10 @@ type ClientWithResponsesInterface interface {
 	// per-provider budget and a minimum of usable proxies. Its timeline records why.
 	//
 	// The response picks a different proxy for the domain. A report about an earlier instance is ignored,
-	// with `counted: false`. Repeating a report is harmless.
+	// with `counted: false`. Repeating a report that names a proxy is harmless. A report with only `sticky`
+	// applies to the session's current exit.
 	//
-	// A token with the scope `gateway` may also report.
+	// A token with the `gateway` scope may also call this route, here or on the gateway's port.
 	//
 	// Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -3618,9 +3624,10 @@ type ClientWithResponsesInterface interface {
 	// per-provider budget and a minimum of usable proxies. Its timeline records why.
 	//
 	// The response picks a different proxy for the domain. A report about an earlier instance is ignored,
-	// with `counted: false`. Repeating a report is harmless.
+	// with `counted: false`. Repeating a report that names a proxy is harmless. A report with only `sticky`
+	// applies to the session's current exit.
 	//
-	// A token with the scope `gateway` may also report.
+	// A token with the `gateway` scope may also call this route, here or on the gateway's port.
 	//
 	// Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 	//
@@ -6033,9 +6040,10 @@ func (c *ClientWithResponses) PickProxyWithResponse(ctx context.Context, params 
 // per-provider budget and a minimum of usable proxies. Its timeline records why.
 //
 // The response picks a different proxy for the domain. A report about an earlier instance is ignored,
-// with `counted: false`. Repeating a report is harmless.
+// with `counted: false`. Repeating a report that names a proxy is harmless. A report with only `sticky`
+// applies to the session's current exit.
 //
-// A token with the scope `gateway` may also report.
+// A token with the `gateway` scope may also call this route, here or on the gateway's port.
 //
 // Takes any type of body and a specified content type, and returns a wrapper object for the known response body format(s).
 //
@@ -6057,9 +6065,10 @@ func (c *ClientWithResponses) ReportProxyWithBodyWithResponse(ctx context.Contex
 // per-provider budget and a minimum of usable proxies. Its timeline records why.
 //
 // The response picks a different proxy for the domain. A report about an earlier instance is ignored,
-// with `counted: false`. Repeating a report is harmless.
+// with `counted: false`. Repeating a report that names a proxy is harmless. A report with only `sticky`
+// applies to the session's current exit.
 //
-// A token with the scope `gateway` may also report.
+// A token with the `gateway` scope may also call this route, here or on the gateway's port.
 //
 // Takes a body of the `application/json` content type, and returns a wrapper object for the known response body format(s).
 //

@@ -535,8 +535,9 @@ type WrongType = Problem
 type GetDiscoveryParams struct {
 	// Format `json` is the Discovery document. `txt` is one `http://ip:port` per line, with IPv6 addresses in
 	// brackets. `prometheus` is HTTP service discovery. `pac` is a proxy auto-configuration script
-	// that never falls back to a direct connection. `csv` has a header row. `env` sets `HTTPS_PROXY`
-	// and related variables to the first proxy.
+	// that never falls back to a direct connection. Download it first: a browser that cannot load a PAC
+	// URL connects directly. `csv` has a header row. `env` sets `HTTPS_PROXY` and related variables to
+	// the first proxy. With no proxy, `pac` and `env` name 127.0.0.1:9, so requests fail.
 	Format *DiscoveryFormat `form:"format,omitempty" json:"format,omitempty"`
 
 	// Namespace Filter by namespace.
