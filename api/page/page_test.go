@@ -49,6 +49,8 @@ func TestRow_ShowsFailingCondition(t *testing.T) {
 		"created":        {withCondition("Provisioned", "True", "Created", "with an address"), ""},
 		"provisioning":   {withCondition("Provisioned", "False", "Provisioning", "soon"), ""},
 		"replacing":      {withCondition("Provisioned", "False", "Replacing", "soon"), ""},
+		"replace drain":  {withCondition("Provisioned", "False", "Draining", "soon"), ""},
+		"delete drain":   {withCondition("Deleting", "True", "Draining", "soon"), ""},
 		"out of quota":   {withCondition("Provisioned", "False", "QuotaExceeded", "0"), "QuotaExceeded: 0"},
 		"no message":     {withCondition("Provisioned", "False", "InstanceLost", ""), "InstanceLost"},
 		"unhealthy":      {withCondition("Healthy", "False", "Refused", "403"), "Refused: 403"},

@@ -110,6 +110,7 @@ func facts(in ProxyInput) (known []Fact) {
 		{"UID", p.Metadata.UID},
 		{"Replace if unhealthy for", string(p.Spec.HealthCheck.ReplaceAfter)},
 		{"Replacement due", momentOf(in.Now, p.ReplaceAt()).Text},
+		{"Drain timeout", string(p.Spec.DrainTimeout)},
 		{"Health check", disabled(p.Spec.HealthCheck.Disabled)},
 	} {
 		if f.Value != "" {

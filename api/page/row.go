@@ -29,6 +29,7 @@ type Row struct {
 	Phase                 Badge
 	Health                Badge
 	Held                  bool
+	DrainEnd              Moment // set while the instance drains
 	Address               string // host:port, if assigned
 	Since, Next           Moment
 	Error                 string // the first failing condition, if any
@@ -48,6 +49,7 @@ func rowOf(now time.Time, p v1.Proxy, workflow func(namespace, name string) stri
 		Provider: p.Spec.Provider, Place: cmp.Or(place.Zone, place.Region),
 		Phase: phaseBadge(p.Status.Phase), Health: healthBadge(p), Held: p.Status.Held, Address: addressOf(p),
 		Since: momentOf(now, p.Status.Since), Next: momentOf(now, p.Status.NextAttemptAt), Error: errorText(p),
+		DrainEnd: momentOf(now, p.Status.DrainUntil),
 	}
 	if workflow != nil {
 		r.WorkflowURL = workflow(p.Metadata.Namespace, p.Metadata.Name)
@@ -119,9 +121,10 @@ func errorText(p v1.Proxy) string {
 func isFailing(c v1.Condition) bool {
 	switch c.Type {
 	case v1.ConditionDeleting:
-		return c.Reason != v1.ReasonInProgress
+		return c.Reason != v1.ReasonInProgress && c.Reason != v1.ReasonDraining
 	case v1.ConditionProvisioned:
-		return c.Status == v1.ConditionFalse && c.Reason != v1.ReasonProvisioning && c.Reason != v1.ReasonReplacing
+		return c.Status == v1.ConditionFalse && c.Reason != v1.ReasonProvisioning && c.Reason != v1.ReasonReplacing &&
+			c.Reason != v1.ReasonDraining
 	case v1.ConditionHealthy:
 		return c.Status == v1.ConditionFalse
 	case v1.ConditionOpenProxy, v1.ConditionReplacementStopped:

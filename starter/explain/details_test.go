@@ -92,3 +92,17 @@ func TestOf_IncludesDetails(t *testing.T) {
 		})
 	}
 }
+
+func TestOf_ShowsEndOfDrain(t *testing.T) {
+	t.Parallel()
+	for phase, command := range map[v1.Phase]string{v1.PhaseDeleting: "delete", v1.PhaseReplacing: "replace"} {
+		e := explain.Of(v1.Proxy{
+			Metadata: v1.Metadata{Namespace: "shop", Name: "a"},
+			Status:   v1.ProxyStatus{Phase: phase, DrainUntil: noon.Add(7 * time.Minute)},
+		}, []v1.Event{{Reason: "DrainEnded"}, {Reason: v1.ReasonDraining}}, noon)
+		require.Contains(t, e.Now[0], "open connections can finish")
+		require.Empty(t, e.Why, "drain events are not requests")
+		require.Contains(t, e.Next[0], "deleted in 7 minutes, at 2026-01-31 12:07:00 UTC")
+		require.Contains(t, e.Next[0], "starter "+command+" a -n shop --force")
+	}
+}

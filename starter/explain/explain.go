@@ -64,6 +64,9 @@ func (x explainer) phase() string {
 	if s.Phase == v1.PhaseBlocked && s.Serving() {
 		meaning = "calls to its provider have stopped, but its instance was running when last seen"
 	}
+	if s.Draining() {
+		meaning = "its instance keeps running so that open connections can finish"
+	}
 	return fmt.Sprintf("%s is %s%s: %s.", name, s.Phase, duration, meaning)
 }
 
@@ -186,11 +189,11 @@ func (x explainer) probeResult(c v1.Condition) string {
 }
 
 // lastRequest describes the latest request to the proxy: the newest event that is not an error,
-// a condition change or a timeout.
+// a condition change, a timeout or the end of a drain.
 func (x explainer) lastRequest() string {
 	for i := len(x.timeline) - 1; i >= 0; i-- {
 		e := x.timeline[i]
-		if e.Class == "" && !isReason(e.Reason) && !strings.HasSuffix(e.Reason, "Timeout") {
+		if e.Class == "" && !isReason(e.Reason) && !strings.HasSuffix(e.Reason, "Timeout") && e.Reason != "DrainEnded" {
 			return fmt.Sprintf("The last request was %s, %s ago.%s",
 				e.Reason, formatDuration(x.now.Sub(e.At)), quoted("Reason given", e.Detail))
 		}

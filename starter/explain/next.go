@@ -9,7 +9,20 @@ import (
 )
 
 func (x explainer) next() string {
+	if x.Status.Draining() {
+		return x.afterDrain()
+	}
 	return strings.Join(nonEmpty(x.nextAction(), x.help()), " ")
+}
+
+func (x explainer) afterDrain() string {
+	command, then := "replace", "a new one is created"
+	if x.Status.Phase == v1.PhaseDeleting {
+		command, then = "delete", "the proxy is removed"
+	}
+	end := x.Status.DrainUntil
+	return fmt.Sprintf("The instance is deleted%s; then %s. \"starter %s %s -n %s --force\" ends the wait.%s",
+		x.due(end), then, command, x.Metadata.Name, x.Metadata.Namespace, x.overdue(end))
 }
 
 // nextAction describes what the workflow will do without intervention.
@@ -22,12 +35,12 @@ func (x explainer) nextAction() string {
 	case c.Reason == v1.ReasonNotPrepared:
 		return "The instance is created once preparation finishes."
 	case s.Phase == v1.PhaseBlocked && c.Reason == v1.ReasonNeverHealthy:
-		return "It tries one more instance" + x.due() + "."
+		return "It tries one more instance" + x.due(s.NextAttemptAt) + "."
 	case s.Phase == v1.PhaseBlocked:
 		return "It stays blocked until the spec or the provider's configuration changes, or you run \"starter retry " +
-			x.Metadata.Name + "\". It also rechecks automatically" + x.due() + "."
+			x.Metadata.Name + "\". It also rechecks automatically" + x.due(s.NextAttemptAt) + "."
 	case !s.NextAttemptAt.IsZero():
-		return x.attempt() + x.due() + "." + x.overdue()
+		return x.attempt() + x.due(s.NextAttemptAt) + "." + x.overdue(s.NextAttemptAt)
 	case s.Serving() && s.AwaitingProbe:
 		return "It is probed until it passes, and then enters discovery."
 	default:
@@ -65,9 +78,8 @@ func (x explainer) attempt() string {
 	}
 }
 
-// due formats the time of the next attempt.
-func (x explainer) due() string {
-	at := x.Status.NextAttemptAt
+// due formats the time of the next step.
+func (x explainer) due(at time.Time) string {
 	switch {
 	case at.IsZero():
 		return ""
@@ -82,8 +94,8 @@ func (x explainer) due() string {
 // changes only once an attempt has finished.
 const lateAfter = 2 * time.Minute
 
-func (x explainer) overdue() string {
-	if x.now.Sub(x.Status.NextAttemptAt) < lateAfter {
+func (x explainer) overdue(at time.Time) string {
+	if x.now.Sub(at) < lateAfter {
 		return ""
 	}
 	return " Check that a worker is running."

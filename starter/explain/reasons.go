@@ -70,6 +70,7 @@ func provisioned() map[string]reasonText {
 		v1.ReasonReplacing: {
 			why: "The instance is being replaced after a spec change or a request",
 		},
+		v1.ReasonDraining: {why: "The replacement is waiting for spec.drainTimeout"},
 		v1.ReasonNeverHealthy: {
 			why: "Several instances in a row stopped or disappeared soon after they were created", quoteMessage: true,
 			help: "Check the image and the cloud-init, then apply the fix or run \"starter retry\".",
@@ -115,6 +116,7 @@ func failures() map[string]reasonText {
 func deleting() map[string]reasonText {
 	all := map[string]reasonText{
 		v1.ReasonInProgress: {why: "Deletion was requested, and the backend is deleting the instance"},
+		v1.ReasonDraining:   {why: "The deletion is waiting for spec.drainTimeout"},
 		v1.ReasonStuckDeleting: {
 			why: "Deletion has exceeded spec.deadlines.delete, but continues", quoteMessage: true,
 			help: "If the backend no longer exists, \"starter delete NAME --skip-cleanup --reason WHY\" " +
@@ -134,7 +136,7 @@ func healthy() map[string]reasonText {
 		v1.ReasonHealthy:     {why: "A TLS probe through it reached the target"},
 		v1.ReasonUnreachable: {why: "The probe could not connect or got no response", quoteMessage: true},
 		v1.ReasonAuthRequired: {
-			why: "It requires credentials", quoteMessage: true, help: "Set or correct spec.healthCheck.proxyAuthRef.",
+			why: "It requires credentials", quoteMessage: true, help: "Set or correct spec.authRef.",
 		},
 		v1.ReasonRefused: {
 			why: "It rejects the probe", quoteMessage: true,
@@ -178,7 +180,7 @@ func openProxy() map[string]reasonText {
 func adopted() map[string]reasonText {
 	return map[string]reasonText{
 		v1.ReasonFromMarks: {
-			why:  "It was adopted from its instance's marks, which omit labels, health check and deadlines",
+			why:  "It was adopted from its instance's marks, which omit labels, health check, deadlines and drainTimeout",
 			help: "Apply its spec again; an unchanged spec keeps the instance.",
 		},
 		v1.ReasonCloudInitUnknown: {

@@ -21,6 +21,7 @@ type action struct {
 
 func (a *app) replaceCommand() *cobra.Command {
 	var why v1.Why
+	var force bool
 	cmd := &cobra.Command{
 		Use: "replace NAME…", Short: "Replace the instances of proxies", Args: atLeast(1),
 		ValidArgsFunction: a.completeNames,
@@ -28,12 +29,13 @@ func (a *app) replaceCommand() *cobra.Command {
 			return a.runAction(cmd, names, why.Validate(), action{
 				"replace", "is being replaced",
 				func(ctx context.Context, f Fleet, name, id string) (v1.Proxy, error) {
-					return f.Replace(ctx, a.namespace, name, why.Reason, fleet.Request{ID: id})
+					return f.Replace(ctx, a.namespace, name, why.Reason, fleet.Request{ID: id, Force: force})
 				},
 			})
 		},
 	}
 	reasonFlag(cmd, &why.Reason)
+	forceFlag(cmd, &force)
 	return cmd
 }
 
@@ -102,6 +104,10 @@ func (a *app) resumeCommand() *cobra.Command {
 
 func reasonFlag(cmd *cobra.Command, reason *string) {
 	cmd.Flags().StringVar(reason, "reason", "starter "+cmd.Name(), "reason for the timeline")
+}
+
+func forceFlag(cmd *cobra.Command, force *bool) {
+	cmd.Flags().BoolVar(force, "force", false, "do not wait for spec.drainTimeout; also ends a wait under way")
 }
 
 // runAction continues after an error, so that one bad name does not block the others.

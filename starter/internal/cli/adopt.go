@@ -21,7 +21,7 @@ runs are safe. The command fails if a provider cannot be listed or an instance c
 adopted.
 
 An instance's marks store its placement, port and cloud-init source (only a digest if
-inline), but no labels, health check or deadlines. Apply the specs again afterwards;
+inline), but no labels, health check, deadlines or drainTimeout. Apply the specs again afterwards;
 an unchanged spec keeps its instance.`
 
 func (a *app) adoptCommand() *cobra.Command {

@@ -29,6 +29,7 @@ type fakeFleet struct {
 	stuck    bool             // WaitGone never returns
 	left     *fleet.LeftError // returned by WaitGone
 	calls    []string
+	forced   bool // the last Delete or Replace had Force
 	requests map[string]bool
 }
 
@@ -68,8 +69,9 @@ func (f *fakeFleet) Get(_ context.Context, namespace, name string) (v1.Proxy, er
 }
 
 func (f *fakeFleet) Delete(
-	ctx context.Context, namespace, name, reason string, _ fleet.Request,
+	ctx context.Context, namespace, name, reason string, r fleet.Request,
 ) (v1.Proxy, error) {
+	f.forced = r.Force
 	f.calls = append(f.calls, "delete "+namespace+"/"+name+" because "+reason)
 	return f.Get(ctx, namespace, name)
 }
@@ -84,6 +86,7 @@ func (f *fakeFleet) LeaveBehind(
 func (f *fakeFleet) Replace(
 	ctx context.Context, namespace, name, reason string, r fleet.Request,
 ) (v1.Proxy, error) {
+	f.forced = r.Force
 	return f.record(ctx, namespace, name, "replace", reason, r.ID)
 }
 

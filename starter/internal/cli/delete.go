@@ -18,10 +18,13 @@ type deleteOptions struct {
 	wait, skipCleanup bool
 	timeout           time.Duration
 	reason            string
+	force             bool
+	allowForDrain     bool // add the longest drainTimeout to the timeout
 }
 
 const deleteHelp = `Delete proxies and their instances. A proxy remains until its backend confirms that all
-its resources are gone, however long that takes.
+its resources are gone, however long that takes. Its instance first gets spec.drainTimeout
+to finish open connections; --wait adds that time to the default --timeout.
 
 If the backend no longer exists, --skip-cleanup --reason WHY removes the proxy anyway,
 even if its deletion is stuck. The command then waits and lists resources that may remain.`
@@ -36,6 +39,7 @@ func (a *app) deleteCommand() *cobra.Command {
 			if err := o.check(cmd); err != nil {
 				return err
 			}
+			o.allowForDrain = !o.force && !cmd.Flags().Changed("timeout")
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error { return a.delete(ctx, f, names, o) })
 		},
 	}
@@ -43,6 +47,7 @@ func (a *app) deleteCommand() *cobra.Command {
 	cmd.Flags().BoolVar(&o.skipCleanup, "skip-cleanup", false, "leave backend resources behind; requires --reason")
 	cmd.Flags().DurationVar(&o.timeout, "timeout", defaultDeleteTimeout, "total time that --wait and --skip-cleanup wait")
 	reasonFlag(cmd, &o.reason)
+	forceFlag(cmd, &o.force)
 	return cmd
 }
 
@@ -81,6 +86,9 @@ func (a *app) delete(ctx context.Context, f Fleet, names []string, o deleteOptio
 	if !a.isTableOutput() {
 		errs = append(errs, a.printProxies(deleting))
 	}
+	if o.allowForDrain {
+		o.timeout += longestDrain(deleting)
+	}
 	if o.wait {
 		errs = append(errs, a.waitGone(ctx, f, deleting, o.timeout))
 	}
@@ -93,7 +101,14 @@ func (a *app) deleteOne(ctx context.Context, f Fleet, name string, o deleteOptio
 	if o.skipCleanup {
 		return f.LeaveBehind(ctx, a.namespace, name, o.reason, fleet.Request{})
 	}
-	return f.Delete(ctx, a.namespace, name, o.reason, fleet.Request{})
+	return f.Delete(ctx, a.namespace, name, o.reason, fleet.Request{Force: o.force})
+}
+
+func longestDrain(proxies []v1.Proxy) (longest time.Duration) {
+	for _, p := range proxies {
+		longest = max(longest, p.Spec.DrainTimeout.Or(0))
+	}
+	return longest
 }
 
 func (a *app) waitGone(ctx context.Context, f Fleet, deleting []v1.Proxy, timeout time.Duration) error {
@@ -102,10 +117,13 @@ func (a *app) waitGone(ctx context.Context, f Fleet, deleting []v1.Proxy, timeou
 	var errs []error
 	for i, p := range deleting {
 		name := p.Metadata.Name
-		a.setProgress("waiting until %s/%s is gone, %d of %d", a.namespace, name, i+1, len(deleting))
+		a.setProgress("waiting until %s/%s is gone, %d of %d%s", a.namespace, name, i+1, len(deleting), drainNote(p))
 		err := f.WaitGone(timeoutCtx, a.namespace, name)
-		switch {
-		case err != nil && timeoutCtx.Err() != nil && ctx.Err() == nil:
+		switch timedOut := err != nil && timeoutCtx.Err() != nil && ctx.Err() == nil; {
+		case timedOut && p.Status.DrainUntil.After(a.Now()):
+			errs = append(errs, timeoutf("%s/%s is not gone after %s%s; wait longer, or repeat with --force",
+				a.namespace, name, timeout, drainNote(p)))
+		case timedOut:
 			errs = append(errs, timeoutf("%s/%s is still being deleted after %s; see \"starter describe %s -n %s\", "+
 				"or \"starter delete --help\" if its backend no longer exists",
 				a.namespace, name, timeout, name, a.namespace))
@@ -116,6 +134,14 @@ func (a *app) waitGone(ctx context.Context, f Fleet, deleting []v1.Proxy, timeou
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// drainNote returns a suffix that says when p's drain ends, or "".
+func drainNote(p v1.Proxy) string {
+	if !p.Status.Draining() {
+		return ""
+	}
+	return "; it drains until " + p.Status.DrainUntil.UTC().Format(time.DateTime) + " UTC"
 }
 
 // waitSkipCleanup waits for proxies deleted with --skip-cleanup and prints the resources they

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -73,8 +74,11 @@ func (d description) fields(now time.Time) [][2]string {
 		{"Placement", formatPlacement(p.Spec.Placement)},
 		{"Cloud-init", formatCloudInit(p.Spec.CloudInit)},
 		{"Port", fmt.Sprint(p.Spec.Port)},
+		{"Login", formatSecretRef(p.Spec.AuthRef)},
+		{"Drain timeout", string(p.Spec.DrainTimeout)},
 		{"Generation", fmt.Sprintf("%d, observed %d", p.Metadata.Generation, s.ObservedGeneration)},
 		{"Phase", formatPhase(now, s)},
+		{"Drain ends", formatTime(now, s.DrainUntil)},
 		{"Held", map[bool]string{true: "yes: out of discovery, not deleted"}[s.Held]},
 		{"First probe", map[bool]string{true: "not passed yet: out of discovery"}[s.AwaitingProbe]},
 		{"Address", summary.Address(p)},
@@ -151,21 +155,26 @@ func formatInstanceSpec(s *v1.InstanceSpec) string {
 	if s == nil {
 		return ""
 	}
-	return strings.TrimSuffix(fmt.Sprintf("port %d, %s", s.Port, formatPlacement(s.Placement)), ", ")
+	text := strings.TrimSuffix(fmt.Sprintf("port %d, %s", s.Port, formatPlacement(s.Placement)), ", ")
+	if s.AuthRef != (v1.SecretRef{}) {
+		text += ", login from " + formatSecretRef(&s.AuthRef)
+	}
+	return text
 }
 
 // formatCloudInit names the source of the user data, never its content.
 func formatCloudInit(c v1.CloudInit) string {
-	switch {
-	case c.SecretRef != nil && c.SecretRef.Namespace != "":
-		return "secret " + c.SecretRef.Namespace + "/" + c.SecretRef.Name + ", key " + c.SecretRef.Key
-	case c.SecretRef != nil:
-		return "secret " + c.SecretRef.Name + ", key " + c.SecretRef.Key
-	case c.Inline != "", c.InlineBase64 != "":
+	if c.Inline != "" || c.InlineBase64 != "" {
 		return "inline, not shown"
-	default:
+	}
+	return formatSecretRef(c.SecretRef)
+}
+
+func formatSecretRef(ref *v1.SecretRef) string {
+	if ref == nil {
 		return ""
 	}
+	return "secret " + path.Join(ref.Namespace, ref.Name) + ", key " + ref.Key
 }
 
 // oneLine collapses whitespace, so that text fits in a table row.

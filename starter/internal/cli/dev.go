@@ -10,12 +10,12 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/env"
 )
 
-const devHelp = `Start a Temporal dev server and a worker, apply two sample proxies, and run until Ctrl-C.
-Instances and state are kept for the next run. "make run" calls this command.
+const devHelp = `Start a Temporal dev server and a worker with the gateway, apply two sample proxies, and run
+until Ctrl-C. Instances and state are kept for the next run. "make run" calls this command.
 
 EGRESSFLEET_DEV_DIR sets the state directory (default .dev), and
-EGRESSFLEET_{API,METRICS,TEMPORAL,UI,ECHO}_PORT set the ports. The worker inherits
-EGRESSFLEET_{CODEC,SECRET,LOG}_* variables.`
+EGRESSFLEET_{API,GATEWAY,METRICS,TEMPORAL,UI,ECHO}_PORT set the ports. The worker inherits
+EGRESSFLEET_SECRETS_DIR and the EGRESSFLEET_{CODEC,GATEWAY,SECRET,LOG}_* variables.`
 
 const devCleanHelp = `Delete the dev directory's instances on every backend it was used with, then its state.
 The state is kept if a backend cannot be listed completely or an instance cannot be found

@@ -27,16 +27,19 @@ const (
 
 const drainHelp = `Delete a provider's proxies in all namespaces, and wait until its backend lists no resources
 of this installation. Proxies created meanwhile are deleted too, so stop any automation first.
+Each instance gets its spec.drainTimeout, and the longest is added to the default --timeout.
 
 Without --yes, drain lists the proxies and exits 1. After --timeout it lists the remaining
 resources and exits 6. It waits for instances without a proxy, such as those left by
 --skip-cleanup, but does not delete them; use "starter gc run".`
 
 type drainOptions struct {
-	providers []string
-	all, yes  bool
-	timeout   time.Duration
-	reason    string
+	providers     []string
+	all, yes      bool
+	timeout       time.Duration
+	reason        string
+	force         bool
+	allowForDrain bool // add the longest drainTimeout to the timeout
 }
 
 func (a *app) drainCommand() *cobra.Command {
@@ -50,6 +53,7 @@ func (a *app) drainCommand() *cobra.Command {
 			if err := o.check(cmd.CommandPath()); err != nil {
 				return err
 			}
+			o.allowForDrain = o.yes && !o.force && !cmd.Flags().Changed("timeout")
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
 				return a.drain(ctx, &drainer{Fleet: f, app: a, drainOptions: o, requested: map[string]bool{}})
 			})
@@ -61,6 +65,7 @@ func (a *app) drainCommand() *cobra.Command {
 	flags.BoolVar(&o.yes, "yes", false, "delete the proxies instead of listing them")
 	flags.DurationVar(&o.timeout, "timeout", defaultDrainTimeout, "how long to wait")
 	reasonFlag(cmd, &o.reason)
+	forceFlag(cmd, &o.force)
 	return cmd
 }
 
@@ -101,6 +106,10 @@ type drainStatus struct {
 }
 
 func (a *app) drain(ctx context.Context, d *drainer) error {
+	if d.allowForDrain {
+		proxies, _ := d.listTargets(ctx) // poll reports and retries a failure
+		d.timeout += longestDrain(proxies)
+	}
 	timeoutCtx, cancel := context.WithTimeout(ctx, d.timeout)
 	defer cancel()
 	if !d.yes {
@@ -206,7 +215,7 @@ func (d *drainer) deleteAll(ctx context.Context, proxies []v1.Proxy) error {
 func (d *drainer) deleteOne(ctx context.Context, p v1.Proxy) error {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	_, err := d.Delete(ctx, p.Metadata.Namespace, p.Metadata.Name, d.reason, fleet.Request{})
+	_, err := d.Delete(ctx, p.Metadata.Namespace, p.Metadata.Name, d.reason, fleet.Request{Force: d.force})
 	if err != nil && !errors.Is(err, fleet.ErrNotFound) {
 		return fmt.Errorf("delete %s/%s: %w", p.Metadata.Namespace, p.Metadata.Name, err)
 	}

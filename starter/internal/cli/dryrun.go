@@ -100,10 +100,14 @@ func compare(current *v1.Proxy, desired v1.Proxy) (dryRunResult, error) {
 		return r, nil
 	}
 	r.Outcome = wouldChange
-	r.ReplacesInstance = old.Spec.Placement != desired.Spec.Placement || old.Spec.Port != desired.Spec.Port ||
-		!reflect.DeepEqual(old.Spec.CloudInit, desired.Spec.CloudInit)
+	r.ReplacesInstance = replacesInstance(old.Spec, desired.Spec)
 	r.Diff = unifiedDiff(r, editableYAML(old), editableYAML(desired))
 	return r, nil
+}
+
+func replacesInstance(old, desired v1.ProxySpec) bool {
+	return old.Placement != desired.Placement || old.Port != desired.Port ||
+		!reflect.DeepEqual(old.CloudInit, desired.CloudInit) || !reflect.DeepEqual(old.AuthRef, desired.AuthRef)
 }
 
 // editableYAML returns the fields of p that apply can change.

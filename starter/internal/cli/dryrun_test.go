@@ -193,3 +193,9 @@ func TestApply_RejectsUnreadableSources(t *testing.T) {
 		})
 	}
 }
+
+func TestDryRun_AuthRefReplacesInstance(t *testing.T) {
+	t.Parallel()
+	require.True(t, replacesInstance(v1.ProxySpec{}, v1.ProxySpec{AuthRef: &v1.SecretRef{Name: "n", Key: "k"}}))
+	require.False(t, replacesInstance(v1.ProxySpec{}, v1.ProxySpec{DrainTimeout: "1m"}))
+}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -63,7 +64,7 @@ func proxyRow(v view, p v1.Proxy) []string {
 		row = append([]string{p.Metadata.Namespace}, row...)
 	}
 	if v.wide {
-		row = append(row, formatHealth(s.Healthy), untilNext(v.now, s.NextAttemptAt), s.EgressIP,
+		row = append(row, formatHealth(s.Healthy), untilNext(v.now, cmp.Or(s.DrainUntil, s.NextAttemptAt)), s.EgressIP,
 			formatPlacement(p.InstanceSpec().Placement), s.ProviderID, formatLabels(p.Metadata.Labels))
 	}
 	return row
