@@ -59,6 +59,7 @@ func TestPut_DecodesEveryField(t *testing.T) {
 			ProxyAuthRef: &v1.SecretRef{Name: "n", Key: "k"},
 		},
 		Deadlines: v1.Deadlines{Provisioning: "1s", FirstHealthy: "2s", Delete: "3s"},
+		AuthRef:   &v1.SecretRef{Name: "login", Key: "k"}, DrainTimeout: "24h",
 	}
 	body, err := json.Marshal(v1.Proxy{Spec: want})
 	require.NoError(t, err)

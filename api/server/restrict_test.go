@@ -35,11 +35,14 @@ func TestApply_RestrictsSecrets(t *testing.T) {
 		require.NoError(t, os.WriteFile(path, text, 0o600))
 		keys, err := access.Open(path, nil, nil)
 		require.NoError(t, err)
-		for _, field := range []string{"cloudInit.secretRef", "healthCheck.proxyAuthRef"} {
-			outer, inner, _ := strings.Cut(field, ".")
+		for _, field := range []string{"cloudInit.secretRef", "healthCheck.proxyAuthRef", "authRef"} {
+			outer, inner, nested := strings.Cut(field, ".")
 			ref := strings.TrimSuffix(fmt.Sprintf(`"name":%q,"key":%q,"namespace":%q`, c.name, c.key, c.namespace),
 				`,"namespace":""`)
-			body := fmt.Sprintf(`{"spec":{"provider":"gcp","port":3128,%q:{%q:{%s}}}}`, outer, inner, ref)
+			if nested {
+				ref = fmt.Sprintf(`%q:{%s}`, inner, ref)
+			}
+			body := fmt.Sprintf(`{"spec":{"provider":"gcp","port":3128,%q:{%s}}}`, outer, ref)
 			s := newFixtureWithKeys(keys)
 			response := s.do(t, "PUT", "/v1/namespaces/shop/proxies/a", body, authAs("me")...)
 			require.Equal(t, c.want, response.Code, "%+v: %s", c, response.Body)

@@ -80,3 +80,15 @@ func TestCloudInit_JSON(t *testing.T) {
 	require.NoError(t, err)
 	require.JSONEq(t, `[{"inline":"#!/bin/sh"},{"inlineBase64":"AP8="}]`, string(got))
 }
+
+func TestProxy_LoginRefFollowsInstance(t *testing.T) {
+	t.Parallel()
+	var p v1.Proxy
+	require.Nil(t, p.LoginRef())
+	p.Spec.AuthRef, p.Spec.HealthCheck.ProxyAuthRef = &v1.SecretRef{Name: "spec"}, &v1.SecretRef{Name: "fallback"}
+	require.Equal(t, "spec", p.LoginRef().Name)
+	p.Status.InstanceSpec = &v1.InstanceSpec{}
+	require.Equal(t, "fallback", p.LoginRef().Name)
+	p.Status.InstanceSpec.AuthRef.Name = "instance"
+	require.Equal(t, "instance", p.LoginRef().Name)
+}

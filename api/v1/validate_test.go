@@ -124,6 +124,9 @@ func TestProxySpec_Invalid(t *testing.T) {
 		"proxyAuthRef without a key": {
 			func(s *v1.ProxySpec) { s.HealthCheck.ProxyAuthRef = secret("a", "") }, "spec.healthCheck.proxyAuthRef.key", "",
 		},
+		"authRef without a key": {func(s *v1.ProxySpec) { s.AuthRef = secret("a", "") }, "spec.authRef.key", ""},
+		"negative drainTimeout": {func(s *v1.ProxySpec) { s.DrainTimeout = "-1s" }, "spec.drainTimeout", "-1s"},
+		"a long drainTimeout":   {func(s *v1.ProxySpec) { s.DrainTimeout = "25h" }, "spec.drainTimeout", "25h"},
 		"a long target": {
 			func(s *v1.ProxySpec) { s.HealthCheck.Target = long(254) }, "spec.healthCheck.target", long(80) + "…",
 		},

@@ -46,6 +46,7 @@ func TestMemberOf_ClassifiesStatus(t *testing.T) {
 		"running":             {status{Phase: running, IP: ip, Since: now}, Ready, 0},
 		"held":                {status{Phase: running, IP: ip, Held: true}, Ready, 0},
 		"unhealthy":           {status{Phase: running, IP: ip, Since: now, Healthy: new(false)}, Down, 0},
+		"long drain":          {status{Phase: v1.PhaseReplacing, Since: stuck, DrainUntil: now}, Replacing, 1},
 		"unprobed":            {with(running, v1.ConditionHealthy, v1.ReasonNotProbed), Unprobed, 0},
 		"no probe target":     {with(running, v1.ConditionHealthy, v1.ReasonNoTarget), Ready, 0},
 		"provider outage":     {with(running, v1.ConditionProvisioned, v1.ReasonTransientError), Frozen, 0},

@@ -69,3 +69,11 @@ func TestMetrics_CountOpenProxies(t *testing.T) {
 		with(v1.ConditionTrue), with(v1.ConditionFalse), with(v1.ConditionUnknown),
 	}, isOpenProxy))
 }
+
+func TestMetrics_DrainIsNotStuck(t *testing.T) {
+	t.Parallel()
+	end := time.Unix(100000, 0)
+	p := v1.Proxy{Status: v1.ProxyStatus{Phase: v1.PhaseDeleting, Since: end.Add(-time.Hour), DrainUntil: end}}
+	require.False(t, stuckAt(end)(p))
+	require.True(t, stuckAt(end.Add(time.Hour))(p), "no worker has ended the drain")
+}

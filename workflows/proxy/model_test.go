@@ -94,6 +94,7 @@ func drawSpec(rt *rapid.T) v1.ProxySpec {
 			v1.CloudInit{SecretRef: &v1.SecretRef{Name: "a", Key: "k"}},
 			v1.CloudInit{SecretRef: &v1.SecretRef{Name: "b", Key: "k"}},
 			v1.CloudInit{Inline: "#inline"}),
+		DrainTimeout: oneOf[v1.Duration](rt, "", "90s"),
 	}
 }
 
@@ -122,6 +123,7 @@ func drawStep(rt *rapid.T) step {
 		step{name: "continue as new", do: func(m *model) { m.SignalWorkflow(SignalHint, Hint{Renew: true}) }},
 		step{name: "false NotFound", do: func(m *model) { m.fail(providers.OpGet, fake.Once(providers.ErrNotFound)) }},
 		step{name: "replace", do: func(m *model) { m.send(UpdateReplace, ReplaceInput{}) }},
+		step{name: "force replace", do: func(m *model) { m.send(UpdateReplace, ReplaceInput{Force: true}) }},
 		step{name: "retry", do: func(m *model) { m.send(UpdateRetry, Why{}) }},
 		step{name: "lose the instance", do: (*model).loseInstance},
 		step{name: "delete", do: (*model).delete})
@@ -137,7 +139,7 @@ func finalSteps() []step {
 		settle, settle, settle, settle,
 		{"expect convergence", 4 * time.Minute, (*model).checkConverged},
 		{"delete", time.Second, (*model).delete},
-		{"finish the delete", time.Second, (*model).heal},
+		{"finish the delete, after its drain", 2 * time.Minute, (*model).heal},
 		{"expect the end", time.Hour, func(m *model) {
 			m.rt.Errorf("the workflow did not close: %+v", m.status())
 			m.send(UpdateDelete, DeleteInput{SkipCleanup: true, Reason: "end of test"})
@@ -229,6 +231,7 @@ func (m *model) heal() {
 func (m *model) checkEndpoint() (mark specMark) {
 	status, instances := m.status(), m.backend.Instances()
 	endpoint, published := v1.EndpointOf(v1.Proxy{Spec: m.spec, Status: status})
+	assert.False(m.rt, published && status.Draining(), "a draining instance is published")
 	if !published || len(instances) > 1 {
 		return mark
 	}

@@ -43,6 +43,11 @@ var recordings = map[string]recording{
 	"TestFirstProbe_ListsInstanceWithoutAHealthRound": {"Proxy", "proxy", "first-probe"},
 	"TestHealth_SignalsOnlyChanges":                   {"Proxy", "proxy", "health-verdicts"},
 
+	"TestDrain_DeleteWaitsForTimeout":                  {"Proxy", "proxy", "drained-delete"},
+	"TestDrain_ReplaceWaitsForTimeout":                 {"Proxy", "proxy", "drained-replace"},
+	"TestDrain_SurvivesRestartUntilForced":             {"Proxy", "proxy", "forced-drain"},
+	"TestAuthRef_UpgradesOlderRunAndStaysOutOfHistory": {"Proxy", "proxy", "auth-ref"},
+
 	"TestFeedback_MassReportsStopAtFloor":    {"Feedback", "feedback", "wave"},
 	"TestAdopt_RecoversFromLostDatabase":     {"Adoption", "adoption", "lost-database"},
 	"TestAdopt_ContinuesAfterProviderError":  {"Adoption", "adoption", "provider-error"},
