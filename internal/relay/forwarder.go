@@ -53,8 +53,8 @@ func (f *Forwarder) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if err == nil || errors.Is(err, errUpgraded) {
 		return
 	}
-	if errors.Is(context.Cause(ctx), errIdle) {
-		err = errIdle
+	if x.interrupted {
+		err = context.Cause(ctx) // not the I/O error that the interruption caused
 	}
 	if f.ErrorHandler != nil {
 		f.ErrorHandler(w, r, err)
@@ -73,6 +73,8 @@ type exchange struct {
 	idle     *idleTimer
 	upload   upload
 	download download
+
+	interrupted bool // by the idle timer or the request's context
 }
 
 // run returns an error only if the response has not started, or errUpgraded.
@@ -116,7 +118,9 @@ func (x *exchange) watch(ctx context.Context) (stop func()) {
 		timeout := x.IdleTimeout
 		if !prevent() {
 			<-interrupted
-			timeout = lingerTime
+		}
+		if ctx.Err() != nil {
+			x.interrupted, timeout = true, lingerTime
 		}
 		if timeout > 0 {
 			_ = x.control.SetWriteDeadline(time.Now().Add(timeout))
