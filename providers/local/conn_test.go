@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"os"
 	"syscall"
@@ -81,9 +82,8 @@ func TestLoopbackListener_ClosesRemoteClients(t *testing.T) {
 	require.ErrorIs(t, err, io.EOF)
 }
 
-// openTunnel runs a proxy in this process. It returns both ends of a tunnel through it and the
-// tunnel's idle timer.
-func openTunnel(t *testing.T, idle time.Duration) (client, target net.Conn, w *idleTimer) {
+// openTunnel runs a proxy in this process and returns both ends of a tunnel through it.
+func openTunnel(t *testing.T) (client, target net.Conn) {
 	t.Helper()
 	listen := func() net.Listener {
 		l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -92,13 +92,7 @@ func openTunnel(t *testing.T, idle time.Duration) (client, target net.Conn, w *i
 		return l
 	}
 	front, back := listen(), listen()
-	server := newProxyServer(front.Addr(), idle, slog.New(slog.DiscardHandler))
-	accepted := make(chan *conn, 1)
-	server.http.ConnState = func(c net.Conn, state http.ConnState) {
-		if state == http.StateNew {
-			accepted <- c.(*conn)
-		}
-	}
+	server := newProxyServer(front.Addr(), nil, slog.New(slog.DiscardHandler))
 	go func() { _ = server.serve(front) }()
 	t.Cleanup(func() { server.shutdown(context.WithoutCancel(t.Context()), 0) })
 
@@ -120,42 +114,29 @@ func openTunnel(t *testing.T, idle time.Duration) (client, target net.Conn, w *i
 	_, err = io.ReadFull(target, early)
 	require.NoError(t, err)
 	require.Equal(t, "early", string(early), "bytes sent with the CONNECT must be forwarded")
-	return client, target, (<-accepted).idleTimer.Load()
+	return client, target
 }
 
-func TestTunnel_IdleTimeoutClosesBothEnds(t *testing.T) {
-	t.Parallel()
-	client, target, w := openTunnel(t, time.Hour)
-	require.Equal(t, time.Hour, w.idle)
-	// Fire the idle timer repeatedly: a write that is still returning postpones it.
-	closed := make(chan struct{})
-	defer close(closed)
-	go func() {
-		for {
-			select {
-			case <-closed:
-				return
-			case <-time.After(time.Millisecond):
-				w.timer.Reset(0)
-			}
-		}
-	}()
-	for _, end := range []net.Conn{client, target} {
-		_, err := end.Read(make([]byte, 1))
-		require.Error(t, err)
-		require.NotErrorIs(t, err, os.ErrDeadlineExceeded, "the connection must be closed")
-	}
+// hijackable is a response writer on conn.
+type hijackable struct {
+	http.ResponseWriter
+	conn net.Conn
 }
 
-func TestTunnel_OneWayTrafficResetsIdleTimer(t *testing.T) {
+func (h hijackable) Hijack() (net.Conn, *bufio.ReadWriter, error) {
+	return h.conn, bufio.NewReadWriter(bufio.NewReader(h.conn), nil), nil
+}
+
+func TestTunnel_ClosesBothEndsOnlyWhenIdleInBothDirections(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		const idle = time.Second
+		const idle = 5 * time.Minute
 		client, front := net.Pipe()
 		target, back := net.Pipe()
-		toClient, toTarget := &conn{Conn: front, idle: idle}, &conn{Conn: back, idle: idle}
-		new(tunnels).track(toClient, toTarget)
-		go func() { _, _ = io.Copy(toClient, toTarget) }()
+		h := newProxyHandler(func(context.Context, string, string) (net.Conn, error) { return back, nil }, nil)
+		go h.ServeHTTP(hijackable{conn: front}, httptest.NewRequest(http.MethodConnect, "site.test:443", nil))
+		_, err := http.ReadResponse(bufio.NewReader(client), nil)
+		require.NoError(t, err)
 		for range 5 {
 			<-time.After(idle / 2)
 			_, err := target.Write([]byte{1})
@@ -174,7 +155,7 @@ func TestTunnel_OneWayTrafficResetsIdleTimer(t *testing.T) {
 
 func TestTunnel_ForwardsHalfClose(t *testing.T) {
 	t.Parallel()
-	client, target, _ := openTunnel(t, time.Minute)
+	client, target := openTunnel(t)
 	require.NoError(t, client.(*net.TCPConn).CloseWrite())
 	_, err := target.Read(make([]byte, 1))
 	require.ErrorIs(t, err, io.EOF)
@@ -208,7 +189,7 @@ func (s *fakeRawConn) Control(func(uintptr)) error { s.controlled = true; return
 
 func TestEgress_BindsSourceOnlyForLoopbackTargets(t *testing.T) {
 	t.Parallel()
-	out := newEgress(&net.TCPAddr{IP: net.IPv4(127, 64, 0, 9), Port: 3128}, time.Minute)
+	out := newDialer(&net.TCPAddr{IP: net.IPv4(127, 64, 0, 9), Port: 3128})
 	for name, c := range map[string]struct {
 		network, address string
 		want             bool
@@ -223,7 +204,7 @@ func TestEgress_BindsSourceOnlyForLoopbackTargets(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := new(fakeRawConn)
-			require.NoError(t, out.dialer.Control(c.network, c.address, s))
+			require.NoError(t, out.Control(c.network, c.address, s))
 			require.Equal(t, c.want, s.controlled)
 		})
 	}
@@ -243,7 +224,6 @@ func TestBadGateway_IncludesCause(t *testing.T) {
 		"refused":          {syscall.ECONNREFUSED, http.StatusBadGateway, "refused"},
 		"dial timeout":     {fmt.Errorf("dial: %w", os.ErrDeadlineExceeded), http.StatusGatewayTimeout, "timed out"},
 		"context deadline": {context.DeadlineExceeded, http.StatusGatewayTimeout, "timed out"},
-		"nil error":        {nil, http.StatusBadGateway, "no response"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

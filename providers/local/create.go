@@ -37,7 +37,7 @@ func (p *Provider) create(ctx context.Context, req providers.CreateRequest) erro
 	if err := r.checkOwner(req); err != nil {
 		return err
 	}
-	return p.resume(ctx, r)
+	return p.resume(ctx, r, req.Login)
 }
 
 // createNew first stops any process whose record was removed, which would otherwise be leaked.
@@ -45,11 +45,11 @@ func (p *Provider) createNew(ctx context.Context, req providers.CreateRequest) e
 	if err := p.machine.stop(ctx, p.store.dir(req.Name)); err != nil {
 		return err
 	}
-	return p.launch(ctx, newRecord(req, time.Now()))
+	return p.launch(ctx, newRecord(req, time.Now()), req.Login)
 }
 
 // resume completes a Create that was interrupted after writing the record.
-func (p *Provider) resume(ctx context.Context, r record) error {
+func (p *Provider) resume(ctx context.Context, r record, login providers.Login) error {
 	dir := p.store.dir(r.Name)
 	state, err := p.machine.inspect(dir)
 	if err != nil {
@@ -66,13 +66,13 @@ func (p *Provider) resume(ctx context.Context, r record) error {
 			return err
 		}
 	}
-	return p.launch(ctx, r)
+	return p.launch(ctx, r, login)
 }
 
 // launch starts r's process. On failure it removes the instance, unless the process is still
 // running and the next Create or Delete needs the record to find it.
-func (p *Provider) launch(ctx context.Context, r record) error {
-	err := p.allocateAndStart(ctx, r)
+func (p *Provider) launch(ctx context.Context, r record, login providers.Login) error {
+	err := p.allocateAndStart(ctx, r, login)
 	if err == nil {
 		return nil
 	}
@@ -85,7 +85,10 @@ func (p *Provider) launch(ctx context.Context, r record) error {
 	return err
 }
 
-func (p *Provider) allocateAndStart(ctx context.Context, r record) error {
+func (p *Provider) allocateAndStart(ctx context.Context, r record, login providers.Login) error {
+	if err := writeLogin(p.store.dir(r.Name), login); err != nil {
+		return err
+	}
 	listener, err := p.allocate(ctx, &r)
 	if err != nil {
 		return err

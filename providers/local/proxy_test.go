@@ -120,6 +120,20 @@ func TestProxy_StripsHopByHopHeaders(t *testing.T) {
 	require.Equal(t, "for the client", res.Header.Get("X-End"))
 }
 
+func TestProxy_CutOffPageIsAnError(t *testing.T) {
+	t.Parallel()
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = io.WriteString(w, "half a page")
+		w.(http.Flusher).Flush()
+		panic(http.ErrAbortHandler)
+	}))
+	t.Cleanup(site.Close)
+	res := sendRaw(t, newFixture(t).createRunning("u"), "GET "+site.URL+" HTTP/1.1\r\nHost: x\r\n\r\n")
+	body, err := io.ReadAll(res.Body)
+	require.ErrorIs(t, err, io.ErrUnexpectedEOF)
+	require.Equal(t, "half a page", string(body))
+}
+
 // sendRaw writes text to an instance and reads the HTTP response.
 func sendRaw(t *testing.T, i providers.Instance, text string) *http.Response {
 	t.Helper()

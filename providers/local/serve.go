@@ -37,6 +37,7 @@ const (
 func Main(args []string) int {
 	flags := flag.NewFlagSet(Command, flag.ContinueOnError)
 	dir := flags.String("dir", "", "instance directory")
+	login := flags.Bool("login", false, "require the login stored in the instance directory")
 	if err := flags.Parse(args); err != nil {
 		return 2
 	}
@@ -46,14 +47,14 @@ func Main(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	log := slog.New(slog.NewTextHandler(&cappedWriter{dst: os.Stderr, remaining: logLimit}, nil))
-	if err := runInstance(ctx, *dir, log); err != nil {
+	if err := runInstance(ctx, *dir, *login, log); err != nil {
 		log.Error("ended", slog.String("error", err.Error()))
 		return 1
 	}
 	return 0
 }
 
-func runInstance(ctx context.Context, dir string, log *slog.Logger) error {
+func runInstance(ctx context.Context, dir string, requireLogin bool, log *slog.Logger) error {
 	alive, listener, err := inherit(dir)
 	if err != nil {
 		return fmt.Errorf("%s is started by the provider, not by hand: %w", Command, err)
@@ -63,7 +64,13 @@ func runInstance(ctx context.Context, dir string, log *slog.Logger) error {
 	if err := writePID(alive, os.Getpid()); err != nil {
 		return err
 	}
-	server := newProxyServer(listener.Addr(), idleTimeout, log)
+	var login loginHash
+	if requireLogin {
+		if login, err = readLogin(dir); err != nil {
+			return err
+		}
+	}
+	server := newProxyServer(listener.Addr(), login, log)
 	serveErr := make(chan error, 1)
 	go func() { serveErr <- server.serve(listener) }()
 	if err := signalReady(alive); err != nil {

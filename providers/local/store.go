@@ -17,6 +17,7 @@ const (
 	recordFile = "record.json"
 	recordTemp = "record.json.tmp" // a fixed name is safe under the directory lock
 	aliveFile  = "alive"           // locked while the process runs
+	loginFile  = "login"           // present if clients must log in
 	logFile    = "log"
 )
 

@@ -1,0 +1,118 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/relay"
+)
+
+// proxyHandler is a forward proxy for CONNECT and absolute-form HTTP requests. It does not inspect
+// tunnels, read proxy settings from the environment or log requests.
+type proxyHandler struct {
+	login     loginHash
+	dial      dialFunc
+	tunnel    relay.Tunnel
+	forwarder relay.Forwarder
+	// active counts requests and tunnels, because http.Server.Shutdown ignores hijacked connections.
+	active sync.WaitGroup
+}
+
+type dialFunc func(ctx context.Context, network, addr string) (net.Conn, error)
+
+func newProxyHandler(dial dialFunc, login loginHash) *proxyHandler {
+	return &proxyHandler{
+		login:  login,
+		dial:   dial,
+		tunnel: relay.Tunnel{IdleTimeout: idleTimeout},
+		forwarder: relay.Forwarder{
+			Transport:    relay.NewTransport(relay.TransportOptions{Dial: dial}),
+			ErrorHandler: targetFailed,
+			IdleTimeout:  idleTimeout,
+		},
+	}
+}
+
+func (h *proxyHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	h.active.Add(1)
+	defer h.active.Done()
+	switch {
+	case r.URL.Host == "":
+		refuse(w, http.StatusBadRequest,
+			"this is a forward proxy: send CONNECT host:port, or a request with an absolute http:// URL")
+	case !h.login.allows(r.Header.Get("Proxy-Authorization")):
+		w.Header().Set("Proxy-Authenticate", `Basic realm="egressfleet"`)
+		refuse(w, http.StatusProxyAuthRequired, "this proxy requires the user name and password of its spec.authRef")
+	case r.Method == http.MethodConnect:
+		h.connect(w, r)
+	case r.URL.Scheme != "http":
+		refuse(w, http.StatusBadRequest, "this proxy forwards http:// URLs; use CONNECT for everything else")
+	default:
+		h.forwarder.ServeHTTP(w, r)
+	}
+}
+
+func (h *proxyHandler) connect(w http.ResponseWriter, r *http.Request) {
+	addr := r.URL.Host
+	if r.URL.Port() == "" {
+		addr = net.JoinHostPort(r.URL.Hostname(), "80")
+	}
+	// A half-close cancels the request's context, although the client still waits for its tunnel.
+	target, err := h.dial(context.WithoutCancel(r.Context()), "tcp", addr)
+	if err != nil {
+		targetFailed(w, r, err)
+		return
+	}
+	client, early, err := relay.Hijack(w)
+	if err != nil {
+		_ = target.Close()
+		panic(http.ErrAbortHandler)
+	}
+	// If either write fails, the tunnel finds that connection broken and ends.
+	_, _ = io.WriteString(client, "HTTP/1.1 200 Connection established\r\n\r\n")
+	if len(early) > 0 {
+		_, _ = target.Write(early)
+	}
+	h.active.Add(1)
+	h.tunnel.Start(client, target, func(_, _ int64) { h.active.Done() })
+}
+
+// wait returns when no request or tunnel is active, or ctx is done.
+func (h *proxyHandler) wait(ctx context.Context) {
+	done := make(chan struct{})
+	go func() {
+		h.active.Wait()
+		close(done)
+	}()
+	select {
+	case <-done:
+	case <-ctx.Done():
+	}
+}
+
+// refuse also closes the connection, because the bytes after a CONNECT are not a request.
+func refuse(w http.ResponseWriter, code int, text string) {
+	// The server reads the rest of a request body before it closes.
+	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(readHeaderTimeout))
+	w.Header().Set("Connection", "close")
+	http.Error(w, text, code)
+}
+
+func targetFailed(w http.ResponseWriter, _ *http.Request, err error) {
+	code, text := badGateway(err)
+	refuse(w, code, text)
+}
+
+// badGateway returns the status code and body for a failure to reach the target.
+func badGateway(err error) (code int, text string) {
+	if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded) {
+		return http.StatusGatewayTimeout, "target timed out: " + err.Error()
+	}
+	return http.StatusBadGateway, "target unreachable: " + err.Error()
+}
