@@ -1,0 +1,85 @@
+//go:build tools
+
+package fidelity
+
+import (
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/api/feedback"
+	"github.com/egressfleet/egressfleet/internal/fleetview"
+	"github.com/egressfleet/egressfleet/internal/gateway"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
+	"github.com/egressfleet/egressfleet/providers/local"
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+)
+
+func writeFile(t *testing.T, text string) string {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "file")
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+	return path
+}
+
+func tinyproxy(t *testing.T) string {
+	t.Helper()
+	path, err := exec.LookPath("tinyproxy")
+	require.NoError(t, err, "on Debian: apt-get install -y --no-install-recommends tinyproxy")
+	port := fleettest.Port(t)
+	addr := fmt.Sprintf("127.0.0.1:%d", port)
+	conf := fmt.Sprintf("Listen 127.0.0.1\nPort %d\nMaxClients 200\nDisableViaHeader Yes\nLogLevel Critical\n", port)
+	process := fleettest.Start(t, exec.Command(path, "-d", "-c", writeFile(t, conf)))
+	process.WaitUntil(func() bool { return fleettest.Listening(addr) })
+	return addr
+}
+
+func localProxy(t *testing.T) string {
+	t.Helper()
+	l, done := listen(t), make(chan error, 1)
+	go func() { done <- local.Serve(t.Context(), l, slog.New(slog.DiscardHandler)) }()
+	t.Cleanup(func() { require.NoError(t, <-done) })
+	return l.Addr().String()
+}
+
+func gatewayTo(t *testing.T, upstream string) string {
+	t.Helper()
+	log := slog.New(slog.DiscardHandler)
+	list, err := proxylist.Open(writeFile(t, upstream), proxylist.Options{Logger: log})
+	require.NoError(t, err)
+	g := gateway.New(gateway.Options{
+		Bans: feedback.New(nil, feedback.Options{Logger: log, Clock: fleetview.SystemClock{}}),
+		List: list, AllowPrivateTargets: true, Limits: gateway.DefaultLimits(),
+		Logger: log, Metrics: prometheus.NewRegistry(),
+	})
+	l, done := listen(t), make(chan error, 1)
+	go func() { done <- g.Run(t.Context(), l) }()
+	t.Cleanup(func() { require.NoError(t, <-done) })
+	return l.Addr().String()
+}
+
+func TestTinyproxy_ConfirmsExpectations(t *testing.T) {
+	t.Parallel()
+	proxy{addr: tinyproxy(t), reference: true}.runAll(t)
+}
+
+func TestLocal_IsFaithful(t *testing.T) {
+	t.Parallel()
+	proxy{addr: localProxy(t)}.runAll(t)
+}
+
+func TestGateway_IsFaithfulInFrontOfLocal(t *testing.T) {
+	t.Parallel()
+	proxy{addr: gatewayTo(t, localProxy(t))}.runAll(t)
+}
+
+func TestGateway_IsFaithfulInFrontOfTinyproxy(t *testing.T) {
+	t.Parallel()
+	proxy{addr: gatewayTo(t, tinyproxy(t))}.run(t, requests(), responses(), streams(), cutOffs())
+}
