@@ -92,7 +92,9 @@ func TestRender_EmptyList(t *testing.T) {
 		discovery.Text:       "",
 		discovery.Prometheus: "[]\n",
 		discovery.CSV:        "namespace,name,uid,provider,region,zone,ip,port,url,egressIP,healthy\n",
-		discovery.Env:        "",
+		discovery.Env: "HTTP_PROXY=http://127.0.0.1:9\nHTTPS_PROXY=http://127.0.0.1:9\n" +
+			"http_proxy=http://127.0.0.1:9\nhttps_proxy=http://127.0.0.1:9\n" +
+			"NO_PROXY=localhost,127.0.0.1,::1\nno_proxy=localhost,127.0.0.1,::1\n",
 	}
 	for _, format := range discovery.Formats() {
 		document, err := discovery.Render(format, v1.Discovery{GeneratedAt: noon})

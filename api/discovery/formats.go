@@ -102,8 +102,8 @@ func renderPrometheus(list v1.Discovery) ([]byte, error) {
 	return append(raw, '\n'), err
 }
 
-// discardAddress makes requests fail when there is no proxy. DIRECT would reveal the client's
-// address.
+// discardAddress makes requests fail when there is no proxy. DIRECT or an unset variable would
+// reveal the client's address.
 const discardAddress = "127.0.0.1:9"
 
 // renderPAC hashes each host to a proxy and adds up to four fallbacks. Only loopback hosts
@@ -149,15 +149,16 @@ func renderCSV(list v1.Discovery) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// renderEnv emits assignments for "set -a; . FILE", or nothing for an empty list. It sets both
-// spellings because programs differ in which they read.
+// renderEnv emits assignments for "set -a; . FILE". It sets both spellings because programs
+// differ in which they read.
 func renderEnv(list v1.Discovery) ([]byte, error) {
-	if len(list.Proxies) == 0 {
-		return nil, nil
+	proxy := "http://" + discardAddress
+	if len(list.Proxies) > 0 {
+		proxy = list.Proxies[0].URL
 	}
 	var out strings.Builder
 	for _, name := range []string{"HTTP_PROXY", "HTTPS_PROXY", "http_proxy", "https_proxy"} {
-		out.WriteString(name + "=" + list.Proxies[0].URL + "\n")
+		out.WriteString(name + "=" + proxy + "\n")
 	}
 	for _, name := range []string{"NO_PROXY", "no_proxy"} {
 		out.WriteString(name + "=localhost,127.0.0.1,::1\n")
