@@ -27,6 +27,17 @@ type program struct {
 
 var shell = program{file: "snippet.sh", command: []string{"sh", "-e", "snippet.sh"}}
 
+var (
+	// pastedShell runs a snippet as if pasted into a terminal, where a failed command does not stop the next.
+	pastedShell = program{file: shell.file, command: []string{"sh", "-c", "HISTFILE= bash --norc -i < snippet.sh"}}
+	// browserShell runs Chromium, which displays errors as pages.
+	browserShell = program{file: shell.file, command: shell.command, exitsZero: true}
+	node         = program{file: "snippet.mjs", command: []string{"node", "snippet.mjs"}}
+	scrapy       = program{file: "spider.py", command: []string{"scrapy", "runspider", "spider.py"}, exitsZero: true}
+	// python is the system's, which sees Debian's python3-requests and python3-socks.
+	python = program{file: "snippet.py", command: []string{"/usr/bin/python3", "snippet.py"}}
+)
+
 // clients describes the snippets that request the site. lines is the number of responses that
 // one run prints, and verify checks the responses of all runs.
 var clients = map[string]struct {
@@ -44,15 +55,12 @@ var clients = map[string]struct {
 			require.Equal(t, lines[0], lines[i+2], "an account keeps its proxy within a run")
 		}
 	}},
-	"env":  {program: shell, lines: 1},
-	"go":   {program: program{file: "main.go", command: []string{"go", "run", "main.go"}}, lines: 1},
-	"node": {program: program{file: "snippet.mjs", command: []string{"node", "snippet.mjs"}}, lines: 1},
-	"scrapy": {
-		program: program{file: "spider.py", command: []string{"scrapy", "runspider", "spider.py"}, exitsZero: true}, lines: 1,
-	},
-	"chromium": {
-		program: program{file: "snippet.sh", command: shell.command, exitsZero: true}, lines: 1,
-	},
+	"env":        {program: shell, lines: 1},
+	"go":         {program: program{file: "main.go", command: []string{"go", "run", "main.go"}}, lines: 1},
+	"node":       {program: node, lines: 1},
+	"playwright": {program: node, lines: 1},
+	"scrapy":     {program: scrapy, lines: 1},
+	"chromium":   {program: browserShell, lines: 1},
 }
 
 // start runs a snippet in the background.
@@ -81,13 +89,15 @@ func (f *fixture) prepare(text string, p program) *exec.Cmd {
 			cmd.Env = append(cmd.Env, entry)
 		}
 	}
-	for _, name := range []string{"SSL_CERT_FILE", "CURL_CA_BUNDLE", "NODE_EXTRA_CA_CERTS"} {
+	for _, name := range []string{"SSL_CERT_FILE", "CURL_CA_BUNDLE", "REQUESTS_CA_BUNDLE", "NODE_EXTRA_CA_CERTS"} {
 		cmd.Env = append(cmd.Env, name+"="+f.site.roots)
 	}
-	cmd.Env = append(cmd.Env, "PATH="+f.chromiumWrapper()+":"+os.Getenv("PATH"))
+	chromium := f.chromiumWrapper(strings.Contains(text, "https://"))
+	cmd.Env = append(cmd.Env, "PATH="+filepath.Dir(chromium)+":"+os.Getenv("PATH"), "CHROMIUM_PATH="+chromium,
+		"TOKEN="+f.token)
 	stderr := &bytes.Buffer{}
 	cmd.Stderr = stderr
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // keeps pastedShell away from the terminal
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	f.T.Cleanup(func() {
 		cancel()
@@ -102,15 +112,19 @@ func (f *fixture) prepare(text string, p program) *exec.Cmd {
 	return cmd
 }
 
-// chromiumWrapper returns a directory with a chromium script that uses a private profile and
-// disables the sandbox, which does not work as root.
-func (f *fixture) chromiumWrapper() string {
+// chromiumWrapper returns the path of a chromium script that uses a private profile and disables
+// the sandbox, which does not work as root. With trustSite, Chromium also upgrades HTTP to HTTPS.
+func (f *fixture) chromiumWrapper(trustSite bool) string {
 	f.T.Helper()
-	dir := f.T.TempDir()
-	path, err := exec.LookPath("chromium")
+	command, err := exec.LookPath("chromium")
 	require.NoError(f.T, err)
+	if trustSite {
+		command += " --ignore-certificate-errors"
+	}
 	// Use a short path, because the profile contains Unix sockets.
-	text := "#!/bin/sh\nTMPDIR=$(mktemp -d) || exit\nexport TMPDIR\nHOME=$TMPDIR exec " + path + " --no-sandbox \"$@\"\n"
-	require.NoError(f.T, os.WriteFile(filepath.Join(dir, "chromium"), []byte(text), 0o700))
-	return dir
+	text := "#!/bin/sh\nTMPDIR=$(mktemp -d) || exit\nexport TMPDIR\n" +
+		"HOME=$TMPDIR exec " + command + " --no-sandbox \"$@\"\n"
+	path := filepath.Join(f.T.TempDir(), "chromium")
+	require.NoError(f.T, os.WriteFile(path, []byte(text), 0o700))
+	return path
 }

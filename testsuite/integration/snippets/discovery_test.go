@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -31,7 +30,7 @@ func checkFilter(f *fixture, text string) {
 	}
 }
 
-// checkLongPoll checks that proxies.txt tracks a hold and a resume.
+// checkLongPoll checks that proxies.txt tracks holds and resumes, and is not left empty.
 func checkLongPoll(f *fixture, text string) {
 	f.T.Helper()
 	cmd, _ := f.start(text, shell)
@@ -44,6 +43,12 @@ func checkLongPoll(f *fixture, text string) {
 	fleettest.Eventually(f.T, fileLists(2))
 	f.hold("sample-a")
 	fleettest.Eventually(f.T, fileLists(1))
+	f.hold("sample-b")
+	fleettest.Eventually(f.T, func() bool {
+		list, _ := os.ReadFile(filepath.Join(cmd.Dir, "proxies.txt"))
+		return string(list) == "http://127.0.0.1:9\n"
+	})
+	f.resume("sample-b")
 	f.resume("sample-a")
 	fleettest.Eventually(f.T, fileLists(2))
 }
@@ -126,9 +131,7 @@ func targets(f *fixture) []target {
 // startFakeBlackbox stands in for the blackbox exporter's tcp_connect module.
 func startFakeBlackbox(f *fixture) {
 	f.T.Helper()
-	listener, err := new(net.ListenConfig).Listen(f.T.Context(), "tcp", "127.0.0.1:9115")
-	require.NoError(f.T, err)
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(out http.ResponseWriter, r *http.Request) {
+	f.serve("127.0.0.1:9115", func(out http.ResponseWriter, r *http.Request) {
 		address := r.URL.Query().Get("target")
 		conn, err := new(net.Dialer).DialContext(r.Context(), "tcp", address)
 		if err != nil || r.URL.Path != "/probe" || r.URL.Query().Get("module") != "tcp_connect" {
@@ -137,9 +140,5 @@ func startFakeBlackbox(f *fixture) {
 		}
 		_ = conn.Close()
 		_, _ = out.Write([]byte("probe_success 1\n"))
-	}))
-	_ = server.Listener.Close()
-	server.Listener = listener
-	server.Start()
-	f.T.Cleanup(server.Close)
+	})
 }

@@ -4,8 +4,11 @@ package snippets
 
 import (
 	"encoding/json"
+	"net"
 	"net/http"
+	"net/http/httptest"
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -13,6 +16,8 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
+
+const apiAddress = "127.0.0.1:8080"
 
 // sampleCount is the number of proxies that `make run` creates.
 const sampleCount = 2
@@ -22,14 +27,28 @@ type fixture struct {
 	fleettest.API
 	site      *site
 	egressIPs []string
+	env       *fleettest.Env
+	token     string // $TOKEN of the snippets
+}
+
+// documentedPorts serialises the fixtures, which all listen on the ports that the guides name.
+var documentedPorts sync.Mutex
+
+// newSiteFixture returns a fixture without a fleet.
+func newSiteFixture(t *testing.T) *fixture {
+	t.Helper()
+	documentedPorts.Lock()
+	t.Cleanup(documentedPorts.Unlock)
+	return &fixture{API: fleettest.NewAPI(t, "http://"+apiAddress), site: newSite(t), env: fleettest.New(t)}
 }
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	f := &fixture{API: fleettest.NewAPI(t, "http://127.0.0.1:8080"), site: newSite(t)}
-	env := fleettest.New(t)
+	f := newSiteFixture(t)
+	env := f.env
 	env.InstanceDir = env.Path("dev/instances")
 	env.Setenv("EGRESSFLEET_DEV_DIR", env.Path("dev"))
+	env.Setenv("EGRESSFLEET_SECRET_EXITS_LOGIN", upstreamUser+":"+upstreamPassword)
 	env.StartDev()
 
 	// Wait for the first probes, which would otherwise move sticky keys during a test.
@@ -63,4 +82,16 @@ func (f *fixture) post(name, action string, wantListed bool) {
 	fleettest.Eventually(f.T, func() bool {
 		return wantListed == slices.ContainsFunc(f.discovery().Proxies, func(e v1.Endpoint) bool { return e.Name == name })
 	})
+}
+
+// serve runs handler on address until the test ends.
+func (f *fixture) serve(address string, handler http.HandlerFunc) {
+	f.T.Helper()
+	listener, err := new(net.ListenConfig).Listen(f.T.Context(), "tcp", address)
+	require.NoError(f.T, err)
+	server := httptest.NewUnstartedServer(handler)
+	_ = server.Listener.Close()
+	server.Listener = listener
+	server.Start()
+	f.T.Cleanup(server.Close)
 }

@@ -40,6 +40,7 @@ func TestMain(m *testing.M) {
 // initScript remains PID 1 to reap orphans.
 const initScript = `ip link set lo up
 mount --bind "$1" /etc/hosts
+mount -t tmpfs tmpfs /dev/shm
 shift
 code=0; "$@" || code=$?; exit $code`
 

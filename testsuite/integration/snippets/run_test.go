@@ -23,7 +23,7 @@ var discoveryChecks = map[string]func(f *fixture, text string){
 func TestSnippets_AllHaveTests(t *testing.T) {
 	t.Parallel()
 	var want []string
-	for _, s := range loadSnippets(t) {
+	for _, s := range loadSnippets(t, discoveryGuide) {
 		if s.Run {
 			want = append(want, s.Name)
 		}
@@ -36,8 +36,7 @@ func TestSnippets_AllHaveTests(t *testing.T) {
 func TestSnippets_RunAsDocumented(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	snippets := loadSnippets(t)
-	for _, s := range snippets {
+	for _, s := range loadSnippets(t, discoveryGuide) {
 		if !s.Run {
 			t.Logf("%s: marked as not run", s.Name)
 			continue
@@ -52,11 +51,7 @@ func TestSnippets_RunAsDocumented(t *testing.T) {
 	}
 	f.hold("sample-a")
 	f.hold("sample-b")
-	for _, s := range snippets {
-		if _, ok := clients[s.Name]; ok {
-			t.Run(s.Name+" with empty discovery", func(t *testing.T) { checkNoDirectRequest(f.forSubtest(t), s) })
-		}
-	}
+	t.Run("empty discovery", func(t *testing.T) { checkNoClientGoesDirect(t, f) })
 }
 
 // forSubtest returns a copy of the fixture that reports to t.
@@ -74,36 +69,46 @@ func checkUsesProxy(f *fixture, s Snippet) {
 	f.T.Helper()
 	client, ok := clients[s.Name]
 	require.True(f.T, ok, "no test runs the block %q", s.Name)
-	f.site.visitors()
 	var lines []string
 	for range max(client.runs, 1) {
-		cmd, out := f.start(s.Text, client.program)
-		require.NoError(f.T, cmd.Wait(), out)
-		found := greeting.FindAllString(out.String(), -1)
-		require.Len(f.T, found, client.lines, out)
+		found := f.exits(s.Text, client.program)
+		require.Len(f.T, found, client.lines)
 		lines = append(lines, found...)
 	}
-	for _, line := range lines {
-		require.Contains(f.T, f.egressIPs, strings.TrimPrefix(line, "hello "))
-	}
-	visitors := f.site.visitors()
-	require.NotEmpty(f.T, visitors)
-	require.Subset(f.T, f.egressIPs, visitors, "a request bypassed the proxies")
 	if client.verify != nil {
 		client.verify(f.T, lines)
 	}
 }
 
-// checkNoDirectRequest runs a client snippet while discovery is empty.
-func checkNoDirectRequest(f *fixture, s Snippet) {
+// snippet returns the text of a page's named snippet.
+func (f *fixture) snippet(page, name string) string {
 	f.T.Helper()
-	client := clients[s.Name]
+	all := loadSnippets(f.T, page)
+	i := slices.IndexFunc(all, func(s Snippet) bool { return s.Name == name })
+	require.NotEqual(f.T, -1, i, "%s has no snippet %q", page, name)
+	return all[i].Text
+}
+
+// replace is like strings.ReplaceAll but requires a match.
+func (f *fixture) replace(text, from, to string) string {
+	f.T.Helper()
+	require.Contains(f.T, text, from)
+	return strings.ReplaceAll(text, from, to)
+}
+
+// exits runs a snippet and returns the client address in each response that it printed. The site
+// must have seen only proxies.
+func (f *fixture) exits(text string, p program) (addresses []string) {
+	f.T.Helper()
 	f.site.visitors()
-	cmd, out := f.start(s.Text, client.program)
-	err := cmd.Wait()
-	require.Empty(f.T, f.site.visitors(), "the client connected directly")
-	require.NotRegexp(f.T, greeting, out.String())
-	if !client.exitsZero {
-		require.Error(f.T, err, "the client must fail without a proxy")
+	cmd, out := f.start(text, p)
+	require.NoError(f.T, cmd.Wait(), out)
+	for _, match := range greeting.FindAllStringSubmatch(out.String(), -1) {
+		addresses = append(addresses, match[1])
 	}
+	visitors := f.site.visitors()
+	require.NotEmpty(f.T, visitors, out)
+	require.Subset(f.T, f.egressIPs, visitors, "a request bypassed the proxies")
+	require.Subset(f.T, visitors, addresses)
+	return addresses
 }

@@ -1,5 +1,5 @@
-// Package snippets runs the examples in docs/guides/using-proxies.md verbatim against the fleet
-// of `make run`. Every example needs a test unless the page marks it as not run.
+// Package snippets runs the examples in docs/guides/using-proxies.md and gateway.md with the real
+// clients. Every example needs a test unless the page marks it as not run.
 package snippets
 
 import (

@@ -1,6 +1,7 @@
 package snippets
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -57,20 +58,18 @@ func TestRead_RejectsInvalidMarkers(t *testing.T) {
 	}
 }
 
+const discoveryGuide, gatewayGuide = "docs/guides/using-proxies.md", "docs/guides/gateway.md"
+
 func TestGuide_MarksEverySnippet(t *testing.T) {
 	t.Parallel()
-	run := 0
-	for _, s := range loadSnippets(t) {
-		if s.Run {
-			run++
-		}
+	for _, page := range []string{discoveryGuide, gatewayGuide} {
+		require.True(t, slices.ContainsFunc(loadSnippets(t, page), func(s Snippet) bool { return s.Run }), page)
 	}
-	require.NotZero(t, run)
 }
 
-func loadSnippets(t *testing.T) []Snippet {
+func loadSnippets(t testing.TB, page string) []Snippet {
 	t.Helper()
-	all, err := Read(fleettest.ReadRepoFile(t, "docs/guides/using-proxies.md"))
+	all, err := Read(fleettest.ReadRepoFile(t, page))
 	require.NoError(t, err)
 	return all
 }

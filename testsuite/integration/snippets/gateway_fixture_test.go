@@ -1,0 +1,69 @@
+//go:build tools && linux
+
+package snippets
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+)
+
+// gatewayFixture is the site, a Squid and a tinyproxy that require a password, and the guide's token.
+type gatewayFixture struct {
+	*fixture
+	squid, tinyproxy string // lines for the upstreams file
+}
+
+func newGatewayFixture(t *testing.T) *gatewayFixture {
+	t.Helper()
+	g := &gatewayFixture{fixture: newSiteFixture(t)}
+	login := fmt.Sprintf("http://%s:%s@", upstreamUser, upstreamPassword)
+	g.squid = login + g.startSquid()
+	g.tinyproxy = login + g.startTinyproxy(fmt.Sprintf("BasicAuth %s %s", upstreamUser, upstreamPassword))
+	g.token = g.env.Shell(g.snippet(gatewayGuide, "token") + `printf %s "$TOKEN"`)
+	return g
+}
+
+// run runs a subtest against a new gateway, which has no bans, pins or ejections.
+func (g *gatewayFixture) run(t *testing.T, name string, upstreams, flags []string, check func(f *fixture)) {
+	t.Helper()
+	t.Run(name, func(t *testing.T) {
+		args := append([]string{
+			"--role", "gateway", "--api-tokens-file", "tokens.yaml", "--gateway-access-log",
+			"--gateway-upstreams-file", g.env.Write("upstreams.txt", strings.Join(upstreams, "\n")+"\n"),
+		}, flags...)
+		worker := fleettest.Start(t, g.env.Command("worker", args...))
+		worker.WaitUntil(fleettest.NewAPI(t, "http://127.0.0.1:9464").Ready)
+		check(g.forSubtest(t))
+		assert.NotContains(t, worker.Log.String(), g.token)
+		assert.NotContains(t, worker.Log.String(), upstreamPassword)
+	})
+}
+
+// route is the pair of URL schemes with which a client reaches the site.
+type route struct{ proxy, site string }
+
+func (r route) String() string { return r.site + " over " + r.proxy }
+
+var gatewayURL = regexp.MustCompile(`http(://\S*127\.0\.0\.1:8888)`)
+
+// via returns a snippet of the gateway guide with the route's schemes.
+func (f *fixture) via(r route, name string) string {
+	f.T.Helper()
+	text := f.snippet(gatewayGuide, name)
+	assert.Regexp(f.T, gatewayURL, text)
+	return f.replace(gatewayURL.ReplaceAllString(text, r.proxy+"$1"), "https://"+siteName, r.site+"://"+siteName)
+}
+
+// routes returns HTTP and HTTPS over each of the proxy schemes.
+func routes(proxySchemes ...string) (all []route) {
+	for _, scheme := range proxySchemes {
+		all = append(all, route{scheme, "http"}, route{scheme, "https"})
+	}
+	return all
+}
