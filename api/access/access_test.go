@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -179,4 +180,37 @@ func TestOpen_ErrorNamesKeyAndValue(t *testing.T) {
 	}
 	_, err := access.Open(filepath.Join(t.TempDir(), "nowhere"), nil, nil)
 	require.ErrorContains(t, err, "api.tokensFile: open ")
+}
+
+func TestGrant_GatewayScopeIsSeparate(t *testing.T) {
+	t.Parallel()
+	for scopes, want := range map[string]struct{ may, only []access.Scope }{
+		"gateway":            {[]access.Scope{"gateway"}, []access.Scope{"gateway"}},
+		"gateway, discovery": {[]access.Scope{"discovery", "gateway"}, nil},
+		"write":              {[]access.Scope{"discovery", "read", "write"}, []access.Scope{"write"}},
+		"admin":              {append(access.Scopes(), "gateway"), []access.Scope{"admin"}},
+	} {
+		grant := newFixture(t, oneToken("scopes: ["+scopes+"]")).Find(secret)
+		for _, s := range append(access.Scopes(), access.ScopeGateway) {
+			require.Equal(t, slices.Contains(want.may, s), grant.May(s), "%s may %s", scopes, s)
+			require.Equal(t, slices.Contains(want.only, s), grant.Only(s), "%s is only %s", scopes, s)
+		}
+	}
+	require.False(t, access.Of(t.Context()).May(access.ScopeGateway))
+}
+
+func TestNamed_FollowsRemovalOfGatewayScope(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, oneToken("scopes: [read, gateway]"))
+	old := f.Named("crawler")
+	require.Same(t, f.Find(secret), old)
+	require.Nil(t, f.Named(secret))
+	f.write(oneToken("scopes: [read]"))
+	f.now = f.now.Add(time.Second)
+	require.False(t, f.Named("crawler").May(access.ScopeGateway))
+	select {
+	case <-old.Over():
+	default:
+		t.Fatal("the old grant was not revoked")
+	}
 }

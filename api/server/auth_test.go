@@ -1,6 +1,7 @@
 package server_test
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -29,6 +30,7 @@ tokens:
 - {name: crawl-only, sha256: SUM-crawl-only, scopes: [admin], namespaces: [crawl]}
 - {name: gold-only, sha256: SUM-gold-only, scopes: [admin], labels: tier=gold}
 - {name: limited, sha256: SUM-limited, scopes: [read], requestsPerSecond: 0.5}
+- {name: gateway, sha256: SUM-gateway, scopes: [gateway]}
 `
 
 const gcpBody = `{"spec": {"provider": "gcp", "port": 3128}}`
@@ -37,7 +39,9 @@ func secretOf(name string) string { return "s3cret-of-" + name }
 
 func writeTokensFile(dir string) (path string, err error) {
 	text := tokensTemplate
-	for _, name := range []string{"crawler", "viewer", "editor", "admin", "crawl-only", "gold-only", "limited"} {
+	for _, name := range []string{
+		"crawler", "viewer", "editor", "admin", "crawl-only", "gold-only", "limited", "gateway",
+	} {
 		sum := sha256.Sum256([]byte(secretOf(name)))
 		text = strings.Replace(text, "SUM-"+name+",", hex.EncodeToString(sum[:])+",", 1)
 	}
@@ -328,4 +332,19 @@ func problemKind(t *testing.T, body []byte) string {
 	var document struct{ Type string }
 	require.NoError(t, json.Unmarshal(body, &document), string(body))
 	return strings.TrimPrefix(document.Type, "urn:egressfleet:problem:")
+}
+
+func TestAuth_GatewayTokenOnlyReports(t *testing.T) {
+	t.Parallel()
+	s := newAuthFixture(t, sampleProxies()...)
+	others := map[string]int{
+		"GET /healthz": 200, "GET /readyz": 200, "GET /login": 401, "POST /logout": 303, "POST " + reportPath: 415,
+	}
+	headers := append(authAs("gateway"),
+		"Content-Type", "application/x-www-form-urlencoded", "Sec-Fetch-Site", "same-origin")
+	for _, route := range s.server.Routes() {
+		call := route.Method + " " + route.Path
+		resp := s.do(t, route.Method, strings.ReplaceAll(route.Path, ":", ""), "token="+secretOf("gateway"), headers...)
+		require.Equal(t, cmp.Or(others[call], http.StatusForbidden), resp.Code, call)
+	}
 }

@@ -184,6 +184,9 @@ func validValue(t *testing.T, s *openapi3.Schema) any {
 		for _, name := range s.Required {
 			object[name] = validValue(t, s.Properties[name].Value)
 		}
+		if s.Properties["sticky"] != nil { // a report needs proxy or sticky
+			object["proxy"] = "a"
+		}
 		return object
 	}
 	candidates := append(slices.Clone(s.Enum), "a", "1h", "YQ==", 1.0, true, math.MaxInt32)

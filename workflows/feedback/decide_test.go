@@ -163,7 +163,8 @@ func stateWithoutThresholds() *State {
 	p := policy
 	p.Replace, p.Hold = 0, 0
 	s := &State{}
-	s.applyAndPrune(epoch, Batch{Policy: p, Reports: append(reportsFor(9, "a", "banned", epoch), reportsFor(9, "a", "slow", epoch)...)})
+	s.applyAndPrune(epoch,
+		Batch{Policy: p, Reports: append(reportsFor(9, "a", "banned", epoch), reportsFor(9, "a", "slow", epoch)...)})
 	return s
 }
 

@@ -77,3 +77,18 @@ func TestState_OlderRunsEvictOldestCase(t *testing.T) {
 	require.Empty(t, s.Cases["default/a"], "replay depends on it")
 	require.NotEmpty(t, s.Bans["shop.example"])
 }
+
+func TestState_SessionFloodStaysWithinItsShare(t *testing.T) {
+	t.Parallel()
+	s := stateWith(epoch, report("a", "shop.example", v1.ReportBanned, epoch))
+	later := epoch.Add(time.Minute)
+	bans := []Ban{{"token:quiet", "quiet.example", "a@1", epoch}}
+	for i := range 5000 {
+		bans = append(bans, Ban{"token:busy", "busy.example", fmt.Sprintf("%016d@%d", i, later.UnixNano()), later})
+	}
+	s.applyAndPrune(later, Batch{Policy: policy, Bans: bans})
+	require.Len(t, s.Bans, 3)
+	raw, err := json.Marshal(State{Bans: s.Bans, Reporters: s.Reporters})
+	require.NoError(t, err)
+	require.Less(t, len(raw), maxBansBytes)
+}

@@ -204,3 +204,18 @@ func TestRun_RejectsInvalidID(t *testing.T) {
 	s.SetStartWorkflowOptions(client.StartWorkflowOptions{ID: "feedback/No_Label", TaskQueue: "q"})
 	require.ErrorContains(t, s.runUntil(time.Minute), `workflow ID: "feedback/No_Label" is not feedback/<installation>`)
 }
+
+func TestRun_StoresPlainBansWithoutActing(t *testing.T) {
+	s := newTestEnv(t)
+	batch := Batch{Policy: policy}
+	for i := range 2 * policy.Replace {
+		for _, key := range []string{"static-0a", "a@2", "a@1", "b@1"} {
+			batch.Bans = append(batch.Bans, Ban{"owner", fmt.Sprintf("site-%d.example", i), key, epoch})
+		}
+	}
+	s.RegisterDelayedCallback(func() { s.SignalWorkflow(SignalReports, batch) }, time.Second)
+	require.True(t, temporal.IsCanceledError(s.runUntil(time.Minute)))
+	until := epoch.Add(policy.BanFor).Unix()
+	require.Equal(t, map[string]int64{"static-0a": until, "a@2": until, "b@1": until}, s.bans(0).Bans["site-0.example"])
+	require.Empty(t, s.capacityCalls)
+}
