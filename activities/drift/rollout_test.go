@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/activities/drift"
+	"github.com/egressfleet/egressfleet/activities/instance"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/disruption"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
@@ -25,6 +26,7 @@ type rollout struct {
 	proxies []drift.Expected
 	content string
 	hints   int
+	login   string // digest
 }
 
 func newRollout(t *testing.T) *rollout {
@@ -52,6 +54,7 @@ func (r *rollout) setSecret(secret, content string) {
 func (r *rollout) replace(e *drift.Expected) {
 	used := v1.Digest([]byte(r.content))
 	e.Made = func(digest string) bool { return digest == used }
+	e.LoginDigest = r.login
 	e.NotRunning, e.Member.State = false, disruption.Ready
 	if r.content == "bad" {
 		e.NotRunning, e.Member.State = true, disruption.Down
@@ -143,4 +146,58 @@ func TestDrift_PlanSendsNoHint(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 4, report.Hinted)
 	require.Zero(t, r.hints)
+}
+
+var authRef = v1.SecretRef{Name: "login", Key: "k"}
+
+// newLoginRollout gives every proxy a shared login as well.
+func newLoginRollout(t *testing.T) *rollout {
+	t.Helper()
+	r := newRollout(t)
+	r.setLogin("user:old")
+	for i := range r.proxies {
+		r.proxies[i].AuthRef, r.proxies[i].LoginDigest = &authRef, r.login
+	}
+	r.sweep(0, 0)
+	return r
+}
+
+func (r *rollout) setLogin(content string) {
+	instances := r.acts.Instances
+	activitytest.WriteSecret(r.t, instances.SecretsDir, authRef, []byte(content))
+	_, r.login, _ = instance.Secrets(instances).InstanceLogin(instances.Installation, authRef)
+}
+
+func TestDrift_RollsLoginInBatches(t *testing.T) {
+	t.Parallel()
+	for _, userData := range []string{"old", "new"} {
+		r := newLoginRollout(t)
+		r.setLogin("user:new")
+		r.setSecret("shared", userData)
+		for left := 27; left >= 0; left -= 3 {
+			r.sweep(3, left)
+		}
+		r.sweep(0, 0)
+	}
+}
+
+func TestDrift_PausesBadLoginAcrossCloudInitSecrets(t *testing.T) {
+	t.Parallel()
+	r := newLoginRollout(t)
+	for _, e := range r.proxies {
+		e.SecretRef.Name = e.Name
+		r.setSecret(e.Name, "bad")
+	}
+	r.setLogin("user:new")
+	r.sweep(3, 27)
+	r.sweep(0, 27)
+}
+
+func TestDrift_MalformedLoginReplacesNothing(t *testing.T) {
+	t.Parallel()
+	r := newLoginRollout(t)
+	r.setLogin("user")
+	r.sweep(0, 0)
+	r.setSecret("shared", "new")
+	require.Contains(t, r.sweep(0, 30).Hints[0].Deferred, "secret login/k is unreadable or malformed")
 }

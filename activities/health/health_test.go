@@ -225,3 +225,23 @@ func TestHealth_NominatesOnlyReplaceableProxies(t *testing.T) {
 		require.Len(t, r.Failing, tc.want, name)
 	}
 }
+
+func TestHealth_UsesLoginOfCurrentInstance(t *testing.T) {
+	t.Parallel()
+	old, edited := v1.SecretRef{Name: "old", Key: "k"}, v1.SecretRef{Name: "edited", Key: "k"}
+	fallback := v1.SecretRef{Name: "fallback", Key: "k"}
+	a := Activities{Instances: &instance.Activities{Getenv: func(variable string) string { return "user:" + variable }}}
+	_, digest, err := instance.Secrets(a.Instances).InstanceLogin("", old)
+	require.NoError(t, err)
+	spec := v1.ProxySpec{AuthRef: &edited, HealthCheck: v1.HealthCheck{ProxyAuthRef: &fallback}}
+	for ref, status := range map[v1.SecretRef]v1.ProxyStatus{
+		old:      {InstanceSpec: &v1.InstanceSpec{AuthRef: old}, LoginDigest: digest},
+		fallback: {InstanceSpec: &v1.InstanceSpec{}},
+	} {
+		want, err := probe.ParseCredentials("user:" + instance.SecretVariable(ref))
+		require.NoError(t, err)
+		var job probe.Job
+		require.NoError(t, a.setLogin(&job, v1.Proxy{Spec: spec, Status: status}))
+		require.Equal(t, probe.Job{Proxy: probe.Proxy{Credentials: want}}, job, ref.Name)
+	}
+}

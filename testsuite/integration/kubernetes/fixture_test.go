@@ -19,6 +19,9 @@ import (
 // fixture is the built worker with a provider for a real cluster.
 type fixture struct{ *fleettest.Env }
 
+// The content of the secret proxy/login.
+const proxyUser, proxyPassword = "Crawler", "s3nt1nel:x"
+
 const providersFile = `providers:
 - name: kubernetes
   type: kubernetes
@@ -37,6 +40,7 @@ func newFixture(t *testing.T, c *kubelab.Cluster, namespace string) *fixture {
 	f.Write("providers.yaml", fmt.Sprintf(providersFile, f.Path("kubeconfig"), namespace, kubelab.SquidImage,
 		kubelab.NodeRange, kubelab.PodRange))
 	f.WriteConfig(installation, "steadyPoll: 1s\n")
+	f.Setenv("EGRESSFLEET_SECRET_PROXY_LOGIN", proxyUser+":"+proxyPassword)
 	f.StartTemporal()
 	f.StartWorker()
 	return f
@@ -57,7 +61,11 @@ func (f *fixture) callWithRetry(method, path string, body any) (status int, resp
 
 func (f *fixture) apply(name string, placement v1.Placement) {
 	f.T.Helper()
-	spec := v1.ProxySpec{Provider: providerName, Port: proxyPort, Placement: placement}
+	f.applySpec(name, v1.ProxySpec{Provider: providerName, Port: proxyPort, Placement: placement})
+}
+
+func (f *fixture) applySpec(name string, spec v1.ProxySpec) {
+	f.T.Helper()
 	status, body, retried := f.callWithRetry(http.MethodPut, fleettest.ProxyPath(name), map[string]any{"spec": spec})
 	if retried && status == http.StatusOK {
 		return

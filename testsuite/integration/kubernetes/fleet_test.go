@@ -82,8 +82,13 @@ func newSite(t *testing.T) *httptest.Server {
 
 // fetchVia requests target through the proxy at ip.
 func (l *lab) fetchVia(ip, target string) (string, error) {
+	return l.fetchAs(nil, ip, target)
+}
+
+func (l *lab) fetchAs(login *url.Userinfo, ip, target string) (string, error) {
+	proxy := &url.URL{Scheme: "http", User: login, Host: net.JoinHostPort(ip, strconv.Itoa(proxyPort))}
 	transport := &http.Transport{
-		Proxy:             http.ProxyURL(&url.URL{Scheme: "http", Host: net.JoinHostPort(ip, strconv.Itoa(proxyPort))}),
+		Proxy:             http.ProxyURL(proxy),
 		DisableKeepAlives: true,
 		TLSClientConfig:   &tls.Config{InsecureSkipVerify: true},
 	}
@@ -145,6 +150,7 @@ func TestFleet_SurvivesPodAndNodeFailures(t *testing.T) {
 	totals.real.Add(int64(l.tracker.alive()))
 
 	l.checkPortDenied()
+	l.checkLogin()
 	l.checkContainerKill("p0")
 	l.checkOOMKill()
 	l.checkPodDeletion("p1")
@@ -158,6 +164,26 @@ func (l *lab) checkPortDenied() {
 	l.T.Helper()
 	_, err := l.fetchVia(l.WaitRunning("p0").Status.IP, "https://"+net.JoinHostPort(kubelab.HostAddress, "22"))
 	require.ErrorContains(l.T, err, "Forbidden")
+}
+
+// checkLogin checks that a Pod enforces spec.authRef, with only the documented permissions.
+func (l *lab) checkLogin() {
+	l.T.Helper()
+	const name = "login"
+	l.applySpec(name, v1.ProxySpec{
+		Provider: providerName, Port: proxyPort, AuthRef: &v1.SecretRef{Name: "proxy", Key: "login"},
+	})
+	ip := l.WaitRunning(name).Status.IP
+	require.Eventually(l.T, func() bool {
+		_, err := l.fetchAs(url.UserPassword(proxyUser, proxyPassword), ip, l.site.URL)
+		return err == nil
+	}, timeout, tick, "the login is not accepted")
+	for _, login := range []*url.Userinfo{nil, url.UserPassword(proxyUser, "wrong")} {
+		_, err := l.fetchAs(login, ip, l.site.URL)
+		require.ErrorContains(l.T, err, "Proxy Authentication Required")
+	}
+	require.NotContains(l.T, l.pod(name).String(), proxyPassword)
+	l.remove(name)
 }
 
 // checkContainerKill checks that a killed container restarts without the Pod being replaced.

@@ -2,6 +2,7 @@ package realserver
 
 import (
 	"context"
+	"encoding/base64"
 	"log/slog"
 	"net"
 	"net/http"
@@ -12,6 +13,8 @@ import (
 	"github.com/elazarl/goproxy"
 	"github.com/stretchr/testify/require"
 
+	driftact "github.com/egressfleet/egressfleet/activities/drift"
+	gcact "github.com/egressfleet/egressfleet/activities/gc"
 	healthact "github.com/egressfleet/egressfleet/activities/health"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -19,6 +22,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleetadapter"
 	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/testsuite/harness/activitytest"
 	"github.com/egressfleet/egressfleet/workflows/health"
 )
 
@@ -29,6 +33,7 @@ type healthFixture struct {
 	denies     atomic.Bool // the proxy refuses every request
 	target     probe.Target
 	stopTarget func()
+	acts       *healthact.Activities
 }
 
 func newHealthFixture(t *testing.T) *healthFixture {
@@ -36,7 +41,8 @@ func newHealthFixture(t *testing.T) *healthFixture {
 	h := &healthFixture{fixture: newFixture(t, fastTiming())}
 	h.target, h.stopTarget = startTarget(t)
 	h.port = h.serveProxy()
-	h.activities = []any{&healthact.Activities{
+	h.secrets = t.TempDir()
+	h.acts = &healthact.Activities{
 		Instances: h.instances(), Fleet: singleProxyFleet{h.fixture}, TargetOf: func(string) probe.Target { return h.target },
 		Prober: &probe.Prober{
 			Limits: probe.Limits{
@@ -44,7 +50,8 @@ func newHealthFixture(t *testing.T) *healthFixture {
 			},
 			Thresholds: probe.Thresholds{Fall: 2, Rise: 2, Pause: 10 * time.Millisecond},
 		},
-	}}
+	}
+	h.activities = []any{h.acts}
 	return h
 }
 
@@ -70,6 +77,10 @@ func (h *healthFixture) serveProxy() int {
 			ctx.Resp = goproxy.NewResponse(ctx.Req, goproxy.ContentTypeText, http.StatusForbidden, "denied")
 			return &goproxy.ConnectAction{Action: goproxy.ConnectReject}, host
 		}
+		if !h.loggedIn(ctx.Req) {
+			ctx.Resp = goproxy.NewResponse(ctx.Req, goproxy.ContentTypeText, http.StatusProxyAuthRequired, "log in")
+			return &goproxy.ConnectAction{Action: goproxy.ConnectReject}, host
+		}
 		return goproxy.OkConnect, host
 	})
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
@@ -78,6 +89,16 @@ func (h *healthFixture) serveProxy() int {
 	go func() { _ = server.Serve(listener) }()
 	h.t.Cleanup(func() { _ = server.Close() })
 	return listener.Addr().(*net.TCPAddr).Port
+}
+
+// loggedIn reports whether r has the login of the first instance, if it needs one.
+func (h *healthFixture) loggedIn(r *http.Request) bool {
+	creates := h.backend.Requests()
+	if len(creates) == 0 || creates[0].Login.IsZero() {
+		return true
+	}
+	login := creates[0].Login.User + ":" + creates[0].Login.Password
+	return r.Header.Get("Proxy-Authorization") == "Basic "+base64.StdEncoding.EncodeToString([]byte(login))
 }
 
 // singleProxyFleet restricts a round to the fixture's proxy.
@@ -199,5 +220,33 @@ func TestHealth_SkipsDisabledCheck(t *testing.T) {
 	h := newHealthFixture(t)
 	h.startProxy(v1.HealthCheck{Disabled: true})
 	require.Zero(t, h.runRound().Probed)
+	h.deleteAndVerify()
+}
+
+func TestHealth_EditedLoginKeepsProxyHealthyUntilReplaced(t *testing.T) {
+	h := newHealthFixture(t)
+	h.hasProbeTarget = true
+	h.activities = append(h.activities,
+		&driftact.Activities{Instances: h.instances(), Fleet: driftFleet{fleetadapter.Drift{Client: h.Client}, h.fixture}},
+		&gcact.Activities{Instances: h.instances(), Names: func() []string { return []string{"fake"} }})
+	ref := v1.SecretRef{Name: "proxy", Key: "login"}
+	activitytest.WriteSecret(t, h.secrets, ref, []byte("user:s3nt1nel-old"))
+	h.startWorker()
+	h.apply("apply", v1.ProxySpec{Provider: "fake", Port: h.port, AuthRef: &ref})
+	h.awaitHealth(v1.ReasonHealthy)
+	require.Equal(t, 1, h.runRound().Reasons[v1.ReasonHealthy])
+	require.Zero(t, h.sweepDrift().Hinted)
+
+	activitytest.WriteSecret(t, h.secrets, ref, []byte("user:s3nt1nel-new"))
+	r := h.runRound()
+	require.Equal(t, 1, r.Reasons[v1.ReasonInconclusive])
+	require.Empty(t, r.Changed)
+	h.denies.Store(true)
+	require.Equal(t, 1, h.runRound().Reasons[v1.ReasonRefused], "other failures still count")
+
+	require.Equal(t, 1, h.sweepDrift().Hinted)
+	require.Eventually(t, func() bool { return len(h.backend.Requests()) == 2 }, waitFor, tick)
+	require.Equal(t, "s3nt1nel-new", h.backend.Requests()[1].Login.Password)
+	require.NotContains(t, h.history("").String(), "s3nt1nel")
 	h.deleteAndVerify()
 }

@@ -56,6 +56,7 @@ var recordings = map[string]recording{
 	"TestGC_RefusedRunFailsWithFindings":     {"OrphanGC", "gc", "refused"},
 	"TestGC_ContinuesAfterProviderError":     {"OrphanGC", "gc", "provider-error"},
 	"TestHealth_ReplacesUnhealthyProxy":      {"HealthRound", "health", "replace-unhealthy"},
+	"TestRequestProbe_UnlistsFailingProxy":   {"HealthProbe", "health", "probe-on-request"},
 	"TestOpenProxy_FailsWithoutSecondProber": {"OpenProxyCheck", "openproxy", "prober-outage"},
 	"TestGC_IgnoresOtherInstallation":        {"Installation", "installation", "running"},
 	"TestProviderCheck_ReportsEveryProvider": {"ProviderCheck", "providercheck", "check"},

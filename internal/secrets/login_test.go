@@ -1,0 +1,41 @@
+package secrets_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/secrets"
+)
+
+var ref = v1.SecretRef{Name: "proxy", Key: "login"}
+
+func TestStore_LoginSplitsAtFirstColon(t *testing.T) {
+	t.Parallel()
+	for content, want := range map[string]string{"u:p": "p", "u:p\r\n": "p", "u::a:b \n": ":a:b ", "u:": ""} {
+		store := secrets.Store{Getenv: func(string) string { return content }}
+		user, password, err := store.Login(ref)
+		require.NoError(t, err)
+		require.Equal(t, []string{"u", want}, []string{user, password})
+	}
+}
+
+func TestStore_LoginDigestIsStableAndSalted(t *testing.T) {
+	t.Parallel()
+	var content string
+	store := secrets.Store{Getenv: func(string) string { return content }}
+	digest := func(installation string, ref v1.SecretRef, text string) string {
+		content = text
+		_, digest, err := store.InstanceLogin(installation, ref)
+		require.NoError(t, err)
+		return digest
+	}
+	const stored = "643b131f8f7fbf27"
+	require.Equal(t, stored, digest("a", ref, "u:p"), "another digest would replace every instance with a login")
+	require.NotEqual(t, stored, digest("a", ref, "u:q"))
+	require.NotEqual(t, stored, digest("a", ref, "v:p"))
+	require.NotEqual(t, stored, digest("b", ref, "u:p"))
+	require.NotEqual(t, stored, digest("a", v1.SecretRef{Namespace: "shop", Name: ref.Name, Key: ref.Key}, "u:p"))
+	require.Equal(t, stored, digest("a", ref, "u:p\n"))
+}
