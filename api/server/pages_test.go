@@ -351,3 +351,14 @@ func TestPage_AssetsAreCacheable(t *testing.T) {
 		require.Equal(t, http.StatusNotFound, s.do(t, "GET", target, "").Code, target)
 	}
 }
+
+func TestPage_ShowsDrain(t *testing.T) {
+	t.Parallel()
+	proxies := sampleProxies()
+	for i := range proxies {
+		proxies[i].Status.Phase, proxies[i].Status.DrainUntil = v1.PhaseReplacing, epoch.AddDate(0, 0, 1)
+	}
+	s := newLoadedFixture(t, proxies...)
+	require.Contains(t, s.do(t, "GET", "/", "").Body.String(), ">draining<")
+	require.Contains(t, s.do(t, "GET", pageA, "").Body.String(), "drain ends")
+}
