@@ -75,7 +75,8 @@ type catalogue struct {
 func (c *catalogue) MustRegister(all ...prometheus.Collector) { c.all = append(c.all, all...) }
 
 var descPattern = regexp.MustCompile(
-	`^Desc\{fqName: "([^"]*)", help: "([^"]*)", (?:unit: "[^"]*", )?constLabels: \{\}, variableLabels: \{([^}]*)\}\}$`)
+	`^Desc\{fqName: "([^"]*)", help: "([^"]*)", (?:unit: "[^"]*", )?` +
+		`constLabels: \{(?:(\w+)="[^"]*")?\}, variableLabels: \{([^}]*)\}\}$`)
 
 type metricInfo struct {
 	name, kind, help string
@@ -93,7 +94,7 @@ func (c *catalogue) metrics(t *testing.T) (all []metricInfo) {
 			require.NotNil(t, found, desc.String())
 			all = append(all, metricInfo{
 				name: found[1], kind: kindOf(collector, found[1]), help: found[2],
-				labels: strings.FieldsFunc(found[3], func(r rune) bool { return r == ',' }),
+				labels: strings.FieldsFunc(found[3]+","+found[4], func(r rune) bool { return r == ',' }),
 			})
 		}
 	}
@@ -111,7 +112,7 @@ func (c *catalogue) rows(t *testing.T) (rows []string, labels map[string]bool) {
 		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s | %s |\n", m.name, m.kind, strings.Join(m.labels, ", "), m.help))
 	}
 	slices.Sort(rows)
-	return rows, labels
+	return slices.Compact(rows), labels
 }
 
 func kindOf(c prometheus.Collector, name string) string {
