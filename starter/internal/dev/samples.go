@@ -169,7 +169,8 @@ func (r *runner) checkServing(ctx context.Context, p v1.Proxy) error {
 	if err != nil {
 		return err
 	}
-	if _, err := r.api().through(&url.URL{Scheme: via.Scheme, Host: via.Host, User: login}).get(ctx, "/healthz"); err != nil {
+	withLogin := &url.URL{Scheme: via.Scheme, Host: via.Host, User: login}
+	if _, err := r.api().through(withLogin).get(ctx, "/healthz"); err != nil {
 		return fmt.Errorf("through %s/%s: %w", p.Metadata.Namespace, p.Metadata.Name, err)
 	}
 	listed, err := r.api().get(ctx, "/v1/discovery?format=txt")
