@@ -112,3 +112,34 @@ groups:
           summary: '{{ $value }} proxies of {{ $labels.provider }} accept unauthorised clients'
           description: Scanners find an open proxy within hours. These proxies remain in discovery.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/open-proxy.md
+
+      - alert: EgressfleetGatewayViewStale
+        expr: egressfleet_gateway_view_stale == 1
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: The gateway on {{ $labels.instance }} cannot refresh its view of the fleet
+          description: It uses the last known proxies until gateway.maxStale has passed. Do not restart it.
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/gateway-stale.md
+
+      # Client errors count on neither side, so that refused logins cannot hide an outage.
+      - alert: EgressfleetGatewayFailing
+        expr: |
+          sum by (job, instance) (rate(egressfleet_gateway_requests_total{result=~"no_upstream|upstream_error"}[5m]))
+            / sum by (job, instance)
+            (rate(egressfleet_gateway_requests_total{result=~"ok|target_error|no_upstream|upstream_error"}[5m])) > 0.05
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: The gateway on {{ $labels.instance }} fails {{ $value | humanizePercentage }} of requests
+          description: No upstream matches these requests, or every upstream that was tried failed.
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/gateway-failing.md
+
+      - alert: EgressfleetGatewayListNotLoading
+        expr: egressfleet_gateway_list_error == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The gateway on {{ $labels.instance }} cannot load its upstream list
+          description: It uses the previous list, but would not start again with this file.
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/gateway-list.md

@@ -35,6 +35,7 @@ type fixture struct {
 	fleet        *fleet.Client
 	cloud, other *gcefake.Server
 	metricsPorts []int
+	gateway      gatewayFixture
 	prometheus   promapi.API
 	workerRole   *fleettest.Process
 }
@@ -52,6 +53,7 @@ func newFixture(t *testing.T) *fixture {
 	f.startRole("api", f.metricsPorts[0])
 	f.workerRole = f.startRole("worker", f.metricsPorts[1])
 	f.startRole("outside", f.metricsPorts[2])
+	f.startGateway()
 	f.startPrometheus()
 	f.SetRunbookVars()
 	f.Setenv("PROVIDER", "gcp")

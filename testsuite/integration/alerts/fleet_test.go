@@ -5,6 +5,7 @@ package alerts_test
 import (
 	"fmt"
 	"math"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -42,6 +43,7 @@ func TestAlerts_FireAndResolve(t *testing.T) {
 	} {
 		f.waitFiring(alert, true)
 	}
+	f.checkGatewayAlerts()
 	t.Run("every dashboard query returns data", f.checkDashboard)
 	t.Run("every exported metric is documented", f.checkMetricsDocumented)
 	f.followRunbook("EgressfleetStuckDeleting") // the runbook resolves this one
@@ -127,6 +129,7 @@ func (f *fixture) waitFiring(alert string, want bool) {
 func (f *fixture) checkDashboard(t *testing.T) {
 	for _, q := range loadDashboard(t).queries() {
 		fleettest.Eventually(t, func() bool {
+			f.requestThroughGateway("provider-static") // latency quantiles need recent requests
 			found, err := f.query(q.expand("30s"))
 			require.NoError(t, err, q.Expr)
 			for _, sample := range found {
@@ -165,6 +168,11 @@ func (f *fixture) followRunbook(alert string) {
 	if alert == "EgressfleetStuckDeleting" {
 		name = stuckProxy
 	}
+	metricsPort := f.MetricsPort
+	if strings.HasPrefix(alert, "EgressfleetGateway") {
+		metricsPort = f.gateway.metricsPort
+	}
+	f.Setenv("METRICS", fleettest.LocalURL(metricsPort))
 	for _, r := range alerts(f.T) {
 		if r.Alert != alert {
 			continue
@@ -182,9 +190,10 @@ func (f *fixture) checkOutageAlerts() {
 	f.waitFiring("EgressfleetNoWorkers", true)
 	require.NoError(f.T, f.server.Stop(syscall.SIGTERM))
 	f.waitFiring("EgressfleetSnapshotStale", true)
+	f.waitFiring("EgressfleetGatewayViewStale", true)
 	require.NoError(f.T, f.server.Start(f.T.Context()))
 	f.startRole("worker", f.MetricsPort)
-	for _, alert := range []string{"EgressfleetNoWorkers", "EgressfleetSnapshotStale"} {
+	for _, alert := range []string{"EgressfleetNoWorkers", "EgressfleetSnapshotStale", "EgressfleetGatewayViewStale"} {
 		f.waitFiring(alert, false)
 		f.followRunbook(alert)
 	}

@@ -214,3 +214,73 @@ tests:
     input_series: [{series: 'egressfleet_proxies_open{provider="gcp", instance="a"}', values: '0x20'}]
     promql_expr_test:
       - {expr: 'ALERTS{alertname="EgressfleetOpenProxy"}', eval_time: 10m, exp_samples: []}
+
+  - name: one gateway's view is stale
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_gateway_view_stale{instance="a"}', values: '1x20'}
+      - {series: 'egressfleet_gateway_view_stale{instance="b"}', values: '0x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetGatewayViewStale", alertstate="firing"}', eval_time: 1m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetGatewayViewStale", alertstate="firing"}
+        eval_time: 3m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetGatewayViewStale", alertstate="firing", severity="critical", instance="a"}', value: 1}]
+  - name: a gateway's view recovers
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_gateway_view_stale{instance="a"}', values: '1x5 0x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetGatewayViewStale"}', eval_time: 10m, exp_samples: []}
+
+  - name: one gateway's upstreams fail among refused logins
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_gateway_requests_total{result="ok", instance="a"}', values: '0+90x20'}
+      - {series: 'egressfleet_gateway_requests_total{result="upstream_error", instance="a"}', values: '0+10x20'}
+      - {series: 'egressfleet_gateway_requests_total{result="unauthorized", instance="a"}', values: '0+9000x20'}
+      - {series: 'egressfleet_gateway_requests_total{result="ok", instance="b"}', values: '0+9000x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetGatewayFailing", alertstate="firing"}', eval_time: 5m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetGatewayFailing", alertstate="firing"}
+        eval_time: 7m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetGatewayFailing", alertstate="firing", severity="critical", instance="a"}', value: 1}]
+  - name: a gateway has no upstream
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_gateway_requests_total{result="no_upstream", instance="a"}', values: '0+1x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetGatewayFailing", alertstate="firing"}', eval_time: 5m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetGatewayFailing", alertstate="firing"}
+        eval_time: 7m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetGatewayFailing", alertstate="firing", severity="critical", instance="a"}', value: 1}]
+  - name: sites fail, but few upstreams do
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_gateway_requests_total{result="ok", instance="a"}', values: '0+10x20'}
+      - {series: 'egressfleet_gateway_requests_total{result="target_error", instance="a"}', values: '0+86x20'}
+      - {series: 'egressfleet_gateway_requests_total{result="upstream_error", instance="a"}', values: '0+4x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetGatewayFailing"}', eval_time: 10m, exp_samples: []}
+  - name: a gateway is idle
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_gateway_requests_total{result="ok", instance="a"}', values: '0+0x20'}
+      - {series: 'egressfleet_gateway_requests_total{result="no_upstream", instance="a"}', values: '0+0x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetGatewayFailing"}', eval_time: 10m, exp_samples: []}
+
+  - name: an upstream list does not load
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_gateway_list_error{instance="a"}', values: '1x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetGatewayListNotLoading", alertstate="firing"}', eval_time: 4m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetGatewayListNotLoading", alertstate="firing"}
+        eval_time: 6m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetGatewayListNotLoading", alertstate="firing", severity="warning", instance="a"}', value: 1}]
+  - name: an upstream list is repaired
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_gateway_list_error{instance="a"}', values: '1x5 0x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetGatewayListNotLoading"}', eval_time: 10m, exp_samples: []}
