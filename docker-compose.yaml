@@ -90,7 +90,7 @@ services:
       OTEL_EXPORTER_OTLP_ENDPOINT: http://jaeger:4317
       OTEL_SERVICE_NAME: egressfleet
       GOMEMLIMIT: 96MiB # leaves room under mem_limit for the local proxies, which run in this container
-    ports: ["127.0.0.1:8080:8080", "127.0.0.1:9464:9464"]
+    ports: ["127.0.0.1:8080:8080", "127.0.0.1:8888:8888", "127.0.0.1:9464:9464"]
     volumes:
       - ./deploy/compose/worker.yaml:/etc/egressfleet/worker.yaml:ro
       - ./deploy/compose/providers.yaml:/etc/egressfleet/providers.yaml:ro

@@ -1,5 +1,8 @@
 installation: compose
+# The gateway shares the worker's container, because local proxies listen on its loopback interface.
+roles: [api, worker, gateway]
 providersFile: /etc/egressfleet/providers.yaml
 api: {host: "0.0.0.0", tokensFile: /etc/egressfleet/api-tokens.yaml}
+gateway: {host: "0.0.0.0"}
 metrics: {host: "0.0.0.0"}
 log: {format: json}

@@ -45,6 +45,29 @@ api:
     requests: {cpu: 50m, memory: 64Mi}
     limits: {memory: 128Mi}
 
+# One proxy URL for the whole fleet; see docs/guides/gateway.md. Clients log in with a token from api.tokensFile.
+# Put other settings, such as accessLog or sources, under config.gateway.
+gateway:
+  enabled: false
+  replicas: 2
+  port: 8888
+  upstreamsFile: # optional Secret with bought proxies; see docs/guides/proxy-lists.md
+    secret: ""
+    key: proxies.txt
+  tls:
+    secret: "" # Secret of type kubernetes.io/tls; if empty, tokens cross the network unencrypted
+  preStopSeconds: 10 # how long a terminating Pod still accepts connections; needs Kubernetes 1.30
+  shutdownGraceSeconds: 30 # how long its open tunnels then have to finish
+  service:
+    type: ClusterIP
+    annotations: {}
+    sessionAffinity: None # ClientIP keeps a client on one replica
+    externalTrafficPolicy: Local # preserves client addresses for config.gateway.sources; unused with ClusterIP
+    loadBalancerSourceRanges: []
+  resources: # the memory limit determines maxConnections and maxSessions
+    requests: {cpu: 250m, memory: 512Mi}
+    limits: {memory: 512Mi}
+
 # The open-proxy prober. It must run from an address that the proxies should reject, usually in another cluster.
 outside:
   enabled: false
@@ -72,7 +95,7 @@ providers: []
 #   rbac: {create: true, nodes: false}
 #   kubernetes: {namespace: egress, clusterRanges: [10.244.0.0/16]}
 
-# Shared secrets, for cloudInit.secretRef and healthCheck.proxyAuthRef: docs/guides/secrets.md.
+# Shared secrets, for cloudInit.secretRef, authRef and healthCheck.proxyAuthRef: docs/guides/secrets.md.
 cloudInitSecrets: [] # names
 # Secrets that only the proxies of one egressfleet namespace may use.
 namespaceSecrets: []
@@ -114,10 +137,11 @@ podDisruptionBudget:
   enabled: true
 
 # Restricts ingress to the Pods. Egress is unrestricted unless rules are given. They must allow DNS, Temporal,
-# the backends and every proxy that is probed.
+# the backends and every proxy that is probed or used by the gateway.
 networkPolicy:
   enabled: false
   apiFrom: [] # NetworkPolicy peers; empty allows all
+  gatewayFrom: []
   metricsFrom: []
   egress: [] # NetworkPolicy egress rules
 

@@ -59,6 +59,9 @@ func requiredPaths(c config.Config) (paths []string) {
 	if c.HasRole(config.RoleAPI) {
 		paths = append(paths, c.API.TokensFile, c.API.TLS.Certificate, c.API.TLS.Key, c.Codec.TokensFile)
 	}
+	if c.HasRole(config.RoleGateway) {
+		paths = append(paths, c.API.TokensFile, c.Gateway.TLS.Certificate, c.Gateway.TLS.Key, c.Gateway.UpstreamsFile)
+	}
 	if c.HasRole(config.RoleWorker) {
 		paths = append(paths, c.ProvidersFile)
 	}
@@ -119,6 +122,9 @@ func TestChart_MountsCredentialsOnlyInWorker(t *testing.T) {
 	require.Equal(t, map[string]string{"worker": shared + tokens + workerOnly}, mounts())
 	require.Equal(t, map[string]string{"worker": shared + workerOnly, "api": shared + tokens, "outside": shared},
 		mounts("--set", "together=false,outside.enabled=true"))
+	const logins = "/etc/egressfleet/secrets/squid-users /etc/egressfleet/secrets/tls-of-proxies "
+	require.Equal(t, map[string]string{"worker": shared + tokens + workerOnly, "gateway": shared + tokens + logins},
+		mounts("--set", "gateway.enabled=true"))
 }
 
 // One backend's missing Secret must not stop the worker from serving the others. Keys and tokens

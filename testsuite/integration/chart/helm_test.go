@@ -9,6 +9,7 @@ import (
 	"io"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -46,7 +47,8 @@ func valueFiles(t *testing.T) map[string]string {
 // helm runs a command on the chart.
 func helm(t *testing.T, args ...string) (string, error) {
 	t.Helper()
-	args = append(args, repoPath(t, "deploy/helm/egressfleet"), "--kube-version", kubernetesVersion)
+	args = append(args, repoPath(t, "deploy/helm/egressfleet"))
+	args = slices.Insert(args, 1, "--kube-version", kubernetesVersion) // first, so that a test can override it
 	cmd := exec.CommandContext(t.Context(), repoPath(t, "bin/helm"), args...)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -125,6 +127,13 @@ func TestChart_RejectsInvalidValues(t *testing.T) {
 			[]string{"providers[0].name=a", "providers[0].type=kubernetes"},
 			[]string{"/providers/0", "kubernetes"},
 		},
+		"gateway without tokens": {
+			[]string{"gateway.enabled=true", "api.tokensFile.secret="}, []string{"api.tokensFile.secret"},
+		},
+		"gateway grace period in config": {
+			[]string{"gateway.enabled=true", "config.gateway.shutdownGrace=5m"}, []string{"gateway.shutdownGraceSeconds"},
+		},
+		"unknown gateway key":      {[]string{"gateway.replcas=1"}, []string{"replcas"}},
 		"dashboard without labels": {[]string{"dashboard.enabled=true", "dashboard.labels=null"}, []string{"dashboard"}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -165,13 +165,23 @@ func TestCompose_WorkerConfigIsValid(t *testing.T) {
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, set.Close()) })
-	for _, port := range []int{cfg.API.Port, cfg.Metrics.Port} {
+	for _, port := range []int{cfg.API.Port, cfg.Gateway.Port, cfg.Metrics.Port} {
 		require.True(t, slices.ContainsFunc(worker.Ports, func(p types.ServicePortConfig) bool {
 			return int(p.Target) == port
 		}), "port %d is not published", port)
 	}
 	require.Contains(t, project.Services, hostOf(t, "http://"+*worker.Environment["TEMPORAL_ADDRESS"]))
 	require.Contains(t, project.Services, hostOf(t, *worker.Environment["OTEL_EXPORTER_OTLP_ENDPOINT"]))
+}
+
+func TestCompose_RunsGatewayBesideLocalProxies(t *testing.T) {
+	t.Parallel()
+	worker := load(t).Services["worker"]
+	cfg := workerConfig(t, worker)
+	require.True(t, cfg.HasRole(config.RoleGateway))
+	require.Equal(t, "0.0.0.0", cfg.Gateway.Host, "a published port does not reach the container's loopback")
+	require.False(t, cfg.Gateway.AllowPrivateTargets)
+	require.Greater(t, *worker.StopGracePeriod, types.Duration(cfg.Gateway.ShutdownGrace))
 }
 
 func hostOf(t *testing.T, text string) string {

@@ -8,6 +8,15 @@ worker:
     requests: {cpu: "1", memory: 256Mi}
     limits: {cpu: "2", memory: 512Mi}
 api: {tokensFile: {secret: egressfleet-api-tokens}}
+gateway:
+  enabled: true
+  port: 3128
+  upstreamsFile: {secret: bought-proxies}
+  tls: {secret: egressfleet-gateway-tls}
+  shutdownGraceSeconds: 120
+  service: {type: LoadBalancer, sessionAffinity: ClientIP, loadBalancerSourceRanges: [203.0.113.0/24]}
+config:
+  gateway: {accessLog: true, sources: [203.0.113.8/29=browsers]}
 namespaceSecrets: [{namespace: shop, name: probe, secret: shop-probe}]
 env:
   - {name: OTEL_EXPORTER_OTLP_ENDPOINT, value: "http://otel-collector.monitoring:4317"}
@@ -27,6 +36,7 @@ priorityClassName: system-cluster-critical
 networkPolicy:
   enabled: true
   apiFrom: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: crawlers}}}]
+  gatewayFrom: [{ipBlock: {cidr: 203.0.113.0/24}}]
   metricsFrom: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}}]
   egress: [{to: [{ipBlock: {cidr: 0.0.0.0/0, except: [169.254.0.0/16]}}]}]
 serviceMonitor: {enabled: true, interval: 15s, labels: {release: prometheus}}

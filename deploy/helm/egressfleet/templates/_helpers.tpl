@@ -26,6 +26,11 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
 {{- end -}}
 {{- end -}}
 
+{{/* The worker's account may be bound to a cloud identity, so the gateway does not share it. */}}
+{{- define "egressfleet.gatewayServiceAccount" -}}
+{{- .Values.serviceAccount.create | ternary (printf "%s-gateway" (include "egressfleet.fullname" .)) "default" -}}
+{{- end -}}
+
 {{/* Lists the Deployments and their roles under "parts". */}}
 {{- define "egressfleet.parts" -}}
 parts:
@@ -34,6 +39,10 @@ parts:
 {{- else }}
   - {name: worker, roles: worker, worker: true, api: false}
   - {name: api, roles: api, worker: false, api: true}
+{{- end }}
+{{- /* The parentheses allow "helm upgrade --reuse-values" from a chart without gateway values. */}}
+{{- if (.Values.gateway).enabled }}
+  - {name: gateway, roles: gateway, worker: false, api: false, gateway: true}
 {{- end }}
 {{- if .Values.outside.enabled }}
   - {name: outside, roles: outside, worker: false, api: false}
@@ -59,6 +68,20 @@ api:
   tokensFile: /etc/egressfleet/api-tokens/{{ .Values.api.tokensFile.key }}
 {{- if .Values.api.tls.secret }}
   tls: {certificate: /etc/egressfleet/api-tls/tls.crt, key: /etc/egressfleet/api-tls/tls.key}
+{{- end }}
+{{- if (.Values.gateway).enabled }}
+{{- with .Values.gateway }}
+gateway:
+  host: "0.0.0.0"
+  port: {{ .port }}
+  shutdownGrace: {{ .shutdownGraceSeconds }}s
+  {{- if .upstreamsFile.secret }}
+  upstreamsFile: /etc/egressfleet/gateway-upstreams/{{ .upstreamsFile.key }}
+  {{- end }}
+  {{- if .tls.secret }}
+  tls: {certificate: /etc/egressfleet/gateway-tls/tls.crt, key: /etc/egressfleet/gateway-tls/tls.key}
+  {{- end }}
+{{- end }}
 {{- end }}
 metrics:
   host: "0.0.0.0"

@@ -25,7 +25,7 @@
 
 {{/*
 Lists a Pod's Secrets under "secrets", with paths relative to /etc/egressfleet. Only the worker role gets
-backend and cloud-init Secrets.
+backend Secrets. The gateway also gets those that a spec can reference, since they hold the proxies' logins.
 */}}
 {{- define "egressfleet.secrets" -}}
 {{- $part := .part -}}
@@ -37,8 +37,18 @@ secrets:
 {{- if .codec.keysSecret }}
   - {volume: codec-keys, secret: {{ .codec.keysSecret }}, path: codec-keys}
 {{- end }}
-{{- if $part.api }}
+{{- if or $part.api $part.gateway }}
   - {volume: api-tokens, secret: {{ .api.tokensFile.secret }}, path: api-tokens}
+{{- end }}
+{{- if $part.gateway }}
+{{- with .gateway.tls.secret }}
+  - {volume: gateway-tls, secret: {{ . }}, path: gateway-tls}
+{{- end }}
+{{- with .gateway.upstreamsFile.secret }}
+  - {volume: gateway-upstreams, secret: {{ . }}, path: gateway-upstreams}
+{{- end }}
+{{- end }}
+{{- if $part.api }}
 {{- if .api.tls.secret }}
   - {volume: api-tls, secret: {{ .api.tls.secret }}, path: api-tls}
 {{- end }}
@@ -52,6 +62,8 @@ secrets:
   - {volume: provider-{{ .name }}, secret: {{ .secret }}, path: providers/{{ .name }}, optional: true}
 {{- end }}
 {{- end }}
+{{- end }}
+{{- if or $part.worker $part.gateway }}
 {{- range $i, $name := .cloudInitSecrets }}
   - {volume: cloud-init-{{ $i }}, secret: {{ $name }}, path: secrets/{{ $name }}, optional: true}
 {{- end }}

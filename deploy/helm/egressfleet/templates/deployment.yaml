@@ -37,10 +37,16 @@ spec:
         {{- toYaml . | nindent 8 }}
         {{- end }}
     spec:
+      {{- if $part.gateway }}
+      serviceAccountName: {{ include "egressfleet.gatewayServiceAccount" . }}
+      # The last 15 seconds are for flushing ban reports and telemetry.
+      terminationGracePeriodSeconds: {{ add $own.preStopSeconds $own.shutdownGraceSeconds 15 }}
+      {{- else }}
       serviceAccountName: {{ include "egressfleet.serviceAccount" . }}
-      automountServiceAccountToken: {{ and $part.worker $inCluster }}
       # On shutdown the worker waits up to a minute for its activities.
       terminationGracePeriodSeconds: 75
+      {{- end }}
+      automountServiceAccountToken: {{ and $part.worker $inCluster }}
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
@@ -85,7 +91,15 @@ spec:
             {{- if $part.api }}
             - {name: api, containerPort: {{ .Values.api.port }}}
             {{- end }}
+            {{- if $part.gateway }}
+            - {name: gateway, containerPort: {{ $own.port }}}
+            {{- end }}
             - {name: metrics, containerPort: {{ .Values.metrics.port }}}
+          {{- if and $part.gateway $own.preStopSeconds (semverCompare ">=1.30.0-0" .Capabilities.KubeVersion.Version) }}
+          # Connections keep arriving until every node has removed the Pod from the Service.
+          lifecycle:
+            preStop: {sleep: {seconds: {{ $own.preStopSeconds }}}}
+          {{- end }}
           {{- range $kind, $path := dict "livenessProbe" "/healthz" "readinessProbe" "/readyz" }}
           {{ $kind }}:
             httpGet:

@@ -1,0 +1,62 @@
+{{- /* deployment.yaml and pdb.yaml render the gateway's other objects. */ -}}
+{{- if (.Values.gateway).enabled }}
+{{- range $setting, $value := dict "port" "port" "shutdownGrace" "shutdownGraceSeconds" }}
+{{- if hasKey (($.Values.config).gateway | default dict) $setting }}
+{{- fail (printf "config.gateway.%s would not match the Pod; set gateway.%s instead" $setting $value) }}
+{{- end }}
+{{- end }}
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "egressfleet.fullname" . }}-gateway
+  labels: {{- include "egressfleet.labels" . | nindent 4 }}
+  {{- with .Values.gateway.service.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  {{- with .Values.gateway.service }}
+  type: {{ .type }}
+  sessionAffinity: {{ .sessionAffinity }}
+  {{- if ne .type "ClusterIP" }}
+  externalTrafficPolicy: {{ .externalTrafficPolicy }}
+  {{- end }}
+  {{- with .loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
+  {{- end }}
+  selector:
+    {{- include "egressfleet.selector" . | nindent 4 }}
+    app.kubernetes.io/component: gateway
+  ports:
+    # appProtocol stops a service mesh from treating proxy requests as ordinary HTTP.
+    - {name: gateway, port: {{ .Values.gateway.port }}, targetPort: gateway, appProtocol: tcp}
+{{- if .Values.serviceAccount.create }}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: {{ include "egressfleet.gatewayServiceAccount" . }}
+  labels: {{- include "egressfleet.labels" . | nindent 4 }}
+automountServiceAccountToken: false
+{{- end }}
+{{- if .Values.networkPolicy.enabled }}
+---
+# Adds to the release's policy, which covers the gateway's metrics and egress.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "egressfleet.fullname" . }}-gateway
+  labels: {{- include "egressfleet.labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "egressfleet.selector" . | nindent 6 }}
+      app.kubernetes.io/component: gateway
+  policyTypes: [Ingress]
+  ingress:
+    - ports: [{port: gateway, protocol: TCP}]
+      {{- with .Values.networkPolicy.gatewayFrom }}
+      from: {{- toYaml . | nindent 8 }}
+      {{- end }}
+{{- end }}
+{{- end }}

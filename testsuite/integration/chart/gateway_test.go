@@ -1,0 +1,100 @@
+//go:build integration && linux
+
+package chart_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	networkingv1 "k8s.io/api/networking/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
+
+	"github.com/egressfleet/egressfleet/internal/config"
+)
+
+func gatewayObject[T any](t *testing.T, objects []*unstructured.Unstructured, kind string) T {
+	t.Helper()
+	found := objectsOfKind[T](t, slices.DeleteFunc(slices.Clone(objects), func(o *unstructured.Unstructured) bool {
+		return !strings.HasSuffix(o.GetName(), "-gateway")
+	}), kind)
+	require.Len(t, found, 1, kind)
+	return found[0]
+}
+
+func TestGateway_IsOffByDefault(t *testing.T) {
+	t.Parallel()
+	// An upgrade with --reuse-values can leave the gateway values out altogether.
+	for _, set := range []string{"networkPolicy.enabled=true", "gateway=null"} {
+		out, err := helm(t, "template", "together", "-f", valueFiles(t)["together"], "--set", set)
+		require.NoError(t, err)
+		require.NotContains(t, out, "gateway")
+	}
+}
+
+func TestGateway_PodMatchesSettings(t *testing.T) {
+	t.Parallel()
+	objects := render(t, "everything")
+	d := gatewayObject[appsv1.Deployment](t, objects, "Deployment")
+	cfg := loadConfig(t, writeConfigMap(t, objectsOfKind[corev1.ConfigMap](t, objects, "ConfigMap")), d)
+	pod, c := d.Spec.Template.Spec, d.Spec.Template.Spec.Containers[0]
+	require.Equal(t, []config.Role{config.RoleGateway}, cfg.Roles)
+	require.Equal(t, "0.0.0.0", cfg.Gateway.Host)
+	require.Contains(t, c.Ports, corev1.ContainerPort{Name: "gateway", ContainerPort: int32(cfg.Gateway.Port)})
+	require.Equal(t, "metrics", c.ReadinessProbe.HTTPGet.Port.StrVal)
+	require.NotEmpty(t, cfg.Gateway.UpstreamsFile)
+	require.NotEmpty(t, cfg.Gateway.TLS.Key)
+	require.Len(t, cfg.Gateway.Sources, 1)
+	require.Contains(t, c.VolumeMounts,
+		corev1.VolumeMount{Name: "namespace-secret-0", MountPath: cfg.SecretsDir + "/@shop/probe", ReadOnly: true})
+
+	require.Zero(t, cfg.Gateway.MaxConnections, "must be derived from the memory limit")
+	require.Positive(t, c.Resources.Limits.Memory().Value())
+
+	require.Equal(t, 2*time.Minute, cfg.Gateway.ShutdownGrace)
+	afterPreStop := *pod.TerminationGracePeriodSeconds - c.Lifecycle.PreStop.Sleep.Seconds
+	require.Greater(t, time.Duration(afterPreStop)*time.Second, cfg.Gateway.ShutdownGrace)
+
+	account := gatewayObject[corev1.ServiceAccount](t, objects, "ServiceAccount")
+	require.Equal(t, account.Name, pod.ServiceAccountName)
+	require.Empty(t, account.Annotations, "the worker's annotations may grant a cloud identity")
+}
+
+func TestGateway_ObjectsSelectItsPods(t *testing.T) {
+	t.Parallel()
+	objects := render(t, "everything")
+	d := gatewayObject[appsv1.Deployment](t, objects, "Deployment")
+	service := gatewayObject[corev1.Service](t, objects, "Service").Spec
+	policy := gatewayObject[networkingv1.NetworkPolicy](t, objects, "NetworkPolicy").Spec
+	budget := gatewayObject[policyv1.PodDisruptionBudget](t, objects, "PodDisruptionBudget").Spec
+	for _, selector := range []map[string]string{
+		service.Selector, policy.PodSelector.MatchLabels, budget.Selector.MatchLabels,
+	} {
+		require.Equal(t, d.Spec.Selector.MatchLabels, selector)
+	}
+	require.Equal(t, corev1.ServiceExternalTrafficPolicyLocal, service.ExternalTrafficPolicy)
+	require.Equal(t, service.Ports[0].TargetPort, *policy.Ingress[0].Ports[0].Port)
+	require.Equal(t, "203.0.113.0/24", policy.Ingress[0].From[0].IPBlock.CIDR)
+	var served []string
+	for _, s := range objectsOfKind[corev1.Service](t, objects, "Service") {
+		if labels.SelectorFromSet(s.Spec.Selector).Matches(labels.Set(d.Spec.Template.Labels)) {
+			served = append(served, s.Spec.Ports[0].TargetPort.StrVal)
+		}
+	}
+	require.ElementsMatch(t, []string{"gateway", "metrics"}, served)
+}
+
+func TestGateway_OmitsFieldsThatClusterWouldReject(t *testing.T) {
+	t.Parallel()
+	for _, arg := range []string{"--kube-version=v1.29.9", "--set=gateway.preStopSeconds=0"} {
+		objects := render(t, "together", "--set", "gateway.enabled=true", arg)
+		require.Nil(t, gatewayObject[appsv1.Deployment](t, objects, "Deployment").Spec.Template.Spec.Containers[0].Lifecycle)
+		require.Empty(t, gatewayObject[corev1.Service](t, objects, "Service").Spec.ExternalTrafficPolicy)
+	}
+}
