@@ -55,7 +55,8 @@ func isolate() (int, error) {
 	defer func() { _ = os.RemoveAll(dir) }()
 	hosts := filepath.Join(dir, "hosts")
 	text := "127.0.0.1 localhost\n" + siteAddress + " " + siteName + "\n"
-	if err := errors.Join(os.WriteFile(hosts, []byte(text), 0o600), installNodeModules(dir)); err != nil {
+	// Squid reads the file after dropping root.
+	if err := errors.Join(os.WriteFile(hosts, []byte(text), 0o644), installNodeModules(dir)); err != nil {
 		return 0, err
 	}
 	self, err := os.Executable()
