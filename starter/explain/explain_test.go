@@ -80,6 +80,9 @@ func newProxy(phase v1.Phase, c v1.Condition) v1.Proxy {
 	if phase == v1.PhaseRunning {
 		p.Status.IP = "10.1.2.3"
 	}
+	if c.Reason == v1.ReasonDraining {
+		p.Status.DrainUntil = noon.Add(2 * time.Minute)
+	}
 	if c.Type != "" {
 		c.LastTransitionTime = noon.Add(-3 * time.Minute)
 		p.Status.Conditions = []v1.Condition{c}
@@ -127,6 +130,7 @@ func typicalPhases() map[string]v1.Phase {
 		v1.ReasonInstanceLost: v1.PhasePending, v1.ReasonQuotaExceeded: v1.PhasePending,
 		v1.ReasonNotPrepared: v1.PhasePending, v1.ReasonInstanceStopped: v1.PhaseReplacing,
 		v1.ReasonInstanceTerminated: v1.PhaseReplacing, v1.ReasonReplacing: v1.PhaseReplacing,
+		v1.ReasonDraining: v1.PhaseReplacing,
 	}
 }
 
