@@ -2,7 +2,6 @@ package secrets
 
 import (
 	"encoding/hex"
-	"errors"
 	"path"
 
 	"golang.org/x/crypto/argon2"
@@ -33,10 +32,8 @@ func (s *Store) InstanceLogin(installation string, ref v1.SecretRef) (_ provider
 	if err != nil {
 		return providers.Login{}, "", err
 	}
-	if password == "" {
-		return providers.Login{}, "", &Error{
-			Ref: ref, Class: providers.ErrTransient, Err: errors.New("the password is empty; use the form user:password"),
-		}
+	if err := checkInstanceLogin(user, password); err != nil {
+		return providers.Login{}, "", &Error{Ref: ref, Class: providers.ErrTransient, Err: err}
 	}
 	login := providers.Login{User: user, Password: password}
 	return login, s.digest(login, path.Join("egressfleet", installation, secretDir(ref), ref.Key)), nil

@@ -1,6 +1,7 @@
 package secrets_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -38,4 +39,21 @@ func TestStore_LoginDigestIsStableAndSalted(t *testing.T) {
 	require.NotEqual(t, stored, digest("b", ref, "u:p"))
 	require.NotEqual(t, stored, digest("a", v1.SecretRef{Namespace: "shop", Name: ref.Name, Key: ref.Key}, "u:p"))
 	require.Equal(t, stored, digest("a", ref, "u:p\n"))
+}
+
+func TestStore_InstanceLoginEnforcesLimits(t *testing.T) {
+	t.Parallel()
+	user, password := strings.Repeat("u", 255), strings.Repeat("plum", 18)
+	content := user + ":" + password
+	store := secrets.Store{Getenv: func(string) string { return content }}
+	_, _, err := store.InstanceLogin("a", ref)
+	require.NoError(t, err)
+	for _, content = range []string{"u:x" + password, user + "u:plum", "#u:plum", " u:plum", "\tu:plum"} {
+		_, digest, err := store.InstanceLogin("a", ref)
+		require.ErrorContains(t, err, "use 1 to", content)
+		require.NotContains(t, err.Error(), "plum")
+		require.Empty(t, digest)
+		_, _, err = store.Login(ref)
+		require.NoError(t, err, "proxyAuthRef has no such limits")
+	}
 }
