@@ -1,7 +1,6 @@
 package drift
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -59,7 +58,7 @@ func (v secretVersions) plan(
 			}
 		}
 	}
-	for _, step := range mergeSteps(disruption.New(size, members, now).Roll(targets, now)) {
+	for _, step := range disruption.New(size, members, now).Roll(targets, now) {
 		h := pending[step.Key]
 		h.hint.Deferred = step.Deferred
 		hints = append(hints, h)
@@ -75,21 +74,6 @@ func (v secretVersions) targets(e Expected, m disruption.Member) (targets []disr
 		}
 	}
 	return targets
-}
-
-// mergeSteps leaves one step per proxy. A replacement applies all of its changed secrets, so it
-// waits if any of their rollouts does.
-func mergeSteps(steps []disruption.Step) (merged []disruption.Step) {
-	index := map[string]int{}
-	for _, step := range steps {
-		if i, seen := index[step.Key]; seen {
-			merged[i].Deferred = cmp.Or(merged[i].Deferred, step.Deferred)
-			continue
-		}
-		index[step.Key] = len(merged)
-		merged = append(merged, step)
-	}
-	return merged
 }
 
 func newSecretHint(e Expected, changed secret, deferred string) secretHint {

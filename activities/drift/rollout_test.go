@@ -196,8 +196,23 @@ func TestDrift_PausesBadLoginAcrossCloudInitSecrets(t *testing.T) {
 func TestDrift_MalformedLoginReplacesNothing(t *testing.T) {
 	t.Parallel()
 	r := newLoginRollout(t)
+	r.setLogin("#user:new")
+	r.sweep(0, 0)
 	r.setLogin("user")
 	r.sweep(0, 0)
 	r.setSecret("shared", "new")
 	require.Contains(t, r.sweep(0, 30).Hints[0].Deferred, "secret login/k is unreadable or malformed")
+}
+
+func TestDrift_PausedRolloutTakesNoSlot(t *testing.T) {
+	t.Parallel()
+	r := newLoginRollout(t)
+	r.setSecret("shared", "bad")
+	for i := range 3 {
+		r.proxies[i].AuthRef = nil
+		r.replace(&r.proxies[i])
+		r.proxies[3+i].SecretRef = nil // outside the paused rollout
+	}
+	r.setLogin("user:new")
+	r.sweep(3, 24)
 }

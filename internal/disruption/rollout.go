@@ -36,13 +36,22 @@ type Step struct {
 // Slots time out, so the budget alone would let a bad change through slowly. A rollout
 // therefore also pauses, without a timeout, while too many of its members are not ready.
 // Members that are out of service are never deferred: the change may be their repair.
+//
+// A member of several rollouts gets one step. A replacement applies all of its changes, so it
+// waits if any of them is paused.
 func (b *Budget) Roll(targets []Target, now time.Time) []Step {
 	outdated, unready := partition(targets)
-	shuffle(outdated, now)
+	rollouts := map[string][]string{}
+	for _, t := range outdated {
+		rollouts[t.Key] = append(rollouts[t.Key], t.Rollout)
+	}
+	shuffle(outdated, now) // makes the targets of a member adjacent
+	outdated = slices.CompactFunc(outdated, func(a, b Target) bool { return a.Key == b.Key })
 	steps := make([]Step, len(outdated))
 	for i, t := range outdated {
 		steps[i].Key = t.Key
-		switch waiting := unready[t.Rollout]; {
+		worst := slices.MaxFunc(rollouts[t.Key], func(a, b string) int { return len(unready[a]) - len(unready[b]) })
+		switch waiting := unready[worst]; {
 		case t.State == Down, t.State == Unstarted:
 		case t.State == Frozen:
 			steps[i].Deferred = "the proxy is waiting for its provider or secret"
@@ -52,7 +61,9 @@ func (b *Budget) Roll(targets []Target, now time.Time) []Step {
 			steps[i].Deferred = fmt.Sprintf("%d updated proxies are not ready, such as %s", len(waiting), waiting[0])
 		default:
 			b.Take(t.Key)
-			unready[t.Rollout] = append(waiting, t.Key)
+			for _, rollout := range rollouts[t.Key] {
+				unready[rollout] = append(unready[rollout], t.Key)
+			}
 		}
 	}
 	return steps
