@@ -42,6 +42,7 @@ func gatewayOptions(t *testing.T) (*fixture, server.Options) {
 	pins := map[string][2]string{
 		"cart": {"default/a", "203.0.113.7"}, "replaced": {"default/a", "203.0.113.99"},
 		"deleted": {"default/gone", "203.0.113.99"}, "bought": {list.Entries()[0].ID},
+		"reused": {"default/gone", "203.0.113.7"},
 	}
 	opts := server.Options{
 		Logger: logger, Clock: s.clock, Keys: replicaKeys(), List: list,
@@ -112,7 +113,8 @@ func TestReport_ResolvesGatewayExits(t *testing.T) {
 		"header":           {"gateway", v1.Report{Proxy: header}, 200, "report a"},
 		"header line":      {"gateway", v1.Report{Proxy: "proxy-status: " + header + "\r\n"}, 200, "report a"},
 		"outdated header":  {"gateway", v1.Report{Proxy: strings.Replace(header, ".7", ".99", 1)}, 200, ""},
-		"reused IP":        {"gateway", v1.Report{Proxy: strings.Replace(header, "/a", "/gone", 1)}, 200, "report a"},
+		"reused IP":        {"gateway", v1.Report{Proxy: strings.Replace(header, "/a", "/gone", 1)}, 200, "ban 203.0.113.7"},
+		"reused exit":      {"gateway", v1.Report{Sticky: "reused"}, 200, "ban 203.0.113.7"},
 		"error header":     {"gateway", v1.Report{Proxy: `egressfleet; details="; next-hop=default/a"`}, 404, ""},
 		"hidden header":    {"gold-only", v1.Report{Proxy: header}, 404, ""},
 		"draining":         {"gateway", v1.Report{Proxy: "default/draining"}, 200, "ban 203.0.113.20"},
@@ -165,6 +167,16 @@ func TestReport_WithoutGatewayGuessesNothing(t *testing.T) {
 	for token, want := range map[string]int{"gateway": 200, "gold-only": 404, "crawl-only": 404} {
 		status, _ := serveReport(t, s.server.Handler(), reportRequest(t, token, v1.Report{Proxy: "static-0a"}))
 		require.Equal(t, want, status, token)
+	}
+}
+
+func TestReport_WithoutListPointsLabelledTokenToGateway(t *testing.T) {
+	t.Parallel()
+	s := newAuthFixture(t, sampleProxies()...)
+	for token, want := range map[string]string{"gold-only": "the gateway's port", "crawl-only": "not a known proxy"} {
+		resp := httptest.NewRecorder()
+		s.server.Handler().ServeHTTP(resp, reportRequest(t, token, v1.Report{Proxy: "static-0a"}))
+		require.Contains(t, resp.Body.String(), want)
 	}
 }
 

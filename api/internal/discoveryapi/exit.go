@@ -57,6 +57,11 @@ func (r exitResolver) resolve() (reportedExit, error) {
 	if exit, ok := r.find(name, ip); ok {
 		return exit, nil
 	}
+	if staticID.MatchString(name) && r.handler.List == nil && r.grant.Enters("") {
+		return reportedExit{}, problem.NotFound.ForField("proxy", name,
+			"cannot be checked against the token's labels, because this process has no proxy list; "+
+				"send the report to the gateway's port")
+	}
 	if view := r.handler.View; view != nil && !view.Loaded() {
 		return reportedExit{}, problem.DiscoveryUnknown.New("the proxy list has not loaded yet")
 	}
@@ -65,6 +70,7 @@ func (r exitResolver) resolve() (reportedExit, error) {
 }
 
 // find prefers the named exit, and falls back to the proxies that now have the exit IP, if given.
+// A report that names one proxy never counts against another; it only bans their IP.
 func (r exitResolver) find(name, ip string) (reportedExit, bool) {
 	if staticID.MatchString(name) {
 		return reportedExit{FeedbackReport: feedback.StaticReport(name, r.report.Domain, r.report.Kind, r.now)},
@@ -73,6 +79,9 @@ func (r exitResolver) find(name, ip string) (reportedExit, bool) {
 	exit, ok := r.byName(name, cmp.Or(r.report.EgressIP, ip))
 	if parseIP(ip).IsValid() && (!ok || exit.gone) {
 		if other, found := r.byIP(parseIP(ip)); found {
+			if name != "" && !parseIP(name).IsValid() {
+				return r.banOnly(other.Namespace, other.EgressIP), true
+			}
 			return other, true
 		}
 	}
@@ -114,6 +123,9 @@ func (r exitResolver) bySession() (reportedExit, error) {
 		name, ip, pinned = r.handler.Sessions(r.grant, r.report.Sticky)
 	}
 	seen := cmp.Or(r.report.EgressIP, ip)
+	if ip != "" && parseIP(ip) != parseIP(seen) { // the report is not about the pinned exit
+		name = ""
+	}
 	exit, ok := r.find(name, seen)
 	switch {
 	case ok && !exit.gone:
