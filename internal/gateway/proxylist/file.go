@@ -17,6 +17,8 @@ import (
 
 const maxFileBytes = 8 << 20
 
+var errStillChanging = errors.New("the file has changed since the previous read")
+
 // Options configures Open. The zero value is valid.
 type Options struct {
 	Scheme string // for lines without one; the default is http
@@ -33,6 +35,7 @@ type File struct {
 
 	mu       sync.Mutex   // serializes reloads
 	buf      bytes.Buffer // reused between reads
+	lastRead string       // content at the previous read
 	text     string       // last content parsed
 	parseErr error        // of text
 }
@@ -65,12 +68,16 @@ func Open(path string, opts Options) (*File, error) {
 func (f *File) Entries() []Entry { return f.state.Load().entries }
 
 // Reload reads the file and reports whether Entries changed. If the file is unreadable or has no
-// valid line, the previous entries stay in effect.
+// valid line, the previous entries stay in effect. New content applies only once two consecutive
+// calls have read it, because the file may be half written.
 func (f *File) Reload() (changed bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	next := *f.state.Load()
 	changed, err := f.load(&next)
+	if errors.Is(err, errStillChanging) {
+		return false
+	}
 	if err == nil {
 		f.publish(next, changed)
 	} else if next.failure != err.Error() {
@@ -94,13 +101,20 @@ func (f *File) publish(next state, changed bool) {
 // load updates s from the file. It compares content, since an edit can keep the size and the mtime.
 func (f *File) load(s *state) (changed bool, err error) {
 	if err := f.read(); err != nil {
+		f.lastRead = ""
 		return false, err
 	}
-	if content := f.buf.Bytes(); s.entries != nil && string(content) == f.text {
+	if content := f.buf.Bytes(); string(content) != f.lastRead {
+		f.lastRead = string(content)
+		if s.entries != nil {
+			return false, errStillChanging
+		}
+	}
+	if s.entries != nil && f.lastRead == f.text {
 		return false, f.parseErr
 	}
 	var l list
-	f.text = f.buf.String()
+	f.text = f.lastRead
 	if l, f.parseErr = f.parser.parse(f.text); f.parseErr != nil {
 		return false, f.parseErr
 	}

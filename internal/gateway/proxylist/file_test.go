@@ -31,6 +31,12 @@ func open(t testing.TB, text string) (*File, *bytes.Buffer) {
 	return f, &log
 }
 
+func reloadTwice(t *testing.T, f *File) (changed bool) {
+	t.Helper()
+	require.False(t, f.Reload(), "new content needs a second read")
+	return f.Reload()
+}
+
 func gauges(t *testing.T, f *File) map[string]int {
 	t.Helper()
 	registry := prometheus.NewPedanticRegistry()
@@ -55,7 +61,7 @@ func TestOpen_RejectsUnknownOptions(t *testing.T) {
 
 func TestFile_LogsBadLinesOnceByNumber(t *testing.T) {
 	f, log := open(t, ip+"\n\n"+strings.Repeat("ann:plum\n", 100))
-	require.False(t, f.Reload())
+	require.False(t, reloadTwice(t, f))
 	require.Equal(t, maxReported, strings.Count(log.String(), "level=WARN"))
 	require.Contains(t, log.String(), "line=3 ")
 	require.NotContains(t, log.String(), "plum")
@@ -69,7 +75,7 @@ func TestID_DiffersByPasswordAndSurvivesEdits(t *testing.T) {
 	require.Len(t, before, 3)
 	require.Len(t, map[string]bool{before[0].ID: true, before[1].ID: true, before[2].ID: true}, 3)
 	write(t, f.path, fig+plum)
-	require.True(t, f.Reload())
+	require.True(t, reloadTwice(t, f))
 	require.Equal(t, []Entry{before[2], before[0]}, f.Entries())
 	other, _ := open(t, pear)
 	require.Equal(t, before[1:2], other.Entries())
@@ -106,7 +112,7 @@ func TestReload_KeepsPreviousListWhenFileIsUnusable(t *testing.T) {
 				require.NoError(t, test.create(f.path))
 				for range 2 {
 					<-time.After(time.Minute)
-					require.False(t, f.Reload())
+					require.False(t, reloadTwice(t, f))
 				}
 				require.Equal(t, before, f.Entries())
 				require.Equal(t, 1, strings.Count(log.String(), test.want), log.String())
@@ -118,7 +124,7 @@ func TestReload_KeepsPreviousListWhenFileIsUnusable(t *testing.T) {
 
 				require.NoError(t, os.RemoveAll(f.path))
 				write(t, f.path, ip)
-				require.False(t, f.Reload())
+				require.False(t, reloadTwice(t, f))
 				require.Equal(t, map[string]int{"entries": 1, "skipped_lines": 0, "age_seconds": 0, "error": 0}, gauges(t, f))
 			})
 		})
@@ -143,16 +149,29 @@ func TestReload_NoticesEditsWithSameSizeAndTime(t *testing.T) {
 		addr := fmt.Sprintf("192.0.2.%d:80", i)
 		edit(addr)
 		require.NoError(t, os.Chtimes(f.path, info.ModTime(), info.ModTime()))
-		require.True(t, f.Reload(), i)
+		require.True(t, reloadTwice(t, f), i)
 		require.Equal(t, addr, f.Entries()[0].Addr)
 	}
+}
+
+func TestReload_IgnoresHalfWrittenFile(t *testing.T) {
+	f, log := open(t, ip)
+	before := f.Entries()
+	for _, text := range []string{"", "192.0.2.9:80", ip, "192.0.2.9:80", "192.0.2.9:8080"} {
+		write(t, f.path, text)
+		require.False(t, f.Reload(), text)
+		require.Equal(t, before, f.Entries())
+	}
+	require.True(t, f.Reload())
+	require.Equal(t, "192.0.2.9:8080", f.Entries()[0].Addr)
+	require.NotContains(t, log.String(), "level=ERROR")
 }
 
 func TestReload_ReportsChangedLabels(t *testing.T) {
 	f, _ := open(t, "ip,port,team\n192.0.2.1,80,shop")
 	id := f.Entries()[0].ID
 	write(t, f.path, "ip,port,team\n192.0.2.1,80,news")
-	require.True(t, f.Reload())
+	require.True(t, reloadTwice(t, f))
 	require.Equal(t, id, f.Entries()[0].ID)
 }
 
