@@ -41,11 +41,12 @@ type cursorKey struct {
 
 // group is the part of a table that one selector and token may use.
 type group struct {
-	key     groupKey
-	table   *table
-	members []*member
-	exits   [][]*member // members by exit
-	next    int         // where the rotation of a new host starts
+	key        groupKey
+	table      *table
+	members    []*member
+	exitHashes []uint64    // of members; contiguous, because each new sticky id scans them
+	exits      [][]*member // members by exit
+	next       int         // where the rotation of a new host starts
 }
 
 func newBalancer(bans *feedback.Box, limits Limits) *balancer {
@@ -101,7 +102,7 @@ func (b *balancer) group(t *table, r *request) *group {
 	if b.table != t {
 		b.table = t
 		for _, old := range b.groups.Values() { // so that unused groups retain no old table
-			old.table, old.members, old.exits = nil, nil, nil
+			*old = group{key: old.key, next: old.next}
 		}
 	}
 	if g.table == nil {
@@ -114,7 +115,7 @@ func (g *group) fill(t *table) {
 	g.table = t
 	for _, m := range t.members {
 		if g.contains(m) {
-			g.members = append(g.members, m)
+			g.members, g.exitHashes = append(g.members, m), append(g.exitHashes, m.exitHash)
 		}
 	}
 	first := 0

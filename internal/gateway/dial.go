@@ -113,25 +113,3 @@ func connect(conn io.ReadWriter, l login, hostport string) (early []byte, err er
 		}
 	}
 }
-
-// ping sends u a message that a proxy answers itself. Any reaction counts, even a hang-up.
-func (d *dialer) ping(ctx context.Context, u *upstream) error {
-	ctx, cancel := context.WithTimeout(ctx, d.timeout/2)
-	defer cancel()
-	conn, err := d.dial(ctx, u)
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	message := []byte("OPTIONS / HTTP/1.0\r\n\r\n")
-	if u.scheme == schemeSOCKS {
-		message = socks5.Greeting()
-	}
-	_, _ = conn.Write(message)
-	if _, err := conn.Read(make([]byte, 1)); err != nil && ctx.Err() != nil {
-		return errSilent
-	}
-	u.lastResponse.touch()
-	return nil
-}

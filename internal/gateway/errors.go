@@ -72,7 +72,7 @@ var (
 	errTLS         = attemptError(faultUpstream, "tls_protocol_error",
 		"TLS to the upstream proxy failed; if it does not use TLS, list it as http://")
 	errTLSTimeout  = attemptTimeout(faultUpstream, "connection_timeout", errTLS.details)
-	errCertificate = attemptError(faultUpstream, "tls_certificate_error", "the upstream proxy's certificate is not trusted")
+	errCertificate = attemptError(faultUpstream, "tls_certificate_error", "the upstream proxy's certificate is invalid")
 	errNoLogin     = attemptError(faultUpstream, "proxy_configuration_error",
 		"cannot read the upstream proxy's login; give the gateway the secret in spec.authRef")
 )

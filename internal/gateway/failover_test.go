@@ -130,6 +130,17 @@ func TestFailover_RepeatsOnlyWhatIsSafe(t *testing.T) {
 	}
 }
 
+func TestFailover_SendsNoPOSTToFrozenUpstream(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		frozen := func(*testUpstream, net.Conn) { <-t.Context().Done() }
+		l.start(l.upstream("a", frozen), l.upstream("b", working))
+		got := l.upload(http.MethodPost, "order")
+		assert.Equal(t, "b", got.exit)
+		assert.Equal(t, "order", got.body)
+		assert.Equal(t, []string{"a"}, l.ejected())
+	})
+}
+
 func TestFailover_DepartedClientEjectsNobody(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		a, b := l.upstream("a", silent), l.upstream("b", working)

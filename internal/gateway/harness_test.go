@@ -135,7 +135,7 @@ func (l *lab) dial(ctx context.Context, network, addr string) (net.Conn, error) 
 		near, far := net.Pipe()
 		select {
 		case listener.conns <- pipeConn{far, netip.MustParseAddr(l.clientIP)}:
-			return near, nil
+			return dialedPipe{near, far}, nil
 		case <-listener.closed:
 		}
 	case net.Listener:
@@ -161,6 +161,14 @@ func (p *pipeListener) Accept() (net.Conn, error) {
 		return nil, net.ErrClosed
 	}
 }
+
+// dialedPipe imitates a half-close by failing the peer's reads.
+type dialedPipe struct {
+	net.Conn
+	peer net.Conn
+}
+
+func (c dialedPipe) CloseWrite() error { return c.peer.SetReadDeadline(time.Now()) }
 
 type pipeConn struct {
 	net.Conn

@@ -150,8 +150,10 @@ func (c *clientConn) Close() error {
 func (c *clientConn) NetConn() net.Conn { return c.Conn }
 
 // CloseWrite shuts down the sending side.
-func (c *clientConn) CloseWrite() error {
-	if conn, ok := c.Conn.(interface{ CloseWrite() error }); ok {
+func (c *clientConn) CloseWrite() error { return closeWrite(c.Conn) }
+
+func closeWrite(c net.Conn) error {
+	if conn, ok := c.(interface{ CloseWrite() error }); ok {
 		return conn.CloseWrite()
 	}
 	return errors.ErrUnsupported

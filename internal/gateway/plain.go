@@ -99,6 +99,11 @@ func (p *plainHTTP) RoundTrip(req *http.Request) (resp *http.Response, err error
 	}
 	r := requestOf(req)
 	err = p.gateway.failover(req.Context(), r, func(ctx context.Context, u *upstream, l login) (err error) {
+		if !body.replayable {
+			if err := p.gateway.dialer.preflight(ctx, u); err != nil {
+				return err
+			}
+		}
 		out := req.WithContext(context.WithValue(ctx, routeKey{}, route{r, u, l, body.replayable}))
 		out.Body = body.open()
 		resp, err = p.send(out, u) //nolint:bodyclose // returned to the caller

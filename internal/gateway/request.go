@@ -43,7 +43,7 @@ type request struct {
 // newRequest returns a request and its context. The caller must call finish.
 func newRequest(ctx context.Context, p protocol, c *clientConn) (context.Context, *request) {
 	r := &request{protocol: p, client: c, start: time.Now()}
-	ctx, r.cancel = context.WithCancel(ctx) //nolint:gosec // finish calls it
+	ctx, r.cancel = context.WithCancel(ctx)
 	return ctx, r
 }
 

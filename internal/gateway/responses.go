@@ -63,7 +63,7 @@ func (e *proxyError) header() http.Header {
 func (e *proxyError) respond(w http.ResponseWriter) {
 	maps.Copy(w.Header(), e.header())
 	w.WriteHeader(e.status)
-	_, _ = io.WriteString(w, e.details+"\n")
+	_, _ = io.WriteString(w, e.details+"\n") //nolint:gosec // sent as text/plain with nosniff
 }
 
 // replyConnect answers a CONNECT request with the exit m, or with e if it is not nil.

@@ -63,12 +63,12 @@ func (b *balancer) stick(g *group, r *request, usable func(*member) bool) *membe
 	if p.member != nil {
 		if m := g.table.byKey[p.member.upstreamKey]; m != nil && g.contains(m) && usable(m) {
 			if r.hasTried(m) {
-				return rendezvous(g.members, key.id, untried)
+				return g.rendezvous(key.id, untried)
 			}
 			return m
 		}
 	}
-	m := rendezvous(g.members, key.id, untried)
+	m := g.rendezvous(key.id, untried)
 	if m != nil {
 		p.member = m
 	}
@@ -77,13 +77,14 @@ func (b *balancer) stick(g *group, r *request, usable func(*member) bool) *membe
 
 // rendezvous returns the usable member with the highest hash for id, or nil. It ranks exits before
 // names, so that an exit with many proxies gets no more ids. The result is the same in every process.
-func rendezvous(members []*member, id uint64, usable func(*member) bool) (best *member) {
+func (g *group) rendezvous(id uint64, usable func(*member) bool) (best *member) {
 	var bestExit, bestName uint64
-	for _, m := range members {
-		exit := mix(id ^ m.exitHash)
+	for i, hash := range g.exitHashes {
+		exit := mix(id ^ hash)
 		if exit < bestExit {
 			continue
 		}
+		m := g.members[i]
 		if name := mix(id ^ m.nameHash); (exit > bestExit || name >= bestName) && usable(m) {
 			best, bestExit, bestName = m, exit, name
 		}

@@ -81,7 +81,7 @@ func (h *Handler) record(grant *access.Grant, report v1.Report, exit reportedExi
 		result.Forwarded = true
 	default:
 		err = problem.NotFound.ForField("sticky", report.Sticky,
-			"is not a session of token "+grant.Name+" on this gateway; report to the gateway that served it")
+			"is not a session on this gateway; report to the gateway that served it, with the same token")
 	}
 	return result, err
 }

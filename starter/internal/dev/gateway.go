@@ -78,7 +78,7 @@ func (r *runner) moveGateway(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	port := l.Addr().(*net.TCPAddr).Port //nolint:forcetypeassert,errcheck // a TCP listener
+	port := l.Addr().(*net.TCPAddr).Port //nolint:forcetypeassert // a TCP listener
 	r.logf("  port %d is in use, so the gateway uses port %d; set %s to choose one", g.port, port, g.variable)
 	g.port = port
 	return l.Close()
