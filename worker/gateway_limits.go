@@ -14,8 +14,8 @@ const (
 	// of an idle one, because buffers, the view and the garbage collector need the rest.
 	heapPerConnection = 64 << 10
 	heapPerSession    = 4 << 10
-	// reservedDescriptors are for files, listeners, Temporal and idle upstream connections.
-	reservedDescriptors = 128
+	// reservedDescriptors are for files, listeners, Temporal, pipes and idle upstream connections.
+	reservedDescriptors = 192
 	// minGatewayLimit is the lower bound of a derived limit.
 	minGatewayLimit = 16
 )

@@ -28,7 +28,7 @@ func TestGatewayLimits_ScaleWithResources(t *testing.T) {
 		"small heap":      {config.RoleGateway, 64, manyDescriptors, 1024, 16384},
 		"beside a worker": {config.RoleWorker, 64, manyDescriptors, 512, 8192},
 		"large heap":      {config.RoleGateway, 4096, manyDescriptors, 10000, 100000},
-		"few descriptors": {config.RoleGateway, 0, 1024, 448, 100000},
+		"few descriptors": {config.RoleGateway, 0, 1024, 416, 100000},
 		"minimum":         {config.RoleGateway, 0, 64, 16, 100000},
 	} {
 		got := gatewayLimits(config.Config{Roles: []config.Role{row.role}}, row.heap*mebibyte, row.descriptors)

@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// maxStrikes is how many requests in a row an upstream may fail, blaming targets that another
-	// upstream then reaches. More suggest that it has no route out.
-	maxStrikes = 5
+	// maxStrikes is the number of unclear failures in a row, or of unreached sites, that eject an
+	// upstream. Fewer could be the doing of one site.
+	maxStrikes = 3
 	// maxRechecks limits concurrent pings of ejected upstreams.
 	maxRechecks = 64
 )
@@ -26,10 +26,12 @@ func (g *Gateway) eject(m *member, cause *proxyError) {
 }
 
 // blame reviews the failed attempts of a request that another upstream has since served.
-func (g *Gateway) blame(tried []*member, failures []*proxyError) {
+func (g *Gateway) blame(r *request, failures []*proxyError) {
 	for i, failure := range failures {
-		m := tried[i]
-		if failure.fault == faultUnclear || failure.fault == faultTarget && m.strikes.Add(1) >= maxStrikes {
+		m := r.tried[i]
+		switch {
+		case failure.fault == faultUnclear && (!m.served.Load() || m.suspicions.Load() >= maxStrikes),
+			failure.fault == faultTarget && m.missSite(r.target.Site()) >= maxStrikes:
 			g.eject(m, failure)
 		}
 	}

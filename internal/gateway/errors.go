@@ -32,7 +32,7 @@ type fault int
 const (
 	faultNone     fault = iota // the client or the gateway; another upstream would not help
 	faultUpstream              // the upstream is ejected
-	faultUnclear               // the upstream is ejected if another one serves the request
+	faultUnclear               // either the upstream or the target; see blame
 	faultTarget                // the upstream works, but did not reach the target
 )
 
@@ -125,6 +125,8 @@ func dialError(err error) *proxyError {
 	switch {
 	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
 		return errOverloaded
+	case errors.Is(err, syscall.EADDRNOTAVAIL): // out of source ports, or no IPv6 address
+		return attemptError(faultUnclear, "connection_limit_reached", "the gateway has no source address for the upstream")
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return errRefused
 	case isTimeout(err):

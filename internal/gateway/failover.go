@@ -32,13 +32,15 @@ func (g *Gateway) failover(ctx context.Context, r *request, send sendFunc) error
 		case failure == nil:
 			m.succeed()
 			g.balancer.recordExit(r, m)
-			g.blame(r.tried, failures)
+			g.blame(r, failures)
 			return nil
 		case ctx.Err() != nil, failure.fault == faultNone:
 			return failure
 		case failure.fault == faultUpstream:
+			m.suspicions.Add(1)
 			g.eject(m, failure)
 		case failure.fault == faultUnclear:
+			m.suspicions.Add(1)
 			g.probes.add(m)
 		}
 		failures = append(failures, failure)
@@ -54,17 +56,12 @@ func (g *Gateway) attempt(ctx context.Context, r *request, u *upstream, send sen
 	cached, failure := u.login.Load(), errNoLogin
 	if cached != nil {
 		failure = g.sendWatched(ctx, u, *cached, send)
-		if failure == nil || !failure.loginRefused || u.loginRef.Name == "" {
+		if failure == nil || !failure.loginRefused || u.loginRef.Name == "" || r.committed.Load() {
 			return failure
 		}
 	}
 	current := g.inventory.readLogin(u.loginRef)
 	if current == nil || cached != nil && *current == *cached {
-		return failure
-	}
-	// A request that cannot be repeated cannot test the login, so the next one will.
-	if r.committed.Load() {
-		u.login.Store(current)
 		return failure
 	}
 	if failure = g.sendWatched(ctx, u, *current, send); failure == nil {

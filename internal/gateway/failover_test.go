@@ -82,9 +82,12 @@ func TestFailover_TargetFaultsEjectNobody(t *testing.T) {
 func TestFailover_EjectsUpstreamThatReachesNoTarget(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		l.start(l.upstream("a", respondsStatus(503)), l.upstream("b", working))
-		for range maxStrikes {
+		assert.Equal(t, map[string]int{"b": 10}, l.countExits(10, ""), "one site may block one exit")
+		for _, host := range []string{"second.invalid", "third.invalid"} {
 			assert.Empty(t, l.ejected())
-			assert.Equal(t, "b", l.exit(""))
+			for range 2 { // one of them starts at a
+				assert.Equal(t, "b", l.request(protocolConnect, host, "").exit)
+			}
 		}
 		assert.Equal(t, []string{"a"}, l.ejected())
 	})
@@ -137,6 +140,33 @@ func TestFailover_SendsNoPOSTToFrozenUpstream(t *testing.T) {
 		got := l.upload(http.MethodPost, "order")
 		assert.Equal(t, "b", got.exit)
 		assert.Equal(t, "order", got.body)
+		assert.Equal(t, []string{"a"}, l.ejected())
+	})
+}
+
+func TestFailover_BrokenUpstreamLosesOnlyFirstPOST(t *testing.T) {
+	for _, broken := range []behaviour{hangsUp, respondsStatus(407)} {
+		simulate(t, func(t *testing.T, l *lab) {
+			l.start(l.upstream("a", broken), l.upstream("b", working))
+			assert.Equal(t, http.StatusBadGateway, l.upload(http.MethodPost, "order").status)
+			for range 6 {
+				assert.Equal(t, "b", l.upload(http.MethodPost, "order").exit)
+				advance(maxBackoff)
+			}
+		})
+	}
+}
+
+func TestFailover_ForgivesOneHangUp(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		a := l.upstream("a", working)
+		l.start(a, l.upstream("b", working))
+		l.countExits(2, "")
+		a.set(hangsUp)
+		for range maxStrikes {
+			assert.Empty(t, l.ejected())
+			assert.Equal(t, "b", l.exit(""))
+		}
 		assert.Equal(t, []string{"a"}, l.ejected())
 	})
 }
@@ -216,7 +246,10 @@ func TestUpstreamLogin_SurvivesEditOfSecret(t *testing.T) {
 		secret.Store("old:p@ss")
 		assert.Equal(t, "a", l.request(p, site, "").exit)
 		secret.Store("new:p@ss")
-		l.setFleet(a)
+		for _, a.Status.Held = range []bool{true, false} {
+			l.setFleet(a)
+			advance(maintenanceInterval)
+		}
 		assert.Equal(t, "a", l.request(p, site, "").exit, "the instance still has the old password")
 		a.set(requiresLogin(login{"fleet", "new:p@ss"}))
 		assert.Equal(t, "a", l.request(p, site, "").exit)

@@ -63,6 +63,12 @@ func New(opts Options) *Gateway {
 
 // Ready reports whether the gateway accepts clients and knows its upstreams. An empty fleet is ready.
 func (g *Gateway) Ready() bool {
+	if g.opts.View != nil {
+		// Even with a list, or a rollout during an outage would replace gateways that know the fleet.
+		if _, loaded := g.opts.View.Current(); !loaded {
+			return false
+		}
+	}
 	return !g.stopping.Load() && (g.opts.List != nil || g.inventory.snapshot() != nil)
 }
 

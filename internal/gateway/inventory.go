@@ -24,10 +24,11 @@ const staticProvider = "static"
 // member is an upstream with its attributes in one table.
 type member struct {
 	*upstream
-	proxy  *v1.Proxy // nil for a list entry
-	attrs  selector
-	labels map[string]string
-	exit   string // the egress IP as bans know it, or the list entry's ID
+	proxy    *v1.Proxy // nil for a list entry
+	attrs    selector
+	labels   map[string]string
+	exit     string // the egress IP as bans know it, or the list entry's ID
+	withheld bool   // held, unhealthy or not probed yet
 	// exitHash and nameHash are the inputs of rendezvous hashing.
 	exitHash, nameHash uint64
 }
@@ -53,12 +54,13 @@ type inventory struct {
 	mu     sync.Mutex
 	source *fleetview.Snapshot // of table
 	table  *table
+	known  map[upstreamKey]*upstream // includes held and unhealthy proxies, which need their logins later
 }
 
 func newInventory(opts Options) *inventory {
 	inv := &inventory{
 		view: opts.View, maxStale: opts.Limits.MaxStale, list: opts.List, readSecret: opts.ReadLogin, log: opts.Logger,
-		secretError: rate.Sometimes{Interval: time.Minute}, table: new(table),
+		secretError: rate.Sometimes{Interval: time.Minute},
 	}
 	inv.rebuild()
 	return inv
@@ -98,6 +100,11 @@ func (inv *inventory) reloadList() {
 
 func (inv *inventory) rebuild() {
 	members := append(inv.fleetMembers(), inv.listMembers()...)
+	inv.known = make(map[upstreamKey]*upstream, len(members))
+	for _, m := range members {
+		inv.known[m.upstreamKey] = m.upstream
+	}
+	members = slices.DeleteFunc(members, func(m *member) bool { return m.withheld })
 	slices.SortFunc(members, func(a, b *member) int {
 		return cmp.Or(cmp.Compare(a.exit, b.exit), cmp.Compare(a.name, b.name))
 	})
@@ -116,7 +123,7 @@ func (inv *inventory) fleetMembers() (members []*member) {
 	logins := map[v1.SecretRef]*login{{}: {}} // no reference is no login
 	for _, p := range inv.source.Proxies {
 		e, usable := v1.EndpointOf(*p)
-		if !usable {
+		if !p.Status.Serving() {
 			continue
 		}
 		key := upstreamKey{
@@ -133,7 +140,7 @@ func (inv *inventory) fleetMembers() (members []*member) {
 			return logins[key.loginRef]
 		})
 		members = append(members, &member{
-			upstream: u, proxy: p, labels: e.Labels, exit: cmp.Or(e.EgressIP, e.IP),
+			upstream: u, proxy: p, labels: e.Labels, exit: cmp.Or(e.EgressIP, e.IP), withheld: !usable,
 			attrs: selector{namespace: e.Namespace, provider: e.Provider, region: e.Region},
 		})
 	}
@@ -156,8 +163,8 @@ func (inv *inventory) listMembers() (members []*member) {
 
 // upstream returns the known upstream with this key, or a new one.
 func (inv *inventory) upstream(key upstreamKey, firstLogin func() *login) *upstream {
-	if m := inv.table.byKey[key]; m != nil {
-		return m.upstream
+	if u := inv.known[key]; u != nil {
+		return u
 	}
 	u := &upstream{upstreamKey: key}
 	u.login.Store(firstLogin())

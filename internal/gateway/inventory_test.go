@@ -40,6 +40,16 @@ func TestFleet_ServesStaleViewUntilMaxStale(t *testing.T) {
 	})
 }
 
+func TestFleet_MustLoadBeforeReadyDespiteList(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		l.useList(l.upstream("a", working).addr)
+		l.start()
+		l.fleet.Store(nil)
+		assert.False(t, l.Ready())
+		assert.Equal(t, "a", l.exit(""))
+	})
+}
+
 func TestList_BansEntriesThatDifferByPasswordSeparately(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		a := l.upstream("a", working)

@@ -20,14 +20,25 @@ func (d *dialer) ping(ctx context.Context, u *upstream) error {
 	return err
 }
 
-// preflight checks that u is running before it gets a request that cannot be repeated. The kernel
-// would accept that request for a frozen proxy, but only the process closes an empty connection.
-// Unlike ping it sends nothing, so a vendor does not see a failed login for each POST.
-func (d *dialer) preflight(ctx context.Context, u *upstream) error {
-	if u.scheme != schemeHTTP {
-		return nil // the TLS or SOCKS5 handshake proves as much
+// preflight checks u before it gets a request for host that cannot be repeated.
+func (d *dialer) preflight(ctx context.Context, u *upstream, l login, host string) error {
+	switch {
+	case u.scheme != schemeSOCKS && u.suspicions.Load() > 0:
+		// Only the proxy answers CONNECT, so this tests the login too. Many allow no other port.
+		conn, _, err := d.tunnel(ctx, u, l, net.JoinHostPort(host, "443"))
+		if err == nil {
+			_ = conn.Close()
+		} else if e := asProxyError(err); e.fault != faultTarget && e.received == 0 {
+			return err
+		}
+		return nil
+	case u.scheme == schemeHTTP:
+		// The kernel would accept the request for a frozen proxy, but only the process closes an
+		// empty connection. With ping, a vendor would see a failed login for each POST.
+		return d.awaitReaction(ctx, u, func(conn net.Conn) { _ = closeWrite(conn) })
+	default:
+		return nil // the TLS or SOCKS5 handshake shows that it is running
 	}
-	return d.awaitReaction(ctx, u, func(conn net.Conn) { _ = closeWrite(conn) })
 }
 
 // awaitReaction connects to u, calls prompt, and waits for data or a hang-up.

@@ -48,7 +48,8 @@ func newPlainHTTP(g *Gateway) *plainHTTP {
 	p.pooled = relay.NewTransport(relay.TransportOptions{Dial: p.dial, Proxy: proxyURL})
 	p.fresh = relay.NewTransport(relay.TransportOptions{Dial: p.dial, Proxy: proxyURL, DisableKeepAlives: true})
 	p.forwarder = &relay.Forwarder{
-		Transport: p, ModifyResponse: p.nameExit, ErrorHandler: p.fail, IdleTimeout: g.opts.Limits.IdleTimeout,
+		Transport: p, ModifyResponse: p.nameExit, ErrorHandler: p.fail,
+		IdleTimeout: g.opts.Limits.IdleTimeout, HalfCloseTimeout: g.opts.Limits.HalfCloseTimeout,
 		Count: func(req *http.Request, sent, received int64) { g.countBytes(requestOf(req), sent, received) },
 	}
 	return p
@@ -62,6 +63,11 @@ func (p *plainHTTP) serve(w http.ResponseWriter, req *http.Request) {
 		closeAfterResponse(w, lingerTimeout)
 		p.fail(w, req, err)
 		return
+	}
+	// Upstreams disagree on hosts such as 010.0.0.1, so send the one that passed the filter.
+	if !strings.EqualFold(strings.TrimSuffix(req.URL.Hostname(), "."), r.target.Host) {
+		req.URL = new(*req.URL)
+		req.URL.Host = strings.TrimSuffix(r.target.String(), ":80")
 	}
 	p.forwarder.ServeHTTP(w, req)
 }
@@ -100,7 +106,7 @@ func (p *plainHTTP) RoundTrip(req *http.Request) (resp *http.Response, err error
 	r := requestOf(req)
 	err = p.gateway.failover(req.Context(), r, func(ctx context.Context, u *upstream, l login) (err error) {
 		if !body.replayable {
-			if err := p.gateway.dialer.preflight(ctx, u); err != nil {
+			if err := p.gateway.dialer.preflight(ctx, u, l, r.target.Host); err != nil {
 				return err
 			}
 		}
@@ -130,11 +136,7 @@ func (p *plainHTTP) send(req *http.Request, u *upstream) (*http.Response, error)
 		return resp, nil
 	}
 	_ = resp.Body.Close()
-	// The site can send this response too, so it does not outweigh a login that has worked.
-	if u.served.Load() {
-		return nil, loginRefused(faultTarget)
-	}
-	return nil, loginRefused(faultUnclear)
+	return nil, loginRefused(faultUnclear) // the site can send this response too
 }
 
 // demandsProxyLogin also recognises the 401 that tinyproxy sends for a wrong password.

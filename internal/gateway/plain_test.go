@@ -38,3 +38,12 @@ func TestPlain_Upgrades(t *testing.T) {
 	assert.Equal(t, http.StatusSwitchingProtocols, got.status)
 	assert.True(t, c.echoes())
 }
+
+func TestPlain_SendsTheFilteredHost(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		a := l.upstream("a", working)
+		l.start(a)
+		l.request(protocolHTTP, "0300.0.2.010", "")
+		assert.Equal(t, "192.0.2.8", a.received()[0].URL.Host)
+	})
+}

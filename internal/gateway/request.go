@@ -30,8 +30,9 @@ type request struct {
 	session  string // sticky id
 	target   target.Target
 
-	tried []*member
-	exit  atomic.Pointer[member] // the upstream of the latest attempt
+	stalePin *pin // the sticky id's pin, if it was found empty or unusable
+	tried    []*member
+	exit     atomic.Pointer[member] // the upstream of the latest attempt
 	// committed is set once an upstream may have received a request that cannot be repeated.
 	committed atomic.Bool
 

@@ -46,8 +46,8 @@ func (s *session) pinFor(sel selector) *pin {
 	return &s.pins[len(s.pins)-1]
 }
 
-// stick returns the member that r's sticky id is pinned to, or pins another if that one is no
-// longer usable. A failover that ejects nobody does not move the pin.
+// stick returns the member that r's sticky id is pinned to, or another if that one is no longer
+// usable. The pin moves only once the other has served r, and not for a failover that ejects nobody.
 func (b *balancer) stick(g *group, r *request, usable func(*member) bool) *member {
 	key := sessionKeyOf(r.grant, r.session)
 	s, ok := b.sessions.Get(key)
@@ -68,11 +68,8 @@ func (b *balancer) stick(g *group, r *request, usable func(*member) bool) *membe
 			return m
 		}
 	}
-	m := g.rendezvous(key.id, untried)
-	if m != nil {
-		p.member = m
-	}
-	return m
+	r.stalePin = new(*p)
+	return g.rendezvous(key.id, untried)
 }
 
 // rendezvous returns the usable member with the highest hash for id, or nil. It ranks exits before
@@ -124,6 +121,9 @@ func (b *balancer) recordExit(r *request, m *member) {
 			s.since = now
 		}
 		s.exit = m
+		if p := s.pinFor(r.selector); r.stalePin != nil && *p == *r.stalePin { // or another request has moved it
+			p.member = m
+		}
 	})
 }
 

@@ -99,3 +99,18 @@ func TestSessions_ForwardedReportBansOneExit(t *testing.T) {
 		assert.Len(t, l.countExits(6, ""), 2)
 	})
 }
+
+func TestSessions_StayWhenEveryAttemptFails(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		a, b := l.upstream("a", working), l.upstream("b", silent)
+		l.start(a)
+		require.Equal(t, "a", l.exit("session-cart"))
+		l.setFleet(a, b)
+		a.set(silent)
+		require.Empty(t, l.exit("session-cart"))
+		a.set(working)
+		b.set(working)
+		advance(time.Minute)
+		assert.Equal(t, "a", l.exit("session-cart"))
+	})
+}

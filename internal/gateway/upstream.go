@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -28,8 +29,8 @@ type upstream struct {
 	upstreamKey
 	login atomic.Pointer[login] // nil while its secret is unreadable
 
-	served       atomic.Bool // it has served a request
-	strikes      atomic.Int32
+	served       atomic.Bool  // it has served a request
+	suspicions   atomic.Int32 // failures since the last success, except the target's
 	lastResponse timestamp
 	lastProbe    timestamp
 	pings        singleflight.Group
@@ -39,19 +40,31 @@ type upstream struct {
 	ejected   atomic.Bool
 	backoff   time.Duration
 	recheckAt time.Time
+	unreached []string // sites that only other upstreams reached, since the last success
 }
 
 // succeed records a served request.
 func (u *upstream) succeed() {
 	u.lastResponse.touch()
 	u.served.Store(true)
-	u.strikes.Store(0)
+	u.suspicions.Store(0)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.ejected.Store(false)
+	u.unreached = nil
 	if time.Since(u.recheckAt) > maxBackoff { // a flapping upstream keeps its backoff
 		u.backoff = 0
 	}
+}
+
+// missSite records a site that u did not reach, and returns the number of distinct ones.
+func (u *upstream) missSite(site string) int {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if len(u.unreached) < maxStrikes && !slices.Contains(u.unreached, site) {
+		u.unreached = append(u.unreached, site)
+	}
+	return len(u.unreached)
 }
 
 // eject reports false if u is already ejected, so that concurrent failures count once.

@@ -25,6 +25,8 @@ type Forwarder struct {
 	// IdleTimeout ends an exchange without progress in either direction, with an error that wraps
 	// os.ErrDeadlineExceeded. Zero is no limit.
 	IdleTimeout time.Duration
+	// HalfCloseTimeout applies to upgraded connections, as in Tunnel.
+	HalfCloseTimeout time.Duration
 	// Count, if set, is called concurrently with increments of body bytes and upgraded traffic.
 	Count func(r *http.Request, sent, received int64)
 }

@@ -39,7 +39,7 @@ func (x *exchange) upgrade(ctx context.Context, res *http.Response) error {
 	}
 	x.idle.stop()
 	done := make(chan struct{})
-	tunnel := Tunnel{IdleTimeout: x.IdleTimeout, Count: x.progress}
+	tunnel := Tunnel{IdleTimeout: x.IdleTimeout, HalfCloseTimeout: x.HalfCloseTimeout, Count: x.progress}
 	tunnel.start(client, server, func(_, _ int64) { close(done) })
 	<-done
 	return errUpgraded

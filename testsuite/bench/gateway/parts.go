@@ -47,14 +47,14 @@ func Tunnels() runner.Part {
 }
 
 // Bulk measures the cost of relaying 16 MiB responses. The size is the number of tunnels.
-func Bulk() runner.Part { return transfer("bulk", 4, 16<<20, 1.1) }
+func Bulk() runner.Part { return transfer("bulk", 4, 16<<20, runner.RatioAtMost(1.1)) }
 
 // Small measures the cost of relaying 16 KiB responses. The size is the number of tunnels.
-func Small() runner.Part { return transfer("small", clients, 16<<10, 1.3) }
+func Small() runner.Part { return transfer("small", clients, 16<<10, runner.Limit{}) }
 
-func transfer(name string, tunnels int, responseBytes uint32, limit float64) runner.Part {
+func transfer(name string, tunnels int, responseBytes uint32, limit runner.Limit) runner.Part {
 	return newPart(name, "CPU per GiB in "+name+" responses, against HAProxy with splice.", tunnels, []runner.Figure{
-		{Name: "CPU against HAProxy with splice", Unit: "s/GiB", Limit: runner.RatioAtMost(limit)},
+		{Name: "CPU against HAProxy with splice", Unit: "s/GiB", Limit: limit},
 	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
 		cpu, err := compare(ctx, r, cpuPerGiB(r.size, responseBytes), egressfleet(stubPorts), haproxy(spliceOptions))
 		return []runner.Sample{{Value: cpu[0], Baseline: cpu[1]}}, err

@@ -29,7 +29,7 @@ type observations struct {
 
 type result struct {
 	observations
-	inside, unreplayable           int // failures that a fault explains
+	inside                         int // failures that a fault explains
 	lost, corrupt, replayed, moved int
 	messages                       scenario.Violations
 	hits                           map[FaultKind]int // requests that each kind of fault caught in flight
@@ -74,14 +74,9 @@ func (res *result) attribute(r request) {
 		if f.kind.planned() || !f.carried(r) || r.end.Before(f.at) {
 			continue
 		}
-		switch delay := r.start.Sub(f.at); {
-		case delay <= signalDelay:
+		if r.start.Sub(f.at) <= signalDelay {
 			res.inside++
 			res.hits[f.kind]++
-			return
-		case f.kind == Frozen && r.protocol == plainPOST && delay <= freezeDetection:
-			// The kernel accepts bytes for a frozen proxy, and a POST that was sent must not be repeated.
-			res.unreplayable++
 			return
 		}
 	}
@@ -138,9 +133,9 @@ func (res *result) report(name string) scenario.Report {
 	}
 	return scenario.Report{
 		InvariantsHold: len(res.messages) == 0, Violations: res.messages, Gaps: gaps,
-		Summary: fmt.Sprintf("%s: requests=%d drained=%d failed_inside=%d posts_to_frozen=%d "+
+		Summary: fmt.Sprintf("%s: requests=%d drained=%d failed_inside=%d "+
 			"lost=%d corrupt=%d replayed=%d sticky_moved=%d direct=%d left=%d descriptors=%d/%d goroutines=%d/%d",
-			name, len(res.requests), res.hits[Replaced]+res.hits[Deleted], res.inside, res.unreplayable,
+			name, len(res.requests), res.hits[Replaced]+res.hits[Deleted], res.inside,
 			res.lost, res.corrupt, res.replayed, res.moved, len(res.direct), len(res.leftovers),
 			res.final.descriptors, res.baseline.descriptors, res.final.goroutines, res.baseline.goroutines),
 	}

@@ -52,7 +52,7 @@ func TestEvaluate_ExcusesFailuresOnlyWithEvidence(t *testing.T) {
 		"before the kill":              {failed(connect, "k", "", 98, 99), false},
 		"after the kill":               {failed(plainPOST, "", "default/k", 101, 102), false},
 		"on a draining proxy":          {failed(connect, "r", "", 99, 102), false},
-		"POST to an undetected freeze": {failed(plainPOST, "", "default/f", 105, 115), true},
+		"POST to an undetected freeze": {failed(plainPOST, "", "default/f", 105, 115), false},
 		"POST to a known freeze":       {failed(plainPOST, "", "default/f", 115, 125), false},
 		"GET to an undetected freeze":  {failed(plainGET, "", "default/f", 105, 115), false},
 	} {
