@@ -47,7 +47,7 @@ func TestResources_ReturnToBaseline(t *testing.T) {
 		serveSite(u, c, req)
 		<-release // neither responds nor closes
 	})))
-	l.openTunnel("") // the gateway's own goroutines are running by now
+	require.True(t, l.openTunnel("").echoes()) // the goroutines of the gateway and this tunnel have started
 	files, goroutines := openFiles(t), runtime.NumGoroutine()
 
 	var clients []*client
