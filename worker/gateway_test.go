@@ -112,7 +112,7 @@ func TestGatewayRole_ServesListWhileWaitingForTemporal(t *testing.T) {
 	cfg.Gateway.UpstreamsFile = upstreamsFile(t)
 	runGateway(t, cfg)
 	require.Equal(t, http.StatusOK, proxyStatus(t, "http://"+cfg.Gateway.Address(), nil))
-	requireReady(t, cfg.Metrics.Address())
+	require.Equal(t, http.StatusServiceUnavailable, get(t, "http://"+cfg.Metrics.Address()+"/readyz"))
 }
 
 func TestGatewayRole_RequiresToken(t *testing.T) {

@@ -145,18 +145,10 @@ func (p *process) steps() []func(context.Context) error {
 	return steps
 }
 
-// ready reports whether every role can do its job. A gateway on its own may be ready before it
-// has reached Temporal, if it has an upstreams file.
+// ready reports whether every role can do its job.
 func (p *process) ready() bool {
 	g := p.gateway.Load()
-	switch {
-	case p.stopping.Load():
-		return false
-	case g == nil:
-		return p.up.Load()
-	default:
-		return g.Ready() && (p.up.Load() || p.cfg.GatewayOnly())
-	}
+	return p.up.Load() && !p.stopping.Load() && (g == nil || g.Ready())
 }
 
 // onStop registers a cleanup. Cleanups run in reverse order.
