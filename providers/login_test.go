@@ -16,6 +16,6 @@ func TestLogin_IsRedacted(t *testing.T) {
 	req := providers.CreateRequest{Login: providers.Login{User: "sentinel", Password: "sentinel"}}
 	var out strings.Builder
 	fmt.Fprintf(&out, "%v %+v %#v %q", req, req, req, req.Login)
-	slog.New(slog.NewJSONHandler(&out, nil)).Info("create", "request", req, "login", req.Login)
+	slog.New(slog.NewJSONHandler(&out, nil)).Info("create", slog.Any("request", req), slog.Any("login", req.Login))
 	require.NotContains(t, out.String(), "sentinel")
 }
