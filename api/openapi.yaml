@@ -1535,7 +1535,7 @@ components:
           format: date-time
           description: When the domain's ban on the egress IP expires.
         proxy:
-          description: Null if no proxy is usable, or if the token has only the `gateway` scope.
+          description: Null if no proxy is usable, the session's exit is unknown, the list is over a minute old, or the token has only the `gateway` scope.
           nullable: true
           allOf: [{ $ref: '#/components/schemas/Endpoint' }]
       x-go-type: v1.Reported

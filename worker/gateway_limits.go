@@ -27,7 +27,7 @@ func gatewayLimits(cfg config.Config, heap int64, descriptors int) gateway.Limit
 	l, g := gateway.DefaultLimits(), cfg.Gateway
 	connections, sessions := min(l.MaxConnections, (descriptors-reservedDescriptors)/2), l.MaxSessions
 	if cfg.HasRole(config.RoleWorker) {
-		heap /= 2
+		heap /= 2 // leave half for the worker role
 	}
 	if heap > 0 {
 		connections, sessions = min(connections, int(heap/heapPerConnection)), min(sessions, int(heap/heapPerSession))

@@ -50,7 +50,7 @@ func rules() map[Cause]rule {
 		CauseNoResponse: {reason: v1.ReasonUnreachable, needsControl: true, hint: "the proxy closed the connection"},
 		CauseTimeout:    {reason: v1.ReasonUnreachable, needsControl: true, hint: "the port is open and the proxy hangs"},
 
-		CauseAuthRequired: {reason: v1.ReasonAuthRequired, hint: "set or correct spec.authRef"},
+		CauseAuthRequired: {reason: v1.ReasonAuthRequired, hint: "set or correct spec.authRef or healthCheck.proxyAuthRef"},
 		CauseDenied:       {reason: v1.ReasonRefused, hint: "the proxy's rules must allow the prober and the target's port"},
 		CauseBadResponse:  {reason: v1.ReasonBadResponse, hint: "the listener may not be an HTTP proxy"},
 

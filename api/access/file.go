@@ -57,7 +57,7 @@ func (f *File) Find(token string) *Grant {
 	return f.current().find(token).grant
 }
 
-// Named returns the grant of the token with a name, or nil. It authenticates nobody.
+// Named returns the grant of the token with a name, or nil. It checks no password.
 func (f *File) Named(name string) *Grant { return f.current().named(name).grant }
 
 // Look reloads the file if a reload is due. Call it periodically, so that grants are revoked

@@ -29,6 +29,7 @@ type key struct {
 }
 
 func keyOf(r fleet.FeedbackReport) key {
+	// Repeated reports about one session share a slot, and the earliest is sent.
 	ip, _, _ := strings.Cut(r.EgressIP, timeSeparator)
 	return key{r.Namespace, r.Name, r.UID, ip, r.Domain, r.Kind, r.MadeAt.UnixNano()}
 }

@@ -196,13 +196,10 @@ const (
 // HasRole reports whether the process has role r.
 func (c Config) HasRole(r Role) bool { return slices.Contains(c.Roles, r) }
 
-// GatewayOnly reports whether the gateway is the only role.
-func (c Config) GatewayOnly() bool { return slices.Equal(c.Roles, []Role{RoleGateway}) }
-
 // Standalone reports whether the process is a gateway that serves an upstreams file without
 // Temporal.
 func (c Config) Standalone() bool {
-	return c.GatewayOnly() && c.Installation == "" && c.Gateway.UpstreamsFile != ""
+	return slices.Equal(c.Roles, []Role{RoleGateway}) && c.Installation == "" && c.Gateway.UpstreamsFile != ""
 }
 
 // RoleNames returns the roles separated by commas.

@@ -139,6 +139,11 @@ func gatewayLimitSettings() []setting {
 				"0 is unlimited",
 			func(c *Config, v string) error { return setRate(&c.Gateway.SiteRate, v) },
 		},
+	}
+}
+
+func gatewayTimeoutSettings() []setting {
+	return []setting{
 		{
 			"gateway.headerTimeout", "gateway-header-timeout", "10s", "time for a client to send its headers or " +
 				"handshake; at least 1s",

@@ -18,7 +18,7 @@ type (
 	FeedbackBatch = feedback.Batch
 	// FeedbackReport is one client report about an instance.
 	FeedbackReport = feedback.Report
-	// FeedbackBan is a ban that counts against no proxy.
+	// FeedbackBan is a ban that does not count toward a hold or replacement.
 	FeedbackBan = feedback.Ban
 	// FeedbackPolicy configures how reports lead to bans, holds and replacements.
 	FeedbackPolicy = feedback.Policy

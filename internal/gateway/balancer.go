@@ -21,7 +21,7 @@ type balancer struct {
 	sessionTimeout time.Duration
 
 	mu       sync.Mutex
-	table    *table // the groups are parts of it
+	table    *table // the table from which groups were filled
 	groups   *simplelru.LRU[groupKey, *group]
 	cursors  *simplelru.LRU[cursorKey, *int]
 	sessions *simplelru.LRU[sessionKey, *session]
@@ -75,9 +75,9 @@ func (b *balancer) pick(t *table, r *request) (*member, error) {
 	case len(g.members) == 0:
 		return nil, noUpstream("no ready proxy matches the user name and the token")
 	}
-	choose := b.rotate
+	choose := b.pickNext
 	if r.session != "" {
-		choose = b.stick
+		choose = b.pickSticky
 	}
 	banned := b.bans.For(r.target.Host)
 	if m := choose(g, r, func(m *member) bool { return !m.ejected.Load() && !banned(m.exit) }); m != nil {
@@ -131,8 +131,8 @@ func (g *group) contains(m *member) bool {
 	return g.key.matches(m.attrs) && (g.key.grant == nil || m.visibleTo(g.key.grant))
 }
 
-// rotate returns a usable member of the next exit that has one, or nil.
-func (b *balancer) rotate(g *group, r *request, usable func(*member) bool) *member {
+// pickNext returns a usable member of the next exit that has one, or nil.
+func (b *balancer) pickNext(g *group, r *request, usable func(*member) bool) *member {
 	key := cursorKey{g.key, xxhash.Sum64String(r.target.Host)}
 	cursor, ok := b.cursors.Get(key)
 	if !ok {

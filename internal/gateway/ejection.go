@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// maxStrikes is the number of unclear failures in a row, or of unreached sites, that eject an
-	// upstream. Fewer could be the doing of one site.
-	maxStrikes = 3
+	// ejectionThreshold is the number of unclear failures in a row, or of unreached sites, that eject an
+	// upstream. A single faulty site could cause fewer.
+	ejectionThreshold = 3
 	// maxRechecks limits concurrent pings of ejected upstreams.
 	maxRechecks = 64
 )
@@ -25,13 +25,14 @@ func (g *Gateway) eject(m *member, cause *proxyError) {
 	g.probes.add(m)
 }
 
-// blame reviews the failed attempts of a request that another upstream has since served.
-func (g *Gateway) blame(r *request, failures []*proxyError) {
+// ejectFailed ejects the upstreams that failed r if they have reached the threshold. Call it
+// only after another upstream has served r, which shows that the target works.
+func (g *Gateway) ejectFailed(r *request, failures []*proxyError) {
 	for i, failure := range failures {
 		m := r.tried[i]
 		switch {
-		case failure.fault == faultUnclear && (!m.served.Load() || m.suspicions.Load() >= maxStrikes),
-			failure.fault == faultTarget && m.missSite(r.target.Site()) >= maxStrikes:
+		case failure.fault == faultUnclear && (!m.served.Load() || m.failures.Load() >= ejectionThreshold),
+			failure.fault == faultTarget && m.recordUnreached(r.target.Site()) >= ejectionThreshold:
 			g.eject(m, failure)
 		}
 	}

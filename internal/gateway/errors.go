@@ -32,7 +32,7 @@ type fault int
 const (
 	faultNone     fault = iota // the client or the gateway; another upstream would not help
 	faultUpstream              // the upstream is ejected
-	faultUnclear               // either the upstream or the target; see blame
+	faultUnclear               // either the upstream or the target; see ejectFailed
 	faultTarget                // the upstream works, but did not reach the target
 )
 

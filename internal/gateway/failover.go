@@ -32,15 +32,15 @@ func (g *Gateway) failover(ctx context.Context, r *request, send sendFunc) error
 		case failure == nil:
 			m.succeed()
 			g.balancer.recordExit(r, m)
-			g.blame(r, failures)
+			g.ejectFailed(r, failures)
 			return nil
 		case ctx.Err() != nil, failure.fault == faultNone:
 			return failure
 		case failure.fault == faultUpstream:
-			m.suspicions.Add(1)
+			m.failures.Add(1)
 			g.eject(m, failure)
 		case failure.fault == faultUnclear:
-			m.suspicions.Add(1)
+			m.failures.Add(1)
 			g.probes.add(m)
 		}
 		failures = append(failures, failure)

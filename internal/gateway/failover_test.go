@@ -62,17 +62,19 @@ func TestFailover_ReportsLastFailure(t *testing.T) {
 	}
 }
 
-func TestFailover_TargetFaultsEjectNobody(t *testing.T) {
+func TestFailover_TargetFaultsDoNotEject(t *testing.T) {
 	blackhole := httpProxy(func(u *testUpstream, c net.Conn, _ *http.Request) { silent(u, c) })
 	for name, b := range map[string]behaviour{
 		"denied": respondsStatus(403), "down": respondsStatus(503), "hangs up": hangsUp, "blackhole": blackhole,
 	} {
 		t.Run(name, func(t *testing.T) {
 			eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
-				l.start(l.upstreams(b, "a", "b")...)
-				for range maxStrikes + 1 {
+				fleet := l.upstreams(b, "a", "b")
+				l.start(fleet...)
+				for range ejectionThreshold + 1 {
 					assert.NotEqual(t, http.StatusOK, l.request(p, site, "").status)
 				}
+				assert.NotEmpty(t, fleet[0].received())
 				assert.Zero(t, testutil.ToFloat64(l.metrics.ejections))
 			})
 		})
@@ -163,7 +165,7 @@ func TestFailover_ForgivesOneHangUp(t *testing.T) {
 		l.start(a, l.upstream("b", working))
 		l.countExits(2, "")
 		a.set(hangsUp)
-		for range maxStrikes {
+		for range ejectionThreshold {
 			assert.Empty(t, l.ejected())
 			assert.Equal(t, "b", l.exit(""))
 		}
@@ -171,7 +173,7 @@ func TestFailover_ForgivesOneHangUp(t *testing.T) {
 	})
 }
 
-func TestFailover_DepartedClientEjectsNobody(t *testing.T) {
+func TestFailover_DepartedClientDoesNotEject(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		a, b := l.upstream("a", silent), l.upstream("b", working)
 		l.start(a, b)

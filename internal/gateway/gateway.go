@@ -64,7 +64,8 @@ func New(opts Options) *Gateway {
 // Ready reports whether the gateway accepts clients and knows its upstreams. An empty fleet is ready.
 func (g *Gateway) Ready() bool {
 	if g.opts.View != nil {
-		// Even with a list, or a rollout during an outage would replace gateways that know the fleet.
+		// A list alone is not enough: a rollout during a Temporal outage would then replace
+		// gateways that have loaded the fleet with ones that have not.
 		if _, loaded := g.opts.View.Current(); !loaded {
 			return false
 		}

@@ -52,7 +52,7 @@ type inventory struct {
 	secretError rate.Sometimes
 
 	mu     sync.Mutex
-	source *fleetview.Snapshot // of table
+	source *fleetview.Snapshot // table was built from this snapshot
 	table  *table
 	known  map[upstreamKey]*upstream // includes held and unhealthy proxies, which need their logins later
 }
@@ -120,7 +120,7 @@ func (inv *inventory) fleetMembers() (members []*member) {
 	if inv.source == nil {
 		return nil
 	}
-	logins := map[v1.SecretRef]*login{{}: {}} // no reference is no login
+	logins := map[v1.SecretRef]*login{{}: {}} // the zero SecretRef has an empty login
 	for _, p := range inv.source.Proxies {
 		e, usable := v1.EndpointOf(*p)
 		if !p.Status.Serving() {

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
+	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
 const (
@@ -55,7 +56,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		c := &clientConn{Conn: socket, socket: socket, listener: l}
+		c := &clientConn{Conn: socket, listener: l}
 		if addr, ok := socket.RemoteAddr().(*net.TCPAddr); ok {
 			c.addr = addr.AddrPort().Addr().Unmap().WithZone("")
 		}
@@ -118,14 +119,13 @@ func (l *listener) wait(ctx context.Context) {
 
 func (l *listener) closeAll() {
 	for _, c := range l.open() {
-		c.reset()
+		relay.Reset(c.Conn)
 	}
 }
 
 // clientConn is a client's connection.
 type clientConn struct {
 	net.Conn
-	socket    net.Conn // below any TLS
 	listener  *listener
 	addr      netip.Addr
 	overLimit bool
@@ -150,22 +150,7 @@ func (c *clientConn) Close() error {
 func (c *clientConn) NetConn() net.Conn { return c.Conn }
 
 // CloseWrite shuts down the sending side.
-func (c *clientConn) CloseWrite() error { return closeWrite(c.Conn) }
-
-func closeWrite(c net.Conn) error {
-	if conn, ok := c.(interface{ CloseWrite() error }); ok {
-		return conn.CloseWrite()
-	}
-	return errors.ErrUnsupported
-}
-
-// reset aborts the connection, so that the client cannot mistake a cut-off stream for a complete one.
-func (c *clientConn) reset() {
-	if tcp, ok := c.socket.(*net.TCPConn); ok {
-		_ = tcp.SetLinger(0)
-	}
-	_ = c.socket.Close()
-}
+func (c *clientConn) CloseWrite() error { return relay.CloseWrite(c.Conn) }
 
 // closeGracefully discards input before it closes. Closing with unread input sends a reset,
 // which can destroy the response (RFC 9112, section 9.6).

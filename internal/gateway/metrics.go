@@ -5,7 +5,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// metrics has no label that clients or the size of the fleet can add values to.
+// metrics holds the gateway's collectors. All label values come from fixed sets.
 type metrics struct {
 	requests             *prometheus.CounterVec
 	sent, received       prometheus.Counter

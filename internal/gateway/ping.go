@@ -5,6 +5,7 @@ import (
 	"net"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
+	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
 // ping sends u a message that a proxy answers itself.
@@ -23,8 +24,9 @@ func (d *dialer) ping(ctx context.Context, u *upstream) error {
 // preflight checks u before it gets a request for host that cannot be repeated.
 func (d *dialer) preflight(ctx context.Context, u *upstream, l login, host string) error {
 	switch {
-	case u.scheme != schemeSOCKS && u.suspicions.Load() > 0:
-		// Only the proxy answers CONNECT, so this tests the login too. Many allow no other port.
+	case u.scheme != schemeSOCKS && u.failures.Load() > 0:
+		// A site cannot forge the response to CONNECT, so it also tests the login. Many proxies
+		// allow only port 443.
 		conn, _, err := d.tunnel(ctx, u, l, net.JoinHostPort(host, "443"))
 		if err == nil {
 			_ = conn.Close()
@@ -35,7 +37,7 @@ func (d *dialer) preflight(ctx context.Context, u *upstream, l login, host strin
 	case u.scheme == schemeHTTP:
 		// The kernel would accept the request for a frozen proxy, but only the process closes an
 		// empty connection. With ping, a vendor would see a failed login for each POST.
-		return d.awaitReaction(ctx, u, func(conn net.Conn) { _ = closeWrite(conn) })
+		return d.awaitReaction(ctx, u, func(conn net.Conn) { _ = relay.CloseWrite(conn) })
 	default:
 		return nil // the TLS or SOCKS5 handshake shows that it is running
 	}

@@ -48,7 +48,7 @@ func newPlainHTTP(g *Gateway) *plainHTTP {
 	p.pooled = relay.NewTransport(relay.TransportOptions{Dial: p.dial, Proxy: proxyURL})
 	p.fresh = relay.NewTransport(relay.TransportOptions{Dial: p.dial, Proxy: proxyURL, DisableKeepAlives: true})
 	p.forwarder = &relay.Forwarder{
-		Transport: p, ModifyResponse: p.nameExit, ErrorHandler: p.fail,
+		Transport: p, ModifyResponse: p.addProxyStatus, ErrorHandler: p.fail,
 		IdleTimeout: g.opts.Limits.IdleTimeout, HalfCloseTimeout: g.opts.Limits.HalfCloseTimeout,
 		Count: func(req *http.Request, sent, received int64) { g.countBytes(requestOf(req), sent, received) },
 	}
@@ -88,7 +88,7 @@ func (p *plainHTTP) fail(w http.ResponseWriter, req *http.Request, err error) {
 	e.respond(w)
 }
 
-func (p *plainHTTP) nameExit(resp *http.Response) error {
+func (p *plainHTTP) addProxyStatus(resp *http.Response) error {
 	r := requestOf(resp.Request)
 	p.gateway.record(r, nil)
 	// A site that forged our entry could get another exit reported as banned.

@@ -46,9 +46,9 @@ func (s *session) pinFor(sel selector) *pin {
 	return &s.pins[len(s.pins)-1]
 }
 
-// stick returns the member that r's sticky id is pinned to, or another if that one is no longer
-// usable. The pin moves only once the other has served r, and not for a failover that ejects nobody.
-func (b *balancer) stick(g *group, r *request, usable func(*member) bool) *member {
+// pickSticky returns the member that r's sticky id is pinned to, or another if that one is no longer
+// usable. recordExit moves the pin after a success. A failover alone does not move it.
+func (b *balancer) pickSticky(g *group, r *request, usable func(*member) bool) *member {
 	key := sessionKeyOf(r.grant, r.session)
 	s, ok := b.sessions.Get(key)
 	if !ok {
@@ -121,7 +121,8 @@ func (b *balancer) recordExit(r *request, m *member) {
 			s.since = now
 		}
 		s.exit = m
-		if p := s.pinFor(r.selector); r.stalePin != nil && *p == *r.stalePin { // or another request has moved it
+		// Keep a pin that a concurrent request has already moved.
+		if p := s.pinFor(r.selector); r.stalePin != nil && *p == *r.stalePin {
 			p.member = m
 		}
 	})

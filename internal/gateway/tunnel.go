@@ -73,7 +73,7 @@ func (g *Gateway) serveTunnel(ctx context.Context, r *request, hostport string, 
 
 	c := r.client
 	abort := func() {
-		c.reset()
+		relay.Reset(c.Conn)
 		_ = server.Close()
 	}
 	stop := context.AfterFunc(ctx, abort)

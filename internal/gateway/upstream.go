@@ -30,7 +30,7 @@ type upstream struct {
 	login atomic.Pointer[login] // nil while its secret is unreadable
 
 	served       atomic.Bool  // it has served a request
-	suspicions   atomic.Int32 // failures since the last success, except the target's
+	failures     atomic.Int32 // failures since the last success, except the target's
 	lastResponse timestamp
 	lastProbe    timestamp
 	pings        singleflight.Group
@@ -47,7 +47,7 @@ type upstream struct {
 func (u *upstream) succeed() {
 	u.lastResponse.touch()
 	u.served.Store(true)
-	u.suspicions.Store(0)
+	u.failures.Store(0)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.ejected.Store(false)
@@ -57,11 +57,11 @@ func (u *upstream) succeed() {
 	}
 }
 
-// missSite records a site that u did not reach, and returns the number of distinct ones.
-func (u *upstream) missSite(site string) int {
+// recordUnreached records a site that u did not reach, and returns the number of distinct ones.
+func (u *upstream) recordUnreached(site string) int {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if len(u.unreached) < maxStrikes && !slices.Contains(u.unreached, site) {
+	if len(u.unreached) < ejectionThreshold && !slices.Contains(u.unreached, site) {
 		u.unreached = append(u.unreached, site)
 	}
 	return len(u.unreached)

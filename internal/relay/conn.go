@@ -24,24 +24,24 @@ func Hijack(w http.ResponseWriter) (conn net.Conn, buffered []byte, err error) {
 // wrapper is a connection layered on another, such as a *tls.Conn.
 type wrapper interface{ NetConn() net.Conn }
 
-// closeWrite half-closes c, or returns errors.ErrUnsupported.
-func closeWrite(c io.Closer) error {
+// CloseWrite half-closes c, or returns errors.ErrUnsupported.
+func CloseWrite(c io.Closer) error {
 	switch c := c.(type) {
 	case interface{ CloseWrite() error }:
 		return c.CloseWrite()
 	case wrapper:
-		return closeWrite(c.NetConn())
+		return CloseWrite(c.NetConn())
 	}
 	return errors.ErrUnsupported
 }
 
-// reset closes c with a TCP reset, so that the peer cannot take a cut stream for a complete one.
-func reset(c io.Closer) {
+// Reset closes c with a TCP reset, so that the peer cannot take a cut stream for a complete one.
+func Reset(c io.Closer) {
 	switch c := c.(type) {
 	case interface{ SetLinger(seconds int) error }:
 		_ = c.SetLinger(0)
 	case wrapper:
-		reset(c.NetConn()) // first, or TLS would announce a clean end
+		Reset(c.NetConn()) // first, or TLS would announce a clean end
 	}
 	_ = c.Close()
 }

@@ -103,7 +103,7 @@ func (d *download) finish(cut bool) {
 	if cut && unknownLength && !x.r.ProtoAtLeast(1, 1) {
 		// Without chunks, a normal close marks the end of the body.
 		if conn, _, err := Hijack(x.w); err == nil {
-			reset(conn)
+			Reset(conn)
 		}
 	}
 	for name, values := range d.res.Trailer {

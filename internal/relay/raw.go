@@ -49,7 +49,7 @@ func (r *rawResponse) finish(cut bool) {
 		writeFields(r.out, r.res.Trailer)
 	}
 	if r.out.Flush() != nil || (cut && !r.chunked && r.res.ContentLength < 0) {
-		reset(r.conn)
+		Reset(r.conn)
 		return
 	}
 	_ = r.conn.Close()

@@ -64,8 +64,8 @@ func (p *pair) expire() {
 func (p *pair) close() {
 	p.closeOnce.Do(func() {
 		if p.aborted.Load() {
-			reset(p.up.src)
-			reset(p.up.dst)
+			Reset(p.up.src)
+			Reset(p.up.dst)
 			return
 		}
 		_ = p.up.src.Close()
@@ -108,7 +108,7 @@ func (s *stream) end(err error) {
 	case errors.Is(err, io.EOF):
 		if !last && !p.aborted.Load() {
 			p.idle.limit(p.HalfCloseTimeout)
-			if !errors.Is(closeWrite(s.dst), errors.ErrUnsupported) {
+			if !errors.Is(CloseWrite(s.dst), errors.ErrUnsupported) {
 				return
 			}
 		}

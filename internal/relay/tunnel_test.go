@@ -150,7 +150,7 @@ func TestTunnel_RelaysAndCountsAcrossHalfClose(t *testing.T) {
 		r := l.start(t, Tunnel{Count: func(s, r int64) { sent.Add(s); received.Add(r) }})
 		transfer(t, r.client, r.server, up)
 		require.Eventually(t, func() bool { return sent.Load() == up }, waitTimeout, time.Millisecond)
-		require.NoError(t, closeWrite(r.client))
+		require.NoError(t, CloseWrite(r.client))
 		require.NoError(t, drain(r.server))
 		transfer(t, r.server, r.client, down)
 		require.NoError(t, r.server.Close())
@@ -168,7 +168,7 @@ func TestTunnel_PassesOnResets(t *testing.T) {
 			a, b := l.start(t, Tunnel{}), l.start(t, Tunnel{})
 			for from, to := range map[net.Conn]net.Conn{a.client: a.server, b.server: b.client} {
 				transfer(t, from, to, size)
-				reset(from)
+				Reset(from)
 				require.ErrorIs(t, drain(to), syscall.ECONNRESET)
 			}
 			await(t, a.done)
@@ -219,7 +219,7 @@ func TestTunnel_TimeoutsCountSilence(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r, want := legs{duplexLeg, duplexLeg}.start(t, c.tunnel), c.want*time.Second
 				if c.halfClose {
-					require.NoError(t, closeWrite(r.client))
+					require.NoError(t, CloseWrite(r.client))
 				}
 				for range 5 {
 					<-time.After(want - 1)

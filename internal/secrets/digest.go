@@ -32,10 +32,11 @@ func (s *Store) InstanceLogin(installation string, ref v1.SecretRef) (_ provider
 	if err != nil {
 		return providers.Login{}, "", err
 	}
-	if err := checkInstanceLogin(user, password); err != nil {
+	login := providers.Login{User: user, Password: password}
+	// A provider sees the login only on create, after the working instance has been deleted.
+	if err := login.Validate(); err != nil {
 		return providers.Login{}, "", &Error{Ref: ref, Class: providers.ErrTransient, Err: err}
 	}
-	login := providers.Login{User: user, Password: password}
 	return login, s.digest(login, path.Join("egressfleet", installation, secretDir(ref), ref.Key)), nil
 }
 

@@ -2,17 +2,10 @@ package secrets
 
 import (
 	"errors"
-	"fmt"
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
-)
-
-// The limits of a bcrypt htpasswd file, which the kubernetes provider uses.
-const (
-	maxUserBytes     = 255
-	maxPasswordBytes = 72
 )
 
 // Login reads a secret that holds user:password. Its errors are of type *Error.
@@ -39,18 +32,4 @@ func ParseLogin(text string) (user, password string, err error) {
 		return "", "", errors.New("the proxy's credentials contain a control character")
 	}
 	return user, password, nil
-}
-
-// checkInstanceLogin rejects a parsed login that a provider might refuse. A provider sees the login
-// only on create, after the working instance has been deleted. Errors omit the values.
-func checkInstanceLogin(user, password string) error {
-	switch {
-	case password == "":
-		return errors.New("the password is empty; use the form user:password")
-	case len(password) > maxPasswordBytes:
-		return fmt.Errorf("the password is too long; use 1 to %d bytes", maxPasswordBytes)
-	case len(user) > maxUserBytes, strings.IndexAny(user, "# \t") == 0:
-		return fmt.Errorf("the user name is invalid; use 1 to %d bytes, not starting with # or white space", maxUserBytes)
-	}
-	return nil
 }

@@ -110,7 +110,7 @@ func (s *Store) read(ref v1.SecretRef) ([]byte, providers.Class, error) {
 }
 
 var (
-	errNoDirectory = errors.New("this worker has no secretsDir configured")
+	errNoDirectory = errors.New("this process has no secretsDir configured")
 	errTooLarge    = errors.New("it is too large")
 	errInvalidRef  = errors.New("invalid reference")
 )

@@ -1,17 +1,10 @@
 package kubernetes
 
 import (
-	"strings"
-
 	"golang.org/x/crypto/bcrypt"
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
-)
-
-const (
-	maxUserBytes     = 255
-	maxPasswordBytes = 72 // bcrypt ignores the rest
 )
 
 // loginConf makes Squid require the login. Squid caches a verified login, so one helper is
@@ -27,16 +20,8 @@ http_access deny !logged_in
 
 // checkLogin rejects what Squid's password file cannot hold. Errors omit the values.
 func checkLogin(l providers.Login) error {
-	switch {
-	case l.IsZero():
-		return nil
-	case l.User == "", len(l.User) > maxUserBytes,
-		strings.ContainsAny(l.User[:1], "# \t"), strings.ContainsAny(l.User, ":\r\n\x00"):
-		return providerkit.Permanentf("spec.authRef: Squid cannot store the user name; use 1 to %d bytes "+
-			"without a colon or line break, not starting with # or white space", maxUserBytes)
-	case l.Password == "", len(l.Password) > maxPasswordBytes:
-		return providerkit.Permanentf("spec.authRef: the password's length is out of range; use 1 to %d bytes",
-			maxPasswordBytes)
+	if err := l.Validate(); err != nil {
+		return providerkit.Permanentf("spec.authRef: %w", err)
 	}
 	return nil
 }

@@ -136,7 +136,7 @@ func healthy() map[string]reasonText {
 		v1.ReasonHealthy:     {why: "A TLS probe through it reached the target"},
 		v1.ReasonUnreachable: {why: "The probe could not connect or got no response", quoteMessage: true},
 		v1.ReasonAuthRequired: {
-			why: "It requires credentials", quoteMessage: true, help: "Set or correct spec.authRef.",
+			why: "It requires credentials", quoteMessage: true, help: "Set or correct spec.authRef or healthCheck.proxyAuthRef.",
 		},
 		v1.ReasonRefused: {
 			why: "It rejects the probe", quoteMessage: true,

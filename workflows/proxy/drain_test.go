@@ -2,9 +2,11 @@ package proxy
 
 import (
 	"errors"
+	"sync"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/converter"
 	"go.temporal.io/sdk/workflow"
@@ -49,10 +51,12 @@ func (f *fixture) expectDrainUntil(end time.Duration) {
 }
 
 func (f *fixture) expectDeleteBy(d time.Duration) {
-	f.at(d, func() {
-		require.Equal(f.t, 1, f.backend.Calls(providers.OpDelete))
-		require.False(f.t, f.status().Draining())
+	check := sync.OnceFunc(func() {
+		assert.Equal(f.t, 1, f.backend.Calls(providers.OpDelete))
+		assert.False(f.t, f.status().Draining())
 	})
+	f.at(d, check)
+	f.t.Cleanup(check) // the callback does not run if the workflow closes before d
 }
 
 func (f *fixture) forceDelete() { f.update(UpdateDelete, "force", DeleteInput{Force: true}) }

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// siteName is a name, so that the gateway does the same work as for a real site. Nobody dials it.
+	// siteName is a name, so that the gateway does the same work as for a real site. It is never resolved.
 	siteName = "www.site.test"
 	anyExit  = "crawler" // a user name that selects every upstream
 	// connTimeout turns a hanging proxy into an error.

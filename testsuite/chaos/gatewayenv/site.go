@@ -31,7 +31,7 @@ const (
 type site struct {
 	address     string      // for plain requests
 	free        chan string // addresses for tunnels, least recently used first
-	slowTunnels chan string // exit IPs of slow responses as they start; dropped if nobody waits
+	slowTunnels chan string // exit IPs of slow responses as they start; dropped without a receiver
 
 	mu     sync.Mutex
 	owners map[string]uint64 // latest request id by tunnel address
