@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egressfleet/egressfleet/testsuite/harness/program"
+
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
@@ -54,7 +56,7 @@ type nginx struct {
 
 // newNginx starts a private nginx that serves files. It does not touch the system's instance.
 func newNginx(ctx context.Context, files map[string][]byte) (n *nginx, err error) {
-	program, err := findNginx()
+	program, err := program.LookPath("nginx")
 	if err != nil {
 		return nil, err
 	}
@@ -81,16 +83,6 @@ func newNginx(ctx context.Context, files map[string][]byte) (n *nginx, err error
 		return n, err
 	}
 	return n, waitListening(ctx, n.address)
-}
-
-func findNginx() (string, error) {
-	for _, name := range []string{"nginx", "/usr/sbin/nginx"} {
-		if path, err := exec.LookPath(name); err == nil {
-			return path, nil
-		}
-	}
-	return "", errors.New("nginx, the baseline, is not installed; " +
-		"on Debian: apt-get install -y --no-install-recommends nginx")
 }
 
 // write creates the configuration and files, readable by nginx's unprivileged workers.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
@@ -62,7 +61,7 @@ func squid() subject {
 // baseline runs a private instance of an installed proxy as a single process.
 func baseline(name string, config func(*testbed) string, args ...string) subject {
 	return subject{name: name, start: func(ctx context.Context, b *testbed) error {
-		path, err := findProgram(name)
+		path, err := program.LookPath(name)
 		if err != nil {
 			return err
 		}
@@ -87,13 +86,4 @@ func baseline(name string, config func(*testbed) string, args ...string) subject
 		b.pid = p.PID()
 		return nil
 	}}
-}
-
-func findProgram(name string) (string, error) {
-	for _, candidate := range []string{name, "/usr/sbin/" + name} {
-		if path, err := exec.LookPath(candidate); err == nil {
-			return path, nil
-		}
-	}
-	return "", fmt.Errorf("not installed; on Debian: apt-get install -y --no-install-recommends %s", name)
 }

@@ -1,6 +1,7 @@
 package program
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -58,4 +59,14 @@ func commandLinesFromProc() (map[string][]string, error) {
 		all[filepath.Base(filepath.Dir(file))] = strings.Split(strings.Trim(string(raw), "\x00"), "\x00")
 	}
 	return all, err
+}
+
+// LookPath finds a server on PATH or in /usr/sbin. Its Debian package must have the same name.
+func LookPath(name string) (string, error) {
+	for _, candidate := range []string{name, "/usr/sbin/" + name} {
+		if path, err := exec.LookPath(candidate); err == nil {
+			return path, nil
+		}
+	}
+	return "", fmt.Errorf("%s is not installed; on Debian: apt-get install -y --no-install-recommends %[1]s", name)
 }

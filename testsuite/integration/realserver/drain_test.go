@@ -40,8 +40,10 @@ func TestDrain_DeleteWaitsForTimeout(t *testing.T) {
 	for _, ev := range fx.history("").Events {
 		if ev.GetActivityTaskScheduledEventAttributes().GetActivityType().GetName() == "DeleteInstance" {
 			require.False(t, ev.EventTime.AsTime().Before(p.Status.DrainUntil))
+			return
 		}
 	}
+	require.Fail(t, "DeleteInstance was not scheduled")
 }
 
 func TestDrain_ReplaceWaitsForTimeout(t *testing.T) {
@@ -114,7 +116,7 @@ func TestAuthRef_UpgradesOlderRunAndStaysOutOfHistory(t *testing.T) {
 	require.Equal(t, password, fx.backend.Requests()[1].Login.Password)
 	fx.deleteAndVerify()
 	require.Contains(t, fx.history("").String(), v1.ReasonDraining)
-	require.NotContains(t, fx.history("").String(), password)
+	require.NotContains(t, fx.history(first).String()+fx.history("").String(), password)
 }
 
 // firstRunOnV10 is an interceptor that starts each Proxy's first run on workflow version 10.

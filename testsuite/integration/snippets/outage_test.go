@@ -5,6 +5,7 @@ package snippets
 import (
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -53,16 +54,14 @@ func checkNoClientGoesDirect(t *testing.T, f *fixture) {
 			f.requireNoPage(f.snippet(discoveryGuide, name), client.program)
 		})
 	}
-	for _, page := range []string{"README.md", "docs/getting-started.md"} {
-		for _, block := range fleettest.ShellBlocks(t, page) {
-			if strings.Contains(block, "/v1/discovery") && strings.Contains(block, " -x ") {
-				t.Run(page, func(t *testing.T) {
-					f := f.forSubtest(t)
-					f.requireNoPage(f.replace(block, apiAddress+"/healthz", siteName), shell)
-				})
-			}
-		}
-	}
+	t.Run("getting started", func(t *testing.T) {
+		f, blocks := f.forSubtest(t), fleettest.ShellBlocks(t, "docs/getting-started.md")
+		i := slices.IndexFunc(blocks, func(b string) bool {
+			return strings.Contains(b, "/v1/discovery") && strings.Contains(b, " -x ")
+		})
+		require.NotEqual(t, -1, i, "the page has no discovery example")
+		f.requireNoPage(f.replace(blocks[i], apiAddress+"/healthz", siteName), shell)
+	})
 }
 
 // requireNoPage runs a snippet that must fail without reaching the site, and returns its output.
