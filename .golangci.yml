@@ -96,7 +96,9 @@ linters:
           list-mode: lax
           files: ["${base-path}/providers/*/**", "!${base-path}/providers/all/*", "!${base-path}/providers/registry/*", "!${base-path}/providers/decorators/*", "!$test"]
           deny:
+            - pkg: github.com/egressfleet/egressfleet/providers/aws$
             - pkg: github.com/egressfleet/egressfleet/providers/gcp$
+            - pkg: github.com/egressfleet/egressfleet/providers/hetzner$
             - pkg: github.com/egressfleet/egressfleet/providers/kubernetes$
             - pkg: github.com/egressfleet/egressfleet/providers/kvm$
             - pkg: github.com/egressfleet/egressfleet/providers/local$
@@ -192,8 +194,8 @@ linters:
     rules:
       # Most forbidigo patterns apply only to workflows or providers.
       - {linters: [forbidigo], path-except: '^workflows/', text: "in a workflow"}
-      - {linters: [forbidigo], path-except: '^providers/(gcp|kubernetes|kvm|local|providerkit)/', text: "in a provider"}
-      - {linters: [forbidigo], path-except: '^(workflows|providers/(gcp|kubernetes|kvm|local|providerkit))/', text: "caller's context"}
+      - {linters: [forbidigo], path-except: '^providers/(aws|gcp|hetzner|kubernetes|kvm|local|providerkit)/', text: "in a provider"}
+      - {linters: [forbidigo], path-except: '^(workflows|providers/(aws|gcp|hetzner|kubernetes|kvm|local|providerkit))/', text: "caller's context"}
       - {linters: [forbidigo], path: '_test\.go$', text: "in a workflow|in a provider|caller's context"}
       # The local proxy's own process has no caller.
       - {linters: [forbidigo], path: '^providers/local/serve\.go$', text: "in a provider|caller's context"}

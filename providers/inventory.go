@@ -15,8 +15,8 @@ type Inventorier interface {
 type Inventory struct {
 	Instances []Instance
 	Leftovers []Leftover // secondary resources without an instance
-	// Omitted lists the locations (ID prefixes) or IDs that could not be read. Callers must not
-	// treat instances there as missing.
+	// Omitted lists the locations (ID prefixes) or IDs that could not be read. It includes those
+	// whose pages may have skipped an entry. Callers must not treat instances there as missing.
 	Omitted []string
 }
 

@@ -7,7 +7,7 @@ type Profiler interface {
 }
 
 // Profile records a provider's choice on each axis along which backends may differ. The
-// conformance suite requires every field to be set.
+// conformance suite requires every field but UserData to be set.
 type Profile struct {
 	Readiness          Readiness
 	CreateReturn       CreateReturn
@@ -28,7 +28,18 @@ type Profile struct {
 	Logging            Logging
 	ChildSpans         ChildSpans
 	BackendTest        BackendTest
+
+	UserData UserData
 }
+
+// UserData is the kind of user-data that a backend delivers unchanged. Contract §2.1.
+type UserData string
+
+// The kinds of user-data.
+const (
+	UserDataBinary UserData = ""     // any bytes
+	UserDataText   UserData = "text" // UTF-8 without NUL; Create rejects anything else
+)
 
 // Each axis has its own type, so that a choice cannot be assigned to the wrong one.
 type (

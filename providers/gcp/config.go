@@ -2,9 +2,10 @@ package gcp
 
 import (
 	"cmp"
-	"fmt"
 	"regexp"
 	"time"
+
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // Config is the gcp block of the providers file.
@@ -103,11 +104,11 @@ func (c Config) resolve() (settings, error) {
 	for _, check := range []func() error{
 		c.checkNames, c.checkZones, c.checkChoices, c.checkLabels, c.checkRanges, c.checkInsecure, c.checkEndpoint,
 		func() (err error) {
-			s.stockoutTTL, err = parseDuration("stockoutMemory", c.StockoutMemory, defaultStockoutTTL)
+			s.stockoutTTL, err = providerkit.ParseDuration("stockoutMemory", c.StockoutMemory, defaultStockoutTTL)
 			return err
 		},
 		func() (err error) {
-			s.callTimeout, err = parseDuration("callTimeout", c.CallTimeout, defaultCallTimeout)
+			s.callTimeout, err = providerkit.ParseDuration("callTimeout", c.CallTimeout, defaultCallTimeout)
 			return err
 		},
 	} {
@@ -116,15 +117,4 @@ func (c Config) resolve() (settings, error) {
 		}
 	}
 	return s, nil
-}
-
-func parseDuration(key, text string, fallback time.Duration) (time.Duration, error) {
-	if text == "" {
-		return fallback, nil
-	}
-	d, err := time.ParseDuration(text)
-	if err != nil || d <= 0 {
-		return 0, fmt.Errorf("%s: %q is not a positive duration, such as 10m", key, text)
-	}
-	return d, nil
 }

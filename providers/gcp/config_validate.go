@@ -3,12 +3,10 @@ package gcp
 import (
 	"errors"
 	"fmt"
-	"net/netip"
-	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 func (c Config) checkNames() error {
@@ -82,27 +80,16 @@ func (c Config) checkRanges() error {
 	if c.Firewall != firewallManaged && len(c.SourceRanges) > 0 {
 		return fmt.Errorf("sourceRanges: %q requires firewall %q", c.SourceRanges, firewallManaged)
 	}
-	for i, text := range c.SourceRanges {
-		if prefix, err := netip.ParsePrefix(text); err != nil || prefix.Masked() != prefix {
-			return fmt.Errorf("sourceRanges[%d]: %q is not a CIDR, such as 203.0.113.0/24", i, text)
-		}
-	}
-	return nil
+	_, err := providerkit.ParseRanges("sourceRanges", c.SourceRanges)
+	return err
 }
 
 func (c Config) checkEndpoint() error {
-	if c.Endpoint == "" {
+	err := providerkit.CheckEndpoint(c.Endpoint, "https://compute.googleapis.com")
+	if c.InsecureNoAuthentication && errors.Is(err, providerkit.ErrPlaintextEndpoint) {
 		return nil
 	}
-	// The error omits the value, because user info or a query could hold a secret.
-	u, err := url.Parse(c.Endpoint)
-	if err != nil || u.Host == "" || u.User != nil || u.RawQuery != "" || !strings.HasPrefix(u.Scheme, "http") {
-		return errors.New("endpoint: is not the URL of a server, such as https://compute.googleapis.com")
-	}
-	if u.Scheme != "https" && !c.InsecureNoAuthentication && !isLoopback(u.Hostname()) {
-		return fmt.Errorf("endpoint: %q would send credentials unencrypted; use https", u.Scheme+"://"+u.Host)
-	}
-	return nil
+	return err
 }
 
 func (c Config) checkInsecure() error {
@@ -115,9 +102,4 @@ func (c Config) checkInsecure() error {
 		return fmt.Errorf("credentialsFile: %q cannot be combined with insecureNoAuthentication", c.CredentialsFile)
 	}
 	return nil
-}
-
-func isLoopback(host string) bool {
-	addr, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && addr.IsLoopback()
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
+
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // failedOperation is the error of a failed operation. Google's client drops the codes, which
@@ -19,7 +21,7 @@ type failedOperation struct {
 }
 
 func (f *failedOperation) Error() string {
-	return cmp.Or(truncate(strings.Join(f.reasons, ", ")), fmt.Sprintf("HTTP %d", f.status)) + ": " + f.message
+	return cmp.Or(providerkit.Truncate(strings.Join(f.reasons, ", ")), fmt.Sprintf("HTTP %d", f.status)) + ": " + f.message
 }
 
 // notFound reports whether the operation's target did not exist.
@@ -48,7 +50,7 @@ func failureOf(op *computepb.Operation) *failedOperation {
 		}
 	}
 	message := cmp.Or(strings.Join(texts, " "), op.GetHttpErrorMessage())
-	return &failedOperation{reasons: codes, message: truncate(message), status: status}
+	return &failedOperation{reasons: codes, message: providerkit.Truncate(message), status: status}
 }
 
 // appendNew appends text unless it is empty or already present.

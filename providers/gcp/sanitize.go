@@ -2,7 +2,6 @@ package gcp
 
 import (
 	"context"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -37,9 +36,6 @@ func reasons(e *googleapi.Error) (all []string) {
 	return all
 }
 
-// maxMessageBytes is longer than any of Google's own messages.
-const maxMessageBytes = 2000
-
 // sanitize drops the parts of an error that could echo the request or a credential: headers,
 // body and details. If ctx is done, it returns the context's cause.
 func sanitize(ctx context.Context, err error) error {
@@ -59,9 +55,9 @@ func sanitize(ctx context.Context, err error) error {
 	if !ok {
 		return err
 	}
-	out := &googleapi.Error{Code: e.Code, Message: truncate(e.Message)}
+	out := &googleapi.Error{Code: e.Code, Message: providerkit.Truncate(e.Message)}
 	for _, reason := range reasons(e) {
-		out.Errors = append(out.Errors, googleapi.ErrorItem{Reason: truncate(reason)})
+		out.Errors = append(out.Errors, googleapi.ErrorItem{Reason: providerkit.Truncate(reason)})
 	}
 	return &apiError{out, len(e.Body)}
 }
@@ -88,38 +84,13 @@ func (r *apiError) Error() string {
 
 func (r *apiError) Unwrap() error { return r.api }
 
-func truncate(text string) string {
-	if len(text) > maxMessageBytes {
-		return strings.ToValidUTF8(text[:maxMessageBytes], "") + "…"
-	}
-	return text
-}
-
-// minEchoBytes is the shortest match with user-data that is not treated as coincidence.
-const minEchoBytes = 8
-
 // redactUserData replaces an API message that contains user-data. The API quotes invalid values.
 func redactUserData(err error, userData []byte) error {
 	r, ok := errors.AsType[*apiError](err)
-	if !ok || !containsUserData(r.api.Message, userData) {
+	if !ok || !providerkit.ContainsUserData(r.api.Message, userData) {
 		return err
 	}
 	api := *r.api
 	api.Message = "message redacted because it contains user-data"
 	return &apiError{&api, r.size}
-}
-
-// containsUserData reports whether message contains a line of userData or the start of its
-// base64 encoding.
-func containsUserData(message string, userData []byte) bool {
-	encoded := base64.StdEncoding.EncodeToString(userData)
-	if len(encoded) >= 2*minEchoBytes && strings.Contains(message, encoded[:2*minEchoBytes]) {
-		return true
-	}
-	for line := range strings.Lines(string(userData)) {
-		if line = strings.TrimSpace(line); len(line) >= minEchoBytes && strings.Contains(message, line) {
-			return true
-		}
-	}
-	return false
 }

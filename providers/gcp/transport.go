@@ -9,10 +9,9 @@ import (
 	"go.opentelemetry.io/otel/trace"
 	"google.golang.org/api/option"
 	transport "google.golang.org/api/transport/http"
-)
 
-// idlePerHost is high because all concurrent requests go to one host.
-const idlePerHost = 32
+	"github.com/egressfleet/egressfleet/providers/providerkit"
+)
 
 // clients holds Google's API clients, which share one connection pool.
 type clients struct {
@@ -29,12 +28,7 @@ type clients struct {
 }
 
 func newClients(ctx context.Context, s settings) (clients, error) {
-	base, ok := http.DefaultTransport.(*http.Transport)
-	if !ok {
-		base = new(http.Transport)
-	}
-	c := clients{base: base.Clone(), options: []option.ClientOption{option.WithLogger(discardLogger())}}
-	c.base.MaxIdleConnsPerHost = idlePerHost
+	c := clients{base: providerkit.NewTransport(), options: []option.ClientOption{option.WithLogger(discardLogger())}}
 	roundTripper, err := newRoundTripper(ctx, s, c.base)
 	if err != nil {
 		return clients{}, err

@@ -15,6 +15,10 @@ func errorRows() []Row {
 			Name: "ErrorsSayWhatFailed", Section: "5", run: errorsSayWhatFailed,
 			Breaks: "the workflow takes the wrong branch, and metrics and spans get the wrong labels",
 		},
+		{
+			Name: "ThrottlingCarriesRetryAfter", Section: "5", Needs: "Lab.Throttle", run: throttlingCarriesRetryAfter,
+			Breaks: "a rate limit that clears in seconds delays a proxy for five minutes",
+		},
 	}
 }
 
@@ -64,4 +68,14 @@ func errorsSayWhatFailed(f *fixture) {
 			f.requireError(c.run(cancelled), c.op, providers.ErrTransient)
 		}
 	}
+}
+
+func throttlingCarriesRetryAfter(f *fixture) {
+	req := f.request()
+	defer f.suite.Lab.Throttle(f.hostT, f.p)()
+	ctx, cancel := f.callContext()
+	defer cancel()
+	_, err := f.p.Create(ctx, req)
+	f.requireError(err, providers.OpCreate, providers.ErrQuotaExceeded)
+	require.Positive(f, providers.RetryAfter(err), "retry-after of: %v", err)
 }

@@ -43,6 +43,12 @@ func profileOf(t T, p providers.Provider) providers.Profile {
 	return profiler.Profile()
 }
 
+// specMark is a typical mark of 328 bytes, which is more than a label holds on most clouds.
+const specMark = `{"placement":{"region":"us-central1","machineType":"e2-small"},"port":3128,` +
+	`"cloudInit":{"inline":"sha256:9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08"},` +
+	`"cloudInitSHA256":"9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08",` +
+	`"specHash":"v1:5d41402abc4b2a76b9719d911017c592","pool":"news-crawler"}`
+
 // request returns a request with a random UID and registers it for cleanup.
 func (f *fixture) request() providers.CreateRequest {
 	uid := "providertest-" + rand.Text()
@@ -50,7 +56,7 @@ func (f *fixture) request() providers.CreateRequest {
 	req := providers.CreateRequest{
 		Name: providers.NameFromUID(uid), UID: uid, Attempt: 1, Installation: f.suite.Installation,
 		Owner:    providers.Owner("providertest", "proxy-of-a-row"),
-		SpecMark: `{"port":3128,"specHash":"v1-providertest"}`,
+		SpecMark: specMark,
 		Port:     3128,
 	}
 	if f.suite.Request != nil {

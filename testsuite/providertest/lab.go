@@ -61,6 +61,11 @@ type Lab struct {
 	Silence func(t *testing.T, p providers.Provider) (restore func())
 	// Lag hides new instances from reads for a while.
 	Lag func(t *testing.T, p providers.Provider) (restore func())
+	// Throttle makes the backend reject every call for exceeding its rate limit.
+	Throttle func(t *testing.T, p providers.Provider) (restore func())
+	// DeleteBetweenPages makes the backend list two instances per page, and remove the next of ids
+	// at once each time it has served a page.
+	DeleteBetweenPages func(t *testing.T, p providers.Provider, ids []string) (restore func())
 	// FailLate makes the backend accept the next create and then fail it with class.
 	FailLate func(t *testing.T, p providers.Provider, class providers.Class)
 	// Lock makes a backend task lock the instance.

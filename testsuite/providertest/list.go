@@ -44,6 +44,10 @@ func listRows() []Row {
 			Name: "InventoryAgreesWithTheList", Section: "2.4", Needs: "Inventory", run: inventoryAgrees,
 			Breaks: "GC and the drift sweep see different instances",
 		},
+		{
+			Name: "SkippedEntryIsNotAbsent", Section: "2.4", Needs: "Lab.DeleteBetweenPages", run: skippedEntryIsNotAbsent,
+			Breaks: "a deletion completes while its instance still runs",
+		},
 	}
 }
 
@@ -152,4 +156,37 @@ func inventoryAgrees(f *fixture) {
 	for _, found := range inventory.Instances {
 		require.Equal(f, f.suite.Installation, found.Installation, "installation of %s", found.ID)
 	}
+}
+
+// skippedEntryIsNotAbsent deletes the first entries during a listing, which moves later ones to
+// numbered pages that were already read.
+func skippedEntryIsNotAbsent(f *fixture) {
+	const created, deleted = 7, 2
+	var ids []string
+	for _, req := range f.requests(created) {
+		f.waitRunning(f.create(req), ignoreInstance)
+		ids = append(ids, f.waitListedOnce(req.UID).ID)
+	}
+	defer f.suite.Lab.DeleteBetweenPages(f.hostT, f.p, ids[:deleted])()
+	inventory, err := f.tryInventory()
+	if err != nil {
+		f.requireError(err, providers.OpList, providers.ErrTransient)
+		return
+	}
+	for _, id := range ids[deleted:] {
+		listed := slices.ContainsFunc(inventory.Instances, func(i providers.Instance) bool { return i.ID == id })
+		omitted := slices.ContainsFunc(inventory.Omitted, func(prefix string) bool { return strings.HasPrefix(id, prefix) })
+		require.True(f, listed || omitted, "%s exists, but is neither listed nor reported as omitted", id)
+	}
+}
+
+// tryInventory lists the provider as the activities do.
+func (f *fixture) tryInventory() (providers.Inventory, error) {
+	ctx, cancel := f.callContext()
+	defer cancel()
+	if inventorier, ok := providers.As[providers.Inventorier](f.p); ok {
+		return inventorier.Inventory(ctx)
+	}
+	list, err := f.p.ListByTag(ctx)
+	return providers.Inventory{Instances: list}, err
 }

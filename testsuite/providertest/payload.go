@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
+	"encoding/hex"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -24,6 +25,12 @@ func payloadRows() []Row {
 		{
 			Name: "CloudInitArrivesWhole", Section: "2.1", Needs: "Lab.Delivered", run: cloudInitArrivesWhole,
 			Breaks: "the guest receives corrupted user-data, and the proxy never starts",
+		},
+		{
+			Name: "BinaryCloudInitIsPermanent", Section: "2.1", run: binaryCloudInitIsPermanent,
+			applies: when(func(p providers.Profile) bool { return p.UserData == providers.UserDataText },
+				"the backend accepts binary user-data"),
+			Breaks: "a text-only backend corrupts the user-data, and the proxy never starts",
 		},
 		{
 			Name: "TooLargeCloudInitIsPermanent", Section: "2.1", Needs: "Lab.MaxCloudInit", run: tooLargeCloudInit,
@@ -86,7 +93,11 @@ func cloudInitArrivesWhole(f *fixture) {
 	large := make([]byte, size)
 	_, err := rand.Read(large)
 	require.NoError(f, err)
-	for _, sent := range [][]byte{large, []byte("#cloud-config\r\n\tкey: \"$x\" %s {{ y }}\n\n"), {0, 0xff, '\n', 0xfe}} {
+	samples := [][]byte{large, binaryCloudInit()}
+	if f.profile.UserData == providers.UserDataText {
+		samples = [][]byte{hex.AppendEncode(nil, large)[:size]}
+	}
+	for _, sent := range append(samples, []byte("#cloud-config\r\n\tкey: \"$x\" %s {{ y }}\n\n")) {
 		req := f.request()
 		req.CloudInit = bytes.Clone(sent)
 		id := f.create(req)
@@ -95,6 +106,19 @@ func cloudInitArrivesWhole(f *fixture) {
 			len(got), len(sent))
 		f.delete(id)
 	}
+}
+
+func binaryCloudInit() []byte { return []byte{0, 0xff, '\n', 0xfe} }
+
+func binaryCloudInitIsPermanent(f *fixture) {
+	req := f.request()
+	req.CloudInit = binaryCloudInit()
+	ctx, cancel := f.callContext()
+	defer cancel()
+	_, err := f.p.Create(ctx, req)
+	f.requireError(err, providers.OpCreate, providers.ErrPermanent)
+	require.ErrorContains(f, err, "cloudInit", "the error must name the field")
+	require.Empty(f, f.listByUID(req.UID), "a rejected Create must create nothing")
 }
 
 func tooLargeCloudInit(f *fixture) {

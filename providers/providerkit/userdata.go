@@ -1,0 +1,41 @@
+package providerkit
+
+import (
+	"bytes"
+	"encoding/base64"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/egressfleet/egressfleet/providers"
+)
+
+// CheckUserData returns an ErrPermanent unless a backend that takes up to limit bytes in the given
+// format can deliver userData unchanged.
+func CheckUserData(userData []byte, limit int, format providers.UserData) error {
+	if len(userData) > limit {
+		return Permanentf("spec.cloudInit: %d bytes exceed the backend's limit of %d; "+
+			"shorten it, or move its files into the image", len(userData), limit)
+	}
+	if format == providers.UserDataText && (!utf8.Valid(userData) || bytes.IndexByte(userData, 0) >= 0) {
+		return Permanentf("spec.cloudInit: the backend accepts only text; use UTF-8 without NUL bytes, uncompressed")
+	}
+	return nil
+}
+
+// minEchoBytes is the shortest match with user-data that is not treated as coincidence.
+const minEchoBytes = 8
+
+// ContainsUserData reports whether message contains a line of userData or the start of its base64
+// encoding. APIs quote the values that they reject, and user-data may hold secrets.
+func ContainsUserData(message string, userData []byte) bool {
+	encoded := base64.StdEncoding.EncodeToString(userData)
+	if len(encoded) >= 2*minEchoBytes && strings.Contains(message, encoded[:2*minEchoBytes]) {
+		return true
+	}
+	for line := range strings.Lines(string(userData)) {
+		if line = strings.TrimSpace(line); len(line) >= minEchoBytes && strings.Contains(message, line) {
+			return true
+		}
+	}
+	return false
+}
