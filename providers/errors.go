@@ -12,7 +12,7 @@ type Class string
 // The error classes. Contract §5.
 const (
 	ErrNotFound      Class = "NotFound"      // the instance is gone; returned only by Get
-	ErrQuotaExceeded Class = "QuotaExceeded" // out of quota or capacity, or rate limited
+	ErrQuotaExceeded Class = "QuotaExceeded" // out of quota or capacity, or rate limited; see WithRetryAfter
 	ErrTransient     Class = "Transient"     // a retry may succeed; the default
 	ErrPermanent     Class = "Permanent"     // the spec or configuration must change
 )

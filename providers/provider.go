@@ -30,7 +30,8 @@ type Provider interface {
 
 	// ListByTag returns the installation's managed instances, each with its ID, UID and
 	// CreatedAt. Orphan GC, drift detection and adoption act on the result, so it must fail
-	// rather than return unreliable entries. Omitting an instance is safe. Contract §2.4.
+	// rather than return unreliable entries. It must not skip an instance between pages.
+	// Contract §2.4.
 	ListByTag(ctx context.Context) ([]Instance, error)
 }
 

@@ -5,9 +5,11 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // Create is idempotent by name. An invalid name, or one held by another UID or installation, is
@@ -19,6 +21,9 @@ func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (str
 		if size := len(req.CloudInit); p.maxCloudInit > 0 && size > p.maxCloudInit {
 			return "", p.wrap(providers.ErrPermanent, tgt.op, tgt.id,
 				fmt.Errorf("cloudInit: %d bytes are more than the limit of %d", size, p.maxCloudInit))
+		}
+		if err := providerkit.CheckUserData(req.CloudInit, math.MaxInt, p.Profile().UserData); err != nil {
+			return "", p.wrap(providers.ErrPermanent, tgt.op, tgt.id, err)
 		}
 		p.recordRequest(req)
 		req.Installation = cmp.Or(req.Installation, p.installation)

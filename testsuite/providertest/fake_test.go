@@ -88,12 +88,13 @@ func lab(wrap func(*fake.Faults) providers.Provider, source *credentialSource) p
 			Place: func(req *providers.CreateRequest) { req.Placement.Zone = fake.Elsewhere },
 			Cut:   func(t *testing.T, p providers.Provider) func() { return faultsOf(t, p).CutOff(fake.Elsewhere) },
 		},
-		Mount:   source.mount,
-		Refuse:  func(t *testing.T, p providers.Provider) func() { return faultsOf(t, p).Deny() },
-		Exhaust: func(t *testing.T, p providers.Provider) func() { return faultsOf(t, p).Exhaust() },
-		Confuse: func(t *testing.T, p providers.Provider) func() { return faultsOf(t, p).Confuse() },
-		Silence: func(t *testing.T, p providers.Provider) func() { return faultsOf(t, p).Silence() },
-		Lag:     func(t *testing.T, p providers.Provider) func() { return faultsOf(t, p).Lag(5) },
+		Mount:    source.mount,
+		Refuse:   func(t *testing.T, p providers.Provider) func() { return faultsOf(t, p).Deny() },
+		Exhaust:  func(t *testing.T, p providers.Provider) func() { return faultsOf(t, p).Exhaust() },
+		Confuse:  func(t *testing.T, p providers.Provider) func() { return faultsOf(t, p).Confuse() },
+		Silence:  func(t *testing.T, p providers.Provider) func() { return faultsOf(t, p).Silence() },
+		Lag:      func(t *testing.T, p providers.Provider) func() { return faultsOf(t, p).Lag(5) },
+		Throttle: throttle, DeleteBetweenPages: deleteDuringList,
 		FailLate: func(t *testing.T, p providers.Provider, class providers.Class) {
 			faultsOf(t, p).FailCreate(class, "the task failed")
 		},
@@ -103,6 +104,27 @@ func lab(wrap func(*fake.Faults) providers.Provider, source *credentialSource) p
 		},
 		Odd: func(t *testing.T, p providers.Provider, id string) { faultsOf(t, p).SetState(id, "WEIRD") },
 	}
+}
+
+func throttle(t *testing.T, p providers.Provider) func() {
+	f := faultsOf(t, p)
+	f.Before(providers.OpCreate, func(context.Context) error {
+		cause := providers.WithRetryAfter(errors.New("too many requests"), time.Second)
+		return &providers.Error{Class: providers.ErrQuotaExceeded, Err: cause}
+	})
+	return func() { f.Before(providers.OpCreate, nil) }
+}
+
+// deleteDuringList removes all of ids during a listing, since the fake has only one page.
+func deleteDuringList(t *testing.T, p providers.Provider, ids []string) func() {
+	f := faultsOf(t, p)
+	f.Before(providers.OpList, func(context.Context) error {
+		for _, id := range ids {
+			f.Lose(id)
+		}
+		return nil
+	})
+	return func() { f.Before(providers.OpList, nil) }
 }
 
 // halfWay returns a Lab.HalfWay hook that interrupts Create after its first resource.

@@ -2,6 +2,7 @@ package providertest_test
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"strings"
 	"sync"
@@ -99,6 +100,17 @@ func axesCallMutants() map[string]mutant {
 func refusalMutants() map[string]mutant {
 	identity := withProfile(func(p *providers.Profile) { p.Credentials = providers.CredentialsWorkloadIdentity })
 	return map[string]mutant{
+		"the retry-after is dropped": {
+			row: "ThrottlingCarriesRetryAfter", wantFailure: "retry-after of",
+			mutate: func(m *mutated) {
+				m.mapErrors(func(e *providers.Error) error {
+					if providers.RetryAfter(e) > 0 {
+						e.Err = errors.Unwrap(e.Err)
+					}
+					return e
+				})
+			},
+		},
 		"forbidden Get returns NotFound": {
 			row: "RefusedCredentialIsNeverNotFound", wantFailure: "get with a rejected credential", opts: identity,
 			mutate: func(m *mutated) {

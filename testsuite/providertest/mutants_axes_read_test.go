@@ -142,6 +142,7 @@ func axesPartMutants() map[string]mutant {
 		},
 		"no capacity is Transient": {
 			row: "NoCapacityHasItsClass", wantFailure: "class of",
+			alsoFails: []string{"ThrottlingCarriesRetryAfter"},
 			mutate: func(m *mutated) {
 				m.mapErrors(func(e *providers.Error) error {
 					if e.Class == providers.ErrQuotaExceeded {

@@ -168,26 +168,26 @@ func callMutants() map[string]mutant {
 		"error has the wrong type": {
 			row: "ErrorsSayWhatFailed", wantFailure: "want *providers.Error",
 			alsoFails: []string{
-				"EndedContextReturnsAtOnce", "CancelledCallReturns", "PartIsMissedWhole",
-				"CutOffPartIsNeverNotFound", "NoCapacityHasItsClass", "CancelledCallLeavesOthersAlone",
-				"TooLargeCloudInitIsPermanent",
+				"EndedContextReturnsAtOnce", "CancelledCallReturns", "PartIsMissedWhole", "CutOffPartIsNeverNotFound",
+				"NoCapacityHasItsClass", "CancelledCallLeavesOthersAlone", "TooLargeCloudInitIsPermanent",
+				"ThrottlingCarriesRetryAfter",
 			},
 			mutate: func(m *mutated) { m.mapErrors(func(e *providers.Error) error { return errors.Join(e.Class, e.Err) }) },
 		},
 		"error omits the provider": {
 			row: "ErrorsSayWhatFailed", wantFailure: "provider of",
 			alsoFails: []string{
-				"EndedContextReturnsAtOnce", "CancelledCallReturns", "PartIsMissedWhole",
-				"CutOffPartIsNeverNotFound", "NoCapacityHasItsClass", "CancelledCallLeavesOthersAlone",
-				"TooLargeCloudInitIsPermanent",
+				"EndedContextReturnsAtOnce", "CancelledCallReturns", "PartIsMissedWhole", "CutOffPartIsNeverNotFound",
+				"NoCapacityHasItsClass", "CancelledCallLeavesOthersAlone", "TooLargeCloudInitIsPermanent",
+				"ThrottlingCarriesRetryAfter",
 			},
 			mutate: func(m *mutated) { m.mapErrors(func(e *providers.Error) error { e.Provider = ""; return e }) },
 		},
 		"error names the wrong operation": {
 			row: "ErrorsSayWhatFailed", wantFailure: "operation of",
 			alsoFails: []string{
-				"EndedContextReturnsAtOnce", "CancelledCallReturns", "CutOffPartIsNeverNotFound",
-				"NoCapacityHasItsClass", "CancelledCallLeavesOthersAlone", "TooLargeCloudInitIsPermanent",
+				"EndedContextReturnsAtOnce", "CancelledCallReturns", "CutOffPartIsNeverNotFound", "NoCapacityHasItsClass",
+				"CancelledCallLeavesOthersAlone", "TooLargeCloudInitIsPermanent", "ThrottlingCarriesRetryAfter",
 			},
 			mutate: func(m *mutated) {
 				m.mapErrors(func(e *providers.Error) error { e.Op = providers.OpList; return e })

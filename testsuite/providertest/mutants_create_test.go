@@ -98,7 +98,7 @@ func createMutants() map[string]mutant {
 			row: "GetSeesWhatCreateReturned", wantFailure: "no such instance",
 			alsoFails: []string{
 				"ConcurrentCreatesAreApart", "CutOffCreateResumes", "EverythingAtOnce", "OneUIDWinsAName",
-				"ListMayOverlapOthers",
+				"ListMayOverlapOthers", "SkippedEntryIsNotAbsent",
 			},
 			mutate: func(m *mutated) {
 				var seen sync.Map
@@ -134,11 +134,10 @@ func createMutants() map[string]mutant {
 		"failed Create returns NotFound": {
 			row: "CreateNeverSaysNotFound", wantFailure: "NotFound",
 			alsoFails: []string{
-				"CutOffCreateResumes", "ForeignUIDIsPermanent", "ForeignInstallationIsPermanent",
-				"UnreachableIsNeverNotFound", "EndedContextReturnsAtOnce", "CancelledCallReturns",
-				"ErrorsSayWhatFailed", "OnlyTheInstanceCountsAsMissing", "NoCapacityHasItsClass",
-				"OneUIDWinsAName", "HalfMarkedIsNeverAdopted", "TooLargeCloudInitIsPermanent", "NameIsALabel",
-				"UnpreparedCreateMakesNothing",
+				"CutOffCreateResumes", "ForeignUIDIsPermanent", "ForeignInstallationIsPermanent", "UnreachableIsNeverNotFound",
+				"EndedContextReturnsAtOnce", "CancelledCallReturns", "ErrorsSayWhatFailed", "OnlyTheInstanceCountsAsMissing",
+				"NoCapacityHasItsClass", "OneUIDWinsAName", "HalfMarkedIsNeverAdopted", "TooLargeCloudInitIsPermanent",
+				"NameIsALabel", "UnpreparedCreateMakesNothing", "ThrottlingCarriesRetryAfter",
 			},
 			mutate: func(m *mutated) {
 				m.mapErrors(func(e *providers.Error) error {

@@ -67,7 +67,7 @@ func identityMutants() map[string]mutant {
 			row: "ForeignUIDIsPermanent", wantFailure: "needs a *ForeignError",
 			alsoFails: []string{
 				"ForeignInstallationIsPermanent", "OneUIDWinsAName", "HalfMarkedIsNeverAdopted",
-				"UnpreparedCreateMakesNothing", "PrepareReturnsWithItsContext",
+				"UnpreparedCreateMakesNothing", "PrepareReturnsWithItsContext", "ThrottlingCarriesRetryAfter",
 			},
 			mutate: func(m *mutated) {
 				m.mapErrors(func(e *providers.Error) error { e.Err = errors.New(e.Err.Error()); return e })

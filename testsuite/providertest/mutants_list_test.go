@@ -19,6 +19,19 @@ func incompleteListMutants() map[string]mutant {
 				}
 			},
 		},
+		"a deletion during the listing hides another instance": {
+			row: "SkippedEntryIsNotAbsent", wantFailure: "is neither listed nor reported as omitted",
+			mutate: func(m *mutated) {
+				m.inventory = func(ctx context.Context) (providers.Inventory, error) {
+					before := len(m.Instances())
+					all, err := m.Faults.Inventory(ctx)
+					if len(m.Instances()) < before && len(all.Instances) > 0 {
+						all.Instances = all.Instances[1:]
+					}
+					return all, err
+				}
+			},
+		},
 		"missing UID is invented": {
 			row: "WithoutUIDIsListed", wantFailure: "must have an empty UID",
 			mutate: func(m *mutated) {

@@ -74,6 +74,11 @@ func payloadMutants() map[string]mutant {
 			alsoFails: []string{"TooLargeCloudInitIsPermanent"},
 			mutate:    mapCloudInit(func(data []byte) []byte { return data[:min(len(data), maxCloudInit-1)] }),
 		},
+		"a text-only backend takes binary cloud-init": {
+			row: "BinaryCloudInitIsPermanent", wantFailure: "An error is expected",
+			opts:   withProfile(func(p *providers.Profile) { p.UserData = providers.UserDataText }),
+			mutate: mapCloudInit(func(data []byte) []byte { return bytes.ToValidUTF8(bytes.TrimLeft(data, "\x00"), nil) }),
+		},
 		"oversized cloud-init is Transient": {
 			row: "TooLargeCloudInitIsPermanent", wantFailure: "class of",
 			mutate: rejects(providers.ErrTransient, func(req providers.CreateRequest) error {

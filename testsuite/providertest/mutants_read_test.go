@@ -27,14 +27,12 @@ func getMutants() map[string]mutant {
 		"instance never leaves Provisioning": {
 			row: "BecomesRunning", wantFailure: "the instance runs",
 			alsoFails: []string{
-				"CreateIsIdempotent", "CutOffCreateResumes", "RecreateMakesAFreshOne",
-				"UIDAndCreatedAtAreReadBack", "RunningHasAnAddress", "FreshIsNeverStopped",
-				"GetShowsADyingInstance", "DeleteEndsInNotFound", "DeleteThatWaitsHasWaited",
-				"DeleteLeavesNothing", "DeleteTouchesNoOther", "SubmitReturnsBeforeRunning",
-				"HalfMadeIsTakenUp", "NoAddressYetIsProvisioning", "StoppedAfterwardsIsStopped",
-				"UnknownStateIsStopped", "NoCapacityHasItsClass", "LogHasTheTiersOfTheProfile",
-				"BackendCallsAreChildSpans", "CreateAndDeleteMayOverlap", "GetMayOverlapDeletes",
-				"ListShowsStateAndAddress",
+				"CreateIsIdempotent", "CutOffCreateResumes", "RecreateMakesAFreshOne", "UIDAndCreatedAtAreReadBack",
+				"RunningHasAnAddress", "FreshIsNeverStopped", "GetShowsADyingInstance", "DeleteEndsInNotFound",
+				"DeleteThatWaitsHasWaited", "DeleteLeavesNothing", "DeleteTouchesNoOther", "SubmitReturnsBeforeRunning",
+				"HalfMadeIsTakenUp", "NoAddressYetIsProvisioning", "StoppedAfterwardsIsStopped", "UnknownStateIsStopped",
+				"NoCapacityHasItsClass", "LogHasTheTiersOfTheProfile", "BackendCallsAreChildSpans",
+				"CreateAndDeleteMayOverlap", "GetMayOverlapDeletes", "ListShowsStateAndAddress", "SkippedEntryIsNotAbsent",
 			},
 			opts:   []fake.Option{fake.WithProvisioning()},
 			mutate: func(*mutated) {},
@@ -159,7 +157,7 @@ func listMutants() map[string]mutant {
 	return map[string]mutant{
 		"list returns only the first page": {
 			row: "ListHoldsWhatWasCreated", wantFailure: "the instance is listed",
-			alsoFails: []string{"ConcurrentCreatesAreApart", "CutOffCreateResumes"},
+			alsoFails: []string{"ConcurrentCreatesAreApart", "CutOffCreateResumes", "SkippedEntryIsNotAbsent"},
 			mutate: func(m *mutated) {
 				m.list = func(ctx context.Context) ([]providers.Instance, error) {
 					all, err := m.Faults.ListByTag(ctx)
@@ -190,8 +188,8 @@ func listMutants() map[string]mutant {
 			row: "ListedIDsAreTaken", wantFailure: "malformed id",
 			alsoFails: []string{
 				"CutOffCreateResumes", "MarksSurviveARestart", "ListHoldsWhatWasCreated", "HalfMadeIsTakenUp",
-				"UnknownStateIsStopped", "PartIsMissedWhole", "ThreeCreatesMakeOne",
-				"CreateAndDeleteMayOverlap", "InstallationsLeaveEachOtherAlone",
+				"UnknownStateIsStopped", "PartIsMissedWhole", "ThreeCreatesMakeOne", "CreateAndDeleteMayOverlap",
+				"InstallationsLeaveEachOtherAlone", "SkippedEntryIsNotAbsent",
 			},
 			mutate: func(m *mutated) {
 				m.mapList(func(i *providers.Instance) { i.ID = strings.TrimPrefix(i.ID, "mem/") })
@@ -215,7 +213,7 @@ func listMutants() map[string]mutant {
 		},
 		"the inventory is empty": {
 			row: "InventoryAgreesWithTheList", wantFailure: "the inventory must contain the instance",
-			alsoFails: []string{"HalfMadeIsCollected"},
+			alsoFails: []string{"HalfMadeIsCollected", "SkippedEntryIsNotAbsent"},
 			mutate: func(m *mutated) {
 				m.inventory = func(context.Context) (providers.Inventory, error) { return providers.Inventory{}, nil }
 			},

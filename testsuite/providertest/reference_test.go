@@ -56,6 +56,12 @@ func TestFake_PassesWithEveryChoice(t *testing.T) {
 				})
 			}
 		}
+		t.Run("text-only user-data", func(t *testing.T) {
+			t.Parallel()
+			p := defaultProfile()
+			p.UserData = providers.UserDataText
+			requireRowsPass(t, p, &ran)
+		})
 		t.Run("omit-unreachable with logging", func(t *testing.T) { // LeftOutIsLogged needs both
 			t.Parallel()
 			p := defaultProfile()

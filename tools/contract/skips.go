@@ -15,11 +15,14 @@ func allowedSkips() map[string][]string {
 	}
 	ignoresUserData := []string{"CloudInitArrivesWhole", "TooLargeCloudInitIsPermanent"}
 	consistentReads := []string{"LaggingReadIsWaitedFor"}
+	// Page tokens do not move when an entry is deleted, and the other backends have no pages.
+	noNumberedPages := []string{"SkippedEntryIsNotAbsent"}
+	noRateLimit := []string{"ThrottlingCarriesRetryAfter"}
 	byType := map[string][]string{
-		"gcp":        noPrepare,
-		"kubernetes": slices.Concat(noPrepare, ignoresUserData, consistentReads),
-		"kvm":        consistentReads,
-		"local": slices.Concat(noPrepare, ignoresUserData, consistentReads, []string{
+		"gcp":        slices.Concat(noPrepare, noNumberedPages),
+		"kubernetes": slices.Concat(noPrepare, ignoresUserData, consistentReads, noNumberedPages),
+		"kvm":        slices.Concat(consistentReads, noNumberedPages, noRateLimit),
+		"local": slices.Concat(noPrepare, ignoresUserData, consistentReads, noNumberedPages, noRateLimit, []string{
 			"OnlyTheInstanceCountsAsMissing", // only the instance's directory can be missing
 			"UnknownStateIsStopped",          // the provider defines all states itself
 			"StalledCallIsGivenUp",           // its timeouts are too long for a test
