@@ -39,6 +39,8 @@ type Result struct {
 	// Unlisted counts the targets dropped to limit the payload size.
 	Unlisted int           `json:"unlisted,omitempty"`
 	Took     time.Duration `json:"took,omitempty"`
+	// BillingIncrement is set if the provider implements providers.Billed.
+	BillingIncrement time.Duration `json:"billingIncrement,omitempty"`
 }
 
 // CheckProviders checks the named providers concurrently, or all if names is empty, and returns
@@ -70,6 +72,9 @@ func (a *Activities) check(ctx context.Context, name string) Result {
 	}
 	if a.TypeOf != nil {
 		res.Type = a.TypeOf(name)
+	}
+	if billed, ok := providers.As[providers.Billed](p); ok {
+		res.BillingIncrement = billed.BillingIncrement()
 	}
 	checker, ok := providers.As[providers.Checker](p)
 	if !ok {

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/activitytest"
 
@@ -208,4 +209,20 @@ func TestCheck_InheritsSpanAndLogger(t *testing.T) {
 	require.True(t, got.IsValid())
 	require.Equal(t, span.SpanContext(), got)
 	require.Contains(t, log.String(), "msg=checked provider=lab")
+}
+
+type hourly struct{ providers.Provider }
+
+func (hourly) BillingIncrement() time.Duration { return time.Hour }
+
+func TestCheck_ReportsBillingIncrement(t *testing.T) {
+	t.Parallel()
+	all := map[string]providers.Provider{"hourly": hourly{fake.New("f")}, "exact": fake.New("f")}
+	acts := providercheck.Activities{
+		Lookup: func(name string) (providers.Provider, func(), bool) { return all[name], func() {}, true },
+	}
+	results, err := acts.CheckProviders(t.Context(), []string{"hourly", "exact"})
+	require.NoError(t, err)
+	require.Equal(t, time.Hour, results[0].BillingIncrement)
+	require.Zero(t, results[1].BillingIncrement)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	checkact "github.com/egressfleet/egressfleet/activities/providercheck"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/document"
 	"github.com/egressfleet/egressfleet/internal/schedules"
@@ -20,15 +21,15 @@ const providerLookupTimeout = time.Second
 
 // configuredProviders is what a provider check has seen.
 type configuredProviders struct {
-	types map[string]string // by name; an older worker reports no type
-	when  string            // a suffix for warnings, if the list may be outdated
+	byName map[string]checkact.Result
+	when   string // a suffix for warnings, if the list may be outdated
 }
 
-// warnAboutProviders warns of unknown providers and of fields that a provider ignores. Each
-// warning appears once, however many entries share it.
+// warnAboutProviders warns of unknown providers, of fields that a provider ignores and of costly
+// rotation. Each warning appears once, however many entries share it.
 func (a *app) warnAboutProviders(ctx context.Context, f Fleet, entries []manifest.Entry) {
 	known := a.lookUpProviders(ctx, f, entries)
-	if known.types == nil {
+	if known.byName == nil {
 		return
 	}
 	var order []string
@@ -57,7 +58,7 @@ func (a *app) lookUpProviders(ctx context.Context, f Fleet, entries []manifest.E
 	defer cancel()
 	var last, fresh providercheck.Result
 	if at, err := f.LastResult(ctx, providercheck.Schedule, &last); err == nil {
-		known = configuredProviders{providerTypes(last), " as of the check " + age(a.Now(), at) + " ago"}
+		known = configuredProviders{resultsByName(last), " as of the check " + age(a.Now(), at) + " ago"}
 		if !slices.ContainsFunc(entries, known.lacksProviderOf) {
 			return known
 		}
@@ -65,17 +66,17 @@ func (a *app) lookUpProviders(ctx context.Context, f Fleet, entries []manifest.E
 	check := schedules.ProviderCheck()
 	check.ID += "/apply" // so that it never conflicts with "check run"
 	if err := f.RunSweep(ctx, check, providercheck.Input{}, &fresh); err == nil {
-		known = configuredProviders{types: providerTypes(fresh)}
+		known = configuredProviders{byName: resultsByName(fresh)}
 	}
 	return known
 }
 
-func providerTypes(r providercheck.Result) map[string]string {
-	types := map[string]string{}
+func resultsByName(r providercheck.Result) map[string]checkact.Result {
+	results := map[string]checkact.Result{}
 	for _, p := range r.Providers {
-		types[p.Provider] = p.Type
+		results[p.Provider] = p
 	}
-	return types
+	return results
 }
 
 // specsOf returns the spec of a proxy, or those of a Pool's members.
@@ -91,19 +92,19 @@ func specsOf(e manifest.Entry) (specs []v1.ProxySpec) {
 
 func (c configuredProviders) lacksProviderOf(e manifest.Entry) bool {
 	return slices.ContainsFunc(specsOf(e), func(s v1.ProxySpec) bool {
-		_, ok := c.types[s.Provider]
+		_, ok := c.byName[s.Provider]
 		return !ok
 	})
 }
 
 func (c configuredProviders) warnings(e manifest.Entry) (all []string) {
 	for _, spec := range specsOf(e) {
-		providerType, ok := c.types[spec.Provider]
+		provider, ok := c.byName[spec.Provider]
 		if !ok {
 			all = append(all, fmt.Sprintf("provider %q is not configured%s; %s", spec.Provider, c.when, c.hint(spec.Provider)))
 			continue
 		}
-		for _, problem := range ignoredFields(providerType, spec) {
+		for _, problem := range append(ignoredFields(provider.Type, spec), costlyRotation(provider, e.Pool)...) {
 			all = append(all, fmt.Sprintf("provider %q %s", spec.Provider, problem))
 		}
 	}
@@ -111,7 +112,7 @@ func (c configuredProviders) warnings(e manifest.Entry) (all []string) {
 }
 
 func (c configuredProviders) hint(unknown string) string {
-	names := slices.Sorted(maps.Keys(c.types))
+	names := slices.Sorted(maps.Keys(c.byName))
 	if len(names) == 0 {
 		return "add it to the providers file"
 	}
@@ -121,8 +122,22 @@ func (c configuredProviders) hint(unknown string) string {
 	return "add it to the providers file, or use one of: " + strings.Join(names, ", ")
 }
 
+// costlyRotation describes a Pool that replaces its members before the time paid for has passed.
+func costlyRotation(provider checkact.Result, pool *v1.Pool) []string {
+	if pool == nil {
+		return nil
+	}
+	maxAge, increment := pool.Spec.Rotation.MaxAge.Or(0), provider.BillingIncrement
+	if maxAge == 0 || maxAge >= increment {
+		return nil
+	}
+	return []string{fmt.Sprintf("bills every started %.0f minutes, so spec.rotation.maxAge %s costs about %.3g times "+
+		"the listed price; rotate less often, or use a provider that bills by the second",
+		increment.Minutes(), pool.Spec.Rotation.MaxAge, float64(increment)/float64(maxAge))}
+}
+
 // ignoredFields describes the fields of spec that have no effect with a type of provider, as the
-// pages in docs/providers state them.
+// pages in docs/providers state them. An older worker reports no type.
 func ignoredFields(providerType string, spec v1.ProxySpec) (problems []string) {
 	hasCloudInit := spec.CloudInit != v1.CloudInit{}
 	switch providerType {
@@ -132,7 +147,8 @@ func ignoredFields(providerType string, spec v1.ProxySpec) (problems []string) {
 		} else if hasCloudInit {
 			problems = append(problems, "ignores cloudInit")
 		}
-	case "gcp", "kvm":
+	case "":
+	default: // virtual machines
 		if spec.AuthRef != nil && !hasCloudInit {
 			problems = append(problems, "does not enforce authRef, so the proxy has no password unless its image "+
 				"sets one; configure the same login in cloudInit")

@@ -17,13 +17,18 @@ func checkedProviders() *fakeSweeps {
 	return &fakeSweeps{endedAt: noon.Add(-time.Minute), result: providercheck.Result{Providers: []checkact.Result{
 		{Provider: "local", Type: "local"},
 		{Provider: "pods", Type: "kubernetes"},
-		{Provider: "cloud", Type: "gcp"},
+		{Provider: "cloud", Type: "hetzner", BillingIncrement: time.Hour},
 		{Provider: "rack", Type: "kvm"},
 		{Provider: "untyped"},
 	}}}
 }
 
 func proxyWith(fields string) string { return "metadata: {name: x}\nspec: {port: 1, " + fields + "}\n" }
+
+func rotatingPool(provider, maxAge string) string {
+	return "kind: Pool\nmetadata: {name: p}\nspec: {replicas: 1, rotation: {maxAge: " + maxAge + "}, " +
+		"template: {spec: {port: 1}}, spread: [{provider: rack}, {provider: " + provider + "}]}"
+}
 
 func TestApply_WarnsAboutProviders(t *testing.T) {
 	t.Parallel()
@@ -44,6 +49,10 @@ func TestApply_WarnsAboutProviders(t *testing.T) {
 		proxyWith("provider: cloud" + userData + login):         "",
 		proxyWith("provider: local" + login):                    "",
 		proxyWith("provider: untyped" + userData):               "",
+
+		rotatingPool("cloud", "10m"): `"cloud" bills every started 60 minutes, so spec.rotation.maxAge 10m costs about 6 times`,
+		rotatingPool("cloud", "1h"):  "",
+		rotatingPool("pods", "10m"):  "",
 
 		pool:                                 `pool default/p: provider "pods"` + noPassword,
 		proxyWith("provider: locl") + second: "default/x and 1 more: ",
