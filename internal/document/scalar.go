@@ -56,7 +56,6 @@ func ParseBool(text string) (value, ok bool) {
 
 // ParseDuration parses a duration as the API does, so it may have days.
 func ParseDuration(text string) (time.Duration, bool) {
-	written := v1.Duration(strings.TrimSpace(text))
-	d := written.Or(0)
-	return d, d == written.Or(1)
+	d, err := v1.ParseDuration(strings.TrimSpace(text))
+	return d, err == nil
 }
