@@ -94,7 +94,10 @@ func (a *Activities) pollWithRetry(ctx context.Context, in WatchInput) (Observat
 		out, err := a.pollOnce(ctx, in.Ref)
 		newOutage := err != nil && providererr.ClassOf(err) == providers.ErrTransient &&
 			in.Known.Failure != providers.ErrTransient
-		if !newOutage || time.Now().Add(delay).After(deadline) {
+		if !newOutage {
+			return out, err
+		}
+		if delay = max(delay, providererr.Decode(err).RetryAfter); time.Now().Add(delay).After(deadline) {
 			return out, err
 		}
 		select {

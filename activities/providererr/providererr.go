@@ -5,6 +5,7 @@ package providererr
 import (
 	"errors"
 	"slices"
+	"time"
 
 	"go.temporal.io/sdk/temporal"
 
@@ -20,14 +21,24 @@ type Fault struct {
 	// empty.
 	Reason string `json:"reason,omitempty"`
 	Text   string `json:"text"` // the backend's message
+	// RetryAfter is the least delay before the next attempt, if the backend is throttling.
+	RetryAfter time.Duration `json:"retryAfter,omitempty"`
 }
+
+// RetryWindow is how long Temporal retries a transient error. After that the workflow sets a
+// condition and applies its own backoff.
+const RetryWindow = 90 * time.Second
 
 // ErrNotConfigured means that the worker has no provider with the requested name.
 var ErrNotConfigured = errors.New("no provider of that name is configured")
 
-// ToFault converts an error returned by a provider.
+// ToFault converts an error returned by a provider. A rate limit that ends within RetryWindow
+// becomes transient, so that it is retried in seconds and does not make a Pool fail over.
 func ToFault(err error) Fault {
 	f := Fault{Class: providers.ClassOf(err), Text: payload.Truncate(err.Error(), payload.MaxError)}
+	if delay := providers.RetryAfter(err); delay > 0 && delay <= RetryWindow && f.Class == providers.ErrQuotaExceeded {
+		f.Class, f.Reason, f.RetryAfter = providers.ErrTransient, v1.ReasonQuotaExceeded, delay
+	}
 	if errors.Is(err, ErrNotConfigured) {
 		f.Reason = v1.ReasonProviderNotConfigured
 	}
@@ -51,11 +62,15 @@ func Encode(err error) error {
 		return nil
 	}
 	f := ToFault(err)
+	return f.Err(f.Class == providers.ErrTransient && f.Reason != v1.ReasonNotPrepared)
+}
+
+// Err returns f as an ApplicationError.
+func (f Fault) Err(retryable bool) error {
 	opts := temporal.ApplicationErrorOptions{
-		NonRetryable: f.Class != providers.ErrTransient || f.Reason == v1.ReasonNotPrepared,
-		Details:      []any{f.Reason},
+		NonRetryable: !retryable, Details: []any{f.Reason}, NextRetryDelay: f.RetryAfter,
 	}
-	if f.Class == providers.ErrQuotaExceeded || f.Reason == v1.ReasonNotPrepared {
+	if f.Class == providers.ErrQuotaExceeded || f.RetryAfter > 0 || f.Reason == v1.ReasonNotPrepared {
 		opts.Category = temporal.ApplicationErrorCategoryBenign
 	}
 	return temporal.NewApplicationErrorWithOptions(f.Text, string(f.Class), opts)
@@ -68,7 +83,7 @@ func Decode(err error) Fault {
 	if !HasClass(err) {
 		return Fault{Class: providers.ErrTransient, Text: payload.Truncate(rootText(err), payload.MaxError)}
 	}
-	f := Fault{Class: providers.Class(app.Type()), Text: app.Message()}
+	f := Fault{Class: providers.Class(app.Type()), Text: app.Message(), RetryAfter: app.NextRetryDelay()}
 	if app.HasDetails() {
 		_ = app.Details(&f.Reason) // another version may use other details; the class is enough
 	}

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 
 	"google.golang.org/api/googleapi"
 
@@ -163,6 +164,15 @@ func normalizeReason(reason string) string {
 // isStockout reports whether err means that the zone is out of capacity.
 func isStockout(err error) bool {
 	return hasReason(err, "resourcepoolexhausted", "stockout", stockoutReason)
+}
+
+// rateLimitDelay is half of the minute over which Compute Engine counts requests. Its responses
+// have no Retry-After.
+const rateLimitDelay = 30 * time.Second
+
+// isRateLimit reports whether err is about the rate of requests, rather than about resources.
+func isRateLimit(err error) bool {
+	return hasReason(err, "ratelimitexceeded", "rateexceeded", "toomanyrequests")
 }
 
 // isBusy reports whether another operation on the resource prevented the call.

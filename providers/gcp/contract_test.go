@@ -99,6 +99,9 @@ func (m *fixtures) hooks() providertest.Lab {
 		Exhaust: func(t *testing.T, p providers.Provider) func() {
 			return m.lookup(t, p).cloud.Zone(zoneA).Stockout(gcefake.SoldOutLate)
 		},
+		Throttle: func(t *testing.T, p providers.Provider) func() {
+			return m.lookup(t, p).cloud.Inject(gcefake.Fault{Answer: gcefake.Captured("get-403-rateLimit-per-minute")})
+		},
 		Confuse: func(t *testing.T, p providers.Provider) func() { return m.lookup(t, p).gateway.override(htmlNotFound) },
 		Lag:     func(t *testing.T, p providers.Provider) func() { return m.lookup(t, p).delayReads() },
 		FailLate: func(t *testing.T, p providers.Provider, class providers.Class) {

@@ -120,6 +120,9 @@ func (p *Provider) fail(ctx context.Context, info callInfo, id string, err error
 	if info.op == providers.OpCreate && class == providers.ErrNotFound {
 		class = providers.ErrTransient // a resource vanished during the call
 	}
+	if class == providers.ErrQuotaExceeded && isRateLimit(err) {
+		err = providers.WithRetryAfter(err, rateLimitDelay)
+	}
 	return p.reporter.Fail(ctx, class, info.op, id, err)
 }
 

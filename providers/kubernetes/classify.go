@@ -29,6 +29,18 @@ func (t *throttledError) Error() string {
 }
 func (t *throttledError) Unwrap() error { return t.err }
 
+// withRetryAfter adds the API server's delay to a 429, or a second if it gave none.
+func withRetryAfter(err error) error {
+	if throttled, ok := errors.AsType[*throttledError](err); ok {
+		return providers.WithRetryAfter(err, max(throttled.retryAfter, time.Second))
+	}
+	if apierrors.IsTooManyRequests(err) {
+		seconds, _ := apierrors.SuggestsClientDelay(err)
+		return providers.WithRetryAfter(err, time.Duration(max(seconds, 1))*time.Second)
+	}
+	return err
+}
+
 // classify returns the class of err; unknown errors are Transient. NotFound requires a Get and a
 // Status that names the Pod, because a 404 can also come from a gateway or refer to the
 // namespace. Contract §5.

@@ -150,6 +150,7 @@ func (m *fixtures) addFaults(lab *providertest.Lab) {
 	lab.Break = inject(kubeapi.DropConnection)
 	lab.Confuse = inject(kubeapi.GatewayNotFound)
 	lab.Refuse = inject(kubeapi.FailWith(apierrors.NewUnauthorized("Unauthorized")))
+	lab.Throttle = inject(kubeapi.FailWith(apierrors.NewTooManyRequests("too many requests", 0)))
 	lab.Exhaust = inject(kubeapi.Only("create", "pods", kubeapi.FailWith(kubeapi.OverQuota())))
 	lab.Stall = func(t *testing.T, p providers.Provider) func() {
 		f := m.lookup(t, p)

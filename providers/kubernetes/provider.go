@@ -145,5 +145,5 @@ func (p *Provider) fail(ctx context.Context, op, id string, err error) error {
 	if ref, parseErr := parseID(id); parseErr == nil {
 		name = ref.name
 	}
-	return p.reporter.Fail(ctx, classify(err, op, name), op, id, withHint(err))
+	return p.reporter.Fail(ctx, classify(err, op, name), op, id, withRetryAfter(withHint(err)))
 }

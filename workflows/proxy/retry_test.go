@@ -2,6 +2,7 @@ package proxy
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -33,6 +34,23 @@ func TestRetry_QuotaEveryFiveMinutes(t *testing.T) {
 	f.at(2*time.Hour, func() { require.Equal(t, v1.PhaseRunning, f.status().Phase) })
 	f.deleteAt(3 * time.Hour)
 	f.runToEnd()
+}
+
+func TestRetry_ThrottlingWaitsOnlyForItsRetryAfter(t *testing.T) {
+	for retryAfter, want := range map[time.Duration]v1.Phase{
+		5 * time.Second: v1.PhaseRunning, 10 * time.Minute: v1.PhasePending,
+	} {
+		t.Run(retryAfter.String(), func(t *testing.T) {
+			f := newFixture(t)
+			cause := providers.WithRetryAfter(errors.New("too many requests"), retryAfter)
+			throttled := providers.Wrap(providers.ErrQuotaExceeded, providers.OpCreate, "fake", "", cause)
+			f.backend.NextErr(providers.OpCreate, throttled)
+			f.at(4*time.Second, func() { require.Equal(t, 1, f.backend.Calls(providers.OpCreate)) })
+			f.at(20*time.Second, func() { require.Equal(t, want, f.status().Phase) })
+			f.deleteAt(time.Hour)
+			f.runToEnd()
+		})
+	}
 }
 
 func TestRetry_TransientErrorKeepsAttempt(t *testing.T) {

@@ -10,24 +10,32 @@ import (
 	"github.com/egressfleet/egressfleet/activities/providererr"
 )
 
-// retryWindow is how long Temporal retries a transient error. After that the workflow sets a
-// condition and applies its own backoff.
-const retryWindow = 90 * time.Second
-
 // typeUnchanged is the error type of RetryAfter. It is not a provider error class, so it is
 // retried.
 const typeUnchanged = "Unchanged"
 
-// LimitRetries makes err non-retryable once retryWindow has passed, whatever the attempt
-// timeout.
+// maxThrottleBackoff limits how far LimitRetries lengthens a retry-after.
+const maxThrottleBackoff = 15 * time.Second
+
+// LimitRetries makes err non-retryable once providererr.RetryWindow has passed, whatever the
+// attempt timeout. Until then it backs off a throttled call, because the backend gives every
+// waiting call the same retry-after.
 func LimitRetries(ctx context.Context, err error) error {
-	if err == nil || time.Since(activity.GetInfo(ctx).ScheduledTime) < retryWindow {
-		return err
+	if err == nil {
+		return nil
 	}
-	f := providererr.Decode(err)
-	return temporal.NewApplicationErrorWithOptions(f.Text, string(f.Class), temporal.ApplicationErrorOptions{
-		NonRetryable: true, Details: []any{f.Reason},
-	})
+	return limitRetries(err, time.Since(activity.GetInfo(ctx).ScheduledTime))
+}
+
+func limitRetries(err error, elapsed time.Duration) error {
+	switch f := providererr.Decode(err); {
+	case elapsed >= providererr.RetryWindow:
+		return f.Err(false)
+	case f.RetryAfter > 0:
+		f.RetryAfter = max(f.RetryAfter, min(elapsed, maxThrottleBackoff))
+		return f.Err(true)
+	}
+	return err
 }
 
 // Elapsed returns the server time from the scheduling of the activity to the start of this

@@ -46,7 +46,7 @@ func newCloud(ctx context.Context, proxies int) (*cloud, error) {
 	}
 	context.AfterFunc(ctx, func() { _ = backend.Close() })
 	c := &cloud{Cloud: backend}
-	// A 429 would make a proxy back off for five minutes.
+	// A 429 would delay a proxy for half a minute.
 	responses := []string{"get-503-backend", "get-500"}
 	for i, name := range responses {
 		every, next := int64(len(responses)*failOneIn), new(atomic.Int64)
