@@ -66,4 +66,4 @@ steadyPoll: 1h
 gc:
   interval: 10m
 check:
-  interval: 1m
+  interval: 2m

@@ -141,8 +141,8 @@ podDisruptionBudget:
   enabled: true
 
 # Restricts ingress to the Pods. Egress is unrestricted unless rules are given. They must allow DNS, Temporal,
-# the backends and every proxy that is probed or used by the gateway. Name Pods with selectors: on Cilium and
-# GKE Dataplane V2, an ipBlock matches none.
+# the backends, the probe target and every proxy that is probed or used by the gateway. Name Pods with
+# selectors: on Cilium and GKE Dataplane V2, an ipBlock matches none.
 networkPolicy:
   enabled: false
   apiFrom: [] # NetworkPolicy peers; empty allows all
