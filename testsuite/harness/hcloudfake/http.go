@@ -1,0 +1,237 @@
+package hcloudfake
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Exchange is a request and the API's response.
+type Exchange struct {
+	Request      *http.Request // its Pattern names the operation
+	RequestBody  []byte
+	Status       int
+	Header       http.Header
+	ResponseBody []byte
+}
+
+// object is a JSON object. Responses do not use the SDK's types, which cannot express null.
+type object map[string]any
+
+type request struct {
+	*http.Request
+	body []byte
+}
+
+type response struct {
+	status int
+	body   object
+}
+
+type apiError struct {
+	status        int
+	code, message string
+}
+
+func (e apiError) response() response {
+	return response{e.status, object{"error": object{"code": e.code, "message": e.message, "details": nil}}}
+}
+
+func notFound(kind string) response {
+	return apiError{http.StatusNotFound, "not_found", kind + " not found"}.response()
+}
+
+func fieldError(status int, code, field, message string) response {
+	details := object{"fields": []object{{"name": field, "messages": []string{message}}}}
+	return response{status, object{"error": object{"code": code, "message": message, "details": details}}}
+}
+
+func invalidInput(field, message string) response {
+	return fieldError(http.StatusUnprocessableEntity, "invalid_input", field, message)
+}
+
+func nameTaken(kind string) response {
+	return fieldError(http.StatusConflict, "uniqueness_error", "name", kind+" name is already used")
+}
+
+func badJSON() response {
+	return apiError{http.StatusBadRequest, "json_error", "invalid JSON"}.response()
+}
+
+func (s *Server) routes() http.Handler {
+	mux := http.NewServeMux()
+	for pattern, handle := range map[string]func(request) response{
+		"GET /v1/servers":                           s.listServers,
+		"POST /v1/servers":                          s.createServer,
+		"GET /v1/servers/{id}":                      s.getServer,
+		"DELETE /v1/servers/{id}":                   s.deleteServer,
+		"GET /v1/servers/actions":                   s.listActions,
+		"GET /v1/servers/{id}/actions":              s.listActions,
+		"GET /v1/firewalls":                         s.listFirewalls,
+		"POST /v1/firewalls":                        s.createFirewall,
+		"DELETE /v1/firewalls/{id}":                 s.deleteFirewall,
+		"POST /v1/firewalls/{id}/actions/set_rules": s.setRules,
+		"GET /v1/ssh_keys":                          s.listKeys,
+		"POST /v1/ssh_keys":                         s.createKey,
+		"DELETE /v1/ssh_keys/{id}":                  s.deleteKey,
+		"GET /v1/primary_ips":                       s.listPrimaryIPs,
+		"GET /v1/locations":                         s.listLocations,
+		"/":                                         func(request) response { return notFound("route") },
+	} {
+		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, handle) })
+	}
+	return mux
+}
+
+func (s *Server) serve(w http.ResponseWriter, r *http.Request, handle func(request) response) {
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		panic(http.ErrAbortHandler)
+	}
+	status, encoded := s.respond(w.Header(), request{r, body}, handle)
+	if s.opts.Observe != nil {
+		s.opts.Observe(Exchange{r, body, status, w.Header().Clone(), encoded})
+	}
+	w.WriteHeader(status)
+	_, _ = io.Copy(w, bytes.NewReader(encoded))
+}
+
+func (s *Server) respond(header http.Header, r request, handle func(request) response) (int, []byte) {
+	defer s.lock()()
+	var out response
+	if rejection := s.admit(header, r); rejection != nil {
+		out = rejection.response()
+	} else {
+		out = handle(r)
+	}
+	if out.body == nil {
+		return out.status, nil
+	}
+	header.Set("Content-Type", "application/json")
+	encoded, err := json.Marshal(out.body)
+	if err != nil {
+		panic(err)
+	}
+	return out.status, encoded
+}
+
+// admit applies the rate limit, which also counts unauthenticated requests, and checks the token.
+func (s *Server) admit(header http.Header, r request) *apiError {
+	switch {
+	case !s.takeToken(header):
+		s.rejected++
+		return &apiError{http.StatusTooManyRequests, "rate_limit_exceeded", "limit of requests per hour reached"}
+	case r.Header.Get("Authorization") != "Bearer "+s.token:
+		return &apiError{http.StatusUnauthorized, "unauthorized", "unable to authenticate"}
+	case s.readOnly && r.Method != http.MethodGet:
+		return &apiError{http.StatusForbidden, "forbidden", "not allowed because token is readonly"}
+	default:
+		return s.rejection
+	}
+}
+
+// takeToken spends one request of a budget that refills evenly over an hour.
+func (s *Server) takeToken(header http.Header) bool {
+	s.requests++
+	now, limit := s.opts.Now(), float64(s.opts.RequestsPerHour)
+	s.tokens, s.refilled = min(limit, s.tokens+now.Sub(s.refilled).Hours()*limit), now
+	allowed := s.tokens >= 1
+	if allowed {
+		s.tokens--
+	}
+	full := now.Add(time.Duration((limit - s.tokens) / limit * float64(time.Hour)))
+	header.Set("Date", now.UTC().Format(http.TimeFormat))
+	header.Set("RateLimit-Limit", strconv.Itoa(s.opts.RequestsPerHour))
+	header.Set("RateLimit-Remaining", strconv.Itoa(int(s.tokens)))
+	header.Set("RateLimit-Reset", strconv.FormatInt(full.Unix(), 10))
+	return allowed
+}
+
+func (r request) id() int64 {
+	id, _ := strconv.ParseInt(r.PathValue("id"), 10, 64)
+	return id
+}
+
+const defaultPageSize = 25
+
+// page returns the requested page of items, which are in order of ID, and its meta object. The
+// reference gives no default order, so without "sort" the newest comes first.
+func page[T any](s *Server, query url.Values, items []T) ([]T, object) {
+	items = append([]T{}, items...)
+	if sort := query.Get("sort"); sort != "id" && sort != "id:asc" {
+		slices.Reverse(items)
+	}
+	number, _ := strconv.Atoi(query.Get("page"))
+	size, _ := strconv.Atoi(query.Get("per_page"))
+	number, size = max(number, 1), min(cmp.Or(max(size, 0), defaultPageSize), s.pageSize)
+	last := max(1, (len(items)+size-1)/size)
+	pagination := object{
+		"page": number, "per_page": size, "previous_page": nil, "next_page": nil, "last_page": last,
+		"total_entries": len(items),
+	}
+	if number > 1 {
+		pagination["previous_page"] = number - 1
+	}
+	if number < last {
+		pagination["next_page"] = number + 1
+	}
+	return items[min((number-1)*size, len(items)):min(number*size, len(items))], object{"pagination": pagination}
+}
+
+func list[T any](s *Server, r request, key string, items []T) response {
+	items, meta := page(s, r.URL.Query(), items)
+	return response{http.StatusOK, object{key: items, "meta": meta}}
+}
+
+// matches applies the parameters name and label_selector. Selectors support only k=v and k.
+func (r request) matches(name string, labels map[string]string) bool {
+	query := r.URL.Query()
+	for term := range strings.SplitSeq(query.Get("label_selector"), ",") {
+		key, want, compare := strings.Cut(term, "=")
+		if got, ok := labels[key]; term != "" && (!ok || compare && got != want) {
+			return false
+		}
+	}
+	return !query.Has("name") || query.Get("name") == name
+}
+
+func (r request) matchesStatus(status string) bool {
+	wanted := r.URL.Query()["status"]
+	return len(wanted) == 0 || slices.Contains(wanted, status)
+}
+
+const labelPattern = `[a-zA-Z0-9]([-_.a-zA-Z0-9]{0,61}[a-zA-Z0-9])?`
+
+var (
+	labelKeyRE   = regexp.MustCompile(`^([-.a-z0-9]{1,253}/)?` + labelPattern + `$`)
+	labelValueRE = regexp.MustCompile(`^(` + labelPattern + `)?$`)
+)
+
+// labelProblem describes an invalid label, or returns "".
+func labelProblem(labels map[string]string) string {
+	for key, value := range labels {
+		if !labelKeyRE.MatchString(key) || strings.HasPrefix(key, "hetzner.cloud/") || !labelValueRE.MatchString(value) {
+			return fmt.Sprintf("label %q is not correctly formatted", key)
+		}
+	}
+	return ""
+}
+
+// nonNil returns labels in a form that encodes as an object.
+func nonNil(labels map[string]string) map[string]string {
+	out := map[string]string{}
+	maps.Copy(out, labels)
+	return out
+}
+
+func timestamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
