@@ -1,0 +1,155 @@
+package hetzner
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/netip"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/hetznercloud/hcloud-go/v2/hcloud"
+
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
+)
+
+// Config is the hetzner block of the providers file.
+type Config struct {
+	// CredentialsFile holds a Read & Write API token, which also selects the project. Required.
+	CredentialsFile string `json:"credentialsFile"`
+	// Locations restricts new servers to these locations, such as fsn1. If it is empty, a Proxy
+	// that names no zone or region runs in the network zone eu-central.
+	Locations []string `json:"locations"`
+	// MachineType is the server type used when a Proxy names none. Default cx23.
+	MachineType string `json:"machineType"`
+	// Image is used when a Proxy names none: a name, or the ID of a snapshot. Default ubuntu-24.04.
+	Image string `json:"image"`
+	// Labels are added to every server. A Proxy's own labels take precedence.
+	Labels map[string]string `json:"labels"`
+	// SSHKeys names keys of the project that may log in as root. Default: a key that nobody holds.
+	SSHKeys []string `json:"sshKeys"`
+	// Firewall is managed (the provider maintains a firewall) or manual. Default managed.
+	Firewall string `json:"firewall" document:"lower"`
+	// SourceRanges are the CIDRs that the managed firewall allows. Required if Firewall is managed.
+	SourceRanges []string `json:"sourceRanges"`
+	// Firewalls names firewalls of the project to apply to every new server. Required if Firewall
+	// is manual.
+	Firewalls []string `json:"firewalls"`
+	// CallTimeout limits each API request. Default 20s.
+	CallTimeout string `json:"callTimeout" document:"duration"`
+	// Endpoint overrides the API's URL, including /v1.
+	Endpoint string `json:"endpoint"`
+}
+
+const (
+	defaultMachineType = "cx23"
+	defaultImage       = "ubuntu-24.04"
+	defaultRegion      = "eu-central"
+	defaultCallTimeout = 20 * time.Second
+
+	firewallManaged = "managed"
+	firewallManual  = "manual"
+
+	// https://docs.hetzner.com/cloud/firewalls/overview#limits
+	maxFirewalls    = 5
+	maxSourceRanges = 500
+)
+
+// settings is a validated Config with defaults applied.
+type settings struct {
+	Config
+	callTimeout time.Duration
+	ranges      []netip.Prefix // IPv4 only, sorted
+}
+
+func (c Config) resolve() (settings, error) {
+	c.MachineType = cmp.Or(c.MachineType, defaultMachineType)
+	c.Image = cmp.Or(c.Image, defaultImage)
+	c.Firewall = cmp.Or(c.Firewall, firewallManaged)
+	c.Endpoint = cmp.Or(c.Endpoint, hcloud.Endpoint)
+	if c.CredentialsFile == "" {
+		return settings{}, errors.New("credentialsFile: is required; name a file that holds a Read & Write API token")
+	}
+	ranges, rangesErr := providerkit.ParseRanges("sourceRanges", c.SourceRanges)
+	// Servers have no IPv6 address.
+	ranges = slices.DeleteFunc(ranges, func(r netip.Prefix) bool { return !r.Addr().Is4() })
+	slices.SortFunc(ranges, netip.Prefix.Compare)
+	timeout, timeoutErr := providerkit.ParseDuration("callTimeout", c.CallTimeout, defaultCallTimeout)
+	s := settings{Config: c, callTimeout: timeout, ranges: slices.Compact(ranges)}
+	return s, cmp.Or(rangesErr, timeoutErr, s.checkFirewall(), c.checkNames(), c.checkLabels(),
+		providerkit.CheckEndpoint(c.Endpoint, hcloud.Endpoint))
+}
+
+func (s settings) checkFirewall() error {
+	limit := maxFirewalls
+	switch s.Firewall {
+	case firewallManaged:
+		limit--
+		if len(s.ranges) == 0 {
+			return errors.New("sourceRanges: has no IPv4 range, so nothing could reach a proxy; " +
+				"list your clients and workers, such as 203.0.113.0/24")
+		}
+		if len(s.ranges) > maxSourceRanges {
+			return fmt.Errorf("sourceRanges: %d ranges exceed a firewall's limit; use at most %d",
+				len(s.ranges), maxSourceRanges)
+		}
+	case firewallManual:
+		if len(s.Firewalls) == 0 {
+			return errors.New("firewalls: is required with firewall: manual, because a server without one is open")
+		}
+		if len(s.SourceRanges) > 0 {
+			return errors.New("sourceRanges: has no effect with firewall: manual; remove it, or use firewall: managed")
+		}
+	default:
+		return fmt.Errorf("firewall: %q is unknown; use managed or manual", s.Firewall)
+	}
+	if len(s.Firewalls) > limit {
+		return fmt.Errorf("firewalls: %d exceed a server's limit; use at most %d", len(s.Firewalls), limit)
+	}
+	return nil
+}
+
+func (c Config) checkNames() error {
+	for i, location := range c.Locations {
+		if err := checkName(fmt.Sprintf("locations[%d]", i), location, "fsn1"); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(checkName("machineType", c.MachineType, defaultMachineType), checkName("image", c.Image, defaultImage),
+		checkList("locations", c.Locations), checkList("sshKeys", c.SSHKeys), checkList("firewalls", c.Firewalls))
+}
+
+var nameRE = regexp.MustCompile(`^[a-z0-9][-_.a-z0-9]{0,127}$`)
+
+// checkName validates the name of a location, network zone, server type or image.
+func checkName(key, value, example string) error {
+	if !nameRE.MatchString(value) {
+		return providerkit.Permanentf("%s: %q is not a valid name, such as %s", key, value, example)
+	}
+	return nil
+}
+
+func checkList(key string, names []string) error {
+	for i, name := range names {
+		if name == "" || slices.Index(names, name) < i {
+			return fmt.Errorf("%s[%d]: %q is empty or repeated; remove it", key, i, name)
+		}
+	}
+	return nil
+}
+
+func (c Config) checkLabels() error {
+	for _, key := range slices.Sorted(maps.Keys(c.Labels)) {
+		if providers.IsMark(key) {
+			return fmt.Errorf("labels: %q is reserved; use a key without the prefix %q", key, providers.MarkPrefix)
+		}
+		if !validLabel(key, c.Labels[key]) {
+			return fmt.Errorf("labels: %q: %q is not a Hetzner label; use up to 63 letters, digits, '-', '_' and '.', "+
+				"beginning and ending with a letter or digit", key, c.Labels[key])
+		}
+	}
+	return nil
+}

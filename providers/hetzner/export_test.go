@@ -1,0 +1,25 @@
+package hetzner
+
+import (
+	"context"
+	"net/http"
+	"time"
+)
+
+// SetClock replaces the provider's clock. Call it before any other method.
+func (p *Provider) SetClock(now func() time.Time) { p.now = now }
+
+// ObserveRequests passes the context of each later request to observe.
+func (p *Provider) ObserveRequests(observe func(context.Context)) {
+	p.transport.next = observer{observe, p.transport.next}
+}
+
+type observer struct {
+	observe func(context.Context)
+	next    http.RoundTripper
+}
+
+func (o observer) RoundTrip(r *http.Request) (*http.Response, error) {
+	o.observe(r.Context())
+	return o.next.RoundTrip(r)
+}

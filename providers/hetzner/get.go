@@ -1,0 +1,111 @@
+package hetzner
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"github.com/hetznercloud/hcloud-go/v2/hcloud"
+
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
+)
+
+// failureTTL is how long Get reports the failed create of a server that no longer exists. Nothing
+// at Hetzner could record a Delete of that server, so the report has to expire.
+const failureTTL = 15 * time.Minute
+
+var errGone = providerkit.WithClass(providers.ErrNotFound, errors.New("the server does not exist"))
+
+// Get implements providers.Provider.
+func (p *Provider) Get(ctx context.Context, id string) (*providers.Instance, error) {
+	inst, err := p.get(ctx, id)
+	if _, failed := errors.AsType[bootError](err); failed {
+		return nil, p.fail(ctx, providers.OpCreate, id, err)
+	}
+	if err != nil {
+		return nil, p.fail(ctx, providers.OpGet, id, err)
+	}
+	inst.ID = id
+	p.reporter.Success(ctx, providers.OpGet, id, slog.String("state", string(inst.State)))
+	return &inst, nil
+}
+
+func (p *Provider) get(ctx context.Context, id string) (inst providers.Instance, _ error) {
+	number, err := parseID(id)
+	if err != nil {
+		return inst, err
+	}
+	server, err := p.listedAsBooting(ctx, number)
+	if err == nil && server == nil {
+		server, err = p.read(ctx, number)
+	}
+	if err != nil {
+		return inst, err
+	}
+	if p.ambiguous(server) {
+		return p.disambiguate(ctx, server)
+	}
+	return p.instance(server), nil
+}
+
+func (p *Provider) disambiguate(ctx context.Context, server *hcloud.Server) (providers.Instance, error) {
+	inst := p.instance(server)
+	pending, err := p.bootState(ctx, server)
+	if err != nil || pending {
+		inst.State = providers.StateProvisioning
+		return inst, err
+	}
+	// The first start may have completed since the server was read.
+	if server, err = p.read(ctx, server.ID); err != nil {
+		return inst, err
+	}
+	inst = p.instance(server)
+	if server.Status == hcloud.ServerStatusOff {
+		inst.State = providers.StateStopped
+	}
+	return inst, nil
+}
+
+// read requests one server. If it is missing, the error is errGone or a bootError.
+func (p *Provider) read(ctx context.Context, number int64) (*hcloud.Server, error) {
+	server, _, err := p.client.Server.GetByID(ctx, number)
+	switch {
+	case err != nil:
+		return nil, err
+	case server != nil && server.ID != number:
+		return nil, errNotTheAPI
+	}
+	p.booting.track(p.now(), number, server != nil && p.isBooting(server))
+	if server != nil {
+		return server, nil
+	}
+	if _, ok := p.deleted.get(p.now(), number); ok {
+		return nil, errGone
+	}
+	return nil, p.explainAbsence(ctx, number)
+}
+
+// explainAbsence looks for a failed create that removed the server. Its request also confirms that
+// not_found was about the server, since an unknown route has the same code.
+func (p *Provider) explainAbsence(ctx context.Context, number int64) error {
+	failed, response, err := p.client.Server.Action.List(ctx, hcloud.ActionListOpts{
+		ListOpts: hcloud.ListOpts{PerPage: pageSize},
+		Status:   []hcloud.ActionStatus{hcloud.ActionStatusError}, Sort: []string{"id:desc"},
+	})
+	if err := checkPage(response, err); err != nil {
+		return err
+	}
+	isServer := func(r *hcloud.ActionResource) bool {
+		return r.Type == hcloud.ActionResourceTypeServer && r.ID == number
+	}
+	for _, action := range failed {
+		if action.Command == commandCreate && slices.ContainsFunc(action.Resources, isServer) &&
+			p.now().Sub(action.Finished) < failureTTL {
+			return newBootError(action)
+		}
+	}
+	return errGone
+}
