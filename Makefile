@@ -210,6 +210,9 @@ endif
 test-integration-gcp: ## test in a real project; see docs/runbooks/gcp-integration.md
 	$(TEST_INTEGRATION) -run '^TestRealProject$$' ./providers/gcp
 
+test-integration-hetzner: ## test in a real project; see docs/providers/hetzner.md
+	$(TEST_INTEGRATION) -v -run '^TestRealProject$$' ./providers/hetzner
+
 test-chart: tool-helm tool-kubernetes ## install the Helm chart on a real API server
 	@$(call need,chart,etcd)
 	$(TEST_INTEGRATION) $(SUITES)/chart

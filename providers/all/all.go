@@ -6,6 +6,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/gcp"
+	"github.com/egressfleet/egressfleet/providers/hetzner"
 	"github.com/egressfleet/egressfleet/providers/kubernetes"
 	"github.com/egressfleet/egressfleet/providers/kvm"
 	"github.com/egressfleet/egressfleet/providers/local"
@@ -18,6 +19,7 @@ func Factories() []registry.Factory {
 		registry.NewFactory(local.Type, newLocal),
 		registry.NewFactory(kvm.Type, newKVM),
 		registry.NewFactory(gcp.Type, newGCP),
+		registry.NewFactory(hetzner.Type, newHetzner),
 		registry.NewFactory(kubernetes.Type, newKubernetes),
 	}
 }
@@ -36,4 +38,8 @@ func newKVM(ctx context.Context, env registry.Env, cfg kvm.Config) (*kvm.Provide
 
 func newGCP(ctx context.Context, env registry.Env, cfg gcp.Config) (*gcp.Provider, error) {
 	return gcp.New(ctx, env.Name, env.Installation, cfg)
+}
+
+func newHetzner(ctx context.Context, env registry.Env, cfg hetzner.Config) (*hetzner.Provider, error) {
+	return hetzner.New(ctx, env.Name, env.Installation, cfg)
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
 )
 
@@ -22,6 +23,7 @@ var labOnly = map[string]string{"kvm": "make test-integration-kvm"}
 var backends = map[string]func(f *fixture, sample string) string{
 	"local":      func(_ *fixture, sample string) string { return sample },
 	"gcp":        fakeCompute,
+	"hetzner":    fakeHetzner,
 	"kubernetes": apiServer,
 }
 
@@ -32,6 +34,13 @@ func fakeCompute(f *fixture, sample string) string {
 	cloud := gcefake.Start(f.T, gcefake.Options{Pace: pace})
 	return strings.Replace(sample, block,
 		block+"      endpoint: "+cloud.URL+"\n      insecureNoAuthentication: true\n", 1)
+}
+
+func fakeHetzner(f *fixture, sample string) string {
+	const tokenFile = "/etc/egressfleet/hetzner/token"
+	require.Contains(f.T, sample, tokenFile)
+	cloud := hcloudfake.New(f.T, hcloudfake.Options{BootTime: fleettest.Tick})
+	return strings.Replace(sample, tokenFile, cloud.TokenFile+"\n      endpoint: "+cloud.URL, 1)
 }
 
 // apiServer starts a fake API server that grants the shipped Role.

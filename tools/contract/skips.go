@@ -19,7 +19,13 @@ func allowedSkips() map[string][]string {
 	noNumberedPages := []string{"SkippedEntryIsNotAbsent"}
 	noRateLimit := []string{"ThrottlingCarriesRetryAfter"}
 	byType := map[string][]string{
-		"gcp":        slices.Concat(noPrepare, noNumberedPages),
+		"gcp": slices.Concat(noPrepare, noNumberedPages),
+		"hetzner": slices.Concat(noPrepare, consistentReads, []string{
+			// One API serves all locations, so none can be cut off.
+			"PartIsMissedWhole", "CutOffPartIsNeverNotFound",
+			// A server's disk and Primary IP are created and deleted with it.
+			"OrphansAreListed", "OrphansAreTaken", "OrphansBlockNoCreate",
+		}),
 		"kubernetes": slices.Concat(noPrepare, ignoresUserData, consistentReads, noNumberedPages),
 		"kvm":        slices.Concat(consistentReads, noNumberedPages, noRateLimit),
 		"local": slices.Concat(noPrepare, ignoresUserData, consistentReads, noNumberedPages, noRateLimit, []string{
