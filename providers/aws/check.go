@@ -1,0 +1,83 @@
+package aws
+
+import (
+	"context"
+	"errors"
+	"net/url"
+	"strconv"
+
+	sdk "github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/ec2"
+
+	"github.com/egressfleet/egressfleet/providers"
+)
+
+// reasonMisconfigured means that a subnet, image, instance type or security group is unusable.
+const reasonMisconfigured = "Misconfigured"
+
+// Check reports for each region whether instances can be listed and a launch passes EC2's dry run.
+func (p *Provider) Check(ctx context.Context) []providers.TargetStatus {
+	details, errs := inRegions(p.settings.Regions, func(region string) (map[string]string, error) {
+		return p.checkRegion(ctx, region)
+	})
+	statuses := make([]providers.TargetStatus, len(errs))
+	for i, err := range errs {
+		statuses[i] = providers.TargetStatus{
+			Target: p.settings.Regions[i], Ready: err == nil, Reason: checkReason(err), Details: details[i],
+		}
+		if err != nil {
+			statuses[i].Message = err.Error()
+		}
+	}
+	return statuses
+}
+
+func (p *Provider) checkRegion(ctx context.Context, region string) (map[string]string, error) {
+	const smallestPage = 5
+	if _, err := p.ec2.describeInstances(ctx, region, &ec2.DescribeInstancesInput{
+		Filters: p.installationFilters(), MaxResults: sdk.Int32(smallestPage),
+	}); err != nil {
+		return nil, err
+	}
+	c, err := p.newCreation(providers.CreateRequest{Name: "check", UID: "check", Installation: p.installation, Port: 1})
+	if err != nil {
+		return nil, err
+	}
+	subnets, image, err := c.resolve(ctx, region)
+	if err != nil {
+		return nil, err
+	}
+	for _, subnet := range subnets {
+		in := c.runInput(region, subnet, image)
+		in.DryRun = new(true)
+		if _, err = p.ec2.runInstances(ctx, region, in); !isZonal(err) {
+			break
+		}
+	}
+	details := map[string]string{
+		"image": sdk.ToString(image.ImageId), "imageName": sdk.ToString(image.Name), "subnets": strconv.Itoa(len(subnets)),
+	}
+	// A wave of creates uses up the rate limit of RunInstances, which says nothing against the region.
+	return details, ignoreCodes(ignoreCodes(err, "DryRunOperation"), throttlingCodes...)
+}
+
+func checkReason(err error) string {
+	_, noCredentials := errors.AsType[*credentialError](err)
+	_, noConnection := errors.AsType[*url.Error](err)
+	switch {
+	case err == nil:
+		return providers.ReasonReachable
+	case noCredentials, isUnauthenticated(err):
+		return providers.ReasonUnauthorized
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		return providers.ReasonTimeout
+	case noConnection:
+		return providers.ReasonUnreachable
+	case hasCode(err, forbiddenCodes...):
+		return providers.ReasonForbidden
+	case classify(err) == providers.ErrPermanent:
+		return reasonMisconfigured
+	default:
+		return providers.ReasonAPIError
+	}
+}

@@ -1,0 +1,112 @@
+package aws
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/aws/smithy-go"
+
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
+)
+
+// See https://docs.aws.amazon.com/AWSEC2/latest/APIReference/errors-overview.html.
+var (
+	throttlingCodes = []string{"RequestLimitExceeded", "Throttling", "ThrottlingException"}
+	// capacityCodes concern one zone.
+	capacityCodes = []string{
+		"InsufficientInstanceCapacity", "InsufficientCapacity", "InsufficientVolumeCapacity",
+		"InsufficientFreeAddressesInSubnet", "UnfulfillableCapacity", "SpotMaxPriceTooLow",
+	}
+	unauthenticatedCodes = []string{
+		"AuthFailure", "SignatureDoesNotMatch", "InvalidClientTokenId", "RequestExpired", "ExpiredToken",
+	}
+	forbiddenCodes = []string{
+		"UnauthorizedOperation", "AccessDenied", "OptInRequired", "Blocked", "PendingVerification",
+		"AuthFailure.ServiceLinkedRoleCreationNotPermitted",
+	}
+	permanentCodes = slices.Concat(forbiddenCodes, []string{
+		"AuthFailure", "SignatureDoesNotMatch", "OperationNotPermitted", "MissingParameter", "MissingInput",
+		"UnknownParameter", "ValidationError", "TagPolicyViolation", "TagLimitExceeded",
+		"RulesPerSecurityGroupLimitExceeded", "SecurityGroupsPerInterfaceLimitExceeded",
+	})
+)
+
+// classify returns the class of an error from this package or from the SDK.
+func classify(err error) providers.Class {
+	if class, ok := providerkit.ExplicitClass(err); ok {
+		return class
+	}
+	switch code := errorCode(err); {
+	case slices.Contains(permanentCodes, code), strings.HasPrefix(code, "Invalid"), strings.HasPrefix(code, "Unsupported"):
+		return providers.ErrPermanent
+	case slices.Contains(throttlingCodes, code), slices.Contains(capacityCodes, code),
+		strings.HasSuffix(code, "LimitExceeded"), code == "MaxSpotInstanceCountExceeded":
+		return providers.ErrQuotaExceeded
+	default:
+		return providers.ErrTransient
+	}
+}
+
+func errorCode(err error) string {
+	if e, ok := errors.AsType[smithy.APIError](err); ok {
+		return e.ErrorCode()
+	}
+	return ""
+}
+
+func hasCode(err error, codes ...string) bool { return slices.Contains(codes, errorCode(err)) }
+
+// ignoreCodes returns nil if err has one of the codes.
+func ignoreCodes(err error, codes ...string) error {
+	if hasCode(err, codes...) {
+		return nil
+	}
+	return err
+}
+
+func isUnauthenticated(err error) bool { return hasCode(err, unauthenticatedCodes...) }
+
+// isZonal reports whether a launch created nothing and may succeed in another zone. Unsupported
+// means that the zone does not offer the instance type.
+func isZonal(err error) bool { return hasCode(err, capacityCodes...) || hasCode(err, "Unsupported") }
+
+// EC2 sends no Retry-After. The slowest bucket, that of RunInstances, refills in 2.5 seconds. The
+// spread keeps a Pool's proxies from retrying together.
+const minRetryAfter, retryAfterSpread = 2500 * time.Millisecond, 5 * time.Second
+
+// describeError shortens an error of the SDK and removes what may be secret.
+func describeError(region string, err error) error {
+	if e, ok := errors.AsType[*credentialError](err); ok {
+		return fmt.Errorf("get credentials: %w", e)
+	}
+	operation, ok := errors.AsType[*smithy.OperationError](err)
+	if !ok {
+		return err
+	}
+	cause := operation.Err
+	if e, ok := errors.AsType[smithy.APIError](err); ok {
+		// What follows these phrases is an opaque blob, or the request with its session token.
+		message, _, _ := strings.Cut(e.ErrorMessage(), " Encoded authorization failure message")
+		message, _, _ = strings.Cut(message, "The Canonical String")
+		cause = &smithy.GenericAPIError{Code: e.ErrorCode(), Message: providerkit.Truncate(message)}
+	}
+	err = fmt.Errorf("%s in %s: %w", operation.OperationName, region, cause)
+	if hasCode(err, throttlingCodes...) {
+		return providers.WithRetryAfter(err, minRetryAfter+rand.N(retryAfterSpread)) //nolint:gosec // jitter
+	}
+	return err
+}
+
+// withoutUserData drops the message of an error that quotes userData.
+func withoutUserData(err error, userData []byte) error {
+	e, ok := errors.AsType[smithy.APIError](err)
+	if !ok || !providerkit.ContainsUserData(e.ErrorMessage(), userData) {
+		return err
+	}
+	return &smithy.GenericAPIError{Code: e.ErrorCode(), Message: "the message is withheld because it quotes user-data"}
+}

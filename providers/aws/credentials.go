@@ -1,0 +1,97 @@
+package aws
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"sync/atomic"
+
+	sdk "github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
+	"github.com/aws/smithy-go/logging"
+
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
+)
+
+// credentialSource reads the configured file for each request, or else uses the standard chain.
+type credentialSource struct {
+	file, profile string
+	region        string // for STS
+	chain         atomic.Pointer[sdk.Config]
+}
+
+// Retrieve implements the SDK's CredentialsProvider.
+func (c *credentialSource) Retrieve(ctx context.Context) (sdk.Credentials, error) {
+	retrieve := c.fromChain
+	if c.file != "" {
+		retrieve = c.fromFile
+	}
+	credentials, err := retrieve(ctx)
+	if err != nil {
+		return sdk.Credentials{}, &credentialError{err}
+	}
+	return credentials, nil
+}
+
+// credentialError means that a request was not sent for lack of credentials.
+type credentialError struct{ error }
+
+func (e *credentialError) Unwrap() error { return e.error }
+
+// checkFile rejects a malformed file, so that a reload keeps the previous provider. A missing file
+// may be mounted later.
+func (c *credentialSource) checkFile(ctx context.Context) error {
+	if c.file == "" {
+		return nil
+	}
+	if _, err := c.fromFile(ctx); err != nil && classify(err) == providers.ErrPermanent {
+		return err
+	}
+	return nil
+}
+
+func (c *credentialSource) fromFile(ctx context.Context) (sdk.Credentials, error) {
+	name := cmp.Or(c.profile, "default")
+	profile, err := config.LoadSharedConfigProfile(ctx, name, func(o *config.LoadSharedConfigOptions) {
+		o.CredentialsFiles, o.ConfigFiles = []string{c.file}, []string{}
+	})
+	if err == nil && profile.Credentials.HasKeys() {
+		return profile.Credentials, nil
+	}
+	// The SDK treats an unreadable file as empty, and its errors may quote the content.
+	if _, err := os.ReadFile(c.file); err != nil {
+		return sdk.Credentials{}, providerkit.Transientf("credentialsFile: %w", err)
+	}
+	return sdk.Credentials{}, providerkit.Permanentf("credentialsFile: %q has no section [%s] with "+
+		"aws_access_key_id and aws_secret_access_key; add it, or set profile", c.file, name)
+}
+
+// fromChain loads the chain on first use, because loading it can resolve host names.
+func (c *credentialSource) fromChain(ctx context.Context) (sdk.Credentials, error) {
+	chain := c.chain.Load()
+	if chain == nil {
+		loaded, err := config.LoadDefaultConfig(ctx, config.WithRegion(c.region),
+			config.WithSharedConfigProfile(c.profile), config.WithLogger(logging.Nop{}),
+			config.WithDefaultsMode(sdk.DefaultsModeStandard), config.WithRetryMaxAttempts(1))
+		if err != nil {
+			return sdk.Credentials{}, providerkit.Permanentf("load the AWS configuration: %w", err)
+		}
+		chain = &loaded
+		c.chain.Store(chain)
+	}
+	credentials, err := chain.Credentials.Retrieve(ctx)
+	if err == nil {
+		return credentials, nil
+	}
+	c.reload()
+	if _, ok := errors.AsType[*processcreds.ProviderError](err); ok { // it quotes the output
+		err = errors.New("credential_process failed or printed invalid credentials; run it to see why")
+	}
+	return sdk.Credentials{}, err
+}
+
+// reload makes the next request load the chain again. The SDK reads its files only once.
+func (c *credentialSource) reload() { c.chain.Store(nil) }

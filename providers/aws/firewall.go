@@ -1,0 +1,146 @@
+package aws
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	sdk "github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/ec2"
+	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
+
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
+)
+
+const (
+	codeGroupNotFound = "InvalidGroup.NotFound"
+	codeGroupExists   = "InvalidGroup.Duplicate"
+)
+
+func (p *Provider) groupMarks(port int) map[string]string {
+	return map[string]string{
+		providers.MarkManaged: providers.MarkManagedYes, providers.MarkInstallation: marks.Value(p.installation),
+		tagProvider: p.reporter.Name, tagPort: strconv.Itoa(port),
+	}
+}
+
+// ensureGroup returns the ID of the security group for a port. With a group per port, no instance
+// has another's port open, and EC2 itself tracks which ports are in use.
+func (p *Provider) ensureGroup(ctx context.Context, region, vpc string, port int) (string, error) {
+	name := fmt.Sprintf("egressfleet/%s/%s/%d", p.installation, p.reporter.Name, port)
+	found, err := p.ec2.describeGroups(ctx, region, &ec2.DescribeSecurityGroupsInput{
+		Filters: []types.Filter{filter("vpc-id", vpc), filter("group-name", name)},
+	})
+	if err != nil {
+		return "", err
+	}
+	tags := p.groupMarks(port)
+	if len(found.SecurityGroups) > 0 {
+		group := found.SecurityGroups[0]
+		existing := tagMap(group.Tags)
+		for key, value := range tags {
+			if existing[key] != value {
+				return "", providerkit.Permanentf("the security group %q in %s lacks this provider's tags; delete it", name, vpc)
+			}
+		}
+		return sdk.ToString(group.GroupId), p.syncRules(ctx, region, group, port)
+	}
+	maps.Copy(tags, p.settings.Labels)
+	created, err := p.ec2.createGroup(ctx, region, &ec2.CreateSecurityGroupInput{
+		GroupName: &name, VpcId: &vpc, Description: new("Managed by egressfleet, which reverts changes to inbound rules"),
+		TagSpecifications: []types.TagSpecification{tagSpecification(types.ResourceTypeSecurityGroup, tags)},
+	})
+	if err != nil {
+		return "", err
+	}
+	return sdk.ToString(created.GroupId), p.syncRules(ctx, region, types.SecurityGroup{GroupId: created.GroupId}, port)
+}
+
+// syncRules adds rules before it removes any, so that widening a range interrupts no client. It
+// removes rules even if adding fails.
+func (p *Provider) syncRules(ctx context.Context, region string, group types.SecurityGroup, port int) error {
+	missing, extra := diffRules(group.IpPermissions, int32(port), p.settings.SourceRanges) //nolint:gosec // a port
+	var addErr, removeErr error
+	if len(missing.IpRanges) > 0 {
+		_, addErr = p.ec2.authorizeIngress(ctx, region, &ec2.AuthorizeSecurityGroupIngressInput{
+			GroupId: group.GroupId, IpPermissions: []types.IpPermission{missing},
+		})
+	}
+	if len(extra) > 0 {
+		_, removeErr = p.ec2.revokeIngress(ctx, region, &ec2.RevokeSecurityGroupIngressInput{
+			GroupId: group.GroupId, IpPermissions: extra,
+		})
+	}
+	// These codes mean that another worker made the same change.
+	return cmp.Or(ignoreCodes(addErr, "InvalidPermission.Duplicate"), ignoreCodes(removeErr, "InvalidPermission.NotFound"))
+}
+
+// diffRules returns what to add to and remove from rules so that only ranges can reach only port.
+func diffRules(rules []types.IpPermission, port int32, ranges []string) (
+	missing types.IpPermission, extra []types.IpPermission,
+) {
+	present := map[string]bool{}
+	for _, rule := range rules {
+		if sdk.ToString(rule.IpProtocol) == "tcp" && sdk.ToInt32(rule.FromPort) == port && sdk.ToInt32(rule.ToPort) == port {
+			rule.IpRanges = slices.DeleteFunc(slices.Clone(rule.IpRanges), func(r types.IpRange) bool {
+				present[sdk.ToString(r.CidrIp)] = true
+				return slices.Contains(ranges, sdk.ToString(r.CidrIp))
+			})
+		}
+		if len(rule.IpRanges)+len(rule.Ipv6Ranges)+len(rule.PrefixListIds)+len(rule.UserIdGroupPairs) > 0 {
+			extra = append(extra, withoutEmptyLists(rule))
+		}
+	}
+	missing = types.IpPermission{IpProtocol: new("tcp"), FromPort: &port, ToPort: &port}
+	for _, cidr := range ranges {
+		if !present[cidr] {
+			present[cidr] = true
+			missing.IpRanges = append(missing.IpRanges, types.IpRange{CidrIp: &cidr})
+		}
+	}
+	return missing, extra
+}
+
+// withoutEmptyLists makes a rule from a response fit for a request. Appending nothing to nil gives
+// nil, which the SDK omits.
+func withoutEmptyLists(rule types.IpPermission) types.IpPermission {
+	rule.IpRanges = append([]types.IpRange(nil), rule.IpRanges...)
+	rule.Ipv6Ranges = append([]types.Ipv6Range(nil), rule.Ipv6Ranges...)
+	rule.PrefixListIds = append([]types.PrefixListId(nil), rule.PrefixListIds...)
+	rule.UserIdGroupPairs = append([]types.UserIdGroupPair(nil), rule.UserIdGroupPairs...)
+	return rule
+}
+
+// maintainGroups deletes the managed groups that are unused and updates the rules of the rest.
+// Deletion cannot harm a concurrent create: EC2 refuses it once the instance exists, and until then
+// the create makes the group again.
+func (p *Provider) maintainGroups(ctx context.Context, region string, inUse map[string]bool) error {
+	if p.settings.Firewall == firewallManual {
+		return nil
+	}
+	found, err := p.ec2.describeGroups(ctx, region, &ec2.DescribeSecurityGroupsInput{
+		Filters: p.installationFilters(filter("tag:"+tagProvider, p.reporter.Name)),
+	})
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for _, group := range found.SecurityGroups {
+		if !inUse[sdk.ToString(group.GroupId)] && p.creates.Load() == 0 {
+			_, err := p.ec2.deleteGroup(ctx, region, &ec2.DeleteSecurityGroupInput{GroupId: group.GroupId})
+			if ignoreCodes(err, codeGroupNotFound) == nil {
+				continue
+			}
+			errs = append(errs, ignoreCodes(err, "DependencyViolation"))
+		}
+		if port, err := strconv.ParseUint(tagMap(group.Tags)[tagPort], 10, 16); err == nil {
+			errs = append(errs, ignoreCodes(p.syncRules(ctx, region, group, int(port)), codeGroupNotFound))
+		}
+	}
+	return errors.Join(errs...)
+}
