@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/aws"
 	"github.com/egressfleet/egressfleet/providers/gcp"
 	"github.com/egressfleet/egressfleet/providers/hetzner"
 	"github.com/egressfleet/egressfleet/providers/kubernetes"
@@ -19,6 +20,7 @@ func Factories() []registry.Factory {
 		registry.NewFactory(local.Type, newLocal),
 		registry.NewFactory(kvm.Type, newKVM),
 		registry.NewFactory(gcp.Type, newGCP),
+		registry.NewFactory(aws.Type, newAWS),
 		registry.NewFactory(hetzner.Type, newHetzner),
 		registry.NewFactory(kubernetes.Type, newKubernetes),
 	}
@@ -26,6 +28,10 @@ func Factories() []registry.Factory {
 
 func newKubernetes(ctx context.Context, env registry.Env, cfg kubernetes.Config) (*kubernetes.Provider, error) {
 	return kubernetes.New(ctx, env.Name, env.Installation, cfg)
+}
+
+func newAWS(ctx context.Context, env registry.Env, cfg aws.Config) (*aws.Provider, error) {
+	return aws.New(ctx, env.Name, env.Installation, cfg)
 }
 
 func newLocal(ctx context.Context, env registry.Env, cfg local.Config) (providers.Provider, error) {

@@ -10,6 +10,7 @@ import (
 	"github.com/egressfleet/egressfleet/docs/samples"
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/ec2fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
@@ -22,9 +23,19 @@ var labOnly = map[string]string{"kvm": "make test-integration-kvm"}
 // it.
 var backends = map[string]func(f *fixture, sample string) string{
 	"local":      func(_ *fixture, sample string) string { return sample },
+	"aws":        fakeEC2,
 	"gcp":        fakeCompute,
 	"hetzner":    fakeHetzner,
 	"kubernetes": apiServer,
+}
+
+func fakeEC2(f *fixture, sample string) string {
+	const block = "    aws:\n"
+	require.Contains(f.T, sample, block)
+	f.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	cloud := ec2fake.New(f.T, ec2fake.Options{})
+	return strings.Replace(sample, block,
+		block+"      endpoint: "+cloud.URL+"\n      credentialsFile: "+cloud.CredentialsFile+"\n", 1)
 }
 
 func fakeCompute(f *fixture, sample string) string {

@@ -19,6 +19,7 @@ func allowedSkips() map[string][]string {
 	noNumberedPages := []string{"SkippedEntryIsNotAbsent"}
 	noRateLimit := []string{"ThrottlingCarriesRetryAfter"}
 	byType := map[string][]string{
+		"aws": noPrepare,
 		"gcp": slices.Concat(noPrepare, noNumberedPages),
 		"hetzner": slices.Concat(noPrepare, consistentReads, []string{
 			// One API serves all locations, so none can be cut off.

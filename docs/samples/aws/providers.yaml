@@ -1,0 +1,20 @@
+# An aws provider. See docs/providers/aws.md for settings, and policy.json for permissions.
+providers:
+  - name: aws # a Proxy's spec.provider refers to this
+    type: aws
+    aws:
+      regions: [us-east-1, eu-west-1] # required
+      # subnets:                      # default: those of each region's default VPC
+      #   us-east-1: [subnet-0123456789abcdef0, subnet-0fedcba9876543210]
+      machineType: t3.micro
+      image: 099720109477/ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-*-server-* # must run cloud-init
+      diskSizeGb: 8
+      spot: false # spot instances are cheaper but can be interrupted
+      labels: {}
+      firewall: managed # or manual, to use only securityGroups
+      sourceRanges: [203.0.113.0/24] # only your clients and probing workers
+      # securityGroups:               # attached as well, for example to allow SSH
+      #   us-east-1: [sg-0123456789abcdef0]
+      callTimeout: 20s
+      # credentialsFile: /etc/egressfleet/aws/credentials # default: the standard credential chain
+      # profile: egressfleet
