@@ -46,7 +46,8 @@ func testAccount(t *testing.T, cfg hetzner.Config, poll time.Duration) {
 	t.Logf("resources have the label %s=%s", providers.MarkInstallation, installation)
 	p, err := hetzner.New(ctx, providerName, installation, cfg)
 	require.NoError(t, err)
-	a := account{t, p, newClient(t, cfg), hcloud.ListOpts{LabelSelector: providers.MarkInstallation + "=" + installation}, poll}
+	selector := hcloud.ListOpts{LabelSelector: providers.MarkInstallation + "=" + installation}
+	a := account{t, p, newClient(t, cfg), selector, poll}
 	t.Cleanup(a.cleanUp)
 	status := p.Check(ctx)[0]
 	require.True(t, status.Ready, status.Message)

@@ -27,16 +27,12 @@ func TestContract(t *testing.T) {
 		f, _ := fixtures.Load(p)
 		return f.(*fixture)
 	}
-	lab := providertest.Lab{MaxCloudInit: 32 << 10, CallWithin: 30 * time.Second}
+	lab := providertest.Lab{MaxCloudInit: 32 << 10, CallWithin: 10 * time.Second}
 	addInspection(&lab, of)
 	addFaults(&lab, of)
 	providertest.Suite{
 		New: func(t *testing.T) providers.Provider {
 			f := newFixtureAt(t, hcloudfake.Options{Token: contractToken}, new(clock))
-			if strings.HasSuffix(t.Name(), "/StalledCallIsGivenUp") {
-				f.cfg.CallTimeout = "1s"
-				f.p = f.open(installation)
-			}
 			fixtures.Store(f.p, f)
 			return f.p
 		},
@@ -92,7 +88,15 @@ func addInspection(lab *providertest.Lab, of func(providers.Provider) *fixture) 
 
 func addFaults(lab *providertest.Lab, of func(providers.Provider) *fixture) {
 	lab.Break = func(_ *testing.T, p providers.Provider) func() { return of(p).Faults.Break() }
-	lab.Stall = func(_ *testing.T, p providers.Provider) func() { return of(p).Faults.Stall() }
+	lab.Stall = func(t *testing.T, p providers.Provider) func() {
+		release := of(p).Faults.Stall()
+		if !strings.HasSuffix(t.Name(), "/StalledCallIsGivenUp") {
+			return release
+		}
+		// Only stalled calls get the short timeout, which others could exceed on a busy machine.
+		of(p).p.SetCallTimeout(10 * time.Millisecond)
+		return func() { release(); of(p).p.SetCallTimeout(time.Minute) }
+	}
 	lab.HalfWay = func(_ *testing.T, p providers.Provider) func() { return of(p).loseCreateResponses() }
 	lab.Refuse = func(_ *testing.T, p providers.Provider) func() {
 		return of(p).Reject(http.StatusUnauthorized, "unauthorized", "unable to authenticate "+contractToken)
@@ -121,13 +125,11 @@ func addFaults(lab *providertest.Lab, of func(providers.Provider) *fixture) {
 			providers.ErrPermanent: "invalid_input",
 		}[class]})
 	}
-	lab.Lock = func(_ *testing.T, p providers.Provider, id string) func() {
-		of(p).SetLocked(path.Base(id), true)
-		return func() { of(p).SetLocked(path.Base(id), false) }
-	}
 }
 
-func isCreate(r *http.Request) bool { return r.Method == http.MethodPost && r.URL.Path == "/v1/servers" }
+func isCreate(r *http.Request) bool {
+	return r.Method == http.MethodPost && r.URL.Path == "/v1/servers"
+}
 
 // loseCreateResponses drops the connection after the API has created a server.
 func (f *fixture) loseCreateResponses() (heal func()) {

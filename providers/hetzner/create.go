@@ -67,7 +67,9 @@ func (p *Provider) create(ctx context.Context, req providers.CreateRequest) (_ *
 }
 
 // adopt returns the server that has req's name, or replaces it if it failed in an earlier attempt.
-func (p *Provider) adopt(ctx context.Context, req providers.CreateRequest, server *hcloud.Server) (*hcloud.Server, error) {
+func (p *Provider) adopt(
+	ctx context.Context, req providers.CreateRequest, server *hcloud.Server,
+) (*hcloud.Server, error) {
 	inst, managed := codec.Instance(server.Labels)
 	holder := providers.Holder{UID: inst.UID, Installation: inst.Installation}
 	if err := providerkit.CheckOwner(req, holder, managed); err != nil {

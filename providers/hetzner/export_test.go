@@ -9,6 +9,9 @@ import (
 // SetClock replaces the provider's clock. Call it before any other method.
 func (p *Provider) SetClock(now func() time.Time) { p.now = now }
 
+// SetCallTimeout changes callTimeout. No call may be in progress.
+func (p *Provider) SetCallTimeout(d time.Duration) { p.transport.timeout = d }
+
 // ObserveRequests passes the context of each later request to observe.
 func (p *Provider) ObserveRequests(observe func(context.Context)) {
 	p.transport.next = observer{observe, p.transport.next}

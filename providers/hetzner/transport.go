@@ -14,8 +14,10 @@ import (
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
-// maxResponseBytes is far above a page of 50 servers.
-const maxResponseBytes = 16 << 20
+const (
+	maxResponseBytes = 16 << 20 // far above a page of 50 servers
+	maxErrorBytes    = 64 << 10 // a longer error is reported by its status alone
+)
 
 // transport authenticates and bounds each request, and sends none while the project is throttled.
 type transport struct {
@@ -55,6 +57,7 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	case status >= http.StatusBadRequest:
 		body = bytes.ReplaceAll(body, []byte(token), []byte("[redacted]"))
+		body = body[:min(len(body), maxErrorBytes)]
 	case status >= http.StatusMultipleChoices:
 		// Following a redirect would send the token to its target.
 		return nil, fmt.Errorf("unexpected redirect with status %d; check the setting endpoint", status)
@@ -79,7 +82,7 @@ func readToken(path string) (string, error) {
 	case err != nil:
 		return "", credentialError{providerkit.Transientf("credentialsFile: %w", err)}
 	case !tokenRE.MatchString(token):
-		return "", credentialError{providerkit.Permanentf("credentialsFile: %s must hold an API token and nothing else", path)}
+		return "", credentialError{providerkit.Permanentf("credentialsFile: %s must hold only an API token", path)}
 	}
 	return token, nil
 }
