@@ -39,8 +39,10 @@ func newInstance(region string, in types.Instance) instance {
 		i.reasonCode = sdk.ToString(in.StateReason.Code)
 		i.reason = providerkit.Truncate(sdk.ToString(in.StateReason.Message))
 	}
-	for _, group := range in.SecurityGroups {
-		i.groups = append(i.groups, sdk.ToString(group.GroupId))
+	for _, nic := range in.NetworkInterfaces {
+		for _, group := range nic.Groups {
+			i.groups = append(i.groups, sdk.ToString(group.GroupId))
+		}
 	}
 	return i
 }

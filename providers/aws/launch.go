@@ -57,11 +57,11 @@ func (c *creation) launchInSubnet(ctx context.Context, region string, subnet typ
 		if hasCode(err, "IdempotentInstanceTerminated") {
 			continue
 		}
-		// A mismatch means that the token has an instance, launched for instance from an older image.
+		// A mismatch means that the token already has an instance, for example from an older image.
 		if err := ignoreCodes(err, "IdempotentParameterMismatch"); err != nil {
 			return nil, err
 		}
-		if launched, err := c.await(ctx, id, *in.ClientToken); launched != nil || err != nil {
+		if launched, err := c.await(ctx, ref{region, c.req.Name, id}, *in.ClientToken); launched != nil || err != nil {
 			return launched, err
 		}
 	}
@@ -69,23 +69,27 @@ func (c *creation) launchInSubnet(ctx context.Context, region string, subnet typ
 }
 
 // await waits until the instance is listed, and then chooses among those with its name. After a
-// mismatch the ID is empty. It returns nil if the token is spent.
-func (c *creation) await(ctx context.Context, id, token string) (*instance, error) {
+// mismatch r.resource is empty. It returns nil if the token is spent.
+func (c *creation) await(ctx context.Context, r ref, token string) (*instance, error) {
 	var named []instance
 	var err error
 	listed := c.poll.until(ctx, func() bool {
 		named, err = c.find(ctx)
 		return err != nil || slices.ContainsFunc(named, func(i instance) bool {
-			return i.resource == id || id == "" && i.token == token
+			return i.resource == r.resource || r.resource == "" && i.token == token
 		})
 	})
 	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return nil, err
 	}
-	if !listed && id != "" {
-		return nil, providerkit.Transientf("%s was launched, but EC2 does not list it yet", id)
+	if listed || r.resource == "" {
+		return c.choose(ctx, named)
 	}
-	return c.choose(ctx, named)
+	// A failed launch may have lost its tags already, and then only its ID leads to the reason.
+	if found, err := c.describeOne(ctx, r); err != nil || found != nil && found.launchError() != nil {
+		return found, err
+	}
+	return nil, providerkit.Transientf("%s was launched, but EC2 does not list it yet", r.resource)
 }
 
 // runWithGroup launches the instance in the managed security group and returns its ID. It retries

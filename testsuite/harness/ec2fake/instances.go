@@ -27,7 +27,7 @@ type instance struct {
 	Token    string       `xml:"clientToken"`
 	Zone     string       `xml:"placement>availabilityZone"`
 	Launched time.Time    `xml:"launchTime"`
-	Groups   []groupRef   `xml:"groupSet>item"`
+	Groups   []groupRef   `xml:"networkInterfaceSet>item>groupSet>item"`
 	Tags     []tag        `xml:"tagSet>item"`
 
 	lagging
