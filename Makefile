@@ -207,6 +207,13 @@ else
 	@echo "kubernetes: skipped by SKIP"
 endif
 
+test-integration-aws: ## test in a real account; see docs/providers/aws.md
+	$(TEST_INTEGRATION) -v -run '^TestRealAccount$$' ./providers/aws
+
+test-moto: ## test the aws provider against moto
+	@$(call need,moto,moto_server)
+	$(TEST_TOOLS) -run '^TestMoto' ./providers/aws
+
 test-integration-gcp: ## test in a real project; see docs/runbooks/gcp-integration.md
 	$(TEST_INTEGRATION) -run '^TestRealProject$$' ./providers/gcp
 

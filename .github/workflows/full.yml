@@ -34,4 +34,6 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - if: matrix.suite == 'moto'
+        uses: mamba-org/setup-micromamba@v2
       - run: .ci/full ${{ matrix.suite }}
