@@ -3,6 +3,7 @@ package aws
 import (
 	"context"
 	"net/http"
+	"reflect"
 	"time"
 )
 
@@ -23,3 +24,6 @@ func (t observingTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 func (p *Provider) ObserveRequests(observe func(context.Context)) {
 	p.ec2 = newEC2API(p.settings, p.credentials, observingTransport{observe, p.pool})
 }
+
+// ActionCount returns the number of EC2 actions that the provider can call.
+func ActionCount() int { return reflect.TypeFor[ec2API]().NumField() }

@@ -28,7 +28,7 @@ import (
 
 // The account's initial credentials, and the region that Provider configures.
 const (
-	AccessKey = "AKIAEC2FAKEEXAMPLE00"
+	AccessKey = "ec2fake-access-key-id"
 	SecretKey = "ec2fake-secret-access-key" //nolint:gosec // a dummy
 	Region    = "us-east-1"
 )
