@@ -91,6 +91,17 @@ providers: []
 #   type: gcp
 #   secret: gcp-key
 #   gcp: {project: example-proj, credentialsFile: /etc/egressfleet/providers/gcp/key.json}
+# - name: aws
+#   type: aws
+#   secret: aws-key
+#   aws:
+#     regions: [us-east-1]
+#     sourceRanges: [203.0.113.0/24]
+#     credentialsFile: /etc/egressfleet/providers/aws/credentials
+# - name: hetzner
+#   type: hetzner
+#   secret: hetzner-token
+#   hetzner: {sourceRanges: [203.0.113.0/24], credentialsFile: /etc/egressfleet/providers/hetzner/token}
 # - name: kubernetes
 #   type: kubernetes
 #   rbac: {create: true, nodes: false}
@@ -122,7 +133,8 @@ config: {}
 # health: {target: "probe.example:443"} # the proxies refuse tunnels to most other ports
 # log: {level: info, format: json}
 
-# Extra environment variables for every container, such as OTEL_EXPORTER_OTLP_ENDPOINT.
+# Extra environment variables for every container, such as OTEL_EXPORTER_OTLP_ENDPOINT. The API and the
+# gateway get them too, so put backend credentials in a provider's secret.
 env: []
 
 serviceAccount:
