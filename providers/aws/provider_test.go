@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"os"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -88,7 +89,7 @@ func TestCheck_NamesTheFixWhenThereIsNoDefaultVPC(t *testing.T) {
 	})
 	status := f.Check(t.Context())[0]
 	require.Equal(t, "Misconfigured", status.Reason)
-	require.Contains(t, status.Message, "subnets.us-east-1")
+	require.Contains(t, status.Message, "subnets.us-east-1: is empty and the region has no default VPC")
 }
 
 func TestPolicy_AllowsExactlyTheActionsInUse(t *testing.T) {
@@ -119,6 +120,8 @@ func TestPolicy_AllowsExactlyTheActionsInUse(t *testing.T) {
 
 func TestBinary_OmitsUnusedActions(t *testing.T) {
 	t.Parallel()
+	// The worker looks up methods by name, which makes the linker keep those of any reachable type.
+	require.False(t, reflect.ValueOf(newFixture(t).Provider).MethodByName(t.Name()).IsValid())
 	path, err := os.Executable()
 	require.NoError(t, err)
 	binary, err := os.ReadFile(path)
