@@ -153,6 +153,9 @@ func (c *container) alive() error {
 }
 
 func (c *container) stop() {
+	if c.cmd == nil || c.cmd.Process == nil {
+		return
+	}
 	_ = c.cmd.Process.Signal(syscall.SIGTERM)
 	select {
 	case <-c.exited:

@@ -101,10 +101,10 @@ func measure(ctx context.Context, dir string, size int) (m measurements, err err
 	}
 	defer func() { err = errors.Join(err, c.remove()) }()
 	s := &suite{cloud: cloud, container: c, started: time.Now(), size: size}
+	defer c.stop()
 	if err := s.start(ctx, server.Address); err != nil {
 		return m, err
 	}
-	defer c.stop()
 	go s.logProgress(ctx)
 	return s.run(ctx)
 }
