@@ -168,6 +168,10 @@ test-tools: tool-temporal build ## test with real browsers, clients, proxies and
 	$(TEST_TOOLS) -run '^TestShell|^TestScreenshot' ./starter/internal/cli
 	$(TEST_TOOLS) -run '^TestPage_|^TestCrawl_' ./testsuite/e2e
 
+test-clouds: tool-temporal build ## run Pools on the fakes of gcp, aws and hetzner
+	@$(need-linux)
+	$(TEST_TOOLS) -v -parallel 4 $(SUITES)/clouds
+
 test-traces: tool-temporal tool-jaeger ## check traces in Jaeger
 	$(TEST_TOOLS) $(SUITES)/traces
 

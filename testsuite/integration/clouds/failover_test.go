@@ -1,0 +1,118 @@
+//go:build tools
+
+package clouds
+
+import (
+	"net/netip"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/testsuite/gcefake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/ec2fake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
+)
+
+// cloud is what the test needs of a fake.
+type cloud interface {
+	Provider(name string) string
+	SetInstanceLimit(n int)
+	Resources() []string
+}
+
+// gce adapts the fake Compute Engine to cloud.
+type gce struct{ *gcefake.Server }
+
+func newGCE(t *testing.T, address func(int) netip.Addr) gce {
+	t.Helper()
+	s := gcefake.Start(t, gcefake.Options{})
+	s.Addresses(func(n uint64) string { return address(int(n)).String() })
+	return gce{s}
+}
+
+func (g gce) Provider(string) string {
+	return strings.TrimPrefix(string(gcefake.Providers(g.URL)), "providers:\n")
+}
+
+func (g gce) SetInstanceLimit(n int) {
+	g.SetQuota(gcefake.CapturedProject, "us-central1", "INSTANCES", float64(n))
+}
+
+func (g gce) Resources() (names []string) {
+	for _, i := range g.Instances() {
+		names = append(names, "instance "+i.GetName())
+	}
+	for _, d := range g.Disks() {
+		names = append(names, "disk "+d.GetName())
+	}
+	for _, rule := range g.Firewalls() {
+		names = append(names, "firewall rule "+rule.GetName())
+	}
+	return names
+}
+
+func TestPool_FailsOverWhenOneCloudIsOutOfQuota(t *testing.T) {
+	t.Parallel()
+	for _, exhausted := range []string{"gcp", "aws", "hetzner"} {
+		t.Run(exhausted, func(t *testing.T) {
+			t.Parallel()
+			testFailover(t, exhausted)
+		})
+	}
+}
+
+func testFailover(t *testing.T, exhausted string) {
+	t.Helper()
+	f := newFixture(t)
+	clouds := map[string]cloud{
+		"gcp":     newGCE(t, f.addresses(41)),
+		"aws":     ec2fake.New(t, ec2fake.Options{Address: f.addresses(42)}),
+		"hetzner": hcloudfake.New(t, hcloudfake.Options{Address: f.addresses(43)}),
+	}
+	var entries []string
+	initial := map[string][]string{}
+	for name, c := range clouds {
+		entries, initial[name] = append(entries, c.Provider(name)), c.Resources()
+	}
+	f.start(entries...)
+	f.await("apply", "-f", f.writePool(6, "spread: [{provider: gcp}, {provider: aws}, {provider: hetzner}]"))
+	for _, entry := range f.status().Spread {
+		require.Equal(t, 2, entry.ReadyReplicas, entry.Provider)
+	}
+
+	clouds[exhausted].SetInstanceLimit(0)
+	for _, p := range f.List() {
+		if p.Spec.Provider == exhausted {
+			f.Delete(p.Metadata.Name)
+		}
+	}
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		for _, entry := range f.status().Spread {
+			if entry.Provider == exhausted {
+				assert.Zero(c, entry.ReadyReplicas)
+				assert.Contains(c, []string{v1.ReasonQuotaExceeded, v1.ReasonCreateFailed}, entry.Reason)
+			} else {
+				assert.Equal(c, 3, entry.ReadyReplicas, entry.Provider)
+			}
+		}
+		assert.Len(c, f.Endpoints(), 6)
+	}, 2*fleettest.Timeout, fleettest.Tick)
+
+	f.await("delete", "pool", "shop")
+	for name, c := range clouds {
+		requireCleanedUp(t, c, initial[name])
+	}
+}
+
+// requireCleanedUp waits for a listing to remove the shared resources, such as a firewall, that
+// were still in use when the last instances were deleted.
+func requireCleanedUp(t *testing.T, c cloud, initial []string) {
+	t.Helper()
+	require.EventuallyWithT(t, func(collect *assert.CollectT) {
+		assert.ElementsMatch(collect, initial, c.Resources())
+	}, 3*fleettest.Timeout, fleettest.Tick)
+}
