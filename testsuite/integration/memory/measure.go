@@ -58,6 +58,9 @@ func (s *suite) collectResults(ctx context.Context, m *measurements) (err error)
 		return fmt.Errorf("go_gc_duration_seconds_count: %w", err)
 	case m.PeakRSS > limit:
 		return fmt.Errorf("worker used %d bytes, above the limit of %d, so it was not in the cgroup", m.PeakRSS, limit)
+	case m.MajorFaults > s.container.binarySize/int64(os.Getpagesize()):
+		// The whole binary does not fit beside the heap, but the part in use must.
+		return fmt.Errorf("worker had %d major faults, more than its binary has pages, so it was thrashing", m.MajorFaults)
 	case m.failed > 0:
 		return fmt.Errorf("worker failed %d workflow tasks: %s; see its log", m.failed, strings.Join(failed, ", "))
 	case m.faults == 0:
@@ -109,7 +112,7 @@ func (c *container) checkConfinement() error {
 		"have no_new_privs set":       usage.Field(status, "NoNewPrivs:") == "1",
 		"have a read-only root":       rootIsReadOnly(mounts),
 		"be in the cgroup":            strings.Contains(cgroups, c.cgroup[strings.LastIndex(c.cgroup, "/"):]),
-		"leave memory for its binary": gomem > 0 && gomem+c.binarySize <= limit,
+		"leave memory for its binary": gomem > 0 && gomem <= max(limit/2, limit-c.binarySize),
 	} {
 		if !ok {
 			errs = append(errs, fmt.Errorf("the worker must %s", label))
