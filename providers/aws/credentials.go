@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"os"
 	"sync/atomic"
 
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
@@ -12,6 +11,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials/processcreds"
 	"github.com/aws/smithy-go/logging"
 
+	"github.com/egressfleet/egressfleet/internal/limitfile"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -54,6 +54,12 @@ func (c *credentialSource) checkFile(ctx context.Context) error {
 }
 
 func (c *credentialSource) fromFile(ctx context.Context) (sdk.Credentials, error) {
+	// The SDK treats an unreadable file as empty, and reads one of any size.
+	if _, err := limitfile.Read(c.file, limitfile.MaxToken); limitfile.IsTooLarge(err) {
+		return sdk.Credentials{}, providerkit.Permanentf("credentialsFile: %w", err)
+	} else if err != nil {
+		return sdk.Credentials{}, providerkit.Transientf("credentialsFile: %w", err)
+	}
 	name := cmp.Or(c.profile, "default")
 	profile, err := config.LoadSharedConfigProfile(ctx, name, func(o *config.LoadSharedConfigOptions) {
 		o.CredentialsFiles, o.ConfigFiles = []string{c.file}, []string{}
@@ -61,10 +67,7 @@ func (c *credentialSource) fromFile(ctx context.Context) (sdk.Credentials, error
 	if err == nil && profile.Credentials.HasKeys() {
 		return profile.Credentials, nil
 	}
-	// The SDK treats an unreadable file as empty, and its errors may quote the content.
-	if _, err := os.ReadFile(c.file); err != nil {
-		return sdk.Credentials{}, providerkit.Transientf("credentialsFile: %w", err)
-	}
+	// The SDK's error may quote the content.
 	return sdk.Credentials{}, providerkit.Permanentf("credentialsFile: %q has no section [%s] with "+
 		"aws_access_key_id and aws_secret_access_key; add it, or set profile", c.file, name)
 }
