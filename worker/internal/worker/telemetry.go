@@ -41,7 +41,7 @@ func (p *process) openTraces(ctx context.Context) (err error) {
 func (p *process) addTracing(options *client.Options) error {
 	clientInterceptor, workerInterceptor, err := p.traces.Interceptors(tracing.TemporalOptions{
 		Expected:   func(err error) bool { return providererr.Decode(err).Class == providers.ErrNotFound },
-		Background: []string{activityAwaitChange, "AwaitFirstProbe"},
+		Background: []string{activityAwaitChange, "AwaitFirstProbe", "WatchMembers"},
 	})
 	if err != nil || clientInterceptor == nil {
 		return err
