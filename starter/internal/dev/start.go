@@ -47,7 +47,7 @@ func (r *runner) startServer(ctx context.Context) (err error) {
 	}
 	r.server, err = start(program{
 		name: "the Temporal dev server", path: r.settings.programs.temporal,
-		args: r.settings.serverArgs(r.state.path(databaseFile)), env: childEnv(os.Environ()),
+		args: r.settings.serverArgs(r.state.path(databaseFile)), env: serverEnv(os.Environ()),
 		log: r.state.path(logDir, "temporal.log"),
 	}, r.abort)
 	if err != nil {
@@ -152,6 +152,12 @@ func (r *runner) withFleet(ctx context.Context, use func(*fleet.Client) error) e
 // workerEnv returns the variables that the worker inherits.
 func workerEnv(environ []string) []string {
 	return childEnv(environ, "CODEC_", "SECRET_", "SECRETS_DIR=", "GATEWAY_")
+}
+
+// serverEnv also drops the OTEL_* variables. They are meant for the worker, and Temporal does not
+// start with an exporter that it lacks.
+func serverEnv(environ []string) []string {
+	return slices.DeleteFunc(childEnv(environ), func(line string) bool { return strings.HasPrefix(line, "OTEL_") })
 }
 
 // childEnv drops the TEMPORAL_* and EGRESSFLEET_* variables, which could point a child at
