@@ -17,35 +17,19 @@ import (
 // Factories returns one factory per provider type, in the order of the docs.
 func Factories() []registry.Factory {
 	return []registry.Factory{
-		registry.NewFactory(local.Type, newLocal),
-		registry.NewFactory(kvm.Type, newKVM),
-		registry.NewFactory(gcp.Type, newGCP),
-		registry.NewFactory(aws.Type, newAWS),
-		registry.NewFactory(hetzner.Type, newHetzner),
-		registry.NewFactory(kubernetes.Type, newKubernetes),
+		factory(local.Type, local.New),
+		factory(kvm.Type, kvm.New),
+		factory(gcp.Type, gcp.New),
+		factory(aws.Type, aws.New),
+		factory(hetzner.Type, hetzner.New),
+		factory(kubernetes.Type, kubernetes.New),
 	}
 }
 
-func newKubernetes(ctx context.Context, env registry.Env, cfg kubernetes.Config) (*kubernetes.Provider, error) {
-	return kubernetes.New(ctx, env.Name, env.Installation, cfg)
-}
-
-func newAWS(ctx context.Context, env registry.Env, cfg aws.Config) (*aws.Provider, error) {
-	return aws.New(ctx, env.Name, env.Installation, cfg)
-}
-
-func newLocal(ctx context.Context, env registry.Env, cfg local.Config) (providers.Provider, error) {
-	return local.New(ctx, env.Name, env.Installation, cfg)
-}
-
-func newKVM(ctx context.Context, env registry.Env, cfg kvm.Config) (*kvm.Provider, error) {
-	return kvm.New(ctx, env.Name, env.Installation, cfg)
-}
-
-func newGCP(ctx context.Context, env registry.Env, cfg gcp.Config) (*gcp.Provider, error) {
-	return gcp.New(ctx, env.Name, env.Installation, cfg)
-}
-
-func newHetzner(ctx context.Context, env registry.Env, cfg hetzner.Config) (*hetzner.Provider, error) {
-	return hetzner.New(ctx, env.Name, env.Installation, cfg)
+func factory[C any, P providers.Provider](
+	typ string, construct func(ctx context.Context, name, installation string, cfg C) (P, error),
+) registry.Factory {
+	return registry.NewFactory(typ, func(ctx context.Context, env registry.Env, cfg C) (P, error) {
+		return construct(ctx, env.Name, env.Installation, cfg)
+	})
 }
