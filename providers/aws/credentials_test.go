@@ -73,6 +73,10 @@ func TestCredentialsFile_MustHoldTheProfileIfItExists(t *testing.T) {
 	require.ErrorContains(t, err, "has no section [default]")
 	f.reopen(installation, func(c *aws.Config) { c.Profile = "proxies" }).list()
 
+	require.NoError(t, os.WriteFile(file, make([]byte, 1<<20), 0o600))
+	_, err = aws.New(t.Context(), providerName, installation, f.config)
+	require.ErrorContains(t, err, "64 KiB")
+
 	require.NoError(t, os.Remove(file))
 	f.reopen(installation)
 }
