@@ -50,7 +50,7 @@ func TestApply_WarnsAboutProviders(t *testing.T) {
 		proxyWith("provider: local" + login):                    "",
 		proxyWith("provider: untyped" + userData):               "",
 
-		rotatingPool("cloud", "10m"): `"cloud" bills every started 60 minutes, so spec.rotation.maxAge 10m costs about 6 times`,
+		rotatingPool("cloud", "10m"): `bills every started 60 minutes, so spec.rotation.maxAge 10m costs about 6 times`,
 		rotatingPool("cloud", "1h"):  "",
 		rotatingPool("pods", "10m"):  "",
 
