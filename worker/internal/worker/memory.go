@@ -89,20 +89,6 @@ func capacityFor(heap int64) capacity {
 	}
 }
 
-// outsideShare gives the mostly idle outside role a quarter of the activity slots when it shares
-// a process with the worker role.
-const outsideShare = 4
-
-// splitActivitySlots divides the slots between the worker and outside roles. A role on its own
-// gets all of them, and each gets at least one.
-func splitActivitySlots(cfg config.Config, activities int) (worker, outside int) {
-	if !cfg.HasRole(config.RoleWorker) || !cfg.HasRole(config.RoleOutside) {
-		return activities, activities
-	}
-	outside = max(1, activities/outsideShare)
-	return max(1, activities-outside), outside
-}
-
 // capacity returns the configured limits, with defaults derived from the memory limit.
 func (p *process) capacity() capacity {
 	return overrideCapacity(p.cfg, capacityFor(currentHeapLimit()))

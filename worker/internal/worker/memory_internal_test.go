@@ -59,25 +59,3 @@ func TestCapacity_SettingsOverrideDefaults(t *testing.T) {
 	require.Equal(t, capacity{workflows: 1, tasks: 8, activities: 9},
 		overrideCapacity(config.Config{MaxConcurrentWorkflowTasks: 8, MaxConcurrentActivities: 9}, memory))
 }
-
-func TestSplitActivitySlots(t *testing.T) {
-	t.Parallel()
-	both := []config.Role{config.RoleWorker, config.RoleOutside}
-	for name, row := range map[string]struct {
-		roles                       []config.Role
-		activities, worker, outside int
-	}{
-		"worker only":  {both[:1], 64, 64, 64},
-		"outside only": {both[1:], 64, 64, 64},
-		"both roles":   {both, 64, 48, 16},
-		"odd count":    {both, 7, 6, 1},
-		"two slots":    {both, 2, 1, 1},
-		"one slot":     {both, 1, 1, 1},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			worker, outside := splitActivitySlots(config.Config{Roles: row.roles}, row.activities)
-			require.Equal(t, []int{row.worker, row.outside}, []int{worker, outside})
-		})
-	}
-}

@@ -29,11 +29,10 @@ func (p *process) prepareOutside(ctx context.Context) error {
 // startOutside starts the activity worker that probes proxies as an unauthorised client.
 // Workflows run only in the worker role.
 func (p *process) startOutside(ctx context.Context) error {
-	_, maxActivities := splitActivitySlots(p.cfg, p.capacity().activities)
 	w := worker.New(p.temporal, openproxy.QueueOf(proxy.TaskQueue), worker.Options{
 		DisableWorkflowWorker:              true,
 		WorkerStopTimeout:                  workerStopTimeout,
-		MaxConcurrentActivityExecutionSize: maxActivities,
+		MaxConcurrentActivityExecutionSize: p.capacity().activities,
 		BackgroundActivityContext:          providers.WithLogger(context.WithoutCancel(ctx), p.log),
 		OnFatalError:                       func(err error) { p.fail("outside worker", err) },
 	})

@@ -71,11 +71,10 @@ func (p *process) codecEndpoint() (http.Handler, error) {
 
 func (p *process) startWorker(ctx context.Context) error {
 	limits := p.capacity()
-	maxActivities, _ := splitActivitySlots(p.cfg, limits.activities)
 	worker.SetStickyWorkflowCacheSize(limits.workflows)
 	w := worker.New(p.temporal, proxy.TaskQueue, worker.Options{
 		WorkerStopTimeout:                      workerStopTimeout,
-		MaxConcurrentActivityExecutionSize:     maxActivities,
+		MaxConcurrentActivityExecutionSize:     limits.activities,
 		MaxConcurrentWorkflowTaskExecutionSize: limits.tasks,
 		WorkflowTaskPollerBehavior:             autoscalingPollers(),
 		ActivityTaskPollerBehavior:             autoscalingPollers(),
