@@ -29,7 +29,8 @@ type Config struct {
 	Image string `json:"image"`
 	// Labels are added to every server. A Proxy's own labels take precedence.
 	Labels map[string]string `json:"labels"`
-	// SSHKeys names keys of the project that may log in as root. Default: a key that nobody holds.
+	// SSHKeys names keys of the project that may log in as root. Default: a generated key whose
+	// private half is discarded.
 	SSHKeys []string `json:"sshKeys"`
 	// Firewall is managed (the provider maintains a firewall) or manual. Default managed.
 	Firewall string `json:"firewall" document:"lower"`

@@ -69,7 +69,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $value }} proxies of {{ $labels.provider }} are waiting for quota or capacity'
-          description: Each proxy retries every five minutes.
+          description: Each proxy retries at least every five minutes.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/quota.md
 
       - alert: EgressfleetTargetDown
