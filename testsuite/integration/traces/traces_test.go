@@ -63,10 +63,37 @@ func TestTrace_LinksRequestToBackend(t *testing.T) {
 			}, want)
 		}
 	})
+	t.Run("a Pool's trace has its members but not its polling", f.checkPoolTrace)
 	t.Run("only writes start traces and none contains a secret", f.checkAllTraces)
 }
 
 func (f *fixture) tree(method, name string) string { return f.jaeger.RequestTrace(method, name).Tree() }
+
+func (f *fixture) checkPoolTrace(t *testing.T) {
+	const path = "/v1/namespaces/default/pools/shop"
+	f.Expect(http.StatusCreated, http.MethodPut, path, v1.Pool{Spec: v1.PoolSpec{
+		Replicas: new(1), Template: v1.PoolTemplate{Spec: v1.ProxySpec{Provider: "local", Port: fleettest.Port(t)}},
+	}})
+	fleettest.Eventually(t, func() bool {
+		var pool v1.Pool
+		return f.GetJSON(path, &pool) && pool.Status.ReadyReplicas == 1
+	})
+	tree := func(method string) (text string) {
+		found, _ := f.jaeger.Traces(nil)
+		for _, trace := range found {
+			if next := trace.Tree(); strings.HasPrefix(next, method+" /v1/namespaces/:namespace/pools/") {
+				text += next
+			}
+		}
+		return text
+	}
+	// Spans are exported in order, so those of the create have arrived once the delete's have.
+	f.Expect(http.StatusAccepted, http.MethodDelete, path, nil)
+	fleettest.Eventually(t, func() bool { return tree(http.MethodDelete) != "" })
+	created := tree(http.MethodPut)
+	require.Contains(t, created, "provider.create [ok]")
+	require.NotRegexp(t, "WatchMembers|AwaitChange|AwaitFirstProbe", created)
+}
 
 // checkAllTraces sends invalid requests and then inspects every stored trace.
 func (f *fixture) checkAllTraces(t *testing.T) {
