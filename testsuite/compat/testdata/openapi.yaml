@@ -6,26 +6,29 @@ info:
     name: Apache-2.0
     url: https://www.apache.org/licenses/LICENSE-2.0
   description: |
-    egressfleet keeps a fleet of forward proxies alive, each with its own way out to the Internet.
+    egressfleet manages a fleet of forward proxies.
 
-    You declare a **Proxy**; the fleet creates its instance, watches it, replaces it when it is lost, and
-    deletes it until nothing is left. **Discovery** lists the proxies that a client may use now.
+    You declare a **Proxy**. The fleet creates its instance, monitors it, replaces it if it is lost, and
+    cleans up when you delete it. A **Pool** keeps a number of proxies ready and rotates them. **Discovery**
+    lists the proxies that clients can use now.
 
-    Rules that hold everywhere:
+    These rules apply to every operation:
 
-    - Bodies are JSON in UTF-8, at most 1 MiB, with exact, case-sensitive names. Unknown or repeated names,
-      `null`, and anything after the JSON value are refused, never guessed at.
-    - Every error is a problem document (RFC 9457) whose `type` never changes, and which names the field
-      and the value where one is to blame. Values are cut to 80 characters; the content of a cloud-init is
-      never shown.
-    - 400 means that the request cannot be read or lacks what it requires, 422 that it can be read and
-      cannot be right, 409 that the Proxy there does not allow it, 503 that trying again later helps (see
-      `Retry-After`).
-    - Every request is answered within 10 seconds, and what it asks to `wait` for; a stream of events has no end.
-    - HEAD is answered wherever GET is.
-    - Where the server has a file of tokens, everything but `/healthz` and `/readyz` needs one: 401 without, 403
-      where its scope (`x-scope` of each operation) or its namespaces are not enough, 429 above its rate. A scope holds
-      those before it: `discovery`, `read`, `write`, `admin`. A Proxy that a token is not for is not there for it.
+    - Request bodies are UTF-8 JSON of at most 1 MiB. Field names are case-sensitive. Unknown or duplicate
+      fields, `null` and trailing data are rejected. A body is also read as JSON if it has no `Content-Type`,
+      or `application/x-www-form-urlencoded`, which `curl -d` sends.
+    - A path may end in a slash. Enumerated and boolean query values are case-insensitive.
+    - Errors are RFC 9457 problem documents with a stable `type` and, where relevant, the offending field
+      and value. Values are truncated to 80 characters, and cloud-init content is never shown.
+    - 400 means a malformed or incomplete request, 422 an invalid value, 409 a conflict with the current
+      state, and 503 a temporary failure (see `Retry-After`).
+    - Requests time out after 10 seconds plus any `wait`. Event streams do not time out.
+    - HEAD is supported wherever GET is.
+    - If the server has a tokens file, every operation except `/healthz` and `/readyz` needs a token. A
+      missing token gets 401, an insufficient scope (`x-scope`) or a forbidden namespace 403, and an
+      exceeded rate limit 429. Each scope includes the previous ones: `discovery`, `read`, `write`, `admin`.
+      The scope `gateway`, which only `admin` includes, allows using the gateway and sending reports.
+      Proxies outside a token's label selector are hidden from it, and so are Pools whose template labels are.
 security:
   - bearer: []
   - session: []
@@ -34,13 +37,15 @@ servers:
     description: A worker with the role api; it listens on 127.0.0.1:8080 by default.
 tags:
   - name: proxies
-    description: What people ask for, and what became of it.
+    description: Create, inspect, change and delete proxies.
+  - name: pools
+    description: Keep a number of proxies ready, and rotate them.
   - name: discovery
-    description: What clients use.
+    description: Find proxies to use, and report bans.
   - name: providers
-    description: What the fleet makes its instances with.
+    description: The backends on which instances run.
   - name: health
-    description: What a supervisor asks. Both are open, also once tokens are required.
+    description: Liveness and readiness checks. They never need a token.
 
 paths:
   /v1/proxies:
@@ -48,12 +53,13 @@ paths:
       operationId: listAllProxies
       x-scope: read
       tags: [proxies]
-      summary: List the Proxies of every namespace
+      summary: List proxies in all namespaces
       description: |
-        Sorted by namespace and name; otherwise as the list of one namespace. A token that is for some namespaces
-        lists the Proxies of those.
+        Sorted by namespace and name, and limited to the namespaces that the token allows. Filters and
+        pagination work as for a single namespace.
       parameters:
         - $ref: '#/components/parameters/filterLabels'
+        - $ref: '#/components/parameters/filterPool'
         - $ref: '#/components/parameters/filterProvider'
         - $ref: '#/components/parameters/filterRegion'
         - $ref: '#/components/parameters/listPhase'
@@ -63,7 +69,7 @@ paths:
         - $ref: '#/components/parameters/listContinue'
       responses:
         '200':
-          description: The Proxies.
+          description: A page of proxies.
           content:
             application/json:
               schema: { $ref: '#/components/schemas/ProxyList' }
@@ -82,14 +88,15 @@ paths:
       operationId: listProxies
       x-scope: read
       tags: [proxies]
-      summary: List the Proxies of a namespace
+      summary: List proxies in a namespace
       description: |
-        Sorted by name. A namespace is only a part of a name, so one without Proxies is an empty list, not
-        a 404. The list is eventually consistent: a Proxy made a moment ago may be missing for a second.
+        Sorted by name. Namespaces are implicit, so an unused one returns an empty list. The list is
+        eventually consistent, and a new proxy may take a second to appear.
 
-        With `limit` it comes in pages: ask again with the `continue` of the page before, until there is none.
+        To paginate, set `limit` and pass each page's `continue` token until it is absent.
       parameters:
         - $ref: '#/components/parameters/filterLabels'
+        - $ref: '#/components/parameters/filterPool'
         - $ref: '#/components/parameters/filterProvider'
         - $ref: '#/components/parameters/filterRegion'
         - $ref: '#/components/parameters/listPhase'
@@ -99,7 +106,7 @@ paths:
         - $ref: '#/components/parameters/listContinue'
       responses:
         '200':
-          description: The Proxies.
+          description: A page of proxies.
           content:
             application/json:
               schema: { $ref: '#/components/schemas/ProxyList' }
@@ -119,18 +126,18 @@ paths:
       operationId: applyProxy
       x-scope: write
       tags: [proxies]
-      summary: Make a Proxy wanted
+      summary: Create or update a proxy
       description: |
-        Creates the Proxy, or changes it to what the body says. The names in the path count; the body may
-        leave them out or repeat them. `metadata.uid`, `metadata.generation`, `metadata.createdAt` and
-        `status` are ignored, so that an answer of GET can be changed and sent back.
+        The path names the proxy; the body may omit or repeat the names. `metadata.uid`,
+        `metadata.generation`, `metadata.createdAt`, `metadata.pool` and `status` are ignored, so you can edit
+        a GET response and send it back.
 
-        An unchanged spec changes nothing. Another placement, cloud-init or port replaces the instance;
-        labels, health check and deadlines do not. The provider never changes (409); one that is not
-        configured is accepted and shows as a condition until it is.
+        An unchanged spec has no effect. Changing the placement, cloud-init or port replaces the instance;
+        changing labels, the health check or deadlines does not. The provider is immutable (409). A provider
+        that is not configured yet is accepted and reported in a condition.
 
-        Answers show a stand-in, `redacted:sha256:<hex>:<bytes>`, in place of an inline cloud-init. Sent
-        back, it means the content that is there; a stand-in of any other content is refused.
+        Responses replace inline cloud-init with the placeholder `redacted:sha256:<hex>:<bytes>`. Sending it
+        back keeps the current content. A placeholder for any other content is rejected.
       parameters:
         - $ref: '#/components/parameters/ifMatch'
         - $ref: '#/components/parameters/wait'
@@ -138,10 +145,8 @@ paths:
           in: header
           required: false
           description: |
-            Names this request together with the Proxy and what the body asks for: the same once more, with
-            the same key, takes effect once. With another body or for another Proxy, a key that was used
-            before is a request of its own. 1 to 128 printable ASCII characters. Without one, every request
-            counts for itself.
+            Makes retries safe. Requests with the same key, proxy, route and body take effect once; any
+            difference makes a new request. 1 to 128 printable ASCII characters.
           schema: { type: string, minLength: 1, maxLength: 128, pattern: '^[\x20-\x7e]+$' }
           x-go-type-skip-optional-pointer: false
           example: 6f0c2b8e-deploy-42
@@ -152,10 +157,10 @@ paths:
             schema: { $ref: '#/components/schemas/ProxyInput' }
             examples:
               local:
-                summary: The smallest one, on the local machine
+                summary: A minimal proxy on the local machine
                 value: { spec: { provider: local, port: 3128 } }
               gcp:
-                summary: A virtual machine with a reference to its cloud-init
+                summary: A virtual machine with cloud-init from a secret
                 value:
                   metadata: { labels: { team: crawlers } }
                   spec:
@@ -167,18 +172,18 @@ paths:
                     deadlines: { provisioning: 10m }
       responses:
         '200':
-          description: There was one; it is now wanted like this.
+          description: The existing proxy was updated.
           headers:
             ETag: { $ref: '#/components/headers/Generation' }
           content:
             application/json:
               schema: { $ref: '#/components/schemas/Proxy' }
         '201':
-          description: There was none; it is being created.
+          description: The proxy is being created.
           headers:
             ETag: { $ref: '#/components/headers/Generation' }
             Location:
-              description: The path of the new Proxy.
+              description: The path of the new proxy.
               required: true
               schema: { type: string, format: uri-reference }
               example: /v1/namespaces/default/proxies/a
@@ -201,10 +206,10 @@ paths:
       operationId: getProxy
       x-scope: read
       tags: [proxies]
-      summary: Read a Proxy
+      summary: Get a proxy
       responses:
         '200':
-          description: What is asked and what is true.
+          description: The proxy's spec and status.
           headers:
             ETag: { $ref: '#/components/headers/Generation' }
           content:
@@ -222,33 +227,35 @@ paths:
       operationId: deleteProxy
       x-scope: write
       tags: [proxies]
-      summary: Delete a Proxy and everything that was made for it
+      summary: Delete a proxy and its resources
       description: |
-        Accepted at once; the Proxy stays readable in phase Deleting until nothing is left, then GET says
-        404. Deleting it again meanwhile is accepted, too.
+        Deletion is asynchronous and idempotent. The proxy stays in phase Deleting until its resources are
+        gone, after which GET returns 404. It leaves discovery and the gateway at once, and its instance is
+        deleted after `spec.drainTimeout`.
 
-        With `skipCleanup=true` the Proxy ends without waiting for its backend: what is there stays until
-        orphan collection removes it. It is for a backend that is gone for good, also after a DELETE that
-        is stuck, and needs a `reason`.
+        With `skipCleanup=true` the proxy is removed at once, and its instance is left to orphan collection.
+        Use this when a backend is permanently gone or a delete is stuck. It requires a `reason` and the
+        `admin` scope.
       parameters:
         - $ref: '#/components/parameters/ifMatch'
         - $ref: '#/components/parameters/wait'
+        - $ref: '#/components/parameters/force'
         - name: skipCleanup
           in: query
           required: false
-          description: Leave what is at the backend; `reason` is then required.
+          description: Leave the instance at the backend. Requires `reason`.
           schema: { type: boolean, default: false }
         - name: reason
           in: query
           required: false
-          description: Why, for people; at most 1024 bytes.
+          description: A note for the timeline, at most 1024 bytes.
           schema: { $ref: '#/components/schemas/Reason' }
           example: the zone is closed for good
       responses:
         '204':
-          description: With `wait`, it is gone.
+          description: The proxy was deleted within `wait`.
         '202':
-          description: It is being deleted.
+          description: The proxy is being deleted.
           headers:
             ETag: { $ref: '#/components/headers/Generation' }
           content:
@@ -273,15 +280,17 @@ paths:
       operationId: replaceProxy
       x-scope: write
       tags: [proxies]
-      summary: Remove a Proxy's instance and make another
+      summary: Replace a proxy's instance
       description: |
-        Accepted at once. 409 while there is no instance, and once the Proxy is being deleted. Without an
-        `Idempotency-Key` every request counts for itself: one that comes after the new instance is there
-        replaces that, too.
+        Replacement is asynchronous. Returns 409 if the proxy has no instance or is being deleted. Send an
+        `Idempotency-Key`, or a retry may replace the new instance too. With `wait`, the response comes once
+        the new instance is ready. The old instance leaves discovery and the gateway at once, and is deleted
+        after `spec.drainTimeout`.
       parameters:
         - $ref: '#/components/parameters/idempotencyKey'
         - $ref: '#/components/parameters/ifMatch'
         - $ref: '#/components/parameters/wait'
+        - $ref: '#/components/parameters/force'
       requestBody:
         required: false
         content:
@@ -290,7 +299,7 @@ paths:
             example: { reason: its address is banned }
       responses:
         '202':
-          description: It is being replaced.
+          description: The instance is being replaced.
           headers:
             ETag: { $ref: '#/components/headers/Generation' }
           content:
@@ -318,10 +327,10 @@ paths:
       operationId: retryProxy
       x-scope: write
       tags: [proxies]
-      summary: Try again now what a Proxy waits for
+      summary: Retry a failed operation now
       description: |
-        Releases a Proxy in phase Blocked, ends a wait, and looks at the content of its secret again.
-        Nothing is wrong with asking a Proxy that waits for nothing.
+        Unblocks a proxy in phase Blocked, skips any backoff and reads its secret again. It is harmless if
+        nothing has failed.
       parameters:
         - $ref: '#/components/parameters/idempotencyKey'
         - $ref: '#/components/parameters/ifMatch'
@@ -331,10 +340,10 @@ paths:
         content:
           application/json:
             schema: { $ref: '#/components/schemas/Why' }
-            example: { reason: the image is there now }
+            example: { reason: the image now exists }
       responses:
         '202':
-          description: It is tried again.
+          description: The retry was accepted.
           headers:
             ETag: { $ref: '#/components/headers/Generation' }
           content:
@@ -362,11 +371,11 @@ paths:
       operationId: holdProxy
       x-scope: write
       tags: [proxies]
-      summary: Take a Proxy out of discovery
+      summary: Take a proxy out of discovery
       description: |
-        Nothing happens at its backend, and what runs through it goes on: discovery leaves it out from its
-        next refresh, within 5 seconds. A hold ends by itself after `for`, or with `resume`; another one
-        takes its place. 409 once the Proxy is being deleted.
+        The instance keeps running, and open connections continue. This server's discovery drops the proxy
+        at once, and other servers do at their next refresh. A hold lasts for `for` or until `resume`, and
+        overrides any earlier hold. Returns 409 if the proxy is being deleted.
       parameters:
         - $ref: '#/components/parameters/idempotencyKey'
         - $ref: '#/components/parameters/ifMatch'
@@ -379,7 +388,7 @@ paths:
             example: { reason: billing, for: 1h }
       responses:
         '200':
-          description: It is held.
+          description: The proxy is held.
           headers:
             ETag: { $ref: '#/components/headers/Generation' }
           content:
@@ -407,9 +416,8 @@ paths:
       operationId: resumeProxy
       x-scope: write
       tags: [proxies]
-      summary: Give a held Proxy back to discovery
-      description: |
-        Nothing is wrong with asking a Proxy that is not held. 409 once it is being deleted.
+      summary: Return a held proxy to discovery
+      description: Has no effect if the proxy is not held. Returns 409 if it is being deleted.
       parameters:
         - $ref: '#/components/parameters/idempotencyKey'
         - $ref: '#/components/parameters/ifMatch'
@@ -419,10 +427,10 @@ paths:
         content:
           application/json:
             schema: { $ref: '#/components/schemas/Why' }
-            example: { reason: it was nothing }
+            example: { reason: false alarm }
       responses:
         '200':
-          description: It is not held any more.
+          description: The proxy is no longer held.
           headers:
             ETag: { $ref: '#/components/headers/Generation' }
           content:
@@ -450,10 +458,10 @@ paths:
       operationId: getTimeline
       x-scope: read
       tags: [proxies]
-      summary: Read what became of a Proxy, step by step
+      summary: Get a proxy's recent events
       description: |
-        The last 50 transitions and messages, the newest last. It needs a worker; GET of the Proxy itself
-        does not.
+        The last 50 transitions and requests, oldest first. Unlike reading the proxy, this needs a running
+        worker.
       responses:
         '200':
           description: The events.
@@ -469,6 +477,318 @@ paths:
         '500': { $ref: '#/components/responses/Internal' }
         '503': { $ref: '#/components/responses/Unavailable' }
 
+  /v1/pools:
+    get:
+      operationId: listAllPools
+      x-scope: read
+      tags: [pools]
+      summary: List Pools in all namespaces
+      description: |
+        Sorted by namespace and name, and limited to the namespaces that the token allows. Filters and
+        pagination work as for a single namespace.
+      parameters:
+        - $ref: '#/components/parameters/filterLabels'
+        - $ref: '#/components/parameters/poolPhase'
+        - $ref: '#/components/parameters/listLimit'
+        - $ref: '#/components/parameters/listContinue'
+      responses:
+        '200':
+          description: A page of Pools.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/PoolList' }
+        '400': { $ref: '#/components/responses/Unreadable' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '422': { $ref: '#/components/responses/Invalid' }
+        '429': { $ref: '#/components/responses/TooMany' }
+        '500': { $ref: '#/components/responses/Internal' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+
+  /v1/namespaces/{namespace}/pools:
+    parameters:
+      - $ref: '#/components/parameters/namespace'
+    get:
+      operationId: listPools
+      x-scope: read
+      tags: [pools]
+      summary: List Pools in a namespace
+      description: |
+        Sorted by name, eventually consistent and paginated like a list of proxies. `labels` selects by the
+        Pool's own labels. To list a Pool's members, list proxies with `?pool=`.
+      parameters:
+        - $ref: '#/components/parameters/filterLabels'
+        - $ref: '#/components/parameters/poolPhase'
+        - $ref: '#/components/parameters/listLimit'
+        - $ref: '#/components/parameters/listContinue'
+      responses:
+        '200':
+          description: A page of Pools.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/PoolList' }
+        '400': { $ref: '#/components/responses/Unreadable' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '422': { $ref: '#/components/responses/Invalid' }
+        '429': { $ref: '#/components/responses/TooMany' }
+        '500': { $ref: '#/components/responses/Internal' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+
+  /v1/namespaces/{namespace}/pools/{name}:
+    parameters:
+      - $ref: '#/components/parameters/namespace'
+      - $ref: '#/components/parameters/poolName'
+    put:
+      operationId: applyPool
+      x-scope: write
+      tags: [pools]
+      summary: Create or update a Pool
+      description: |
+        Names, ignored fields and redacted cloud-init work as for a proxy, so you can edit a GET response and
+        send it back.
+
+        Changes to the template's labels, deadlines and `drainTimeout` apply to the current members. Other
+        template changes replace the members within `spec.rollout`. Applying a Pool that is listed as
+        `missing` takes its members back. Returns 409 if the Pool is being deleted.
+      parameters:
+        - $ref: '#/components/parameters/idempotencyKey'
+        - $ref: '#/components/parameters/ifMatch'
+        - $ref: '#/components/parameters/poolWait'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: '#/components/schemas/PoolInput' }
+            examples:
+              local:
+                summary: Three proxies on the local machine
+                value: { spec: { replicas: 3, template: { spec: { provider: local, port: 3128 } } } }
+              spread:
+                summary: Twenty proxies on two providers, rotated hourly
+                value:
+                  kind: Pool
+                  spec:
+                    replicas: 20
+                    template:
+                      labels: { team: shop }
+                      spec: { port: 3128, cloudInit: { secretRef: { name: squid, key: user-data } } }
+                    spread:
+                      - { provider: gcp-eu, placement: { region: europe-west1 }, weight: 2, max: 15 }
+                      - { provider: rack1 }
+                    rotation: { maxAge: 1h }
+                    rollout: { maxSurge: 25%, maxUnavailable: 1 }
+                    idle: { after: 30m }
+      responses:
+        '200':
+          description: The existing Pool was updated.
+          headers:
+            ETag: { $ref: '#/components/headers/Generation' }
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Pool' }
+        '201':
+          description: The Pool is being created.
+          headers:
+            ETag: { $ref: '#/components/headers/Generation' }
+            Location:
+              description: The path of the new Pool.
+              required: true
+              schema: { type: string, format: uri-reference }
+              example: /v1/namespaces/default/pools/shop
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Pool' }
+        '400': { $ref: '#/components/responses/Unreadable' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '408': { $ref: '#/components/responses/TooSlow' }
+        '409': { $ref: '#/components/responses/Conflict' }
+        '412': { $ref: '#/components/responses/Precondition' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '415': { $ref: '#/components/responses/WrongType' }
+        '422': { $ref: '#/components/responses/Invalid' }
+        '429': { $ref: '#/components/responses/TooMany' }
+        '500': { $ref: '#/components/responses/Internal' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+    get:
+      operationId: getPool
+      x-scope: read
+      tags: [pools]
+      summary: Get a Pool
+      responses:
+        '200':
+          description: The Pool's spec and status.
+          headers:
+            ETag: { $ref: '#/components/headers/Generation' }
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Pool' }
+        '400': { $ref: '#/components/responses/Unreadable' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/NotFound' }
+        '422': { $ref: '#/components/responses/Invalid' }
+        '429': { $ref: '#/components/responses/TooMany' }
+        '500': { $ref: '#/components/responses/Internal' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+    delete:
+      operationId: deletePool
+      x-scope: write
+      tags: [pools]
+      summary: Delete a Pool and its members
+      description: |
+        Deletion is asynchronous and idempotent. The Pool stays in phase Deleting until its members have
+        drained and are gone, after which GET returns 404. `force` and `skipCleanup` apply to every member.
+        `skipCleanup` requires a `reason` and the `admin` scope.
+      parameters:
+        - $ref: '#/components/parameters/ifMatch'
+        - $ref: '#/components/parameters/poolWait'
+        - $ref: '#/components/parameters/force'
+        - name: skipCleanup
+          in: query
+          required: false
+          description: Leave the members' instances at the backend. Requires `reason`.
+          schema: { type: boolean, default: false }
+        - name: reason
+          in: query
+          required: false
+          description: A note for the timeline, at most 1024 bytes.
+          schema: { $ref: '#/components/schemas/Reason' }
+          example: the crawl is over
+      responses:
+        '202':
+          description: The Pool is being deleted.
+          headers:
+            ETag: { $ref: '#/components/headers/Generation' }
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Pool' }
+        '204':
+          description: The Pool was deleted within `wait`.
+        '400': { $ref: '#/components/responses/Unreadable' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/NotFound' }
+        '409': { $ref: '#/components/responses/Conflict' }
+        '412': { $ref: '#/components/responses/Precondition' }
+        '422': { $ref: '#/components/responses/Invalid' }
+        '429': { $ref: '#/components/responses/TooMany' }
+        '500': { $ref: '#/components/responses/Internal' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+
+  /v1/namespaces/{namespace}/pools/{name}/scale:
+    parameters:
+      - $ref: '#/components/parameters/namespace'
+      - $ref: '#/components/parameters/poolName'
+    post:
+      operationId: scalePool
+      x-scope: write
+      tags: [pools]
+      summary: Set a Pool's replicas
+      description: Changes only `spec.replicas`, and wakes an idle Pool. Returns 409 if the Pool is being deleted.
+      parameters:
+        - $ref: '#/components/parameters/idempotencyKey'
+        - $ref: '#/components/parameters/ifMatch'
+        - $ref: '#/components/parameters/poolWait'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: '#/components/schemas/Scale' }
+            example: { replicas: 30 }
+      responses:
+        '202':
+          description: The Pool is being scaled.
+          headers:
+            ETag: { $ref: '#/components/headers/Generation' }
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Pool' }
+        '400': { $ref: '#/components/responses/Unreadable' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/NotFound' }
+        '408': { $ref: '#/components/responses/TooSlow' }
+        '409': { $ref: '#/components/responses/Conflict' }
+        '412': { $ref: '#/components/responses/Precondition' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '415': { $ref: '#/components/responses/WrongType' }
+        '422': { $ref: '#/components/responses/Invalid' }
+        '429': { $ref: '#/components/responses/TooMany' }
+        '500': { $ref: '#/components/responses/Internal' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+
+  /v1/namespaces/{namespace}/pools/{name}/rotate:
+    parameters:
+      - $ref: '#/components/parameters/namespace'
+      - $ref: '#/components/parameters/poolName'
+    post:
+      operationId: rotatePool
+      x-scope: write
+      tags: [pools]
+      summary: Replace every member of a Pool
+      description: |
+        Replaces the current members within `spec.rollout`, and wakes an idle Pool. Send an
+        `Idempotency-Key`, or a retry may replace the new members too. Returns 409 if the Pool is being
+        deleted.
+      parameters:
+        - $ref: '#/components/parameters/idempotencyKey'
+        - $ref: '#/components/parameters/ifMatch'
+        - $ref: '#/components/parameters/poolWait'
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: { $ref: '#/components/schemas/Why' }
+            example: { reason: the site has banned the range }
+      responses:
+        '202':
+          description: The members are being replaced.
+          headers:
+            ETag: { $ref: '#/components/headers/Generation' }
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Pool' }
+        '400': { $ref: '#/components/responses/Unreadable' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/NotFound' }
+        '408': { $ref: '#/components/responses/TooSlow' }
+        '409': { $ref: '#/components/responses/Conflict' }
+        '412': { $ref: '#/components/responses/Precondition' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '415': { $ref: '#/components/responses/WrongType' }
+        '422': { $ref: '#/components/responses/Invalid' }
+        '429': { $ref: '#/components/responses/TooMany' }
+        '500': { $ref: '#/components/responses/Internal' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+
+  /v1/namespaces/{namespace}/pools/{name}/timeline:
+    parameters:
+      - $ref: '#/components/parameters/namespace'
+      - $ref: '#/components/parameters/poolName'
+    get:
+      operationId: getPoolTimeline
+      x-scope: read
+      tags: [pools]
+      summary: Get a Pool's recent events
+      description: Oldest first. Unlike reading the Pool, this needs a running worker.
+      responses:
+        '200':
+          description: The events.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/PoolTimeline' }
+        '400': { $ref: '#/components/responses/Unreadable' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404': { $ref: '#/components/responses/NotFound' }
+        '422': { $ref: '#/components/responses/Invalid' }
+        '429': { $ref: '#/components/responses/TooMany' }
+        '500': { $ref: '#/components/responses/Internal' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+
   /v1/providers:
     get:
       operationId: listProviders
@@ -476,16 +796,15 @@ paths:
       tags: [providers]
       summary: List the configured providers
       description: |
-        Those of the process that answers, sorted by name, with the state of the providers file that they
-        come from. The file is followed: a change takes effect within seconds, and one that is wrong
-        leaves everything as it was, with `state: Retained` and an `error` that names the file, the key
-        and the value. Nothing of a provider's own block is shown.
+        Returns this process's providers, sorted by name, and the state of its providers file. Edits to the
+        file take effect within seconds. An invalid edit keeps the previous providers and sets `state:
+        Retained` and `error`. Provider settings are never shown.
 
-        With each comes what the last check of its backend found; workers make it every two minutes. The list does
-        not depend on it: while it cannot be read, `checks.error` says why, and what is shown is older.
+        Each provider includes its latest backend check, which workers run every two minutes. If the checks
+        cannot be read, older results are shown and `checks.error` explains why.
 
-        A process that only serves the API reads the file for this answer alone; it was given a file of
-        its own, and workers may have another one. One that was given none answers 404.
+        An API-only process reads its own providers file, which may differ from the workers'. Without one it
+        returns 404.
       responses:
         '200':
           description: The providers.
@@ -505,29 +824,37 @@ paths:
       x-scope: discovery
       security: [{ bearer: [] }, { session: [] }, { query: [] }]
       tags: [discovery]
-      summary: List the proxies that a client may use now
+      summary: List usable proxies
       description: |
-        Running, not held, and with no probe against them; sorted by namespace and name. Served from memory
-        and refreshed every 5 seconds, every second while somebody waits, so ask as often as you like, best with
-        `If-None-Match`.
+        Lists proxies with a running instance that are not held, unhealthy or awaiting their first probe,
+        sorted by namespace and name. The list is served from memory, so polling is cheap, especially with
+        `If-None-Match`. It is refreshed every 5 seconds, or every second while a client is waiting. Writes
+        made through this server show at once.
 
-        An empty list means that there is no proxy to use, in every format. When the list cannot be refreshed, the last
-        one is served with its `Age`, as JSON with `stale: true` and `ageSeconds`; after 60 seconds the answer is 503,
-        because a list that old would be a guess.
+        An empty list always means that no proxy is usable. If a refresh fails, the previous list is served
+        with its `Age` and, in JSON, `stale: true` and `ageSeconds`. After 60 seconds the response is 503.
 
-        With `wait` and `If-None-Match` the answer comes when the list has changed, at most a second or two after it
-        did, or as 304 when the time is over.
+        With `wait` and `If-None-Match` the request is a long poll. It returns within a second or two of a
+        change, or with 304 on timeout.
+
+        The request counts as a use of every Pool that it selects and the token may see, and wakes those that
+        are idle, unless it has `format=prometheus` or `healthy=false`. If the list is empty while such a Pool
+        starts, the request waits up to 5 seconds. With `pool` it waits for `wait` if that is longer, and then
+        returns 503 (`pool-starting`) instead of an empty list.
       parameters:
         - name: format
           in: query
           required: false
           description: |
-            `json` is the document below; `txt` is one `http://ip:port` a line, an IPv6 address in brackets;
-            `prometheus` is HTTP service discovery; `pac` is a proxy auto-configuration script that never goes without a
-            proxy; `csv` has a header; `env` is `HTTPS_PROXY=…` and so on for a shell, of the first proxy.
+            `json` is the Discovery document. `txt` is one `http://ip:port` per line, with IPv6 addresses in
+            brackets. `prometheus` is HTTP service discovery. `pac` is a proxy auto-configuration script
+            that never falls back to a direct connection. Download it first: a browser that cannot load a PAC
+            URL connects directly. `csv` has a header row. `env` sets `HTTPS_PROXY` and related variables to
+            the first proxy. With no proxy, `pac` and `env` name 127.0.0.1:9, so requests fail.
           schema: { $ref: '#/components/schemas/DiscoveryFormat' }
           x-go-type-skip-optional-pointer: false
         - $ref: '#/components/parameters/filterNamespace'
+        - $ref: '#/components/parameters/filterPool'
         - $ref: '#/components/parameters/filterProvider'
         - $ref: '#/components/parameters/filterRegion'
         - $ref: '#/components/parameters/filterZone'
@@ -537,18 +864,18 @@ paths:
         - name: limit
           in: query
           required: false
-          description: At most so many; 0 is all.
+          description: The maximum number of proxies; 0 means no limit.
           schema: { type: integer, minimum: 0, maximum: 100000, default: 0 }
         - name: shuffle
           in: query
           required: false
-          description: In another order with each answer; the ETag is that of the whole list in its own order.
+          description: Randomise the order. The ETag is then that of the full, sorted list.
           schema: { type: boolean, default: false }
         - $ref: '#/components/parameters/wait'
         - name: If-None-Match
           in: header
           required: false
-          description: The `ETag` of the list you have, in quotes as it was given.
+          description: The `ETag` of a previous response, including its quotes.
           schema: { type: string }
           x-go-type-skip-optional-pointer: false
           example: W/"5f1c0d9a7be24c3f8d6a0b91c2e4f7a3"
@@ -567,7 +894,7 @@ paths:
             text/plain:
               schema:
                 type: string
-                description: The formats txt and env.
+                description: The txt and env formats.
               example: |
                 http://203.0.113.7:3128
                 http://[2001:db8::7]:3128
@@ -576,7 +903,7 @@ paths:
             application/x-ns-proxy-autoconfig:
               schema: { type: string }
         '304':
-          description: The list is still the one that you have.
+          description: The list has not changed.
           headers:
             ETag: { $ref: '#/components/headers/ETag' }
             Age: { $ref: '#/components/headers/Age' }
@@ -594,25 +921,28 @@ paths:
       x-scope: discovery
       security: [{ bearer: [] }, { session: [] }, { query: [] }]
       tags: [discovery]
-      summary: Give me one proxy
+      summary: Pick one proxy
       description: |
-        Drawn by weight: one that probes found healthy four times as often as one that none has looked at yet. The
-        same `sticky` key gets the same proxy as long as that is there; when proxies come or go, only the keys of
-        those move. One that is held, or about to be replaced, is never picked.
+        Picks at random, choosing a healthy proxy four times as often as an unprobed one. A `sticky` key
+        keeps its proxy, and moves only to a new proxy or away from a removed one. Proxies that are held or
+        due for replacement are never picked.
 
-        With no proxy to use, `proxy` is null, and the text is empty.
+        If no proxy is usable, `proxy` is null, or the text is empty. Pools are used, woken and awaited as for
+        the list.
       parameters:
         - name: format
           in: query
           required: false
-          description: '`json`, or `txt`: the address alone.'
+          description: |
+            `json`, or `txt` for the URL alone.
           schema: { type: string, enum: [json, txt], default: json }
         - name: sticky
           in: query
           required: false
-          description: What should stay with one proxy, such as an account or a site; at most 1024 bytes.
+          description: A key that should stay on one proxy, such as an account or a site; at most 1024 bytes.
           schema: { type: string, maxLength: 1024 }
         - $ref: '#/components/parameters/filterNamespace'
+        - $ref: '#/components/parameters/filterPool'
         - $ref: '#/components/parameters/filterProvider'
         - $ref: '#/components/parameters/filterRegion'
         - $ref: '#/components/parameters/filterZone'
@@ -621,7 +951,7 @@ paths:
         - $ref: '#/components/parameters/filterFor'
       responses:
         '200':
-          description: The proxy, or none.
+          description: The chosen proxy, if any.
           headers:
             Age: { $ref: '#/components/headers/Age' }
           content:
@@ -645,14 +975,18 @@ paths:
       x-scope: discovery
       security: [{ bearer: [] }, { session: [] }, { query: [] }]
       tags: [discovery]
-      summary: Be told of every change
+      summary: Stream changes to the list
       description: |
-        Server-sent events, as a browser's EventSource reads them: an event `discovery` with the list as JSON at once
-        and after each change, its ETag as the event's ID, and a comment every 15 seconds. Who comes back with
-        `Last-Event-ID` is told only what is news. While the list is unknown there is no event. The stream ends when the
-        token is taken out of the file, or its entry changes.
+        Server-sent events. A `discovery` event carries the list as JSON, with its ETag as the event ID. One
+        is sent on connecting, unless `Last-Event-ID` is current, and after each change. A keep-alive
+        comment is sent every 15 seconds. No event is sent while the list is unavailable. The stream ends if
+        the token is edited or removed.
+
+        An open stream wakes the Pools that it selects and keeps them awake. With `pool`, no empty list is sent
+        while that Pool starts.
       parameters:
         - $ref: '#/components/parameters/filterNamespace'
+        - $ref: '#/components/parameters/filterPool'
         - $ref: '#/components/parameters/filterProvider'
         - $ref: '#/components/parameters/filterRegion'
         - $ref: '#/components/parameters/filterZone'
@@ -662,12 +996,12 @@ paths:
         - name: Last-Event-ID
           in: header
           required: false
-          description: The ID of the last event that was seen.
+          description: The ID of the last event received.
           schema: { type: string }
           x-go-type-skip-optional-pointer: false
       responses:
         '200':
-          description: The events, until the client, the server or the token ends.
+          description: An event stream.
           content:
             text/event-stream:
               schema: { type: string }
@@ -684,18 +1018,22 @@ paths:
       operationId: reportProxy
       x-scope: discovery
       tags: [discovery]
-      summary: Say what a site did to a proxy, and get the next one
+      summary: Report a ban or failure, and get another proxy
       description: |
-        `banned` and `captcha` are remembered by egress IP and domain, an hour unless configured otherwise: `?for=` of
-        that domain, or of one below it, leaves the proxy out at once. `timeout` and `slow` speak against the proxy.
+        `banned` and `captcha` ban the egress IP for the domain and its subdomains, for one hour by default.
+        Requests with `?for=` omit the proxy at once. `timeout` and `slow` count against the proxy itself.
 
-        A proxy that enough domains speak against within a while is replaced or held, within a budget for each provider
-        and never below a floor of usable ones. That happens later; the timeline of the proxy says why.
+        A proxy reported for enough domains within a time window is later replaced or held, subject to a
+        per-provider budget and a minimum of usable proxies. Its timeline records why.
 
-        The answer is the next proxy, as pick draws it for the domain, and never the one that was reported. A report of
-        an instance that is not there any more counts for nothing, and says so. Repeating a report changes nothing.
+        The response picks a different proxy for the domain. A report about an earlier instance is ignored,
+        with `counted: false`. Repeating a report that names a proxy is harmless. A report with only `sticky`
+        applies to the session's current exit.
+
+        A token with the `gateway` scope may also call this route, here or on the gateway's port.
       parameters:
         - $ref: '#/components/parameters/filterNamespace'
+        - $ref: '#/components/parameters/filterPool'
         - $ref: '#/components/parameters/filterProvider'
         - $ref: '#/components/parameters/filterRegion'
         - $ref: '#/components/parameters/filterZone'
@@ -709,7 +1047,7 @@ paths:
             example: { proxy: 'http://203.0.113.7:3128', domain: www.example.com, kind: banned, sticky: account-7 }
       responses:
         '200':
-          description: It was taken, and this is the next proxy, or none.
+          description: The result of the report, and another proxy if there is one.
           headers:
             Age: { $ref: '#/components/headers/Age' }
           content:
@@ -732,11 +1070,11 @@ paths:
       operationId: getHealth
       security: []
       tags: [health]
-      summary: Whether the process serves
-      description: Also while Temporal is away, and before it was reached for the first time.
+      summary: Check liveness
+      description: Succeeds even while Temporal is unreachable.
       responses:
         '200':
-          description: It does.
+          description: The process is serving.
           content:
             application/json:
               schema: { $ref: '#/components/schemas/Health' }
@@ -747,11 +1085,11 @@ paths:
       operationId: getReadiness
       security: []
       tags: [health]
-      summary: Whether the process can do its work
-      description: Ready when Temporal answers and the discovery list has been loaded once.
+      summary: Check readiness
+      description: Succeeds if Temporal is reachable and the discovery list has loaded at least once.
       responses:
         '200':
-          description: It can.
+          description: The process is ready.
           content:
             application/json:
               schema: { $ref: '#/components/schemas/Health' }
@@ -763,66 +1101,78 @@ components:
     bearer:
       type: http
       scheme: bearer
-      description: A token; the server knows its SHA-256.
+      description: A token whose SHA-256 is in the server's tokens file.
     session:
       type: apiKey
       in: cookie
       name: egressfleet_session
-      description: |
-        What a browser has that has logged in at `/login`. It is not the token, and ends after twelve hours or with it.
+      description: A browser session from `/login`. It ends after twelve hours, or when its token is removed.
     query:
       type: apiKey
       in: query
       name: token
       description: |
-        For `/v1/discovery` alone, and for a token whose only scope is `discovery`: where a client can send no header.
-        The server logs no query; what stands in between may.
+        For clients that cannot set headers. Accepted only under `/v1/discovery`, and only for tokens whose
+        sole scope is `discovery`. The server never logs queries, but intermediaries may.
 
   parameters:
     namespace:
       name: namespace
       in: path
       required: true
-      description: The first half of a Proxy's name. Errors call it `metadata.namespace`.
+      description: The namespace, called `metadata.namespace` in errors.
       schema: { $ref: '#/components/schemas/Name' }
       example: default
     name:
       name: name
       in: path
       required: true
-      description: The second half of a Proxy's name. Errors call it `metadata.name`.
+      description: The proxy's name, called `metadata.name` in errors.
       schema: { $ref: '#/components/schemas/Name' }
       example: a
+    poolName:
+      name: name
+      in: path
+      required: true
+      description: The Pool's name, called `metadata.name` in errors. At most 56 characters, because members add a suffix.
+      schema: { $ref: '#/components/schemas/Name' }
+      example: shop
+    filterPool:
+      name: pool
+      in: query
+      required: false
+      description: Select the members of the Pools with this name.
+      schema: { type: string, maxLength: 253 }
+      example: shop
     filterNamespace:
       name: namespace
       in: query
       required: false
-      description: Only those of this namespace.
+      description: Filter by namespace.
       schema: { type: string, maxLength: 253 }
     filterProvider:
       name: provider
       in: query
       required: false
-      description: Only those of this provider.
+      description: Filter by provider.
       schema: { type: string, maxLength: 253 }
     filterRegion:
       name: region
       in: query
       required: false
-      description: Only those of this region.
+      description: Filter by region.
       schema: { type: string, maxLength: 253 }
     filterZone:
       name: zone
       in: query
       required: false
-      description: Only those of this zone.
+      description: Filter by zone.
       schema: { type: string, maxLength: 253 }
     filterLabels:
       name: labels
       in: query
       required: false
-      description: |
-        Only those whose labels match, as Kubernetes writes it: `team=crawlers,tier in (gold, silver),!old`.
+      description: A Kubernetes label selector, such as `team=crawlers,tier in (gold, silver),!old`.
       schema: { type: string, maxLength: 4096 }
       example: team=crawlers
     filterHealthy:
@@ -830,15 +1180,16 @@ components:
       in: query
       required: false
       description: |
-        `true`: those with no probe against them, also before the first one; `false`: the others; `any`: all.
+        `true` selects proxies that are neither unhealthy nor awaiting their first probe, `false` the
+        others, and `any` both.
       schema: { type: string, enum: ['true', 'false', any], default: 'true' }
     filterFor:
       name: for
       in: query
       required: false
       description: |
-        The host name of a site: without those whose egress IP it, or what is above it, was reported to ban. 503 while
-        the bans are not known yet.
+        A site's host name. Omits proxies whose egress IP is banned by it or by a parent domain. Returns 503
+        until the ban list has loaded.
       schema: { type: string, maxLength: 512 }
       example: www.example.com
     wait:
@@ -846,49 +1197,72 @@ components:
       in: query
       required: false
       description: |
-        How long to wait, as Go writes it; at most 1m. A write is answered once the Proxy runs as it is wanted, or is
-        gone, or the time is over, with what is there then.
+        How long to wait, as a Go duration of at most 1m. A write returns once the proxy is gone or ready:
+        Running at its current generation, without `awaitingProbe` or the condition `ReplacementPending`. On
+        timeout it returns the current state.
       schema: { type: string, pattern: '^\+?(0|(([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$' }
       example: 30s
+    poolWait:
+      name: wait
+      in: query
+      required: false
+      description: |
+        How long to wait, as a Go duration of at most 1m. A write returns once the Pool is gone, is in phase
+        Stalled, or has made every requested change and has enough ready members. Old members may still be
+        draining. On timeout it returns the current state.
+      schema: { type: string, pattern: '^\+?(0|(([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$' }
+      example: 30s
+    poolPhase:
+      name: phase
+      in: query
+      required: false
+      description: Filter by phase.
+      schema: { $ref: '#/components/schemas/PoolPhase' }
     listPhase:
       name: phase
       in: query
       required: false
-      description: Only those in this phase.
+      description: Filter by phase.
       schema: { $ref: '#/components/schemas/Phase' }
     listHealth:
       name: health
       in: query
       required: false
-      description: Only those of which the last probe says so; `unknown` is not yet probed.
+      description: Filter by the latest probe verdict; `unknown` means not yet probed.
       schema: { type: string, enum: ['true', 'false', unknown] }
     listReason:
       name: reason
       in: query
       required: false
-      description: Only those with a condition of this reason.
+      description: Select proxies that have a condition with this reason.
       schema: { type: string, maxLength: 253 }
       example: QuotaExceeded
     listLimit:
       name: limit
       in: query
       required: false
-      description: At most so many; 0 is all.
+      description: The maximum number of items; 0 means no limit.
       schema: { type: integer, minimum: 0, maximum: 100000, default: 0 }
     listContinue:
       name: continue
       in: query
       required: false
-      description: What the page before gave to go on.
+      description: The `continue` token of the previous page.
       schema: { type: string, maxLength: 1024 }
+    force:
+      name: force
+      in: query
+      required: false
+      description: Delete the instance without waiting for `spec.drainTimeout`. Also ends a drain under way.
+      schema: { type: boolean, default: false }
     ifMatch:
       name: If-Match
       in: header
       required: false
       description: |
-        The `ETag` of the Proxy that you have seen, which is its generation: `"3"`. Where it is another one by now, or
-        there is none, nothing happens (412). A request that has had its effect already, and is sent again with its
-        `Idempotency-Key`, is answered as before.
+        The `ETag` of the proxy or Pool, which is its quoted generation, such as `"3"`. The write fails with
+        412 if the generation differs or the object does not exist. Retrying a successful write with its
+        `Idempotency-Key` still succeeds. The generation counts changes to the spec and labels.
       schema: { type: string, pattern: '^"[1-9][0-9]{0,17}"$' }
       x-go-type-skip-optional-pointer: false
       example: '"3"'
@@ -897,26 +1271,23 @@ components:
       in: header
       required: false
       description: |
-        Names this request together with the Proxy, the route and the body: the same once more, with the
-        same key, takes effect once. 1 to 128 printable ASCII characters. Without one, every request counts
-        for itself.
+        Makes retries safe. Requests with the same key, path and body take effect once; any difference makes
+        a new request. 1 to 128 printable ASCII characters.
       schema: { type: string, minLength: 1, maxLength: 128, pattern: '^[\x20-\x7e]+$' }
       x-go-type-skip-optional-pointer: false
       example: 6f0c2b8e-deploy-42
 
   headers:
     ETag:
-      description: |
-        Names the list. It is weak, because the time of the list is left out: two lists with the same
-        proxies have the same one.
+      description: A weak validator for the list. It ignores timestamps.
       required: true
       schema: { type: string }
     Age:
-      description: Seconds since the list was true.
+      description: Seconds since the list was refreshed.
       required: true
       schema: { type: integer, minimum: 0 }
     Generation:
-      description: The generation of the Proxy in quotes, for `If-Match`.
+      description: The quoted generation, for `If-Match`.
       required: true
       schema: { type: string, pattern: '^"[0-9]+"$' }
       example: '"3"'
@@ -927,22 +1298,22 @@ components:
 
   responses:
     Unauthenticated:
-      description: No token, or none that is known (`unauthenticated`).
+      description: The token is missing or unknown (`unauthenticated`).
       headers:
         WWW-Authenticate:
-          description: How to show one.
+          description: The authentication scheme.
           required: true
           schema: { type: string }
       content:
         application/problem+json:
           schema: { $ref: '#/components/schemas/Problem' }
     Forbidden:
-      description: The token is not for this (`forbidden`).
+      description: The token does not allow this request (`forbidden`).
       content:
         application/problem+json:
           schema: { $ref: '#/components/schemas/Problem' }
     TooMany:
-      description: The token has used up its requests, or waits for too much at one time (`too-many-requests`).
+      description: The token exceeded its rate limit or has too many waiting requests (`too-many-requests`).
       headers:
         Retry-After: { $ref: '#/components/headers/RetryAfter' }
       content:
@@ -950,8 +1321,8 @@ components:
           schema: { $ref: '#/components/schemas/Problem' }
     Unreadable:
       description: |
-        The request cannot be read, or a parameter that another one requires is missing:
-        `malformed-request`, `wrong-type`, `unknown-field`, `duplicate-field`, `missing-parameter`.
+        The request is malformed or lacks a required parameter (`malformed-request`, `wrong-type`,
+        `unknown-field`, `duplicate-field`, `missing-parameter`).
       content:
         application/problem+json:
           schema: { $ref: '#/components/schemas/Problem' }
@@ -959,17 +1330,17 @@ components:
             type: urn:egressfleet:problem:unknown-field
             title: Unknown field
             status: 400
-            detail: 'spec.placement.zon: "europe-west1-b" is not a field; there are region, zone, machineType, image'
+            detail: 'spec.placement.zon: "europe-west1-b" is not a known field; use one of region, zone, machineType, image'
             instance: /v1/namespaces/default/proxies/a
             field: spec.placement.zon
             value: europe-west1-b
     NotFound:
-      description: There is no such Proxy, or it is gone (`not-found`).
+      description: The proxy or Pool does not exist (`not-found`).
       content:
         application/problem+json:
           schema: { $ref: '#/components/schemas/Problem' }
     NoProviders:
-      description: The process that was asked has no providers file (`providers-unknown`).
+      description: This process has no providers file (`providers-unknown`).
       content:
         application/problem+json:
           schema: { $ref: '#/components/schemas/Problem' }
@@ -980,13 +1351,13 @@ components:
           schema: { $ref: '#/components/schemas/Problem' }
     Conflict:
       description: |
-        The Proxy there does not allow it (`conflict`): the provider never changes, a delete is final, and
-        there may be no instance.
+        The current state does not allow the request (`conflict`). For example, a proxy's provider is immutable,
+        it is being deleted, or it has no instance.
       content:
         application/problem+json:
           schema: { $ref: '#/components/schemas/Problem' }
     Precondition:
-      description: The Proxy is not of the generation that `If-Match` names (`precondition-failed`).
+      description: The generation does not match `If-Match` (`precondition-failed`).
       content:
         application/problem+json:
           schema: { $ref: '#/components/schemas/Problem' }
@@ -996,12 +1367,12 @@ components:
         application/problem+json:
           schema: { $ref: '#/components/schemas/Problem' }
     WrongType:
-      description: The body is not plain `application/json` in UTF-8 (`unsupported-media-type`).
+      description: The body is not uncompressed JSON in UTF-8 (`unsupported-media-type`).
       content:
         application/problem+json:
           schema: { $ref: '#/components/schemas/Problem' }
     Invalid:
-      description: A value can be read and cannot be right (`invalid-field`).
+      description: A value is invalid (`invalid-field`).
       content:
         application/problem+json:
           schema: { $ref: '#/components/schemas/Problem' }
@@ -1009,21 +1380,21 @@ components:
             type: urn:egressfleet:problem:invalid-field
             title: Invalid value
             status: 422
-            detail: 'spec.port: "65536" is not within 1 to 65535'
+            detail: 'spec.port: "65536" is out of range; use 1 to 65535'
             instance: /v1/namespaces/default/proxies/a
             field: spec.port
             value: '65536'
     Internal:
-      description: A fault of the server (`internal`); its log says more.
+      description: An internal error (`internal`); see the server's log.
       content:
         application/problem+json:
           schema: { $ref: '#/components/schemas/Problem' }
     Unavailable:
       description: |
-        Temporal or every worker does not answer (`unavailable`), the process is not ready (`not-ready`),
-        or no list of the last 60 seconds is known (`discovery-unknown`). Trying again helps. A PUT or
-        DELETE may stand already; asking for it again is harmless. A POST may stand, too; asking again with
-        the same `Idempotency-Key` is harmless.
+        Temporal or all workers are unreachable (`unavailable`), the process is not ready (`not-ready`), the
+        discovery list is missing or over 60 seconds old (`discovery-unknown`), or the named Pool has no usable
+        proxy yet (`pool-starting`). A write may already have been accepted. PUT and DELETE are safe to retry,
+        and so is POST with the same `Idempotency-Key`.
       headers:
         Retry-After: { $ref: '#/components/headers/RetryAfter' }
       content:
@@ -1041,15 +1412,15 @@ components:
 
     NameOfThePath:
       type: string
-      description: A name as the path has it; empty is left out.
+      description: The same name as in the path, or empty.
       maxLength: 63
       pattern: '^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?)?$'
 
     Labels:
       type: object
       description: |
-        Labels as Kubernetes has them: a key is up to 63 characters, with an optional DNS name and a `/`
-        before it. Keys that begin with `proxy-operator-` are refused.
+        Kubernetes-style labels. A key has up to 63 characters and an optional DNS prefix that ends in `/`.
+        Keys that begin with `proxy-operator-` are reserved.
       additionalProperties:
         type: string
         maxLength: 63
@@ -1059,7 +1430,7 @@ components:
 
     Duration:
       type: string
-      description: A duration as Go writes it; not negative.
+      description: A non-negative Go duration. The server also accepts leading days, as in `1d12h`, and stores hours.
       pattern: '^\+?(0|(([0-9]+\.?[0-9]*|\.[0-9]+)(ns|us|µs|μs|ms|s|m|h))+)$'
       example: 1h30m
       x-go-type: v1.Duration
@@ -1067,7 +1438,7 @@ components:
 
     Proxy:
       type: object
-      description: What a person asks for and what became of it.
+      description: A proxy's desired and observed state.
       required: [metadata, spec]
       properties:
         metadata: { $ref: '#/components/schemas/Metadata' }
@@ -1078,10 +1449,11 @@ components:
 
     ProxyInput:
       type: object
-      description: A Proxy as PUT takes it.
+      description: The body of a PUT.
       required: [spec]
       additionalProperties: false
       properties:
+        kind: { type: string, enum: [Proxy] }
         metadata: { $ref: '#/components/schemas/MetadataInput' }
         spec: { $ref: '#/components/schemas/ProxySpec' }
         status:
@@ -1099,16 +1471,16 @@ components:
           items: { $ref: '#/components/schemas/Proxy' }
         continue:
           type: string
-          description: Where the next page begins; absent on the last one.
+          description: The token of the next page; absent on the last page.
 
     Reason:
       type: string
-      description: Why something is asked for, for people; at most 1024 bytes. It is kept with the Proxy.
+      description: A note for the timeline, at most 1024 bytes.
       maxLength: 1024
 
     Why:
       type: object
-      description: What replace, retry and resume are asked with. The body may be left out.
+      description: The optional body of replace, retry, resume and rotate.
       additionalProperties: false
       properties:
         reason: { $ref: '#/components/schemas/Reason' }
@@ -1117,21 +1489,23 @@ components:
 
     Hold:
       type: object
-      description: What a hold is asked with. The body may be left out.
+      description: The optional body of hold.
       additionalProperties: false
       properties:
         reason:
-          description: One CamelCase word is the reason of the condition `Held`; anything else is its message.
+          description: |
+            A single CamelCase word becomes the reason of the `Held` condition; other text becomes its
+            message.
           allOf: [{ $ref: '#/components/schemas/Reason' }]
         for:
-          description: How long it lasts, 1s to a year. Absent, until it is resumed.
+          description: The duration, from 1s to one year. Omit it to hold until resumed.
           allOf: [{ $ref: '#/components/schemas/Duration' }]
       x-go-type: v1.Hold
       x-go-type-import: *v1
 
     Timeline:
       type: object
-      description: What became of a Proxy, the newest last.
+      description: A proxy's recent events, oldest first.
       required: [items]
       properties:
         items:
@@ -1140,7 +1514,7 @@ components:
 
     Event:
       type: object
-      description: One transition or message. Fields may be added.
+      description: A transition or request. Fields may be added.
       required: [at, phase, reason]
       properties:
         at:
@@ -1149,44 +1523,47 @@ components:
         phase: { $ref: '#/components/schemas/Phase' }
         reason:
           type: string
-          description: One CamelCase word, made for programs.
+          description: A machine-readable CamelCase word.
           example: ReplaceRequested
         class:
           type: string
-          description: Of the error, where there was one.
+          description: The error class, if the event is a failure.
           example: Transient
         detail:
           type: string
-          description: For people; what was seen and what happens next.
+          description: A human-readable description.
       x-go-type: v1.Event
       x-go-type-import: *v1
 
     Metadata:
       type: object
-      description: Names a Proxy.
+      description: The identity and labels of a proxy or Pool.
       required: [namespace, name]
       properties:
         namespace: { $ref: '#/components/schemas/Name' }
         name: { $ref: '#/components/schemas/Name' }
         uid:
           type: string
-          description: Another one when the Proxy was deleted and made anew.
+          description: Changes when the object is deleted and recreated.
           example: 0199c2d4-6b1e-7f3a-9c55-2f1e8a7d4b60
         generation:
           type: integer
           format: int64
           minimum: 1
-          description: Counts the changes of the spec.
+          description: Incremented when the spec or labels change.
         labels: { $ref: '#/components/schemas/Labels' }
         createdAt:
           type: string
           format: date-time
+        pool:
+          description: The Pool, in the same namespace, of which a proxy is a member. It never changes.
+          allOf: [{ $ref: '#/components/schemas/Name' }]
       x-go-type: v1.Metadata
       x-go-type-import: *v1
 
     MetadataInput:
       type: object
-      description: Metadata as PUT takes it. The names may be left out or must equal those of the path.
+      description: Metadata in a PUT. Names are optional, and must match the path.
       additionalProperties: false
       properties:
         namespace: { $ref: '#/components/schemas/NameOfThePath' }
@@ -1198,17 +1575,19 @@ components:
           description: Ignored.
         createdAt:
           description: Ignored.
+        pool:
+          description: Ignored.
       x-go-type: v1.Metadata
       x-go-type-import: *v1
 
     ProxySpec:
       type: object
-      description: What is asked.
+      description: A proxy's desired state.
       required: [provider, port]
       additionalProperties: false
       properties:
         provider:
-          description: The configured name of a provider. It never changes.
+          description: The name of a configured provider. Immutable.
           allOf: [{ $ref: '#/components/schemas/Name' }]
           example: local
         placement: { $ref: '#/components/schemas/Placement' }
@@ -1217,16 +1596,26 @@ components:
           type: integer
           minimum: 1
           maximum: 65535
-          description: Where the proxy listens.
+          description: The port on which the proxy listens.
           example: 3128
         healthCheck: { $ref: '#/components/schemas/HealthCheck' }
         deadlines: { $ref: '#/components/schemas/Deadlines' }
+        authRef:
+          description: |
+            A secret that holds the proxy's login as `user:password`. The prober and the gateway send it, and
+            the `local` and `kubernetes` providers enforce it. Changing it replaces the instance.
+          allOf: [{ $ref: '#/components/schemas/SecretRef' }]
+        drainTimeout:
+          description: |
+            How long the instance keeps running after a planned delete or replace has taken it out of
+            discovery and the gateway. 0 by default, and at most 24h.
+          allOf: [{ $ref: '#/components/schemas/Duration' }]
       x-go-type: v1.ProxySpec
       x-go-type-import: *v1
 
     Placement:
       type: object
-      description: Where the instance runs and on what. The provider's guide says which of the four it uses.
+      description: The instance's location, machine type and image. Each provider documents the fields it uses.
       additionalProperties: false
       properties:
         region: { type: string, maxLength: 253, example: europe-west1 }
@@ -1239,69 +1628,72 @@ components:
     CloudInit:
       type: object
       description: |
-        The user-data of the instance; at most one of the three. Answers show a reference as it is, and
-        in place of a content its stand-in in `inline`: `redacted:sha256:<hex>:<bytes>`.
+        The instance's user data. Set at most one field. Responses replace literal content with
+        `redacted:sha256:<hex>:<bytes>` in `inline`.
       additionalProperties: false
       maxProperties: 1
       properties:
         inline:
           type: string
-          description: Text of at most 512 KiB. More goes by reference.
+          description: Text of at most 512 KiB. Use `secretRef` for more.
           example: "#cloud-config\npackages: [squid]\n"
         inlineBase64:
           type: string
           format: byte
-          description: Bytes that are no text, in standard base64; at most 512 KiB of them.
+          description: Binary data of at most 512 KiB, in standard base64.
         secretRef: { $ref: '#/components/schemas/SecretRef' }
       x-go-type: v1.CloudInit
       x-go-type-import: *v1
 
     SecretRef:
       type: object
-      description: One key of one secret.
+      description: A reference to one key of a secret.
       required: [name, key]
       additionalProperties: false
       properties:
         name: { type: string, maxLength: 253, pattern: '^[A-Za-z0-9_-][A-Za-z0-9._-]*$', example: squid }
         key: { type: string, maxLength: 253, pattern: '^[A-Za-z0-9_-][A-Za-z0-9._-]*$', example: user-data }
+        namespace:
+          type: string
+          description: The proxy's own namespace, to select one of its secrets. Omit it for a shared secret.
       x-go-type: v1.SecretRef
       x-go-type-import: *v1
 
     HealthCheck:
       type: object
       description: |
-        How the proxy is probed, once a minute, and what bad health leads to. Without `replaceAfter` it is
-        never replaced for that; it only leaves discovery until it passes again.
+        Settings of the health probe, which runs once a minute. Without `replaceAfter`, an unhealthy proxy
+        only leaves discovery until it recovers.
       additionalProperties: false
       properties:
         disabled: { type: boolean, default: false }
         target:
           type: string
           maxLength: 253
-          description: host:port to reach through the proxy, instead of the provider's.
+          description: The host or host:port to reach through the proxy, not a URL. Overrides the provider's target.
           example: probe.example.com:443
         replaceAfter:
-          description: Replace the instance when it was unhealthy for so long. Absent, never.
+          description: Replace the instance after it has been unhealthy for this long. The default is never.
           allOf: [{ $ref: '#/components/schemas/Duration' }]
         proxyAuthRef:
-          description: The credentials with which the proxy is probed.
+          description: The login for the prober and the gateway, if `spec.authRef` is not set.
           allOf: [{ $ref: '#/components/schemas/SecretRef' }]
       x-go-type: v1.HealthCheck
       x-go-type-import: *v1
 
     Deadlines:
       type: object
-      description: When waiting becomes a condition. Passing one never stops the work.
+      description: Time limits. Exceeding one sets a condition, but does not stop the operation.
       additionalProperties: false
       properties:
         provisioning:
-          description: Until it runs; 30m when absent.
+          description: Time to reach Running; 30m by default.
           allOf: [{ $ref: '#/components/schemas/Duration' }]
         firstHealthy:
-          description: Until the first good probe; 15m when absent.
+          description: Time to pass the first probe; 15m by default.
           allOf: [{ $ref: '#/components/schemas/Duration' }]
         delete:
-          description: Until it is gone; 30m when absent.
+          description: Time to finish deleting, after any drain; 30m by default.
           allOf: [{ $ref: '#/components/schemas/Duration' }]
       x-go-type: v1.Deadlines
       x-go-type-import: *v1
@@ -1309,79 +1701,106 @@ components:
     Phase:
       type: string
       description: |
-        - `Pending`: nothing at the backend yet
-        - `Provisioning`: created, not yet running with an address
-        - `Running`: running with an address
-        - `Replacing`: the old instance is being removed
-        - `Blocked`: latched by a permanent error
-        - `Deleting`: being removed for good
+        - `Pending`: no instance yet
+        - `Provisioning`: the instance is starting
+        - `Running`: the instance is running and has an address
+        - `Replacing`: the old instance is draining or being deleted
+        - `Blocked`: provider calls have stopped; a running instance stays in service
+        - `Deleting`: the proxy is being deleted
       enum: [Pending, Provisioning, Running, Replacing, Blocked, Deleting]
       x-go-type: v1.Phase
       x-go-type-import: *v1
 
     ProxyStatus:
       type: object
-      description: What the fleet last saw and what happens next. Fields may be added.
+      description: A proxy's observed state. Fields may be added.
       properties:
         phase: { $ref: '#/components/schemas/Phase' }
         providerID:
           type: string
-          description: The instance at its backend; opaque.
+          description: The provider's opaque ID of the instance.
         ip:
           type: string
-          description: Where the proxy listens; IPv4 or IPv6 without brackets.
+          description: The proxy's IPv4 or IPv6 address, without brackets.
           example: 203.0.113.7
         egressIP:
           type: string
-          description: The address that targets see, where it is known.
+          description: The address that target sites see, if known.
           example: 203.0.113.7
         healthy:
           type: boolean
           description: Absent until a probe has a verdict.
         held:
           type: boolean
-          description: Out of discovery, not deleted.
+          description: True while a hold keeps the proxy out of discovery.
         observedGeneration:
           type: integer
           format: int64
-          description: The generation that this status is about.
+          description: The generation that this status reflects.
         specHash:
           type: string
-          description: Of the spec that the instance was made from.
+          description: A hash of the spec from which the instance was created.
         conditions:
           type: array
           items: { $ref: '#/components/schemas/Condition' }
         since:
           type: string
           format: date-time
-          description: When the phase began.
+          description: When the phase began, or when its drain ended.
         nextAttemptAt:
           type: string
           format: date-time
-          description: When the fleet tries again by itself, where it waits.
+          description: The time of the next automatic retry, if any.
         instanceCreatedAt:
           type: string
           format: date-time
+        instanceSpec:
+          type: object
+          description: The instance's port, placement and authRef, present while they differ from the spec's.
+          properties:
+            port: { type: integer }
+            placement: { $ref: '#/components/schemas/Placement' }
+            authRef: { $ref: '#/components/schemas/SecretRef' }
+        awaitingProbe:
+          type: boolean
+          description: The instance is new and stays out of discovery until it passes a probe.
+        replacements:
+          type: integer
+          description: Earlier instances of this proxy that reached Running.
+        failedInstances:
+          type: integer
+          description: Consecutive instances that were replaced for bad health without ever passing a probe.
+        loginDigest:
+          type: string
+          description: A salted hash of the login that the instance was created with, if any.
+        drainUntil:
+          type: string
+          format: date-time
+          description: Present while the instance drains. It is deleted at this time.
       x-go-type: v1.ProxyStatus
       x-go-type-import: *v1
 
     Condition:
       type: object
-      description: One named truth about a Proxy.
+      description: One aspect of the state of a proxy or Pool.
       required: [type, status, reason, lastTransitionTime]
       properties:
         type:
           type: string
-          description: '`Provisioned`, `Healthy`, `Held`, `Deleting` or `OpenProxy`; more may come.'
+          description: |
+            Of a proxy: `Provisioned`, `Healthy`, `Held`, `Deleting`, `OpenProxy`, `Adopted`, `ReplacementPending`,
+            `ReplacementStopped`, or `Retiring` on a member that waits for its Pool to replace it. Of a Pool:
+            `Available`, `Progressing`, `Stalled`, `SpreadDegraded`, `ExitsReused`, `Idle` or `Deleting`. More may
+            be added.
           example: Provisioned
         status: { $ref: '#/components/schemas/ConditionStatus' }
         reason:
           type: string
-          description: One CamelCase word, made for programs.
+          description: A machine-readable CamelCase word.
           example: QuotaExceeded
         message:
           type: string
-          description: For people; often the backend's own words.
+          description: A human-readable explanation, often quoting the backend.
         lastTransitionTime:
           type: string
           format: date-time
@@ -1395,6 +1814,316 @@ components:
       x-go-type: v1.ConditionStatus
       x-go-type-import: *v1
 
+    Pool:
+      type: object
+      description: A Pool's desired and observed state.
+      required: [kind, metadata, spec]
+      properties:
+        kind: { type: string, enum: [Pool] }
+        metadata: { $ref: '#/components/schemas/Metadata' }
+        spec: { $ref: '#/components/schemas/PoolSpec' }
+        status: { $ref: '#/components/schemas/PoolStatus' }
+      x-go-type: v1.Pool
+      x-go-type-import: *v1
+
+    PoolInput:
+      type: object
+      description: The body of a PUT.
+      required: [spec]
+      additionalProperties: false
+      properties:
+        kind: { type: string, enum: [Pool] }
+        metadata: { $ref: '#/components/schemas/MetadataInput' }
+        spec: { $ref: '#/components/schemas/PoolSpec' }
+        status:
+          description: Ignored.
+      x-go-type: v1.Pool
+      x-go-type-import: *v1
+
+    PoolList:
+      type: object
+      description: Pools, sorted by namespace and name.
+      required: [items]
+      properties:
+        items:
+          type: array
+          items: { $ref: '#/components/schemas/Pool' }
+        continue:
+          type: string
+          description: The token of the next page; absent on the last page.
+        missing:
+          type: array
+          description: Present on the first page if there are any, whatever the filters.
+          items: { $ref: '#/components/schemas/MissingPool' }
+
+    MissingPool:
+      type: object
+      description: |
+        A Pool that has members but no longer exists, because its workflow was terminated or Temporal's
+        database was lost. Nothing rotates or replenishes the members until the Pool is applied again.
+      required: [namespace, name, members]
+      properties:
+        namespace: { $ref: '#/components/schemas/Name' }
+        name: { $ref: '#/components/schemas/Name' }
+        members:
+          type: integer
+          description: The number of members that the token may see.
+      x-go-type: v1.MissingPool
+      x-go-type-import: *v1
+
+    PoolSpec:
+      type: object
+      description: A Pool's desired state.
+      required: [replicas, template]
+      additionalProperties: false
+      properties:
+        replicas: { $ref: '#/components/schemas/Replicas' }
+        template: { $ref: '#/components/schemas/PoolTemplate' }
+        spread:
+          type: array
+          description: Where members run. No two entries may have the same provider and placement.
+          maxItems: 32
+          items: { $ref: '#/components/schemas/SpreadEntry' }
+        rotation: { $ref: '#/components/schemas/Rotation' }
+        rollout: { $ref: '#/components/schemas/Rollout' }
+        idle: { $ref: '#/components/schemas/Idle' }
+        maxCreatesPerHour:
+          type: integer
+          minimum: 0
+          maximum: 1000000
+          description: Limits the members created in any hour. 0 selects a default that follows from the spec.
+      x-go-type: v1.PoolSpec
+      x-go-type-import: *v1
+
+    Replicas:
+      type: integer
+      description: A number of members.
+      minimum: 0
+      maximum: 1000
+      example: 20
+
+    PoolTemplate:
+      type: object
+      description: The labels and spec of a Pool's members. A token's label selector applies to these labels.
+      required: [spec]
+      additionalProperties: false
+      properties:
+        labels: { $ref: '#/components/schemas/Labels' }
+        spec: { $ref: '#/components/schemas/MemberSpec' }
+      x-go-type: v1.PoolTemplate
+      x-go-type-import: *v1
+
+    MemberSpec:
+      type: object
+      description: |
+        A ProxySpec whose provider is optional if every spread entry names one. `drainTimeout` is 60s by
+        default, and `healthCheck.replaceAfter` 10m.
+      required: [port]
+      additionalProperties: false
+      properties:
+        provider: { $ref: '#/components/schemas/OptionalProvider' }
+        placement: { $ref: '#/components/schemas/Placement' }
+        cloudInit: { $ref: '#/components/schemas/CloudInit' }
+        port: { type: integer, minimum: 1, maximum: 65535, example: 3128 }
+        healthCheck: { $ref: '#/components/schemas/HealthCheck' }
+        deadlines: { $ref: '#/components/schemas/Deadlines' }
+        authRef: { $ref: '#/components/schemas/SecretRef' }
+        drainTimeout: { $ref: '#/components/schemas/Duration' }
+      x-go-type: v1.ProxySpec
+      x-go-type-import: *v1
+
+    OptionalProvider:
+      type: string
+      description: The name of a configured provider, or empty.
+      maxLength: 63
+      pattern: '^([a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?)?$'
+      example: local
+
+    SpreadEntry:
+      type: object
+      description: |
+        A provider and placement for members. It inherits what it leaves out from the template, except the
+        placement of a template for another provider.
+      additionalProperties: false
+      properties:
+        provider: { $ref: '#/components/schemas/OptionalProvider' }
+        placement: { $ref: '#/components/schemas/Placement' }
+        weight:
+          type: integer
+          minimum: 0
+          maximum: 1000
+          description: The entry's relative share of the replicas; 0 means 1.
+        max:
+          description: Limits the entry's share; 0 means no limit. A surge may exceed it.
+          allOf: [{ $ref: '#/components/schemas/Replicas' }]
+      x-go-type: v1.SpreadEntry
+      x-go-type-import: *v1
+
+    Rotation:
+      type: object
+      description: Replaces members by age.
+      additionalProperties: false
+      properties:
+        maxAge:
+          description: From 1m to 365d. The default is never.
+          allOf: [{ $ref: '#/components/schemas/Duration' }]
+      x-go-type: v1.Rotation
+      x-go-type-import: *v1
+
+    Rollout:
+      type: object
+      description: Limits how members are replaced. The two limits must not both be 0.
+      additionalProperties: false
+      properties:
+        maxSurge:
+          description: |
+            How many members may exist beyond the replicas, counting those being deleted. A percentage rounds
+            up. The default is 25%.
+          allOf: [{ $ref: '#/components/schemas/IntOrPercent' }]
+        maxUnavailable:
+          description: |
+            How far a replacement may take the ready members below the replicas. A percentage rounds down. The
+            default is 0.
+          allOf: [{ $ref: '#/components/schemas/IntOrPercent' }]
+      x-go-type: v1.Rollout
+      x-go-type-import: *v1
+
+    IntOrPercent:
+      description: A number of members, or a percentage of the replicas.
+      oneOf:
+        - { $ref: '#/components/schemas/Replicas' }
+        - { type: string, pattern: '^(100|[0-9]{1,2})%$' }
+      example: 25%
+      x-go-type: v1.IntOrPercent
+      x-go-type-import: *v1
+
+    Idle:
+      type: object
+      description: Shrinks a Pool that no gateway or discovery client uses, until the next request.
+      additionalProperties: false
+      properties:
+        after:
+          description: From 1m to 365d. The default is never.
+          allOf: [{ $ref: '#/components/schemas/Duration' }]
+        replicas:
+          description: The members to keep while idle; 0 by default. Requires `after`.
+          allOf: [{ $ref: '#/components/schemas/Replicas' }]
+      x-go-type: v1.Idle
+      x-go-type-import: *v1
+
+    Scale:
+      type: object
+      description: The body of scale.
+      required: [replicas]
+      additionalProperties: false
+      properties:
+        replicas: { $ref: '#/components/schemas/Replicas' }
+      x-go-type: v1.Scale
+      x-go-type-import: *v1
+
+    PoolPhase:
+      type: string
+      description: |
+        - `Progressing`: a requested change is under way
+        - `Ready`: enough members are ready; rotation may be under way
+        - `Degraded`: members that were ready no longer are
+        - `Stalled`: needed members cannot be created or do not become ready; see the condition `Stalled`
+        - `Idle`: the Pool has shrunk until the next request
+        - `Deleting`: the Pool is being deleted
+      enum: [Progressing, Ready, Degraded, Stalled, Idle, Deleting]
+      x-go-type: v1.PoolPhase
+      x-go-type-import: *v1
+
+    PoolStatus:
+      type: object
+      description: A Pool's observed state. Fields may be added.
+      required: [desiredReplicas, replicas, readyReplicas, updatedReplicas, deletingReplicas, distinctExitIPs]
+      properties:
+        phase: { $ref: '#/components/schemas/PoolPhase' }
+        observedGeneration:
+          type: integer
+          format: int64
+          description: The generation that this status reflects.
+        desiredReplicas:
+          type: integer
+          description: '`spec.replicas`, or `spec.idle.replicas` while the Pool is idle.'
+        replicas:
+          type: integer
+          description: The members, except those in `deletingReplicas`.
+        readyReplicas: { type: integer }
+        updatedReplicas:
+          type: integer
+          description: Members that have the current template and secrets, and are newer than the last rotate request.
+        deletingReplicas:
+          type: integer
+          description: Members that are draining or being deleted.
+        distinctExitIPs:
+          type: integer
+          description: The number of different exit IPs among the ready members.
+        maxCreatesPerHour:
+          type: integer
+          description: The limit in effect.
+        nextRotationAt:
+          type: string
+          format: date-time
+          description: When the next member is replaced for its age.
+        spread:
+          type: array
+          description: One item for each spread entry, or one for the template if there is no spread.
+          items: { $ref: '#/components/schemas/SpreadStatus' }
+        conditions:
+          type: array
+          items: { $ref: '#/components/schemas/Condition' }
+      x-go-type: v1.PoolStatus
+      x-go-type-import: *v1
+
+    SpreadStatus:
+      type: object
+      description: The state of one spread entry. Fields may be added.
+      required: [provider, replicas, readyReplicas]
+      properties:
+        provider: { $ref: '#/components/schemas/Name' }
+        placement: { $ref: '#/components/schemas/Placement' }
+        replicas: { type: integer }
+        readyReplicas: { type: integer }
+        reason:
+          type: string
+          description: Present while new members fail here.
+          example: QuotaExceeded
+        message: { type: string }
+        retryAt:
+          type: string
+          format: date-time
+          description: When a failing entry is tried again.
+      x-go-type: v1.SpreadStatus
+      x-go-type-import: *v1
+
+    PoolTimeline:
+      type: object
+      description: A Pool's recent events, oldest first.
+      required: [items]
+      properties:
+        items:
+          type: array
+          items: { $ref: '#/components/schemas/PoolEvent' }
+
+    PoolEvent:
+      type: object
+      description: A change or request. Fields may be added.
+      required: [at, reason]
+      properties:
+        at:
+          type: string
+          format: date-time
+        reason:
+          type: string
+          description: A machine-readable CamelCase word.
+        detail:
+          type: string
+          description: A human-readable description.
+      x-go-type: v1.PoolEvent
+      x-go-type-import: *v1
+
     DiscoveryFormat:
       type: string
       enum: [json, txt, prometheus, pac, csv, env]
@@ -1402,7 +2131,7 @@ components:
 
     PrometheusTargets:
       type: array
-      description: Targets as HTTP service discovery of Prometheus reads them.
+      description: A Prometheus HTTP service discovery response.
       items:
         type: object
         required: [targets, labels]
@@ -1427,7 +2156,7 @@ components:
         stale: { type: boolean }
         ageSeconds: { type: integer }
         proxy:
-          description: Null where there is none to use.
+          description: Null if no proxy is usable.
           nullable: true
           allOf: [{ $ref: '#/components/schemas/Endpoint' }]
       x-go-type: v1.Pick
@@ -1435,38 +2164,41 @@ components:
 
     Report:
       type: object
-      description: What a client met at a site through a proxy.
+      description: A client's report of a problem with a proxy at a site.
       additionalProperties: false
-      required: [proxy, domain, kind]
+      required: [domain, kind]
       properties:
         proxy:
           type: string
-          minLength: 1
           maxLength: 512
-          description: Its URL as discovery gives it, `host:port`, or `namespace/name`.
+          description: |
+            The proxy's URL from discovery, its `host:port` or `namespace/name`; or the gateway's
+            `Proxy-Status` value, or its `next-hop` or `exit-ip`. Required unless `sticky` is given.
         domain:
           type: string
           minLength: 1
           maxLength: 512
-          description: The host name of the site, without scheme and port. A ban covers what is below it.
+          description: The site's host name, without scheme or port. A ban includes subdomains.
         kind:
           type: string
           enum: [banned, captcha, timeout, slow]
         egressIP:
           type: string
           description: |
-            The address that the site saw, where you know it. Another one than the proxy has now means an instance that
-            is not there any more.
+            The address that the site saw, if known. The report is ignored if the proxy now has a different
+            one.
         sticky:
           type: string
           maxLength: 1024
-          description: The `sticky` of your pick.
+          description: |
+            The sticky key with which to pick the next proxy. Without `proxy`, it is a gateway session id: the
+            report is about that session's exit, and a ban moves the session to another.
       x-go-type: v1.Report
       x-go-type-import: *v1
 
     Reported:
       type: object
-      description: What became of a report, and the next proxy. Fields may be added.
+      description: The result of a report, and the next proxy. Fields may be added.
       required: [version, generatedAt, stale, counted, proxy]
       properties:
         version: { type: string, enum: [v1] }
@@ -1477,13 +2209,16 @@ components:
         ageSeconds: { type: integer }
         counted:
           type: boolean
-          description: False where it is about an instance that is not there any more.
+          description: False if the report was ignored or only forwarded.
+        forwarded:
+          type: boolean
+          description: True if this process does not know the session's exit, and passed the ban on to the gateways.
         bannedUntil:
           type: string
           format: date-time
-          description: How long the egress IP is left out for the domain.
+          description: When the domain's ban on the egress IP expires.
         proxy:
-          description: Null where there is none to use.
+          description: Null if no proxy is usable, the session's exit is unknown, the list is over a minute old, or the token has only the `gateway` scope.
           nullable: true
           allOf: [{ $ref: '#/components/schemas/Endpoint' }]
       x-go-type: v1.Reported
@@ -1497,17 +2232,17 @@ components:
         version:
           type: string
           enum: [v1]
-          description: The shape of this document; within it, fields are only added.
+          description: The schema version. Within a version, fields are only added.
         generatedAt:
           type: string
           format: date-time
-          description: When the list was true.
+          description: When the list was refreshed.
         stale:
           type: boolean
-          description: The list could not be refreshed; it is as old as generatedAt says.
+          description: True if the latest refresh failed or is overdue.
         ageSeconds:
           type: integer
-          description: How old a stale list is.
+          description: The age of a stale list.
         proxies:
           type: array
           items: { $ref: '#/components/schemas/Endpoint' }
@@ -1533,22 +2268,25 @@ components:
         url:
           type: string
           pattern: '^http://'
-          description: What to set as proxy; an IPv6 address is in brackets.
+          description: The proxy URL for clients. An IPv6 address is in brackets.
           example: http://203.0.113.7:3128
         egressIP:
           type: string
-          description: The address that targets see, where it is known.
+          description: The address that target sites see, if known.
         healthy:
           type: boolean
-          description: True while the proxy runs and no probe speaks against it.
+          description: False if the proxy is unhealthy or awaiting its first probe.
         unprobed:
           type: boolean
-          description: True until the first probe has looked.
+          description: True while no probe has reached a verdict.
         leaveAt:
           type: string
           format: date-time
-          description: When it is replaced, unless it recovers; who keeps connections should be gone by then.
+          description: When the instance will be replaced unless it recovers. Close connections before then.
         labels: { $ref: '#/components/schemas/Labels' }
+        pool:
+          description: The Pool of which the proxy is a member, if any.
+          allOf: [{ $ref: '#/components/schemas/Name' }]
       x-go-type: v1.Endpoint
       x-go-type-import: *v1
 
@@ -1567,47 +2305,47 @@ components:
 
     ProviderChecks:
       type: object
-      description: How far the checks of the items can be relied on. Fields may be added.
+      description: The freshness of the provider checks. Fields may be added.
       properties:
         checkedAt:
           type: string
           format: date-time
-          description: When the last round of checks that is known was made.
+          description: The time of the latest known check.
         firstAt:
           type: string
           format: date-time
-          description: When the first round begins, or has just begun. It is there while no round can have ended.
+          description: When the first check is due. Present only while that check is pending.
         error:
           type: string
-          description: Why there is none, or why it could not be asked for just now.
+          description: Why the checks are missing or could not be refreshed.
           example: 'schedule provider-check: no run that is kept has ended well'
       x-go-type: v1.ProviderChecks
       x-go-type-import: *v1
 
     ProviderCheck:
       type: object
-      description: What the last round of checks found of a provider. Fields may be added.
+      description: A provider's latest check. Fields may be added.
       required: [supported, checkedAt]
       properties:
         supported:
           type: boolean
-          description: Whether the provider has a check. Without one nothing is known, which is no failure.
+          description: Whether the provider implements a check. False is not a failure.
         checkedAt:
           type: string
           format: date-time
         targets:
           type: array
-          description: What has to answer, in an order that stays.
+          description: The results per target, in a stable order.
           items: { $ref: '#/components/schemas/ProviderTarget' }
         unlisted:
           type: integer
-          description: How many targets are too many to list.
+          description: The number of targets omitted from a truncated list.
       x-go-type: v1.ProviderCheck
       x-go-type-import: *v1
 
     ProviderTarget:
       type: object
-      description: One thing at a backend that has to answer, such as a zone or a host. Fields may be added.
+      description: A checked part of a backend, such as a zone or a host. Fields may be added.
       required: [target, ready, reason]
       properties:
         target: { type: string, example: europe-west1-b }
@@ -1615,13 +2353,13 @@ components:
         reason:
           type: string
           description: |
-            `Reachable`, `Timeout`, `Unreachable`, `Unauthorized`, `Forbidden` or `APIError`, or one that the
-            provider's guide names.
+            `Reachable`, `Timeout`, `Unreachable`, `Unauthorized`, `Forbidden`, `APIError` or a
+            provider-specific reason.
           example: Reachable
         message: { type: string }
         details:
           type: object
-          description: Facts for whoever looks into it.
+          description: Diagnostic details.
           additionalProperties: { type: string }
           example: { cpus: 24 of 32 }
       x-go-type: v1.ProviderTarget
@@ -1635,13 +2373,13 @@ components:
         state:
           type: string
           description: |
-            - `Loaded`: the items are what the file says
-            - `Retained`: the file is wrong as it is now; the items are those from before
-            - `Failed`: the file is wrong, and no item was ever loaded
+            - `Loaded`: the items match the file
+            - `Retained`: the file is invalid; the items come from its last valid version
+            - `Failed`: the file is invalid and has never loaded
           enum: [Loaded, Retained, Failed]
         file:
           type: string
-          description: The name of the file, without its folder.
+          description: The file's base name.
           example: providers.yaml
         loadedAt:
           type: string
@@ -1649,12 +2387,12 @@ components:
           description: When the items were loaded.
         error:
           type: string
-          description: Why the file as it is now is not served; absent when it is.
+          description: Why the file is invalid, if it is.
           example: 'providers.yaml: providers[1].name: "Gcp" is not a DNS label'
         since:
           type: string
           format: date-time
-          description: Since when it is wrong.
+          description: When the file became invalid.
       x-go-type: v1.ProviderConfiguration
       x-go-type-import: *v1
 
@@ -1666,19 +2404,19 @@ components:
         name: { $ref: '#/components/schemas/Name' }
         type:
           type: string
-          description: The kind of its backend.
+          description: The backend type.
           example: local
         profile:
           type: object
-          description: Its answer on each axis of the provider contract, by the name of the axis.
+          description: The provider's declared behaviour, by axis of the provider contract.
           additionalProperties: { type: string }
           example: { create-return: submit, quota: detected }
         loadedAt:
           type: string
           format: date-time
-          description: When it was constructed. Loads after that found it unchanged and kept it.
+          description: When the provider was constructed. Reloads that leave it unchanged keep this time.
         check:
-          description: Absent while no round of checks has asked it.
+          description: Absent until the provider has been checked.
           allOf: [{ $ref: '#/components/schemas/ProviderCheck' }]
       x-go-type: v1.Provider
       x-go-type-import: *v1
@@ -1689,12 +2427,12 @@ components:
       properties:
         status:
           type: string
-          description: Always `ok`; anything else is a problem document.
+          description: Always `ok`; failures return a problem document.
           enum: [ok]
 
     Problem:
       type: object
-      description: An error, after RFC 9457.
+      description: An RFC 9457 problem document.
       required: [type, title, status, detail, instance]
       properties:
         type:
@@ -1702,10 +2440,10 @@ components:
           x-order: 1
           format: uri
           description: |
-            Names the kind of problem and never changes. One of `urn:egressfleet:problem:` followed by
+            A stable identifier of the problem type. One of `urn:egressfleet:problem:` followed by
             `malformed-request`, `wrong-type`, `unknown-field`, `duplicate-field`, `missing-parameter`,
             `invalid-field`, `not-found`, `no-such-route`, `method-not-allowed`, `body-too-slow`, `conflict`,
-            `body-too-large`, `unsupported-media-type`, `unavailable`, `not-ready`,
+            `body-too-large`, `unsupported-media-type`, `unavailable`, `not-ready`, `pool-starting`,
             `discovery-unknown`, `providers-unknown`, `unauthenticated`, `forbidden`, `too-many-requests`, `precondition-failed`
             or `internal`.
           pattern: '^urn:egressfleet:problem:[a-z-]+$'
@@ -1713,34 +2451,34 @@ components:
         title:
           type: string
           x-order: 2
-          description: The kind of problem in words; the same for every problem of a type.
+          description: A short summary of the problem type.
         status:
           type: integer
           x-order: 3
           minimum: 400
           maximum: 599
-          description: The status code, once more.
+          description: The HTTP status code.
         detail:
           type: string
           x-order: 4
-          description: What is wrong with this request and what helps.
+          description: An explanation specific to this request.
         instance:
           type: string
           x-order: 5
           format: uri-reference
-          description: The path that was asked.
+          description: The request path.
         field:
           type: string
           x-order: 6
           description: |
-            What is to blame: a path in the body (`spec.placement.zone`), a query parameter or a header;
-            `body` is the body as a whole.
+            The offending body field (`spec.placement.zone`), query parameter or header. `body` means the
+            whole body.
           example: spec.port
         value:
           type: string
           x-order: 7
           x-go-type-skip-optional-pointer: false
           description: |
-            What it holds, cut to 80 characters; `{…}` and `[…]` stand for an object and an array,
-            `(hidden)` for what may be a secret.
+            The offending value, truncated to 80 characters. `{…}` stands for an object, `[…]` for an array
+            and `(hidden)` for a possible secret.
           example: '65536'
