@@ -46,6 +46,8 @@ type SpreadEntry struct {
 	Weight    int       `json:"weight,omitempty"` // zero means 1
 	// Max limits the entry's share of the replicas; zero means no limit. A surge may exceed it.
 	Max int `json:"max,omitempty"`
+	// Standby gives the entry members only while the others cannot fill the Pool.
+	Standby bool `json:"standby,omitempty"`
 }
 
 // Rotation replaces members by age.
@@ -61,6 +63,9 @@ type Rollout struct {
 	// MaxUnavailable is how far a replacement may take the ready members below the replicas.
 	// A percentage rounds down. The default is 0.
 	MaxUnavailable IntOrPercent `json:"maxUnavailable,omitempty"`
+	// MinReady is how long a new member must stay ready before it replaces another. It gets
+	// traffic meanwhile. Empty means 0.
+	MinReady Duration `json:"minReady,omitempty"`
 }
 
 // Idle shrinks an unused Pool until the next request.

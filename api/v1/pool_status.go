@@ -34,7 +34,10 @@ type PoolStatus struct {
 	// newer than the last rotate request.
 	UpdatedReplicas  int `json:"updatedReplicas"`
 	DeletingReplicas int `json:"deletingReplicas"` // draining or being deleted
-	DistinctExitIPs  int `json:"distinctExitIPs"`  // of the ready members
+	// StrandedReplicas counts the members that are down with most of their spread entry, or whose
+	// instance cannot be deleted. Each is also in Replicas or DeletingReplicas.
+	StrandedReplicas int `json:"strandedReplicas,omitempty"`
+	DistinctExitIPs  int `json:"distinctExitIPs"` // of the ready members
 	// MaxCreatesPerHour is the limit in effect.
 	MaxCreatesPerHour int            `json:"maxCreatesPerHour,omitempty"`
 	NextRotationAt    time.Time      `json:"nextRotationAt,omitzero"` // when the next member is replaced for its age
@@ -48,7 +51,7 @@ type SpreadStatus struct {
 	Placement     Placement `json:"placement,omitzero"`
 	Replicas      int       `json:"replicas"`
 	ReadyReplicas int       `json:"readyReplicas"`
-	// Reason and Message are set while new members fail here. The entry gets none until RetryAt,
+	// Reason and Message are set while members fail here. The entry gets none until RetryAt,
 	// and then one at a time.
 	Reason  string    `json:"reason,omitempty"`
 	Message string    `json:"message,omitempty"`
@@ -61,11 +64,13 @@ const (
 	ConditionAvailable   = "Available"
 	ConditionProgressing = "Progressing"
 	ConditionStalled     = "Stalled"
-	// ConditionSpreadDegraded means that new members fail on some spread entry. Its reason is
-	// that of the entry's SpreadStatus.
-	ConditionSpreadDegraded = "SpreadDegraded"
-	ConditionExitsReused    = "ExitsReused"
-	ConditionIdle           = "Idle"
+	// ConditionSpreadDegraded means that members fail on some spread entry. Its reason is that of
+	// the entry's SpreadStatus.
+	ConditionSpreadDegraded  = "SpreadDegraded"
+	ConditionMembersStranded = "MembersStranded" // see PoolStatus.StrandedReplicas
+	ConditionMaxAgeExceeded  = "MaxAgeExceeded"
+	ConditionExitsReused     = "ExitsReused"
+	ConditionIdle            = "Idle"
 )
 
 // The reasons of Available.
@@ -89,7 +94,25 @@ const (
 	ReasonCreateLimitReached = "CreateLimitReached"
 	ReasonSecretUnreadable   = "SecretUnreadable"
 	ReasonWaitingForDeletes  = "WaitingForDeletes"
+	// ReasonMembersUnhealthy means that most of an entry's members have been down for replaceAfter.
+	ReasonMembersUnhealthy = "MembersUnhealthy"
+	// ReasonMembersUnstable means that new members become ready, and fail soon afterwards.
+	ReasonMembersUnstable = "MembersUnstable"
+	// ReasonWaitingForHolds means that held members use up maxUnavailable, and there is no surge.
+	ReasonWaitingForHolds = "WaitingForHolds"
+	// ReasonVisibilityUnavailable means that Temporal Visibility is down or behind, so the gateways
+	// cannot learn of new members.
+	ReasonVisibilityUnavailable = "VisibilityUnavailable"
 )
+
+// The reasons of MembersStranded.
+const (
+	ReasonDeletesFailing = "DeletesFailing" // their provider does not delete them
+	ReasonEntryDown      = "EntryDown"      // they stay, and may recover, until their replacements are ready
+)
+
+// ReasonRotationBehind is the reason of MaxAgeExceeded.
+const ReasonRotationBehind = "RotationBehind"
 
 // The reasons of ExitsReused.
 const (

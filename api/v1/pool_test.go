@@ -42,6 +42,11 @@ func TestPool_ValidateNamesTheField(t *testing.T) {
 		{"spec.rollout.maxSurge", `{"spec": {"rollout": {"maxSurge": "0%", "maxUnavailable": 0}}}`},
 		{"spec.rollout.maxSurge", `{"spec": {"rollout": {"maxSurge": 1.5}}}`},
 		{"spec.rollout.maxUnavailable", `{"spec": {"rollout": {"maxUnavailable": "101%"}}}`},
+		{"spec.rollout.minReady", `{"spec": {"rollout": {"minReady": "soon"}}}`},
+		{"spec.rollout.minReady", `{"spec": {"rollout": {"minReady": "-1s"}}}`},
+		{"spec.rollout.minReady", `{"spec": {"rollout": {"minReady": "25h"}}}`},
+		{"spec.rollout.minReady", `{"spec": {"rollout": {"minReady": "1h"}, "rotation": {"maxAge": "60m"}}}`},
+		{"spec.spread[0].standby", `{"spec": {"spread": [{"standby": true}, {"provider": "b", "standby": true}]}}`},
 		{"spec.idle.after", `{"spec": {"idle": {"replicas": 1}}}`},
 		{"spec.maxCreatesPerHour", `{"spec": {"maxCreatesPerHour": -1}}`},
 	} {

@@ -21,6 +21,8 @@ const (
 	// MinPoolInterval and MaxPoolInterval bound rotation.maxAge and idle.after.
 	MinPoolInterval = time.Minute
 	MaxPoolInterval = 365 * 24 * time.Hour
+	// MaxMinReady is the limit of Rollout.MinReady.
+	MaxMinReady = 24 * time.Hour
 	// MaxCreateLimit is the limit of PoolSpec.MaxCreatesPerHour.
 	MaxCreateLimit = 1_000_000
 )
@@ -50,10 +52,12 @@ func (s PoolSpec) ValidateIn(namespace string) error {
 	return cmp.Or(
 		validateReplicas("spec.replicas", s.Replicas),
 		s.validateSpread(),
+		s.validateStandby(),
 		renameField(ValidateLabels(s.Template.Labels), "metadata", "spec.template"),
 		s.validateTemplate(namespace),
 		s.Rotation.MaxAge.validateInterval("spec.rotation.maxAge"),
 		s.Rollout.validate(),
+		s.validateMinReady(),
 		s.validateIdle(),
 		validateRange("spec.maxCreatesPerHour", s.MaxCreatesPerHour, MaxCreateLimit),
 	)
@@ -106,6 +110,13 @@ func (s PoolSpec) validateSpread() error {
 	return nil
 }
 
+func (s PoolSpec) validateStandby() error {
+	if slices.ContainsFunc(s.Entries(), func(e SpreadEntry) bool { return !e.Standby }) {
+		return nil
+	}
+	return &FieldError{"spec.spread[0].standby", "true", "is set on every entry; remove it from the one to use first"}
+}
+
 func (e SpreadEntry) samePlace(other SpreadEntry) bool {
 	return e.Provider == other.Provider && e.Placement == other.Placement
 }
@@ -135,6 +146,23 @@ func (r Rollout) validate() error {
 		}
 	}
 	return nil
+}
+
+func (s PoolSpec) validateMinReady() error {
+	const field = "spec.rollout.minReady"
+	d := s.Rollout.MinReady
+	if err := d.validate(field); err != nil {
+		return err
+	}
+	switch maxAge := s.Rotation.MaxAge.Or(0); {
+	case d.Or(0) > MaxMinReady:
+		return &FieldError{field, truncate(string(d)), "is out of range; use 0s to 24h"}
+	case maxAge > 0 && d.Or(0) >= maxAge:
+		return &FieldError{field, truncate(string(d)), fmt.Sprintf(
+			"is not less than spec.rotation.maxAge (%s); lower it, or raise maxAge", truncate(string(s.Rotation.MaxAge)))}
+	default:
+		return nil
+	}
 }
 
 // validateIdle allows idle.replicas above the replicas, so that a Pool can always be scaled down.
