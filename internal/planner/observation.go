@@ -40,6 +40,8 @@ type Observation struct {
 	Vacant   bool   `json:"vacant,omitempty"`
 	Retiring bool   `json:"retiring,omitempty"` // health or feedback has requested a replacement
 	Exit     string `json:"exit,omitempty"`     // the egress IP as bans know it
+	// Unlisted is true if the member is Ready but Visibility, which the gateways read, does not show it.
+	Unlisted bool `json:"unlisted,omitempty"`
 	Revision
 }
 
@@ -67,6 +69,8 @@ type Changes struct {
 	Banned  []string `json:"banned,omitempty"` // all members whose exit some site has banned
 	// Incomplete is true if a size limit left out some reports. Nothing is planned until they follow.
 	Incomplete bool `json:"incomplete,omitempty"`
+	// ListingDown is true if Visibility has failed, so that only the recorded members were read.
+	ListingDown bool `json:"listingDown,omitempty"`
 }
 
 // Digest identifies the content of o.
@@ -167,8 +171,8 @@ func hash(parts ...string) string {
 	return base64.RawURLEncoding.EncodeToString(sum[:6])
 }
 
-// runsSameAs reports whether a member of revision r can stay for a Pool that wants another.
-func (r Revision) runsSameAs(want Revision) bool {
+// RunsSameAs reports whether a member of revision r can stay for a Pool that wants another.
+func (r Revision) RunsSameAs(want Revision) bool {
 	known := func(a, b string) bool { return a == "" || b == "" || a == b }
 	return r.Entry == want.Entry && r.Template == want.Template &&
 		known(r.Check, want.Check) && known(r.Content, want.Content)

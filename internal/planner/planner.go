@@ -94,7 +94,7 @@ func newRound(s State, t Target, now time.Time) *round {
 
 // entryOf returns the entry of a member that has the wanted template, and otherwise nil.
 func (r *round) entryOf(m *Member) *entry {
-	if i, ok := r.entryIndex[m.Entry]; ok && m.runsSameAs(r.entries[i].want) {
+	if i, ok := r.entryIndex[m.Entry]; ok && m.RunsSameAs(r.entries[i].want) {
 		return r.entries[i]
 	}
 	return nil

@@ -32,16 +32,26 @@ type entry struct {
 	open, room int
 }
 
-// entries resolves the spread, with copies of the stored entry states.
-func (t Target) entries(stored []EntryState) []*entry {
+// Revisions returns the wanted revision of a member on each of PoolSpec.Entries.
+func (t Target) Revisions() (revisions []Revision) {
 	template := t.Spec.Redacted().Template // hash inline cloud-init only once
-	var entries []*entry
 	for _, e := range t.Spec.Entries() {
 		spec := template.MemberSpec(e)
 		want := revisionOf(spec, template.Labels)
 		if t.Content != nil {
 			want.Content = t.Content(spec)
 		}
+		revisions = append(revisions, want)
+	}
+	return revisions
+}
+
+// entries resolves the spread, with copies of the stored entry states.
+func (t Target) entries(stored []EntryState) []*entry {
+	var entries []*entry
+	revisions := t.Revisions()
+	for i, e := range t.Spec.Entries() {
+		want := revisions[i]
 		state := EntryState{Key: want.Entry}
 		for _, s := range stored {
 			if s.Key == want.Entry {

@@ -1,0 +1,168 @@
+package version1
+
+import (
+	"fmt"
+	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+)
+
+// status describes the Pool after the plan.
+func (r *round) status() v1.PoolStatus {
+	s := r.plan.Status
+	s.DesiredReplicas, s.MaxCreatesPerHour = r.target.Replicas, r.createLimit()
+	s.Replicas, s.ReadyReplicas = r.count((*Member).live), r.count((*Member).ready)
+	s.UpdatedReplicas, s.DeletingReplicas = r.count(r.updated), len(r.Members)-s.Replicas
+	exits := map[string]bool{}
+	for _, m := range r.filter((*Member).ready) {
+		exits[m.Exit] = true
+	}
+	s.DistinctExitIPs = len(exits)
+	for _, e := range r.entries {
+		s.Spread = append(s.Spread, r.spreadStatus(e))
+	}
+	s.Conditions = []v1.Condition{r.available(s), r.progressing()}
+	for _, c := range []v1.Condition{r.stalled(), spreadDegraded(s), r.exitsReused(s)} {
+		if c.Reason != "" {
+			c.Status = v1.ConditionTrue
+			s.Conditions = append(s.Conditions, c)
+		}
+	}
+	return s
+}
+
+// updated reports whether a member reflects every requested change.
+func (r *round) updated(m *Member) bool {
+	return m.live() && r.entryOf(m) != nil && m.Retire != CauseRotate
+}
+
+func (r *round) spreadStatus(e *entry) v1.SpreadStatus {
+	s := v1.SpreadStatus{Provider: e.Provider, Placement: e.Placement}
+	failing := r.now.Before(e.RetryAt)
+	for _, m := range r.filter(func(m *Member) bool { return m.Entry == e.Key }) {
+		if m.live() {
+			s.Replicas++
+		}
+		if m.ready() {
+			s.ReadyReplicas++
+		}
+		failing = failing || m.Vacant || m.failed() || m.Trial && m.live()
+	}
+	if failing && e.Failures > 0 {
+		s.Reason, s.Message, s.RetryAt = e.Reason, e.Message, e.RetryAt
+	}
+	return s
+}
+
+func (r *round) available(s v1.PoolStatus) v1.Condition {
+	c := v1.Condition{
+		Type: v1.ConditionAvailable, Status: v1.ConditionTrue, Reason: v1.ReasonEnoughReady,
+		Message: fmt.Sprintf("%d of %d members are ready", s.ReadyReplicas, s.DesiredReplicas),
+	}
+	held := r.count(isHeld)
+	if held > 0 {
+		c.Message += fmt.Sprintf(", and %d held", held)
+	}
+	if s.ReadyReplicas+held < s.DesiredReplicas-r.unavailable {
+		c.Status, c.Reason = v1.ConditionFalse, v1.ReasonTooFewReady
+	}
+	return c
+}
+
+// applied reports whether a member is updated and also has the wanted labels and settings.
+func (r *round) applied(m *Member) bool {
+	return r.updated(m) && m.Settings == r.entryOf(m).want.Settings
+}
+
+// rotating counts the members that are being replaced although no change was requested.
+func (r *round) rotating() int {
+	return r.count(func(m *Member) bool { return r.isOutdated(m) && r.updated(m) })
+}
+
+// trackChange notes a rollout, and ends a change that is complete.
+func (r *round) trackChange() {
+	pending := func(m *Member) bool { return r.isOutdated(m) && !r.updated(m) || r.updated(m) && !r.applied(m) }
+	enough := r.target.Replicas - r.count(isHeld)
+	if r.rotating() > 0 { // constant rotation may never leave every member ready
+		enough -= r.unavailable
+	}
+	switch {
+	case r.count(pending) > 0:
+		r.Change = v1.ReasonRollingOut
+	case r.count((*Member).ready) >= enough:
+		r.Change = ""
+	}
+}
+
+func (r *round) progressing() v1.Condition {
+	c := v1.Condition{Type: v1.ConditionProgressing, Status: v1.ConditionTrue, Reason: r.Change}
+	switch {
+	case r.Change != "":
+		done := r.count(func(m *Member) bool { return m.ready() && r.applied(m) })
+		c.Message = fmt.Sprintf("%d of %d members are updated and ready", done, r.target.Replicas)
+	case r.rotating() > 0 || r.shortfall() > 0 || r.count((*Member).starting) > 0:
+		c.Reason, c.Message = v1.ReasonRotating, "members are being replaced"
+	default:
+		c.Status, c.Reason = v1.ConditionFalse, v1.ReasonComplete
+	}
+	return c
+}
+
+// stalled returns a condition without a reason if nothing is in the way.
+func (r *round) stalled() v1.Condition {
+	c := v1.Condition{Type: v1.ConditionStalled}
+	short := r.shortfall() > 0
+	blocked := short || r.count(r.isFailed) > 0
+	stuck := r.filter(func(m *Member) bool { return m.State == Deleting && m.Problem != "" })
+	failing := r.failingEntry()
+	switch {
+	case r.target.SecretError != "":
+		c.Reason, c.Message = v1.ReasonSecretUnreadable, r.target.SecretError
+	case !blocked:
+	case r.createsLeft() == 0:
+		c.Reason, c.Message = v1.ReasonCreateLimitReached, fmt.Sprintf(
+			"the limit of %d creates an hour is used up until %s; raise spec.maxCreatesPerHour to continue sooner",
+			r.createLimit(), expiry(r.Spent[0]).UTC().Format(time.RFC3339))
+	case failing != nil && r.entryRoom() <= max(0, r.shortfall()-1):
+		c.Reason, c.Message = failing.Reason, failing.Message
+	case short && min(r.surgeRoom(), r.canaryRoom()) <= 0 && len(stuck) > 0:
+		c.Reason, c.Message = v1.ReasonWaitingForDeletes, fmt.Sprintf(
+			"%d members that cannot be deleted use up the surge, such as %s (%s)", len(stuck), stuck[0].Name, stuck[0].Problem)
+	}
+	return c
+}
+
+func (r *round) failingEntry() *entry {
+	for _, e := range r.entries {
+		if e.Failures > 0 {
+			return e
+		}
+	}
+	return nil
+}
+
+func spreadDegraded(s v1.PoolStatus) v1.Condition {
+	c := v1.Condition{Type: v1.ConditionSpreadDegraded}
+	for _, e := range s.Spread {
+		if e.Reason != "" && len(s.Spread) > 1 {
+			c.Reason, c.Message = e.Reason, "new members fail on "+e.Provider+": "+e.Message
+			break
+		}
+	}
+	return c
+}
+
+func (r *round) exitsReused(s v1.PoolStatus) v1.Condition {
+	c := v1.Condition{Type: v1.ConditionExitsReused}
+	switch reused := r.filter(func(m *Member) bool { return m.live() && m.ExitReused }); {
+	case len(reused) > 0:
+		c.Reason, c.Message = v1.ReasonRetriesExhausted, fmt.Sprintf(
+			"after %d retries the provider still assigns exit IPs that are banned or were just released, such as %s of %s",
+			maxExitRetries, reused[0].Exit, reused[0].Name)
+	case s.DistinctExitIPs < s.ReadyReplicas:
+		c.Reason, c.Message = v1.ReasonSharedExit, fmt.Sprintf(
+			"members share exit IPs (%d for %d ready members), so replacing one does not change its address",
+			s.DistinctExitIPs, s.ReadyReplicas)
+	}
+	return c
+}
