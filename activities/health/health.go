@@ -16,6 +16,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/disruption"
+	"github.com/egressfleet/egressfleet/internal/healthrule"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -226,8 +227,8 @@ func (a *Activities) record(ctx context.Context, r *BatchReport, p v1.Proxy, res
 	if report, changed := reportFor(p, res, time.Now()); changed {
 		r.signal(ctx, a.Fleet, p, report)
 	}
-	since, overdue := overdueSince(p, res, time.Now())
-	if overdue && replaceable(p) && len(r.Failing) < maxListed {
+	since, overdue := healthrule.OverdueSince(p, res, time.Now())
+	if overdue && healthrule.Replaceable(p) && len(r.Failing) < maxListed {
 		r.Failing = append(r.Failing, Failing{
 			Provider: p.Spec.Provider, Namespace: p.Metadata.Namespace, Name: p.Metadata.Name,
 			UID: p.Metadata.UID, MadeAt: p.Status.InstanceCreatedAt,

@@ -11,6 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/healthrule"
 )
 
 // withHealth returns a proxy with a Healthy condition, unless reason is empty.
@@ -143,7 +144,7 @@ func TestOverdueSince_HonoursReplaceAfter(t *testing.T) {
 	for name, tc := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			since, overdue := overdueSince(tc.proxy, tc.result, probedAt)
+			since, overdue := healthrule.OverdueSince(tc.proxy, tc.result, probedAt)
 			require.Equal(t, tc.want, overdue)
 			require.False(t, overdue && since.IsZero())
 		})

@@ -31,18 +31,6 @@ func (a *Activities) budget(ctx context.Context, in ReplaceInput) (*disruption.B
 	return budget, err
 }
 
-// replaceable reports whether a health round may request a replacement. A request in every
-// round would retry a Blocked proxy, and use up the slot of a proxy that can act. A Pool
-// handles members that have never been ready on its own.
-func replaceable(p v1.Proxy) bool {
-	_, pending := p.Status.Condition(v1.ConditionReplacementPending)
-	if p.Metadata.Pool != "" {
-		_, retiring := p.Status.Condition(v1.ConditionRetiring)
-		return !pending && !retiring && !p.Status.AwaitingProbe
-	}
-	return p.Status.Phase != v1.PhaseBlocked && !pending
-}
-
 // ReplaceInput is the input of ReplaceFailing.
 type ReplaceInput struct {
 	Provider string    `json:"provider"`

@@ -6,6 +6,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/healthrule"
 )
 
 // reportFor returns the report for a probe result, and whether it would change the proxy's
@@ -16,7 +17,7 @@ func reportFor(p v1.Proxy, r probe.Ruling, now time.Time) (Report, bool) {
 		Healthy: r.Health == probe.HealthHealthy, Reason: r.Verdict.Reason,
 		Message: r.Verdict.Text, EgressIP: r.Verdict.EgressIP,
 	}
-	if undecided(r) {
+	if healthrule.Undecided(r) {
 		report.Healthy, report.Undecided = false, true
 		// Removing the target clears an unhealthy status, which no probe could clear any more.
 		clears := report.Reason == v1.ReasonNoTarget && healthOf(p) == probe.HealthUnhealthy
@@ -36,19 +37,4 @@ func egressIPDue(uid string, now time.Time) bool {
 	hash := fnv.New32a()
 	_, _ = hash.Write([]byte(uid))
 	return int(hash.Sum32()%60) == now.Minute()
-}
-
-func undecided(r probe.Ruling) bool {
-	return r.Verdict.Reason == v1.ReasonInconclusive || r.Verdict.Reason == v1.ReasonNoTarget
-}
-
-// overdueSince returns when a proxy became unhealthy, and whether it is due for replacement. It
-// must still be failing while its target is up; otherwise a new instance could not be verified.
-func overdueSince(p v1.Proxy, r probe.Ruling, now time.Time) (since time.Time, overdue bool) {
-	due := p.ReplaceAt()
-	if due.IsZero() || undecided(r) || r.TargetDown || r.Health != probe.HealthUnhealthy || p.Status.Held {
-		return time.Time{}, false
-	}
-	current, _ := p.Status.Condition(v1.ConditionHealthy)
-	return current.LastTransitionTime, !now.Before(due)
 }
