@@ -27,6 +27,8 @@ const (
 	RefusedGone   = "gone"   // the instance was replaced or is already out of service
 	// RefusedDisruption defers a replacement until the disruption budget has a free slot.
 	RefusedDisruption = "disruption"
+	// RefusedPool defers the hold of a member until its Pool's maxUnavailable has room.
+	RefusedPool = "pool"
 )
 
 // Activities holds and replaces proxies in response to client reports.
@@ -88,6 +90,8 @@ type Capacity struct {
 	Slots map[string]int `json:"slots,omitempty"`
 	// Members holds the keys of the reported instances that belong to a Pool.
 	Members []string `json:"members,omitempty"`
+	// Pools holds their Pools. A member that is in none of them may not be held.
+	Pools []PoolCapacity `json:"pools,omitempty"`
 }
 
 // Decision is the action chosen for a reported instance.
@@ -114,13 +118,15 @@ type ActResult struct {
 // LookAtPool returns the capacity of every provider that has a reported instance.
 func (f *Activities) LookAtPool(ctx context.Context, in CapacityInput) (Capacity, error) {
 	out := Capacity{Providers: map[string]Counts{}, Slots: map[string]int{}}
+	l := lister{f.Fleet, map[string][]v1.Proxy{}}
+	var members []v1.Proxy
 	for _, a := range in.Accused {
 		if _, known := out.Providers[a.Provider]; known {
 			continue
 		}
-		proxies, err := f.Fleet.Proxies(ctx, a.Provider)
+		proxies, err := l.proxies(ctx, a.Provider)
 		if err != nil {
-			return out, fmt.Errorf("listing the proxies of provider %s: %w", a.Provider, err)
+			return out, err
 		}
 		var usableKeys []string
 		out.Providers[a.Provider], usableKeys = countUsable(proxies, in)
@@ -128,11 +134,13 @@ func (f *Activities) LookAtPool(ctx context.Context, in CapacityInput) (Capacity
 		out.Slots[a.Provider] = f.freeSlots(proxies, in.Leaving)
 		for _, p := range proxies {
 			if id := accusedOf(p); p.Metadata.Pool != "" && slices.ContainsFunc(in.Accused, id.Is) {
-				out.Members = append(out.Members, id.Key())
+				out.Members, members = append(out.Members, id.Key()), append(members, p)
 			}
 		}
 	}
-	return out, nil
+	var err error
+	out.Pools, err = f.poolCapacities(ctx, l, members, in.Leaving)
+	return out, err
 }
 
 // freeSlots also counts feedback's recent replacements, which the listing may not show yet.
@@ -153,17 +161,22 @@ func countUsable(proxies []v1.Proxy, in CapacityInput) (s Counts, usableKeys []s
 			continue
 		}
 		s.Total++
-		id := accusedOf(p)
-		_, retiring := p.Status.Condition(v1.ConditionRetiring)
-		if _, usable := v1.EndpointOf(p); !usable || retiring || slices.Contains(in.Leaving, id.Key()) {
+		if !staysUsable(p, in.Leaving) {
 			continue
 		}
 		s.Usable++
-		if slices.ContainsFunc(in.Accused, id.Is) {
+		if id := accusedOf(p); slices.ContainsFunc(in.Accused, id.Is) {
 			usableKeys = append(usableKeys, id.Key())
 		}
 	}
 	return s, usableKeys
+}
+
+// staysUsable reports whether p is in service, and nobody has asked for it to leave.
+func staysUsable(p v1.Proxy, leaving []string) bool {
+	_, usable := v1.EndpointOf(p)
+	_, retiring := p.Status.Condition(v1.ConditionRetiring)
+	return usable && !retiring && !slices.Contains(leaving, accusedOf(p).Key())
 }
 
 func accusedOf(p v1.Proxy) Accused {

@@ -32,6 +32,7 @@ var (
 	_ drift.ExpectedLister = Drift{}
 	_ health.ProxyLister   = Health{}
 	_ health.ProxyChecker  = Health{}
+	_ feedback.PoolFinder  = Feedback{}
 )
 
 // Ownership implements ownership.Reader.
@@ -160,6 +161,15 @@ type Feedback struct{ *fleet.Client }
 // Proxies returns a provider's proxies in every phase.
 func (f Feedback) Proxies(ctx context.Context, provider string) ([]v1.Proxy, error) {
 	return f.OfProvider(ctx, provider)
+}
+
+// FindPool returns a Pool, or the zero Pool if it does not exist.
+func (f Feedback) FindPool(ctx context.Context, namespace, name string) (v1.Pool, error) {
+	p, err := f.GetPool(ctx, namespace, name)
+	if errors.Is(err, fleet.ErrNoPool) {
+		return v1.Pool{}, nil
+	}
+	return p, err
 }
 
 // Hold requests a hold, unless the reported instance is gone or already held.

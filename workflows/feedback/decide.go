@@ -102,6 +102,8 @@ type constraints struct {
 	// ByPool is true for the replacement of a member. Its Pool adds another one first, so neither
 	// the floor nor the disruption budget applies.
 	ByPool bool
+	// PoolAtBudget is true for a member whose Pool cannot spare another ready one.
+	PoolAtBudget bool
 }
 
 // decide allows or refuses a candidate's action.
@@ -114,6 +116,8 @@ func decide(c candidate, limits constraints) feedbackact.Decision {
 		d.Refused = feedbackact.RefusedBudget
 	case !limits.ByPool && limits.Counts.Usable-1 < minUsable(limits.Counts.Total, limits.Policy.Floor):
 		d.Refused = feedbackact.RefusedFloor
+	case c.Do == feedbackact.ActionHold && limits.PoolAtBudget:
+		d.Refused = feedbackact.RefusedPool
 	case c.Do == feedbackact.ActionHold:
 		d.For = v1.Duration(limits.Policy.HoldFor.String())
 		d.Reason = fmt.Sprintf("feedback: timed out or slow on %d domains", c.Domains)
@@ -133,21 +137,12 @@ func minUsable(total, percent int) int { return max(1, (total*percent+99)/100) }
 func (s *State) decideAll(now time.Time, candidates []candidate, capacity feedbackact.Capacity) []feedbackact.Decision {
 	var decisions []feedbackact.Decision
 	for _, cand := range candidates {
-		counts := capacity.Providers[cand.Provider]
-		slots, limited := capacity.Slots[cand.Provider]
-		byPool := cand.Do == feedbackact.ActionReplace && slices.Contains(capacity.Members, cand.Key())
-		d := decide(cand, constraints{
-			Policy: s.Policy, Spent: s.spent(cand.Provider, now), Counts: counts,
-			Usable: slices.Contains(capacity.There, cand.Key()), NoSlot: limited && slots <= 0, ByPool: byPool,
-		})
+		limits := s.constraintsOf(cand, capacity, now)
+		d := decide(cand, limits)
 		c := s.Cases[cand.Key()]
 		switch d.Refused {
 		case "":
-			if limited && !byPool && cand.Do == feedbackact.ActionReplace {
-				capacity.Slots[cand.Provider]--
-			}
-			counts.Usable--
-			capacity.Providers[cand.Provider] = counts
+			charge(capacity, cand, limits)
 			s.Acts = append(s.Acts, Act{cand.Provider, cand.Key(), now})
 			delete(s.Cases, cand.Key())
 		case feedbackact.RefusedGone:
@@ -162,4 +157,38 @@ func (s *State) decideAll(now time.Time, candidates []candidate, capacity feedba
 		decisions = append(decisions, d)
 	}
 	return decisions
+}
+
+func (s *State) constraintsOf(c candidate, capacity feedbackact.Capacity, now time.Time) constraints {
+	slots, limited := capacity.Slots[c.Provider]
+	member := slices.Contains(capacity.Members, c.Key())
+	return constraints{
+		Policy: s.Policy, Spent: s.spent(c.Provider, now), Counts: capacity.Providers[c.Provider],
+		Usable: slices.Contains(capacity.There, c.Key()), NoSlot: limited && slots <= 0,
+		ByPool:       member && c.Do == feedbackact.ActionReplace,
+		PoolAtBudget: member && !s.unbudgetedHolds && poolOf(capacity, c).Holds <= 0,
+	}
+}
+
+// charge takes an allowed action from the capacity.
+func charge(capacity feedbackact.Capacity, c candidate, limits constraints) {
+	_, limited := capacity.Slots[c.Provider]
+	switch {
+	case c.Do == feedbackact.ActionHold:
+		poolOf(capacity, c).Holds--
+	case limited && !limits.ByPool:
+		capacity.Slots[c.Provider]--
+	}
+	limits.Counts.Usable--
+	capacity.Providers[c.Provider] = limits.Counts
+}
+
+// poolOf returns the capacity of a candidate's Pool, which is none if the Pool is unknown.
+func poolOf(capacity feedbackact.Capacity, c candidate) *feedbackact.PoolCapacity {
+	for i, p := range capacity.Pools {
+		if slices.Contains(p.Members, c.Key()) {
+			return &capacity.Pools[i]
+		}
+	}
+	return &feedbackact.PoolCapacity{}
 }

@@ -22,7 +22,8 @@ const (
 	versionPruneOnce = 2 // 2026-11-30: prune once per workflow task instead of once per batch
 	versionFair      = 3 // 2026-12-25: equal shares for namespaces; the disruption budget applies
 	versionPools     = 4 // 2026-12-25: a Pool's own budget applies to its members
-	versionNewest    = versionPools
+	versionPoolHolds = 5 // 2026-12-26: and also to holds of its members
+	versionNewest    = versionPoolHolds
 )
 
 const (
@@ -60,7 +61,7 @@ func Run(ctx workflow.Context, in Input) error {
 	if in.State != nil {
 		e.state = *in.State
 	}
-	e.state.pooledCases = version < versionFair
+	e.state.pooledCases, e.state.unbudgetedHolds = version < versionFair, version < versionPoolHolds
 	if err := workflow.SetQueryHandler(ctx, QueryBans, e.bans); err != nil {
 		return err
 	}

@@ -48,6 +48,8 @@ type State struct {
 	// pooledCases makes all namespaces compete for cases, as runs before versionFair did.
 	// Bans need no such switch, because no command depends on them.
 	pooledCases bool
+	// unbudgetedHolds holds members whatever their Pool's budget, as runs before versionPoolHolds did.
+	unbudgetedHolds bool
 }
 
 // Case holds the recent reports about one instance. Domains are hashed, because only their
