@@ -172,7 +172,9 @@ func (e *entity) handleApply(ctx workflow.Context, in ApplyInput) (Receipt, erro
 		}
 		spec = e.upgradeFor(ctx, spec)
 		e.clearAdopted(spec)
-		e.state.SecretStale = e.state.SecretStale || usesSecrets(spec)
+		if usesSecrets(spec) && !e.leavesSecretsToPool(ctx) {
+			e.state.SecretStale = true
+		}
 		relabelled := !maps.Equal(in.Labels, e.state.Labels)
 		if relabelled {
 			e.state.Labels, e.dirty = in.Labels, true

@@ -21,6 +21,13 @@ func validatePool(pool, name string) error {
 // isMember reports whether a Pool owns the proxy.
 func (s State) isMember() bool { return s.Pool != "" }
 
+// leavesSecretsToPool reports whether an apply must not re-read the secrets. A Pool applies a label
+// to all of its members at once. If a secret had changed just before, each would replace its instance,
+// outside the Pool's budget. A member still reads them before any create, and when a reference changes.
+func (e *entity) leavesSecretsToPool(ctx workflow.Context) bool {
+	return e.state.isMember() && e.memberSecrets.Applies(ctx, "member-secrets")
+}
+
 // retire leaves an automatic replacement to the member's Pool, which first adds another member.
 func (e *entity) retire(ctx workflow.Context, reason string) {
 	if _, retiring := e.state.Status.Condition(v1.ConditionRetiring); retiring {

@@ -14,6 +14,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/admission"
+	"github.com/egressfleet/egressfleet/workflows/internal/patch"
 	"github.com/egressfleet/egressfleet/workflows/internal/startcheck"
 )
 
@@ -35,6 +36,7 @@ type entity struct {
 	renew                bool         // a message requested continue-as-new
 	changed              time.Time    // time of this run's last publish
 	upgrades             int          // version checks made by upgradeFor
+	memberSecrets        patch.Patch  // see leavesSecretsToPool
 }
 
 // Run manages one Proxy until it is deleted. It fails on invalid input, but never on a provider
