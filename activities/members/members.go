@@ -22,7 +22,8 @@ type Activities struct {
 	// every activity slot. The default is 4. Other watches poll by retry, which costs more actions.
 	WaitSlots int
 
-	waiting atomic.Int64
+	waiting      atomic.Int64
+	failingSince atomic.Pointer[time.Time] // start of the first of consecutive failed listings
 }
 
 // Fleet is the part of the fleet client that a Pool needs.

@@ -21,12 +21,16 @@ const maxReports = 500
 
 // poll compares the Pool's records with a listing from since or later.
 func (a *Activities) poll(ctx context.Context, in WatchInput, since time.Time) (WatchResult, memberSet, error) {
-	members, err := a.readMembers(ctx, in, since)
+	listing, down, err := a.list(ctx, in, since)
 	if err != nil {
 		return WatchResult{}, nil, err
 	}
-	out := diff(in, members, time.Now())
-	out.Secrets = a.readSecrets(in.Refs)
+	members, unlisted, err := a.readMembers(ctx, in, listing)
+	if err != nil {
+		return WatchResult{}, nil, err
+	}
+	out := diff(in, members, unlisted, time.Now())
+	out.Secrets, out.ListingDown = a.readSecrets(in.Refs), down
 	return out, members, nil
 }
 
@@ -52,14 +56,12 @@ func (a *Activities) banned(ctx context.Context, members memberSet) (names []str
 	return names
 }
 
-// readMembers returns a Pool's members. Listings lag, so a member that only the listing or only
-// the Pool knows is read from primary storage.
-func (a *Activities) readMembers(ctx context.Context, in WatchInput, since time.Time) (memberSet, error) {
-	listing, err := a.Fleet.ProxiesSince(ctx, since)
-	if err != nil {
-		return nil, fmt.Errorf("listing the proxies: %w", err)
-	}
-	members := memberSet{}
+// readMembers returns a Pool's members, and which of its recorded ones the listing lacks. Listings
+// lag, so a member that only the listing or only the Pool knows is read from primary storage.
+func (a *Activities) readMembers(
+	ctx context.Context, in WatchInput, listing []*v1.Proxy,
+) (members memberSet, unlisted map[string]bool, err error) {
+	members, unlisted = memberSet{}, map[string]bool{}
 	var doubtful []string
 	for _, p := range listing {
 		switch _, known := in.Known[p.Metadata.Name]; {
@@ -73,14 +75,14 @@ func (a *Activities) readMembers(ctx context.Context, in WatchInput, since time.
 	now := time.Now().Unix()
 	for name := range in.Known {
 		if members[name] == nil && now >= in.New[name] {
-			doubtful = append(doubtful, name)
+			doubtful, unlisted[name] = append(doubtful, name), in.CheckListing
 		}
 	}
 	found, err := a.findAll(ctx, in.Pool, doubtful)
 	for i, p := range found {
 		members[doubtful[i]] = p
 	}
-	return members, err
+	return members, unlisted, err
 }
 
 // findAll returns nil for each name that is not a member.
@@ -104,7 +106,7 @@ func (a *Activities) findAll(ctx context.Context, pool Ref, names []string) ([]*
 }
 
 // diff returns the members that differ from the Pool's records.
-func diff(in WatchInput, members memberSet, now time.Time) (out WatchResult) {
+func diff(in WatchInput, members memberSet, unlisted map[string]bool, now time.Time) (out WatchResult) {
 	explained := map[string]bool{} // one message per spread entry is enough
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		digest, known := in.Known[name]
@@ -115,6 +117,7 @@ func diff(in WatchInput, members memberSet, now time.Time) (out WatchResult) {
 			continue
 		}
 		r := planner.ReportOf(*members[name], now)
+		r.Unlisted = unlisted[name] && r.State == planner.Ready
 		switch {
 		case r.Digest() == digest:
 		case len(out.Reports) == maxReports:

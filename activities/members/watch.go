@@ -15,7 +15,7 @@ const (
 	// The interval between polls grows with the time since the last change, between these bounds.
 	minPollInterval = time.Second
 	maxPollInterval = 5 * time.Second
-	// maxRetryInterval replaces maxPollInterval for a watch without a wait slot.
+	// maxRetryInterval replaces maxPollInterval for a watch without a wait slot or a listing.
 	maxRetryInterval = 30 * time.Second
 	defaultWaitSlots = 4
 )
@@ -34,12 +34,20 @@ type WatchInput struct {
 	Within time.Duration `json:"within,omitempty"`
 	// Hold is how long one attempt may keep polling.
 	Hold time.Duration `json:"hold,omitempty"`
+	// CheckListing asks which ready members the listing lacks, and for a result even if there is no
+	// listing. Pool version 1 does not set it.
+	CheckListing bool `json:"checkListing,omitempty"`
+	ListingDown  bool `json:"listingDown,omitempty"` // as last reported
 }
 
 // WatchResult is the result of WatchMembers.
 type WatchResult struct {
 	planner.Changes
 	Secrets Secrets `json:"secrets,omitzero"`
+}
+
+func (r WatchResult) differsFrom(in WatchInput) bool {
+	return len(r.Reports)+len(r.Gone) > 0 || r.Secrets != in.Secrets || r.ListingDown != in.ListingDown
 }
 
 // WatchMembers returns when a Pool's members or secrets differ from its records. It is a long
@@ -61,10 +69,10 @@ func (a *Activities) WatchMembers(ctx context.Context, in WatchInput) (WatchResu
 		switch {
 		case err != nil:
 			return WatchResult{}, err
-		case len(out.Reports)+len(out.Gone) > 0 || out.Secrets != in.Secrets || elapsed >= in.Within:
+		case out.differsFrom(in) || elapsed >= in.Within:
 			out.Banned = a.banned(ctx, members)
 			return out, nil
-		case !hasSlot:
+		case !hasSlot || out.ListingDown:
 			return WatchResult{}, invoke.RetryAfter(in.delay(elapsed, maxRetryInterval))
 		}
 		since = time.Now()

@@ -9,13 +9,15 @@ import (
 	"go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/serviceerror"
 	"go.temporal.io/sdk/client"
+	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
+	"github.com/egressfleet/egressfleet/workflows/pool"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// Members is the part of the client that only the Pool workflow's activities use. It is a type of
+// Members is the part of the client that only a worker uses, for Pools. It is a type of
 // its own to stay out of the public client.
 type Members struct{ c *Client }
 
@@ -85,6 +87,29 @@ func (m Members) DeleteMember(ctx context.Context, meta v1.Metadata, d v1.Deleti
 func (m Members) ProxiesSince(ctx context.Context, t time.Time) ([]*v1.Proxy, error) {
 	listing, err := m.c.cache.FollowSince(ctx, t)
 	return listing.Proxies, err
+}
+
+// RenewPools requests continue-as-new of every Pool. It goes on after an error.
+func (m Members) RenewPools(ctx context.Context) error {
+	ids := map[string]bool{} // list first, because a renewed Pool moves within the listing
+	for info, err := range m.c.reader.Scan(ctx, openPools) {
+		if err != nil {
+			return err
+		}
+		ids[info.GetExecution().GetWorkflowId()] = true
+	}
+	var group errgroup.Group
+	group.SetLimit(releaseConcurrency)
+	for id := range ids {
+		group.Go(func() error {
+			err := fleeterr.Translate(m.c.temporal.SignalWorkflow(ctx, id, "", pool.SignalRenew, nil))
+			if errors.Is(err, ErrNotFound) {
+				return nil
+			}
+			return err
+		})
+	}
+	return group.Wait()
 }
 
 // BannedExits returns the egress IPs that any site has banned.

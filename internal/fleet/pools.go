@@ -19,6 +19,8 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/pool"
 )
 
+const openPools = "WorkflowType = '" + pool.WorkflowType + "' AND ExecutionStatus = 'Running'"
+
 var errPoolNotStarted = errors.New("no worker has picked up the pool yet")
 
 // GetPool returns a Pool whose workflow is open. It is strongly consistent and needs no worker.
@@ -38,7 +40,7 @@ func (c *Client) GetPool(ctx context.Context, namespace, name string) (v1.Pool, 
 // name. It is eventually consistent, and omits a Pool that the Temporal CLI started until a worker
 // has run it.
 func (c *Client) ListPools(ctx context.Context, namespace string) ([]v1.Pool, error) {
-	query := fmt.Sprintf("WorkflowType = '%s' AND ExecutionStatus = 'Running'", pool.WorkflowType)
+	query := openPools
 	if namespace != "" {
 		if err := checkName("metadata.namespace", namespace); err != nil {
 			return nil, err

@@ -1,7 +1,6 @@
 package planner
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"time"
@@ -10,32 +9,11 @@ import (
 )
 
 const (
-	// maxMembers bounds the state: a full surge of the largest Pool, and some vacant members.
+	// maxMembers bounds the state: a full surge of the largest Pool, or all of it stranded, and some more.
 	maxMembers = 2*v1.MaxReplicas + MaxBatch
 	// reapplyAfter is how long an apply may take to show before it is sent again.
 	reapplyAfter = time.Minute
 )
-
-// creatable returns how many members could be created now if the surge left room.
-func (r *round) creatable() int { return min(r.entryRoom(), r.affordable()) }
-
-// affordable returns how many creates the spending guard and the secrets allow.
-func (r *round) affordable() int {
-	if r.target.SecretError != "" {
-		return 0
-	}
-	return r.createsLeft()
-}
-
-// surgeRoom returns how many more members may exist. Those being deleted still count, except
-// vacant ones, which would otherwise keep a blocked provider from failing over. After a transient
-// error an instance may exist all the same, so they count if no surge is allowed.
-func (r *round) surgeRoom() int {
-	instances := r.count(func(m *Member) bool {
-		return !m.Vacant || r.surge == 0 && m.Problem == v1.ReasonTransientError
-	})
-	return min(r.target.Replicas+r.surge-instances, maxMembers-len(r.Members))
-}
 
 // checkProven notes whether the wanted template is known to work. The proof outlives the members,
 // so that a Pool wakes at full speed.
@@ -45,40 +23,32 @@ func (r *round) checkProven() {
 		parts = append(parts, e.Key, e.Revision)
 	}
 	template := hash(parts...)
-	served := func(m *Member) bool {
-		return r.entryOf(m) != nil && (m.State == Ready || m.State == Unhealthy || m.State == Held)
-	}
-	if r.target.SecretError == "" && r.count(served) > 0 {
+	proves := func(m *Member) bool { return r.entryOf(m) != nil && m.established() && m.State != Starting }
+	if r.target.SecretError == "" && r.count(proves) > 0 {
 		r.Proven = template
 	}
 	r.proven = r.Proven == template
 }
 
-// canaryRoom limits the members of an unproven template to one step of a rollout, also while the
-// Pool is new or growing.
-func (r *round) canaryRoom() int {
-	if r.proven {
-		return maxMembers
-	}
-	return cmp.Or(r.surge, r.unavailable) - r.count(func(m *Member) bool { return r.entryOf(m) != nil && !m.Vacant })
-}
-
-// create records the new members.
+// create records the new members, repairs first.
 func (r *round) create() {
-	n := min(r.shortfall(), r.surgeRoom(), r.canaryRoom(), r.creatable())
-	if n > MaxBatch {
-		n, r.plan.More = MaxBatch, true
-	}
+	repairs := r.repairs()
+	n := min(r.shortfall(), r.affordable(repairs), maxMembers-len(r.Members))
 	var names []string
-	for range n {
-		i := r.place()
-		e := r.entries[i]
-		e.current++
-		e.room--
+	for len(names) < n {
+		e := r.place(len(names) < repairs, func(e *entry) bool { return r.room.on(e) > 0 })
+		if e == nil {
+			break
+		}
+		if len(names) == MaxBatch {
+			r.plan.More = true
+			break
+		}
 		m := Member{Observation: Observation{Name: r.newName(), Revision: e.want}, Created: r.now.Unix()}
-		m.Trial = e.Failures > 0
-		r.Members, names = append(r.Members, m), append(names, m.Name)
-		r.plan.Create = append(r.plan.Create, Assignment{Name: m.Name, Entry: i})
+		m.Trial = e.failing()
+		r.Members, r.MoveTo, names = append(r.Members, m), "", append(names, m.Name)
+		r.tally(&m)
+		r.plan.Create = append(r.plan.Create, Assignment{Name: m.Name, Entry: r.entryIndex[e.Key]})
 	}
 	r.spend(len(names))
 	r.addEvent("CreatingMembers", names, "")
@@ -103,7 +73,8 @@ func (r *round) newName() string {
 }
 
 // applySettings updates the members that differ from the template only in fields that need no
-// new instance. An apply makes a member read its secrets, so it waits while they are unreadable.
+// new instance. On an older worker an apply makes a member read its secrets, so it waits while they
+// are unreadable.
 func (r *round) applySettings() {
 	if r.target.SecretError != "" {
 		return

@@ -16,13 +16,14 @@ const (
 
 // release records that a member which has served gives up its exit.
 func (r *round) release(m *Member) {
-	if m.ExitChecked && m.Exit != "" {
+	if m.served() && m.Exit != "" {
 		r.Released = append(r.Released, Release{Exit: m.Exit, At: r.now.Unix()})
 	}
 }
 
 // checkExits retires newly ready members whose exit is banned or was just released. They serve
-// until their replacement is ready.
+// until their replacement is ready. A member whose exit has changed, as after a preemption, is
+// checked only for bans, because it may have got its own address back.
 func (r *round) checkExits() {
 	released := r.pruneReleased()
 	if r.count((*Member).ready) < min(2, r.target.Replicas) {
@@ -32,21 +33,26 @@ func (r *round) checkExits() {
 	for _, m := range r.Members {
 		users[m.Exit]++
 	}
-	for _, m := range r.filter(func(m *Member) bool { return m.ready() && !m.ExitChecked }) {
-		m.ExitChecked = true
-		e := r.entryOf(m)
-		switch {
-		case e == nil, m.Retire != "":
-		case users[m.Exit] > 1, m.Exit == e.SharedExit: // behind one NAT, a retry would get the same exit
-			e.SharedExit = m.Exit
-		case !r.banned[m.Name] && !released[m.Exit]:
-			e.Reused = 0
-		case e.Reused < maxExitRetries:
-			e.Reused++
-			m.Retire = CauseExit
-		default:
-			m.ExitReused = true
+	for _, m := range r.filter(func(m *Member) bool { return m.ready() && (!m.ExitChecked || m.ExitChanged) }) {
+		reused := r.banned[m.Name] || released[m.Exit] && !m.ExitChanged
+		m.ExitChecked, m.ExitChanged = true, false
+		if e := r.entryOf(m); e != nil && m.Retire == "" {
+			e.judgeExit(m, reused, users[m.Exit] > 1)
 		}
+	}
+}
+
+func (e *entry) judgeExit(m *Member, reused, shared bool) {
+	switch {
+	case shared, m.Exit == e.SharedExit: // behind one NAT, a retry would get the same exit
+		e.SharedExit = m.Exit
+	case !reused:
+		e.Reused = 0
+	case e.Reused < maxExitRetries:
+		e.Reused++
+		m.Retire = CauseExit
+	default:
+		m.ExitReused = true
 	}
 }
 

@@ -3,13 +3,8 @@ package planner
 import (
 	"cmp"
 	"slices"
-	"time"
-)
 
-// After its new members fail, an entry waits between these bounds, doubling each time.
-const (
-	minEntryBackoff = time.Minute
-	maxEntryBackoff = time.Hour
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
 // observe brings the records up to date.
@@ -17,6 +12,7 @@ func (r *round) observe(c Changes) {
 	for _, name := range c.Banned {
 		r.banned[name] = true
 	}
+	r.listingDown, r.Listed = c.ListingDown, r.Listed || !c.ListingDown
 	r.forget(c.Gone)
 	index := make(map[string]int, len(r.Members))
 	for i, m := range r.Members {
@@ -27,11 +23,21 @@ func (r *round) observe(c Changes) {
 		i, known := index[report.Name]
 		if !known {
 			i, takenBack = len(r.Members), append(takenBack, report.Name)
-			r.Members = append(r.Members, Member{Created: cmp.Or(report.Created, r.now).Unix(), ExitChecked: true})
+			r.Members = append(r.Members, r.takeBack(report))
 		}
 		r.update(&r.Members[i], report)
 	}
 	r.addEvent("TakenBack", takenBack, "")
+}
+
+// takeBack returns the record of a member that the Pool did not know. Its past is unknown, so it is
+// assumed to have served unless it is failing.
+func (r *round) takeBack(report Report) Member {
+	m := Member{Created: cmp.Or(report.Created, r.now).Unix(), ExitChecked: true}
+	if report.State != Failing {
+		m.Stage = StageEstablished
+	}
+	return m
 }
 
 // forget drops the records of members whose workflow has closed.
@@ -46,6 +52,9 @@ func (r *round) forget(names []string) {
 			return false
 		}
 		r.release(&m)
+		if e := r.placeOf(&m); e != nil && m.undeletable() { // its provider is back
+			e.endWait(r.now)
+		}
 		if !m.Leaving {
 			lost = append(lost, m.Name)
 		}
@@ -55,38 +64,17 @@ func (r *round) forget(names []string) {
 }
 
 func (r *round) update(m *Member, report Report) {
-	if m.Exit != report.Exit {
+	if m.Exit != report.Exit && m.Exit != "" {
 		r.release(m)
+		m.ExitChanged, m.ExitReused = m.ExitChecked, false
 	}
 	if m.UID != report.UID { // an earlier delete named the other UID
 		m.DeleteSent = false
 	}
 	m.Observation = report.Observation
-	e := r.entryOf(m)
-	if e == nil || !m.live() {
-		return
+	m.MaybeCreated = m.MaybeCreated || m.Problem == v1.ReasonTransientError
+	if e := r.entryOf(m); e != nil && m.live() && m.State == Failing {
+		r.recordFailure(e, m, m.Problem, report.Message)
+		m.Failed = true
 	}
-	switch m.State {
-	case Ready:
-		if m.Trial || m.Failed {
-			e.clearFailures()
-		}
-		m.Trial, m.Failed = false, false
-	case Failing:
-		r.recordFailure(e, m, report.Message)
-	default:
-	}
-}
-
-// recordFailure starts or extends an entry's backoff. Members that were created together count as
-// one attempt.
-func (r *round) recordFailure(e *entry, m *Member, message string) {
-	if e.Failures == 0 || m.Trial {
-		e.Failures++
-		e.RetryAt = r.now.Add(min(minEntryBackoff<<min(e.Failures-1, 10), maxEntryBackoff))
-	}
-	if message != "" || e.Reason == "" {
-		e.Reason, e.Message = m.Problem, m.Name+": "+message
-	}
-	m.Failed, m.Trial = true, false
 }

@@ -1,10 +1,10 @@
 // Package planner decides which members a Pool creates, updates and deletes. It is pure: the same
-// state, changes and time give the same plan. The Pool workflow replays it, so a change to its
-// decisions needs a new workflow version.
+// state, changes and time give the same plan. The Pool workflow records each plan in its history
+// (see Record), so decisions may change without a workflow version.
 //
 // Every kind of replacement works in one way. A member is classified as outdated, which leaves the
 // Pool short of current members. New ones are created as far as the surge allows, and outdated ones
-// are deleted as far as the ready members stay within the budget.
+// are deleted as far as they have been replaced, or as the budget allows.
 package planner
 
 import (
@@ -18,17 +18,17 @@ import (
 // MaxBatch limits the creates and the applies of one plan.
 const MaxBatch = 250
 
-// Plan is the outcome of Next. Members to delete are marked Leaving in the state.
+// Plan is the outcome of Next. Members to delete are marked Leaving in the state. It is serialised.
 type Plan struct {
-	Create []Assignment // already recorded in the state
-	Apply  []Assignment // members whose labels or settings change in place
+	Create []Assignment `json:"create,omitempty"` // already recorded in the state
+	Apply  []Assignment `json:"apply,omitempty"`  // members whose labels or settings change in place
 	// More is true if a batch limit has deferred some work.
-	More bool
+	More bool `json:"more,omitempty"`
 	// WakeAt is when to plan again if no member changes; zero for never.
-	WakeAt time.Time
-	Events []v1.PoolEvent
+	WakeAt time.Time      `json:"wakeAt,omitzero"`
+	Events []v1.PoolEvent `json:"events,omitempty"`
 	// Status lacks the generation, and its conditions lack transition times.
-	Status v1.PoolStatus
+	Status v1.PoolStatus `json:"status,omitzero"`
 }
 
 // Assignment names a member and its place.
@@ -47,8 +47,13 @@ type round struct {
 	entries            []*entry
 	entryIndex         map[string]int // by Revision.Entry
 	banned             map[string]bool
-	proven             bool // a member of the wanted template has been ready
-	plan               Plan
+	listingDown        bool
+	grown              bool // more replicas are wanted than in the last plan
+	proven             bool // a member of the wanted template has been established
+	room               room
+	// fillsElsewhere counts the members that fill a place on entries that the spread no longer has.
+	fillsElsewhere int
+	plan           Plan
 }
 
 // Next applies changes to s and plans the next step towards t. It does not modify s.
@@ -66,15 +71,17 @@ func Next(s State, t Target, changes Changes, now time.Time) (State, Plan) {
 }
 
 func (r *round) decide() {
+	r.trackMembers()
+	r.reviewFailures()
 	r.checkProven()
 	r.checkExits()
 	r.markExpired()
 	r.countEntries()
 	r.rebalance()
 	r.removeSurplus()
-	r.removeFailed()
-	r.removeOutdated()
 	r.create()
+	r.removeReplaced()
+	r.makeRoom()
 	r.applySettings()
 	r.trackChange()
 	r.plan.Status = r.status()
@@ -85,6 +92,7 @@ func newRound(s State, t Target, now time.Time) *round {
 		State: s.clone(), target: t, now: now, entries: t.entries(s.Entries),
 		entryIndex: map[string]int{}, banned: map[string]bool{},
 	}
+	r.migrate()
 	r.surge, r.unavailable = t.Spec.Rollout.Limits(t.Replicas)
 	for i, e := range r.entries {
 		r.entryIndex[e.Key] = i
@@ -92,10 +100,18 @@ func newRound(s State, t Target, now time.Time) *round {
 	return r
 }
 
+// placeOf returns the entry that a member is on, or nil if the spread no longer has it.
+func (r *round) placeOf(m *Member) *entry {
+	if i, ok := r.entryIndex[m.Entry]; ok {
+		return r.entries[i]
+	}
+	return nil
+}
+
 // entryOf returns the entry of a member that has the wanted template, and otherwise nil.
 func (r *round) entryOf(m *Member) *entry {
-	if i, ok := r.entryIndex[m.Entry]; ok && m.RunsSameAs(r.entries[i].want) {
-		return r.entries[i]
+	if e := r.placeOf(m); e != nil && m.RunsSameAs(e.want) {
+		return e
 	}
 	return nil
 }
@@ -107,6 +123,8 @@ func (r *round) outdated(m *Member) Cause {
 		return ""
 	case r.entryOf(m) == nil:
 		return CauseTemplate
+	case m.Lost && (m.State != Unhealthy || r.target.replaceAfter() > 0):
+		return CauseDown
 	case m.Retire != "":
 		return m.Retire
 	case m.Retiring:
@@ -116,15 +134,23 @@ func (r *round) outdated(m *Member) Cause {
 	}
 }
 
-// current reports whether a member counts towards the replicas.
-func (r *round) current(m *Member) bool { return m.live() && r.outdated(m) == "" }
-
-func (r *round) isFailed(m *Member) bool { return m.failed() && r.current(m) }
-
 func (r *round) isOutdated(m *Member) bool { return r.outdated(m) != "" }
+
+// isLost reports whether a member is lost and needs a replacement, which replaceAfter can turn off.
+func (r *round) isLost(m *Member) bool { return m.Lost && r.isOutdated(m) }
+
+// current reports whether a member counts towards the replicas.
+func (r *round) current(m *Member) bool { return m.live() && !m.failed() && !r.isOutdated(m) }
+
+// fills reports whether a member fills a place in the Pool, if only until it is replaced. Creates
+// that bring these members up to the replicas are repairs. Any others can wait.
+func (r *round) fills(m *Member) bool { return r.current(m) || m.live() && m.served() && !m.Lost }
 
 // shortfall returns how many current members are missing. It is negative if there are too many.
 func (r *round) shortfall() int { return r.target.Replicas - r.count(r.current) }
+
+// repairs returns how much of the shortfall has no member to serve meanwhile.
+func (r *round) repairs() int { return max(0, r.target.Replicas-r.count(r.fills)) }
 
 // filter returns pointers into r.Members, which stay valid until the next append.
 func (r *round) filter(match func(*Member) bool) (members []*Member) {
@@ -138,7 +164,16 @@ func (r *round) filter(match func(*Member) bool) (members []*Member) {
 
 func (r *round) count(match func(*Member) bool) int { return len(r.filter(match)) }
 
-func isHeld(m *Member) bool { return m.live() && m.State == Held }
+// countOn counts the matching members of one entry.
+func (r *round) countOn(key string, match func(*Member) bool) int {
+	return r.count(func(m *Member) bool { return m.Entry == key && match(m) })
+}
+
+// reached reports whether t has come, and otherwise requests another plan then.
+func (r *round) reached(t time.Time) bool {
+	r.wakeAt(t)
+	return !r.now.Before(t)
+}
 
 // wakeAt requests another plan at t, unless that has passed.
 func (r *round) wakeAt(t time.Time) {

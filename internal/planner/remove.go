@@ -3,15 +3,26 @@ package planner
 import (
 	"cmp"
 	"slices"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// removeSurplus deletes current members beyond the replicas: unready ones first, and then ready
-// ones in the order of victims.
+// The rule of this file is that a member which has served is never traded for nothing. One failed
+// probe does not make it worthless: the fault may pass, or be ours, while its replacement may be
+// impossible to create. Outside a scale-down it leaves in one of two ways:
+//
+//   - it has been replaced, so that at least the replicas remain without it, or
+//   - it goes ahead of a replacement that can be expected to work, and at least the replicas minus
+//     maxUnavailable remain.
+
+// removeSurplus deletes current members beyond the replicas, the least useful first. There is a
+// surplus after a scale-down, and when a member recovers while its replacement is starting.
 func (r *round) removeSurplus() {
 	for _, match := range []func(*Member) bool{
-		(*Member).failed,
-		func(m *Member) bool { return m.State != Ready && m.State != Held },
-		isHeld,
+		func(m *Member) bool { return !m.served() && !m.held() },
+		func(m *Member) bool { return !m.ready() && !m.held() },
+		(*Member).held,
+		func(m *Member) bool { return !m.established() },
 		(*Member).ready,
 	} {
 		if surplus := -r.shortfall(); surplus > 0 {
@@ -21,36 +32,99 @@ func (r *round) removeSurplus() {
 	}
 }
 
-// removeFailed deletes failed members as far as others can be created in their place. The rest
-// stay, because each keeps retrying on its own and shows its error.
-func (r *round) removeFailed() {
-	if spare := r.creatable() - max(0, r.shortfall()); spare > 0 {
-		r.remove(r.victims(r.filter(r.isFailed), spare), CauseFailed)
-	}
-	for _, e := range r.entries { // an entry at its max has room only once a failed member has left
-		if e.open > 0 && e.room == 0 && r.shortfall() <= 0 && r.affordable() > 0 {
-			failed := r.filter(func(m *Member) bool { return r.isFailed(m) && m.Entry == e.Key })
-			r.remove(r.victims(failed, 1), CauseFailed)
+// removeReplaced deletes the outdated and failed members whose place is taken, and the ready ones
+// that the budget lets go ahead. The other failed ones stay, because each keeps retrying on its own
+// and shows its error.
+func (r *round) removeReplaced() {
+	r.remove(r.filter(func(m *Member) bool { return r.isOutdated(m) && !m.served() }), "")
+	failed := r.filter((*Member).failed)
+	r.remove(r.victims(failed, len(failed)-r.shortfall()), CauseFailed)
+	r.removeDown(r.outdatedAndDown(), r.target.Replicas)
+	r.removeReady()
+}
+
+// outdatedAndDown returns the outdated members that are out of service, those down longest first.
+func (r *round) outdatedAndDown() []*Member {
+	members := r.filter(func(m *Member) bool { return r.isOutdated(m) && m.served() && !m.ready() })
+	slices.SortStableFunc(members, func(a, b *Member) int {
+		return cmp.Compare(cmp.Or(a.DownAt, r.now.Unix()), cmp.Or(b.DownAt, r.now.Unix()))
+	})
+	return members
+}
+
+// removeDown deletes candidates, which are outdated and down, as long as keep members remain that
+// are ready, held, or outdated and down. Current members that are down do not count, because they
+// replace nobody. While no current member is ready, as in a round in which every probe fails, it
+// deletes only members that are lost or that a scale-down has left beyond the surge.
+func (r *round) removeDown(candidates []*Member, keep int) {
+	remaining := r.count((*Member).ready) + r.count((*Member).held) + len(r.outdatedAndDown())
+	replacementsWork := r.count(func(m *Member) bool { return m.ready() && r.current(m) }) > 0
+	var picked []*Member
+	for _, m := range candidates {
+		if remaining > keep && (m.Lost || replacementsWork || remaining > r.target.Replicas+r.surge) {
+			picked, remaining = append(picked, m), remaining-1
 		}
 	}
+	r.remove(picked, "")
 }
 
-// removeOutdated deletes the outdated members that are not ready, and as many ready ones as the
-// budget allows.
-func (r *round) removeOutdated() {
-	r.remove(r.filter(func(m *Member) bool { return r.isOutdated(m) && m.State != Ready }), "")
-	floor := r.target.Replicas - r.count(isHeld) - r.allowance()
-	r.remove(r.victims(r.filter(r.isOutdated), r.count((*Member).ready)-floor), "")
+// counts reports whether a member is ready and is not waiting for rollout.minReady. An outdated one
+// need not wait, because it replaces nobody.
+func (r *round) counts(m *Member) bool { return m.ready() && (m.established() || r.isOutdated(m)) }
+
+// removeReady deletes as many ready, outdated members as the budget allows, established ones last.
+// Holds use up the budget, but those beyond it do not stop one member from replacing another.
+func (r *round) removeReady() {
+	held := r.count((*Member).held)
+	floor := r.target.Replicas - max(held, min(r.unavailable, held+r.expected()))
+	for _, stage := range []Stage{StageServed, StageEstablished} {
+		candidates := r.filter(func(m *Member) bool { return m.ready() && r.isOutdated(m) && m.Stage == stage })
+		r.remove(r.victims(candidates, r.count(r.counts)-floor), "")
+	}
 }
 
-// allowance returns how much of maxUnavailable may be used now. A ready member goes ahead of its
-// replacement only if that can be expected to work.
-func (r *round) allowance() int {
-	if r.surge > 0 && !r.proven {
+// expected returns how many replacements can be expected to work: those under way and those that
+// can be created, on entries without failures. A surge can test a new template at no cost, so none
+// of it is expected to work until one has.
+func (r *round) expected() int {
+	if r.surge > 0 && !r.proven || r.listingDown {
 		return 0
 	}
-	coming := r.count(func(m *Member) bool { return m.starting() && r.current(m) })
-	return min(r.unavailable, coming+min(max(0, r.shortfall()), r.creatable()))
+	underWay := r.count(func(m *Member) bool {
+		return r.current(m) && !m.established() && (m.starting() || m.ready()) && !r.entryOf(m).failing()
+	})
+	return underWay + min(max(0, r.shortfall()), r.affordable(r.repairs()), r.openings(dependable))
+}
+
+// makeRoom deletes members that are of no use and keep others from being created.
+func (r *round) makeRoom() {
+	wanted := min(r.shortfall(), r.affordable(r.repairs()))
+	departing := r.count((*Member).departing)
+	if departing == 0 && wanted > 0 && r.openings(dependable) == 0 {
+		r.removeAhead(r.holdsNeededQuota, wanted)
+	}
+	waiting := func(match func(*entry) bool) int {
+		return min(wanted, r.openings(match)) - r.count((*Member).departing)
+	}
+	if r.plan.More { // the batch limit, not the surge, has stopped the creates
+		return
+	}
+	r.remove(r.victims(r.filter((*Member).failed), waiting(func(*entry) bool { return true })), CauseFailed)
+	if r.surge == 0 { // there is no other way to try a replacement
+		r.removeAhead((*Member).live, waiting(func(e *entry) bool { return e.undeletable == 0 }))
+	}
+}
+
+// holdsNeededQuota reports whether a lost member's instance takes the quota that its replacement lacks.
+func (r *round) holdsNeededQuota(m *Member) bool {
+	e := r.placeOf(m)
+	return m.Lost && m.State == Unhealthy && e != nil && e.Reason == v1.ReasonQuotaExceeded
+}
+
+// removeAhead deletes up to n matching members that are outdated and down, within maxUnavailable.
+func (r *round) removeAhead(match func(*Member) bool, n int) {
+	candidates := slices.DeleteFunc(r.outdatedAndDown(), func(m *Member) bool { return !match(m) })
+	r.removeDown(candidates[:max(0, min(n, len(candidates)))], r.target.Replicas-r.unavailable)
 }
 
 // remove marks members as leaving. An empty cause stands for the one that outdated each.
@@ -72,73 +146,4 @@ func (r *round) remove(members []*Member, cause Cause) {
 		r.addEvent("DeletingMembers", names[c], string(c))
 	}
 	r.countEntries()
-}
-
-// victimGroup holds the candidates for deletion on one entry, best first.
-type victimGroup struct {
-	entry      *entry // nil if the spread no longer has it
-	size       int    // live members, including those that are not candidates
-	candidates []*Member
-}
-
-func (g *victimGroup) load() load {
-	if g.entry == nil {
-		return load{overloaded + g.size, 1}
-	}
-	return g.entry.loadRemoving(g.size)
-}
-
-// victims picks up to n candidates. It takes from the entry that is furthest above its share,
-// and there a banned member before the oldest.
-func (r *round) victims(candidates []*Member, n int) (picked []*Member) {
-	if n <= 0 || len(candidates) == 0 {
-		return nil
-	}
-	groups := r.groupByEntry(candidates)
-	for len(picked) < n && len(groups) > 0 {
-		g := slices.MaxFunc(groups, func(a, b *victimGroup) int {
-			return cmp.Or(a.load().compare(b.load()), r.compareVictims(b.candidates[0], a.candidates[0]))
-		})
-		picked, g.candidates, g.size = append(picked, g.candidates[0]), g.candidates[1:], g.size-1
-		groups = slices.DeleteFunc(groups, func(g *victimGroup) bool { return len(g.candidates) == 0 })
-	}
-	return picked
-}
-
-// groupByEntry sizes each group by the members of the candidates' own kind, so that current
-// members keep their spread whatever outdated ones remain.
-func (r *round) groupByEntry(candidates []*Member) (groups []*victimGroup) {
-	counts := (*Member).live
-	if r.current(candidates[0]) {
-		counts = r.current
-	}
-	slices.SortStableFunc(candidates, r.compareVictims)
-	byKey := map[string]*victimGroup{}
-	for _, m := range candidates {
-		if byKey[m.Entry] == nil {
-			byKey[m.Entry] = &victimGroup{}
-			groups = append(groups, byKey[m.Entry])
-		}
-		g := byKey[m.Entry]
-		g.candidates = append(g.candidates, m)
-		if i, known := r.entryIndex[m.Entry]; known {
-			g.entry = r.entries[i]
-		}
-	}
-	for _, m := range r.filter(counts) {
-		if g := byKey[m.Entry]; g != nil {
-			g.size++
-		}
-	}
-	return groups
-}
-
-func (r *round) compareVictims(a, b *Member) int {
-	rank := func(m *Member) int {
-		if m.Retiring || r.banned[m.Name] {
-			return 0
-		}
-		return 1
-	}
-	return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.Created, b.Created))
 }

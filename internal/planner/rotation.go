@@ -2,9 +2,16 @@ package planner
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
+
+// maxRotationDelay is how long a replacement may take, beyond rollout.minReady, before the Pool
+// reports that it cannot keep its maxAge. A shorter maxAge is its own limit.
+const maxRotationDelay = 10 * time.Minute
 
 // markExpired retires the members that are due for their age.
 //
@@ -29,8 +36,29 @@ func (r *round) markExpired() {
 		case due.After(r.now):
 			r.plan.Status.NextRotationAt = due.UTC()
 			r.wakeAt(due)
-		case m.State == Ready || m.State == Unhealthy: // let a slow member finish starting
+		case m.established(): // let a slow member finish starting
 			m.Retire = CauseAge
 		}
 	}
+}
+
+// maxAgeExceeded returns a condition without a reason unless ready members are well past maxAge.
+func (r *round) maxAgeExceeded(stalled v1.Condition) v1.Condition {
+	c := v1.Condition{Type: v1.ConditionMaxAgeExceeded}
+	maxAge := r.target.maxAge()
+	if maxAge == 0 {
+		return c
+	}
+	limit := maxAge + min(maxAge, maxRotationDelay) + r.target.minReady()
+	late := r.filter(func(m *Member) bool { return m.ready() && r.reached(time.Unix(m.Created, 0).Add(limit)) })
+	if len(late) == 0 {
+		return c
+	}
+	cause := "replacements take too long; raise spec.rollout.maxSurge or maxAge"
+	if stalled.Reason != "" {
+		cause = "the pool is stalled (" + stalled.Reason + ")"
+	}
+	c.Reason, c.Message = v1.ReasonRotationBehind, fmt.Sprintf(
+		"%d members are older than %s, such as %s; %s", len(late), r.target.Spec.Rotation.MaxAge, late[0].Name, cause)
+	return c
 }

@@ -10,6 +10,8 @@ const (
 	// those that its rotation and idle settings need.
 	spareTurnovers = 5
 	minCreateLimit = 20
+	// One in reserveShare creates of the limit is kept for repairs.
+	reserveShare = 5
 )
 
 // Spending counts the members created in one minute.
@@ -52,10 +54,42 @@ func (r *round) createsLeft() int {
 	for _, s := range r.recentSpending() {
 		left -= s.Creates
 	}
-	if left <= 0 {
+	return max(0, left)
+}
+
+// reserve returns how many of the hour's creates only a repair may use. The limit is a promise about
+// cost, so a repair cannot exceed it; rotation has to stop short of it instead.
+func (r *round) reserve() int {
+	limit := r.createLimit()
+	return min((limit+reserveShare-1)/reserveShare, limit-1, r.target.Replicas)
+}
+
+// affordable returns how many members may be created now if the first repairs of them are repairs.
+func (r *round) affordable(repairs int) int {
+	// Without a first listing, members of an earlier Pool of this name could be created twice.
+	if r.target.SecretError != "" || !r.Listed {
+		return 0
+	}
+	left := r.createsLeft()
+	n := max(min(repairs, left), left-r.reserve())
+	if n < r.shortfall() && len(r.Spent) > 0 {
 		r.wakeAt(r.Spent[0].expiry())
 	}
-	return max(0, left)
+	return n
+}
+
+// nextAffordable returns when enough creates will have expired to allow another.
+func (r *round) nextAffordable() (at time.Time) {
+	spent, allowed := 0, r.createLimit()
+	if r.repairs() == 0 {
+		allowed -= r.reserve()
+	}
+	for _, s := range slices.Backward(r.recentSpending()) {
+		if spent += s.Creates; spent >= allowed {
+			return s.expiry()
+		}
+	}
+	return r.now
 }
 
 func (r *round) spend(creates int) {

@@ -16,72 +16,49 @@ type State struct {
 	Spent    []Spending   `json:"spent,omitempty"`    // oldest first
 	Named    int64        `json:"named,omitempty"`    // names generated so far
 	MovedAt  time.Time    `json:"movedAt,omitzero"`   // start of the last rebalancing move
-	// Proven identifies the last template of which a member has been ready.
+	// MoveTo is the entry that the current move is to, until its new member is created.
+	MoveTo string `json:"moveTo,omitempty"`
+	Wanted int    `json:"wanted,omitempty"` // Target.Replicas of the last plan
+	// Listed is set once a listing has shown which members exist without a record.
+	Listed bool `json:"listed,omitempty"`
+	Format int  `json:"format,omitempty"`
+	// Proven identifies the last template of which a member has been established.
 	Proven string `json:"proven,omitempty"`
 	// Change is the Progressing reason of a requested change, until it is complete.
 	Change string `json:"change,omitempty"`
 }
 
-// Member is the record of one member.
-type Member struct {
-	Observation
-	Created int64 `json:"created"` // Unix time
-	// Retire is why the planner will replace the member although its spec is current.
-	Retire Cause `json:"retire,omitempty"`
-	// Leaving is set once the planner has decided to delete the member, and DeleteSent once the
-	// member has been told.
-	Leaving    bool  `json:"leaving,omitempty"`
-	DeleteSent bool  `json:"deleteSent,omitempty"`
-	AppliedAt  int64 `json:"appliedAt,omitempty"` // Unix time of an apply that has not shown yet
+// stateFormat is the Format of a state whose members have a Stage.
+const stateFormat = 2
 
-	Failed bool `json:"failed,omitempty"` // it has been Failing since it was last Ready
-	Trial  bool `json:"trial,omitempty"`  // it tests whether a failing entry has recovered
-	// ExitChecked is set when the member is first Ready, and ExitReused if it stays despite an
-	// exit that was banned or just released.
-	ExitChecked bool `json:"exitChecked,omitempty"`
-	ExitReused  bool `json:"exitReused,omitempty"`
+// migrate derives the fields that Pool version 1 did not store. That version checked a member's exit
+// when it was first ready, except while it was the only ready one.
+func (s *State) migrate() {
+	if s.Format >= stateFormat {
+		return
+	}
+	s.Format, s.Listed = stateFormat, len(s.Members) > 0
+	for i := range s.Members {
+		m := &s.Members[i]
+		if m.ExitChecked || m.State == Ready || m.State == Unhealthy {
+			m.Stage = StageEstablished
+		}
+		m.MaybeCreated = m.Problem == v1.ReasonTransientError
+	}
 }
-
-// live reports whether the member is meant to stay for now.
-func (m *Member) live() bool { return !m.Leaving && m.State != Deleting }
-
-// Changing reports whether the member's state is expected to change soon.
-func (m *Member) Changing() bool { return m.starting() || !m.live() && m.Problem == "" }
-
-func (m *Member) ready() bool { return m.live() && m.State == Ready }
-
-// starting reports whether the member can be expected to become ready.
-func (m *Member) starting() bool {
-	return m.live() && !m.Failed && (m.State == Unobserved || m.State == Starting)
-}
-
-func (m *Member) failed() bool { return m.live() && m.Failed && m.State != Held }
-
-// Cause is why a member is replaced or deleted. The values are serialised and shown to users.
-type Cause string
-
-// The causes.
-const (
-	CauseTemplate   Cause = "the template or a secret changed"
-	CauseRotate     Cause = "rotate request"
-	CauseAge        Cause = "maxAge"
-	CauseRetiring   Cause = "bad health or bans"
-	CauseExit       Cause = "reused exit IP"
-	CauseRebalance  Cause = "rebalancing"
-	CauseFailed     Cause = "did not become ready"
-	CauseScaledDown Cause = "scaled down"
-)
 
 // EntryState is the recent record of one spread entry.
 type EntryState struct {
 	Key      string `json:"key"`                // Revision.Entry
 	Revision string `json:"revision,omitempty"` // of the template that the failures refer to
-	// Failures counts consecutive attempts in which new members failed. Reason and Message are
+	// Failures counts consecutive attempts in which members failed. Reason and Message are
 	// those of the latest.
 	Failures int       `json:"failures,omitempty"`
 	Reason   string    `json:"reason,omitempty"`
 	Message  string    `json:"message,omitempty"`
 	RetryAt  time.Time `json:"retryAt,omitzero"`
+	// ShortLivedAt is the Unix time at which a young member was last lost.
+	ShortLivedAt int64 `json:"shortLivedAt,omitempty"`
 	// Reused counts consecutive new members whose exit was banned or just released.
 	Reused int `json:"reused,omitempty"`
 	// SharedExit is the last exit that two members had at once.
@@ -91,7 +68,7 @@ type EntryState struct {
 // setRevision forgets the failures of another template.
 func (e *EntryState) setRevision(revision string) {
 	if e.Revision != revision {
-		e.Revision = revision
+		e.Revision, e.ShortLivedAt = revision, 0
 		e.clearFailures()
 	}
 }

@@ -2,7 +2,8 @@ package planner
 
 import (
 	"fmt"
-	"time"
+	"slices"
+	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
@@ -22,7 +23,10 @@ func (r *round) status() v1.PoolStatus {
 		s.Spread = append(s.Spread, r.spreadStatus(e))
 	}
 	s.Conditions = []v1.Condition{r.available(s), r.progressing()}
-	for _, c := range []v1.Condition{r.stalled(), spreadDegraded(s), r.exitsReused(s)} {
+	var stranded v1.Condition
+	s.StrandedReplicas, stranded = r.stranded()
+	stalled := r.stalled()
+	for _, c := range []v1.Condition{stalled, spreadDegraded(s), stranded, r.maxAgeExceeded(stalled), r.exitsReused(s)} {
 		if c.Reason != "" {
 			c.Status = v1.ConditionTrue
 			s.Conditions = append(s.Conditions, c)
@@ -37,18 +41,11 @@ func (r *round) updated(m *Member) bool {
 }
 
 func (r *round) spreadStatus(e *entry) v1.SpreadStatus {
-	s := v1.SpreadStatus{Provider: e.Provider, Placement: e.Placement}
-	failing := r.now.Before(e.RetryAt)
-	for _, m := range r.filter(func(m *Member) bool { return m.Entry == e.Key }) {
-		if m.live() {
-			s.Replicas++
-		}
-		if m.ready() {
-			s.ReadyReplicas++
-		}
-		failing = failing || m.Vacant || m.failed() || m.Trial && m.live()
+	s := v1.SpreadStatus{
+		Provider: e.Provider, Placement: e.Placement,
+		Replicas: r.countOn(e.Key, (*Member).live), ReadyReplicas: r.countOn(e.Key, (*Member).ready),
 	}
-	if failing && e.Failures > 0 {
+	if e.failing() && (r.showsFailure(e) || !r.reached(e.RetryAt)) {
 		s.Reason, s.Message, s.RetryAt = e.Reason, e.Message, e.RetryAt
 	}
 	return s
@@ -59,11 +56,12 @@ func (r *round) available(s v1.PoolStatus) v1.Condition {
 		Type: v1.ConditionAvailable, Status: v1.ConditionTrue, Reason: v1.ReasonEnoughReady,
 		Message: fmt.Sprintf("%d of %d members are ready", s.ReadyReplicas, s.DesiredReplicas),
 	}
-	held := r.count(isHeld)
+	held := r.count((*Member).held)
 	if held > 0 {
 		c.Message += fmt.Sprintf(", and %d held", held)
 	}
-	if s.ReadyReplicas+held < s.DesiredReplicas-r.unavailable {
+	if noneReady := s.ReadyReplicas == 0 && s.DesiredReplicas > 0; noneReady ||
+		s.ReadyReplicas+held < s.DesiredReplicas-r.unavailable {
 		c.Status, c.Reason = v1.ConditionFalse, v1.ReasonTooFewReady
 	}
 	return c
@@ -82,14 +80,14 @@ func (r *round) rotating() int {
 // trackChange notes a rollout, and ends a change that is complete.
 func (r *round) trackChange() {
 	pending := func(m *Member) bool { return r.isOutdated(m) && !r.updated(m) || r.updated(m) && !r.applied(m) }
-	enough := r.target.Replicas - r.count(isHeld)
+	enough := r.target.Replicas - r.count((*Member).held)
 	if r.rotating() > 0 { // constant rotation may never leave every member ready
 		enough -= r.unavailable
 	}
 	switch {
 	case r.count(pending) > 0:
 		r.Change = v1.ReasonRollingOut
-	case r.count((*Member).ready) >= enough:
+	case r.count(r.counts) >= enough:
 		r.Change = ""
 	}
 }
@@ -98,7 +96,7 @@ func (r *round) progressing() v1.Condition {
 	c := v1.Condition{Type: v1.ConditionProgressing, Status: v1.ConditionTrue, Reason: r.Change}
 	switch {
 	case r.Change != "":
-		done := r.count(func(m *Member) bool { return m.ready() && r.applied(m) })
+		done := r.count(func(m *Member) bool { return r.counts(m) && r.applied(m) })
 		c.Message = fmt.Sprintf("%d of %d members are updated and ready", done, r.target.Replicas)
 	case r.rotating() > 0 || r.shortfall() > 0 || r.count((*Member).starting) > 0:
 		c.Reason, c.Message = v1.ReasonRotating, "members are being replaced"
@@ -108,44 +106,44 @@ func (r *round) progressing() v1.Condition {
 	return c
 }
 
-// stalled returns a condition without a reason if nothing is in the way.
-func (r *round) stalled() v1.Condition {
-	c := v1.Condition{Type: v1.ConditionStalled}
-	short := r.shortfall() > 0
-	blocked := short || r.count(r.isFailed) > 0
-	stuck := r.filter(func(m *Member) bool { return m.State == Deleting && m.Problem != "" })
-	failing := r.failingEntry()
+// stranded counts the stranded members, and names the places of those that matter most: instances
+// that cannot be deleted may still be billed.
+func (r *round) stranded() (int, v1.Condition) {
+	c := v1.Condition{Type: v1.ConditionMembersStranded}
+	stuck := r.filter(func(m *Member) bool { return m.undeletable() && m.mayHaveInstance() })
+	down := r.filter(func(m *Member) bool { return m.live() && m.Stranded })
 	switch {
-	case r.target.SecretError != "":
-		c.Reason, c.Message = v1.ReasonSecretUnreadable, r.target.SecretError
-	case !blocked:
-	case r.createsLeft() == 0:
-		c.Reason, c.Message = v1.ReasonCreateLimitReached, fmt.Sprintf(
-			"the limit of %d creates an hour is used up until %s; raise spec.maxCreatesPerHour to continue sooner",
-			r.createLimit(), r.Spent[0].expiry().UTC().Format(time.RFC3339))
-	case failing != nil && r.entryRoom() <= max(0, r.shortfall()-1):
-		c.Reason, c.Message = failing.Reason, failing.Message
-	case short && min(r.surgeRoom(), r.canaryRoom()) <= 0 && len(stuck) > 0:
-		c.Reason, c.Message = v1.ReasonWaitingForDeletes, fmt.Sprintf(
-			"%d members that cannot be deleted use up the surge, such as %s (%s)", len(stuck), stuck[0].Name, stuck[0].Problem)
+	case len(stuck) > 0:
+		c.Reason, c.Message = v1.ReasonDeletesFailing, fmt.Sprintf(
+			"%d members on %s cannot be deleted, such as %s (%s); each keeps trying",
+			len(stuck), r.providersOf(stuck), stuck[0].Name, stuck[0].Problem)
+	case len(down) > 0:
+		c.Reason, c.Message = v1.ReasonEntryDown, fmt.Sprintf(
+			"%d members on %s are down, such as %s; they stay until they recover or are replaced",
+			len(down), r.providersOf(down), down[0].Name)
 	}
-	return c
+	return len(stuck) + len(down), c
 }
 
-func (r *round) failingEntry() *entry {
-	for _, e := range r.entries {
-		if e.Failures > 0 {
-			return e
+func (r *round) providersOf(members []*Member) string {
+	var names []string
+	for _, m := range members {
+		name := "a former entry of the spread"
+		if e := r.placeOf(m); e != nil {
+			name = e.Provider
+		}
+		if !slices.Contains(names, name) {
+			names = append(names, name)
 		}
 	}
-	return nil
+	return strings.Join(names, " and ")
 }
 
 func spreadDegraded(s v1.PoolStatus) v1.Condition {
 	c := v1.Condition{Type: v1.ConditionSpreadDegraded}
 	for _, e := range s.Spread {
 		if e.Reason != "" && len(s.Spread) > 1 {
-			c.Reason, c.Message = e.Reason, "new members fail on "+e.Provider+": "+e.Message
+			c.Reason, c.Message = e.Reason, "members fail on "+e.Provider+": "+e.Message
 			break
 		}
 	}

@@ -25,11 +25,13 @@ type entry struct {
 	v1.SpreadEntry
 	*EntryState
 	want Revision
-	// current counts the members that need no replacement.
-	current int
-	// open is how many members the entry's failures allow it to gain now, and room how many its
-	// max allows of those.
-	open, room int
+	// current counts the members that need no replacement, and fills those that round.fills.
+	current, fills int
+	// stranded counts the members that take room only on this entry, and undeletable those of them
+	// whose deletion fails.
+	stranded, undeletable int
+	trying                bool // a trial is under way
+	vacant                bool // a member without an instance cannot be deleted
 }
 
 // Revisions returns the wanted revision of a member on each of PoolSpec.Entries.
@@ -67,3 +69,10 @@ func (t Target) entries(stored []EntryState) []*entry {
 }
 
 func (t Target) maxAge() time.Duration { return t.Spec.Rotation.MaxAge.Or(0) }
+
+func (t Target) minReady() time.Duration { return t.Spec.Rollout.MinReady.Or(0) }
+
+// replaceAfter returns zero if members are not replaced for bad health.
+func (t Target) replaceAfter() time.Duration {
+	return t.Spec.Template.Spec.HealthCheck.ReplaceAfter.Or(v1.DefaultMemberReplaceAfter.Or(0))
+}

@@ -25,7 +25,9 @@ const (
 	// listingDelay is how long a new member may be missing from listings before it is looked up.
 	listingDelay = 15 * time.Second
 
-	changeTimeout    = 10 * time.Minute // of one attempt
+	changeTimeout = 10 * time.Minute // of one attempt
+	// changeHeartbeat is how soon another worker repeats the change of one that has died.
+	changeHeartbeat  = 10 * time.Second
 	maxRetryInterval = 10 * time.Second
 )
 
@@ -46,7 +48,11 @@ func (e *entity) watch(ctx workflow.Context, within time.Duration) (seen members
 	}))
 	defer cancel()
 	f := workflow.ExecuteActivity(ctx, acts.WatchMembers, in)
-	e.await(ctx, func() bool { return f.IsReady() || e.woken || e.shouldContinueAsNew(ctx) && within > 0 })
+	e.await(ctx, func() bool {
+		// A single poll is normally awaited, but a new worker renews the Pool because it may never end.
+		interruptible := within > 0 || e.renew && e.version >= versionRecorded
+		return f.IsReady() || e.woken || interruptible && e.shouldContinueAsNew(ctx)
+	})
 	if e.woken || !f.IsReady() {
 		return seen, false
 	}
@@ -63,6 +69,7 @@ func (e *entity) watchInput(now time.Time, within time.Duration) members.WatchIn
 	in := members.WatchInput{
 		Pool: e.ref(), Known: map[string]string{}, New: map[string]int64{},
 		Refs: s.secretRefs(), Secrets: s.Secrets, Within: within, Hold: min(within, steadyHold),
+		CheckListing: e.version >= versionRecorded, ListingDown: s.ListingDown,
 	}
 	for _, m := range s.Planner.Members {
 		in.Known[m.Name] = m.Digest()
@@ -135,6 +142,7 @@ func (e *entity) change(ctx workflow.Context, in members.ChangeInput) (out membe
 		Limits: activities.Limits{Attempt: changeTimeout}, Priority: activities.PriorityDelete,
 		Summary: fmt.Sprintf("create %d, update %d and delete %d members", len(in.Create), len(in.Apply), len(in.Delete)),
 	})
+	ctx = workflow.WithHeartbeatTimeout(ctx, changeHeartbeat)
 	for {
 		f := workflow.ExecuteActivity(ctx, acts.ChangeMembers, in)
 		e.await(ctx, f.IsReady)

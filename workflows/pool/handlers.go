@@ -89,7 +89,7 @@ func (e *entity) validateApply(in ApplyInput) error {
 
 func (e *entity) apply(ctx workflow.Context, in ApplyInput) {
 	s := &e.state
-	spec, err := in.Spec.Restored(s.Spec)
+	spec, err := e.visibleSpec(ctx, in.Spec).Restored(s.Spec)
 	if err != nil || reflect.DeepEqual(spec, s.Spec) && maps.Equal(in.Labels, s.Labels) {
 		return // the validator rejects an error
 	}
@@ -173,7 +173,7 @@ func (e *entity) retarget(ctx workflow.Context, reason, detail string) {
 	s.Planner.Retarget()
 	e.woken = true
 	e.addEvent(ctx, reason, detail)
-	s.showRequest(workflow.Now(ctx))
+	s.showRequest(workflow.Now(ctx), e.version)
 }
 
 // handleSignals handles pending signals without blocking. Await conditions call it: a receiver in

@@ -21,7 +21,7 @@ const (
 	SignalDelete = proxy.SignalDelete
 	// SignalUse reports that a client has used the Pool, and wakes it. It has no payload.
 	SignalUse = "use"
-	// SignalRenew requests continue-as-new. It has no payload.
+	// SignalRenew requests continue-as-new. It has no payload. A worker sends it when it starts.
 	SignalRenew = "renew"
 
 	QueryStatus   = proxy.QueryStatus

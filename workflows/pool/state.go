@@ -28,6 +28,8 @@ type State struct {
 
 	Planner planner.State   `json:"planner"`
 	Secrets members.Secrets `json:"secrets,omitzero"`
+	// ListingDown is true if the last watch had to do without Visibility.
+	ListingDown bool `json:"listingDown,omitempty"`
 
 	LastUsed time.Time `json:"lastUsed,omitzero"`
 	// SleepAt is the end of the grace period before the Pool sleeps, if one is under way.

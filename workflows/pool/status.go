@@ -36,17 +36,23 @@ func (e *entity) setStatus(ctx workflow.Context, planned v1.PoolStatus) {
 }
 
 // showRequest updates the status for a request that no round has seen yet.
-func (s *State) showRequest(now time.Time) {
+func (s *State) showRequest(now time.Time, version workflow.Version) {
 	previous := s.Status.Conditions
 	conditions := []v1.Condition{
 		{Type: v1.ConditionAvailable, Status: v1.ConditionFalse, Reason: v1.ReasonTooFewReady},
 		{Type: v1.ConditionProgressing, Status: v1.ConditionTrue, Reason: s.Planner.Change},
 	}
-	if available, ok := s.Status.Condition(v1.ConditionAvailable); ok {
+	// An empty Pool is Available only until members are wanted.
+	empty := version >= versionRecorded && s.Status.ReadyReplicas == 0 && s.replicas() > 0
+	if available, ok := s.Status.Condition(v1.ConditionAvailable); ok && !empty {
 		conditions[0] = available
 	}
+	kept := []string{v1.ConditionSpreadDegraded, v1.ConditionExitsReused}
+	if version >= versionRecorded {
+		kept = append(kept, v1.ConditionMembersStranded, v1.ConditionMaxAgeExceeded)
+	}
 	for _, c := range previous { // Stalled is dropped, because the request may be its fix
-		if c.Type == v1.ConditionSpreadDegraded || c.Type == v1.ConditionExitsReused {
+		if slices.Contains(kept, c.Type) {
 			conditions = append(conditions, c)
 		}
 	}
@@ -87,6 +93,9 @@ func (s *State) deletingMessage() string {
 		if m.State == planner.Deleting && m.Problem != "" {
 			return fmt.Sprintf("%s; %s cannot be deleted (%s)", text, m.Name, m.Problem)
 		}
+	}
+	if s.ListingDown && len(s.Planner.Members) == 0 {
+		return text + "; waiting for Temporal Visibility to confirm that"
 	}
 	return text
 }

@@ -1,11 +1,12 @@
 // Package pool implements the Pool workflow, which keeps a number of Proxy workflows ready.
 //
 // The workflow is a loop of rounds. Each waits for a change in the members, plans with the pure
-// function planner.Next, carries out the plan in one activity and publishes the status.
+// function planner.Next, records the plan, carries it out in one activity and publishes the status.
 package pool
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 
 	"go.temporal.io/sdk/temporal"
@@ -14,20 +15,16 @@ import (
 	"github.com/egressfleet/egressfleet/activities/members"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/planner"
+	"github.com/egressfleet/egressfleet/internal/planner/version1"
+	"github.com/egressfleet/egressfleet/workflows/internal/patch"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
-)
-
-// A run keeps the version it started with until it continues as new. The planner's decisions are
-// part of the version.
-const (
-	changeID      = "round"
-	versionFirst  = 1
-	versionNewest = versionFirst
 )
 
 // entity is the in-memory state of one run. Only its state field survives continue-as-new.
 type entity struct {
 	uid, namespace, name string
+	version              workflow.Version
+	upgrade              patch.Patch // see upgrades
 	state                State
 	root                 workflow.Context // cancelled by a cancel request
 	deletes              workflow.ReceiveChannel
@@ -38,11 +35,12 @@ type entity struct {
 
 // Run manages one Pool until it is deleted. It fails only on invalid input.
 func Run(ctx workflow.Context, in *Input) error {
-	workflow.GetVersion(ctx, changeID, versionFirst, versionNewest)
+	version := workflow.GetVersion(ctx, changeID, versionFirst, versionNewest)
 	e, err := newEntity(ctx, in)
 	if err != nil {
 		return temporal.NewNonRetryableApplicationError(err.Error(), proxy.ErrInvalidInput, nil)
 	}
+	e.setVersion(version)
 	if err := e.register(ctx); err != nil {
 		return err
 	}
@@ -51,6 +49,7 @@ func Run(ctx workflow.Context, in *Input) error {
 	e.publish(ctx)
 	for within := time.Duration(0); ; {
 		seen, ok := e.watch(ctx, within)
+		ok = !e.upgrades(ctx) && ok
 		if ok && e.deleted(seen) {
 			e.flush(ctx)
 			return nil
@@ -93,20 +92,20 @@ func newEntity(ctx workflow.Context, in *Input) (*entity, error) {
 
 // deleted reports whether a Pool that is being deleted has no members left, recorded or not.
 func (e *entity) deleted(seen members.WatchResult) bool {
-	return e.state.Deletion != nil && len(seen.Reports) == 0 && len(seen.Gone) == len(e.state.Planner.Members)
+	noneUnrecorded := len(seen.Reports) == 0 && !seen.ListingDown
+	return e.state.Deletion != nil && noneUnrecorded && len(seen.Gone) == len(e.state.Planner.Members)
 }
 
 // round plans and executes once. It returns how long the next watch may wait for a change.
 func (e *entity) round(ctx workflow.Context, seen members.WatchResult) time.Duration {
 	s, now := &e.state, workflow.Now(ctx)
-	s.Secrets = seen.Secrets
+	s.Secrets, s.ListingDown = seen.Secrets, seen.ListingDown
 	idleCheck, fellAsleep := s.checkIdle(now)
 	if fellAsleep {
 		s.Planner.Retarget()
 		e.addEvent(ctx, v1.ConditionIdle, "unused for "+string(s.Spec.Idle.After))
 	}
-	var plan planner.Plan
-	s.Planner, plan = planner.Next(s.Planner, s.target(e.name, e.uid), seen.Changes, now)
+	plan := e.plan(ctx, seen.Changes)
 	for _, event := range plan.Events {
 		e.addEvent(ctx, event.Reason, event.Detail)
 	}
@@ -124,6 +123,26 @@ func (e *entity) round(ctx workflow.Context, seen members.WatchResult) time.Dura
 		}
 	}
 	return within
+}
+
+// plan runs the planner and updates its state. The outcome is recorded in the history, and a replay
+// takes it from there. So does this run, so that both see the same values.
+func (e *entity) plan(ctx workflow.Context, changes planner.Changes) (plan planner.Plan) {
+	s, now := &e.state, workflow.Now(ctx)
+	if e.version < versionRecorded {
+		s.Planner, plan = version1.Next(s.Planner, s.target(e.name, e.uid), changes, now)
+		return plan
+	}
+	var record planner.Record
+	err := workflow.SideEffectWithOptions(ctx, workflow.SideEffectOptions{Summary: "plan"}, func(workflow.Context) any {
+		after, plan := planner.Next(s.Planner, s.target(e.name, e.uid), changes, now)
+		return planner.NewRecord(s.Planner, after, plan)
+	}).Get(&record)
+	if err != nil { // fail the workflow task, which is retried, rather than forget the members
+		panic(fmt.Errorf("reading the recorded plan: %w", err))
+	}
+	s.Planner = record.Apply(s.Planner)
+	return record.Plan
 }
 
 func (e *entity) shouldContinueAsNew(ctx workflow.Context) bool {

@@ -140,7 +140,7 @@ func (p *process) steps() []func(context.Context) error {
 	add(has(config.RoleAPI), p.serveAPI)
 	add(needsTemporal, p.connect)
 	add(needsView, p.runView)
-	add(has(config.RoleWorker), p.inNamespace(p.prepareNamespace), p.startWorker, p.openReleaser)
+	add(has(config.RoleWorker), p.inNamespace(p.prepareNamespace), p.startWorker, p.openReleaser, p.renewPools)
 	add(has(config.RoleOutside), p.inNamespace(p.prepareOutside), p.startOutside)
 	add(needsView && needsTemporal, p.connectView)
 	add(has(config.RoleAPI), p.watchSchedules)

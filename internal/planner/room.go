@@ -1,0 +1,75 @@
+package planner
+
+import "cmp"
+
+// room is what the surge leaves for new members.
+//
+// Members count against replicas plus surge until they are gone, so that the limit bounds the
+// instances that exist. Those stranded on a dead entry would thereby keep the Pool from filling up
+// elsewhere for as long as the outage lasts, so they count on their own entry only. There they still
+// stop a backend that loses its answers from collecting instances without limit.
+type room struct {
+	// free is the room on an entry that has no stranded members.
+	free int
+	// canaries is the same for members of an unproven template, which get one step of a rollout,
+	// also while the Pool is new or growing.
+	canaries int
+	// probesPass is true if some member is ready. Until then the fault may be ours, such as the
+	// workers' network, so members that are down take room everywhere and only one surge is tried.
+	probesPass bool
+}
+
+// on returns how many members an entry may gain.
+func (r room) on(e *entry) int { return min(r.free-e.stranded, r.canaries) }
+
+// countEntries derives the room and each entry's counts from the members.
+func (r *round) countEntries() {
+	r.room = room{free: r.target.Replicas + r.surge, canaries: maxMembers, probesPass: r.count((*Member).ready) > 0}
+	// A first ready member lifts the limit, so that minReady does not slow a Pool that is filling up.
+	if !r.proven && r.count(func(m *Member) bool { return m.ready() && r.entryOf(m) != nil }) == 0 {
+		r.room.canaries = cmp.Or(r.surge, r.unavailable)
+	}
+	for _, e := range r.entries {
+		*e = entry{SpreadEntry: e.SpreadEntry, EntryState: e.EntryState, want: e.want}
+	}
+	r.fillsElsewhere = 0
+	for i := range r.Members {
+		r.tally(&r.Members[i])
+	}
+}
+
+// tally adds a member to the counts.
+func (r *round) tally(m *Member) {
+	e := r.placeOf(m)
+	stranded := m.undeletable() || m.Stranded && r.room.probesPass
+	if !stranded {
+		r.room.free--
+	}
+	// A canary that has served holds no place, because it cannot be deleted before it is replaced.
+	if !stranded && r.entryOf(m) != nil && !m.Lost {
+		r.room.canaries--
+	}
+	switch {
+	case e != nil:
+		r.tallyOn(e, m, stranded)
+	case r.fills(m):
+		r.fillsElsewhere++
+	}
+}
+
+func (r *round) tallyOn(e *entry, m *Member, stranded bool) {
+	if r.current(m) {
+		e.current++
+		e.trying = e.trying || m.Trial
+	}
+	if r.fills(m) {
+		e.fills++
+	}
+	if stranded && m.mayHaveInstance() {
+		e.stranded++
+	}
+	if m.undeletable() {
+		e.undeletable++
+	}
+	e.vacant = e.vacant || m.Vacant
+}

@@ -1,0 +1,100 @@
+package planner
+
+import (
+	"fmt"
+	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+)
+
+// maxListingDelay is the age at which a ready member that is missing from Visibility is reported.
+const maxListingDelay = time.Minute
+
+// stalled returns a condition without a reason if nothing is in the way.
+func (r *round) stalled() v1.Condition {
+	c := v1.Condition{Type: v1.ConditionStalled}
+	for _, obstacle := range []func() (reason, message string){
+		r.unreadableSecret, r.missingListing, r.spentLimit, r.failingEntries, r.usedUpRoom,
+	} {
+		if c.Reason, c.Message = obstacle(); c.Reason != "" {
+			break
+		}
+	}
+	return c
+}
+
+func (r *round) unreadableSecret() (reason, message string) {
+	if r.target.SecretError == "" {
+		return "", ""
+	}
+	return v1.ReasonSecretUnreadable, r.target.SecretError
+}
+
+func (r *round) missingListing() (reason, message string) {
+	unlisted := r.count(func(m *Member) bool {
+		return m.unlisted() && (r.listingDown || r.reached(time.Unix(m.Created, 0).Add(maxListingDelay)))
+	})
+	// Without a surge, no member is deleted for a replacement that the gateways could not see.
+	cannotRoll := r.listingDown && r.surge == 0 && r.shortfall() > r.repairs()
+	switch {
+	case unlisted > 0:
+		return v1.ReasonVisibilityUnavailable, fmt.Sprintf(
+			"%d members work, but Temporal Visibility does not list them, so the gateways cannot use them", unlisted)
+	case !r.Listed || cannotRoll:
+		return v1.ReasonVisibilityUnavailable, "Temporal Visibility does not answer; the workers' logs have the error"
+	default:
+		return "", ""
+	}
+}
+
+func (r *round) spentLimit() (reason, message string) {
+	if r.shortfall() <= 0 || r.affordable(r.repairs()) > 0 {
+		return "", ""
+	}
+	reserved := ""
+	if left := r.createsLeft(); left > 0 {
+		reserved = fmt.Sprintf(", except for %d kept for repairs,", left)
+	}
+	return v1.ReasonCreateLimitReached, fmt.Sprintf(
+		"the limit of %d creates an hour is used up%s until %s; raise spec.maxCreatesPerHour to continue sooner",
+		r.createLimit(), reserved, r.nextAffordable().UTC().Format(time.RFC3339))
+}
+
+// failingEntries reports a Pool that needs members which only failing entries could give it. A trial
+// does not end that until it succeeds.
+func (r *round) failingEntries() (reason, message string) {
+	needed := r.shortfall() + r.count(func(m *Member) bool { return m.Trial && r.current(m) })
+	if needed <= 0 || r.openings(func(e *entry) bool { return !e.failing() }) > 0 {
+		return "", ""
+	}
+	for _, e := range r.entries {
+		if !e.failing() {
+			continue
+		}
+		if !r.room.probesPass && r.count(func(m *Member) bool { return m.live() && m.State == Unhealthy }) > 0 {
+			return e.Reason, e.Message + "; no member passes its probe, so the fault may be in the workers' network, " +
+				"the firewall or the probe target"
+		}
+		return e.Reason, e.Message
+	}
+	return "", ""
+}
+
+// usedUpRoom reports a Pool that needs members, and in which nothing under way will make room.
+func (r *round) usedUpRoom() (reason, message string) {
+	underWay := func(m *Member) bool { return m.Changing() || m.ready() && !r.counts(m) }
+	if r.shortfall() <= 0 || r.count(underWay) > 0 {
+		return "", ""
+	}
+	stuck, held := r.filter((*Member).undeletable), r.count((*Member).held)
+	switch {
+	case len(stuck) > 0:
+		return v1.ReasonWaitingForDeletes, fmt.Sprintf(
+			"%d members that cannot be deleted use up the surge, such as %s (%s)", len(stuck), stuck[0].Name, stuck[0].Problem)
+	case r.surge == 0 && held > 0:
+		return v1.ReasonWaitingForHolds, fmt.Sprintf(
+			"%d held members use up spec.rollout.maxUnavailable; resume them, or allow a surge", held)
+	default:
+		return "", ""
+	}
+}
