@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -23,6 +24,7 @@ type fakeFleet struct {
 	listed, stored []*v1.Proxy
 	banned         map[string]bool
 	findErr        error
+	onList         func(context.Context) error // optional
 
 	mu    sync.Mutex
 	calls []string
@@ -34,7 +36,10 @@ func (f *fakeFleet) log(format string, args ...any) {
 	f.calls = append(f.calls, fmt.Sprintf(format, args...))
 }
 
-func (f *fakeFleet) ProxiesSince(context.Context, time.Time) ([]*v1.Proxy, error) {
+func (f *fakeFleet) ProxiesSince(ctx context.Context, _ time.Time) ([]*v1.Proxy, error) {
+	if f.onList != nil {
+		return nil, f.onList(ctx)
+	}
 	return f.listed, nil
 }
 
@@ -99,6 +104,45 @@ func TestWatchMembers_ConfirmsWhatTheListingAloneSuggests(t *testing.T) {
 	require.Equal(t, "unknown", out.Reports[0].Name)
 	require.Equal(t, []string{"same", "unknown", "unlisted"}, out.Banned)
 	require.ElementsMatch(t, []string{"find unknown", "find ghost", "find unlisted", "find gone", "find reused"}, f.calls)
+}
+
+func TestWatchMembers_ReportsReadyMembersThatTheListingLacks(t *testing.T) {
+	t.Parallel()
+	a, b := member("a", "shop"), member("b", "shop")
+	f := &fakeFleet{listed: []*v1.Proxy{a}, stored: []*v1.Proxy{a, b}}
+	out, err := watch(t, f, WatchInput{Known: map[string]string{"a": digest(a), "b": digest(b)}, CheckListing: true})
+	require.NoError(t, err)
+	require.Len(t, out.Reports, 1)
+	require.Equal(t, "b", out.Reports[0].Name)
+	require.True(t, out.Reports[0].Unlisted)
+}
+
+func TestWatchMembers_DoesWithoutVisibilityAfterAnOutage(t *testing.T) {
+	t.Parallel()
+	for name, onList := range map[string]func(context.Context) error{
+		"fails": func(context.Context) error { return errors.New("unavailable") },
+		"hangs": func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := &fakeFleet{stored: []*v1.Proxy{member("a", "shop")}, onList: onList}
+			a := &Activities{Fleet: f, Instances: &instance.Activities{}}
+			in := WatchInput{Pool: shop, Known: map[string]string{"a": "", "gone": ""}, CheckListing: true}
+			if name == "fails" {
+				_, err := activitytest.Run[WatchResult](t, a.WatchMembers, in)
+				require.ErrorContains(t, err, "unavailable", "one failure is not an outage")
+				<-time.After(listingOutage)
+			}
+			out, err := activitytest.Run[WatchResult](t, a.WatchMembers, in)
+			require.NoError(t, err, name)
+			require.True(t, out.ListingDown && out.Reports[0].Unlisted, name)
+			require.Equal(t, []string{"gone"}, out.Gone, name)
+
+			in.CheckListing = false
+			_, err = activitytest.Run[WatchResult](t, a.WatchMembers, in)
+			require.ErrorContains(t, err, "listing the proxies", "Pool version 1 cannot do without")
+			<-time.After(listingTimeout) // for the abandoned listings
+		})
+	}
 }
 
 func TestWatchMembers_FailedLookupIsNotAbsence(t *testing.T) {

@@ -23,7 +23,7 @@ func (r *round) checkProven() {
 		parts = append(parts, e.Key, e.Revision)
 	}
 	template := hash(parts...)
-	proves := func(m *Member) bool { return r.entryOf(m) != nil && m.established() && m.State != Starting }
+	proves := func(m *Member) bool { return r.entryOf(m) != nil && m.established() }
 	if r.target.SecretError == "" && r.count(proves) > 0 {
 		r.Proven = template
 	}

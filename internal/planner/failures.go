@@ -64,7 +64,7 @@ func (r *round) reviewFailures() {
 // showsFailure reports whether some member of a failing entry still has, or tests, the fault.
 func (r *round) showsFailure(e *entry) bool {
 	return r.countOn(e.Key, func(m *Member) bool {
-		return m.undeletable() || m.failed() || m.live() && (m.Lost || m.Trial)
+		return m.undeletable() || m.failed() || m.Lost || m.live() && m.Trial
 	}) > 0
 }
 
@@ -81,21 +81,21 @@ func (r *round) checkShortLived(m *Member) {
 	if e == nil || m.State != Unhealthy || !time.Unix(m.DownAt, 0).Before(r.matureAt(m)) {
 		return
 	}
-	if m.Trial || r.successorsAreDown(e, m) {
+	switch {
+	case !m.Trial && time.Duration(m.Created-e.ShortLivedAt)*time.Second >= shortLife:
+		e.ShortLivedAt = r.now.Unix() // a first generation
+	case m.Trial || r.successorsAreDown(e, m):
 		lived := time.Duration(m.DownAt-m.Created) * time.Second
 		r.recordFailure(e, m, v1.ReasonMembersUnstable, fmt.Sprintf("became ready, but failed %s after its creation", lived))
 	}
-	e.ShortLivedAt = r.now.Unix()
 }
 
-// successorsAreDown reports whether m was created soon after the entry's last young member was lost,
-// and at least half of those created since then are down. In a large Pool two unrelated members
-// often die young.
+// successorsAreDown reports whether m was created after the entry's first generation was lost, and
+// at least half of such members are down. In a large Pool two unrelated members often die young.
 func (r *round) successorsAreDown(e *entry, m *Member) bool {
 	isSuccessor := func(m *Member) bool { return m.live() && m.Created >= e.ShortLivedAt }
-	soon := time.Duration(m.Created-e.ShortLivedAt)*time.Second < shortLife
 	down := r.countOn(e.Key, func(m *Member) bool { return isSuccessor(m) && m.down() })
-	return isSuccessor(m) && soon && 2*down >= r.countOn(e.Key, isSuccessor)
+	return isSuccessor(m) && 2*down >= r.countOn(e.Key, isSuccessor)
 }
 
 // checkOutages strands the lost members of each entry that is mostly down, and fails the entry. The

@@ -60,6 +60,8 @@ type Report struct {
 	Observation
 	Created time.Time `json:"created,omitzero"`
 	Message string    `json:"message,omitempty"` // explains Problem; may be left out
+	// Served is true if the member has been ready, as far as its Proxy tells.
+	Served bool `json:"served,omitempty"`
 }
 
 // Changes is the difference between a Pool's records and its members' proxies.
@@ -87,13 +89,13 @@ func ReportOf(p v1.Proxy, now time.Time) Report {
 			Name: p.Metadata.Name, UID: p.Metadata.UID, Retiring: retiring, Exit: cmp.Or(p.Status.EgressIP, p.Status.IP),
 			Revision: revisionOf(p.Spec, p.Metadata.Labels),
 		},
-		Created: p.Metadata.CreatedAt,
+		Created: p.Metadata.CreatedAt, Served: p.Status.Serving() && !p.Status.AwaitingProbe || p.Status.Replacements > 0,
 	}
 	if p.Status.SpecHash != "" {
 		r.Content = ContentHash(p.Status.SpecHash, p.Status.LoginDigest)
 	}
 	if _, adopted := p.Status.Condition(v1.ConditionAdopted); adopted { // marks store neither
-		r.Check, r.Settings = "", ""
+		r.Check, r.Settings, r.Served = "", "", true
 		r.Created = cmp.Or(p.Status.InstanceCreatedAt, r.Created)
 	}
 	r.classify(p, now)

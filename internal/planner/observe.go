@@ -30,11 +30,10 @@ func (r *round) observe(c Changes) {
 	r.addEvent("TakenBack", takenBack, "")
 }
 
-// takeBack returns the record of a member that the Pool did not know. Its past is unknown, so it is
-// assumed to have served unless it is failing.
+// takeBack returns the record of a member that the Pool did not know.
 func (r *round) takeBack(report Report) Member {
 	m := Member{Created: cmp.Or(report.Created, r.now).Unix(), ExitChecked: true}
-	if report.State != Failing {
+	if report.Served {
 		m.Stage = StageEstablished
 	}
 	return m
@@ -72,6 +71,9 @@ func (r *round) update(m *Member, report Report) {
 		m.DeleteSent = false
 	}
 	m.Observation = report.Observation
+	if report.Served && (m.State == Unhealthy || m.State == Held) { // it may have been ready between two polls
+		m.Stage = max(m.Stage, StageServed)
+	}
 	m.MaybeCreated = m.MaybeCreated || m.Problem == v1.ReasonTransientError
 	if e := r.entryOf(m); e != nil && m.live() && m.State == Failing {
 		r.recordFailure(e, m, m.Problem, report.Message)

@@ -123,6 +123,40 @@ func TestRollout_WithoutSurgeNeverExceedsReplicas(t *testing.T) {
 	require.Equal(t, 4, s.minReady, "a broken template costs only maxUnavailable")
 }
 
+func TestRollout_NoMemberGoesAheadOfAReplacementThatCannotBeCreated(t *testing.T) {
+	t.Parallel()
+	for name, obstruct := range map[string]func(*simulator){
+		"spending guard":    func(s *simulator) { s.spec.MaxCreatesPerHour = 5 },
+		"unreadable secret": func(s *simulator) { s.setSecret("", "unreadable") },
+		"failing entry": func(s *simulator) {
+			s.quota["a"] = 5
+			s.scale(6)
+			s.run(5 * time.Minute)
+			s.scale(5)
+		},
+	} {
+		spec := poolSpec(5)
+		spec.Rollout = noSurge
+		s := startReady(t, spec)
+		obstruct(s)
+		s.edit(func(spec *v1.PoolSpec) { spec.Rotation.MaxAge = "10m" })
+		s.run(30 * time.Minute)
+		require.Equal(t, 5, s.minReady, name)
+		require.NotEmpty(t, s.reason(v1.ConditionStalled), name)
+	}
+}
+
+func TestRollout_UsesMaxUnavailable(t *testing.T) {
+	t.Parallel()
+	spec := poolSpec(10)
+	spec.Rollout = v1.Rollout{MaxSurge: "1", MaxUnavailable: "3"}
+	s := startReady(t, spec)
+	s.rotate()
+	s.run(time.Hour)
+	require.Equal(t, 7, s.minReady)
+	s.requireComplete()
+}
+
 func TestRollout_FollowsSecrets(t *testing.T) {
 	t.Parallel()
 	s := newSimulator(t, poolSpec(4))
@@ -211,6 +245,26 @@ func TestExits_BannedExitIsRetriedThenReported(t *testing.T) {
 	require.Contains(t, c.Message, exit)
 }
 
+func TestExits_PreemptedMemberIsCheckedForBansOnly(t *testing.T) {
+	t.Parallel()
+	for _, banned := range []bool{false, true} {
+		s := startReady(t, poolSpec(3))
+		member, fresh := s.first(), s.exit
+		exit := member.Status.IP
+		s.banned[exit], s.exit = banned, func(n int) string {
+			if n == 4 {
+				return exit
+			}
+			return fresh(n)
+		}
+		member.preempt()
+		s.state, _ = Next(s.state, s.target(), s.changes(), s.now) // sees it without an instance
+		s.run(time.Hour)
+		s.requireComplete()
+		require.Equal(t, banned, member.deleting())
+	}
+}
+
 func TestExits_JustReleasedExitIsRetried(t *testing.T) {
 	t.Parallel()
 	for wait, creates := range map[time.Duration]int{2 * time.Minute: 2, releasedFor + 2*time.Minute: 1} {
@@ -283,7 +337,8 @@ func TestScale_RemovesUnreadyThenBannedThenOldest(t *testing.T) {
 		s.run(time.Minute)
 		byAge = append(byAge, s.proxies[s.state.Members[n-1].Name])
 	}
-	byAge[3].Status.Healthy, s.banned[byAge[2].Status.IP] = new(false), true
+	byAge[3].crashed, s.banned[byAge[2].Status.IP] = true, true
+	s.runUntilReady(2*time.Minute, 3)
 	for i, victim := range []*simProxy{byAge[3], byAge[2], byAge[0]} {
 		s.scale(3 - i)
 		s.run(step)
@@ -373,16 +428,6 @@ func TestSpread_ReplacesDudOnEntryAtItsMax(t *testing.T) {
 	require.Len(t, s.creates, 2)
 }
 
-func TestStuckDeletes_UseUpTheSurgeAndAreReported(t *testing.T) {
-	t.Parallel()
-	s := startReady(t, poolSpec(8))
-	s.blocked["a"] = v1.ReasonTransientError
-	s.edit(func(spec *v1.PoolSpec) { spec.Template.Spec.Provider = "b" })
-	s.run(time.Hour)
-	require.Len(t, s.proxies, 10)
-	require.Equal(t, v1.ReasonWaitingForDeletes, s.reason(v1.ConditionStalled))
-}
-
 func TestSpendingGuard_LimitsCreatesInAnyHour(t *testing.T) {
 	t.Parallel()
 	spec := poolSpec(10)
@@ -426,6 +471,46 @@ func TestTakeBack_KeepsAdoptedMembers(t *testing.T) {
 	s.requireComplete()
 	require.Empty(t, s.creates)
 	require.Equal(t, "example.com:443", s.first().Spec.HealthCheck.Target)
+}
+
+func TestMigration_KeepsMembersThatServedUnderVersion1(t *testing.T) {
+	t.Parallel()
+	s := startReady(t, poolSpec(3))
+	s.edit(func(spec *v1.PoolSpec) { spec.Template.Spec.Port, spec.Rollout.MinReady = brokenPort, "1h" })
+	s.first().preempt()
+	s.offline = true
+	s.run(2 * time.Minute)
+	s.state.Format, s.state.Listed = 0, false
+	for i, m := range s.state.Members {
+		s.state.Members[i] = Member{Observation: m.Observation, Created: m.Created, ExitChecked: m.State == Starting && m.served()}
+	}
+	s.listingDown = true
+	s.continueAsNew()
+	s.run(time.Minute)
+	require.Empty(t, s.deletes)
+	require.True(t, s.state.Listed)
+	require.Equal(t, 3, newRound(s.state, s.target(), s.now).count((*Member).established))
+}
+
+func TestRecord_HoldsOnlyWhatChanged(t *testing.T) {
+	t.Parallel()
+	member := func(name string, created int64) Member {
+		return Member{Observation: Observation{Name: name}, Created: created}
+	}
+	before := State{Members: []Member{member("a", 1), member("b", 1), member("c", 1)}, Released: []Release{{"x", 1}, {"y", 2}}}
+	after := State{
+		Members: []Member{member("b", 2), member("c", 1), member("d", 1)}, Released: []Release{{"y", 2}, {"z", 3}}, Named: 4,
+	}
+	const stored = `{"plan": {"more": true}, "forgotten": ["a"], "expired": 1, "state": {"named": 4,
+		"members": [{"name": "b", "entry": "", "template": "", "created": 2}, {"name": "d", "entry": "", "template": "", "created": 1}],
+		"released": [{"exit": "z", "at": 3}]}}`
+	raw, err := json.Marshal(NewRecord(before, after, Plan{More: true}))
+	require.NoError(t, err)
+	require.JSONEq(t, stored, string(raw))
+	var record Record
+	require.NoError(t, json.Unmarshal([]byte(stored), &record))
+	require.Equal(t, after, record.Apply(before))
+	require.Equal(t, "a", before.Members[0].Name)
 }
 
 func TestNext_PlansNothingFromIncompleteChanges(t *testing.T) {

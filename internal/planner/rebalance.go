@@ -24,11 +24,8 @@ func (r *round) rebalance() {
 	}
 }
 
-// destination returns the entry that a moved member would go to once there is room, or nil. There
-// will be none on an entry whose stranded members use up the surge.
-func (r *round) destination() *entry {
-	return r.place(false, func(e *entry) bool { return e.stranded < max(r.surge, 1) })
-}
+// destination returns the entry that a moved member would go to once there is room, or nil.
+func (r *round) destination() *entry { return r.place(false, r.getsRoom) }
 
 // cancelMove keeps a member whose replacement has failed, or would land on its own entry.
 func (r *round) cancelMove() {

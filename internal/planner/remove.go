@@ -87,7 +87,8 @@ func (r *round) removeReady() {
 // can be created, on entries without failures. A surge can test a new template at no cost, so none
 // of it is expected to work until one has.
 func (r *round) expected() int {
-	if r.surge > 0 && !r.proven || r.listingDown {
+	untested := r.surge > 0 && !r.proven
+	if untested || r.listingDown || r.target.SecretError != "" {
 		return 0
 	}
 	underWay := r.count(func(m *Member) bool {

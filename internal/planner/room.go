@@ -22,6 +22,10 @@ type room struct {
 // on returns how many members an entry may gain.
 func (r room) on(e *entry) int { return min(r.free-e.stranded, r.canaries) }
 
+// getsRoom reports whether an entry can have room in a full Pool, once the replacements under way
+// are over. It cannot if its stranded members use up the surge.
+func (r *round) getsRoom(e *entry) bool { return e.stranded < max(r.surge, 1) }
+
 // countEntries derives the room and each entry's counts from the members.
 func (r *round) countEntries() {
 	r.room = room{free: r.target.Replicas + r.surge, canaries: maxMembers, probesPass: r.count((*Member).ready) > 0}
@@ -31,6 +35,7 @@ func (r *round) countEntries() {
 	}
 	for _, e := range r.entries {
 		*e = entry{SpreadEntry: e.SpreadEntry, EntryState: e.EntryState, want: e.want}
+		e.works = !e.failing() && r.countOn(e.Key, (*Member).ready) > 0
 	}
 	r.fillsElsewhere = 0
 	for i := range r.Members {
@@ -41,12 +46,13 @@ func (r *round) countEntries() {
 // tally adds a member to the counts.
 func (r *round) tally(m *Member) {
 	e := r.placeOf(m)
-	stranded := m.undeletable() || m.Stranded && r.room.probesPass
+	entryIsDead := r.room.probesPass && (e == nil || !e.works)
+	stranded := m.undeletable() || m.Stranded && entryIsDead
 	if !stranded {
 		r.room.free--
 	}
-	// A canary that has served holds no place, because it cannot be deleted before it is replaced.
-	if !stranded && r.entryOf(m) != nil && !m.Lost {
+	// A canary that is lost or held tests nothing, and the Pool may not delete it to try another.
+	if !stranded && r.entryOf(m) != nil && !m.Lost && !m.held() {
 		r.room.canaries--
 	}
 	switch {

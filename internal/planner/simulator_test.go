@@ -12,16 +12,24 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// brokenPort is the port of a template whose instances never pass a probe.
-const brokenPort = 666
+// The ports of faulty templates.
+const (
+	brokenPort = 666 // its instances never pass a probe
+	dyingPort  = 667 // its instances die after diesAfter
+	diesAfter  = 5 * time.Minute
+)
 
 // step is the simulator's resolution.
 const step = 10 * time.Second
 
+// NextFunc is the signature of Next.
+type NextFunc func(State, Target, Changes, time.Time) (State, Plan)
+
 // simulator runs the planner against simulated proxies. Like the workflow, it plans only after a
-// change or at WakeAt. It checks the surge, the budget and each entry's max at every plan.
+// change or at WakeAt. It checks the rules in rules_test.go at every step.
 type simulator struct {
 	t       require.TestingT
+	next    NextFunc
 	now     time.Time
 	spec    v1.PoolSpec
 	state   State
@@ -32,6 +40,11 @@ type simulator struct {
 	boot        time.Duration
 	quota       map[string]int    // instances by provider; unlimited if absent
 	blocked     map[string]string // the reason with which a provider's calls fail
+	dead        map[string]bool   // providers whose proxies do not answer
+	undeletable map[string]bool   // providers whose deletes alone fail
+	offline     bool              // the workers reach no proxy
+	targetDown  bool              // probes are inconclusive
+	listingDown bool
 	exit        func(n int) string
 	banned      map[string]bool // by exit
 	secret      string
@@ -40,11 +53,17 @@ type simulator struct {
 	creates, deletes []time.Time
 	instances        int // ever created
 	minReady         int // since the last run began
+	sawListingDown   bool
 }
 
 type simProxy struct {
 	v1.Proxy
-	readyAt, goneAt time.Time
+	readyAt, goneAt     time.Time
+	heldUntil, listedAt time.Time
+	crashed             bool
+	listed              bool      // the gateways know it as ready
+	served              bool      // they ever have
+	downAt              time.Time // since when one that has served is out of service
 }
 
 func poolSpec(replicas int, providers ...string) v1.PoolSpec {
@@ -57,7 +76,8 @@ func poolSpec(replicas int, providers ...string) v1.PoolSpec {
 
 func newSimulator(t require.TestingT, spec v1.PoolSpec) *simulator {
 	s := &simulator{
-		t: t, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), proxies: map[string]*simProxy{}, boot: 30 * time.Second,
+		t: t, next: Next, now: time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC),
+		proxies: map[string]*simProxy{}, boot: 30 * time.Second, dead: map[string]bool{}, undeletable: map[string]bool{},
 		quota: map[string]int{}, blocked: map[string]string{}, banned: map[string]bool{},
 		exit: func(n int) string { return fmt.Sprintf("10.0.%d.%d", n/256, n%256) },
 	}
@@ -103,12 +123,17 @@ func (s *simulator) run(d time.Duration) {
 		for _, name := range s.names() {
 			s.advance(s.proxies[name])
 		}
+		if s.now.Second() == 0 {
+			s.healthRound()
+		}
+		s.list()
 		changes := s.changes()
 		due := !s.plan.WakeAt.IsZero() && !s.now.Before(s.plan.WakeAt)
-		if s.woken || s.plan.More || due || len(changes.Reports)+len(changes.Gone) > 0 {
-			s.woken = false
+		if s.woken || s.plan.More || due || s.sawListingDown != s.listingDown || len(changes.Reports)+len(changes.Gone) > 0 {
+			s.woken, s.sawListingDown = false, s.listingDown
 			s.round(changes)
 		}
+		s.checkStatus()
 		s.minReady = min(s.minReady, s.ready())
 	}
 }
@@ -124,10 +149,17 @@ func (s *simulator) count(match func(*simProxy) bool) (n int) {
 	return n
 }
 
-func (p *simProxy) ready() bool {
-	_, usable := v1.EndpointOf(p.Proxy)
-	return usable
+// usable is v1.EndpointOf without the endpoint, which would take a third of the simulation's time.
+func (p *simProxy) usable() bool {
+	s := &p.Status
+	return s.Serving() && !s.Held && !s.AwaitingProbe && (s.Healthy == nil || *s.Healthy)
 }
+
+func (p *simProxy) ready() bool { return p.usable() && p.listed }
+
+func (p *simProxy) deleting() bool { return p.Status.Phase == v1.PhaseDeleting }
+
+func (p *simProxy) held() bool { return p.Status.Held && !p.deleting() }
 
 func (s *simulator) ready() int { return s.count((*simProxy).ready) }
 
@@ -142,39 +174,8 @@ func (s *simulator) readyOn() map[string]int {
 	return counts
 }
 
-func (s *simulator) advance(p *simProxy) {
-	status, provider := &p.Status, p.Spec.Provider
-	fail := func(conditionType, reason string) {
-		status.SetCondition(s.now, v1.Condition{Type: conditionType, Reason: reason, Message: "refused by " + provider})
-	}
-	switch {
-	case status.Phase == v1.PhaseDeleting && s.blocked[provider] != "":
-		fail(v1.ConditionDeleting, s.blocked[provider])
-	case status.Phase == v1.PhaseDeleting:
-		if !s.now.Before(p.goneAt) {
-			delete(s.proxies, p.Metadata.Name)
-		}
-	case status.ProviderID == "" && s.blocked[provider] != "":
-		fail(v1.ConditionProvisioned, s.blocked[provider])
-	case status.ProviderID == "" && s.outOfQuota(provider):
-		fail(v1.ConditionProvisioned, v1.ReasonQuotaExceeded)
-	case status.ProviderID == "":
-		s.instances++
-		status.Phase, status.ProviderID, status.Conditions, status.Healthy = v1.PhaseRunning, p.Metadata.Name, nil, nil
-		status.IP, status.AwaitingProbe, status.Since, status.SpecHash = s.exit(s.instances), true, s.now, s.secret
-		p.readyAt = s.now.Add(s.boot)
-	case !s.now.Before(p.readyAt) && p.Spec.Port != brokenPort:
-		status.AwaitingProbe = false
-	}
-}
-
-func (s *simulator) outOfQuota(provider string) bool {
-	limit, limited := s.quota[provider]
-	used := s.count(func(p *simProxy) bool { return p.Spec.Provider == provider && p.Status.ProviderID != "" })
-	return limited && used >= limit
-}
-
 func (s *simulator) changes() (c Changes) {
+	c.ListingDown = s.listingDown
 	known := map[string]Observation{}
 	for _, m := range s.state.Members {
 		if known[m.Name] = m.Observation; s.proxies[m.Name] == nil {
@@ -183,7 +184,8 @@ func (s *simulator) changes() (c Changes) {
 	}
 	for _, name := range s.names() {
 		r := ReportOf(s.proxies[name].Proxy, s.now)
-		if r.Observation != known[name] {
+		r.Unlisted = s.listingDown && r.State == Ready
+		if old, recorded := known[name]; r.Observation != old && (recorded || !s.listingDown) {
 			c.Reports = append(c.Reports, r)
 		}
 		if s.banned[r.Exit] {
@@ -201,31 +203,35 @@ func (s *simulator) target() Target {
 	return t
 }
 
+// round passes the outcome through a Record, as the workflow does.
 func (s *simulator) round(changes Changes) {
-	ready := s.ready()
-	s.state, s.plan = Next(s.state, s.target(), changes, s.now)
+	before := s.snapshot()
+	after, plan := s.next(s.state, s.target(), changes, s.now)
+	s.state, s.plan = NewRecord(s.state, after, plan).Apply(s.state), plan
+	require.True(s.t, slices.Equal(after.Members, s.state.Members) && slices.Equal(after.Released, s.state.Released))
 	s.execute()
-
-	surge, unavailable := s.spec.Rollout.Limits(s.spec.Size())
-	held := s.count(func(p *simProxy) bool { return p.Status.Held && p.Status.Phase != v1.PhaseDeleting })
-	require.GreaterOrEqual(s.t, s.ready(), min(ready, s.spec.Size()-unavailable-held), "availability")
-	if len(s.plan.Create) > 0 {
-		mayHaveInstance := s.count(func(p *simProxy) bool {
-			return p.Status.Phase != v1.PhaseDeleting || p.Status.ProviderID != ""
-		})
-		require.LessOrEqual(s.t, mayHaveInstance, s.spec.Size()+surge, "surge")
-	}
-	for _, a := range s.plan.Create {
-		s.requireWithinMax(a.Entry)
-	}
+	s.checkDeletes(before)
+	s.checkCreates(before)
 }
 
-func (s *simulator) requireWithinMax(index int) {
-	r := newRound(s.state, s.target(), s.now)
-	r.countEntries()
-	if e := r.entries[index]; e.Max > 0 {
-		require.LessOrEqual(s.t, e.current, e.Max, "max of %s", e.Provider)
+// runUntil runs until done holds, and returns how long that took.
+func (s *simulator) runUntil(limit time.Duration, done func() bool) time.Duration {
+	start, minReady := s.now, s.ready()
+	for !done() {
+		if s.now.Sub(start) >= limit {
+			require.Failf(s.t, "rule 2: no recovery", "ready: %v; status: %+v", s.readyOn(), s.plan.Status)
+			break
+		}
+		s.run(step)
+		minReady = min(minReady, s.minReady)
 	}
+	s.minReady = minReady
+	return s.now.Sub(start)
+}
+
+// runUntilReady runs until n members are ready.
+func (s *simulator) runUntilReady(limit time.Duration, n int) {
+	s.runUntil(limit, func() bool { return s.ready() == n })
 }
 
 func (s *simulator) execute() {
@@ -233,8 +239,11 @@ func (s *simulator) execute() {
 	for _, a := range s.plan.Create {
 		require.NotContains(s.t, s.proxies, a.Name)
 		p := &simProxy{Proxy: v1.Proxy{
-			Metadata: v1.Metadata{Name: a.Name, UID: "uid-" + a.Name, Labels: s.spec.Template.Labels, CreatedAt: s.now},
-			Spec:     s.spec.Template.MemberSpec(entries[a.Entry]), Status: v1.ProxyStatus{Phase: v1.PhasePending},
+			Metadata: v1.Metadata{
+				Namespace: "default", Name: a.Name, UID: "uid-" + a.Name, Pool: "shop",
+				Labels: s.spec.Template.Labels, CreatedAt: s.now,
+			},
+			Spec: s.spec.Template.MemberSpec(entries[a.Entry]), Status: v1.ProxyStatus{Phase: v1.PhasePending},
 		}}
 		s.proxies[a.Name], s.creates = p, append(s.creates, s.now)
 	}
@@ -245,7 +254,7 @@ func (s *simulator) execute() {
 	}
 	for _, m := range s.state.Members {
 		if p := s.proxies[m.Name]; m.Leaving && p != nil && p.Status.Phase != v1.PhaseDeleting {
-			if p.ready() {
+			if p.served && p.Status.Serving() {
 				p.goneAt = s.now.Add(p.Spec.DrainTimeout.Or(0))
 			}
 			p.Status.Phase, s.deletes = v1.PhaseDeleting, append(s.deletes, s.now)
@@ -261,6 +270,14 @@ func (s *simulator) continueAsNew() {
 	require.NoError(s.t, json.Unmarshal(raw, &s.state))
 }
 
+// restart terminates the Pool's workflow and applies the Pool again. Its clocks start anew.
+func (s *simulator) restart() {
+	s.state, s.creates, s.woken = State{}, nil, true
+	for _, p := range s.proxies {
+		p.downAt = time.Time{}
+	}
+}
+
 // reason returns the reason of a condition, or "" if there is none.
 func (s *simulator) reason(conditionType string) string {
 	c, _ := s.plan.Status.Condition(conditionType)
@@ -273,6 +290,7 @@ func (s *simulator) requireComplete() {
 	require.Equal(s.t, v1.ReasonComplete, s.reason(v1.ConditionProgressing), "%+v", s.plan.Status)
 	require.Empty(s.t, s.reason(v1.ConditionStalled))
 	require.Len(s.t, s.proxies, n)
+	require.Zero(s.t, s.plan.Status.StrandedReplicas)
 	require.Equal(s.t, n, s.count(func(p *simProxy) bool {
 		return p.ready() && p.Spec.Port == s.spec.Template.Spec.Port && maps.Equal(p.Metadata.Labels, s.spec.Template.Labels)
 	}))

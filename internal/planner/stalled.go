@@ -64,7 +64,7 @@ func (r *round) spentLimit() (reason, message string) {
 // does not end that until it succeeds.
 func (r *round) failingEntries() (reason, message string) {
 	needed := r.shortfall() + r.count(func(m *Member) bool { return m.Trial && r.current(m) })
-	if needed <= 0 || r.openings(func(e *entry) bool { return !e.failing() }) > 0 {
+	if needed <= 0 || r.openings(func(e *entry) bool { return !e.failing() && r.getsRoom(e) }) > 0 {
 		return "", ""
 	}
 	for _, e := range r.entries {

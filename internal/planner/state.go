@@ -57,7 +57,7 @@ type EntryState struct {
 	Reason   string    `json:"reason,omitempty"`
 	Message  string    `json:"message,omitempty"`
 	RetryAt  time.Time `json:"retryAt,omitzero"`
-	// ShortLivedAt is the Unix time at which a young member was last lost.
+	// ShortLivedAt is the Unix time at which the latest series of young members began to be lost.
 	ShortLivedAt int64 `json:"shortLivedAt,omitempty"`
 	// Reused counts consecutive new members whose exit was banned or just released.
 	Reused int `json:"reused,omitempty"`

@@ -72,9 +72,6 @@ func (r *round) establish(m *Member, e *entry) {
 // trackUnready reports whether the member has just been lost.
 func (r *round) trackUnready(m *Member) bool {
 	m.ReadyAt = 0
-	if m.State == Unhealthy { // it was ready between two polls
-		m.Stage = max(m.Stage, StageServed)
-	}
 	if !m.served() || m.Lost {
 		return false
 	}

@@ -312,3 +312,34 @@ func TestDecideAll_DefersReplacementsWithoutASlot(t *testing.T) {
 	full := constraints{Policy: policy, Counts: counts(50, 50), Usable: true, NoSlot: true}
 	require.Empty(t, decide(candidate{Do: feedbackact.ActionHold}, full).Refused, "a hold needs no slot")
 }
+
+// Three members of one Pool are slow. Their provider has many other proxies.
+func TestDecideAll_HoldsMembersWithinTheirPoolsBudget(t *testing.T) {
+	t.Parallel()
+	keys := []string{"default/shop-a", "default/shop-b", "default/shop-c"}
+	for name, tc := range map[string]struct {
+		pools    []feedbackact.PoolCapacity
+		olderRun bool
+		held     int
+	}{
+		"two to spare":  {pools: []feedbackact.PoolCapacity{{Holds: 9}, {Members: keys, Holds: 2}}, held: 2},
+		"none to spare": {pools: []feedbackact.PoolCapacity{{Members: keys}}},
+		"unknown pool":  {},
+		"older run":     {olderRun: true, held: 3},
+	} {
+		s := &State{Policy: Policy{Budget: 6, Floor: 80}, Cases: map[string]Case{}, unbudgetedHolds: tc.olderRun}
+		var candidates []candidate
+		for _, name := range []string{"shop-a", "shop-b", "shop-c"} {
+			member := feedbackact.Accused{Provider: "gcp", Namespace: "default", Name: name}
+			candidates = append(candidates, candidate{member, feedbackact.ActionHold, 5})
+		}
+		decisions := s.decideAll(epoch, candidates, feedbackact.Capacity{
+			Providers: map[string]feedbackact.Counts{"gcp": {Total: 50, Usable: 50}},
+			There:     keys, Members: keys, Pools: tc.pools,
+		})
+		require.Len(t, s.Acts, tc.held, name)
+		for _, d := range decisions[tc.held:] {
+			require.Equal(t, feedbackact.RefusedPool, d.Refused, name)
+		}
+	}
+}

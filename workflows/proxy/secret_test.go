@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
@@ -85,4 +86,32 @@ func TestSecret_UnchangedApplyDoesNotRetry(t *testing.T) {
 		f.update(UpdateDelete, "delete", Why{})
 	})
 	f.runToEnd()
+}
+
+func TestSecret_EditInPlaceDoesNotReplaceAMember(t *testing.T) {
+	for name, tc := range map[string]struct {
+		olderWorker bool
+		want        []string
+	}{
+		"its Pool rolls the secret out": {false, []string{"old", "new"}},
+		"the replay of an older worker": {true, []string{"old", "new", "new"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newFixture(t)
+			if tc.olderWorker {
+				f.OnGetVersion("member-secrets-1", workflow.DefaultVersion, 1).Return(workflow.DefaultVersion)
+			}
+			f.spec.AuthRef, f.spec.HealthCheck.Disabled = f.writeSecret("login", "ann:old"), true
+			f.at(time.Hour, func() {
+				f.writeSecret("login", "ann:new")
+				f.spec.Deadlines.Delete = "1h"
+				f.applySpec()
+			})
+			f.at(2*time.Hour, f.replace)
+			f.deleteAt(3 * time.Hour)
+			f.ExecuteWorkflow(WorkflowType, Input{State: &State{Spec: f.spec, Pool: "shop", Generation: 1}})
+			require.NoError(t, f.GetWorkflowError())
+			require.Equal(t, tc.want, f.passwords())
+		})
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -30,7 +31,31 @@ type poolFixture struct {
 	*fixture
 	spec        v1.PoolSpec
 	portsClosed atomic.Bool
+	fleet       *faultyFleet
 	peak        atomic.Int64 // the most instances that have existed at once
+}
+
+// faultyFleet injects faults into the calls of a Pool's activities.
+type faultyFleet struct {
+	fleet.Members
+	beforeApply func()
+	listFails   atomic.Bool
+	frozen      atomic.Pointer[[]*v1.Proxy] // the listing, while Visibility answers but indexes nothing
+}
+
+func (f *faultyFleet) ApplyMember(ctx context.Context, p v1.Proxy) error {
+	f.beforeApply()
+	return f.Members.ApplyMember(ctx, p)
+}
+
+func (f *faultyFleet) ProxiesSince(ctx context.Context, t time.Time) ([]*v1.Proxy, error) {
+	if f.listFails.Load() {
+		return nil, fleet.ErrUnavailable
+	}
+	if frozen := f.frozen.Load(); frozen != nil {
+		return *frozen, nil
+	}
+	return f.Members.ProxiesSince(ctx, t)
 }
 
 func newPoolFixture(t *testing.T, replicas int) *poolFixture {
@@ -41,6 +66,7 @@ func newPoolFixture(t *testing.T, replicas int) *poolFixture {
 func poolOn(fx *fixture, replicas int) *poolFixture {
 	p := &poolFixture{fixture: fx, spec: v1.PoolSpec{Replicas: &replicas, Template: v1.PoolTemplate{Spec: spec}}}
 	p.spec.Template.Spec.DrainTimeout = "0s"
+	p.fleet = &faultyFleet{Members: fleet.MembersOf(fx.Client), beforeApply: func() {}}
 	fx.backend.After(providers.OpCreate, func(context.Context) error {
 		for n, peak := int64(len(fx.backend.Instances())), p.peak.Load(); n > peak && !p.peak.CompareAndSwap(peak, n); {
 			peak = p.peak.Load()
@@ -53,7 +79,7 @@ func poolOn(fx *fixture, replicas int) *poolFixture {
 // start starts a worker with the activities that Pools need.
 func (p *poolFixture) start() (stop func()) {
 	p.activities = append(p.activities,
-		&members.Activities{Instances: p.instances(), Fleet: fleet.MembersOf(p.Client)},
+		&members.Activities{Instances: p.instances(), Fleet: p.fleet},
 		&healthact.Activities{
 			Instances: p.instances(), Prober: &probe.Prober{Dial: p.dial},
 			TargetOf: func(string) probe.Target { return probe.Target{} },
@@ -111,6 +137,14 @@ func (p *poolFixture) awaitPool(condition func(v1.Pool) bool) (got v1.Pool) {
 		require.True(c, condition(got), "%+v", got.Status)
 	}, waitFor, tick)
 	return got
+}
+
+func (p *poolFixture) awaitStalled(reason string) v1.Pool {
+	p.t.Helper()
+	return p.awaitPool(func(got v1.Pool) bool {
+		c, _ := got.Status.Condition(v1.ConditionStalled)
+		return c.Reason == reason
+	})
 }
 
 // awaitComplete waits until the Pool has settled and its old members are gone.

@@ -1,0 +1,148 @@
+package planner
+
+import (
+	"time"
+
+	"github.com/egressfleet/egressfleet/activities/probe"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/healthrule"
+)
+
+// advance does what a member's workflow and its provider would do in one step.
+func (s *simulator) advance(p *simProxy) {
+	if !p.heldUntil.IsZero() && !s.now.Before(p.heldUntil) {
+		p.Status.Held, p.heldUntil = false, time.Time{}
+	}
+	switch {
+	case p.deleting():
+		s.advanceDelete(p)
+	case p.Status.ProviderID == "":
+		s.advanceCreate(p)
+	case p.Status.AwaitingProbe && s.verdict(p).Passed():
+		p.Status.AwaitingProbe = false
+		s.setHealth(p, true)
+	}
+}
+
+func (s *simulator) refuse(p *simProxy, conditionType, reason string) {
+	p.Status.SetCondition(s.now, v1.Condition{Type: conditionType, Reason: reason, Message: "refused by " + p.Spec.Provider})
+}
+
+func (s *simulator) advanceDelete(p *simProxy) {
+	switch provider := p.Spec.Provider; {
+	case s.blocked[provider] != "":
+		s.refuse(p, v1.ConditionDeleting, s.blocked[provider])
+	case s.undeletable[provider] && p.Status.ProviderID != "":
+		s.refuse(p, v1.ConditionDeleting, v1.ReasonPermanentError)
+	case !s.now.Before(p.goneAt):
+		delete(s.proxies, p.Metadata.Name)
+	}
+}
+
+func (s *simulator) advanceCreate(p *simProxy) {
+	switch provider, status := p.Spec.Provider, &p.Status; {
+	case s.blocked[provider] != "":
+		s.refuse(p, v1.ConditionProvisioned, s.blocked[provider])
+	case s.outOfQuota(provider):
+		s.refuse(p, v1.ConditionProvisioned, v1.ReasonQuotaExceeded)
+	default:
+		s.instances++
+		status.Phase, status.ProviderID, status.Conditions, status.Healthy = v1.PhaseRunning, p.Metadata.Name, nil, nil
+		status.IP, status.AwaitingProbe, status.Since, status.SpecHash = s.exit(s.instances), true, s.now, s.secret
+		p.readyAt, p.crashed = s.now.Add(s.boot), false
+	}
+}
+
+func (s *simulator) outOfQuota(provider string) bool {
+	limit, limited := s.quota[provider]
+	used := s.count(func(p *simProxy) bool { return p.Spec.Provider == provider && p.Status.ProviderID != "" })
+	return limited && used >= limit
+}
+
+// preempt takes a member's instance away. The member creates another.
+func (p *simProxy) preempt() {
+	if !p.deleting() {
+		p.Status = v1.ProxyStatus{Phase: v1.PhasePending, Held: p.Status.Held, Replacements: p.Status.Replacements}
+		if p.served {
+			p.Status.Replacements++
+		}
+	}
+}
+
+// lose makes a provider's API and all of its proxies unreachable, or brings them back.
+func (s *simulator) lose(provider string, lost bool) {
+	if s.blocked[provider], s.dead[provider] = "", lost; lost {
+		s.blocked[provider] = v1.ReasonTransientError
+	}
+}
+
+// verdict is the result of probing p now.
+func (s *simulator) verdict(p *simProxy) probe.Verdict {
+	died := p.Spec.Port == dyingPort && s.now.Sub(p.readyAt) >= diesAfter
+	runs := !s.now.Before(p.readyAt) && p.Spec.Port != brokenPort && !died && !p.crashed
+	switch {
+	case !runs || s.dead[p.Spec.Provider] || s.offline:
+		return probe.Verdict{Reason: v1.ReasonUnreachable}
+	case s.targetDown:
+		return probe.Verdict{Reason: v1.ReasonInconclusive}
+	default:
+		return probe.Verdict{Reason: v1.ReasonHealthy}
+	}
+}
+
+func (s *simulator) setHealth(p *simProxy, healthy bool) {
+	c := v1.Condition{Type: v1.ConditionHealthy, Status: v1.ConditionTrue, Reason: v1.ReasonHealthy}
+	if !healthy {
+		c.Status, c.Reason = v1.ConditionFalse, v1.ReasonUnreachable
+	}
+	p.Status.Healthy = &healthy
+	p.Status.SetCondition(s.now, c)
+}
+
+// healthRound makes the decisions of a real round: the thresholds, the replacement rule and the breaker.
+func (s *simulator) healthRound() {
+	tallies := map[string]probe.Tally{}
+	var overdue []*simProxy
+	for _, p := range s.proxies {
+		if !p.Status.Serving() {
+			continue
+		}
+		before := probe.HealthUnknown
+		if healthy := p.Status.Healthy; healthy != nil {
+			before = map[bool]probe.Health{true: probe.HealthHealthy, false: probe.HealthUnhealthy}[*healthy]
+		}
+		v := s.verdict(p)
+		ruling, _ := probe.Judge(before, []probe.Verdict{v, v, v}, probe.DefaultThresholds())
+		tally := tallies[p.Spec.Provider]
+		tally.Add(ruling)
+		tallies[p.Spec.Provider] = tally
+		if _, due := healthrule.OverdueSince(p.Proxy, ruling, s.now); due && healthrule.Replaceable(p.Proxy) {
+			overdue = append(overdue, p)
+		}
+		if ruling.Changed && !p.Status.AwaitingProbe {
+			s.setHealth(p, ruling.Health == probe.HealthHealthy)
+		}
+	}
+	for _, p := range overdue {
+		if !tallies[p.Spec.Provider].BreakerOpen() {
+			p.retire()
+		}
+	}
+}
+
+// list updates what the gateways know. They learn of no new member while Visibility is down.
+func (s *simulator) list() {
+	for _, p := range s.proxies {
+		if !p.listed {
+			p.listedAt = s.now
+		}
+		p.listed = p.usable() && (p.listed || !s.listingDown)
+		p.served = p.served || p.listed || p.Status.Serving() && !p.Status.AwaitingProbe && !p.usable()
+		switch {
+		case p.usable() || p.Status.Held:
+			p.downAt = time.Time{}
+		case p.served && p.downAt.IsZero():
+			p.downAt = s.now
+		}
+	}
+}
