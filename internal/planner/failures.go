@@ -50,12 +50,12 @@ func (r *round) recordFailure(e *entry, m *Member, reason, message string) {
 // reviewFailures ends the waits when the Pool wakes or grows, and forgets a failure that nothing has
 // confirmed for a long time.
 func (r *round) reviewFailures() {
-	r.grown, r.Wanted = r.target.Replicas > r.Wanted, r.target.Replicas
+	r.growth, r.Wanted = r.target.Replicas-r.Wanted, r.target.Replicas
 	for _, e := range r.entries {
 		if e.failing() && !r.showsFailure(e) && r.reached(e.RetryAt.Add(maxEntryBackoff)) {
 			e.clearFailures()
 		}
-		if r.grown {
+		if r.growth > 0 {
 			e.endWait(r.now)
 		}
 	}

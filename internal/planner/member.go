@@ -60,6 +60,7 @@ const (
 	CauseRebalance  Cause = "rebalancing"
 	CauseFailed     Cause = "did not become ready"
 	CauseScaledDown Cause = "scaled down"
+	CauseSurplus    Cause = "no longer needed"
 )
 
 // Changing reports whether the member's state is expected to change soon.

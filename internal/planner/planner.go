@@ -48,7 +48,7 @@ type round struct {
 	entryIndex         map[string]int // by Revision.Entry
 	banned             map[string]bool
 	listingDown        bool
-	grown              bool // more replicas are wanted than in the last plan
+	growth             int  // how many more replicas are wanted than in the last plan
 	proven             bool // a member of the wanted template has been established
 	room               room
 	// fillsElsewhere counts the members that fill a place on entries that the spread no longer has.

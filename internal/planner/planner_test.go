@@ -344,6 +344,7 @@ func TestScale_RemovesUnreadyThenBannedThenOldest(t *testing.T) {
 		s.run(step)
 		require.Equal(t, v1.PhaseDeleting, victim.Status.Phase, i)
 		require.Len(t, s.deletes, i+1)
+		require.Equal(t, victim.Metadata.Name+": scaled down", s.plan.Events[0].Detail)
 	}
 }
 

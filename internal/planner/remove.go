@@ -18,6 +18,10 @@ import (
 // removeSurplus deletes current members beyond the replicas, the least useful first. There is a
 // surplus after a scale-down, and when a member recovers while its replacement is starting.
 func (r *round) removeSurplus() {
+	cause := CauseSurplus
+	if r.growth < 0 {
+		cause = CauseScaledDown
+	}
 	for _, match := range []func(*Member) bool{
 		func(m *Member) bool { return !m.served() && !m.held() },
 		func(m *Member) bool { return !m.ready() && !m.held() },
@@ -27,7 +31,7 @@ func (r *round) removeSurplus() {
 	} {
 		if surplus := -r.shortfall(); surplus > 0 {
 			candidates := r.filter(func(m *Member) bool { return r.current(m) && match(m) })
-			r.remove(r.victims(candidates, surplus), CauseScaledDown)
+			r.remove(r.victims(candidates, surplus), cause)
 		}
 	}
 }

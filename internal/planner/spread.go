@@ -59,7 +59,7 @@ func (r *round) opening(e *entry) int {
 // created and cannot even be deleted is a standing test of the provider, so there is no trial beside
 // it, except for a Pool that has just woken or grown.
 func (r *round) trials(e *entry) int {
-	if e.trying || e.vacant && !r.grown || !r.reached(e.RetryAt) {
+	if e.trying || e.vacant && r.growth <= 0 || !r.reached(e.RetryAt) {
 		return 0
 	}
 	return 1
