@@ -134,7 +134,7 @@ clean-tree:
 
 ##@ Slow suites (.ci/full installs their dependencies)
 
-test-upgrade: tool-temporal ## upgrade a running fleet from the last release
+test-upgrade: tool-temporal ## upgrade running fleets from every release
 	$(TEST_TOOLS) -run '^TestUpgrade_' ./testsuite/e2e
 
 test-install: tool-temporal build ## run a fleet after make install, from an archive and after go install
@@ -271,10 +271,18 @@ release-notes: ## print the changelog section for VERSION=v1.2.3
 licences: ## check dependency licences and write bin/THIRD_PARTY_LICENCES
 	@tools/release.sh licences
 
-compat-record: clean-tree compat ## make HEAD the baseline of `make compat`
+RELEASES := testsuite/e2e/testdata/releases
+compat-record: new-version clean-tree compat ## record HEAD as release VERSION=v1.2.3 for `make compat` and `make test-upgrade`
 	COMPAT_RECORD=1 go test -count=1 -run '^TestCompat_' $(COMPAT)
 	cp api/openapi.yaml testsuite/compat/testdata/openapi.yaml
 	git rev-parse HEAD >testsuite/compat/testdata/release
+	echo "$(VERSION:v%=%) $$(git rev-parse HEAD)" >>$(RELEASES)
+
+new-version:
+	@echo "$(VERSION)" | grep -Eqx 'v?[0-9]+\.[0-9]+\.[0-9]+' || \
+	{ echo 'VERSION: "$(VERSION)" is not a version; name the release, such as VERSION=v1.2.3' >&2; exit 1; }
+	@! cut -d' ' -f1 $(RELEASES) | grep -Fqx "$(VERSION:v%=%)" || \
+	{ echo "VERSION: $(VERSION) is already in $(RELEASES); name a new release" >&2; exit 1; }
 
 # Tools, built into bin/.
 

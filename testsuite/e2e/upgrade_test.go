@@ -6,9 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -17,7 +14,6 @@ import (
 	"go.temporal.io/sdk/client"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/testsuite/compat"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/workflows/feedback"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
@@ -25,8 +21,12 @@ import (
 
 func TestUpgrade_KeepsProxiesHoldAndBan(t *testing.T) {
 	t.Parallel()
+	forReleasesSince(t, firstRelease, testKeepsProxiesHoldAndBan)
+}
+
+func testKeepsProxiesHoldAndBan(t *testing.T, from release) {
 	f := newDevFixture(t)
-	f.Bin = buildRelease(t)
+	f.Bin = from.build(t)
 	dev := f.StartDev()
 	temporal := f.DialTemporal()
 	names := []string{"plain", "held", "banned"}
@@ -56,7 +56,9 @@ func TestUpgrade_KeepsProxiesHoldAndBan(t *testing.T) {
 
 	f.Bin = bin
 	dev = f.StartDev()
-	f.starter("delete", "pool", "sample", "--force", "--wait") // the release had no sample Pool
+	if from.version == firstRelease { // it had no sample Pool, so this tree has just added one
+		f.starter("delete", "pool", "sample", "--force", "--wait")
+	}
 	unchanged := func(c *assert.CollectT) { require.Equal(c, before, f.snapshot(c, names)) }
 	require.EventuallyWithT(t, unchanged, fleettest.Timeout, fleettest.Tick, "after replaying the released histories")
 	for _, name := range names {
@@ -125,20 +127,4 @@ func continueAsNew(t *testing.T, temporal client.Client, name string) {
 		require.Len(c, d.PendingActivities, 1)
 		require.Equal(c, "AwaitChange", d.PendingActivities[0].ActivityType.Name)
 	}, fleettest.Timeout, fleettest.Tick)
-}
-
-// buildRelease builds the last release and returns the directory of its binaries. A
-// shallow clone fetches the commit first.
-func buildRelease(t *testing.T) string {
-	t.Helper()
-	const script = `
-		git cat-file -e "$1^{commit}" || git fetch --depth 1 origin "$1"
-		git archive "$1" | tar -x -C "$2"
-		make -C "$2" tool-temporal build`
-	dir := t.TempDir()
-	cmd := exec.CommandContext(t.Context(), "sh", "-ec", script, "sh", compat.Release(t), dir)
-	cmd.Dir, cmd.Env = "../..", append(os.Environ(), "MAKEFLAGS=")
-	out, err := cmd.CombinedOutput()
-	require.NoError(t, err, "building the release: %s", out)
-	return filepath.Join(dir, "bin")
 }
