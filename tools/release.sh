@@ -120,10 +120,11 @@ check() {
 	echo "release: binaries=2 builds=2 different=0"
 }
 
-# notes prints the changelog section headed "## $VERSION".
+# notes prints the changelog section headed "## $VERSION". Headings have no leading v.
 notes() {
-	text=$(awk -v version="${VERSION-}" '/^## / {on = $2 == version; next} on && (started += NF)' CHANGELOG.md)
-	[ -n "$text" ] || die "VERSION: CHANGELOG.md has no notes for \"${VERSION-}\"; use one of its headings, such as Unreleased"
+	heading=${VERSION-}
+	text=$(awk -v version="${heading#v}" '/^## / {on = $2 == version; next} on && (started += NF)' CHANGELOG.md)
+	[ -n "$text" ] || die "VERSION: CHANGELOG.md has no notes for \"${VERSION-}\"; use the heading of a section that is not empty, such as 0.1.0"
 	echo "$text"
 }
 

@@ -10,7 +10,7 @@ import (
 func TestCompat_CommandLine(t *testing.T) {
 	t.Parallel()
 	root := NewCommand(Streams{}, Deps{})
-	root.Use = "starter" // the name in the release
+	root.Use = "starter" // its name in 0.1.0
 	names := compat.CommandNames(root)
 	for name, code := range map[string]int{
 		"ok": exitOK, "failure": exitFailure, "usage": exitUsage, "not found": exitNotFound, "conflict": exitConflict,

@@ -64,7 +64,7 @@ const (
 	WorkerPackage = "./worker/egressfleet-worker"
 )
 
-// formerNames maps a main package to the name of its program in the last release.
+// formerNames maps a main package to the name of its program in release 0.1.0.
 var formerNames = map[string]string{CLIPackage: "starter", WorkerPackage: "worker"}
 
 // Build compiles main packages into the existing directory dir, for suites that do not rely on

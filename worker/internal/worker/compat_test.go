@@ -10,7 +10,7 @@ import (
 func TestCompat_CommandLine(t *testing.T) {
 	t.Parallel()
 	root := NewCommand(Run)
-	root.Use = "worker" // the name in the release
+	root.Use = "worker" // its name in 0.1.0
 	names := compat.CommandNames(root)
 	for name, code := range map[string]int{"ok": exitOK, "failure": exitFailure, "usage": exitUsage} {
 		names = append(names, fmt.Sprintf("exit %d: %s", code, name))
