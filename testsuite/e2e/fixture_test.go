@@ -2,7 +2,9 @@ package e2e
 
 import (
 	"context"
+	"encoding/pem"
 	"fmt"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"testing"
@@ -84,6 +86,12 @@ func (f *fixture) writeProviders(names ...string) {
 		text += "- {name: " + name + ", type: local, local: {dir: " + f.InstanceDir + "}}\n"
 	}
 	f.Write("providers.yaml", text)
+}
+
+// trust makes later commands accept the certificate of a probe target.
+func (f *fixture) trust(target *httptest.Server) {
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: target.Certificate().Raw})
+	f.Setenv("SSL_CERT_FILE", f.Write("ca.pem", string(certificate)))
 }
 
 // providers returns an empty list if the request fails.

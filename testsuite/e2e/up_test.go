@@ -1,7 +1,6 @@
 package e2e
 
 import (
-	"encoding/pem"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -23,7 +22,14 @@ type folderFixture struct {
 
 func newFolderFixture(t *testing.T, initArgs ...string) folderFixture {
 	t.Helper()
+	return newFolderFixtureOf(t, bin, initArgs...)
+}
+
+// newFolderFixtureOf is like newFolderFixture, but uses the programs in binDir.
+func newFolderFixtureOf(t *testing.T, binDir string, initArgs ...string) folderFixture {
+	t.Helper()
 	f := folderFixture{newDevFixture(t), fmt.Sprintf("127.0.0.1:%d", fleettest.Port(t))}
+	f.Bin = binDir
 	f.Setenv("EGRESSFLEET_GATEWAY_PORT", strings.TrimPrefix(f.gateway, "127.0.0.1:"))
 	f.InstanceDir = f.Path("state/instances")
 	f.starter(append([]string{"init"}, initArgs...)...)
@@ -111,8 +117,7 @@ func TestUp_ProbesCloudProxiesAndDownLeavesNothing(t *testing.T) {
 	t.Parallel()
 	target := startSite(t, true)
 	f := newFolderFixture(t, "--provider", "gcp", "--health-target", target.Listener.Addr().String())
-	f.Setenv("SSL_CERT_FILE", f.Write("ca.pem", string(pem.EncodeToMemory(
-		&pem.Block{Type: "CERTIFICATE", Bytes: target.Certificate().Raw}))))
+	f.trust(target)
 	cloud := fmt.Sprintf("127.0.0.1:%d", fleettest.Port(t))
 	fleettest.Start(t, f.Command("gcefaked", "-guests", "-listen", cloud, "-task", "200ms")).
 		WaitUntil(func() bool { return fleettest.Listening(cloud) })

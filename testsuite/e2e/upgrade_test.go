@@ -77,6 +77,34 @@ func testKeepsProxiesHoldAndBan(t *testing.T, from release) {
 	dev.Interrupt()
 }
 
+func TestUpgrade_OpensFleetFolder(t *testing.T) {
+	t.Parallel()
+	forReleasesSince(t, firstWithFolders, testOpensFleetFolder)
+}
+
+func testOpensFleetFolder(t *testing.T, from release) {
+	site := startSite(t, true)
+	f := newFolderFixtureOf(t, from.build(t), "--provider", "local", "--health-target", site.Listener.Addr().String())
+	f.trust(site)
+	up := f.StartFleet("up")
+	f.starter("scale", "default", "--replicas", "3", "--wait")
+	up.Interrupt()
+	instances := f.Instances()
+	require.Len(t, instances, 3)
+
+	f.Bin = bin
+	up = f.StartFleet("up")
+	require.Contains(t, f.starter("timeline", "pool", "default"), "from 2 to 3", "the worker replays the history")
+	require.Contains(t, f.starter("get", "pools"), "3/3", "pool.yaml is not applied again")
+	require.Contains(t, fetch(t, f.poolURL(f.Read("token")), site), "hello", "the token and the login work")
+	require.Equal(t, instances, f.Instances())
+
+	f.starter("down")
+	require.NoError(t, up.Wait())
+	require.Empty(t, f.Instances())
+	require.NoFileExists(t, f.Path("state/temporal.db"))
+}
+
 // fleetSnapshot is what an upgrade must not change.
 type fleetSnapshot struct {
 	Proxies           []v1.Proxy
