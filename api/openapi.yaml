@@ -1790,8 +1790,8 @@ components:
           description: |
             Of a proxy: `Provisioned`, `Healthy`, `Held`, `Deleting`, `OpenProxy`, `Adopted`, `ReplacementPending`,
             `ReplacementStopped`, or `Retiring` on a member that waits for its Pool to replace it. Of a Pool:
-            `Available`, `Progressing`, `Stalled`, `SpreadDegraded`, `ExitsReused`, `Idle` or `Deleting`. More may
-            be added.
+            `Available`, `Progressing`, `Stalled`, `SpreadDegraded`, `MembersStranded`, `MaxAgeExceeded`,
+            `ExitsReused`, `Idle` or `Deleting`. More may be added.
           example: Provisioned
         status: { $ref: '#/components/schemas/ConditionStatus' }
         reason:
@@ -1956,6 +1956,11 @@ components:
         max:
           description: Limits the entry's share; 0 means no limit. A surge may exceed it.
           allOf: [{ $ref: '#/components/schemas/Replicas' }]
+        standby:
+          type: boolean
+          description: |
+            Gives the entry members only while the others cannot fill the Pool. At least one entry must not be a
+            standby.
       x-go-type: v1.SpreadEntry
       x-go-type-import: *v1
 
@@ -1972,7 +1977,7 @@ components:
 
     Rollout:
       type: object
-      description: Limits how members are replaced. The two limits must not both be 0.
+      description: Limits how members are replaced. `maxSurge` and `maxUnavailable` must not both be 0.
       additionalProperties: false
       properties:
         maxSurge:
@@ -1985,6 +1990,11 @@ components:
             How far a replacement may take the ready members below the replicas. A percentage rounds down. The
             default is 0.
           allOf: [{ $ref: '#/components/schemas/IntOrPercent' }]
+        minReady:
+          description: |
+            How long a new member must stay ready before it replaces another, or completes a rollout. It gets
+            traffic meanwhile. At most 24h, and less than `rotation.maxAge`. The default is 0.
+          allOf: [{ $ref: '#/components/schemas/Duration' }]
       x-go-type: v1.Rollout
       x-go-type-import: *v1
 
@@ -2057,6 +2067,11 @@ components:
         deletingReplicas:
           type: integer
           description: Members that are draining or being deleted.
+        strandedReplicas:
+          type: integer
+          description: |
+            Members that are down with most of their spread entry, or whose instance cannot be deleted; absent if
+            there are none. Each is also in `replicas` or `deletingReplicas`.
         distinctExitIPs:
           type: integer
           description: The number of different exit IPs among the ready members.
@@ -2088,7 +2103,7 @@ components:
         readyReplicas: { type: integer }
         reason:
           type: string
-          description: Present while new members fail here.
+          description: Present while members fail here.
           example: QuotaExceeded
         message: { type: string }
         retryAt:

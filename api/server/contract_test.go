@@ -2,7 +2,9 @@ package server_test
 
 import (
 	"encoding/json"
+	"maps"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +17,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/internal/web"
 	"github.com/egressfleet/egressfleet/api/server"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
 const contract = "../openapi.yaml"
@@ -40,6 +43,23 @@ func TestContract_IsValid(t *testing.T) {
 		if name != "DiscoveryFormat" && name != "ConditionStatus" && name != "Health" {
 			require.NotEmpty(t, schema.Value.Description, name)
 		}
+	}
+}
+
+// The schemas map to the types of api/v1 by name, so the generator cannot notice a missing field.
+func TestContract_DeclaresEveryPoolField(t *testing.T) {
+	t.Parallel()
+	schemas := loadContract(t).Components.Schemas
+	for _, value := range []any{
+		v1.PoolSpec{}, v1.SpreadEntry{}, v1.Rotation{}, v1.Rollout{}, v1.Idle{}, v1.PoolStatus{}, v1.SpreadStatus{},
+	} {
+		goType := reflect.TypeOf(value)
+		var fields []string
+		for field := range goType.Fields() {
+			name, _, _ := strings.Cut(field.Tag.Get("json"), ",")
+			fields = append(fields, name)
+		}
+		require.ElementsMatch(t, fields, slices.Collect(maps.Keys(schemas[goType.Name()].Value.Properties)), goType.Name())
 	}
 }
 

@@ -49,6 +49,19 @@ func sampleProxies() []v1.Proxy {
 
 func refreshed(s *fixture, t *testing.T) { s.server.Refresh(t.Context()) }
 
+// withStrandedShop adds a Pool that has failed over to its standby entry.
+func withStrandedShop(s *fixture, _ *testing.T) {
+	p := readyPool("default", "shop")
+	p.Spec.Spread = []v1.SpreadEntry{{Provider: "kvm"}, {Provider: "gcp", Standby: true}}
+	p.Spec.Rollout.MinReady = "2m"
+	p.Status.DeletingReplicas, p.Status.StrandedReplicas = 1, 1
+	p.Status.Conditions = append(p.Status.Conditions, v1.Condition{
+		Type: v1.ConditionMembersStranded, Status: v1.ConditionTrue, Reason: v1.ReasonDeletesFailing,
+		LastTransitionTime: epoch,
+	})
+	s.fleet.putPools(p)
+}
+
 // withShop adds a Pool with its member, and a member whose Pool is missing.
 func withShop(s *fixture, t *testing.T) {
 	s.fleet.putPools(readyPool("default", "shop"))
@@ -159,6 +172,8 @@ var goldenCases = map[string]testCall{
 
 	"pool put new":               {"PUT", shopPath, poolBody, nil, nil},
 	"pool put changed":           {"PUT", shopPath, poolBody, nil, withShop},
+	"pool put standby":           {"PUT", shopPath, standbyPoolBody, nil, nil},
+	"pool get stranded":          {"GET", shopPath, "", nil, withStrandedShop},
 	"pool put as proxy":          {"PUT", proxyA, `{"spec": {"replicas": 1}, "kind": "Pool"}`, nil, nil},
 	"pool get":                   {"GET", shopPath, "", nil, withShop},
 	"pool get not found":         {"GET", shopPath, "", nil, nil},

@@ -19,6 +19,9 @@ const (
 	shopPath     = "/v1/namespaces/default/pools/shop"
 	poolTemplate = `"template": {"labels": {"tier": "gold"}, "spec": {"provider": "gcp", "port": 3128}}`
 	poolBody     = `{"spec": {"replicas": 2, ` + poolTemplate + `}}`
+
+	standbyPoolBody = `{"spec": {"replicas": 2, "rollout": {"minReady": "2m"}, ` +
+		`"spread": [{}, {"provider": "kvm", "standby": true}], ` + poolTemplate + `}}`
 )
 
 // poolWrites holds one valid request for each write route.
@@ -58,6 +61,11 @@ func TestApplyPool_NamesInvalidField(t *testing.T) {
 		`"replicas": 1, "rotation": {"maxAge": "5s"}`:    {422, invalid, "spec.rotation.maxAge", "5s"},
 		`"replicas": 1, "spread": [{}, {"weight": "2"}]`: {400, wrongType, "spec.spread[1].weight", "2"},
 		`"replicas": 3, "spread": [{"max": 2}]`:          {422, invalid, "spec.replicas", "3"},
+
+		`"replicas": 1, "rollout": {"minReady": "2d"}`:   {422, invalid, "spec.rollout.minReady", "48h"},
+		`"replicas": 1, "rollout": {"minReady": 30}`:     {400, wrongType, "spec.rollout.minReady", "30"},
+		`"replicas": 1, "spread": [{"standby": true}]`:   {422, invalid, "spec.spread[0].standby", "true"},
+		`"replicas": 1, "spread": [{"standby": "true"}]`: {400, wrongType, "spec.spread[0].standby", "true"},
 	} {
 		s := newFixture()
 		require.Equal(t, want, parseError(t, s.do(t, "PUT", shopPath, `{"spec": {`+poolTemplate+`, `+members+`}}`)), members)

@@ -487,7 +487,7 @@ type Report = v1.Report
 // Reported The result of a report, and the next proxy. Fields may be added.
 type Reported = v1.Reported
 
-// Rollout Limits how members are replaced. The two limits must not both be 0.
+// Rollout Limits how members are replaced. `maxSurge` and `maxUnavailable` must not both be 0.
 type Rollout = v1.Rollout
 
 // Rotation Replaces members by age.

@@ -37,6 +37,23 @@ items:
 	require.ErrorContains(t, CheckUnique(append(all, all[2])), "is a duplicate")
 }
 
+func TestDecode_ReadsStandbyAndMinReady(t *testing.T) {
+	t.Parallel()
+	for _, standby := range []string{"true", `"true"`, "True", "yes"} {
+		all, err := Decode("f", strings.NewReader(`kind: Pool
+metadata: {name: a}
+spec:
+  replicas: 1
+  template: {spec: {port: 1}}
+  rollout: {minReady: 0.5d}
+  spread: [{provider: a, standby: "false"}, {provider: b, standby: `+standby+`}]
+`), "default")
+		require.NoError(t, err, standby)
+		require.Equal(t, []v1.SpreadEntry{{Provider: "a"}, {Provider: "b", Standby: true}}, all[0].Pool.Spec.Spread)
+		require.Equal(t, v1.Rollout{MinReady: "12h"}, all[0].Pool.Spec.Rollout)
+	}
+}
+
 func TestDecode_NamesFieldOfInvalidPool(t *testing.T) {
 	t.Parallel()
 	const valid = "kind: Pool\nmetadata: {name: a}\nspec: {replicas: 1, template: {spec: {provider: local, port: 1}}}"
@@ -53,6 +70,9 @@ func TestDecode_NamesFieldOfInvalidPool(t *testing.T) {
 		`spec.template.spec.port is required`:                {"port: 1", "port: 0"},
 		`spec.rollout.maxSurge: "1.5" is not valid`:          {"template", "rollout: {maxSurge: 1.5}, template"},
 		`spec.rollout.maxSurge: "half" is not valid`:         {"template", "rollout: {maxSurge: half}, template"},
+		`line 3: spec.rollout.minReady: "30" is not a`:       {"template", "rollout: {minReady: 30}, template"},
+		`line 3: spec.spread[0].standby: "true" is set`:      {"template", "spread: [{standby: true}], template"},
+		`line 3: spec.spread[0].standby: "maybe"`:            {"template", "spread: [{standby: maybe}], template"},
 		"are both 0": {"template", "rollout: {maxSurge: 0}, template"},
 		"spec.template.spec.cloudInit: is not a mapping": {"port: 1", "port: 1, cloudInit: hunter2"},
 	} {
