@@ -56,6 +56,7 @@ type Pool struct {
 type Spread struct {
 	Provider, Place string
 	Weight, Max     int
+	Standby         bool
 	Ready           Progress // of the entry's members
 	Problem         string
 	Retry           Moment
@@ -96,7 +97,7 @@ func poolConditionTone(c v1.Condition) Tone {
 		return Good
 	case c.Type == v1.ConditionStalled:
 		return Bad
-	case c.Type == v1.ConditionAvailable, c.Type == v1.ConditionSpreadDegraded, c.Type == v1.ConditionExitsReused:
+	case c.Type == v1.ConditionAvailable, slices.Contains(poolWarnings, c.Type):
 		return Warn
 	case c.Type == v1.ConditionProgressing && isTrue:
 		return Wait
@@ -116,7 +117,7 @@ func spreadOf(now time.Time, p v1.Pool) (rows []Spread) {
 		}
 		place := cmp.Or(e.Placement.Zone, e.Placement.Region) + " " + e.Placement.MachineType
 		rows = append(rows, Spread{
-			Provider: e.Provider, Place: strings.TrimSpace(place), Weight: e.Weight, Max: e.Max,
+			Provider: e.Provider, Place: strings.TrimSpace(place), Weight: e.Weight, Max: e.Max, Standby: e.Standby,
 			Ready: progressOf(s.ReadyReplicas, s.Replicas, Good), Problem: reasonText(s.Reason, s.Message),
 			Retry: momentOf(now, s.RetryAt),
 		})
@@ -131,6 +132,7 @@ func poolFacts(now time.Time, p v1.Pool) []Fact {
 	facts := []Fact{
 		{"Replicas", strconv.Itoa(spec.Size())},
 		{"Rollout limits", fmt.Sprintf("%d extra, %d unavailable", surge, unavailable)},
+		{"Minimum ready time", string(spec.Rollout.MinReady)},
 		{"Maximum age", string(spec.Rotation.MaxAge)},
 	}
 	if spec.Idle.After != "" {
@@ -176,6 +178,9 @@ func NewPoolAsk(viewer Viewer, p v1.Pool, action, key string) Ask {
 	a.Says = []string{
 		"This replaces its " + members + " with new ones. Old members drain before they are deleted.",
 		fmt.Sprintf("At any time, at most %d can be extra and %d unavailable.", surge, unavailable),
+	}
+	if minReady := p.Spec.Rollout.MinReady; minReady.Or(0) > 0 {
+		a.Says = append(a.Says, "A new member must stay ready for "+string(minReady)+" before it replaces an old one.")
 	}
 	return a
 }

@@ -87,6 +87,10 @@ func morePoolInputs() []Input {
 			ID: "maxUnavailable", Label: "Maximum unavailable", Example: "0",
 			Help: "Members that a rollout may leave unready.", paths: []string{"spec.rollout.maxUnavailable"},
 		},
+		{
+			ID: "minReady", Label: "Minimum ready time", Example: "2m",
+			Help: "How long a new member must stay ready before it replaces another.", paths: []string{"spec.rollout.minReady"},
+		},
 	}
 }
 
@@ -112,6 +116,7 @@ func ParsePool(form url.Values) (v1.Pool, error) {
 			Rotation: v1.Rotation{MaxAge: v1.Duration(get("maxAge"))}, Idle: v1.Idle{After: v1.Duration(get("idleAfter"))},
 			Rollout: v1.Rollout{
 				MaxSurge: v1.IntOrPercent(get("maxSurge")), MaxUnavailable: v1.IntOrPercent(get("maxUnavailable")),
+				MinReady: v1.Duration(get("minReady")),
 			},
 		},
 	}, cmp.Or(replicasErr, portErr, labelsErr, cloudInitErr, loginErr)

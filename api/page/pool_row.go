@@ -41,6 +41,7 @@ type PoolRow struct {
 	Rollout               string   // what the Pool is doing
 	RollingOut            bool     // Updated measures the progress
 	Deleting, Exits       int
+	Stranded              int
 	Providers             string
 	NextRotation          Moment
 	Problem               string // the most important failing condition, if any
@@ -94,7 +95,7 @@ func poolRowOf(now time.Time, p v1.Pool, gateway *url.URL, viewer Viewer) PoolRo
 		Rollout: rolloutText(p, progressing.Reason), Deleting: s.DeletingReplicas, Exits: s.DistinctExitIPs,
 		RollingOut:   progressing.Reason == v1.ReasonRollingOut && s.Phase != v1.PoolDeleting,
 		NextRotation: momentOf(now, s.NextRotationAt), Problem: poolProblem(s), Members: membersURL(namespace, name),
-		GatewayURL: proxyURL(gateway, viewer, poolUser(namespace, name)),
+		GatewayURL: proxyURL(gateway, viewer, poolUser(namespace, name)), Stranded: s.StrandedReplicas,
 	}
 	var providers []string
 	for _, e := range p.Spec.Entries() {
@@ -139,9 +140,15 @@ func poolPhaseBadge(phase v1.PoolPhase) Badge {
 	return b
 }
 
+// poolWarnings are the conditions that need attention although the Pool may be Ready, the most
+// urgent first.
+var poolWarnings = []string{
+	v1.ConditionSpreadDegraded, v1.ConditionMembersStranded, v1.ConditionMaxAgeExceeded, v1.ConditionExitsReused,
+}
+
 // poolProblem omits SharedExit, which describes a provider and has no fix.
 func poolProblem(s v1.PoolStatus) string {
-	kinds := []string{v1.ConditionStalled, v1.ConditionSpreadDegraded, v1.ConditionExitsReused}
+	kinds := append([]string{v1.ConditionStalled}, poolWarnings...)
 	if s.Phase == v1.PoolDegraded {
 		kinds = slices.Insert(kinds, 0, v1.ConditionAvailable)
 	}

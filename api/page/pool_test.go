@@ -2,6 +2,7 @@ package page_test
 
 import (
 	"net/url"
+	"strings"
 	"testing"
 	"time"
 
@@ -45,6 +46,8 @@ func TestPoolRow_DescribesRolloutAndProblem(t *testing.T) {
 		{v1.PoolReady, "Complete", "SpreadDegraded", "QuotaExceeded", "complete", "QuotaExceeded", "good"},
 		{v1.PoolReady, "Complete", "ExitsReused", "RetriesExhausted", "complete", "RetriesExhausted", "good"},
 		{v1.PoolReady, "Complete", "ExitsReused", "SharedExit", "complete", "", "good"},
+		{v1.PoolReady, "Complete", "MembersStranded", "DeletesFailing", "complete", "DeletesFailing", "good"},
+		{v1.PoolReady, "Rotating", "MaxAgeExceeded", "RotationBehind", "rotating", "RotationBehind", "good"},
 		{v1.PoolIdle, "Complete", "Idle", "Unused", "wakes to 8 on use", "", "off"},
 		{v1.PoolDeleting, "RollingOut", "", "", "deleting", "", "off"},
 	} {
@@ -71,6 +74,26 @@ func TestPool_MatchesSpreadStatusByPlace(t *testing.T) {
 			Ready: page.Progress{Count: 1, Total: 2, Tone: page.Good, Width: "50"},
 		},
 	}, page.NewPool(page.PoolInput{Pool: p}).Spread)
+}
+
+func TestPool_ShowsStandbyMinReadyAndStrandedMembers(t *testing.T) {
+	t.Parallel()
+	p := pool(map[string]string{
+		v1.ConditionMembersStranded: v1.ReasonEntryDown, v1.ConditionMaxAgeExceeded: v1.ReasonRotationBehind,
+	})
+	p.Spec.Spread = []v1.SpreadEntry{{}, {Provider: "kvm", Standby: true}}
+	p.Spec.Rollout.MinReady, p.Status.StrandedReplicas = "2m", 3
+	view := page.NewPool(page.PoolInput{Pool: p})
+	var html strings.Builder
+	require.NoError(t, view.Write(&html))
+	require.Contains(t, html.String(), "3 stranded")
+	require.Regexp(t, `(?s)Minimum ready time.{0,20}2m`, html.String())
+	require.Equal(t, 1, strings.Count(html.String(), "standby"))
+	require.Regexp(t, `<th scope="row">kvm .*standby`, html.String())
+	require.Contains(t, strings.Join(page.NewPoolAsk(page.Viewer{}, p, "rotate", "K").Says, " "), "ready for 2m")
+	for _, c := range view.Conditions {
+		require.Equal(t, page.Warn, c.Status.Tone, c.Type)
+	}
 }
 
 func TestPool_LimitsMemberRows(t *testing.T) {
@@ -127,7 +150,7 @@ func TestParsePool_ReadsEveryInput(t *testing.T) {
 	t.Parallel()
 	form, err := url.ParseQuery("name=+shop+&namespace=crawl&replicas=0&maxAge=1h&provider=gcp&port=3128" +
 		"&labels=team%3Dshop,+tier%3D&idleAfter=30m&region=eu&zone=eu-b&machineType=small&image=debian" +
-		"&cloudInit=init/squid&authRef=crawl/login/basic&maxSurge=50%25&maxUnavailable=1")
+		"&cloudInit=init/squid&authRef=crawl/login/basic&maxSurge=50%25&maxUnavailable=1&minReady=2m")
 	require.NoError(t, err)
 	view := page.NewPoolForm(page.Viewer{}, nil, "K", page.Submission{})
 	require.Len(t, form, len(view.Inputs)+len(view.More))
@@ -135,7 +158,7 @@ func TestParsePool_ReadsEveryInput(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, v1.Pool{Kind: v1.KindPool, Metadata: v1.Metadata{Namespace: "crawl", Name: "shop"}, Spec: v1.PoolSpec{
 		Replicas: new(0), Rotation: v1.Rotation{MaxAge: "1h"}, Idle: v1.Idle{After: "30m"},
-		Rollout: v1.Rollout{MaxSurge: "50%", MaxUnavailable: "1"},
+		Rollout: v1.Rollout{MaxSurge: "50%", MaxUnavailable: "1", MinReady: "2m"},
 		Template: v1.PoolTemplate{Labels: map[string]string{"team": "shop", "tier": ""}, Spec: v1.ProxySpec{
 			Provider: "gcp", Port: 3128,
 			Placement: v1.Placement{Region: "eu", Zone: "eu-b", MachineType: "small", Image: "debian"},

@@ -184,6 +184,8 @@ func TestPoolPage_ShowsErrorAtField(t *testing.T) {
 		{"editor", "zone=" + long, 422, "Zone"},
 		{"editor", "maxSurge=0", 422, `Maximum surge: "0"`},
 		{"editor", "maxUnavailable=most", 422, `Maximum unavailable: "most"`},
+		{"editor", "minReady=30", 422, `Minimum ready time: "30" is not a duration`},
+		{"editor", "minReady=2h&maxAge=1h", 422, `Minimum ready time: "2h" is not less than`},
 		{"editor", "authRef=ann:plum", 422, "Login secret is not a reference"},
 		{"editor", "cloudInit=other/init/squid", 422, `Cloud-init secret: "other"`},
 		{"crawl-only", "", 403, `Namespace: "default" is not allowed`},

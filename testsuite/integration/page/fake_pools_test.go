@@ -117,6 +117,30 @@ func (f *fakeFleet) withPools() *fakeFleet {
 	return f
 }
 
+// withStrandedPool adds a Pool that has failed over to its standby entry. It needs 25 proxies.
+func (f *fakeFleet) withStrandedPool() *fakeFleet {
+	p := f.addPool("crawl", "prices", 16, 24)
+	p.Spec.Rotation.MaxAge, p.Spec.Rollout.MinReady = "1h", "2m"
+	for i := range p.Spec.Spread {
+		p.Spec.Spread[i].Standby = true
+	}
+	const down = "2 of 2 members are down"
+	p.Spec.Spread = slices.Insert(p.Spec.Spread, 0, v1.SpreadEntry{Provider: "kvm-rack1"})
+	p.Status.Spread = slices.Insert(p.Status.Spread, 0, v1.SpreadStatus{
+		Provider: "kvm-rack1", Reason: v1.ReasonMembersUnhealthy, Message: down, RetryAt: f.now.Add(8 * time.Minute),
+	})
+	p.Status.DeletingReplicas, p.Status.StrandedReplicas = 2, 2
+	for _, c := range []v1.Condition{
+		{Type: v1.ConditionSpreadDegraded, Reason: v1.ReasonMembersUnhealthy, Message: "on kvm-rack1: " + down},
+		{Type: v1.ConditionMembersStranded, Reason: v1.ReasonDeletesFailing, Message: "kvm-rack1 does not delete 2 members"},
+		{Type: v1.ConditionMaxAgeExceeded, Reason: v1.ReasonRotationBehind, Message: "1 member is past maxAge"},
+	} {
+		c.Status = v1.ConditionTrue
+		setCondition(p, f.now, c)
+	}
+	return f
+}
+
 // addPool adds a settled Pool that owns the proxies at the given indexes.
 func (f *fakeFleet) addPool(namespace, name string, members ...int) *v1.Pool {
 	n := len(members)

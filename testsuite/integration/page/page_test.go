@@ -93,7 +93,7 @@ func eval[T any](t *testing.T, w *browser.Window, expression string) T {
 var lowContrastScript string
 
 func TestPage_LightDarkAndNarrow(t *testing.T) {
-	f := newFakeFleet(time.Now(), 47).withPools()
+	f := newFakeFleet(time.Now(), 47).withPools().withStrandedPool()
 	f.proxies[20].Metadata.Pool = "lost"
 	address := serve(t, f, nil)
 	backgrounds := map[bool]string{false: "rgb(246, 247, 249)", true: "rgb(17, 21, 26)"}
@@ -105,6 +105,7 @@ func TestPage_LightDarkAndNarrow(t *testing.T) {
 			"fleet": "/", "proxy": "/proxies/crawl/exit-002", "trouble": "/proxies/crawl/exit-006",
 			"delete": "/proxies/crawl/exit-002/delete", "nobody": "/proxies/crawl/nobody", "filtered": "/?phase=Blocked",
 			"pool": "/pools/crawl/shop", "stalled": "/pools/default/search", "create": "/pools/new",
+			"stranded": "/pools/crawl/prices",
 		} {
 			visit(t, w, address+path)
 			require.Equal(t, backgrounds[o.Dark],

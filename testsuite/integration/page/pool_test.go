@@ -38,6 +38,8 @@ func TestPoolPage_CreatesScalesRotatesAndDeletes(t *testing.T) {
 			press(t, w, "#name", "shop")
 			press(t, w, "#maxAge", "hourly")
 			press(t, w, "#provider", "pods")
+			press(t, w, ".more summary", kb.Enter)
+			press(t, w, "#minReady", "2m")
 			press(t, w, "#labels", "team=shop"+kb.Enter)
 			waitText(t, w, "#maxAge-note", `Maximum age: "hourly"`)
 			require.NoError(t, w.WaitFor("document.activeElement.matches('#maxAge[aria-invalid]')"))
@@ -47,7 +49,7 @@ func TestPoolPage_CreatesScalesRotatesAndDeletes(t *testing.T) {
 			created, err := f.GetPool(t.Context(), "default", "shop")
 			require.NoError(t, err)
 			require.Equal(t, v1.PoolSpec{
-				Replicas: new(3), Rotation: v1.Rotation{MaxAge: "1h"},
+				Replicas: new(3), Rotation: v1.Rotation{MaxAge: "1h"}, Rollout: v1.Rollout{MinReady: "2m"},
 				Template: v1.PoolTemplate{
 					Labels: map[string]string{"team": "shop"}, Spec: v1.ProxySpec{Provider: "pods", Port: 3128},
 				},
