@@ -103,9 +103,10 @@ func (x explainer) overdue(at time.Time) string {
 
 func (x explainer) help() string {
 	var all []string
+	editsSpec := false
 	if c, ok := x.primaryCondition(); ok {
 		text, _ := lookupReason(c.Type, c.Reason)
-		all = append(all, text.help)
+		all, editsSpec = append(all, text.help), text.editsSpec
 	}
 	for _, kind := range []string{
 		v1.ConditionHealthy, v1.ConditionReplacementStopped, v1.ConditionOpenProxy, v1.ConditionAdopted,
@@ -117,8 +118,11 @@ func (x explainer) help() string {
 			if kind == v1.ConditionAdopted && x.Metadata.Pool != "" {
 				text.help = "Apply its pool again; an unchanged template keeps the instance."
 			}
-			all = append(all, text.help)
+			all, editsSpec = append(all, text.help), editsSpec || text.editsSpec
 		}
+	}
+	if editsSpec && x.Metadata.Pool != "" && x.Status.Phase != v1.PhaseDeleting {
+		all = append(all, "Change its spec in its pool's spec.template or spec.spread; the pool reverts changes to a member.")
 	}
 	return strings.Join(nonEmpty(all...), " ")
 }
@@ -141,6 +145,8 @@ func (x explainer) healthOutlook() string {
 	case at.After(x.now):
 		return fmt.Sprintf("Unless it recovers, it may be replaced in %s, at %s UTC.",
 			formatDuration(at.Sub(x.now)), at.UTC().Format(time.DateTime))
+	case x.Metadata.Pool != "":
+		return "Its replacement is due. It may still recover until its pool has a ready replacement."
 	default:
 		return "Its replacement is due and is waiting for the provider's disruption budget."
 	}

@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -21,15 +22,15 @@ func OfPool(p v1.Pool, members []v1.Proxy, now time.Time) Explanation {
 			text = reasonText{why: "This CLI does not know the reason and may be older than the workers", quoteMessage: true}
 		}
 		why := fmt.Sprintf("%s (%s%s).", text.why, c.Reason, x.clock.since(c))
-		if text.quoteMessage {
+		if text.quoteMessage || c.Type == v1.ConditionDeleting && x.deletionIsStuck() {
 			why += quoted("Details", c.Message)
 		}
-		e.Why, next = append(e.Why, why), append(next, x.withName(text.help))
+		e.Why, next = append(e.Why, why), append(next, x.withName(x.advice(c, text.help)))
 	}
 	if p.Status.Phase == "" || p.Status.ObservedGeneration == 0 {
 		next = append(next, nextActionByPhase()[""])
 	}
-	e.Next = nonEmpty(slices.Concat(next, x.retries(), []string{x.unreadyMember(), x.rotation(), x.idle()})...)
+	e.Next = nonEmpty(slices.Concat(next, x.retries(), []string{x.exampleMember(), x.rotation(), x.idle()})...)
 	return e
 }
 
@@ -57,7 +58,7 @@ func (x poolExplainer) phase() string {
 }
 
 func (x poolExplainer) counts() string {
-	if x.Status.Phase == v1.PoolDeleting {
+	if x.deleting() {
 		return "It has " + plural(x.Status.Replicas+x.Status.DeletingReplicas, "member") + " left."
 	}
 	return "Members: " + summary.PoolProgress(x.Pool) + "."
@@ -74,8 +75,8 @@ func (x poolExplainer) conditions() (all []v1.Condition) {
 	}
 	stalled, isStalled := x.Status.Condition(v1.ConditionStalled)
 	for _, kind := range []string{
-		v1.ConditionStalled, v1.ConditionSpreadDegraded, v1.ConditionIdle, v1.ConditionAvailable,
-		v1.ConditionProgressing, v1.ConditionExitsReused,
+		v1.ConditionStalled, v1.ConditionSpreadDegraded, v1.ConditionMembersStranded, v1.ConditionMaxAgeExceeded,
+		v1.ConditionIdle, v1.ConditionAvailable, v1.ConditionProgressing, v1.ConditionExitsReused,
 	} {
 		c, ok := x.Status.Condition(kind)
 		repeated := isStalled && kind == v1.ConditionSpreadDegraded && c.Reason == stalled.Reason
@@ -86,9 +87,10 @@ func (x poolExplainer) conditions() (all []v1.Condition) {
 	return all
 }
 
-// withName fills in the placeholder POOL of a suggested command.
+// withName adds the Pool's name and namespace to the placeholders of a suggested command.
 func (x poolExplainer) withName(help string) string {
-	return strings.ReplaceAll(help, "POOL", x.Metadata.Name+namespaceFlag(x.Metadata))
+	flag := namespaceFlag(x.Metadata)
+	return strings.NewReplacer("POOL", x.Metadata.Name+flag, "MEMBER", "MEMBER"+flag).Replace(help)
 }
 
 func namespaceFlag(m v1.Metadata) string {
@@ -98,37 +100,80 @@ func namespaceFlag(m v1.Metadata) string {
 	return " -n " + m.Namespace
 }
 
+func (x poolExplainer) has(kind string) bool {
+	_, ok := x.Status.Condition(kind)
+	return ok
+}
+
+// reason returns "" if the condition is absent.
+func (x poolExplainer) reason(kind string) string {
+	c, _ := x.Status.Condition(kind)
+	return c.Reason
+}
+
+func (x poolExplainer) deleting() bool { return x.Status.Phase == v1.PoolDeleting }
+
+// canReplace reports whether the Pool has members to replace, and nothing that prevents it.
+func (x poolExplainer) canReplace() bool {
+	return x.Status.DesiredReplicas > 0 && !x.has(v1.ConditionStalled) && !x.deleting()
+}
+
+// canCreate reports whether the Pool would create a member on an entry whose backoff has ended.
+func (x poolExplainer) canCreate() bool {
+	switch x.reason(v1.ConditionStalled) {
+	case v1.ReasonCreateLimitReached, v1.ReasonSecretUnreadable, v1.ReasonWaitingForDeletes, v1.ReasonWaitingForHolds:
+		return false
+	default:
+		return x.Status.DesiredReplicas > 0 && !x.deleting()
+	}
+}
+
+func (x poolExplainer) limits() (surge, unavailable int) {
+	return x.Spec.Rollout.Limits(x.Status.DesiredReplicas)
+}
+
+// surgeCanGrow reports whether a higher maxSurge has any effect: the replicas limit it.
+func (x poolExplainer) surgeCanGrow() bool {
+	surge, _ := x.limits()
+	return surge < x.Status.DesiredReplicas
+}
+
+// longBackoff is the wait from which it is worth mentioning how to end it.
+const longBackoff = 5 * time.Minute
+
+// retries tells when each failing entry is tried again.
 func (x poolExplainer) retries() (all []string) {
+	if !x.canCreate() {
+		return nil
+	}
+	waitsLong := false
 	for _, s := range x.Status.Spread {
-		if s.Reason != "" && s.RetryAt.After(x.clock.now) && x.Status.Phase != v1.PoolDeleting {
-			all = append(all, "It tries one new member on "+s.Provider+x.clock.due(s.RetryAt)+".")
+		place := strings.Join(nonEmpty(s.Provider, cmp.Or(s.Placement.Zone, s.Placement.Region)), " ")
+		switch {
+		case s.Reason == "":
+		case x.surgeIsStuckOn(s):
+			all = append(all, "It tries no new member on "+place+" while members that cannot be deleted there use up the surge.")
+		case s.RetryAt.After(x.clock.now):
+			all = append(all, "It tries one new member on "+place+x.clock.due(s.RetryAt)+".")
+			waitsLong = waitsLong || s.RetryAt.Sub(x.clock.now) > longBackoff
 		}
+	}
+	if waitsLong {
+		all = append(all, x.withName(
+			`Once the cause is fixed, "egressfleet rotate POOL" ends the wait, but also replaces every member.`))
 	}
 	return all
 }
 
-// unreadyMember points to a member that holds the Pool back.
-func (x poolExplainer) unreadyMember() string {
-	deleting := x.Status.Phase == v1.PoolDeleting
-	for _, m := range x.members {
-		_, ready := v1.EndpointOf(m)
-		if reason := summary.Reason(m); !ready && reason != "" && deleting == (m.Status.Phase == v1.PhaseDeleting) {
-			return fmt.Sprintf("Member %s is %s (%s); see \"egressfleet explain %s%s\".",
-				m.Metadata.Name, m.Status.Phase, reason, m.Metadata.Name, namespaceFlag(m.Metadata))
-		}
-	}
-	return ""
-}
-
 func (x poolExplainer) rotation() string {
-	if x.Status.NextRotationAt.IsZero() || x.Status.Phase == v1.PoolDeleting {
+	if x.Status.NextRotationAt.IsZero() || !x.canReplace() || x.has(v1.ConditionMaxAgeExceeded) {
 		return ""
 	}
 	return "The next member is replaced for its age" + x.clock.due(x.Status.NextRotationAt) + "."
 }
 
 func (x poolExplainer) idle() string {
-	if x.Spec.Idle.After == "" || x.Asleep() || x.Status.Phase == v1.PoolDeleting {
+	if x.Spec.Idle.After == "" || x.Spec.Idle.Replicas >= x.Spec.Size() || x.Asleep() || x.deleting() {
 		return ""
 	}
 	return fmt.Sprintf("It shrinks to %s after %s without use.", plural(x.Spec.Idle.Replicas, "member"), x.Spec.Idle.After)

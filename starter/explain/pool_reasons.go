@@ -1,7 +1,7 @@
 package explain
 
 import (
-	"strings"
+	"maps"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
@@ -13,42 +13,61 @@ func lookupPoolReason(condition, reason string) (reasonText, bool) {
 	}
 	switch condition {
 	case v1.ConditionDeleting:
-		return reasonText{
-			why: "Deletion was requested", quoteMessage: reason != v1.ReasonInProgress,
-			help: "The pool is removed once its members have drained and are gone; " +
-				"\"egressfleet delete pool POOL --force\" ends the drains.",
-		}, true
+		return reasonText{why: "Deletion was requested", quoteMessage: reason != v1.ReasonInProgress}, true
 	case v1.ConditionStalled:
-		return memberFailure(reason, "New members fail", "Ready members keep serving.")
+		return memberFailure(reason)
 	case v1.ConditionSpreadDegraded:
-		return memberFailure(reason, "New members fail on one entry of spec.spread",
-			"The other entries fill in, and members move back once it recovers.")
+		text, known := memberFailure(reason)
+		text.why += " on an entry of spec.spread"
+		return text, known
 	default:
 		return reasonText{}, false
 	}
 }
 
-// memberFailure explains a reason of a member's Provisioned condition, or MembersNotReady.
-func memberFailure(reason, why, outlook string) (reasonText, bool) {
-	help, known := map[string]string{
-		v1.ReasonMembersNotReady: checkTemplate,
-		v1.ReasonNeverHealthy:    checkTemplate,
-		v1.ReasonQuotaExceeded:   "Raise the quota, or add another provider or placement to spec.spread.",
-		v1.ReasonPermanentError:  "Fix spec.template, or the provider's entry and credentials in the providers file.",
-		v1.ReasonProviderNotConfigured: "Correct the provider's name, or add it to the workers' providers file; " +
-			"\"egressfleet providers\" lists the loaded ones.",
-	}[reason]
-	if !known {
-		var member reasonText
-		member, known = provisioned()[reason]
-		help = member.help
+// memberFailure explains why members fail on an entry. The help of a single Proxy does not apply,
+// because a Pool has other fields and cannot be retried.
+func memberFailure(reason string) (reasonText, bool) {
+	if text, known := healthFailures()[reason]; known {
+		return text, true
 	}
-	return reasonText{why: why, quoteMessage: true, help: strings.TrimSpace(help + " " + outlook)}, known
+	_, known := provisioned()[reason]
+	return reasonText{why: "New members fail", quoteMessage: true, help: map[string]string{
+		v1.ReasonQuotaExceeded: "Raise the quota, or add another provider or placement to spec.spread.",
+		v1.ReasonPermanentError: "Fix spec.template or spec.spread, " +
+			"or the provider's entry and credentials in the providers file.",
+		v1.ReasonTransientError: `If this persists, test the backends with "egressfleet check run".`,
+		v1.ReasonProviderNotConfigured: "Correct the provider's name, or add it to the workers' providers file; " +
+			`"egressfleet providers" lists the loaded ones.`,
+		v1.ReasonCreateFailed:        "Check that the backend supports the placement in spec.template or spec.spread.",
+		v1.ReasonProvisioningTimeout: "Check the backend, and the console of a new member's instance.",
+		v1.ReasonNeverHealthy:        "Check the image and the template's cloud-init, then apply the fix.",
+		v1.ReasonForeignInstance:     `After "egressfleet delete MEMBER", the pool creates a member with another name.`,
+		v1.ReasonCloudInitUnknown:    "Apply the pool again, with the cloud-init.",
+	}[reason]}, known
 }
 
-const checkTemplate = "Check the template's cloud-init and port, and the firewall, then apply the fix."
+// healthFailures returns the reasons of members that have an instance but do not serve.
+func healthFailures() map[string]reasonText {
+	return map[string]reasonText{
+		v1.ReasonMembersNotReady: {
+			why: "New members do not become ready", quoteMessage: true,
+			help: "Check the template's cloud-init and port, the image and the firewall, then apply the fix.",
+		},
+		v1.ReasonMembersUnhealthy: {
+			why: "Most members are down", quoteMessage: true,
+			help: "Check that provider's network and firewall, or add another provider or placement to spec.spread.",
+		},
+		v1.ReasonMembersUnstable: {
+			why: "New members fail soon after their first probe", quoteMessage: true,
+			help: "Find what stops the proxy in the image or the cloud-init, then apply the fix or the previous template.",
+		},
+	}
+}
 
-// poolReasonTexts returns the texts by condition type and reason. POOL stands for the Pool's name.
+// poolReasonTexts returns the texts by condition type and reason. POOL stands for the Pool's name,
+// and MEMBER for a name that the user fills in. poolExplainer.advice adapts the help to the Pool's
+// state, and supplies any that is missing here.
 func poolReasonTexts() map[string]map[string]reasonText {
 	return map[string]map[string]reasonText{
 		v1.ConditionAvailable: {
@@ -57,12 +76,25 @@ func poolReasonTexts() map[string]map[string]reasonText {
 				help: "It replaces members that fail, are banned or are deleted.",
 			},
 			v1.ReasonTooFewReady: {
-				why:  "It has fewer ready members than spec.rollout requires",
-				help: "\"egressfleet get --pool POOL\" shows what each member is waiting for.",
+				why:  "It has too few ready members",
+				help: `"egressfleet get --pool POOL" shows the state of each member.`,
 			},
 		},
 		v1.ConditionProgressing: progressing(),
 		v1.ConditionStalled:     stalled(),
+		v1.ConditionMembersStranded: {
+			v1.ReasonDeletesFailing: {
+				why: "Members cannot be deleted, and may still be billed", quoteMessage: true,
+				help: deletesAreRetried + " " + skipMemberCleanup,
+			},
+			v1.ReasonEntryDown: {
+				why: "Members are down with most of their spread entry", quoteMessage: true,
+				help: "Members that are down stay, and may recover, until their replacements are ready.",
+			},
+		},
+		v1.ConditionMaxAgeExceeded: {
+			v1.ReasonRotationBehind: {why: "Members are well past spec.rotation.maxAge", quoteMessage: true},
+		},
 		v1.ConditionExitsReused: {
 			v1.ReasonSharedExit: {
 				why:  "Members share an exit IP, so replacing one does not change its address",
@@ -70,7 +102,7 @@ func poolReasonTexts() map[string]map[string]reasonText {
 			},
 			v1.ReasonRetriesExhausted: {
 				why: "New members keep getting exit IPs that are banned or were just released", quoteMessage: true,
-				help: "Add another region or provider to spec.spread, or run \"egressfleet rotate POOL\" later.",
+				help: "Add another region or provider to spec.spread.",
 			},
 		},
 		v1.ConditionIdle: {
@@ -82,6 +114,12 @@ func poolReasonTexts() map[string]map[string]reasonText {
 	}
 }
 
+const (
+	deletesAreRetried = "Failing deletions are retried at most five minutes apart, and finish once the provider works."
+	skipMemberCleanup = `Only if the backend is gone for good, "egressfleet delete MEMBER --skip-cleanup --reason WHY" ` +
+		"removes a member anyway."
+)
+
 func progressing() map[string]reasonText {
 	return map[string]reasonText{
 		v1.ReasonScaling: {
@@ -90,37 +128,45 @@ func progressing() map[string]reasonText {
 		},
 		v1.ReasonRollingOut: {
 			why:  "It is updating its members after a change of the template or a secret, or a rotate request",
-			help: "It replaces outdated members within spec.rollout; a higher maxSurge makes that faster.",
+			help: "It replaces outdated members within spec.rollout.",
 		},
 		v1.ReasonRotating: {
 			why:  "It is replacing members for their age, health, bans or exit IPs, or to restore the spread",
-			help: "\"egressfleet timeline pool POOL\" gives the cause of each replacement.",
+			help: `"egressfleet timeline pool POOL" gives the cause of each replacement.`,
 		},
 		v1.ReasonComplete: {
 			why:  "Every requested change has taken effect",
-			help: "\"egressfleet rotate POOL\" replaces every member now.",
+			help: `"egressfleet rotate POOL" replaces every member now.`,
 		},
 	}
 }
 
 func stalled() map[string]reasonText {
-	return map[string]reasonText{
-		v1.ReasonMembersNotReady: {
-			why: "New members do not become ready", quoteMessage: true, help: checkTemplate + " Ready members keep serving.",
-		},
+	all := map[string]reasonText{
 		v1.ReasonCreateLimitReached: {
 			why: "It has created as many members in the last hour as it may", quoteMessage: true,
-			help: "It continues within the hour. Check \"egressfleet timeline pool POOL\" for members that keep failing " +
-				"before you raise spec.maxCreatesPerHour.",
+			help: "It continues within the hour; rotation and rollouts leave up to a fifth of the limit for repairs. " +
+				`Check "egressfleet timeline pool POOL" for members that keep failing before you raise spec.maxCreatesPerHour.`,
 		},
 		v1.ReasonSecretUnreadable: {
 			why: "A secret of its template cannot be read", quoteMessage: true,
 			help: "Add the secret on every worker, or correct the reference in spec.template.spec.",
 		},
 		v1.ReasonWaitingForDeletes: {
-			why: "Members that cannot be deleted use up spec.rollout.maxSurge", quoteMessage: true,
-			help: "Repair their backend, or raise maxSurge. If the backend no longer exists, " +
-				"\"egressfleet delete MEMBER --skip-cleanup --reason WHY\" removes a member anyway.",
+			why:          "Members that cannot be deleted use up spec.rollout.maxSurge, and no other entry can take members",
+			quoteMessage: true,
+			help:         "Repair their backend, or add another provider or placement to spec.spread.",
+		},
+		v1.ReasonWaitingForHolds: {
+			why: "Held members use up spec.rollout.maxUnavailable, and no surge is allowed", quoteMessage: true,
+			help: `End a hold with "egressfleet resume MEMBER", or set spec.rollout.maxSurge above 0.`,
+		},
+		v1.ReasonVisibilityUnavailable: {
+			why: "Temporal Visibility is down or behind, so the gateways cannot see new members", quoteMessage: true,
+			help: "Check Temporal and its Visibility store. Meanwhile the pool repairs and scales, " +
+				"but deletes no member for a replacement that the gateways cannot see.",
 		},
 	}
+	maps.Copy(all, healthFailures())
+	return all
 }

@@ -45,7 +45,9 @@ func TestOfPool_GivesEveryReasonANextStep(t *testing.T) {
 		check(v1.ConditionStalled, reason)
 		check(v1.ConditionSpreadDegraded, reason)
 	}
-	check(v1.ConditionSpreadDegraded, v1.ReasonMembersNotReady)
+	for _, reason := range []string{v1.ReasonMembersNotReady, v1.ReasonMembersUnhealthy, v1.ReasonMembersUnstable} {
+		check(v1.ConditionSpreadDegraded, reason)
+	}
 	check(v1.ConditionDeleting, v1.ReasonInProgress)
 	for _, phase := range v1.PoolPhases() {
 		require.NotContains(t, explain.OfPool(newPool(phase, "", ""), nil, noon).Now[0], "does not know")

@@ -13,6 +13,8 @@ type reasonText struct {
 	quoteMessage bool
 	// help is an optional suggested fix.
 	help string
+	// editsSpec is true if help may mean changing the spec, which a member's Pool would revert.
+	editsSpec bool
 }
 
 func lookupReason(condition, reason string) (reasonText, bool) {
@@ -49,8 +51,9 @@ func reasonTexts() map[string]map[string]reasonText {
 		},
 		v1.ConditionReplacementStopped: {
 			v1.ReasonNeverHealthy: {
-				why:  "Replacements have stopped, because several instances in a row never passed a probe",
-				help: "Check the cloud-init, spec.port and the firewall, then apply the fix or run \"egressfleet retry\".",
+				why:       "Replacements have stopped, because several instances in a row never passed a probe",
+				help:      "Check the cloud-init, spec.port and the firewall, then apply the fix or run \"egressfleet retry\".",
+				editsSpec: true,
 			},
 		},
 	}
@@ -62,7 +65,7 @@ func provisioned() map[string]reasonText {
 		v1.ReasonProvisioning: {why: "The backend is creating the instance"},
 		v1.ReasonCreateFailed: {
 			why: "The backend accepted the create request, but the operation failed", quoteMessage: true,
-			help: "Check that the backend supports spec.placement.",
+			help: "Check that the backend supports spec.placement.", editsSpec: true,
 		},
 		v1.ReasonProvisioningTimeout: {
 			why: "Provisioning has exceeded spec.deadlines.provisioning, but continues", quoteMessage: true,
@@ -79,14 +82,14 @@ func provisioned() map[string]reasonText {
 		v1.ReasonDraining: {why: "The replacement is waiting for spec.drainTimeout"},
 		v1.ReasonNeverHealthy: {
 			why: "Several instances in a row stopped or disappeared soon after they were created", quoteMessage: true,
-			help: "Check the image and the cloud-init, then apply the fix or run \"egressfleet retry\".",
+			help: "Check the image and the cloud-init, then apply the fix or run \"egressfleet retry\".", editsSpec: true,
 		},
 		v1.ReasonNotPrepared: {
 			why: "A prerequisite, such as an image, is still being fetched", quoteMessage: true,
 		},
 		v1.ReasonCloudInitUnknown: {
 			why:          "No instance can be created, because adoption recovered only the digest of the cloud-init",
-			quoteMessage: true, help: "Apply its spec again, with the cloud-init.",
+			quoteMessage: true, help: "Apply its spec again, with the cloud-init.", editsSpec: true,
 		},
 	}
 	maps.Copy(all, failures())
@@ -98,11 +101,11 @@ func failures() map[string]reasonText {
 	return map[string]reasonText{
 		v1.ReasonQuotaExceeded: {
 			why: "The backend is out of capacity or quota", quoteMessage: true,
-			help: "Raise the quota, free some of it, or choose another spec.placement.",
+			help: "Raise the quota, free some of it, or choose another spec.placement.", editsSpec: true,
 		},
 		v1.ReasonPermanentError: {
 			why: "The backend returned a permanent error", quoteMessage: true,
-			help: "Fix the spec, or the provider's entry and credentials in the providers file.",
+			help: "Fix the spec, or the provider's entry and credentials in the providers file.", editsSpec: true,
 		},
 		v1.ReasonTransientError: {
 			why: "The backend was unreachable or returned a temporary error", quoteMessage: true,
@@ -143,6 +146,7 @@ func healthy() map[string]reasonText {
 		v1.ReasonUnreachable: {why: "The probe could not connect or got no response", quoteMessage: true},
 		v1.ReasonAuthRequired: {
 			why: "It requires credentials", quoteMessage: true, help: "Set or correct spec.authRef or healthCheck.proxyAuthRef.",
+			editsSpec: true,
 		},
 		v1.ReasonRefused: {
 			why: "It rejects the probe", quoteMessage: true,
@@ -165,6 +169,7 @@ func healthy() map[string]reasonText {
 		},
 		v1.ReasonNoTarget: {
 			why: "No probe target is configured", help: "Set health.target for its provider, or spec.healthCheck.target.",
+			editsSpec: true,
 		},
 		v1.ReasonNotProbed: {why: "This instance has not been probed yet"},
 	}

@@ -27,17 +27,42 @@ func TestRunbooks_UseValidCommands(t *testing.T) {
 		for _, block := range manual.Blocks(string(text)) {
 			for _, found := range egressfleetCall.FindAllStringSubmatch(strings.ReplaceAll(block.Code, "\\\n", " "), -1) {
 				calls++
-				var out bytes.Buffer
-				root := NewCommand(Streams{In: strings.NewReader(""), Out: &out, Err: &out}, Deps{})
-				cmd, rest, err := root.Find(splitArgs(found[1]))
-				require.NoError(t, err, "%s: egressfleet %s", page, found[1])
-				cmd.InitDefaultVersionFlag()
-				require.NoError(t, cmd.ParseFlags(rest), "%s: egressfleet %s", page, found[1])
-				require.NoError(t, cmd.ValidateArgs(cmd.Flags().Args()), "%s: egressfleet %s", page, found[1])
+				requireValidCommand(t, page, found[1])
 			}
 		}
 	}
 	require.Greater(t, calls, 10)
+}
+
+func TestExplainPool_SuggestsValidCommands(t *testing.T) {
+	t.Parallel()
+	files, err := filepath.Glob("../../explain/pool*.go")
+	require.NoError(t, err)
+	suggestion := regexp.MustCompile(`"egressfleet ([^"\\]+)`)
+	placeholders := strings.NewReplacer("POOL", "shop -n crawl", "MEMBER", "shop-1 -n crawl", "%s%s", "shop-1 -n crawl")
+	calls := 0
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		require.NoError(t, err)
+		for _, found := range suggestion.FindAllStringSubmatch(string(source), -1) {
+			if !strings.HasSuffix(file, "_test.go") {
+				calls++
+				requireValidCommand(t, file, placeholders.Replace(found[1]))
+			}
+		}
+	}
+	require.Greater(t, calls, 10)
+}
+
+func requireValidCommand(t *testing.T, source, line string) {
+	t.Helper()
+	var out bytes.Buffer
+	root := NewCommand(Streams{In: strings.NewReader(""), Out: &out, Err: &out}, Deps{})
+	cmd, rest, err := root.Find(splitArgs(line))
+	require.NoError(t, err, "%s: egressfleet %s", source, line)
+	cmd.InitDefaultVersionFlag()
+	require.NoError(t, cmd.ParseFlags(rest), "%s: egressfleet %s", source, line)
+	require.NoError(t, cmd.ValidateArgs(cmd.Flags().Args()), "%s: egressfleet %s", source, line)
 }
 
 // splitArgs splits a line like a simple shell, and drops [optional] parts.

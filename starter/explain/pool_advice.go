@@ -1,0 +1,177 @@
+package explain
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+)
+
+// advice adapts the general help for a condition to the Pool's state. It must not promise what the
+// Pool cannot do in that state, nor suggest a change that would have no effect.
+func (x poolExplainer) advice(c v1.Condition, help string) string {
+	switch c.Type {
+	case v1.ConditionDeleting:
+		return x.deletionAdvice()
+	case v1.ConditionStalled:
+		return sentences(x.fix(c, help), x.service())
+	case v1.ConditionSpreadDegraded:
+		return sentences(x.fix(c, help), x.failover())
+	case v1.ConditionMaxAgeExceeded:
+		return x.rotationAdvice()
+	case v1.ConditionAvailable, v1.ConditionProgressing:
+		return x.routine(c.Reason, help)
+	case v1.ConditionExitsReused:
+		return sentences(help, onlyIf(c.Reason == v1.ReasonRetriesExhausted && x.canReplace(),
+			`A later "egressfleet rotate POOL" may get other addresses.`))
+	default:
+		return help
+	}
+}
+
+func sentences(all ...string) string { return strings.Join(nonEmpty(all...), " ") }
+
+func onlyIf(applies bool, text string) string {
+	if !applies {
+		return ""
+	}
+	return text
+}
+
+// fix returns the remedy for a reason of Stalled or SpreadDegraded.
+func (x poolExplainer) fix(c v1.Condition, help string) string {
+	noneReady := x.Status.ReadyReplicas == 0
+	const ownSide = "the probe target, the workers' network and the firewall's sourceRanges"
+	switch c.Reason {
+	case v1.ReasonMembersNotReady:
+		if strings.Contains(c.Message, v1.ReasonInconclusive) {
+			return "The probes are inconclusive, so the template may be fine. " +
+				"Check that the probe target is up, and that the workers can reach it."
+		}
+		return sentences(help, onlyIf(noneReady, "Also check "+ownSide+"."))
+	case v1.ReasonMembersUnhealthy:
+		return sentences(onlyIf(noneReady, "The provider may not be at fault: first check "+ownSide+"."), help)
+	case v1.ReasonMembersUnstable:
+		return sentences(help, onlyIf(x.Spec.Rollout.MinReady.Or(0) == 0,
+			"Set spec.rollout.minReady, so that such members do not replace working ones."))
+	case v1.ReasonQuotaExceeded:
+		return sentences(help, onlyIf(c.Type == v1.ConditionStalled, x.quotaForReplacement()))
+	case v1.ReasonWaitingForDeletes:
+		strandedSaysHow := x.reason(v1.ConditionMembersStranded) == v1.ReasonDeletesFailing
+		return sentences(help, onlyIf(x.surgeCanGrow(), "A higher maxSurge also makes room."),
+			onlyIf(!strandedSaysHow, skipMemberCleanup))
+	default:
+		return help
+	}
+}
+
+// quotaForReplacement gives the ways to replace members without spare quota. They do not help a
+// Pool that only grows.
+func (x poolExplainer) quotaForReplacement() string {
+	dead, hasDead := x.findMember(func(m v1.Proxy) bool { return isDown(m) && x.entryFails(m) })
+	progress := x.reason(v1.ConditionProgressing)
+	replacing := hasDead || progress == v1.ReasonRollingOut || progress == v1.ReasonRotating
+	if _, unavailable := x.limits(); unavailable > 0 || !replacing {
+		return ""
+	}
+	text := "A member keeps its quota until its replacement is ready; to delete it first, " +
+		"set spec.rollout to {maxSurge: 0, maxUnavailable: 1}."
+	if !hasDead {
+		return text
+	}
+	return text + " " + memberCommand(`"egressfleet delete %s%s"`, dead) + " frees the quota of a member that is down."
+}
+
+// service tells what the clients of a stalled Pool get.
+func (x poolExplainer) service() string {
+	if x.Status.ReadyReplicas > 0 {
+		return "Ready members keep serving."
+	}
+	return onlyIf(x.Status.DesiredReplicas > 0, "No member is ready, so its clients get no proxy.")
+}
+
+// failover tells whether the other entries make up for the failing ones.
+func (x poolExplainer) failover() string {
+	if x.has(v1.ConditionStalled) && x.reason(v1.ConditionStalled) != v1.ReasonVisibilityUnavailable {
+		return ""
+	}
+	room := 0
+	for _, e := range x.Spec.Entries() {
+		i := slices.IndexFunc(x.Status.Spread, func(s v1.SpreadStatus) bool {
+			return s.Reason != "" && s.Provider == e.Provider && s.Placement == e.Placement
+		})
+		if i >= 0 {
+			room += x.Status.Spread[i].ReadyReplicas
+		} else {
+			room += cmp.Or(e.Max, v1.MaxReplicas)
+		}
+	}
+	if room < x.Status.DesiredReplicas {
+		return "The other entries cannot fill in, because they fail too or their max is too low."
+	}
+	return "The other entries fill in, and members move back once it recovers."
+}
+
+// routine describes the normal work of a Pool, as far as it can do that work.
+func (x poolExplainer) routine(reason, help string) string {
+	switch reason {
+	case v1.ReasonEnoughReady:
+		check := x.Spec.Template.MemberSpec(v1.SpreadEntry{}).HealthCheck
+		if check.Disabled || check.ReplaceAfter.Or(0) == 0 {
+			help = "It replaces members that are banned or deleted. " +
+				"Replacing unhealthy ones needs a health check with replaceAfter."
+		}
+		return onlyIf(x.canReplace(), help)
+	case v1.ReasonComplete:
+		return onlyIf(x.canReplace(), help)
+	case v1.ReasonScaling:
+		return onlyIf(!x.has(v1.ConditionStalled), help)
+	case v1.ReasonRollingOut:
+		minReady := x.Spec.Rollout.MinReady
+		return onlyIf(x.canReplace(), sentences(help,
+			onlyIf(minReady.Or(0) > 0, "A new member replaces one once it has stayed ready for "+string(minReady)+"."),
+			onlyIf(x.surgeCanGrow(), "A higher maxSurge makes the rollout faster.")))
+	default:
+		return help
+	}
+}
+
+func (x poolExplainer) rotationAdvice() string {
+	if x.has(v1.ConditionStalled) {
+		return "Rotation continues once the pool is no longer stalled."
+	}
+	drains := x.Spec.Template.MemberSpec(v1.SpreadEntry{}).DrainTimeout.Or(0) > 0
+	return "If rotation is too slow, " + strings.Join(nonEmpty(
+		"raise spec.rotation.maxAge",
+		onlyIf(x.surgeCanGrow(), "raise spec.rollout.maxSurge"),
+		onlyIf(drains, "lower the template's drainTimeout"),
+		onlyIf(x.Spec.Rollout.MinReady.Or(0) > 0, "lower spec.rollout.minReady"),
+	), ", or ") + "."
+}
+
+// deletionIsStuck also reads the Pool's status, because the members may be missing.
+func (x poolExplainer) deletionIsStuck() bool {
+	c, _ := x.Status.Condition(v1.ConditionDeleting)
+	return x.countMembers(isUndeletable) > 0 || strings.Contains(c.Message, "cannot be deleted") ||
+		x.reason(v1.ConditionMembersStranded) == v1.ReasonDeletesFailing
+}
+
+// deletionAdvice suggests --skip-cleanup for the whole Pool only if every member is stuck, because
+// it would also abandon the instances on providers that work.
+func (x poolExplainer) deletionAdvice() string {
+	stuck := x.countMembers(isUndeletable)
+	draining := x.countMembers(func(m v1.Proxy) bool { return m.Status.Draining() }) > 0
+	switch {
+	case stuck > 0 && stuck >= x.Status.Replicas+x.Status.DeletingReplicas:
+		return deletesAreRetried + " Only if the backend is gone for good, " +
+			`"egressfleet delete pool POOL --skip-cleanup --reason WHY" removes the pool anyway.`
+	case x.deletionIsStuck():
+		return deletesAreRetried + " " + skipMemberCleanup
+	case draining || len(x.members) == 0:
+		return "The pool is removed once its members have drained and are gone; " +
+			`"egressfleet delete pool POOL --force" ends the drains.`
+	default:
+		return "The pool is removed once its members are gone."
+	}
+}
