@@ -26,7 +26,8 @@ It takes the providers from the last provider check. If that lacks one, it runs 
 waits at most a second for it. Warnings do not change the exit code.
 
 --wait waits until every proxy is running and every pool is ready. It exits with 1 as soon
-as a proxy is Blocked or a pool is Stalled.`
+as a proxy is Blocked or a pool is Stalled. Unless --timeout is given, it adds the time that a
+rollout spends on spec.rollout.minReady.`
 
 type applyOptions struct {
 	fileOptions
@@ -57,6 +58,7 @@ func (a *app) applyCommand() *cobra.Command {
 			}
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
 				a.warnAboutProviders(ctx, f, entries)
+				a.warnAboutSlowRotation(entries)
 				if o.dryRun {
 					return a.dryRun(ctx, f, entries)
 				}

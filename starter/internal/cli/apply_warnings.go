@@ -136,6 +136,25 @@ func costlyRotation(provider checkact.Result, pool *v1.Pool) []string {
 		increment.Minutes(), pool.Spec.Rotation.MaxAge, float64(increment)/float64(maxAge))}
 }
 
+// warnAboutSlowRotation warns of Pools that cannot replace their members within maxAge, even if
+// instances took no time to start. Each replacement takes a place in the rollout limits while the
+// old member drains, and for minReady.
+func (a *app) warnAboutSlowRotation(entries []manifest.Entry) {
+	for _, e := range entries {
+		if e.Pool == nil || e.Pool.Spec.Size() == 0 {
+			continue
+		}
+		spec := e.Pool.Spec
+		surge, unavailable := spec.Rollout.Limits(spec.Size())
+		each := spec.Rollout.MinReady.Or(0) + spec.Template.MemberSpec(v1.SpreadEntry{}).DrainTimeout.Or(0)
+		all := each / time.Duration(surge+unavailable) * time.Duration(spec.Size())
+		if maxAge := spec.Rotation.MaxAge; maxAge != "" && all > maxAge.Or(0) {
+			a.warn("warning: %s: replacing every member takes at least %s, more than spec.rotation.maxAge %s; "+
+				"raise maxAge or maxSurge, or lower minReady or drainTimeout", e.Name(), all.Round(time.Second), maxAge)
+		}
+	}
+}
+
 // ignoredFields describes the fields of spec that have no effect with a type of provider, as the
 // pages in docs/providers state them. An older worker reports no type.
 func ignoredFields(providerType string, spec v1.ProxySpec) (problems []string) {

@@ -68,6 +68,24 @@ func TestApply_WarnsAboutProviders(t *testing.T) {
 	}
 }
 
+func TestApply_WarnsOfRotationThatCannotKeepUp(t *testing.T) {
+	t.Parallel()
+	for rollout, want := range map[string]string{
+		"{minReady: 14m}":                                 "",
+		"{minReady: 15m}":                                 "takes at least 1h4m0s, more than spec.rotation.maxAge 1h",
+		"{minReady: 15m, maxSurge: 3}":                    "",
+		"{minReady: 15m, maxUnavailable: 1}":              "",
+		"{minReady: 10m, maxSurge: 0, maxUnavailable: 1}": "takes at least 1h28m0s",
+	} {
+		text := "kind: Pool\nmetadata: {name: p}\nspec: {replicas: 8, rotation: {maxAge: 1h}, rollout: " + rollout +
+			", template: {spec: {provider: local, port: 1}}}"
+		_, errOut, code := run(t.Context(), &fakeFleet{Sweeps: checkedProviders()}, text, "apply", "-f", "-")
+		require.Zero(t, code, errOut)
+		require.Contains(t, errOut, want)
+		require.Equal(t, want == "", errOut == "", rollout)
+	}
+}
+
 func TestApply_RunsACheckOnlyIfTheLastOneLacksAProvider(t *testing.T) {
 	t.Parallel()
 	s := checkedProviders()

@@ -81,6 +81,7 @@ func (d poolDescription) fields(now time.Time) [][2]string {
 		{"Drain timeout", string(member.DrainTimeout)},
 		{"Max age", string(spec.Rotation.MaxAge)},
 		{"Rollout", fmt.Sprintf("at most %d extra and %d unavailable", surge, unavailable)},
+		{"Min ready", string(spec.Rollout.MinReady)},
 		{"Idle", idle},
 		{"Create limit", createLimit},
 		{"Generation", fmt.Sprintf("%d, observed %d", m.Generation, s.ObservedGeneration)},
@@ -91,7 +92,9 @@ func (d poolDescription) fields(now time.Time) [][2]string {
 }
 
 func (d poolDescription) spread(v view) string {
-	rows := [][]string{{"PROVIDER", "PLACEMENT", "WEIGHT", "MAX", "MEMBERS", "READY", "REASON", "NEXT", "MESSAGE"}}
+	rows := [][]string{
+		{"PROVIDER", "PLACEMENT", "WEIGHT", "MAX", "STANDBY", "MEMBERS", "READY", "REASON", "NEXT", "MESSAGE"},
+	}
 	for _, e := range d.Pool.Spec.Entries() {
 		var s v1.SpreadStatus
 		for _, observed := range d.Pool.Status.Spread { // the status may be of an earlier spec
@@ -99,12 +102,15 @@ func (d poolDescription) spread(v view) string {
 				s = observed
 			}
 		}
-		limit := ""
+		var limit, standby string
 		if e.Max > 0 {
 			limit = strconv.Itoa(e.Max)
 		}
+		if e.Standby {
+			standby = "yes"
+		}
 		rows = append(rows, []string{
-			e.Provider, formatPlacement(e.Placement), strconv.Itoa(e.Weight), limit, strconv.Itoa(s.Replicas),
+			e.Provider, formatPlacement(e.Placement), strconv.Itoa(e.Weight), limit, standby, strconv.Itoa(s.Replicas),
 			strconv.Itoa(s.ReadyReplicas), s.Reason, untilNext(v.now, s.RetryAt), oneLine(s.Message),
 		})
 	}

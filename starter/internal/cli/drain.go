@@ -32,7 +32,7 @@ Each instance gets its spec.drainTimeout, and the longest is added to the defaul
 A pool that lies wholly on the drained providers is deleted. From any other pool, drain removes
 their spread entries, and the pool moves those members within its rollout limits; remove the
 entries from your files too. If the other entries cannot hold a pool, drain changes nothing
-and exits 4.
+and exits 4. If only standby entries remain, they become ordinary ones.
 
 Without --yes, drain lists the pools and proxies and exits 1. After --timeout it lists the
 remaining resources and exits 6. It waits for instances without a proxy, such as those left by

@@ -59,9 +59,25 @@ func planPool(p v1.Pool, drained func(provider string) bool, hasMembers bool) (p
 		plan.Detail = fmt.Sprintf("without %s, spec.spread holds only %d of its %d replicas", names, room, p.Spec.Size())
 	default:
 		plan.Action = planMove
-		plan.Detail = "remove " + names + " from spec.spread; members move to " + strings.Join(providersOf(plan.moved), ", ")
+		plan.Detail = "remove " + names + " from spec.spread"
+		if promoteStandby(plan.moved.Spec.Spread) {
+			plan.Detail += ", and standby from the other entries"
+		}
+		plan.Detail += "; members move to " + strings.Join(providersOf(plan.moved), ", ")
 	}
 	return plan, len(removed) > 0 || hasMembers
+}
+
+// promoteStandby clears Standby if every entry has it, because such a spread is invalid. It reports
+// whether it did.
+func promoteStandby(spread []v1.SpreadEntry) bool {
+	if slices.ContainsFunc(spread, func(e v1.SpreadEntry) bool { return !e.Standby }) {
+		return false
+	}
+	for i := range spread {
+		spread[i].Standby = false
+	}
+	return true
 }
 
 // planPools returns a plan for each affected Pool, given the proxies on the drained providers.

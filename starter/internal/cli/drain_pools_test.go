@@ -96,6 +96,33 @@ func TestDrain_RefusesPoolThatDoesNotFitElsewhere(t *testing.T) {
 	require.Empty(t, f.calls)
 }
 
+func TestDrain_PromotesStandbyEntriesIfNoOtherRemains(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		spread, want []v1.SpreadEntry
+		detail       string
+	}{
+		"only standby remains": {
+			[]v1.SpreadEntry{{Provider: "gcp"}, {Provider: "rack", Standby: true}},
+			[]v1.SpreadEntry{{Provider: "rack"}},
+			"remove gcp from spec.spread, and standby from the other entries; members move to rack",
+		},
+		"another entry remains": {
+			[]v1.SpreadEntry{{Provider: "gcp"}, {Provider: "rack", Standby: true}, {Provider: "aws"}},
+			[]v1.SpreadEntry{{Provider: "rack", Standby: true}, {Provider: "aws"}},
+			"remove gcp from spec.spread; members move to rack, aws",
+		},
+	} {
+		p := readyPool("shop", "gcp")
+		p.Spec.Spread = c.spread
+		plan, _ := planPool(p, func(provider string) bool { return provider == "gcp" }, true)
+		require.NoError(t, plan.moved.Spec.ValidateIn("default"), name)
+		require.Equal(t, c.want, plan.moved.Spec.Spread, name)
+		require.Equal(t, c.detail, plan.Detail, name)
+		require.True(t, p.Spec.Spread[1].Standby, "the listed Pool is unchanged")
+	}
+}
+
 func TestDrain_KeepsMembersThatCannotMove(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -17,7 +17,8 @@ const scaleHelp = `Set the number of members of a pool. Surplus members drain be
 apply sets the number in its file again. --wait exits with 1 as soon as the pool is Stalled.`
 
 const rotateHelp = `Replace every member of a pool, within spec.rollout. By default, a new member is ready before
-an old one drains. --wait exits with 1 as soon as the pool is Stalled.`
+an old one drains. --wait exits with 1 as soon as the pool is Stalled. Unless --timeout is given,
+it adds the time that the rollout spends on spec.rollout.minReady.`
 
 // poolAction is a request that a command sends to one Pool.
 type poolAction struct {

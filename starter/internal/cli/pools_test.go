@@ -120,6 +120,43 @@ func TestDescribePool_Golden(t *testing.T) {
 	golden(t, "describe-pool.txt", out)
 }
 
+func TestPoolOutput_ShowsStandbyMinReadyAndStrandedMembers(t *testing.T) {
+	t.Parallel()
+	f := fleetWithPool()
+	p := &f.pools[0]
+	p.Spec.Spread[1].Standby, p.Spec.Rollout.MinReady = true, "2m"
+	p.Status.DeletingReplicas, p.Status.StrandedReplicas = 4, 3
+	p.Status.Conditions = []v1.Condition{
+		{Type: v1.ConditionProgressing, Status: v1.ConditionTrue, Reason: v1.ReasonRotating},
+		{Type: v1.ConditionMaxAgeExceeded, Status: v1.ConditionTrue, Reason: v1.ReasonRotationBehind},
+		{Type: v1.ConditionMembersStranded, Status: v1.ConditionTrue, Reason: v1.ReasonDeletesFailing},
+	}
+	out, _, _ := runLine(t, f, "describe pool shop")
+	require.Regexp(t, `Min ready: +2m\n`, out)
+	require.Contains(t, out, "Ready, 2 of 2 ready, 4 being deleted, 3 stranded\n")
+	require.Regexp(t, `MAX +STANDBY .*\n +gcp +- +1 +- +- .*\n +rack +- +1 +- +yes `, out)
+
+	out, _, _ = runLine(t, f, "get pools -o wide")
+	require.Regexp(t, `^NAME .* STRANDED\nshop .* DeletesFailing .* 3\n$`, out)
+
+	p.Status.Conditions = p.Status.Conditions[:2]
+	out, _, _ = runLine(t, f, "get pools")
+	require.Contains(t, out, v1.ReasonRotationBehind)
+}
+
+func TestWait_DefaultTimeoutAllowsForMinReady(t *testing.T) {
+	t.Parallel()
+	for flags, want := range map[string]string{"": "after 50m0s", "--timeout 1m": "after 1m0s"} {
+		synctest.Test(t, func(t *testing.T) {
+			f := fleetWithPool() // two members, replaced one at a time
+			f.pools[0].Spec.Rollout.MinReady = "10m"
+			_, errOut, code := runLine(t, f, "rotate shop --wait "+flags)
+			require.Contains(t, errOut, want)
+			require.Equal(t, exitTimeout, code)
+		})
+	}
+}
+
 const mixedManifest = `kind: Pool
 metadata: {name: new}
 spec: {replicas: 1, template: {spec: {provider: local, port: 1}}}

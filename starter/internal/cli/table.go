@@ -86,7 +86,7 @@ func poolTable(v view, pools []v1.Pool) string {
 		header = append([]string{"NAMESPACE"}, header...)
 	}
 	if v.wide {
-		header = append(header, "MEMBERS", "DELETING", "MAX-AGE", "NEXT", "LABELS")
+		header = append(header, "MEMBERS", "DELETING", "MAX-AGE", "NEXT", "LABELS", "STRANDED")
 	}
 	rows := [][]string{header}
 	for _, p := range pools {
@@ -107,7 +107,7 @@ func poolRow(v view, p v1.Pool) []string {
 	}
 	if v.wide {
 		row = append(row, strconv.Itoa(s.Replicas), strconv.Itoa(s.DeletingReplicas), string(p.Spec.Rotation.MaxAge),
-			untilNext(v.now, s.NextRotationAt), formatLabels(p.Spec.Template.Labels))
+			untilNext(v.now, s.NextRotationAt), formatLabels(p.Spec.Template.Labels), strconv.Itoa(s.StrandedReplicas))
 	}
 	return row
 }

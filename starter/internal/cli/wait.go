@@ -23,8 +23,9 @@ const (
 
 // waitOptions holds the flags of commands that can wait until their change has taken effect.
 type waitOptions struct {
-	wait    bool
-	timeout time.Duration
+	wait             bool
+	timeout          time.Duration
+	allowForMinReady bool // add the time that a rollout spends on spec.rollout.minReady to the timeout
 }
 
 func (o *waitOptions) addFlags(cmd *cobra.Command, usage string) {
@@ -36,13 +37,28 @@ func (o *waitOptions) check(cmd *cobra.Command) error {
 	if o.timeout <= 0 {
 		return usagef("%s: --timeout: %q must be positive", cmd.CommandPath(), o.timeout)
 	}
+	o.allowForMinReady = !cmd.Flags().Changed("timeout")
 	return nil
+}
+
+// longestMinReadyWait returns the most time that a rollout of one of the Pools spends on minReady.
+func longestMinReadyWait(pools []v1.Pool) (longest time.Duration) {
+	for _, p := range pools {
+		surge, unavailable := p.Spec.Rollout.Limits(p.Spec.Size())
+		step := max(surge, unavailable, 1)
+		steps := (p.Spec.Size() + step - 1) / step
+		longest = max(longest, time.Duration(steps)*p.Spec.Rollout.MinReady.Or(0))
+	}
+	return longest
 }
 
 // waitAndPrint ends a command that has changed entries. JSON and YAML show their last known state.
 func (a *app) waitAndPrint(ctx context.Context, f Fleet, entries []manifest.Entry, o waitOptions) error {
 	var err error
 	if o.wait {
+		if _, pools := manifest.Split(entries); o.allowForMinReady {
+			o.timeout += longestMinReadyWait(pools)
+		}
 		err = a.waitReady(ctx, f, entries, o.timeout)
 	}
 	if !a.isTableOutput() {

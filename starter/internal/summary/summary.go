@@ -51,8 +51,8 @@ func Reason(p v1.Proxy) string {
 // PoolReason returns the most important reason why p is not simply ready, or "".
 func PoolReason(p v1.Pool) string {
 	for _, kind := range []string{
-		v1.ConditionDeleting, v1.ConditionStalled, v1.ConditionSpreadDegraded, v1.ConditionProgressing,
-		v1.ConditionIdle, v1.ConditionExitsReused,
+		v1.ConditionDeleting, v1.ConditionStalled, v1.ConditionSpreadDegraded, v1.ConditionMembersStranded,
+		v1.ConditionMaxAgeExceeded, v1.ConditionProgressing, v1.ConditionIdle, v1.ConditionExitsReused,
 	} {
 		if c, ok := p.Status.Condition(kind); ok && c.Status == v1.ConditionTrue {
 			return c.Reason
@@ -68,7 +68,7 @@ func PoolReason(p v1.Pool) string {
 func PoolProgress(p v1.Pool) string {
 	s := p.Status
 	if s.Phase == v1.PoolDeleting {
-		return fmt.Sprintf("members left: %d", s.Replicas+s.DeletingReplicas)
+		return fmt.Sprintf("members left: %d", s.Replicas+s.DeletingReplicas) + stranded(s)
 	}
 	text := fmt.Sprintf("%d of %d ready", s.ReadyReplicas, s.DesiredReplicas)
 	if outdated := s.Replicas - s.UpdatedReplicas; outdated > 0 {
@@ -77,7 +77,14 @@ func PoolProgress(p v1.Pool) string {
 	if s.DeletingReplicas > 0 {
 		text += fmt.Sprintf(", %d being deleted", s.DeletingReplicas)
 	}
-	return text
+	return text + stranded(s)
+}
+
+func stranded(s v1.PoolStatus) string {
+	if s.StrandedReplicas == 0 {
+		return ""
+	}
+	return fmt.Sprintf(", %d stranded", s.StrandedReplicas)
 }
 
 // Stall returns why p's current spec cannot take effect, or "". A stall under an earlier spec
