@@ -18,7 +18,7 @@ const (
 // label named namespace.
 var (
 	poolReplicasDesc = prometheus.NewDesc("egressfleet_pool_replicas",
-		"A Pool's desired count, and its members by state. A member can be both ready and updated.",
+		"A Pool's desired count, and its members by state. A member can be in several, such as deleting and stranded.",
 		[]string{"pool", "state"}, nil)
 	poolExitsDesc = prometheus.NewDesc("egressfleet_pool_exit_ips",
 		"Distinct exit IPs of a Pool's ready members.", []string{"pool"}, nil)
@@ -27,6 +27,8 @@ var (
 		[]string{"pool", "phase", "reason"}, nil)
 	poolUnavailableDesc = prometheus.NewDesc("egressfleet_pool_unavailable",
 		"1 while a Pool has too few ready members (condition Available is false).", []string{"pool"}, nil)
+	poolMaxAgeDesc = prometheus.NewDesc("egressfleet_pool_max_age_exceeded",
+		"1 while members of a Pool are well past rotation.maxAge (condition MaxAgeExceeded).", []string{"pool"}, nil)
 	poolMissingDesc = prometheus.NewDesc("egressfleet_pool_missing_members",
 		"Members of a Pool that has no workflow.", []string{"pool"}, nil)
 )
@@ -36,6 +38,7 @@ func describePools(out chan<- *prometheus.Desc) {
 	out <- poolExitsDesc
 	out <- poolPhaseDesc
 	out <- poolUnavailableDesc
+	out <- poolMaxAgeDesc
 	out <- poolMissingDesc
 }
 
@@ -85,12 +88,18 @@ func (s poolSums) addPool(pool string, status v1.PoolStatus) {
 	s.add(poolReplicasDesc, status.ReadyReplicas, pool, "ready")
 	s.add(poolReplicasDesc, status.UpdatedReplicas, pool, "updated")
 	s.add(poolReplicasDesc, status.DeletingReplicas, pool, "deleting")
+	s.add(poolReplicasDesc, status.StrandedReplicas, pool, "stranded")
 	s.add(poolExitsDesc, status.DistinctExitIPs, pool)
 	stalled, _ := status.Condition(v1.ConditionStalled)
 	s.add(poolPhaseDesc, 1, pool, string(status.Phase), stalled.Reason)
-	unavailable := 0
-	if c, _ := status.Condition(v1.ConditionAvailable); c.Status == v1.ConditionFalse && status.Phase != v1.PoolDeleting {
-		unavailable = 1
+	s.add(poolUnavailableDesc, conditionGauge(status, v1.ConditionAvailable, v1.ConditionFalse), pool)
+	s.add(poolMaxAgeDesc, conditionGauge(status, v1.ConditionMaxAgeExceeded, v1.ConditionTrue), pool)
+}
+
+// conditionGauge returns 1 if a condition has the given status, unless the Pool is being deleted.
+func conditionGauge(status v1.PoolStatus, kind string, want v1.ConditionStatus) int {
+	if c, _ := status.Condition(kind); c.Status == want && status.Phase != v1.PoolDeleting {
+		return 1
 	}
-	s.add(poolUnavailableDesc, unavailable, pool)
+	return 0
 }

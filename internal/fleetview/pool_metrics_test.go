@@ -58,10 +58,11 @@ func poolGauges(t *testing.T, f listedFleet) map[string]float64 {
 func stalledPool(name string) v1.Pool {
 	return v1.Pool{Metadata: v1.Metadata{Namespace: "a", Name: name}, Status: v1.PoolStatus{
 		Phase: v1.PoolStalled, DesiredReplicas: 7, Replicas: 6, ReadyReplicas: 5, UpdatedReplicas: 4,
-		DeletingReplicas: 3, DistinctExitIPs: 2,
+		DeletingReplicas: 3, StrandedReplicas: 1, DistinctExitIPs: 2,
 		Conditions: []v1.Condition{
 			{Type: v1.ConditionAvailable, Status: v1.ConditionFalse},
 			{Type: v1.ConditionStalled, Status: v1.ConditionTrue, Reason: v1.ReasonQuotaExceeded},
+			{Type: v1.ConditionMaxAgeExceeded, Status: v1.ConditionTrue, Reason: v1.ReasonRotationBehind},
 		},
 	}}
 }
@@ -78,6 +79,7 @@ func TestPoolMetrics_ReportStatusAndMissingPools(t *testing.T) {
 		"replicas a/shop desired": 7, "replicas a/shop current": 6, "replicas a/shop ready": 5,
 		"replicas a/shop updated": 4, "replicas a/shop deleting": 3, "exit_ips a/shop": 2,
 		"phase Stalled a/shop QuotaExceeded": 1, "unavailable a/shop": 1, "missing_members a/lost": 1,
+		"replicas a/shop stranded": 1, "max_age_exceeded a/shop": 1,
 	}, poolGauges(t, listedFleet{
 		pools: []v1.Pool{stalledPool("shop")}, proxies: []v1.Proxy{runningMemberOf("lost"), runningMemberOf("shop")},
 	}))
@@ -88,6 +90,15 @@ func TestPoolMetrics_DeletingPoolIsNotUnavailable(t *testing.T) {
 	p := stalledPool("shop")
 	p.Status.Phase = v1.PoolDeleting
 	require.Subset(t, poolGauges(t, listedFleet{pools: []v1.Pool{p}}), map[string]float64{"unavailable a/shop": 0})
+}
+
+func TestPoolMetrics_MaxAgeIsNotExceededWithoutConditionOrWhileDeleting(t *testing.T) {
+	t.Parallel()
+	onTime, deleting := stalledPool("on-time"), stalledPool("deleting")
+	onTime.Status.Conditions, deleting.Status.Phase = nil, v1.PoolDeleting
+	require.Subset(t, poolGauges(t, listedFleet{pools: []v1.Pool{onTime, deleting}}), map[string]float64{
+		"max_age_exceeded a/on-time": 0, "max_age_exceeded a/deleting": 0, "replicas a/deleting stranded": 1,
+	})
 }
 
 func TestPoolMetrics_NoneMissingBeforePoolsLoad(t *testing.T) {
@@ -103,7 +114,7 @@ func TestPoolMetrics_LimitPoolLabel(t *testing.T) {
 		f.proxies = append(f.proxies, runningMemberOf(fmt.Sprintf("lost%03d", i)))
 	}
 	gauges := poolGauges(t, f)
-	require.Len(t, gauges, 9*(maxPoolLabels+1))
+	require.Len(t, gauges, 11*(maxPoolLabels+1))
 	require.Subset(t, gauges, map[string]float64{
 		"phase Stalled (other) QuotaExceeded": 30, "replicas (other) ready": 150, "missing_members (other)": 30,
 	})
