@@ -151,7 +151,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Pool {{ $labels.pool }} is stalled
-          description: New members cannot be created or do not become ready. Ready members keep serving.
+          description: It cannot get the members that it needs. Those that are ready, if any, keep serving.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/pool-stalled.md
 
       - alert: EgressfleetPoolUnavailable
@@ -162,6 +162,24 @@ groups:
           summary: Pool {{ $labels.pool }} has too few ready members
           description: Its clients share fewer exits than the Pool should have, or have none.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/pool-unavailable.md
+
+      - alert: EgressfleetPoolMembersStranded
+        expr: max by (pool) (egressfleet_pool_replicas{state="stranded"}) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: Pool {{ $labels.pool }} has {{ $value }} stranded members
+          description: They are down with most of their spread entry, or cannot be deleted. They may still incur costs.
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/pool-stranded.md
+
+      - alert: EgressfleetPoolMaxAgeExceeded
+        expr: max by (pool) (egressfleet_pool_max_age_exceeded) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Pool {{ $labels.pool }} has members well past their maximum age
+          description: Rotation is stalled or too slow, so exit IPs stay in use for longer than rotation.maxAge.
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/pool-max-age.md
 
       - alert: EgressfleetPoolMissing
         expr: max by (pool) (egressfleet_pool_missing_members) > 0

@@ -122,10 +122,13 @@ func (f *fixture) deleteProxy(name string) {
 // waitFiring waits until an alert is firing or, if want is false, resolved.
 func (f *fixture) waitFiring(alert string, want bool) {
 	f.T.Helper()
-	fleettest.Eventually(f.T, func() bool {
-		samples, err := f.query(`ALERTS{alertname="` + alert + `", alertstate="firing"}`)
-		return err == nil && (len(samples) > 0) == want
-	}, "%s: want firing=%t", alert, want)
+	fleettest.Eventually(f.T, func() bool { return f.firingIs(alert, want) }, "%s: want firing=%t", alert, want)
+}
+
+// firingIs is false if the query fails.
+func (f *fixture) firingIs(alert string, want bool) bool {
+	samples, err := f.query(`ALERTS{alertname="` + alert + `", alertstate="firing"}`)
+	return err == nil && (len(samples) > 0) == want
 }
 
 func (f *fixture) checkDashboard(t *testing.T) {

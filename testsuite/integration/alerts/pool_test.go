@@ -4,11 +4,14 @@ package alerts_test
 
 import (
 	"fmt"
+	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/workflows/pool"
 )
@@ -18,12 +21,46 @@ const (
 	missingPool = "missing" // its workflow is terminated
 )
 
-// selectPool writes a Pool's document, and points the runbook variables at it.
+// maxAgeTimeout allows for the shortest maxAge, and for the margin by which a member must exceed it.
+const maxAgeTimeout = 8 * time.Minute
+
+// The first member cannot be deleted and uses up the surge, so the second cannot be rotated.
+func TestPoolAlerts_FireAndResolveWhenDeletesFail(t *testing.T) {
+	t.Parallel()
+	const name, stranded, maxAge = "shop", "EgressfleetPoolMembersStranded", "EgressfleetPoolMaxAgeExceeded"
+	const spec = "{replicas: 1, rotation: {maxAge: %s}, " +
+		"template: {spec: {provider: gcp, port: 3128, drainTimeout: 0s, healthCheck: {disabled: true}}}}"
+	f := newFixture(t)
+	f.cloud.Addresses(func(n uint64) string { return fmt.Sprintf("127.0.9.%d", n%250+1) })
+	f.cloud.Inject(gcefake.Fault{Method: "instances.delete", Answer: gcefake.Captured("get-503-backend")})
+	f.Run("starter", "apply", "--wait", "-f", f.selectPoolWith(name, fmt.Sprintf(spec, "1m")))
+	f.Run("starter", "rotate", name)
+	f.waitFiring(stranded, true)
+	require.Eventually(t, func() bool { return f.firingIs(maxAge, true) }, maxAgeTimeout, time.Second, maxAge)
+
+	f.followRunbook(stranded)
+	f.selectPoolWith(name, fmt.Sprintf(spec, "1h"))
+	f.followRunbook(maxAge)
+	f.waitFiring(maxAge, false)
+
+	f.cloud.Heal()
+	members, err := f.fleet.List(t.Context(), "default")
+	require.NoError(t, err)
+	for _, m := range members {
+		if m.Status.Phase == v1.PhaseDeleting { // its next attempt may be minutes away
+			f.Shell(`bin/egressfleet retry ` + m.Metadata.Name + ` || test $? = 3`)
+		}
+	}
+	f.waitFiring(stranded, false)
+}
+
+// selectPool writes the document of a Pool of one member, and points the runbook variables at it.
 func (f *fixture) selectPool(name, provider string) (file string) {
-	file = f.Write(name+".yaml", fmt.Sprintf(`kind: Pool
-metadata: {name: %s}
-spec: {replicas: 1, template: {spec: {provider: %s, port: 3128}}}
-`, name, provider))
+	return f.selectPoolWith(name, fmt.Sprintf("{replicas: 1, template: {spec: {provider: %s, port: 3128}}}", provider))
+}
+
+func (f *fixture) selectPoolWith(name, spec string) (file string) {
+	file = f.Write(name+".yaml", fmt.Sprintf("kind: Pool\nmetadata: {name: %s}\nspec: %s\n", name, spec))
 	f.Setenv("NAMESPACE", "default")
 	f.Setenv("POOL", name)
 	f.Setenv("POOL_FILE", file)

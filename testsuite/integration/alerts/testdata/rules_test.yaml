@@ -320,6 +320,40 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{alertname="EgressfleetPoolUnavailable"}', eval_time: 10m, exp_samples: []}
 
+  - name: two API replicas report stranded members
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_pool_replicas{pool="default/shop", state="stranded", instance="a"}', values: '2x40'}
+      - {series: 'egressfleet_pool_replicas{pool="default/shop", state="stranded", instance="b"}', values: '2x40'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetPoolMembersStranded", alertstate="firing"}', eval_time: 29m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetPoolMembersStranded", alertstate="firing"}
+        eval_time: 31m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetPoolMembersStranded", alertstate="firing", severity="warning", pool="default/shop"}', value: 1}]
+  - name: stranded members go while others drain
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_pool_replicas{pool="default/shop", state="stranded"}', values: '2x5 0x20'}
+      - {series: 'egressfleet_pool_replicas{pool="default/shop", state="deleting"}', values: '2x25'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetPoolMembersStranded"}', eval_time: 10m, exp_samples: []}
+
+  - name: members stay past their maximum age
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_pool_max_age_exceeded{pool="default/shop", instance="a"}', values: '1x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetPoolMaxAgeExceeded", alertstate="firing"}', eval_time: 14m, exp_samples: []}
+      - expr: ALERTS{alertname="EgressfleetPoolMaxAgeExceeded", alertstate="firing"}
+        eval_time: 16m
+        exp_samples: [{labels: 'ALERTS{alertname="EgressfleetPoolMaxAgeExceeded", alertstate="firing", severity="warning", pool="default/shop"}', value: 1}]
+  - name: rotation catches up
+    interval: 1m
+    input_series:
+      - {series: 'egressfleet_pool_max_age_exceeded{pool="default/shop", instance="a"}', values: '1x5 0x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname="EgressfleetPoolMaxAgeExceeded"}', eval_time: 10m, exp_samples: []}
+
   - name: a Pool has members but no workflow
     interval: 1m
     input_series:
