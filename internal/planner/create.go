@@ -45,7 +45,7 @@ func (r *round) create() {
 			break
 		}
 		m := Member{Observation: Observation{Name: r.newName(), Revision: e.want}, Created: r.now.Unix()}
-		m.Trial = e.failing()
+		m.Trial, m.Retry = e.failing(), e.failing() && r.growth > 0
 		r.Members, r.MoveTo, names = append(r.Members, m), "", append(names, m.Name)
 		r.tally(&m)
 		r.plan.Create = append(r.plan.Create, Assignment{Name: m.Name, Entry: r.entryIndex[e.Key]})

@@ -112,7 +112,7 @@ func (r *round) checkOutages() {
 		})
 		// As with the breaker, one member proves little. Acting on it must not wake a standby entry.
 		if 2*down > served && (down > 1 || r.hasOtherPrimary(m.Entry)) {
-			r.strand(m, fmt.Sprintf("%d of its %d members are down", down, served))
+			r.strand(m, fmt.Sprintf("%d of %s went down", down, countOf(served)))
 		}
 	}
 }

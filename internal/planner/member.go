@@ -25,6 +25,9 @@ type Member struct {
 
 	Failed bool `json:"failed,omitempty"` // it has been Failing since it was last Ready
 	Trial  bool `json:"trial,omitempty"`  // it tests whether a failing entry has recovered
+	// Retry marks a trial that a wake-up or scale-up has started. Whoever waits for that request is
+	// not told that the Pool is stalled before it has failed.
+	Retry bool `json:"retry,omitempty"`
 	// MaybeCreated is set after a transient error, which may hide an instance that the backend created.
 	MaybeCreated bool `json:"maybeCreated,omitempty"`
 

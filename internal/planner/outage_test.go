@@ -241,6 +241,8 @@ func TestGrowth_TriesAFailingEntryAtOnce(t *testing.T) {
 		s.run(2 * time.Minute)
 		clear(s.quota)
 		s.scale(6)
+		s.run(step)
+		require.Empty(t, s.reason(v1.ConditionStalled), "scale --wait would give up")
 		s.runUntilReady(2*time.Minute, 6)
 	}
 }

@@ -39,7 +39,7 @@ func (r *round) missingListing() (reason, message string) {
 	switch {
 	case unlisted > 0:
 		return v1.ReasonVisibilityUnavailable, fmt.Sprintf(
-			"%d members work, but Temporal Visibility does not list them, so the gateways cannot use them", unlisted)
+			"the gateways cannot use %s that Temporal Visibility does not list", countOf(unlisted))
 	case !r.Listed || cannotRoll:
 		return v1.ReasonVisibilityUnavailable, "Temporal Visibility does not answer; the workers' logs have the error"
 	default:
@@ -64,7 +64,8 @@ func (r *round) spentLimit() (reason, message string) {
 // does not end that until it succeeds.
 func (r *round) failingEntries() (reason, message string) {
 	needed := r.shortfall() + r.count(func(m *Member) bool { return m.Trial && r.current(m) })
-	if needed <= 0 || r.openings(func(e *entry) bool { return !e.failing() && r.getsRoom(e) }) > 0 {
+	retrying := r.count(func(m *Member) bool { return m.Retry && m.Trial && m.starting() }) > 0
+	if needed <= 0 || retrying || r.openings(func(e *entry) bool { return !e.failing() && r.getsRoom(e) }) > 0 {
 		return "", ""
 	}
 	for _, e := range r.entries {
@@ -90,10 +91,11 @@ func (r *round) usedUpRoom() (reason, message string) {
 	switch {
 	case len(stuck) > 0:
 		return v1.ReasonWaitingForDeletes, fmt.Sprintf(
-			"%d members that cannot be deleted use up the surge, such as %s (%s)", len(stuck), stuck[0].Name, stuck[0].Problem)
+			"the surge is used up by %s that cannot be deleted, such as %s (%s)",
+			countOf(len(stuck)), stuck[0].Name, stuck[0].Problem)
 	case r.surge == 0 && held > 0:
 		return v1.ReasonWaitingForHolds, fmt.Sprintf(
-			"%d held members use up spec.rollout.maxUnavailable; resume them, or allow a surge", held)
+			"holds on %s use up spec.rollout.maxUnavailable; end them, or allow a surge", countOf(held))
 	default:
 		return "", ""
 	}

@@ -115,14 +115,21 @@ func (r *round) stranded() (int, v1.Condition) {
 	switch {
 	case len(stuck) > 0:
 		c.Reason, c.Message = v1.ReasonDeletesFailing, fmt.Sprintf(
-			"%d members on %s cannot be deleted, such as %s (%s); each keeps trying",
-			len(stuck), r.providersOf(stuck), stuck[0].Name, stuck[0].Problem)
+			"%s on %s cannot be deleted, such as %s (%s); deletes are retried",
+			countOf(len(stuck)), r.providersOf(stuck), stuck[0].Name, stuck[0].Problem)
 	case len(down) > 0:
 		c.Reason, c.Message = v1.ReasonEntryDown, fmt.Sprintf(
-			"%d members on %s are down, such as %s; they stay until they recover or are replaced",
-			len(down), r.providersOf(down), down[0].Name)
+			"%s on %s went down, such as %s; each stays until it recovers or is replaced",
+			countOf(len(down)), r.providersOf(down), down[0].Name)
 	}
 	return len(stuck) + len(down), c
+}
+
+func countOf(members int) string {
+	if members == 1 {
+		return "1 member"
+	}
+	return fmt.Sprintf("%d members", members)
 }
 
 func (r *round) providersOf(members []*Member) string {

@@ -53,7 +53,7 @@ func labelValues() map[string]string {
 			"`slow`",
 		"schedule": "schedule IDs",
 		"verdict":  "`hold`, `replace`",
-		"why":      "`budget`, `disruption`, `floor`, `gone`",
+		"why":      "`budget`, `disruption`, `floor`, `gone`, `pool`",
 		"outcome":  "`passed`, `failed`, `undecided`",
 		"target":   "checked targets, such as hosts or zones",
 		"resource": "quota names",
@@ -61,7 +61,8 @@ func labelValues() map[string]string {
 			"`no_upstream`, `upstream_error`, `target_error`, `canceled`",
 		"protocol":  "`connect`, `http`, `socks5`",
 		"direction": "`sent` by clients, `received` by clients",
-		"state":     "upstreams: `ready`, `ejected`; Pools: `desired`, `current`, `ready`, `updated`, `deleting`",
+		"state": "upstreams: `ready`, `ejected`; Pools: `desired`, `current`, `ready`, `updated`, `deleting`, " +
+			"`stranded`",
 		"version":   "the egressfleet version",
 		"goversion": "the Go version",
 	}
