@@ -54,13 +54,19 @@ func (h *stateDir) has(parts ...string) bool {
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// writeJSON replaces a file atomically.
+// writeJSON replaces a file atomically. It syncs first, or a crash of the machine could leave the
+// file empty.
 func writeJSON[T any](path string, value T) error {
 	text, err := json.Marshal(value)
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(path+tempSuffix, text, fileMode); err != nil {
+	f, err := os.OpenFile(path+tempSuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, fileMode) //nolint:gosec // our own file
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
 	return os.Rename(path+tempSuffix, path)
