@@ -631,6 +631,21 @@ func TestCommand_UsageErrors(t *testing.T) {
 	}
 }
 
+func TestForget_UnknownProviderIsUsageError(t *testing.T) {
+	t.Chdir(t.TempDir())
+	_, _, code := run(t.Context(), nil, "", "init", "--provider", "local", "--health-target", "127.0.0.1:1")
+	require.Zero(t, code)
+	t.Setenv("EGRESSFLEET_DEV_DIR", t.TempDir())
+	for want, args := range map[string][]string{
+		`egressfleet down: --forget: "gpc" is not a recorded provider; use one of: local`:   {"down"},
+		`egressfleet dev clean: --forget: "gpc" is not a recorded provider; there are none`: {"dev", "clean"},
+	} {
+		_, errOut, code := run(t.Context(), nil, "", append(args, "--forget", "gpc", "--forget", "local")...)
+		require.Contains(t, errOut, want)
+		require.Equal(t, exitUsage, code)
+	}
+}
+
 func TestVersion_PrintsOneLine(t *testing.T) {
 	t.Parallel()
 	out, _, code := run(t.Context(), nil, "", "version")

@@ -20,8 +20,9 @@ EGRESSFLEET_{API,GATEWAY,METRICS,TEMPORAL,UI,ECHO}_PORT set the ports. The worke
 EGRESSFLEET_SECRETS_DIR and the EGRESSFLEET_{CODEC,GATEWAY,SECRET,LOG}_* variables.`
 
 const devCleanHelp = `Delete the dev directory's instances on every backend it was used with, then its state.
-The state is kept if a backend cannot be listed completely or an instance cannot be found
-or deleted. "make clean-dev" calls this command.`
+It continues past errors and retries transient ones. While a backend cannot be listed completely,
+or an instance cannot be found or deleted, it keeps the state and exits with 1.
+"make clean-dev" calls this command.`
 
 func (a *app) devCommand() *cobra.Command {
 	var providers, proxies, beside string
@@ -50,16 +51,18 @@ func (a *app) devCommand() *cobra.Command {
 
 func (a *app) devCleanCommand() *cobra.Command {
 	var file string
+	var forget []string
 	cmd := &cobra.Command{
 		Use: "clean", Short: "Delete the dev fleet's instances and state", Long: devCleanHelp, Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			settings, err := dev.CleanSettings(file)
+			settings, err := dev.CleanSettings(file, forget...)
 			if err != nil {
 				return usageError{err}
 			}
-			return dev.Clean(cmd.Context(), settings, a.Out)
+			return forgetUsage(cmd, dev.Clean(cmd.Context(), settings, a.Out))
 		},
 	}
 	cmd.Flags().StringVar(&file, "providers", "", "providers file to use if the recorded ones do not find the instances")
+	cmd.Flags().StringArrayVar(&forget, "forget", nil, forgetHelp)
 	return cmd
 }

@@ -22,8 +22,13 @@ up applies the objects in pool.yaml that have changed since it last started. On 
 keep running, and up lists them; "egressfleet down" deletes them.`
 
 const downHelp = `Stop "egressfleet up" if it is running, delete the folder's instances on every backend that it has
-used, and then delete its database. Your files stay. If a backend cannot be listed or an instance
-cannot be deleted, the database is kept. On a terminal, down asks first.`
+used, and then delete its database. Your files stay. On a terminal, down asks first.
+
+down continues past errors and retries transient ones. While a backend is unverified, because it
+cannot be listed completely or an instance is left on it, down keeps the database and its records
+and exits with 1. That includes a provider that you have removed or changed.`
+
+const forgetHelp = "finish even if this provider stays unverified, and lose track of its instances; repeatable"
 
 func (a *app) upCommand() *cobra.Command {
 	return &cobra.Command{
@@ -39,6 +44,7 @@ func (a *app) upCommand() *cobra.Command {
 
 func (a *app) downCommand() *cobra.Command {
 	var yes bool
+	var opts dev.DownOptions
 	cmd := &cobra.Command{
 		Use: "down [DIR]", Short: "Delete all instances of a fleet folder", Long: downHelp,
 		Args: usage(cobra.MaximumNArgs(1)),
@@ -52,11 +58,23 @@ func (a *app) downCommand() *cobra.Command {
 					return errors.New("down: nothing was deleted")
 				}
 			}
-			return dev.Down(cmd.Context(), a.Out)
+			if len(args) > 0 {
+				opts.Dir = args[0]
+			}
+			return forgetUsage(cmd, dev.Down(cmd.Context(), opts, a.Out))
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
+	cmd.Flags().StringArrayVar(&opts.Forget, "forget", nil, forgetHelp)
 	return cmd
+}
+
+// forgetUsage turns an unknown name in --forget into a usage error.
+func forgetUsage(cmd *cobra.Command, err error) error {
+	if errors.Is(err, dev.ErrUnknownProvider) {
+		return usagef("%s: %w", cmd.CommandPath(), err)
+	}
+	return err
 }
 
 // confirm asks a question whose default answer is no.

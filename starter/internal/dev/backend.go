@@ -2,6 +2,7 @@ package dev
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,11 @@ func (b backend) samplesFile() string {
 		return samplesFile
 	}
 	return b.proxies
+}
+
+// providersPath returns the file that the worker reads.
+func (b backend) providersPath(state *stateDir) string {
+	return cmp.Or(b.providers, state.path(providersFile))
 }
 
 // samples returns the proxies and Pools to apply.

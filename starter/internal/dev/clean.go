@@ -6,16 +6,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"os"
 	"slices"
-	"strings"
-	"time"
 
-	"github.com/egressfleet/egressfleet/providers/all"
-	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/internal/codec"
+	"github.com/egressfleet/egressfleet/internal/config"
 )
-
-// cleanTimeout bounds the deletion of all instances.
-const cleanTimeout = 10 * time.Minute
 
 // Clean deletes the dev directory's instances through their providers, and then its state. A
 // missing directory is not an error.
@@ -32,21 +28,22 @@ func Clean(ctx context.Context, s Settings, out io.Writer) error {
 		return err
 	}
 	defer state.close()
-	ctx, cancel := context.WithTimeout(ctx, cleanTimeout)
-	defer cancel()
-	c := cleaner{installation: devInstallation}
-	err = c.deleteInstances(ctx, s, state)
-	slices.Sort(c.notes)
-	notes := strings.Join(slices.Compact(c.notes), "")
+	defer catchSIGPIPE()()
+	c, err := devCleaner(s, state, out)
+	if err == nil {
+		err = c.checkForget()
+	}
+	if err == nil {
+		err = c.run(ctx)
+	}
 	if err != nil {
-		return fmt.Errorf("%w\n%sthe state in %s was kept; try again, if needed with --providers FILE from the directory "+
-			"that dev ran in, or delete the instances and then the state yourself", err, notes, s.dir)
+		return err
 	}
 	left, err := state.remove()
 	if err != nil {
 		return err
 	}
-	text := notes + fmt.Sprintf("removed %d instances and the state in %s\n", c.deleted, s.dir)
+	text := fmt.Sprintf("removed %d instances and the state in %s\n", len(c.deleted), s.dir)
 	if left {
 		text += "the directory was kept because it contains unrelated files\n"
 	}
@@ -54,45 +51,31 @@ func Clean(ctx context.Context, s Settings, out io.Writer) error {
 	return err
 }
 
-// deleteInstances deletes the instances of the directory's own provider, and then those on
-// every other backend that it was used with.
-func (c *cleaner) deleteInstances(ctx context.Context, s Settings, state *stateDir) (err error) {
-	if c.record, err = state.loadRecord(); err != nil {
-		return err
-	}
-	// Save first: buildLocalProviders overwrites the file that a missing record is inferred
-	// from.
-	if err := errors.Join(c.record.addFlag(s.providers), state.saveRecord(c.record)); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, state.saveRecord(c.record)) }()
-	c.override, s.providers = s.providers != "", ""
-	if state.has(instancesDir) {
-		set, err := buildLocalProviders(ctx, s, state)
-		if err != nil {
-			return err
-		}
-		if err := c.deleteSet(ctx, set); err != nil {
-			return err
-		}
-	}
-	if len(c.record.Files) == 0 && !c.record.Partial {
-		return nil
-	}
-	return withDatabase(ctx, s, state, func(database proxyDatabase) error { return c.deleteRecorded(ctx, database) })
-}
-
-// buildLocalProviders builds the directory's own provider. It rewrites the configuration first,
-// in case a run was interrupted before writing it.
-func buildLocalProviders(ctx context.Context, s Settings, state *stateDir) (*registry.Set, error) {
-	if err := s.writeConfig(state); err != nil {
-		return nil, err
-	}
-	entries, err := registry.LoadFile(state.path(providersFile))
+// devCleaner covers the directory's own provider and every other backend that it was used with.
+func devCleaner(s Settings, state *stateDir, out io.Writer) (*cleaner, error) {
+	record, err := state.loadRecord()
 	if err != nil {
 		return nil, err
 	}
-	return registry.Build(ctx, registry.Options{
-		Installation: devInstallation, Entries: entries, Factories: all.Factories(),
-	})
+	c := newCleaner(state, record, out)
+	c.installation, c.shared, c.forget = devInstallation, true, s.forget
+	c.keys = codec.Options{Dir: os.Getenv(config.EnvCodecKeys), Current: os.Getenv(config.EnvCodecCurrent)}
+	c.command = []string{s.command, "dev", "clean"}
+	if os.Getenv(config.EnvDevDir) != "" {
+		c.command = slices.Insert(c.command, 0, "env", config.EnvDevDir+"="+s.dir)
+	}
+	if _, err := record.addFlag(state.editedProviders()); err != nil {
+		return nil, err
+	}
+	if s.providers == "" {
+		return c, nil
+	}
+	c.command = append(c.command, "--providers", s.providers)
+	if err := errors.Join(record.addFlag(s.providers)); err != nil {
+		c.flagErr = fmt.Errorf("--providers: %w", err)
+		return c, nil
+	}
+	// The file stands in for those that are gone. The database shows whether it finds everything.
+	record.Files = slices.DeleteFunc(record.Files, func(f providersCopy) bool { return f.Entries == nil })
+	return c, nil
 }

@@ -4,12 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"net"
 	"net/netip"
 	"os"
+	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/starter/internal/companion"
 	"github.com/egressfleet/egressfleet/starter/internal/env"
 )
 
@@ -20,32 +24,41 @@ type proxyDatabase interface {
 	Owner(ctx context.Context, owner, uid string) (fleet.OwnerState, error)
 }
 
-// withDatabase calls use while a Temporal server runs on the directory's database. No
-// worker runs, so no deleted instance is created again.
-func withDatabase(ctx context.Context, s Settings, state *stateDir, use func(proxyDatabase) error) error {
-	if info, err := os.Stat(state.path(databaseFile)); err != nil || info.Size() == 0 {
-		return use(noDatabase{})
+// databaseTimeout bounds the start of Temporal, and the listing of its proxies.
+const databaseTimeout = 2 * time.Minute
+
+// openDatabase runs a Temporal server on the directory's database until stop is called, which is
+// needed after an error too. No worker runs, so no deleted instance is created again.
+func openDatabase(ctx context.Context, state *stateDir, keys codec.Options) (_ proxyDatabase, stop func(), _ error) {
+	stop = func() {}
+	if info, err := os.Stat(state.path(databaseFile)); errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
+		return noDatabase{}, stop, nil
 	}
-	keys, err := env.Keys(os.Getenv)
-	if err = errors.Join(err, s.findPrograms(ctx, state), pickFreePorts(ctx, &s.temporal, &s.ui)); err != nil {
-		return err
-	}
-	runCtx, abort := context.WithCancelCause(ctx)
+	startCtx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
-	r := &runner{settings: s, state: state, keys: keys, abort: abort}
-	err = r.startServer(runCtx)
+	r := &runner{state: state, abort: abort}
+	var errs [3]error
+	r.keys, errs[0] = codec.Open(keys)
+	r.settings.programs.temporal, errs[1] = companion.TemporalFor(ctx, state.path(databaseFile))
+	errs[2] = pickFreePorts(ctx, &r.settings.temporal, &r.settings.ui)
+	if err := errors.Join(errs[:]...); err != nil {
+		return nil, stop, err
+	}
+	err := r.startServer(startCtx)
 	if r.server != nil {
-		defer r.server.stop(ctx, serverGrace)
+		stop = func() { r.server.stop(context.WithoutCancel(ctx), serverGrace) }
 	}
 	if err != nil {
-		return err
+		return nil, stop, err
 	}
-	c, err := r.dialServer(runCtx)
+	c, err := r.dialServer(startCtx)
 	if err != nil {
-		return err
+		return nil, stop, err
 	}
-	defer c.Close()
-	return use(fleet.New(c, devInstallation, fleet.WithDataConverter(keys.DataConverter())))
+	return fleet.New(c, "", fleet.WithDataConverter(r.keys.DataConverter())), func() {
+		c.Close()
+		r.server.stop(context.WithoutCancel(ctx), serverGrace)
+	}, nil
 }
 
 // pickFreePorts avoids the configured ports, on which another directory's server may run.
@@ -61,12 +74,13 @@ func pickFreePorts(ctx context.Context, ports ...*portSetting) error {
 	return nil
 }
 
-// noDatabase stands in for a database that was never created or has been removed.
+// noDatabase stands in for a database that was never created, has been removed or cannot be read.
 type noDatabase struct{}
+
+var errNoDatabase = errors.New("without its " + databaseFile)
 
 func (noDatabase) List(context.Context, string) ([]v1.Proxy, error) { return nil, nil }
 
 func (noDatabase) Owner(_ context.Context, owner, _ string) (fleet.OwnerState, error) {
-	return fleet.OwnerState{}, fmt.Errorf("cannot tell whether %s belongs to this directory without its %s",
-		owner, databaseFile)
+	return fleet.OwnerState{}, fmt.Errorf("cannot tell whether %s belongs to this directory %w", owner, errNoDatabase)
 }

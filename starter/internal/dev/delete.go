@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"slices"
-	"strings"
+	"sync"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
@@ -17,167 +19,193 @@ import (
 
 // cleaner deletes the instances of one state directory.
 type cleaner struct {
+	state        *stateDir
 	installation string
-	record       *backendRecord
-	override     bool          // the newest file was given to "dev clean", and supersedes the others
-	database     proxyDatabase // nil if every instance of the installation belongs to the directory
-	proxies      []v1.Proxy    // in the database
-	deleted      int
-	notes        []string // messages about skipped files and instances
+	// shared is true for a dev directory. Others have the same installation, so only the database
+	// tells which instances are this directory's.
+	shared  bool
+	keys    codec.Options // of the database
+	forget  []string
+	command []string // repeats this run, without --forget
+	flagErr error    // why the file of --providers cannot be loaded
+
+	database    proxyDatabase
+	databaseErr error
+	proxies     []v1.Proxy // in the database
+
+	mu      sync.Mutex // guards the rest while backends are swept
+	out     io.Writer
+	record  *backendRecord
+	saveErr error
+	deleted map[[2]string]bool // location and ID
+	printed map[string]bool
 }
 
-// deleteRecorded cleans every recorded backend, and fails unless the instance of every
-// proxy was on one of them.
-func (c *cleaner) deleteRecorded(ctx context.Context, database proxyDatabase) (err error) {
-	c.database = database
+func newCleaner(state *stateDir, record *backendRecord, out io.Writer) *cleaner {
+	return &cleaner{
+		state: state, record: record, out: out, database: noDatabase{},
+		deleted: map[[2]string]bool{}, printed: map[string]bool{},
+	}
+}
+
+// run deletes what it can reach. It returns nil if the caller may remove the record: every
+// backend is verified to be empty, or was named in --forget.
+func (c *cleaner) run(ctx context.Context) error {
+	// The own provider of a dev directory needs no database, and so no Temporal.
+	if len(c.record.Files) > 0 || c.record.Partial {
+		openCtx, cancel := context.WithTimeout(ctx, databaseTimeout)
+		defer cancel()
+		database, stop, err := openDatabase(openCtx, c.state, c.keys)
+		defer stop()
+		if err == nil {
+			err = c.readDatabase(openCtx, database)
+		}
+		c.databaseErr = err
+	}
+	return c.deleteAll(ctx)
+}
+
+// readDatabase notes the instances that the proxies had when the worker stopped.
+func (c *cleaner) readDatabase(ctx context.Context, database proxyDatabase) (err error) {
 	if c.proxies, err = database.List(ctx, ""); err != nil {
 		return err
 	}
-	return errors.Join(c.deleteFiles(ctx), c.checkFound())
-}
-
-// deleteFiles cleans the providers of every recorded file.
-func (c *cleaner) deleteFiles(ctx context.Context) error {
-	var failed []error
-	for i, f := range slices.Backward(c.record.Files) {
-		superseded := slices.ContainsFunc(c.record.Files[i+1:], func(later providersCopy) bool {
-			return c.override || later.Path == f.Path
-		})
-		switch err := c.deleteFile(ctx, f); {
-		case err == nil:
-		case superseded && !errors.Is(err, errUnfinished): // a corrected typo must not block every clean
-			c.notes = append(c.notes, fmt.Sprintf("skipped an earlier version of %s: %v\n", f.Path, err))
-		default:
-			failed = append(failed, fmt.Errorf("%s: %w", f.Path, err))
-		}
-	}
-	return errors.Join(failed...)
-}
-
-func (c *cleaner) checkFound() error {
-	var missing []error
+	c.database = database
 	for _, p := range c.proxies {
-		if p.Status.ProviderID != "" && !c.record.Found[p.Metadata.UID] {
-			missing = append(missing, fmt.Errorf("%s/%s: instance %s of provider %q was not found",
-				p.Metadata.Namespace, p.Metadata.Name, p.Status.ProviderID, p.Spec.Provider))
+		if m := p.Metadata; p.Status.ProviderID != "" && !c.record.Found[m.UID] {
+			c.record.addLeft(knownInstance{
+				Provider: p.Spec.Provider, ID: p.Status.ProviderID, UID: m.UID, Owner: m.Namespace + "/" + m.Name,
+				Deleting: p.Status.Phase == v1.PhaseDeleting || p.Status.Phase == v1.PhaseReplacing,
+			})
 		}
 	}
-	return errors.Join(missing...)
+	return nil
 }
 
-func (c *cleaner) deleteFile(ctx context.Context, f providersCopy) error {
-	if f.Entries == nil {
-		return errors.New("the file is missing or invalid")
+func (c *cleaner) deleteAll(ctx context.Context) error {
+	c.saveErr = c.state.saveRecord(c.record)
+	targets := c.targets()
+	byWorkDir := map[string][]*target{}
+	for _, t := range targets {
+		byWorkDir[t.workDir] = append(byWorkDir[t.workDir], t)
 	}
-	if f.WorkDir != "" { // providers resolve relative paths against the working directory
+	for workDir, group := range byWorkDir {
+		c.sweepIn(ctx, workDir, group)
+	}
+	if ctx.Err() != nil {
+		return fmt.Errorf("%w; instances may be left, and the records were kept; run this again:\n  %s",
+			ctx.Err(), c.commandLine(c.forget))
+	}
+	return c.conclude(targets)
+}
+
+// sweepIn sweeps targets side by side, so that one that hangs does not hold up the others. They
+// must have the same workDir, because providers resolve paths against the process's directory.
+func (c *cleaner) sweepIn(ctx context.Context, workDir string, targets []*target) {
+	if workDir != "" {
 		previous, err := os.Getwd()
-		if err = errors.Join(err, os.Chdir(f.WorkDir)); err != nil {
-			return err
+		if err = errors.Join(err, os.Chdir(workDir)); err != nil {
+			for _, t := range targets {
+				t.err = fmt.Errorf("%w; recreate the directory, or pass --providers FILE", err)
+			}
+			return
 		}
 		defer func() { _ = os.Chdir(previous) }()
 	}
+	var sweeps sync.WaitGroup
+	for _, t := range targets {
+		sweeps.Go(func() {
+			t.err = c.sweepEntry(ctx, t, t.entries[0], maxAttempts)
+			// An earlier version may have the credentials that work, or a firewall of its own to remove.
+			for _, e := range t.entries[1:] {
+				if c.sweepEntry(ctx, t, e, 1) == nil {
+					t.err = nil
+				}
+			}
+		})
+	}
+	sweeps.Wait()
+}
+
+func (c *cleaner) sweepEntry(ctx context.Context, t *target, e registry.Entry, attempts int) error {
 	set, err := registry.Build(ctx, registry.Options{
-		Installation: c.installation, Entries: f.Entries, Factories: all.Factories(),
+		Installation: c.installation, Entries: []registry.Entry{e}, Factories: all.Factories(),
 	})
 	if err != nil {
 		return err
 	}
-	return c.deleteSet(ctx, set)
-}
-
-// deleteSet cleans every provider of set, and closes it.
-func (c *cleaner) deleteSet(ctx context.Context, set *registry.Set) error {
 	defer func() { _ = set.Close() }()
-	var failed []error
-	for _, name := range set.Names() {
-		p, _ := set.Lookup(name)
-		if err := c.deleteAll(ctx, p); err != nil {
-			failed = append(failed, fmt.Errorf("provider %q: %w", name, err))
-		}
-	}
-	return errors.Join(failed...)
-}
-
-var errUnfinished = errors.New("instances may be left")
-
-// deleteAll returns nil once a complete listing shows nothing of this directory.
-func (c *cleaner) deleteAll(ctx context.Context, p providers.Provider) error {
-	requested := map[string]bool{} // by ID
-	for {
-		left, err := c.deleteListed(ctx, p, requested)
-		if err != nil && len(requested) > 0 {
-			return fmt.Errorf("%w: %w", errUnfinished, err)
-		}
-		if err != nil {
-			return err
-		}
-		if left == 0 {
-			c.deleted += len(requested)
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("%w: %w", errUnfinished, context.Cause(ctx))
-		case <-time.After(pollInterval):
-		}
-	}
-}
-
-// deleteListed lists p once, requests the deletes, and returns how many are under way.
-func (c *cleaner) deleteListed(ctx context.Context, p providers.Provider, requested map[string]bool) (int, error) {
-	listed, omitted, err := listResources(ctx, p)
-	if err != nil {
-		return 0, err
-	}
-	if listed, err = c.owned(ctx, listed); err != nil {
-		return 0, err
-	}
-	for _, i := range listed {
-		requested[i.ID] = true
-		if !i.Deleting {
-			if err := p.Delete(ctx, i.ID); err != nil {
-				return 0, err
+	p, _ := set.Lookup(e.Name)
+	s := sweep{
+		provider: p, attempts: attempts,
+		claim: func(ctx context.Context, listed []providers.Instance, complete bool) (_ []providers.Instance, err error) {
+			if c.shared && !t.own {
+				listed, err = c.owned(ctx, listed)
 			}
-		}
-		c.record.Found[i.UID] = true
+			if slices.ContainsFunc(listed, func(i providers.Instance) bool { return i.Deleting }) {
+				c.logf("provider %q: waiting up to %s for the deletes to finish …", t.name, sweepTimeout)
+			}
+			c.noteListing(t, listed, complete && err == nil)
+			return listed, err
+		},
+		retrying: func(err error, delay time.Duration) {
+			c.logf("provider %q: retrying in %s: %v", t.name, delay.Round(time.Second), err)
+		},
 	}
-	if len(listed) == 0 && len(omitted) > 0 {
-		return 0, fmt.Errorf("the listing is incomplete: cannot read %s", strings.Join(omitted, ", "))
-	}
-	return len(listed), nil
+	return s.run(ctx)
 }
 
-// owned returns the instances that belong to this directory.
-func (c *cleaner) owned(ctx context.Context, listed []providers.Instance) (own []providers.Instance, _ error) {
+// owned returns the instances that belong to this directory, and an error for those whose owner
+// cannot be read.
+func (c *cleaner) owned(ctx context.Context, listed []providers.Instance) (own []providers.Instance, unknown error) {
 	for _, i := range listed {
-		ours := c.database == nil || slices.ContainsFunc(c.proxies, func(p v1.Proxy) bool { return p.Metadata.UID == i.UID })
+		ours := slices.ContainsFunc(c.proxies, func(p v1.Proxy) bool { return p.Metadata.UID == i.UID })
 		if _, _, named := v1.NamesOf(i.Owner); !ours && named && i.UID != "" { // List lags, and omits closed workflows
 			state, err := c.database.Owner(ctx, i.Owner, i.UID)
 			if err != nil {
-				return nil, fmt.Errorf("%w: %w", errUnfinished, err)
+				unknown = errors.Join(unknown, fmt.Errorf("%s: %w", i.ID, err))
+				continue
 			}
 			ours = state.Ended || state.UID == i.UID
 		}
 		if ours {
 			own = append(own, i)
 		} else {
-			c.notes = append(c.notes, fmt.Sprintf("left %s (%s): it belongs to no proxy of this directory\n", i.ID, i.Owner))
+			c.logf("left %s (%s): it belongs to no proxy of this directory", i.ID, i.Owner)
 		}
 	}
-	return own, nil
+	return own, unknown
 }
 
-// listResources returns instances and leftovers such as disks, and what could not be read.
-func listResources(ctx context.Context, p providers.Provider) (listed []providers.Instance, omitted []string, _ error) {
-	full, ok := providers.As[providers.Inventorier](p)
-	if !ok {
-		instances, err := p.ListByTag(ctx)
-		return instances, nil, err
+// noteListing saves what a listing shows. That must precede the deletes: after a kill, the next
+// run could otherwise not tell a deleted instance from one on a backend that it does not know.
+func (c *cleaner) noteListing(t *target, own []providers.Instance, complete bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	present := map[string]bool{}
+	for _, i := range own {
+		present[i.ID], t.listed[i.ID], c.record.Found[i.UID] = true, true, true
+		c.record.addLeft(knownInstance{Provider: t.name, ID: i.ID, UID: i.UID, Owner: i.Owner})
 	}
-	inventory, err := full.Inventory(ctx)
-	listed = inventory.Instances
-	for _, l := range inventory.Leftovers {
-		listed = append(listed, providers.Instance{ID: l.ID, UID: l.UID, Owner: l.Owner})
+	if complete {
+		c.record.Left = slices.DeleteFunc(c.record.Left, func(i knownInstance) bool {
+			return t.listed[i.ID] && !present[i.ID]
+		})
+		for id := range t.listed {
+			if !present[id] {
+				c.deleted[[2]string{t.location, id}] = true
+			}
+		}
 	}
-	return listed, inventory.Omitted, err
+	c.saveErr = c.state.saveRecord(c.record)
+}
+
+// logf prints a line once.
+func (c *cleaner) logf(format string, args ...any) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if line := fmt.Sprintf(format+"\n", args...); !c.printed[line] {
+		c.printed[line] = true
+		_, _ = io.WriteString(c.out, line)
+	}
 }

@@ -2,6 +2,7 @@ package dev
 
 import (
 	"context"
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -46,13 +47,10 @@ func (f *devFixture) run(file, dir string) providers.Provider {
 	require.NoError(f.t, s.writeConfig(f.state))
 	entries, err := registry.LoadFile(path)
 	require.NoError(f.t, err)
-	set, err := registry.Build(f.t.Context(), registry.Options{
-		Installation: devInstallation, Entries: entries, Factories: all.Factories(),
-	})
-	require.NoError(f.t, err)
-	p, _ := set.Lookup("mine")
+	p := build(f.t, devInstallation, entries[0])
 	f.proxies = append(f.proxies, v1.Proxy{
-		Metadata: v1.Metadata{UID: dir}, Status: v1.ProxyStatus{ProviderID: f.create(p, dir)},
+		Metadata: v1.Metadata{UID: dir}, Spec: v1.ProxySpec{Provider: "mine"},
+		Status: v1.ProxyStatus{ProviderID: f.create(p, dir)},
 	})
 	return p
 }
@@ -68,13 +66,13 @@ func (f *devFixture) create(p providers.Provider, uid string) string {
 	return id
 }
 
-func (f *devFixture) clean(flag string) error {
-	record, err := f.state.loadRecord()
+// clean does what "dev clean --providers flag" does, with f as the database.
+func (f *devFixture) clean(flag string, forget ...string) error {
+	c, err := devCleaner(Settings{backend: backend{providers: flag}, forget: forget}, f.state, io.Discard)
 	require.NoError(f.t, err)
-	require.NoError(f.t, record.addFlag(flag))
-	err = (&cleaner{installation: devInstallation, record: record, override: flag != ""}).deleteRecorded(f.t.Context(), f)
-	require.NoError(f.t, f.state.saveRecord(record))
-	return err
+	require.NoError(f.t, c.checkForget())
+	require.NoError(f.t, c.readDatabase(f.t.Context(), f))
+	return c.deleteAll(f.t.Context())
 }
 
 func (f *devFixture) uids(backends ...providers.Provider) (uids []string) {
@@ -128,13 +126,64 @@ func TestDev_BesideKeepsStateOfOwnProviders(t *testing.T) {
 	require.ErrorContains(t, backend{beside: []string{"gcefaked"}}.removeStaleState(f.state), "use another directory")
 }
 
-type partialListing struct{ providers.Provider }
-
-func (partialListing) Inventory(context.Context) (providers.Inventory, error) {
-	return providers.Inventory{Omitted: []string{"zones/b"}}, nil
+func TestDevClean_KeepsReplacedBackendThatFails(t *testing.T) {
+	f := newDevFixture(t)
+	old, current := f.run("a.yaml", "one"), f.run("a.yaml", "two")
+	f.proxies = f.proxies[1:] // only the record leads to the old backend
+	require.NoError(t, os.Rename("one", "away"))
+	require.NoError(t, os.WriteFile("one", nil, 0o600))
+	require.ErrorContains(t, f.clean(""), "is not a directory")
+	require.ErrorContains(t, f.clean("a.yaml"), "dev clean --providers a.yaml --forget mine")
+	require.Empty(t, f.uids(current))
+	require.NoError(t, f.clean("", "mine"))
+	require.NoError(t, os.Remove("one"))
+	require.NoError(t, os.Rename("away", "one"))
+	require.Equal(t, []string{"one"}, f.uids(old))
 }
 
-func TestDevClean_RefusesIncompleteListing(t *testing.T) {
-	t.Parallel()
-	require.ErrorContains(t, new(cleaner).deleteAll(t.Context(), partialListing{}), "cannot read zones/b")
+func TestDevClean_ContinuesPastInvalidFlag(t *testing.T) {
+	f := newDevFixture(t)
+	p := f.run("a.yaml", "one")
+	require.ErrorContains(t, f.clean("typo.yaml"), "--providers: ")
+	require.Empty(t, f.uids(p))
+}
+
+func TestDevClean_CleansOwnProviderWhenTemporalDoesNotStart(t *testing.T) {
+	f := newDevFixture(t)
+	t.Setenv("PATH", t.TempDir())
+	require.NoError(t, os.WriteFile(f.state.path(lockFile), nil, 0o600))
+	require.NoError(t, os.WriteFile(f.state.path(databaseFile), []byte("x"), 0o600))
+	shared, own := f.run("a.yaml", "one"), build(t, devInstallation, f.state.ownProvider())
+	f.create(own, "own")
+	_, err := clean(t, f.state.dir)
+	require.ErrorContains(t, err, "the database is needed")
+	require.ErrorContains(t, err, "env EGRESSFLEET_DEV_DIR="+f.state.dir+" ")
+	require.Equal(t, []string{"one"}, f.uids(shared, own))
+	require.FileExists(t, f.state.path(databaseFile))
+}
+
+func TestDevClean_FindsProviderAddedToGeneratedFile(t *testing.T) {
+	f := newDevFixture(t)
+	var s Settings
+	require.NoError(t, s.writeConfig(f.state))
+	require.Empty(t, f.state.editedProviders())
+	edit(t, f.state.path(providersFile), "providers:\n", "providers:\n- {name: more, type: local, local: {dir: more}}\n")
+	entries, err := registry.LoadFile(f.state.path(providersFile))
+	require.NoError(t, err)
+	p := build(t, devInstallation, entries[0])
+	f.create(p, "closed")
+	require.NoError(t, s.record(f.state))
+	require.NoError(t, s.writeConfig(f.state))
+	require.NoError(t, f.clean(""))
+	require.Empty(t, f.uids(p))
+}
+
+func build(t *testing.T, installation string, e registry.Entry) providers.Provider {
+	t.Helper()
+	set, err := registry.Build(t.Context(), registry.Options{
+		Installation: installation, Entries: []registry.Entry{e}, Factories: all.Factories(),
+	})
+	require.NoError(t, err)
+	p, _ := set.Lookup(e.Name)
+	return p
 }

@@ -41,11 +41,13 @@ func Run(ctx context.Context, s Settings, keys *codec.Ring, out io.Writer) error
 	runCtx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	r := &runner{out: out, settings: s, state: state, keys: keys, abort: abort}
+	stopRecording := r.recordChanges(s.providersPath(state), func() error { return s.record(state) })
 	err = r.up(runCtx)
 	if err == nil {
 		<-runCtx.Done()
 	}
 	r.down(ctx)
+	stopRecording()
 	left := r.removeEphemeralState(ctx)
 	if err = r.result(ctx, runCtx, err); err == nil {
 		r.logf("%s", s.exitMessage())

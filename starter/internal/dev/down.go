@@ -1,52 +1,70 @@
 package dev
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"slices"
-	"strings"
 	"syscall"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
+
+// stopTimeout exceeds the time that "egressfleet up" takes to stop its children and list what is left.
+const stopTimeout = 3 * time.Minute
+
+// DownOptions holds the command line of "egressfleet down".
+type DownOptions struct {
+	Dir    string   // as typed, for the commands that errors suggest; may be empty
+	Forget []string // providers that may stay unverified
+}
 
 // Down stops the fleet of the folder in the working directory, deletes its instances on every
 // backend that it has used, and then its database. Marks identify the instances, so Down works
 // without the database.
-func Down(ctx context.Context, out io.Writer) error {
-	ctx, cancel := context.WithTimeout(ctx, cleanTimeout)
-	defer cancel()
+func Down(ctx context.Context, opts DownOptions, out io.Writer) error {
+	defer catchSIGPIPE()()
+	if len(opts.Forget) > 0 { // a typo must not stop the fleet
+		c, err := folderCleaner(&stateDir{dir: folder.StateDir}, opts, io.Discard)
+		if err == nil {
+			err = c.checkForget()
+		}
+		if err != nil {
+			return err
+		}
+	}
 	state, err := stopFleet(ctx, out)
 	if err != nil {
 		return err
 	}
 	defer state.close()
-	c, err := folderCleaner(state)
+	c, err := folderCleaner(state, opts, out)
 	if err != nil {
 		return err
 	}
-	_, _ = fmt.Fprintf(out, "deleting the instances of %s …\n", c.installation)
-	err = c.deleteFiles(ctx)
-	slices.Sort(c.notes)
-	notes := strings.Join(slices.Compact(c.notes), "")
-	if err != nil {
-		return fmt.Errorf("%w\n%sinstances may still be running and billed; fix the cause and run \"egressfleet down\" again",
-			err, notes)
-	}
-	if err := errors.Join(state.removeDatabase(), os.RemoveAll(state.path(recordFile))); err != nil {
+	c.logf("deleting the instances of %s …", c.installation)
+	if err := c.run(ctx); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(out, "%sdeleted %d instances and the database; \"egressfleet up\" starts afresh\n",
-		notes, c.deleted)
+	// The record goes last, because a database without it counts as a lost record.
+	if err := state.removeDatabase(); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(state.path(recordFile)); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(out, "deleted %d instances and the database; \"egressfleet up\" starts afresh\n", len(c.deleted))
 	return err
 }
 
 // stopFleet returns the locked state, after stopping the "egressfleet up" that holds it.
 func stopFleet(ctx context.Context, out io.Writer) (*stateDir, error) {
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
+	defer cancel()
 	running, isFolder, err := folder.Current()
 	if !isFolder || err != nil {
 		return openFolderState()
@@ -72,23 +90,32 @@ func stopFleet(ctx context.Context, out io.Writer) (*stateDir, error) {
 
 // folderCleaner prefers the recorded installation to the configured one. If there is a record,
 // files that have become invalid do not block the deletion.
-func folderCleaner(state *stateDir) (*cleaner, error) {
+func folderCleaner(state *stateDir, opts DownOptions, out io.Writer) (*cleaner, error) {
 	record, err := state.loadRecord()
 	if err != nil {
 		return nil, err
 	}
+	recorded := record.Installation != ""
 	f, err := loadFolder(os.Environ())
-	if err == nil {
-		err = folder.CheckEdited(f.ProvidersFile)
+	if err != nil && !recorded {
+		return nil, err
 	}
 	if err == nil {
-		err = record.addFlag(f.ProvidersFile)
+		err = errors.Join(record.add(f.ProvidersFile, ""))
 	}
-	if record.Installation == "" {
-		record.Installation = f.Installation
-		if err != nil {
-			return nil, err
-		}
+	record.Installation = cmp.Or(record.Installation, f.Installation)
+	c := newCleaner(state, record, out)
+	c.installation, c.forget = record.Installation, opts.Forget
+	c.keys = codec.Options{Dir: f.Codec.Keys, Current: f.Codec.Current}
+	c.command = []string{os.Args[0], "down"}
+	if opts.Dir != "" {
+		c.command = append(c.command, opts.Dir)
 	}
-	return &cleaner{installation: record.Installation, record: record}, nil
+	if err != nil {
+		c.logf("using the recorded providers in place of what cannot be loaded: %v", err)
+	}
+	if err != nil && !recorded { // the file was the only evidence of what the folder has used
+		record.Files = append(record.Files, providersCopy{Path: f.ProvidersFile})
+	}
+	return c, nil
 }

@@ -91,21 +91,3 @@ func (folderConfig) manifest() ([]manifest.Entry, error) {
 	}
 	return entries, err
 }
-
-// record notes the installation and the current providers before instances can be created with
-// them, so that Down finds the instances whatever happens to the files.
-func (f folderConfig) record(state *stateDir) error {
-	r, err := state.loadRecord()
-	if err != nil {
-		return err
-	}
-	if r.Installation != "" && r.Installation != f.Installation {
-		return fmt.Errorf("%s: installation: %q would lose track of the instances of %q; change it back, "+
-			"or run \"egressfleet down\" first", folder.SettingsFile, f.Installation, r.Installation)
-	}
-	r.Installation, r.Found = f.Installation, nil
-	if err := r.addFlag(f.ProvidersFile); err != nil {
-		return err
-	}
-	return state.saveRecord(r)
-}

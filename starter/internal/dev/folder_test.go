@@ -75,7 +75,7 @@ func TestFolder_KeepsTrackOfRecordedInstallation(t *testing.T) {
 	require.ErrorContains(t, f.record(state), `"renamed" would lose track of the instances of "`+installation)
 
 	edit(t, "providers.yaml", "providers:", "broken: [")
-	c, err := folderCleaner(state)
+	c, err := folderCleaner(state, DownOptions{}, io.Discard)
 	require.NoError(t, err)
 	require.Equal(t, installation, c.installation)
 	require.Len(t, c.record.Files[0].Entries, 1)

@@ -57,6 +57,21 @@ func (f folderConfig) inventory(ctx context.Context) (found []resource, _ error)
 	return found, errors.Join(errs...)
 }
 
+// listResources returns instances and leftovers such as disks, and what could not be read.
+func listResources(ctx context.Context, p providers.Provider) (listed []providers.Instance, omitted []string, _ error) {
+	full, ok := providers.As[providers.Inventorier](p)
+	if !ok {
+		instances, err := p.ListByTag(ctx)
+		return instances, nil, err
+	}
+	inventory, err := full.Inventory(ctx)
+	listed = inventory.Instances
+	for _, l := range inventory.Leftovers {
+		listed = append(listed, providers.Instance{ID: l.ID, UID: l.UID, Owner: l.Owner})
+	}
+	return listed, inventory.Omitted, err
+}
+
 // resourceTable returns one indented line per resource.
 func resourceTable(resources []resource) string {
 	var b strings.Builder

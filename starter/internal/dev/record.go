@@ -8,33 +8,54 @@ import (
 	"os"
 	"reflect"
 	"slices"
+	"strings"
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/egressfleet/egressfleet/internal/document"
 	"github.com/egressfleet/egressfleet/internal/limitfile"
 	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
 
 // maxStateBytes limits each file that the CLI writes into a state directory and reads back.
 const maxStateBytes = 64 << 20
 
+// recordVersion is the first version whose entries have all passed backendRecord.add.
+const recordVersion = 2
+
 // backendRecord lists the backends, other than its own local provider, on which a state directory
 // may have instances. It is stored in recordFile for Clean and Down.
+//
+// A backend stays in the record whatever happens to its providers file. The record is removed only
+// as a whole, once every backend is verified or forgotten.
 type backendRecord struct {
+	Version int `json:"version,omitempty"`
 	// Installation is the mark on a folder's instances. It is empty in a dev directory.
 	Installation string          `json:"installation,omitempty"`
 	Files        []providersCopy `json:"files,omitempty"` // oldest first
-	// Partial is true if the directory was used by a release that kept no record.
+	// Partial is true if the directory was used by a release that kept no record, or has lost it.
 	Partial bool `json:"partial,omitempty"`
 	// Found holds the UIDs whose instances a clean has listed, so that a second attempt
 	// does not miss those that the first one deleted.
 	Found map[string]bool `json:"found,omitempty"`
+	// Left holds the instances that a clean has learned of and has not seen disappear.
+	Left []knownInstance `json:"left,omitempty"`
+}
+
+// knownInstance is an instance from a listing or from the database.
+type knownInstance struct {
+	Provider string `json:"provider"`
+	ID       string `json:"id"`
+	UID      string `json:"uid,omitempty"`
+	Owner    string `json:"owner,omitempty"`
+	Deleting bool   `json:"deleting,omitempty"` // the worker may have deleted it
 }
 
 // providersCopy is one version of a providers file.
 type providersCopy struct {
 	Path    string           `json:"path"`
-	WorkDir string           `json:"workDir,omitempty"` // the base of relative paths; empty if unknown
+	WorkDir string           `json:"workDir,omitempty"` // the base of relative paths; empty for the working directory
 	Entries []registry.Entry `json:"entries"`           // nil if the content is unknown
 }
 
@@ -48,17 +69,38 @@ func (h *stateDir) loadRecord() (*backendRecord, error) {
 		err = json.Unmarshal(text, r)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", h.path(recordFile), err)
+		return nil, fmt.Errorf("%s: %w; restore the file, or move it away and list every provider that was used "+
+			"in the providers file", h.path(recordFile), err)
 	}
+	r.migrate()
 	for _, f := range slices.Clone(r.Files) {
-		_ = r.add(f.Path, f.WorkDir) // the copy stands in for a missing or invalid file
+		_, _ = r.add(f.Path, f.WorkDir) // the copy stands in for a missing or invalid file
 	}
 	return r, nil
+}
+
+// migrate updates a record of 0.2.0, which also holds entries that the worker refused, and the
+// path that a folder had at the time.
+func (r *backendRecord) migrate() {
+	if r.Version >= recordVersion {
+		return
+	}
+	r.Version = recordVersion
+	for i, f := range r.Files {
+		r.Files[i].Entries = slices.DeleteFunc(f.Entries, func(e registry.Entry) bool { return checkEntry(e) != nil })
+		if r.Installation != "" {
+			r.Files[i].WorkDir = ""
+		}
+	}
 }
 
 // infer reads the last providers file from the worker's configuration. A backend started
 // with --beside has ended, and its instances with it.
 func (r *backendRecord) infer(h *stateDir) error {
+	if h.has(folderLock) { // "up" writes the record before the database
+		r.Partial = h.has(databaseFile)
+		return nil
+	}
 	if !h.has(workerFile) || h.has(logDir, backendLog) {
 		return nil
 	}
@@ -79,51 +121,79 @@ func (r *backendRecord) infer(h *stateDir) error {
 	return nil
 }
 
-// add makes the current content of a file the newest copy.
-func (r *backendRecord) add(path, workDir string) error {
+// add makes the current content of a file the newest copy. It leaves out the entries that cannot
+// have been used, which could hold a misplaced secret, and returns their errors as rejected.
+func (r *backendRecord) add(path, workDir string) (rejected, _ error) {
 	entries, err := registry.LoadFile(path)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	for i, e := range entries { // as they are after a round trip through JSON
-		entries[i] = registry.Entry{Name: e.Name, Type: e.Type, Verbatim: e.Verbatim}
-		if entries[i].Block, err = json.Marshal(e.Block); err != nil {
-			return err
+	next := providersCopy{path, workDir, []registry.Entry{}}
+	for _, e := range entries {
+		stored := registry.Entry{Name: e.Name, Type: e.Type, Verbatim: e.Verbatim}
+		if stored.Block, err = json.Marshal(e.Block); err != nil { // as after a round trip through JSON
+			return nil, err
 		}
+		if err := checkEntry(stored); err != nil {
+			rejected = errors.Join(rejected, fmt.Errorf("%s: provider %q: %w", path, e.Name, err))
+			continue
+		}
+		next.Entries = append(next.Entries, stored)
 	}
-	next := providersCopy{path, workDir, entries}
 	r.Files = slices.DeleteFunc(r.Files, func(f providersCopy) bool {
-		return reflect.DeepEqual(f, next) || f.Path == path && f.Entries == nil
+		nowKnown := f.Path == path && f.Entries == nil && rejected == nil
+		return nowKnown || reflect.DeepEqual(f.withoutSecrets(), next.withoutSecrets())
 	})
 	r.Files = append(r.Files, next)
-	return nil
+	return rejected, nil
+}
+
+// checkEntry rejects an entry with which no worker can create an instance.
+func checkEntry(e registry.Entry) error {
+	_, err := decodeEntry(e)
+	if err == nil && strings.Contains(location(e, ""), folder.Placeholder) {
+		return fmt.Errorf("replace %s", folder.Placeholder)
+	}
+	return document.Each(err, func(err error) error {
+		if located, ok := errors.AsType[*document.Error](err); ok { // its line is not one of the file
+			return &document.Error{Path: located.Path, Problem: located.Problem}
+		}
+		return err
+	})
 }
 
 // addFlag adds the file that --providers names, if any.
-func (r *backendRecord) addFlag(path string) error {
+func (r *backendRecord) addFlag(path string) (rejected, _ error) {
 	if path == "" {
-		return nil
+		return nil, nil
 	}
 	workDir, err := os.Getwd()
 	if err != nil {
-		return err
+		return nil, err
 	}
 	return r.add(path, workDir)
 }
 
-func (h *stateDir) saveRecord(r *backendRecord) error { return writeJSON(h.path(recordFile), r) }
+func (f providersCopy) withoutSecrets() providersCopy {
+	f.Entries = slices.Clone(f.Entries)
+	for i, e := range f.Entries {
+		f.Entries[i] = withoutSecrets(e)
+	}
+	return f
+}
 
-// record notes the backend of a run before the run can create anything on it.
-func (b backend) record(state *stateDir) error {
-	r, err := state.loadRecord()
-	if err != nil {
-		return err
+func (h *stateDir) saveRecord(r *backendRecord) error {
+	stored := *r
+	stored.Files = nil
+	for _, f := range r.Files {
+		stored.Files = append(stored.Files, f.withoutSecrets())
 	}
-	r.Found = nil // the run creates deleted instances again
-	if !b.ephemeral() {
-		if err := r.addFlag(b.providers); err != nil {
-			return err
-		}
+	return writeJSON(h.path(recordFile), stored)
+}
+
+func (r *backendRecord) addLeft(i knownInstance) {
+	same := func(other knownInstance) bool { return other.Provider == i.Provider && other.ID == i.ID }
+	if !slices.ContainsFunc(r.Left, same) {
+		r.Left = append(r.Left, i)
 	}
-	return state.saveRecord(r)
 }

@@ -35,6 +35,7 @@ type Settings struct {
 	ui       portSetting
 	echo     portSetting
 	gateway  gatewaySettings
+	forget   []string // providers that Clean may leave unverified
 	backend
 }
 
@@ -59,9 +60,10 @@ func RunSettings(providers, proxies string, beside []string) (Settings, error) {
 	return s, err
 }
 
-// CleanSettings returns the settings for Clean from the environment and an optional providers file.
-func CleanSettings(providers string) (Settings, error) {
+// CleanSettings returns the settings for Clean from the environment and the flags of "dev clean".
+func CleanSettings(providers string, forget ...string) (Settings, error) {
 	s, err := settingsFromEnv(os.Getenv)
+	s.forget = forget
 	if err == nil && providers != "" {
 		s.providers, err = filepath.Abs(providers)
 	}

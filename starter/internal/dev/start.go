@@ -2,6 +2,7 @@ package dev
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -18,6 +19,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/providers/local"
+	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/starter/internal/env"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -178,12 +180,9 @@ func childEnv(environ []string, keepPrefixes ...string) (env []string) {
 // with one local provider.
 func (s *Settings) writeConfig(state *stateDir) error {
 	type m = map[string]any
-	providers := s.providers
-	if providers == "" {
-		providers = state.path(providersFile)
-	}
 	worker := m{
-		"installation": devInstallation, "roles": []string{"worker", "api", "gateway"}, "providersFile": providers,
+		"installation": devInstallation, "roles": []string{"worker", "api", "gateway"},
+		"providersFile": s.providersPath(state),
 		"temporal": m{
 			"host": env.Loopback, "port": s.temporal.port, "namespace": devNamespace, "ui": "http://" + s.ui.address(),
 		},
@@ -198,9 +197,16 @@ func (s *Settings) writeConfig(state *stateDir) error {
 	if err := writeYAML(state.path(workerFile), worker); err != nil || s.providers != "" {
 		return err
 	}
+	own := state.ownProvider()
 	return writeYAML(state.path(providersFile), m{"providers": []m{{
-		"name": devProvider, "type": local.Type, local.Type: m{"dir": state.path(instancesDir)},
+		"name": own.Name, "type": own.Type, own.Type: own.Block,
 	}}})
+}
+
+// ownProvider returns the default provider of a dev directory, whose instances are stored in it.
+func (h *stateDir) ownProvider() registry.Entry {
+	block, _ := json.Marshal(map[string]string{"dir": h.path(instancesDir)}) // strings always encode
+	return registry.Entry{Name: devProvider, Type: local.Type, Block: block}
 }
 
 const generatedHeader = "# Written by \"egressfleet dev\" at every start; changes are lost.\n"

@@ -75,10 +75,7 @@ func TestClean_DeletesInstancesAndState(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "dev")
 	state, err := openStateDir(dir)
 	require.NoError(t, err)
-	set, err := buildLocalProviders(t.Context(), Settings{}, state)
-	require.NoError(t, err)
-	local, ok := set.Lookup(devProvider)
-	require.True(t, ok)
+	local := build(t, devInstallation, state.ownProvider())
 	id, err := local.Create(t.Context(), providers.CreateRequest{
 		Name: providers.NameFromUID("u"), UID: "u", Attempt: 1, Installation: devInstallation,
 		Owner: "default/a", Port: 3128,

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/signal"
 	"slices"
-	"sync"
 	"syscall"
 	"time"
 
@@ -52,15 +51,14 @@ func Up(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	defer withdraw()
-	var recorder sync.WaitGroup
-	recorder.Go(func() { r.recordProviders(runCtx) })
+	stopRecording := r.recordChanges(r.folder.ProvidersFile, func() error { return r.folder.record(state) })
 	if err = r.start(runCtx); err == nil {
 		<-runCtx.Done()
 	}
 	err = r.result(ctx, runCtx, err)
 	abort(nil)
-	recorder.Wait()
 	r.down(ctx)
+	stopRecording()
 	r.reportInstances(ctx)
 	return err
 }
@@ -153,24 +151,6 @@ func unknownResources(ctx context.Context, db proxyDatabase, resources []resourc
 		}
 	}
 	return unknown, nil
-}
-
-// recordProviders records each version of the providers file, which the worker reloads.
-func (r *folderRunner) recordProviders(ctx context.Context) {
-	ticker := time.NewTicker(time.Second)
-	defer ticker.Stop()
-	var recorded time.Time
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
-		info, err := os.Stat(r.folder.ProvidersFile)
-		if err == nil && !info.ModTime().Equal(recorded) && r.folder.record(r.state) == nil {
-			recorded = info.ModTime()
-		}
-	}
 }
 
 // reportInstances runs after the worker has stopped, so the list is final. Ctrl-C cuts it short.

@@ -32,8 +32,8 @@ const (
 	fileMode = 0o600
 )
 
-// placeholder stands for a value that only the user knows.
-const placeholder = "CHANGE-ME"
+// Placeholder stands for a value that only the user knows.
+const Placeholder = "CHANGE-ME"
 
 // Enter makes a folder the working directory, against which its relative paths are resolved.
 func Enter(dir string) error {
@@ -61,7 +61,7 @@ func CheckEdited(path string) error {
 		errs = append(errs, fmt.Errorf("%s:%s", path, line))
 	}
 	if len(errs) > 0 {
-		return fmt.Errorf("replace %s in these lines:\n%w", placeholder, errors.Join(errs...))
+		return fmt.Errorf("replace %s in these lines:\n%w", Placeholder, errors.Join(errs...))
 	}
 	return nil
 }
@@ -69,7 +69,7 @@ func CheckEdited(path string) error {
 // placeholderLines returns "number: line" for each line with a placeholder outside a comment.
 func placeholderLines(text string) (lines []string) {
 	for i, line := range strings.Split(text, "\n") {
-		if code, _, _ := strings.Cut(line, "#"); strings.Contains(code, placeholder) {
+		if code, _, _ := strings.Cut(line, "#"); strings.Contains(code, Placeholder) {
 			lines = append(lines, fmt.Sprintf("%d: %s", i+1, strings.TrimSpace(line)))
 		}
 	}

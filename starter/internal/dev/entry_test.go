@@ -1,0 +1,70 @@
+package dev
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/providers/all"
+	"github.com/egressfleet/egressfleet/providers/registry"
+)
+
+func TestDecodeEntry_KnowsEveryType(t *testing.T) {
+	t.Parallel()
+	for _, factory := range all.Factories() {
+		for _, block := range []string{"{}", "null"} {
+			require.NoError(t, checkEntry(registry.Entry{Type: factory.Type(), Block: []byte(block)}), factory.Type())
+		}
+	}
+}
+
+func TestLocation_ChangesOnlyWithWhatIsListed(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		typ, a, b string
+		same      bool
+	}{
+		{"gcp", "{project: a, zones: [x], credentialsFile: old}", "{Project: a, zones: [y], credentialsFile: new}", true},
+		{"gcp", "{project: a}", "{project: b}", false},
+		{"aws", "{regions: [a, b], spot: true}", "{regions: [b, a]}", true},
+		{"aws", "{regions: [a, b]}", "{regions: [a]}", false},
+		{"aws", "{profile: a}", "{profile: b}", false},
+		{"hetzner", "{credentialsFile: a}", "{credentialsFile: b}", false},
+		{"kvm", "{hosts: [{address: a, keyFile: old}]}", "{hosts: [{address: a, keyFile: new}]}", true},
+		{"kvm", "{hosts: [{address: a}]}", "{hosts: [{address: b}]}", false},
+		{"kubernetes", "{context: a}", "{context: b}", false},
+		{"kubernetes", "{namespace: a, machineTypes: {m: {namespace: b}}}", "{namespace: a}", false},
+		{"local", "{dir: a}", "{dir: /work/a}", true},
+		{"local", "{dir: a}", "{dir: b}", false},
+	} {
+		a := location(registry.Entry{Type: c.typ, Block: []byte(c.a)}, "/work")
+		b := location(registry.Entry{Type: c.typ, Block: []byte(c.b)}, "/work")
+		require.Equal(t, c.same, a == b, "%s and %s", a, b)
+	}
+}
+
+func TestRecord_HoldsNoSecrets(t *testing.T) {
+	f := newDownFixture(t)
+	f.up(`
+  - {name: pasted, type: hetzner, hetzner: {token: s3cret}}
+  - {name: gcp, type: gcp, gcp: {endpoint: "https://u:s3cret@127.0.0.1"}}
+  - {name: kvm, type: kvm, kvm: {images: {i: {url: "https://127.0.0.1/i?signature=s3cret"}}}}
+  - name: pods
+    type: kubernetes
+    kubernetes:
+      namespace: no
+      proxy_url: http://u:s3cret@127.0.0.1:1
+      podTemplate: {spec: {containers: [{env: [{name: KEY, value: s3cret}]}]}}
+`)
+	require.NotContains(t, f.recordText(), "s3cret")
+	r, err := f.state.loadRecord()
+	require.NoError(t, err)
+	require.Len(t, r.Files, 1)
+	require.Contains(t, string(r.Files[0].Entries[2].Block), "s3cret", "the current file supplies the password")
+
+	require.NoError(t, os.Remove("providers.yaml"))
+	r, err = f.state.loadRecord()
+	require.NoError(t, err)
+	require.Equal(t, "kubernetes namespaces=no", location(r.Files[0].Entries[2], ""))
+}
