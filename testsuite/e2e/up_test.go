@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
+	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
 )
 
 // folderFixture is a fleet folder with free ports.
@@ -144,4 +145,36 @@ func TestUp_ProbesCloudProxiesAndDownLeavesNothing(t *testing.T) {
 	require.NoError(t, os.Remove(f.Path("providers.yaml")))
 	require.Contains(t, f.starter("down"), "deleted 2 instances")
 	require.NotRegexp(t, "proxy-|egressfleet-", resources())
+}
+
+func TestDown_KeepsRecordsOfRemovedProviderUntilItReturns(t *testing.T) {
+	t.Parallel()
+	f := newFolderFixture(t, "--provider", "local")
+	cloud := hcloudfake.New(t, hcloudfake.Options{})
+	up := f.StartFleet("up")
+	local := f.Read("providers.yaml")
+	f.Write("providers.yaml", local+cloud.Provider("cloud"))
+	fleettest.Eventually(t, func() bool {
+		out, _ := f.TryRun("starter", "providers")
+		return strings.Contains(out, "cloud")
+	})
+	f.starter("apply", "--wait", "-f", f.Write("vm.yaml",
+		"metadata: {name: vm}\nspec: {provider: cloud, healthCheck: {disabled: true}}"))
+	restore := cloud.Reject(http.StatusUnauthorized, "unauthorized", "unable to authenticate")
+	f.Write("providers.yaml", local)
+
+	require.Contains(t, f.starterFails("down", "--forget", "clod"), "use one of: cloud, local")
+	require.Contains(t, f.starter("get"), "vm", "a typo does not stop the fleet")
+
+	out, err := f.TryRun("starter", "down")
+	require.ErrorContains(t, err, "exit status 1")
+	require.Regexp(t, `(?s)"cloud" is unverified.*unable to authenticate.*default/vm.*down --forget cloud`, out)
+	require.NoError(t, up.Wait())
+	require.Empty(t, f.Instances())
+	require.FileExists(t, f.Path("state/temporal.db"))
+
+	restore()
+	f.Write("state/temporal.db", "Temporal cannot open this")
+	require.Contains(t, f.starter("down"), "deleted 1 instances")
+	require.Empty(t, cloud.Resources())
 }
