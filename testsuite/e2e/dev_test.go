@@ -87,3 +87,23 @@ func TestDevClean_DeletesInstancesOfOwnProviders(t *testing.T) {
 	require.Empty(t, f.Instances())
 	require.NoDirExists(t, f.Path("dev"))
 }
+
+func TestDevClean_DeletesInstancesOfProviderAddedDuringRun(t *testing.T) {
+	t.Parallel()
+	f := newDevFixture(t)
+	f.InstanceDir = f.Path("instances")
+	f.writeProviders("first")
+	manifest := func(name string) string {
+		return f.Write(name+".yaml",
+			fmt.Sprintf("metadata: {name: %s}\nspec: {provider: %[1]s, port: %d}", name, fleettest.Port(t)))
+	}
+	dev := f.StartDev("--providers", f.Path("providers.yaml"), "--proxies", manifest("first"))
+	f.writeProviders("first", "added")
+	fleettest.Eventually(t, func() bool { return len(f.providers().Items) == 2 })
+	f.starter("apply", "--wait", "-f", manifest("added"))
+	f.writeProviders("first")
+	dev.Interrupt()
+
+	require.Contains(t, f.starter("dev", "clean"), "removed 2 instances")
+	require.Empty(t, f.Instances())
+}

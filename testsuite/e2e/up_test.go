@@ -159,7 +159,8 @@ func TestDown_KeepsRecordsOfRemovedProviderUntilItReturns(t *testing.T) {
 		return strings.Contains(out, "cloud")
 	})
 	f.starter("apply", "--wait", "-f", f.Write("vm.yaml",
-		"metadata: {name: vm}\nspec: {provider: cloud, healthCheck: {disabled: true}}"))
+		"metadata: {name: vm}\nspec: {provider: cloud, port: 3128, healthCheck: {disabled: true}}"))
+	fleettest.Eventually(t, func() bool { return strings.Count(f.starter("get"), "Running") == 3 }) // the list lags
 	restore := cloud.Reject(http.StatusUnauthorized, "unauthorized", "unable to authenticate")
 	f.Write("providers.yaml", local)
 
