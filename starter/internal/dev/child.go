@@ -55,6 +55,10 @@ func start(p program, abort context.CancelCauseFunc) (*child, error) {
 		return nil, err
 	}
 	defer func() { _ = log.Close() }() // the child has its own descriptor
+	// The child inherits the lock and holds it until it exits, even if the CLI is killed.
+	if err := syscall.Flock(int(log.Fd()), syscall.LOCK_SH); err != nil {
+		return nil, fmt.Errorf("%s: %w", p.log, err)
+	}
 	c := &child{program: p, done: make(chan struct{})}
 	c.cmd = exec.Command(p.path, p.args...) //nolint:gosec,noctx // a sibling binary, terminated by stop
 	c.cmd.Env, c.cmd.Stdout, c.cmd.Stderr = p.env, log, log
@@ -108,6 +112,16 @@ func (c *child) stop(killCtx context.Context, grace time.Duration) {
 	}
 	_ = c.cmd.Process.Kill()
 	<-c.done
+}
+
+// hasWriter reports whether the child that was last started with this log has not exited.
+func hasWriter(log string) bool {
+	f, err := os.Open(log) //nolint:gosec // in the state directory
+	if err != nil {
+		return false
+	}
+	defer func() { _ = f.Close() }()
+	return errors.Is(syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB), syscall.EWOULDBLOCK)
 }
 
 // rotateLog renames the previous log to path.1 and opens an empty one.

@@ -72,7 +72,7 @@ func devCleaner(s Settings, state *stateDir, out io.Writer) (*cleaner, error) {
 	}
 	c.command = append(c.command, "--providers", s.providers)
 	if err := errors.Join(record.addFlag(s.providers)); err != nil {
-		c.flagErr = fmt.Errorf("--providers: %w", err)
+		c.blocked = append(c.blocked, fmt.Errorf("--providers: %w", err))
 		return c, nil
 	}
 	// The file stands in for those that are gone. The database shows whether it finds everything.

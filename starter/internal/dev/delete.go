@@ -27,7 +27,8 @@ type cleaner struct {
 	keys    codec.Options // of the database
 	forget  []string
 	command []string // repeats this run, without --forget
-	flagErr error    // why the file of --providers cannot be loaded
+	// blocked holds the failures that belong to no provider, and that --forget cannot override.
+	blocked []error
 
 	database    proxyDatabase
 	databaseErr error
@@ -51,6 +52,7 @@ func newCleaner(state *stateDir, record *backendRecord, out io.Writer) *cleaner 
 // run deletes what it can reach. It returns nil if the caller may remove the record: every
 // backend is verified to be empty, or was named in --forget.
 func (c *cleaner) run(ctx context.Context) error {
+	c.waitForWorker(ctx)
 	// The own provider of a dev directory needs no database, and so no Temporal.
 	if len(c.record.Files) > 0 || c.record.Partial {
 		openCtx, cancel := context.WithTimeout(ctx, databaseTimeout)
@@ -63,6 +65,22 @@ func (c *cleaner) run(ctx context.Context) error {
 		c.databaseErr = err
 	}
 	return c.deleteAll(ctx)
+}
+
+// waitForWorker waits for the worker of a run that was killed. It finishes its creates before it
+// exits, so an instance could appear after the listing that verifies a backend.
+func (c *cleaner) waitForWorker(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, workerGrace)
+	defer cancel()
+	log := c.state.path(logDir, workerLog)
+	for hasWriter(log) {
+		c.logf("waiting for the worker of the last run to exit …")
+		if pause(ctx, pollInterval) != nil {
+			c.blocked = append(c.blocked, fmt.Errorf("the worker of the last run can still create instances; "+
+				"stop the process that writes %s", log))
+			return
+		}
+	}
 }
 
 // readDatabase notes the instances that the proxies had when the worker stopped.

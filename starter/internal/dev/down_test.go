@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -202,6 +203,20 @@ func TestDown_ResumesAfterInterrupt(t *testing.T) {
 	f.write()
 	f.downSucceeds()
 	require.Empty(t, append(hanging.Resources(), cloud.Resources()...))
+}
+
+func TestDown_KeepsRecordsWhileWorkerOfKilledRunLives(t *testing.T) {
+	f := newDownFixture(t)
+	f.up()
+	require.NoError(t, os.MkdirAll(f.state.path(logDir), 0o700))
+	worker, err := start(helperProgram(modeGraceful, f.state.path(logDir, workerLog)), func(error) {})
+	require.NoError(t, err)
+	defer worker.stop(t.Context(), waitTimeout)
+	synctest.Test(t, func(t *testing.T) {
+		require.ErrorContains(t, Down(t.Context(), DownOptions{}, io.Discard), "can still create instances")
+	})
+	worker.stop(t.Context(), waitTimeout)
+	f.downSucceeds()
 }
 
 func TestDown_DoubtsListingThatLacksKnownInstances(t *testing.T) {

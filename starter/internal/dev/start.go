@@ -133,7 +133,7 @@ func (r *runner) launchWorker(ctx context.Context) error {
 func (r *runner) spawnWorker(settingsFile string, environ []string, exited context.CancelCauseFunc) (err error) {
 	r.worker, err = start(program{
 		name: "the worker", path: r.settings.programs.worker,
-		args: []string{"--config", settingsFile}, log: r.state.path(logDir, "worker.log"),
+		args: []string{"--config", settingsFile}, log: r.state.path(logDir, workerLog),
 		env: append(slices.Clone(environ),
 			"TEMPORAL_ADDRESS="+r.settings.temporal.address(), "TEMPORAL_NAMESPACE="+devNamespace,
 			"TEMPORAL_CONFIG_FILE="+os.DevNull),

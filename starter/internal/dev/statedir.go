@@ -31,7 +31,9 @@ const (
 	logDir        = "log"
 	instancesDir  = "instances"
 
-	backendLog = "backend.log" // in logDir
+	// In logDir.
+	backendLog = "backend.log"
+	workerLog  = "worker.log"
 )
 
 const (

@@ -117,11 +117,15 @@ func TestSweep_DeletesWhatItCanAndVerifiesOnlyAnEmptyBackend(t *testing.T) {
 		"partial listing": {&faultyBackend{omitted: []string{"zones/b"}}, "cannot read zones/b", nil, 0},
 		"protected instance": {
 			&faultyBackend{delete: func(_ ctx, _ int, id string) error { return failIf(id == "a", providers.ErrPermanent) }},
-			"injected", []string{"a"}, 2,
+			"injected",
+			[]string{"a"},
+			2,
 		},
 		"hanging delete": {
 			&faultyBackend{delete: func(c ctx, _ int, id string) error { return hangIf(c, id == "a") }},
-			"deadline", []string{"a"}, 0,
+			"deadline",
+			[]string{"a"},
+			0,
 		},
 		"endless delete": {&faultyBackend{stuck: "b"}, "1 accepted deletes have not finished", []string{"b"}, 0},
 	} {

@@ -126,10 +126,10 @@ func (c *cleaner) conclude(targets []*target) error {
 	return errors.New(text)
 }
 
-// blockers describes the failures that belong to no provider, and that --forget cannot override.
+// blockers describes what keeps the record whatever --forget says.
 func (c *cleaner) blockers() (text string) {
-	if c.flagErr != nil {
-		text = c.flagErr.Error() + "\n"
+	for _, err := range c.blocked {
+		text += err.Error() + "\n"
 	}
 	switch {
 	case c.databaseErr == nil:
