@@ -3,6 +3,7 @@ package dev
 import (
 	"os"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -16,7 +17,9 @@ func TestRecordChanges_KeepsEveryProviderThatTheWorkerLoads(t *testing.T) {
 		var out strings.Builder
 		cfg, err := loadFolder(nil)
 		require.NoError(t, err)
-		stop := (&runner{out: &out}).recordChanges("providers.yaml", func() error { return cfg.record(f.state) })
+		r := &runner{out: &out}
+		stop := sync.OnceFunc(r.recordChanges("providers.yaml", func() error { return cfg.record(f.state) }))
+		defer stop()
 		serve := func(name string) {
 			f.write("  - {name: " + name + ", type: local, local: {dir: d}}\n")
 			<-time.After(299 * time.Millisecond) // the worker has not loaded it yet
