@@ -54,7 +54,8 @@ func TestLookAtPool_CountsWhatAPoolCanSpare(t *testing.T) {
 			Accused: []feedback.Accused{reported("gcp", "a"), reported("gcp", "b"), reported("gcp", "y")}, Leaving: tc.leaving,
 		})
 		require.NoError(t, err)
-		require.Equal(t, []feedback.PoolCapacity{{Members: []string{"default/a", "default/b"}, Holds: tc.holds}}, got.Pools, name)
+		want := feedback.PoolCapacity{Members: []string{"default/a", "default/b"}, Holds: tc.holds}
+		require.Equal(t, []feedback.PoolCapacity{want}, got.Pools, name)
 	}
 
 	f := feedback.Activities{Fleet: &poolFleet{stubFleet: stubFleet{proxies: proxies}, err: errors.New("unavailable")}}

@@ -2,6 +2,7 @@ package planner
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -68,17 +69,19 @@ func (r *round) failingEntries() (reason, message string) {
 	if needed <= 0 || retrying || r.openings(func(e *entry) bool { return !e.failing() && r.getsRoom(e) }) > 0 {
 		return "", ""
 	}
-	for _, e := range r.entries {
-		if !e.failing() {
-			continue
-		}
-		if !r.room.probesPass && r.count(func(m *Member) bool { return m.live() && m.State == Unhealthy }) > 0 {
-			return e.Reason, e.Message + "; no member passes its probe, so the fault may be in the workers' network, " +
-				"the firewall or the probe target"
-		}
-		return e.Reason, e.Message
+	i := slices.IndexFunc(r.entries, (*entry).failing)
+	if i < 0 {
+		return "", ""
 	}
-	return "", ""
+	return r.entries[i].Reason, r.entries[i].Message + r.ownFault()
+}
+
+// ownFault returns a note to append to a failure if no provider need be at fault.
+func (r *round) ownFault() string {
+	if r.room.probesPass || r.count(func(m *Member) bool { return m.live() && m.State == Unhealthy }) == 0 {
+		return ""
+	}
+	return "; no member passes its probe, so the fault may be in the workers' network, the firewall or the probe target"
 }
 
 // usedUpRoom reports a Pool that needs members, and in which nothing under way will make room.

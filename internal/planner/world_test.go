@@ -25,7 +25,8 @@ func (s *simulator) advance(p *simProxy) {
 }
 
 func (s *simulator) refuse(p *simProxy, conditionType, reason string) {
-	p.Status.SetCondition(s.now, v1.Condition{Type: conditionType, Reason: reason, Message: "refused by " + p.Spec.Provider})
+	c := v1.Condition{Type: conditionType, Reason: reason, Message: "refused by " + p.Spec.Provider}
+	p.Status.SetCondition(s.now, c)
 }
 
 func (s *simulator) advanceDelete(p *simProxy) {
@@ -130,6 +131,8 @@ func (s *simulator) healthRound() {
 	}
 }
 
+func (p *simProxy) passedFirstProbe() bool { return p.Status.Serving() && !p.Status.AwaitingProbe }
+
 // list updates what the gateways know. They learn of no new member while Visibility is down.
 func (s *simulator) list() {
 	for _, p := range s.proxies {
@@ -137,7 +140,7 @@ func (s *simulator) list() {
 			p.listedAt = s.now
 		}
 		p.listed = p.usable() && (p.listed || !s.listingDown)
-		p.served = p.served || p.listed || p.Status.Serving() && !p.Status.AwaitingProbe && !p.usable()
+		p.served = p.served || p.listed || p.passedFirstProbe() && !p.usable()
 		switch {
 		case p.usable() || p.Status.Held:
 			p.downAt = time.Time{}
