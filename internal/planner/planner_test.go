@@ -483,7 +483,8 @@ func TestMigration_KeepsMembersThatServedUnderVersion1(t *testing.T) {
 	s.run(2 * time.Minute)
 	s.state.Format, s.state.Listed = 0, false
 	for i, m := range s.state.Members {
-		s.state.Members[i] = Member{Observation: m.Observation, Created: m.Created, ExitChecked: m.State == Starting && m.served()}
+		preempted := m.State == Starting && m.served()
+		s.state.Members[i] = Member{Observation: m.Observation, Created: m.Created, ExitChecked: preempted}
 	}
 	s.listingDown = true
 	s.continueAsNew()
@@ -498,12 +499,15 @@ func TestRecord_HoldsOnlyWhatChanged(t *testing.T) {
 	member := func(name string, created int64) Member {
 		return Member{Observation: Observation{Name: name}, Created: created}
 	}
-	before := State{Members: []Member{member("a", 1), member("b", 1), member("c", 1)}, Released: []Release{{"x", 1}, {"y", 2}}}
+	before := State{
+		Members: []Member{member("a", 1), member("b", 1), member("c", 1)}, Released: []Release{{"x", 1}, {"y", 2}},
+	}
 	after := State{
 		Members: []Member{member("b", 2), member("c", 1), member("d", 1)}, Released: []Release{{"y", 2}, {"z", 3}}, Named: 4,
 	}
 	const stored = `{"plan": {"more": true}, "forgotten": ["a"], "expired": 1, "state": {"named": 4,
-		"members": [{"name": "b", "entry": "", "template": "", "created": 2}, {"name": "d", "entry": "", "template": "", "created": 1}],
+		"members": [{"name": "b", "entry": "", "template": "", "created": 2},
+			{"name": "d", "entry": "", "template": "", "created": 1}],
 		"released": [{"exit": "z", "at": 3}]}}`
 	raw, err := json.Marshal(NewRecord(before, after, Plan{More: true}))
 	require.NoError(t, err)

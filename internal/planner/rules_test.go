@@ -74,7 +74,8 @@ func (s *simulator) checkCreates(before snapshot) {
 		e, later := r.entries[a.Entry], len(s.plan.Create)-1-i
 		takeRoom := s.count(func(p *simProxy) bool {
 			stranded := p.stuck() || !p.downAt.IsZero() && before.ready > 0
-			return !(stranded && p.Spec.Provider != e.Provider) && !(p.stuck() && p.Status.ProviderID == "")
+			vacant := p.stuck() && p.Status.ProviderID == ""
+			return !vacant && (!stranded || p.Spec.Provider == e.Provider)
 		})
 		require.LessOrEqual(s.t, takeRoom-later, size+surge, "rule 2: surge on %s", e.Provider)
 		require.LessOrEqual(s.t, e.current, e.limit(), "max of %s", e.Provider)

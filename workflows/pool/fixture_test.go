@@ -230,7 +230,7 @@ type stubs struct {
 func (s *stubs) InterceptWorkflow(
 	_ workflow.Context, next interceptor.WorkflowInboundInterceptor,
 ) interceptor.WorkflowInboundInterceptor {
-	s.WorkflowInboundInterceptorBase.Next = next
+	s.Next = next
 	return s
 }
 

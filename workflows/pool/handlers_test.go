@@ -40,7 +40,8 @@ func TestApply_WithdrawsReplacementsForAnOldMaxAge(t *testing.T) {
 	f := newFixture(t, 1)
 	f.spec.Rotation.MaxAge, f.spec.MaxCreatesPerHour = "10m", 1
 	f.at(30*time.Minute, func() {
-		f.update(UpdateApply, "keep", ApplyInput{Spec: f.spec, Labels: map[string]string{"a": "b"}}, func(p v1.Pool, _ error) {
+		labelled := ApplyInput{Spec: f.spec, Labels: map[string]string{"a": "b"}}
+		f.update(UpdateApply, "keep", labelled, func(p v1.Pool, _ error) {
 			_, stalled := p.Status.Condition(v1.ConditionStalled)
 			_, late := p.Status.Condition(v1.ConditionMaxAgeExceeded)
 			require.Equal(t, []bool{false, true}, []bool{stalled, late})

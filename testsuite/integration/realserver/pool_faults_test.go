@@ -117,8 +117,8 @@ func TestPool_FeedbackHoldsStayWithinTheBudget(t *testing.T) {
 	id := feedback.WorkflowID(fx.name)
 	p.awaitPool(func(got v1.Pool) bool { return got.Status.ReadyReplicas < 3 })
 	require.Eventually(t, func() bool {
-		d, err := p.temporal.DescribeWorkflowExecution(t.Context(), id, "")
-		return err == nil && len(d.PendingActivities) == 0
+		d, err := p.temporal.DescribeWorkflow(t.Context(), id, "")
+		return err == nil && len(d.RawResponse.PendingActivities) == 0
 	}, waitFor, tick)
 	held := 0
 	for _, member := range p.members() {
