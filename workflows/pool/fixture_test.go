@@ -44,6 +44,7 @@ type fixture struct {
 
 	watches []members.WatchInput
 	changes []members.ChangeInput
+	memos   []v1.Pool
 	created int
 	pending int // callbacks that have not run
 }
@@ -243,11 +244,17 @@ type stubCalls struct {
 	f *fixture
 }
 
+func (s *stubCalls) UpsertMemo(_ workflow.Context, memo map[string]any) error {
+	s.f.memos = append(s.f.memos, memo[MemoPool].(v1.Pool))
+	return nil
+}
+
 func (s *stubCalls) ExecuteActivity(ctx workflow.Context, _ string, args ...any) workflow.Future {
 	future, result := workflow.NewFuture(ctx)
 	workflow.Go(ctx, func(ctx workflow.Context) {
 		switch in := args[0].(type) {
 		case members.WatchInput:
+			require.Greater(s.f.t, workflow.GetActivityOptions(ctx).StartToCloseTimeout, in.Hold)
 			result.Set(s.f.watch(ctx, in))
 		case members.ChangeInput:
 			result.Set(s.f.change(ctx, in))

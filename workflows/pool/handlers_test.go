@@ -36,6 +36,27 @@ func TestApply_CountsOnlyChanges(t *testing.T) {
 	require.Equal(t, 1, f.created)
 }
 
+func TestApply_CanGrowAndRelabelAtOnce(t *testing.T) {
+	f := newFixture(t, 1)
+	spec := f.spec
+	spec.Replicas, spec.Template.Labels, spec.Rollout.MinReady = new(2), map[string]string{"team": "shop"}, "1m"
+	f.at(time.Minute, func() { f.send(UpdateApply, ApplyInput{Spec: spec}) })
+	f.at(2*time.Minute, func() { require.Equal(t, v1.PoolProgressing, f.status().Phase, "minReady applies") })
+	f.runAndDelete(time.Hour)
+	require.Equal(t, []int{1, 1}, []int{len(f.changes[1].Create), len(f.changes[1].Apply)})
+}
+
+func TestApply_LeavesAnEmptyPoolAvailable(t *testing.T) {
+	f := newFixture(t, 0)
+	f.at(time.Minute, func() {
+		labelled := ApplyInput{Spec: f.spec, Labels: map[string]string{"a": "b"}}
+		f.update(UpdateApply, "label", labelled, func(p v1.Pool, _ error) {
+			require.Equal(t, v1.ConditionTrue, p.Status.Conditions[0].Status)
+		})
+	})
+	f.runAndDelete(time.Hour)
+}
+
 func TestApply_WithdrawsReplacementsForAnOldMaxAge(t *testing.T) {
 	f := newFixture(t, 1)
 	f.spec.Rotation.MaxAge, f.spec.MaxCreatesPerHour = "10m", 1

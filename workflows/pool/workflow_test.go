@@ -16,18 +16,22 @@ import (
 
 func TestRun_FillsThePoolAndThenRests(t *testing.T) {
 	f := newFixture(t, 4)
-	var watches int
+	var watches, memos int
 	f.at(time.Second, func() { require.Equal(t, v1.PoolProgressing, f.status().Phase) })
 	f.at(time.Minute, func() {
 		require.Equal(t, v1.PoolReady, f.status().Phase)
 		require.EqualValues(t, 1, f.status().ObservedGeneration)
 		require.Equal(t, []string{"Created", "CreatingMembers", "CreatingMembers", "Complete"}, f.timeline())
-		watches = len(f.watches)
+		watches, memos = len(f.watches), len(f.memos)
+		require.Equal(t, 4, f.memos[memos-1].Status.ReadyReplicas)
+		require.True(t, f.watches[0].CheckListing)
+		require.Len(t, f.watches[1].New, 1, "the first member may be missing from listings for a while")
 		require.Equal(t, steadyHold, f.watches[watches-1].Hold)
 		require.Equal(t, busyHold, f.watches[1].Hold)
 	})
 	f.at(watchLease+time.Hour, func() {
 		require.Len(t, f.watches, watches+1)
+		require.Len(t, f.memos, memos, "an unchanged Pool writes no memo")
 		require.Equal(t, start.Add(2*settle), f.condition(v1.ConditionAvailable).LastTransitionTime.UTC())
 	})
 	f.runAndDelete(watchLease + 2*time.Hour)
@@ -136,6 +140,23 @@ func TestRenew_AbandonsThePollOfADeadWorker(t *testing.T) {
 	require.Equal(t, start.Add(time.Second), f.Now().UTC())
 }
 
+func TestRun_FinishesASinglePollBeforeItContinuesAsNew(t *testing.T) {
+	f := newFixture(t, 1)
+	f.SetContinueAsNewSuggested(true)
+	f.runUntilContinued(Input{Spec: f.spec})
+	require.Equal(t, 1, f.created, "or a run that is always due would never plan")
+}
+
+func TestDelete_ReachesAMemberThatNoWatchHasSeen(t *testing.T) {
+	f := newFixture(t, 1)
+	f.at(time.Millisecond, func() { f.watchFailures = 1000 })
+	f.at(time.Minute, func() {
+		require.Empty(t, f.proxies)
+		f.watchFailures = 0
+	})
+	f.runAndDelete(2 * time.Second)
+}
+
 func TestDelete_WaitsForMembersWithoutARecord(t *testing.T) {
 	f := newFixture(t, 0)
 	f.at(time.Minute, func() {
@@ -181,9 +202,11 @@ func TestDelete_NeedsNoWatchAndPassesLaterOptionsOn(t *testing.T) {
 func TestRun_RefusesInvalidInput(t *testing.T) {
 	const template = `"template": {"spec": {"provider": "a", "port": 1}}`
 	for want, input := range map[string]string{
-		"spec.replicas":  `{"spec": {` + template + `}}`,
-		"unknown field":  `{"spec": {"replicas": 1, "size": 1, ` + template + `}}`,
-		"is redacted":    `{"spec": {"replicas": 1, "template": {"spec": {"cloudInit": {"inline": "` + redacted() + `"}}}}}`,
+		"spec.replicas": `{"spec": {` + template + `}}`,
+		"unknown field": `{"spec": {"replicas": 1, "size": 1, ` + template + `}}`,
+		"is redacted":   `{"spec": {"replicas": 1, "template": {"spec": {"cloudInit": {"inline": "` + redacted() + `"}}}}}`,
+		"healthCheck.target": `{"spec": {"replicas": 1, "template": {"spec": {"provider": "a", "port": 1,
+			"healthCheck": {"target": "https://a"}}}}}`,
 		"cannot unmarsh": `{"spec": []}`,
 	} {
 		t.Run(want, func(t *testing.T) {
