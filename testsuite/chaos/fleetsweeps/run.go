@@ -14,6 +14,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
@@ -51,7 +52,8 @@ func Run(ctx context.Context, env *scenario.Env) (_ scenario.Report, err error) 
 	defer s.proxyServer.close()
 	s.cloud = newCloud(s.proxyServer)
 	stop, err := scenario.Worker{
-		ProviderName: providerName, Provider: s.cloud, Timing: timing(), ExtraActivities: s.sweepActivities,
+		Providers: map[string]providers.Provider{providerName: s.cloud},
+		Timing:    timing(), ExtraActivities: s.sweepActivities,
 	}.Start(ctx, s.Temporal)
 	if err != nil {
 		return scenario.Report{}, err

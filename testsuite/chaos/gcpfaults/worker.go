@@ -48,7 +48,7 @@ func (s *suite) startWorker(ctx context.Context, n int) (stop func(), err error)
 		return nil, err
 	}
 	stopWorker, err := scenario.Worker{
-		ProviderName: providerName, Provider: provider, Timing: timing(),
+		Providers: map[string]providers.Provider{providerName: provider}, Timing: timing(),
 		Options: worker.Options{Identity: "worker-" + strconv.Itoa(n)},
 	}.Start(ctx, s.Temporal)
 	if err != nil {

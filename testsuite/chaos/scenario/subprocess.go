@@ -12,20 +12,29 @@ import (
 	"go.temporal.io/sdk/log"
 	"go.temporal.io/sdk/worker"
 
-	"github.com/egressfleet/egressfleet/activities/health"
 	"github.com/egressfleet/egressfleet/activities/instance"
-	"github.com/egressfleet/egressfleet/activities/members"
-	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleetadapter"
+	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/chaos/remote"
 )
 
 // WorkerCommand is the subcommand that calls RunWorker with its two arguments.
 const WorkerCommand = "worker"
 
-// RemoteProvider is the name of a worker process's provider.
-const RemoteProvider = "fake"
+// The providers of a worker process. Proxies on East and West are probed through to a target.
+const (
+	RemoteProvider = "fake"
+	East           = "east"
+	West           = "west"
+)
+
+// SocketOf returns where a worker process that was given socket reaches a provider.
+func SocketOf(socket, provider string) string {
+	if provider == RemoteProvider {
+		return socket
+	}
+	return socket + "-" + provider
+}
 
 const (
 	redialInterval = 500 * time.Millisecond
@@ -54,31 +63,28 @@ func work(ctx context.Context, address, socket string, logger *slog.Logger) erro
 		return err
 	}
 	defer c.Close()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	target, err := serveProbeTarget(ctx, logger)
+	if err != nil {
+		return err
+	}
+	remotes := map[string]providers.Provider{}
+	for _, name := range []string{RemoteProvider, East, West} {
+		remotes[name] = remote.New(name, SocketOf(socket, name))
+	}
+	fleetClient := fleet.New(c, Installation)
 	fatal := make(chan error, 1)
 	stop, err := Worker{
-		ProviderName: RemoteProvider, Provider: remote.New(RemoteProvider, socket),
-		Timing: FastTiming(10 * time.Second), Logger: logger,
+		Providers: remotes, Timing: FastTiming(10 * time.Second), Logger: logger,
 		Options:         worker.Options{OnFatalError: func(err error) { fatal <- err }},
-		ExtraActivities: func(instances *instance.Activities) []any { return poolActivities(instances, c) },
+		ExtraActivities: func(instances *instance.Activities) []any { return poolActivities(instances, fleetClient, target) },
 	}.Start(ctx, c)
 	if err != nil {
 		return err
 	}
 	defer stop()
+	go renewPools(ctx, fleetClient)
 	fmt.Println(readyLine)
 	return fmt.Errorf("worker stopped: %w", <-fatal)
-}
-
-// poolActivities returns the activities that Pools and their members need. There is no probe
-// target, so a member is ready once its port accepts connections.
-func poolActivities(instances *instance.Activities, temporal client.Client) []any {
-	const waitSlots = 16 // enough for every Pool of a scenario
-	fleetClient := fleet.New(temporal, Installation)
-	return []any{
-		&members.Activities{Instances: instances, Fleet: fleet.MembersOf(fleetClient), WaitSlots: waitSlots},
-		&health.Activities{
-			Instances: instances, Fleet: fleetadapter.Health{Client: fleetClient}, Prober: &probe.Prober{},
-			TargetOf: func(string) probe.Target { return probe.Target{} },
-		},
-	}
 }

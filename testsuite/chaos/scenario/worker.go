@@ -19,12 +19,11 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// Worker describes a worker with the production workflows and one provider.
+// Worker describes a worker with the production workflows.
 type Worker struct {
-	ProviderName string
-	Provider     providers.Provider // Start adds the production decorators
-	Timing       proxy.Timing
-	Options      worker.Options
+	Providers map[string]providers.Provider // by name; Start adds the production decorators
+	Timing    proxy.Timing
+	Options   worker.Options
 	// Logger receives the provider's log. Nil discards it, since injected faults are expected.
 	Logger *slog.Logger
 	// ExtraActivities optionally returns activities to register besides the instance activities.
@@ -34,10 +33,14 @@ type Worker struct {
 // Start runs the worker in this process until stop is called.
 func (w Worker) Start(ctx context.Context, temporal client.Client) (stop func(), err error) {
 	tracer, metrics := noop.NewTracerProvider().Tracer(""), decorators.NewMetrics(prometheus.NewRegistry())
-	provider := decorators.Stack(w.Provider, w.ProviderName, tracer, metrics)
+	decorated := map[string]providers.Provider{}
+	for name, provider := range w.Providers {
+		decorated[name] = decorators.Stack(provider, name, tracer, metrics)
+	}
 	instances := &instance.Activities{
 		Lookup: func(name string) (providers.Provider, func(), bool) {
-			return provider, func() {}, name == w.ProviderName
+			provider, ok := decorated[name]
+			return provider, func() {}, ok
 		},
 		Installation: Installation,
 	}
