@@ -153,7 +153,7 @@ chaos-fleet: tool-chaos ## test drift, health and orphan collection under faults
 chaos-gcp: tool-chaos ## test the gcp provider against a failing fake
 	@bin/chaos gcp
 
-chaos-pool: tool-chaos ## kill workers and Temporal while Pools roll out, rotate and scale
+chaos-pool: tool-chaos ## kill workers and Temporal while Pools roll out, rotate, scale and lose a provider
 	@$(need-linux)
 	@bin/chaos pool
 

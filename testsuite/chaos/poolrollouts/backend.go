@@ -4,12 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"log"
 	"net"
+	"net/http"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/elazarl/goproxy"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
@@ -29,19 +34,23 @@ const (
 
 // instance is the backend's record of one instance. A time is zero until its event occurs.
 type instance struct {
-	ID, Member, Image string
+	ID, Member, Provider, Image string
 
 	Created  time.Time
 	Dialled  time.Time // its port first accepted a connection
-	Deleting time.Time // Delete was first called
+	Died     time.Time // its proxy was lost with its provider
+	Deleting time.Time // Delete was first accepted
 	Gone     time.Time
+
+	Refused bool // a call about it failed because its provider was down
 }
 
 // pool returns the name of the instance's Pool.
 func (i instance) pool() string { return i.Member[:max(0, len(i.Member)-1-v1.MemberSuffixLen)] }
 
 // backend is a slow cloud whose instances listen on their own loopback addresses. It keys them by
-// name and attempt, so an unnecessary create produces a second instance.
+// name and attempt, so an unnecessary create produces a second instance. Workers reach it through
+// several providers, which share its addresses and its record.
 type backend struct {
 	*fake.Provider
 
@@ -51,6 +60,7 @@ type backend struct {
 	mu        sync.Mutex
 	instances []*instance // in order of creation
 	listeners map[string]net.Listener
+	down      bool // the API of lostProvider
 	closed    bool
 }
 
@@ -71,37 +81,32 @@ func newBackend(ctx context.Context, fail context.CancelCauseFunc) (*backend, er
 	}, nil
 }
 
-// Create creates one instance per attempt.
-func (b *backend) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
+// addInstance creates one instance per attempt. The caller holds the lock.
+func (b *backend) addInstance(ctx context.Context, provider string, req providers.CreateRequest) (string, error) {
 	req.Name = fmt.Sprintf("%s-%d", req.Name, req.Attempt)
 	ctx = context.WithoutCancel(ctx) // a killed worker must not separate the change from its record
-	id, err := b.Provider.Create(ctx, req)
+	id, err := b.Create(ctx, req)
 	if err != nil || b.find(id) != nil {
 		return id, err
 	}
 	_, member, _ := strings.Cut(req.Owner, "/")
-	i := &instance{ID: id, Member: member, Image: req.Placement.Image, Created: time.Now()}
+	i := &instance{ID: id, Member: member, Provider: provider, Image: req.Placement.Image, Created: time.Now()}
 	b.instances = append(b.instances, i)
 	b.after(bootTime, func() { b.Finish(id) })
 	b.after(bootTime+listenTime, func() { b.listen(ctx, i) })
 	return id, nil
 }
 
-// Delete closes the instance's port and removes it after deleteTime.
-func (b *backend) Delete(ctx context.Context, id string) error {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	err := b.Provider.Delete(context.WithoutCancel(ctx), id)
+// removeInstance closes the instance's port and removes it after deleteTime. The caller holds the
+// lock.
+func (b *backend) removeInstance(ctx context.Context, id string) error {
+	err := b.Delete(context.WithoutCancel(ctx), id)
 	i := b.find(id)
 	if err != nil || i == nil || !i.Deleting.IsZero() {
 		return err
 	}
 	i.Deleting = time.Now()
-	if l, ok := b.listeners[id]; ok {
-		_ = l.Close()
-	}
+	b.closePort(i)
 	b.after(deleteTime, func() {
 		i.Gone = time.Now()
 		b.Lose(id)
@@ -128,9 +133,9 @@ func (b *backend) after(delay time.Duration, step func()) {
 	})
 }
 
-// listen opens the port of an instance that is not being deleted. The caller holds the lock.
+// listen opens the port of an instance that is not dead or being deleted. The caller holds the lock.
 func (b *backend) listen(ctx context.Context, i *instance) {
-	if !i.Deleting.IsZero() {
+	if !i.Deleting.IsZero() || !i.Died.IsZero() {
 		return
 	}
 	b.Finish(i.ID) // timers may fire out of order, and an empty address would mean every interface
@@ -142,21 +147,29 @@ func (b *backend) listen(ctx context.Context, i *instance) {
 		return
 	}
 	b.listeners[i.ID] = l
-	go b.accept(l, i)
+	go b.serveProxy(l, ip, i)
 }
 
-func (b *backend) accept(l net.Listener, i *instance) {
-	for {
-		conn, err := l.Accept()
-		if err != nil {
-			return
-		}
+// serveProxy serves a forward proxy whose exit is ip, until l is closed.
+func (b *backend) serveProxy(l net.Listener, ip string, i *instance) {
+	proxy := goproxy.NewProxyHttpServer()
+	proxy.Logger = log.New(io.Discard, "", 0)
+	proxy.ConnectDial = (&net.Dialer{LocalAddr: &net.TCPAddr{IP: net.ParseIP(ip)}}).Dial
+	server := &http.Server{Handler: proxy, ReadHeaderTimeout: time.Minute}
+	server.ConnState = func(net.Conn, http.ConnState) {
 		b.mu.Lock()
+		defer b.mu.Unlock()
 		if i.Dialled.IsZero() {
 			i.Dialled = time.Now()
 		}
-		b.mu.Unlock()
-		_ = conn.Close()
+	}
+	_ = server.Serve(l)
+}
+
+// closePort stops an instance's proxy, if it runs. The caller holds the lock.
+func (b *backend) closePort(i *instance) {
+	if l, ok := b.listeners[i.ID]; ok {
+		_ = l.Close()
 	}
 }
 

@@ -114,7 +114,8 @@ func TestReport_SummarisesCleanRun(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
 	require.True(t, cleanRun().report().Print(&out))
-	require.Equal(t, "pool: rollouts=1 instances=4 duplicates=0 leaks=0 over_surge=0 under_budget=0 unfinished=0\n",
+	require.Equal(t,
+		"pool: rollouts=1 instances=4 duplicates=0 leaks=0 over_surge=0 under_budget=0 unfinished=0 unfilled=0\n",
 		out.String())
 }
 

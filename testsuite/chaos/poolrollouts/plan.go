@@ -7,16 +7,23 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/chaos/scenario"
 )
 
-// change is a request that starts a rollout.
+// change is a request that starts a rollout, or the outage that a spread Pool goes through instead.
 type change string
 
 const (
 	changeTemplate change = "template"
 	changeRotate   change = "rotate"
 	changeScale    change = "scale"
+	changeOutage   change = "outage"
 )
 
 const oldImage, newImage = "old", "new"
+
+const (
+	survivingProvider, lostProvider = scenario.East, scenario.West
+	// replaceAfter is how long a spread Pool waits for a dead member to recover.
+	replaceAfter = 10 * time.Second
+)
 
 // rollout is one change to a Pool of its own.
 type rollout struct {
@@ -26,12 +33,16 @@ type rollout struct {
 	From, To int // replicas
 	// The limits are written out, so that they do not depend on the code under test.
 	MaxInstances, MinReady int
+	// For changeOutage, Dying is the number of members on lostProvider. Standby makes the other a standby.
+	Dying   int
+	Standby bool
 
 	Requested time.Time
 	Completed time.Time // when the deleted Pool's workflow completed, if it has
 }
 
-// plan returns every change under both budgets. Each replacement takes four waves.
+// plan returns every change under both budgets. Each replacement takes four waves. The standby Pool
+// has no member left after the loss, so it cannot tell at first whether the fault is its own.
 func plan() []rollout {
 	surge, noSurge := v1.Rollout{}, v1.Rollout{MaxSurge: "0", MaxUnavailable: "1"}
 	return []rollout{
@@ -43,28 +54,43 @@ func plan() []rollout {
 		{Pool: "tight-rotate", Change: changeRotate, Budget: noSurge, From: 4, To: 4, MaxInstances: 4, MinReady: 3},
 		{Pool: "tight-up", Change: changeScale, Budget: noSurge, From: 4, To: 20, MaxInstances: 20, MinReady: 3},
 		{Pool: "tight-down", Change: changeScale, Budget: noSurge, From: 12, To: 4, MaxInstances: 12, MinReady: 3},
+		{
+			Pool: "surge-outage", Change: changeOutage, Budget: surge, From: 12, To: 12, MaxInstances: 15, MinReady: 12,
+			Dying: 6,
+		},
+		{Pool: "tight-outage", Change: changeOutage, Budget: noSurge, From: 4, To: 4, MaxInstances: 4, MinReady: 3, Dying: 2},
+		{
+			Pool: "standby-outage", Change: changeOutage, Budget: surge, From: 4, To: 4, MaxInstances: 5, MinReady: 4,
+			Dying: 4, Standby: true,
+		},
 	}
 }
 
 // document returns the Pool at its initial size.
 func (r rollout) document(image string, port int) v1.Pool {
-	return v1.Pool{
+	p := v1.Pool{
 		Metadata: v1.Metadata{Namespace: scenario.Namespace, Name: r.Pool},
 		Spec: v1.PoolSpec{Replicas: &r.From, Rollout: r.Budget, Template: v1.PoolTemplate{Spec: v1.ProxySpec{
 			Provider: scenario.RemoteProvider, Port: port, Placement: v1.Placement{Image: image},
 			DrainTimeout: v1.Duration(drainTimeout.String()),
 		}}},
 	}
+	if r.Change == changeOutage {
+		p.Spec.Spread = []v1.SpreadEntry{{Provider: lostProvider}, {Provider: survivingProvider, Standby: r.Standby}}
+		p.Spec.Template.Spec.Provider = ""
+		p.Spec.Template.Spec.HealthCheck.ReplaceAfter = v1.Duration(replaceAfter.String())
+	}
+	return p
 }
 
-func (r rollout) replaces() bool { return r.Change != changeScale }
+func (r rollout) replaces() bool { return r.Change == changeTemplate || r.Change == changeRotate }
 
 // creates returns the number of instances that the Pool needs over its life.
 func (r rollout) creates() int {
 	if r.replaces() {
 		return r.From + r.To
 	}
-	return max(r.From, r.To)
+	return max(r.From, r.To) + 2*r.Dying // each dead member is replaced, and its replacement moves back
 }
 
 // finished reports whether at t the Pool had exactly the instances that were requested, all ready.
@@ -108,8 +134,9 @@ func rolloutFaults() []fault {
 	}
 }
 
-// deletionFaults occur once the deletion of the Pools has reached the backend.
-func deletionFaults() []fault { return []fault{{Target: targetWorkers}, {Target: targetTemporal}} }
+// phaseFaults occur once a phase has reached the backend: the refill after the loss of a provider,
+// the cleanup after its return, or the deletion of the Pools.
+func phaseFaults() []fault { return []fault{{Target: targetWorkers}, {Target: targetTemporal}} }
 
 // due reports whether a replacement has just reached the fault's progress. The kill then finds
 // the Pool in the middle of a step.

@@ -1,6 +1,7 @@
 // Package poolrollouts is the "pool" chaos scenario. Eight Pools change their template, rotate,
-// grow or shrink, and are then deleted, while the workers and Temporal are killed. The backend's
-// record must show no duplicate, no leak and no breach of a rollout budget.
+// grow or shrink. Three more lose one of their two providers, which later returns. All are then
+// deleted, and the workers and Temporal are killed in each of these phases. The backend's record must
+// show no duplicate, no leak, no breach of a rollout budget and no Pool that stayed short.
 package poolrollouts
 
 import (
@@ -38,24 +39,35 @@ func Run(ctx context.Context, env *scenario.Env) (_ scenario.Report, err error) 
 	ctx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	s := &suite{Env: env, observations: observations{
-		Rollouts: plan(), RolloutFaults: rolloutFaults(), DeletionFaults: deletionFaults(),
+		Rollouts: plan(), RolloutFaults: rolloutFaults(),
+		LossFaults: phaseFaults(), ReturnFaults: phaseFaults(), DeletionFaults: phaseFaults(),
 	}}
 	if s.backend, err = newBackend(ctx, abort); err != nil {
 		return scenario.Report{}, err
 	}
 	defer s.backend.close()
-	s.socket, err = scenario.Serve(ctx, "unix", filepath.Join(s.Dir, "backend"), remote.Handler(s.backend))
-	if err != nil {
-		return scenario.Report{}, err
-	}
 	defer s.killWorkers()
-	for _, phase := range []func(context.Context) error{s.restartWorkers, s.createPools, s.rollOut, s.deletePools} {
+	for _, phase := range []func(context.Context) error{
+		s.serveProviders, s.restartWorkers, s.createPools, s.rollOut,
+		s.loseProvider, s.awaitStuckDeletes, s.restoreProvider, s.deletePools,
+	} {
 		if err := phase(ctx); err != nil {
 			return scenario.Report{}, errors.Join(err, context.Cause(ctx))
 		}
 	}
 	s.Record = s.backend.record()
 	return s.report(), nil
+}
+
+func (s *suite) serveProviders(ctx context.Context) error {
+	s.socket = filepath.Join(s.Dir, "backend")
+	for _, name := range []string{scenario.RemoteProvider, survivingProvider, lostProvider} {
+		_, err := scenario.Serve(ctx, "unix", scenario.SocketOf(s.socket, name), remote.Handler(provider{s.backend, name}))
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (s *suite) createPools(ctx context.Context) error {
@@ -107,6 +119,7 @@ func (s *suite) request(ctx context.Context, r rollout) (err error) {
 		_, err = s.Fleet.RotatePool(ctx, scenario.Namespace, r.Pool, "chaos", req)
 	case changeScale:
 		_, err = s.Fleet.ScalePool(ctx, scenario.Namespace, r.Pool, v1.Scale{Replicas: &r.To}, req)
+	case changeOutage: // it must cope without a request
 	}
 	return err
 }
