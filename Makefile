@@ -172,6 +172,11 @@ test-clouds: tool-temporal build ## run Pools on the fakes of gcp, aws and hetzn
 	@$(need-linux)
 	$(TEST_TOOLS) -v -parallel 4 $(SUITES)/clouds
 
+test-outages: TIMEOUT := 45m
+test-outages: tool-temporal ## run Pools through the loss of a provider and of the worker
+	@$(need-linux)
+	$(TEST_TOOLS) -v -run '^TestOutage_' ./testsuite/e2e
+
 test-traces: tool-temporal tool-jaeger ## check traces in Jaeger
 	$(TEST_TOOLS) $(SUITES)/traces
 
