@@ -75,7 +75,13 @@ func (b *balancer) pick(t *table, r *request) (*member, error) {
 		choose = b.pickSticky
 	}
 	banned := b.bans.For(r.target.Host)
-	if m := choose(g, r, func(m *member) bool { return !m.ejected.Load() && !banned(m.exit) }); m != nil {
+	working := func(m *member) bool { return !m.ejected.Load() && !banned(m.exit) }
+	if down, ok := r.downProvider(); ok {
+		if m := choose(g, r, func(m *member) bool { return m.attrs.provider != down && working(m) }); m != nil {
+			return m, nil
+		}
+	}
+	if m := choose(g, r, working); m != nil {
 		return m, nil
 	}
 	if m := choose(g, r, func(m *member) bool { return !banned(m.exit) }); m != nil {
@@ -145,6 +151,19 @@ func (b *balancer) pickNext(g *group, r *request, usable func(*member) bool) *me
 		}
 	}
 	return nil
+}
+
+// downProvider returns the provider that r's last attempt should avoid, because all others went to it
+// and ended in an ejection. Just after the loss of a provider none of its proxies is ejected yet, and
+// a request could spend every attempt on them.
+func (r *request) downProvider() (provider string, ok bool) {
+	if len(r.tried) < maxAttempts-1 {
+		return "", false
+	}
+	provider = r.tried[0].attrs.provider
+	return provider, !slices.ContainsFunc(r.tried, func(m *member) bool {
+		return m.attrs.provider != provider || !m.ejected.Load()
+	})
 }
 
 func (r *request) hasTried(m *member) bool {

@@ -42,6 +42,21 @@ func TestFailover_EjectsFaultyUpstream(t *testing.T) {
 	}
 }
 
+func TestFailover_LeavesAProviderThatIsDown(t *testing.T) {
+	for name, dead := range map[string]behaviour{"refuses": nil, "silent": silent} {
+		for _, user := range []string{"", "session-1", "session-2"} {
+			t.Run(name+"/"+user, func(t *testing.T) {
+				eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
+					live := l.upstream("z", working)
+					live.Spec.Provider = "other"
+					l.start(append(l.upstreams(dead, "a", "b", "c", "d", "e", "f"), live)...)
+					assert.Equal(t, "z", l.request(p, site, user).exit)
+				})
+			})
+		}
+	}
+}
+
 func TestFailover_ReportsLastFailure(t *testing.T) {
 	for kind, test := range map[string]struct {
 		faulty behaviour
