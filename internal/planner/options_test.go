@@ -38,6 +38,17 @@ func TestMinReady_StartsAgainAfterAFailedProbe(t *testing.T) {
 	require.Equal(t, 10*time.Minute, s.runUntil(time.Hour, func() bool { return len(s.deletes) > 0 }))
 }
 
+func TestMinReady_NextTemplateReplacesUntestedMembersFirst(t *testing.T) {
+	t.Parallel()
+	s := startReady(t, poolSpec(4))
+	s.edit(func(spec *v1.PoolSpec) { spec.Rollout.MinReady, spec.Template.Spec.Port = "10m", dyingPort })
+	s.runUntilReady(time.Minute, 5)
+	s.setPort(8080)
+	s.run(time.Hour)
+	require.Equal(t, 4, s.minReady)
+	s.requireComplete()
+}
+
 func TestDyingTemplate_IsReportedAndWithMinReadyCostsNothing(t *testing.T) {
 	t.Parallel()
 	for _, rollout := range []v1.Rollout{{}, {MinReady: "10m"}, {MinReady: "10m", MaxUnavailable: "50%"}} {
@@ -119,8 +130,12 @@ func TestStandby_GetsNothingWhileTheOthersFillThePool(t *testing.T) {
 	for name, disturb := range map[string]func(*simulator){
 		"rotation":         (*simulator).rotate,
 		"stalled rotation": func(s *simulator) { s.blocked["a"] = v1.ReasonPermanentError; s.rotate() },
-		"broken template":  func(s *simulator) { s.setPort(brokenPort) },
-		"one crash":        func(s *simulator) { s.first().crashed = true },
+		"edit to a failing provider": func(s *simulator) {
+			s.quota["c"] = 0
+			s.edit(func(spec *v1.PoolSpec) { spec.Spread[0].Provider = "c" })
+		},
+		"broken template": func(s *simulator) { s.setPort(brokenPort) },
+		"one crash":       func(s *simulator) { s.first().crashed = true },
 	} {
 		for _, replicas := range []int{1, 6} {
 			s := startReady(t, standbySpec(replicas))

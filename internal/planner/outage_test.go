@@ -346,3 +346,84 @@ func TestListing_IsNeededOnceBeforeAnyCreate(t *testing.T) {
 	require.Empty(t, s.creates)
 	require.Equal(t, v1.ReasonVisibilityUnavailable, s.reason(v1.ConditionStalled))
 }
+
+func TestOutage_NeedsMoreThanHalfOfAnEntry(t *testing.T) {
+	t.Parallel()
+	s := startReady(t, standbySpec(4))
+	for _, name := range s.names()[:2] {
+		s.proxies[name].crashed = true
+	}
+	s.run(repairTime)
+	require.Equal(t, map[string]int{"a": 4}, s.readyOn())
+	require.Len(t, s.creates, 2)
+}
+
+func TestOutage_EndsWithTheFirstNewMemberThatWorks(t *testing.T) {
+	t.Parallel()
+	s := startReady(t, poolSpec(12))
+	for _, p := range s.proxies {
+		p.crashed = true
+	}
+	s.run(time.Minute)
+	s.runUntilReady(repairTime, 1)
+	s.edit(func(spec *v1.PoolSpec) { spec.Spread = standbySpec(0).Spread })
+	s.runUntil(repairTime, func() bool {
+		require.LessOrEqual(t, len(s.proxies), 15)
+		return s.ready() == 12
+	})
+	require.Equal(t, map[string]int{"a": 12}, s.readyOn())
+}
+
+func TestOutage_StrandedMembersTakeNoRoomAfterARotate(t *testing.T) {
+	t.Parallel()
+	s := startReady(t, poolSpec(12, "a", "b"))
+	s.dead["a"] = true
+	s.setSecret("", "unreadable")
+	s.run(repairTime)
+	s.rotate()
+	s.setSecret("", "")
+	s.run(step)
+	require.Greater(t, len(s.creates), 3, "more than the surge")
+}
+
+func TestFailure_ShowsTheLatestError(t *testing.T) {
+	t.Parallel()
+	s := newSimulator(t, poolSpec(1))
+	for _, reason := range []string{v1.ReasonTransientError, v1.ReasonPermanentError} {
+		s.blocked["a"] = reason
+		s.run(3 * step)
+		require.Equal(t, reason, s.reason(v1.ConditionStalled))
+	}
+}
+
+func TestRepair_DeletesALostMemberBesideAHeldOne(t *testing.T) {
+	t.Parallel()
+	s := startReady(t, poolSpec(3))
+	s.proxies[s.names()[0]].Status.Held, s.proxies[s.names()[1]].crashed = true, true
+	s.run(repairTime)
+	require.Len(t, s.proxies, 3)
+	require.Equal(t, 2, s.ready())
+}
+
+func TestBlip_DoesNotDelayAScaleDown(t *testing.T) {
+	t.Parallel()
+	s := startReady(t, poolSpec(10))
+	s.setPort(brokenPort)
+	s.offline = true
+	s.run(2 * time.Minute)
+	s.scale(4)
+	s.run(step)
+	require.Len(t, s.snapshot().served, 5, "the replicas and a surge")
+}
+
+func TestStuckDeletes_StopMembersFromGoingAhead(t *testing.T) {
+	t.Parallel()
+	s := startReady(t, poolSpec(6))
+	s.undeletable["a"] = true
+	s.first().retire()
+	s.run(10 * time.Minute)
+	s.edit(func(spec *v1.PoolSpec) { spec.Rollout = v1.Rollout{MaxSurge: "0", MaxUnavailable: "3"} })
+	s.rotate()
+	s.run(time.Hour)
+	require.Equal(t, 6, s.minReady)
+}

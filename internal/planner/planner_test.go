@@ -444,6 +444,16 @@ func TestSpendingGuard_LimitsCreatesInAnyHour(t *testing.T) {
 	}
 }
 
+func TestSpendingGuard_OfOneStillAllowsRotation(t *testing.T) {
+	t.Parallel()
+	spec := poolSpec(1)
+	spec.MaxCreatesPerHour = 1
+	s := startReady(t, spec)
+	s.rotate()
+	s.run(2 * time.Hour)
+	s.requireComplete()
+}
+
 func TestSpendingGuard_DefaultFollowsSizeAndRotation(t *testing.T) {
 	t.Parallel()
 	spec := poolSpec(20)
