@@ -91,6 +91,7 @@ func (m Members) ProxiesSince(ctx context.Context, t time.Time) ([]*v1.Proxy, er
 
 // RenewPools requests continue-as-new of every Pool. It goes on after an error.
 func (m Members) RenewPools(ctx context.Context) error {
+	const openPools = "WorkflowType = '" + pool.WorkflowType + "' AND ExecutionStatus = 'Running'"
 	ids := map[string]bool{} // list first, because a renewed Pool moves within the listing
 	for info, err := range m.c.reader.Scan(ctx, openPools) {
 		if err != nil {

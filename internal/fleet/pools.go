@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/workflow/v1"
@@ -17,9 +18,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
 	"github.com/egressfleet/egressfleet/workflows/pool"
+	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
-
-const openPools = "WorkflowType = '" + pool.WorkflowType + "' AND ExecutionStatus = 'Running'"
 
 var errPoolNotStarted = errors.New("no worker has picked up the pool yet")
 
@@ -40,18 +40,22 @@ func (c *Client) GetPool(ctx context.Context, namespace, name string) (v1.Pool, 
 // name. It is eventually consistent, and omits a Pool that the Temporal CLI started until a worker
 // has run it.
 func (c *Client) ListPools(ctx context.Context, namespace string) ([]v1.Pool, error) {
-	query := openPools
+	// Visibility shows no open run for a moment when a Pool continues as new, as all do when a worker
+	// starts. So the runs that have just done that are listed too.
+	query := fmt.Sprintf("WorkflowType = '%s' AND (ExecutionStatus = 'Running' OR "+
+		"(ExecutionStatus = 'ContinuedAsNew' AND %s))", pool.WorkflowType, proxy.ClosedSince(time.Now().Add(-time.Minute)))
 	if namespace != "" {
 		if err := checkName("metadata.namespace", namespace); err != nil {
 			return nil, err
 		}
 		query += fmt.Sprintf(" AND WorkflowId STARTS_WITH '%s'", pool.WorkflowID(namespace, ""))
 	}
+	runs, err := c.openPoolRuns(ctx, query)
+	if err != nil {
+		return nil, err
+	}
 	var all []v1.Pool
-	for info, err := range c.reader.Scan(ctx, query) {
-		if err != nil {
-			return nil, err
-		}
+	for _, info := range runs {
 		switch p, err := c.decodePool(info); {
 		case err == nil:
 			all = append(all, p)
@@ -60,7 +64,37 @@ func (c *Client) ListPools(ctx context.Context, namespace string) ([]v1.Pool, er
 		}
 	}
 	slices.SortFunc(all, ComparePools)
-	return slices.CompactFunc(all, func(a, b v1.Pool) bool { return ComparePools(a, b) == 0 }), nil
+	return all, nil
+}
+
+// openPoolRuns returns an open run of each listed workflow that has one, by workflow ID. It describes
+// those of which only closed runs are listed.
+func (c *Client) openPoolRuns(ctx context.Context, query string) (map[string]*workflow.WorkflowExecutionInfo, error) {
+	isOpen := func(info *workflow.WorkflowExecutionInfo) bool {
+		return info.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_RUNNING
+	}
+	runs := map[string]*workflow.WorkflowExecutionInfo{}
+	for info, err := range c.reader.Scan(ctx, query) {
+		if err != nil {
+			return nil, err
+		}
+		if id := info.GetExecution().GetWorkflowId(); !isOpen(runs[id]) {
+			runs[id] = info
+		}
+	}
+	for id, info := range runs {
+		if isOpen(info) {
+			continue
+		}
+		latest, err := c.latestRun(ctx, id)
+		if err != nil && !errors.Is(err, ErrNotFound) {
+			return nil, err
+		}
+		if runs[id] = latest; !isOpen(latest) {
+			delete(runs, id)
+		}
+	}
+	return runs, nil
 }
 
 // ComparePools orders Pools by namespace and name.

@@ -64,7 +64,7 @@ func (r *round) reviewFailures() {
 // showsFailure reports whether some member of a failing entry still has, or tests, the fault.
 func (r *round) showsFailure(e *entry) bool {
 	return r.countOn(e.Key, func(m *Member) bool {
-		return m.undeletable() || m.failed() || m.Lost || m.live() && m.Trial
+		return m.undeletable() || m.Failed || m.Lost || m.live() && m.Trial
 	}) > 0
 }
 

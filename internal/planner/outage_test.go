@@ -266,7 +266,20 @@ func TestCanary_ThatIsStuckDoesNotKeepANewPoolEmpty(t *testing.T) {
 	s := newSimulator(t, poolSpec(4, "a", "b"))
 	s.run(2 * step)
 	s.lose("a", true)
+	s.runUntilReady(time.Minute, 1)
 	s.runUntilReady(v1.DefaultFirstHealthy+5*time.Minute, 4)
+}
+
+// The failed canary takes minutes to be deleted, or to be known as stuck.
+func TestCanary_OnAFailingEntryDoesNotDelayAStandby(t *testing.T) {
+	t.Parallel()
+	s := newSimulator(t, standbySpec(2))
+	s.quota["a"] = 0
+	s.run(step)
+	s.first().goneAt = s.now.Add(3 * time.Minute)
+	s.runUntilReady(2*time.Minute, 2)
+	s.run(time.Minute)
+	require.Equal(t, v1.ReasonQuotaExceeded, s.reason(v1.ConditionSpreadDegraded))
 }
 
 func TestCanary_ThatIsHeldDoesNotKeepANewPoolEmpty(t *testing.T) {

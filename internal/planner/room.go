@@ -12,7 +12,7 @@ type room struct {
 	// free is the room on an entry that has no stranded members.
 	free int
 	// canaries is the same for members of an unproven template, which get one step of a rollout,
-	// also while the Pool is new or growing.
+	// also while the Pool is new or growing. Those on a failing entry count only there.
 	canaries int
 	// probesPass is true if some member is ready. Until then the fault may be ours, such as the
 	// workers' network, so members that are down take room everywhere and only one surge is tried.
@@ -20,7 +20,17 @@ type room struct {
 }
 
 // on returns how many members an entry may gain.
-func (r room) on(e *entry) int { return min(r.free-e.stranded, r.canaries) }
+func (r room) on(e *entry) int {
+	canaries := r.canaries
+	switch {
+	case e.failing():
+		canaries -= e.canaries
+	case e.canaries == 0 && !e.Standby:
+		// A canary on another entry may take until deadlines.firstHealthy to fail.
+		canaries = max(canaries, 1)
+	}
+	return min(r.free-e.stranded, canaries)
+}
 
 // getsRoom reports whether an entry can have room in a full Pool, once the replacements under way
 // are over. It cannot if its stranded members use up the surge.
@@ -53,13 +63,20 @@ func (r *round) tally(m *Member) {
 	}
 	// A canary that is lost or held tests nothing, and the Pool may not delete it to try another.
 	if !stranded && r.entryOf(m) != nil && !m.Lost && !m.held() {
-		r.room.canaries--
+		r.tallyCanary(e)
 	}
 	switch {
 	case e != nil:
 		r.tallyOn(e, m, stranded)
 	case r.fills(m):
 		r.fillsElsewhere++
+	}
+}
+
+func (r *round) tallyCanary(e *entry) {
+	e.canaries++
+	if !e.failing() {
+		r.room.canaries--
 	}
 }
 

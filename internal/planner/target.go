@@ -31,6 +31,7 @@ type entry struct {
 	// whose deletion fails.
 	stranded, undeletable int
 	trying                bool // a trial is under way
+	canaries              int  // members of the wanted template that may test it
 	works                 bool // it is not failing, and has a ready member
 	vacant                bool // a member without an instance cannot be deleted
 }

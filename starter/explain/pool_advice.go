@@ -41,7 +41,7 @@ func onlyIf(applies bool, text string) string {
 
 // fix returns the remedy for a reason of Stalled or SpreadDegraded.
 func (x poolExplainer) fix(c v1.Condition, help string) string {
-	noneReady := x.Status.ReadyReplicas == 0
+	noneReady := x.Status.ReadyReplicas == 0 && x.Status.DesiredReplicas > 0
 	const ownSide = "the probe target, the workers' network and the firewall's sourceRanges"
 	switch c.Reason {
 	case v1.ReasonMembersNotReady:
@@ -126,7 +126,9 @@ func (x poolExplainer) routine(reason, help string) string {
 	case v1.ReasonComplete:
 		return onlyIf(x.canReplace(), help)
 	case v1.ReasonScaling:
-		return onlyIf(!x.has(v1.ConditionStalled), help)
+		minReady := x.Spec.Rollout.MinReady
+		return onlyIf(!x.has(v1.ConditionStalled), sentences(help,
+			onlyIf(minReady.Or(0) > 0, "The change is complete once they have stayed ready for "+string(minReady)+".")))
 	case v1.ReasonRollingOut:
 		minReady := x.Spec.Rollout.MinReady
 		return onlyIf(x.canReplace(), sentences(help,

@@ -20,18 +20,34 @@ var instances *instance.Activities // nil: only its method names are used
 func (e *entity) call(ctx workflow.Context, activity, arg any) (workflow.Future, workflow.CancelFunc) {
 	ctx, cancel := workflow.WithCancel(ctx)
 	f := workflow.ExecuteActivity(ctx, activity, arg)
-	for {
+	for deferred := 0; ; {
+		over := func() bool { return f.IsReady() || e.state.SkipCleanup != "" }
 		_ = workflow.Await(ctx, func() bool {
 			if e.version >= versionDeadlines {
 				e.state.Messages += receiveAll(e.signals.delete, e.onDelete) // skipCleanup can arrive as a signal
 			}
-			return f.IsReady() || e.state.SkipCleanup != "" || e.needsPublish()
+			return over() || e.needsPublish() || e.signals.health.Len() > deferred
 		})
-		if !e.needsPublish() {
+		if !over() && e.signals.health.Len() > deferred {
+			deferred = e.takeVerdicts(ctx)
+		}
+		switch {
+		case e.needsPublish():
+			e.publish(ctx)
+		case over():
 			return f, cancel
 		}
-		e.publish(ctx)
 	}
+}
+
+// takeVerdicts applies the health signals that arrive during a provider call. When a provider goes
+// down with its proxies, the call is retried for minutes, and the dead proxy must leave discovery
+// meanwhile. It returns how many signals stay until the call ends, as they did on an older worker.
+func (e *entity) takeVerdicts(ctx workflow.Context) (deferred int) {
+	if e.promptVerdicts.Applies(ctx, "prompt-verdicts") {
+		e.state.Messages += receiveAll(e.signals.health, e.onHealth)
+	}
+	return e.signals.health.Len()
 }
 
 // needsPublish reports whether a message changed the proxy during a call. Publishing at once

@@ -37,6 +37,7 @@ type entity struct {
 	changed              time.Time    // time of this run's last publish
 	upgrades             int          // version checks made by upgradeFor
 	memberSecrets        patch.Patch  // see leavesSecretsToPool
+	promptVerdicts       patch.Patch  // see takeVerdicts
 }
 
 // Run manages one Proxy until it is deleted. It fails on invalid input, but never on a provider

@@ -2,12 +2,15 @@ package realserver
 
 import (
 	"context"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"go.temporal.io/api/workflowservice/v1"
 
 	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -17,6 +20,8 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/activitytest"
 	"github.com/egressfleet/egressfleet/workflows/feedback"
+	"github.com/egressfleet/egressfleet/workflows/pool"
+	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
 // One deploy edits a label and the cloud-init. The secret lands just after the Pool has read it, and
@@ -130,4 +135,39 @@ func TestPool_FeedbackHoldsStayWithinTheBudget(t *testing.T) {
 	p.deletePool()
 	require.NoError(t, p.temporal.CancelWorkflow(t.Context(), id, ""))
 	require.Error(t, p.temporal.GetWorkflow(t.Context(), id, "").Get(t.Context(), nil))
+}
+
+func TestPool_StaysListedWhileItContinuesAsNew(t *testing.T) {
+	p := newPoolFixture(t, 0)
+	p.start()
+	p.applyPool()
+	lagging := fleet.New(dialWithHook(t, "", nil, func(_ string, req any, call func() error) error {
+		if list, ok := req.(*workflowservice.ListWorkflowExecutionsRequest); ok { // no new run is indexed
+			list.Query = strings.ReplaceAll(list.Query, "'Running'", "'TimedOut'")
+		}
+		return call()
+	}), "test")
+	listed := func() bool {
+		pools, err := lagging.ListPools(t.Context(), "default")
+		require.NoError(t, err)
+		return slices.ContainsFunc(pools, func(got v1.Pool) bool { return got.Metadata.Name == p.name })
+	}
+	require.NoError(t, p.temporal.SignalWorkflow(t.Context(), p.poolID(), "", pool.SignalRenew, nil))
+	require.Eventually(t, listed, waitFor, tick)
+	p.deletePool()
+	require.False(t, listed())
+}
+
+func TestProxy_LeavesDiscoveryWhileItsProviderHangs(t *testing.T) {
+	fx := newFixture(t, fastTiming())
+	fx.startRunning()
+	release, gets := make(chan struct{}), fx.backend.Calls(providers.OpGet)
+	fx.backend.Before(providers.OpGet, func(context.Context) error { <-release; return nil })
+	fx.signal(proxy.SignalHint, proxy.Hint{})
+	require.Eventually(t, func() bool { return fx.backend.Calls(providers.OpGet) > gets }, waitFor, tick)
+	require.NoError(t, fx.Report(t.Context(), fx.get(), proxy.HealthReport{Reason: v1.ReasonUnreachable}))
+	require.Eventually(t, func() bool { return fx.get().Status.Healthy != nil }, waitFor, tick)
+	require.Equal(t, v1.ReasonCreated, fx.reason(), "the call has not ended")
+	close(release)
+	fx.deleteAndVerify()
 }

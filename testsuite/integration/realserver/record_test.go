@@ -48,6 +48,8 @@ var recordings = map[string]recording{
 	"TestDrain_SurvivesRestartUntilForced":             {"Proxy", "proxy", "forced-drain"},
 	"TestAuthRef_UpgradesOlderRunAndStaysOutOfHistory": {"Proxy", "proxy", "auth-ref"},
 
+	"TestProxy_LeavesDiscoveryWhileItsProviderHangs": {"Proxy", "proxy", "verdict-during-call"},
+
 	"TestAdmission_FailsProxyStart": {"Proxy", "proxy", "refused-start"},
 	"TestAdmission_FailsPoolStart":  {"Pool", "pool", "refused-start"},
 
