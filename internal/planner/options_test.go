@@ -44,6 +44,8 @@ func TestMinReady_NextTemplateReplacesUntestedMembersFirst(t *testing.T) {
 	s.edit(func(spec *v1.PoolSpec) { spec.Rollout.MinReady, spec.Template.Spec.Port = "10m", dyingPort })
 	s.runUntilReady(time.Minute, 5)
 	s.setPort(8080)
+	s.run(step)
+	require.Equal(t, 4, s.count(func(p *simProxy) bool { return p.ready() && p.Spec.Port == 3128 }))
 	s.run(time.Hour)
 	require.Equal(t, 4, s.minReady)
 	s.requireComplete()
@@ -146,4 +148,15 @@ func TestStandby_GetsNothingWhileTheOthersFillThePool(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestStandby_RotatesOnlyItsOwnShare(t *testing.T) {
+	t.Parallel()
+	s := newSimulator(t, standbySpec(6))
+	s.quota["a"] = 4
+	s.run(10 * time.Minute)
+	s.rotate()
+	s.run(time.Hour)
+	require.Equal(t, map[string]int{"a": 4, "b": 2}, s.readyOn())
+	require.Equal(t, v1.ReasonQuotaExceeded, s.reason(v1.ConditionStalled))
 }
