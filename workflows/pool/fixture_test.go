@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"slices"
 	"testing"
 	"time"
@@ -154,12 +153,12 @@ func (f *fixture) addMember(name string, spec v1.ProxySpec) *v1.Proxy {
 
 func (f *fixture) poll(in members.WatchInput, now time.Time) (out members.WatchResult) {
 	out.Secrets, out.ListingDown = f.secrets, f.listingDown
-	for _, name := range slices.Sorted(maps.Keys(in.Known)) {
+	for _, name := range workflow.DeterministicKeys(in.Known) {
 		if f.proxies[name] == nil {
 			out.Gone = append(out.Gone, name)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(f.proxies)) {
+	for _, name := range workflow.DeterministicKeys(f.proxies) {
 		digest, known := in.Known[name]
 		if r := planner.ReportOf(*f.proxies[name], now); r.Digest() != digest && (known || !f.listingDown) {
 			out.Reports = append(out.Reports, r)
@@ -201,7 +200,9 @@ func (f *fixture) change(ctx workflow.Context, in members.ChangeInput) (out memb
 		p.Metadata.Labels = in.Template.Labels
 	}
 	for _, r := range in.Delete {
-		require.Equal(f.t, "uid-"+r.Name, r.UID)
+		if r.UID != f.proxies[r.Name].Metadata.UID {
+			panic("a delete names the wrong UID")
+		}
 		f.proxies[r.Name].Status.Phase = v1.PhaseDeleting
 	}
 	_ = workflow.Sleep(ctx, time.Second)
@@ -254,7 +255,9 @@ func (s *stubCalls) ExecuteActivity(ctx workflow.Context, _ string, args ...any)
 	workflow.Go(ctx, func(ctx workflow.Context) {
 		switch in := args[0].(type) {
 		case members.WatchInput:
-			require.Greater(s.f.t, workflow.GetActivityOptions(ctx).StartToCloseTimeout, in.Hold)
+			if workflow.GetActivityOptions(ctx).StartToCloseTimeout <= in.Hold {
+				panic("the watch would time out while it polls")
+			}
 			result.Set(s.f.watch(ctx, in))
 		case members.ChangeInput:
 			result.Set(s.f.change(ctx, in))
