@@ -172,7 +172,7 @@ func countUsable(proxies []v1.Proxy, in CapacityInput) (s Counts, usableKeys []s
 	return s, usableKeys
 }
 
-// staysUsable reports whether p is in service, and nobody has asked for it to leave.
+// staysUsable reports whether p is in service, is not retiring, and was not just held or replaced.
 func staysUsable(p v1.Proxy, leaving []string) bool {
 	_, usable := v1.EndpointOf(p)
 	_, retiring := p.Status.Condition(v1.ConditionRetiring)

@@ -91,24 +91,14 @@ func (m Members) ProxiesSince(ctx context.Context, t time.Time) ([]*v1.Proxy, er
 
 // RenewPools requests continue-as-new of every Pool. It goes on after an error.
 func (m Members) RenewPools(ctx context.Context) error {
-	const openPools = "WorkflowType = '" + pool.WorkflowType + "' AND ExecutionStatus = 'Running'"
-	ids := map[string]bool{} // list first, because a renewed Pool moves within the listing
-	for info, err := range m.c.reader.Scan(ctx, openPools) {
-		if err != nil {
-			return err
-		}
-		ids[info.GetExecution().GetWorkflowId()] = true
+	pools, err := m.c.ListPools(ctx, "")
+	if err != nil {
+		return err
 	}
 	var group errgroup.Group
 	group.SetLimit(releaseConcurrency)
-	for id := range ids {
-		group.Go(func() error {
-			err := fleeterr.Translate(m.c.temporal.SignalWorkflow(ctx, id, "", pool.SignalRenew, nil))
-			if errors.Is(err, ErrNotFound) {
-				return nil
-			}
-			return err
-		})
+	for _, p := range pools {
+		group.Go(func() error { return m.c.signalPool(ctx, p.Metadata.Namespace, p.Metadata.Name, pool.SignalRenew) })
 	}
 	return group.Wait()
 }

@@ -114,9 +114,14 @@ func (c *Client) DeletePool(ctx context.Context, namespace, name string, d v1.De
 // UsePool reports that a client has used a Pool, which wakes it or keeps it awake. It needs no
 // worker, and a deleted Pool is not an error. Errors: ErrUnavailable.
 func (c *Client) UsePool(ctx context.Context, namespace, name string) error {
+	return c.signalPool(ctx, namespace, name, pool.SignalUse)
+}
+
+// signalPool sends a signal without a payload. A missing Pool is not an error.
+func (c *Client) signalPool(ctx context.Context, namespace, name, signal string) error {
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
-	err := fleeterr.Translate(c.temporal.SignalWorkflow(ctx, pool.WorkflowID(namespace, name), "", pool.SignalUse, nil))
+	err := fleeterr.Translate(c.temporal.SignalWorkflow(ctx, pool.WorkflowID(namespace, name), "", signal, nil))
 	if errors.Is(err, ErrNotFound) {
 		return nil
 	}

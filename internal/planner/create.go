@@ -33,7 +33,7 @@ func (r *round) checkProven() {
 // create records the new members, repairs first.
 func (r *round) create() {
 	repairs := r.repairs()
-	n := min(r.shortfall(), r.affordable(repairs), maxMembers-len(r.Members))
+	n := min(r.shortfall(), r.affordable(), maxMembers-len(r.Members))
 	var names []string
 	for len(names) < n {
 		e := r.place(len(names) < repairs, func(e *entry) bool { return r.room.on(e) > 0 })

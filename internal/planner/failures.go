@@ -20,11 +20,12 @@ func (e *entry) failing() bool { return e.Failures > 0 }
 
 func (e *entry) unstable() bool { return e.Reason == v1.ReasonMembersUnstable }
 
-// isVindicatedBy reports whether a member that is now Ready ends the entry's failure. A first probe
+// isRecoveredBy reports whether m, which is now Ready, ends the entry's failure. A first probe
 // says nothing about an unstable entry, whose members all pass theirs.
-func (e *entry) isVindicatedBy(m *Member) bool {
-	recovered := m.Lost && m.established()
-	return recovered || (m.Trial || m.Failed) && !e.unstable()
+func (e *entry) isRecoveredBy(m *Member) bool {
+	cameBack := m.Lost && m.established()
+	passedFirstProbe := m.Trial || m.Failed
+	return cameBack || passedFirstProbe && !e.unstable()
 }
 
 // endWait lets a failing entry have its next trial now.
@@ -112,7 +113,7 @@ func (r *round) checkOutages() {
 		})
 		// As with the breaker, one member proves little. Acting on it must not wake a standby entry.
 		if 2*down > served && (down > 1 || r.hasOtherPrimary(m.Entry)) {
-			r.strand(m, fmt.Sprintf("%d of %s went down", down, countOf(served)))
+			r.strand(m, fmt.Sprintf("%d of %s went down", down, memberCount(served)))
 		}
 	}
 }
@@ -125,7 +126,8 @@ func (r *round) hasOtherPrimary(key string) bool {
 	}) > 0
 }
 
-// strand marks the lost members of the entry of lost, which is one of them.
+// strand marks every lost member on the same entry as lost, and fails that entry unless a newer
+// member is ready on it.
 func (r *round) strand(lost *Member, message string) {
 	for _, m := range r.filter(func(m *Member) bool { return m.Entry == lost.Entry && r.isLost(m) }) {
 		m.Stranded = true

@@ -25,8 +25,8 @@ type Member struct {
 
 	Failed bool `json:"failed,omitempty"` // it has been Failing since it was last Ready
 	Trial  bool `json:"trial,omitempty"`  // it tests whether a failing entry has recovered
-	// Retry marks a trial that a wake-up or scale-up has started. Whoever waits for that request is
-	// not told that the Pool is stalled before it has failed.
+	// Retry marks a trial that a wake-up or scale-up has started. The Pool is not Stalled while it
+	// starts, or "scale --wait" would give up before the trial's result.
 	Retry bool `json:"retry,omitempty"`
 	// MaybeCreated is set after a transient error, which may hide an instance that the backend created.
 	MaybeCreated bool `json:"maybeCreated,omitempty"`

@@ -330,7 +330,7 @@ func TestLostCreates_StayWithinTheSurge(t *testing.T) {
 		s.run(10 * time.Minute)
 		s.blocked["a"] = reason
 	}
-	require.Len(t, s.creates, 1, "the first may have an instance that nobody knows of")
+	require.Len(t, s.creates, 1, "the first may have an instance that the Pool cannot see")
 }
 
 func TestListing_OldMemberStaysUntilTheGatewaysKnowTheNewOne(t *testing.T) {

@@ -57,40 +57,45 @@ func (r *round) outdatedAndDown() []*Member {
 }
 
 // removeDown deletes candidates, which are outdated and down, as long as keep members remain that
-// are ready, held, or outdated and down. Current members that are down do not count, because they
-// replace nobody. While no current member is ready, as in a round in which every probe fails, it
-// deletes only members that are lost or that a scale-down has left beyond the surge.
+// are ready, held, or outdated and down. Current members that are down are not counted, because they
+// cannot serve as replacements.
+//
+// While no current member is ready, the probes themselves may be at fault. It then deletes only
+// members that are lost, or that a scale-down has left beyond the surge.
 func (r *round) removeDown(candidates []*Member, keep int) {
 	remaining := r.count((*Member).ready) + r.count((*Member).held) + len(r.outdatedAndDown())
 	replacementsWork := r.count(func(m *Member) bool { return m.ready() && r.current(m) }) > 0
 	var picked []*Member
 	for _, m := range candidates {
-		if remaining > keep && (m.Lost || replacementsWork || remaining > r.target.Replicas+r.surge) {
+		beyondSurge := remaining > r.target.Replicas+r.surge
+		if remaining > keep && (m.Lost || replacementsWork || beyondSurge) {
 			picked, remaining = append(picked, m), remaining-1
 		}
 	}
 	r.remove(picked, "")
 }
 
-// counts reports whether a member is ready and is not waiting for rollout.minReady. An outdated one
-// need not wait, because it replaces nobody.
-func (r *round) counts(m *Member) bool { return m.ready() && (m.established() || r.isOutdated(m)) }
+// countsAsReady reports whether a member is ready and is not waiting for rollout.minReady. That wait
+// applies only to replacements, so an outdated member counts at once.
+func (r *round) countsAsReady(m *Member) bool {
+	return m.ready() && (m.established() || r.isOutdated(m))
+}
 
 // removeReady deletes as many ready, outdated members as the budget allows, established ones last.
 // Holds use up the budget, but those beyond it do not stop one member from replacing another.
 func (r *round) removeReady() {
 	held := r.count((*Member).held)
-	floor := r.target.Replicas - max(held, min(r.unavailable, held+r.expected()))
+	floor := r.target.Replicas - max(held, min(r.unavailable, held+r.expectedReplacements()))
 	for _, stage := range []Stage{StageServed, StageEstablished} {
 		candidates := r.filter(func(m *Member) bool { return m.ready() && r.isOutdated(m) && m.Stage == stage })
-		r.remove(r.victims(candidates, r.count(r.counts)-floor), "")
+		r.remove(r.victims(candidates, r.count(r.countsAsReady)-floor), "")
 	}
 }
 
-// expected returns how many replacements can be expected to work: those under way and those that
-// can be created, on entries without failures. A surge can test a new template at no cost, so none
-// of it is expected to work until one has.
-func (r *round) expected() int {
+// expectedReplacements returns how many replacements can be expected to work: those under way and those that
+// can be created, on entries without failures. With a surge, a new template can be tested without
+// deleting a member, so it returns 0 until a member of that template has worked.
+func (r *round) expectedReplacements() int {
 	untested := r.surge > 0 && !r.proven
 	if untested || r.listingDown || r.target.SecretError != "" {
 		return 0
@@ -98,25 +103,25 @@ func (r *round) expected() int {
 	underWay := r.count(func(m *Member) bool {
 		return r.current(m) && !m.established() && (m.starting() || m.ready()) && !r.entryOf(m).failing()
 	})
-	return underWay + min(max(0, r.shortfall()), r.affordable(r.repairs()), r.openings(dependable))
+	return underWay + min(max(0, r.shortfall()), r.affordable(), r.openings(dependable))
 }
 
-// makeRoom deletes members that are of no use and keep others from being created.
+// makeRoom deletes members that do not serve and that keep wanted ones from being created.
 func (r *round) makeRoom() {
-	wanted := min(r.shortfall(), r.affordable(r.repairs()))
-	departing := r.count((*Member).departing)
-	if departing == 0 && wanted > 0 && r.openings(dependable) == 0 {
-		r.removeAhead(r.holdsNeededQuota, wanted)
-	}
-	waiting := func(match func(*entry) bool) int {
-		return min(wanted, r.openings(match)) - r.count((*Member).departing)
-	}
-	if r.plan.More { // the batch limit, not the surge, has stopped the creates
+	wanted := min(r.shortfall(), r.affordable())
+	if wanted <= 0 || r.plan.More { // with More, the batch limit has stopped the creates
 		return
 	}
-	r.remove(r.victims(r.filter((*Member).failed), waiting(func(*entry) bool { return true })), CauseFailed)
+	if r.count((*Member).departing) == 0 && r.openings(dependable) == 0 {
+		r.removeAhead(r.holdsNeededQuota, wanted)
+	}
+	// blocked counts the creates on matching entries for which no delete under way makes room.
+	blocked := func(match func(*entry) bool) int {
+		return min(wanted, r.openings(match)) - r.count((*Member).departing)
+	}
+	r.remove(r.victims(r.filter((*Member).failed), blocked(func(*entry) bool { return true })), CauseFailed)
 	if r.surge == 0 { // there is no other way to try a replacement
-		r.removeAhead((*Member).live, waiting(func(e *entry) bool { return e.undeletable == 0 }))
+		r.removeAhead((*Member).live, blocked(func(e *entry) bool { return e.undeletable == 0 }))
 	}
 }
 

@@ -59,6 +59,6 @@ func (r *round) maxAgeExceeded(stalled v1.Condition) v1.Condition {
 		cause = "the pool is stalled (" + stalled.Reason + ")"
 	}
 	c.Reason, c.Message = v1.ReasonRotationBehind, fmt.Sprintf("a maxAge of %s is exceeded by %s, such as %s; %s",
-		r.target.Spec.Rotation.MaxAge, countOf(len(late)), late[0].Name, cause)
+		r.target.Spec.Rotation.MaxAge, memberCount(len(late)), late[0].Name, cause)
 	return c
 }

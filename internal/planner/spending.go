@@ -64,14 +64,14 @@ func (r *round) reserve() int {
 	return min((limit+reserveShare-1)/reserveShare, limit-1, r.target.Replicas)
 }
 
-// affordable returns how many members may be created now if the first repairs of them are repairs.
-func (r *round) affordable(repairs int) int {
+// affordable returns how many members may be created now. Only repairs may use the reserve.
+func (r *round) affordable() int {
 	// Without a first listing, members of an earlier Pool of this name could be created twice.
 	if r.target.SecretError != "" || !r.Listed {
 		return 0
 	}
 	left := r.createsLeft()
-	n := max(min(repairs, left), left-r.reserve())
+	n := max(min(r.repairs(), left), left-r.reserve())
 	if n < r.shortfall() && len(r.Spent) > 0 {
 		r.wakeAt(r.Spent[0].expiry())
 	}
@@ -79,7 +79,7 @@ func (r *round) affordable(repairs int) int {
 }
 
 // nextAffordable returns when enough creates will have expired to allow another.
-func (r *round) nextAffordable() (at time.Time) {
+func (r *round) nextAffordable() time.Time {
 	spent, allowed := 0, r.createLimit()
 	if r.repairs() == 0 {
 		allowed -= r.reserve()

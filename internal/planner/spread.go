@@ -2,8 +2,6 @@ package planner
 
 import (
 	"cmp"
-
-	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
 // Members are shared out by the Sainte-Laguë method: the next one goes to the entry with the
@@ -55,11 +53,12 @@ func (r *round) opening(e *entry) int {
 	return max(0, n)
 }
 
-// trials gives a failing entry one member at a time, after its backoff. A member that was never
-// created and cannot even be deleted is a standing test of the provider, so there is no trial beside
-// it, except for a Pool that has just woken or grown.
+// trials gives a failing entry one member at a time, after its backoff. While a member without an
+// instance cannot be deleted, the provider is evidently still down, so there is no trial unless the
+// Pool has just woken or grown.
 func (r *round) trials(e *entry) int {
-	if e.trying || e.vacant && r.growth <= 0 || !r.reached(e.RetryAt) {
+	stillDown := e.vacant && r.growth <= 0
+	if e.trying || stillDown || !r.reached(e.RetryAt) {
 		return 0
 	}
 	return 1
@@ -87,7 +86,7 @@ func (r *round) openings(match func(*entry) bool) (n int) {
 			n += r.opening(e)
 		}
 	}
-	return min(n, v1.MaxReplicas)
+	return n
 }
 
 // dependable reports whether a new member on e can be expected to work.

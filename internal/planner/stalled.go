@@ -40,7 +40,7 @@ func (r *round) missingListing() (reason, message string) {
 	switch {
 	case unlisted > 0:
 		return v1.ReasonVisibilityUnavailable, fmt.Sprintf(
-			"the gateways cannot use %s that Temporal Visibility does not list", countOf(unlisted))
+			"the gateways cannot use %s that Temporal Visibility does not list", memberCount(unlisted))
 	case !r.Listed || cannotRoll:
 		return v1.ReasonVisibilityUnavailable, "Temporal Visibility does not answer; the workers' logs have the error"
 	default:
@@ -49,7 +49,7 @@ func (r *round) missingListing() (reason, message string) {
 }
 
 func (r *round) spentLimit() (reason, message string) {
-	if r.shortfall() <= 0 || r.affordable(r.repairs()) > 0 {
+	if r.shortfall() <= 0 || r.affordable() > 0 {
 		return "", ""
 	}
 	reserved := ""
@@ -73,11 +73,11 @@ func (r *round) failingEntries() (reason, message string) {
 	if i < 0 {
 		return "", ""
 	}
-	return r.entries[i].Reason, r.entries[i].Message + r.ownFault()
+	return r.entries[i].Reason, r.entries[i].Message + r.localFaultHint()
 }
 
-// ownFault returns a note to append to a failure if no provider need be at fault.
-func (r *round) ownFault() string {
+// localFaultHint returns a note for a failure's message if every probe fails, and otherwise "".
+func (r *round) localFaultHint() string {
 	if r.room.probesPass || r.count(func(m *Member) bool { return m.live() && m.State == Unhealthy }) == 0 {
 		return ""
 	}
@@ -86,7 +86,7 @@ func (r *round) ownFault() string {
 
 // usedUpRoom reports a Pool that needs members, and in which nothing under way will make room.
 func (r *round) usedUpRoom() (reason, message string) {
-	underWay := func(m *Member) bool { return m.Changing() || m.ready() && !r.counts(m) }
+	underWay := func(m *Member) bool { return m.Changing() || m.ready() && !r.countsAsReady(m) }
 	if r.shortfall() <= 0 || r.count(underWay) > 0 {
 		return "", ""
 	}
@@ -95,10 +95,10 @@ func (r *round) usedUpRoom() (reason, message string) {
 	case len(stuck) > 0:
 		return v1.ReasonWaitingForDeletes, fmt.Sprintf(
 			"the surge is used up by %s that cannot be deleted, such as %s (%s)",
-			countOf(len(stuck)), stuck[0].Name, stuck[0].Problem)
+			memberCount(len(stuck)), stuck[0].Name, stuck[0].Problem)
 	case r.surge == 0 && held > 0:
 		return v1.ReasonWaitingForHolds, fmt.Sprintf(
-			"holds on %s use up spec.rollout.maxUnavailable; end them, or allow a surge", countOf(held))
+			"holds on %s use up spec.rollout.maxUnavailable; end them, or allow a surge", memberCount(held))
 	default:
 		return "", ""
 	}

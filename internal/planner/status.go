@@ -60,8 +60,8 @@ func (r *round) available(s v1.PoolStatus) v1.Condition {
 	if held > 0 {
 		c.Message += fmt.Sprintf(", and %d held", held)
 	}
-	if noneReady := s.ReadyReplicas == 0 && s.DesiredReplicas > 0; noneReady ||
-		s.ReadyReplicas+held < s.DesiredReplicas-r.unavailable {
+	noneReady := s.ReadyReplicas == 0 && s.DesiredReplicas > 0
+	if noneReady || s.ReadyReplicas+held < s.DesiredReplicas-r.unavailable {
 		c.Status, c.Reason = v1.ConditionFalse, v1.ReasonTooFewReady
 	}
 	return c
@@ -87,7 +87,7 @@ func (r *round) trackChange() {
 	switch {
 	case r.count(pending) > 0:
 		r.Change = v1.ReasonRollingOut
-	case r.count(r.counts) >= enough:
+	case r.count(r.countsAsReady) >= enough:
 		r.Change = ""
 	}
 }
@@ -96,7 +96,7 @@ func (r *round) progressing() v1.Condition {
 	c := v1.Condition{Type: v1.ConditionProgressing, Status: v1.ConditionTrue, Reason: r.Change}
 	switch {
 	case r.Change != "":
-		done := r.count(func(m *Member) bool { return r.counts(m) && r.applied(m) })
+		done := r.count(func(m *Member) bool { return r.countsAsReady(m) && r.applied(m) })
 		c.Message = fmt.Sprintf("%d of %d members are updated and ready", done, r.target.Replicas)
 	case r.rotating() > 0 || r.shortfall() > 0 || r.count((*Member).starting) > 0:
 		c.Reason, c.Message = v1.ReasonRotating, "members are being replaced"
@@ -116,16 +116,16 @@ func (r *round) stranded() (int, v1.Condition) {
 	case len(stuck) > 0:
 		c.Reason, c.Message = v1.ReasonDeletesFailing, fmt.Sprintf(
 			"%s on %s cannot be deleted, such as %s (%s); deletes are retried",
-			countOf(len(stuck)), r.providersOf(stuck), stuck[0].Name, stuck[0].Problem)
+			memberCount(len(stuck)), r.providersOf(stuck), stuck[0].Name, stuck[0].Problem)
 	case len(down) > 0:
 		c.Reason, c.Message = v1.ReasonEntryDown, fmt.Sprintf(
 			"%s on %s went down, such as %s; each stays until it recovers or is replaced",
-			countOf(len(down)), r.providersOf(down), down[0].Name)
+			memberCount(len(down)), r.providersOf(down), down[0].Name)
 	}
 	return len(stuck) + len(down), c
 }
 
-func countOf(members int) string {
+func memberCount(members int) string {
 	if members == 1 {
 		return "1 member"
 	}

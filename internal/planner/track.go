@@ -40,7 +40,7 @@ func (r *round) trackMembers() {
 
 func (r *round) trackReady(m *Member) {
 	e := r.entryOf(m)
-	if e != nil && e.isVindicatedBy(m) {
+	if e != nil && e.isRecoveredBy(m) {
 		e.clearFailures()
 	}
 	m.Trial = m.Trial && e != nil && e.failing()

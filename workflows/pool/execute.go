@@ -49,7 +49,8 @@ func (e *entity) watch(ctx workflow.Context, within time.Duration) (seen members
 	defer cancel()
 	f := workflow.ExecuteActivity(ctx, acts.WatchMembers, in)
 	e.await(ctx, func() bool {
-		// A single poll is normally awaited, but a new worker renews the Pool because it may never end.
+		// A single poll must finish, or a run that is always due to continue as new would never plan.
+		// But renew abandons it, because a new worker sends that in case the poll's worker has died.
 		interruptible := within > 0 || e.renew && e.version >= versionRecorded
 		return f.IsReady() || e.woken || interruptible && e.shouldContinueAsNew(ctx)
 	})

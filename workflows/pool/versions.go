@@ -18,9 +18,9 @@ const (
 	versionNewest   = versionRecorded
 )
 
-// upgrades reports whether this is a version 1 run that a newer worker has taken over. It then
-// continues as new before it plans again, so version 1 decides nothing except in a replay.
-func (e *entity) upgrades(ctx workflow.Context) bool {
+// requestUpgrade requests continue-as-new, and reports true, if a newer worker has taken over a
+// version 1 run. That run does not plan again, so version 1 decides nothing except in a replay.
+func (e *entity) requestUpgrade(ctx workflow.Context) bool {
 	if e.version >= versionRecorded || !e.upgrade.Applies(ctx, "upgrade") {
 		return false
 	}
@@ -31,7 +31,7 @@ func (e *entity) upgrades(ctx workflow.Context) bool {
 // visibleSpec returns an applied spec as this run must see it. A worker of version 1 drops the fields
 // that it does not know, and so must the replay of its history.
 func (e *entity) visibleSpec(ctx workflow.Context, spec v1.PoolSpec) v1.PoolSpec {
-	if e.version >= versionRecorded || e.upgrades(ctx) {
+	if e.version >= versionRecorded || e.requestUpgrade(ctx) {
 		return spec
 	}
 	return firstVersionSpec(spec)

@@ -24,7 +24,7 @@ import (
 type entity struct {
 	uid, namespace, name string
 	version              workflow.Version
-	upgrade              patch.Patch // see upgrades
+	upgrade              patch.Patch // see requestUpgrade
 	state                State
 	root                 workflow.Context // cancelled by a cancel request
 	deletes              workflow.ReceiveChannel
@@ -49,7 +49,9 @@ func Run(ctx workflow.Context, in *Input) error {
 	e.publish(ctx)
 	for within := time.Duration(0); ; {
 		seen, ok := e.watch(ctx, within)
-		ok = !e.upgrades(ctx) && ok
+		if e.requestUpgrade(ctx) {
+			ok = false // the next run plans
+		}
 		if ok && e.deleted(seen) {
 			e.flush(ctx)
 			return nil

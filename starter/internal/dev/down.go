@@ -112,9 +112,9 @@ func folderCleaner(state *stateDir, opts DownOptions, out io.Writer) (*cleaner, 
 		c.command = append(c.command, opts.Dir)
 	}
 	if err != nil {
-		c.logf("using the recorded providers in place of what cannot be loaded: %v", err)
+		c.logf("using the recorded providers, because the folder's files cannot be loaded: %v", err)
 	}
-	if err != nil && !recorded { // the file was the only evidence of what the folder has used
+	if err != nil && !recorded { // without a record, only the providers file names the backends
 		record.Files = append(record.Files, providersCopy{Path: f.ProvidersFile})
 	}
 	return c, nil

@@ -35,11 +35,11 @@ func TestLocation_ChangesOnlyWithWhatIsListed(t *testing.T) {
 		{"kvm", "{hosts: [{address: a}]}", "{hosts: [{address: b}]}", false},
 		{"kubernetes", "{context: a}", "{context: b}", false},
 		{"kubernetes", "{namespace: a, machineTypes: {m: {namespace: b}}}", "{namespace: a}", false},
-		{"local", "{dir: a}", "{dir: /work/a}", true},
+		{"local", "{dir: a}", "{dir: /fleet/a}", true},
 		{"local", "{dir: a}", "{dir: b}", false},
 	} {
-		a := location(registry.Entry{Type: c.typ, Block: []byte(c.a)}, "/work")
-		b := location(registry.Entry{Type: c.typ, Block: []byte(c.b)}, "/work")
+		a := location(registry.Entry{Type: c.typ, Block: []byte(c.a)}, "/fleet")
+		b := location(registry.Entry{Type: c.typ, Block: []byte(c.b)}, "/fleet")
 		require.Equal(t, c.same, a == b, "%s and %s", a, b)
 	}
 }

@@ -19,8 +19,8 @@ const (
 	initialBackoff = time.Second
 	maxBackoff     = time.Minute
 	maxAttempts    = 15
-	// releaseTimeout bounds one attempt.
-	releaseTimeout = time.Minute
+	// attemptTimeout bounds one attempt of retry.
+	attemptTimeout = time.Minute
 )
 
 // releaseFunc is a method of releaseClient.
@@ -84,29 +84,31 @@ func (r *releaser) releaseTwice(ctx context.Context, name string, release releas
 }
 
 func (r *releaser) releaseWithRetry(ctx context.Context, name string, release releaseFunc) {
-	log, backoff := r.log.With(slog.String("provider", name)), initialBackoff
-	for attempt := 1; ; attempt++ {
-		released, err := releaseOnce(ctx, name, release)
-		counts := []any{slog.Int("found", released.Found), slog.Int("told", released.Told)}
-		switch {
-		case err == nil && released.Found > 0:
-			log.With(counts...).Info("signalled proxies after a provider change")
-			return
-		case err == nil:
-			return
-		case attempt == maxAttempts || !sleep(ctx, backoff):
-			log.With(counts...).Error("could not signal every proxy after a provider change; "+
-				"the rest recheck within an hour", slog.String("error", err.Error()))
-			return
-		}
-		backoff = min(2*backoff, maxBackoff)
+	var released fleet.Released
+	err := retry(ctx, maxAttempts, func(ctx context.Context) (err error) {
+		released, err = release(ctx, name)
+		return err
+	})
+	log := r.log.With(slog.String("provider", name), slog.Int("found", released.Found), slog.Int("told", released.Told))
+	switch {
+	case err != nil:
+		log.Error("could not signal every proxy after a provider change; the rest recheck within an hour",
+			slog.String("error", err.Error()))
+	case released.Found > 0:
+		log.Info("signalled proxies after a provider change")
 	}
 }
 
-func releaseOnce(ctx context.Context, name string, release releaseFunc) (fleet.Released, error) {
-	ctx, cancel := context.WithTimeout(ctx, releaseTimeout)
-	defer cancel()
-	return release(ctx, name)
+// retry calls fn until it succeeds, with exponential backoff. It returns the last error.
+func retry(ctx context.Context, attempts int, fn func(context.Context) error) error {
+	for attempt, backoff := 1, initialBackoff; ; attempt, backoff = attempt+1, min(2*backoff, maxBackoff) {
+		attemptCtx, cancel := context.WithTimeout(ctx, attemptTimeout)
+		err := fn(attemptCtx)
+		cancel()
+		if err == nil || attempt == attempts || !sleep(ctx, backoff) {
+			return err
+		}
+	}
 }
 
 // sleep waits for d. It returns false if ctx is done first.

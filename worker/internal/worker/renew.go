@@ -26,16 +26,8 @@ func (p *process) renewPools(ctx context.Context) error {
 // renewWithRetry may give up, because each watch times out by itself.
 func renewWithRetry(ctx context.Context, log *slog.Logger, renew func(context.Context) error) {
 	const attempts = 6
-	for attempt, backoff := 1, initialBackoff; ; attempt, backoff = attempt+1, 2*backoff {
-		attemptCtx, cancel := context.WithTimeout(ctx, prepareTimeout)
-		err := renew(attemptCtx)
-		cancel()
-		if err != nil && attempt == attempts {
-			log.Warn("could not signal every pool; the rest find this worker within 90 seconds",
-				slog.String("error", err.Error()))
-		}
-		if err == nil || attempt == attempts || !sleep(ctx, backoff) {
-			return
-		}
+	if err := retry(ctx, attempts, renew); err != nil && ctx.Err() == nil {
+		log.Warn("could not signal every pool; the rest find this worker within 90 seconds",
+			slog.String("error", err.Error()))
 	}
 }
