@@ -23,6 +23,7 @@ type Gateway struct {
 	Sources             []Source
 	AllowPrivateTargets bool
 	AccessLog           bool
+	AlwaysChallenge     bool
 
 	MaxConnections         int // 0 derives it from the memory and descriptor limits
 	MaxSessions            int // 0 derives it from the memory limit
@@ -31,6 +32,9 @@ type Gateway struct {
 	SiteRate               float64 // per second; 0 is unlimited
 
 	HeaderTimeout, IdleTimeout, SessionTimeout, WakeTimeout, MaxStale, ShutdownGrace time.Duration
+
+	AttemptTimeout time.Duration
+	MaxTunnelAge   time.Duration // 0 is unlimited
 }
 
 // Source gives the clients in a network the permissions of a token, without a login.
@@ -110,6 +114,11 @@ func gatewaySettings() []setting {
 			func(c *Config, v string) error { return setBool(&c.Gateway.AllowPrivateTargets, v) },
 		},
 		{
+			"gateway.alwaysChallenge", "gateway-always-challenge", off, "answer 407 to HTTP clients that send no login, " +
+				"even where none is needed, so that browsers send their user name",
+			func(c *Config, v string) error { return setBool(&c.Gateway.AlwaysChallenge, v) },
+		},
+		{
 			"gateway.accessLog", "gateway-access-log", off, "log every gateway request",
 			func(c *Config, v string) error { return setBool(&c.Gateway.AccessLog, v) },
 		},
@@ -155,6 +164,15 @@ func gatewayTimeoutSettings() []setting {
 			func(c *Config, v string) error { return setInterval(&c.Gateway.HeaderTimeout, v) },
 		},
 		{
+			"gateway.attemptTimeout", "gateway-attempt-timeout", "10s", "time for one upstream to open a tunnel; at least 1s",
+			func(c *Config, v string) error { return setInterval(&c.Gateway.AttemptTimeout, v) },
+		},
+		{
+			"gateway.maxTunnelAge", "gateway-max-tunnel-age", "0", "age after which a tunnel is closed between two " +
+				"requests, so that keep-alive clients change exits; 0 is unlimited, otherwise at least 1s",
+			func(c *Config, v string) error { return setOptionalInterval(&c.Gateway.MaxTunnelAge, v) },
+		},
+		{
 			"gateway.idleTimeout", "gateway-idle-timeout", "5m", "how long a connection may carry no data; at least 1s",
 			func(c *Config, v string) error { return setInterval(&c.Gateway.IdleTimeout, v) },
 		},
@@ -187,6 +205,15 @@ func setGatewayURL(dst *string, text string) error {
 		return errors.New("use only a scheme, host and port, such as https://gateway.example:8888")
 	}
 	return nil
+}
+
+// setOptionalInterval is setInterval, but also accepts 0.
+func setOptionalInterval(dst *time.Duration, text string) error {
+	if d, err := time.ParseDuration(text); err == nil && d == 0 {
+		*dst = 0
+		return nil
+	}
+	return setInterval(dst, text)
 }
 
 func setRate(dst *float64, text string) error {

@@ -28,6 +28,8 @@ type Options struct {
 	// Tokens authenticates clients. If it is nil, only loopback clients are served.
 	Tokens  *access.File
 	Sources []Source
+	// AlwaysChallenge answers 407 to an HTTP client without a login, even if it needs none.
+	AlwaysChallenge bool
 
 	// ReadLogin reads the secret that holds a fleet proxy's login. It is required with View.
 	ReadLogin func(v1.SecretRef) (user, password string, err error)
@@ -68,6 +70,7 @@ type Limits struct {
 	AttemptTimeout   time.Duration // for one upstream to open a tunnel
 	IdleTimeout      time.Duration
 	HalfCloseTimeout time.Duration // replaces IdleTimeout once one side of a tunnel has closed
+	MaxTunnelAge     time.Duration // after which a tunnel is closed between requests; 0 is unlimited
 	SessionTimeout   time.Duration // how long an unused sticky id stays pinned
 	WakeTimeout      time.Duration // how long a request waits for a member of a sleeping or starting Pool
 	MaxStale         time.Duration // age at which the fleet view is no longer used

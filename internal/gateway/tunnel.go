@@ -70,33 +70,7 @@ func (g *Gateway) serveTunnel(ctx context.Context, r *request, hostport string, 
 	}
 	g.metrics.connectSeconds.Observe(time.Since(start).Seconds())
 	g.record(r, nil)
-
-	c := r.client
-	abort := func() {
-		relay.Reset(c.Conn)
-		_ = server.Close()
-	}
-	stop := context.AfterFunc(ctx, abort)
-	// Either side may have sent data right behind its handshake.
-	if reply(c, r.exit.Load(), nil) != nil || writeEarly(c, early) != nil || writeEarly(server, c.pending) != nil {
-		abort()
-	}
-	g.countBytes(r, int64(len(c.pending)), int64(len(early)))
-	c.pending = nil
-	g.tunnel.Start(c.Conn, server, func(sent, received int64) {
-		stop()
-		r.sent.Add(sent)
-		r.received.Add(received)
-		g.finish(ctx, r)
-		c.listener.remove(c)
-	})
-}
-
-func writeEarly(w io.Writer, data []byte) (err error) {
-	if len(data) > 0 {
-		_, err = w.Write(data)
-	}
-	return err
+	g.relayTunnel(ctx, r, server, early, reply)
 }
 
 func (g *Gateway) refuseTunnel(ctx context.Context, r *request, err error, reply replyFunc) {

@@ -61,7 +61,7 @@ func (p *process) gatewayOptions() (options gateway.Options, err error) {
 		Bans: p.bans, List: p.upstreams, Tokens: p.tokens, ReadLogin: store.Login,
 		Handler:             server.NewReportHandler(p.bans, p.serverOptions()),
 		AllowPrivateTargets: cfg.AllowPrivateTargets, AccessLog: cfg.AccessLog, Logger: p.log, Metrics: p.registry,
-		Limits: gatewayLimits(p.cfg, currentHeapLimit(), descriptorLimit()),
+		AlwaysChallenge: cfg.AlwaysChallenge, Limits: gatewayLimits(p.cfg, currentHeapLimit(), descriptorLimit()),
 	}
 	if p.view != nil {
 		options.View, options.Pools, options.Probe = p.view, p.poolUse, p.lazyFleet.RequestProbe

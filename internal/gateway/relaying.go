@@ -1,0 +1,40 @@
+package gateway
+
+import (
+	"context"
+	"io"
+	"net"
+
+	"github.com/egressfleet/egressfleet/internal/relay"
+)
+
+// relayTunnel tells the client that its tunnel is open, and relays it in the background. early is
+// what the target sent with the upstream's response.
+func (g *Gateway) relayTunnel(ctx context.Context, r *request, server net.Conn, early []byte, reply replyFunc) {
+	c := r.client
+	abort := func() {
+		relay.Reset(c.Conn)
+		_ = server.Close()
+	}
+	stop := context.AfterFunc(ctx, abort)
+	// Either side may have sent data right behind its handshake.
+	if reply(c, r.exit.Load(), nil) != nil || writeEarly(c, early) != nil || writeEarly(server, c.pending) != nil {
+		abort()
+	}
+	g.countBytes(r, int64(len(c.pending)), int64(len(early)))
+	c.pending = nil
+	g.tunnel.Start(c.Conn, server, func(sent, received int64) {
+		stop()
+		r.sent.Add(sent)
+		r.received.Add(received)
+		g.finish(ctx, r)
+		c.listener.remove(c)
+	})
+}
+
+func writeEarly(w io.Writer, data []byte) (err error) {
+	if len(data) > 0 {
+		_, err = w.Write(data)
+	}
+	return err
+}
