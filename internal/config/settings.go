@@ -160,7 +160,7 @@ func processSettings() []setting {
 		},
 		{
 			"health.target", "health-target", "", "host or host:port that health probes reach through non-local " +
-				"proxies; spec.healthCheck.target overrides it",
+				"proxies and the gateway's list entries; spec.healthCheck.target overrides it",
 			func(c *Config, v string) error { c.Health.Target = v; return nil },
 		},
 		{

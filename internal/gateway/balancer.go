@@ -3,11 +3,10 @@ package gateway
 import (
 	"slices"
 	"sync"
-	"time"
+	"sync/atomic"
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/feedback"
 	"github.com/egressfleet/egressfleet/internal/lru"
 )
@@ -17,19 +16,15 @@ const maxGroups = 256
 
 // balancer chooses upstreams: round robin over exits, or by sticky id.
 type balancer struct {
-	bans           *feedback.Box
-	sessionTimeout time.Duration
+	bans    *feedback.Box
+	health  *siteHealth
+	outages atomic.Uint64 // the current outageCount
 
 	mu       sync.Mutex
 	table    *table // the table from which groups were filled
 	groups   *lru.Cache[groupKey, *group]
 	cursors  *lru.Cache[cursorKey, *int]
-	sessions *lru.Cache[sessionKey, *session]
-}
-
-type groupKey struct {
-	selector
-	grant *access.Grant // nil if unrestricted
+	sessions *sessionTable
 }
 
 // cursorKey gives each host its own rotation. With a shared one, a client that alternates between
@@ -39,27 +34,30 @@ type cursorKey struct {
 	host  uint64
 }
 
-// group is the part of a table that one selector and token may use.
-type group struct {
-	key        groupKey
-	table      *table
-	members    []*member
-	exitHashes []uint64    // of members; contiguous, because each new sticky id scans them
-	exits      [][]*member // members by exit
-	next       int         // where the rotation of a new host starts
+// selection is what the choice of upstreams has left in a request.
+type selection struct {
+	destination destination
+	userAgent   string // of a plain request
+	group       *group
+	stalePin    *pin          // the sticky id's pin, if it was found empty or unusable
+	failures    []*proxyError // parallel to tried
+	suspects    []suspect     // failed the request, perhaps through the site's fault
+	skipped     []*member     // passed over as ejected or avoided, and due for a check
 }
 
-func newBalancer(bans *feedback.Box, limits Limits) *balancer {
+func newBalancer(bans *feedback.Box, health *siteHealth, limits Limits) *balancer {
 	return &balancer{
-		bans: bans, sessionTimeout: limits.SessionTimeout,
+		bans:     bans,
 		groups:   lru.New[groupKey, *group](maxGroups),
 		cursors:  lru.New[cursorKey, *int](maxSites),
-		sessions: lru.New[sessionKey, *session](limits.MaxSessions),
+		sessions: newSessionTable(limits.MaxSessions, limits.SessionTimeout),
+		health:   health,
 	}
 }
 
-// pick returns an upstream that r has not tried and its target has not banned. Ejected upstreams
-// are the last resort.
+func (b *balancer) outageCount() outageCount { return outageCount(b.outages.Load()) }
+
+// pick returns an upstream for r's next attempt, which its target has not banned.
 func (b *balancer) pick(t *table, r *request) (*member, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -70,71 +68,118 @@ func (b *balancer) pick(t *table, r *request) (*member, error) {
 	case len(g.members) == 0:
 		return nil, errNoMatch
 	}
-	choose := b.pickNext
-	if r.session != "" {
-		choose = b.pickSticky
+	r.group = g
+	if g.allEjected() {
+		g.outage = outageCount(b.outages.Add(1))
 	}
 	banned := b.bans.For(r.target.Host)
-	working := func(m *member) bool { return !m.ejected.Load() && !banned(m.exit) }
-	if down, ok := r.downProvider(); ok {
-		if m := choose(g, r, func(m *member) bool { return m.attrs.provider != down && working(m) }); m != nil {
+	allowed := func(m *member) bool { return !banned(m.exit) }
+	if r.session != "" {
+		if m := b.pickPinned(r, allowed); m != nil {
 			return m, nil
 		}
 	}
-	if m := choose(g, r, working); m != nil {
+	if m := b.pickUntried(r, allowed); m != nil {
 		return m, nil
 	}
-	if m := choose(g, r, func(m *member) bool { return !banned(m.exit) }); m != nil {
+	if m := r.pickAgain(allowed); m != nil {
 		return m, nil
 	}
 	return nil, noUpstream("the site has banned every matching exit")
 }
 
-func (b *balancer) group(t *table, r *request) *group {
-	key := groupKey{selector: r.selector}
-	if r.grant.Restricted() {
-		key.grant = r.grant
-	}
-	g, ok := b.groups.Get(key)
-	if !ok {
-		g = &group{key: key}
-		b.groups.Add(key, g)
-	}
-	if b.table != t {
-		b.table = t
-		for _, old := range b.groups.Values() { // so that unused groups retain no old table
-			*old = group{key: old.key, next: old.next}
+// pickUntried prefers upstreams that work for r's target. Avoided ones come next, and ejected ones
+// are the last resort.
+func (b *balancer) pickUntried(r *request, allowed func(*member) bool) *member {
+	untried := func(m *member) bool { return allowed(m) && !r.hasTried(m) }
+	working := func(m *member) bool { return untried(m) && b.works(r, m) }
+	if len(r.tried) >= maxAttempts-1 {
+		if m := b.pickSafest(r, working); m != nil {
+			return m
 		}
 	}
-	if g.table == nil {
-		g.fill(t)
+	for _, usable := range []func(*member) bool{
+		working, func(m *member) bool { return untried(m) && !m.isEjected() }, untried,
+	} {
+		if m := b.choose(r, usable); m != nil {
+			return m
+		}
 	}
-	return g
+	return nil
 }
 
-func (g *group) fill(t *table) {
-	g.table = t
-	for _, m := range t.members {
-		if g.contains(m) {
-			g.members, g.exitHashes = append(g.members, m), append(g.exitHashes, m.exitHash)
+// pickSafest returns the upstream that is most likely to serve a request that has failed twice, or
+// nil if nothing sets one apart. The rotation knows only of failures that it has seen, so just after
+// many upstreams broke, or in a long list, it could spend every attempt on them.
+func (b *balancer) pickSafest(r *request, working func(*member) bool) *member {
+	down, isDown := r.downProvider()
+	usable := func(m *member) bool { return (!isDown || m.attrs.provider != down) && working(m) }
+	for _, proven := range append(b.health.reachedBy(r.destination), r.group.lastServed) {
+		if m := r.group.find(proven); m != nil && usable(m) {
+			return m
 		}
 	}
-	first := 0
-	for i, m := range g.members {
-		if i+1 == len(g.members) || g.members[i+1].exit != m.exit {
-			g.exits = append(g.exits, g.members[first:i+1])
-			first = i + 1
-		}
+	if isDown {
+		return b.choose(r, usable)
 	}
+	return nil
 }
 
-func (g *group) contains(m *member) bool {
-	return g.key.matches(m.attrs) && (g.key.grant == nil || m.visibleTo(g.key.grant))
+// pickAgain returns a list entry that r has tried already, or nil. A vendor's endpoint may give the
+// next connection another address. That does not help if it refused the request as such.
+func (r *request) pickAgain(allowed func(*member) bool) *member {
+	if len(r.tried) >= maxAttempts {
+		return nil
+	}
+	refused := func(u *upstream) bool {
+		for i, failure := range r.failures {
+			if r.tried[i].upstream == u && failure.isRefusal() {
+				return true
+			}
+		}
+		return false
+	}
+	for _, tried := range r.tried {
+		if m := r.group.find(tried); m != nil && m.listed && allowed(m) && !refused(m.upstream) {
+			return m
+		}
+	}
+	return nil
+}
+
+// works reports whether m is neither ejected nor avoided for r's target. If it is, and is due for a
+// check, r remembers it.
+func (b *balancer) works(r *request, m *member) bool {
+	if _, avoided := b.health.avoidance(r.destination, m.upstream); !avoided && !m.isEjected() {
+		return true
+	}
+	if len(r.skipped) < maxChecks && b.checkDue(r, m) {
+		r.skipped = append(r.skipped, m)
+	}
+	return false
+}
+
+func (b *balancer) checkDue(r *request, m *member) bool {
+	if m.checking.Load() {
+		return false
+	}
+	if e := m.ejection.Load(); e != nil {
+		return !e.checkedSince(r.group.outage) || !e.unreachable && m.backoffDue()
+	}
+	t, avoided := b.health.avoidance(r.destination, m.upstream)
+	return avoided && t.backoff.due()
+}
+
+func (b *balancer) choose(r *request, usable func(*member) bool) *member {
+	if r.session != "" {
+		return r.group.rendezvous(sessionKeyOf(r.grant, r.session).id, usable)
+	}
+	return b.pickNext(r.group, r.target.Host, usable)
 }
 
 // pickNext returns a usable member of the next exit that has one, or nil.
-func (b *balancer) pickNext(g *group, r *request, usable func(*member) bool) *member {
-	key := cursorKey{g.key, xxhash.Sum64String(r.target.Host)}
+func (b *balancer) pickNext(g *group, host string, usable func(*member) bool) *member {
+	key := cursorKey{g.key, xxhash.Sum64String(host)}
 	cursor, ok := b.cursors.Get(key)
 	if !ok {
 		cursor = new(g.next)
@@ -144,7 +189,7 @@ func (b *balancer) pickNext(g *group, r *request, usable func(*member) bool) *me
 	for turn := *cursor; turn < *cursor+len(g.exits); turn++ {
 		members, round := g.exits[turn%len(g.exits)], turn/len(g.exits)
 		for i := range members {
-			if m := members[(round+i)%len(members)]; usable(m) && !r.hasTried(m) {
+			if m := members[(round+i)%len(members)]; usable(m) {
 				*cursor = turn + 1
 				return m
 			}
@@ -153,16 +198,30 @@ func (b *balancer) pickNext(g *group, r *request, usable func(*member) bool) *me
 	return nil
 }
 
-// downProvider returns the provider that r's last attempt should avoid, because all others went to it
-// and ended in an ejection. Just after the loss of a provider none of its proxies is ejected yet, and
-// a request could spend every attempt on them.
-func (r *request) downProvider() (provider string, ok bool) {
-	if len(r.tried) < maxAttempts-1 {
-		return "", false
+// recordSuccess notes that m served r, and returns the checks that are due.
+func (b *balancer) recordSuccess(r *request, m *member) (checks []check) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	r.group.lastServed = m
+	b.recordExit(r, m)
+	for _, other := range append(r.skipped, r.tried...) {
+		if other.upstream != m.upstream && b.checkDue(r, other) {
+			t, _ := b.health.avoidance(r.destination, other.upstream)
+			checks = append(checks, check{
+				member: other, destination: r.destination, userAgent: r.userAgent, wantData: t.empty,
+				start: b.outageCount(),
+			})
+		}
 	}
+	return checks
+}
+
+// downProvider returns the provider that r should now avoid, because all its attempts went there and
+// ended in an ejection. Just after the loss of a provider, none of its other proxies is ejected yet.
+func (r *request) downProvider() (provider string, ok bool) {
 	provider = r.tried[0].attrs.provider
 	return provider, !slices.ContainsFunc(r.tried, func(m *member) bool {
-		return m.attrs.provider != provider || !m.ejected.Load()
+		return m.attrs.provider != provider || !m.isEjected()
 	})
 }
 

@@ -106,7 +106,7 @@ func connect(conn io.ReadWriter, l login, hostport string) (early []byte, err er
 		case err != nil:
 			return nil, err
 		case resp.StatusCode >= http.StatusMultipleChoices:
-			return nil, connectError(resp.StatusCode)
+			return nil, refusalError(resp.StatusCode)
 		case resp.StatusCode >= http.StatusOK:
 			early, _ = reader.Peek(reader.Buffered())
 			return bytes.Clone(early), nil

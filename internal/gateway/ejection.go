@@ -1,64 +1,111 @@
 package gateway
 
 import (
-	"context"
 	"log/slog"
-
-	"golang.org/x/sync/errgroup"
+	"slices"
+	"sync/atomic"
+	"time"
 )
 
-const (
-	// ejectionThreshold is the number of unclear failures in a row, or of unreached sites, that eject an
-	// upstream. A single faulty site could cause fewer.
-	ejectionThreshold = 3
-	// maxRechecks limits concurrent pings of ejected upstreams.
-	maxRechecks = 64
-)
+// failureThreshold is the number of failures in a row after which an upstream is avoided for a site,
+// and the number of sites that it must fail in a row to be ejected. It is also the number of
+// ejections in quick succession after which an upstream must wait for its backoff.
+const failureThreshold = 3
 
-// eject takes m out of this gateway's rotation, and asks the fleet to check it.
-func (g *Gateway) eject(m *member, cause *proxyError) {
-	if backoff, ok := m.eject(); ok {
+// ejection is one period in which an upstream is out of rotation for every site.
+//
+// A failure alone does not show that the upstream is worse than the others: the gateway's own network
+// or the whole provider may be down. When such an outage ends, some upstream is the first to serve a
+// request. If the other ejections were believed, it would get all traffic until their backoffs ended,
+// and every sticky id for good. So an ejection starts unconfirmed. The first request that another
+// upstream serves instead starts a check at once, whatever the backoff. Only if that check fails is
+// the ejection confirmed, and only then do sticky ids move. An outage of a group voids earlier checks
+// for that group; see outageCount.
+type ejection struct {
+	// unreachable is set if the upstream itself did not respond, which a ping can test. Other
+	// ejections are tested with a request to a site.
+	unreachable bool
+	// sites are those that the upstream failed, if that is why it was ejected. They may all block its
+	// address, so failing them again confirms nothing.
+	sites []string
+
+	// checked and confirmed are one more than the outageCount at the start of the latest failed check,
+	// or zero.
+	checked, confirmed atomic.Uint64
+}
+
+// outageCount is a logical clock. It advances whenever a request finds its whole group ejected.
+type outageCount uint64
+
+func (e *ejection) checkedSince(outage outageCount) bool {
+	return outageCount(e.checked.Load()) > outage
+}
+
+func (e *ejection) confirmedSince(outage outageCount) bool {
+	return outageCount(e.confirmed.Load()) > outage
+}
+
+// recordFailedCheck notes that the upstream failed a check that began after another upstream had
+// reached site.
+func (e *ejection) recordFailedCheck(start outageCount, site string) {
+	e.checked.Store(uint64(start) + 1)
+	if !slices.Contains(e.sites, site) {
+		e.confirmed.Store(uint64(start) + 1)
+	}
+}
+
+// eject takes m out of this gateway's rotation, and asks the fleet to check it. It reports false if m
+// was already ejected.
+func (g *Gateway) eject(m *member, e *ejection, reason string) bool {
+	g.probes.add(m)
+	delay, ok := m.eject(e, g.balancer.outageCount())
+	if ok {
 		g.metrics.ejections.Inc()
 		g.log.Warn("ejected an upstream", slog.String("exit", m.name), slog.String("address", m.addr),
-			slog.String("error", cause.details), slog.Duration("backoff", backoff))
+			slog.String("error", reason), slog.Duration("backoff", delay))
 	}
-	g.probes.add(m)
+	return ok
 }
 
-// ejectFailed ejects the upstreams that failed r if they have reached the threshold. Call it
-// only after another upstream has served r, which shows that the target works.
-func (g *Gateway) ejectFailed(r *request, failures []*proxyError) {
-	for i, failure := range failures {
-		m := r.tried[i]
-		switch {
-		case failure.fault == faultUnclear && (!m.served.Load() || m.failures.Load() >= ejectionThreshold),
-			failure.fault == faultTarget && m.recordUnreached(r.target.Site()) >= ejectionThreshold:
-			g.eject(m, failure)
-		}
+// ejectFor ejects m for a failure that is its own fault.
+func (g *Gateway) ejectFor(m *member, failure *proxyError) bool {
+	unreachable := !failure.loginRefused && failure != errNoLogin //nolint:errorlint // never wrapped
+	return g.eject(m, &ejection{unreachable: unreachable}, failure.details)
+}
+
+// eject reports false if u is already ejected, so that concurrent failures count once.
+func (u *upstream) eject(e *ejection, now outageCount) (delay time.Duration, ok bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.isEjected() {
+		return 0, false
 	}
+	if !u.backoff.start() {
+		u.ejections = 0
+	}
+	// An upstream that passes each check and fails the next request would otherwise never be out.
+	if u.ejections++; u.ejections >= failureThreshold {
+		e.recordFailedCheck(now, "")
+	}
+	u.ejection.Store(e)
+	return u.backoff.delay, true
 }
 
-func newRecheckGroup() *errgroup.Group {
-	group := new(errgroup.Group)
-	group.SetLimit(maxRechecks)
-	return group
+func (u *upstream) backoffDue() bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.backoff.due()
 }
 
-// recheckEjected pings upstreams whose backoff has ended, so that no client's request is spent
-// on finding out whether they are back.
-func (g *Gateway) recheckEjected(ctx context.Context, group *errgroup.Group) {
-	for _, m := range g.inventory.current().members {
-		if !m.recheckDue() || m.rechecking.Swap(true) {
-			continue
-		}
-		started := group.TryGo(func() error {
-			defer m.rechecking.Store(false)
-			m.endRecheck(g.dialer.ping(ctx, m.upstream) == nil)
-			return nil
-		})
-		if !started {
-			m.rechecking.Store(false)
-			return
-		}
+// endCheck readmits u, or makes it wait longer. It does nothing if e has ended meanwhile.
+func (u *upstream) endCheck(e *ejection, passed bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	switch {
+	case u.ejection.Load() != e:
+	case passed:
+		u.ejection.Store(nil)
+	case u.backoff.due():
+		u.backoff.extend()
 	}
 }

@@ -32,7 +32,7 @@ type fault int
 const (
 	faultNone     fault = iota // the client or the gateway; another upstream would not help
 	faultUpstream              // the upstream is ejected
-	faultUnclear               // either the upstream or the target; see ejectFailed
+	faultUnclear               // either the upstream or the target; see recordFailure
 	faultTarget                // the upstream works, but did not reach the target
 )
 
@@ -48,9 +48,15 @@ type proxyError struct {
 
 	fault        fault
 	loginRefused bool
+	undelivered  bool // the upstream says that it did not pass a plain request on
 }
 
 func (e *proxyError) Error() string { return e.details }
+
+// isRefusal reports whether the upstream chose not to serve the request.
+func (e *proxyError) isRefusal() bool {
+	return e.loginRefused || e.received >= http.StatusBadRequest && e.received < http.StatusInternalServerError
+}
 
 var (
 	errLoginRequired = &proxyError{
@@ -141,8 +147,8 @@ func dialError(err error) *proxyError {
 	}
 }
 
-// connectError classifies an upstream's refusal of CONNECT.
-func connectError(status int) (e *proxyError) {
+// refusalError classifies an upstream's own status for a tunnel or a plain request.
+func refusalError(status int) (e *proxyError) {
 	details := fmt.Sprintf("the upstream proxy did not connect to the target: %d %s", status, http.StatusText(status))
 	switch status {
 	case http.StatusProxyAuthRequired, http.StatusUnauthorized: // tinyproxy sends 401 for a wrong password

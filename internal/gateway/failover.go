@@ -2,53 +2,66 @@ package gateway
 
 import (
 	"context"
+	"net/http"
+	"time"
 )
 
-// maxAttempts is the number of different upstreams that one request may try.
-const maxAttempts = 3
+const (
+	// maxAttempts is how often one request may reach for its site, or wait for a timeout. An attempt that
+	// promptly ejects its upstream does neither, and is not counted.
+	maxAttempts = 3
+	// maxTries limits the attempts of both kinds.
+	maxTries = 10
+)
 
 // sendFunc sends a request through one upstream, and returns when the response begins.
 type sendFunc func(ctx context.Context, u *upstream, l login) error
 
 // failover calls send with one upstream after another, until one succeeds or r cannot be repeated.
 func (g *Gateway) failover(ctx context.Context, r *request, send sendFunc) error {
-	var failures []*proxyError // parallel to r.tried
-	for len(r.tried) < maxAttempts && !r.committed.Load() {
+	r.destination = destinationOf(r.target, r.protocol == protocolHTTP)
+	for attempts := 0; attempts < maxAttempts && len(r.tried) < maxTries; {
 		m, err := g.pickOrWake(ctx, r)
-		if err != nil && len(failures) == 0 {
+		if err != nil && len(r.tried) == 0 {
 			return err
 		}
 		if err != nil {
 			break
 		}
-		if len(failures) > 0 {
-			g.metrics.failovers.Inc()
-		}
-		r.tried = append(r.tried, m)
-		r.exit.Store(m)
-		g.recordPoolUse(r)
-
-		failure := g.attempt(ctx, r, m.upstream, send)
+		start := time.Now()
+		failure := g.try(ctx, r, m, send)
 		switch {
 		case failure == nil:
-			m.succeed()
-			g.balancer.recordExit(r, m)
-			g.ejectFailed(r, failures)
+			g.recordSuccess(r, m)
 			return nil
-		case ctx.Err() != nil, failure.fault == faultNone:
+		case ctx.Err() != nil:
+			g.recordAbandoned(r, m, time.Since(start))
 			return failure
-		case failure.fault == faultUpstream:
-			m.failures.Add(1)
-			g.eject(m, failure)
-		case failure.fault == faultUnclear:
-			m.failures.Add(1)
-			g.probes.add(m)
+		case failure.fault == faultNone:
+			return failure
 		}
-		failures = append(failures, failure)
+		r.failures = append(r.failures, failure)
+		if ejected := g.recordFailure(r, m, failure); !ejected || failure.status == http.StatusGatewayTimeout {
+			attempts++
+		}
+		if r.committed.Load() {
+			break
+		}
 	}
-	last := *failures[len(failures)-1]
+	last := *r.failures[len(r.failures)-1]
 	last.nextHop = r.exit.Load().name
 	return &last
+}
+
+// try makes m the exit of r, and sends r through it.
+func (g *Gateway) try(ctx context.Context, r *request, m *member, send sendFunc) *proxyError {
+	if len(r.tried) > 0 {
+		g.metrics.failovers.Inc()
+	}
+	r.tried = append(r.tried, m)
+	r.exit.Store(m)
+	g.recordPoolUse(r)
+	return g.attempt(ctx, r, m.upstream, send)
 }
 
 // attempt sends r through u. An instance keeps the password that it was created with, so the

@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"context"
 	"net"
 	"net/http"
 	"os"
@@ -18,13 +17,8 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-func TestFailover_EjectsFaultyUpstream(t *testing.T) {
-	for name, faulty := range map[string]behaviour{
-		"refuses": nil, "silent": silent, "hangs up": hangsUp, "not HTTP": responds("SSH-2.0-OpenSSH\r\n"),
-		"wrong login":           respondsStatus(http.StatusProxyAuthRequired),
-		"wrong tinyproxy login": responds("HTTP/1.0 401 Unauthorized\r\nServer: tinyproxy/1.11.1\r\n\r\n"),
-		"endless head":          responds("HTTP/1.1 200 OK\r\nX: " + strings.Repeat("x", 1<<20)),
-	} {
+func TestFailover_EjectsUnreachableUpstream(t *testing.T) {
+	for name, faulty := range map[string]behaviour{"refuses": nil, "silent": silent} {
 		t.Run(name, func(t *testing.T) {
 			eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 				a := l.upstream("a", faulty)
@@ -35,11 +29,65 @@ func TestFailover_EjectsFaultyUpstream(t *testing.T) {
 				assert.Equal(t, []string{"a"}, l.ejected())
 				assert.Equal(t, map[string]int{"b": 4}, l.countExits(4, ""))
 				assert.InDelta(t, 1, testutil.ToFloat64(l.metrics.failovers), 0)
+				advance(6 * time.Second) // until the check has failed
+				assert.Zero(t, a.open.Load())
+			})
+		})
+	}
+}
+
+func TestFailover_EjectsUpstreamThatFailsEverySite(t *testing.T) {
+	for name, faulty := range map[string]behaviour{
+		"hangs up": hangsUp, "not HTTP": responds("SSH-2.0-OpenSSH\r\n"), "no route": squidError(503, "ERR_CONNECT_FAIL"),
+		"wrong login":           respondsStatus(http.StatusProxyAuthRequired),
+		"wrong tinyproxy login": responds("HTTP/1.0 401 Unauthorized\r\nServer: tinyproxy/1.11.1\r\n\r\n"),
+		"endless head":          responds("HTTP/1.1 200 OK\r\nX: " + strings.Repeat("x", 1<<20)),
+	} {
+		t.Run(name, func(t *testing.T) {
+			eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
+				a := l.upstream("a", faulty)
+				l.start(a, l.upstream("b", working))
+				for _, host := range []string{"x.invalid", "y.invalid", "z.invalid"} {
+					for range 2 { // one of them starts at a
+						assert.Equal(t, "b", l.request(p, host, "").exit)
+					}
+				}
+				assert.Equal(t, []string{"a"}, l.ejected())
 				synctest.Wait()
 				assert.Zero(t, a.open.Load())
 			})
 		})
 	}
+}
+
+func TestFailover_DoesNotCountPromptEjections(t *testing.T) {
+	for dead, want := range map[int]string{maxTries - 1: "z", maxTries: ""} {
+		eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
+			l.start(append(l.upstreams(nil, strings.Split("abcdefghij", "")[:dead]...), l.upstream("z", working))...)
+			assert.Equal(t, want, l.request(p, site, "").exit)
+		})
+	}
+}
+
+func TestFailover_TriesListEntryAgain(t *testing.T) {
+	for status, want := range map[int]int{503: maxAttempts, 502: maxAttempts, 403: 1, 429: 1, 407: 1} {
+		eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
+			vendor := l.upstream("vendor", squidError(status, "ERR_CONNECT_FAIL"))
+			l.useList(vendor.addr)
+			l.start()
+			assert.NotEqual(t, http.StatusOK, l.request(p, site, "session-1").status)
+			assert.Len(t, vendor.received(), want, "after %d", status)
+		})
+	}
+}
+
+func TestFailover_TriesFleetProxyOnce(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		a := l.upstream("a", respondsStatus(503))
+		l.start(a)
+		assert.Empty(t, l.exit(""))
+		assert.Len(t, a.received(), 1)
+	})
 }
 
 func TestFailover_LeavesAProviderThatIsDown(t *testing.T) {
@@ -70,23 +118,25 @@ func TestFailover_ReportsLastFailure(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 				l.start(l.upstreams(test.faulty, "a", "b", "c", "d")...)
-				l.request(p, site, "").assertRefused(t, test.status, "error="+kind+`; next-hop="default/c"`)
-				assert.InDelta(t, 2, testutil.ToFloat64(l.metrics.failovers), 0)
+				l.request(p, site, "") // ejects them, which may not count as an attempt
+				before := testutil.ToFloat64(l.metrics.failovers)
+				got := l.request(p, site, "")
+				got.assertRefused(t, test.status, "error="+kind+`; next-hop="default/`)
+				assert.InDelta(t, 2, testutil.ToFloat64(l.metrics.failovers)-before, 0)
 			})
 		})
 	}
 }
 
 func TestFailover_TargetFaultsDoNotEject(t *testing.T) {
-	blackhole := httpProxy(func(u *testUpstream, c net.Conn, _ *http.Request) { silent(u, c) })
 	for name, b := range map[string]behaviour{
-		"denied": respondsStatus(403), "down": respondsStatus(503), "hangs up": hangsUp, "blackhole": blackhole,
+		"denied": respondsStatus(403), "down": respondsStatus(503), "hangs up": hangsUp, "hangs": hangs,
 	} {
 		t.Run(name, func(t *testing.T) {
 			eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 				fleet := l.upstreams(b, "a", "b")
 				l.start(fleet...)
-				for range ejectionThreshold + 1 {
+				for range failureThreshold + 1 {
 					assert.NotEqual(t, http.StatusOK, l.request(p, site, "").status)
 				}
 				assert.NotEmpty(t, fleet[0].received())
@@ -94,20 +144,6 @@ func TestFailover_TargetFaultsDoNotEject(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestFailover_EjectsUpstreamThatReachesNoTarget(t *testing.T) {
-	simulate(t, func(t *testing.T, l *lab) {
-		l.start(l.upstream("a", respondsStatus(503)), l.upstream("b", working))
-		assert.Equal(t, map[string]int{"b": 10}, l.countExits(10, ""), "one site may block one exit")
-		for _, host := range []string{"second.invalid", "third.invalid"} {
-			assert.Empty(t, l.ejected())
-			for range 2 { // one of them starts at a
-				assert.Equal(t, "b", l.request(protocolConnect, host, "").exit)
-			}
-		}
-		assert.Equal(t, []string{"a"}, l.ejected())
-	})
 }
 
 func TestFailover_WaitsForSlowSite(t *testing.T) {
@@ -127,11 +163,15 @@ func TestFailover_RepeatsOnlyWhatIsSafe(t *testing.T) {
 		method, body string
 		repeated     bool
 	}{
-		"POST not sent":   {nil, "POST", large, true},
-		"POST sent":       {hangsUp, "POST", "order", false},
-		"empty POST sent": {hangsUp, "POST", "", false},
-		"PUT sent":        {hangsUp, "PUT", "page", true},
-		"large PUT sent":  {hangsUp, "PUT", large, false},
+		"POST not delivered":       {squidError(503, "ERR_CONNECT_FAIL"), "POST", "order", true},
+		"POST denied":              {responds("HTTP/1.0 403 Access denied\r\nServer: tinyproxy/1.11.1\r\n\r\n"), "POST", "order", true},
+		"large POST not delivered": {squidError(503, "ERR_CONNECT_FAIL"), "POST", large, false},
+		"POST not answered":        {squidError(502, "ERR_ZERO_SIZE_OBJECT"), "POST", "order", false},
+		"POST not sent":            {nil, "POST", large, true},
+		"POST sent":                {hangsUp, "POST", "order", false},
+		"empty POST sent":          {hangsUp, "POST", "", false},
+		"PUT sent":                 {hangsUp, "PUT", "page", true},
+		"large PUT sent":           {hangsUp, "PUT", large, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t)
@@ -143,7 +183,7 @@ func TestFailover_RepeatsOnlyWhatIsSafe(t *testing.T) {
 				assert.Equal(t, test.body, got.body)
 				return
 			}
-			got.assertRefused(t, http.StatusBadGateway, "connection_terminated")
+			got.assertRefused(t, http.StatusBadGateway, `next-hop="default/a"`)
 			assert.Len(t, a.received(), 1)
 			assert.Empty(t, b.received())
 		})
@@ -174,20 +214,6 @@ func TestFailover_BrokenUpstreamLosesOnlyFirstPOST(t *testing.T) {
 	}
 }
 
-func TestFailover_ForgivesOneHangUp(t *testing.T) {
-	simulate(t, func(t *testing.T, l *lab) {
-		a := l.upstream("a", working)
-		l.start(a, l.upstream("b", working))
-		l.countExits(2, "")
-		a.set(hangsUp)
-		for range ejectionThreshold {
-			assert.Empty(t, l.ejected())
-			assert.Equal(t, "b", l.exit(""))
-		}
-		assert.Equal(t, []string{"a"}, l.ejected())
-	})
-}
-
 func TestFailover_DepartedClientDoesNotEject(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		a, b := l.upstream("a", silent), l.upstream("b", working)
@@ -200,50 +226,6 @@ func TestFailover_DepartedClientDoesNotEject(t *testing.T) {
 		assert.Empty(t, l.ejected())
 		assert.Empty(t, b.received())
 		assert.InDelta(t, 1, testutil.ToFloat64(l.metrics.requests.WithLabelValues("http", "canceled")), 0)
-	})
-}
-
-func TestEjection_LastsUntilUpstreamResponds(t *testing.T) {
-	simulate(t, func(t *testing.T, l *lab) {
-		a := l.upstream("a", silent)
-		l.start(a, l.upstream("b", working))
-		l.exit("")
-		advance(10 * time.Minute)
-		assert.Equal(t, []string{"a"}, l.ejected())
-		a.set(working)
-		advance(maxBackoff + 10*time.Second)
-		assert.Equal(t, map[string]int{"a": 2, "b": 2}, l.countExits(4, ""))
-	})
-}
-
-func TestEjection_BackoffGrows(t *testing.T) {
-	var u upstream
-	for _, seconds := range []time.Duration{2, 4, 8, 16, 32, 64, 120, 120} {
-		backoff, _ := u.eject()
-		assert.Equal(t, seconds*time.Second, backoff)
-		_, again := u.eject()
-		assert.False(t, again)
-		u.endRecheck(true)
-	}
-}
-
-func TestEjection_KeepsTryingAndProbesOnce(t *testing.T) {
-	simulate(t, func(t *testing.T, l *lab) {
-		probed := make(chan string, 10)
-		l.opts.Probe = func(_ context.Context, namespace, name string) error {
-			probed <- namespace + "/" + name
-			return nil
-		}
-		a := l.upstream("a", respondsStatus(407))
-		l.start(a)
-		l.countExits(5, "")
-		require.Equal(t, []string{"a"}, l.ejected())
-		a.set(working)
-		assert.Equal(t, "a", l.exit(""))
-		assert.Empty(t, l.ejected())
-		advance(time.Minute)
-		require.Len(t, probed, 1)
-		assert.Equal(t, "default/a", <-probed)
 	})
 }
 

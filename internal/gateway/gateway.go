@@ -30,9 +30,11 @@ type Gateway struct {
 	metrics   *metrics
 	inventory *inventory
 	balancer  *balancer
+	health    *siteHealth
 	active    *activeRequests
 	sites     *siteLimiter
 	probes    *probeQueue
+	checks    checkQueue
 	dialer    *dialer
 	tunnel    *relay.Tunnel
 	plain     *plainHTTP
@@ -43,14 +45,16 @@ type Gateway struct {
 
 // New returns a Gateway. Call Run to serve clients.
 func New(opts Options) *Gateway {
-	limits := opts.Limits
+	limits, health := opts.Limits, newSiteHealth()
 	g := &Gateway{
 		opts: opts, log: opts.Logger,
 		inventory: newInventory(opts),
-		balancer:  newBalancer(opts.Bans, limits),
+		balancer:  newBalancer(opts.Bans, health, limits),
+		health:    health,
 		active:    newActiveRequests(limits.MaxConnectionsPerToken),
 		sites:     newSiteLimiter(limits.SiteRate),
 		probes:    newProbeQueue(opts.Probe, opts.Logger),
+		checks:    make(checkQueue, maxQueuedChecks),
 		dialer:    newDialer(limits.AttemptTimeout),
 	}
 	g.metrics = newMetrics(g)
@@ -96,6 +100,10 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 	var background sync.WaitGroup
 	background.Go(func() { g.maintain(base) })
 	background.Go(func() { g.probes.run(base) })
+	background.Go(func() { g.runChecks(base) })
+	background.Go(func() { g.probeList(base) })
+	// A long list takes many seconds to load, which must not delay a revocation.
+	background.Go(func() { every(base, maintenanceInterval, g.inventory.reloadList) })
 	failed := make(chan error, 1)
 	background.Go(func() { failed <- server.Serve(clients) })
 
@@ -118,19 +126,11 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 	return err
 }
 
-// maintain applies edits of the list and the tokens, and readmits upstreams that have recovered.
+// maintain applies edits of the tokens, and readmits upstreams that have recovered.
 func (g *Gateway) maintain(ctx context.Context) {
-	rechecks := newRecheckGroup()
-	defer rechecks.Wait() //nolint:errcheck // rechecks return no errors
-	ticker := time.NewTicker(maintenanceInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
-		g.inventory.reloadList()
+	pings, nextPing := newCheckGroup(), 0
+	defer pings.Wait() //nolint:errcheck // pings return no errors
+	every(ctx, maintenanceInterval, func() {
 		if g.opts.Tokens != nil {
 			g.opts.Tokens.Look()
 			g.active.cancelRevoked(g.opts.Tokens)
@@ -138,7 +138,21 @@ func (g *Gateway) maintain(ctx context.Context) {
 		g.active.each(g.balancer.touchSession) // an open tunnel keeps its sticky id pinned
 		g.active.each(g.recordPoolUse)         // and its Pool awake
 		g.balancer.expireSessions()
-		g.recheckEjected(ctx, rechecks)
+		nextPing = g.pingEjected(ctx, pings, nextPing)
+	})
+}
+
+// every calls f at each interval until ctx is done.
+func every(ctx context.Context, interval time.Duration, f func()) {
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+			f()
+		}
 	}
 }
 

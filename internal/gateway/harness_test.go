@@ -215,7 +215,7 @@ func writeLines(t *testing.T, path string, lines ...string) {
 
 func (l *lab) ejected() (names []string) {
 	for _, m := range l.inventory.current().members {
-		if m.ejected.Load() {
+		if m.isEjected() {
 			names = append(names, strings.TrimPrefix(m.name, "default/"))
 		}
 	}

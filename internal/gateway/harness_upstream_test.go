@@ -6,6 +6,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -19,6 +21,7 @@ type behaviour func(u *testUpstream, c net.Conn)
 type testUpstream struct {
 	v1.Proxy
 	addr      string
+	listener  net.Listener
 	behaviour atomic.Value
 	open      atomic.Int32
 
@@ -31,15 +34,13 @@ func (l *lab) upstream(name string, b behaviour) *testUpstream {
 	listener := l.listen()
 	l.t.Cleanup(func() { _ = listener.Close() })
 	l.exits++
-	u := &testUpstream{addr: listener.Addr().String(), Proxy: v1.Proxy{
+	u := &testUpstream{addr: listener.Addr().String(), listener: listener, Proxy: v1.Proxy{
 		Metadata: v1.Metadata{Namespace: "default", Name: name},
 		Spec:     v1.ProxySpec{Provider: "local", Port: listener.Addr().(*net.TCPAddr).Port},
 		Status:   v1.ProxyStatus{Phase: v1.PhaseRunning, IP: "127.0.0.1", EgressIP: fmt.Sprint("203.0.113.", 100+l.exits)},
 	}}
 	u.set(b)
-	if b == nil {
-		l.listeners.Store(u.addr, "refused")
-	}
+	l.setReachable(u, b != nil)
 	go func() {
 		for {
 			c, err := listener.Accept()
@@ -62,6 +63,23 @@ func (l *lab) upstreams(b behaviour, names ...string) (upstreams []*testUpstream
 		upstreams = append(upstreams, l.upstream(name, b))
 	}
 	return upstreams
+}
+
+// setReachable makes u accept or refuse connections.
+func (l *lab) setReachable(u *testUpstream, reachable bool) {
+	if reachable {
+		l.listeners.Store(u.addr, u.listener)
+	} else {
+		l.listeners.Store(u.addr, "refused")
+	}
+}
+
+// logins returns n list entries that all lead to u.
+func logins(u *testUpstream, n int) (lines []string) {
+	for i := range n {
+		lines = append(lines, fmt.Sprintf("http://user%d@%s", i, u.addr))
+	}
+	return lines
 }
 
 func (u *testUpstream) set(b behaviour) { u.behaviour.Store(b) }
@@ -102,6 +120,8 @@ func serveSite(u *testUpstream, c net.Conn, req *http.Request) {
 var (
 	working = httpProxy(serveSite)
 	hangsUp = responds("")
+	// hangs answers pings, but no request.
+	hangs = httpProxy(func(u *testUpstream, c net.Conn, _ *http.Request) { silent(u, c) })
 )
 
 func silent(_ *testUpstream, c net.Conn) { _, _ = io.Copy(io.Discard, c) }
@@ -116,6 +136,30 @@ func responds(text string) behaviour {
 func respondsStatus(code int) behaviour {
 	return responds(fmt.Sprintf("HTTP/1.1 %d %s\r\nConnection: close\r\n\r\n", code, http.StatusText(code)))
 }
+
+func squidError(status int, code string) behaviour {
+	return responds(fmt.Sprintf("HTTP/1.1 %d Error\r\nX-Squid-Error: %s 0\r\nConnection: close\r\n\r\n", status, code))
+}
+
+// failsFor serves every host but the given ones, whose requests go to failing.
+func failsFor(failing behaviour, hosts ...string) behaviour {
+	return func(u *testUpstream, c net.Conn) {
+		reader := bufio.NewReader(c)
+		line, _ := reader.ReadString('\n')
+		next := working
+		if slices.ContainsFunc(hosts, func(host string) bool { return strings.Contains(line, host) }) {
+			next = failing
+		}
+		next(u, rewoundConn{c, io.MultiReader(strings.NewReader(line), reader)})
+	}
+}
+
+type rewoundConn struct {
+	net.Conn
+	reader io.Reader
+}
+
+func (c rewoundConn) Read(p []byte) (int, error) { return c.reader.Read(p) }
 
 func requiresLogin(want login) behaviour {
 	return httpProxy(func(u *testUpstream, c net.Conn, req *http.Request) {

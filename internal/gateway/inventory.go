@@ -37,9 +37,27 @@ func (m *member) visibleTo(grant *access.Grant) bool { return grant.Sees(m.attrs
 
 // table is an immutable list of usable upstreams.
 type table struct {
-	members      []*member // sorted by exit
-	byKey        map[upstreamKey]*member
-	fleetUnknown bool // the fleet view has not loaded, or is too old
+	members      []*member               // the fleet's, then the list's, each sorted by exit
+	byKey        map[upstreamKey]*member // the fleet's
+	listed       []*member               // the list's; an index of a long list would double its size
+	fleetUnknown bool                    // the fleet view has not loaded, or is too old
+}
+
+// find returns the table's version of a member of an earlier table, or nil.
+func (t *table) find(old *member) *member {
+	if old.listed {
+		return t.entry(old.name)
+	}
+	return t.byKey[old.upstreamKey]
+}
+
+// entry returns the list entry with an ID, or nil.
+func (t *table) entry(id string) *member {
+	i, ok := slices.BinarySearchFunc(t.listed, id, func(m *member, id string) int { return cmp.Compare(m.name, id) })
+	if !ok {
+		return nil
+	}
+	return t.listed[i]
 }
 
 // inventory merges the fleet view and the upstream list into a table.
@@ -62,7 +80,7 @@ func newInventory(opts Options) *inventory {
 		view: opts.View, maxStale: opts.Limits.MaxStale, list: opts.List, readSecret: opts.ReadLogin, log: opts.Logger,
 		secretError: rate.Sometimes{Interval: time.Minute},
 	}
-	inv.rebuild()
+	inv.rebuild(inv.listMembers(new(table)))
 	return inv
 }
 
@@ -85,35 +103,47 @@ func (inv *inventory) current() *table {
 	old, latest := inv.source, inv.snapshot()
 	inv.source = latest
 	if old != latest && (old == nil || latest == nil || !slices.Equal(old.Proxies, latest.Proxies)) {
-		inv.rebuild()
+		inv.rebuild(inv.table.listed)
 	}
 	return inv.table
 }
 
+// reloadList prepares the new members without the lock, which every request needs. Calls must not overlap.
 func (inv *inventory) reloadList() {
-	if inv.list != nil && inv.list.Reload() {
-		inv.mu.Lock()
-		defer inv.mu.Unlock()
-		inv.rebuild()
+	if inv.list == nil || !inv.list.Reload() {
+		return
+	}
+	listed := inv.listMembers(inv.current())
+	inv.mu.Lock()
+	defer inv.mu.Unlock()
+	inv.rebuild(listed)
+}
+
+func (inv *inventory) rebuild(listed []*member) {
+	fleet := inv.fleetMembers()
+	inv.known = make(map[upstreamKey]*upstream, len(fleet))
+	for _, m := range fleet {
+		inv.known[m.upstreamKey] = m.upstream
+	}
+	fleet = slices.DeleteFunc(fleet, func(m *member) bool { return m.withheld })
+	sortAndHash(fleet)
+	byKey := make(map[upstreamKey]*member, len(fleet))
+	for _, m := range fleet {
+		byKey[m.upstreamKey] = m
+	}
+	members := slices.Concat(fleet, listed)
+	inv.table = &table{
+		members: members, byKey: byKey, listed: members[len(fleet):], fleetUnknown: inv.view != nil && inv.source == nil,
 	}
 }
 
-func (inv *inventory) rebuild() {
-	members := append(inv.fleetMembers(), inv.listMembers()...)
-	inv.known = make(map[upstreamKey]*upstream, len(members))
-	for _, m := range members {
-		inv.known[m.upstreamKey] = m.upstream
-	}
-	members = slices.DeleteFunc(members, func(m *member) bool { return m.withheld })
+func sortAndHash(members []*member) {
 	slices.SortFunc(members, func(a, b *member) int {
 		return cmp.Or(cmp.Compare(a.exit, b.exit), cmp.Compare(a.name, b.name))
 	})
-	byKey := make(map[upstreamKey]*member, len(members))
 	for _, m := range members {
 		m.exitHash, m.nameHash = xxhash.Sum64String(m.exit), xxhash.Sum64String(m.name)
-		byKey[m.upstreamKey] = m
 	}
-	inv.table = &table{members: members, byKey: byKey, fleetUnknown: inv.view != nil && inv.source == nil}
 }
 
 func (inv *inventory) fleetMembers() (members []*member) {
@@ -147,17 +177,24 @@ func (inv *inventory) fleetMembers() (members []*member) {
 	return members
 }
 
-func (inv *inventory) listMembers() (members []*member) {
+// listMembers returns the list's entries, sorted. Those in the previous table keep their state.
+func (inv *inventory) listMembers(previous *table) (members []*member) {
 	if inv.list == nil {
 		return nil
 	}
 	for _, e := range inv.list.Entries() {
-		key := upstreamKey{name: e.ID, scheme: e.Scheme, addr: e.Addr}
-		u := inv.upstream(key, func() *login { return &login{e.User, e.Password} })
+		var u *upstream
+		if old := previous.entry(e.ID); old != nil {
+			u = old.upstream
+		} else {
+			u = &upstream{upstreamKey: upstreamKey{name: e.ID, scheme: e.Scheme, addr: e.Addr}, listed: true}
+			u.login.Store(&login{e.User, e.Password})
+		}
 		members = append(members, &member{
 			upstream: u, labels: e.Labels, exit: e.ID, attrs: selector{provider: staticProvider, region: e.Region},
 		})
 	}
+	sortAndHash(members)
 	return members
 }
 

@@ -10,6 +10,7 @@ type metrics struct {
 	requests             *prometheus.CounterVec
 	sent, received       prometheus.Counter
 	failovers, ejections prometheus.Counter
+	avoidances           prometheus.Counter
 	connections          prometheus.Gauge
 	connectSeconds       prometheus.Histogram
 }
@@ -25,10 +26,14 @@ func newMetrics(g *Gateway) *metrics {
 			Name: "egressfleet_gateway_requests_total", Help: "Tunnel and plain HTTP requests, by protocol and result.",
 		}, []string{"protocol", "result"}),
 		failovers: factory.NewCounter(prometheus.CounterOpts{
-			Name: "egressfleet_gateway_failovers_total", Help: "Attempts on another upstream after a failed one.",
+			Name: "egressfleet_gateway_failovers_total", Help: "Attempts that followed a failed one.",
 		}),
 		ejections: factory.NewCounter(prometheus.CounterOpts{
 			Name: "egressfleet_gateway_ejections_total", Help: "Upstreams taken out of rotation after a fault.",
+		}),
+		avoidances: factory.NewCounter(prometheus.CounterOpts{
+			Name: "egressfleet_gateway_site_avoidances_total",
+			Help: "Times that an upstream was left out for one site, which it kept failing while others reached it.",
 		}),
 		connections: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "egressfleet_gateway_connections", Help: "Open client connections.",
@@ -66,7 +71,7 @@ func registerSelectionGauges(factory promauto.Factory, g *Gateway) {
 			ConstLabels: prometheus.Labels{"state": state},
 		}, func() (n float64) {
 			for _, m := range g.inventory.current().members {
-				if m.ejected.Load() == ejected {
+				if m.isEjected() == ejected {
 					n++
 				}
 			}

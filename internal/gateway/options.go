@@ -36,6 +36,8 @@ type Options struct {
 	// Probe, if set, requests a health check of a fleet proxy. Calls are sequential,
 	// rate-limited and off the request path.
 	Probe func(ctx context.Context, namespace, name string) error
+	// HealthTarget, if set, is the host:port to which list entries are probed in the background.
+	HealthTarget string
 	// Handler, if set, serves requests for the gateway's own paths under /v1/.
 	Handler http.Handler
 

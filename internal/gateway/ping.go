@@ -24,7 +24,7 @@ func (d *dialer) ping(ctx context.Context, u *upstream) error {
 // preflight checks u before it gets a request for host that cannot be repeated.
 func (d *dialer) preflight(ctx context.Context, u *upstream, l login, host string) error {
 	switch {
-	case u.scheme != schemeSOCKS && u.failures.Load() > 0:
+	case u.scheme != schemeSOCKS && u.doubted.Load():
 		// A site cannot forge the response to CONNECT, so it also tests the login. Many proxies
 		// allow only port 443.
 		conn, _, err := d.tunnel(ctx, u, l, net.JoinHostPort(host, "443"))

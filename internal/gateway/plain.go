@@ -15,8 +15,8 @@ import (
 type plainHTTP struct {
 	gateway   *Gateway
 	forwarder *relay.Forwarder
-	// Connections through SOCKS5 are always fresh: they lead to the site, so the pool would not
-	// tell the upstreams apart.
+	// Connections to list entries are always fresh. A vendor's endpoint may give each connection its own
+	// address, and one through SOCKS5 leads to the site, so the pool would not tell the upstreams apart.
 	pooled, fresh *relay.Transport
 }
 
@@ -91,19 +91,23 @@ func (p *plainHTTP) fail(w http.ResponseWriter, req *http.Request, err error) {
 func (p *plainHTTP) addProxyStatus(resp *http.Response) error {
 	r := requestOf(resp.Request)
 	p.gateway.record(r, nil)
+	m := r.exit.Load()
+	if m == nil { // the gateway's own response
+		return nil
+	}
 	// A site that forged our entry could get another exit reported as banned.
 	others := slices.DeleteFunc(resp.Header["Proxy-Status"], func(s string) bool { return strings.Contains(s, proxyName) })
-	resp.Header["Proxy-Status"] = append(others, r.exit.Load().proxyStatus())
+	resp.Header["Proxy-Status"] = append(others, m.proxyStatus())
 	return nil
 }
 
 // RoundTrip sends req through an upstream, with failover.
 func (p *plainHTTP) RoundTrip(req *http.Request) (resp *http.Response, err error) {
-	body, err := newRequestBody(req)
-	if err != nil {
-		return nil, err
+	if own := applyMaxForwards(req); own != nil {
+		return own, nil
 	}
-	r := requestOf(req)
+	r, body := requestOf(req), newRequestBody(req)
+	r.userAgent = req.UserAgent()
 	err = p.gateway.failover(req.Context(), r, func(ctx context.Context, u *upstream, l login) (err error) {
 		if !body.replayable {
 			if err := p.gateway.dialer.preflight(ctx, u, l, r.target.Host); err != nil {
@@ -113,8 +117,13 @@ func (p *plainHTTP) RoundTrip(req *http.Request) (resp *http.Response, err error
 		out := req.WithContext(context.WithValue(ctx, routeKey{}, route{r, u, l, body.replayable}))
 		out.Body = body.open()
 		resp, err = p.send(out, u) //nolint:bodyclose // returned to the caller
-		if err != nil && body.failed.Load() {
+		switch {
+		case err == nil:
+			redactLogin(resp, l)
+		case body.failed.Load():
 			return errRequestBody
+		case body.kept && asProxyError(err).undelivered:
+			r.committed.Store(false)
 		}
 		return err
 	})
@@ -123,26 +132,24 @@ func (p *plainHTTP) RoundTrip(req *http.Request) (resp *http.Response, err error
 
 func (p *plainHTTP) send(req *http.Request, u *upstream) (*http.Response, error) {
 	transport := p.pooled
-	if u.scheme == schemeSOCKS {
+	if u.listed {
 		transport = p.fresh
 	}
 	resp, err := transport.RoundTrip(req)
+	direct := u.scheme == schemeSOCKS // the site is at the other end
 	switch {
-	case err != nil && u.scheme == schemeSOCKS && asProxyError(err).fault == faultUnclear:
+	case err != nil && direct && asProxyError(err).fault == faultUnclear:
 		return nil, attemptError(faultTarget, "connection_terminated", "the target sent no valid response")
 	case err != nil:
 		return nil, err
-	case !demandsProxyLogin(resp):
+	case direct && resp.StatusCode != http.StatusProxyAuthRequired:
 		return resp, nil
 	}
-	_ = resp.Body.Close()
-	return nil, loginRefused(faultUnclear) // the site can send this response too
-}
-
-// demandsProxyLogin also recognises the 401 that tinyproxy sends for a wrong password.
-func demandsProxyLogin(resp *http.Response) bool {
-	return resp.StatusCode == http.StatusProxyAuthRequired ||
-		resp.StatusCode == http.StatusUnauthorized && strings.HasPrefix(resp.Header.Get("Server"), "tinyproxy")
+	if failure := errorPage(resp); failure != nil {
+		_ = resp.Body.Close()
+		return nil, failure
+	}
+	return resp, nil
 }
 
 // proxyURL gives the transport the attempt's login and pool key. The scheme is always http,

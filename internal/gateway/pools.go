@@ -19,7 +19,7 @@ func (g *Gateway) pickOrWake(ctx context.Context, r *request) (*member, error) {
 	if errors.Is(err, errNoMatch) && g.awaitNewPool(ctx, r) {
 		m, err = g.balancer.pick(g.inventory.current(), r)
 	}
-	if g.opts.Pools == nil || len(r.tried) > 0 || err == nil && !m.ejected.Load() {
+	if g.opts.Pools == nil || len(r.tried) > 0 || err == nil && !m.isEjected() {
 		return m, err
 	}
 	if expected := g.wakePools(r, err); err == nil || !expected { // an ejected upstream is still worth a try

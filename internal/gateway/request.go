@@ -30,9 +30,9 @@ type request struct {
 	session  string // sticky id
 	target   target.Target
 
-	stalePin *pin // the sticky id's pin, if it was found empty or unusable
-	tried    []*member
-	exit     atomic.Pointer[member] // the upstream of the latest attempt
+	selection
+	tried []*member
+	exit  atomic.Pointer[member] // the upstream of the latest attempt
 	// committed is set once an upstream may have received a request that cannot be repeated.
 	committed atomic.Bool
 
@@ -92,6 +92,7 @@ func (g *Gateway) finish(ctx context.Context, r *request) {
 	r.cancel()
 	g.active.remove(r)
 	g.record(r, errCanceled)
+	g.recordTunnelEnd(r)
 	if !g.opts.AccessLog {
 		return
 	}

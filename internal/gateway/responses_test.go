@@ -13,7 +13,7 @@ func TestReplySOCKS_UsesDocumentedCodes(t *testing.T) {
 		1: {badRequest("malformed"), errRefused},
 		2: {forbidden("", "private"), tooManyRequests("rate"), errOverloaded},
 		3: {noUpstream("empty")},
-		4: {connectError(503)},
+		4: {refusalError(503)},
 		6: {errSilent, errSlowTarget},
 	} {
 		for _, e := range failures {

@@ -35,6 +35,10 @@ type session struct {
 type pin struct {
 	selector selector
 	member   *member
+	// standIn served the id during an unconfirmed ejection of member. If that ejection is confirmed, the
+	// id stays with standIn, even if member is back by its next request.
+	standIn  *member
+	ejection *ejection
 }
 
 func (s *session) pinFor(sel selector) *pin {
@@ -46,54 +50,37 @@ func (s *session) pinFor(sel selector) *pin {
 	return &s.pins[len(s.pins)-1]
 }
 
-// pickSticky returns the member that r's sticky id is pinned to, or another if that one is no longer
-// usable. recordExit moves the pin after a success. A failover alone does not move it.
-func (b *balancer) pickSticky(g *group, r *request, usable func(*member) bool) *member {
-	key := sessionKeyOf(r.grant, r.session)
-	s, ok := b.sessions.Get(key)
-	if !ok {
-		s = new(session)
-		b.sessions.Add(key, s)
-	}
-	s.usedAt = time.Now()
+// pickPinned returns the member that r's sticky id is pinned to, or nil if this attempt needs another.
+//
+// The pin moves only if its member has left, is banned by the site, or has a confirmed ejection. Even
+// then it moves in recordExit, once another member has served the request. A member that fails just
+// one site keeps the id, which may be logged in at other sites.
+func (b *balancer) pickPinned(r *request, allowed func(*member) bool) *member {
+	s := b.sessions.use(sessionKeyOf(r.grant, r.session))
 	b.applyReport(s, r)
-
-	untried := func(m *member) bool { return usable(m) && !r.hasTried(m) }
-	p := s.pinFor(r.selector)
-	if p.member != nil {
-		if m := g.table.byKey[p.member.upstreamKey]; m != nil && g.contains(m) && usable(m) {
-			if r.hasTried(m) {
-				return g.rendezvous(key.id, untried)
-			}
-			return m
-		}
+	g, p := r.group, s.pinFor(r.selector)
+	if p.ejection != nil && p.ejection.confirmedSince(g.outage) {
+		*p = pin{selector: p.selector, member: p.standIn}
 	}
-	r.stalePin = new(*p)
-	return g.rendezvous(key.id, untried)
-}
-
-// rendezvous returns the usable member with the highest hash for id, or nil. It ranks exits before
-// names, so that an exit with many proxies gets no more ids. The result is the same in every process.
-func (g *group) rendezvous(id uint64, usable func(*member) bool) (best *member) {
-	var bestExit, bestName uint64
-	for i, hash := range g.exitHashes {
-		exit := mix(id ^ hash)
-		if exit < bestExit {
-			continue
-		}
-		m := g.members[i]
-		if name := mix(id ^ m.nameHash); (exit > bestExit || name >= bestName) && usable(m) {
-			best, bestExit, bestName = m, exit, name
-		}
+	m := g.find(p.member)
+	var e *ejection
+	if m != nil {
+		e = m.ejection.Load()
 	}
-	return best
-}
-
-// mix is the finaliser of SplitMix64.
-func mix(x uint64) uint64 {
-	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
-	x = (x ^ x>>27) * 0x94d049bb133111eb
-	return x ^ x>>31
+	if m == nil || !allowed(m) || e != nil && e.confirmedSince(g.outage) {
+		r.stalePin = new(*p)
+		return nil
+	}
+	// An unconfirmed ejection may be over, so the id tries its own member, unless it has just seen it fail.
+	awaitsCheck := e != nil && e == p.ejection && m.checking.Load()
+	if awaitsCheck || r.hasTried(m) {
+		return nil
+	}
+	if _, avoided := b.health.avoidance(r.destination, m.upstream); avoided {
+		r.skipped = append(r.skipped, m)
+		return nil
+	}
+	return m
 }
 
 // applyReport bans the session's exit if its id was reported to a process that does not know the pin.
@@ -113,59 +100,57 @@ func (b *balancer) applyReport(s *session, r *request) {
 	}
 }
 
-// recordExit notes that m served r.
+// recordExit notes that m served r. The caller holds the lock.
 func (b *balancer) recordExit(r *request, m *member) {
-	b.updateSession(r, func(s *session) {
-		// since may be ahead of this clock, because another process wrote the report.
-		if now := time.Now(); (s.exit == nil || s.exit.exit != m.exit) && now.After(s.since) {
-			s.since = now
+	if r.session == "" {
+		return
+	}
+	s := b.sessions.use(sessionKeyOf(r.grant, r.session))
+	// since may be ahead of this clock, because another process wrote the report.
+	if now := time.Now(); (s.exit == nil || s.exit.exit != m.exit) && now.After(s.since) {
+		s.since = now
+	}
+	s.exit = m
+	p := s.pinFor(r.selector)
+	switch {
+	case p.member == nil, p.member.upstream == m.upstream,
+		r.stalePin != nil && p.member == r.stalePin.member: // unless a concurrent request has moved it
+		*p = pin{selector: p.selector, member: m}
+	default:
+		if e := p.member.ejection.Load(); e != nil {
+			p.standIn, p.ejection = m, e
 		}
-		s.exit = m
-		// Keep a pin that a concurrent request has already moved.
-		if p := s.pinFor(r.selector); r.stalePin != nil && *p == *r.stalePin {
-			p.member = m
-		}
-	})
+	}
 }
 
 // touchSession restarts the idle timeout of r's sticky id.
-func (b *balancer) touchSession(r *request) { b.updateSession(r, func(*session) {}) }
-
-func (b *balancer) updateSession(r *request, update func(*session)) {
+func (b *balancer) touchSession(r *request) {
 	if r.session == "" {
 		return
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if s, ok := b.sessions.Get(sessionKeyOf(r.grant, r.session)); ok {
-		s.usedAt = time.Now()
-		update(s)
-	}
+	b.sessions.touch(sessionKeyOf(r.grant, r.session))
 }
 
 func (b *balancer) expireSessions() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for {
-		if _, s, ok := b.sessions.GetOldest(); !ok || time.Since(s.usedAt) < b.sessionTimeout {
-			return
-		}
-		b.sessions.RemoveOldest()
-	}
+	b.sessions.expire()
 }
 
 func (b *balancer) sessionCount() int {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.sessions.Len()
+	return b.sessions.count
 }
 
 // SessionExit returns the exit that last served a token's sticky id. egressIP is empty for a list entry.
 func (g *Gateway) SessionExit(grant *access.Grant, id string) (exit, egressIP string, ok bool) {
 	g.balancer.mu.Lock()
 	defer g.balancer.mu.Unlock()
-	s, ok := g.balancer.sessions.Peek(sessionKeyOf(grant, id))
-	if !ok || s.exit == nil {
+	s := g.balancer.sessions.peek(sessionKeyOf(grant, id))
+	if s == nil || s.exit == nil {
 		return "", "", false
 	}
 	if s.exit.proxy != nil {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -65,6 +66,7 @@ func TestSessions_MoveOnUpstreamFaultOnly(t *testing.T) {
 			l.setFleet(a, l.upstream("b", working))
 			a.set(failure)
 			assert.Equal(t, "b", l.exit("session-cart"))
+			synctest.Wait() // for the check to meet the failure
 			a.set(working)
 			advance(time.Minute)
 			assert.Equal(t, want, l.exit("session-cart"))
@@ -112,5 +114,46 @@ func TestSessions_StayWhenEveryAttemptFails(t *testing.T) {
 		b.set(working)
 		advance(time.Minute)
 		assert.Equal(t, "a", l.exit("session-cart"))
+	})
+}
+
+func TestSessions_AreNotEvictedByAnotherToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		table := newSessionTable(10, time.Minute)
+		add := func(token string, from, to uint64) {
+			for id := from; id < to; id++ {
+				table.use(sessionKey{token, id})
+			}
+		}
+		held := func(token string) int { return table.byToken[token].Len() }
+		add("first", 0, 8)
+		add("flood", 0, 1000)
+		assert.Equal(t, []int{8, 5}, []int{held("first"), held("flood")}, "the latecomer gets its share, at no one's cost")
+		assert.Nil(t, table.peek(sessionKey{"flood", 994}))
+		assert.NotNil(t, table.peek(sessionKey{"flood", 995}))
+		add("first", 8, 9)
+		assert.Equal(t, []int{5, 5}, []int{held("first"), held("flood")}, "the excess is given back")
+		for token := range 8 {
+			add(fmt.Sprint(token), 0, 100)
+		}
+		assert.Equal(t, 2*10+2, table.count, "the last two tokens have one id each")
+		advance(time.Minute)
+		table.expire()
+		assert.Zero(t, table.count)
+		assert.Empty(t, table.byToken)
+	})
+}
+
+func TestSessions_LeaveAnExitThatTheirTokenLoses(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		rewrite := l.useTokens("one: scopes: [gateway]")
+		gold, tin := l.upstream("gold", working), l.upstream("tin", working)
+		tin.Metadata.Labels = map[string]string{"tier": "tin"}
+		l.start(gold)
+		require.Equal(t, "gold", l.exit("session-cart:secret-one"))
+		l.setFleet(gold, tin)
+		rewrite("one: scopes: [gateway], labels: tier=tin")
+		advance(3 * maintenanceInterval)
+		assert.Equal(t, "tin", l.exit("session-cart:secret-one"))
 	})
 }

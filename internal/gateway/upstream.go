@@ -2,18 +2,13 @@ package gateway
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"golang.org/x/sync/singleflight"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-)
-
-const (
-	minBackoff = 2 * time.Second
-	maxBackoff = 2 * time.Minute
 )
 
 // upstreamKey identifies one instance of a fleet proxy, or one list entry.
@@ -27,74 +22,52 @@ type upstreamKey struct {
 // upstream is what the gateway has learned about a proxy. It survives changes of the table.
 type upstream struct {
 	upstreamKey
-	login atomic.Pointer[login] // nil while its secret is unreadable
+	listed bool                  // it is a list entry
+	login  atomic.Pointer[login] // nil while its secret is unreadable
 
-	served       atomic.Bool  // it has served a request
-	failures     atomic.Int32 // failures since the last success, except the target's
+	ejection     atomic.Pointer[ejection] // nil while it is in rotation; written under mu
+	doubted      atomic.Bool              // it has failed since its last success, and the target may not be why
+	checking     atomic.Bool              // a check is queued or running
 	lastResponse timestamp
 	lastProbe    timestamp
 	pings        singleflight.Group
-	rechecking   atomic.Bool
 
-	mu        sync.Mutex // guards the following, except for reads of ejected
-	ejected   atomic.Bool
-	backoff   time.Duration
-	recheckAt time.Time
+	mu        sync.Mutex
+	backoff   backoff
+	ejections int      // since it was last stable
+	lastSite  string   // of the latest request that it served
 	unreached []string // sites that only other upstreams reached, since the last success
 }
 
-// succeed records a served request.
-func (u *upstream) succeed() {
+func (u *upstream) isEjected() bool { return u.ejection.Load() != nil }
+
+// succeed records that u reached a site.
+func (u *upstream) succeed(site string) {
 	u.lastResponse.touch()
-	u.served.Store(true)
-	u.failures.Store(0)
+	u.doubted.Store(false)
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.ejected.Store(false)
+	u.ejection.Store(nil)
 	u.unreached = nil
-	if time.Since(u.recheckAt) > maxBackoff { // a flapping upstream keeps its backoff
-		u.backoff = 0
+	if u.lastSite != site {
+		u.lastSite = strings.Clone(site)
 	}
 }
 
-// recordUnreached records a site that u did not reach, and returns the number of distinct ones.
-func (u *upstream) recordUnreached(site string) int {
+// lastServedOtherThan reports whether u's latest success was for another site.
+func (u *upstream) lastServedOtherThan(site string) bool {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	if len(u.unreached) < ejectionThreshold && !slices.Contains(u.unreached, site) {
-		u.unreached = append(u.unreached, site)
+	return u.lastSite != "" && u.lastSite != site
+}
+
+// recordUnreached records a site that only other upstreams reached, and returns the distinct ones
+// since u's last success, up to failureThreshold.
+func (u *upstream) recordUnreached(site string) []string {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if len(u.unreached) < failureThreshold && !slices.Contains(u.unreached, site) {
+		u.unreached = append(u.unreached, strings.Clone(site))
 	}
-	return len(u.unreached)
-}
-
-// eject reports false if u is already ejected, so that concurrent failures count once.
-func (u *upstream) eject() (backoff time.Duration, ok bool) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if u.ejected.Swap(true) {
-		return 0, false
-	}
-	u.extendBackoff()
-	return u.backoff, true
-}
-
-func (u *upstream) extendBackoff() {
-	u.backoff = min(max(2*u.backoff, minBackoff), maxBackoff)
-	u.recheckAt = time.Now().Add(u.backoff)
-}
-
-func (u *upstream) recheckDue() bool {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	return u.ejected.Load() && !time.Now().Before(u.recheckAt)
-}
-
-func (u *upstream) endRecheck(alive bool) {
-	u.mu.Lock()
-	defer u.mu.Unlock()
-	if alive {
-		u.ejected.Store(false)
-	} else {
-		u.extendBackoff()
-	}
+	return u.unreached
 }

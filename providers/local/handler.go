@@ -105,6 +105,13 @@ func refuse(w http.ResponseWriter, code int, text string) {
 }
 
 func targetFailed(w http.ResponseWriter, _ *http.Request, err error) {
+	// The header tells a gateway that the response is not the site's, and whether the site may have
+	// seen the request (RFC 9209).
+	kind := "connection_terminated"
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+		kind = "destination_unavailable"
+	}
+	w.Header().Set("Proxy-Status", "egressfleet-local; error="+kind)
 	code, text := badGateway(err)
 	refuse(w, code, text)
 }

@@ -66,6 +66,9 @@ func (p *process) gatewayOptions() (options gateway.Options, err error) {
 	if p.view != nil {
 		options.View, options.Pools, options.Probe = p.view, p.poolUse, p.lazyFleet.RequestProbe
 	}
+	if !p.target.IsZero() {
+		options.HealthTarget = p.target.Address()
+	}
 	if options.Sources, err = gatewaySources(cfg.Sources, p.tokens); err != nil {
 		return options, err
 	}

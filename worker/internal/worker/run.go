@@ -132,7 +132,7 @@ func (p *process) steps() []func(context.Context) error {
 	has := p.cfg.HasRole
 	needsView, needsTemporal := has(config.RoleAPI) || has(config.RoleGateway), !p.cfg.Standalone()
 	add(has(config.RoleAPI), p.listenAPI, p.listenEcho)
-	add(has(config.RoleWorker), p.parseProbeTarget)
+	add(has(config.RoleWorker) || has(config.RoleGateway), p.parseProbeTarget)
 	steps = append(steps, p.loadProviders)
 	add(has(config.RoleAPI) || has(config.RoleGateway), p.readTokens)
 	add(needsView, p.openView)

@@ -1,0 +1,231 @@
+package gateway
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus/testutil"
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestEjection_LastsUntilUpstreamResponds(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		a := l.upstream("a", silent)
+		l.start(a, l.upstream("b", working))
+		l.exit("")
+		advance(10 * time.Minute)
+		assert.Equal(t, []string{"a"}, l.ejected())
+		a.set(working)
+		advance(maxBackoff + 10*time.Second)
+		assert.Equal(t, map[string]int{"a": 2, "b": 2}, l.countExits(4, ""))
+	})
+}
+
+func TestEjection_KeepsTryingAndProbesOnce(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		probed := make(chan string, 10)
+		l.opts.Probe = func(_ context.Context, namespace, name string) error {
+			probed <- namespace + "/" + name
+			return nil
+		}
+		a := l.upstream("a", respondsStatus(407))
+		l.start(a)
+		l.countExits(5, "")
+		require.Equal(t, []string{"a"}, l.ejected())
+		a.set(working)
+		assert.Equal(t, "a", l.exit(""))
+		assert.Empty(t, l.ejected())
+		advance(time.Minute)
+		require.Len(t, probed, 1)
+		assert.Equal(t, "default/a", <-probed)
+	})
+}
+
+func TestBackoff_GrowsUntilStable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var b backoff
+		for i, seconds := range []time.Duration{2, 4, 8, 16, 32, 64, 120, 120} {
+			assert.Equal(t, i > 0, b.start())
+			advance(seconds*time.Second - 1)
+			assert.False(t, b.due())
+			advance(1)
+			assert.True(t, b.due())
+		}
+		advance(maxBackoff + 1)
+		assert.False(t, b.start())
+		assert.Equal(t, minBackoff, b.delay)
+	})
+}
+
+func TestEjection_ForWrongLoginIsNotEndedByPing(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		a := l.upstream("a", respondsStatus(407))
+		l.start(a, l.upstream("b", working))
+		for range 20 {
+			assert.Equal(t, "b", l.exit(""))
+			advance(maxBackoff)
+			assert.Equal(t, []string{"a"}, l.ejected())
+		}
+		assert.InDelta(t, 1, testutil.ToFloat64(l.metrics.failovers), 0, "checks must not use a client's request")
+		a.set(working)
+		assert.Equal(t, "b", l.exit(""))
+		synctest.Wait()
+		assert.Empty(t, l.ejected())
+	})
+}
+
+func TestEjection_KeepsFlappingUpstreamOut(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		a := l.upstream("a", nil)
+		l.start(a, l.upstream("b", working))
+		m := l.inventory.current().members[0]
+		l.setReachable(a, true)
+		a.set(working)
+		for i := 1; i <= failureThreshold; i++ {
+			require.True(t, l.ejectFor(m, errRefused))
+			require.False(t, l.ejectFor(m, errRefused))
+			l.countExits(2, "")
+			synctest.Wait()
+			assert.Equal(t, i == failureThreshold, m.isEjected(), "ejection %d", i)
+		}
+		advance(10 * time.Minute)
+		require.True(t, l.ejectFor(m, errRefused))
+		l.countExits(2, "")
+		synctest.Wait()
+		assert.False(t, m.isEjected(), "it was stable in between")
+	})
+}
+
+func TestEjection_ForThreeSitesSparesStickyIDs(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		blocking := []string{"x.invalid", "y.invalid", "z.invalid"}
+		a := l.upstream("a", failsFor(respondsStatus(503), blocking...))
+		l.start(a)
+		require.Equal(t, "a", l.exit("session-cart"))
+		l.setFleet(a, l.upstream("b", working))
+		for range 3 {
+			for _, host := range blocking {
+				assert.Equal(t, "b", l.request(protocolConnect, host, "").exit)
+				advance(maxBackoff)
+			}
+		}
+		require.Equal(t, []string{"a"}, l.ejected())
+		assert.Equal(t, "a", l.exit("session-cart"))
+		assert.Empty(t, l.ejected())
+	})
+}
+
+func TestOutage_LeavesStickyIDsAndRotationAsTheyWere(t *testing.T) {
+	for name, test := range map[string]struct {
+		down     func(*lab, *testUpstream)
+		requests int
+	}{
+		"refused":          {func(l *lab, u *testUpstream) { l.setReachable(u, false) }, 50},
+		"silent":           {func(_ *lab, u *testUpstream) { u.set(silent) }, 50},
+		"no credit":        {func(_ *lab, u *testUpstream) { u.set(respondsStatus(407)) }, 50},
+		"no route":         {func(_ *lab, u *testUpstream) { u.set(respondsStatus(503)) }, 50},
+		"only partly seen": {func(_ *lab, u *testUpstream) { u.set(silent) }, 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, l *lab) {
+				fleet := l.upstreams(working, strings.Split("abcde", "")...)
+				l.start(fleet...)
+				before := l.sessionExits(50)
+				for _, u := range fleet {
+					test.down(l, u)
+				}
+				for range test.requests {
+					require.Empty(t, l.exit(""))
+					advance(time.Second)
+				}
+				advance(6 * time.Second) // no ping is left waiting on a connection from the outage
+				for _, u := range fleet {
+					l.setReachable(u, true)
+					u.set(working)
+				}
+				assert.Equal(t, before, l.sessionExits(50))
+				assert.Len(t, l.countExits(5, ""), 5)
+			})
+		})
+	}
+}
+
+func TestOutage_EndsForEveryExitAtTheFirstSuccess(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		fleet := l.upstreams(nil, strings.Split("abcde", "")...)
+		l.start(fleet...)
+		l.exit("")
+		advance(10 * time.Minute)
+		for _, u := range fleet {
+			l.setReachable(u, true)
+			u.set(working)
+		}
+		require.NotEmpty(t, l.exit(""))
+		synctest.Wait()
+		assert.Empty(t, l.ejected())
+	})
+}
+
+func TestOutage_OfOneProviderKeepsItsStickyIDs(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		fleet, other := l.upstreams(working, "a", "b", "c"), l.upstream("z", working)
+		other.Spec.Provider = "other"
+		l.start(append(fleet, other)...)
+		exits := func() (names string) {
+			for _, id := range strings.Split("123456789", "") {
+				names += l.exit("provider-local,session-" + id)
+			}
+			return names
+		}
+		before := exits()
+		for _, u := range fleet {
+			l.setReachable(u, false)
+		}
+		assert.Equal(t, map[string]int{"z": 8}, l.countExits(8, ""), "this confirms the ejections")
+		synctest.Wait()
+		require.Empty(t, exits())
+		for _, u := range fleet {
+			l.setReachable(u, true)
+		}
+		assert.Equal(t, before, exits())
+	})
+}
+
+func TestOutage_MovesNoIDWhoseRequestOutlastsIt(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		a, b := l.upstream("a", working), l.upstream("b", working)
+		l.start(a)
+		require.Equal(t, "a", l.exit("session-cart"))
+		l.setFleet(a, b)
+		advance(time.Minute)
+		a.set(silent)
+		var inFlight sync.WaitGroup
+		inFlight.Go(func() { assert.Equal(t, "b", l.exit("session-cart")) })
+		advance(5 * time.Second) // its connection and the watchdog's are lost
+		a.set(working)
+		inFlight.Wait()
+		synctest.Wait()
+		assert.Equal(t, "a", l.exit("session-cart"))
+	})
+}
+
+func TestPings_AreBoundedAndReachEveryEntry(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		vendor := l.upstream("vendor", working)
+		l.useList(logins(vendor, 3*maxChecks)...)
+		l.start()
+		for _, m := range l.inventory.current().members {
+			l.ejectFor(m, errRefused)
+		}
+		advance(minBackoff)
+		for left := 2; left >= 0; left-- {
+			assert.Len(t, l.ejected(), left*maxChecks)
+			advance(maintenanceInterval)
+		}
+	})
+}
