@@ -145,9 +145,6 @@ func TestOpen_ErrorNamesKey(t *testing.T) {
 	t.Parallel()
 	hash := "sha256: " + hashOf(secret)
 	for _, bad := range []struct{ text, want string }{
-		{"", "tokens: is empty"},
-		{"tokens: []\n", "tokens: is empty"},
-		{"tokens: {}\n", "tokens: is empty"},
 		{"token: []\n", `line 1: unknown key; did you mean "tokens"?`},
 		{oneToken("scopes: []"), "tokens[0].scopes: is empty; use discovery, read, write, admin or gateway"},
 		{oneToken("role: admin"), "line 2: tokens[0]: unknown key; the keys are name, sha256, scopes"},

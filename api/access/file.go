@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"log/slog"
+	"os"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,10 +28,11 @@ type File struct {
 	checkedAt time.Time
 	text      []byte // last content read
 	lastErr   string // suppresses repeated log lines
+	wasBlank  bool   // the last reload found no tokens, and left the decision to the next
 }
 
 // Open loads a tokens file of up to 4 MiB. An error names the file, the line and the key, but never
-// a value. Both log and now may be nil.
+// a value. A file without tokens is valid, and admits nobody. Both log and now may be nil.
 func Open(path string, log *slog.Logger, now func() time.Time) (*File, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -49,12 +51,13 @@ func Open(path string, log *slog.Logger, now func() time.Time) (*File, error) {
 	}
 	f.tokens.Store(tokens)
 	f.text = text
+	f.warnNoTokens()
 	f.warnSharedSecrets()
 	return f, nil
 }
 
-// Find returns a token's grant, or nil if the token is unknown. While the file is invalid, the
-// last valid tokens stay in effect, including any that the edit meant to remove.
+// Find returns a token's grant, or nil if the token is unknown. While the file is invalid or
+// missing, the last valid tokens stay in effect, including any that the edit meant to remove.
 func (f *File) Find(token string) *Grant {
 	return f.current().find(token).grant
 }
@@ -86,28 +89,59 @@ func (f *File) reload() {
 		return
 	}
 	f.checkedAt = now
+	wasBlank := f.wasBlank
+	f.wasBlank = false
 	text, err := limitfile.Read(f.path, maxFileBytes)
-	if err == nil && bytes.Equal(text, f.text) {
+	if err != nil {
+		f.logFailure(fmt.Errorf(`%w; to revoke every token, write "tokens: []" to the file`, err))
+		return
+	}
+	if bytes.Equal(text, f.text) {
 		f.lastErr = ""
 		return
 	}
-	var next *tokenSet
-	if err == nil {
+	next, err := parse(text)
+	switch {
+	case err != nil:
 		f.text = text
-		next, err = parse(text)
+		f.logFailure(err)
+	case next.maybeTruncated && !wasBlank && f.justWritten(now):
+		// A file that is rewritten in place is blank for a moment. Believing that would close every
+		// client's connections, so it has to stay blank until the next reload.
+		f.wasBlank = true
+	default:
+		f.text = text
+		f.replace(next)
 	}
-	if err != nil && err.Error() == f.lastErr {
-		return
-	}
-	if err != nil {
-		f.lastErr = err.Error()
-		f.log.Error("cannot reload the tokens file; keeping the previous tokens",
-			slog.String("file", f.path), slog.String("error", err.Error()))
-		return
-	}
+}
+
+// justWritten reports whether the file changed within reloadInterval. Reloads follow requests, so
+// the first one to see an edit may come hours after it.
+func (f *File) justWritten(now time.Time) bool {
+	info, err := os.Stat(f.path)
+	return err != nil || now.Sub(info.ModTime()) < reloadInterval
+}
+
+func (f *File) replace(next *tokenSet) {
 	f.tokens.Load().carryOver(next)
 	f.tokens.Swap(next).revokeChanged(next) // in this order, so that a client that reconnects gets its new grant
 	f.lastErr = ""
 	f.log.Info("reloaded the tokens file", slog.String("file", f.path), slog.Int("tokens", len(next.entries)))
+	f.warnNoTokens()
 	f.warnSharedSecrets()
+}
+
+func (f *File) logFailure(err error) {
+	if err.Error() != f.lastErr {
+		f.lastErr = err.Error()
+		f.log.Error("cannot reload the tokens file; keeping the previous tokens",
+			slog.String("file", f.path), slog.String("error", f.lastErr))
+	}
+}
+
+func (f *File) warnNoTokens() {
+	if len(f.tokens.Load().entries) == 0 {
+		f.log.Warn(`the tokens file has no tokens, so every client is refused; add one with "egressfleet token create"`,
+			slog.String("file", f.path))
+	}
 }

@@ -64,7 +64,7 @@ func parse(text []byte) (*tokenSet, error) {
 	}
 	list := root.Get("tokens")
 	if list.IsEmpty() {
-		return nil, list.Errorf(`is empty; add a token with "egressfleet token create"`)
+		return &tokenSet{maybeTruncated: !list.IsList()}, nil
 	}
 	items, err := list.Items()
 	if err != nil {

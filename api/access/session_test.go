@@ -118,7 +118,7 @@ func TestGrant_RevokedWhenEntryChanges(t *testing.T) {
 		"other labels":        {twoTokens(strings.Replace(base, "team=x", "team=y", 1)), true, false},
 		"another rate":        {twoTokens(strings.Replace(base, "Second: 1", "Second: 2", 1)), true, false},
 		"another name":        {strings.Replace(twoTokens(base), "crawler", "spider", 1), true, false},
-		"invalid file":        {"tokens: []\n", false, false},
+		"invalid file":        {"tokens: [\n", false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -7,6 +7,9 @@ type tokenSet struct {
 	entries []tokenEntry
 	bySum   map[string]int // positions in entries
 	byName  map[string]int
+	// maybeTruncated is set if the file has no tokens and, unlike "tokens: []", could be the start
+	// of one that has.
+	maybeTruncated bool
 }
 
 type tokenEntry struct {

@@ -77,8 +77,7 @@ func Create(path string, e Entry) (token string, err error) {
 	return token, nil
 }
 
-// checkExisting refuses an invalid file, because an edit could hide its fault. A file without
-// tokens is invalid only until it gets one.
+// checkExisting refuses an invalid file, because an edit could hide its fault.
 func checkExisting(path string, file *file, name string) error {
 	if file.empty() {
 		return nil
