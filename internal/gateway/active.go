@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"context"
 	"sync"
 
 	"github.com/egressfleet/egressfleet/api/access"
@@ -8,36 +9,33 @@ import (
 
 // activeRequests tracks admitted requests, to limit and revoke them by token.
 type activeRequests struct {
-	limit int // per token; 0 is unlimited
+	slots *slotTable
 
 	mu       sync.Mutex
 	requests map[*request]*access.Grant // the grant follows edits of the token
-	byToken  map[string]int
 }
 
 func newActiveRequests(limit int) *activeRequests {
-	return &activeRequests{limit: limit, requests: map[*request]*access.Grant{}, byToken: map[string]int{}}
+	return &activeRequests{
+		slots: &slotTable{limit: limit, tokens: map[string]*tokenSlots{}}, requests: map[*request]*access.Grant{},
+	}
 }
 
-// add reports false if r's token is at its limit.
-func (a *activeRequests) add(r *request) bool {
+// add fails if r's token stays at its limit. The caller must call remove in either case.
+func (a *activeRequests) add(ctx context.Context, r *request) error {
 	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.limit > 0 && a.byToken[r.grant.Name] >= a.limit {
-		return false
-	}
 	a.requests[r] = r.grant
-	a.byToken[r.grant.Name]++
-	return true
+	a.mu.Unlock()
+	return a.slots.acquire(ctx, r)
 }
 
 func (a *activeRequests) remove(r *request) {
+	if r.protocol != protocolHTTP { // a keep-alive connection holds its slot until it closes
+		r.client.slot.Load().release()
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.requests[r] != nil {
-		delete(a.requests, r)
-		a.byToken[r.grant.Name]--
-	}
+	delete(a.requests, r)
 }
 
 func (a *activeRequests) each(f func(*request)) {
@@ -48,22 +46,34 @@ func (a *activeRequests) each(f func(*request)) {
 	}
 }
 
-// cancelRevoked cancels requests whose token was removed, or no longer allows their upstream.
+// cancelRevoked cancels requests whose token was removed, or no longer allows their upstream, and
+// closes the idle connections of removed tokens.
 func (a *activeRequests) cancelRevoked(tokens *access.File) {
+	a.slots.closeRevoked(tokens)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for r, old := range a.requests {
-		select {
-		case <-old.Over():
-		default:
-			continue
-		}
-		grant, m := tokens.Named(old.Name), r.exit.Load()
+		grant, m := currentGrant(tokens, old), r.exit.Load()
 		switch {
-		case old.Removed(), grant == nil, !grant.May(access.ScopeGateway), m != nil && !m.visibleTo(grant):
+		case grant == old:
+		case grant == nil, m != nil && !m.visibleTo(grant):
 			r.cancel()
 		case m != nil:
 			a.requests[r] = grant
 		}
 	}
+}
+
+// currentGrant follows edits of old's token. It returns nil if the token may no longer use the gateway.
+func currentGrant(tokens *access.File, old *access.Grant) *access.Grant {
+	select {
+	case <-old.Over():
+	default:
+		return old
+	}
+	grant := tokens.Named(old.Name)
+	if old.Removed() || grant == nil || !grant.May(access.ScopeGateway) {
+		return nil
+	}
+	return grant
 }

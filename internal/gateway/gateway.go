@@ -93,6 +93,7 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 		MaxHeaderBytes:    g.opts.Limits.MaxHeaderBytes,
 		BaseContext:       func(net.Listener) context.Context { return base },
 		ConnContext:       withClient,
+		ConnState:         trackIdle,
 		ErrorLog:          slog.NewLogLogger(g.log.Handler(), slog.LevelWarn),
 
 		DisableGeneralOptionsHandler: true,

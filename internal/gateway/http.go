@@ -8,6 +8,7 @@ import (
 
 // serveHTTP dispatches a request by the form of its target (RFC 9112, section 3.2).
 func (g *Gateway) serveHTTP(w http.ResponseWriter, req *http.Request) {
+	clientOf(req.Context()).idle.set(time.Time{}) // a pipelined request arrives without a read
 	switch {
 	case req.Method == http.MethodConnect:
 		g.serveConnect(w, req)

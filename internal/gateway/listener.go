@@ -85,6 +85,7 @@ func (l *listener) add(c *clientConn) bool {
 }
 
 func (l *listener) remove(c *clientConn) {
+	c.slot.Load().release()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if _, open := l.conns[c]; !open {
@@ -130,6 +131,16 @@ type clientConn struct {
 	addr      netip.Addr
 	overLimit bool
 	pending   []byte // read from Conn but not yet consumed
+	idle      idleState
+	slot      atomic.Pointer[slot] // nil before the first admitted request
+}
+
+// socket returns the connection beneath any TLS.
+func (c *clientConn) socket() net.Conn {
+	if secure, ok := c.Conn.(*tls.Conn); ok {
+		return secure.NetConn()
+	}
+	return c.Conn
 }
 
 func (c *clientConn) Read(p []byte) (int, error) {
@@ -174,6 +185,9 @@ func (c *httpConn) Read(p []byte) (int, error) {
 		return 0, io.EOF
 	}
 	n, err := c.Conn.Read(p)
+	if n > 0 {
+		c.idle.set(time.Time{})
+	}
 	if c.detected || n == 0 {
 		return n, err
 	}

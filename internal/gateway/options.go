@@ -63,7 +63,7 @@ type Source struct {
 // Limits bounds a Gateway's resources. Start from DefaultLimits.
 type Limits struct {
 	MaxConnections         int
-	MaxConnectionsPerToken int // tunnels and active plain requests; 0 is unlimited
+	MaxConnectionsPerToken int // including idle keep-alive connections; 0 is unlimited
 	MaxHeaderBytes         int
 	MaxSessions            int     // pinned sticky ids
 	SiteRate               float64 // tunnels and plain requests per site and second; 0 is unlimited

@@ -64,6 +64,10 @@ func (p *plainHTTP) serve(w http.ResponseWriter, req *http.Request) {
 		p.fail(w, req, err)
 		return
 	}
+	if r.client.slot.Load().wanted() {
+		// Unlike closing an idle connection, this cannot cross the client's next request.
+		w.Header().Set("Connection", "close")
+	}
 	// Upstreams disagree on hosts such as 010.0.0.1, so send the one that passed the filter.
 	if !strings.EqualFold(strings.TrimSuffix(req.URL.Hostname(), "."), r.target.Host) {
 		req.URL = new(*req.URL)

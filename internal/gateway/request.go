@@ -49,7 +49,7 @@ func newRequest(ctx context.Context, p protocol, c *clientConn) (context.Context
 }
 
 // admit checks an authenticated request against the destination filter and the limits. It may
-// wait for the site's rate limit.
+// wait for a slot of the token and for the site's rate limit.
 func (g *Gateway) admit(ctx context.Context, r *request, hostport string) (err error) {
 	g.lastRequest.touch()
 	var defaultPort uint16
@@ -67,11 +67,11 @@ func (g *Gateway) admit(ctx context.Context, r *request, hostport string) (err e
 			"the target is a private address; start the gateway with --gateway-allow-private-targets to allow it")
 	case r.selector.namespace != "" && !r.grant.Enters(r.selector.namespace):
 		return forbidden("http_request_denied", "the token may not use the namespace in the user name")
-	case !g.active.add(r):
-		return tooManyRequests("the token has too many connections; close some, or raise gateway.maxConnectionsPerToken")
-	default:
-		return g.sites.wait(ctx, r.target)
 	}
+	if err := g.active.add(ctx, r); err != nil {
+		return err
+	}
+	return g.sites.wait(ctx, r.target)
 }
 
 // record counts the outcome of a request, where nil is success. Only the first outcome counts.

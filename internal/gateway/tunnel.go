@@ -53,24 +53,32 @@ func (g *Gateway) serveSOCKS(ctx context.Context, c *clientConn) {
 // serveTunnel opens a tunnel for an authenticated request, and relays it in the background. The
 // client is told of success only after an upstream has connected to the target.
 func (g *Gateway) serveTunnel(ctx context.Context, r *request, hostport string, reply replyFunc) {
-	if err := g.admit(ctx, r, hostport); err != nil {
-		g.refuseTunnel(ctx, r, err, reply)
-		return
-	}
-	var server net.Conn
-	var early []byte
-	start := time.Now()
-	err := g.failover(ctx, r, func(ctx context.Context, u *upstream, l login) (err error) {
-		server, early, err = g.dialer.tunnel(ctx, u, l, r.target.String())
-		return err
-	})
+	watch := watchHangUp(r)
+	server, early, err := g.dialTunnel(ctx, r, hostport)
+	reply = watch.stop(reply)
 	if err != nil {
 		g.refuseTunnel(ctx, r, err, reply)
 		return
 	}
-	g.metrics.connectSeconds.Observe(time.Since(start).Seconds())
 	g.record(r, nil)
 	g.relayTunnel(ctx, r, server, early, reply)
+}
+
+func (g *Gateway) dialTunnel(
+	ctx context.Context, r *request, hostport string,
+) (server net.Conn, early []byte, err error) {
+	if err := g.admit(ctx, r, hostport); err != nil {
+		return nil, nil, err
+	}
+	start := time.Now()
+	err = g.failover(ctx, r, func(ctx context.Context, u *upstream, l login) (err error) {
+		server, early, err = g.dialer.tunnel(ctx, u, l, r.target.String())
+		return err
+	})
+	if err == nil {
+		g.metrics.connectSeconds.Observe(time.Since(start).Seconds())
+	}
+	return server, early, err
 }
 
 func (g *Gateway) refuseTunnel(ctx context.Context, r *request, err error, reply replyFunc) {
