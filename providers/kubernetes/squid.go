@@ -13,6 +13,20 @@ const (
 	passwordFile = "htpasswd"
 )
 
+// privacyConf hides the proxy from sites, to which Squid would send its own max-age and keep-alive.
+// It also keeps Squid's version and the request's headers, which include the login, out of error pages.
+const privacyConf = `visible_hostname egressfleet
+forwarded_for delete
+via off
+acl sent_cache_control req_header Cache-Control .
+acl sent_connection req_header Connection .
+request_header_access Cache-Control deny all
+request_header_add Cache-Control "%'{Cache-Control}>h" sent_cache_control
+request_header_access Connection deny !sent_connection
+email_err_data off
+httpd_suppress_version_string on
+`
+
 // squidConf renders a deny-by-default Squid configuration. It disables the PID file, which would
 // survive a container restart and stop the next Squid from starting.
 func squidConf(port int, r ranges, login bool) string {
@@ -40,10 +54,7 @@ http_access deny denied_targets
 	}
 	b.WriteString(`http_access allow clients
 http_access deny all
-visible_hostname egressfleet
-forwarded_for delete
-via off
-cache deny all
+` + privacyConf + `cache deny all
 cache_mem 0 MB
 memory_cache_shared off
 memory_pools off
