@@ -133,8 +133,8 @@ func gatewayLimitSettings() []setting {
 			func(c *Config, v string) error { return setCount(&c.Gateway.MaxConnections, v, 1) },
 		},
 		{
-			"gateway.maxConnectionsPerToken", "gateway-max-connections-per-token", "0", "concurrent tunnels and requests " +
-				"of one token; 0 is unlimited",
+			"gateway.maxConnectionsPerToken", "gateway-max-connections-per-token", "0", "open connections " +
+				"of one token, including idle ones; 0 is unlimited",
 			func(c *Config, v string) error { return setUpTo(&c.Gateway.MaxConnectionsPerToken, v, maxPerToken) },
 		},
 		{
