@@ -2,6 +2,8 @@ package gateway
 
 import (
 	"encoding/base64"
+	"errors"
+	"net/http"
 	"net/netip"
 	"strings"
 
@@ -26,15 +28,49 @@ func (l login) basic() string {
 	return "Basic " + base64.StdEncoding.EncodeToString([]byte(l.user+":"+l.password))
 }
 
+// authenticateHTTP is authenticate for a request's Proxy-Authorization header. Browsers and git send
+// it only after a 407, so asking for it is routine and not a failed login.
+func (g *Gateway) authenticateHTTP(r *request, req *http.Request) error {
+	header := req.Header.Get("Proxy-Authorization")
+	err := g.authenticate(r, parseBasic(header))
+	switch {
+	case header != "":
+		return err
+	case errors.Is(err, errLoginRequired):
+		return challenge(errLoginRequired.details)
+	case err != nil || !g.opts.AlwaysChallenge:
+		return err
+	case g.opts.Tokens == nil:
+		return challenge("gateway.alwaysChallenge is set; send a proxy user name, with any password")
+	default:
+		return challenge("gateway.alwaysChallenge is set; send a proxy user name, with an empty password or a token")
+	}
+}
+
+func challenge(details string) *proxyError {
+	e := *errLoginRequired
+	e.result, e.details = resultChallenged, details
+	return &e
+}
+
 // authenticate sets r's grant, selector and sticky id from the client's login.
 func (g *Gateway) authenticate(r *request, l login) (err error) {
-	if r.grant, err = g.grantFor(r.client.addr, l.password); err != nil {
+	r.grant, err = g.grantFor(r.client.addr, l.password)
+	if errors.Is(err, errLoginRequired) {
+		return explainColon(l, errLoginRequired)
+	}
+	if err != nil {
 		return err
 	}
-	if r.selector, r.session, err = parseUserName(l.user); err != nil {
+	r.selector, r.session, err = parseUserName(l.user)
+	switch {
+	case err == nil:
+		return g.checkSessionID(r)
+	case r.protocol == protocolSOCKS && l.password == "" && isAccountName(l.user):
+		return nil // Java sends the name of the system account when it is given no login
+	default:
 		return badRequest(err.Error())
 	}
-	return nil
 }
 
 func (g *Gateway) grantFor(client netip.Addr, password string) (*access.Grant, error) {

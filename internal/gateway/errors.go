@@ -17,6 +17,7 @@ type result string
 const (
 	resultOK            result = "ok"
 	resultBadRequest    result = "bad_request"
+	resultChallenged    result = "challenged" // a 407 to a request without a login
 	resultUnauthorized  result = "unauthorized"
 	resultForbidden     result = "forbidden"
 	resultLimited       result = "limited"

@@ -46,7 +46,7 @@ func newMetrics(g *Gateway) *metrics {
 	for _, p := range []protocol{protocolConnect, protocolHTTP, protocolSOCKS} {
 		for _, r := range []result{
 			resultOK, resultBadRequest, resultUnauthorized, resultForbidden, resultLimited, resultNoUpstream,
-			resultUpstreamError, resultTargetError, resultCanceled,
+			resultUpstreamError, resultTargetError, resultCanceled, resultChallenged,
 		} {
 			m.requests.WithLabelValues(string(p), string(r))
 		}

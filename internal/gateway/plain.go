@@ -80,14 +80,14 @@ func (p *plainHTTP) admit(ctx context.Context, r *request, req *http.Request) er
 	if req.URL.Scheme != "http" {
 		return badRequest("this is a forward proxy: send CONNECT host:port, or a request for an absolute http:// URL")
 	}
-	if err := p.gateway.authenticate(r, parseBasic(req.Header.Get("Proxy-Authorization"))); err != nil {
+	if err := p.gateway.authenticateHTTP(r, req); err != nil {
 		return err
 	}
 	return p.gateway.admit(ctx, r, req.URL.Host)
 }
 
 func (p *plainHTTP) fail(w http.ResponseWriter, req *http.Request, err error) {
-	e := asProxyError(err)
+	e := requestOf(req).explain(err)
 	p.gateway.record(requestOf(req), e)
 	e.respond(w)
 }

@@ -22,7 +22,7 @@ func (g *Gateway) serveConnect(w http.ResponseWriter, req *http.Request) {
 	}
 	// The tunnel outlives this handler, and a half-close by the client, which both cancel req's context.
 	ctx, r := newRequest(context.WithoutCancel(req.Context()), protocolConnect, c)
-	if err := g.authenticate(r, parseBasic(req.Header.Get("Proxy-Authorization"))); err != nil {
+	if err := g.authenticateHTTP(r, req); err != nil {
 		g.refuseTunnel(ctx, r, err, replyConnect)
 		return
 	}
@@ -82,7 +82,7 @@ func (g *Gateway) dialTunnel(
 }
 
 func (g *Gateway) refuseTunnel(ctx context.Context, r *request, err error, reply replyFunc) {
-	e := asProxyError(err)
+	e := r.explain(err)
 	g.record(r, e)
 	g.finish(ctx, r)
 	_ = r.client.SetWriteDeadline(time.Now().Add(g.opts.Limits.HeaderTimeout))

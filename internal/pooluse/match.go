@@ -2,12 +2,14 @@ package pooluse
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 )
 
-// Selector selects Pools by the attributes of their members. An empty field matches all.
+// Selector selects Pools by the attributes of their members. An empty field matches all, and
+// Region matches in any case.
 type Selector struct{ Pool, Namespace, Provider, Region string }
 
 // Match returns the Pools that can have members which s selects and grant sees. They are shared
@@ -26,7 +28,7 @@ func (s Selector) selects(p *v1.Pool) bool {
 	match := func(want, have string) bool { return want == "" || want == have }
 	return match(s.Pool, p.Metadata.Name) && match(s.Namespace, p.Metadata.Namespace) &&
 		slices.ContainsFunc(p.Spec.Entries(), func(e v1.SpreadEntry) bool {
-			return match(s.Provider, e.Provider) && match(s.Region, e.Placement.Region)
+			return match(s.Provider, e.Provider) && (s.Region == "" || strings.EqualFold(s.Region, e.Placement.Region))
 		})
 }
 

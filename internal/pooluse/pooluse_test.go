@@ -127,6 +127,7 @@ func TestMatch_SelectsBySpreadEntry(t *testing.T) {
 		{Namespace: "a", Pool: "shop"}:   nil,
 		{Provider: "gcp"}:                {"news", "shop"},
 		{Provider: "rack"}:               {"shop"},
+		{Region: "US"}:                   {"news"},
 		{Region: "us"}:                   {"news"},
 		{Provider: "rack", Region: "eu"}: nil,
 	} {

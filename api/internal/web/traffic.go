@@ -82,7 +82,7 @@ func addCounter(s *page.TrafficSample, metric, label, value string, n float64) {
 		s.Sent += n
 	case metric == bytes && value == "received":
 		s.Received += n
-	case metric == requests && label == "result":
+	case metric == requests && label == "result" && value != "challenged": // the client repeats it with a login
 		s.Requests += n
 		switch value {
 		case "no_upstream", "upstream_error", "target_error":

@@ -43,7 +43,9 @@ func TestTraffic_SumsGatewayCounters(t *testing.T) {
 	t.Parallel()
 	registry := &recordingRegistry{Registry: prometheus.NewRegistry()}
 	gateway.New(gateway.Options{Metrics: registry, Logger: slog.New(slog.DiscardHandler), Limits: gateway.DefaultLimits()})
-	for result, n := range map[string]float64{"ok": 1, "canceled": 2, "no_upstream": 4, "target_error": 8, "limited": 16} {
+	for result, n := range map[string]float64{
+		"ok": 1, "canceled": 2, "no_upstream": 4, "target_error": 8, "limited": 16, "challenged": 32,
+	} {
 		for _, protocol := range []string{"http", "socks5"} {
 			gatewayCounter(t, registry.all, prometheus.Labels{"protocol": protocol, "result": result}).Add(n)
 		}

@@ -122,7 +122,7 @@ groups:
           description: It uses the last known proxies until gateway.maxStale has passed. Do not restart it.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/gateway-stale.md
 
-      # Client errors count on neither side, so that refused logins cannot hide an outage.
+      # Client errors and challenges count on neither side, so that refused logins cannot hide an outage.
       - alert: EgressfleetGatewayFailing
         expr: |
           sum by (job, instance) (rate(egressfleet_gateway_requests_total{result=~"no_upstream|upstream_error"}[5m]))

@@ -238,6 +238,8 @@ tests:
       - {series: 'egressfleet_gateway_requests_total{result="ok", instance="a"}', values: '0+90x20'}
       - {series: 'egressfleet_gateway_requests_total{result="upstream_error", instance="a"}', values: '0+10x20'}
       - {series: 'egressfleet_gateway_requests_total{result="unauthorized", instance="a"}', values: '0+9000x20'}
+      - {series: 'egressfleet_gateway_requests_total{result="challenged", instance="a"}', values: '0+9000x20'}
+      - {series: 'egressfleet_gateway_requests_total{result="challenged", instance="b"}', values: '0+9000x20'}
       - {series: 'egressfleet_gateway_requests_total{result="ok", instance="b"}', values: '0+9000x20'}
     promql_expr_test:
       - {expr: 'ALERTS{alertname="EgressfleetGatewayFailing", alertstate="firing"}', eval_time: 5m, exp_samples: []}

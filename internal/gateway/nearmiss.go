@@ -1,0 +1,153 @@
+package gateway
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/egressfleet/egressfleet/internal/document"
+	"github.com/egressfleet/egressfleet/internal/pooluse"
+)
+
+// This file recognises user names that were meant to select exits but are misspelt. Served as they
+// are, most would use every exit without anyone noticing.
+
+const keyPattern = `(pool|namespace|provider|region|session)`
+
+var (
+	userNameKeys = strings.Split(strings.Trim(keyPattern, "()"), "|")
+	// vendorKeys start user names for proxy vendors, and have no meaning here.
+	vendorKeys = []string{"country", "city", "zone", "sessid"}
+
+	// leadingKey matches "pool", "Pool_shop" and "pool shop", but not "poolside" or "pool@example.com".
+	leadingKey = regexp.MustCompile(`(?i)^[^\pL\pN]*` + keyPattern + `(?:$|[^\pL\pN@])`)
+	// assignment matches "country=de", but not the padding of base64.
+	assignment = regexp.MustCompile(`=[^=]`)
+	// separatedKey matches a pair that follows something other than a comma, as in "shop;session-1".
+	separatedKey = regexp.MustCompile(`(?i)[;:&|+\s]` + keyPattern + `[-=_:.]`)
+	// joinedKey matches a pair in the vendors' syntax, as in "shop-session-1". It may also be part of a name.
+	joinedKey = regexp.MustCompile(`(?i)[-_./]` + keyPattern + `[-=_:.]`)
+	// accountName matches the names of system accounts, including those in a Windows domain.
+	accountName = regexp.MustCompile(`^[\pL\pN_][\pL\pN_.@$\\' -]*$`)
+)
+
+// findKey returns the key that pattern finds in text, or "".
+func findKey(pattern *regexp.Regexp, text string) string {
+	if match := pattern.FindStringSubmatch(text); match != nil {
+		return strings.ToLower(match[1])
+	}
+	return ""
+}
+
+// checkPlainName refuses a name without a dash that is not an ordinary word.
+func checkPlainName(name string) error {
+	if findKey(leadingKey, name) != "" || findKey(separatedKey, name) != "" || assignment.MatchString(name) {
+		return unknownKey(name, 1)
+	}
+	return nil
+}
+
+func unknownKey(pair string, position int) error {
+	key := findKey(leadingKey, pair)
+	switch {
+	case key == "":
+		return fmt.Errorf("user name: unknown key in pair %d; %s, as in pool-NAME,session-ID", position, userNameHelp)
+	case strings.EqualFold(key, pair):
+		return missingValue(key)
+	default:
+		return fmt.Errorf("user name: pair %d is misspelt; write %s-NAME, in lower case and with a dash", position, key)
+	}
+}
+
+// missingValue mentions the colon because "pool:shop" arrives as the name "pool" (RFC 7617, section 2).
+func missingValue(key string) error {
+	return fmt.Errorf("user name: %s has no value; write %[1]s-NAME, since a colon starts the password", key)
+}
+
+// explainColon adds the likely cause to the refusal of a login such as "pool:shop:TOKEN".
+func explainColon(l login, refusal *proxyError) *proxyError {
+	key := strings.ToLower(l.user[strings.LastIndexByte(l.user, ',')+1:])
+	if !slices.Contains(userNameKeys, key) {
+		return refusal
+	}
+	return refusal.withHint(missingValue(key).Error())
+}
+
+func checkSeparators(key, value string) error {
+	if next := findKey(separatedKey, value); next != "" {
+		return errors.New(missingComma(key, next))
+	}
+	return nil
+}
+
+func missingComma(key, next string) string {
+	return fmt.Sprintf("user name: separate pairs with a comma, as in %s-NAME,%s-NAME", key, next)
+}
+
+// checkSessionID refuses a name such as "session-1-pool-shop". A sticky id is free text, so it is
+// refused only if the pair in it names something that r's token can use.
+func (g *Gateway) checkSessionID(r *request) error {
+	matches := joinedKey.FindAllStringSubmatchIndex(r.session, len(userNameKeys))
+	for i, match := range matches {
+		key, end := strings.ToLower(r.session[match[2]:match[3]]), len(r.session)
+		if i+1 < len(matches) {
+			end = matches[i+1][0]
+		}
+		meant := r.selector
+		field := meant.field(key)
+		if field == nil || *field != "" || match[1] == end {
+			continue
+		}
+		if *field = r.session[match[1]:end]; g.selectsAny(meant, r) {
+			return badRequest(missingComma("session", key))
+		}
+	}
+	return nil
+}
+
+func (g *Gateway) selectsAny(s selector, r *request) bool {
+	pools := pooluse.Selector{Pool: s.pool, Namespace: s.namespace, Provider: s.provider, Region: s.region}
+	if g.opts.Pools != nil && len(g.opts.Pools.Match(pools, r.grant)) > 0 {
+		return true
+	}
+	return slices.ContainsFunc(g.inventory.current().members, func(m *member) bool {
+		return s.matches(m.attrs) && m.visibleTo(r.grant)
+	})
+}
+
+// explain returns the refusal for err. A name such as "pool-shop-session-1" may be that of a real
+// Pool, so it gets its hint only once it has matched nothing.
+func (r *request) explain(err error) *proxyError {
+	e := asProxyError(err)
+	if !errors.Is(err, errNoMatch) {
+		return e
+	}
+	for _, key := range userNameKeys {
+		if value := r.selector.field(key); value != nil {
+			if next := findKey(joinedKey, *value); next != "" {
+				return e.withHint(missingComma(key, next))
+			}
+		}
+	}
+	return e
+}
+
+func (e *proxyError) withHint(hint string) *proxyError {
+	hinted := *e
+	hinted.details += "; " + hint
+	return &hinted
+}
+
+// isAccountName reports whether name is like "www-data", and unlike an attempt to select exits.
+func isAccountName(name string) bool {
+	if !accountName.MatchString(name) || leadingKey.MatchString(name) ||
+		joinedKey.MatchString(name) || separatedKey.MatchString(name) {
+		return false
+	}
+	first, _, _ := strings.Cut(strings.ToLower(name), "-")
+	key := document.Suggest(first, userNameKeys)
+	misspeltKey := key != "" && key[:2] == first[:min(2, len(first))]
+	return !misspeltKey && !slices.Contains(vendorKeys, first)
+}
