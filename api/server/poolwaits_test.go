@@ -131,6 +131,7 @@ func TestDiscovery_UsesSelectedPools(t *testing.T) {
 		{"crawler", "/v1/discovery?namespace=crawl", onlyGold},
 		{"crawler", "/v1/discovery?provider=rack", onlyGold},
 		{"crawler", "/v1/discovery?region=r", onlyGold},
+		{"crawler", "/v1/discovery?region=R", ""},
 		{"crawler", "/v1/discovery?zone=z", onlyGold},
 		{"crawler", "/v1/discovery?labels=tier", onlyGold},
 		{"crawl-only", "/v1/discovery", onlyGold},

@@ -27,8 +27,11 @@ func (h *Handler) usePools(q query) []*v1.Pool {
 	}
 	selector := pooluse.Selector{Pool: q.pool, Namespace: q.namespace, Provider: q.provider, Region: q.region}
 	inZone := func(e v1.SpreadEntry) bool { return e.Placement.Zone == q.zone }
+	// Match ignores the region's case, but discovery's filter does not.
+	inRegion := func(e v1.SpreadEntry) bool { return e.Placement.Region == q.region }
 	pools := slices.DeleteFunc(h.PoolUse.Match(selector, q.sender), func(p *v1.Pool) bool {
 		return !q.filter.Labels.Matches(labels.Set(p.Spec.Template.Labels)) ||
+			q.region != "" && !slices.ContainsFunc(p.Spec.Entries(), inRegion) ||
 			q.zone != "" && !slices.ContainsFunc(p.Spec.Entries(), inZone)
 	})
 	for _, p := range pools {
