@@ -58,7 +58,7 @@ func labelValues() map[string]string {
 		"target":   "checked targets, such as hosts or zones",
 		"resource": "quota names",
 		"result": "reloads: `ok`, `failed`; gateway: `ok`, `bad_request`, `unauthorized`, `forbidden`, `limited`, " +
-			"`no_upstream`, `upstream_error`, `target_error`, `canceled`",
+			"`no_upstream`, `upstream_error`, `target_error`, `canceled`, `challenged` (a 407 to a request without a login)",
 		"protocol":  "`connect`, `http`, `socks5`",
 		"direction": "`sent` by clients, `received` by clients",
 		"state": "upstreams: `ready`, `ejected`; Pools: `desired`, `current`, `ready`, `updated`, `deleting`, " +
