@@ -36,10 +36,11 @@ func (g *Gateway) recordFailure(r *request, m *member, failure *proxyError) (eje
 }
 
 // recordAbandoned notes that r's client left while m had not responded. A client whose timeout is
-// shorter than the gateway's would otherwise meet the same hanging upstream for ever.
+// shorter than the gateway's would otherwise meet the same hanging or frozen upstream for ever.
 func (g *Gateway) recordAbandoned(r *request, m *member, waited time.Duration) {
 	if waited >= min(minAbandonedWait, g.opts.Limits.AttemptTimeout) {
 		g.health.addSuspect(r.destination, suspect{member: m})
+		g.checks.add(check{member: m, pingOnly: true})
 	}
 }
 

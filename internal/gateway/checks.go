@@ -29,6 +29,8 @@ type check struct {
 	userAgent   string // of the request, if it was plain HTTP
 	wantData    bool   // an open tunnel is not enough
 	start       outageCount
+	// pingOnly marks another kind of check, which ejects a silent upstream. It needs only member.
+	pingOnly bool
 }
 
 // checkQueue holds at most one check for each upstream.
@@ -73,6 +75,11 @@ func (g *Gateway) runCheck(ctx context.Context, c check) {
 	m, e := c.member, c.member.ejection.Load()
 	var passed bool
 	switch {
+	case c.pingOnly:
+		if e == nil && g.dialer.isSilent(ctx, m.upstream) {
+			g.ejectFor(m, errSilent)
+		}
+		return
 	case e != nil && e.unreachable:
 		passed = g.dialer.ping(ctx, m.upstream) == nil
 	case g.sites.wait(ctx, c.destination.Target) != nil:

@@ -120,6 +120,25 @@ func TestEjection_ForThreeSitesSparesStickyIDs(t *testing.T) {
 	})
 }
 
+func TestEjection_FollowsClientThatTimesOutFirst(t *testing.T) {
+	for name, test := range map[string]struct {
+		upstream behaviour
+		ejected  []string
+	}{"frozen upstream": {silent, []string{"a"}}, "slow site": {hangs, nil}} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, l *lab) {
+				l.start(l.upstream("a", test.upstream))
+				c := l.client()
+				c.send("CONNECT " + site + ":443 HTTP/1.1\r\n\r\n")
+				advance(3 * time.Second)
+				require.NoError(t, c.Close())
+				advance(6 * time.Second)
+				assert.Equal(t, test.ejected, l.ejected())
+			})
+		})
+	}
+}
+
 func TestOutage_LeavesStickyIDsAndRotationAsTheyWere(t *testing.T) {
 	for name, test := range map[string]struct {
 		down     func(*lab, *testUpstream)
