@@ -56,7 +56,7 @@ func (s *stream) copyBuffered() error {
 func (s *stream) copyOnce(buf []byte) (int, error) {
 	n, err := s.src.Read(buf)
 	if n > 0 {
-		if err := s.write(buf[:n]); err != nil {
+		if err := s.forward(buf[:n]); err != nil {
 			return n, err
 		}
 	}

@@ -35,7 +35,7 @@ func (s *stream) copy() error {
 		if r.n <= 0 {
 			return cmp.Or(r.err, io.EOF)
 		}
-		err := s.write(r.buf[:r.n])
+		err := s.forward(r.buf[:r.n])
 		buffers.Put(r.buf)
 		r.buf = nil
 		if err == nil && r.n == bufferSize {
@@ -80,7 +80,7 @@ func (r *socketRead) try(fd uintptr) (done bool) {
 // splice moves bytes inside the kernel for one burst. It does nothing if no pipe is available.
 func (s *stream) splice(src syscall.RawConn) error {
 	dst := rawConn(s.dst)
-	if dst == nil {
+	if dst == nil || !s.maySplice() {
 		return nil
 	}
 	select {
@@ -99,7 +99,14 @@ func (s *stream) splice(src syscall.RawConn) error {
 }
 
 func (s *stream) spliceThrough(p *pipe, src, dst syscall.RawConn) error {
-	fill, drain := p.fill, p.drain
+	drain := p.drain
+	fill := func(socket uintptr) (done bool) {
+		if !s.maySplice() { // checked after each wait, because the next data may end a response
+			p.n, p.err = 0, nil
+			return true
+		}
+		return p.fill(socket)
+	}
 	for {
 		if err := src.Read(fill); err != nil {
 			return err
@@ -110,16 +117,33 @@ func (s *stream) spliceThrough(p *pipe, src, dst syscall.RawConn) error {
 		if p.n == 0 {
 			return p.err // nil at EOF, which the next read reports
 		}
-		for left := p.n; left > 0; left -= p.n {
-			s.writing.Store(true)
-			if err := dst.Write(drain); err != nil {
-				return s.wrote(0, err)
-			}
-			if err := s.wrote(p.n, p.err); err != nil {
-				return err
-			}
+		if admitted, err := s.forwardPipe(p, dst, drain); !admitted || err != nil {
+			return err
 		}
 	}
+}
+
+// maySplice reports whether s can do without seeing its bytes.
+func (s *stream) maySplice() bool { return s == &s.pair.up || !s.pair.closer.engaged.Load() }
+
+// forwardPipe is forward for the bytes in p.
+func (s *stream) forwardPipe(p *pipe, dst syscall.RawConn, drain func(uintptr) bool) (admitted bool, err error) {
+	if c := &s.pair.closer; s == &s.pair.down {
+		c.out.Lock()
+		defer c.out.Unlock()
+		defer c.delivered()
+		admitted = c.admitFromSite(nil, p.n)
+	} else {
+		admitted = c.admitFromClient()
+	}
+	for left := p.n; admitted && left > 0 && err == nil; left -= p.n {
+		s.writing.Store(true)
+		if err := dst.Write(drain); err != nil {
+			return true, s.wrote(0, err)
+		}
+		err = s.wrote(p.n, p.err)
+	}
+	return admitted, err
 }
 
 // pipe is a kernel pipe and the result of the latest splice.

@@ -21,21 +21,38 @@ type Tunnel struct {
 	Count func(sent, received int64)
 }
 
+// DoneFunc receives the totals of a tunnel that has ended.
+type DoneFunc func(sent, received int64)
+
 // Start relays in the background until both directions have ended, then closes both connections
 // and calls done with the totals. Closing both connections ends the tunnel early.
 //
 // A bare *net.TCPConn is fastest. A wrapper passes on half-closes and resets if it has the methods
 // CloseWrite and SetLinger, or NetConn.
-func (t *Tunnel) Start(client, server net.Conn, done func(sent, received int64)) {
-	t.start(client, server, done)
+func (t *Tunnel) Start(client, server net.Conn, done DoneFunc) {
+	t.newPair(client, server).start(done)
 }
 
-func (t *Tunnel) start(client, server io.ReadWriteCloser, done func(sent, received int64)) {
-	p := &pair{Tunnel: *t, done: done}
+// Prepare is Start in two steps, for a caller that may want to close the tunnel between requests.
+// requested says that the caller has already forwarded data from the client.
+func (t *Tunnel) Prepare(client, server net.Conn, requested bool) (_ *Closer, start func(DoneFunc)) {
+	p := t.newPair(client, server)
+	p.closer.history.requesting = requested
+	return &p.closer, p.start
+}
+
+func (t *Tunnel) newPair(client, server io.ReadWriteCloser) *pair {
+	p := &pair{Tunnel: *t}
+	p.closer.pair = p
 	p.up = stream{pair: p, src: client, dst: server}
 	p.down = stream{pair: p, src: server, dst: client}
 	p.idle = newIdleTimer(p.expire)
-	p.idle.limit(t.IdleTimeout)
+	return p
+}
+
+func (p *pair) start(done DoneFunc) {
+	p.done = done
+	p.idle.limit(p.IdleTimeout)
 	// New goroutines have small stacks, unlike the one that parsed the request.
 	go p.up.run()
 	go p.down.run()
@@ -46,7 +63,8 @@ type pair struct {
 	Tunnel
 	up, down stream
 	idle     *idleTimer
-	done     func(sent, received int64)
+	closer   Closer
+	done     DoneFunc
 
 	ended     atomic.Int32 // streams that have stopped copying
 	exited    atomic.Int32 // streams that have also passed their end on
@@ -85,7 +103,7 @@ type stream struct {
 }
 
 func (s *stream) run() {
-	s.end(s.copy())
+	s.end(s.pair.closer.streamEnded(s, s.copy()))
 	if p := s.pair; p.exited.Add(1) == 2 {
 		p.idle.stop()
 		if p.done != nil {
@@ -116,6 +134,18 @@ func (s *stream) end(err error) {
 		p.aborted.Store(true)
 	}
 	p.close()
+}
+
+// forward passes on data that was read from src, as far as the Closer allows.
+func (s *stream) forward(b []byte) error {
+	switch p := s.pair; {
+	case s == &p.down:
+		return p.closer.deliver(b)
+	case p.closer.admitFromClient():
+		return s.write(b)
+	default:
+		return nil
+	}
 }
 
 func (s *stream) write(b []byte) error {

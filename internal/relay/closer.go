@@ -1,0 +1,277 @@
+package relay
+
+import (
+	"errors"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// A tunnel with a Goal is reviewed at one of these intervals.
+const (
+	shortReview = 50 * time.Millisecond // while a byte is held, and around the deadline
+	longReview  = 500 * time.Millisecond
+)
+
+// Goal says when a tunnel should close. The zero Goal leaves it open.
+type Goal struct {
+	// Soon closes the tunnel after the first response that appears to be complete.
+	Soon bool
+	// Deadline, if set, is when the tunnel will stop working. The Closer itself cuts nothing then.
+	Deadline time.Time
+}
+
+// Outcome is what became of a tunnel's Goal.
+type Outcome int
+
+// The outcomes of a tunnel.
+const (
+	Ended  Outcome = iota // by itself, before any deadline
+	Closed                // by the Closer, between requests
+	Cut                   // it was still in use at its deadline
+)
+
+// Closer closes a tunnel between two requests, without decrypting it.
+//
+// A keep-alive client sends its next request the moment that a response is complete, so a close that
+// follows the response always races with that request. The Closer therefore keeps back the last byte
+// of whatever the site has sent. More data in either direction releases the byte. If none comes, the
+// byte leaves together with the FIN: the client cannot complete the response without also learning
+// that the connection is closed, and it opens another. decide chooses when to do this.
+//
+// Invariants:
+//   - Only a holder of out writes to the client, so a held byte cannot overtake or be overtaken.
+//   - Data is recorded in the history before it is forwarded. The other order would let a quick answer
+//     be recorded before its cause, and a request in flight would look like a finished response.
+//   - Recording data and deciding to close both happen under mu. Data either prevents the close, or
+//     finds the tunnel closed and is dropped. The site never gets a request that it cannot answer.
+//   - A held byte is delivered however the site's stream ends.
+type Closer struct {
+	pair *pair
+	// engaged is set by the first Goal. It ends splicing towards the client, which cannot hold a byte.
+	engaged atomic.Bool
+
+	out      sync.Mutex // taken before mu, and held during writes to the client
+	lastByte [1]byte    // guarded by out
+
+	mu                     sync.Mutex
+	history                history
+	goal                   Goal
+	held                   bool // written under both locks
+	clientEnded, siteEnded bool
+	outcome                Outcome
+	timer                  *time.Timer // nil until the first Goal
+}
+
+// SetGoal replaces the tunnel's Goal. It does not block.
+func (c *Closer) SetGoal(goal Goal) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if goal == c.goal {
+		return
+	}
+	c.goal = goal
+	if c.engaged.Swap(true) {
+		c.timer.Reset(0)
+	} else {
+		c.timer = time.AfterFunc(0, c.review)
+	}
+}
+
+// Outcome is final once the tunnel is done.
+func (c *Closer) Outcome() Outcome {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.outcome
+}
+
+func (c *Closer) now() time.Duration { return time.Since(c.pair.idle.start) }
+
+// left returns the time until the deadline. The caller holds mu.
+func (c *Closer) left() time.Duration {
+	if c.goal.Deadline.IsZero() {
+		return noDeadline
+	}
+	return time.Until(c.goal.Deadline)
+}
+
+// nextAction returns what to do now. The caller holds mu.
+func (c *Closer) nextAction() action {
+	halfClosed := c.clientEnded || c.siteEnded
+	if c.goal == (Goal{}) || halfClosed {
+		return actionPass
+	}
+	return decide(&c.history, c.now()-c.history.last, c.left(), c.goal.Soon)
+}
+
+// admitFromClient records data from the client, and reports whether to forward it.
+func (c *Closer) admitFromClient() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.outcome == Closed {
+		return false
+	}
+	c.history.clientSent(c.now())
+	if c.held {
+		c.timer.Reset(0) // writing the byte here could block the upload
+	}
+	return true
+}
+
+// deliver writes the site's data to the client, except for a last byte that should be held.
+func (c *Closer) deliver(b []byte) error {
+	c.out.Lock()
+	defer c.out.Unlock()
+	if !c.admitFromSite(b, len(b)) {
+		return nil
+	}
+	if err := c.release(); err != nil {
+		return err
+	}
+	last := len(b) - 1
+	if !c.engaged.Load() || !c.hold(b[last]) {
+		last++
+	}
+	if last == 0 {
+		return nil
+	}
+	defer c.delivered()
+	return c.pair.down.write(b[:last])
+}
+
+// admitFromSite records n bytes from the site, and reports whether to forward them.
+func (c *Closer) admitFromSite(head []byte, n int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.history.siteSent(c.now(), head, n)
+	return c.outcome != Closed
+}
+
+// delivered ends a write to the client. The time that it was blocked is not the site's silence.
+func (c *Closer) delivered() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.history.last = c.now()
+}
+
+// hold keeps b back if it should be, and reports that. The caller holds out.
+func (c *Closer) hold(b byte) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.nextAction() == actionPass {
+		return false
+	}
+	c.held, c.lastByte[0] = true, b
+	c.timer.Reset(shortReview)
+	return true
+}
+
+// release writes the held byte, if there is one. The caller holds out.
+func (c *Closer) release() error {
+	if !c.held {
+		return nil
+	}
+	c.mu.Lock()
+	c.held = false
+	c.mu.Unlock()
+	return c.pair.down.write(c.lastByte[:])
+}
+
+// review acts on the passing of time. It ignores write errors: they mean that the client has gone,
+// which the stream that reads from it reports.
+func (c *Closer) review() {
+	if !c.out.TryLock() { // a client that does not read can block a write for long
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.timer.Reset(shortReview)
+		return
+	}
+	defer c.out.Unlock()
+	c.mu.Lock()
+	if c.outcome == Closed || c.clientEnded && c.siteEnded {
+		c.mu.Unlock()
+		return
+	}
+	next := c.nextAction()
+	if next == actionClose && c.pair.up.writing.Load() {
+		next = actionPass // the site has replied, but has yet to read the rest of an upload
+	}
+	if next == actionClose {
+		c.outcome = Closed
+	}
+	// A client does not notice that the site has closed a pooled connection until it next needs one.
+	abandoned := c.siteEnded && c.goal.Soon && c.now()-c.history.last >= usualQuiet
+	c.scheduleReview()
+	c.mu.Unlock()
+
+	switch {
+	case abandoned:
+		c.pair.close()
+	case next == actionClose:
+		c.close()
+	case next == actionPass:
+		_ = c.release()
+	case c.held:
+		c.pair.idle.touch() // the idle timeout would lose the byte
+	}
+}
+
+// scheduleReview sets the timer. The caller holds mu.
+func (c *Closer) scheduleReview() {
+	switch {
+	case c.goal == (Goal{}):
+	case c.held || c.left().Abs() <= deadlineMargin+longReview:
+		c.timer.Reset(shortReview)
+	default:
+		c.timer.Reset(longReview)
+	}
+}
+
+// close ends the stream to the client. The caller holds out.
+//
+// The socket stays open for lingerTime, and what the client still sends is read and dropped. Closing
+// it with unread data would send a reset, which can destroy the response (RFC 9112, section 9.6).
+func (c *Closer) close() {
+	client := c.pair.down.dst
+	cork(client)
+	_ = c.release()
+	if errors.Is(CloseWrite(client), errors.ErrUnsupported) {
+		c.pair.close()
+		return
+	}
+	if tls, ok := client.(wrapper); ok {
+		_ = CloseWrite(tls.NetConn()) // TLS has only written its close_notify
+	}
+	c.pair.idle.limit(lingerTime)
+}
+
+// streamEnded records that s stopped copying because of err, and returns the error to act on.
+func (c *Closer) streamEnded(s *stream, err error) error {
+	fromSite := s == &c.pair.down
+	if fromSite {
+		c.out.Lock()
+		defer c.out.Unlock()
+		if c.held && errors.Is(err, io.EOF) {
+			cork(s.dst) // the FIN follows
+		}
+		_ = c.release()
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if first := !c.clientEnded && !c.siteEnded; first && c.outcome == Ended && c.left() <= 0 {
+		c.outcome = Cut
+	}
+	if fromSite {
+		c.siteEnded = true
+	} else {
+		c.clientEnded = true
+	}
+	if c.timer != nil {
+		c.timer.Reset(0) // to release a byte, or to stop reviewing
+	}
+	if fromSite && c.outcome == Closed {
+		return io.EOF // a reset from the exit must not reach a client that is still reading
+	}
+	return err
+}
