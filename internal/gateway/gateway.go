@@ -37,6 +37,7 @@ type Gateway struct {
 	checks    checkQueue
 	dialer    *dialer
 	tunnel    *relay.Tunnel
+	closing   *tunnelClosing
 	plain     *plainHTTP
 
 	lastRequest timestamp
@@ -61,6 +62,7 @@ func New(opts Options) *Gateway {
 	g.tunnel = &relay.Tunnel{
 		IdleTimeout: limits.IdleTimeout, HalfCloseTimeout: limits.HalfCloseTimeout, Count: g.metrics.countBytes,
 	}
+	g.closing = newTunnelClosing(opts)
 	g.plain = newPlainHTTP(g)
 	return g
 }
@@ -81,13 +83,14 @@ func (g *Gateway) Ready() bool {
 func (g *Gateway) Busy() bool { return g.lastRequest.within(busyWindow) }
 
 // Run serves l until ctx is done. It then closes l, and gives active requests and tunnels
-// Limits.ShutdownGrace to finish.
+// Limits.ShutdownGrace to finish. Tunnels are closed as soon as they are between requests.
 func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 	// Requests and background work outlive ctx by the grace period.
 	base, abort := context.WithCancel(context.WithoutCancel(ctx))
+	l = closeOnce(l)
 	clients := newListener(l, g.opts, g.metrics.connections, func(c *clientConn) { g.serveSOCKS(base, c) })
 	server := &http.Server{
-		Handler:           http.HandlerFunc(g.serveHTTP),
+		Handler:           http.HandlerFunc(g.serveUntilStopping),
 		ReadHeaderTimeout: g.opts.Limits.HeaderTimeout,
 		IdleTimeout:       g.opts.Limits.IdleTimeout,
 		MaxHeaderBytes:    g.opts.Limits.MaxHeaderBytes,
@@ -116,8 +119,7 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 	g.stopping.Store(true)
 	grace, cancel := context.WithTimeout(base, g.opts.Limits.ShutdownGrace)
 	defer cancel()
-	_ = server.Shutdown(grace) // does not wait for tunnels
-	clients.wait(grace)
+	g.windDown(grace, server, clients)
 
 	abort()
 	g.active.each(func(r *request) { r.cancel() })
@@ -138,6 +140,7 @@ func (g *Gateway) maintain(ctx context.Context) {
 		}
 		g.active.each(g.balancer.touchSession) // an open tunnel keeps its sticky id pinned
 		g.active.each(g.recordPoolUse)         // and its Pool awake
+		g.closing.review()
 		g.balancer.expireSessions()
 		nextPing = g.pingEjected(ctx, pings, nextPing)
 	})

@@ -28,14 +28,16 @@ func TestRun_LetsTunnelsFinish(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T, l *lab) {
-				l.start(l.upstream("a", working))
+				l.start(l.upstream("a", scriptedSite))
 				c := l.openTunnel("")
 				l.stop()
-				advance(l.opts.Limits.ShutdownGrace - time.Second)
+				for range l.opts.Limits.ShutdownGrace/time.Second - 1 {
+					c.send("more of an upload")
+					advance(time.Second)
+				}
 				assert.False(t, l.Ready())
 				_, err := l.dial(t.Context(), "tcp", l.addr)
 				assert.ErrorIs(t, err, syscall.ECONNREFUSED)
-				assert.True(t, c.echoes())
 				assert.False(t, l.hasStopped())
 				end(c)
 				assert.True(t, l.hasStopped())

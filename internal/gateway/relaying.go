@@ -22,9 +22,12 @@ func (g *Gateway) relayTunnel(ctx context.Context, r *request, server net.Conn, 
 		abort()
 	}
 	g.countBytes(r, int64(len(c.pending)), int64(len(early)))
+	closer, start := g.tunnel.Prepare(c.Conn, server, len(c.pending) > 0)
 	c.pending = nil
-	g.tunnel.Start(c.Conn, server, func(sent, received int64) {
+	untrack := g.closing.track(closer, r.exit.Load(), r.target.Host)
+	start(func(sent, received int64) {
 		stop()
+		untrack()
 		r.sent.Add(sent)
 		r.received.Add(received)
 		g.finish(ctx, r)

@@ -47,8 +47,9 @@ func labelValues() map[string]string {
 		"class":    "`ok` and the four error classes",
 		"phase":    "phases of a Proxy or a Pool",
 		"pool":     "`namespace/name` of up to 200 Pools; the rest are summed as `(other)`",
-		"reason":   "reasons of the Provisioned, Deleting and Stalled conditions",
-		"sweep":    "`orphan-gc`, `drift-sweep`",
+		"reason": "reasons of the Provisioned, Deleting and Stalled conditions; tunnels: `drain`, `shutdown`, " +
+			"`ban`, `age`",
+		"sweep": "`orphan-gc`, `drift-sweep`",
 		"kind": "GC: `listed`, `living`, `young`, `doubts`, `orphans`; feedback: `banned`, `captcha`, `timeout`, " +
 			"`slow`",
 		"schedule": "schedule IDs",
