@@ -77,6 +77,9 @@ func (c *tunnelClosing) track(closer *relay.Closer, exit *member, host string) (
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.tunnels[t] = struct{}{}
+	if !c.shutdownAt.IsZero() { // the grace period may end before the next review
+		c.updateGoal(t, false)
+	}
 	return func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -113,15 +116,19 @@ func (c *tunnelClosing) review() {
 			continue // it keeps the reason that led to its outcome
 		}
 		t.followDrain(drains, now)
-		goal, reason := closeCauses{
-			drainEnd: t.drainEnd, staleView: stale, shutdownAt: c.shutdownAt,
-			banned: c.bans.For(t.host)(t.exit.exit), expired: !t.expires.IsZero() && !now.Before(t.expires),
-		}.goal()
-		if reason != "" {
-			t.reason = reason
-		}
-		t.closer.SetGoal(goal)
+		c.updateGoal(t, stale)
 	}
+}
+
+func (c *tunnelClosing) updateGoal(t *openTunnel, staleView bool) {
+	goal, reason := closeCauses{
+		drainEnd: t.drainEnd, staleView: staleView, shutdownAt: c.shutdownAt,
+		banned: c.bans.For(t.host)(t.exit.exit), expired: !t.expires.IsZero() && !time.Now().Before(t.expires),
+	}.goal()
+	if reason != "" {
+		t.reason = reason
+	}
+	t.closer.SetGoal(goal)
 }
 
 // instance identifies one instance of a fleet proxy. The proxy keeps its name when that is replaced.

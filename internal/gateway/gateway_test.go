@@ -32,7 +32,7 @@ func TestRun_LetsTunnelsFinish(t *testing.T) {
 				c := l.openTunnel("")
 				l.stop()
 				for range l.opts.Limits.ShutdownGrace/time.Second - 1 {
-					c.send("more of an upload")
+					c.send("an upload without end")
 					advance(time.Second)
 				}
 				assert.False(t, l.Ready())
@@ -41,7 +41,7 @@ func TestRun_LetsTunnelsFinish(t *testing.T) {
 				assert.False(t, l.hasStopped())
 				end(c)
 				assert.True(t, l.hasStopped())
-				assert.False(t, c.echoes())
+				assert.Empty(t, c.rest())
 			})
 		})
 	}
