@@ -73,16 +73,14 @@ func decide(h *history, silence, left time.Duration, soon bool) action {
 
 // decideAtDeadline applies rule 2 of decide.
 func decideAtDeadline(h *history, silence, left time.Duration) action {
-	// A reply that has paused for this long before is probably a stream. It gets all the time there is.
-	streaming := h.pause >= minQuiet && silence < h.pause+h.pause/2
-	// The connections may be reset at the deadline, which would lose a held byte.
-	lastMoment := 0 < left && left <= 2*shortReview
+	// A reply that has paused before may be a stream, which gets all the time there is.
+	quiet := max(minQuiet, h.pause+h.pause/2)
+	// The connections may be reset at the deadline, so a hold must end before it, or the byte is lost.
+	spansDeadline := left > 0 && quiet-silence > left-2*shortReview
 	switch {
-	case streaming:
-		return actionPass
-	case left <= deadlineMargin && silence >= minQuiet:
+	case left <= deadlineMargin && silence >= quiet:
 		return actionClose
-	case lastMoment:
+	case spansDeadline || quiet > holdLimit(h):
 		return actionPass
 	default:
 		return actionHold

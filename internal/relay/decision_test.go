@@ -122,6 +122,7 @@ func TestDecide_ClosesAsLateAsDeadlineAllows(t *testing.T) {
 		"slow site before":      {tls12 + slowPage + page, 7 * s, actionHold, 3 * s},
 		"download on slow site": {tls12 + slowPage + "> D16000", 7 * s, actionPass, 6500 * ms},
 		"hold would time out":   {tls12 + slowPage, 3 * s, actionPass, 2500 * ms},
+		"headers, then body":    {twoPages + "> D300 1s D4000", 2 * s, actionHold, 1500 * ms},
 		"stream":                {twoPages + "> D100 2s D100", s, actionPass, 3 * s},
 		"just before deadline":  {threePages, 2 * shortReview, actionPass, minQuiet},
 		"after the deadline":    {threePages, -s, actionHold, minQuiet},
