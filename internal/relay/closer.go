@@ -200,8 +200,7 @@ func (c *Closer) review() {
 	if next == actionClose {
 		c.outcome = Closed
 	}
-	// A client does not notice that the site has closed a pooled connection until it next needs one.
-	abandoned := c.siteEnded && c.goal.Soon && c.now()-c.history.last >= usualQuiet
+	abandoned := c.abandoned()
 	c.scheduleReview()
 	c.mu.Unlock()
 
@@ -215,6 +214,12 @@ func (c *Closer) review() {
 	case c.held:
 		c.pair.idle.touch() // the idle timeout would lose the byte
 	}
+}
+
+// abandoned reports whether the tunnel only waits for a client to notice that the site has closed it,
+// which a connection pool may not do until its next request. The caller holds mu.
+func (c *Closer) abandoned() bool {
+	return c.siteEnded && c.goal.Soon && c.now()-c.history.last >= usualQuiet
 }
 
 // scheduleReview sets the timer. The caller holds mu.

@@ -49,26 +49,34 @@ func decide(h *history, silence, left time.Duration, soon bool) action {
 	if !h.answered() {
 		return actionPass
 	}
-	limit, pause := holdLimit(h), max(h.pause, h.earlierPause)
-	quiet := max(min(usualQuiet, limit), pause+pause/2)
-	if !soon {
-		quiet = max(quiet, limit) // there is no hurry, so guess as late as possible
-	}
-	predictable := h.familiar() && quiet <= limit
-	if !predictable {
-		quiet = max(quiet, longQuiet)
-	}
+	quiet, predictable := quietPeriod(h, soon)
+	canWaitForDeadline := left-deadlineMargin <= max(holdLimit(h)-silence, 0)
 	mayGuess := soon || predictable && left-deadlineMargin <= maxHold+h.slowest
 	switch {
 	case mayGuess && silence >= quiet:
 		return actionClose
-	case left-deadlineMargin <= limit-silence || left <= deadlineMargin:
+	case canWaitForDeadline:
 		return decideAtDeadline(h, silence, left)
 	case mayGuess && predictable:
 		return actionHold
 	default:
 		return actionPass
 	}
+}
+
+// quietPeriod returns the silence after which the current reply counts as complete. predictable
+// reports whether the history supports a period so short that a byte can be held throughout.
+func quietPeriod(h *history, soon bool) (quiet time.Duration, predictable bool) {
+	limit, pause := holdLimit(h), max(h.pause, h.earlierPause)
+	quiet = limit // without a hurry, guess as late as possible
+	if soon {
+		quiet = min(usualQuiet, limit)
+	}
+	quiet = max(quiet, pause+pause/2)
+	if h.familiar() && quiet <= limit {
+		return quiet, true
+	}
+	return max(quiet, longQuiet), false
 }
 
 // decideAtDeadline applies rule 2 of decide.
