@@ -10,12 +10,20 @@ import (
 
 func TestRun_StopsAtOnceWithIdleTunnels(t *testing.T) {
 	withTunnel(t, func(t *testing.T, l *lab, _ *testUpstream, c *client) {
-		l.openTunnel("")
-		c.fetch("page.")
+		for range 5 {
+			c.fetch("page.")
+		}
 		advance(10 * time.Second)
 		l.stop()
 		assert.True(t, l.hasStopped())
-		assert.Equal(t, map[string]float64{"closed shutdown": 2}, l.tunnelCounts())
+		assert.Equal(t, map[string]float64{"closed shutdown": 1}, l.tunnelCounts())
+	})
+}
+
+func TestRun_LetsPausedDownloadFinish(t *testing.T) {
+	withTunnel(t, func(t *testing.T, l *lab, _ *testUpstream, c *client) {
+		l.stop()
+		assert.True(t, c.fetch("first-part 25s page."))
 	})
 }
 

@@ -42,7 +42,8 @@ const (
 //     further data releases it.
 //  3. Earlier than that, a short silence counts as the end only if the tunnel's history supports it.
 //     With a deadline this is tried only once another exchange, as slow as the slowest so far, might
-//     end too late for rule 2.
+//     end too late for rule 2, or if the Goal is Soon. Without that support, only a tunnel that has no
+//     deadline to wait for is closed, after a long silence.
 //  4. A byte is held only if the hold can end in a close before the client times out. Otherwise it
 //     is passed on, and the next response is another chance.
 func decide(h *history, silence, left time.Duration, soon bool) action {
@@ -51,7 +52,7 @@ func decide(h *history, silence, left time.Duration, soon bool) action {
 	}
 	quiet, predictable := quietPeriod(h, soon)
 	canWaitForDeadline := left-deadlineMargin <= max(holdLimit(h)-silence, 0)
-	mayGuess := soon || predictable && left-deadlineMargin <= maxHold+h.slowest
+	mayGuess := predictable && (soon || left-deadlineMargin <= maxHold+h.slowest) || left == noDeadline
 	switch {
 	case mayGuess && silence >= quiet:
 		return actionClose

@@ -80,7 +80,12 @@ type decisionCase struct {
 
 func (c decisionCase) run(t *testing.T, soon bool) {
 	h := replay(t, c.script)
-	after := func(silence time.Duration) action { return decide(h, silence, c.left-silence, soon) }
+	after := func(silence time.Duration) action {
+		if c.left == noDeadline {
+			return decide(h, silence, noDeadline, soon)
+		}
+		return decide(h, silence, c.left-silence, soon)
+	}
 	require.Equal(t, c.meanwhile, after(0))
 	require.NotEqual(t, actionClose, after(c.closesIn-time.Millisecond))
 	require.Equal(t, actionClose, after(c.closesIn))
@@ -102,10 +107,11 @@ func TestDecide_ClosesSoonOnlyAfterFamiliarResponse(t *testing.T) {
 		"long pause long ago": {
 			twoPages + "> D2000 4s D2000 " + strings.Repeat(page, 10), noDeadline, actionHold, 2 * s,
 		},
-		"event stream":           {twoPages + "> D2000 7s D2000", noDeadline, actionPass, 10500 * ms},
-		"close to a 5 s timeout": {twoPages + slowPage, noDeadline, actionHold, 500 * ms},
-		"a longer timeout":       {twoPages + "> 9s D4000", noDeadline, actionHold, 2 * s},
-		"deadline comes first":   {tls12 + page, 2 * s, actionHold, 1500 * ms},
+		"event stream":             {twoPages + "> D2000 7s D2000", noDeadline, actionPass, 10500 * ms},
+		"close to a 5 s timeout":   {twoPages + slowPage, noDeadline, actionHold, 500 * ms},
+		"a longer timeout":         {twoPages + "> 9s D4000", noDeadline, actionHold, 2 * s},
+		"may be a paused download": {tls12 + page, 30 * s, actionPass, 29500 * ms},
+		"deadline comes first":     {tls12 + page, 2 * s, actionHold, 1500 * ms},
 	} {
 		t.Run(name, func(t *testing.T) { c.run(t, true) })
 	}
