@@ -107,7 +107,7 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 	background.Go(func() { g.runChecks(base) })
 	background.Go(func() { g.probeList(base) })
 	// A long list takes many seconds to load, which must not delay a revocation.
-	background.Go(func() { every(base, maintenanceInterval, g.inventory.reloadList) })
+	background.Go(func() { every(base, maintenanceInterval, func() { g.inventory.reloadList(base) }) })
 	failed := make(chan error, 1)
 	background.Go(func() { failed <- server.Serve(clients) })
 

@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"cmp"
+	"context"
 	"log/slog"
 	"net"
 	"slices"
@@ -27,13 +28,25 @@ type member struct {
 	proxy    *v1.Proxy // nil for a list entry
 	attrs    selector
 	labels   map[string]string
+	row      listRow
 	exit     string // the egress IP as bans know it, or the list entry's ID
 	withheld bool   // held, unhealthy or not probed yet
 	// exitHash and nameHash are the inputs of rendezvous hashing.
 	exitHash, nameHash uint64
 }
 
-func (m *member) visibleTo(grant *access.Grant) bool { return grant.Sees(m.attrs.namespace, m.labels) }
+// listRow holds the labels of a list entry, which follow stricter rules than those of the fleet.
+type listRow struct {
+	list   *proxylist.File // nil for a proxy of the fleet
+	labels *proxylist.Labels
+}
+
+func (m *member) visibleTo(grant *access.Grant) bool {
+	if m.row.list != nil {
+		return m.row.list.Allows(grant, m.row.labels)
+	}
+	return grant.Sees(m.attrs.namespace, m.labels)
+}
 
 // table is an immutable list of usable upstreams.
 type table struct {
@@ -109,8 +122,8 @@ func (inv *inventory) current() *table {
 }
 
 // reloadList prepares the new members without the lock, which every request needs. Calls must not overlap.
-func (inv *inventory) reloadList() {
-	if inv.list == nil || !inv.list.Reload() {
+func (inv *inventory) reloadList(ctx context.Context) {
+	if inv.list == nil || !inv.list.Reload(ctx) {
 		return
 	}
 	listed := inv.listMembers(inv.current())
@@ -191,7 +204,8 @@ func (inv *inventory) listMembers(previous *table) (members []*member) {
 			u.login.Store(&login{e.User, e.Password})
 		}
 		members = append(members, &member{
-			upstream: u, labels: e.Labels, exit: e.ID, attrs: selector{provider: staticProvider, region: e.Region},
+			upstream: u, exit: e.ID, attrs: selector{provider: staticProvider, region: e.Region},
+			row: listRow{inv.list, e.Labels},
 		})
 	}
 	sortAndHash(members)

@@ -66,6 +66,18 @@ func TestList_BansEntriesThatDifferByPasswordSeparately(t *testing.T) {
 	})
 }
 
+func TestList_ExclusionIgnoresCapitalsAndNeedsItsColumn(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		l.useList("proxy,Tier", l.upstream("a", working).addr+",tin", l.upstream("b", working).addr+",Gold")
+		l.useTokens("plain: scopes: [gateway], labels: tier!=gold", "renamed: scopes: [gateway], labels: class!=gold")
+		l.start()
+		for range 2 {
+			assert.Equal(t, "a", l.exit("any:secret-plain"))
+		}
+		l.request(protocolHTTP, site, "any:secret-renamed").assertRefused(t, http.StatusServiceUnavailable, "no ready proxy")
+	})
+}
+
 func TestList_EditsKeepStateAndTunnels(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		a, dead := l.upstream("a", working), l.upstream("dead", nil)

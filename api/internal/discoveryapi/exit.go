@@ -180,7 +180,7 @@ func (r exitResolver) seesStatic(id string) bool {
 		return !r.grant.Restricted()
 	}
 	return slices.ContainsFunc(r.handler.List.Entries(), func(e proxylist.Entry) bool {
-		return e.ID == id && r.grant.Sees("", e.Labels)
+		return e.ID == id && r.handler.List.Allows(r.grant, e.Labels)
 	})
 }
 

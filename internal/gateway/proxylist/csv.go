@@ -9,73 +9,126 @@ import (
 	"strings"
 )
 
-// columnFields maps column names, without separators, to fields. Other columns become labels.
-var columnFields = map[string]string{
-	"host": "host", "hostname": "host", "ip": "host", "ipaddress": "host", "address": "host", "proxyaddress": "host",
-	"port": "port",
-	"user": "user", "username": "user", "login": "user",
-	"pass": "password", "password": "password",
-	"scheme": "scheme", "protocol": "scheme",
-}
+// columnSeparators are tried in this order. A space stands for any run of white space.
+const columnSeparators = ",;\t| "
 
-var columnSeparators = strings.NewReplacer(" ", "", "_", "", "-", "")
-
-// csvHeader describes the columns of a CSV list.
-type csvHeader struct {
-	names  []string
-	fields []string // "" for a label
-	scheme string   // for rows without one
-}
-
-// parseHeader reports false unless line names a host column and a port column.
-func parseHeader(line, scheme string) (csvHeader, bool) {
-	names, err := splitCSV(strings.ToLower(line))
-	h := csvHeader{names: names, scheme: scheme}
-	for _, name := range names {
-		h.fields = append(h.fields, columnFields[columnSeparators.Replace(name)])
-	}
-	return h, err == nil && slices.Contains(h.fields, "host") && slices.Contains(h.fields, "port")
-}
-
-func (h csvHeader) parseRow(line string) (Entry, error) {
-	cells, err := splitCSV(line)
-	if err != nil {
-		return Entry{}, err
-	}
-	if len(cells) != len(h.names) {
-		return Entry{}, fmt.Errorf("the row has %d columns, but the header has %d", len(cells), len(h.names))
-	}
-	values, labels := map[string]string{}, map[string]string{}
-	for i, cell := range cells {
-		if field := h.fields[i]; field != "" {
-			values[field] = cmp.Or(values[field], cell)
-		} else if h.names[i] != "" && cell != "" {
-			labels[h.names[i]] = cell
+// splitCells reads one line at a time, so that an open quote cannot swallow the following rows.
+func splitCells(line string, separator rune) (cells []string, err error) {
+	switch {
+	case strings.Contains(line, `"`):
+		reader := csv.NewReader(strings.NewReader(line))
+		reader.Comma, reader.TrimLeadingSpace = separator, separator != '\t' // trimming would drop empty cells
+		if cells, err = reader.Read(); err != nil {
+			return nil, errors.New("the row has a misplaced quote; quote the whole cell and double the quotes inside it")
 		}
+	case separator == ' ':
+		cells = strings.Fields(line)
+	default:
+		cells = strings.Split(line, string(separator))
 	}
-	scheme, err := parseScheme(cmp.Or(values["scheme"], h.scheme))
+	for i := range cells {
+		cells[i] = trim(cells[i])
+	}
+	return cells, nil
+}
+
+// isRow reports whether line has an address in the columns where h expects one.
+func (p parser) isRow(h *header, line string) bool {
+	cells, err := splitCells(line, h.separator)
+	if err != nil {
+		cells = strings.Split(line, string(h.separator))
+	}
+	host, port := h.column(roleHost), h.column(rolePort)
+	if len(cells) <= max(host, port, 1) {
+		return false
+	}
+	if port < 0 {
+		_, err = p.parseLine(cells[host])
+	} else {
+		_, err = parseAddress(bracketed(cells[host]), cells[port])
+	}
+	return err == nil
+}
+
+// parseRow parses a line below a header. The entry has no ID.
+func (p parser) parseRow(h *header, line string) (Entry, error) {
+	cells, err := splitCells(line, h.separator)
 	if err != nil {
 		return Entry{}, err
 	}
-	f := fields{host: values["host"], port: values["port"], user: values["user"], password: values["password"]}
-	if unbracketedIPv6(f.host) {
-		f.host = "[" + f.host + "]"
+	values, labels, err := h.sortCells(cells)
+	if err != nil {
+		return Entry{}, err
 	}
-	e, err := f.entry(scheme)
-	e.Region, e.Labels = cmp.Or(labels["region"], labels["country"]), labels
+	if p.scheme, err = parseScheme(cmp.Or(values[roleScheme], schemeOfType(labels), h.scheme)); err != nil {
+		return Entry{}, err
+	}
+	f := fields{
+		host: bracketed(values[roleHost]), port: values[rolePort],
+		user: values[roleUser], password: dropLink(values[rolePassword]),
+	}
+	if err := checkLoginText(f.user + f.password); err != nil {
+		return Entry{}, err
+	}
+	var e Entry
+	if h.has(rolePort) {
+		e, err = f.entry(p.scheme)
+	} else {
+		e, err = p.parseAddressCell(f)
+	}
+	e.Region, e.Labels = cmp.Or(labels.get("region"), labels.get("country"), labels.get("countrycode")), labels
 	return e, err
 }
 
-// splitCSV reads one line at a time, so that an open quote cannot swallow the following rows.
-func splitCSV(line string) ([]string, error) {
-	reader := csv.NewReader(strings.NewReader(line))
-	reader.TrimLeadingSpace = true
-	cells, err := reader.Read()
-	if err != nil {
-		return nil, errors.New("the row has a misplaced quote; quote the whole cell and double the quotes inside it")
+// sortCells returns a row's value for each role, and its labels.
+func (h *header) sortCells(cells []string) (values [roleCount]string, labels *Labels, err error) {
+	if len(cells) != len(h.names) {
+		return values, nil, fmt.Errorf("the row has %d columns, but the header has %d; give it one cell for each, "+
+			"and quote a cell that contains the separator", len(cells), len(h.names))
 	}
-	for i := range cells {
-		cells[i] = strings.TrimSpace(cells[i])
+	labelCells := make([]string, 0, len(h.labels))
+	for i, cell := range cells {
+		switch r := h.roles[i]; {
+		case r == roleLabel:
+			labelCells = append(labelCells, cell)
+		case values[r] == "":
+			values[r] = cell
+		case r != roleHost && cell != "" && cell != values[r]: // header.check covers the host
+			return values, nil, fmt.Errorf("columns %d and %d have the same meaning, but differ; rename one in the header",
+				h.column(r)+1, i+1)
+		}
 	}
-	return cells, nil
+	return values, newLabels(h.labels, labelCells), nil
+}
+
+// parseAddressCell parses a row whose host cell holds a whole line, such as host:port or a URL.
+func (p parser) parseAddressCell(f fields) (Entry, error) {
+	e, err := p.parseLine(f.host)
+	switch {
+	case err != nil || f.user+f.password == "":
+		return e, err
+	case e.User+e.Password != "" && (e.User != f.user || e.Password != f.password):
+		return Entry{}, errors.New("the row has two different logins; remove one")
+	}
+	e.User, e.Password = f.user, f.password
+	return e, e.validateLogin()
+}
+
+// schemeOfType reads a column that holds the protocol in some exports, and a word such as
+// "residential" in others. It ignores HTTPS, which there usually means a plain proxy that can tunnel.
+func schemeOfType(labels *Labels) string {
+	for _, column := range []string{"type", "proxytype", "proto", "protocols"} {
+		value := fold(labels.get(column))
+		if slices.Contains([]string{schemeHTTP, "socks", "socks4", "socks4a", schemeSOCKS, "socks5h"}, value) {
+			return value
+		}
+	}
+	return ""
+}
+
+func bracketed(host string) string {
+	if isIPv6(host) {
+		return "[" + host + "]"
+	}
+	return host
 }

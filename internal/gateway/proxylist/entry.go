@@ -1,4 +1,4 @@
-// Package proxylist reads a file of upstream proxies in the formats that vendors export.
+// Package proxylist reads a list of upstream proxies in the formats that vendors export.
 // No error or log line quotes the file, because any part of a malformed line may be a password.
 package proxylist
 
@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"golang.org/x/crypto/argon2"
 
@@ -26,6 +27,12 @@ const (
 // maxSOCKSLogin is the limit of RFC 1929 for the user and for the password.
 const maxSOCKSLogin = 255
 
+const (
+	schemeHTTP  = "http"
+	schemeHTTPS = "https"
+	schemeSOCKS = "socks5"
+)
+
 var errScheme = errors.New("the scheme is not supported; use http, https or socks5")
 
 // Entry is one upstream proxy.
@@ -35,7 +42,7 @@ type Entry struct {
 	Addr           string // host:port
 	User, Password string
 	Region         string
-	Labels         map[string]string
+	Labels         *Labels // nil without label columns
 }
 
 // String returns the ID, so that printing an entry does not reveal its login.
@@ -43,6 +50,10 @@ func (e Entry) String() string { return e.ID }
 
 // LogValue implements slog.LogValuer.
 func (e Entry) LogValue() slog.Value { return slog.StringValue(e.ID) }
+
+func (e Entry) equal(other Entry) bool {
+	return e.identity() == other.identity() && e.Labels.equal(other.Labels) // the other fields follow from these
+}
 
 // identity holds the fields that make entries distinct.
 type identity struct{ scheme, addr, user, password string }
@@ -64,20 +75,40 @@ func (e Entry) validateLogin() error {
 	switch {
 	case strings.ContainsFunc(e.User+e.Password, unicode.IsControl):
 		return errors.New("the login contains a control character; remove it")
-	case e.Scheme == "socks5" && max(len(e.User), len(e.Password)) > maxSOCKSLogin:
+	case e.Scheme == schemeSOCKS && max(len(e.User), len(e.Password)) > maxSOCKSLogin:
 		return fmt.Errorf("the user or password is too long; SOCKS5 allows %d bytes", maxSOCKSLogin)
-	case e.Scheme != "socks5" && strings.Contains(e.User, ":"):
+	case e.Scheme != schemeSOCKS && strings.Contains(e.User, ":"):
 		return errors.New("the user contains a colon, which HTTP Basic authentication cannot send")
 	}
 	return nil
 }
 
+// checkLoginText rejects text from which the bytes of a login cannot be known. It runs before
+// percent-decoding, because an escape states its byte.
+func checkLoginText(text string) error {
+	switch {
+	case strings.Contains(text, "\x00"):
+		return errors.New("the line is UTF-16, but the file starts as UTF-8; save all of it as UTF-8")
+	case strings.ContainsRune(text, utf8.RuneError): // also matches invalid UTF-8
+		return errors.New("the line is not valid UTF-8, so its login is uncertain; save the file as UTF-8, " +
+			"or write the proxy as a URL with escapes such as %E4")
+	case strings.ContainsFunc(text, isInvisible):
+		return errors.New("the line contains an invisible character; type it again")
+	case strings.Contains(text, "://"):
+		return errors.New("the line contains a second URL; put one proxy on each line, " +
+			"and a change-IP link last, in square brackets")
+	}
+	return nil
+}
+
 func parseScheme(text string) (string, error) {
-	switch scheme := strings.ToLower(text); scheme {
-	case "http", "https", "socks5":
-		return scheme, nil
-	case "socks5h":
-		return "socks5", nil
+	switch strings.ToLower(text) {
+	case schemeHTTP:
+		return schemeHTTP, nil
+	case schemeHTTPS:
+		return schemeHTTPS, nil
+	case schemeSOCKS, "socks5h":
+		return schemeSOCKS, nil
 	}
 	return "", errScheme
 }

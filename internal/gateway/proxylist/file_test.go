@@ -2,6 +2,7 @@ package proxylist
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"log/slog"
 	"os"
@@ -31,10 +32,12 @@ func open(t testing.TB, text string) (*File, *bytes.Buffer) {
 	return f, &log
 }
 
+func pathOf(f *File) string { return f.source.(*diskSource).path }
+
 func reloadTwice(t *testing.T, f *File) (changed bool) {
 	t.Helper()
-	require.False(t, f.Reload(), "new content needs a second read")
-	return f.Reload()
+	require.False(t, f.Reload(t.Context()), "new content needs a second read")
+	return f.Reload(t.Context())
 }
 
 func gauges(t *testing.T, f *File) map[string]int {
@@ -74,7 +77,7 @@ func TestID_DiffersByPasswordAndSurvivesEdits(t *testing.T) {
 	before := f.Entries()
 	require.Len(t, before, 3)
 	require.Len(t, map[string]bool{before[0].ID: true, before[1].ID: true, before[2].ID: true}, 3)
-	write(t, f.path, fig+plum)
+	write(t, pathOf(f), fig+plum)
 	require.True(t, reloadTwice(t, f))
 	require.Equal(t, []Entry{before[2], before[0]}, f.Entries())
 	other, _ := open(t, pear)
@@ -99,8 +102,8 @@ func TestReload_KeepsPreviousListWhenFileIsUnusable(t *testing.T) {
 		"text error": {content("error:429"), "no line is valid"},
 		"empty":      {content(""), "lists no proxy"},
 		"header":     {content("ip,port\n"), "lists no proxy"},
-		"UTF-16":     {content("\xff\xfe1\x009\x00"), "save it as UTF-8"},
-		"too large":  {content(name + "\n" + strings.Repeat("#", maxFileBytes)), "8 MiB"},
+		"workbook":   {content("PK\x03\x04\x14\x00"), "save it as UTF-8"},
+		"too large":  {content(name + "\n" + strings.Repeat("#", maxFileBytes)), "32 MiB"},
 		"missing":    {func(string) error { return nil }, "no such file"},
 		"FIFO":       {func(path string) error { return syscall.Mkfifo(path, 0o600) }, "not a regular file"},
 	} {
@@ -108,8 +111,8 @@ func TestReload_KeepsPreviousListWhenFileIsUnusable(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				f, log := open(t, ip)
 				before := f.Entries()
-				require.NoError(t, os.Remove(f.path))
-				require.NoError(t, test.create(f.path))
+				require.NoError(t, os.Remove(pathOf(f)))
+				require.NoError(t, test.create(pathOf(f)))
 				for range 2 {
 					<-time.After(time.Minute)
 					require.False(t, reloadTwice(t, f))
@@ -119,11 +122,11 @@ func TestReload_KeepsPreviousListWhenFileIsUnusable(t *testing.T) {
 				require.Contains(t, log.String(), "age=1m0s")
 				require.NotContains(t, log.String(), "plum")
 				require.Equal(t, map[string]int{"entries": 1, "skipped_lines": 0, "age_seconds": 120, "error": 1}, gauges(t, f))
-				_, err := Open(f.path, Options{})
+				_, err := Open(pathOf(f), Options{})
 				require.ErrorContains(t, err, test.want)
 
-				require.NoError(t, os.RemoveAll(f.path))
-				write(t, f.path, ip)
+				require.NoError(t, os.RemoveAll(pathOf(f)))
+				write(t, pathOf(f), ip)
 				require.False(t, reloadTwice(t, f))
 				require.Equal(t, map[string]int{"entries": 1, "skipped_lines": 0, "age_seconds": 0, "error": 0}, gauges(t, f))
 			})
@@ -133,22 +136,22 @@ func TestReload_KeepsPreviousListWhenFileIsUnusable(t *testing.T) {
 
 func TestReload_NoticesEditsWithSameSizeAndTime(t *testing.T) {
 	f, _ := open(t, "192.0.2.9:80")
-	info, err := os.Stat(f.path)
+	info, err := os.Stat(pathOf(f))
 	require.NoError(t, err)
-	inPlace := func(text string) { write(t, f.path, text) }
+	inPlace := func(text string) { write(t, pathOf(f), text) }
 	rename := func(text string) {
-		write(t, f.path+".new", text)
-		require.NoError(t, os.Rename(f.path+".new", f.path))
+		write(t, pathOf(f)+".new", text)
+		require.NoError(t, os.Rename(pathOf(f)+".new", pathOf(f)))
 	}
 	symlink := func(text string) {
-		write(t, f.path+text, text)
-		require.NoError(t, os.Symlink(f.path+text, f.path+".new"))
-		require.NoError(t, os.Rename(f.path+".new", f.path))
+		write(t, pathOf(f)+text, text)
+		require.NoError(t, os.Symlink(pathOf(f)+text, pathOf(f)+".new"))
+		require.NoError(t, os.Rename(pathOf(f)+".new", pathOf(f)))
 	}
 	for i, edit := range []func(string){inPlace, rename, rename, symlink, symlink, inPlace} {
 		addr := fmt.Sprintf("192.0.2.%d:80", i)
 		edit(addr)
-		require.NoError(t, os.Chtimes(f.path, info.ModTime(), info.ModTime()))
+		require.NoError(t, os.Chtimes(pathOf(f), info.ModTime(), info.ModTime()))
 		require.True(t, reloadTwice(t, f), i)
 		require.Equal(t, addr, f.Entries()[0].Addr)
 	}
@@ -158,11 +161,11 @@ func TestReload_IgnoresHalfWrittenFile(t *testing.T) {
 	f, log := open(t, ip)
 	before := f.Entries()
 	for _, text := range []string{"", "192.0.2.9:80", ip, "192.0.2.9:80", "192.0.2.9:8080"} {
-		write(t, f.path, text)
-		require.False(t, f.Reload(), text)
+		write(t, pathOf(f), text)
+		require.False(t, f.Reload(t.Context()), text)
 		require.Equal(t, before, f.Entries())
 	}
-	require.True(t, f.Reload())
+	require.True(t, f.Reload(t.Context()))
 	require.Equal(t, "192.0.2.9:8080", f.Entries()[0].Addr)
 	require.NotContains(t, log.String(), "level=ERROR")
 }
@@ -170,12 +173,12 @@ func TestReload_IgnoresHalfWrittenFile(t *testing.T) {
 func TestReload_ReportsChangedLabels(t *testing.T) {
 	f, _ := open(t, "ip,port,team\n192.0.2.1,80,shop")
 	id := f.Entries()[0].ID
-	write(t, f.path, "ip,port,team\n192.0.2.1,80,news")
+	write(t, pathOf(f), "ip,port,team\n192.0.2.1,80,news")
 	require.True(t, reloadTwice(t, f))
 	require.Equal(t, id, f.Entries()[0].ID)
 }
 
-func largeList(login string) string {
+func tenThousand(login string) string {
 	var text strings.Builder
 	for i := range 10_000 {
 		fmt.Fprintf(&text, "gw.example.net:%d%s\n", i+1, login)
@@ -184,21 +187,40 @@ func largeList(login string) string {
 }
 
 func TestReload_DoesNotParseUnchangedFile(t *testing.T) {
-	f, _ := open(t, largeList(""))
+	f, _ := open(t, tenThousand(""))
 	require.Len(t, f.Entries(), 10_000)
-	require.Less(t, testing.AllocsPerRun(5, func() { f.Reload() }), 100.0)
+	require.Less(t, testing.AllocsPerRun(5, func() { f.Reload(t.Context()) }), 100.0)
+}
+
+func TestOpen_ServesSampleOfLargeListUntilReloaded(t *testing.T) {
+	f, _ := open(t, tenThousand(":ann:plum")+ip+":ann:plum")
+	sample := f.Entries()
+	require.False(t, f.Loaded())
+	require.Len(t, sample, 5001)
+	require.Equal(t, "static-ecd8c101ca6b70a4", sample[5000].ID, "the sample reaches the end of the file")
+
+	stopped, stop := context.WithCancel(t.Context())
+	stop()
+	require.False(t, f.Reload(stopped))
+	require.Zero(t, gauges(t, f)["error"])
+
+	require.True(t, f.Reload(t.Context()))
+	require.True(t, f.Loaded())
+	require.Len(t, f.Entries(), 10_001)
+	require.Equal(t, sample[1], f.Entries()[2])
+	require.NotEmpty(t, f.Entries()[1].ID)
 }
 
 func BenchmarkOpen(b *testing.B) {
-	text := largeList(":ann:plum")
+	text := tenThousand(":ann:plum")
 	for b.Loop() {
 		open(b, text)
 	}
 }
 
 func BenchmarkReload_Unchanged(b *testing.B) {
-	f, _ := open(b, largeList(":ann:plum"))
+	f, _ := open(b, tenThousand(":ann:plum"))
 	for b.Loop() {
-		f.Reload()
+		f.Reload(b.Context())
 	}
 }

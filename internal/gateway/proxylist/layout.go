@@ -10,6 +10,7 @@ import (
 type layout struct {
 	name    string
 	pattern *regexp.Regexp
+	marks   string // the punctuation that a matching line contains
 }
 
 var (
@@ -17,6 +18,7 @@ var (
 	urlLayout     = newLayout("user:password@host:port", `[^:]*`)
 	// tokenLayout is a URL without a password.
 	tokenLayout = newLayout("user@host:port", `[^:]+`)
+	commaLayout = newLayout("host,port,user,password", `[^,]*`)
 
 	allLayouts = []layout{
 		addressLayout,
@@ -25,7 +27,7 @@ var (
 		newLayout("user:password:host:port", `[^:]+`),
 		newLayout("host:port@user:password", `[^:]+`),
 		newLayout("host:port##user:password", `[^:]+`),
-		newLayout("host,port,user,password", `[^,]*`),
+		commaLayout,
 	}
 )
 
@@ -39,7 +41,8 @@ func newLayout(name, userPattern string) layout {
 	if strings.HasSuffix(name, "port") {
 		pattern += `/?;?`
 	}
-	return layout{name: name, pattern: regexp.MustCompile("^" + pattern + "$")}
+	marks := strings.NewReplacer("host", "", "port", "", "user", "", "password", "").Replace(name)
+	return layout{name: name, pattern: regexp.MustCompile("^" + pattern + "$"), marks: marks}
 }
 
 // layoutsFor returns the layouts that a format allows. A line without a login fits every format.
@@ -61,6 +64,10 @@ func layoutsFor(format string) ([]layout, error) {
 type fields struct{ layout, host, port, user, password string }
 
 func (l layout) split(line string) (fields, bool) {
+	// Matching is slow, and most layouts lack a character.
+	if strings.ContainsFunc(l.marks, func(mark rune) bool { return !strings.ContainsRune(line, mark) }) {
+		return fields{}, false
+	}
 	match := l.pattern.FindStringSubmatch(line)
 	if match == nil {
 		return fields{}, false

@@ -14,29 +14,52 @@ import (
 var (
 	schemePrefix = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9]*)://`)
 	threeFields  = regexp.MustCompile(`^(\[[^\]]+\]|[^:]+):\d+:[^:]*$`)
+	// nextProxy matches a line break that was lost or replaced, inside what looks like a password.
+	nextProxy = regexp.MustCompile(`([,;|]|\\n)[\w-]+(\.[\w-]+)+:\d+(:|$)|<br/?>`)
 )
 
-// parseLine parses a trimmed line that is neither a comment nor a CSV row. The entry has no ID.
+// parseLine parses a trimmed line that is neither a comment nor below a header. The entry has no ID.
 func (p parser) parseLine(line string) (Entry, error) {
-	if strings.ContainsFunc(line, unicode.IsSpace) {
-		return Entry{}, errors.New("the line contains a space; put one proxy on each line, and use %20 in a URL")
-	}
+	line = dropLink(line)
 	scheme, split := p.scheme, p.splitBare
-	if prefix := schemePrefix.FindStringSubmatch(line); prefix != nil {
+	prefix := schemePrefix.FindStringSubmatch(line)
+	if prefix != nil {
 		var err error
 		if scheme, err = parseScheme(prefix[1]); err != nil {
 			return Entry{}, err
 		}
 		line, split = line[len(prefix[0]):], p.splitAfterScheme
 	}
-	if unbracketedIPv6(line) {
-		return Entry{}, errors.New("the line is ambiguous; put an IPv6 address in brackets")
+	if err := checkLoginText(line); err != nil {
+		return Entry{}, err
 	}
-	f, err := split(line)
+	f, err := fields{}, checkSingleWord(line)
+	if err == nil {
+		f, err = split(line)
+	}
+	// The comma layout takes the rest of the line as the password, which is safe only on request.
+	if err != nil || f.layout == commaLayout.name && p.format == formatAuto {
+		if cells, separator := findColumns(line, prefix != nil); cells != nil {
+			f, err = p.readColumns(cells, separator)
+		}
+	}
 	if err != nil {
 		return Entry{}, err
 	}
+	if p.format == formatAuto && nextProxy.MatchString(f.password) {
+		return Entry{}, errors.New("the password runs into another proxy or an HTML tag; put one proxy on each line")
+	}
 	return f.entry(scheme)
+}
+
+func checkSingleWord(line string) error {
+	switch {
+	case strings.ContainsFunc(line, unicode.IsSpace):
+		return errors.New("the line contains a space; put one proxy on each line, and use %20 in a URL")
+	case unbracketedIPv6(line):
+		return errors.New("the line is ambiguous; put an IPv6 address in brackets")
+	}
+	return nil
 }
 
 func (f fields) entry(scheme string) (Entry, error) {
@@ -44,7 +67,8 @@ func (f fields) entry(scheme string) (Entry, error) {
 	if err != nil {
 		return Entry{}, err
 	}
-	e := Entry{Scheme: scheme, Addr: address.String(), User: f.user, Password: f.password}
+	// Copies keep the rest of a long line from staying in memory.
+	e := Entry{Scheme: scheme, Addr: address.String(), User: strings.Clone(f.user), Password: strings.Clone(f.password)}
 	return e, e.validateLogin()
 }
 
@@ -129,7 +153,10 @@ func fitting(layouts []layout, line string) ([]fields, error) {
 
 func unbracketedIPv6(line string) bool {
 	address := line[strings.LastIndexByte(line, '@')+1:]
-	whole, _ := netip.ParseAddr(address)
-	withoutPort, _ := netip.ParseAddr(address[:max(0, strings.LastIndexByte(address, ':'))])
-	return whole.Is6() || withoutPort.Is6()
+	return isIPv6(address) || isIPv6(address[:max(0, strings.LastIndexByte(address, ':'))])
+}
+
+func isIPv6(text string) bool {
+	ip, _ := netip.ParseAddr(text)
+	return ip.Is6()
 }

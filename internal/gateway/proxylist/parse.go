@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"iter"
-	"regexp"
-	"strings"
+	"slices"
 )
 
 const (
@@ -16,16 +14,13 @@ const (
 	maxReported = 20
 )
 
-// markup matches the start of HTML or JSON. An error page may mention an address on a line of its own.
-var markup = regexp.MustCompile(`^(<|\{|\[\s*([{"\]]|$))`)
-
 type parser struct {
 	scheme, format string
 	layouts        []layout
 }
 
 func newParser(opts Options) (parser, error) {
-	scheme, err := parseScheme(cmp.Or(opts.Scheme, "http"))
+	scheme, err := parseScheme(cmp.Or(opts.Scheme, schemeHTTP))
 	if err != nil {
 		return parser{}, fmt.Errorf("gateway.upstreamsScheme: %q: %w", opts.Scheme, err)
 	}
@@ -36,84 +31,123 @@ func newParser(opts Options) (parser, error) {
 	return p, nil
 }
 
-type badLine struct {
-	number int
-	err    error
-}
-
-// list is a parsed file.
-type list struct {
-	entries  []Entry
-	skipped  int
-	reported []badLine // the first maxReported skipped lines
-}
-
-func (l *list) skip(number int, err error) {
-	if l.skipped++; l.skipped <= maxReported {
-		l.reported = append(l.reported, badLine{number, err})
+// parse returns the distinct entries of a file, without IDs. It fails if there are none, or if the
+// file as a whole is ambiguous.
+func (p parser) parse(content []byte) (*list, error) {
+	text, err := decode(content)
+	if err != nil {
+		return nil, err
 	}
-}
-
-// parse returns the distinct entries of text, without IDs. It fails if there are none.
-func (p parser) parse(text string) (list, error) {
-	var l list
-	seen := map[identity]bool{}
-	parseLine := p.parseLine
-	first := true
-	for number, line := range contentLines(text) {
-		if first {
-			first = false
-			if err := checkFileType(line); err != nil {
-				return l, err
-			}
-			if header, ok := parseHeader(line, p.scheme); ok {
-				parseLine = header.parseRow
-				continue
-			}
-		}
-		if len(line) > maxLineBytes {
-			l.skip(number, fmt.Errorf("the line is longer than %d bytes; put one proxy on each line", maxLineBytes))
-		} else if e, err := parseLine(line); err != nil {
-			l.skip(number, err)
-		} else if !seen[e.identity()] {
-			seen[e.identity()] = true
-			l.entries = append(l.entries, e)
+	r := reader{parser: p, list: &list{index: map[identity]int{}}}
+	for number, line := range lines(text) {
+		if err := r.read(number, unwrap(line)); err != nil {
+			return nil, err
 		}
 	}
-	return l, l.requireEntries()
+	if err := r.list.requireEntries(); err != nil {
+		return nil, err
+	}
+	if err := r.checkPasswords(); err != nil {
+		return nil, err
+	}
+	return r.list, nil
 }
 
-func checkFileType(firstLine string) error {
-	switch {
-	case markup.MatchString(firstLine):
-		return errors.New("the file holds HTML or JSON; export the list as text or CSV")
-	case strings.Contains(firstLine, "\x00"):
-		return errors.New("the file is binary or UTF-16; save it as UTF-8 text")
+// reader holds what the earlier lines of a file say about the later ones.
+type reader struct {
+	parser
+	list    *list
+	header  *header // nil above the first header
+	started bool    // a line other than a comment has been read
+	hasRows bool    // a header has applied to a line
+
+	unknownHeader int // the number of a line for which isUnknownHeader holds, or 0
+}
+
+// read takes one line. An error rejects the whole file.
+func (r *reader) read(number int, line string) error {
+	trimmed := trim(line)
+	if isFiller(trimmed) {
+		return nil
+	}
+	if trimmed[0] == '#' {
+		r.takeHeader(trimmed)
+		return nil
+	}
+	if !r.started {
+		r.started = true
+		if err := checkFileType(trimmed); err != nil {
+			return err
+		}
+	}
+	e, err := r.parseEntry(line)
+	if err == nil {
+		r.list.add(e)
+	} else {
+		r.readNonEntry(number, line, err)
 	}
 	return nil
 }
 
-func (l *list) requireEntries() error {
-	switch {
-	case len(l.entries) > 0:
-		return nil
-	case l.skipped > 0:
-		return fmt.Errorf("no line is valid; line %d: %w", l.reported[0].number, l.reported[0].err)
+func (r *reader) parseEntry(line string) (Entry, error) {
+	if len(line) > maxLineBytes {
+		return Entry{}, fmt.Errorf("the line is longer than %d bytes; put one proxy on each line", maxLineBytes)
 	}
-	return errors.New("the file lists no proxy; add a line such as http://user:password@host:port")
+	h := r.header
+	if h == nil || h.tentative && !r.isRow(h, line) {
+		if r.unknownHeader > 0 && hasLoginColumns(line) {
+			return Entry{}, fmt.Errorf("the header on line %d names no host and port column; call them host and port",
+				r.unknownHeader)
+		}
+		return r.parseLine(trim(line))
+	}
+	if h.problem != nil {
+		return Entry{}, h.problem
+	}
+	r.hasRows = true
+	return r.parseRow(h, line)
 }
 
-// contentLines yields trimmed lines with their numbers, except blank lines and comments.
-func contentLines(text string) iter.Seq2[int, string] {
-	return func(yield func(int, string) bool) {
-		number := 0
-		for line := range strings.Lines(text) {
-			number++
-			// Concatenated exports have a byte order mark on later lines too.
-			line = strings.TrimSpace(strings.TrimPrefix(line, "\ufeff"))
-			if line != "" && line[0] != '#' && !yield(number, line) {
-				return
-			}
-		}
+// readNonEntry takes a header, or skips the line.
+func (r *reader) readNonEntry(number int, line string, reason error) {
+	aboveEntries := len(r.list.entries) == 0
+	isHeader := r.takeHeader(line)
+	if aboveEntries && r.format == formatAuto && isUnknownHeader(line) {
+		r.unknownHeader = number
 	}
+	switch {
+	case !isHeader:
+		r.list.skip(number, reason)
+	case aboveEntries:
+		r.list.skipped, r.list.reported = 0, nil // those lines were titles
+	}
+}
+
+// takeHeader reports whether line is a header, and applies it to the following lines. Concatenated
+// exports have several.
+func (r *reader) takeHeader(line string) bool {
+	if len(line) > maxLineBytes {
+		return false
+	}
+	h := findHeader(line, r.scheme)
+	switch {
+	case h == nil || !h.replaces(r.header):
+		return false
+	case h.tentative && h.repeatsLayout():
+		r.header = nil
+	default:
+		r.header, h.problem = h, h.check()
+	}
+	return true
+}
+
+// checkPasswords detects a further column in a file without a header. One password may end in :DE
+// by chance, but not all of them.
+func (r *reader) checkPasswords() error {
+	ordinary := func(e Entry) bool { return e.Password != "" && !extraColumn.MatchString(e.Password) }
+	if r.hasRows || r.format != formatAuto || r.list.logins() == 0 || slices.ContainsFunc(r.list.entries, ordinary) {
+		return nil
+	}
+	return errors.New("every password seems to end in a further column, such as a country; add a first line that " +
+		"names the columns, or set gateway.upstreamsFormat if the passwords are right")
 }

@@ -57,11 +57,11 @@ var validLines = map[string]identity{
 	"ann:plum@squid:3128":                       {"http", "squid:3128", "ann", "plum"},
 }
 
-func parseText(t *testing.T, opts Options, text string) (list, error) {
+func parseText(t *testing.T, opts Options, text string) (*list, error) {
 	t.Helper()
 	p, err := newParser(opts)
 	require.NoError(t, err)
-	return p.parse(text)
+	return p.parse([]byte(text))
 }
 
 func parseOne(t *testing.T, opts Options, text string) identity {
@@ -131,7 +131,7 @@ func TestParse_ReadsCSVByColumnName(t *testing.T) {
 	require.Equal(t, 2, l.skipped)
 	require.Equal(t, []Entry{{
 		Scheme: "http", Addr: ipv6, User: "ann", Password: "pl,um", Region: "US",
-		Labels: map[string]string{"country": "US", "city": "New York"},
+		Labels: newLabels([]string{"country", "city", "asn"}, []string{"US", "New York", ""}),
 	}}, l.entries)
 	require.Equal(t, identity{"socks5", ip, "ann", "plum"},
 		parseOne(t, Options{}, "Password, User Name, Protocol, Port, Host\nplum, ann, SOCKS5, 8080, 192.0.2.1"))
@@ -149,6 +149,9 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		l, err := parseText(t, Options{}, text)
 		require.NotContains(t, fmt.Sprint(err), "plum")
+		if err != nil {
+			return
+		}
 		// Every entry can be written as a URL, which is what the errors advise.
 		for _, e := range l.entries {
 			line := e.Scheme + "://" + url.UserPassword(e.User, e.Password).String() + "@" + e.Addr
