@@ -28,7 +28,7 @@ const (
 	RoleOutside Role = "outside"
 )
 
-// Config is a worker's configuration. It contains paths to credentials, but no secrets.
+// Config is a worker's configuration. It contains paths to credentials; its only secret is a Secret.
 type Config struct {
 	Installation string // DNS label; one per Temporal namespace; empty if Standalone
 	Roles        []Role // sorted, at least one
@@ -196,10 +196,10 @@ const (
 // HasRole reports whether the process has role r.
 func (c Config) HasRole(r Role) bool { return slices.Contains(c.Roles, r) }
 
-// Standalone reports whether the process is a gateway that serves an upstreams file without
+// Standalone reports whether the process is a gateway that serves an upstream list without
 // Temporal.
 func (c Config) Standalone() bool {
-	return slices.Equal(c.Roles, []Role{RoleGateway}) && c.Installation == "" && c.Gateway.UpstreamsFile != ""
+	return slices.Equal(c.Roles, []Role{RoleGateway}) && c.Installation == "" && c.Gateway.hasUpstreams()
 }
 
 // RoleNames returns the roles separated by commas.

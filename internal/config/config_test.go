@@ -41,6 +41,7 @@ func TestLoad_Defaults(t *testing.T) {
 			Listen: config.Listen{Host: "127.0.0.1", Port: 8888}, UpstreamsScheme: "http", MaxHeaderBytes: 64 << 10,
 			HeaderTimeout: 10 * time.Second, IdleTimeout: 5 * time.Minute, SessionTimeout: 30 * time.Minute,
 			WakeTimeout: 30 * time.Second, MaxStale: time.Hour, ShutdownGrace: 30 * time.Second,
+			AttemptTimeout: 10 * time.Second, UpstreamsRefresh: 5 * time.Minute,
 		},
 		Metrics:    config.Listen{Host: "127.0.0.1", Port: 9464},
 		Echo:       config.Echo{Port: 8443},
@@ -78,7 +79,7 @@ gateway:
    upstreamsFormat: "host:port:user:password", sources: [10.0.0.0/8=a, "fd00::/8=b"], allowPrivateTargets: true,
    accessLog: true, maxConnections: 11, maxConnectionsPerToken: 12, maxSessions: 13, maxHeaderBytes: 2048,
    siteRate: 0.5, headerTimeout: 1s, idleTimeout: 2s, sessionTimeout: 3s, maxStale: 4m, shutdownGrace: 5s,
-   wakeTimeout: 6s}
+   wakeTimeout: 6s, attemptTimeout: 7s, upstreamsRefresh: 8m}
 metrics: {port: 2}
 echo: {port: 4, certificate: /run/echo.pem}
 health: {target: "probe.example:8443"}
@@ -116,7 +117,7 @@ func TestLoad_ReadsEveryFileKey(t *testing.T) {
 			AllowPrivateTargets: true, AccessLog: true, MaxConnections: 11, MaxConnectionsPerToken: 12, MaxSessions: 13,
 			MaxHeaderBytes: 2048, SiteRate: 0.5, HeaderTimeout: time.Second, IdleTimeout: 2 * time.Second,
 			SessionTimeout: 3 * time.Second, MaxStale: 4 * time.Minute, ShutdownGrace: 5 * time.Second,
-			WakeTimeout: 6 * time.Second,
+			WakeTimeout: 6 * time.Second, AttemptTimeout: 7 * time.Second, UpstreamsRefresh: 8 * time.Minute,
 		},
 		Metrics: config.Listen{Host: "127.0.0.1", Port: 2},
 		Echo:    config.Echo{Port: 4, Certificate: "/run/echo.pem"},

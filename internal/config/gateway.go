@@ -15,10 +15,12 @@ type Gateway struct {
 	Listen
 	TLS TLS
 	URL string // optional; how clients reach the gateway
-	// UpstreamsFile optionally lists proxies outside the fleet.
-	UpstreamsFile   string
-	UpstreamsScheme string
-	UpstreamsFormat string // empty detects the layout of each line
+	// UpstreamsFile or UpstreamsURL optionally lists proxies outside the fleet.
+	UpstreamsFile    string
+	UpstreamsURL     Secret
+	UpstreamsRefresh time.Duration // between downloads
+	UpstreamsScheme  string
+	UpstreamsFormat  string // empty detects the layout of each line
 
 	Sources             []Source
 	AllowPrivateTargets bool
@@ -53,7 +55,7 @@ const (
 )
 
 func (g Gateway) validate(tokensFile string) error {
-	errs := []error{g.TLS.validate("gateway.tls")}
+	errs := []error{g.TLS.validate("gateway.tls"), g.validateUpstreams()}
 	if tokensFile == "" && !isLoopback(g.Host) {
 		errs = append(errs, fmt.Errorf("gateway.host: %q is not a loopback address and needs api.tokensFile: "+
 			"without tokens the gateway would be an open proxy", g.Host))
@@ -87,21 +89,6 @@ func gatewaySettings() []setting {
 		{
 			"gateway.tls.key", "gateway-tls-key", "", "PEM private key for gateway.tls.certificate",
 			func(c *Config, v string) error { c.Gateway.TLS.Key = v; return nil },
-		},
-		{
-			"gateway.upstreamsFile", "gateway-upstreams-file", "", "file of proxies outside the fleet, one per line, " +
-				"reloaded on change; without installation, the gateway uses only these and needs no Temporal",
-			func(c *Config, v string) error { c.Gateway.UpstreamsFile = v; return nil },
-		},
-		{
-			"gateway.upstreamsScheme", "gateway-upstreams-scheme", "http", "scheme of upstreams that name none: " +
-				"http, https or socks5",
-			func(c *Config, v string) error { c.Gateway.UpstreamsScheme = strings.ToLower(v); return nil },
-		},
-		{
-			"gateway.upstreamsFormat", "gateway-upstreams-format", "", "layout of the upstreams file's lines, such as " +
-				"host:port:user:password; unset detects it",
-			func(c *Config, v string) error { c.Gateway.UpstreamsFormat = v; return nil },
 		},
 		{
 			keySources, "gateway-sources", "", "comma-separated CIDR=TOKEN_NAME; clients in that network " +

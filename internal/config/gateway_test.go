@@ -1,8 +1,11 @@
 package config_test
 
 import (
+	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -59,5 +62,31 @@ func TestLoad_RejectsInvalidGatewaySettings(t *testing.T) {
 		_, err := load(t, "{installation: dev, roles: [gateway]}", environ, nil)
 		require.ErrorContains(t, err, want)
 		require.NotContains(t, err.Error(), "s3nt1nel", "the name may be a pasted token")
+	}
+}
+
+func TestLoad_UpstreamsURLIsSecret(t *testing.T) {
+	t.Parallel()
+	const variable, url = "EGRESSFLEET_GATEWAY_UPSTREAMS_URL=", "https://vendor.test/list?key=s3nt1nel"
+	got, err := load(t, "roles: [gateway]", []string{variable + url + "\n"}, nil)
+	require.NoError(t, err)
+	require.True(t, got.Standalone())
+	require.Equal(t, url, string(got.Gateway.UpstreamsURL))
+	require.Equal(t, 5*time.Minute, got.Gateway.UpstreamsRefresh)
+	encoded, err := json.Marshal(got.Gateway)
+	require.NoError(t, err)
+	require.NotContains(t, fmt.Sprintf("%v %+v %#v %s", got, got.Gateway, got, encoded), "s3nt1nel")
+
+	for text, want := range map[string]string{
+		"upstreamsURL: 'vendor.test/s3nt1nel'":           "gateway.upstreamsURL: is not an http or https URL",
+		"upstreamsURL: 'https://vendor.test/%zs3nt1nel'": "gateway.upstreamsURL: is not an http or https URL",
+		"upstreamsURL: ['URL']":                          "gateway.upstreamsURL",
+		"upstreamsFile: 'URL'":                           "set gateway.upstreamsURL instead",
+		"upstreamsURL: 'URL', upstreamsFile: list":       "set only one",
+		"upstreamsURL: 'URL', upstreamsRefresh: 9s":      "at least 10s",
+	} {
+		_, err := load(t, "{roles: [gateway], gateway: {"+strings.Replace(text, "'URL'", "'"+url+"'", 1)+"}}", nil, nil)
+		require.ErrorContains(t, err, want, text)
+		require.NotContains(t, err.Error(), "s3nt1nel")
 	}
 }

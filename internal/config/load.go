@@ -151,8 +151,9 @@ func (l *layers) config() (Config, error) {
 func missingInstallation(c Config) error {
 	text := `installation: is required: a DNS label that names this installation, such as "prod" ` +
 		"(--installation, " + EnvPrefix + "INSTALLATION, or the configuration file)"
-	if c.HasRole(RoleGateway) || c.Gateway.UpstreamsFile != "" {
-		text += "; to serve a proxy list without Temporal, use only --role gateway and --gateway-upstreams-file"
+	if c.HasRole(RoleGateway) || c.Gateway.hasUpstreams() {
+		text += "; to serve a proxy list without Temporal, use only --role gateway and --gateway-upstreams-file " +
+			"or " + EnvPrefix + "GATEWAY_UPSTREAMS_URL"
 	}
 	return errors.New(text)
 }

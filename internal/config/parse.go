@@ -83,10 +83,12 @@ func setBool(dst *bool, text string) error {
 // minInterval prevents busy polling of backends.
 const minInterval = time.Second
 
-func setInterval(dst *time.Duration, text string) error {
+func setInterval(dst *time.Duration, text string) error { return setAtLeast(dst, text, minInterval) }
+
+func setAtLeast(dst *time.Duration, text string, lower time.Duration) error {
 	d, ok := document.ParseDuration(text)
-	if !ok || d < minInterval {
-		return fmt.Errorf("%q is not a duration of at least %s, such as 2m", text, minInterval)
+	if !ok || d < lower {
+		return fmt.Errorf("%q is not a duration of at least %s, such as 2m", text, lower)
 	}
 	*dst = d
 	return nil

@@ -45,16 +45,19 @@ type setting struct {
 // env returns the variable of a setting: EGRESSFLEET_API_PORT for "api.port".
 func (s setting) env() string {
 	var b strings.Builder
+	inCapitals := false // URL is one word
 	for _, r := range s.key {
+		isCapital := r >= 'A' && r <= 'Z'
 		switch {
 		case r == '.':
 			b.WriteByte('_')
-		case r >= 'A' && r <= 'Z':
+		case isCapital && !inCapitals:
 			b.WriteByte('_')
 			b.WriteRune(r)
 		default:
 			b.WriteRune(r)
 		}
+		inCapitals = isCapital
 	}
 	return EnvPrefix + strings.ToUpper(b.String())
 }
@@ -64,7 +67,7 @@ func settings() []setting {
 	all := slices.Concat(
 		apiSettings(), addressSettings(), processSettings(), capacitySettings(), deploymentSettings(), sweepSettings(),
 		codecSettings(), feedbackSettings(), gatewaySettings(), gatewayLimitSettings(),
-		gatewayTimeoutSettings(),
+		gatewayTimeoutSettings(), upstreamsSettings(),
 	)
 	slices.SortFunc(all, func(a, b setting) int { return strings.Compare(a.key, b.key) })
 	return all
@@ -146,7 +149,7 @@ func processSettings() []setting {
 	return []setting{
 		{
 			"installation", "installation", "", "name of the installation, a DNS label, one per Temporal namespace; " +
-				"required unless a gateway serves only gateway.upstreamsFile",
+				"required unless a gateway serves only an upstream list",
 			func(c *Config, v string) error { return setLabel(&c.Installation, v) },
 		},
 		{

@@ -16,14 +16,15 @@ import (
 )
 
 // readUpstreams loads the optional list of proxies outside the fleet.
-func (p *process) readUpstreams(context.Context) (err error) {
+func (p *process) readUpstreams(ctx context.Context) (err error) {
 	cfg := p.cfg.Gateway
-	if cfg.UpstreamsFile == "" {
-		return nil
+	options := proxylist.Options{Scheme: cfg.UpstreamsScheme, Format: cfg.UpstreamsFormat, Logger: p.log}
+	switch {
+	case cfg.UpstreamsFile != "":
+		p.upstreams, err = proxylist.Open(cfg.UpstreamsFile, options) //nolint:contextcheck // reads a local file
+	case cfg.UpstreamsURL != "":
+		p.upstreams, err = proxylist.OpenURL(ctx, string(cfg.UpstreamsURL), cfg.UpstreamsRefresh, options)
 	}
-	p.upstreams, err = proxylist.Open(cfg.UpstreamsFile, proxylist.Options{
-		Scheme: cfg.UpstreamsScheme, Format: cfg.UpstreamsFormat, Logger: p.log,
-	})
 	if err != nil {
 		return usageError{err}
 	}

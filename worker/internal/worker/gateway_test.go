@@ -115,6 +115,21 @@ func TestGatewayRole_ServesListWhileWaitingForTemporal(t *testing.T) {
 	require.Equal(t, http.StatusServiceUnavailable, get(t, "http://"+cfg.Metrics.Address()+"/readyz"))
 }
 
+func TestGatewayRole_IsReadyOnlyWithDownloadedList(t *testing.T) {
+	t.Parallel()
+	vendor := httptest.NewServer(http.FileServer(http.Dir(filepath.Dir(upstreamsFile(t)))))
+	t.Cleanup(vendor.Close)
+	for path, want := range map[string]int{"/file": http.StatusOK, "/missing": http.StatusServiceUnavailable} {
+		cfg := gatewayConfig(t)
+		cfg.Installation, cfg.Gateway.UpstreamsURL = "", config.Secret(vendor.URL+path+"?key=s3nt1nel")
+		out := runGateway(t, cfg)
+		fleettest.Eventually(t, func() bool { return strings.Contains(out.String(), "egressfleet is up") })
+		require.Equal(t, want, proxyStatus(t, "http://"+cfg.Gateway.Address(), nil))
+		require.Equal(t, want, get(t, "http://"+cfg.Metrics.Address()+"/readyz"))
+		require.NotContains(t, out.String(), "s3nt1nel")
+	}
+}
+
 func TestGatewayRole_RequiresToken(t *testing.T) {
 	t.Parallel()
 	cfg := gatewayConfig(t)
