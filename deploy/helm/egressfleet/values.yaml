@@ -54,6 +54,9 @@ gateway:
   upstreamsFile: # optional Secret with bought proxies; see docs/guides/proxy-lists.md
     secret: ""
     key: proxies.txt
+  upstreamsURL: # instead of upstreamsFile: a Secret with the URL from which to download the list
+    secret: ""
+    key: url
   tls:
     secret: "" # Secret of type kubernetes.io/tls; if empty, tokens cross the network unencrypted
   preStopSeconds: 10 # how long a terminating Pod still accepts connections; needs Kubernetes 1.30

@@ -90,6 +90,29 @@ func TestGateway_ObjectsSelectItsPods(t *testing.T) {
 	require.ElementsMatch(t, []string{"gateway", "metrics"}, served)
 }
 
+func TestGateway_TakesListURLFromSecret(t *testing.T) {
+	t.Parallel()
+	objects := render(t, "together", "--set", "gateway.enabled=true,gateway.upstreamsURL.secret=vendor")
+	secret := corev1.LocalObjectReference{Name: "vendor"}
+	want := corev1.EnvVar{Name: "EGRESSFLEET_GATEWAY_UPSTREAMS_URL", ValueFrom: &corev1.EnvVarSource{
+		SecretKeyRef: &corev1.SecretKeySelector{LocalObjectReference: secret, Key: "url"},
+	}}
+	for _, d := range objectsOfKind[appsv1.Deployment](t, objects, "Deployment") {
+		if env := d.Spec.Template.Spec.Containers[0].Env; strings.HasSuffix(d.Name, "-gateway") {
+			require.Contains(t, env, want)
+		} else {
+			require.NotContains(t, env, want)
+		}
+	}
+	for set, message := range map[string]string{
+		"config.gateway.upstreamsURL=https://vendor.test": "ConfigMap",
+		"gateway.upstreamsURL.secret=vendor":              "set only one",
+	} {
+		_, err := helm(t, "template", "everything", "-f", valueFiles(t)["everything"], "--set", set)
+		require.ErrorContains(t, err, message)
+	}
+}
+
 func TestGateway_OmitsFieldsThatClusterWouldReject(t *testing.T) {
 	t.Parallel()
 	for _, arg := range []string{"--kube-version=v1.29.9", "--set=gateway.preStopSeconds=0"} {

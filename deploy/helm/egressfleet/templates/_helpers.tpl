@@ -78,8 +78,14 @@ api:
 {{- if .Values.api.tls.secret }}
   tls: {certificate: /etc/egressfleet/api-tls/tls.crt, key: /etc/egressfleet/api-tls/tls.key}
 {{- end }}
+{{- if or ((.Values.config).gateway).upstreamsURL (get (.Values.config | default dict) "gateway.upstreamsURL") }}
+{{- fail "config.gateway.upstreamsURL would put a secret in a ConfigMap; name a Secret in gateway.upstreamsURL.secret" }}
+{{- end }}
 {{- if (.Values.gateway).enabled }}
 {{- with .Values.gateway }}
+{{- if and .upstreamsFile.secret (.upstreamsURL).secret }}
+{{- fail "gateway.upstreamsURL.secret conflicts with gateway.upstreamsFile.secret; set only one" }}
+{{- end }}
 gateway:
   host: "0.0.0.0"
   port: {{ .port }}

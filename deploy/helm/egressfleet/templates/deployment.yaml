@@ -83,6 +83,13 @@ spec:
             # Other roles have no backend credentials, so they cannot load this file.
             - {name: EGRESSFLEET_PROVIDERS_FILE, value: /etc/egressfleet/config/providers.yaml}
             {{- end }}
+            {{- if and $part.gateway ((.Values.gateway).upstreamsURL).secret }}
+            - name: EGRESSFLEET_GATEWAY_UPSTREAMS_URL
+              valueFrom:
+                secretKeyRef:
+                  name: {{ .Values.gateway.upstreamsURL.secret | quote }}
+                  key: {{ .Values.gateway.upstreamsURL.key | default "url" | quote }}
+            {{- end }}
             {{- include "egressfleet.temporal" . | nindent 12 }}
             {{- with .Values.env }}
             {{- toYaml . | nindent 12 }}
