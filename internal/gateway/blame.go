@@ -15,7 +15,8 @@ const (
 // isOwnFault reports whether m would have failed a request for any site. Some proxies refuse a single
 // site by demanding a login, so a refused login is not enough if it last worked for another site.
 func isOwnFault(m *member, d destination, failure *proxyError) bool {
-	return failure.fault == faultUpstream && !(failure.loginRefused && m.lastServedOtherThan(d.site))
+	mayRefuseSite := failure.loginRefused && m.lastServedOtherThan(d.site)
+	return failure.fault == faultUpstream && !mayRefuseSite
 }
 
 // recordFailure notes that m failed an attempt of r, and reports whether that ejected it.

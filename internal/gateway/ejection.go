@@ -41,8 +41,9 @@ func (e *ejection) checkedSince(outage outageCount) bool {
 	return outageCount(e.checked.Load()) > outage
 }
 
+// confirmedSince is false for a nil ejection.
 func (e *ejection) confirmedSince(outage outageCount) bool {
-	return outageCount(e.confirmed.Load()) > outage
+	return e != nil && outageCount(e.confirmed.Load()) > outage
 }
 
 // recordFailedCheck notes that the upstream failed a check that began after another upstream had
@@ -69,7 +70,7 @@ func (g *Gateway) eject(m *member, e *ejection, reason string) bool {
 
 // ejectFor ejects m for a failure that is its own fault.
 func (g *Gateway) ejectFor(m *member, failure *proxyError) bool {
-	unreachable := !failure.loginRefused && failure != errNoLogin //nolint:errorlint // never wrapped
+	unreachable := !failure.loginRefused && failure != errNoLogin
 	return g.eject(m, &ejection{unreachable: unreachable}, failure.details)
 }
 

@@ -16,29 +16,46 @@ const localProxyError = proxyName + "-local; error="
 // A site can send the same headers, so none of these failures ejects an upstream by itself.
 func errorPage(resp *http.Response) *proxyError {
 	status := resp.StatusCode
-	squidError, _, _ := strings.Cut(resp.Header.Get("X-Squid-Error"), " ")
-	tinyproxy := strings.HasPrefix(resp.Header.Get("Server"), "tinyproxy") && status >= http.StatusBadRequest
-	local := strings.HasPrefix(resp.Header.Get("Proxy-Status"), localProxyError)
+	var e *proxyError
 	switch {
-	case status == http.StatusProxyAuthRequired, tinyproxy && status == http.StatusUnauthorized:
-		e := loginRefused(faultUnclear)
-		e.undelivered = squidError == "ERR_CACHE_ACCESS_DENIED" || tinyproxy
-		return e
-	case status < http.StatusMultipleChoices, squidError == "" && !tinyproxy && !local:
+	case status == http.StatusProxyAuthRequired, status == http.StatusUnauthorized && fromProxy(resp):
+		e = loginRefused(faultUnclear)
+	case !fromProxy(resp):
 		return nil
-	case blamesRequest(status), squidError == "ERR_ONLY_IF_CACHED_MISS":
-		e := badRequest(fmt.Sprintf("the upstream proxy rejected the request: %d %s", status, http.StatusText(status)))
+	case blamesRequest(status), squidCode(resp) == "ERR_ONLY_IF_CACHED_MISS":
+		e = badRequest(fmt.Sprintf("the upstream proxy rejected the request: %d %s", status, http.StatusText(status)))
 		e.status, e.received = status, status
-		return e
+	default:
+		e = refusalError(status)
 	}
-	e := refusalError(status)
-	if e.fault == faultUpstream {
-		e.fault = faultUnclear
-	}
-	e.undelivered = slices.Contains([]string{"ERR_ACCESS_DENIED", "ERR_CONNECT_FAIL", "ERR_DNS_FAIL"}, squidError) ||
-		tinyproxy && (status == http.StatusForbidden || resp.Status == "500 Unable to connect") ||
-		resp.Header.Get("Proxy-Status") == localProxyError+"destination_unavailable"
+	e.undelivered = saysUndelivered(resp)
 	return e
+}
+
+func fromProxy(resp *http.Response) bool {
+	fromLocal := strings.HasPrefix(resp.Header.Get("Proxy-Status"), localProxyError)
+	return resp.StatusCode >= http.StatusMultipleChoices && (squidCode(resp) != "" || fromTinyproxy(resp) || fromLocal)
+}
+
+func fromTinyproxy(resp *http.Response) bool {
+	return resp.StatusCode >= http.StatusBadRequest && strings.HasPrefix(resp.Header.Get("Server"), "tinyproxy")
+}
+
+func squidCode(resp *http.Response) string {
+	code, _, _ := strings.Cut(resp.Header.Get("X-Squid-Error"), " ")
+	return code
+}
+
+// saysUndelivered reports whether an error page is one that a proxy sends before it reaches the site.
+func saysUndelivered(resp *http.Response) bool {
+	if fromTinyproxy(resp) {
+		return resp.StatusCode < http.StatusInternalServerError || resp.Status == "500 Unable to connect"
+	}
+	switch squidCode(resp) {
+	case "ERR_ACCESS_DENIED", "ERR_CACHE_ACCESS_DENIED", "ERR_CONNECT_FAIL", "ERR_DNS_FAIL":
+		return true
+	}
+	return resp.Header.Get("Proxy-Status") == localProxyError+"destination_unavailable"
 }
 
 // blamesRequest reports whether every proxy would give a request this status.

@@ -157,6 +157,7 @@ func TestFailover_WaitsForSlowSite(t *testing.T) {
 }
 
 func TestFailover_RepeatsOnlyWhatIsSafe(t *testing.T) {
+	denied := responds("HTTP/1.0 403 Access denied\r\nServer: tinyproxy/1.11.1\r\n\r\n")
 	large := strings.Repeat("x", maxReplayBytes+1)
 	for name, test := range map[string]struct {
 		first        behaviour
@@ -164,7 +165,7 @@ func TestFailover_RepeatsOnlyWhatIsSafe(t *testing.T) {
 		repeated     bool
 	}{
 		"POST not delivered":       {squidError(503, "ERR_CONNECT_FAIL"), "POST", "order", true},
-		"POST denied":              {responds("HTTP/1.0 403 Access denied\r\nServer: tinyproxy/1.11.1\r\n\r\n"), "POST", "order", true},
+		"POST denied":              {denied, "POST", "order", true},
 		"large POST not delivered": {squidError(503, "ERR_CONNECT_FAIL"), "POST", large, false},
 		"POST not answered":        {squidError(502, "ERR_ZERO_SIZE_OBJECT"), "POST", "order", false},
 		"POST not sent":            {nil, "POST", large, true},

@@ -59,7 +59,7 @@ func (b *balancer) pickPinned(r *request, allowed func(*member) bool) *member {
 	s := b.sessions.use(sessionKeyOf(r.grant, r.session))
 	b.applyReport(s, r)
 	g, p := r.group, s.pinFor(r.selector)
-	if p.ejection != nil && p.ejection.confirmedSince(g.outage) {
+	if p.ejection.confirmedSince(g.outage) {
 		*p = pin{selector: p.selector, member: p.standIn}
 	}
 	m := g.find(p.member)
@@ -67,7 +67,7 @@ func (b *balancer) pickPinned(r *request, allowed func(*member) bool) *member {
 	if m != nil {
 		e = m.ejection.Load()
 	}
-	if m == nil || !allowed(m) || e != nil && e.confirmedSince(g.outage) {
+	if m == nil || !allowed(m) || e.confirmedSince(g.outage) {
 		r.stalePin = new(*p)
 		return nil
 	}

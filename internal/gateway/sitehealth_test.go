@@ -143,7 +143,8 @@ func TestSiteHealth_LosesNothingOnceOneExitHasWorked(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			simulate(t, func(t *testing.T, l *lab) {
-				l.start(append(l.upstreams(working, "a"), l.upstreams(respondsStatus(503), strings.Split("bcdefghij", "")...)...)...)
+				a := l.upstream("a", working)
+				l.start(append(l.upstreams(respondsStatus(503), strings.Split("bcdefghij", "")...), a)...)
 				for i := range 50 {
 					require.Equal(t, "a", l.request(protocolConnect, host(i), "").exit)
 				}
@@ -223,7 +224,7 @@ func TestSiteHealth_LearnsFromTunnelsThatCarryNothing(t *testing.T) {
 			for range n {
 				c := l.client()
 				c.send("CONNECT " + site + ":443 HTTP/1.1\r\n\r\n")
-				_, err := http.ReadResponse(c.reader, &http.Request{Method: http.MethodConnect}) //nolint:bodyclose // a tunnel
+				_, err := http.ReadResponse(c.reader, &http.Request{Method: http.MethodConnect})
 				require.NoError(t, err)
 				c.send("hello")
 				all += fmt.Sprintf("%1s", c.rest())

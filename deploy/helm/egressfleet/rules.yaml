@@ -141,7 +141,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The gateway on {{ $labels.instance }} cannot load its upstream list
-          description: It uses the previous list, but would not start again with this file.
+          description: It uses the previous list, but would have none after a restart.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/gateway-list.md
 
       # The reason is left out, so that a change of reason does not restart the delay.
