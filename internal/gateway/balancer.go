@@ -164,7 +164,7 @@ func (b *balancer) checkDue(r *request, m *member) bool {
 		return false
 	}
 	if e := m.ejection.Load(); e != nil {
-		return !e.checkedSince(r.group.outage) || !e.unreachable && m.backoffDue()
+		return awaitsFirstCheck(m, r.group) || !e.unreachable && m.backoffDue()
 	}
 	t, avoided := b.health.avoidance(r.destination, m.upstream)
 	return avoided && t.backoff.due()
@@ -198,22 +198,33 @@ func (b *balancer) pickNext(g *group, host string, usable func(*member) bool) *m
 	return nil
 }
 
-// recordSuccess notes that m served r, and returns the checks that are due.
+// recordSuccess notes that m served r, and returns the checks to start.
+//
+// Every ejection gets its first check at once. Of the later checks, which go to the site, a request
+// starts only one, so that many avoided exits cannot multiply the rate of a polite crawl.
 func (b *balancer) recordSuccess(r *request, m *member) (checks []check) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	r.group.lastServed = m
 	b.recordExit(r, m)
-	for _, other := range append(r.skipped, r.tried...) {
-		if other.upstream != m.upstream && b.checkDue(r, other) {
-			t, _ := b.health.avoidance(r.destination, other.upstream)
-			checks = append(checks, check{
-				member: other, destination: r.destination, userAgent: r.userAgent, wantData: t.empty,
-				start: b.outageCount(),
-			})
+	hasRepeat := false
+	for _, other := range slices.Concat(r.skipped, r.tried) {
+		isRepeat := !awaitsFirstCheck(other, r.group)
+		if other.upstream == m.upstream || isRepeat && hasRepeat || !b.checkDue(r, other) {
+			continue
 		}
+		hasRepeat = hasRepeat || isRepeat
+		t, _ := b.health.avoidance(r.destination, other.upstream)
+		checks = append(checks, check{
+			member: other, destination: r.destination, userAgent: r.userAgent, wantData: t.empty, start: b.outageCount(),
+		})
 	}
 	return checks
+}
+
+func awaitsFirstCheck(m *member, g *group) bool {
+	e := m.ejection.Load()
+	return e != nil && !e.checkedSince(g.outage)
 }
 
 // downProvider returns the provider that r should now avoid, because all its attempts went there and

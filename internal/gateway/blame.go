@@ -59,7 +59,7 @@ func (g *Gateway) recordSuccess(r *request, m *member) {
 	for _, c := range g.balancer.recordSuccess(r, m) {
 		g.checks.add(c)
 	}
-	r.skipped, r.suspects = nil, nil // a tunnel may stay open for hours
+	r.selection = selection{destination: r.destination} // a tunnel may stay open for hours
 }
 
 // recordTunnelEnd notes whether a finished tunnel carried an answer from the site.

@@ -83,6 +83,26 @@ func TestSiteHealth_ReadmitsByCheckWithBackoff(t *testing.T) {
 	}
 }
 
+func TestSiteHealth_ChecksNoFasterThanTheCrawl(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		a, blocked := l.upstream("a", working), l.upstreams(respondsStatus(503), "b", "c", "d", "e")
+		l.start(append(blocked, a)...)
+		received := func() (n int) {
+			for _, u := range blocked {
+				n += len(u.received())
+			}
+			return n
+		}
+		l.exitsFor(protocolConnect, site, 20)
+		advance(maxBackoff)
+		before := received()
+		for _, want := range []int{1, 2, 3, 4, 4} {
+			l.exitsFor(protocolConnect, site, 1)
+			assert.Equal(t, want, received()-before)
+		}
+	})
+}
+
 func TestSiteHealth_SuccessResetsFailures(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		a := l.upstream("a", working)
