@@ -47,15 +47,10 @@ func (c client) exchange(ctx context.Context, r *request, target string) error {
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Now()) })()
 	in := bufio.NewReader(conn)
-	message := fmt.Appendf(nil, "GET /%d HTTP/1.1\r\nHost: %s\r\n\r\n", r.id, target)
-	login := proxy.Auth{User: c.selector, Password: c.token}
-	if r.session != "" {
-		login.User += ",session-" + r.session
-	}
-	header := fmt.Sprintf("HTTP/1.1\r\nHost: %s\r\nProxy-Authorization: Basic %s\r\n",
-		target, base64.StdEncoding.EncodeToString([]byte(login.User+":"+login.Password)))
+	message, login := r.tunnelMessage(target), c.login(r.plan)
+	header := proxyHeader(login, target)
 	switch r.protocol {
-	case connect:
+	case connect, keepAlive:
 		_, err = r.roundTrip(conn, in, fmt.Appendf(nil, "CONNECT %s %s\r\n", target, header))
 	case socks5:
 		err = socksHandshake(conn, login, target)
@@ -72,6 +67,24 @@ func (c client) exchange(ctx context.Context, r *request, target string) error {
 		return err
 	}
 	return verify(body, r.body())
+}
+
+func (c client) login(p plan) proxy.Auth {
+	login := proxy.Auth{User: c.selector, Password: c.token}
+	if p.session != "" {
+		login.User += ",session-" + p.session
+	}
+	return login
+}
+
+// proxyHeader returns what follows the target in a request to the gateway, without the final empty line.
+func proxyHeader(login proxy.Auth, target string) string {
+	return fmt.Sprintf("HTTP/1.1\r\nHost: %s\r\nProxy-Authorization: Basic %s\r\n",
+		target, base64.StdEncoding.EncodeToString([]byte(login.User+":"+login.Password)))
+}
+
+func (p plan) tunnelMessage(target string) []byte {
+	return fmt.Appendf(nil, "GET /%d HTTP/1.1\r\nHost: %s\r\n\r\n", p.id, target)
 }
 
 // roundTrip sends message and returns the body of a 200 response.

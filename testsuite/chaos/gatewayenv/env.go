@@ -1,5 +1,5 @@
 // Package gatewayenv is the set-up of chaos scenarios that send traffic through the gateway: a
-// worker with the local provider, a gateway process, a site and a client that never retries.
+// worker with the local provider, a gateway process, a site and clients that never retry.
 //
 // A scenario calls Start, creates its proxies, calls StartTraffic and injects faults. It then
 // calls StopTraffic, deletes the proxies and calls Finish.
@@ -38,6 +38,7 @@ type Env struct {
 	processes []*workerproc.Process
 	site      *site
 	traffic   *traffic
+	stubs     *stubFleet
 	observed  observations
 }
 
@@ -126,6 +127,9 @@ func (e *Env) Violatef(format string, args ...any) {
 // Close stops the traffic and all processes. It fails if one of them does not shut down cleanly.
 func (e *Env) Close() (err error) {
 	e.StopTraffic()
+	if e.stubs != nil {
+		e.stubs.traffic.finish()
+	}
 	for _, p := range e.processes {
 		_, stopErr := p.Stop()
 		err = errors.Join(err, stopErr)

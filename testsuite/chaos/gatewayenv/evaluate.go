@@ -22,6 +22,7 @@ type observations struct {
 	requests          []request
 	faults            []fault
 	required          []FaultKind
+	siteFaults        siteObservations
 	direct, leftovers []string
 	violations        []string // found by the scenario
 	baseline, final   resources
@@ -31,6 +32,8 @@ type result struct {
 	observations
 	inside                         int // failures that a fault explains
 	lost, corrupt, replayed, moved int
+	keptAlive                      int // drains that began while a keep-alive client was using the proxy
+	siteLost, siteWasted           int // see checkSiteFaults
 	messages                       scenario.Violations
 	hits                           map[FaultKind]int // requests that each kind of fault caught in flight
 }
@@ -53,6 +56,8 @@ func evaluate(o observations) *result {
 			previous[r.session] = append(slices.DeleteFunc(previous[r.session], ended), r)
 		}
 	}
+	res.countKeptAlive()
+	res.checkSiteFaults()
 	res.checkSurroundings()
 	return res
 }
@@ -102,6 +107,17 @@ func (res *result) countDrained(r request) {
 	}
 }
 
+// countKeptAlive counts the planned faults after which a keep-alive tunnel still carried a request.
+func (res *result) countKeptAlive() {
+	for _, f := range res.faults {
+		if f.kind.planned() && slices.ContainsFunc(res.requests, func(r request) bool {
+			return r.reused && f.carried(r) && r.end.After(f.at) && r.start.Sub(f.at) <= signalDelay
+		}) {
+			res.keptAlive++
+		}
+	}
+}
+
 // checkSticky compares b with the latest requests of its sticky id. Any of those may have set the
 // pin, because a slow request that ends last does not move a pin that a later one has set.
 func (res *result) checkSticky(latest []request, b request) {
@@ -138,11 +154,17 @@ func (res *result) report(name string) scenario.Report {
 			gaps = append(gaps, fmt.Sprintf("no request was in flight on a %s proxy", kind))
 		}
 	}
+	if res.keptAlive == 0 {
+		gaps = append(gaps, "no keep-alive tunnel was in use on a draining proxy")
+	}
+	gaps = append(gaps, res.siteFaults.gaps()...)
 	return scenario.Report{
 		InvariantsHold: len(res.messages) == 0, Violations: res.messages, Gaps: gaps,
-		Summary: fmt.Sprintf("%s: requests=%d drained=%d failed_inside=%d "+
+		Summary: fmt.Sprintf("%s: requests=%d drained=%d kept_alive=%d failed_inside=%d "+
+			"site_requests=%d site_lost=%d site_wasted=%d "+
 			"lost=%d corrupt=%d replayed=%d sticky_moved=%d direct=%d left=%d descriptors=%d/%d goroutines=%d/%d",
-			name, len(res.requests), res.hits[Replaced]+res.hits[Deleted], res.inside,
+			name, len(res.requests), res.hits[Replaced]+res.hits[Deleted], res.keptAlive, res.inside,
+			len(res.siteFaults.requests), res.siteLost, res.siteWasted,
 			res.lost, res.corrupt, res.replayed, res.moved, len(res.direct), len(res.leftovers),
 			res.final.descriptors, res.baseline.descriptors, res.final.goroutines, res.baseline.goroutines),
 	}

@@ -23,17 +23,23 @@ func failed(p protocol, ip, nextHop string, start, end int64) request {
 	return r
 }
 
-// passingRun disrupts three proxies at second 100, with one request in each.
+// passingRun disrupts three proxies at second 100, with one request in each, and a keep-alive
+// tunnel in the one that drains.
 func passingRun() observations {
+	reused := served("r", 100, 101)
+	reused.protocol, reused.reused = keepAlive, true
 	return observations{
 		faults: []fault{
 			{kind: Replaced, proxy: "default/r", ip: "r", at: at(100)},
 			{kind: Killed, proxy: "default/k", ip: "k", at: at(100)},
 			{kind: Frozen, proxy: "default/f", ip: "f", at: at(100)},
 		},
-		requests: []request{served("r", 99, 105), failed(socks5, "k", "", 99, 100), failed(socks5, "f", "", 99, 120)},
-		required: []FaultKind{Replaced, Killed, Frozen},
-		baseline: resources{10, 30}, final: resources{10, 29},
+		requests: []request{
+			served("r", 99, 105), failed(socks5, "k", "", 99, 100), failed(socks5, "f", "", 99, 120), reused,
+		},
+		siteFaults: passingSiteFaults(),
+		required:   []FaultKind{Replaced, Killed, Frozen},
+		baseline:   resources{10, 30}, final: resources{10, 29},
 	}
 }
 
@@ -52,6 +58,8 @@ func TestEvaluate_ExcusesFailuresOnlyWithEvidence(t *testing.T) {
 		"before the kill":              {failed(connect, "k", "", 98, 99), false},
 		"after the kill":               {failed(plainPOST, "", "default/k", 101, 102), false},
 		"on a draining proxy":          {failed(connect, "r", "", 99, 102), false},
+		"keep-alive, cut by a drain":   {failed(keepAlive, "r", "default/r", 115, 116), false},
+		"keep-alive, cut by a kill":    {failed(keepAlive, "", "default/k", 100, 101), true},
 		"POST to an undetected freeze": {failed(plainPOST, "", "default/f", 105, 115), false},
 		"POST to a known freeze":       {failed(plainPOST, "", "default/f", 115, 125), false},
 		"GET to an undetected freeze":  {failed(plainGET, "", "default/f", 105, 115), false},
@@ -72,26 +80,32 @@ func TestEvaluate_ReportsEachViolation(t *testing.T) {
 			o.requests = append(o.requests, o.requests[1])
 			o.requests[1].err = errCorrupt
 		},
-		"replayed":            func(o *observations) { o.requests[0].protocol, o.requests[0].deliveries = plainPOST, 2 },
-		"direct connection":   func(o *observations) { o.direct = []string{"127.0.0.1:1"} },
-		"left over":           func(o *observations) { o.leftovers = []string{"a"} },
-		"descriptors:11":      func(o *observations) { o.final.descriptors = 11 },
-		"goroutines:31":       func(o *observations) { o.final.goroutines = 31 },
-		"not settled":         func(o *observations) { o.violations = []string{"not settled"} },
-		"on a replaced proxy": func(o *observations) { o.requests[0].end = at(101) },
-		"on a killed proxy":   func(o *observations) { o.requests[1].err = nil },
+		"replayed":             func(o *observations) { o.requests[0].protocol, o.requests[0].deliveries = plainPOST, 2 },
+		"direct connection":    func(o *observations) { o.direct = []string{"127.0.0.1:1"} },
+		"left over":            func(o *observations) { o.leftovers = []string{"a"} },
+		"descriptors:11":       func(o *observations) { o.final.descriptors = 11 },
+		"goroutines:31":        func(o *observations) { o.final.goroutines = 31 },
+		"not settled":          func(o *observations) { o.violations = []string{"not settled"} },
+		"on a replaced proxy":  func(o *observations) { o.requests[0].end = at(101) },
+		"no keep-alive tunnel": func(o *observations) { o.requests[3].reused = false },
+		"on a killed proxy":    func(o *observations) { o.requests[1].err = nil },
 	} {
 		t.Run(want, func(t *testing.T) {
 			t.Parallel()
 			o := passingRun()
 			change(&o)
-			report := evaluate(o).report("test")
-			require.False(t, report.Print(io.Discard))
-			messages := slices.Concat(report.Gaps, report.Violations)
-			require.Len(t, messages, 1)
-			require.Contains(t, messages[0], want)
+			requireOnlyMessage(t, o, want)
 		})
 	}
+}
+
+func requireOnlyMessage(t *testing.T, o observations, want string) {
+	t.Helper()
+	report := evaluate(o).report("test")
+	require.False(t, report.Print(io.Discard))
+	messages := slices.Concat(report.Gaps, report.Violations)
+	require.Len(t, messages, 1)
+	require.Contains(t, messages[0], want)
 }
 
 func TestEvaluate_StickyIDLeavesOnlyDisruptedProxy(t *testing.T) {

@@ -14,6 +14,8 @@ const (
 	socks5    protocol = "SOCKS5"
 	plainGET  protocol = "GET"
 	plainPOST protocol = "POST"
+	// keepAlive is a GET in a CONNECT tunnel that carries one request after another.
+	keepAlive protocol = "keep-alive"
 )
 
 func (p protocol) tunnels() bool { return p == connect || p == socks5 }
@@ -23,11 +25,18 @@ const (
 	clockFormat = "15:04:05.000"
 )
 
+// Each kind of traffic has its own range of ids, from which the site knows how to respond.
+const (
+	firstKeepAliveID = 1 << 32
+	firstSiteFaultID = 2 << 32
+)
+
 // plan describes a request. The client and the site both derive it from the id.
 type plan struct {
 	id         uint64
 	protocol   protocol
 	session    string // sticky id, or empty
+	site       string // blockedSite or otherSite, for requests through the stub exits
 	size       int    // of the response, and of a POST's body
 	slow       bool   // the site pauses in the middle of the body
 	lateHeader bool   // the site pauses before the header instead
@@ -43,10 +52,30 @@ func planOf(id uint64) plan {
 	if random.IntN(4) == 0 {
 		p.session = fmt.Sprint("s", random.IntN(stickyIDs))
 	}
-	if random.IntN(100) == 0 {
+	switch {
+	case id >= firstSiteFaultID:
+		p.protocol, p.slow = []protocol{connect, socks5}[random.IntN(2)], false
+		p.site = []string{blockedSite, otherSite}[random.IntN(2)]
+		if p.session != "" && p.site == blockedSite {
+			p.session += "b" // this id may move, unlike those of otherSite
+		}
+	case id >= firstKeepAliveID:
+		p = plan{id: id, protocol: keepAlive, size: p.size}
+	case random.IntN(100) == 0:
 		p.size += 512 << 10 // reaches the relay's bulk path
 	}
 	return p
+}
+
+// delay is how long the site pauses.
+func (p plan) delay() time.Duration {
+	switch {
+	case p.slow:
+		return slowDuration
+	case p.protocol == keepAlive:
+		return keepAliveDuration
+	}
+	return 0
 }
 
 // body is different for each request, so that mixed-up responses are detected.
@@ -68,6 +97,7 @@ type request struct {
 	visit
 	start, end time.Time
 	nextHop    string // the proxy that the gateway named in Proxy-Status
+	reused     bool   // an earlier request opened its tunnel
 	err        error
 }
 

@@ -19,6 +19,8 @@ import (
 const (
 	// slowDuration is well above stopGrace, so a slow response survives only if its proxy drains.
 	slowDuration = 6 * time.Second
+	// keepAliveDuration keeps a response in flight on each keep-alive tunnel nearly all the time.
+	keepAliveDuration = 200 * time.Millisecond
 	// stopGrace is how long a local proxy lets requests finish after SIGTERM.
 	stopGrace   = 2 * time.Second
 	tunnelPorts = 512
@@ -116,11 +118,12 @@ func (s *site) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 
 // respond sets no Content-Length, so a relay could pass a truncated body off as complete.
 func respond(ctx context.Context, w http.ResponseWriter, p plan, body *bytes.Reader) {
-	if p.slow && !p.lateHeader {
+	delay := p.delay()
+	if delay > 0 && !p.lateHeader {
 		_, _ = io.CopyN(w, body, body.Size()/2)
 		_ = http.NewResponseController(w).Flush()
 	}
-	if p.slow && pause.For(ctx, slowDuration) != nil {
+	if delay > 0 && pause.For(ctx, delay) != nil {
 		panic(http.ErrAbortHandler)
 	}
 	_, _ = body.WriteTo(w)

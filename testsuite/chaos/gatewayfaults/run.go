@@ -1,6 +1,7 @@
 // Package gatewayfaults is the "gateway" chaos scenario. Requests flow through the gateway and 20
 // local proxies while proxies are replaced, deleted, killed and frozen, and while Temporal is down.
-// Only requests inside a killed or frozen proxy may fail.
+// Only requests inside a killed or frozen proxy may fail. Meanwhile, half of a second gateway's exits
+// fail one site.
 package gatewayfaults
 
 import (
@@ -47,7 +48,7 @@ func (s *suite) run(ctx context.Context, base *scenario.Env) (_ scenario.Report,
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
 	for _, phase := range []func(context.Context) error{
-		s.create, s.replaceAndDelete, s.killAndFreeze, s.stopTemporal, s.deleteAll,
+		s.create, s.replaceAndDelete, s.killAndFreeze, s.stopTemporal, s.deleteAll, s.StopSiteFaults,
 	} {
 		if err := phase(ctx); err != nil {
 			return scenario.Report{}, err
@@ -64,6 +65,9 @@ func (s *suite) create(ctx context.Context) error {
 		return err
 	}
 	if err := s.WaitServing(ctx, proxies); err != nil {
+		return err
+	}
+	if err := s.StartSiteFaults(ctx); err != nil {
 		return err
 	}
 	return s.StartTraffic(ctx, "namespace-"+scenario.Namespace, minRequests/(otherPhases+s.outage).Seconds())
