@@ -157,16 +157,18 @@ chaos-pool: tool-chaos ## kill workers and Temporal while Pools roll out, rotate
 	@$(need-linux)
 	@bin/chaos pool
 
-chaos-gateway: tool-chaos worker-static ## send requests through the gateway while proxies and Temporal fail
+chaos-gateway: tool-chaos worker-static ## send requests through the gateway while proxies, sites and Temporal fail
 	@$(need-linux)
 	@bin/chaos gateway $(if $(OUTAGE),-outage $(OUTAGE))
 
 test-tools: tool-temporal build ## test with real browsers, clients, proxies and shells (root)
 	@$(need-root)
-	@$(call need,browser,squid tinyproxy xorriso ip unshare curl prometheus chromium scrapy node npm bash zsh fish)
+	@$(call need,browser,squid tinyproxy xorriso ip unshare curl prometheus chromium scrapy flake8 mypy node npm bash zsh fish)
+	cd testsuite/e2e/testdata/crawl && flake8 && mypy .
 	$(TEST_TOOLS) $(SUITES)/stockproxies ./providers/kvm/seed $(SUITES)/snippets $(SUITES)/page $(SUITES)/fidelity
 	$(TEST_TOOLS) -run '^TestShell|^TestScreenshot' ./starter/internal/cli
-	$(TEST_TOOLS) -run '^TestPage_|^TestCrawl_' ./testsuite/e2e
+	$(TEST_TOOLS) -run '^TestPage_' ./testsuite/e2e
+	$(TEST_TOOLS) -v -run '^TestCrawl_' ./testsuite/e2e
 
 test-clouds: tool-temporal build ## run Pools on the fakes of gcp, aws and hetzner
 	@$(need-linux)

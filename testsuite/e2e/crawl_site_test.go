@@ -3,12 +3,16 @@
 package e2e
 
 import (
+	"crypto/tls"
 	"fmt"
+	"io"
+	"log"
 	"maps"
-	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -18,51 +22,62 @@ import (
 
 const (
 	// pageLatency comes before a page's last byte, so that a cut connection almost certainly hits a
-	// response in progress. Twisted silently repeats a GET that is cut earlier.
-	pageLatency = 80 * time.Millisecond
+	// response in progress. Several clients silently repeat a GET that is cut earlier.
+	pageLatency = 100 * time.Millisecond
 	// slowLatency exceeds the two seconds that a stopping local instance gives its requests, so
 	// only the drain saves a slow page.
 	slowLatency = 4 * time.Second
 	slowEvery   = 49 // visits
 )
 
-// crawlSite serves numbered pages, the odd ones over HTTPS. Each links to a new page until stop is
-// called, so a crawl lasts as long as the test needs it.
+// crawlSite serves one client over HTTP and HTTPS, where it also offers HTTP/2. A page reads
+// "more" until stop is called and "last" afterwards, so a crawl lasts as long as the test needs it.
 type crawlSite struct {
-	urls [2]string // HTTP and HTTPS
+	plain, secure *httptest.Server
 
 	mu      sync.Mutex
-	linked  int // pages 0 to linked-1 exist
 	stopped bool
 	visits  []visit
 }
 
 type visit struct {
-	exit   string
+	path   string
+	from   netip.AddrPort // identifies the connection, and so the tunnel
 	secure bool
 }
+
+func (v visit) exit() string { return v.from.Addr().String() }
 
 func startCrawlSite(t *testing.T) *crawlSite {
 	t.Helper()
 	s := new(crawlSite)
-	for i, server := range []*httptest.Server{httptest.NewServer(s), httptest.NewTLSServer(s)} {
-		t.Cleanup(server.Close)
-		s.urls[i] = server.URL
-	}
+	s.plain, s.secure = httptest.NewServer(s), httptest.NewUnstartedServer(s)
+	s.secure.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
+	s.secure.Config.ErrorLog = log.New(io.Discard, "", 0) // Chromium first rejects the certificate
+	s.secure.StartTLS()
+	t.Cleanup(s.plain.Close)
+	t.Cleanup(s.secure.Close)
 	return s
 }
 
 func (s *crawlSite) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	exit, _, _ := net.SplitHostPort(r.RemoteAddr)
+	if !strings.HasPrefix(r.URL.Path, "/chain") { // a browser's start page and icon
+		w.Header().Set("Content-Type", "text/html")
+		return
+	}
 	s.mu.Lock()
-	s.visits = append(s.visits, visit{exit, r.TLS != nil})
-	latency := pageLatency
-	if len(s.visits)%slowEvery == 0 {
+	s.visits = append(s.visits, visit{r.URL.Path, netip.MustParseAddrPort(r.RemoteAddr), r.TLS != nil})
+	latency, body := pageLatency, "more"
+	// In a tunnel that is being closed, a long pause looks like the end of the response. Only a
+	// tunnel that carries a single request is sure to have ended before then.
+	if len(s.visits)%slowEvery == 0 && r.Close {
 		latency = slowLatency
+	}
+	if s.stopped {
+		body = "last"
 	}
 	s.mu.Unlock()
 
-	body := fmt.Sprintf("%s\nend of %s", s.newLink(), r.URL.Path)
 	w.Header().Set("Content-Length", fmt.Sprint(len(body)))
 	_, _ = fmt.Fprint(w, body[:len(body)-1])
 	_ = http.NewResponseController(w).Flush()
@@ -70,41 +85,42 @@ func (s *crawlSite) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, _ = fmt.Fprint(w, body[len(body)-1:])
 }
 
-// newLink returns the URL of a new page, or "" after stop.
-func (s *crawlSite) newLink() string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.stopped {
-		return ""
-	}
-	page := s.linked
-	s.linked++
-	return fmt.Sprintf("%s/%d", s.urls[page%2], page)
-}
-
-// stop lets the crawl end, and returns the number of pages.
-func (s *crawlSite) stop() int {
+// stop lets the crawl end.
+func (s *crawlSite) stop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.stopped = true
-	return s.linked
 }
 
-func (s *crawlSite) visitCount() int {
+// visitsSince returns the visits from the given one on.
+func (s *crawlSite) visitsSince(first int) []visit {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return len(s.visits)
+	return slices.Clip(s.visits[first:])
 }
 
-// exitsSince returns the sorted client addresses of one scheme's visits, from the given visit on.
-func (s *crawlSite) exitsSince(first int, secure bool) []string {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (s *crawlSite) visitCount() int { return len(s.visitsSince(0)) }
+
+// exitsOf returns the sorted client addresses of one scheme's visits.
+func exitsOf(visits []visit, secure bool) []string {
 	exits := map[string]bool{}
-	for _, v := range s.visits[first:] {
+	for _, v := range visits {
 		if v.secure == secure {
-			exits[v.exit] = true
+			exits[v.exit()] = true
 		}
 	}
 	return slices.Sorted(maps.Keys(exits))
 }
+
+// countBy returns the number of visits with each key.
+func countBy[K comparable](visits []visit, key func(visit) K) map[K]int {
+	counts := map[K]int{}
+	for _, v := range visits {
+		counts[key(v)]++
+	}
+	return counts
+}
+
+func byTunnel(v visit) netip.AddrPort { return v.from }
+
+func byPath(v visit) string { return v.path }

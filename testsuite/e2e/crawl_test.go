@@ -4,92 +4,54 @@ package e2e
 
 import (
 	"net/http"
-	"os"
-	"os/exec"
+	"regexp"
 	"slices"
-	"strings"
 	"testing"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
-	"github.com/egressfleet/egressfleet/testsuite/integration/snippets"
 )
 
-const (
-	crawlPoolPath = "/v1/namespaces/default/pools/shop"
-	minCrawlPages = 5000
-	// crawlChains is the number of requests in flight, and Scrapy's default limit for one site.
-	crawlChains = 8
-)
+const crawlPoolPath = "/v1/namespaces/default/pools/shop"
 
-// crawlSpider inherits its proxy and its settings from the guide's spider. It exits at the first
-// lost page, which fails the test early.
-const crawlSpider = `import os
-
-import guide
-import scrapy
-
-
-class CrawlSpider(guide.ExampleSpider):
-    start_urls = os.environ["START_URLS"].split()
-
-    def parse(self, response):
-        link, end = response.text.split("\n")
-        assert end == "end of /" + response.url.split("/")[-1]
-        yield {"url": response.url}
-        if link:
-            yield response.follow(link, errback=self.lost)
-
-    def lost(self, failure):
-        self.logger.error("lost %s: %r", failure.request.url, failure.value)
-        raise scrapy.exceptions.CloseSpider("lost a page")
-`
-
-// crawl is a running Scrapy process that uses the Pool through a gateway.
+// crawl is a Pool that all crawlClients use at once, through a gateway.
 type crawl struct {
 	*fixture
-	site   *crawlSite
-	scrapy *fleettest.Process
-	exits  []string // of the members after the latest step
+	crawlers []*crawler
+	exits    []string // of the members after the latest step
 }
 
 func TestCrawl_LosesNoPageWhilePoolChanges(t *testing.T) {
-	c := &crawl{fixture: newFixture(t), site: startCrawlSite(t)}
+	c := &crawl{fixture: newFixture(t)}
 	c.StartWorker()
 	// A separate process learns of a drain only from Temporal.
 	gateway := c.startGateway("--installation=e2e")
 	c.Expect(http.StatusCreated, http.MethodPut, crawlPoolPath, crawlPool(10, 3128))
 	gateway.waitMetric(`upstreams{state="ready"} 10`)
-	c.startScrapy(gateway.url)
+	c.crawlers = c.startCrawlers(gateway.url)
 	c.requireExits("start", 10, 10)
 
 	for range 2 {
 		c.change(http.MethodPost, "/rotate", v1.Why{})
 		c.requireExits("rotate", 10, 10)
 	}
+	c.change(http.MethodPost, "/scale", v1.Scale{Replicas: new(2)})
+	c.requireExits("scale down", 2, 0)
+	c.change(http.MethodPut, "", crawlPool(2, 3129))
+	c.requireExits("new template", 2, 2)
 	c.change(http.MethodPost, "/scale", v1.Scale{Replicas: new(20)})
-	c.requireExits("scale up", 20, 10)
-	c.change(http.MethodPost, "/scale", v1.Scale{Replicas: new(5)})
-	c.requireExits("scale down", 5, 0)
-	c.change(http.MethodPut, "", crawlPool(5, 3129))
-	c.requireExits("new template", 5, 5)
+	c.requireExits("scale up", 20, 18)
 
-	for c.site.visitCount() < minCrawlPages {
-		visits := c.site.visitCount()
-		c.scrapy.WaitUntil(func() bool { return c.site.visitCount() > visits })
+	for _, client := range c.crawlers {
+		client.site.stop()
 	}
-	pages := c.site.stop()
-	require.NoError(t, c.scrapy.Wait())
-	crawled := strings.Fields(c.Read("pages.csv"))[1:] // after the header
-	slices.Sort(crawled)
-	assert.Equal(t, pages, len(slices.Compact(crawled)), "complete pages") //nolint:testifylint // Len prints them all
-	assert.Equal(t, pages, c.site.visitCount(), "no page is requested twice")
-	assert.NotContains(t, c.site.exitsSince(0, false), "127.0.0.1", "a request bypassed the Pool")
-	assert.NotContains(t, c.site.exitsSince(0, true), "127.0.0.1", "a request bypassed the Pool")
-	t.Logf("%d pages through %d exits", pages, len(c.site.exitsSince(0, true)))
+	for _, client := range c.crawlers {
+		require.NoError(t, client.Wait(), client.name)
+		c.checkCrawl(client)
+	}
+	_, metrics := gateway.metrics.Call(http.MethodGet, "/metrics", nil)
+	t.Logf("%s", regexp.MustCompile(`egressfleet_gateway_tunnels_\w+\{reason="drain"\} \d+`).FindAll(metrics, -1))
 }
 
 func crawlPool(replicas, port int) v1.Pool {
@@ -99,36 +61,40 @@ func crawlPool(replicas, port int) v1.Pool {
 	}}
 }
 
-func (c *crawl) startScrapy(gateway string) {
-	c.T.Helper()
-	all, err := snippets.Read(fleettest.ReadRepoFile(c.T, "docs/guides/gateway.md"))
-	require.NoError(c.T, err)
-	guide := all[slices.IndexFunc(all, func(s snippets.Snippet) bool { return s.Name == "scrapy" })].Text
-	address := strings.TrimPrefix(gateway, "http://")
-	c.Write("guide.py", strings.NewReplacer("//crawler:", "//pool-shop:", "127.0.0.1:8888", address).Replace(guide))
-	var start []string
-	for range crawlChains {
-		start = append(start, c.site.newLink())
-	}
-	cmd := exec.Command("scrapy", "runspider", c.Write("crawl.py", crawlSpider), "--loglevel=ERROR",
-		"--output=pages.csv", "--set=RETRY_ENABLED=False", "--set=TELNETCONSOLE_ENABLED=False")
-	cmd.Dir = c.Dir
-	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "TOKEN=any", "START_URLS=" + strings.Join(start, " ")}
-	c.scrapy = fleettest.Start(c.T, cmd)
-}
-
 func (c *crawl) change(method, path string, body any) {
 	c.T.Helper()
 	status, response := c.Call(method, crawlPoolPath+path, body)
 	require.Contains(c.T, []int{http.StatusOK, http.StatusAccepted}, status, "%s", response)
 }
 
-// requireExits waits until the Pool has settled and its old instances are gone. The site must then
-// see exactly the members' exits over both schemes, of which added are new.
+// requireExits waits until the Pool has settled on replicas members, of which added are new. Every
+// client must then be using those members.
 func (c *crawl) requireExits(step string, replicas, added int) {
 	c.T.Helper()
-	var exits []string
-	c.scrapy.WaitUntil(func() bool {
+	exits := c.waitSettled(replicas)
+	fresh := slices.DeleteFunc(slices.Clone(exits), func(exit string) bool { return slices.Contains(c.exits, exit) })
+	require.Len(c.T, fresh, added, "%s: new exits", step)
+	// In other steps, all of a client's tunnels may be on members that stay.
+	allReplaced := c.exits != nil && added == replicas
+	c.exits = exits
+
+	for _, client := range c.crawlers {
+		if client.closes {
+			c.requireAllExitsUsed(step, client)
+			continue
+		}
+		drained := c.countDrainedTunnels(client)
+		require.True(c.T, drained > 0 || !allReplaced, "%s: %s had no tunnel on a drained exit", step, client.name)
+		client.drained += drained
+		c.requireTunnelOnMember(step, client)
+	}
+	c.T.Logf("%s: %d exits, %d of them new", step, replicas, added)
+}
+
+// waitSettled returns the members' sorted exits, once the old instances are gone.
+func (c *crawl) waitSettled(replicas int) (exits []string) {
+	c.T.Helper()
+	c.Worker.WaitUntil(func() bool {
 		var p v1.Pool
 		if !c.GetJSON(crawlPoolPath, &p) || !p.Settled() || p.Status.DeletingReplicas > 0 {
 			return false
@@ -140,14 +106,38 @@ func (c *crawl) requireExits(step string, replicas, added int) {
 		return len(exits) == replicas && !slices.Contains(exits, "") && len(c.Instances()) == replicas
 	})
 	slices.Sort(exits)
-	first := c.site.visitCount()
-	c.scrapy.WaitUntil(func() bool {
-		return len(c.site.exitsSince(first, false)) >= replicas && len(c.site.exitsSince(first, true)) >= replicas
+	return exits
+}
+
+// requireAllExitsUsed requires the site to see exactly the members' exits, over both schemes.
+func (c *crawl) requireAllExitsUsed(step string, client *crawler) {
+	c.T.Helper()
+	first := client.site.visitCount()
+	for _, secure := range []bool{false, true} {
+		seen := func() []string { return exitsOf(client.site.visitsSince(first), secure) }
+		client.WaitUntil(func() bool { return len(seen()) >= len(c.exits) })
+		require.Equal(c.T, c.exits, seen(), "%s: HTTPS=%t", step, secure)
+	}
+}
+
+// countDrainedTunnels counts the tunnels that a client reused in this step, on exits that are now gone.
+func (c *crawl) countDrainedTunnels(client *crawler) (drained int) {
+	for tunnel, pages := range countBy(client.site.visitsSince(client.stepStart), byTunnel) {
+		if pages > 1 && !slices.Contains(c.exits, tunnel.Addr().String()) {
+			drained++
+		}
+	}
+	return drained
+}
+
+// requireTunnelOnMember waits until the client reuses a tunnel, which the next step can then drain.
+func (c *crawl) requireTunnelOnMember(step string, client *crawler) {
+	c.T.Helper()
+	client.stepStart = client.site.visitCount()
+	var visits []visit
+	client.WaitUntil(func() bool {
+		visits = client.site.visitsSince(client.stepStart)
+		return len(visits) > len(countBy(visits, byTunnel))
 	})
-	require.Equal(c.T, exits, c.site.exitsSince(first, false), "%s: HTTP", step)
-	require.Equal(c.T, exits, c.site.exitsSince(first, true), "%s: HTTPS", step)
-	fresh := slices.DeleteFunc(slices.Clone(exits), func(exit string) bool { return slices.Contains(c.exits, exit) })
-	require.Len(c.T, fresh, added, "%s: new exits", step)
-	c.exits = exits
-	c.T.Logf("%s: %d exits, %d of them new, at page %d", step, replicas, added, first)
+	require.Subset(c.T, c.exits, exitsOf(visits, true), "%s: %s", step, client.name)
 }

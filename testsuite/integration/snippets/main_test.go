@@ -3,6 +3,7 @@
 package snippets
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -56,7 +57,10 @@ func isolate() (int, error) {
 	hosts := filepath.Join(dir, "hosts")
 	text := "127.0.0.1 localhost\n" + siteAddress + " " + siteName + "\n"
 	// Squid reads the file after dropping root.
-	if err := errors.Join(os.WriteFile(hosts, []byte(text), 0o644), installNodeModules(dir)); err != nil {
+	if err := os.WriteFile(hosts, []byte(text), 0o644); err != nil {
+		return 0, err
+	}
+	if err := InstallNodeModules(context.Background(), dir); err != nil { // the only step that needs the network
 		return 0, err
 	}
 	self, err := os.Executable()
@@ -77,24 +81,4 @@ func isolate() (int, error) {
 		return exitErr.ExitCode(), nil
 	}
 	return 0, err
-}
-
-// installNodeModules installs the packages pinned in testdata. It is the only step that needs
-// the network.
-func installNodeModules(dir string) error {
-	for _, name := range []string{"package.json", "package-lock.json"} {
-		text, err := os.ReadFile(filepath.Join("testdata", name))
-		if err == nil {
-			err = os.WriteFile(filepath.Join(dir, name), text, 0o600)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	cmd := exec.Command("npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund") //nolint:noctx // npm times out
-	cmd.Dir = dir
-	if out, err := cmd.CombinedOutput(); err != nil {
-		return fmt.Errorf("npm ci, with testdata/package-lock.json: %w\n%s", err, out)
-	}
-	return nil
 }
