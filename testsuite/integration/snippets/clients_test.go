@@ -33,7 +33,10 @@ var (
 	// browserShell runs Chromium, which displays errors as pages.
 	browserShell = program{file: shell.file, command: shell.command, exitsZero: true}
 	node         = program{file: "snippet.mjs", command: []string{"node", "snippet.mjs"}}
-	scrapy       = program{file: "spider.py", command: []string{"scrapy", "runspider", "spider.py"}, exitsZero: true}
+	// browserNode runs Playwright, for which a proxy's error can be a page.
+	browserNode = program{file: node.file, command: node.command, exitsZero: true}
+	golang      = program{file: "main.go", command: []string{"go", "run", "main.go"}}
+	scrapy      = program{file: "spider.py", command: []string{"scrapy", "runspider", "spider.py"}, exitsZero: true}
 	// python is the system's, which sees Debian's python3-requests and python3-socks.
 	python = program{file: "snippet.py", command: []string{"/usr/bin/python3", "snippet.py"}}
 )
@@ -56,7 +59,7 @@ var clients = map[string]struct {
 		}
 	}},
 	"env":        {program: shell, lines: 1},
-	"go":         {program: program{file: "main.go", command: []string{"go", "run", "main.go"}}, lines: 1},
+	"go":         {program: golang, lines: 1},
 	"node":       {program: node, lines: 1},
 	"playwright": {program: node, lines: 1},
 	"scrapy":     {program: scrapy, lines: 1},

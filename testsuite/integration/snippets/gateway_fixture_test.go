@@ -55,7 +55,7 @@ var gatewayURL = regexp.MustCompile(`http(://\S*127\.0\.0\.1:8888)`)
 // via returns a snippet of the gateway guide with the route's schemes.
 func (f *fixture) via(r route, name string) string {
 	f.T.Helper()
-	text := f.snippet(gatewayGuide, name)
+	text := f.gatewayClient(name)
 	assert.Regexp(f.T, gatewayURL, text)
 	return f.replace(gatewayURL.ReplaceAllString(text, r.proxy+"$1"), "https://"+siteName, r.site+"://"+siteName)
 }

@@ -3,6 +3,7 @@
 package snippets
 
 import (
+	"fmt"
 	"maps"
 	"regexp"
 	"slices"
@@ -16,18 +17,48 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
-// gatewayClients describes the snippets that make two requests on one connection and a third on a new one,
-// unless they close every connection.
+// gatewayClients describes the snippets that make two requests on one connection and a third on a new one.
 var gatewayClients = map[string]struct {
 	program
 	routes      []route
 	tunnelsHTTP bool
-	closes      bool
 }{
 	"curl":     {program: shell, routes: routes("http", "socks5h")},
 	"requests": {program: python, routes: routes("http", "socks5h")},
-	"scrapy":   {program: scrapy, routes: routes("http"), closes: true},
+	"scrapy":   {program: scrapy, routes: routes("http")},
+	"go":       {program: golang, routes: routes("http", "socks5h")},
 	"node":     {program: node, routes: routes("http"), tunnelsHTTP: true},
+}
+
+// goProgram completes the Go snippet, which only sets up a client.
+const goProgram = `package main
+
+import ("fmt"; "io"; "log"; "net/http"; "net/url"; "os")
+
+func main() {
+%s
+	for n := range 3 {
+		if n == 2 {
+			client.CloseIdleConnections()
+		}
+		res, err := client.Get("https://example.com/")
+		if err != nil {
+			log.Fatal(err)
+		}
+		io.Copy(os.Stdout, res.Body)
+		res.Body.Close()
+	}
+}
+`
+
+// gatewayClient returns a client snippet of the gateway guide, ready to run.
+func (f *fixture) gatewayClient(name string) string {
+	f.T.Helper()
+	text := f.snippet(gatewayGuide, name)
+	if name == "go" {
+		return fmt.Sprintf(goProgram, text)
+	}
+	return text
 }
 
 var browserFlags = []string{"--gateway-sources", "127.0.0.1/32=crawler"}
@@ -35,7 +66,7 @@ var browserFlags = []string{"--gateway-sources", "127.0.0.1/32=crawler"}
 func TestGateway_AllSnippetsHaveTests(t *testing.T) {
 	t.Parallel()
 	known := append(slices.Collect(maps.Keys(gatewayClients)),
-		"first-request", "token", "chromium", "sticky", "report", "proxy")
+		"first-request", "token", "chromium", "playwright", "sticky", "report", "proxy")
 	for _, s := range loadSnippets(t, gatewayGuide) {
 		require.Contains(t, known, s.Name)
 	}
@@ -49,7 +80,7 @@ func TestGateway_NewTunnelChangesExit(t *testing.T) {
 			g.run(t, name+" "+r.String(), []string{g.squid, g.tinyproxy}, nil, func(f *fixture) {
 				exits := f.exits(f.via(r, name), client.program)
 				require.Len(f.T, exits, 3)
-				if client.closes || r == (route{"http", "http"}) && !client.tunnelsHTTP {
+				if r == (route{"http", "http"}) && !client.tunnelsHTTP {
 					require.NotEqual(f.T, exits[0], exits[1], "each request gets an exit")
 				} else {
 					require.Equal(f.T, exits[0], exits[1], "a reused tunnel keeps its exit")
@@ -77,6 +108,20 @@ func TestGateway_ServesChromiumBySource(t *testing.T) {
 		require.Len(f.T, before, 1)
 		f.banExit(before[0])
 		after := f.exits(text, browserShell)
+		require.Len(f.T, after, 1)
+		require.NotEqual(f.T, before, after)
+	})
+}
+
+func TestGateway_PlaywrightSendsStickyID(t *testing.T) {
+	t.Parallel()
+	g := newGatewayFixture(t)
+	g.run(t, "before and after a ban", []string{g.squid, g.tinyproxy}, nil, func(f *fixture) {
+		text := f.snippet(gatewayGuide, "playwright")
+		before := f.exits(text, node)
+		require.Equal(f.T, f.exits(f.snippet(gatewayGuide, "sticky"), shell), before)
+		f.output(f.snippet(gatewayGuide, "report"))
+		after := f.exits(text, node)
 		require.Len(f.T, after, 1)
 		require.NotEqual(f.T, before, after)
 	})
@@ -156,17 +201,20 @@ func TestGateway_ClientsNeverGoDirect(t *testing.T) {
 	g := newGatewayFixture(t)
 	check := func(f *fixture, wantError string) {
 		for name, client := range gatewayClients {
-			require.Regexp(f.T, wantError, f.requireNoPage(f.snippet(gatewayGuide, name), client.program), name)
+			require.Regexp(f.T, wantError, f.requireNoPage(f.gatewayClient(name), client.program), name)
 		}
 		f.requireNoPage(f.snippet(gatewayGuide, "chromium"), browserShell)
+		f.requireNoPage(f.snippet(gatewayGuide, "playwright"), browserNode)
 	}
 	t.Run("gateway down", func(t *testing.T) { check(g.forSubtest(t), "(?i)refused|failed to connect") })
 	g.run(t, "wrong token", []string{g.squid}, nil, func(f *fixture) {
 		f.token = "wrong"
-		check(f, `\b407\b`)
+		check(f, `\b407\b|Proxy Authentication Required`)
 	})
 	bad := g.replace(g.squid+"\n"+g.tinyproxy, upstreamPassword, "wrong")
-	g.run(t, "wrong upstream passwords", []string{bad}, browserFlags, func(f *fixture) { check(f, `\b502\b`) })
+	g.run(t, "wrong upstream passwords", []string{bad}, browserFlags, func(f *fixture) {
+		check(f, `\b502\b|Bad Gateway`)
+	})
 }
 
 func TestGateway_ServesDevFleet(t *testing.T) {
