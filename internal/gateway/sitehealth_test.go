@@ -178,9 +178,8 @@ func TestSiteHealth_LastAttemptPrefersAnExitThatReachedTheSite(t *testing.T) {
 		a := l.upstream("a", working)
 		l.start(append(l.upstreams(failsFor(respondsStatus(503), site), "b", "c", "d", "e"), a)...)
 		require.Equal(t, "a", l.exit(""))
-		for l.request(protocolConnect, otherSite, "").exit != "e" {
-			synctest.Wait()
-		}
+		l.exitsFor(protocolConnect, otherSite, 3)
+		require.Equal(t, "e", l.request(protocolConnect, otherSite, "").exit)
 		assert.Equal(t, "a", l.exit(""))
 	})
 }
