@@ -70,7 +70,7 @@ func (b *balancer) pick(t *table, r *request) (*member, error) {
 	}
 	r.group = g
 	if g.allEjected() {
-		g.outage = outageCount(b.outages.Add(1))
+		g.recordOutage(outageCount(b.outages.Add(1)))
 	}
 	banned := b.bans.For(r.target.Host)
 	allowed := func(m *member) bool { return !banned(m.exit) }
@@ -214,6 +214,9 @@ func (b *balancer) recordSuccess(r *request, m *member) (checks []check) {
 			continue
 		}
 		hasRepeat = hasRepeat || isRepeat
+		if !isRepeat && r.group.recovering() {
+			other.resetBackoff() // it has grown during the outage, and the upstream may be about to return
+		}
 		t, _ := b.health.avoidance(r.destination, other.upstream)
 		checks = append(checks, check{
 			member: other, destination: r.destination, userAgent: r.userAgent, wantData: t.empty, start: b.outageCount(),

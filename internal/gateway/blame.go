@@ -80,7 +80,7 @@ func (g *Gateway) blame(d destination, failures []suspect) {
 		if delay := g.health.strike(d, failure); delay > 0 {
 			g.reportAvoidance(failure.member, d, delay)
 		}
-		if sites := failure.recordUnreached(d.site); len(sites) >= failureThreshold {
+		if sites := failure.recordUnreached(d.site); sites != nil {
 			g.eject(failure.member, &ejection{sites: sites}, "it fails several sites that other upstreams reach")
 		}
 	}

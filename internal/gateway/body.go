@@ -1,70 +1,60 @@
 package gateway
 
 import (
+	"bytes"
 	"errors"
 	"io"
 	"net/http"
 	"slices"
-	"sync"
 	"sync/atomic"
 )
 
-// maxReplayBytes is the largest body that is kept so that its request can be repeated.
+// maxReplayBytes is the largest body that is buffered so that its request can be repeated.
 const maxReplayBytes = 64 << 10
 
 var errRequestBody = badRequest("the request body is incomplete or malformed")
 
 // requestBody supplies a plain request's body to each attempt.
 type requestBody struct {
-	// kept is set if every attempt can have the whole body. The request may then be repeated after an
-	// attempt that did not reach the site.
-	kept bool
-	// replayable is set if it may be repeated after any attempt (RFC 9110, section 9.2.2).
-	replayable bool
+	replayable bool // the request may be sent more than once
+	buffered   []byte
+	stream     io.Reader
 	failed     atomic.Bool // reading from the client failed, which is no upstream's fault
-
-	mu     sync.Mutex // a failed attempt may still be reading when the next one starts
-	stream io.Reader  // nil without a body
-	read   []byte     // from stream so far, if kept
 }
 
-func newRequestBody(req *http.Request) *requestBody {
-	b := &requestBody{kept: true}
-	if req.ContentLength != 0 {
-		b.stream = req.Body
-		b.kept = req.ContentLength > 0 && req.ContentLength <= maxReplayBytes && req.Header.Get("Expect") == ""
-	}
-	b.replayable = b.kept && slices.Contains([]string{
+// newRequestBody buffers the small body of an idempotent request (RFC 9110, section 9.2.2).
+func newRequestBody(req *http.Request) (*requestBody, error) {
+	idempotent := slices.Contains([]string{
 		http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace, http.MethodPut, http.MethodDelete,
 	}, req.Method)
-	return b
+	switch {
+	case req.ContentLength == 0:
+		return &requestBody{replayable: idempotent}, nil
+	case !idempotent, req.ContentLength < 0, req.ContentLength > maxReplayBytes, req.Header.Get("Expect") != "":
+		return &requestBody{stream: req.Body}, nil
+	}
+	buffered, err := io.ReadAll(req.Body)
+	if err != nil {
+		return nil, errRequestBody
+	}
+	return &requestBody{replayable: true, buffered: buffered}, nil
 }
 
 // open returns the body for one attempt, or nil if there is none. Closing it has no effect,
 // because the transport closes a body even if it cannot connect.
 func (b *requestBody) open() io.ReadCloser {
-	if b.stream == nil {
+	switch {
+	case b.stream != nil:
+		return io.NopCloser(b)
+	case b.buffered != nil:
+		return io.NopCloser(bytes.NewReader(b.buffered))
+	default:
 		return nil
 	}
-	return io.NopCloser(&bodyReader{body: b})
 }
 
-// bodyReader reads what earlier attempts have read, and then from the client.
-type bodyReader struct {
-	body   *requestBody
-	offset int
-}
-
-func (r *bodyReader) Read(p []byte) (n int, err error) {
-	b := r.body
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if r.offset < len(b.read) {
-		n = copy(p, b.read[r.offset:])
-	} else if n, err = b.stream.Read(p); b.kept {
-		b.read = append(b.read, p[:n]...)
-	}
-	r.offset += n
+func (b *requestBody) Read(p []byte) (int, error) {
+	n, err := b.stream.Read(p)
 	if err != nil && !errors.Is(err, io.EOF) {
 		b.failed.Store(true)
 	}

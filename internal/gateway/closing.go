@@ -94,7 +94,7 @@ func (c *tunnelClosing) track(closer *relay.Closer, exit *member, host string) (
 	}
 }
 
-// shutDown asks every tunnel to close soon, and tells it when it will be cut.
+// shutDown tells every tunnel when it will be cut.
 func (c *tunnelClosing) shutDown(deadline time.Time) {
 	c.mu.Lock()
 	c.shutdownAt = deadline
@@ -116,13 +116,13 @@ func (c *tunnelClosing) review() {
 			continue // it keeps the reason that led to its outcome
 		}
 		t.followDrain(drains, now)
-		c.updateGoal(t, stale)
+		c.updateGoal(t, stale && t.drainEnd.Before(now))
 	}
 }
 
-func (c *tunnelClosing) updateGoal(t *openTunnel, staleView bool) {
+func (c *tunnelClosing) updateGoal(t *openTunnel, overdue bool) {
 	goal, reason := closeCauses{
-		drainEnd: t.drainEnd, staleView: staleView, shutdownAt: c.shutdownAt,
+		drainEnd: t.drainEnd, overdue: overdue, shutdownAt: c.shutdownAt,
 		banned: c.bans.For(t.host)(t.exit.exit), expired: !t.expires.IsZero() && !time.Now().Before(t.expires),
 	}.goal()
 	if reason != "" {
@@ -172,21 +172,22 @@ func (t *openTunnel) followDrain(drains map[instance]time.Time, now time.Time) {
 
 // closeCauses is everything that can make a tunnel close.
 type closeCauses struct {
-	drainEnd, shutdownAt       time.Time
-	staleView, banned, expired bool
+	drainEnd, shutdownAt time.Time
+	banned, expired      bool
+	overdue              bool // drainEnd has passed, but the view is stale
 }
 
 // goal returns the zero Goal if the tunnel may stay open. The reason is that of the deadline, if any.
 func (c closeCauses) goal() (relay.Goal, closeReason) {
 	draining, stopping := !c.drainEnd.IsZero(), !c.shutdownAt.IsZero()
-	soon := stopping || c.banned || c.expired
+	soon := c.banned || c.expired
 	switch {
-	case draining && !c.staleView && (!stopping || c.drainEnd.Before(c.shutdownAt)):
+	case draining && !c.overdue && (!stopping || c.drainEnd.Before(c.shutdownAt)):
 		return relay.Goal{Soon: soon, Deadline: c.drainEnd}, closeForDrain
 	case stopping:
-		return relay.Goal{Soon: true, Deadline: c.shutdownAt}, closeForShutdown
+		return relay.Goal{Soon: soon, Deadline: c.shutdownAt}, closeForShutdown
 	case draining:
-		// The drain may have changed unseen, and does not end at all while Temporal is down.
+		// Its time is up, but a drain does not end while Temporal is down.
 		return relay.Goal{Soon: true}, closeForDrain
 	case c.banned:
 		return relay.Goal{Soon: true}, closeForBan

@@ -92,13 +92,15 @@ func TestClosing_BusyTunnelLosesNoRequest(t *testing.T) {
 	}{
 		"drain":    {func(l *lab, u *testUpstream) { l.drain(u, 15*time.Second) }, 14500 * time.Millisecond},
 		"ban":      {func(l *lab, u *testUpstream) { l.ban(u, site) }, 3 * time.Second},
-		"shutdown": {func(l *lab, _ *testUpstream) { l.stop() }, 2400 * time.Millisecond},
+		"shutdown": {func(l *lab, _ *testUpstream) { l.stop() }, 29500 * time.Millisecond},
 		"age":      {func(*lab, *testUpstream) {}, 23 * time.Second},
 	} {
 		for _, p := range []protocol{protocolConnect, protocolSOCKS} {
 			t.Run(reason+"/"+string(p), func(t *testing.T) {
 				simulate(t, func(t *testing.T, l *lab) {
-					l.opts.Limits.MaxTunnelAge = 20 * time.Second
+					if reason == "age" {
+						l.opts.Limits.MaxTunnelAge = 20 * time.Second
+					}
 					u := l.upstream("a", scriptedSite)
 					l.start(u)
 					client := l.client()
@@ -155,7 +157,7 @@ func TestClosing_FollowsChangesOfDrain(t *testing.T) {
 			state, _ := l.Current()
 			state.Stale = true
 			l.fleet.Store(&state)
-		}, 3 * time.Second},
+		}, 18500 * time.Millisecond},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withTunnel(t, func(t *testing.T, l *lab, u *testUpstream, client *client) {
@@ -222,16 +224,26 @@ func TestClosing_SpreadsMaximumAge(t *testing.T) {
 	})
 }
 
+func TestClosing_DoesNotHurryAfterDrainThatMayNotHaveEnded(t *testing.T) {
+	withTunnel(t, func(t *testing.T, l *lab, u *testUpstream, c *client) {
+		l.drain(u, 5*time.Second)
+		state, _ := l.Current()
+		state.Stale = true
+		l.fleet.Store(&state)
+		assert.True(t, c.fetch("10s first-part 3s page."))
+	})
+}
+
 func TestCloseCauses_EarliestDeadlineGivesReason(t *testing.T) {
 	early, late := time.Unix(1, 0), time.Unix(2, 0)
 	for causes, want := range map[closeCauses]closeReason{
-		{drainEnd: early, shutdownAt: late}:                  closeForDrain,
-		{drainEnd: late, shutdownAt: early}:                  closeForShutdown,
-		{drainEnd: early, banned: true}:                      closeForDrain,
-		{drainEnd: late, shutdownAt: early, staleView: true}: closeForShutdown,
+		{drainEnd: early, shutdownAt: late}:                closeForDrain,
+		{drainEnd: late, shutdownAt: early}:                closeForShutdown,
+		{drainEnd: early, banned: true}:                    closeForDrain,
+		{drainEnd: late, shutdownAt: early, overdue: true}: closeForShutdown,
 	} {
 		goal, reason := causes.goal()
-		assert.Equal(t, relay.Goal{Soon: true, Deadline: early}, goal)
+		assert.Equal(t, relay.Goal{Soon: causes.banned, Deadline: early}, goal)
 		assert.Equal(t, want, reason)
 	}
 }

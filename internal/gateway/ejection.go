@@ -12,6 +12,8 @@ import (
 // ejections in quick succession after which an upstream must wait for its backoff.
 const failureThreshold = 3
 
+const sitesConfirmation = time.Minute
+
 // ejection is one period in which an upstream is out of rotation for every site.
 //
 // A failure alone does not show that the upstream is worse than the others: the gateway's own network
@@ -19,15 +21,18 @@ const failureThreshold = 3
 // request. If the other ejections were believed, it would get all traffic until their backoffs ended,
 // and every sticky id for good. So an ejection starts unconfirmed. The first request that another
 // upstream serves instead starts a check at once, whatever the backoff. Only if that check fails is
-// the ejection confirmed, and only then do sticky ids move. An outage of a group voids earlier checks
-// for that group; see outageCount.
+// the ejection confirmed, and only then do sticky ids stay away. An outage of a group voids earlier
+// checks for that group; see outageCount.
 type ejection struct {
 	// unreachable is set if the upstream itself did not respond, which a ping can test. Other
 	// ejections are tested with a request to a site.
 	unreachable bool
+	timedOut    bool // trying it again may cost a client that timeout
 	// sites are those that the upstream failed, if that is why it was ejected. They may all block its
-	// address, so failing them again confirms nothing.
+	// address, so failing them again confirms nothing. Other sites may just be unreliable, so they
+	// confirm it only once it has failed its checks for sitesConfirmation.
 	sites []string
+	start time.Time
 
 	// checked and confirmed are one more than the outageCount at the start of the latest failed check,
 	// or zero.
@@ -50,7 +55,7 @@ func (e *ejection) confirmedSince(outage outageCount) bool {
 // reached site.
 func (e *ejection) recordFailedCheck(start outageCount, site string) {
 	e.checked.Store(uint64(start) + 1)
-	if !slices.Contains(e.sites, site) {
+	if e.sites == nil || !slices.Contains(e.sites, site) && time.Since(e.start) >= sitesConfirmation {
 		e.confirmed.Store(uint64(start) + 1)
 	}
 }
@@ -71,7 +76,7 @@ func (g *Gateway) eject(m *member, e *ejection, reason string) bool {
 // ejectFor ejects m for a failure that is its own fault.
 func (g *Gateway) ejectFor(m *member, failure *proxyError) bool {
 	unreachable := !failure.loginRefused && failure != errNoLogin
-	return g.eject(m, &ejection{unreachable: unreachable}, failure.details)
+	return g.eject(m, &ejection{unreachable: unreachable, timedOut: failure.isTimeout()}, failure.details)
 }
 
 // eject reports false if u is already ejected, so that concurrent failures count once.
@@ -81,7 +86,7 @@ func (u *upstream) eject(e *ejection, now outageCount) (delay time.Duration, ok 
 	if u.isEjected() {
 		return 0, false
 	}
-	if !u.backoff.start() {
+	if e.start = time.Now(); !u.backoff.start() {
 		u.ejections = 0
 	}
 	// An upstream that passes each check and fails the next request would otherwise never be out.
@@ -90,6 +95,13 @@ func (u *upstream) eject(e *ejection, now outageCount) (delay time.Duration, ok 
 	}
 	u.ejection.Store(e)
 	return u.backoff.delay, true
+}
+
+// resetBackoff makes a check due, and starts the doubling again.
+func (u *upstream) resetBackoff() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.backoff = backoff{}
 }
 
 func (u *upstream) backoffDue() bool {

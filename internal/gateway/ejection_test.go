@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -170,6 +171,87 @@ func TestOutage_LeavesStickyIDsAndRotationAsTheyWere(t *testing.T) {
 				assert.Equal(t, before, l.sessionExits(50))
 				assert.Len(t, l.countExits(5, ""), 5)
 			})
+		})
+	}
+}
+
+func TestOutage_MovesNoIDIfExitsFailAndReturnOneByOne(t *testing.T) {
+	for name, set := range map[string]func(l *lab, u *testUpstream, up bool){
+		"refused": (*lab).setReachable,
+		"silent":  func(_ *lab, u *testUpstream, up bool) { u.set(map[bool]behaviour{true: working, false: silent}[up]) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulate(t, func(t *testing.T, l *lab) {
+				fleet := l.upstreams(working, "a", "b", "c")
+				l.start(fleet...)
+				exits := func() []string {
+					exits := make([]string, 12)
+					var clients sync.WaitGroup
+					for i := range exits {
+						clients.Go(func() { exits[i] = l.exit(fmt.Sprint("session-", i)) })
+					}
+					clients.Wait()
+					advance(6 * time.Second) // for the checks
+					return exits
+				}
+				before := exits()
+				for _, u := range fleet {
+					set(l, u, false)
+					exits()
+				}
+				advance(10 * time.Minute)
+				exits()
+				for _, u := range fleet {
+					set(l, u, true)
+					assert.NotContains(t, exits(), "")
+				}
+				advance(20 * time.Second)
+				assert.Len(t, l.countExits(3, ""), 3)
+				advance(2 * outageGrace)
+				assert.Equal(t, before, exits())
+			})
+		})
+	}
+}
+
+func TestOutage_ReleasesIDsOfExitThatStaysDown(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		a, b := l.upstream("a", working), l.upstream("b", nil)
+		l.start(a)
+		require.Equal(t, "a", l.exit("session-cart"))
+		l.setFleet(a, b)
+		l.setReachable(a, false)
+		l.countExits(2, "")
+		l.setReachable(b, true)
+		b.set(working)
+		for range 2 {
+			assert.Equal(t, "b", l.exit("session-cart"))
+			advance(outageGrace)
+		}
+		l.setReachable(a, true)
+		advance(2 * maxBackoff)
+		require.Empty(t, l.ejected())
+		assert.Equal(t, "b", l.exit("session-cart"))
+	})
+}
+
+func TestEjection_ForSitesNeedsTimeToMoveStickyIDs(t *testing.T) {
+	for down, want := range map[time.Duration]string{sitesConfirmation / 2: "a", 3 * sitesConfirmation: "b"} {
+		simulate(t, func(t *testing.T, l *lab) {
+			a := l.upstream("a", working)
+			l.start(a)
+			require.Equal(t, "a", l.exit("session-cart"))
+			l.setFleet(a, l.upstream("b", working))
+			a.set(respondsStatus(503))
+			for i := range down / time.Second {
+				for _, user := range []string{"", "session-cart"} {
+					assert.Equal(t, "b", l.request(protocolConnect, fmt.Sprintf("site%d.invalid", i), user).exit)
+				}
+				assert.Equal(t, i*time.Second >= minUnserved, len(l.ejected()) > 0, "after %d s", i)
+				advance(time.Second)
+			}
+			a.set(working)
+			assert.Equal(t, want, l.exit("session-cart"))
 		})
 	}
 }

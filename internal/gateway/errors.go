@@ -49,10 +49,11 @@ type proxyError struct {
 
 	fault        fault
 	loginRefused bool
-	undelivered  bool // the upstream says that it did not pass a plain request on
 }
 
 func (e *proxyError) Error() string { return e.details }
+
+func (e *proxyError) isTimeout() bool { return e.status == http.StatusGatewayTimeout }
 
 // isRefusal reports whether the upstream chose not to serve the request.
 func (e *proxyError) isRefusal() bool {

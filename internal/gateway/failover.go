@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"context"
-	"net/http"
 	"time"
 )
 
@@ -25,7 +24,7 @@ func (g *Gateway) failover(ctx context.Context, r *request, send sendFunc) error
 		if err != nil && len(r.tried) == 0 {
 			return err
 		}
-		if err != nil {
+		if err != nil || g.awaitRetry(ctx, r) != nil {
 			break
 		}
 		start := time.Now()
@@ -41,7 +40,7 @@ func (g *Gateway) failover(ctx context.Context, r *request, send sendFunc) error
 			return failure
 		}
 		r.failures = append(r.failures, failure)
-		if ejected := g.recordFailure(r, m, failure); !ejected || failure.status == http.StatusGatewayTimeout {
+		if ejected := g.recordFailure(r, m, failure); !ejected || failure.isTimeout() {
 			attempts++
 		}
 		if r.committed.Load() {
@@ -51,6 +50,14 @@ func (g *Gateway) failover(ctx context.Context, r *request, send sendFunc) error
 	last := *r.failures[len(r.failures)-1]
 	last.nextHop = r.exit.Load().name
 	return &last
+}
+
+// awaitRetry applies the site's rate limit again if r's latest attempt may have reached the site.
+func (g *Gateway) awaitRetry(ctx context.Context, r *request) error {
+	if len(r.failures) == 0 || r.failures[len(r.failures)-1].fault == faultUpstream {
+		return nil
+	}
+	return g.sites.wait(ctx, r.target)
 }
 
 // try makes m the exit of r, and sends r through it.

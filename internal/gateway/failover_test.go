@@ -81,6 +81,16 @@ func TestFailover_TriesListEntryAgain(t *testing.T) {
 	}
 }
 
+func TestFailover_ObeysSiteRate(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		l.opts.Limits.SiteRate = 1
+		l.start(l.upstream("a", nil), l.upstream("b", hangsUp), l.upstream("c", hangsUp), l.upstream("d", working))
+		start := time.Now()
+		assert.Equal(t, "d", l.exit(""))
+		assert.Equal(t, 2*time.Second, time.Since(start), "a has not reached the site")
+	})
+}
+
 func TestFailover_TriesFleetProxyOnce(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		a := l.upstream("a", respondsStatus(503))
@@ -157,22 +167,18 @@ func TestFailover_WaitsForSlowSite(t *testing.T) {
 }
 
 func TestFailover_RepeatsOnlyWhatIsSafe(t *testing.T) {
-	denied := responds("HTTP/1.0 403 Access denied\r\nServer: tinyproxy/1.11.1\r\n\r\n")
 	large := strings.Repeat("x", maxReplayBytes+1)
 	for name, test := range map[string]struct {
 		first        behaviour
 		method, body string
 		repeated     bool
 	}{
-		"POST not delivered":       {squidError(503, "ERR_CONNECT_FAIL"), "POST", "order", true},
-		"POST denied":              {denied, "POST", "order", true},
-		"large POST not delivered": {squidError(503, "ERR_CONNECT_FAIL"), "POST", large, false},
-		"POST not answered":        {squidError(502, "ERR_ZERO_SIZE_OBJECT"), "POST", "order", false},
-		"POST not sent":            {nil, "POST", large, true},
-		"POST sent":                {hangsUp, "POST", "order", false},
-		"empty POST sent":          {hangsUp, "POST", "", false},
-		"PUT sent":                 {hangsUp, "PUT", "page", true},
-		"large PUT sent":           {hangsUp, "PUT", large, false},
+		"POST error page": {squidError(503, "ERR_CONNECT_FAIL"), "POST", "order", false},
+		"POST not sent":   {nil, "POST", large, true},
+		"POST sent":       {hangsUp, "POST", "order", false},
+		"empty POST sent": {hangsUp, "POST", "", false},
+		"PUT sent":        {hangsUp, "PUT", "page", true},
+		"large PUT sent":  {hangsUp, "PUT", large, false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			l := newLab(t)

@@ -83,7 +83,7 @@ func (g *Gateway) Ready() bool {
 func (g *Gateway) Busy() bool { return g.lastRequest.within(busyWindow) }
 
 // Run serves l until ctx is done. It then closes l, and gives active requests and tunnels
-// Limits.ShutdownGrace to finish. Tunnels are closed as soon as they are between requests.
+// Limits.ShutdownGrace to finish. Shortly before that ends, tunnels are closed between requests.
 func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 	// Requests and background work outlive ctx by the grace period.
 	base, abort := context.WithCancel(context.WithoutCancel(ctx))

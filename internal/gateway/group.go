@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"slices"
+	"time"
 
 	"github.com/egressfleet/egressfleet/api/access"
 )
@@ -24,9 +25,25 @@ type group struct {
 
 // groupHistory is what a group keeps when the table changes.
 type groupHistory struct {
-	next       int         // where the rotation of a new host starts
-	outage     outageCount // when a request last found every member ejected
+	next       int // where the rotation of a new host starts
 	lastServed *member
+
+	// An outage lasts while requests find every member ejected.
+	outage                 outageCount // as of outageEnd
+	outageStart, outageEnd time.Time
+}
+
+// outageGrace is how far apart the members of a group may fail, or return, and still count as one outage.
+const outageGrace = time.Minute
+
+// recovering reports whether the group is in an outage, or has just been. No sticky id moves meanwhile.
+func (h *groupHistory) recovering() bool { return time.Since(h.outageEnd) < outageGrace }
+
+func (h *groupHistory) recordOutage(now outageCount) {
+	if !h.recovering() {
+		h.outageStart = time.Now()
+	}
+	h.outage, h.outageEnd = now, time.Now()
 }
 
 func (b *balancer) group(t *table, r *request) *group {

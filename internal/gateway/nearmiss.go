@@ -26,9 +26,10 @@ var (
 	// assignment matches "country=de", but not the padding of base64.
 	assignment = regexp.MustCompile(`=[^=]`)
 	// separatedKey matches a pair that follows something other than a comma, as in "shop;session-1".
-	separatedKey = regexp.MustCompile(`(?i)[;:&|+\s]` + keyPattern + `[-=_:.]`)
+	separatedKey = regexp.MustCompile(`(?i)(?:[;:&|+\s]|%2C)` + keyPattern + `[-=_:.]`)
 	// joinedKey matches a pair in the vendors' syntax, as in "shop-session-1". It may also be part of a name.
-	joinedKey = regexp.MustCompile(`(?i)[-_./]` + keyPattern + `[-=_:.]`)
+	joinedKey   = regexp.MustCompile(`(?i)[-_./]` + keyPattern + `[-=_:.]`)
+	countryCode = regexp.MustCompile(`^[A-Za-z]{2}$`)
 	// accountName matches the names of system accounts, including those in a Windows domain.
 	accountName = regexp.MustCompile(`^[\pL\pN_][\pL\pN_.@$\\' -]*$`)
 )
@@ -87,7 +88,7 @@ func missingComma(key, next string) string {
 }
 
 // checkSessionID refuses a name such as "session-1-pool-shop". A sticky id is free text, so it is
-// refused only if the pair in it names something that r's token can use.
+// refused only if the pair in it names a country, or something that r's token can use.
 func (g *Gateway) checkSessionID(r *request) error {
 	matches := joinedKey.FindAllStringSubmatchIndex(r.session, len(userNameKeys))
 	for i, match := range matches {
@@ -100,7 +101,8 @@ func (g *Gateway) checkSessionID(r *request) error {
 		if field == nil || *field != "" || match[1] == end {
 			continue
 		}
-		if *field = r.session[match[1]:end]; g.selectsAny(meant, r) {
+		*field = r.session[match[1]:end]
+		if isCountry := key == "region" && countryCode.MatchString(*field); isCountry || g.selectsAny(meant, r) {
 			return badRequest(missingComma("session", key))
 		}
 	}

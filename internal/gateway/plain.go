@@ -110,7 +110,11 @@ func (p *plainHTTP) RoundTrip(req *http.Request) (resp *http.Response, err error
 	if own := applyMaxForwards(req); own != nil {
 		return own, nil
 	}
-	r, body := requestOf(req), newRequestBody(req)
+	body, err := newRequestBody(req)
+	if err != nil {
+		return nil, err
+	}
+	r := requestOf(req)
 	r.userAgent = req.UserAgent()
 	err = p.gateway.failover(req.Context(), r, func(ctx context.Context, u *upstream, l login) (err error) {
 		if !body.replayable {
@@ -126,8 +130,6 @@ func (p *plainHTTP) RoundTrip(req *http.Request) (resp *http.Response, err error
 			redactLogin(resp, l)
 		case body.failed.Load():
 			return errRequestBody
-		case body.kept && asProxyError(err).undelivered:
-			r.committed.Store(false)
 		}
 		return err
 	})

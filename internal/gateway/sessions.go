@@ -35,10 +35,36 @@ type session struct {
 type pin struct {
 	selector selector
 	member   *member
-	// standIn served the id during an unconfirmed ejection of member. If that ejection is confirmed, the
-	// id stays with standIn, even if member is back by its next request.
-	standIn  *member
+	moved    *move // nil unless an ejection moved the pin
+}
+
+// move is a pin's departure from an ejected member.
+type move struct {
+	from     *member
 	ejection *ejection
+	at       time.Time
+}
+
+// leave moves p to m, because its member is ejected. A chain of moves in quick succession remembers
+// only where it began.
+func (p *pin) leave(e *ejection, m *member) {
+	if p.moved == nil || time.Since(p.moved.at) > outageGrace {
+		p.moved = &move{from: p.member, ejection: e, at: time.Now()}
+	}
+	p.member = m
+}
+
+// reconsider undoes a move that has turned out to be no fault of the member: it passed its first
+// check, or it was merely among the first to fail in an outage of the whole group.
+func (p *pin) reconsider(g *group) {
+	if p.moved == nil {
+		return
+	}
+	e, lead := p.moved.ejection, g.outageStart.Sub(p.moved.at)
+	falseAlarm := p.moved.from.ejection.Load() != e && e.confirmed.Load() == 0
+	if falseAlarm || lead >= 0 && lead <= outageGrace {
+		p.member, p.moved = p.moved.from, nil
+	}
 }
 
 func (s *session) pinFor(sel selector) *pin {
@@ -52,32 +78,28 @@ func (s *session) pinFor(sel selector) *pin {
 
 // pickPinned returns the member that r's sticky id is pinned to, or nil if this attempt needs another.
 //
-// The pin moves only if its member has left, is banned by the site, or has a confirmed ejection. Even
-// then it moves in recordExit, once another member has served the request. A member that fails just
-// one site keeps the id, which may be logged in at other sites.
+// The pin moves only if its member has left, is banned by the site, or is ejected. Even then it moves
+// in recordExit, once another member has served the request. A member that fails just one site keeps
+// the id, which may be logged in at other sites.
 func (b *balancer) pickPinned(r *request, allowed func(*member) bool) *member {
 	s := b.sessions.use(sessionKeyOf(r.grant, r.session))
 	b.applyReport(s, r)
 	g, p := r.group, s.pinFor(r.selector)
-	if p.ejection.confirmedSince(g.outage) {
-		*p = pin{selector: p.selector, member: p.standIn}
-	}
+	p.reconsider(g)
 	m := g.find(p.member)
-	var e *ejection
-	if m != nil {
-		e = m.ejection.Load()
-	}
-	if m == nil || !allowed(m) || e.confirmedSince(g.outage) {
+	if m == nil || !allowed(m) {
 		r.stalePin = new(*p)
 		return nil
 	}
-	// An unconfirmed ejection may be over, so the id tries its own member, unless it has just seen it fail.
-	awaitsCheck := e != nil && e == p.ejection && m.checking.Load()
-	if awaitsCheck || r.hasTried(m) {
+	// An ejection may be over, unless a check has confirmed it. While the group recovers, the member may
+	// be back at any moment, so only the risk of a timeout is a reason not to try it.
+	e := m.ejection.Load()
+	isDown := e.confirmedSince(g.outage) && (!g.recovering() || e.timedOut)
+	if _, avoided := b.health.avoidance(r.destination, m.upstream); isDown || avoided {
+		r.skipped = append(r.skipped, m)
 		return nil
 	}
-	if _, avoided := b.health.avoidance(r.destination, m.upstream); avoided {
-		r.skipped = append(r.skipped, m)
+	if r.hasTried(m) {
 		return nil
 	}
 	return m
@@ -112,14 +134,15 @@ func (b *balancer) recordExit(r *request, m *member) {
 	}
 	s.exit = m
 	p := s.pinFor(r.selector)
-	switch {
-	case p.member == nil, p.member.upstream == m.upstream,
-		r.stalePin != nil && p.member == r.stalePin.member: // unless a concurrent request has moved it
-		*p = pin{selector: p.selector, member: m}
-	default:
-		if e := p.member.ejection.Load(); e != nil {
-			p.standIn, p.ejection = m, e
-		}
+	// A stale pin may have been moved by a concurrent request.
+	if p.member == nil || r.stalePin != nil && p.member == r.stalePin.member {
+		p.member, p.moved = m, nil
+		return
+	}
+	// Failing some sites says little about the id's other sites, so that needs confirmation first.
+	e := p.member.ejection.Load()
+	if e != nil && !r.group.recovering() && (e.sites == nil || e.confirmedSince(r.group.outage)) {
+		p.leave(e, m)
 	}
 }
 

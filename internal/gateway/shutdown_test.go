@@ -8,22 +8,15 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-func TestRun_StopsAtOnceWithIdleTunnels(t *testing.T) {
+func TestRun_LetsPausedDownloadFinish(t *testing.T) {
 	withTunnel(t, func(t *testing.T, l *lab, _ *testUpstream, c *client) {
 		for range 5 {
 			c.fetch("page.")
 		}
-		advance(10 * time.Second)
 		l.stop()
+		assert.True(t, c.fetch("first 25s page."), "the first part has the size of a page")
+		advance(5 * time.Second)
 		assert.True(t, l.hasStopped())
-		assert.Equal(t, map[string]float64{"closed shutdown": 1}, l.tunnelCounts())
-	})
-}
-
-func TestRun_LetsPausedDownloadFinish(t *testing.T) {
-	withTunnel(t, func(t *testing.T, l *lab, _ *testUpstream, c *client) {
-		l.stop()
-		assert.True(t, c.fetch("first-part 25s page."))
 	})
 }
 

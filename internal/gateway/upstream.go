@@ -5,6 +5,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/singleflight"
 
@@ -34,8 +35,9 @@ type upstream struct {
 
 	mu        sync.Mutex
 	backoff   backoff
-	ejections int      // since it was last stable
-	lastSite  string   // of the latest request that it served
+	ejections int    // since it was last stable
+	lastSite  string // of the latest request that it served
+	servedAt  time.Time
 	unreached []string // sites that only other upstreams reached, since the last success
 }
 
@@ -48,7 +50,7 @@ func (u *upstream) succeed(site string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.ejection.Store(nil)
-	u.unreached = nil
+	u.servedAt, u.unreached = time.Now(), nil
 	if u.lastSite != site {
 		u.lastSite = strings.Clone(site)
 	}
@@ -61,13 +63,19 @@ func (u *upstream) lastServedOtherThan(site string) bool {
 	return u.lastSite != "" && u.lastSite != site
 }
 
-// recordUnreached records a site that only other upstreams reached, and returns the distinct ones
-// since u's last success, up to failureThreshold.
-func (u *upstream) recordUnreached(site string) []string {
+// minUnserved keeps a busy upstream from being ejected when a few unreliable sites fail in a row by chance.
+const minUnserved = 10 * time.Second
+
+// recordUnreached records a site that only other upstreams reached. If u now seems to reach no site,
+// it returns those that it has failed.
+func (u *upstream) recordUnreached(site string) (sites []string) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	if len(u.unreached) < failureThreshold && !slices.Contains(u.unreached, site) {
 		u.unreached = append(u.unreached, strings.Clone(site))
+	}
+	if len(u.unreached) < failureThreshold || time.Since(u.servedAt) < minUnserved {
+		return nil
 	}
 	return u.unreached
 }

@@ -61,6 +61,9 @@ func TestUserName_VendorSyntaxIsRefusedUnlessItIsAName(t *testing.T) {
 			l.request(p, site, name).assertRefused(t, http.StatusBadRequest, "session-NAME,pool-NAME")
 		}
 		assert.Equal(t, "b", l.request(p, site, "pool-eu-region-1").exit)
+		for _, name := range []string{"session-1-region-fr", "session-1%2Cregion-west"} {
+			l.request(p, site, name).assertRefused(t, http.StatusBadRequest, "session-NAME,region-NAME")
+		}
 		assert.Equal(t, "a", l.request(p, site, "pool-shop,session-1-pool-shop").exit)
 		assert.NotEmpty(t, l.request(p, site, "session-thread-pool-7").exit)
 	})

@@ -105,13 +105,8 @@ func refuse(w http.ResponseWriter, code int, text string) {
 }
 
 func targetFailed(w http.ResponseWriter, _ *http.Request, err error) {
-	// The header tells a gateway that the response is not the site's, and whether the site may have
-	// seen the request (RFC 9209).
-	kind := "connection_terminated"
-	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
-		kind = "destination_unavailable"
-	}
-	w.Header().Set("Proxy-Status", "egressfleet-local; error="+kind)
+	// This tells a gateway that the response is not the site's (RFC 9209).
+	w.Header().Set("Proxy-Status", "egressfleet-local; error=destination_unavailable")
 	code, text := badGateway(err)
 	refuse(w, code, text)
 }

@@ -15,10 +15,10 @@ const (
 )
 
 var (
-	// notUser matches a country code or a comment.
-	notUser = regexp.MustCompile(`^([A-Z]{2}|#.*|//.*)$`)
-	// extraColumn matches a country code, a scheme or an empty cell at the end of a password.
-	extraColumn = regexp.MustCompile(`[:,;|]([A-Z]{2}|(?i:https?|socks[45]h?))$|,$`)
+	// notUser matches a country code, a scheme or a comment.
+	notUser = regexp.MustCompile(`^([A-Z]{2}|(?i:https?|socks[45]h?)|#.*|//.*)$`)
+	// extraColumn matches a country code, a scheme, a date or an empty cell after a password.
+	extraColumn = regexp.MustCompile(`[:,;|]([A-Z]{2}|(?i:https?|socks[45]h?)|\d{4}-\d\d-\d\d)$|,$`)
 
 	errNeedsHeader = errors.New("the meaning of the line's columns is uncertain; " +
 		"add a first line that names them, such as host,port,user,password,country")

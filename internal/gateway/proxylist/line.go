@@ -15,7 +15,7 @@ var (
 	schemePrefix = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9]*)://`)
 	threeFields  = regexp.MustCompile(`^(\[[^\]]+\]|[^:]+):\d+:[^:]*$`)
 	// nextProxy matches a line break that was lost or replaced, inside what looks like a password.
-	nextProxy = regexp.MustCompile(`([,;|]|\\n)[\w-]+(\.[\w-]+)+:\d+(:|$)|<br/?>`)
+	nextProxy = regexp.MustCompile(`([,;|]|\\n)[\w-]+(\.[\w-]+)+:\d+(:|$)|\d+(\.\d+){3}:\d+(:|$)|<br/?>`)
 )
 
 // parseLine parses a trimmed line that is neither a comment nor below a header. The entry has no ID.
@@ -55,7 +55,7 @@ func (p parser) parseLine(line string) (Entry, error) {
 func checkSingleWord(line string) error {
 	switch {
 	case strings.ContainsFunc(line, unicode.IsSpace):
-		return errors.New("the line contains a space; put one proxy on each line, and use %20 in a URL")
+		return errors.New("the line contains a space or a tab; put one proxy on each line, and use %20 in a URL")
 	case unbracketedIPv6(line):
 		return errors.New("the line is ambiguous; put an IPv6 address in brackets")
 	}

@@ -47,7 +47,7 @@ func (l *list) requireEntries() error {
 		bad := l.typicalBadLine()
 		return fmt.Errorf("no line is valid; line %d: %w", bad.number, bad.err)
 	}
-	return errors.New("the file lists no proxy; add a line such as http://user:password@host:port")
+	return errors.New("the list has no proxy; add a line such as http://user:password@host:port")
 }
 
 // typicalBadLine returns the first line with the most frequent error, since the very first is often

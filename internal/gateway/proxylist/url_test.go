@@ -75,7 +75,7 @@ func TestURL_KeepsLastGoodListAndHidesURL(t *testing.T) {
 		"status 403":        {response: response("403 s3nt1nel", ip)},
 		"status 206":        {response: response("206 Partial Content", ip)},
 		"HTML":              {response: response("200 OK", "<html>s3nt1nel\n"+ip)},
-		"lists no proxy":    {response: response("200 OK", "")},
+		"has no proxy":      {response: response("200 OK", "")},
 		"error message":     {response: response("200 OK", "s3nt1nel is not allowed from\n"+ip)},
 		"was cut short":     {response: strings.TrimSuffix(response("200 OK", twoLines), "0\n")},
 		"may be cut short":  {response: "HTTP/1.0 200 OK\r\n\r\n" + ip + ":ann:pl"},
