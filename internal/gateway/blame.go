@@ -49,7 +49,7 @@ func (g *Gateway) recordAbandoned(r *request, m *member, waited time.Duration) {
 // blame the upstreams that failed it, and to check those that r passed over.
 func (g *Gateway) recordSuccess(r *request, m *member) {
 	m.succeed(r.destination.site)
-	confirmed := g.health.recordSuccess(r.destination, m, r.destination.plain)
+	confirmed := g.health.recordSuccess(r.destination, m, proof{connects: true, carriesData: r.destination.plain})
 	for _, failure := range r.suspects {
 		if failure.upstream != m.upstream {
 			confirmed = append(confirmed, failure)
@@ -70,7 +70,7 @@ func (g *Gateway) recordTunnelEnd(r *request) {
 	if m := r.exit.Load(); r.received.Load() == 0 {
 		g.health.addSuspect(r.destination, suspect{member: m, empty: true})
 	} else {
-		g.blame(r.destination, g.health.recordSuccess(r.destination, m, true))
+		g.blame(r.destination, g.health.recordSuccess(r.destination, m, proof{carriesData: true}))
 	}
 }
 

@@ -108,7 +108,7 @@ func (g *Gateway) checkSite(ctx context.Context, c check) (passed bool) {
 	})
 	if failure == nil {
 		m.succeed(d.site)
-		g.blame(d, g.health.recordSuccess(d, m, true))
+		g.blame(d, g.health.recordSuccess(d, m, proof{connects: true, carriesData: d.plain || c.wantData}))
 		return true
 	}
 	g.health.recordFailedCheck(d, m.upstream)

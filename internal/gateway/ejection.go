@@ -12,6 +12,7 @@ import (
 // ejections in quick succession after which an upstream must wait for its backoff.
 const failureThreshold = 3
 
+// sitesConfirmation is how long an upstream must reach no site before its sticky ids leave.
 const sitesConfirmation = time.Minute
 
 // ejection is one period in which an upstream is out of rotation for every site.
@@ -39,7 +40,8 @@ type ejection struct {
 	checked, confirmed atomic.Uint64
 }
 
-// outageCount is a logical clock. It advances whenever a request finds its whole group ejected.
+// outageCount is a logical clock. It advances whenever a request finds its whole group ejected, and
+// orders such outages against checks.
 type outageCount uint64
 
 func (e *ejection) checkedSince(outage outageCount) bool {

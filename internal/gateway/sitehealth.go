@@ -135,24 +135,32 @@ func (h *siteHealth) addSuspect(d destination, failure suspect) {
 	}
 }
 
-// recordSuccess notes that m reached d, and returns the suspects that this confirms. gotData is false
-// if m has only opened a tunnel.
-func (h *siteHealth) recordSuccess(d destination, m *member, gotData bool) (confirmed []suspect) {
+// proof is what a success shows. A tunnel gives the two parts separately, and its end may come so long
+// after its start that it says nothing about new connections.
+type proof struct{ connects, carriesData bool }
+
+// refutes reports whether p is the opposite of a failure, which was an empty tunnel or not.
+func (p proof) refutes(empty bool) bool { return empty && p.carriesData || !empty && p.connects }
+
+// recordSuccess notes that m reached d, and returns the suspects that this confirms.
+func (h *siteHealth) recordSuccess(d destination, m *member, p proof) (confirmed []suspect) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, s := range d.scopes {
 		t, troubled := h.troubles.Peek(troubleKey{s, m.upstream})
-		if troubled && t.empty && !gotData {
+		if troubled && t.strikes > 0 && !p.refutes(t.empty) {
 			continue
 		}
-		h.state(s).reachedBy = m
+		if p.connects {
+			h.state(s).reachedBy = m
+		}
 		if troubled {
 			t.strikes, t.empty = 0, false // the backoff stays, in case of a relapse
 		}
 	}
 	host := h.state(d.scopes[0])
 	host.suspects = slices.DeleteFunc(host.suspects, func(s suspect) bool {
-		decided := gotData || !s.empty
+		decided := p.refutes(s.empty)
 		if decided && s.upstream != m.upstream {
 			confirmed = append(confirmed, s)
 		}

@@ -118,6 +118,21 @@ func TestSiteHealth_SuccessResetsFailures(t *testing.T) {
 	})
 }
 
+func TestSiteHealth_OldTunnelDoesNotReadmit(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		a := l.upstream("a", working)
+		l.start(a, l.upstream("b", working))
+		old := l.openTunnel("")
+		a.set(respondsStatus(503))
+		l.exitsFor(protocolConnect, site, 10)
+		require.True(t, old.echoes())
+		require.NoError(t, old.Close())
+		synctest.Wait()
+		l.exitsFor(protocolConnect, site, 10)
+		assert.Equal(t, failureThreshold, l.failovers())
+	})
+}
+
 func TestSiteHealth_OutageOfSiteBlamesNoExit(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		fleet := l.upstreams(squidError(502, "ERR_ZERO_SIZE_OBJECT"), "a", "b", "c")
@@ -279,5 +294,5 @@ func TestSiteHealth_IsBounded(t *testing.T) {
 	for range 2 * maxSuspects {
 		h.addSuspect(d, suspect{member: &member{upstream: new(upstream)}})
 	}
-	assert.Len(t, h.recordSuccess(d, failure.member, true), maxSuspects)
+	assert.Len(t, h.recordSuccess(d, failure.member, proof{connects: true}), maxSuspects)
 }
