@@ -281,6 +281,25 @@ func TestSiteHealth_LearnsFromTunnelsThatCarryNothing(t *testing.T) {
 	})
 }
 
+func TestSiteHealth_IgnoresSilenceWhereNoAnswerIsDue(t *testing.T) {
+	for name, change := range map[string]func(*request){
+		"control":      func(*request) {},
+		"another port": func(r *request) { r.target.Port = 25 },
+		"nothing sent": func(r *request) { r.sent.Store(0) },
+		"plain":        func(r *request) { r.protocol = protocolHTTP },
+		"refused":      func(r *request) { r.result = resultTargetError },
+	} {
+		g, r := &Gateway{health: newSiteHealth()}, &request{protocol: protocolConnect, result: resultOK}
+		r.target = target.Target{Host: site, Port: tlsPort}
+		r.destination = destinationOf(r.target, false)
+		r.exit.Store(&member{upstream: new(upstream)})
+		r.sent.Store(1)
+		change(r)
+		g.recordTunnelEnd(r)
+		assert.Equal(t, name == "control", len(g.health.state(r.destination.scopes[0]).suspects) > 0, name)
+	}
+}
+
 func TestSiteHealth_IsBounded(t *testing.T) {
 	h, failure := newSiteHealth(), suspect{member: &member{upstream: new(upstream)}}
 	for i := range maxTroubles {

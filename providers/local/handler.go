@@ -105,8 +105,10 @@ func refuse(w http.ResponseWriter, code int, text string) {
 }
 
 func targetFailed(w http.ResponseWriter, _ *http.Request, err error) {
-	// This tells a gateway that the response is not the site's (RFC 9209).
-	w.Header().Set("Proxy-Status", "egressfleet-local; error=destination_unavailable")
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+		// This tells a gateway to try another proxy (RFC 9209).
+		w.Header().Set("Proxy-Status", "egressfleet-local; error=destination_unavailable")
+	}
 	code, text := badGateway(err)
 	refuse(w, code, text)
 }

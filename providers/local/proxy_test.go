@@ -184,6 +184,8 @@ func TestProxy_ErrorResponses(t *testing.T) {
 			t.Parallel()
 			res := sendRaw(t, i, c.text)
 			require.Equal(t, c.code, res.StatusCode)
+			require.Equal(t, c.code == http.StatusBadGateway,
+				res.Header.Get("Proxy-Status") == "egressfleet-local; error=destination_unavailable")
 			body, err := io.ReadAll(res.Body)
 			require.NoError(t, err)
 			require.Contains(t, string(body), c.wantText)
