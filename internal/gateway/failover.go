@@ -19,7 +19,7 @@ type sendFunc func(ctx context.Context, u *upstream, l login) error
 // failover calls send with one upstream after another, until one succeeds or r cannot be repeated.
 func (g *Gateway) failover(ctx context.Context, r *request, send sendFunc) error {
 	r.destination = destinationOf(r.target, r.protocol == protocolHTTP)
-	for attempts := 0; attempts < maxAttempts && len(r.tried) < maxTries; {
+	for attempts := 0; r.mayTry(attempts); {
 		m, err := g.pickOrWake(ctx, r)
 		if err != nil && len(r.tried) == 0 {
 			return err
@@ -43,13 +43,14 @@ func (g *Gateway) failover(ctx context.Context, r *request, send sendFunc) error
 		if ejected := g.recordFailure(r, m, failure); !ejected || failure.isTimeout() {
 			attempts++
 		}
-		if r.committed.Load() {
-			break
-		}
 	}
 	last := *r.failures[len(r.failures)-1]
 	last.nextHop = r.exit.Load().name
 	return &last
+}
+
+func (r *request) mayTry(attempts int) bool {
+	return attempts < maxAttempts && len(r.tried) < maxTries && !r.committed.Load()
 }
 
 // awaitRetry applies the site's rate limit again if r's latest attempt may have reached the site.
