@@ -293,7 +293,27 @@ func TestOutage_OfOneProviderKeepsItsStickyIDs(t *testing.T) {
 		for _, u := range fleet {
 			l.setReachable(u, true)
 		}
+		require.NotEmpty(t, l.exit("provider-local"))
+		synctest.Wait()
+		assert.Empty(t, l.ejected(), "checks from before the outage no longer count")
 		assert.Equal(t, before, exits())
+	})
+}
+
+func TestOutage_CostsAnIDOneTimeoutIfItsExitStaysSilent(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		a, b := l.upstream("a", working), l.upstream("b", silent)
+		l.start(a)
+		require.Equal(t, "a", l.exit("session-cart"))
+		l.setFleet(a, b)
+		a.set(silent)
+		l.countExits(2, "")
+		b.set(working)
+		require.Equal(t, "b", l.exit("session-cart"))
+		advance(20 * time.Second)
+		before := l.failovers()
+		assert.Equal(t, "b", l.exit("session-cart"))
+		assert.Equal(t, before, l.failovers())
 	})
 }
 
