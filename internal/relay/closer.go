@@ -3,6 +3,7 @@ package relay
 import (
 	"errors"
 	"io"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -257,7 +258,10 @@ func (c *Closer) streamEnded(s *stream, err error) error {
 	if fromSite {
 		c.out.Lock()
 		defer c.out.Unlock()
-		if c.held && errors.Is(err, io.EOF) {
+		// A reset could discard the held byte before it is sent. The response seemed complete, or the byte
+		// would not be held, so the stream ends as it would have after the quiet period.
+		if c.held && !errors.Is(err, errWrite) && !errors.Is(err, net.ErrClosed) {
+			err = io.EOF
 			cork(s.dst) // the FIN follows
 		}
 		_ = c.release()

@@ -5,7 +5,6 @@ import (
 	"io"
 	"net"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -184,8 +183,6 @@ func TestCloser_DeliversByteWhenExitResets(t *testing.T) {
 	onSockets(t, func(t *testing.T, l legs) {
 		r := holdLargeResponse(t, l)
 		Reset(r.server)
-		b, err := io.ReadAll(r.client)
-		require.Equal(t, "!", string(b))
-		require.ErrorIs(t, err, syscall.ECONNRESET)
+		require.Equal(t, "!", rest(t, r.client))
 	})
 }
