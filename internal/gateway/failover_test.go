@@ -221,6 +221,22 @@ func TestFailover_BrokenUpstreamLosesOnlyFirstPOST(t *testing.T) {
 	}
 }
 
+func TestFailover_StopsTestingLoginAfterSuccess(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		a := l.upstream("a", hangsUp)
+		l.start(a)
+		l.exit("")
+		a.set(working)
+		l.upload(http.MethodPost, "first")
+		l.upload(http.MethodPost, "second")
+		var methods []string
+		for _, req := range a.received() {
+			methods = append(methods, req.Method)
+		}
+		assert.Equal(t, []string{"CONNECT", "CONNECT", "POST", "POST"}, methods)
+	})
+}
+
 func TestFailover_DepartedClientDoesNotEject(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		a, b := l.upstream("a", silent), l.upstream("b", working)

@@ -108,6 +108,7 @@ func TestSiteHealth_SuccessResetsFailures(t *testing.T) {
 		a := l.upstream("a", working)
 		l.start(a, l.upstream("b", working))
 		for i := range 2 * failureThreshold {
+			advance(minUnserved)
 			a.set(hangsUp)
 			l.exitsFor(protocolConnect, site, failureThreshold-1)
 			l.exitsFor(protocolConnect, fmt.Sprintf("site%d.invalid", i), 1)
