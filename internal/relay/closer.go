@@ -258,13 +258,7 @@ func (c *Closer) streamEnded(s *stream, err error) error {
 	if fromSite {
 		c.out.Lock()
 		defer c.out.Unlock()
-		// A reset could discard the held byte before it is sent. The response seemed complete, or the byte
-		// would not be held, so the stream ends as it would have after the quiet period.
-		if c.held && !errors.Is(err, errWrite) && !errors.Is(err, net.ErrClosed) {
-			err = io.EOF
-			cork(s.dst) // the FIN follows
-		}
-		_ = c.release()
+		err = c.releaseAtEnd(err)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -282,5 +276,19 @@ func (c *Closer) streamEnded(s *stream, err error) error {
 	if fromSite && c.outcome == Closed {
 		return io.EOF // a reset from the exit must not reach a client that is still reading
 	}
+	return err
+}
+
+// releaseAtEnd writes a held byte when the site's stream has ended with err, and returns the error
+// to act on. The caller holds out.
+//
+// A reset could discard the byte before it is sent. The response seemed complete, or the byte would
+// not be held, so the stream ends as it would have after the quiet period.
+func (c *Closer) releaseAtEnd(err error) error {
+	if c.held && !errors.Is(err, errWrite) && !errors.Is(err, net.ErrClosed) {
+		err = io.EOF
+		cork(c.pair.down.dst) // the FIN follows
+	}
+	_ = c.release()
 	return err
 }
