@@ -67,7 +67,7 @@ func TestFile_KeepsTokensOfHalfWrittenFile(t *testing.T) {
 	assert.False(t, grant.Removed())
 }
 
-func TestOpen_FileWithoutTokensAdmitsNobody(t *testing.T) {
+func TestOpen_FileWithoutTokensMatchesNoToken(t *testing.T) {
 	t.Parallel()
 	for _, text := range append([]string{"tokens: []\n"}, withoutTokens...) {
 		f := newFixture(t, text)

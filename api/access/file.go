@@ -32,7 +32,7 @@ type File struct {
 }
 
 // Open loads a tokens file of up to 4 MiB. An error names the file, the line and the key, but never
-// a value. A file without tokens is valid, and admits nobody. Both log and now may be nil.
+// a value. A file without tokens is valid, and matches no token. Both log and now may be nil.
 func Open(path string, log *slog.Logger, now func() time.Time) (*File, error) {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)

@@ -28,7 +28,8 @@ const (
 	RoleOutside Role = "outside"
 )
 
-// Config is a worker's configuration. It contains paths to credentials; its only secret is a Secret.
+// Config is a worker's configuration. It contains paths to credentials. A value that is itself secret
+// has the type Secret.
 type Config struct {
 	Installation string // DNS label; one per Temporal namespace; empty if Standalone
 	Roles        []Role // sorted, at least one

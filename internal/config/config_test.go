@@ -79,7 +79,7 @@ gateway:
    upstreamsFormat: "host:port:user:password", sources: [10.0.0.0/8=a, "fd00::/8=b"], allowPrivateTargets: true,
    accessLog: true, maxConnections: 11, maxConnectionsPerToken: 12, maxSessions: 13, maxHeaderBytes: 2048,
    siteRate: 0.5, headerTimeout: 1s, idleTimeout: 2s, sessionTimeout: 3s, maxStale: 4m, shutdownGrace: 5s,
-   wakeTimeout: 6s, attemptTimeout: 7s, upstreamsRefresh: 8m}
+   wakeTimeout: 6s, attemptTimeout: 7s, upstreamsRefresh: 8m, maxTunnelAge: 9m, alwaysChallenge: true}
 metrics: {port: 2}
 echo: {port: 4, certificate: /run/echo.pem}
 health: {target: "probe.example:8443"}
@@ -118,6 +118,7 @@ func TestLoad_ReadsEveryFileKey(t *testing.T) {
 			MaxHeaderBytes: 2048, SiteRate: 0.5, HeaderTimeout: time.Second, IdleTimeout: 2 * time.Second,
 			SessionTimeout: 3 * time.Second, MaxStale: 4 * time.Minute, ShutdownGrace: 5 * time.Second,
 			WakeTimeout: 6 * time.Second, AttemptTimeout: 7 * time.Second, UpstreamsRefresh: 8 * time.Minute,
+			MaxTunnelAge: 9 * time.Minute, AlwaysChallenge: true,
 		},
 		Metrics: config.Listen{Host: "127.0.0.1", Port: 2},
 		Echo:    config.Echo{Port: 4, Certificate: "/run/echo.pem"},

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/document"
 )
 
 // Gateway configures the gateway role. Its tokens come from API.TokensFile.
@@ -196,7 +198,7 @@ func setGatewayURL(dst *string, text string) error {
 
 // setOptionalInterval is setInterval, but also accepts 0.
 func setOptionalInterval(dst *time.Duration, text string) error {
-	if d, err := time.ParseDuration(text); err == nil && d == 0 {
+	if d, ok := document.ParseDuration(text); text == "0" || ok && d == 0 {
 		*dst = 0
 		return nil
 	}

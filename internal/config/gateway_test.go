@@ -56,6 +56,7 @@ func TestLoad_RejectsInvalidGatewaySettings(t *testing.T) {
 		"SITE_RATE=NaN":           `gateway.siteRate: "NaN"`,
 		"MAX_HEADER_BYTES=64":     `gateway.maxHeaderBytes: "64" is not a whole number within 1024 to 1048576`,
 		"MAX_CONNECTIONS=0":       `gateway.maxConnections: "0" is neither auto nor`,
+		"MAX_TUNNEL_AGE=500ms":    `gateway.maxTunnelAge: "500ms" is not a duration of at least 1s`,
 		"IDLE_TIMEOUT=5":          `gateway.idleTimeout: "5" is not a duration`,
 	} {
 		environ := []string{"EGRESSFLEET_GATEWAY_" + strings.ReplaceAll(variable, "NAME", "s3nt1nel")}

@@ -34,12 +34,12 @@ type cursorKey struct {
 	host  uint64
 }
 
-// selection is what the choice of upstreams has left in a request.
+// selection is the part of a request that the balancer and failover keep between attempts.
 type selection struct {
 	destination destination
 	userAgent   string // of a plain request
 	group       *group
-	stalePin    *pin          // the sticky id's pin, if it was found empty or unusable
+	stalePin    *member       // the sticky id's pinned member, if it has left the group or is banned
 	failures    []*proxyError // parallel to tried
 	suspects    []suspect     // failed the request, perhaps through the site's fault
 	skipped     []*member     // passed over as ejected or avoided, and due for a check
@@ -126,7 +126,7 @@ func (b *balancer) pickSafest(r *request, working func(*member) bool) *member {
 }
 
 // pickAgain returns a list entry that r has tried already, or nil. A vendor's endpoint may give the
-// next connection another address. That does not help if it refused the request as such.
+// next connection another address. That does not help after a 4xx or a refused login.
 func (r *request) pickAgain(allowed func(*member) bool) *member {
 	if len(r.tried) >= maxAttempts {
 		return nil
@@ -147,8 +147,8 @@ func (r *request) pickAgain(allowed func(*member) bool) *member {
 	return nil
 }
 
-// works reports whether m is neither ejected nor avoided for r's target. If it is, and is due for a
-// check, r remembers it.
+// works reports whether m is neither ejected nor avoided for r's target. A member that does not work
+// and is due for a check is added to r.skipped.
 func (b *balancer) works(r *request, m *member) bool {
 	if _, avoided := b.health.avoidance(r.destination, m.upstream); !avoided && !m.isEjected() {
 		return true
@@ -209,13 +209,16 @@ func (b *balancer) recordSuccess(r *request, m *member) (checks []check) {
 	b.recordExit(r, m)
 	hasRepeat := false
 	for _, other := range slices.Concat(r.skipped, r.tried) {
-		isRepeat := !awaitsFirstCheck(other, r.group)
-		if other.upstream == m.upstream || isRepeat && hasRepeat || !b.checkDue(r, other) {
+		if other.upstream == m.upstream || !b.checkDue(r, other) {
 			continue
 		}
-		hasRepeat = hasRepeat || isRepeat
-		if !isRepeat && r.group.recovering() {
+		switch isFirst := awaitsFirstCheck(other, r.group); {
+		case isFirst && r.group.recovering():
 			other.resetBackoff() // it has grown during the outage, and the upstream may be about to return
+		case !isFirst && hasRepeat:
+			continue
+		case !isFirst:
+			hasRepeat = true
 		}
 		t, _ := b.health.avoidance(r.destination, other.upstream)
 		checks = append(checks, check{

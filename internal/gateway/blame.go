@@ -22,7 +22,7 @@ func isOwnFault(m *member, d destination, failure *proxyError) bool {
 // recordFailure notes that m failed an attempt of r, and reports whether that ejected it.
 func (g *Gateway) recordFailure(r *request, m *member, failure *proxyError) (ejected bool) {
 	if failure.fault != faultTarget {
-		m.doubted.Store(true)
+		m.preflightLogin.Store(true)
 		g.probes.add(m)
 	}
 	if isOwnFault(m, r.destination, failure) {

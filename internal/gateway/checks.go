@@ -95,7 +95,7 @@ func (g *Gateway) runCheck(ctx context.Context, c check) {
 	}
 }
 
-// checkSite reaches for the site in the way that the request did, and records the result.
+// checkSite contacts the site with a tunnel or plain HTTP, as the request did, and records the result.
 func (g *Gateway) checkSite(ctx context.Context, c check) (passed bool) {
 	ctx, cancel := context.WithTimeout(ctx, 2*g.opts.Limits.AttemptTimeout) // to connect, and to get an answer
 	defer cancel()
@@ -118,7 +118,7 @@ func (g *Gateway) checkSite(ctx context.Context, c check) (passed bool) {
 	return false
 }
 
-// sendCheck asks for the head of robots.txt, which every crawler may fetch. Any response of the site
+// sendCheck sends a HEAD request for robots.txt, which every crawler may fetch. Any response of the site
 // passes. A tunnel would not do, because many proxies allow none to port 80.
 func (p *plainHTTP) sendCheck(ctx context.Context, u *upstream, l login, c check) error {
 	to := route{request: &request{target: c.destination.Target}, upstream: u, login: l, replayable: true}

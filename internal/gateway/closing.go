@@ -187,7 +187,7 @@ func (c closeCauses) goal() (relay.Goal, closeReason) {
 	case stopping:
 		return relay.Goal{Soon: soon, Deadline: c.shutdownAt}, closeForShutdown
 	case draining:
-		// Its time is up, but a drain does not end while Temporal is down.
+		// The deadline has passed, but a drain does not end while Temporal is down.
 		return relay.Goal{Soon: true}, closeForDrain
 	case c.banned:
 		return relay.Goal{Soon: true}, closeForBan

@@ -106,9 +106,7 @@ func TestEjection_ForThreeSitesSparesStickyIDs(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		blocking := []string{"x.invalid", "y.invalid", "z.invalid"}
 		a := l.upstream("a", failsFor(respondsStatus(503), blocking...))
-		l.start(a)
-		require.Equal(t, "a", l.exit("session-cart"))
-		l.setFleet(a, l.upstream("b", working))
+		l.startWithCartOn(a, l.upstream("b", working))
 		for range 3 {
 			for _, host := range blocking {
 				assert.Equal(t, "b", l.request(protocolConnect, host, "").exit)
@@ -217,9 +215,7 @@ func TestOutage_MovesNoIDIfExitsFailAndReturnOneByOne(t *testing.T) {
 func TestOutage_ReleasesIDsOfExitThatStaysDown(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		a, b := l.upstream("a", working), l.upstream("b", nil)
-		l.start(a)
-		require.Equal(t, "a", l.exit("session-cart"))
-		l.setFleet(a, b)
+		l.startWithCartOn(a, b)
 		l.setReachable(a, false)
 		l.countExits(2, "")
 		l.setReachable(b, true)
@@ -239,9 +235,7 @@ func TestEjection_ForSitesNeedsTimeToMoveStickyIDs(t *testing.T) {
 	for down, want := range map[time.Duration]string{sitesConfirmation / 2: "a", 3 * sitesConfirmation: "b"} {
 		simulate(t, func(t *testing.T, l *lab) {
 			a := l.upstream("a", working)
-			l.start(a)
-			require.Equal(t, "a", l.exit("session-cart"))
-			l.setFleet(a, l.upstream("b", working))
+			l.startWithCartOn(a, l.upstream("b", working))
 			a.set(respondsStatus(503))
 			for i := range down / time.Second {
 				for _, user := range []string{"", "session-cart"} {
@@ -303,9 +297,7 @@ func TestOutage_OfOneProviderKeepsItsStickyIDs(t *testing.T) {
 func TestOutage_CostsAnIDOneTimeoutIfItsExitStaysSilent(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		a, b := l.upstream("a", working), l.upstream("b", silent)
-		l.start(a)
-		require.Equal(t, "a", l.exit("session-cart"))
-		l.setFleet(a, b)
+		l.startWithCartOn(a, b)
 		a.set(silent)
 		l.countExits(2, "")
 		b.set(working)
@@ -320,9 +312,7 @@ func TestOutage_CostsAnIDOneTimeoutIfItsExitStaysSilent(t *testing.T) {
 func TestOutage_MovesNoIDWhoseRequestOutlastsIt(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		a, b := l.upstream("a", working), l.upstream("b", working)
-		l.start(a)
-		require.Equal(t, "a", l.exit("session-cart"))
-		l.setFleet(a, b)
+		l.startWithCartOn(a, b)
 		advance(time.Minute)
 		a.set(silent)
 		var inFlight sync.WaitGroup

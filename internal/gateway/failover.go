@@ -6,10 +6,10 @@ import (
 )
 
 const (
-	// maxAttempts is how often one request may reach for its site, or wait for a timeout. An attempt that
-	// promptly ejects its upstream does neither, and is not counted.
+	// maxAttempts limits the attempts of a request that may have reached the site or that timed out. An
+	// attempt that ejects its upstream without a timeout is cheap, and is not counted.
 	maxAttempts = 3
-	// maxTries limits the attempts of both kinds.
+	// maxTries limits all attempts, counted or not.
 	maxTries = 10
 )
 

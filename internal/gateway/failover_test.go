@@ -128,11 +128,13 @@ func TestFailover_ReportsLastFailure(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			eachProtocol(t, func(t *testing.T, l *lab, p protocol) {
 				l.start(l.upstreams(test.faulty, "a", "b", "c", "d")...)
-				l.request(p, site, "") // ejects them, which may not count as an attempt
-				before := testutil.ToFloat64(l.metrics.failovers)
-				got := l.request(p, site, "")
-				got.assertRefused(t, test.status, "error="+kind+`; next-hop="default/`)
-				assert.InDelta(t, 2, testutil.ToFloat64(l.metrics.failovers)-before, 0)
+				// An ejection without a timeout is not counted as an attempt, so the request reaches d.
+				last, failovers := "c", 2
+				if kind == "connection_refused" || kind == "proxy_configuration_error" && p != protocolHTTP {
+					last, failovers = "d", 3
+				}
+				l.request(p, site, "").assertRefused(t, test.status, "error="+kind+`; next-hop="default/`+last+`"`)
+				assert.Equal(t, failovers, l.failovers())
 			})
 		})
 	}
@@ -173,7 +175,6 @@ func TestFailover_RepeatsOnlyWhatIsSafe(t *testing.T) {
 		method, body string
 		repeated     bool
 	}{
-		"POST error page": {squidError(503, "ERR_CONNECT_FAIL"), "POST", "order", false},
 		"POST not sent":   {nil, "POST", large, true},
 		"POST sent":       {hangsUp, "POST", "order", false},
 		"empty POST sent": {hangsUp, "POST", "", false},
@@ -190,11 +191,21 @@ func TestFailover_RepeatsOnlyWhatIsSafe(t *testing.T) {
 				assert.Equal(t, test.body, got.body)
 				return
 			}
-			got.assertRefused(t, http.StatusBadGateway, `next-hop="default/a"`)
+			got.assertRefused(t, http.StatusBadGateway, "connection_terminated")
 			assert.Len(t, a.received(), 1)
 			assert.Empty(t, b.received())
 		})
 	}
+}
+
+func TestFailover_RepeatsNoPOSTAfterErrorPage(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		a, b := l.upstream("a", squidError(503, "ERR_CONNECT_FAIL")), l.upstream("b", working)
+		l.start(a, b)
+		l.upload(http.MethodPost, "order").assertRefused(t, http.StatusBadGateway, "received-status=503")
+		assert.Len(t, a.received(), 1)
+		assert.Empty(t, b.received())
+	})
 }
 
 func TestFailover_SendsNoPOSTToFrozenUpstream(t *testing.T) {

@@ -76,6 +76,9 @@ func (g *Gateway) Ready() bool {
 			return false
 		}
 	}
+	if g.opts.List != nil && !g.opts.List.Loaded() {
+		return false // a rollout must not replace gateways that have the whole list
+	}
 	return !g.stopping.Load() && (g.opts.List != nil || g.inventory.snapshot() != nil)
 }
 
@@ -129,7 +132,7 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 	return err
 }
 
-// maintain applies edits of the tokens, and readmits upstreams that have recovered.
+// maintain does the periodic work that must stay prompt: revocations, closing tunnels, expiry and pings.
 func (g *Gateway) maintain(ctx context.Context) {
 	pings, nextPing := newCheckGroup(), 0
 	defer pings.Wait() //nolint:errcheck // pings return no errors

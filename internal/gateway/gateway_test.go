@@ -38,10 +38,11 @@ func TestRun_LetsTunnelsFinish(t *testing.T) {
 				assert.False(t, l.Ready())
 				_, err := l.dial(t.Context(), "tcp", l.addr)
 				assert.ErrorIs(t, err, syscall.ECONNREFUSED)
+				assert.False(t, c.isClosed())
 				assert.False(t, l.hasStopped())
 				end(c)
 				assert.True(t, l.hasStopped())
-				assert.Empty(t, c.rest())
+				assert.True(t, c.isClosed())
 			})
 		})
 	}

@@ -73,13 +73,9 @@ func (g *Gateway) probeEntries(ctx context.Context, batch []*member) {
 }
 
 func (g *Gateway) probeEntry(ctx context.Context, m *member) *proxyError {
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, cancel := context.WithCancel(ctx) // releases the watchdog's context
 	defer cancel()
 	return g.attempt(ctx, new(request), m.upstream, func(ctx context.Context, u *upstream, l login) error {
-		conn, _, err := g.dialer.tunnel(ctx, u, l, g.opts.HealthTarget)
-		if err == nil {
-			_ = conn.Close()
-		}
-		return err
+		return g.dialer.testTunnel(ctx, u, l, g.opts.HealthTarget)
 	})
 }

@@ -8,16 +8,14 @@ import (
 	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/document"
-	"github.com/egressfleet/egressfleet/internal/pooluse"
 )
 
 // This file recognises user names that were meant to select exits but are misspelt. Served as they
-// are, most would use every exit without anyone noticing.
-
-const keyPattern = `(pool|namespace|provider|region|session)`
+// are, most would silently select every exit.
 
 var (
-	userNameKeys = strings.Split(strings.Trim(keyPattern, "()"), "|")
+	userNameKeys = []string{"pool", "namespace", "provider", "region", "session"}
+	keyPattern   = "(" + strings.Join(userNameKeys, "|") + ")"
 	// vendorKeys start user names for proxy vendors, and have no meaning here.
 	vendorKeys = []string{"country", "city", "zone", "sessid"}
 
@@ -110,8 +108,7 @@ func (g *Gateway) checkSessionID(r *request) error {
 }
 
 func (g *Gateway) selectsAny(s selector, r *request) bool {
-	pools := pooluse.Selector{Pool: s.pool, Namespace: s.namespace, Provider: s.provider, Region: s.region}
-	if g.opts.Pools != nil && len(g.opts.Pools.Match(pools, r.grant)) > 0 {
+	if g.opts.Pools != nil && len(g.opts.Pools.Match(s.forPools(), r.grant)) > 0 {
 		return true
 	}
 	return slices.ContainsFunc(g.inventory.current().members, func(m *member) bool {

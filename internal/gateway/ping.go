@@ -24,14 +24,13 @@ func (d *dialer) ping(ctx context.Context, u *upstream) error {
 // preflight checks u before it gets a request for host that cannot be repeated.
 func (d *dialer) preflight(ctx context.Context, u *upstream, l login, host string) error {
 	switch {
-	case u.scheme != schemeSOCKS && u.doubted.Load():
+	case u.scheme != schemeSOCKS && u.preflightLogin.Load():
 		// A site cannot forge the response to CONNECT, so it also tests the login. Many proxies
 		// allow only port 443.
-		conn, _, err := d.tunnel(ctx, u, l, net.JoinHostPort(host, "443"))
-		if err == nil {
-			_ = conn.Close()
-		} else if e := asProxyError(err); e.fault != faultTarget && e.received == 0 {
-			return err
+		if err := d.testTunnel(ctx, u, l, net.JoinHostPort(host, "443")); err != nil {
+			if e := asProxyError(err); e.fault != faultTarget && e.received == 0 {
+				return err
+			}
 		}
 		return nil
 	case u.scheme == schemeHTTP:
@@ -41,6 +40,15 @@ func (d *dialer) preflight(ctx context.Context, u *upstream, l login, host strin
 	default:
 		return nil // the TLS or SOCKS5 handshake shows that it is running
 	}
+}
+
+// testTunnel opens a tunnel and closes it.
+func (d *dialer) testTunnel(ctx context.Context, u *upstream, l login, hostport string) error {
+	conn, _, err := d.tunnel(ctx, u, l, hostport)
+	if err == nil {
+		_ = conn.Close()
+	}
+	return err
 }
 
 // awaitReaction connects to u, calls prompt, and waits for data or a hang-up.

@@ -54,9 +54,7 @@ func (g *Gateway) awaitNewPool(ctx context.Context, r *request) bool {
 // wakePools records a use of each Pool that r matches. It reports whether one of them is expected
 // to resolve pickErr soon.
 func (g *Gateway) wakePools(r *request, pickErr error) (expected bool) {
-	s := r.selector
-	selector := pooluse.Selector{Pool: s.pool, Namespace: s.namespace, Provider: s.provider, Region: s.region}
-	for _, p := range g.opts.Pools.Match(selector, r.grant) {
+	for _, p := range g.opts.Pools.Match(r.selector.forPools(), r.grant) {
 		g.opts.Pools.Use(p.Metadata.Namespace, p.Metadata.Name)
 		// Pools and proxies are listed separately, so a Pool can be ready before its members
 		// appear, or after they have gone to sleep.
@@ -64,6 +62,10 @@ func (g *Gateway) wakePools(r *request, pickErr error) (expected bool) {
 		expected = expected || lagging || pooluse.Starting(p)
 	}
 	return expected && !errors.Is(pickErr, errFleetUnknown)
+}
+
+func (s selector) forPools() pooluse.Selector {
+	return pooluse.Selector{Pool: s.pool, Namespace: s.namespace, Provider: s.provider, Region: s.region}
 }
 
 // recordPoolUse records a use of the Pool that serves r, if any.

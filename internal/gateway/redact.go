@@ -46,14 +46,7 @@ func (l login) spellings() (all [][]byte) {
 // redact overwrites each secret in data. It keeps the length, so that Content-Length stays true.
 func redact(data []byte, secrets [][]byte) []byte {
 	for _, secret := range secrets {
-		for rest := data; ; {
-			i := bytes.Index(rest, secret)
-			if i < 0 {
-				break
-			}
-			copy(rest[i:], bytes.Repeat([]byte("*"), len(secret)))
-			rest = rest[i+len(secret):]
-		}
+		data = bytes.ReplaceAll(data, secret, bytes.Repeat([]byte("*"), len(secret)))
 	}
 	return data
 }

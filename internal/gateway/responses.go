@@ -92,7 +92,7 @@ func replySOCKS(w io.Writer, _ *member, e *proxyError) error {
 		reply = socks5.NotAllowed
 	case e.result == resultNoUpstream:
 		reply = socks5.NetworkUnreachable
-	case e.status == http.StatusGatewayTimeout:
+	case e.isTimeout():
 		reply = socks5.TTLExpired
 	case e.result == resultTargetError:
 		reply = socks5.HostUnreachable

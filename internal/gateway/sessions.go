@@ -62,7 +62,8 @@ func (p *pin) reconsider(g *group) {
 	}
 	e, lead := p.moved.ejection, g.outageStart.Sub(p.moved.at)
 	falseAlarm := p.moved.from.ejection.Load() != e && e.confirmed.Load() == 0
-	if falseAlarm || lead >= 0 && lead <= outageGrace {
+	outageFollowed := lead >= 0 && lead <= outageGrace
+	if falseAlarm || outageFollowed {
 		p.member, p.moved = p.moved.from, nil
 	}
 }
@@ -88,7 +89,7 @@ func (b *balancer) pickPinned(r *request, allowed func(*member) bool) *member {
 	p.reconsider(g)
 	m := g.find(p.member)
 	if m == nil || !allowed(m) {
-		r.stalePin = new(*p)
+		r.stalePin = p.member
 		return nil
 	}
 	// An ejection may be over, unless a check has confirmed it. While the group recovers, the member may
@@ -135,7 +136,7 @@ func (b *balancer) recordExit(r *request, m *member) {
 	s.exit = m
 	p := s.pinFor(r.selector)
 	// A stale pin may have been moved by a concurrent request.
-	if p.member == nil || r.stalePin != nil && p.member == r.stalePin.member {
+	if p.member == nil || p.member == r.stalePin {
 		p.member, p.moved = m, nil
 		return
 	}

@@ -23,6 +23,13 @@ func (l *lab) sessionExits(n int) (exits []string) {
 	return exits
 }
 
+// startWithCartOn starts the gateway with two upstreams, and pins session-cart to the first.
+func (l *lab) startWithCartOn(pinned, other *testUpstream) {
+	l.start(pinned)
+	require.Equal(l.t, pinned.Metadata.Name, l.exit("session-cart"))
+	l.setFleet(pinned, other)
+}
+
 func TestSessions_MoveOnlyWithTheirProxy(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		fleet := l.upstreams(working, strings.Split("abcdefghij", "")...)
@@ -61,9 +68,7 @@ func TestSessions_MoveOnUpstreamFaultOnly(t *testing.T) {
 	for want, failure := range map[string]behaviour{"a": respondsStatus(503), "b": silent} {
 		simulate(t, func(t *testing.T, l *lab) {
 			a := l.upstream("a", working)
-			l.start(a)
-			require.Equal(t, "a", l.exit("session-cart"))
-			l.setFleet(a, l.upstream("b", working))
+			l.startWithCartOn(a, l.upstream("b", working))
 			a.set(failure)
 			assert.Equal(t, "b", l.exit("session-cart"))
 			synctest.Wait() // for the check to meet the failure
@@ -105,9 +110,7 @@ func TestSessions_ForwardedReportBansOneExit(t *testing.T) {
 func TestSessions_StayWhenEveryAttemptFails(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		a, b := l.upstream("a", working), l.upstream("b", silent)
-		l.start(a)
-		require.Equal(t, "a", l.exit("session-cart"))
-		l.setFleet(a, b)
+		l.startWithCartOn(a, b)
 		a.set(silent)
 		require.Empty(t, l.exit("session-cart"))
 		a.set(working)

@@ -53,8 +53,7 @@ func (t *sessionTable) use(key sessionKey) *session {
 		own = lru.New[uint64, *session](math.MaxInt)
 		t.byToken[key.token] = own
 	}
-	share := t.limit / len(t.byToken)
-	for own.Len() > 0 && (t.count >= 2*t.limit || t.count >= t.limit && own.Len() >= share) {
+	for own.Len() > 0 && t.mustEvict(own.Len()) {
 		own.RemoveOldest()
 		t.count--
 	}
@@ -62,6 +61,12 @@ func (t *sessionTable) use(key sessionKey) *session {
 	own.Add(key.id, s)
 	t.count++
 	return s
+}
+
+// mustEvict reports whether a token that holds so many ids must give one up to add another.
+func (t *sessionTable) mustEvict(held int) bool {
+	hasItsShare := held >= t.limit/len(t.byToken)
+	return t.count >= t.limit && hasItsShare || t.count >= 2*t.limit
 }
 
 func (t *sessionTable) expire() {

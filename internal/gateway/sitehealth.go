@@ -51,7 +51,7 @@ func destinationOf(t target.Target, plain bool) destination {
 // siteHealth remembers which upstreams fail which sites.
 //
 // A failure counts against an upstream only once another upstream has reached the same host. A site
-// that is down for everyone therefore changes nothing, and has all its exits when it returns.
+// that is down for every exit therefore changes nothing, and has all its exits when it returns.
 type siteHealth struct {
 	mu       sync.Mutex
 	scopes   *lru.Cache[scope, *scopeState]
@@ -139,8 +139,14 @@ func (h *siteHealth) addSuspect(d destination, failure suspect) {
 // after its start that it says nothing about new connections.
 type proof struct{ connects, carriesData bool }
 
-// refutes reports whether p is the opposite of a failure, which was an empty tunnel or not.
-func (p proof) refutes(empty bool) bool { return empty && p.carriesData || !empty && p.connects }
+// refutes reports whether p shows that a failure is over. An empty tunnel needs data, and any other
+// failure needs a new connection.
+func (p proof) refutes(empty bool) bool {
+	if empty {
+		return p.carriesData
+	}
+	return p.connects
+}
 
 // recordSuccess notes that m reached d, and returns the suspects that this confirms.
 func (h *siteHealth) recordSuccess(d destination, m *member, p proof) (confirmed []suspect) {

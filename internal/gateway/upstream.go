@@ -27,11 +27,13 @@ type upstream struct {
 	login  atomic.Pointer[login] // nil while its secret is unreadable
 
 	ejection     atomic.Pointer[ejection] // nil while it is in rotation; written under mu
-	doubted      atomic.Bool              // it has failed since its last success, and the target may not be why
 	checking     atomic.Bool              // a check is queued or running
 	lastResponse timestamp
 	lastProbe    timestamp
 	pings        singleflight.Group
+	// preflightLogin is set by a failure that may be the upstream's own, until its next success.
+	// preflight then tests the login too.
+	preflightLogin atomic.Bool
 
 	mu        sync.Mutex
 	backoff   backoff
@@ -46,7 +48,7 @@ func (u *upstream) isEjected() bool { return u.ejection.Load() != nil }
 // succeed records that u reached a site.
 func (u *upstream) succeed(site string) {
 	u.lastResponse.touch()
-	u.doubted.Store(false)
+	u.preflightLogin.Store(false)
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	u.ejection.Store(nil)

@@ -2,7 +2,6 @@ package gateway
 
 import (
 	"context"
-	"net/http"
 	"sync"
 	"time"
 )
@@ -49,5 +48,5 @@ func (w *watchdog) stop() {
 // with other requests to accept it, may still finish those that it has.
 func (d *dialer) isSilent(ctx context.Context, u *upstream) bool {
 	_, err, _ := u.pings.Do("", func() (any, error) { return nil, d.ping(context.WithoutCancel(ctx), u) })
-	return err != nil && asProxyError(err).status == http.StatusGatewayTimeout && !u.lastResponse.within(d.timeout/2)
+	return err != nil && asProxyError(err).isTimeout() && !u.lastResponse.within(d.timeout/2)
 }

@@ -19,7 +19,7 @@ func segmentsReceived(t *testing.T, c net.Conn) uint32 {
 	}))
 	require.NoError(t, err)
 	if info.Segs_in == 0 {
-		t.Skip("this kernel does not count segments")
+		t.Skip("TCP_INFO reports no tcpi_segs_in on this kernel, so the segments cannot be counted")
 	}
 	return info.Segs_in
 }

@@ -68,8 +68,8 @@ func (s *crawlSite) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	s.visits = append(s.visits, visit{r.URL.Path, netip.MustParseAddrPort(r.RemoteAddr), r.TLS != nil})
 	latency, body := pageLatency, "more"
-	// In a tunnel that is being closed, a long pause looks like the end of the response. Only a
-	// tunnel that carries a single request is sure to have ended before then.
+	// A reused tunnel could start a slow page in the last seconds of a drain, which then cuts it. A
+	// tunnel that carries a single request has started it before the drain.
 	if len(s.visits)%slowEvery == 0 && r.Close {
 		latency = slowLatency
 	}

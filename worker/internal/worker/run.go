@@ -150,11 +150,7 @@ func (p *process) steps() []func(context.Context) error {
 // ready reports whether every role can do its job.
 func (p *process) ready() bool {
 	g := p.gateway.Load()
-	if !p.up.Load() || p.stopping.Load() {
-		return false
-	}
-	// A rollout must not replace gateways that have the whole list with ones that do not.
-	return g == nil || g.Ready() && (p.upstreams == nil || p.upstreams.Loaded())
+	return p.up.Load() && !p.stopping.Load() && (g == nil || g.Ready())
 }
 
 // onStop registers a cleanup. Cleanups run in reverse order.
