@@ -212,6 +212,22 @@ func TestOutage_MovesNoIDIfExitsFailAndReturnOneByOne(t *testing.T) {
 	}
 }
 
+func TestOutage_ReturnsNoIDToExitThatFailedLongBefore(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		a, b := l.upstream("a", working), l.upstream("b", working)
+		l.startWithCartOn(a, b)
+		l.setReachable(a, false)
+		l.countExits(2, "")
+		advance(2 * outageGrace)
+		require.Equal(t, "b", l.exit("session-cart"))
+		l.setReachable(b, false)
+		l.countExits(2, "")
+		l.setReachable(a, true)
+		l.setReachable(b, true)
+		assert.Equal(t, "b", l.exit("session-cart"))
+	})
+}
+
 func TestOutage_ReleasesIDsOfExitThatStaysDown(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		a, b := l.upstream("a", working), l.upstream("b", nil)

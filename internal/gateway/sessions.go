@@ -45,10 +45,10 @@ type move struct {
 	at       time.Time
 }
 
-// leave moves p to m, because its member is ejected. A chain of moves in quick succession remembers
-// only where it began.
+// leave moves p to m, because its member is ejected. If members fail in quick succession, p remembers
+// only the first.
 func (p *pin) leave(e *ejection, m *member) {
-	if p.moved == nil || time.Since(p.moved.at) > outageGrace {
+	if p.moved == nil || time.Since(p.moved.ejection.start) > outageGrace {
 		p.moved = &move{from: p.member, ejection: e, at: time.Now()}
 	}
 	p.member = m
@@ -60,9 +60,9 @@ func (p *pin) reconsider(g *group) {
 	if p.moved == nil {
 		return
 	}
-	e, lead := p.moved.ejection, g.outageStart.Sub(p.moved.at)
+	e := p.moved.ejection
 	falseAlarm := p.moved.from.ejection.Load() != e && e.confirmed.Load() == 0
-	outageFollowed := lead >= 0 && lead <= outageGrace
+	outageFollowed := !g.outageStart.Before(p.moved.at) && g.outageStart.Sub(e.start) <= outageGrace
 	if falseAlarm || outageFollowed {
 		p.member, p.moved = p.moved.from, nil
 	}
