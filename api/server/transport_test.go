@@ -45,7 +45,7 @@ func TestDiscovery_OverTLS(t *testing.T) {
 	clients := map[string]*http.Client{"HTTP/1.1": certSource.Client(), "HTTP/2.0": http2Client(t, certSource)}
 	for proto, client := range clients {
 		for _, query := range []string{"?format=txt", ""} {
-			resp, err := client.Get("https://" + l.address + "/v1/discovery" + query) //nolint:noctx // the server is ours
+			resp, err := client.Get("https://" + l.address + "/v1/discovery" + query)
 			require.NoError(t, err)
 			body, err := io.ReadAll(resp.Body)
 			require.NoError(t, errors.Join(err, resp.Body.Close()))

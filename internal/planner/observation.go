@@ -77,7 +77,7 @@ type Changes struct {
 
 // Digest identifies the content of o.
 func (o Observation) Digest() string {
-	raw, _ := json.Marshal(o) //nolint:errchkjson // strings and booleans
+	raw, _ := json.Marshal(o) // cannot fail
 	return hash(string(raw))
 }
 
@@ -146,7 +146,7 @@ func revisionOf(s v1.ProxySpec, labels map[string]string) Revision {
 	p, check, deadlines := s.Placement, s.HealthCheck, s.Deadlines
 	sortedLabels := []byte("{}")
 	if len(labels) > 0 {
-		sortedLabels, _ = json.Marshal(labels) //nolint:errchkjson // strings
+		sortedLabels, _ = json.Marshal(labels) // cannot fail
 	}
 	return Revision{
 		Entry: hash(s.Provider, p.Region, p.Zone, p.MachineType, p.Image),

@@ -40,7 +40,7 @@ type Options struct {
 // returns nil if tracing is not enabled. It does not connect to the collector.
 func Open(ctx context.Context, o Options) (*Traces, error) {
 	if !Enabled(o.Getenv) {
-		return nil, nil //nolint:nilnil // tracing is optional
+		return nil, nil // tracing is optional
 	}
 	exporter, err := autoexport.NewSpanExporter(ctx)
 	if err != nil {

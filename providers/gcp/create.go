@@ -206,7 +206,7 @@ func (p *Provider) observe(ctx context.Context, ref instanceRef) (o observation,
 func (p *Provider) findInstance(ctx context.Context, ref instanceRef) (*computepb.Instance, error) {
 	instance, err := p.api.getInstance(ctx, ref)
 	if err != nil && classify(err, callInfo{providers.OpGet, ref.path("instances")}) == providers.ErrNotFound {
-		return nil, nil //nolint:nilnil // nil means not found
+		return nil, nil // nil means not found
 	}
 	return instance, err
 }

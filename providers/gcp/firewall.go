@@ -172,7 +172,7 @@ func isRuleNotFound(err error, name string) bool {
 func (p *Provider) findRule(ctx context.Context, r managedRule) (*computepb.Firewall, error) {
 	rule, err := p.api.getRule(ctx, r.project, r.name)
 	if err != nil && (isRuleNotFound(err, r.name) || r.former && checkReason(err) == providers.ReasonForbidden) {
-		return nil, nil //nolint:nilnil // nil means not found
+		return nil, nil // nil means not found
 	}
 	return rule, err
 }

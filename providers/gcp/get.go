@@ -110,7 +110,7 @@ func isAttached(disk *computepb.Disk, ref instanceRef) bool {
 func (p *Provider) findDisk(ctx context.Context, ref instanceRef) (*computepb.Disk, error) {
 	disk, err := p.api.getDisk(ctx, ref)
 	if err != nil && classify(err, callInfo{providers.OpGet, ref.path("disks")}) == providers.ErrNotFound {
-		return nil, nil //nolint:nilnil // nil means not found
+		return nil, nil // nil means not found
 	}
 	return disk, err
 }

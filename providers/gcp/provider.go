@@ -91,7 +91,7 @@ func checkKey(path string) error {
 	}
 	content, err := readKey(path)
 	if err != nil {
-		return nil //nolint:nilerr // the registry logs it, and each call rereads the file
+		return nil // the registry logs it, and each call rereads the file
 	}
 	if _, err := parseKey(content, nil); err != nil {
 		return fmt.Errorf("credentialsFile: %q %w", path, err)

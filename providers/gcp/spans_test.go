@@ -44,7 +44,7 @@ func (f *fixture) exerciseAPI(ctx context.Context) (methods []string) {
 	return slices.Compact(methods)
 }
 
-func TestTracing_RequestSpansAreChildrenOfOperation(t *testing.T) { //nolint:paralleltest // it sets the global provider
+func TestTracing_RequestSpansAreChildrenOfOperation(t *testing.T) {
 	rootSpans := tracetest.NewSpanRecorder()
 	before := otel.GetTracerProvider()
 	otel.SetTracerProvider(sdktrace.NewTracerProvider(sdktrace.WithSpanProcessor(rootSpans)))

@@ -46,7 +46,7 @@ func TestWireLog_LogsEveryRequestWithoutSecrets(t *testing.T) {
 		ctx := providers.WithLogger(t.Context(),
 			slog.New(slog.NewTextHandler(&logs, &slog.HandlerOptions{Level: providers.LevelWire})))
 		if traced {
-			ctx, _ = tracer.Start(ctx, "provider.create") //nolint:spancheck // the span is never exported
+			ctx, _ = tracer.Start(ctx, "provider.create")
 		}
 		callAll := func() {
 			id, err := f.Create(ctx, request(func(r *providers.CreateRequest) { r.CloudInit = []byte(userData) }))

@@ -112,7 +112,7 @@ func newClient(cfg *rest.Config, limiter flowcontrol.RateLimiter) (api, func(), 
 	return client, base.CloseIdleConnections, nil
 }
 
-func noProxy(*http.Request) (*url.URL, error) { return nil, nil } //nolint:nilnil // nil means no proxy
+func noProxy(*http.Request) (*url.URL, error) { return nil, nil } // nil means no proxy
 
 // warningLogger sends API server warnings to the call's logger instead of stderr.
 type warningLogger struct{}

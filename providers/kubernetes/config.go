@@ -204,7 +204,7 @@ func resolveAccess(c Config, set *settings) error {
 // parseProxy never quotes the value, which may contain a password.
 func parseProxy(value string) (*url.URL, error) {
 	if value == "" {
-		return nil, nil //nolint:nilnil // nil means no proxy
+		return nil, nil // nil means no proxy
 	}
 	parsed, err := url.Parse(value)
 	if err != nil || parsed.Host == "" {

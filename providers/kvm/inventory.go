@@ -216,7 +216,7 @@ func (p *Provider) readIfOwned(c rpcClient, h *host, dom libvirt.Domain) (*provi
 		return nil, err
 	}
 	if !d.marks.ownedBy(p.installation) || !providerkit.IsDNSLabel(dom.Name) {
-		return nil, nil //nolint:nilnil // a foreign domain is not an error
+		return nil, nil // a foreign domain is not an error
 	}
 	return p.readStatus(c, h, dom, d)
 }

@@ -225,7 +225,7 @@ func (p *Provider) findDomains(ctx context.Context, hosts []*host, name string) 
 func (p *Provider) lookup(c rpcClient, h *host, name string) (*hostDomain, error) {
 	dom, err := c.DomainLookupByName(name)
 	if isNoDomain(err) {
-		return nil, nil //nolint:nilnil // a missing domain is not an error
+		return nil, nil // a missing domain is not an error
 	}
 	if err != nil {
 		return nil, err

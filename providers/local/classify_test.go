@@ -31,7 +31,7 @@ func realErrors(t *testing.T) map[string]error {
 	_, noAddress := net.Listen("tcp4", "192.0.2.1:0")
 	return map[string]error{
 		"noFile": noFile, "noFolder": notDir, "noAddress": noAddress,
-		"noProgram": exec.Command(garbage).Run(), //nolint:noctx // fails immediately
+		"noProgram": exec.Command(garbage).Run(),
 	}
 }
 

@@ -115,7 +115,7 @@ func environment() []string {
 
 // command builds the proxy command. It runs in its own session so that it outlives the worker.
 func (s system) command(dir string, log *os.File, inherited ...*os.File) *exec.Cmd {
-	cmd := exec.Command(s.executable, Command, "--dir", dir) //nolint:gosec,noctx // configured; outlives ctx
+	cmd := exec.Command(s.executable, Command, "--dir", dir) //nolint:gosec // configured; outlives ctx
 	if hasLogin(dir) {
 		// An executable from before logins rejects the flag instead of serving everyone.
 		cmd.Args = append(cmd.Args, "--login")

@@ -85,7 +85,7 @@ func (p *Provider) find(ctx context.Context, req providers.CreateRequest) (*inst
 	return call(ctx, p, r, func() (*instance, error) {
 		found := p.findByName(r.location, req.Name)
 		if found == nil {
-			return nil, nil //nolint:nilnil // a free name is not an error
+			return nil, nil // a free name is not an error
 		}
 		snapshot := *found
 		return &snapshot, nil

@@ -296,6 +296,6 @@ func (c *Cache) decode(prev entry, r row, info *workflow.WorkflowExecutionInfo) 
 	case codec.IsUnreadable(err):
 		return nil, err
 	default:
-		return nil, nil //nolint:nilnil // the run exists but has no usable proxy
+		return nil, nil // the run exists but has no usable proxy
 	}
 }

@@ -25,7 +25,7 @@ type nameRange struct {
 const rangePrefix = "names:"
 
 func (p nameRange) encode() []byte {
-	raw, _ := json.Marshal(p) //nolint:errchkjson // two strings
+	raw, _ := json.Marshal(p) // cannot fail
 	return append([]byte(rangePrefix), raw...)
 }
 

@@ -56,7 +56,7 @@ func Next(s planner.State, t planner.Target, changes Changes, now time.Time) (pl
 
 // convert cannot fail, because both types are stored as JSON and agree on their common fields.
 func convert[To, From State | planner.State](from From) (to To) {
-	raw, _ := json.Marshal(from) //nolint:errchkjson // see above
+	raw, _ := json.Marshal(from) // cannot fail
 	_ = json.Unmarshal(raw, &to)
 	return to
 }

@@ -60,7 +60,7 @@ func start(p program, abort context.CancelCauseFunc) (*child, error) {
 		return nil, fmt.Errorf("%s: %w", p.log, err)
 	}
 	c := &child{program: p, done: make(chan struct{})}
-	c.cmd = exec.Command(p.path, p.args...) //nolint:gosec,noctx // a sibling binary, terminated by stop
+	c.cmd = exec.Command(p.path, p.args...) //nolint:gosec // a sibling binary, terminated by stop
 	c.cmd.Env, c.cmd.Stdout, c.cmd.Stderr = p.env, log, log
 	c.cmd.SysProcAttr = ownGroup()
 	started := make(chan error, 1)

@@ -165,7 +165,7 @@ func (r *runner) checkServing(ctx context.Context, p v1.Proxy) error {
 func sampleLogin(p v1.Proxy) (*url.Userinfo, error) {
 	ref := p.LoginRef()
 	if ref == nil {
-		return nil, nil //nolint:nilnil // the login is optional
+		return nil, nil // the login is optional
 	}
 	store := secrets.Store{Dir: os.Getenv(config.EnvSecretsDir), Getenv: os.Getenv}
 	user, password, err := store.Login(*ref)

@@ -35,7 +35,7 @@ func startAPIServer(ctx context.Context, size int) (*apiServer, error) {
 	if dir := os.Getenv(runner.ProfileEnv); dir != "" {
 		args = append(args, "-profile", filepath.Join(dir, fmt.Sprintf("discovery-server-%d.cpu", size)))
 	}
-	s := &apiServer{cmd: exec.Command(self, args...)} //nolint:gosec,noctx // stopped by close
+	s := &apiServer{cmd: exec.Command(self, args...)} //nolint:gosec // stopped by close
 	s.cmd.Stderr = os.Stderr
 	if s.stdin, err = s.cmd.StdinPipe(); err != nil {
 		return nil, err

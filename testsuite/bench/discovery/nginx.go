@@ -77,7 +77,7 @@ func newNginx(ctx context.Context, files map[string][]byte) (n *nginx, err error
 		return n, err
 	}
 	args := []string{"-p", n.dir, "-c", filepath.Join(n.dir, "conf"), "-e", "stderr"}
-	n.cmd = exec.Command(program, args...) //nolint:gosec,noctx // stopped by close
+	n.cmd = exec.Command(program, args...) //nolint:gosec // stopped by close
 	n.cmd.Stderr = os.Stderr
 	if err := n.cmd.Start(); err != nil {
 		return n, err

@@ -182,7 +182,7 @@ func startWorkerProcess(address, kind string, cached int) (*workerProcess, error
 		return nil, err
 	}
 	args := []string{ServeCommand, "-temporal", address, "-kind", kind, "-kept", strconv.Itoa(cached)}
-	w := &workerProcess{cmd: exec.Command(self, args...)} //nolint:gosec,noctx // stopped by close
+	w := &workerProcess{cmd: exec.Command(self, args...)} //nolint:gosec // stopped by close
 	w.cmd.Stderr = os.Stderr
 	if w.stdin, err = w.cmd.StdinPipe(); err != nil {
 		return nil, err

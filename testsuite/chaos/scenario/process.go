@@ -29,7 +29,7 @@ func (e *Env) StartWorkerProcess(n int, socket string) (*WorkerProcess, error) {
 		return nil, err
 	}
 	defer func() { _ = log.Close() }()
-	cmd := exec.Command(self, WorkerCommand, e.Server.Address, socket) //nolint:noctx,gosec // stopped by Kill
+	cmd := exec.Command(self, WorkerCommand, e.Server.Address, socket) //nolint:gosec // stopped by Kill
 	cmd.Stderr = log
 	if _, err = cmd.StdinPipe(); err != nil {
 		return nil, err

@@ -49,7 +49,7 @@ func (p *Process) Start(ctx context.Context) error {
 		"server", "start-dev", "--headless", "--ip", host, "--port", port, "--log-level", "error",
 		"--db-filename", p.file, "--sqlite-pragma", "journal_mode=WAL", "--sqlite-pragma", "synchronous=NORMAL",
 	}, append(searchAttributeFlags(), p.extraArgs...)...)
-	p.cmd = exec.Command(p.cli, args...) //nolint:noctx,gosec // outlives ctx
+	p.cmd = exec.Command(p.cli, args...) //nolint:gosec // outlives ctx
 	if err := p.cmd.Start(); err != nil {
 		return err
 	}

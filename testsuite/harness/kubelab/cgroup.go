@@ -68,7 +68,7 @@ func createCgroups(dirs []string) (errs []error) {
 func delegateControllers(dir string) error {
 	text, err := os.ReadFile(filepath.Join(dir, "cgroup.controllers")) //nolint:gosec // kernel interface
 	if err != nil {
-		return nil //nolint:nilerr // cgroup v1 has no such file
+		return nil // cgroup v1 has no such file
 	}
 	var wanted []string
 	for _, controller := range strings.Fields(string(text)) {

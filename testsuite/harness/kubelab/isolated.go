@@ -24,7 +24,7 @@ func unshare(script string, args ...string) *exec.Cmd {
 		"--mount", "--pid", "--net", "--fork", "--kill-child", "--mount-proc", "--propagation", "private",
 		"sh", "-ec", script, "sh",
 	}, args...)
-	return exec.Command("unshare", argv...) //nolint:gosec,noctx // the caller stops it
+	return exec.Command("unshare", argv...) //nolint:gosec // the caller stops it
 }
 
 // Isolated re-executes this binary in new network, PID and mount namespaces, calls do there and

@@ -31,7 +31,7 @@ type process struct {
 
 // run starts a program whose output goes to a file in dir.
 func run(dir, name string, argv ...string) (*process, error) {
-	return launch(dir, name, exec.Command(argv[0], argv[1:]...)) //nolint:gosec,noctx // the caller stops it
+	return launch(dir, name, exec.Command(argv[0], argv[1:]...)) //nolint:gosec // the caller stops it
 }
 
 func launch(dir, name string, cmd *exec.Cmd) (*process, error) {

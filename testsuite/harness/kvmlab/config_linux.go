@@ -55,7 +55,7 @@ func (h *Host) networkXML() string {
   </ip>
   <dnsmasq:options><dnsmasq:option value='dhcp-option-force=encap:175,176,1b'/></dnsmasq:options>
 </network>
-`, Network, guestIP(h.Number, 1), guestIP(h.Number, 2), guestIP(h.Number, 254)) //nolint:mnd // a whole /24
+`, Network, guestIP(h.Number, 1), guestIP(h.Number, 2), guestIP(h.Number, 254)) // a whole /24
 }
 
 const poolXML = `<pool type='dir'>

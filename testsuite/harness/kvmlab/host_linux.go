@@ -39,7 +39,7 @@ func newHost(number int) *Host {
 	name := "kvm" + strconv.Itoa(number)
 	return &Host{
 		Name: name, Number: number, Dir: filepath.Join(baseDir, name),
-		Address: net.JoinHostPort(linkIP(number, 2), "22"), Guests: guestIP(number, 0) + "/24", //nolint:mnd // the host's end
+		Address: net.JoinHostPort(linkIP(number, 2), "22"), Guests: guestIP(number, 0) + "/24", // the host's end
 	}
 }
 
@@ -195,7 +195,7 @@ func (h *Host) Volumes(ctx context.Context) ([]string, error) {
 
 // run runs a command and includes its output in any error.
 func run(name string, args ...string) error {
-	out, err := exec.Command(name, args...).CombinedOutput() //nolint:noctx,gosec // short, fixed commands
+	out, err := exec.Command(name, args...).CombinedOutput() //nolint:gosec // short, fixed commands
 	if err != nil {
 		return fmt.Errorf("%s %s: %w: %s", name, strings.Join(args, " "), err, strings.TrimSpace(string(out)))
 	}

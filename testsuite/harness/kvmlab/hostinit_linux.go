@@ -78,7 +78,7 @@ func (h Host) startDaemon(command []string) error {
 		return err
 	}
 	defer func() { _ = log.Close() }()              // the child has its own descriptor
-	cmd := exec.Command(command[0], command[1:]...) //nolint:noctx,gosec // fixed values
+	cmd := exec.Command(command[0], command[1:]...) //nolint:gosec // fixed values
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.Env = []string{"PATH=" + systemPath, "LC_ALL=C.UTF-8"}
 	return cmd.Start()

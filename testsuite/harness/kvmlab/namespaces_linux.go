@@ -69,7 +69,7 @@ func isolate() (int, error) {
 
 // reexec returns a command that runs this program at the given stage.
 func reexec(stage string, namespaces uintptr) *exec.Cmd {
-	cmd := exec.Command("/proc/self/exe", os.Args[1:]...) //nolint:noctx,gosec // re-executes this binary
+	cmd := exec.Command("/proc/self/exe", os.Args[1:]...) //nolint:gosec // re-executes this binary
 	cmd.Args[0] = os.Args[0]
 	cmd.Env = append(os.Environ(), stageEnv+"="+stage)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: namespaces}

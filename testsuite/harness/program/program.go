@@ -53,7 +53,7 @@ func (p *Program) Start() error {
 	if err != nil {
 		return err
 	}
-	p.cmd, p.exited = exec.Command(p.Argv[0], p.Argv[1:]...), make(chan struct{}) //nolint:gosec,noctx // see Stop
+	p.cmd, p.exited = exec.Command(p.Argv[0], p.Argv[1:]...), make(chan struct{}) //nolint:gosec // see Stop
 	p.cmd.Stdout, p.cmd.Stderr, p.cmd.Dir, p.cmd.Env = out, out, "/", []string{"PATH=" + os.Getenv("PATH")}
 	p.cmd.Env = append(p.cmd.Env, p.Env...)
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Credential: p.User}

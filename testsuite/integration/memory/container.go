@@ -127,7 +127,7 @@ func (c *container) run(args ...string) error {
 	}
 	defer func() { _ = out.Close() }()
 	initArgs := append([]string{initCommand, c.root, c.cgroup}, args...)
-	c.cmd = exec.Command(self, initArgs...) //nolint:gosec,noctx // stopped explicitly
+	c.cmd = exec.Command(self, initArgs...) //nolint:gosec // stopped explicitly
 	c.cmd.Stdout, c.cmd.Stderr, c.cmd.Env = out, out, []string{}
 	c.cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	if err := c.cmd.Start(); err != nil {

@@ -54,7 +54,7 @@ func newSession(t *testing.T) *session {
 // open starts the shell. It and its children are killed when the test ends.
 func (s *session) open() {
 	s.T.Helper()
-	cmd := exec.Command("bash", "-uo", "pipefail") //nolint:noctx // killed at cleanup
+	cmd := exec.Command("bash", "-uo", "pipefail")
 	cmd.Dir, cmd.Stderr, cmd.SysProcAttr = s.Dir, &s.log, &syscall.SysProcAttr{Setpgid: true}
 	for _, entry := range os.Environ() {
 		if !strings.HasPrefix(entry, "TEMPORAL_") && !strings.HasPrefix(entry, "EGRESSFLEET_") {

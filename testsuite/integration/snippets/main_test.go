@@ -71,7 +71,7 @@ func isolate() (int, error) {
 		"--mount", "--pid", "--net", "--fork", "--kill-child", "--mount-proc", "--propagation", "private",
 		"sh", "-ec", initScript, "sh", hosts, self,
 	}, os.Args[1:]...)
-	cmd := exec.Command("unshare", args...) //nolint:noctx // re-executes this binary
+	cmd := exec.Command("unshare", args...)
 	cmd.Env = append(os.Environ(), isolatedEnv+"=1", modulesEnv+"="+dir, "TMPDIR="+dir)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	runtime.LockOSThread() // Pdeathsig fires when the starting thread exits

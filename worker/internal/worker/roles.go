@@ -58,7 +58,7 @@ func (p *process) readKeys(context.Context) (err error) {
 // configured.
 func (p *process) codecEndpoint() (http.Handler, error) {
 	if p.cfg.Codec.TokensFile == "" {
-		return nil, nil //nolint:nilnil // the endpoint is optional
+		return nil, nil // the endpoint is optional
 	}
 	endpoint, err := p.keys.Endpoint(codec.EndpointOptions{
 		TokensFile: p.cfg.Codec.TokensFile, Origins: p.cfg.Codec.Origins, Logger: p.log,

@@ -12,7 +12,7 @@ import (
 // unset. A rotated certificate applies to new handshakes.
 func serverTLS(files config.TLS, section string, log *slog.Logger) (*tls.Config, error) {
 	if files == (config.TLS{}) {
-		return nil, nil //nolint:nilnil // TLS is optional
+		return nil, nil // TLS is optional
 	}
 	pair, err := keypair.Open(keypair.Files{
 		Certificate: files.Certificate, CertificateSetting: section + ".certificate",

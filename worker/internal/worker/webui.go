@@ -41,7 +41,7 @@ func (p *process) gatewayURL() (*url.URL, error) {
 		return url.Parse(cfg.URL)
 	}
 	if p.addresses.Gateway == "" {
-		return nil, nil //nolint:nilnil // the gateway is optional
+		return nil, nil // the gateway is optional
 	}
 	_, port, err := net.SplitHostPort(p.addresses.Gateway)
 	u := &url.URL{Scheme: "http", Host: net.JoinHostPort(cfg.Host, port)}

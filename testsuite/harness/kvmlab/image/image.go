@@ -131,7 +131,7 @@ func (i Image) Build(ctx context.Context, cache string, log io.Writer) (path str
 		return "", err
 	}
 	_, _ = fmt.Fprintf(log, "built guest image %s in %s: %d MiB\n",
-		i.Name, time.Since(start).Round(time.Second), info.Size()>>20) //nolint:mnd // MiB
+		i.Name, time.Since(start).Round(time.Second), info.Size()>>20) // MiB
 	return path, nil
 }
 
