@@ -9,7 +9,7 @@ import (
 	"go.temporal.io/sdk/converter"
 
 	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
-	"github.com/egressfleet/egressfleet/internal/fleetview/watch"
+	"github.com/egressfleet/egressfleet/internal/fleet/watch"
 	"github.com/egressfleet/egressfleet/internal/keysem"
 	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/workflows/proxy"

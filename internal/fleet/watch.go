@@ -4,7 +4,7 @@ import (
 	"context"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleetview/watch"
+	"github.com/egressfleet/egressfleet/internal/fleet/watch"
 )
 
 // Listing is the result of Follow.
