@@ -141,7 +141,8 @@ func (r *Report) setProblem(s v1.ProxyStatus, conditionType string) bool {
 }
 
 // revisionOf leaves Content empty. Revisions are stored and compared, so it lists its fields
-// explicitly: a different hash would replace every member.
+// explicitly: a different hash would replace every member. A new field must add nothing to a hash
+// while it is unset. Package specfield declares where each field belongs.
 func revisionOf(s v1.ProxySpec, labels map[string]string) Revision {
 	p, check, deadlines := s.Placement, s.HealthCheck, s.Deadlines
 	sortedLabels := []byte("{}")

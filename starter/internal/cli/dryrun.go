@@ -13,6 +13,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/specfield"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 )
 
@@ -108,8 +109,7 @@ func compare(current *v1.Proxy, desired v1.Proxy) (dryRunResult, error) {
 }
 
 func replacesInstance(old, desired v1.ProxySpec) bool {
-	return old.Placement != desired.Placement || old.Port != desired.Port ||
-		!reflect.DeepEqual(old.CloudInit, desired.CloudInit) || !reflect.DeepEqual(old.AuthRef, desired.AuthRef)
+	return specfield.EffectOf(old, desired) >= specfield.ReplacesInstance
 }
 
 // comparePools is compare for a Pool.
@@ -144,11 +144,7 @@ func replacesMembers(old, desired v1.PoolSpec) bool {
 	return slices.ContainsFunc(old.Entries(), func(from v1.SpreadEntry) bool {
 		have := old.Template.MemberSpec(from)
 		return !slices.ContainsFunc(desired.Entries(), func(to v1.SpreadEntry) bool {
-			want := desired.Template.MemberSpec(to)
-			// These fields are applied in place.
-			want.Deadlines, want.DrainTimeout = have.Deadlines, have.DrainTimeout
-			want.HealthCheck.ReplaceAfter = have.HealthCheck.ReplaceAfter
-			return reflect.DeepEqual(have, want)
+			return specfield.EffectOf(have, desired.Template.MemberSpec(to)) <= specfield.InPlace
 		})
 	})
 }
