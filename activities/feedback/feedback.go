@@ -115,7 +115,8 @@ type ActResult struct {
 	Asked []string `json:"asked,omitempty"`
 }
 
-// LookAtPool returns the capacity of every provider that has a reported instance.
+// LookAtPool returns the capacity of every provider that has a reported instance. "Pool" in its
+// name means the proxies of one provider, not a v1.Pool.
 func (f *Activities) LookAtPool(ctx context.Context, in CapacityInput) (Capacity, error) {
 	out := Capacity{Providers: map[string]Counts{}, Slots: map[string]int{}}
 	l := lister{f.Fleet, map[string][]v1.Proxy{}}

@@ -21,6 +21,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/planner"
 	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
+	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 )
 
 // settle is how long a member takes to become ready, and to go.
@@ -101,7 +102,7 @@ func (f *fixture) runUntilContinued(in Input) (next Input) {
 }
 
 // update sends an update, and passes its receipt or rejection to then.
-func (f *fixture) update(name, id string, arg preconditioned, then func(v1.Pool, error)) {
+func (f *fixture) update(name, id string, arg resource.Request, then func(v1.Pool, error)) {
 	f.pending++
 	f.UpdateWorkflow(name, id, &sdktest.TestUpdateCallback{
 		OnAccept: func() {},
@@ -115,7 +116,7 @@ func (f *fixture) update(name, id string, arg preconditioned, then func(v1.Pool,
 }
 
 // send sends an update that must be accepted.
-func (f *fixture) send(name string, arg preconditioned) {
+func (f *fixture) send(name string, arg resource.Request) {
 	f.update(name, fmt.Sprint(name, f.Now()), arg, func(_ v1.Pool, err error) { require.NoError(f.t, err) })
 }
 

@@ -10,6 +10,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/admission"
+	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -26,34 +27,17 @@ func (e *entity) register(ctx workflow.Context) error {
 	)
 }
 
-// preconditioned is an update's input, which embeds proxy.Only.
-type preconditioned interface {
-	Check(uid string, generation int64) error
-}
-
-// update registers an update that takes effect at most once, because Temporal deduplicates update
-// IDs only within a run. A repeated one is not validated again.
-func update[T preconditioned](
-	e *entity, name, description string, validate func(T) error, effect func(workflow.Context, T),
+// update registers one update.
+func update[In resource.Request](
+	e *entity, name, description string, validate func(In) error, apply func(workflow.Context, In),
 ) error {
-	handler := func(ctx workflow.Context, in T) (Receipt, error) {
-		if e.state.markHandled(workflow.GetCurrentUpdateInfo(ctx).ID) {
-			effect(ctx, in)
-			e.publish(ctx)
-		}
-		return Receipt{Pool: e.pool(), CreatedBy: e.state.CreatedBy}, nil
+	owner := resource.Owner[Receipt]{
+		UID: e.uid, Generation: &e.state.Generation, Applied: &e.state.Handled, AfterApply: e.publish,
+		Receipt: func() Receipt { return Receipt{Pool: e.pool(), CreatedBy: e.state.CreatedBy} },
 	}
-	validator := func(ctx workflow.Context, in T) error {
-		if e.state.handled(workflow.GetCurrentUpdateInfo(ctx).ID) {
-			return nil
-		}
-		if err := in.Check(e.uid, e.state.Generation); err != nil {
-			return err
-		}
-		return asRejection(validate(in))
-	}
-	return workflow.SetUpdateHandlerWithOptions(e.root, name, handler, workflow.UpdateHandlerOptions{
-		Description: description, Validator: validator,
+	return resource.Register(e.root, owner, resource.Update[In]{
+		Name: name, Description: description, Apply: apply,
+		Validate: func(in In) error { return asRejection(validate(in)) },
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -112,7 +113,7 @@ func TestRotate_TakesEffectOnceAcrossRuns(t *testing.T) {
 func TestUpdates_AreRejectedWithTheirField(t *testing.T) {
 	f := newFixture(t, 1)
 	f.spec.Spread = []v1.SpreadEntry{{Max: 2}}
-	reject := func(name, field string, arg preconditioned) {
+	reject := func(name, field string, arg resource.Request) {
 		f.update(name, field+name, arg, func(_ v1.Pool, err error) { require.ErrorContains(t, err, field) })
 	}
 	f.at(time.Minute, func() {
@@ -135,15 +136,12 @@ func TestUpdates_AreRejectedWithTheirField(t *testing.T) {
 	f.runAndDelete(time.Hour)
 }
 
-func TestState_KeepsTheLatestEventsAndUpdateIDs(t *testing.T) {
+func TestState_KeepsTheLatestEvents(t *testing.T) {
 	t.Parallel()
 	var s State
 	for i := range 100 {
 		s.addEvent(v1.PoolEvent{At: time.Unix(int64(i), 0)})
-		require.True(t, s.markHandled(time.Duration(i).String()))
 	}
 	require.Len(t, s.Timeline, maxTimeline)
-	require.Len(t, s.Handled, maxHandled)
 	require.EqualValues(t, 99, s.Timeline[maxTimeline-1].At.Unix())
-	require.False(t, s.markHandled("99ns"))
 }

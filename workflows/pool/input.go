@@ -1,14 +1,13 @@
 package pool
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/admission"
+	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 	"github.com/egressfleet/egressfleet/workflows/internal/startcheck"
 )
 
@@ -29,17 +28,8 @@ type Input struct {
 // retryable. Unknown fields are errors, except in state from another workflow version.
 func (in *Input) UnmarshalJSON(raw []byte) error {
 	type plain Input
-	in.decodeErr = json.Unmarshal(raw, (*plain)(in))
-	if in.decodeErr == nil && in.State == nil {
-		in.decodeErr = decodeStrictly(raw, (*plain)(in))
-	}
+	in.decodeErr = resource.DecodeInput(raw, (*plain)(in), func() bool { return in.State != nil })
 	return nil
-}
-
-func decodeStrictly[T any](raw []byte, out *T) error {
-	d := json.NewDecoder(bytes.NewReader(raw))
-	d.DisallowUnknownFields()
-	return d.Decode(out)
 }
 
 func (in *Input) validate(ctx workflow.Context, namespace, name string) error {

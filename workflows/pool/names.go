@@ -1,10 +1,7 @@
 package pool
 
 import (
-	"fmt"
-	"strings"
-
-	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -38,10 +35,5 @@ func WorkflowID(namespace, name string) string { return idPrefix + namespace + "
 
 // NamesOf is the inverse of WorkflowID.
 func NamesOf(workflowID string) (namespace, name string, err error) {
-	rest, ok := strings.CutPrefix(workflowID, idPrefix)
-	namespace, name, valid := v1.NamesOf(rest)
-	if !ok || !valid {
-		return "", "", fmt.Errorf("workflow ID: %q is not %s<namespace>/<name> with two DNS labels", workflowID, idPrefix)
-	}
-	return namespace, name, nil
+	return resource.NamesOf(idPrefix, workflowID)
 }

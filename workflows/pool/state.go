@@ -1,20 +1,17 @@
 package pool
 
 import (
-	"slices"
 	"time"
 
 	"github.com/egressfleet/egressfleet/activities/members"
 	"github.com/egressfleet/egressfleet/activities/payload"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/planner"
+	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-const (
-	maxHandled  = 64 // update IDs stored across runs
-	maxTimeline = 50 // events
-)
+const maxTimeline = 50 // events
 
 // State is the workflow state that survives continue-as-new. It is serialised: never rename or
 // retype a field.
@@ -80,16 +77,5 @@ func (s *State) target(name, uid string) planner.Target {
 
 func (s *State) addEvent(e v1.PoolEvent) {
 	e.Detail = payload.Truncate(e.Detail, payload.MaxMessage)
-	s.Timeline = append(s.Timeline[max(0, len(s.Timeline)+1-maxTimeline):], e)
-}
-
-func (s *State) handled(id string) bool { return slices.Contains(s.Handled, id) }
-
-// markHandled records an update ID and reports whether it is new.
-func (s *State) markHandled(id string) bool {
-	if s.handled(id) {
-		return false
-	}
-	s.Handled = append(s.Handled[max(0, len(s.Handled)+1-maxHandled):], id)
-	return true
+	s.Timeline = resource.AppendLatest(s.Timeline, e, maxTimeline)
 }

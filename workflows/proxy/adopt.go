@@ -19,7 +19,7 @@ type Adoption struct {
 }
 
 func (a *Adoption) validate(uid string) error {
-	if a == nil || uid != "" && a.ID != "" && a.MadeFrom != "" {
+	if a == nil || (uid != "" && a.ID != "" && a.MadeFrom != "") {
 		return nil
 	}
 	return &v1.FieldError{Field: "adopt", Value: a.ID, Problem: "requires adopt.id, adopt.madeFrom and uid"}
@@ -48,10 +48,10 @@ func FromMark(provider, uid, id, mark string) (Input, error) {
 // replace the instance.
 func (m specMark) validate(spec v1.ProxySpec) error {
 	digest, redacted := m.CloudInit.StandsFor()
-	switch ref := m.CloudInit.SecretRef; {
-	case m.CloudInit == v1.CloudInit{} && m.Digest == "", ref != nil && m.CloudInit.Inline+m.CloudInit.InlineBase64 == "":
-	case redacted && digest == m.Digest:
-	default:
+	none := m.CloudInit == v1.CloudInit{} && m.Digest == ""
+	onlySecretRef := m.CloudInit.SecretRef != nil && m.CloudInit.Inline+m.CloudInit.InlineBase64 == ""
+	placeholder := redacted && digest == m.Digest
+	if !none && !onlySecretRef && !placeholder {
 		return fmt.Errorf("cloudInit: is neither a secretRef nor the placeholder for cloudInitSHA256 %q",
 			abbreviate(m.Digest))
 	}
@@ -114,7 +114,8 @@ func (e *entity) clearAdopted(spec v1.ProxySpec) {
 // requireCloudInit rejects a change that needs a new instance if the user-data is redacted.
 func (e *entity) requireCloudInit(kind string, spec v1.ProxySpec, replace bool) error {
 	digest, redacted := spec.CloudInit.StandsFor()
-	if !redacted || !replace && MadeFrom(e.state.MadeFrom, spec, digest) && e.state.hasAuthRefOf(spec) {
+	keepsInstance := !replace && MadeFrom(e.state.MadeFrom, spec, digest) && e.state.hasAuthRefOf(spec)
+	if !redacted || keepsInstance {
 		return nil
 	}
 	return reject(kind, Refusal{

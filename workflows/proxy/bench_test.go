@@ -21,7 +21,7 @@ func BenchmarkDecide(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
 				seen := row.state.interpret(row.seen, testUID)
-				decide(row.state.apply(seen), seen)
+				decide(row.state.withObservation(seen), seen)
 			}
 		})
 	}

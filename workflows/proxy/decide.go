@@ -7,66 +7,12 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-type action string
-
-const (
-	actionNone   action = "none"
-	actionCreate action = "create"
-	actionDelete action = "delete"
-	actionForget action = "forget" // drop the record of an instance that is gone
-)
-
-// plan is the outcome of decide: an action, the resulting status, and the wait before the next
-// round.
-type plan struct {
-	Action action
-	Phase  v1.Phase
-	Reason string
-	Next   wait
-}
-
-// wait describes how the workflow blocks between rounds. A message can end any wait. The zero
-// value is invalid.
-type wait struct {
-	kind     waitKind
-	interval interval
-}
-
-type waitKind string
-
-const (
-	kindAfter waitKind = "after"
-	kindWatch waitKind = "watch"
-	kindPark  waitKind = "park"
-	// kindPrepare fetches a prerequisite of Create, such as an image.
-	kindPrepare waitKind = "prepare"
-	// kindFirstProbe probes a new instance until it passes.
-	kindFirstProbe waitKind = "firstProbe"
-	kindDone       waitKind = "done"
-)
-
-// after waits for a timer.
-func after(p interval) wait { return wait{kindAfter, p} }
-
-// watch polls the provider until the instance changes.
-func watch(p interval) wait { return wait{kindWatch, p} }
-
-// park waits for a message that may fix a permanent error, with a slow retry as a fallback.
-func park(p interval) wait { return wait{kindPark, p} }
-
-// prepare waits for the provider's Prepare. It can take hours, so messages must be able to
-// interrupt it.
-func prepare() wait { return wait{kind: kindPrepare} }
-
-// firstProbe waits until a new instance passes a probe.
-func firstProbe() wait { return wait{kind: kindFirstProbe} }
-
-// done closes the workflow.
-func done() wait { return wait{kind: kindDone} }
-
 // decide picks the next action from the state and the latest observation. It is pure.
 func decide(s State, o observation) plan { return s.deferForDrain(decideWithoutDrain(s, o), o) }
 
+// decideWithoutDrain goes through the cases in an order that matters. A failed read or an
+// unconfirmed NotFound says nothing about the instance, so both come before any case that would take
+// its absence as a reason to create another one or to close the workflow.
 func decideWithoutDrain(s State, o observation) plan {
 	switch {
 	case s.SkipCleanup != "":
@@ -84,8 +30,9 @@ func decideWithoutDrain(s State, o observation) plan {
 	}
 }
 
-// decideUnconfirmedLoss waits before acting on a NotFound, and waits longer if the backend may
-// not list a new instance yet.
+// decideUnconfirmedLoss waits before acting on a NotFound, and waits longer if the backend may not
+// show a new instance yet. If the listing still has an instance that should be going away, the
+// earlier Delete may have had no effect, and is repeated.
 func decideUnconfirmedLoss(s State, o observation) plan {
 	p := plan{actionNone, s.phase(), v1.ReasonInstanceLost, after(intervalConfirm)}
 	switch {
@@ -98,7 +45,7 @@ func decideUnconfirmedLoss(s State, o observation) plan {
 	}
 	if o.StillListed {
 		p.Next = after(intervalBusy)
-		if (s.Deleting || s.Removing) && o.DeleteDue {
+		if unwanted := s.Deleting || s.Removing; unwanted && o.DeleteDue {
 			p.Action = actionDelete
 		}
 	}
@@ -108,41 +55,47 @@ func decideUnconfirmedLoss(s State, o observation) plan {
 	return p
 }
 
+// decideDeleting deletes the instance, or the remains of a failed create, and closes the workflow
+// when a read finds neither.
 func decideDeleting(o observation) plan {
 	if o.Instance == nil && o.CreateFailed == nil {
 		return plan{actionForget, v1.PhaseDeleting, v1.ReasonInProgress, done()}
 	}
-	p := plan{actionDelete, v1.PhaseDeleting, v1.ReasonInProgress, watch(intervalBusy)}
-	if !o.mayDelete() {
-		p.Action = actionNone
+	return plan{o.deleteIfDue(), v1.PhaseDeleting, v1.ReasonInProgress, watch(intervalBusy)}
+}
+
+// deleteIfDue calls for a Delete, except while the backend is deleting the instance or soon after
+// the last call.
+func (o observation) deleteIfDue() action {
+	inProgress := o.Instance != nil && o.Instance.Deleting
+	if o.DeleteDue && !inProgress {
+		return actionDelete
 	}
-	return p
+	return actionNone
 }
 
-// mayDelete reports whether to call Delete: not during a deletion, nor soon after the last call.
-func (o observation) mayDelete() bool {
-	return o.DeleteDue && (o.Instance == nil || !o.Instance.Deleting)
-}
-
+// decideActive decides for a proxy that is not being deleted.
+//
+// A replacement is not a state of its own. It is a Delete here, and a Create in a later round that
+// finds no instance. The order is forced: all instances of a proxy have the same name, which is what
+// makes Create idempotent, so a Create that came first could only return the old instance.
 func decideActive(s State, o observation) plan {
-	inst := o.Instance
-	if inst == nil {
+	if o.Instance == nil {
 		return decideCreate(s, o)
 	}
-	reason := s.replaceReason(inst)
-	if reason != "" && s.cloudInitUnknown() && !s.Removing {
+	reason := s.replaceReason(o.Instance)
+	// The instance works, and its successor could not be created without the secret.
+	waitsForSecret := reason == v1.ReasonReplacing && o.Secret != nil && s.pendingReplacement() != ""
+	switch {
+	case reason == "":
+		return decideWatch(s, o)
+	case s.cloudInitUnknown() && !s.Removing:
 		return blockOnCloudInit()
+	case waitsForSecret:
+		return decideWatch(s, o)
+	default:
+		return plan{o.deleteIfDue(), v1.PhaseReplacing, reason, watch(intervalBusy)}
 	}
-	// Keep a working instance as long as its replacement could not be created.
-	deferred := reason == v1.ReasonReplacing && o.Secret != nil && s.pendingReplacement() != ""
-	if reason != "" && !deferred {
-		p := plan{actionDelete, v1.PhaseReplacing, reason, watch(intervalBusy)}
-		if !o.mayDelete() {
-			p.Action = actionNone
-		}
-		return p
-	}
-	return decideWatch(s, o)
 }
 
 // decideWatch picks how to watch an instance that needs no replacement.
@@ -174,6 +127,7 @@ func decideCreate(s State, o observation) plan {
 	default:
 		return p
 	}
+	// No instance is created in this round, but the record of a lost one must still be dropped.
 	if o.Gone {
 		p.Action = actionForget
 		if p.Next.kind == kindWatch { // there is nothing to watch
@@ -198,10 +152,14 @@ func createReason(s State, o observation) string {
 	}
 }
 
-// decideCreateFailed handles an asynchronous create failure: wait according to its class, then
-// delete any remains. It skips the wait if the spec changed or a replacement was requested.
+// decideCreateFailed handles a create that the backend accepted and failed later. It takes two
+// rounds. The first backs off according to the error's class, and the second deletes any remains,
+// which would otherwise make the next Create report the same failure. A new spec or a replace request
+// skips the backoff.
 func decideCreateFailed(s State, f failure) plan {
-	if s.Lapsed == s.Attempt || s.Replace != "" || !s.current() {
+	backedOff := s.Lapsed == s.Attempt
+	overtaken := s.Replace != "" || !s.matchesSpec()
+	if backedOff || overtaken {
 		return plan{actionDelete, v1.PhaseReplacing, v1.ReasonCreateFailed, watch(intervalBusy)}
 	}
 	p := plan{actionNone, v1.PhaseProvisioning, v1.ReasonCreateFailed, after(intervalRetry)}
@@ -215,7 +173,8 @@ func decideCreateFailed(s State, f failure) plan {
 	return p
 }
 
-// decideFailure handles a provider error. The workflow never fails on one.
+// decideFailure handles a provider error. The workflow never fails on one, because a closed workflow
+// could no longer delete its instance.
 func decideFailure(s State, f failure) plan {
 	p := plan{Action: actionNone, Phase: s.phase(), Reason: f.reason()}
 	switch {

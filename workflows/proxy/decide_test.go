@@ -54,7 +54,7 @@ func checkDecisions(t *testing.T, rows map[string]decision) {
 	for name, row := range rows {
 		t.Run(name, func(t *testing.T) {
 			seen := row.state.interpret(row.seen, testUID)
-			require.Equal(t, row.want, decide(row.state.apply(seen), seen))
+			require.Equal(t, row.want, decide(row.state.withObservation(seen), seen))
 		})
 	}
 }
@@ -270,7 +270,7 @@ func TestDecide_AlwaysReturnsValidPlan(t *testing.T) {
 			failing(providers.ErrTransient, true), failing(providers.ErrPermanent, false), failing(providers.ErrNotFound, true),
 		} {
 			o = s.interpret(o, testUID)
-			p := decide(s.apply(o), o)
+			p := decide(s.withObservation(o), o)
 			require.True(t, valid[p.Next.kind], "%+v %+v", s, o)
 			require.NotEmpty(t, p.Reason)
 			require.NotEmpty(t, p.Phase)

@@ -10,13 +10,20 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
+// A drain keeps an instance running, but out of discovery, for spec.drainTimeout before a planned
+// Delete. decide plans that Delete as usual, and deferForDrain turns the plan into a wait until the
+// time has passed. Each round decides afresh, so a drain ends early if the instance dies, and is
+// called off if the change that caused it is reverted.
+
 // eventDrainEnded is the timeline entry that follows each v1.ReasonDraining.
 const eventDrainEnded = "DrainEnded"
 
 // noteServed records that clients may have been given the instance. A later hold or failed probe
-// does not close their connections.
+// does not close their connections, so it does not clear Served.
 func (s *State) noteServed() {
-	if s.Status.Serving() && s.Status.ProviderID != "" && !s.Status.AwaitingProbe && !s.neverHealthy() {
+	running := s.Status.Serving() && s.Status.ProviderID != ""
+	keptFromClients := s.Status.AwaitingProbe || s.neverHealthy()
+	if running && !keptFromClients {
 		s.Served = true
 	}
 }
@@ -28,8 +35,9 @@ func (s State) drainEnd(now time.Time) time.Time {
 
 // needsDrain reports whether deleting the instance now would cut its drain short.
 func (s State) needsDrain(now time.Time) bool {
-	return s.Served && s.Known.State == providers.StateRunning && !s.Removing &&
-		!s.Force && s.SkipCleanup == "" && now.Before(s.drainEnd(now))
+	mayHaveConnections := s.Served && s.Known.State == providers.StateRunning && !s.Removing
+	waived := s.Force || s.SkipCleanup != ""
+	return mayHaveConnections && !waived && now.Before(s.drainEnd(now))
 }
 
 // deferForDrain returns a plan that waits if p would delete an instance that has yet to drain. A
@@ -40,8 +48,9 @@ func (s State) deferForDrain(p plan, o observation) plan {
 	}
 	drain := plan{actionNone, s.drainPhase(), v1.ReasonDraining, watch(intervalBusy)}
 	underWay := s.Status.Draining() && (s.Deleting || s.pendingReplacement() != "")
+	wouldDelete := o.Instance != nil && p.Action == actionDelete
 	switch {
-	case o.Instance != nil && p.Action == actionDelete, underWay && o.Failure != nil:
+	case wouldDelete, underWay && o.Failure != nil:
 		return drain
 	case underWay && o.Gone && !s.lossConfirmed(o):
 		drain.Next = p.Next
@@ -75,11 +84,12 @@ func (e *entity) requestDrain(ctx workflow.Context, force bool) {
 // syncDrain brings the drain in line with a plan that is about to be executed.
 func (e *entity) syncDrain(ctx workflow.Context, p plan) {
 	s := &e.state
+	keepsInstance := p.Action == actionNone && (p.Phase == v1.PhaseRunning || p.Phase == v1.PhaseBlocked)
 	switch {
 	case p.Reason == v1.ReasonDraining:
 		e.startDrain(ctx)
 	case !s.Status.Draining():
-	case p.Action == actionNone && (p.Phase == v1.PhaseRunning || p.Phase == v1.PhaseBlocked):
+	case keepsInstance:
 		s.Wanted = time.Time{}
 		e.endDrain(ctx, "the replacement is no longer needed or cannot proceed, so the instance stays")
 	default:

@@ -20,8 +20,9 @@ func (s *State) gateOnProbe(o observation) {
 		s.Status.AwaitingProbe = !check.Disabled && !s.EverHealthy && canProbe
 		return
 	}
-	probed := !s.isMember() && (s.Status.Healthy != nil || s.Undecided)
-	if probed && !s.RanAt.IsZero() && o.At.Sub(s.RanAt) >= s.Spec.Deadlines.FirstHealthy.Or(defaultFirstHealthy) {
+	probed := s.Status.Healthy != nil || s.Undecided
+	late := !s.RanAt.IsZero() && o.At.Sub(s.RanAt) >= s.Spec.Deadlines.FirstHealthy.Or(defaultFirstHealthy)
+	if probed && late && !s.isMember() {
 		s.Status.AwaitingProbe = false
 	}
 }

@@ -31,10 +31,11 @@ func (e *entity) onHealth(r HealthReport) {
 		return
 	}
 	// Without a target no probe could ever lift an unhealthy verdict.
-	if !s.beforeV9 && r.Reason == v1.ReasonNoTarget && (s.Status.Healthy == nil || !*s.Status.Healthy) {
+	healthy := s.Status.Healthy != nil && *s.Status.Healthy
+	if !s.beforeV9 && r.Reason == v1.ReasonNoTarget && !healthy {
 		s.clearVerdict()
 	}
-	if e.version >= versionDeadlines && r.Undecided && s.Status.Healthy != nil {
+	if hasVerdict := s.Status.Healthy != nil; e.version >= versionDeadlines && r.Undecided && hasVerdict {
 		return
 	}
 	if r.Healthy {
@@ -44,13 +45,18 @@ func (e *entity) onHealth(r HealthReport) {
 	s.setReplacementConditions(workflow.Now(e.signals.ctx))
 }
 
-// isObsolete reports whether a verdict is about another instance, or has been overtaken.
+// isObsolete reports whether a verdict has been overtaken since its probe began.
+//
+// A probe of a dying instance can time out after the successor is running, and a probe of a booting
+// one can fail after another has passed. Either verdict would take a working proxy out of discovery.
 func (e *entity) isObsolete(r HealthReport) bool {
 	s := &e.state
-	if s.Status.ProviderID == "" || e.version >= versionDeadlines && !r.matches(e.uid, s.Status) {
+	aboutAnotherInstance := e.version >= versionDeadlines && !r.matches(e.uid, s.Status)
+	if s.Status.ProviderID == "" || aboutAnotherInstance {
 		return true
 	}
-	return !s.beforeV9 && (s.Spec.HealthCheck.Disabled || r.Initial && !r.Healthy && s.EverHealthy)
+	failedWhileBooting := r.Initial && !r.Healthy && s.EverHealthy
+	return !s.beforeV9 && (s.Spec.HealthCheck.Disabled || failedWhileBooting)
 }
 
 // clearVerdict returns the instance to unprobed when nothing will probe it again.
@@ -78,7 +84,8 @@ func (e *entity) recordVerdict(r HealthReport) {
 	if r.EgressIP != "" {
 		s.EgressIP = r.EgressIP
 	}
-	if previous.Status != c.Status || previous.Reason != r.Reason && r.Undecided {
+	undecidedForNewReason := r.Undecided && previous.Reason != r.Reason
+	if previous.Status != c.Status || undecidedForNewReason {
 		e.addEvent(e.signals.ctx, r.Reason, "", r.Message)
 	}
 }

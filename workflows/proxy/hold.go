@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"errors"
 	"regexp"
 	"strings"
 	"time"
@@ -24,38 +23,32 @@ func (e *entity) validateHold(in HoldInput) error {
 	if e.version < versionDeadlines {
 		return reject(ErrConflict, Refusal{"for", truncate(string(in.For), maxReasonLen), unsupportedByRun})
 	}
-	err := v1.Hold{For: in.For}.Validate() // a long reason is truncated later
-	if field, ok := errors.AsType[*v1.FieldError](err); ok {
-		return reject(ErrInvalid, Refusal{field.Field, field.Value, field.Problem})
-	}
-	return err
+	return rejectInvalid(v1.Hold{For: in.For}.Validate()) // a long reason is truncated later
 }
 
 // handleHold takes the proxy out of discovery without calling the provider. A new hold replaces
 // the current one, including its expiry.
-func (e *entity) handleHold(ctx workflow.Context, in HoldInput) (Receipt, error) {
-	return e.once(ctx, func() {
-		now, reason, message := workflow.Now(ctx), "HoldRequested", truncate(in.Reason, maxMessageLen)
-		if camelCase.MatchString(in.Reason) {
-			reason, message = in.Reason, ""
-		}
-		e.state.HoldUntil = time.Time{}
-		if in.For != "" && e.version >= versionDeadlines {
-			e.state.HoldUntil = now.Add(in.For.Or(0))
-			message = strings.TrimPrefix(message+"; until "+e.state.HoldUntil.UTC().Format(time.RFC3339), "; ")
-		}
-		e.state.Status.Held, e.dirty = true, true
-		e.state.Status.SetCondition(now, v1.Condition{
-			Type: v1.ConditionHeld, Status: v1.ConditionTrue, Reason: reason, Message: message,
-		})
-		e.addEvent(ctx, reason, "", message)
-	}), nil
+func (e *entity) handleHold(ctx workflow.Context, in HoldInput) {
+	now, reason, message := workflow.Now(ctx), "HoldRequested", truncate(in.Reason, maxMessageLen)
+	if camelCase.MatchString(in.Reason) {
+		reason, message = in.Reason, ""
+	}
+	e.state.HoldUntil = time.Time{}
+	if in.For != "" && e.version >= versionDeadlines {
+		e.state.HoldUntil = now.Add(in.For.Or(0))
+		message = strings.TrimPrefix(message+"; until "+e.state.HoldUntil.UTC().Format(time.RFC3339), "; ")
+	}
+	e.state.Status.Held, e.dirty = true, true
+	e.state.Status.SetCondition(now, v1.Condition{
+		Type: v1.ConditionHeld, Status: v1.ConditionTrue, Reason: reason, Message: message,
+	})
+	e.addEvent(ctx, reason, "", message)
 }
 
 func (e *entity) validateResume(Why) error { return e.rejectIfDeleting() }
 
-func (e *entity) handleResume(ctx workflow.Context, in Why) (Receipt, error) {
-	return e.once(ctx, func() { e.endHold(ctx, truncate(in.Reason, maxMessageLen)) }), nil
+func (e *entity) handleResume(ctx workflow.Context, in Why) {
+	e.endHold(ctx, truncate(in.Reason, maxMessageLen))
 }
 
 func (e *entity) endHold(ctx workflow.Context, detail string) {

@@ -1,11 +1,10 @@
 package proxy
 
 import (
-	"bytes"
-	"encoding/json"
 	"fmt"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 )
 
 // Input is the input of the Proxy workflow. The minimum is {"spec": {"provider": "local",
@@ -32,12 +31,7 @@ type Input struct {
 // retryable. Unknown fields are errors, except in state from another workflow version.
 func (in *Input) UnmarshalJSON(raw []byte) error {
 	type plain Input
-	in.decodeErr = json.Unmarshal(raw, (*plain)(in))
-	if in.decodeErr == nil && in.State == nil {
-		strict := json.NewDecoder(bytes.NewReader(raw))
-		strict.DisallowUnknownFields()
-		in.decodeErr = strict.Decode((*plain)(in))
-	}
+	in.decodeErr = resource.DecodeInput(raw, (*plain)(in), func() bool { return in.State != nil })
 	return nil
 }
 
@@ -61,7 +55,9 @@ func (in *Input) validate() error {
 	if err := in.Adopt.validate(in.UID); err != nil {
 		return err
 	}
-	if _, wellFormed := in.Spec.CloudInit.StandsFor(); in.Spec.CloudInit.IsRedacted() && (in.Adopt == nil || !wellFormed) {
+	_, wellFormed := in.Spec.CloudInit.StandsFor()
+	adoptsPlaceholder := in.Adopt != nil && wellFormed
+	if in.Spec.CloudInit.IsRedacted() && !adoptsPlaceholder {
 		return &v1.FieldError{
 			Field: "spec.cloudInit.inline", Value: in.Spec.CloudInit.Inline,
 			Problem: "is redacted; a new proxy needs the cloud-init itself",

@@ -10,7 +10,7 @@ import (
 
 // validatePool checks the owner in a new Proxy's input.
 func validatePool(pool, name string) error {
-	if pool == "" || v1.IsName(pool) && strings.HasPrefix(name, pool+"-") {
+	if namedAfterPool := v1.IsName(pool) && strings.HasPrefix(name, pool+"-"); pool == "" || namedAfterPool {
 		return nil
 	}
 	return &v1.FieldError{

@@ -30,7 +30,8 @@ func (s *State) trackProvisioning(now time.Time, from, to v1.Phase) (elapsed tim
 		elapsed, ok = now.Sub(s.Wanted), !s.Wanted.IsZero()
 		s.Wanted = time.Time{}
 	case v1.PhasePending, v1.PhaseProvisioning, v1.PhaseReplacing:
-		if s.Wanted.IsZero() && (from == v1.PhaseRunning || from == v1.PhaseBlocked || from == v1.PhaseReplacing) {
+		hadInstance := from == v1.PhaseRunning || from == v1.PhaseBlocked || from == v1.PhaseReplacing
+		if s.Wanted.IsZero() && hadInstance {
 			s.Wanted = now
 		}
 	case v1.PhaseBlocked, v1.PhaseDeleting:

@@ -7,6 +7,7 @@ import (
 	"go.temporal.io/sdk/temporal"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 )
 
 // Names used in Temporal. Changing one breaks running workflows and their callers.
@@ -77,8 +78,8 @@ func SearchAttributes() []temporal.SearchAttributeKey {
 	return []temporal.SearchAttributeKey{attrPhase, attrProvider, attrRegion, attrReason, attrHealthy, attrChanged}
 }
 
-// LatchedReasons returns the reasons for which a Deleting proxy needs a new provider
-// configuration. In other phases such a proxy is Blocked.
+// LatchedReasons returns the reasons for which a Deleting proxy is latched: retrying will not help
+// it until the provider's configuration changes. In other phases a latched proxy is Blocked.
 func LatchedReasons() []string {
 	return []string{v1.ReasonProviderNotConfigured, v1.ReasonPermanentError}
 }
@@ -109,10 +110,5 @@ func IDPrefix(namespace string) string {
 
 // NamesOf is the inverse of WorkflowID.
 func NamesOf(workflowID string) (namespace, name string, err error) {
-	rest, ok := strings.CutPrefix(workflowID, idPrefix)
-	namespace, name, valid := v1.NamesOf(rest)
-	if !ok || !valid {
-		return "", "", fmt.Errorf("workflow ID: %q is not %s<namespace>/<name> with two DNS labels", workflowID, idPrefix)
-	}
-	return namespace, name, nil
+	return resource.NamesOf(idPrefix, workflowID)
 }

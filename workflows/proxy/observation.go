@@ -44,27 +44,29 @@ type failure struct {
 	Read bool // a read failed, so a watch can detect the recovery
 }
 
-// interpret adjusts an observation for this proxy. An instance with another UID belongs to
-// another proxy, so ours is gone. One without a UID is a permanent error, since its owner is
-// unknown. A failed create counts as gone once a Delete was accepted.
+// interpret checks that an observation is about this proxy's instance. A backend may reuse an ID, so
+// the UID in the instance's mark decides: acting on the ID alone could delete another's instance.
 func (s State) interpret(o observation, uid string) observation {
 	switch {
 	case o.Instance != nil && o.Instance.UID == "":
+		// Its owner is unknown, so it can be neither deleted nor given up.
 		o.Failure = &failure{Read: true, Fault: providererr.Fault{
 			Class: providers.ErrPermanent,
 			Text:  fmt.Sprintf("instance %s carries no UID, where %q was written", o.Instance.ID, uid),
 		}}
 		o.Instance = nil
-	case o.Instance != nil && o.Instance.UID != uid, o.CreateFailed != nil && s.Removing:
-		o.Instance, o.CreateFailed, o.Gone = nil, nil, true
+	case o.Instance != nil && o.Instance.UID != uid: // the ID is now another proxy's
+		o.Instance, o.Gone = nil, true
+	case o.CreateFailed != nil && s.Removing: // its remains were deleted, and only the error is left
+		o.CreateFailed, o.Gone = nil, true
 	case s.isOtherInstance(o.Instance):
 		o.DeleteDue = true // an earlier Delete was not for this one
 	}
 	return o
 }
 
-// apply returns the state after an observation. It is pure.
-func (s State) apply(o observation) State {
+// withObservation returns the state after an observation. It is pure.
+func (s State) withObservation(o observation) State {
 	if o.Failure == nil {
 		s.Known.Failure = ""
 	}
@@ -80,7 +82,7 @@ func (s State) apply(o observation) State {
 		s.Known = instance.Snapshot{CreateFailed: true}
 	case o.Instance != nil:
 		if !s.beforeV9 {
-			s.verify(o)
+			s.syncWithInstance(o)
 		}
 		s.Status.ProviderID, s.Creating, s.Misses, s.Seen = o.Instance.ID, false, 0, true
 		if o.Instance.State != providers.StateRunning {
@@ -95,11 +97,14 @@ func (s State) apply(o observation) State {
 	return s
 }
 
-// verify corrects the state from the instance itself. Create is idempotent by name and a
-// workflow can be reset, so the instance may not be the one that the state describes.
-func (s *State) verify(o observation) {
+// syncWithInstance corrects the state from the instance itself, which may not be the one that the
+// state describes. A Create returns an existing instance of the same name whatever its spec, and an
+// operator can reset the workflow to a point before a replacement. In both cases MadeFrom would claim
+// the current spec for an instance of another one, which would then never be replaced. The mark on
+// the instance is the authority.
+func (s *State) syncWithInstance(o observation) {
 	if s.isOtherInstance(o.Instance) {
-		s.forget()
+		s.forgetInstance()
 		s.RanAt, s.Ran, s.EverHealthy = time.Time{}, false, false
 	}
 	s.MaybeDeleted = false
@@ -121,7 +126,8 @@ func (s State) isOtherInstance(inst *providers.Instance) bool {
 	return !s.beforeV9 && inst != nil && s.Status.ProviderID != "" && inst.ID != s.Status.ProviderID
 }
 
-// countNotFound counts a NotFound, unless it comes too soon after the first.
+// countNotFound counts a NotFound, unless it comes too soon after the first. A message can start a
+// round at any time, and two reads in the same moment would get the same wrong answer.
 func (s State) countNotFound(at time.Time) State {
 	switch {
 	case s.Misses == 0:
@@ -141,17 +147,23 @@ func (s State) endUptime(at time.Time) State {
 	return s
 }
 
-// lossConfirmed reports whether a NotFound may be acted on. One is enough after a Delete if the
-// listing agrees. Otherwise it must repeat, after the backend has had time to show a new
-// instance.
+// lossConfirmed reports whether a NotFound may be acted on.
+//
+// Backends do answer NotFound for instances that exist: just after a create, and from a replica that
+// lags. Believing that would make a deleting proxy close and leak its instance, and make another one
+// drop a working address. So the listing must not contradict it, and it must repeat, after the
+// backend has had time to show a new instance. One is enough only if a Delete was accepted and a
+// complete listing agrees.
 func (s State) lossConfirmed(o observation) bool {
 	if o.StillListed {
 		return false
 	}
+	repeated := s.Misses >= notFoundThreshold
 	if s.Removing {
-		return s.beforeV9 || !o.Unconfirmed || s.Misses >= notFoundThreshold
+		listingAgrees := !o.Unconfirmed
+		return listingAgrees || repeated || s.beforeV9
 	}
-	return s.Misses >= notFoundThreshold && !s.mayBeInvisible(o.At)
+	return repeated && !s.mayBeInvisible(o.At)
 }
 
 // mayBeInvisible reports whether an eventually consistent backend may not show the new instance
@@ -162,7 +174,9 @@ func (s State) mayBeInvisible(at time.Time) bool {
 
 // createDue reports whether the backoff for short-lived instances allows a Create.
 func (s State) createDue(at time.Time) bool {
-	if s.Makes < 2 || s.Creating || s.Lacking != "" {
+	// The first instance and its first successor are created at once.
+	continuesAttempt := s.Creating || s.Lacking != ""
+	if s.Makes < 2 || continuesAttempt {
 		return true
 	}
 	if s.crashLooping() {

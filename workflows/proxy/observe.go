@@ -9,8 +9,10 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-// observe reads the instance, unless the last wait did. It reads the secret afterwards, because
-// a message may change the spec in the meantime.
+// observe reads the instance, unless the last wait did, and then the secrets.
+//
+// The secrets come last because an apply can change the spec during any read. If they came first,
+// decide could meet a spec whose secrets have not been read.
 func (e *entity) observe(ctx workflow.Context) observation {
 	o := e.observed
 	e.observed = nil
@@ -20,38 +22,19 @@ func (e *entity) observe(ctx workflow.Context) observation {
 	if o == nil {
 		o = e.readInstance(ctx)
 	}
-	e.observeSecret(ctx, o)
-	// The secret, or a message that arrived while it was read, may have made an unfinished
-	// Create obsolete. Its instance has to be found before anything else happens.
-	if !e.state.beforeV9 && o.empty() && e.state.unresolved() && e.state.SkipCleanup == "" {
+	e.observeSecrets(ctx, o)
+	// readInstance does not look for the instance of an unfinished Create that can be repeated. A
+	// changed secret, or a message that arrived while it was read, may since have made that Create
+	// obsolete. Going on with the empty observation would leak its instance.
+	becameObsolete := o.empty() && e.state.hasObsoleteCreate()
+	if !e.state.beforeV9 && becameObsolete && e.state.SkipCleanup == "" {
 		o = e.readInstance(ctx)
-		e.observeSecret(ctx, o)
+		e.observeSecrets(ctx, o)
 	}
 	o.At = workflow.Now(ctx)
 	o.DeleteDue = o.At.Sub(e.state.AskedAt) >= deleteInterval
 	o.CreateDue = e.state.createDue(o.At)
 	return e.state.interpret(*o, e.uid)
-}
-
-// observeSecret reads the secrets' digests if they are unknown or stale, and always before a
-// replacement.
-func (e *entity) observeSecret(ctx workflow.Context, o *observation) {
-	s := &e.state
-	if !s.beforeV9 && s.mayReplace(*o) {
-		s.SecretStale = true
-	}
-	for o.Secret == nil && s.needsDigest() {
-		o.Secret = e.refreshDigests(ctx)
-	}
-}
-
-// mayReplace reports whether o may lead to deleting the instance or creating its successor.
-func (s State) mayReplace(o observation) bool {
-	if o.Instance == nil {
-		return o.Gone && (s.Removing || s.Misses > 0)
-	}
-	otherLogin := !s.beforeV11 && o.Mark != nil && o.Mark.LoginDigest != s.Status.LoginDigest
-	return otherLogin || o.Mark != nil && o.Mark.SpecHash != s.MadeFrom || s.pendingReplacement() != ""
 }
 
 // readInstance gets the instance by ID, or finds it by UID after an obsolete Create of unknown
@@ -61,7 +44,7 @@ func (e *entity) readInstance(ctx workflow.Context) *observation {
 	switch {
 	case e.state.Status.ProviderID != "":
 		return e.read(ctx, instances.GetInstance, e.ref())
-	case e.state.unresolved():
+	case e.state.hasObsoleteCreate():
 		ref := instance.FindInput{Provider: e.state.Spec.Provider, UID: e.uid}
 		return e.read(ctx, instances.FindInstance, ref)
 	default:
@@ -71,49 +54,12 @@ func (e *entity) readInstance(ctx workflow.Context) *observation {
 
 // read runs a read activity. It returns an empty observation if the call is abandoned.
 func (e *entity) read(ctx workflow.Context, activity, arg any) *observation {
-	f, cancel := e.call(ctx, activity, arg)
+	f, cancel := e.runActivity(ctx, activity, arg)
 	defer cancel()
 	if !f.IsReady() {
 		return &observation{}
 	}
 	return observationOf(ctx, f)
-}
-
-// refreshDigests reads the digests of the spec's secrets. A refresh requested during the
-// reads stays pending.
-func (e *entity) refreshDigests(ctx workflow.Context) *failure {
-	e.state.SecretStale = false
-	err := e.readCloudInitDigest(ctx)
-	if err == nil {
-		err = e.readLoginDigest(ctx)
-	}
-	if err != nil {
-		e.state.SecretStale = true
-		return &failure{Fault: providererr.Decode(err), Read: true}
-	}
-	return nil
-}
-
-// readCloudInitDigest reads the digest of the spec's secretRef, if it has one.
-func (e *entity) readCloudInitDigest(ctx workflow.Context) error {
-	ref := e.state.Spec.CloudInit.SecretRef
-	if ref == nil {
-		return nil
-	}
-	ctx = e.callContext(ctx, "read the digest of the cloud-init secret", activities.PriorityRead)
-	in := instance.DigestInput{Provider: e.state.Spec.Provider, Ref: *ref, RefuseBlank: e.state.MadeFrom != ""}
-	if e.state.Secret != nil {
-		in.Known = e.state.Secret.SHA256
-	}
-	var digest instance.SecretDigest
-	if err := e.callResult(ctx, instances.DigestCloudInit, in, &digest); err != nil {
-		return err
-	}
-	if !e.state.beforeV9 && digest.SHA256 != in.Known {
-		e.state.resetBackoff()
-	}
-	e.state.Secret = &digest
-	return nil
 }
 
 // observationOf converts a read activity's result to an observation.

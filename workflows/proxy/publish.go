@@ -36,19 +36,24 @@ func (e *entity) proxy() v1.Proxy {
 	}
 }
 
-// publish writes the proxy to the memo and search attributes if it changed. Each upsert adds a
-// history event.
+// publish writes the proxy to the memo and search attributes, where the API, discovery and the gateway
+// read it without a worker. Each upsert adds a history event, so it is skipped if nothing changed.
 func (e *entity) publish(ctx workflow.Context) {
 	e.dirty = false
 	e.state.noteServed()
 	p := e.proxy()
 	workflow.SetCurrentDetails(ctx, details(p))
 	raw, err := json.Marshal(p)
-	if err != nil || v1.Digest(raw) == e.state.Published && !e.needsTimestamp() {
+	if err != nil {
 		return
 	}
-	if v1.Digest(raw) != e.state.Published {
-		e.state.Published = v1.Digest(raw)
+	digest := v1.Digest(raw)
+	changed := digest != e.state.Published
+	if !changed && !e.needsTimestamp() {
+		return
+	}
+	if changed {
+		e.state.Published = digest
 		if err := workflow.UpsertMemo(ctx, map[string]any{MemoProxy: p}); err != nil {
 			workflow.GetLogger(ctx).Error("publishing the memo", "error", err)
 		}
@@ -75,13 +80,13 @@ func (e *entity) attributeUpdates(ctx workflow.Context, attrs attributes) (all [
 	if e.version < versionChanged {
 		return all
 	}
-	e.changed = changedAt(workflow.Now(ctx), workflow.GetInfo(ctx).WorkflowStartTime, e.changed)
-	return append(all, attrChanged.ValueSet(e.changed))
+	e.publishedAt = changedAt(workflow.Now(ctx), workflow.GetInfo(ctx).WorkflowStartTime, e.publishedAt)
+	return append(all, attrChanged.ValueSet(e.publishedAt))
 }
 
 // needsTimestamp reports whether this run has yet to set ProxyChanged. Every run sets it, so
 // that Followed can distinguish it from a value inherited by an older version.
-func (e *entity) needsTimestamp() bool { return e.version >= versionChanged && e.changed.IsZero() }
+func (e *entity) needsTimestamp() bool { return e.version >= versionChanged && e.publishedAt.IsZero() }
 
 // details returns the Markdown summary for the Temporal Web UI.
 func details(p v1.Proxy) string {

@@ -20,7 +20,7 @@ func (e *entity) validateReplace(in ReplaceInput) error {
 			"shows that another instance has already replaced the requested one",
 		})
 	}
-	if in.Of != (Subject{}) && e.state.replacementStopped() {
+	if in.isAutomatic() && e.state.replacementStopped() {
 		return reject(ErrConflict, Refusal{
 			"status.failedInstances", strconv.Itoa(e.state.Status.FailedInstances),
 			"has stopped automatic replacements; retry to resume them",
@@ -32,28 +32,34 @@ func (e *entity) validateReplace(in ReplaceInput) error {
 	return e.rejectIfDeleting()
 }
 
-// handleReplace counts automatic replacements, which name their subject, and resets the
-// backoff for a manual one.
-func (e *entity) handleReplace(ctx workflow.Context, in ReplaceInput) (Receipt, error) {
-	return e.once(ctx, func() {
-		s := &e.state
-		switch {
-		case in.Of == Subject{}:
-			s.resetBackoff()
-		case s.isMember():
-			e.retire(ctx, in.Reason)
-			return
-		case !s.beforeV9 && s.neverHealthy() && s.Replace == "":
-			s.Status.FailedInstances++
-		}
-		s.Replace = v1.ReasonReplaceRequested
-		e.wake(ctx, s.Replace, in.Reason)
-		if !s.beforeV9 {
-			s.SecretStale = true
-			s.Status.Phase, s.Status.Since = v1.PhaseReplacing, workflow.Now(ctx)
-		}
-		e.requestDrain(ctx, in.Force)
-	}), nil
+// isAutomatic reports whether a health round or feedback asked for the replacement. Those name the
+// instance that they judged, so that a late request cannot replace its successor.
+func (in ReplaceInput) isAutomatic() bool { return in.Of != Subject{} }
+
+// handleReplace records a request for a new instance.
+//
+// A broken cloud-init makes every instance unhealthy, and replacing them for ever would only cost
+// money. Automatic requests therefore count the instances that never passed a probe, which slows and
+// then stops them. A manual request suggests that the cause was fixed, and resets the count.
+func (e *entity) handleReplace(ctx workflow.Context, in ReplaceInput) {
+	s := &e.state
+	alreadyRequested := s.Replace != ""
+	switch {
+	case !in.isAutomatic():
+		s.resetBackoff()
+	case s.isMember():
+		e.retire(ctx, in.Reason)
+		return
+	case !s.beforeV9 && s.neverHealthy() && !alreadyRequested:
+		s.Status.FailedInstances++
+	}
+	s.Replace = v1.ReasonReplaceRequested
+	e.wake(ctx, s.Replace, in.Reason)
+	if !s.beforeV9 {
+		s.SecretStale = true
+		s.Status.Phase, s.Status.Since = v1.PhaseReplacing, workflow.Now(ctx)
+	}
+	e.requestDrain(ctx, in.Force)
 }
 
 // resetBackoff forgets failed instances after a change that may have fixed their cause.
@@ -72,17 +78,21 @@ func (s State) replacementStopped() bool {
 // crashLooping reports whether instances keep dying before they become healthy. Failed creates
 // are excluded: their error class sets the retry interval.
 func (s State) crashLooping() bool {
-	return !s.beforeV9 && s.Makes >= crashLoopAfter && !s.EverHealthy && s.Lapsed != s.Attempt
+	createFailed := s.Lapsed == s.Attempt
+	return !s.beforeV9 && s.Makes >= crashLoopAfter && !s.EverHealthy && !createFailed
 }
 
 // pendingReplacement returns why the instance is waiting to be replaced, or "".
 func (s State) pendingReplacement() string {
+	nothingToReplace := s.Status.ProviderID == "" || s.Removing || s.Deleting
+	// Until newly named secrets have been read, matchesSpec cannot tell, and a change is assumed.
+	specChanged := !s.matchesSpec() || s.Status.InstanceSpec != nil || !s.digestsKnown()
 	switch {
-	case s.beforeV9 || s.Status.ProviderID == "" || s.Removing || s.Deleting:
+	case s.beforeV9 || nothingToReplace:
 		return ""
 	case s.Replace != "":
 		return v1.ReasonReplaceRequested
-	case !s.current() || s.Status.InstanceSpec != nil || !s.digestKnown():
+	case specChanged:
 		return v1.ReasonSpecChanged
 	default:
 		return ""
@@ -119,33 +129,4 @@ func (s State) pendingMessage() string {
 	default:
 		return "the instance is replaced once the provider responds and the cloud-init can be read"
 	}
-}
-
-// setSpec changes the spec. The published port, placement and authRef remain the instance's.
-func (s *State) setSpec(spec v1.ProxySpec) {
-	instance := v1.Proxy{Spec: s.Spec, Status: s.Status}.InstanceSpec()
-	s.Spec = spec
-	if !s.beforeV9 && (s.Status.ProviderID != "" || s.Creating) {
-		s.setInstanceSpec(instance)
-	}
-}
-
-func (s *State) setInstanceSpec(instance v1.InstanceSpec) {
-	s.Status.InstanceSpec = nil
-	if instance != (v1.Proxy{Spec: s.Spec}).InstanceSpec() {
-		s.Status.InstanceSpec = &instance
-	}
-}
-
-// withdraw takes the proxy out of discovery before a Delete or Create, which may block
-// for minutes while the published address is dead.
-func (e *entity) withdraw(ctx workflow.Context, phase v1.Phase) {
-	s := &e.state
-	if s.beforeV9 || !s.Status.Serving() {
-		return
-	}
-	now := workflow.Now(ctx)
-	s.trackProvisioning(now, s.Status.Phase, phase)
-	s.Status.Phase, s.Status.Since, s.Status.IP = phase, now, ""
-	e.publish(ctx)
 }

@@ -1,6 +1,8 @@
 package proxy
 
 import (
+	"slices"
+
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -17,16 +19,11 @@ type Hint struct {
 	Secret bool `json:"secret,omitempty"`
 }
 
-// OpenProxyReport is the payload of the openProxy signal.
-type OpenProxyReport struct {
-	Status  v1.ConditionStatus `json:"status"` // True: it serves unauthorised clients
-	Reason  string             `json:"reason"`
-	Message string             `json:"message,omitempty"`
-	IP      string             `json:"ip,omitempty"` // the probed address
-}
-
-// signals holds a run's signal channels. They are polled, because a receiver blocked in another
-// coroutine could take a signal and lose it to continue-as-new.
+// signals holds a run's signal channels.
+//
+// The main loop polls them. No coroutine blocks on one, because the SDK hands a signal straight to a
+// blocked receiver: the channel then looks empty, and the run could continue as new before that
+// coroutine has handled it.
 type signals struct {
 	ctx                  workflow.Context // the root context, which a cancel request cancels
 	delete, health, hint workflow.ReceiveChannel
@@ -70,77 +67,47 @@ func receiveAll[T any](ch workflow.ReceiveChannel, handle func(T)) (n int64) {
 	}
 }
 
-// onDelete ignores an invalid skipCleanup, since a signal cannot be rejected.
-func (e *entity) onDelete(in DeleteInput) {
-	if in.IfUID != "" && in.IfUID != e.uid {
-		return
-	}
-	in.SkipCleanup = e.validateDelete(in) == nil && in.SkipCleanup
-	e.requestDelete(e.signals.ctx, in)
-}
-
-// onOpenProxy sets the OpenProxy condition, which does not affect discovery.
-func (e *entity) onOpenProxy(r OpenProxyReport) {
-	s := &e.state.Status
-	if e.version < versionOpenProxy || s.ProviderID == "" || r.IP != "" && r.IP != s.IP {
-		return
-	}
-	c := v1.Condition{
-		Type: v1.ConditionOpenProxy, Status: v1.ConditionUnknown,
-		Reason: truncate(r.Reason, maxReasonLen), Message: truncate(r.Message, maxMessageLen),
-	}
-	if r.Status == v1.ConditionTrue || r.Status == v1.ConditionFalse {
-		c.Status = r.Status
-	}
-	previous, _ := s.Condition(v1.ConditionOpenProxy)
-	s.SetCondition(workflow.Now(e.signals.ctx), c)
-	e.dirty = true
-	if previous.Reason != c.Reason {
-		e.addEvent(e.signals.ctx, c.Reason, "", c.Message)
-	}
-}
-
-// onHint starts a round. It interrupts a backoff only if a new configuration or secret may fix
-// the failure.
+// onHint starts a round, unless the workflow is backing off.
+//
+// The drift sweep repeats its hint for as long as the listing disagrees with the proxy. If every hint
+// ended a backoff, a failing Create would be retried at the sweep's rate instead. A hint does so
+// only if it brings what the proxy is waiting for: a new provider configuration or a new secret.
 func (e *entity) onHint(h Hint) {
-	e.renew = e.renew || h.Renew
-	e.state.SecretStale = e.state.SecretStale || h.Secret && e.version >= versionDeadlines
-	if h.ProviderChanged && e.version >= versionUnblock && e.state.awaitsNewConfig() {
-		e.state.Makes = 0 // the new configuration may fix short-lived instances
-		e.wake(e.signals.ctx, "ProviderChanged", h.Reason)
-		return
+	s := &e.state
+	if h.Renew {
+		e.renew = true
 	}
-	e.woken = e.woken || !e.state.Patient || h.Secret && e.state.awaitsNewSecret()
+	if h.Secret && e.version >= versionDeadlines {
+		s.SecretStale = true
+	}
+	configArrived := h.ProviderChanged && e.version >= versionUnblock && s.awaitsNewConfig()
+	secretArrived := h.Secret && s.awaitsNewSecret()
+	switch {
+	case configArrived:
+		s.Makes = 0 // the new configuration may fix short-lived instances
+		e.wake(e.signals.ctx, "ProviderChanged", h.Reason)
+	case secretArrived, !s.Patient:
+		e.woken = true
+	}
 }
 
 // awaitsNewSecret reports whether a changed secret may repair a Blocked proxy. It is false once
 // the change has been read, so that repeated hints do not cause retries.
 func (s State) awaitsNewSecret() bool {
-	return !s.beforeV9 && s.Status.Phase == v1.PhaseBlocked && !s.Status.Serving() && s.current()
+	blockedWithoutInstance := s.Status.Phase == v1.PhaseBlocked && !s.Status.Serving()
+	changeUnread := s.matchesSpec()
+	return !s.beforeV9 && blockedWithoutInstance && changeUnread
 }
 
-// requestDelete starts the deletion for an update, a signal or a cancel request. It is final,
-// and the proxy leaves discovery before the provider is called.
-func (e *entity) requestDelete(ctx workflow.Context, in DeleteInput) {
-	now, reason := workflow.Now(ctx), truncate(in.Reason, maxMessageLen)
-	if in.SkipCleanup && e.state.SkipCleanup == "" && e.version >= versionDeadlines {
-		e.state.SkipCleanup = reason
-		e.wake(ctx, "SkipCleanupRequested", reason)
+// awaitsNewConfig reports whether a new provider configuration may unblock the proxy. It must
+// agree with LatchedOn.
+func (s State) awaitsNewConfig() bool {
+	switch s.Status.Phase {
+	case v1.PhaseBlocked:
+		return true
+	case v1.PhaseDeleting:
+		return slices.Contains(LatchedReasons(), s.reason())
+	default:
+		return false
 	}
-	if e.state.Deleting {
-		if in.Force || in.SkipCleanup {
-			e.requestDrain(ctx, in.Force)
-		}
-		return
-	}
-	if e.state.Status.Serving() {
-		e.state.Force = false // it belonged to a replacement that could not proceed
-	}
-	e.state.Deleting, e.state.Began, e.state.Overdue = true, now, ""
-	e.state.Status.Phase, e.state.Status.Since = v1.PhaseDeleting, now
-	e.state.Status.SetCondition(now, v1.Condition{
-		Type: v1.ConditionDeleting, Status: v1.ConditionTrue, Reason: v1.ReasonInProgress, Message: reason,
-	})
-	e.wake(ctx, "DeleteRequested", reason)
-	e.requestDrain(ctx, in.Force)
 }

@@ -85,11 +85,15 @@ func createdFrom(spec v1.ProxySpec) *entity {
 
 func TestSpecFields_AreDeclaredAndEveryListAgrees(t *testing.T) {
 	t.Parallel()
-	for _, edit := range specEdits(t) {
+	edits := specEdits(t)
+	for _, edit := range edits {
+		_, declared := specfield.Lookup(edit.path)
+		require.True(t, declared, "declare spec.%s in package specfield", edit.path)
+	}
+	for _, edit := range edits {
 		t.Run(edit.path, func(t *testing.T) {
 			t.Parallel()
-			field, declared := specfield.Lookup(edit.path)
-			require.True(t, declared, "declare the field in package specfield")
+			field, _ := specfield.Lookup(edit.path)
 			require.Equal(t, field.Effect, specfield.EffectOf(edit.from, edit.to))
 			checkInstanceLists(t, edit, field)
 			checkRevision(t, edit, field.Effect)
@@ -105,7 +109,7 @@ func checkInstanceLists(t *testing.T, edit specEdit, field specfield.Field) {
 
 	old.state.setSpec(edit.to)
 	readSecrets(&old.state)
-	require.Equal(t, replaces, !old.state.current(), "the spec hash or State.current disagrees")
+	require.Equal(t, replaces, !old.state.matchesSpec(), "the spec hash or State.matchesSpec disagrees")
 
 	require.Equal(t, replaces, oldMark != nextMark, "specMark disagrees")
 	if replaces {

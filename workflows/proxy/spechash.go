@@ -29,7 +29,8 @@ func MadeFrom(recorded string, s v1.ProxySpec, userData string) bool {
 	return known && hash(s, userData) == sum
 }
 
-// hashV1 lists its fields explicitly, so that new spec fields do not change it.
+// hashV1 lists its fields explicitly, so that new spec fields do not change it. Package specfield
+// declares which fields replace an instance.
 func hashV1(s v1.ProxySpec, userData string) string {
 	p := s.Placement
 	in, _ := json.Marshal([]any{p.Region, p.Zone, p.MachineType, p.Image, userData, s.Port})

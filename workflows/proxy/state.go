@@ -1,18 +1,17 @@
 package proxy
 
 import (
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/egressfleet/egressfleet/activities/instance"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/workflows/internal/resource"
 )
 
 const (
 	notFoundThreshold = 2   // a single unexpected NotFound may be wrong (contract §2.2)
-	maxHandled        = 64  // update IDs stored across runs
 	maxTimeline       = 50  // events
 	maxDetailLen      = 300 // bytes
 	// Text from callers is truncated to these lengths, because Temporal terminates a workflow
@@ -28,45 +27,67 @@ type State struct {
 	Labels     map[string]string `json:"labels,omitempty"`
 	Generation int64             `json:"generation"`
 	CreatedAt  time.Time         `json:"createdAt"`
-	BornOf     string            `json:"bornOf,omitempty"` // ID of the request that created the proxy
-	Pool       string            `json:"pool,omitempty"`   // the owner of a member
-	Status     v1.ProxyStatus    `json:"status"`
+	// BornOf is the ID of the request that created the proxy.
+	BornOf string         `json:"bornOf,omitempty"`
+	Pool   string         `json:"pool,omitempty"` // the owner of a member
+	Status v1.ProxyStatus `json:"status"`
 
-	Known    instance.Snapshot `json:"known"`              // last observed state of the instance
-	Creating bool              `json:"creating,omitempty"` // a Create has started but returned no ID
-	Attempt  int               `json:"attempt,omitempty"`  // number of the Create; retries share it
-	MadeFrom string            `json:"madeFrom,omitempty"` // spec hash of the instance
-	Began    time.Time         `json:"began,omitzero"`     // start of the create or the proxy's deletion
-	Seen     bool              `json:"seen,omitempty"`     // a read has returned the instance
-	AnswerAt time.Time         `json:"answerAt,omitzero"`  // when Create last returned
-	RanAt    time.Time         `json:"ranAt,omitzero"`     // start of the current uptime
-	Wanted   time.Time         `json:"wanted,omitzero"`    // start of the wait for a running instance
-	Makes    int               `json:"makes,omitempty"`    // consecutive short-lived instances
-	Misses   int               `json:"misses,omitempty"`   // consecutive NotFounds
-	MissedAt time.Time         `json:"missedAt,omitzero"`  // time of the first one
-	Failures int               `json:"failures,omitempty"` // consecutive failed rounds
-	Removing bool              `json:"removing,omitempty"` // a Delete was accepted, so NotFound is expected
-	AskedAt  time.Time         `json:"askedAt,omitzero"`   // time of the last accepted Delete
-	Lapsed   int               `json:"lapsed,omitempty"`   // last Attempt that failed late and backed off
-	// Lacking names the prerequisite that Prepare must fetch. The Create that follows keeps its
-	// attempt number.
+	// Known is the last observed state of the instance.
+	Known instance.Snapshot `json:"known"`
+	// Creating is set from the start of a Create until the instance's ID is known. Meanwhile an
+	// instance may exist.
+	Creating bool `json:"creating,omitempty"`
+	// Attempt numbers the instances that were requested. Repeats of one Create share it, so that
+	// the provider can deduplicate them.
+	Attempt int `json:"attempt,omitempty"`
+	// MadeFrom is the SpecHash of the spec that the instance was created from.
+	MadeFrom string `json:"madeFrom,omitempty"`
+	// Began is when the current Attempt started or, once Deleting is set, the deletion.
+	Began time.Time `json:"began,omitzero"`
+	// Seen is set once a read has returned the instance.
+	Seen bool `json:"seen,omitempty"`
+	// AnswerAt is when the last Create that may have made an instance returned.
+	AnswerAt time.Time `json:"answerAt,omitzero"`
+	// RanAt is the start of the instance's current uptime, or zero if it is not running.
+	RanAt time.Time `json:"ranAt,omitzero"`
+	// Wanted is since when the proxy has lacked a running instance, for the metric TimeToRunning.
+	Wanted time.Time `json:"wanted,omitzero"`
+	// Makes counts the Attempts since an instance last ran for stableUptime. It sets the backoff
+	// between creates.
+	Makes int `json:"makes,omitempty"`
+	// Misses counts consecutive NotFounds, and MissedAt is the time of the first.
+	Misses   int       `json:"misses,omitempty"`
+	MissedAt time.Time `json:"missedAt,omitzero"`
+	// Failures counts consecutive rounds that ended in an error. It sets the backoff between them.
+	Failures int `json:"failures,omitempty"`
+	// Removing is set once the backend is deleting the instance, so that NotFound is expected.
+	Removing bool `json:"removing,omitempty"`
+	// AskedAt is when the provider last accepted a Delete.
+	AskedAt time.Time `json:"askedAt,omitzero"`
+	// Lapsed is the last Attempt that the backend accepted and then failed, once its backoff has
+	// been scheduled.
+	Lapsed int `json:"lapsed,omitempty"`
+	// Lacking names the prerequisite of Create, such as an image, that Prepare must fetch.
 	Lacking string `json:"lacking,omitempty"`
 	// MaybeDeleted is set after a Delete of unknown outcome, until the instance is seen again.
 	MaybeDeleted bool `json:"maybeDeleted,omitempty"`
 
+	// Deleting is set once the proxy itself is to be deleted. It is never cleared.
 	Deleting bool `json:"deleting,omitempty"`
 	// SkipCleanup is the reason for closing without deleting the instance.
 	SkipCleanup string `json:"skipCleanup,omitempty"`
-	Replace     string `json:"replace,omitempty"` // reason of a requested replacement
-	Patient     bool   `json:"patient,omitempty"` // backing off; hints do not start a round
+	// Replace is the condition reason of a requested replacement, until the next Create.
+	Replace string `json:"replace,omitempty"`
+	// Patient is set while the wait is a backoff or a Prepare, which an ordinary hint must not end.
+	Patient bool `json:"patient,omitempty"`
 	// Wait is the unfinished timer that the next run continues.
-	Wait *pending `json:"wait,omitempty"`
+	Wait *pendingTimer `json:"wait,omitempty"`
 
 	Served    bool      `json:"served,omitempty"`   // the instance may have client connections
 	Force     bool      `json:"force,omitempty"`    // it is deleted without a drain
 	DrainFrom time.Time `json:"drainFrom,omitzero"` // start of the drain under way
 
-	// Secret and Login are the digests of the spec's secretRef and authRef. SecretStale requests
+	// Login and Secret are the digests of the spec's authRef and secretRef. SecretStale requests
 	// another read of both.
 	Login       *instance.LoginDigest  `json:"login,omitempty"`
 	Secret      *instance.SecretDigest `json:"secret,omitempty"`
@@ -78,66 +99,39 @@ type State struct {
 	Undecided   bool      `json:"undecided,omitempty"`   // probes have been inconclusive
 	Overdue     string    `json:"overdue,omitempty"`     // name of the missed deadline
 
-	Handled    []string   `json:"handled,omitempty"` // IDs of applied updates
+	Handled    []string   `json:"handled,omitempty"` // IDs of the latest applied updates
 	Timeline   []v1.Event `json:"timeline,omitempty"`
 	Messages   int64      `json:"messages,omitempty"`  // signals handled by all runs
 	Published  string     `json:"published,omitempty"` // digest of the memo
-	Searchable attributes `json:"searchable"`
+	Searchable attributes `json:"searchable"`          // the search attributes as last upserted
 
-	// These reflect the run's version. They are part of the state so that
+	// These reflect the run's version; see versions.go. They are part of the state so that
 	// decisions stay pure, and are not serialised.
 	beforeV9, beforeV10, beforeV11 bool
 }
 
-// pending is a timer that survives continue-as-new. It is serialised.
-type pending struct {
+// pendingTimer is a timer that survives continue-as-new. It is serialised.
+type pendingTimer struct {
 	Pace  interval  `json:"pace"`
 	Until time.Time `json:"until"`
 }
 
-// unresolved reports whether a Create of unknown outcome is obsolete. It cannot be resolved by
-// repeating it, so its instance must be found by UID.
-func (s State) unresolved() bool { return s.Creating && (s.Deleting || !s.current()) }
+// hasObsoleteCreate reports whether a Create of unknown outcome asked for an instance that is no
+// longer wanted.
+//
+// Such a Create is normally resolved by repeating it: the provider returns the instance if the first
+// call made one. That would be wrong once the proxy is being deleted, and after a change of the spec
+// the repeat could go to another zone and leave the first instance running unrecorded. The instance
+// is searched for by UID instead, before anything else happens.
+func (s State) hasObsoleteCreate() bool { return s.Creating && (s.Deleting || !s.matchesSpec()) }
 
-// current reports whether the instance matches the spec. It assumes so while a secret is
-// unread.
-func (s State) current() bool {
-	return !s.digestKnown() || MadeFrom(s.MadeFrom, s.Spec, s.userData()) && s.loginCurrent()
-}
-
-// digestKnown reports whether the digests of the spec's secrets are available.
-func (s State) digestKnown() bool { return s.userDataKnown() && s.loginKnown() }
-
-func (s State) userDataKnown() bool {
-	ref := s.Spec.CloudInit.SecretRef
-	return ref == nil || s.Secret != nil && s.Secret.Ref == *ref
-}
-
-// userData returns the digest of the user-data, or "" if there is none.
-func (s State) userData() string {
-	if digest, redacted := s.Spec.CloudInit.StandsFor(); redacted {
-		return digest
+// matchesSpec reports whether the instance is what the spec asks for. It assumes so while a secret
+// has not been read, so that an unreadable secret never costs an instance.
+func (s State) matchesSpec() bool {
+	if !s.digestsKnown() {
+		return true
 	}
-	switch ref := s.Spec.CloudInit.SecretRef; {
-	case ref == nil && len(s.Spec.CloudInit.Bytes()) == 0:
-		return ""
-	case ref == nil:
-		return v1.Digest(s.Spec.CloudInit.Bytes())
-	case s.userDataKnown():
-		return s.Secret.SHA256
-	default:
-		return ""
-	}
-}
-
-// needsDigest reports whether the spec's secrets must be read.
-func (s State) needsDigest() bool {
-	return usesSecrets(s.Spec) && !s.Deleting && (s.SecretStale || !s.digestKnown())
-}
-
-// usesSecrets reports whether instances of spec are created from a secret.
-func usesSecrets(spec v1.ProxySpec) bool {
-	return spec.CloudInit.SecretRef != nil || spec.AuthRef != nil
+	return MadeFrom(s.MadeFrom, s.Spec, s.userData()) && s.hasSpecLogin()
 }
 
 // replaceReason returns why inst must be replaced, or "".
@@ -151,23 +145,10 @@ func (s State) replaceReason(inst *providers.Instance) string {
 	default: // the contract treats unknown states as Stopped
 		return v1.ReasonInstanceStopped
 	}
-	if s.Removing || s.Replace != "" || !s.current() {
+	if s.Removing || s.Replace != "" || !s.matchesSpec() {
 		return v1.ReasonReplacing
 	}
 	return ""
-}
-
-// awaitsNewConfig reports whether a new provider configuration may unblock the proxy. It must
-// agree with LatchedOn.
-func (s State) awaitsNewConfig() bool {
-	switch s.Status.Phase {
-	case v1.PhaseBlocked:
-		return true
-	case v1.PhaseDeleting:
-		return slices.Contains(LatchedReasons(), s.reason())
-	default:
-		return false
-	}
 }
 
 // phase derives the phase for a round that takes no action.
@@ -186,47 +167,9 @@ func (s State) phase() v1.Phase {
 	}
 }
 
-// beginCreate records the start of a Create. Repeating one of unknown outcome keeps the attempt
-// number.
-func (s *State) beginCreate(now time.Time) {
-	if !s.Creating && s.Lacking == "" || !s.current() {
-		s.Attempt++
-		s.Makes++
-		s.Began, s.Overdue = now, ""
-	}
-	s.forget()
-	s.Seen, s.AnswerAt, s.RanAt, s.Ran, s.EverHealthy = false, time.Time{}, time.Time{}, false, false
-	s.Creating, s.MadeFrom, s.Replace = true, SpecHash(s.Spec, s.userData()), ""
-	s.Status.LoginDigest = s.loginDigest()
-}
-
-// forget clears the record of the instance.
-func (s *State) forget() {
-	if !s.beforeV9 && s.Ran && s.Status.ProviderID != "" && !s.Deleting {
-		s.Status.Replacements++
-	}
-	s.Status.ProviderID, s.Known = "", instance.Snapshot{}
-	s.Status.InstanceCreatedAt, s.Status.Healthy, s.Undecided = time.Time{}, nil, false
-	s.Creating, s.Removing, s.Misses, s.AskedAt = false, false, 0, time.Time{}
-	s.MissedAt, s.Lacking, s.MaybeDeleted = time.Time{}, "", false
-	s.Status.InstanceSpec, s.Status.AwaitingProbe = nil, false
-	s.Served, s.Force = false, false
-	s.Status.DropCondition(v1.ConditionRetiring)
-	s.Status.DropCondition(v1.ConditionOpenProxy) // the next instance may be configured differently
-}
-
 func (s *State) addEvent(e v1.Event) {
 	e.Detail = truncate(e.Detail, maxDetailLen)
-	s.Timeline = lastN(append(s.Timeline, e), maxTimeline)
-}
-
-// markHandled records an update ID and reports whether it is new.
-func (s *State) markHandled(id string) bool {
-	if slices.Contains(s.Handled, id) {
-		return false
-	}
-	s.Handled = lastN(append(s.Handled, id), maxHandled)
-	return true
+	s.Timeline = resource.AppendLatest(s.Timeline, e, maxTimeline)
 }
 
 // truncate cuts text to at most limit bytes at a rune boundary, and adds an ellipsis.
@@ -236,5 +179,3 @@ func truncate(text string, limit int) string {
 	}
 	return strings.ToValidUTF8(text[:limit], "") + "…"
 }
-
-func lastN[T any](all []T, n int) []T { return slices.Clone(all[max(0, len(all)-n):]) }

@@ -1,7 +1,6 @@
 package proxy
 
 import (
-	"crypto/rand"
 	"strings"
 	"testing"
 	"time"
@@ -39,17 +38,6 @@ func TestState_UserDataIgnoresEncoding(t *testing.T) {
 	encoded := State{Spec: v1.ProxySpec{CloudInit: v1.CloudInit{InlineBase64: "aGVsbG8="}}}
 	require.Equal(t, text.userData(), encoded.userData())
 	require.Empty(t, State{}.userData())
-}
-
-func TestState_MarkHandled(t *testing.T) {
-	t.Parallel()
-	var s State
-	require.True(t, s.markHandled("a"))
-	require.False(t, s.markHandled("a"))
-	for range maxHandled + 5 {
-		s.markHandled(rand.Text())
-	}
-	require.Len(t, s.Handled, maxHandled)
 }
 
 func TestState_TimelineIsBounded(t *testing.T) {

@@ -20,7 +20,7 @@ func (e *entity) updateStatus(ctx workflow.Context, p plan, o observation) {
 	previous, previousReason := s.Status, s.reason()
 	s.countFailure(f, p)
 	s.Status.NextAttemptAt = time.Time{}
-	if p.Next.kind == kindPark || p.Next.kind == kindAfter {
+	if p.Next.hasTimer() {
 		s.Status.NextAttemptAt = now.Add(e.backoff(p.Next.interval))
 	}
 	s.Status.Phase, s.Status.SpecHash = p.Phase, s.MadeFrom
@@ -34,7 +34,9 @@ func (e *entity) updateStatus(ctx workflow.Context, p plan, o observation) {
 	overdue := e.updateOverdue(now)
 	s.setConditions(now, p, f)
 	s.setReplacementConditions(now)
-	if previous.Phase != p.Phase || previousReason != s.reason() || f == nil && p.needsEvent(previous.Phase) {
+	changed := previous.Phase != p.Phase || previousReason != s.reason()
+	acted := f == nil && p.needsEvent(previous.Phase)
+	if changed || acted {
 		e.addEvent(ctx, p.Reason, classOf(f), s.message(p, f))
 	}
 	if overdue {
@@ -46,7 +48,8 @@ func (e *entity) updateStatus(ctx workflow.Context, p plan, o observation) {
 // needsEvent reports whether a successful action belongs in the timeline. A repeated Delete does
 // not.
 func (p plan) needsEvent(previous v1.Phase) bool {
-	return p.Action != actionNone && (p.Action != actionDelete || previous != p.Phase)
+	repeatedDelete := p.Action == actionDelete && previous == p.Phase
+	return p.Action != actionNone && !repeatedDelete
 }
 
 // failure returns the most significant failure in o, or nil.
@@ -63,7 +66,7 @@ func (o observation) failure() *failure {
 
 // countFailure updates the backoff state after a round.
 func (s *State) countFailure(f *failure, p plan) {
-	s.Patient = p.Next.kind == kindAfter || p.Next.kind == kindPark || p.Next.kind == kindPrepare
+	s.Patient = p.Next.hasTimer() || p.Next.kind == kindPrepare
 	if f == nil {
 		s.Failures = 0
 		return
@@ -82,6 +85,7 @@ func (s *State) setAddress(p plan) {
 	if s.Known.State == providers.StateRunning && !deleted && inUse {
 		s.Status.IP = s.Known.IP
 	}
+	// If the provider does not know the egress address of a running instance, keep what a probe saw.
 	if s.Known.EgressIP != "" || s.Status.IP == "" {
 		s.Status.EgressIP = s.Known.EgressIP
 	}
@@ -102,7 +106,7 @@ func (s *State) setHealthyCondition(now time.Time) {
 		s.clearVerdict()
 	}
 	c, ok := s.Status.Condition(v1.ConditionHealthy)
-	if !ok || s.Status.Healthy == nil && !s.Undecided {
+	if probed := s.Status.Healthy != nil || s.Undecided; !ok || !probed {
 		c = v1.Condition{
 			Type: v1.ConditionHealthy, Status: v1.ConditionUnknown, Reason: v1.ReasonNotProbed,
 			Message: s.format(msgNotProbed),

@@ -43,14 +43,14 @@ const (
 type interval string
 
 const (
-	intervalBusy     interval = "busy"    // an instance is being created or deleted
-	intervalSteady   interval = "steady"  // the instance is running
-	intervalConfirm  interval = "confirm" // after an unexpected NotFound
-	intervalRetry    interval = "retry"   // after a transient error
-	intervalQuota    interval = "quota"   // after a quota error or a rejected Delete
-	intervalBlocked  interval = "probe"   // after a permanent error
-	intervalRecreate interval = "remake"  // after short-lived instances
-	intervalSecret   interval = "secret"  // the secret of a running instance is unreadable
+	intervalBusy     interval = "busy"
+	intervalSteady   interval = "steady"
+	intervalConfirm  interval = "confirm"
+	intervalRetry    interval = "retry"
+	intervalQuota    interval = "quota"
+	intervalBlocked  interval = "probe"
+	intervalRecreate interval = "remake"
+	intervalSecret   interval = "secret"
 )
 
 // summary returns the label of a watch or timer in the Temporal Web UI.
@@ -82,7 +82,14 @@ type Pace struct{ Poll, Max, Lease time.Duration }
 // Timing holds the workflow's intervals and timeouts. No branch depends on them, so workers may
 // differ. Poll must not be zero, because a zero timer records no event.
 type Timing struct {
-	Busy, Steady, Confirm, Retry, Quota, Probe, Remake, Secret Pace
+	Busy    Pace // watching an instance that is being created or deleted
+	Steady  Pace // watching a running instance
+	Confirm Pace // after an unexpected NotFound
+	Retry   Pace // after a transient error
+	Quota   Pace // after a quota error or a rejected Delete
+	Probe   Pace // the retries of a Blocked proxy; unrelated to health probes
+	Remake  Pace // between creates, after short-lived instances
+	Secret  Pace // watching a running instance whose secret is unreadable
 
 	Create activities.Limits // one Create
 	Call   activities.Limits // any other provider call

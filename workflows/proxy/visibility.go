@@ -15,8 +15,9 @@ func changedAt(now, started, last time.Time) time.Time {
 	return slices.MaxFunc([]time.Time{now, started, last}, time.Time.Compare)
 }
 
-// Followed returns a run's ProxyChanged attribute and whether the run maintains it. A value
-// before the run's start was inherited by a version that does not update it.
+// Followed reports whether an incremental listing can follow a run, which needs the run to maintain
+// ProxyChanged, and returns that attribute. A value before the run's start was inherited by a version
+// that does not update it.
 func Followed(started time.Time, fields *common.SearchAttributes) (changed time.Time, maintained bool) {
 	payload, ok := fields.GetIndexedFields()[attrChanged.GetName()]
 	if !ok || converter.GetDefaultDataConverter().FromPayload(payload, &changed) != nil || changed.Before(started) {

@@ -4,6 +4,11 @@ import (
 	"time"
 
 	"go.temporal.io/sdk/workflow"
+
+	"github.com/egressfleet/egressfleet/activities"
+	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/activities/providererr"
+	"github.com/egressfleet/egressfleet/providers"
 )
 
 // activeWait is a wait in progress.
@@ -24,7 +29,7 @@ type activeWait struct {
 func (e *entity) startWait(ctx workflow.Context, plan wait) {
 	w := &activeWait{plan: plan}
 	e.waiting = w
-	w.future = e.start(e.waitContext(ctx), plan)
+	w.future = e.startFuture(e.waitContext(ctx), plan)
 	w.watched = e.watchedDeadline(ctx, plan)
 }
 
@@ -86,7 +91,7 @@ func (w *activeWait) setAlarm(ctx workflow.Context, a *alarm, summary string, un
 func (e *entity) endWait(ctx workflow.Context) {
 	w := e.waiting
 	if e.woken || w.future.IsReady() {
-		e.state.Wait = nil
+		e.state.Wait = nil // otherwise continue-as-new ended the wait, and the next run finishes it
 	}
 	e.observed = e.waitResult(ctx)
 	if w.plan.kind == kindFirstProbe && w.future.IsReady() {
@@ -113,4 +118,73 @@ func (e *entity) waitResult(ctx workflow.Context) *observation {
 		return prepareFailure(ctx, w.future)
 	}
 	return nil
+}
+
+// startFuture starts the activity or timer of w.
+func (e *entity) startFuture(ctx workflow.Context, w wait) workflow.Future {
+	if w.hasTimer() {
+		return workflow.NewTimerWithOptions(ctx, e.remaining(ctx, w), workflow.TimerOptions{Summary: w.interval.summary()})
+	}
+	e.state.Wait = nil
+	switch w.kind {
+	case kindPrepare:
+		return e.startPrepare(ctx)
+	case kindFirstProbe:
+		return e.startFirstProbe(ctx)
+	default:
+		return e.startWatch(ctx, w)
+	}
+}
+
+// startWatch starts the activity that returns when the instance differs from what is known of it.
+func (e *entity) startWatch(ctx workflow.Context, w wait) workflow.Future {
+	interval := e.timing.of(w.interval)
+	ctx = activities.WithWatch(ctx, activities.Call{
+		Limits: e.timing.watchLimits(interval), Summary: w.interval.summary(), Attempts: e.timing.Looks,
+	})
+	return workflow.ExecuteActivity(ctx, instances.AwaitChange, instance.WatchInput{
+		Ref: e.ref(), Known: e.state.Known, Fresh: e.knownIsCurrent,
+		Poll: interval.Poll, MaxPoll: interval.Max, Lease: interval.Lease, Outlast: e.timing.Outlast,
+		Within: e.untilDeadline(workflow.Now(ctx)),
+	})
+}
+
+// startPrepare starts the Prepare activity, which is cancelled when the wait ends.
+func (e *entity) startPrepare(ctx workflow.Context) workflow.Future {
+	ctx = activities.WithCall(ctx, activities.Call{
+		Limits: e.timing.Prepare, Summary: "prepare " + e.state.Spec.Provider + " for the instance",
+		Priority: activities.PriorityCreate,
+	})
+	spec := e.state.Spec
+	return workflow.ExecuteActivity(ctx, instances.PrepareInstance, instance.PrepareInput{
+		Provider: spec.Provider, UID: e.uid, Attempt: e.state.Attempt,
+		Owner: providers.Owner(e.namespace, e.name), Placement: providers.Placement(spec.Placement), Port: spec.Port,
+	})
+}
+
+// prepareFailure returns the failure of a completed Prepare, or nil.
+func prepareFailure(ctx workflow.Context, f workflow.Future) *observation {
+	if err := f.Get(ctx, nil); err != nil {
+		return &observation{Failure: &failure{Fault: providererr.Decode(err)}}
+	}
+	return nil
+}
+
+// remaining returns the duration of w's timer, and stores its end for the next run. A timer that the
+// previous run stored keeps its end. The result is never zero: such a timer records no event, so
+// whether there is one would depend on Timing, which workers need not agree on.
+func (e *entity) remaining(ctx workflow.Context, w wait) time.Duration {
+	now := workflow.Now(ctx)
+	if e.state.Wait == nil {
+		e.state.Wait = &pendingTimer{Pace: w.interval, Until: now.Add(e.backoff(w.interval))}
+	}
+	return max(e.state.Wait.Until.Sub(now), time.Second)
+}
+
+// backoff returns the current delay for an interval.
+func (e *entity) backoff(p interval) time.Duration {
+	if p == intervalRecreate {
+		return e.timing.backoff(p, e.state.Makes-1)
+	}
+	return e.timing.backoff(p, e.state.Failures)
 }

@@ -1,8 +1,3 @@
-// Package proxy implements the Proxy workflow, which creates an instance, watches it, replaces
-// it when needed, and closes once it is deleted.
-//
-// The workflow is a loop of rounds. Each round observes the backend, picks a plan with the pure
-// function decide, executes it, publishes the status and waits.
 package proxy
 
 import (
@@ -25,19 +20,25 @@ type Workflow struct{ Timing Timing }
 type entity struct {
 	uid, namespace, name string
 	timing               *Timing
-	version              workflow.Version
 	state                State
 	signals              signals
-	waiting              *activeWait  // nil between waits
-	observed             *observation // result of the last wait, if any
-	woken                bool         // a message requested a round
-	dirty                bool         // there are unpublished changes
-	fresh                bool         // the last round took no action, so state.Known is current
-	renew                bool         // a message requested continue-as-new
-	changed              time.Time    // time of this run's last publish
-	upgrades             int          // version checks made by upgradeFor
-	memberSecrets        patch.Patch  // see leavesSecretsToPool
-	promptVerdicts       patch.Patch  // see takeVerdicts
+
+	waiting  *activeWait  // nil between waits
+	observed *observation // result of the last wait, if any
+	// knownIsCurrent is set if the last round took no action after its read, so that the watch
+	// need not begin with another.
+	knownIsCurrent bool
+	publishedAt    time.Time // this run's last value of ProxyChanged
+
+	// Updates and signals set these flags, and the main loop acts on them.
+	woken bool // end the wait and start a round
+	dirty bool // publish the state
+	renew bool // continue as new
+
+	version        workflow.Version
+	upgrades       int         // version checks made by upgradeFor
+	memberSecrets  patch.Patch // see leavesSecretsToPool
+	promptVerdicts patch.Patch // see takeVerdicts
 }
 
 // Run manages one Proxy until it is deleted. It fails on invalid input, but never on a provider
@@ -109,7 +110,9 @@ func newEntity(ctx workflow.Context, t *Timing, in *Input) (*entity, error) {
 		e.state.adopt(*in.Adopt, info.WorkflowStartTime)
 		e.state.Wanted = time.Time{} // do not measure its time to running
 		e.addEvent(ctx, v1.ReasonFromMarks, "", "adopted instance "+in.Adopt.ID)
-	case in.UID != "": // treat it as a Create of unknown outcome, so that a delete finds the instance
+	case in.UID != "":
+		// The caller names a UID but no instance, so one may exist. That is the state after a Create of
+		// unknown outcome: repeating the Create finds the instance, and a delete searches for it.
 		e.state.Creating, e.state.Attempt, e.state.Began = true, 1, info.WorkflowStartTime
 		e.state.MadeFrom, e.state.Wanted = SpecHash(in.Spec, e.state.userData()), time.Time{}
 	}
@@ -126,14 +129,15 @@ func (e *entity) advance(ctx workflow.Context) (finished bool, err error) {
 			e.flush(ctx)
 			return true, workflow.NewContinueAsNewError(ctx, WorkflowType, e.nextInput())
 		}
-		if e.firstProbeDone(ended) && !e.woken { // no need to call the provider again
+		if e.firstProbeDone(ended) && !e.woken {
+			// A probe has just reached the instance, so there is no need to ask the provider about it.
 			e.publish(ctx)
 			e.startWait(ctx, watch(intervalSteady))
 			return false, nil
 		}
 	}
-	next, resumed := e.resume()
-	if !resumed {
+	next, inherited := e.inheritedWait()
+	if !inherited {
 		next = e.round(ctx).Next
 	}
 	if next.kind == kindDone {
@@ -145,49 +149,62 @@ func (e *entity) advance(ctx workflow.Context) (finished bool, err error) {
 	return false, nil
 }
 
-// resume returns the timer that the previous run left unfinished, if any.
-func (e *entity) resume() (next wait, ok bool) {
+// inheritedWait returns the timer that the previous run left unfinished, if any. The new run
+// finishes it before its first round, so that continue-as-new does not cut a backoff short.
+func (e *entity) inheritedWait() (next wait, ok bool) {
 	if e.state.Wait == nil {
 		return wait{}, false
 	}
 	return after(e.state.Wait.Pace), true
 }
 
-// round observes, decides and executes once. A failed action is passed to decide again.
+// round observes, decides and executes once.
+//
+// Updates are handled whenever it blocks on an activity, so the spec can change under it, and a
+// delete can arrive. The plan is not revised for that. The update sets woken, which ends the next
+// wait at once, and the following round corrects what this one did.
 func (e *entity) round(ctx workflow.Context) plan {
 	e.woken = false
 	o := e.observe(ctx)
-	e.state = e.state.apply(o)
-	// Older versions keep the provisioning timeout running after the instance has started.
-	e.state.Ran = e.state.Ran && e.version >= versionDeadlines
-	p, spec, generation := decide(e.state, o), e.state.Spec, e.state.Generation
-	e.fresh = p.Action == actionNone
+	e.state = e.state.withObservation(o)
+	if e.version < versionDeadlines {
+		e.state.Ran = false // older versions keep the provisioning timeout running after a start
+	}
+	p := decide(e.state, o)
+	plannedSpec, plannedGeneration := e.state.Spec, e.state.Generation
+	e.knownIsCurrent = p.Action == actionNone
 	e.syncDrain(ctx, p)
 	if f := e.execute(ctx, p); f != nil {
+		// Decide again, only to pick the status and the wait that suit the failure.
 		o = observation{Failure: f, At: workflow.Now(ctx)}
 		p = decide(e.state, o)
 	}
 	if p.Action == actionCreate && e.state.Lacking != "" {
 		p.Next = prepare()
 	}
-	if !e.state.beforeV9 && spec == e.state.Spec {
-		generation = e.state.Generation // only the labels changed during the call, if anything
+
+	// ObservedGeneration must not claim a spec that arrived during the action. New labels need no
+	// round, so they do count as observed.
+	e.state.Status.ObservedGeneration = plannedGeneration
+	if !e.state.beforeV9 && plannedSpec == e.state.Spec {
+		e.state.Status.ObservedGeneration = e.state.Generation
 	}
-	e.state.Status.ObservedGeneration = generation
 	e.updateStatus(ctx, p, o)
 	return p
 }
 
-// shouldContinueAsNew reports whether to start a new run. It is checked only between rounds,
-// when no Create or Delete is in flight.
+// shouldContinueAsNew reports whether to start a new run. It is acted on only between rounds: a
+// Create or Delete that was in flight would go on, and its result would reach neither run.
 func (e *entity) shouldContinueAsNew(ctx workflow.Context) bool {
 	info := workflow.GetInfo(ctx)
 	return e.renew || info.GetContinueAsNewSuggested() ||
 		workflow.Now(ctx).Sub(info.WorkflowStartTime) > MaxRunAge
 }
 
-// flush handles the remaining signals, waits for update handlers and publishes their changes.
-// Nothing blocks afterwards, so no signal is lost.
+// flush handles the remaining signals, waits for update handlers and publishes their changes. It
+// must be the last thing that blocks in a run. Temporal does not pass unread signals to the next
+// run, so a delete that arrived during a later wait would be lost. One that arrives after flush makes
+// the server refuse to close the run, and the workflow task is repeated with it.
 func (e *entity) flush(ctx workflow.Context) {
 	_ = workflow.Await(ctx, func() bool {
 		e.handleSignals()

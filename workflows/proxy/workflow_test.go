@@ -32,7 +32,7 @@ func TestRun_ContinuesTimerOfPreviousRun(t *testing.T) {
 	f := newFixture(t)
 	s := State{Spec: spec, Generation: 1, Attempt: 1, Creating: true, Patient: true}
 	s.MadeFrom = SpecHash(spec, "")
-	s.Wait = &pending{Pace: intervalBlocked, Until: f.Now().Add(40 * time.Minute)}
+	s.Wait = &pendingTimer{Pace: intervalBlocked, Until: f.Now().Add(40 * time.Minute)}
 	f.at(39*time.Minute, func() { require.Zero(t, f.backend.Calls(providers.OpCreate)) })
 	f.at(41*time.Minute, func() { require.Equal(t, 1, f.backend.Calls(providers.OpCreate)) })
 	f.deleteAt(time.Hour)

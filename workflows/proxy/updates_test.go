@@ -25,6 +25,21 @@ func TestUpdate_IsIdempotent(t *testing.T) {
 	require.Equal(t, 2, f.backend.Calls(providers.OpCreate))
 }
 
+// The first attempt has removed the instance, so a new request would be rejected.
+func TestUpdate_RepeatInNextRunIsAcceptedAndHasNoEffect(t *testing.T) {
+	f := newFixture(t)
+	s := State{Spec: spec, Generation: 1, Handled: []string{"same"}}
+	s.Wait = &pendingTimer{Pace: intervalRecreate, Until: f.Now().Add(time.Hour)}
+	f.at(time.Minute, func() { f.update(UpdateReplace, "same", Why{}) })
+	f.at(2*time.Minute, func() {
+		require.Empty(t, f.timeline())
+		f.UpdateWorkflow(UpdateReplace, "new", rejected(t, "status.providerID"), Why{})
+	})
+	f.deleteAt(3 * time.Minute)
+	f.ExecuteWorkflow(WorkflowType, Input{UID: testUID, State: &s})
+	require.NoError(t, f.GetWorkflowError())
+}
+
 func TestBlocked_RetriesOnlyOnRelevantMessages(t *testing.T) {
 	other := v1.ProxySpec{Provider: "fake", Port: 1}
 	tests := map[string]struct {

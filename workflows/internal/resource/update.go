@@ -1,0 +1,69 @@
+package resource
+
+import (
+	"slices"
+
+	"go.temporal.io/sdk/workflow"
+)
+
+// maxApplied is how many update IDs a workflow carries from run to run.
+const maxApplied = 64
+
+// Request is the input of an update. Check returns a rejection if its precondition does not hold.
+type Request interface {
+	Check(uid string, generation int64) error
+}
+
+// Owner connects update handlers to the workflow whose state they change.
+type Owner[Receipt any] struct {
+	UID        string
+	Generation *int64
+	// Applied holds the IDs of the latest updates. It must survive continue-as-new.
+	Applied *[]string
+	// AfterApply runs after each update that was applied.
+	AfterApply func(workflow.Context)
+	// Receipt returns the result of every update.
+	Receipt func() Receipt
+}
+
+// Update is one kind of update.
+type Update[In Request] struct {
+	Name, Description string
+	// Validate must not change the state: an update that it rejects adds no history, and a replay
+	// does not call it.
+	Validate func(In) error
+	// Apply must not block.
+	Apply func(workflow.Context, In)
+}
+
+// Register installs an update that takes effect at most once.
+//
+// A caller that got no response sends the update again under the same ID. Temporal recognises the
+// ID only within a run, so after continue-as-new a repeated replace would replace a second instance.
+// The workflow therefore stores the IDs itself. A repeat is not validated, because the first attempt
+// may be the reason that it would now be rejected; it only returns a receipt.
+func Register[In Request, Receipt any](ctx workflow.Context, owner Owner[Receipt], u Update[In]) error {
+	isRepeat := func(ctx workflow.Context) bool {
+		return slices.Contains(*owner.Applied, workflow.GetCurrentUpdateInfo(ctx).ID)
+	}
+	validator := func(ctx workflow.Context, in In) error {
+		if isRepeat(ctx) {
+			return nil
+		}
+		if err := in.Check(owner.UID, *owner.Generation); err != nil {
+			return err
+		}
+		return u.Validate(in)
+	}
+	handler := func(ctx workflow.Context, in In) (Receipt, error) {
+		if !isRepeat(ctx) {
+			*owner.Applied = AppendLatest(*owner.Applied, workflow.GetCurrentUpdateInfo(ctx).ID, maxApplied)
+			u.Apply(ctx, in)
+			owner.AfterApply(ctx)
+		}
+		return owner.Receipt(), nil
+	}
+	return workflow.SetUpdateHandlerWithOptions(ctx, u.Name, handler, workflow.UpdateHandlerOptions{
+		Description: u.Description, Validator: validator,
+	})
+}

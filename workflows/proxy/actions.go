@@ -1,0 +1,137 @@
+package proxy
+
+import (
+	"time"
+
+	"go.temporal.io/sdk/workflow"
+
+	"github.com/egressfleet/egressfleet/activities"
+	"github.com/egressfleet/egressfleet/activities/instance"
+	"github.com/egressfleet/egressfleet/activities/providererr"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/providers"
+)
+
+// execute performs the plan's action and returns its failure, if any.
+func (e *entity) execute(ctx workflow.Context, p plan) *failure {
+	switch p.Action {
+	case actionCreate:
+		e.withdraw(ctx, v1.PhasePending)
+		return e.createInstance(ctx)
+	case actionDelete:
+		e.withdraw(ctx, v1.PhaseReplacing)
+		return e.deleteInstance(ctx)
+	case actionForget:
+		e.state.forgetInstance()
+	case actionNone:
+	}
+	return nil
+}
+
+// createInstance calls Create. After a failure it takes back as much of beginCreate as the error
+// proves untrue.
+func (e *entity) createInstance(ctx workflow.Context) *failure {
+	before := e.state
+	e.state.beginCreate(workflow.Now(ctx))
+	ctx = activities.WithCall(ctx, activities.Call{
+		Limits: e.timing.Create, Summary: "create the instance on " + e.state.Spec.Provider,
+		Priority: activities.PriorityCreate,
+	})
+	var created instance.CreateResult
+	if err := e.runActivityInto(ctx, instances.CreateInstance, e.createInput(), &created); err != nil {
+		f := &failure{Fault: providererr.Decode(err)}
+		e.state.SecretStale = true // Create fails if a secret no longer has the expected digest
+		switch {
+		case f.Reason == v1.ReasonProviderNotConfigured: // the backend was not called
+			e.state.Creating, e.state.AnswerAt = before.Creating, before.AnswerAt
+			wasProvisioning := !before.Ran && !before.Began.IsZero()
+			if e.version >= versionDeadlines && wasProvisioning {
+				e.state.Began, e.state.Overdue = before.Began, before.Overdue // the deadline keeps running
+			}
+		case f.Reason == v1.ReasonNotPrepared && e.version >= versionPrepare: // nothing was created
+			e.state.Creating, e.state.AnswerAt, e.state.Lacking = before.Creating, before.AnswerAt, f.Text
+			return nil
+		case f.Class == providers.ErrTransient: // the outcome is unknown
+			e.state.AnswerAt = workflow.Now(ctx)
+		}
+		return f
+	}
+	e.state.Status.ProviderID, e.state.Creating, e.state.AnswerAt = created.ID, false, workflow.Now(ctx)
+	return nil
+}
+
+// deleteInstance calls Delete, which only starts the deletion. The instance stays on record until
+// a later round has confirmed that it is gone.
+func (e *entity) deleteInstance(ctx workflow.Context) *failure {
+	ctx = e.callContext(ctx, "delete the instance", activities.PriorityDelete)
+	if err := e.runActivityInto(ctx, instances.DeleteInstance, e.ref(), nil); err != nil {
+		f := &failure{Fault: providererr.Decode(err)}
+		e.state.MaybeDeleted = !e.state.beforeV9 && f.Class == providers.ErrTransient
+		return f
+	}
+	e.state.Removing, e.state.AskedAt = true, workflow.Now(ctx)
+	return nil
+}
+
+func (e *entity) createInput() instance.CreateInput {
+	spec := e.state.Spec
+	mark := newSpecMark(spec, e.state.userData())
+	mark.LoginDigest, mark.Pool = e.state.loginDigest(), e.state.Pool
+	return instance.CreateInput{
+		Provider: spec.Provider, UID: e.uid, Attempt: e.state.Attempt,
+		Owner: providers.Owner(e.namespace, e.name), Labels: e.state.Labels,
+		SpecMark:  mark.String(),
+		Placement: providers.Placement(spec.Placement), CloudInit: spec.CloudInit,
+		Digest: e.state.userData(), Port: spec.Port,
+		AuthRef: spec.AuthRef, LoginDigest: e.state.loginDigest(),
+	}
+}
+
+// withdraw takes the proxy out of discovery before a Delete or Create. A round otherwise publishes
+// only at its end, and the call may be retried for minutes, during which clients would be sent to an
+// instance that is shutting down or already lost.
+func (e *entity) withdraw(ctx workflow.Context, phase v1.Phase) {
+	s := &e.state
+	if s.beforeV9 || !s.Status.Serving() {
+		return
+	}
+	now := workflow.Now(ctx)
+	s.trackProvisioning(now, s.Status.Phase, phase)
+	s.Status.Phase, s.Status.Since, s.Status.IP = phase, now, ""
+	e.publish(ctx)
+}
+
+// beginCreate records a Create before it is sent.
+//
+// The backend can create an instance and its response can be lost, so a failed call proves nothing.
+// If the state changed only on success, a delete that followed such a failure would see no instance,
+// close the workflow and leak it. With Creating set, the instance is found either by repeating the
+// call, under the same attempt number, or by UID; see hasObsoleteCreate.
+func (s *State) beginCreate(now time.Time) {
+	isRepeat := (s.Creating || s.Lacking != "") && s.matchesSpec()
+	if !isRepeat {
+		s.Attempt++
+		s.Makes++
+		s.Began, s.Overdue = now, ""
+	}
+	s.forgetInstance()
+	s.Seen, s.AnswerAt, s.RanAt, s.Ran, s.EverHealthy = false, time.Time{}, time.Time{}, false, false
+	s.Creating, s.MadeFrom, s.Replace = true, SpecHash(s.Spec, s.userData()), ""
+	s.Status.LoginDigest = s.loginDigest()
+}
+
+// forgetInstance clears the record of the instance.
+func (s *State) forgetInstance() {
+	getsSuccessor := s.Ran && s.Status.ProviderID != "" && !s.Deleting
+	if !s.beforeV9 && getsSuccessor {
+		s.Status.Replacements++
+	}
+	s.Status.ProviderID, s.Known = "", instance.Snapshot{}
+	s.Status.InstanceCreatedAt, s.Status.Healthy, s.Undecided = time.Time{}, nil, false
+	s.Creating, s.Removing, s.Misses, s.AskedAt = false, false, 0, time.Time{}
+	s.MissedAt, s.Lacking, s.MaybeDeleted = time.Time{}, "", false
+	s.Status.InstanceSpec, s.Status.AwaitingProbe = nil, false
+	s.Served, s.Force = false, false
+	s.Status.DropCondition(v1.ConditionRetiring)
+	s.Status.DropCondition(v1.ConditionOpenProxy) // the next instance may be configured differently
+}
