@@ -153,9 +153,8 @@ func createReason(s State, o observation) string {
 }
 
 // decideCreateFailed handles a create that the backend accepted and failed later. It takes two
-// rounds. The first backs off according to the error's class, and the second deletes any remains,
-// which would otherwise make the next Create report the same failure. A new spec or a replace request
-// skips the backoff.
+// rounds. The first backs off according to the error's class, and the second deletes whatever the
+// create left behind. A new spec or a replace request skips the backoff.
 func decideCreateFailed(s State, f failure) plan {
 	backedOff := s.Lapsed == s.Attempt
 	overtaken := s.Replace != "" || !s.matchesSpec()
