@@ -1,5 +1,5 @@
-# Alert rules, for plain Prometheus and for the chart's PrometheusRule. See docs/operations/alerts.md.
-# Each needs a runbook in docs/runbooks and test cases in testsuite/integration/alerts.
+# Alert rules, for plain Prometheus and for the chart's PrometheusRule.
+# Each needs a section in docs/operations/alerts.md and test cases in testsuite/integration/alerts.
 #
 # Every API replica exports the same values, hence "max". A worker keeps exporting its last sweep after another
 # has run a newer one, so "and on (...) ... == max" selects the newest.
@@ -16,7 +16,7 @@ groups:
           description: >-
             No scraped process polls the egressfleet task queue. Existing proxies keep serving, but none is created,
             replaced, deleted or probed.
-          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/no-workers.md
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetnoworkers
 
       - alert: EgressfleetWorkflowTaskFailures
         expr: |
@@ -30,7 +30,7 @@ groups:
           description: >-
             Tasks fail with {{ $labels.failure_reason }} and are retried. The workflow is blocked until a worker can
             replay it. Its instance keeps running.
-          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/workflow-task-failures.md
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetworkflowtaskfailures
 
       - alert: EgressfleetGCRefused
         expr: |
@@ -41,7 +41,7 @@ groups:
         annotations:
           summary: Garbage collection for {{ $labels.provider }} refused to delete orphans
           description: The number of orphans exceeded the safety limit, so nothing was deleted.
-          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/gc-refused.md
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetgcrefused
 
       - alert: EgressfleetBreakerOpen
         expr: |
@@ -52,7 +52,7 @@ groups:
         annotations:
           summary: More than half of the proxies of {{ $labels.provider }} are failing health checks
           description: The circuit breaker is open, so unhealthy proxies are not being replaced.
-          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/breaker-open.md
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetbreakeropen
 
       - alert: EgressfleetStuckDeleting
         expr: max by (provider) (egressfleet_proxies_stuck_deleting) > 0
@@ -61,7 +61,7 @@ groups:
         annotations:
           summary: '{{ $value }} proxies of {{ $labels.provider }} are past their deletion deadline'
           description: Deletion is still being retried. The instances may still be running and incurring costs.
-          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/stuck-deleting.md
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetstuckdeleting
 
       - alert: EgressfleetQuotaExceeded
         expr: sum by (provider) (max by (provider, phase) (egressfleet_proxies{reason="QuotaExceeded"})) > 0
@@ -70,7 +70,7 @@ groups:
         annotations:
           summary: '{{ $value }} proxies of {{ $labels.provider }} are waiting for quota or capacity'
           description: Each proxy retries at least every five minutes.
-          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/quota.md
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetquotaexceeded
 
       - alert: EgressfleetTargetDown
         expr: |
@@ -82,7 +82,7 @@ groups:
         annotations:
           summary: Target {{ $labels.target }} of {{ $labels.provider }} is down
           description: The target is failing its checks. Instances cannot be created or deleted there.
-          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/target-down.md
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleettargetdown
 
       - alert: EgressfleetSnapshotStale
         expr: egressfleet_discovery_snapshot_age_seconds > 30
@@ -91,7 +91,7 @@ groups:
         annotations:
           summary: The discovery snapshot on {{ $labels.instance }} is stale
           description: Discovery returns 503 once the snapshot is more than a minute old.
-          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/snapshot-stale.md
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetsnapshotstale
 
       - alert: EgressfleetScheduleNotRun
         expr: |
@@ -102,7 +102,7 @@ groups:
         annotations:
           summary: Schedule {{ $labels.schedule }} has had no successful run for three intervals
           description: The schedule is paused, its runs are failing, or no worker is executing them.
-          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/schedule-not-run.md
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetschedulenotrun
 
       - alert: EgressfleetOpenProxy
         expr: max by (provider) (egressfleet_proxies_open) > 0
@@ -111,7 +111,7 @@ groups:
         annotations:
           summary: '{{ $value }} proxies of {{ $labels.provider }} accept unauthorised clients'
           description: Scanners find an open proxy within hours. These proxies remain in discovery.
-          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/open-proxy.md
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetopenproxy
 
       - alert: EgressfleetGatewayViewStale
         expr: egressfleet_gateway_view_stale == 1
@@ -120,7 +120,7 @@ groups:
         annotations:
           summary: The gateway on {{ $labels.instance }} cannot refresh its view of the fleet
           description: It uses the last known proxies until gateway.maxStale has passed. Do not restart it.
-          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/gateway-stale.md
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetgatewayviewstale
 
       # Client errors and challenges count on neither side, so that refused logins cannot hide an outage.
       - alert: EgressfleetGatewayFailing
@@ -133,7 +133,7 @@ groups:
         annotations:
           summary: The gateway on {{ $labels.instance }} fails {{ $value | humanizePercentage }} of requests
           description: No upstream matches these requests, or every upstream that was tried failed.
-          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/gateway-failing.md
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetgatewayfailing
 
       - alert: EgressfleetGatewayListNotLoading
         expr: egressfleet_gateway_list_error == 1
@@ -142,7 +142,7 @@ groups:
         annotations:
           summary: The gateway on {{ $labels.instance }} cannot load its upstream list
           description: It uses the previous list, but would have none after a restart.
-          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/gateway-list.md
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetgatewaylistnotloading
 
       # The reason is left out, so that a change of reason does not restart the delay.
       - alert: EgressfleetPoolStalled
@@ -152,7 +152,7 @@ groups:
         annotations:
           summary: Pool {{ $labels.pool }} is stalled
           description: It cannot get the members that it needs. Those that are ready, if any, keep serving.
-          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/pool-stalled.md
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetpoolstalled
 
       - alert: EgressfleetPoolUnavailable
         expr: max by (pool) (egressfleet_pool_unavailable) > 0
@@ -161,7 +161,7 @@ groups:
         annotations:
           summary: Pool {{ $labels.pool }} has too few ready members
           description: Its clients share fewer exits than the Pool should have, or have none.
-          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/pool-unavailable.md
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetpoolunavailable
 
       - alert: EgressfleetPoolMembersStranded
         expr: max by (pool) (egressfleet_pool_replicas{state="stranded"}) > 0
@@ -170,7 +170,7 @@ groups:
         annotations:
           summary: Pool {{ $labels.pool }} has {{ $value }} stranded members
           description: They are down with most of their spread entry, or cannot be deleted. They may still incur costs.
-          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/pool-stranded.md
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetpoolmembersstranded
 
       - alert: EgressfleetPoolMaxAgeExceeded
         expr: max by (pool) (egressfleet_pool_max_age_exceeded) > 0
@@ -179,7 +179,7 @@ groups:
         annotations:
           summary: Pool {{ $labels.pool }} has members well past their maximum age
           description: Rotation is stalled or too slow, so exit IPs stay in use for longer than rotation.maxAge.
-          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/pool-max-age.md
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetpoolmaxageexceeded
 
       - alert: EgressfleetPoolMissing
         expr: max by (pool) (egressfleet_pool_missing_members) > 0
@@ -188,4 +188,4 @@ groups:
         annotations:
           summary: Pool {{ $labels.pool }} has {{ $value }} members but no workflow
           description: The members keep running and incurring costs, but no Pool rotates, replaces or deletes them.
-          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/pool-missing.md
+          runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetpoolmissing

@@ -21,7 +21,7 @@ func TestRunbooks_UseValidCommands(t *testing.T) {
 	pages, err := filepath.Glob("../../../docs/runbooks/*.md")
 	require.NoError(t, err)
 	calls := 0
-	for _, page := range append(pages, "../../../docs/operations/production.md") {
+	for _, page := range append(pages, "../../../docs/operations/production.md", "../../../docs/operations/alerts.md") {
 		text, err := os.ReadFile(page)
 		require.NoError(t, err)
 		for _, block := range manual.Blocks(string(text)) {

@@ -178,14 +178,9 @@ func (f *fixture) followRunbook(alert string) {
 		metricsPort = f.gateway.metricsPort
 	}
 	f.Setenv("METRICS", fleettest.LocalURL(metricsPort))
-	for _, r := range alerts(f.T) {
-		if r.Alert != alert {
-			continue
-		}
-		f.Setenv("NAME", name)
-		for _, block := range fleettest.ShellBlocks(f.T, r.runbook(f.T)) {
-			f.Shell(block)
-		}
+	f.Setenv("NAME", name)
+	for _, block := range runbookBlocks(f.T, alert) {
+		f.Shell(block.Code)
 	}
 }
 

@@ -9,17 +9,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"sigs.k8s.io/yaml"
-
-	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
-	"github.com/egressfleet/egressfleet/testsuite/harness/manual"
 )
 
 const (
-	root           = "../../.."
-	rulesFile      = root + "/deploy/helm/egressfleet/rules.yaml"
-	dashboardFile  = root + "/deploy/helm/egressfleet/dashboard.json"
-	casesFile      = "testdata/rules_test.yaml"
-	runbookBaseURL = "https://github.com/egressfleet/egressfleet/blob/main/docs/runbooks/"
+	root          = "../../.."
+	rulesFile     = root + "/deploy/helm/egressfleet/rules.yaml"
+	dashboardFile = root + "/deploy/helm/egressfleet/dashboard.json"
+	casesFile     = "testdata/rules_test.yaml"
 )
 
 // rules is a Prometheus rule file.
@@ -55,25 +51,9 @@ func alerts(t *testing.T) []rule {
 	return all.Groups[0].Rules
 }
 
-// runbook returns the path of the alert's runbook, relative to the repository root.
-func (r rule) runbook(t *testing.T) string {
-	t.Helper()
-	name, ok := strings.CutPrefix(r.Annotations["runbook_url"], runbookBaseURL)
-	require.True(t, ok, "%s: runbook_url must start with %s", r.Alert, runbookBaseURL)
-	return "docs/runbooks/" + name
-}
-
-func TestAlerts_HaveRunbooks(t *testing.T) {
+func TestAlerts_HaveSeveritySummaryAndDelay(t *testing.T) {
 	t.Parallel()
-	index := fleettest.ReadRepoFile(t, "docs/operations/alerts.md")
 	for _, r := range alerts(t) {
-		runbook := r.runbook(t)
-		require.Contains(t, fleettest.ReadRepoFile(t, runbook), r.Alert)
-		commands := fleettest.ShellBlocks(t, runbook)
-		require.NotEmpty(t, commands, "%s has no commands", runbook)
-		require.Len(t, manual.Blocks(fleettest.ReadRepoFile(t, runbook)), len(commands),
-			"%s: mark every block as sh, so that it is tested", runbook)
-		require.Contains(t, index, "["+r.Alert+"](../runbooks/"+filepath.Base(runbook)+")")
 		require.Contains(t, []string{"critical", "warning"}, r.Labels["severity"], r.Alert)
 		require.NotEmpty(t, r.Annotations["summary"], r.Alert)
 		require.NotEmpty(t, r.For, r.Alert)

@@ -23,7 +23,8 @@ func operationsPages(t *testing.T) []string {
 	pages, err := filepath.Glob(filepath.Join(root, "docs", "runbooks", "*.md"))
 	require.NoError(t, err)
 	require.Greater(t, len(pages), 5)
-	return append(pages, filepath.Join(root, "docs/operations/production.md"), filepath.Join(root, "SECURITY.md"))
+	return append(pages, filepath.Join(root, "docs/operations/production.md"),
+		filepath.Join(root, "docs/operations/alerts.md"), filepath.Join(root, "SECURITY.md"))
 }
 
 func TestRunbooks_UseExistingTargetsAndSettings(t *testing.T) {
