@@ -41,15 +41,27 @@ var (
 	python = program{file: "snippet.py", command: []string{"/usr/bin/python3", "snippet.py"}}
 )
 
-// clients describes the snippets that request the site. lines is the number of responses that
-// one run prints, and verify checks the responses of all runs.
-var clients = map[string]struct {
+// client describes a snippet that requests the site. lines is the number of responses that one
+// run prints, and verify checks the responses of all runs.
+type client struct {
 	program
 	lines  int
 	runs   int // default 1
 	verify func(t *testing.T, lines []string)
-}{
-	"curl": {program: shell, lines: 1},
+}
+
+// sharedClients are the gateway guide's snippets that read $PROXY, and so also work with discovery.
+var sharedClients = map[string]client{
+	"curl":       {program: shell, lines: 3},
+	"requests":   {program: python, lines: 3},
+	"scrapy":     {program: scrapy, lines: 3},
+	"go":         {program: golang, lines: 3},
+	"node":       {program: node, lines: 3},
+	"playwright": {program: node, lines: 1},
+}
+
+// discoveryClients are the discovery guide's snippets that find a proxy themselves.
+var discoveryClients = map[string]client{
 	// Repeated, because with two proxies a single run could pass by chance.
 	"curl-sticky": {program: shell, lines: 3, runs: 10, verify: func(t *testing.T, lines []string) {
 		t.Helper()
@@ -58,12 +70,15 @@ var clients = map[string]struct {
 			require.Equal(t, lines[0], lines[i+2], "an account keeps its proxy within a run")
 		}
 	}},
-	"env":        {program: shell, lines: 1},
-	"go":         {program: golang, lines: 1},
-	"node":       {program: node, lines: 1},
-	"playwright": {program: node, lines: 1},
-	"scrapy":     {program: scrapy, lines: 1},
-	"chromium":   {program: browserShell, lines: 1},
+	"env":      {program: shell, lines: 1},
+	"scrapy":   {program: scrapy, lines: 1},
+	"chromium": {program: browserShell, lines: 1},
+}
+
+// setProxy gives later snippets the $PROXY that script exports.
+func (f *fixture) setProxy(script string) {
+	f.T.Helper()
+	f.proxy = strings.TrimSpace(f.output(script + "printenv PROXY"))
 }
 
 // start runs a snippet in the background.
@@ -97,7 +112,7 @@ func (f *fixture) prepare(text string, p program) *exec.Cmd {
 	}
 	chromium := f.chromiumWrapper(strings.Contains(text, "https://"))
 	cmd.Env = append(cmd.Env, "PATH="+filepath.Dir(chromium)+":"+os.Getenv("PATH"), "CHROMIUM_PATH="+chromium,
-		"TOKEN="+f.token)
+		"TOKEN="+f.token, "PROXY="+f.proxy)
 	stderr := &bytes.Buffer{}
 	cmd.Stderr = stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // keeps pastedShell away from the terminal

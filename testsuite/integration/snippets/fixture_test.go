@@ -29,6 +29,7 @@ type fixture struct {
 	egressIPs []string
 	env       *fleettest.Env
 	token     string // $TOKEN of the snippets
+	proxy     string // $PROXY of the snippets
 }
 
 // documentedPorts serialises the fixtures, which all listen on the ports that the guides name.

@@ -39,7 +39,9 @@ func (g *gatewayFixture) run(t *testing.T, name string, upstreams, flags []strin
 		}, flags...)
 		worker := fleettest.Start(t, g.env.Command("worker", args...))
 		worker.WaitUntil(fleettest.NewAPI(t, "http://127.0.0.1:9464").Ready)
-		check(g.forSubtest(t))
+		f := g.forSubtest(t)
+		f.setProxy(f.snippet(gatewayGuide, "url"))
+		check(f)
 		assert.NotContains(t, worker.Log.String(), g.token)
 		assert.NotContains(t, worker.Log.String(), upstreamPassword)
 	})
@@ -52,12 +54,14 @@ func (r route) String() string { return r.site + " over " + r.proxy }
 
 var gatewayURL = regexp.MustCompile(`http(://\S*127\.0\.0\.1:8888)`)
 
-// via returns a snippet of the gateway guide with the route's schemes.
+// via returns a snippet of the gateway guide with the route's schemes, and sets $PROXY to match.
 func (f *fixture) via(r route, name string) string {
 	f.T.Helper()
+	f.setProxy(f.replace(f.snippet(gatewayGuide, "url"), "http://", r.proxy+"://"))
 	text := f.gatewayClient(name)
-	assert.Regexp(f.T, gatewayURL, text)
-	return f.replace(gatewayURL.ReplaceAllString(text, r.proxy+"$1"), "https://"+siteName, r.site+"://"+siteName)
+	assert.True(f.T, gatewayURL.MatchString(text) || strings.Contains(text, "PROXY"), "%s names no proxy", name)
+	text = gatewayURL.ReplaceAllString(text, r.proxy+"$1")
+	return f.replace(text, "https://"+siteName, r.site+"://"+siteName)
 }
 
 // routes returns HTTP and HTTPS over each of the proxy schemes.

@@ -33,7 +33,7 @@ var gatewayClients = map[string]struct {
 // goProgram completes the Go snippet, which only sets up a client.
 const goProgram = `package main
 
-import ("fmt"; "io"; "log"; "net/http"; "net/url"; "os")
+import ("io"; "log"; "net/http"; "net/url"; "os")
 
 func main() {
 %s
@@ -66,7 +66,7 @@ var browserFlags = []string{"--gateway-sources", "127.0.0.1/32=crawler"}
 func TestGateway_AllSnippetsHaveTests(t *testing.T) {
 	t.Parallel()
 	known := append(slices.Collect(maps.Keys(gatewayClients)),
-		"first-request", "token", "chromium", "playwright", "sticky", "report", "proxy")
+		"first-request", "token", "url", "chromium", "playwright", "sticky", "report", "proxy")
 	for _, s := range loadSnippets(t, gatewayGuide) {
 		require.Contains(t, known, s.Name)
 	}
@@ -117,6 +117,7 @@ func TestGateway_PlaywrightSendsStickyID(t *testing.T) {
 	t.Parallel()
 	g := newGatewayFixture(t)
 	g.run(t, "before and after a ban", []string{g.squid, g.tinyproxy}, nil, func(f *fixture) {
+		f.proxy = f.replace(f.proxy, "crawler", "session-cart7")
 		text := f.snippet(gatewayGuide, "playwright")
 		before := f.exits(text, node)
 		require.Equal(f.T, f.exits(f.snippet(gatewayGuide, "sticky"), shell), before)
@@ -200,6 +201,7 @@ func TestGateway_ClientsNeverGoDirect(t *testing.T) {
 	t.Parallel()
 	g := newGatewayFixture(t)
 	check := func(f *fixture, wantError string) {
+		f.setProxy(f.snippet(gatewayGuide, "url"))
 		for name, client := range gatewayClients {
 			require.Regexp(f.T, wantError, f.requireNoPage(f.gatewayClient(name), client.program), name)
 		}

@@ -48,10 +48,17 @@ func (f *fixture) startAPI(wantStatus int, flags ...string) {
 // checkNoClientGoesDirect runs every documented discovery client while no proxy is on offer.
 func checkNoClientGoesDirect(t *testing.T, f *fixture) {
 	t.Helper()
-	for name, client := range clients {
+	for name, client := range discoveryClients {
 		t.Run(name, func(t *testing.T) {
 			f := f.forSubtest(t)
 			f.requireNoPage(f.snippet(discoveryGuide, name), client.program)
+		})
+	}
+	for name, client := range sharedClients {
+		t.Run(name+" after pick", func(t *testing.T) {
+			f := f.forSubtest(t)
+			f.setProxy(f.snippet(discoveryGuide, "pick"))
+			f.requireNoPage(f.gatewayClient(name), client.program)
 		})
 	}
 	t.Run("getting started", func(t *testing.T) {

@@ -12,8 +12,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// discoveryChecks tests the snippets that only read discovery.
+// discoveryChecks tests the snippets that read discovery but do not request the site.
 var discoveryChecks = map[string]func(f *fixture, text string){
+	"pick":        checkPick,
 	"curl-filter": checkFilter,
 	"follow":      checkLongPoll,
 	"events":      checkEvents,
@@ -28,7 +29,7 @@ func TestSnippets_AllHaveTests(t *testing.T) {
 			want = append(want, s.Name)
 		}
 	}
-	known := append(slices.Collect(maps.Keys(clients)), slices.Collect(maps.Keys(discoveryChecks))...)
+	known := append(slices.Collect(maps.Keys(discoveryClients)), slices.Collect(maps.Keys(discoveryChecks))...)
 	require.ElementsMatch(t, want, known)
 }
 
@@ -46,7 +47,8 @@ func TestSnippets_RunAsDocumented(t *testing.T) {
 				check(f.forSubtest(t), s.Text)
 				return
 			}
-			checkUsesProxy(f.forSubtest(t), s)
+			require.Contains(t, discoveryClients, s.Name, "no test runs the block")
+			checkUsesProxy(f.forSubtest(t), s.Text, discoveryClients[s.Name])
 		})
 	}
 	f.hold("sample-a")
@@ -64,19 +66,27 @@ func (f *fixture) forSubtest(t *testing.T) *fixture {
 
 var greeting = regexp.MustCompile(`hello (\S+)`)
 
-// checkUsesProxy runs a client snippet and checks that the site saw only proxies.
-func checkUsesProxy(f *fixture, s Snippet) {
+// checkPick runs every shared client through the proxy that the snippet picks.
+func checkPick(f *fixture, text string) {
 	f.T.Helper()
-	client, ok := clients[s.Name]
-	require.True(f.T, ok, "no test runs the block %q", s.Name)
+	f.setProxy(text)
+	for name, c := range sharedClients {
+		f.T.Log("client:", name)
+		checkUsesProxy(f, f.gatewayClient(name), c)
+	}
+}
+
+// checkUsesProxy runs a client snippet and checks that the site saw only proxies.
+func checkUsesProxy(f *fixture, text string, c client) {
+	f.T.Helper()
 	var lines []string
-	for range max(client.runs, 1) {
-		found := f.exits(s.Text, client.program)
-		require.Len(f.T, found, client.lines)
+	for range max(c.runs, 1) {
+		found := f.exits(text, c.program)
+		require.Len(f.T, found, c.lines)
 		lines = append(lines, found...)
 	}
-	if client.verify != nil {
-		client.verify(f.T, lines)
+	if c.verify != nil {
+		c.verify(f.T, lines)
 	}
 }
 
