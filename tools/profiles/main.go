@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -47,26 +48,29 @@ func run(ctx context.Context, args []string) error {
 	return os.WriteFile(path, []byte(text), 0o644) //nolint:gosec // documentation is world-readable
 }
 
-// section is the contract section that numbers the axes.
-const section = 4
-
-// table renders one row per axis and one column per provider type.
+// table renders one row per axis: the value that most types choose, and the types that differ.
 func table(types []typeProfile) string {
 	if len(types) == 0 {
 		return ""
 	}
 	var rows strings.Builder
-	rows.WriteString("| § | axis |")
-	for _, t := range types {
-		fmt.Fprintf(&rows, " [%s](%s.md) |", t.Type, t.Type)
-	}
-	rows.WriteString("\n|---|---|" + strings.Repeat("---|", len(types)) + "\n")
+	rows.WriteString("| Axis | Usual value | Exceptions |\n|---|---|---|\n")
 	for i, axis := range types[0].Profile.Axes() {
-		fmt.Fprintf(&rows, "| %d.%d | %s |", section, i+1, axis.Name)
+		var values []string // in order of first use
+		users := map[string][]string{}
 		for _, t := range types {
-			fmt.Fprintf(&rows, " %s |", t.Profile.Axes()[i].Choice)
+			value := t.Profile.Axes()[i].Choice
+			if users[value] == nil {
+				values = append(values, value)
+			}
+			users[value] = append(users[value], "`"+t.Type+"`")
 		}
-		rows.WriteString("\n")
+		slices.SortStableFunc(values, func(a, b string) int { return len(users[b]) - len(users[a]) })
+		var exceptions []string
+		for _, value := range values[1:] {
+			exceptions = append(exceptions, fmt.Sprintf("%s (%s)", value, strings.Join(users[value], ", ")))
+		}
+		fmt.Fprintf(&rows, "| %s | %s | %s |\n", axis.Name, values[0], strings.Join(exceptions, "; "))
 	}
 	return rows.String()
 }

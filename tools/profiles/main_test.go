@@ -11,18 +11,18 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-func TestTable_HasRowPerAxisAndColumnPerType(t *testing.T) {
+func TestTable_NamesUsualValueAndExceptions(t *testing.T) {
 	t.Parallel()
+	usual := providers.Profile{Readiness: providers.ReadinessProvisioningWindow, BackendTest: providers.TestUnit}
 	got := table([]typeProfile{
 		{Type: "a", Profile: providers.Profile{Readiness: providers.ReadinessImmediate, BackendTest: providers.TestUnit}},
-		{Type: "b", Profile: providers.Profile{Readiness: providers.ReadinessProvisioningWindow}},
+		{Type: "b", Profile: usual},
+		{Type: "c", Profile: usual},
 	})
 	lines := strings.Split(strings.TrimSuffix(got, "\n"), "\n")
 	require.Len(t, lines, 2+19)
-	require.Equal(t, "| § | axis | [a](a.md) | [b](b.md) |", lines[0])
-	require.Equal(t, "|---|---|---|---|", lines[1])
-	require.Equal(t, "| 4.1 | readiness | immediate | provisioning-window |", lines[2])
-	require.Equal(t, "| 4.19 | backend-test | unit-tests |  |", lines[20])
+	require.Equal(t, "| readiness | provisioning-window | immediate (`a`) |", lines[2])
+	require.Equal(t, "| backend-test | unit-tests |  |", lines[20])
 	require.Empty(t, table(nil))
 }
 
@@ -53,7 +53,7 @@ func TestRun_RewritesPage(t *testing.T) {
 	require.NoError(t, run(t.Context(), []string{root}))
 	page, err := os.ReadFile(path)
 	require.NoError(t, err)
-	require.Contains(t, string(page), "| 4.9 | not-found | error-code |")
+	require.Contains(t, string(page), "| not-found | error-code |")
 }
 
 func TestPage_IsUpToDate(t *testing.T) {
