@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
-	"io"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -97,17 +97,82 @@ func transcript(t *testing.T, lines string, screen terminal.Screen) string {
 	return out.String()
 }
 
-func writeFlags(w io.Writer, indent string, flags *pflag.FlagSet) {
-	flags.VisitAll(func(f *pflag.Flag) {
-		name, usage := "--"+f.Name, f.Usage
-		if f.Shorthand != "" {
-			name = "-" + f.Shorthand + ", " + name
+// flagItem returns the list item of a flag. It abstracts the command's name from a default, so that
+// the flags of different commands can have the same item.
+func flagItem(cmd *cobra.Command, f *pflag.Flag) string {
+	name, usage := "--"+f.Name, f.Usage
+	if f.Shorthand != "" {
+		name = "-" + f.Shorthand + ", " + name
+	}
+	switch f.DefValue {
+	case "", "false", "[]", "0":
+	case "egressfleet " + cmd.Name():
+		usage += " (default `egressfleet COMMAND`)"
+	default:
+		usage += " (default `" + f.DefValue + "`)"
+	}
+	return fmt.Sprintf("- `%s`: %s\n", name, usage)
+}
+
+// commonFlags maps a flag's name to its list item, if several commands have the same one.
+type commonFlags map[string]string
+
+// findCommonFlags chooses the most frequent item of each name.
+func findCommonFlags(cmds []*cobra.Command) commonFlags {
+	common, uses := commonFlags{}, map[string]int{}
+	for _, cmd := range cmds {
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			item := flagItem(cmd, f)
+			uses[item]++
+			if uses[item] > max(1, uses[common[f.Name]]) {
+				common[f.Name] = item
+			}
+		})
+	}
+	return common
+}
+
+// split returns a sentence that names the common flags of cmd, and the list items of its others.
+func (c commonFlags) split(cmd *cobra.Command) (sentence string, items []string) {
+	var names []string
+	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+		if item := flagItem(cmd, f); item == c[f.Name] {
+			names = append(names, "`--"+f.Name+"`")
+		} else {
+			items = append(items, item)
 		}
-		if !slices.Contains([]string{"", "false", "[]", "0"}, f.DefValue) {
-			usage += " (default `" + f.DefValue + "`)"
-		}
-		fmt.Fprintf(w, "%s- `%s`: %s\n", indent, name, usage)
 	})
+	if len(names) > 0 {
+		sentence = " Common flags: " + strings.Join(names, ", ") + "."
+	}
+	return sentence, items
+}
+
+// subcommandItem returns the list item of a subcommand, with its flags. The prefix precedes its name.
+func (c commonFlags) subcommandItem(prefix string, sub *cobra.Command) string {
+	sentence, items := c.split(sub)
+	head := fmt.Sprintf("- `%s%s`: %s%s\n", prefix, sub.Use, oneLine(helpText(sub)), sentence)
+	return strings.Join(append([]string{head}, items...), "  ")
+}
+
+// commonSubcommands returns one of each set of subcommands that have the same name, help and flags
+// under several commands, and reports for every subcommand whether it is in such a set.
+func commonSubcommands(cmds []*cobra.Command) (distinct []*cobra.Command, isCommon map[*cobra.Command]bool) {
+	first, isCommon := map[string]*cobra.Command{}, map[*cobra.Command]bool{}
+	for _, cmd := range cmds {
+		for _, sub := range cmd.Commands() {
+			item := commonFlags{}.subcommandItem("", sub)
+			if first[item] == nil {
+				first[item] = sub
+				continue
+			}
+			if !isCommon[first[item]] {
+				distinct = append(distinct, first[item])
+			}
+			isCommon[first[item]], isCommon[sub] = true, true
+		}
+	}
+	return distinct, isCommon
 }
 
 // helpText returns the description of cmd as Markdown.
@@ -123,23 +188,50 @@ func commandReference(root *cobra.Command) string {
 		fmt.Fprintf(&b, "| %d | %s |\n", m.Code, m.Meaning)
 	}
 	b.WriteString("\n## Global flags\n\n")
-	writeFlags(&b, "", root.PersistentFlags())
+	root.PersistentFlags().VisitAll(func(f *pflag.Flag) { b.WriteString(flagItem(root, f)) })
+
+	cmds := slices.DeleteFunc(slices.Clone(root.Commands()), func(c *cobra.Command) bool { return !c.Runnable() })
+	commonSubs, isCommon := commonSubcommands(cmds)
+	described := slices.Clone(cmds)
+	for _, cmd := range cmds {
+		described = append(described, cmd.Commands()...)
+	}
+	flags := findCommonFlags(slices.DeleteFunc(described, func(c *cobra.Command) bool { return isCommon[c] }))
+	b.WriteString("\n## Common flags and subcommands\n\nThe commands below name the ones that they take.\n\n")
+	for _, name := range slices.Sorted(maps.Keys(flags)) {
+		b.WriteString(flags[name])
+	}
+	for _, sub := range commonSubs {
+		b.WriteString(flags.subcommandItem("", sub))
+	}
 	b.WriteString("\n## Commands\n")
-	for _, cmd := range root.Commands() {
-		if !cmd.Runnable() {
-			continue
-		}
-		fmt.Fprintf(&b, "\n### `egressfleet %s`\n\n%s\n", cmd.Use, helpText(cmd))
-		if cmd.HasLocalFlags() || cmd.HasSubCommands() {
-			b.WriteString("\n")
-		}
-		writeFlags(&b, "", cmd.LocalFlags())
-		for _, sub := range cmd.Commands() {
-			fmt.Fprintf(&b, "- `%s %s`: %s\n", cmd.Name(), sub.Use, oneLine(helpText(sub)))
-			writeFlags(&b, "  ", sub.LocalFlags())
-		}
+	for _, cmd := range cmds {
+		b.WriteString(commandSection(cmd, flags, isCommon))
 	}
 	return b.String()
+}
+
+// commandSection renders a command. It only names the flags and subcommands that are common.
+func commandSection(cmd *cobra.Command, flags commonFlags, isCommon map[*cobra.Command]bool) string {
+	sentences, items := flags.split(cmd)
+	var names []string
+	for _, sub := range cmd.Commands() {
+		if isCommon[sub] {
+			names = append(names, "`"+sub.Name()+"`")
+		} else {
+			items = append(items, flags.subcommandItem(cmd.Name()+" ", sub))
+		}
+	}
+	if len(names) > 0 {
+		sentences += " Common subcommands: " + strings.Join(names, ", ") + "."
+	}
+	section := fmt.Sprintf("\n### `egressfleet %s`\n\n%s\n", cmd.Use, helpText(cmd))
+	for _, paragraph := range []string{sentences, strings.Join(items, "")} {
+		if paragraph != "" {
+			section += "\n" + strings.TrimSpace(paragraph) + "\n"
+		}
+	}
+	return section
 }
 
 // The output of the page's examples and everything after the marker are generated.
