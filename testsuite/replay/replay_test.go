@@ -27,10 +27,7 @@ const advice = "a running workflow of the release that recorded this would be st
 
 func TestReplay_RecordedHistories(t *testing.T) {
 	t.Parallel()
-	files, err := filepath.Glob("../../workflows/*/testdata/replay/*.json")
-	require.NoError(t, err)
-	require.NotEmpty(t, files, "there are recorded histories")
-	for _, file := range files {
+	for _, file := range recordedFiles(t) {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			t.Parallel()
 			require.NoError(t, replay(t, read(t, file)), advice)
@@ -51,10 +48,8 @@ func (l *typeList) RegisterWorkflowWithOptions(_ any, o workflow.RegisterOptions
 
 func TestReplay_CoversEveryWorkflowType(t *testing.T) {
 	t.Parallel()
-	files, err := filepath.Glob("../../workflows/*/testdata/replay/*.json")
-	require.NoError(t, err)
 	recorded := map[string]bool{}
-	for _, file := range files {
+	for _, file := range recordedFiles(t) {
 		recorded[read(t, file).Events[0].GetWorkflowExecutionStartedEventAttributes().GetWorkflowType().GetName()] = true
 	}
 	var registered typeList
@@ -101,6 +96,14 @@ func TestReplay_KeepsSpecThatAdmissionRefuses(t *testing.T) {
 
 func updateArguments(ev *history.HistoryEvent) []*common.Payload {
 	return ev.GetWorkflowExecutionUpdateAcceptedEventAttributes().GetAcceptedRequest().GetInput().GetArgs().GetPayloads()
+}
+
+func recordedFiles(t *testing.T) []string {
+	t.Helper()
+	files, err := filepath.Glob("../../workflows/*/testdata/replay/*.json")
+	require.NoError(t, err)
+	require.NotEmpty(t, files, "there are recorded histories")
+	return files
 }
 
 func read(t *testing.T, file string) *history.History {

@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/encoding/protojson"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/replay"
 )
 
 // recording selects the histories that `make replay-record` saves from one test. They
@@ -138,7 +139,9 @@ func (r recording) write(t *testing.T, run int, h *history.History) {
 	t.Helper()
 	root, err := devserver.Root()
 	require.NoError(t, err)
-	raw, err := protojson.MarshalOptions{Indent: " "}.Marshal(h)
+	raw, err := protojson.Marshal(h)
+	require.NoError(t, err)
+	raw, err = replay.Format(raw)
 	require.NoError(t, err)
 	// Remove the host name from the worker's identity and its sticky task queue.
 	host, err := os.Hostname()
