@@ -87,7 +87,7 @@ func FuzzParseUserName(f *testing.F) {
 		require.True(t, strings.HasPrefix(name+":", user+":"))
 		sel, session, err := parseUserName(user)
 		for key, value := range map[string]string{
-			"pool": sel.pool, "namespace": sel.namespace, "provider": sel.provider, "region": sel.region, "session": session,
+			"pool": sel.Pool, "namespace": sel.Namespace, "provider": sel.Provider, "region": sel.Region, "session": session,
 		} {
 			if value != "" {
 				require.NoError(t, err)

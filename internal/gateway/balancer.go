@@ -113,7 +113,7 @@ func (b *balancer) pickUntried(r *request, allowed func(*member) bool) *member {
 // many upstreams broke, or in a long list, it could spend every attempt on them.
 func (b *balancer) pickSafest(r *request, working func(*member) bool) *member {
 	down, isDown := r.downProvider()
-	usable := func(m *member) bool { return (!isDown || m.attrs.provider != down) && working(m) }
+	usable := func(m *member) bool { return (!isDown || m.attrs.Provider != down) && working(m) }
 	for _, proven := range append(b.health.reachedBy(r.destination), r.group.lastServed) {
 		if m := r.group.find(proven); m != nil && usable(m) {
 			return m
@@ -236,9 +236,9 @@ func awaitsFirstCheck(m *member, g *group) bool {
 // downProvider returns the provider that r should now avoid, because all its attempts went there and
 // ended in an ejection. Just after the loss of a provider, none of its other proxies is ejected yet.
 func (r *request) downProvider() (provider string, ok bool) {
-	provider = r.tried[0].attrs.provider
+	provider = r.tried[0].attrs.Provider
 	return provider, !slices.ContainsFunc(r.tried, func(m *member) bool {
-		return m.attrs.provider != provider || !m.isEjected()
+		return m.attrs.Provider != provider || !m.isEjected()
 	})
 }
 

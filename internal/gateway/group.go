@@ -5,11 +5,12 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/proxyselector"
 )
 
 type groupKey struct {
-	selector
-	grant *access.Grant // nil if unrestricted
+	selector proxyselector.Selector
+	grant    *access.Grant // nil if unrestricted
 }
 
 // group is the part of a table that one selector and token may use. The balancer's lock guards it.
@@ -85,7 +86,7 @@ func (g *group) fill(t *table) {
 }
 
 func (g *group) contains(m *member) bool {
-	return g.key.matches(m.attrs) && (g.key.grant == nil || m.visibleTo(g.key.grant))
+	return g.key.selector.Matches(m.attrs) && (g.key.grant == nil || m.visibleTo(g.key.grant))
 }
 
 // find returns the group's version of a member of an earlier table, or nil. old may be nil.

@@ -17,6 +17,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleetview"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
+	"github.com/egressfleet/egressfleet/internal/proxyselector"
 )
 
 // staticProvider selects list entries in a user name.
@@ -26,7 +27,7 @@ const staticProvider = "static"
 type member struct {
 	*upstream
 	proxy    *v1.Proxy // nil for a list entry
-	attrs    selector
+	attrs    proxyselector.Attributes
 	labels   map[string]string
 	row      listRow
 	exit     string // the egress IP as bans know it, or the list entry's ID
@@ -45,7 +46,7 @@ func (m *member) visibleTo(grant *access.Grant) bool {
 	if m.row.list != nil {
 		return m.row.list.Allows(grant, m.row.labels)
 	}
-	return grant.Sees(m.attrs.namespace, m.labels)
+	return grant.Sees(m.attrs.Namespace, m.labels)
 }
 
 // table is an immutable list of usable upstreams.
@@ -184,7 +185,7 @@ func (inv *inventory) fleetMembers() (members []*member) {
 		})
 		members = append(members, &member{
 			upstream: u, proxy: p, labels: e.Labels, exit: cmp.Or(e.EgressIP, e.IP), withheld: !usable,
-			attrs: selector{pool: e.Pool, namespace: e.Namespace, provider: e.Provider, region: e.Region},
+			attrs: proxyselector.Attributes{Pool: e.Pool, Namespace: e.Namespace, Provider: e.Provider, Region: e.Region},
 		})
 	}
 	return members
@@ -204,7 +205,7 @@ func (inv *inventory) listMembers(previous *table) (members []*member) {
 			u.login.Store(&login{e.User, e.Password})
 		}
 		members = append(members, &member{
-			upstream: u, exit: e.ID, attrs: selector{provider: staticProvider, region: e.Region},
+			upstream: u, exit: e.ID, attrs: proxyselector.Attributes{Provider: staticProvider, Region: e.Region},
 			row: listRow{inv.list, e.Labels},
 		})
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/document"
+	"github.com/egressfleet/egressfleet/internal/proxyselector"
 )
 
 // This file recognises user names that were meant to select exits but are misspelt. Served as they
@@ -95,7 +96,7 @@ func (g *Gateway) checkSessionID(r *request) error {
 			end = matches[i+1][0]
 		}
 		meant := r.selector
-		field := meant.field(key)
+		field := selectorField(&meant, key)
 		if field == nil || *field != "" || match[1] == end {
 			continue
 		}
@@ -107,12 +108,12 @@ func (g *Gateway) checkSessionID(r *request) error {
 	return nil
 }
 
-func (g *Gateway) selectsAny(s selector, r *request) bool {
-	if g.opts.Pools != nil && len(g.opts.Pools.Match(s.forPools(), r.grant)) > 0 {
+func (g *Gateway) selectsAny(s proxyselector.Selector, r *request) bool {
+	if g.opts.Pools != nil && len(g.opts.Pools.Match(s, r.grant)) > 0 {
 		return true
 	}
 	return slices.ContainsFunc(g.inventory.current().members, func(m *member) bool {
-		return s.matches(m.attrs) && m.visibleTo(r.grant)
+		return s.Matches(m.attrs) && m.visibleTo(r.grant)
 	})
 }
 
@@ -124,7 +125,7 @@ func (r *request) explain(err error) *proxyError {
 		return e
 	}
 	for _, key := range userNameKeys {
-		if value := r.selector.field(key); value != nil {
+		if value := selectorField(&r.selector, key); value != nil {
 			if next := findKey(joinedKey, *value); next != "" {
 				return e.withHint(missingComma(key, next))
 			}

@@ -7,6 +7,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/pooluse"
+	"github.com/egressfleet/egressfleet/internal/proxyselector"
 )
 
 // newPoolTimeout allows for the view to list a new Pool.
@@ -42,10 +43,10 @@ func (g *Gateway) pickOrWake(ctx context.Context, r *request) (*member, error) {
 // awaitNewPool waits briefly if r names a Pool that the view lacks, because it may have just been
 // applied. It reports whether the Pool is now known.
 func (g *Gateway) awaitNewPool(ctx context.Context, r *request) bool {
-	if g.opts.Pools == nil || r.selector.pool == "" {
+	if g.opts.Pools == nil || r.selector.Pool == "" {
 		return false
 	}
-	named := pooluse.Selector{Pool: r.selector.pool, Namespace: r.selector.namespace}
+	named := proxyselector.Selector{Pool: r.selector.Pool, Namespace: r.selector.Namespace}
 	return g.opts.Pools.Wait(ctx, min(newPoolTimeout, g.opts.Limits.WakeTimeout), func() bool {
 		return len(g.opts.Pools.Match(named, r.grant)) > 0
 	})
@@ -54,7 +55,7 @@ func (g *Gateway) awaitNewPool(ctx context.Context, r *request) bool {
 // wakePools records a use of each Pool that r matches. It reports whether one of them is expected
 // to resolve pickErr soon.
 func (g *Gateway) wakePools(r *request, pickErr error) (expected bool) {
-	for _, p := range g.opts.Pools.Match(r.selector.forPools(), r.grant) {
+	for _, p := range g.opts.Pools.Match(r.selector, r.grant) {
 		g.opts.Pools.Use(p.Metadata.Namespace, p.Metadata.Name)
 		// Pools and proxies are listed separately, so a Pool can be ready before its members
 		// appear, or after they have gone to sleep.
@@ -64,13 +65,9 @@ func (g *Gateway) wakePools(r *request, pickErr error) (expected bool) {
 	return expected && !errors.Is(pickErr, errFleetUnknown)
 }
 
-func (s selector) forPools() pooluse.Selector {
-	return pooluse.Selector{Pool: s.pool, Namespace: s.namespace, Provider: s.provider, Region: s.region}
-}
-
 // recordPoolUse records a use of the Pool that serves r, if any.
 func (g *Gateway) recordPoolUse(r *request) {
 	if m := r.exit.Load(); m != nil && g.opts.Pools != nil {
-		g.opts.Pools.Use(m.attrs.namespace, m.attrs.pool)
+		g.opts.Pools.Use(m.attrs.Namespace, m.attrs.Pool)
 	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
+	"github.com/egressfleet/egressfleet/internal/proxyselector"
 )
 
 type protocol string
@@ -26,7 +27,7 @@ type request struct {
 	cancel   context.CancelFunc
 
 	grant    *access.Grant
-	selector selector
+	selector proxyselector.Selector
 	session  string // sticky id
 	target   target.Target
 
@@ -65,7 +66,7 @@ func (g *Gateway) admit(ctx context.Context, r *request, hostport string) (err e
 	case !g.opts.AllowPrivateTargets && r.target.Private():
 		return forbidden("destination_ip_prohibited",
 			"the target is a private address; start the gateway with --gateway-allow-private-targets to allow it")
-	case r.selector.namespace != "" && !r.grant.Enters(r.selector.namespace):
+	case r.selector.Namespace != "" && !r.grant.Enters(r.selector.Namespace):
 		return forbidden("http_request_denied", "the token may not use the namespace in the user name")
 	}
 	if err := g.active.add(ctx, r); err != nil {

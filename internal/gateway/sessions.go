@@ -9,6 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/proxyselector"
 )
 
 // maxPins is the number of selectors with which one sticky id can be pinned at a time.
@@ -33,7 +34,7 @@ type session struct {
 }
 
 type pin struct {
-	selector selector
+	selector proxyselector.Selector
 	member   *member
 	moved    *move // nil unless an ejection moved the pin
 }
@@ -68,7 +69,7 @@ func (p *pin) reconsider(g *group) {
 	}
 }
 
-func (s *session) pinFor(sel selector) *pin {
+func (s *session) pinFor(sel proxyselector.Selector) *pin {
 	i := slices.IndexFunc(s.pins, func(p pin) bool { return p.selector == sel })
 	if i >= 0 {
 		return &s.pins[i]

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/proxyselector"
 )
 
 func TestParseUserName_SpellsOutNearMisses(t *testing.T) {
@@ -81,7 +82,7 @@ func TestUserName_RegionIgnoresCase(t *testing.T) {
 		}
 	})
 	upper, _, _ := parseUserName("region-DE")
-	assert.Equal(t, selector{region: "de"}, upper, "both spellings share a pin")
+	assert.Equal(t, proxyselector.Selector{Region: "de"}, upper, "both spellings share a pin")
 }
 
 func TestSOCKS_ServesAccountNameWhereNoLoginIsNeeded(t *testing.T) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/proxyselector"
 )
 
 // fixture is a Reporter with its view and its Temporal.
@@ -120,7 +121,7 @@ func TestMatch_SelectsBySpreadEntry(t *testing.T) {
 	news.Spec.Template.Spec = v1.ProxySpec{Provider: "gcp", Placement: v1.Placement{Region: "us"}}
 	shop.Spec.Spread = []v1.SpreadEntry{{Provider: "gcp", Placement: v1.Placement{Region: "eu"}}, {Provider: "rack"}}
 	r := New(&fixture{pools: []v1.Pool{news, shop}}, nil, nil)
-	for selector, want := range map[Selector][]string{
+	for selector, want := range map[proxyselector.Selector][]string{
 		{}:                               {"news", "shop"},
 		{Pool: "shop"}:                   {"shop"},
 		{Namespace: "a"}:                 {"news"},

@@ -12,6 +12,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleetview"
 	"github.com/egressfleet/egressfleet/internal/pooluse"
+	"github.com/egressfleet/egressfleet/internal/proxyselector"
 )
 
 // monitors reports whether q observes proxies instead of asking for some to use. Monitoring must
@@ -25,7 +26,7 @@ func (h *Handler) usePools(q query) []*v1.Pool {
 	if h.PoolUse == nil || q.monitors() {
 		return nil
 	}
-	selector := pooluse.Selector{Pool: q.pool, Namespace: q.namespace, Provider: q.provider, Region: q.region}
+	selector := proxyselector.Selector{Pool: q.pool, Namespace: q.namespace, Provider: q.provider, Region: q.region}
 	inZone := func(e v1.SpreadEntry) bool { return e.Placement.Zone == q.zone }
 	// Match ignores the region's case, but discovery's filter does not.
 	inRegion := func(e v1.SpreadEntry) bool { return e.Placement.Region == q.region }
