@@ -228,6 +228,54 @@ func TestOutage_ReturnsNoIDToExitThatFailedLongBefore(t *testing.T) {
 	})
 }
 
+// outageAfterCartMoved takes down the exit of the id "cart", and then all the others. It returns the
+// cart's stand-in and the remaining exit. All three are still down.
+func (l *lab) outageAfterCartMoved(origin *testUpstream) (standIn, other *testUpstream) {
+	standIn, other = l.upstream("stand-in", working), l.upstream("other", working)
+	l.startWithCartOn(origin, standIn)
+	l.setReachable(origin, false)
+	require.Equal(l.t, "stand-in", l.exit("session-cart"))
+	l.setFleet(origin, standIn, other)
+	l.setReachable(standIn, false)
+	l.setReachable(other, false)
+	l.countExits(2, "")
+	require.Empty(l.t, l.exit("session-cart"))
+	return standIn, other
+}
+
+func TestOutage_KeepsIDOnStandInWhileItsExitIsDown(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		origin := l.upstream("origin", working)
+		standIn, other := l.outageAfterCartMoved(origin)
+		l.setReachable(other, true)
+		require.Equal(t, "other", l.exit(""))
+		synctest.Wait() // for the checks, so that the stand-in returns unnoticed
+		l.setReachable(standIn, true)
+		for range 3 {
+			assert.Equal(t, "stand-in", l.exit("session-cart"))
+			advance(outageGrace)
+		}
+		l.setReachable(origin, true)
+		advance(2 * maxBackoff)
+		require.Empty(t, l.ejected())
+		assert.Equal(t, "stand-in", l.exit("session-cart"), "the exit stayed down after the outage, so the move is final")
+	})
+}
+
+func TestOutage_ReturnsIDToExitThatRecoversWithTheOthers(t *testing.T) {
+	simulate(t, func(t *testing.T, l *lab) {
+		origin := l.upstream("origin", working)
+		standIn, other := l.outageAfterCartMoved(origin)
+		advance(10 * time.Minute)
+		for _, u := range []*testUpstream{origin, standIn, other} {
+			l.setReachable(u, true)
+		}
+		require.NotEmpty(t, l.exit("session-cart"))
+		synctest.Wait() // for the checks
+		assert.Equal(t, "origin", l.exit("session-cart"))
+	})
+}
+
 func TestOutage_ReleasesIDsOfExitThatStaysDown(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		a, b := l.upstream("a", working), l.upstream("b", nil)

@@ -44,6 +44,9 @@ type move struct {
 	from     *member
 	ejection *ejection
 	at       time.Time
+	// outageFollowed is set once the whole group has failed within outageGrace of the ejection. It is
+	// stored because the group remembers only its latest outage.
+	outageFollowed bool
 }
 
 // leave moves p to m, because its member is ejected. If members fail in quick succession, p remembers
@@ -57,16 +60,40 @@ func (p *pin) leave(e *ejection, m *member) {
 
 // reconsider undoes a move that has turned out to be no fault of the member: it passed its first
 // check, or it was merely among the first to fail in an outage of the whole group.
-func (p *pin) reconsider(g *group) {
-	if p.moved == nil {
-		return
+//
+// After an outage, the pin returns only once the member is back. If it returned sooner and the member
+// stayed down, the id would need a stand-in again, and would get whichever exit had recovered first.
+// Until that is decided, reconsider returns the member, which needs a check. If the member is still
+// down when the group has recovered, the move is final.
+func (p *pin) reconsider(g *group) (undecided *member) {
+	mv := p.moved
+	if mv == nil {
+		return nil
 	}
-	e := p.moved.ejection
-	falseAlarm := p.moved.from.ejection.Load() != e && e.confirmed.Load() == 0
-	outageFollowed := !g.outageStart.Before(p.moved.at) && g.outageStart.Sub(e.start) <= outageGrace
-	if falseAlarm || outageFollowed {
-		p.member, p.moved = p.moved.from, nil
+	mv.noteOutage(g)
+	origin := g.find(mv.from)
+	isBack := origin != nil && !origin.isEjected()
+	staysDown := !g.recovering() && (origin == nil || origin.ejection.Load().confirmedSince(g.outage))
+	switch {
+	case mv.wasFalseAlarm(), mv.outageFollowed && isBack:
+		p.member, p.moved = mv.from, nil
+	case mv.outageFollowed && staysDown:
+		p.moved = nil
+	case mv.outageFollowed:
+		return origin
 	}
+	return nil
+}
+
+func (mv *move) noteOutage(g *group) {
+	if !g.outageStart.Before(mv.at) && g.outageStart.Sub(mv.ejection.start) <= outageGrace {
+		mv.outageFollowed = true
+	}
+}
+
+// wasFalseAlarm reports whether the ejection ended before any check confirmed it.
+func (mv *move) wasFalseAlarm() bool {
+	return mv.from.ejection.Load() != mv.ejection && mv.ejection.confirmed.Load() == 0
 }
 
 func (s *session) pinFor(sel proxyselector.Selector) *pin {
@@ -87,7 +114,9 @@ func (b *balancer) pickPinned(r *request, allowed func(*member) bool) *member {
 	s := b.sessions.use(sessionKeyOf(r.grant, r.session))
 	b.applyReport(s, r)
 	g, p := r.group, s.pinFor(r.selector)
-	p.reconsider(g)
+	if origin := p.reconsider(g); origin != nil {
+		r.skipped = append(r.skipped, origin)
+	}
 	m := g.find(p.member)
 	if m == nil || !allowed(m) {
 		r.stalePin = p.member
