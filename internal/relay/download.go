@@ -43,7 +43,6 @@ func (d *download) WriteHeader(code int) {
 	x := d.exchange
 	if code < http.StatusOK {
 		x.idle.touch()
-		dropImpliedCacheControl(d.header)
 		d.inform(code, d.header)
 		return
 	}

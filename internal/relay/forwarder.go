@@ -136,7 +136,6 @@ func (x *exchange) accept(ctx context.Context, res *http.Response) error {
 	if res.StatusCode < http.StatusContinue {
 		return fmt.Errorf("malformed HTTP status code %03d", res.StatusCode)
 	}
-	dropImpliedCacheControl(res.Header)
 	if x.ModifyResponse != nil {
 		if err := x.ModifyResponse(res); err != nil {
 			return err

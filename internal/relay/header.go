@@ -1,17 +1,18 @@
 package relay
 
 import (
-	"bufio"
 	"net/http"
 	"net/http/httputil"
 	"strings"
-	"sync"
-	"unsafe"
 
 	"golang.org/x/net/http/httpguts"
 )
 
 // restoreRequest undoes the changes that net/http and ReverseProxy make to a request.
+//
+// One change remains, in responses too: net/http's parser adds "Cache-Control: no-cache" to a message
+// that has "Pragma: no-cache" and no Cache-Control header. The result cannot be told from a message
+// that was sent with both. For a request, the two mean the same (RFC 7234, section 5.4).
 func restoreRequest(r *httputil.ProxyRequest) {
 	in, out := r.In.Header, r.Out.Header
 	r.Out.URL.RawQuery = r.In.URL.RawQuery
@@ -22,7 +23,6 @@ func restoreRequest(r *httputil.ProxyRequest) {
 		}
 	}
 	out.Del("Te")
-	dropImpliedCacheControl(out)
 	if len(out["User-Agent"]) > 1 || out.Get("User-Agent") == "" {
 		force(out, "User-Agent")
 	}
@@ -57,25 +57,5 @@ func force(h http.Header, name string) {
 	if values, ok := h[name]; ok {
 		delete(h, name)
 		h[strings.ToLower(name)] = values
-	}
-}
-
-// impliedCacheControl is the value that net/http's parser adds on seeing "Pragma: no-cache".
-var impliedCacheControl = sync.OnceValue(func() string {
-	r, err := http.ReadRequest(bufio.NewReader(strings.NewReader("GET / HTTP/1.0\r\nPragma: no-cache\r\n\r\n")))
-	if err != nil {
-		return ""
-	}
-	return r.Header.Get("Cache-Control")
-})
-
-// dropImpliedCacheControl removes a Cache-Control header that the peer did not send. Browsers send
-// the same text, so only the string's address tells the two apart. If that stops matching in a
-// future Go release, the header stays.
-func dropImpliedCacheControl(h http.Header) {
-	value := h.Get("Cache-Control")
-	//nolint:gosec // the addresses are only compared
-	if value == "no-cache" && unsafe.StringData(value) == unsafe.StringData(impliedCacheControl()) {
-		h.Del("Cache-Control")
 	}
 }

@@ -61,6 +61,7 @@ func differences() scenarios {
 			x.site.send("HTTP/1.1 103 Soon\n\n")
 			x.client.expectHead("HTTP/1.1 103 " + x.either("Soon", "Early Hints"))
 		},
+		"Pragma without Cache-Control": pragmaWithoutCacheControl,
 		"half-closing client": func(x *exchange) {
 			x.request(get)
 			require.NoError(x.t, x.client.CloseWrite())
@@ -74,6 +75,18 @@ func differences() scenarios {
 			require.NoError(x.t, err)
 			require.NotContains(x.t, string(got), "200 OK")
 		},
+	}
+}
+
+// pragmaWithoutCacheControl expects the one header that net/http adds (RFC 7234, section 5.4).
+func pragmaWithoutCacheControl(x *exchange) {
+	const pragma = "Pragma: no-cache\n"
+	added := x.either("", "Cache-Control: no-cache\n")
+	x.client.send(get + pragma + "\n")
+	x.accept().expectHead("GET / HTTP/1.1\nHost: SITE\n" + pragma + added)
+	for _, head := range []string{"HTTP/1.1 103 Early Hints\n", ok + emptyBody} {
+		x.site.send(head + pragma + "\n")
+		x.client.expectHead(head + pragma + added)
 	}
 }
 

@@ -20,7 +20,9 @@ func requests() scenarios {
 		}
 	}
 	for name, header := range map[string]string{
-		"Pragma":                   "Pragma: no-cache\n",
+		"another Pragma":           "Pragma: other\n",
+		"Pragma and max-age":       "Pragma: no-cache\nCache-Control: max-age=5\n",
+		"Cache-Control":            "Cache-Control: no-cache\n",
 		"Pragma and Cache-Control": "Pragma: no-cache\nCache-Control: no-cache\n",
 		"forwarding headers":       "Forwarded: for=a\nX-Forwarded-For: b\nX-Forwarded-Host: c\nX-Forwarded-Proto: d\n",
 		"browser headers":          "User-Agent: a\nAccept-Encoding: br\nAuthorization: Basic YTpi\nRange: bytes=1-\n",
@@ -73,7 +75,9 @@ func responses() scenarios {
 		all["status "+status] = page("HTTP/1.1 " + status + "\n")
 	}
 	for name, header := range map[string]string{
-		"Pragma":                   "Pragma: no-cache\n",
+		"another Pragma":           "Pragma: other\n",
+		"Pragma and max-age":       "Pragma: no-cache\nCache-Control: max-age=5\n",
+		"Cache-Control":            "Cache-Control: no-cache\n",
 		"Pragma and Cache-Control": "Pragma: no-cache\nCache-Control: no-cache\n",
 		"common headers":           "Date: yesterday\nContent-Type: a/b\nContent-Encoding: gzip\nLocation: /a b\n",
 		"an empty header":          "X-Empty:\n",
@@ -106,7 +110,7 @@ func responses() scenarios {
 	}
 	all["interim responses"] = func(x *exchange) {
 		x.request(get)
-		x.respond("HTTP/1.1 103 Early Hints\nLink: </a>\nPragma: no-cache\n")
+		x.respond("HTTP/1.1 103 Early Hints\nLink: </a>\nPragma: no-cache\nCache-Control: max-age=5\n")
 		x.respond("HTTP/1.1 102 Processing\n")
 		x.respond(ok+"Content-Length: 6\n", "<html>")
 	}
