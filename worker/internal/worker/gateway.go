@@ -65,7 +65,7 @@ func (p *process) gatewayOptions() (options gateway.Options, err error) {
 		AlwaysChallenge: cfg.AlwaysChallenge, Limits: gatewayLimits(p.cfg, currentHeapLimit(), descriptorLimit()),
 	}
 	if p.view != nil {
-		options.View, options.Pools, options.Probe = p.view, p.poolUse, p.lazyFleet.RequestProbe
+		options.View, options.Pools, options.Probe = p.view, p.poolUse, p.fleet.RequestProbe
 	}
 	if !p.target.IsZero() {
 		options.HealthTarget = p.target.Address()

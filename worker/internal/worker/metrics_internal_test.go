@@ -22,6 +22,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/openproxy"
 	"github.com/egressfleet/egressfleet/activities/providercheck"
 	"github.com/egressfleet/egressfleet/api/feedback"
+	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleetview"
 	"github.com/egressfleet/egressfleet/internal/gateway"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
@@ -142,7 +143,7 @@ func registered(t *testing.T) *catalogue {
 	feedbackact.NewMetrics(c)
 	newLifecycleMetrics(c, client.MetricsNopHandler)
 	log := slog.New(slog.DiscardHandler)
-	view := fleetview.New(newLazyFleet(), fleetview.Options{
+	view := fleetview.New(fleet.New(nil, "test"), fleetview.Options{
 		Metrics: feedback.NewMetrics(c), Logger: log, Clock: fleetview.SystemClock{},
 	})
 	c.MustRegister(view)

@@ -12,9 +12,10 @@ import (
 )
 
 // inNamespace makes a startup step wait for the Temporal namespace, which an installer may
-// create after the worker has started.
+// create after the worker has started. The step's calls pass the startup gate.
 func (p *process) inNamespace(step func(context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
+		ctx = asStartupCall(ctx)
 		return awaitNamespace(ctx, p.cfg.Temporal.Namespace, p.dialTimeout(), p.log, func(ctx context.Context) error {
 			if err := p.describeNamespace(ctx); isNamespaceNotFound(err) {
 				return err

@@ -125,7 +125,7 @@ func (p *process) listenAPI(ctx context.Context) (err error) {
 	return nil
 }
 
-// serveAPI starts the API. Until connectView runs, /healthz succeeds and fleet requests return
+// serveAPI starts the API. Until the startup gate opens, /healthz succeeds and fleet requests return
 // 503.
 func (p *process) serveAPI(ctx context.Context) error {
 	endpoint, err := p.codecEndpoint()
@@ -140,8 +140,8 @@ func (p *process) serveAPI(ctx context.Context) error {
 	if options.TLS, err = serverTLS(p.cfg.API.TLS, "api.tls", p.log); err != nil {
 		return usageError{err}
 	}
-	p.registry.MustRegister(p.view)       // only this role exports the fleet's gauges
-	s := server.New(p.lazyFleet, options) //nolint:contextcheck // handlers use the request context
+	p.registry.MustRegister(p.view)   // only this role exports the fleet's gauges
+	s := server.New(p.fleet, options) //nolint:contextcheck // handlers use the request context
 	p.watchers = append(p.watchers, s.Watched)
 	p.drains = append(p.drains, p.background(ctx, "API", func(ctx context.Context) error { return s.Run(ctx, p.api) }))
 	return nil

@@ -19,6 +19,7 @@ import (
 	"go.temporal.io/sdk/contrib/envconfig"
 	"go.temporal.io/sdk/interceptor"
 	"go.temporal.io/sdk/log"
+	"google.golang.org/grpc"
 
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/api/access"
@@ -95,6 +96,8 @@ type process struct {
 	traces       *tracing.Traces // nil if tracing is disabled
 	interceptors []interceptor.WorkerInterceptor
 
+	server    config.Server // how to reach Temporal
+	gate      startupGate
 	temporal  client.Client
 	fleet     *fleet.Client
 	keys      *codec.Ring
@@ -108,7 +111,6 @@ type process struct {
 	stopping  atomic.Bool
 
 	// The api and gateway roles share these.
-	lazyFleet *lazyFleet        // nil without Temporal
 	view      *fleetview.View   // nil without Temporal
 	poolUse   *pooluse.Reporter // nil without Temporal
 	watchers  []func() bool     // see viewWatched; complete before runView
@@ -120,7 +122,8 @@ type process struct {
 
 // steps returns the startup sequence. Ports and providers come first, so that local errors
 // surface before the wait for Temporal. The API and the gateway are served during that wait, so
-// that a supervisor does not mistake a Temporal outage for a dead process.
+// that a supervisor does not mistake a Temporal outage for a dead process. Their calls to Temporal
+// fail until the gate opens, which must follow every check of the namespace and precede the workers.
 func (p *process) steps() []func(context.Context) error {
 	type step = func(context.Context) error
 	steps := []step{p.openTraces, p.serveMetrics, p.readKeys}
@@ -135,14 +138,17 @@ func (p *process) steps() []func(context.Context) error {
 	add(has(config.RoleWorker) || has(config.RoleGateway), p.parseProbeTarget)
 	steps = append(steps, p.loadProviders)
 	add(has(config.RoleAPI) || has(config.RoleGateway), p.readTokens)
+	add(needsTemporal, p.openClient)
 	add(needsView, p.openView)
 	add(has(config.RoleGateway), p.readUpstreams, p.serveGateway)
 	add(has(config.RoleAPI), p.serveAPI)
-	add(needsTemporal, p.connect)
+	add(needsTemporal, p.awaitTemporal)
+	add(has(config.RoleWorker), p.inNamespace(p.prepareNamespace))
+	add(has(config.RoleOutside), p.inNamespace(p.prepareOutside))
+	add(needsTemporal, p.gate.open)
 	add(needsView, p.runView)
-	add(has(config.RoleWorker), p.inNamespace(p.prepareNamespace), p.startWorker, p.openReleaser, p.renewPools)
-	add(has(config.RoleOutside), p.inNamespace(p.prepareOutside), p.startOutside)
-	add(needsView && needsTemporal, p.connectView)
+	add(has(config.RoleWorker), p.startWorker, p.openReleaser, p.renewPools)
+	add(has(config.RoleOutside), p.startOutside)
 	add(has(config.RoleAPI), p.watchSchedules)
 	return steps
 }
@@ -213,31 +219,44 @@ func (p *process) serveMetrics(ctx context.Context) error {
 	return nil
 }
 
-func (p *process) connect(ctx context.Context) error {
-	server, err := p.cfg.Temporal.Server(p.opts.Environment, p.log)
-	if err != nil {
+// openClient creates the Temporal client, which connects on the first call that passes the gate.
+func (p *process) openClient(context.Context) (err error) {
+	if p.server, err = p.cfg.Temporal.Server(p.opts.Environment, p.log); err != nil {
 		return err
 	}
-	server.Options.Logger = log.NewStructuredLogger(p.log)
+	options := &p.server.Options
+	options.Logger = log.NewStructuredLogger(p.log)
 	// Requests are small, and each active compressor costs 0.8 MiB.
-	server.Options.ConnectionOptions.GrpcCompression = &client.GrpcCompressionNone{}
-	p.keys.Secure(&server.Options)
-	if err := errors.Join(p.addTracing(&server.Options), p.addMetrics(&server.Options)); err != nil {
+	options.ConnectionOptions.GrpcCompression = &client.GrpcCompressionNone{}
+	options.ConnectionOptions.DialOptions = append(options.ConnectionOptions.DialOptions,
+		grpc.WithChainUnaryInterceptor(p.gate.intercept))
+	p.keys.Secure(options)
+	if err := errors.Join(p.addTracing(options), p.addMetrics(options)); err != nil {
 		return err
 	}
+	if p.temporal, err = client.NewLazyClient(*options); err != nil {
+		return fmt.Errorf("temporal at %s (%s): %w", options.HostPort, p.server.From, err)
+	}
+	p.onStop(func() error { p.temporal.Close(); return nil })
+	p.cfg.Temporal.Namespace = options.Namespace
+	p.fleet = fleet.New(p.temporal, p.cfg.Installation, fleet.WithDataConverter(options.DataConverter))
+	return nil
+}
+
+// awaitTemporal waits until Temporal accepts a connection. It does not try p.temporal's own, because
+// gRPC would then back off, and could notice Temporal's arrival many seconds late.
+func (p *process) awaitTemporal(ctx context.Context) error {
 	timeout := p.dialTimeout()
 	if p.cfg.HasRole(config.RoleGateway) {
 		timeout = math.MaxInt64 // exiting would cut the tunnels through the upstreams file
 	}
-	p.temporal, err = dial(ctx, server, timeout, p.log)
+	trial, err := dial(asStartupCall(ctx), p.server, timeout, p.log)
 	if err != nil {
 		return err
 	}
-	p.onStop(func() error { p.temporal.Close(); return nil })
-	p.cfg.Temporal.Namespace = server.Options.Namespace
-	p.log.Info("connected to Temporal", slog.String("address", server.Options.HostPort),
-		slog.String("namespace", server.Options.Namespace), slog.String("source", server.From))
-	p.fleet = fleet.New(p.temporal, p.cfg.Installation, fleet.WithDataConverter(server.Options.DataConverter))
+	trial.Close()
+	p.log.Info("connected to Temporal", slog.String("address", p.server.Options.HostPort),
+		slog.String("namespace", p.server.Options.Namespace), slog.String("source", p.server.From))
 	return nil
 }
 

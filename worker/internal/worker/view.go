@@ -21,16 +21,15 @@ func (p *process) openView(context.Context) error {
 		p.bans = feedback.New(nil, options)
 		return nil
 	}
-	p.lazyFleet = newLazyFleet()
-	p.view = fleetview.New(p.lazyFleet, options)
+	p.view = fleetview.New(p.fleet, options)
 	p.bans = p.view.Bans()
-	p.poolUse = pooluse.New(p.view, p.lazyFleet.UsePool, p.log)
+	p.poolUse = pooluse.New(p.view, p.fleet.UsePool, p.log)
 	p.watchers = append(p.watchers, p.poolUse.Waiting)
 	return nil
 }
 
-// runView must follow connect and precede the workers. The view then outlives its readers, and
-// flushes its reports before the connection closes.
+// runView must follow the gate's opening and precede the workers. The view then outlives its readers,
+// and flushes its reports before the connection closes.
 func (p *process) runView(ctx context.Context) error {
 	run := p.bans.Run
 	if p.view != nil {
@@ -55,12 +54,6 @@ func (p *process) viewWatched() bool {
 		}
 	}
 	return false
-}
-
-// connectView lets the view and the API call Temporal.
-func (p *process) connectView(context.Context) error {
-	p.lazyFleet.set(p.fleet)
-	return nil
 }
 
 func feedbackPolicy(f config.Feedback) fleet.FeedbackPolicy {
