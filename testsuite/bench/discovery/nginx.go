@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -12,10 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/testsuite/harness/program"
-
-	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
 
@@ -42,21 +40,16 @@ http {
 }
 `
 
-const (
-	startTimeout = 10 * time.Second
-	pollInterval = 20 * time.Millisecond
-)
-
 // nginx is the baseline: it serves files of the same bytes.
 type nginx struct {
 	address string
 	dir     string
-	cmd     *exec.Cmd
+	process *program.Process
 }
 
 // newNginx starts a private nginx that serves files. It does not touch the system's instance.
 func newNginx(ctx context.Context, files map[string][]byte) (n *nginx, err error) {
-	program, err := program.LookPath("nginx")
+	path, err := program.LookPath("nginx")
 	if err != nil {
 		return nil, err
 	}
@@ -77,12 +70,11 @@ func newNginx(ctx context.Context, files map[string][]byte) (n *nginx, err error
 		return n, err
 	}
 	args := []string{"-p", n.dir, "-c", filepath.Join(n.dir, "conf"), "-e", "stderr"}
-	n.cmd = exec.Command(program, args...) //nolint:gosec // stopped by close
-	n.cmd.Stderr = os.Stderr
-	if err := n.cmd.Start(); err != nil {
+	cmd := exec.Command(path, args...) //nolint:gosec // stopped by close
+	if n.process, err = program.Start("nginx", cmd, new(output.Log)); err != nil {
 		return n, err
 	}
-	return n, waitListening(ctx, n.address)
+	return n, n.process.WaitUntil(ctx, program.StartTimeout, program.Listening(n.address))
 }
 
 // write creates the configuration and files, readable by nginx's unprivileged workers.
@@ -99,23 +91,9 @@ func (n *nginx) write(port int, files map[string][]byte) error {
 	return errors.Join(errs...)
 }
 
-func waitListening(ctx context.Context, address string) error {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
-	for {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-		if err == nil {
-			return conn.Close()
-		}
-		if pause.For(ctx, pollInterval) != nil {
-			return fmt.Errorf("waiting for %s: %w", address, err)
-		}
-	}
-}
-
 // cpuTime returns the total CPU time of the nginx workers.
 func (n *nginx) cpuTime() (sum time.Duration, err error) {
-	master := strconv.Itoa(n.cmd.Process.Pid)
+	master := strconv.Itoa(n.process.PID())
 	workers, err := os.ReadFile(filepath.Join("/proc", master, "task", master, "children")) //nolint:gosec // a /proc path
 	if err != nil {
 		return 0, err
@@ -135,9 +113,6 @@ func (n *nginx) cpuTime() (sum time.Duration, err error) {
 }
 
 func (n *nginx) close() error {
-	if n.cmd != nil && n.cmd.Process != nil {
-		_ = n.cmd.Process.Signal(os.Interrupt)
-		_ = n.cmd.Wait()
-	}
+	_ = n.process.Terminate(os.Interrupt, program.StopTimeout)
 	return os.RemoveAll(n.dir)
 }

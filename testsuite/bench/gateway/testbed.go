@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"slices"
 	"strconv"
@@ -88,13 +87,7 @@ func (b *testbed) serve(ctx context.Context, p *program.Program, address string)
 		_, _ = p.Stop() // a killed Squid would leave its shared memory behind; HAProxy exits with an error
 		return err
 	})
-	return p.WaitUntil(ctx, func(ctx context.Context) error {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-		if err != nil {
-			return err
-		}
-		return conn.Close()
-	})
+	return p.WaitUntil(ctx, program.StartTimeout, program.Listening(address))
 }
 
 func (b *testbed) close() (err error) {

@@ -20,7 +20,9 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
+	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -171,9 +173,9 @@ func forEach(ctx context.Context, count int, do func(context.Context, int) error
 
 // workerProcess is a subprocess that runs ServeMain.
 type workerProcess struct {
-	cmd   *exec.Cmd
-	stdin io.WriteCloser
-	out   *bufio.Reader
+	process *program.Process
+	stdin   io.WriteCloser
+	out     *bufio.Reader
 }
 
 func startWorkerProcess(address, kind string, cached int) (*workerProcess, error) {
@@ -182,17 +184,18 @@ func startWorkerProcess(address, kind string, cached int) (*workerProcess, error
 		return nil, err
 	}
 	args := []string{ServeCommand, "-temporal", address, "-kind", kind, "-kept", strconv.Itoa(cached)}
-	w := &workerProcess{cmd: exec.Command(self, args...)} //nolint:gosec // stopped by close
-	w.cmd.Stderr = os.Stderr
-	if w.stdin, err = w.cmd.StdinPipe(); err != nil {
+	w, cmd := new(workerProcess), exec.Command(self, args...) //nolint:gosec // stopped by close
+	cmd.Stderr = os.Stderr
+	if w.stdin, err = cmd.StdinPipe(); err != nil {
 		return nil, err
 	}
-	out, err := w.cmd.StdoutPipe()
+	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return nil, err
 	}
 	w.out = bufio.NewReader(out)
-	return w, w.cmd.Start()
+	w.process, err = program.Start(ServeCommand, cmd, new(output.Log))
+	return w, err
 }
 
 // sample returns the worker's live bytes and its number of cached workflows.
@@ -234,4 +237,6 @@ func isStable(want, cached int, last, bytes float64) bool {
 	return cached+1 >= want-want/missingOneIn && math.Abs(bytes-last) <= last/toleranceOneIn
 }
 
-func (w *workerProcess) close() error { return errors.Join(w.stdin.Close(), w.cmd.Wait()) }
+func (w *workerProcess) close() error {
+	return errors.Join(w.stdin.Close(), w.process.Wait(program.StopTimeout))
+}

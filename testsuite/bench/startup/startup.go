@@ -2,22 +2,21 @@
 package startup
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 )
 
 const (
@@ -25,8 +24,7 @@ const (
 	maxSeconds    = 15
 	startTimeout  = 5 * time.Minute
 	// readyLine is the last line that `make run` prints at startup.
-	readyLine   = "egressfleet is ready"
-	stopTimeout = time.Minute
+	readyLine = "egressfleet is ready"
 )
 
 // Part returns the startup benchmark.
@@ -113,57 +111,34 @@ func timeServer(ctx context.Context, dir string) (elapsed time.Duration, err err
 
 // timeFleet times `egressfleet dev` until it is ready, then stops it and cleans up.
 func (fx *fixture) timeFleet(ctx context.Context, dir string) (elapsed time.Duration, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, startTimeout, fmt.Errorf("not ready within %s", startTimeout))
-	defer cancel()
 	env, err := environment(filepath.Join(dir, "dev"))
 	if err != nil {
 		return 0, err
 	}
-	defer func() {
-		err = errors.Join(err, fx.starter(context.WithoutCancel(ctx), env, "dev", "clean").Run())
-	}()
-	dev := fx.starter(ctx, env, "dev")
-	out, err := dev.StdoutPipe()
+	defer func() { err = errors.Join(err, fx.starter(env, "dev", "clean").Run()) }()
+	log, start := new(output.Log), time.Now()
+	dev, err := program.Start("egressfleet dev", fx.starter(env, "dev"), log)
 	if err != nil {
 		return 0, err
 	}
-	dev.Stderr = dev.Stdout
-	start := time.Now()
-	if err := dev.Start(); err != nil {
-		return 0, err
-	}
-	output, ready := readUntilReady(out)
+	err = dev.WaitUntil(ctx, startTimeout, func(context.Context) error { return checkReady(log.String()) })
 	elapsed = time.Since(start)
-	if !ready {
-		return 0, errors.Join(fmt.Errorf("egressfleet dev exited before it was ready:\n%s", output),
-			context.Cause(ctx), dev.Wait())
-	}
-	if err := dev.Process.Signal(os.Interrupt); err != nil {
-		return 0, err
-	}
-	_, _ = io.Copy(io.Discard, out) // until the process exits
-	return elapsed, dev.Wait()
+	return elapsed, errors.Join(err, dev.Terminate(os.Interrupt, program.StopTimeout)) // it stops its children
 }
 
-// starter returns a bin/egressfleet command. Cancellation sends SIGTERM, so that it stops its
-// children.
-func (fx *fixture) starter(ctx context.Context, env []string, args ...string) *exec.Cmd {
-	cmd := exec.CommandContext(ctx, filepath.Join(fx.root, "bin", "starter"), args...) //nolint:gosec // trusted path
-	cmd.Dir, cmd.Env, cmd.WaitDelay = fx.root, env, stopTimeout
-	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
+// starter returns a bin/egressfleet command.
+func (fx *fixture) starter(env []string, args ...string) *exec.Cmd {
+	cmd := exec.Command(filepath.Join(fx.root, "bin", "starter"), args...) //nolint:gosec // trusted path
+	cmd.Dir, cmd.Env = fx.root, env
 	return cmd
 }
 
-// readUntilReady returns the output before readyLine and whether that line appeared.
-func readUntilReady(out io.Reader) (output string, ready bool) {
-	var b strings.Builder
-	for lines := bufio.NewScanner(out); lines.Scan(); {
-		if lines.Text() == readyLine {
-			return b.String(), true
-		}
-		b.WriteString(lines.Text() + "\n")
+// checkReady returns an error unless log has readyLine as a line of its own.
+func checkReady(log string) error {
+	if !strings.Contains("\n"+log, "\n"+readyLine+"\n") {
+		return fmt.Errorf("it has not printed %q", readyLine)
 	}
-	return b.String(), false
+	return nil
 }
 
 // environment gives a run its own directory and ports.

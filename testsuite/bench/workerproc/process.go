@@ -49,7 +49,7 @@ func (p *Process) Launch(ctx context.Context) error {
 	if err := p.Start(); err != nil {
 		return err
 	}
-	err := p.WaitUntil(ctx, p.Ready)
+	err := p.WaitUntil(ctx, program.StartTimeout, p.Ready)
 	if err != nil {
 		_ = p.Kill()
 	}

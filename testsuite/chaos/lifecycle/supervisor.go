@@ -43,7 +43,7 @@ func (s *supervisor) runOnce(ctx context.Context, faultsDone <-chan struct{}) er
 	if err != nil {
 		return err
 	}
-	defer p.Kill()
+	defer func() { _ = p.Kill() }() // it may have exited
 	select {
 	case <-time.After(s.randomDuration(minUptime, maxUptime)):
 		if p.Ready() {

@@ -68,7 +68,7 @@ func (s *suite) restartWorkers(context.Context) error {
 
 func (s *suite) killWorkers() {
 	for _, p := range s.workers {
-		p.Kill()
+		_ = p.Kill() // it may have exited
 	}
 	s.workers = nil
 }

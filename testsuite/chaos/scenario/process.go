@@ -1,19 +1,20 @@
 package scenario
 
 import (
-	"bufio"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
-	"sync/atomic"
+	"strings"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/output"
+	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 )
 
 // WorkerProcess is a subprocess that calls RunWorker.
 type WorkerProcess struct {
-	cmd    *exec.Cmd
-	ready  atomic.Bool
-	exited chan struct{}
+	*program.Process
+	stdout output.Log
 }
 
 // StartWorkerProcess runs this program as the n-th worker, for the backend at socket. Its stdin is
@@ -23,43 +24,15 @@ func (e *Env) StartWorkerProcess(n int, socket string) (*WorkerProcess, error) {
 	if err != nil {
 		return nil, err
 	}
-	name := filepath.Join(e.Dir, "worker-"+strconv.Itoa(n)+".log")
-	log, err := os.OpenFile(name, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600) //nolint:gosec // in the run's own folder
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = log.Close() }()
+	p, name := new(WorkerProcess), "worker-"+strconv.Itoa(n)
 	cmd := exec.Command(self, WorkerCommand, e.Server.Address, socket) //nolint:gosec // stopped by Kill
-	cmd.Stderr = log
+	cmd.Stdout = &p.stdout
 	if _, err = cmd.StdinPipe(); err != nil {
 		return nil, err
 	}
-	stdout, err := cmd.StdoutPipe()
-	if err == nil {
-		err = cmd.Start()
-	}
-	if err != nil {
-		return nil, err
-	}
-	p := &WorkerProcess{cmd: cmd, exited: make(chan struct{})}
-	go func() {
-		defer close(p.exited)
-		for lines := bufio.NewScanner(stdout); lines.Scan(); {
-			p.ready.Store(p.ready.Load() || lines.Text() == readyLine)
-		}
-		_ = cmd.Wait()
-	}()
-	return p, nil
+	p.Process, err = program.StartWithLogFile(name, cmd, filepath.Join(e.Dir, name+".log"))
+	return p, err
 }
 
 // Ready reports whether the worker has started polling.
-func (p *WorkerProcess) Ready() bool { return p.ready.Load() }
-
-// Exited returns a channel that is closed when the process exits.
-func (p *WorkerProcess) Exited() <-chan struct{} { return p.exited }
-
-// Kill simulates a crash and waits for the process to exit.
-func (p *WorkerProcess) Kill() {
-	_ = p.cmd.Process.Kill()
-	<-p.exited
-}
+func (p *WorkerProcess) Ready() bool { return strings.Contains(p.stdout.String(), readyLine+"\n") }

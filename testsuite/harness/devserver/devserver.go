@@ -10,17 +10,15 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
-	"time"
 
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/log"
 	"go.temporal.io/sdk/testsuite"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
-
-const startTimeout = 2 * time.Minute
 
 // Server is an in-memory development server on a free loopback port.
 type Server struct {
@@ -47,7 +45,7 @@ func start(ctx context.Context, args []string) (*Server, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
+	ctx, cancel := context.WithTimeout(ctx, program.StartTimeout)
 	defer cancel()
 	dev, err := testsuite.StartDevServer(ctx, testsuite.DevServerOptions{
 		ExistingPath:  cli,

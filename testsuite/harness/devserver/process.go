@@ -2,19 +2,15 @@ package devserver
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net"
 	"os"
 	"os/exec"
-	"time"
 
 	"go.temporal.io/sdk/client"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 )
-
-const pollInterval = 100 * time.Millisecond
 
 // Process is a development server backed by a database file, so it can be killed and restarted.
 type Process struct {
@@ -22,7 +18,7 @@ type Process struct {
 	cli       string
 	file      string
 	extraArgs []string
-	cmd       *exec.Cmd
+	process   *program.Process // the latest run
 }
 
 // NewProcess reserves a loopback port for a server without starting it. extraArgs are passed to
@@ -49,41 +45,31 @@ func (p *Process) Start(ctx context.Context) error {
 		"server", "start-dev", "--headless", "--ip", host, "--port", port, "--log-level", "error",
 		"--db-filename", p.file, "--sqlite-pragma", "journal_mode=WAL", "--sqlite-pragma", "synchronous=NORMAL",
 	}, append(searchAttributeFlags(), p.extraArgs...)...)
-	p.cmd = exec.Command(p.cli, args...) //nolint:gosec // outlives ctx
-	if err := p.cmd.Start(); err != nil {
+	cmd := exec.Command(p.cli, args...) //nolint:gosec // outlives ctx
+	if p.process, err = program.StartWithLogFile("temporal", cmd, p.file+".log"); err != nil {
 		return err
 	}
-	if err := p.waitReady(ctx); err != nil {
-		return errors.Join(err, p.Stop(os.Kill))
+	if err = p.process.WaitUntil(ctx, program.StartTimeout, p.dial); err != nil {
+		_ = p.process.Kill()
 	}
-	return nil
+	return err
+}
+
+func (p *Process) dial(ctx context.Context) error {
+	c, err := client.DialContext(ctx, client.Options{HostPort: p.Address, Logger: Quiet()})
+	if err == nil {
+		c.Close()
+	}
+	return err
 }
 
 // PID returns the process ID of a started server.
-func (p *Process) PID() int { return p.cmd.Process.Pid }
+func (p *Process) PID() int { return p.process.PID() }
 
-// Stop sends the server a signal and waits for it to exit.
+// Stop sends the server a signal and waits for it to exit, with any status. It fails if the server
+// has already exited.
 func (p *Process) Stop(s os.Signal) error {
-	if err := p.cmd.Process.Signal(s); err != nil {
-		return err
-	}
-	_ = p.cmd.Wait() // any exit status is fine
-	return nil
-}
-
-func (p *Process) waitReady(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
-	for {
-		c, err := client.DialContext(ctx, client.Options{HostPort: p.Address, Logger: Quiet()})
-		if err == nil {
-			c.Close()
-			return nil
-		}
-		select {
-		case <-ctx.Done():
-			return fmt.Errorf("waiting for %s on %s: %w", p.cli, p.Address, err)
-		case <-time.After(pollInterval):
-		}
-	}
+	err := p.process.Alive()
+	_ = p.process.Terminate(s, program.StopTimeout)
+	return err
 }

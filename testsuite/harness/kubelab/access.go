@@ -121,7 +121,7 @@ func (c *Cluster) Namespace(ctx context.Context, name string, labels map[string]
 	if err != nil {
 		return err
 	}
-	return c.api.waitUntil(ctx, func(ctx context.Context) error {
+	return c.api.WaitUntil(ctx, startTimeout, func(ctx context.Context) error {
 		_, err := c.Admin.CoreV1().ServiceAccounts(name).Get(ctx, "default", metav1.GetOptions{})
 		return err
 	})

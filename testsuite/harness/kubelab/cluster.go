@@ -15,6 +15,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 )
 
 // startTimeout applies to each component.
@@ -56,9 +57,9 @@ type Cluster struct {
 	server     string // URL
 	tokens     map[string]string
 	argv       []string // API server command line, for restarts
-	etcd       *process
-	api        *process
-	components []*process
+	etcd       *program.Process
+	api        *program.Process
+	components []*program.Process
 	nodes      int    // number of real nodes started
 	images     images // for real nodes
 }
@@ -107,26 +108,24 @@ func (c *Cluster) start(ctx context.Context) error {
 // Stop stops the components in reverse dependency order.
 func (c *Cluster) Stop() {
 	for _, p := range c.components {
-		p.stop()
+		stop(p)
 	}
-	c.api.stop()
-	c.etcd.stop()
+	stop(c.api)
+	stop(c.etcd)
 }
 
 // StartAPI starts the API server and waits until it is ready.
 func (c *Cluster) StartAPI(ctx context.Context) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
 	if c.api, err = run(c.opts.Dir, "kube-apiserver", c.argv...); err != nil {
 		return err
 	}
-	return c.api.waitUntil(ctx, func(ctx context.Context) error {
+	return c.api.WaitUntil(ctx, startTimeout, func(ctx context.Context) error {
 		return c.Admin.RESTClient().Get().AbsPath("/readyz").Do(ctx).Error()
 	})
 }
 
 // KillAPI kills the API server, dropping requests in flight.
-func (c *Cluster) KillAPI() { c.api.kill() }
+func (c *Cluster) KillAPI() { _ = c.api.Kill() }
 
 // Log returns the path of a component's log, such as that of "kube-apiserver".
 func (c *Cluster) Log(component string) string { return filepath.Join(c.opts.Dir, component+".log") }
@@ -140,13 +139,7 @@ func (c *Cluster) startEtcd(ctx context.Context, client, peer int) (err error) {
 	if err != nil {
 		return fmt.Errorf("%w; on Debian: apt-get install -y --no-install-recommends etcd-server", err)
 	}
-	return c.etcd.waitUntil(ctx, func(ctx context.Context) error {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", "127.0.0.1:"+strconv.Itoa(client))
-		if err != nil {
-			return err
-		}
-		return conn.Close()
-	})
+	return c.etcd.WaitUntil(ctx, startTimeout, program.Listening("127.0.0.1:"+strconv.Itoa(client)))
 }
 
 func (c *Cluster) apiServerArgs(port, etcd int) []string {

@@ -15,6 +15,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	_ "embed"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 )
 
 // HostAddress is the address at which nodes reach the API server and the test process.
@@ -37,10 +39,10 @@ type Node struct {
 	cluster    *Cluster
 	number     int    // determines its addresses
 	dir        string // data and logs
-	holder     *process
+	holder     *program.Process
 	pid        int // PID 1 of its namespaces, as seen from outside
 	cgroup     cgroup
-	components []*process
+	components []*program.Process
 }
 
 // StartNode starts a real node and waits until it is schedulable. It requires Prepare, Isolated
@@ -96,15 +98,15 @@ const kubeletDir = "/run/kubelet"
 
 func (n *Node) createNamespaces(ctx context.Context) (err error) {
 	readyFile := filepath.Join(n.dir, "ready")
-	n.holder, err = launch(n.dir, "holder", unshare(holdScript, n.dir, kubeletDir))
+	n.holder, err = run(n.dir, "holder", unshare(holdScript, n.dir, kubeletDir).Args...)
 	if err != nil {
 		return err
 	}
-	err = n.holder.waitUntil(ctx, func(context.Context) error { _, err := os.Stat(readyFile); return err })
+	err = n.holder.WaitUntil(ctx, startTimeout, func(context.Context) error { _, err := os.Stat(readyFile); return err })
 	if err != nil {
 		return err
 	}
-	outer := strconv.Itoa(n.holder.cmd.Process.Pid)
+	outer := strconv.Itoa(n.holder.PID())
 	text, err := os.ReadFile(filepath.Join("/proc", outer, "task", outer, "children")) //nolint:gosec // kernel interface
 	if err != nil {
 		return err
@@ -135,7 +137,7 @@ func (n *Node) run(ctx context.Context, archives images) error {
 		return fmt.Errorf("%w; on Debian: apt-get install -y --no-install-recommends containerd runc "+
 			"containernetworking-plugins", err)
 	}
-	err = containerd.waitUntil(ctx, func(ctx context.Context) error { return n.ctr(ctx, "version") })
+	err = containerd.WaitUntil(ctx, startTimeout, func(ctx context.Context) error { return n.ctr(ctx, "version") })
 	if err != nil {
 		return err
 	}
@@ -152,7 +154,7 @@ func (n *Node) run(ctx context.Context, archives images) error {
 }
 
 // startComponent starts a program in the node's namespaces.
-func (n *Node) startComponent(name string, argv ...string) (*process, error) {
+func (n *Node) startComponent(name string, argv ...string) (*program.Process, error) {
 	p, err := run(n.dir, name, append(n.enter(), argv...)...)
 	if err == nil {
 		n.components = append(n.components, p)
@@ -193,17 +195,17 @@ func (n *Node) Stop() {
 	if n.pid > 0 {
 		_ = syscall.Kill(n.pid, syscall.SIGKILL) // may have exited already
 		for _, p := range n.components {
-			<-p.exited
+			<-p.Exited()
 		}
 	}
-	n.holder.stop()
+	stop(n.holder)
 	n.cgroup.remove()
 }
 
 func (n *Node) logTail() string {
 	var all []string
 	for _, p := range n.components {
-		all = append(all, p.name+": "+p.logTail())
+		all = append(all, p.LogTail())
 	}
 	return strings.Join(all, "\n")
 }

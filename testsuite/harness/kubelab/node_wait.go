@@ -26,9 +26,7 @@ func (c *Cluster) WaitNodeLost(ctx context.Context, name string) error {
 }
 
 func (c *Cluster) waitNode(ctx context.Context, name string, check func(*corev1.Node) error) error {
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
-	return c.api.waitUntil(ctx, func(ctx context.Context) error {
+	return c.api.WaitUntil(ctx, startTimeout, func(ctx context.Context) error {
 		n, err := c.Admin.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 		if err != nil {
 			return err

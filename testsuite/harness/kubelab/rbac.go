@@ -42,7 +42,7 @@ func (c *Cluster) waitGranted(ctx context.Context, user, namespace string, rules
 	defer cancel()
 	for _, attrs := range accessChecks(rules) {
 		attrs.Namespace = namespace
-		err := c.api.waitUntil(ctx, func(ctx context.Context) error {
+		err := c.api.WaitUntil(ctx, startTimeout, func(ctx context.Context) error {
 			review, err := c.Admin.AuthorizationV1().SubjectAccessReviews().Create(ctx,
 				&authorizationv1.SubjectAccessReview{
 					Spec: authorizationv1.SubjectAccessReviewSpec{User: user, ResourceAttributes: &attrs},

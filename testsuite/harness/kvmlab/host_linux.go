@@ -15,11 +15,12 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 )
 
 const (
-	bootTimeout  = time.Minute
-	pollInterval = 50 * time.Millisecond
+	bootTimeout = time.Minute
 
 	hostNamespaces = syscall.CLONE_NEWNET | syscall.CLONE_NEWNS | syscall.CLONE_NEWPID | syscall.CLONE_NEWUTS |
 		syscall.CLONE_NEWIPC
@@ -57,19 +58,15 @@ func (h *Host) boot() error {
 	}
 	cmd := reexec(stageHost, hostNamespaces)
 	cmd.Env = append(cmd.Env, hostEnv+"="+string(text))
-	log, err := os.Create(h.file("host.log"))
+	process, err := program.StartWithLogFile(h.Name, cmd, h.file("host.log"))
 	if err != nil {
 		return err
 	}
-	defer func() { _ = log.Close() }()
-	cmd.Stdout, cmd.Stderr = log, log
-	if err := cmd.Start(); err != nil {
-		return err
+	h.PID = process.PID()
+	if err := errors.Join(h.connect(), process.WaitUntil(context.Background(), bootTimeout, h.checkReady)); err != nil {
+		return fmt.Errorf("%w%s", err, h.logs())
 	}
-	h.PID = cmd.Process.Pid
-	exited := make(chan error, 1)
-	go func() { exited <- cmd.Wait() }()
-	return errors.Join(h.connect(), h.waitReady(exited))
+	return nil
 }
 
 // connect links the host to the test process with a veth pair.
@@ -100,26 +97,12 @@ func (h *Host) Reconnect() error {
 		run("ip", "route", "replace", h.Guests, "via", linkIP(h.Number, 2)))
 }
 
-// waitReady waits for the pool, the network and sshd.
-func (h *Host) waitReady(exited <-chan error) error {
-	ctx, cancel := context.WithTimeout(context.Background(), bootTimeout)
-	defer cancel()
-	for {
-		err := errors.Join(h.checkActive(ctx, "pool-list", Pool), h.checkActive(ctx, "net-list", Network))
-		if err == nil {
-			err = checkListening(ctx, h.Address)
-		}
-		if err == nil {
-			return nil
-		}
-		select {
-		case err := <-exited:
-			return fmt.Errorf("host exited: %w: %s", err, h.logs())
-		case <-ctx.Done():
-			return fmt.Errorf("host not ready after %s: %w: %s", bootTimeout, err, h.logs())
-		case <-time.After(pollInterval):
-		}
+// checkReady checks the pool, the network and sshd.
+func (h *Host) checkReady(ctx context.Context) error {
+	if err := errors.Join(h.checkActive(ctx, "pool-list", Pool), h.checkActive(ctx, "net-list", Network)); err != nil {
+		return err
 	}
+	return program.Listening(h.Address)(ctx)
 }
 
 // checkActive returns an error unless the virsh command list shows name.
@@ -127,14 +110,6 @@ func (h *Host) checkActive(ctx context.Context, list, name string) error {
 	out, err := h.Virsh(ctx, list, "--name")
 	if err == nil && !slices.Contains(strings.Fields(out), name) {
 		err = fmt.Errorf("%s shows no %q", list, name)
-	}
-	return err
-}
-
-func checkListening(ctx context.Context, address string) error {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", address)
-	if err == nil {
-		err = conn.Close()
 	}
 	return err
 }

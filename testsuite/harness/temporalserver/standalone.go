@@ -25,9 +25,6 @@ const (
 	namespace = "default"
 	// retention is the minimum that Temporal accepts.
 	retention = 24 * time.Hour
-	// startTimeout allows for a busy machine.
-	startTimeout = 2 * time.Minute
-	pollInterval = 200 * time.Millisecond
 )
 
 // Standalone is a single server on free loopback ports with a SQLite file. It has no custom
@@ -76,24 +73,17 @@ func (s *Standalone) Open(ctx context.Context) error {
 	if err := s.Start(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, startTimeout)
-	defer cancel()
-	for {
+	err := s.WaitUntil(ctx, program.StartTimeout, func(ctx context.Context) error {
 		err := CheckNamespace(ctx, s.Address, namespace)
 		if _, unknown := errors.AsType[*serviceerror.NamespaceNotFound](err); unknown {
-			err = s.createNamespace(ctx)
-		} else if err == nil {
-			return nil
+			return errors.Join(err, s.createNamespace(ctx))
 		}
-		if exitErr := s.Alive(); exitErr != nil {
-			return exitErr
-		}
-		select {
-		case <-ctx.Done():
-			return errors.Join(fmt.Errorf("waiting for temporal-server on %s: %w", s.Address, err), s.Kill())
-		case <-time.After(pollInterval):
-		}
+		return err
+	})
+	if err != nil {
+		_ = s.Kill()
 	}
+	return err
 }
 
 func (s *Standalone) createNamespace(ctx context.Context) error {

@@ -13,10 +13,10 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
-	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/egressfleet/egressfleet/testsuite/harness/program"
 	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
 
@@ -27,9 +27,8 @@ const imageUID = 65532
 // only the worker and its configuration.
 type container struct {
 	root, cgroup, log string
-	binarySize        int64 // bytes
-	cmd               *exec.Cmd
-	exited            chan struct{}
+	binarySize        int64            // bytes
+	worker            *program.Process // nil before run
 }
 
 // newContainer creates the root directory and the cgroup.
@@ -40,7 +39,7 @@ func newContainer(dir, worker string) (*container, error) {
 	if err := checkStatic(worker); err != nil {
 		return nil, err
 	}
-	c := &container{root: filepath.Join(dir, "root"), log: filepath.Join(dir, "worker.log"), exited: make(chan struct{})}
+	c := &container{root: filepath.Join(dir, "root"), log: filepath.Join(dir, "worker.log")}
 	for _, subdir := range []string{"etc", "tmp", "proc", "sys/fs/cgroup"} {
 		err := os.MkdirAll(filepath.Join(c.root, subdir), 0o755) //nolint:gosec // world-readable, as in an image
 		if err != nil {
@@ -63,15 +62,15 @@ func newContainer(dir, worker string) (*container, error) {
 }
 
 // checkStatic rejects a dynamically linked program, because the image has no loader.
-func checkStatic(program string) error {
-	f, err := elf.Open(program)
+func checkStatic(path string) error {
+	f, err := elf.Open(path)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = f.Close() }()
 	for _, p := range f.Progs {
 		if p.Type == elf.PT_INTERP {
-			return fmt.Errorf("%s is not static: build it with CGO_ENABLED=0", program)
+			return fmt.Errorf("%s is not static: build it with CGO_ENABLED=0", path)
 		}
 	}
 	return nil
@@ -121,58 +120,25 @@ func (c *container) run(args ...string) error {
 	if err != nil {
 		return err
 	}
-	out, err := os.Create(c.log)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = out.Close() }()
-	initArgs := append([]string{initCommand, c.root, c.cgroup}, args...)
-	c.cmd = exec.Command(self, initArgs...) //nolint:gosec // stopped explicitly
-	c.cmd.Stdout, c.cmd.Stderr, c.cmd.Env = out, out, []string{}
-	c.cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
-	if err := c.cmd.Start(); err != nil {
+	cmd := exec.Command(self, append([]string{initCommand, c.root, c.cgroup}, args...)...) //nolint:gosec // see stop
+	cmd.Env = []string{}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
+	if c.worker, err = program.StartWithLogFile("worker", cmd, c.log); err != nil {
 		return fmt.Errorf("creating the mount namespace: %w", err)
 	}
-	go func() {
-		defer close(c.exited)
-		_ = c.cmd.Wait()
-	}()
 	return nil
 }
 
-// alive returns an error if the worker has exited.
-func (c *container) alive() error {
-	select {
-	case <-c.exited:
-		text, _ := os.ReadFile(c.log)
-		tail := text[max(0, len(text)-2000):]
-		return fmt.Errorf("worker exited (%s); end of its log:\n%s", c.cmd.ProcessState, tail)
-	default:
-		return nil
-	}
-}
-
-func (c *container) stop() {
-	if c.cmd == nil || c.cmd.Process == nil {
-		return
-	}
-	_ = c.cmd.Process.Signal(syscall.SIGTERM)
-	select {
-	case <-c.exited:
-	case <-time.After(time.Minute):
-		_ = c.cmd.Process.Kill()
-		<-c.exited
-	}
-}
+func (c *container) stop() { _ = c.worker.Terminate(syscall.SIGTERM, program.StopTimeout) }
 
 // remove deletes the cgroup. The mounts disappear with their namespace.
 func (c *container) remove() error { return os.Remove(c.cgroup) }
 
 // readProc reads a file in the worker's /proc directory.
 func (c *container) readProc(name string) (string, error) {
-	path := filepath.Join("/proc", strconv.Itoa(c.cmd.Process.Pid), name)
+	path := filepath.Join("/proc", strconv.Itoa(c.worker.PID()), name)
 	text, err := os.ReadFile(path) //nolint:gosec // constant names
 	return string(text), err
 }
 
-func (c *container) usage() (usage.Usage, error) { return usage.Of(c.cmd.Process.Pid) }
+func (c *container) usage() (usage.Usage, error) { return usage.Of(c.worker.PID()) }

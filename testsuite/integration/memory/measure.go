@@ -36,7 +36,7 @@ func (m measurements) String() string {
 
 // collectResults fills in m and checks the limits and the run's coverage.
 func (s *suite) collectResults(ctx context.Context, m *measurements) (err error) {
-	if err := s.container.alive(); err != nil {
+	if err := s.container.worker.Alive(); err != nil {
 		return err
 	}
 	if m.Usage, err = s.container.usage(); err != nil {
@@ -75,7 +75,7 @@ func (s *suite) collectResults(ctx context.Context, m *measurements) (err error)
 func (s *suite) logUsage(ctx context.Context, label string) error {
 	metrics, err := send(ctx, http.MethodGet, s.metricsURL+"/metrics", "")
 	if err != nil {
-		return errors.Join(err, s.container.alive())
+		return errors.Join(err, s.container.worker.Alive())
 	}
 	used, err := s.container.usage()
 	if err != nil {

@@ -174,7 +174,7 @@ func (s *suite) preemptAndDiscover(ctx context.Context) (lists, misses int, err 
 		default:
 			return lists, misses, fmt.Errorf("discovery: %w", err)
 		}
-		if err := s.container.alive(); err != nil {
+		if err := s.container.worker.Alive(); err != nil {
 			return lists, misses, err
 		}
 	}
@@ -223,7 +223,7 @@ func (s *suite) sendUntilAccepted(ctx context.Context, method, url, body string)
 
 func (s *suite) waitFor(ctx context.Context, label string, cond func(context.Context) bool) error {
 	for start := time.Now(); !cond(ctx); {
-		if err := s.container.alive(); err != nil {
+		if err := s.container.worker.Alive(); err != nil {
 			return fmt.Errorf("%s: %w", label, err)
 		}
 		if time.Since(start) > settleTimeout {
