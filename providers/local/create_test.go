@@ -59,9 +59,9 @@ func TestCreate_AssignsDistinctAddresses(t *testing.T) {
 func TestCreate_SingleAddressAllowsEachPortOnce(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, withSingleAddress)
-	free := freePorts(t, 2)
+	shared := reservePort()
 	first, second, third := request("first"), request("second"), request("third")
-	first.Port, second.Port, third.Port = free[0], free[1], free[0]
+	first.Port, second.Port, third.Port = shared, reservePort(), shared
 
 	id := f.create(first)
 	require.Equal(t, "127.0.0.1", f.get(id).IP)
@@ -69,7 +69,7 @@ func TestCreate_SingleAddressAllowsEachPortOnce(t *testing.T) {
 
 	_, err := f.Create(t.Context(), third)
 	require.ErrorIs(t, err, providers.ErrQuotaExceeded)
-	require.ErrorContains(t, err, "127.0.0.1 port "+strconv.Itoa(free[0]))
+	require.ErrorContains(t, err, "127.0.0.1 port "+strconv.Itoa(shared))
 	require.NotContains(t, f.instanceDirs(), third.Name, "a failed Create must clean up")
 
 	require.NoError(t, f.Delete(t.Context(), id))
@@ -87,19 +87,6 @@ func TestCreate_PortInUseIsQuotaError(t *testing.T) {
 	_, err = f.Create(t.Context(), req)
 	require.ErrorIs(t, err, providers.ErrQuotaExceeded)
 	require.ErrorContains(t, err, "port "+strconv.Itoa(req.Port))
-}
-
-// freePorts returns n ports that are currently unused on 127.0.0.1.
-func freePorts(t *testing.T, n int) []int {
-	t.Helper()
-	ports := make([]int, n)
-	for i := range ports {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(t, err)
-		defer func() { _ = l.Close() }()
-		ports[i] = l.Addr().(*net.TCPAddr).Port
-	}
-	return ports
 }
 
 func TestCreate_FullRangeIsQuotaError(t *testing.T) {

@@ -53,13 +53,20 @@ func newFixture(t *testing.T, mutate ...func(*local.Config)) *fixture {
 	return f
 }
 
-// reserveRange returns the first three octets of a loopback /24 that no other test on this
-// machine is given. A reserved port number serves as the lock.
-func reserveRange() string {
-	n, err := ports.Take()
+// reservePort returns a port that stays unused until the test listens on it. A port found by
+// listening on port 0 and closing could go to any other process in the meantime.
+func reservePort() int {
+	port, err := ports.Take()
 	if err != nil {
 		panic(err)
 	}
+	return port
+}
+
+// reserveRange returns the first three octets of a loopback /24 that no other test on this
+// machine is given. A reserved port number serves as the lock.
+func reserveRange() string {
+	n := reservePort()
 	return fmt.Sprintf("127.%d.%d", n/256, n%256)
 }
 

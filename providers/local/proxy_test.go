@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -153,10 +154,7 @@ func TestProxy_ErrorResponses(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	i := f.createRunning("u")
-	closed, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	closedAddr := closed.Addr().String()
-	require.NoError(t, closed.Close())
+	closedAddr := "127.0.0.1:" + strconv.Itoa(reservePort())
 	for name, c := range map[string]struct {
 		text     string
 		code     int
