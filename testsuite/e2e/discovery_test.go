@@ -10,7 +10,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
-// No step polls: discovery must be right as fleettest.Timeout as a write returns.
+// No step polls: discovery must be right as soon as a write returns.
 func TestDiscovery_ReadsItsWrites(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)

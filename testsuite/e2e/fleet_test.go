@@ -62,7 +62,7 @@ func TestWorker_CreatesNoDuplicatesAfterCrash(t *testing.T) {
 	go func() {
 		defer close(sent)
 		for i := range fleet - 1 { // the last one is always left for the next worker
-			f.Put(fmt.Sprintf("p%d", i), spec) // fails once the worker is killed
+			f.WithoutRetries().Put(fmt.Sprintf("p%d", i), spec) // fails once the worker is killed
 		}
 	}()
 	require.Eventually(t, func() bool { return len(f.Instances()) >= killAfter }, fleettest.Timeout, time.Millisecond)
@@ -173,15 +173,12 @@ func TestAPI_Returns503WithoutTemporal(t *testing.T) {
 	f := newFixture(t)
 	f.StartWorker()
 	require.NoError(t, f.server.Stop())
-	status, body := f.Put("a", spec)
+	api := f.WithoutRetries()
+	status, body := api.Put("a", spec)
 	require.Equal(t, http.StatusServiceUnavailable, status, string(body))
 	var problem struct{ Type, Title, Detail string }
 	require.NoError(t, json.Unmarshal(body, &problem))
 	require.NotEmpty(t, problem.Type)
-	status, _ = f.Call(http.MethodGet, "/healthz", nil)
-	require.Equal(t, http.StatusOK, status, "liveness does not depend on Temporal")
-	fleettest.Eventually(t, func() bool {
-		status, _ := f.Call(http.MethodGet, "/readyz", nil)
-		return status == http.StatusServiceUnavailable
-	})
+	require.Equal(t, http.StatusOK, api.Status("/healthz"), "liveness does not depend on Temporal")
+	fleettest.Eventually(t, func() bool { return api.Status("/readyz") == http.StatusServiceUnavailable })
 }

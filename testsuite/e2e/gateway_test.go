@@ -32,7 +32,7 @@ func (f *fixture) startGateway(args ...string) gatewayProcess {
 		fmt.Sprint("--gateway-port=", port), fmt.Sprint("--metrics-port=", metrics))
 	g := gatewayProcess{
 		Process: fleettest.Start(f.T, f.Command("worker", args...)),
-		url:     fleettest.LocalURL(port), metrics: fleettest.NewAPI(f.T, fleettest.LocalURL(metrics)),
+		url:     fleettest.LocalURL(port), metrics: fleettest.NewAPI(f.T, fleettest.LocalURL(metrics)).WithoutRetries(),
 	}
 	g.WaitUntil(g.metrics.Ready)
 	return g

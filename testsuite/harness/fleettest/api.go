@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/testsuite/harness/apiretry"
 )
 
 const proxiesPath = "/v1/namespaces/default/proxies"
@@ -22,24 +23,34 @@ func ProxyPath(name string) string { return proxiesPath + "/" + name }
 
 // API is a JSON client with helpers for the proxies in the default namespace. Get, List and
 // Endpoints return the zero value when the request fails, so that tests can poll them.
+//
+// It retries after a 429 or 503, as package apiretry describes. A test about those statuses passes
+// them to Expect or uses WithoutRetries.
 type API struct {
-	T              *testing.T
-	URL            string
-	Token          string // optional bearer token
-	RequestTimeout time.Duration
-	WaitTimeout    time.Duration // for WaitRunning and WaitGone
+	T           *testing.T
+	URL         string
+	Token       string        // optional bearer token
+	RetryLimit  time.Duration // see apiretry.Client.Limit
+	WaitTimeout time.Duration // for WaitRunning and WaitGone
 }
 
 // NewAPI returns a client for a base URL.
 func NewAPI(t *testing.T, url string) API {
-	return API{T: t, URL: url, RequestTimeout: Timeout, WaitTimeout: Timeout}
+	return API{T: t, URL: url, RetryLimit: Timeout, WaitTimeout: Timeout}
+}
+
+// WithoutRetries returns a client that sends each request once.
+func (a API) WithoutRetries() API {
+	a.RetryLimit = 0
+	return a
 }
 
 // Call sends body as JSON, unless it is nil. On a network error it returns status 0 and the
 // error text.
 func (a API) Call(method, path string, body any) (status int, response []byte) {
 	a.T.Helper()
-	res, err := (&http.Client{Timeout: a.RequestTimeout}).Do(a.newRequest(method, path, body))
+	client := apiretry.Client{HTTP: &http.Client{Timeout: Timeout}, Limit: a.RetryLimit}
+	res, err := client.Do(a.newRequest(method, path, body))
 	if err != nil {
 		return 0, []byte(err.Error())
 	}
@@ -72,6 +83,9 @@ func (a API) newRequest(method, path string, body any) *http.Request {
 // Expect is like Call but requires the status want.
 func (a API) Expect(want int, method, path string, body any) []byte {
 	a.T.Helper()
+	if want == http.StatusServiceUnavailable || want == http.StatusTooManyRequests {
+		a = a.WithoutRetries()
+	}
 	status, response := a.Call(method, path, body)
 	require.Equal(a.T, want, status, "%s %s: %s", method, path, response)
 	return response
@@ -84,7 +98,7 @@ func (a API) Status(path string) int {
 }
 
 // Ready reports whether /readyz succeeds.
-func (a API) Ready() bool { return a.Status("/readyz") == http.StatusOK }
+func (a API) Ready() bool { return a.WithoutRetries().Status("/readyz") == http.StatusOK }
 
 // GetJSON reports whether a GET request returns 200, and if so decodes the response into out.
 func (a API) GetJSON(path string, out any) bool {

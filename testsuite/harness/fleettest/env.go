@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/client"
@@ -83,10 +84,16 @@ func (e *Env) TryRun(name string, args ...string) (string, error) {
 	return e.output(e.Command(name, args...).Args...)
 }
 
-// Run is like TryRun but requires success.
+// Run is like TryRun but requires success. It repeats a command whose error says that this is safe,
+// for at most e.RetryLimit.
 func (e *Env) Run(name string, args ...string) string {
 	e.T.Helper()
+	deadline := time.Now().Add(e.RetryLimit)
 	out, err := e.TryRun(name, args...)
+	for err != nil && strings.Contains(out, "it is safe to retry") && time.Now().Before(deadline) {
+		e.T.Logf("repeating %s %v after: %s", name, args, out)
+		out, err = e.TryRun(name, args...)
+	}
 	require.NoError(e.T, err, "%s %v\n%s", name, args, out)
 	return out
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -35,7 +34,7 @@ const providersFile = `providers:
 func newFixture(t *testing.T, c *kubelab.Cluster, namespace string) *fixture {
 	t.Helper()
 	f := &fixture{fleettest.New(t)}
-	f.RequestTimeout, f.WaitTimeout = 15*time.Second, timeout
+	f.RetryLimit, f.WaitTimeout = timeout, timeout
 	require.NoError(t, kubelab.WriteKubeconfig(f.Path("kubeconfig"), c.Config(user)))
 	f.Write("providers.yaml", fmt.Sprintf(providersFile, f.Path("kubeconfig"), namespace, kubelab.SquidImage,
 		kubelab.NodeRange, kubelab.PodRange))
@@ -46,19 +45,6 @@ func newFixture(t *testing.T, c *kubelab.Cluster, namespace string) *fixture {
 	return f
 }
 
-// callWithRetry retries a request that times out on a busy machine. If retried is true, an
-// earlier attempt may have taken effect.
-func (f *fixture) callWithRetry(method, path string, body any) (status int, response []byte, retried bool) {
-	f.T.Helper()
-	tries := 0
-	require.Eventually(f.T, func() bool {
-		tries++
-		status, response = f.Call(method, path, body)
-		return status != 0 && status != http.StatusServiceUnavailable && status != http.StatusGatewayTimeout
-	}, timeout, tick, "no response to %s %s", method, path)
-	return status, response, tries > 1
-}
-
 func (f *fixture) apply(name string, placement v1.Placement) {
 	f.T.Helper()
 	f.applySpec(name, v1.ProxySpec{Provider: providerName, Port: proxyPort, Placement: placement})
@@ -66,22 +52,14 @@ func (f *fixture) apply(name string, placement v1.Placement) {
 
 func (f *fixture) applySpec(name string, spec v1.ProxySpec) {
 	f.T.Helper()
-	status, body, retried := f.callWithRetry(http.MethodPut, fleettest.ProxyPath(name), map[string]any{"spec": spec})
-	if retried && status == http.StatusOK {
-		return
-	}
-	require.Equal(f.T, http.StatusCreated, status, string(body))
+	f.Create(name, spec)
 }
 
 // remove deletes proxies and waits until they are gone.
 func (f *fixture) remove(names ...string) {
 	f.T.Helper()
 	for _, name := range names {
-		status, body, retried := f.callWithRetry(http.MethodDelete, fleettest.ProxyPath(name), nil)
-		if retried && status == http.StatusNotFound {
-			continue
-		}
-		require.Equal(f.T, http.StatusAccepted, status, string(body))
+		f.Delete(name)
 	}
 	for _, name := range names {
 		f.WaitGone(name)
@@ -91,8 +69,7 @@ func (f *fixture) remove(names ...string) {
 // reasons returns the reasons of a proxy's events, oldest first.
 func (f *fixture) reasons(name string) (all []string) {
 	f.T.Helper()
-	status, body, _ := f.callWithRetry(http.MethodGet, fleettest.ProxyPath(name)+"/timeline", nil)
-	require.Equal(f.T, http.StatusOK, status, string(body))
+	body := f.Expect(http.StatusOK, http.MethodGet, fleettest.ProxyPath(name)+"/timeline", nil)
 	var list struct{ Items []v1.Event }
 	require.NoError(f.T, json.Unmarshal(body, &list))
 	for _, e := range list.Items {
