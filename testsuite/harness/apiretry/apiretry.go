@@ -26,11 +26,7 @@ type Client struct {
 // A write may have taken effect despite a 503, and the caller still gets the status of a first
 // success. For PUT and POST an Idempotency-Key sees to that. DELETE has none; see asDeleted.
 func (c Client) Do(req *http.Request) (*http.Response, error) {
-	req = req.Clone(req.Context())
-	takesKey := req.Method == http.MethodPut || req.Method == http.MethodPost
-	if takesKey && req.Header.Get(idempotencyKey) == "" {
-		req.Header.Set(idempotencyKey, rand.Text())
-	}
+	req = withKey(req)
 	deadline := time.Now().Add(c.Limit)
 	for mayBeDeleted := false; ; {
 		res, err := c.HTTP.Do(req) //nolint:gosec // the test's own server
@@ -52,6 +48,16 @@ func (c Client) Do(req *http.Request) (*http.Response, error) {
 			return nil, err
 		}
 	}
+}
+
+// withKey returns a copy of req with a new Idempotency-Key, if it takes one and has none.
+func withKey(req *http.Request) *http.Request {
+	req = req.Clone(req.Context())
+	takesKey := req.Method == http.MethodPut || req.Method == http.MethodPost
+	if takesKey && req.Header.Get(idempotencyKey) == "" {
+		req.Header.Set(idempotencyKey, rand.Text())
+	}
+	return req
 }
 
 // retryAfter returns the delay that a response asks for, and false if the response is final.
