@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/docs/samples"
 	"github.com/egressfleet/egressfleet/providers/all"
@@ -106,14 +107,15 @@ func checkSampleLoads(t *testing.T, typ, lab string) {
 	setSampleSecrets(f)
 	f.StartWorker()
 	f.starter("apply", "-f", fleettest.RepoPath(t, "docs/samples/"+typ+"/proxy.yaml"))
-	fleettest.Eventually(t, func() bool {
+	// The status shows the error only after the activity has stopped retrying.
+	require.Eventually(t, func() bool {
 		proxies := f.List()
 		if len(proxies) != 1 {
 			return false
 		}
 		c, ok := proxies[0].Status.Condition(v1.ConditionProvisioned)
 		return ok && c.Reason == v1.ReasonTransientError
-	})
+	}, providererr.RetryWindow+fleettest.Timeout, fleettest.Tick)
 	name := f.List()[0].Metadata.Name
 	f.starter("delete", name, "--skip-cleanup", "--reason", "the sample has no machines")
 	f.waitListed(0)
