@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os/exec"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/temporal"
@@ -44,7 +43,7 @@ func TestTemporalCLI_InvalidInputNamesField(t *testing.T) {
 			fx := newFixture(t, fastTiming())
 			fx.startWorker()
 			fx.cli("start", "--type", proxy.WorkflowType, "--task-queue", fx.queue, "--input", in.input)
-			ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), waitFor)
 			defer cancel()
 			err := fx.temporal.GetWorkflow(ctx, fx.id(), "").Get(ctx, nil)
 			app, ok := errors.AsType[*temporal.ApplicationError](err)

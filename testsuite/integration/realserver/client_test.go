@@ -19,9 +19,12 @@ import (
 	"github.com/egressfleet/egressfleet/api/client"
 	apiserver "github.com/egressfleet/egressfleet/api/server"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/testsuite/harness/apiretry"
 )
 
 const clientToken = "t0ken-of-the-client"
+
+var apiClient = apiretry.Client{HTTP: http.DefaultClient, Limit: waitFor}
 
 // clientFixture runs an authenticated API server and the generated client.
 type clientFixture struct {
@@ -56,7 +59,8 @@ func newClientFixture(t *testing.T) *clientFixture {
 	fx := &clientFixture{
 		feedbackFixture: f, address: "http://" + listener.Addr().String(), name: f.name + "-mine", called: map[string]bool{},
 	}
-	fx.ClientWithResponses, err = client.NewClientWithResponses(fx.address, client.WithToken(clientToken))
+	fx.ClientWithResponses, err = client.NewClientWithResponses(fx.address, client.WithToken(clientToken),
+		client.WithHTTPClient(apiClient))
 	require.NoError(t, err)
 	return fx
 }
@@ -76,7 +80,7 @@ func expectStatus[A apiResponse](fx *clientFixture, status int, method string, r
 
 func TestAPIClient_CallsEveryOperation(t *testing.T) {
 	fx := newClientFixture(t)
-	ctx, wait := t.Context(), new("30s")
+	ctx, wait := t.Context(), new("1m")
 	input := client.ProxyInput{Spec: v1.ProxySpec{Provider: fx.fixture.name, Port: 3128}}
 
 	ready := func() bool {
@@ -125,24 +129,10 @@ func (fx *clientFixture) checkLists(ctx context.Context) {
 	}
 	require.Eventually(fx.t, visible, waitFor, tick)
 	limit := new(1)
-	listed, err := retryUnavailable(fx, func() (*client.ListProxiesResponse, error) {
-		return fx.ListProxiesWithResponse(ctx, "default", &client.ListProxiesParams{Provider: &provider, Limit: limit})
-	})
+	listed, err := fx.ListProxiesWithResponse(ctx, "default", &client.ListProxiesParams{Provider: &provider, Limit: limit})
 	requireOne("ListProxies", expectStatus(fx, http.StatusOK, "ListProxies", listed, err).JSON200.Items)
-	all, err := retryUnavailable(fx, func() (*client.ListAllProxiesResponse, error) {
-		return fx.ListAllProxiesWithResponse(ctx, &client.ListAllProxiesParams{Provider: &provider, Limit: limit})
-	})
+	all, err := fx.ListAllProxiesWithResponse(ctx, &client.ListAllProxiesParams{Provider: &provider, Limit: limit})
 	requireOne("ListAllProxies", expectStatus(fx, http.StatusOK, "ListAllProxies", all, err).JSON200.Items)
-}
-
-// retryUnavailable repeats a call while it returns 503, as it does when Visibility is slow.
-func retryUnavailable[A apiResponse](fx *clientFixture, call func() (A, error)) (response A, err error) {
-	fx.t.Helper()
-	require.Eventually(fx.t, func() bool {
-		response, err = call()
-		return err != nil || response.StatusCode() != http.StatusServiceUnavailable
-	}, waitFor, tick)
-	return response, err
 }
 
 func (fx *clientFixture) checkActions(ctx context.Context) {
@@ -191,7 +181,7 @@ func (fx *clientFixture) checkDiscovery(ctx context.Context) {
 }
 
 func (fx *clientFixture) checkPools(ctx context.Context) {
-	namespace, wait := fx.fixture.name, new("50s")
+	namespace, wait := fx.fixture.name, new("1m")
 	template := v1.ProxySpec{Provider: fx.fixture.name, Port: 3128, HealthCheck: v1.HealthCheck{Disabled: true}}
 	input := client.PoolInput{Spec: v1.PoolSpec{Replicas: new(0), Template: v1.PoolTemplate{Spec: template}}}
 	applied, err := fx.ApplyPoolWithResponse(ctx, namespace, "shop", nil, input)
@@ -212,9 +202,7 @@ func (fx *clientFixture) checkPools(ctx context.Context) {
 		return err == nil && listed.StatusCode() == http.StatusOK && len(listed.JSON200.Items) == 1
 	}, waitFor, tick)
 	expectStatus(fx, http.StatusOK, "ListPools", listed, err)
-	all, err := retryUnavailable(fx, func() (*client.ListAllPoolsResponse, error) {
-		return fx.ListAllPoolsWithResponse(ctx, nil)
-	})
+	all, err := fx.ListAllPoolsWithResponse(ctx, nil)
 	require.NotEmpty(fx.t, expectStatus(fx, http.StatusOK, "ListAllPools", all, err).JSON200.Items)
 	gone, err := fx.DeletePoolWithResponse(ctx, namespace, "shop", &client.DeletePoolParams{Wait: wait, Force: new(true)})
 	expectStatus(fx, http.StatusNoContent, "DeletePool", gone, err)

@@ -45,7 +45,7 @@ func newFeedbackFixture(t *testing.T, proxies int) *feedbackFixture {
 	for i := range proxies {
 		p := fx.proxyWith(v1.ProxySpec{Provider: fx.name, Port: 3128 + i})
 		p.Metadata.Name = fmt.Sprintf("%s-%d", fx.name, i)
-		_, _, err := f.fleet.Apply(t.Context(), p, fleet.Request{ID: "apply"})
+		_, _, err := f.Apply(t.Context(), p, fleet.Request{ID: "apply"})
 		require.NoError(t, err)
 		f.names = append(f.names, p.Metadata.Name)
 	}
@@ -101,7 +101,11 @@ func (f *feedbackFixture) discover(address, domain string) (names []string) {
 func (f *feedbackFixture) report(address, name, domain string) (r v1.Reported) {
 	f.t.Helper()
 	body := fmt.Sprintf(`{"proxy": "default/%s", "domain": %q, "kind": "banned"}`, name, domain)
-	resp, err := http.Post(address+"/v1/discovery/report?provider="+f.name, "application/json", strings.NewReader(body))
+	req, err := http.NewRequestWithContext(f.t.Context(), http.MethodPost,
+		address+"/v1/discovery/report?provider="+f.name, strings.NewReader(body))
+	require.NoError(f.t, err)
+	req.Header.Set("Content-Type", "application/json")
+	resp, err := apiClient.Do(req)
 	require.NoError(f.t, err)
 	defer func() { _ = resp.Body.Close() }()
 	text, err := io.ReadAll(resp.Body)
@@ -140,7 +144,8 @@ func TestFeedback_MassReportsStopAtFloor(t *testing.T) {
 		}
 	}
 	require.Empty(t, f.discover(address, "www.site-0.example"), "all are banned there")
-	require.Len(t, f.discover(address, "other.example"), f.usable())
+	// A replacement may have begun, which discovery sees a moment later.
+	require.Eventually(t, func() bool { return len(f.discover(address, "other.example")) == f.usable() }, waitFor, tick)
 	stop() // flushes pending reports
 	require.Eventually(t, func() bool { return len(f.decisions()) > 0 }, waitFor, tick)
 	require.GreaterOrEqual(t, f.usable(), 4, "80 percent of five")
@@ -157,7 +162,7 @@ func TestFeedback_MassReportsStopAtFloor(t *testing.T) {
 	// The new instance may or may not have the banned address.
 	require.Subset(t, done, f.discover(restarted, "site-1.example"), "bans survive an API restart")
 	for _, name := range f.names {
-		_, err := f.fleet.Delete(t.Context(), "default", name, "test", fleet.Request{})
+		_, err := f.Delete(t.Context(), "default", name, "test", fleet.Request{})
 		require.NoError(t, err)
 		require.NoError(t, f.fleet.WaitGone(t.Context(), "default", name))
 	}
@@ -205,7 +210,7 @@ func TestFeedback_SkipsOtherInstancesAndHolds(t *testing.T) {
 // replaced returns the proxies whose timeline shows a replacement for feedback.
 func (f *feedbackFixture) replaced() (names []string) {
 	for _, name := range f.names {
-		events, err := f.fleet.Timeline(f.t.Context(), "default", name)
+		events, err := f.Timeline(f.t.Context(), "default", name)
 		require.NoError(f.t, err)
 		for _, e := range events {
 			if e.Reason == "ReplaceRequested" {

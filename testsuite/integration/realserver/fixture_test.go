@@ -4,7 +4,6 @@ package realserver
 import (
 	"context"
 	"crypto/rand"
-	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -43,6 +42,9 @@ import (
 const (
 	waitFor = time.Minute // generous: the machine may be busy
 	tick    = 100 * time.Millisecond
+	// shortAttempt is the timeout of an activity whose first attempt a test leaves hanging. The test
+	// waits that long, but the next attempt must finish within it on a busy machine.
+	shortAttempt = 8 * time.Second
 	// maxUpdates is the server's limit per run, lowered from 2,000 so that a test reaches it quickly.
 	maxUpdates = 200
 )
@@ -227,21 +229,9 @@ func (fx *fixture) proxyWith(s v1.ProxySpec) v1.Proxy {
 
 func (fx *fixture) apply(requestID string, s v1.ProxySpec) (v1.Proxy, bool) {
 	fx.t.Helper()
-	p, created, err := fx.applyWithRetry(requestID, s)
+	p, created, err := fx.Apply(fx.t.Context(), fx.proxyWith(s), fleet.Request{ID: requestID})
 	require.NoError(fx.t, err)
 	return p, created
-}
-
-// applyWithRetry repeats a request that timed out, as a client would.
-func (fx *fixture) applyWithRetry(requestID string, s v1.ProxySpec) (v1.Proxy, bool, error) {
-	ctx, cancel := context.WithTimeout(fx.t.Context(), waitFor)
-	defer cancel()
-	for {
-		p, created, err := fx.Apply(ctx, fx.proxyWith(s), fleet.Request{ID: requestID})
-		if !errors.Is(err, fleet.ErrUnavailable) || ctx.Err() != nil {
-			return p, created, err
-		}
-	}
 }
 
 // tryAction sends an update that takes only a reason, bypassing the fleet client.

@@ -107,7 +107,7 @@ func TestFleet_GetsAndDeletesWithoutWorker(t *testing.T) {
 		living, err := fx.LivingUIDs(t.Context())
 		require.NoError(c, err)
 		require.Contains(c, living, waiting.Metadata.UID)
-	}, 20*time.Second, 50*time.Millisecond)
+	}, waitFor, tick)
 	_, err := fx.Delete(t.Context(), "default", fx.name, "changed my mind", fleet.Request{})
 	require.NoError(t, err, "delete falls back to a signal")
 	fx.startWorker()

@@ -75,7 +75,7 @@ func (f *followFixture) takeQueryCounts() (all, changes int) {
 func (f *followFixture) awaitView(want func(view map[string]v1.Proxy) bool, always ...string) {
 	f.t.Helper()
 	require.Eventually(f.t, func() bool {
-		snapshot, err := f.follower.Follow(f.t.Context())
+		snapshot, err := retry(f.t.Context(), func() (fleet.Listing, error) { return f.follower.Follow(f.t.Context()) })
 		require.NoError(f.t, err)
 		view := map[string]v1.Proxy{}
 		for _, p := range snapshot.Proxies {

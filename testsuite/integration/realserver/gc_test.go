@@ -217,7 +217,12 @@ func TestGC_DecidesUnownedInstances(t *testing.T) {
 		},
 		"below the minimum age": {
 			func(g *gcFixture) {
-				g.plant("u-"+g.name, "default/missing", time.Now().Add(-9*time.Minute-50*time.Second))
+				g.plant("u-"+g.name, "default/missing", time.Now())
+				// Set the age when the sweep lists, however long it takes to start.
+				g.backend.Before(providers.OpList, func(context.Context) error {
+					g.backend.SetCreatedAt(g.backend.Instances()[0].ID, time.Now().Add(-9*time.Minute-50*time.Second))
+					return nil
+				})
 			},
 			gc.Input{},
 			"", 1,

@@ -45,9 +45,8 @@ func newHealthFixture(t *testing.T) *healthFixture {
 	h.acts = &healthact.Activities{
 		Instances: h.instances(), Fleet: singleProxyFleet{h.fixture}, TargetOf: func(string) probe.Target { return h.target },
 		Prober: &probe.Prober{
-			Limits: probe.Limits{
-				Dial: time.Second, Answer: time.Second, Handshake: time.Second, Request: time.Second, Total: 3 * time.Second,
-			},
+			// No test here is about a slow proxy.
+			Limits:     probe.Limits{Dial: waitFor, Answer: waitFor, Handshake: waitFor, Request: waitFor, Total: waitFor},
 			Thresholds: probe.Thresholds{Fall: 2, Rise: 2, Pause: 10 * time.Millisecond},
 		},
 	}

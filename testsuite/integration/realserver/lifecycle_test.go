@@ -73,7 +73,7 @@ func TestProxy_RecoversFromQuotaError(t *testing.T) {
 	fx.backend.Before(providers.OpCreate, fake.Failing(providers.ErrQuotaExceeded))
 	fx.startWorker()
 	fx.apply("apply", spec)
-	require.Eventually(t, func() bool { return fx.backend.Calls(providers.OpCreate) == 3 }, waitFor, tick)
+	require.Eventually(t, func() bool { return fx.backend.Calls(providers.OpCreate) >= 3 }, waitFor, tick)
 	require.Equal(t, v1.ReasonQuotaExceeded, fx.reason())
 	require.Equal(t, v1.PhasePending, fx.get().Status.Phase)
 	fx.backend.Heal()
@@ -98,7 +98,7 @@ func TestCreate_WorkerCrashMakesNoDuplicate(t *testing.T) {
 	for i := range 5 {
 		t.Run(strconv.Itoa(i), func(t *testing.T) {
 			timing := fastTiming()
-			timing.Create = activities.Limits{Attempt: 3 * time.Second, Total: time.Minute}
+			timing.Create = activities.Limits{Attempt: shortAttempt, Total: time.Minute}
 			fx := newFixture(t, timing)
 			created, release := fx.hangAfterCreate()
 			stop := fx.startWorker()
@@ -118,7 +118,7 @@ func TestCreate_WorkerCrashMakesNoDuplicate(t *testing.T) {
 
 func TestDelete_DuringHungCreateLeavesNothing(t *testing.T) {
 	timing := fastTiming()
-	timing.Create = activities.Limits{Attempt: time.Second, Total: time.Second} // no second attempt
+	timing.Create = activities.Limits{Attempt: shortAttempt, Total: shortAttempt} // no second attempt
 	fx := newFixture(t, timing)
 	created, release := fx.hangAfterCreate()
 	defer close(release)

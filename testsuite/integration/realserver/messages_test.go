@@ -1,7 +1,6 @@
 package realserver
 
 import (
-	"errors"
 	"fmt"
 	"strconv"
 	"sync"
@@ -83,9 +82,6 @@ func (fx *fixture) applyChange(n int) {
 	changed := spec
 	changed.HealthCheck.Target = fmt.Sprintf("target-%d:443", n)
 	_, _, err := fx.Apply(fx.t.Context(), fx.proxyWith(changed), fleet.Request{ID: fmt.Sprintf("change-%d", n)})
-	for errors.Is(err, fleet.ErrUnavailable) {
-		_, _, err = fx.Apply(fx.t.Context(), fx.proxyWith(changed), fleet.Request{ID: fmt.Sprintf("change-%d", n)})
-	}
 	assert.NoError(fx.t, err)
 }
 
@@ -159,7 +155,7 @@ func TestApply_ConcurrentCallsCreateOneProxy(t *testing.T) {
 	outcomes := make(chan outcome, callers)
 	for i := range callers {
 		go func() {
-			p, created, err := fx.applyWithRetry("apply-"+strconv.Itoa(i), spec)
+			p, created, err := fx.Apply(t.Context(), fx.proxyWith(spec), fleet.Request{ID: "apply-" + strconv.Itoa(i)})
 			outcomes <- outcome{p.Metadata.UID, created, err}
 		}()
 	}
@@ -239,7 +235,8 @@ func TestContinueAsNew_PrecedesUpdateLimit(t *testing.T) {
 	for c := range 4 {
 		wg.Go(func() {
 			for i := range maxUpdates/4 + 10 {
-				if _, _, err := fx.applyWithRetry(fmt.Sprintf("same-%d-%d", c, i), spec); err != nil {
+				request := fleet.Request{ID: fmt.Sprintf("same-%d-%d", c, i)}
+				if _, _, err := fx.Apply(t.Context(), fx.proxyWith(spec), request); err != nil {
 					failed <- err
 					return
 				}

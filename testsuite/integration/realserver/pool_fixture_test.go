@@ -102,21 +102,18 @@ func (p *poolFixture) document() v1.Pool {
 }
 
 // write repeats a request that timed out, as a client would.
-func (p *poolFixture) write(request func(context.Context) (v1.Pool, error)) (receipt v1.Pool) {
+func (p *poolFixture) write(request func(context.Context) (v1.Pool, error)) v1.Pool {
 	p.t.Helper()
-	var err error
-	require.Eventually(p.t, func() bool {
-		receipt, err = request(p.t.Context())
-		return !errors.Is(err, fleet.ErrUnavailable)
-	}, waitFor, tick)
+	receipt, err := retry(p.t.Context(), func() (v1.Pool, error) { return request(p.t.Context()) })
 	require.NoError(p.t, err)
 	return receipt
 }
 
 func (p *poolFixture) applyPool() v1.Pool {
 	p.t.Helper()
+	request := withID(fleet.Request{})
 	return p.write(func(ctx context.Context) (v1.Pool, error) {
-		receipt, _, err := p.ApplyPool(ctx, p.document(), fleet.Request{})
+		receipt, _, err := p.ApplyPool(ctx, p.document(), request)
 		return receipt, err
 	})
 }

@@ -52,7 +52,9 @@ func TestPool_Lifecycle(t *testing.T) {
 	}
 	require.Equal(t, sentinel, string(p.backend.Requests()[3].CloudInit))
 
-	timeline, err := p.PoolTimeline(t.Context(), "default", p.name)
+	timeline, err := retry(t.Context(), func() ([]v1.PoolEvent, error) {
+		return p.PoolTimeline(t.Context(), "default", p.name)
+	})
 	require.NoError(t, err)
 	require.True(t, slices.ContainsFunc(timeline, func(e v1.PoolEvent) bool { return e.Reason == "RotateRequested" }))
 	p.deletePool()
@@ -198,11 +200,15 @@ func TestPool_RefusesInvalidRequests(t *testing.T) {
 
 	p.spec.Spread = []v1.SpreadEntry{{Max: 2}}
 	p.applyPool()
-	_, err = p.ScalePool(t.Context(), "default", p.name, v1.Scale{Replicas: new(3)}, fleet.Request{})
+	_, err = retry(t.Context(), func() (v1.Pool, error) {
+		return p.ScalePool(t.Context(), "default", p.name, v1.Scale{Replicas: new(3)}, fleet.Request{})
+	})
 	var field *v1.FieldError
 	require.ErrorAs(t, err, &field)
 	require.Equal(t, "spec.replicas", field.Field)
-	_, err = p.RotatePool(t.Context(), "default", p.name, "", fleet.Request{IfGeneration: 7})
+	_, err = retry(t.Context(), func() (v1.Pool, error) {
+		return p.RotatePool(t.Context(), "default", p.name, "", fleet.Request{IfGeneration: 7})
+	})
 	var conflict *fleet.ConflictError
 	require.ErrorAs(t, err, &conflict)
 	require.True(t, conflict.IsPrecondition())

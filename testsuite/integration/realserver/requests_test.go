@@ -2,6 +2,7 @@ package realserver
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
@@ -242,22 +243,22 @@ func TestRequests_NeedProxyAndWorker(t *testing.T) {
 			errs[op] = call(ctx)
 		}
 		try("replace", func(ctx context.Context) error {
-			_, err := fx.Replace(ctx, "default", name, "", fleet.Request{})
+			_, err := fx.Client.Replace(ctx, "default", name, "", fleet.Request{})
 			return err
 		})
 		try("retry", func(ctx context.Context) error {
-			_, err := fx.Retry(ctx, "default", name, "", fleet.Request{})
+			_, err := fx.Client.Retry(ctx, "default", name, "", fleet.Request{})
 			return err
 		})
 		try("hold", func(ctx context.Context) error {
-			_, err := fx.Hold(ctx, "default", name, v1.Hold{}, fleet.Request{})
+			_, err := fx.Client.Hold(ctx, "default", name, v1.Hold{}, fleet.Request{})
 			return err
 		})
 		try("resume", func(ctx context.Context) error {
-			_, err := fx.Resume(ctx, "default", name, "", fleet.Request{})
+			_, err := fx.Client.Resume(ctx, "default", name, "", fleet.Request{})
 			return err
 		})
-		try("timeline", func(ctx context.Context) error { _, err := fx.Timeline(ctx, "default", name); return err })
+		try("timeline", func(ctx context.Context) error { _, err := fx.Client.Timeline(ctx, "default", name); return err })
 		return errs
 	}
 	for op, err := range send("missing", waitFor) {
@@ -281,11 +282,10 @@ func (fx *fixture) applyWithoutWorker() {
 	require.Eventually(fx.t, func() bool {
 		ctx, cancel := context.WithTimeout(fx.t.Context(), 2*time.Second)
 		defer cancel()
-		_, _, err = fx.Apply(ctx, fx.proxyWith(spec), fleet.Request{ID: "apply"})
+		_, _, err = fx.Client.Apply(ctx, fx.proxyWith(spec), fleet.Request{ID: "apply"})
 		_, missing := fx.temporal.DescribeWorkflow(fx.t.Context(), fx.id(), "")
-		return missing == nil
-	}, waitFor, tick)
-	require.ErrorIs(fx.t, err, fleet.ErrNoWorker)
+		return missing == nil && errors.Is(err, fleet.ErrNoWorker)
+	}, waitFor, tick, "the workflow starts, and the error says that no worker responded")
 	require.ErrorIs(fx.t, err, fleet.ErrUnavailable)
 }
 

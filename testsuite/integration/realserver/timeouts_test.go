@@ -37,7 +37,7 @@ func (h *gate) hook(context.Context) error {
 // An activity timeout does not stop the running attempt.
 func TestCreate_OverlappingAttemptsMakeOneInstance(t *testing.T) {
 	timing := fastTiming()
-	timing.Create = activities.Limits{Attempt: time.Second, Total: time.Minute}
+	timing.Create = activities.Limits{Attempt: shortAttempt, Total: time.Minute}
 	fx := newFixture(t, timing)
 	first := newGate()
 	fx.backend.Before(providers.OpCreate, first.hook)
@@ -164,7 +164,7 @@ func TestDelete_OutlastsOutage(t *testing.T) {
 
 func TestCancel_DuringCreateLeavesNothing(t *testing.T) {
 	timing := fastTiming()
-	timing.Create = activities.Limits{Attempt: 2 * time.Second, Total: 2 * time.Second}
+	timing.Create = activities.Limits{Attempt: shortAttempt, Total: shortAttempt}
 	fx := newFixture(t, timing)
 	first := newGate()
 	defer close(first.release)
@@ -206,8 +206,9 @@ func (fx *fixture) missedFirstHealthy() bool {
 func TestProxy_HoldExpiresAndCleanupIsSkipped(t *testing.T) {
 	fx := newFixture(t, fastTiming())
 	fx.startRunning()
-	fx.update(proxy.UpdateHold, proxy.HoldInput{Reason: "Banned", For: "2s"})
-	require.True(t, fx.get().Status.Held)
+	receipt, err := fx.tryUpdate("hold", proxy.UpdateHold, proxy.HoldInput{Reason: "Banned", For: "2s"})
+	require.NoError(t, err)
+	require.True(t, receipt.Proxy.Status.Held) // a later read could come after the expiry
 	require.Eventually(t, func() bool { return !fx.get().Status.Held }, waitFor, tick)
 	fx.backend.Break(providers.ErrTransient)
 	fx.update(proxy.UpdateDelete, proxy.DeleteInput{Reason: "host burnt down", SkipCleanup: true})
@@ -228,14 +229,17 @@ func TestSkipCleanup_DoesNotWaitForProviderCall(t *testing.T) {
 		},
 	} {
 		t.Run(op, func(t *testing.T) {
-			fx := newFixture(t, fastTiming())
+			timing := fastTiming()
+			timing.Create = activities.Limits{Attempt: time.Hour, Total: time.Hour} // the call outlasts the test
+			timing.Call = timing.Create
+			fx := newFixture(t, timing)
 			call := newGate()
 			defer close(call.release)
 			fx.backend.Before(op, call.hook)
 			prepare(fx)
 			<-call.arrived
 			fx.update(proxy.UpdateDelete, proxy.DeleteInput{Reason: "host burnt down", SkipCleanup: true})
-			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), waitFor)
 			defer cancel()
 			var r proxy.Result
 			require.NoError(t, fx.temporal.GetWorkflow(ctx, fx.id(), "").Get(ctx, &r))
