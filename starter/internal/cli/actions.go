@@ -23,9 +23,9 @@ func (a *app) replaceCommand() *cobra.Command {
 	var force bool
 	cmd := &cobra.Command{
 		Use: "replace NAME…", Short: "Replace the instances of proxies", Args: atLeast(1),
-		ValidArgsFunction: a.completeNames,
-		RunE: func(cmd *cobra.Command, names []string) error {
-			return a.runAction(cmd, names, why.Validate(), action{
+		ValidArgsFunction: a.completeTargets(severalNames(), kindProxy), Annotations: printsNames(),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.runAction(cmd, args, why.Validate(), action{
 				"replace", "is being replaced",
 				func(ctx context.Context, f Fleet, name, id string) (v1.Proxy, error) {
 					return f.Replace(ctx, a.namespace, name, why.Reason, fleet.Request{ID: id, Force: force})
@@ -42,9 +42,9 @@ func (a *app) retryCommand() *cobra.Command {
 	var why v1.Why
 	cmd := &cobra.Command{
 		Use: "retry NAME…", Short: "Retry a failed operation now, unblocking the proxy", Args: atLeast(1),
-		ValidArgsFunction: a.completeNames,
-		RunE: func(cmd *cobra.Command, names []string) error {
-			return a.runAction(cmd, names, why.Validate(), action{
+		ValidArgsFunction: a.completeTargets(severalNames(), kindProxy), Annotations: printsNames(),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.runAction(cmd, args, why.Validate(), action{
 				"retry", "is being retried",
 				func(ctx context.Context, f Fleet, name, id string) (v1.Proxy, error) {
 					return f.Retry(ctx, a.namespace, name, why.Reason, fleet.Request{ID: id})
@@ -60,9 +60,9 @@ func (a *app) holdCommand() *cobra.Command {
 	var h v1.Hold
 	cmd := &cobra.Command{
 		Use: "hold NAME…", Short: "Remove proxies from discovery but keep their instances", Args: atLeast(1),
-		ValidArgsFunction: a.completeNames,
-		Example:           "  egressfleet hold a --for 1h --reason billing",
-		RunE: func(cmd *cobra.Command, names []string) error {
+		ValidArgsFunction: a.completeTargets(severalNames(), kindProxy), Annotations: printsNames(),
+		Example: "  egressfleet hold a --for 1h --reason billing",
+		RunE: func(cmd *cobra.Command, args []string) error {
 			if h.For == "" && cmd.Flags().Changed("for") {
 				return usagef("%s: --for: %q is not a duration; omit it to hold until resumed", cmd.CommandPath(), "")
 			}
@@ -70,7 +70,7 @@ func (a *app) holdCommand() *cobra.Command {
 			if h.For != "" {
 				confirmation = "is held for " + string(h.For)
 			}
-			return a.runAction(cmd, names, h.Validate(), action{
+			return a.runAction(cmd, args, h.Validate(), action{
 				"hold", confirmation,
 				func(ctx context.Context, f Fleet, name, id string) (v1.Proxy, error) {
 					return f.Hold(ctx, a.namespace, name, h, fleet.Request{ID: id})
@@ -87,9 +87,9 @@ func (a *app) resumeCommand() *cobra.Command {
 	var why v1.Why
 	cmd := &cobra.Command{
 		Use: "resume NAME…", Short: "Return held proxies to discovery", Args: atLeast(1),
-		ValidArgsFunction: a.completeNames,
-		RunE: func(cmd *cobra.Command, names []string) error {
-			return a.runAction(cmd, names, why.Validate(), action{
+		ValidArgsFunction: a.completeTargets(severalNames(), kindProxy), Annotations: printsNames(),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.runAction(cmd, args, why.Validate(), action{
 				"resume", "is no longer held",
 				func(ctx context.Context, f Fleet, name, id string) (v1.Proxy, error) {
 					return f.Resume(ctx, a.namespace, name, why.Reason, fleet.Request{ID: id})
@@ -111,14 +111,18 @@ func forceFlag(cmd *cobra.Command, force *bool) {
 
 // runAction continues after an error, so that one bad name does not block the others.
 // validationErr becomes a usage error; its field names match the flags.
-func (a *app) runAction(cmd *cobra.Command, names []string, validationErr error, act action) error {
+func (a *app) runAction(cmd *cobra.Command, args []string, validationErr error, act action) error {
 	if validationErr != nil {
 		return usagef("%s: --%w", cmd.CommandPath(), validationErr)
 	}
 	return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
+		t, err := a.resolveChange(ctx, f, act.verb, args)
+		if err != nil {
+			return err
+		}
 		var accepted []v1.Proxy
 		var errs []error
-		for _, name := range names {
+		for _, name := range t.names(kindProxy) {
 			p, err := a.sendAction(ctx, f, name, act)
 			if err != nil {
 				errs = append(errs, a.proxyError(ctx, f, act.verb, name, err))

@@ -41,7 +41,7 @@ func (a *app) applyCommand() *cobra.Command {
 		Use: "apply -f FILE", Short: "Create or update proxies and pools from files", Long: applyHelp,
 		Example: "  egressfleet apply -f docs/samples/pool.yaml --wait\n  egressfleet apply -f proxies/ -R --dry-run\n" +
 			"  egressfleet apply -n crawl -f - < proxies.json",
-		Args: exactly(0),
+		Args: exactly(0), Annotations: printsNames(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(o.files) == 0 {
 				return usagef("%s: -f FILE is required", cmd.CommandPath())
@@ -124,7 +124,7 @@ func getCurrent(ctx context.Context, f Fleet, e manifest.Entry) (manifest.Entry,
 		return manifest.Entry{Pool: &p}, err
 	}
 	p, err := f.Get(ctx, m.Namespace, m.Name)
-	return manifest.Entry{Proxy: &p}, err
+	return manifest.Entry{Proxy: &p}, plainNotFound(err, m.Namespace, m.Name)
 }
 
 // applyOutcome describes the effect of an apply. It compares labels too, because runs before

@@ -36,6 +36,8 @@ type Deps struct {
 	After func(time.Duration) <-chan time.Time
 	// CalledAs is os.Args[0].
 	CalledAs string
+	// Interactive reports whether a person can see a question and answer it. Nil means no.
+	Interactive func() bool
 }
 
 // Fleet is the part of the fleet client that commands use.
@@ -90,22 +92,17 @@ func NewCommand(streams Streams, deps Deps) *cobra.Command {
 	root := &cobra.Command{
 		Use: "egressfleet", Short: "Manage a fleet of egress proxies",
 		Version: telemetry.Version(), SilenceUsage: true, SilenceErrors: true,
-		Args: func(cmd *cobra.Command, args []string) error {
-			if len(args) > 0 {
-				return usagef("unknown command %q; see %s --help", args[0], cmd.CommandPath())
-			}
-			return nil
-		},
+		Args:              onlySubcommands,
 		RunE:              func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-		PersistentPreRunE: func(*cobra.Command, []string) error { return checkOutput(a.output) },
+		PersistentPreRunE: func(cmd *cobra.Command, _ []string) error { return checkOutput(cmd, a.output) },
 	}
 	flags := root.PersistentFlags()
 	flags.StringVarP(&a.namespace, "namespace", "n", "default", "namespace of the proxies and pools")
-	flags.StringVarP(&a.output, "output", "o", outputTable, "output format: table, wide, json or yaml")
+	flags.StringVarP(&a.output, "output", "o", outputTable, "output format: table, wide, json, yaml or name")
 	flags.StringVar(&a.temporal.Address, "temporal-address", "", "host:port of Temporal (TEMPORAL_ADDRESS)")
 	flags.StringVar(&a.temporal.Namespace, "temporal-namespace", "", "Temporal namespace (TEMPORAL_NAMESPACE)")
 	root.Flags().Bool("version", false, "print the version") // cobra's own would also take -v
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usageError{err} })
+	root.SetFlagErrorFunc(flagError)
 	root.CompletionOptions.DisableDefaultCmd = true
 	root.SetIn(streams.In)
 	root.SetOut(a.Out)

@@ -605,7 +605,7 @@ func TestCommand_UsageErrors(t *testing.T) {
 		"unknown flag: --frob":                            {"get", "--frob"},
 		"egressfleet apply: -f FILE is required":          {"apply"},
 		"egressfleet apply: accepts 0 arg(s)":             {"apply", "-f", "-", "x"},
-		"egressfleet describe: accepts 1 arg(s)":          {"describe"},
+		"egressfleet describe: requires at least 1":       {"describe"},
 		"egressfleet delete: requires at least 1 arg(s)":  {"delete"},
 		`--timeout: "0s" must be positive`:                {"delete", "a", "--timeout", "0s"},
 		"-A cannot be combined with names":                {"get", "-A", "a"},
@@ -615,10 +615,10 @@ func TestCommand_UsageErrors(t *testing.T) {
 		"egressfleet retry: --reason: \"xxx":              {"retry", "a", "--reason", strings.Repeat("x", 1025)},
 		"egressfleet replace: requires at least 1 arg(s)": {"replace"},
 		"egressfleet resume: requires at least 1 arg(s)":  {"resume"},
-		"egressfleet timeline: accepts 1 arg(s)":          {"timeline", "a", "b"},
+		"egressfleet timeline: takes one name":            {"timeline", "a", "b"},
 		`egressfleet delete: --reason: "" is empty`:       {"delete", "a", "--skip-cleanup"},
 		`egressfleet delete: --reason: " " is empty`:      {"delete", "a", "--skip-cleanup", "--reason", " "},
-		"egressfleet dev: accepts 0 arg(s)":               {"dev", "now"},
+		"egressfleet dev: unknown subcommand":             {"dev", "now"},
 		"egressfleet dev clean: accepts 0 arg(s)":         {"dev", "clean", "all"},
 	} {
 		t.Run(want, func(t *testing.T) {

@@ -55,55 +55,67 @@ func (a *app) completionCommand() *cobra.Command {
 	return cmd
 }
 
-// completeNames offers the proxy names that are not already on the command line.
-func (a *app) completeNames(cmd *cobra.Command, args []string, _ string) ([]string, cobra.ShellCompDirective) {
-	var names []string
-	for _, p := range listQuietly(cmd.Context(), a, Fleet.List, a.namespace) {
-		if !slices.Contains(args, p.Metadata.Name) {
-			names = append(names, p.Metadata.Name+"\t"+string(p.Status.Phase)+" at "+p.Spec.Provider)
-		}
-	}
-	return names, cobra.ShellCompDirectiveNoFileComp
-}
-
-// completePools offers the Pool names that are not already on the command line.
-func (a *app) completePools(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-	prefix := ""
-	if name, ok := cutPoolPrefix(typed); ok {
-		prefix = strings.TrimSuffix(typed, name)
-	}
-	var names []string
-	for _, p := range listQuietly(cmd.Context(), a, Fleet.ListPools, a.namespace) {
-		if name := prefix + p.Metadata.Name; !slices.Contains(args, name) {
-			names = append(names, name+"\t"+string(p.Status.Phase)+", "+summary.PoolProgress(p))
-		}
-	}
-	return names, cobra.ShellCompDirectiveNoFileComp
-}
-
-// completeTargets offers Pools after the word "pool" or the prefix "pool/", and otherwise
-// proxies. It offers word as the first argument if there are Pools.
-func (a *app) completeTargets(word string) cobra.CompletionFunc {
+// completeTargets offers the names of the kind that the command line selects, for a command that
+// takes the given kinds. The word for a kind is offered only when it is needed or being typed.
+func (a *app) completeTargets(s syntax, kinds ...kind) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-		if _, prefixed := cutPoolPrefix(typed); prefixed || len(args) > 0 && isPoolWord(args[0]) {
-			return a.completePools(cmd, args, typed)
-		}
-		names, directive := a.completeNames(cmd, args, typed)
-		if len(args) == 0 && len(listQuietly(cmd.Context(), a, Fleet.ListPools, a.namespace)) > 0 {
-			names = append(names, word)
-		}
-		return names, directive
-	}
-}
-
-// completeOne stops offering names once the command line has one.
-func completeOne(complete cobra.CompletionFunc) cobra.CompletionFunc {
-	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
-		if len(args) > 1 || len(args) == 1 && !isPoolWord(args[0]) {
+		k, prefix, names := kindBeingTyped(s, args, typed)
+		if !slices.Contains(kinds, k) || len(names) > 0 && !s.several {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		return complete(cmd, args, typed)
+		offers := a.offerNames(cmd.Context(), k, prefix, names)
+		if len(args) > 0 || prefix != "" {
+			return offers, cobra.ShellCompDirectiveNoFileComp
+		}
+		for _, k := range kinds {
+			word := string(k)
+			if s.lists {
+				word = k.plural()
+			}
+			beingTyped := typed != "" && strings.HasPrefix(word, typed)
+			if beingTyped || k != s.bare && len(a.offerNames(cmd.Context(), k, "", nil)) > 0 {
+				offers = append(offers, word)
+			}
+		}
+		return offers, cobra.ShellCompDirectiveNoFileComp
 	}
+}
+
+// kindBeingTyped returns the kind of the word under the cursor, the "KIND/" that it needs, if any,
+// and the arguments that already name an object.
+func kindBeingTyped(s syntax, args []string, typed string) (k kind, prefix string, names []string) {
+	for _, arg := range append([]string{typed}, args...) { // KIND/NAME cannot be mixed with other forms
+		if k, name := cutKind(arg); k != "" {
+			return k, strings.TrimSuffix(arg, name), args
+		}
+	}
+	if len(args) > 0 && kindOf(args[0]) != "" {
+		return kindOf(args[0]), "", args[1:]
+	}
+	return s.bare, "", args
+}
+
+// offerNames returns the names of one kind with their state, except those in taken.
+func (a *app) offerNames(ctx context.Context, k kind, prefix string, taken []string) (offers []string) {
+	offer := func(m v1.Metadata, state string) {
+		if !slices.Contains(taken, prefix+m.Name) {
+			offers = append(offers, prefix+m.Name+"\t"+state)
+		}
+	}
+	if k == kindPool {
+		for _, p := range listQuietly(ctx, a, Fleet.ListPools, a.namespace) {
+			offer(p.Metadata, string(p.Status.Phase)+", "+summary.PoolProgress(p))
+		}
+		return offers
+	}
+	for _, p := range listQuietly(ctx, a, Fleet.List, a.namespace) {
+		offer(p.Metadata, string(p.Status.Phase)+" at "+p.Spec.Provider)
+	}
+	return offers
+}
+
+func (a *app) completePools(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+	return a.offerNames(cmd.Context(), kindPool, "", nil), cobra.ShellCompDirectiveNoFileComp
 }
 
 // completeField offers the distinct values of a field across all proxies.

@@ -23,7 +23,7 @@ func TestCompletion_OffersNames(t *testing.T) {
 		"replace -n crawl ":        "six\tRunning at local\n",
 		"retry --namespace crawl ": "six\tRunning at local\n",
 		"resume -n ":               "crawl\ndefault\n",
-		"get -o ":                  "table\nwide\njson\nyaml\n",
+		"get -o ":                  "table\nwide\njson\nyaml\nname\n",
 		"drain --provider ":        "gcp\nlocal\n",
 		"gc run --provider ":       "gcp\nlocal\n",
 		"completion ":              "bash\nzsh\nfish\n",

@@ -40,9 +40,10 @@ that they declare.`
 func (a *app) deleteCommand() *cobra.Command {
 	var o deleteOptions
 	cmd := &cobra.Command{
-		Use: "delete [pool] NAME…", Short: "Delete proxies or pools, and their instances", Long: deleteHelp,
-		ValidArgsFunction: a.completeTargets("pool"),
-		Args:              func(cmd *cobra.Command, args []string) error { return o.checkArgs(cmd, args) },
+		Use: "delete [KIND] NAME…", Short: "Delete proxies or pools, and their instances", Long: deleteHelp,
+		ValidArgsFunction: a.completeTargets(severalNames(), kindProxy, kindPool),
+		Annotations:       printsNames(), SuggestFor: []string{"rm", "remove"},
+		Args: func(cmd *cobra.Command, args []string) error { return o.checkArgs(cmd, args) },
 		Example: "  egressfleet delete a --wait\n  egressfleet delete pool shop --wait\n  egressfleet delete -f pool.yaml\n" +
 			"  egressfleet delete a --skip-cleanup --reason \"the zone is closed\"",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
@@ -58,7 +59,7 @@ func (a *app) deleteCommand() *cobra.Command {
 			}
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
 				if len(args) > 0 {
-					t, err := a.resolveDelete(ctx, f, args)
+					t, err := a.resolveChange(ctx, f, "delete", args)
 					if err != nil {
 						return err
 					}
@@ -133,6 +134,7 @@ func (a *app) delete(ctx context.Context, f Fleet, entries []manifest.Entry, o d
 func (a *app) requestDeletions(
 	ctx context.Context, f Fleet, entries []manifest.Entry, o deleteOptions,
 ) (deleting []manifest.Entry, _ error) {
+	defer func(namespace string) { a.namespace = namespace }(a.namespace)
 	var errs []error
 	for _, e := range entries {
 		a.namespace = e.Metadata().Namespace // for the hints in errors

@@ -19,8 +19,8 @@ import (
 
 func (a *app) describeCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "describe [pool] NAME", Short: "Show the spec, status, conditions and timeline of a proxy or pool",
-		Args: oneTarget, ValidArgsFunction: completeOne(a.completeTargets("pool")),
+		Use: "describe [KIND] NAME", Short: "Show the spec, status, conditions and timeline of a proxy or pool",
+		Args: atLeast(1), ValidArgsFunction: a.completeTargets(syntax{bare: kindProxy}, kindProxy, kindPool),
 		RunE: a.runOnTarget(a.describe, a.describePool),
 	}
 }

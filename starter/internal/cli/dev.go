@@ -27,7 +27,7 @@ or an instance cannot be found or deleted, it keeps the state and exits with 1.
 func (a *app) devCommand() *cobra.Command {
 	var providers, proxies, beside string
 	cmd := &cobra.Command{
-		Use: "dev", Short: "Run a fleet with sample proxies on this machine", Long: devHelp, Args: exactly(0),
+		Use: "dev", Short: "Run a fleet with sample proxies on this machine", Long: devHelp, Args: onlySubcommands,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			settings, err := dev.RunSettings(providers, proxies, strings.Fields(beside))
 			if err != nil {

@@ -39,6 +39,7 @@ const (
 // dryRun prints the changes that apply would make.
 func (a *app) dryRun(ctx context.Context, f Fleet, entries []manifest.Entry) error {
 	var errs []error
+	var compared []manifest.Entry
 	all := []dryRunResult{}
 	for i, e := range entries {
 		a.setProgress("comparing %s, %d of %d", e.Name(), i+1, len(entries))
@@ -47,12 +48,14 @@ func (a *app) dryRun(ctx context.Context, f Fleet, entries []manifest.Entry) err
 			errs = append(errs, fmt.Errorf("apply %s: %w", e.Name(), err))
 			continue
 		}
-		all = append(all, r)
+		all, compared = append(all, r), append(compared, e)
 		if a.isTableOutput() {
 			errs = append(errs, a.print(r.text(a.view())))
 		}
 	}
-	if !a.isTableOutput() {
+	if a.output == outputName {
+		errs = append(errs, a.printNames(compared))
+	} else if !a.isTableOutput() {
 		errs = append(errs, a.printResult(all, ""))
 	}
 	return errors.Join(errs...)

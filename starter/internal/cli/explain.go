@@ -18,8 +18,8 @@ const proseWidth = 100
 
 func (a *app) explainCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "explain [pool] NAME", Short: "Explain the state of a proxy or pool, and what happens next",
-		Args: oneTarget, ValidArgsFunction: completeOne(a.completeTargets("pool")),
+		Use: "explain [KIND] NAME", Short: "Explain the state of a proxy or pool, and what happens next",
+		Args: atLeast(1), ValidArgsFunction: a.completeTargets(syntax{bare: kindProxy}, kindProxy, kindPool),
 		RunE: a.runOnTarget(a.explain, a.explainPool),
 	}
 }

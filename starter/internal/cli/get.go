@@ -11,10 +11,12 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/labelselector"
+	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 )
 
-const getHelp = `List proxies, or with "pools" as the first argument, pools. The list of pools also reports
-members whose pool no longer exists.
+const getHelp = `List proxies or pools. KIND is proxy (the default) or pool, in singular or plural; every command
+that takes a name also takes KIND NAME and KIND/NAME. The list of pools also reports members whose
+pool no longer exists.
 
 -l takes the API's label selectors, such as "team=shop,tier in (gold,silver),!old". For pools it
 matches metadata.labels, not the template's. With --watch, what stops matching is shown as Gone.`
@@ -29,8 +31,9 @@ type getOptions struct {
 func (a *app) getCommand() *cobra.Command {
 	var o getOptions
 	cmd := &cobra.Command{
-		Use: "get [pools] [NAME…]", Short: "List proxies or pools", Long: getHelp, Args: cobra.ArbitraryArgs,
-		ValidArgsFunction: a.completeTargets("pools"),
+		Use: "get [KIND] [NAME…]", Short: "List proxies or pools", Long: getHelp, Args: cobra.ArbitraryArgs,
+		ValidArgsFunction: a.completeTargets(listOrNames(), kindProxy, kindPool),
+		Annotations:       printsNames(), SuggestFor: []string{"list", "ls"},
 		Example: "  egressfleet get\n  egressfleet get -A -o wide --watch\n  egressfleet get a b -o yaml\n" +
 			"  egressfleet get pools\n  egressfleet get --pool shop\n  egressfleet get -l team=shop",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -54,7 +57,8 @@ func (a *app) getCommand() *cobra.Command {
 }
 
 func (o *getOptions) check(cmd *cobra.Command, args []string) (err error) {
-	named := len(args) > 0 && !listsPools(args)
+	t, _ := parseTarget(listOrNames(), args, false) // get reports the error
+	named := t.all == ""
 	if o.selector, err = labelselector.Parse(strings.Join(o.selectors, ",")); err != nil {
 		return usagef("%s: -l: %w", cmd.CommandPath(), err)
 	}
@@ -63,7 +67,7 @@ func (o *getOptions) check(cmd *cobra.Command, args []string) (err error) {
 		return usagef("%s: -l cannot be combined with names", cmd.CommandPath())
 	case named && o.allNamespaces:
 		return usagef("%s: -A cannot be combined with names", cmd.CommandPath())
-	case o.pool != "" && len(args) > 0:
+	case o.pool != "" && t.all != kindProxy:
 		return usagef("%s: --pool cannot be combined with names", cmd.CommandPath())
 	case cmd.Flags().Changed("pool") && !v1.IsName(o.pool):
 		return usagef("%s: --pool: %q is not a DNS label", cmd.CommandPath(), o.pool)
@@ -73,39 +77,47 @@ func (o *getOptions) check(cmd *cobra.Command, args []string) (err error) {
 }
 
 func (a *app) get(ctx context.Context, f Fleet, args []string, o getOptions) error {
-	if o.selectors != nil && listsPools(args) { // even if a proxy is named "pools"
-		args = []string{"pools/"}
-	}
-	t, err := a.resolveGet(ctx, f, args)
+	t, err := a.resolveGet(ctx, f, args, o)
 	switch {
 	case err != nil:
 		return err
-	case t.pools && o.watch:
-		return a.watchPools(ctx, f, t.names, o)
-	case t.pools:
-		return a.getPools(ctx, f, t.names, o)
+	case o.watch && t.has(kindProxy) && t.has(kindPool):
+		return usagef("get: --watch shows either proxies or pools; use two commands")
+	case o.watch && t.has(kindPool):
+		return a.watchPools(ctx, f, t.names(kindPool), o)
 	case o.watch:
-		return a.watchProxies(ctx, f, t.names, o)
+		return a.watchProxies(ctx, f, t.names(kindProxy), o)
+	}
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	switch t.all {
+	case kindPool:
+		return a.getAllPools(ctx, f, o)
+	case kindProxy:
+		return a.getAllProxies(ctx, f, o)
 	default:
-		return a.getProxies(ctx, f, t.names, o)
+		return a.getNamed(ctx, f, t)
 	}
 }
 
-func (a *app) getProxies(ctx context.Context, f Fleet, names []string, o getOptions) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	if len(names) == 0 {
-		proxies, err := o.listProxies(ctx, f, a.namespace)
-		if err != nil {
-			return err
-		}
-		return a.printProxies(proxies)
+func (a *app) resolveGet(ctx context.Context, f Fleet, args []string, o getOptions) (target, error) {
+	if onlyLists := o.allNamespaces || o.selectors != nil || o.pool != ""; onlyLists {
+		return parseTarget(listOrNames(), args, false)
 	}
-	found, err := a.getNamed(ctx, f, names)
-	if len(found) > 0 {
-		err = errors.Join(a.printProxies(found), err)
+	t, shadowed, err := a.resolve(ctx, f, listOrNames(), args)
+	if shadowed && len(args) == 1 && a.isTableOutput() {
+		plural := kindOf(args[0]).plural()
+		a.warn("a proxy is named %q; %s lists the %s", args[0], suggest(a.namespace, "get "+plural+"/"), plural)
 	}
-	return err
+	return t, err
+}
+
+func (a *app) getAllProxies(ctx context.Context, f Fleet, o getOptions) error {
+	proxies, err := o.listProxies(ctx, f, a.namespace)
+	if err != nil {
+		return err
+	}
+	return a.printProxies(proxies)
 }
 
 func (o getOptions) listProxies(ctx context.Context, f Fleet, namespace string) ([]v1.Proxy, error) {
@@ -125,38 +137,22 @@ func listMembers(ctx context.Context, f Fleet, namespace, pool string) ([]v1.Pro
 	return slices.DeleteFunc(proxies, func(p v1.Proxy) bool { return pool != "" && p.Metadata.Pool != pool }), err
 }
 
-// getNamed returns the named proxies it can read, and the errors for the rest.
-func (a *app) getNamed(ctx context.Context, f Fleet, names []string) (found []v1.Proxy, _ error) {
+// getNamed prints the objects that it can read, and returns the errors for the rest.
+func (a *app) getNamed(ctx context.Context, f Fleet, t target) error {
+	var found []manifest.Entry
 	var errs []error
-	for _, name := range names {
-		p, err := f.Get(ctx, a.namespace, name)
-		if err != nil {
-			errs = append(errs, a.proxyError(ctx, f, "get", name, err))
-			continue
+	for _, e := range t.entries(a.namespace) {
+		switch current, err := getCurrent(ctx, f, e); {
+		case err == nil:
+			found = append(found, current)
+		case e.Pool != nil:
+			errs = append(errs, a.poolError(ctx, f, "get", e.Metadata().Name, err))
+		default:
+			errs = append(errs, a.proxyError(ctx, f, "get", e.Metadata().Name, err))
 		}
-		found = append(found, p)
-	}
-	return found, errors.Join(errs...)
-}
-
-func (a *app) getPools(ctx context.Context, f Fleet, names []string, o getOptions) error {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	if len(names) == 0 {
-		return a.getAllPools(ctx, f, o)
-	}
-	var found []v1.Pool
-	var errs []error
-	for _, name := range names {
-		p, err := f.GetPool(ctx, a.namespace, name)
-		if err != nil {
-			errs = append(errs, a.poolError(ctx, f, "get", name, err))
-			continue
-		}
-		found = append(found, p)
 	}
 	if len(found) > 0 {
-		errs = append(errs, a.printPools(found))
+		errs = append(errs, a.printEntries(found))
 	}
 	return errors.Join(errs...)
 }

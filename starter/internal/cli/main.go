@@ -23,7 +23,10 @@ func Main() int {
 		In: os.Stdin, Out: os.Stdout, Err: os.Stderr,
 		OutScreen: func() terminal.Screen { return terminal.Of(os.Stdout, os.Getenv) },
 		ErrScreen: func() terminal.Screen { return terminal.Of(os.Stderr, os.Getenv) },
-	}, Deps{Connect: connect, Now: time.Now, Every: newTicker, After: time.After, CalledAs: os.Args[0]})
+	}, Deps{
+		Connect: connect, Now: time.Now, Every: newTicker, After: time.After, CalledAs: os.Args[0],
+		Interactive: func() bool { return terminal.Is(os.Stdin) && terminal.Is(os.Stderr) },
+	})
 	return ExitCode(os.Stderr, cmd.ExecuteContext(ctx))
 }
 

@@ -2,12 +2,15 @@ package cli
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/spf13/cobra"
 	yamlv3 "go.yaml.in/yaml/v3"
 	"sigs.k8s.io/yaml"
 
@@ -22,15 +25,26 @@ const (
 	outputWide  = "wide" // a table with extra columns
 	outputJSON  = "json"
 	outputYAML  = "yaml"
+	outputName  = "name" // KIND/NAME, one per line
 )
 
-func outputFormats() []string { return []string{outputTable, outputWide, outputJSON, outputYAML} }
+func outputFormats() []string {
+	return []string{outputTable, outputWide, outputJSON, outputYAML, outputName}
+}
 
-func checkOutput(format string) error {
-	if !slices.Contains(outputFormats(), format) {
-		return usagef("--output: %q is not supported; use table, wide, json or yaml", format)
+// printsNames returns the annotations of a command that supports -o name.
+func printsNames() map[string]string { return map[string]string{outputName: "supported"} }
+
+func checkOutput(cmd *cobra.Command, format string) error {
+	switch {
+	case !slices.Contains(outputFormats(), format):
+		return usagef("--output: %q is not supported; use table, wide, json, yaml or name", format)
+	case format == outputName && cmd.Annotations[outputName] == "":
+		return usagef("%s: --output: %q is not supported by this command; use table, wide, json or yaml",
+			cmd.CommandPath(), format)
+	default:
+		return nil
 	}
-	return nil
 }
 
 func (a *app) isTableOutput() bool { return a.output == outputTable || a.output == outputWide }
@@ -69,9 +83,49 @@ func (a *app) printPools(pools []v1.Pool) error {
 	return a.printDocuments(entries)
 }
 
+// printEntries prints a table for each kind that occurs, or the documents.
+func (a *app) printEntries(entries []manifest.Entry) error {
+	if !a.isTableOutput() {
+		return a.printDocuments(entries)
+	}
+	var tables []string
+	proxies, pools := manifest.Split(entries)
+	if len(proxies) > 0 {
+		tables = append(tables, proxyTable(a.view(), proxies))
+	}
+	if len(pools) > 0 {
+		tables = append(tables, poolTable(a.view(), pools))
+	}
+	return a.print(strings.Join(tables, "\n"))
+}
+
+// printNames prints KIND/NAME for each entry. That form has no namespace, so it warns if another
+// command with the same -n would take a name for a different object.
+func (a *app) printNames(entries []manifest.Entry) error {
+	var b strings.Builder
+	elsewhere := ""
+	for _, e := range entries {
+		o := object{kindProxy, e.Metadata().Name}
+		if e.Pool != nil {
+			o.kind = kindPool
+		}
+		b.WriteString(o.String() + "\n")
+		if namespace := e.Metadata().Namespace; namespace != cmp.Or(a.namespace, "default") {
+			elsewhere = namespace
+		}
+	}
+	if elsewhere != "" {
+		a.warn("-o name omits namespaces, such as %q; use -n with these names, one namespace at a time", elsewhere)
+	}
+	return a.print(b.String())
+}
+
 // printDocuments prints proxies and Pools with user data redacted. JSON is one object or
 // {"items": […]}, as in the API; YAML is a stream. apply accepts both.
 func (a *app) printDocuments(entries []manifest.Entry) error {
+	if a.output == outputName {
+		return a.printNames(entries)
+	}
 	documents := make([]any, len(entries))
 	for i, e := range entries {
 		if e.Pool != nil {

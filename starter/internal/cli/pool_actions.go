@@ -32,8 +32,9 @@ func (a *app) scaleCommand() *cobra.Command {
 	var o waitOptions
 	cmd := &cobra.Command{
 		Use: "scale POOL --replicas N", Short: "Set the number of members of a pool", Long: scaleHelp,
-		Args: oneTarget, ValidArgsFunction: completeOne(a.completePools),
-		Example: "  egressfleet scale shop --replicas 20 --wait",
+		Args: atLeast(1), ValidArgsFunction: a.completeTargets(syntax{bare: kindPool}, kindPool),
+		Annotations: printsNames(),
+		Example:     "  egressfleet scale shop --replicas 20 --wait",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			var scale v1.Scale
 			if cmd.Flags().Changed("replicas") {
@@ -57,8 +58,9 @@ func (a *app) rotateCommand() *cobra.Command {
 	var o waitOptions
 	cmd := &cobra.Command{
 		Use: "rotate POOL", Short: "Replace every member of a pool", Long: rotateHelp,
-		Args: oneTarget, ValidArgsFunction: completeOne(a.completePools),
-		Example: "  egressfleet rotate shop --wait",
+		Args: atLeast(1), ValidArgsFunction: a.completeTargets(syntax{bare: kindPool}, kindPool),
+		Annotations: printsNames(),
+		Example:     "  egressfleet rotate shop --wait",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.runPoolAction(cmd, args, o, poolAction{
 				"is being rotated", why.Validate(),
@@ -77,9 +79,14 @@ func (a *app) runPoolAction(cmd *cobra.Command, args []string, o waitOptions, ac
 	if act.invalid != nil {
 		return usagef("%s: --%w", cmd.CommandPath(), act.invalid)
 	}
-	name, _ := parseOneTarget(args)
-	if err := errors.Join(o.check(cmd), checkPoolNames(name)); err != nil {
+	pool, err := parseOne(cmd, kindPool, args)
+	if err := errors.Join(o.check(cmd), err); err != nil {
 		return err
+	}
+	name := pool.name
+	if pool.kind != kindPool {
+		return usagef("%s: takes a pool, not a proxy; %s lists the pools",
+			cmd.CommandPath(), suggest(a.namespace, "get pools"))
 	}
 	return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
 		callCtx, cancel := context.WithTimeout(ctx, callTimeout)

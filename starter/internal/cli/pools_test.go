@@ -99,7 +99,7 @@ func TestAdopt_NamesPoolsToApply(t *testing.T) {
 func TestPoolOutput_IsRedactedAndCanBeApplied(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{"get pools", "describe pool shop", "rotate shop", "delete pool shop"} {
-		for _, format := range outputFormats() {
+		for _, format := range []string{outputTable, outputWide, outputJSON, outputYAML} {
 			out, errOut, code := runLine(t, fleetWithPool(), line+" -o "+format)
 			require.Zero(t, code, errOut)
 			require.Contains(t, out, "shop")
@@ -328,7 +328,7 @@ func TestPoolCommands_UsageErrors(t *testing.T) {
 	for line, want := range map[string]string{
 		"scale shop":                  `--replicas is required`,
 		"scale shop --replicas -1":    `--replicas: "-1" is out of range`,
-		"rotate a b":                  "accepts 1 arg(s)",
+		"rotate a b":                  "takes one name, not 2",
 		"rotate Shop":                 "is not a pool name",
 		"rotate shop --timeout 0s":    "must be positive",
 		"get a --pool shop":           "--pool cannot be combined with names",

@@ -38,7 +38,7 @@ type sweep struct {
 
 func (a *app) sweepCommand(s sweep) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: s.use, Short: s.short, Args: exactly(0),
+		Use: s.use, Short: s.short, Args: onlySubcommands,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	if s.plan != nil {

@@ -22,7 +22,9 @@ func TestTargets_KeepTheMeaningOfProxyNames(t *testing.T) {
 	}{
 		{"", "get pools", "2/2", "", 0},
 		{"", "get pool shop", "2/2", "", 0},
-		{"", "get pool", `"egressfleet get pools" lists the pools`, "", exitNotFound},
+		{"", "get pool", "2/2", "", 0},
+		{"pool", "get pool", "pool  local", "", 0},
+		{"", "describe pool", `"egressfleet get pools" lists the pools`, "", exitNotFound},
 		{"pools", "get pools", "pools  local", "", 0},
 		{"pools", "get pools", `"egressfleet get pools/" lists the pools`, "", 0},
 		{"pools", "get pools/", "2/2", "", 0},
@@ -100,6 +102,9 @@ func TestCompletion_OffersPools(t *testing.T) {
 		"get ": members + "pools\n", "describe ": members + "pool\n", "hold ": members,
 		"get pools ": shop, "explain pool ": shop, "scale ": shop, "get --pool ": shop, "delete pool/s": "pool/" + shop,
 		"rotate shop ": "", "delete pool shop ": "", "timeline pool shop ": "",
+		"get proxies ": members, "describe proxy ": members, "describe proxy shop-1 ": "", "hold pool ": "",
+		"hold proxy shop-1 ": "shop-2\tRunning at rack\n", "delete proxy/shop-1 ": "proxy/shop-2\tRunning at rack\n",
+		"get pro": members + "proxies\npools\n", "scale pool ": shop, "scale proxy ": "", "describe pool/shop ": "",
 	} {
 		out, _, _ := run(t.Context(), fleetWithPool(), "", append([]string{"__complete"}, strings.Split(line, " ")...)...)
 		require.Equal(t, want+":4\n", out, line)

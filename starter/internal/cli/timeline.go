@@ -11,8 +11,8 @@ import (
 
 func (a *app) timelineCommand() *cobra.Command {
 	return &cobra.Command{
-		Use: "timeline [pool] NAME", Short: "List the events of a proxy or pool, oldest first",
-		Args: oneTarget, ValidArgsFunction: completeOne(a.completeTargets("pool")),
+		Use: "timeline [KIND] NAME", Short: "List the events of a proxy or pool, oldest first",
+		Args: atLeast(1), ValidArgsFunction: a.completeTargets(syntax{bare: kindProxy}, kindProxy, kindPool),
 		RunE: a.runOnTarget(a.timeline, a.timelinePool),
 	}
 }

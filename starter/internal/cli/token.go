@@ -36,7 +36,7 @@ or a line of codec.tokensFile. Surrounding white space is ignored.`
 
 func (a *app) tokenCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "token", Short: "Create and hash tokens for the API and the gateway", Args: exactly(0),
+		Use: "token", Short: "Manage the tokens of the API and the gateway", Args: onlySubcommands,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(a.tokenCreateCommand(), a.tokenHashCommand())
