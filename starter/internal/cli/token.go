@@ -27,8 +27,8 @@ const (
 )
 
 const tokenCreateHelp = `Generate a token, add its hash to a tokens file, and print the token. It is stored nowhere
-else, so save it now. Workers that read the file accept it within two seconds. To revoke
-it, remove its entry.`
+else, so save it now. Workers that read the file accept it within two seconds. "token delete"
+revokes it.`
 
 //nolint:gosec // help text, not a credential
 const tokenHashHelp = `Print the SHA-256 of the token on the standard input, for the sha256 key of a tokens file
@@ -39,7 +39,7 @@ func (a *app) tokenCommand() *cobra.Command {
 		Use: "token", Short: "Manage the tokens of the API and the gateway", Args: onlySubcommands,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(a.tokenCreateCommand(), a.tokenHashCommand())
+	cmd.AddCommand(a.tokenCreateCommand(), a.tokenListCommand(), a.tokenDeleteCommand(), a.tokenHashCommand())
 	return cmd
 }
 

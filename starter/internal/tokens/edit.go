@@ -33,6 +33,8 @@ type file struct {
 	unknown bool       // the text is not one mapping with the key tokens
 }
 
+var errUnknownLayout = errors.New("cannot edit this layout; write one YAML document with the key tokens")
+
 func parse(text []byte) *file {
 	f := &file{text: text}
 	for decoder := yaml.NewDecoder(bytes.NewReader(text)); ; {
@@ -65,7 +67,7 @@ func (f *file) empty() bool {
 // the document again keeps the comments but not the blank lines and indentation.
 func (f *file) add(e Entry, hash string) ([]byte, error) {
 	if f.unknown {
-		return nil, errors.New("cannot edit this layout; write one YAML document with the key tokens")
+		return nil, errUnknownLayout
 	}
 	added := item{e.Name, hash, e.Scopes, e.Namespaces, e.Labels, nil, e.RequestsPerSecond}
 	if e.SharedSecrets != nil {
@@ -124,16 +126,20 @@ func (f *file) appendNode(entry *yaml.Node) ([]byte, error) {
 		*f.list = yaml.Node{Kind: yaml.SequenceNode, Content: []*yaml.Node{&only}}
 	}
 	f.list.Content = append(f.list.Content, entry)
-	if !json.Valid(f.text) {
-		return encode(f.doc)
+	if json.Valid(f.text) {
+		quoteStrings(entry)
 	}
-	quoteStrings(entry)
-	flow, err := encode(f.doc)
-	if err != nil {
-		return nil, err
+	return f.encodeAgain()
+}
+
+// encodeAgain returns the text of the edited document. A JSON file stays JSON.
+func (f *file) encodeAgain() ([]byte, error) {
+	text, err := encode(f.doc)
+	if err != nil || !json.Valid(f.text) {
+		return text, err
 	}
 	var out bytes.Buffer
-	err = json.Indent(&out, flow, "", "  ")
+	err = json.Indent(&out, text, "", "  ")
 	return out.Bytes(), err
 }
 

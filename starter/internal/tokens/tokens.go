@@ -1,4 +1,4 @@
-// Package tokens creates API tokens and adds their hashes to a tokens file.
+// Package tokens creates API tokens, and lists and edits the entries of a tokens file.
 package tokens
 
 import (
@@ -23,13 +23,13 @@ const (
 
 // Entry describes a token. The zero value of a restriction allows everything.
 type Entry struct {
-	Name       string
-	Scopes     []access.Scope
-	Namespaces []string
-	Labels     string // label selector
+	Name       string         `json:"name"`
+	Scopes     []access.Scope `json:"scopes"`
+	Namespaces []string       `json:"namespaces,omitempty"`
+	Labels     string         `json:"labels,omitempty"` // label selector
 	// SharedSecrets lists NAME/KEY pairs. Nil allows all, and an empty list none.
-	SharedSecrets     []string
-	RequestsPerSecond float64 // 0 for the default
+	SharedSecrets     []string `json:"sharedSecrets,omitzero"`
+	RequestsPerSecond float64  `json:"requestsPerSecond,omitempty"` // 0 for the default
 }
 
 // Hash returns the value of a token's sha256 key.
@@ -87,7 +87,7 @@ func checkExisting(path string, file *file, name string) error {
 		return err
 	}
 	if existing.Named(name) != nil {
-		return fmt.Errorf("%s already has a token named %q; choose another name, or remove that entry first", path, name)
+		return fmt.Errorf("%s already has a token named %q; choose another name, or delete that token first", path, name)
 	}
 	return nil
 }
