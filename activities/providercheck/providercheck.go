@@ -4,9 +4,12 @@ package providercheck
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
@@ -17,6 +20,9 @@ import (
 
 // checkTimeout is shared by all providers.
 const checkTimeout = 30 * time.Second
+
+// reasonPanicked reports a bug in the provider. It says nothing about the backend.
+const reasonPanicked = "Panicked"
 
 // Activities checks whether the providers' backends are usable.
 type Activities struct {
@@ -44,7 +50,8 @@ type Result struct {
 }
 
 // CheckProviders checks the named providers concurrently, or all if names is empty, and returns
-// the results in order. It never fails: a provider that hangs is reported as not ready.
+// the results in order. A provider that hangs or panics is reported as not ready. It fails only if
+// ctx is cancelled, as when the worker stops, because providers would report that as a timeout.
 func (a *Activities) CheckProviders(ctx context.Context, names []string) ([]Result, error) {
 	all := len(names) == 0
 	if all {
@@ -58,6 +65,9 @@ func (a *Activities) CheckProviders(ctx context.Context, names []string) ([]Resu
 		group.Go(func() { out[i] = a.check(ctx, name) })
 	}
 	group.Wait()
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return nil, fmt.Errorf("the check was interrupted: %w", ctx.Err())
+	}
 	a.Metrics.observe(out, all)
 	truncateResults(out)
 	return out, nil
@@ -73,22 +83,29 @@ func (a *Activities) check(ctx context.Context, name string) Result {
 	if a.TypeOf != nil {
 		res.Type = a.TypeOf(name)
 	}
-	if billed, ok := providers.As[providers.Billed](p); ok {
-		res.BillingIncrement = billed.BillingIncrement()
-	}
-	checker, ok := providers.As[providers.Checker](p)
-	if !ok {
-		release()
-		return res
-	}
 	start := time.Now()
 	ctx = providers.WithLogger(ctx, providers.Logger(ctx).With(slog.String("provider", name)))
+	var increment atomic.Int64 // still reported if Check then hangs or panics
+	checker, supported := providers.As[providers.Checker](p)
 	r := invoke.Guard(ctx, name, func(ctx context.Context) ([]providers.TargetStatus, error) {
 		defer release()
+		if billed, ok := providers.As[providers.Billed](p); ok {
+			increment.Store(int64(billed.BillingIncrement()))
+		}
+		if !supported {
+			return nil, nil
+		}
 		return checker.Check(ctx), nil
 	})
+	res.BillingIncrement = time.Duration(increment.Load())
+	if !supported && r.Err == nil {
+		return res
+	}
 	res.Supported, res.Targets, res.Took = true, r.Value, time.Since(start)
-	if r.Err != nil {
+	switch {
+	case errors.Is(r.Err, invoke.ErrPanicked):
+		res.Targets = notReady(name, reasonPanicked, r.Err.Error())
+	case r.Err != nil:
 		res.Targets = notReady(name, providers.ReasonTimeout, r.Err.Error())
 	}
 	res.Targets = slices.Clone(res.Targets) // the provider may retain the slice

@@ -86,7 +86,7 @@ func testSharedTimeout(t *testing.T) {
 		{"two", "a", providers.ReasonReachable, true},
 		{"slow", "x", providers.ReasonTimeout, false},
 		{"hung", "hung", providers.ReasonTimeout, false},
-		{"broken", "broken", providers.ReasonTimeout, false},
+		{"broken", "broken", "Panicked", false},
 		{"gone", "gone", providers.ReasonAPIError, false},
 	}, lines)
 	n, err := testutil.GatherAndCount(registry, "egressfleet_provider_target_up")

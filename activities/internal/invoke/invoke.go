@@ -3,6 +3,7 @@ package invoke
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"time"
@@ -15,6 +16,9 @@ import (
 
 // gracePeriod is how long a provider has to return after its context is done.
 const gracePeriod = 3 * time.Second
+
+// ErrPanicked tells a panic from a hang in the error of Guard.
+var ErrPanicked = errors.New("the provider panicked")
 
 // Lookup returns a configured provider and a function that releases it.
 type Lookup func(name string) (p providers.Provider, release func(), ok bool)
@@ -53,13 +57,18 @@ func Guard[T any](ctx context.Context, name string, fn func(context.Context) (T,
 	done := make(chan Result[T], 1)
 	go func() {
 		var r Result[T]
+		returned := false
 		defer func() {
-			if p := recover(); p != nil {
-				r.Err = providers.Wrap(providers.ErrTransient, "call", name, "", fmt.Errorf("the provider panicked: %v", p))
+			if p := recover(); !returned {
+				if p == nil {
+					p = "it called runtime.Goexit"
+				}
+				r.Err = providers.Wrap(providers.ErrTransient, "call", name, "", fmt.Errorf("%w: %v", ErrPanicked, p))
 			}
 			done <- r
 		}()
 		r.Value, r.Err = fn(ctx)
+		returned = true
 	}()
 	select {
 	case r := <-done:
