@@ -36,6 +36,8 @@ type Deps struct {
 	After func(time.Duration) <-chan time.Time
 	// CalledAs is os.Args[0].
 	CalledAs string
+	// CheckDisk returns an error if the fleet runs on this machine and its disk is full. It may be nil.
+	CheckDisk func(Temporal) error
 	// Interactive reports whether a person can see a question and answer it. Nil means no.
 	Interactive func() bool
 }
@@ -141,7 +143,7 @@ func (a *app) withFleet(ctx context.Context, fn func(context.Context, Fleet) err
 	}
 	defer done()
 	a.setProgress("waiting for a response")
-	return fn(ctx, fleet)
+	return a.mindingDisk(func() error { return fn(ctx, fleet) })
 }
 
 func (a *app) versionCommand() *cobra.Command {

@@ -24,7 +24,7 @@ func Main() int {
 		OutScreen: func() terminal.Screen { return terminal.Of(os.Stdout, os.Getenv) },
 		ErrScreen: func() terminal.Screen { return terminal.Of(os.Stderr, os.Getenv) },
 	}, Deps{
-		Connect: connect, Now: time.Now, Every: newTicker, After: time.After, CalledAs: os.Args[0],
+		Connect: connect, CheckDisk: checkDisk, Now: time.Now, Every: newTicker, After: time.After, CalledAs: os.Args[0],
 		Interactive: func() bool { return terminal.Is(os.Stdin) && terminal.Is(os.Stderr) },
 	})
 	return ExitCode(os.Stderr, cmd.ExecuteContext(ctx))

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/codec"
+	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 )
 
@@ -23,6 +24,10 @@ const readyLine = "egressfleet is ready"
 // Run starts the fleet and blocks until ctx is done or a child exits. Cancellation after startup
 // is not an error. Progress is written to out.
 func Run(ctx context.Context, s Settings, keys *codec.Ring, out io.Writer) error {
+	return withDiskSpace(s.dir, func() error { return runSamples(ctx, s, keys, out) })
+}
+
+func runSamples(ctx context.Context, s Settings, keys *codec.Ring, out io.Writer) error {
 	defer catchSIGPIPE()()
 	state, err := openStateDir(s.dir)
 	if err != nil {
@@ -41,6 +46,7 @@ func Run(ctx context.Context, s Settings, keys *codec.Ring, out io.Writer) error
 	runCtx, abort := context.WithCancelCause(ctx)
 	defer abort(nil)
 	r := &runner{out: out, settings: s, state: state, keys: keys, abort: abort}
+	defer r.watchDisk(ctx, disk.Check)()
 	stopRecording := r.recordChanges(s.providersPath(state), func() error { return s.record(state) })
 	err = r.up(runCtx)
 	if err == nil {

@@ -26,8 +26,9 @@ type DownOptions struct {
 // Down stops the fleet of the folder in the working directory, deletes its instances on every
 // backend that it has used, and then its database. Marks identify the instances, so Down works
 // without the database.
-func Down(ctx context.Context, opts DownOptions, out io.Writer) error {
+func Down(ctx context.Context, opts DownOptions, out io.Writer) (err error) {
 	defer catchSIGPIPE()()
+	defer func() { err = explainFullDisk(folder.StateDir, err) }()
 	if len(opts.Forget) > 0 { // a typo must not stop the fleet
 		c, err := folderCleaner(&stateDir{dir: folder.StateDir}, opts, io.Discard)
 		if err == nil {

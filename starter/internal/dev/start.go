@@ -42,7 +42,8 @@ func (r *runner) startServer(ctx context.Context) (err error) {
 	if err := os.MkdirAll(r.state.path(logDir), dirMode); err != nil {
 		return err
 	}
-	if !r.state.has(databaseFile) { // the record would describe a lost database
+	isNew := !r.state.has(databaseFile)
+	if isNew { // the record would describe a lost database
 		if err := os.RemoveAll(r.state.path(appliedFile)); err != nil {
 			return err
 		}
@@ -50,18 +51,22 @@ func (r *runner) startServer(ctx context.Context) (err error) {
 	r.server, err = start(program{
 		name: "the Temporal dev server", path: r.settings.programs.temporal,
 		args: r.settings.serverArgs(r.state.path(databaseFile)), env: serverEnv(os.Environ()),
-		log: r.state.path(logDir, "temporal.log"),
+		log: r.state.path(logDir, serverLog),
 	}, r.abort)
 	if err != nil {
 		return err
 	}
-	return poll(ctx, func(ctx context.Context) error {
+	err = poll(ctx, func(ctx context.Context) error {
 		c, err := r.dialServer(ctx)
 		if err == nil {
 			c.Close()
 		}
 		return err
 	})
+	if isNew {
+		return r.discardUnfinishedDatabase(err)
+	}
+	return err
 }
 
 // serverArgs returns the dev server's arguments. Ports that are not set here are random. WAL

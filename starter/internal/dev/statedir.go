@@ -33,6 +33,7 @@ const (
 
 	// In logDir.
 	backendLog = "backend.log"
+	serverLog  = "temporal.log"
 	workerLog  = "worker.log"
 )
 

@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 )
@@ -31,6 +32,10 @@ type folderRunner struct {
 // Up runs the fleet folder in the working directory until ctx is done or a child exits, and then
 // reports the instances that remain. Cancellation after startup is not an error.
 func Up(ctx context.Context, out io.Writer) error {
+	return withDiskSpace(folder.StateDir, func() error { return runFolder(ctx, out) })
+}
+
+func runFolder(ctx context.Context, out io.Writer) error {
 	defer catchSIGPIPE()()
 	state, err := openFolderState()
 	if err != nil {
@@ -51,6 +56,7 @@ func Up(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	defer withdraw()
+	defer r.watchDisk(ctx, disk.Check)()
 	stopRecording := r.recordChanges(r.folder.ProvidersFile, func() error { return r.folder.record(state) })
 	if err = r.start(runCtx); err == nil {
 		<-runCtx.Done()
