@@ -17,6 +17,7 @@ import (
 // namePrefix starts a token's name in the output of -o name.
 const namePrefix = "token/"
 
+//nolint:gosec // help text, not a credential
 const tokenDeleteHelp = `Remove tokens from a tokens file. Workers that read the file refuse them within two seconds,
 without a restart. After the last token is deleted, they refuse every client.`
 
