@@ -2368,7 +2368,7 @@ components:
         reason:
           type: string
           description: |
-            `Reachable`, `Timeout`, `Unreachable`, `Unauthorized`, `Forbidden`, `APIError` or a
+            `Reachable`, `Timeout`, `Unreachable`, `Unauthorized`, `Forbidden`, `APIError`, `Panicked` or a
             provider-specific reason.
           example: Reachable
         message: { type: string }
