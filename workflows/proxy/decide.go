@@ -76,7 +76,7 @@ func (o observation) deleteIfDue() action {
 
 // decideActive decides for a proxy that is not being deleted.
 //
-// A replacement is not a state of its own. It is a Delete here, and a Create in a later round that
+// No single round carries out a replacement. It is a Delete here, and a Create in a later round that
 // finds no instance. The order is forced: all instances of a proxy have the same name, which is what
 // makes Create idempotent, so a Create that came first could only return the old instance.
 func decideActive(s State, o observation) plan {

@@ -8,12 +8,12 @@
 // (observe.go), records what it saw (observation.go), picks a plan with the pure function decide
 // (decide.go), makes at most one Create or Delete (actions.go), publishes the status (status.go,
 // publish.go) and waits (wait.go). Updates and signals never call the provider. They change the
-// state and end the wait, and the next round acts on the change. Start reading at Workflow.Run.
+// state, and end the wait if the change needs a round. Start reading at Workflow.Run.
 //
 // # One proxy, from apply to delete
 //
-//  1. The first apply starts the workflow with a spec. The proxy is Pending. The first round finds
-//     no instance and calls Create, and the proxy is Provisioning.
+//  1. The first apply starts the workflow with a spec. The proxy is Pending. The first round has
+//     no instance to read, so it calls Create, and the proxy is Provisioning.
 //  2. The wait is a watch: an activity that polls Get until the instance changes. Its result is the
 //     next round's observation. Once the instance has an address, the proxy is Running.
 //  3. The next wait probes the proxy (firstprobe.go). It enters discovery when a probe passes.
@@ -26,7 +26,8 @@
 //  6. A delete (delete.go) makes the proxy Deleting. It drains and deletes the instance in the same
 //     way, and the workflow closes when the instance is gone.
 //
-// A provider error never fails the workflow. Its class only selects the next wait (decideFailure).
+// A provider error never fails the workflow. Its class selects the phase and the next attempt
+// (decideFailure). "Contract §n" refers to docs/reference/provider-contract.md.
 //
 // # Invariants
 //
@@ -34,7 +35,8 @@
 //
 //   - An instance that may exist is never forgotten. A Create counts from the moment that it is sent
 //     (State.beginCreate, State.hasObsoleteCreate), and a NotFound only once it is confirmed
-//     (State.lossConfirmed).
+//     (State.lossConfirmed). Only a delete with skipCleanup, or on a host that is no longer
+//     configured, leaves an instance behind, and the Result names it.
 //   - A proxy has at most one instance. The old one is confirmed gone before Create is called
 //     (decideActive).
 //   - A working instance is not deleted while the user-data or login of its successor is
@@ -42,7 +44,7 @@
 //   - An address leaves discovery before its instance is deleted (entity.withdraw). A new one
 //     waits for a probe, if there is a target to probe (State.gateOnProbe).
 //   - Continue-as-new loses no signal (entity.flush), repeats no update (resource.Register) and
-//     shortens no backoff (entity.remaining).
+//     shortens no backoff (entity.inheritedWait).
 //   - Every history that a release recorded still replays (versions.go).
 //
 // # Terms
@@ -50,6 +52,7 @@
 // Released names and stored fields use some terms of their own:
 //
 //   - A hint is a signal that asks for a round. It may be wrong, so the round reads the instance.
+//   - A member is a proxy that a Pool owns (member.go).
 //   - A mark is what the provider stores on an instance: its owner, its UID and its spec.
 //   - MadeFrom is the hash of the spec that an instance was created from.
 //   - A make is one Create of a new instance. Timing.Remake is the backoff between them.

@@ -116,7 +116,7 @@ func (e *entity) startDrain(ctx workflow.Context) {
 }
 
 // finishDrain ends the drain of an instance that will not serve again. The delete deadline, the
-// disruption slot and the duration metrics count from here.
+// duration metrics and status.since count from here.
 func (e *entity) finishDrain(ctx workflow.Context) {
 	s, now := &e.state, workflow.Now(ctx)
 	detail := s.drainOutcome(now)

@@ -27,7 +27,7 @@ func (s *State) gateOnProbe(o observation) {
 	}
 }
 
-// startFirstProbe probes for at most one busy lease, after which the next round checks
+// startFirstProbe probes for at most Timing.Busy.Lease, after which the next round checks
 // that the instance still exists.
 func (e *entity) startFirstProbe(ctx workflow.Context) workflow.Future {
 	timeout := e.timing.Busy.Lease

@@ -33,7 +33,7 @@ type observation struct {
 	DeleteDue, CreateDue bool
 }
 
-// empty reports whether the provider was not called.
+// empty reports whether the provider was not called, or the call was abandoned.
 func (o observation) empty() bool {
 	return o.Instance == nil && !o.Gone && o.CreateFailed == nil && o.Failure == nil
 }

@@ -95,7 +95,7 @@ func (e *entity) onHint(h Hint) {
 // the change has been read, so that repeated hints do not cause retries.
 func (s State) awaitsNewSecret() bool {
 	blockedWithoutInstance := s.Status.Phase == v1.PhaseBlocked && !s.Status.Serving()
-	changeUnread := s.matchesSpec()
+	changeUnread := s.matchesSpec() // the failed Create matches the stored digests until they are read again
 	return !s.beforeV9 && blockedWithoutInstance && changeUnread
 }
 

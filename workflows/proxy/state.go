@@ -64,8 +64,8 @@ type State struct {
 	Removing bool `json:"removing,omitempty"`
 	// AskedAt is when the provider last accepted a Delete.
 	AskedAt time.Time `json:"askedAt,omitzero"`
-	// Lapsed is the last Attempt that the backend accepted and then failed, once its backoff has
-	// been scheduled.
+	// Lapsed equals Attempt once the workflow has backed off from a create that the backend accepted
+	// and failed later, so that it backs off only once; see decideCreateFailed.
 	Lapsed int `json:"lapsed,omitempty"`
 	// Lacking names the prerequisite of Create, such as an image, that Prepare must fetch.
 	Lacking string `json:"lacking,omitempty"`

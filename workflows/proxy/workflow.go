@@ -203,8 +203,8 @@ func (e *entity) shouldContinueAsNew(ctx workflow.Context) bool {
 
 // flush handles the remaining signals, waits for update handlers and publishes their changes. It
 // must be the last thing that blocks in a run. Temporal does not pass unread signals to the next
-// run, so a delete that arrived during a later wait would be lost. One that arrives after flush makes
-// the server refuse to close the run, and the workflow task is repeated with it.
+// run, so if the run blocked again, a delete that arrived meanwhile would be lost. One that arrives
+// during the final workflow task makes the server refuse to close the run, and the task is repeated.
 func (e *entity) flush(ctx workflow.Context) {
 	_ = workflow.Await(ctx, func() bool {
 		e.handleSignals()

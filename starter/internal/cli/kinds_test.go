@@ -109,6 +109,11 @@ func TestCommands_AcceptKinds(t *testing.T) {
 		{"a proxy", "delete proxy a", `"egressfleet delete proxy/a" leaves it out`, "proxy a", 0},
 		{"a proxy", "delete proxy typo", "nothing was changed", "", exitUsage},
 		{"a proxies", "replace proxies a typo", "nothing was changed", "", exitUsage},
+		{"shop pool", "delete pool shop", `"egressfleet delete pool/shop" leaves it out`, "pool shop", 0},
+		{"pool", "delete pool typo", "nothing was changed", "", exitUsage},
+		{"pool", "replace pool shop", "nothing was changed", "", exitUsage},
+		{"shop", "delete pol shop", `nothing was changed; did you mean the kind "pool"?`, "", exitUsage},
+		{"shop pol", "delete pol shop", "default/pol is being deleted", "pol shop", 0},
 	} {
 		t.Run(c.args+" with "+c.proxies, func(t *testing.T) {
 			t.Parallel()
@@ -121,17 +126,25 @@ func TestCommands_AcceptKinds(t *testing.T) {
 	}
 }
 
-func TestDelete_AsksAPersonAboutTheProxyNamedProxy(t *testing.T) {
+func TestDelete_AsksAPersonAboutAProxyNamedLikeAKind(t *testing.T) {
 	t.Parallel()
-	for answer, want := range map[string]string{"y\n": "proxy a", "n\n": "", "\n": "", "": ""} {
-		f := fleetWithPool("proxy", "a")
+	for _, c := range []struct{ word, answer, want string }{
+		{"proxy", "y\n", "proxy shop"},
+		{"proxy", "n\n", ""},
+		{"proxy", "\n", ""},
+		{"proxy", "", ""},
+		{"pool", "y\n", "pool shop"},
+		{"pool", "n\n", ""},
+	} {
+		answer, want := c.answer, c.want
+		f := fleetWithPool(c.word, "shop")
 		deps := fakeDeps(f)
 		deps.Interactive = func() bool { return true }
 		var out strings.Builder
 		cmd := NewCommand(Streams{In: strings.NewReader(answer), Out: &out, Err: &out}, deps)
-		cmd.SetArgs([]string{"delete", "proxy", "a"})
+		cmd.SetArgs([]string{"delete", c.word, "shop"})
 		require.Equal(t, want == "", cmd.ExecuteContext(t.Context()) != nil, answer)
-		require.Contains(t, out.String(), "Also delete that proxy?")
+		require.Contains(t, out.String(), `Delete the proxies "`+c.word+`" and "shop"?`)
 		require.Equal(t, want, changed(f), answer)
 	}
 }
@@ -181,12 +194,15 @@ func TestOutputName_PrintsArguments(t *testing.T) {
 	}
 }
 
-func TestOutputName_WarnsThatNamespacesAreLost(t *testing.T) {
+// Piped into delete, the name of a proxy in another namespace could select one in this namespace.
+func TestOutputName_PrintsNoNameFromAnotherNamespace(t *testing.T) {
 	t.Parallel()
-	out, errOut, _ := run(t.Context(), fleetOfThree(), "", "get", "-A", "-o", "name")
+	out, errOut, code := run(t.Context(), fleetOfThree(), "", "get", "-A", "-o", "name")
+	require.Empty(t, out)
+	require.Contains(t, errOut, `use -n crawl`)
+	require.Equal(t, exitUsage, code)
+	out, errOut, _ = run(t.Context(), fleetOfThree(), "", "get", "-n", "crawl", "-o", "name")
 	require.Contains(t, out, "proxy/six\n")
-	require.Contains(t, errOut, `omits namespaces, such as "crawl"`)
-	_, errOut, _ = run(t.Context(), fleetOfThree(), "", "get", "-n", "crawl", "-o", "name")
 	require.Empty(t, errOut)
 }
 

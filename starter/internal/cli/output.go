@@ -99,23 +99,21 @@ func (a *app) printEntries(entries []manifest.Entry) error {
 	return a.print(strings.Join(tables, "\n"))
 }
 
-// printNames prints KIND/NAME for each entry. That form has no namespace, so it warns if another
-// command with the same -n would take a name for a different object.
+// printNames prints KIND/NAME for each entry. That form has no namespace, so it prints nothing if an
+// entry is outside the one of -n: the next command in a pipe would act on another object of that name.
 func (a *app) printNames(entries []manifest.Entry) error {
 	var b strings.Builder
-	elsewhere := ""
 	for _, e := range entries {
-		o := object{kindProxy, e.Metadata().Name}
+		m := e.Metadata()
+		o := object{kindProxy, m.Name}
 		if e.Pool != nil {
 			o.kind = kindPool
 		}
-		b.WriteString(o.String() + "\n")
-		if namespace := e.Metadata().Namespace; namespace != cmp.Or(a.namespace, "default") {
-			elsewhere = namespace
+		if m.Namespace != cmp.Or(a.namespace, "default") {
+			return usagef("--output: a name cannot show that %s is in namespace %q, so none was printed; use -n %[2]s, "+
+				"one namespace at a time", o, m.Namespace)
 		}
-	}
-	if elsewhere != "" {
-		a.warn("-o name omits namespaces, such as %q; use -n with these names, one namespace at a time", elsewhere)
+		b.WriteString(o.String() + "\n")
 	}
 	return a.print(b.String())
 }

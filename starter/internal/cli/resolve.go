@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -61,26 +62,26 @@ func (a *app) resolveChange(ctx context.Context, f Fleet, verb string, args []st
 		name := t.names(kindPool)[0]
 		return t, usagef("%s: takes proxies, not pools; %s", verb, poolAlternative(a.namespace, verb, name))
 	case !shadowed:
-		return t, a.checkNotPasted(ctx, f, verb, args)
+		return t, cmp.Or(a.checkNotMistypedKind(ctx, f, verb, args), a.checkNotPasted(ctx, f, verb, args))
 	case slices.Contains(args[1:], args[0]) && kindOf(args[0]) == kindProxy: // both readings agree
 		return target{objects: t.objects[1:]}, nil
-	case kindOf(args[0]) == kindProxy:
-		return t, a.checkShadowingProxyIsMeant(ctx, f, verb, args)
-	case verb == "delete":
-		return t, a.checkNotPools(ctx, f, args)
 	default:
-		return t, nil
+		return t, a.checkShadowingProxyIsMeant(ctx, f, verb, args)
 	}
 }
 
-// checkShadowingProxyIsMeant guards "delete proxy x" while a proxy is named "proxy". That line
-// has always meant two proxies, but to a user of kubectl it means only x.
+// checkShadowingProxyIsMeant guards "delete proxy x" while a proxy is named "proxy", and likewise
+// for the other kinds. That line has always meant two proxies, but to a user of kubectl it means only x.
 //
-// If x does not exist, the line has never succeeded, so it is refused. Otherwise a script may rely
+// If x is no proxy, the line has never succeeded, so it is refused. Otherwise a script may rely
 // on it, and gets only a warning; a person is asked before an instance is destroyed.
 func (a *app) checkShadowingProxyIsMeant(ctx context.Context, f Fleet, verb string, args []string) error {
-	word, others := args[0], verb+" proxy/"+strings.Join(args[1:], " proxy/")
-	choices := fmt.Sprintf("run %s, or add proxy/%s to include it", suggest(a.namespace, others), word)
+	word, prefix := args[0], " proxy/"
+	if verb == "delete" { // the only verb that also takes Pools
+		prefix = " " + string(kindOf(word)) + "/"
+	}
+	others := suggest(a.namespace, verb+prefix+strings.Join(args[1:], prefix))
+	choices := fmt.Sprintf("run %s or %s", others, suggest(a.namespace, verb+" "+word))
 	for _, name := range args[1:] {
 		exists, err := proxyExists(ctx, f, a.namespace, name)
 		if err != nil {
@@ -90,19 +91,33 @@ func (a *app) checkShadowingProxyIsMeant(ctx context.Context, f Fleet, verb stri
 			return usagef("%s: %q is the name of a proxy and %q is not, so nothing was changed; %s", verb, word, name, choices)
 		}
 	}
-	destroys := verb == "delete" || verb == "replace"
+	question, destroys := map[string]string{"delete": "Delete", "replace": "Replace"}[verb]
 	if !destroys || a.Interactive == nil || !a.Interactive() {
-		a.warn("%q is the name of a proxy, so it is included; %s leaves it out", word, suggest(a.namespace, others))
+		a.warn("%q is the name of a proxy, so it is included; %s leaves it out", word, others)
 		return nil
 	}
 	confirmed := false
 	a.progress.clearAndRun(func() {
-		confirmed = a.confirm(ctx, fmt.Sprintf("A proxy is named %q. Also %s that proxy?", word, verb))
+		confirmed = a.confirm(ctx, fmt.Sprintf("A proxy is named %q. %s the proxies %[1]q and %[3]q?",
+			word, question, strings.Join(args[1:], ", ")))
 	})
 	if !confirmed {
 		return usagef("%s: nothing was changed; %s", verb, choices)
 	}
 	return nil
+}
+
+// checkNotMistypedKind rejects "delete pol x" unless a proxy is named "pol". It would otherwise
+// report that name as missing, and go on to delete a proxy x where the Pool x was meant.
+func (a *app) checkNotMistypedKind(ctx context.Context, f Fleet, verb string, args []string) error {
+	hint := kindHint(args[0])
+	if len(args) < 2 || hint == "" || strings.Contains(args[0], "/") || kindOf(args[0]) != "" {
+		return nil
+	}
+	if exists, err := proxyExists(ctx, f, a.namespace, args[0]); exists || err != nil {
+		return err
+	}
+	return usagef("%s: no proxy is named %q, so nothing was changed%s", verb, args[0], hint)
 }
 
 // checkNotPasted rejects KIND/NAME if it could also be NAMESPACE/NAME, which is how other commands
@@ -121,21 +136,6 @@ func (a *app) checkNotPasted(ctx context.Context, f Fleet, verb string, args []s
 		if isProxy {
 			return usagef("%s: %q is also a proxy in namespace %q, so nothing was changed; run %s or %s", verb, name, namespace,
 				suggest(a.namespace, verb+" "+string(k)+" "+name), suggest(namespace, verb+" "+name))
-		}
-	}
-	return nil
-}
-
-// checkNotPools rejects a proxy named "pool" that is followed by a name that only a Pool has.
-func (a *app) checkNotPools(ctx context.Context, f Fleet, args []string) error {
-	for _, name := range args[1:] {
-		isProxy, err := proxyExists(ctx, f, a.namespace, name)
-		if err != nil {
-			return err
-		}
-		if !isProxy && a.poolExists(ctx, f, name) {
-			return usagef("delete: %q is a proxy and %q is a pool, so nothing was deleted; run %s or %s", args[0], name,
-				suggest(a.namespace, "delete pool/"+name), suggest(a.namespace, "delete "+args[0]))
 		}
 	}
 	return nil

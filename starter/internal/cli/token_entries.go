@@ -131,7 +131,9 @@ func (a *app) tokenDeleteCommand() *cobra.Command {
 func (a *app) deleteTokens(path string, args []string) error {
 	var names []string
 	for _, arg := range args {
-		names = append(names, strings.TrimPrefix(arg, namePrefix))
+		if name := strings.TrimPrefix(arg, namePrefix); !slices.Contains(names, name) {
+			names = append(names, name)
+		}
 	}
 	left, err := tokens.Delete(path, names...)
 	if err != nil {

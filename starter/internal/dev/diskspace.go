@@ -22,7 +22,7 @@ const (
 
 // FullDiskAdvice follows a *disk.FullError about a fleet that is running.
 const FullDiskAdvice = "until you free some space, the fleet cannot save changes or repair proxies; " +
-	"it then continues without a restart. Do not delete its " + databaseFile + " files"
+	"it continues some seconds later, without a restart. Do not delete its " + databaseFile + " files"
 
 // withDiskSpace calls run unless the disk of dir is full. If run fails and the disk is full by
 // then, the error says so: a child that dies of it cannot log the reason.

@@ -63,7 +63,7 @@ func checkKnown(all []stored, names []string) error {
 		}
 		which, advice := "that name", `"egressfleet token list" shows the names`
 		if len(names) > 1 {
-			which = fmt.Sprintf("name %d of the %d given", i+1, len(names))
+			which = fmt.Sprintf("the name in position %d", i+1)
 		}
 		if near := document.Suggest(name, known); near != "" {
 			advice = fmt.Sprintf("did you mean %q?", near)

@@ -87,7 +87,7 @@ func TestDelete_LeavesTheFileAloneAfterAnError(t *testing.T) {
 		"- {name: old, sha256: HASH, scopes: &s [read]}\n- {name: c, sha256: " + tokens.Hash("c") + ", scopes: *s}\n"
 	for _, c := range []struct{ text, names, want string }{
 		{"tokens: [" + oldEntry + "]", "odl", `did you mean "old"?`},
-		{"tokens: [" + oldEntry + "]", "old hunter2", "name 2 of the 2 given"},
+		{"tokens: [" + oldEntry + "]", "old hunter2", "the name in position 2"},
 		{"tokens: [" + oldEntry + ", {name: b}]", "old", "sha256"},
 		{anchors, "old", "other entries would change"},
 	} {
