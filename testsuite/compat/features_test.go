@@ -1,6 +1,7 @@
 package compat
 
 import (
+	"cmp"
 	"fmt"
 	"go/types"
 	"iter"
@@ -11,6 +12,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 )
+
+// movedInternal maps internal packages of the last release to their present paths. A program can
+// reach their types only through public aliases and signatures, so it does not notice a move.
+var movedInternal = map[string]string{"internal/fleetview/watch": "internal/fleet/watch"}
 
 // breakingChanges returns the features of a released package that the current one lacks.
 // current maps import paths to packages.
@@ -158,7 +163,8 @@ func (l *featureList) formatNamed(name string, t *types.Named) string {
 			obj = target.Obj()
 		}
 	}
-	text := strings.TrimPrefix(obj.Pkg().Path(), module) + "." + obj.Name()
+	path := strings.TrimPrefix(obj.Pkg().Path(), module)
+	text := cmp.Or(movedInternal[path], path) + "." + obj.Name()
 	for arg := range t.TypeArgs().Types() {
 		text += "[" + l.format(name, arg) + "]"
 	}
