@@ -21,7 +21,7 @@ import (
 func withProfile(ctx context.Context, worker *program.Program, name string) (stop func() error, err error) {
 	dir := os.Getenv(runner.ProfileEnv)
 	if dir == "" {
-		return worker.Kill, nil
+		return func() error { return worker.Kill() }, nil // the worker has no process to bind yet
 	}
 	if dir, err = filepath.Abs(dir); err != nil {
 		return nil, err

@@ -12,7 +12,9 @@ import (
 // Program is a command that can be started again after it has exited. It runs in its own process
 // group and inherits only PATH from the environment.
 type Program struct {
-	*Process // the latest run; nil before Start
+	// Process is the latest run, and nil before Start. A method value such as p.Kill stays bound to
+	// the run at the time that it is taken.
+	*Process
 
 	Name    string
 	Argv    []string
