@@ -56,6 +56,9 @@ func (a *app) applyCommand() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if err := a.checkPrintable(entries); err != nil {
+				return err
+			}
 			return a.withFleet(cmd.Context(), func(ctx context.Context, f Fleet) error {
 				a.warnAboutProviders(ctx, f, entries)
 				a.warnAboutSlowRotation(entries)

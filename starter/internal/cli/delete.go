@@ -108,6 +108,9 @@ func (o deleteOptions) check(cmd *cobra.Command) error {
 
 // delete requests every deletion before waiting for any.
 func (a *app) delete(ctx context.Context, f Fleet, entries []manifest.Entry, o deleteOptions) error {
+	if err := a.checkPrintable(entries); err != nil {
+		return err
+	}
 	deleting, err := a.requestDeletions(ctx, f, entries, o)
 	errs := []error{err}
 	if !a.isTableOutput() && !o.skipCleanup {

@@ -30,7 +30,7 @@ func TestCommands_NameAFullDisk(t *testing.T) {
 		{"rotate shop", 1, "the fleet is unavailable, because " + full, exitUnavailable},
 		{"rotate shop", 2, "the fleet is unavailable, because " + full, exitUnavailable},
 		{"get", 1, "shop-1", exitOK},
-		{"get nobody", 1, "no such proxy", exitNotFound},
+		{"get missing", 1, "no such proxy", exitNotFound},
 	} {
 		deps, checks := fakeDeps(unableToWrite{fleetWithPool()}), 0
 		deps.CheckDisk = func(Temporal) error {

@@ -206,6 +206,17 @@ func TestOutputName_PrintsNoNameFromAnotherNamespace(t *testing.T) {
 	require.Empty(t, errOut)
 }
 
+func TestOutputName_ChangesNothingIfANameCannotBePrinted(t *testing.T) {
+	t.Parallel()
+	const file = "metadata: {namespace: crawl, name: six}\nspec: {provider: local, port: 3128}\n"
+	for _, verb := range []string{"apply", "delete"} {
+		f := fleetOfThree()
+		_, errOut, code := run(t.Context(), f, file, verb, "-f", "-", "-o", "name")
+		require.Equal(t, exitUsage, code, errOut)
+		require.Empty(t, f.calls, verb)
+	}
+}
+
 func TestOutputName_IsRefusedWhereThereAreNoNames(t *testing.T) {
 	t.Parallel()
 	for _, args := range []string{"describe a", "gc run", "drain --all --yes", "check resume", "get -w"} {

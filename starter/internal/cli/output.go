@@ -99,23 +99,32 @@ func (a *app) printEntries(entries []manifest.Entry) error {
 	return a.print(strings.Join(tables, "\n"))
 }
 
-// printNames prints KIND/NAME for each entry. That form has no namespace, so it prints nothing if an
-// entry is outside the one of -n: the next command in a pipe would act on another object of that name.
+// printNames prints KIND/NAME for each entry, or nothing if checkPrintable fails.
 func (a *app) printNames(entries []manifest.Entry) error {
+	if err := a.checkPrintable(entries); err != nil {
+		return err
+	}
 	var b strings.Builder
 	for _, e := range entries {
-		m := e.Metadata()
-		o := object{kindProxy, m.Name}
+		o := object{kindProxy, e.Metadata().Name}
 		if e.Pool != nil {
 			o.kind = kindPool
-		}
-		if m.Namespace != cmp.Or(a.namespace, "default") {
-			return usagef("--output: a name cannot show that %s is in namespace %q, so none was printed; use -n %[2]s, "+
-				"one namespace at a time", o, m.Namespace)
 		}
 		b.WriteString(o.String() + "\n")
 	}
 	return a.print(b.String())
+}
+
+// checkPrintable rejects -o name for an entry outside the namespace of -n. KIND/NAME has no
+// namespace, so the next command in a pipe would act on another object of that name.
+func (a *app) checkPrintable(entries []manifest.Entry) error {
+	for _, e := range entries {
+		if m := e.Metadata(); a.output == outputName && m.Namespace != cmp.Or(a.namespace, "default") {
+			return usagef("--output: name cannot show that %q is in namespace %q; use -n %[2]s, one namespace at a time",
+				m.Name, m.Namespace)
+		}
+	}
+	return nil
 }
 
 // printDocuments prints proxies and Pools with user data redacted. JSON is one object or

@@ -32,7 +32,7 @@ func TestToken_ListsAndDeletesWithoutShowingSecrets(t *testing.T) {
 		require.NotContains(t, out, secret)
 		require.NotContains(t, out, tokens.Hash(secret))
 	}
-	_, code = token("delete nobody")
+	_, code = token("delete missing")
 	require.Equal(t, exitFailure, code)
 	_, code = token("delete job -n shop")
 	require.Equal(t, exitUsage, code)
