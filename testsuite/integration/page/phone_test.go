@@ -62,7 +62,7 @@ func TestPage_FitsAPhoneWhenLoggedIn(t *testing.T) {
 		"fleet": "/", "filtered": "/?namespace=" + namespace + "&pool=" + longName("sho") + "&q=" + longName("q"),
 		"proxy": proxy, "replace": proxy + "/replace", "delete": proxy + "/delete",
 		"member":  "/proxies/" + namespace + "/" + f.proxies[0].Metadata.Name,
-		"trouble": "/proxies/" + namespace + "/exit-006", "missing": "/proxies/" + namespace + "/" + longName("missing"),
+		"trouble": "/proxies/" + namespace + "/exit-006", "absent": "/proxies/" + namespace + "/" + longName("absent"),
 		"pool": pool, "rotate": pool + "/rotate", "delete-pool": pool + "/delete", "create": "/pools/new",
 		"stalled": "/pools/default/search", "stranded": "/pools/" + namespace + "/prices",
 		"missing": "/pools/" + namespace + "/" + longName("lost"), "docs": "/docs",
