@@ -26,8 +26,9 @@ type Files struct {
 
 // Pair is a reloading certificate and key. It is safe for concurrent use.
 type Pair struct {
-	files Files
-	log   *slog.Logger
+	files  Files
+	accept AcceptFunc
+	log    *slog.Logger
 
 	mu       sync.Mutex
 	readAt   time.Time
@@ -37,9 +38,18 @@ type Pair struct {
 	loggedAt time.Time
 }
 
+// AcceptFunc has the last word on a matching pair that was just read: the pair becomes current if
+// and only if it returns nil. chainPEM is the text of the certificate file. Calls do not overlap.
+type AcceptFunc func(pair *tls.Certificate, chainPEM []byte) error
+
 // Open loads the files. Errors name them and contain no key material.
 func Open(files Files, log *slog.Logger) (*Pair, error) {
-	p := &Pair{files: files, log: log}
+	return OpenFunc(files, func(*tls.Certificate, []byte) error { return nil }, log)
+}
+
+// OpenFunc is like Open, but treats a pair that accept rejects as invalid, now and on each reload.
+func OpenFunc(files Files, accept AcceptFunc, log *slog.Logger) (*Pair, error) {
+	p := &Pair{files: files, accept: accept, log: log}
 	if err := p.read(); err != nil {
 		return nil, err
 	}
@@ -73,11 +83,11 @@ func (p *Pair) logError(err error) {
 
 func (p *Pair) read() error {
 	p.readAt = time.Now()
-	chain, err := limitfile.Read(p.files.Certificate, limitfile.MaxPEM)
+	chain, err := ReadPEM(p.files.Certificate)
 	if err != nil {
 		return fmt.Errorf("%s: %w", p.files.CertificateSetting, err)
 	}
-	key, err := limitfile.Read(p.files.Key, limitfile.MaxPEM)
+	key, err := ReadPEM(p.files.Key)
 	if err != nil {
 		return fmt.Errorf("%s: %w", p.files.KeySetting, err)
 	}
@@ -87,9 +97,19 @@ func (p *Pair) read() error {
 	}
 	pair, err := tls.X509KeyPair(chain, key)
 	if err != nil {
-		return fmt.Errorf("%s %s with %s %s: %w", p.files.CertificateSetting, p.files.Certificate,
-			p.files.KeySetting, p.files.Key, err)
+		return fmt.Errorf("%s %s with %s %s: %w; use a PEM certificate and its own PEM key, without a passphrase",
+			p.files.CertificateSetting, p.files.Certificate, p.files.KeySetting, p.files.Key, err)
+	}
+	if err := p.accept(&pair, chain); err != nil {
+		return fmt.Errorf("%s %s: %w", p.files.CertificateSetting, p.files.Certificate, err)
 	}
 	p.text, p.last = text, &pair
 	return nil
+}
+
+// ReadPEM reads a PEM file without the byte order marks that some editors write. encoding/pem
+// silently skips a block that follows one, and joining files leaves them between blocks too.
+func ReadPEM(path string) ([]byte, error) {
+	text, err := limitfile.Read(path, limitfile.MaxPEM)
+	return bytes.ReplaceAll(text, []byte("\ufeff"), nil), err
 }
