@@ -50,9 +50,15 @@ func (d *download) WriteHeader(code int) {
 	defer d.mu.Unlock()
 	d.started = true
 	h := x.responseHeader(d.header)
-	if !x.upload.complete.Load() {
+	if d.res.ProtoAtLeast(2, 0) && !x.isHTTP2() && len(d.res.Trailer) > 0 && x.r.Method != http.MethodHead {
+		h.Del("Content-Length") // in HTTP/1.1, only chunks can be followed by trailers
+		d.res.ContentLength = -1
+	}
+	switch {
+	case x.isHTTP2(): // has no reason phrase, and can drop a request body without closing the connection
+	case !x.upload.complete.Load():
 		h.Set("Connection", "close") // the rest of the request may never be read
-	} else if reasonPhrase(d.res) != http.StatusText(code) || http.StatusText(code) == "" {
+	case reasonPhrase(d.res) != http.StatusText(code) || http.StatusText(code) == "":
 		if d.raw = startRawResponse(x, d.res, h); d.raw != nil {
 			d.body = d.raw.body
 			return

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// Forwarder passes on absolute-form HTTP/1 requests and their responses, without their hop-by-hop
+// Forwarder passes on requests for an absolute URL and their responses, without their hop-by-hop
 // headers. It adds no header and logs nothing.
 type Forwarder struct {
 	// Transport is a *Transport or a wrapper around one. A wrapper that copies the request must
@@ -79,6 +79,9 @@ type exchange struct {
 	interrupted bool // by the idle timer or the request's context
 }
 
+// isHTTP2 reports whether the exchange is one stream of the client's connection, and not all of it.
+func (x *exchange) isHTTP2() bool { return x.r.ProtoAtLeast(2, 0) }
+
 // run returns an error only if the response has not started, or errUpgraded.
 func (x *exchange) run(ctx context.Context) (err error) {
 	_ = x.control.EnableFullDuplex()
@@ -112,7 +115,11 @@ func (x *exchange) watch(ctx context.Context) (stop func()) {
 	prevent := context.AfterFunc(ctx, func() {
 		defer close(interrupted)
 		x.upload.interrupt()
-		_ = x.control.SetWriteDeadline(longAgo)
+		deadline := longAgo
+		if x.isHTTP2() { // a past deadline resets the stream, even if no write is blocked
+			deadline = time.Now().Add(lingerTime)
+		}
+		_ = x.control.SetWriteDeadline(deadline)
 	})
 	return func() {
 		x.idle.stop()

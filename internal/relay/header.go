@@ -22,7 +22,9 @@ func restoreRequest(r *httputil.ProxyRequest) {
 			out[name] = values
 		}
 	}
-	out.Del("Te")
+	if !r.In.ProtoAtLeast(2, 0) { // in HTTP/2, it can only say "trailers", which gRPC requires
+		out.Del("Te")
+	}
 	if len(out["User-Agent"]) > 1 || out.Get("User-Agent") == "" {
 		force(out, "User-Agent")
 	}

@@ -2,7 +2,10 @@ package relay
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"crypto/tls"
+	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -12,19 +15,28 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"golang.org/x/net/http2"
 )
+
+// streamWindow is how much of an HTTP/2 response is buffered for a slow client. It also limits a
+// download to that much per round trip.
+const streamWindow = 1 << 20
 
 // TransportOptions configures a Transport.
 type TransportOptions struct {
 	// Dial connects to the proxy or, without one, to the site. The default is a plain net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// DialTLS connects to the site of an https:// request, and completes the handshake. It may offer HTTP/2,
+	// unless the Transport is used for upgrades.
+	DialTLS func(ctx context.Context) (*tls.Conn, error)
 	// Proxy returns the next proxy, with its login in URL.User. With a nil function or URL, the
 	// request is sent in origin form.
 	Proxy             func(*http.Request) (*url.URL, error)
 	DisableKeepAlives bool
 }
 
-// Transport sends http:// requests with the path and query of their RequestURI, byte for byte.
+// Transport sends requests with the path and query of their RequestURI, byte for byte.
 type Transport struct {
 	proxy func(*http.Request) (*url.URL, error)
 	// A pooled connection may be closing, as tinyproxy's always are. Requests that net/http could
@@ -49,7 +61,7 @@ func NewTransport(o TransportOptions) *Transport {
 			if err != nil {
 				return nil, err
 			}
-			return &serverConn{Conn: c, closed: make(chan struct{})}, nil
+			return newServerConn(c), nil
 		},
 		DisableKeepAlives:      o.DisableKeepAlives,
 		DisableCompression:     true,
@@ -60,9 +72,29 @@ func NewTransport(o TransportOptions) *Transport {
 		IdleConnTimeout:        30 * time.Second,
 		MaxResponseHeaderBytes: 256 << 10,
 	}
+	if o.DialTLS != nil {
+		useTLS(pooled, o.DialTLS)
+	}
 	fresh := pooled.Clone()
 	fresh.DisableKeepAlives = true
 	return &Transport{proxy: o.Proxy, pooled: pooled, fresh: fresh}
+}
+
+func useTLS(t *http.Transport, dial func(context.Context) (*tls.Conn, error)) {
+	t.ForceAttemptHTTP2 = true
+	// Without pings, a connection that has gone silent would be given one request after another.
+	t.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: streamWindow, SendPingTimeout: t.IdleConnTimeout}
+	t.DialTLSContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
+		c, err := dial(ctx)
+		switch {
+		case err != nil:
+			return nil, err
+		case c.ConnectionState().NegotiatedProtocol == http2.NextProtoTLS:
+			return c, nil // net/http uses HTTP/2 only on a bare *tls.Conn
+		default:
+			return newServerConn(c), nil
+		}
+	}
 }
 
 // CloseIdleConnections empties the connection pool.
@@ -74,12 +106,12 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	target := opaqueTarget(r, proxy)
-	var conn net.Conn
+	target, guard := opaqueTarget(r, proxy)
+	var got httptrace.GotConnInfo
 	trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
-		conn = info.Conn
-		if c, ok := conn.(*serverConn); ok {
-			c.guarded.Store(strings.HasPrefix(target, slashGuard))
+		got = info
+		if c, ok := got.Conn.(*serverConn); ok {
+			c.guard.Store(guard)
 			c.uploading.Store(hasBody(r))
 		}
 	}}
@@ -90,14 +122,24 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		transport = t.pooled
 	}
 	res, err := transport.RoundTrip(out)
+	if err != nil && repeatable(r) && r.Context().Err() == nil && lostReusedHTTP2(got, err) {
+		res, err = transport.RoundTrip(out)
+	}
 	if err != nil {
 		return nil, err
 	}
 	res.Request = r
 	if body, ok := res.Body.(io.ReadWriteCloser); ok {
-		res.Body = &upgradedConn{Conn: conn, body: body}
+		res.Body = &upgradedConn{Conn: got.Conn, body: body}
 	}
 	return res, nil
+}
+
+// lostReusedHTTP2 reports whether err is the end of an HTTP/2 connection that had served earlier requests.
+// The site may have closed it just as the request left. net/http retries that only for HTTP/1.
+func lostReusedHTTP2(got httptrace.GotConnInfo, err error) bool {
+	_, isHTTP2 := got.Conn.(*tls.Conn)
+	return isHTTP2 && got.Reused && !errors.As(err, new(http2.StreamError))
 }
 
 func (t *Transport) proxyFor(r *http.Request) (*url.URL, error) {
@@ -121,25 +163,28 @@ func repeatable(r *http.Request) bool {
 	return false
 }
 
-// slashGuard precedes a path that starts with "//", which net/url would take for an authority.
-// serverConn removes it.
-const slashGuard = "."
-
 // opaqueTarget returns the request target as a URL.Opaque, which net/http does not escape.
-func opaqueTarget(r *http.Request, proxy *url.URL) string {
+//
+// net/url would take a path that starts with "//" for an authority, so such a path follows the real one.
+// guard is then the "scheme://host" to remove from the request line. HTTP/2 removes it by itself.
+func opaqueTarget(r *http.Request, proxy *url.URL) (target string, guard *string) {
 	path := pathAndQuery(r)
 	switch {
 	case proxy != nil && !strings.HasPrefix(proxy.Scheme, "socks5"):
-		return (&url.URL{Host: r.URL.Host}).String() + path
+		return (&url.URL{Host: r.URL.Host}).String() + strings.TrimPrefix(path, "*"), nil // RFC 9112, section 3.2.4
 	case strings.HasPrefix(path, "//"):
-		return slashGuard + path
+		authority := "//" + cmp.Or(r.Host, r.URL.Host)
+		return authority + path, new(r.URL.Scheme + ":" + authority)
 	}
-	return path
+	return path, nil
 }
 
 func pathAndQuery(r *http.Request) string {
-	scheme, rest, _ := strings.Cut(r.RequestURI, "://")
-	if !strings.EqualFold(scheme, "http") {
+	if strings.HasPrefix(r.RequestURI, "/") {
+		return r.RequestURI
+	}
+	_, rest, absolute := strings.Cut(r.RequestURI, "://")
+	if !absolute {
 		return r.URL.RequestURI()
 	}
 	if i := strings.IndexAny(rest, "/?"); i >= 0 {
@@ -148,21 +193,23 @@ func pathAndQuery(r *http.Request) string {
 	return "/"
 }
 
-// serverConn is a Transport's connection to a site or proxy.
+// serverConn is a Transport's HTTP/1 connection to a site or proxy.
 type serverConn struct {
 	net.Conn
-	guarded   atomic.Bool // the next write starts a request line with a slashGuard
-	uploading atomic.Bool // the request has a body
+	guard     atomic.Pointer[string] // see opaqueTarget; set if the next write starts a request line with one
+	uploading atomic.Bool            // the request has a body
 	closed    chan struct{}
 	closeOnce sync.Once
 }
+
+func newServerConn(c net.Conn) *serverConn { return &serverConn{Conn: c, closed: make(chan struct{})} }
 
 func (c *serverConn) NetConn() net.Conn { return c.Conn }
 
 func (c *serverConn) Write(p []byte) (int, error) {
 	wire := p
-	if c.guarded.Swap(false) {
-		wire = bytes.Replace(p, []byte(" "+slashGuard), []byte(" "), 1)
+	if guard := c.guard.Swap(nil); guard != nil {
+		wire = bytes.Replace(p, []byte(" "+*guard), []byte(" "), 1)
 	}
 	n, err := c.Conn.Write(wire)
 	if err == nil {

@@ -61,7 +61,7 @@ func (u *upload) stop() {
 	}
 	defer u.mu.Unlock()
 	u.stopped = true
-	if u.interrupted.Load() || !u.complete.Load() {
+	if unread := u.interrupted.Load() || !u.complete.Load(); unread && !u.exchange.isHTTP2() {
 		u.exchange.w.Header().Set("Connection", "close")
 		// The server discards the rest of the body, so that a reset does not overtake the response.
 		_ = u.exchange.control.SetReadDeadline(time.Now().Add(lingerTime))
