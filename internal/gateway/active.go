@@ -30,7 +30,7 @@ func (a *activeRequests) add(ctx context.Context, r *request) error {
 }
 
 func (a *activeRequests) remove(r *request) {
-	if r.protocol != protocolHTTP { // a keep-alive connection holds its slot until it closes
+	if r.protocol.isTunnel() && r.interception == nil { // a keep-alive connection holds its slot until it closes
 		r.client.slot.Load().release()
 	}
 	a.mu.Lock()

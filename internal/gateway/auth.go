@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"net/http"
@@ -53,7 +54,7 @@ func challenge(details string) *proxyError {
 	return &e
 }
 
-// authenticate sets r's grant, selector and sticky id from the client's login.
+// authenticate sets r's grant, selector, sticky id and interception from the client's login.
 func (g *Gateway) authenticate(r *request, l login) (err error) {
 	r.grant, err = g.grantFor(r.client.addr, l.password)
 	if errors.Is(err, errLoginRequired) {
@@ -62,15 +63,18 @@ func (g *Gateway) authenticate(r *request, l login) (err error) {
 	if err != nil {
 		return err
 	}
-	r.selector, r.session, err = parseUserName(l.user)
+	name, err := parseUserName(l.user)
 	switch {
-	case err == nil:
-		return g.checkSessionID(r)
-	case r.protocol == protocolSOCKS && l.password == "" && isAccountName(l.user):
+	case err != nil && r.protocol == protocolSOCKS && l.password == "" && isAccountName(l.user):
 		return nil // Java sends the name of the system account when it is given no login
-	default:
+	case err != nil:
 		return badRequest(err.Error())
 	}
+	r.selector, r.session = name.selector, name.session
+	if name.intercept && r.protocol.isTunnel() {
+		r.interception = &interception{client: r.client, login: l}
+	}
+	return cmp.Or(g.checkInterceptWord(l.user, name), g.checkSessionID(r))
 }
 
 func (g *Gateway) grantFor(client netip.Addr, password string) (*access.Grant, error) {

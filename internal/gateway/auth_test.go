@@ -73,7 +73,7 @@ func TestParseUserName_NamesTheMistake(t *testing.T) {
 		"pool-": "pool has no value", "pool-a,pool-b": "pool appears twice", "pool-a,": "unknown key in pair 2",
 		"session-" + strings.Repeat("x", 1025): "use at most 1024",
 	} {
-		_, _, err := parseUserName(name)
+		_, err := parseUserName(name)
 		assert.ErrorContains(t, err, want)
 	}
 }
@@ -85,7 +85,8 @@ func FuzzParseUserName(f *testing.F) {
 	f.Fuzz(func(t *testing.T, name string) {
 		user := parseBasic(login{name, "x"}.basic()).user
 		require.True(t, strings.HasPrefix(name+":", user+":"))
-		sel, session, err := parseUserName(user)
+		parsed, err := parseUserName(user)
+		sel, session := parsed.selector, parsed.session
 		for key, value := range map[string]string{
 			"pool": sel.Pool, "namespace": sel.Namespace, "provider": sel.Provider, "region": sel.Region, "session": session,
 		} {

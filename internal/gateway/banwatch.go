@@ -103,7 +103,9 @@ func (g *Gateway) recordRefusal(r *request, m *member, req *http.Request, proven
 	case verdictBan:
 		g.ban(m, r.target.Host)
 	case verdictCompare:
-		like := &request{grant: r.grant, selector: r.selector, target: r.target, visit: r.visit, refusedBy: m}
+		like := &request{
+			grant: r.grant, selector: r.selector, target: r.target, interception: r.interception, visit: r.visit, refusedBy: m,
+		}
 		like.destination, like.visit.turn = r.destination, nil
 		g.checks.add(check{member: m, comparison: &comparison{like, anonymousRequest(req)}})
 	case verdictWait:
@@ -137,7 +139,7 @@ type comparison struct {
 // none of the client's credentials, which must not be seen from another address.
 func anonymousRequest(req *http.Request) *http.Request {
 	page := &http.Request{Method: http.MethodGet, Host: req.Host, Header: http.Header{}}
-	page.URL = &url.URL{Scheme: schemeHTTP, Host: req.URL.Host, Path: "/"}
+	page.URL = &url.URL{Scheme: req.URL.Scheme, Host: req.URL.Host, Path: "/"}
 	if req.Method == http.MethodGet {
 		page.URL.Path, page.URL.RawPath, page.URL.RawQuery = req.URL.Path, req.URL.RawPath, req.URL.RawQuery
 	}
@@ -177,8 +179,8 @@ func (g *Gateway) fetchStatus(ctx context.Context, c *comparison, m *member) (st
 	ctx, cancel := context.WithTimeout(ctx, 2*g.opts.Limits.AttemptTimeout) // to connect, and to get an answer
 	defer cancel()
 	failure := g.attempt(ctx, new(request), m.upstream, func(ctx context.Context, u *upstream, l login) error {
-		sent, to := time.Now(), route{request: &request{target: t}, upstream: u, login: l, replayable: true}
-		resp, err := g.plain.send(c.page.WithContext(context.WithValue(ctx, routeKey{}, to)), u)
+		sent, to := time.Now(), route{request: c.request, upstream: u, login: l, replayable: true}
+		resp, err := g.plain.send(ctx, c.page, to)
 		if err == nil {
 			status = resp.StatusCode
 			g.observeRateLimit(v, t.Host, m, sent, resp)

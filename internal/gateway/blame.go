@@ -21,6 +21,9 @@ func isOwnFault(m *member, d destination, failure *proxyError) bool {
 
 // recordFailure notes that m failed an attempt of r, and reports whether that ejected it.
 func (g *Gateway) recordFailure(r *request, m *member, failure *proxyError) (ejected bool) {
+	if failure.blameless {
+		return false
+	}
 	if failure.fault != faultTarget {
 		m.preflightLogin.Store(true)
 		g.probes.add(m)
@@ -28,10 +31,10 @@ func (g *Gateway) recordFailure(r *request, m *member, failure *proxyError) (eje
 	if isOwnFault(m, r.destination, failure) {
 		return g.ejectFor(m, failure)
 	}
-	if r.committed.Load() {
-		g.health.addSuspect(r.destination, suspect{member: m})
+	if s := (suspect{member: m, empty: failure.emptyTunnel}); r.committed.Load() {
+		g.health.addSuspect(r.destination, s)
 	} else {
-		r.suspects = append(r.suspects, suspect{member: m})
+		r.suspects = append(r.suspects, s)
 	}
 	return false
 }
@@ -49,7 +52,7 @@ func (g *Gateway) recordAbandoned(r *request, m *member, waited time.Duration) {
 // blame the upstreams that failed it, and to check those that r passed over.
 func (g *Gateway) recordSuccess(r *request, m *member) {
 	m.succeed(r.destination.site)
-	confirmed := g.health.recordSuccess(r.destination, m, proof{connects: true, carriesData: r.destination.plain})
+	confirmed := g.health.recordSuccess(r.destination, m, proof{connects: true, carriesData: !r.protocol.isTunnel()})
 	for _, failure := range r.suspects {
 		if failure.upstream != m.upstream {
 			confirmed = append(confirmed, failure)
@@ -64,7 +67,7 @@ func (g *Gateway) recordSuccess(r *request, m *member) {
 
 // recordTunnelEnd notes whether a finished tunnel carried an answer from the site.
 func (g *Gateway) recordTunnelEnd(r *request) {
-	if r.protocol == protocolHTTP || r.result != resultOK || r.target.Port != tlsPort || r.sent.Load() == 0 {
+	if !r.protocol.isTunnel() || r.result != resultOK || r.target.Port != tlsPort || r.sent.Load() == 0 {
 		return
 	}
 	if m := r.exit.Load(); r.received.Load() == 0 {

@@ -133,7 +133,7 @@ func (p *plainHTTP) sendCheck(ctx context.Context, u *upstream, l login, c check
 		Method: http.MethodHead, Header: http.Header{"User-Agent": {c.userAgent}},
 		URL: &url.URL{Scheme: schemeHTTP, Host: strings.TrimSuffix(c.destination.String(), ":80"), Path: "/robots.txt"},
 	}
-	resp, err := p.send(req.WithContext(context.WithValue(ctx, routeKey{}, to)), u)
+	resp, err := p.send(ctx, req, to)
 	if err == nil {
 		_ = resp.Body.Close()
 	}

@@ -52,6 +52,8 @@ type proxyError struct {
 
 	fault        fault
 	loginRefused bool
+	emptyTunnel  bool // see suspect.empty
+	blameless    bool // another upstream may succeed, but that does not count against this one
 }
 
 func (e *proxyError) Error() string { return e.details }
@@ -77,11 +79,15 @@ var (
 		details: "the request was cancelled",
 	}
 
+	errNoCA = badRequest(interceptWord + " needs a CA: run \"egressfleet ca create\", and set " +
+		"gateway.intercept.certificate and gateway.intercept.key")
+
 	errFleetUnknown = noUpstream("the gateway has no current list of proxies; check its connection to Temporal")
 	errNoMatch      = noUpstream("no ready proxy matches the user name and the token")
 	errPoolStarting = noUpstream("the pool has no usable member yet; retry, or raise gateway.wakeTimeout")
 
 	errSilent      = attemptTimeout(faultUpstream, "connection_timeout", "the upstream proxy does not respond")
+	errNoResponse  = attemptError(faultTarget, "connection_terminated", "the target sent no valid response")
 	errSlowTarget  = attemptTimeout(faultTarget, "http_response_timeout", "the target did not respond in time")
 	errUnreachable = attemptError(faultUpstream, "destination_unavailable", "cannot connect to the upstream proxy")
 	errRefused     = attemptError(faultUpstream, "connection_refused", "the upstream proxy refused the connection")

@@ -2,7 +2,7 @@
 // It serves HTTP CONNECT, plain HTTP and SOCKS5 on one port.
 //
 // Each protocol's handler builds a request, passes it to admit, and then runs failover, which
-// takes upstreams from the balancer. The gateway never resolves or connects to a target
+// takes upstreams from the balancer. An intercepted tunnel does that for each request inside. The gateway never resolves or connects to a target
 // itself, and never calls Temporal on the request path.
 package gateway
 
@@ -43,6 +43,8 @@ type Gateway struct {
 	closing   *tunnelClosing
 	plain     *plainHTTP
 
+	interceptor *interceptor
+
 	lastRequest timestamp
 	stopping    atomic.Bool
 }
@@ -67,6 +69,7 @@ func New(opts Options) *Gateway {
 	g.metrics = newMetrics(g)
 	g.closing = newTunnelClosing(opts)
 	g.plain = newPlainHTTP(g)
+	g.interceptor = newInterceptor(g)
 	opts.Bans.OnRateLimit(g.takeRateLimit)
 	return g
 }
@@ -96,19 +99,11 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 	base, abort := context.WithCancel(context.WithoutCancel(ctx))
 	l = closeOnce(l)
 	clients := newListener(l, g.opts, g.metrics.connections, func(c *clientConn) { g.serveSOCKS(base, c) })
-	server := &http.Server{
-		Handler:           http.HandlerFunc(g.serveUntilStopping),
-		ReadHeaderTimeout: g.opts.Limits.HeaderTimeout,
-		IdleTimeout:       g.opts.Limits.IdleTimeout,
-		MaxHeaderBytes:    g.opts.Limits.MaxHeaderBytes,
-		BaseContext:       func(net.Listener) context.Context { return base },
-		ConnContext:       withClient,
-		ConnState:         trackIdle,
-		ErrorLog:          slog.NewLogLogger(g.log.Handler(), slog.LevelWarn),
-
-		DisableGeneralOptionsHandler: true,
-	}
+	server := g.newServer(g.serveHTTP)
+	server.BaseContext = func(net.Listener) context.Context { return base }
+	server.ConnContext, server.ConnState = withClient, trackIdle
 	var background sync.WaitGroup
+	background.Go(func() { g.interceptor.run(base) })
 	background.Go(func() { g.maintain(base) })
 	background.Go(func() { g.probes.run(base) })
 	background.Go(func() { g.runChecks(base) })
@@ -133,7 +128,21 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 	clients.closeAll()
 	background.Wait()
 	g.plain.pooled.CloseIdleConnections()
+	g.plain.secure.closeIdleConnections()
 	return err
+}
+
+// newServer returns an HTTP server with the gateway's limits.
+func (g *Gateway) newServer(handler http.HandlerFunc) *http.Server {
+	return &http.Server{
+		Handler:           handler,
+		ReadHeaderTimeout: g.opts.Limits.HeaderTimeout,
+		IdleTimeout:       g.opts.Limits.IdleTimeout,
+		MaxHeaderBytes:    g.opts.Limits.MaxHeaderBytes,
+		ErrorLog:          slog.NewLogLogger(g.log.Handler(), slog.LevelWarn),
+
+		DisableGeneralOptionsHandler: true,
+	}
 }
 
 // maintain does the periodic work that must stay prompt: revocations, closing tunnels, expiry and pings.

@@ -16,7 +16,7 @@ func (g *Gateway) serveHTTP(w http.ResponseWriter, req *http.Request) {
 		closeAfterResponse(w, g.opts.Limits.HeaderTimeout)
 		g.opts.Handler.ServeHTTP(w, req)
 	default:
-		g.plain.serve(w, req)
+		g.plain.serve(w, req, protocolHTTP, clientOf(req.Context()), g.admitProxyRequest)
 	}
 }
 

@@ -56,7 +56,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		c := &clientConn{Conn: socket, listener: l}
+		c := &clientConn{prefixedConn: prefixedConn{Conn: socket}, listener: l}
 		if addr, ok := socket.RemoteAddr().(*net.TCPAddr); ok {
 			c.addr = addr.AddrPort().Addr().Unmap().WithZone("")
 		}
@@ -124,13 +124,35 @@ func (l *listener) closeAll() {
 	}
 }
 
+// prefixedConn is a connection from which some data has been read ahead.
+type prefixedConn struct {
+	net.Conn
+	pending []byte
+}
+
+func (c *prefixedConn) Read(p []byte) (int, error) {
+	if len(c.pending) == 0 {
+		return c.Conn.Read(p)
+	}
+	n := copy(p, c.pending)
+	if c.pending = c.pending[n:]; len(c.pending) == 0 {
+		c.pending = nil // an empty slice would retain its array
+	}
+	return n, nil
+}
+
+// NetConn lets the relay reset the connection.
+func (c *prefixedConn) NetConn() net.Conn { return c.Conn }
+
+// CloseWrite shuts down the sending side.
+func (c *prefixedConn) CloseWrite() error { return relay.CloseWrite(c.Conn) }
+
 // clientConn is a client's connection.
 type clientConn struct {
-	net.Conn
+	prefixedConn
 	listener  *listener
 	addr      netip.Addr
 	overLimit bool
-	pending   []byte // read from Conn but not yet consumed
 	idle      idleState
 	slot      atomic.Pointer[slot] // nil before the first admitted request
 }
@@ -143,25 +165,10 @@ func (c *clientConn) socket() net.Conn {
 	return c.Conn
 }
 
-func (c *clientConn) Read(p []byte) (int, error) {
-	if len(c.pending) == 0 {
-		return c.Conn.Read(p)
-	}
-	n := copy(p, c.pending)
-	c.pending = c.pending[n:]
-	return n, nil
-}
-
 func (c *clientConn) Close() error {
 	c.listener.remove(c)
 	return c.Conn.Close()
 }
-
-// NetConn lets the relay reset the connection.
-func (c *clientConn) NetConn() net.Conn { return c.Conn }
-
-// CloseWrite shuts down the sending side.
-func (c *clientConn) CloseWrite() error { return relay.CloseWrite(c.Conn) }
 
 // closeGracefully discards input before it closes. Closing with unread input sends a reset,
 // which can destroy the response (RFC 9112, section 9.6).

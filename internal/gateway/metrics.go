@@ -24,7 +24,7 @@ func newMetrics(g *Gateway) *metrics {
 	m := &metrics{
 		sent: bytes.WithLabelValues("sent"), received: bytes.WithLabelValues("received"),
 		requests: factory.NewCounterVec(prometheus.CounterOpts{
-			Name: "egressfleet_gateway_requests_total", Help: "Tunnel and plain HTTP requests, by protocol and result.",
+			Name: "egressfleet_gateway_requests_total", Help: "Tunnels and HTTP requests, by protocol and result.",
 		}, []string{"protocol", "result"}),
 		failovers: factory.NewCounter(prometheus.CounterOpts{
 			Name: "egressfleet_gateway_failovers_total", Help: "Attempts that followed a failed one.",
@@ -50,7 +50,7 @@ func newMetrics(g *Gateway) *metrics {
 			Buckets: []float64{.005, .025, .05, .1, .25, .5, 1, 2.5, 5, 10, 30},
 		}),
 	}
-	for _, p := range []protocol{protocolConnect, protocolHTTP, protocolSOCKS} {
+	for _, p := range []protocol{protocolConnect, protocolHTTP, protocolSOCKS, protocolIntercepted} {
 		for _, r := range []result{
 			resultOK, resultBadRequest, resultUnauthorized, resultForbidden, resultLimited, resultNoUpstream,
 			resultUpstreamError, resultTargetError, resultCanceled, resultChallenged,

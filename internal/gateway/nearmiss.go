@@ -27,11 +27,16 @@ var (
 	// separatedKey matches a pair that follows something other than a comma, as in "shop;session-1".
 	separatedKey = regexp.MustCompile(`(?i)(?:[;:&|+\s]|%2C)` + keyPattern + `[-=_:.]`)
 	// joinedKey matches a pair in the vendors' syntax, as in "shop-session-1". It may also be part of a name.
-	joinedKey   = regexp.MustCompile(`(?i)[-_./]` + keyPattern + `[-=_:.]`)
-	countryCode = regexp.MustCompile(`^[A-Za-z]{2}$`)
+	joinedKey = regexp.MustCompile(`(?i)[-_./]` + keyPattern + `[-=_:.]`)
+	// misspeltIntercept matches a pair such as "TLS_intercept", or a value that ends in "-tls-intercept".
+	misspeltIntercept = regexp.MustCompile(`(?i)(?:^|[^\pL\pN]|%2C)tls[^\pL\pN]?intercept`)
+	countryCode       = regexp.MustCompile(`^[A-Za-z]{2}$`)
 	// accountName matches the names of system accounts, including those in a Windows domain.
 	accountName = regexp.MustCompile(`^[\pL\pN_][\pL\pN_.@$\\' -]*$`)
 )
+
+var errMisspeltIntercept = errors.New(
+	"user name: write " + interceptWord + " in lower case, after a comma, as in pool-NAME," + interceptWord)
 
 // findKey returns the key that pattern finds in text, or "".
 func findKey(pattern *regexp.Regexp, text string) string {
@@ -52,6 +57,8 @@ func checkPlainName(name string) error {
 func unknownKey(pair string, position int) error {
 	key := findKey(leadingKey, pair)
 	switch {
+	case misspeltIntercept.MatchString(pair):
+		return errMisspeltIntercept
 	case key == "":
 		return fmt.Errorf("user name: unknown key in pair %d; %s, as in pool-NAME,session-ID", position, userNameHelp)
 	case strings.EqualFold(key, pair):
@@ -84,6 +91,21 @@ func checkSeparators(key, value string) error {
 
 func missingComma(key, next string) string {
 	return fmt.Sprintf("user name: separate pairs with a comma, as in %s-NAME,%s-NAME", key, next)
+}
+
+// checkInterceptWord refuses a name such as "tls_intercept" or "session-1-tls-intercept". Both are valid,
+// but with a CA they are far more likely to be mistakes. In a selector, the word just matches nothing.
+func (g *Gateway) checkInterceptWord(text string, name userName) error {
+	switch {
+	case name.intercept && g.opts.CA == nil:
+		return errNoCA
+	case name.intercept, g.opts.CA == nil:
+		return nil
+	case misspeltIntercept.MatchString(name.session), name == userName{} && misspeltIntercept.MatchString(text):
+		return badRequest(errMisspeltIntercept.Error())
+	default:
+		return nil
+	}
 }
 
 // checkSessionID refuses a name such as "session-1-pool-shop". A sticky id is free text, so it is
@@ -126,6 +148,9 @@ func (r *request) explain(err error) *proxyError {
 	}
 	for _, key := range userNameKeys {
 		if value := selectorField(&r.selector, key); value != nil {
+			if misspeltIntercept.MatchString(*value) {
+				return e.withHint(errMisspeltIntercept.Error())
+			}
 			if next := findKey(joinedKey, *value); next != "" {
 				return e.withHint(missingComma(key, next))
 			}
@@ -143,7 +168,7 @@ func (e *proxyError) withHint(hint string) *proxyError {
 // isAccountName reports whether name is like "www-data", and unlike an attempt to select exits.
 func isAccountName(name string) bool {
 	if !accountName.MatchString(name) || leadingKey.MatchString(name) ||
-		joinedKey.MatchString(name) || separatedKey.MatchString(name) {
+		joinedKey.MatchString(name) || separatedKey.MatchString(name) || misspeltIntercept.MatchString(name) {
 		return false
 	}
 	first, _, _ := strings.Cut(strings.ToLower(name), "-")

@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"log/slog"
 	"net/http"
 	"net/netip"
@@ -13,6 +14,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/ca"
 	"github.com/egressfleet/egressfleet/internal/fleetview"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/pooluse"
@@ -44,6 +46,11 @@ type Options struct {
 
 	// Sites holds the rules for sites.
 	Sites siterule.Rules
+
+	// CA signs the certificates of intercepted tunnels. If it is nil, clients cannot ask for interception.
+	CA *ca.Issuer
+	// SiteRoots verifies the sites of intercepted tunnels. If it is nil, the system's roots do.
+	SiteRoots *x509.CertPool
 
 	TLS                 *tls.Config // nil serves plain TCP
 	AllowPrivateTargets bool

@@ -2,9 +2,7 @@ package gateway
 
 import (
 	"context"
-	"net"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -12,40 +10,26 @@ import (
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
-// plainHTTP forwards requests for http:// URLs.
+// plainHTTP forwards the requests that the gateway can read: those for http:// URLs, and those inside
+// intercepted tunnels.
 type plainHTTP struct {
 	gateway   *Gateway
 	forwarder *relay.Forwarder
 	// Connections to list entries are always fresh. A vendor's endpoint may give each connection its own
 	// address, and one through SOCKS5 leads to the site, so the pool would not tell the upstreams apart.
 	pooled, fresh *relay.Transport
+	secure        *siteTransports
 }
 
-// route tells the transports where to send one attempt.
-type route struct {
-	request    *request
-	upstream   *upstream
-	login      login
-	replayable bool
-}
-
-type (
-	requestKey struct{}
-	routeKey   struct{}
-)
+type requestKey struct{}
 
 func requestOf(req *http.Request) *request {
 	r, _ := req.Context().Value(requestKey{}).(*request)
 	return r
 }
 
-func routeOf(ctx context.Context) route {
-	r, _ := ctx.Value(routeKey{}).(route)
-	return r
-}
-
 func newPlainHTTP(g *Gateway) *plainHTTP {
-	p := &plainHTTP{gateway: g}
+	p := &plainHTTP{gateway: g, secure: newSiteTransports(g.dialer, g.opts)}
 	p.pooled = relay.NewTransport(relay.TransportOptions{Dial: p.dial, Proxy: proxyURL})
 	p.fresh = relay.NewTransport(relay.TransportOptions{Dial: p.dial, Proxy: proxyURL, DisableKeepAlives: true})
 	p.forwarder = &relay.Forwarder{
@@ -56,35 +40,41 @@ func newPlainHTTP(g *Gateway) *plainHTTP {
 	return p
 }
 
-func (p *plainHTTP) serve(w http.ResponseWriter, req *http.Request) {
-	ctx, r := newRequest(req.Context(), protocolHTTP, clientOf(req.Context()))
+// admitFunc authenticates and admits a request. It leaves req with an absolute URL.
+type admitFunc func(ctx context.Context, r *request, req *http.Request) error
+
+// serve forwards req for a client, if admit allows it.
+func (p *plainHTTP) serve(w http.ResponseWriter, req *http.Request, proto protocol, c *clientConn, admit admitFunc) {
+	ctx, r := newRequest(req.Context(), proto, c)
 	defer p.gateway.finish(ctx, r)
 	req = req.WithContext(context.WithValue(ctx, requestKey{}, r))
-	if err := p.admit(ctx, r, req); err != nil {
+	req.URL = new(*req.URL)
+	if err := admit(ctx, r, req); err != nil {
 		closeAfterResponse(w, lingerTimeout)
 		p.fail(w, req, err)
 		return
 	}
-	if r.client.slot.Load().wanted() {
-		// Unlike closing an idle connection, this cannot cross the client's next request.
+	// Unlike closing an idle connection, this cannot cross the client's next request. An upgrade has its
+	// own Connection header.
+	if (c.slot.Load().wanted() || p.gateway.stopping.Load()) && req.Header.Get("Upgrade") == "" {
 		w.Header().Set("Connection", "close")
 	}
 	// Upstreams disagree on hosts such as 010.0.0.1, so send the one that passed the filter.
 	if !strings.EqualFold(strings.TrimSuffix(req.URL.Hostname(), "."), r.target.Host) {
-		req.URL = new(*req.URL)
 		req.URL.Host = strings.TrimSuffix(r.target.String(), ":80")
 	}
 	p.forwarder.ServeHTTP(w, req)
 }
 
-func (p *plainHTTP) admit(ctx context.Context, r *request, req *http.Request) error {
-	if req.URL.Scheme != "http" {
+// admitProxyRequest is the admitFunc for a request that is addressed to the gateway as a proxy.
+func (g *Gateway) admitProxyRequest(ctx context.Context, r *request, req *http.Request) error {
+	if req.URL.Scheme != schemeHTTP {
 		return badRequest("this is a forward proxy: send CONNECT host:port, or a request for an absolute http:// URL")
 	}
-	if err := p.gateway.authenticateHTTP(r, req); err != nil {
+	if err := g.authenticateHTTP(r, req); err != nil {
 		return err
 	}
-	return p.gateway.admit(ctx, r, req.URL.Host)
+	return g.admit(ctx, r, req.URL.Host)
 }
 
 func (p *plainHTTP) fail(w http.ResponseWriter, req *http.Request, err error) {
@@ -154,18 +144,15 @@ func (p *plainHTTP) exchange(r *request, req *http.Request, body *requestBody) (
 	var sent time.Time
 	r.userAgent = req.UserAgent()
 	err = p.gateway.failover(req.Context(), r, func(ctx context.Context, u *upstream, l login) (err error) {
-		if !body.replayable {
+		if !body.replayable && !r.overTLS() { // over TLS, opening the tunnel is the check
 			if err := p.gateway.dialer.preflight(ctx, u, l, r.target.Host); err != nil {
 				return err
 			}
 		}
-		out := req.WithContext(context.WithValue(ctx, routeKey{}, route{r, u, l, body.replayable}))
+		out := *req
 		out.Body, sent = body.open(), time.Now()
-		resp, err = p.send(out, u) //nolint:bodyclose // returned to the caller
-		switch {
-		case err == nil:
-			redactLogin(resp, l)
-		case body.failed.Load():
+		resp, err = p.send(ctx, &out, route{r, u, l, body.replayable}) //nolint:bodyclose // returned to the caller
+		if err != nil && body.failed.Load() {
 			return errRequestBody
 		}
 		return err
@@ -181,54 +168,4 @@ func (p *plainHTTP) exchange(r *request, req *http.Request, body *requestBody) (
 		g.banWatch.reset(r.target.Host, m.exit)
 	}
 	return resp, nil
-}
-
-func (p *plainHTTP) send(req *http.Request, u *upstream) (*http.Response, error) {
-	transport := p.pooled
-	if u.listed {
-		transport = p.fresh
-	}
-	resp, err := transport.RoundTrip(req)
-	direct := u.scheme == schemeSOCKS // the site is at the other end
-	switch {
-	case err != nil && direct && asProxyError(err).fault == faultUnclear:
-		return nil, attemptError(faultTarget, "connection_terminated", "the target sent no valid response")
-	case err != nil:
-		return nil, err
-	case direct && resp.StatusCode != http.StatusProxyAuthRequired:
-		return resp, nil
-	}
-	if failure := errorPage(resp); failure != nil {
-		_ = resp.Body.Close()
-		return nil, failure
-	}
-	return resp, nil
-}
-
-// proxyURL gives the transport the attempt's login and pool key. The scheme is always http,
-// because dial adds any TLS. The key includes the certificate, so that a proxy that has moved to TLS
-// is never sent a request on a plain connection that its previous instance left.
-func proxyURL(req *http.Request) (proxy *url.URL, _ error) {
-	to := routeOf(req.Context())
-	if u := to.upstream; u.scheme != schemeSOCKS {
-		proxy = &url.URL{Scheme: schemeHTTP, Host: u.addr, Path: u.name, RawQuery: u.certificate}
-		if to.login != (login{}) {
-			proxy.User = url.UserPassword(to.login.user, to.login.password)
-		}
-	}
-	return proxy, nil
-}
-
-// dial ignores the transport's address, so that it can only ever connect to an upstream.
-func (p *plainHTTP) dial(ctx context.Context, _, _ string) (conn net.Conn, err error) {
-	to := routeOf(ctx)
-	if to.upstream.scheme == schemeSOCKS {
-		conn, _, err = p.gateway.dialer.tunnel(ctx, to.upstream, to.login, to.request.target.String())
-	} else {
-		conn, err = p.gateway.dialer.dial(ctx, to.upstream)
-	}
-	if err == nil && !to.replayable { // such a request never takes a pooled connection
-		to.request.committed.Store(true)
-	}
-	return conn, err
 }

@@ -18,9 +18,13 @@ const (
 	protocolConnect protocol = "connect"
 	protocolHTTP    protocol = "http"
 	protocolSOCKS   protocol = "socks5"
+	// protocolIntercepted is a request inside an intercepted tunnel, which itself is CONNECT or SOCKS5.
+	protocolIntercepted protocol = "intercepted"
 )
 
-// request is one tunnel or one plain HTTP exchange.
+func (p protocol) isTunnel() bool { return p == protocolConnect || p == protocolSOCKS }
+
+// request is one tunnel or one HTTP exchange.
 type request struct {
 	protocol protocol
 	client   *clientConn
@@ -31,6 +35,8 @@ type request struct {
 	selector proxyselector.Selector
 	session  string // sticky id
 	target   target.Target
+	// interception is set for a tunnel whose client has asked for it, and for each request inside.
+	interception *interception
 
 	visit visit
 	// refusedBy got a ban's status for this request, which is being repeated through another exit.
@@ -56,9 +62,20 @@ func newRequest(ctx context.Context, p protocol, c *clientConn) (context.Context
 	return ctx, r
 }
 
-// admit checks an authenticated request against the destination filter and the limits. It may
-// wait for a slot of the token and for the site's rate limit.
-func (g *Gateway) admit(ctx context.Context, r *request, hostport string) (err error) {
+// overTLS reports whether the gateway itself speaks TLS to r's site.
+func (r *request) overTLS() bool { return r.interception != nil && r.interception.tlsName != "" }
+
+// admit is admitClient for a request that goes to its site. It may also wait for the site's rate limit.
+func (g *Gateway) admit(ctx context.Context, r *request, hostport string) error {
+	if err := g.admitClient(ctx, r, hostport); err != nil {
+		return err
+	}
+	return g.awaitSiteRate(ctx, &r.visit, r.target)
+}
+
+// admitClient checks an authenticated request against the destination filter and the connection limits.
+// It may wait for a slot of the token.
+func (g *Gateway) admitClient(ctx context.Context, r *request, hostport string) (err error) {
 	g.lastRequest.touch()
 	var defaultPort uint16
 	if r.protocol == protocolHTTP {
@@ -76,12 +93,9 @@ func (g *Gateway) admit(ctx context.Context, r *request, hostport string) (err e
 	case r.selector.Namespace != "" && !r.grant.Enters(r.selector.Namespace):
 		return forbidden("http_request_denied", "the token may not use the namespace in the user name")
 	}
-	r.destination = destinationOf(r.target, r.protocol == protocolHTTP)
+	r.destination = destinationOf(r.target, !r.protocol.isTunnel() && !r.overTLS())
 	r.visit = g.visit(r.target, r.destination.site)
-	if err := g.active.add(ctx, r); err != nil {
-		return err
-	}
-	return g.awaitSiteRate(ctx, &r.visit, r.target)
+	return g.active.add(ctx, r)
 }
 
 // record counts the outcome of a request, where nil is success. Only the first outcome counts.

@@ -69,10 +69,15 @@ func (e *proxyError) respond(w http.ResponseWriter) {
 	_, _ = io.WriteString(w, e.details+"\n") //nolint:gosec // sent as text/plain with nosniff
 }
 
-// replyConnect answers a CONNECT request with the exit m, or with e if it is not nil.
+// replyConnect answers a CONNECT request with the exit m, or with e if it is not nil. An intercepted
+// tunnel has no exit.
 func replyConnect(w io.Writer, m *member, e *proxyError) error {
 	if e == nil {
-		_, err := io.WriteString(w, "HTTP/1.1 200 Connection established\r\nProxy-Status: "+m.proxyStatus()+"\r\n\r\n")
+		status := proxyName
+		if m != nil {
+			status = m.proxyStatus()
+		}
+		_, err := io.WriteString(w, "HTTP/1.1 200 Connection established\r\nProxy-Status: "+status+"\r\n\r\n")
 		return err
 	}
 	body := e.details + "\n"

@@ -23,16 +23,12 @@ func (g *Gateway) windDown(grace context.Context, server *http.Server, clients *
 	window, cancel := context.WithTimeout(grace, lastRequestWindow)
 	defer cancel()
 	clients.wait(window)
-	_ = server.Shutdown(grace) // does not wait for tunnels
-	clients.wait(grace)
-}
-
-// serveUntilStopping is serveHTTP, without keep-alive once the gateway is stopping.
-func (g *Gateway) serveUntilStopping(w http.ResponseWriter, req *http.Request) {
-	if g.stopping.Load() && req.Header.Get("Upgrade") == "" { // an upgrade has its own Connection header
-		w.Header().Set("Connection", "close")
+	var servers sync.WaitGroup
+	for _, s := range []*http.Server{server, g.interceptor.server} {
+		servers.Go(func() { _ = s.Shutdown(grace) }) // does not wait for relayed tunnels
 	}
-	g.serveHTTP(w, req)
+	servers.Wait()
+	clients.wait(grace)
 }
 
 // closeOnce returns a listener that both windDown and the HTTP server may close.

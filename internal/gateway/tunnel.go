@@ -51,9 +51,13 @@ func (g *Gateway) serveSOCKS(ctx context.Context, c *clientConn) {
 	g.serveTunnel(ctx, r, hostport, replySOCKS)
 }
 
-// serveTunnel opens a tunnel for an authenticated request, and relays it in the background. The
-// client is told of success only after an upstream has connected to the target.
+// serveTunnel opens a tunnel for an authenticated request, and relays it in the background. Unless the
+// tunnel is intercepted, the client is told of success only after an upstream has connected to the target.
 func (g *Gateway) serveTunnel(ctx context.Context, r *request, hostport string, reply replyFunc) {
+	if r.interception != nil {
+		g.interceptor.open(ctx, r, hostport, reply)
+		return
+	}
 	watch := watchHangUp(r)
 	server, early, err := g.dialTunnel(ctx, r, hostport)
 	reply = watch.stop(reply)

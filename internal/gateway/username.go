@@ -10,6 +10,8 @@ import (
 
 const (
 	userNameHelp = "use comma-separated key-value pairs with the keys pool, namespace, provider, region and session"
+	// interceptWord in a user name asks the gateway to read the client's tunnels.
+	interceptWord = "tls-intercept"
 	// maxSelectorValue is the length of the longest name or region.
 	maxSelectorValue = 253
 )
@@ -30,34 +32,48 @@ func selectorField(s *proxyselector.Selector, key string) *string {
 	}
 }
 
-// parseUserName parses a name such as "pool-shop,session-cart7". One word without a dash
+// userName is what a client asks for in its proxy user name.
+type userName struct {
+	selector  proxyselector.Selector
+	session   string
+	intercept bool
+}
+
+// parseUserName parses a name such as "pool-shop,session-cart7,tls-intercept". One word without a dash
 // selects everything, for clients that need a name to send a password. Errors quote no part of
 // the name, which may be a misplaced token.
-func parseUserName(name string) (sel proxyselector.Selector, session string, err error) {
-	if !strings.ContainsAny(name, "-,") {
-		return proxyselector.Selector{}, "", checkPlainName(name)
+func parseUserName(text string) (name userName, err error) {
+	if !strings.ContainsAny(text, "-,") {
+		return userName{}, checkPlainName(text)
 	}
-	for i, pair := range strings.Split(name, ",") {
-		key, value, _ := strings.Cut(strings.TrimSpace(pair), "-")
-		field, limit := selectorField(&sel, key), maxSelectorValue
-		if key == "session" {
-			field, limit = &session, v1.MaxSticky
+	for i, pair := range strings.Split(text, ",") {
+		if strings.TrimSpace(pair) == interceptWord {
+			name.intercept = true
+		} else if err := name.set(pair, i+1); err != nil {
+			return userName{}, err
 		}
-		switch {
-		case field == nil:
-			return proxyselector.Selector{}, "", unknownKey(pair, i+1)
-		case value == "":
-			return proxyselector.Selector{}, "", missingValue(key)
-		case *field != "":
-			return proxyselector.Selector{}, "", fmt.Errorf("user name: %s appears twice; give it once", key)
-		case len(value) > limit:
-			return proxyselector.Selector{}, "", fmt.Errorf("user name: %s has %d bytes; use at most %d", key, len(value), limit)
-		}
-		if err := checkSeparators(key, value); err != nil {
-			return proxyselector.Selector{}, "", err
-		}
-		*field = strings.Clone(value) // cached selectors must not retain the whole header
 	}
-	sel.Region = strings.ToLower(sel.Region) // selectors are the keys of pins and rotations
-	return sel, session, nil
+	name.selector.Region = strings.ToLower(name.selector.Region) // selectors are the keys of pins and rotations
+	return name, nil
+}
+
+// set applies one key-value pair. position counts from 1.
+func (n *userName) set(pair string, position int) error {
+	key, value, _ := strings.Cut(strings.TrimSpace(pair), "-")
+	field, limit := selectorField(&n.selector, key), maxSelectorValue
+	if key == "session" {
+		field, limit = &n.session, v1.MaxSticky
+	}
+	switch {
+	case field == nil:
+		return unknownKey(pair, position)
+	case value == "":
+		return missingValue(key)
+	case *field != "":
+		return fmt.Errorf("user name: %s appears twice; give it once", key)
+	case len(value) > limit:
+		return fmt.Errorf("user name: %s has %d bytes; use at most %d", key, len(value), limit)
+	}
+	*field = strings.Clone(value) // cached selectors must not retain the whole header
+	return checkSeparators(key, value)
 }

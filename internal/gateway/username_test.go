@@ -24,7 +24,7 @@ func TestParseUserName_SpellsOutNearMisses(t *testing.T) {
 		"unknown key":            {"country=s3cret", "s3cret;pool_shop", "user-s3cret-session-1"},
 	} {
 		for _, name := range names {
-			_, _, err := parseUserName(name)
+			_, err := parseUserName(name)
 			if assert.ErrorContains(t, err, want, name) {
 				assert.NotContains(t, err.Error(), "s3cret")
 			}
@@ -36,10 +36,9 @@ func TestParseUserName_AcceptsOrdinaryNames(t *testing.T) {
 	for _, name := range []string{
 		"", "x", "crawler", "poolside", "pool2", "car_pool", "db_pool_worker", "regional.bot", "pool@example.com", "dG9rZQ==",
 	} {
-		sel, session, err := parseUserName(name)
+		parsed, err := parseUserName(name)
 		require.NoError(t, err, name)
-		assert.Zero(t, sel, name)
-		assert.Empty(t, session, name)
+		assert.Zero(t, parsed, name)
 	}
 }
 
@@ -81,8 +80,8 @@ func TestUserName_RegionIgnoresCase(t *testing.T) {
 			assert.Equal(t, map[string]int{"a": 2, "b": 2}, l.countExits(4, name))
 		}
 	})
-	upper, _, _ := parseUserName("region-DE")
-	assert.Equal(t, proxyselector.Selector{Region: "de"}, upper, "both spellings share a pin")
+	upper, _ := parseUserName("region-DE")
+	assert.Equal(t, proxyselector.Selector{Region: "de"}, upper.selector, "both spellings share a pin")
 }
 
 func TestSOCKS_ServesAccountNameWhereNoLoginIsNeeded(t *testing.T) {

@@ -61,3 +61,6 @@ func (t Target) String() string { return net.JoinHostPort(t.Host, strconv.Itoa(i
 
 // Site returns the registrable domain, or the host if it has none.
 func (t Target) Site() string { return hostname.Host{Name: t.Host, IP: t.ip}.Site() }
+
+// IsAddress reports whether the host is an IP address.
+func (t Target) IsAddress() bool { return t.ip.IsValid() }

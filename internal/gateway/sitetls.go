@@ -1,0 +1,152 @@
+package gateway
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"net/http"
+	"net/http/httptrace"
+	"sync"
+
+	"golang.org/x/net/http2"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
+	"github.com/egressfleet/egressfleet/internal/lru"
+	"github.com/egressfleet/egressfleet/internal/relay"
+)
+
+// maxSiteLinks bounds the links whose idle connections and TLS sessions are kept.
+const maxSiteLinks = 4096
+
+const alpnHTTP1 = "http/1.1"
+
+// siteLink is what two intercepted requests must have in common to share a connection or a TLS session.
+// Either would show the site that they come from one client, whatever their addresses and tokens.
+type siteLink struct {
+	token    string
+	upstream *upstream
+	login    login
+	target   target.Target // of the tunnel
+	name     string        // in the site's certificate
+	upgrade  bool          // needs HTTP/1.1
+}
+
+// siteTransports sends requests to sites over TLS, in tunnels through upstreams.
+type siteTransports struct {
+	dialer *dialer
+	roots  *x509.CertPool // nil for the system's
+	limit  int
+
+	mu    sync.Mutex
+	links *lru.Cache[siteLink, *relay.Transport]
+}
+
+func newSiteTransports(d *dialer, opts Options) *siteTransports {
+	limit := min(maxSiteLinks, max(opts.Limits.MaxConnections, 1))
+	return &siteTransports{
+		dialer: d, roots: opts.SiteRoots, limit: limit, links: lru.New[siteLink, *relay.Transport](limit),
+	}
+}
+
+// send makes one attempt of req. No upstream can read or forge the response, so it is always the site's.
+func (s *siteTransports) send(ctx context.Context, req *http.Request, to route) (*http.Response, error) {
+	r := to.request
+	if !to.replayable {
+		// Not on dialing: with HTTP/2, a request may be given the connection that another has dialed.
+		commit := func(httptrace.GotConnInfo) { r.committed.Store(true) }
+		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: commit})
+	}
+	resp, err := s.transport(siteLink{
+		token: r.grant.Name, upstream: to.upstream, login: to.login,
+		target: r.interception.target, name: r.interception.tlsName, upgrade: req.Header.Get("Upgrade") != "",
+	}).RoundTrip(req.WithContext(ctx))
+	if err == nil || errors.As(err, new(*proxyError)) || asProxyError(err).fault != faultUnclear {
+		return resp, err
+	}
+	return nil, errNoResponse
+}
+
+func (s *siteTransports) transport(link siteLink) *relay.Transport {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if t, ok := s.links.Get(link); ok {
+		return t
+	}
+	if _, oldest, ok := s.links.GetOldest(); ok && s.links.Len() == s.limit {
+		go oldest.CloseIdleConnections() // closing TLS writes to the connection, which can block
+	}
+	config := &tls.Config{
+		ServerName: link.name, RootCAs: s.roots, MinVersion: tls.VersionTLS12,
+		NextProtos: []string{http2.NextProtoTLS, alpnHTTP1}, ClientSessionCache: tls.NewLRUClientSessionCache(1),
+	}
+	if link.upgrade {
+		config.NextProtos = []string{alpnHTTP1}
+	}
+	t := relay.NewTransport(relay.TransportOptions{
+		DialTLS: func(ctx context.Context) (*tls.Conn, error) { return s.dial(ctx, link, config) },
+	})
+	s.links.Add(link, t)
+	return t
+}
+
+// dial returns a verified connection to link's site, or a *proxyError.
+func (s *siteTransports) dial(ctx context.Context, link siteLink, config *tls.Config) (*tls.Conn, error) {
+	conn, early, err := s.dialer.tunnel(ctx, link.upstream, link.login, link.target.String())
+	if err != nil {
+		return nil, asProxyError(err)
+	}
+	ctx, cancel := context.WithTimeout(ctx, s.dialer.timeout)
+	defer cancel()
+	secure := tls.Client(&prefixedConn{Conn: conn, pending: early}, config)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		_ = conn.Close()
+		return nil, handshakeError(err)
+	}
+	return secure, nil
+}
+
+func (s *siteTransports) closeIdleConnections() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, t := range s.links.Values() {
+		t.CloseIdleConnections()
+	}
+}
+
+// handshakeError classifies a failed TLS handshake with a site.
+//
+// After a bad certificate, other upstreams are tried, because this one may have led somewhere else. It is
+// not blamed even if they succeed: a site with one bad server among many would cost good exits.
+func handshakeError(err error) (e *proxyError) {
+	switch {
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		e = attemptError(faultTarget, "tls_certificate_error", "the site's certificate "+certificateProblem(err))
+		e.blameless = true
+		return e
+	case isTimeout(err):
+		e = attemptTimeout(faultTarget, "connection_timeout", "the site did not complete the TLS handshake in time")
+	case errors.As(err, new(tls.RecordHeaderError)):
+		e = attemptError(faultTarget, "tls_protocol_error", "the site does not use TLS on this port")
+	default:
+		e = attemptError(faultTarget, "tls_protocol_error",
+			"the site broke off the TLS handshake; it may need a client certificate, or a version before TLS 1.2")
+	}
+	e.emptyTunnel = true
+	return e
+}
+
+// certificateProblem does not quote err, which holds text from the certificate.
+func certificateProblem(err error) string {
+	invalid, _ := errors.AsType[x509.CertificateInvalidError](err)
+	switch {
+	case errors.As(err, new(x509.HostnameError)):
+		return "is for another name"
+	case invalid.Reason == x509.Expired:
+		return "has expired, or is not valid yet"
+	case errors.As(err, new(x509.UnknownAuthorityError)), errors.As(err, new(x509.SystemRootsError)):
+		return "is signed by an unknown authority; if you trust it, add it to gateway.intercept.siteCA"
+	default:
+		return "is invalid"
+	}
+}
