@@ -1,0 +1,174 @@
+package gateway
+
+import (
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
+)
+
+func TestSiteTLS_BadCertificateIs502AndEjectsNoExit(t *testing.T) {
+	for want, present := range map[string]func(*tlsLab) *tls.Certificate{
+		"unknown authority; if you trust it, add it to gateway.intercept.siteCA": func(l *tlsLab) *tls.Certificate {
+			c, _ := l.opts.CA.Certificate(site) // not even the gateway's own CA is trusted
+			return c
+		},
+		"is for another name": func(l *tlsLab) *tls.Certificate {
+			c, _ := l.publicCA.Certificate("other.invalid")
+			return c
+		},
+		"has expired": func(l *tlsLab) *tls.Certificate { return &certificates.New(l.t, -time.Hour).Server().Certificates[0] },
+	} {
+		t.Run(want, func(t *testing.T) {
+			l := withTLS(newLab(t))
+			bad := present(l)
+			l.certificate = func(_, _ string) (*tls.Certificate, error) { return bad, nil }
+			l.handler = func(http.ResponseWriter, *http.Request) { t.Error("the site got a request") }
+			l.start(l.exits("a", "b")...)
+			c := l.crawler(intercepted)
+			for range 2 * failureThreshold {
+				c.get("/").assertRefused(t, http.StatusBadGateway, want)
+			}
+			c.post("order").assertRefused(t, http.StatusBadGateway, "error=tls_certificate_error")
+			assert.Empty(t, l.ejected())
+		})
+	}
+}
+
+func TestSiteTLS_BadCertificateThroughOneExitLosesNothing(t *testing.T) {
+	l := withTLS(newLab(t))
+	l.certificate = func(exit, name string) (*tls.Certificate, error) {
+		if exit == "a" {
+			name = "portal.invalid"
+		}
+		return l.publicCA.Certificate(name)
+	}
+	l.start(l.exits("a", "b")...)
+	assert.Equal(t, map[string]int{"b": 10}, l.crawler(intercepted).countExits(10))
+	assert.NotContains(t, l.logs.String(), "avoiding")
+	assert.Empty(t, l.ejected())
+}
+
+func TestSiteTLS_FailsOverBeforeTheRequestIsSent(t *testing.T) {
+	opensTunnel := func(then behaviour) behaviour {
+		return httpProxy(func(u *testUpstream, c net.Conn, _ *http.Request) {
+			_, _ = io.WriteString(c, "HTTP/1.1 200 OK\r\n\r\n")
+			then(u, c)
+		})
+	}
+	for name, c := range map[string]struct {
+		exit   behaviour
+		status int
+		alone  string // the failure without another exit
+	}{
+		"down":          {nil, 502, "refused the connection"},
+		"frozen":        {silent, 504, "does not respond"},
+		"login refused": {requiresLogin(login{"a", "b"}), 502, "refused the gateway's login"},
+		"no tunnel":     {respondsStatus(503), 502, "did not connect to the target"},
+		"empty tunnel":  {opensTunnel(func(*testUpstream, net.Conn) {}), 502, "broke off the TLS handshake"},
+		"silent tunnel": {opensTunnel(silent), 504, "did not complete the TLS handshake"},
+		"no TLS": {opensTunnel(func(u *testUpstream, c net.Conn) {
+			go silent(u, c)
+			_, _ = io.WriteString(c, "HTTP/1.1 400 Bad Request\r\n\r\n")
+			<-time.After(time.Second)
+		}), 502, "does not use TLS"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			simulateTLS(t, func(t *testing.T, l *tlsLab) {
+				broken := l.upstream("a", c.exit)
+				l.start(broken, l.exits("b")[0])
+				client := l.crawler(intercepted)
+				assert.Equal(t, "order", client.post("order").body)
+				assert.Equal(t, map[string]int{"b": 12}, client.countExits(12))
+				assert.Regexp(t, "ejected|ejecting|avoiding", l.logs.String())
+				l.setFleet(broken)
+				client.get("/").assertRefused(t, c.status, c.alone)
+			})
+		})
+	}
+}
+
+func TestSiteTLS_NeverRepeatsAPostThatWasSent(t *testing.T) {
+	eachVersion(t, func(t *testing.T, l *tlsLab) {
+		var orders atomic.Int32
+		l.handler = func(_ http.ResponseWriter, req *http.Request) {
+			if req.Method == http.MethodPost {
+				orders.Add(1)
+				l.cutSiteConnections()
+			}
+		}
+		l.start(l.exits("a", "b")...)
+		c := l.crawler(intercepted)
+		c.countExits(2)
+		for _, body := range []string{"order", ""} {
+			c.post(body).assertRefused(t, http.StatusBadGateway, "no valid response")
+		}
+		assert.EqualValues(t, 2, orders.Load())
+	})
+}
+
+func TestSiteTLS_ConnectionClosedUnderARequestKeepsTheExit(t *testing.T) {
+	eachVersion(t, func(t *testing.T, l *tlsLab) {
+		var requests atomic.Int32
+		l.handler = func(http.ResponseWriter, *http.Request) {
+			if requests.Add(1) == 3 {
+				l.cutSiteConnections()
+			}
+		}
+		l.start(l.exits("a", "b")...)
+		assert.Len(t, l.crawler("http://session-ann,tls-intercept:x@").countExits(4), 1)
+	})
+}
+
+func TestSiteTLS_SharesNoConnectionOrSessionBetweenTokens(t *testing.T) {
+	eachVersion(t, func(t *testing.T, l *tlsLab) {
+		l.limitTokens(0)
+		l.handler = func(w http.ResponseWriter, req *http.Request) { fmt.Fprint(w, req.TLS.DidResume) }
+		l.start(l.exits("a")...)
+		for _, token := range []string{"one", "two", "one", "two"} {
+			c := l.crawler("http://tls-intercept:secret-" + token + "@")
+			assert.Equal(t, "false", c.get("/").body)
+		}
+		assert.Equal(t, 2, l.siteConnections(), "one for each token, whatever its tunnel")
+		assert.Equal(t, "true", l.crawler("http://tls-intercept:secret-one@").post("").body)
+	})
+}
+
+func TestSiteTLS_KeepsABoundedNumberOfLinks(t *testing.T) {
+	simulateTLS(t, func(t *testing.T, l *tlsLab) {
+		l.opts.Limits.MaxConnections = 3
+		a := l.exits("a")[0]
+		l.start(a)
+		for i := range 10 {
+			host := fmt.Sprint("host", i, ".invalid")
+			c := l.rawTLS(host+":443", host)
+			require.Equal(t, http.StatusOK, c.roundTrip("GET / HTTP/1.0\r\n\r\n").status)
+			c.rest()
+			advance(time.Second)
+		}
+		assert.EqualValues(t, 3, a.open.Load())
+	})
+}
+
+func TestSiteTLS_PassesOnPagesThatLookLikeAProxys(t *testing.T) {
+	simulateTLS(t, func(t *testing.T, l *tlsLab) {
+		l.handler = func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("X-Squid-Error", "ERR_ACCESS_DENIED 0")
+			w.Header().Set("Proxy-Status", `egressfleet; next-hop="default/b"`)
+			w.WriteHeader(http.StatusProxyAuthRequired)
+		}
+		l.start(l.exits("a", "b")...)
+		got := l.crawler(intercepted).get("/")
+		assert.Equal(t, http.StatusProxyAuthRequired, got.status)
+		assert.Equal(t, []string{`egressfleet; next-hop="default/a"; exit-ip="203.0.113.101"`}, got.header["Proxy-Status"])
+	})
+}
