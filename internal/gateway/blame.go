@@ -43,7 +43,7 @@ func (g *Gateway) recordFailure(r *request, m *member, failure *proxyError) (eje
 // shorter than the gateway's would otherwise meet the same hanging or frozen upstream for ever.
 func (g *Gateway) recordAbandoned(r *request, m *member, waited time.Duration) {
 	if waited >= min(minAbandonedWait, g.opts.Limits.AttemptTimeout) {
-		g.health.addSuspect(r.destination, suspect{member: m})
+		g.health.addSuspect(r.destination, suspect{member: m, empty: r.overTLS()})
 		g.checks.add(check{member: m, pingOnly: true})
 	}
 }

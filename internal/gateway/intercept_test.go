@@ -404,6 +404,16 @@ func TestIntercept_ConnectionHoldsASlotUntilItIsIdle(t *testing.T) {
 	}
 }
 
+func TestIntercept_ConnectionHoldsASlotBeforeItsFirstRequest(t *testing.T) {
+	simulateTLS(t, func(t *testing.T, l *tlsLab) {
+		l.limitTokens(1)
+		l.start(l.exits("a")...)
+		go l.rawTLS(site+":443", site, "h2").rest()
+		synctest.Wait()
+		l.assertAtLimit(tokenOne)
+	})
+}
+
 func TestIntercept_ShutdownServesOneMoreRequest(t *testing.T) {
 	for _, http2 := range []bool{false, true} {
 		simulateTLS(t, func(t *testing.T, l *tlsLab) {

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"sync"
+	"time"
 
 	"golang.org/x/net/http2"
 
@@ -37,15 +38,24 @@ type siteTransports struct {
 	dialer *dialer
 	roots  *x509.CertPool // nil for the system's
 	limit  int
+	// maxAge is how long a link through a list entry is used, if it is not 0. A vendor's rotating endpoint
+	// changes its address only for a new connection.
+	maxAge time.Duration
 
 	mu    sync.Mutex
-	links *lru.Cache[siteLink, *relay.Transport]
+	links *lru.Cache[siteLink, linkTransport]
+}
+
+type linkTransport struct {
+	*relay.Transport
+	created time.Time
 }
 
 func newSiteTransports(d *dialer, opts Options) *siteTransports {
 	limit := min(maxSiteLinks, max(opts.Limits.MaxConnections, 1))
 	return &siteTransports{
-		dialer: d, roots: opts.SiteRoots, limit: limit, links: lru.New[siteLink, *relay.Transport](limit),
+		dialer: d, roots: opts.SiteRoots, limit: limit, maxAge: opts.Limits.MaxTunnelAge,
+		links: lru.New[siteLink, linkTransport](limit),
 	}
 }
 
@@ -70,12 +80,23 @@ func (s *siteTransports) send(ctx context.Context, req *http.Request, to route) 
 func (s *siteTransports) transport(link siteLink) *relay.Transport {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if t, ok := s.links.Get(link); ok {
-		return t
+	old, ok := s.links.Get(link)
+	expires := s.maxAge > 0 && link.upstream.listed
+	if ok && (!expires || time.Since(old.created) < s.maxAge) {
+		return old.Transport
 	}
-	if _, oldest, ok := s.links.GetOldest(); ok && s.links.Len() == s.limit {
-		go oldest.CloseIdleConnections() // closing TLS writes to the connection, which can block
+	if !ok && s.links.Len() == s.limit {
+		_, old, ok = s.links.GetOldest()
 	}
+	if ok {
+		go old.CloseIdleConnections() // closing TLS writes to the connection, which can block
+	}
+	t := s.newTransport(link)
+	s.links.Add(link, linkTransport{t, time.Now()})
+	return t
+}
+
+func (s *siteTransports) newTransport(link siteLink) *relay.Transport {
 	config := &tls.Config{
 		ServerName: link.name, RootCAs: s.roots, MinVersion: tls.VersionTLS12,
 		NextProtos: []string{http2.NextProtoTLS, alpnHTTP1}, ClientSessionCache: tls.NewLRUClientSessionCache(1),
@@ -83,11 +104,9 @@ func (s *siteTransports) transport(link siteLink) *relay.Transport {
 	if link.upgrade {
 		config.NextProtos = []string{alpnHTTP1}
 	}
-	t := relay.NewTransport(relay.TransportOptions{
+	return relay.NewTransport(relay.TransportOptions{
 		DialTLS: func(ctx context.Context) (*tls.Conn, error) { return s.dial(ctx, link, config) },
 	})
-	s.links.Add(link, t)
-	return t
 }
 
 // dial returns a verified connection to link's site, or a *proxyError.

@@ -159,6 +159,41 @@ func TestSiteTLS_KeepsABoundedNumberOfLinks(t *testing.T) {
 	})
 }
 
+func TestSiteTLS_MaxTunnelAgeRenewsConnectionsThroughAListEntry(t *testing.T) {
+	simulateTLS(t, func(t *testing.T, l *tlsLab) {
+		l.opts.Limits.MaxTunnelAge = 10 * time.Second
+		vendor := l.exits("a")[0]
+		l.useList(vendor.addr)
+		l.start()
+		c := l.crawler(intercepted)
+		for range 25 {
+			require.Equal(t, http.StatusOK, c.get("/").status)
+			advance(time.Second)
+		}
+		assert.Equal(t, 3, l.siteConnections())
+		assert.EqualValues(t, 1, vendor.open.Load())
+	})
+}
+
+func TestSiteTLS_FrozenExitLosesNoRequestOnAReusedConnection(t *testing.T) {
+	simulateTLS(t, func(t *testing.T, l *tlsLab) {
+		var frozen atomic.Bool
+		l.handler = func(w http.ResponseWriter, req *http.Request) {
+			if frozen.Load() && w.Header().Get("X-Exit") == "a" {
+				<-req.Context().Done()
+			}
+		}
+		exits := l.exits("a", "b")
+		l.start(exits...)
+		c := l.crawler(intercepted)
+		c.countExits(2)
+		frozen.Store(true)
+		exits[0].set(silent)
+		assert.Equal(t, map[string]int{"b": 4}, c.countExits(4))
+		assert.Equal(t, []string{"a"}, l.ejected())
+	})
+}
+
 func TestSiteTLS_PassesOnPagesThatLookLikeAProxys(t *testing.T) {
 	simulateTLS(t, func(t *testing.T, l *tlsLab) {
 		l.handler = func(w http.ResponseWriter, _ *http.Request) {
