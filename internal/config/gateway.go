@@ -18,6 +18,9 @@ type Gateway struct {
 	Listen
 	TLS TLS
 	URL string // optional; how clients reach the gateway
+
+	Intercept Intercept
+
 	// UpstreamsFile or UpstreamsURL optionally lists proxies outside the fleet.
 	UpstreamsFile    string
 	UpstreamsURL     Secret
@@ -60,7 +63,7 @@ const (
 )
 
 func (g Gateway) validate(tokensFile string) error {
-	errs := []error{g.TLS.validate("gateway.tls"), g.validateUpstreams()}
+	errs := []error{g.TLS.validate("gateway.tls"), g.Intercept.validate(), g.validateUpstreams()}
 	if tokensFile == "" && !isLoopback(g.Host) {
 		errs = append(errs, fmt.Errorf("gateway.host: %q is not a loopback address and needs api.tokensFile: "+
 			"without tokens the gateway would be an open proxy", g.Host))

@@ -76,6 +76,9 @@ func (p *process) gatewayOptions() (options gateway.Options, err error) {
 	if options.Sources, err = gatewaySources(cfg.Sources, p.tokens); err != nil {
 		return options, err
 	}
+	if options.CA, options.SiteRoots, err = cfg.Intercept.Open(p.log); err != nil {
+		return options, err
+	}
 	options.TLS, err = serverTLS(cfg.TLS, "gateway.tls", p.log)
 	return options, err
 }

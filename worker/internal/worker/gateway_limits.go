@@ -14,6 +14,12 @@ const (
 	// of an idle one, because buffers, the view and the garbage collector need the rest.
 	heapPerConnection = 64 << 10
 	heapPerSession    = 4 << 10
+	// A tunnel has a socket to its client and one to its exit.
+	descriptorsPerConnection = 2
+	// With a CA, any client may ask for tls-intercept. Its connection then has TLS and HTTP buffers
+	// on both sides, and leaves idle connections to other exits behind.
+	heapPerIntercepted        = 256 << 10
+	descriptorsPerIntercepted = 3
 	// reservedDescriptors are for files, listeners, Temporal, pipes and idle upstream connections.
 	reservedDescriptors = 192
 	// minGatewayLimit is the lower bound of a derived limit.
@@ -25,12 +31,16 @@ const (
 // bytes; 0 means unlimited.
 func gatewayLimits(cfg config.Config, heap int64, descriptors int) gateway.Limits {
 	l, g := gateway.DefaultLimits(), cfg.Gateway
-	connections, sessions := min(l.MaxConnections, (descriptors-reservedDescriptors)/2), l.MaxSessions
+	heapEach, descriptorsEach := int64(heapPerConnection), descriptorsPerConnection
+	if g.Intercept.Enabled() {
+		heapEach, descriptorsEach = heapPerIntercepted, descriptorsPerIntercepted
+	}
+	connections, sessions := min(l.MaxConnections, (descriptors-reservedDescriptors)/descriptorsEach), l.MaxSessions
 	if cfg.HasRole(config.RoleWorker) {
 		heap /= 2 // leave half for the worker role
 	}
 	if heap > 0 {
-		connections, sessions = min(connections, int(heap/heapPerConnection)), min(sessions, int(heap/heapPerSession))
+		connections, sessions = min(connections, int(heap/heapEach)), min(sessions, int(heap/heapPerSession))
 	}
 	l.MaxConnections = cmp.Or(g.MaxConnections, max(minGatewayLimit, connections))
 	l.MaxSessions = cmp.Or(g.MaxSessions, max(minGatewayLimit, sessions))

@@ -1,0 +1,70 @@
+package config
+
+import (
+	"crypto/x509"
+	"fmt"
+	"log/slog"
+
+	"github.com/egressfleet/egressfleet/internal/ca"
+	"github.com/egressfleet/egressfleet/internal/keypair"
+)
+
+const (
+	keyIntercept            = "gateway.intercept"
+	keyInterceptCertificate = keyIntercept + ".certificate"
+	keyInterceptKey         = keyIntercept + ".key"
+	keySiteCA               = keyIntercept + ".siteCA"
+)
+
+// Intercept names the files with which the gateway serves clients that ask for tls-intercept.
+type Intercept struct {
+	CA     TLS
+	SiteCA string // optional; roots for sites, in addition to the system's
+}
+
+// Enabled reports whether a CA is set.
+func (i Intercept) Enabled() bool { return i.CA != TLS{} }
+
+// Open loads the files. The issuer is nil without a CA, and the roots are nil without SiteCA.
+func (i Intercept) Open(log *slog.Logger) (issuer *ca.Issuer, siteRoots *x509.CertPool, err error) {
+	if !i.Enabled() {
+		return nil, nil, nil
+	}
+	if i.SiteCA != "" {
+		if siteRoots, err = ca.SiteRoots(i.SiteCA); err != nil {
+			return nil, nil, fmt.Errorf("%s: %w", keySiteCA, err)
+		}
+	}
+	issuer, err = ca.Open(keypair.Files{
+		Certificate: i.CA.Certificate, CertificateSetting: keyInterceptCertificate,
+		Key: i.CA.Key, KeySetting: keyInterceptKey,
+	}, log)
+	return issuer, siteRoots, err
+}
+
+func (i Intercept) validate() error {
+	if i.SiteCA != "" && !i.Enabled() {
+		return fmt.Errorf("%s: %q needs %s and %s; \"egressfleet ca create\" writes both",
+			keySiteCA, i.SiteCA, keyInterceptCertificate, keyInterceptKey)
+	}
+	return i.CA.validate(keyIntercept)
+}
+
+func interceptSettings() []setting {
+	return []setting{
+		{
+			keyInterceptCertificate, "gateway-intercept-certificate", "", "PEM certificate of the CA for clients with " +
+				"tls-intercept in their user name, reloaded on change; unset refuses them",
+			func(c *Config, v string) error { c.Gateway.Intercept.CA.Certificate = v; return nil },
+		},
+		{
+			keyInterceptKey, "gateway-intercept-key", "", "PEM private key for " + keyInterceptCertificate,
+			func(c *Config, v string) error { c.Gateway.Intercept.CA.Key = v; return nil },
+		},
+		{
+			keySiteCA, "gateway-intercept-site-ca", "", "PEM roots that verify intercepted sites, in addition to " +
+				"the system's; read at startup",
+			func(c *Config, v string) error { c.Gateway.Intercept.SiteCA = v; return nil },
+		},
+	}
+}
