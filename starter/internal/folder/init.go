@@ -179,7 +179,7 @@ func checkAbsent(dir string, files []File) error {
 // writeAll removes the files that it has written if one fails, so that init can be repeated.
 func writeAll(dir string, files []File) error {
 	for i, f := range files {
-		if err := writeNew(filepath.Join(dir, f.Path), f.text); err != nil {
+		if err := writeNew(filepath.Join(dir, f.Path), f.text, fileMode); err != nil {
 			for _, written := range files[:i] {
 				_ = os.Remove(filepath.Join(dir, written.Path))
 			}
@@ -189,11 +189,11 @@ func writeAll(dir string, files []File) error {
 	return nil
 }
 
-func writeNew(path, text string) error {
+func writeNew(path, text string, mode fs.FileMode) error {
 	if err := os.MkdirAll(filepath.Dir(path), dirMode); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, fileMode) //nolint:gosec // the user names the folder
+	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode) //nolint:gosec // the user names the folder
 	if err != nil {
 		return err
 	}
