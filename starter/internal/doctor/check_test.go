@@ -85,6 +85,15 @@ func TestCheck_WarnsOfExposedAndUnlistedSecrets(t *testing.T) {
 		regexp.QuoteMeta(f.hetzner.TokenFile), `chmod 600 "secrets/proxy/login"`)
 }
 
+func TestCheck_ReportsUnusableOrExposedCA(t *testing.T) {
+	f := newFixture(t, "local")
+	f.edit(folder.SettingsFile, "gateway:\n", "gateway:\n  intercept: {certificate: ca.crt, key: ca.key}\n")
+	certificates.Write(t, "ca.crt", "ca.key")
+	f.requireFindings(diagnosis.Failed, "gateway.intercept.certificate ca.crt: .*keyCertSign")
+	require.NoError(t, os.Chmod("ca.key", 0o644))
+	f.requireFindings(diagnosis.Warning, `chmod 600 "ca.key"`)
+}
+
 func TestCheck_ComparesCloudInitWithTheSpec(t *testing.T) {
 	const cloudInit = "secrets/proxy/cloud-init"
 	withoutTLS := func(f *fixture) { f.edit(folder.PoolFile, " tls:", " # tls:") }

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -36,6 +37,15 @@ func (d *Doctor) checkKeys() {
 	}
 	d.checkKeyPair("api.tls", d.config.API.TLS)
 	d.checkKeyPair("gateway.tls", d.config.Gateway.TLS)
+	d.checkIntercept()
+}
+
+func (d *Doctor) checkIntercept() {
+	intercept := d.config.Gateway.Intercept
+	if _, _, err := intercept.Open(slog.New(slog.DiscardHandler)); err != nil {
+		d.add("", failed("gateway.intercept", err.Error(), "correct that file, or its path in "+folder.SettingsFile))
+	}
+	d.checkPrivate(intercept.CA.Key)
 }
 
 func (d *Doctor) checkKeyPair(setting string, pair config.TLS) {
