@@ -59,6 +59,9 @@ gateway:
     key: url
   tls:
     secret: "" # Secret of type kubernetes.io/tls; if empty, tokens cross the network unencrypted
+  intercept: # for clients with tls-intercept in their user name
+    secret: "" # Secret of type kubernetes.io/tls with the CA; if empty, they are refused
+    siteCAKey: "" # optional key in that Secret with more roots for sites
   preStopSeconds: 10 # how long a terminating Pod still accepts connections; needs Kubernetes 1.30
   shutdownGraceSeconds: 30 # how long its open tunnels then have to finish
   service:

@@ -60,7 +60,8 @@ func requiredPaths(c config.Config) (paths []string) {
 		paths = append(paths, c.API.TokensFile, c.API.TLS.Certificate, c.API.TLS.Key, c.Codec.TokensFile)
 	}
 	if c.HasRole(config.RoleGateway) {
-		paths = append(paths, c.API.TokensFile, c.Gateway.TLS.Certificate, c.Gateway.TLS.Key, c.Gateway.UpstreamsFile)
+		paths = append(paths, c.API.TokensFile, c.Gateway.TLS.Certificate, c.Gateway.TLS.Key, c.Gateway.UpstreamsFile,
+			c.Gateway.Intercept.CA.Certificate, c.Gateway.Intercept.CA.Key, c.Gateway.Intercept.SiteCA)
 	}
 	if c.HasRole(config.RoleWorker) {
 		paths = append(paths, c.ProvidersFile)

@@ -113,6 +113,32 @@ func TestGateway_TakesListURLFromSecret(t *testing.T) {
 	}
 }
 
+func TestGateway_AloneMountsCA(t *testing.T) {
+	t.Parallel()
+	objects := render(t, "everything")
+	var holders []string
+	for _, d := range objectsOfKind[appsv1.Deployment](t, objects, "Deployment") {
+		for _, v := range d.Spec.Template.Spec.Volumes {
+			if v.Secret != nil && v.Secret.SecretName == "egressfleet-ca" {
+				holders = append(holders, d.Name)
+			}
+		}
+	}
+	d := gatewayObject[appsv1.Deployment](t, objects, "Deployment")
+	require.Equal(t, []string{d.Name}, holders)
+	const dir = "/etc/egressfleet/gateway-intercept/"
+	want := config.Intercept{CA: config.TLS{Certificate: dir + "tls.crt", Key: dir + "tls.key"}, SiteCA: dir + "sites.crt"}
+	cfg := loadConfig(t, writeConfigMap(t, objectsOfKind[corev1.ConfigMap](t, objects, "ConfigMap")), d)
+	require.Equal(t, want, cfg.Gateway.Intercept)
+
+	// An upgrade with --reuse-values has no gateway.intercept.
+	out, err := helm(t, "template", "everything", "-f", valueFiles(t)["everything"], "--set", "gateway.intercept=null")
+	require.NoError(t, err)
+	require.NotContains(t, out, "intercept")
+	_, err = helm(t, "template", "everything", "-f", valueFiles(t)["everything"], "--set", "gateway.intercept.secret=")
+	require.ErrorContains(t, err, "siteCAKey needs gateway.intercept.secret")
+}
+
 func TestGateway_OmitsFieldsThatClusterWouldReject(t *testing.T) {
 	t.Parallel()
 	for _, arg := range []string{"--kube-version=v1.29.9", "--set=gateway.preStopSeconds=0"} {

@@ -96,6 +96,16 @@ gateway:
   {{- if .tls.secret }}
   tls: {certificate: /etc/egressfleet/gateway-tls/tls.crt, key: /etc/egressfleet/gateway-tls/tls.key}
   {{- end }}
+  {{- if (.intercept).secret }}
+  intercept:
+    certificate: /etc/egressfleet/gateway-intercept/tls.crt
+    key: /etc/egressfleet/gateway-intercept/tls.key
+    {{- with .intercept.siteCAKey }}
+    siteCA: /etc/egressfleet/gateway-intercept/{{ . }}
+    {{- end }}
+  {{- else if (.intercept).siteCAKey }}
+  {{- fail "gateway.intercept.siteCAKey needs gateway.intercept.secret; set it to the Secret with the CA and that key" }}
+  {{- end }}
 {{- end }}
 {{- end }}
 metrics:

@@ -44,6 +44,9 @@ secrets:
 {{- with .gateway.tls.secret }}
   - {volume: gateway-tls, secret: {{ . }}, path: gateway-tls}
 {{- end }}
+{{- with (.gateway.intercept).secret }}
+  - {volume: gateway-intercept, secret: {{ . }}, path: gateway-intercept}
+{{- end }}
 {{- with .gateway.upstreamsFile.secret }}
   - {volume: gateway-upstreams, secret: {{ . }}, path: gateway-upstreams}
 {{- end }}
