@@ -81,6 +81,7 @@ gateway:
    upstreamsFormat: "host:port:user:password", sources: [10.0.0.0/8=a, "fd00::/8=b"], allowPrivateTargets: true,
    accessLog: true, maxConnections: 11, maxConnectionsPerToken: 12, maxSessions: 13, maxHeaderBytes: 2048,
    sites: [{match: "*", rate: 0.5, banStatus: [403]}], siteWait: 10s,
+   intercept: {certificate: ca.crt, key: ca.key, siteCA: sites.crt},
    siteRate: 0.5, headerTimeout: 1s, idleTimeout: 2s, sessionTimeout: 3s, maxStale: 4m, shutdownGrace: 5s,
    wakeTimeout: 6s, attemptTimeout: 7s, upstreamsRefresh: 8m, maxTunnelAge: 9m, alwaysChallenge: true}
 metrics: {port: 2}
@@ -123,6 +124,7 @@ func TestLoad_ReadsEveryFileKey(t *testing.T) {
 			SiteWait: 10 * time.Second, Sites: siterule.Rules{"*": {Rate: 0.5, Backoff: "site", BanStatus: []int{403}}},
 			WakeTimeout: 6 * time.Second, AttemptTimeout: 7 * time.Second, UpstreamsRefresh: 8 * time.Minute,
 			MaxTunnelAge: 9 * time.Minute, AlwaysChallenge: true,
+			Intercept: config.Intercept{CA: config.TLS{Certificate: "ca.crt", Key: "ca.key"}, SiteCA: "sites.crt"},
 		},
 		Metrics: config.Listen{Host: "127.0.0.1", Port: 2},
 		Echo:    config.Echo{Port: 4, Certificate: "/run/echo.pem"},

@@ -36,6 +36,14 @@ func TestGatewayLimits_ScaleWithResources(t *testing.T) {
 	}
 }
 
+func TestGatewayLimits_AllowMorePerConnectionWithCA(t *testing.T) {
+	t.Parallel()
+	var cfg config.Config
+	cfg.Gateway.Intercept.CA = config.TLS{Certificate: "ca.crt", Key: "ca.key"}
+	require.Equal(t, 256, gatewayLimits(cfg, 64*mebibyte, manyDescriptors).MaxConnections)
+	require.Equal(t, 277, gatewayLimits(cfg, 0, 1024).MaxConnections)
+}
+
 func TestGatewayLimits_SettingsOverrideDefaults(t *testing.T) {
 	t.Parallel()
 	want := gateway.DefaultLimits()

@@ -173,9 +173,13 @@ func TestRun_RejectsUnusableFilesBeforeDialing(t *testing.T) {
 	t.Parallel()
 	missing := config.TLS{Certificate: "nowhere", Key: "nowhere"}
 	for want, change := range map[string]func(*config.Config){
-		"api.tokensFile":             func(c *config.Config) { c.API.TokensFile = "nowhere" },
-		"api.tls.":                   func(c *config.Config) { c.API.TLS = missing },
-		"gateway.tls.":               func(c *config.Config) { c.Gateway.TLS = missing },
+		"api.tokensFile":                func(c *config.Config) { c.API.TokensFile = "nowhere" },
+		"api.tls.":                      func(c *config.Config) { c.API.TLS = missing },
+		"gateway.tls.":                  func(c *config.Config) { c.Gateway.TLS = missing },
+		"gateway.intercept.certificate": func(c *config.Config) { c.Gateway.Intercept.CA = missing },
+		"gateway.intercept.siteCA": func(c *config.Config) {
+			c.Gateway.Intercept = config.Intercept{CA: missing, SiteCA: c.API.TokensFile}
+		},
 		"gateway.upstreamsFile":      func(c *config.Config) { c.Gateway.UpstreamsFile = "nowhere" },
 		"gateway.upstreamsScheme":    func(c *config.Config) { c.Gateway.UpstreamsScheme = "ftp" },
 		"gateway.upstreamsFormat":    func(c *config.Config) { c.Gateway.UpstreamsFormat = "xml" },
