@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os"
 	"strconv"
 	"strings"
 	"testing"
@@ -133,6 +134,26 @@ func TestProxy_CutOffPageIsAnError(t *testing.T) {
 	body, err := io.ReadAll(res.Body)
 	require.ErrorIs(t, err, io.ErrUnexpectedEOF)
 	require.Equal(t, "half a page", string(body))
+}
+
+func TestProxy_KeepsSurplusResponseBytesOutOfLog(t *testing.T) {
+	t.Parallel()
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if conn, _, err := http.NewResponseController(w).Hijack(); err == nil {
+			defer conn.Close()
+			_, _ = io.WriteString(conn, "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\noks3nt1nel")
+		}
+	}))
+	t.Cleanup(site.Close)
+	f := newFixture(t)
+	_, body := get(t, proxyClient(t, f.createRunning("u")), site.URL)
+	require.Equal(t, "ok", body)
+	var log []byte
+	require.Eventually(t, func() bool {
+		log, _ = os.ReadFile(f.path(f.instanceDirs()[0], "log"))
+		return strings.Contains(string(log), "Unsolicited response")
+	}, waitTimeout, tick)
+	require.NotContains(t, string(log), "s3nt1nel")
 }
 
 // sendRaw writes text to an instance and reads the HTTP response.

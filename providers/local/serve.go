@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/egressfleet/egressfleet/internal/stdlog"
 )
 
 // Command is the first argument of a process started as an instance. The program's main function
@@ -47,6 +49,7 @@ func Main(args []string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
 	log := slog.New(slog.NewTextHandler(&cappedWriter{dst: os.Stderr, remaining: logLimit}, nil))
+	stdlog.SetOutput(slog.NewLogLogger(log.Handler(), slog.LevelWarn).Writer())
 	if err := runInstance(ctx, *dir, *login, log); err != nil {
 		log.Error("ended", slog.String("error", err.Error()))
 		return 1

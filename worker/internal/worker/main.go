@@ -7,11 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log"
 	"os"
 	"os/signal"
 	"syscall"
 
 	"github.com/egressfleet/egressfleet/internal/plaintext"
+	"github.com/egressfleet/egressfleet/internal/stdlog"
 	"github.com/egressfleet/egressfleet/providers/local"
 )
 
@@ -27,6 +29,7 @@ func Main() int {
 	if len(os.Args) > 1 && os.Args[1] == local.Command {
 		return local.Main(os.Args[2:]) // an instance of the local provider, not a worker
 	}
+	stdlog.SetOutput(log.Writer())
 	setMemoryLimit()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
