@@ -139,7 +139,7 @@ func unusableCAs(t *testing.T) map[string]*userCA {
 		"is not a CA":                   changedCA(t, func(c *x509.Certificate) { c.IsCA = false }),
 		"lacks the key usage":           changedCA(t, func(c *x509.Certificate) { c.KeyUsage = 0 }),
 		"may not sign certificates":     changedCA(t, func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageCRLSign }),
-		"expired at":                    changedCA(t, func(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Minute) }),
+		"expired at":                    changedCA(t, func(c *x509.Certificate) { c.NotAfter = time.Unix(1, 0) }),
 		"is not valid before":           changedCA(t, func(c *x509.Certificate) { c.NotBefore = time.Now().Add(day) }),
 		"expired at 1990":               under(func(c *x509.Certificate) { c.NotAfter = time.Unix(640e6, 0) }),
 		"allows 0 CAs below it":         under(func(c *x509.Certificate) { c.MaxPathLenZero = true }),
