@@ -2,8 +2,8 @@
 // It serves HTTP CONNECT, plain HTTP and SOCKS5 on one port.
 //
 // Each protocol's handler builds a request, passes it to admit, and then runs failover, which
-// takes upstreams from the balancer. An intercepted tunnel does that for each request inside. The gateway never resolves or connects to a target
-// itself, and never calls Temporal on the request path.
+// takes upstreams from the balancer. An intercepted tunnel does that for each request inside. The
+// gateway never resolves or connects to a target itself, and never calls Temporal on the request path.
 package gateway
 
 import (

@@ -405,7 +405,7 @@ func TestIntercept_ConnectionHoldsASlotUntilItIsIdle(t *testing.T) {
 }
 
 func TestIntercept_ConnectionHoldsASlotBeforeItsFirstRequest(t *testing.T) {
-	simulateTLS(t, func(t *testing.T, l *tlsLab) {
+	simulateTLS(t, func(_ *testing.T, l *tlsLab) {
 		l.limitTokens(1)
 		l.start(l.exits("a")...)
 		go l.rawTLS(site+":443", site, "h2").rest()

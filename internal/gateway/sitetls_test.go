@@ -26,7 +26,9 @@ func TestSiteTLS_BadCertificateIs502AndEjectsNoExit(t *testing.T) {
 			c, _ := l.publicCA.Certificate("other.invalid")
 			return c
 		},
-		"has expired": func(l *tlsLab) *tls.Certificate { return &certificates.New(l.t, -time.Hour).Server().Certificates[0] },
+		"has expired": func(l *tlsLab) *tls.Certificate {
+			return &certificates.New(l.t, -time.Hour).Server().Certificates[0]
+		},
 	} {
 		t.Run(want, func(t *testing.T) {
 			l := withTLS(newLab(t))
