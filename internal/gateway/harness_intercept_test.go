@@ -45,6 +45,10 @@ type tlsLab struct {
 	publicCA               *ca.Issuer
 	// certificate returns what the site presents through an exit. The default is a valid one.
 	certificate func(exit, name string) (*tls.Certificate, error)
+	// rawSite, if set, replaces the site's server for HTTP/2 connections.
+	rawSite func(*tls.Conn)
+	// siteTLS is the base of the site's configuration.
+	siteTLS tls.Config
 	// handler serves the site, after the header X-Exit is set.
 	handler http.HandlerFunc
 
@@ -86,11 +90,12 @@ func versions(http2 bool) *http.Protocols {
 // tunnelsToSite returns the behaviour of an exit that connects every tunnel to the site.
 func (l *tlsLab) tunnelsToSite(exit string) behaviour {
 	listener := l.listen()
+	config := l.siteTLS.Clone()
+	config.GetCertificate = func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+		return l.certificate(exit, hello.ServerName)
+	}
 	server := &http.Server{
-		Protocols: versions(l.siteHTTP2), ErrorLog: log.New(io.Discard, "", 0),
-		TLSConfig: &tls.Config{GetCertificate: func(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
-			return l.certificate(exit, hello.ServerName)
-		}},
+		Protocols: versions(l.siteHTTP2), ErrorLog: log.New(io.Discard, "", 0), TLSConfig: config,
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
 			w.Header().Set("X-Exit", exit)
 			l.handler(w, req)
@@ -101,6 +106,12 @@ func (l *tlsLab) tunnelsToSite(exit string) behaviour {
 			l.conns = append(l.conns, c)
 			return ctx
 		},
+	}
+	if raw := l.rawSite; raw != nil {
+		server.TLSNextProto = map[string]func(*http.Server, *tls.Conn, http.Handler){
+			"h2": func(_ *http.Server, c *tls.Conn, _ http.Handler) { raw(c) },
+		}
+		server.Protocols, config.NextProtos = nil, []string{"h2"}
 	}
 	go server.ServeTLS(listener, "", "") //nolint:errcheck // it ends with Close
 	l.t.Cleanup(func() { _ = server.Close() })

@@ -340,6 +340,29 @@ func TestIntercept_RelaysWebSockets(t *testing.T) {
 	assert.True(t, c.echoes())
 }
 
+func TestIntercept_ClientThatReadsOnlyAfterItsUploadGetsAnEarlyRefusal(t *testing.T) {
+	l := withTLS(newLab(t))
+	l.siteHTTP2 = true
+	l.handler = func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusRequestEntityTooLarge) }
+	l.start(l.exits("a")...)
+	c := l.rawTLS(site+":443", site)
+	const size = 32 << 20 // more than the buffers on the way
+	_, err := fmt.Fprintf(c, "POST / HTTP/1.1\r\nHost: %s\r\nContent-Length: %d\r\n\r\n%s", site, size, make([]byte, size))
+	require.NoError(t, err)
+	assert.Equal(t, "HTTP/1.1 413 Request Entity Too Large\r", c.line())
+}
+
+func TestIntercept_HTTP2ClientGetsNoLengthWith204(t *testing.T) {
+	l := withTLS(newLab(t))
+	l.clientHTTP2 = true
+	l.handler = func(w http.ResponseWriter, _ *http.Request) {
+		w.Header()["content-length"] = []string{"5"} //nolint:staticcheck // the server drops the canonical key
+		w.WriteHeader(http.StatusNoContent)
+	}
+	l.start(l.exits("a")...)
+	assert.NotContains(t, l.crawler(intercepted).get("/").header, "Content-Length")
+}
+
 func TestIntercept_CutResponseIsAnError(t *testing.T) {
 	eachVersion(t, func(t *testing.T, l *tlsLab) {
 		l.handler = func(w http.ResponseWriter, req *http.Request) {

@@ -25,6 +25,8 @@ const (
 	maxRefusals = 64
 	// lingerTimeout is how long a refused client has to read the response.
 	lingerTimeout = 500 * time.Millisecond
+	// maxDiscardTime is how long a client may go on with an upload that has been answered.
+	maxDiscardTime = 30 * time.Second
 )
 
 var errUnknownProtocol = errors.New("neither HTTP nor SOCKS5")
@@ -155,6 +157,7 @@ type clientConn struct {
 	overLimit bool
 	idle      idleState
 	slot      atomic.Pointer[slot] // nil before the first admitted request
+	uploading atomic.Bool          // an admitted request was answered before the end of its body
 }
 
 // socket returns the connection beneath any TLS.
@@ -166,8 +169,23 @@ func (c *clientConn) socket() net.Conn {
 }
 
 func (c *clientConn) Close() error {
+	if c.uploading.Swap(false) {
+		c.discardUpload()
+	}
 	c.listener.remove(c)
 	return c.Conn.Close()
+}
+
+// discardUpload reads until the client pauses. Many clients look for a response only after they have
+// sent the whole body, and would report the reset instead of a site's early refusal.
+func (c *clientConn) discardUpload() {
+	const step = 16 << 10
+	for end := time.Now().Add(maxDiscardTime); time.Now().Before(end); {
+		_ = c.SetReadDeadline(time.Now().Add(lingerTimeout))
+		if n, _ := io.CopyN(io.Discard, c, step); n == 0 {
+			return
+		}
+	}
 }
 
 // closeGracefully discards input before it closes. Closing with unread input sends a reset,

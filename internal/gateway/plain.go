@@ -64,6 +64,10 @@ func (p *plainHTTP) serve(w http.ResponseWriter, req *http.Request, proto protoc
 		req.URL.Host = strings.TrimSuffix(r.target.String(), ":80")
 	}
 	p.forwarder.ServeHTTP(w, req)
+	uploadRefused := r.sent.Load() != req.ContentLength && w.Header().Get("Connection") == "close"
+	if uploadRefused && req.ProtoMajor == 1 && ctx.Err() == nil {
+		c.uploading.Store(true)
+	}
 }
 
 // admitProxyRequest is the admitFunc for a request that is addressed to the gateway as a proxy.

@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"net"
 	"net/http"
 	"net/http/httptrace"
 	"sync"
@@ -63,7 +64,6 @@ func newSiteTransports(d *dialer, opts Options) *siteTransports {
 func (s *siteTransports) send(ctx context.Context, req *http.Request, to route) (*http.Response, error) {
 	r := to.request
 	if !to.replayable {
-		// Not on dialing: with HTTP/2, a request may be given the connection that another has dialed.
 		commit := func(httptrace.GotConnInfo) { r.committed.Store(true) }
 		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: commit})
 	}
@@ -71,10 +71,20 @@ func (s *siteTransports) send(ctx context.Context, req *http.Request, to route) 
 		token: r.grant.Name, upstream: to.upstream, login: to.login,
 		target: r.interception.target, name: r.interception.tlsName, upgrade: req.Header.Get("Upgrade") != "",
 	}).RoundTrip(req.WithContext(ctx))
-	if err == nil || errors.As(err, new(*proxyError)) || asProxyError(err).fault != faultUnclear {
+	switch {
+	case err == nil, errors.As(err, new(*proxyError)), asProxyError(err).fault != faultUnclear:
 		return resp, err
+	case isTLSAlert(err): // in TLS 1.3, the client finishes its handshake before the site has accepted it
+		return nil, handshakeError(err)
+	default:
+		return nil, errNoResponse
 	}
-	return nil, errNoResponse
+}
+
+// isTLSAlert reports whether the peer has sent an alert, for which crypto/tls exports no type.
+func isTLSAlert(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	return ok && op.Op == "remote error"
 }
 
 func (s *siteTransports) transport(link siteLink) *relay.Transport {
@@ -100,12 +110,14 @@ func (s *siteTransports) newTransport(link siteLink) *relay.Transport {
 	config := &tls.Config{
 		ServerName: link.name, RootCAs: s.roots, MinVersion: tls.VersionTLS12,
 		NextProtos: []string{http2.NextProtoTLS, alpnHTTP1}, ClientSessionCache: tls.NewLRUClientSessionCache(1),
+		Renegotiation: tls.RenegotiateOnceAsClient,
 	}
 	if link.upgrade {
 		config.NextProtos = []string{alpnHTTP1}
 	}
 	return relay.NewTransport(relay.TransportOptions{
-		DialTLS: func(ctx context.Context) (*tls.Conn, error) { return s.dial(ctx, link, config) },
+		DialTLS:      func(ctx context.Context) (*tls.Conn, error) { return s.dial(ctx, link, config) },
+		PingInterval: s.dialer.timeout,
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/net/http2"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 )
@@ -116,6 +117,73 @@ func TestSiteTLS_NeverRepeatsAPostThatWasSent(t *testing.T) {
 		}
 		assert.EqualValues(t, 2, orders.Load())
 	})
+}
+
+// framingSite is an HTTP/2 site that calls greet for each connection, and answer for each request.
+func framingSite(greet func(*http2.Framer), answer func(f *http2.Framer, stream uint32)) func(*tls.Conn) {
+	return func(c *tls.Conn) {
+		_, _ = io.CopyN(io.Discard, c, int64(len(http2.ClientPreface)))
+		f := http2.NewFramer(c, c)
+		_ = f.WriteSettings()
+		greet(f)
+		for {
+			frame, err := f.ReadFrame()
+			if err != nil {
+				return
+			}
+			if frame.Header().Type == http2.FrameHeaders {
+				answer(f, frame.Header().StreamID)
+			}
+		}
+	}
+}
+
+func TestSiteTLS_SiteThatRejectsStreamsGetsNoFlood(t *testing.T) {
+	nothing := func(*http2.Framer) {}
+	goAway := func(f *http2.Framer) { _ = f.WriteGoAway(0, http2.ErrCodeNo, nil) }
+	for name, c := range map[string]struct {
+		greet func(*http2.Framer)
+		code  http2.ErrCode
+	}{
+		"protocol error": {nothing, http2.ErrCodeProtocol},
+		"refused stream": {nothing, http2.ErrCodeRefusedStream},
+		"GOAWAY":         {goAway, http2.ErrCodeRefusedStream},
+	} {
+		for method, limit := range map[string]int{http.MethodPost: 1, http.MethodGet: 2} {
+			t.Run(name+" "+method, func(t *testing.T) {
+				l := withTLS(newLab(t))
+				var requests atomic.Int32
+				l.rawSite = framingSite(c.greet, func(f *http2.Framer, stream uint32) {
+					requests.Add(1)
+					_ = f.WriteRSTStream(stream, c.code)
+				})
+				l.start(l.exits("a")...)
+				client := l.crawler(intercepted)
+				client.do(client.newRequest(method, "/", nil)).assertRefused(t, http.StatusBadGateway, "no valid response")
+				assert.LessOrEqual(t, int(requests.Load()), limit)
+				assert.LessOrEqual(t, l.siteConnections(), 4)
+			})
+		}
+	}
+}
+
+func TestSiteTLS_SilentHTTP2ConnectionIsGivenUp(t *testing.T) {
+	simulateTLS(t, func(t *testing.T, l *tlsLab) {
+		l.rawSite = func(c *tls.Conn) { silent(nil, c) }
+		a := l.exits("a")[0]
+		l.rawSite = nil
+		l.start(a, l.exits("b")[0])
+		start := time.Now()
+		assert.Equal(t, "b", l.crawler(intercepted).get("/").exit)
+		assert.Equal(t, l.opts.Limits.AttemptTimeout*3/2, time.Since(start))
+	})
+}
+
+func TestSiteTLS_SaysThatTheSiteWantsAClientCertificate(t *testing.T) {
+	l := withTLS(newLab(t))
+	l.siteTLS.ClientAuth = tls.RequireAnyClientCert
+	l.start(l.exits("a")...)
+	l.crawler(intercepted).get("/").assertRefused(t, http.StatusBadGateway, "client certificate")
 }
 
 func TestSiteTLS_ConnectionClosedUnderARequestKeepsTheExit(t *testing.T) {

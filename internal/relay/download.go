@@ -56,6 +56,9 @@ func (d *download) WriteHeader(code int) {
 	}
 	switch {
 	case x.isHTTP2(): // has no reason phrase, and can drop a request body without closing the connection
+		if code == http.StatusNoContent {
+			h.Del("Content-Length") // a wrong one is an error in HTTP/2
+		}
 	case !x.upload.complete.Load():
 		h.Set("Connection", "close") // the rest of the request may never be read
 	case reasonPhrase(d.res) != http.StatusText(code) || http.StatusText(code) == "":

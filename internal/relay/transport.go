@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -15,13 +14,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"golang.org/x/net/http2"
 )
-
-// streamWindow is how much of an HTTP/2 response is buffered for a slow client. It also limits a
-// download to that much per round trip.
-const streamWindow = 1 << 20
 
 // TransportOptions configures a Transport.
 type TransportOptions struct {
@@ -30,6 +23,9 @@ type TransportOptions struct {
 	// DialTLS connects to the site of an https:// request, and completes the handshake. It may offer HTTP/2,
 	// unless the Transport is used for upgrades.
 	DialTLS func(ctx context.Context) (*tls.Conn, error)
+	// PingInterval is the silence after which an HTTP/2 connection is pinged. It is closed if the reply takes
+	// over half as long.
+	PingInterval time.Duration
 	// Proxy returns the next proxy, with its login in URL.User. With a nil function or URL, the
 	// request is sent in origin form.
 	Proxy             func(*http.Request) (*url.URL, error)
@@ -73,28 +69,11 @@ func NewTransport(o TransportOptions) *Transport {
 		MaxResponseHeaderBytes: 256 << 10,
 	}
 	if o.DialTLS != nil {
-		useTLS(pooled, o.DialTLS)
+		useTLS(pooled, o)
 	}
 	fresh := pooled.Clone()
 	fresh.DisableKeepAlives = true
 	return &Transport{proxy: o.Proxy, pooled: pooled, fresh: fresh}
-}
-
-func useTLS(t *http.Transport, dial func(context.Context) (*tls.Conn, error)) {
-	t.ForceAttemptHTTP2 = true
-	// Without pings, a connection that has gone silent would be given one request after another.
-	t.HTTP2 = &http.HTTP2Config{MaxReceiveBufferPerStream: streamWindow, SendPingTimeout: t.IdleConnTimeout}
-	t.DialTLSContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
-		c, err := dial(ctx)
-		switch {
-		case err != nil:
-			return nil, err
-		case c.ConnectionState().NegotiatedProtocol == http2.NextProtoTLS:
-			return c, nil // net/http uses HTTP/2 only on a bare *tls.Conn
-		default:
-			return newServerConn(c), nil
-		}
-	}
 }
 
 // CloseIdleConnections empties the connection pool.
@@ -107,39 +86,36 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	target, guard := opaqueTarget(r, proxy)
-	var got httptrace.GotConnInfo
+	var conn net.Conn
 	trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
-		got = info
-		if c, ok := got.Conn.(*serverConn); ok {
+		conn = info.Conn
+		if c, ok := conn.(*serverConn); ok {
 			c.guard.Store(guard)
 			c.uploading.Store(hasBody(r))
 		}
 	}}
 	out := r.WithContext(httptrace.WithClientTrace(context.WithValue(r.Context(), proxyKey{}, proxy), trace))
 	out.URL = &url.URL{Scheme: r.URL.Scheme, Host: r.URL.Host, Opaque: target}
-	transport := t.fresh
-	if repeatable(r) {
-		transport = t.pooled
-	}
-	res, err := transport.RoundTrip(out)
-	if err != nil && repeatable(r) && r.Context().Err() == nil && lostReusedHTTP2(got, err) {
-		res, err = transport.RoundTrip(out)
-	}
+	res, err := t.send(out)
 	if err != nil {
 		return nil, err
 	}
 	res.Request = r
 	if body, ok := res.Body.(io.ReadWriteCloser); ok {
-		res.Body = &upgradedConn{Conn: got.Conn, body: body}
+		res.Body = &upgradedConn{Conn: conn, body: body}
 	}
 	return res, nil
 }
 
-// lostReusedHTTP2 reports whether err is the end of an HTTP/2 connection that had served earlier requests.
-// The site may have closed it just as the request left. net/http retries that only for HTTP/1.
-func lostReusedHTTP2(got httptrace.GotConnInfo, err error) bool {
-	_, isHTTP2 := got.Conn.(*tls.Conn)
-	return isHTTP2 && got.Reused && !errors.As(err, new(http2.StreamError))
+func (t *Transport) send(r *http.Request) (*http.Response, error) {
+	switch {
+	case r.URL.Scheme == "https":
+		return t.sendOverTLS(r)
+	case repeatable(r):
+		return t.pooled.RoundTrip(r)
+	default:
+		return t.fresh.RoundTrip(r)
+	}
 }
 
 func (t *Transport) proxyFor(r *http.Request) (*url.URL, error) {

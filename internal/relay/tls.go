@@ -1,0 +1,102 @@
+package relay
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
+	"net/http/httptrace"
+	"sync/atomic"
+
+	"golang.org/x/net/http2"
+)
+
+const (
+	// streamWindow is how much of an HTTP/2 response is buffered for a slow client. It also limits a
+	// download to that much per round trip.
+	streamWindow = 1 << 20
+	// maxDials allows for new connections that other requests fill up first.
+	maxDials = 4
+)
+
+var errRejected = errors.New("the site keeps rejecting the request or its connection")
+
+func useTLS(t *http.Transport, o TransportOptions) {
+	t.ForceAttemptHTTP2 = true
+	t.HTTP2 = &http.HTTP2Config{
+		MaxReceiveBufferPerStream: streamWindow, SendPingTimeout: o.PingInterval, PingTimeout: o.PingInterval / 2,
+	}
+	t.DialTLSContext = func(ctx context.Context, _, _ string) (net.Conn, error) {
+		if limit, _ := ctx.Value(resendLimitKey{}).(*resendLimit); !limit.mayDial() {
+			return nil, errRejected
+		}
+		c, err := o.DialTLS(ctx)
+		switch {
+		case err != nil:
+			return nil, err
+		case c.ConnectionState().NegotiatedProtocol == http2.NextProtoTLS:
+			return c, nil // net/http uses HTTP/2 only on a bare *tls.Conn
+		default:
+			return newServerConn(c), nil
+		}
+	}
+}
+
+// sendOverTLS sends a repeatable request at most twice, and any other once.
+func (t *Transport) sendOverTLS(r *http.Request) (*http.Response, error) {
+	if !repeatable(r) {
+		// Even without keep-alives, HTTP/2 requests of one transport take each other's new connections.
+		return limitResends(r, 1).send(t.fresh.Clone())
+	}
+	limit := limitResends(r, 2)
+	res, err := limit.send(t.pooled)
+	// The site may have closed the connection just as the request left. net/http retries that only for HTTP/1.
+	if err != nil && limit.reusedHTTP2 && r.Context().Err() == nil && !errors.As(err, new(http2.StreamError)) {
+		return limit.send(t.pooled)
+	}
+	return res, err
+}
+
+// resendLimit bounds the retries that net/http makes within one RoundTrip.
+//
+// If a site answers with GOAWAY, or resets the stream with REFUSED_STREAM or PROTOCOL_ERROR, net/http sends
+// any request without a body again, usually on a new connection, without a pause or a limit. The site may
+// well have acted on each. No setting turns that off, so the limit refuses further connections, and cancels
+// the request before it is written to an open one.
+type resendLimit struct {
+	request      *http.Request
+	maxSends     int32
+	sends, dials atomic.Int32
+	reusedHTTP2  bool // describes the latest connection
+}
+
+type resendLimitKey struct{}
+
+func limitResends(r *http.Request, maxSends int32) *resendLimit {
+	l := &resendLimit{maxSends: maxSends}
+	ctx, cancel := context.WithCancelCause(context.WithValue(r.Context(), resendLimitKey{}, l)) // released with r
+	l.request = r.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+		WroteHeaders: func() { l.sends.Add(1) },
+		GotConn: func(info httptrace.GotConnInfo) {
+			_, isHTTP2 := info.Conn.(*tls.Conn)
+			l.reusedHTTP2 = isHTTP2 && info.Reused
+			if l.spent() {
+				cancel(errRejected)
+			}
+		},
+	}))
+	return l
+}
+
+func (l *resendLimit) spent() bool { return l.sends.Load() >= l.maxSends }
+
+func (l *resendLimit) mayDial() bool { return !l.spent() && l.dials.Add(1) <= maxDials }
+
+func (l *resendLimit) send(t *http.Transport) (*http.Response, error) {
+	res, err := t.RoundTrip(l.request)
+	if err != nil && errors.Is(context.Cause(l.request.Context()), errRejected) {
+		return nil, errRejected
+	}
+	return res, err
+}
