@@ -25,8 +25,9 @@ const (
 	maxRefusals = 64
 	// lingerTimeout is how long a refused client has to read the response.
 	lingerTimeout = 500 * time.Millisecond
-	// maxDiscardTime is how long a client may go on with an upload that has been answered.
-	maxDiscardTime = 30 * time.Second
+	// maxDiscardTime is how long a client may go on with an upload that has been answered, and
+	// maxDiscardPause how long it may be silent meanwhile.
+	maxDiscardTime, maxDiscardPause = 30 * time.Second, 2 * time.Second
 )
 
 var errUnknownProtocol = errors.New("neither HTTP nor SOCKS5")
@@ -181,7 +182,7 @@ func (c *clientConn) Close() error {
 func (c *clientConn) discardUpload() {
 	const step = 16 << 10
 	for end := time.Now().Add(maxDiscardTime); time.Now().Before(end); {
-		_ = c.SetReadDeadline(time.Now().Add(lingerTimeout))
+		_ = c.SetReadDeadline(time.Now().Add(maxDiscardPause))
 		if n, _ := io.CopyN(io.Discard, c, step); n == 0 {
 			return
 		}

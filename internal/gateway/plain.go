@@ -64,8 +64,8 @@ func (p *plainHTTP) serve(w http.ResponseWriter, req *http.Request, proto protoc
 		req.URL.Host = strings.TrimSuffix(r.target.String(), ":80")
 	}
 	p.forwarder.ServeHTTP(w, req)
-	uploadRefused := r.sent.Load() != req.ContentLength && w.Header().Get("Connection") == "close"
-	if uploadRefused && req.ProtoMajor == 1 && ctx.Err() == nil {
+	mayHaveUnreadBody := req.ProtoMajor == 1 && r.sent.Load() != req.ContentLength
+	if mayHaveUnreadBody && w.Header().Get("Connection") == "close" {
 		c.uploading.Store(true)
 	}
 }
