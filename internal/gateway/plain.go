@@ -65,7 +65,7 @@ func (p *plainHTTP) serve(w http.ResponseWriter, req *http.Request, proto protoc
 	}
 	p.forwarder.ServeHTTP(w, req)
 	mayHaveUnreadBody := req.ProtoMajor == 1 && r.sent.Load() != req.ContentLength
-	if mayHaveUnreadBody && w.Header().Get("Connection") == "close" {
+	if mayHaveUnreadBody && r.result != resultBadRequest && w.Header().Get("Connection") == "close" {
 		c.uploading.Store(true)
 	}
 }
