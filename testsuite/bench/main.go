@@ -36,7 +36,7 @@ func parts() []runner.Part {
 		discovery.Part(), discovery.Refresh(), discovery.List(),
 		probes.Part(), probes.Hanging(), sweep.Part(), create.Part(), create.Clients(),
 		gateway.Tunnels(), gateway.Bulk(), gateway.Small(), gateway.Idle(), gateway.Upstreams(), gateway.HTTP(),
-		gateway.TLS(), gateway.Sites(),
+		gateway.TLS(), gateway.Sites(), gateway.Intercept(),
 		latency.Part(), startup.Part(), cost.Part(), cost.Detection(), pool.Part(),
 		memory.Part(), memory.Cached(), soak.Part(),
 	}
@@ -45,7 +45,7 @@ func parts() []runner.Part {
 // subcommands are the entry points of the subprocesses that parts start.
 var subcommands = map[string]func(ctx context.Context, args []string, out io.Writer) error{
 	discovery.ServeCommand: discovery.ServeMain, memory.ServeCommand: memory.ServeMain,
-	gateway.StubCommand: gateway.StubMain,
+	gateway.StubCommand: gateway.StubMain, gateway.GoproxyCommand: gateway.GoproxyMain,
 }
 
 func main() {

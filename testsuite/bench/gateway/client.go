@@ -28,8 +28,20 @@ func (b *testbed) loginHeader(user string) string {
 	return "Proxy-Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+b.token)) + "\r\n"
 }
 
-// connect opens a tunnel. buffer is scratch space.
-func (b *testbed) connect(ctx context.Context, user string, buffer []byte) (net.Conn, error) {
+// connection leads through the subject to a site. It fails rather than reconnects.
+type connection interface {
+	// fetch requests size bytes and discards them. buffer is scratch space.
+	fetch(size uint32, buffer []byte) error
+	Close() error
+}
+
+// dialer opens a connection with the given user name. buffer is scratch space.
+type dialer func(ctx context.Context, b *testbed, user string, buffer []byte) (connection, error)
+
+// tunnel is a connection that carries the stub's own protocol.
+type tunnel struct{ net.Conn }
+
+func dialTunnel(ctx context.Context, b *testbed, user string, buffer []byte) (connection, error) {
 	conn, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, "tcp", b.address)
 	if err != nil {
 		return nil, err
@@ -42,7 +54,7 @@ func (b *testbed) connect(ctx context.Context, user string, buffer []byte) (net.
 	if err != nil {
 		return nil, errors.Join(err, conn.Close())
 	}
-	return conn, nil
+	return tunnel{conn}, nil
 }
 
 func readEstablished(conn net.Conn, buffer []byte) error {
@@ -60,15 +72,14 @@ func readEstablished(conn net.Conn, buffer []byte) error {
 	return nil
 }
 
-// fetch requests size bytes through a tunnel and discards them.
-func fetch(conn net.Conn, size uint32, buffer []byte) error {
+func (t tunnel) fetch(size uint32, buffer []byte) error {
 	binary.BigEndian.PutUint32(buffer, size)
-	if _, err := conn.Write(buffer[:requestBytes]); err != nil {
+	if _, err := t.Write(buffer[:requestBytes]); err != nil {
 		return err
 	}
 	got := 0
 	for got < int(size) {
-		n, err := conn.Read(buffer)
+		n, err := t.Read(buffer)
 		if err != nil {
 			return fmt.Errorf("got %d of %d bytes: %w", got, size, err)
 		}

@@ -5,6 +5,8 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -35,9 +37,37 @@ func TestOpenTunnels_FailsOnAnyBadResponse(t *testing.T) {
 			require.NoError(t, err)
 			go func() { _ = accept(l, c.serve) }()
 			bed := &testbed{address: l.Addr().String(), cleanups: []func() error{l.Close}}
-			_, err = bed.openTunnels(t.Context(), clients+1)
+			_, err = bed.openTunnels(t.Context(), dialTunnel, clients+1)
 			require.NoError(t, bed.close())
 			require.ErrorIs(t, err, c.want)
+		})
+	}
+}
+
+func TestCheck_AcceptsOnlyTheSitesPage(t *testing.T) {
+	t.Parallel()
+	body := func(text string) func(*http.Response) {
+		return func(r *http.Response) { r.Body = io.NopCloser(strings.NewReader(text)) }
+	}
+	for name, c := range map[string]struct {
+		change func(*http.Response)
+		want   error
+	}{
+		"unchanged":         {func(*http.Response) {}, nil},
+		"status":            {func(r *http.Response) { r.StatusCode = http.StatusBadGateway }, errWrongResponse},
+		"client's protocol": {func(r *http.Response) { r.Proto = http2.name }, errWrongResponse},
+		"site's protocol":   {func(r *http.Response) { r.Header.Set(siteProtocolHeader, http2.name) }, errWrongResponse},
+		"short body":        {body("\x00"), errWrongResponse},
+		"changed body":      {body("\x00x"), errWrongResponse},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			site := httptest.NewRecorder()
+			servePage(site, httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/2", nil))
+			resp := site.Result()
+			defer resp.Body.Close()
+			c.change(resp)
+			require.ErrorIs(t, http1.check(resp, 2, nil), c.want)
 		})
 	}
 }

@@ -3,7 +3,6 @@ package gateway
 import (
 	"context"
 	"errors"
-	"net"
 	"net/http"
 	"slices"
 	"strconv"
@@ -67,7 +66,7 @@ func (b *testbed) cpuPer(ctx context.Context, clients int, op operation) (float6
 }
 
 // cpuPerTunnel returns microseconds. The tunnels cycle through stickyIDs ids, unless that is 0.
-func cpuPerTunnel(clients int, stickyIDs int64) measurement[float64] {
+func cpuPerTunnel(dial dialer, clients int, stickyIDs int64) measurement[float64] {
 	return func(ctx context.Context, b *testbed) (float64, error) {
 		var sequence atomic.Int64
 		seconds, err := b.cpuPer(ctx, clients, func(_ int, buffer []byte) error {
@@ -75,11 +74,11 @@ func cpuPerTunnel(clients int, stickyIDs int64) measurement[float64] {
 			if stickyIDs > 0 {
 				user = "session-" + strconv.FormatInt(sequence.Add(1)%stickyIDs, 10)
 			}
-			conn, err := b.connect(ctx, user, buffer)
+			conn, err := dial(ctx, b, user, buffer)
 			if err != nil {
 				return err
 			}
-			return errors.Join(fetch(conn, pageBytes, buffer), conn.Close())
+			return errors.Join(conn.fetch(pageBytes, buffer), conn.Close())
 		})
 		return seconds * 1e6, err
 	}
@@ -88,21 +87,29 @@ func cpuPerTunnel(clients int, stickyIDs int64) measurement[float64] {
 // cpuPerGiB returns seconds.
 func cpuPerGiB(tunnels int, responseBytes uint32) measurement[float64] {
 	return func(ctx context.Context, b *testbed) (float64, error) {
-		conns, err := b.openTunnels(ctx, tunnels)
+		micros, err := cpuPerRequest(dialTunnel, tunnels, responseBytes)(ctx, b)
+		return micros / 1e6 / float64(responseBytes) * (1 << 30), err
+	}
+}
+
+// cpuPerRequest returns microseconds. The tunnels stay open.
+func cpuPerRequest(dial dialer, tunnels int, responseBytes uint32) measurement[float64] {
+	return func(ctx context.Context, b *testbed) (float64, error) {
+		conns, err := b.openTunnels(ctx, dial, tunnels)
 		if err != nil {
 			return 0, err
 		}
 		seconds, err := b.cpuPer(ctx, tunnels, func(client int, buffer []byte) error {
-			return fetch(conns[client], responseBytes, buffer)
+			return conns[client].fetch(responseBytes, buffer)
 		})
-		return seconds / float64(responseBytes) * (1 << 30), err
+		return seconds * 1e6, err
 	}
 }
 
 // openTunnels returns tunnels that have each fetched idleBytes. They are closed after the subject
 // has stopped, so that its heap profile includes them.
-func (b *testbed) openTunnels(ctx context.Context, count int) ([]net.Conn, error) {
-	conns := make([]net.Conn, count)
+func (b *testbed) openTunnels(ctx context.Context, dial dialer, count int) ([]connection, error) {
+	conns := make([]connection, count)
 	b.cleanups = slices.Insert(b.cleanups, 0, func() error {
 		for _, conn := range conns {
 			if conn != nil {
@@ -113,8 +120,8 @@ func (b *testbed) openTunnels(ctx context.Context, count int) ([]net.Conn, error
 	})
 	_, err := repeat(ctx, clients, 0, func(client int, buffer []byte) (err error) {
 		for i := client; i < count && err == nil; i += clients {
-			if conns[i], err = b.connect(ctx, anyExit, buffer); err == nil {
-				err = fetch(conns[i], idleBytes, buffer)
+			if conns[i], err = dial(ctx, b, anyExit, buffer); err == nil {
+				err = conns[i].fetch(idleBytes, buffer)
 			}
 		}
 		return err
@@ -134,17 +141,17 @@ func (b *testbed) footprint() (footprint, error) {
 }
 
 // idleFootprint returns the subject's growth per idle tunnel.
-func idleFootprint(tunnels int) measurement[footprint] {
+func idleFootprint(dial dialer, tunnels int) measurement[footprint] {
 	return func(ctx context.Context, b *testbed) (footprint, error) {
 		// One tunnel pages the code in. A longer warm-up would leave free heap for the tunnels to use.
-		if _, err := b.openTunnels(ctx, 1); err != nil {
+		if _, err := b.openTunnels(ctx, dial, 1); err != nil {
 			return footprint{}, err
 		}
 		before, err := b.footprint()
 		if err != nil {
 			return footprint{}, err
 		}
-		conns, err := b.openTunnels(ctx, tunnels)
+		conns, err := b.openTunnels(ctx, dial, tunnels)
 		if err != nil {
 			return footprint{}, err
 		}
@@ -154,10 +161,37 @@ func idleFootprint(tunnels int) measurement[footprint] {
 		after, err := b.footprint()
 		// A proxy that had dropped its tunnels would look cheap.
 		for i, buffer := 0, make([]byte, requestBytes); i < tunnels && err == nil; i++ {
-			err = fetch(conns[i], 1, buffer)
+			err = conns[i].fetch(1, buffer)
 		}
 		n := float64(tunnels)
 		return footprint{kib: (after.kib - before.kib) / n, descriptors: (after.descriptors - before.descriptors) / n}, err
+	}
+}
+
+// idleKiB is idleFootprint without the descriptors.
+func idleKiB(dial dialer, tunnels int) measurement[float64] {
+	return func(ctx context.Context, b *testbed) (float64, error) {
+		cost, err := idleFootprint(dial, tunnels)(ctx, b)
+		return cost.kib, err
+	}
+}
+
+// downloadGrowth returns by how many MiB the subject's peak RSS during a download exceeds its RSS before.
+func downloadGrowth(dial dialer, size uint32) measurement[float64] {
+	return func(ctx context.Context, b *testbed) (float64, error) {
+		conns, err := b.openTunnels(ctx, dial, 1)
+		if err != nil {
+			return 0, err
+		}
+		before, err := usage.Of(b.pid)
+		if err != nil {
+			return 0, err
+		}
+		if err := conns[0].fetch(size, make([]byte, chunkBytes)); err != nil {
+			return 0, err
+		}
+		after, err := usage.Of(b.pid)
+		return float64(after.PeakRSS-before.RSS) / (1 << 20), err
 	}
 }
 

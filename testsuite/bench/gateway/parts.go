@@ -1,9 +1,10 @@
-// Package gateway measures the worker binary's gateway role beside HAProxy and Squid. The client,
-// the proxy under test and a stub upstream are separate processes.
+// Package gateway measures the worker binary's gateway role beside HAProxy, Squid and goproxy. The
+// client, the proxy under test and a stub upstream are separate processes.
 package gateway
 
 import (
 	"context"
+	"fmt"
 	"math"
 
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
@@ -43,7 +44,7 @@ func Tunnels() runner.Part {
 		{Name: "CPU against HAProxy", Unit: "µs/tunnel", Limit: runner.RatioAtMost(2)},
 		{Name: "CPU against Squid", Unit: "µs/tunnel", Limit: runner.RatioAtMost(0.9)},
 	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
-		cpu, err := compare(ctx, r, cpuPerTunnel(r.size, 0), egressfleet(stubPorts), haproxy(""), squid())
+		cpu, err := compare(ctx, r, cpuPerTunnel(dialTunnel, r.size, 0), egressfleet(stubPorts), haproxy(""), squid())
 		return []runner.Sample{{Value: cpu[0], Baseline: cpu[1]}, {Value: cpu[0], Baseline: cpu[2]}}, err
 	})
 }
@@ -53,7 +54,7 @@ func Sites() runner.Part {
 	return newPart("sites", "CPU per short tunnel with site rules, against none.", clients, []runner.Figure{
 		{Name: "CPU against no rules", Unit: "µs/tunnel", Limit: runner.RatioAtMost(1.1)},
 	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
-		cpu, err := compare(ctx, r, cpuPerTunnel(r.size, 0), egressfleetWithRules(), egressfleet(stubPorts))
+		cpu, err := compare(ctx, r, cpuPerTunnel(dialTunnel, r.size, 0), egressfleetWithRules(), egressfleet(stubPorts))
 		return []runner.Sample{{Value: cpu[0], Baseline: cpu[1]}}, err
 	})
 }
@@ -66,7 +67,8 @@ func TLS() runner.Part {
 		{Name: "CPU against none, bulk", Unit: "s/GiB"},
 	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
 		plain, secure := egressfleet(stubPorts), egressfleetWith(stubPorts, resumed)
-		cpu, err := compare(ctx, r, cpuPerTunnel(r.size, 0), plain, secure, egressfleetWith(stubPorts, fullHandshakes))
+		full := egressfleetWith(stubPorts, fullHandshakes)
+		cpu, err := compare(ctx, r, cpuPerTunnel(dialTunnel, r.size, 0), plain, secure, full)
 		if err != nil {
 			return nil, err
 		}
@@ -99,7 +101,7 @@ func Idle() runner.Part {
 		{Name: "RSS beside HAProxy", Unit: "KiB/tunnel", Limit: runner.AtMost(16), AtSize: tunnels},
 		{Name: "descriptors beside HAProxy", Unit: "per tunnel", Limit: runner.AtMost(2.5), AtSize: tunnels},
 	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
-		cost, err := compare(ctx, r, idleFootprint(r.size), egressfleet(stubPorts), haproxy(""))
+		cost, err := compare(ctx, r, idleFootprint(dialTunnel, r.size), egressfleet(stubPorts), haproxy(""))
 		return []runner.Sample{
 			{Value: cost[0].kib, Baseline: cost[1].kib}, {Value: cost[0].descriptors, Baseline: cost[1].descriptors},
 		}, err
@@ -119,7 +121,8 @@ func Upstreams() runner.Part {
 			ids  int64
 		}{{"no-ids", 0}, {"reused-ids", reusedIDs}, {"new-ids", math.MaxInt64}} {
 			r.name = "upstreams-" + c.name
-			cpu, err := compare(ctx, r, cpuPerTunnel(clients, c.ids), egressfleet(r.size), egressfleet(fewUpstreams))
+			measure := cpuPerTunnel(dialTunnel, clients, c.ids)
+			cpu, err := compare(ctx, r, measure, egressfleet(r.size), egressfleet(fewUpstreams))
 			if err != nil {
 				return nil, err
 			}
@@ -140,4 +143,46 @@ func HTTP() runner.Part {
 			{Value: speed[0].rate, Baseline: speed[1].rate}, {Value: speed[0].addedP99, Baseline: speed[1].addedP99},
 		}, err
 	})
+}
+
+// Intercept measures requests in tunnels with tls-intercept. The size is the number of clients.
+func Intercept() runner.Part {
+	const idleConnections, downloadBytes = 2000, 1 << 30
+	cpu, idle, download := runner.RatioAtMost(1), runner.AtMost(64), runner.AtMost(16)
+	part := newPart("intercept", "CPU and memory with tls-intercept, against goproxy.", clients, []runner.Figure{
+		{Name: "CPU against goproxy, HTTP/1.1", Unit: "µs/request", Limit: cpu},
+		{Name: "CPU against goproxy, HTTP/2", Unit: "µs/request", Limit: cpu},
+		{Name: "CPU against goproxy, new connections", Unit: "µs/request", Limit: cpu},
+		{Name: "idle RSS, HTTP/1.1", Unit: "KiB/connection", Limit: idle},
+		{Name: "idle RSS, HTTP/2", Unit: "KiB/connection", Limit: idle},
+		{Name: "RSS growth in a download, HTTP/1.1", Unit: "MiB", Limit: download},
+		{Name: "RSS growth in a download, HTTP/2", Unit: "MiB", Limit: download},
+	}, func(ctx context.Context, r round) (samples []runner.Sample, _ error) {
+		alone := []subject{egressfleetIntercepting()}
+		both := []subject{alone[0], goproxyIntercepting()}
+		for _, c := range []struct {
+			name     string
+			measure  measurement[float64]
+			subjects []subject
+		}{
+			{"http1", cpuPerRequest(http1.dial, r.size, pageBytes), both},
+			{"http2", cpuPerRequest(http2.dial, r.size, pageBytes), both},
+			{"new", cpuPerTunnel(http1.dial, r.size, 0), both},
+			{"idle-http1", idleKiB(http1.dial, idleConnections), alone},
+			{"idle-http2", idleKiB(http2.dial, idleConnections), alone},
+			{"download-http1", downloadGrowth(http1.dial, downloadBytes), alone},
+			{"download-http2", downloadGrowth(http2.dial, downloadBytes), alone},
+		} {
+			r.name = "intercept-" + c.name
+			values, err := compare(ctx, r, c.measure, c.subjects...)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", c.name, err)
+			}
+			values = append(values, 0) // stands for a missing baseline
+			samples = append(samples, runner.Sample{Value: values[0], Baseline: values[1]})
+		}
+		return samples, nil
+	})
+	part.Runs = 3
+	return part
 }

@@ -26,6 +26,8 @@ const (
 	requestBytes = 512
 	pageBytes    = 4 << 10
 	chunkBytes   = 256 << 10 // largest read or write
+
+	established = "HTTP/1.1 200 Connection established\r\n\r\n"
 )
 
 // encryption is what the stub does about TLS.
@@ -35,6 +37,7 @@ const (
 	unencrypted    encryption = ""
 	resumed        encryption = "resumed"
 	fullHandshakes encryption = "full"
+	httpsSites     encryption = "sites" // none to the upstream, and HTTPS inside its tunnels
 )
 
 var (
@@ -46,6 +49,9 @@ var (
 // The first two arguments are its encryption, and the file that it writes its certificate to.
 func StubMain(ctx context.Context, args []string, _ io.Writer) error {
 	mode, certificateFile, addresses := encryption(args[0]), args[1], args[2:]
+	if mode == httpsSites {
+		return serveSites(ctx, certificateFile, addresses)
+	}
 	certificate, err := certificates.Generate(time.Now().Add(time.Hour))
 	if err == nil {
 		err = os.WriteFile(certificateFile, certificate.PEM, 0o600)
@@ -102,7 +108,7 @@ func serveUpstream(conn net.Conn) {
 }
 
 func serveTunnel(out io.Writer, in io.Reader) {
-	_, err := io.WriteString(out, "HTTP/1.1 200 Connection established\r\n\r\n")
+	_, err := io.WriteString(out, established)
 	for request := make([]byte, requestBytes); err == nil; {
 		_, err = io.ReadFull(in, request)
 		for left := int(binary.BigEndian.Uint32(request)); left > 0 && err == nil; left -= chunkBytes {

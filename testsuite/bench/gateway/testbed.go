@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"os"
@@ -54,7 +55,8 @@ type testbed struct {
 	upstreams [stubPorts]int // the stub's ports
 	address   string         // of the subject
 	pid       int
-	token     string // ignored by the baselines
+	token     string         // ignored by the baselines
+	roots     *x509.CertPool // of an intercepting subject
 	cleanups  []func() error
 }
 

@@ -22,6 +22,17 @@ func egressfleetWithRules() subject {
 	return s
 }
 
+func egressfleetIntercepting() subject {
+	return subject{name: "egressfleet", stub: httpsSites, start: func(ctx context.Context, b *testbed) error {
+		files, err := b.createCA()
+		if err != nil {
+			return err
+		}
+		return egressfleetWith(stubPorts, unencrypted, "--gateway-intercept-site-ca", b.certificateFile(),
+			"--gateway-intercept-certificate", files.Certificate, "--gateway-intercept-key", files.Key).start(ctx, b)
+	}}
+}
+
 func egressfleetWith(upstreams int, stub encryption, flags ...string) subject {
 	name, scheme := fmt.Sprintf("egressfleet with %d upstreams", upstreams), "http"
 	if stub != unencrypted {
@@ -60,7 +71,7 @@ func egressfleetWith(upstreams int, stub encryption, flags ...string) subject {
 
 // checkLoginRequired must run before the testbed has its token.
 func (b *testbed) checkLoginRequired(ctx context.Context) error {
-	conn, err := b.connect(ctx, anyExit, make([]byte, pageBytes))
+	conn, err := dialTunnel(ctx, b, anyExit, make([]byte, pageBytes))
 	if err == nil {
 		return errors.Join(errors.New("the gateway accepted a client without a token"), conn.Close())
 	}

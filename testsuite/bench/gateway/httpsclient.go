@@ -1,0 +1,92 @@
+package gateway
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"path/filepath"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/keypair"
+)
+
+var errWrongResponse = errors.New("wrong response")
+
+// createCA generates the subject's CA. The client trusts no other, so a subject that merely
+// relayed the tunnel would fail.
+func (b *testbed) createCA() (keypair.Files, error) {
+	files, certificatePEM, err := writeCA(filepath.Join(b.dir, "ca.crt"))
+	b.roots = x509.NewCertPool()
+	b.roots.AppendCertsFromPEM(certificatePEM)
+	return files, err
+}
+
+// httpsConnection is a connection that the subject intercepts.
+type httpsConnection struct {
+	*http.ClientConn
+	protocol protocol
+}
+
+// dial is a dialer for p's site, with its own user name. It never resumes a TLS session.
+func (p protocol) dial(ctx context.Context, b *testbed, _ string, _ []byte) (connection, error) {
+	proxy := &url.URL{Scheme: "http", Host: b.address, User: url.UserPassword("tls-intercept", b.token)}
+	transport := &http.Transport{
+		Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: b.roots}, ForceAttemptHTTP2: p == http2,
+		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, network, address)
+			if err == nil {
+				_ = conn.SetDeadline(time.Now().Add(connTimeout))
+			}
+			return conn, err
+		},
+	}
+	conn, err := transport.NewClientConn(ctx, "https", p.site+":443")
+	if err != nil {
+		return nil, err
+	}
+	return httpsConnection{conn, p}, nil
+}
+
+func (c httpsConnection) fetch(size uint32, buffer []byte) error {
+	//nolint:noctx // the connection has a deadline
+	req, err := http.NewRequest(http.MethodGet, fmt.Sprintf("https://%s/%d", c.protocol.site, size), nil)
+	if err != nil {
+		return err
+	}
+	resp, err := c.RoundTrip(req)
+	if err != nil {
+		return err
+	}
+	return errors.Join(c.protocol.check(resp, size, buffer), resp.Body.Close())
+}
+
+// check reads resp. It must be servePage's, and have travelled in p on both sides of the subject.
+func (p protocol) check(resp *http.Response, size uint32, buffer []byte) error {
+	atSite := resp.Header.Get(siteProtocolHeader)
+	if resp.StatusCode != http.StatusOK || resp.Proto != p.name || atSite != p.name {
+		return fmt.Errorf("%w: %s in %s with %q at the site and Proxy-Status %q; want 200 in %s",
+			errWrongResponse, resp.Status, resp.Proto, atSite, resp.Header.Get("Proxy-Status"), p.name)
+	}
+	got, err := io.CopyBuffer(zeroChecker{}, resp.Body, buffer)
+	if err == nil && got != int64(size) {
+		return fmt.Errorf("%w: got %d bytes, want %d", errWrongResponse, got, size)
+	}
+	return err
+}
+
+// zeroChecker is a writer that accepts only zero bytes.
+type zeroChecker struct{}
+
+func (zeroChecker) Write(p []byte) (int, error) {
+	if bytes.Count(p, []byte{0}) != len(p) {
+		return 0, fmt.Errorf("%w: the body was changed", errWrongResponse)
+	}
+	return len(p), nil
+}

@@ -1,0 +1,99 @@
+package gateway
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"errors"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/egressfleet/egressfleet/internal/ca"
+	"github.com/egressfleet/egressfleet/internal/keypair"
+)
+
+// siteProtocolHeader tells the client in which protocol its request reached the site.
+const siteProtocolHeader = "Site-Protocol"
+
+// protocol is a version of HTTP. Each has a site that offers no other.
+type protocol struct{ name, alpn, site string }
+
+var (
+	http1 = protocol{name: "HTTP/1.1", alpn: "http/1.1", site: "http1.site.test"}
+	http2 = protocol{name: "HTTP/2.0", alpn: "h2", site: "http2.site.test"}
+)
+
+// writeCA generates an ECDSA CA. Its key is stored beside certificateFile.
+func writeCA(certificateFile string) (files keypair.Files, certificatePEM []byte, _ error) {
+	files = keypair.Files{Certificate: certificateFile, Key: certificateFile + ".key"}
+	certificatePEM, keyPEM, err := ca.Generate(nil, time.Now())
+	return files, certificatePEM, errors.Join(err,
+		os.WriteFile(files.Certificate, certificatePEM, 0o600), os.WriteFile(files.Key, keyPEM, 0o600))
+}
+
+// serveSites serves an upstream proxy on each address, with the HTTPS sites inside its tunnels.
+func serveSites(ctx context.Context, caFile string, addresses []string) error {
+	files, _, err := writeCA(caFile)
+	if err != nil {
+		return err
+	}
+	issuer, err := ca.Open(files, slog.Default())
+	if err != nil {
+		return err
+	}
+	configs := map[string]*tls.Config{}
+	for _, p := range []protocol{http1, http2} {
+		certificate, err := issuer.Certificate(p.site)
+		if err != nil {
+			return err
+		}
+		configs[p.site] = &tls.Config{Certificates: []tls.Certificate{*certificate}, NextProtos: []string{p.alpn}}
+	}
+	config := &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		return configs[hello.ServerName], nil
+	}}
+	server := &http.Server{Handler: http.HandlerFunc(servePage), ReadHeaderTimeout: connTimeout}
+	group, ctx := errgroup.WithContext(ctx)
+	context.AfterFunc(ctx, func() { _ = server.Close() })
+	for _, address := range addresses {
+		l, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
+		if err != nil {
+			return err
+		}
+		group.Go(func() error { return server.Serve(tls.NewListener(tunnelListener{l}, config)) })
+	}
+	return group.Wait()
+}
+
+// tunnelListener returns connections after answering their CONNECT.
+type tunnelListener struct{ net.Listener }
+
+func (l tunnelListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	if err != nil {
+		return nil, err
+	}
+	// After an error, the TLS handshake fails too.
+	if _, err := http.ReadRequest(bufio.NewReader(conn)); err == nil {
+		_, _ = io.WriteString(conn, established)
+	}
+	return conn, nil
+}
+
+// servePage responds to /N with N zero bytes.
+func servePage(w http.ResponseWriter, r *http.Request) {
+	size, err := strconv.Atoi(r.URL.Path[1:])
+	w.Header().Set(siteProtocolHeader, r.Proto)
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("Content-Length", strconv.Itoa(size))
+	for left := size; left > 0 && err == nil; left -= chunkBytes {
+		_, err = w.Write(chunk[:min(left, chunkBytes)])
+	}
+}
