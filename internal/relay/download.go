@@ -7,6 +7,10 @@ import (
 	"sync"
 )
 
+// maxFrameData limits HTTP/2 DATA frames to half a TLS record. net/http keeps a buffer the size
+// of a connection's largest frame for as long as the connection is open.
+const maxFrameData = 8 << 10
+
 // download is the http.ResponseWriter that ReverseProxy writes to.
 type download struct {
 	exchange *exchange
@@ -80,10 +84,18 @@ func (x *exchange) responseHeader(site http.Header) http.Header {
 	return h
 }
 
-func (d *download) Write(p []byte) (int, error) {
-	n, err := d.body.Write(p)
-	d.exchange.progress(0, int64(n))
-	return n, err
+func (d *download) Write(p []byte) (written int, err error) {
+	limit := len(p)
+	if d.exchange.isHTTP2() {
+		limit = maxFrameData
+	}
+	for written < len(p) && err == nil {
+		var n int
+		n, err = d.body.Write(p[written:min(written+limit, len(p))])
+		d.exchange.progress(0, int64(n))
+		written += n
+	}
+	return written, err
 }
 
 // FlushError is called by http.ResponseController.
