@@ -38,6 +38,7 @@ class Gateway:
             raise _invalid("has text after the port")
         self.url = "http://" + parts.netloc.rpartition("@")[2]
         self._user, self._token = unquote(parts.username or ""), unquote(parts.password or "")
+        self.intercepts = "tls-intercept" in map(str.strip, self._user.split(","))
         self._warned: set[str] = set()
         self._down_since: float | None = None
         self._reconnect_at = 0.0

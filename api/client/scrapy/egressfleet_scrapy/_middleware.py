@@ -71,7 +71,8 @@ class GatewayMiddleware:
         self._paused_until.pop(host, None)
 
         refusals = request.meta.get(_REFUSALS, {})
-        routes[request] = Route(self._tunnels, host, avoid=refusals)
+        # An intercepted tunnel has no exit of its own, so a new one would not avoid any.
+        routes[request] = Route(self._tunnels, host, avoid=() if self._gateway.intercepts else refusals)
         request.meta.update({"proxy": self._gateway.url, _PROXIED: True})
         if login := self._gateway.login(sticky=not refusals):
             request.headers["Proxy-Authorization"] = login
@@ -96,9 +97,9 @@ class GatewayMiddleware:
         if route is None or "cached" in response.flags:
             return response
         self._gateway.note_response()
-        # Inside a tunnel, Proxy-Status comes from the site, which could name any exit.
-        tunnelled = urlparse_cached(request).scheme == "https"
-        headers = route.connect_headers if tunnelled else response.headers
+        # Inside an end-to-end tunnel, Proxy-Status comes from the site, which could name any exit.
+        end_to_end = urlparse_cached(request).scheme == "https" and not self._gateway.intercepts
+        headers = route.connect_headers if end_to_end else response.headers
         host, status = route.host, proxy_status(headers)
         exit = request.meta[EXIT] = exit_of(status)
         if exit is None:
@@ -120,7 +121,7 @@ class GatewayMiddleware:
         response, refused = self._judge(request, response)
         if refused:
             request.meta[_REFUSALS] = {**refusals, exit: self._bans.refused(host, exit, status)}
-            if tunnelled or response.status != 403:  # otherwise the gateway has counted it
+            if end_to_end or response.status != 403:  # otherwise the gateway has counted it
                 self._refusals.add(host, status)
             if retry := self._retry(request):
                 return retry

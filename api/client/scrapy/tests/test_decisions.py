@@ -82,6 +82,8 @@ class GatewayTest(unittest.TestCase):
         for login, sticky, want in [
             ("pool-a,session-7:a%2Fb@", True, b"pool-a,session-7:a/b"),
             ("pool-a,session-7:token@", False, b"pool-a:token"),
+            ("session-7,tls-intercept:token@", True, b"session-7,tls-intercept:token"),
+            ("session-7,tls-intercept:token@", False, b"tls-intercept:token"),
             (":token@", True, b":token"),
             ("pool-a@", True, b"pool-a:"),
             ("", True, b""),
@@ -90,6 +92,14 @@ class GatewayTest(unittest.TestCase):
                 gateway = Gateway(f"http://{login}127.0.0.1:8888/\n")
                 self.assertEqual(gateway.url, "http://127.0.0.1:8888")
                 self.assertEqual(b64decode((gateway.login(sticky=sticky) or b"").removeprefix(b"Basic ")), want)
+
+    def test_intercepts_only_if_the_user_name_asks(self) -> None:
+        for login, want in {
+            "tls-intercept": True, "pool-a,tls-intercept:token": True, "pool-a%2C%20tls-intercept": True,
+            "pool-a": False, "session-tls-intercept": False, "pool-a:tls-intercept": False,
+        }.items():
+            with self.subTest(login):
+                self.assertEqual(Gateway(f"http://{login}@127.0.0.1:8888").intercepts, want)
 
     def test_error_names_the_setting_and_not_the_token(self) -> None:
         for url in [
