@@ -180,6 +180,11 @@ test-sites: tool-temporal ## crawl sites that limit and ban, with Scrapy and its
 	@$(call need,sites,git scrapy conda-scrapy-python)
 	$(TEST_TOOLS) -v -parallel 4 -run '^TestSites_' ./testsuite/e2e
 
+test-intercept: tool-temporal ## crawl with eight real clients through a gateway that intercepts TLS
+	@$(need-linux)
+	@$(call need,intercept,curl chromium certutil scrapy node npm)
+	$(TEST_TOOLS) -v -run '^TestIntercept_' ./testsuite/e2e
+
 test-clouds: tool-temporal build ## run Pools on the fakes of gcp, aws and hetzner
 	@$(need-linux)
 	$(TEST_TOOLS) -v -parallel 4 $(SUITES)/clouds

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -32,6 +33,9 @@ type crawlClient struct {
 	lossless bool
 	// closes is set for a client that opens a connection for each page. It also crawls plain HTTP.
 	closes bool
+	// trust is the environment variable with which the client alone trusts a gateway's CA.
+	trust string
+	socks bool // it uses SOCKS5
 }
 
 // systemPython sees Debian's packages, unlike other Pythons on PATH.
@@ -50,7 +54,7 @@ var crawlClients = []crawlClient{
 	// These use HTTP/2, so all of a client's chains share one tunnel.
 	{name: "Go", command: []string{"../gocrawl"}, chains: 1},
 	{name: "Go, concurrent", command: []string{"../gocrawl"}, chains: 3},
-	{name: "Playwright", command: []string{"node", "clients.mjs", "playwright"}, chains: 1},
+	{name: "Playwright", command: []string{"node", "clients.mjs", "playwright-insecure"}, chains: 1},
 }
 
 // crawler is a running client with a site of its own.
@@ -66,33 +70,47 @@ type crawler struct {
 // startCrawlers starts every client, with the proxy in its environment as the guide does for Scrapy.
 func (f *fixture) startCrawlers(gateway string) (all []*crawler) {
 	f.T.Helper()
-	dir := f.Path("crawl")
-	require.NoError(f.T, os.CopyFS(dir, os.DirFS("testdata/crawl")))
-	require.NoError(f.T, fleettest.Build(f.T.Context(), f.Dir, "./testsuite/e2e/testdata/crawl/gocrawl"))
-	require.NoError(f.T, snippets.InstallNodeModules(f.T.Context(), dir))
-	chromium, err := exec.LookPath("chromium")
-	require.NoError(f.T, err)
-	proxy := strings.Replace(gateway, "://", "://pool-shop:any@", 1)
-
+	dir := f.installCrawlClients()
+	var env []string
+	for _, name := range []string{"SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "NODE_EXTRA_CA_CERTS"} {
+		env = append(env, name+"="+f.Path("ca.pem"))
+	}
 	for i, client := range crawlClients {
 		c := &crawler{crawlClient: client, site: startCrawlSite(f.T)}
 		// All test servers have the same certificate. Writing it again could show a running client an empty file.
 		if i == 0 {
 			f.trust(c.site.secure)
 		}
-		cmd := exec.Command(c.command[0], slices.Concat(c.command[1:], c.chainURLs())...)
-		cmd.Dir, cmd.SysProcAttr = dir, &syscall.SysProcAttr{Setpgid: true}
-		cmd.Env = []string{
-			"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "CHROMIUM_PATH=" + chromium,
-			"http_proxy=" + proxy, "https_proxy=" + proxy,
-		}
-		for _, name := range []string{"SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "NODE_EXTRA_CA_CERTS"} {
-			cmd.Env = append(cmd.Env, name+"="+f.Path("ca.pem"))
-		}
-		c.Process = fleettest.Start(f.T, cmd)
+		c.start(f.T, dir, withLogin(gateway, "pool-shop:any"), c.chainURLs(), env...)
 		all = append(all, c)
 	}
 	return all
+}
+
+// installCrawlClients returns the directory in which the clients run.
+func (f *fixture) installCrawlClients() string {
+	f.T.Helper()
+	dir := f.Path("crawl")
+	require.NoError(f.T, os.CopyFS(dir, os.DirFS("testdata/crawl")))
+	require.NoError(f.T, fleettest.Build(f.T.Context(), f.Dir, "./testsuite/e2e/testdata/crawl/gocrawl"))
+	require.NoError(f.T, snippets.InstallNodeModules(f.T.Context(), dir))
+	return dir
+}
+
+func (c *crawler) start(t testing.TB, dir, proxy string, chains []string, env ...string) {
+	t.Helper()
+	chromium, err := exec.LookPath("chromium")
+	require.NoError(t, err)
+	if c.socks {
+		proxy = strings.Replace(proxy, "http", "socks5h", 1)
+	}
+	cmd := exec.Command(c.command[0], slices.Concat(c.command[1:], chains)...)
+	cmd.Dir, cmd.SysProcAttr = dir, &syscall.SysProcAttr{Setpgid: true}
+	cmd.Env = append([]string{
+		"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "CHROMIUM_PATH=" + chromium,
+		"http_proxy=" + proxy, "https_proxy=" + proxy,
+	}, env...)
+	c.Process = fleettest.Start(t, cmd)
 }
 
 func (c *crawler) chainURLs() (urls []string) {

@@ -33,8 +33,9 @@ type middlewareTest struct {
 
 func TestSites_Middleware(t *testing.T) {
 	t.Parallel()
+	_, flags := createCA(t)
 	// No ban may replace a member that other cases are using.
-	fleet := startSiteFleet(t, defaultRule, 0, "--feedback-replace-at=0", "--gateway-site-wait=3s")
+	fleet := startSiteFleet(t, defaultRule, 0, append(flags, "--feedback-replace-at=0", "--gateway-site-wait=3s")...)
 	for version, python := range scrapyPythons {
 		for name, run := range map[string]func(middlewareTest){
 			"bans the refused exit":                     middlewareTest.bansRefusedExit,
@@ -50,6 +51,8 @@ func TestSites_Middleware(t *testing.T) {
 			"loses no page while the gateway is down":   middlewareTest.losesNoPageWhileGatewayIsDown,
 			"leaves a request's own proxy":              middlewareTest.leavesOwnProxy,
 			"ignores cached responses":                  middlewareTest.ignoresCachedResponses,
+			"follows exits in an intercepted tunnel":    middlewareTest.followsExitsInInterceptedTunnel,
+			"obeys errors in an intercepted tunnel":     middlewareTest.obeysErrorsInInterceptedTunnel,
 			"refuses bad settings":                      middlewareTest.refusesBadSettings,
 		} {
 			t.Run(version+"/"+name, func(t *testing.T) {
@@ -109,6 +112,7 @@ func respondWith(status int, headers ...string) answerFunc {
 func (m middlewareTest) bansRefusedExit() {
 	forged := respondWith(http.StatusForbidden, "Proxy-Status", `egressfleet; next-hop="a/b"; exit-ip="127.9.9.9"`)
 	sticky := withLogin(m.fleet.gateway.url, "pool-shop,session-cart7:"+crawlToken)
+	intercepted := withLogin(m.fleet.gateway.url, "session-cart7,tls-intercept:"+crawlToken)
 	for name, c := range map[string]struct {
 		refusal  answerFunc
 		settings scrapySettings
@@ -119,6 +123,9 @@ func (m middlewareTest) bansRefusedExit() {
 		"redirect to a CAPTCHA": {refusal: respondWith(http.StatusFound, "Location", "/captcha"), settings: m.oneAtATime()},
 		"forged Proxy-Status":   {refusal: forged, settings: m.oneAtATime()},
 		"sticky id":             {refusal: forbid, settings: m.oneAtATime().with("EGRESSFLEET_GATEWAY", sticky)},
+		"CAPTCHA with tls-intercept": {
+			refusal: compressedCaptcha, settings: m.oneAtATime().with("EGRESSFLEET_GATEWAY", intercepted),
+		},
 		"other status": {
 			refusal: respondWith(http.StatusTeapot), settings: m.oneAtATime().with("EGRESSFLEET_BAN_STATUS", "403,418"),
 		},
@@ -159,11 +166,41 @@ func (m middlewareTest) bansNoExitForForbiddenPage() {
 	require.Equal(m, []string{"reported/denied"}, s.reports())
 	require.Empty(m, m.fleet.bannedExits(m.T, site))
 
+	m.requireDenied(site, 60*3, "each of three attempts, once")
+}
+
+// requireDenied requires that the gateway's statistics have n refusals by site.
+func (m middlewareTest) requireDenied(site *crawlSite, n int, reason string) {
+	m.Helper()
 	var stats v1.Statistics
 	host, _, _ := strings.Cut(strings.TrimPrefix(site.plain.URL, "http://"), ":")
 	body := m.fleet.callGateway(m.T, http.MethodGet, "/v1/sites?site="+host, crawlToken, nil)
 	require.NoError(m, json.Unmarshal(body, &stats))
-	require.EqualValues(m, 60*3, stats.Sites[0].Failures["denied"], "each of three attempts, once")
+	require.EqualValues(m, n, stats.Sites[0].Failures["denied"], reason)
+}
+
+func (m middlewareTest) followsExitsInInterceptedTunnel() {
+	next := respondWith(http.StatusForbidden, "Proxy-Status", `egressfleet; next-hop="a/b"; exit-ip="127.9.9.9"`)
+	site := startOwnSite(m.T, refusingOnce(next))
+	settings := m.oneAtATime().with("EGRESSFLEET_GATEWAY", m.fleet.interceptingProxy())
+	s := m.start(settings, pageURLs(site.secure.URL, 30)...)
+	s.requireServedByMiddleware(30)
+	require.Equal(m, m.fleet.exits, exitsOf(site.visitsSince(0), true))
+	require.Empty(m, s.warnings())
+	require.Empty(m, s.reports())
+	m.requireDenied(site, 1, "the gateway has seen the refusal itself")
+}
+
+func (m middlewareTest) obeysErrorsInInterceptedTunnel() {
+	site := startOwnSite(m.T, servePage)
+	m.report(site, v1.Report{Kind: v1.ReportRateLimited, RetryAfter: 900})
+	s := m.start(withMiddleware(m.fleet.interceptingProxy()).with("RETRY_ENABLED", false), site.secure.URL)
+	pages := s.pages()
+	require.Len(m, pages, 1)
+	require.Equal(m, http.StatusTooManyRequests, pages[0].Status)
+	require.Empty(m, s.reports())
+	require.Len(m, s.warnings(), 1)
+	require.Contains(m, s.warnings()[0], "fewer requests")
 }
 
 func (m middlewareTest) bansForHostOfRedirect() {

@@ -14,13 +14,16 @@ import (
 	"os/exec"
 	"regexp"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 )
 
@@ -37,13 +40,18 @@ const (
 
 var scrapyPythons = map[string]string{"Debian": systemPython, "conda-forge": condaPython}
 
-// siteFleet is a Pool of four behind a gateway with tokens and site rules.
+// siteFleet is a Pool behind a gateway with tokens and site rules.
 type siteFleet struct {
 	*crawl
 	gateway gatewayProcess
 }
 
 func startSiteFleet(t *testing.T, rules string, maxBans int, gatewayArgs ...string) *siteFleet {
+	t.Helper()
+	return startSiteFleetOf(t, 4, rules, maxBans, gatewayArgs...)
+}
+
+func startSiteFleetOf(t *testing.T, replicas int, rules string, maxBans int, gatewayArgs ...string) *siteFleet {
 	t.Helper()
 	f := &siteFleet{crawl: &crawl{fixture: newFixture(t)}}
 	f.StartWorker()
@@ -53,15 +61,19 @@ func startSiteFleet(t *testing.T, rules string, maxBans int, gatewayArgs ...stri
 			"- {name: reader, sha256: %x, scopes: [read]}\n",
 		sha256.Sum256([]byte(crawlToken)), sha256.Sum256([]byte(readToken))))
 	f.gateway = f.startGateway(append(gatewayArgs, "--config", f.Path("worker.yaml"), "--api-tokens-file", tokens)...)
-	pool := crawlPool(4, 3128)
+	pool := crawlPool(replicas, 3128)
 	pool.Spec.Rotation.MaxBans, pool.Spec.Template.Spec.DrainTimeout = maxBans, "5s"
 	f.Expect(http.StatusCreated, http.MethodPut, crawlPoolPath, pool)
-	f.gateway.waitMetric(`upstreams{state="ready"} 4`)
-	f.exits = f.waitSettled(4)
+	f.gateway.waitMetric(fmt.Sprint(`upstreams{state="ready"} `, replicas))
+	f.exits = f.waitSettled(replicas)
 	return f
 }
 
 func (f *siteFleet) proxy() string { return withLogin(f.gateway.url, "pool-shop:"+crawlToken) }
+
+func (f *siteFleet) interceptingProxy() string {
+	return withLogin(f.gateway.url, "pool-shop,tls-intercept:"+crawlToken)
+}
 
 func withLogin(url, login string) string { return strings.Replace(url, "://", "://"+login+"@", 1) }
 
@@ -97,17 +109,46 @@ func (f *siteFleet) callGateway(t *testing.T, method, path, token string, in any
 	return body
 }
 
-var siteCount atomic.Int32
+var (
+	siteCount      atomic.Int32
+	generateSiteCA = sync.OnceValues(func() (certificates.Certificate, error) {
+		return certificates.Generate(time.Now().Add(24 * time.Hour))
+	})
+)
+
+// siteCA signs the sites' certificates. Only a gateway that intercepts trusts it.
+func siteCA(t *testing.T) certificates.Certificate {
+	t.Helper()
+	ca, err := generateSiteCA()
+	require.NoError(t, err)
+	return ca
+}
+
+// createCA runs `egressfleet ca create`. It returns the certificate's file and the flags of a gateway that uses it.
+func createCA(t *testing.T, args ...string) (certificate string, flags []string) {
+	t.Helper()
+	env := fleettest.New(t)
+	env.Bin = bin
+	env.Run("egressfleet", append([]string{"ca", "create"}, args...)...)
+	return env.Path("ca.crt"), []string{
+		"--gateway-intercept-certificate", env.Path("ca.crt"), "--gateway-intercept-key", env.Path("ca.key"),
+		"--gateway-intercept-site-ca", env.Write("sites.pem", string(siteCA(t).PEM)),
+	}
+}
+
+func ownSiteAddress() string {
+	n := siteCount.Add(1)
+	return fmt.Sprintf("127.0.%d.%d", n/200, 2+n%200)
+}
 
 // startOwnSite starts a site that shares no ban or pause with another. It must never see a login.
 func startOwnSite(t *testing.T, answer answerFunc) *crawlSite {
 	t.Helper()
-	n := siteCount.Add(1)
-	return startCrawlSiteAt(t, fmt.Sprintf("127.0.%d.%d", n/200, 2+n%200),
-		func(w http.ResponseWriter, r *http.Request, v visit) {
-			assert.Empty(t, r.Header.Get("Proxy-Authorization")+r.Header.Get("Authorization"))
-			answer(w, r, v)
-		})
+	ip := ownSiteAddress()
+	return startCrawlSiteAt(t, ip, func(w http.ResponseWriter, r *http.Request, v visit) {
+		assert.Empty(t, r.Header.Get("Proxy-Authorization")+r.Header.Get("Authorization"))
+		answer(w, r, v)
+	}, siteCA(t).Issue(t, ip))
 }
 
 // servePage answers with the exit that the site sees.

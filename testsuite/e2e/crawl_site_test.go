@@ -61,7 +61,8 @@ func startCrawlSite(t *testing.T) *crawlSite {
 }
 
 // startCrawlSiteAt starts a site on a loopback address. The gateway keeps bans and pauses for each address.
-func startCrawlSiteAt(t *testing.T, ip string, answer answerFunc) *crawlSite {
+// Without a certificate, it has httptest's.
+func startCrawlSiteAt(t *testing.T, ip string, answer answerFunc, certificate ...tls.Certificate) *crawlSite {
 	t.Helper()
 	s := &crawlSite{answer: answer}
 	newServer := func() *httptest.Server {
@@ -71,7 +72,7 @@ func startCrawlSiteAt(t *testing.T, ip string, answer answerFunc) *crawlSite {
 	}
 	s.plain, s.secure = newServer(), newServer()
 	s.plain.Start()
-	s.secure.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}}
+	s.secure.TLS = &tls.Config{NextProtos: []string{"h2", "http/1.1"}, Certificates: certificate}
 	s.secure.Config.ErrorLog = log.New(io.Discard, "", 0) // Chromium first rejects the certificate
 	s.secure.StartTLS()
 	t.Cleanup(s.plain.Close)

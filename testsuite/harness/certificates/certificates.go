@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
 	"math/big"
@@ -62,6 +63,22 @@ func New(t testing.TB, d time.Duration) Certificate {
 // Server returns a new configuration that serves c.
 func (c Certificate) Server() *tls.Config {
 	return &tls.Config{Certificates: []tls.Certificate{c.pair}}
+}
+
+// Issue returns a server certificate that c has signed, for localhost and an address.
+func (c Certificate) Issue(t testing.TB, ip string) tls.Certificate {
+	t.Helper()
+	parent, err := x509.ParseCertificate(c.pair.Certificate[0])
+	require.NoError(t, err)
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	require.NoError(t, err)
+	template := &x509.Certificate{
+		Subject: pkix.Name{CommonName: ip}, NotAfter: parent.NotAfter,
+		DNSNames: []string{"localhost"}, IPAddresses: []net.IP{net.ParseIP(ip)},
+	}
+	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), c.pair.PrivateKey)
+	require.NoError(t, err)
+	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
 }
 
 // Roots returns a pool that trusts c.

@@ -27,13 +27,24 @@ async function undici() {
   await dispatcher.close()
 }
 
-async function playwright() {
+// These run in the browser. A fetch uses the same connections as a navigation, and far less CPU.
+const overFetch = async (url) => (await fetch(url)).text()
+const overWebSocket = (url) =>
+  new Promise((resolve, reject) => {
+    const socket = new WebSocket(url.replace('https', 'wss'))
+    socket.onopen = () => socket.send('page')
+    socket.onmessage = ({ data }) => resolve(data)
+    socket.onclose = ({ code }) => reject(new Error(`closed with ${code}`))
+  })
+
+async function playwright(get, pageOptions) {
   const { chromium } = await import('playwright-core')
   // Chromium must reach no outside host. Only loopback goes through the proxy, and no other name resolves.
   const browser = await chromium.launch({
     executablePath: process.env.CHROMIUM_PATH,
     chromiumSandbox: process.getuid() !== 0,
-    proxy: { server: proxy.origin, bypass: '*,<-loopback>' },
+    proxy: { server: proxy.origin, username: proxy.username, password: proxy.password, bypass: '*,<-loopback>' },
+    env: { ...process.env, HOME: process.env.BROWSER_HOME ?? process.env.HOME },
     args: [
       '--disable-background-networking',
       '--disable-component-update',
@@ -41,11 +52,19 @@ async function playwright() {
     ],
   })
   console.log(`version Chromium ${browser.version()}`)
-  const page = await browser.newPage({ ignoreHTTPSErrors: true })
-  await page.goto(new URL('/', chains[0]).href)
-  // A fetch uses the same connections as a navigation, and far less CPU.
-  await crawl((url) => page.evaluate(async (url) => (await fetch(url)).text(), url))
+  const page = await browser.newPage(pageOptions)
+  try {
+    await page.goto(new URL('/', chains[0]).href)
+    await crawl((url) => page.evaluate(get, url))
+  } catch (error) {
+    console.log(`lost ${chains[0]} ${error.message.split('\n')[0]}`)
+  }
   await browser.close()
 }
 
-await { undici, playwright }[library]()
+await {
+  undici,
+  playwright: () => playwright(overFetch),
+  'playwright-insecure': () => playwright(overFetch, { ignoreHTTPSErrors: true }),
+  'playwright-websocket': () => playwright(overWebSocket),
+}[library]()

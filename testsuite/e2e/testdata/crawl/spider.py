@@ -1,4 +1,4 @@
-"""Crawls with Scrapy: spider.py keep-alive|close CHAIN...
+"""Crawls with Scrapy: spider.py keep-alive|close|verify CHAIN...
 
 crawl_clients_test.go describes the arguments and the output.
 """
@@ -39,6 +39,9 @@ class ChainSpider(scrapy.Spider):
 
 if __name__ == "__main__":
     print(f"version {scrapy.__version__}", flush=True)
-    process = CrawlerProcess({"RETRY_ENABLED": False, "TELNETCONSOLE_ENABLED": False, "LOG_LEVEL": "ERROR"})
+    settings = {"RETRY_ENABLED": False, "TELNETCONSOLE_ENABLED": False, "LOG_LEVEL": "ERROR"}
+    if sys.argv[1] == "verify":  # by default, Scrapy accepts any certificate
+        settings["DOWNLOADER_CLIENTCONTEXTFACTORY"] = "scrapy.core.downloader.contextfactory.BrowserLikeContextFactory"
+    process = CrawlerProcess(settings)
     process.crawl(ChainSpider)
     process.start()
