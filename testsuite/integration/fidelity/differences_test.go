@@ -25,6 +25,7 @@ func differences() scenarios {
 	badResponse := func(head string) func(*exchange) {
 		return func(x *exchange) {
 			x.request(get)
+			require.NoError(x.t, x.listener.Close()) // or a gateway's next attempt would wait for it
 			x.site.send(head + "\n")
 			x.client.expectStatus(x.either(strings.Fields(head)[1], "502"))
 		}

@@ -31,6 +31,10 @@ type scenarios map[string]func(*exchange)
 type proxy struct {
 	addr      string
 	reference bool // it is tinyproxy
+	// wrapClient and wrapSite, if set, put further protocols under a script's messages.
+	wrapClient, wrapSite func(*peer)
+	// codesOnly is set if HTTP/2 is involved, which has no reason phrases.
+	codesOnly bool
 }
 
 func (p proxy) runAll(t *testing.T) {
@@ -49,6 +53,9 @@ func (p proxy) run(t *testing.T, tables ...scenarios) {
 				t.Parallel()
 				x := &exchange{t: t, proxy: p, listener: listen(t)}
 				x.client = x.newPeer(net.Dial("tcp", p.addr))
+				if p.wrapClient != nil {
+					p.wrapClient(x.client)
+				}
 				script(x)
 			})
 		}
@@ -74,6 +81,9 @@ type exchange struct {
 func (x *exchange) accept() *peer {
 	require.NoError(x.t, x.listener.SetDeadline(time.Now().Add(timeout)))
 	x.site = x.newPeer(x.listener.Accept())
+	if x.wrapSite != nil {
+		x.wrapSite(x.site)
+	}
 	return x.site
 }
 
@@ -97,30 +107,55 @@ func (x *exchange) either(tinyproxy, ours string) string {
 	return ours
 }
 
+type socket interface {
+	net.Conn
+	CloseWrite() error
+}
+
 // peer is the client's or the site's socket.
 type peer struct {
-	*net.TCPConn
+	socket
+	tcp  *net.TCPConn // under socket
 	t    *testing.T
 	site string
 	in   *bufio.Reader
 	body io.Reader // decodes the body that follows the latest head
+
+	codesOnly bool
+	inTunnel  bool // its requests are for a site, not a proxy
 }
 
 func (x *exchange) newPeer(c net.Conn, err error) *peer {
 	require.NoError(x.t, err)
-	x.t.Cleanup(func() { _ = c.Close() })
-	require.NoError(x.t, c.SetDeadline(time.Now().Add(timeout)))
-	return &peer{TCPConn: c.(*net.TCPConn), t: x.t, site: x.listener.Addr().String(), in: bufio.NewReader(c)}
+	p := &peer{t: x.t, site: x.listener.Addr().String(), codesOnly: x.codesOnly}
+	p.use(c.(*net.TCPConn))
+	return p
 }
 
+// use makes s the socket on which the script sends and receives.
+func (p *peer) use(s socket) {
+	p.socket, p.in = s, bufio.NewReader(s)
+	if tcp, ok := s.(*net.TCPConn); ok {
+		p.tcp = tcp
+		p.t.Cleanup(func() { _ = tcp.Close() })
+		require.NoError(p.t, tcp.SetDeadline(time.Now().Add(timeout)))
+	}
+}
+
+// tunnelTargets gives a request the origin form. One without a path, or with a login, stays in absolute form.
+var tunnelTargets = strings.NewReplacer(" http://SITE/", " /", " http://", " https://", " HTTP://", " HTTPS://")
+
 func (p *peer) send(text string) {
+	if p.inTunnel {
+		text = tunnelTargets.Replace(text)
+	}
 	_, err := io.WriteString(p, strings.NewReplacer("\n", "\r\n", "SITE", p.site).Replace(text))
 	require.NoError(p.t, err)
 }
 
 func (p *peer) reset() {
-	require.NoError(p.t, p.SetLinger(0))
-	require.NoError(p.t, p.Close())
+	require.NoError(p.t, p.tcp.SetLinger(0))
+	require.NoError(p.t, p.tcp.Close())
 }
 
 // head reads up to an empty line.
@@ -154,6 +189,9 @@ func fields(lines []string) map[string][]string {
 
 func (p *peer) expectHead(text string) {
 	want, got := strings.Split(text, "\n"), p.head()
+	if p.codesOnly && strings.HasPrefix(text, "HTTP/") {
+		want[0], got[0] = strings.Fields(want[0])[1], strings.Fields(got[0])[1]
+	}
 	require.Equal(p.t, want[0], got[0])
 	require.Equal(p.t, fields(want[1:]), fields(got[1:]))
 }

@@ -3,6 +3,7 @@
 package fidelity
 
 import (
+	"crypto/x509"
 	"fmt"
 	"log/slog"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/api/feedback"
+	"github.com/egressfleet/egressfleet/internal/ca"
 	"github.com/egressfleet/egressfleet/internal/fleetview"
 	"github.com/egressfleet/egressfleet/internal/gateway"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
@@ -50,13 +52,18 @@ func localProxy(t *testing.T) string {
 
 func gatewayTo(t *testing.T, upstream string) string {
 	t.Helper()
+	return interceptingGatewayTo(t, upstream, nil, nil)
+}
+
+func interceptingGatewayTo(t *testing.T, upstream string, issuer *ca.Issuer, siteRoots *x509.CertPool) string {
+	t.Helper()
 	log := slog.New(slog.DiscardHandler)
 	list, err := proxylist.Open(writeFile(t, upstream), proxylist.Options{Logger: log})
 	require.NoError(t, err)
 	g := gateway.New(gateway.Options{
 		Bans: feedback.New(nil, feedback.Options{Logger: log, Clock: fleetview.SystemClock{}}),
 		List: list, AllowPrivateTargets: true, Limits: gateway.DefaultLimits(),
-		Logger: log, Metrics: prometheus.NewRegistry(),
+		Logger: log, Metrics: prometheus.NewRegistry(), CA: issuer, SiteRoots: siteRoots,
 	})
 	l, done := listen(t), make(chan error, 1)
 	go func() { done <- g.Run(t.Context(), l) }()
