@@ -112,7 +112,6 @@ func respondWith(status int, headers ...string) answerFunc {
 func (m middlewareTest) bansRefusedExit() {
 	forged := respondWith(http.StatusForbidden, "Proxy-Status", `egressfleet; next-hop="a/b"; exit-ip="127.9.9.9"`)
 	sticky := withLogin(m.fleet.gateway.url, "pool-shop,session-cart7:"+crawlToken)
-	intercepted := withLogin(m.fleet.gateway.url, "session-cart7,tls-intercept:"+crawlToken)
 	for name, c := range map[string]struct {
 		refusal  answerFunc
 		settings scrapySettings
@@ -124,7 +123,7 @@ func (m middlewareTest) bansRefusedExit() {
 		"forged Proxy-Status":   {refusal: forged, settings: m.oneAtATime()},
 		"sticky id":             {refusal: forbid, settings: m.oneAtATime().with("EGRESSFLEET_GATEWAY", sticky)},
 		"CAPTCHA with tls-intercept": {
-			refusal: compressedCaptcha, settings: m.oneAtATime().with("EGRESSFLEET_GATEWAY", intercepted),
+			refusal: compressedCaptcha, settings: m.oneAtATime().with("EGRESSFLEET_GATEWAY", m.fleet.interceptingProxy()),
 		},
 		"other status": {
 			refusal: respondWith(http.StatusTeapot), settings: m.oneAtATime().with("EGRESSFLEET_BAN_STATUS", "403,418"),
