@@ -107,8 +107,10 @@ func (b *bridge) sendMessage() error {
 	if b.client {
 		b.isHEAD.Store(start[0] == "HEAD")
 		head, empty = []hpack.HeaderField{
-			{Name: ":method", Value: start[0]}, {Name: ":scheme", Value: "https"},
-			{Name: ":authority", Value: take(&fields, "host")}, {Name: ":path", Value: start[1]},
+			{Name: ":method", Value: start[0]},
+			{Name: ":scheme", Value: "https"},
+			{Name: ":authority", Value: take(&fields, "host")},
+			{Name: ":path", Value: start[1]},
 		}, !inChunks && length == ""
 	}
 	interim := isInterim(start[1])
