@@ -137,6 +137,13 @@ func http2ClientDifferences() scenarios {
 	return scenarios{
 		"expectation met": ownContinue, "expectation met late": ownContinue,
 		"unknown expectation": func(x *exchange) { x.request(get + "Expect: more\n") },
+		"no body: 204 with headers": func(x *exchange) { // a wrong length would be an error in HTTP/2
+			const head = "HTTP/1.1 204 No Content\nContent-Type: a/b\n"
+			x.request(get)
+			x.site.send(head + emptyBody + "\n")
+			x.client.expectHead(head)
+			x.client.expectEnd("", nil)
+		},
 		"bad escape in the path": func(x *exchange) { // resets the stream
 			x.client.send("GET http://SITE/%zz HTTP/1.1\nHost: SITE\n\n")
 			x.client.body = x.client.in
