@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/http/httputil"
 	"os"
+	"slices"
 	"time"
 )
 
@@ -143,6 +144,12 @@ func (x *exchange) accept(ctx context.Context, res *http.Response) error {
 	if res.StatusCode < http.StatusContinue {
 		return fmt.Errorf("malformed HTTP status code %03d", res.StatusCode)
 	}
+	if res.ProtoMajor == 2 && !x.upload.complete.Load() {
+		res.Body = closeInBackground{res.Body}
+	}
+	if len(slices.Compact(slices.Clone(res.Header["Content-Length"]))) > 1 { // net/http checks that only in HTTP/1
+		return errors.New("the response has conflicting lengths")
+	}
 	if x.ModifyResponse != nil {
 		if err := x.ModifyResponse(res); err != nil {
 			return err
@@ -152,6 +159,15 @@ func (x *exchange) accept(ctx context.Context, res *http.Response) error {
 		return x.upgrade(ctx, res)
 	}
 	x.download.res = res
+	return nil
+}
+
+// closeInBackground is the body of an early HTTP/2 response. Its Close waits for a blocked read of the
+// upload, which is interrupted only after the response has been passed on.
+type closeInBackground struct{ io.ReadCloser }
+
+func (b closeInBackground) Close() error {
+	go func() { _ = b.ReadCloser.Close() }()
 	return nil
 }
 
