@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // Diagnoser is an optional interface of providers, found with providers.As.
@@ -47,4 +48,9 @@ const (
 // Pass returns the Finding of a check that found nothing wrong.
 func Pass(subject, message string) Finding {
 	return Finding{Subject: subject, Result: OK, Message: message}
+}
+
+// New returns a Finding. It truncates message, which may quote a backend's response.
+func New(subject string, result Result, message, fix string) Finding {
+	return Finding{Subject: subject, Result: result, Message: providerkit.Truncate(message), Fix: fix}
 }
