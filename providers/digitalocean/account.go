@@ -1,0 +1,109 @@
+package digitalocean
+
+import (
+	"cmp"
+	"context"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/digitalocean/godo"
+
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
+	"github.com/egressfleet/egressfleet/internal/price"
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
+)
+
+const (
+	sizesTTL = time.Hour
+	// trafficPerTB is the list price of $0.01 per GiB beyond the allowance, which the API does not report.
+	trafficPerTB = 10.24
+	statusLocked = "locked"
+)
+
+// usage is the team's standing.
+type usage struct {
+	*godo.Account
+	droplets int
+	rate     godo.Rate
+}
+
+func (p *Provider) usage(ctx context.Context) (usage, error) {
+	account, _, err := p.client.Account.Get(ctx)
+	if err != nil || account == nil {
+		return usage{}, cmp.Or(sanitize(err, nil), errNotTheAPI)
+	}
+	_, response, err := p.client.Droplets.List(ctx, &godo.ListOptions{PerPage: 1})
+	if err := checkPage(response, err); err != nil {
+		return usage{}, sanitize(err, nil)
+	}
+	return usage{account, response.Meta.Total, response.Rate}, nil
+}
+
+func checkReason(err error) string {
+	return cloudapi.CheckReason(err, statusOf(err) == http.StatusUnauthorized, statusOf(err) == http.StatusForbidden)
+}
+
+// Check implements providers.Checker with two requests. It reports how many Droplets the team's limit leaves.
+func (p *Provider) Check(ctx context.Context) []providers.TargetStatus {
+	status := providers.TargetStatus{Target: "team"}
+	switch u, err := p.usage(ctx); {
+	case err != nil:
+		status.Reason, status.Message = checkReason(err), providerkit.Truncate(err.Error())
+		if status.Reason == cloudapi.ReasonRateLimited {
+			status.Left = map[string]float64{cloudapi.LeftRequests: 0}
+		}
+	case u.Status == statusLocked:
+		status.Reason = providers.ReasonForbidden
+		status.Message = providerkit.Truncate("the account is locked: " + u.StatusMessage)
+	default:
+		status.Ready, status.Reason = true, providers.ReasonReachable
+		status.Details = map[string]string{
+			"droplets": strconv.Itoa(u.droplets), "dropletLimit": strconv.Itoa(u.DropletLimit),
+		}
+		status.Left = map[string]float64{"droplets": float64(max(u.DropletLimit-u.droplets, 0))}
+		if u.rate.Limit > 0 {
+			status.Left[cloudapi.LeftRequests] = float64(u.rate.Remaining)
+		}
+	}
+	return []providers.TargetStatus{status}
+}
+
+func (p *Provider) allSizes(ctx context.Context) ([]godo.Size, error) {
+	return p.sizes.Load(ctx, p.now, struct{}{}, sizesTTL, func() ([]godo.Size, error) {
+		sizes, _, err := allPages(ctx, p.client.Sizes.List)
+		return sizes, sanitize(err, nil)
+	})
+}
+
+// DefaultMachineType returns the size of a Proxy that names none.
+func (p *Provider) DefaultMachineType() string { return p.settings.MachineType }
+
+// Quotes returns the price of the provider's own size, and then of the others that its regions have. A
+// size costs the same in every region, and includes its address.
+func (p *Provider) Quotes(ctx context.Context) ([]price.Price, error) {
+	sizes, err := p.allSizes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	quote := price.Price{Currency: "USD", MachineType: p.settings.MachineType, Source: "DigitalOcean's API"}
+	quotes := []price.Price{quote}
+	allowed := func(region string) bool {
+		return len(p.settings.Regions) == 0 || slices.Contains(p.settings.Regions, region)
+	}
+	for _, size := range sizes {
+		if size.PriceMonthly <= 0 || !slices.ContainsFunc(size.Regions, allowed) {
+			continue
+		}
+		quote.MachineType, quote.IncludedTB = size.Slug, size.Transfer
+		quote.Instance, quote.Address, quote.TrafficPerTB = new(size.PriceMonthly), new(0.0), new(trafficPerTB)
+		if size.Slug == p.settings.MachineType {
+			quotes[0] = quote
+		} else {
+			quotes = append(quotes, quote)
+		}
+	}
+	return quotes, nil
+}

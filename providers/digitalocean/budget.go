@@ -1,0 +1,147 @@
+package digitalocean
+
+import (
+	"context"
+	"net/http"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
+)
+
+const (
+	// A token may send 250 requests in any minute. One each requestInterval and a burst stay below that.
+	requestInterval = time.Minute / 200
+	requestBurst    = 40
+	// hourlyReserve is the part of the hour's requests that is left for those already under way.
+	hourlyReserve = requestBurst + 10
+	// maxPause bounds the effect of a wrong header.
+	maxPause = 5 * time.Minute
+
+	// maxChanges limits concurrent creates and deletes. Each takes about seven requests, so with many
+	// at once all would time out half done.
+	maxChanges = 8
+	// A request that would have to wait longer than maxWait fails, and is retried by the workflow. A
+	// create or delete that has begun waits up to maxWaitInChange.
+	maxWait, maxWaitInChange = 20 * time.Second, time.Minute
+
+	maxPollInterval = 15 * time.Second
+)
+
+func throttled(wait time.Duration) error {
+	return cloudapi.Throttled("the token's API requests are used up for now; it has 250 a minute and 5,000 an hour", wait)
+}
+
+// budget spaces out requests, and pauses them when the API reports that few are left. It cannot see the
+// requests of other workers in the current minute, so those can still cause a 429.
+type budget struct {
+	provider *Provider // for its clock
+
+	mu          sync.Mutex
+	next        time.Time // when the next request would be due without bursts
+	pausedUntil time.Time
+}
+
+// Acquire implements cloudapi.Budget.
+func (b *budget) Acquire(ctx context.Context) error {
+	limit := maxWait
+	if ctx.Value(changeKey{}) != nil {
+		limit = maxWaitInChange
+	}
+	wait := b.reserve(b.provider.now(), limit)
+	if wait > limit {
+		return throttled(wait)
+	}
+	return b.provider.sleep(ctx, wait)
+}
+
+// reserve returns the time until a request may be sent, and counts the request unless that exceeds limit.
+func (b *budget) reserve(now time.Time, limit time.Duration) time.Duration {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	ahead := max(b.next.Sub(now), 0)
+	wait := max(ahead-requestBurst*requestInterval, b.pausedUntil.Sub(now), 0)
+	if wait <= limit {
+		b.next = now.Add(max(ahead, wait) + requestInterval)
+	}
+	return wait
+}
+
+// Observe implements cloudapi.Budget.
+func (b *budget) Observe(response *http.Response) error {
+	refused := response.StatusCode == http.StatusTooManyRequests
+	left, err := strconv.Atoi(response.Header.Get("Ratelimit-Remaining"))
+	if !refused && (err != nil || left > hourlyReserve) {
+		return nil
+	}
+	pause := min(max(pauseOf(response.Header), time.Second), maxPause)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if until := b.provider.now().Add(pause); until.After(b.pausedUntil) {
+		b.pausedUntil = until
+	}
+	if refused {
+		return throttled(pause)
+	}
+	return nil
+}
+
+// pauseOf returns the time until the API accepts another request. Retry-After comes only with the limit
+// per minute. Otherwise Ratelimit-Reset is when the hour's oldest request expires, by the clock of Date.
+func pauseOf(header http.Header) time.Duration {
+	if seconds, err := strconv.ParseUint(header.Get("Retry-After"), 10, 16); err == nil {
+		return time.Duration(seconds) * time.Second
+	}
+	reset, resetErr := strconv.ParseInt(header.Get("Ratelimit-Reset"), 10, 64)
+	if date, err := http.ParseTime(header.Get("Date")); err == nil && resetErr == nil {
+		return time.Unix(reset, 0).Sub(date)
+	}
+	return time.Minute
+}
+
+type changeKey struct{}
+
+// change runs a create or delete of a name, once it is its turn.
+func (p *Provider) change(ctx context.Context, name string, run func(context.Context) error) error {
+	release, err := p.names.Acquire(ctx, name)
+	if err != nil {
+		return err
+	}
+	defer release()
+	queued, cancel := context.WithTimeout(ctx, maxWait)
+	defer cancel()
+	if p.changes.Acquire(queued, 1) != nil {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		return throttled(time.Second)
+	}
+	defer p.changes.Release(1)
+	return run(context.WithValue(ctx, changeKey{}, true))
+}
+
+// poll calls check at growing intervals, and reports whether it returned true within limit.
+func (p *Provider) poll(ctx context.Context, limit time.Duration, check func() (bool, error)) (bool, error) {
+	deadline := p.now().Add(limit)
+	for interval := 2 * time.Second; ; interval = min(2*interval, maxPollInterval) {
+		left := deadline.Sub(p.now())
+		if left <= 0 {
+			return false, nil
+		}
+		if err := p.sleep(ctx, min(interval, left)); err != nil {
+			return false, err
+		}
+		if done, err := check(); done || err != nil {
+			return done, err
+		}
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) error {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err()
+}

@@ -1,0 +1,215 @@
+package digitalocean
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/digitalocean/godo"
+
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
+)
+
+const (
+	maxUserData = 64 << 10
+	// settleTime is how long the Droplet of a POST with an unknown outcome may take to be listed.
+	settleTime = time.Minute
+	// tagWait is how long one Create waits for a Droplet's tags.
+	tagWait = 30 * time.Second
+)
+
+// creation is one call of Create.
+//
+// The API has no idempotency key and allows equal names, so a lost response must be resolved by looking
+// the name up. That alone is not enough: the request may still be on its way, and the retry may run on
+// another worker. So each POST is preceded by an intent, a tag that is deleted once the outcome is known.
+// A caller that finds an intent but no Droplet watches the name for settleTime before it posts. The
+// intent also shows that a Droplet whose tags are still missing is this installation's.
+//
+// Nothing makes writing the intent exclusive, so two workers that start together can both post. Each
+// looks the name up afterwards, and deletes all but the lowest ID.
+type creation struct {
+	*Provider
+	req   providers.CreateRequest
+	at    placement
+	named []godo.Droplet // as of the latest lookup, by ID
+}
+
+// Create implements providers.Provider. It returns once the Droplet has its tags.
+func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (string, error) {
+	at, placementErr := p.settings.resolvePlacement(req.Placement)
+	c := &creation{Provider: p, req: req, at: at}
+	err := cmp.Or(providerkit.CheckRequest(req), placementErr,
+		providerkit.CheckUserData(req.CloudInit, maxUserData, providers.UserDataText))
+	if err == nil {
+		err = p.change(ctx, req.Name, c.run)
+	}
+	if err != nil {
+		return "", p.fail(ctx, providers.OpCreate, "", err)
+	}
+	d := &c.named[0]
+	p.booting.Track(p.now(), int64(d.ID), p.isBooting(d))
+	p.reporter.Success(ctx, providers.OpCreate, idOf(d), slog.Int("cloudInitBytes", len(req.CloudInit)))
+	return idOf(d), nil
+}
+
+// run leaves the request's Droplet first in c.named.
+func (c *creation) run(ctx context.Context) error {
+	if _, err := c.lookUp(ctx); err != nil {
+		return err
+	}
+	if len(c.named) == 0 {
+		if err := c.awaitEarlierPost(ctx); err != nil {
+			return err
+		}
+	}
+	if len(c.named) > 0 {
+		if usable, err := c.adopt(ctx); usable || err != nil {
+			return err
+		}
+	}
+	id, err := c.submit(ctx)
+	if err != nil {
+		return err
+	}
+	return c.settle(ctx, id)
+}
+
+func (c *creation) lookUp(ctx context.Context) (found bool, err error) {
+	c.named, err = c.dropletsNamed(ctx, c.req.Name)
+	return len(c.named) > 0, err
+}
+
+func (c *creation) intent() string { return intentTag(c.req.Installation, c.req.Name) }
+
+func (c *creation) hasIntent(ctx context.Context) (bool, error) {
+	_, _, err := c.client.Tags.Get(ctx, c.intent())
+	return err == nil, ignoreNotFound(err)
+}
+
+// dropIntent is only a cleanup. An intent that stays delays the name's next create, until a listing sweeps it.
+func (c *creation) dropIntent(ctx context.Context) { _ = c.deleteTag(ctx, c.intent()) }
+
+func (c *creation) awaitEarlierPost(ctx context.Context) error {
+	pending, err := c.hasIntent(ctx)
+	if pending {
+		_, err = c.poll(ctx, settleTime, func() (bool, error) { return c.lookUp(ctx) })
+	}
+	return err
+}
+
+// adopt reports whether the name's Droplet answers the request. If not, it has been deleted.
+func (c *creation) adopt(ctx context.Context) (usable bool, _ error) {
+	if d := &c.named[0]; len(marksOf(d.Tags).tags) == 0 {
+		switch ours, err := c.hasIntent(ctx); {
+		case err != nil:
+			return false, err
+		case ours && c.age(d) > tagDeadline:
+			return false, c.destroy(ctx, d)
+		case !ours && c.age(d) > tagDeadline:
+			return false, providerkit.CheckOwner(c.req, providers.Holder{}, false)
+		}
+	}
+	if err := c.settle(ctx, c.named[0].ID); err != nil {
+		return false, err
+	}
+	d := &c.named[0]
+	if _, dying := c.deletes.Get(c.now(), d.ID); dying {
+		return false, c.destroy(ctx, d)
+	}
+	if marksOf(d.Tags).attempt >= c.req.Attempt {
+		return true, nil // Get reports a failure of this attempt
+	}
+	if err := c.checkBoot(ctx, d); !errors.As(err, new(bootError)) {
+		return true, err
+	}
+	return false, c.destroy(ctx, d)
+}
+
+// settle waits until the Droplet id is listed and the name's oldest has its tags. It then deletes the others.
+func (c *creation) settle(ctx context.Context, id int) (err error) {
+	settled := func() bool {
+		return slices.ContainsFunc(c.named, func(d godo.Droplet) bool { return d.ID == id }) &&
+			marksOf(c.named[0].Tags).complete
+	}
+	if !settled() {
+		_, err = c.poll(ctx, tagWait, func() (bool, error) { _, err := c.lookUp(ctx); return settled(), err })
+	}
+	if err != nil || !settled() {
+		return cmp.Or(err, providerkit.Transientf("Droplet %d was created, but is not listed with its tags yet", id))
+	}
+	if err := c.checkOwner(&c.named[0]); err != nil {
+		return err
+	}
+	for _, d := range c.named[1:] {
+		if d.ID == id || c.checkOwner(&d) == nil {
+			if err := c.destroy(ctx, &d); err != nil {
+				return fmt.Errorf("delete the duplicate %s: %w", idOf(&d), err)
+			}
+		}
+	}
+	c.dropIntent(ctx)
+	return nil
+}
+
+func (c *creation) checkOwner(d *godo.Droplet) error {
+	m := marksOf(d.Tags)
+	return providerkit.CheckOwner(c.req, providers.Holder{UID: m.uid, Installation: m.installation}, m.complete)
+}
+
+// submit tries each region until one accepts the Droplet. It goes on only after a definite refusal.
+func (c *creation) submit(ctx context.Context) (id int, err error) {
+	keys, err := c.prepare(ctx, c.req.Port)
+	if err != nil {
+		return 0, err
+	}
+	if _, _, err := c.client.Tags.Create(ctx, &godo.TagCreateRequest{Name: c.intent()}); err != nil {
+		return 0, err
+	}
+	for _, region := range cloudapi.Spread(c.req.Name, c.at.regions) {
+		if id, err = c.post(ctx, region, keys); !says(err, unavailableRE) {
+			break
+		}
+	}
+	status := statusOf(err)
+	refused := status >= http.StatusBadRequest && status < http.StatusInternalServerError &&
+		status != http.StatusRequestTimeout
+	if refused || errors.Is(err, cloudapi.ErrThrottled) || cloudapi.NotSent(err) {
+		c.dropIntent(ctx)
+	}
+	if says(err, keyRE) {
+		c.attachments.Clear()
+	}
+	return id, err
+}
+
+func (c *creation) post(ctx context.Context, region string, keys []godo.DropletCreateSSHKey) (int, error) {
+	request := &godo.DropletCreateRequest{
+		Name: c.req.Name, Region: region, Size: c.at.size, Image: godo.DropletCreateImage{Slug: c.at.image},
+		SSHKeys: keys, UserData: string(c.req.CloudInit), WithDropletAgent: new(false),
+		Tags: slices.Concat(markTags(c.req), c.settings.Tags, c.settings.FirewallTags),
+	}
+	if number, err := strconv.Atoi(c.at.image); err == nil {
+		request.Image = godo.DropletCreateImage{ID: number}
+	}
+	if c.SourceRanges() != nil {
+		request.Tags = append(request.Tags, c.firewallName(c.req.Port))
+	}
+	d, _, err := c.client.Droplets.Create(ctx, request)
+	switch {
+	case err != nil:
+		return 0, fmt.Errorf("%s in %s: %w", c.at.size, region, sanitize(err, c.req.CloudInit))
+	case d == nil || d.ID == 0:
+		return 0, errNotTheAPI
+	default:
+		return d.ID, nil
+	}
+}

@@ -1,0 +1,199 @@
+package digitalocean
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/digitalocean/godo"
+
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
+	"github.com/egressfleet/egressfleet/internal/diagnosis"
+	"github.com/egressfleet/egressfleet/providers"
+)
+
+const fixToken = "In the control panel, under API, generate a token with the scopes in " +
+	"docs/samples/digitalocean/scopes.txt, and save it in credentialsFile."
+
+// Diagnose reports whether the team could run plan. It creates and changes nothing.
+func (p *Provider) Diagnose(ctx context.Context, plan diagnosis.Plan) []diagnosis.Finding {
+	u, err := p.usage(ctx)
+	if err != nil { // every other request would fail alike
+		f := unchecked("credentials", err)
+		if checkReason(err) != cloudapi.ReasonRateLimited {
+			f.Result = diagnosis.Failed
+		}
+		return []diagnosis.Finding{f}
+	}
+	return slices.Concat(
+		[]diagnosis.Finding{diagnoseAccount(u), p.diagnoseScopes(ctx)},
+		p.diagnosePlacement(ctx, plan.Placement), p.diagnoseNamed(ctx),
+		[]diagnosis.Finding{p.diagnoseQuota(ctx, u, plan.Instances)},
+	)
+}
+
+// unchecked is the finding for a subject whose request failed.
+func unchecked(subject string, err error) diagnosis.Finding {
+	if reason := checkReason(err); reason == providers.ReasonUnauthorized || reason == providers.ReasonForbidden {
+		return diagnosis.New(subject, diagnosis.Failed, err.Error(), fixToken)
+	}
+	return diagnosis.New(subject, diagnosis.Unknown, "could not be checked: "+err.Error(),
+		"Run doctor again in a minute. If this persists, check this machine's connection, the setting endpoint "+
+			"and https://status.digitalocean.com.")
+}
+
+func diagnoseAccount(u usage) diagnosis.Finding {
+	const subject, fix = "credentials", "See the control panel, or ask DigitalOcean's support."
+	message := fmt.Sprintf("the account has the status %q: %s", u.Status, u.StatusMessage)
+	switch u.Status {
+	case statusActive:
+		return diagnosis.Pass(subject, "DigitalOcean accepts the token")
+	case statusLocked:
+		return diagnosis.New(subject, diagnosis.Failed, message, fix)
+	default:
+		return diagnosis.New(subject, diagnosis.Warning, message, fix)
+	}
+}
+
+// diagnoseScopes sends requests that cannot change anything, because none reports a token's scopes. The
+// reference does not promise that the scope is checked first, so the message claims no more than they show.
+func (p *Provider) diagnoseScopes(ctx context.Context) diagnosis.Finding {
+	const subject, noFirewall = "permissions", "v2/firewalls/00000000-0000-0000-0000-000000000000"
+	type probe struct{ scope, method, path string }
+	probes := []probe{
+		{"droplet:create", http.MethodPost, "v2/droplets"},
+		{"tag:read", http.MethodGet, "v2/tags"},
+		{"tag:create", http.MethodPost, "v2/tags"},
+		{"tag:delete", http.MethodDelete, "v2/tags/" + tagPrefix + "doctor"},
+		{"actions:read", http.MethodGet, "v2/actions"},
+		{"firewall:read", http.MethodGet, "v2/firewalls"},
+		{"ssh_key:read", http.MethodGet, "v2/account/keys"},
+		{"droplet:delete", http.MethodDelete, "v2/droplets/0"},
+	}
+	if p.SourceRanges() != nil {
+		probes = append(probes, probe{"firewall:create", http.MethodPost, "v2/firewalls"},
+			probe{"firewall:update", http.MethodPut, noFirewall}, probe{"firewall:delete", http.MethodDelete, noFirewall})
+	}
+	if len(p.settings.SSHKeys) == 0 {
+		probes = append(probes, probe{"ssh_key:create", http.MethodPost, "v2/account/keys"},
+			probe{"ssh_key:delete", http.MethodDelete, "v2/account/keys/0"})
+	}
+	var missing []string
+	for _, probe := range probes {
+		request, err := p.client.NewRequest(ctx, probe.method, probe.path, struct{}{})
+		if err == nil {
+			_, err = p.client.Do(ctx, request, nil)
+		}
+		switch status := statusOf(err); {
+		case status == http.StatusForbidden, status == http.StatusUnauthorized:
+			missing = append(missing, probe.scope)
+		case err != nil && (status == 0 || status >= http.StatusInternalServerError):
+			return unchecked(subject, err)
+		}
+	}
+	if len(missing) > 0 {
+		return diagnosis.New(subject, diagnosis.Failed, "the token lacks "+strings.Join(missing, ", "), fixToken)
+	}
+	return diagnosis.Pass(subject, "DigitalOcean refused no request for a missing scope")
+}
+
+// diagnosePlacement checks the regions, size and image that Create would try.
+func (p *Provider) diagnosePlacement(ctx context.Context, want providers.Placement) (findings []diagnosis.Finding) {
+	const replace = `Use a size and regions that "doctl compute size list -o json" shows together.`
+	at, err := p.settings.resolvePlacement(want)
+	if err != nil {
+		return []diagnosis.Finding{
+			diagnosis.New("placement", diagnosis.Failed, err.Error(), "Change the Pool's placement or the provider's regions."),
+		}
+	}
+	subject := "machine type " + at.size
+	sizes, err := p.allSizes(ctx)
+	i := slices.IndexFunc(sizes, func(s godo.Size) bool { return s.Slug == at.size && s.Available })
+	switch {
+	case err != nil:
+		return []diagnosis.Finding{unchecked(subject, err)}
+	case i < 0:
+		return []diagnosis.Finding{diagnosis.New(subject, diagnosis.Failed, "is not offered to this team", replace)}
+	}
+	offers := func(region string) bool { return slices.Contains(sizes[i].Regions, region) }
+	result := diagnosis.Failed
+	if slices.ContainsFunc(at.regions, offers) {
+		result = diagnosis.Warning // Create goes on to another region
+	}
+	for _, region := range at.regions {
+		f := diagnosis.Pass("region "+region, "offers "+at.size)
+		if !offers(region) {
+			message := fmt.Sprintf("does not exist or does not offer %s; these do: %s", at.size,
+				strings.Join(sizes[i].Regions, ", "))
+			f = diagnosis.New(f.Subject, result, message, replace)
+		}
+		findings = append(findings, f)
+	}
+	return append(findings, p.diagnoseImage(ctx, at, sizes[i]))
+}
+
+func (p *Provider) diagnoseImage(ctx context.Context, at placement, size godo.Size) diagnosis.Finding {
+	const replace = `Use an image that "doctl compute image list --public" or "list-user" shows for these regions.`
+	subject := "image " + at.image
+	image, _, err := p.client.Images.GetBySlug(ctx, at.image) // the route also takes an ID
+	lacks := func(region string) bool { return !slices.Contains(image.Regions, region) }
+	switch {
+	case ignoreNotFound(err) != nil:
+		return unchecked(subject, err)
+	case image == nil:
+		return diagnosis.New(subject, diagnosis.Failed, "does not exist", replace)
+	case image.MinDiskSize > size.Disk:
+		return diagnosis.New(subject, diagnosis.Failed,
+			fmt.Sprintf("needs a disk of %d GB, but %s has %d", image.MinDiskSize, size.Slug, size.Disk), replace)
+	case slices.ContainsFunc(at.regions, lacks):
+		return diagnosis.New(subject, diagnosis.Warning, "is only in "+strings.Join(image.Regions, ", "), replace)
+	default:
+		return diagnosis.Pass(subject, "exists")
+	}
+}
+
+// diagnoseNamed looks up the resources that the settings name.
+func (p *Provider) diagnoseNamed(ctx context.Context) (findings []diagnosis.Finding) {
+	add := func(subject string, err error, ok bool, problem, fix string) {
+		switch {
+		case err != nil:
+			findings = append(findings, unchecked(subject, err))
+		case !ok:
+			findings = append(findings, diagnosis.New(subject, diagnosis.Failed, problem, fix))
+		default:
+			findings = append(findings, diagnosis.Pass(subject, "exists"))
+		}
+	}
+	for _, tag := range p.settings.FirewallTags {
+		firewalls, _, err := allPages(ctx, p.client.Firewalls.List)
+		add("firewall for tag "+tag, err, selects(firewalls, tag), "does not exist",
+			"Add the tag to a firewall, or remove it from firewallTags.")
+	}
+	for _, name := range p.settings.SSHKeys {
+		keys, err := p.keysNamed(ctx, name)
+		add("SSH key "+name, err, len(keys) == 1, fmt.Sprintf("the team has %d keys of that name", len(keys)),
+			"Add or rename a key in the control panel, or remove it from sshKeys.")
+	}
+	return findings
+}
+
+func (p *Provider) diagnoseQuota(ctx context.Context, u usage, planned int) diagnosis.Finding {
+	const subject = "quota"
+	droplets, err := p.listDroplets(ctx)
+	if err != nil {
+		return unchecked(subject, err)
+	}
+	others := len(slices.DeleteFunc(slices.Clone(droplets), func(d godo.Droplet) bool {
+		return marksOf(d.Tags).installation == p.installation
+	}))
+	needed := max(others+planned, len(droplets))
+	message := fmt.Sprintf("the team may have %d Droplets; it has %d and needs up to %d",
+		u.DropletLimit, len(droplets), needed)
+	if needed > u.DropletLimit {
+		return diagnosis.New(subject, diagnosis.Failed, message,
+			"Request a higher Droplet limit in the control panel, or lower the Pool's replicas or maxSurge.")
+	}
+	return diagnosis.Pass(subject, message)
+}

@@ -1,0 +1,84 @@
+package digitalocean
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+
+	"github.com/digitalocean/godo"
+
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
+)
+
+// errNotTheAPI keeps a gateway's empty JSON from proving that a Droplet is gone.
+var errNotTheAPI = errors.New("the response is not from DigitalOcean's API; check the setting endpoint")
+
+// The API has one status and ID for every request that it cannot process, so only the message tells
+// them apart. The reference lists no messages; these follow users' reports.
+var (
+	limitRE       = regexp.MustCompile(`(?i)droplet limit`)
+	unavailableRE = regexp.MustCompile(`(?i)(not available|unavailable|disabled|capacity).*region|` +
+		`region.*(not available|unavailable|disabled|capacity)`)
+	pendingRE = regexp.MustCompile(`(?i)pending event`)
+	keyRE     = regexp.MustCompile(`(?i)key identifier`)
+)
+
+// classify leaves 404 Transient, since only Get can tell that it is about the Droplet.
+func classify(err error) providers.Class {
+	if class, ok := providerkit.ExplicitClass(err); ok {
+		return class
+	}
+	switch status := statusOf(err); {
+	case says(err, limitRE), says(err, unavailableRE):
+		return providers.ErrQuotaExceeded
+	case says(err, pendingRE), says(err, keyRE): // another worker may just have deleted the unused key
+		return providers.ErrTransient
+	case status == http.StatusBadRequest, status == http.StatusUnauthorized, status == http.StatusForbidden,
+		status == http.StatusUnprocessableEntity:
+		return providers.ErrPermanent
+	default:
+		return providers.ErrTransient
+	}
+}
+
+// statusOf returns the status of an error from the API, or 0.
+func statusOf(err error) int {
+	if apiErr, ok := errors.AsType[*godo.ErrorResponse](err); ok {
+		return apiErr.Response.StatusCode
+	}
+	return 0
+}
+
+// says reports whether err is a 422 whose message matches pattern.
+func says(err error, pattern *regexp.Regexp) bool {
+	apiErr, ok := errors.AsType[*godo.ErrorResponse](err)
+	return ok && statusOf(err) == http.StatusUnprocessableEntity && pattern.MatchString(apiErr.Message)
+}
+
+func ignoreNotFound(err error) error {
+	if statusOf(err) == http.StatusNotFound {
+		return nil
+	}
+	return err
+}
+
+// sanitize shortens the message of an error from the API in place, and withholds one that quotes userData.
+func sanitize(err error, userData []byte) error {
+	if apiErr, ok := errors.AsType[*godo.ErrorResponse](err); ok {
+		if providerkit.ContainsUserData(apiErr.Error(), userData) {
+			apiErr.Message = "spec.cloudInit: the API rejected it; the message is withheld because it may quote secrets"
+		}
+		apiErr.Message, apiErr.NestedError = providerkit.Truncate(apiErr.Message), nil
+	}
+	return err
+}
+
+func (p *Provider) fail(ctx context.Context, op, id string, err error) error {
+	if err = sanitize(err, nil); statusOf(err) == http.StatusForbidden {
+		err = fmt.Errorf("%w; check the token's scopes and the account's status", err)
+	}
+	return p.reporter.Fail(ctx, classify(err), op, id, err)
+}

@@ -1,0 +1,195 @@
+package digitalocean
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/digitalocean/godo"
+
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
+	"github.com/egressfleet/egressfleet/internal/sourceranges"
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
+)
+
+// SourceRanges returns the clients that the managed firewalls admit, or nil with firewall: manual.
+func (p *Provider) SourceRanges() *sourceranges.Set {
+	if p.settings.Firewall != cloudapi.FirewallManaged {
+		return nil
+	}
+	return p.settings.ranges
+}
+
+// SyncFirewall makes this provider's managed firewalls admit exactly the current source ranges. It
+// creates and deletes none, and fails without a request while this machine's address is unknown.
+func (p *Provider) SyncFirewall(ctx context.Context) error {
+	if _, err := cloudapi.IPv4Ranges(p.settings.ranges); err != nil || p.SourceRanges() == nil {
+		return err
+	}
+	return p.withFirewalls(ctx, func(firewalls []godo.Firewall) (err error) {
+		for _, f := range firewalls {
+			err = cmp.Or(err, p.syncIfOwn(ctx, firewalls, f.Name))
+		}
+		return sanitize(err, nil)
+	})
+}
+
+// firewallName names the managed firewall of a port, and the tag by which it selects its Droplets.
+func (p *Provider) firewallName(port int) string {
+	return cloudapi.FirewallName(p.installation, p.reporter.Name, port)
+}
+
+var firewallNameRE = regexp.MustCompile(`^egressfleet-(.+)-(\d+)-[0-9a-f]+$`)
+
+// parseFirewall returns a zero port unless name is that of a managed firewall of the installation.
+// Firewalls have no labels, so the hash in the name is the only mark.
+func (p *Provider) parseFirewall(name string) (provider string, port int) {
+	if match := firewallNameRE.FindStringSubmatch(name); match != nil {
+		if port, _ := strconv.Atoi(match[2]); cloudapi.FirewallName(p.installation, match[1], port) == name {
+			return match[1], port
+		}
+	}
+	return "", 0
+}
+
+func (p *Provider) ownsFirewall(name string) bool {
+	_, port := p.parseFirewall(name)
+	return port != 0
+}
+
+// withFirewalls calls use with all of the team's firewalls, and with p.shared held.
+func (p *Provider) withFirewalls(ctx context.Context, use func([]godo.Firewall) error) error {
+	if err := p.shared.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer p.shared.Release(1)
+	firewalls, _, err := allPages(ctx, p.client.Firewalls.List)
+	if err != nil {
+		return err
+	}
+	return use(firewalls)
+}
+
+// ensureFirewalls makes sure that a new Droplet's tags put it behind a firewall.
+func (p *Provider) ensureFirewalls(ctx context.Context, port int) error {
+	return p.withFirewalls(ctx, func(firewalls []godo.Firewall) error {
+		for i, tag := range p.settings.FirewallTags {
+			if !selects(firewalls, tag) {
+				return providerkit.Permanentf("firewallTags[%d]: no firewall selects the tag %q; add it to one, "+
+					"or remove the entry", i, tag)
+			}
+		}
+		return p.syncIfOwn(ctx, firewalls, p.firewallName(port))
+	})
+}
+
+func selects(firewalls []godo.Firewall, tag string) bool {
+	return slices.ContainsFunc(firewalls, func(f godo.Firewall) bool { return slices.Contains(f.Tags, tag) })
+}
+
+// syncIfOwn creates or corrects the named firewall, if it is one that this provider manages. Workers that
+// start together may each create one, so it corrects all of that name.
+func (p *Provider) syncIfOwn(ctx context.Context, firewalls []godo.Firewall, name string) error {
+	provider, port := p.parseFirewall(name)
+	if provider != p.reporter.Name || p.SourceRanges() == nil {
+		return nil
+	}
+	want, err := p.firewallRequest(name, port)
+	if err != nil {
+		return err
+	}
+	named := slices.DeleteFunc(slices.Clone(firewalls), func(f godo.Firewall) bool { return f.Name != name })
+	outdated := slices.DeleteFunc(slices.Clone(named), func(f godo.Firewall) bool {
+		return slices.Equal(f.Tags, want.Tags) &&
+			slices.Equal(flatten(f.InboundRules, f.OutboundRules), flatten(want.InboundRules, want.OutboundRules))
+	})
+	if len(named) == 0 || len(outdated) > 0 {
+		_, _, err = p.client.Tags.Create(ctx, &godo.TagCreateRequest{Name: name}) // a firewall's tags must exist
+	}
+	if err == nil && len(named) == 0 {
+		_, _, err = p.client.Firewalls.Create(ctx, want)
+	}
+	for _, f := range outdated {
+		if err == nil {
+			_, _, err = p.client.Firewalls.Update(ctx, f.ID, want)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("firewall %s: %w", name, sanitize(err, nil))
+	}
+	return nil
+}
+
+func (p *Provider) firewallRequest(name string, port int) (*godo.FirewallRequest, error) {
+	ranges, err := cloudapi.IPv4Ranges(p.settings.ranges)
+	clients := new(godo.Sources)
+	for _, r := range ranges {
+		clients.Addresses = append(clients.Addresses, r.String())
+	}
+	request := &godo.FirewallRequest{
+		Name: name, Tags: []string{name},
+		InboundRules: []godo.InboundRule{{Protocol: "tcp", PortRange: strconv.Itoa(port), Sources: clients}},
+	}
+	for _, protocol := range []string{"tcp", "udp", "icmp"} { // without rules, nothing may leave
+		request.OutboundRules = append(request.OutboundRules, godo.OutboundRule{
+			Protocol: protocol, PortRange: "0", Destinations: &godo.Destinations{Addresses: []string{"0.0.0.0/0"}},
+		})
+	}
+	return request, err
+}
+
+// flatten returns rules in a form that does not depend on their order, grouping or spelling.
+func flatten(in []godo.InboundRule, out []godo.OutboundRule) (flat []string) {
+	add := func(rule string, action godo.FirewallRuleAction, peers *godo.Sources) {
+		s := cmp.Or(peers, new(godo.Sources))
+		others := len(s.Tags) + len(s.DropletIDs) + len(s.LoadBalancerUIDs) + len(s.KubernetesIDs)
+		for _, address := range slices.Concat(s.Addresses, slices.Repeat([]string{"other"}, others)) {
+			flat = append(flat, fmt.Sprintln(rule, cmp.Or(action, "allow"), strings.TrimSuffix(address, "/32")))
+		}
+	}
+	for _, r := range in {
+		add("in "+r.Protocol+" "+r.PortRange, r.Action, r.Sources)
+	}
+	for _, r := range out {
+		add("out "+r.Protocol+" "+r.PortRange, r.Action, (*godo.Sources)(r.Destinations))
+	}
+	slices.Sort(flat)
+	return flat
+}
+
+// checkProtection keeps a running Droplet from use until a firewall covers it. A firewall that selects by
+// tag starts late, and someone may have deleted it.
+func (p *Provider) checkProtection(
+	ctx context.Context, d *godo.Droplet, inst providers.Instance,
+) (providers.Instance, error) {
+	firewalls, response, err := p.client.Firewalls.ListByDroplet(ctx, d.ID, &godo.ListOptions{PerPage: pageSize})
+	if err := checkPage(response, err); err != nil {
+		return inst, err
+	}
+	young := p.age(d) <= tagDeadline
+	// On an older Droplet, a change that is still waiting is one of the rules.
+	unapplied := func(c godo.PendingChange) bool { return c.DropletID == d.ID && (young || c.Status == "failed") }
+	applies := func(f godo.Firewall) bool { return !slices.ContainsFunc(f.PendingChanges, unapplied) }
+	if slices.ContainsFunc(firewalls, applies) {
+		return inst, nil
+	}
+	i := slices.IndexFunc(d.Tags, func(tag string) bool { name, _ := p.parseFirewall(tag); return name == p.reporter.Name })
+	if restorable := len(firewalls) == 0 && i >= 0 && p.SourceRanges() != nil; restorable {
+		missing := false
+		err = p.withFirewalls(ctx, func(all []godo.Firewall) error {
+			missing = !selects(all, d.Tags[i])
+			return p.syncIfOwn(ctx, all, d.Tags[i])
+		})
+		young = young || missing
+	}
+	inst.State, inst.Reason = providers.StateStopped, "no firewall covers the Droplet"
+	if young {
+		inst.State, inst.Reason = providers.StateProvisioning, "waiting for its firewall"
+	}
+	return inst, err
+}

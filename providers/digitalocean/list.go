@@ -1,0 +1,124 @@
+package digitalocean
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/digitalocean/godo"
+
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/providerkit"
+)
+
+const (
+	pageSize = 200 // the API's maximum
+	// maxPasses limits the readings of a list of several pages.
+	maxPasses = 4
+	// namePrefix starts every result of providers.NameFromUID.
+	namePrefix = "proxy-"
+)
+
+// ListByTag implements providers.Provider.
+func (p *Provider) ListByTag(ctx context.Context) ([]providers.Instance, error) {
+	inventory, err := p.Inventory(ctx)
+	return inventory.Instances, err
+}
+
+// Inventory implements providers.Inventorier. It reads all of the team's Droplets, because a listing by
+// tag would miss a new one. Until such a Droplet has its tags, it is reported as omitted. Inventory also
+// maintains the shared resources, and sweeps tags.
+func (p *Provider) Inventory(ctx context.Context) (all providers.Inventory, _ error) {
+	droplets, err := p.listDroplets(ctx)
+	if err != nil {
+		return all, p.fail(ctx, providers.OpList, "", err)
+	}
+	for _, d := range droplets {
+		m := marksOf(d.Tags)
+		mayBeOurs := m.installation == p.installation || m.installation == "" && strings.HasPrefix(d.Name, namePrefix)
+		switch {
+		case mayBeOurs && !m.complete && p.age(&d) <= tagDeadline:
+			all.Omitted = append(all.Omitted, idOf(&d))
+		case m.installation == p.installation:
+			all.Instances = append(all.Instances, instanceOf(&d))
+		}
+	}
+	p.maintain(ctx, len(all.Instances)+len(all.Omitted) == 0)
+	p.reporter.Success(ctx, providers.OpList, "", slog.Int("instances", len(all.Instances)))
+	return all, nil
+}
+
+func byID(a, b godo.Droplet) int { return cmp.Compare(a.ID, b.ID) }
+
+// listDroplets returns at least every Droplet that exists throughout the call, by ID.
+//
+// Pages are numbered, and their order is not specified. A pass skips a Droplet only if one that it has
+// already read is deleted, and the next pass then lacks that one. So a pass is complete if the next has
+// all of its Droplets.
+func (p *Provider) listDroplets(ctx context.Context) (previous []godo.Droplet, _ error) {
+	for pass := range maxPasses {
+		droplets, pages, err := allPages(ctx, p.client.Droplets.List)
+		slices.SortFunc(droplets, byID)
+		droplets = slices.CompactFunc(droplets, func(a, b godo.Droplet) bool { return a.ID == b.ID })
+		if err != nil || pages == 1 || pass > 0 && sameIDs(previous, droplets) {
+			return droplets, err
+		}
+		previous = droplets
+	}
+	return nil, providerkit.Transientf("the list of Droplets changed during each of %d readings", maxPasses)
+}
+
+func sameIDs(a, b []godo.Droplet) bool {
+	return slices.EqualFunc(a, b, func(a, b godo.Droplet) bool { return a.ID == b.ID })
+}
+
+// listBooting may skip a Droplet between pages, which only costs a request.
+func (p *Provider) listBooting(ctx context.Context) (map[int64]*godo.Droplet, error) {
+	droplets, _, err := allPages(ctx, p.client.Droplets.List)
+	booting := map[int64]*godo.Droplet{}
+	for _, d := range droplets {
+		if p.isBooting(&d) {
+			booting[int64(d.ID)] = &d
+		}
+	}
+	return booting, err
+}
+
+func (p *Provider) dropletsNamed(ctx context.Context, name string) ([]godo.Droplet, error) {
+	droplets, response, err := p.client.Droplets.ListByName(ctx, name, &godo.ListOptions{PerPage: pageSize})
+	slices.SortFunc(droplets, byID)
+	return droplets, checkPage(response, err)
+}
+
+func (p *Provider) listTags(ctx context.Context) (names []string, _ error) {
+	tags, _, err := allPages(ctx, p.client.Tags.List)
+	for _, tag := range tags {
+		names = append(names, tag.Name)
+	}
+	return names, err
+}
+
+func allPages[T any](
+	ctx context.Context, list func(context.Context, *godo.ListOptions) ([]T, *godo.Response, error),
+) (all []T, pages int, _ error) {
+	for {
+		pages++
+		page, response, err := list(ctx, &godo.ListOptions{Page: pages, PerPage: pageSize})
+		if err := checkPage(response, err); err != nil {
+			return nil, 0, err
+		}
+		if all = append(all, page...); len(page) == 0 || response.Links == nil || response.Links.IsLastPage() {
+			return all, pages, nil
+		}
+	}
+}
+
+// checkPage returns the error of a list request, or an error if the response is not a page.
+func checkPage(response *godo.Response, err error) error {
+	if err == nil && response.Meta == nil {
+		return errNotTheAPI
+	}
+	return err
+}

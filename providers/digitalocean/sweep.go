@@ -1,0 +1,170 @@
+package digitalocean
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/digitalocean/godo"
+
+	"github.com/egressfleet/egressfleet/internal/sourceranges"
+)
+
+const (
+	// sweepInterval limits the requests that listings add while Droplets exist.
+	sweepInterval = time.Minute
+	// sweepTimeout keeps a backlog from failing the listing. The next sweep goes on with it.
+	sweepTimeout = 30 * time.Second
+	// intentGrace is how long a sweep leaves an intent alone. It outlasts tagDeadline, so that a Droplet
+	// without tags is deleted before its intent.
+	intentGrace = 2 * tagDeadline
+)
+
+// maintain sweeps if that is due. A failure does not make the listing unreliable, so it is only logged.
+func (p *Provider) maintain(ctx context.Context, idle bool) {
+	if _, recent := p.swept.Get(p.now(), struct{}{}); recent && !idle {
+		return
+	}
+	p.swept.Put(p.now(), struct{}{}, struct{}{}, sweepInterval)
+	limited, cancel := context.WithTimeout(ctx, sweepTimeout)
+	defer cancel()
+	if err := p.sweep(limited, intentGrace); err != nil && limited.Err() == nil {
+		p.reporter.Logger(ctx).LogAttrs(ctx, slog.LevelWarn, "digitalocean could not update its firewalls, tags or SSH key",
+			slog.String("error", sanitize(err, nil).Error()))
+	}
+}
+
+// sweep updates the managed firewalls, and deletes what interrupted calls have left and what no Droplet uses.
+//
+// The API deletes a firewall or tag even if it is in use, so the order of the two listings matters. A
+// create has an intent from before its POST until its Droplet has tags. Reading the tags first therefore
+// shows every create that has begun, by its intent or by its Droplet.
+func (p *Provider) sweep(ctx context.Context, grace time.Duration) error {
+	tags, err := p.listTags(ctx)
+	if err != nil {
+		return err
+	}
+	droplets, err := p.listDroplets(ctx)
+	if err != nil {
+		return err
+	}
+	creating, intentErr := p.sweepIntents(ctx, tags, droplets, grace)
+	sharedErr := p.sweepShared(ctx, tags, droplets, creating)
+	if errors.Is(sharedErr, sourceranges.ErrUnknown) { // "down" needs no address
+		sharedErr = nil
+	}
+	unused := slices.Concat(slices.Collect(maps.Values(p.unusedMarks(tags, droplets)))...)
+	return cmp.Or(intentErr, sharedErr, p.deleteTags(ctx, unused))
+}
+
+// sweepIntents deletes the intents that have outlived grace, with any Droplet of theirs that never got
+// its tags. It reports whether others are left.
+func (p *Provider) sweepIntents(
+	ctx context.Context, tags []string, droplets []godo.Droplet, grace time.Duration,
+) (creating bool, err error) {
+	seen := map[string]time.Time{}
+	earlier := *cmp.Or(p.intents.Load(), &seen)
+	defer p.intents.Store(&seen)
+	for _, tag := range tags {
+		t, _ := parseTag(tag)
+		if !t.isIntent || t.installation != p.installation {
+			continue
+		}
+		i := slices.IndexFunc(droplets, func(d godo.Droplet) bool { return d.Name == t.name && marksOf(d.Tags).tags == nil })
+		seen[tag] = cmp.Or(earlier[tag], p.now())
+		switch stale := p.now().Sub(seen[tag]) >= grace; {
+		case i >= 0 && p.age(&droplets[i]) > tagDeadline:
+			creating, err = true, cmp.Or(err, p.destroy(ctx, &droplets[i]))
+		case i >= 0 || !stale:
+			creating = true
+		default:
+			err = cmp.Or(err, p.deleteTag(ctx, tag))
+		}
+	}
+	return creating, err
+}
+
+// unusedMarks returns the installation's mark tags that no Droplet has or is about to get, by name. tags
+// must have been read before droplets.
+func (p *Provider) unusedMarks(tags []string, droplets []godo.Droplet) map[string][]string {
+	used, pending := map[string]bool{}, map[string]bool{}
+	for _, d := range droplets {
+		m := marksOf(d.Tags)
+		pending[d.Name] = pending[d.Name] || !m.complete
+		for _, tag := range m.tags {
+			used[tag] = true
+		}
+	}
+	unused := map[string][]string{}
+	for _, tag := range tags {
+		t, _ := parseTag(tag)
+		if t.installation == p.installation && !t.isIntent && !used[tag] && !pending[t.name] &&
+			!slices.Contains(tags, intentTag(p.installation, t.name)) {
+			unused[t.name] = append(unused[t.name], tag)
+		}
+	}
+	return unused
+}
+
+// sweepShared also deletes an unused firewall of the installation's other providers, which may have been
+// renamed or removed.
+func (p *Provider) sweepShared(ctx context.Context, tags []string, droplets []godo.Droplet, creating bool) error {
+	// This provider's own creates may have verified the firewall, and not yet have written their intent.
+	mayDelete := !creating && p.changes.TryAcquire(maxChanges)
+	if mayDelete {
+		defer p.changes.Release(maxChanges)
+	}
+	inUse := func(tag string) bool {
+		return !mayDelete || slices.ContainsFunc(droplets, func(d godo.Droplet) bool { return slices.Contains(d.Tags, tag) })
+	}
+	return p.withFirewalls(ctx, func(firewalls []godo.Firewall) (err error) {
+		for _, f := range firewalls {
+			if p.ownsFirewall(f.Name) && !inUse(f.Name) {
+				p.attachments.Clear()
+				_, deleteErr := p.client.Firewalls.Delete(ctx, f.ID)
+				err = cmp.Or(err, ignoreNotFound(deleteErr))
+			}
+		}
+		for _, tag := range slices.DeleteFunc(slices.Clone(tags), func(tag string) bool { return !p.ownsFirewall(tag) }) {
+			if inUse(tag) {
+				err = cmp.Or(err, p.syncIfOwn(ctx, firewalls, tag))
+			} else {
+				err = cmp.Or(err, p.deleteTag(ctx, tag))
+			}
+		}
+		ours := func(d godo.Droplet) bool { return marksOf(d.Tags).installation == p.installation }
+		if mayDelete && !slices.ContainsFunc(droplets, ours) {
+			err = cmp.Or(err, p.deleteKeys(ctx))
+		}
+		return err
+	})
+}
+
+// PruneShared deletes the firewalls, tags and SSH key that are unused, and names what is left.
+func (p *Provider) PruneShared(ctx context.Context) (names []string, _ error) {
+	// The first sweep's intents keep it from deleting their mark tags.
+	if err := cmp.Or(p.sweep(ctx, 0), p.sweep(ctx, 0)); err != nil {
+		return nil, err
+	}
+	tags, tagsErr := p.listTags(ctx)
+	for _, tag := range tags {
+		if t, _ := parseTag(tag); t.isIntent && t.installation == p.installation || p.ownsFirewall(tag) {
+			names = append(names, "tag "+tag)
+		}
+	}
+	firewalls, _, firewallsErr := allPages(ctx, p.client.Firewalls.List)
+	for _, f := range firewalls {
+		if p.ownsFirewall(f.Name) {
+			names = append(names, "firewall "+f.Name)
+		}
+	}
+	keys, keysErr := p.keysNamed(ctx, p.keyName())
+	for _, key := range keys {
+		names = append(names, "SSH key "+key.Name)
+	}
+	return names, cmp.Or(tagsErr, firewallsErr, keysErr)
+}
