@@ -3,6 +3,8 @@ package hcloudfake
 import (
 	"slices"
 	"time"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/restfake"
 )
 
 const (
@@ -36,7 +38,7 @@ type resource struct {
 
 func (s *Server) newAction(command string, on resource) *action {
 	return &action{
-		ID: s.nextID(), Command: command, Status: statusRunning, Started: timestamp(s.opts.Now()),
+		ID: s.nextID(), Command: command, Status: statusRunning, Started: restfake.Timestamp(s.opts.Now()),
 		Resources: []resource{on},
 	}
 }
@@ -52,7 +54,7 @@ func (s *Server) finish(a *action, failure Failure) {
 	if a.Status != statusRunning {
 		return
 	}
-	a.Status, a.Progress, a.Finished = "success", 100, new(timestamp(s.opts.Now()))
+	a.Status, a.Progress, a.Finished = "success", 100, new(restfake.Timestamp(s.opts.Now()))
 	if failure.Code != "" {
 		a.Status, a.Error = "error", object{"code": failure.Code, "message": failure.Message}
 	}
@@ -101,10 +103,10 @@ func (s *Server) advance(srv *server) {
 // listActions lists the actions of one server or of all. Only the second includes deleted servers.
 func (s *Server) listActions(r request) response {
 	one := r.PathValue("id") != ""
-	if one && s.byID(r.id()) == nil {
+	if one && s.byID(r.ID()) == nil {
 		return notFound("server")
 	}
 	return list(s, r, "actions", slices.DeleteFunc(slices.Clone(s.actions), func(a *action) bool {
-		return one && a.Resources[0].ID != r.id() || !r.matchesStatus(a.Status)
+		return one && a.Resources[0].ID != r.ID() || !matchesStatus(r, a.Status)
 	}))
 }

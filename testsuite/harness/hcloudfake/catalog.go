@@ -3,6 +3,8 @@ package hcloudfake
 import (
 	"slices"
 	"time"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/restfake"
 )
 
 type location struct {
@@ -92,7 +94,7 @@ func deprecation(end time.Time) object {
 	if end.IsZero() {
 		return nil
 	}
-	return object{"announced": timestamp(end.AddDate(0, -3, 0)), "unavailable_after": timestamp(end)}
+	return object{"announced": restfake.Timestamp(end.AddDate(0, -3, 0)), "unavailable_after": restfake.Timestamp(end)}
 }
 
 func (s *Server) renderServerType(t serverType) object {
@@ -115,7 +117,7 @@ func (s *Server) renderServerType(t serverType) object {
 func (s *Server) listServerTypes(r request) response {
 	var found []object
 	for _, t := range serverTypes {
-		if r.matches(t.name, nil) {
+		if matches(r, t.name, nil) {
 			found = append(found, s.renderServerType(t))
 		}
 	}

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/restfake"
 )
 
 // https://docs.hetzner.com/cloud/firewalls/overview#limits
@@ -73,7 +75,7 @@ func (s *Server) appliedTo(id int64) []object {
 func (s *Server) listFirewalls(r request) response {
 	var found []*firewall
 	for _, f := range s.firewalls {
-		if r.matches(f.Name, f.Labels) {
+		if matches(r, f.Name, f.Labels) {
 			f.AppliedTo = s.appliedTo(f.ID)
 			found = append(found, f)
 		}
@@ -84,7 +86,7 @@ func (s *Server) listFirewalls(r request) response {
 func (s *Server) createFirewall(r request) response {
 	f := new(firewall)
 	switch {
-	case json.Unmarshal(r.body, f) != nil:
+	case json.Unmarshal(r.Payload, f) != nil:
 		return badJSON()
 	case !f.normalize():
 		return invalidInput("rules", "invalid rules")
@@ -95,9 +97,9 @@ func (s *Server) createFirewall(r request) response {
 	case len(s.firewalls) >= maxFirewalls:
 		return apiError{http.StatusForbidden, "resource_limit_exceeded", "firewall limit reached"}.response()
 	}
-	f.ID, f.Created, f.Labels, f.AppliedTo = s.nextID(), timestamp(s.opts.Now()), nonNil(f.Labels), []object{}
+	f.ID, f.Created, f.Labels, f.AppliedTo = s.nextID(), restfake.Timestamp(s.opts.Now()), nonNil(f.Labels), []object{}
 	s.firewalls = append(s.firewalls, f)
-	return response{http.StatusCreated, object{"firewall": f, "actions": s.rulesSet(f)}}
+	return restfake.JSON(http.StatusCreated, object{"firewall": f, "actions": s.rulesSet(f)})
 }
 
 func (s *Server) rulesSet(f *firewall) []*action {
@@ -108,29 +110,29 @@ func (s *Server) rulesSet(f *firewall) []*action {
 
 func (s *Server) setRules(r request) response {
 	var update firewall
-	i := s.firewallIndex(r.id())
+	i := s.firewallIndex(r.ID())
 	switch {
 	case i < 0:
 		return notFound("firewall")
-	case json.Unmarshal(r.body, &update) != nil:
+	case json.Unmarshal(r.Payload, &update) != nil:
 		return badJSON()
 	case !update.normalize():
 		return invalidInput("rules", "invalid rules")
 	}
 	s.firewalls[i].Rules = update.Rules
-	return response{http.StatusCreated, object{"actions": s.rulesSet(s.firewalls[i])}}
+	return restfake.JSON(http.StatusCreated, object{"actions": s.rulesSet(s.firewalls[i])})
 }
 
 func (s *Server) deleteFirewall(r request) response {
-	i := s.firewallIndex(r.id())
+	i := s.firewallIndex(r.ID())
 	switch {
 	case i < 0:
 		return notFound("firewall")
-	case len(s.appliedTo(r.id())) > 0:
+	case len(s.appliedTo(r.ID())) > 0:
 		return apiError{http.StatusUnprocessableEntity, "resource_in_use", "firewall is still in use"}.response()
 	}
 	s.firewalls = slices.Delete(s.firewalls, i, i+1)
-	return response{status: http.StatusNoContent}
+	return restfake.JSON(http.StatusNoContent, nil)
 }
 
 // Admits reports whether source can open a TCP connection to a port of the named server. A server

@@ -7,17 +7,13 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
-	"net/http/httptest"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/require"
-
 	"github.com/egressfleet/egressfleet/testsuite/harness/httpfault"
+	"github.com/egressfleet/egressfleet/testsuite/harness/restfake"
 )
 
 // Options configures a project. The zero value has the documented rate limit and no server limit.
@@ -91,10 +87,10 @@ func New(t testing.TB, opts Options) *Server {
 		opts.Now = time.Now
 	}
 	if opts.Address == nil {
-		opts.Address = documentationAddress
+		opts.Address = restfake.DocumentationAddress
 	}
 	s := &Server{
-		TokenFile: filepath.Join(t.TempDir(), "hetzner-token"), opts: opts, tokens: float64(opts.RequestsPerHour),
+		opts: opts, tokens: float64(opts.RequestsPerHour),
 		refilled: opts.Now(), lastID: 1000, limit: -1, soldOut: map[string]bool{}, pageSize: maxPageSize,
 		addressLimit: -1, stock: map[offer]Stock{},
 		deprecatedOffers: map[offer]time.Time{}, deprecatedImages: map[string]time.Time{},
@@ -104,18 +100,10 @@ func New(t testing.TB, opts Options) *Server {
 		s.SetStock("cx23", SoldOut)
 	}
 	s.token = cmp.Or(opts.Token, s.RotateToken())
-	require.NoError(t, os.WriteFile(s.TokenFile, []byte(s.token+"\n"), 0o600))
-	s.Faults = &httpfault.Injector{Next: s.routes()}
-	listener := httptest.NewServer(s.Faults)
-	t.Cleanup(listener.Close)
-	s.URL = listener.URL + "/v1"
+	s.TokenFile = restfake.TokenFile(t, s.token)
+	s.URL, s.Faults = restfake.API{Routes: s.routes(), Lock: s.lock, Serve: s.serve, Observe: opts.Observe}.Start(t)
+	s.URL += "/v1"
 	return s
-}
-
-// documentationAddress cycles through the ranges of RFC 5737.
-func documentationAddress(n int) netip.Addr {
-	ranges := []string{"198.51.100", "203.0.113", "192.0.2"}
-	return netip.MustParseAddr(fmt.Sprintf("%s.%d", ranges[n/254%len(ranges)], n%254+1))
 }
 
 // Provider returns an entry of a providers file for this project.

@@ -1,42 +1,26 @@
 package hcloudfake
 
 import (
-	"bytes"
-	"cmp"
-	"encoding/json"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
-	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/restfake"
 )
 
 // Exchange is a request and the API's response.
-type Exchange struct {
-	Request      *http.Request // its Pattern names the operation
-	RequestBody  []byte
-	Status       int
-	Header       http.Header
-	ResponseBody []byte
-}
+type Exchange = restfake.Exchange
 
-// object is a JSON object. Responses do not use the SDK's types, which cannot express null.
-type object map[string]any
-
-type request struct {
-	*http.Request
-	body []byte
-}
-
-type response struct {
-	status int
-	body   object
-}
+type (
+	object   = restfake.Object
+	request  = restfake.Request
+	response = restfake.Response
+)
 
 type apiError struct {
 	status        int
@@ -44,7 +28,7 @@ type apiError struct {
 }
 
 func (e apiError) response() response {
-	return response{e.status, object{"error": object{"code": e.code, "message": e.message, "details": nil}}}
+	return restfake.JSON(e.status, object{"error": object{"code": e.code, "message": e.message, "details": nil}})
 }
 
 func notFound(kind string) response {
@@ -59,7 +43,7 @@ func fieldError(status int, code, field, message string) response {
 	if field != noField {
 		details["fields"] = []object{{"name": field, "messages": []string{message}}}
 	}
-	return response{status, object{"error": object{"code": code, "message": message, "details": details}}}
+	return restfake.JSON(status, object{"error": object{"code": code, "message": message, "details": details}})
 }
 
 func invalidInput(field, message string) response {
@@ -74,9 +58,8 @@ func badJSON() response {
 	return apiError{http.StatusBadRequest, "json_error", "invalid JSON"}.response()
 }
 
-func (s *Server) routes() http.Handler {
-	mux := http.NewServeMux()
-	for pattern, handle := range map[string]func(request) response{
+func (s *Server) routes() map[string]restfake.Handler {
+	return map[string]restfake.Handler{
 		"GET /v1/servers":                           s.listServers,
 		"POST /v1/servers":                          s.createServer,
 		"GET /v1/servers/{id}":                      s.getServer,
@@ -97,56 +80,23 @@ func (s *Server) routes() http.Handler {
 		"GET /v1/images/{id}":                       s.getImage,
 		"GET /v1/pricing":                           s.getPricing,
 		"/":                                         func(request) response { return notFound("route") },
-	} {
-		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) { s.serve(w, r, handle) })
 	}
-	return mux
 }
 
-func (s *Server) serve(w http.ResponseWriter, r *http.Request, handle func(request) response) {
-	body, err := io.ReadAll(r.Body)
-	if err != nil {
-		panic(http.ErrAbortHandler)
-	}
-	status, encoded := s.respond(w.Header(), request{r, body}, handle)
-	if s.opts.Observe != nil {
-		s.opts.Observe(Exchange{r, body, status, w.Header().Clone(), encoded})
-	}
-	w.WriteHeader(status)
-	_, _ = io.Copy(w, bytes.NewReader(encoded))
-}
-
-func (s *Server) respond(header http.Header, r request, handle func(request) response) (int, []byte) {
-	defer s.lock()()
-	var out response
-	if rejection := s.admit(header, r); rejection != nil {
-		out = rejection.response()
-	} else {
-		out = handle(r)
-	}
-	if out.body == nil {
-		return out.status, nil
-	}
-	header.Set("Content-Type", "application/json")
-	encoded, err := json.Marshal(out.body)
-	if err != nil {
-		panic(err)
-	}
-	return out.status, encoded
-}
-
-// admit applies the rate limit, which also counts unauthenticated requests, and checks the token.
-func (s *Server) admit(header http.Header, r request) *apiError {
+// serve applies the rate limit, which also counts unauthenticated requests, and checks the token.
+func (s *Server) serve(r request, handle restfake.Handler) response {
 	switch {
-	case !s.takeToken(header):
+	case !s.takeToken(r.ResponseHeader):
 		s.rejected++
-		return &apiError{http.StatusTooManyRequests, "rate_limit_exceeded", "limit of requests per hour reached"}
-	case r.Header.Get("Authorization") != "Bearer "+s.token:
-		return &apiError{http.StatusUnauthorized, "unauthorized", "unable to authenticate"}
+		return apiError{http.StatusTooManyRequests, "rate_limit_exceeded", "limit of requests per hour reached"}.response()
+	case !r.HasToken(s.token):
+		return apiError{http.StatusUnauthorized, "unauthorized", "unable to authenticate"}.response()
 	case s.readOnly && r.Method != http.MethodGet:
-		return &apiError{http.StatusForbidden, "forbidden", "not allowed because token is readonly"}
+		return apiError{http.StatusForbidden, "forbidden", "not allowed because token is readonly"}.response()
+	case s.rejection != nil:
+		return s.rejection.response()
 	default:
-		return s.rejection
+		return handle(r)
 	}
 }
 
@@ -167,44 +117,36 @@ func (s *Server) takeToken(header http.Header) bool {
 	return allowed
 }
 
-func (r request) id() int64 {
-	id, _ := strconv.ParseInt(r.PathValue("id"), 10, 64)
-	return id
-}
-
 const defaultPageSize = 25
 
 // page returns the requested page of items, which are in order of ID, and its meta object. The
 // reference gives no default order, so without "sort" the newest comes first.
-func page[T any](s *Server, query url.Values, items []T) ([]T, object) {
-	items = append([]T{}, items...)
-	if sort := query.Get("sort"); sort != "id" && sort != "id:asc" {
+func page[T any](s *Server, r request, items []T) ([]T, object) {
+	items = slices.Clone(items)
+	if sort := r.URL.Query().Get("sort"); sort != "id" && sort != "id:asc" {
 		slices.Reverse(items)
 	}
-	number, _ := strconv.Atoi(query.Get("page"))
-	size, _ := strconv.Atoi(query.Get("per_page"))
-	number, size = max(number, 1), min(cmp.Or(max(size, 0), defaultPageSize), s.pageSize)
-	last := max(1, (len(items)+size-1)/size)
+	selected, p := restfake.Paginate(r, items, defaultPageSize, s.pageSize)
 	pagination := object{
-		"page": number, "per_page": size, "previous_page": nil, "next_page": nil, "last_page": last,
+		"page": p.Number, "per_page": p.Size, "previous_page": nil, "next_page": nil, "last_page": p.Last,
 		"total_entries": len(items),
 	}
-	if number > 1 {
-		pagination["previous_page"] = number - 1
+	if p.Number > 1 {
+		pagination["previous_page"] = p.Number - 1
 	}
-	if number < last {
-		pagination["next_page"] = number + 1
+	if p.Number < p.Last {
+		pagination["next_page"] = p.Number + 1
 	}
-	return items[min((number-1)*size, len(items)):min(number*size, len(items))], object{"pagination": pagination}
+	return selected, object{"pagination": pagination}
 }
 
 func list[T any](s *Server, r request, key string, items []T) response {
-	items, meta := page(s, r.URL.Query(), items)
-	return response{http.StatusOK, object{key: items, "meta": meta}}
+	items, meta := page(s, r, items)
+	return restfake.JSON(http.StatusOK, object{key: items, "meta": meta})
 }
 
 // matches applies the parameters name and label_selector. Selectors support only k=v and k.
-func (r request) matches(name string, labels map[string]string) bool {
+func matches(r request, name string, labels map[string]string) bool {
 	query := r.URL.Query()
 	for term := range strings.SplitSeq(query.Get("label_selector"), ",") {
 		key, want, compare := strings.Cut(term, "=")
@@ -215,7 +157,7 @@ func (r request) matches(name string, labels map[string]string) bool {
 	return !query.Has("name") || query.Get("name") == name
 }
 
-func (r request) matchesStatus(status string) bool {
+func matchesStatus(r request, status string) bool {
 	wanted := r.URL.Query()["status"]
 	return len(wanted) == 0 || slices.Contains(wanted, status)
 }
@@ -243,5 +185,3 @@ func nonNil(labels map[string]string) map[string]string {
 	maps.Copy(out, labels)
 	return out
 }
-
-func timestamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/restfake"
 )
 
 // image is a system image, which exists once for each architecture, or a snapshot, which has no name.
@@ -38,7 +40,7 @@ func (s *Server) renderImage(i image) object {
 	ends := deprecation(s.deprecatedImages[i.reference()])
 	rendered := object{
 		"id": i.id, "name": i.name, "type": "system", "architecture": i.architecture, "status": "available",
-		"description": i.reference(), "created": timestamp(time.Unix(0, 0)), "created_from": nil, "bound_to": nil,
+		"description": i.reference(), "created": restfake.Timestamp(time.Unix(0, 0)), "created_from": nil, "bound_to": nil,
 		"deleted": nil, "deprecated": ends["announced"], "deprecation": ends, "disk_size": 5, "image_size": nil,
 		"labels": object{}, "os_flavor": "unknown", "os_version": nil, "protection": object{"delete": false},
 	}
@@ -55,7 +57,7 @@ func (s *Server) listImages(r request) response {
 		_, deprecated := s.deprecatedImages[i.reference()]
 		hidden := deprecated && query.Get("include_deprecated") != "true"
 		fits := !query.Has("architecture") || slices.Contains(query["architecture"], i.architecture)
-		if r.matches(i.name, nil) && fits && !hidden {
+		if matches(r, i.name, nil) && fits && !hidden {
 			found = append(found, s.renderImage(i))
 		}
 	}
@@ -64,8 +66,8 @@ func (s *Server) listImages(r request) response {
 
 func (s *Server) getImage(r request) response {
 	for _, i := range images {
-		if i.id == r.id() {
-			return response{http.StatusOK, object{"image": s.renderImage(i)}}
+		if i.id == r.ID() {
+			return restfake.JSON(http.StatusOK, object{"image": s.renderImage(i)})
 		}
 	}
 	return notFound("image")

@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/restfake"
 )
 
 type sshKey struct {
@@ -23,13 +25,13 @@ func (s *Server) keyIndex(id int64) int {
 
 func (s *Server) listKeys(r request) response {
 	return list(s, r, "ssh_keys", slices.DeleteFunc(slices.Clone(s.keys), func(k *sshKey) bool {
-		return !r.matches(k.Name, k.Labels)
+		return !matches(r, k.Name, k.Labels)
 	}))
 }
 
 func (s *Server) createKey(r request) response {
 	k := new(sshKey)
-	if json.Unmarshal(r.body, k) != nil {
+	if json.Unmarshal(r.Payload, k) != nil {
 		return badJSON()
 	}
 	public, _, _, _, err := ssh.ParseAuthorizedKey([]byte(k.PublicKey))
@@ -45,16 +47,16 @@ func (s *Server) createKey(r request) response {
 	case slices.ContainsFunc(s.keys, func(other *sshKey) bool { return other.Fingerprint == k.Fingerprint }):
 		return fieldError(http.StatusConflict, "uniqueness_error", "public_key", "SSH key already exists")
 	}
-	k.ID, k.Created, k.Labels = s.nextID(), timestamp(s.opts.Now()), nonNil(k.Labels)
+	k.ID, k.Created, k.Labels = s.nextID(), restfake.Timestamp(s.opts.Now()), nonNil(k.Labels)
 	s.keys = append(s.keys, k)
-	return response{http.StatusCreated, object{"ssh_key": k}}
+	return restfake.JSON(http.StatusCreated, object{"ssh_key": k})
 }
 
 func (s *Server) deleteKey(r request) response {
-	i := s.keyIndex(r.id())
+	i := s.keyIndex(r.ID())
 	if i < 0 {
 		return notFound("SSH key")
 	}
 	s.keys = slices.Delete(s.keys, i, i+1)
-	return response{status: http.StatusNoContent}
+	return restfake.JSON(http.StatusNoContent, nil)
 }

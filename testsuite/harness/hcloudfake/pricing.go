@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/restfake"
 )
 
 const (
@@ -43,11 +45,12 @@ func (s *Server) getPricing(request) response {
 	for _, l := range locations {
 		ipv4, ipv6 = append(ipv4, rent(l, ipv4Monthly)), append(ipv6, rent(l, 0))
 	}
-	return response{http.StatusOK, object{"pricing": object{
+	return restfake.JSON(http.StatusOK, object{"pricing": object{
 		"currency": cmp.Or(s.opts.Currency, "EUR"), "vat_rate": fmt.Sprint(vatPercent), "server_types": types,
 		"primary_ips": []object{{"type": "ipv6", "prices": ipv6}, {"type": "ipv4", "prices": ipv4}},
 		"floating_ip": object{"price_monthly": amount(3)}, "floating_ips": []object{}, "load_balancer_types": []object{},
 		"image": object{"price_per_gb_month": amount(0.01)}, "volume": object{"price_per_gb_month": amount(0.05)},
 		"server_backup": object{"percentage": "20"},
-	}}}
+	}})
+
 }

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"time"
+
+	"github.com/egressfleet/egressfleet/testsuite/harness/restfake"
 )
 
 // Spec is the body of a request to create a server.
@@ -76,14 +78,14 @@ func (s *Server) attached(srv *server) bool {
 func (s *Server) createServer(r request) response {
 	var spec Spec
 	spec.PublicNet.IPv4, spec.PublicNet.IPv6 = true, true
-	if json.Unmarshal(r.body, &spec) != nil {
+	if json.Unmarshal(r.Payload, &spec) != nil {
 		return badJSON()
 	}
 	spec.Location = cmp.Or(spec.Location, locations[0].Name)
 	if field, message := s.problem(spec); message != "" {
 		return invalidInput(field, message)
 	}
-	if rejection := s.checkCreate(spec); rejection.status != 0 {
+	if rejection := s.checkCreate(spec); rejection.Status != 0 {
 		return rejection
 	}
 	srv := s.add(spec)
@@ -93,7 +95,7 @@ func (s *Server) createServer(r request) response {
 		s.passwordMails++
 		body["root_password"] = "dummy-root-password"
 	}
-	return response{http.StatusCreated, body}
+	return restfake.JSON(http.StatusCreated, body)
 }
 
 func (s *Server) problem(spec Spec) (field, message string) {
@@ -182,16 +184,16 @@ func (s *Server) add(spec Spec) *server {
 }
 
 func (s *Server) getServer(r request) response {
-	srv := s.byID(r.id())
+	srv := s.byID(r.ID())
 	if srv == nil {
 		return notFound("server")
 	}
-	return response{http.StatusOK, object{"server": s.read(srv)}}
+	return restfake.JSON(http.StatusOK, object{"server": s.read(srv)})
 }
 
 func (s *Server) listServers(r request) response {
-	servers, meta := page(s, r.URL.Query(), slices.DeleteFunc(s.live(), func(srv *server) bool {
-		return !r.matches(srv.Name, srv.Labels) || !r.matchesStatus(srv.status)
+	servers, meta := page(s, r, slices.DeleteFunc(s.live(), func(srv *server) bool {
+		return !matches(r, srv.Name, srv.Labels) || !matchesStatus(r, srv.status)
 	}))
 	rendered := []object{}
 	for _, srv := range servers {
@@ -201,12 +203,12 @@ func (s *Server) listServers(r request) response {
 		s.byName(s.deleteAfterPage[0]).deleted = s.opts.Now()
 		s.deleteAfterPage = s.deleteAfterPage[1:]
 	}
-	return response{http.StatusOK, object{"servers": rendered, "meta": meta}}
+	return restfake.JSON(http.StatusOK, object{"servers": rendered, "meta": meta})
 }
 
 // deleteServer removes the server from the project at once.
 func (s *Server) deleteServer(r request) response {
-	srv := s.byID(r.id())
+	srv := s.byID(r.ID())
 	switch {
 	case srv == nil:
 		return notFound("server")
@@ -214,7 +216,7 @@ func (s *Server) deleteServer(r request) response {
 		return apiError{http.StatusLocked, "locked", "cannot perform operation because server is locked"}.response()
 	}
 	srv.deleted = s.opts.Now()
-	return response{http.StatusOK, object{"action": s.begin("delete_server", srv)}}
+	return restfake.JSON(http.StatusOK, object{"action": s.begin("delete_server", srv)})
 }
 
 func (s *Server) render(srv *server) object {
@@ -230,7 +232,7 @@ func (s *Server) render(srv *server) object {
 		network["ipv6"] = object{"ip": fmt.Sprintf("2001:db8:%x::/64", srv.id), "blocked": false, "dns_ptr": nil}
 	}
 	return object{
-		"id": srv.id, "name": srv.Name, "status": srv.status, "created": timestamp(srv.created),
+		"id": srv.id, "name": srv.Name, "status": srv.status, "created": restfake.Timestamp(srv.created),
 		"labels": nonNil(srv.Labels), "public_net": network, "private_net": []object{}, "locked": srv.locked,
 		"location": locationNamed(srv.Location), "server_type": s.renderServerType(typeNamed(srv.ServerType)),
 		"image": nil, "iso": nil, "rescue_enabled": false, "backup_window": nil, "primary_disk_size": 40,
@@ -246,7 +248,7 @@ func (s *Server) listPrimaryIPs(r request) response {
 			found = append(found, object{
 				"id": srv.id, "name": fmt.Sprint("primary_ip-", srv.id), "ip": srv.ipv4, "type": "ipv4",
 				"assignee_id": srv.id, "assignee_type": "server", "auto_delete": true, "blocked": srv.blocked,
-				"created": timestamp(srv.created), "dns_ptr": []object{}, "labels": object{},
+				"created": restfake.Timestamp(srv.created), "dns_ptr": []object{}, "labels": object{},
 				"location": locationNamed(srv.Location), "protection": object{"delete": false},
 			})
 		}
