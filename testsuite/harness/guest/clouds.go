@@ -15,6 +15,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/dofake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ec2fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
@@ -150,4 +151,20 @@ func createdServer(e hcloudfake.Exchange) (Machine, bool) {
 	}
 	address := response.Server.PublicNet.IPv4.IP
 	return Machine{ID: spec.Name, Address: address, UserData: spec.UserData}, address.IsValid()
+}
+
+// DigitalOcean starts a fake DigitalOcean with guests. It sets opts.Address.
+func DigitalOcean(t testing.TB, opts dofake.Options) *dofake.Server {
+	t.Helper()
+	opts.Address = addresses(t)
+	cloud := dofake.New(t, opts)
+	start(t, func() (machines []Machine) {
+		for _, d := range cloud.Droplets() {
+			if d.Running {
+				machines = append(machines, Machine{ID: d.Name, Address: d.Address, UserData: d.UserData})
+			}
+		}
+		return machines
+	})
+	return cloud
 }
