@@ -14,7 +14,8 @@ type faults struct {
 	loseEvery, writes int
 	createDelay       time.Duration
 	delayed           []delayedCreate
-	lagging           bool
+	nameLag           time.Duration
+	withheld          bool
 	taggingStopped    bool
 	taggingResumed    time.Time
 	pageSize          int
@@ -76,14 +77,14 @@ func (s *Server) processDelayed(now time.Time) {
 	})
 }
 
-// LagNames hides the Droplets that are created from now on from listings by name.
-func (s *Server) LagNames() (restore func()) {
-	return s.change(func() { s.lagging = true }, func() {
-		s.lagging = false
-		for _, d := range s.droplets {
-			d.lagging = false
-		}
-	})
+// LagNames hides a Droplet from listings by name until it has the given age.
+func (s *Server) LagNames(age time.Duration) (restore func()) {
+	return s.change(func() { s.nameLag = age }, func() { s.nameLag = 0 })
+}
+
+// WithholdAddresses shows every Droplet without its networks.
+func (s *Server) WithholdAddresses() (restore func()) {
+	return s.change(func() { s.withheld = true }, func() { s.withheld = false })
 }
 
 // StopTagging holds back the tags of new Droplets.

@@ -46,7 +46,6 @@ type droplet struct {
 	created, tagged, deleted time.Time // zero until it happens
 	gone                     bool
 	locked                   bool // by something other than its boot or deletion
-	lagging                  bool // missing from listings by name
 	step                     int  // of the boot
 	create, destroy          *action
 	failure                  *Failure
@@ -121,7 +120,6 @@ func (s *Server) accept(spec Spec, now time.Time) (*droplet, string) {
 		return nil, problem
 	}
 	d := s.add(spec, now)
-	d.lagging = s.lagging
 	if len(s.failures) > 0 {
 		d.failure, s.failures = &s.failures[0], s.failures[1:]
 	}
@@ -182,7 +180,9 @@ func (s *Server) listDroplets(r request) response {
 	case name != "" && tag != "":
 		return unprocessable("name cannot be combined with tag_name")
 	case name != "":
-		found = filter(found, func(d *droplet) bool { return strings.EqualFold(d.Name, name) && !d.lagging })
+		found = filter(found, func(d *droplet) bool {
+			return strings.EqualFold(d.Name, name) && s.opts.Now().Sub(d.created) >= s.nameLag
+		})
 		slices.Reverse(found)
 	case tag != "" && !s.permits("tag:read"):
 		return forbidden()
@@ -221,7 +221,7 @@ func (d *droplet) busy() bool { return d.locked || d.booting() || !d.deleted.IsZ
 func (s *Server) render(d *droplet) object {
 	// The order of the addresses is open. The private one comes first in the description's example.
 	v4 := []object{}
-	if d.step > 0 {
+	if d.step > 0 && !s.withheld {
 		v4 = []object{
 			{"ip_address": "10.128.0.2", "netmask": "255.255.0.0", "gateway": "nil", "type": "private"},
 			{"ip_address": d.address, "netmask": "255.255.255.0", "gateway": "192.0.2.254", "type": "public"},
