@@ -1,6 +1,8 @@
 package providertest
 
 import (
+	"slices"
+
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/providers"
@@ -26,10 +28,13 @@ func axesAsyncRows() []Row {
 }
 
 func lateFailureIsReported(f *fixture) {
-	for _, class := range providers.Classes() {
-		if class == providers.ErrNotFound || class == providers.ErrQuotaExceeded && f.profile.Quota == providers.QuotaAbsent {
-			continue
-		}
+	classes := f.suite.Lab.LateClasses
+	if len(classes) == 0 {
+		classes = slices.DeleteFunc(providers.Classes(), func(c providers.Class) bool {
+			return c == providers.ErrNotFound || c == providers.ErrQuotaExceeded && f.profile.Quota == providers.QuotaAbsent
+		})
+	}
+	for _, class := range classes {
 		f.suite.Lab.FailLate(f.hostT, f.p, class)
 		req, id := f.createNew()
 		f.waitCreateFailed(f.p, id, class)

@@ -68,6 +68,9 @@ type Lab struct {
 	DeleteBetweenPages func(t *testing.T, p providers.Provider, ids []string) (restore func())
 	// FailLate makes the backend accept the next create and then fail it with class.
 	FailLate func(t *testing.T, p providers.Provider, class providers.Class)
+	// LateClasses are the classes that FailLate can produce, for a backend that does not tell all
+	// causes apart. Default: all that fit the profile.
+	LateClasses []providers.Class
 	// Lock makes a backend task lock the instance.
 	Lock func(t *testing.T, p providers.Provider, id string) (unlock func())
 	// PowerOff stops the instance out of band.
