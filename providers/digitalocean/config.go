@@ -124,7 +124,10 @@ type placement struct {
 // resolvePlacement takes Zone for a region too, because DigitalOcean's regions are single data centres.
 func (s settings) resolvePlacement(want providers.Placement) (placement, error) {
 	at := placement{s.Regions, cmp.Or(want.MachineType, s.MachineType), cmp.Or(want.Image, s.Image)}
-	named := cmp.Or(want.Region, want.Zone)
+	named, field := want.Region, "placement.region"
+	if named == "" && want.Zone != "" {
+		named, field = want.Zone, "placement.zone"
+	}
 	if named != "" || len(s.Regions) == 0 {
 		at.regions = []string{cmp.Or(named, defaultRegion)}
 	}
@@ -132,11 +135,11 @@ func (s settings) resolvePlacement(want providers.Placement) (placement, error) 
 	case want.Zone != "" && want.Zone != named:
 		return at, providerkit.Permanentf("placement.zone: %q differs from placement.region; remove one", want.Zone)
 	case len(s.Regions) > 0 && !slices.Contains(s.Regions, at.regions[0]):
-		return at, providerkit.Permanentf("placement.region: %q is not among the provider's regions; use %s",
-			named, strings.Join(s.Regions, ", "))
+		return at, providerkit.Permanentf("%s: %q is not among the provider's regions; use %s",
+			field, named, strings.Join(s.Regions, ", "))
 	}
 	return at, cmp.Or(
-		cloudapi.CheckName("placement.region", at.regions[0], defaultRegion),
+		cloudapi.CheckName(field, at.regions[0], defaultRegion),
 		cloudapi.CheckName("placement.machineType", at.size, defaultMachineType),
 		cloudapi.CheckName("placement.image", at.image, defaultImage),
 	)
