@@ -20,6 +20,12 @@ func allowedSkips() map[string][]string {
 	noRateLimit := []string{"ThrottlingCarriesRetryAfter"}
 	byType := map[string][]string{
 		"aws": noPrepare,
+		"digitalocean": slices.Concat(noPrepare, []string{
+			// One API serves all regions, so none can be cut off.
+			"PartIsMissedWhole", "CutOffPartIsNeverNotFound",
+			// A listing deletes the tags that have no Droplet, instead of reporting them.
+			"OrphansAreListed", "OrphansAreTaken", "OrphansBlockNoCreate",
+		}),
 		"gcp": slices.Concat(noPrepare, noNumberedPages),
 		"hetzner": slices.Concat(noPrepare, consistentReads, []string{
 			// One API serves all locations, so none can be cut off.
