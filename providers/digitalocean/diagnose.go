@@ -3,7 +3,6 @@ package digitalocean
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -55,48 +54,6 @@ func diagnoseAccount(u usage) diagnosis.Finding {
 	default:
 		return diagnosis.New(subject, diagnosis.Warning, message, fix)
 	}
-}
-
-// diagnoseScopes sends requests that cannot change anything, because none reports a token's scopes. The
-// reference does not promise that the scope is checked first, so the message claims no more than they show.
-func (p *Provider) diagnoseScopes(ctx context.Context) diagnosis.Finding {
-	const subject, noFirewall = "permissions", "v2/firewalls/00000000-0000-0000-0000-000000000000"
-	type probe struct{ scope, method, path string }
-	probes := []probe{
-		{"droplet:create", http.MethodPost, "v2/droplets"},
-		{"tag:read", http.MethodGet, "v2/tags"},
-		{"tag:create", http.MethodPost, "v2/tags"},
-		{"tag:delete", http.MethodDelete, "v2/tags/" + tagPrefix + "doctor"},
-		{"actions:read", http.MethodGet, "v2/actions"},
-		{"firewall:read", http.MethodGet, "v2/firewalls"},
-		{"ssh_key:read", http.MethodGet, "v2/account/keys"},
-		{"droplet:delete", http.MethodDelete, "v2/droplets/0"},
-	}
-	if p.SourceRanges() != nil {
-		probes = append(probes, probe{"firewall:create", http.MethodPost, "v2/firewalls"},
-			probe{"firewall:update", http.MethodPut, noFirewall}, probe{"firewall:delete", http.MethodDelete, noFirewall})
-	}
-	if len(p.settings.SSHKeys) == 0 {
-		probes = append(probes, probe{"ssh_key:create", http.MethodPost, "v2/account/keys"},
-			probe{"ssh_key:delete", http.MethodDelete, "v2/account/keys/0"})
-	}
-	var missing []string
-	for _, probe := range probes {
-		request, err := p.client.NewRequest(ctx, probe.method, probe.path, struct{}{})
-		if err == nil {
-			_, err = p.client.Do(ctx, request, nil)
-		}
-		switch status := statusOf(err); {
-		case status == http.StatusForbidden, status == http.StatusUnauthorized:
-			missing = append(missing, probe.scope)
-		case err != nil && (status == 0 || status >= http.StatusInternalServerError):
-			return unchecked(subject, err)
-		}
-	}
-	if len(missing) > 0 {
-		return diagnosis.New(subject, diagnosis.Failed, "the token lacks "+strings.Join(missing, ", "), fixToken)
-	}
-	return diagnosis.Pass(subject, "DigitalOcean refused no request for a missing scope")
 }
 
 // diagnosePlacement checks the regions, size and image that Create would try.

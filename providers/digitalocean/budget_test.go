@@ -1,0 +1,57 @@
+package digitalocean_test
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/testsuite/harness/dofake"
+)
+
+func TestBudget_CallerThatNeverRestsGetsNo429(t *testing.T) {
+	t.Parallel()
+	const perHour = 400 // more than a minute's, and quicker to use up than the real limit
+	f := newFixture(t, dofake.Options{RequestsPerHour: perHour})
+	for end := f.clock.now().Add(70 * time.Minute); f.clock.now().Before(end); {
+		if err := f.getError("droplets/1/none"); providers.RetryAfter(err) > 0 {
+			f.clock.advance(providers.RetryAfter(err))
+		}
+	}
+	total, throttled := f.Requests()
+	assert.Zero(t, throttled)
+	assert.Greater(t, total, perHour, "requests resume when the hour's oldest expire")
+}
+
+func TestBudget_PausesAfterAnotherClientHasUsedTheMinute(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, dofake.Options{})
+	f.SetMinuteBudget(0)
+	for range 3 {
+		err := f.getError("droplets/1/none")
+		require.ErrorIs(t, err, providers.ErrQuotaExceeded)
+		require.InDelta(t, time.Minute, providers.RetryAfter(err), float64(time.Second))
+	}
+	total, _ := f.Requests()
+	assert.Equal(t, 1, total)
+	assert.Equal(t, "RateLimited", f.p.Check(t.Context())[0].Reason)
+	f.clock.advance(time.Minute)
+	assert.True(t, f.p.Check(t.Context())[0].Ready)
+}
+
+func TestGet_BootingDropletsShareAListing(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, dofake.Options{BootTime: 2 * time.Minute})
+	var ids []string
+	for i := range 8 {
+		ids = append(ids, f.create(request(fmt.Sprint("proxy-", i))))
+	}
+	f.sent()
+	for _, id := range ids {
+		assert.Equal(t, providers.StateProvisioning, f.get(id).State)
+	}
+	assert.Equal(t, []string{"GET /v2/droplets"}, f.sent())
+}

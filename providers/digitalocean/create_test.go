@@ -1,0 +1,207 @@
+package digitalocean_test
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/digitalocean"
+	"github.com/egressfleet/egressfleet/testsuite/harness/dofake"
+)
+
+const name = "proxy-a"
+
+// slow has the delays of a real team, roughly.
+var slow = dofake.Options{
+	BootTime: 40 * time.Second, TagDelay: 5 * time.Second, FirewallDelay: time.Minute, DeleteTime: 3 * time.Second,
+}
+
+// own returns the resources that have the proxy's name, other than its mark tags.
+func (f *fixture) own() []string {
+	return slices.DeleteFunc(f.Resources(), func(r string) bool {
+		return !strings.HasSuffix(r, " "+name) && !strings.HasSuffix(r, name+":creating")
+	})
+}
+
+func count(operations []string, operation string) int {
+	return len(slices.DeleteFunc(operations, func(o string) bool { return o != operation }))
+}
+
+func TestCreate_MakesAClosedDropletWithoutAPassword(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, slow)
+	f.configure(func(c *digitalocean.Config) { c.Tags = []string{"crawl"} })
+	req := request(name)
+	req.Labels = map[string]string{"role": "database"}
+	f.running(f.create(req))
+
+	spec := f.Spec(name)
+	assert.Contains(t, spec.Tags, "crawl")
+	assert.NotContains(t, strings.Join(spec.Tags, " "), "database")
+	assert.Equal(t, new(false), spec.Agent)
+	assert.False(t, spec.IPv6)
+	assert.Zero(t, f.PasswordMails())
+	assert.True(t, f.Admits(name, client, port))
+	assert.False(t, f.Admits(name, client, 22))
+	assert.False(t, f.Admits(name, "203.0.113.8", port))
+	assert.True(t, f.Reaches(name, "tcp", "192.0.2.1", 443) && f.Reaches(name, "udp", "192.0.2.1", 53))
+	assert.Equal(t, []string{"droplet " + name}, f.own())
+}
+
+func TestCreate_UnknownOutcomeMakesOneDroplet(t *testing.T) {
+	t.Parallel()
+	for fault, inject := range map[string]func(*fixture) (heal func()){
+		"lost response": (*fixture).loseCreateResponses,
+		"late request":  func(f *fixture) func() { f.DelayNextCreate(50 * time.Second); return func() {} },
+		"lost response and a lagging list": func(f *fixture) func() {
+			f.LagNames(20 * time.Second)
+			return f.loseCreateResponses()
+		},
+		"request that never arrived": func(f *fixture) func() {
+			return f.Faults.Intercept(func(w http.ResponseWriter, r *http.Request) {
+				if isCreate(r) {
+					w.WriteHeader(http.StatusGatewayTimeout)
+				} else {
+					f.Faults.Next.ServeHTTP(w, r)
+				}
+			})
+		},
+	} {
+		t.Run(fault, func(t *testing.T) {
+			t.Parallel()
+			f := newFixture(t, slow)
+			heal := inject(f)
+			require.ErrorIs(t, f.createError(request(name)), providers.ErrTransient)
+			heal()
+			f.p = f.open(installation) // another worker
+			f.create(request(name))
+			f.clock.advance(time.Hour)
+			assert.Equal(t, []string{"droplet " + name}, f.own())
+			assert.Equal(t, 1, count(f.sent(), "POST /v2/droplets"))
+		})
+	}
+}
+
+func TestCreate_WorkersThatBothPostKeepOneDroplet(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, dofake.Options{})
+	f.create(request("first")) // creates the firewall and the key
+	var checked sync.WaitGroup
+	checked.Add(2)
+	f.Faults.Intercept(func(w http.ResponseWriter, r *http.Request) {
+		f.Faults.Next.ServeHTTP(w, r)
+		if r.Method == http.MethodGet && strings.HasSuffix(r.URL.Path, ":creating") {
+			checked.Done()
+			checked.Wait() // both have found no intent
+		}
+	})
+	ids := make(chan string, 2)
+	for range 2 {
+		p := f.open(installation)
+		go func() {
+			id, err := p.Create(t.Context(), request(name))
+			assert.NoError(t, err)
+			ids <- id
+		}()
+	}
+	assert.Equal(t, <-ids, <-ids)
+	assert.Equal(t, 3, count(f.sent(), "POST /v2/droplets"))
+	assert.Equal(t, []string{"droplet " + name}, f.own())
+}
+
+func TestCreate_ReplacesADropletThatNeverGetsItsTags(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, slow)
+	resume := f.StopTagging()
+	for range 2 {
+		require.ErrorContains(t, f.createError(request(name)), "not listed with its tags yet")
+	}
+	untagged := f.Droplets()[0].ID
+	f.clock.advance(5 * time.Minute)
+	require.ErrorIs(t, f.createError(request(name)), providers.ErrTransient)
+	resume()
+	f.create(request(name))
+	require.Len(t, f.Droplets(), 1)
+	assert.NotEqual(t, untagged, f.Droplets()[0].ID)
+}
+
+func TestCreate_LeavesAForeignDropletOfTheSameNameAlone(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, slow)
+	f.Plant(name)
+	f.clock.advance(time.Hour)
+	require.ErrorAs(t, f.createError(request(name)), new(*providers.ForeignError))
+	f.list()
+	assert.Equal(t, []string{"droplet " + name}, f.Resources())
+}
+
+func TestCreate_MovesOnFromASoldOutRegion(t *testing.T) {
+	t.Parallel()
+	for soldOut, other := range map[string]string{"fra1": "ams3", "ams3": "fra1"} {
+		f := newFixture(t, dofake.Options{})
+		f.configure(func(c *digitalocean.Config) { c.Regions = []string{"fra1", "ams3"} })
+		f.SetSoldOut(soldOut, true)
+		f.SetSoldOut(other, true)
+		require.ErrorIs(t, f.createError(request(name)), providers.ErrQuotaExceeded)
+		require.Empty(t, f.own(), "a refusal leaves no intent to wait for")
+		f.SetSoldOut(other, false)
+		f.create(request(name))
+		assert.Equal(t, other, f.Spec(name).Region)
+	}
+}
+
+func TestCreate_NamesWhatIsWrong(t *testing.T) {
+	t.Parallel()
+	for want, change := range map[string]func(*digitalocean.Config, *providers.Placement){
+		`sshKeys[0]: the team has 0 keys named "ann"`: func(c *digitalocean.Config, _ *providers.Placement) {
+			c.SSHKeys = []string{"ann"}
+		},
+		`firewallTags[0]: no firewall selects the tag "web"`: func(c *digitalocean.Config, _ *providers.Placement) {
+			c.Firewall, c.SourceRanges, c.FirewallTags = "manual", nil, []string{"web"}
+		},
+		`placement.region: "sfo3" is not among`: func(c *digitalocean.Config, p *providers.Placement) {
+			c.Regions, p.Region = []string{"fra1"}, "sfo3"
+		},
+		"placement.zone": func(_ *digitalocean.Config, p *providers.Placement) { p.Region, p.Zone = "fra1", "ams3" },
+		"image":          func(_ *digitalocean.Config, p *providers.Placement) { p.Image = "none" },
+		"huge in nyc1":   func(_ *digitalocean.Config, p *providers.Placement) { p.MachineType = "huge" },
+	} {
+		f, req := newFixture(t, dofake.Options{}), request(name)
+		f.configure(func(c *digitalocean.Config) { change(c, &req.Placement) })
+		err := f.createError(req)
+		require.ErrorIs(t, err, providers.ErrPermanent, want)
+		assert.ErrorContains(t, err, want)
+		assert.Empty(t, f.own())
+	}
+}
+
+func TestCreate_RecoversFromAnotherWorkersCleanup(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, dofake.Options{})
+	f.delete(f.create(request("first")))
+	_, err := f.open(installation).ListByTag(t.Context())
+	require.NoError(t, err)
+	require.Empty(t, f.Resources())
+	require.ErrorIs(t, f.createError(request(name)), providers.ErrTransient, "the cached key is gone")
+	f.running(f.create(request(name)))
+	assert.False(t, f.Admits(name, "203.0.113.8", port))
+}
+
+func TestGet_ReportsTheFailureOfADropletThatHasVanished(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, slow)
+	f.FailNext(dofake.Failure{Remove: true})
+	id := f.create(request(name))
+	f.clock.advance(time.Minute)
+	require.True(t, providers.IsCreateFailed(f.getError(id)))
+	f.delete(id)
+	require.ErrorIs(t, f.getError(id), providers.ErrNotFound)
+	assert.NotContains(t, strings.Join(f.Resources(), " "), name)
+}

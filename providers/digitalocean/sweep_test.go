@@ -1,0 +1,154 @@
+package digitalocean_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/digitalocean"
+	"github.com/egressfleet/egressfleet/testsuite/harness/dofake"
+)
+
+// listFor lists as the drift sweep does.
+func (f *fixture) listFor(d time.Duration) {
+	for range d / (2 * time.Minute) {
+		f.list()
+		f.clock.advance(2 * time.Minute)
+	}
+}
+
+func TestDelete_SendsOneRequestAndLeavesNoTag(t *testing.T) {
+	t.Parallel()
+	for _, every := range []int{0, 1, 2} {
+		f := newFixture(t, slow)
+		req := request(name)
+		req.SpecMark = strings.Repeat("s", 328)
+		id := f.create(req)
+		number := f.Droplets()[0].ID
+		if every > 0 {
+			f.LoseResponses(every)
+		}
+		for range 5 { // the first finds the Droplet booting
+			_ = f.p.Delete(t.Context(), id)
+		}
+		f.delete(id)
+		assert.Equal(t, map[int64]int{number: 1}, f.Deletes())
+		assert.NotContains(t, strings.Join(f.Resources(), " "), name)
+	}
+}
+
+func TestDelete_RepeatsARefusedRequestOnceAMinute(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, slow)
+	id := f.create(request(name))
+	f.running(id)
+	f.SetLocked(name, true)
+	require.ErrorContains(t, f.p.Delete(t.Context(), id), "pending event")
+	for end := f.clock.now().Add(3 * time.Minute); f.clock.now().Before(end); {
+		require.ErrorIs(t, f.p.Delete(t.Context(), id), providers.ErrTransient)
+	}
+	assert.LessOrEqual(t, f.Deletes()[f.Droplets()[0].ID], 4)
+	assert.Equal(t, request(name).UID, f.list()[0].UID, "it keeps its marks")
+}
+
+func TestDelete_OfAPredecessorKeepsTheMarksOfADropletOnItsWay(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, slow)
+	old := f.create(request(name))
+	f.Remove(name)
+	heal := f.loseCreateResponses()
+	require.Error(t, f.createError(request(name)))
+	heal()
+	f.delete(old)
+	f.list()
+	assert.Equal(t, request(name).UID, f.get(f.create(request(name))).UID)
+	assert.Equal(t, 2, count(f.sent(), "POST /v2/droplets"))
+}
+
+func TestInventory_OmitsADropletUntilItHasItsTags(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, slow)
+	f.loseCreateResponses()
+	require.Error(t, f.createError(request(name)))
+	all, err := f.p.Inventory(t.Context())
+	require.NoError(t, err)
+	assert.Equal(t, providers.Inventory{Omitted: []string{fmt.Sprintf("droplets/%d/%s", f.Droplets()[0].ID, name)}}, all)
+
+	f.clock.advance(2 * time.Minute)
+	assert.Equal(t, request(name).UID, f.list()[0].UID)
+	assert.False(t, f.Admits(name, "203.0.113.8", port), "the first listing has kept the firewall")
+}
+
+func TestSweep_RemovesWhatAnAbandonedCreateHasLeft(t *testing.T) {
+	t.Parallel()
+	for fault, inject := range map[string]func(*fixture){
+		"no tags": func(f *fixture) { f.StopTagging() },
+		"no Droplet": func(f *fixture) {
+			f.Faults.Intercept(func(w http.ResponseWriter, r *http.Request) {
+				if isCreate(r) {
+					panic(http.ErrAbortHandler)
+				}
+				f.Faults.Next.ServeHTTP(w, r)
+			})
+		},
+	} {
+		f := newFixture(t, slow)
+		inject(f)
+		require.Error(t, f.createError(request(name)))
+		f.listFor(4 * time.Minute)
+		assert.Contains(t, f.own(), "tag "+digitalocean.IntentTag(installation, name), fault)
+		f.listFor(14 * time.Minute)
+		assert.Empty(t, f.Resources(), fault)
+	}
+}
+
+func TestSweep_LeavesWhatIsNotTheInstallations(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, dofake.Options{})
+	neighbour, req := f.open("other"), request("proxy-b")
+	req.Installation = "other"
+	_, err := neighbour.Create(t.Context(), req)
+	require.NoError(t, err)
+	f.Remove("proxy-b")
+	f.PlantTags("crawl", "egressfleet-digitalocean-3128-00000000", digitalocean.IntentTag("other", "proxy-c"))
+	before := f.Resources()
+
+	f.configure(func(c *digitalocean.Config) { c.Tags = []string{"crawl"} })
+	f.create(request(name))
+	f.Remove(name)
+	f.listFor(20 * time.Minute)
+	assert.ElementsMatch(t, before, f.Resources())
+}
+
+func TestPruneShared_NamesWhatIsInUseAndNeedsNoAddress(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, dofake.Options{})
+	f.create(request(name))
+	f.PlantTags(digitalocean.IntentTag(installation, name))
+	f.configure(func(c *digitalocean.Config) { c.SourceRanges = []string{"auto"} })
+	left, err := f.p.PruneShared(t.Context())
+	require.NoError(t, err)
+	assert.Len(t, left, 3, "the firewall, its tag and the key")
+
+	f.Remove(name)
+	left, err = f.p.PruneShared(t.Context())
+	require.NoError(t, err)
+	assert.Empty(t, left)
+	assert.Empty(t, f.Resources())
+}
+
+func TestMarks_OpenAsTheyWereFirstWritten(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, dofake.Options{})
+	f.Plant("renamed",
+		"egressfleet:test:proxy-a:abcdef:2-2:u6zcobxxe5bchiyx2", "egressfleet:test:proxy-a:abcdef:1-2:ovuwicrrbjzwq33qf5qq")
+	got := f.list()[0]
+	assert.Equal(t, []string{"uid", "shop/a", `{"port":1}`}, []string{got.UID, got.Owner, got.SpecMark})
+	assert.True(t, strings.HasSuffix(got.ID, "/proxy-a"))
+}
