@@ -2,16 +2,14 @@ package hetzner
 
 import (
 	"context"
-	"crypto/ed25519"
 	"fmt"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
-	"golang.org/x/crypto/ssh"
 
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
@@ -33,10 +31,10 @@ func (p *Provider) attachmentsFor(ctx context.Context, port int) (a attachments,
 		return a, err
 	}
 	defer p.lookup.Release(1)
-	if a.ranges, err = p.currentRanges(); err != nil {
+	if a.ranges, err = cloudapi.IPv4Ranges(p.settings.ranges); err != nil {
 		return a, err
 	}
-	if cached, ok := p.attachments.get(p.now(), port); ok && slices.Equal(cached.ranges, a.ranges) {
+	if cached, ok := p.attachments.Get(p.now(), port); ok && slices.Equal(cached.ranges, a.ranges) {
 		return cached, nil
 	}
 	if a.keys, err = p.keyIDs(ctx); err != nil {
@@ -45,7 +43,7 @@ func (p *Provider) attachmentsFor(ctx context.Context, port int) (a attachments,
 	if a.firewalls, err = p.firewallIDs(ctx, port, a.ranges); err != nil {
 		return a, err
 	}
-	p.attachments.put(p.now(), port, a, attachmentsTTL)
+	p.attachments.Put(p.now(), port, a, attachmentsTTL)
 	return a, nil
 }
 
@@ -80,17 +78,12 @@ func (p *Provider) keyName() string { return "egressfleet-" + p.installation }
 
 // createKey uploads a new public key and discards the private one.
 func (p *Provider) createKey(ctx context.Context, name string) (*hcloud.SSHKey, error) {
-	raw, _, err := ed25519.GenerateKey(nil)
+	public, err := cloudapi.DiscardedKey()
 	if err != nil {
 		return nil, err
 	}
-	public, err := ssh.NewPublicKey(raw)
-	if err != nil {
-		return nil, err
-	}
-	key, _, err := p.client.SSHKey.Create(ctx, hcloud.SSHKeyCreateOpts{
-		Name: name, PublicKey: strings.TrimSpace(string(ssh.MarshalAuthorizedKey(public))), Labels: p.sharedLabels(),
-	})
+	key, _, err := p.client.SSHKey.Create(ctx,
+		hcloud.SSHKeyCreateOpts{Name: name, PublicKey: public, Labels: p.sharedLabels()})
 	return key, err
 }
 

@@ -17,7 +17,7 @@ const (
 
 // serverType returns the named type, or nil if Hetzner has none.
 func (p *Provider) serverType(ctx context.Context, name string) (*hcloud.ServerType, error) {
-	all, err := p.serverTypes.load(ctx, p.now, struct{}{}, serverTypesTTL, func() ([]*hcloud.ServerType, error) {
+	all, err := p.serverTypes.Load(ctx, p.now, struct{}{}, serverTypesTTL, func() ([]*hcloud.ServerType, error) {
 		return allPages(func(opts hcloud.ListOpts) ([]*hcloud.ServerType, *hcloud.Response, error) {
 			return p.client.ServerType.List(ctx, hcloud.ServerTypeListOpts{ListOpts: opts})
 		})
@@ -46,7 +46,7 @@ func (p *Provider) withdrawn(d hcloud.Deprecatable) bool {
 // imageVariants returns the images that a name or an ID stands for. A system image has one for each
 // architecture, and Hetzner picks that of the server's type. A snapshot has only its own.
 func (p *Provider) imageVariants(ctx context.Context, reference string) ([]*hcloud.Image, error) {
-	return p.images.load(ctx, p.now, reference, imageTTL, func() ([]*hcloud.Image, error) {
+	return p.images.Load(ctx, p.now, reference, imageTTL, func() ([]*hcloud.Image, error) {
 		id, err := strconv.ParseInt(reference, 10, 64)
 		if err != nil {
 			return allPages(func(opts hcloud.ListOpts) ([]*hcloud.Image, *hcloud.Response, error) {

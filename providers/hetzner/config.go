@@ -5,12 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"time"
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
 	"github.com/egressfleet/egressfleet/internal/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
@@ -55,9 +55,6 @@ const (
 	defaultRegion      = "eu-central"
 	defaultCallTimeout = 20 * time.Second
 
-	firewallManaged = "managed"
-	firewallManual  = "manual"
-
 	// https://docs.hetzner.com/cloud/firewalls/overview#limits
 	maxFirewalls    = 5
 	maxSourceRanges = 500
@@ -73,7 +70,7 @@ type settings struct {
 func (c Config) resolve() (settings, error) {
 	c.MachineType = cmp.Or(c.MachineType, defaultMachineType)
 	c.Image = cmp.Or(c.Image, defaultImage)
-	c.Firewall = cmp.Or(c.Firewall, firewallManaged)
+	c.Firewall = cmp.Or(c.Firewall, cloudapi.FirewallManaged)
 	c.Endpoint = cmp.Or(c.Endpoint, hcloud.Endpoint)
 	if c.CredentialsFile == "" {
 		return settings{}, errors.New("credentialsFile: is required; name a file that holds a Read & Write API token")
@@ -91,21 +88,12 @@ func (c Config) resolve() (settings, error) {
 func (s settings) checkFirewall() error {
 	limit := maxFirewalls
 	switch s.Firewall {
-	case firewallManaged:
+	case cloudapi.FirewallManaged:
 		limit--
-		count := len(ipv4Only(s.ranges.Fixed()))
-		if s.ranges.IsAuto() {
-			count++
+		if err := cloudapi.CheckManagedRanges(s.ranges, maxSourceRanges); err != nil {
+			return err
 		}
-		if count == 0 {
-			return errors.New("sourceRanges: has no IPv4 range, so nothing could reach a proxy; " +
-				"list your clients and workers, such as 203.0.113.0/24, or auto for this machine")
-		}
-		if count > maxSourceRanges {
-			return fmt.Errorf("sourceRanges: %d ranges exceed a firewall's limit; use at most %d",
-				count, maxSourceRanges)
-		}
-	case firewallManual:
+	case cloudapi.FirewallManual:
 		if len(s.Firewalls) == 0 {
 			return errors.New("firewalls: is required with firewall: manual, because a server without one is open")
 		}
@@ -123,41 +111,25 @@ func (s settings) checkFirewall() error {
 
 func (c Config) checkNames() error {
 	for i, location := range c.Locations {
-		if err := checkName(fmt.Sprintf("locations[%d]", i), location, "fsn1"); err != nil {
+		if err := cloudapi.CheckName(fmt.Sprintf("locations[%d]", i), location, "fsn1"); err != nil {
 			return err
 		}
 	}
 	for i, fallback := range c.FallbackMachineTypes {
 		key := fmt.Sprintf("fallbackMachineTypes[%d]", i)
-		if err := checkName(key, fallback, "cpx12"); err != nil {
+		if err := cloudapi.CheckName(key, fallback, "cpx12"); err != nil {
 			return err
 		}
 		if fallback == c.MachineType {
 			return fmt.Errorf("%s: %q is already the machineType; remove it", key, fallback)
 		}
 	}
-	return cmp.Or(checkName("machineType", c.MachineType, defaultMachineType), checkName("image", c.Image, defaultImage),
-		checkList("fallbackMachineTypes", c.FallbackMachineTypes),
-		checkList("locations", c.Locations), checkList("sshKeys", c.SSHKeys), checkList("firewalls", c.Firewalls))
-}
-
-var nameRE = regexp.MustCompile(`^[a-z0-9][-_.a-z0-9]{0,127}$`)
-
-// checkName validates the name of a location, network zone, server type or image.
-func checkName(key, value, example string) error {
-	if !nameRE.MatchString(value) {
-		return providerkit.Permanentf("%s: %q is not a valid name, such as %s", key, value, example)
-	}
-	return nil
-}
-
-func checkList(key string, names []string) error {
-	for i, name := range names {
-		if name == "" || slices.Index(names, name) < i {
-			return fmt.Errorf("%s[%d]: %q is empty or repeated; remove it", key, i, name)
-		}
-	}
-	return nil
+	return cmp.Or(
+		cloudapi.CheckName("machineType", c.MachineType, defaultMachineType),
+		cloudapi.CheckName("image", c.Image, defaultImage),
+		cloudapi.CheckList("fallbackMachineTypes", c.FallbackMachineTypes), cloudapi.CheckList("locations", c.Locations),
+		cloudapi.CheckList("sshKeys", c.SSHKeys), cloudapi.CheckList("firewalls", c.Firewalls),
+	)
 }
 
 func (c Config) checkLabels() error {

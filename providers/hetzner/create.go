@@ -102,7 +102,7 @@ func (p *Provider) submit(ctx context.Context, req providers.CreateRequest, want
 	if _, ok := errors.AsType[unexplained](rejection); !ok {
 		return server, rejection
 	}
-	p.attachments.clear()
+	p.attachments.Clear()
 	current, err := p.attachmentsFor(ctx, req.Port)
 	switch {
 	case err != nil:

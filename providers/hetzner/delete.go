@@ -6,13 +6,14 @@ import (
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
 // Delete implements providers.Provider. Hetzner removes the server at once, and its disk and
 // Primary IP soon after.
 func (p *Provider) Delete(ctx context.Context, id string) error {
-	number, err := parseID(id)
+	number, _, err := cloudapi.ParseNumberedID(idPattern, id)
 	if err == nil {
 		err = p.delete(ctx, number)
 	}
@@ -37,8 +38,8 @@ func (p *Provider) delete(ctx context.Context, number int64) error {
 		}
 	}
 	if err == nil {
-		p.deleted.put(p.now(), number, struct{}{}, failureTTL)
-		p.booting.track(p.now(), number, false)
+		p.deleted.Put(p.now(), number, struct{}{}, failureTTL)
+		p.booting.Track(p.now(), number, false)
 	}
 	return err
 }

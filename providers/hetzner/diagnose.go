@@ -8,9 +8,9 @@ import (
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
 	"github.com/egressfleet/egressfleet/internal/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // defaultServerLimit is that of a new account. The API does not report an account's limits.
@@ -34,28 +34,24 @@ func (p *Provider) Diagnose(ctx context.Context, plan diagnosis.Plan) []diagnosi
 	)
 }
 
-func finding(subject string, result diagnosis.Result, message, fix string) diagnosis.Finding {
-	return diagnosis.Finding{Subject: subject, Result: result, Message: providerkit.Truncate(message), Fix: fix}
-}
-
 // unchecked is the finding for a subject whose request failed.
 func unchecked(subject string, err error) diagnosis.Finding {
 	fix := "Run doctor again; if this persists, see https://status.hetzner.com."
-	if errors.Is(err, errThrottled) {
+	if errors.Is(err, cloudapi.ErrThrottled) {
 		fix = "Run doctor again in a minute, and stop other clients that use this project's tokens."
 	}
-	return finding(subject, diagnosis.Unknown, "could not be checked: "+err.Error(), fix)
+	return diagnosis.New(subject, diagnosis.Unknown, "could not be checked: "+err.Error(), fix)
 }
 
 func credentialsFinding(err error) diagnosis.Finding {
 	const subject = "credentials"
 	switch checkReason(err) {
 	case providers.ReasonUnauthorized, providers.ReasonForbidden:
-		return finding(subject, diagnosis.Failed, err.Error(), fixToken)
-	case reasonRateLimited:
+		return diagnosis.New(subject, diagnosis.Failed, err.Error(), fixToken)
+	case cloudapi.ReasonRateLimited:
 		return unchecked(subject, err)
 	default:
-		return finding(subject, diagnosis.Failed, "the API does not respond as it should: "+err.Error(),
+		return diagnosis.New(subject, diagnosis.Failed, "the API does not respond as it should: "+err.Error(),
 			"Check this machine's connection, the setting endpoint and https://status.hetzner.com.")
 	}
 }
@@ -70,7 +66,7 @@ func (p *Provider) diagnosePermission(ctx context.Context) diagnosis.Finding {
 	case codeOf(err) == hcloud.ErrorCodeInvalidInput:
 		return diagnosis.Pass(subject, "Hetzner did not refuse a write as read-only")
 	case hcloud.IsError(err, hcloud.ErrorCodeForbidden, hcloud.ErrorCodeUnauthorized, codeTokenReadonly):
-		return finding(subject, diagnosis.Failed, "the token may read, but not write: "+err.Error(), fixToken)
+		return diagnosis.New(subject, diagnosis.Failed, "the token may read, but not write: "+err.Error(), fixToken)
 	case err == nil:
 		return unchecked(subject, errNotTheAPI)
 	default:
@@ -90,7 +86,7 @@ func diagnoseNamed[T any](
 		case err != nil:
 			findings = append(findings, unchecked(subject, err))
 		case found == nil:
-			findings = append(findings, finding(subject, diagnosis.Failed, "is not in the project",
+			findings = append(findings, diagnosis.New(subject, diagnosis.Failed, "is not in the project",
 				"Add it in the Hetzner Console, or remove it from "+setting+"."))
 		default:
 			findings = append(findings, diagnosis.Pass(subject, "exists"))
@@ -118,8 +114,8 @@ func (p *Provider) diagnoseQuota(ctx context.Context, servers, planned int) diag
 	message := fmt.Sprintf("the API does not report the server limit, which is %d for a new account and covers all of "+
 		"its projects; this project has %d and needs up to %d", defaultServerLimit, servers, needed)
 	if needed > defaultServerLimit {
-		return finding(subject, diagnosis.Warning, message, fmt.Sprintf("Under Limits in the Hetzner Console, check "+
+		return diagnosis.New(subject, diagnosis.Warning, message, fmt.Sprintf("Under Limits in the Hetzner Console, check "+
 			"that the account may have %d servers. If not, request more, or lower the Pool's replicas or maxSurge.", needed))
 	}
-	return finding(subject, diagnosis.Unknown, message, "See Limits in the Hetzner Console.")
+	return diagnosis.New(subject, diagnosis.Unknown, message, "See Limits in the Hetzner Console.")
 }

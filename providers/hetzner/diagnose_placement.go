@@ -26,7 +26,7 @@ func (p *Provider) diagnosePlacement(ctx context.Context, requested providers.Pl
 		locations, err = p.locationsFor(ctx, "", want.Placement) // from the cache that known filled
 	}
 	if err != nil {
-		return []diagnosis.Finding{finding(subject, diagnosis.Failed, err.Error(),
+		return []diagnosis.Finding{diagnosis.New(subject, diagnosis.Failed, err.Error(),
 			"Change the Pool's placement or the provider's locations.")}
 	}
 	types := make([]*hcloud.ServerType, len(want.machineTypes))
@@ -72,10 +72,10 @@ func (p *Provider) diagnoseLocations(
 		sellsHere := func(t *hcloud.ServerType) bool { return len(p.listings(t, []string{name})) > 0 }
 		switch {
 		case !slices.Contains(names, name):
-			findings = append(findings, finding(subject, diagnosis.Failed, "does not exist",
+			findings = append(findings, diagnosis.New(subject, diagnosis.Failed, "does not exist",
 				"In locations and placement.zone, use "+strings.Join(names, ", ")+"."))
 		case len(offered) > 0 && !slices.ContainsFunc(offered, sellsHere):
-			findings = append(findings, finding(subject, diagnosis.Warning, "has none of the machine types",
+			findings = append(findings, diagnosis.New(subject, diagnosis.Warning, "has none of the machine types",
 				"Remove it from locations, or add one of its types to fallbackMachineTypes."))
 		default:
 			findings = append(findings, diagnosis.Pass(subject, "exists"))
@@ -89,7 +89,7 @@ func (p *Provider) diagnoseType(name string, t *hcloud.ServerType, locations []s
 	const replace = `Replace it with a type that "hcloud server-type list" shows for these locations.`
 	subject := "machine type " + name
 	if t == nil {
-		return finding(subject, diagnosis.Failed, "does not exist", replace)
+		return diagnosis.New(subject, diagnosis.Failed, "does not exist", replace)
 	}
 	listings := p.listings(t, locations)
 	var sold, deprecated []string
@@ -101,11 +101,12 @@ func (p *Provider) diagnoseType(name string, t *hcloud.ServerType, locations []s
 	}
 	switch {
 	case len(listings) == 0:
-		return finding(subject, diagnosis.Failed, "is not, or no longer, offered in "+strings.Join(locations, ", "), replace)
+		return diagnosis.New(subject, diagnosis.Failed,
+			"is not, or no longer, offered in "+strings.Join(locations, ", "), replace)
 	case len(deprecated) > 0:
-		return finding(subject, diagnosis.Warning, "will be withdrawn from "+strings.Join(deprecated, ", "), replace)
+		return diagnosis.New(subject, diagnosis.Warning, "will be withdrawn from "+strings.Join(deprecated, ", "), replace)
 	case !slices.ContainsFunc(listings, func(l hcloud.ServerTypeLocation) bool { return l.Available }):
-		return finding(subject, diagnosis.Warning,
+		return diagnosis.New(subject, diagnosis.Warning,
 			"may be sold out: Hetzner marks it unavailable in "+strings.Join(sold, ", ")+", which is not always true",
 			`Keep another type in fallbackMachineTypes, and placement.machineType empty. "egressfleet doctor --create" `+
 				"shows whether a server can be created.")
@@ -125,7 +126,7 @@ func (p *Provider) diagnoseImage(
 		return unchecked(subject, err)
 	}
 	if len(variants) == 0 {
-		return finding(subject, diagnosis.Failed, "does not exist", replace)
+		return diagnosis.New(subject, diagnosis.Failed, "does not exist", replace)
 	}
 	var problems []string
 	result := diagnosis.Failed
@@ -142,7 +143,7 @@ func (p *Provider) diagnoseImage(
 		}
 	}
 	if len(problems) > 0 {
-		return finding(subject, result, strings.Join(problems, "; "), replace)
+		return diagnosis.New(subject, result, strings.Join(problems, "; "), replace)
 	}
 	return diagnosis.Pass(subject, "exists")
 }

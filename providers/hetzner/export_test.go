@@ -10,11 +10,11 @@ import (
 func (p *Provider) SetClock(now func() time.Time) { p.now = now }
 
 // SetCallTimeout changes callTimeout. No call may be in progress.
-func (p *Provider) SetCallTimeout(d time.Duration) { p.transport.timeout = d }
+func (p *Provider) SetCallTimeout(d time.Duration) { p.transport.Timeout = d }
 
 // ObserveRequests passes the context of each later request to observe.
 func (p *Provider) ObserveRequests(observe func(context.Context)) {
-	p.transport.next = observer{observe, p.transport.next}
+	p.transport.Next = observer{observe, p.transport.Next}
 }
 
 type observer struct {

@@ -2,7 +2,6 @@ package hetzner
 
 import (
 	"context"
-	"crypto/sha256"
 	"fmt"
 	"net"
 	"net/netip"
@@ -11,6 +10,7 @@ import (
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
@@ -29,7 +29,7 @@ func (p *Provider) firewallIDs(ctx context.Context, port int, ranges []netip.Pre
 		}
 		ids = append(ids, firewall.ID)
 	}
-	if p.settings.Firewall == firewallManual {
+	if p.settings.Firewall == cloudapi.FirewallManual {
 		return ids, nil
 	}
 	id, err := p.ensureFirewall(ctx, port, ranges)
@@ -39,11 +39,8 @@ func (p *Provider) firewallIDs(ctx context.Context, port int, ranges []netip.Pre
 	return append(ids, id), nil
 }
 
-// firewallName names the managed firewall of a port. With one for each port, a server exposes only
-// its own, and workers never have to merge rules.
 func (p *Provider) firewallName(port int) string {
-	sum := sha256.Sum256([]byte(p.installation + "/" + p.reporter.Name))
-	return fmt.Sprintf("egressfleet-%s-%d-%x", p.reporter.Name, port, sum[:4])
+	return cloudapi.FirewallName(p.installation, p.reporter.Name, port)
 }
 
 func (p *Provider) ensureFirewall(ctx context.Context, port int, ranges []netip.Prefix) (int64, error) {
@@ -86,7 +83,7 @@ func (p *Provider) syncRules(ctx context.Context, firewall *hcloud.Firewall, wan
 	if slices.Equal(flatten(firewall.Rules), flatten(want)) {
 		return nil
 	}
-	p.attachments.clear()
+	p.attachments.Clear()
 	_, _, err := p.client.Firewall.SetRules(ctx, firewall, hcloud.FirewallSetRulesOpts{Rules: want})
 	return sanitize(err, nil)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -34,7 +35,7 @@ func (p *Provider) Get(ctx context.Context, id string) (*providers.Instance, err
 }
 
 func (p *Provider) get(ctx context.Context, id string) (inst providers.Instance, _ error) {
-	number, err := parseID(id)
+	number, _, err := cloudapi.ParseNumberedID(idPattern, id)
 	if err != nil {
 		return inst, err
 	}
@@ -78,11 +79,11 @@ func (p *Provider) read(ctx context.Context, number int64) (*hcloud.Server, erro
 	case server != nil && server.ID != number:
 		return nil, errNotTheAPI
 	}
-	p.booting.track(p.now(), number, server != nil && p.isBooting(server))
+	p.booting.Track(p.now(), number, server != nil && p.isBooting(server))
 	if server != nil {
 		return server, nil
 	}
-	if _, ok := p.deleted.get(p.now(), number); ok {
+	if _, ok := p.deleted.Get(p.now(), number); ok {
 		return nil, errGone
 	}
 	return nil, p.explainAbsence(ctx, number)

@@ -2,7 +2,6 @@ package hetzner
 
 import (
 	"fmt"
-	"strconv"
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 
@@ -19,16 +18,4 @@ func idOf(server *hcloud.Server) string {
 		}
 	}
 	return fmt.Sprintf("servers/%d/unnamed", server.ID)
-}
-
-func parseID(id string) (int64, error) {
-	parts, err := providerkit.ParseID(idPattern, id)
-	if err != nil {
-		return 0, err
-	}
-	number, err := strconv.ParseInt(parts[0], 10, 64)
-	if err != nil || number == 0 {
-		return 0, providerkit.Permanentf("providerID: %q is not of the form %s", id, idPattern)
-	}
-	return number, nil
 }

@@ -46,7 +46,7 @@ func (p *Provider) offersFor(ctx context.Context, name string, want placement) (
 	for _, machineType := range want.machineTypes {
 		for _, location := range locations {
 			o := offer{machineType, location, want.Image}
-			if _, ok := p.demoted.get(p.now(), o); ok {
+			if _, ok := p.demoted.Get(p.now(), o); ok {
 				demoted = append(demoted, o)
 			} else {
 				preferred = append(preferred, o)
@@ -58,8 +58,8 @@ func (p *Provider) offersFor(ctx context.Context, name string, want placement) (
 
 // demote records that a server which this provider created found no capacity after it was accepted.
 func (p *Provider) demote(number int64) {
-	if o, ok := p.accepted.get(p.now(), number); ok {
-		p.demoted.put(p.now(), o, struct{}{}, demotionTTL)
+	if o, ok := p.accepted.Get(p.now(), number); ok {
+		p.demoted.Put(p.now(), o, struct{}{}, demotionTTL)
 	}
 }
 
@@ -70,18 +70,18 @@ func (p *Provider) place(
 	refusals := make([]refusal, len(offers))
 	for i, o := range offers {
 		var recent bool
-		if refusals[i], recent = p.refusals.get(p.now(), o); recent {
+		if refusals[i], recent = p.refusals.Get(p.now(), o); recent {
 			continue
 		}
 		server, err := p.post(ctx, req, o, with)
 		if err == nil {
-			p.accepted.put(p.now(), server.ID, o, bootTime)
+			p.accepted.Put(p.now(), server.ID, o, bootTime)
 			return server, nil
 		}
 		if err = p.explainRejection(ctx, o, err); !errors.As(err, &refusals[i]) {
 			return nil, err
 		}
-		p.refusals.put(p.now(), o, refusals[i], refusalTTL)
+		p.refusals.Put(p.now(), o, refusals[i], refusalTTL)
 	}
 	return nil, allRefused(offers, refusals)
 }

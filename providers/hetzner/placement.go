@@ -3,13 +3,13 @@ package hetzner
 import (
 	"cmp"
 	"context"
-	"hash/crc32"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -39,10 +39,10 @@ func (s settings) resolvePlacement(want providers.Placement) (placement, error) 
 		want.Region = cmp.Or(want.Region, defaultRegion)
 	}
 	err := cmp.Or(
-		checkName("placement.region", cmp.Or(want.Region, defaultRegion), defaultRegion),
-		checkName("placement.zone", cmp.Or(want.Zone, "fsn1"), "fsn1"),
-		checkName("placement.machineType", want.MachineType, defaultMachineType),
-		checkName("placement.image", want.Image, defaultImage),
+		cloudapi.CheckName("placement.region", cmp.Or(want.Region, defaultRegion), defaultRegion),
+		cloudapi.CheckName("placement.zone", cmp.Or(want.Zone, "fsn1"), "fsn1"),
+		cloudapi.CheckName("placement.machineType", want.MachineType, defaultMachineType),
+		cloudapi.CheckName("placement.image", want.Image, defaultImage),
 	)
 	if err == nil && want.Zone != "" && len(s.Locations) > 0 && !slices.Contains(s.Locations, want.Zone) {
 		err = providerkit.Permanentf("placement.zone: %q is not among the provider's locations; use %s",
@@ -72,8 +72,7 @@ func (p *Provider) locationsFor(ctx context.Context, name string, want providers
 		}
 		allowed = both
 	}
-	first := int(crc32.ChecksumIEEE([]byte(name))>>1) % len(allowed)
-	return slices.Concat(allowed[first:], allowed[:first]), nil
+	return cloudapi.Spread(name, allowed), nil
 }
 
 func (p *Provider) locationsIn(ctx context.Context, region string) ([]string, error) {
@@ -98,7 +97,7 @@ func (p *Provider) locationsIn(ctx context.Context, region string) ([]string, er
 }
 
 func (p *Provider) allLocations(ctx context.Context) ([]*hcloud.Location, error) {
-	return p.locations.load(ctx, p.now, struct{}{}, locationsTTL, func() ([]*hcloud.Location, error) {
+	return p.locations.Load(ctx, p.now, struct{}{}, locationsTTL, func() ([]*hcloud.Location, error) {
 		return allPages(func(opts hcloud.ListOpts) ([]*hcloud.Location, *hcloud.Response, error) {
 			return p.client.Location.List(ctx, hcloud.LocationListOpts{ListOpts: opts})
 		})

@@ -33,7 +33,7 @@ func (p *Provider) FallbackMachineTypes() []string {
 // then of the others that its locations have. Of several locations, the highest price and the
 // smallest traffic allowance count.
 func (p *Provider) Quotes(ctx context.Context) ([]price.Price, error) {
-	pricing, err := p.prices.load(ctx, p.now, struct{}{}, pricesTTL, func() (schema.Pricing, error) {
+	pricing, err := p.prices.Load(ctx, p.now, struct{}{}, pricesTTL, func() (schema.Pricing, error) {
 		return p.readPricing(ctx)
 	})
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/hetznercloud/hcloud-go/v2/hcloud/schema"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
 	"github.com/egressfleet/egressfleet/internal/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/price"
 	"github.com/egressfleet/egressfleet/internal/sourceranges"
@@ -28,7 +29,7 @@ type Provider struct {
 	reporter     providerkit.Reporter
 	now          func() time.Time
 	pool         *http.Transport
-	transport    *transport
+	transport    *cloudapi.Transport
 	client       *hcloud.Client
 
 	// creates is held shared by each create and exclusively by cleanup.
@@ -37,17 +38,17 @@ type Provider struct {
 	// reading a firewall and the source ranges until the rules are written. Otherwise a slow create or
 	// listing could restore an address that SyncFirewall has just removed.
 	lookup      *semaphore.Weighted
-	attachments cache[int, attachments] // by port
-	locations   cache[struct{}, []*hcloud.Location]
-	serverTypes cache[struct{}, []*hcloud.ServerType]
-	images      cache[string, []*hcloud.Image] // by name or ID
-	prices      cache[struct{}, schema.Pricing]
-	refusals    cache[offer, refusal]
-	accepted    cache[int64, offer] // by server, while it may be booting
-	demoted     cache[offer, struct{}]
-	deleted     cache[int64, struct{}] // servers that this provider deleted
-	reconciled  cache[struct{}, struct{}]
-	booting     bootCache
+	attachments cloudapi.Cache[int, attachments] // by port
+	locations   cloudapi.Cache[struct{}, []*hcloud.Location]
+	serverTypes cloudapi.Cache[struct{}, []*hcloud.ServerType]
+	images      cloudapi.Cache[string, []*hcloud.Image] // by name or ID
+	prices      cloudapi.Cache[struct{}, schema.Pricing]
+	refusals    cloudapi.Cache[offer, refusal]
+	accepted    cloudapi.Cache[int64, offer] // by server, while it may be booting
+	demoted     cloudapi.Cache[offer, struct{}]
+	deleted     cloudapi.Cache[int64, struct{}] // servers that this provider deleted
+	reconciled  cloudapi.Cache[struct{}, struct{}]
+	booting     cloudapi.BootCache[hcloud.Server]
 }
 
 var (
@@ -72,19 +73,18 @@ func New(_ context.Context, name, installation string, cfg Config) (*Provider, e
 	if err != nil {
 		return nil, err
 	}
-	// A missing file may be mounted later.
-	if _, err := readToken(s.CredentialsFile); err != nil && classify(err) == providers.ErrPermanent {
+	if err := cloudapi.CheckTokenFile(s.CredentialsFile); err != nil {
 		return nil, err
 	}
 	p := &Provider{
 		settings: s, installation: installation, reporter: providerkit.Reporter{Type: Type, Name: name},
 		now: time.Now, pool: providerkit.NewTransport(),
 		creates: semaphore.NewWeighted(allCreates), lookup: semaphore.NewWeighted(1),
-		booting: bootCache{refresh: semaphore.NewWeighted(1), tracked: map[int64]time.Time{}},
 	}
-	p.transport = &transport{
-		tokenFile: s.CredentialsFile, timeout: s.callTimeout, now: func() time.Time { return p.now() },
-		next: providerkit.Instrument(Type, operation, p.pool),
+	p.transport = &cloudapi.Transport{
+		TokenFile: s.CredentialsFile, Timeout: s.callTimeout,
+		Budget: &throttle{now: func() time.Time { return p.now() }},
+		Next:   providerkit.Instrument(Type, operation, p.pool),
 	}
 	p.client = hcloud.NewClient(
 		hcloud.WithEndpoint(s.Endpoint),

@@ -21,10 +21,10 @@ const (
 // reconcile updates the managed firewalls, and deletes the firewalls and the SSH key that no server
 // uses. A failure does not make the listing unreliable, so it is only logged.
 func (p *Provider) reconcile(ctx context.Context, idle bool) {
-	if _, recent := p.reconciled.get(p.now(), struct{}{}); recent && !idle {
+	if _, recent := p.reconciled.Get(p.now(), struct{}{}); recent && !idle {
 		return
 	}
-	p.reconciled.put(p.now(), struct{}{}, struct{}{}, reconcileInterval)
+	p.reconciled.Put(p.now(), struct{}{}, struct{}{}, reconcileInterval)
 	err := p.reconcileFirewalls(ctx)
 	if idle {
 		err = errors.Join(err, p.deleteKey(ctx))
@@ -65,7 +65,7 @@ func (p *Provider) deleteUnused(remove func() (*hcloud.Response, error)) error {
 		return nil
 	}
 	defer p.creates.Release(allCreates)
-	p.attachments.clear()
+	p.attachments.Clear()
 	if _, err := remove(); !hcloud.IsError(err, hcloud.ErrorCodeNotFound, hcloud.ErrorCodeResourceInUse) {
 		return err
 	}

@@ -1,14 +1,13 @@
 package hetzner
 
 import (
-	"errors"
+	"context"
 	"net/http"
 	"strconv"
 	"sync"
 	"time"
 
-	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/providers/providerkit"
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
 )
 
 const (
@@ -20,34 +19,40 @@ const (
 	maxPause = 5 * time.Minute
 )
 
-var errThrottled = errors.New("the project has used up its API requests (rate_limit_exceeded)")
+const throttledMessage = "the project has used up its API requests (rate_limit_exceeded)"
 
-func throttled(wait time.Duration) error {
-	return providers.WithRetryAfter(providerkit.WithClass(providers.ErrQuotaExceeded, errThrottled), wait)
-}
-
-// throttle pauses requests when the project's budget is empty.
+// throttle is a cloudapi.Budget that refuses requests while the project's budget is empty.
 type throttle struct {
+	now func() time.Time
+
 	mu    sync.Mutex
 	until time.Time
 }
 
-func (t *throttle) wait(now time.Time) time.Duration {
+func (t *throttle) Acquire(context.Context) error {
+	now := t.now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.until.Sub(now)
+	if wait := t.until.Sub(now); wait > 0 {
+		return cloudapi.Throttled(throttledMessage, wait)
+	}
+	return nil
 }
 
-// observe starts a pause and returns its length, if response shows an empty budget.
-func (t *throttle) observe(now time.Time, response *http.Response) time.Duration {
-	if response.StatusCode != http.StatusTooManyRequests && response.Header.Get("RateLimit-Remaining") != "0" {
-		return 0
+// Observe starts a pause if response shows an empty budget.
+func (t *throttle) Observe(response *http.Response) error {
+	refused := response.StatusCode == http.StatusTooManyRequests
+	if !refused && response.Header.Get("RateLimit-Remaining") != "0" {
+		return nil
 	}
-	pause := refillTime(response.Header)
+	now, pause := t.now(), refillTime(response.Header)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.until = now.Add(pause)
-	return pause
+	if refused {
+		return cloudapi.Throttled(throttledMessage, pause)
+	}
+	return nil
 }
 
 // refillTime returns how long an empty budget takes to reach resumeBudget. The budget refills
