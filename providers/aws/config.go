@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
 	"github.com/egressfleet/egressfleet/internal/sourceranges"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -54,9 +55,6 @@ const (
 	defaultImage       = "099720109477/ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-*-server-*"
 	defaultCallTimeout = 20 * time.Second
 
-	firewallManaged = "managed"
-	firewallManual  = "manual"
-
 	maxDiskGb = 65536 // the limit of gp3
 )
 
@@ -80,7 +78,7 @@ var (
 func (c Config) resolve() (settings, error) {
 	c.MachineType = cmp.Or(c.MachineType, defaultMachineType)
 	c.Image = cmp.Or(c.Image, defaultImage)
-	c.Firewall = cmp.Or(c.Firewall, firewallManaged)
+	c.Firewall = cmp.Or(c.Firewall, cloudapi.FirewallManaged)
 	timeout, timeoutErr := providerkit.ParseDuration("callTimeout", c.CallTimeout, defaultCallTimeout)
 	ranges, firewallErr := c.resolveFirewall()
 	return settings{c, timeout, ranges}, cmp.Or(
@@ -151,9 +149,9 @@ func (c Config) checkDisk() error {
 
 func (c Config) resolveFirewall() (*sourceranges.Set, error) {
 	switch c.Firewall {
-	case firewallManaged:
+	case cloudapi.FirewallManaged:
 		return c.parseSourceRanges()
-	case firewallManual:
+	case cloudapi.FirewallManual:
 		return nil, c.checkManualFirewall()
 	default:
 		return nil, fmt.Errorf("firewall: %q is not valid; use managed or manual", c.Firewall)

@@ -73,8 +73,8 @@ func (c *creation) run(ctx context.Context) (*instance, error) {
 	for _, region := range c.regions {
 		launched, err := c.launchInRegion(ctx, region)
 		if classify(err) == providers.ErrPermanent { // perhaps a cached image or subnet was deleted
-			c.images.clear()
-			c.subnets.clear()
+			c.images.Clear()
+			c.subnets.Clear()
 		}
 		if launched != nil || !isRegional(err) {
 			return launched, err

@@ -10,6 +10,7 @@ import (
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
 	"github.com/egressfleet/egressfleet/internal/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
 )
@@ -36,9 +37,9 @@ const (
 func (p *Provider) Diagnose(ctx context.Context, plan diagnosis.Plan) []diagnosis.Finding {
 	c, err := p.newTrial(plan.Placement, plan.Port)
 	if err != nil {
-		return []diagnosis.Finding{{
-			Subject: subjectPlacement, Result: diagnosis.Failed, Message: err.Error(), Fix: "correct it in the Pool or Proxy",
-		}}
+		return []diagnosis.Finding{
+			diagnosis.New(subjectPlacement, diagnosis.Failed, err.Error(), "correct it in the Pool or Proxy"),
+		}
 	}
 	slices.Sort(c.regions)
 	reports, errs := inRegions(c.regions, func(region string) (regionReport, error) {
@@ -75,25 +76,19 @@ func credentialsFinding(errs []error) diagnosis.Finding {
 	}
 	for _, err := range errs {
 		if checkReason(err) == providers.ReasonUnauthorized {
-			return diagnosis.Finding{
-				Subject: subjectCredentials, Result: diagnosis.Failed, Message: err.Error(),
-				Fix: fixCredentials + "; if they are valid, enable the region in the account's settings",
-			}
+			return diagnosis.New(subjectCredentials, diagnosis.Failed, err.Error(),
+				fixCredentials+"; if they are valid, enable the region in the account's settings")
 		}
 	}
-	return diagnosis.Finding{
-		Subject: subjectCredentials, Result: diagnosis.Unknown, Message: "no region has checked them", Fix: fixRetry,
-	}
+	return diagnosis.New(subjectCredentials, diagnosis.Unknown, "no region has checked them", fixRetry)
 }
 
 // unusableRegion explains why a region refuses credentials that are not known to be invalid.
 func unusableRegion(region string, err error) diagnosis.Finding {
 	subject := "region " + region
 	if isUnauthenticated(err) || hasCode(err, "OptInRequired") {
-		return diagnosis.Finding{
-			Subject: subject, Result: diagnosis.Failed, Message: err.Error(),
-			Fix: "finish the account's sign-up and enable " + region + " in its settings, or remove it from regions",
-		}
+		return diagnosis.New(subject, diagnosis.Failed, err.Error(),
+			"finish the account's sign-up and enable "+region+" in its settings, or remove it from regions")
 	}
 	return failed(subject, err, fixRetry)
 }
@@ -147,7 +142,7 @@ func (c *creation) diagnosePermissions(ctx context.Context, region string, subne
 	}
 	_, err := c.detachedVolumes(ctx, region)
 	errs := []error{err}
-	if c.settings.Firewall == firewallManaged {
+	if c.settings.Firewall == cloudapi.FirewallManaged {
 		_, listErr := c.managedGroups(ctx, region)
 		in := c.groupInput(sdk.ToString(subnets[0].VpcId), c.req.Port)
 		in.DryRun = new(true)
@@ -193,7 +188,7 @@ func describeType(region string, machine types.InstanceTypeInfo) string {
 // failed reports the error of a check. fix applies if the error blames a setting; any request can
 // also fail for one of the other causes here.
 func failed(subject string, err error, fix string) diagnosis.Finding {
-	f := diagnosis.Finding{Subject: subject, Result: diagnosis.Failed, Message: err.Error(), Fix: fix}
+	f := diagnosis.New(subject, diagnosis.Failed, err.Error(), fix)
 	denial, byPolicy := errors.AsType[*policyDenial](err)
 	switch {
 	case byPolicy:

@@ -16,6 +16,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
 	"github.com/egressfleet/egressfleet/internal/sourceranges"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -80,7 +81,7 @@ func (p *Provider) SourceRanges() *sourceranges.Set { return p.settings.sourceRa
 // SyncFirewall makes the managed groups admit exactly the current ranges. A region that fails does
 // not keep the others from being updated.
 func (p *Provider) SyncFirewall(ctx context.Context) error {
-	if p.settings.Firewall == firewallManual {
+	if p.settings.Firewall == cloudapi.FirewallManual {
 		return nil
 	}
 	if _, err := p.currentRanges(); err != nil {
@@ -115,7 +116,7 @@ func (p *Provider) syncRegion(ctx context.Context, region string) (err error) {
 // Deletion cannot harm a concurrent create: EC2 refuses it once the instance exists, and until then
 // the create makes the group again. It needs no address, which "down" never learns.
 func (p *Provider) maintainGroups(ctx context.Context, region string, inUse map[string]bool) error {
-	if p.settings.Firewall == firewallManual {
+	if p.settings.Firewall == cloudapi.FirewallManual {
 		return nil
 	}
 	state := p.groups[region]
@@ -161,7 +162,7 @@ func (p *Provider) syncGroup(ctx context.Context, region string, group types.Sec
 
 // currentRanges returns the CIDRs to admit. It fails while auto has no address.
 func (p *Provider) currentRanges() (cidrs []string, _ error) {
-	if p.settings.Firewall == firewallManual {
+	if p.settings.Firewall == cloudapi.FirewallManual {
 		return nil, nil
 	}
 	prefixes, err := p.settings.sourceRanges.Current()

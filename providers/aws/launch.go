@@ -7,11 +7,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -47,7 +49,7 @@ func (c *creation) resolve(ctx context.Context, region string) ([]types.Subnet, 
 		return nil, types.Image{}, err
 	}
 	q := imageQuery{region, c.req.Placement.Image, c.req.Placement.MachineType}
-	image, err := c.images.get(ctx, q, func() (types.Image, error) { return c.lookUpImage(ctx, q) })
+	image, err := c.images.Load(ctx, time.Now, q, cacheTTL, func() (types.Image, error) { return c.lookUpImage(ctx, q) })
 	return subnets, image, err
 }
 
@@ -99,7 +101,7 @@ func (c *creation) await(ctx context.Context, r ref, token string) (*instance, e
 // while the group is too new to be visible, or if another worker has just deleted it as unused.
 func (c *creation) runWithGroup(ctx context.Context, region, vpc string, in *ec2.RunInstancesInput,
 ) (id string, err error) {
-	if c.settings.Firewall == firewallManual {
+	if c.settings.Firewall == cloudapi.FirewallManual {
 		return c.runInstance(ctx, region, in)
 	}
 	settled := c.poll.until(ctx, func() bool {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
@@ -52,7 +53,8 @@ func (p *Provider) regionsFor(req providers.CreateRequest) ([]string, error) {
 // subnetsFor returns the subnets that req allows, in the order in which to try them. Each attempt
 // starts with the next one, because a zone can also fail after it has accepted a launch.
 func (p *Provider) subnetsFor(ctx context.Context, region string, req providers.CreateRequest) ([]types.Subnet, error) {
-	all, err := p.subnets.get(ctx, region, func() ([]types.Subnet, error) { return p.lookUpSubnets(ctx, region) })
+	all, err := p.subnets.Load(ctx, time.Now, region, cacheTTL,
+		func() ([]types.Subnet, error) { return p.lookUpSubnets(ctx, region) })
 	if err != nil {
 		return nil, err
 	}

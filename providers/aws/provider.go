@@ -11,6 +11,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
 	"github.com/egressfleet/egressfleet/internal/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/price"
 	"github.com/egressfleet/egressfleet/internal/sourceranges"
@@ -20,6 +21,9 @@ import (
 
 // Type is the provider's type in the providers file.
 const Type = "aws"
+
+// cacheTTL is how long images, subnets and the zones that lack an instance type are remembered.
+const cacheTTL = 10 * time.Minute
 
 var (
 	_ providers.Provider      = (*Provider)(nil)
@@ -45,8 +49,8 @@ type Provider struct {
 	poll         poller
 	groups       map[string]*regionGroups
 
-	images      cache[imageQuery, types.Image]
-	subnets     cache[string, []types.Subnet]
+	images      cloudapi.Cache[imageQuery, types.Image]
+	subnets     cloudapi.Cache[string, []types.Subnet]
 	unsupported unsupportedZones
 	// deletedFailures holds the time at which Delete was called for each failed launch.
 	deletedFailures sync.Map

@@ -6,11 +6,13 @@ import (
 	"slices"
 
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
+
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
 )
 
 // PruneShared deletes the managed security groups that are unused, and names those that are left.
 func (p *Provider) PruneShared(ctx context.Context) ([]string, error) {
-	if p.settings.Firewall == firewallManual {
+	if p.settings.Firewall == cloudapi.FirewallManual {
 		return nil, nil
 	}
 	if _, err := p.ListByTag(ctx); err != nil { // a listing deletes them
