@@ -44,8 +44,7 @@ type Set struct {
 	learned atomic.Pointer[netip.Addr]
 }
 
-// Parse reads the setting. It rejects a CIDR with host bits, which would allow more addresses than
-// it appears to.
+// Parse reads the setting.
 func Parse(ranges []string) (*Set, error) {
 	s := &Set{}
 	for i, text := range ranges {
@@ -53,13 +52,23 @@ func Parse(ranges []string) (*Set, error) {
 			s.auto = true
 			continue
 		}
-		prefix, err := netip.ParsePrefix(text)
-		if err != nil || prefix.Masked() != prefix {
-			return nil, fmt.Errorf("sourceRanges[%d]: %q is not a CIDR, such as 203.0.113.0/24, or %s", i, text, Auto)
+		prefix, err := ParseCIDR("sourceRanges", i, text)
+		if err != nil {
+			return nil, fmt.Errorf("%w, or %s", err, Auto)
 		}
 		s.fixed = append(s.fixed, prefix)
 	}
 	return s, nil
+}
+
+// ParseCIDR reads entry i of the setting key. It rejects a CIDR with host bits, which would allow
+// more addresses than it appears to.
+func ParseCIDR(key string, i int, text string) (netip.Prefix, error) {
+	prefix, err := netip.ParsePrefix(text)
+	if err != nil || prefix.Masked() != prefix {
+		return netip.Prefix{}, fmt.Errorf("%s[%d]: %q is not a CIDR, such as 203.0.113.0/24", key, i, text)
+	}
+	return prefix, nil
 }
 
 // IsAuto reports whether the setting contains Auto.
