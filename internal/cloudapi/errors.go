@@ -50,3 +50,12 @@ func CheckReason(err error, unauthorized, forbidden bool) string {
 		return providers.ReasonAPIError
 	}
 }
+
+// Unready returns the status of a target whose check failed with err, for a reason from CheckReason.
+func Unready(target, reason string, err error) providers.TargetStatus {
+	status := providers.TargetStatus{Target: target, Reason: reason, Message: providerkit.Truncate(err.Error())}
+	if reason == ReasonRateLimited {
+		status.Left = map[string]float64{LeftRequests: 0}
+	}
+	return status
+}

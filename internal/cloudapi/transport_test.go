@@ -179,6 +179,13 @@ func TestCheckReason_UsesTheAPIsRefusal(t *testing.T) {
 	require.Equal(t, providers.ReasonAPIError, cloudapi.CheckReason(errDown, false, false))
 }
 
+func TestUnready_ReportsAnEmptyBudgetOnlyWhenRateLimited(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, providers.TargetStatus{Target: "team", Reason: providers.ReasonTimeout, Message: "unreachable"},
+		cloudapi.Unready("team", providers.ReasonTimeout, errDown))
+	require.Equal(t, map[string]float64{"requests": 0}, cloudapi.Unready("team", cloudapi.ReasonRateLimited, errDown).Left)
+}
+
 func TestCheckTokenFile_RejectsOnlyMalformedContent(t *testing.T) {
 	t.Parallel()
 	require.NoError(t, cloudapi.CheckTokenFile(writeToken(t, " "+token+"\r\n")))

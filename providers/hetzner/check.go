@@ -8,24 +8,19 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/cloudapi"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
 // Check implements providers.Checker with one request. It cannot detect a read-only token or a
 // sold-out type; Diagnose looks for those.
 func (p *Provider) Check(ctx context.Context) []providers.TargetStatus {
+	const target = "project"
 	opts := hcloud.ServerListOpts{ListOpts: p.listOpts()}
 	opts.PerPage = 1
 	_, response, err := p.client.Server.List(ctx, opts)
-	status := providers.TargetStatus{Target: "project"}
 	if err := checkPage(response, err); err != nil {
-		status.Reason, status.Message = checkReason(err), providerkit.Truncate(err.Error())
-		if status.Reason == cloudapi.ReasonRateLimited {
-			status.Left = map[string]float64{cloudapi.LeftRequests: 0}
-		}
-		return []providers.TargetStatus{status}
+		return []providers.TargetStatus{cloudapi.Unready(target, checkReason(err), err)}
 	}
-	status.Ready, status.Reason = true, providers.ReasonReachable
+	status := providers.TargetStatus{Target: target, Ready: true, Reason: providers.ReasonReachable}
 	status.Details = map[string]string{"servers": strconv.Itoa(response.Meta.Pagination.TotalEntries)}
 	if budget := response.Meta.Ratelimit; budget.Limit > 0 {
 		status.Details["requestsPerHour"] = strconv.Itoa(budget.Limit)

@@ -62,11 +62,6 @@ func refillTime(header http.Header) time.Duration {
 	if err != nil || limit < 1 {
 		limit = defaultRequestsPerHour
 	}
-	untilFull := time.Hour
-	reset, resetErr := strconv.ParseInt(header.Get("RateLimit-Reset"), 10, 64)
-	// Date is from the same clock as the reset time.
-	if date, err := http.ParseTime(header.Get("Date")); err == nil && resetErr == nil {
-		untilFull = time.Unix(reset, 0).Sub(date)
-	}
+	untilFull := cloudapi.UntilReset(header, time.Hour)
 	return min(max(untilFull/time.Duration(limit)*resumeBudget, time.Second), maxPause)
 }
