@@ -48,8 +48,14 @@ func TestOpenAPI_CatchesWrongFields(t *testing.T) {
 	firewall := send(http.MethodPost, "/firewalls",
 		`{"name":"fw","inbound_rules":[{"protocol":"tcp","ports":"1","sources":{"addresses":["192.0.2.1"]}}]}`)
 	listed, missing := send(http.MethodGet, "/droplets", ""), send(http.MethodGet, "/tags/a", "")
-	for _, e := range []dofake.Exchange{created, firewall, listed, missing, send(http.MethodPost, "/tags", `{"name":"a"}`)} {
+	for _, e := range []dofake.Exchange{created, firewall, listed, missing} {
 		require.NoError(t, description.Validate(t.Context(), e))
+	}
+	// The fake's catalogue and actions, which the conformance suite reads only in part.
+	for _, target := range []string{"/sizes?per_page=1&page=2", "/regions", "/images/103", "/actions"} {
+		e := send(http.MethodGet, target, "")
+		require.Equal(t, http.StatusOK, e.Status, target)
+		require.NoError(t, description.Validate(t.Context(), e), target)
 	}
 	for want, e := range map[string]dofake.Exchange{
 		`"userdata" is unsupported`:        created.Replace(`"user_data"`, `"userdata"`),

@@ -89,7 +89,9 @@ func (s *Server) WithholdAddresses() (restore func()) {
 
 // StopTagging holds back the tags of new Droplets.
 func (s *Server) StopTagging() (resume func()) {
-	return s.change(func() { s.taggingStopped = true }, func() { s.taggingStopped, s.taggingResumed = false, s.opts.Now() })
+	return s.change(func() { s.taggingStopped = true }, func() {
+		s.taggingStopped, s.taggingResumed = false, s.opts.Now()
+	})
 }
 
 // DeleteBetweenPages limits pages of Droplets to two entries, and removes the next of the named

@@ -23,7 +23,9 @@ func (k *sshKey) render() object {
 }
 
 func (s *Server) keyIndex(ref Ref) int {
-	return slices.IndexFunc(s.keys, func(k *sshKey) bool { return ref == Ref(fmt.Sprint(k.id)) || ref == Ref(k.fingerprint) })
+	return slices.IndexFunc(s.keys, func(k *sshKey) bool {
+		return ref == Ref(fmt.Sprint(k.id)) || ref == Ref(k.fingerprint)
+	})
 }
 
 func (s *Server) listKeys(r request) response { return list(r, "ssh_keys", s.keys, (*sshKey).render) }

@@ -52,5 +52,4 @@ func (s *Server) getPricing(request) response {
 		"image": object{"price_per_gb_month": amount(0.01)}, "volume": object{"price_per_gb_month": amount(0.05)},
 		"server_backup": object{"percentage": "20"},
 	}})
-
 }
