@@ -6,14 +6,14 @@ cd "$(dirname "$0")/.."
 
 all_platforms=linux-amd64,linux-arm64,darwin-arm64
 host=$(go env GOHOSTOS)-$(go env GOHOSTARCH)
-# Permissive licences, which only require their text to be shipped.
-allowed=0BSD,Apache-2.0,BSD-2-Clause,BSD-3-Clause,ISC,MIT
+# These licences require their text to be shipped. MPL-2.0 also requires saying where the module's
+# source is, which tools/notices.sh does, and publishing any change to its files.
+allowed=0BSD,Apache-2.0,BSD-2-Clause,BSD-3-Clause,ISC,MIT,MPL-2.0
 # v0.1.0 has no licence file. It is one generated file, required by Temporal's API (MIT)
 # and written by the same authors. Ask them before publishing binaries.
 unlicensed=github.com/nexus-rpc/nexus-proto-annotations
-# The Temporal CLI also links a MySQL driver under MPL-2.0, which requires saying where its source
-# is; tools/notices.sh does. Thrift's licence file includes the all-permissive licence.
-temporal_allowed=$allowed,MPL-2.0,GNU-All-permissive-Copying-License
+# The Temporal CLI also links Thrift, whose licence file includes the all-permissive licence.
+temporal_allowed=$allowed,GNU-All-permissive-Copying-License
 # go-jmespath has only the short Apache-2.0 notice. The old statsd module has no licence file; its
 # sources name the MIT licence, whose text comes with v5 of that module.
 temporal_unrecognised=github.com/jmespath/go-jmespath,github.com/cactus/go-statsd-client/statsd

@@ -1,5 +1,4 @@
-// Package lru provides a cache that evicts the least recently used entry. It stands in for
-// hashicorp/golang-lru, whose licence is not one that releases allow.
+// Package lru provides a cache that evicts the least recently used entry.
 package lru
 
 import "container/list"

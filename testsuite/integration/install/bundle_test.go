@@ -41,6 +41,11 @@ func (u *user) requireBundle() {
 	require.Equal(u.T, ownTemporal, u.read("bin/temporal"))
 	require.Contains(u.T, u.read(doc+"temporal/LICENSE"), "Temporal Technologies")
 	require.Regexp(u.T, `==> go.temporal.io/sdk@\S+/LICENSE <==`, u.read(doc+"THIRD_PARTY_LICENCES"))
+	for _, module := range []string{"go-cleanhttp", "go-retryablehttp"} {
+		// MPL-2.0 requires its text, and a way to get the source: the list of modules to download.
+		require.Regexp(u.T, `(?s)go mod download.*\ngithub.com/hashicorp/`+module+`@\S+\n.*==> github.com/hashicorp/`+module+
+			`@\S+/LICENSE <==[^=]*Mozilla Public License, version 2.0`, u.read(doc+"THIRD_PARTY_LICENCES"))
+	}
 	require.Regexp(u.T, `==> go.temporal.io/server@\S+/LICENSE <==`, u.read(doc+"temporal/THIRD_PARTY_LICENCES"))
 }
 
