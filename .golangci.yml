@@ -97,6 +97,7 @@ linters:
           files: ["${base-path}/providers/*/**", "!${base-path}/providers/all/*", "!${base-path}/providers/registry/*", "!${base-path}/providers/decorators/*", "!$test"]
           deny:
             - pkg: github.com/egressfleet/egressfleet/providers/aws$
+            - pkg: github.com/egressfleet/egressfleet/providers/digitalocean$
             - pkg: github.com/egressfleet/egressfleet/providers/gcp$
             - pkg: github.com/egressfleet/egressfleet/providers/hetzner$
             - pkg: github.com/egressfleet/egressfleet/providers/kubernetes$
@@ -194,8 +195,8 @@ linters:
     rules:
       # Most forbidigo patterns apply only to workflows or providers.
       - {linters: [forbidigo], path-except: '^workflows/', text: "in a workflow"}
-      - {linters: [forbidigo], path-except: '^providers/(aws|gcp|hetzner|kubernetes|kvm|local|providerkit)/', text: "in a provider"}
-      - {linters: [forbidigo], path-except: '^(workflows|providers/(aws|gcp|hetzner|kubernetes|kvm|local|providerkit))/', text: "caller's context"}
+      - {linters: [forbidigo], path-except: '^providers/(aws|digitalocean|gcp|hetzner|kubernetes|kvm|local|providerkit)/', text: "in a provider"}
+      - {linters: [forbidigo], path-except: '^(workflows|providers/(aws|digitalocean|gcp|hetzner|kubernetes|kvm|local|providerkit))/', text: "caller's context"}
       - {linters: [forbidigo], path: '_test\.go$', text: "in a workflow|in a provider|caller's context"}
       # The local proxy's own process has no caller.
       - {linters: [forbidigo], path: '^providers/local/serve\.go$', text: "in a provider|caller's context"}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/aws"
+	"github.com/egressfleet/egressfleet/providers/digitalocean"
 	"github.com/egressfleet/egressfleet/providers/gcp"
 	"github.com/egressfleet/egressfleet/providers/hetzner"
 	"github.com/egressfleet/egressfleet/providers/kubernetes"
@@ -22,6 +23,7 @@ func Factories() []registry.Factory {
 		factory(gcp.Type, gcp.New),
 		factory(aws.Type, aws.New),
 		factory(hetzner.Type, hetzner.New),
+		factory(digitalocean.Type, digitalocean.New),
 		factory(kubernetes.Type, kubernetes.New),
 	}
 }

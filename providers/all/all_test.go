@@ -18,7 +18,7 @@ func TestFactories_ListEachTypeOnce(t *testing.T) {
 		require.NotContains(t, types, f.Type())
 		types = append(types, f.Type())
 	}
-	require.Subset(t, types, []string{"local", "kvm", "gcp", "aws", "hetzner", "kubernetes"})
+	require.Subset(t, types, []string{"local", "kvm", "gcp", "aws", "hetzner", "digitalocean", "kubernetes"})
 }
 
 func TestFactories_BuildLocal(t *testing.T) {

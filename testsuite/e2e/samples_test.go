@@ -1,9 +1,11 @@
 package e2e
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/activities/providererr"
@@ -11,6 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/docs/samples"
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/dofake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ec2fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
@@ -23,11 +26,12 @@ var labOnly = map[string]string{"kvm": "make test-integration-kvm"}
 // backends holds, per provider type, a function that starts a backend and points the sample at
 // it.
 var backends = map[string]func(f *fixture, sample string) string{
-	"local":      func(_ *fixture, sample string) string { return sample },
-	"aws":        fakeEC2,
-	"gcp":        fakeCompute,
-	"hetzner":    fakeHetzner,
-	"kubernetes": apiServer,
+	"local":        func(_ *fixture, sample string) string { return sample },
+	"aws":          fakeEC2,
+	"digitalocean": fakeDigitalOcean,
+	"gcp":          fakeCompute,
+	"hetzner":      fakeHetzner,
+	"kubernetes":   apiServer,
 }
 
 func fakeEC2(f *fixture, sample string) string {
@@ -37,6 +41,18 @@ func fakeEC2(f *fixture, sample string) string {
 	cloud := ec2fake.New(f.T, ec2fake.Options{})
 	return strings.Replace(sample, block,
 		block+"      endpoint: "+cloud.URL+"\n      credentialsFile: "+cloud.CredentialsFile+"\n", 1)
+}
+
+// fakeDigitalOcean starts a fake whose token has only the shipped scopes.
+func fakeDigitalOcean(f *fixture, sample string) string {
+	const tokenFile = "/etc/egressfleet/digitalocean/token"
+	require.Contains(f.T, sample, tokenFile)
+	cloud := dofake.New(f.T, dofake.Options{BootTime: fleettest.Tick, Observe: func(e dofake.Exchange) {
+		// A worker survives a forbidden request for prices or for cleaning up.
+		assert.NotEqual(f.T, http.StatusForbidden, e.Status, "%s", e.ResponseBody)
+	}})
+	cloud.SetScopes(fleettest.DigitalOceanScopes(f.T)...)
+	return strings.Replace(sample, tokenFile, cloud.TokenFile+"\n      endpoint: "+cloud.URL, 1)
 }
 
 func fakeCompute(f *fixture, sample string) string {

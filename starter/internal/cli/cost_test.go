@@ -109,7 +109,7 @@ func TestInit_StatesCostAndNextSteps(t *testing.T) {
 			require.Contains(t, out, "Cost: nothing is billed")
 			require.NotContains(t, out, "will fetch")
 			continue
-		case provider == "hetzner":
+		case provider == "hetzner" || provider == "digitalocean":
 			require.Contains(t, out, `Cost: "egressfleet doctor" will show`)
 		case entries[0].Get("price").Exists():
 			require.Regexp(t, `Cost: [0-9.]+ USD a month`, out, "the template must price its own machine type")

@@ -7,6 +7,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/document"
 	"github.com/egressfleet/egressfleet/internal/limitfile"
 	"github.com/egressfleet/egressfleet/internal/price"
+	"github.com/egressfleet/egressfleet/providers/digitalocean"
 	"github.com/egressfleet/egressfleet/providers/hetzner"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
@@ -19,6 +20,8 @@ func initCost(dir, providerType string) string {
 	switch providerType {
 	case local.Type:
 		return "Cost: nothing is billed, since local proxies run on this machine.\n"
+	case digitalocean.Type:
+		return "Cost: \"egressfleet doctor\" will show DigitalOcean's prices once it has your token.\n"
 	case hetzner.Type:
 		return "Cost: \"egressfleet doctor\" will show Hetzner's prices once it has your token.\n"
 	}

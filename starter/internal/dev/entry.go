@@ -12,6 +12,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/document"
 	"github.com/egressfleet/egressfleet/providers/aws"
+	"github.com/egressfleet/egressfleet/providers/digitalocean"
 	"github.com/egressfleet/egressfleet/providers/gcp"
 	"github.com/egressfleet/egressfleet/providers/hetzner"
 	"github.com/egressfleet/egressfleet/providers/kubernetes"
@@ -24,8 +25,9 @@ import (
 // the environment, so no worker can have used an entry that it rejects.
 func decodeEntry(e registry.Entry) (any, error) {
 	cfg, known := map[string]any{
-		aws.Type: &aws.Config{}, gcp.Type: &gcp.Config{}, hetzner.Type: &hetzner.Config{},
-		kubernetes.Type: &kubernetes.Config{}, kvm.Type: &kvm.Config{}, local.Type: &local.Config{},
+		aws.Type: &aws.Config{}, digitalocean.Type: &digitalocean.Config{}, gcp.Type: &gcp.Config{},
+		hetzner.Type: &hetzner.Config{}, kubernetes.Type: &kubernetes.Config{}, kvm.Type: &kvm.Config{},
+		local.Type: &local.Config{},
 	}[e.Type]
 	if !known {
 		return nil, fmt.Errorf("%q is not a provider type", e.Type)
@@ -58,6 +60,9 @@ func location(e registry.Entry, workDir string) string {
 	case *aws.Config:
 		add("regions", c.Regions...)
 		add("profile", c.Profile)
+		addPath("credentialsFile", c.CredentialsFile)
+		add("endpoint", bareURL(c.Endpoint))
+	case *digitalocean.Config:
 		addPath("credentialsFile", c.CredentialsFile)
 		add("endpoint", bareURL(c.Endpoint))
 	case *gcp.Config:
@@ -111,6 +116,8 @@ func withoutSecrets(e registry.Entry) registry.Entry {
 	before, _ := json.Marshal(cfg) // cfg was decoded, so it can be encoded
 	switch c := cfg.(type) {
 	case *aws.Config:
+		c.Endpoint = bareURL(c.Endpoint)
+	case *digitalocean.Config:
 		c.Endpoint = bareURL(c.Endpoint)
 	case *gcp.Config:
 		c.Endpoint = bareURL(c.Endpoint)

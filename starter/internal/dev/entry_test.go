@@ -30,6 +30,8 @@ func TestLocation_ChangesOnlyWithWhatIsListed(t *testing.T) {
 		{"aws", "{regions: [a, b], spot: true}", "{regions: [b, a]}", true},
 		{"aws", "{regions: [a, b]}", "{regions: [a]}", false},
 		{"aws", "{profile: a}", "{profile: b}", false},
+		{"digitalocean", "{credentialsFile: a, regions: [x]}", "{credentialsFile: /fleet/a, regions: [y]}", true},
+		{"digitalocean", "{credentialsFile: a}", "{credentialsFile: b}", false},
 		{"hetzner", "{credentialsFile: a}", "{credentialsFile: b}", false},
 		{"kvm", "{hosts: [{address: a, keyFile: old}]}", "{hosts: [{address: a, keyFile: new}]}", true},
 		{"kvm", "{hosts: [{address: a}]}", "{hosts: [{address: b}]}", false},
@@ -56,6 +58,7 @@ func TestRecord_HoldsNoSecrets(t *testing.T) {
       namespace: no
       proxy_url: http://u:s3cret@127.0.0.1:1
       podTemplate: {spec: {containers: [{env: [{name: KEY, value: s3cret}]}]}}
+  - {name: droplets, type: digitalocean, digitalocean: {endpoint: "https://u:s3cret@127.0.0.1"}}
 `)
 	require.NotContains(t, f.recordText(), "s3cret")
 	r, err := f.state.loadRecord()

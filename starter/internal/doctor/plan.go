@@ -9,6 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/price"
 	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/digitalocean"
 	"github.com/egressfleet/egressfleet/providers/hetzner"
 	"github.com/egressfleet/egressfleet/starter/internal/dev"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
@@ -95,7 +96,7 @@ func shares(entries []v1.SpreadEntry, replicas int) []int {
 // Pool's surge counts in full, because all of it may land there.
 func planFor(u *use, providerType string, all []*use) diagnosis.Plan {
 	plan := diagnosis.Plan{Placement: providers.Placement(u.spec.Placement), Port: u.spec.Port}
-	quotaIsRegional := providerType != hetzner.Type
+	quotaIsRegional := providerType != hetzner.Type && providerType != digitalocean.Type
 	counted := map[string]int{}
 	for _, other := range all {
 		here, there := u.spec.Placement.Region, other.spec.Placement.Region

@@ -25,6 +25,7 @@ func TestPlanFor_CountsWhatSharesAQuota(t *testing.T) {
 		{"aws", "spread: [{provider: a}, {provider: b, standby: true, max: 3}]", []int{10, 5}},
 		{"aws", "spread: [{placement: {zone: x}}, {placement: {zone: y}, standby: true}]", []int{10, 10}},
 		{"aws", regions, []int{6, 6}},
+		{"digitalocean", regions, []int{10, 10}},
 		{"hetzner", regions, []int{10, 10}},
 		{"aws", "\n---\nkind: Proxy\nmetadata: {name: p}\nspec: {provider: a, port: 2}", []int{11, 11}},
 	} {

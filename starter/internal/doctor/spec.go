@@ -15,6 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/aws"
+	"github.com/egressfleet/egressfleet/providers/digitalocean"
 	"github.com/egressfleet/egressfleet/providers/gcp"
 	"github.com/egressfleet/egressfleet/providers/hetzner"
 	"github.com/egressfleet/egressfleet/providers/kvm"
@@ -23,7 +24,7 @@ import (
 )
 
 func isCloud(providerType string) bool {
-	return slices.Contains([]string{aws.Type, gcp.Type, hetzner.Type}, providerType)
+	return slices.Contains([]string{aws.Type, digitalocean.Type, gcp.Type, hetzner.Type}, providerType)
 }
 
 // runsCloudInit is false for the types that configure the proxy themselves.

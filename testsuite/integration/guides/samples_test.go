@@ -44,7 +44,7 @@ func TestSamples_VMsUseTheSampleCloudInit(t *testing.T) {
 	cloudInit := samples.CloudInit("crawler:secret")
 	require.True(t, strings.HasPrefix(cloudInit, "#cloud-config\n"), "cloud-init requires this header")
 	require.Contains(t, cloudInit, " crawler:secret\n")
-	for _, typ := range []string{"aws", "gcp", "hetzner", "kvm"} {
+	for _, typ := range []string{"aws", "digitalocean", "gcp", "hetzner", "kvm"} {
 		spec := sampleProxy(t, typ).Spec
 		require.Equal(t, &v1.SecretRef{Name: "proxy", Key: "cloud-init"}, spec.CloudInit.SecretRef, typ)
 		require.Equal(t, &v1.SecretRef{Name: "proxy", Key: "login"}, spec.AuthRef, typ)
