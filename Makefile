@@ -185,9 +185,14 @@ test-intercept: tool-temporal ## crawl with eight real clients through a gateway
 	@$(call need,intercept,curl chromium certutil scrapy node npm)
 	$(TEST_TOOLS) -v -run '^TestIntercept_' ./testsuite/e2e
 
-test-clouds: tool-temporal build ## run Pools on the fakes of gcp, aws and hetzner
+test-clouds: tool-temporal build ## run Pools on the fakes of gcp, aws, hetzner and digitalocean
 	@$(need-linux)
-	$(TEST_TOOLS) -v -parallel 4 $(SUITES)/clouds
+	$(TEST_TOOLS) -v -parallel 4 -skip '^TestDroplets_' $(SUITES)/clouds
+
+test-droplets: TIMEOUT := 60m
+test-droplets: tool-temporal build ## create, rotate and delete a Pool of 100 within DigitalOcean's rate limits, on its fake
+	@$(need-linux)
+	$(TEST_TOOLS) -v -run '^TestDroplets_' $(SUITES)/clouds
 
 test-outages: TIMEOUT := 45m
 test-outages: tool-temporal ## run Pools through the loss of a provider and of the worker
@@ -239,6 +244,9 @@ test-integration-aws: ## test in a real account; see docs/providers/aws.md
 test-moto: ## test the aws provider against moto
 	@$(call need,moto,moto_server)
 	$(TEST_TOOLS) -run '^TestMoto' ./providers/aws
+
+test-integration-digitalocean: ## test in a real account; see docs/providers/digitalocean.md
+	$(TEST_INTEGRATION) -v -run '^TestRealAccount$$' ./providers/digitalocean
 
 test-integration-gcp: ## test in a real project; see docs/runbooks/gcp-integration.md
 	$(TEST_INTEGRATION) -run '^TestRealProject$$' ./providers/gcp

@@ -19,8 +19,18 @@ import (
 
 func TestCertificateCreate_RolloutsLoseNoRequest(t *testing.T) {
 	t.Parallel()
-	f := newFolderFixture(t, "hetzner")
-	newAccounts["hetzner"](f)
+	for _, provider := range []string{"hetzner", "digitalocean"} {
+		t.Run(provider, func(t *testing.T) {
+			t.Parallel()
+			testCertificateRollouts(t, provider)
+		})
+	}
+}
+
+func testCertificateRollouts(t *testing.T, provider string) {
+	t.Helper()
+	f := newFolderFixture(t, provider)
+	newAccounts[provider](f)
 	// Release 0.2.0 wrote no tls, and the sample as the cloud-init.
 	tlsLine, cloudInitLines := regexp.MustCompile(`(?m)^ +tls: .*\n`), regexp.MustCompile(`(?m)^ +cloudInit:\n.*\n`)
 	f.Write("pool.yaml", tlsLine.ReplaceAllString(f.Read("pool.yaml"), ""))

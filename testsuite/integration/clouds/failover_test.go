@@ -11,6 +11,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/dofake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ec2fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/guest"
@@ -50,7 +51,7 @@ func (g gce) Resources() (names []string) {
 
 func TestPool_FailsOverWhenOneCloudIsOutOfQuota(t *testing.T) {
 	t.Parallel()
-	for _, exhausted := range []string{"gcp", "aws", "hetzner"} {
+	for _, exhausted := range []string{"gcp", "aws", "hetzner", "digitalocean"} {
 		t.Run(exhausted, func(t *testing.T) {
 			t.Parallel()
 			testFailover(t, exhausted)
@@ -62,9 +63,10 @@ func testFailover(t *testing.T, exhausted string) {
 	t.Helper()
 	f := newFixture(t)
 	clouds := map[string]cloud{
-		"gcp":     gce{guest.GCE(t, gcefake.Options{})},
-		"aws":     guest.EC2(t, ec2fake.Options{}),
-		"hetzner": guest.Hetzner(t, hcloudfake.Options{}),
+		"gcp":          gce{guest.GCE(t, gcefake.Options{})},
+		"aws":          guest.EC2(t, ec2fake.Options{}),
+		"hetzner":      guest.Hetzner(t, hcloudfake.Options{}),
+		"digitalocean": guest.DigitalOcean(t, dofake.Options{}),
 	}
 	var entries []string
 	initial := map[string][]string{}
@@ -72,9 +74,11 @@ func testFailover(t *testing.T, exhausted string) {
 		entries, initial[name] = append(entries, c.Provider(name)), c.Resources()
 	}
 	f.start(entries...)
-	f.await("apply", "-f", f.writePool(6, "spread: [{provider: gcp}, {provider: aws}, {provider: hetzner}]"))
+	const replicas = 12 // divides evenly among four clouds, and among three
+	f.await("apply", "-f", f.writePool(replicas,
+		"spread: [{provider: gcp}, {provider: aws}, {provider: hetzner}, {provider: digitalocean}]"))
 	for _, entry := range f.status().Spread {
-		require.Equal(t, 2, entry.ReadyReplicas, entry.Provider)
+		require.Equal(t, replicas/4, entry.ReadyReplicas, entry.Provider)
 	}
 
 	clouds[exhausted].SetInstanceLimit(0)
@@ -89,10 +93,10 @@ func testFailover(t *testing.T, exhausted string) {
 				assert.Zero(c, entry.ReadyReplicas)
 				assert.Contains(c, []string{v1.ReasonQuotaExceeded, v1.ReasonCreateFailed}, entry.Reason)
 			} else {
-				assert.Equal(c, 3, entry.ReadyReplicas, entry.Provider)
+				assert.Equal(c, replicas/3, entry.ReadyReplicas, entry.Provider)
 			}
 		}
-		assert.Len(c, f.Endpoints(), 6)
+		assert.Len(c, f.Endpoints(), replicas)
 	}, 2*fleettest.Timeout, fleettest.Tick)
 
 	f.await("delete", "pool", "shop")

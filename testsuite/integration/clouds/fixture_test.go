@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -14,11 +15,14 @@ import (
 )
 
 // fixture is an installation with one Pool, named shop.
-type fixture struct{ *fleettest.Env }
+type fixture struct {
+	*fleettest.Env
+	timeout time.Duration // of await
+}
 
 func newFixture(t *testing.T) *fixture {
 	t.Helper()
-	return &fixture{fleettest.New(t)}
+	return &fixture{Env: fleettest.New(t), timeout: 10 * time.Minute}
 }
 
 // start starts Temporal and a worker with the given entries of a providers file.
@@ -48,7 +52,7 @@ spec:
 // await runs a CLI command and waits for its effect.
 func (f *fixture) await(args ...string) string {
 	f.T.Helper()
-	return f.Run("starter", append(args, "--wait", "--timeout", "10m")...)
+	return f.Run("starter", append(args, "--wait", "--timeout", f.timeout.String())...)
 }
 
 func (f *fixture) status() v1.PoolStatus {

@@ -8,7 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/dofake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ec2fake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/fleettest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/guest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
 )
@@ -20,6 +22,13 @@ var newAccounts = map[string]func(folderFixture) cloud{
 		c := guest.EC2(f.T, ec2fake.Options{NewAccount: true})
 		f.edit("providers.yaml", "regions: [CHANGE-ME]", "endpoint: "+c.URL+"\n      credentialsFile: "+c.CredentialsFile+
 			"\n      regions: ["+ec2fake.NewAccountRegion+"]")
+		return c
+	},
+	"digitalocean": func(f folderFixture) cloud {
+		c := guest.DigitalOcean(f.T, dofake.Options{})
+		c.SetInstanceLimit(3) // the lowest limit that the template allows for
+		c.SetScopes(fleettest.DigitalOceanScopes(f.T)...)
+		f.edit("providers.yaml", "credentialsFile: CHANGE-ME", "endpoint: "+c.URL+"\n      credentialsFile: "+c.TokenFile)
 		return c
 	},
 	"gcp": func(f folderFixture) cloud {
