@@ -214,7 +214,7 @@ func TestCreate_GivesUpOnAnInstanceThatDoesNotComeUp(t *testing.T) {
 }
 
 func TestCreate_RemovesTheFirewallOfARefusedInstance(t *testing.T) {
-	for _, providerType := range []string{"aws", "hetzner", "gcp"} {
+	for _, providerType := range []string{"aws", "hetzner", "digitalocean", "gcp"} {
 		t.Run(providerType, func(t *testing.T) {
 			f := newFixture(t, providerType)
 			f.sellOut()

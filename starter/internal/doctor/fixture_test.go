@@ -27,6 +27,7 @@ import (
 	"github.com/egressfleet/egressfleet/starter/internal/doctor"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/dofake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ec2fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/guest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
@@ -53,7 +54,7 @@ const (
 // packageDir is read before a fixture changes the working directory.
 var packageDir, _ = os.Getwd()
 
-var providerTypes = []string{"local", "aws", "hetzner", "gcp"}
+var providerTypes = []string{"local", "aws", "hetzner", "digitalocean", "gcp"}
 
 // fixture is a folder from init in the working directory, whose one provider is named after its type.
 type fixture struct {
@@ -122,6 +123,10 @@ func (f *fixture) startBackend(providerType string) {
 		f.hetzner = guest.Hetzner(f, hcloudfake.Options{})
 		text, f.resources = text+f.hetzner.Provider("hetzner"), f.hetzner.Resources
 		f.sellOut = func() { f.hetzner.Plant("other", nil); f.hetzner.SetInstanceLimit(1) }
+	case "digitalocean":
+		cloud := guest.DigitalOcean(f, dofake.Options{})
+		text, f.resources = text+cloud.Provider("digitalocean"), cloud.Resources
+		f.sellOut = func() { cloud.Plant("other"); cloud.SetInstanceLimit(1) }
 	case "gcp":
 		cloud := guest.GCE(f, gcefake.Options{})
 		text, f.resources = string(gcefake.Providers(cloud.URL)), func() []string { return resourcesOfGCE(cloud) }
