@@ -109,16 +109,27 @@ func (p *Provider) change(ctx context.Context, name string, run func(context.Con
 		return err
 	}
 	defer release()
-	queued, cancel := context.WithTimeout(ctx, maxWait)
+	wait := maxWait
+	if deadline, ok := ctx.Deadline(); ok { // leave most of the time for the change itself
+		wait = min(wait, time.Until(deadline)/5)
+	}
+	queued, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	if p.changes.Acquire(queued, 1) != nil {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
+		if _, moving := p.changed.Get(p.now(), struct{}{}); moving {
+			return cloudapi.Queued()
+		}
 		return throttled(time.Second)
 	}
 	defer p.changes.Release(1)
-	return run(context.WithValue(ctx, changeKey{}, true))
+	if err := run(context.WithValue(ctx, changeKey{}, true)); err != nil {
+		return err
+	}
+	p.changed.Put(p.now(), struct{}{}, struct{}{}, maxWaitInChange)
+	return nil
 }
 
 // poll calls check at growing intervals, and reports whether it returned true within limit.

@@ -46,6 +46,7 @@ type Provider struct {
 	deletes     cloudapi.Cache[int, time.Time]                  // when each Droplet's DELETE was sent
 	sizes       cloudapi.Cache[struct{}, []godo.Size]
 	swept       cloudapi.Cache[struct{}, struct{}]
+	changed     cloudapi.Cache[struct{}, struct{}] // set while creates and deletes succeed
 	booting     cloudapi.BootCache[godo.Droplet]
 	// intents holds, for those that the latest sweep found, when each was first seen. Tags have no timestamp.
 	intents atomic.Pointer[map[string]time.Time]

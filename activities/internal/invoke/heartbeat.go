@@ -25,27 +25,44 @@ func Heartbeat(ctx context.Context) (context.Context, func()) {
 		return ctx, func() {}
 	}
 	var mu sync.Mutex
-	last := ""
+	last, queued := "", lastQueued(ctx)
 	progressCtx := providers.WithProgress(ctx, func(done, total int64, label string) {
 		mu.Lock()
 		defer mu.Unlock()
 		last = fmt.Sprintf("%s: %d of %d", label, done, total)
-		activity.RecordHeartbeat(ctx, last)
+		recordHeartbeat(ctx, last, queued)
 	})
 	stopped := make(chan struct{})
-	go func() {
+	var wg sync.WaitGroup
+	wg.Go(func() {
 		tick := time.NewTicker(HeartbeatInterval)
 		defer tick.Stop()
 		for {
 			select {
 			case <-tick.C:
 				mu.Lock()
-				activity.RecordHeartbeat(ctx, last)
+				recordHeartbeat(ctx, last, queued)
 				mu.Unlock()
 			case <-stopped:
 				return
 			}
 		}
-	}()
-	return progressCtx, func() { close(stopped) }
+	})
+	return progressCtx, func() { close(stopped); wg.Wait() }
+}
+
+// recordHeartbeat replaces the details that Temporal passes to the next attempt, so every heartbeat
+// must repeat the time of lastQueued.
+func recordHeartbeat(ctx context.Context, progress string, queued time.Time) {
+	if queued.IsZero() {
+		activity.RecordHeartbeat(ctx, progress)
+	} else {
+		activity.RecordHeartbeat(ctx, progress, queued)
+	}
+}
+
+// lastQueued returns when an earlier attempt last waited for its turn in a provider, or zero.
+func lastQueued(ctx context.Context) (queued time.Time) {
+	_ = activity.GetHeartbeatDetails(ctx, new(string), &queued) // most attempts have none
+	return queued
 }

@@ -11,6 +11,7 @@ import (
 	"go.temporal.io/sdk/activity"
 
 	"github.com/egressfleet/egressfleet/activities/providererr"
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -42,12 +43,15 @@ func Provider[T any](
 	ctx, cancel := AttemptContext(withLogger(ctx, name))
 	defer cancel()
 	ctx, stop := Heartbeat(ctx)
-	defer stop()
 	ctx, unref := withRefCount(ctx, release)
 	r := Guard(ctx, name, func(ctx context.Context) (T, error) {
 		defer unref() // a hung call still uses the provider
 		return fn(ctx, p)
 	})
+	stop() // before retryQueued, whose heartbeat must be the last
+	if errors.Is(r.Err, cloudapi.ErrQueued) {
+		return r.Value, retryQueued(ctx, providererr.Encode(r.Err))
+	}
 	return r.Value, LimitRetries(ctx, providererr.Encode(r.Err))
 }
 

@@ -1,6 +1,7 @@
 package invoke
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -24,7 +25,16 @@ func LimitRetries(ctx context.Context, err error) error {
 	if err == nil {
 		return nil
 	}
-	return limitRetries(err, time.Since(activity.GetInfo(ctx).ScheduledTime))
+	return limitRetries(err, time.Since(cmp.Or(lastQueued(ctx), activity.GetInfo(ctx).ScheduledTime)))
+}
+
+// retryQueued retries a call that is waiting for its turn, and restarts its retry window. A large
+// Pool on a rate-limited API queues for minutes. If that used up the window, the Pool would take its
+// waiting members for failed, as it would any that then met a single transient error. The
+// activity's total timeout still applies.
+func retryQueued(ctx context.Context, err error) error {
+	recordHeartbeat(ctx, "queued", time.Now())
+	return limitRetries(err, min(time.Since(activity.GetInfo(ctx).ScheduledTime), maxThrottleBackoff))
 }
 
 func limitRetries(err error, elapsed time.Duration) error {
