@@ -156,6 +156,8 @@ linters:
         no-server:
           list-mode: lax
           files: ["${base-path}/internal/**", "${base-path}/api/access/*", "${base-path}/api/client/*", "${base-path}/api/feedback/*", "${base-path}/api/page/*", "${base-path}/starter/fleet/*", "!$test"]
+          allow:
+            - github.com/egressfleet/egressfleet/providers/providerkit # helpers, without a backend
           deny:
             - pkg: github.com/labstack/echo
             - pkg: github.com/egressfleet/egressfleet/api/server

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/digitalocean/godo"
@@ -51,10 +52,7 @@ func (p *Provider) Check(ctx context.Context) []providers.TargetStatus {
 	status := providers.TargetStatus{Target: "team"}
 	switch u, err := p.usage(ctx); {
 	case err != nil:
-		status.Reason, status.Message = checkReason(err), providerkit.Truncate(err.Error())
-		if status.Reason == cloudapi.ReasonRateLimited {
-			status.Left = map[string]float64{cloudapi.LeftRequests: 0}
-		}
+		status = cloudapi.Unready(status.Target, checkReason(err), err)
 	case u.Status == statusLocked:
 		status.Reason = providers.ReasonForbidden
 		status.Message = providerkit.Truncate("the account is locked: " + u.StatusMessage)
@@ -94,7 +92,7 @@ func (p *Provider) Quotes(ctx context.Context) ([]price.Price, error) {
 		return len(p.settings.Regions) == 0 || slices.Contains(p.settings.Regions, region)
 	}
 	for _, size := range sizes {
-		if size.PriceMonthly <= 0 || !slices.ContainsFunc(size.Regions, allowed) {
+		if size.PriceMonthly <= 0 || strings.HasPrefix(size.Slug, gpuPrefix) || !slices.ContainsFunc(size.Regions, allowed) {
 			continue
 		}
 		quote.MachineType, quote.IncludedTB = size.Slug, size.Transfer

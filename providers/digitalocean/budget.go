@@ -49,11 +49,22 @@ func (b *budget) Acquire(ctx context.Context) error {
 	if ctx.Value(changeKey{}) != nil {
 		limit = maxWaitInChange
 	}
-	wait := b.reserve(b.provider.now(), limit)
-	if wait > limit {
-		return throttled(wait)
+	for {
+		wait := b.reserve(b.provider.now(), limit)
+		if wait > limit {
+			return throttled(wait)
+		}
+		if err := b.provider.sleep(ctx, wait); err != nil || !b.paused() { // a pause may have begun meanwhile
+			return err
+		}
+		limit -= wait
 	}
-	return b.provider.sleep(ctx, wait)
+}
+
+func (b *budget) paused() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.provider.now().Before(b.pausedUntil)
 }
 
 // reserve returns the time until a request may be sent, and counts the request unless that exceeds limit.
@@ -88,16 +99,12 @@ func (b *budget) Observe(response *http.Response) error {
 }
 
 // pauseOf returns the time until the API accepts another request. Retry-After comes only with the limit
-// per minute. Otherwise Ratelimit-Reset is when the hour's oldest request expires, by the clock of Date.
+// per minute. Otherwise Ratelimit-Reset is when the hour's oldest request expires.
 func pauseOf(header http.Header) time.Duration {
 	if seconds, err := strconv.ParseUint(header.Get("Retry-After"), 10, 16); err == nil {
 		return time.Duration(seconds) * time.Second
 	}
-	reset, resetErr := strconv.ParseInt(header.Get("Ratelimit-Reset"), 10, 64)
-	if date, err := http.ParseTime(header.Get("Date")); err == nil && resetErr == nil {
-		return time.Unix(reset, 0).Sub(date)
-	}
-	return time.Minute
+	return cloudapi.UntilReset(header, time.Minute)
 }
 
 type changeKey struct{}
@@ -122,7 +129,7 @@ func (p *Provider) change(ctx context.Context, name string, run func(context.Con
 		if _, moving := p.changed.Get(p.now(), struct{}{}); moving {
 			return cloudapi.Queued()
 		}
-		return throttled(time.Second)
+		return cloudapi.Throttled("the creates and deletes ahead of this one are slow or failing", time.Second)
 	}
 	defer p.changes.Release(1)
 	if err := run(context.WithValue(ctx, changeKey{}, true)); err != nil {

@@ -1,6 +1,7 @@
 package digitalocean_test
 
 import (
+	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -40,6 +41,22 @@ func TestBudget_PausesAfterAnotherClientHasUsedTheMinute(t *testing.T) {
 	assert.Equal(t, "RateLimited", f.p.Check(t.Context())[0].Reason)
 	f.clock.advance(time.Minute)
 	assert.True(t, f.p.Check(t.Context())[0].Ready)
+}
+
+func TestBudget_WaitingRequestSeesALaterPause(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, dofake.Options{})
+	f.SetBudget(40)
+	overtaken := false
+	f.p.SetClock(f.clock.now, func(ctx context.Context, d time.Duration) error {
+		if !overtaken { // by a request that finds the hour's nearly used up
+			overtaken = true
+			f.p.Check(ctx)
+		}
+		return f.clock.sleep(ctx, d)
+	})
+	require.ErrorIs(t, f.getError("droplets/1/none"), providers.ErrQuotaExceeded)
+	assert.Equal(t, []string{"GET /v2/account"}, f.sent())
 }
 
 func TestGet_BootingDropletsShareAListing(t *testing.T) {

@@ -52,6 +52,7 @@ const (
 	defaultEndpoint    = "https://api.digitalocean.com"
 	defaultCallTimeout = 20 * time.Second
 
+	gpuPrefix       = "gpu-"
 	maxSourceRanges = 1000 // of one firewall rule
 )
 
@@ -77,7 +78,7 @@ func (c Config) resolve() (settings, error) {
 	s := settings{Config: c, callTimeout: timeout, ranges: ranges}
 	errs := []error{
 		timeoutErr, s.checkFirewall(), providerkit.CheckEndpoint(c.Endpoint, defaultEndpoint),
-		cloudapi.CheckName("machineType", c.MachineType, defaultMachineType),
+		checkSize("machineType", c.MachineType),
 		cloudapi.CheckName("image", c.Image, defaultImage),
 		cloudapi.CheckList("regions", c.Regions), cloudapi.CheckList("sshKeys", c.SSHKeys),
 		checkTags("tags", c.Tags), checkTags("firewallTags", c.FirewallTags),
@@ -101,6 +102,15 @@ func (s settings) checkFirewall() error {
 	default:
 		return nil
 	}
+}
+
+// checkSize rejects GPU Droplets, which listings omit. Each retry would create another, and none would be found.
+func checkSize(key, size string) error {
+	if strings.HasPrefix(size, gpuPrefix) {
+		return providerkit.Permanentf("%s: %q has a GPU, which is not supported; use a size such as %s",
+			key, size, defaultMachineType)
+	}
+	return cloudapi.CheckName(key, size, defaultMachineType)
 }
 
 var tagRE = regexp.MustCompile(`^[-:_a-zA-Z0-9]{1,255}$`)
@@ -140,7 +150,7 @@ func (s settings) resolvePlacement(want providers.Placement) (placement, error) 
 	}
 	return at, cmp.Or(
 		cloudapi.CheckName(field, at.regions[0], defaultRegion),
-		cloudapi.CheckName("placement.machineType", at.size, defaultMachineType),
+		checkSize("placement.machineType", at.size),
 		cloudapi.CheckName("placement.image", at.image, defaultImage),
 	)
 }

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"slices"
 	"strconv"
 	"time"
@@ -108,15 +107,11 @@ func (c *creation) awaitEarlierPost(ctx context.Context) error {
 
 // adopt reports whether the name's Droplet answers the request. If not, it has been deleted.
 func (c *creation) adopt(ctx context.Context) (usable bool, _ error) {
-	if d := &c.named[0]; len(marksOf(d.Tags).tags) == 0 {
-		switch ours, err := c.hasIntent(ctx); {
-		case err != nil:
-			return false, err
-		case ours && c.age(d) > tagDeadline:
-			return false, c.destroy(ctx, d)
-		case !ours && c.age(d) > tagDeadline:
-			return false, providerkit.CheckOwner(c.req, providers.Holder{}, false)
+	if d := &c.named[0]; !marksOf(d.Tags).complete && c.age(d) > tagDeadline {
+		if ours, err := c.hasIntent(ctx); !ours {
+			return false, cmp.Or(err, c.checkOwner(d))
 		}
+		return false, c.destroy(ctx, d)
 	}
 	if err := c.settle(ctx, c.named[0].ID); err != nil {
 		return false, err
@@ -167,11 +162,21 @@ func (c *creation) checkOwner(d *godo.Droplet) error {
 
 // submit tries each region until one accepts the Droplet. It goes on only after a definite refusal.
 func (c *creation) submit(ctx context.Context) (id int, err error) {
-	keys, err := c.prepare(ctx, c.req.Port)
+	if _, err := cloudapi.IPv4Ranges(c.settings.ranges); err != nil {
+		return 0, err
+	}
+	keys, err := c.keys.Load(ctx, c.now, struct{}{}, keysTTL, func() ([]godo.DropletCreateSSHKey, error) {
+		return c.ensureKeys(ctx)
+	})
 	if err != nil {
 		return 0, err
 	}
 	if _, _, err := c.client.Tags.Create(ctx, &godo.TagCreateRequest{Name: c.intent()}); err != nil {
+		return 0, err
+	}
+	// This comes after the intent, which keeps another worker's sweep from deleting the firewall as unused.
+	if err := c.ensureFirewalls(ctx, c.req.Port); err != nil {
+		c.dropIntent(ctx)
 		return 0, err
 	}
 	for _, region := range cloudapi.Spread(c.req.Name, c.at.regions) {
@@ -179,14 +184,11 @@ func (c *creation) submit(ctx context.Context) (id int, err error) {
 			break
 		}
 	}
-	status := statusOf(err)
-	refused := status >= http.StatusBadRequest && status < http.StatusInternalServerError &&
-		status != http.StatusRequestTimeout
-	if refused || errors.Is(err, cloudapi.ErrThrottled) || cloudapi.NotSent(err) {
+	if hadNoEffect(err) {
 		c.dropIntent(ctx)
 	}
 	if says(err, keyRE) {
-		c.attachments.Clear()
+		c.keys.Clear()
 	}
 	return id, err
 }

@@ -132,6 +132,18 @@ func TestCreate_ReplacesADropletThatNeverGetsItsTags(t *testing.T) {
 	assert.NotEqual(t, untagged, f.Droplets()[0].ID)
 }
 
+func TestCreate_ReplacesADropletWithHalfOfItsMarks(t *testing.T) {
+	t.Parallel()
+	f, req := newFixture(t, slow), request(name)
+	req.SpecMark = strings.Repeat("s", 328)
+	half := f.Plant(name, digitalocean.MarkTags(req)[:2]...)
+	f.PlantTags(digitalocean.IntentTag(installation, name))
+	f.clock.advance(time.Hour)
+	f.create(req)
+	require.Len(t, f.Droplets(), 1)
+	assert.NotEqual(t, half, f.Droplets()[0].ID)
+}
+
 func TestCreate_LeavesAForeignDropletOfTheSameNameAlone(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, slow)
@@ -171,6 +183,7 @@ func TestCreate_NamesWhatIsWrong(t *testing.T) {
 		},
 		"placement.zone": func(_ *digitalocean.Config, p *providers.Placement) { p.Region, p.Zone = "fra1", "ams3" },
 		"image":          func(_ *digitalocean.Config, p *providers.Placement) { p.Image = "none" },
+		"has a GPU":      func(_ *digitalocean.Config, p *providers.Placement) { p.MachineType = "gpu-h100x1-80gb" },
 		"huge in nyc1":   func(_ *digitalocean.Config, p *providers.Placement) { p.MachineType = "huge" },
 	} {
 		f, req := newFixture(t, dofake.Options{}), request(name)
@@ -192,6 +205,15 @@ func TestCreate_RecoversFromAnotherWorkersCleanup(t *testing.T) {
 	require.ErrorIs(t, f.createError(request(name)), providers.ErrTransient, "the cached key is gone")
 	f.running(f.create(request(name)))
 	assert.False(t, f.Admits(name, "203.0.113.8", port))
+}
+
+func TestGet_SurvivesAnErrorThatOverwritesTheSDKsFields(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, dofake.Options{})
+	f.answer("/v2/droplets/1", func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"response": null, "message": "no route"}`, http.StatusBadGateway)
+	})
+	require.ErrorContains(t, f.getError("droplets/1/a"), "502 no route")
 }
 
 func TestGet_ReportsTheFailureOfADropletThatHasVanished(t *testing.T) {

@@ -3,7 +3,7 @@ package digitalocean
 import (
 	"cmp"
 	"context"
-	"errors"
+	"slices"
 	"time"
 
 	"github.com/digitalocean/godo"
@@ -42,63 +42,74 @@ func (p *Provider) delete(ctx context.Context, number int, name string) error {
 	if d != nil {
 		return p.destroy(ctx, d)
 	}
-	// An earlier call may have left tags. These requests also confirm that the 404 was about the Droplet.
-	tags, err := p.listTags(ctx)
+	tags, err := p.listTags(ctx) // an earlier call may have left some
 	if err != nil {
 		return err
 	}
-	named, err := p.dropletsNamed(ctx, name)
+	named, err := p.confirmGone(ctx, number, name)
 	if err != nil {
 		return err
-	}
-	if _, known := p.deletes.Get(p.now(), number); !known {
-		p.deletes.Put(p.now(), number, p.now(), failureTTL) // ends the report of a failed create
 	}
 	return p.deleteTags(ctx, p.unusedMarks(tags, named)[name])
 }
 
-// destroy deletes d and then its tags. In the other order, a failure would leave a Droplet that no
-// listing shows.
-func (p *Provider) destroy(ctx context.Context, d *godo.Droplet) (err error) {
-	number, tags := d.ID, marksOf(d.Tags).tags
+// confirmGone checks a 404 against the listing by name, which it returns. A gateway can send a 404 too, and
+// deleting the tags of a Droplet that still exists would hide it from every listing.
+func (p *Provider) confirmGone(ctx context.Context, number int, name string) ([]godo.Droplet, error) {
+	named, err := p.dropletsNamed(ctx, name)
+	if err != nil || slices.ContainsFunc(named, func(d godo.Droplet) bool { return d.ID == number }) {
+		return nil, cmp.Or(err, stillDeleting(number))
+	}
+	p.gone.Put(p.now(), number, struct{}{}, failureTTL)
+	return named, nil
+}
+
+func stillDeleting(number int) error {
+	return providerkit.Transientf("Droplet %d is still being deleted", number)
+}
+
+// destroy deletes a Droplet and then its tags.
+func (p *Provider) destroy(ctx context.Context, d *godo.Droplet) error {
+	exists := true
+	// await reads d again until it is gone or passes done.
 	await := func(done func() bool) (bool, error) {
 		return p.poll(ctx, deleteWait, func() (bool, error) {
-			if d, err = p.read(ctx, number); d != nil {
-				tags = marksOf(d.Tags).tags
-			}
-			return err == nil && (d == nil || done()), err
+			current, err := p.read(ctx, d.ID)
+			d, exists = cmp.Or(current, d), current != nil
+			return err == nil && (!exists || done()), err
 		})
 	}
 	// The API refuses to delete a Droplet that it is creating. A lock that never ends must not keep it for ever.
 	if d.Status == statusNew && d.Locked && p.age(d) < tagDeadline {
 		if unlocked, err := await(func() bool { return !d.Locked }); !unlocked {
-			return cmp.Or(err, providerkit.Transientf("Droplet %d cannot be deleted until it has been created", number))
+			return cmp.Or(err, providerkit.Transientf("Droplet %d cannot be deleted until it has been created", d.ID))
 		}
 	}
-	if d != nil {
-		mayWork, sendErr := p.sendDelete(ctx, number)
-		if !mayWork {
+	if exists {
+		sendErr := p.sendDelete(ctx, d.ID)
+		if hadNoEffect(sendErr) {
 			return sendErr
 		}
-		if gone, err := await(func() bool { return false }); !gone {
-			return cmp.Or(sendErr, err, providerkit.Transientf("Droplet %d is still being deleted", number))
+		if gone, err := await(func() bool { return false }); !gone { // also resolves a lost response
+			return cmp.Or(sendErr, err, stillDeleting(d.ID))
 		}
 	}
-	return p.deleteTags(ctx, tags)
+	if _, err := p.confirmGone(ctx, d.ID, d.Name); err != nil {
+		return err
+	}
+	return p.deleteTags(ctx, marksOf(d.Tags).tags)
 }
 
-// sendDelete sends nothing if it has done so recently. mayWork reports whether the Droplet is worth waiting
-// for, as it is after a lost response.
-func (p *Provider) sendDelete(ctx context.Context, number int) (mayWork bool, _ error) {
+// sendDelete sends nothing if it has done so recently.
+func (p *Provider) sendDelete(ctx context.Context, number int) error {
 	if sent, ok := p.deletes.Get(p.now(), number); ok && p.now().Sub(sent) < resendInterval {
-		return true, nil
+		return nil
 	}
 	_, err := p.client.Droplets.Delete(ctx, number)
-	if cloudapi.NotSent(err) || errors.Is(err, cloudapi.ErrThrottled) || classify(err) == providers.ErrPermanent {
-		return false, err
+	if !cloudapi.NotSent(err) {
+		p.deletes.Put(p.now(), number, p.now(), failureTTL)
 	}
-	p.deletes.Put(p.now(), number, p.now(), failureTTL)
-	return true, ignoreNotFound(err)
+	return ignoreNotFound(err)
 }
 
 // deleteTags goes on after a failure, because a retry would first have to list all tags.

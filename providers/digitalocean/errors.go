@@ -1,14 +1,18 @@
 package digitalocean
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"regexp"
 
 	"github.com/digitalocean/godo"
 
+	"github.com/egressfleet/egressfleet/internal/cloudapi"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -58,11 +62,37 @@ func says(err error, pattern *regexp.Regexp) bool {
 	return ok && statusOf(err) == http.StatusUnprocessableEntity && pattern.MatchString(apiErr.Message)
 }
 
+// hadNoEffect reports whether the request that failed with err is known not to have been carried out.
+func hadNoEffect(err error) bool {
+	status := statusOf(err)
+	refused := status >= http.StatusBadRequest && status < http.StatusInternalServerError &&
+		status != http.StatusRequestTimeout
+	return refused || errors.Is(err, cloudapi.ErrThrottled) || cloudapi.NotSent(err)
+}
+
 func ignoreNotFound(err error) error {
 	if statusOf(err) == http.StatusNotFound {
 		return nil
 	}
 	return err
+}
+
+// keepOnlyMessage reduces a JSON error to the fields that are used. godo decodes it into the struct that also
+// holds the response, so a gateway's {"response": null} would make the error panic.
+func keepOnlyMessage(_ *http.Request, response *http.Response) {
+	if response.StatusCode < http.StatusBadRequest {
+		return
+	}
+	var fields struct {
+		Message   string `json:"message"`
+		RequestID string `json:"request_id"`
+	}
+	body, _ := io.ReadAll(response.Body) // it is in memory
+	if json.Valid(body) {
+		_ = json.Unmarshal(body, &fields)
+		body, _ = json.Marshal(fields)
+	}
+	response.Body = io.NopCloser(bytes.NewReader(body))
 }
 
 // sanitize shortens the message of an error from the API in place, and withholds one that quotes userData.
@@ -71,7 +101,7 @@ func sanitize(err error, userData []byte) error {
 		if providerkit.ContainsUserData(apiErr.Error(), userData) {
 			apiErr.Message = "spec.cloudInit: the API rejected it; the message is withheld because it may quote secrets"
 		}
-		apiErr.Message, apiErr.NestedError = providerkit.Truncate(apiErr.Message), nil
+		apiErr.Message = providerkit.Truncate(apiErr.Message)
 	}
 	return err
 }

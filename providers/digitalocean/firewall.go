@@ -13,7 +13,6 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/cloudapi"
 	"github.com/egressfleet/egressfleet/internal/sourceranges"
-	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
@@ -92,8 +91,8 @@ func selects(firewalls []godo.Firewall, tag string) bool {
 	return slices.ContainsFunc(firewalls, func(f godo.Firewall) bool { return slices.Contains(f.Tags, tag) })
 }
 
-// syncIfOwn creates or corrects the named firewall, if it is one that this provider manages. Workers that
-// start together may each create one, so it corrects all of that name.
+// syncIfOwn creates or corrects the named firewall, if it is one that this provider manages. The reference does not
+// promise that names are unique, so it corrects all of that name.
 func (p *Provider) syncIfOwn(ctx context.Context, firewalls []godo.Firewall, name string) error {
 	provider, port := p.parseFirewall(name)
 	if provider != p.reporter.Name || p.SourceRanges() == nil {
@@ -160,36 +159,4 @@ func flatten(in []godo.InboundRule, out []godo.OutboundRule) (flat []string) {
 	}
 	slices.Sort(flat)
 	return flat
-}
-
-// checkProtection keeps a running Droplet from use until a firewall covers it. A firewall that selects by
-// tag starts late, and someone may have deleted it.
-func (p *Provider) checkProtection(
-	ctx context.Context, d *godo.Droplet, inst providers.Instance,
-) (providers.Instance, error) {
-	firewalls, response, err := p.client.Firewalls.ListByDroplet(ctx, d.ID, &godo.ListOptions{PerPage: pageSize})
-	if err := checkPage(response, err); err != nil {
-		return inst, err
-	}
-	young := p.age(d) <= tagDeadline
-	// On an older Droplet, a change that is still waiting is one of the rules.
-	unapplied := func(c godo.PendingChange) bool { return c.DropletID == d.ID && (young || c.Status == "failed") }
-	applies := func(f godo.Firewall) bool { return !slices.ContainsFunc(f.PendingChanges, unapplied) }
-	if slices.ContainsFunc(firewalls, applies) {
-		return inst, nil
-	}
-	i := slices.IndexFunc(d.Tags, func(tag string) bool { name, _ := p.parseFirewall(tag); return name == p.reporter.Name })
-	if restorable := len(firewalls) == 0 && i >= 0 && p.SourceRanges() != nil; restorable {
-		missing := false
-		err = p.withFirewalls(ctx, func(all []godo.Firewall) error {
-			missing = !selects(all, d.Tags[i])
-			return p.syncIfOwn(ctx, all, d.Tags[i])
-		})
-		young = young || missing
-	}
-	inst.State, inst.Reason = providers.StateStopped, "no firewall covers the Droplet"
-	if young {
-		inst.State, inst.Reason = providers.StateProvisioning, "waiting for its firewall"
-	}
-	return inst, err
 }

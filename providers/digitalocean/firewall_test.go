@@ -70,8 +70,8 @@ func TestGet_RestoresADeletedFirewallWithoutLosingTheDroplet(t *testing.T) {
 	_, err := f.console().Firewalls.Delete(t.Context(), f.firewall().ID)
 	require.NoError(t, err)
 	assert.Equal(t, providers.StateProvisioning, f.get(id).State)
-	assert.NotEqual(t, providers.StateStopped, f.get(id).State)
-	f.clock.advance(slow.FirewallDelay)
+	assert.Equal(t, providers.StateProvisioning, f.get(id).State, "until it applies")
+	f.running(id)
 	assert.False(t, f.Admits(name, stranger, port))
 }
 
@@ -80,7 +80,7 @@ func TestGet_StopsADropletThatNoFirewallSelects(t *testing.T) {
 	f := newFixture(t, dofake.Options{})
 	id := f.create(request(name))
 	f.running(id)
-	f.clock.advance(time.Hour)
+	f.clock.advance(2 * time.Minute)
 	_, err := f.console().Tags.Delete(t.Context(), f.firewall().Name)
 	require.NoError(t, err)
 	inst := f.get(id)

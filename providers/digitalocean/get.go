@@ -85,7 +85,7 @@ func (p *Provider) read(ctx context.Context, number int) (*godo.Droplet, error) 
 // explainAbsence looks for a failed create that removed the Droplet. Its request also confirms that the
 // 404 was about the Droplet.
 func (p *Provider) explainAbsence(ctx context.Context, number int) error {
-	if _, deleted := p.deletes.Get(p.now(), number); deleted {
+	if _, confirmed := p.gone.Get(p.now(), number); confirmed {
 		return errGone
 	}
 	actions, response, err := p.client.Actions.List(ctx, &godo.ListOptions{PerPage: pageSize})

@@ -13,21 +13,8 @@ import (
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
-// attachmentsTTL bounds how long new Droplets rely on a firewall and keys that were not verified.
-const attachmentsTTL = 30 * time.Second
-
-// prepare puts the firewall of a port in place, and returns the SSH keys for a new Droplet.
-func (p *Provider) prepare(ctx context.Context, port int) ([]godo.DropletCreateSSHKey, error) {
-	if _, err := cloudapi.IPv4Ranges(p.settings.ranges); err != nil {
-		return nil, err
-	}
-	return p.attachments.Load(ctx, p.now, port, attachmentsTTL, func() ([]godo.DropletCreateSSHKey, error) {
-		if err := p.ensureFirewalls(ctx, port); err != nil {
-			return nil, err
-		}
-		return p.ensureKeys(ctx)
-	})
-}
+// keysTTL can be long, because the API refuses a create with a key that has been deleted.
+const keysTTL = 10 * time.Minute
 
 // ensureKeys returns at least one key, because DigitalOcean otherwise sets a root password and e-mails it.
 func (p *Provider) ensureKeys(ctx context.Context) (chosen []godo.DropletCreateSSHKey, _ error) {
@@ -80,10 +67,16 @@ func (p *Provider) keysNamed(ctx context.Context, name string) ([]godo.Key, erro
 	return slices.DeleteFunc(keys, func(key godo.Key) bool { return key.Name != name }), err
 }
 
+// deleteKeys deletes the managed key, unless this provider is creating a Droplet. Another worker's create
+// is refused, and then repeated with a new key.
 func (p *Provider) deleteKeys(ctx context.Context) error {
+	if !p.changes.TryAcquire(maxChanges) {
+		return nil
+	}
+	defer p.changes.Release(maxChanges)
 	keys, err := p.keysNamed(ctx, p.keyName())
 	for _, key := range keys {
-		p.attachments.Clear()
+		p.keys.Clear()
 		_, deleteErr := p.client.Keys.DeleteByID(ctx, key.ID)
 		err = cmp.Or(err, ignoreNotFound(deleteErr))
 	}

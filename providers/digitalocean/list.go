@@ -32,6 +32,9 @@ func (p *Provider) ListByTag(ctx context.Context) ([]providers.Instance, error) 
 // maintains the shared resources, and sweeps tags.
 func (p *Provider) Inventory(ctx context.Context) (all providers.Inventory, _ error) {
 	droplets, err := p.listDroplets(ctx)
+	if err == nil {
+		err = p.checkTagsAreShown(ctx, droplets)
+	}
 	if err != nil {
 		return all, p.fail(ctx, providers.OpList, "", err)
 	}
@@ -48,6 +51,15 @@ func (p *Provider) Inventory(ctx context.Context) (all providers.Inventory, _ er
 	p.maintain(ctx, len(all.Instances)+len(all.Omitted) == 0)
 	p.reporter.Success(ctx, providers.OpList, "", slog.Int("instances", len(all.Instances)))
 	return all, nil
+}
+
+// checkTagsAreShown fails if the token lacks tag:read. The fleet would then look like someone else's.
+func (p *Provider) checkTagsAreShown(ctx context.Context, droplets []godo.Droplet) error {
+	if len(droplets) == 0 || slices.ContainsFunc(droplets, func(d godo.Droplet) bool { return len(d.Tags) > 0 }) {
+		return nil
+	}
+	_, _, err := p.client.Tags.List(ctx, &godo.ListOptions{PerPage: 1})
+	return err
 }
 
 func byID(a, b godo.Droplet) int { return cmp.Compare(a.ID, b.ID) }

@@ -38,16 +38,17 @@ type Provider struct {
 
 	changes *semaphore.Weighted // limits concurrent creates and deletes
 	names   *keysem.Semaphore   // orders the creates and deletes of a name
-	// shared guards the firewalls and the SSH key. It is held from reading a firewall and the source
+	// shared guards the firewalls. It is held from reading a firewall and the source
 	// ranges until the rules are written, so that a slow call cannot restore an old address.
 	shared *semaphore.Weighted
 
-	attachments cloudapi.Cache[int, []godo.DropletCreateSSHKey] // by the port whose firewall is in place
-	deletes     cloudapi.Cache[int, time.Time]                  // when each Droplet's DELETE was sent
-	sizes       cloudapi.Cache[struct{}, []godo.Size]
-	swept       cloudapi.Cache[struct{}, struct{}]
-	changed     cloudapi.Cache[struct{}, struct{}] // set while creates and deletes succeed
-	booting     cloudapi.BootCache[godo.Droplet]
+	keys    cloudapi.Cache[struct{}, []godo.DropletCreateSSHKey]
+	deletes cloudapi.Cache[int, time.Time] // when each Droplet's DELETE was sent
+	gone    cloudapi.Cache[int, struct{}]  // Droplets whose deletion this provider has confirmed
+	sizes   cloudapi.Cache[struct{}, []godo.Size]
+	swept   cloudapi.Cache[struct{}, struct{}]
+	changed cloudapi.Cache[struct{}, struct{}] // set while creates and deletes succeed
+	booting cloudapi.BootCache[godo.Droplet]
 	// intents holds, for those that the latest sweep found, when each was first seen. Tags have no timestamp.
 	intents atomic.Pointer[map[string]time.Time]
 }
@@ -89,7 +90,11 @@ func New(_ context.Context, name, installation string, cfg Config) (*Provider, e
 	// Unlike NewFromToken, New does not retry. A repeated POST would create a second Droplet.
 	p.client, err = godo.New(&http.Client{Transport: p.transport},
 		godo.SetBaseURL(s.Endpoint), godo.SetUserAgent("egressfleet"))
-	return p, err
+	if err != nil {
+		return nil, err
+	}
+	p.client.OnRequestCompleted(keepOnlyMessage)
+	return p, nil
 }
 
 // Close closes idle connections.

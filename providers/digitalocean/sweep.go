@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/digitalocean/godo"
@@ -74,7 +75,7 @@ func (p *Provider) sweepIntents(
 		if !t.isIntent || t.installation != p.installation {
 			continue
 		}
-		i := slices.IndexFunc(droplets, func(d godo.Droplet) bool { return d.Name == t.name && marksOf(d.Tags).tags == nil })
+		i := slices.IndexFunc(droplets, func(d godo.Droplet) bool { return d.Name == t.name && !marksOf(d.Tags).complete })
 		seen[tag] = cmp.Or(earlier[tag], p.now())
 		switch stale := p.now().Sub(seen[tag]) >= grace; {
 		case i >= 0 && p.age(&droplets[i]) > tagDeadline:
@@ -113,18 +114,15 @@ func (p *Provider) unusedMarks(tags []string, droplets []godo.Droplet) map[strin
 // sweepShared also deletes an unused firewall of the installation's other providers, which may have been
 // renamed or removed.
 func (p *Provider) sweepShared(ctx context.Context, tags []string, droplets []godo.Droplet, creating bool) error {
-	// This provider's own creates may have verified the firewall, and not yet have written their intent.
-	mayDelete := !creating && p.changes.TryAcquire(maxChanges)
-	if mayDelete {
-		defer p.changes.Release(maxChanges)
-	}
+	// quiet reports whether no create is under way, or has begun since the listings. It is called as late as
+	// possible. For a create in the moment that remains, see checkProtection.
+	quiet := sync.OnceValue(func() bool { return !creating && p.nothingBegan(ctx, tags) })
 	inUse := func(tag string) bool {
-		return !mayDelete || slices.ContainsFunc(droplets, func(d godo.Droplet) bool { return slices.Contains(d.Tags, tag) })
+		return slices.ContainsFunc(droplets, func(d godo.Droplet) bool { return slices.Contains(d.Tags, tag) }) || !quiet()
 	}
 	return p.withFirewalls(ctx, func(firewalls []godo.Firewall) (err error) {
 		for _, f := range firewalls {
 			if p.ownsFirewall(f.Name) && !inUse(f.Name) {
-				p.attachments.Clear()
 				_, deleteErr := p.client.Firewalls.Delete(ctx, f.ID)
 				err = cmp.Or(err, ignoreNotFound(deleteErr))
 			}
@@ -137,10 +135,19 @@ func (p *Provider) sweepShared(ctx context.Context, tags []string, droplets []go
 			}
 		}
 		ours := func(d godo.Droplet) bool { return marksOf(d.Tags).installation == p.installation }
-		if mayDelete && !slices.ContainsFunc(droplets, ours) {
+		if !creating && !slices.ContainsFunc(droplets, ours) {
 			err = cmp.Or(err, p.deleteKeys(ctx))
 		}
 		return err
+	})
+}
+
+// nothingBegan reports whether the installation has no intent, and no marks other than those in earlier.
+func (p *Provider) nothingBegan(ctx context.Context, earlier []string) bool {
+	current, err := p.listTags(ctx)
+	return err == nil && !slices.ContainsFunc(current, func(tag string) bool {
+		t, _ := parseTag(tag)
+		return t.installation == p.installation && (t.isIntent || !slices.Contains(earlier, tag))
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -55,6 +56,64 @@ func TestDelete_RepeatsARefusedRequestOnceAMinute(t *testing.T) {
 	}
 	assert.LessOrEqual(t, f.Deletes()[f.Droplets()[0].ID], 4)
 	assert.Equal(t, request(name).UID, f.list()[0].UID, "it keeps its marks")
+}
+
+func TestDelete_KeepsTheMarksAfterAGateways404(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, dofake.Options{})
+	id := f.create(request(name))
+	f.running(id)
+	var broken atomic.Bool
+	heal := f.answer(fmt.Sprint("/v2/droplets/", f.Droplets()[0].ID), func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodDelete || broken.Load() {
+			broken.Store(true)
+			http.NotFound(w, r)
+		} else {
+			f.Faults.Next.ServeHTTP(w, r)
+		}
+	})
+	for range 2 {
+		require.ErrorIs(t, f.p.Delete(t.Context(), id), providers.ErrTransient)
+	}
+	heal()
+	assert.Equal(t, request(name).UID, f.get(id).UID)
+}
+
+func TestInventory_FailsIfTheTokenCannotSeeTags(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, dofake.Options{})
+	f.Plant(name)
+	f.SetScopes("droplet:read")
+	_, err := f.p.ListByTag(t.Context())
+	require.ErrorContains(t, err, "check the token's scopes")
+}
+
+func TestSweep_SparesTheFirewallOfACreateThatBeginsDuringIt(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, dofake.Options{})
+	f.delete(f.create(request("first")))
+	other, begun := f.open(installation), new(atomic.Bool)
+	f.answer("/v2/firewalls", func(w http.ResponseWriter, r *http.Request) {
+		if !begun.Swap(true) { // the sweep has found no Droplet and no intent
+			_, err := other.Create(t.Context(), request(name))
+			assert.NoError(t, err)
+		}
+		f.Faults.Next.ServeHTTP(w, r)
+	})
+	f.list()
+	f.clock.advance(time.Minute)
+	assert.False(t, f.Admits(name, stranger, port))
+}
+
+func TestSweep_SparesTagsThatADropletIsAboutToGet(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, dofake.Options{})
+	f.PlantTags(digitalocean.MarkTags(request(name))[0], digitalocean.IntentTag(installation, name))
+	f.PlantTags(digitalocean.MarkTags(request("proxy-b"))...)
+	f.Plant("proxy-b")
+	before := f.Resources()
+	f.list()
+	assert.ElementsMatch(t, before, f.Resources())
 }
 
 func TestDelete_OfAPredecessorKeepsTheMarksOfADropletOnItsWay(t *testing.T) {
