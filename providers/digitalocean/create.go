@@ -94,6 +94,17 @@ func (c *creation) hasIntent(ctx context.Context) (bool, error) {
 	return err == nil, ignoreNotFound(err)
 }
 
+// writeIntent repeats a request that got no response, which is safe for a tag. Otherwise the retry of the
+// create would find the intent, and spend most of its retry window watching for a Droplet that nobody requested.
+func (c *creation) writeIntent(ctx context.Context) error {
+	request := &godo.TagCreateRequest{Name: c.intent()}
+	_, _, err := c.client.Tags.Create(ctx, request)
+	if err != nil && statusOf(err) == 0 && !cloudapi.NotSent(err) && !errors.Is(err, cloudapi.ErrThrottled) {
+		_, _, err = c.client.Tags.Create(ctx, request)
+	}
+	return err
+}
+
 // dropIntent is only a cleanup. An intent that stays delays the name's next create, until a listing sweeps it.
 func (c *creation) dropIntent(ctx context.Context) { _ = c.deleteTag(ctx, c.intent()) }
 
@@ -171,7 +182,7 @@ func (c *creation) submit(ctx context.Context) (id int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if _, _, err := c.client.Tags.Create(ctx, &godo.TagCreateRequest{Name: c.intent()}); err != nil {
+	if err := c.writeIntent(ctx); err != nil {
 		return 0, err
 	}
 	// This comes after the intent, which keeps another worker's sweep from deleting the firewall as unused.

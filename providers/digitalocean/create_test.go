@@ -2,9 +2,11 @@ package digitalocean_test
 
 import (
 	"net/http"
+	"net/http/httptest"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -226,4 +228,21 @@ func TestGet_ReportsTheFailureOfADropletThatHasVanished(t *testing.T) {
 	f.delete(id)
 	require.ErrorIs(t, f.getError(id), providers.ErrNotFound)
 	assert.NotContains(t, strings.Join(f.Resources(), " "), name)
+}
+
+func TestCreate_RepeatsAnIntentWhoseResponseIsLost(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, slow)
+	f.create(request("first")) // creates the firewall and its tag
+	var lost atomic.Bool
+	f.answer("/v2/tags", func(w http.ResponseWriter, r *http.Request) {
+		if lost.CompareAndSwap(false, true) {
+			f.Faults.Next.ServeHTTP(httptest.NewRecorder(), r)
+			panic(http.ErrAbortHandler)
+		}
+		f.Faults.Next.ServeHTTP(w, r)
+	})
+	f.create(request(name))
+	assert.True(t, lost.Load())
+	assert.Equal(t, []string{"droplet " + name}, f.own())
 }
