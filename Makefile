@@ -246,7 +246,7 @@ test-moto: ## test the aws provider against moto
 	$(TEST_TOOLS) -run '^TestMoto' ./providers/aws
 
 test-integration-digitalocean: ## test in a real account; see docs/providers/digitalocean.md
-	$(TEST_INTEGRATION) -v -run '^TestRealAccount$$' ./providers/digitalocean
+	$(TEST_INTEGRATION) -v -run '^TestRealTeam$$' ./providers/digitalocean
 
 test-integration-gcp: ## test in a real project; see docs/runbooks/gcp-integration.md
 	$(TEST_INTEGRATION) -run '^TestRealProject$$' ./providers/gcp

@@ -26,7 +26,7 @@ const (
 	// create or delete that has begun waits up to maxWaitInChange.
 	maxWait, maxWaitInChange = 20 * time.Second, time.Minute
 
-	maxPollInterval = 15 * time.Second
+	minPollInterval, maxPollInterval = 4 * time.Second, 15 * time.Second
 )
 
 func throttled(wait time.Duration) error {
@@ -142,7 +142,7 @@ func (p *Provider) change(ctx context.Context, name string, run func(context.Con
 // poll calls check at growing intervals, and reports whether it returned true within limit.
 func (p *Provider) poll(ctx context.Context, limit time.Duration, check func() (bool, error)) (bool, error) {
 	deadline := p.now().Add(limit)
-	for interval := 2 * time.Second; ; interval = min(2*interval, maxPollInterval) {
+	for interval := minPollInterval; ; interval = min(2*interval, maxPollInterval) {
 		left := deadline.Sub(p.now())
 		if left <= 0 {
 			return false, nil
