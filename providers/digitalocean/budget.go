@@ -22,6 +22,8 @@ const (
 	// maxChanges limits concurrent creates and deletes. Each takes about seven requests, so with many
 	// at once all would time out half done.
 	maxChanges = 8
+	// A delete counts double, because its attempt has only 30 s.
+	createWeight, deleteWeight = 1, 2
 	// A request that would have to wait longer than maxWait fails, and is retried by the workflow. A
 	// create or delete that has begun waits up to maxWaitInChange.
 	maxWait, maxWaitInChange = 20 * time.Second, time.Minute
@@ -48,6 +50,9 @@ func (b *budget) Acquire(ctx context.Context) error {
 	limit := maxWait
 	if ctx.Value(changeKey{}) != nil {
 		limit = maxWaitInChange
+	}
+	if deadline, ok := ctx.Deadline(); ok { // a turn that comes too late would be lost to every caller
+		limit = max(min(limit, time.Until(deadline)), 0)
 	}
 	for {
 		wait := b.reserve(b.provider.now(), limit)
@@ -77,6 +82,13 @@ func (b *budget) reserve(now time.Time, limit time.Duration) time.Duration {
 		b.next = now.Add(max(ahead, wait) + requestInterval)
 	}
 	return wait
+}
+
+// backlog returns by how many requests the provider is ahead of its steady pace.
+func (b *budget) backlog(now time.Time) int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return int(max(b.next.Sub(now), 0) / requestInterval)
 }
 
 // Observe implements cloudapi.Budget.
@@ -110,7 +122,7 @@ func pauseOf(header http.Header) time.Duration {
 type changeKey struct{}
 
 // change runs a create or delete of a name, once it is its turn.
-func (p *Provider) change(ctx context.Context, name string, run func(context.Context) error) error {
+func (p *Provider) change(ctx context.Context, name string, weight int64, run func(context.Context) error) error {
 	release, err := p.names.Acquire(ctx, name)
 	if err != nil {
 		return err
@@ -122,7 +134,7 @@ func (p *Provider) change(ctx context.Context, name string, run func(context.Con
 	}
 	queued, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	if p.changes.Acquire(queued, 1) != nil {
+	if p.changes.Acquire(queued, weight) != nil {
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -131,7 +143,7 @@ func (p *Provider) change(ctx context.Context, name string, run func(context.Con
 		}
 		return cloudapi.Throttled("the creates and deletes ahead of this one are slow or failing", time.Second)
 	}
-	defer p.changes.Release(1)
+	defer p.changes.Release(weight)
 	if err := run(context.WithValue(ctx, changeKey{}, true)); err != nil {
 		return err
 	}

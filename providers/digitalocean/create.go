@@ -49,7 +49,7 @@ func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (str
 	err := cmp.Or(providerkit.CheckRequest(req), placementErr,
 		providerkit.CheckUserData(req.CloudInit, maxUserData, providers.UserDataText))
 	if err == nil {
-		err = p.change(ctx, req.Name, c.run)
+		err = p.change(ctx, req.Name, createWeight, c.run)
 	}
 	if err != nil {
 		return "", p.fail(ctx, providers.OpCreate, "", err)

@@ -25,7 +25,8 @@ const (
 func (p *Provider) Delete(ctx context.Context, id string) error {
 	number, name, err := cloudapi.ParseNumberedID(idPattern, id)
 	if err == nil {
-		err = p.change(ctx, name, func(ctx context.Context) error { return p.delete(ctx, int(number), name) })
+		run := func(ctx context.Context) error { return p.delete(ctx, int(number), name) }
+		err = p.change(ctx, name, deleteWeight, run)
 	}
 	if err != nil {
 		return p.fail(ctx, providers.OpDelete, id, err)

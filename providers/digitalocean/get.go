@@ -54,6 +54,12 @@ func (p *Provider) get(ctx context.Context, id string) (inst providers.Instance,
 	if err != nil {
 		return inst, err
 	}
+	switch d, err := p.getInBatch(ctx, int(number)); {
+	case err != nil:
+		return inst, err
+	case d != nil:
+		return instanceOf(d), nil
+	}
 	d, err := p.booting.Lookup(ctx, p.now, number, func() (map[int64]*godo.Droplet, error) { return p.listBooting(ctx) })
 	if err == nil && d == nil {
 		d, err = p.read(ctx, int(number))
@@ -65,7 +71,10 @@ func (p *Provider) get(ctx context.Context, id string) (inst providers.Instance,
 		return inst, p.explainAbsence(ctx, int(number))
 	}
 	if inst = instanceOf(d); inst.State == providers.StateRunning {
-		return p.checkProtection(ctx, d, inst)
+		if inst, err = p.checkProtection(ctx, d, inst); err == nil && inst.State == providers.StateRunning {
+			p.protected.Put(p.now(), d.ID, struct{}{}, protectedTTL)
+		}
+		return inst, err
 	}
 	return inst, p.checkBoot(ctx, d)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/digitalocean/godo"
 	"golang.org/x/sync/semaphore"
+	"golang.org/x/sync/singleflight"
 
 	"github.com/egressfleet/egressfleet/internal/cloudapi"
 	"github.com/egressfleet/egressfleet/internal/diagnosis"
@@ -35,6 +36,8 @@ type Provider struct {
 	pool         *http.Transport
 	transport    *cloudapi.Transport
 	client       *godo.Client
+	budget       *budget
+	batches      singleflight.Group
 
 	changes *semaphore.Weighted // limits concurrent creates and deletes
 	names   *keysem.Semaphore   // orders the creates and deletes of a name
@@ -42,13 +45,14 @@ type Provider struct {
 	// ranges until the rules are written, so that a slow call cannot restore an old address.
 	shared *semaphore.Weighted
 
-	keys    cloudapi.Cache[struct{}, []godo.DropletCreateSSHKey]
-	deletes cloudapi.Cache[int, time.Time] // when each Droplet's DELETE was sent
-	gone    cloudapi.Cache[int, struct{}]  // Droplets whose deletion this provider has confirmed
-	sizes   cloudapi.Cache[struct{}, []godo.Size]
-	swept   cloudapi.Cache[struct{}, struct{}]
-	changed cloudapi.Cache[struct{}, struct{}] // set while creates and deletes succeed
-	booting cloudapi.BootCache[godo.Droplet]
+	keys      cloudapi.Cache[struct{}, []godo.DropletCreateSSHKey]
+	deletes   cloudapi.Cache[int, time.Time] // when each Droplet's DELETE was sent
+	gone      cloudapi.Cache[int, struct{}]  // Droplets whose deletion this provider has confirmed
+	sizes     cloudapi.Cache[struct{}, []godo.Size]
+	swept     cloudapi.Cache[struct{}, struct{}]
+	changed   cloudapi.Cache[struct{}, struct{}] // set while creates and deletes succeed
+	protected cloudapi.Cache[int, struct{}]      // Droplets that a firewall has been seen to cover
+	booting   cloudapi.BootCache[godo.Droplet]
 	// intents holds, for those that the latest sweep found, when each was first seen. Tags have no timestamp.
 	intents atomic.Pointer[map[string]time.Time]
 }
@@ -83,8 +87,9 @@ func New(_ context.Context, name, installation string, cfg Config) (*Provider, e
 		now: time.Now, sleep: sleep, pool: providerkit.NewTransport(),
 		changes: semaphore.NewWeighted(maxChanges), names: keysem.New(1), shared: semaphore.NewWeighted(1),
 	}
+	p.budget = &budget{provider: p}
 	p.transport = &cloudapi.Transport{
-		TokenFile: s.CredentialsFile, Timeout: s.callTimeout, Budget: &budget{provider: p},
+		TokenFile: s.CredentialsFile, Timeout: s.callTimeout, Budget: p.budget,
 		Next: providerkit.Instrument(Type, operation, p.pool),
 	}
 	// Unlike NewFromToken, New does not retry. A repeated POST would create a second Droplet.

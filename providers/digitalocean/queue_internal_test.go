@@ -20,7 +20,7 @@ func TestChange_IsQueuedOnlyWhileOthersSucceed(t *testing.T) {
 		change := func(result error) error {
 			ctx, cancel := context.WithTimeout(t.Context(), maxWait) // the wait for a turn must not use it up
 			defer cancel()
-			return p.change(ctx, "proxy-a", func(context.Context) error { return result })
+			return p.change(ctx, "proxy-a", createWeight, func(context.Context) error { return result })
 		}
 		changeWhileBusy := func() error {
 			require.True(t, p.changes.TryAcquire(1))
