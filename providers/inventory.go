@@ -18,6 +18,9 @@ type Inventory struct {
 	// Omitted lists the locations (ID prefixes) or IDs that could not be read. It includes those
 	// whose pages may have skipped an entry. Callers must not treat instances there as missing.
 	Omitted []string
+	// Pending lists the entries of Omitted that stand for a create whose outcome will be known within
+	// minutes. A caller that must leave nothing behind should list again until there is none.
+	Pending []string
 }
 
 // Leftover is a marked secondary resource, such as a disk, whose instance does not exist.

@@ -219,7 +219,7 @@ func (c crawler) countExits(n int) map[string]int {
 func (c *client) connect(hostport string) response {
 	c.send("CONNECT " + hostport + " HTTP/1.1\r\nHost: " + hostport + "\r\nProxy-Authorization: " +
 		login{interceptWord, "secret-one"}.basic() + "\r\n\r\n")
-	resp, err := http.ReadResponse(c.reader, &http.Request{Method: http.MethodHead}) //nolint:bodyclose // has none
+	resp, err := http.ReadResponse(c.reader, &http.Request{Method: http.MethodHead})
 	require.NoError(c.t, err)
 	return response{status: resp.StatusCode, header: resp.Header}
 }

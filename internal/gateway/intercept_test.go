@@ -35,7 +35,7 @@ func TestIntercept_RotatesEachRequestOfOneTunnel(t *testing.T) {
 				got := c.get("/")
 				assert.Equal(t, `egressfleet; next-hop="default/a"; exit-ip="203.0.113.101"`, got.header.Get("Proxy-Status"))
 				assert.Equal(t, fmt.Sprint(l.siteHTTP2), got.body)
-				resp := c.open(c.newRequest(http.MethodGet, "/", nil)) //nolint:bodyclose // see open
+				resp := c.open(c.newRequest(http.MethodGet, "/", nil))
 				assert.Equal(t, l.clientHTTP2, resp.ProtoMajor == 2)
 			})
 		})
@@ -250,7 +250,7 @@ func TestIntercept_ResponseOutlivesItsExitsPlaceInTheFleet(t *testing.T) {
 		exits := l.exits("a", "b")
 		l.start(exits...)
 		c := l.crawler(intercepted)
-		events := bufio.NewScanner(c.open(c.newRequest(http.MethodGet, "/events", nil)).Body) //nolint:bodyclose // see open
+		events := bufio.NewScanner(c.open(c.newRequest(http.MethodGet, "/events", nil)).Body)
 		require.True(t, events.Scan())
 		l.setFleet(exits[1])
 		assert.Equal(t, map[string]int{"b": 4}, c.countExits(4))
@@ -279,7 +279,7 @@ func TestIntercept_StreamsBothWaysWithTrailers(t *testing.T) {
 		req := c.newRequest(http.MethodPost, "/", body)
 		req.Trailer = http.Header{"Sum": {"7"}}
 		go fmt.Fprintln(upload, "one")
-		resp := c.open(req) //nolint:bodyclose // see open
+		resp := c.open(req)
 		lines := bufio.NewScanner(resp.Body)
 		require.True(t, lines.Scan(), "the response begins before the request ends")
 		require.NoError(t, upload.Close())
@@ -300,7 +300,7 @@ func TestIntercept_KeepsTrailersAfterAKnownLength(t *testing.T) {
 	}
 	l.start(l.exits("a")...)
 	c := l.crawler(intercepted)
-	resp := c.open(c.newRequest(http.MethodGet, "/", nil)) //nolint:bodyclose // see open
+	resp := c.open(c.newRequest(http.MethodGet, "/", nil))
 	_, err := io.Copy(io.Discard, resp.Body)
 	require.NoError(t, err)
 	assert.Equal(t, "7", resp.Trailer.Get("Sum"))
@@ -356,7 +356,7 @@ func TestIntercept_HTTP2ClientGetsNoLengthWith204(t *testing.T) {
 	l := withTLS(newLab(t))
 	l.clientHTTP2 = true
 	l.handler = func(w http.ResponseWriter, _ *http.Request) {
-		w.Header()["content-length"] = []string{"5"} //nolint:staticcheck // the server drops the canonical key
+		w.Header()["content-length"] = []string{"5"}
 		w.WriteHeader(http.StatusNoContent)
 	}
 	l.start(l.exits("a")...)
@@ -372,7 +372,7 @@ func TestIntercept_CutResponseIsAnError(t *testing.T) {
 		}
 		l.start(l.exits("a")...)
 		c := l.crawler(intercepted)
-		resp := c.open(c.newRequest(http.MethodGet, "/", nil)) //nolint:bodyclose // see open
+		resp := c.open(c.newRequest(http.MethodGet, "/", nil))
 		l.cutSiteConnections()
 		_, err := io.ReadAll(resp.Body)
 		require.Error(t, err)
@@ -415,7 +415,7 @@ func TestIntercept_ConnectionHoldsASlotUntilItIsIdle(t *testing.T) {
 			l.handler = func(w http.ResponseWriter, _ *http.Request) { _ = http.NewResponseController(w).Flush(); <-release }
 			l.start(l.exits("a")...)
 			c := l.crawler("http://tls-intercept:secret-one@")
-			resp := c.open(c.newRequest(http.MethodGet, "/", nil)) //nolint:bodyclose // see open
+			resp := c.open(c.newRequest(http.MethodGet, "/", nil))
 			l.assertAtLimit(tokenOne)
 			close(release)
 			_, err := io.ReadAll(resp.Body)

@@ -47,13 +47,14 @@ func useTLS(t *http.Transport, o TransportOptions) {
 func (t *Transport) sendOverTLS(r *http.Request) (*http.Response, error) {
 	if !repeatable(r) {
 		// Even without keep-alives, HTTP/2 requests of one transport take each other's new connections.
-		return limitResends(r, 1).send(t.fresh.Clone())
+		r, _ = limitResends(r, 1)
+		return roundTrip(t.fresh.Clone(), r)
 	}
-	limit := limitResends(r, 2)
-	res, err := limit.send(t.pooled)
+	r, limit := limitResends(r, 2)
+	res, err := roundTrip(t.pooled, r)
 	// The site may have closed the connection just as the request left. net/http retries that only for HTTP/1.
 	if err != nil && limit.reusedHTTP2 && r.Context().Err() == nil && !errors.As(err, new(http2.StreamError)) {
-		return limit.send(t.pooled)
+		return roundTrip(t.pooled, r)
 	}
 	return res, err
 }
@@ -65,7 +66,6 @@ func (t *Transport) sendOverTLS(r *http.Request) (*http.Response, error) {
 // well have acted on each. No setting turns that off, so the limit refuses further connections, and cancels
 // the request before it is written to an open one.
 type resendLimit struct {
-	request      *http.Request
 	maxSends     int32
 	sends, dials atomic.Int32
 	reusedHTTP2  bool // describes the latest connection
@@ -73,10 +73,10 @@ type resendLimit struct {
 
 type resendLimitKey struct{}
 
-func limitResends(r *http.Request, maxSends int32) *resendLimit {
+func limitResends(r *http.Request, maxSends int32) (*http.Request, *resendLimit) {
 	l := &resendLimit{maxSends: maxSends}
 	ctx, cancel := context.WithCancelCause(context.WithValue(r.Context(), resendLimitKey{}, l)) // released with r
-	l.request = r.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+	return r.WithContext(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 		WroteHeaders: func() { l.sends.Add(1) },
 		GotConn: func(info httptrace.GotConnInfo) {
 			_, isHTTP2 := info.Conn.(*tls.Conn)
@@ -85,17 +85,17 @@ func limitResends(r *http.Request, maxSends int32) *resendLimit {
 				cancel(errRejected)
 			}
 		},
-	}))
-	return l
+	})), l
 }
 
 func (l *resendLimit) spent() bool { return l.sends.Load() >= l.maxSends }
 
 func (l *resendLimit) mayDial() bool { return !l.spent() && l.dials.Add(1) <= maxDials }
 
-func (l *resendLimit) send(t *http.Transport) (*http.Response, error) {
-	res, err := t.RoundTrip(l.request)
-	if err != nil && errors.Is(context.Cause(l.request.Context()), errRejected) {
+// roundTrip does not report a cancellation by the limit as the caller's.
+func roundTrip(t *http.Transport, r *http.Request) (*http.Response, error) {
+	res, err := t.RoundTrip(r)
+	if err != nil && errors.Is(context.Cause(r.Context()), errRejected) {
 		return nil, errRejected
 	}
 	return res, err

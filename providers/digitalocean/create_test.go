@@ -113,7 +113,8 @@ func TestCreate_WorkersThatBothPostKeepOneDroplet(t *testing.T) {
 			ids <- id
 		}()
 	}
-	assert.Equal(t, <-ids, <-ids)
+	first := <-ids
+	assert.Equal(t, first, <-ids)
 	assert.Equal(t, 3, count(f.sent(), "POST /v2/droplets"))
 	assert.Equal(t, []string{"droplet " + name}, f.own())
 }

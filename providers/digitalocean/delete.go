@@ -59,14 +59,14 @@ func (p *Provider) delete(ctx context.Context, number int, name string) error {
 func (p *Provider) confirmGone(ctx context.Context, number int, name string) ([]godo.Droplet, error) {
 	named, err := p.dropletsNamed(ctx, name)
 	if err != nil || slices.ContainsFunc(named, func(d godo.Droplet) bool { return d.ID == number }) {
-		return nil, cmp.Or(err, stillDeleting(number))
+		return nil, cmp.Or(err, stillExists(number))
 	}
 	p.gone.Put(p.now(), number, struct{}{}, failureTTL)
 	return named, nil
 }
 
-func stillDeleting(number int) error {
-	return providerkit.Transientf("Droplet %d is still being deleted", number)
+func stillExists(number int) error {
+	return providerkit.Transientf("Droplet %d still exists after a request to delete it", number)
 }
 
 // destroy deletes a Droplet and then its tags.
@@ -92,7 +92,7 @@ func (p *Provider) destroy(ctx context.Context, d *godo.Droplet) error {
 			return sendErr
 		}
 		if gone, err := await(func() bool { return false }); !gone { // also resolves a lost response
-			return cmp.Or(sendErr, err, stillDeleting(d.ID))
+			return cmp.Or(sendErr, err, stillExists(d.ID))
 		}
 	}
 	if _, err := p.confirmGone(ctx, d.ID, d.Name); err != nil {

@@ -142,9 +142,7 @@ func (p *Provider) diagnoseQuota(ctx context.Context, u usage, planned int) diag
 	if err != nil {
 		return unchecked(subject, err)
 	}
-	others := len(slices.DeleteFunc(slices.Clone(droplets), func(d godo.Droplet) bool {
-		return marksOf(d.Tags).installation == p.installation
-	}))
+	others := len(slices.DeleteFunc(slices.Clone(droplets), p.owns))
 	needed := max(others+planned, len(droplets))
 	message := fmt.Sprintf("the team may have %d Droplets; it has %d and needs up to %d",
 		u.DropletLimit, len(droplets), needed)

@@ -46,7 +46,7 @@ func TestDiagnose_NamesEachProblem(t *testing.T) {
 		{"credentials", diagnosis.Unknown, "used up", func(f *fixture) { f.SetMinuteBudget(0) }},
 		{"credentials", diagnosis.Failed, "unpaid", func(f *fixture) { f.SetAccountStatus("locked", "unpaid") }},
 		{"credentials", diagnosis.Warning, "late", func(f *fixture) { f.SetAccountStatus("warning", "late") }},
-		{"permissions", diagnosis.Failed, "lacks droplet:create, tag:read", func(f *fixture) {
+		{"permissions", diagnosis.Failed, "lacks droplet:create or image:read, tag:read", func(f *fixture) {
 			f.SetScopes("account:read", "droplet:read", "sizes:read", "regions:read", "image:read")
 		}},
 		{"quota", diagnosis.Failed, "needs up to 4", func(f *fixture) { f.SetInstanceLimit(3); f.Plant("web") }},

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/digitalocean/godo"
 
@@ -28,38 +30,48 @@ func (p *Provider) ListByTag(ctx context.Context) ([]providers.Instance, error) 
 }
 
 // Inventory implements providers.Inventorier. It reads all of the team's Droplets, because a listing by
-// tag would miss a new one. Until such a Droplet has its tags, it is reported as omitted. Inventory also
-// maintains the shared resources, and sweeps tags.
-func (p *Provider) Inventory(ctx context.Context) (all providers.Inventory, _ error) {
+// tag would miss a new one. It also maintains the shared resources, and sweeps tags.
+func (p *Provider) Inventory(ctx context.Context) (providers.Inventory, error) {
 	droplets, err := p.listDroplets(ctx)
 	if err == nil {
-		err = p.checkTagsAreShown(ctx, droplets)
+		err = p.maintain(ctx, !slices.ContainsFunc(droplets, p.owns))
 	}
 	if err != nil {
-		return all, p.fail(ctx, providers.OpList, "", err)
+		return providers.Inventory{}, p.fail(ctx, providers.OpList, "", err)
 	}
-	for _, d := range droplets {
-		m := marksOf(d.Tags)
-		mayBeOurs := m.installation == p.installation || m.installation == "" && strings.HasPrefix(d.Name, namePrefix)
-		switch {
-		case mayBeOurs && !m.complete && p.age(&d) <= tagDeadline:
-			all.Omitted = append(all.Omitted, idOf(&d))
-		case m.installation == p.installation:
-			all.Instances = append(all.Instances, instanceOf(&d))
-		}
-	}
-	p.maintain(ctx, len(all.Instances)+len(all.Omitted) == 0)
+	all := p.inventoryOf(droplets, p.knownIntents())
 	p.reporter.Success(ctx, providers.OpList, "", slog.Int("instances", len(all.Instances)))
 	return all, nil
 }
 
-// checkTagsAreShown fails if the token lacks tag:read. The fleet would then look like someone else's.
-func (p *Provider) checkTagsAreShown(ctx context.Context, droplets []godo.Droplet) error {
-	if len(droplets) == 0 || slices.ContainsFunc(droplets, func(d godo.Droplet) bool { return len(d.Tags) > 0 }) {
-		return nil
+func (p *Provider) owns(d godo.Droplet) bool { return marksOf(d.Tags).installation == p.installation }
+
+// inventoryOf reports a create as pending while its Droplet may still appear or get its tags. A Droplet
+// that has an intent and never got them is a leftover.
+func (p *Provider) inventoryOf(droplets []godo.Droplet, intents map[string]time.Time) (all providers.Inventory) {
+	for _, d := range droplets {
+		m := marksOf(d.Tags)
+		_, intended := intents[d.Name]
+		mayBeOurs := p.owns(d) || m.installation == "" && (intended || strings.HasPrefix(d.Name, namePrefix))
+		switch {
+		case mayBeOurs && !m.complete && p.age(&d) <= tagDeadline:
+			all.Pending = append(all.Pending, idOf(&d))
+		case p.owns(d):
+			all.Instances = append(all.Instances, instanceOf(&d))
+		case mayBeOurs && intended:
+			all.Leftovers = append(all.Leftovers, providers.Leftover{
+				ID: idOf(&d), Kind: "droplet", Installation: p.installation, CreatedAt: createdAt(&d),
+			})
+		}
 	}
-	_, _, err := p.client.Tags.List(ctx, &godo.ListOptions{PerPage: 1})
-	return err
+	for _, name := range slices.Sorted(maps.Keys(intents)) {
+		appeared := slices.ContainsFunc(droplets, func(d godo.Droplet) bool { return d.Name == name })
+		if !appeared && p.now().Sub(intents[name]) < settleTime {
+			all.Pending = append(all.Pending, "droplets/requested/"+name)
+		}
+	}
+	all.Omitted = all.Pending
+	return all
 }
 
 func byID(a, b godo.Droplet) int { return cmp.Compare(a.ID, b.ID) }

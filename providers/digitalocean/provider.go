@@ -53,8 +53,7 @@ type Provider struct {
 	changed   cloudapi.Cache[struct{}, struct{}] // set while creates and deletes succeed
 	protected cloudapi.Cache[int, struct{}]      // Droplets that a firewall has been seen to cover
 	booting   cloudapi.BootCache[godo.Droplet]
-	// intents holds, for those that the latest sweep found, when each was first seen. Tags have no timestamp.
-	intents atomic.Pointer[map[string]time.Time]
+	intents   atomic.Pointer[map[string]time.Time] // see knownIntents
 }
 
 var (

@@ -32,7 +32,7 @@ func TestChange_IsQueuedOnlyWhileOthersSucceed(t *testing.T) {
 		require.ErrorIs(t, changeWhileBusy(), cloudapi.ErrThrottled)
 		require.NoError(t, change(nil))
 		require.ErrorIs(t, changeWhileBusy(), cloudapi.ErrQueued)
-		time.Sleep(maxWaitInChange)
+		<-time.After(maxWaitInChange)
 		require.ErrorIs(t, changeWhileBusy(), cloudapi.ErrThrottled)
 	})
 }

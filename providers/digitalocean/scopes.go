@@ -19,7 +19,10 @@ func (p *Provider) scopeProbes() []scopeProbe {
 		badFirewall = `{"name": "egressfleet-doctor", "inbound_rules": [{"protocol": "tcp", "ports": "none", "sources": {}}]}`
 	)
 	probes := []scopeProbe{
-		{"droplet:create", http.MethodPost, "v2/droplets", `{"name": "egressfleet-doctor", "size": "none", "image": "none"}`},
+		{
+			"droplet:create or image:read", http.MethodPost, "v2/droplets",
+			`{"name": "egressfleet-doctor", "size": "none", "image": "none"}`,
+		},
 		{"tag:read", http.MethodGet, "v2/tags", ""},
 		{"tag:create", http.MethodPost, "v2/tags", "{}"},
 		{"tag:delete", http.MethodDelete, "v2/tags/" + tagPrefix + "doctor", ""},

@@ -25,35 +25,62 @@ const (
 	intentGrace = 2 * tagDeadline
 )
 
-// maintain sweeps if that is due. A failure does not make the listing unreliable, so it is only logged.
-func (p *Provider) maintain(ctx context.Context, idle bool) {
+// maintain sweeps if that is due, or if the installation seems to have no Droplet.
+//
+// Most failures leave the listing reliable, and are only logged. But an empty one proves nothing unless the
+// tags can be read: a create may be under way, or the token may lack tag:read and see no marks at all.
+func (p *Provider) maintain(ctx context.Context, idle bool) error {
 	if _, recent := p.swept.Get(p.now(), struct{}{}); recent && !idle {
-		return
+		return nil
 	}
 	p.swept.Put(p.now(), struct{}{}, struct{}{}, sweepInterval)
 	limited, cancel := context.WithTimeout(ctx, sweepTimeout)
 	defer cancel()
-	if err := p.sweep(limited, intentGrace); err != nil && limited.Err() == nil {
+	tags, err := p.listTags(limited)
+	if err != nil && idle {
+		return err
+	}
+	if err == nil {
+		err = p.sweep(limited, tags, intentGrace)
+	}
+	if err != nil && limited.Err() == nil {
 		p.reporter.Logger(ctx).LogAttrs(ctx, slog.LevelWarn, "digitalocean could not update its firewalls, tags or SSH key",
 			slog.String("error", sanitize(err, nil).Error()))
 	}
+	return nil
+}
+
+// knownIntents returns, by name, when each intent of the latest sweep was first seen. Tags have no timestamp.
+func (p *Provider) knownIntents() map[string]time.Time {
+	if intents := p.intents.Load(); intents != nil {
+		return *intents
+	}
+	return nil
+}
+
+func (p *Provider) noteIntents(tags []string) map[string]time.Time {
+	earlier, intents := p.knownIntents(), map[string]time.Time{}
+	for _, tag := range tags {
+		if t, _ := parseTag(tag); t.isIntent && t.installation == p.installation {
+			intents[t.name] = cmp.Or(earlier[t.name], p.now())
+		}
+	}
+	p.intents.Store(&intents)
+	return intents
 }
 
 // sweep updates the managed firewalls, and deletes what interrupted calls have left and what no Droplet uses.
 //
 // The API deletes a firewall or tag even if it is in use, so the order of the two listings matters. A
-// create has an intent from before its POST until its Droplet has tags. Reading the tags first therefore
+// create has an intent from before its POST until its Droplet has tags. Having read the tags first therefore
 // shows every create that has begun, by its intent or by its Droplet.
-func (p *Provider) sweep(ctx context.Context, grace time.Duration) error {
-	tags, err := p.listTags(ctx)
-	if err != nil {
-		return err
-	}
+func (p *Provider) sweep(ctx context.Context, tags []string, grace time.Duration) error {
+	intents := p.noteIntents(tags)
 	droplets, err := p.listDroplets(ctx)
 	if err != nil {
 		return err
 	}
-	creating, intentErr := p.sweepIntents(ctx, tags, droplets, grace)
+	creating, intentErr := p.sweepIntents(ctx, intents, droplets, grace)
 	sharedErr := p.sweepShared(ctx, tags, droplets, creating)
 	if errors.Is(sharedErr, sourceranges.ErrUnknown) { // "down" needs no address
 		sharedErr = nil
@@ -65,25 +92,17 @@ func (p *Provider) sweep(ctx context.Context, grace time.Duration) error {
 // sweepIntents deletes the intents that have outlived grace, with any Droplet of theirs that never got
 // its tags. It reports whether others are left.
 func (p *Provider) sweepIntents(
-	ctx context.Context, tags []string, droplets []godo.Droplet, grace time.Duration,
+	ctx context.Context, intents map[string]time.Time, droplets []godo.Droplet, grace time.Duration,
 ) (creating bool, err error) {
-	seen := map[string]time.Time{}
-	earlier := *cmp.Or(p.intents.Load(), &seen)
-	defer p.intents.Store(&seen)
-	for _, tag := range tags {
-		t, _ := parseTag(tag)
-		if !t.isIntent || t.installation != p.installation {
-			continue
-		}
-		i := slices.IndexFunc(droplets, func(d godo.Droplet) bool { return d.Name == t.name && !marksOf(d.Tags).complete })
-		seen[tag] = cmp.Or(earlier[tag], p.now())
-		switch stale := p.now().Sub(seen[tag]) >= grace; {
+	for name, since := range intents {
+		i := slices.IndexFunc(droplets, func(d godo.Droplet) bool { return d.Name == name && !marksOf(d.Tags).complete })
+		switch stale := p.now().Sub(since) >= grace; {
 		case i >= 0 && p.age(&droplets[i]) > tagDeadline:
 			creating, err = true, cmp.Or(err, p.destroy(ctx, &droplets[i]))
 		case i >= 0 || !stale:
 			creating = true
 		default:
-			err = cmp.Or(err, p.deleteTag(ctx, tag))
+			err = cmp.Or(err, p.deleteTag(ctx, intentTag(p.installation, name)))
 		}
 	}
 	return creating, err
@@ -134,8 +153,7 @@ func (p *Provider) sweepShared(ctx context.Context, tags []string, droplets []go
 				err = cmp.Or(err, p.deleteTag(ctx, tag))
 			}
 		}
-		ours := func(d godo.Droplet) bool { return marksOf(d.Tags).installation == p.installation }
-		if !creating && !slices.ContainsFunc(droplets, ours) {
+		if !creating && !slices.ContainsFunc(droplets, p.owns) {
 			err = cmp.Or(err, p.deleteKeys(ctx))
 		}
 		return err
@@ -153,9 +171,14 @@ func (p *Provider) nothingBegan(ctx context.Context, earlier []string) bool {
 
 // PruneShared deletes the firewalls, tags and SSH key that are unused, and names what is left.
 func (p *Provider) PruneShared(ctx context.Context) (names []string, _ error) {
-	// The first sweep's intents keep it from deleting their mark tags.
-	if err := cmp.Or(p.sweep(ctx, 0), p.sweep(ctx, 0)); err != nil {
-		return nil, err
+	for range 2 { // the first sweep's intents keep it from deleting their mark tags
+		tags, err := p.listTags(ctx)
+		if err == nil {
+			err = p.sweep(ctx, tags, 0)
+		}
+		if err != nil {
+			return nil, err
+		}
 	}
 	tags, tagsErr := p.listTags(ctx)
 	for _, tag := range tags {

@@ -137,11 +137,46 @@ func TestInventory_OmitsADropletUntilItHasItsTags(t *testing.T) {
 	require.Error(t, f.createError(request(name)))
 	all, err := f.p.Inventory(t.Context())
 	require.NoError(t, err)
-	assert.Equal(t, providers.Inventory{Omitted: []string{fmt.Sprintf("droplets/%d/%s", f.Droplets()[0].ID, name)}}, all)
+	pending := []string{fmt.Sprintf("droplets/%d/%s", f.Droplets()[0].ID, name)}
+	assert.Equal(t, providers.Inventory{Omitted: pending, Pending: pending}, all)
 
 	f.clock.advance(2 * time.Minute)
 	assert.Equal(t, request(name).UID, f.list()[0].UID)
 	assert.False(t, f.Admits(name, "203.0.113.8", port), "the first listing has kept the firewall")
+}
+
+func (f *fixture) inventory() providers.Inventory {
+	all, err := f.p.Inventory(f.t.Context())
+	require.NoError(f.t, err)
+	return all
+}
+
+func TestInventory_IsNotEmptyWhileARequestMayStillArrive(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, slow)
+	f.DelayNextCreate(50 * time.Second)
+	require.Error(t, f.createError(request(name)))
+	f.p = f.open(installation) // as in "down"
+	for all := f.inventory(); len(all.Instances) == 0; all = f.inventory() {
+		require.NotEmpty(t, all.Pending)
+		f.clock.advance(5 * time.Second)
+	}
+}
+
+func TestInventory_ReportsADropletWithoutTagsThatItCannotDelete(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t, slow)
+	f.StopTagging()
+	require.Error(t, f.createError(request(name)))
+	f.clock.advance(6 * time.Minute)
+	f.SetScopes("droplet:read", "tag:read")
+	left := f.inventory().Leftovers
+	require.Len(t, left, 1)
+	require.Error(t, f.p.Delete(t.Context(), left[0].ID))
+	f.SetScopes()
+	f.clock.advance(time.Minute)
+	f.delete(left[0].ID)
+	assert.Empty(t, f.Droplets())
 }
 
 func TestSweep_RemovesWhatAnAbandonedCreateHasLeft(t *testing.T) {

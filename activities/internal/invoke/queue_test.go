@@ -39,7 +39,7 @@ func TestProvider_RetryWindowStartsWhenCallLeavesQueue(t *testing.T) {
 				env := new(testsuite.WorkflowTestSuite).NewTestWorkflowEnvironment().SetTestTimeout(time.Hour)
 				env.RegisterActivityWithOptions(func(ctx context.Context) (int, error) {
 					return Provider(ctx, lookup, "p", func(context.Context, providers.Provider) (int, error) {
-						time.Sleep(providererr.RetryWindow * 2 / 5)
+						<-time.After(providererr.RetryWindow * 2 / 5)
 						attempts++
 						return 0, c.results[attempts-1]
 					})

@@ -159,15 +159,15 @@ func (c *cleaner) sweepEntry(ctx context.Context, t *target, e registry.Entry, a
 	partial := false // the last listing omitted a location
 	s := sweep{
 		provider: p, attempts: attempts,
-		claim: func(ctx context.Context, listed []providers.Instance, complete bool) (_ []providers.Instance, err error) {
-			partial = !complete
+		claim: func(ctx context.Context, listed []providers.Instance, missing gaps) (_ []providers.Instance, err error) {
+			partial = len(missing.unread) > 0
 			if c.shared && !t.own {
 				listed, err = c.owned(ctx, listed)
 			}
 			if slices.ContainsFunc(listed, func(i providers.Instance) bool { return i.Deleting }) {
 				c.logf("provider %q: waiting up to %s for the deletes to finish …", t.name, sweepTimeout)
 			}
-			c.noteListing(t, listed, complete && err == nil)
+			c.noteListing(t, listed, missing.err() == nil && err == nil)
 			return listed, err
 		},
 		retrying: func(err error, delay time.Duration) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -43,9 +44,9 @@ func (f folderConfig) inventory(ctx context.Context) (found []resource, _ error)
 	var errs []error
 	for _, e := range entries {
 		p, _ := set.Lookup(e.Name)
-		listed, omitted, err := listResources(ctx, p)
-		if err == nil && len(omitted) > 0 {
-			err = errors.New("cannot read " + strings.Join(omitted, ", "))
+		listed, missing, err := listResources(ctx, p)
+		if err == nil {
+			err = missing.err()
 		}
 		if err != nil {
 			errs = append(errs, fmt.Errorf("provider %q cannot be listed: %w", e.Name, err))
@@ -57,19 +58,38 @@ func (f folderConfig) inventory(ctx context.Context) (found []resource, _ error)
 	return found, errors.Join(errs...)
 }
 
-// listResources returns instances and leftovers such as disks, and what could not be read.
-func listResources(ctx context.Context, p providers.Provider) (listed []providers.Instance, omitted []string, _ error) {
+// gaps is what a listing does not cover.
+type gaps struct {
+	unread  []string // locations or IDs
+	pending []string // creates whose outcome is not known yet
+}
+
+// err returns nil if the listing is complete.
+func (g gaps) err() error {
+	switch {
+	case len(g.unread) > 0:
+		return errors.New("cannot read " + strings.Join(g.unread, ", "))
+	case len(g.pending) > 0:
+		return errors.New("these creates have not finished: " + strings.Join(g.pending, ", "))
+	default:
+		return nil
+	}
+}
+
+// listResources returns instances and leftovers such as disks.
+func listResources(ctx context.Context, p providers.Provider) (listed []providers.Instance, _ gaps, _ error) {
 	full, ok := providers.As[providers.Inventorier](p)
 	if !ok {
 		instances, err := p.ListByTag(ctx)
-		return instances, nil, err
+		return instances, gaps{}, err
 	}
 	inventory, err := full.Inventory(ctx)
 	listed = inventory.Instances
 	for _, l := range inventory.Leftovers {
 		listed = append(listed, providers.Instance{ID: l.ID, UID: l.UID, Owner: l.Owner})
 	}
-	return listed, inventory.Omitted, err
+	isPending := func(entry string) bool { return slices.Contains(inventory.Pending, entry) }
+	return listed, gaps{slices.DeleteFunc(slices.Clone(inventory.Omitted), isPending), inventory.Pending}, err
 }
 
 // resourceTable returns one indented line per resource.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -24,6 +23,8 @@ const (
 	firstRetryDelay = time.Second
 	// maxPollInterval keeps the wait for slow deletes within a cloud's rate limit.
 	maxPollInterval = 2 * time.Second
+	// pendingInterval is the delay between rounds while a create's outcome is unknown.
+	pendingInterval = 10 * time.Second
 
 	maxConcurrentDeletes = 8
 )
@@ -35,7 +36,7 @@ type sweep struct {
 	interval time.Duration // the first delay between rounds that have not failed; zero for pollInterval
 	// claim receives each listing before anything in it is deleted, and returns the instances to
 	// delete. Its error means that the owner of another instance is unknown.
-	claim func(ctx context.Context, listed []providers.Instance, complete bool) ([]providers.Instance, error)
+	claim func(ctx context.Context, listed []providers.Instance, missing gaps) ([]providers.Instance, error)
 	// retrying is called before the delay that follows a failed round.
 	retrying func(err error, delay time.Duration)
 
@@ -44,7 +45,8 @@ type sweep struct {
 
 // round is the outcome of one listing and its deletes.
 type round struct {
-	deleting int // deletes that the backend has accepted and not finished
+	deleting int  // deletes that the backend has accepted and not finished
+	pending  bool // a create may still produce an instance, which is worth waiting for
 	errs     []error
 }
 
@@ -61,6 +63,9 @@ func (s *sweep) run(ctx context.Context) error {
 		switch {
 		case r.deleting > 0: // errors do not count while other instances make progress
 			failures, delay, interval = 0, max(delay, interval), min(2*interval, maxPollInterval)
+		case r.pending:
+			delay = max(delay, pendingInterval)
+			s.retrying(r.errs[0], delay)
 		case !retryable || failures+1 >= s.attempts || ctx.Err() != nil:
 			return errors.Join(r.errs...)
 		default:
@@ -79,15 +84,16 @@ func (s *sweep) run(ctx context.Context) error {
 
 func (s *sweep) round(ctx context.Context) (r round) {
 	callCtx, cancel := context.WithTimeout(ctx, callTimeout)
-	listed, omitted, err := listResources(callCtx, s.provider)
+	listed, missing, err := listResources(callCtx, s.provider)
 	cancel()
 	if err != nil {
 		return round{errs: []error{err}}
 	}
-	if len(omitted) > 0 {
-		r.errs = append(r.errs, fmt.Errorf("the listing is incomplete: cannot read %s", strings.Join(omitted, ", ")))
+	if err := missing.err(); err != nil {
+		r.errs = append(r.errs, fmt.Errorf("the listing is incomplete: %w", err))
 	}
-	own, err := s.claim(ctx, listed, len(omitted) == 0)
+	r.pending = len(missing.pending) > 0 && len(missing.unread) == 0
+	own, err := s.claim(ctx, listed, missing)
 	if err != nil {
 		r.errs = append(r.errs, err)
 	}

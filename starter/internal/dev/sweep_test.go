@@ -22,6 +22,7 @@ type faultyBackend struct {
 	omitted []string
 	stuck   string // its delete is accepted and never finishes
 
+	pending  []string
 	mu       sync.Mutex
 	ids      []string
 	listings int
@@ -34,7 +35,7 @@ func (b *faultyBackend) Inventory(ctx context.Context) (providers.Inventory, err
 			return providers.Inventory{}, err
 		}
 	}
-	inventory := providers.Inventory{Omitted: b.omitted}
+	inventory := providers.Inventory{Omitted: slices.Concat(b.omitted, b.pending), Pending: b.pending}
 	for _, id := range b.ids {
 		inventory.Instances = append(inventory.Instances, providers.Instance{ID: id})
 	}
@@ -57,7 +58,7 @@ func (b *faultyBackend) sweep(ctx context.Context) error {
 	b.ids = []string{"a", "b", "c"}
 	s := sweep{
 		provider: b, attempts: maxAttempts, retrying: func(error, time.Duration) {},
-		claim: func(_ context.Context, listed []providers.Instance, _ bool) ([]providers.Instance, error) {
+		claim: func(_ context.Context, listed []providers.Instance, _ gaps) ([]providers.Instance, error) {
 			return listed, nil
 		},
 	}
@@ -158,5 +159,24 @@ func TestSweep_HonoursRetryAfter(t *testing.T) {
 		}}
 		require.NoError(t, b.sweep(t.Context()))
 		require.Equal(t, 3, b.listings, "one that is refused, one to delete and one to verify")
+	})
+}
+
+func TestSweep_WaitsForAPendingCreateAndDeletesItsInstance(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := &faultyBackend{pending: []string{"late"}}
+		b.list = func(_ context.Context, listing int) error {
+			if listing == 2*maxAttempts {
+				b.pending, b.ids = nil, []string{"late"}
+			}
+			return nil
+		}
+		require.NoError(t, b.sweep(t.Context()))
+		require.Greater(t, b.listings, 2*maxAttempts)
+		require.Empty(t, b.ids)
+
+		b = &faultyBackend{pending: []string{"late"}}
+		require.ErrorContains(t, b.sweep(t.Context()), "these creates have not finished: late")
 	})
 }

@@ -31,7 +31,7 @@ func (ts *Trials) Delete(ctx context.Context, t *Trial, p providers.Provider) (f
 	}
 	s := sweep{
 		provider: p, attempts: maxAttempts, interval: ts.Interval,
-		claim: func(ctx context.Context, listed []providers.Instance, _ bool) ([]providers.Instance, error) {
+		claim: func(ctx context.Context, listed []providers.Instance, _ gaps) ([]providers.Instance, error) {
 			own, err := t.resources(ctx, p, listed)
 			if len(own) > 0 && !found {
 				found, t.ID, t.CreatingUntil = true, own[0].ID, time.Time{}
