@@ -64,14 +64,20 @@ func (p *Provider) inventoryOf(droplets []godo.Droplet, intents map[string]time.
 			})
 		}
 	}
+	all.Pending = append(all.Pending, p.requested(droplets, intents)...)
+	all.Omitted = all.Pending
+	return all
+}
+
+// requested names the recent intents that have no Droplet yet.
+func (p *Provider) requested(droplets []godo.Droplet, intents map[string]time.Time) (entries []string) {
 	for _, name := range slices.Sorted(maps.Keys(intents)) {
 		appeared := slices.ContainsFunc(droplets, func(d godo.Droplet) bool { return d.Name == name })
 		if !appeared && p.now().Sub(intents[name]) < settleTime {
-			all.Pending = append(all.Pending, "droplets/requested/"+name)
+			entries = append(entries, "droplets/requested/"+name)
 		}
 	}
-	all.Omitted = all.Pending
-	return all
+	return entries
 }
 
 func byID(a, b godo.Droplet) int { return cmp.Compare(a.ID, b.ID) }
