@@ -109,6 +109,9 @@ func TestCreate_WorkersThatBothPostKeepOneDroplet(t *testing.T) {
 		p := f.open(installation)
 		go func() {
 			id, err := p.Create(t.Context(), request(name))
+			if providers.ClassOf(err) == providers.ErrTransient { // the other has deleted its Droplet first
+				id, err = p.Create(t.Context(), request(name))
+			}
 			assert.NoError(t, err)
 			ids <- id
 		}()
