@@ -4,34 +4,17 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"time"
 
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/providers"
 )
-
-const (
-	// confirmTimeout bounds the listing that confirms a NotFound.
-	confirmTimeout = 8 * time.Second
-	// A listing that is slow, or has more than largeListing instances, is not repeated for
-	// listingCooldown: deleting a fleet would otherwise take quadratic work. Meanwhile the
-	// workflow relies on a second NotFound.
-	largeListing    = 100
-	listingCooldown = time.Minute
-)
-
-var errListingCooldown = errors.New("the provider was listed recently")
 
 // confirmGone checks a NotFound from Get against the provider's listing. The listing
 // exposes a false NotFound, and an instance of the same UID that the workflow does not
 // know about, for example after a workflow reset.
 func (a *Activities) confirmGone(ctx context.Context, ref Ref) (Observation, error) {
 	owned := func(i providers.Instance) bool { return i.UID == ref.UID }
-	all, shared, err := a.sharedInventory(ctx, ref.Provider)
-	if shared && slices.ContainsFunc(all.Instances, owned) {
-		// That listing may have started before the instance was gone. The next one cannot.
-		all, _, err = a.sharedInventory(ctx, ref.Provider)
-	}
+	all, err := a.listAfterNotFound(ctx, ref, owned)
 	i := slices.IndexFunc(all.Instances, owned)
 	if err != nil || i < 0 {
 		return Observation{Gone: true, Unlisted: err == nil && len(all.Omitted) == 0}, nil
@@ -48,22 +31,23 @@ func (a *Activities) confirmGone(ctx context.Context, ref Ref) (Observation, err
 	return Observation{Gone: true, StillListed: true}, nil
 }
 
-// sharedInventory lists a provider. Concurrent callers share one listing.
-func (a *Activities) sharedInventory(ctx context.Context, provider string) (providers.Inventory, bool, error) {
-	v, err, shared := a.listings.Do(provider, func() (any, error) {
-		start := time.Now()
-		stored, _ := a.nextListing.Load(provider)
-		if next, ok := stored.(time.Time); ok && start.Before(next) {
-			return nil, errListingCooldown
-		}
-		ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
-		defer cancel()
-		all, err := call(ctx, a, provider, invoke.Inventory)
-		if len(all.Instances) > largeListing || time.Since(start) > confirmTimeout/2 {
-			a.nextListing.Store(provider, start.Add(listingCooldown))
-		}
-		return all, err
-	})
-	all, _ := v.(providers.Inventory)
-	return all, shared, err
+// listAfterNotFound lists ref's provider, as far as its listingGate allows. Only a delete waits for
+// a batch, so that the successor of a lost instance is not delayed.
+func (a *Activities) listAfterNotFound(
+	ctx context.Context, ref Ref, owned func(providers.Instance) bool,
+) (providers.Inventory, error) {
+	stored, _ := a.listingGates.LoadOrStore(ref.Provider, new(listingGate))
+	gate, _ := stored.(*listingGate)
+	list := func(ctx context.Context) (providers.Inventory, error) {
+		return call(ctx, a, ref.Provider, invoke.Inventory)
+	}
+	all, shared, err := gate.shared(ctx, list)
+	if shared && slices.ContainsFunc(all.Instances, owned) {
+		// That listing may have started before the instance was gone. The next one cannot.
+		all, _, err = gate.shared(ctx, list)
+	}
+	if ref.Deleting && errors.Is(err, errListingCooldown) {
+		return gate.batched(ctx, list)
+	}
+	return all, err
 }

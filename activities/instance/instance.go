@@ -8,8 +8,6 @@ import (
 	"strings"
 	"sync"
 
-	"golang.org/x/sync/singleflight"
-
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/activities/providererr"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -31,11 +29,10 @@ type Activities struct {
 	// HasProbeTarget reports whether a provider has a default probe target; nil for none.
 	HasProbeTarget func(provider string) bool
 
-	listings    singleflight.Group // by provider
-	nextListing sync.Map           // by provider, the end of its listingCooldown
-	secrets     secrets.Store
-	secretsOnce sync.Once
-	preparing   prepareLimiter
+	listingGates sync.Map // by provider
+	secrets      secrets.Store
+	secretsOnce  sync.Once
+	preparing    prepareLimiter
 }
 
 // CreateInput is the input of CreateInstance. It is stored in history, so it holds user data

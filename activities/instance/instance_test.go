@@ -5,11 +5,14 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/activitytest"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/sdk/activity"
 	"go.temporal.io/sdk/temporal"
@@ -340,4 +343,28 @@ func TestGetInstance_DoesNotListALargeFleetForEveryNotFound(t *testing.T) {
 		}
 		require.Equal(t, listings, fx.backend.Calls(providers.OpList))
 	}
+}
+
+func TestGetInstance_DeletesInALargeFleetShareAListing(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		backend := activitytest.Backend(150)
+		acts := activitytest.Instances(backend, func() {})
+		get := func(uid string) instance.Observation {
+			ref := instance.Ref{Provider: "fake", ID: fake.ID("p0"), UID: uid, Deleting: true}
+			got, err := activitytest.Run[instance.Observation](t, acts.GetInstance, ref)
+			assert.NoError(t, err)
+			return got
+		}
+		backend.Before(providers.OpGet, fake.Failing(providers.ErrNotFound))
+		get("first") // starts the cooldown
+
+		var wg sync.WaitGroup
+		for range 9 {
+			wg.Go(func() { assert.Equal(t, instance.Observation{Gone: true, Unlisted: true}, get("gone")) })
+		}
+		require.Equal(t, instance.Observation{Gone: true, StillListed: true}, get("uid-0"), "a false NotFound")
+		wg.Wait()
+		require.Equal(t, 2, backend.Calls(providers.OpList))
+	})
 }
