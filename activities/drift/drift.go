@@ -7,6 +7,8 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/egressfleet/egressfleet/activities/gc"
 	"github.com/egressfleet/egressfleet/activities/instance"
@@ -26,6 +28,11 @@ type Activities struct {
 	Disruption disruption.Size
 	// Metrics may be nil.
 	Metrics *gc.SweepMetrics
+	// Recheck is how often a proxy is asked to read its instance while listings do not show the
+	// instance's state. Zero leaves that to the proxy's own poll.
+	Recheck time.Duration
+
+	recheckedUntil sync.Map // by provider, the time up to which recheck has served every turn
 }
 
 // Fleet is the part of the fleet client that a drift sweep needs.
@@ -92,6 +99,8 @@ type DriftReport struct {
 	Unlisted int      `json:"unlisted,omitempty"`
 	// Deferred counts the hints left to a later sweep. They follow the sent ones in Hints.
 	Deferred int `json:"deferred,omitempty"`
+	// Rechecked counts the proxies that were asked to read an instance whose state was not listed.
+	Rechecked int `json:"rechecked,omitempty"`
 }
 
 // Input is the input of SweepDrift. Plan selects a dry run.
@@ -109,21 +118,26 @@ func (a *Activities) SweepDrift(ctx context.Context, in Input) (DriftReport, err
 		if err != nil {
 			return DriftReport{}, err
 		}
-		listing, err := invoke.List(ctx, in.Provider, p)
+		running := slices.DeleteFunc(slices.Clone(proxies), func(e Expected) bool { return e.NotRunning })
+		listCtx, cancel := invoke.SweepContext(ctx) // a listing that hangs must leave time for recheck
+		defer cancel()
+		listing, err := invoke.List(listCtx, in.Provider, p)
 		if err != nil {
+			a.recheck(ctx, in, running)
 			return DriftReport{}, err
 		}
-		running := slices.DeleteFunc(slices.Clone(proxies), func(e Expected) bool { return e.NotRunning })
 		r := DriftReport{Provider: in.Provider, Running: len(running), Listed: len(listing.Instances)}
 		r.Omitted = payload.SummarizeOmitted(listing.Omitted)
 		var hints []Hint
 		drifting := map[string]bool{}
-		for i, h := range detect(running, listing) {
+		detected := detect(running, listing)
+		for i, h := range detected {
 			if h.Reason != "" {
 				drifting[h.Proxy] = true
 				hints = append(hints, a.sendHint(ctx, running[i], h, in.Plan))
 			}
 		}
+		r.Rechecked = a.recheck(ctx, in, unverified(running, listing, detected))
 		changed, err := a.secretHints(ctx, in.Provider, proxies, drifting)
 		if err != nil {
 			return DriftReport{}, err

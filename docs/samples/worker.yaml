@@ -60,8 +60,8 @@ drift:
 # How many of a provider's proxies are replaced at once: docs/guides/disruption.md.
 disruption:
   budget: 10%
-# How often each proxy polls its own instance.
-steadyPoll: 1h
+# How often each proxy polls its own instance, in addition to the drift sweep.
+steadyPoll: auto
 # How often orphans are collected and providers are checked.
 gc:
   interval: 10m

@@ -54,7 +54,7 @@ type Config struct {
 	StickyCacheSize            int
 	Deployment                 Deployment
 	// SteadyPoll is how often a proxy polls its running instance. It bounds the time to detect a
-	// loss that the drift sweep misses.
+	// loss while no drift sweep runs.
 	SteadyPoll time.Duration
 	Intervals  Intervals
 	// Warnings describes ignored EGRESSFLEET_* variables, for the caller to log.
@@ -217,4 +217,19 @@ func (c Config) String() string {
 	return fmt.Sprintf("installation=%s roles=%s temporal=%s/%s api=%s metrics=%s providersFile=%s",
 		c.Installation, c.RoleNames(), c.Temporal.Address(), c.Temporal.Namespace,
 		c.API.Address(), c.Metrics.Address(), c.ProvidersFile)
+}
+
+const (
+	// MaxUnchecked is the longest that a running instance goes unchecked with the default SteadyPoll.
+	MaxUnchecked = time.Hour
+	// SweptPoll is the default SteadyPoll while drift sweeps do those checks. Every poll is a billable
+	// Temporal action per proxy, and a sweep is one per provider.
+	SweptPoll = 6 * time.Hour
+)
+
+func defaultSteadyPoll(driftInterval time.Duration) time.Duration {
+	if driftInterval > MaxUnchecked/2 {
+		return MaxUnchecked
+	}
+	return SweptPoll
 }

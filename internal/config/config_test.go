@@ -48,7 +48,7 @@ func TestLoad_Defaults(t *testing.T) {
 		Metrics:    config.Listen{Host: "127.0.0.1", Port: 9464},
 		Echo:       config.Echo{Port: 8443},
 		Log:        config.Log{Format: "text"},
-		SteadyPoll: time.Hour,
+		SteadyPoll: 6 * time.Hour,
 		Disruption: disruption.Size{Percent: 10},
 		Intervals:  config.Intervals{GC: 10 * time.Minute, Drift: 2 * time.Minute, Check: 2 * time.Minute},
 		Feedback: config.Feedback{
@@ -453,4 +453,18 @@ func TestLoad_RefusesLargeFile(t *testing.T) {
 	t.Parallel()
 	_, err := config.Sources{File: "/dev/zero"}.Load()
 	require.ErrorContains(t, err, "/dev/zero is larger than the limit of 1 MiB")
+}
+
+func TestLoad_SteadyPollMakesUpForRareSweeps(t *testing.T) {
+	t.Parallel()
+	for text, want := range map[string]time.Duration{
+		"drift: {interval: 30m}":                  6 * time.Hour,
+		"drift: {interval: 31m}":                  time.Hour,
+		"drift: {interval: 1h}\nsteadyPoll: Auto": time.Hour,
+		"drift: {interval: 1h}\nsteadyPoll: 3h":   3 * time.Hour,
+	} {
+		got, err := load(t, "installation: dev\nprovidersFile: p.yaml\n"+text, nil, nil)
+		require.NoError(t, err)
+		require.Equal(t, want, got.SteadyPoll, text)
+	}
 }

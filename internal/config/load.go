@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -132,6 +133,7 @@ func (l *layers) config() (Config, error) {
 			errs = append(errs, fmt.Errorf("%s: %w (%s)", s.key, err, l.source(s)))
 		}
 	}
+	c.SteadyPoll = cmp.Or(c.SteadyPoll, defaultSteadyPoll(c.Intervals.Drift))
 	if l.values.GetString("installation") == "" && !c.Standalone() {
 		errs = append(errs, missingInstallation(c))
 	}

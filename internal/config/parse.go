@@ -85,6 +85,15 @@ const minInterval = time.Second
 
 func setInterval(dst *time.Duration, text string) error { return setAtLeast(dst, text, minInterval) }
 
+// setSteadyPoll stores auto as 0, which Load replaces once drift.interval is known.
+func setSteadyPoll(dst *time.Duration, text string) error {
+	if !strings.EqualFold(text, auto) {
+		return setInterval(dst, text)
+	}
+	*dst = 0
+	return nil
+}
+
 func setAtLeast(dst *time.Duration, text string, lower time.Duration) error {
 	d, ok := document.ParseDuration(text)
 	if !ok || d < lower {

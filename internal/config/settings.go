@@ -177,9 +177,9 @@ func processSettings() []setting {
 			func(c *Config, v string) error { return setRoles(&c.Roles, v) },
 		},
 		{
-			"steadyPoll", "steady-poll", "1h", "how often each proxy polls its running instance, " +
-				"in addition to the drift sweep; at least 1s",
-			func(c *Config, v string) error { return setInterval(&c.SteadyPoll, v) },
+			"steadyPoll", "steady-poll", auto, "how often each proxy polls its running instance, in addition to the " +
+				"drift sweep; at least 1s. auto is 6h, or 1h if drift.interval is over 30m",
+			func(c *Config, v string) error { return setSteadyPoll(&c.SteadyPoll, v) },
 		},
 		{
 			"secretsDir", "secrets-dir", "", "directory of mounted secrets, laid out as NAME/KEY",

@@ -2,6 +2,7 @@ package worker
 
 import (
 	"cmp"
+	"time"
 
 	"github.com/egressfleet/egressfleet/activities/adoption"
 	"github.com/egressfleet/egressfleet/activities/drift"
@@ -51,13 +52,21 @@ func (p *process) sweepActivities(instances *instance.Activities) []any {
 		},
 		&drift.Activities{
 			Instances: instances, Names: p.providers.Names, Fleet: fleetadapter.Drift{Client: p.fleet}, Metrics: metrics,
-			Disruption: p.cfg.Disruption,
+			Disruption: p.cfg.Disruption, Recheck: recheckInterval(p.cfg.SteadyPoll),
 		},
 		&feedback.Activities{
 			Fleet: fleetadapter.Feedback{Client: p.fleet}, Metrics: feedback.NewMetrics(p.registry),
 			Disruption: p.cfg.Disruption,
 		},
 	}
+}
+
+// recheckInterval returns drift.Activities.Recheck, which proxies that poll often enough do not need.
+func recheckInterval(steadyPoll time.Duration) time.Duration {
+	if steadyPoll <= config.MaxUnchecked {
+		return 0
+	}
+	return config.MaxUnchecked
 }
 
 func (p *process) providerType(name string) string {
