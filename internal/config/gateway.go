@@ -144,8 +144,8 @@ func gatewayLimitSettings() []setting {
 			},
 		},
 		{
-			"gateway.siteRate", "gateway-site-rate", "0", "new connections per second to one site, such as 0.5; " +
-				"0 is unlimited",
+			"gateway.siteRate", "gateway-site-rate", "0", "tunnels and plain requests per second to one site, " +
+				"such as 0.5; 0 is unlimited",
 			func(c *Config, v string) error { return setRate(&c.Gateway.SiteRate, v) },
 		},
 		{

@@ -12,9 +12,9 @@ var (
 	skippedDesc = prometheus.NewDesc("egressfleet_gateway_list_skipped_lines",
 		"Invalid lines in the upstream list in use.", nil, nil)
 	ageDesc = prometheus.NewDesc("egressfleet_gateway_list_age_seconds",
-		"Time since the upstream list file was last read and valid.", nil, nil)
+		"Time since the upstream list was last read and valid.", nil, nil)
 	errorDesc = prometheus.NewDesc("egressfleet_gateway_list_error",
-		"1 while the upstream list file cannot be loaded and the previous list is in use.", nil, nil)
+		"1 while the upstream list cannot be loaded and the previous list is in use.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.

@@ -21,8 +21,8 @@ losing Temporal's database. The proxy keeps its instance and UID. Repeated and c
 runs are safe. The command fails if a provider cannot be listed or an instance cannot be
 adopted.
 
-An instance's marks store its placement, port and cloud-init source (only a digest if
-inline), but no labels, health check, deadlines or drainTimeout. Apply the specs again afterwards;
+An instance's marks store its placement, port, authRef, tls, pool and cloud-init source (only a digest
+if inline), but no labels, health check, deadlines or drainTimeout. Apply the specs again afterwards;
 an unchanged spec keeps its instance. Pools are not recreated: adopt names those whose members
 it found, and applying such a pool takes its members back.`
 

@@ -49,10 +49,10 @@ func labelValues() map[string]string {
 		"phase":    "phases of a Proxy or a Pool",
 		"pool":     "`namespace/name` of up to 200 Pools; the rest are summed as `(other)`",
 		"reason": "reasons of the Provisioned, Deleting and Stalled conditions; tunnels: `drain`, `shutdown`, " +
-			"`ban`, `age`",
+			"`ban`, `age`, `limit`",
 		"sweep": "`orphan-gc`, `drift-sweep`",
 		"kind": "GC: `listed`, `living`, `young`, `doubts`, `orphans`; feedback: `banned`, `captcha`, `timeout`, " +
-			"`slow`",
+			"`slow`, `rateLimited`, `denied`",
 		"schedule": "schedule IDs",
 		"verdict":  "`hold`, `replace`",
 		"why":      "`budget`, `disruption`, `floor`, `gone`, `pool`",
@@ -61,7 +61,7 @@ func labelValues() map[string]string {
 		"resource": "quota names",
 		"result": "reloads: `ok`, `failed`; gateway: `ok`, `bad_request`, `unauthorized`, `forbidden`, `limited`, " +
 			"`no_upstream`, `upstream_error`, `target_error`, `canceled`, `challenged` (a 407 to a request without a login)",
-		"protocol":  "`connect`, `http`, `socks5`",
+		"protocol":  "`connect`, `http`, `socks5`, `intercepted`",
 		"direction": "`sent` by clients, `received` by clients",
 		"state": "upstreams: `ready`, `ejected`; Pools: `desired`, `current`, `ready`, `updated`, `deleting`, " +
 			"`stranded`",
