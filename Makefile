@@ -268,8 +268,13 @@ e2e-cluster: tool-cluster ## test failover and recovery on a Temporal cluster (r
 ##@ Benchmarks (see docs/internals/performance.md)
 
 BENCH := $(if $(SIZES),-sizes $(SIZES)) $(if $(RUNS),-runs $(RUNS))
-bench: tool-bench ## run all, for over an hour (needs nginx, haproxy and squid); bench-NAME runs one
+bench: tool-bench ## run all, for about 45 minutes (needs haproxy and squid); bench-NAME runs one
 	@bin/bench $(BENCH)
+
+bench-short: tool-bench ## run each once at a small size, to check that it works
+	@$(need-linux)
+	@$(call need,bench,haproxy squid)
+	@bin/bench -short $(BENCH)
 
 bench-%: tool-bench
 	@bin/bench $(BENCH) $*
@@ -283,8 +288,8 @@ bench-go: ## run the Go microbenchmarks
 	./workflows/proxy ./api/... ./internal/fleetview ./testsuite/replay >bin/bench-go.txt || { cat bin/bench-go.txt >&2; exit 1; }
 	@bin/benchstat bin/bench-go.txt
 
-profile: tool-bench ## write CPU and heap profiles of PART=discovery to bin/profiles
-	-@BENCH_PROFILE=bin/profiles bin/bench -profile bin/profiles $(BENCH) $(or $(PART),discovery) >/dev/null
+profile: tool-bench ## write CPU and heap profiles of PART=create to bin/profiles
+	-@BENCH_PROFILE=bin/profiles bin/bench -profile bin/profiles $(BENCH) $(or $(PART),create) >/dev/null
 	@for file in bin/profiles/*.cpu; do echo "$$file"; go tool pprof -top -nodecount 25 bin/bench "$$file" 2>/dev/null; done
 
 ##@ Release (see docs/internals/releasing.md)

@@ -16,33 +16,26 @@ func TestParts_AreWellFormed(t *testing.T) {
 		require.False(t, names[p.Name], "duplicate part %s", p.Name)
 		names[p.Name] = true
 		require.NotEmpty(t, p.Description, p.Name)
-		if p.SingleSizeReason == "" {
-			require.GreaterOrEqual(t, len(p.Sizes), 3, "%s: growth needs three sizes", p.Name)
-		} else {
-			require.Len(t, p.Sizes, 1, "%s has one size, since %s", p.Name, p.SingleSizeReason)
-		}
-		require.IsIncreasing(t, p.Sizes, p.Name)
+		require.Positive(t, p.ShortSize, p.Name)
+		require.GreaterOrEqual(t, p.Size, p.ShortSize, p.Name)
 		require.NotNil(t, p.Open, p.Name)
 		figures := map[string]bool{}
 		for _, f := range p.Figures {
 			require.NotEmpty(t, f.Unit, f.Name)
 			require.False(t, figures[f.Name], "%s: duplicate figure %s", p.Name, f.Name)
 			figures[f.Name] = true
-			if f.AtSize != 0 {
-				require.Contains(t, p.Sizes, f.AtSize, "%s: the limit of %s is never checked", p.Name, f.Name)
-			}
 		}
 	}
 }
 
 func TestSelectParts_MatchesNameOrPrefix(t *testing.T) {
 	t.Parallel()
-	all := []runner.Part{{Name: "probes"}, {Name: "probes-hanging"}, {Name: "sweep"}, {Name: "probesome"}}
+	all := []runner.Part{{Name: "cost"}, {Name: "cost-seen"}, {Name: "pool"}, {Name: "costly"}}
 	for name, c := range map[string]struct{ names, want []string }{
-		"no names":   {nil, []string{"probes", "probes-hanging", "sweep", "probesome"}},
-		"prefix":     {[]string{"probes"}, []string{"probes", "probes-hanging"}},
-		"exact name": {[]string{"probes-hanging"}, []string{"probes-hanging"}},
-		"two names":  {[]string{"sweep", "probesome"}, []string{"sweep", "probesome"}},
+		"no names":   {nil, []string{"cost", "cost-seen", "pool", "costly"}},
+		"prefix":     {[]string{"cost"}, []string{"cost", "cost-seen"}},
+		"exact name": {[]string{"cost-seen"}, []string{"cost-seen"}},
+		"two names":  {[]string{"pool", "costly"}, []string{"pool", "costly"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -56,17 +49,18 @@ func TestSelectParts_MatchesNameOrPrefix(t *testing.T) {
 		})
 	}
 	_, err := selectParts(all, []string{"soak"})
-	require.EqualError(t, err, `unknown part "soak"; use one of probes, probes-hanging, sweep, probesome`)
+	require.EqualError(t, err, `unknown part "soak"; use one of cost, cost-seen, pool, costly`)
 }
 
 func TestParseArgs(t *testing.T) {
 	t.Parallel()
-	c, dir, names, err := parseArgs([]string{"-sizes", "10,200", "-runs", "3", "-profile", "x", "probes", "sweep"})
+	c, dir, names, err := parseArgs([]string{"-short", "-sizes", "10,200", "-runs", "3", "-profile", "x", "cost", "pool"})
 	require.NoError(t, err)
 	require.Equal(t, []int{10, 200}, c.Sizes)
 	require.Equal(t, 3, c.Runs)
+	require.True(t, c.Short)
 	require.Equal(t, "x", dir)
-	require.Equal(t, []string{"probes", "sweep"}, names)
+	require.Equal(t, []string{"cost", "pool"}, names)
 	for _, bad := range []string{"", "0", "-1", "a", "1,,2"} {
 		_, _, _, err := parseArgs([]string{"-sizes", bad})
 		require.ErrorContains(t, err, "use a positive integer", bad)

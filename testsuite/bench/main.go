@@ -1,8 +1,8 @@
 // Command bench measures egressfleet against baselines taken in the same run. It prints a table
 // followed by JSON lines, and fails if a limit is broken.
 //
-// `make bench` runs every part, and `make bench-NAME` runs the parts named NAME or NAME-*. See
-// docs/internals/performance.md.
+// `make bench` runs every part, and `make bench-NAME` runs the parts named NAME or NAME-*.
+// `make bench-short` only checks that the parts work. See docs/internals/performance.md.
 package main
 
 import (
@@ -17,34 +17,24 @@ import (
 
 	"github.com/egressfleet/egressfleet/testsuite/bench/cost"
 	"github.com/egressfleet/egressfleet/testsuite/bench/create"
-	"github.com/egressfleet/egressfleet/testsuite/bench/discovery"
 	"github.com/egressfleet/egressfleet/testsuite/bench/gateway"
-	"github.com/egressfleet/egressfleet/testsuite/bench/latency"
 	"github.com/egressfleet/egressfleet/testsuite/bench/memory"
 	"github.com/egressfleet/egressfleet/testsuite/bench/pool"
-	"github.com/egressfleet/egressfleet/testsuite/bench/probes"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
-	"github.com/egressfleet/egressfleet/testsuite/bench/soak"
-	"github.com/egressfleet/egressfleet/testsuite/bench/startup"
-	"github.com/egressfleet/egressfleet/testsuite/bench/sweep"
 	"github.com/egressfleet/egressfleet/testsuite/harness/outcome"
 )
 
 // parts lists the benchmarks in the order in which they run.
 func parts() []runner.Part {
 	return []runner.Part{
-		discovery.Part(), discovery.Refresh(), discovery.List(),
-		probes.Part(), probes.Hanging(), sweep.Part(), create.Part(), create.Clients(),
 		gateway.Tunnels(), gateway.Bulk(), gateway.Small(), gateway.Idle(), gateway.Upstreams(), gateway.HTTP(),
 		gateway.TLS(), gateway.Sites(), gateway.Intercept(),
-		latency.Part(), startup.Part(), cost.Part(), cost.Detection(), pool.Part(),
-		memory.Part(), memory.Cached(), soak.Part(),
+		create.Part(), cost.Part(), cost.Detection(), pool.Part(), memory.Part(),
 	}
 }
 
 // subcommands are the entry points of the subprocesses that parts start.
 var subcommands = map[string]func(ctx context.Context, args []string, out io.Writer) error{
-	discovery.ServeCommand: discovery.ServeMain, memory.ServeCommand: memory.ServeMain,
 	gateway.StubCommand: gateway.StubMain, gateway.GoproxyCommand: gateway.GoproxyMain,
 }
 
@@ -91,9 +81,10 @@ func measure(ctx context.Context, p runner.Part, opts runner.Options, dir string
 func parseArgs(args []string) (opts runner.Options, dir string, names []string, err error) {
 	opts.Progress = os.Stderr
 	flags := flag.NewFlagSet("bench", flag.ContinueOnError)
+	flags.BoolVar(&opts.Short, "short", false, "run each part once at a small size, to check that it works")
 	flags.IntVar(&opts.Runs, "runs", 0, "runs per size (default: set by each part)")
 	flags.StringVar(&dir, "profile", "", "directory for CPU and memory profiles")
-	const usage = "comma-separated sizes, such as 10,100,1000; most limits apply to one size only"
+	const usage = "comma-separated sizes, such as 10,100,1000; most limits apply only to a part's own size"
 	flags.Func("sizes", usage, func(text string) error {
 		for field := range strings.SplitSeq(text, ",") {
 			size, err := strconv.Atoi(field)

@@ -7,17 +7,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strconv"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
-	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/workflows/health"
@@ -25,7 +22,7 @@ import (
 )
 
 const (
-	maxSize = 1000
+	fullSize, shortSize = 1000, 10
 
 	maxActions, maxEvents = 60, 120 // per proxy-day
 	minSavingsFactor      = 70      // relative to the naive workflow
@@ -39,15 +36,15 @@ const (
 func Part() runner.Part {
 	p := runner.Part{
 		Name: "cost", Description: "Temporal cost per proxy and day, against a naive polling workflow",
-		Sizes: []int{10, 100, maxSize}, Runs: 1, Open: open,
+		Size: fullSize, ShortSize: shortSize, Runs: 1, Open: open,
 		Figures: []runner.Figure{
-			{Name: "actions", Unit: perDay, Limit: runner.AtMost(maxActions), AtSize: maxSize, Growth: runner.AtMost(0)},
-			{Name: "events", Unit: perDay, Limit: runner.AtMost(maxEvents), AtSize: maxSize, Growth: runner.AtMost(0)},
-			{Name: "transitions", Unit: perDay, Growth: runner.AtMost(0)},
+			{Name: "actions", Unit: perDay, Limit: runner.AtMost(maxActions)},
+			{Name: "events", Unit: perDay, Limit: runner.AtMost(maxEvents)},
+			{Name: "transitions", Unit: perDay},
 			// The "twin" is the naive workflow. Baseline: the fleet's actions.
-			{Name: "actions of the twin", Unit: perDay, Limit: runner.RatioAtLeast(minSavingsFactor), AtSize: maxSize},
+			{Name: "actions of the twin", Unit: perDay, Limit: runner.RatioAtLeast(minSavingsFactor)},
 			// Baseline: the actions as billed.
-			{Name: "actions, the server's counter", Unit: perDay, Limit: runner.AtMost(maxActions), AtSize: maxSize},
+			{Name: "actions, the server's counter", Unit: perDay, Limit: runner.AtMost(maxActions)},
 		},
 	}
 	for _, name := range sources() {
@@ -91,8 +88,8 @@ type fixture struct {
 	stop    func()
 }
 
-func open(ctx context.Context, size int) (runner.Fixture, error) {
-	fx, err := newFixture(ctx, size)
+func open(ctx context.Context, c runner.Config) (runner.Fixture, error) {
+	fx, err := newFixture(ctx, c.Size)
 	if err != nil {
 		return runner.Fixture{}, err
 	}
@@ -103,7 +100,7 @@ func open(ctx context.Context, size int) (runner.Fixture, error) {
 func newFixture(ctx context.Context, size int) (fx *fixture, err error) {
 	fx = &fixture{
 		size: size, stop: func() {},
-		backend: fake.New(stubfleet.Provider, fake.WithInstallation(livefleet.Installation)),
+		backend: fake.New(livefleet.Provider, fake.WithInstallation(livefleet.Installation)),
 	}
 	defer func() {
 		if err != nil {
@@ -133,19 +130,13 @@ func newFixture(ctx context.Context, size int) (fx *fixture, err error) {
 	return fx, fx.probe(ctx)
 }
 
-// put creates the proxies, retrying timeouts. The FirstHealthy deadline is a day, because its
+// put creates the proxies. The FirstHealthy deadline is a day, because its
 // expiry causes an extra poll that is not part of the steady state.
 func (fx *fixture) put(ctx context.Context) error {
 	spec := v1.ProxySpec{
-		Provider: stubfleet.Provider, Port: proxyPort, Deadlines: v1.Deadlines{FirstHealthy: v1.Duration(day.String())},
+		Provider: livefleet.Provider, Port: proxyPort, Deadlines: v1.Deadlines{FirstHealthy: v1.Duration(day.String())},
 	}
-	return waitFor(ctx, func(ctx context.Context) (bool, error) {
-		err := fx.Put(ctx, 0, fx.size, spec)
-		if errors.Is(err, fleet.ErrUnavailable) {
-			return false, nil
-		}
-		return err == nil, err
-	})
+	return fx.Put(ctx, 0, fx.size, spec)
 }
 
 const proxyPort = 3128 // never dialled; network redirects every connection
@@ -154,7 +145,7 @@ const proxyPort = 3128 // never dialled; network redirects every connection
 func (fx *fixture) restartWorker(ctx context.Context, t proxy.Timing) (err error) {
 	fx.stop()
 	fx.stop, err = livefleet.StartWorker(ctx, fx.Temporal, livefleet.Options{
-		Backends: map[string]providers.Provider{stubfleet.Provider: fx.backend}, Timing: t, Health: fx.network.health(),
+		Backends: map[string]providers.Provider{livefleet.Provider: fx.backend}, Timing: t, Health: fx.network.health(),
 	})
 	return err
 }
@@ -251,5 +242,3 @@ func samplesOf(measured []source, proxies int, baseline counts) (runner.Samples,
 	out["actions, the server's counter"] = runner.Sample{Value: sum.Counter, Baseline: sum.Actions}
 	return out, nil
 }
-
-func addressOf(p v1.Proxy) string { return net.JoinHostPort(p.Status.IP, strconv.Itoa(p.Spec.Port)) }

@@ -209,7 +209,7 @@ func TestSamplesOf_CoversAllFigures(t *testing.T) {
 func TestTiming_KeepsProportions(t *testing.T) {
 	t.Parallel()
 	production := proxy.DefaultTiming()
-	for _, size := range Part().Sizes {
+	for _, size := range []int{shortSize, fullSize} {
 		short := timing(size)
 		require.Less(t, short.Steady.Poll, time.Minute)
 		require.Equal(t, production.Steady.Lease/production.Steady.Poll, short.Steady.Lease/short.Steady.Poll)

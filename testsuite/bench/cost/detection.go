@@ -32,9 +32,9 @@ func Detection() runner.Part {
 	limitFor := func(interval time.Duration) runner.Limit { return runner.AtMost((interval + grace).Seconds()) }
 	return runner.Part{
 		Name: "cost-seen", Description: "time to detect a lost instance and a hanging proxy",
-		Sizes: []int{10, 100, maxSize}, Runs: 1,
-		Open: func(ctx context.Context, size int) (runner.Fixture, error) {
-			fx, err := newFixture(ctx, size)
+		Size: fullSize, ShortSize: shortSize, Runs: 1,
+		Open: func(ctx context.Context, c runner.Config) (runner.Fixture, error) {
+			fx, err := newFixture(ctx, c.Size)
 			if err != nil {
 				return runner.Fixture{}, err
 			}

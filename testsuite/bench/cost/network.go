@@ -20,7 +20,7 @@ type network struct {
 }
 
 func newNetwork(ctx context.Context) (*network, error) {
-	s, err := proxyfarm.Open(ctx, 2, 1)
+	s, err := proxyfarm.Open(ctx)
 	return &network{farm: s, hung: map[string]bool{}}, err
 }
 
@@ -58,9 +58,8 @@ func (n *network) dial(ctx context.Context, network, address string) (net.Conn, 
 func (n *network) proxyAddress(ip string) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	p := n.farm.Proxies[1]
 	if n.hung[ip] {
-		p = n.farm.Proxies[0]
+		return n.farm.Hanging
 	}
-	return addressOf(p)
+	return n.farm.Working
 }

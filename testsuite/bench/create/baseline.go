@@ -14,7 +14,8 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -122,10 +123,31 @@ func (b baselineClient) id(namespace string, n int) string {
 	return fmt.Sprintf("%s%05d", b.prefix(namespace), n)
 }
 
+// withStatus fills in p, so that the baseline's payloads are as large as those of a running proxy.
+func withStatus(p v1.Proxy) v1.Proxy {
+	const uid, ip = "01990000-0000-7000-8000-000000000000", "10.0.0.1"
+	now, healthy := time.Now(), true
+	p.Metadata.UID, p.Metadata.Generation, p.Metadata.CreatedAt = uid, 1, now
+	p.Status = v1.ProxyStatus{
+		Phase: v1.PhasePending, ProviderID: fake.ID(providers.NameFromUID(uid)), IP: ip, EgressIP: ip, Healthy: &healthy,
+		ObservedGeneration: 1, SpecHash: v1.Digest([]byte(uid)), Since: now, InstanceCreatedAt: now,
+		Conditions: []v1.Condition{
+			{
+				Type: v1.ConditionProvisioned, Status: v1.ConditionTrue, Reason: v1.ReasonCreated,
+				Message: "running at " + ip, LastTransitionTime: now,
+			},
+			{
+				Type: v1.ConditionHealthy, Status: v1.ConditionTrue, Reason: v1.ReasonHealthy,
+				Message: "TLS verified to the target; it answered 200", LastTransitionTime: now,
+			},
+		},
+	}
+	return p
+}
+
 // put uses update-with-start, as a PUT does.
 func (b baselineClient) put(ctx context.Context, namespace string, n int) error {
-	id, p := b.id(namespace, n), stubfleet.Proxies(1)[0]
-	p.Status.Phase = v1.PhasePending
+	id, p := b.id(namespace, n), withStatus(newProxy(namespace, n))
 	start := b.temporal.NewWithStartWorkflowOperation(client.StartWorkflowOptions{
 		ID: id, TaskQueue: baselineQueue, WorkflowIDConflictPolicy: enums.WORKFLOW_ID_CONFLICT_POLICY_USE_EXISTING,
 		Memo: map[string]any{proxy.MemoProxy: p},

@@ -15,48 +15,34 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
-	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
 const (
-	maxSize        = 1000
-	minRatio       = 0.7 // of the baseline's rate
-	defaultClients = 16
-	warmUpTimeout  = 2 * time.Minute
+	fullSize, shortSize = 1000, 32
+	minRatio            = 0.7 // of the baseline's rate
+	clients             = 16
+	warmUpTimeout       = 2 * time.Minute
 )
 
-// Part returns the throughput benchmark by number of proxies.
+// Part returns the throughput benchmark.
 func Part() runner.Part {
 	return runner.Part{
 		Name:        "create",
 		Description: "create and delete throughput, against minimal workflows with the same steps",
-		Sizes:       []int{100, 300, maxSize},
-		Open: func(ctx context.Context, size int) (runner.Fixture, error) {
-			return open(ctx, workload{size, defaultClients})
+		Size:        fullSize, ShortSize: shortSize,
+		Open: func(ctx context.Context, c runner.Config) (runner.Fixture, error) {
+			return open(ctx, workload{c.Size, clients})
 		},
-		Figures: figures(runner.RatioAtLeast(minRatio), maxSize),
+		Figures: figures(runner.RatioAtLeast(minRatio)),
 	}
 }
 
-// Clients returns the throughput benchmark by number of concurrent clients.
-func Clients() runner.Part {
-	return runner.Part{
-		Name: "clients", Description: "create and delete throughput for 300 proxies, by concurrent clients",
-		Sizes: []int{1, 4, defaultClients, 64}, Runs: 3,
-		Open: func(ctx context.Context, size int) (runner.Fixture, error) {
-			const count = 300
-			return open(ctx, workload{count, size})
-		},
-		Figures: figures(runner.Limit{}, 0),
-	}
-}
-
-func figures(limit runner.Limit, atSize int) []runner.Figure {
+func figures(limit runner.Limit) []runner.Figure {
 	return []runner.Figure{
-		{Name: "rate", Unit: "proxies/s", Limit: limit, AtSize: atSize},
-		{Name: "delete rate", Unit: "proxies/s", Limit: limit, AtSize: atSize},
+		{Name: "rate", Unit: "proxies/s", Limit: limit},
+		{Name: "delete rate", Unit: "proxies/s", Limit: limit},
 		{Name: "rate, of one activity", Unit: "proxies/s"},
 		{Name: "PUT p99", Unit: "ms"},
 		{Name: "DELETE p99", Unit: "ms"},
@@ -83,10 +69,10 @@ type fixture struct {
 func open(ctx context.Context, c workload) (_ runner.Fixture, err error) {
 	fx := &fixture{
 		workload: c, name: "b" + strconv.FormatInt(time.Now().UnixMilli(), 36), stopBaseline: func() {},
-		backend: fake.New(stubfleet.Provider, fake.WithInstallation(livefleet.Installation)),
+		backend: fake.New(livefleet.Provider, fake.WithInstallation(livefleet.Installation)),
 	}
 	fx.fleet, fx.processes, err = openFleet(ctx, livefleet.Options{
-		Backends: map[string]providers.Provider{stubfleet.Provider: fx.backend},
+		Backends: map[string]providers.Provider{livefleet.Provider: fx.backend},
 		Timing:   proxy.DefaultTiming(), Worker: livefleet.ProductionOptions(),
 	})
 	if err != nil {
@@ -110,10 +96,21 @@ func (fx *fixture) close() error {
 	return fx.fleet.Close()
 }
 
+// newProxy returns the n-th proxy of a namespace, as a client would send it.
+func newProxy(namespace string, n int) v1.Proxy {
+	return v1.Proxy{
+		Metadata: v1.Metadata{
+			Namespace: namespace, Name: livefleet.Name(n), Labels: map[string]string{"team": "crawlers", "tier": "gold"},
+		},
+		Spec: v1.ProxySpec{
+			Provider: livefleet.Provider, Port: 3128, Placement: v1.Placement{Region: "europe-west1", Zone: "europe-west1-b"},
+		},
+	}
+}
+
 func (fx *fixture) put(ctx context.Context, namespace string, n int) error {
-	p := stubfleet.Proxies(1)[0]
-	p.Metadata = v1.Metadata{Namespace: namespace, Name: livefleet.Name(n), Labels: p.Metadata.Labels}
-	_, created, err := fx.fleet.Apply(ctx, v1.Proxy{Metadata: p.Metadata, Spec: p.Spec}, fleet.Request{ID: "put"})
+	p := newProxy(namespace, n)
+	_, created, err := fx.fleet.Apply(ctx, p, fleet.Request{ID: "put"})
 	if err == nil && !created {
 		err = fmt.Errorf("proxy %s/%s already exists", namespace, p.Metadata.Name)
 	}

@@ -24,6 +24,6 @@ func TestPart_RunsAtSmallSize(t *testing.T) {
 func TestOpen_RejectsInvalidProcessList(t *testing.T) {
 	t.Setenv(EnvTemporal, "127.0.0.1:1")
 	t.Setenv(EnvProcesses, "server=x")
-	_, err := Part().Open(t.Context(), 1)
+	_, err := Part().Open(t.Context(), runner.Config{Size: 1})
 	require.ErrorContains(t, err, EnvProcesses)
 }

@@ -24,10 +24,10 @@ func newPart(
 ) runner.Part {
 	return runner.Part{
 		Name: "gateway-" + name, Description: description, Figures: figures,
-		Sizes: []int{size}, SingleSizeReason: "the comparison is defined at one size",
-		Open: func(_ context.Context, size int) (runner.Fixture, error) {
+		Size: size, ShortSize: size,
+		Open: func(_ context.Context, c runner.Config) (runner.Fixture, error) {
 			return runner.Fixture{Run: func(ctx context.Context, iteration int) (runner.Samples, error) {
-				values, err := run(ctx, round{name: name, size: size, iteration: iteration})
+				values, err := run(ctx, round{name: name, size: c.Size, iteration: iteration})
 				samples := runner.Samples{}
 				for i, value := range values {
 					samples[figures[i].Name] = value
@@ -98,8 +98,8 @@ func transfer(name string, tunnels int, responseBytes uint32, limit runner.Limit
 func Idle() runner.Part {
 	const tunnels = 5000
 	return newPart("idle", "Memory and descriptors per idle tunnel, beside HAProxy.", tunnels, []runner.Figure{
-		{Name: "RSS beside HAProxy", Unit: "KiB/tunnel", Limit: runner.AtMost(16), AtSize: tunnels},
-		{Name: "descriptors beside HAProxy", Unit: "per tunnel", Limit: runner.AtMost(2.5), AtSize: tunnels},
+		{Name: "RSS beside HAProxy", Unit: "KiB/tunnel", Limit: runner.AtMost(16)},
+		{Name: "descriptors beside HAProxy", Unit: "per tunnel", Limit: runner.AtMost(2.5)},
 	}, func(ctx context.Context, r round) ([]runner.Sample, error) {
 		cost, err := compare(ctx, r, idleFootprint(dialTunnel, r.size), egressfleet(stubPorts), haproxy(""))
 		return []runner.Sample{

@@ -42,6 +42,8 @@ const (
 	Namespace = "default"
 	// Installation is the fleet's installation name. Backends must use it too.
 	Installation = "bench"
+	// Provider is the name of a fleet's in-memory backend.
+	Provider = "fake"
 
 	concurrency  = 16
 	pollInterval = 500 * time.Millisecond // leaves most of the Visibility limit to the worker
@@ -158,20 +160,20 @@ func (f *Fleet) Close() error {
 // Name returns the name of the n-th proxy.
 func Name(n int) string { return fmt.Sprintf("proxy-%05d", n) }
 
-// Put applies spec to the proxies with indexes in [from, to).
+// Put applies spec to the proxies with indexes in [from, to). It retries while Temporal or the worker
+// is too busy to respond.
 func (f *Fleet) Put(ctx context.Context, from, to int, spec v1.ProxySpec) error {
 	return forEach(ctx, from, to, func(ctx context.Context, n int) error {
+		ctx, cancel := context.WithTimeout(ctx, waitTimeout)
+		defer cancel()
 		p := v1.Proxy{Metadata: v1.Metadata{Namespace: Namespace, Name: Name(n)}, Spec: spec}
-		_, _, err := f.Apply(ctx, p, fleet.Request{ID: "put-" + strconv.Itoa(n) + "-" + spec.Placement.Region})
-		return err
-	})
-}
-
-// Remove deletes the proxies with indexes in [from, to).
-func (f *Fleet) Remove(ctx context.Context, from, to int) error {
-	return forEach(ctx, from, to, func(ctx context.Context, n int) error {
-		_, err := f.Delete(ctx, Namespace, Name(n), "bench", fleet.Request{ID: "remove-" + strconv.Itoa(n)})
-		return err
+		for {
+			_, _, err := f.Apply(ctx, p, fleet.Request{ID: "put-" + strconv.Itoa(n) + "-" + spec.Placement.Region})
+			busy := errors.Is(err, fleet.ErrUnavailable) || errors.Is(err, fleet.ErrNoWorker)
+			if !busy || pause.For(ctx, pollInterval) != nil {
+				return err
+			}
+		}
 	})
 }
 

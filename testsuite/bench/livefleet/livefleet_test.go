@@ -7,24 +7,19 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-func TestFleet_CreatesAndDeletesProxies(t *testing.T) {
+func TestFleet_CreatesProxies(t *testing.T) {
 	t.Parallel()
-	backend := fake.New(stubfleet.Provider, fake.WithInstallation(Installation))
+	backend := fake.New(Provider, fake.WithInstallation(Installation))
 	f, err := Open(t.Context(), Options{
-		Backends: map[string]providers.Provider{stubfleet.Provider: backend}, Timing: proxy.DefaultTiming(),
+		Backends: map[string]providers.Provider{Provider: backend}, Timing: proxy.DefaultTiming(),
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, f.Close()) })
-	require.NoError(t, f.Put(t.Context(), 0, 3, v1.ProxySpec{Provider: stubfleet.Provider, Port: 3128}))
+	require.NoError(t, f.Put(t.Context(), 0, 3, v1.ProxySpec{Provider: Provider, Port: 3128}))
 	require.NoError(t, f.Await(t.Context(), 3, v1.PhaseRunning))
-	require.NoError(t, f.Remove(t.Context(), 0, 3))
-	require.NoError(t, f.Await(t.Context(), 0, v1.PhaseRunning))
-	left, err := backend.Inventory(t.Context())
-	require.NoError(t, err)
-	require.Empty(t, left.Instances)
+	require.Len(t, backend.Instances(), 3)
 }

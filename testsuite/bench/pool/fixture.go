@@ -11,7 +11,6 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/proxyfarm"
-	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
@@ -29,17 +28,17 @@ type fixture struct {
 
 // withFixture calls measure with an empty fleet.
 func withFixture(ctx context.Context, size int, measure func(context.Context, *fixture) error) (err error) {
-	farm, err := proxyfarm.Open(ctx, 1, 0)
+	farm, err := proxyfarm.Open(ctx)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, farm.Close()) }()
-	fx := &fixture{size: size, backend: fake.New(stubfleet.Provider, fake.WithInstallation(livefleet.Installation))}
+	fx := &fixture{size: size, backend: fake.New(livefleet.Provider, fake.WithInstallation(livefleet.Installation))}
 	if fx.metricsPort, err = ports.Take(); err != nil {
 		return err
 	}
 	fx.Fleet, err = livefleet.Open(ctx, livefleet.Options{
-		Backends: map[string]providers.Provider{stubfleet.Provider: fx.backend},
+		Backends: map[string]providers.Provider{livefleet.Provider: fx.backend},
 		Timing:   proxy.DefaultTiming(), Worker: livefleet.ProductionOptions(), FirstProbe: true,
 		Health: &health.Activities{
 			Prober:   &probe.Prober{Dial: farm.DialInstance},

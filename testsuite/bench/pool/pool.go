@@ -25,18 +25,18 @@ func Part() runner.Part {
 	const size, perDay = v1.MaxReplicas, "per day"
 	return runner.Part{
 		Name: "pool", Description: "a Pool's time to ready, steady Temporal actions and history sizes",
-		Sizes: []int{size}, SingleSizeReason: "the limits concern the largest Pool, and a run takes minutes", Runs: 1,
-		Open: func(_ context.Context, size int) (runner.Fixture, error) {
+		Size: size, ShortSize: 10, Runs: 1,
+		Open: func(_ context.Context, c runner.Config) (runner.Fixture, error) {
 			return runner.Fixture{Run: func(ctx context.Context, iteration int) (runner.Samples, error) {
-				return run(ctx, size, iteration)
+				return run(ctx, c.Size, iteration)
 			}}, nil
 		},
 		Figures: []runner.Figure{
 			// Baseline of both: the time until as many directly applied proxies are ready.
-			{Name: "members ready", Unit: "s", Limit: runner.RatioAtMost(maxSlowdown), AtSize: size},
+			{Name: "members ready", Unit: "s", Limit: runner.RatioAtMost(maxSlowdown)},
 			{Name: "settled", Unit: "s"},
 			// Baselines: the members' actions with and without the fleet's schedules.
-			{Name: "actions", Unit: perDay, Limit: runner.RatioAtMost(maxAddedActions), AtSize: size},
+			{Name: "actions", Unit: perDay, Limit: runner.RatioAtMost(maxAddedActions)},
 			{Name: "actions, without schedules", Unit: perDay},
 			{Name: "rotation", Unit: "s"},
 			// Baselines: the sizes before the rotation.

@@ -14,7 +14,6 @@ import (
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
-	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	poolflow "github.com/egressfleet/egressfleet/workflows/pool"
 )
@@ -32,7 +31,7 @@ var workflowID = poolflow.WorkflowID(livefleet.Namespace, poolName)
 // a day, because its expiry causes a poll that is not part of the steady state.
 func (fx *fixture) spec() v1.PoolSpec {
 	return v1.PoolSpec{Replicas: &fx.size, Template: v1.PoolTemplate{Spec: v1.ProxySpec{
-		Provider: stubfleet.Provider, Port: 3128, DrainTimeout: "1s", Deadlines: v1.Deadlines{FirstHealthy: "24h"},
+		Provider: livefleet.Provider, Port: 3128, DrainTimeout: "1s", Deadlines: v1.Deadlines{FirstHealthy: "24h"},
 	}}}
 }
 
@@ -119,7 +118,7 @@ func (fx *fixture) checkProbed(ctx context.Context) error {
 
 // awaitReady waits until every proxy has passed its first probe. Both sides are timed with it.
 func (fx *fixture) awaitReady(ctx context.Context) error {
-	request := &workflowservice.CountWorkflowExecutionsRequest{Query: stubfleet.ActiveQuery + " AND ProxyHealthy = true"}
+	request := &workflowservice.CountWorkflowExecutionsRequest{Query: livefleet.ActiveQuery + " AND ProxyHealthy = true"}
 	return await(ctx, func(ctx context.Context) error {
 		n, err := fx.Temporal.CountWorkflow(ctx, request)
 		if err == nil && int(n.GetCount()) != fx.size {

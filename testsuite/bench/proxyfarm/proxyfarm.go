@@ -1,4 +1,4 @@
-// Package proxyfarm runs many minimal forward proxies and one probe target on loopback.
+// Package proxyfarm runs a working forward proxy, a hanging one and a probe target on loopback.
 package proxyfarm
 
 import (
@@ -8,42 +8,34 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"strconv"
 	"strings"
 
 	"github.com/egressfleet/egressfleet/activities/probe"
-	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/echo"
-	"github.com/egressfleet/egressfleet/testsuite/bench/stubfleet"
 )
 
-// Farm is a set of proxies, each on its own port. The caller must close it.
+// Farm is two proxies and their probe target. The caller must close it.
 type Farm struct {
 	ctx     context.Context //nolint:containedctx // bounds the listeners' lifetime
 	Target  probe.Target
-	Proxies []v1.Proxy // all marked running and healthy; the hanging ones come first
+	Working string // address of the proxy that tunnels to Target
+	Hanging string // address of the proxy that accepts connections and never responds
 	stop    context.CancelFunc
 	done    chan error
 }
 
-// Open starts size proxies, of which hanging accept connections and never respond.
-func Open(ctx context.Context, size, hanging int) (f *Farm, err error) {
-	f = &Farm{Proxies: stubfleet.Proxies(size), done: make(chan error, 1)}
+// Open starts the proxies and the target.
+func Open(ctx context.Context) (f *Farm, err error) {
+	f = &Farm{done: make(chan error, 1)}
 	f.ctx, f.stop = context.WithCancel(ctx)
 	if f.Target, err = f.serveTarget(); err != nil {
 		return nil, err
 	}
-	for i := range f.Proxies {
-		handle := f.tunnel
-		if i < hanging {
-			handle = hang
-		}
-		port, err := f.open(handle)
-		if err != nil {
-			return nil, errors.Join(err, f.Close())
-		}
-		p := &f.Proxies[i]
-		p.Spec.Port, p.Status.IP, p.Status.EgressIP = port, loopback, loopback
+	if f.Working, err = f.open(f.tunnel); err == nil {
+		f.Hanging, err = f.open(hang)
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
 	}
 	return f, nil
 }
@@ -56,7 +48,7 @@ func (f *Farm) Close() error {
 	return <-f.done
 }
 
-// DialInstance is a probe.Prober's Dial for in-memory instances. It connects to the last proxy from
+// DialInstance is a probe.Prober's Dial for in-memory instances. It connects to the working proxy from
 // the instance's loopback address, which becomes the exit IP. Only Linux can bind all of 127/8.
 func (f *Farm) DialInstance(ctx context.Context, network, address string) (net.Conn, error) {
 	if address == f.Target.Address() {
@@ -67,8 +59,7 @@ func (f *Farm) DialInstance(ctx context.Context, network, address string) (net.C
 		return nil, err
 	}
 	dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: instance.Addr().AsSlice()}}
-	port := f.Proxies[len(f.Proxies)-1].Spec.Port
-	return dialer.DialContext(ctx, network, net.JoinHostPort(loopback, strconv.Itoa(port)))
+	return dialer.DialContext(ctx, network, f.Working)
 }
 
 // serveTarget starts the probe target.
@@ -97,11 +88,11 @@ func (f *Farm) listen() (net.Listener, int, error) {
 	return l, addr.Port, nil
 }
 
-// open serves one proxy until the farm is closed, and returns its port.
-func (f *Farm) open(handle func(net.Conn)) (int, error) {
-	l, port, err := f.listen()
+// open serves one proxy until the farm is closed, and returns its address.
+func (f *Farm) open(handle func(net.Conn)) (string, error) {
+	l, _, err := f.listen()
 	if err != nil {
-		return 0, err
+		return "", err
 	}
 	context.AfterFunc(f.ctx, func() { _ = l.Close() })
 	go func() {
@@ -116,7 +107,7 @@ func (f *Farm) open(handle func(net.Conn)) (int, error) {
 			}()
 		}
 	}()
-	return port, nil
+	return l.Addr().String(), nil
 }
 
 // tunnel connects any request to the probe target and copies bytes until one side closes.

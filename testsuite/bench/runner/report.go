@@ -42,10 +42,10 @@ func (n Number) String() string {
 	}
 }
 
-// Result is one figure at one size, or its growth.
+// Result is one figure at one size.
 type Result struct {
 	Bench    string    `json:"bench"` // the part and the figure
-	Size     int       `json:"size"`  // 0: the growth over all sizes, an exponent
+	Size     int       `json:"size"`
 	Figure   Number    `json:"figure"`
 	Baseline Number    `json:"baseline"`
 	Ratio    Number    `json:"ratio"`
@@ -68,40 +68,12 @@ func evaluate(part string, size int, f Figure, samples []Sample) Result {
 	if baseline == 0 {
 		baseline, minMax = math.NaN(), spread(values)
 	}
-	r := Result{
-		Bench: part + " " + f.Name, Size: size, Unit: f.Unit, Runs: len(samples), OK: true,
+	return Result{
+		Bench: part + " " + f.Name, Size: size, Unit: f.Unit, Runs: len(samples),
+		Must: f.Limit.String(), OK: f.Limit.met(value, ratio),
 		Figure: Number(value), Baseline: Number(baseline), Ratio: Number(ratio),
 		Spread: [2]Number{Number(minMax[0]), Number(minMax[1])},
 	}
-	if f.AtSize == 0 || f.AtSize == size {
-		r.Must, r.OK = f.Limit.String(), f.Limit.met(value, ratio)
-	}
-	return r
-}
-
-// growthResults returns the growth exponent of each figure that has at least three sizes.
-func growthResults(p Part, all []Result) (out []Result) {
-	const minSizes = 3
-	for _, f := range p.Figures {
-		var sizes, values, baselines []float64
-		for _, r := range all {
-			if r.Bench == p.Name+" "+f.Name {
-				sizes = append(sizes, float64(r.Size))
-				values, baselines = append(values, float64(r.Figure)), append(baselines, float64(r.Baseline))
-			}
-		}
-		if len(sizes) < minSizes {
-			continue
-		}
-		value := Exponent(sizes, values)
-		out = append(out, Result{
-			Bench: p.Name + " " + f.Name + ", growth", Unit: "exponent", Runs: len(sizes),
-			Figure: Number(value), Baseline: Number(Exponent(sizes, baselines)),
-			Ratio: Number(math.NaN()), Spread: [2]Number{Number(math.NaN()), Number(math.NaN())},
-			Must: f.Growth.String(), OK: f.Growth.met(value, math.NaN()),
-		})
-	}
-	return out
 }
 
 // Print writes a table and then one JSON line per result. It returns the numbers of checked and
@@ -119,12 +91,8 @@ func Print(out io.Writer, results []Result) (checked, broken int, err error) {
 			broken++
 			status = "FAIL"
 		}
-		size := strconv.Itoa(r.Size)
-		if r.Size == 0 {
-			size = ""
-		}
-		_, _ = fmt.Fprintf(table, "%s\t%s\t%s %s\t%s\t%s\t%s\t%s\t%s\n", r.Bench, size, r.Figure, r.Unit, r.Baseline, r.Ratio,
-			formatRange(r.Spread), r.Must, status)
+		_, _ = fmt.Fprintf(table, "%s\t%d\t%s %s\t%s\t%s\t%s\t%s\t%s\n", r.Bench, r.Size, r.Figure, r.Unit, r.Baseline,
+			r.Ratio, formatRange(r.Spread), r.Must, status)
 	}
 	if err := table.Flush(); err != nil {
 		return checked, broken, err

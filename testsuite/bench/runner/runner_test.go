@@ -38,31 +38,6 @@ func TestRatio_IsNaNWithoutBaseline(t *testing.T) {
 	require.True(t, math.IsNaN(Ratio(2, 0)))
 }
 
-func TestSlope(t *testing.T) {
-	t.Parallel()
-	require.InDelta(t, 2, Slope([]float64{0, 1, 2}, []float64{1, 3, 5}), 1e-9)
-	require.InDelta(t, 0, Slope([]float64{0, 1, 2, 3}, []float64{1, 2, 2, 1}), 1e-9)
-	require.True(t, math.IsNaN(Slope([]float64{1, 1}, []float64{1, 2})))
-}
-
-func TestExponent(t *testing.T) {
-	t.Parallel()
-	sizes := []float64{10, 100, 1000}
-	for name, c := range map[string]struct {
-		values []float64
-		want   float64
-	}{
-		"flat":        {[]float64{7, 7, 7}, 0},
-		"linear":      {[]float64{20, 200, 2000}, 1},
-		"square root": {[]float64{10, math.Sqrt(1000), 100}, 0.5},
-		"quadratic":   {[]float64{1, 100, 10000}, 2},
-		"decreasing":  {[]float64{100, 10, 1}, -1},
-	} {
-		require.InDelta(t, c.want, Exponent(sizes, c.values), 1e-9, name)
-	}
-	require.True(t, math.IsNaN(Exponent(sizes, []float64{0, 1, 2})))
-}
-
 func TestLimit_Met(t *testing.T) {
 	t.Parallel()
 	nan := math.NaN()
@@ -95,11 +70,11 @@ func TestLimit_Met(t *testing.T) {
 
 func TestEvaluate_UsesMedianOfRuns(t *testing.T) {
 	t.Parallel()
-	f := Figure{Name: "rate", Unit: "1/s", Limit: RatioAtLeast(0.7), AtSize: 100}
+	f := Figure{Name: "rate", Unit: "1/s", Limit: RatioAtLeast(0.7)}
 	// Ratios are computed per run, not from the medians 20 and 30.
 	samples := []Sample{{10, 20}, {20, 25}, {80, 100}, {20, 30}, {5, 50}}
-	r := evaluate("discovery", 100, f, samples)
-	require.Equal(t, "discovery rate", r.Bench)
+	r := evaluate("create", 100, f, samples)
+	require.Equal(t, "create rate", r.Bench)
 	require.InDelta(t, 20, float64(r.Figure), 0)
 	require.InDelta(t, 30, float64(r.Baseline), 0)
 	require.InDelta(t, 2.0/3, float64(r.Ratio), 1e-9)
@@ -107,13 +82,6 @@ func TestEvaluate_UsesMedianOfRuns(t *testing.T) {
 	require.Equal(t, "ratio >= 0.7", r.Must)
 	require.False(t, r.OK)
 	require.Equal(t, 5, r.Runs)
-
-	small := evaluate("discovery", 10, f, samples)
-	require.Empty(t, small.Must, "the limit applies to another size")
-	require.True(t, small.OK)
-
-	f.AtSize = 0
-	require.False(t, evaluate("discovery", 10, f, samples).OK, "AtSize 0 applies to every size")
 }
 
 func TestEvaluate_WithoutBaseline(t *testing.T) {
@@ -143,48 +111,74 @@ func TestAlternate_SwapsOrder(t *testing.T) {
 // linear is a part whose figure is twice the size, and its baseline the size.
 func linear(f ...Figure) Part {
 	return Part{
-		Name: "linear", Sizes: []int{1, 10, 100}, Figures: f,
-		Open: func(_ context.Context, size int) (Fixture, error) {
+		Name: "linear", Size: 100, ShortSize: 10, Figures: f,
+		Open: func(_ context.Context, c Config) (Fixture, error) {
 			return Fixture{Run: func(context.Context, int) (Samples, error) {
-				return Samples{"time": {2 * float64(size), float64(size)}}, nil
+				return Samples{"time": {2 * float64(c.Size), float64(c.Size)}}, nil
 			}}, nil
 		},
 	}
 }
 
-func TestMeasure_ReportsSizesAndGrowth(t *testing.T) {
+func TestMeasure_ChoosesSizesRunsAndLimits(t *testing.T) {
 	t.Parallel()
-	var output bytes.Buffer
-	part := linear(Figure{Name: "time", Limit: AtMost(20), Growth: AtMost(0.9)})
-	results, err := Measure(t.Context(), part, Options{Progress: &output})
-	require.NoError(t, err)
-	require.Len(t, results, 4)
-	require.Equal(t, []int{1, 10, 100, 0}, []int{results[0].Size, results[1].Size, results[2].Size, results[3].Size})
-	require.Equal(t, []bool{true, true, false, false}, []bool{results[0].OK, results[1].OK, results[2].OK, results[3].OK})
-	require.InDelta(t, 1, float64(results[3].Figure), 1e-9)
-	require.Equal(t, "linear time, growth", results[3].Bench)
-	require.Equal(t, 15, strings.Count(output.String(), "\n"), "five runs of each size")
+	type outcome struct {
+		size, runs int
+		ok         bool
+	}
+	for name, c := range map[string]struct {
+		opts   Options
+		always bool
+		want   []outcome
+	}{
+		"full":                    {Options{}, false, []outcome{{100, 3, false}}},
+		"overridden":              {Options{Sizes: []int{5, 100}, Runs: 2}, false, []outcome{{5, 2, true}, {100, 2, false}}},
+		"other size, Always":      {Options{Sizes: []int{5}}, true, []outcome{{5, 3, false}}},
+		"short":                   {Options{Short: true}, false, []outcome{{10, 1, true}}},
+		"short, Always":           {Options{Short: true}, true, []outcome{{10, 1, false}}},
+		"short, at the full size": {Options{Short: true, Sizes: []int{100}}, false, []outcome{{100, 1, true}}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			part := linear(Figure{Name: "time", Limit: AtMost(1), Always: c.always})
+			open := part.Open
+			part.Open = func(ctx context.Context, config Config) (Fixture, error) {
+				require.Equal(t, c.opts.Short, config.Short)
+				return open(ctx, config)
+			}
+			c.opts.Progress = io.Discard
+			results, err := Measure(t.Context(), part, c.opts)
+			require.NoError(t, err)
+			var got []outcome
+			for _, r := range results {
+				got = append(got, outcome{r.Size, r.Runs, r.OK})
+			}
+			require.Equal(t, c.want, got)
+		})
+	}
+}
 
-	partial, err := Measure(t.Context(), linear(Figure{Name: "time"}),
-		Options{Sizes: []int{5, 6}, Runs: 2, Progress: io.Discard})
-	require.NoError(t, err)
-	require.Len(t, partial, 2, "two sizes give no growth estimate")
-	require.Equal(t, 2, partial[0].Runs)
+func TestCheckComplete_RejectsValueThatIsNotFinite(t *testing.T) {
+	t.Parallel()
+	for _, value := range []float64{math.NaN(), math.Inf(1)} {
+		err := checkComplete(linear(Figure{Name: "time"}), Samples{"time": {Value: value}})
+		require.EqualError(t, err, `figure "time" was not measured`)
+	}
 }
 
 func TestMeasure_RejectsMismatchedFigures(t *testing.T) {
 	t.Parallel()
 	_, err := Measure(t.Context(), linear(Figure{Name: "time"}, Figure{Name: "memory"}), Options{Progress: io.Discard})
-	require.EqualError(t, err, `linear at 1: figure "memory" was not measured`)
+	require.EqualError(t, err, `linear at 100: figure "memory" was not measured`)
 	_, err = Measure(t.Context(), linear(), Options{Progress: io.Discard})
-	require.EqualError(t, err, "linear at 1: measured 1 figures, but the part declares 0")
+	require.EqualError(t, err, "linear at 100: measured 1 figures, but the part declares 0")
 }
 
 func TestMeasure_ClosesFixtureAfterError(t *testing.T) {
 	t.Parallel()
 	failure, closeErr := errors.New("run failed"), errors.New("close failed")
 	p := linear(Figure{Name: "time"})
-	p.Open = func(context.Context, int) (Fixture, error) {
+	p.Open = func(context.Context, Config) (Fixture, error) {
 		return Fixture{
 			Run:   func(context.Context, int) (Samples, error) { return nil, failure },
 			Close: func() error { return closeErr },
@@ -198,9 +192,9 @@ func TestMeasure_ClosesFixtureAfterError(t *testing.T) {
 func TestPrint(t *testing.T) {
 	t.Parallel()
 	results := []Result{
-		evaluate("discovery", 10, Figure{Name: "rate", Unit: "1/s", Limit: RatioAtLeast(0.7)}, []Sample{{1234567, 1000000}}),
-		evaluate("discovery", 10, Figure{Name: "refresh", Unit: "s", Limit: AtMost(1)}, []Sample{{1.5, 0}}),
-		evaluate("discovery", 10, Figure{Name: "bytes", Unit: "B"}, []Sample{{0.1234567, 0}}),
+		evaluate("create", 10, Figure{Name: "rate", Unit: "1/s", Limit: RatioAtLeast(0.7)}, []Sample{{1234567, 1000000}}),
+		evaluate("create", 10, Figure{Name: "refresh", Unit: "s", Limit: AtMost(1)}, []Sample{{1.5, 0}}),
+		evaluate("create", 10, Figure{Name: "bytes", Unit: "B"}, []Sample{{0.1234567, 0}}),
 	}
 	var out bytes.Buffer
 	checked, broken, err := Print(&out, results)
@@ -210,11 +204,11 @@ func TestPrint(t *testing.T) {
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
 	require.Len(t, lines, 7)
 	require.Regexp(t, `^bench +size +figure +baseline +ratio +spread +must +$`, lines[0])
-	require.Regexp(t, `^discovery rate +10 +1234567 1/s +1000000 +1.235 +1.235 to 1.235 +ratio >= 0.7 +ok$`, lines[1])
-	require.Regexp(t, `^discovery refresh +10 +1.5 s +– +– +1.5 to 1.5 +figure <= 1 +FAIL$`, lines[2])
-	require.JSONEq(t, `{"bench": "discovery rate", "size": 10, "figure": 1234570, "baseline": 1000000, "ratio": 1.23457,
+	require.Regexp(t, `^create rate +10 +1234567 1/s +1000000 +1.235 +1.235 to 1.235 +ratio >= 0.7 +ok$`, lines[1])
+	require.Regexp(t, `^create refresh +10 +1.5 s +– +– +1.5 to 1.5 +figure <= 1 +FAIL$`, lines[2])
+	require.JSONEq(t, `{"bench": "create rate", "size": 10, "figure": 1234570, "baseline": 1000000, "ratio": 1.23457,
 		"must": "ratio >= 0.7", "ok": true, "unit": "1/s", "runs": 1, "spread": [1.23457, 1.23457]}`, lines[4])
-	require.JSONEq(t, `{"bench": "discovery refresh", "size": 10, "figure": 1.5, "baseline": null, "ratio": null,
+	require.JSONEq(t, `{"bench": "create refresh", "size": 10, "figure": 1.5, "baseline": null, "ratio": null,
 		"must": "figure <= 1", "ok": false, "unit": "s", "runs": 1, "spread": [1.5, 1.5]}`, lines[5])
 	require.True(t, json.Valid([]byte(lines[6])))
 }

@@ -96,41 +96,6 @@ func Ratio(value, baseline float64) float64 {
 	return value / baseline
 }
 
-// Slope returns the least-squares slope, or NaN if all x are equal.
-func Slope(x, y []float64) float64 {
-	meanX, meanY := mean(x), mean(y)
-	var covariance, variance float64
-	for i := range x {
-		covariance += (x[i] - meanX) * (y[i] - meanY)
-		variance += (x[i] - meanX) * (x[i] - meanX)
-	}
-	if variance == 0 {
-		return math.NaN()
-	}
-	return covariance / variance
-}
-
-func mean(values []float64) float64 {
-	sum := 0.0
-	for _, v := range values {
-		sum += v
-	}
-	return sum / float64(len(values))
-}
-
-// Exponent returns the log-log slope of values over sizes: 0 is constant, 1 linear and 2
-// quadratic. It returns NaN if an input is not positive.
-func Exponent(sizes, values []float64) float64 {
-	x, y := make([]float64, len(sizes)), make([]float64, len(values))
-	for i := range sizes {
-		if sizes[i] <= 0 || values[i] <= 0 {
-			return math.NaN()
-		}
-		x[i], y[i] = math.Log(sizes[i]), math.Log(values[i])
-	}
-	return Slope(x, y)
-}
-
 // Timed calls do and returns its duration in seconds.
 func Timed(do func() error) (seconds float64, err error) {
 	start := time.Now()

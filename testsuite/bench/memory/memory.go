@@ -1,5 +1,5 @@
-// Package memory measures the worker's resident memory with an idle fleet, the cost of an update
-// to an uncached workflow, and the memory per cached workflow.
+// Package memory measures the worker's resident memory with an idle fleet, and the cost of an
+// update to an uncached workflow.
 package memory
 
 import (
@@ -51,12 +51,11 @@ log: {format: json}
 
 var spec = v1.ProxySpec{Provider: workerproc.Provider, Port: 3128, Placement: v1.Placement{Region: "us-central1"}}
 
-// Part returns the resident memory benchmark. Creating the fleet takes minutes, so each size
-// runs once.
+// Part returns the resident memory benchmark. Creating the fleet takes minutes, so it runs once.
 func Part() runner.Part {
 	return runner.Part{
 		Name: "memory", Description: "worker RSS with idle proxies, and the cost of replay",
-		Sizes: []int{1000, 3000, maxSize}, Runs: 1, Open: open,
+		Size: maxSize, ShortSize: 100, Runs: 1, Open: open,
 		Figures: []runner.Figure{
 			{Name: figureRSS, Unit: "B", Limit: runner.AtMost(limit)},
 			{Name: figureCached, Unit: "workflows", Limit: runner.AtMost(maxCached)},
@@ -75,7 +74,8 @@ type fixture struct {
 }
 
 // open creates the fleet with a temporary worker that has no memory limit.
-func open(ctx context.Context, size int) (_ runner.Fixture, err error) {
+func open(ctx context.Context, c runner.Config) (_ runner.Fixture, err error) {
+	size := c.Size
 	fx := &fixture{size: size}
 	defer func() {
 		if err != nil {
@@ -92,7 +92,7 @@ func open(ctx context.Context, size int) (_ runner.Fixture, err error) {
 	if err != nil {
 		return runner.Fixture{}, err
 	}
-	err = put(ctx, fx.fleet, 0, size, spec)
+	err = fx.fleet.Put(ctx, 0, size, spec)
 	if err == nil {
 		err = fx.fleet.Await(ctx, size, v1.PhaseRunning)
 	}
@@ -217,8 +217,6 @@ func (fx *fixture) measureUpdates(ctx context.Context, w *workerproc.Worker, rea
 
 // hold sends an update that returns once it has taken effect.
 func (fx *fixture) hold(ctx context.Context, name, reason string) error {
-	return retryUnavailable(ctx, func(ctx context.Context) error {
-		_, err := fx.fleet.Hold(ctx, livefleet.Namespace, name, v1.Hold{Reason: reason}, fleet.Request{ID: reason})
-		return err
-	})
+	_, err := fx.fleet.Hold(ctx, livefleet.Namespace, name, v1.Hold{Reason: reason}, fleet.Request{ID: reason})
+	return err
 }
