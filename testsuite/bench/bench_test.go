@@ -30,12 +30,12 @@ func TestParts_AreWellFormed(t *testing.T) {
 
 func TestSelectParts_MatchesNameOrPrefix(t *testing.T) {
 	t.Parallel()
-	all := []runner.Part{{Name: "cost"}, {Name: "cost-seen"}, {Name: "pool"}, {Name: "costly"}}
+	all := []runner.Part{{Name: "gateway"}, {Name: "gateway-bulk"}, {Name: "pool"}, {Name: "gateways"}}
 	for name, c := range map[string]struct{ names, want []string }{
-		"no names":   {nil, []string{"cost", "cost-seen", "pool", "costly"}},
-		"prefix":     {[]string{"cost"}, []string{"cost", "cost-seen"}},
-		"exact name": {[]string{"cost-seen"}, []string{"cost-seen"}},
-		"two names":  {[]string{"pool", "costly"}, []string{"pool", "costly"}},
+		"no names":   {nil, []string{"gateway", "gateway-bulk", "pool", "gateways"}},
+		"prefix":     {[]string{"gateway"}, []string{"gateway", "gateway-bulk"}},
+		"exact name": {[]string{"gateway-bulk"}, []string{"gateway-bulk"}},
+		"two names":  {[]string{"pool", "gateways"}, []string{"pool", "gateways"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -49,18 +49,18 @@ func TestSelectParts_MatchesNameOrPrefix(t *testing.T) {
 		})
 	}
 	_, err := selectParts(all, []string{"soak"})
-	require.EqualError(t, err, `unknown part "soak"; use one of cost, cost-seen, pool, costly`)
+	require.EqualError(t, err, `unknown part "soak"; use one of gateway, gateway-bulk, pool, gateways`)
 }
 
 func TestParseArgs(t *testing.T) {
 	t.Parallel()
-	c, dir, names, err := parseArgs([]string{"-short", "-sizes", "10,200", "-runs", "3", "-profile", "x", "cost", "pool"})
+	c, dir, names, err := parseArgs([]string{"-short", "-sizes", "10,200", "-runs", "3", "-profile", "x", "gateway", "pool"})
 	require.NoError(t, err)
 	require.Equal(t, []int{10, 200}, c.Sizes)
 	require.Equal(t, 3, c.Runs)
 	require.True(t, c.Short)
 	require.Equal(t, "x", dir)
-	require.Equal(t, []string{"cost", "pool"}, names)
+	require.Equal(t, []string{"gateway", "pool"}, names)
 	for _, bad := range []string{"", "0", "-1", "a", "1,,2"} {
 		_, _, _, err := parseArgs([]string{"-sizes", bad})
 		require.ErrorContains(t, err, "use a positive integer", bad)

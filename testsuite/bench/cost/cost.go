@@ -1,6 +1,6 @@
-// Package cost counts the history events, state transitions and billable actions of a steady
-// fleet per proxy and day, and measures how quickly the fleet detects faults. It runs the
-// production workflows on a real Temporal server with an in-memory backend.
+// Package cost counts the billable actions and history events of a steady fleet per proxy and day,
+// and measures how quickly the fleet detects faults. It runs the production workflows on a real
+// Temporal server with an in-memory backend.
 package cost
 
 import (
@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"strconv"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/schedules"
@@ -24,32 +26,30 @@ import (
 const (
 	fullSize, shortSize = 1000, 10
 
-	maxActions, maxEvents = 60, 120 // per proxy-day
-	minSavingsFactor      = 70      // relative to the naive workflow
+	maxActions, maxEvents = 25, 120 // per proxy-day
+	// maxCounter is higher, because the server also counts the work of its schedulers.
+	maxCounter = 30
 
-	scheduledRuns = 10 // runs counted per schedule
-	leases        = 2  // watch leases counted per proxy
-	waitTimeout   = 15 * time.Minute
+	waitTimeout = 15 * time.Minute
 )
 
 // Part returns the benchmark of a steady fleet's cost.
 func Part() runner.Part {
 	p := runner.Part{
-		Name: "cost", Description: "Temporal cost per proxy and day, against a naive polling workflow",
-		Size: fullSize, ShortSize: shortSize, Runs: 1, Open: open,
+		Name: "cost", Description: "Temporal actions and history events per proxy and day",
+		Size: fullSize, ShortSize: shortSize, Runs: 1,
+		Open: func(_ context.Context, c runner.Config) (runner.Fixture, error) {
+			return runner.Fixture{Run: func(ctx context.Context, _ int) (runner.Samples, error) { return run(ctx, c) }}, nil
+		},
 		Figures: []runner.Figure{
 			{Name: "actions", Unit: perDay, Limit: runner.AtMost(maxActions)},
-			{Name: "events", Unit: perDay, Limit: runner.AtMost(maxEvents)},
-			{Name: "transitions", Unit: perDay},
-			// The "twin" is the naive workflow. Baseline: the fleet's actions.
-			{Name: "actions of the twin", Unit: perDay, Limit: runner.RatioAtLeast(minSavingsFactor)},
 			// Baseline: the actions as billed.
-			{Name: "actions, the server's counter", Unit: perDay, Limit: runner.AtMost(maxActions)},
+			{Name: "actions, the server's counter", Unit: perDay, Limit: runner.AtMost(maxCounter)},
+			{Name: "events", Unit: perDay, Limit: runner.AtMost(maxEvents)},
 		},
 	}
 	for _, name := range sources() {
-		p.Figures = append(p.Figures,
-			runner.Figure{Name: "actions: " + name, Unit: perDay}, runner.Figure{Name: "events: " + name, Unit: perDay})
+		p.Figures = append(p.Figures, runner.Figure{Name: "actions: " + name, Unit: perDay})
 	}
 	return p
 }
@@ -62,7 +62,7 @@ const (
 	sourceNewRun = "new run"
 )
 
-// sources lists the cost sources in the order in which they are counted.
+// sources lists the cost sources.
 func sources() (names []string) {
 	for _, s := range fleetSchedules() {
 		names = append(names, s.ID)
@@ -82,52 +82,48 @@ type fixture struct {
 	*livefleet.Fleet
 
 	size    int
+	pace    pace
 	backend *fake.Provider
 	network *network
 	meter   *meter
 	stop    func()
 }
 
-func open(ctx context.Context, c runner.Config) (runner.Fixture, error) {
-	fx, err := newFixture(ctx, c.Size)
-	if err != nil {
-		return runner.Fixture{}, err
-	}
-	return runner.Fixture{Run: fx.run, Close: fx.close}, nil
-}
-
-// newFixture returns once all proxies are running and healthy.
-func newFixture(ctx context.Context, size int) (fx *fixture, err error) {
-	fx = &fixture{
-		size: size, stop: func() {},
+// withFixture calls measure with a fleet whose proxies are all running and healthy.
+func withFixture(ctx context.Context, size int, p pace, measure func(*fixture) error) (err error) {
+	fx := &fixture{
+		size: size, pace: p, stop: func() {},
 		backend: fake.New(livefleet.Provider, fake.WithInstallation(livefleet.Installation)),
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, fx.close())
-		}
-	}()
+	defer func() { err = errors.Join(err, fx.close()) }()
+	if err := fx.start(ctx); err != nil {
+		return err
+	}
+	return measure(fx)
+}
+
+func (fx *fixture) start(ctx context.Context) (err error) {
 	if fx.network, err = newNetwork(ctx); err != nil {
-		return fx, err
+		return err
 	}
 	port, err := ports.Take()
 	if err != nil {
-		return fx, err
+		return err
 	}
 	if fx.Fleet, err = livefleet.StartServer(ctx, "--metrics-port", strconv.Itoa(port)); err != nil {
-		return fx, err
+		return err
 	}
 	fx.meter = &meter{temporal: fx.Temporal, port: port, closedRuns: map[string]counts{}}
 	if err := fx.restartWorker(ctx, proxy.DefaultTiming()); err != nil {
-		return fx, err
+		return err
 	}
 	if err := fx.put(ctx); err != nil {
-		return fx, err
+		return err
 	}
-	if err := fx.Await(ctx, size, v1.PhaseRunning); err != nil {
-		return fx, err
+	if err := fx.Await(ctx, fx.size, v1.PhaseRunning); err != nil {
+		return err
 	}
-	return fx, fx.probe(ctx)
+	return fx.probe(ctx)
 }
 
 // put creates the proxies. The FirstHealthy deadline is a day, because its
@@ -174,9 +170,31 @@ func (fx *fixture) close() error {
 	return errors.Join(errs...)
 }
 
-// run counts each cost source and the naive workflow in isolation.
-func (fx *fixture) run(ctx context.Context, _ int) (runner.Samples, error) {
-	var measured []source
+// run counts each cost source in isolation. Proxy workflows are independent, so a sample of them is
+// enough. It has a server of its own, so that its shortened polls do not add to the schedules' counts.
+func run(ctx context.Context, c runner.Config) (runner.Samples, error) {
+	const sampleSize = 50
+	var scheduled, proxies []source
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error {
+		return withFixture(ctx, c.Size, paceOf(c), func(fx *fixture) (err error) {
+			scheduled, err = fx.countSchedules(ctx)
+			return err
+		})
+	})
+	group.Go(func() error {
+		return withFixture(ctx, min(c.Size, sampleSize), paceOf(c), func(fx *fixture) (err error) {
+			proxies, err = fx.countProxies(ctx)
+			return err
+		})
+	})
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	return samplesOf(append(scheduled, proxies...))
+}
+
+func (fx *fixture) countSchedules(ctx context.Context) (measured []source, err error) {
 	for _, schedule := range fleetSchedules() {
 		item, err := fx.countSchedule(ctx, schedule)
 		if err != nil {
@@ -184,21 +202,12 @@ func (fx *fixture) run(ctx context.Context, _ int) (runner.Samples, error) {
 		}
 		measured = append(measured, item)
 	}
-	// Count the baseline before the proxies start polling quickly and add to the counters.
-	naive, err := fx.countNaive(ctx)
-	if err != nil {
-		return nil, err
-	}
-	proxies, err := fx.countProxies(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return samplesOf(append(measured, proxies...), fx.size, naive)
+	return measured, nil
 }
 
 // countProxies counts the sources in the Proxy workflows, and leaves them polling quickly.
 func (fx *fixture) countProxies(ctx context.Context) (measured []source, err error) {
-	if err := fx.restartWorker(ctx, timing(fx.size)); err != nil { // applies to the runs started below
+	if err := fx.restartWorker(ctx, fx.pace.timing()); err != nil { // applies to the runs started below
 		return nil, err
 	}
 	for _, count := range []func(context.Context) (source, error){fx.countNewRun, fx.countWatch} {
@@ -211,34 +220,20 @@ func (fx *fixture) countProxies(ctx context.Context) (measured []source, err err
 	return measured, nil
 }
 
-// countNaive returns the naive workflow's cost per proxy-day. The workflows are independent, so
-// maxNaive of them are enough.
-func (fx *fixture) countNaive(ctx context.Context) (counts, error) {
-	workflows := min(fx.size, maxNaive)
-	item, err := countNaive(ctx, fx.Temporal, fx.meter, workflows)
-	if err != nil {
-		return counts{}, err
-	}
-	return item.perProxyDay(workflows)
-}
-
 // samplesOf scales the sources to a proxy-day and sums them.
-func samplesOf(measured []source, proxies int, baseline counts) (runner.Samples, error) {
+func samplesOf(measured []source) (runner.Samples, error) {
 	var sum counts
 	out := runner.Samples{}
 	for _, item := range measured {
-		c, err := item.perProxyDay(proxies)
+		c, err := item.perProxyDay()
 		if err != nil {
 			return nil, err
 		}
 		sum = sum.plus(c)
 		out["actions: "+item.name] = runner.Sample{Value: c.Actions}
-		out["events: "+item.name] = runner.Sample{Value: c.Events}
 	}
-	out["actions"] = runner.Sample{Value: sum.Actions, Baseline: baseline.Actions}
-	out["events"] = runner.Sample{Value: sum.Events, Baseline: baseline.Events}
-	out["transitions"] = runner.Sample{Value: sum.Transitions, Baseline: baseline.Transitions}
-	out["actions of the twin"] = runner.Sample{Value: baseline.Actions, Baseline: sum.Actions}
+	out["actions"] = runner.Sample{Value: sum.Actions}
+	out["events"] = runner.Sample{Value: sum.Events}
 	out["actions, the server's counter"] = runner.Sample{Value: sum.Counter, Baseline: sum.Actions}
 	return out, nil
 }

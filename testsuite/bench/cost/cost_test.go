@@ -15,6 +15,7 @@ import (
 	"go.temporal.io/api/history/v1"
 
 	"github.com/egressfleet/egressfleet/internal/schedules"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -27,11 +28,11 @@ func TestPerProxyDay_ScalesCounts(t *testing.T) {
 	}{
 		"shared sweep every two minutes": {
 			source{
-				counted: counts{Actions: 50, Counter: 60, Events: 270, Transitions: 100},
+				counted: counts{Actions: 50, Counter: 60, Events: 270},
 				cycles:  10, perDay: cyclesPerDay(2 * time.Minute),
 			},
 			1000,
-			counts{Actions: 3.6, Counter: 4.32, Events: 19.44, Transitions: 7.2},
+			counts{Actions: 3.6, Counter: 4.32, Events: 19.44},
 		},
 		"hourly poll per proxy": {
 			source{counted: counts{Actions: 280, Events: 60}, cycles: 260, perDay: 20 * cyclesPerDay(time.Hour)},
@@ -45,14 +46,15 @@ func TestPerProxyDay_ScalesCounts(t *testing.T) {
 	for name, c := range tests {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			got, err := c.src.perProxyDay(c.proxies)
+			c.src.proxies = c.proxies
+			got, err := c.src.perProxyDay()
 			require.NoError(t, err)
 			requireCounts(t, c.want, got)
 		})
 	}
-	_, err := source{name: "watch", counted: counts{Actions: 1}, perDay: 24}.perProxyDay(10)
+	_, err := source{name: "watch", counted: counts{Actions: 1}, perDay: 24, proxies: 10}.perProxyDay()
 	require.EqualError(t, err, "watch: cannot scale 0 cycles over 10 proxies")
-	_, err = source{name: "watch", cycles: 1}.perProxyDay(0)
+	_, err = source{name: "watch", cycles: 1}.perProxyDay()
 	require.EqualError(t, err, "watch: cannot scale 1 cycles over 0 proxies")
 }
 
@@ -62,7 +64,6 @@ func requireCounts(t *testing.T, want, got counts) {
 	require.InDelta(t, want.Actions, got.Actions, epsilon)
 	require.InDelta(t, want.Counter, got.Counter, epsilon)
 	require.InDelta(t, want.Events, got.Events, epsilon)
-	require.InDelta(t, want.Transitions, got.Transitions, epsilon)
 }
 
 func TestActionsOf(t *testing.T) {
@@ -175,20 +176,15 @@ other{namespace="default"} 1
 func TestSamplesOf_SumsSources(t *testing.T) {
 	t.Parallel()
 	got, err := samplesOf([]source{
-		{"watch", counts{Actions: 26, Counter: 26, Events: 6, Transitions: 30}, 24, 240},
-		{"health-round", counts{Actions: 70, Counter: 80, Events: 300, Transitions: 100}, 10, 1440},
-	}, 10, counts{Actions: 4320, Events: 23760, Transitions: 15000})
+		{"watch", 10, counts{Actions: 26, Counter: 26, Events: 6}, 24, 240},
+		{"health-round", 1000, counts{Actions: 70, Counter: 80, Events: 300}, 10, 1440},
+	})
 	require.NoError(t, err)
-	require.InDelta(t, 26+1008, got["actions"].Value, 1e-9)
-	require.InDelta(t, 4320, got["actions"].Baseline, 1e-9)
-	require.InDelta(t, 6+4320, got["events"].Value, 1e-9)
-	require.InDelta(t, 30+1440, got["transitions"].Value, 1e-9)
-	require.InDelta(t, 4320, got["actions of the twin"].Value, 1e-9)
-	require.InDelta(t, 26+1008, got["actions of the twin"].Baseline, 1e-9)
-	require.InDelta(t, 26+1152, got["actions, the server's counter"].Value, 1e-9)
-	require.InDelta(t, 1008, got["actions: health-round"].Value, 1e-9)
-	require.InDelta(t, 6, got["events: watch"].Value, 1e-9)
-	_, err = samplesOf([]source{{name: "watch"}}, 10, counts{})
+	require.InDelta(t, 26+10.08, got["actions"].Value, 1e-9)
+	require.InDelta(t, 6+43.2, got["events"].Value, 1e-9)
+	require.InDelta(t, 26+11.52, got["actions, the server's counter"].Value, 1e-9)
+	require.InDelta(t, 10.08, got["actions: health-round"].Value, 1e-9)
+	_, err = samplesOf([]source{{name: "watch"}})
 	require.Error(t, err, "an uncounted source must not read as zero cost")
 }
 
@@ -196,9 +192,9 @@ func TestSamplesOf_CoversAllFigures(t *testing.T) {
 	t.Parallel()
 	var all []source
 	for _, name := range sources() {
-		all = append(all, source{name: name, cycles: 1})
+		all = append(all, source{name: name, proxies: 1, cycles: 1})
 	}
-	samples, err := samplesOf(all, 1, counts{})
+	samples, err := samplesOf(all)
 	require.NoError(t, err)
 	require.Len(t, samples, len(Part().Figures))
 	for _, f := range Part().Figures {
@@ -209,27 +205,14 @@ func TestSamplesOf_CoversAllFigures(t *testing.T) {
 func TestTiming_KeepsProportions(t *testing.T) {
 	t.Parallel()
 	production := proxy.DefaultTiming()
-	for _, size := range []int{shortSize, fullSize} {
-		short := timing(size)
+	for _, p := range []pace{paceOf(runner.Config{}), paceOf(runner.Config{Short: true})} {
+		short := p.timing()
 		require.Less(t, short.Steady.Poll, time.Minute)
 		require.Equal(t, production.Steady.Lease/production.Steady.Poll, short.Steady.Lease/short.Steady.Poll)
 		require.Equal(t, production.Steady.Max/production.Steady.Poll, short.Steady.Max/short.Steady.Poll)
 		for _, s := range fleetSchedules() {
-			require.Less(t, scheduleInterval(s, size), s.Every)
+			require.Less(t, p.interval(s), s.Every)
 		}
 	}
 	require.Contains(t, fleetSchedules(), schedules.ProviderCheck(), "every default schedule is counted")
-}
-
-func TestFaultOffset_HasDistinctPhases(t *testing.T) {
-	t.Parallel()
-	for _, n := range []int{2, 7, 20} {
-		phases := map[time.Duration]bool{}
-		for i := range n {
-			at := faultOffset(i, n, 2*time.Minute)
-			require.Less(t, at, 2*2*time.Minute+time.Minute)
-			phases[at%(2*time.Minute)] = true
-		}
-		require.Len(t, phases, n)
-	}
 }

@@ -13,37 +13,34 @@ const day = 24 * time.Hour
 
 // counts measures work done by the Temporal server.
 type counts struct {
-	Actions     float64 // billable on Temporal Cloud; see actionsOf and actionsOutsideHistory
-	Counter     float64 // actions according to the server's own metric
-	Events      float64 // history events
-	Transitions float64 // state transitions
+	Actions float64 // billable on Temporal Cloud; see actionsOf and actionsOutsideHistory
+	Counter float64 // actions according to the server's own metric
+	Events  float64 // history events
 }
 
 func (c counts) plus(other counts) counts {
-	return counts{
-		Actions: c.Actions + other.Actions, Counter: c.Counter + other.Counter,
-		Events: c.Events + other.Events, Transitions: c.Transitions + other.Transitions,
-	}
+	return counts{Actions: c.Actions + other.Actions, Counter: c.Counter + other.Counter, Events: c.Events + other.Events}
 }
 
 func (c counts) times(n float64) counts {
-	return counts{Actions: n * c.Actions, Counter: n * c.Counter, Events: n * c.Events, Transitions: n * c.Transitions}
+	return counts{Actions: n * c.Actions, Counter: n * c.Counter, Events: n * c.Events}
 }
 
 // source is a recurring cost. perDay is its number of cycles per day in production, fleet-wide.
 type source struct {
 	name    string
+	proxies int // in the fleet that it was counted on
 	counted counts
 	cycles  float64 // covered by counted
 	perDay  float64
 }
 
 // perProxyDay scales the counted cost to one proxy and one day.
-func (s source) perProxyDay(proxies int) (counts, error) {
-	if s.cycles <= 0 || proxies <= 0 {
-		return counts{}, fmt.Errorf("%s: cannot scale %v cycles over %d proxies", s.name, s.cycles, proxies)
+func (s source) perProxyDay() (counts, error) {
+	if s.cycles <= 0 || s.proxies <= 0 {
+		return counts{}, fmt.Errorf("%s: cannot scale %v cycles over %d proxies", s.name, s.cycles, s.proxies)
 	}
-	return s.counted.times(s.perDay / s.cycles / float64(proxies)), nil
+	return s.counted.times(s.perDay / s.cycles / float64(s.proxies)), nil
 }
 
 func cyclesPerDay(interval time.Duration) float64 { return float64(day) / float64(interval) }

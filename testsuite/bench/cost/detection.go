@@ -22,23 +22,25 @@ const (
 	grace = 30 * time.Second
 	// Faults of each kind are limited in number and as a share of the proxies.
 	maxFaults, faultOneIn = 20, 5
-	// intervals is the number of sweep intervals over which faults are spread.
-	intervals  = 2
-	percentile = 95
+	percentile            = 95
+	// shortInterval replaces the interval of every schedule in a short run.
+	shortInterval = 3 * time.Second
 )
 
 // Detection returns the benchmark of fault detection time with production schedules and timing.
 func Detection() runner.Part {
 	limitFor := func(interval time.Duration) runner.Limit { return runner.AtMost((interval + grace).Seconds()) }
 	return runner.Part{
-		Name: "cost-seen", Description: "time to detect a lost instance and a hanging proxy",
+		Name: "detection", Description: "time to detect a lost instance and a hanging proxy",
 		Size: fullSize, ShortSize: shortSize, Runs: 1,
-		Open: func(ctx context.Context, c runner.Config) (runner.Fixture, error) {
-			fx, err := newFixture(ctx, c.Size)
-			if err != nil {
-				return runner.Fixture{}, err
-			}
-			return runner.Fixture{Run: fx.measureDetection, Close: fx.close}, nil
+		Open: func(_ context.Context, c runner.Config) (runner.Fixture, error) {
+			return runner.Fixture{Run: func(ctx context.Context, _ int) (samples runner.Samples, err error) {
+				err = withFixture(ctx, c.Size, paceOf(c), func(fx *fixture) (err error) {
+					samples, err = fx.measureDetection(ctx, c.Short)
+					return err
+				})
+				return samples, err
+			}}, nil
 		},
 		Figures: []runner.Figure{
 			{Name: "drift, p95", Unit: "s", Limit: limitFor(drift.Interval)},
@@ -58,17 +60,25 @@ type fault struct {
 }
 
 // measureDetection injects both kinds of fault concurrently.
-func (fx *fixture) measureDetection(ctx context.Context, _ int) (runner.Samples, error) {
-	if err := fx.EnsureSchedules(ctx, fleetSchedules()...); err != nil {
+func (fx *fixture) measureDetection(ctx context.Context, short bool) (runner.Samples, error) {
+	all, intervals := fleetSchedules(), map[string]time.Duration{}
+	for i, s := range all {
+		if short {
+			all[i].Every = shortInterval
+		}
+		intervals[s.ID] = all[i].Every
+	}
+	if err := fx.EnsureSchedules(ctx, all...); err != nil {
 		return nil, err
 	}
 	n := min(fx.size/faultOneIn, maxFaults)
 	lost := fault{
-		interval: drift.Interval, inject: func(p v1.Proxy) { fx.backend.Lose(p.Status.ProviderID) },
+		interval: intervals[drift.Schedule], inject: func(p v1.Proxy) { fx.backend.Lose(p.Status.ProviderID) },
 		detected: func(before, now v1.Proxy) bool { return !now.Status.Since.Equal(before.Status.Since) },
 	}
 	hangs := fault{
-		interval: health.Interval, from: n, inject: func(p v1.Proxy) { fx.network.hang(p.Status.IP) },
+		interval: intervals[health.Schedule], from: n,
+		inject:   func(p v1.Proxy) { fx.network.hang(p.Status.IP) },
 		detected: func(_, now v1.Proxy) bool { return now.Status.Healthy != nil && !*now.Status.Healthy },
 	}
 	var driftSeconds, healthSeconds []float64
@@ -77,10 +87,10 @@ func (fx *fixture) measureDetection(ctx context.Context, _ int) (runner.Samples,
 	group.Go(func() (err error) { healthSeconds, err = fx.injectAll(groupCtx, hangs, n); return err })
 	err := group.Wait()
 	return runner.Samples{
-		"drift, p95":     {Value: runner.Percentile(driftSeconds, percentile), Baseline: drift.Interval.Seconds()},
-		"drift, median":  {Value: runner.Median(driftSeconds), Baseline: drift.Interval.Seconds()},
-		"health, p95":    {Value: runner.Percentile(healthSeconds, percentile), Baseline: health.Interval.Seconds()},
-		"health, median": {Value: runner.Median(healthSeconds), Baseline: health.Interval.Seconds()},
+		"drift, p95":     {Value: runner.Percentile(driftSeconds, percentile), Baseline: lost.interval.Seconds()},
+		"drift, median":  {Value: runner.Median(driftSeconds), Baseline: lost.interval.Seconds()},
+		"health, p95":    {Value: runner.Percentile(healthSeconds, percentile), Baseline: hangs.interval.Seconds()},
+		"health, median": {Value: runner.Median(healthSeconds), Baseline: hangs.interval.Seconds()},
 	}, err
 }
 
@@ -90,7 +100,8 @@ func (fx *fixture) injectAll(ctx context.Context, f fault, n int) (seconds []flo
 	group, ctx := errgroup.WithContext(ctx)
 	for i := range n {
 		group.Go(func() error {
-			if err := pause.For(ctx, faultOffset(i, n, f.interval)); err != nil {
+			// Spreading the faults over one interval gives each a different phase relative to the sweep.
+			if err := pause.For(ctx, f.interval*time.Duration(i)/time.Duration(n)); err != nil {
 				return err
 			}
 			elapsed, err := fx.injectAndWait(ctx, f, livefleet.Name(f.from+i))
@@ -101,12 +112,6 @@ func (fx *fixture) injectAll(ctx context.Context, f fault, n int) (seconds []flo
 		})
 	}
 	return seconds, group.Wait()
-}
-
-// faultOffset returns when to inject the i-th of n faults. The extra interval/n gives each fault
-// a different phase relative to the sweep.
-func faultOffset(i, n int, interval time.Duration) time.Duration {
-	return (intervals*interval + interval/time.Duration(n)) * time.Duration(i) / time.Duration(n)
 }
 
 // injectAndWait injects a fault into one proxy and returns the detection time.

@@ -120,20 +120,13 @@ func (m *meter) countRun(ctx context.Context, run *workflow.WorkflowExecutionInf
 	if ok {
 		return cached, nil
 	}
-	d, err := m.temporal.DescribeWorkflow(ctx, run.GetExecution().GetWorkflowId(), run.GetExecution().GetRunId())
-	if err != nil {
-		return counts{}, err
-	}
 	events, err := livefleet.History(ctx, m.temporal, run.GetExecution().GetWorkflowId(), run.GetExecution().GetRunId())
 	if err != nil {
 		return counts{}, err
 	}
-	info := d.RawResponse.GetWorkflowExecutionInfo()
-	c := counts{
-		Actions: actionsOf(events, scheduler), Events: float64(len(events)),
-		Transitions: float64(info.GetStateTransitionCount()),
-	}
-	if info.GetStatus() != enums.WORKFLOW_EXECUTION_STATUS_RUNNING {
+	c := counts{Actions: actionsOf(events, scheduler), Events: float64(len(events))}
+	// The run was listed before its history was read, so that of a closed run is complete.
+	if run.GetStatus() != enums.WORKFLOW_EXECUTION_STATUS_RUNNING {
 		m.mu.Lock()
 		defer m.mu.Unlock()
 		m.closedRuns[run.GetExecution().GetRunId()] = c

@@ -12,38 +12,46 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
+	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/workflows/health"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
-// scheduleInterval returns a shortened interval. It does not affect the counts as long as runs
-// do not overlap.
-func scheduleInterval(s schedules.Schedule, size int) time.Duration {
-	const small, large = 2 * time.Second, 6 * time.Second
-	if s.ID == health.Schedule && size > maxNaive {
-		return large
-	}
-	return small
+// pace sets how fast and how long the sources are counted. Its intervals are shortened, which does
+// not affect the counts as long as runs do not overlap.
+type pace struct {
+	schedule, healthRound, poll time.Duration
+	runs                        int64 // counted per schedule
+	leases                      int   // of the watch, counted per proxy
 }
 
-// timing shortens the steady poll to seconds and keeps the number of polls per lease.
-func timing(size int) proxy.Timing {
-	const small, large = 4 * time.Second, 12 * time.Second
+func paceOf(c runner.Config) pace {
+	if c.Short {
+		return pace{schedule: time.Second, healthRound: time.Second, poll: time.Second, runs: 2, leases: 1}
+	}
+	return pace{schedule: 2 * time.Second, healthRound: 6 * time.Second, poll: 4 * time.Second, runs: 10, leases: 2}
+}
+
+func (p pace) interval(s schedules.Schedule) time.Duration {
+	if s.ID == health.Schedule {
+		return p.healthRound
+	}
+	return p.schedule
+}
+
+// timing shortens the steady poll and keeps the number of polls per lease.
+func (p pace) timing() proxy.Timing {
 	t := proxy.DefaultTiming()
 	pollsPerLease := t.Steady.Lease / t.Steady.Poll
-	t.Steady.Poll = small
-	if size > maxNaive {
-		t.Steady.Poll = large
-	}
-	t.Steady.Max, t.Steady.Lease = t.Steady.Poll, pollsPerLease*t.Steady.Poll
+	t.Steady = proxy.Pace{Poll: p.poll, Max: p.poll, Lease: pollsPerLease * p.poll}
 	return t
 }
 
 // countSchedule counts several runs of one schedule while no other is active.
 func (fx *fixture) countSchedule(ctx context.Context, schedule schedules.Schedule) (source, error) {
 	production := schedule.Every
-	schedule.Every = scheduleInterval(schedule, fx.size)
+	schedule.Every = fx.pace.interval(schedule)
 	before, err := fx.meter.readStable(ctx)
 	if err != nil {
 		return source{}, err
@@ -59,7 +67,7 @@ func (fx *fixture) countSchedule(ctx context.Context, schedule schedules.Schedul
 	}
 	err = waitFor(ctx, func(ctx context.Context) (bool, error) {
 		n, err := countRuns(ctx, "= 'Completed'")
-		return n >= scheduledRuns, err
+		return n >= fx.pace.runs, err
 	})
 	err = errors.Join(err, fx.PauseSchedule(ctx, schedule.ID, "counted"))
 	if err != nil {
@@ -79,7 +87,8 @@ func (fx *fixture) countSchedule(ctx context.Context, schedule schedules.Schedul
 		err = fmt.Errorf("the fleet is not steady: %v signals, and %d of %d runs completed", n, completed, total)
 	}
 	return source{
-		name: schedule.ID, counted: counted.counts, cycles: float64(completed), perDay: cyclesPerDay(production),
+		name: schedule.ID, proxies: fx.size, counted: counted.counts, cycles: float64(completed),
+		perDay: cyclesPerDay(production),
 	}, err
 }
 
@@ -111,7 +120,7 @@ func (fx *fixture) countNewRun(ctx context.Context) (source, error) {
 	counted.Actions -= counted.counter[actionSignal] + counted.counter[actionRetry] // retries belong to sourceWatch
 	counted.Counter -= counted.counter[actionSignal] + counted.counter[actionRetry]
 	return source{
-		name: sourceNewRun, counted: counted.counts, cycles: float64(fx.size),
+		name: sourceNewRun, proxies: fx.size, counted: counted.counts, cycles: float64(fx.size),
 		perDay: float64(fx.size) * cyclesPerDay(proxy.MaxRunAge),
 	}, err
 }
@@ -123,14 +132,14 @@ func (fx *fixture) countWatch(ctx context.Context) (source, error) {
 		return source{}, err
 	}
 	// Each lease renewal schedules one activity.
-	err = fx.waitForWatches(ctx, before, leases*fx.size)
+	err = fx.waitForWatches(ctx, before, fx.pace.leases*fx.size)
 	if err != nil {
 		return source{}, err
 	}
 	after, err := fx.meter.read(ctx)
 	counted := after.since(before)
 	return source{
-		name: sourceWatch, counted: counted.counts, cycles: counted.counter[actionRetry],
+		name: sourceWatch, proxies: fx.size, counted: counted.counts, cycles: counted.counter[actionRetry],
 		perDay: float64(fx.size) * cyclesPerDay(proxy.DefaultTiming().Steady.Poll),
 	}, err
 }

@@ -22,7 +22,6 @@ import (
 const (
 	baselineQueue   = "bench-twin"
 	baselineType    = "Twin"
-	plainType       = "Plain"
 	noopName        = "Nothing"
 	activityTimeout = time.Minute
 	// heartbeatTimeout matches the proxy's activities, so lost tasks are retried equally soon.
@@ -35,17 +34,13 @@ var (
 	baselineDelete = steps{Activities: 3, Memos: 3, Attributes: 3}
 )
 
-// startBaselineWorker serves both baseline workflows until stop is called.
+// startBaselineWorker serves the baseline workflow until stop is called.
 func startBaselineWorker(temporal client.Client, o worker.Options) (stop func(), err error) {
 	w := worker.New(temporal, baselineQueue, o)
 	w.RegisterWorkflowWithOptions(baselineWorkflow, workflow.RegisterOptions{Name: baselineType})
-	w.RegisterWorkflowWithOptions(plainWorkflow, workflow.RegisterOptions{Name: plainType})
 	w.RegisterActivityWithOptions(noop, activity.RegisterOptions{Name: noopName})
 	return w.Stop, w.Start()
 }
-
-// plainWorkflow runs one activity.
-func plainWorkflow(ctx workflow.Context) error { return runActivity(ctx, v1.Proxy{}) }
 
 // baselineWorkflow performs a proxy's steps without any of its logic or state.
 func baselineWorkflow(ctx workflow.Context, p v1.Proxy) error {
@@ -162,16 +157,6 @@ func (b baselineClient) remove(ctx context.Context, namespace string, n int) err
 	h, err := b.temporal.UpdateWorkflow(ctx, updateOptions(b.id(namespace, n), proxy.UpdateDelete))
 	return waitForUpdate(ctx, h, err)
 }
-
-// startPlain starts a plainWorkflow without waiting for it.
-func (b baselineClient) startPlain(ctx context.Context, namespace string, n int) error {
-	_, err := b.temporal.ExecuteWorkflow(ctx, client.StartWorkflowOptions{
-		ID: fmt.Sprintf("%s%05d", plainPrefix(namespace), n), TaskQueue: baselineQueue,
-	}, plainType)
-	return err
-}
-
-func plainPrefix(namespace string) string { return "plain/" + namespace + "/" }
 
 func updateOptions(id, name string, args ...any) client.UpdateWorkflowOptions {
 	return client.UpdateWorkflowOptions{

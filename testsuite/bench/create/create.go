@@ -1,6 +1,6 @@
-// Package create measures create and delete throughput with an instant backend. The baselines
-// run on the same server: a minimal workflow with as many activities, memo updates and search
-// attribute updates as a proxy, and a plain workflow with one activity.
+// Package create measures create and delete throughput with an instant backend. The baseline runs on
+// the same server: a minimal workflow with as many activities, memo updates and search attribute
+// updates as a proxy.
 package create
 
 import (
@@ -21,7 +21,7 @@ import (
 
 const (
 	fullSize, shortSize = 1000, 32
-	minRatio            = 0.7 // of the baseline's rate
+	minRatio            = 0.9 // of the baseline's rate
 	clients             = 16
 	warmUpTimeout       = 2 * time.Minute
 )
@@ -35,15 +35,15 @@ func Part() runner.Part {
 		Open: func(ctx context.Context, c runner.Config) (runner.Fixture, error) {
 			return open(ctx, workload{c.Size, clients})
 		},
-		Figures: figures(runner.RatioAtLeast(minRatio)),
+		Figures: figures(),
 	}
 }
 
-func figures(limit runner.Limit) []runner.Figure {
+func figures() []runner.Figure {
+	limit := runner.RatioAtLeast(minRatio)
 	return []runner.Figure{
 		{Name: "rate", Unit: "proxies/s", Limit: limit},
 		{Name: "delete rate", Unit: "proxies/s", Limit: limit},
-		{Name: "rate, of one activity", Unit: "proxies/s"},
 		{Name: "PUT p99", Unit: "ms"},
 		{Name: "DELETE p99", Unit: "ms"},
 		{Name: cpuServer, Unit: "CPU ms"},
@@ -158,30 +158,25 @@ func (fx *fixture) createAndDelete(ctx context.Context, namespace string, t targ
 func (fx *fixture) run(ctx context.Context, iteration int) (runner.Samples, error) {
 	namespace := fmt.Sprintf("%s-%d", fx.name, iteration)
 	var baseline, actual lifecycleCost
-	var plain cost
 	err := runner.Alternate(iteration,
 		func() (err error) { baseline, err = fx.createAndDelete(ctx, namespace, fx.baseline); return err },
 		func() (err error) { actual, err = fx.createAndDelete(ctx, namespace, fx); return err })
 	if err != nil {
 		return nil, err
 	}
-	plain, err = fx.measure(ctx, completed(plainPrefix(namespace)), func(ctx context.Context, n int) error {
-		return fx.baseline.startPlain(ctx, namespace, n)
-	})
-	if left := len(fx.backend.Instances()); err == nil && left > 0 {
-		err = fmt.Errorf("%d instances are left", left)
+	if left := len(fx.backend.Instances()); left > 0 {
+		return nil, fmt.Errorf("%d instances are left", left)
 	}
-	return samples(actual, baseline, plain), err
+	return samples(actual, baseline), nil
 }
 
-func samples(actual, baseline lifecycleCost, plain cost) runner.Samples {
+func samples(actual, baseline lifecycleCost) runner.Samples {
 	sample := func(actual, baseline float64) runner.Sample { return runner.Sample{Value: actual, Baseline: baseline} }
 	all := runner.Samples{
-		"rate":                  sample(actual.create.rate, baseline.create.rate),
-		"delete rate":           sample(actual.remove.rate, baseline.remove.rate),
-		"rate, of one activity": sample(actual.create.rate, plain.rate),
-		"PUT p99":               sample(actual.create.p99, baseline.create.p99),
-		"DELETE p99":            sample(actual.remove.p99, baseline.remove.p99),
+		"rate":        sample(actual.create.rate, baseline.create.rate),
+		"delete rate": sample(actual.remove.rate, baseline.remove.rate),
+		"PUT p99":     sample(actual.create.p99, baseline.create.p99),
+		"DELETE p99":  sample(actual.remove.p99, baseline.remove.p99),
 	}
 	for _, role := range []string{cpuServer, cpuDatabase, cpuSelf} {
 		all[role] = sample(actual.create.cpu[role], baseline.create.cpu[role])

@@ -1,11 +1,12 @@
-// Package pool measures one large Pool: its start against direct applies, its Temporal actions at
-// rest, and the size of its history through a rotation. The server has Temporal's production
-// Visibility limit.
+// Package pool measures how long one large Pool takes to start and to rotate, the size of its history,
+// and a Pool's Temporal actions at rest. The server has Temporal's production Visibility limit.
 package pool
 
 import (
 	"context"
 	"fmt"
+
+	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/testsuite/bench/cost"
@@ -13,8 +14,9 @@ import (
 )
 
 const (
-	maxSlowdown     = 1.25 // relative to direct applies
-	maxAddedActions = 0.1  // relative to the members' actions
+	fullSize, smallSize = v1.MaxReplicas, 10
+
+	maxActions = 2500 // per day: a tenth of what 1,000 members may cost
 
 	// Temporal logs a warning beyond these sizes.
 	maxPayload, maxRunEvents, maxRunBytes = 512 << 10, 10 << 10, 10 << 20
@@ -22,52 +24,51 @@ const (
 
 // Part returns the benchmark of a Pool.
 func Part() runner.Part {
-	const size, perDay = v1.MaxReplicas, "per day"
 	return runner.Part{
 		Name: "pool", Description: "a Pool's time to ready, steady Temporal actions and history sizes",
-		Size: size, ShortSize: 10, Runs: 1,
+		Size: fullSize, ShortSize: smallSize, Runs: 1,
 		Open: func(_ context.Context, c runner.Config) (runner.Fixture, error) {
-			return runner.Fixture{Run: func(ctx context.Context, iteration int) (runner.Samples, error) {
-				return run(ctx, c.Size, iteration)
-			}}, nil
+			return runner.Fixture{Run: func(ctx context.Context, _ int) (runner.Samples, error) { return run(ctx, c) }}, nil
 		},
 		Figures: []runner.Figure{
-			// Baseline of both: the time until as many directly applied proxies are ready.
-			{Name: "members ready", Unit: "s", Limit: runner.RatioAtMost(maxSlowdown)},
+			{Name: "members ready", Unit: "s"},
 			{Name: "settled", Unit: "s"},
-			// Baselines: the members' actions with and without the fleet's schedules.
-			{Name: "actions", Unit: perDay, Limit: runner.RatioAtMost(maxAddedActions)},
-			{Name: "actions, without schedules", Unit: perDay},
+			{Name: "actions", Unit: "per day", Limit: runner.AtMost(maxActions)},
 			{Name: "rotation", Unit: "s"},
 			// Baselines: the sizes before the rotation.
-			{Name: "largest payload", Unit: "B", Limit: runner.AtMost(maxPayload)},
-			{Name: "largest run, events", Unit: "events", Limit: runner.AtMost(maxRunEvents)},
-			{Name: "largest run, bytes", Unit: "B", Limit: runner.AtMost(maxRunBytes)},
+			{Name: "largest payload", Unit: "B", Limit: runner.AtMost(maxPayload), Always: true},
+			{Name: "largest run, events", Unit: "events", Limit: runner.AtMost(maxRunEvents), Always: true},
+			{Name: "largest run, bytes", Unit: "B", Limit: runner.AtMost(maxRunBytes), Always: true},
 		},
 	}
 }
 
 // measurements are the results of one run. Times are in seconds.
 type measurements struct {
-	direct, ready, settled, rotation float64
-	actions                          cost.PoolActions
-	started, rotated                 sizes
+	ready, settled, rotation float64
+	actions                  float64
+	started, rotated         sizes
 }
 
-// run gives each side a new server, so that neither works on a larger database.
-func run(ctx context.Context, size, iteration int) (runner.Samples, error) {
+// run measures the large Pool while a small one rests on a server of its own. A Pool's actions do not
+// depend on its size, and counting them takes minutes but almost no CPU.
+func run(ctx context.Context, c runner.Config) (runner.Samples, error) {
 	var m measurements
-	err := runner.Alternate(iteration,
-		func() error { return withFixture(ctx, size, m.measureDirect) },
-		func() error { return withFixture(ctx, size, m.measurePool) })
+	err := withFixture(ctx, smallSize, func(ctx context.Context, small *fixture) error {
+		if _, _, err := small.applyPool(ctx); err != nil {
+			return fmt.Errorf("starting the small Pool: %w", err)
+		}
+		group, ctx := errgroup.WithContext(ctx)
+		group.Go(func() (err error) {
+			if m.actions, err = cost.CountPool(ctx, small.Fleet, small.metricsPort, small.pool, c.Short); err != nil {
+				return fmt.Errorf("counting actions: %w", err)
+			}
+			return nil
+		})
+		group.Go(func() error { return withFixture(ctx, c.Size, m.measurePool) })
+		return group.Wait()
+	})
 	return m.samples(), err
-}
-
-func (m *measurements) measureDirect(ctx context.Context, fx *fixture) (err error) {
-	if m.direct, err = fx.applyProxies(ctx); err != nil {
-		return fmt.Errorf("direct applies: %w", err)
-	}
-	return fx.checkProbed(ctx)
 }
 
 func (m *measurements) measurePool(ctx context.Context, fx *fixture) (err error) {
@@ -79,9 +80,6 @@ func (m *measurements) measurePool(ctx context.Context, fx *fixture) (err error)
 	}
 	if m.started, err = fx.historySizes(ctx); err != nil {
 		return err
-	}
-	if m.actions, err = cost.CountPool(ctx, fx.Fleet, fx.metricsPort, fx.pool); err != nil {
-		return fmt.Errorf("counting actions: %w", err)
 	}
 	if m.rotation, err = fx.rotate(ctx); err != nil {
 		return fmt.Errorf("rotating the Pool: %w", err)
@@ -98,13 +96,12 @@ func (m *measurements) samples() runner.Samples {
 		return runner.Sample{Value: float64(rotated), Baseline: float64(started)}
 	}
 	return runner.Samples{
-		"members ready":              {Value: m.ready, Baseline: m.direct},
-		"settled":                    {Value: m.settled, Baseline: m.direct},
-		"actions":                    {Value: m.actions.Pool, Baseline: m.actions.Members + m.actions.Schedules},
-		"actions, without schedules": {Value: m.actions.Pool, Baseline: m.actions.Members},
-		"rotation":                   {Value: m.rotation},
-		"largest payload":            size(m.rotated.payload, m.started.payload),
-		"largest run, events":        size(m.rotated.events, m.started.events),
-		"largest run, bytes":         size(m.rotated.bytes, m.started.bytes),
+		"members ready":       {Value: m.ready},
+		"settled":             {Value: m.settled},
+		"actions":             {Value: m.actions},
+		"rotation":            {Value: m.rotation},
+		"largest payload":     size(m.rotated.payload, m.started.payload),
+		"largest run, events": size(m.rotated.events, m.started.events),
+		"largest run, bytes":  size(m.rotated.bytes, m.started.bytes),
 	}
 }

@@ -8,7 +8,6 @@ import (
 
 	"go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/workflowservice/v1"
-	"golang.org/x/sync/errgroup"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
@@ -33,17 +32,6 @@ func (fx *fixture) spec() v1.PoolSpec {
 	return v1.PoolSpec{Replicas: &fx.size, Template: v1.PoolTemplate{Spec: v1.ProxySpec{
 		Provider: livefleet.Provider, Port: 3128, DrainTimeout: "1s", Deadlines: v1.Deadlines{FirstHealthy: "24h"},
 	}}}
-}
-
-// applyProxies applies proxies with the spec of a member, and returns the time until all are ready.
-func (fx *fixture) applyProxies(ctx context.Context) (seconds float64, err error) {
-	spec := fx.spec()
-	return runner.Timed(func() error {
-		group, ctx := errgroup.WithContext(ctx)
-		group.Go(func() error { return fx.Put(ctx, 0, fx.size, spec.Template.MemberSpec(spec.Entries()[0])) })
-		group.Go(func() error { return fx.awaitReady(ctx) })
-		return group.Wait()
-	})
 }
 
 // applyPool returns the times until all members are ready, and until the Pool reports it.
@@ -116,7 +104,7 @@ func (fx *fixture) checkProbed(ctx context.Context) error {
 	return err
 }
 
-// awaitReady waits until every proxy has passed its first probe. Both sides are timed with it.
+// awaitReady waits until every proxy has passed its first probe.
 func (fx *fixture) awaitReady(ctx context.Context) error {
 	request := &workflowservice.CountWorkflowExecutionsRequest{Query: livefleet.ActiveQuery + " AND ProxyHealthy = true"}
 	return await(ctx, func(ctx context.Context) error {
