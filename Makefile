@@ -282,12 +282,6 @@ bench-%: tool-bench
 bench-create-cluster: tool-cluster tool-bench ## run bench-create on a Temporal cluster (root)
 	@bin/cluster bin/bench $(BENCH) create
 
-bench-go: ## run the Go microbenchmarks
-	@$(TOOL) benchstat
-	@go test -run '^$$' -bench 'Decide|Selectors|Endpoints|Render|Discovery|Snapshot|Replay' -count 10 -benchtime 0.2s \
-	./workflows/proxy ./api/... ./internal/fleetview ./testsuite/replay >bin/bench-go.txt || { cat bin/bench-go.txt >&2; exit 1; }
-	@bin/benchstat bin/bench-go.txt
-
 profile: tool-bench ## write CPU and heap profiles of PART=create to bin/profiles
 	-@BENCH_PROFILE=bin/profiles bin/bench -profile bin/profiles $(BENCH) $(or $(PART),create) >/dev/null
 	@for file in bin/profiles/*.cpu; do echo "$$file"; go tool pprof -top -nodecount 25 bin/bench "$$file" 2>/dev/null; done

@@ -13,6 +13,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
+	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 )
 
 func noop(context.Context) error { return nil }
@@ -34,7 +35,7 @@ func TestMeter_HistoryAgreesWithServerMetric(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, f.Close()) })
 	m := &meter{temporal: f.Temporal, port: port, closedRuns: map[string]counts{}}
 	const queue = "meter"
-	w := worker.New(f.Temporal, queue, worker.Options{})
+	w := worker.New(f.Temporal, queue, workflowenv.Options(worker.Options{}))
 	w.RegisterWorkflow(timerAndActivity)
 	w.RegisterActivity(noop)
 	require.NoError(t, w.Start())

@@ -16,6 +16,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
+	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -36,7 +37,7 @@ var (
 
 // startBaselineWorker serves the baseline workflow until stop is called.
 func startBaselineWorker(temporal client.Client, o worker.Options) (stop func(), err error) {
-	w := worker.New(temporal, baselineQueue, o)
+	w := worker.New(temporal, baselineQueue, workflowenv.Options(o))
 	w.RegisterWorkflowWithOptions(baselineWorkflow, workflow.RegisterOptions{Name: baselineType})
 	w.RegisterActivityWithOptions(noop, activity.RegisterOptions{Name: noopName})
 	return w.Stop, w.Start()

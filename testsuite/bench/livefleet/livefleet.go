@@ -33,6 +33,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/devserver"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/testsuite/harness/temporalserver"
+	"github.com/egressfleet/egressfleet/testsuite/harness/workflowenv"
 	"github.com/egressfleet/egressfleet/workflows"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -138,7 +139,7 @@ func StartWorker(ctx context.Context, temporal client.Client, o Options) (stop f
 		extra = append(extra, &health)
 	}
 	o.Worker.BackgroundActivityContext = providers.WithLogger(context.WithoutCancel(ctx), slog.New(slog.DiscardHandler))
-	w := worker.New(temporal, proxy.TaskQueue, o.Worker)
+	w := worker.New(temporal, proxy.TaskQueue, workflowenv.Options(o.Worker))
 	workflows.Register(w, o.Timing)
 	activities.Register(w, instances, extra...)
 	return w.Stop, w.Start()
