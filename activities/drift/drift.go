@@ -198,9 +198,9 @@ func (r *DriftReport) setHints(hints []Hint) {
 
 // detect returns one hint per proxy, with an empty Reason if it has not drifted.
 func detect(running []Expected, listing providers.Inventory) []Hint {
-	byID := make(map[string]providers.Instance, len(listing.Instances))
-	for _, i := range listing.Instances {
-		byID[i.ID] = i
+	byID := make(map[string]*providers.Instance, len(listing.Instances))
+	for i := range listing.Instances {
+		byID[listing.Instances[i].ID] = &listing.Instances[i]
 	}
 	omitted := omittedMatcher(running, listing)
 	out := make([]Hint, len(running))
@@ -209,7 +209,7 @@ func detect(running []Expected, listing providers.Inventory) []Hint {
 		reason := ""
 		switch {
 		case found:
-			reason = driftReason(e, inst)
+			reason = driftReason(e, *inst)
 		case !omitted(e.ID):
 			reason = "is not listed"
 		}

@@ -2,8 +2,10 @@ package fleet
 
 import (
 	"context"
+	"slices"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/codec"
 	"github.com/egressfleet/egressfleet/internal/fleet/watch"
 )
 
@@ -21,6 +23,43 @@ func NewListing(proxies []v1.Proxy, revision int64) Listing {
 
 // Follow is like List for all namespaces, but caches the result and queries only for changes.
 func (c *Client) Follow(ctx context.Context) (Listing, error) { return c.cache.Follow(ctx) }
+
+// Cached is like AllPhases, but reads the result of Follow. A worker that looks at the whole fleet
+// every few minutes then needs a few Visibility calls instead of one per page, and the projections
+// share their strings with the cache.
+func Cached[T any](ctx context.Context, c *Client, provider string, project func(v1.Proxy) T) ([]T, error) {
+	listing, err := c.Follow(ctx)
+	if codec.IsUnreadable(err) { // one memo with a missing codec key must not stop the work on all others
+		return AllPhases(ctx, c, provider, project)
+	}
+	if err != nil {
+		return nil, err
+	}
+	matching := slices.DeleteFunc(slices.Clone(listing.Proxies), func(p *v1.Proxy) bool {
+		return p.Spec.Provider != provider
+	})
+	all := make([]T, len(matching))
+	for i, p := range matching {
+		all[i] = project(*p)
+	}
+	return all, nil
+}
+
+// CachedUIDs is like LivingUIDs, but reads the result of Follow, which omits undecodable proxies.
+func CachedUIDs(ctx context.Context, c *Client) (map[string]bool, error) {
+	listing, err := c.Follow(ctx)
+	if codec.IsUnreadable(err) {
+		return c.LivingUIDs(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	uids := make(map[string]bool, len(listing.Proxies))
+	for _, p := range listing.Proxies {
+		uids[p.Metadata.UID] = true
+	}
+	return uids, nil
+}
 
 // Pages splits the serving proxies into pages for a health round, and returns their tokens.
 func (c *Client) Pages(ctx context.Context, size int) ([][]byte, error) {

@@ -38,6 +38,11 @@ var (
 // Ownership implements ownership.Reader.
 type Ownership struct{ *fleet.Client }
 
+// LivingUIDs returns the UIDs of the open proxies.
+func (o Ownership) LivingUIDs(ctx context.Context) (map[string]bool, error) {
+	return fleet.CachedUIDs(ctx, o.Client)
+}
+
 // Owner reads the state of an owner's workflow.
 func (o Ownership) Owner(ctx context.Context, owner, uid string) (ownership.State, error) {
 	state, err := o.Client.Owner(ctx, owner, uid)
@@ -76,7 +81,7 @@ func (d Drift) Running(ctx context.Context, provider string) ([]drift.Expected, 
 
 // Expected returns the proxies of a provider in every phase.
 func (d Drift) Expected(ctx context.Context, provider string) ([]drift.Expected, error) {
-	return fleet.AllPhases(ctx, d.Client, provider, expected)
+	return fleet.Cached(ctx, d.Client, provider, expected)
 }
 
 // expected copies only the fields that a sweep needs, to save memory.
@@ -113,6 +118,11 @@ func (d Drift) Hint(ctx context.Context, e drift.Expected, h drift.Hint) error {
 
 // Health implements health.Fleet and openproxy.Fleet.
 type Health struct{ *fleet.Client }
+
+// OfProvider returns a provider's proxies in every phase.
+func (f Health) OfProvider(ctx context.Context, provider string) ([]v1.Proxy, error) {
+	return fleet.Cached(ctx, f.Client, provider, func(p v1.Proxy) v1.Proxy { return p })
+}
 
 // Report signals a probe result to a proxy.
 func (f Health) Report(ctx context.Context, p v1.Proxy, r health.Report) error {
@@ -163,7 +173,7 @@ type Feedback struct{ *fleet.Client }
 
 // Proxies returns a provider's proxies in every phase.
 func (f Feedback) Proxies(ctx context.Context, provider string) ([]v1.Proxy, error) {
-	return f.OfProvider(ctx, provider)
+	return Health(f).OfProvider(ctx, provider)
 }
 
 // FindPool returns a Pool, or the zero Pool if it does not exist.
