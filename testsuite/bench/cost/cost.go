@@ -114,7 +114,7 @@ func (fx *fixture) start(ctx context.Context) (err error) {
 		return err
 	}
 	fx.meter = &meter{temporal: fx.Temporal, port: port, closedRuns: map[string]counts{}}
-	if err := fx.restartWorker(ctx, proxy.DefaultTiming()); err != nil {
+	if err := fx.restartWorker(ctx, livefleet.ProductionTiming()); err != nil {
 		return err
 	}
 	if err := fx.put(ctx); err != nil {

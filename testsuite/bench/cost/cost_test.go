@@ -15,8 +15,8 @@ import (
 	"go.temporal.io/api/history/v1"
 
 	"github.com/egressfleet/egressfleet/internal/schedules"
+	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
-	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
 func TestPerProxyDay_ScalesCounts(t *testing.T) {
@@ -204,7 +204,7 @@ func TestSamplesOf_CoversAllFigures(t *testing.T) {
 
 func TestTiming_KeepsProportions(t *testing.T) {
 	t.Parallel()
-	production := proxy.DefaultTiming()
+	production := livefleet.ProductionTiming()
 	for _, p := range []pace{paceOf(runner.Config{}), paceOf(runner.Config{Short: true})} {
 		short := p.timing()
 		require.Less(t, short.Steady.Poll, time.Minute)

@@ -42,7 +42,7 @@ func (p pace) interval(s schedules.Schedule) time.Duration {
 
 // timing shortens the steady poll and keeps the number of polls per lease.
 func (p pace) timing() proxy.Timing {
-	t := proxy.DefaultTiming()
+	t := livefleet.ProductionTiming()
 	pollsPerLease := t.Steady.Lease / t.Steady.Poll
 	t.Steady = proxy.Pace{Poll: p.poll, Max: p.poll, Lease: pollsPerLease * p.poll}
 	return t
@@ -140,7 +140,7 @@ func (fx *fixture) countWatch(ctx context.Context) (source, error) {
 	counted := after.since(before)
 	return source{
 		name: sourceWatch, proxies: fx.size, counted: counted.counts, cycles: counted.counter[actionRetry],
-		perDay: float64(fx.size) * cyclesPerDay(proxy.DefaultTiming().Steady.Poll),
+		perDay: float64(fx.size) * cyclesPerDay(livefleet.ProductionTiming().Steady.Poll),
 	}, err
 }
 

@@ -73,7 +73,7 @@ func open(ctx context.Context, c workload) (_ runner.Fixture, err error) {
 	}
 	fx.fleet, fx.processes, err = openFleet(ctx, livefleet.Options{
 		Backends: map[string]providers.Provider{livefleet.Provider: fx.backend},
-		Timing:   proxy.DefaultTiming(), Worker: livefleet.ProductionOptions(),
+		Timing:   livefleet.ProductionTiming(), Worker: livefleet.ProductionOptions(),
 	})
 	if err != nil {
 		return runner.Fixture{}, err

@@ -27,6 +27,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/members"
 	"github.com/egressfleet/egressfleet/activities/providercheck"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/internal/fleetadapter"
 	"github.com/egressfleet/egressfleet/providers"
@@ -129,7 +130,9 @@ func StartWorker(ctx context.Context, temporal client.Client, o Options) (stop f
 	}
 	extra := []any{
 		&gc.Activities{Instances: instances, Names: names, Owners: fleetadapter.Ownership{Client: fleetClient}},
-		&drift.Activities{Instances: instances, Names: names, Fleet: fleetadapter.Drift{Client: fleetClient}},
+		&drift.Activities{
+			Instances: instances, Names: names, Fleet: fleetadapter.Drift{Client: fleetClient}, Recheck: config.MaxUnchecked,
+		},
 		&members.Activities{Instances: instances, Fleet: fleet.MembersOf(fleetClient)},
 		&providercheck.Activities{Lookup: lookup, Names: names},
 	}
@@ -202,3 +205,6 @@ func forEach(ctx context.Context, from, to int, do func(context.Context, int) er
 	}
 	return group.Wait()
 }
+
+// ProductionTiming returns the timing of a worker with default settings.
+func ProductionTiming() proxy.Timing { return proxy.DefaultTiming().WithSteadyPoll(config.SweptPoll) }

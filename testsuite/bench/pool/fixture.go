@@ -13,7 +13,6 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/proxyfarm"
 	"github.com/egressfleet/egressfleet/testsuite/fake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ports"
-	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
 // fixture is a fleet with production timing and an instant backend, whose instances pass probes.
@@ -39,7 +38,7 @@ func withFixture(ctx context.Context, size int, measure func(context.Context, *f
 	}
 	fx.Fleet, err = livefleet.Open(ctx, livefleet.Options{
 		Backends: map[string]providers.Provider{livefleet.Provider: fx.backend},
-		Timing:   proxy.DefaultTiming(), Worker: livefleet.ProductionOptions(), FirstProbe: true,
+		Timing:   livefleet.ProductionTiming(), Worker: livefleet.ProductionOptions(), FirstProbe: true,
 		Health: &health.Activities{
 			Prober:   &probe.Prober{Dial: farm.DialInstance},
 			TargetOf: func(string) probe.Target { return farm.Target },
