@@ -3,6 +3,7 @@ package gcefake
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"google.golang.org/protobuf/proto"
@@ -38,15 +39,20 @@ func (s *Server) limit(project, region, metric string) float64 {
 // or ephemeral addresses.
 // https://cloud.google.com/compute/resource-usage
 func (s *Server) usage(project, region, metric string) (used float64) {
-	for k, d := range s.resources.disks { // attached or not
+	counts := func(k key) bool {
 		zone, _ := cutScope(k.scope, "zones/")
-		if k.project == project && (region == "" || regionOf(zone) == region) {
-			used += d.usage(metric)
+		return k.project == project && (region == "" || regionOf(zone) == region)
+	}
+	if strings.HasSuffix(metric, "_GB") {
+		for k, d := range s.resources.disks { // attached or not
+			if counts(k) {
+				used += d.usage(metric)
+			}
 		}
+		return used
 	}
 	for k, i := range s.resources.instances {
-		zone, _ := cutScope(k.scope, "zones/")
-		if k.project == project && (region == "" || regionOf(zone) == region) {
+		if counts(k) {
 			used += s.instanceUsage(i, metric)
 		}
 	}
@@ -92,12 +98,11 @@ func (s *Server) instanceUsage(i *instance, metric string) float64 {
 func (c *call) overQuota(i *instance, disks []*disk) *Failure {
 	region := regionOf(c.zone())
 	for _, metric := range metrics() {
-		limit := c.limit(c.project, region, metric)
-		used := c.usage(c.project, region, metric) + c.instanceUsage(i, metric)
+		limit, needed := c.limit(c.project, region, metric), c.instanceUsage(i, metric)
 		for _, d := range disks {
-			used += d.usage(metric)
+			needed += d.usage(metric)
 		}
-		if used <= limit {
+		if needed == 0 || c.usage(c.project, region, metric)+needed <= limit {
 			continue
 		}
 		f := Failed("op-quota", c.project, c.zone(), c.name)

@@ -7,10 +7,12 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/schedules"
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/bench/workerproc"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
+	"github.com/egressfleet/egressfleet/workflows/health"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -39,6 +41,14 @@ drift: {interval: 20s}
 gc: {interval: 40s}
 check: {interval: 20s}
 log: {format: json}
+`
+
+// setupSettings leave the machine to the creates.
+const setupSettings = `
+roles: [worker]
+drift: {interval: 30m}
+gc: {interval: 30m}
+log: {level: warn}
 `
 
 var spec = v1.ProxySpec{Provider: workerproc.Provider, Port: 3128, Placement: v1.Placement{Region: "us-central1"}}
@@ -80,13 +90,16 @@ func open(ctx context.Context, c runner.Config) (_ runner.Fixture, err error) {
 	if fx.cloud, err = workerproc.NewCloud(ctx, c.Size); err != nil {
 		return runner.Fixture{}, err
 	}
-	w, err := fx.startWorker(ctx, "", "log: {level: warn}")
+	w, err := fx.startWorker(ctx, "", setupSettings)
 	if err != nil {
 		return runner.Fixture{}, err
 	}
 	err = fx.fleet.Put(ctx, 0, c.Size, spec)
 	if err == nil {
 		err = fx.fleet.Await(ctx, c.Size, v1.PhaseRunning)
+	}
+	if err == nil { // a proxy's first health round signals it, which is not part of an idle fleet's work
+		err = fx.fleet.RunSweep(ctx, schedules.HealthRound(), health.Input{}, new(health.Result))
 	}
 	return runner.Fixture{Run: fx.run, Close: fx.close}, errors.Join(err, w.Close())
 }

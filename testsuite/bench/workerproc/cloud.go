@@ -11,7 +11,7 @@ import (
 
 const region = "us-central1"
 
-// Cloud is a fast in-process fake of Compute Engine, served on loopback.
+// Cloud is an instant in-process fake of Compute Engine, served on loopback.
 type Cloud struct {
 	*gcefake.Server
 	srv *http.Server
@@ -19,9 +19,7 @@ type Cloud struct {
 
 // NewCloud starts a Cloud with ample quota for capacity instances and their replacements.
 func NewCloud(ctx context.Context, capacity int) (*Cloud, error) {
-	c := &Cloud{Server: gcefake.New(gcefake.Options{Pace: gcefake.Pace{
-		Running: 200 * time.Millisecond, Staging: 300 * time.Millisecond, Retention: time.Minute,
-	}})}
+	c := &Cloud{Server: gcefake.New(gcefake.Options{Pace: gcefake.Pace{Retention: 10 * time.Second}})}
 	for _, metric := range []string{"CPUS", "INSTANCES", "IN_USE_ADDRESSES", "SSD_TOTAL_GB"} {
 		c.SetQuota(gcefake.CapturedProject, region, metric, float64(capacity)*100)
 	}
