@@ -54,7 +54,8 @@ func TestSelectParts_MatchesNameOrPrefix(t *testing.T) {
 
 func TestParseArgs(t *testing.T) {
 	t.Parallel()
-	c, dir, names, err := parseArgs([]string{"-short", "-sizes", "10,200", "-runs", "3", "-profile", "x", "gateway", "pool"})
+	args := []string{"-short", "-sizes", "10,200", "-runs", "3", "-profile", "x", "gateway", "pool"}
+	c, dir, names, err := parseArgs(args)
 	require.NoError(t, err)
 	require.Equal(t, []int{10, 200}, c.Sizes)
 	require.Equal(t, 3, c.Runs)
