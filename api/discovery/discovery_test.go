@@ -3,6 +3,7 @@ package discovery_test
 import (
 	"encoding/csv"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -224,4 +225,23 @@ func TestPAC_NamesProxiesWithTLS(t *testing.T) {
 	document, err := discovery.Render(discovery.PAC, list)
 	require.NoError(t, err)
 	require.Contains(t, string(document.Body), `var proxies = ["HTTPS 203.0.113.7:3128"];`)
+}
+
+func runningProxies(n int) []v1.Proxy {
+	all := make([]v1.Proxy, n)
+	for i := range all {
+		healthy, region := i%10 != 0, []string{"europe-west1", "us-central1", "asia-east1"}[i%3]
+		all[i] = v1.Proxy{
+			Metadata: v1.Metadata{
+				Namespace: "default", Name: fmt.Sprintf("crawler-%05d", n-i), UID: fmt.Sprintf("0199-%d", i),
+				Labels: map[string]string{"team": "crawlers", "tier": []string{"gold", "silver"}[i%2]},
+			},
+			Spec: v1.ProxySpec{Provider: "gcp", Port: 3128, Placement: v1.Placement{Region: region, Zone: region + "-b"}},
+			Status: v1.ProxyStatus{
+				Phase: v1.PhaseRunning, IP: fmt.Sprintf("10.0.%d.%d", i>>8&255, i&255), Healthy: &healthy,
+				EgressIP: fmt.Sprintf("198.18.%d.%d", i>>8&255, i&255),
+			},
+		}
+	}
+	return all
 }

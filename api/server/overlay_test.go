@@ -323,23 +323,3 @@ func TestReplace_OldRunServesAgainIfReplacementNeverStarts(t *testing.T) {
 	s.server.Refresh(t.Context())
 	s.requireListed(t, oldIP, true)
 }
-
-// BenchmarkWriteBurst is 1,000 writes to a fleet of 10,000, with a pick after every nth.
-func BenchmarkWriteBurst(b *testing.B) {
-	for _, nth := range []int{1, 1000} {
-		srv, _ := newBenchServer(b, 10_000)
-		s, verbs := &fixture{server: srv}, [2]string{"hold", "resume"}
-		b.Run(fmt.Sprint(nth), func(b *testing.B) {
-			for b.Loop() {
-				for i := 1; i <= 1000; i++ {
-					target := fmt.Sprintf("/v1/namespaces/default/proxies/p%05d/%s", 2*i, verbs[0])
-					require.Equal(b, http.StatusOK, s.doContext(b.Context(), "POST", target, "").Code)
-					if i%nth == 0 {
-						s.doContext(b.Context(), "GET", "/v1/discovery/pick", "")
-					}
-				}
-				verbs[0], verbs[1] = verbs[1], verbs[0]
-			}
-		})
-	}
-}

@@ -131,17 +131,6 @@ func TestPage_Paginates(t *testing.T) {
 	require.Equal(t, largeFleetSize, seen)
 }
 
-func BenchmarkFleetPage(b *testing.B) {
-	s := newFixture(largeFleet()...)
-	s.server.Refresh(b.Context())
-	for b.Loop() {
-		r := httptest.NewRequestWithContext(b.Context(), "GET", "http://localhost/?q=p1&provider=gcp", nil)
-		resp := httptest.NewRecorder()
-		s.server.Handler().ServeHTTP(resp, r)
-		require.Equal(b, http.StatusOK, resp.Code)
-	}
-}
-
 func TestPage_ShowsTimeline(t *testing.T) {
 	t.Parallel()
 	s := newLoadedFixture(t, sampleProxies()...)

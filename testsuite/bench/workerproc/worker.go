@@ -3,15 +3,12 @@
 package workerproc
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"os"
 	"path/filepath"
-	"strconv"
 
 	"github.com/egressfleet/egressfleet/testsuite/bench/livefleet"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
@@ -32,8 +29,7 @@ type Options struct {
 // Worker is a running worker and API, with the gcp provider on gcefake.
 type Worker struct {
 	*Process
-	APIURL string
-	dir    string
+	dir string
 }
 
 const settings = `installation: %s
@@ -68,7 +64,6 @@ func (w *Worker) configure(o Options) error {
 	if err != nil {
 		return err
 	}
-	w.APIURL = "http://127.0.0.1:" + strconv.Itoa(api)
 	providers := filepath.Join(w.dir, "providers.yaml")
 	return errors.Join(
 		os.WriteFile(providers, gcefake.Providers(o.Backend), 0o600),
@@ -90,24 +85,4 @@ func (w *Worker) run(ctx context.Context, heap string) (err error) {
 func (w *Worker) Close() error {
 	_, _ = w.Stop()
 	return os.RemoveAll(w.dir)
-}
-
-// CacheSize returns the sticky cache size that the worker logged at startup.
-func (w *Worker) CacheSize() (int, error) {
-	text, err := os.ReadFile(filepath.Join(w.dir, "worker.log"))
-	if err != nil {
-		return 0, err
-	}
-	for line := range bytes.Lines(text) {
-		var entry struct{ WorkflowsKept int }
-		if json.Unmarshal(line, &entry) == nil && entry.WorkflowsKept != 0 {
-			return entry.WorkflowsKept, nil
-		}
-	}
-	return 0, errors.New("the worker's log has no workflowsKept")
-}
-
-// Request calls the API and returns the body, and a *StatusError if the call was unsuccessful.
-func (w *Worker) Request(ctx context.Context, method, path, body string) (string, error) {
-	return send(ctx, method, w.APIURL+path, body)
 }
