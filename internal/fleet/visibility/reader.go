@@ -49,6 +49,11 @@ func OpenRuns(namespace string) string {
 // ClosedRuns returns the query for the closed runs of all proxies.
 func ClosedRuns() string { return runsQuery("!=", "") }
 
+// AllRuns returns the query for the open and closed runs of all proxies.
+func AllRuns() string {
+	return fmt.Sprintf("WorkflowType = '%s' AND WorkflowId STARTS_WITH '%s'", proxy.WorkflowType, proxy.IDPrefix(""))
+}
+
 func runsQuery(operator, namespace string) string {
 	return fmt.Sprintf("WorkflowType = '%s' AND ExecutionStatus %s 'Running' AND WorkflowId STARTS_WITH '%s'",
 		proxy.WorkflowType, operator, proxy.IDPrefix(namespace))

@@ -63,6 +63,8 @@ type fakeVisibility struct {
 	expired bool
 	// afterQuery runs once, after the next query.
 	afterQuery func()
+	pageSize   int // defaults to perPage
+	rows       int // returned so far
 }
 
 var clause = regexp.MustCompile(`(ProxyChanged|StartTime|CloseTime) (>|<=) '([^']+)'`)
@@ -72,8 +74,9 @@ func (v *fakeVisibility) matches(query string, r *record) bool {
 		return false
 	}
 	wantsRunning := strings.Contains(query, "ExecutionStatus = 'Running'")
-	require.True(v.t, wantsRunning || strings.Contains(query, "ExecutionStatus != 'Running'"), query)
-	if r.hidden || wantsRunning != (r.status == running) {
+	wantsClosed := strings.Contains(query, "ExecutionStatus != 'Running'")
+	require.True(v.t, wantsRunning || wantsClosed || strings.Contains(query, "ProxyChanged >"), query)
+	if r.hidden || wantsRunning && r.status != running || wantsClosed && r.status == running {
 		return false
 	}
 	c := clause.FindStringSubmatch(query)
@@ -130,11 +133,13 @@ func (v *fakeVisibility) ListWorkflow(
 			CloseTime: timestamppb.New(v.lastCompleted),
 		})
 	}
-	for _, r := range found[min(from, len(found)):min(from+perPage, len(found))] {
+	to := from + cmp.Or(v.pageSize, perPage)
+	for _, r := range found[min(from, len(found)):min(to, len(found))] {
+		v.rows++
 		page.Executions = append(page.Executions, v.info(r))
 	}
-	if from+perPage < len(found) {
-		page.NextPageToken = make([]byte, from+perPage)
+	if to < len(found) {
+		page.NextPageToken = make([]byte, to)
 	}
 	return page, nil
 }
@@ -237,14 +242,14 @@ func TestFollow_QueriesOnlyChanges(t *testing.T) {
 	v.advance(time.Second)
 	v.requireProxies(c, withIP("10.0.0.1", "a", "b", "c", "d")...)
 	require.Zero(t, v.scanQueries())
-	require.Len(t, v.queries, 3, "one query each for closed, started and changed runs")
+	require.Len(t, v.queries, 1)
 	require.Equal(t, before.Revision, c.listing.Revision)
 	require.Same(t, &before.Proxies[0], &c.listing.Proxies[0], "the listing is reused")
 
 	v.change(v.records[1], "10.0.0.2")
 	v.closeRun(v.records[2], terminated)
 	v.start("e", "run-e")
-	v.advance(time.Second)
+	v.advance(closeInterval)
 	v.requireProxies(c, "a 10.0.0.1", "b 10.0.0.2", "d 10.0.0.1", "e 10.0.0.1")
 	require.Zero(t, v.scanQueries())
 	require.NotEqual(t, before.Revision, c.listing.Revision)
@@ -333,6 +338,7 @@ func TestFollow_EvictsTombstones(t *testing.T) {
 	t.Parallel()
 	v, c := newTestCache(t, "a", "b")
 	v.closeRun(v.records[0], terminated)
+	v.advance(closeInterval)
 	v.requireProxies(c, "b 10.0.0.1")
 	require.Len(t, c.store.entries, 2)
 	for range 3 {
@@ -368,7 +374,7 @@ func TestFollow_KeepsProxyRecreatedDuringPoll(t *testing.T) {
 		recreated.ip, recreated.changed = "10.0.0.2", time.Time{}
 	}
 	for range 2 {
-		v.advance(time.Second)
+		v.advance(verifyInterval)
 		v.requireProxies(c, "a 10.0.0.2", "b 10.0.0.1")
 	}
 }
@@ -465,12 +471,12 @@ func TestFollow_ScansWhileOldWorkerRuns(t *testing.T) {
 	v, c := newTestCache(t, "a", "b", "c")
 	old := v.start("d", "run-d")
 	old.changed = time.Time{}
-	v.advance(time.Second)
+	v.advance(verifyInterval)
 	v.requireProxies(c, withIP("10.0.0.1", "a", "b", "c", "d")...)
 	old.ip = "10.0.0.2" // changes without setting ProxyChanged
-	v.advance(time.Second)
+	v.advance(verifyInterval)
 	v.requireProxies(c, append(withIP("10.0.0.1", "a", "b", "c"), "d 10.0.0.2")...)
-	require.Zero(t, v.scanQueries(), "the start-time query still covers it")
+	require.Equal(t, 2, v.scanQueries(), "only the rolling scan; the start-time query still covers it")
 	v.advance(testLag)
 	v.requireProxies(c, append(withIP("10.0.0.1", "a", "b", "c"), "d 10.0.0.2")...)
 	for _, ip := range []string{"10.0.0.3", "10.0.0.4"} {

@@ -17,7 +17,7 @@ const completedQuery = "ExecutionStatus = 'Completed'"
 // sort order only weakens the estimate.
 func (c *Cache) sampleClock(ctx context.Context) error {
 	now := c.now()
-	if elapsed := now.Sub(c.clockSampledAt); elapsed >= 0 && elapsed < clockSampleInterval {
+	if !isDue(now, c.clockSampledAt, clockSampleInterval) {
 		return nil
 	}
 	page, err := c.reader.ListPage(ctx, completedQuery, 1, nil)

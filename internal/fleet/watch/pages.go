@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
 )
 
@@ -75,9 +77,13 @@ func (c *Cache) Page(ctx context.Context, size int, token []byte) (proxies []v1.
 }
 
 // eachServing visits the serving proxies in order. If the cache fails, for example on a missing
-// codec key, it lists the decodable proxies directly.
+// codec key, it lists the decodable proxies directly. It does not when Visibility is throttled or down,
+// because every batch of a round would then list the whole fleet.
 func (c *Cache) eachServing(ctx context.Context, visit func(v1.Proxy)) error {
 	listing, err := c.Follow(ctx)
+	if errors.Is(err, fleeterr.ErrUnavailable) {
+		return err
+	}
 	if err != nil {
 		all, err := visibility.Collect(ctx, c.reader, servingQuery(), func(p v1.Proxy) v1.Proxy { return p })
 		if err != nil {

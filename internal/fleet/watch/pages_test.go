@@ -12,6 +12,7 @@ import (
 	"go.temporal.io/sdk/converter"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 )
 
 func pageNames(t *testing.T, c *Cache, size int, pages [][]byte) (names [][]string) {
@@ -44,7 +45,7 @@ func TestPages_CoverEachServingProxyOnce(t *testing.T) {
 
 	pages, err := c.Pages(t.Context(), 2)
 	require.NoError(t, err)
-	v.advance(time.Second)
+	v.advance(closeInterval)
 	v.start("bb", "run-bb")
 	v.start("f", "run-f")
 	v.closeRun(v.records[2], terminated)
@@ -107,4 +108,13 @@ func TestPages_IncludeBlockedProxiesThatServe(t *testing.T) {
 	pages, err := c.Pages(t.Context(), 5)
 	require.NoError(t, err)
 	require.Equal(t, [][]string{{"a", "b"}}, pageNames(t, c, 5, pages))
+}
+
+func TestPages_DoNotListFleetWhileThrottled(t *testing.T) {
+	t.Parallel()
+	v, c := newTestCache(t, "a", "b")
+	v.failure = errThrottled
+	_, err := c.Pages(t.Context(), 1)
+	require.ErrorIs(t, err, fleeterr.ErrUnavailable)
+	require.Len(t, v.queries, 1)
 }

@@ -150,7 +150,7 @@ func TestStore_HasUndated(t *testing.T) {
 			t.Parallel()
 			s := store{entries: map[string]entry{}}
 			for i, r := range tc.rows {
-				s.put(string(rune('a'+i)), entry{row: r})
+				s.put(string(rune('a'+i)), entry{row: r, proxy: new(v1.Proxy)})
 			}
 			require.Equal(t, tc.want, s.hasUndated(after(2)))
 		})
