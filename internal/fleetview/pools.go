@@ -17,6 +17,8 @@ import (
 const (
 	// poolInterval limits the Visibility calls for Pools while the view refreshes every second.
 	poolInterval = 2 * time.Second
+	// unwantedPoolInterval replaces it while nobody lists Pools or waits for one. It allows for early ticks.
+	unwantedPoolInterval = refreshInterval - watchedInterval/2
 	// poolFollowFor is how long a written Pool is read from primary storage, because the listing
 	// may lag.
 	poolFollowFor = 15 * time.Second
@@ -31,11 +33,13 @@ type PoolSource interface {
 // poolCache holds the Pools. Each refresh lists them all, since there are few.
 type poolCache struct {
 	current atomic.Pointer[[]v1.Pool] // nil until a listing succeeds
+	awaited func() bool               // see SetPoolsAwaited; nil means always
 
 	mu       sync.Mutex // guards the following and stores to current
 	listed   []v1.Pool
 	listedAt time.Time
-	listErr  error // of the last listing
+	wantedAt time.Time // of the last ListPools
+	listErr  error     // of the last listing
 	written  map[proxyKey]writtenPool
 }
 
@@ -56,6 +60,10 @@ func (v *View) Pools() ([]v1.Pool, bool) {
 	}
 	return *pools, true
 }
+
+// SetPoolsAwaited lets a watched view list the Pools only every five seconds, unless awaited reports
+// that a client is waiting for one. Call it before Run.
+func (v *View) SetPoolsAwaited(awaited func() bool) { v.pools.awaited = awaited }
 
 // RecordPool makes a successful write visible at once. The receipt is the Pool that it returned.
 func (v *View) RecordPool(ctx context.Context, receipt v1.Pool) {
@@ -104,6 +112,7 @@ func (v *View) refreshPools(ctx context.Context) {
 		v.pools.store(key, writtenPool{v.readPool(ctx, key, w.pool), w.at})
 	}
 	v.pools.setListing(listed, now)
+	v.changes.notify()
 }
 
 // due reports whether to refresh, and returns the overrides to read again.
@@ -111,7 +120,24 @@ func (c *poolCache) due(now time.Time) (map[proxyKey]writtenPool, bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	elapsed := now.Sub(c.listedAt)
-	return maps.Clone(c.written), elapsed < 0 || elapsed >= poolInterval
+	return maps.Clone(c.written), elapsed < 0 || elapsed >= c.interval(now)
+}
+
+func (c *poolCache) interval(now time.Time) time.Duration {
+	if c.awaited == nil || c.awaited() || now.Sub(c.wantedAt) < refreshInterval {
+		return poolInterval
+	}
+	return unwantedPoolInterval
+}
+
+// want selects poolInterval for a while. It reports whether the listing is older than that, because
+// nobody wanted it before.
+func (c *poolCache) want(now time.Time) (outdated bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	outdated = c.interval(now) > poolInterval && now.Sub(c.listedAt) >= poolInterval
+	c.wantedAt = now
+	return outdated
 }
 
 // store saves w, unless a later write has overtaken it.

@@ -21,6 +21,9 @@ const (
 	refreshInterval = 5 * time.Second
 	// watchedInterval replaces refreshInterval while a client is waiting for changes.
 	watchedInterval = time.Second
+	// A watched view spends at most one part in paceFactor on refreshes. The SDK retries a throttled
+	// call after 0.4 s or more, so processes that together exceed Temporal's limit each slow down.
+	paceFactor = 4
 
 	minRefreshTimeout = 4 * time.Second
 	maxRefreshTimeout = 30 * time.Second
@@ -97,7 +100,7 @@ func overdue(age, refreshDuration time.Duration) bool {
 }
 
 // Run refreshes the proxies and bans until ctx is done: every five seconds, or every second
-// while watched returns true. It flushes queued reports before it returns.
+// while watched returns true and Visibility keeps up. It flushes queued reports before it returns.
 func (v *View) Run(ctx context.Context, watched func() bool) {
 	v.firstBans.Go(func() { v.bans.Load(ctx) })
 	defer v.firstBans.Wait()
@@ -110,8 +113,11 @@ func (v *View) Run(ctx context.Context, watched func() bool) {
 	var last time.Time
 	for {
 		// Allow for early ticks and for a clock that goes backwards.
-		now := v.clock.Now()
-		if elapsed := now.Sub(last); watched() || elapsed < 0 || elapsed >= refreshInterval-watchedInterval/2 {
+		now, interval := v.clock.Now(), refreshInterval
+		if watched() {
+			interval = v.pace()
+		}
+		if elapsed := now.Sub(last); interval == watchedInterval || elapsed < 0 || elapsed >= interval-watchedInterval/2 {
 			last = now
 			v.Refresh(ctx)
 		}
@@ -123,14 +129,25 @@ func (v *View) Run(ctx context.Context, watched func() bool) {
 	}
 }
 
+// pace returns the shortest interval between refreshes, given how long the last one took.
+func (v *View) pace() time.Duration {
+	last := v.lastAttempt.Load()
+	if last == nil {
+		return watchedInterval
+	}
+	return min(max(paceFactor*last.duration, watchedInterval), refreshInterval)
+}
+
 // Refresh loads the proxies once, or waits for the refresh in progress. On failure the previous
 // snapshot remains and becomes stale.
 func (v *View) Refresh(ctx context.Context) { <-v.startRefresh(ctx) }
 
 func (v *View) startRefresh(ctx context.Context) <-chan singleflight.Result {
 	return v.refreshes.DoChan("", func() (any, error) {
+		start := v.clock.Now()
 		err := v.refresh(ctx)
-		v.lastAttempt.Store(&attempt{endedAt: v.clock.Now(), err: err})
+		end := v.clock.Now()
+		v.lastAttempt.Store(&attempt{endedAt: end, duration: end.Sub(start), err: err})
 		return nil, err
 	})
 }
@@ -152,15 +169,23 @@ func (v *View) refresh(ctx context.Context) error {
 	// Do not become ready before the bans have loaded, unless loading them fails.
 	v.firstBans.Wait()
 	v.overlay.recheck(ctx, listing.Proxies)
+	if !v.Loaded() { // the first snapshot comes with the Pools
+		v.refreshPools(ctx)
+		v.setListing(listing, start)
+		return nil
+	}
+	v.setListing(listing, start) // a throttled list of Pools must not delay a drain
 	v.refreshPools(ctx)
+	return nil
+}
 
+func (v *View) setListing(listing fleet.Listing, at time.Time) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.listing = listing
 	v.overlay.expire()
-	v.publish(start, false)
+	v.publish(at, false)
 	v.changes.notify()
-	return nil
 }
 
 // refreshTimeout scales with earlier refreshes, because any refresh may need a full scan.

@@ -25,6 +25,7 @@ func (p *process) openView(context.Context) error {
 	p.bans = p.view.Bans()
 	p.poolUse = pooluse.New(p.view, p.fleet.UsePool, p.log)
 	p.watchers = append(p.watchers, p.poolUse.Waiting)
+	p.view.SetPoolsAwaited(p.poolUse.Waiting)
 	return nil
 }
 
