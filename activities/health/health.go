@@ -37,6 +37,8 @@ type Activities struct {
 	Disruption disruption.Size
 	// Metrics may be nil.
 	Metrics *Metrics
+
+	stagger stagger
 }
 
 // Fleet is the part of the fleet client that a health round needs.
@@ -106,6 +108,9 @@ func (a *Activities) HealthPages(ctx context.Context) ([][]byte, error) {
 
 // ProbeBatch probes one page of running proxies and signals those whose result has changed.
 func (a *Activities) ProbeBatch(ctx context.Context, cursor []byte) (BatchReport, error) {
+	ctx, stop := invoke.Heartbeat(ctx)
+	defer stop()
+	defer a.stagger.await(ctx)()
 	page, err := a.Fleet.Page(ctx, BatchSize, cursor)
 	if err != nil {
 		return BatchReport{}, fmt.Errorf("listing the running proxies: %w", err)
@@ -122,7 +127,7 @@ func (a *Activities) probeAll(ctx context.Context, page []v1.Proxy) BatchReport 
 		activity.RecordHeartbeat(ctx, fmt.Sprintf("%d of %d", done, total))
 	}))
 	for i, p := range proxies {
-		a.record(ctx, &report, p, withSetupError(results[i], errs[i]))
+		a.record(ctx, &report, *p, withSetupError(results[i], errs[i]))
 	}
 	return report
 }
@@ -139,13 +144,14 @@ func delayProgress(now func() time.Time, report func(done, total int)) func(done
 }
 
 // jobs returns parallel slices of the proxies to probe, their jobs and any setup errors.
-func (a *Activities) jobs(page []v1.Proxy) (proxies []v1.Proxy, jobs []probe.Job, errs []error) {
-	for _, p := range page {
+func (a *Activities) jobs(page []v1.Proxy) (proxies []*v1.Proxy, jobs []probe.Job, errs []error) {
+	proxies, jobs, errs = make([]*v1.Proxy, 0, len(page)), make([]probe.Job, 0, len(page)), make([]error, 0, len(page))
+	for i, p := range page {
 		if p.Spec.HealthCheck.Disabled || p.Status.IP == "" {
 			continue
 		}
 		job, err := a.job(p)
-		proxies, jobs, errs = append(proxies, p), append(jobs, job), append(errs, err)
+		proxies, jobs, errs = append(proxies, &page[i]), append(jobs, job), append(errs, err)
 	}
 	return proxies, jobs, errs
 }

@@ -1,6 +1,10 @@
 package probe
 
-import v1 "github.com/egressfleet/egressfleet/api/v1"
+import (
+	"sync"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+)
 
 // Cause classifies the outcome of one attempt. Together with the control probe it determines the
 // verdict.
@@ -41,7 +45,7 @@ type rule struct {
 	hint         string // advice for the operator
 }
 
-func rules() map[Cause]rule {
+var rules = sync.OnceValue(func() map[Cause]rule {
 	return map[Cause]rule{
 		CauseNone: {reason: v1.ReasonHealthy},
 
@@ -78,7 +82,7 @@ func rules() map[Cause]rule {
 		CauseOurs:       {reason: v1.ReasonInconclusive, hint: "the error is local to the prober"},
 		CauseNoTarget:   {reason: v1.ReasonNoTarget, hint: "set health.target for this provider"},
 	}
-}
+})
 
 // Excused reports whether a target outage could explain c, so that a control probe is needed.
 func (c Cause) Excused() bool { return rules()[c].needsControl }

@@ -68,6 +68,7 @@ func (c *Cache) Page(ctx context.Context, size int, token []byte) (proxies []v1.
 	if !ok {
 		return c.legacyPage(ctx, size, token)
 	}
+	proxies = make([]v1.Proxy, 0, max(size, 0))
 	err = c.eachServing(ctx, func(p v1.Proxy) {
 		if bounds.contains(p) {
 			proxies = append(proxies, p)

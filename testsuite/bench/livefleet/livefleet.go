@@ -137,9 +137,8 @@ func StartWorker(ctx context.Context, temporal client.Client, o Options) (stop f
 		&providercheck.Activities{Lookup: lookup, Names: names},
 	}
 	if o.Health != nil {
-		health := *o.Health
-		health.Instances, health.Fleet = instances, fleetadapter.Health{Client: fleetClient}
-		extra = append(extra, &health)
+		o.Health.Instances, o.Health.Fleet = instances, fleetadapter.Health{Client: fleetClient}
+		extra = append(extra, o.Health)
 	}
 	o.Worker.BackgroundActivityContext = providers.WithLogger(context.WithoutCancel(ctx), slog.New(slog.DiscardHandler))
 	w := worker.New(temporal, proxy.TaskQueue, workflowenv.Options(o.Worker))
