@@ -118,26 +118,24 @@ func (a *Activities) SweepDrift(ctx context.Context, in Input) (DriftReport, err
 		if err != nil {
 			return DriftReport{}, err
 		}
-		running := slices.DeleteFunc(slices.Clone(proxies), func(e Expected) bool { return e.NotRunning })
 		listCtx, cancel := invoke.SweepContext(ctx) // a listing that hangs must leave time for recheck
 		defer cancel()
 		listing, err := invoke.List(listCtx, in.Provider, p)
 		if err != nil {
-			a.recheck(ctx, in, running)
+			a.recheck(ctx, in, unverified(proxies, providers.Inventory{}, nil))
 			return DriftReport{}, err
 		}
-		r := DriftReport{Provider: in.Provider, Running: len(running), Listed: len(listing.Instances)}
+		r := DriftReport{Provider: in.Provider, Running: countRunning(proxies), Listed: len(listing.Instances)}
 		r.Omitted = payload.SummarizeOmitted(listing.Omitted)
 		var hints []Hint
 		drifting := map[string]bool{}
-		detected := detect(running, listing)
-		for i, h := range detected {
+		for i, h := range detect(proxies, listing) {
 			if h.Reason != "" {
 				drifting[h.Proxy] = true
-				hints = append(hints, a.sendHint(ctx, running[i], h, in.Plan))
+				hints = append(hints, a.sendHint(ctx, proxies[i], h, in.Plan))
 			}
 		}
-		r.Rechecked = a.recheck(ctx, in, unverified(running, listing, detected))
+		r.Rechecked = a.recheck(ctx, in, unverified(proxies, listing, drifting))
 		changed, err := a.secretHints(ctx, in.Provider, proxies, drifting)
 		if err != nil {
 			return DriftReport{}, err
@@ -164,6 +162,15 @@ func (a *Activities) proxies(ctx context.Context, provider string) ([]Expected, 
 		return nil, fmt.Errorf("listing the proxies: %w", err)
 	}
 	return proxies, nil
+}
+
+func countRunning(proxies []Expected) (n int) {
+	for _, e := range proxies {
+		if !e.NotRunning {
+			n++
+		}
+	}
+	return n
 }
 
 // sendHint signals the proxy, unless the hint is deferred or this is a dry run.
@@ -197,17 +204,18 @@ func (r *DriftReport) setHints(hints []Hint) {
 }
 
 // detect returns one hint per proxy, with an empty Reason if it has not drifted.
-func detect(running []Expected, listing providers.Inventory) []Hint {
+func detect(proxies []Expected, listing providers.Inventory) []Hint {
 	byID := make(map[string]*providers.Instance, len(listing.Instances))
 	for i := range listing.Instances {
 		byID[listing.Instances[i].ID] = &listing.Instances[i]
 	}
-	omitted := omittedMatcher(running, listing)
-	out := make([]Hint, len(running))
-	for i, e := range running {
+	omitted := omittedMatcher(proxies, listing)
+	out := make([]Hint, len(proxies))
+	for i, e := range proxies {
 		inst, found := byID[e.ID]
 		reason := ""
 		switch {
+		case e.NotRunning:
 		case found:
 			reason = driftReason(e, *inst)
 		case !omitted(e.ID):
@@ -248,10 +256,10 @@ func hasOtherSpec(inst providers.Instance, want string) bool {
 
 // omittedMatcher returns a function that reports whether a partial listing may have skipped an
 // ID. An entry of Omitted is an ID or a location; an unrecognised entry could cover any ID.
-func omittedMatcher(running []Expected, listing providers.Inventory) func(id string) bool {
+func omittedMatcher(proxies []Expected, listing providers.Inventory) func(id string) bool {
 	covers := func(entry, id string) bool { return id == entry || strings.HasPrefix(id, entry+"/") }
 	for _, entry := range listing.Omitted {
-		known := slices.ContainsFunc(running, func(e Expected) bool { return covers(entry, e.ID) }) ||
+		known := slices.ContainsFunc(proxies, func(e Expected) bool { return covers(entry, e.ID) }) ||
 			slices.ContainsFunc(listing.Instances, func(i providers.Instance) bool { return covers(entry, i.ID) })
 		if !known {
 			return func(string) bool { return true }

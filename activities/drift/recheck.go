@@ -21,15 +21,15 @@ import (
 // firstRecheckWindow is how far back a worker's first sweep looks, to cover a restart.
 const firstRecheckWindow = 5 * time.Minute
 
-// unverified returns the proxies whose instance the listing neither shows running nor contradicts.
-// hints is the result of detect.
-func unverified(running []Expected, listing providers.Inventory, hints []Hint) (out []Expected) {
+// unverified returns the running proxies whose instance the listing does not show running, except
+// those whose keys are in hinted.
+func unverified(proxies []Expected, listing providers.Inventory, hinted map[string]bool) (out []Expected) {
 	verified := make(map[string]bool, len(listing.Instances))
 	for _, i := range listing.Instances {
 		verified[i.ID] = i.State == providers.StateRunning
 	}
-	for i, e := range running {
-		if !verified[e.ID] && hints[i].Reason == "" {
+	for _, e := range proxies {
+		if !e.NotRunning && !verified[e.ID] && !hinted[e.key()] {
 			out = append(out, e)
 		}
 	}

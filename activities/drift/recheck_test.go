@@ -53,7 +53,7 @@ func (r *rechecked) Running(context.Context, string) (all []drift.Expected, _ er
 		name := fmt.Sprintf("p%d", i)
 		all = append(all, drift.Expected{Name: name, ID: fake.ID(name), UID: fmt.Sprintf("uid-%d", i), IP: recheckIP})
 	}
-	return all, nil
+	return append(all, drift.Expected{Name: "pending", UID: "uid-pending", NotRunning: true}), nil
 }
 
 func (r *rechecked) Hint(ctx context.Context, e drift.Expected, _ drift.Hint) error {

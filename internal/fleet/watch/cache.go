@@ -62,7 +62,7 @@ type Cache struct {
 func NewCache(reader *visibility.Reader) *Cache {
 	return &Cache{
 		Lag: defaultLag, reader: reader, now: time.Now,
-		store: store{entries: map[string]entry{}, revision: 1}, interned: interner{},
+		store: store{entries: map[string]entry{}, revision: 1}, interned: newInterner(),
 	}
 }
 
