@@ -15,6 +15,7 @@ import (
 // replyFunc answers a tunnel request in the client's protocol.
 type replyFunc func(io.Writer, *member, *proxyError) error
 
+//nolint:contextcheck // see the call of newRequest
 func (g *Gateway) serveConnect(w http.ResponseWriter, req *http.Request) {
 	c := clientOf(req.Context())
 	var err error
@@ -22,7 +23,8 @@ func (g *Gateway) serveConnect(w http.ResponseWriter, req *http.Request) {
 		panic(http.ErrAbortHandler)
 	}
 	// The tunnel outlives this handler, and a half-close by the client, which both cancel req's context.
-	ctx, r := newRequest(context.WithoutCancel(req.Context()), protocolConnect, c)
+	// Even without its cancellation, that context would keep the server's state alive for the whole tunnel.
+	ctx, r := newRequest(context.Background(), protocolConnect, c)
 	if err := g.authenticateHTTP(r, req); err != nil {
 		g.refuseTunnel(ctx, r, err, replyConnect)
 		return

@@ -14,10 +14,9 @@ type watchdog struct {
 	stopped bool
 }
 
-// watch returns a context that is cancelled with errSilent if u stops responding before the
-// watchdog is stopped. Detection takes at most two intervals and a ping, which is d.timeout.
-func (d *dialer) watch(ctx context.Context, u *upstream) (context.Context, *watchdog) {
-	ctx, cancel := context.WithCancelCause(ctx) // released with the request
+// watch calls cancel with errSilent if u stops responding before the watchdog is stopped. Detection
+// takes at most two intervals and a ping, which is d.timeout.
+func (d *dialer) watch(ctx context.Context, u *upstream, cancel context.CancelCauseFunc) *watchdog {
 	interval := d.timeout / 4
 	w := new(watchdog)
 	w.mu.Lock()
@@ -34,7 +33,7 @@ func (d *dialer) watch(ctx context.Context, u *upstream) (context.Context, *watc
 			w.timer.Reset(interval)
 		}
 	})
-	return ctx, w
+	return w
 }
 
 func (w *watchdog) stop() {
