@@ -49,20 +49,27 @@ func (t *tunnelGate) Delay() time.Duration {
 // its turn, though not during a pause, and later requests make up for it.
 func (t *tunnelGate) AwaitTurn(newRequest bool) bool {
 	r, v := t.request, &t.request.visit
-	deadline := time.Now().Add(cmp.Or(t.gateway.opts.Limits.IdleTimeout, pacing.MaxPause))
-	if err := t.wait(deadline); errors.Is(err, errAboutToBeCut) {
-		for pause := t.Delay(); pause > 0; pause = t.Delay() {
-			if awaitRest(t.ctx, pause, deadline) != nil {
-				return false
-			}
-		}
-		v.pacer.Borrow(v.site, v.limits())
-	} else if err != nil {
+	if t.ctx.Err() != nil || v.pacer.PacesTunnels(v.limits()) && !t.waitOrBorrow() {
 		return false
 	}
 	if newRequest {
 		t.gateway.countAttempt(r, r.exit.Load(), sitestats.OK, 0)
 	}
+	return true
+}
+
+func (t *tunnelGate) waitOrBorrow() bool {
+	v := &t.request.visit
+	deadline := time.Now().Add(cmp.Or(t.gateway.opts.Limits.IdleTimeout, pacing.MaxPause))
+	if err := t.wait(deadline); !errors.Is(err, errAboutToBeCut) {
+		return err == nil
+	}
+	for pause := t.Delay(); pause > 0; pause = t.Delay() {
+		if awaitRest(t.ctx, pause, deadline) != nil {
+			return false
+		}
+	}
+	v.pacer.Borrow(v.site, v.limits())
 	return true
 }
 

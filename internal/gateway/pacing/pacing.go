@@ -80,7 +80,7 @@ type share struct {
 type Turn struct {
 	queue         *queue
 	share         *share
-	granted       chan struct{}
+	granted       chan struct{} // closed when the turn is held; nil if it never waited
 	held, pending bool
 }
 
@@ -104,13 +104,16 @@ func (p *Pacer) Acquire(ctx context.Context, site string, limits Limits, c Clien
 // AwaitInTunnel is Acquire for a further request in an open tunnel, which already has its place in the
 // concurrency.
 func (p *Pacer) AwaitInTunnel(ctx context.Context, site string, limits Limits, c Client, deadline time.Time) error {
-	if limits.Rate == 0 && p.allPausesOver() {
+	if !p.PacesTunnels(limits) {
 		return nil
 	}
 	t, err := p.acquire(ctx, site, limits, party{c, true}, deadline)
 	t.Release()
 	return err
 }
+
+// PacesTunnels reports whether a request in an open tunnel may have to wait, for its site or its exit.
+func (p *Pacer) PacesTunnels(limits Limits) bool { return limits.Rate > 0 || !p.allPausesOver() }
 
 // Borrow records a start that did not wait for its turn. Later turns make up for it.
 func (p *Pacer) Borrow(site string, limits Limits) {
@@ -155,11 +158,13 @@ func (p *Pacer) enqueue(site string, limits Limits, c party) (_ *Turn, granted b
 		s = &share{party: c}
 		q.clients[c] = s
 	}
-	t := &Turn{queue: q, share: s, granted: make(chan struct{})}
+	t := &Turn{queue: q, share: s}
 	if s.waiting = append(s.waiting, t); len(s.waiting) == 1 {
 		q.line = append(q.line, s)
 	}
-	q.dispatch()
+	if q.dispatch(); !t.held {
+		t.granted = make(chan struct{})
+	}
 	return t, t.held
 }
 
@@ -227,7 +232,9 @@ func (q *queue) grant(i int, now time.Time) {
 	if spacing := q.pacer.spacing(q.site, q.limits, now); spacing > 0 {
 		q.pacer.nextStart.Add(pauseKey{site: q.site}, now.Add(spacing))
 	}
-	close(t.granted)
+	if t.granted != nil {
+		close(t.granted)
+	}
 }
 
 func (q *queue) hold(s *share, turns int) {
