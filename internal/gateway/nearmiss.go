@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/egressfleet/egressfleet/internal/document"
 	"github.com/egressfleet/egressfleet/internal/proxyselector"
@@ -48,6 +49,10 @@ func findKey(pattern *regexp.Regexp, text string) string {
 
 // checkPlainName refuses a name without a dash that is not an ordinary word.
 func checkPlainName(name string) error {
+	isWord := !strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsNumber(r) })
+	if isWord && !slices.ContainsFunc(userNameKeys, func(key string) bool { return strings.EqualFold(key, name) }) {
+		return nil // the usual case, without the cost of the patterns
+	}
 	if findKey(leadingKey, name) != "" || findKey(separatedKey, name) != "" || assignment.MatchString(name) {
 		return unknownKey(name, 1)
 	}
