@@ -113,8 +113,7 @@ func (g *Gateway) record(r *request, e *proxyError) {
 	}
 }
 
-// finish releases a request and writes its access log entry. The entry omits the path and the
-// user name, which may hold secrets.
+// finish releases a request and writes its access log entry.
 func (g *Gateway) finish(ctx context.Context, r *request) {
 	r.cancel()
 	g.active.remove(r)
@@ -122,9 +121,13 @@ func (g *Gateway) finish(ctx context.Context, r *request) {
 	r.visit.endTurn()
 	g.record(r, errCanceled)
 	g.recordTunnelEnd(r)
-	if !g.opts.AccessLog {
-		return
+	if g.opts.AccessLog {
+		g.logAccess(ctx, r)
 	}
+}
+
+// logAccess omits the path and the user name, which may hold secrets.
+func (g *Gateway) logAccess(ctx context.Context, r *request) {
 	attrs := []slog.Attr{
 		slog.String("protocol", string(r.protocol)), slog.String("client", r.client.addr.String()),
 		slog.String("result", string(r.result)), slog.Int("attempts", len(r.tried)),

@@ -28,24 +28,21 @@ func (g *Gateway) CountReport(grant *access.Grant, domain, exit string, kind v1.
 	}
 }
 
-// sample describes r's traffic through m, which may be nil.
-func (r *request) sample(m *member) sitestats.Sample {
-	s := sitestats.Sample{Token: r.grant.Name, Site: r.visit.site}
-	if m == nil {
-		return s
+// count adds s to the statistics as r's traffic through m, which may be nil.
+func (g *Gateway) count(r *request, m *member, s *sitestats.Sample) {
+	s.Token, s.Site = r.grant.Name, r.visit.site
+	if m != nil {
+		s.Exit.ID = m.exit
 	}
-	s.Exit.ID = m.exit
-	if m.proxy != nil {
+	if m != nil && m.proxy != nil {
 		s.Exit.Proxy, s.Exit.Provider = m.name, m.proxy.Spec.Provider
 	}
-	return s
+	g.stats.Add(*s)
 }
 
 // countAttempt counts r's attempt through m. latency is 0 if it is not known.
 func (g *Gateway) countAttempt(r *request, m *member, outcome sitestats.Outcome, latency time.Duration) {
-	s := r.sample(m)
-	s.Outcome, s.Latency = outcome, latency
-	g.stats.Add(s)
+	g.count(r, m, &sitestats.Sample{Outcome: outcome, Latency: latency})
 }
 
 // flushBytes adds the bytes that r has moved since the last call. Doing that for each write would make
@@ -55,10 +52,8 @@ func (g *Gateway) flushBytes(r *request) {
 	if m == nil || sent == r.flushed.sent && received == r.flushed.received {
 		return
 	}
-	s := r.sample(m)
-	s.Sent, s.Received = sent-r.flushed.sent, received-r.flushed.received
+	g.count(r, m, &sitestats.Sample{Sent: sent - r.flushed.sent, Received: received - r.flushed.received})
 	r.flushed.sent, r.flushed.received = sent, received
-	g.stats.Add(s)
 }
 
 func (v *visit) outcomeOfResponse(resp *http.Response) sitestats.Outcome {
