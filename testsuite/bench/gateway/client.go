@@ -24,8 +24,8 @@ var errRefused = errors.New("CONNECT was refused")
 
 func (b *testbed) site() string { return siteName + ":" + strconv.Itoa(b.upstreams[0]) }
 
-func (b *testbed) loginHeader(user string) string {
-	return "Proxy-Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(user+":"+b.token)) + "\r\n"
+func (b *testbed) loginHeader() string {
+	return "Proxy-Authorization: Basic " + base64.StdEncoding.EncodeToString([]byte(anyExit+":"+b.token)) + "\r\n"
 }
 
 // connection leads through the subject to a site. It fails rather than reconnects.
@@ -35,19 +35,19 @@ type connection interface {
 	Close() error
 }
 
-// dialer opens a connection with the given user name. buffer is scratch space.
-type dialer func(ctx context.Context, b *testbed, user string, buffer []byte) (connection, error)
+// dialer opens a connection. buffer is scratch space.
+type dialer func(ctx context.Context, b *testbed, buffer []byte) (connection, error)
 
 // tunnel is a connection that carries the stub's own protocol.
 type tunnel struct{ net.Conn }
 
-func dialTunnel(ctx context.Context, b *testbed, user string, buffer []byte) (connection, error) {
+func dialTunnel(ctx context.Context, b *testbed, buffer []byte) (connection, error) {
 	conn, err := (&net.Dialer{KeepAlive: -1}).DialContext(ctx, "tcp", b.address)
 	if err != nil {
 		return nil, err
 	}
 	_ = conn.SetDeadline(time.Now().Add(connTimeout))
-	_, err = fmt.Fprintf(conn, "CONNECT %[1]s HTTP/1.1\r\nHost: %[1]s\r\n%[2]s\r\n", b.site(), b.loginHeader(user))
+	_, err = fmt.Fprintf(conn, "CONNECT %[1]s HTTP/1.1\r\nHost: %[1]s\r\n%[2]s\r\n", b.site(), b.loginHeader())
 	if err == nil {
 		err = readEstablished(conn, buffer)
 	}

@@ -34,8 +34,8 @@ type httpsConnection struct {
 	protocol protocol
 }
 
-// dial is a dialer for p's site, with its own user name. It never resumes a TLS session.
-func (p protocol) dial(ctx context.Context, b *testbed, _ string, _ []byte) (connection, error) {
+// dial is a dialer for p's site. It never resumes a TLS session.
+func (p protocol) dial(ctx context.Context, b *testbed, _ []byte) (connection, error) {
 	proxy := &url.URL{Scheme: "http", Host: b.address, User: url.UserPassword("tls-intercept", b.token)}
 	transport := &http.Transport{
 		Proxy: http.ProxyURL(proxy), TLSClientConfig: &tls.Config{RootCAs: b.roots}, ForceAttemptHTTP2: p == http2,

@@ -3,26 +3,21 @@ package gateway
 import (
 	"context"
 	"errors"
-	"net/http"
 	"slices"
-	"strconv"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/egressfleet/egressfleet/testsuite/bench/loadgen"
-	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 	"github.com/egressfleet/egressfleet/testsuite/harness/usage"
 )
 
 const (
-	warmUp          = 200 * time.Millisecond
-	loadDuration    = 3 * time.Second
-	latencyDuration = time.Second
-	idleDuration    = 2 * time.Second
-	idleBytes       = 32 << 10 // fetched by each tunnel before it goes idle
+	warmUp       = 200 * time.Millisecond
+	loadDuration = 3 * time.Second
+	idleDuration = 2 * time.Second
+	idleBytes    = 32 << 10 // fetched by each tunnel before it goes idle
 )
 
 // operation is one unit of work of the numbered client. buffer is that client's scratch space.
@@ -50,14 +45,14 @@ func repeat(ctx context.Context, clients int, duration time.Duration, op operati
 
 // cpuPer returns the subject's CPU seconds per operation.
 func (b *testbed) cpuPer(ctx context.Context, clients int, op operation) (float64, error) {
-	if _, err := repeat(ctx, clients, warmUp, op); err != nil {
+	if _, err := repeat(ctx, clients, scaled(b.round, warmUp), op); err != nil {
 		return 0, err
 	}
 	before, err := usage.Of(b.pid)
 	if err != nil {
 		return 0, err
 	}
-	count, err := repeat(ctx, clients, loadDuration, op)
+	count, err := repeat(ctx, clients, scaled(b.round, loadDuration), op)
 	if err != nil {
 		return 0, err
 	}
@@ -65,16 +60,11 @@ func (b *testbed) cpuPer(ctx context.Context, clients int, op operation) (float6
 	return (after.CPU() - before.CPU()).Seconds() / float64(count), err
 }
 
-// cpuPerTunnel returns microseconds. The tunnels cycle through stickyIDs ids, unless that is 0.
-func cpuPerTunnel(dial dialer, clients int, stickyIDs int64) measurement[float64] {
+// cpuPerTunnel returns microseconds.
+func cpuPerTunnel(dial dialer, clients int) measurement[float64] {
 	return func(ctx context.Context, b *testbed) (float64, error) {
-		var sequence atomic.Int64
 		seconds, err := b.cpuPer(ctx, clients, func(_ int, buffer []byte) error {
-			user := anyExit
-			if stickyIDs > 0 {
-				user = "session-" + strconv.FormatInt(sequence.Add(1)%stickyIDs, 10)
-			}
-			conn, err := dial(ctx, b, user, buffer)
+			conn, err := dial(ctx, b, buffer)
 			if err != nil {
 				return err
 			}
@@ -120,7 +110,7 @@ func (b *testbed) openTunnels(ctx context.Context, dial dialer, count int) ([]co
 	})
 	_, err := repeat(ctx, clients, 0, func(client int, buffer []byte) (err error) {
 		for i := client; i < count && err == nil; i += clients {
-			if conns[i], err = dial(ctx, b, anyExit, buffer); err == nil {
+			if conns[i], err = dial(ctx, b, buffer); err == nil {
 				err = conns[i].fetch(idleBytes, buffer)
 			}
 		}
@@ -155,7 +145,7 @@ func idleFootprint(dial dialer, tunnels int) measurement[footprint] {
 		if err != nil {
 			return footprint{}, err
 		}
-		if err := pause.For(ctx, idleDuration); err != nil {
+		if err := pause.For(ctx, scaled(b.round, idleDuration)); err != nil {
 			return footprint{}, err
 		}
 		after, err := b.footprint()
@@ -192,32 +182,5 @@ func downloadGrowth(dial dialer, size uint32) measurement[float64] {
 		}
 		after, err := usage.Of(b.pid)
 		return float64(after.PeakRSS-before.RSS) / (1 << 20), err
-	}
-}
-
-type speed struct {
-	rate     float64 // requests per second
-	addedP99 float64 // milliseconds
-}
-
-// plainSpeed measures latency on one connection, because under saturation it is mostly queueing.
-func plainSpeed(connections int) measurement[speed] {
-	return func(ctx context.Context, b *testbed) (_ speed, err error) {
-		run := func(address string, connections int, duration time.Duration) (result loadgen.Result) {
-			if err == nil {
-				result, err = loadgen.Load{
-					Address: address, Path: "http://" + b.site() + "/", Header: b.loginHeader(anyExit),
-					WantStatus: http.StatusOK, Connections: connections, Duration: duration,
-				}.Run(ctx)
-			}
-			return result
-		}
-		direct := run(loopback(b.upstreams[0]), 1, latencyDuration/2)
-		run(b.address, connections, warmUp)
-		busy, single := run(b.address, connections, loadDuration), run(b.address, 1, latencyDuration)
-		return speed{
-			rate:     float64(len(busy.Latencies)) / busy.Elapsed,
-			addedP99: (runner.Percentile(single.Latencies, 99) - runner.Percentile(direct.Latencies, 99)) * 1e3,
-		}, err
 	}
 }

@@ -2,11 +2,9 @@ package gateway
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"crypto/tls"
 	"encoding/binary"
-	"fmt"
 	"io"
 	"net"
 	"os"
@@ -40,10 +38,7 @@ const (
 	httpsSites     encryption = "sites" // none to the upstream, and HTTPS inside its tunnels
 )
 
-var (
-	chunk = make([]byte, chunkBytes)
-	page  = fmt.Appendf(nil, "HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n%s", pageBytes, chunk[:pageBytes])
-)
+var chunk = make([]byte, chunkBytes)
 
 // StubMain serves an upstream proxy on each address. It plays the site itself and dials nothing.
 // The first two arguments are its encryption, and the file that it writes its certificate to.
@@ -91,18 +86,14 @@ func accept(l net.Listener, serve func(net.Conn)) error {
 
 func serveUpstream(conn net.Conn) {
 	in := bufio.NewReaderSize(conn, 2*requestBytes)
-	for tunnel := false; ; {
+	for {
 		line, err := in.ReadSlice('\n')
-		switch {
-		case err != nil:
+		if err != nil {
 			return
-		case string(line) != "\r\n":
-			tunnel = tunnel || bytes.HasPrefix(line, []byte("CONNECT "))
-		case tunnel:
+		}
+		if string(line) == "\r\n" { // the end of the CONNECT request
 			serveTunnel(conn, in)
 			return
-		default:
-			_, _ = conn.Write(page) // after an error, the next read fails too
 		}
 	}
 }

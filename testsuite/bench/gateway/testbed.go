@@ -18,6 +18,21 @@ import (
 type round struct {
 	name            string // names the profiles
 	size, iteration int
+	short           bool
+}
+
+// named returns r for one of its part's measurements, which then has its own profiles.
+func (r round) named(measurement string) round {
+	r.name += "-" + measurement
+	return r
+}
+
+// scaled returns a tenth of a duration or an amount in a short run, and otherwise all of it.
+func scaled[T ~int | ~int64 | ~uint32](r round, full T) T {
+	if r.short {
+		return full / 10
+	}
+	return full
 }
 
 // subject is a proxy under test. start sets the testbed's address and pid.
@@ -90,7 +105,7 @@ func (b *testbed) serve(ctx context.Context, p *program.Program, address string)
 	}
 	b.cleanups = append(b.cleanups, func() error {
 		err := p.Alive()
-		_, _ = p.Stop() // a killed Squid would leave its shared memory behind; HAProxy exits with an error
+		_, _ = p.Stop() // HAProxy exits with an error
 		return err
 	})
 	return p.WaitUntil(ctx, program.StartTimeout, program.Listening(address))
