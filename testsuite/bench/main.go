@@ -27,8 +27,7 @@ import (
 // parts lists the benchmarks in the order in which they run.
 func parts() []runner.Part {
 	return []runner.Part{
-		gateway.Tunnels(), gateway.Bulk(), gateway.Small(), gateway.Idle(), gateway.Upstreams(), gateway.HTTP(),
-		gateway.TLS(), gateway.Sites(), gateway.Intercept(),
+		gateway.Tunnels(), gateway.Transfers(), gateway.Idle(), gateway.TLS(), gateway.Intercept(),
 		create.Part(), cost.Part(), cost.Detection(), pool.Part(), memory.Part(),
 	}
 }
