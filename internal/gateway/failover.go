@@ -78,7 +78,7 @@ func (g *Gateway) try(ctx context.Context, r *request, m *member, send sendFunc)
 func (g *Gateway) attempt(ctx context.Context, r *request, u *upstream, send sendFunc) *proxyError {
 	cached, failure := u.login.Load(), errNoLogin
 	if cached != nil {
-		failure = g.sendWatched(ctx, r, u, *cached, send)
+		failure = g.sendWatched(ctx, u, *cached, send)
 		if failure == nil || !failure.loginRefused || u.loginRef.Name == "" || r.committed.Load() {
 			return failure
 		}
@@ -87,18 +87,14 @@ func (g *Gateway) attempt(ctx context.Context, r *request, u *upstream, send sen
 	if current == nil || cached != nil && *current == *cached {
 		return failure
 	}
-	if failure = g.sendWatched(ctx, r, u, *current, send); failure == nil {
+	if failure = g.sendWatched(ctx, u, *current, send); failure == nil {
 		u.login.Store(current)
 	}
 	return failure
 }
 
-func (g *Gateway) sendWatched(ctx context.Context, r *request, u *upstream, l login, send sendFunc) *proxyError {
-	ctx, cancel := context.WithCancelCause(ctx)
-	if r.protocol.isTunnel() { // a response's body needs the context until the request ends
-		defer cancel(nil)
-	}
-	watchdog := g.dialer.watch(ctx, u, cancel)
+func (g *Gateway) sendWatched(ctx context.Context, u *upstream, l login, send sendFunc) *proxyError {
+	ctx, watchdog := g.dialer.watch(ctx, u)
 	err := send(ctx, u, l)
 	watchdog.stop()
 	switch {

@@ -10,14 +10,20 @@ import (
 
 // relayTunnel tells the client that its tunnel is open, and relays it in the background. early is
 // what the target sent with the upstream's response.
-func (g *Gateway) relayTunnel(ctx context.Context, r *request, server net.Conn, early []byte, reply replyFunc) {
+func (g *Gateway) relayTunnel(r *request, server net.Conn, early []byte, reply replyFunc) {
 	c := r.client
 	abort := func() {
 		relay.Reset(c.Conn)
 		_ = server.Close()
 		r.aborted.Store(true)
 	}
-	stop := context.AfterFunc(ctx, abort)
+	// The context in which the tunnel was dialled would keep the HTTP server's state alive.
+	ctx, cancel := context.WithCancel(context.Background())
+	releaseDialContext := r.onCancel(func() {
+		cancel()
+		go abort() // closing TLS can block
+	})
+	releaseDialContext()
 	// Either side may have sent data right behind its handshake.
 	if reply(c, r.exit.Load(), nil) != nil || writeEarly(c, early) != nil || writeEarly(server, c.pending) != nil {
 		abort()
@@ -33,7 +39,7 @@ func (g *Gateway) relayTunnel(ctx context.Context, r *request, server net.Conn, 
 	closer.SetGate(gate)
 	untrack := g.closing.track(closer, gate)
 	start(func() {
-		stop()
+		r.onCancel(cancel) // nothing is left to abort
 		untrack()
 		g.finish(ctx, r)
 		c.listener.remove(c)

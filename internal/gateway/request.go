@@ -29,7 +29,7 @@ type request struct {
 	protocol protocol
 	client   *clientConn
 	start    time.Time
-	cancel   context.CancelFunc
+	*canceler
 
 	grant    *access.Grant
 	selector proxyselector.Selector
@@ -57,9 +57,8 @@ type request struct {
 
 // newRequest returns a request and its context. The caller must call finish.
 func newRequest(ctx context.Context, p protocol, c *clientConn) (context.Context, *request) {
-	r := &request{protocol: p, client: c, start: time.Now()}
-	ctx, r.cancel = context.WithCancel(ctx)
-	return ctx, r
+	ctx, cancel := context.WithCancel(ctx)
+	return ctx, &request{protocol: p, client: c, start: time.Now(), canceler: &canceler{action: cancel}}
 }
 
 // overTLS reports whether the gateway itself speaks TLS to r's site.

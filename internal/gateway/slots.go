@@ -49,9 +49,9 @@ type slot struct {
 	table   *slotTable
 	token   *tokenSlots
 	conn    *clientConn
-	grant   *access.Grant      // follows edits of the token
-	cancel  context.CancelFunc // of the connection's latest request
-	granted chan struct{}      // closed when a waiting slot is counted; nil if it never waited
+	grant   *access.Grant // follows edits of the token
+	latest  *canceler     // of the connection's latest request
+	granted chan struct{} // closed when a waiting slot is counted; nil if it never waited
 }
 
 // acquire gives r's connection a slot of r's token.
@@ -85,12 +85,12 @@ func (t *slotTable) enqueue(r *request) (s *slot, waiting bool) {
 	}
 	if s = r.client.slot.Load(); s != nil {
 		if _, held := token.counted[s]; held {
-			s.grant, s.cancel = r.grant, r.cancel
+			s.grant, s.latest = r.grant, r.canceler
 			return s, false
 		}
 		t.remove(s)
 	}
-	s = &slot{table: t, token: token, conn: r.client, grant: r.grant, cancel: r.cancel}
+	s = &slot{table: t, token: token, conn: r.client, grant: r.grant, latest: r.canceler}
 	r.client.slot.Store(s)
 	if t.limit == 0 || len(token.counted) < t.limit {
 		token.counted[s] = struct{}{}
@@ -152,7 +152,7 @@ func (t *slotTable) abandon(s *slot) {
 		if i < 0 {
 			return
 		}
-		token.abandoned[i].cancel()
+		token.abandoned[i].latest.cancel()
 		t.remove(token.abandoned[i])
 	}
 	t.remove(s)

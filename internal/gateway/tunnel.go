@@ -15,7 +15,6 @@ import (
 // replyFunc answers a tunnel request in the client's protocol.
 type replyFunc func(io.Writer, *member, *proxyError) error
 
-//nolint:contextcheck // see the call of newRequest
 func (g *Gateway) serveConnect(w http.ResponseWriter, req *http.Request) {
 	c := clientOf(req.Context())
 	var err error
@@ -23,8 +22,7 @@ func (g *Gateway) serveConnect(w http.ResponseWriter, req *http.Request) {
 		panic(http.ErrAbortHandler)
 	}
 	// The tunnel outlives this handler, and a half-close by the client, which both cancel req's context.
-	// Even without its cancellation, that context would keep the server's state alive for the whole tunnel.
-	ctx, r := newRequest(context.Background(), protocolConnect, c)
+	ctx, r := newRequest(context.WithoutCancel(req.Context()), protocolConnect, c)
 	if err := g.authenticateHTTP(r, req); err != nil {
 		g.refuseTunnel(ctx, r, err, replyConnect)
 		return
@@ -68,7 +66,7 @@ func (g *Gateway) serveTunnel(ctx context.Context, r *request, hostport string, 
 		return
 	}
 	g.record(r, nil)
-	g.relayTunnel(ctx, r, server, early, reply)
+	g.relayTunnel(r, server, early, reply) //nolint:contextcheck // r.cancel ends the tunnel
 }
 
 func (g *Gateway) dialTunnel(

@@ -14,9 +14,10 @@ type watchdog struct {
 	stopped bool
 }
 
-// watch calls cancel with errSilent if u stops responding before the watchdog is stopped. Detection
-// takes at most two intervals and a ping, which is d.timeout.
-func (d *dialer) watch(ctx context.Context, u *upstream, cancel context.CancelCauseFunc) *watchdog {
+// watch returns a context that is cancelled with errSilent if u stops responding before the
+// watchdog is stopped. Detection takes at most two intervals and a ping, which is d.timeout.
+func (d *dialer) watch(ctx context.Context, u *upstream) (context.Context, *watchdog) {
+	ctx, cancel := context.WithCancelCause(ctx) // released with the request
 	interval := d.timeout / 4
 	w := new(watchdog)
 	w.mu.Lock()
@@ -33,7 +34,7 @@ func (d *dialer) watch(ctx context.Context, u *upstream, cancel context.CancelCa
 			w.timer.Reset(interval)
 		}
 	})
-	return w
+	return ctx, w
 }
 
 func (w *watchdog) stop() {
