@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"time"
+	"unique"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 
@@ -79,16 +80,23 @@ func (p *Provider) toEntry(ref instanceRef, i *computepb.Instance) (e listEntry,
 		Instance: toInstance(ref, i, p.settings.Addressing),
 		owned:    p.inInstallation(holder(i.GetLabels(), marks)), needsRule: p.needsRule(i), port: marks[markPort],
 	}
+	// Thousands of instances may have these in common.
+	for _, text := range []*string{&e.SpecMark, &e.Installation, &e.port} {
+		*text = unique.Make(*text).Value()
+	}
 	return e, e.owned || e.needsRule
 }
 
 // toLeftover converts d and reports whether it is a leftover of this installation.
 func (p *Provider) toLeftover(ref instanceRef, d *computepb.Disk) (l providers.Leftover, ok bool) {
+	if !p.isLeftover(d) { // nearly every disk is attached, so do not parse its marks
+		return l, false
+	}
 	owner := diskHolder(d)
 	return providers.Leftover{
 		ID: ref.id(), Kind: leftoverKind, UID: owner.UID, Installation: p.installation,
 		Owner: diskMarks(d)[providers.MarkOwner], CreatedAt: parseTime(d.GetCreationTimestamp()),
-	}, p.inInstallation(owner) && p.isLeftover(d)
+	}, p.inInstallation(owner)
 }
 
 func buildInventory(instances listing[listEntry], disks listing[providers.Leftover]) (all providers.Inventory) {
