@@ -20,6 +20,7 @@ type Farm struct {
 	Target  probe.Target
 	Working string // address of the proxy that tunnels to Target
 	Hanging string // address of the proxy that accepts connections and never responds
+	echo    *echo.Server
 	stop    context.CancelFunc
 	done    chan error
 }
@@ -40,7 +41,10 @@ func Open(ctx context.Context) (f *Farm, err error) {
 	return f, nil
 }
 
-const loopback = "127.0.0.1"
+const (
+	loopback    = "127.0.0.1"
+	established = "HTTP/1.1 200 Connection established\r\n\r\n"
+)
 
 // Close stops the proxies and the target.
 func (f *Farm) Close() error {
@@ -72,6 +76,7 @@ func (f *Farm) serveTarget() (probe.Target, error) {
 	if err != nil {
 		return probe.Target{}, err
 	}
+	f.echo = target
 	go func() { f.done <- target.Serve(f.ctx, l, slog.New(slog.DiscardHandler)) }()
 	return probe.Target{Host: loopback, Port: port, Roots: target.Roots()}, nil
 }
@@ -94,6 +99,11 @@ func (f *Farm) open(handle func(net.Conn)) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	f.serve(l, handle)
+	return l.Addr().String(), nil
+}
+
+func (f *Farm) serve(l net.Listener, handle func(net.Conn)) {
 	context.AfterFunc(f.ctx, func() { _ = l.Close() })
 	go func() {
 		for {
@@ -107,24 +117,27 @@ func (f *Farm) open(handle func(net.Conn)) (string, error) {
 			}()
 		}
 	}()
-	return l.Addr().String(), nil
 }
 
 // tunnel connects any request to the probe target and copies bytes until one side closes.
 func (f *Farm) tunnel(conn net.Conn) {
-	if !readHeader(conn) {
+	if _, ok := readHeader(conn); !ok {
 		return
 	}
 	var dialer net.Dialer
 	if client, ok := conn.RemoteAddr().(*net.TCPAddr); ok && client.IP.String() != loopback {
 		dialer.LocalAddr = &net.TCPAddr{IP: client.IP} // see DialInstance
 	}
+	f.relay(conn, &dialer)
+}
+
+func (f *Farm) relay(conn net.Conn, dialer *net.Dialer) {
 	upstream, err := dialer.DialContext(f.ctx, "tcp", f.Target.Address())
 	if err != nil {
 		return
 	}
 	defer func() { _ = upstream.Close() }()
-	if _, err := io.WriteString(conn, "HTTP/1.1 200 Connection established\r\n\r\n"); err != nil {
+	if _, err := io.WriteString(conn, established); err != nil {
 		return
 	}
 	go func() {
@@ -135,17 +148,17 @@ func (f *Farm) tunnel(conn net.Conn) {
 }
 
 // readHeader consumes a request header. A CONNECT client sends nothing more before the response.
-func readHeader(conn net.Conn) bool {
+func readHeader(conn net.Conn) (string, bool) {
 	var header strings.Builder
 	buffer := make([]byte, 1<<10)
 	for !strings.HasSuffix(header.String(), "\r\n\r\n") {
 		n, err := conn.Read(buffer)
 		if err != nil {
-			return false
+			return "", false
 		}
 		header.Write(buffer[:n])
 	}
-	return true
+	return header.String(), true
 }
 
 func hang(conn net.Conn) { _, _ = io.Copy(io.Discard, conn) }

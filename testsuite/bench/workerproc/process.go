@@ -70,9 +70,9 @@ func (p *Process) Descriptors() (int, error) { return usage.Descriptors(p.PID())
 
 // Metrics returns the values of the named series, in the same order. A name includes its labels.
 func (p *Process) Metrics(ctx context.Context, names ...string) ([]float64, error) {
-	text, err := send(ctx, http.MethodGet, p.MetricsURL+"/metrics", "")
+	text, err := p.Scrape(ctx)
 	if err != nil {
-		return nil, errors.Join(err, p.Alive())
+		return nil, err
 	}
 	values := make([]float64, len(names))
 	for i, name := range names {
@@ -81,6 +81,15 @@ func (p *Process) Metrics(ctx context.Context, names ...string) ([]float64, erro
 		}
 	}
 	return values, nil
+}
+
+// Scrape returns the process's metrics in the text format.
+func (p *Process) Scrape(ctx context.Context) (string, error) {
+	text, err := send(ctx, http.MethodGet, p.MetricsURL+"/metrics", "")
+	if err != nil {
+		return "", errors.Join(err, p.Alive())
+	}
+	return text, nil
 }
 
 func metric(text, name string) (float64, error) {
