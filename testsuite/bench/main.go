@@ -21,6 +21,7 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/bench/memory"
 	"github.com/egressfleet/egressfleet/testsuite/bench/pool"
 	"github.com/egressfleet/egressfleet/testsuite/bench/runner"
+	"github.com/egressfleet/egressfleet/testsuite/bench/scale"
 	"github.com/egressfleet/egressfleet/testsuite/harness/outcome"
 )
 
@@ -28,7 +29,7 @@ import (
 func parts() []runner.Part {
 	return []runner.Part{
 		gateway.Tunnels(), gateway.Transfers(), gateway.Idle(), gateway.TLS(), gateway.Intercept(),
-		create.Part(), cost.Part(), cost.Detection(), pool.Part(), memory.Part(),
+		create.Part(), cost.Part(), cost.Detection(), pool.Part(), memory.Part(), scale.Part(),
 	}
 }
 
