@@ -48,11 +48,15 @@ func TestFollow_ResumesThrottledFirstScan(t *testing.T) {
 		v.throttleAfter(2)
 		_, err := c.Follow(t.Context())
 		require.ErrorIs(t, err, fleeterr.ErrUnavailable, "a partial fleet is not a result")
-		v.change(v.records[0], "10.0.0.2") // on the first page
-		v.advance(2 * overlap)
+		v.advance(time.Second)
 	}
+	v.change(v.records[3], "10.0.0.2")
+	v.advance(2 * testLag)
 	v.failure = nil
-	v.requireProxies(c, append([]string{"a 10.0.0.2"}, withIP("10.0.0.1", names[1:]...)...)...)
+	v.records[11].changed = v.now // keeps the server's time known
+	want := withIP("10.0.0.1", names...)
+	want[3] = "d 10.0.0.2" // changed after its page was read
+	v.requireProxies(c, want...)
 	require.Equal(t, 4+2+1, v.scanQueries(), "four pages, two refusals and the rolling scan")
 }
 

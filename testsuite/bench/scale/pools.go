@@ -18,6 +18,9 @@ import (
 const (
 	maxReplicas   = 50
 	rotatingPools = 5 // the first ones
+	// startingPools is how many Pools start at a time. SQLite has one connection, and with dozens of
+	// Pools starting every call to Temporal waits seconds for it.
+	startingPools = 3
 
 	// drainTimeout shortens the rotation. The proxies outlive their instances, so later use still shows.
 	drainTimeout, shortDrainTimeout = "10s", "1s"
@@ -45,8 +48,13 @@ func (fx *fixture) createPools(ctx context.Context) error {
 		if _, _, err := fx.ApplyPool(ctx, p, fleet.Request{}); err != nil {
 			return fmt.Errorf("applying %s: %w", poolName(n), err)
 		}
+		if oldest := n + 1 - startingPools; oldest >= 0 {
+			if err := fx.awaitSettled(ctx, oldest, oldest+1); err != nil {
+				return err
+			}
+		}
 	}
-	return fx.awaitSettled(ctx, pools)
+	return fx.awaitSettled(ctx, 0, pools)
 }
 
 func (fx *fixture) rotatePools(ctx context.Context) error {
@@ -55,15 +63,14 @@ func (fx *fixture) rotatePools(ctx context.Context) error {
 			return err
 		}
 	}
-	return fx.awaitSettled(ctx, rotatingPools)
+	return fx.awaitSettled(ctx, 0, rotatingPools)
 }
 
-// awaitSettled waits until each of the first Pools has exactly its replicas, all ready. It makes no
+// awaitSettled waits until each Pool in [next, end) has exactly its replicas, all ready. It makes no
 // Visibility call.
-func (fx *fixture) awaitSettled(ctx context.Context, pools int) error {
-	next := 0
+func (fx *fixture) awaitSettled(ctx context.Context, next, end int) error {
 	return await(ctx, func() error {
-		for ; next < pools; next++ {
+		for ; next < end; next++ {
 			p, err := fx.GetPool(ctx, livefleet.Namespace, poolName(next))
 			if err != nil {
 				return err
