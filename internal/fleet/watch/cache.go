@@ -3,6 +3,7 @@ package watch
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -50,7 +51,8 @@ type Cache struct {
 	// scan numbers the scans, and scanToken is the position of the current one.
 	scan           int
 	scanToken      []byte
-	fullScanStart  time.Time // zero unless a full scan was interrupted
+	fullScanStart  time.Time     // zero unless a full scan was interrupted
+	verifying      *verification // nil between two
 	verifiedAt     time.Time
 	clockSampledAt time.Time
 	// updatedAt is the start of the last successful update, and restUntil the earliest next one for
@@ -133,15 +135,32 @@ func (c *Cache) update(ctx context.Context) error {
 	return err
 }
 
+// read merges all rows that match query into the store.
 func (c *Cache) read(ctx context.Context, query string) error {
-	for info, err := range c.reader.Scan(ctx, query) {
-		if err == nil {
-			err = c.ingest(info, c.now())
-		}
-		if err != nil {
+	var token []byte
+	for {
+		if err := c.readPage(ctx, query, &token); err != nil || len(token) == 0 {
 			return err
 		}
 	}
+}
+
+// readPage merges the page at token, and moves token to the next. After the last page it is empty.
+func (c *Cache) readPage(ctx context.Context, query string, token *[]byte) error {
+	page, err := c.reader.ListPage(ctx, query, visibility.PageSize, *token)
+	if err != nil {
+		if !errors.Is(err, fleeterr.ErrUnavailable) {
+			*token = nil // it may have expired
+		}
+		return err
+	}
+	at := c.now()
+	for _, info := range page.GetExecutions() {
+		if err := c.ingest(info, at); err != nil {
+			return err
+		}
+	}
+	*token = page.GetNextPageToken()
 	return nil
 }
 

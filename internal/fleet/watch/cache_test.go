@@ -63,8 +63,9 @@ type fakeVisibility struct {
 	expired bool
 	// afterQuery runs once, after the next query.
 	afterQuery func()
-	pageSize   int // defaults to perPage
-	rows       int // returned so far
+	latency    time.Duration // of each query
+	pageSize   int           // defaults to perPage
+	rows       int           // returned so far
 }
 
 var clause = regexp.MustCompile(`(ProxyChanged|StartTime|CloseTime) (>|<=) '([^']+)'`)
@@ -91,6 +92,7 @@ func (v *fakeVisibility) matches(query string, r *record) bool {
 
 func (v *fakeVisibility) search(query string) (found []*record, err error) {
 	v.queries = append(v.queries, query)
+	v.advance(v.latency)
 	if v.failure != nil {
 		return nil, v.failure
 	}

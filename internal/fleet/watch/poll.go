@@ -2,12 +2,8 @@ package watch
 
 import (
 	"context"
-	"errors"
 	"time"
 
-	"go.temporal.io/api/workflowservice/v1"
-
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
@@ -39,8 +35,14 @@ func isDue(now, last time.Time, interval time.Duration) bool {
 // poll reads the runs that have changed since the last poll.
 func (c *Cache) poll(ctx context.Context) error {
 	start := c.now()
-	if isDue(start, c.verifiedAt, verifyInterval) {
-		return c.verify(ctx, start)
+	if begins := c.verifying == nil; !begins || isDue(start, c.verifiedAt, verifyInterval) {
+		if err := c.verify(ctx, start); err != nil {
+			return err
+		}
+		if begins && c.verifying == nil { // it has read all that the queries below would
+			c.changesPolled, c.closesPolled = c.instantAt(start), c.instantAt(start)
+			return nil
+		}
 	}
 	if isDue(start, c.closesPolled.local, closeInterval) {
 		if err := c.read(ctx, closedSince(c.closesPolled.server.Add(-overlap))); err != nil {
@@ -57,42 +59,3 @@ func (c *Cache) poll(ctx context.Context) error {
 }
 
 func closedSince(t time.Time) string { return visibility.ClosedRuns() + " AND " + proxy.ClosedSince(t) }
-
-// verify reads the runs that closed, started or changed since c.since, and checks the result. Closed
-// runs come first, so that a proxy that continues as new meanwhile is not mistaken for a deleted one.
-func (c *Cache) verify(ctx context.Context, start time.Time) error {
-	// Count first, so that a run that closes during the reads is in both before and the count.
-	before := c.store.countOpen(c.since)
-	counted, err := c.reader.Temporal.CountWorkflow(ctx, &workflowservice.CountWorkflowExecutionsRequest{
-		Query: visibility.OpenRuns("") + " AND " + proxy.BegunUntil(c.since),
-	})
-	if err != nil {
-		return fleeterr.Translate(err)
-	}
-	for _, query := range []string{
-		closedSince(c.since),
-		visibility.OpenRuns("") + " AND " + proxy.BegunSince(c.since),
-		visibility.OpenRuns("") + " AND " + proxy.ChangedSince(c.since),
-	} {
-		if err := c.read(ctx, query); err != nil {
-			return err
-		}
-	}
-	if c.mismatches++; countMatches(counted.GetCount(), before, c.store.countOpen(c.since)) {
-		c.mismatches = 0
-	}
-	c.verifiedAt = start
-	if err := errors.Join(c.scanPages(ctx, 1), c.sampleClock(ctx)); err != nil {
-		return err
-	}
-	c.advance(start)
-	return nil
-}
-
-// advance moves the poll windows after a complete read that began at local time start, and evicts
-// tombstones that are too old for a late row to contradict.
-func (c *Cache) advance(start time.Time) {
-	at := c.instantAt(start)
-	c.changesPolled, c.closesPolled, c.since = at, at, at.server.Add(-c.Lag)
-	c.store.evict(func(e entry) bool { return !e.isOpen() && e.closed.Before(c.since.Add(-c.Lag)) })
-}

@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"fmt"
 	"sync"
 	"testing"
 	"time"
@@ -149,4 +150,24 @@ func TestFollow_WaitingCallsShareAnUpdate(t *testing.T) {
 	c.mu.Unlock()
 	calls.Wait()
 	require.Len(t, v.queries, 1)
+}
+
+func TestFollow_SpreadsVerificationOnSlowServer(t *testing.T) {
+	t.Parallel()
+	v, c := newPollingCache(t)
+	for n := range 12 {
+		v.start(fmt.Sprintf("c%02d", n), fmt.Sprint(n))
+	}
+	v.followFor(c, overlap+2*time.Second)
+	late := v.start("late", "run-late")
+	late.started, late.changed = v.now.Add(-2*overlap), v.now.Add(-2*overlap)
+	v.pageSize, v.latency, v.queries = perPage, time.Second, nil
+	v.followUntil(c, func(all []*v1.Proxy) bool {
+		require.LessOrEqual(t, len(v.queries), 4, "a page and the clock at most, then closes and changes")
+		require.Equal(t, v.records[0].ip, all[0].Status.IP, "every update shows the changes")
+		v.queries = nil
+		v.change(v.records[0], v.now.String())
+		return len(all) == len(v.records) && c.verifying == nil
+	})
+	require.Zero(t, c.mismatches)
 }

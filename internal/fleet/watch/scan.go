@@ -2,11 +2,9 @@ package watch
 
 import (
 	"context"
-	"errors"
 	"math"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
 )
 
@@ -40,6 +38,7 @@ func (c *Cache) fullScan(ctx context.Context) error {
 		return err
 	}
 	c.advance(c.fullScanStart)
+	c.changesPolled, c.closesPolled, c.verifying = c.instantAt(c.fullScanStart), c.instantAt(c.fullScanStart), nil
 	c.scanned, c.mismatches, c.verifiedAt, c.fullScanStart = true, 0, c.fullScanStart, time.Time{}
 	return nil
 }
@@ -50,31 +49,13 @@ func (c *Cache) scanPages(ctx context.Context, limit int) error {
 		c.scan++
 	}
 	for range limit {
-		if err := c.scanPage(ctx); err != nil {
+		if err := c.readPage(ctx, visibility.OpenRuns(""), &c.scanToken); err != nil {
 			return err
 		}
 		if len(c.scanToken) == 0 {
 			return c.finishScan(ctx)
 		}
 	}
-	return nil
-}
-
-func (c *Cache) scanPage(ctx context.Context) error {
-	page, err := c.reader.ListPage(ctx, visibility.OpenRuns(""), visibility.PageSize, c.scanToken)
-	if err != nil {
-		if !errors.Is(err, fleeterr.ErrUnavailable) {
-			c.scanToken = nil // it may have expired
-		}
-		return err
-	}
-	at := c.now()
-	for _, info := range page.GetExecutions() {
-		if err := c.ingest(info, at); err != nil {
-			return err
-		}
-	}
-	c.scanToken = page.GetNextPageToken()
 	return nil
 }
 
