@@ -35,6 +35,7 @@ func Part() runner.Part {
 		{Name: "drain to last use", Unit: "s", Limit: runner.AtMost(maxDrainDelay)},
 		{Name: "Pools ready", Unit: "s"},
 		{Name: "oldest view, creating", Unit: "s"},
+		{Name: "failed refreshes, creating", Unit: "refreshes"},
 		{Name: "rotation", Unit: "s"},
 		{Name: "cold start", Unit: "s"},
 	}
@@ -72,15 +73,20 @@ func run(ctx context.Context, c runner.Config) (_ runner.Samples, err error) {
 	}
 	failed, err := fx.failedRefreshes()
 	out["oldest view"], out["cold start"] = runner.Sample{Value: oldest}, runner.Sample{Value: coldStart}
-	out["failed refreshes"] = runner.Sample{Value: float64(failed)}
+	out["failed refreshes"] = runner.Sample{Value: float64(failed) - out["failed refreshes, creating"].Value}
 	return out, err
 }
 
 func (fx *fixture) measureCreation(ctx context.Context, out runner.Samples) error {
 	start := time.Now()
 	oldest, err := fx.oldestViewDuring(ctx, fx.createPools)
+	if err != nil {
+		return err
+	}
 	out["Pools ready"] = runner.Sample{Value: time.Since(start).Seconds()}
 	out["oldest view, creating"] = runner.Sample{Value: oldest}
+	failed, err := fx.failedRefreshes()
+	out["failed refreshes, creating"] = runner.Sample{Value: float64(failed)}
 	return err
 }
 

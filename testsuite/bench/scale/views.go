@@ -53,7 +53,7 @@ func (fx *fixture) oldestViewDuring(ctx context.Context, do func(context.Context
 	return oldest, err
 }
 
-// failedRefreshes counts the warnings of the whole run. A failed refresh makes a view stale at any age.
+// failedRefreshes counts the warnings so far. A failed refresh makes a view stale at any age.
 func (fx *fixture) failedRefreshes() (n int, _ error) {
 	for _, p := range fx.views() {
 		log, err := os.ReadFile(filepath.Join(fx.dir, p.Name+".log"))
