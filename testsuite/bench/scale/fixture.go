@@ -59,7 +59,7 @@ func open(ctx context.Context, c runner.Config) (_ *fixture, err error) {
 		return nil, err
 	}
 	fx.closers = append(fx.closers, func() error { return os.RemoveAll(fx.dir) })
-	for _, step := range []func(context.Context) error{fx.startProxies, fx.startCloud, fx.startServer, fx.startRoles} {
+	for _, step := range []func(context.Context) error{fx.startProxies, fx.startCloud, fx.startServer, fx.startWorker} {
 		if err := step(ctx); err != nil {
 			return nil, errors.Join(err, fx.close())
 		}
@@ -126,19 +126,26 @@ func (fx *fixture) startServer(ctx context.Context) (err error) {
 	return err
 }
 
-func (fx *fixture) startRoles(ctx context.Context) error {
+// startWorker prepares every process, and starts the first.
+func (fx *fixture) startWorker(ctx context.Context) error {
 	for i, role := range roles {
 		p, err := fx.newProcess(role+strconv.Itoa(i), role)
 		if err != nil {
 			return err
 		}
-		if err := p.Launch(ctx); err != nil {
-			return err
-		}
 		fx.processes = append(fx.processes, p)
-		fx.closers = append(fx.closers, func() error { _ = p.Kill(); return nil })
 	}
-	return fx.awaitViews(ctx)
+	fx.closers = append(fx.closers, fx.killProcesses)
+	return fx.processes[0].Launch(ctx)
+}
+
+func (fx *fixture) killProcesses() error {
+	for _, p := range fx.processes {
+		if p.Program.Process != nil { // it was started
+			_ = p.Kill()
+		}
+	}
+	return nil
 }
 
 // newProcess sets only names and addresses, and leaves every other setting at its default.
@@ -168,11 +175,9 @@ func (fx *fixture) newProcess(name, role string) (p process, err error) {
 // views returns the processes that have a view of the fleet.
 func (fx *fixture) views() []process { return fx.processes[1:] }
 
-// restartViews kills the gateways and APIs, starts them together and waits until all have a view.
-func (fx *fixture) restartViews(ctx context.Context) error {
-	for _, p := range fx.views() {
-		_ = p.Kill()
-	}
+// startViews starts the gateways and APIs together, and waits until each has a view that is
+// younger than freshAge. The first one is as old as its scan took.
+func (fx *fixture) startViews(ctx context.Context) error {
 	var group errgroup.Group
 	for _, p := range fx.views() {
 		group.Go(func() error { return p.Launch(ctx) })

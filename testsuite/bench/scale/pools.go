@@ -23,7 +23,7 @@ const (
 	startingPools = 3
 
 	// drainTimeout shortens the rotation. The proxies outlive their instances, so later use still shows.
-	drainTimeout, shortDrainTimeout = "10s", "1s"
+	drainTimeout, shortDrainTimeout = "5s", "1s"
 
 	pollInterval = 500 * time.Millisecond
 	waitTimeout  = 15 * time.Minute

@@ -34,8 +34,6 @@ func Part() runner.Part {
 		{Name: "failed refreshes", Unit: "refreshes", Limit: runner.AtMost(0)},
 		{Name: "drain to last use", Unit: "s", Limit: runner.AtMost(maxDrainDelay)},
 		{Name: "Pools ready", Unit: "s"},
-		{Name: "oldest view, creating", Unit: "s"},
-		{Name: "failed refreshes, creating", Unit: "refreshes"},
 		{Name: "rotation", Unit: "s"},
 		{Name: "cold start", Unit: "s"},
 	}
@@ -54,10 +52,15 @@ func run(ctx context.Context, c runner.Config) (_ runner.Samples, err error) {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, fx.close()) }()
-	out := runner.Samples{}
-	if err := fx.measureCreation(ctx, out); err != nil {
+	ready, err := runner.Timed(func() error { return fx.createPools(ctx) })
+	if err != nil {
 		return nil, fmt.Errorf("creating the Pools: %w", err)
 	}
+	coldStart, err := runner.Timed(func() error { return fx.startViews(ctx) })
+	if err != nil {
+		return nil, fmt.Errorf("starting the gateways and APIs: %w", err)
+	}
+	out := runner.Samples{"Pools ready": {Value: ready}, "cold start": {Value: coldStart}}
 	oldest, err := fx.oldestViewDuring(ctx, func(ctx context.Context) error {
 		if err := fx.measureRest(ctx, out); err != nil {
 			return err
@@ -67,27 +70,9 @@ func run(ctx context.Context, c runner.Config) (_ runner.Samples, err error) {
 	if err != nil {
 		return nil, err
 	}
-	coldStart, err := runner.Timed(func() error { return fx.restartViews(ctx) })
-	if err != nil {
-		return nil, fmt.Errorf("restarting the gateways and APIs: %w", err)
-	}
 	failed, err := fx.failedRefreshes()
-	out["oldest view"], out["cold start"] = runner.Sample{Value: oldest}, runner.Sample{Value: coldStart}
-	out["failed refreshes"] = runner.Sample{Value: float64(failed) - out["failed refreshes, creating"].Value}
+	out["oldest view"], out["failed refreshes"] = runner.Sample{Value: oldest}, runner.Sample{Value: float64(failed)}
 	return out, err
-}
-
-func (fx *fixture) measureCreation(ctx context.Context, out runner.Samples) error {
-	start := time.Now()
-	oldest, err := fx.oldestViewDuring(ctx, fx.createPools)
-	if err != nil {
-		return err
-	}
-	out["Pools ready"] = runner.Sample{Value: time.Since(start).Seconds()}
-	out["oldest view, creating"] = runner.Sample{Value: oldest}
-	failed, err := fx.failedRefreshes()
-	out["failed refreshes, creating"] = runner.Sample{Value: float64(failed)}
-	return err
 }
 
 // measureRest measures the installation without clients.

@@ -12,6 +12,9 @@ import (
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 
+// freshAge is the refresh interval of a view without clients, in seconds.
+const freshAge = 5
+
 // viewAge returns the age of a process's view in seconds. It fails if the view has not loaded.
 func (p process) viewAge(ctx context.Context) (float64, error) {
 	name := "egressfleet_gateway_view_age_seconds" // 0 until it has loaded
@@ -30,7 +33,14 @@ func (p process) viewAge(ctx context.Context) (float64, error) {
 
 func (fx *fixture) awaitViews(ctx context.Context) error {
 	for _, p := range fx.views() {
-		if err := await(ctx, func() error { _, err := p.viewAge(ctx); return err }); err != nil {
+		err := await(ctx, func() error {
+			age, err := p.viewAge(ctx)
+			if age > freshAge {
+				return fmt.Errorf("the view of %s is %.0f s old", p.Name, age)
+			}
+			return err
+		})
+		if err != nil {
 			return err
 		}
 	}
