@@ -75,7 +75,7 @@ func turnsSince(proxies []Expected, interval time.Duration, since, now time.Time
 	for _, e := range proxies {
 		h := fnv.New64a()
 		_, _ = h.Write([]byte(e.UID))
-		offset := time.Duration(h.Sum64()>>1) % interval //nolint:gosec // the shift clears the sign bit
+		offset := time.Duration(h.Sum64()>>1) % interval // the shift clears the sign bit
 		if at := now.Add(-offset).Truncate(interval).Add(offset); at.After(since) {
 			turns = append(turns, turn{e, at})
 		}
