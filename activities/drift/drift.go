@@ -215,7 +215,7 @@ func detect(proxies []Expected, listing providers.Inventory) []Hint {
 		inst, found := byID[e.ID]
 		reason := ""
 		switch {
-		case e.NotRunning:
+		case e.NotRunning: // its workflow is already watching the instance, or has none
 		case found:
 			reason = driftReason(e, *inst)
 		case !omitted(e.ID):

@@ -110,7 +110,8 @@ func (a *Activities) HealthPages(ctx context.Context) ([][]byte, error) {
 func (a *Activities) ProbeBatch(ctx context.Context, cursor []byte) (BatchReport, error) {
 	ctx, stop := invoke.Heartbeat(ctx)
 	defer stop()
-	defer a.stagger.await(ctx)()
+	endTurn := a.stagger.await(ctx)
+	defer endTurn()
 	page, err := a.Fleet.Page(ctx, BatchSize, cursor)
 	if err != nil {
 		return BatchReport{}, fmt.Errorf("listing the running proxies: %w", err)

@@ -40,9 +40,9 @@ type listingGate struct {
 	flight singleflight.Group
 
 	mu        sync.Mutex
-	coolUntil time.Time
-	batchSize int           // the callers that justify a listing before coolUntil; 0 if no number does
-	gathering *listingBatch // nil if nobody waits
+	coolUntil time.Time     // the end of the cooldown
+	batchSize int           // how many callers may share a listing during the cooldown; 0 forbids it
+	openBatch *listingBatch // the batch that the next caller joins; nil before its first caller
 }
 
 // listingBatch is a group of callers and the listing that starts when the last has joined.
@@ -100,13 +100,13 @@ func (g *listingGate) join() (b *listingBatch, full bool) {
 	if g.batchSize == 0 {
 		return nil, false
 	}
-	if g.gathering == nil {
-		g.gathering = &listingBatch{done: make(chan struct{})}
+	if g.openBatch == nil {
+		g.openBatch = &listingBatch{done: make(chan struct{})}
 	}
-	b = g.gathering
+	b = g.openBatch
 	b.callers++
 	if full = b.callers >= g.batchSize; full {
-		g.gathering = nil
+		g.openBatch = nil
 	}
 	return b, full
 }
@@ -115,7 +115,7 @@ func (g *listingGate) join() (b *listingBatch, full bool) {
 func (g *listingGate) leave(b *listingBatch) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.gathering != b {
+	if g.openBatch != b {
 		return false
 	}
 	b.callers--

@@ -17,8 +17,9 @@ import (
 const (
 	// poolInterval limits the Visibility calls for Pools while the view refreshes every second.
 	poolInterval = 2 * time.Second
-	// unwantedPoolInterval replaces it while nobody lists Pools or waits for one. It allows for early ticks.
-	unwantedPoolInterval = refreshInterval - watchedInterval/2
+	// idlePoolInterval is the time between listings of the Pools while no client lists them or waits for
+	// one. It is a little under refreshInterval, so that a tick that comes early does not skip a listing.
+	idlePoolInterval = refreshInterval - watchedInterval/2
 	// poolFollowFor is how long a written Pool is read from primary storage, because the listing
 	// may lag.
 	poolFollowFor = 15 * time.Second
@@ -127,11 +128,11 @@ func (c *poolCache) interval(now time.Time) time.Duration {
 	if c.awaited == nil || c.awaited() || now.Sub(c.wantedAt) < refreshInterval {
 		return poolInterval
 	}
-	return unwantedPoolInterval
+	return idlePoolInterval
 }
 
-// want selects poolInterval for a while. It reports whether the listing is older than that, because
-// nobody wanted it before.
+// want records that a client has listed the Pools, which selects poolInterval for the next refreshInterval.
+// It reports whether idlePoolInterval has left the cached Pools too old for that client.
 func (c *poolCache) want(now time.Time) (outdated bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

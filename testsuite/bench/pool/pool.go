@@ -16,7 +16,9 @@ import (
 const (
 	fullSize, smallSize = v1.MaxReplicas, 10
 
-	maxActions = 2500 // per day: a tenth of what 1,000 members may cost
+	// maxActions limits the Temporal actions of the Pool workflow per day. It is a tenth of the cost
+	// benchmark's limit for 1,000 proxies.
+	maxActions = 2500
 
 	// Temporal logs a warning beyond these sizes.
 	maxPayload, maxRunEvents, maxRunBytes = 512 << 10, 10 << 10, 10 << 20
