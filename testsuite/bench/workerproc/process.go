@@ -65,6 +65,9 @@ func (p *Process) Ready(ctx context.Context) error {
 // Usage returns the process's current resource usage.
 func (p *Process) Usage() (usage.Usage, error) { return usage.Of(p.PID()) }
 
+// Descriptors returns the number of open file descriptors.
+func (p *Process) Descriptors() (int, error) { return usage.Descriptors(p.PID()) }
+
 // Metrics returns the values of the named series, in the same order. A name includes its labels.
 func (p *Process) Metrics(ctx context.Context, names ...string) ([]float64, error) {
 	text, err := p.Scrape(ctx)
