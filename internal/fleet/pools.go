@@ -36,14 +36,20 @@ func (c *Client) GetPool(ctx context.Context, namespace, name string) (v1.Pool, 
 	return c.decodePool(info)
 }
 
+// poolIDRange matches the workflow ID of every Pool. SQLite answers it from an index, whereas for the
+// workflow type or STARTS_WITH it reads every retained run. The bounds omit the prefix's slash, because
+// collations disagree on how punctuation sorts.
+const poolIDRange = "WorkflowId BETWEEN 'pool' AND 'poom'"
+
 // ListPools returns the Pools of a namespace, or of all namespaces for "", sorted by namespace and
 // name. It is eventually consistent, and omits a Pool that the Temporal CLI started until a worker
 // has run it.
 func (c *Client) ListPools(ctx context.Context, namespace string) ([]v1.Pool, error) {
 	// Visibility shows no open run for a moment when a Pool continues as new, as all do when a worker
 	// starts. So the runs that have just done that are listed too.
-	query := fmt.Sprintf("WorkflowType = '%s' AND (ExecutionStatus = 'Running' OR "+
-		"(ExecutionStatus = 'ContinuedAsNew' AND %s))", pool.WorkflowType, proxy.ClosedSince(time.Now().Add(-time.Minute)))
+	query := fmt.Sprintf("WorkflowType = '%s' AND %s AND (ExecutionStatus = 'Running' OR "+
+		"(ExecutionStatus = 'ContinuedAsNew' AND %s))",
+		pool.WorkflowType, poolIDRange, proxy.ClosedSince(time.Now().Add(-time.Minute)))
 	if namespace != "" {
 		if err := checkName("metadata.namespace", namespace); err != nil {
 			return nil, err
