@@ -73,6 +73,10 @@ func (r *runner) startServer(ctx context.Context) (err error) {
 // serverArgs returns the dev server's arguments. Ports that are not set here are random. WAL
 // without an fsync per commit makes SQLite three times as fast, but a machine crash may lose the
 // last commits.
+//
+// The dev server turns off the cache of search attributes, so that new ones can be used at once. It then
+// reads the database several times for each row that it lists or updates, and on SQLite's one connection
+// a list takes seconds while many proxies change. Ours are registered at the start, so the cache is on.
 func (s *Settings) serverArgs(database string) []string {
 	synchronous := "NORMAL"
 	if s.durable {
@@ -83,6 +87,7 @@ func (s *Settings) serverArgs(database string) []string {
 		"--port", strconv.Itoa(s.temporal.port), "--ui-port", strconv.Itoa(s.ui.port),
 		"--db-filename", database,
 		"--sqlite-pragma", "journal_mode=WAL", "--sqlite-pragma", "synchronous=" + synchronous,
+		"--dynamic-config-value", "system.forceSearchAttributesCacheRefreshOnRead=false",
 	}
 	for _, key := range proxy.SearchAttributes() {
 		args = append(args, "--search-attribute", fmt.Sprintf("%s=%s", key.GetName(), key.GetValueType()))
