@@ -86,7 +86,7 @@ func Open(ctx context.Context, o Options) (*Fleet, error) {
 	return f, nil
 }
 
-// StartServer starts a server with production limits and no worker, and claims the installation.
+// StartServer starts a server with production settings and no worker, and claims the installation.
 // args are passed to `temporal server start-dev`.
 func StartServer(ctx context.Context, args ...string) (_ *Fleet, err error) {
 	f := &Fleet{stop: func() {}}
@@ -98,7 +98,7 @@ func StartServer(ctx context.Context, args ...string) (_ *Fleet, err error) {
 	if f.dir, err = os.MkdirTemp("", "bench-"); err != nil {
 		return nil, err
 	}
-	args = append(temporalserver.ProductionLimits(), args...)
+	args = append(temporalserver.ProductionSettings(), args...)
 	server, err := devserver.NewProcess(filepath.Join(f.dir, "temporal.db"), args...)
 	if err != nil {
 		return nil, err

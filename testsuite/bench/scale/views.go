@@ -1,12 +1,12 @@
 package scale
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"math"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
@@ -63,14 +63,19 @@ func (fx *fixture) oldestViewDuring(ctx context.Context, do func(context.Context
 	return oldest, err
 }
 
-// failedRefreshes counts the warnings so far. A failed refresh makes a view stale at any age.
+// failedRefreshes prints and counts the warnings so far. A failed refresh makes a view stale at any age.
 func (fx *fixture) failedRefreshes() (n int, _ error) {
 	for _, p := range fx.views() {
 		log, err := os.ReadFile(filepath.Join(fx.dir, p.Name+".log"))
 		if err != nil {
 			return 0, err
 		}
-		n += bytes.Count(log, []byte("cannot refresh the p")) // proxy list or pool list
+		for line := range strings.Lines(string(log)) {
+			if strings.Contains(line, "cannot refresh the p") { // proxy list or pool list
+				fmt.Fprintf(os.Stderr, "%s: %s", p.Name, line)
+				n++
+			}
+		}
 	}
 	return n, nil
 }

@@ -22,9 +22,13 @@ const (
 	visibilitySetting = "frontend.namespaceRPS.visibility"
 )
 
-// ProductionLimits returns the arguments that restore visibilityLimit in `temporal server start-dev`.
-func ProductionLimits() []string {
-	return []string{"--dynamic-config-value", visibilitySetting + "=" + strconv.Itoa(visibilityLimit)}
+// ProductionSettings returns the arguments that make `temporal server start-dev` serve Visibility as a
+// production server does: within visibilityLimit, and with its cache of search attributes.
+func ProductionSettings() []string {
+	return []string{
+		"--dynamic-config-value", visibilitySetting + "=" + strconv.Itoa(visibilityLimit),
+		"--dynamic-config-value", "system.forceSearchAttributesCacheRefreshOnRead=false",
+	}
 }
 
 // VerifyVisibilityLimit returns an error unless the server enforces visibilityLimit. It calls the
