@@ -68,7 +68,7 @@ type fakeVisibility struct {
 	rows       int           // returned so far
 }
 
-var clause = regexp.MustCompile(`(ProxyChanged|StartTime|CloseTime) (>|<=) '([^']+)'`)
+var clause = regexp.MustCompile(`(ProxyChanged|StartTime|CloseTime) (>|<=?) '([^']+)'`)
 
 func (v *fakeVisibility) matches(query string, r *record) bool {
 	if query == completedQuery { // only lastCompleted matches
@@ -80,14 +80,21 @@ func (v *fakeVisibility) matches(query string, r *record) bool {
 	if r.hidden || wantsRunning && r.status != running || wantsClosed && r.status == running {
 		return false
 	}
-	c := clause.FindStringSubmatch(query)
-	if c == nil {
-		return true
+	return v.matchesTimes(query, r)
+}
+
+func (v *fakeVisibility) matchesTimes(query string, r *record) bool {
+	times := map[string]time.Time{"ProxyChanged": r.changed, "StartTime": r.started, "CloseTime": r.closed}
+	for _, c := range clause.FindAllStringSubmatch(query, -1) {
+		got, operator := times[c[1]], c[2]
+		at, err := time.Parse(time.RFC3339Nano, c[3])
+		require.NoError(v.t, err)
+		holds := map[string]bool{">": got.After(at), "<=": !got.After(at), "<": got.Before(at)}[operator]
+		if got.IsZero() || !holds {
+			return false
+		}
 	}
-	at, err := time.Parse(time.RFC3339Nano, c[3])
-	require.NoError(v.t, err)
-	got := map[string]time.Time{"ProxyChanged": r.changed, "StartTime": r.started, "CloseTime": r.closed}[c[1]]
-	return !got.IsZero() && got.After(at) == (c[2] == ">")
+	return true
 }
 
 func (v *fakeVisibility) search(query string) (found []*record, err error) {
