@@ -58,8 +58,8 @@ func (c *Cache) poll(ctx context.Context) error {
 	return nil
 }
 
-// closedSince returns the query for the runs that closed after t. SQL stores index an open run as if it
-// closed in the year 9999, so without an upper bound they would read every open run to check its status.
+// closedSince returns the query for the runs that closed after t. Temporal's SQL stores index an open run
+// as if it closed in the year 9999, so without an upper bound SQLite reads every open run too.
 func closedSince(t time.Time) string {
 	return visibility.ClosedRuns() + " AND " + proxy.ClosedSince(t) + " AND CloseTime < '2200-01-01T00:00:00Z'"
 }

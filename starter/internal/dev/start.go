@@ -74,9 +74,9 @@ func (r *runner) startServer(ctx context.Context) (err error) {
 // without an fsync per commit makes SQLite three times as fast, but a machine crash may lose the
 // last commits.
 //
-// The dev server turns off the cache of search attributes, so that new ones can be used at once. It then
-// reads the database several times for each row that it lists or updates, and on SQLite's one connection
-// a list takes seconds while many proxies change. Ours are registered at the start, so the cache is on.
+// The dynamic config value turns on the cache of search attributes. Without it the server reads the
+// database several times for each row that it lists, and a list takes seconds while many proxies change.
+// The cache delays the use of a new attribute, which is harmless because ours are registered at the start.
 func (s *Settings) serverArgs(database string) []string {
 	synchronous := "NORMAL"
 	if s.durable {
