@@ -92,13 +92,17 @@ func (v *View) readPool(ctx context.Context, key proxyKey, fallback *v1.Pool) *v
 }
 
 // refreshPools lists the Pools. On failure the previous ones remain.
+//
+// The timeout follows the listing of proxies that has just ended, because both share Temporal's rate limit,
+// which processes that start together exhaust with their scans. It does not follow the slowest
+// listing ever, because the next refresh of the proxies waits for this one.
 func (v *View) refreshPools(ctx context.Context) {
 	now := v.clock.Now()
 	written, due := v.pools.due(now)
 	if !due {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, minRefreshTimeout)
+	ctx, cancel := context.WithTimeout(ctx, refreshTimeout(true, time.Duration(v.lastDuration.Load())))
 	defer cancel()
 	var listed []v1.Pool
 	if source, ok := v.source.(PoolSource); ok {

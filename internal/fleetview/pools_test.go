@@ -58,3 +58,37 @@ func TestPools_ShowWritesUntilTheListingCatchesUp(t *testing.T) {
 		require.Equal(t, []v1.Pool{generation(4)}, after(poolInterval), "a failed listing keeps the last one")
 	})
 }
+
+// congestedSource takes the same time for every listing.
+type congestedSource struct {
+	countingSource
+	delay time.Duration
+}
+
+func (s *congestedSource) wait(ctx context.Context) error {
+	select {
+	case <-time.After(s.delay):
+		return nil
+	case <-ctx.Done():
+		return fleet.ErrUnavailable
+	}
+}
+
+func (s *congestedSource) Follow(ctx context.Context) (fleet.Listing, error) {
+	return fleet.NewListing(nil, 1), s.wait(ctx)
+}
+
+func (s *congestedSource) ListPools(ctx context.Context, _ string) ([]v1.Pool, error) {
+	return make([]v1.Pool, 1), s.wait(ctx)
+}
+
+func TestPools_LoadWhileVisibilityIsSlow(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		source := &congestedSource{delay: 2 * minRefreshTimeout}
+		v := New(source, Options{Logger: slog.New(slog.DiscardHandler), Clock: SystemClock{}})
+		v.Refresh(t.Context())
+		pools, _ := v.Pools()
+		require.Len(t, pools, 1)
+	})
+}
