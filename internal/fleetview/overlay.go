@@ -35,8 +35,8 @@ const (
 type overlay struct {
 	source  Source
 	clock   Clock
-	changed func()       // called when version grows; must not block
-	version atomic.Int64 // grows when an endpoint may have changed
+	changed func()       // called when an endpoint may have changed; must not block
+	version atomic.Int64 // grows when a proxy may have changed
 	// locks serialises read-then-store per proxy, because reads carry no version to order them by.
 	locks *keysem.Semaphore
 
@@ -119,8 +119,10 @@ func (o *overlay) store(key proxyKey, p *v1.Proxy, w *withdrawal) *v1.Proxy {
 		next.proxy, next.withdrawal = new(withPhase(*p, w.phase)), w
 	}
 	o.overrides[key] = next
-	if !known || !reflect.DeepEqual(listedEndpoint(last.proxy), listedEndpoint(next.proxy)) {
+	if !known || !reflect.DeepEqual(last.proxy, next.proxy) {
 		o.version.Add(1)
+	}
+	if !known || !reflect.DeepEqual(listedEndpoint(last.proxy), listedEndpoint(next.proxy)) {
 		o.changed()
 	}
 	return next.proxy

@@ -98,3 +98,49 @@ func TestView_EarlierReadDoesNotUndoWrite(t *testing.T) {
 		require.Empty(t, after.Endpoints)
 	})
 }
+
+// storedSource lists nothing, and has one proxy in primary storage.
+type storedSource struct {
+	Source
+	stored *v1.Proxy
+}
+
+func (*storedSource) Follow(context.Context) (fleet.Listing, error) {
+	return fleet.NewListing(nil, 1), nil
+}
+
+func (s *storedSource) Get(context.Context, string, string) (v1.Proxy, error) {
+	if s.stored == nil {
+		return v1.Proxy{}, fleet.ErrNotFound
+	}
+	return *s.stored, nil
+}
+
+func TestListProxies_ShowsWritesThatChangeNoEndpoint(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		source := &storedSource{}
+		view := New(source, Options{Clock: SystemClock{}, Logger: slog.New(slog.DiscardHandler)})
+		view.Refresh(t.Context())
+		pending := proxyInPhase("a", "gcp", v1.PhasePending, "")
+		labelled := *pending
+		labelled.Metadata.Labels = map[string]string{"v": "1"}
+		for _, step := range []struct {
+			name string
+			want []*v1.Proxy
+		}{
+			{"created", []*v1.Proxy{pending}},
+			{"labelled", []*v1.Proxy{&labelled}},
+			{"deleted", []*v1.Proxy{}},
+			{"created again", []*v1.Proxy{pending}},
+		} {
+			if source.stored = nil; len(step.want) > 0 {
+				source.stored = step.want[0]
+			}
+			view.RecordUpdate(t.Context(), *pending)
+			listed, err := view.ListProxies(t.Context())
+			require.NoError(t, err)
+			require.Equal(t, step.want, listed, step.name)
+		}
+	})
+}
