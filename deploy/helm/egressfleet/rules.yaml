@@ -101,7 +101,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: Schedule {{ $labels.schedule }} has had no successful run for three intervals
-          description: The schedule is paused, its runs are failing, or no worker is executing them.
+          description: The schedule is paused or deleted, its runs are failing, or no worker is executing them.
           runbook_url: https://github.com/egressfleet/egressfleet/blob/main/docs/operations/alerts.md#egressfleetschedulenotrun
 
       - alert: EgressfleetOpenProxy

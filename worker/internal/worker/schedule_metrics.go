@@ -22,7 +22,7 @@ const (
 // scheduleMetrics exports the schedules' state as recorded by Temporal. It runs in the api role,
 // so the metrics are available even when no worker is running.
 type scheduleMetrics struct {
-	ids   []string
+	known []schedules.Schedule
 	state func(ctx context.Context, schedule string) (schedules.State, error)
 	log   *slog.Logger
 
@@ -41,19 +41,15 @@ var (
 		"1 if the schedule is paused.", []string{"schedule"}, nil)
 )
 
-// newScheduleMetrics returns a collector for all known schedules. Missing schedules have no
-// series.
+// newScheduleMetrics returns a collector for all known schedules.
 func newScheduleMetrics(
 	state func(context.Context, string) (schedules.State, error), log *slog.Logger,
 ) *scheduleMetrics {
-	m := &scheduleMetrics{state: state, log: log, cached: map[string]schedules.State{}}
-	for _, s := range []schedules.Schedule{
+	known := []schedules.Schedule{
 		schedules.OrphanGC(), schedules.DriftSweep(), schedules.ProviderCheck(), schedules.HealthRound(),
 		schedules.OpenProxyCheck(),
-	} {
-		m.ids = append(m.ids, s.ID)
 	}
-	return m
+	return &scheduleMetrics{known: known, state: state, log: log, cached: map[string]schedules.State{}}
 }
 
 // run polls immediately and then periodically until ctx is done.
@@ -75,18 +71,30 @@ func (m *scheduleMetrics) run(ctx context.Context) error {
 func (m *scheduleMetrics) poll(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, schedulePollTimeout)
 	defer cancel()
-	for _, id := range m.ids {
-		state, err := m.state(ctx, id)
+	for _, s := range m.known {
+		state, err := m.state(ctx, s.ID)
 		m.mu.Lock()
 		switch {
 		case err == nil:
-			m.cached[id] = state
+			m.cached[s.ID] = state
 		case errors.Is(err, fleet.ErrNoSchedule):
-			delete(m.cached, id)
+			m.recordMissing(s)
 		default:
-			m.log.Debug("cannot read schedule state", slog.String("schedule", id), slog.String("error", err.Error()))
+			m.log.Debug("cannot read schedule state", slog.String("schedule", s.ID), slog.String("error", err.Error()))
 		}
 		m.mu.Unlock()
+	}
+}
+
+// recordMissing keeps the series of a schedule that every installation needs, so that its last success
+// ages and EgressfleetScheduleNotRun fires. One that was never seen ages from now, with its default
+// interval. Only an outside prober creates the open-proxy check, so its absence is no fault. The
+// caller holds m.mu.
+func (m *scheduleMetrics) recordMissing(s schedules.Schedule) {
+	if s.ID == schedules.OpenProxyCheck().ID {
+		delete(m.cached, s.ID)
+	} else if _, seen := m.cached[s.ID]; !seen {
+		m.cached[s.ID] = schedules.State{Every: s.Every, Made: time.Now()}
 	}
 }
 

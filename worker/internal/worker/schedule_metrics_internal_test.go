@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -60,8 +61,23 @@ func TestScheduleMetrics_MirrorTemporal(t *testing.T) {
 	states["orphan-gc"] = errors.Join(fleet.ErrUnavailable)
 	p.poll(t.Context())
 	require.Equal(t, before, scrape(), "a failed poll keeps the previous state")
-	delete(states, "drift-sweep")
-	p.poll(t.Context())
-	require.NotContains(t, scrape(), "drift-sweep", "the schedule was deleted")
-	require.Contains(t, scrape(), "orphan-gc")
+}
+
+func TestScheduleMetrics_LetMissingSchedulesAge(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		start := time.Now()
+		ran := schedules.State{Every: time.Hour, LastSuccess: start.Add(-time.Minute)}
+		states := fakeSchedules{"drift-sweep": ran, "open-proxy-check": ran}
+		p := newScheduleMetrics(states.state, slog.New(slog.DiscardHandler))
+		p.poll(t.Context())
+		clear(states)
+		<-time.After(time.Hour)
+		p.poll(t.Context())
+
+		require.Equal(t, ran, p.cached["drift-sweep"], "deleted since the first poll")
+		require.Equal(t, schedules.State{Every: schedules.OrphanGC().Every, Made: start}, p.cached["orphan-gc"],
+			"missing since the first poll")
+		require.NotContains(t, p.cached, "open-proxy-check", "an installation need not have it")
+	})
 }
