@@ -93,6 +93,14 @@ func TestOf_IncludesDetails(t *testing.T) {
 	}
 }
 
+func TestOf_AnnouncesProbesUnlessDisabled(t *testing.T) {
+	t.Parallel()
+	p := newProxy(v1.PhaseRunning, falseCondition(v1.ConditionHealthy, v1.ReasonRefused))
+	require.Contains(t, strings.Join(explain.Of(p, nil, noon).Next, " "), "probed once a minute")
+	p.Spec.HealthCheck.Disabled = true
+	require.NotContains(t, strings.Join(explain.Of(p, nil, noon).Next, " "), "probed once a minute")
+}
+
 func TestOf_ShowsEndOfDrain(t *testing.T) {
 	t.Parallel()
 	for phase, command := range map[v1.Phase]string{v1.PhaseDeleting: "delete", v1.PhaseReplacing: "replace"} {

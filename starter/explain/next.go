@@ -43,6 +43,8 @@ func (x explainer) nextAction() string {
 		return x.attempt() + x.due(s.NextAttemptAt) + "." + x.overdue(s.NextAttemptAt)
 	case s.Serving() && s.AwaitingProbe:
 		return "It is probed until it passes, and then enters discovery."
+	case s.Phase == v1.PhaseRunning && !x.Spec.HealthCheck.Disabled:
+		return "It is probed once a minute. " + nextActionByPhase()[s.Phase]
 	default:
 		return nextActionByPhase()[s.Phase]
 	}
@@ -56,8 +58,7 @@ func nextActionByPhase() map[v1.Phase]string {
 		v1.PhasePending: "Its workflow creates an instance next.",
 		v1.PhaseProvisioning: "The backend is polled every few seconds. " +
 			"The proxy becomes Running once the instance is up and has an address.",
-		v1.PhaseRunning: "It is probed once a minute. If its instance is lost or stopped, the drift sweep " +
-			"detects that within two minutes and a new one is created.",
+		v1.PhaseRunning:   "If its instance is lost or stopped, the next drift sweep detects that and a new one is created.",
 		v1.PhaseReplacing: untilGone + "then a new one is created.",
 		v1.PhaseDeleting:  untilGone + "then the proxy is removed.",
 		v1.PhaseBlocked:   "", // handled in nextAction
