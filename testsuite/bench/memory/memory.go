@@ -4,6 +4,7 @@ package memory
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
@@ -31,8 +32,11 @@ const (
 	wakes        = 1200
 	wakeInterval = 50 * time.Millisecond
 
-	figureRSS  = "peak RSS"
-	figureIdle = "idle CPU"
+	settleTimeout = 15 * time.Minute
+
+	figureRSS     = "peak RSS"
+	figureIdleRSS = "peak RSS while idle"
+	figureIdle    = "idle CPU"
 )
 
 // settings shortens the schedules, so that each runs many times in a few minutes.
@@ -60,6 +64,7 @@ func Part() runner.Part {
 		Size: fullSize, ShortSize: shortSize, Runs: 1, Open: open,
 		Figures: []runner.Figure{
 			{Name: figureRSS, Unit: "MiB", Limit: runner.AtMost(maxRSS), Always: true},
+			{Name: figureIdleRSS, Unit: "MiB"},
 			{Name: figureIdle, Unit: "cores", Limit: runner.AtMost(maxIdleCores)},
 		},
 	}
@@ -98,10 +103,27 @@ func open(ctx context.Context, c runner.Config) (_ runner.Fixture, err error) {
 	if err == nil {
 		err = fx.fleet.Await(ctx, c.Size, v1.PhaseRunning)
 	}
-	if err == nil { // a proxy's first health round signals it, which is not part of an idle fleet's work
-		err = fx.fleet.RunSweep(ctx, schedules.HealthRound(), health.Input{}, new(health.Result))
+	if err == nil {
+		err = fx.settle(ctx)
 	}
 	return runner.Fixture{Run: fx.run, Close: fx.close}, errors.Join(err, w.Close())
+}
+
+// settle runs health rounds until one has nothing to tell any proxy. A proxy's first round signals it,
+// which is not part of an idle fleet's work. One round is not enough: it may time out before it has sent
+// every signal, and it does not wait for the workflow tasks that they cause.
+func (fx *fixture) settle(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
+	for {
+		var round health.Result
+		if err := fx.fleet.RunSweep(ctx, schedules.HealthRound(), health.Input{}, &round); err != nil {
+			return fmt.Errorf("waiting until the fleet is idle: %w", err)
+		}
+		if round.Probed == fx.size && len(round.Changed)+round.Untold == 0 {
+			return nil
+		}
+	}
 }
 
 func (fx *fixture) startWorker(ctx context.Context, memLimit, config string) (*workerproc.Worker, error) {
@@ -128,7 +150,7 @@ func (fx *fixture) run(ctx context.Context, _ int) (_ runner.Samples, err error)
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, w.Close()) }()
-	idleCores, err := fx.measureIdle(ctx, w)
+	idleCores, idleRSS, err := fx.measureIdle(ctx, w)
 	if err != nil {
 		return nil, err
 	}
@@ -136,20 +158,23 @@ func (fx *fixture) run(ctx context.Context, _ int) (_ runner.Samples, err error)
 		return nil, err
 	}
 	used, err := w.Usage()
-	return runner.Samples{figureRSS: {Value: float64(used.PeakRSS) / mebibyte}, figureIdle: {Value: idleCores}}, err
+	return runner.Samples{
+		figureRSS: {Value: float64(used.PeakRSS) / mebibyte}, figureIdleRSS: {Value: idleRSS},
+		figureIdle: {Value: idleCores},
+	}, err
 }
 
-// measureIdle returns the worker's average CPU use while idle.
-func (fx *fixture) measureIdle(ctx context.Context, w *workerproc.Worker) (cores float64, err error) {
+// measureIdle returns the worker's average CPU use while idle, and its peak RSS in MiB.
+func (fx *fixture) measureIdle(ctx context.Context, w *workerproc.Worker) (cores, rss float64, err error) {
 	before, err := w.Usage()
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	if err := pause.For(ctx, fx.idle); err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	after, err := w.Usage()
-	return (after.CPU() - before.CPU()).Seconds() / fx.idle.Seconds(), err
+	return (after.CPU() - before.CPU()).Seconds() / fx.idle.Seconds(), float64(after.PeakRSS) / mebibyte, err
 }
 
 // wake signals proxies to poll their instances and start a new watch.
