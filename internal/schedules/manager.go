@@ -1,10 +1,12 @@
 package schedules
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"go.temporal.io/api/enums/v1"
@@ -50,14 +52,24 @@ func NewManager(c client.Client, taskQueue string) *Manager {
 }
 
 // EnsureSchedules creates or updates schedules. The last caller wins, and a paused schedule
-// stays paused. An error includes the equivalent CLI command.
+// stays paused. The error is that of the first schedule that failed, with the equivalent CLI command.
+//
+// The schedules are handled concurrently. Each takes two or three calls, and an overloaded server needs
+// seconds for each. In sequence they would outlast the caller's timeout at every attempt, and keep a
+// restarted worker from starting for as long as the load lasts.
 func (m *Manager) EnsureSchedules(ctx context.Context, desired ...Schedule) error {
-	for _, s := range desired {
-		if verb, err := m.ensureSchedule(ctx, s); err != nil {
-			return fmt.Errorf("schedule %s: %w; run: temporal schedule %s", s.ID, fleeterr.Translate(err), m.cliArgs(verb, s))
-		}
+	errs := make([]error, len(desired))
+	var wg sync.WaitGroup
+	for i, s := range desired {
+		wg.Go(func() {
+			if verb, err := m.ensureSchedule(ctx, s); err != nil {
+				errs[i] = fmt.Errorf("schedule %s: %w; run: temporal schedule %s",
+					s.ID, fleeterr.Translate(err), m.cliArgs(verb, s))
+			}
+		})
 	}
-	return nil
+	wg.Wait()
+	return cmp.Or(errs...)
 }
 
 // ensureSchedule returns the verb that failed, "create" or "update", with its error.

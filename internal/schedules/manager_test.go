@@ -3,6 +3,8 @@ package schedules
 import (
 	"context"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"go.temporal.io/api/serviceerror"
@@ -82,4 +84,40 @@ func TestEnsureSchedules_ErrorIncludesCLICommand(t *testing.T) {
 			require.ErrorIs(t, err, fleeterr.ErrUnavailable)
 		})
 	}
+}
+
+// slowClient takes delay to create a schedule.
+type slowClient struct {
+	client.Client
+	delay time.Duration
+}
+
+func (c slowClient) ScheduleClient() client.ScheduleClient { return slowSchedules{delay: c.delay} }
+
+type slowSchedules struct {
+	readOnlySchedules
+	delay time.Duration
+}
+
+func (s slowSchedules) Create(ctx context.Context, _ client.ScheduleOptions) (client.ScheduleHandle, error) {
+	select {
+	case <-time.After(s.delay):
+		return readOnlyHandle{}, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func TestEnsureSchedules_FinishesOnSlowServer(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ensure := func(delay time.Duration) error {
+			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+			defer cancel()
+			m := NewManager(slowClient{delay: delay}, "egressfleet")
+			return m.EnsureSchedules(ctx, OrphanGC(), DriftSweep(), ProviderCheck(), HealthRound())
+		}
+		require.NoError(t, ensure(20*time.Second))
+		require.ErrorContains(t, ensure(time.Minute), "schedule orphan-gc: the fleet is unavailable")
+	})
 }
