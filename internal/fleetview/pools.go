@@ -93,9 +93,9 @@ func (v *View) readPool(ctx context.Context, key proxyKey, fallback *v1.Pool) *v
 
 // refreshPools lists the Pools. On failure the previous ones remain.
 //
-// The timeout follows the listing of proxies that has just ended, because both share Temporal's rate limit,
-// which processes that start together exhaust with their scans. It does not follow the slowest
-// listing ever, because the next refresh of the proxies waits for this one.
+// The timeout scales with the duration of the latest proxy listing. Both listings share Temporal's rate
+// limit, so when one is throttled, the other is too. Scaling with the slowest listing instead would let
+// a hanging call delay the next refresh of the proxies for up to maxRefreshTimeout.
 func (v *View) refreshPools(ctx context.Context) {
 	now := v.clock.Now()
 	written, due := v.pools.due(now)

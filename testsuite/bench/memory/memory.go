@@ -36,7 +36,7 @@ const (
 
 	figureRSS     = "peak RSS"
 	figureIdleRSS = "peak RSS while idle"
-	figureIdle    = "idle CPU"
+	figureIdleCPU = "idle CPU"
 )
 
 // settings shortens the schedules, so that each runs many times in a few minutes.
@@ -65,7 +65,7 @@ func Part() runner.Part {
 		Figures: []runner.Figure{
 			{Name: figureRSS, Unit: "MiB", Limit: runner.AtMost(maxRSS), Always: true},
 			{Name: figureIdleRSS, Unit: "MiB"},
-			{Name: figureIdle, Unit: "cores", Limit: runner.AtMost(maxIdleCores)},
+			{Name: figureIdleCPU, Unit: "cores", Limit: runner.AtMost(maxIdleCores)},
 		},
 	}
 }
@@ -160,7 +160,7 @@ func (fx *fixture) run(ctx context.Context, _ int) (_ runner.Samples, err error)
 	used, err := w.Usage()
 	return runner.Samples{
 		figureRSS: {Value: float64(used.PeakRSS) / mebibyte}, figureIdleRSS: {Value: idleRSS},
-		figureIdle: {Value: idleCores},
+		figureIdleCPU: {Value: idleCores},
 	}, err
 }
 
