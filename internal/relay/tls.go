@@ -54,6 +54,32 @@ func (t *Transport) sendOverTLS(r *http.Request) (*http.Response, error) {
 	return res, err
 }
 
+// sendOnceOverTLS gives r a transport of its own. Even without keep-alives, HTTP/2 requests of one transport
+// take each other's new connections.
+//
+// net/http finishes a dial after its request has been cancelled, and pools the connection if it is HTTP/2. No
+// request would use that one, and it holds a tunnel on the exit, so a failure closes whatever was dialed.
+func (t *Transport) sendOnceOverTLS(r *http.Request) (_ *http.Response, err error) {
+	failed, fail := context.WithCancel(context.WithoutCancel(r.Context()))
+	defer func() {
+		if err != nil {
+			fail()
+		}
+	}()
+	own := t.fresh.Clone()
+	if dial := own.DialTLSContext; dial != nil {
+		own.DialTLSContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			c, err := dial(ctx, network, addr)
+			if err == nil {
+				context.AfterFunc(failed, func() { _ = c.Close() })
+			}
+			return c, err
+		}
+	}
+	r, _ = limitResends(r, 1)
+	return roundTrip(own, r)
+}
+
 // resendLimit bounds the retries that net/http makes within one RoundTrip.
 //
 // If a site answers with GOAWAY, or resets the stream with REFUSED_STREAM or PROTOCOL_ERROR, net/http sends

@@ -136,12 +136,10 @@ func (t *Transport) send(r *http.Request) (*http.Response, error) {
 
 // sendOnce sends r on a connection of its own, and does not retry.
 func (t *Transport) sendOnce(r *http.Request) (*http.Response, error) {
-	if r.URL.Scheme != "https" {
-		return t.fresh.RoundTrip(r)
+	if r.URL.Scheme == "https" {
+		return t.sendOnceOverTLS(r)
 	}
-	// Even without keep-alives, HTTP/2 requests of one transport take each other's new connections.
-	r, _ = limitResends(r, 1)
-	return roundTrip(t.fresh.Clone(), r)
+	return t.fresh.RoundTrip(r)
 }
 
 func (t *Transport) proxyFor(r *http.Request) (*url.URL, error) {

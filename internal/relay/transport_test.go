@@ -5,9 +5,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httptrace"
+	"sync"
 	"sync/atomic"
 	"testing"
 
@@ -96,4 +98,47 @@ func TestTransport_DoesNotResendAfterMalformedResponse(t *testing.T) {
 
 	require.ErrorContains(t, fetch(t.Context(), transport, url+"/second"), "malformed")
 	require.EqualValues(t, 1, sends.Load())
+}
+
+// closeNotifier is a connection that reports its closing.
+type closeNotifier struct {
+	net.Conn
+	notify func()
+}
+
+func (c closeNotifier) Close() error {
+	c.notify()
+	return c.Conn.Close()
+}
+
+func TestTransport_ClosesHTTP2ConnectionOfPostCancelledWhileDialing(t *testing.T) {
+	t.Parallel()
+	site := httptest.NewUnstartedServer(http.NotFoundHandler())
+	site.EnableHTTP2 = true
+	site.StartTLS()
+	defer site.Close()
+	config := site.Client().Transport.(*http.Transport).TLSClientConfig.Clone()
+	config.ServerName, config.NextProtos = "127.0.0.1", []string{"h2"}
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	returned, closed := make(chan struct{}), make(chan struct{})
+	transport := NewTransport(TransportOptions{DialTLS: func(ctx context.Context) (*tls.Conn, error) {
+		cancel()
+		<-returned
+		raw, err := new(net.Dialer).DialContext(ctx, "tcp", site.Listener.Addr().String())
+		if err != nil {
+			return nil, err
+		}
+		c := tls.Client(closeNotifier{raw, sync.OnceFunc(func() { close(closed) })}, config)
+		return c, c.HandshakeContext(ctx)
+	}})
+	transport.fresh.IdleConnTimeout = 0 // which would close it too, in the end
+
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, site.URL, nil)
+	require.NoError(t, err)
+	_, err = transport.RoundTrip(r)
+	require.ErrorIs(t, err, context.Canceled)
+	close(returned)
+	<-closed
 }
