@@ -43,10 +43,11 @@ func aggregatedParams(scopeFields string) url.Values {
 
 // listOptions returns client options that tie each request to ctx, with a timeout per page.
 // Google's iterators drop their context, which would lose cancellation and the parent span.
-// params are query parameters that the client has no field for.
-func (r *restAPI) listOptions(ctx context.Context, params url.Values) []option.ClientOption {
+// params are query parameters that the client has no field for. beforePage runs before each request.
+func (r *restAPI) listOptions(ctx context.Context, params url.Values, beforePage func()) []option.ClientOption {
 	return append(slices.Clone(r.options), option.WithHTTPClient(&http.Client{
 		Transport: roundTrip(func(request *http.Request) (*http.Response, error) {
+			beforePage()
 			ctx, cancel := r.withTimeout(ctx)
 			request = request.Clone(ctx)
 			query := request.URL.Query()
@@ -76,7 +77,7 @@ func (e cancelOnClose) Close() error {
 
 // listOperations filters on targetLink, the only field that contains the instance's name.
 func (r *restAPI) listOperations(ctx context.Context, ref instanceRef) (all []*computepb.Operation, _ error) {
-	client, err := compute.NewZoneOperationsRESTClient(ctx, r.listOptions(ctx, nil)...)
+	client, err := compute.NewZoneOperationsRESTClient(ctx, r.listOptions(ctx, nil, func() {})...)
 	if err != nil {
 		return nil, err
 	}
@@ -135,24 +136,23 @@ func convertScope[R named, T any](
 // noResults is the warning code of a reachable zone with no items on the page.
 const noResults = "NO_RESULTS_ON_PAGE"
 
-// omit records an unreachable scope, trimmed to the form that prefixes instance IDs.
-func (l *listing[T]) omit(scope string) {
-	if i := strings.LastIndex(scope, "zones/"); i >= 0 {
-		scope = scope[i:]
-	} else if i := strings.LastIndex(scope, "regions/"); i >= 0 {
-		scope = scope[i:]
-	}
-	if !slices.Contains(l.omitted, scope) {
-		l.omitted = append(l.omitted, scope)
+// omit records unreachable scopes, trimmed to the form that prefixes instance IDs.
+func (l *listing[T]) omit(scopes ...string) {
+	for _, scope := range scopes {
+		if i := strings.LastIndex(scope, "zones/"); i >= 0 {
+			scope = scope[i:]
+		} else if i := strings.LastIndex(scope, "regions/"); i >= 0 {
+			scope = scope[i:]
+		}
+		if !slices.Contains(l.omitted, scope) {
+			l.omitted = append(l.omitted, scope)
+		}
 	}
 }
 
 // validate rejects a listing if no zone responded, or if an unreachable scope is not a zone,
 // because the caller could not tell which instances are missing.
-func (l listing[T]) validate(err error) (listing[T], error) {
-	if err != nil {
-		return listing[T]{}, err
-	}
+func (l listing[T]) validate() (listing[T], error) {
 	for _, scope := range l.omitted {
 		if !strings.HasPrefix(scope, "zones/") {
 			return listing[T]{}, providerkit.Transientf("%s is unreachable and is not a single zone, so the list is incomplete",
@@ -167,69 +167,68 @@ func (l listing[T]) validate(err error) (listing[T], error) {
 	return l, nil
 }
 
-// collectPages reads an aggregated list to its end or to limit entries. unreachable returns the
-// current page's unreachable scopes.
-func collectPages[T any](
-	next func() (scoped[T], error), unreachable func() []string, limit int,
-) (l listing[T], _ error) {
-	for {
+// collect reads an aggregated list to its end or to limit entries. notePage records the unreachable scopes of
+// the latest page. Google's iterators keep only that page, and skip one without items, so the client must
+// also call notePage before it asks for another.
+func (l *listing[T]) collect(next func() (scoped[T], error), notePage func(), limit int) (listing[T], error) {
+	for limit == 0 || len(l.found) < limit {
 		s, err := next()
 		if errors.Is(err, iterator.Done) {
-			return l.validate(nil)
+			break
 		}
 		if err != nil {
-			return l.validate(err)
+			return listing[T]{}, err
 		}
 		l.add(s)
-		for _, scope := range unreachable() {
-			l.omit(scope)
-		}
-		if limit > 0 && len(l.found) >= limit {
-			return l.validate(nil)
-		}
 	}
+	notePage()
+	return l.validate()
 }
 
 func (r *restAPI) listInstances(
 	ctx context.Context, filter string, limit int, convert instanceConverter,
-) (listing[listEntry], error) {
+) (all listing[listEntry], _ error) {
 	page := uint32(pageSize)
 	if limit > 0 && limit < pageSize {
 		page = uint32(limit)
 	}
-	client, err := compute.NewInstancesRESTClient(ctx, r.listOptions(ctx, aggregatedParams(instanceFields))...)
-	if err != nil {
-		return listing[listEntry]{}, err
+	var it *compute.InstancesScopedListPairIterator
+	notePage := func() {
+		resp, _ := it.Response.(*computepb.InstanceAggregatedList)
+		all.omit(resp.GetUnreachables()...)
 	}
-	it := client.AggregatedList(ctx, &computepb.AggregatedListInstancesRequest{
+	client, err := compute.NewInstancesRESTClient(ctx, r.listOptions(ctx, aggregatedParams(instanceFields), notePage)...)
+	if err != nil {
+		return all, err
+	}
+	it = client.AggregatedList(ctx, &computepb.AggregatedListInstancesRequest{
 		Project: r.projectID, Filter: &filter, MaxResults: &page,
 	}, noRetry())
-	all, err := collectPages(func() (scoped[listEntry], error) {
+	all, err = all.collect(func() (scoped[listEntry], error) {
 		pair, err := it.Next()
 		return convertScope(pair.Key, pair.Value.GetWarning(), pair.Value.GetInstances(), convert), err
-	}, func() []string {
-		resp, _ := it.Response.(*computepb.InstanceAggregatedList)
-		return resp.GetUnreachables()
-	}, limit)
+	}, notePage, limit)
 	return all, sanitize(ctx, err)
 }
 
 func (r *restAPI) listDisks(
 	ctx context.Context, filter string, convert diskConverter,
-) (listing[providers.Leftover], error) {
-	client, err := compute.NewDisksRESTClient(ctx, r.listOptions(ctx, aggregatedParams(diskFields))...)
-	if err != nil {
-		return listing[providers.Leftover]{}, err
+) (all listing[providers.Leftover], _ error) {
+	var it *compute.DisksScopedListPairIterator
+	notePage := func() {
+		resp, _ := it.Response.(*computepb.DiskAggregatedList)
+		all.omit(resp.GetUnreachables()...)
 	}
-	it := client.AggregatedList(ctx, &computepb.AggregatedListDisksRequest{
+	client, err := compute.NewDisksRESTClient(ctx, r.listOptions(ctx, aggregatedParams(diskFields), notePage)...)
+	if err != nil {
+		return all, err
+	}
+	it = client.AggregatedList(ctx, &computepb.AggregatedListDisksRequest{
 		Project: r.projectID, Filter: &filter,
 	}, noRetry())
-	all, err := collectPages(func() (scoped[providers.Leftover], error) {
+	all, err = all.collect(func() (scoped[providers.Leftover], error) {
 		pair, err := it.Next()
 		return convertScope(pair.Key, pair.Value.GetWarning(), pair.Value.GetDisks(), convert), err
-	}, func() []string {
-		resp, _ := it.Response.(*computepb.DiskAggregatedList)
-		return resp.GetUnreachables()
-	}, 0)
+	}, notePage, 0)
 	return all, sanitize(ctx, err)
 }

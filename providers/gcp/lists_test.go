@@ -1,6 +1,9 @@
 package gcp_test
 
 import (
+	"io"
+	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -45,4 +48,34 @@ func TestInventory_TellsLeftoverDiskFromAttachedOne(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, inventory.Leftovers, 1)
 	require.Equal(t, "zones/"+zoneA+"/instances/"+orphan.Name, inventory.Leftovers[0].ID)
+}
+
+func TestInventory_OmitsUnreachableZoneOfPageWithoutItems(t *testing.T) {
+	t.Parallel()
+	const (
+		reached     = `"items": {"zones/` + zoneA + `": {"warning": {"code": "NO_RESULTS_ON_PAGE"}}}`
+		unreachable = `"unreachables": ["zones/` + zoneB + `"]`
+	)
+	for name, pages := range map[string][2]string{"first": {unreachable, reached}, "last": {reached, unreachable}} {
+		for _, resource := range []string{"instances", "disks"} {
+			t.Run(name+" page of "+resource, func(t *testing.T) {
+				t.Parallel()
+				f := newFixture(t)
+				f.gateway.override(func(w http.ResponseWriter, r *http.Request) {
+					switch {
+					case !strings.HasSuffix(r.URL.Path, "/aggregated/"+resource):
+						f.cloud.ServeHTTP(w, r)
+					case r.URL.Query().Get("pageToken") == "":
+						_, _ = io.WriteString(w, `{"nextPageToken": "2", `+pages[0]+`}`)
+					default:
+						_, _ = io.WriteString(w, `{`+pages[1]+`}`)
+					}
+				})
+
+				inventory, err := f.Provider.(providers.Inventorier).Inventory(t.Context())
+				require.NoError(t, err)
+				require.Equal(t, []string{"zones/" + zoneB}, inventory.Omitted)
+			})
+		}
+	}
 }
