@@ -25,6 +25,9 @@ import (
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
+// replaceAfter is the number of domains whose bans replace a proxy.
+const replaceAfter = 2
+
 // feedbackFixture runs several proxies under their own installation and provider name.
 type feedbackFixture struct {
 	*fixture
@@ -68,7 +71,7 @@ func (f *feedbackFixture) usable() (n int) {
 func (f *feedbackFixture) startAPI() (address string, stop func()) {
 	f.t.Helper()
 	policy := apifeedback.DefaultPolicy()
-	policy.Replace = 2
+	policy.Replace = replaceAfter
 	s := apiserver.New(f.fleet, apiserver.Options{Feedback: policy})
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(f.t, err)
@@ -135,7 +138,8 @@ func TestFeedback_MassReportsStopAtFloor(t *testing.T) {
 	f := newFeedbackFixture(t, 5)
 	address, stop := f.startAPI()
 	for _, name := range f.names {
-		for i := range 3 {
+		// With more reports, the count in the reason would depend on when the API sends a batch.
+		for i := range replaceAfter {
 			r := f.report(address, name, fmt.Sprintf("site-%d.example", i))
 			require.True(t, r.Counted)
 			if r.Proxy != nil {
@@ -214,7 +218,7 @@ func (f *feedbackFixture) replaced() (names []string) {
 		require.NoError(f.t, err)
 		for _, e := range events {
 			if e.Reason == "ReplaceRequested" {
-				require.Contains(f.t, e.Detail, "feedback: banned or asked for a captcha by 3 domains")
+				require.Contains(f.t, e.Detail, fmt.Sprintf("feedback: banned or asked for a captcha by %d domains", replaceAfter))
 				names = append(names, name)
 			}
 		}
