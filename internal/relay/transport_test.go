@@ -9,9 +9,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/http/httptrace"
-	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -100,17 +100,6 @@ func TestTransport_DoesNotResendAfterMalformedResponse(t *testing.T) {
 	require.EqualValues(t, 1, sends.Load())
 }
 
-// closeNotifier is a connection that reports its closing.
-type closeNotifier struct {
-	net.Conn
-	notify func()
-}
-
-func (c closeNotifier) Close() error {
-	c.notify()
-	return c.Conn.Close()
-}
-
 func TestTransport_ClosesHTTP2ConnectionOfPostCancelledWhileDialing(t *testing.T) {
 	t.Parallel()
 	site := httptest.NewUnstartedServer(http.NotFoundHandler())
@@ -118,20 +107,21 @@ func TestTransport_ClosesHTTP2ConnectionOfPostCancelledWhileDialing(t *testing.T
 	site.StartTLS()
 	defer site.Close()
 	config := site.Client().Transport.(*http.Transport).TLSClientConfig.Clone()
-	config.ServerName, config.NextProtos = "127.0.0.1", []string{"h2"}
+	config.NextProtos = []string{"h2"}
 
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	returned, closed := make(chan struct{}), make(chan struct{})
+	returned, dialed := make(chan struct{}), make(chan *tls.Conn, 1)
 	transport := NewTransport(TransportOptions{DialTLS: func(ctx context.Context) (*tls.Conn, error) {
+		defer close(dialed)
 		cancel()
 		<-returned
-		raw, err := new(net.Dialer).DialContext(ctx, "tcp", site.Listener.Addr().String())
+		c, err := (&tls.Dialer{Config: config}).DialContext(ctx, "tcp", site.Listener.Addr().String())
 		if err != nil {
 			return nil, err
 		}
-		c := tls.Client(closeNotifier{raw, sync.OnceFunc(func() { close(closed) })}, config)
-		return c, c.HandshakeContext(ctx)
+		dialed <- c.(*tls.Conn)
+		return c.(*tls.Conn), nil
 	}})
 	transport.fresh.IdleConnTimeout = 0 // which would close it too, in the end
 
@@ -140,5 +130,9 @@ func TestTransport_ClosesHTTP2ConnectionOfPostCancelledWhileDialing(t *testing.T
 	_, err = transport.RoundTrip(r)
 	require.ErrorIs(t, err, context.Canceled)
 	close(returned)
-	<-closed
+	conn := <-dialed
+	require.NotNil(t, conn)
+	require.Equal(t, "h2", conn.ConnectionState().NegotiatedProtocol)
+	isClosed := func() bool { return errors.Is(conn.SetReadDeadline(time.Time{}), net.ErrClosed) }
+	require.Eventually(t, isClosed, time.Minute, time.Millisecond, "the connection stays open")
 }
