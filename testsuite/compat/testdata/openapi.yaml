@@ -27,7 +27,8 @@ info:
     - If the server has a tokens file, every operation except `/healthz` and `/readyz` needs a token. A
       missing token gets 401, an insufficient scope (`x-scope`) or a forbidden namespace 403, and an
       exceeded rate limit 429. Each scope includes the previous ones: `discovery`, `read`, `write`, `admin`.
-      The scope `gateway`, which only `admin` includes, allows using the gateway and sending reports.
+      The scope `gateway`, which only `admin` includes, allows using the gateway, sending reports and
+      reading the statistics of its own traffic.
       Proxies outside a token's label selector are hidden from it, and so are Pools whose template labels are.
 security:
   - bearer: []
@@ -42,6 +43,8 @@ tags:
     description: Keep a number of proxies ready, and rotate them.
   - name: discovery
     description: Find proxies to use, and report bans.
+  - name: statistics
+    description: What a gateway has carried, what failed and what it cost.
   - name: providers
     description: The backends on which instances run.
   - name: health
@@ -798,7 +801,7 @@ paths:
       description: |
         Returns this process's providers, sorted by name, and the state of its providers file. Edits to the
         file take effect within seconds. An invalid edit keeps the previous providers and sets `state:
-        Retained` and `error`. Provider settings are never shown.
+        Retained` and `error`. Provider settings are never shown, except for prices.
 
         Each provider includes its latest backend check, which workers run every two minutes. If the checks
         cannot be read, older results are shown and `checks.error` explains why.
@@ -1062,6 +1065,124 @@ paths:
         '415': { $ref: '#/components/responses/WrongType' }
         '429': { $ref: '#/components/responses/TooMany' }
         '422': { $ref: '#/components/responses/Invalid' }
+        '500': { $ref: '#/components/responses/Internal' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+
+  /v1/sites:
+    get:
+      operationId: listSites
+      x-scope: read
+      tags: [statistics]
+      summary: Get the traffic per site, exit and token
+      description: |
+        Returns what the gateway in this process has carried since it started. The gateway's port also serves
+        this route, even without Temporal. The scope `gateway` suffices. A token that is restricted or lacks
+        the scope `read` gets only its own traffic.
+      parameters:
+        - name: site
+          in: query
+          description: Any host of a site. It limits `sites` to that site, and does not affect the other fields.
+          schema: { type: string }
+        - name: order
+          in: query
+          description: What comes first in each list; the most recent failures, the most requests or the most bytes.
+          schema: { type: string, enum: [failures, requests, bytes], default: failures, x-go-type: string }
+        - name: limit
+          in: query
+          description: The length of each list, including a site's exits. The default, also for 0, is 50.
+          schema: { type: integer, minimum: 0, maximum: 500 }
+      responses:
+        '200':
+          description: The statistics.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/Statistics' }
+        '400': { $ref: '#/components/responses/Unreadable' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '404':
+          description: This process has no gateway (`no-gateway`); ask a gateway's port.
+          content:
+            application/problem+json:
+              schema: { $ref: '#/components/schemas/Problem' }
+        '422': { $ref: '#/components/responses/Invalid' }
+        '429': { $ref: '#/components/responses/TooMany' }
+        '500': { $ref: '#/components/responses/Internal' }
+
+  /v1/bans:
+    get:
+      operationId: listBans
+      x-scope: read
+      tags: [discovery]
+      summary: List bans
+      description: |
+        Lists the bans that this process applies. A restricted token gets only those of exits that it may see.
+        The gateway's port also serves this route.
+      parameters:
+        - name: domain
+          in: query
+          description: The domain of the ban. It does not match parent domains or subdomains.
+          schema: { type: string }
+        - name: exit
+          in: query
+          description: An egress IP, or the ID of a proxy list entry.
+          schema: { type: string }
+        - name: namespace
+          in: query
+          description: Only exits of proxies in this namespace.
+          schema: { type: string }
+        - name: pool
+          in: query
+          description: Only exits of the members of Pools with this name.
+          schema: { type: string }
+        - name: proxy
+          in: query
+          description: Only exits of proxies with this name.
+          schema: { type: string }
+      responses:
+        '200':
+          description: The bans, sorted by domain and exit.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/BanList' }
+        '400': { $ref: '#/components/responses/Unreadable' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '422': { $ref: '#/components/responses/Invalid' }
+        '429': { $ref: '#/components/responses/TooMany' }
+        '500': { $ref: '#/components/responses/Internal' }
+        '503': { $ref: '#/components/responses/Unavailable' }
+
+  /v1/bans/lift:
+    post:
+      operationId: liftBans
+      x-scope: write
+      tags: [discovery]
+      summary: Lift bans of a site
+      description: |
+        Ends up to 250 selected bans of exits that the token may see, and stops their reports from counting toward
+        a replacement. A later report bans again. Selecting no ban is not an error, so the request is safe to repeat.
+        The gateway's port also serves this route.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: '#/components/schemas/BanSelector' }
+            example: { domain: www.example.com, exit: 203.0.113.7 }
+      responses:
+        '200':
+          description: The bans that were lifted.
+          content:
+            application/json:
+              schema: { $ref: '#/components/schemas/LiftedBans' }
+        '400': { $ref: '#/components/responses/Unreadable' }
+        '401': { $ref: '#/components/responses/Unauthenticated' }
+        '403': { $ref: '#/components/responses/Forbidden' }
+        '408': { $ref: '#/components/responses/TooSlow' }
+        '413': { $ref: '#/components/responses/TooLarge' }
+        '415': { $ref: '#/components/responses/WrongType' }
+        '422': { $ref: '#/components/responses/Invalid' }
+        '429': { $ref: '#/components/responses/TooMany' }
         '500': { $ref: '#/components/responses/Internal' }
         '503': { $ref: '#/components/responses/Unavailable' }
 
@@ -1605,6 +1726,11 @@ components:
             A secret that holds the proxy's login as `user:password`. The prober and the gateway send it, and
             the `local` and `kubernetes` providers enforce it. Changing it replaces the instance.
           allOf: [{ $ref: '#/components/schemas/SecretRef' }]
+        tls:
+          description: |
+            A secret that holds the certificate that the proxy serves, as PEM. The prober and the gateway then
+            connect by TLS and accept no other. Changing it replaces the instance.
+          allOf: [{ $ref: '#/components/schemas/SecretRef' }]
         drainTimeout:
           description: |
             How long the instance keeps running after a planned delete or replace has taken it out of
@@ -1756,11 +1882,12 @@ components:
           format: date-time
         instanceSpec:
           type: object
-          description: The instance's port, placement and authRef, present while they differ from the spec's.
+          description: The instance's port, placement, authRef and tls, present while they differ from the spec's.
           properties:
             port: { type: integer }
             placement: { $ref: '#/components/schemas/Placement' }
             authRef: { $ref: '#/components/schemas/SecretRef' }
+            tls: { $ref: '#/components/schemas/SecretRef' }
         awaitingProbe:
           type: boolean
           description: The instance is new and stays out of discovery until it passes a probe.
@@ -1773,6 +1900,13 @@ components:
         loginDigest:
           type: string
           description: A salted hash of the login that the instance was created with, if any.
+        certificate:
+          type: object
+          description: The certificate that the instance was created with, if any.
+          required: [sha256, notAfter]
+          properties:
+            sha256: { type: string, description: 'The SHA-256 of its DER encoding, in hex.' }
+            notAfter: { type: string, format: date-time }
         drainUntil:
           type: string
           format: date-time
@@ -1790,8 +1924,8 @@ components:
           description: |
             Of a proxy: `Provisioned`, `Healthy`, `Held`, `Deleting`, `OpenProxy`, `Adopted`, `ReplacementPending`,
             `ReplacementStopped`, or `Retiring` on a member that waits for its Pool to replace it. Of a Pool:
-            `Available`, `Progressing`, `Stalled`, `SpreadDegraded`, `ExitsReused`, `Idle` or `Deleting`. More may
-            be added.
+            `Available`, `Progressing`, `Stalled`, `SpreadDegraded`, `MembersStranded`, `MaxAgeExceeded`, `CertificateExpiring`,
+            `ExitsReused`, `ExitsBanned`, `Idle` or `Deleting`. More may be added.
           example: Provisioned
         status: { $ref: '#/components/schemas/ConditionStatus' }
         reason:
@@ -1928,6 +2062,7 @@ components:
         healthCheck: { $ref: '#/components/schemas/HealthCheck' }
         deadlines: { $ref: '#/components/schemas/Deadlines' }
         authRef: { $ref: '#/components/schemas/SecretRef' }
+        tls: { $ref: '#/components/schemas/SecretRef' }
         drainTimeout: { $ref: '#/components/schemas/Duration' }
       x-go-type: v1.ProxySpec
       x-go-type-import: *v1
@@ -1956,23 +2091,34 @@ components:
         max:
           description: Limits the entry's share; 0 means no limit. A surge may exceed it.
           allOf: [{ $ref: '#/components/schemas/Replicas' }]
+        standby:
+          type: boolean
+          description: |
+            Gives the entry members only while the others cannot fill the Pool. At least one entry must not be a
+            standby.
       x-go-type: v1.SpreadEntry
       x-go-type-import: *v1
 
     Rotation:
       type: object
-      description: Replaces members by age.
+      description: Replaces members by age and for bans.
       additionalProperties: false
       properties:
         maxAge:
           description: From 1m to 365d. The default is never.
           allOf: [{ $ref: '#/components/schemas/Duration' }]
+        maxBans:
+          type: integer
+          minimum: 0
+          maximum: 32
+          description: Replaces a member once this many sites have banned its exit IP. The default, 0, is never.
+          example: 1
       x-go-type: v1.Rotation
       x-go-type-import: *v1
 
     Rollout:
       type: object
-      description: Limits how members are replaced. The two limits must not both be 0.
+      description: Limits how members are replaced. `maxSurge` and `maxUnavailable` must not both be 0.
       additionalProperties: false
       properties:
         maxSurge:
@@ -1985,6 +2131,11 @@ components:
             How far a replacement may take the ready members below the replicas. A percentage rounds down. The
             default is 0.
           allOf: [{ $ref: '#/components/schemas/IntOrPercent' }]
+        minReady:
+          description: |
+            How long a new member must stay ready before it replaces another, or completes a rollout. It gets
+            traffic meanwhile. At most 24h, and less than `rotation.maxAge`. The default is 0.
+          allOf: [{ $ref: '#/components/schemas/Duration' }]
       x-go-type: v1.Rollout
       x-go-type-import: *v1
 
@@ -2057,12 +2208,21 @@ components:
         deletingReplicas:
           type: integer
           description: Members that are draining or being deleted.
+        strandedReplicas:
+          type: integer
+          description: |
+            Members that are down with most of their spread entry, or whose instance cannot be deleted; absent if
+            there are none. Each is also in `replicas` or `deletingReplicas`.
         distinctExitIPs:
           type: integer
           description: The number of different exit IPs among the ready members.
         maxCreatesPerHour:
           type: integer
           description: The limit in effect.
+        banningSite:
+          type: string
+          description: The site that the `ExitsBanned` condition is about.
+          example: shop.example
         nextRotationAt:
           type: string
           format: date-time
@@ -2088,7 +2248,7 @@ components:
         readyReplicas: { type: integer }
         reason:
           type: string
-          description: Present while new members fail here.
+          description: Present while members fail here.
           example: QuotaExceeded
         message: { type: string }
         retryAt:
@@ -2181,7 +2341,16 @@ components:
           description: The site's host name, without scheme or port. A ban includes subdomains.
         kind:
           type: string
-          enum: [banned, captcha, timeout, slow]
+          enum: [banned, captcha, timeout, slow, rateLimited, denied]
+        retryAfter:
+          type: number
+          minimum: 0
+          description: With `rateLimited`, the site's `Retry-After` in seconds. Without it, the gateways back off exponentially.
+        count:
+          type: integer
+          minimum: 0
+          maximum: 10000
+          description: With `denied`, the number of refusals. The default is 1.
         egressIP:
           type: string
           description: |
@@ -2218,10 +2387,142 @@ components:
           format: date-time
           description: When the domain's ban on the egress IP expires.
         proxy:
-          description: Null if no proxy is usable, the session's exit is unknown, the list is over a minute old, or the token has only the `gateway` scope.
+          description: Null for `rateLimited`, or if no proxy is usable, the session's exit is unknown, the list is over a minute old, or the token has only the `gateway` scope.
           nullable: true
           allOf: [{ $ref: '#/components/schemas/Endpoint' }]
       x-go-type: v1.Reported
+      x-go-type-import: *v1
+
+    Statistics:
+      type: object
+      description: The traffic that one gateway process has carried. Fields may be added.
+      required: [since, total, sites, exits, tokens, siteCount, forgottenRequests]
+      properties:
+        since: { type: string, format: date-time, description: When the gateway started. }
+        token: { type: string, description: Set if every figure covers only the traffic of this token. }
+        total: { $ref: '#/components/schemas/Traffic' }
+        sites:
+          type: array
+          items: { $ref: '#/components/schemas/SiteTraffic' }
+        exits:
+          type: array
+          items: { $ref: '#/components/schemas/Traffic' }
+        tokens:
+          type: array
+          items: { $ref: '#/components/schemas/Traffic' }
+        siteCount: { type: integer, description: 'The number of selected sites, including those beyond the limit.' }
+        forgottenRequests:
+          type: integer
+          format: int64
+          description: The requests in the total whose sites have made room for others.
+      x-go-type: v1.Statistics
+      x-go-type-import: *v1
+
+    Traffic:
+      type: object
+      description: |
+        The requests of a site, an exit or a token. A request is an attempt through an exit (a plain request or
+        a tunnel), a later request in a tunnel, or a request that got no exit. Fields may be added.
+      required: [requests, failures, recentRequests, recentFailures, sentBytes, receivedBytes, cost, unpricedBytes]
+      properties: &traffic
+        name: { type: string, description: "A site, an egress IP, a list entry's ID or a token's name." }
+        proxy: { type: string, description: 'For an exit of the fleet, its proxy as namespace/name.' }
+        requests: { type: integer, format: int64 }
+        failures:
+          type: object
+          description: Failed requests by cause, which is `denied`, `rateLimited`, `siteError`, `exitError` or `notSent`.
+          additionalProperties: { type: integer, format: int64 }
+        cause: { type: string, description: "The most frequent among the latest failures, if any is recent." }
+        recentRequests:
+          type: array
+          description: The requests of the last 10 minutes in steps of 30 seconds, oldest first.
+          items: { type: integer, format: int64 }
+        recentFailures:
+          type: array
+          description: The failures in the same steps.
+          items: { type: integer, format: int64 }
+        failingSince: { type: string, format: date-time, description: When the current run of failures began. }
+        medianSeconds:
+          type: number
+          description: The time until the latest responses began or tunnels opened. Absent if there were none.
+        p95Seconds: { type: number, description: The 95th percentile of the same times. }
+        sentBytes: { type: integer, format: int64, description: 'Bodies and tunnel bytes, without plain HTTP headers.' }
+        receivedBytes: { type: integer, format: int64 }
+        cost:
+          type: object
+          description: The estimated cost by currency, before tax and included traffic. It leaves out `unpricedBytes`.
+          additionalProperties: { type: number }
+        unpricedBytes: { type: integer, format: int64, description: The bytes whose price is unknown. }
+      x-go-type: v1.Traffic
+      x-go-type-import: *v1
+
+    SiteTraffic:
+      type: object
+      description: The traffic to a site, and through each of its exits.
+      required:
+        [name, requests, failures, recentRequests, recentFailures, sentBytes, receivedBytes, cost, unpricedBytes, exits]
+      properties:
+        <<: *traffic
+        exits:
+          type: array
+          items: { $ref: '#/components/schemas/Traffic' }
+      x-go-type: v1.SiteTraffic
+      x-go-type-import: *v1
+
+    Ban:
+      type: object
+      description: A site's refusal of an exit. Fields may be added.
+      required: [domain, exit, until]
+      properties:
+        domain: { type: string, description: The ban also covers its subdomains. }
+        exit: { type: string, description: 'An egress IP, or the ID of a proxy list entry.' }
+        until: { type: string, format: date-time }
+        proxies:
+          type: array
+          description: The visible proxies that now have the egress IP, as namespace/name.
+          items: { type: string }
+      x-go-type: v1.Ban
+      x-go-type-import: *v1
+
+    BanList:
+      type: object
+      description: The bans that a process applies.
+      required: [items, stale]
+      properties:
+        items:
+          type: array
+          items: { $ref: '#/components/schemas/Ban' }
+        stale: { type: boolean, description: The stored bans or the proxies could not be refreshed. }
+      x-go-type: v1.BanList
+      x-go-type-import: *v1
+
+    BanSelector:
+      type: object
+      description: Selects the bans that match all given fields.
+      additionalProperties: false
+      required: [domain]
+      properties:
+        domain: { type: string, description: 'The domain of the ban. It does not match parent domains or subdomains.' }
+        exit: { type: string, description: 'An egress IP, or the ID of a proxy list entry.' }
+        namespace: { type: string, description: 'Only exits of proxies in this namespace.' }
+        pool: { type: string, description: 'Only exits of the members of Pools with this name.' }
+        proxy: { type: string, description: 'Only exits of proxies with this name.' }
+      x-go-type: v1.BanSelector
+      x-go-type-import: *v1
+
+    LiftedBans:
+      type: object
+      description: The result of lifting bans.
+      required: [items, pending, remaining]
+      properties:
+        items:
+          type: array
+          items: { $ref: '#/components/schemas/Ban' }
+        pending:
+          type: boolean
+          description: Temporal has stored the lift, but other processes keep the bans until a worker applies it.
+        remaining: { type: integer, description: The number of selected bans that need another request. }
+      x-go-type: v1.LiftedBans
       x-go-type-import: *v1
 
     Discovery:
@@ -2267,8 +2568,8 @@ components:
         port: { type: integer, minimum: 1, maximum: 65535, example: 3128 }
         url:
           type: string
-          pattern: '^http://'
-          description: The proxy URL for clients. An IPv6 address is in brackets.
+          pattern: '^https?://'
+          description: The proxy URL for clients, `https` only if the proxy has `spec.tls`. An IPv6 address is in brackets.
           example: http://203.0.113.7:3128
         egressIP:
           type: string
@@ -2287,6 +2588,9 @@ components:
         pool:
           description: The Pool of which the proxy is a member, if any.
           allOf: [{ $ref: '#/components/schemas/Name' }]
+        certificateSHA256:
+          type: string
+          description: The fingerprint, in hex, of the only certificate to accept at an `https` URL.
       x-go-type: v1.Endpoint
       x-go-type-import: *v1
 
@@ -2353,7 +2657,7 @@ components:
         reason:
           type: string
           description: |
-            `Reachable`, `Timeout`, `Unreachable`, `Unauthorized`, `Forbidden`, `APIError` or a
+            `Reachable`, `Timeout`, `Unreachable`, `Unauthorized`, `Forbidden`, `APIError`, `Panicked` or a
             provider-specific reason.
           example: Reachable
         message: { type: string }
@@ -2418,7 +2722,64 @@ components:
         check:
           description: Absent until the provider has been checked.
           allOf: [{ $ref: '#/components/schemas/ProviderCheck' }]
+        prices:
+          description: Absent if none are known.
+          allOf: [{ $ref: '#/components/schemas/ProviderPrices' }]
       x-go-type: v1.Provider
+      x-go-type-import: *v1
+
+    ProviderPrices:
+      type: object
+      description: |
+        What a provider's instances cost, before tax: from its backend as of the latest check, or else from
+        its `price` block. Fields may be added.
+      properties:
+        currency:
+          type: string
+          description: An ISO 4217 code. Absent if nothing is billed or no amount is known.
+          example: USD
+        source: { type: string, example: the providers file }
+        asOf:
+          type: string
+          description: The date of the prices.
+          example: '2026-12-01'
+        defaultMachineTypes:
+          type: array
+          description: The machine types that an instance may get if its placement names none.
+          items: { type: string }
+        machineTypes:
+          type: object
+          description: The prices by machine type.
+          additionalProperties: { $ref: '#/components/schemas/InstancePrice' }
+        other:
+          description: The price of every type that `machineTypes` lacks.
+          allOf: [{ $ref: '#/components/schemas/InstancePrice' }]
+        error:
+          type: string
+          description: Why the backend gave no prices. Any amounts are then from the `price` block.
+      x-go-type: v1.ProviderPrices
+      x-go-type-import: *v1
+
+    InstancePrice:
+      type: object
+      description: What one instance costs. An absent amount is unknown, not zero. Fields may be added.
+      properties:
+        instance:
+          type: number
+          description: A month, with its disk.
+          example: 8.23
+        address:
+          type: number
+          description: A month, for its public IPv4 address.
+          example: 3.65
+        trafficPerTB:
+          type: number
+          description: A terabyte of outbound traffic beyond `includedTB`.
+          example: 90
+        includedTB:
+          type: number
+          description: The outbound traffic that costs nothing in a month. Absent means none.
+      x-go-type: v1.InstancePrice
       x-go-type-import: *v1
 
     Health:
@@ -2444,8 +2805,8 @@ components:
             `malformed-request`, `wrong-type`, `unknown-field`, `duplicate-field`, `missing-parameter`,
             `invalid-field`, `not-found`, `no-such-route`, `method-not-allowed`, `body-too-slow`, `conflict`,
             `body-too-large`, `unsupported-media-type`, `unavailable`, `not-ready`, `pool-starting`,
-            `discovery-unknown`, `providers-unknown`, `unauthenticated`, `forbidden`, `too-many-requests`, `precondition-failed`
-            or `internal`.
+            `discovery-unknown`, `providers-unknown`, `no-gateway`, `unauthenticated`, `forbidden`, `too-many-requests`,
+            `precondition-failed` or `internal`.
           pattern: '^urn:egressfleet:problem:[a-z-]+$'
           example: urn:egressfleet:problem:invalid-field
         title:
