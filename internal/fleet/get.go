@@ -18,14 +18,9 @@ import (
 // Get returns a proxy whose workflow is open. It reads primary storage, so it is strongly
 // consistent and needs no worker. Errors: ErrNotFound, ErrUnavailable.
 func (c *Client) Get(ctx context.Context, namespace, name string) (v1.Proxy, error) {
-	id := proxy.WorkflowID(namespace, name)
-	d, err := c.temporal.DescribeWorkflow(ctx, id, "")
+	info, err := c.openRun(ctx, proxy.WorkflowID(namespace, name))
 	if err != nil {
-		return v1.Proxy{}, fleeterr.Translate(err)
-	}
-	info := d.RawResponse.GetWorkflowExecutionInfo()
-	if info.GetStatus() != enums.WORKFLOW_EXECUTION_STATUS_RUNNING {
-		return v1.Proxy{}, fmt.Errorf("%w: %s/%s", ErrNotFound, namespace, name)
+		return v1.Proxy{}, err
 	}
 	return c.reader.Proxy(info)
 }
@@ -33,23 +28,36 @@ func (c *Client) Get(ctx context.Context, namespace, name string) (v1.Proxy, err
 // Timeline returns a proxy's recent events, oldest first. It needs a worker.
 // Errors: ErrNotFound, ErrUnavailable.
 func (c *Client) Timeline(ctx context.Context, namespace, name string) (events []v1.Event, err error) {
-	return queryTimeline[v1.Event](ctx, c, proxy.WorkflowID(namespace, name), namespace+"/"+name)
+	return queryTimeline[v1.Event](ctx, c, proxy.WorkflowID(namespace, name))
 }
 
-func queryTimeline[E any](ctx context.Context, c *Client, workflowID, subject string) (events []E, err error) {
+// maxQueries bounds the queries for one timeline. Each further one needs the run to be replaced again.
+const maxQueries = 3
+
+// queryTimeline queries a workflow's open run. The server rejects the query if the run that it resolved
+// has closed, also when a continue-as-new or a reset has just replaced that run. A rejection therefore
+// means that the workflow has ended only if openRun agrees.
+func queryTimeline[E any](ctx context.Context, c *Client, workflowID string) ([]E, error) {
 	ctx, cancel := context.WithTimeout(ctx, updateTimeout)
 	defer cancel()
-	resp, err := c.temporal.QueryWorkflowWithOptions(ctx, &client.QueryWorkflowWithOptionsRequest{
-		WorkflowID: workflowID, QueryType: proxy.QueryTimeline,
-		QueryRejectCondition: enums.QUERY_REJECT_CONDITION_NOT_OPEN,
-	})
-	switch {
-	case err != nil:
-		return nil, fleeterr.Translate(err)
-	case resp.QueryRejected != nil:
-		return nil, fmt.Errorf("%w: %s", ErrNotFound, subject)
+	for range maxQueries {
+		resp, err := c.temporal.QueryWorkflowWithOptions(ctx, &client.QueryWorkflowWithOptionsRequest{
+			WorkflowID: workflowID, QueryType: proxy.QueryTimeline,
+			QueryRejectCondition: enums.QUERY_REJECT_CONDITION_NOT_OPEN,
+		})
+		if err != nil {
+			return nil, fleeterr.Translate(err)
+		}
+		if resp.QueryRejected == nil {
+			var events []E
+			err = resp.QueryResult.Get(&events)
+			return events, err
+		}
+		if _, err := c.openRun(ctx, workflowID); err != nil {
+			return nil, err
+		}
 	}
-	return events, resp.QueryResult.Get(&events)
+	return nil, runReplacedError(workflowID)
 }
 
 // WaitGone blocks until the proxy's workflow has closed. It returns a *LeftError if cleanup was

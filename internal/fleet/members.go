@@ -25,14 +25,13 @@ type Members struct{ c *Client }
 // MembersOf returns the member operations of c.
 func MembersOf(c *Client) Members { return Members{c} }
 
-// Find returns a proxy, or the zero Proxy if it has no open workflow. Unlike Get, it never
-// mistakes a continue-as-new for the end of the workflow.
+// Find returns a proxy, or the zero Proxy if it has no open workflow.
 func (m Members) Find(ctx context.Context, namespace, name string) (v1.Proxy, error) {
-	info, err := m.c.latestRun(ctx, proxy.WorkflowID(namespace, name))
+	info, err := m.c.openRun(ctx, proxy.WorkflowID(namespace, name))
 	switch {
 	case errors.Is(err, ErrNotFound):
 		return v1.Proxy{}, nil
-	case err != nil || info.GetStatus() != enums.WORKFLOW_EXECUTION_STATUS_RUNNING:
+	case err != nil:
 		return v1.Proxy{}, err
 	default:
 		return m.c.reader.Proxy(info)

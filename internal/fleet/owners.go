@@ -9,7 +9,6 @@ import (
 	"go.temporal.io/api/enums/v1"
 	"go.temporal.io/api/workflow/v1"
 
-	"github.com/egressfleet/egressfleet/internal/fleet/fleeterr"
 	"github.com/egressfleet/egressfleet/internal/fleet/visibility"
 	"github.com/egressfleet/egressfleet/workflows/installation"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
@@ -76,32 +75,6 @@ func (c *Client) Owner(ctx context.Context, owner, uid string) (OwnerState, erro
 		state.Ended = err == nil && first.GetFirstRunId() == uid
 	}
 	return state, nil
-}
-
-// latestRun describes a workflow's latest run. The server resolves the run and then reads it, so
-// a continue-as-new or reset in between makes the workflow look closed. A closed result is
-// therefore confirmed by a second read.
-func (c *Client) latestRun(ctx context.Context, id string) (*workflow.WorkflowExecutionInfo, error) {
-	first, err := c.describe(ctx, id, "")
-	if err != nil || first.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_RUNNING {
-		return first, err
-	}
-	second, err := c.describe(ctx, id, "")
-	if err != nil || second.GetStatus() == enums.WORKFLOW_EXECUTION_STATUS_RUNNING {
-		return second, err
-	}
-	if second.GetExecution().GetRunId() != first.GetExecution().GetRunId() {
-		return nil, fmt.Errorf("%s started another run while it was being read", id)
-	}
-	return second, nil
-}
-
-func (c *Client) describe(ctx context.Context, id, run string) (*workflow.WorkflowExecutionInfo, error) {
-	d, err := c.temporal.DescribeWorkflow(ctx, id, run)
-	if err != nil {
-		return nil, fleeterr.Translate(err)
-	}
-	return d.RawResponse.GetWorkflowExecutionInfo(), nil
 }
 
 // instanceInUse returns the instance of a settled proxy, and empty strings for any other.

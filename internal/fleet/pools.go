@@ -26,10 +26,7 @@ var errPoolNotStarted = errors.New("no worker has picked up the pool yet")
 // GetPool returns a Pool whose workflow is open. It is strongly consistent and needs no worker.
 // Errors: ErrNoPool, ErrUnavailable.
 func (c *Client) GetPool(ctx context.Context, namespace, name string) (v1.Pool, error) {
-	info, err := c.latestRun(ctx, pool.WorkflowID(namespace, name))
-	if err == nil && info.GetStatus() != enums.WORKFLOW_EXECUTION_STATUS_RUNNING {
-		err = ErrNotFound
-	}
+	info, err := c.openRun(ctx, pool.WorkflowID(namespace, name))
 	if err != nil {
 		return v1.Pool{}, poolError(err, namespace, name)
 	}
@@ -92,12 +89,14 @@ func (c *Client) openPoolRuns(ctx context.Context, query string) (map[string]*wo
 		if isOpen(info) {
 			continue
 		}
-		latest, err := c.latestRun(ctx, id)
-		if err != nil && !errors.Is(err, ErrNotFound) {
-			return nil, err
-		}
-		if runs[id] = latest; !isOpen(latest) {
+		open, err := c.openRun(ctx, id)
+		switch {
+		case errors.Is(err, ErrNotFound):
 			delete(runs, id)
+		case err != nil:
+			return nil, err
+		default:
+			runs[id] = open
 		}
 	}
 	return runs, nil
@@ -112,7 +111,7 @@ func ComparePools(a, b v1.Pool) int {
 // PoolTimeline returns a Pool's recent events, oldest first. It needs a worker.
 // Errors: ErrNoPool, ErrUnavailable.
 func (c *Client) PoolTimeline(ctx context.Context, namespace, name string) ([]v1.PoolEvent, error) {
-	events, err := queryTimeline[v1.PoolEvent](ctx, c, pool.WorkflowID(namespace, name), name)
+	events, err := queryTimeline[v1.PoolEvent](ctx, c, pool.WorkflowID(namespace, name))
 	return events, poolError(err, namespace, name)
 }
 
