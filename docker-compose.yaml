@@ -43,6 +43,7 @@ services:
       POSTGRES_PWD: temporal
       POSTGRES_SEEDS: postgresql
       DYNAMIC_CONFIG_FILE_PATH: /etc/temporal/dynamic.yaml # the server does not start without it
+      TEMPORAL_VERSION_CHECK_DISABLED: "1" # the check contacts Temporal's makers
     ports: ["127.0.0.1:7233:7233"]
     volumes: ["./deploy/compose/temporal-dynamic.yaml:/etc/temporal/dynamic.yaml:ro"]
     healthcheck:

@@ -69,6 +69,9 @@ var buildMu sync.Mutex
 
 // build returns the directory of the release's binaries, and builds them on first use. A shallow
 // clone fetches the commit first.
+//
+// Releases up to 0.3.0 let Temporal contact its makers to check for a new version, and remove the
+// variable that prevents it from Temporal's environment. A wrapper sets that variable again.
 func (r release) build(t *testing.T) string {
 	t.Helper()
 	const script = `
@@ -77,6 +80,9 @@ func (r release) build(t *testing.T) string {
 		mkdir -p "$2"
 		git archive "$1" | tar -x -C "$2"
 		make -C "$2" tool-temporal build
+		mv "$2/bin/temporal" "$2/bin/temporal-cli"
+		printf '#!/bin/sh\nTEMPORAL_VERSION_CHECK_DISABLED=1 exec "%s" "$@"\n' "$2/bin/temporal-cli" >"$2/bin/temporal"
+		chmod +x "$2/bin/temporal"
 		touch "$2/built"`
 	buildMu.Lock()
 	defer buildMu.Unlock()

@@ -135,6 +135,7 @@ func TestServerArgs_SetDatabaseAndSearchAttributes(t *testing.T) {
 		"server", "start-dev", "--ip", "127.0.0.1", "--port", "3", "--ui-port", "4", "--db-filename", "/x/temporal.db",
 		"--sqlite-pragma", "journal_mode=WAL", "--sqlite-pragma", "synchronous=NORMAL",
 		"--dynamic-config-value", "system.forceSearchAttributesCacheRefreshOnRead=false",
+		"--dynamic-config-value", "frontend.enableServerVersionCheck=false",
 		"--search-attribute", "ProxyPhase=Keyword", "--search-attribute", "ProxyProvider=Keyword",
 		"--search-attribute", "ProxyRegion=Keyword", "--search-attribute", "ProxyReason=Keyword",
 		"--search-attribute", "ProxyHealthy=Bool", "--search-attribute", "ProxyChanged=Datetime",

@@ -74,7 +74,7 @@ func (r *runner) startServer(ctx context.Context) (err error) {
 // without an fsync per commit makes SQLite three times as fast, but a machine crash may lose the
 // last commits.
 //
-// The dynamic config value turns on the cache of search attributes. Without it the server reads the
+// The first dynamic config value turns on the cache of search attributes. Without it the server reads the
 // database several times for each row that it lists, and a list takes seconds while many proxies change.
 // The cache delays the use of a new attribute, which is harmless because ours are registered at the start.
 func (s *Settings) serverArgs(database string) []string {
@@ -88,6 +88,8 @@ func (s *Settings) serverArgs(database string) []string {
 		"--db-filename", database,
 		"--sqlite-pragma", "journal_mode=WAL", "--sqlite-pragma", "synchronous=" + synchronous,
 		"--dynamic-config-value", "system.forceSearchAttributesCacheRefreshOnRead=false",
+		// By default the server reports to Temporal's makers, to ask them for a newer version.
+		"--dynamic-config-value", "frontend.enableServerVersionCheck=false",
 	}
 	for _, key := range proxy.SearchAttributes() {
 		args = append(args, "--search-attribute", fmt.Sprintf("%s=%s", key.GetName(), key.GetValueType()))

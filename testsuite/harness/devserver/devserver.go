@@ -27,6 +27,9 @@ type Server struct {
 	dev     *testsuite.DevServer
 }
 
+// noVersionCheck is the dynamic setting that keeps a server from contacting Temporal's makers.
+const noVersionCheck = "frontend.enableServerVersionCheck=false"
+
 // Start starts a server with the fleet's search attributes registered. args are passed to
 // `temporal server start-dev`. The caller must call Stop.
 func Start(ctx context.Context, args ...string) (*Server, error) {
@@ -52,7 +55,7 @@ func start(ctx context.Context, args []string) (*Server, error) {
 		ClientOptions: &client.Options{HostPort: address(port), Logger: Quiet()},
 		LogLevel:      "error",
 		Stdout:        io.Discard, Stderr: io.Discard,
-		ExtraArgs: args,
+		ExtraArgs: append([]string{"--dynamic-config-value", noVersionCheck}, args...),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("starting %s: %w", cli, err)

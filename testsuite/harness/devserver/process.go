@@ -44,6 +44,7 @@ func (p *Process) Start(ctx context.Context) error {
 	args := append([]string{
 		"server", "start-dev", "--headless", "--ip", host, "--port", port, "--log-level", "error",
 		"--db-filename", p.file, "--sqlite-pragma", "journal_mode=WAL", "--sqlite-pragma", "synchronous=NORMAL",
+		"--dynamic-config-value", noVersionCheck,
 	}, append(searchAttributeFlags(), p.extraArgs...)...)
 	cmd := exec.Command(p.cli, args...) //nolint:gosec // outlives ctx
 	if p.process, err = program.StartWithLogFile("temporal", cmd, p.file+".log"); err != nil {

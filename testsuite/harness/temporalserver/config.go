@@ -10,6 +10,10 @@ import (
 	"text/template"
 )
 
+// Env returns the environment that a server needs. It keeps the server from contacting Temporal's
+// makers to check for a new version.
+func Env() []string { return []string{"TEMPORAL_VERSION_CHECK_DISABLED=1"} }
+
 // Config configures one server that runs all four Temporal services.
 type Config struct {
 	Host string // listen address

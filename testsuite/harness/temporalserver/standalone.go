@@ -61,8 +61,10 @@ func NewStandalone(dir string) (*Standalone, error) {
 	if err != nil {
 		return nil, err
 	}
+	temporal := program.New(dir, "temporal-server", append([]string{server}, args...)...)
+	temporal.Env = Env()
 	return &Standalone{
-		Program: program.New(dir, "temporal-server", append([]string{server}, args...)...),
+		Program: temporal,
 		Address: net.JoinHostPort(loopback, strconv.Itoa(c.Ports.RPC[0])),
 	}, nil
 }

@@ -54,6 +54,7 @@ func (s *suite) openServers(ctx context.Context) error {
 			return err
 		}
 		s.servers[n] = program.New(s.dir, name, append([]string{s.binPath("temporal-server")}, args...)...)
+		s.servers[n].Env = temporalserver.Env()
 	}
 	if err := s.startServers(ctx); err != nil {
 		return err
