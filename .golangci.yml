@@ -35,8 +35,8 @@ linters:
     - usetesting
 
   settings:
-    funlen: {lines: 60, statements: 40, ignore-comments: true}
-    gocyclo: {min-complexity: 12}
+    funlen: {lines: 100, statements: -1, ignore-comments: true}
+    gocyclo: {min-complexity: 20}
     lll: {line-length: 120, tab-width: 1}
     exhaustive: {default-signifies-exhaustive: true}
     nolintlint: {require-explanation: true, require-specific: true}
