@@ -80,6 +80,14 @@ linters:
           list-mode: strict
           files: ["${base-path}/api/v1/*.go", "${base-path}/providers/*.go", "!$test"]
           allow: [$gostd]
+        # These packages know nothing of fleets.
+        base:
+          list-mode: lax
+          files: ["${base-path}/internal/base/**", "!$test"]
+          allow:
+            - github.com/egressfleet/egressfleet/internal/base/
+          deny:
+            - pkg: github.com/egressfleet/egressfleet/
         # Providers depend only on the contract.
         providers:
           list-mode: lax
@@ -123,7 +131,7 @@ linters:
         # These packages do no I/O.
         deterministic:
           list-mode: lax
-          files: ["${base-path}/workflows/**", "${base-path}/internal/disruption/*", "${base-path}/internal/planner/*", "${base-path}/starter/explain/*", "!$test"]
+          files: ["${base-path}/workflows/**", "${base-path}/internal/policy/disruption/*", "${base-path}/internal/planner/*", "${base-path}/starter/explain/*", "!$test"]
           deny:
             - pkg: net$
             - pkg: net/http
@@ -146,7 +154,7 @@ linters:
         # The API and the gateway use Temporal only through internal/fleet.
         no-temporal:
           list-mode: lax
-          files: ["${base-path}/api/**", "${base-path}/internal/gateway/**", "${base-path}/internal/relay/*", "${base-path}/activities/probe/*", "${base-path}/internal/disruption/*", "${base-path}/starter/explain/*", "${base-path}/starter/terminal/*", "!$test"]
+          files: ["${base-path}/api/**", "${base-path}/internal/gateway/**", "${base-path}/internal/relay/*", "${base-path}/activities/probe/*", "${base-path}/internal/policy/disruption/*", "${base-path}/starter/explain/*", "${base-path}/starter/terminal/*", "!$test"]
           deny:
             - pkg: go.temporal.io
             - pkg: github.com/egressfleet/egressfleet/workflows

@@ -15,7 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/activities/payload"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/disruption"
+	"github.com/egressfleet/egressfleet/internal/policy/disruption"
 	"github.com/egressfleet/egressfleet/providers"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/disruption"
+	"github.com/egressfleet/egressfleet/internal/policy/disruption"
 )
 
 // secretHint is a hint about a changed secret, and its recipient.

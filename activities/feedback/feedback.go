@@ -11,7 +11,7 @@ import (
 	"go.temporal.io/sdk/activity"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/disruption"
+	"github.com/egressfleet/egressfleet/internal/policy/disruption"
 )
 
 // Values of Decision.Do.

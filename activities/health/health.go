@@ -13,8 +13,8 @@ import (
 	"github.com/egressfleet/egressfleet/activities/payload"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/disruption"
-	"github.com/egressfleet/egressfleet/internal/healthrule"
+	"github.com/egressfleet/egressfleet/internal/policy/disruption"
+	"github.com/egressfleet/egressfleet/internal/policy/healthrule"
 	"github.com/egressfleet/egressfleet/providers"
 )
 

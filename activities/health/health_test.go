@@ -11,7 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/internal/invoke"
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/healthrule"
+	"github.com/egressfleet/egressfleet/internal/policy/healthrule"
 )
 
 // withHealth returns a proxy with a Healthy condition, unless reason is empty.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/disruption"
+	"github.com/egressfleet/egressfleet/internal/policy/disruption"
 )
 
 // ProxyLister is an optional interface of a Fleet. Without it, health replacements are limited

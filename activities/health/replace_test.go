@@ -10,7 +10,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/health"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/disruption"
+	"github.com/egressfleet/egressfleet/internal/policy/disruption"
 	"github.com/egressfleet/egressfleet/testsuite/harness/activitytest"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/hostname"
+	"github.com/egressfleet/egressfleet/internal/base/hostname"
 )
 
 // defaultPort is the only port that most stock proxies tunnel to.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fairshare"
+	"github.com/egressfleet/egressfleet/internal/base/fairshare"
 )
 
 // maxBans bounds the bans of a process; the workflow stores fewer.

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/net/publicsuffix"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/hostname"
+	"github.com/egressfleet/egressfleet/internal/base/hostname"
 )
 
 // Domain normalises a host name to lower-case ASCII without a trailing dot. It also accepts an

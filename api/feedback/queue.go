@@ -7,7 +7,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fairshare"
+	"github.com/egressfleet/egressfleet/internal/base/fairshare"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/traffictext"
+	"github.com/egressfleet/egressfleet/internal/gateway/traffictext"
 )
 
 // TrafficWindow is the time that the charts cover. fleet.html states it too.

@@ -1,6 +1,6 @@
 package page
 
-import "github.com/egressfleet/egressfleet/internal/price"
+import "github.com/egressfleet/egressfleet/internal/provider/price"
 
 // Cost is the monthly estimate for some proxies. It is zero if there is nothing to show.
 type Cost struct {

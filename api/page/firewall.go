@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/sourceranges/rangecheck"
+	"github.com/egressfleet/egressfleet/internal/provider/sourceranges/rangecheck"
 )
 
 // firewallProblem returns what the last check found wrong with the named provider's sourceRanges.

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/price"
+	"github.com/egressfleet/egressfleet/internal/provider/price"
 )
 
 // maxMemberRows limits a Pool's page; the overview pages through all members.

@@ -21,9 +21,9 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/web"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
-	"github.com/egressfleet/egressfleet/internal/pooluse"
 )
 
 // Fleet is a Server's backend. The Client of package starter/fleet implements it. Methods

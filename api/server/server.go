@@ -15,8 +15,8 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/auth"
 	"github.com/egressfleet/egressfleet/api/internal/middleware"
 	"github.com/egressfleet/egressfleet/api/internal/web"
-	"github.com/egressfleet/egressfleet/internal/fleetview"
-	"github.com/egressfleet/egressfleet/internal/pooluse"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
 )
 
 // Server serves the HTTP API of one fleet.

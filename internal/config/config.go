@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/disruption"
+	"github.com/egressfleet/egressfleet/internal/policy/disruption"
 )
 
 // Role selects the components that a worker process runs.

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/disruption"
-	"github.com/egressfleet/egressfleet/internal/siterule"
+	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
+	"github.com/egressfleet/egressfleet/internal/policy/disruption"
 )
 
 // load loads a configuration from file content, variables and flags.

@@ -13,8 +13,8 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/contrib/envconfig"
 
-	"github.com/egressfleet/egressfleet/internal/keypair"
-	"github.com/egressfleet/egressfleet/internal/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/keypair"
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 )
 
 // reloadCredentials makes o reread the API key and client certificate from their files.

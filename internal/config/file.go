@@ -6,9 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/document"
-	"github.com/egressfleet/egressfleet/internal/limitfile"
-	"github.com/egressfleet/egressfleet/internal/siterule"
+	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )
 
 const maxFileBytes = 1 << 20

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/document"
-	"github.com/egressfleet/egressfleet/internal/siterule"
+	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )
 
 // Gateway configures the gateway role. Its tokens come from API.TokensFile.

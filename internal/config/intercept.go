@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/egressfleet/egressfleet/internal/ca"
-	"github.com/egressfleet/egressfleet/internal/keypair"
+	"github.com/egressfleet/egressfleet/internal/base/keypair"
+	"github.com/egressfleet/egressfleet/internal/gateway/ca"
 )
 
 const (

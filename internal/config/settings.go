@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/egressfleet/egressfleet/internal/disruption"
+	"github.com/egressfleet/egressfleet/internal/policy/disruption"
 )
 
 // EnvPrefix is the prefix of all egressfleet environment variables.

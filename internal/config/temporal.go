@@ -10,7 +10,7 @@ import (
 	"go.temporal.io/sdk/client"
 	"go.temporal.io/sdk/contrib/envconfig"
 
-	"github.com/egressfleet/egressfleet/internal/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 )
 
 // Server holds the resolved options for connecting to Temporal.

@@ -16,7 +16,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 )
 
 const (

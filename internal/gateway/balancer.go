@@ -9,7 +9,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/egressfleet/egressfleet/api/feedback"
-	"github.com/egressfleet/egressfleet/internal/lru"
+	"github.com/egressfleet/egressfleet/internal/base/lru"
 )
 
 // maxGroups bounds the cached selections, whose keys clients choose.

@@ -11,7 +11,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/lru"
+	"github.com/egressfleet/egressfleet/internal/base/lru"
 )
 
 // A status such as 403 can mean that the site has banned the exit, or that the page is forbidden for

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
-	"github.com/egressfleet/egressfleet/internal/sitestats"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/api/access"
-	"github.com/egressfleet/egressfleet/internal/proxyselector"
+	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )
 
 type groupKey struct {

@@ -18,8 +18,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/ca"
-	"github.com/egressfleet/egressfleet/internal/keypair"
+	"github.com/egressfleet/egressfleet/internal/base/keypair"
+	"github.com/egressfleet/egressfleet/internal/gateway/ca"
 )
 
 // newCA returns a CA, and a pool that trusts it.

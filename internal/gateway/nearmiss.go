@@ -9,7 +9,7 @@ import (
 	"unicode"
 
 	"github.com/egressfleet/egressfleet/internal/document"
-	"github.com/egressfleet/egressfleet/internal/proxyselector"
+	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )
 
 // This file recognises user names that were meant to select exits but are misspelt. Served as they

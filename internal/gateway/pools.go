@@ -6,8 +6,8 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/pooluse"
-	"github.com/egressfleet/egressfleet/internal/proxyselector"
+	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
+	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )
 
 // newPoolTimeout allows for the view to list a new Pool.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/feedback"
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
-	"github.com/egressfleet/egressfleet/internal/siterule"
+	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )
 
 // minSharedPause is about the time that a pause needs to reach the other gateways.

@@ -9,7 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/proxyselector"
+	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )
 
 // maxPins is the number of selectors with which one sticky id can be pinned at a time.

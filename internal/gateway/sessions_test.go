@@ -13,7 +13,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/feedback"
-	"github.com/egressfleet/egressfleet/internal/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 )
 
 func (l *lab) sessionExits(n int) (exits []string) {

@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/lru"
+	"github.com/egressfleet/egressfleet/internal/base/lru"
 )
 
 // sessionTable holds the sticky ids of all tokens. It is not safe for concurrent use.

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/lru"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
-	"github.com/egressfleet/egressfleet/internal/lru"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/egressfleet/egressfleet/internal/base/lru"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
-	"github.com/egressfleet/egressfleet/internal/lru"
 )
 
 const (

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
+	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
-	"github.com/egressfleet/egressfleet/internal/siterule"
 )
 
 // staleTurn is how long a request may wait for an exit before it needs a new turn. Otherwise all that

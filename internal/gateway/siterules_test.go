@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/api/feedback"
-	"github.com/egressfleet/egressfleet/internal/siterule"
+	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )
 
 func (l *lab) useSites(rules string) {

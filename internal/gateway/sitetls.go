@@ -13,8 +13,8 @@ import (
 
 	"golang.org/x/net/http2"
 
+	"github.com/egressfleet/egressfleet/internal/base/lru"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
-	"github.com/egressfleet/egressfleet/internal/lru"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/sitestats"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 )
 
 // Statistics returns the traffic that this gateway has carried. q.Site may be any host of a site.

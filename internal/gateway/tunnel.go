@@ -7,9 +7,9 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
 	"github.com/egressfleet/egressfleet/internal/relay"
-	"github.com/egressfleet/egressfleet/internal/sitestats"
 )
 
 // replyFunc answers a tunnel request in the client's protocol.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
-	"github.com/egressfleet/egressfleet/internal/siterule"
-	"github.com/egressfleet/egressfleet/internal/sitestats"
+	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 )
 
 // cutMargin is how long before a tunnel is cut its request stops waiting for a turn. The relay can then

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/proxyselector"
+	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )
 
 func TestParseUserName_SpellsOutNearMisses(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/healthrule"
+	"github.com/egressfleet/egressfleet/internal/policy/healthrule"
 )
 
 // advance does what a member's workflow and its provider would do in one step.

@@ -11,8 +11,8 @@ import (
 	"sync"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/limitfile"
 	"github.com/egressfleet/egressfleet/providers"
 )
 

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/cloudapi"
-	"github.com/egressfleet/egressfleet/internal/sourceranges"
+	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
+	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/egressfleet/egressfleet/internal/cloudapi"
-	"github.com/egressfleet/egressfleet/internal/keysem"
+	"github.com/egressfleet/egressfleet/internal/base/keysem"
+	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 )
 
 func TestChange_IsQueuedOnlyWhileOthersSucceed(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/egressfleet/egressfleet/internal/diagnosis"
+	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 )
 
 // scopeProbe is a request that needs a scope, and cannot change anything. Each write has a value that the

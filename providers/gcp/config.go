@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/sourceranges"
+	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 
-	"github.com/egressfleet/egressfleet/internal/sourceranges"
+	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 )
 
 // SourceRanges returns the clients that the managed rules admit, or nil with a manual firewall.

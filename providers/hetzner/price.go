@@ -11,7 +11,7 @@ import (
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 	"github.com/hetznercloud/hcloud-go/v2/hcloud/schema"
 
-	"github.com/egressfleet/egressfleet/internal/price"
+	"github.com/egressfleet/egressfleet/internal/provider/price"
 )
 
 const (

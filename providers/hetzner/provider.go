@@ -11,10 +11,10 @@ import (
 	"github.com/hetznercloud/hcloud-go/v2/hcloud/schema"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/egressfleet/egressfleet/internal/cloudapi"
-	"github.com/egressfleet/egressfleet/internal/diagnosis"
-	"github.com/egressfleet/egressfleet/internal/price"
-	"github.com/egressfleet/egressfleet/internal/sourceranges"
+	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
+	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
+	"github.com/egressfleet/egressfleet/internal/provider/price"
+	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )

@@ -5,7 +5,7 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/egressfleet/egressfleet/internal/diagnosis"
+	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
 )
 

@@ -18,7 +18,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/egressfleet/egressfleet/internal/stdlog"
+	"github.com/egressfleet/egressfleet/internal/telemetry/stdlog"
 )
 
 // Command is the first argument of a process started as an instance. The program's main function

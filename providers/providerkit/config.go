@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/sourceranges"
+	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 )
 
 // ParseDuration returns the positive duration in the setting key, or fallback if text is empty.

@@ -7,7 +7,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/egressfleet/egressfleet/internal/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/providers"
 )
 

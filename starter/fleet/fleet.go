@@ -2,7 +2,7 @@
 // To use the HTTP API instead, see package api/client.
 //
 // The types are aliases. Their methods and fields are documented in internal/fleet and
-// internal/schedules.
+// internal/fleet/schedules.
 package fleet
 
 import (
@@ -14,7 +14,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/schedules"
+	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 )
 
 type (

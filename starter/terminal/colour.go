@@ -4,7 +4,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/egressfleet/egressfleet/internal/plaintext"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // ECMA-48 SGR sequences.

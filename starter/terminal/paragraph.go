@@ -3,7 +3,7 @@ package terminal
 import (
 	"strings"
 
-	"github.com/egressfleet/egressfleet/internal/plaintext"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 )
 
 // Paragraph wraps text at width cells, with head as a hanging indent. A word longer than the

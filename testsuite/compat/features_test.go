@@ -15,7 +15,17 @@ import (
 
 // movedInternal maps internal packages of the last release to their present paths. A program can
 // reach their types only through public aliases and signatures, so it does not notice a move.
-var movedInternal = map[string]string{"internal/fleetview/watch": "internal/fleet/watch"}
+var movedInternal = map[string]string{
+	"internal/diagnosis":    "internal/provider/diagnosis",
+	"internal/disruption":   "internal/policy/disruption",
+	"internal/fleetadapter": "internal/fleet/fleetadapter",
+	"internal/fleetview":    "internal/fleet/fleetview",
+	"internal/keysem":       "internal/base/keysem",
+	"internal/pooluse":      "internal/fleet/pooluse",
+	"internal/price":        "internal/provider/price",
+	"internal/schedules":    "internal/fleet/schedules",
+	"internal/sourceranges": "internal/provider/sourceranges",
+}
 
 // breakingChanges returns the features of a released package that the current one lacks.
 // current maps import paths to packages.

@@ -1,7 +1,7 @@
 // Package hands holds the released names of the worker's fleet client adapters.
 package hands
 
-import "github.com/egressfleet/egressfleet/internal/fleetadapter"
+import "github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
 
 // Adapters from the fleet client to the interfaces that activities declare.
 //

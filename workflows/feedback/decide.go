@@ -11,7 +11,7 @@ import (
 
 	feedbackact "github.com/egressfleet/egressfleet/activities/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fairshare"
+	"github.com/egressfleet/egressfleet/internal/base/fairshare"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 
 	"go.temporal.io/sdk/workflow"
 
-	"github.com/egressfleet/egressfleet/internal/fairshare"
+	"github.com/egressfleet/egressfleet/internal/base/fairshare"
 )
 
 // entry is a ban or a case, charged to one namespace.

@@ -9,7 +9,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/admission"
+	"github.com/egressfleet/egressfleet/internal/policy/admission"
 )
 
 func (e *entity) validateApply(in ApplyInput) error {

@@ -12,7 +12,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/instance"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/planner"
-	"github.com/egressfleet/egressfleet/internal/specfield"
+	"github.com/egressfleet/egressfleet/internal/policy/specfield"
 )
 
 // specEdit is a pair of specs that differ in one scalar field.

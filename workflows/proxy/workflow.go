@@ -8,7 +8,7 @@ import (
 	"go.temporal.io/sdk/workflow"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/admission"
+	"github.com/egressfleet/egressfleet/internal/policy/admission"
 	"github.com/egressfleet/egressfleet/workflows/internal/patch"
 	"github.com/egressfleet/egressfleet/workflows/internal/startcheck"
 )

@@ -11,7 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/banlist"
+	"github.com/egressfleet/egressfleet/internal/policy/banlist"
 )
 
 // ListBans returns the bans that this process applies.

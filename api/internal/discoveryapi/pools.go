@@ -10,9 +10,9 @@ import (
 	"github.com/egressfleet/egressfleet/api/discovery"
 	"github.com/egressfleet/egressfleet/api/internal/problem"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleetview"
-	"github.com/egressfleet/egressfleet/internal/pooluse"
-	"github.com/egressfleet/egressfleet/internal/proxyselector"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
+	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )
 
 // monitors reports whether q observes proxies instead of asking for some to use. Monitoring must

@@ -11,7 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/page"
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/labelselector"
+	"github.com/egressfleet/egressfleet/internal/policy/labelselector"
 )
 
 // ListParameters are the query parameters of a proxy list.

@@ -12,7 +12,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/labelselector"
+	"github.com/egressfleet/egressfleet/internal/policy/labelselector"
 )
 
 // PoolListParameters are the query parameters of a Pool list.

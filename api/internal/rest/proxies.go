@@ -6,7 +6,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/admission"
+	"github.com/egressfleet/egressfleet/internal/policy/admission"
 )
 
 // ApplyProxy creates or updates a proxy.

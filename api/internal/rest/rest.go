@@ -9,7 +9,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/auth"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 )
 
 // Fleet is the part of *fleet.Client that the handlers use.

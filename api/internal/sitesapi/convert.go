@@ -2,8 +2,8 @@ package sitesapi
 
 import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/price"
-	"github.com/egressfleet/egressfleet/internal/sitestats"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
+	"github.com/egressfleet/egressfleet/internal/provider/price"
 )
 
 // causes are the keys of v1.Traffic.Failures.

@@ -12,10 +12,10 @@ import (
 	"github.com/egressfleet/egressfleet/api/internal/request"
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/hostname"
-	"github.com/egressfleet/egressfleet/internal/price"
-	"github.com/egressfleet/egressfleet/internal/sitestats"
-	"github.com/egressfleet/egressfleet/internal/traffictext"
+	"github.com/egressfleet/egressfleet/internal/base/hostname"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
+	"github.com/egressfleet/egressfleet/internal/gateway/traffictext"
+	"github.com/egressfleet/egressfleet/internal/provider/price"
 )
 
 // Gateway is the part of *gateway.Gateway that keeps statistics.

@@ -11,7 +11,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/page"
 	"github.com/egressfleet/egressfleet/api/server/openapi"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/traffictext"
+	"github.com/egressfleet/egressfleet/internal/gateway/traffictext"
 )
 
 var sitesParameters = []string{"site", "order", "limit", "live"}

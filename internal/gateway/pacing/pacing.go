@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/lru"
+	"github.com/egressfleet/egressfleet/internal/base/lru"
 )
 
 // maxRemembered bounds the pauses, and separately the rates of sites without a request under way. They

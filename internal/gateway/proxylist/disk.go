@@ -10,7 +10,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/egressfleet/egressfleet/internal/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 )
 
 // diskSource follows a file. It compares content, since an edit can keep the size and the mtime,

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 )
 
 const (

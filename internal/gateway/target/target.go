@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/egressfleet/egressfleet/internal/hostname"
+	"github.com/egressfleet/egressfleet/internal/base/hostname"
 )
 
 // The errors omit the input, which may hold a password, so they are safe in headers and logs.

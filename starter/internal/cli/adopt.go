@@ -12,7 +12,7 @@ import (
 
 	adoptionact "github.com/egressfleet/egressfleet/activities/adoption"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/schedules"
+	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/workflows/adoption"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	checkact "github.com/egressfleet/egressfleet/activities/providercheck"
-	"github.com/egressfleet/egressfleet/internal/schedules"
+	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/client"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/banlist"
 	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/policy/banlist"
 )
 
 // maxDescribedBans limits the table in describe; JSON and YAML have all of them.

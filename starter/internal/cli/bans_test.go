@@ -12,7 +12,7 @@ import (
 	"github.com/egressfleet/egressfleet/api/feedback"
 	"github.com/egressfleet/egressfleet/api/server"
 	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleetview"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 )
 
 var _ banSource = (*fleet.Client)(nil)

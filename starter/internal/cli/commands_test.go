@@ -18,7 +18,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/schedules"
+	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
 )
 
 // fakeFleet serves a fixed list of proxies and records calls.

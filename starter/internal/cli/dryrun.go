@@ -13,7 +13,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/specfield"
+	"github.com/egressfleet/egressfleet/internal/policy/specfield"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/sourceranges/rangecheck"
+	"github.com/egressfleet/egressfleet/internal/provider/sourceranges/rangecheck"
 	"github.com/egressfleet/egressfleet/starter/explain"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )

@@ -13,9 +13,9 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/labelselector"
-	"github.com/egressfleet/egressfleet/internal/limitfile"
+	"github.com/egressfleet/egressfleet/internal/policy/labelselector"
 	"github.com/egressfleet/egressfleet/starter/internal/tokens"
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )

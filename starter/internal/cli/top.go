@@ -10,8 +10,8 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/client"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/hostname"
-	"github.com/egressfleet/egressfleet/internal/traffictext"
+	"github.com/egressfleet/egressfleet/internal/base/hostname"
+	"github.com/egressfleet/egressfleet/internal/gateway/traffictext"
 )
 
 const topHelp = `Show what a gateway has carried since it started, per site, exit or token. With a site, show the

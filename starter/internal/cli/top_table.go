@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/traffictext"
+	"github.com/egressfleet/egressfleet/internal/gateway/traffictext"
 )
 
 // report renders the output of top. The totals come first, because a watch cuts off the end.

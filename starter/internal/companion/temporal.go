@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 )
 
 // VersionSuffix is appended to a database's path to name the file that TemporalFor writes.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/schedules"
-	"github.com/egressfleet/egressfleet/internal/sourceranges/rangecheck"
+	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
+	"github.com/egressfleet/egressfleet/internal/provider/sourceranges/rangecheck"
 	"github.com/egressfleet/egressfleet/workflows/providercheck"
 )
 

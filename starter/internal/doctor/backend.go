@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/egressfleet/egressfleet/internal/diagnosis"
-	"github.com/egressfleet/egressfleet/internal/limitfile"
-	"github.com/egressfleet/egressfleet/internal/price"
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
+	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/kvm"

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/certpin"
-	"github.com/egressfleet/egressfleet/internal/diagnosis"
+	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 )
 
 // User-data is a program, so these checks fail only on the Squid configuration that init writes.

@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/diagnosis"
+	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/starter/internal/cli"
 	"github.com/egressfleet/egressfleet/starter/internal/doctor"
 )

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/egressfleet/egressfleet/internal/diagnosis"
-	"github.com/egressfleet/egressfleet/internal/price"
+	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
+	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"

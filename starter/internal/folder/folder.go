@@ -9,7 +9,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/egressfleet/egressfleet/internal/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 )
 
 // Paths within a folder.

@@ -8,7 +8,7 @@ import (
 	"os"
 	"syscall"
 
-	"github.com/egressfleet/egressfleet/internal/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 )
 
 // runningFile is valid only while its writer holds a lock on it. It is never removed, because it

@@ -2,8 +2,8 @@ package tokens
 
 import (
 	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 	"github.com/egressfleet/egressfleet/internal/document"
-	"github.com/egressfleet/egressfleet/internal/limitfile"
 )
 
 // stored is an entry with its hash. The hash never leaves this package: together with a session

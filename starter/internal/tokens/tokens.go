@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/egressfleet/egressfleet/api/access"
-	"github.com/egressfleet/egressfleet/internal/limitfile"
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
 )
 
 const (

@@ -14,7 +14,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/keypair"
+	"github.com/egressfleet/egressfleet/internal/base/keypair"
 )
 
 var errWrongResponse = errors.New("wrong response")

@@ -15,8 +15,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/egressfleet/egressfleet/internal/ca"
-	"github.com/egressfleet/egressfleet/internal/keypair"
+	"github.com/egressfleet/egressfleet/internal/base/keypair"
+	"github.com/egressfleet/egressfleet/internal/gateway/ca"
 )
 
 // siteProtocolHeader tells the client in which protocol its request reached the site.

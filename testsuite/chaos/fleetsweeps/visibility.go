@@ -7,7 +7,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/drift"
 	"github.com/egressfleet/egressfleet/activities/health"
-	"github.com/egressfleet/egressfleet/internal/fleetadapter"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
 )
 
 // The activities fall back to other code paths if these optional interfaces are missing.

@@ -15,7 +15,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/probe"
 	"github.com/egressfleet/egressfleet/internal/echo"
 	"github.com/egressfleet/egressfleet/internal/fleet"
-	"github.com/egressfleet/egressfleet/internal/fleetadapter"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetadapter"
 	"github.com/egressfleet/egressfleet/testsuite/harness/pause"
 )
 

@@ -12,8 +12,8 @@ import (
 	"syscall"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/sourceranges"
-	"github.com/egressfleet/egressfleet/internal/sourceranges/rangecheck"
+	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
+	"github.com/egressfleet/egressfleet/internal/provider/sourceranges/rangecheck"
 	"github.com/egressfleet/egressfleet/providers"
 )
 

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/sourceranges"
+	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
 )
 

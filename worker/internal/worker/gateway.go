@@ -14,8 +14,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
+	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/secrets"
-	"github.com/egressfleet/egressfleet/internal/sitestats"
 )
 
 // readUpstreams loads the optional list of proxies outside the fleet.

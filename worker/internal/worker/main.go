@@ -12,8 +12,8 @@ import (
 	"os/signal"
 	"syscall"
 
-	"github.com/egressfleet/egressfleet/internal/plaintext"
-	"github.com/egressfleet/egressfleet/internal/stdlog"
+	"github.com/egressfleet/egressfleet/internal/base/plaintext"
+	"github.com/egressfleet/egressfleet/internal/telemetry/stdlog"
 	"github.com/egressfleet/egressfleet/providers/local"
 )
 

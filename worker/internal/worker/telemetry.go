@@ -13,7 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/activities/providererr"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
-	"github.com/egressfleet/egressfleet/internal/tracing"
+	"github.com/egressfleet/egressfleet/internal/telemetry/tracing"
 	"github.com/egressfleet/egressfleet/providers"
 )
 

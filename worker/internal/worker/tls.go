@@ -4,8 +4,8 @@ import (
 	"crypto/tls"
 	"log/slog"
 
+	"github.com/egressfleet/egressfleet/internal/base/keypair"
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/keypair"
 )
 
 // serverTLS returns the TLS configuration of the settings under section, or nil if they are

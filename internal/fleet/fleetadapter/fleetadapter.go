@@ -1,0 +1,212 @@
+// Package fleetadapter adapts the fleet client to the interfaces that activities declare.
+// Activities cannot import the client, because it imports the workflows that call them.
+package fleetadapter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/egressfleet/egressfleet/activities/adoption"
+	"github.com/egressfleet/egressfleet/activities/drift"
+	"github.com/egressfleet/egressfleet/activities/feedback"
+	"github.com/egressfleet/egressfleet/activities/health"
+	"github.com/egressfleet/egressfleet/activities/members"
+	"github.com/egressfleet/egressfleet/activities/ownership"
+	"github.com/egressfleet/egressfleet/activities/probe"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/internal/fleet/schedules"
+	"github.com/egressfleet/egressfleet/internal/policy/disruption"
+	"github.com/egressfleet/egressfleet/workflows/proxy"
+)
+
+var (
+	_ ownership.Reader = Ownership{}
+	_ adoption.Fleet   = Adoption{}
+	_ drift.Fleet      = Drift{}
+	_ health.Fleet     = Health{}
+	_ feedback.Fleet   = Feedback{}
+	_ members.Fleet    = fleet.Members{}
+
+	_ drift.ExpectedLister = Drift{}
+	_ health.ProxyLister   = Health{}
+	_ health.ProxyChecker  = Health{}
+	_ feedback.PoolFinder  = Feedback{}
+)
+
+// Ownership implements ownership.Reader.
+type Ownership struct{ *fleet.Client }
+
+// LivingUIDs returns the UIDs of the open proxies.
+func (o Ownership) LivingUIDs(ctx context.Context) (map[string]bool, error) {
+	return fleet.CachedUIDs(ctx, o.Client)
+}
+
+// Owner reads the state of an owner's workflow.
+func (o Ownership) Owner(ctx context.Context, owner, uid string) (ownership.State, error) {
+	state, err := o.Client.Owner(ctx, owner, uid)
+	return ownership.State(state), err
+}
+
+// Adoption implements adoption.Fleet.
+type Adoption struct{ *fleet.Client }
+
+// Owner reads the state of an owner's workflow.
+func (a Adoption) Owner(ctx context.Context, owner, uid string) (ownership.State, error) {
+	return Ownership(a).Owner(ctx, owner, uid)
+}
+
+// FromMarks rebuilds a proxy from an instance's marks.
+func (Adoption) FromMarks(m adoption.Marks) (v1.Proxy, error) {
+	return fleet.FromMarks(fleet.Marked(m))
+}
+
+// Adopt starts the workflow of an existing instance.
+func (a Adoption) Adopt(ctx context.Context, m adoption.Marks) error {
+	err := a.Client.Adopt(ctx, fleet.Marked(m))
+	if errors.Is(err, fleet.ErrConflict) {
+		return fmt.Errorf("%w: %w", adoption.ErrOwned, err)
+	}
+	return err
+}
+
+// Drift implements drift.Fleet.
+type Drift struct{ *fleet.Client }
+
+// Running returns a provider's proxies in phase Running.
+func (d Drift) Running(ctx context.Context, provider string) ([]drift.Expected, error) {
+	return fleet.Running(ctx, d.Client, provider, expected)
+}
+
+// Expected returns the proxies of a provider in every phase.
+func (d Drift) Expected(ctx context.Context, provider string) ([]drift.Expected, error) {
+	return fleet.Cached(ctx, d.Client, provider, expected)
+}
+
+// expected copies only the fields that a sweep needs, to save memory.
+func expected(p v1.Proxy) drift.Expected {
+	e := drift.Expected{
+		Namespace: p.Metadata.Namespace, Name: p.Metadata.Name, UID: p.Metadata.UID,
+		ID: p.Status.ProviderID, IP: p.Status.IP, SpecHash: p.Status.SpecHash,
+		NotRunning: p.Status.Phase != v1.PhaseRunning, Member: disruption.MemberOf(p),
+	}
+	if p.Metadata.Pool != "" { // its Pool rolls out changed secrets
+		return e
+	}
+	// Before its first create, a proxy has nothing that could be outdated.
+	if ref := p.Spec.CloudInit.SecretRef; ref != nil && e.SpecHash != "" {
+		e.SecretRef = ref
+		hash, spec := p.Status.SpecHash, p.Spec
+		e.Made = func(digest string) bool { return proxy.MadeFrom(hash, spec, digest) }
+	}
+	// If the reference itself was edited, the proxy is already replacing its instance.
+	if ref := p.Spec.AuthRef; ref != nil && p.Status.LoginDigest != "" && *ref == p.InstanceSpec().AuthRef {
+		e.AuthRef, e.LoginDigest = ref, p.Status.LoginDigest
+	}
+	if ref := p.Spec.TLS; ref != nil && p.Status.Certificate.SHA256 != "" && *ref == p.InstanceSpec().TLS {
+		e.TLS, e.Certificate = ref, p.Status.Certificate.SHA256
+	}
+	return e
+}
+
+// Hint signals a proxy to recheck its instance.
+func (d Drift) Hint(ctx context.Context, e drift.Expected, h drift.Hint) error {
+	p := v1.Proxy{Metadata: v1.Metadata{Namespace: e.Namespace, Name: e.Name}}
+	return d.Client.Hint(ctx, p, proxy.Hint{Reason: "drift: " + h.Reason, Secret: h.Secret})
+}
+
+// Health implements health.Fleet and openproxy.Fleet.
+type Health struct{ *fleet.Client }
+
+// OfProvider returns a provider's proxies in every phase.
+func (f Health) OfProvider(ctx context.Context, provider string) ([]v1.Proxy, error) {
+	return fleet.Cached(ctx, f.Client, provider, func(p v1.Proxy) v1.Proxy { return p })
+}
+
+// Report signals a probe result to a proxy.
+func (f Health) Report(ctx context.Context, p v1.Proxy, r health.Report) error {
+	return f.Client.Report(ctx, p, proxy.HealthReport{
+		Healthy: r.Healthy, Undecided: r.Undecided, Reason: r.Reason, Message: r.Message, EgressIP: r.EgressIP,
+	})
+}
+
+// Find returns a proxy, or the zero Proxy if it does not exist.
+func (f Health) Find(ctx context.Context, namespace, name string) (v1.Proxy, error) {
+	p, err := f.Get(ctx, namespace, name)
+	if errors.Is(err, fleet.ErrNotFound) {
+		return v1.Proxy{}, nil
+	}
+	return p, err
+}
+
+// RoundsPaused reports whether the health schedule is paused.
+func (f Health) RoundsPaused(ctx context.Context) (bool, error) {
+	return f.SchedulePaused(ctx, schedules.HealthRound().ID)
+}
+
+// CheckInstance prompts a proxy to check its instance, unless the drift schedule is paused.
+func (f Health) CheckInstance(ctx context.Context, p v1.Proxy) error {
+	if paused, err := f.SchedulePaused(ctx, schedules.DriftSweep().ID); paused || err != nil {
+		return err
+	}
+	return f.Hint(ctx, p, proxy.Hint{Reason: "a gateway ejected the proxy"})
+}
+
+// ReportOpenProxy signals an open-proxy check result to a proxy.
+func (f Health) ReportOpenProxy(ctx context.Context, p v1.Proxy, o probe.Openness) error {
+	return f.Client.ReportOpenProxy(ctx, p, proxy.OpenProxyReport{
+		Status: o.Status, Reason: o.Reason, Message: o.Text,
+	})
+}
+
+// Replace requests a replacement, unless the probed instance is already gone.
+func (f Health) Replace(ctx context.Context, p health.Failing, reason, requestID string) (requested bool, err error) {
+	_, err = f.ReplaceInstance(ctx, p.Namespace, p.Name, requestID, proxy.ReplaceInput{
+		Reason: reason, Of: proxy.Subject{UID: p.UID, CreatedAt: p.MadeAt},
+	})
+	return accepted(err)
+}
+
+// Feedback implements feedback.Fleet.
+type Feedback struct{ *fleet.Client }
+
+// Proxies returns a provider's proxies in every phase.
+func (f Feedback) Proxies(ctx context.Context, provider string) ([]v1.Proxy, error) {
+	return Health(f).OfProvider(ctx, provider)
+}
+
+// FindPool returns a Pool, or the zero Pool if it does not exist.
+func (f Feedback) FindPool(ctx context.Context, namespace, name string) (v1.Pool, error) {
+	p, err := f.GetPool(ctx, namespace, name)
+	if errors.Is(err, fleet.ErrNoPool) {
+		return v1.Pool{}, nil
+	}
+	return p, err
+}
+
+// Hold requests a hold, unless the reported instance is gone or already held.
+func (f Feedback) Hold(ctx context.Context, a feedback.Accused, h v1.Hold, requestID string) (bool, error) {
+	target := v1.Proxy{
+		Metadata: v1.Metadata{Namespace: a.Namespace, Name: a.Name, UID: a.UID},
+		Status:   v1.ProxyStatus{InstanceCreatedAt: a.MadeAt},
+	}
+	_, err := f.HoldInstance(ctx, target, h, requestID)
+	return accepted(err)
+}
+
+// Replace requests a replacement, unless the reported instance is already gone.
+func (f Feedback) Replace(ctx context.Context, a feedback.Accused, reason, requestID string) (bool, error) {
+	_, err := f.ReplaceInstance(ctx, a.Namespace, a.Name, requestID, proxy.ReplaceInput{
+		Reason: reason, Of: proxy.Subject{UID: a.UID, CreatedAt: a.MadeAt},
+	})
+	return accepted(err)
+}
+
+// accepted maps a conflict or a missing proxy to false without an error.
+func accepted(err error) (bool, error) {
+	if _, conflict := errors.AsType[*fleet.ConflictError](err); conflict || errors.Is(err, fleet.ErrNotFound) {
+		return false, nil
+	}
+	return err == nil, err
+}

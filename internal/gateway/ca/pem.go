@@ -1,0 +1,58 @@
+package ca
+
+import (
+	"bytes"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+
+	"github.com/egressfleet/egressfleet/internal/base/keypair"
+)
+
+const certificateBlock = "CERTIFICATE"
+
+// SiteRoots returns the system's roots together with the certificates in a PEM file.
+func SiteRoots(path string) (*x509.CertPool, error) {
+	text, err := keypair.ReadPEM(path)
+	if err != nil {
+		return nil, err
+	}
+	certificates, err := parseCertificates(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	roots, err := x509.SystemCertPool()
+	if err != nil {
+		return nil, fmt.Errorf("read the system's roots: %w", err)
+	}
+	for _, c := range certificates {
+		roots.AddCert(c)
+	}
+	return roots, nil
+}
+
+// parseCertificates returns every certificate in text, and at least one. It ignores comments and
+// other blocks. Unlike encoding/pem, it does not skip a damaged certificate.
+func parseCertificates(text []byte) ([]*x509.Certificate, error) {
+	begin, end := []byte("-----BEGIN "+certificateBlock+"-----"), []byte("-----END "+certificateBlock+"-----")
+	parts := bytes.Split(text, begin)[1:]
+	if len(parts) == 0 {
+		return nil, errors.New("the file holds no certificate; use a PEM file with a BEGIN CERTIFICATE line")
+	}
+	certificates := make([]*x509.Certificate, len(parts))
+	for i, part := range parts {
+		block, _ := pem.Decode(append(bytes.Clone(begin), part...))
+		if block == nil || block.Type != certificateBlock {
+			return nil, fmt.Errorf("certificate %d is cut short or is not valid PEM; copy it again", i+1)
+		}
+		var err error
+		if certificates[i], err = x509.ParseCertificate(block.Bytes); err != nil {
+			return nil, fmt.Errorf("certificate %d is invalid: %w; replace or remove it", i+1, err)
+		}
+	}
+	if bytes.Count(text, end) > len(parts) {
+		return nil, errors.New("a certificate lacks its BEGIN CERTIFICATE line; copy it again")
+	}
+	return certificates, nil
+}

@@ -1,0 +1,94 @@
+// Package sitestats counts a gateway's traffic per site, exit and token, in bounded memory.
+package sitestats
+
+import (
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/lru"
+)
+
+// The rows that a Table keeps, of about 1 KiB each. Each token has rows of its own, so that it can
+// be shown only its traffic. The row that has been unused for longest makes room.
+const (
+	maxTokens    = 1_000
+	maxSites     = 4_000
+	maxExits     = 2_000
+	maxSiteExits = 8_000
+)
+
+// Outcome is how an attempt ended.
+type Outcome uint8
+
+// The outcomes. All after OK are failures.
+const (
+	NoOutcome   Outcome = iota // only bytes are counted
+	OK                         // the site responded, or the tunnel opened
+	Denied                     // the site refused access
+	RateLimited                // the site asked for fewer requests
+	SiteError                  // the site failed, or the exit could not reach it
+	ExitError                  // the exit failed
+	NotSent                    // the gateway had no exit or no turn for the request
+	outcomes
+)
+
+// Exit identifies an upstream.
+type Exit struct {
+	ID       string // the egress IP, or a list entry's ID; empty for a request that got no exit
+	Proxy    string // namespace/name; empty for a list entry
+	Provider string // empty for a list entry
+}
+
+// Sample is one attempt, or some bytes of one.
+type Sample struct {
+	Token, Site string
+	Exit        Exit
+	Outcome     Outcome
+	// Reported marks a failure that the client saw in a request which has been counted as OK.
+	Reported       bool
+	Latency        time.Duration // until the response began or the tunnel opened; 0 if neither happened
+	Sent, Received int64
+}
+
+type key struct{ token, site, exit string }
+
+// Table is safe for concurrent use.
+type Table struct {
+	start time.Time
+
+	mu                              sync.Mutex
+	tokens, sites, exits, siteExits *lru.Cache[key, *row]
+}
+
+// New returns an empty Table.
+func New() *Table {
+	return &Table{
+		start:  time.Now(),
+		tokens: lru.New[key, *row](maxTokens), sites: lru.New[key, *row](maxSites),
+		exits: lru.New[key, *row](maxExits), siteExits: lru.New[key, *row](maxSiteExits),
+	}
+}
+
+// Add counts s.
+func (t *Table) Add(s Sample) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	now := time.Since(t.start)
+	rowOf(t.tokens, key{token: s.Token}).add(&s, now)
+	rowOf(t.sites, key{token: s.Token, site: s.Site}).add(&s, now)
+	if s.Exit.ID != "" {
+		rowOf(t.exits, key{token: s.Token, exit: s.Exit.ID}).add(&s, now)
+		rowOf(t.siteExits, key{s.Token, s.Site, s.Exit.ID}).add(&s, now)
+	}
+}
+
+func rowOf(rows *lru.Cache[key, *row], k key) *row {
+	r, ok := rows.Get(k)
+	if !ok {
+		k.site = strings.Clone(k.site) // it may be part of a request's buffer
+		r = &row{key: k}
+		rows.Add(k, r)
+	}
+	return r
+}

@@ -1,0 +1,47 @@
+package admission_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/policy/admission"
+)
+
+// admit submits a spec as a Proxy and as the template of a Pool.
+func admit(s v1.ProxySpec) (proxyErr, poolErr error) {
+	s.Provider, s.Port = "local", 3128
+	meta := v1.Metadata{Namespace: "default", Name: "a"}
+	pool := v1.Pool{Metadata: meta, Spec: v1.PoolSpec{Replicas: new(1), Template: v1.PoolTemplate{Spec: s}}}
+	return admission.Proxy(v1.Proxy{Metadata: meta, Spec: s}), admission.Pool(pool)
+}
+
+func TestAdmission_AcceptsTargetsThatCanBeProbed(t *testing.T) {
+	t.Parallel()
+	for _, target := range []string{"", "example.com", "blog-.example.com:8443", "[2001:db8::1]:443"} {
+		proxyErr, poolErr := admit(v1.ProxySpec{HealthCheck: v1.HealthCheck{Target: target}})
+		require.NoError(t, proxyErr, target)
+		require.NoError(t, poolErr, target)
+	}
+}
+
+func TestAdmission_RefusesWhatCouldNeverWork(t *testing.T) {
+	t.Parallel()
+	for want, s := range map[string]v1.ProxySpec{
+		`healthCheck.target: "https://a.example" cannot be probed: it is a URL`: {
+			HealthCheck: v1.HealthCheck{Target: "https://a.example"},
+		},
+		`healthCheck.target: "a.example:0" cannot be probed: port "0"`: {HealthCheck: v1.HealthCheck{Target: "a.example:0"}},
+		`healthCheck.target: "a b" cannot be probed: host "a b"`:       {HealthCheck: v1.HealthCheck{Target: "a b"}},
+		`drainTimeout: "2d" is out of range`:                           {DrainTimeout: "2d"},
+		`cloudInit: "1228858 bytes as JSON" is more than`: {
+			CloudInit: v1.CloudInit{Inline: strings.Repeat("<", 200<<10)},
+		},
+	} {
+		proxyErr, poolErr := admit(s)
+		require.ErrorContains(t, proxyErr, "spec."+want)
+		require.ErrorContains(t, poolErr, "spec.template.spec."+want)
+	}
+}

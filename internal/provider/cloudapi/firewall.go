@@ -1,0 +1,57 @@
+package cloudapi
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+
+	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
+)
+
+// The values of the setting firewall.
+const (
+	FirewallManaged = "managed" // the provider maintains a firewall
+	FirewallManual  = "manual"  // the operator does
+)
+
+// FirewallName names the managed firewall of a port. With one for each port, an instance exposes
+// only its own, and workers never have to merge rules.
+func FirewallName(installation, provider string, port int) string {
+	sum := sha256.Sum256([]byte(installation + "/" + provider))
+	return fmt.Sprintf("egressfleet-%s-%d-%x", provider, port, sum[:4])
+}
+
+// CheckManagedRanges validates the setting sourceRanges for a managed firewall that holds up to
+// limit IPv4 ranges.
+func CheckManagedRanges(set *sourceranges.Set, limit int) error {
+	count := len(ipv4Only(set.Fixed()))
+	if set.IsAuto() {
+		count++
+	}
+	if count == 0 {
+		return errors.New("sourceRanges: has no IPv4 range, so nothing could reach a proxy; " +
+			"list your clients and workers, such as 203.0.113.0/24, or auto for this machine")
+	}
+	if count > limit {
+		return fmt.Errorf("sourceRanges: %d ranges exceed a firewall's limit; use at most %d", count, limit)
+	}
+	return nil
+}
+
+// IPv4Ranges returns what a managed firewall must admit, in order, or sourceranges.ErrUnknown.
+func IPv4Ranges(set *sourceranges.Set) ([]netip.Prefix, error) {
+	ranges, err := set.Current()
+	if ranges = ipv4Only(ranges); len(ranges) == 0 && set.IsAuto() {
+		return nil, sourceranges.ErrUnknown // an IPv6 address must not leave a firewall without rules
+	}
+	return ranges, err
+}
+
+// ipv4Only sorts ranges and drops duplicates and IPv6, since instances have no such address.
+func ipv4Only(ranges []netip.Prefix) []netip.Prefix {
+	ranges = slices.DeleteFunc(ranges, func(r netip.Prefix) bool { return !r.Addr().Is4() })
+	slices.SortFunc(ranges, netip.Prefix.Compare)
+	return slices.Compact(ranges)
+}
