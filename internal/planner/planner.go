@@ -1,10 +1,3 @@
-// Package planner decides which members a Pool creates, updates and deletes. It is pure: the same
-// state, changes and time give the same plan. The Pool workflow records each plan in its history
-// (see Record), so decisions may change without a workflow version.
-//
-// Every kind of replacement works in one way. A member is classified as outdated, which leaves the
-// Pool short of current members. New ones are created as far as the surge allows, and outdated ones
-// are deleted as far as they have been replaced, or as the budget allows.
 package planner
 
 import (
