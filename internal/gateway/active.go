@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 )
 
 // activeRequests tracks admitted requests, to limit and revoke them by token.
@@ -17,7 +18,8 @@ type activeRequests struct {
 
 func newActiveRequests(limit int) *activeRequests {
 	return &activeRequests{
-		slots: &slotTable{limit: limit, tokens: map[string]*tokenSlots{}}, requests: map[*request]*access.Grant{},
+		slots:    &slotTable{limit: limit, tokens: map[string]*tokenSlots{}, byConn: map[*clientconn.Conn]*slot{}},
+		requests: map[*request]*access.Grant{},
 	}
 }
 
@@ -31,7 +33,7 @@ func (a *activeRequests) add(ctx context.Context, r *request) error {
 
 func (a *activeRequests) remove(r *request) {
 	if r.protocol.isTunnel() && r.interception == nil { // a keep-alive connection holds its slot until it closes
-		r.client.slot.Load().release()
+		a.slots.forget(r.client)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -56,7 +58,7 @@ func (a *activeRequests) cancelRevoked(tokens *access.File) {
 		grant, m := currentGrant(tokens, old), r.exit.Load()
 		switch {
 		case grant == old:
-		case grant == nil, m != nil && !m.visibleTo(grant):
+		case grant == nil, m != nil && !m.VisibleTo(grant):
 			r.cancel()
 		case m != nil:
 			a.requests[r] = grant

@@ -1,44 +1,28 @@
 package gateway
 
 import (
-	"cmp"
-	"encoding/base64"
 	"errors"
 	"net/http"
 	"net/netip"
-	"strings"
 
 	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/username"
+	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )
-
-// login is a user name and password. The zero value is no login.
-type login struct{ user, password string }
-
-// parseBasic returns the login in a Proxy-Authorization header, if there is one (RFC 7617).
-func parseBasic(header string) login {
-	scheme, encoded, _ := strings.Cut(header, " ")
-	decoded, err := base64.StdEncoding.DecodeString(strings.TrimSpace(encoded))
-	if err != nil || !strings.EqualFold(scheme, "Basic") {
-		return login{}
-	}
-	user, password, _ := strings.Cut(string(decoded), ":")
-	return login{user, password}
-}
-
-func (l login) basic() string {
-	return "Basic " + base64.StdEncoding.EncodeToString([]byte(l.user+":"+l.password))
-}
 
 // authenticateHTTP is authenticate for a request's Proxy-Authorization header. Browsers and git send
 // it only after a 407, so asking for it is routine and not a failed login.
 func (g *Gateway) authenticateHTTP(r *request, req *http.Request) error {
 	header := req.Header.Get("Proxy-Authorization")
-	err := g.authenticate(r, parseBasic(header))
+	err := g.authenticate(r, basicauth.Parse(header))
 	switch {
 	case header != "":
 		return err
 	case errors.Is(err, errLoginRequired):
-		return challenge(errLoginRequired.details)
+		return challenge(errLoginRequired.Details)
 	case err != nil || !g.opts.AlwaysChallenge:
 		return err
 	case g.opts.Tokens == nil:
@@ -48,33 +32,45 @@ func (g *Gateway) authenticateHTTP(r *request, req *http.Request) error {
 	}
 }
 
-func challenge(details string) *proxyError {
+func challenge(details string) *proxyerr.Error {
 	e := *errLoginRequired
-	e.result, e.details = resultChallenged, details
+	e.Result, e.Details = proxyerr.ResultChallenged, details
 	return &e
 }
 
 // authenticate sets r's grant, selector, sticky id and interception from the client's login.
-func (g *Gateway) authenticate(r *request, l login) (err error) {
-	r.grant, err = g.grantFor(r.client.addr, l.password)
+func (g *Gateway) authenticate(r *request, l basicauth.Login) (err error) {
+	r.grant, err = g.grantFor(r.client.Addr, l.Password)
 	if errors.Is(err, errLoginRequired) {
-		return explainColon(l, errLoginRequired)
+		return errLoginRequired.WithHint(username.ColonHint(l.User))
 	}
 	if err != nil {
 		return err
 	}
-	name, err := parseUserName(l.user)
+	name, err := username.Parse(l.User)
 	switch {
-	case err != nil && r.protocol == protocolSOCKS && l.password == "" && isAccountName(l.user):
+	case err != nil && r.protocol == protocolSOCKS && l.Password == "" && username.IsAccountName(l.User):
 		return nil // Java sends the name of the system account when it is given no login
 	case err != nil:
-		return badRequest(err.Error())
+		return proxyerr.BadRequest(err.Error())
 	}
-	r.selector, r.session = name.selector, name.session
-	if name.intercept && r.protocol.isTunnel() {
-		r.interception = &interception{client: r.client, login: l}
+	r.selector, r.session = name.Selector, name.Session
+	if name.Intercept && r.protocol.isTunnel() {
+		r.interception = &intercept.Tunnel{Client: r.client, Login: l}
 	}
-	return cmp.Or(g.checkInterceptWord(l.user, name), g.checkSessionID(r))
+	if name.Intercept && g.opts.CA == nil {
+		return errNoCA
+	}
+	if g.opts.CA != nil {
+		err = name.CheckInterceptWord(l.User)
+	}
+	if err == nil {
+		err = name.CheckSession(func(s proxyselector.Selector) bool { return g.selectsAny(s, r) })
+	}
+	if err != nil {
+		return proxyerr.BadRequest(err.Error())
+	}
+	return nil
 }
 
 func (g *Gateway) grantFor(client netip.Addr, password string) (*access.Grant, error) {
@@ -83,7 +79,7 @@ func (g *Gateway) grantFor(client netip.Addr, password string) (*access.Grant, e
 	case g.opts.Tokens == nil && client.IsLoopback():
 		grant = access.Everything()
 	case g.opts.Tokens == nil:
-		return nil, forbidden("http_request_denied", "only loopback clients are served; set api.tokensFile to serve others")
+		return nil, proxyerr.Forbidden("http_request_denied", "only loopback clients are served; set api.tokensFile to serve others")
 	case password != "":
 		grant = g.opts.Tokens.Find(password)
 	default:
@@ -106,4 +102,20 @@ func sourceToken(sources []Source, client netip.Addr) string {
 		}
 	}
 	return best.Token
+}
+
+var (
+	errLoginRequired = &proxyerr.Error{
+		Status: http.StatusProxyAuthRequired, Result: proxyerr.ResultUnauthorized, Kind: "http_request_denied",
+		Details: "send an API token with the gateway scope as the proxy password",
+	}
+	errNoCA = proxyerr.BadRequest(username.InterceptWord + " needs a CA: run \"egressfleet ca create\", and set " +
+		"gateway.intercept.certificate and gateway.intercept.key")
+)
+
+func (g *Gateway) selectsAny(s proxyselector.Selector, r *request) bool {
+	if g.opts.Pools != nil && len(g.opts.Pools.Match(s, r.grant)) > 0 {
+		return true
+	}
+	return g.balancer.MatchesAny(s, r.grant)
 }

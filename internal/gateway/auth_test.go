@@ -3,11 +3,9 @@ package gateway
 import (
 	"net/http"
 	"net/netip"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 )
 
 func TestAuth_NeedsGatewayScope(t *testing.T) {
@@ -65,36 +63,5 @@ func TestAuth_RevocationClosesTunnels(t *testing.T) {
 		assert.False(t, removed.echoes())
 		assert.False(t, narrowed.echoes())
 		assert.True(t, edited.echoes())
-	})
-}
-
-func TestParseUserName_NamesTheMistake(t *testing.T) {
-	for name, want := range map[string]string{
-		"pool-": "pool has no value", "pool-a,pool-b": "pool appears twice", "pool-a,": "unknown key in pair 2",
-		"session-" + strings.Repeat("x", 1025): "use at most 1024",
-	} {
-		_, err := parseUserName(name)
-		assert.ErrorContains(t, err, want)
-	}
-}
-
-func FuzzParseUserName(f *testing.F) {
-	for _, seed := range []string{"", "crawler", "pool-shop,session-cart-7", "region-a, provider-b", "-,", "a:b"} {
-		f.Add(seed)
-	}
-	f.Fuzz(func(t *testing.T, name string) {
-		user := parseBasic(login{name, "x"}.basic()).user
-		require.True(t, strings.HasPrefix(name+":", user+":"))
-		parsed, err := parseUserName(user)
-		sel, session := parsed.selector, parsed.session
-		for key, value := range map[string]string{
-			"pool": sel.Pool, "namespace": sel.Namespace, "provider": sel.Provider, "region": sel.Region, "session": session,
-		} {
-			if value != "" {
-				require.NoError(t, err)
-				require.Contains(t, user, key+"-"+value)
-				require.NotContains(t, value, ",")
-			}
-		}
 	})
 }

@@ -6,11 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/gateway/target"
 )
 
 func TestSelection_IsEvenOverExitIPs(t *testing.T) {
@@ -80,31 +77,5 @@ func TestSelection_IsPerPlainRequest(t *testing.T) {
 	for i := range 20 {
 		user := fmt.Sprint("session-", i%10)
 		assert.Equal(t, l.exit(user), c.request(protocolHTTP, site, user).exit)
-	}
-}
-
-func TestSelection_ExaminesFewOfManyUpstreams(t *testing.T) {
-	l := newLab(t)
-	lines := make([]string, 10_000)
-	for i := range lines {
-		lines[i] = fmt.Sprintf("http://user%d:password@127.0.0.1:1", i)
-	}
-	l.useList(lines...)
-	g := New(l.opts)
-	first := &request{grant: access.Everything(), visit: g.visit(target.Target{Host: site}, site)}
-	_, err := g.balancer.pick(g.inventory.current(), first)
-	require.NoError(t, err)
-	members := first.group.members
-	require.Len(t, members, len(lines))
-
-	// A new sticky id scans the hashes, and examines only those that beat the best so far.
-	for session, most := range map[string]int{"": 1, "cart": 30} {
-		r := &request{grant: first.grant, visit: first.visit, session: session}
-		_, err := g.balancer.pick(g.inventory.current(), r)
-		require.NoError(t, err)
-		assert.Same(t, &members[0], &r.group.members[0], "the group is filled once")
-		examined := 0
-		require.NotNil(t, g.balancer.choose(r, func(*member) bool { examined++; return true }))
-		assert.LessOrEqual(t, examined, most, session)
 	}
 }

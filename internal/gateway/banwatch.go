@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/api/feedback"
-	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/base/lru"
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
 
 // A status such as 403 can mean that the site has banned the exit, or that the page is forbidden for
@@ -41,7 +43,7 @@ type streak struct {
 	comparedAt time.Time
 }
 
-func newBanWatch() *banWatch { return &banWatch{streaks: lru.New[hostExit, *streak](maxSites)} }
+func newBanWatch() *banWatch { return &banWatch{streaks: lru.New[hostExit, *streak](maxRatedSites)} }
 
 // reset ends an exit's streak.
 func (w *banWatch) reset(host, exit string) {
@@ -98,8 +100,8 @@ func (v *visit) serves(status int) bool {
 }
 
 // recordRefusal notes that m got a ban's status for req.
-func (g *Gateway) recordRefusal(r *request, m *member, req *http.Request, proven bool) {
-	switch g.banWatch.add(r.target.Host, m.exit, proven) {
+func (g *Gateway) recordRefusal(r *request, m *balancer.Candidate, req *http.Request, proven bool) {
+	switch g.banWatch.add(r.target.Host, m.ExitID, proven) {
 	case verdictBan:
 		g.ban(m, r.target.Host)
 	case verdictCompare:
@@ -107,30 +109,30 @@ func (g *Gateway) recordRefusal(r *request, m *member, req *http.Request, proven
 			grant: r.grant, selector: r.selector, target: r.target, interception: r.interception, visit: r.visit, refusedBy: m,
 		}
 		like.destination, like.visit.turn = r.destination, nil
-		g.checks.add(check{member: m, comparison: &comparison{like, anonymousRequest(req)}})
+		select {
+		case g.comparisons <- &comparison{m, like, anonymousRequest(req)}:
+		default:
+		}
 	case verdictWait:
 	}
 }
 
-func (g *Gateway) ban(m *member, host string) {
+func (g *Gateway) ban(m *balancer.Candidate, host string) {
 	if _, err := feedback.Domain("", host); err != nil { // the ban of a public suffix would cover other sites
 		return
 	}
-	if g.opts.Bans.For(host)(m.exit) { // requests that were in flight have repeated the verdict
+	if g.opts.Bans.For(host)(m.ExitID) { // requests that were in flight have repeated the verdict
 		return
 	}
-	if m.proxy == nil {
-		g.opts.Bans.BanStatic(m.name, host)
-	} else {
-		g.opts.Bans.Take(feedback.ReportOf(*m.proxy, host, v1.ReportBanned, time.Now()))
-	}
+	g.balancer.Ban(m, host)
 	g.metrics.bans.Inc()
-	g.log.Warn("a site refuses an exit and serves others; banning it", slog.String("exit", m.name),
+	g.log.Warn("a site refuses an exit and serves others; banning it", slog.String("exit", m.Name),
 		slog.String("site", host))
 }
 
 // comparison requests one page through a suspected exit and through another.
 type comparison struct {
+	suspect *balancer.Candidate
 	request *request // selects the other exit as the client's request would
 	page    *http.Request
 }
@@ -152,9 +154,9 @@ func anonymousRequest(req *http.Request) *http.Request {
 }
 
 // compare bans suspect if another exit is served the page and it is refused again.
-func (g *Gateway) compare(ctx context.Context, suspect *member, c *comparison) {
+func (g *Gateway) compare(ctx context.Context, suspect *balancer.Candidate, c *comparison) {
 	v, host := &c.request.visit, c.request.target.Host
-	other, err := g.balancer.pick(g.inventory.current(), c.request)
+	other, err := g.begin(c.request).Next()
 	if err != nil {
 		return
 	}
@@ -166,11 +168,11 @@ func (g *Gateway) compare(ctx context.Context, suspect *member, c *comparison) {
 		g.ban(suspect, host)
 	}
 	if ok {
-		g.banWatch.reset(host, suspect.exit)
+		g.banWatch.reset(host, suspect.ExitID)
 	}
 }
 
-func (g *Gateway) fetchStatus(ctx context.Context, c *comparison, m *member) (status int, ok bool) {
+func (g *Gateway) fetchStatus(ctx context.Context, c *comparison, m *balancer.Candidate) (status int, ok bool) {
 	v, t := &c.request.visit, c.request.target
 	defer v.endTurn()
 	if !g.awaitOwnTurn(ctx, v, t, m) {
@@ -178,9 +180,9 @@ func (g *Gateway) fetchStatus(ctx context.Context, c *comparison, m *member) (st
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*g.opts.Limits.AttemptTimeout) // to connect, and to get an answer
 	defer cancel()
-	failure := g.attempt(ctx, new(request), m.upstream, func(ctx context.Context, u *upstream, l login) error {
-		sent, to := time.Now(), route{request: c.request, upstream: u, login: l, replayable: true}
-		resp, err := g.plain.send(ctx, c.page, to)
+	failure := g.dialer.Attempt(ctx, m.Proxy, nil, func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) error {
+		sent, to := time.Now(), c.request.route(u, l, true)
+		resp, err := g.transport.Send(ctx, c.page, to)
 		if err == nil {
 			status = resp.StatusCode
 			g.observeRateLimit(v, t.Host, m, sent, resp)
@@ -189,4 +191,17 @@ func (g *Gateway) fetchStatus(ctx context.Context, c *comparison, m *member) (st
 		return err
 	})
 	return status, failure == nil
+}
+
+func (g *Gateway) runComparisons(ctx context.Context) {
+	var running sync.WaitGroup
+	defer running.Wait()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case c := <-g.comparisons:
+			running.Go(func() { g.compare(ctx, c.suspect, c) })
+		}
+	}
 }

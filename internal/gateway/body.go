@@ -7,12 +7,14 @@ import (
 	"net/http"
 	"slices"
 	"sync/atomic"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
 // maxReplayBytes is the largest body that is buffered so that its request can be repeated.
 const maxReplayBytes = 64 << 10
 
-var errRequestBody = badRequest("the request body is incomplete or malformed")
+var errRequestBody = proxyerr.BadRequest("the request body is incomplete or malformed")
 
 // requestBody supplies a plain request's body to each attempt.
 type requestBody struct {

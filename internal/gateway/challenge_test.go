@@ -7,6 +7,8 @@ import (
 	"testing/synctest"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
 func TestAlwaysChallenge_AsksHTTPClientsForAnyLogin(t *testing.T) {
@@ -15,7 +17,7 @@ func TestAlwaysChallenge_AsksHTTPClientsForAnyLogin(t *testing.T) {
 		l.start(l.upstream("a", working))
 		for _, p := range []protocol{protocolConnect, protocolHTTP} {
 			l.request(p, site, "").assertRefused(t, http.StatusProxyAuthRequired, "any password")
-			assert.Equal(t, 1, l.counted(p, resultChallenged))
+			assert.Equal(t, 1, l.counted(p, proxyerr.ResultChallenged))
 			for _, userinfo := range []string{"session-1:anything", "session-1", ":"} {
 				assert.Equal(t, "a", l.request(p, site, userinfo).exit)
 			}
@@ -48,6 +50,6 @@ func TestChallenge_IsCountedApartFromFailedLogins(t *testing.T) {
 		if p == protocolSOCKS { // has no challenge, so the client will not try again
 			want = []int{0, 2}
 		}
-		assert.Equal(t, want, []int{l.counted(p, resultChallenged), l.counted(p, resultUnauthorized)})
+		assert.Equal(t, want, []int{l.counted(p, proxyerr.ResultChallenged), l.counted(p, proxyerr.ResultUnauthorized)})
 	})
 }

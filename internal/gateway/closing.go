@@ -10,6 +10,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
@@ -28,7 +29,7 @@ const (
 // tunnelClosing decides which tunnels should close, and by when. Each tunnel's relay.Closer then
 // finds a moment between two requests.
 type tunnelClosing struct {
-	view        View
+	view        balancer.View
 	bans        *feedback.Box
 	maxAge      time.Duration
 	siteWait    time.Duration
@@ -44,7 +45,7 @@ type openTunnel struct {
 	closer   *relay.Closer
 	gate     *tunnelGate
 	turn     *pacing.Turn
-	exit     *member
+	exit     *balancer.Candidate
 	expires  time.Time // zero without a maximum age
 	drainEnd time.Time // zero unless the exit is draining, or was until it went
 	reason   closeReason
@@ -129,7 +130,7 @@ func (c *tunnelClosing) review() {
 func (c *tunnelClosing) updateGoal(t *openTunnel, overdue bool) {
 	goal, reason := closeCauses{
 		drainEnd: t.drainEnd, overdue: overdue, shutdownAt: c.shutdownAt,
-		banned:  c.bans.For(t.gate.request.target.Host)(t.exit.exit),
+		banned:  c.bans.For(t.gate.request.target.Host)(t.exit.ExitID),
 		expired: !t.expires.IsZero() && !time.Now().Before(t.expires),
 		limited: t.turn.Wanted() || t.gate.Delay() > c.siteWait,
 	}.goal()
@@ -169,10 +170,10 @@ func (c *tunnelClosing) drains() (ends map[instance]time.Time, stale bool) {
 
 // followDrain updates drainEnd, since a drain can be extended, shortened or cancelled.
 func (t *openTunnel) followDrain(drains map[instance]time.Time, now time.Time) {
-	if t.exit.proxy == nil {
+	if t.exit.Resource == nil {
 		return
 	}
-	if end, exists := drains[instanceOf(t.exit.proxy)]; exists {
+	if end, exists := drains[instanceOf(t.exit.Resource)]; exists {
 		t.drainEnd = end
 	} else if t.drainEnd.After(now) {
 		t.drainEnd = now // the drain was ended early

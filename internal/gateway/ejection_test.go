@@ -12,6 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
 
 func TestEjection_LastsUntilUpstreamResponds(t *testing.T) {
@@ -47,22 +49,6 @@ func TestEjection_KeepsTryingAndProbesOnce(t *testing.T) {
 	})
 }
 
-func TestBackoff_GrowsUntilStable(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var b backoff
-		for i, seconds := range []time.Duration{2, 4, 8, 16, 32, 64, 120, 120} {
-			assert.Equal(t, i > 0, b.start())
-			advance(seconds*time.Second - 1)
-			assert.False(t, b.due())
-			advance(1)
-			assert.True(t, b.due())
-		}
-		advance(maxBackoff + 1)
-		assert.False(t, b.start())
-		assert.Equal(t, minBackoff, b.delay)
-	})
-}
-
 func TestEjection_ForWrongLoginIsNotEndedByPing(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		a := l.upstream("a", respondsStatus(407))
@@ -84,21 +70,21 @@ func TestEjection_KeepsFlappingUpstreamOut(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		a := l.upstream("a", nil)
 		l.start(a, l.upstream("b", working))
-		m := l.inventory.current().members[0]
+		m := l.balancer.Candidates()[0]
 		l.setReachable(a, true)
 		a.set(working)
 		for i := 1; i <= failureThreshold; i++ {
-			require.True(t, l.ejectFor(m, errRefused))
-			require.False(t, l.ejectFor(m, errRefused))
+			require.True(t, l.ejectFor(m, upstream.ErrRefused))
+			require.False(t, l.ejectFor(m, upstream.ErrRefused))
 			l.countExits(2, "")
 			synctest.Wait()
-			assert.Equal(t, i == failureThreshold, m.isEjected(), "ejection %d", i)
+			assert.Equal(t, i == failureThreshold, m.IsEjected(), "ejection %d", i)
 		}
 		advance(10 * time.Minute)
-		require.True(t, l.ejectFor(m, errRefused))
+		require.True(t, l.ejectFor(m, upstream.ErrRefused))
 		l.countExits(2, "")
 		synctest.Wait()
-		assert.False(t, m.isEjected(), "it was stable in between")
+		assert.False(t, m.IsEjected(), "it was stable in between")
 	})
 }
 
@@ -394,8 +380,8 @@ func TestPings_AreBoundedAndReachEveryEntry(t *testing.T) {
 		vendor := l.upstream("vendor", working)
 		l.useList(logins(vendor, 3*maxChecks)...)
 		l.start()
-		for _, m := range l.inventory.current().members {
-			l.ejectFor(m, errRefused)
+		for _, m := range l.balancer.Candidates() {
+			l.ejectFor(m, upstream.ErrRefused)
 		}
 		advance(minBackoff)
 		for left := 2; left >= 0; left-- {

@@ -15,8 +15,14 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/base/timing"
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
+	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
+	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
 
 const (
@@ -26,90 +32,79 @@ const (
 
 // Gateway is a forward proxy in front of other proxies.
 type Gateway struct {
-	opts      Options
-	log       *slog.Logger
-	metrics   *metrics
-	inventory *inventory
-	balancer  *balancer
-	health    *siteHealth
-	active    *activeRequests
-	sites     *siteLimiter
-	pacer     *pacing.Pacer
-	banWatch  *banWatch
-	stats     *sitestats.Table
-	probes    *probeQueue
-	checks    checkQueue
-	dialer    *dialer
-	closing   *tunnelClosing
-	plain     *plainHTTP
+	opts        Options
+	log         *slog.Logger
+	metrics     *metrics
+	balancer    *balancer.Balancer
+	active      *activeRequests
+	sites       *siteLimiter
+	pacer       *pacing.Pacer
+	banWatch    *banWatch
+	stats       *sitestats.Table
+	dialer      *upstream.Dialer
+	transport   *upstream.Transport
+	comparisons chan *comparison
+	closing     *tunnelClosing
+	plain       *plainHTTP
 
-	interceptor *interceptor
+	interceptor *intercept.Server
 
-	lastRequest timestamp
+	lastRequest timing.Stamp
 	stopping    atomic.Bool
 }
 
 // New returns a Gateway. Call Run to serve clients.
 func New(opts Options) *Gateway {
-	limits, health, watch := opts.Limits, newSiteHealth(), newBanWatch()
+	limits, watch := opts.Limits, newBanWatch()
 	g := &Gateway{
 		opts: opts, log: opts.Logger,
-		inventory: newInventory(opts),
-		balancer:  newBalancer(opts.Bans, health, watch, limits),
-		health:    health,
-		active:    newActiveRequests(limits.MaxConnectionsPerToken),
-		sites:     newSiteLimiter(limits.SiteRate),
-		pacer:     pacing.New(),
-		banWatch:  watch,
-		stats:     sitestats.New(),
-		probes:    newProbeQueue(opts.Probe, opts.Logger),
-		checks:    make(checkQueue, maxQueuedChecks),
-		dialer:    newDialer(limits.AttemptTimeout),
+		active:      newActiveRequests(limits.MaxConnectionsPerToken),
+		sites:       newSiteLimiter(limits.SiteRate),
+		pacer:       pacing.New(),
+		banWatch:    watch,
+		stats:       sitestats.New(),
+		dialer:      upstream.NewDialer(limits.AttemptTimeout, loginReader(opts)),
+		comparisons: make(chan *comparison, 256),
 	}
 	g.metrics = newMetrics(g)
+	g.transport = upstream.NewTransport(g.dialer, upstream.TransportOptions{
+		SiteRoots: opts.SiteRoots, MaxConnections: limits.MaxConnections, MaxTunnelAge: limits.MaxTunnelAge,
+	})
+	g.balancer = balancer.New(balancer.Options{
+		View: opts.View, MaxStale: limits.MaxStale, List: opts.List, ReadLogin: g.dialer.ReadLogin, Bans: opts.Bans,
+		MaxSessions: limits.MaxSessions, SessionTimeout: limits.SessionTimeout,
+		Prober: prober{g.dialer, g}, HealthTarget: opts.HealthTarget, RequestProbe: opts.Probe,
+		Logger: opts.Logger, Ejections: g.metrics.ejections, Avoidances: g.metrics.avoidances,
+	})
 	g.closing = newTunnelClosing(opts)
 	g.plain = newPlainHTTP(g)
-	g.interceptor = newInterceptor(g)
+	g.interceptor = intercept.NewServer(opts.CA, g.newServer(func(w http.ResponseWriter, req *http.Request) {
+		g.plain.serve(w, req, protocolIntercepted, intercept.FromContext(req.Context()).Client, g.admitIntercepted)
+	}))
 	opts.Bans.OnRateLimit(g.takeRateLimit)
 	return g
 }
 
-// Ready reports whether the gateway accepts clients and knows its upstreams. An empty fleet is ready.
-func (g *Gateway) Ready() bool {
-	if g.opts.View != nil {
-		// A list alone is not enough: a rollout during a Temporal outage would then replace
-		// gateways that have loaded the fleet with ones that have not.
-		if _, loaded := g.opts.View.Current(); !loaded {
-			return false
-		}
-	}
-	if g.opts.List != nil && !g.opts.List.Loaded() {
-		return false // a rollout must not replace gateways that have the whole list
-	}
-	return !g.stopping.Load() && (g.opts.List != nil || g.inventory.snapshot() != nil)
-}
-
 // Busy reports whether an authenticated request arrived in the last ten seconds.
-func (g *Gateway) Busy() bool { return g.lastRequest.within(busyWindow) }
+func (g *Gateway) Busy() bool { return g.lastRequest.Within(busyWindow) }
 
 // Run serves l until ctx is done. It then closes l, and gives active requests and tunnels
 // Limits.ShutdownGrace to finish. Shortly before that ends, tunnels are closed between requests.
 func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 	// Requests and background work outlive ctx by the grace period.
 	base, abort := context.WithCancel(context.WithoutCancel(ctx))
-	l = closeOnce(l)
-	clients := newListener(l, g.opts, g.metrics.connections, func(c *clientConn) { g.serveSOCKS(base, c) })
+	clients := clientconn.NewListener(l, clientconn.Options{
+		TLS: g.opts.TLS, Limit: g.opts.Limits.MaxConnections, Gauge: g.metrics.connections,
+		ServeSOCKS: func(c *clientconn.Conn) { g.serveSOCKS(base, c) }, Closed: g.active.slots.forget,
+	})
 	server := g.newServer(g.serveHTTP)
 	server.BaseContext = func(net.Listener) context.Context { return base }
-	server.ConnContext, server.ConnState = withClient, trackIdle
+	server.ConnContext, server.ConnState = clientconn.NewContext, clientconn.TrackIdle
 	var background sync.WaitGroup
-	background.Go(func() { g.interceptor.run(base) })
+	background.Go(func() { g.interceptor.Run(base) })
 	background.Go(func() { g.maintain(base) })
-	background.Go(func() { g.probes.run(base) })
-	background.Go(func() { g.runChecks(base) })
-	background.Go(func() { g.probeList(base) })
-	// A long list takes many seconds to load, which must not delay a revocation.
-	background.Go(func() { every(base, maintenanceInterval, func() { g.inventory.reloadList(base) }) })
+	background.Go(func() { g.balancer.Run(base) })
+	background.Go(func() { g.runComparisons(base) })
 	failed := make(chan error, 1)
 	background.Go(func() { failed <- server.Serve(clients) })
 
@@ -125,10 +120,9 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 
 	abort()
 	g.active.each(func(r *request) { r.cancel() })
-	clients.closeAll()
+	clients.CloseAll()
 	background.Wait()
-	g.plain.pooled.CloseIdleConnections()
-	g.plain.secure.closeIdleConnections()
+	g.transport.Close()
 	return err
 }
 
@@ -147,42 +141,22 @@ func (g *Gateway) newServer(handler http.HandlerFunc) *http.Server {
 
 // maintain does the periodic work that must stay prompt: revocations, closing tunnels, expiry and pings.
 func (g *Gateway) maintain(ctx context.Context) {
-	pings, nextPing := newCheckGroup(), 0
-	defer pings.Wait() //nolint:errcheck // pings return no errors
-	every(ctx, maintenanceInterval, func() {
+	timing.Every(ctx, maintenanceInterval, func() {
 		if g.opts.Tokens != nil {
 			g.opts.Tokens.Look()
 			g.active.cancelRevoked(g.opts.Tokens)
 		}
-		g.active.each(g.balancer.touchSession) // an open tunnel keeps its sticky id pinned
-		g.active.each(g.recordPoolUse)         // and its Pool awake
+		g.active.each((*request).keepPinned) // an open tunnel keeps its sticky id pinned
+		g.active.each(g.recordPoolUse)       // and its Pool awake
 		g.active.each(g.flushBytes)
 		g.closing.review()
-		g.balancer.expireSessions()
-		nextPing = g.pingEjected(ctx, pings, nextPing)
 	})
 }
 
-// every calls f at each interval until ctx is done.
-func every(ctx context.Context, interval time.Duration, f func()) {
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			f()
-		}
-	}
-}
+// Ready reports whether the gateway accepts clients and knows its upstreams. An empty fleet is ready.
+func (g *Gateway) Ready() bool { return !g.stopping.Load() && g.balancer.Ready() }
 
-// timestamp is a time that is safe for concurrent use. The zero value is long ago.
-type timestamp struct{ at atomic.Pointer[time.Time] }
-
-func (t *timestamp) touch() { t.at.Store(new(time.Now())) }
-
-func (t *timestamp) within(d time.Duration) bool {
-	at := t.at.Load()
-	return at != nil && time.Since(*at) < d
+// SessionExit returns the exit that last served a token's sticky id. egressIP is empty for a list entry.
+func (g *Gateway) SessionExit(grant *access.Grant, id string) (exit, egressIP string, ok bool) {
+	return g.balancer.SessionExit(grant, id)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
 // askForTunnel sends a tunnel request, and reads everything that precedes the reply.
@@ -28,7 +29,7 @@ func (c *client) askForTunnel(p protocol) {
 	require.NoError(c.t, err)
 }
 
-func (l *lab) counted(p protocol, r result) int {
+func (l *lab) counted(p protocol, r proxyerr.Result) int {
 	return int(testutil.ToFloat64(l.metrics.requests.WithLabelValues(string(p), string(r))))
 }
 
@@ -53,7 +54,7 @@ func TestHangUp_CancelsWaitingTunnel(t *testing.T) {
 					l.assertAtLimit("")
 					require.NoError(t, c.Close())
 					assert.Zero(t, l.connections())
-					assert.Equal(t, 1, l.counted(p, resultCanceled))
+					assert.Equal(t, 1, l.counted(p, proxyerr.ResultCanceled))
 					assert.Empty(t, l.ejected())
 				})
 			})

@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/net/proxy"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 )
 
 // client is a raw connection to the gateway.
@@ -145,4 +147,13 @@ func eachProtocol(t *testing.T, test func(*testing.T, *lab, protocol)) {
 	for _, p := range []protocol{protocolConnect, protocolHTTP, protocolSOCKS} {
 		t.Run(string(p), func(t *testing.T) { simulate(t, func(t *testing.T, l *lab) { test(t, l, p) }) })
 	}
+}
+
+type login struct{ user, password string }
+
+func (l login) basic() string { return basicauth.Login{User: l.user, Password: l.password}.Header() }
+
+func parseBasic(header string) login {
+	l := basicauth.Parse(header)
+	return login{l.User, l.Password}
 }

@@ -20,6 +20,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/base/keypair"
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
+	"github.com/egressfleet/egressfleet/internal/gateway/username"
 )
 
 // newCA returns a CA, and a pool that trusts it.
@@ -218,7 +219,7 @@ func (c crawler) countExits(n int) map[string]int {
 // connect asks for an intercepted tunnel, and returns the reply.
 func (c *client) connect(hostport string) response {
 	c.send("CONNECT " + hostport + " HTTP/1.1\r\nHost: " + hostport + "\r\nProxy-Authorization: " +
-		login{interceptWord, "secret-one"}.basic() + "\r\n\r\n")
+		login{username.InterceptWord, "secret-one"}.basic() + "\r\n\r\n")
 	resp, err := http.ReadResponse(c.reader, &http.Request{Method: http.MethodHead})
 	require.NoError(c.t, err)
 	return response{status: resp.StatusCode, header: resp.Header}

@@ -27,6 +27,8 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
 )
@@ -102,7 +104,7 @@ func (l *lab) setFleet(upstreams ...*testUpstream) {
 func (l *lab) start(upstreams ...*testUpstream) {
 	l.setFleet(upstreams...)
 	l.Gateway = New(l.opts)
-	l.dialer.dialTCP, l.dialer.roots = l.dial, l.roots
+	l.dialer.DialTCP, l.dialer.Roots = l.dial, l.roots
 	listener := l.listen()
 	l.addr = listener.Addr().String()
 	var ctx context.Context
@@ -214,9 +216,9 @@ func writeLines(t *testing.T, path string, lines ...string) {
 }
 
 func (l *lab) ejected() (names []string) {
-	for _, m := range l.inventory.current().members {
-		if m.isEjected() {
-			names = append(names, strings.TrimPrefix(m.name, "default/"))
+	for _, m := range l.balancer.Candidates() {
+		if m.IsEjected() {
+			names = append(names, strings.TrimPrefix(m.Name, "default/"))
 		}
 	}
 	return names
@@ -224,4 +226,9 @@ func (l *lab) ejected() (names []string) {
 
 func (l *lab) ban(u *testUpstream, domain string) {
 	l.opts.Bans.Take(feedback.ReportOf(u.Proxy, domain, v1.ReportBanned, time.Now()))
+}
+
+// ejectFor reports whether a failed attempt has ejected m.
+func (l *lab) ejectFor(m *balancer.Candidate, failure *proxyerr.Error) bool {
+	return l.balancer.Begin(balancer.Query{}).Failed(m, failure, false)
 }

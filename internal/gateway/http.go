@@ -4,11 +4,13 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 )
 
 // serveHTTP dispatches a request by the form of its target (RFC 9112, section 3.2).
 func (g *Gateway) serveHTTP(w http.ResponseWriter, req *http.Request) {
-	clientOf(req.Context()).idle.set(time.Time{}) // a pipelined request arrives without a read
+	clientconn.FromContext(req.Context()).SetIdle(false) // a pipelined request arrives without a read
 	switch {
 	case req.Method == http.MethodConnect:
 		g.serveConnect(w, req)
@@ -16,7 +18,7 @@ func (g *Gateway) serveHTTP(w http.ResponseWriter, req *http.Request) {
 		closeAfterResponse(w, g.opts.Limits.HeaderTimeout)
 		g.opts.Handler.ServeHTTP(w, req)
 	default:
-		g.plain.serve(w, req, protocolHTTP, clientOf(req.Context()), g.admitProxyRequest)
+		g.plain.serve(w, req, protocolHTTP, clientconn.FromContext(req.Context()), g.admitProxyRequest)
 	}
 }
 

@@ -14,9 +14,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
-func (l *lab) requestCount(p protocol, r result) int {
+func (l *lab) requestCount(p protocol, r proxyerr.Result) int {
 	return int(testutil.ToFloat64(l.metrics.requests.WithLabelValues(string(p), string(r))))
 }
 
@@ -28,8 +30,8 @@ func TestIntercept_RotatesEachRequestOfOneTunnel(t *testing.T) {
 				l.start(l.exits("a", "b", "c")...)
 				c := l.crawler(proxy)
 				require.Equal(t, map[string]int{"a": 4, "b": 4, "c": 4}, c.countExits(12))
-				assert.Equal(t, 1, l.requestCount(p, resultOK), "tunnels")
-				assert.Equal(t, 12, l.requestCount(protocolIntercepted, resultOK))
+				assert.Equal(t, 1, l.requestCount(p, proxyerr.ResultOK), "tunnels")
+				assert.Equal(t, 12, l.requestCount(protocolIntercepted, proxyerr.ResultOK))
 				assert.EqualValues(t, 12, l.Statistics(everything).Total.Requests)
 
 				got := c.get("/")
@@ -88,7 +90,7 @@ func TestIntercept_ConstrainedCARefusesOtherSites(t *testing.T) {
 		c := l.rawTunnel("203.0.113.9:443")
 		require.Error(t, tls.Client(c, &tls.Config{RootCAs: l.clientRoots, ServerName: "other.invalid"}).Handshake())
 		synctest.Wait()
-		assert.Equal(t, 2, l.requestCount(protocolConnect, resultForbidden))
+		assert.Equal(t, 2, l.requestCount(protocolConnect, proxyerr.ResultForbidden))
 	})
 }
 

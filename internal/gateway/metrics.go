@@ -3,6 +3,9 @@ package gateway
 import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
 // metrics holds the gateway's collectors. All label values come from fixed sets.
@@ -51,9 +54,9 @@ func newMetrics(g *Gateway) *metrics {
 		}),
 	}
 	for _, p := range []protocol{protocolConnect, protocolHTTP, protocolSOCKS, protocolIntercepted} {
-		for _, r := range []result{
-			resultOK, resultBadRequest, resultUnauthorized, resultForbidden, resultLimited, resultNoUpstream,
-			resultUpstreamError, resultTargetError, resultCanceled, resultChallenged,
+		for _, r := range []proxyerr.Result{
+			proxyerr.ResultOK, proxyerr.ResultBadRequest, proxyerr.ResultUnauthorized, proxyerr.ResultForbidden, proxyerr.ResultLimited, proxyerr.ResultNoUpstream,
+			proxyerr.ResultUpstreamError, proxyerr.ResultTargetError, proxyerr.ResultCanceled, proxyerr.ResultChallenged,
 		} {
 			m.requests.WithLabelValues(string(p), string(r))
 		}
@@ -71,14 +74,14 @@ func newMetrics(g *Gateway) *metrics {
 func registerSelectionGauges(factory promauto.Factory, g *Gateway) {
 	factory.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "egressfleet_gateway_sessions", Help: "Pinned sticky ids.",
-	}, func() float64 { return float64(g.balancer.sessionCount()) })
+	}, func() float64 { return float64(g.balancer.SessionCount()) })
 	for state, ejected := range map[string]bool{"ready": false, "ejected": true} {
 		factory.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "egressfleet_gateway_upstreams", Help: "Upstreams known to this gateway, by state.",
 			ConstLabels: prometheus.Labels{"state": state},
 		}, func() (n float64) {
-			for _, m := range g.inventory.current().members {
-				if m.isEjected() == ejected {
+			for _, m := range g.balancer.Candidates() {
+				if m.IsEjected() == ejected {
 					n++
 				}
 			}
@@ -87,7 +90,7 @@ func registerSelectionGauges(factory promauto.Factory, g *Gateway) {
 	}
 }
 
-func registerViewGauges(factory promauto.Factory, view View) {
+func registerViewGauges(factory promauto.Factory, view balancer.View) {
 	factory.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "egressfleet_gateway_view_age_seconds", Help: "Age of the gateway's list of fleet proxies.",
 	}, func() float64 {

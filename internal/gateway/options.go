@@ -10,12 +10,14 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"golang.org/x/time/rate"
 
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/api/feedback"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
 	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
@@ -23,7 +25,7 @@ import (
 
 // Options configures a Gateway. Bans, Limits and Logger are required.
 type Options struct {
-	View  View              // nil without Temporal
+	View  balancer.View     // nil without Temporal
 	Pools *pooluse.Reporter // nil without Temporal
 	List  *proxylist.File   // nil without an upstream list
 	Bans  *feedback.Box
@@ -60,11 +62,6 @@ type Options struct {
 	Metrics             prometheus.Registerer
 }
 
-// View is the part of *fleetview.View that a Gateway uses.
-type View interface {
-	Current() (fleetview.State, bool)
-}
-
 // Source gives a token's permissions to clients in Prefix that send no password.
 type Source struct {
 	Prefix netip.Prefix
@@ -98,5 +95,18 @@ func DefaultLimits() Limits {
 		HeaderTimeout: 10 * time.Second, AttemptTimeout: 10 * time.Second, IdleTimeout: 5 * time.Minute,
 		HalfCloseTimeout: 30 * time.Second, SessionTimeout: 30 * time.Minute, MaxStale: time.Hour,
 		WakeTimeout: 30 * time.Second, SiteWait: 30 * time.Second, ShutdownGrace: 30 * time.Second,
+	}
+}
+
+// loginReader returns opts.ReadLogin as a function that logs its failures, and then returns nil.
+func loginReader(opts Options) func(v1.SecretRef) *basicauth.Login {
+	sometimes := rate.Sometimes{Interval: time.Minute}
+	return func(ref v1.SecretRef) *basicauth.Login {
+		user, password, err := opts.ReadLogin(ref)
+		if err != nil {
+			sometimes.Do(func() { opts.Logger.Error("cannot read an upstream login", slog.String("error", err.Error())) })
+			return nil
+		}
+		return &basicauth.Login{User: user, Password: password}
 	}
 }

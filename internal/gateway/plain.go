@@ -7,6 +7,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
@@ -15,10 +19,6 @@ import (
 type plainHTTP struct {
 	gateway   *Gateway
 	forwarder *relay.Forwarder
-	// Connections to list entries are always fresh. A vendor's endpoint may give each connection its own
-	// address, and one through SOCKS5 leads to the site, so the pool would not tell the upstreams apart.
-	pooled, fresh *relay.Transport
-	secure        *siteTransports
 }
 
 type requestKey struct{}
@@ -29,9 +29,7 @@ func requestOf(req *http.Request) *request {
 }
 
 func newPlainHTTP(g *Gateway) *plainHTTP {
-	p := &plainHTTP{gateway: g, secure: newSiteTransports(g.dialer, g.opts)}
-	p.pooled = relay.NewTransport(relay.TransportOptions{Dial: p.dial, Proxy: proxyURL})
-	p.fresh = relay.NewTransport(relay.TransportOptions{Dial: p.dial, Proxy: proxyURL, DisableKeepAlives: true})
+	p := &plainHTTP{gateway: g}
 	p.forwarder = &relay.Forwarder{
 		Transport: p, ModifyResponse: p.addProxyStatus, ErrorHandler: p.fail,
 		IdleTimeout: g.opts.Limits.IdleTimeout, HalfCloseTimeout: g.opts.Limits.HalfCloseTimeout,
@@ -44,19 +42,19 @@ func newPlainHTTP(g *Gateway) *plainHTTP {
 type admitFunc func(ctx context.Context, r *request, req *http.Request) error
 
 // serve forwards req for a client, if admit allows it.
-func (p *plainHTTP) serve(w http.ResponseWriter, req *http.Request, proto protocol, c *clientConn, admit admitFunc) {
+func (p *plainHTTP) serve(w http.ResponseWriter, req *http.Request, proto protocol, c *clientconn.Conn, admit admitFunc) {
 	ctx, r := newRequest(req.Context(), proto, c)
 	defer p.gateway.finish(ctx, r)
 	req = req.WithContext(context.WithValue(ctx, requestKey{}, r))
 	req.URL = new(*req.URL)
 	if err := admit(ctx, r, req); err != nil {
-		closeAfterResponse(w, lingerTimeout)
+		closeAfterResponse(w, clientconn.LingerTimeout)
 		p.fail(w, req, err)
 		return
 	}
 	// Unlike closing an idle connection, this cannot cross the client's next request. An upgrade has its
 	// own Connection header.
-	if (c.slot.Load().wanted() || p.gateway.stopping.Load()) && req.Header.Get("Upgrade") == "" {
+	if (p.gateway.active.slots.wanted(c) || p.gateway.stopping.Load()) && req.Header.Get("Upgrade") == "" {
 		w.Header().Set("Connection", "close")
 	}
 	// Upstreams disagree on hosts such as 010.0.0.1, so send the one that passed the filter.
@@ -65,15 +63,15 @@ func (p *plainHTTP) serve(w http.ResponseWriter, req *http.Request, proto protoc
 	}
 	p.forwarder.ServeHTTP(w, req)
 	mayHaveUnreadBody := req.ProtoMajor == 1 && r.sent.Load() != req.ContentLength
-	if mayHaveUnreadBody && r.result != resultBadRequest && w.Header().Get("Connection") == "close" {
-		c.uploading.Store(true)
+	if mayHaveUnreadBody && r.result != proxyerr.ResultBadRequest && w.Header().Get("Connection") == "close" {
+		c.DiscardUploadOnClose()
 	}
 }
 
 // admitProxyRequest is the admitFunc for a request that is addressed to the gateway as a proxy.
 func (g *Gateway) admitProxyRequest(ctx context.Context, r *request, req *http.Request) error {
-	if req.URL.Scheme != schemeHTTP {
-		return badRequest("this is a forward proxy: send CONNECT host:port, or a request for an absolute http:// URL")
+	if req.URL.Scheme != upstream.SchemeHTTP {
+		return proxyerr.BadRequest("this is a forward proxy: send CONNECT host:port, or a request for an absolute http:// URL")
 	}
 	if err := g.authenticateHTTP(r, req); err != nil {
 		return err
@@ -84,7 +82,7 @@ func (g *Gateway) admitProxyRequest(ctx context.Context, r *request, req *http.R
 func (p *plainHTTP) fail(w http.ResponseWriter, req *http.Request, err error) {
 	e := requestOf(req).explain(err)
 	p.gateway.record(requestOf(req), e)
-	e.respond(w)
+	e.Respond(w)
 }
 
 func (p *plainHTTP) addProxyStatus(resp *http.Response) error {
@@ -95,8 +93,8 @@ func (p *plainHTTP) addProxyStatus(resp *http.Response) error {
 		return nil
 	}
 	// A site that forged our entry could get another exit reported as banned.
-	others := slices.DeleteFunc(resp.Header["Proxy-Status"], func(s string) bool { return strings.Contains(s, proxyName) })
-	resp.Header["Proxy-Status"] = append(others, m.proxyStatus())
+	others := slices.DeleteFunc(resp.Header["Proxy-Status"], func(s string) bool { return strings.Contains(s, proxyerr.ProxyName) })
+	resp.Header["Proxy-Status"] = append(others, proxyStatus(m))
 	return nil
 }
 
@@ -127,10 +125,8 @@ func (p *plainHTTP) afterRefusal(
 		g.recordRefusal(r, first, req, false)
 		return refusal
 	}
-	earlier := r.tried
-	r.tried, r.refusedBy = nil, first
+	r.refusedBy = first
 	resp, err := p.exchange(r, req, body)
-	r.tried = append(earlier, r.tried...) //nolint:gocritic // earlier is not used again
 	if err != nil {
 		r.exit.Store(first)
 		g.recordRefusal(r, first, req, false)
@@ -147,15 +143,15 @@ func (p *plainHTTP) afterRefusal(
 func (p *plainHTTP) exchange(r *request, req *http.Request, body *requestBody) (resp *http.Response, err error) {
 	var sent time.Time
 	r.userAgent = req.UserAgent()
-	err = p.gateway.failover(req.Context(), r, func(ctx context.Context, u *upstream, l login) (err error) {
+	err = p.gateway.failover(req.Context(), r, func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) (err error) {
 		if !body.replayable && !r.overTLS() { // over TLS, opening the tunnel is the check
-			if err := p.gateway.dialer.preflight(ctx, u, l, r.target.Host); err != nil {
+			if err := p.gateway.dialer.Preflight(ctx, u, l, r.target.Host); err != nil {
 				return err
 			}
 		}
 		out := *req
 		out.Body, sent = body.open(), time.Now()
-		resp, err = p.send(ctx, &out, route{r, u, l, body.replayable}) //nolint:bodyclose // returned to the caller
+		resp, err = p.gateway.transport.Send(ctx, &out, r.route(u, l, body.replayable)) //nolint:bodyclose // returned to the caller
 		if err != nil && body.failed.Load() {
 			return errRequestBody
 		}
@@ -169,7 +165,7 @@ func (p *plainHTTP) exchange(r *request, req *http.Request, body *requestBody) (
 	r.visit.turn.Answer()
 	g.countAttempt(r, m, r.visit.outcomeOfResponse(resp), time.Since(sent))
 	if len(r.visit.rule.BanStatus) > 0 && r.visit.serves(resp.StatusCode) {
-		g.banWatch.reset(r.target.Host, m.exit)
+		g.banWatch.reset(r.target.Host, m.ExitID)
 	}
 	return resp, nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/api/feedback"
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )
@@ -25,17 +26,17 @@ func (v *visit) pausedExit(exit string) string {
 
 // observeRateLimit starts the pause that a response asks for, or notes that it asks for none. sent is
 // when the request was. Without a rule it does nothing.
-func (g *Gateway) observeRateLimit(v *visit, host string, m *member, sent time.Time, resp *http.Response) {
+func (g *Gateway) observeRateLimit(v *visit, host string, m *balancer.Candidate, sent time.Time, resp *http.Response) {
 	if v.rule.Backoff != siterule.BackoffSite && v.rule.Backoff != siterule.BackoffExit {
 		return
 	}
 	now := time.Now()
 	retryAfter, limited := rateLimitOf(resp, now)
 	if !limited {
-		g.pacer.Succeed(v.site, v.pausedExit(m.exit), sent)
+		g.pacer.Succeed(v.site, v.pausedExit(m.ExitID), sent)
 		return
 	}
-	limit := feedback.RateLimit{Domain: host, Exit: m.exit, At: now, RetryAfter: retryAfter}
+	limit := feedback.RateLimit{Domain: host, Exit: m.ExitID, At: now, RetryAfter: retryAfter}
 	if limit.RetryAfter = g.pause(v, limit); limit.RetryAfter >= minSharedPause {
 		g.opts.Bans.TakeRateLimit(limit)
 	}

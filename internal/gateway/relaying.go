@@ -25,16 +25,16 @@ func (g *Gateway) relayTunnel(r *request, server net.Conn, early []byte, reply r
 	})
 	releaseDialContext()
 	// Either side may have sent data right behind its handshake.
-	if reply(c, r.exit.Load(), nil) != nil || writeEarly(c, early) != nil || writeEarly(server, c.pending) != nil {
+	if reply(c, r.exit.Load(), nil) != nil || writeEarly(c, early) != nil || writeEarly(server, c.Pending) != nil {
 		abort()
 	}
-	g.countBytes(r, int64(len(c.pending)), int64(len(early)))
+	g.countBytes(r, int64(len(c.Pending)), int64(len(early)))
 	tunnel := relay.Tunnel{
 		IdleTimeout: g.opts.Limits.IdleTimeout, HalfCloseTimeout: g.opts.Limits.HalfCloseTimeout,
 		Count: func(sent, received int64) { g.countBytes(r, sent, received) },
 	}
-	closer, start := tunnel.Prepare(c.Conn, server, len(c.pending) > 0)
-	c.pending = nil
+	closer, start := tunnel.Prepare(c.Conn, server, len(c.Pending) > 0)
+	c.Pending = nil
 	gate := &tunnelGate{ctx: ctx, gateway: g, request: r}
 	closer.SetGate(gate)
 	untrack := g.closing.track(closer, gate)
@@ -42,7 +42,7 @@ func (g *Gateway) relayTunnel(r *request, server net.Conn, early []byte, reply r
 		r.onCancel(cancel) // nothing is left to abort
 		untrack()
 		g.finish(ctx, r)
-		c.listener.remove(c)
+		c.Forget()
 	})
 }
 

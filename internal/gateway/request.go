@@ -2,13 +2,21 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync/atomic"
 	"time"
 
 	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
+	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
+	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
+	"github.com/egressfleet/egressfleet/internal/gateway/username"
 	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )
 
@@ -27,7 +35,7 @@ func (p protocol) isTunnel() bool { return p == protocolConnect || p == protocol
 // request is one tunnel or one HTTP exchange.
 type request struct {
 	protocol protocol
-	client   *clientConn
+	client   *clientconn.Conn
 	start    time.Time
 	*canceler
 
@@ -36,33 +44,35 @@ type request struct {
 	session  string // sticky id
 	target   target.Target
 	// interception is set for a tunnel whose client has asked for it, and for each request inside.
-	interception *interception
+	interception *intercept.Tunnel
 
 	visit visit
 	// refusedBy got a ban's status for this request, which is being repeated through another exit.
-	refusedBy *member
+	refusedBy *balancer.Candidate
 
-	selection
-	tried []*member
-	exit  atomic.Pointer[member] // the upstream of the latest attempt
+	destination balancer.Destination
+	userAgent   string
+	selection   atomic.Pointer[balancer.Selection]
+	attempts    int
+	exit        atomic.Pointer[balancer.Candidate] // the upstream of the latest attempt
 	// committed is set once an upstream may have received a request that cannot be repeated.
 	committed atomic.Bool
 	aborted   atomic.Bool // the tunnel's connections have been closed
 
-	result         result
+	result         proxyerr.Result
 	errorKind      string
 	sent, received atomic.Int64
 	flushed        struct{ sent, received int64 } // the part that is in the statistics
 }
 
 // newRequest returns a request and its context. The caller must call finish.
-func newRequest(ctx context.Context, p protocol, c *clientConn) (context.Context, *request) {
+func newRequest(ctx context.Context, p protocol, c *clientconn.Conn) (context.Context, *request) {
 	ctx, cancel := context.WithCancel(ctx)
 	return ctx, &request{protocol: p, client: c, start: time.Now(), canceler: &canceler{action: cancel}}
 }
 
 // overTLS reports whether the gateway itself speaks TLS to r's site.
-func (r *request) overTLS() bool { return r.interception != nil && r.interception.tlsName != "" }
+func (r *request) overTLS() bool { return r.interception != nil && r.interception.TLSName != "" }
 
 // admit is admitClient for a request that goes to its site. It may also wait for the site's rate limit.
 func (g *Gateway) admit(ctx context.Context, r *request, hostport string) error {
@@ -75,7 +85,7 @@ func (g *Gateway) admit(ctx context.Context, r *request, hostport string) error 
 // admitClient checks an authenticated request against the destination filter and the connection limits.
 // It may wait for a slot of the token.
 func (g *Gateway) admitClient(ctx context.Context, r *request, hostport string) (err error) {
-	g.lastRequest.touch()
+	g.lastRequest.Touch()
 	var defaultPort uint16
 	if r.protocol == protocolHTTP {
 		defaultPort = 80
@@ -83,31 +93,31 @@ func (g *Gateway) admitClient(ctx context.Context, r *request, hostport string) 
 	r.target, err = target.Parse(hostport, defaultPort)
 	switch {
 	case err != nil:
-		return badRequest(err.Error())
-	case r.client.overLimit:
-		return errOverloaded
+		return proxyerr.BadRequest(err.Error())
+	case r.client.OverLimit:
+		return proxyerr.ErrOverloaded
 	case !g.opts.AllowPrivateTargets && r.target.Private():
-		return forbidden("destination_ip_prohibited",
+		return proxyerr.Forbidden("destination_ip_prohibited",
 			"the target is a private address; start the gateway with --gateway-allow-private-targets to allow it")
 	case r.selector.Namespace != "" && !r.grant.Enters(r.selector.Namespace):
-		return forbidden("http_request_denied", "the token may not use the namespace in the user name")
+		return proxyerr.Forbidden("http_request_denied", "the token may not use the namespace in the user name")
 	}
-	r.destination = destinationOf(r.target, !r.protocol.isTunnel() && !r.overTLS())
-	r.visit = g.visit(r.target, r.destination.site)
+	r.destination = balancer.DestinationOf(r.target, !r.protocol.isTunnel() && !r.overTLS())
+	r.visit = g.visit(r.target, r.destination.Site)
 	return g.active.add(ctx, r)
 }
 
 // record counts the outcome of a request, where nil is success. Only the first outcome counts.
-func (g *Gateway) record(r *request, e *proxyError) {
+func (g *Gateway) record(r *request, e *proxyerr.Error) {
 	if r.result != "" {
 		return
 	}
-	r.result = resultOK
+	r.result = proxyerr.ResultOK
 	if e != nil {
-		r.result, r.errorKind = e.result, e.kind
+		r.result, r.errorKind = e.Result, e.Kind
 	}
 	g.metrics.requests.WithLabelValues(string(r.protocol), string(r.result)).Inc()
-	if r.visit.site != "" && (r.result == resultLimited || r.result == resultNoUpstream) {
+	if r.visit.site != "" && (r.result == proxyerr.ResultLimited || r.result == proxyerr.ResultNoUpstream) {
 		g.countAttempt(r, nil, sitestats.NotSent, 0)
 	}
 }
@@ -118,8 +128,10 @@ func (g *Gateway) finish(ctx context.Context, r *request) {
 	g.active.remove(r)
 	g.flushBytes(r)
 	r.visit.endTurn()
-	g.record(r, errCanceled)
-	g.recordTunnelEnd(r)
+	g.record(r, proxyerr.ErrCanceled)
+	if r.protocol.isTunnel() && r.result == proxyerr.ResultOK && r.interception == nil {
+		r.selection.Load().TunnelEnded(r.exit.Load(), r.sent.Load(), r.received.Load())
+	}
 	if g.opts.AccessLog {
 		g.logAccess(ctx, r)
 	}
@@ -128,8 +140,8 @@ func (g *Gateway) finish(ctx context.Context, r *request) {
 // logAccess omits the path and the user name, which may hold secrets.
 func (g *Gateway) logAccess(ctx context.Context, r *request) {
 	attrs := []slog.Attr{
-		slog.String("protocol", string(r.protocol)), slog.String("client", r.client.addr.String()),
-		slog.String("result", string(r.result)), slog.Int("attempts", len(r.tried)),
+		slog.String("protocol", string(r.protocol)), slog.String("client", r.client.Addr.String()),
+		slog.String("result", string(r.result)), slog.Int("attempts", r.attempts),
 		slog.Int64("sent", r.sent.Load()), slog.Int64("received", r.received.Load()),
 		slog.Duration("duration", time.Since(r.start)),
 	}
@@ -140,7 +152,7 @@ func (g *Gateway) logAccess(ctx context.Context, r *request) {
 		attrs = append(attrs, slog.String("target", r.target.String()))
 	}
 	if m := r.exit.Load(); m != nil {
-		attrs = append(attrs, slog.String("exit", m.name))
+		attrs = append(attrs, slog.String("exit", m.Name))
 	}
 	if r.errorKind != "" {
 		attrs = append(attrs, slog.String("error", r.errorKind))
@@ -152,4 +164,28 @@ func (g *Gateway) countBytes(r *request, sent, received int64) {
 	r.sent.Add(sent)
 	r.received.Add(received)
 	g.metrics.countBytes(sent, received)
+}
+
+// explain returns the refusal for err.
+func (r *request) explain(err error) *proxyerr.Error {
+	if errors.Is(err, balancer.ErrNoMatch) {
+		return balancer.ErrNoMatch.WithHint(username.NoMatchHint(r.selector))
+	}
+	return proxyerr.From(err)
+}
+
+func (r *request) keepPinned() {
+	if s := r.selection.Load(); s != nil {
+		s.TouchSession()
+	}
+}
+
+func (r *request) route(u *upstream.Proxy, l basicauth.Login, replayable bool) upstream.Route {
+	to := upstream.Route{Token: r.grant.Name, Target: r.target, Proxy: u, Login: l, Replayable: replayable}
+	to.Commit = func() { r.committed.Store(true) }
+	if r.overTLS() {
+		to.Target = r.interception.Target
+		to.TLSName = r.interception.TLSName
+	}
+	return to
 }

@@ -56,10 +56,10 @@ func TestSessions_AreBoundedAndExpire(t *testing.T) {
 		l.opts.Limits.MaxSessions, l.opts.Limits.SessionTimeout = 10, time.Minute
 		l.start(l.upstreams(working, "a", "b", "c")...)
 		before := l.sessionExits(30)
-		assert.Equal(t, 10, l.balancer.sessionCount())
+		assert.Equal(t, 10, l.balancer.SessionCount())
 		l.openTunnel("session-open")
 		advance(2 * time.Minute)
-		assert.Equal(t, 1, l.balancer.sessionCount())
+		assert.Equal(t, 1, l.balancer.SessionCount())
 		assert.Equal(t, before, l.sessionExits(30), "hashing gives the same exits without pins")
 	})
 }
@@ -117,33 +117,6 @@ func TestSessions_StayWhenEveryAttemptFails(t *testing.T) {
 		b.set(working)
 		advance(time.Minute)
 		assert.Equal(t, "a", l.exit("session-cart"))
-	})
-}
-
-func TestSessions_AreNotEvictedByAnotherToken(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		table := newSessionTable(10, time.Minute)
-		add := func(token string, from, to uint64) {
-			for id := from; id < to; id++ {
-				table.use(sessionKey{token, id})
-			}
-		}
-		held := func(token string) int { return table.byToken[token].Len() }
-		add("first", 0, 8)
-		add("flood", 0, 1000)
-		assert.Equal(t, []int{8, 5}, []int{held("first"), held("flood")}, "the latecomer gets its share, at no one's cost")
-		assert.Nil(t, table.peek(sessionKey{"flood", 994}))
-		assert.NotNil(t, table.peek(sessionKey{"flood", 995}))
-		add("first", 8, 9)
-		assert.Equal(t, []int{5, 5}, []int{held("first"), held("flood")}, "the excess is given back")
-		for token := range 8 {
-			add(fmt.Sprint(token), 0, 100)
-		}
-		assert.Equal(t, 2*10+2, table.count, "the last two tokens have one id each")
-		advance(time.Minute)
-		table.expire()
-		assert.Zero(t, table.count)
-		assert.Empty(t, table.byToken)
 	})
 }
 

@@ -13,8 +13,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus/testutil"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-
-	"github.com/egressfleet/egressfleet/internal/gateway/target"
 )
 
 const otherSite = "other.invalid"
@@ -280,39 +278,4 @@ func TestSiteHealth_LearnsFromTunnelsThatCarryNothing(t *testing.T) {
 		answers(20)
 		assert.InDelta(t, 1, testutil.ToFloat64(l.metrics.avoidances), 0, "a site that hangs up on all blames none")
 	})
-}
-
-func TestSiteHealth_IgnoresSilenceWhereNoAnswerIsDue(t *testing.T) {
-	for name, change := range map[string]func(*request){
-		"control":      func(*request) {},
-		"another port": func(r *request) { r.target.Port = 25 },
-		"nothing sent": func(r *request) { r.sent.Store(0) },
-		"plain":        func(r *request) { r.protocol = protocolHTTP },
-		"refused":      func(r *request) { r.result = resultTargetError },
-	} {
-		g, r := &Gateway{health: newSiteHealth()}, &request{protocol: protocolConnect, result: resultOK}
-		r.target = target.Target{Host: site, Port: tlsPort}
-		r.destination = destinationOf(r.target, false)
-		r.exit.Store(&member{upstream: new(upstream)})
-		r.sent.Store(1)
-		change(r)
-		g.recordTunnelEnd(r)
-		assert.Equal(t, name == "control", len(g.health.state(r.destination.scopes[0]).suspects) > 0, name)
-	}
-}
-
-func TestSiteHealth_IsBounded(t *testing.T) {
-	h, failure := newSiteHealth(), suspect{member: &member{upstream: new(upstream)}}
-	for i := range maxTroubles {
-		d := destinationOf(target.Target{Host: fmt.Sprintf("site%d.invalid", i), Port: 443}, false)
-		h.addSuspect(d, failure)
-		h.strike(d, failure)
-	}
-	assert.Equal(t, maxTroubles, h.troubles.Len())
-	assert.Equal(t, 2*maxSites, h.scopes.Len())
-	d := destinationOf(target.Target{Host: site, Port: 443}, false)
-	for range 2 * maxSuspects {
-		h.addSuspect(d, suspect{member: &member{upstream: new(upstream)}})
-	}
-	assert.Len(t, h.recordSuccess(d, failure.member, proof{connects: true}), maxSuspects)
 }

@@ -9,12 +9,13 @@ import (
 	"golang.org/x/time/rate"
 
 	"github.com/egressfleet/egressfleet/internal/base/lru"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
 )
 
 const (
-	maxSites    = 10_000
-	maxSiteWait = 10 * time.Second
+	maxRatedSites = 10_000
+	maxSiteWait   = 10 * time.Second
 )
 
 // siteLimiter spaces out requests to each registrable domain.
@@ -26,7 +27,7 @@ type siteLimiter struct {
 }
 
 func newSiteLimiter(perSecond float64) *siteLimiter {
-	return &siteLimiter{rate: rate.Limit(perSecond), sites: lru.New[string, *rate.Limiter](maxSites)}
+	return &siteLimiter{rate: rate.Limit(perSecond), sites: lru.New[string, *rate.Limiter](maxRatedSites)}
 }
 
 // wait blocks until a request to t may start. It fails at once if that is over maxSiteWait away.
@@ -37,7 +38,7 @@ func (s *siteLimiter) wait(ctx context.Context, t target.Target) error {
 	limited, cancel := context.WithTimeout(ctx, maxSiteWait)
 	defer cancel()
 	if err := s.limiter(t.Site()).Wait(limited); err != nil && ctx.Err() == nil {
-		return tooManyRequests("too many requests are waiting for this site; slow down, or raise gateway.siteRate")
+		return proxyerr.TooManyRequests("too many requests are waiting for this site; slow down, or raise gateway.siteRate")
 	}
 	return ctx.Err()
 }

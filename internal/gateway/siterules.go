@@ -7,7 +7,9 @@ import (
 	"net"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 	"github.com/egressfleet/egressfleet/internal/gateway/target"
 )
@@ -43,7 +45,7 @@ func (v *visit) limits() pacing.Limits {
 }
 
 func (r *request) pacingClient() pacing.Client {
-	return pacing.Client{Token: r.grant.Name, Addr: r.client.addr}
+	return pacing.Client{Token: r.grant.Name, Addr: r.client.Addr}
 }
 
 // awaitTurn gives up the current turn, and waits for another.
@@ -57,8 +59,8 @@ func (v *visit) awaitTurn(ctx context.Context, client pacing.Client, deadline ti
 	case timeout.Paused:
 		return sitePaused(timeout.RetryAfter)
 	}
-	e := tooManyRequests("too many requests are waiting for this site; slow down, or raise its limits in gateway.sites")
-	e.retryAfter = timeout.RetryAfter
+	e := proxyerr.TooManyRequests("too many requests are waiting for this site; slow down, or raise its limits in gateway.sites")
+	e.RetryAfter = timeout.RetryAfter
 	return e
 }
 
@@ -68,34 +70,29 @@ func (v *visit) endTurn() {
 }
 
 // rest returns how long an exit must not be used for the site.
-func (v *visit) rest(m *member) time.Duration {
+func (v *visit) rest(exit string) time.Duration {
 	if v.rule.Backoff != siterule.BackoffExit {
 		return 0
 	}
-	return v.pacer.Rest(v.site, m.exit)
+	return v.pacer.Rest(v.site, exit)
 }
 
 // claim is rest for a request that goes through m if the result is 0.
-func (v *visit) claim(m *member) time.Duration {
+func (v *visit) claim(m *balancer.Candidate) time.Duration {
 	if v.rule.Backoff != siterule.BackoffExit {
 		return 0
 	}
-	return v.pacer.Claim(v.site, m.exit)
+	return v.pacer.Claim(v.site, m.ExitID)
 }
 
-func sitePaused(left time.Duration) *proxyError {
-	e := tooManyRequests("the site has asked for fewer requests; wait for the time in Retry-After")
-	e.retryAfter = left
+func sitePaused(left time.Duration) *proxyerr.Error {
+	e := proxyerr.TooManyRequests("the site has asked for fewer requests; wait for the time in Retry-After")
+	e.RetryAfter = left
 	return e
 }
 
-// restingError means that the exits which a request may use are all resting, the first for so long.
-type restingError time.Duration
-
-func (restingError) Error() string { return "every matching exit is resting" }
-
 // pickInTurn waits until r's next attempt may go to its site, and returns the upstream for it.
-func (g *Gateway) pickInTurn(ctx context.Context, r *request) (*member, error) {
+func (g *Gateway) pickInTurn(ctx context.Context, r *request) (*balancer.Candidate, error) {
 	client, deadline := r.pacingClient(), time.Now().Add(g.opts.Limits.SiteWait)
 	for {
 		if err := r.visit.awaitTurn(ctx, client, deadline); err != nil {
@@ -107,9 +104,9 @@ func (g *Gateway) pickInTurn(ctx context.Context, r *request) (*member, error) {
 			deadline = deadline.Add(time.Since(granted))
 			continue
 		}
-		rest, _ := errors.AsType[restingError](err)
+		rest, _ := errors.AsType[balancer.RestingError](err)
 		if err == nil {
-			rest = restingError(r.visit.claim(m)) // another request may have picked m too
+			rest = balancer.RestingError(r.visit.claim(m)) // another request may have picked m too
 		}
 		if rest == 0 {
 			return m, err
@@ -137,7 +134,7 @@ func awaitRest(ctx context.Context, rest time.Duration, deadline time.Time) erro
 
 // awaitOwnTurn waits until a request of the gateway itself may go through m, and reports whether it may.
 // The caller must end the turn.
-func (g *Gateway) awaitOwnTurn(ctx context.Context, v *visit, t target.Target, m *member) bool {
+func (g *Gateway) awaitOwnTurn(ctx context.Context, v *visit, t target.Target, m *balancer.Candidate) bool {
 	return g.awaitSiteRate(ctx, v, t) == nil &&
 		v.awaitTurn(ctx, pacing.Client{}, time.Now().Add(g.opts.Limits.SiteWait)) == nil && v.claim(m) == 0
 }

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
 const (
@@ -24,7 +26,7 @@ const (
 	reclaimInterval = 25 * time.Millisecond
 )
 
-var errTokenLimit = tooManyRequests(
+var errTokenLimit = proxyerr.TooManyRequests(
 	"the token has too many connections; close some, or raise gateway.maxConnectionsPerToken")
 
 // slotTable limits the connections of each token. A connection takes a slot with its first request,
@@ -34,6 +36,7 @@ type slotTable struct {
 
 	mu     sync.Mutex // guards all tokenSlots and slots
 	tokens map[string]*tokenSlots
+	byConn map[*clientconn.Conn]*slot
 }
 
 // tokenSlots is what one token holds.
@@ -48,7 +51,7 @@ type tokenSlots struct {
 type slot struct {
 	table   *slotTable
 	token   *tokenSlots
-	conn    *clientConn
+	conn    *clientconn.Conn
 	grant   *access.Grant // follows edits of the token
 	latest  *canceler     // of the connection's latest request
 	granted chan struct{} // closed when a waiting slot is counted; nil if it never waited
@@ -83,7 +86,7 @@ func (t *slotTable) enqueue(r *request) (s *slot, waiting bool) {
 		token = &tokenSlots{counted: map[*slot]struct{}{}}
 		t.tokens[r.grant.Name] = token
 	}
-	if s = r.client.slot.Load(); s != nil {
+	if s = t.byConn[r.client]; s != nil {
 		if _, held := token.counted[s]; held {
 			s.grant, s.latest = r.grant, r.canceler
 			return s, false
@@ -91,7 +94,7 @@ func (t *slotTable) enqueue(r *request) (s *slot, waiting bool) {
 		t.remove(s)
 	}
 	s = &slot{table: t, token: token, conn: r.client, grant: r.grant, latest: r.canceler}
-	r.client.slot.Store(s)
+	t.byConn[r.client] = s
 	if t.limit == 0 || len(token.counted) < t.limit {
 		token.counted[s] = struct{}{}
 		return s, false
@@ -125,7 +128,7 @@ func (t *slotTable) reclaim(token *tokenSlots) {
 	}
 	var idle []idleSlot
 	for s := range token.counted {
-		if since := s.conn.idle.since(); !since.IsZero() {
+		if since := s.conn.IdleSince(); !since.IsZero() {
 			idle = append(idle, idleSlot{s, since})
 		} else if len(token.waiting) > 0 && s.looksAbandoned() {
 			t.abandon(s)
@@ -133,14 +136,14 @@ func (t *slotTable) reclaim(token *tokenSlots) {
 	}
 	slices.SortFunc(idle, func(a, b idleSlot) int { return a.since.Compare(b.since) })
 	for _, s := range idle {
-		if len(token.waiting) > 0 && s.conn.closeIfIdle(minIdleTime) {
+		if len(token.waiting) > 0 && s.conn.CloseIfIdle(minIdleTime) {
 			t.remove(s.slot)
 		}
 	}
 	token.hasIdle = len(idle) > 0
 }
 
-func (s *slot) looksAbandoned() bool { return closedAndSilent(s.conn.socket(), abandonedAfter) }
+func (s *slot) looksAbandoned() bool { return s.conn.ClosedAndSilent(abandonedAfter) }
 
 // abandon stops counting s. Until the site sends something, a client that has left looks like one that
 // has half-closed and awaits its response, so the connection stays open. To keep the token bounded,
@@ -186,10 +189,21 @@ func (s *slot) release() {
 }
 
 // wanted reports whether another request is waiting for a slot of the same token.
-func (s *slot) wanted() bool {
-	s.table.mu.Lock()
-	defer s.table.mu.Unlock()
-	return len(s.token.waiting) > 0
+func (t *slotTable) wanted(c *clientconn.Conn) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	s := t.byConn[c]
+	return s != nil && len(s.token.waiting) > 0
+}
+
+// forget frees the slot of a connection, if it has one.
+func (t *slotTable) forget(c *clientconn.Conn) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if s := t.byConn[c]; s != nil {
+		t.remove(s)
+		delete(t.byConn, c)
+	}
 }
 
 // closeRevoked closes the idle connections of tokens that may no longer use the gateway.
@@ -201,7 +215,7 @@ func (t *slotTable) closeRevoked(tokens *access.File) {
 			if grant := currentGrant(tokens, s.grant); grant != nil {
 				s.grant = grant
 			} else {
-				s.conn.closeIfIdle(0)
+				s.conn.CloseIfIdle(0)
 			}
 		}
 	}

@@ -6,6 +6,8 @@ import (
 
 	"github.com/egressfleet/egressfleet/api/access"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 )
 
@@ -29,19 +31,19 @@ func (g *Gateway) CountReport(grant *access.Grant, domain, exit string, kind v1.
 }
 
 // count adds s to the statistics as r's traffic through m, which may be nil.
-func (g *Gateway) count(r *request, m *member, s *sitestats.Sample) {
+func (g *Gateway) count(r *request, m *balancer.Candidate, s *sitestats.Sample) {
 	s.Token, s.Site = r.grant.Name, r.visit.site
 	if m != nil {
-		s.Exit.ID = m.exit
+		s.Exit.ID = m.ExitID
 	}
-	if m != nil && m.proxy != nil {
-		s.Exit.Proxy, s.Exit.Provider = m.name, m.proxy.Spec.Provider
+	if m != nil && m.Resource != nil {
+		s.Exit.Proxy, s.Exit.Provider = m.Name, m.Resource.Spec.Provider
 	}
 	g.stats.Add(*s)
 }
 
 // countAttempt counts r's attempt through m. latency is 0 if it is not known.
-func (g *Gateway) countAttempt(r *request, m *member, outcome sitestats.Outcome, latency time.Duration) {
+func (g *Gateway) countAttempt(r *request, m *balancer.Candidate, outcome sitestats.Outcome, latency time.Duration) {
 	g.count(r, m, &sitestats.Sample{Outcome: outcome, Latency: latency})
 }
 
@@ -71,8 +73,8 @@ func (v *visit) outcomeOfResponse(resp *http.Response) sitestats.Outcome {
 }
 
 // outcomeOfFailure leaves an unclear fault with the site, unless it has had the exit ejected.
-func outcomeOfFailure(failure *proxyError, ejected bool) sitestats.Outcome {
-	if ejected || failure.fault == faultUpstream || failure.isRefusal() {
+func outcomeOfFailure(failure *proxyerr.Error, ejected bool) sitestats.Outcome {
+	if ejected || failure.Fault == proxyerr.FaultUpstream || failure.IsRefusal() {
 		return sitestats.ExitError
 	}
 	return sitestats.SiteError

@@ -7,18 +7,23 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
+	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
 // replyFunc answers a tunnel request in the client's protocol.
-type replyFunc func(io.Writer, *member, *proxyError) error
+type replyFunc func(io.Writer, *balancer.Candidate, *proxyerr.Error) error
 
 func (g *Gateway) serveConnect(w http.ResponseWriter, req *http.Request) {
-	c := clientOf(req.Context())
+	c := clientconn.FromContext(req.Context())
 	var err error
-	if _, c.pending, err = relay.Hijack(w); err != nil {
+	if _, c.Pending, err = relay.Hijack(w); err != nil {
 		panic(http.ErrAbortHandler)
 	}
 	// The tunnel outlives this handler, and a half-close by the client, which both cancel req's context.
@@ -30,21 +35,21 @@ func (g *Gateway) serveConnect(w http.ResponseWriter, req *http.Request) {
 	g.serveTunnel(ctx, r, req.RequestURI, replyConnect)
 }
 
-func (g *Gateway) serveSOCKS(ctx context.Context, c *clientConn) {
+func (g *Gateway) serveSOCKS(ctx context.Context, c *clientconn.Conn) {
 	ctx, r := newRequest(ctx, protocolSOCKS, c)
 	_ = c.SetDeadline(r.start.Add(g.opts.Limits.HeaderTimeout))
-	authErr := g.authenticate(r, login{})
+	authErr := g.authenticate(r, basicauth.Login{})
 	hostport, err := socks5.Accept(c, authErr == nil, func(user, password string) bool {
-		authErr = g.authenticate(r, login{user, password})
+		authErr = g.authenticate(r, basicauth.Login{User: user, Password: password})
 		return authErr == nil
 	})
 	if err != nil { // Accept has sent the refusal
 		if authErr == nil {
-			authErr = badRequest("invalid SOCKS5 handshake")
+			authErr = proxyerr.BadRequest("invalid SOCKS5 handshake")
 		}
-		g.record(r, asProxyError(authErr))
+		g.record(r, proxyerr.From(authErr))
 		g.finish(ctx, r)
-		c.closeGracefully()
+		c.CloseGracefully()
 		return
 	}
 	_ = c.SetDeadline(time.Time{})
@@ -55,12 +60,17 @@ func (g *Gateway) serveSOCKS(ctx context.Context, c *clientConn) {
 // tunnel is intercepted, the client is told of success only after an upstream has connected to the target.
 func (g *Gateway) serveTunnel(ctx context.Context, r *request, hostport string, reply replyFunc) {
 	if r.interception != nil {
-		g.interceptor.open(ctx, r, hostport, reply)
+		g.openIntercepted(ctx, r, hostport, reply)
 		return
 	}
-	watch := watchHangUp(r)
+	first := byte('H') // of "HTTP/1.1"
+	if r.protocol == protocolSOCKS {
+		first = socks5.Version
+	}
+	watch := r.client.WatchHangUp(first, r.cancel)
 	server, early, err := g.dialTunnel(ctx, r, hostport)
-	reply = watch.stop(reply)
+	out, whole := watch.Stop(), reply
+	reply = func(_ io.Writer, m *balancer.Candidate, e *proxyerr.Error) error { return whole(out, m, e) }
 	if err != nil {
 		g.refuseTunnel(ctx, r, err, reply)
 		return
@@ -77,9 +87,9 @@ func (g *Gateway) dialTunnel(
 	}
 	start := time.Now()
 	var dialed time.Time
-	err = g.failover(ctx, r, func(ctx context.Context, u *upstream, l login) (err error) {
+	err = g.failover(ctx, r, func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) (err error) {
 		dialed = time.Now()
-		server, early, err = g.dialer.tunnel(ctx, u, l, r.target.String())
+		server, early, err = g.dialer.Tunnel(ctx, u, l, r.target.String())
 		return err
 	})
 	if err == nil {
@@ -96,5 +106,5 @@ func (g *Gateway) refuseTunnel(ctx context.Context, r *request, err error, reply
 	g.finish(ctx, r)
 	_ = r.client.SetWriteDeadline(time.Now().Add(g.opts.Limits.HeaderTimeout))
 	_ = reply(r.client, nil, e)
-	r.client.closeGracefully()
+	r.client.CloseGracefully()
 }

@@ -36,7 +36,7 @@ func (t *tunnelGate) Delay() time.Duration {
 	case r.aborted.Load():
 		return 0
 	case v.rule.Backoff == siterule.BackoffExit:
-		return max(v.pacer.Paused(v.site, ""), v.pacer.Paused(v.site, r.exit.Load().exit))
+		return max(v.pacer.Paused(v.site, ""), v.pacer.Paused(v.site, r.exit.Load().ExitID))
 	default:
 		return v.pacer.Paused(v.site, "")
 	}

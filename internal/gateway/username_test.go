@@ -6,41 +6,11 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/username"
 	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )
-
-func TestParseUserName_SpellsOutNearMisses(t *testing.T) {
-	for want, names := range map[string][]string{
-		"write pool-NAME": {
-			"pool=s3cret", "pool:s3cret", "pool_s3cret", "Pool-s3cret", "pool.s3cret", "pool s3cret", "pool", "POOL",
-			"pool–s3cret", "pool%3Ds3cret", " pool/s3cret", `"pool=s3cret"`, "pool=my-s3cret", "session-1,pool=s3cret",
-		},
-		"write session-NAME":     {"session_s3cret", "pool-a,session"},
-		"pool-NAME,session-NAME": {"pool-s3cret;session-1", "pool-s3cret session-1", "pool-s3cret&session=1"},
-		"session-NAME,pool-NAME": {"session-1;pool-s3cret", "session-1|Pool_s3cret"},
-		"unknown key":            {"country=s3cret", "s3cret;pool_shop", "user-s3cret-session-1"},
-	} {
-		for _, name := range names {
-			_, err := parseUserName(name)
-			if assert.ErrorContains(t, err, want, name) {
-				assert.NotContains(t, err.Error(), "s3cret")
-			}
-		}
-	}
-}
-
-func TestParseUserName_AcceptsOrdinaryNames(t *testing.T) {
-	for _, name := range []string{
-		"", "x", "crawler", "poolside", "pool2", "car_pool", "db_pool_worker", "regional.bot", "pool@example.com", "dG9rZQ==",
-	} {
-		parsed, err := parseUserName(name)
-		require.NoError(t, err, name)
-		assert.Zero(t, parsed, name)
-	}
-}
 
 func TestUserName_ColonGetsHint(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
@@ -80,8 +50,8 @@ func TestUserName_RegionIgnoresCase(t *testing.T) {
 			assert.Equal(t, map[string]int{"a": 2, "b": 2}, l.countExits(4, name))
 		}
 	})
-	upper, _ := parseUserName("region-DE")
-	assert.Equal(t, proxyselector.Selector{Region: "de"}, upper.selector, "both spellings share a pin")
+	upper, _ := username.Parse("region-DE")
+	assert.Equal(t, proxyselector.Selector{Region: "de"}, upper.Selector, "both spellings share a pin")
 }
 
 func TestSOCKS_ServesAccountNameWhereNoLoginIsNeeded(t *testing.T) {

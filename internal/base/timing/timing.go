@@ -1,0 +1,32 @@
+// Package timing runs periodic work, and remembers when something last happened.
+package timing
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+)
+
+// Every calls f at each interval until ctx is done.
+func Every(ctx context.Context, interval time.Duration, f func()) {
+	ticker := time.NewTicker(interval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+			f()
+		}
+	}
+}
+
+// Stamp is a time that is safe for concurrent use. The zero value is long ago.
+type Stamp struct{ at atomic.Pointer[time.Time] }
+
+func (t *Stamp) Touch() { t.at.Store(new(time.Now())) }
+
+func (t *Stamp) Within(d time.Duration) bool {
+	at := t.at.Load()
+	return at != nil && time.Since(*at) < d
+}

@@ -1,0 +1,34 @@
+package balancer
+
+import (
+	"github.com/egressfleet/egressfleet/api/access"
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
+	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
+)
+
+// Candidate is an upstream with its attributes in one table.
+type Candidate struct {
+	*proxyHealth
+	Resource *v1.Proxy // nil for a list entry
+	Attrs    proxyselector.Attributes
+	labels   map[string]string
+	row      listRow
+	ExitID   string // the egress IP as bans know it, or the list entry's ID
+	withheld bool   // held, unhealthy or not probed yet
+	// exitHash and nameHash are the inputs of rendezvous hashing.
+	exitHash, nameHash uint64
+}
+
+// listRow holds the labels of a list entry, which follow stricter rules than those of the fleet.
+type listRow struct {
+	list   *proxylist.File // nil for a proxy of the fleet
+	labels *proxylist.Labels
+}
+
+func (m *Candidate) VisibleTo(grant *access.Grant) bool {
+	if m.row.list != nil {
+		return m.row.list.Allows(grant, m.row.labels)
+	}
+	return grant.Sees(m.Attrs.Namespace, m.labels)
+}

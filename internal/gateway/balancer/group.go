@@ -1,0 +1,129 @@
+package balancer
+
+import (
+	"slices"
+	"time"
+
+	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
+)
+
+type groupKey struct {
+	selector proxyselector.Selector
+	grant    *access.Grant // nil if unrestricted
+}
+
+// group is the part of a table that one selector and token may use. The balancer's lock guards it.
+type group struct {
+	key groupKey
+	groupHistory
+
+	table      *table
+	candidates []*Candidate
+	exitHashes []uint64       // of candidates; contiguous, because each new sticky id scans them
+	exits      [][]*Candidate // candidates by exit
+}
+
+// groupHistory is what a group keeps when the table changes.
+type groupHistory struct {
+	next       int // where the rotation of a new host starts
+	lastServed *Candidate
+
+	// An outage lasts while requests find every candidate ejected.
+	outage                 outageCount // as of outageEnd
+	outageStart, outageEnd time.Time
+}
+
+// outageGrace is how far apart the candidates of a group may fail, or return, and still count as one outage.
+const outageGrace = time.Minute
+
+// recovering reports whether the group is in an outage, or has just been. No sticky id moves meanwhile.
+func (h *groupHistory) recovering() bool { return time.Since(h.outageEnd) < outageGrace }
+
+func (h *groupHistory) recordOutage(now outageCount) {
+	if !h.recovering() {
+		h.outageStart = time.Now()
+	}
+	h.outage, h.outageEnd = now, time.Now()
+}
+
+func (b *Balancer) group(t *table, sel *Selection) *group {
+	key := groupKey{selector: sel.Selector}
+	if sel.Grant.Restricted() {
+		key.grant = sel.Grant
+	}
+	g, ok := b.groups.Get(key)
+	if !ok {
+		g = &group{key: key}
+		b.groups.Add(key, g)
+	}
+	if b.table != t {
+		b.table = t
+		for _, old := range b.groups.Values() { // so that unused groups retain no old table
+			*old = group{key: old.key, groupHistory: old.groupHistory}
+		}
+	}
+	if g.table == nil {
+		g.fill(t)
+	}
+	return g
+}
+
+func (g *group) fill(t *table) {
+	g.table = t
+	for _, m := range t.candidates {
+		if g.contains(m) {
+			g.candidates, g.exitHashes = append(g.candidates, m), append(g.exitHashes, m.exitHash)
+		}
+	}
+	first := 0
+	for i, m := range g.candidates {
+		if i+1 == len(g.candidates) || g.candidates[i+1].ExitID != m.ExitID {
+			g.exits = append(g.exits, g.candidates[first:i+1])
+			first = i + 1
+		}
+	}
+}
+
+func (g *group) contains(m *Candidate) bool {
+	return g.key.selector.Matches(m.Attrs) && (g.key.grant == nil || m.VisibleTo(g.key.grant))
+}
+
+// find returns the group's version of a candidate of an earlier table, or nil. old may be nil.
+func (g *group) find(old *Candidate) *Candidate {
+	if old == nil {
+		return nil
+	}
+	if m := g.table.find(old); m != nil && g.contains(m) {
+		return m
+	}
+	return nil
+}
+
+func (g *group) allEjected() bool {
+	return !slices.ContainsFunc(g.candidates, func(m *Candidate) bool { return !m.IsEjected() })
+}
+
+// rendezvous returns the usable candidate with the highest hash for id, or nil. It ranks exits before
+// names, so that an exit with many proxies gets no more ids. The result is the same in every process.
+func (g *group) rendezvous(id uint64, usable func(*Candidate) bool) (best *Candidate) {
+	var bestExit, bestName uint64
+	for i, hash := range g.exitHashes {
+		exit := mix(id ^ hash)
+		if exit < bestExit {
+			continue
+		}
+		m := g.candidates[i]
+		if name := mix(id ^ m.nameHash); (exit > bestExit || name >= bestName) && usable(m) {
+			best, bestExit, bestName = m, exit, name
+		}
+	}
+	return best
+}
+
+// mix is the finaliser of SplitMix64.
+func mix(x uint64) uint64 {
+	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
+	x = (x ^ x>>27) * 0x94d049bb133111eb
+	return x ^ x>>31
+}

@@ -1,0 +1,199 @@
+package balancer
+
+import (
+	"cmp"
+	"context"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/fleet/fleetview"
+	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
+	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
+	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
+)
+
+// staticProvider selects list entries in a user name.
+const staticProvider = "static"
+
+// table is an immutable list of usable upstreams.
+type table struct {
+	candidates   []*Candidate                // the fleet's, then the list's, each sorted by exit
+	byKey        map[upstream.Key]*Candidate // the fleet's
+	listed       []*Candidate                // the list's; an index of a long list would double its size
+	fleetUnknown bool                        // the fleet view has not loaded, or is too old
+}
+
+// find returns the table's version of a candidate of an earlier table, or nil.
+func (t *table) find(old *Candidate) *Candidate {
+	if old.Listed {
+		return t.entry(old.Name)
+	}
+	return t.byKey[old.Key]
+}
+
+// entry returns the list entry with an ID, or nil.
+func (t *table) entry(id string) *Candidate {
+	i, ok := slices.BinarySearchFunc(t.listed, id, func(m *Candidate, id string) int { return cmp.Compare(m.Name, id) })
+	if !ok {
+		return nil
+	}
+	return t.listed[i]
+}
+
+// inventory merges the fleet view and the upstream list into a table.
+type inventory struct {
+	view      View
+	maxStale  time.Duration
+	list      *proxylist.File
+	readLogin func(v1.SecretRef) *basicauth.Login
+
+	mu     sync.Mutex
+	source *fleetview.Snapshot // table was built from this snapshot
+	table  *table
+	known  map[upstream.Key]*proxyHealth // includes held and unhealthy proxies, which need their logins later
+}
+
+func newInventory(opts Options) *inventory {
+	inv := &inventory{
+		view: opts.View, maxStale: opts.MaxStale, list: opts.List, readLogin: opts.ReadLogin,
+	}
+	inv.rebuild(inv.listCandidates(new(table)))
+	return inv
+}
+
+// snapshot returns the fleet, or nil if there is no view that is recent enough.
+func (inv *inventory) snapshot() *fleetview.Snapshot {
+	if inv.view == nil {
+		return nil
+	}
+	state, ok := inv.view.Current()
+	if !ok || state.Stale && state.Age > inv.maxStale {
+		return nil
+	}
+	return state.Snapshot
+}
+
+// current returns a table that reflects every change that the view has seen.
+func (inv *inventory) current() *table {
+	inv.mu.Lock()
+	defer inv.mu.Unlock()
+	old, latest := inv.source, inv.snapshot()
+	inv.source = latest
+	if old != latest && (old == nil || latest == nil || !slices.Equal(old.Proxies, latest.Proxies)) {
+		inv.rebuild(inv.table.listed)
+	}
+	return inv.table
+}
+
+// reloadList prepares the new candidates without the lock, which every request needs. Calls must not overlap.
+func (inv *inventory) reloadList(ctx context.Context) {
+	if inv.list == nil || !inv.list.Reload(ctx) {
+		return
+	}
+	listed := inv.listCandidates(inv.current())
+	inv.mu.Lock()
+	defer inv.mu.Unlock()
+	inv.rebuild(listed)
+}
+
+func (inv *inventory) rebuild(listed []*Candidate) {
+	fleet := inv.fleetCandidates()
+	inv.known = make(map[upstream.Key]*proxyHealth, len(fleet))
+	for _, m := range fleet {
+		inv.known[m.Key] = m.proxyHealth
+	}
+	fleet = slices.DeleteFunc(fleet, func(m *Candidate) bool { return m.withheld })
+	sortAndHash(fleet)
+	byKey := make(map[upstream.Key]*Candidate, len(fleet))
+	for _, m := range fleet {
+		byKey[m.Key] = m
+	}
+	members := slices.Concat(fleet, listed)
+	inv.table = &table{
+		candidates: members, byKey: byKey, listed: members[len(fleet):], fleetUnknown: inv.view != nil && inv.source == nil,
+	}
+}
+
+func sortAndHash(members []*Candidate) {
+	slices.SortFunc(members, func(a, b *Candidate) int {
+		return cmp.Or(cmp.Compare(a.ExitID, b.ExitID), cmp.Compare(a.Name, b.Name))
+	})
+	for _, m := range members {
+		m.exitHash, m.nameHash = xxhash.Sum64String(m.ExitID), xxhash.Sum64String(m.Name)
+	}
+}
+
+func (inv *inventory) fleetCandidates() (members []*Candidate) {
+	if inv.source == nil {
+		return nil
+	}
+	logins := map[v1.SecretRef]*basicauth.Login{{}: {}} // the zero SecretRef has an empty login
+	for _, p := range inv.source.Proxies {
+		e, usable := v1.EndpointOf(*p)
+		if !p.Status.Serving() {
+			continue
+		}
+		key := upstream.Key{
+			Name: e.Namespace + "/" + e.Name, Scheme: upstream.SchemeHTTP, Addr: net.JoinHostPort(e.IP, strconv.Itoa(e.Port)),
+			CreatedAt: p.Status.InstanceCreatedAt.UnixMilli(),
+		}
+		if p.ServesTLS() {
+			key.Scheme, key.Certificate = upstream.SchemeHTTPS, e.CertificateSHA256
+		}
+		if ref := p.LoginRef(); ref != nil {
+			key.LoginRef = *ref
+		}
+		u := inv.upstream(key, func() *basicauth.Login {
+			if _, read := logins[key.LoginRef]; !read {
+				logins[key.LoginRef] = inv.readLogin(key.LoginRef)
+			}
+			return logins[key.LoginRef]
+		})
+		members = append(members, &Candidate{
+			proxyHealth: u, Resource: p, labels: e.Labels, ExitID: cmp.Or(e.EgressIP, e.IP), withheld: !usable,
+			Attrs: proxyselector.Attributes{Pool: e.Pool, Namespace: e.Namespace, Provider: e.Provider, Region: e.Region},
+		})
+	}
+	return members
+}
+
+// listCandidates returns the list's entries, sorted. Those in the previous table keep their state.
+func (inv *inventory) listCandidates(previous *table) (members []*Candidate) {
+	if inv.list == nil {
+		return nil
+	}
+	for _, e := range inv.list.Entries() {
+		var u *proxyHealth
+		if old := previous.entry(e.ID); old != nil {
+			u = old.proxyHealth
+		} else {
+			u = &proxyHealth{Proxy: upstream.NewListEntry(e)}
+		}
+		members = append(members, &Candidate{
+			proxyHealth: u, ExitID: e.ID, Attrs: proxyselector.Attributes{Provider: staticProvider, Region: e.Region},
+			row: listRow{inv.list, e.Labels},
+		})
+	}
+	sortAndHash(members)
+	return members
+}
+
+// upstream returns the known upstream with this key, or a new one.
+func (inv *inventory) upstream(key upstream.Key, firstLogin func() *basicauth.Login) *proxyHealth {
+	if u := inv.known[key]; u != nil {
+		return u
+	}
+	return &proxyHealth{Proxy: upstream.NewFleetProxy(key, firstLogin())}
+}
+
+// View is the part of *fleetview.View that a Gateway uses.
+type View interface {
+	Current() (fleetview.State, bool)
+}

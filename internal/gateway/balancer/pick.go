@@ -1,0 +1,260 @@
+package balancer
+
+import (
+	"slices"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
+)
+
+// maxGroups bounds the cached selections, whose keys clients choose.
+const maxGroups = 256
+
+// cursorKey gives each host its own rotation. With a shared one, a client that alternates between
+// two hosts would show each of them half of the exits.
+type cursorKey struct {
+	group groupKey
+	host  uint64
+}
+
+func (b *Balancer) outageCount() outageCount { return outageCount(b.outages.Load()) }
+
+// pick returns an upstream for sel's next attempt, which its target has not banned.
+func (b *Balancer) pick(t *table, sel *Selection) (*Candidate, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	g := b.group(t, sel)
+	switch {
+	case len(g.candidates) == 0 && t.fleetUnknown:
+		return nil, ErrFleetUnknown
+	case len(g.candidates) == 0:
+		return nil, ErrNoMatch
+	}
+	sel.group = g
+	if g.allEjected() {
+		g.recordOutage(outageCount(b.outages.Add(1)))
+	}
+	banned := b.opts.Bans.For(sel.Destination.Host)
+	allowed := func(m *Candidate) bool {
+		return !banned(m.ExitID) && (sel.RefusedBy == nil || m.ExitID != sel.RefusedBy.ExitID)
+	}
+	// A retry through another exit leaves the pin alone. A pinned exit that rests is waited for, because
+	// moving the id would only take its load elsewhere.
+	if sel.Session != "" && sel.RefusedBy == nil {
+		if m := b.pickPinned(sel, allowed); m != nil {
+			return m, sel.checkRested(m)
+		}
+	}
+	return b.pickRested(sel, allowed)
+}
+
+// pickRested returns an allowed upstream that is not resting for sel's site.
+func (b *Balancer) pickRested(sel *Selection, allowed func(*Candidate) bool) (*Candidate, error) {
+	rested := func(m *Candidate) bool { return allowed(m) && sel.rest(m) == 0 }
+	if sel.RefusedBy != nil { // the site may have banned several exits
+		trusted := func(m *Candidate) bool {
+			return rested(m) && !sel.hasTried(m) && !sel.Suspected(m.ExitID) && b.works(sel, m)
+		}
+		if m := b.choose(sel, trusted); m != nil {
+			return m, nil
+		}
+	}
+	if m := b.pickUntried(sel, rested); m != nil {
+		return m, nil
+	}
+	if m := sel.pickAgain(rested); m != nil {
+		return m, nil
+	}
+	if rest := sel.shortestRest(allowed); rest > 0 {
+		return nil, RestingError(rest)
+	}
+	return nil, proxyerr.NoUpstream("the site has banned every matching exit")
+}
+
+// checkRested returns a restingError if m is resting for sel's site.
+func (sel *Selection) checkRested(m *Candidate) error {
+	if rest := sel.rest(m); rest > 0 {
+		return RestingError(rest)
+	}
+	return nil
+}
+
+// shortestRest returns the time until an allowed upstream can take sel, or 0 if there is none. It is never
+// 0 for a rest that has only just ended.
+func (sel *Selection) shortestRest(allowed func(*Candidate) bool) (shortest time.Duration) {
+	for _, m := range sel.group.candidates {
+		if !allowed(m) || sel.hasTried(m) {
+			continue
+		}
+		if rest := max(sel.rest(m), time.Nanosecond); shortest == 0 || rest < shortest {
+			shortest = rest
+		}
+	}
+	return shortest
+}
+
+// pickUntried prefers upstreams that work for sel's target. Avoided ones come next, and ejected ones
+// are the last resort.
+func (b *Balancer) pickUntried(sel *Selection, allowed func(*Candidate) bool) *Candidate {
+	untried := func(m *Candidate) bool { return allowed(m) && !sel.hasTried(m) }
+	working := func(m *Candidate) bool { return untried(m) && b.works(sel, m) }
+	if len(sel.tried) >= maxAttempts-1 {
+		if m := b.pickSafest(sel, working); m != nil {
+			return m
+		}
+	}
+	for _, usable := range []func(*Candidate) bool{
+		working, func(m *Candidate) bool { return untried(m) && !m.IsEjected() }, untried,
+	} {
+		if m := b.choose(sel, usable); m != nil {
+			return m
+		}
+	}
+	return nil
+}
+
+// pickSafest returns the upstream that is most likely to serve a request that has failed twice, or
+// nil if nothing sets one apart. The rotation knows only of failures that it has seen, so just after
+// many upstreams broke, or in a long list, it could spend every attempt on them.
+func (b *Balancer) pickSafest(sel *Selection, working func(*Candidate) bool) *Candidate {
+	down, isDown := sel.downProvider()
+	usable := func(m *Candidate) bool { return (!isDown || m.Attrs.Provider != down) && working(m) }
+	for _, proven := range append(b.health.reachedBy(sel.Destination), sel.group.lastServed) {
+		if m := sel.group.find(proven); m != nil && usable(m) {
+			return m
+		}
+	}
+	if isDown {
+		return b.choose(sel, usable)
+	}
+	return nil
+}
+
+// pickAgain returns a list entry that sel has tried already, or nil. A vendor's endpoint may give the
+// next connection another address. That does not help after a 4xx or a refused login.
+func (sel *Selection) pickAgain(allowed func(*Candidate) bool) *Candidate {
+	if len(sel.tried) >= maxAttempts {
+		return nil
+	}
+	refused := func(u *upstream.Proxy) bool {
+		for i, failure := range sel.failures {
+			if sel.tried[i].Proxy == u && failure.IsRefusal() {
+				return true
+			}
+		}
+		return false
+	}
+	for _, tried := range sel.tried {
+		if m := sel.group.find(tried); m != nil && m.Listed && allowed(m) && !refused(m.Proxy) {
+			return m
+		}
+	}
+	return nil
+}
+
+// works reports whether m is neither ejected nor avoided for sel's target. A candidate that does not work
+// and is due for a check is added to sel.skipped.
+func (b *Balancer) works(sel *Selection, m *Candidate) bool {
+	if _, avoided := b.health.avoidance(sel.Destination, m.Proxy); !avoided && !m.IsEjected() {
+		return true
+	}
+	if len(sel.skipped) < maxChecks && b.checkDue(sel, m) {
+		sel.skipped = append(sel.skipped, m)
+	}
+	return false
+}
+
+func (b *Balancer) checkDue(sel *Selection, m *Candidate) bool {
+	if m.checking.Load() {
+		return false
+	}
+	if e := m.ejection.Load(); e != nil {
+		return awaitsFirstCheck(m, sel.group) || !e.unreachable && m.backoffDue()
+	}
+	t, avoided := b.health.avoidance(sel.Destination, m.Proxy)
+	return avoided && t.backoff.due()
+}
+
+func (b *Balancer) choose(sel *Selection, usable func(*Candidate) bool) *Candidate {
+	if sel.Session != "" {
+		return sel.group.rendezvous(sessionKeyOf(sel.Grant, sel.Session).id, usable)
+	}
+	return b.pickNext(sel.group, sel.Destination.Host, usable)
+}
+
+// pickNext returns a usable candidate of the next exit that has one, or nil.
+func (b *Balancer) pickNext(g *group, host string, usable func(*Candidate) bool) *Candidate {
+	key := cursorKey{g.key, xxhash.Sum64String(host)}
+	cursor, ok := b.cursors.Get(key)
+	if !ok {
+		cursor = new(g.next)
+		b.cursors.Add(key, cursor)
+		defer func() { g.next = *cursor }()
+	}
+	for turn := *cursor; turn < *cursor+len(g.exits); turn++ {
+		members, round := g.exits[turn%len(g.exits)], turn/len(g.exits)
+		for i := range members {
+			if m := members[(round+i)%len(members)]; usable(m) {
+				*cursor = turn + 1
+				return m
+			}
+		}
+	}
+	return nil
+}
+
+// recordSuccess notes that m served sel, and returns the checks to start.
+//
+// Every ejection gets its first check at once. Of the later checks, which go to the site, a request
+// starts only one, so that many avoided exits cannot multiply the rate of a polite crawl.
+func (b *Balancer) recordSuccess(sel *Selection, m *Candidate) (checks []SiteCheck) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	sel.group.lastServed = m
+	b.recordExit(sel, m)
+	hasRepeat := false
+	for _, other := range slices.Concat(sel.skipped, sel.tried) {
+		if other.Proxy == m.Proxy || !b.checkDue(sel, other) {
+			continue
+		}
+		switch isFirst := awaitsFirstCheck(other, sel.group); {
+		case isFirst && sel.group.recovering():
+			other.resetBackoff() // it has grown during the outage, and the upstream may be about to return
+		case !isFirst && hasRepeat:
+			continue
+		case !isFirst:
+			hasRepeat = true
+		}
+		t, _ := b.health.avoidance(sel.Destination, other.Proxy)
+		checks = append(checks, SiteCheck{
+			Candidate: other, Destination: sel.Destination, UserAgent: sel.UserAgent, WantData: t.empty, start: b.outageCount(),
+		})
+	}
+	return checks
+}
+
+func awaitsFirstCheck(m *Candidate, g *group) bool {
+	e := m.ejection.Load()
+	return e != nil && !e.checkedSince(g.outage)
+}
+
+// downProvider returns the provider that sel should now avoid, because all its attempts went there and
+// ended in an ejection. Just after the loss of a provider, none of its other proxies is ejected yet.
+func (sel *Selection) downProvider() (provider string, ok bool) {
+	provider = sel.tried[0].Attrs.Provider
+	return provider, !slices.ContainsFunc(sel.tried, func(m *Candidate) bool {
+		return m.Attrs.Provider != provider || !m.IsEjected()
+	})
+}
+
+func (sel *Selection) hasTried(m *Candidate) bool {
+	return slices.ContainsFunc(sel.tried, func(tried *Candidate) bool { return tried.Proxy == m.Proxy })
+}
+
+// RestingError means that the exits which a request may use are all resting, the first for so long.
+type RestingError time.Duration
+
+func (RestingError) Error() string { return "every matching exit is resting" }

@@ -1,0 +1,152 @@
+package balancer
+
+import (
+	"context"
+	"time"
+
+	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
+)
+
+const (
+	// maxAttempts limits the attempts of a request that may have reached the site or that timed out. An
+	// attempt that ejects its upstream without a timeout is cheap, and is not counted.
+	maxAttempts = 3
+	// maxTries limits all attempts, counted or not.
+	maxTries = 10
+)
+
+// tlsPort is where a client always expects an answer to its first bytes.
+const tlsPort = 443
+
+// Reasons why a request has no upstream.
+var (
+	ErrFleetUnknown = proxyerr.NoUpstream("the gateway has no current list of proxies; check its connection to Temporal")
+	ErrNoMatch      = proxyerr.NoUpstream("no ready proxy matches the user name and the token")
+)
+
+// Query is what the balancer knows of a request.
+type Query struct {
+	Grant       *access.Grant
+	Selector    proxyselector.Selector
+	Session     string // sticky id
+	Destination Destination
+	UserAgent   string // of a plain request
+
+	// Rest, if set, returns how long an exit must not be used for the site.
+	Rest func(exitID string) time.Duration
+
+	// RefusedBy, if set, got a ban's status for the request, which now needs another exit.
+	RefusedBy *Candidate
+	// Suspected is required with RefusedBy. It reports whether the site may have banned an exit.
+	Suspected func(exitID string) bool
+}
+
+// Selection chooses the upstreams for the attempts of one request, and learns from their results.
+// Calls to Next and to the methods that take a result must not overlap.
+type Selection struct {
+	Query
+	balancer  *Balancer
+	*attempts // nil after the success, because a tunnel may stay open for hours
+}
+
+// attempts is what a Selection keeps between two attempts.
+type attempts struct {
+	group    *group
+	stalePin *Candidate        // the sticky id's pinned candidate, if it has left the group or is banned
+	tried    []*Candidate      // and failed
+	failures []*proxyerr.Error // parallel to tried
+	counted  int               // failures that count towards maxAttempts
+	suspects []suspect         // failed the request, perhaps through the site's fault
+	skipped  []*Candidate      // passed over as ejected or avoided, and due for a check
+}
+
+// Begin starts the selection for a request.
+func (b *Balancer) Begin(q Query) *Selection {
+	return &Selection{Query: q, balancer: b, attempts: new(attempts)}
+}
+
+// Next returns the upstream for the next attempt. Its error is a RestingError, or a refusal for the client.
+func (sel *Selection) Next() (*Candidate, error) {
+	return sel.balancer.pick(sel.balancer.inventory.current(), sel)
+}
+
+// MayRetry reports whether the request has an attempt left.
+func (sel *Selection) MayRetry() bool { return sel.counted < maxAttempts && len(sel.tried) < maxTries }
+
+func (sel *Selection) rest(m *Candidate) time.Duration {
+	if sel.Rest == nil {
+		return 0
+	}
+	return sel.Rest(m.ExitID)
+}
+
+// Failed notes that m failed an attempt, and reports whether that ejected it. final says that the request
+// cannot be repeated, so only a later one can show whether the site was at fault.
+func (sel *Selection) Failed(m *Candidate, failure *proxyerr.Error, final bool) (ejected bool) {
+	b := sel.balancer
+	sel.tried = append(sel.tried, m)
+	sel.failures = append(sel.failures, failure)
+	if failure.Fault != proxyerr.FaultTarget {
+		m.RecordFailure()
+		b.probes.add(m)
+	}
+	unconfirmed := suspect{Candidate: m, empty: failure.EmptyTunnel}
+	switch {
+	case failure.Blameless:
+	case isOwnFault(m, sel.Destination, failure):
+		ejected = b.ejectFor(m, failure)
+	case final:
+		b.health.addSuspect(sel.Destination, unconfirmed)
+	default:
+		sel.suspects = append(sel.suspects, unconfirmed)
+	}
+	if !ejected || failure.IsTimeout() {
+		sel.counted++
+	}
+	return ejected
+}
+
+// Abandoned notes that the client gave up waiting for m. A client whose timeout is shorter than the
+// gateway's would otherwise meet the same hanging or frozen upstream for ever. inTunnel says that m may
+// have opened a tunnel to the site.
+func (sel *Selection) Abandoned(m *Candidate, inTunnel bool) {
+	sel.balancer.health.addSuspect(sel.Destination, suspect{Candidate: m, empty: inTunnel})
+	sel.balancer.checks.add(m, func(ctx context.Context) { sel.balancer.ejectIfSilent(ctx, m) })
+}
+
+// Succeeded notes that m served the request. answered says that the site has responded, which an open
+// tunnel does not show.
+//
+// The target evidently works, so this is also the moment to blame the upstreams that failed it, and to
+// check those that the request passed over.
+func (sel *Selection) Succeeded(m *Candidate, answered bool) {
+	b := sel.balancer
+	m.succeed(sel.Destination.Site)
+	confirmed := b.health.recordSuccess(sel.Destination, m, proof{connects: true, carriesData: answered})
+	for _, failure := range sel.suspects {
+		if failure.Proxy != m.Proxy {
+			confirmed = append(confirmed, failure)
+		}
+	}
+	b.blame(sel.Destination, confirmed)
+	for _, c := range b.recordSuccess(sel, m) {
+		b.checks.add(c.Candidate, func(ctx context.Context) { b.runCheck(ctx, c) })
+	}
+	sel.attempts = nil
+}
+
+// TunnelEnded notes whether a tunnel through m carried an answer from the site.
+func (sel *Selection) TunnelEnded(m *Candidate, sent, received int64) {
+	if sel.Destination.Port != tlsPort || sent == 0 {
+		return
+	}
+	b := sel.balancer
+	if received == 0 {
+		b.health.addSuspect(sel.Destination, suspect{Candidate: m, empty: true})
+		return
+	}
+	confirmed := b.health.recordSuccess(sel.Destination, m, proof{carriesData: true})
+	b.blame(sel.Destination, confirmed)
+}

@@ -1,0 +1,66 @@
+package clientconn
+
+import (
+	"crypto/tls"
+	"io"
+	"net"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/relay"
+)
+
+// Conn is a client's connection.
+type Conn struct {
+	relay.PrefixedConn
+	listener  *Listener
+	Addr      netip.Addr
+	OverLimit bool
+	idle      idleState
+	closed    atomic.Bool
+	uploading atomic.Bool // an admitted request was answered before the end of its body
+}
+
+// socket returns the connection beneath any TLS.
+func (c *Conn) socket() net.Conn {
+	if secure, ok := c.Conn.(*tls.Conn); ok {
+		return secure.NetConn()
+	}
+	return c.Conn
+}
+
+func (c *Conn) Close() error {
+	if c.uploading.Swap(false) {
+		c.discardUpload()
+	}
+	c.listener.remove(c)
+	return c.Conn.Close()
+}
+
+// discardUpload reads until the client pauses. Many clients look for a response only after they have
+// sent the whole body, and would report the reset instead of a site's early refusal.
+func (c *Conn) discardUpload() {
+	const step = 16 << 10
+	for end := time.Now().Add(maxDiscardTime); time.Now().Before(end); {
+		_ = c.SetReadDeadline(time.Now().Add(maxDiscardPause))
+		if n, _ := io.CopyN(io.Discard, c, step); n == 0 {
+			return
+		}
+	}
+}
+
+// CloseGracefully discards input before it closes. Closing with unread input sends a reset,
+// which can destroy the response (RFC 9112, section 9.6).
+func (c *Conn) CloseGracefully() {
+	_ = c.SetDeadline(time.Now().Add(LingerTimeout))
+	_ = c.CloseWrite()
+	_, _ = io.Copy(io.Discard, c)
+	_ = c.Close()
+}
+
+// Forget stops counting c. Call it after closing the connection beneath c directly.
+func (c *Conn) Forget() { c.listener.remove(c) }
+
+// DiscardUploadOnClose notes that a request was answered before the end of its body.
+func (c *Conn) DiscardUploadOnClose() { c.uploading.Store(true) }

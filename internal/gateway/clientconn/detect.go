@@ -1,0 +1,66 @@
+package clientconn
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"sync/atomic"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
+)
+
+var errUnknownProtocol = errors.New("neither HTTP nor SOCKS5")
+
+// httpConn is a clientConn as net/http sees it. Its first read detects the protocol. A SOCKS5
+// connection is handed over, and appears closed to net/http.
+type httpConn struct {
+	*Conn
+	detected bool
+	socks    atomic.Bool
+}
+
+func (c *httpConn) Read(p []byte) (int, error) {
+	if c.socks.Load() {
+		return 0, io.EOF
+	}
+	n, err := c.Conn.Read(p)
+	if n > 0 {
+		c.SetIdle(false)
+	}
+	if c.detected || n == 0 {
+		return n, err
+	}
+	c.detected = true
+	switch {
+	case p[0] == socks5.Version:
+		c.socks.Store(true)
+		c.Pending = slices.Clone(p[:n])
+		go c.listener.opts.ServeSOCKS(c.Conn)
+		return 0, io.EOF
+	case p[0] <= ' ' || p[0] > '~':
+		// net/http would wait for the end of the line from a SOCKS4 or TLS client.
+		return 0, errUnknownProtocol
+	default:
+		return n, err
+	}
+}
+
+func (c *httpConn) Close() error {
+	if c.socks.Load() {
+		return nil
+	}
+	return c.Conn.Close()
+}
+
+type clientKey struct{}
+
+func NewContext(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(ctx, clientKey{}, c)
+}
+
+func FromContext(ctx context.Context) *Conn {
+	c, _ := ctx.Value(clientKey{}).(*httpConn)
+	return c.Conn
+}

@@ -1,0 +1,52 @@
+package clientconn
+
+import (
+	"net"
+	"net/http"
+	"sync"
+	"time"
+)
+
+// idleState records whether a keep-alive connection is between requests.
+type idleState struct {
+	mu    sync.Mutex
+	start time.Time // zero from the first byte of a request until the last of its response
+}
+
+// SetIdle records whether c is between requests.
+func (c *Conn) SetIdle(idle bool) {
+	c.idle.mu.Lock()
+	defer c.idle.mu.Unlock()
+	c.idle.start = time.Time{}
+	if idle {
+		c.idle.start = time.Now()
+	}
+}
+
+// IdleSince returns when c's last response ended, or the zero time if c is not between requests.
+func (c *Conn) IdleSince() time.Time {
+	c.idle.mu.Lock()
+	defer c.idle.mu.Unlock()
+	return c.idle.start
+}
+
+// TrackIdle is the HTTP server's ConnState hook.
+func TrackIdle(conn net.Conn, state http.ConnState) {
+	if c, ok := conn.(*httpConn); ok && state == http.StateIdle {
+		c.SetIdle(true)
+	}
+}
+
+// CloseIfIdle makes net/http close c, provided that it has been between requests for at least d.
+//
+// It fails the pending read instead of closing the socket. If that read has just returned a request,
+// net/http sets a new deadline and serves it. The lock keeps the two deadlines in that order.
+func (c *Conn) CloseIfIdle(d time.Duration) bool {
+	c.idle.mu.Lock()
+	defer c.idle.mu.Unlock()
+	if c.idle.start.IsZero() || time.Since(c.idle.start) < d {
+		return false
+	}
+	_ = c.SetReadDeadline(time.Now())
+	return true
+}

@@ -1,0 +1,138 @@
+package clientconn
+
+import (
+	"context"
+	"crypto/tls"
+	"maps"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/egressfleet/egressfleet/internal/relay"
+)
+
+const (
+	// maxRefusals is how many connections over the limit may wait for an error response.
+	// Any more are closed at once.
+	maxRefusals = 64
+	// LingerTimeout is how long a refused client has to read the response.
+	LingerTimeout = 500 * time.Millisecond
+	// maxDiscardTime is how long a client may go on with an upload that has been answered, and
+	// maxDiscardPause how long it may be silent meanwhile.
+	maxDiscardTime, maxDiscardPause = 30 * time.Second, 2 * time.Second
+)
+
+// Listener tracks and limits client connections, including those that net/http has handed over.
+type Listener struct {
+	net.Listener
+	opts      Options
+	closeOnce func() error
+	drained   chan struct{} // receives when the last connection closes
+
+	mu      sync.Mutex
+	conns   map[*Conn]struct{}
+	refused int // open connections that are over the limit
+}
+
+// Options configures a Listener.
+type Options struct {
+	TLS   *tls.Config // nil serves plain TCP
+	Limit int         // of open connections
+	Gauge prometheus.Gauge
+	// ServeSOCKS takes over a connection that turns out to speak SOCKS5.
+	ServeSOCKS func(*Conn)
+	// Closed is called at least once for each connection that has ended.
+	Closed func(*Conn)
+}
+
+// NewListener returns a listener for an HTTP server that has the hooks NewContext and TrackIdle.
+func NewListener(l net.Listener, opts Options) *Listener {
+	return &Listener{
+		Listener:  l,
+		opts:      opts,
+		closeOnce: sync.OnceValue(l.Close),
+		drained:   make(chan struct{}, 1),
+		conns:     map[*Conn]struct{}{},
+	}
+}
+
+// Close stops accepting. Both the HTTP server and its owner may call it.
+func (l *Listener) Close() error { return l.closeOnce() }
+
+func (l *Listener) Accept() (net.Conn, error) {
+	for {
+		socket, err := l.Listener.Accept()
+		if err != nil {
+			return nil, err
+		}
+		c := &Conn{PrefixedConn: relay.PrefixedConn{Conn: socket}, listener: l}
+		if addr, ok := socket.RemoteAddr().(*net.TCPAddr); ok {
+			c.Addr = addr.AddrPort().Addr().Unmap().WithZone("")
+		}
+		if l.opts.TLS != nil {
+			c.Conn = tls.Server(socket, l.opts.TLS) // the first read does the handshake, within the header timeout
+		}
+		if l.add(c) {
+			return &httpConn{Conn: c}, nil
+		}
+		_ = socket.Close()
+	}
+}
+
+func (l *Listener) add(c *Conn) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if c.OverLimit = len(l.conns)-l.refused >= l.opts.Limit; c.OverLimit {
+		if l.refused >= maxRefusals {
+			return false
+		}
+		l.refused++
+	}
+	l.conns[c] = struct{}{}
+	l.opts.Gauge.Inc()
+	return true
+}
+
+func (l *Listener) remove(c *Conn) {
+	c.closed.Store(true)
+	l.opts.Closed(c)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if _, open := l.conns[c]; !open {
+		return
+	}
+	delete(l.conns, c)
+	l.opts.Gauge.Dec()
+	if c.OverLimit {
+		l.refused--
+	}
+	if len(l.conns) == 0 && len(l.drained) == 0 {
+		l.drained <- struct{}{}
+	}
+}
+
+func (l *Listener) open() []*Conn {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Keys(l.conns))
+}
+
+// Wait returns when no connection is open or ctx is done.
+func (l *Listener) Wait(ctx context.Context) {
+	for len(l.open()) > 0 {
+		select {
+		case <-l.drained:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (l *Listener) CloseAll() {
+	for _, c := range l.open() {
+		relay.Reset(c.Conn)
+	}
+}

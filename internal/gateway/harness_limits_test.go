@@ -1,0 +1,24 @@
+package gateway
+
+import "time"
+
+// The figures that docs/reference/gateway.md promises. The parts of the gateway keep theirs private.
+const (
+	maxAttempts         = 3
+	maxTries            = 10
+	failureThreshold    = 3
+	minBackoff          = 2 * time.Second
+	maxBackoff          = 2 * time.Minute
+	outageGrace         = time.Minute
+	sitesConfirmation   = time.Minute
+	minUnserved         = 10 * time.Second
+	listProbeInterval   = 5 * time.Minute
+	listProbesPerSecond = 10
+)
+
+// Internal bounds that tests go beyond.
+const (
+	maxChecks     = 64
+	maxRefusals   = 64
+	maxEarlyBytes = 16 << 10
+)

@@ -1,0 +1,58 @@
+package intercept
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"net"
+
+	"golang.org/x/net/http2"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/ca"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/relay"
+)
+
+// errClientHandshake only reaches the access log. The usual cause is a client that does not trust the CA.
+var errClientHandshake = &proxyerr.Error{Result: proxyerr.ResultBadRequest, Kind: "tls_protocol_error"}
+
+// negotiate completes the client's TLS handshake, if it starts one, and waits for its first request. With
+// a failure it returns the connection on which to explain it, or nil if there is none.
+func (s *Server) negotiate(ctx context.Context, t *Tunnel) (net.Conn, *proxyerr.Error) {
+	outer := &tunnelConn{PrefixedConn: relay.PrefixedConn{Conn: t.Client}, tunnel: t}
+	if err := outer.readMore(); err != nil {
+		return outer, readError(err)
+	}
+	if outer.Pending[0] != recordTypeHandshake {
+		return outer, outer.expectRequest(s.server.MaxHeaderBytes)
+	}
+	secure := tls.Server(outer, s.config)
+	if err := secure.HandshakeContext(ctx); err != nil {
+		if refusal, ok := errors.AsType[*proxyerr.Error](err); ok {
+			return nil, refusal
+		}
+		return nil, errClientHandshake
+	}
+	state := secure.ConnectionState()
+	t.TLSName = t.siteName(state.ServerName)
+	if state.NegotiatedProtocol == http2.NextProtoTLS {
+		return secure, nil // net/http serves HTTP/2 only on a bare *tls.Conn
+	}
+	inner := &tunnelConn{PrefixedConn: relay.PrefixedConn{Conn: secure}, tunnel: t}
+	return inner, inner.expectRequest(s.server.MaxHeaderBytes)
+}
+
+func (s *Server) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate, error) {
+	certificate, err := s.issuer.Certificate(tunnelOf(hello.Conn).siteName(hello.ServerName))
+	if err != nil {
+		return nil, issuerError(err)
+	}
+	return certificate, nil
+}
+
+func issuerError(err error) *proxyerr.Error {
+	if errors.Is(err, ca.ErrNotPermitted) {
+		return proxyerr.Forbidden("http_request_denied", err.Error())
+	}
+	return proxyerr.AttemptError(proxyerr.FaultNone, "proxy_configuration_error", err.Error())
+}

@@ -1,0 +1,82 @@
+package intercept
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
+	"github.com/egressfleet/egressfleet/internal/gateway/username"
+)
+
+// Tunnel is a tunnel in which the gateway plays the site. Its fields are fixed once it is served.
+type Tunnel struct {
+	Client *clientconn.Conn
+	Login  basicauth.Login // checked again for each request, so that edits of the token apply
+	Target target.Target
+	// TLSName is the site's name in the certificates on both sides. It is empty if the tunnel carries
+	// HTTP without TLS.
+	TLSName string
+}
+
+// siteName returns the host of the tunnel. A SOCKS5 client may have resolved that itself, so an address
+// gives way to the name that the client claims inside the tunnel, if it is a valid one.
+func (t *Tunnel) siteName(claimed string) string {
+	if !t.Target.IsAddress() {
+		return t.Target.Host
+	}
+	if named, err := target.Parse(claimed, t.Target.Port); err == nil {
+		return named.Host
+	}
+	return t.Target.Host
+}
+
+var errMisdirected = &proxyerr.Error{
+	Status: http.StatusMisdirectedRequest, Result: proxyerr.ResultBadRequest, Kind: "http_request_error",
+	Details: "the request is for another host than its tunnel; open a tunnel to that host",
+}
+
+type tunnelKey struct{}
+
+func FromContext(ctx context.Context) *Tunnel {
+	t, _ := ctx.Value(tunnelKey{}).(*Tunnel)
+	return t
+}
+
+// tunnelOf returns the tunnel of a *tunnelConn, or of TLS on one.
+func tunnelOf(conn net.Conn) *Tunnel {
+	if secure, ok := conn.(*tls.Conn); ok {
+		conn = secure.NetConn()
+	}
+	c, _ := conn.(*tunnelConn)
+	return c.tunnel
+}
+
+// Resolve makes the URL of a request in t absolute, and returns its host and port. The request must name
+// the tunnel's site.
+func (t *Tunnel) Resolve(req *http.Request) (hostport string, err error) {
+	if req.Method == http.MethodConnect {
+		return "", proxyerr.BadRequest("an intercepted tunnel cannot carry CONNECT; remove " +
+			username.InterceptWord + " from the user name")
+	}
+	scheme, host, defaultPort := "https", t.TLSName, ":443"
+	if t.TLSName == "" {
+		scheme, host, defaultPort = "http", t.siteName(req.Host), ":80"
+	}
+	if req.Host != "" {
+		named, err := target.Parse(req.Host, t.Target.Port)
+		if err != nil || named.Host != host {
+			return "", errMisdirected
+		}
+	}
+	hostport = net.JoinHostPort(host, strconv.Itoa(int(t.Target.Port)))
+	req.URL.Scheme = scheme
+	req.URL.Host = strings.TrimSuffix(hostport, defaultPort)
+	return hostport, nil
+}

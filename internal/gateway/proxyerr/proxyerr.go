@@ -1,0 +1,157 @@
+// Package proxyerr describes a failure as the gateway's client sees it, and says whose fault it was.
+package proxyerr
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
+)
+
+// Result is the outcome of a request, in metrics and the access log.
+type Result string
+
+const (
+	ResultOK            Result = "ok"
+	ResultBadRequest    Result = "bad_request"
+	ResultChallenged    Result = "challenged" // a 407 to a request without a login
+	ResultUnauthorized  Result = "unauthorized"
+	ResultForbidden     Result = "forbidden"
+	ResultLimited       Result = "limited"
+	ResultNoUpstream    Result = "no_upstream"
+	ResultUpstreamError Result = "upstream_error"
+	ResultTargetError   Result = "target_error"
+	ResultCanceled      Result = "canceled"
+)
+
+// Fault is the party responsible for a failed attempt.
+type Fault int
+
+const (
+	FaultNone     Fault = iota // the client or the gateway; another upstream would not help
+	FaultUpstream              // the upstream is ejected
+	FaultUnclear               // either the upstream or the target; another upstream shows which
+	FaultTarget                // the upstream works, but did not reach the target
+)
+
+// Error is a failure as the client sees it. It never holds a login, an upstream's address or
+// text that an upstream sent.
+type Error struct {
+	Status   int
+	Result   Result
+	Kind     string // an error type of RFC 9209, section 2.3
+	Details  string
+	Received int    // the upstream's status code, if any
+	NextHop  string // the last upstream tried, if any
+	// RetryAfter is when the request could succeed. It is 0 if that is unknown.
+	RetryAfter time.Duration
+
+	Fault        Fault
+	LoginRefused bool
+	EmptyTunnel  bool // the tunnel opened, but carried nothing from the site
+	Blameless    bool // another upstream may succeed, but that does not count against this one
+}
+
+func (e *Error) Error() string { return e.Details }
+
+func (e *Error) IsTimeout() bool { return e.Status == http.StatusGatewayTimeout }
+
+// IsRefusal reports whether the upstream chose not to serve the request.
+func (e *Error) IsRefusal() bool {
+	return e.LoginRefused || e.Received >= http.StatusBadRequest && e.Received < http.StatusInternalServerError
+}
+
+// Failures that any stage of a request can meet.
+var (
+	errSlowTarget = AttemptTimeout(FaultTarget, "http_response_timeout", "the target did not respond in time")
+	ErrOverloaded = &Error{
+		Status: http.StatusServiceUnavailable, Result: ResultLimited, Kind: "connection_limit_reached",
+		Details: "the gateway has too many connections; retry, or raise gateway.maxConnections and the open file limit",
+	}
+	ErrCanceled = &Error{
+		Status: http.StatusServiceUnavailable, Result: ResultCanceled, Kind: "connection_terminated",
+		Details: "the request was cancelled",
+	}
+)
+
+func BadRequest(details string) *Error {
+	return &Error{
+		Status: http.StatusBadRequest, Result: ResultBadRequest, Kind: "http_request_error", Details: details,
+	}
+}
+
+func Forbidden(kind, details string) *Error {
+	return &Error{Status: http.StatusForbidden, Result: ResultForbidden, Kind: kind, Details: details}
+}
+
+func TooManyRequests(details string) *Error {
+	return &Error{
+		Status: http.StatusTooManyRequests, Result: ResultLimited, Kind: "http_request_denied", Details: details,
+	}
+}
+
+func NoUpstream(details string) *Error {
+	return &Error{
+		Status: http.StatusServiceUnavailable, Result: ResultNoUpstream, Kind: "destination_unavailable", Details: details,
+	}
+}
+
+func AttemptError(f Fault, kind, details string) *Error {
+	e := &Error{Status: http.StatusBadGateway, Result: ResultUpstreamError, Kind: kind, Details: details, Fault: f}
+	if f == FaultTarget {
+		e.Result = ResultTargetError
+	}
+	return e
+}
+
+func AttemptTimeout(f Fault, kind, details string) *Error {
+	e := AttemptError(f, kind, details)
+	e.Status = http.StatusGatewayTimeout
+	return e
+}
+
+func LoginRefused(f Fault) *Error {
+	e := AttemptError(f, "proxy_configuration_error",
+		"the upstream proxy refused the gateway's login; check spec.authRef or the upstream list")
+	e.LoginRefused = true
+	return e
+}
+
+// From classifies an error from an established connection, unless it is classified already.
+func From(err error) *Error {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e
+	}
+	if reply, ok := errors.AsType[socks5.Reply](err); ok {
+		return AttemptError(FaultTarget, "destination_unavailable",
+			"the upstream proxy did not connect to the target: "+reply.Error())
+	}
+	switch {
+	case errors.Is(err, socks5.ErrAuth):
+		return LoginRefused(FaultUpstream)
+	case errors.Is(err, context.Canceled):
+		return ErrCanceled
+	case IsTimeout(err): // the watchdog would have caught a silent upstream earlier
+		return errSlowTarget
+	default: // some proxies hang up when they cannot reach the target
+		return AttemptError(FaultUnclear, "connection_terminated", "the upstream proxy sent no valid response")
+	}
+}
+
+func IsTimeout(err error) bool {
+	netErr, ok := errors.AsType[net.Error](err)
+	return ok && netErr.Timeout()
+}
+
+// WithHint returns e with a hint added to its details, or e itself if the hint is empty.
+func (e *Error) WithHint(hint string) *Error {
+	if hint == "" {
+		return e
+	}
+	hinted := *e
+	hinted.Details += "; " + hint
+	return &hinted
+}

@@ -1,0 +1,135 @@
+package upstream
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
+)
+
+const (
+	SchemeHTTP  = "http"
+	SchemeHTTPS = "https"
+	schemeSOCKS = "socks5"
+
+	maxConnectResponse = 32 << 10
+	connectBufferSize  = 512 // holds a typical response
+	maxListSessions    = 1024
+)
+
+// Dialer connects to upstreams.
+type Dialer struct {
+	timeout time.Duration // for a whole handshake; TCP and TLS may take half of it
+	DialTCP func(ctx context.Context, network, addr string) (net.Conn, error)
+	Roots   *x509.CertPool // nil for the system's
+	// ReadLogin reads a secret again. It returns nil if that fails.
+	ReadLogin func(v1.SecretRef) *basicauth.Login
+
+	// sessions holds the TLS sessions of list entries, by host. Each fleet proxy keeps its own.
+	sessions tls.ClientSessionCache
+}
+
+func NewDialer(timeout time.Duration, readLogin func(v1.SecretRef) *basicauth.Login) *Dialer {
+	// Idle timeouts make TCP keep-alives unnecessary.
+	return &Dialer{
+		timeout: timeout, DialTCP: (&net.Dialer{KeepAlive: -1}).DialContext,
+		ReadLogin: readLogin, sessions: tls.NewLRUClientSessionCache(maxListSessions),
+	}
+}
+
+// dial returns a connection to u itself.
+func (d *Dialer) dial(ctx context.Context, u *Proxy) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, d.timeout/2)
+	defer cancel()
+	conn, err := d.DialTCP(ctx, "tcp", u.Addr)
+	if err != nil {
+		return nil, dialError(err)
+	}
+	if u.Scheme != SchemeHTTPS {
+		return conn, nil
+	}
+	secure := tls.Client(conn, d.tlsConfig(u))
+	if err = secure.HandshakeContext(ctx); err == nil {
+		return secure, nil
+	}
+	_ = conn.Close()
+	if errors.As(err, new(*tls.CertificateVerificationError)) {
+		return nil, errCertificate
+	}
+	if proxyerr.IsTimeout(err) {
+		return nil, errTLSTimeout
+	}
+	return nil, errTLS
+}
+
+// tlsConfig pins the certificate of a fleet proxy. A list entry needs one for its name from a trusted CA.
+func (d *Dialer) tlsConfig(u *Proxy) *tls.Config {
+	if !u.Listed {
+		return u.pinned
+	}
+	host, _, _ := net.SplitHostPort(u.Addr)
+	return &tls.Config{ServerName: host, RootCAs: d.Roots, MinVersion: tls.VersionTLS12, ClientSessionCache: d.sessions}
+}
+
+// Tunnel returns a connection through u to hostport, and any of the target's data that was read
+// with the upstream's response.
+func (d *Dialer) Tunnel(
+	ctx context.Context, u *Proxy, l basicauth.Login, hostport string,
+) (conn net.Conn, early []byte, err error) {
+	deadline := time.Now().Add(d.timeout)
+	socket, err := d.dial(ctx, u)
+	if err != nil {
+		return nil, nil, err
+	}
+	_ = socket.SetDeadline(deadline)
+	stop := context.AfterFunc(ctx, func() { _ = socket.Close() })
+	if u.Scheme == schemeSOCKS {
+		err = socks5.Connect(socket, l.User, l.Password, hostport)
+	} else {
+		early, err = connect(socket, l, hostport)
+	}
+	if !stop() {
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		_ = socket.Close()
+		return nil, nil, err
+	}
+	_ = socket.SetDeadline(time.Time{})
+	return socket, early, nil
+}
+
+// connect sends an HTTP CONNECT request, and returns any bytes that it read past the response.
+func connect(conn io.ReadWriter, l basicauth.Login, hostport string) (early []byte, err error) {
+	head := "CONNECT " + hostport + " HTTP/1.1\r\nHost: " + hostport + "\r\n"
+	if l != (basicauth.Login{}) {
+		head += "Proxy-Authorization: " + l.Header() + "\r\n"
+	}
+	if _, err := io.WriteString(conn, head+"\r\n"); err != nil {
+		return nil, err
+	}
+	reader := bufio.NewReaderSize(io.LimitReader(conn, maxConnectResponse), connectBufferSize)
+	for {
+		resp, err := http.ReadResponse(reader, nil) //nolint:bodyclose // what follows the head is the tunnel
+		switch {
+		case err != nil:
+			return nil, err
+		case resp.StatusCode >= http.StatusMultipleChoices:
+			return nil, refusalError(resp.StatusCode)
+		case resp.StatusCode >= http.StatusOK:
+			early, _ = reader.Peek(reader.Buffered())
+			return bytes.Clone(early), nil
+		}
+	}
+}

@@ -1,0 +1,59 @@
+package upstream
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"syscall"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+)
+
+// The failures of an attempt.
+var (
+	ErrSilent      = proxyerr.AttemptTimeout(proxyerr.FaultUpstream, "connection_timeout", "the upstream proxy does not respond")
+	errNoResponse  = proxyerr.AttemptError(proxyerr.FaultTarget, "connection_terminated", "the target sent no valid response")
+	errUnreachable = proxyerr.AttemptError(proxyerr.FaultUpstream, "destination_unavailable", "cannot connect to the upstream proxy")
+	ErrRefused     = proxyerr.AttemptError(proxyerr.FaultUpstream, "connection_refused", "the upstream proxy refused the connection")
+	errTLS         = proxyerr.AttemptError(proxyerr.FaultUpstream, "tls_protocol_error",
+		"TLS to the upstream proxy failed; if it does not use TLS, list it as http:// or remove spec.tls")
+	errTLSTimeout  = proxyerr.AttemptTimeout(proxyerr.FaultUpstream, "connection_timeout", errTLS.Details)
+	errCertificate = proxyerr.AttemptError(proxyerr.FaultUpstream, "tls_certificate_error", "the upstream proxy's certificate is invalid")
+	ErrNoLogin     = proxyerr.AttemptError(proxyerr.FaultUpstream, "proxy_configuration_error",
+		"cannot read the upstream proxy's login; give the gateway the secret in spec.authRef")
+)
+
+// dialError classifies a failed TCP connection to an upstream.
+func dialError(err error) *proxyerr.Error {
+	switch {
+	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
+		return proxyerr.ErrOverloaded
+	case errors.Is(err, syscall.EADDRNOTAVAIL): // out of source ports, or no IPv6 address
+		return proxyerr.AttemptError(proxyerr.FaultUnclear, "connection_limit_reached", "the gateway has no source address for the upstream")
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return ErrRefused
+	case proxyerr.IsTimeout(err):
+		return ErrSilent
+	default:
+		return errUnreachable
+	}
+}
+
+// refusalError classifies an upstream's own status for a tunnel or a plain request.
+func refusalError(status int) (e *proxyerr.Error) {
+	details := fmt.Sprintf("the upstream proxy did not connect to the target: %d %s", status, http.StatusText(status))
+	switch status {
+	case http.StatusProxyAuthRequired, http.StatusUnauthorized: // tinyproxy sends 401 for a wrong password
+		return proxyerr.LoginRefused(proxyerr.FaultUpstream)
+	case http.StatusGatewayTimeout:
+		e = proxyerr.AttemptTimeout(proxyerr.FaultTarget, "connection_timeout", details)
+	case http.StatusPaymentRequired, http.StatusMethodNotAllowed, http.StatusTooManyRequests:
+		e = proxyerr.AttemptError(proxyerr.FaultUnclear, "http_request_denied", details)
+	case http.StatusForbidden:
+		e = proxyerr.AttemptError(proxyerr.FaultTarget, "http_request_denied", details)
+	default:
+		e = proxyerr.AttemptError(proxyerr.FaultTarget, "destination_unavailable", details)
+	}
+	e.Received = status
+	return e
+}
