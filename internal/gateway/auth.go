@@ -6,85 +6,114 @@ import (
 	"net/netip"
 
 	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
-	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/username"
 	"github.com/egressfleet/egressfleet/internal/policy/proxyselector"
 )
 
-// authenticateHTTP is authenticate for a request's Proxy-Authorization header. Browsers and git send
-// it only after a 407, so asking for it is routine and not a failed login.
-func (g *Gateway) authenticateHTTP(r *request, req *http.Request) error {
-	header := req.Header.Get("Proxy-Authorization")
-	err := g.authenticate(r, basicauth.Parse(header))
+var (
+	errLoginRequired = &proxyerr.Error{
+		Status: http.StatusProxyAuthRequired, Result: proxyerr.ResultUnauthorized, Kind: "http_request_denied",
+		Details: "send an API token with the gateway scope as the proxy password",
+	}
+	errNoCA = proxyerr.BadRequest(username.InterceptWord + " needs a CA: run \"egressfleet ca create\", and set " +
+		"gateway.intercept.certificate and gateway.intercept.key")
+	errLoginExpired = proxyerr.Forbidden("http_request_denied", "the login that opened this tunnel is no longer valid")
+)
+
+// identity is who a client is, and what it asks for.
+type identity struct {
+	grant *access.Grant
+	name  username.Name
+}
+
+// authenticator turns logins into identities. If only the user name is wrong, it returns the grant with the error.
+type authenticator struct {
+	opts     *Options
+	balancer *balancer.Balancer
+}
+
+// fromHeader is fromLogin for a Proxy-Authorization header. Browsers and git send it only after a 407, so asking
+// for it is routine and not a failed login.
+func (a *authenticator) fromHeader(client netip.Addr, header string) (identity, error) {
+	id, err := a.fromLogin(client, basicauth.Parse(header))
 	switch {
 	case header != "":
-		return err
+		return id, err
 	case errors.Is(err, errLoginRequired):
-		return challenge(errLoginRequired.Details)
-	case err != nil || !g.opts.AlwaysChallenge:
-		return err
-	case g.opts.Tokens == nil:
-		return challenge("gateway.alwaysChallenge is set; send a proxy user name, with any password")
+		return id, challenge(errLoginRequired.Details)
+	case err != nil || !a.opts.AlwaysChallenge:
+		return id, err
+	case a.opts.Tokens == nil:
+		return id, challenge("gateway.alwaysChallenge is set; send a proxy user name, with any password")
 	default:
-		return challenge("gateway.alwaysChallenge is set; send a proxy user name, with an empty password or a token")
+		return id, challenge("gateway.alwaysChallenge is set; send a proxy user name, with an empty password or a token")
 	}
 }
 
 func challenge(details string) *proxyerr.Error {
 	e := *errLoginRequired
-	e.Result, e.Details = proxyerr.ResultChallenged, details
+	e.Result = proxyerr.ResultChallenged
+	e.Details = details
 	return &e
 }
 
-// authenticate sets r's grant, selector, sticky id and interception from the client's login.
-func (g *Gateway) authenticate(r *request, l basicauth.Login) (err error) {
-	r.grant, err = g.grantFor(r.client.Addr, l.Password)
-	if errors.Is(err, errLoginRequired) {
-		return errLoginRequired.WithHint(username.ColonHint(l.User))
+// fromSOCKS is fromLogin for SOCKS5, where Java sends the name of the system account when it is given no login.
+func (a *authenticator) fromSOCKS(client netip.Addr, l basicauth.Login) (identity, error) {
+	if l.Password == "" && username.IsAccountName(l.User) {
+		l.User = ""
 	}
-	if err != nil {
-		return err
-	}
-	name, err := username.Parse(l.User)
-	switch {
-	case err != nil && r.protocol == protocolSOCKS && l.Password == "" && username.IsAccountName(l.User):
-		return nil // Java sends the name of the system account when it is given no login
-	case err != nil:
-		return proxyerr.BadRequest(err.Error())
-	}
-	r.selector, r.session = name.Selector, name.Session
-	if name.Intercept && r.protocol.isTunnel() {
-		r.interception = &intercept.Tunnel{Client: r.client, Login: l}
-	}
-	if name.Intercept && g.opts.CA == nil {
-		return errNoCA
-	}
-	if g.opts.CA != nil {
-		err = name.CheckInterceptWord(l.User)
-	}
-	if err == nil {
-		err = name.CheckSession(func(s proxyselector.Selector) bool { return g.selectsAny(s, r) })
-	}
-	if err != nil {
-		return proxyerr.BadRequest(err.Error())
-	}
-	return nil
+	return a.fromLogin(client, l)
 }
 
-func (g *Gateway) grantFor(client netip.Addr, password string) (*access.Grant, error) {
+func (a *authenticator) fromLogin(client netip.Addr, l basicauth.Login) (id identity, err error) {
+	id.grant, err = a.grantFor(client, l.Password)
+	if errors.Is(err, errLoginRequired) {
+		return id, errLoginRequired.WithHint(username.ColonHint(l.User))
+	}
+	if err != nil {
+		return id, err
+	}
+	id.name, err = a.parseName(l.User, id.grant)
+	if err != nil {
+		return id, proxyerr.BadRequest(err.Error())
+	}
+	return id, nil
+}
+
+func (a *authenticator) parseName(text string, grant *access.Grant) (username.Name, error) {
+	name, err := username.Parse(text)
+	if err != nil {
+		return name, err
+	}
+	if a.opts.CA == nil && name.Intercept {
+		return name, errNoCA
+	}
+	if a.opts.CA != nil {
+		if err := name.CheckInterceptWord(text); err != nil {
+			return name, err
+		}
+	}
+	return name, name.CheckSession(func(s proxyselector.Selector) bool {
+		matchesPool := a.opts.Pools != nil && len(a.opts.Pools.Match(s, grant)) > 0
+		return matchesPool || a.balancer.MatchesAny(s, grant)
+	})
+}
+
+func (a *authenticator) grantFor(client netip.Addr, password string) (*access.Grant, error) {
 	var grant *access.Grant
 	switch {
-	case g.opts.Tokens == nil && client.IsLoopback():
+	case a.opts.Tokens == nil && client.IsLoopback():
 		grant = access.Everything()
-	case g.opts.Tokens == nil:
+	case a.opts.Tokens == nil:
 		return nil, proxyerr.Forbidden("http_request_denied", "only loopback clients are served; set api.tokensFile to serve others")
 	case password != "":
-		grant = g.opts.Tokens.Find(password)
+		grant = a.opts.Tokens.Find(password)
 	default:
-		if name := sourceToken(g.opts.Sources, client); name != "" {
-			grant = g.opts.Tokens.Named(name)
+		if name := sourceToken(a.opts.Sources, client); name != "" {
+			grant = a.opts.Tokens.Named(name)
 		}
 	}
 	if grant == nil || !grant.May(access.ScopeGateway) {
@@ -102,20 +131,4 @@ func sourceToken(sources []Source, client netip.Addr) string {
 		}
 	}
 	return best.Token
-}
-
-var (
-	errLoginRequired = &proxyerr.Error{
-		Status: http.StatusProxyAuthRequired, Result: proxyerr.ResultUnauthorized, Kind: "http_request_denied",
-		Details: "send an API token with the gateway scope as the proxy password",
-	}
-	errNoCA = proxyerr.BadRequest(username.InterceptWord + " needs a CA: run \"egressfleet ca create\", and set " +
-		"gateway.intercept.certificate and gateway.intercept.key")
-)
-
-func (g *Gateway) selectsAny(s proxyselector.Selector, r *request) bool {
-	if g.opts.Pools != nil && len(g.opts.Pools.Match(s, r.grant)) > 0 {
-		return true
-	}
-	return g.balancer.MatchesAny(s, r.grant)
 }

@@ -2,12 +2,14 @@ package gateway
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"io"
 	"net/http"
 	"slices"
 	"sync/atomic"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 )
 
@@ -21,11 +23,12 @@ type requestBody struct {
 	replayable bool // the request may be sent more than once
 	buffered   []byte
 	stream     io.Reader
+	ticket     *admission.Ticket
 	failed     atomic.Bool // reading from the client failed, which is no upstream's fault
 }
 
 // newRequestBody buffers the small body of an idempotent request (RFC 9110, section 9.2.2).
-func newRequestBody(req *http.Request) (*requestBody, error) {
+func newRequestBody(req *http.Request, ticket *admission.Ticket) (*requestBody, error) {
 	idempotent := slices.Contains([]string{
 		http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace, http.MethodPut, http.MethodDelete,
 	}, req.Method)
@@ -33,7 +36,7 @@ func newRequestBody(req *http.Request) (*requestBody, error) {
 	case req.ContentLength == 0:
 		return &requestBody{replayable: idempotent}, nil
 	case !idempotent, req.ContentLength < 0, req.ContentLength > maxReplayBytes, req.Header.Get("Expect") != "":
-		return &requestBody{stream: req.Body}, nil
+		return &requestBody{stream: req.Body, ticket: ticket}, nil
 	}
 	buffered, err := io.ReadAll(req.Body)
 	if err != nil {
@@ -57,6 +60,12 @@ func (b *requestBody) open() io.ReadCloser {
 
 func (b *requestBody) Read(p []byte) (int, error) {
 	n, err := b.stream.Read(p)
+	// A client's close is queued behind its data, so after a large upload it shows only now. Without the last
+	// piece, the site does not get a complete request.
+	if errors.Is(err, io.EOF) && b.ticket.ClientLeft() {
+		b.ticket.Cancel()
+		return 0, context.Canceled
+	}
 	if err != nil && !errors.Is(err, io.EOF) {
 		b.failed.Store(true)
 	}

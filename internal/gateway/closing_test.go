@@ -16,7 +16,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
 // scriptedSite answers each line of a tunnel by following its words: it waits for a duration such as
@@ -66,8 +65,9 @@ func (l *lab) drain(u *testUpstream, d time.Duration) {
 func (l *lab) tunnelCounts() map[string]float64 {
 	synctest.Wait()
 	counts := map[string]float64{}
-	for outcome, counter := range map[string]*prometheus.CounterVec{"closed": l.closing.closed, "cut": l.closing.cut} {
-		for _, reason := range []string{"drain", "shutdown", "ban", "age"} {
+	counters := map[string]*prometheus.CounterVec{"closed": l.metrics.tunnelsClosed, "cut": l.metrics.tunnelsCut}
+	for outcome, counter := range counters {
+		for _, reason := range []string{"drain", "shutdown", "ban", "ejection", "age"} {
 			if n := testutil.ToFloat64(counter.WithLabelValues(reason)); n > 0 {
 				counts[outcome+" "+reason] = n
 			}
@@ -208,22 +208,6 @@ func TestClosing_RequestSentWithConnectIsInFlight(t *testing.T) {
 	})
 }
 
-func TestClosing_SpreadsMaximumAge(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := newTunnelClosing(Options{Limits: Limits{MaxTunnelAge: 100 * time.Second}})
-		for range 100 {
-			c.track(new(relay.Closer), &tunnelGate{request: new(request)})
-		}
-		seconds := map[time.Duration]bool{}
-		for tunnel := range c.tunnels {
-			age := time.Until(tunnel.expires)
-			assert.InDelta(t, 105, age.Seconds(), 5)
-			seconds[age.Truncate(time.Second)] = true
-		}
-		assert.Greater(t, len(seconds), 5)
-	})
-}
-
 func TestClosing_DoesNotHurryAfterDrainThatMayNotHaveEnded(t *testing.T) {
 	withTunnel(t, func(t *testing.T, l *lab, u *testUpstream, c *client) {
 		l.drain(u, 5*time.Second)
@@ -232,18 +216,4 @@ func TestClosing_DoesNotHurryAfterDrainThatMayNotHaveEnded(t *testing.T) {
 		l.fleet.Store(&state)
 		assert.True(t, c.fetch("10s first-part 3s page."))
 	})
-}
-
-func TestCloseCauses_EarliestDeadlineGivesReason(t *testing.T) {
-	early, late := time.Unix(1, 0), time.Unix(2, 0)
-	for causes, want := range map[closeCauses]closeReason{
-		{drainEnd: early, shutdownAt: late}:                closeForDrain,
-		{drainEnd: late, shutdownAt: early}:                closeForShutdown,
-		{drainEnd: early, banned: true}:                    closeForDrain,
-		{drainEnd: late, shutdownAt: early, overdue: true}: closeForShutdown,
-	} {
-		goal, reason := causes.goal()
-		assert.Equal(t, relay.Goal{Soon: causes.banned, Deadline: early}, goal)
-		assert.Equal(t, want, reason)
-	}
 }

@@ -1,26 +1,22 @@
-// Package gateway is a forward proxy that spreads its clients' traffic over upstream proxies.
-// It serves HTTP CONNECT, plain HTTP and SOCKS5 on one port.
-//
-// Each protocol's handler builds a request, passes it to admit, and then runs failover, which
-// takes upstreams from the balancer. An intercepted tunnel does that for each request inside. The
-// gateway never resolves or connects to a target itself, and never calls Temporal on the request path.
 package gateway
 
 import (
 	"context"
-	"log/slog"
 	"net"
-	"net/http"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus/promauto"
+
 	"github.com/egressfleet/egressfleet/api/access"
 	"github.com/egressfleet/egressfleet/internal/base/timing"
+	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/banwatch"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
+	"github.com/egressfleet/egressfleet/internal/gateway/closing"
 	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
-	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
@@ -32,61 +28,102 @@ const (
 
 // Gateway is a forward proxy in front of other proxies.
 type Gateway struct {
-	opts        Options
-	log         *slog.Logger
-	metrics     *metrics
-	balancer    *balancer.Balancer
-	active      *activeRequests
-	sites       *siteLimiter
-	pacer       *pacing.Pacer
-	banWatch    *banWatch
-	stats       *sitestats.Table
+	opts    Options
+	metrics *metrics
+	stats   *sitestats.Table
+
+	admission   *admission.Controller
 	dialer      *upstream.Dialer
 	transport   *upstream.Transport
-	comparisons chan *comparison
-	closing     *tunnelClosing
-	plain       *plainHTTP
-
+	balancer    *balancer.Balancer
+	banWatch    *banwatch.Watch
+	closing     *closing.Tracker
 	interceptor *intercept.Server
 
-	lastRequest timing.Stamp
-	stopping    atomic.Bool
+	dispatcher *dispatcher
+	tunnels    *tunnelHandler
+	plain      *plainHandler
+
+	stopping atomic.Bool
 }
 
 // New returns a Gateway. Call Run to serve clients.
 func New(opts Options) *Gateway {
-	limits, watch := opts.Limits, newBanWatch()
-	g := &Gateway{
-		opts: opts, log: opts.Logger,
-		active:      newActiveRequests(limits.MaxConnectionsPerToken),
-		sites:       newSiteLimiter(limits.SiteRate),
-		pacer:       pacing.New(),
-		banWatch:    watch,
-		stats:       sitestats.New(),
-		dialer:      upstream.NewDialer(limits.AttemptTimeout, loginReader(opts)),
-		comparisons: make(chan *comparison, 256),
-	}
-	g.metrics = newMetrics(g)
+	g := &Gateway{opts: opts, metrics: newMetrics(opts), stats: sitestats.New()}
+	limits := opts.Limits
+	readLogin := loginReader(opts)
+
+	g.admission = admission.New(admission.Options{
+		MaxConnections:         limits.MaxConnections,
+		MaxConnectionsPerToken: limits.MaxConnectionsPerToken,
+		Tokens:                 opts.Tokens,
+		Pools:                  opts.Pools,
+		WakeTimeout:            limits.WakeTimeout,
+		Sites:                  opts.Sites,
+		SiteRate:               limits.SiteRate,
+		SiteWait:               limits.SiteWait,
+		TunnelWait:             limits.IdleTimeout,
+		Feedback:               opts.Bans,
+		Pauses:                 g.metrics.pauses,
+		Logger:                 opts.Logger,
+	})
+	g.dialer = upstream.NewDialer(limits.AttemptTimeout, opts.Descriptors, readLogin)
 	g.transport = upstream.NewTransport(g.dialer, upstream.TransportOptions{
-		SiteRoots: opts.SiteRoots, MaxConnections: limits.MaxConnections, MaxTunnelAge: limits.MaxTunnelAge,
+		SiteRoots:      opts.SiteRoots,
+		MaxConnections: limits.MaxConnections,
+		MaxTunnelAge:   limits.MaxTunnelAge,
+		Allowance:      g.admission.Allowance,
 	})
+	own := &prober{Dialer: g.dialer, transport: g.transport, admission: g.admission, timeout: 2 * limits.AttemptTimeout}
 	g.balancer = balancer.New(balancer.Options{
-		View: opts.View, MaxStale: limits.MaxStale, List: opts.List, ReadLogin: g.dialer.ReadLogin, Bans: opts.Bans,
-		MaxSessions: limits.MaxSessions, SessionTimeout: limits.SessionTimeout,
-		Prober: prober{g.dialer, g}, HealthTarget: opts.HealthTarget, RequestProbe: opts.Probe,
-		Logger: opts.Logger, Ejections: g.metrics.ejections, Avoidances: g.metrics.avoidances,
+		View:           opts.View,
+		MaxStale:       limits.MaxStale,
+		List:           opts.List,
+		ReadLogin:      readLogin,
+		Bans:           opts.Bans,
+		MaxSessions:    limits.MaxSessions,
+		SessionTimeout: limits.SessionTimeout,
+		Prober:         own,
+		HealthTarget:   opts.HealthTarget,
+		RequestProbe:   opts.Probe,
+		Logger:         opts.Logger,
+		Ejections:      g.metrics.ejections,
+		Avoidances:     g.metrics.avoidances,
 	})
-	g.closing = newTunnelClosing(opts)
-	g.plain = newPlainHTTP(g)
-	g.interceptor = intercept.NewServer(opts.CA, g.newServer(func(w http.ResponseWriter, req *http.Request) {
-		g.plain.serve(w, req, protocolIntercepted, intercept.FromContext(req.Context()).Client, g.admitIntercepted)
-	}))
-	opts.Bans.OnRateLimit(g.takeRateLimit)
+	registerSelectionGauges(promauto.With(opts.Metrics), g.balancer)
+	g.banWatch = banwatch.New(banwatch.Options{Balancer: g.balancer, Bans: g.metrics.bans, Logger: opts.Logger})
+	g.closing = closing.New(closing.Options{
+		View:   opts.View,
+		MaxAge: limits.MaxTunnelAge,
+		Closed: g.metrics.tunnelsClosed,
+		Cut:    g.metrics.tunnelsCut,
+	})
+
+	g.dispatcher = &dispatcher{
+		opts:      &g.opts,
+		auth:      &authenticator{opts: &g.opts, balancer: g.balancer},
+		admission: g.admission,
+		balancer:  g.balancer,
+		dialer:    g.dialer,
+		transport: g.transport,
+		recorder:  newRecorder(opts, g.metrics, g.stats),
+	}
+	g.plain = newPlainHandler(g.dispatcher, g.banWatch, own, &g.stopping)
+	g.interceptor = intercept.NewServer(opts.CA, g.newServer(g.plain.serveIntercepted))
+	g.tunnels = &tunnelHandler{dispatcher: g.dispatcher, interceptor: g.interceptor, closing: g.closing}
 	return g
 }
 
+// Ready reports whether the gateway accepts clients and knows its upstreams. An empty fleet is ready.
+func (g *Gateway) Ready() bool { return !g.stopping.Load() && g.balancer.Ready() }
+
+// SessionExit returns the exit that last served a token's sticky id. egressIP is empty for a list entry.
+func (g *Gateway) SessionExit(grant *access.Grant, id string) (exit, egressIP string, ok bool) {
+	return g.balancer.SessionExit(grant, id)
+}
+
 // Busy reports whether an authenticated request arrived in the last ten seconds.
-func (g *Gateway) Busy() bool { return g.lastRequest.Within(busyWindow) }
+func (g *Gateway) Busy() bool { return g.dispatcher.lastRequest.Within(busyWindow) }
 
 // Run serves l until ctx is done. It then closes l, and gives active requests and tunnels
 // Limits.ShutdownGrace to finish. Shortly before that ends, tunnels are closed between requests.
@@ -94,17 +131,29 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 	// Requests and background work outlive ctx by the grace period.
 	base, abort := context.WithCancel(context.WithoutCancel(ctx))
 	clients := clientconn.NewListener(l, clientconn.Options{
-		TLS: g.opts.TLS, Limit: g.opts.Limits.MaxConnections, Gauge: g.metrics.connections,
-		ServeSOCKS: func(c *clientconn.Conn) { g.serveSOCKS(base, c) }, Closed: g.active.slots.forget,
+		TLS:         g.opts.TLS,
+		Limit:       g.opts.Limits.MaxConnections,
+		Descriptors: g.opts.Descriptors,
+		Gauge:       g.metrics.connections,
+		ServeSOCKS:  func(c *clientconn.Conn) { g.tunnels.serveSOCKS(base, c) },
+		Closed:      g.admission.ConnClosed,
 	})
 	server := g.newServer(g.serveHTTP)
 	server.BaseContext = func(net.Listener) context.Context { return base }
-	server.ConnContext, server.ConnState = clientconn.NewContext, clientconn.TrackIdle
+	server.ConnContext = clientconn.NewContext
+	server.ConnState = clientconn.TrackIdle
+
 	var background sync.WaitGroup
 	background.Go(func() { g.interceptor.Run(base) })
-	background.Go(func() { g.maintain(base) })
 	background.Go(func() { g.balancer.Run(base) })
-	background.Go(func() { g.runComparisons(base) })
+	background.Go(func() { g.transport.Run(base) })
+	background.Go(func() { g.banWatch.Run(base) })
+	background.Go(func() {
+		timing.Every(base, maintenanceInterval, func() {
+			g.admission.Review()
+			g.closing.Review()
+		})
+	})
 	failed := make(chan error, 1)
 	background.Go(func() { failed <- server.Serve(clients) })
 
@@ -119,44 +168,8 @@ func (g *Gateway) Run(ctx context.Context, l net.Listener) error {
 	g.windDown(grace, server, clients)
 
 	abort()
-	g.active.each(func(r *request) { r.cancel() })
+	g.admission.CancelAll()
 	clients.CloseAll()
 	background.Wait()
-	g.transport.Close()
 	return err
-}
-
-// newServer returns an HTTP server with the gateway's limits.
-func (g *Gateway) newServer(handler http.HandlerFunc) *http.Server {
-	return &http.Server{
-		Handler:           handler,
-		ReadHeaderTimeout: g.opts.Limits.HeaderTimeout,
-		IdleTimeout:       g.opts.Limits.IdleTimeout,
-		MaxHeaderBytes:    g.opts.Limits.MaxHeaderBytes,
-		ErrorLog:          slog.NewLogLogger(g.log.Handler(), slog.LevelWarn),
-
-		DisableGeneralOptionsHandler: true,
-	}
-}
-
-// maintain does the periodic work that must stay prompt: revocations, closing tunnels, expiry and pings.
-func (g *Gateway) maintain(ctx context.Context) {
-	timing.Every(ctx, maintenanceInterval, func() {
-		if g.opts.Tokens != nil {
-			g.opts.Tokens.Look()
-			g.active.cancelRevoked(g.opts.Tokens)
-		}
-		g.active.each((*request).keepPinned) // an open tunnel keeps its sticky id pinned
-		g.active.each(g.recordPoolUse)       // and its Pool awake
-		g.active.each(g.flushBytes)
-		g.closing.review()
-	})
-}
-
-// Ready reports whether the gateway accepts clients and knows its upstreams. An empty fleet is ready.
-func (g *Gateway) Ready() bool { return !g.stopping.Load() && g.balancer.Ready() }
-
-// SessionExit returns the exit that last served a token's sticky id. egressIP is empty for a list entry.
-func (g *Gateway) SessionExit(grant *access.Grant, id string) (exit, egressIP string, ok bool) {
-	return g.balancer.SessionExit(grant, id)
 }

@@ -52,6 +52,7 @@ type lab struct {
 	clientIP  string
 	roots     *x509.CertPool
 	simulated bool
+	buffered  bool     // simulated connections are sockets rather than pipes
 	listeners sync.Map // by address; the only places that dial connects to
 	nextPort  int
 	exits     int
@@ -139,10 +140,10 @@ func (l *lab) dial(ctx context.Context, network, addr string) (net.Conn, error) 
 	case nil:
 		l.t.Errorf("direct connection to %s", addr)
 	case *pipeListener:
-		near, far := net.Pipe()
+		near, far := l.connectionPair()
 		select {
-		case listener.conns <- pipeConn{far, netip.MustParseAddr(l.clientIP)}:
-			return dialedPipe{near, far}, nil
+		case listener.conns <- far:
+			return near, nil
 		case <-listener.closed:
 		}
 	case net.Listener:
@@ -232,3 +233,6 @@ func (l *lab) ban(u *testUpstream, domain string) {
 func (l *lab) ejectFor(m *balancer.Candidate, failure *proxyerr.Error) bool {
 	return l.balancer.Begin(balancer.Query{}).Failed(m, failure, false)
 }
+
+// underWay returns the number of requests that the gateway counts.
+func (l *lab) underWay() int { return l.opts.Limits.MaxConnections - l.admission.Allowance("").Idle }

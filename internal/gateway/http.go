@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"log/slog"
 	"net/http"
 	"strings"
 	"time"
@@ -8,17 +9,30 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
 )
 
+// newServer returns an HTTP server with the gateway's limits.
+func (g *Gateway) newServer(handler http.HandlerFunc) *http.Server {
+	return &http.Server{
+		Handler:           handler,
+		ReadHeaderTimeout: g.opts.Limits.HeaderTimeout,
+		IdleTimeout:       g.opts.Limits.IdleTimeout,
+		MaxHeaderBytes:    g.opts.Limits.MaxHeaderBytes,
+		ErrorLog:          slog.NewLogLogger(g.opts.Logger.Handler(), slog.LevelWarn),
+
+		DisableGeneralOptionsHandler: true,
+	}
+}
+
 // serveHTTP dispatches a request by the form of its target (RFC 9112, section 3.2).
 func (g *Gateway) serveHTTP(w http.ResponseWriter, req *http.Request) {
 	clientconn.FromContext(req.Context()).SetIdle(false) // a pipelined request arrives without a read
 	switch {
 	case req.Method == http.MethodConnect:
-		g.serveConnect(w, req)
+		g.tunnels.serveConnect(w, req)
 	case !req.URL.IsAbs() && g.opts.Handler != nil && strings.HasPrefix(req.URL.Path, "/v1/"):
 		closeAfterResponse(w, g.opts.Limits.HeaderTimeout)
 		g.opts.Handler.ServeHTTP(w, req)
 	default:
-		g.plain.serve(w, req, protocolHTTP, clientconn.FromContext(req.Context()), g.admitProxyRequest)
+		g.plain.serveProxyRequest(w, req)
 	}
 }
 

@@ -211,7 +211,7 @@ func TestIntercept_AppliesSiteRules(t *testing.T) {
 }
 
 func TestIntercept_BansARefusedExit(t *testing.T) {
-	for retry, wantRefused := range map[bool]int{true: 0, false: refusalsToBan} {
+	for retry, wantRefused := range map[bool]int{true: 0, false: refusalsToInvestigate} {
 		simulateTLS(t, func(t *testing.T, l *tlsLab) {
 			l.useSites(fmt.Sprintf(`[{match: "*", banStatus: [403], retryBanned: %t}]`, retry))
 			l.handler = func(w http.ResponseWriter, _ *http.Request) {

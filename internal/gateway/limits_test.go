@@ -93,6 +93,7 @@ func TestLimits_Connections(t *testing.T) {
 func TestLimits_SiteRate(t *testing.T) {
 	simulate(t, func(t *testing.T, l *lab) {
 		l.opts.Limits.SiteRate = 0.25
+		l.opts.Limits.SiteWait = 10 * time.Second
 		a := l.upstream("a", working)
 		l.start(a)
 		for i := range 3 {
@@ -101,12 +102,13 @@ func TestLimits_SiteRate(t *testing.T) {
 			go c.rest()
 		}
 		synctest.Wait()
-		l.request(protocolConnect, site, "").assertRefused(t, http.StatusTooManyRequests, "siteRate")
+		fourth := l.send(protocolConnect, "")
 		assert.Equal(t, "a", l.request(protocolConnect, "other.invalid", "").exit)
 		for want := 2; want <= 4; want++ {
 			assert.Len(t, a.received(), want)
 			advance(4 * time.Second)
 		}
+		answered(t, fourth).assertRefused(t, http.StatusTooManyRequests, "siteRate")
 	})
 }
 

@@ -10,17 +10,18 @@ import (
 
 // metrics holds the gateway's collectors. All label values come from fixed sets.
 type metrics struct {
-	requests             *prometheus.CounterVec
-	sent, received       prometheus.Counter
-	failovers, ejections prometheus.Counter
-	avoidances           prometheus.Counter
-	pauses, bans         prometheus.Counter
-	connections          prometheus.Gauge
-	connectSeconds       prometheus.Histogram
+	requests                  *prometheus.CounterVec
+	sent, received            prometheus.Counter
+	failovers, ejections      prometheus.Counter
+	avoidances                prometheus.Counter
+	pauses, bans              prometheus.Counter
+	tunnelsClosed, tunnelsCut *prometheus.CounterVec
+	connections               prometheus.Gauge
+	connectSeconds            prometheus.Histogram
 }
 
-func newMetrics(g *Gateway) *metrics {
-	factory := promauto.With(g.opts.Metrics)
+func newMetrics(opts Options) *metrics {
+	factory := promauto.With(opts.Metrics)
 	bytes := factory.NewCounterVec(prometheus.CounterOpts{
 		Name: "egressfleet_gateway_bytes_total", Help: "Tunnel and body bytes sent to targets and received from them.",
 	}, []string{"direction"})
@@ -45,6 +46,13 @@ func newMetrics(g *Gateway) *metrics {
 		bans: factory.NewCounter(prometheus.CounterOpts{
 			Name: "egressfleet_gateway_site_bans_total", Help: "Exits that the gateway found banned by a site's banStatus.",
 		}),
+		tunnelsClosed: factory.NewCounterVec(prometheus.CounterOpts{
+			Name: "egressfleet_gateway_tunnels_closed_total", Help: "Tunnels that the gateway closed between requests.",
+		}, []string{"reason"}),
+		tunnelsCut: factory.NewCounterVec(prometheus.CounterOpts{
+			Name: "egressfleet_gateway_tunnels_cut_total",
+			Help: "Tunnels that were still in use when they had to leave their exit, or at the end of the shutdown.",
+		}, []string{"reason"}),
 		connections: factory.NewGauge(prometheus.GaugeOpts{
 			Name: "egressfleet_gateway_connections", Help: "Open client connections.",
 		}),
@@ -61,26 +69,25 @@ func newMetrics(g *Gateway) *metrics {
 			m.requests.WithLabelValues(string(p), string(r))
 		}
 	}
-	registerSelectionGauges(factory, g)
-	if g.opts.List != nil && g.opts.Metrics != nil {
-		g.opts.Metrics.MustRegister(g.opts.List)
+	if opts.List != nil && opts.Metrics != nil {
+		opts.Metrics.MustRegister(opts.List)
 	}
-	if g.opts.View != nil {
-		registerViewGauges(factory, g.opts.View)
+	if opts.View != nil {
+		registerViewGauges(factory, opts.View)
 	}
 	return m
 }
 
-func registerSelectionGauges(factory promauto.Factory, g *Gateway) {
+func registerSelectionGauges(factory promauto.Factory, b *balancer.Balancer) {
 	factory.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "egressfleet_gateway_sessions", Help: "Pinned sticky ids.",
-	}, func() float64 { return float64(g.balancer.SessionCount()) })
+	}, func() float64 { return float64(b.SessionCount()) })
 	for state, ejected := range map[string]bool{"ready": false, "ejected": true} {
 		factory.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "egressfleet_gateway_upstreams", Help: "Upstreams known to this gateway, by state.",
 			ConstLabels: prometheus.Labels{"state": state},
 		}, func() (n float64) {
-			for _, m := range g.balancer.Candidates() {
+			for _, m := range b.Candidates() {
 				if m.IsEjected() == ejected {
 					n++
 				}

@@ -19,6 +19,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/ca"
+	"github.com/egressfleet/egressfleet/internal/gateway/descriptors"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
 )
@@ -54,6 +55,9 @@ type Options struct {
 	// SiteRoots verifies the sites of intercepted tunnels. If it is nil, the system's roots do.
 	SiteRoots *x509.CertPool
 
+	// Descriptors is the process's limit on open files, of which the gateway leaves some free.
+	Descriptors descriptors.Limit
+
 	TLS                 *tls.Config // nil serves plain TCP
 	AllowPrivateTargets bool
 	AccessLog           bool
@@ -74,7 +78,7 @@ type Limits struct {
 	MaxConnectionsPerToken int // including idle keep-alive connections; 0 is unlimited
 	MaxHeaderBytes         int
 	MaxSessions            int     // pinned sticky ids
-	SiteRate               float64 // tunnels and plain requests per site and second; 0 is unlimited
+	SiteRate               float64 // the rate of a site whose rule has none; 0 is unlimited
 
 	HeaderTimeout    time.Duration // for a client's headers or SOCKS5 handshake
 	AttemptTimeout   time.Duration // for one upstream to open a tunnel

@@ -5,20 +5,27 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/banwatch"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
+	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
-// plainHTTP forwards the requests that the gateway can read: those for http:// URLs, and those inside
+// plainHandler forwards the requests that the gateway can read: those for http:// URLs, and those inside
 // intercepted tunnels.
-type plainHTTP struct {
-	gateway   *Gateway
+type plainHandler struct {
+	*dispatcher
 	forwarder *relay.Forwarder
+	banWatch  *banwatch.Watch
+	prober    *prober
+	stopping  *atomic.Bool
 }
 
 type requestKey struct{}
@@ -28,130 +35,169 @@ func requestOf(req *http.Request) *request {
 	return r
 }
 
-func newPlainHTTP(g *Gateway) *plainHTTP {
-	p := &plainHTTP{gateway: g}
-	p.forwarder = &relay.Forwarder{
-		Transport: p, ModifyResponse: p.addProxyStatus, ErrorHandler: p.fail,
-		IdleTimeout: g.opts.Limits.IdleTimeout, HalfCloseTimeout: g.opts.Limits.HalfCloseTimeout,
-		Count: func(req *http.Request, sent, received int64) { g.countBytes(requestOf(req), sent, received) },
+func newPlainHandler(d *dispatcher, watch *banwatch.Watch, p *prober, stopping *atomic.Bool) *plainHandler {
+	h := &plainHandler{dispatcher: d, banWatch: watch, prober: p, stopping: stopping}
+	h.forwarder = &relay.Forwarder{
+		Transport:        h,
+		ModifyResponse:   h.addProxyStatus,
+		ErrorHandler:     h.fail,
+		IdleTimeout:      d.opts.Limits.IdleTimeout,
+		HalfCloseTimeout: d.opts.Limits.HalfCloseTimeout,
+		Count:            func(req *http.Request, sent, received int64) { d.recorder.countBytes(requestOf(req), sent, received) },
 	}
-	return p
+	return h
 }
 
-// admitFunc authenticates and admits a request. It leaves req with an absolute URL.
-type admitFunc func(ctx context.Context, r *request, req *http.Request) error
+// serveProxyRequest serves a request that is addressed to the gateway as a proxy.
+func (h *plainHandler) serveProxyRequest(w http.ResponseWriter, req *http.Request) {
+	ctx, r := h.begin(req.Context(), protocolHTTP, clientconn.FromContext(req.Context()))
+	defer h.finish(ctx, r)
+	req = withRequest(ctx, req, r)
+	if req.URL.Scheme != upstream.SchemeHTTP {
+		h.refuse(w, req, proxyerr.BadRequest(
+			"this is a forward proxy: send CONNECT host:port, or a request for an absolute http:// URL"))
+		return
+	}
+	var err error
+	r.identity, err = h.auth.fromHeader(r.client.Addr, req.Header.Get("Proxy-Authorization"))
+	if err != nil {
+		h.refuse(w, req, err)
+		return
+	}
+	h.forward(w, req, req.URL.Host)
+}
 
-// serve forwards req for a client, if admit allows it.
-func (p *plainHTTP) serve(w http.ResponseWriter, req *http.Request, proto protocol, c *clientconn.Conn, admit admitFunc) {
-	ctx, r := newRequest(req.Context(), proto, c)
-	defer p.gateway.finish(ctx, r)
+// serveIntercepted serves a request inside an intercepted tunnel, which passes the same checks as one outside.
+func (h *plainHandler) serveIntercepted(w http.ResponseWriter, req *http.Request) {
+	tunnel := intercept.FromContext(req.Context())
+	ctx, r := h.begin(req.Context(), protocolIntercepted, tunnel.Client)
+	defer h.finish(ctx, r)
+	r.inside = tunnel
+	req = withRequest(ctx, req, r)
+	var err error
+	r.identity, err = h.auth.fromLogin(r.client.Addr, tunnel.Login)
+	if err != nil {
+		h.refuse(w, req, errLoginExpired) // a 407 has no meaning inside a tunnel
+		return
+	}
+	hostport, err := tunnel.Resolve(req)
+	if err != nil {
+		h.refuse(w, req, err)
+		return
+	}
+	h.forward(w, req, hostport)
+}
+
+// withRequest returns a copy of req that leads to r, and whose URL may be changed.
+func withRequest(ctx context.Context, req *http.Request, r *request) *http.Request {
 	req = req.WithContext(context.WithValue(ctx, requestKey{}, r))
 	req.URL = new(*req.URL)
-	if err := admit(ctx, r, req); err != nil {
-		closeAfterResponse(w, clientconn.LingerTimeout)
-		p.fail(w, req, err)
+	return req
+}
+
+// forward admits an authenticated request with an absolute URL, and passes it on.
+func (h *plainHandler) forward(w http.ResponseWriter, req *http.Request, hostport string) {
+	r := requestOf(req)
+	if err := h.admit(req.Context(), r, hostport); err != nil {
+		h.refuse(w, req, err)
 		return
 	}
 	// Unlike closing an idle connection, this cannot cross the client's next request. An upgrade has its
 	// own Connection header.
-	if (p.gateway.active.slots.wanted(c) || p.gateway.stopping.Load()) && req.Header.Get("Upgrade") == "" {
+	shouldClose := r.ticket.SlotWanted() || h.stopping.Load()
+	if shouldClose && req.Header.Get("Upgrade") == "" {
 		w.Header().Set("Connection", "close")
 	}
 	// Upstreams disagree on hosts such as 010.0.0.1, so send the one that passed the filter.
-	if !strings.EqualFold(strings.TrimSuffix(req.URL.Hostname(), "."), r.target.Host) {
-		req.URL.Host = strings.TrimSuffix(r.target.String(), ":80")
+	if !strings.EqualFold(strings.TrimSuffix(req.URL.Hostname(), "."), r.destination.Host) {
+		req.URL.Host = strings.TrimSuffix(r.destination.String(), ":80")
 	}
-	p.forwarder.ServeHTTP(w, req)
-	mayHaveUnreadBody := req.ProtoMajor == 1 && r.sent.Load() != req.ContentLength
+	h.forwarder.ServeHTTP(w, req)
+
+	if req.ProtoMajor == 2 {
+		// The server would send the end of the body after the request has stopped counting, and a client that does
+		// not read could keep any number of streams waiting there.
+		if r.received.Load() > 0 || r.result != proxyerr.ResultOK {
+			_ = http.NewResponseController(w).Flush()
+		}
+		return
+	}
+	mayHaveUnreadBody := r.sent.Load() != req.ContentLength
 	if mayHaveUnreadBody && r.result != proxyerr.ResultBadRequest && w.Header().Get("Connection") == "close" {
-		c.DiscardUploadOnClose()
+		r.client.DiscardUploadOnClose()
 	}
 }
 
-// admitProxyRequest is the admitFunc for a request that is addressed to the gateway as a proxy.
-func (g *Gateway) admitProxyRequest(ctx context.Context, r *request, req *http.Request) error {
-	if req.URL.Scheme != upstream.SchemeHTTP {
-		return proxyerr.BadRequest("this is a forward proxy: send CONNECT host:port, or a request for an absolute http:// URL")
+// refuse answers a request that has not been admitted. Nothing counts it, so it must end at once.
+func (h *plainHandler) refuse(w http.ResponseWriter, req *http.Request, err error) {
+	e := proxyerr.From(err)
+	h.recorder.countResult(requestOf(req), e)
+	if req.ProtoMajor == 2 {
+		if e.Result == proxyerr.ResultLimited || e.Result == proxyerr.ResultCanceled {
+			e.RespondWithoutBody(w) // flow control could delay a body, and the other streams go on
+			return
+		}
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(clientconn.LingerTimeout))
 	}
-	if err := g.authenticateHTTP(r, req); err != nil {
-		return err
-	}
-	return g.admit(ctx, r, req.URL.Host)
-}
-
-func (p *plainHTTP) fail(w http.ResponseWriter, req *http.Request, err error) {
-	e := requestOf(req).explain(err)
-	p.gateway.record(requestOf(req), e)
+	closeAfterResponse(w, clientconn.LingerTimeout)
 	e.Respond(w)
 }
 
-func (p *plainHTTP) addProxyStatus(resp *http.Response) error {
+func (h *plainHandler) fail(w http.ResponseWriter, req *http.Request, err error) {
+	r := requestOf(req)
+	e := r.explain(err)
+	h.recorder.countResult(r, e)
+	e.Respond(w)
+}
+
+func (h *plainHandler) addProxyStatus(resp *http.Response) error {
 	r := requestOf(resp.Request)
-	p.gateway.record(r, nil)
-	m := r.exit.Load()
-	if m == nil { // the gateway's own response
+	h.recorder.countResult(r, nil)
+	exit := r.ticket.Exit()
+	if exit == nil { // the gateway's own response
 		return nil
 	}
 	// A site that forged our entry could get another exit reported as banned.
-	others := slices.DeleteFunc(resp.Header["Proxy-Status"], func(s string) bool { return strings.Contains(s, proxyerr.ProxyName) })
-	resp.Header["Proxy-Status"] = append(others, proxyStatus(m))
+	isOurs := func(entry string) bool { return strings.Contains(entry, proxyerr.ProxyName) }
+	resp.Header["Proxy-Status"] = append(slices.DeleteFunc(resp.Header["Proxy-Status"], isOurs), proxyStatus(exit))
 	return nil
 }
 
 // RoundTrip sends req through an upstream, with failover.
-func (p *plainHTTP) RoundTrip(req *http.Request) (resp *http.Response, err error) {
+func (h *plainHandler) RoundTrip(req *http.Request) (*http.Response, error) {
 	if own := applyMaxForwards(req); own != nil {
 		return own, nil
 	}
-	body, err := newRequestBody(req)
+	r := requestOf(req)
+	body, err := newRequestBody(req, r.ticket)
 	if err != nil {
 		return nil, err
 	}
-	r := requestOf(req)
-	resp, err = p.exchange(r, req, body)
-	if err != nil || !r.visit.rule.IsBan(resp.StatusCode) {
+	q := r.query()
+	q.UserAgent = req.UserAgent()
+	resp, err := h.exchange(req, body, q)
+	if err != nil || !r.site.Rule.IsBan(resp.StatusCode) {
 		return resp, err
 	}
-	return p.afterRefusal(r, req, body, resp), nil
+	return h.afterRefusal(req, body, q, resp), nil
 }
 
-// afterRefusal handles a response with a ban's status, and returns the response for the client. If the
-// request cannot be repeated through another exit, that is the same one.
-func (p *plainHTTP) afterRefusal(
-	r *request, req *http.Request, body *requestBody, refusal *http.Response,
-) *http.Response {
-	g, first := p.gateway, r.exit.Load()
-	if !r.visit.rule.RetryBanned || !body.replayable || g.awaitSiteRate(req.Context(), &r.visit, r.target) != nil {
-		g.recordRefusal(r, first, req, false)
-		return refusal
-	}
-	r.refusedBy = first
-	resp, err := p.exchange(r, req, body)
-	if err != nil {
-		r.exit.Store(first)
-		g.recordRefusal(r, first, req, false)
-		return refusal
-	}
-	_ = refusal.Body.Close()
-	if r.visit.serves(resp.StatusCode) { // otherwise the page is forbidden for both, which says nothing of either
-		g.recordRefusal(r, first, req, true)
-	}
-	return resp
-}
-
-// exchange returns the first response that any upstream gets from the site.
-func (p *plainHTTP) exchange(r *request, req *http.Request, body *requestBody) (resp *http.Response, err error) {
+// exchange returns the first response that any upstream of q gets from the site.
+func (h *plainHandler) exchange(req *http.Request, body *requestBody, q balancer.Query) (*http.Response, error) {
+	r := requestOf(req)
+	var resp *http.Response
 	var sent time.Time
-	r.userAgent = req.UserAgent()
-	err = p.gateway.failover(req.Context(), r, func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) (err error) {
+	err := h.failover(req.Context(), r, q, func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) (err error) {
 		if !body.replayable && !r.overTLS() { // over TLS, opening the tunnel is the check
-			if err := p.gateway.dialer.Preflight(ctx, u, l, r.target.Host); err != nil {
+			h.transport.MakeRoom(r.grant.Name, u)
+			if err := h.dialer.Preflight(ctx, u, l, r.destination.Host); err != nil {
 				return err
 			}
 		}
 		out := *req
-		out.Body, sent = body.open(), time.Now()
-		resp, err = p.gateway.transport.Send(ctx, &out, r.route(u, l, body.replayable)) //nolint:bodyclose // returned to the caller
+		out.Body = body.open()
+		sent = time.Now()
+		resp, err = h.transport.Send(ctx, &out, r.route(u, l, body.replayable)) //nolint:bodyclose // returned below
 		if err != nil && body.failed.Load() {
 			return errRequestBody
 		}
@@ -160,12 +206,13 @@ func (p *plainHTTP) exchange(r *request, req *http.Request, body *requestBody) (
 	if err != nil {
 		return nil, err
 	}
-	g, m := p.gateway, r.exit.Load()
-	g.observeRateLimit(&r.visit, r.target.Host, m, sent, resp)
-	r.visit.turn.Answer()
-	g.countAttempt(r, m, r.visit.outcomeOfResponse(resp), time.Since(sent))
-	if len(r.visit.rule.BanStatus) > 0 && r.visit.serves(resp.StatusCode) {
-		g.banWatch.reset(r.target.Host, m.ExitID)
+	exit := r.ticket.Exit()
+	rule := r.site.Rule
+	r.site.Observe(exit.ExitID, sent, resp)
+	r.ticket.Answered()
+	h.recorder.countAttempt(r, outcomeOfResponse(rule, resp), time.Since(sent))
+	if len(rule.BanStatus) > 0 && rule.Serves(resp.StatusCode) {
+		h.banWatch.Served(r.destination.Host, exit)
 	}
 	return resp, nil
 }

@@ -5,54 +5,101 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
+	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/gateway/admission"
 	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/banwatch"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
 
-// prober implements balancer.Prober.
+// prober makes the gateway's own requests. It implements balancer.Prober.
 type prober struct {
-	dialer  *upstream.Dialer
-	gateway *Gateway
+	*upstream.Dialer
+	transport *upstream.Transport
+	admission *admission.Controller
+	timeout   time.Duration // to connect, and to get an answer
 }
 
-func (p prober) Ping(ctx context.Context, u *upstream.Proxy) error { return p.dialer.Ping(ctx, u) }
-
-func (p prober) IsSilent(ctx context.Context, u *upstream.Proxy) bool {
-	return p.dialer.IsSilent(ctx, u)
-}
-
-func (p prober) OpenTunnel(ctx context.Context, u *upstream.Proxy, hostport string) *proxyerr.Error {
+func (p *prober) OpenTunnel(ctx context.Context, u *upstream.Proxy, hostport string) *proxyerr.Error {
 	ctx, cancel := context.WithCancel(ctx) // releases the watchdog's context
 	defer cancel()
-	return p.dialer.Attempt(ctx, u, nil, func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) error {
-		return p.dialer.TestTunnel(ctx, u, l, hostport)
+	return p.Attempt(ctx, u, nil, func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) error {
+		return p.TestTunnel(ctx, u, l, hostport)
 	})
 }
 
-func (p prober) CheckSite(ctx context.Context, c balancer.SiteCheck) (sent bool, failure *proxyerr.Error) {
-	g, d := p.gateway, c.Destination
-	v := g.visit(d.Target, d.Site)
-	defer v.endTurn()
-	if !g.awaitOwnTurn(ctx, &v, d.Target, c.Candidate) {
+// CheckSite contacts the site as the client did. For plain HTTP, that is a HEAD request for robots.txt, which
+// every crawler may fetch. A tunnel would not do, because many proxies allow none to port 80.
+func (p *prober) CheckSite(ctx context.Context, c balancer.SiteCheck) (sent bool, failure *proxyerr.Error) {
+	d := c.Destination
+	site := p.admission.Site(d.Host, d.Site)
+	if !d.Plain {
+		return p.inTurn(ctx, site, c.Candidate, func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) error {
+			return p.CheckTunnel(ctx, u, l, d.Target, c.WantData)
+		})
+	}
+	own := ownRequest{site: site, exit: c.Candidate, route: upstream.Route{Target: d.Target}}
+	own.page = &http.Request{
+		Method: http.MethodHead,
+		Header: http.Header{"User-Agent": {c.UserAgent}},
+		URL:    &url.URL{Scheme: upstream.SchemeHTTP, Host: strings.TrimSuffix(d.String(), ":80"), Path: "/robots.txt"},
+	}
+	_, sent, failure = p.fetch(ctx, own)
+	return sent, failure
+}
+
+// fetcher returns a function that requests pages on a route, until a token is edited or removed.
+func (p *prober) fetcher(site *admission.Site, route upstream.Route, grant *access.Grant) banwatch.FetchFunc {
+	return func(ctx context.Context, page *http.Request, exit *balancer.Candidate) (int, bool) {
+		select {
+		case <-grant.Over():
+			return 0, false
+		default:
+		}
+		status, sent, failure := p.fetch(ctx, ownRequest{site: site, exit: exit, route: route, page: page})
+		return status, sent && failure == nil
+	}
+}
+
+type ownRequest struct {
+	site  *admission.Site
+	exit  *balancer.Candidate
+	route upstream.Route // without a proxy
+	page  *http.Request
+}
+
+func (p *prober) fetch(ctx context.Context, own ownRequest) (status int, sent bool, failure *proxyerr.Error) {
+	send := func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) error {
+		own.route.Proxy = u
+		own.route.Login = l
+		start := time.Now()
+		resp, err := p.transport.Send(ctx, own.page, own.route)
+		if err != nil {
+			return err
+		}
+		defer resp.Body.Close()
+		status = resp.StatusCode
+		own.site.Observe(own.exit.ExitID, start, resp)
+		return nil
+	}
+	sent, failure = p.inTurn(ctx, own.site, own.exit, send)
+	return status, sent, failure
+}
+
+// inTurn makes one attempt through exit, if the site's limits allow it.
+func (p *prober) inTurn(
+	ctx context.Context, site *admission.Site, exit *balancer.Candidate, send upstream.SendFunc,
+) (sent bool, failure *proxyerr.Error) {
+	turn, granted := site.AwaitOwnTurn(ctx, exit.ExitID)
+	if !granted {
 		return false, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, 2*g.opts.Limits.AttemptTimeout) // to connect, and to get an answer
+	defer turn.Release()
+	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()
-	return true, p.dialer.Attempt(ctx, c.Candidate.Proxy, nil, func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) error {
-		if !d.Plain {
-			return p.dialer.CheckTunnel(ctx, u, l, d.Target, c.WantData)
-		}
-		req := &http.Request{
-			Method: http.MethodHead, Header: http.Header{"User-Agent": {c.UserAgent}},
-			URL: &url.URL{Scheme: upstream.SchemeHTTP, Host: strings.TrimSuffix(d.String(), ":80"), Path: "/robots.txt"},
-		}
-		resp, err := g.transport.Send(ctx, req, upstream.Route{Target: d.Target, Proxy: u, Login: l, Replayable: true})
-		if err == nil {
-			_ = resp.Body.Close()
-		}
-		return err
-	})
+	return true, p.Attempt(ctx, exit.Proxy, nil, send)
 }

@@ -32,7 +32,7 @@ func replyConnect(w io.Writer, m *balancer.Candidate, e *proxyerr.Error) error {
 }
 
 // replySOCKS is replyConnect for SOCKS5, which cannot name the exit.
-func replySOCKS(w io.Writer, _ *balancer.Candidate, e *proxyerr.Error) error {
+func replySOCKS(w io.Writer, e *proxyerr.Error) error {
 	reply := socks5.GeneralFailure
 	switch {
 	case e == nil:
@@ -47,4 +47,20 @@ func replySOCKS(w io.Writer, _ *balancer.Candidate, e *proxyerr.Error) error {
 		reply = socks5.HostUnreachable
 	}
 	return socks5.WriteReply(w, reply)
+}
+
+// reply answers a tunnel request with its exit, or with e if that is not nil.
+func (p protocol) reply(w io.Writer, exit *balancer.Candidate, e *proxyerr.Error) error {
+	if p == protocolSOCKS {
+		return replySOCKS(w, e)
+	}
+	return replyConnect(w, exit, e)
+}
+
+// firstReplyByte returns the byte with which every reply to a tunnel request starts.
+func (p protocol) firstReplyByte() byte {
+	if p == protocolSOCKS {
+		return socks5.Version
+	}
+	return 'H' // of "HTTP/1.1"
 }

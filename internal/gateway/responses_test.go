@@ -22,7 +22,7 @@ func TestReplySOCKS_UsesDocumentedCodes(t *testing.T) {
 	} {
 		for _, e := range failures {
 			var reply bytes.Buffer
-			require.NoError(t, replySOCKS(&reply, nil, e))
+			require.NoError(t, replySOCKS(&reply, e))
 			assert.Equal(t, code, reply.Bytes()[1], e.Details)
 		}
 	}

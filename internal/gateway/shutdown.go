@@ -20,7 +20,7 @@ const lastRequestWindow = time.Second
 func (g *Gateway) windDown(grace context.Context, server *http.Server, clients *clientconn.Listener) {
 	deadline, _ := grace.Deadline()
 	_ = clients.Close()
-	g.closing.shutDown(deadline)
+	g.closing.ShutDown(deadline)
 	window, cancel := context.WithTimeout(grace, lastRequestWindow)
 	defer cancel()
 	clients.Wait(window)

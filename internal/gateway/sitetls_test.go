@@ -213,22 +213,6 @@ func TestSiteTLS_SharesNoConnectionOrSessionBetweenTokens(t *testing.T) {
 	})
 }
 
-func TestSiteTLS_KeepsABoundedNumberOfLinks(t *testing.T) {
-	simulateTLS(t, func(t *testing.T, l *tlsLab) {
-		l.opts.Limits.MaxConnections = 3
-		a := l.exits("a")[0]
-		l.start(a)
-		for i := range 10 {
-			host := fmt.Sprint("host", i, ".invalid")
-			c := l.rawTLS(host+":443", host)
-			require.Equal(t, http.StatusOK, c.roundTrip("GET / HTTP/1.0\r\n\r\n").status)
-			c.rest()
-			advance(time.Second)
-		}
-		assert.EqualValues(t, 3, a.open.Load())
-	})
-}
-
 func TestSiteTLS_MaxTunnelAgeRenewsConnectionsThroughAListEntry(t *testing.T) {
 	simulateTLS(t, func(t *testing.T, l *tlsLab) {
 		l.opts.Limits.MaxTunnelAge = 10 * time.Second
@@ -276,4 +260,22 @@ func TestSiteTLS_PassesOnPagesThatLookLikeAProxys(t *testing.T) {
 		assert.Equal(t, http.StatusProxyAuthRequired, got.status)
 		assert.Equal(t, []string{`egressfleet; next-hop="default/a"; exit-ip="203.0.113.101"`}, got.header["Proxy-Status"])
 	})
+}
+
+func TestSiteTLS_VerifiesTheSiteOfATunnelToAnAddress(t *testing.T) {
+	const address = "203.0.113.9"
+	for _, asked := range []string{address, site} {
+		for _, presented := range []string{address, site, "other.invalid"} {
+			simulateSockets(t, func(t *testing.T, l *tlsLab) {
+				l.certificate = func(_, _ string) (*tls.Certificate, error) { return l.publicCA.Certificate(presented) }
+				l.start(l.exits("a")...)
+				got := l.rawTLS(address+":443", asked).roundTrip("GET / HTTP/1.1\r\nHost: " + asked + "\r\n\r\n")
+				if presented == asked {
+					assert.Equal(t, http.StatusOK, got.status)
+				} else {
+					got.assertRefused(t, http.StatusBadGateway, "is for another name")
+				}
+			})
+		}
+	}
 }

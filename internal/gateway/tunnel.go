@@ -7,9 +7,10 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
 	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
+	"github.com/egressfleet/egressfleet/internal/gateway/closing"
+	"github.com/egressfleet/egressfleet/internal/gateway/intercept"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
@@ -17,94 +18,168 @@ import (
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
-// replyFunc answers a tunnel request in the client's protocol.
-type replyFunc func(io.Writer, *balancer.Candidate, *proxyerr.Error) error
-
-func (g *Gateway) serveConnect(w http.ResponseWriter, req *http.Request) {
-	c := clientconn.FromContext(req.Context())
-	var err error
-	if _, c.Pending, err = relay.Hijack(w); err != nil {
-		panic(http.ErrAbortHandler)
-	}
-	// The tunnel outlives this handler, and a half-close by the client, which both cancel req's context.
-	ctx, r := newRequest(context.WithoutCancel(req.Context()), protocolConnect, c)
-	if err := g.authenticateHTTP(r, req); err != nil {
-		g.refuseTunnel(ctx, r, err, replyConnect)
-		return
-	}
-	g.serveTunnel(ctx, r, req.RequestURI, replyConnect)
+// tunnelHandler serves CONNECT and SOCKS5.
+type tunnelHandler struct {
+	*dispatcher
+	interceptor *intercept.Server
+	closing     *closing.Tracker
 }
 
-func (g *Gateway) serveSOCKS(ctx context.Context, c *clientconn.Conn) {
-	ctx, r := newRequest(ctx, protocolSOCKS, c)
-	_ = c.SetDeadline(r.start.Add(g.opts.Limits.HeaderTimeout))
-	authErr := g.authenticate(r, basicauth.Login{})
-	hostport, err := socks5.Accept(c, authErr == nil, func(user, password string) bool {
-		authErr = g.authenticate(r, basicauth.Login{User: user, Password: password})
+func (h *tunnelHandler) serveConnect(w http.ResponseWriter, req *http.Request) {
+	c := clientconn.FromContext(req.Context())
+	_, early, err := relay.Hijack(w)
+	if err != nil {
+		panic(http.ErrAbortHandler)
+	}
+	c.Pending = early
+	// The tunnel outlives this handler, and a half-close by the client, which both cancel req's context.
+	ctx, r := h.begin(context.WithoutCancel(req.Context()), protocolConnect, c)
+	header := req.Header.Get("Proxy-Authorization")
+	r.identity, err = h.auth.fromHeader(c.Addr, header)
+	switch {
+	case err != nil:
+		h.refuse(ctx, r, c, err)
+	case r.name.Intercept:
+		h.openIntercepted(ctx, r, req.RequestURI, basicauth.Parse(header))
+	default:
+		h.open(ctx, r, req.RequestURI)
+	}
+}
+
+func (h *tunnelHandler) serveSOCKS(ctx context.Context, c *clientconn.Conn) {
+	ctx, r := h.begin(ctx, protocolSOCKS, c)
+	_ = c.SetDeadline(r.start.Add(h.opts.Limits.HeaderTimeout))
+	var l basicauth.Login
+	var authErr error
+	authenticate := func(user, password string) bool {
+		l = basicauth.Login{User: user, Password: password}
+		r.identity, authErr = h.auth.fromSOCKS(c.Addr, l)
 		return authErr == nil
-	})
+	}
+	needsNoLogin := authenticate("", "")
+	hostport, err := socks5.Accept(c, needsNoLogin, authenticate)
 	if err != nil { // Accept has sent the refusal
 		if authErr == nil {
 			authErr = proxyerr.BadRequest("invalid SOCKS5 handshake")
 		}
-		g.record(r, proxyerr.From(authErr))
-		g.finish(ctx, r)
+		h.recorder.countResult(r, proxyerr.From(authErr))
+		h.finish(ctx, r)
 		c.CloseGracefully()
 		return
 	}
 	_ = c.SetDeadline(time.Time{})
-	g.serveTunnel(ctx, r, hostport, replySOCKS)
+	if r.name.Intercept {
+		h.openIntercepted(ctx, r, hostport, l)
+	} else {
+		h.open(ctx, r, hostport)
+	}
 }
 
-// serveTunnel opens a tunnel for an authenticated request, and relays it in the background. Unless the
-// tunnel is intercepted, the client is told of success only after an upstream has connected to the target.
-func (g *Gateway) serveTunnel(ctx context.Context, r *request, hostport string, reply replyFunc) {
-	if r.interception != nil {
-		g.openIntercepted(ctx, r, hostport, reply)
-		return
+// openIntercepted accepts a tunnel without contacting an upstream. r ends once the tunnel is known to
+// carry HTTP, while the client's connection keeps its slot.
+func (h *tunnelHandler) openIntercepted(ctx context.Context, r *request, hostport string, l basicauth.Login) {
+	err := h.admit(ctx, r, hostport)
+	if err == nil {
+		err = h.interceptor.Check(r.destination.Target)
 	}
-	first := byte('H') // of "HTTP/1.1"
-	if r.protocol == protocolSOCKS {
-		first = socks5.Version
-	}
-	watch := r.client.WatchHangUp(first, r.cancel)
-	server, early, err := g.dialTunnel(ctx, r, hostport)
-	out, whole := watch.Stop(), reply
-	reply = func(_ io.Writer, m *balancer.Candidate, e *proxyerr.Error) error { return whole(out, m, e) }
 	if err != nil {
-		g.refuseTunnel(ctx, r, err, reply)
+		h.refuse(ctx, r, r.client, err)
 		return
 	}
-	g.record(r, nil)
-	g.relayTunnel(r, server, early, reply) //nolint:contextcheck // r.cancel ends the tunnel
+	tunnel := &intercept.Tunnel{Client: r.client, Login: l, Target: r.destination.Target}
+	accept := func() error { return r.protocol.reply(r.client, nil, nil) }
+	h.interceptor.Open(ctx, tunnel, accept, func(failure *proxyerr.Error) {
+		h.recorder.countResult(r, failure)
+		h.finish(ctx, r)
+	})
 }
 
-func (g *Gateway) dialTunnel(
+// open connects an authenticated request to its target, and only then tells the client of success.
+func (h *tunnelHandler) open(ctx context.Context, r *request, hostport string) {
+	watch := r.client.WatchHangUp(r.protocol.firstReplyByte(), r.ticket.Cancel)
+	server, early, err := h.dial(ctx, r, hostport)
+	out := watch.Stop()
+	if err != nil {
+		h.refuse(ctx, r, out, err)
+		return
+	}
+	h.recorder.countResult(r, nil)
+	h.startRelay(r, out, server, early) //nolint:contextcheck // the ticket's Cancel ends the tunnel
+}
+
+// dial returns the connection to the target, and what the target sent with the upstream's response.
+func (h *tunnelHandler) dial(
 	ctx context.Context, r *request, hostport string,
 ) (server net.Conn, early []byte, err error) {
-	if err := g.admit(ctx, r, hostport); err != nil {
+	if err := h.admit(ctx, r, hostport); err != nil {
 		return nil, nil, err
 	}
 	start := time.Now()
 	var dialed time.Time
-	err = g.failover(ctx, r, func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) (err error) {
+	err = h.failover(ctx, r, r.query(), func(ctx context.Context, u *upstream.Proxy, l basicauth.Login) (err error) {
+		h.transport.MakeRoom(r.grant.Name, u)
 		dialed = time.Now()
-		server, early, err = g.dialer.Tunnel(ctx, u, l, r.target.String())
+		server, early, err = h.dialer.Tunnel(ctx, u, l, r.destination.String())
 		return err
 	})
-	if err == nil {
-		r.visit.turn.Answer()
-		g.countAttempt(r, r.exit.Load(), sitestats.OK, time.Since(dialed))
-		g.metrics.connectSeconds.Observe(time.Since(start).Seconds())
+	if err != nil {
+		return nil, nil, err
 	}
-	return server, early, err
+	r.ticket.Answered()
+	h.recorder.countAttempt(r, sitestats.OK, time.Since(dialed))
+	h.recorder.metrics.connectSeconds.Observe(time.Since(start).Seconds())
+	return server, early, nil
 }
 
-func (g *Gateway) refuseTunnel(ctx context.Context, r *request, err error, reply replyFunc) {
+// startRelay writes the reply to out, and relays the tunnel in the background.
+func (h *tunnelHandler) startRelay(r *request, out io.Writer, server net.Conn, early []byte) {
+	c := r.client
+	abort := func() {
+		relay.Reset(c.Conn)
+		_ = server.Close()
+	}
+	// The context in which the tunnel was dialled would keep the HTTP server's state alive.
+	ctx, cancel := context.WithCancel(context.Background())
+	releaseDialContext := r.ticket.OnCancel(func() {
+		cancel()
+		go abort() // closing TLS can block
+	})
+	releaseDialContext()
+
+	err := r.protocol.reply(out, r.ticket.Exit(), nil)
+	if err == nil && len(early) > 0 {
+		_, err = c.Write(early)
+		h.recorder.countBytes(r, 0, int64(len(early)))
+	}
+	if err != nil {
+		abort()
+	}
+
+	tunnel := relay.Tunnel{
+		IdleTimeout:      h.opts.Limits.IdleTimeout,
+		HalfCloseTimeout: h.opts.Limits.HalfCloseTimeout,
+		Count:            func(sent, received int64) { h.recorder.countBytes(r, sent, received) },
+	}
+	closer, start := tunnel.Prepare(c.Conn, server, c.Pending)
+	c.Pending = nil
+	gate := r.ticket.NewGate(ctx, func() { h.recorder.countAttempt(r, sitestats.OK, 0) })
+	closer.SetGate(gate)
+	untrack := h.closing.Track(closing.Tunnel{Closer: closer, Ticket: r.ticket, Gate: gate})
+	start(func() {
+		r.ticket.OnCancel(cancel) // nothing is left to abort
+		untrack()
+		r.ticket.Selection().TunnelEnded(r.ticket.Exit(), r.sent.Load(), r.received.Load())
+		h.finish(ctx, r)
+		c.Forget()
+	})
+}
+
+// refuse ends r, and writes the reply to out.
+func (h *tunnelHandler) refuse(ctx context.Context, r *request, out io.Writer, err error) {
 	e := r.explain(err)
-	g.record(r, e)
-	g.finish(ctx, r)
-	_ = r.client.SetWriteDeadline(time.Now().Add(g.opts.Limits.HeaderTimeout))
-	_ = reply(r.client, nil, e)
+	h.recorder.countResult(r, e)
+	h.finish(ctx, r)
+	_ = r.client.SetWriteDeadline(time.Now().Add(h.opts.Limits.HeaderTimeout))
+	_ = r.protocol.reply(out, nil, e)
 	r.client.CloseGracefully()
 }

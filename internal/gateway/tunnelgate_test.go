@@ -134,7 +134,7 @@ func TestRate_RequestInATunnelIsCutRatherThanSentDuringAPause(t *testing.T) {
 		<-l.stopped
 		require.LessOrEqual(t, time.Since(start), l.opts.Limits.ShutdownGrace)
 		synctest.Wait()
-		require.Empty(t, l.active.requests)
+		require.Zero(t, l.underWay())
 	})
 }
 
@@ -145,10 +145,13 @@ func TestRate_DrainLosesNoRequestThatWaitsInATunnel(t *testing.T) {
 		a := l.upstream("a", scriptedSite)
 		l.start(a)
 		start := time.Now()
-		tunnels := []*client{l.openTunnel(""), l.openTunnel(""), l.openTunnel("")}
+		tunnels := make([]*client, 3)
+		for i := range tunnels {
+			tunnels[i] = l.openTunnel("")
+			require.True(t, tunnels[i].fetch("first."))
+		}
 		var wg sync.WaitGroup
 		for _, c := range tunnels {
-			require.True(t, c.fetch("first."))
 			wg.Go(func() { assert.True(t, c.fetch("1s second.")) })
 		}
 		l.drain(a, 5*time.Second)
@@ -175,6 +178,6 @@ func TestRate_ClientLearnsAtOnceIfItsTunnelFailsWhileARequestWaits(t *testing.T)
 		require.False(t, c.echoes())
 		require.Equal(t, keepAlive, time.Since(start))
 		advance(2 * time.Minute)
-		require.Empty(t, l.active.requests)
+		require.Zero(t, l.underWay())
 	})
 }

@@ -19,6 +19,10 @@ const (
 type Goal struct {
 	// Soon closes the tunnel after the first response that appears to be complete.
 	Soon bool
+	// LastRequest, with Soon, lets the client start one more request at most; see lastrequest.go.
+	LastRequest bool
+	// ServerDown, with Soon, gives up on a response that does not come.
+	ServerDown bool
 	// Deadline, if set, is when the tunnel will stop working. The Closer itself cuts nothing then.
 	Deadline time.Time
 }
@@ -30,7 +34,7 @@ type Outcome int
 const (
 	Ended  Outcome = iota // by itself, before any deadline
 	Closed                // by the Closer, between requests
-	Cut                   // it was still in use at its deadline
+	Cut                   // it was still in use at its deadline, or after its last request
 )
 
 // Closer closes a tunnel between two requests, without decrypting it.
@@ -64,6 +68,9 @@ type Closer struct {
 	goal                   Goal
 	held                   bool // written under both locks
 	clientEnded, siteEnded bool
+	ignoredSiteData        bool // the latest data from the site is not in the history
+	sawLastRequest         bool
+	refusedAt              time.Duration // when the client went beyond its last request, or 0
 	outcome                Outcome
 	timer                  *time.Timer // nil until the first Goal
 }
@@ -72,10 +79,14 @@ type Closer struct {
 func (c *Closer) SetGoal(goal Goal) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if goal == c.goal {
+	if goal == c.goal || c.refusedAt > 0 { // data has been dropped, so the tunnel cannot go on
 		return
 	}
 	c.goal = goal
+	if !goal.LastRequest {
+		c.sawLastRequest = false
+		c.history.final = false
+	}
 	if c.engaged.Swap(true) {
 		c.timer.Reset(0)
 	} else {
@@ -83,38 +94,20 @@ func (c *Closer) SetGoal(goal Goal) {
 	}
 }
 
-// Gate decides when a tunnel passes on what its client sends.
-type Gate interface {
-	// Delay returns how long everything must still be kept back.
-	Delay() time.Duration
-	// AwaitTurn blocks until data may go. If it returns false, the tunnel ends. It is called for each
-	// new request after the first, and for any other data that was delayed, or all tunnels would resume at once.
-	AwaitTurn(newRequest bool) bool
-}
-
-// SetGate must be called before the tunnel starts.
-func (c *Closer) SetGate(g Gate) { c.gate = g }
-
-// awaitDelay blocks the client's stream. The data is not in the history yet, so a Goal can close the
-// tunnel meanwhile, and the site then never sees the request. It polls, because a channel for the end of
-// the tunnel would cost every tunnel memory.
-func (c *Closer) awaitDelay() (delayed bool) {
-	for c.gate != nil {
-		delay := c.gate.Delay()
-		if delay <= 0 || c.Outcome() == Closed || c.pair.closed.Load() {
-			break
-		}
-		delayed = true
-		<-time.After(min(delay, longReview))
-	}
-	return delayed
-}
-
 // Outcome is final once the tunnel is done.
 func (c *Closer) Outcome() Outcome {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.refusedAt > 0 {
+		return Cut
+	}
 	return c.outcome
+}
+
+func (c *Closer) isClosed() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.outcome == Closed
 }
 
 func (c *Closer) now() time.Duration { return time.Since(c.pair.idle.start) }
@@ -133,34 +126,37 @@ func (c *Closer) nextAction() action {
 	if c.goal == (Goal{}) || halfClosed {
 		return actionPass
 	}
-	return decide(&c.history, c.now()-c.history.last, c.left(), c.goal.Soon)
-}
-
-// admitFromClient records n bytes from the client, and reports whether to forward them. data is nil if
-// they are spliced. A request is in the history while it waits for its turn, so that it is not lost to a close.
-func (c *Closer) admitFromClient(data []byte, n int) bool {
-	delayed := c.awaitDelay()
-	open, newRequest := c.recordFromClient(data, n)
-	needsTurn := open && (newRequest || delayed)
-	if needsTurn && c.gate != nil && !c.gate.AwaitTurn(newRequest) {
-		c.pair.close()
-		return false
+	silence := c.now() - c.history.last
+	switch {
+	case c.refusedAt > 0:
+		return decideAfterRefusal(&c.history, silence, c.now()-c.refusedAt)
+	case c.goal.Soon && silence >= c.maxSilence():
+		return actionClose
+	default:
+		return decide(&c.history, silence, c.left(), c.goal.Soon)
 	}
-	return open
 }
 
-func (c *Closer) recordFromClient(data []byte, n int) (open, newRequest bool) {
+func (c *Closer) recordFromClient(data []byte, n int) (kind DataKind, open bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.outcome == Closed {
-		return false, false
+	if c.outcome == Closed || c.refusedAt > 0 {
+		return otherData, false
 	}
-	newRequest = c.requests.startsLaterRequest(&c.history, data, n)
+	kind = c.requests.classify(&c.history, data, n)
+	if c.goal.LastRequest {
+		if allowed := c.countTowardsLastRequest(kind); !allowed {
+			return kind, false
+		}
+	}
+	if kind == controlFrames {
+		return kind, true
+	}
 	c.history.clientSent(c.now())
 	if c.held {
 		c.timer.Reset(0) // writing the byte here could block the upload
 	}
-	return true, newRequest
+	return kind, true
 }
 
 // deliver writes the site's data to the client, except for a last byte that should be held.
@@ -188,7 +184,10 @@ func (c *Closer) deliver(b []byte) error {
 func (c *Closer) admitFromSite(head []byte, n int) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.history.siteSent(c.now(), head, n)
+	c.ignoredSiteData = c.requests.isControlFromSite(&c.history, head)
+	if !c.ignoredSiteData {
+		c.history.siteSent(c.now(), head, n)
+	}
 	return c.outcome != Closed
 }
 
@@ -196,7 +195,9 @@ func (c *Closer) admitFromSite(head []byte, n int) bool {
 func (c *Closer) delivered() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.history.last = c.now()
+	if !c.ignoredSiteData {
+		c.history.last = c.now()
+	}
 }
 
 // hold keeps b back if it should be, and reports that. The caller holds out.
@@ -206,7 +207,8 @@ func (c *Closer) hold(b byte) bool {
 	if c.nextAction() == actionPass {
 		return false
 	}
-	c.held, c.lastByte[0] = true, b
+	c.held = true
+	c.lastByte[0] = b
 	c.timer.Reset(shortReview)
 	return true
 }
@@ -233,7 +235,8 @@ func (c *Closer) review() {
 	}
 	defer c.out.Unlock()
 	c.mu.Lock()
-	if c.outcome == Closed || c.clientEnded && c.siteEnded {
+	bothEnded := c.clientEnded && c.siteEnded
+	if c.outcome == Closed || bothEnded {
 		c.mu.Unlock()
 		return
 	}

@@ -23,7 +23,7 @@ func (l legs) prepare(t *testing.T, tunnel Tunnel) closable {
 	r.server, r.back = l.server(t)
 	t.Cleanup(func() { _, _ = r.client.Close(), r.server.Close() })
 	done := r.reportTotals(&tunnel)
-	closer, start := tunnel.Prepare(r.front, r.back, false)
+	closer, start := tunnel.Prepare(r.front, r.back, nil)
 	r.Closer = closer
 	start(done)
 	return r

@@ -124,7 +124,12 @@ func (s *stream) spliceThrough(p *pipe, src, dst syscall.RawConn) error {
 }
 
 // maySplice reports whether s can do without seeing its bytes.
-func (s *stream) maySplice() bool { return s == &s.pair.up || !s.pair.closer.engaged.Load() }
+func (s *stream) maySplice() bool {
+	if s == &s.pair.up {
+		return !s.pair.closer.requests.needsData() // only this stream changes that
+	}
+	return !s.pair.closer.engaged.Load()
+}
 
 // forwardPipe is forward for the bytes in p.
 func (s *stream) forwardPipe(p *pipe, dst syscall.RawConn, drain func(uintptr) bool) (admitted bool, err error) {

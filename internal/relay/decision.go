@@ -52,7 +52,9 @@ func decide(h *history, silence, left time.Duration, soon bool) action {
 	}
 	quiet, predictable := quietPeriod(h, soon)
 	canWaitForDeadline := left-deadlineMargin <= max(holdLimit(h)-silence, 0)
-	mayGuess := predictable && (soon || left-deadlineMargin <= maxHold+h.slowest) || left == noDeadline
+	inHurry := soon || left-deadlineMargin <= maxHold+h.slowest
+	isSafeGuess := predictable && inHurry
+	mayGuess := isSafeGuess || left == noDeadline
 	switch {
 	case mayGuess && silence >= quiet:
 		return actionClose
@@ -70,11 +72,12 @@ func decide(h *history, silence, left time.Duration, soon bool) action {
 func quietPeriod(h *history, soon bool) (quiet time.Duration, predictable bool) {
 	limit, pause := holdLimit(h), max(h.pause, h.earlierPause)
 	quiet = limit // without a hurry, guess as late as possible
-	if soon {
+	if soon && h.familiar() {
 		quiet = min(usualQuiet, limit)
 	}
 	quiet = max(quiet, pause+pause/2)
-	if h.familiar() && quiet <= limit {
+	expectsEnd := h.familiar() || h.final
+	if expectsEnd && quiet <= limit {
 		return quiet, true
 	}
 	return max(quiet, longQuiet), false

@@ -22,7 +22,9 @@ const (
 	maxTicketSize     = 4 << 10
 	// maxControlSize covers "100 Continue", or two HTTP/2 control frames, in a TLS record.
 	maxControlSize = 56
-	continueSize   = int64(len("HTTP/1.1 100 Continue\r\n\r\n"))
+	// maxGreetingSize covers the session tickets and settings with which an HTTP/2 site greets a client.
+	maxGreetingSize = 1 << 10
+	continueSize    = int64(len("HTTP/1.1 100 Continue\r\n\r\n"))
 )
 
 // history is what the order, size and timing of a tunnel's traffic have shown. It sees the tunnel as
@@ -34,7 +36,11 @@ const (
 type history struct {
 	last          time.Duration // when data last moved
 	exchangeStart time.Duration
-	requesting    bool // the client sent last
+	requesting    bool  // the client sent last
+	final         bool  // the current exchange is the last that the tunnel may carry
+	http2         bool  // the client has offered HTTP/2, whose control frames are then not recorded
+	laterRequest  bool  // the client has started a second request
+	overhead      uint8 // what encryption adds to the content of a TLS record
 
 	replies    int           // including the current one
 	recordType byte          // of the current reply's first TLS record; 0 if it is not TLS
@@ -101,7 +107,8 @@ func (h *history) answered() bool {
 	// or two of the same size, and the request can also fall between those two.
 	tickets := h.ticketSize > 0 && h.replies <= handshakeReplies+1 &&
 		(h.size == h.ticketSize || h.size == 2*h.ticketSize)
-	return !h.requesting && !h.isHandshake() && !tickets && !h.isControl()
+	greeting := h.http2 && !h.laterRequest && h.size <= maxGreetingSize
+	return !h.requesting && !h.isHandshake() && !tickets && !greeting && !h.isControl()
 }
 
 func (h *history) isHandshake() bool {
@@ -111,7 +118,11 @@ func (h *history) isHandshake() bool {
 // isControl reports whether the current reply may be a "100 Continue" or an HTTP/2 WINDOW_UPDATE, which
 // the client needed before it sends more.
 func (h *history) isControl() bool {
-	return h.size == continueSize || h.recordType == recordApplicationData && h.size <= maxControlSize
+	if h.http2 { // whose responses can be as small as any control frame
+		return h.size == recordHeaderSize+continueSize+int64(h.overhead)
+	}
+	isSmallRecord := h.recordType == recordApplicationData && h.size <= maxControlSize
+	return h.size == continueSize || isSmallRecord
 }
 
 // familiar reports whether an earlier response on this tunnel ended at about the current reply's

@@ -3,62 +3,135 @@ package relay
 import "bytes"
 
 const (
-	// maxFinishedSize covers the ChangeCipherSpec and Finished with which a TLS 1.3 client ends its handshake.
-	maxFinishedSize = 80
-	// maxAlertSize covers the close_notify of a client that leaves, and is less than any request.
+	// maxAlertSize covers the close_notify of a client that leaves, and is less than any HTTP/1.1 request.
 	maxAlertSize = 40
+	// maxPrefaceSize covers the preface, settings and window update with which common clients start HTTP/2.
+	maxPrefaceSize = 72
 )
 
-// requestFinder finds where the HTTP/1.1 requests in a tunnel begin, from the order and size of its traffic.
+// DataKind is what a piece of a client's data appears to be.
+type DataKind int
+
+const (
+	// otherData belongs to a handshake, or continues a request.
+	otherData DataKind = iota
+	// FirstRequest starts the tunnel's first request.
+	FirstRequest
+	// LaterRequest starts a further request in HTTP/1.1.
+	LaterRequest
+	// laterHTTP2Request starts any number of further requests. It takes no turn, because making it wait
+	// would also stall the transfers that share its connection.
+	laterHTTP2Request
+	// controlFrames keep an HTTP/2 connection going.
+	controlFrames
+)
+
+// requestFinder finds where the requests in a tunnel begin, from the order and size of its traffic.
 // A request is what a client sends after a reply that is neither part of the TLS handshake nor a mere
 // "100 Continue". A WebSocket message that follows one from the site looks the same.
 //
-// It finds none if the client offers HTTP/2. Requests then cannot be told from window updates and from the
-// rest of an upload, and making those wait would stall transfers. TLS 1.3 hides which protocol was chosen.
+// In HTTP/2, both sides also send control frames during a transfer, which are known by their exact sizes. TLS 1.3
+// hides which protocol was chosen, so a client that offers HTTP/2 is taken to speak it.
 type requestFinder struct {
-	hello    []byte // the start of the ClientHello, until it is whole
-	sawStart bool   // the client's first message has been examined
-	disabled bool
-	tls      bool
-	replied  bool // the site has replied since the latest request
-	// afterHello counts the client's bytes since the site's first reply, as far as they matter. TLS 1.3
-	// session tickets look like a reply, and may come before or after the first request. Only a client
-	// that has sent more than its Finished has made that request.
-	afterHello uint8
+	hello      []byte // the start of the ClientHello, until it is whole
+	records    recordScanner
+	sent       int  // application data up to the first request
+	sawStart   bool // the client's first message has been examined
+	tls, http2 bool
+	sawRequest bool
+	replied    bool // the site has replied since the latest request
+	pinged     bool // the client awaits the answer to a ping
 }
 
-// startsLaterRequest reports whether n bytes from the client begin a request other than the tunnel's
-// first. data is nil if they are spliced. h must not have recorded them yet.
-func (f *requestFinder) startsLaterRequest(h *history, data []byte, n int) bool {
+// needsData reports whether classify must see the client's bytes, and not just their number.
+func (f *requestFinder) needsData() bool { return !f.sawRequest || f.http2 }
+
+// classify examines n bytes from the client. data is nil if they are spliced. h must not have recorded
+// them yet.
+func (f *requestFinder) classify(h *history, data []byte, n int) DataKind {
 	if !f.sawStart {
 		f.readStart(data)
+		h.http2 = f.http2
 	}
-	if f.disabled || h.replies == 0 {
-		return false
+	mayBeRequest := !f.tls || n > maxAlertSize
+	if f.tls && f.needsData() {
+		var onlyControl bool
+		mayBeRequest, onlyControl = f.scanRecords(data)
+		h.overhead = f.records.overhead
+		if onlyControl {
+			return controlFrames
+		}
+	}
+	if !f.sawRequest {
+		isPreface := f.http2 && f.sent <= maxPrefaceSize
+		if !mayBeRequest || isPreface {
+			return otherData
+		}
+		f.sawRequest = true
+		return FirstRequest
 	}
 	if !h.requesting && !h.isHandshake() && !h.isControl() {
 		f.replied = true
 	}
-	first := f.tls && f.afterHello <= maxFinishedSize
-	f.afterHello = uint8(min(int(f.afterHello)+n, maxFinishedSize+1)) //nolint:gosec // at most 81
-	if !f.replied || f.tls && n <= maxAlertSize {
-		return false
+	if !f.replied || !mayBeRequest {
+		return otherData
 	}
 	f.replied = false
-	return !first
+	h.laterRequest = true
+	if f.http2 {
+		return laterHTTP2Request
+	}
+	return LaterRequest
+}
+
+// scanRecords reports whether data holds part of an HTTP message, and whether it holds only control frames.
+func (f *requestFinder) scanRecords(data []byte) (hasMessage, onlyControl bool) {
+	onlyControl = f.http2
+	f.records.scan(data, func(content int, starts bool) {
+		if f.http2 && isClientControlSize(content) {
+			f.pinged = f.pinged || content == pingSize
+			return
+		}
+		onlyControl = false
+		hasMessage = hasMessage || content > 0
+		if starts && !f.sawRequest {
+			f.sent += content
+		}
+	})
+	return hasMessage, onlyControl
+}
+
+// isControlFromSite reports whether data from an HTTP/2 site only acknowledges a ping, settings or an upload.
+// At other times, data of such a size could be a piece of a slow download.
+func (f *requestFinder) isControlFromSite(h *history, data []byte) bool {
+	if !f.http2 {
+		return false
+	}
+	pinged := f.pinged
+	f.pinged = false
+	return f.records.consistsOf(data, func(content int) bool {
+		if content == pingSize {
+			return pinged
+		}
+		const maxWindowUpdates = 4
+		isWindowUpdate := content%windowUpdateSize == 0 && content <= maxWindowUpdates*windowUpdateSize
+		return h.requesting && (isWindowUpdate || content == settingsAckSize)
+	})
 }
 
 // readStart examines the client's first bytes. A ClientHello can span several reads.
 func (f *requestFinder) readStart(data []byte) {
-	spliced := data == nil
 	if f.hello != nil {
 		f.hello = append(f.hello, data...)
 		data = f.hello
 	}
 	f.tls = len(data) > 0 && data[0] == recordHandshake
-	switch hello, whole := firstRecord(data); {
-	case !f.tls || whole || spliced:
-		f.hello, f.sawStart, f.disabled = nil, true, spliced || f.tls && mayOfferHTTP2(hello)
+	hello, whole := firstRecord(data)
+	switch {
+	case !f.tls || whole:
+		f.hello = nil
+		f.sawStart = true
+		f.http2 = f.tls && mayOfferHTTP2(hello)
 	case f.hello == nil:
 		f.hello = bytes.Clone(data)
 	}

@@ -3,6 +3,7 @@ package relay
 import (
 	"bytes"
 	"crypto/tls"
+	"encoding/binary"
 	"io"
 	"net"
 	"slices"
@@ -27,39 +28,57 @@ func clientHello(protocols ...string) []byte {
 	return c.written.Bytes()
 }
 
-// requireRequests follows the client's first bytes, in pieces of a given size, with a script as for replay.
-// That has a size after each ">", and a "!" where a later request starts.
+// requireRequests follows the client's first bytes with a script as for replay. After each ">" are the records that
+// the client sends, joined by "+". Before it is "1" where the first request starts, "!" for a later one, "2" for
+// later ones in HTTP/2, and "c" for control frames. The first bytes come in pieces of a given size.
 func requireRequests(t *testing.T, start []byte, piece int, script string) {
 	t.Helper()
 	var h history
 	var f requestFinder
 	for data := range slices.Chunk(start, piece) {
-		require.False(t, f.startsLaterRequest(&h, data, len(data)))
+		require.NotContains(t, []DataKind{LaterRequest, laterHTTP2Request}, f.classify(&h, data, len(data)))
 		h.clientSent(0)
 	}
 	require.Nil(t, f.hello, "an idle tunnel must not keep it")
+	kinds := map[string]DataKind{"1": FirstRequest, "!": LaterRequest, "2": laterHTTP2Request, "c": controlFrames}
 	for i, word := range strings.Fields(script) {
-		mark, size, fromClient := strings.Cut(word, ">")
+		mark, sent, fromClient := strings.Cut(word, ">")
 		if !fromClient {
-			replayReply(t, &h, 0, word)
+			if !f.isControlFromSite(&h, records(t, word)) {
+				replayReply(t, &h, 0, word)
+			}
 			continue
 		}
-		n, err := strconv.Atoi(size)
-		require.NoError(t, err)
-		require.Equal(t, mark == "!", f.startsLaterRequest(&h, nil, n), "%s: word %d", script, i)
-		h.clientSent(0)
+		data := records(t, sent)
+		require.Equal(t, kinds[mark], f.classify(&h, data, len(data)), "%s: word %d", script, i)
+		if mark != "c" {
+			h.clientSent(0)
+		}
 	}
 }
 
-func TestRequestFinder_FindsEachRequestButTheFirst(t *testing.T) {
-	requireRequests(t, []byte("GET / HTTP/1.1"), 100, "P900 !>80 P900 P900 !>20")
+// records returns the TLS records for a text such as "C6+D58". The sizes include the headers.
+func records(t *testing.T, text string) (data []byte) {
+	types := map[byte]byte{'H': recordHandshake, 'C': recordChangeCipherSpec, 'D': recordApplicationData}
+	for word := range strings.SplitSeq(text, "+") {
+		size, err := strconv.ParseUint(word[1:], 10, 16)
+		require.NoError(t, err)
+		data = binary.BigEndian.AppendUint16(append(data, types[word[0]], 3, 3), uint16(size)-recordHeaderSize)
+		data = append(data, make([]byte, size-recordHeaderSize)...)
+	}
+	return data
+}
+
+func TestRequestFinder_FindsEachRequest(t *testing.T) {
+	requireRequests(t, []byte("GET / HTTP/1.1"), 100, "P900 !>P80 P900 P900 !>P20")
 	for _, script := range []string{
-		"H3000 >93 C51 >200 D900 !>200 D900 >31",             // TLS 1.2, and a close_notify
-		"H3000 >264 D250 D900 !>200",                         // the request comes with the Finished
-		"H3000 >64 >200 D900 !>200 D900 !>200",               // no tickets
-		"H3000 >80 D250 D250 >200 D900 !>200",                // tickets first
-		"H3000 >80 D250 >200 D250 D900 !>200",                // the request between tickets
-		"H3000 >264 D900 !>200 D47 >16000 >16000 D900 !>200", // an upload after 100 Continue
+		"H3000 >H42+C6+H45 C51 1>D200 D900 !>D200 D900 >P31",              // TLS 1.2, and a close_notify
+		"H3000 1>C6+D58+D200 D250 D900 !>D200",                            // the request comes with the Finished
+		"H3000 >C6+D58 1>D200 D900 !>D200 D900 !>D200",                    // no tickets
+		"H3000 >C6+D74 D250 D250 1>D200 D900 !>D200",                      // tickets first
+		"H3000 >C6+D74 D250 1>D200 D250 D900 !>D200",                      // the request between tickets
+		"H99 >C6+H500 H3000 >D58 D250 >D24",                               // a second ClientHello, and no request
+		"H3000 1>C6+D58+D200 D900 !>D200 D47 >D16000 >D16000 D900 !>D200", // an upload after 100 Continue
 	} {
 		for _, piece := range []int{1, 1000, 10_000} {
 			requireRequests(t, clientHello(), piece, script)
@@ -68,10 +87,34 @@ func TestRequestFinder_FindsEachRequestButTheFirst(t *testing.T) {
 	}
 }
 
-func TestRequestFinder_FindsNoneInWhatMayBeHTTP2(t *testing.T) {
-	const script = "H3000 >264 D16000 >48 D16000 >16000"
-	for _, piece := range []int{1, 1000, 10_000} {
-		requireRequests(t, clientHello("http/1.1", "h2"), piece, script)
+func TestRequestFinder_TellsHTTP2RequestsFromTransfers(t *testing.T) {
+	const opening = "H3000 >C6+D58 >D92 D300 c>D31 1>D70 "
+	for _, script := range []string{
+		opening + "D16000 c>D48 D16000 c>D35+D35 2>D37 D40 2>D35+D60", // window updates, and a small response
+		opening + ">D16000 D35 >D16000 D48 >D16000 D900 2>D60",        // an upload
+		opening + "c>D39 D39 >D16000",                                 // a ping
+		opening + "D47 >D16000",                                       // 100 Continue from a site that has chosen HTTP/1.1
+		"H3000 >H42+C6+H45 C51 >D99 1>D77 D16000 c>D42 c>D55 2>D48",   // TLS 1.2 adds 7 bytes more
+	} {
+		for _, piece := range []int{1, 1000, 10_000} {
+			requireRequests(t, clientHello("http/1.1", "h2"), piece, script)
+		}
+		requireRequests(t, []byte{recordHandshake, 3, 1, 0, 2, 1, 0}, 100, script)
 	}
-	requireRequests(t, []byte{recordHandshake, 3, 1, 0, 2, 1, 0}, 100, script)
+}
+
+func TestRecordScanner_FindsRecordsHoweverTheyAreSplit(t *testing.T) {
+	data := records(t, "H300+C6+D58+D35+D5+D1022+D24")
+	for piece := 1; piece <= len(data); piece++ {
+		var s recordScanner
+		var sizes []int
+		for part := range slices.Chunk(data, piece) {
+			s.scan(part, func(content int, starts bool) {
+				if starts {
+					sizes = append(sizes, content)
+				}
+			})
+		}
+		require.Equal(t, []int{0, 0, 0, 13, 0, 1000, 0}, sizes, "pieces of %d", piece)
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -21,16 +20,9 @@ import (
 type TransportOptions struct {
 	// Dial connects to the proxy or, without one, to the site. The default is a plain net.Dialer.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
-	// DialTLS connects to the site of an https:// request, and completes the handshake. It may offer HTTP/2,
-	// unless the Transport is used for upgrades.
-	DialTLS func(ctx context.Context) (*tls.Conn, error)
-	// PingInterval is the silence after which an HTTP/2 connection is pinged. It is closed if the reply takes
-	// over half as long.
-	PingInterval time.Duration
 	// Proxy returns the next proxy, with its login in URL.User. With a nil function or URL, the
 	// request is sent in origin form.
-	Proxy             func(*http.Request) (*url.URL, error)
-	DisableKeepAlives bool
+	Proxy func(*http.Request) (*url.URL, error)
 }
 
 // Transport sends requests with the path and query of their RequestURI, byte for byte.
@@ -43,34 +35,34 @@ type Transport struct {
 
 type proxyKey struct{}
 
+func newHTTPTransport() *http.Transport {
+	return &http.Transport{
+		DisableCompression:     true,
+		TLSHandshakeTimeout:    10 * time.Second,
+		ExpectContinueTimeout:  time.Second,
+		MaxResponseHeaderBytes: 256 << 10,
+	}
+}
+
 // NewTransport returns a Transport that ignores the environment's proxy settings.
 func NewTransport(o TransportOptions) *Transport {
 	if o.Dial == nil {
 		o.Dial = new(net.Dialer).DialContext
 	}
-	pooled := &http.Transport{
-		Proxy: func(r *http.Request) (*url.URL, error) {
-			proxy, _ := r.Context().Value(proxyKey{}).(*url.URL)
-			return proxy, nil
-		},
-		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			c, err := o.Dial(ctx, network, addr)
-			if err != nil {
-				return nil, err
-			}
-			return newServerConn(c), nil
-		},
-		DisableKeepAlives:      o.DisableKeepAlives,
-		DisableCompression:     true,
-		TLSHandshakeTimeout:    10 * time.Second,
-		ExpectContinueTimeout:  time.Second,
-		MaxIdleConns:           128,
-		MaxIdleConnsPerHost:    32,
-		IdleConnTimeout:        30 * time.Second,
-		MaxResponseHeaderBytes: 256 << 10,
+	pooled := newHTTPTransport()
+	pooled.MaxIdleConns = 128
+	pooled.MaxIdleConnsPerHost = 32
+	pooled.IdleConnTimeout = 30 * time.Second
+	pooled.Proxy = func(r *http.Request) (*url.URL, error) {
+		proxy, _ := r.Context().Value(proxyKey{}).(*url.URL)
+		return proxy, nil
 	}
-	if o.DialTLS != nil {
-		useTLS(pooled, o)
+	pooled.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		c, err := o.Dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return newHTTP1Conn(c), nil
 	}
 	fresh := pooled.Clone()
 	fresh.DisableKeepAlives = true
@@ -86,12 +78,12 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if err != nil {
 		return nil, err
 	}
-	target, guard := opaqueTarget(r, proxy)
+	target, guard := opaqueTarget(r, proxy != nil)
 	var conn net.Conn
 	var previous *http.Request // the one that used conn before
 	trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
 		conn, previous = info.Conn, nil
-		if c, ok := conn.(*serverConn); ok {
+		if c, ok := conn.(*http1Conn); ok {
 			previous = c.request.Swap(r)
 			c.guard.Store(guard)
 			c.uploading.Store(hasBody(r))
@@ -99,9 +91,13 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}}
 	out := r.WithContext(httptrace.WithClientTrace(context.WithValue(r.Context(), proxyKey{}, proxy), trace))
 	out.URL = &url.URL{Scheme: r.URL.Scheme, Host: r.URL.Host, Opaque: target}
-	res, err := t.send(out)
+	transport := t.fresh
+	if Repeatable(r) {
+		transport = t.pooled
+	}
+	res, err := transport.RoundTrip(out)
 	if previous != nil && r.Context().Err() == nil && failedWith(previous, err) {
-		res, err = t.sendOnce(out)
+		res, err = t.fresh.RoundTrip(out)
 	}
 	if err != nil {
 		return nil, err
@@ -123,25 +119,6 @@ func failedWith(previous *http.Request, err error) bool {
 	return err != nil && errors.Is(err, context.Cause(previous.Context()))
 }
 
-func (t *Transport) send(r *http.Request) (*http.Response, error) {
-	switch {
-	case !repeatable(r):
-		return t.sendOnce(r)
-	case r.URL.Scheme == "https":
-		return t.sendOverTLS(r)
-	default:
-		return t.pooled.RoundTrip(r)
-	}
-}
-
-// sendOnce sends r on a connection of its own, and does not retry.
-func (t *Transport) sendOnce(r *http.Request) (*http.Response, error) {
-	if r.URL.Scheme == "https" {
-		return t.sendOnceOverTLS(r)
-	}
-	return t.fresh.RoundTrip(r)
-}
-
 func (t *Transport) proxyFor(r *http.Request) (*url.URL, error) {
 	if t.proxy == nil {
 		return nil, nil
@@ -155,7 +132,8 @@ func (t *Transport) proxyFor(r *http.Request) (*url.URL, error) {
 
 func hasBody(r *http.Request) bool { return r.Body != nil && r.Body != http.NoBody }
 
-func repeatable(r *http.Request) bool {
+// Repeatable reports whether r may be sent again if its connection turns out to be closed.
+func Repeatable(r *http.Request) bool {
 	switch r.Method {
 	case http.MethodGet, http.MethodHead, http.MethodOptions, http.MethodTrace:
 		return !hasBody(r)
@@ -167,10 +145,10 @@ func repeatable(r *http.Request) bool {
 //
 // net/url would take a path that starts with "//" for an authority, so such a path follows the real one.
 // guard is then the "scheme://host" to remove from the request line. HTTP/2 removes it by itself.
-func opaqueTarget(r *http.Request, proxy *url.URL) (target string, guard *string) {
+func opaqueTarget(r *http.Request, toProxy bool) (target string, guard *string) {
 	path := pathAndQuery(r)
 	switch {
-	case proxy != nil && !strings.HasPrefix(proxy.Scheme, "socks5"):
+	case toProxy:
 		return (&url.URL{Host: r.URL.Host}).String() + strings.TrimPrefix(path, "*"), nil // RFC 9112, section 3.2.4
 	case strings.HasPrefix(path, "//"):
 		authority := "//" + cmp.Or(r.Host, r.URL.Host)
@@ -193,8 +171,8 @@ func pathAndQuery(r *http.Request) string {
 	return "/"
 }
 
-// serverConn is a Transport's HTTP/1 connection to a site or proxy.
-type serverConn struct {
+// http1Conn is an HTTP/1 connection to a site or proxy.
+type http1Conn struct {
 	net.Conn
 	guard     atomic.Pointer[string]       // see opaqueTarget; set if the next write starts a request line with one
 	uploading atomic.Bool                  // the request has a body
@@ -203,11 +181,11 @@ type serverConn struct {
 	closeOnce sync.Once
 }
 
-func newServerConn(c net.Conn) *serverConn { return &serverConn{Conn: c, closed: make(chan struct{})} }
+func newHTTP1Conn(c net.Conn) *http1Conn { return &http1Conn{Conn: c, closed: make(chan struct{})} }
 
-func (c *serverConn) NetConn() net.Conn { return c.Conn }
+func (c *http1Conn) NetConn() net.Conn { return c.Conn }
 
-func (c *serverConn) Write(p []byte) (int, error) {
+func (c *http1Conn) Write(p []byte) (int, error) {
 	wire := p
 	if guard := c.guard.Swap(nil); guard != nil {
 		wire = bytes.Replace(p, []byte(" "+*guard), []byte(" "), 1)
@@ -224,7 +202,7 @@ func (c *serverConn) Write(p []byte) (int, error) {
 	return n, err
 }
 
-func (c *serverConn) Close() error {
+func (c *http1Conn) Close() error {
 	c.closeOnce.Do(func() { close(c.closed) })
 	return c.Conn.Close()
 }
@@ -232,8 +210,16 @@ func (c *serverConn) Close() error {
 // upgradedConn is the body of a 101 response, with the deadlines and resets of its connection.
 type upgradedConn struct {
 	net.Conn
-	body io.Reader // starts with the bytes that arrived with the response head
+	body   io.Reader // starts with the bytes that arrived with the response head
+	closed func()    // may be nil
 }
 
 func (c *upgradedConn) NetConn() net.Conn          { return c.Conn }
 func (c *upgradedConn) Read(p []byte) (int, error) { return c.body.Read(p) }
+
+func (c *upgradedConn) Close() error {
+	if c.closed != nil {
+		defer c.closed()
+	}
+	return c.Conn.Close()
+}

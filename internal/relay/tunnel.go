@@ -31,11 +31,10 @@ func (t *Tunnel) Start(client, server net.Conn, done func()) {
 }
 
 // Prepare is Start in two steps, for a caller that may want to close the tunnel between requests.
-// requested says that the caller has already forwarded data from the client.
-func (t *Tunnel) Prepare(client, server net.Conn, requested bool) (_ *Closer, start func(done func())) {
+// early is what the caller has already read from the client. The tunnel forwards it first.
+func (t *Tunnel) Prepare(client, server net.Conn, early []byte) (_ *Closer, start func(done func())) {
 	p := t.newPair(client, server)
-	p.closer.history.requesting = requested
-	p.closer.requests = requestFinder{sawStart: requested, disabled: requested} // it would miss the ClientHello
+	p.early = early
 	return &p.closer, p.start
 }
 
@@ -63,6 +62,7 @@ type pair struct {
 	idle     *idleTimer
 	closer   Closer
 	done     func()
+	early    []byte // from the client, until it has been forwarded
 
 	ended     atomic.Int32 // streams that have stopped copying
 	exited    atomic.Int32 // streams that have also passed their end on
@@ -102,8 +102,17 @@ type stream struct {
 }
 
 func (s *stream) run() {
-	s.end(s.pair.closer.streamEnded(s, s.copy()))
-	if p := s.pair; p.exited.Add(1) == 2 {
+	p := s.pair
+	var err error
+	if s == &p.up && len(p.early) > 0 {
+		err = s.forward(p.early)
+		p.early = nil
+	}
+	if err == nil {
+		err = s.copy()
+	}
+	s.end(p.closer.streamEnded(s, err))
+	if p.exited.Add(1) == 2 {
 		p.idle.stop()
 		if p.done != nil {
 			p.done()

@@ -38,6 +38,13 @@ func (t *table) find(old *Candidate) *Candidate {
 	return t.byKey[old.Key]
 }
 
+func (t *table) noMatchError() error {
+	if t.fleetUnknown {
+		return ErrFleetUnknown
+	}
+	return ErrNoMatch
+}
+
 // entry returns the list entry with an ID, or nil.
 func (t *table) entry(id string) *Candidate {
 	i, ok := slices.BinarySearchFunc(t.listed, id, func(m *Candidate, id string) int { return cmp.Compare(m.Name, id) })

@@ -6,7 +6,6 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
 )
 
@@ -27,20 +26,15 @@ func (b *Balancer) pick(t *table, sel *Selection) (*Candidate, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	g := b.group(t, sel)
-	switch {
-	case len(g.candidates) == 0 && t.fleetUnknown:
-		return nil, ErrFleetUnknown
-	case len(g.candidates) == 0:
-		return nil, ErrNoMatch
+	if len(g.candidates) == 0 {
+		return nil, t.noMatchError()
 	}
 	sel.group = g
 	if g.allEjected() {
 		g.recordOutage(outageCount(b.outages.Add(1)))
 	}
 	banned := b.opts.Bans.For(sel.Destination.Host)
-	allowed := func(m *Candidate) bool {
-		return !banned(m.ExitID) && (sel.RefusedBy == nil || m.ExitID != sel.RefusedBy.ExitID)
-	}
+	allowed := func(m *Candidate) bool { return !banned(m.ExitID) && !sel.excludes(m) }
 	// A retry through another exit leaves the pin alone. A pinned exit that rests is waited for, because
 	// moving the id would only take its load elsewhere.
 	if sel.Session != "" && sel.RefusedBy == nil {
@@ -71,7 +65,7 @@ func (b *Balancer) pickRested(sel *Selection, allowed func(*Candidate) bool) (*C
 	if rest := sel.shortestRest(allowed); rest > 0 {
 		return nil, RestingError(rest)
 	}
-	return nil, proxyerr.NoUpstream("the site has banned every matching exit")
+	return nil, errAllBanned
 }
 
 // checkRested returns a restingError if m is resting for sel's site.

@@ -24,6 +24,7 @@ const tlsPort = 443
 var (
 	ErrFleetUnknown = proxyerr.NoUpstream("the gateway has no current list of proxies; check its connection to Temporal")
 	ErrNoMatch      = proxyerr.NoUpstream("no ready proxy matches the user name and the token")
+	errAllBanned    = proxyerr.NoUpstream("the site has banned every matching exit")
 )
 
 // Query is what the balancer knows of a request.
@@ -70,6 +71,40 @@ func (b *Balancer) Begin(q Query) *Selection {
 // Next returns the upstream for the next attempt. Its error is a RestingError, or a refusal for the client.
 func (sel *Selection) Next() (*Candidate, error) {
 	return sel.balancer.pick(sel.balancer.inventory.current(), sel)
+}
+
+// Available returns the error that Next would return for a first attempt, apart from a rest. working reports
+// whether one of the upstreams is not ejected. It chooses nothing, and may be called at any time.
+func (sel *Selection) Available() (working bool, err error) {
+	b := sel.balancer
+	t := b.inventory.current()
+	banned := b.opts.Bans.For(sel.Destination.Host)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	candidates := b.group(t, sel).candidates
+	if len(candidates) == 0 {
+		return false, t.noMatchError()
+	}
+	err = errAllBanned
+	for _, m := range candidates {
+		if banned(m.ExitID) || sel.excludes(m) {
+			continue
+		}
+		if !m.IsEjected() {
+			return true, nil
+		}
+		err = nil
+	}
+	return false, err
+}
+
+// IsBanned reports whether the request's site has banned m's exit.
+func (sel *Selection) IsBanned(m *Candidate) bool {
+	return sel.balancer.opts.Bans.For(sel.Destination.Host)(m.ExitID)
+}
+
+func (sel *Selection) excludes(m *Candidate) bool {
+	return sel.RefusedBy != nil && m.ExitID == sel.RefusedBy.ExitID
 }
 
 // MayRetry reports whether the request has an attempt left.

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/relay"
@@ -64,3 +65,43 @@ func (c *Conn) Forget() { c.listener.remove(c) }
 
 // DiscardUploadOnClose notes that a request was answered before the end of its body.
 func (c *Conn) DiscardUploadOnClose() { c.uploading.Store(true) }
+
+// IsClosed reports whether the gateway has closed c.
+func (c *Conn) IsClosed() bool { return c.closed.Load() }
+
+// HasHungUp reports whether either side has closed c, even if some of the client's data is still unread.
+// A client that has closed only its sending side looks the same.
+func (c *Conn) HasHungUp() bool {
+	if c.IsClosed() {
+		return true
+	}
+	if socket, ok := c.socket().(interface{ HasHungUp() bool }); ok { // a transport other than TCP
+		return socket.HasHungUp()
+	}
+	raw := rawConn(c.socket())
+	if raw == nil {
+		return false
+	}
+	hungUp := true // if the socket is closed, Control calls nothing
+	_ = raw.Control(func(fd uintptr) { hungUp = peerClosed(int(fd)) })
+	return hungUp
+}
+
+// ClosedAndSilent reports whether the client has closed its side, and has been sent nothing for d. Asking the
+// kernel on demand costs the relay nothing.
+func (c *Conn) ClosedAndSilent(d time.Duration) (silent bool) {
+	if raw := rawConn(c.socket()); raw != nil {
+		_ = raw.Control(func(fd uintptr) { silent = peerClosed(int(fd)) && sentNothingFor(int(fd), d) })
+	}
+	return silent
+}
+
+// rawConn returns nil unless socket is a TCP connection.
+func rawConn(socket net.Conn) syscall.RawConn {
+	tcp, ok := socket.(*net.TCPConn)
+	if !ok {
+		return nil
+	}
+	raw, _ := tcp.SyscallConn()
+	return raw
+}

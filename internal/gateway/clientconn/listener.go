@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/egressfleet/egressfleet/internal/gateway/descriptors"
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
@@ -39,9 +40,10 @@ type Listener struct {
 
 // Options configures a Listener.
 type Options struct {
-	TLS   *tls.Config // nil serves plain TCP
-	Limit int         // of open connections
-	Gauge prometheus.Gauge
+	TLS         *tls.Config // nil serves plain TCP
+	Limit       int         // of open connections
+	Descriptors descriptors.Limit
+	Gauge       prometheus.Gauge
 	// ServeSOCKS takes over a connection that turns out to speak SOCKS5.
 	ServeSOCKS func(*Conn)
 	// Closed is called at least once for each connection that has ended.
@@ -62,11 +64,16 @@ func NewListener(l net.Listener, opts Options) *Listener {
 // Close stops accepting. Both the HTTP server and its owner may call it.
 func (l *Listener) Close() error { return l.closeOnce() }
 
+// Accept returns the next connection that may be served, or at least told of the limit.
 func (l *Listener) Accept() (net.Conn, error) {
 	for {
 		socket, err := l.Listener.Accept()
 		if err != nil {
 			return nil, err
+		}
+		if raw := rawConn(socket); raw != nil && l.opts.Descriptors.Check(raw) != nil {
+			_ = socket.Close()
+			continue
 		}
 		c := &Conn{PrefixedConn: relay.PrefixedConn{Conn: socket}, listener: l}
 		if addr, ok := socket.RemoteAddr().(*net.TCPAddr); ok {
@@ -131,6 +138,7 @@ func (l *Listener) Wait(ctx context.Context) {
 	}
 }
 
+// CloseAll resets every open connection.
 func (l *Listener) CloseAll() {
 	for _, c := range l.open() {
 		relay.Reset(c.Conn)

@@ -20,9 +20,16 @@ import (
 	"github.com/egressfleet/egressfleet/internal/relay"
 )
 
-// maxStreams limits the concurrent requests of one HTTP/2 connection, which counts once against the
-// connection limits. RFC 9113, section 6.5.2, recommends no less.
-const maxStreams = 100
+const (
+	// maxStreams limits the concurrent requests of one HTTP/2 connection. RFC 9113, section 6.5.2, recommends
+	// no less.
+	maxStreams = 100
+	// uploadWindow is how much of each HTTP/2 request's body is buffered.
+	uploadWindow = 64 << 10
+	// connectionWindow is the most that net/http allows. Uploads that wait for their turn must not fill it,
+	// or they would stall the one that they are waiting for.
+	connectionWindow = 4<<20 - 1
+)
 
 // Server plays the site in intercepted tunnels.
 type Server struct {
@@ -47,7 +54,13 @@ func NewServer(issuer *ca.Issuer, server *http.Server) *Server {
 		}
 		handler.ServeHTTP(w, req)
 	})
-	server.HTTP2 = &http.HTTP2Config{MaxConcurrentStreams: maxStreams, WriteByteTimeout: server.IdleTimeout}
+	server.HTTP2 = &http.HTTP2Config{
+		MaxConcurrentStreams:          maxStreams,
+		MaxReadFrameSize:              relay.MaxFrameSize,
+		MaxReceiveBufferPerStream:     uploadWindow,
+		MaxReceiveBufferPerConnection: connectionWindow,
+		WriteByteTimeout:              server.IdleTimeout,
+	}
 	server.ErrorLog = log.New(panicsOnly{server.ErrorLog.Writer()}, "", 0)
 	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 		return context.WithValue(ctx, tunnelKey{}, tunnelOf(conn))

@@ -45,7 +45,7 @@ func crawl(t *testing.T, limits Limits, hold time.Duration, workers map[string]i
 		for range n {
 			wg.Go(func() {
 				for ctx.Err() == nil {
-					turn, err := p.Acquire(ctx, "shop", limits, Client{Token: token}, time.Now().Add(time.Hour))
+					turn, err := p.Acquire(ctx, Request{Site: "shop", Limits: limits, Client: Client{Token: token}}, inAnHour())
 					if err != nil {
 						return
 					}
@@ -93,7 +93,7 @@ func TestAcquire_AdmitsOneAtATimeAfterAPause(t *testing.T) {
 		p.Pause("shop", "", time.Now(), 5*time.Second)
 		for range cap(granted) {
 			go func() {
-				turn, _ := p.Acquire(t.Context(), "shop", Limits{}, Client{}, time.Now().Add(time.Hour))
+				turn, _ := p.Acquire(t.Context(), Request{Site: "shop"}, inAnHour())
 				granted <- turn
 			}()
 		}
@@ -110,12 +110,40 @@ func TestPacer_KeepsAPauseThroughACrawlOfManySites(t *testing.T) {
 	t.Parallel()
 	p := New()
 	p.Pause("shop", "", time.Now(), MaxPause)
-	for i := range 3 * maxRemembered {
-		turn, err := p.Acquire(t.Context(), strconv.Itoa(i), Limits{Rate: 0.001}, Client{}, time.Now().Add(time.Hour))
+	for i := range maxRemembered * 3 / 2 {
+		turn, err := p.Acquire(t.Context(), Request{Site: strconv.Itoa(i), Limits: Limits{Rate: 0.001}}, inAnHour())
 		require.NoError(t, err)
 		turn.Release()
 	}
 	require.Positive(t, p.Paused("shop", ""))
 	require.Empty(t, p.queues)
-	require.Equal(t, maxRemembered, p.nextStart.Len())
+	require.LessOrEqual(t, len(p.rates.values), maxRemembered*5/4)
+}
+
+func inAnHour() time.Time { return time.Now().Add(time.Hour) }
+
+func awaitInTunnel(t *testing.T, p *Pacer, limits Limits) {
+	turn, err := p.Acquire(t.Context(), Request{Site: "shop", Limits: limits, Kind: LaterInTunnel}, inAnHour())
+	require.NoError(t, err)
+	turn.Release()
+}
+
+func TestPacer_KeepsRateAndPauseWhileManyOtherSitesHaveTheirs(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		p := New()
+		acquire := func(site string) error {
+			turn, err := p.Acquire(t.Context(), Request{Site: site, Limits: Limits{Rate: 0.01}}, time.Now())
+			turn.Release()
+			return err
+		}
+		require.NoError(t, acquire("slow"))
+		p.Pause("paused", "", time.Now(), time.Minute)
+		for i := range 50_000 {
+			require.NoError(t, acquire(strconv.Itoa(i)))
+			p.Pause(strconv.Itoa(i), "", time.Now(), MaxPause)
+		}
+		require.Equal(t, &TimeoutError{RetryAfter: 100 * time.Second}, acquire("slow"))
+		require.Equal(t, &TimeoutError{Paused: true, RetryAfter: time.Minute}, acquire("paused"))
+	})
 }

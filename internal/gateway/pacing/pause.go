@@ -25,6 +25,7 @@ type pause struct {
 	length   time.Duration
 	backoff  time.Duration // the latest pause without a Retry-After; 0 after a success
 	slowdown slowdown
+	schedule schedule // of the slowdown
 }
 
 // spacing returns the time that must follow a request which starts now.
@@ -32,10 +33,15 @@ func (p pause) spacing(now time.Time) time.Duration { return p.slowdown.at(now.S
 
 // overAt is when the pause no longer affects any request.
 func (p pause) overAt() time.Time {
-	if slowUntil := p.until.Add(p.slowdown.length()); slowUntil.After(p.recoveredAt()) {
-		return slowUntil
-	}
-	return p.recoveredAt()
+	return later(p.until.Add(p.slowdown.length()), p.recoveredAt())
+}
+
+// expiresAt is when the pause can no longer affect the next one either.
+func (p pause) expiresAt() time.Time { return later(p.overAt(), p.until.Add(max(p.length, minMemory))) }
+
+// wait returns the time until the pause and its slowdown allow a turn.
+func (p pause) wait(kind Kind, now time.Time) time.Duration {
+	return max(p.until.Sub(now), p.schedule.wait(kind, now))
 }
 
 // recoveredAt is when requests no longer have to go one at a time. Without that, all that have waited
@@ -72,12 +78,12 @@ func (p pause) after(at time.Time, retryAfter time.Duration) pause {
 func (p *Pacer) Pause(site, exit string, at time.Time, retryAfter time.Duration) (length time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	old, _ := p.pauses.Peek(pauseKey{site, exit})
+	old := p.pauses.get(pauseKey{site, exit})
 	next := old.after(at, retryAfter)
 	if !next.until.After(old.until) || !next.until.After(time.Now()) {
 		return 0
 	}
-	p.pauses.Add(pauseKey{strings.Clone(site), exit}, next)
+	p.pauses.set(pauseKey{strings.Clone(site), exit}, next)
 	if last := p.lastOverAt.Load(); last == nil || next.overAt().After(*last) {
 		p.lastOverAt.Store(new(next.overAt()))
 	}
@@ -91,9 +97,9 @@ func (p *Pacer) Succeed(site, exit string, sent time.Time) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if old, _ := p.pauses.Peek(pauseKey{site, exit}); old.backoff > 0 && !sent.Before(old.until) {
+	if old := p.pauses.get(pauseKey{site, exit}); old.backoff > 0 && !sent.Before(old.until) {
 		old.backoff = 0
-		p.pauses.Add(pauseKey{strings.Clone(site), exit}, old)
+		p.pauses.set(pauseKey{strings.Clone(site), exit}, old)
 	}
 }
 
@@ -104,7 +110,7 @@ func (p *Pacer) Paused(site, exit string) time.Duration {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	current, _ := p.pauses.Peek(pauseKey{site, exit})
+	current := p.pauses.get(pauseKey{site, exit})
 	return max(time.Until(current.until), 0)
 }
 
@@ -112,7 +118,7 @@ func (p *Pacer) Paused(site, exit string) time.Duration {
 func (p *Pacer) Spacing(site, exit string) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	last, _ := p.pauses.Peek(pauseKey{site, exit})
+	last := p.pauses.get(pauseKey{site, exit})
 	return last.spacing(time.Now())
 }
 
@@ -123,29 +129,24 @@ func (p *Pacer) Rest(site, exit string) time.Duration {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.wait(pauseKey{site, exit}, time.Now())
+	return p.pauses.get(pauseKey{site, exit}).wait(PlainRequest, time.Now())
 }
 
-// Claim is Rest, and records the start of a request if the result is 0.
-func (p *Pacer) Claim(site, exit string) time.Duration {
+// Claim is Rest for a turn of any kind, and records its start if the result is 0.
+func (p *Pacer) Claim(site, exit string, kind Kind) time.Duration {
 	if p.allPausesOver() {
 		return 0
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	key, now := pauseKey{site, exit}, time.Now()
-	wait := p.wait(key, now)
-	if last, _ := p.pauses.Peek(key); wait == 0 && last.spacing(now) > 0 {
-		p.nextStart.Add(pauseKey{strings.Clone(site), exit}, now.Add(last.spacing(now)))
+	now := time.Now()
+	last := p.pauses.get(pauseKey{site, exit})
+	wait := last.wait(kind, now)
+	if spacing := last.spacing(now); wait == 0 && spacing > 0 {
+		last.schedule.book(kind, now, spacing)
+		p.pauses.set(pauseKey{strings.Clone(site), exit}, last)
 	}
 	return wait
-}
-
-// wait returns the time until the pause and the spacing allow a start. The caller holds the lock.
-func (p *Pacer) wait(key pauseKey, now time.Time) time.Duration {
-	last, _ := p.pauses.Peek(key)
-	start, _ := p.nextStart.Peek(key)
-	return max(last.until.Sub(now), start.Sub(now), 0)
 }
 
 // allPausesOver is the path without a lock, which nearly every request takes.

@@ -45,10 +45,10 @@ func TestSlowdown_FindsTheLimitOfASite(t *testing.T) {
 	} {
 		for exit, await := range map[string]func(*testing.T, *Pacer){
 			"": func(t *testing.T, p *Pacer) {
-				assert.NoError(t, p.AwaitInTunnel(t.Context(), "shop", Limits{}, Client{}, time.Now().Add(time.Hour)))
+				awaitInTunnel(t, p, Limits{})
 			},
 			"exit": func(_ *testing.T, p *Pacer) {
-				for rest := p.Claim("shop", "exit"); rest > 0; rest = p.Claim("shop", "exit") {
+				for rest := p.Claim("shop", "exit", PlainRequest); rest > 0; rest = p.Claim("shop", "exit", PlainRequest) {
 					<-time.After(rest)
 				}
 			},
@@ -91,18 +91,18 @@ func TestAwaitInTunnel_NeedsNoRoomInTheConcurrency(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		p, limits, deadline := New(), Limits{Rate: 1, Concurrency: 1}, time.Now().Add(time.Minute)
-		tunnel, err := p.Acquire(t.Context(), "shop", limits, Client{}, deadline)
+		tunnel, err := p.Acquire(t.Context(), Request{Site: "shop", Limits: limits}, deadline)
 		require.NoError(t, err)
 		var wg sync.WaitGroup
 		wg.Go(func() {
-			next, err := p.Acquire(t.Context(), "shop", limits, Client{}, deadline)
+			next, err := p.Acquire(t.Context(), Request{Site: "shop", Limits: limits}, deadline)
 			assert.NoError(t, err)
 			next.Release()
 		})
 		synctest.Wait()
 		start := time.Now()
 		for range 3 {
-			require.NoError(t, p.AwaitInTunnel(t.Context(), "shop", limits, Client{}, deadline))
+			awaitInTunnel(t, p, limits)
 		}
 		require.Equal(t, 3*time.Second, time.Since(start))
 		require.True(t, tunnel.Wanted())

@@ -53,9 +53,14 @@ func (e *Error) header() http.Header {
 
 // Respond sends the error as the response to a plain request.
 func (e *Error) Respond(w http.ResponseWriter) {
+	e.RespondWithoutBody(w)
+	_, _ = io.WriteString(w, e.Details+"\n") //nolint:gosec // sent as text/plain with nosniff
+}
+
+// RespondWithoutBody leaves the explanation to the Proxy-Status header.
+func (e *Error) RespondWithoutBody(w http.ResponseWriter) {
 	maps.Copy(w.Header(), e.header())
 	w.WriteHeader(e.Status)
-	_, _ = io.WriteString(w, e.Details+"\n") //nolint:gosec // sent as text/plain with nosniff
 }
 
 // Send writes the error as the last response of a connection.

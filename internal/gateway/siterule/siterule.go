@@ -2,6 +2,7 @@
 package siterule
 
 import (
+	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
@@ -34,6 +35,11 @@ type Rule struct {
 
 // IsBan reports whether a response with that status may mean that the site has banned the exit.
 func (r *Rule) IsBan(status int) bool { return slices.Contains(r.BanStatus, status) }
+
+// Serves reports whether a response with that status shows that the site lets the exit in.
+func (r *Rule) Serves(status int) bool {
+	return !r.IsBan(status) && status != http.StatusTooManyRequests && status < http.StatusInternalServerError
+}
 
 // Rules holds rules by their match. The zero value has none.
 type Rules map[string]*Rule

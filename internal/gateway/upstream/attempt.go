@@ -28,7 +28,7 @@ func (d *Dialer) Attempt(ctx context.Context, u *Proxy, committed *atomic.Bool, 
 			return failure
 		}
 	}
-	current := d.ReadLogin(u.LoginRef)
+	current := d.readLogin(u.LoginRef)
 	if current == nil {
 		return failure
 	}

@@ -10,10 +10,12 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"syscall"
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/gateway/basicauth"
+	"github.com/egressfleet/egressfleet/internal/gateway/descriptors"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
 	"github.com/egressfleet/egressfleet/internal/gateway/socks5"
 )
@@ -33,18 +35,24 @@ type Dialer struct {
 	timeout time.Duration // for a whole handshake; TCP and TLS may take half of it
 	DialTCP func(ctx context.Context, network, addr string) (net.Conn, error)
 	Roots   *x509.CertPool // nil for the system's
-	// ReadLogin reads a secret again. It returns nil if that fails.
-	ReadLogin func(v1.SecretRef) *basicauth.Login
+	// readLogin reads a secret again. It returns nil if that fails.
+	readLogin func(v1.SecretRef) *basicauth.Login
 
 	// sessions holds the TLS sessions of list entries, by host. Each fleet proxy keeps its own.
 	sessions tls.ClientSessionCache
 }
 
-func NewDialer(timeout time.Duration, readLogin func(v1.SecretRef) *basicauth.Login) *Dialer {
-	// Idle timeouts make TCP keep-alives unnecessary.
+// NewDialer returns a Dialer that allows timeout for opening a tunnel.
+func NewDialer(timeout time.Duration, limit descriptors.Limit, readLogin func(v1.SecretRef) *basicauth.Login) *Dialer {
+	tcp := &net.Dialer{
+		KeepAlive: -1, // idle timeouts make it unnecessary
+		Control:   func(_, _ string, socket syscall.RawConn) error { return limit.Check(socket) },
+	}
 	return &Dialer{
-		timeout: timeout, DialTCP: (&net.Dialer{KeepAlive: -1}).DialContext,
-		ReadLogin: readLogin, sessions: tls.NewLRUClientSessionCache(maxListSessions),
+		timeout:   timeout,
+		DialTCP:   tcp.DialContext,
+		readLogin: readLogin,
+		sessions:  tls.NewLRUClientSessionCache(maxListSessions),
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	v1 "github.com/egressfleet/egressfleet/api/v1"
 	"github.com/egressfleet/egressfleet/internal/config"
 	"github.com/egressfleet/egressfleet/internal/gateway"
+	"github.com/egressfleet/egressfleet/internal/gateway/descriptors"
 	"github.com/egressfleet/egressfleet/internal/gateway/proxylist"
 	"github.com/egressfleet/egressfleet/internal/gateway/sitestats"
 	"github.com/egressfleet/egressfleet/internal/secrets"
@@ -66,6 +67,7 @@ func (p *process) gatewayOptions() (options gateway.Options, err error) {
 		Handler:             server.NewReportHandler(p.bans, p.serverOptions()),
 		AllowPrivateTargets: cfg.AllowPrivateTargets, AccessLog: cfg.AccessLog, Logger: p.log, Metrics: p.registry,
 		AlwaysChallenge: cfg.AlwaysChallenge, Limits: gatewayLimits(p.cfg, currentHeapLimit(), descriptorLimit()),
+		Descriptors: descriptors.Limit(descriptorLimit()),
 	}
 	if p.view != nil {
 		options.View, options.Pools, options.Probe = p.view, p.poolUse, p.fleet.RequestProbe

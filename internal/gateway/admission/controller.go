@@ -1,0 +1,152 @@
+package admission
+
+import (
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/api/feedback"
+	"github.com/egressfleet/egressfleet/internal/fleet/pooluse"
+	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
+	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
+	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
+	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
+)
+
+// Options configures a Controller.
+type Options struct {
+	MaxConnections         int
+	MaxConnectionsPerToken int          // 0 is unlimited
+	Tokens                 *access.File // nil without a tokens file
+
+	Pools       *pooluse.Reporter // nil without Temporal
+	WakeTimeout time.Duration
+
+	Sites      siterule.Rules
+	SiteRate   float64 // of a site whose rule has none
+	SiteWait   time.Duration
+	TunnelWait time.Duration // replaces SiteWait inside an open tunnel
+
+	// Feedback exchanges pauses with clients and other gateways.
+	Feedback *feedback.Box
+	Pauses   prometheus.Counter
+	Logger   *slog.Logger
+}
+
+// Controller admits requests. It is safe for concurrent use.
+type Controller struct {
+	opts  Options
+	pacer *pacing.Pacer
+
+	mu       sync.Mutex          // also guards all accounts and slots
+	accounts map[string]*account // by token name
+	slots    map[*clientconn.Conn]*slot
+	tickets  map[*Ticket]*access.Grant // the grant follows edits of the token
+	running  int                       // requests under way
+	queued   int                       // requests that wait for a place among those
+}
+
+// account is what one token holds and waits for.
+type account struct {
+	counted     map[*slot]struct{}
+	abandoned   []*slot // no longer counted; oldest first
+	waiting     []*slot // oldest first
+	reclaimedAt time.Time
+	hasIdle     bool // as of reclaimedAt
+
+	running int       // requests under way
+	tunnels int       // those of them that are relayed tunnels
+	further int       // those of them that share their connection with an earlier one
+	queue   []*Ticket // further requests that wait; oldest first
+}
+
+// New returns a Controller. Call Review once a second.
+func New(opts Options) *Controller {
+	c := &Controller{
+		opts:     opts,
+		pacer:    pacing.New(),
+		accounts: map[string]*account{},
+		slots:    map[*clientconn.Conn]*slot{},
+		tickets:  map[*Ticket]*access.Grant{},
+	}
+	opts.Feedback.OnRateLimit(c.takeRateLimit)
+	return c
+}
+
+// Allowance returns how many connections to exits may stay open for a token's HTTP requests.
+//
+// Through each proxy, that is one for each of its client connections and further requests, which is what it could
+// have there with tunnels. Idle connections also share MaxConnections with the requests under way.
+func (c *Controller) Allowance(token string) upstream.Allowance {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	allowed := upstream.Allowance{Idle: c.opts.MaxConnections - c.running}
+	if a := c.accounts[token]; a != nil {
+		allowed.PerProxy = len(a.counted) + len(a.abandoned) + a.further - a.tunnels
+	}
+	return allowed
+}
+
+// Review ends the requests of revoked tokens and of clients that have left, and refreshes what the others hold.
+func (c *Controller) Review() {
+	if c.opts.Tokens != nil {
+		c.opts.Tokens.Look()
+		c.revoke()
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for t := range c.tickets {
+		t.review()
+	}
+}
+
+// CancelAll ends every request.
+func (c *Controller) CancelAll() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for t := range c.tickets {
+		t.Cancel()
+	}
+}
+
+// revoke cancels requests whose token was removed, or no longer allows their upstream, and closes the idle
+// connections of removed tokens.
+func (c *Controller) revoke() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, s := range c.slots {
+		if grant := currentGrant(c.opts.Tokens, s.grant); grant != nil {
+			s.grant = grant
+		} else {
+			s.conn.CloseIfIdle(0)
+		}
+	}
+	for t, old := range c.tickets {
+		grant := currentGrant(c.opts.Tokens, old)
+		exit := t.Exit()
+		switch {
+		case grant == old:
+		case grant == nil, exit != nil && !exit.VisibleTo(grant):
+			t.Cancel()
+		case exit != nil:
+			c.tickets[t] = grant
+		}
+	}
+}
+
+// currentGrant follows edits of old's token. It returns nil if the token may no longer use the gateway.
+func currentGrant(tokens *access.File, old *access.Grant) *access.Grant {
+	select {
+	case <-old.Over():
+	default:
+		return old
+	}
+	grant := tokens.Named(old.Name)
+	if old.Removed() || grant == nil || !grant.May(access.ScopeGateway) {
+		return nil
+	}
+	return grant
+}

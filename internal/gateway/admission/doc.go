@@ -1,0 +1,20 @@
+// Package admission owns everything that a request waits for and holds.
+//
+// Each request has a Ticket, which takes these things in this order:
+//
+//  1. A slot of its token, for its connection (slots.go). The connection keeps it for later requests.
+//  2. A place among the requests under way (streams.go). Only a further request on an HTTP/2 connection can have
+//     to wait for one.
+//  3. The certainty that there is an exit. If there is none, it wakes a Pool and waits (pools.go).
+//  4. A turn at its site (turn.go), which package pacing grants when all of the site's limits allow it.
+//  5. The exit itself.
+//
+// Steps 3 to 5 are repeated for each attempt. An open tunnel repeats step 4 for each request inside (gate.go).
+//
+// The turn comes late because every client of the site competes for it. A ticket never waits while it has one: if
+// step 5 finds that the exit is resting or gone, or that the client has left, it gives the turn back unused.
+//
+// Ticket.Release returns whatever the ticket has, and Ticket.Cancel ends its request at any step. The
+// Controller knows all tickets, so it can revoke a token, drop the requests of clients that have left, and say how
+// many connections to exits a token may keep open.
+package admission

@@ -1,0 +1,142 @@
+package admission
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
+	"github.com/egressfleet/egressfleet/internal/relay"
+)
+
+// cutMargin is how long before a tunnel is cut its request stops waiting for a turn. The relay can then
+// still close the tunnel behind the response, although the gateway looks only once a second.
+const cutMargin = 4 * time.Second
+
+var errAboutToBeCut = errors.New("the tunnel is about to be cut")
+
+// Gate implements relay.Gate, which applies a site's pauses and rate inside an open tunnel.
+type Gate struct {
+	ctx       context.Context //nolint:containedctx // of the tunnel, whose relay has none
+	ticket    *Ticket
+	onRequest func()
+
+	mu      sync.Mutex
+	urgent  bool                    // the tunnel will be cut within cutMargin
+	endWait context.CancelCauseFunc // nil unless a request is waiting
+}
+
+// NewGate returns the gate of t's open tunnel. t.Cancel must end ctx. onRequest is called for each request after
+// the first.
+func (t *Ticket) NewGate(ctx context.Context, onRequest func()) *Gate {
+	return &Gate{ctx: ctx, ticket: t, onRequest: onRequest}
+}
+
+func (g *Gate) paused() time.Duration { return g.ticket.request.Site.paused(g.ticket.Exit().ExitID) }
+
+// Delay returns what remains of a pause.
+func (g *Gate) Delay() time.Duration {
+	pause := g.paused()
+	if pause == 0 || g.ctx.Err() != nil {
+		return 0
+	}
+	g.ticket.holdsData.Store(true) // until AwaitTurn returns
+	return pause
+}
+
+// AwaitTurn waits for longer than SiteWait, because a 429 cannot be sent inside a tunnel. Giving up would only
+// lose the request.
+//
+// Nor can the request move to another exit. If its tunnel is about to be cut, it therefore goes ahead of
+// its turn, though not during a pause, and later requests make up for it.
+func (g *Gate) AwaitTurn(data relay.DataKind, delayed bool) bool {
+	t := g.ticket
+	defer t.holdsData.Store(false)
+	if delayed && t.ClientLeft() {
+		return false
+	}
+	kind := pacing.LaterInTunnel
+	if data == relay.FirstRequest {
+		kind = pacing.FirstInTunnel
+	}
+	if t.controller.pacer.MayDelay(t.pacingRequest(kind)) {
+		t.holdsData.Store(true)
+		if admitted := g.waitOrBorrow(kind); !admitted {
+			return false
+		}
+	}
+	if g.ctx.Err() != nil {
+		return false
+	}
+	if data == relay.LaterRequest {
+		g.onRequest()
+	}
+	return true
+}
+
+func (g *Gate) waitOrBorrow(kind pacing.Kind) (admitted bool) {
+	t := g.ticket
+	deadline := time.Now().Add(cmp.Or(t.controller.opts.TunnelWait, pacing.MaxPause))
+	if err := g.wait(kind, deadline); !errors.Is(err, errAboutToBeCut) {
+		return err == nil
+	}
+	for pause := g.paused(); pause > 0; pause = g.paused() {
+		if err := awaitRest(g.ctx, pause, deadline); err != nil {
+			return false
+		}
+	}
+	if t.ClientLeft() {
+		return false
+	}
+	t.controller.pacer.Borrow(t.pacingRequest(kind))
+	return true
+}
+
+func (g *Gate) wait(kind pacing.Kind, deadline time.Time) error {
+	t := g.ticket
+	ctx, cancel := context.WithCancelCause(g.ctx)
+	defer cancel(nil)
+	g.update(func() { g.endWait = cancel })
+	defer g.update(func() { g.endWait = nil })
+	for {
+		turn, err := t.awaitTurn(ctx, kind, deadline)
+		if err != nil {
+			return cmp.Or(context.Cause(ctx), err)
+		}
+		rest := t.request.Site.claim(t.Exit().ExitID, kind)
+		if rest == 0 {
+			turn.Release()
+			return nil
+		}
+		turn.Cancel()
+		if err := awaitRest(ctx, rest, deadline); err != nil {
+			return cmp.Or(context.Cause(ctx), err)
+		}
+		if t.ClientLeft() {
+			return context.Canceled
+		}
+	}
+}
+
+// ShouldYield reports whether the tunnel should close between two requests: another request waits for its place
+// in the site's concurrency, or a pause is too long to wait out in it. A new tunnel is told how long that is.
+func (g *Gate) ShouldYield() bool {
+	return g.ticket.turn.Wanted() || g.paused() > g.ticket.controller.opts.SiteWait
+}
+
+// SetCutTime tells when the tunnel will be cut. The zero time is never.
+func (g *Gate) SetCutTime(at time.Time) {
+	g.update(func() { g.urgent = !at.IsZero() && time.Until(at) <= cutMargin })
+}
+
+// update applies a change, and then ends a wait that may not go on.
+func (g *Gate) update(change func()) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	change()
+	if g.urgent && g.endWait != nil {
+		g.endWait(errAboutToBeCut)
+	}
+}

@@ -1,0 +1,111 @@
+package admission
+
+import (
+	"errors"
+	"log/slog"
+	"net/http"
+	"strconv"
+	"time"
+
+	"github.com/egressfleet/egressfleet/api/feedback"
+	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
+	"github.com/egressfleet/egressfleet/internal/gateway/siterule"
+)
+
+// minSharedPause is about the time that a pause needs to reach the other gateways.
+const minSharedPause = 3 * time.Second
+
+// pausedExit returns the exit that a refusal pauses, or "" for the whole site.
+func (s *Site) pausedExit(exit string) string {
+	if s.Rule.Backoff == siterule.BackoffExit {
+		return exit
+	}
+	return ""
+}
+
+// Observe starts the pause that a response asks for, or notes that it asks for none. sent is when the request
+// was. Without a rule it does nothing.
+func (s *Site) Observe(exitID string, sent time.Time, resp *http.Response) {
+	if s.Rule.Backoff != siterule.BackoffSite && s.Rule.Backoff != siterule.BackoffExit {
+		return
+	}
+	now := time.Now()
+	retryAfter, limited := RateLimitOf(resp, now)
+	if !limited {
+		s.controller.pacer.Succeed(s.Name, s.pausedExit(exitID), sent)
+		return
+	}
+	limit := feedback.RateLimit{Domain: s.host, Exit: exitID, At: now, RetryAfter: retryAfter}
+	limit.RetryAfter = s.pause(limit)
+	if limit.RetryAfter >= minSharedPause {
+		s.controller.opts.Feedback.TakeRateLimit(limit)
+	}
+}
+
+// takeRateLimit applies a rate limit that a client has reported, or another gateway has seen. It needs
+// no rule, because the client has asked for it.
+func (c *Controller) takeRateLimit(limit feedback.RateLimit) {
+	if now := time.Now(); limit.At.After(now) { // the other process's clock is ahead
+		limit.At = now
+	}
+	if s, ok := c.ParseSite(limit.Domain); ok && s.Rule.Backoff != siterule.BackoffNone {
+		s.pause(limit)
+	}
+}
+
+// pause returns the length of the pause, or 0 if limit changes nothing.
+func (s *Site) pause(limit feedback.RateLimit) time.Duration {
+	c := s.controller
+	exit := s.pausedExit(limit.Exit)
+	left := c.pacer.Paused(s.Name, exit)
+	length := c.pacer.Pause(s.Name, exit, limit.At, limit.RetryAfter)
+	if length == 0 {
+		return 0
+	}
+	c.opts.Pauses.Inc()
+	// Each request that was in flight extends a pause slightly, which is not worth a line.
+	if left == 0 || length-left >= minSharedPause {
+		c.opts.Logger.Info("pausing at a site's request", slog.String("site", s.Name), slog.String("exit", exit),
+			slog.Duration("duration", length), slog.Duration("spacing", c.pacer.Spacing(s.Name, exit)))
+	}
+	return length
+}
+
+// paused returns what remains of the pause that applies to requests through an exit.
+func (s *Site) paused(exitID string) time.Duration {
+	pacer := s.controller.pacer
+	return max(pacer.Paused(s.Name, ""), pacer.Paused(s.Name, s.pausedExit(exitID)))
+}
+
+// RateLimitOf reports whether a response asks for fewer requests, and for how long if it says.
+func RateLimitOf(resp *http.Response, now time.Time) (retryAfter time.Duration, limited bool) {
+	switch resp.StatusCode {
+	case http.StatusTooManyRequests:
+		return parseRetryAfter(resp.Header, now), true
+	case http.StatusServiceUnavailable:
+		retryAfter = parseRetryAfter(resp.Header, now)
+		return retryAfter, retryAfter > 0
+	default:
+		return 0, false
+	}
+}
+
+// parseRetryAfter reads seconds or a date (RFC 9110, section 10.2.3), and returns 0 for anything else. A
+// date is compared with the response's own, because the site's clock may be wrong.
+func parseRetryAfter(h http.Header, now time.Time) time.Duration {
+	text := h.Get("Retry-After")
+	// The standard has only whole seconds, but some sites send fractions.
+	seconds, err := strconv.ParseFloat(text, 64)
+	isNumber := err == nil || errors.Is(err, strconv.ErrRange)
+	if isNumber && seconds > 0 {
+		return time.Duration(min(seconds, pacing.MaxPause.Seconds()) * float64(time.Second))
+	}
+	until, err := http.ParseTime(text)
+	if err != nil {
+		return 0
+	}
+	if date, err := http.ParseTime(h.Get("Date")); err == nil {
+		now = date
+	}
+	return max(until.Sub(now), 0)
+}

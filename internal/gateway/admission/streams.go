@@ -1,0 +1,133 @@
+package admission
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+)
+
+// The connection limits assume that a connection carries one request at a time, with one set of buffers and one
+// connection to an exit. An HTTP/2 connection carries up to a hundred, so the same limits apply to the requests
+// under way: a further request on a connection waits until its token and the gateway are below them.
+//
+// A connection's only request never waits here. So every connection makes progress, and one token's streams cannot
+// shut out another's connections. The price is that new connections can take the total above a limit for a
+// while, to less than twice its value.
+
+// minQueue lets one connection queue all its streams, however low the limits are.
+const minQueue = 100
+
+var errTooManyStreams = proxyerr.TooManyRequests("the token has too many HTTP/2 requests under way; " +
+	"send fewer at a time, or raise gateway.maxConnectionsPerToken and gateway.maxConnections")
+
+// awaitPlace makes t one of the requests under way.
+func (c *Controller) awaitPlace(ctx context.Context, t *Ticket) error {
+	started, err := c.startOrQueue(t)
+	if started == nil {
+		return err
+	}
+	timeout := time.NewTimer(c.opts.SiteWait)
+	defer timeout.Stop()
+	select {
+	case <-started:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-timeout.C:
+		return errTooManyStreams
+	}
+}
+
+// startOrQueue returns a channel if t has to wait.
+func (c *Controller) startOrQueue(t *Ticket) (started <-chan struct{}, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	a := t.slot.account
+	switch {
+	case len(t.slot.running) == 0, c.hasRoom(a):
+		c.start(t)
+	case len(a.queue) >= max(c.opts.MaxConnections, minQueue): // a waiting request holds memory too
+		return nil, errTooManyStreams
+	default:
+		t.started = make(chan struct{})
+		a.queue = append(a.queue, t)
+		c.queued++
+	}
+	return t.started, nil
+}
+
+// hasRoom reports whether a token may start a further request. Like the methods below, it needs the lock.
+func (c *Controller) hasRoom(a *account) bool {
+	return c.running < c.opts.MaxConnections && c.belowTokenLimit(a.running)
+}
+
+func (c *Controller) start(t *Ticket) {
+	c.count(t, 1)
+	t.slot.running = append(t.slot.running, t)
+	t.running = true
+}
+
+// count adds t to the totals or subtracts it, while it is not in its slot's list.
+func (c *Controller) count(t *Ticket, change int) {
+	a := t.slot.account
+	c.running += change
+	a.running += change
+	if t.request.Tunnel {
+		a.tunnels += change
+	}
+	if len(t.slot.running) > 0 {
+		a.further += change
+	}
+}
+
+// leave takes t out of the queue, or passes on its place.
+func (c *Controller) leave(t *Ticket) {
+	s := t.slot
+	if !t.running {
+		c.dequeue(t)
+		return
+	}
+	t.running = false
+	s.running = slices.DeleteFunc(s.running, func(other *Ticket) bool { return other == t })
+	c.count(t, -1)
+	for next := c.nextQueued(s); next != nil; next = c.nextQueued(s) {
+		c.dequeue(next)
+		c.start(next)
+		close(next.started)
+	}
+}
+
+// nextQueued returns the request to start now that one on freed has ended, or nil. If that connection is not left
+// without a request, the token with the fewest goes first.
+func (c *Controller) nextQueued(freed *slot) *Ticket {
+	if c.queued == 0 {
+		return nil
+	}
+	if len(freed.running) == 0 {
+		for _, t := range freed.account.queue {
+			if t.slot == freed {
+				return t
+			}
+		}
+	}
+	var next *Ticket
+	for _, a := range c.accounts {
+		if len(a.queue) == 0 || !c.hasRoom(a) {
+			continue
+		}
+		if next == nil || a.running < next.slot.account.running {
+			next = a.queue[0]
+		}
+	}
+	return next
+}
+
+func (c *Controller) dequeue(t *Ticket) {
+	a := t.slot.account
+	if i := slices.Index(a.queue, t); i >= 0 {
+		a.queue = slices.Delete(a.queue, i, i+1)
+		c.queued--
+	}
+}

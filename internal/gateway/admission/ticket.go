@@ -1,0 +1,112 @@
+package admission
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/egressfleet/egressfleet/api/access"
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
+	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
+)
+
+// promptly is the time within which a request is sent without asking whether its client is still there, which
+// takes a system call.
+const promptly = 50 * time.Millisecond
+
+// Request is what the Controller knows of an authenticated request.
+type Request struct {
+	Grant *access.Grant
+	Site  *Site
+	// Tunnel is set for a tunnel that is relayed, rather than intercepted.
+	Tunnel bool
+	// OnReview is called in each Review until the ticket is released. It must not block.
+	OnReview func()
+}
+
+// Ticket is everything that one request waits for and holds. Cancel, Exit, Selection and ClientLeft are safe
+// for concurrent use, and the other methods belong to the goroutine that serves the request.
+type Ticket struct {
+	controller *Controller
+	conn       *clientconn.Conn
+	created    time.Time
+	canceler   canceler
+	request    Request
+
+	// The Controller's lock guards these.
+	slot    *slot
+	running bool
+	started chan struct{} // closed when a queued request may run
+
+	turn      *pacing.Turn // of the current attempt
+	selection atomic.Pointer[balancer.Selection]
+	exit      atomic.Pointer[balancer.Candidate]
+	// holdsData is set while the client's request has arrived, and waits to be sent.
+	holdsData atomic.Bool
+}
+
+// NewTicket returns a ticket that holds nothing yet, and the context that its Cancel ends. The caller must
+// release it.
+func (c *Controller) NewTicket(ctx context.Context, conn *clientconn.Conn) (context.Context, *Ticket) {
+	ctx, cancel := context.WithCancel(ctx)
+	return ctx, &Ticket{controller: c, conn: conn, created: time.Now(), canceler: canceler{action: cancel}}
+}
+
+// Admit waits until the request is within the limits of its token and of the gateway.
+func (t *Ticket) Admit(ctx context.Context, r Request) error {
+	t.request = r
+	if err := t.controller.acquireSlot(ctx, t); err != nil {
+		return err
+	}
+	return t.controller.awaitPlace(ctx, t)
+}
+
+// Release ends the request, and returns all that it holds.
+func (t *Ticket) Release() {
+	t.Cancel()
+	t.endTurn()
+	c := t.controller
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.tickets, t)
+	if t.slot == nil {
+		return
+	}
+	c.leave(t)
+	if t.request.Tunnel { // any other connection keeps its slot until it closes
+		c.freeSlot(t.slot)
+	}
+}
+
+// Cancel makes the request end soon. It does not block.
+func (t *Ticket) Cancel() { t.canceler.cancel() }
+
+// OnCancel replaces what Cancel does, and returns the previous action. action must not block. If Cancel has been
+// called, it runs at once.
+func (t *Ticket) OnCancel(action func()) (previous func()) { return t.canceler.onCancel(action) }
+
+// Exit returns the upstream of the latest attempt, or nil.
+func (t *Ticket) Exit() *balancer.Candidate { return t.exit.Load() }
+
+// RestoreExit returns to the upstream of an earlier attempt, whose response the client gets after all.
+func (t *Ticket) RestoreExit(exit *balancer.Candidate) { t.exit.Store(exit) }
+
+// Selection returns the selection of the latest attempt, or nil.
+func (t *Ticket) Selection() *balancer.Selection { return t.selection.Load() }
+
+// ClientLeft reports whether the client has closed its connection while the request was delayed. net/http
+// notices that only once the request's body has been read.
+func (t *Ticket) ClientLeft() bool { return time.Since(t.created) > promptly && t.conn.HasHungUp() }
+
+// review is called with the Controller's lock.
+func (t *Ticket) review() {
+	if t.holdsData.Load() && t.ClientLeft() {
+		t.Cancel()
+	}
+	if selection := t.Selection(); selection != nil {
+		selection.TouchSession()
+	}
+	t.keepPoolAwake()
+	t.request.OnReview()
+}

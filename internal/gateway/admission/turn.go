@@ -1,0 +1,128 @@
+package admission
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/pacing"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+)
+
+// Next ends the previous attempt, waits until another may go to the site, and returns its upstream.
+func (t *Ticket) Next(ctx context.Context, selection *balancer.Selection) (*balancer.Candidate, error) {
+	t.endTurn()
+	t.selection.Store(selection)
+	kind := pacing.NewTunnel // whose handler watches the client, and can tell a close from a half-close
+	if !t.request.Tunnel {
+		kind = pacing.PlainRequest
+		t.holdsData.Store(true)
+		defer t.holdsData.Store(false)
+	}
+
+	var deadline time.Time
+	for {
+		if err := t.awaitExit(ctx, selection); err != nil {
+			return nil, err
+		}
+		if deadline.IsZero() {
+			deadline = time.Now().Add(t.controller.opts.SiteWait)
+		}
+		turn, err := t.awaitTurn(ctx, kind, deadline)
+		if err != nil {
+			return nil, err
+		}
+		exit, err := t.claimExit(selection, kind)
+		if err == nil {
+			t.turn = turn
+			t.exit.Store(exit)
+			t.keepPoolAwake()
+			return exit, nil
+		}
+		turn.Cancel()
+
+		if rest, resting := errors.AsType[balancer.RestingError](err); resting {
+			err = awaitRest(ctx, time.Duration(rest), deadline)
+		} else if _, gone := selection.Available(); gone != nil {
+			err = nil // the last exit went during the wait, and a Pool may bring another
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (t *Ticket) claimExit(selection *balancer.Selection, kind pacing.Kind) (*balancer.Candidate, error) {
+	exit, err := selection.Next()
+	if err != nil {
+		return nil, err
+	}
+	if rest := t.request.Site.claim(exit.ExitID, kind); rest > 0 { // another request has picked it too
+		return nil, balancer.RestingError(rest)
+	}
+	return exit, nil
+}
+
+func (t *Ticket) pacingRequest(kind pacing.Kind) pacing.Request {
+	return t.request.Site.request(pacing.Client{Token: t.request.Grant.Name, Addr: t.conn.Addr}, kind)
+}
+
+// awaitTurn returns a turn at the site, unless the client has left by then.
+func (t *Ticket) awaitTurn(ctx context.Context, kind pacing.Kind, deadline time.Time) (*pacing.Turn, error) {
+	turn, err := t.controller.pacer.Acquire(ctx, t.pacingRequest(kind), deadline)
+	if timeout, ok := errors.AsType[*pacing.TimeoutError](err); ok {
+		return nil, turnTimedOut(timeout)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if turn.Waited() && t.holdsData.Load() && t.ClientLeft() {
+		t.Cancel()
+	}
+	if ctx.Err() != nil {
+		turn.Cancel()
+		return nil, ctx.Err()
+	}
+	return turn, nil
+}
+
+// Answered records that the site has responded to the attempt. Call Site.Observe first, or the next turn would
+// start before the pause that the response asks for.
+func (t *Ticket) Answered() { t.turn.Answer() }
+
+// NotSent records that the attempt has not reached the site, so that it does not count towards the rate.
+func (t *Ticket) NotSent() {
+	t.turn.Cancel()
+	t.turn = nil
+}
+
+func (t *Ticket) endTurn() {
+	t.turn.Release()
+	t.turn = nil
+}
+
+// awaitRest waits for a rest to end, or for the deadline. Past that, it fails with what remains.
+func awaitRest(ctx context.Context, rest time.Duration, deadline time.Time) error {
+	left := time.Until(deadline)
+	if left <= 0 {
+		return turnTimedOut(&pacing.TimeoutError{Paused: true, RetryAfter: rest})
+	}
+	select {
+	case <-time.After(min(rest, left)):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func turnTimedOut(timeout *pacing.TimeoutError) *proxyerr.Error {
+	details := "too many requests are waiting for this site; " +
+		"slow down, or raise its limits in gateway.sites or gateway.siteRate"
+	if timeout.Paused {
+		details = "the site has asked for fewer requests; wait for the time in Retry-After"
+	}
+	e := proxyerr.TooManyRequests(details)
+	e.RetryAfter = timeout.RetryAfter
+	return e
+}

@@ -1,0 +1,13 @@
+// Package balancer chooses the upstream for each attempt of a request, and learns from the results which
+// upstreams work. It opens no connection: its checks go through a Prober.
+//
+// The inventory merges the fleet and the list into a table of candidates (inventory.go). A group is the
+// part of that table which one user name and token may use (group.go). A Selection takes candidates from its
+// group, in rotation or by sticky id (pick.go, sessions.go), and is told how each attempt went.
+//
+// A failure that is plainly the upstream's own ejects it for every site (ejection.go). Any other failure counts
+// only once another upstream has reached the same host (blame.go), and leads to avoiding the upstream for that
+// site (sitehealth.go). Checks readmit it without spending a client's request (checks.go).
+//
+// Balancer.mu guards groups, rotations and sticky ids. The functions of a Query are called while it is held.
+package balancer

@@ -1,0 +1,161 @@
+package banwatch
+
+import (
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/lru"
+)
+
+const (
+	// lossesToBan is how many comparisons in a row an exit must lose.
+	//
+	// If a site refuses a share p of all requests at random, an exit's next loss comes before its next success with
+	// probability p/(1+p). For 30%, seven in a row have odds of 1 in 29,000, which a long crawl would meet. But
+	// long before, some exit is served after a loss, which a ban never allows. For randomMemory from then on, the
+	// host needs twice as many, and the odds are 1 in 800 million.
+	lossesToBan  = 7
+	randomMemory = time.Hour
+
+	// refusalsToInvestigate is how many refusals in a row make the gateway compare an exit itself. It does so
+	// again after investigationInterval, or as soon as the streak has doubled.
+	refusalsToInvestigate = 3
+	investigationInterval = 30 * time.Second
+
+	// maxRecords bounds the streaks, and separately the hosts that refuse at random.
+	maxRecords = 10_000
+)
+
+type hostExit struct{ host, exit string }
+
+// streak is what an exit has met at a host since it was last served.
+type streak struct {
+	host     string
+	refusals int // of clients' requests
+	losses   int
+	// epoch advances when losses starts again. A peer's response comes some time after the refusal, and proves
+	// nothing if the exit has been served meanwhile.
+	epoch int
+
+	investigating     bool
+	investigatedAt    time.Time
+	investigatedAfter int // so many refusals
+}
+
+// mark is the point in a streak at which a refusal came.
+type mark struct {
+	streak *streak
+	epoch  int
+}
+
+type verdict int
+
+const (
+	undecided verdict = iota
+	cleared
+	banned
+)
+
+// evidence holds the streaks. Its lock also guards their fields.
+type evidence struct {
+	mu       sync.Mutex
+	streaks  *lru.Cache[hostExit, *streak]
+	randomAt *lru.Cache[string, time.Time] // when a host last showed that it refuses at random
+}
+
+func newEvidence() *evidence {
+	return &evidence{streaks: lru.New[hostExit, *streak](maxRecords), randomAt: lru.New[string, time.Time](maxRecords)}
+}
+
+func (e *evidence) served(key hostExit) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if s, ok := e.streaks.Peek(key); ok {
+		e.clearLosses(s)
+		s.refusals = 0
+		s.investigatedAfter = 0
+	}
+}
+
+// servedOwnRequest leaves the count of refusals, so that a run of forbidden pages is investigated less and less.
+func (e *evidence) servedOwnRequest(m mark) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.clearLosses(m.streak)
+}
+
+// clearLosses needs the lock.
+func (e *evidence) clearLosses(s *streak) {
+	if s.losses > 0 {
+		e.randomAt.Add(s.host, time.Now())
+	}
+	s.losses = 0
+	s.epoch++
+}
+
+func (e *evidence) refused(key hostExit) mark {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	s, ok := e.streaks.Get(key)
+	if !ok {
+		key.host = strings.Clone(key.host)
+		s = &streak{host: key.host}
+		e.streaks.Add(key, s)
+	}
+	s.refusals++
+	return mark{s, s.epoch}
+}
+
+// suspects reports whether an exit's latest response from a host was a refusal.
+func (e *evidence) suspects(key hostExit) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	s, ok := e.streaks.Peek(key)
+	return ok && s.refusals > 0
+}
+
+// lost counts a lost comparison.
+func (e *evidence) lost(m mark) verdict {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	s := m.streak
+	if s.epoch != m.epoch {
+		return cleared
+	}
+	needed := lossesToBan
+	if at, ok := e.randomAt.Get(s.host); ok && time.Since(at) < randomMemory {
+		needed *= 2
+	}
+	s.losses++
+	if s.losses < needed {
+		return undecided
+	}
+	// When the ban ends, the exit starts afresh.
+	*s = streak{host: s.host, epoch: s.epoch + 1, investigating: s.investigating}
+	return banned
+}
+
+// beginInvestigation reports whether one is due. If so, the caller must end it.
+func (e *evidence) beginInvestigation(m mark) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	s := m.streak
+	if s.investigating || s.refusals < s.investigatedAfter+refusalsToInvestigate {
+		return false
+	}
+	hasDoubled := s.refusals >= 2*max(s.investigatedAfter, refusalsToInvestigate)
+	if !hasDoubled && time.Since(s.investigatedAt) < investigationInterval {
+		return false
+	}
+	s.investigating = true
+	s.investigatedAt = time.Now()
+	s.investigatedAfter = s.refusals
+	return true
+}
+
+func (e *evidence) endInvestigation(m mark) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	m.streak.investigating = false
+}

@@ -1,0 +1,64 @@
+package closing
+
+import (
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/relay"
+)
+
+// reason is why a tunnel should close, and a metric label.
+type reason string
+
+const (
+	forDrain    reason = "drain"
+	forShutdown reason = "shutdown"
+	forBan      reason = "ban"
+	forEjection reason = "ejection"
+	forAge      reason = "age"
+	forLimit    reason = "limit"
+)
+
+// causes is everything that can make a tunnel close.
+type causes struct {
+	drainEnd, shutdownAt     time.Time
+	overdue                  bool // drainEnd has passed, but the view is stale
+	banned, ejected, expired bool
+	graceOver                bool // one of those has held for leaveGrace
+	limited                  bool // see admission.Gate.ShouldYield
+}
+
+// mustLeave reports whether the client must stop using the exit.
+func (c causes) mustLeave() bool { return c.banned || c.ejected || c.expired }
+
+// goal returns the zero Goal if the tunnel may stay open. The reason is that of the deadline, if any.
+func (c causes) goal() (relay.Goal, reason) {
+	goal := relay.Goal{
+		Soon:        c.mustLeave() || c.limited,
+		LastRequest: c.graceOver,
+		ServerDown:  c.graceOver && c.ejected,
+	}
+	draining := !c.drainEnd.IsZero()
+	stopping := !c.shutdownAt.IsZero()
+	drainEndsFirst := !stopping || c.drainEnd.Before(c.shutdownAt)
+	switch {
+	case draining && !c.overdue && drainEndsFirst:
+		goal.Deadline = c.drainEnd
+		return goal, forDrain
+	case stopping:
+		goal.Deadline = c.shutdownAt
+		return goal, forShutdown
+	case draining: // the deadline has passed, but a drain does not end while Temporal is down
+		goal.Soon = true
+		return goal, forDrain
+	case c.banned:
+		return goal, forBan
+	case c.ejected:
+		return goal, forEjection
+	case c.expired:
+		return goal, forAge
+	case c.limited:
+		return goal, forLimit
+	default:
+		return goal, ""
+	}
+}

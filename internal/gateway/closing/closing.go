@@ -1,0 +1,146 @@
+// Package closing decides which open tunnels should close, and by when. Each tunnel's relay.Closer then
+// finds a moment between two requests.
+package closing
+
+import (
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/admission"
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/relay"
+)
+
+// leaveGrace is how long a tunnel that must leave its exit may look for a harmless moment. After that, its next
+// request is its last.
+const leaveGrace = 10 * time.Second
+
+// Options configures a Tracker.
+type Options struct {
+	View        balancer.View          // nil without Temporal
+	MaxAge      time.Duration          // 0 is unlimited
+	Closed, Cut *prometheus.CounterVec // by reason
+}
+
+// Tracker knows the open tunnels. It is safe for concurrent use.
+type Tracker struct {
+	opts Options
+
+	mu         sync.Mutex // also guards the fields of the tunnels
+	tunnels    map[*openTunnel]struct{}
+	shutdownAt time.Time // the end of the grace period; zero until the gateway stops
+}
+
+// Tunnel is a tunnel that is being relayed.
+type Tunnel struct {
+	Closer *relay.Closer
+	Ticket *admission.Ticket
+	Gate   *admission.Gate
+}
+
+type openTunnel struct {
+	Tunnel
+	expires  time.Time // zero without a maximum age
+	drainEnd time.Time // zero unless the exit is draining, or was until it went
+	leaveBy  time.Time // zero unless the client must leave the exit
+	reason   reason
+}
+
+// New returns a Tracker. Call Review once a second.
+func New(opts Options) *Tracker {
+	for _, r := range []reason{forDrain, forShutdown, forBan, forEjection, forAge} {
+		opts.Closed.WithLabelValues(string(r))
+		opts.Cut.WithLabelValues(string(r))
+	}
+	opts.Closed.WithLabelValues(string(forLimit))
+	return &Tracker{opts: opts, tunnels: map[*openTunnel]struct{}{}}
+}
+
+// Track adds a tunnel. Call untrack when it has ended, before its ticket is released.
+func (c *Tracker) Track(tunnel Tunnel) (untrack func()) {
+	t := &openTunnel{Tunnel: tunnel}
+	if maxAge := c.opts.MaxAge; maxAge > 0 {
+		// Up to a tenth more, so that tunnels that were opened together do not all stall together.
+		t.expires = time.Now().Add(maxAge).Add(rand.N(maxAge/10 + 1)) //nolint:gosec // not a secret
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.tunnels[t] = struct{}{}
+	if !c.shutdownAt.IsZero() { // the grace period may end before the next review
+		c.updateGoal(t, false, time.Now())
+	}
+	return func() { c.untrack(t) }
+}
+
+func (c *Tracker) untrack(t *openTunnel) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.tunnels, t)
+	switch t.Closer.Outcome() {
+	case relay.Closed:
+		c.opts.Closed.WithLabelValues(string(t.reason)).Inc()
+	case relay.Cut:
+		c.opts.Cut.WithLabelValues(string(t.reason)).Inc()
+	case relay.Ended:
+	}
+}
+
+// ShutDown tells every tunnel when it will be cut.
+func (c *Tracker) ShutDown(deadline time.Time) {
+	c.mu.Lock()
+	c.shutdownAt = deadline
+	c.mu.Unlock()
+	c.Review()
+}
+
+// Review brings the goal of every tunnel up to date.
+func (c *Tracker) Review() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.tunnels) == 0 {
+		return
+	}
+	drains, stale := c.drains()
+	now := time.Now()
+	for t := range c.tunnels {
+		if t.Closer.Outcome() != relay.Ended {
+			continue // it keeps the reason that led to its outcome
+		}
+		t.followDrain(drains, now)
+		c.updateGoal(t, stale && t.drainEnd.Before(now), now)
+	}
+}
+
+func (c *Tracker) updateGoal(t *openTunnel, overdue bool, now time.Time) {
+	exit := t.Ticket.Exit()
+	selection := t.Ticket.Selection()
+	current := causes{
+		drainEnd:   t.drainEnd,
+		overdue:    overdue,
+		shutdownAt: c.shutdownAt,
+		banned:     selection.IsBanned(exit),
+		expired:    !t.expires.IsZero() && !now.Before(t.expires),
+		limited:    t.Gate.ShouldYield(),
+	}
+	if exit.IsEjected() {
+		// An exit that refuses new connections may still carry its old ones, which is better than no exit.
+		current.ejected, _ = selection.Available()
+	}
+	switch {
+	case !current.mustLeave():
+		t.leaveBy = time.Time{}
+	case t.leaveBy.IsZero():
+		t.leaveBy = now.Add(leaveGrace)
+	default:
+		current.graceOver = !now.Before(t.leaveBy)
+	}
+	goal, why := current.goal()
+	if why != "" {
+		t.reason = why
+	}
+	t.Closer.SetGoal(goal)
+	t.Gate.SetCutTime(goal.Deadline)
+}

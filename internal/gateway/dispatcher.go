@@ -1,0 +1,115 @@
+package gateway
+
+import (
+	"context"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/timing"
+	"github.com/egressfleet/egressfleet/internal/gateway/admission"
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+	"github.com/egressfleet/egressfleet/internal/gateway/clientconn"
+	"github.com/egressfleet/egressfleet/internal/gateway/proxyerr"
+	"github.com/egressfleet/egressfleet/internal/gateway/target"
+	"github.com/egressfleet/egressfleet/internal/gateway/upstream"
+)
+
+// minAbandonedWait tells a client's timeout from a client that no longer wants the response.
+const minAbandonedWait = 2 * time.Second
+
+// dispatcher takes a request of any protocol through its steps: begin, admit, failover and finish.
+type dispatcher struct {
+	opts      *Options
+	auth      *authenticator
+	admission *admission.Controller
+	balancer  *balancer.Balancer
+	dialer    *upstream.Dialer
+	transport *upstream.Transport
+	recorder  *recorder
+
+	lastRequest timing.Stamp
+}
+
+// begin returns a request and its context. The caller must call finish.
+func (d *dispatcher) begin(ctx context.Context, p protocol, c *clientconn.Conn) (context.Context, *request) {
+	ctx, ticket := d.admission.NewTicket(ctx, c)
+	return ctx, &request{protocol: p, client: c, start: time.Now(), ticket: ticket}
+}
+
+// admit checks an authenticated request against the destination filter, and waits until it is within the
+// connection limits.
+func (d *dispatcher) admit(ctx context.Context, r *request, hostport string) error {
+	d.lastRequest.Touch()
+	var defaultPort uint16
+	if r.protocol == protocolHTTP {
+		defaultPort = 80
+	}
+	to, err := target.Parse(hostport, defaultPort)
+	if err != nil {
+		return proxyerr.BadRequest(err.Error())
+	}
+	r.destination = balancer.DestinationOf(to, !r.protocol.isTunnel() && !r.overTLS())
+	namespace := r.name.Selector.Namespace
+	switch {
+	case r.client.OverLimit:
+		return proxyerr.ErrOverloaded
+	case !d.opts.AllowPrivateTargets && to.Private():
+		return proxyerr.Forbidden("destination_ip_prohibited",
+			"the target is a private address; start the gateway with --gateway-allow-private-targets to allow it")
+	case namespace != "" && !r.grant.Enters(namespace):
+		return proxyerr.Forbidden("http_request_denied", "the token may not use the namespace in the user name")
+	}
+	r.site = d.admission.Site(to.Host, r.destination.Site)
+	return r.ticket.Admit(ctx, admission.Request{
+		Grant:    r.grant,
+		Site:     r.site,
+		Tunnel:   r.protocol.isTunnel() && !r.name.Intercept,
+		OnReview: func() { d.recorder.flushBytes(r) },
+	})
+}
+
+// failover calls send with one upstream after another, until one succeeds or r cannot be repeated.
+func (d *dispatcher) failover(ctx context.Context, r *request, q balancer.Query, send upstream.SendFunc) error {
+	selection := d.balancer.Begin(q)
+	exit, err := r.ticket.Next(ctx, selection)
+	if err != nil {
+		return err
+	}
+	for {
+		r.attempts++
+		start := time.Now()
+		failure := d.dialer.Attempt(ctx, exit.Proxy, &r.committed, send)
+		switch {
+		case failure == nil:
+			selection.Succeeded(exit, !r.protocol.isTunnel())
+			return nil
+		case ctx.Err() != nil:
+			if time.Since(start) >= min(minAbandonedWait, d.opts.Limits.AttemptTimeout) {
+				selection.Abandoned(exit, r.overTLS())
+			}
+			return failure
+		case failure.Fault == proxyerr.FaultNone:
+			return failure
+		case failure.Fault == proxyerr.FaultUpstream && !failure.IsTimeout():
+			r.ticket.NotSent()
+		}
+		ejected := selection.Failed(exit, failure, r.committed.Load())
+		d.recorder.countAttempt(r, outcomeOfFailure(failure, ejected), 0)
+
+		last := *failure
+		last.NextHop = exit.Name
+		if r.committed.Load() || !selection.MayRetry() {
+			return &last
+		}
+		exit, err = r.ticket.Next(ctx, selection)
+		if err != nil {
+			return &last
+		}
+		d.recorder.metrics.failovers.Inc()
+	}
+}
+
+// finish releases all that r holds, and records it.
+func (d *dispatcher) finish(ctx context.Context, r *request) {
+	r.ticket.Release()
+	d.recorder.finish(ctx, r)
+}

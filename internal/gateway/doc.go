@@ -1,0 +1,46 @@
+// Package gateway is a forward proxy that spreads its clients' traffic over upstream proxies. It serves HTTP
+// CONNECT, plain HTTP and SOCKS5 on one port. docs/internals/architecture.md has a diagram of its parts.
+//
+// This package speaks the protocols and connects the parts, which are the packages below it. None of them imports
+// this one or sees its type request. Start reading at New.
+//
+// # One request, from accept to close
+//
+//  1. Package clientconn accepts and counts the connection, and tells SOCKS5 from HTTP. A tunnel goes to
+//     tunnel.go, and a request for an http:// URL to plain.go.
+//  2. The password gives the token, and the user name selects the exits (auth.go).
+//  3. The target passes the filter, and package admission lets the request in (dispatcher.admit). From here on,
+//     its admission.Ticket has everything that it waits for and holds.
+//  4. The ticket waits for a Pool if it must, then for a turn at the site, and then takes an exit from package
+//     balancer. Package upstream makes the attempt. The balancer learns the result, and after a failure this step
+//     is repeated (dispatcher.failover).
+//  5. The status of a plain response can pause the site, or count towards a ban in package banwatch (refusal.go).
+//     Package relay carries the response or the tunnel. Package closing ends a tunnel that must leave its exit.
+//  6. The ticket is released, and the request is counted and logged (dispatcher.finish, recorder.go).
+//
+// A tunnel with tls-intercept goes to package intercept after step 3. Each request inside it then takes
+// steps 2 to 6 as plain HTTP does.
+//
+// # Invariants
+//
+// The name in parentheses is where each one is kept. TestModel_AllFeaturesTogether checks the first four.
+//
+//   - Everything held is counted: connections and streams (admission.Ticket.Admit), and the connections to sites
+//     with their buffers (upstream.Transport). Some descriptors always stay free (descriptors.Limit).
+//   - A request waits for nothing while it has a site's turn (admission.Ticket.Next), and is not sent once its
+//     client has left (request.route, admission.Gate).
+//   - One queue applies all of a site's limits, also to retries and to the gateway's own requests (pacing.Pacer).
+//   - A ban needs pages that the exit was refused and a peer was served, and leaves another exit (banwatch.Watch).
+//   - A tunnel leaves a banned, ejected or over-age exit by a deadline (closing.Tracker).
+//   - A request that is not idempotent is sent at most once (request.committed).
+//   - The gateway never resolves or connects to a target itself (upstream.Dialer), and never calls Temporal on the
+//     path of a request.
+//
+// # Terms
+//
+//   - An upstream is a proxy of the fleet or an entry of the list. The balancer calls it a candidate.
+//   - An exit is the address that sites see. Upstreams can share one.
+//   - A site is a group of hosts that share limits: a registrable domain, or the scope of a rule.
+//   - An upstream is ejected for all sites, or avoided for one that it fails to reach. An exit is banned by a site
+//     that refuses it, and rests while a site has asked it to pause.
+package gateway

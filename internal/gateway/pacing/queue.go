@@ -1,0 +1,155 @@
+package pacing
+
+import (
+	"slices"
+	"time"
+)
+
+// queue holds the turns of one site. The Pacer's lock guards it.
+type queue struct {
+	pacer       *Pacer
+	site        string
+	concurrency int
+	timer       *time.Timer // calls dispatch when a pause or the rate next allows a start
+
+	clients map[party]*share
+	line    []*share // the clients with a waiting turn, in the order of their next one
+	held    int
+	pending int // held turns that the site has not answered
+}
+
+// party is a client's requests of one kind. Those inside its open tunnels need no room in the
+// concurrency, so they must not wait behind those that do.
+type party struct {
+	Client
+	inTunnel bool
+	first    bool // in their tunnels, which have already stood in line
+}
+
+// share is one party's part of a queue.
+type share struct {
+	party
+	waiting []*Turn
+	held    int
+}
+
+func (q *queue) add(t *Turn, owner party) {
+	s := q.clients[owner]
+	if s == nil {
+		s = &share{party: owner}
+		q.clients[owner] = s
+	}
+	t.queue = q
+	t.share = s
+	s.waiting = append(s.waiting, t)
+	if len(s.waiting) == 1 {
+		q.line = append(q.line, s)
+	}
+}
+
+// remove ends a turn or the wait for it, and passes its place on.
+func (q *queue) remove(t *Turn) {
+	s := t.share
+	t.answer()
+	if t.held {
+		t.held = false
+		q.hold(s, -1)
+	} else {
+		s.waiting = slices.DeleteFunc(s.waiting, func(other *Turn) bool { return other == t })
+		if len(s.waiting) == 0 {
+			q.line = slices.DeleteFunc(q.line, func(other *share) bool { return other == s })
+		}
+	}
+	if s.held == 0 && len(s.waiting) == 0 {
+		delete(q.clients, s.party)
+	}
+	if len(q.clients) > 0 {
+		q.dispatch()
+		return
+	}
+	delete(q.pacer.queues, q.site)
+	if q.timer != nil {
+		q.timer.Stop()
+	}
+}
+
+// dispatch grants the turns that may start now, and sets the timer for the next.
+func (q *queue) dispatch() {
+	for i := q.next(); i >= 0; i = q.next() {
+		now := time.Now()
+		wait := q.pacer.wait(q.site, q.line[i].waiting[0], now)
+		if q.pending > 0 {
+			recoveredAt := q.pacer.pauses.get(pauseKey{site: q.site}).recoveredAt()
+			wait = max(wait, recoveredAt.Sub(now))
+		}
+		if wait > 0 {
+			q.dispatchAfter(wait)
+			return
+		}
+		q.grant(i, now)
+	}
+}
+
+func (q *queue) full() bool { return q.concurrency > 0 && q.held >= q.concurrency }
+
+func (q *queue) dispatchAfter(wait time.Duration) {
+	if q.timer != nil {
+		q.timer.Reset(wait)
+		return
+	}
+	q.timer = time.AfterFunc(wait, func() {
+		q.pacer.mu.Lock()
+		defer q.pacer.mu.Unlock()
+		q.dispatch()
+	})
+}
+
+// next returns the position in line of the party whose turn it is, or -1 if the concurrency leaves none.
+// Taking turns shares a rate. To share the concurrency too, the client that holds the least goes first.
+func (q *queue) next() int {
+	if i := slices.IndexFunc(q.line, func(s *share) bool { return s.first }); i >= 0 {
+		return i
+	}
+	i := slices.IndexFunc(q.line, func(s *share) bool { return s.inTunnel || !q.full() })
+	if i < 0 || q.line[i].inTunnel || q.concurrency == 0 {
+		return i
+	}
+	return q.leastHolding()
+}
+
+// leastHolding returns the position of the party that holds the least among those that need room in the
+// concurrency, or -1.
+func (q *queue) leastHolding() int {
+	first := -1
+	for i, s := range q.line {
+		if !s.inTunnel && (first < 0 || s.held < q.line[first].held) {
+			first = i
+		}
+	}
+	return first
+}
+
+func (q *queue) hold(s *share, turns int) {
+	s.held += turns
+	if !s.inTunnel {
+		q.held += turns
+	}
+}
+
+func (q *queue) grant(i int, now time.Time) {
+	s := q.line[i]
+	t := s.waiting[0]
+	s.waiting = s.waiting[1:]
+	q.line = slices.Delete(q.line, i, i+1)
+	if len(s.waiting) > 0 {
+		q.line = append(q.line, s)
+	}
+	t.held = true
+	q.hold(s, 1)
+	t.pending = true
+	q.pending++
+	q.pacer.book(q.site, t, now)
+	if t.granted != nil {
+		close(t.granted)
+	}
+}

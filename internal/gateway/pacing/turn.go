@@ -1,0 +1,103 @@
+package pacing
+
+import (
+	"cmp"
+	"strings"
+	"time"
+)
+
+// Turn is the permission to send one request or keep one tunnel. A nil Turn, for a site that nothing
+// limits, is valid.
+type Turn struct {
+	queue   *queue
+	share   *share
+	granted chan struct{} // closed when the turn is held; nil if it never waited
+
+	rateScope                    string
+	spacing                      time.Duration // of the rate
+	rateBooking, slowdownBooking uint32        // 0 if there is none
+	kind                         Kind
+	held, pending                bool
+}
+
+func newTurn(r Request) *Turn {
+	t := &Turn{kind: r.Kind, spacing: r.Limits.spacing()}
+	if t.spacing > 0 {
+		t.rateScope = strings.Clone(cmp.Or(r.Limits.RateScope, r.Site)) // the table must not retain a request's head
+	}
+	return t
+}
+
+// Waited reports whether the turn was not granted at once.
+func (t *Turn) Waited() bool { return t != nil && t.granted != nil }
+
+// Release ends the turn. Call it or Cancel once.
+func (t *Turn) Release() {
+	if t == nil {
+		return
+	}
+	t.queue.pacer.mu.Lock()
+	defer t.queue.pacer.mu.Unlock()
+	t.queue.remove(t)
+}
+
+// Cancel is Release for a turn in which nothing has reached the site. It then does not count towards the rate.
+func (t *Turn) Cancel() {
+	if t == nil {
+		return
+	}
+	q := t.queue
+	q.pacer.mu.Lock()
+	defer q.pacer.mu.Unlock()
+	q.pacer.cancelBookings(q.site, t)
+	q.remove(t)
+}
+
+// Answer records that the site has responded. Call Pause first if the response asks for one, or the
+// next turn would start before it.
+func (t *Turn) Answer() {
+	if t == nil {
+		return
+	}
+	t.queue.pacer.mu.Lock()
+	defer t.queue.pacer.mu.Unlock()
+	t.answer()
+	t.queue.dispatch()
+}
+
+func (t *Turn) answer() {
+	if t.pending {
+		t.pending = false
+		t.queue.pending--
+	}
+}
+
+// Wanted reports whether a client that holds no more than t's is waiting for the site's concurrency.
+// A tunnel can be kept for as long as its client likes, so it should then be closed.
+func (t *Turn) Wanted() bool {
+	if t == nil {
+		return false
+	}
+	q := t.queue
+	q.pacer.mu.Lock()
+	defer q.pacer.mu.Unlock()
+	i := q.leastHolding()
+	return t.held && q.full() && i >= 0 && q.line[i].held <= t.share.held
+}
+
+func (t *Turn) timeoutError() *TimeoutError {
+	q := t.queue
+	q.pacer.mu.Lock()
+	defer q.pacer.mu.Unlock()
+	now := time.Now()
+	last := q.pacer.pauses.get(pauseKey{site: q.site})
+	if left := last.until.Sub(now); left > 0 {
+		return &TimeoutError{Paused: true, RetryAfter: left}
+	}
+	others := -1 // t is still in line
+	for _, s := range q.line {
+		others += len(s.waiting)
+	}
+	spacing := max(t.spacing, last.spacing(now))
+	return &TimeoutError{RetryAfter: q.pacer.wait(q.site, t, now) + time.Duration(max(others, 0))*spacing}
+}

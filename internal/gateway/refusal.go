@@ -1,0 +1,62 @@
+package gateway
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/gateway/balancer"
+)
+
+// A refusal's body is kept during the retry if it is at most this large, and arrives in this time.
+const (
+	maxRefusalBytes = 128 << 10
+	maxRefusalTime  = 2 * time.Second
+)
+
+// afterRefusal handles a response with a ban's status, and returns the response for the client. If the
+// request cannot be repeated through another exit, that is the same one.
+func (h *plainHandler) afterRefusal(
+	req *http.Request, body *requestBody, q balancer.Query, first *http.Response,
+) *http.Response {
+	r := requestOf(req)
+	rule := r.site.Rule
+	exit := r.ticket.Exit()
+	refusal := h.banWatch.Refused(q, exit)
+	if _, err := h.balancer.Begin(refusal.Peers).Available(); err != nil {
+		return first
+	}
+	if rule.RetryBanned && body.replayable {
+		detach(first)
+		second, err := h.exchange(req, body, refusal.Peers)
+		if err == nil {
+			if rule.Serves(second.StatusCode) {
+				refusal.PeerServed()
+			} else if rule.IsBan(second.StatusCode) {
+				h.banWatch.Refused(q, r.ticket.Exit()) // it may be banned too, so the next retry prefers another
+			}
+			return second
+		}
+		r.ticket.RestoreExit(exit)
+	}
+	refusal.Investigate(req, rule, h.prober.fetcher(r.site, r.siteRoute(), r.grant))
+	return first
+}
+
+// detach frees the connection of a response that may still be needed. Left open during the retry, it would be a
+// second request at the site, which no limit counts. A body that is too large or too slow is dropped.
+func detach(resp *http.Response) {
+	body := resp.Body
+	defer body.Close()
+	timeout := time.AfterFunc(maxRefusalTime, func() { _ = body.Close() })
+	defer timeout.Stop()
+	page, err := io.ReadAll(io.LimitReader(body, maxRefusalBytes+1))
+	if err != nil || len(page) > maxRefusalBytes {
+		page = nil
+		resp.ContentLength = 0
+		resp.Header.Set("Content-Length", "0")
+		resp.Header.Del("Content-Encoding")
+	}
+	resp.Body = io.NopCloser(bytes.NewReader(page))
+}

@@ -1,0 +1,8 @@
+// Package upstream talks to upstream proxies. It is the only part of the gateway that opens connections,
+// and it connects to nothing but a Proxy.
+//
+// A Dialer opens tunnels and pings proxies. Dialer.Attempt supplies the proxy's login, and cancels an attempt
+// whose proxy has gone silent. A Transport sends HTTP requests, either to the proxy or to the site through a
+// tunnel, and keeps idle connections within the Allowance of their token. Each failure is classified as a
+// proxyerr.Error, from which the caller decides whether to try another proxy.
+package upstream

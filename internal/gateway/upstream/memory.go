@@ -1,0 +1,70 @@
+package upstream
+
+import (
+	"sync"
+	"time"
+)
+
+const (
+	// A window is how much of an HTTP/2 response is buffered for a slow client. It also limits a download
+	// to that much per round trip.
+	largeWindow = 1 << 20
+	smallWindow = 64 << 10
+	// connectionsPerLargeWindow makes the large windows cost 32 KiB for each connection of the gateway's limit.
+	connectionsPerLargeWindow = 32
+
+	// maxClosed bounds the closed HTTP/2 connections in memory, which take up to 80 KiB each.
+	maxClosed = 1024
+	// minRetention is how long net/http keeps a closed connection if the ping interval is shorter.
+	minRetention = 5 * time.Second
+)
+
+// http2Memory counts the memory that HTTP/2 connections to sites hold beyond that of their requests.
+//
+// A response can fill its whole window, so only some get a large one. And net/http does not stop the timers of
+// a closed connection, which stays in memory until they fire. While there are too many of those, new
+// connections use HTTP/1.1.
+type http2Memory struct {
+	largeWindows chan struct{} // has an element for each one in use
+	maxClosed    int
+	retention    time.Duration
+
+	mu       sync.Mutex
+	closedAt []time.Time // oldest first
+}
+
+func newHTTP2Memory(maxConnections int, pingInterval time.Duration) *http2Memory {
+	return &http2Memory{
+		largeWindows: make(chan struct{}, max(maxConnections/connectionsPerLargeWindow, 1)),
+		maxClosed:    min(maxConnections, maxClosed),
+		retention:    max(pingInterval, minRetention),
+	}
+}
+
+// takeLargeWindow reports whether one was free.
+func (m *http2Memory) takeLargeWindow() bool {
+	select {
+	case m.largeWindows <- struct{}{}:
+		return true
+	default:
+		return false
+	}
+}
+
+func (m *http2Memory) releaseLargeWindow() { <-m.largeWindows }
+
+func (m *http2Memory) addClosed() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.closedAt = append(m.closedAt, time.Now())
+}
+
+// allowsConnection reports whether a new connection may use HTTP/2.
+func (m *http2Memory) allowsConnection() bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for len(m.closedAt) > 0 && time.Since(m.closedAt[0]) >= m.retention {
+		m.closedAt = m.closedAt[1:]
+	}
+	return len(m.closedAt) < m.maxClosed
+}
