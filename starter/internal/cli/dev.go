@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/egressfleet/egressfleet/starter/internal/dev"
 	"github.com/egressfleet/egressfleet/starter/internal/env"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone"
 )
 
 const devHelp = `Start a Temporal dev server and a worker with the gateway, apply two sample proxies and, on
@@ -29,7 +29,7 @@ func (a *app) devCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "dev", Short: "Run a fleet with sample proxies on this machine", Long: devHelp, Args: onlySubcommands,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			settings, err := dev.RunSettings(providers, proxies, strings.Fields(beside))
+			settings, err := standalone.RunSettings(providers, proxies, strings.Fields(beside))
 			if err != nil {
 				return usageError{err}
 			}
@@ -37,7 +37,7 @@ func (a *app) devCommand() *cobra.Command {
 			if err != nil {
 				return usageError{err}
 			}
-			return dev.Run(cmd.Context(), settings, keys, a.Out)
+			return standalone.Run(cmd.Context(), settings, keys, a.Out)
 		},
 	}
 	flags := cmd.Flags()
@@ -55,11 +55,11 @@ func (a *app) devCleanCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "clean", Short: "Delete the dev fleet's instances and state", Long: devCleanHelp, Args: exactly(0),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			settings, err := dev.CleanSettings(file, forget...)
+			settings, err := standalone.CleanSettings(file, forget...)
 			if err != nil {
 				return usageError{err}
 			}
-			return forgetUsage(cmd, dev.Clean(cmd.Context(), settings, a.Out))
+			return forgetUsage(cmd, standalone.Clean(cmd.Context(), settings, a.Out))
 		},
 	}
 	cmd.Flags().StringVar(&file, "providers", "", "providers file to use if the recorded ones do not find the instances")

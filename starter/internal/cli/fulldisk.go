@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/egressfleet/egressfleet/starter/internal/dev"
 	"github.com/egressfleet/egressfleet/starter/internal/disk"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone"
 )
 
 // checkDisk returns an error if t selects a fleet that "up" or "dev" runs from the working
@@ -20,7 +20,7 @@ func checkDisk(t Temporal) error {
 	case os.Getenv("TEMPORAL_ADDRESS") != "":
 		return nil
 	default:
-		return dev.CheckRunningDisk()
+		return standalone.CheckRunningDisk()
 	}
 }
 
@@ -34,7 +34,7 @@ func (a *app) mindingDisk(request func() error) error {
 	check := func() error {
 		full := a.CheckDisk(a.temporal)
 		if full != nil && !warned {
-			a.warn("%v; %s", full, dev.FullDiskAdvice)
+			a.warn("%v; %s", full, standalone.FullDiskAdvice)
 			warned = true
 		}
 		return full

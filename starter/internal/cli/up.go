@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/egressfleet/egressfleet/starter/internal/dev"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone"
 	"github.com/egressfleet/egressfleet/starter/terminal"
 )
 
@@ -38,14 +38,14 @@ func (a *app) upCommand() *cobra.Command {
 			if err := folder.Enter(folderArg(args)); err != nil {
 				return usagef("%s: %w", cmd.CommandPath(), err)
 			}
-			return dev.Up(cmd.Context(), a.Out)
+			return standalone.Up(cmd.Context(), a.Out)
 		},
 	}
 }
 
 func (a *app) downCommand() *cobra.Command {
 	var yes bool
-	var opts dev.DownOptions
+	var opts standalone.DownOptions
 	cmd := &cobra.Command{
 		Use: "down [DIR]", Short: "Delete all instances of a fleet folder", Long: downHelp,
 		Args: usage(cobra.MaximumNArgs(1)),
@@ -62,7 +62,7 @@ func (a *app) downCommand() *cobra.Command {
 			if len(args) > 0 {
 				opts.Dir = args[0]
 			}
-			return forgetUsage(cmd, dev.Down(cmd.Context(), opts, a.Out))
+			return forgetUsage(cmd, standalone.Down(cmd.Context(), opts, a.Out))
 		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "do not ask")
@@ -72,7 +72,7 @@ func (a *app) downCommand() *cobra.Command {
 
 // forgetUsage turns an unknown name in --forget into a usage error.
 func forgetUsage(cmd *cobra.Command, err error) error {
-	if errors.Is(err, dev.ErrUnknownProvider) {
+	if errors.Is(err, standalone.ErrUnknownProvider) {
 		return usagef("%s: %w", cmd.CommandPath(), err)
 	}
 	return err

@@ -13,8 +13,8 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/starter/internal/dev"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone"
 	"github.com/egressfleet/egressfleet/testsuite/harness/certificates"
 	"github.com/egressfleet/egressfleet/testsuite/harness/guest"
 	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
@@ -36,7 +36,7 @@ func TestCheck_PassesANewFolderAndCreatesNothing(t *testing.T) {
 }
 
 func (f *fixture) occupyAPIPort() {
-	cfg, err := dev.LoadFolder()
+	cfg, err := standalone.LoadFolder()
 	require.NoError(f, err)
 	l, err := new(net.ListenConfig).Listen(f.Context(), "tcp", cfg.API.Address())
 	require.NoError(f, err)

@@ -12,13 +12,13 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/starter/internal/companion"
-	"github.com/egressfleet/egressfleet/starter/internal/dev"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/trial"
 )
 
 // openTrials returns the folder's trials, reporting to d.
-func (d *Doctor) openTrials() (*dev.Trials, error) {
-	trials, err := dev.OpenTrials()
+func (d *Doctor) openTrials() (*trial.Trials, error) {
+	trials, err := trial.Open()
 	if err != nil {
 		return nil, err
 	}
@@ -32,11 +32,11 @@ func (d *Doctor) progress(text string) { d.opts.Progress(d.redactor.redact(text)
 // recoverTrials deletes what a killed Create has left.
 func (d *Doctor) recoverTrials(ctx context.Context) {
 	const subject = "earlier test"
-	if !dev.HasTrials() {
+	if !trial.AnyRecorded() {
 		return
 	}
 	trials, err := d.openTrials()
-	if errors.Is(err, dev.ErrTrialRunning) {
+	if errors.Is(err, trial.ErrRunning) {
 		d.add("", warning(subject, err.Error(), "let it finish"))
 		return
 	}
@@ -52,7 +52,7 @@ func (d *Doctor) recoverTrials(ctx context.Context) {
 			release()
 		}
 		d.progress("looking for " + t.String())
-		if done, err := trials.Recover(ctx, t); err != nil {
+		if done, err := trials.Recover(ctx, t, d.config.ProvidersFile); err != nil {
 			d.add(t.Entry.Name, failed(subject, d.redactor.redact(err.Error()), fixRemains(t)))
 		} else {
 			d.add(t.Entry.Name, diagnosis.Pass(subject, d.redactor.redact(done)))
@@ -60,7 +60,7 @@ func (d *Doctor) recoverTrials(ctx context.Context) {
 	}
 }
 
-func fixRemains(t *dev.Trial) string {
+func fixRemains(t *trial.Trial) string {
 	return fmt.Sprintf(`run "egressfleet doctor" again, which deletes it; if you delete it yourself and the backend `+
 		`stays out of reach, "egressfleet down --forget %s" drops the record along with the fleet`, t.Entry.Name)
 }

@@ -24,8 +24,9 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
-	"github.com/egressfleet/egressfleet/starter/internal/dev"
 	"github.com/egressfleet/egressfleet/starter/internal/doctor"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone"
+	"github.com/egressfleet/egressfleet/starter/internal/trial"
 	"github.com/egressfleet/egressfleet/testsuite/harness/kubeapi"
 )
 
@@ -105,7 +106,7 @@ func (f *fixture) change(c changed) {
 func TestCreate_PassesBesideAFleetAndLeavesItAlone(t *testing.T) {
 	onEachBackend(t, func(t *testing.T, providerType string) {
 		f := newFixture(t, providerType)
-		cfg, err := dev.LoadFolder()
+		cfg, err := standalone.LoadFolder()
 		require.NoError(t, err)
 		entries, err := registry.LoadFile("providers.yaml")
 		require.NoError(t, err)
@@ -239,7 +240,7 @@ func TestCreate_RemovesTheFirewallWhenGCERejectsTheInsert(t *testing.T) {
 
 func TestCreate_NeedsOnlyTheFleetsRoleOnKubernetes(t *testing.T) {
 	f := newFixture(t, "local")
-	cfg, err := dev.LoadFolder()
+	cfg, err := standalone.LoadFolder()
 	require.NoError(t, err)
 	cluster := kubeapi.New(t, kubeapi.Rules(t, filepath.Join(packageDir, "../../../deploy/kubernetes/rbac.yaml"),
 		cfg.Installation))
@@ -398,8 +399,8 @@ func TestCreate_ExcludesASecondDoctorAndDown(t *testing.T) {
 		}
 		second := f.check()
 		require.Regexp(t, `earlier test: another "egressfleet doctor" is testing`, f.findings(second, diagnosis.Warning))
-		require.ErrorIs(t, second.Create(t.Context(), t.Context()), dev.ErrTrialRunning)
-		require.ErrorIs(t, dev.Down(t.Context(), dev.DownOptions{}, io.Discard), dev.ErrTrialRunning)
+		require.ErrorIs(t, second.Create(t.Context(), t.Context()), trial.ErrRunning)
+		require.ErrorIs(t, standalone.Down(t.Context(), standalone.DownOptions{}, io.Discard), trial.ErrRunning)
 	}
 	f.requireSteps(f.create(t.Context()))
 	f.requireNothingLeft()

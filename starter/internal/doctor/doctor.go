@@ -16,8 +16,8 @@ import (
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/secrets"
 	"github.com/egressfleet/egressfleet/providers"
-	"github.com/egressfleet/egressfleet/starter/internal/dev"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone"
 )
 
 // Options configures a Doctor. The zero value is valid.
@@ -31,7 +31,7 @@ type Options struct {
 
 	// Tests set the rest.
 	roots    *x509.CertPool                              // of the health target; nil for the system's
-	patience time.Duration                               // replaces dev.Trials.Patience
+	patience time.Duration                               // replaces trial.Trials.Patience
 	interval time.Duration                               // replaces defaultInterval
 	decorate func(providers.Provider) providers.Provider // wraps the provider of a test instance
 }
@@ -125,7 +125,7 @@ func failed(subject, message, fix string) diagnosis.Finding {
 
 func (d *Doctor) checkSettings() {
 	var err error
-	if d.config, err = dev.LoadFolder(); err != nil {
+	if d.config, err = standalone.LoadFolder(); err != nil {
 		d.add("", failed("settings", err.Error(),
 			"correct "+folder.SettingsFile+"; the providers, tokens, secrets and ports cannot be checked until then"))
 		return

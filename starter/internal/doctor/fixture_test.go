@@ -23,9 +23,9 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/starter/internal/cli"
-	"github.com/egressfleet/egressfleet/starter/internal/dev"
 	"github.com/egressfleet/egressfleet/starter/internal/doctor"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone"
 	"github.com/egressfleet/egressfleet/testsuite/gcefake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/dofake"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ec2fake"
@@ -144,7 +144,7 @@ func (f *fixture) startBackend(providerType string) {
 		original := f.read("providers.yaml")
 		f.Cleanup(func() { // stops any proxy that is left
 			f.write("providers.yaml", original)
-			_ = dev.Down(context.Background(), dev.DownOptions{}, io.Discard)
+			_ = standalone.Down(context.Background(), standalone.DownOptions{}, io.Discard)
 		})
 		return
 	}

@@ -11,9 +11,9 @@ import (
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/digitalocean"
 	"github.com/egressfleet/egressfleet/providers/hetzner"
-	"github.com/egressfleet/egressfleet/starter/internal/dev"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
+	"github.com/egressfleet/egressfleet/starter/internal/standalone"
 )
 
 // use is a Proxy of the Pool file, or one entry of a Pool's spread.
@@ -36,7 +36,7 @@ type use struct {
 }
 
 func (d *Doctor) checkPoolFile() {
-	entries, err := dev.LoadPoolFile()
+	entries, err := standalone.LoadPoolFile()
 	switch {
 	case err != nil:
 		d.add("", failed("pool", err.Error(), "correct "+folder.PoolFile+"; its secrets, quota and cost cannot be "+

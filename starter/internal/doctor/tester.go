@@ -13,7 +13,7 @@ import (
 	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kubernetes"
-	"github.com/egressfleet/egressfleet/starter/internal/dev"
+	"github.com/egressfleet/egressfleet/starter/internal/trial"
 	"github.com/egressfleet/egressfleet/workflows/proxy"
 )
 
@@ -32,12 +32,12 @@ const (
 // tester takes one instance through its life.
 type tester struct {
 	*Doctor
-	trials  *dev.Trials
+	trials  *trial.Trials
 	use     *use
 	backend *backend
 	test    Test
 
-	trial    *dev.Trial
+	trial    *trial.Trial
 	provider providers.Provider // with the trial's installation
 	recorded bool               // Create may have been called
 	instance *providers.Instance
@@ -48,8 +48,8 @@ type tester struct {
 //
 // On Kubernetes the Role allows only the fleet's installation. There the instance has no owner
 // mark instead, so GC keeps it and "up" does not take it for one of a lost database.
-func newTrial(b *backend, installation string) (t *dev.Trial, owner string) {
-	t = &dev.Trial{UID: "doctor-" + strings.ToLower(rand.Text()), Entry: b.entry, Installation: installation}
+func newTrial(b *backend, installation string) (t *trial.Trial, owner string) {
+	t = &trial.Trial{UID: "doctor-" + strings.ToLower(rand.Text()), Entry: b.entry, Installation: installation}
 	if b.entry.Type == kubernetes.Type {
 		t.SharesInstallation = true
 		return t, ""

@@ -1,0 +1,91 @@
+package standalone
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"net/netip"
+	"os"
+	"time"
+
+	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/codec"
+	"github.com/egressfleet/egressfleet/internal/fleet"
+	"github.com/egressfleet/egressfleet/starter/internal/companion"
+	"github.com/egressfleet/egressfleet/starter/internal/env"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+)
+
+// proxyDatabase lists the proxies of a dev directory. All dev directories share one installation
+// name, so only the database identifies a directory's instances.
+type proxyDatabase interface {
+	List(ctx context.Context, namespace string) ([]v1.Proxy, error)
+	Owner(ctx context.Context, owner, uid string) (fleet.OwnerState, error)
+}
+
+// databaseTimeout bounds the start of Temporal, and the listing of its proxies.
+const databaseTimeout = 2 * time.Minute
+
+// openDatabase runs a Temporal server on the directory's database until stop is called, which is
+// needed after an error too. No worker runs, so no deleted instance is created again.
+func openDatabase(
+	ctx context.Context, state *statedir.Dir, keys codec.Options,
+) (_ proxyDatabase, stop func(), _ error) {
+	stop = func() {}
+	info, err := os.Stat(state.Path(statedir.DatabaseFile))
+	empty := err == nil && info.Size() == 0
+	if errors.Is(err, fs.ErrNotExist) || empty {
+		return noDatabase{}, stop, nil
+	}
+	startCtx, abort := context.WithCancelCause(ctx)
+	defer abort(nil)
+	r := &runner{state: state, abort: abort}
+	var errs [3]error
+	r.keys, errs[0] = codec.Open(keys)
+	r.settings.programs.temporal, errs[1] = companion.TemporalFor(ctx, state.Path(statedir.DatabaseFile))
+	errs[2] = pickFreePorts(ctx, &r.settings.temporal, &r.settings.ui)
+	if err := errors.Join(errs[:]...); err != nil {
+		return nil, stop, err
+	}
+	err = r.startServer(startCtx)
+	if r.server != nil {
+		stop = func() { r.server.stop(context.WithoutCancel(ctx), serverGrace) }
+	}
+	if err != nil {
+		return nil, stop, err
+	}
+	c, err := r.dialServer(startCtx)
+	if err != nil {
+		return nil, stop, err
+	}
+	return fleet.New(c, "", fleet.WithDataConverter(r.keys.DataConverter())), func() {
+		c.Close()
+		r.server.stop(context.WithoutCancel(ctx), serverGrace)
+	}, nil
+}
+
+// pickFreePorts avoids the configured ports, on which another directory's server may run.
+func pickFreePorts(ctx context.Context, ports ...*portSetting) error {
+	for _, p := range ports {
+		l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", net.JoinHostPort(env.Loopback, "0"))
+		if err != nil {
+			return err
+		}
+		defer func() { _ = l.Close() }() // held until all are picked, so that they differ
+		p.port = int(netip.MustParseAddrPort(l.Addr().String()).Port())
+	}
+	return nil
+}
+
+// noDatabase stands in for a database that was never created, has been removed or cannot be read.
+type noDatabase struct{}
+
+var errNoDatabase = errors.New("without its " + statedir.DatabaseFile)
+
+func (noDatabase) List(context.Context, string) ([]v1.Proxy, error) { return nil, nil }
+
+func (noDatabase) Owner(_ context.Context, owner, _ string) (fleet.OwnerState, error) {
+	return fleet.OwnerState{}, fmt.Errorf("cannot tell whether %s belongs to this directory %w", owner, errNoDatabase)
+}

@@ -1,0 +1,128 @@
+package standalone
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"syscall"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/codec"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+)
+
+// stopTimeout exceeds the time that "egressfleet up" takes to stop its children and list what is left.
+const stopTimeout = 3 * time.Minute
+
+// DownOptions holds the command line of "egressfleet down".
+type DownOptions struct {
+	Dir    string   // as typed, for the commands that errors suggest; may be empty
+	Forget []string // providers that may stay unverified
+}
+
+// Down stops the fleet of the folder in the working directory, deletes its instances on every
+// backend that it has used, and then its database. Marks identify the instances, so Down works
+// without the database. It also deletes what a killed "doctor --create" has left.
+func Down(ctx context.Context, opts DownOptions, out io.Writer) (err error) {
+	defer catchSIGPIPE()()
+	defer func() { err = explainFullDisk(folder.StateDir, err) }()
+	fleet := DownOptions{Dir: opts.Dir}
+	if fleet.Forget, err = forgetForFleet(opts); err != nil { // a typo must not stop the fleet
+		return err
+	}
+	state, err := stopFleet(ctx, out)
+	if err != nil {
+		return err
+	}
+	defer state.Close()
+	trialsErr := deleteTrials(ctx, opts.Forget, out)
+	err = deleteFleet(ctx, state, fleet, out)
+	if trialsErr == nil {
+		return err
+	}
+	return errors.Join(err, trialsErr)
+}
+
+// deleteFleet deletes the fleet's instances, and then its database.
+func deleteFleet(ctx context.Context, state *statedir.Dir, opts DownOptions, out io.Writer) error {
+	c, err := folderCleaner(state, opts, out)
+	if err != nil {
+		return err
+	}
+	c.logf("deleting the instances of %s …", c.installation)
+	if err := c.run(ctx); err != nil {
+		return err
+	}
+	// The record goes last, because a database without it counts as a lost record.
+	if err := state.RemoveDatabase(); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(state.Path(statedir.RecordFile)); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(out, "deleted %d instances and the database; \"egressfleet up\" starts afresh\n", len(c.deleted))
+	return err
+}
+
+// stopFleet returns the locked state, after stopping the "egressfleet up" that holds it.
+func stopFleet(ctx context.Context, out io.Writer) (*statedir.Dir, error) {
+	ctx, cancel := context.WithTimeout(ctx, stopTimeout)
+	defer cancel()
+	running, isFolder, err := folder.Current()
+	if !isFolder || err != nil {
+		return statedir.OpenFolder()
+	}
+	_, _ = fmt.Fprintf(out, "stopping \"egressfleet up\" (process %d) …\n", running.PID)
+	if running.PID > 0 { // other values address groups of processes
+		if err := syscall.Kill(running.PID, syscall.SIGTERM); err != nil && !errors.Is(err, syscall.ESRCH) {
+			return nil, fmt.Errorf("process %d: %w; stop it yourself", running.PID, err)
+		}
+	}
+	for {
+		state, err := statedir.OpenFolder()
+		if !errors.Is(err, statedir.ErrLocked) {
+			return state, err
+		}
+		select {
+		case <-ctx.Done():
+			return nil, errors.Join(context.Cause(ctx), err)
+		case <-time.After(pollInterval):
+		}
+	}
+}
+
+// folderCleaner prefers the recorded installation to the configured one. If there is a record,
+// files that have become invalid do not block the deletion.
+func folderCleaner(state *statedir.Dir, opts DownOptions, out io.Writer) (*cleaner, error) {
+	record, err := state.LoadRecord()
+	if err != nil {
+		return nil, err
+	}
+	recorded := record.Installation != ""
+	f, err := loadFolder(os.Environ())
+	if err != nil && !recorded {
+		return nil, err
+	}
+	if err == nil {
+		err = errors.Join(record.Add(f.ProvidersFile, ""))
+	}
+	record.Installation = cmp.Or(record.Installation, f.Installation)
+	c := newCleaner(state, record, out)
+	c.installation, c.forget = record.Installation, opts.Forget
+	c.keys = codec.Options{Dir: f.Codec.Keys, Current: f.Codec.Current}
+	c.command = []string{os.Args[0], "down"}
+	if opts.Dir != "" {
+		c.command = append(c.command, opts.Dir)
+	}
+	if err != nil {
+		c.logf("using the recorded providers, because the folder's files cannot be loaded: %v", err)
+	}
+	if err != nil && !recorded { // without a record, only the providers file names the backends
+		record.Files = append(record.Files, statedir.ProvidersCopy{Path: f.ProvidersFile})
+	}
+	return c, nil
+}

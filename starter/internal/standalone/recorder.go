@@ -1,0 +1,114 @@
+package standalone
+
+import (
+	"bytes"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+)
+
+// recordInterval is well below the 300 ms for which the worker lets a changed file settle, so that
+// a provider is recorded before the worker can create an instance on it.
+const recordInterval = 100 * time.Millisecond
+
+// record notes the installation and the current providers before instances can be created with
+// them, so that Down finds the instances whatever happens to the files.
+func (f folderConfig) record(state *statedir.Dir) error {
+	r, err := state.LoadRecord()
+	if err != nil {
+		return err
+	}
+	if r.Installation != "" && r.Installation != f.Installation {
+		return fmt.Errorf("%s: installation: %q would lose track of the instances of %q; change it back, "+
+			"or run \"egressfleet down\" first", folder.SettingsFile, f.Installation, r.Installation)
+	}
+	r.Installation, r.Found, r.Left = f.Installation, nil, nil
+	// No working directory is recorded, because the folder may be moved.
+	if _, err := r.Add(f.ProvidersFile, ""); err != nil {
+		return err
+	}
+	return state.SaveRecord(r)
+}
+
+// record notes the backend of a run before the run can create anything on it.
+func (b backend) record(state *statedir.Dir) error {
+	r, err := state.LoadRecord()
+	if err != nil {
+		return err
+	}
+	r.Found, r.Left = nil, nil // the run creates deleted instances again
+	if !b.ephemeral() {
+		for _, path := range []string{editedProviders(state), b.providers} {
+			if _, err := r.AddFlag(path); err != nil {
+				return err
+			}
+		}
+	}
+	return state.SaveRecord(r)
+}
+
+// editedProviders returns the path of a dev directory's generated providers file if it holds more
+// than ownProvider, and otherwise "". The worker reloads that file like any other.
+func editedProviders(state *statedir.Dir) string {
+	entries, _ := registry.LoadFile(state.Path(statedir.ProvidersFile)) // the worker ignores an invalid file too
+	for _, e := range entries {
+		if statedir.Location(e, "") != statedir.Location(ownProvider(state), "") {
+			return state.Path(statedir.ProvidersFile)
+		}
+	}
+	return ""
+}
+
+// recordChanges calls record for each version of the providers file. Call stop only after the
+// worker has exited, because it reloads the file until then.
+func (r *runner) recordChanges(path string, record func() error) (stop func()) {
+	var recorded []byte
+	var lastErr string
+	read := func() []byte {
+		text, _ := limitfile.Read(path, statedir.MaxFileBytes) // the worker reports a file that cannot be read
+		return text
+	}
+	check := func() {
+		text := read()
+		if len(text) == 0 || bytes.Equal(text, recorded) {
+			return
+		}
+		recorded = nil
+		if _, err := registry.LoadFile(path); err == nil {
+			if err := record(); err != nil {
+				if err.Error() != lastErr {
+					r.logf("cannot record the providers of %s, so keep them in that file; retrying: %v", path, err)
+				}
+				lastErr = err.Error()
+				return
+			}
+		}
+		if bytes.Equal(text, read()) { // otherwise record may have seen another version
+			recorded, lastErr = text, ""
+		}
+	}
+	done := make(chan struct{})
+	var running sync.WaitGroup
+	running.Go(func() {
+		ticker := time.NewTicker(recordInterval)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-done:
+				check()
+				return
+			case <-ticker.C:
+				check()
+			}
+		}
+	})
+	return func() {
+		close(done)
+		running.Wait()
+	}
+}

@@ -1,0 +1,231 @@
+// Package statedir locks the directory in which "egressfleet up" or "dev" keeps its state, names its
+// files, and records the backends on which it may have instances.
+package statedir
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/config"
+	"github.com/egressfleet/egressfleet/starter/internal/companion"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+)
+
+// The contents of a state directory. Other files in it are never touched.
+const (
+	DevLockFile   = "egressfleet-dev.lock" // also marks the directory as a dev directory
+	folderLock    = "up.lock"              // in place of DevLockFile, so that "dev clean" refuses a folder's state
+	DatabaseFile  = "temporal.db"
+	WorkerFile    = "worker.yaml"
+	ProvidersFile = "providers.yaml"
+	RecordFile    = "backends.json"
+	AppliedFile   = "applied.json"
+	TempSuffix    = ".tmp"
+	LogDir        = "log"
+	InstancesDir  = "instances"
+
+	// In LogDir.
+	BackendLog = "backend.log"
+	ServerLog  = "temporal.log"
+	WorkerLog  = "worker.log"
+)
+
+// Only the owner may read the state, which contains user data.
+const (
+	DirMode  = 0o700
+	FileMode = 0o600
+)
+
+// Dir is a state directory. Unless it comes from At, it is locked until Close or until the process exits.
+type Dir struct {
+	dir  string
+	lock *os.File
+}
+
+// At returns the state directory at dir without creating or locking it.
+func At(dir string) *Dir { return &Dir{dir: dir} }
+
+// Root returns the path of the directory itself.
+func (d *Dir) Root() string { return d.dir }
+
+// Path returns the path of a file in the directory.
+func (d *Dir) Path(parts ...string) string {
+	return filepath.Join(append([]string{d.dir}, parts...)...)
+}
+
+// Has reports false only if the file is known not to exist.
+func (d *Dir) Has(parts ...string) bool {
+	_, err := os.Stat(d.Path(parts...))
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// WriteJSON replaces a file atomically. It syncs first, or a crash of the machine could leave the
+// file empty.
+func WriteJSON[T any](path string, value T) error {
+	text, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	f, err := os.OpenFile(path+TempSuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, FileMode) //nolint:gosec // our own file
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(text)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	return os.Rename(path+TempSuffix, path)
+}
+
+// OpenDev creates a dev directory if needed, and locks it.
+func OpenDev(dir string) (*Dir, error) {
+	if err := CheckOwnership(dir); err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(dir, DirMode); err != nil {
+		return nil, fmt.Errorf("%s: %w", config.EnvDevDir, err)
+	}
+	return LockDev(dir)
+}
+
+// LockDev locks a dev directory that has passed CheckOwnership.
+func LockDev(dir string) (*Dir, error) {
+	d, err := Lock(dir, DevLockFile, "dev")
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", config.EnvDevDir, err)
+	}
+	return d, nil
+}
+
+// OpenFolder creates the state directory of the folder in the working directory if needed,
+// and locks it.
+func OpenFolder() (*Dir, error) {
+	dir, err := filepath.Abs(folder.StateDir)
+	if err == nil {
+		err = os.MkdirAll(dir, DirMode)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return Lock(dir, folderLock, "up")
+}
+
+// ErrLocked means that another process has the state directory.
+var ErrLocked = errors.New("in use")
+
+// Lock locks the file name in dir. command names the other holder in errors.
+func Lock(dir, name, command string) (*Dir, error) {
+	path := filepath.Join(dir, name)
+	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, FileMode) //nolint:gosec // the operator names the directory
+	if err != nil {
+		return nil, err
+	}
+	d := &Dir{dir: dir, lock: f}
+	err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+	switch {
+	case errors.Is(err, syscall.EWOULDBLOCK):
+		err = fmt.Errorf("%q is %w by another \"egressfleet %s\": %s; stop it first", dir, ErrLocked, command, ReadHolder(f))
+	case err == nil && !sameFile(f, path): // removed between open and flock
+		err = fmt.Errorf("%q is being removed by another \"egressfleet dev clean\"", dir)
+	case err == nil: // keep the directory private: the database contains user data
+		err = errors.Join(os.Chmod(dir, DirMode), d.writeHolder())
+	}
+	if err != nil {
+		d.Close()
+		return nil, err
+	}
+	return d, nil
+}
+
+// Close releases the lock.
+func (d *Dir) Close() { _ = d.lock.Close() }
+
+// writeHolder records this process in the lock file, for the error that a second run prints.
+func (d *Dir) writeHolder() error {
+	text := fmt.Sprintf("process %d, since %s\n", os.Getpid(), time.Now().Format(time.DateTime))
+	if err := d.lock.Truncate(0); err != nil {
+		return err
+	}
+	_, err := d.lock.WriteAt([]byte(text), 0)
+	return err
+}
+
+// ReadHolder describes the process that holds the lock file f.
+func ReadHolder(f *os.File) string {
+	const maxBytes = 200 // more than writeHolder writes
+	text, _ := io.ReadAll(io.NewSectionReader(f, 0, maxBytes))
+	if len(text) == 0 {
+		return "just started"
+	}
+	return strings.TrimSpace(string(text))
+}
+
+func sameFile(f *os.File, path string) bool {
+	opened, err := f.Stat()
+	if err != nil {
+		return false
+	}
+	current, err := os.Stat(path)
+	return err == nil && os.SameFile(opened, current)
+}
+
+// CheckOwnership rejects a non-empty directory that "egressfleet dev" did not create.
+func CheckOwnership(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", config.EnvDevDir, err)
+	}
+	ours := slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		return e.Name() == DevLockFile && e.Type().IsRegular()
+	})
+	if ours || len(entries) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s: %q is not empty and was not created by \"egressfleet dev\"; move it, or choose another with %s",
+		config.EnvDevDir, dir, config.EnvDevDir)
+}
+
+// Remove deletes the state, and the directory unless other files are left in it. The lock file
+// goes last, so that the directory stays marked and locked until then.
+func (d *Dir) Remove() (left bool, _ error) {
+	if err := d.RemoveDatabase(); err != nil {
+		return true, err
+	}
+	for _, name := range []string{
+		WorkerFile, ProvidersFile, LogDir, InstancesDir, RecordFile + TempSuffix, RecordFile, DevLockFile,
+	} {
+		if err := os.RemoveAll(d.Path(name)); err != nil {
+			return true, err
+		}
+	}
+	err := os.Remove(d.dir)
+	if errors.Is(err, syscall.ENOTEMPTY) || errors.Is(err, syscall.EEXIST) {
+		return true, nil // unrelated files, or a run that has just started
+	}
+	return false, err
+}
+
+// RemoveDatabase deletes Temporal's database and the files that describe it. The server must be stopped.
+func (d *Dir) RemoveDatabase() error {
+	for _, name := range []string{
+		AppliedFile, AppliedFile + TempSuffix,
+		DatabaseFile, DatabaseFile + "-wal", DatabaseFile + "-shm", DatabaseFile + companion.VersionSuffix,
+	} {
+		if err := os.RemoveAll(d.Path(name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}

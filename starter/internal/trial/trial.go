@@ -1,0 +1,144 @@
+// Package trial records the test instances of "egressfleet doctor --create", and deletes them, also
+// after the process that created them was killed.
+package trial
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/limitfile"
+	"github.com/egressfleet/egressfleet/providers"
+	"github.com/egressfleet/egressfleet/providers/registry"
+	"github.com/egressfleet/egressfleet/starter/internal/folder"
+	"github.com/egressfleet/egressfleet/starter/internal/statedir"
+	"github.com/egressfleet/egressfleet/starter/internal/teardown"
+)
+
+// In a folder's state directory. The lock is not that of "up", so a trial can run beside the fleet.
+const (
+	trialsFile = "doctor.json"
+	trialsLock = "doctor.lock"
+)
+
+// Trial is the record of an instance of "egressfleet doctor --create". It is written before the
+// first Create and removed once the instance is proven gone, so that a later command can delete the
+// instance whatever happens to the process or the providers file.
+type Trial struct {
+	UID          string         `json:"uid"`
+	Installation string         `json:"installation"`
+	Entry        registry.Entry `json:"entry"`
+	// SharesInstallation is true if Installation is the fleet's, whose firewall must then stay.
+	SharesInstallation bool   `json:"sharesInstallation,omitempty"`
+	ID                 string `json:"id,omitempty"`
+	// CreatingUntil is the latest time at which a Create with an unknown outcome can have been sent.
+	// It is zero if there is no such Create.
+	CreatingUntil time.Time `json:"creatingUntil,omitzero"`
+}
+
+// String names the instance as its backend shows it.
+func (t *Trial) String() string {
+	name := providers.NameFromUID(t.UID)
+	if t.ID != "" && filepath.Base(t.ID) != name {
+		name += " (" + t.ID + ")"
+	}
+	return fmt.Sprintf("the test instance %s on provider %q", name, t.Entry.Name)
+}
+
+// Trials holds the trials of the folder in the working directory, and excludes other processes.
+type Trials struct {
+	// Patience is how long Delete waits for the instance of a Create whose response was lost to
+	// appear, and how long Verify waits for the backend to release the firewall.
+	Patience time.Duration
+	// Interval is the first delay between polls.
+	Interval time.Duration
+	// Progress receives what a slow call is waiting for.
+	Progress func(text string)
+
+	state *statedir.Dir
+	all   []*Trial
+}
+
+// ErrRunning means that another process holds the folder's trials.
+var ErrRunning = errors.New(`another "egressfleet doctor" is testing or deleting an instance of this folder`)
+
+// AnyRecorded reports whether a trial is recorded. Unlike Open it creates no file.
+func AnyRecorded() bool { return statedir.At(folder.StateDir).Has(trialsFile) }
+
+// Open locks and reads the trials.
+func Open() (*Trials, error) {
+	if err := os.MkdirAll(folder.StateDir, statedir.DirMode); err != nil {
+		return nil, err
+	}
+	state, err := statedir.Lock(folder.StateDir, trialsLock, "doctor")
+	if errors.Is(err, statedir.ErrLocked) {
+		holder, _ := os.Open(filepath.Join(folder.StateDir, trialsLock))
+		defer holder.Close()
+		return nil, fmt.Errorf("%w (%s)", ErrRunning, statedir.ReadHolder(holder))
+	}
+	if err != nil {
+		return nil, err
+	}
+	ts := &Trials{Patience: time.Minute, Interval: teardown.FirstPollInterval, Progress: func(string) {}, state: state}
+	if ts.all, err = Load(state); err != nil {
+		state.Close()
+		return nil, err
+	}
+	return ts, nil
+}
+
+// Load reads the recorded trials without taking their lock.
+func Load(state *statedir.Dir) (trials []*Trial, _ error) {
+	text, err := limitfile.Read(state.Path(trialsFile), statedir.MaxFileBytes)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &trials)
+	}
+	// An empty UID would match any instance that has lost its marks.
+	if err == nil && slices.ContainsFunc(trials, func(t *Trial) bool { return t == nil || t.UID == "" }) {
+		err = errors.New("an entry has no uid")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w; delete any instance whose installation ends in -doctor, and then this file",
+			state.Path(trialsFile), err)
+	}
+	return trials, nil
+}
+
+// Close releases the lock.
+func (ts *Trials) Close() { ts.state.Close() }
+
+// All returns the recorded trials, oldest first.
+func (ts *Trials) All() []*Trial { return slices.Clone(ts.all) }
+
+// Save records a new or changed trial durably.
+func (ts *Trials) Save(t *Trial) error {
+	if !slices.Contains(ts.all, t) {
+		t.Entry = statedir.WithoutSecrets(t.Entry)
+		ts.all = append(ts.all, t)
+	}
+	if err := statedir.WriteJSON(ts.state.Path(trialsFile), ts.all); err != nil {
+		return err
+	}
+	dir, err := os.Open(ts.state.Root()) // the rename must survive a crash of the machine too
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
+// Forget removes the record of t.
+func (ts *Trials) Forget(t *Trial) error {
+	ts.all = slices.DeleteFunc(ts.all, func(other *Trial) bool { return other == t })
+	if len(ts.all) == 0 {
+		return os.RemoveAll(ts.state.Path(trialsFile))
+	}
+	return statedir.WriteJSON(ts.state.Path(trialsFile), ts.all)
+}
