@@ -247,3 +247,6 @@ func age(now, since time.Time) string {
 		return strconv.Itoa(int(d/day)) + "d"
 	}
 }
+
+// oneLine collapses whitespace and escapes control characters, so that text fits in a table row.
+func oneLine(text string) string { return plaintext.Escape(strings.Join(strings.Fields(text), " ")) }

@@ -75,23 +75,6 @@ func (a *app) watchPools(ctx context.Context, f Fleet, names []string, o getOpti
 	return w.run(ctx)
 }
 
-// getExisting returns the named objects that exist.
-func getExisting[T any](
-	ctx context.Context, get func(context.Context, string, string) (T, error), namespace string, names []string,
-) (found []T, _ error) {
-	for _, name := range names {
-		item, err := get(ctx, namespace, name)
-		switch {
-		case errors.Is(err, fleet.ErrNotFound): // not created yet, or already deleted
-		case err != nil:
-			return nil, err
-		default:
-			found = append(found, item)
-		}
-	}
-	return found, nil
-}
-
 // run polls until ctx is done.
 func (w *watcher[T]) run(ctx context.Context) error {
 	ticks, stop := w.Every(watchInterval)

@@ -1,12 +1,8 @@
 package cli
 
 import (
-	"bufio"
-	"context"
 	"errors"
-	"fmt"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -76,20 +72,4 @@ func forgetUsage(cmd *cobra.Command, err error) error {
 		return usagef("%s: %w", cmd.CommandPath(), err)
 	}
 	return err
-}
-
-// confirm asks a question whose default answer is no.
-func (a *app) confirm(ctx context.Context, question string) bool {
-	_, _ = fmt.Fprintf(a.Err, "%s [y/N] ", terminal.Clean(question))
-	answer := make(chan string, 1)
-	go func() {
-		line, _ := bufio.NewReader(a.In).ReadString('\n')
-		answer <- strings.ToLower(strings.TrimSpace(line))
-	}()
-	select {
-	case <-ctx.Done():
-		return false
-	case text := <-answer:
-		return text == "y" || text == "yes"
-	}
 }

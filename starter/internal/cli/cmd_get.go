@@ -150,12 +150,6 @@ func (o getOptions) selectPools(pools []v1.Pool) []v1.Pool {
 
 func (o getOptions) excludes(m v1.Metadata) bool { return !o.selector.Matches(labels.Set(m.Labels)) }
 
-// listMembers returns the members of a Pool, or all proxies if pool is "".
-func listMembers(ctx context.Context, f Fleet, namespace, pool string) ([]v1.Proxy, error) {
-	proxies, err := f.List(ctx, namespace)
-	return slices.DeleteFunc(proxies, func(p v1.Proxy) bool { return pool != "" && p.Metadata.Pool != pool }), err
-}
-
 // getNamed prints the objects that it can read, and returns the errors for the rest.
 func (a *app) getNamed(ctx context.Context, f Fleet, t target) error {
 	var found []manifest.Entry

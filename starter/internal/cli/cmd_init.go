@@ -50,14 +50,6 @@ func (a *app) initCommand() *cobra.Command {
 	return cmd
 }
 
-// folderArg returns the optional DIR argument.
-func folderArg(args []string) string {
-	if len(args) == 0 {
-		return "."
-	}
-	return args[0]
-}
-
 func initText(dir, providerType string, r folder.Result) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Created the fleet %s:\n", r.Installation)
@@ -85,12 +77,4 @@ func initText(dir, providerType string, r folder.Result) string {
 		b.WriteString("  cd " + shellWord(dir) + "\n")
 	}
 	return b.String() + "  egressfleet doctor\n  egressfleet up\n"
-}
-
-// shellWord quotes text for a POSIX shell, if needed.
-func shellWord(text string) string {
-	if !strings.ContainsAny(text, " \t\"#$&'()*;<>?[\\`{|~!") {
-		return text
-	}
-	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

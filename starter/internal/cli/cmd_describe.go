@@ -13,7 +13,6 @@ import (
 	"github.com/spf13/cobra"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
-	"github.com/egressfleet/egressfleet/internal/base/plaintext"
 	"github.com/egressfleet/egressfleet/starter/internal/summary"
 )
 
@@ -194,6 +193,3 @@ func formatSecretRef(ref *v1.SecretRef) string {
 	}
 	return "secret " + path.Join(ref.Namespace, ref.Name) + ", key " + ref.Key
 }
-
-// oneLine collapses whitespace and escapes control characters, so that text fits in a table row.
-func oneLine(text string) string { return plaintext.Escape(strings.Join(strings.Fields(text), " ")) }

@@ -101,14 +101,6 @@ func (a *app) resumeCommand() *cobra.Command {
 	return cmd
 }
 
-func reasonFlag(cmd *cobra.Command, reason *string) {
-	cmd.Flags().StringVar(reason, "reason", "egressfleet "+cmd.Name(), "reason for the timeline")
-}
-
-func forceFlag(cmd *cobra.Command, force *bool) {
-	cmd.Flags().BoolVar(force, "force", false, "do not wait for spec.drainTimeout; also ends a wait under way")
-}
-
 // runAction continues after an error, so that one bad name does not block the others.
 // validationErr becomes a usage error; its field names match the flags.
 func (a *app) runAction(cmd *cobra.Command, args []string, validationErr error, act action) error {

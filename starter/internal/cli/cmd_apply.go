@@ -117,19 +117,6 @@ func currentMetadata(ctx context.Context, f Fleet, e manifest.Entry) v1.Metadata
 	return current.Metadata()
 }
 
-// getCurrent returns the stored state of the proxy or Pool that e names.
-func getCurrent(ctx context.Context, f Fleet, e manifest.Entry) (manifest.Entry, error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout)
-	defer cancel()
-	m := e.Metadata()
-	if e.Pool != nil {
-		p, err := f.GetPool(ctx, m.Namespace, m.Name)
-		return manifest.Entry{Pool: &p}, err
-	}
-	p, err := f.Get(ctx, m.Namespace, m.Name)
-	return manifest.Entry{Proxy: &p}, plainNotFound(err, m.Namespace, m.Name)
-}
-
 // applyOutcome describes the effect of an apply. It compares labels too, because runs before
 // version 9 do not count label edits in the generation.
 func applyOutcome(before, after v1.Metadata, created bool) string {
