@@ -22,11 +22,11 @@ import (
 
 // quoter is a healthy provider with stubbed Quotes.
 type quoter struct {
-	quotes func() ([]price.Price, error)
+	quotes func() ([]providers.Price, error)
 	providers.Provider
 }
 
-func (q quoter) Quotes(context.Context) ([]price.Price, error) { return q.quotes() }
+func (q quoter) Quotes(context.Context) ([]providers.Price, error) { return q.quotes() }
 func (quoter) Check(context.Context) []providers.TargetStatus {
 	return []providers.TargetStatus{{Target: "a", Ready: true, Reason: providers.ReasonReachable}}
 }
@@ -49,10 +49,10 @@ func TestCheck_PricingFailureLeavesProviderReady(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		unblock := make(chan struct{})
 		all := map[string]providers.Provider{}
-		for want, quotes := range map[string]func() ([]price.Price, error){
-			"503":            func() ([]price.Price, error) { return nil, errors.New(strings.Repeat("503 ", 999)) },
-			"did not return": func() ([]price.Price, error) { <-unblock; return nil, nil },
-			"nil map":        func() ([]price.Price, error) { panic("nil map") },
+		for want, quotes := range map[string]func() ([]providers.Price, error){
+			"503":            func() ([]providers.Price, error) { return nil, errors.New(strings.Repeat("503 ", 999)) },
+			"did not return": func() ([]providers.Price, error) { <-unblock; return nil, nil },
+			"nil map":        func() ([]providers.Price, error) { panic("nil map") },
 		} {
 			all[want] = price.Attach(quoter{quotes: quotes}, price.Table{Currency: "USD"})
 		}
@@ -77,14 +77,16 @@ func TestCheck_OmitsUnknownPrices(t *testing.T) {
 
 func TestCheck_LimitsSizeOfPrices(t *testing.T) {
 	t.Parallel()
-	var catalogue []price.Price
+	var catalogue []providers.Price
 	for i := range 500 {
-		catalogue = append(catalogue, price.Price{Currency: "EUR", MachineType: fmt.Sprint("type-", i), Instance: new(5.0)})
+		catalogue = append(catalogue, providers.Price{
+			Currency: "EUR", MachineType: fmt.Sprint("type-", i), Instance: new(5.0),
+		})
 	}
 	for count, wantTypes := range map[int]int{1: 1 + price.MaxTypes, 50: 1, 500: 1} {
 		all := map[string]providers.Provider{}
 		for i := range count {
-			all[fmt.Sprint("p", i)] = quoter{quotes: func() ([]price.Price, error) { return catalogue, nil }}
+			all[fmt.Sprint("p", i)] = quoter{quotes: func() ([]providers.Price, error) { return catalogue, nil }}
 		}
 		results, _ := checkAll(t, all)
 		require.Len(t, results[0].Prices.MachineTypes, wantTypes)

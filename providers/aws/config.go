@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
+	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
@@ -62,7 +62,7 @@ const (
 type settings struct {
 	Config
 	callTimeout  time.Duration
-	sourceRanges *sourceranges.Set // nil if Firewall is manual
+	sourceRanges *providers.SourceRanges // nil if Firewall is manual
 }
 
 const regionPattern = `[a-z]{2,4}(?:-[a-z]{1,16}){1,2}-[0-9]{1,2}`
@@ -147,7 +147,7 @@ func (c Config) checkDisk() error {
 	return nil
 }
 
-func (c Config) resolveFirewall() (*sourceranges.Set, error) {
+func (c Config) resolveFirewall() (*providers.SourceRanges, error) {
 	switch c.Firewall {
 	case cloudapi.FirewallManaged:
 		return c.parseSourceRanges()
@@ -171,12 +171,12 @@ func (c Config) checkManualFirewall() error {
 	return nil
 }
 
-func (c Config) parseSourceRanges() (*sourceranges.Set, error) {
+func (c Config) parseSourceRanges() (*providers.SourceRanges, error) {
 	if len(c.SourceRanges) == 0 {
 		return nil, errors.New("sourceRanges: is empty, so nothing could reach the proxies; list the CIDRs of " +
 			"their clients and of the workers, such as 203.0.113.0/24, or auto for this machine")
 	}
-	ranges, err := sourceranges.Parse(c.SourceRanges)
+	ranges, err := providers.ParseSourceRanges(c.SourceRanges)
 	if err != nil {
 		return nil, err
 	}

@@ -34,11 +34,11 @@ const (
 )
 
 // Diagnose checks each region that plan may use, with reads and EC2's dry runs.
-func (p *Provider) Diagnose(ctx context.Context, plan diagnosis.Plan) []diagnosis.Finding {
+func (p *Provider) Diagnose(ctx context.Context, plan providers.Plan) []providers.Finding {
 	c, err := p.newTrial(plan.Placement, plan.Port)
 	if err != nil {
-		return []diagnosis.Finding{
-			diagnosis.New(subjectPlacement, diagnosis.Failed, err.Error(), "correct it in the Pool or Proxy"),
+		return []providers.Finding{
+			diagnosis.New(subjectPlacement, providers.FindingFailed, err.Error(), "correct it in the Pool or Proxy"),
 		}
 	}
 	slices.Sort(c.regions)
@@ -48,8 +48,8 @@ func (p *Provider) Diagnose(ctx context.Context, plan diagnosis.Plan) []diagnosi
 		}
 		return c.diagnoseRegion(ctx, region), nil
 	})
-	findings := []diagnosis.Finding{credentialsFinding(errs)}
-	if findings[0].Result == diagnosis.Failed {
+	findings := []providers.Finding{credentialsFinding(errs)}
+	if findings[0].Result == providers.FindingFailed {
 		return findings
 	}
 	var quotas []regionQuota
@@ -70,37 +70,37 @@ func (p *Provider) Diagnose(ctx context.Context, plan diagnosis.Plan) []diagnosi
 
 // credentialsFinding judges the credentials by each region's response to one request. EC2 checks
 // them before permissions, so a denial shows that they are valid.
-func credentialsFinding(errs []error) diagnosis.Finding {
+func credentialsFinding(errs []error) providers.Finding {
 	if slices.ContainsFunc(errs, func(err error) bool { return err == nil || hasCode(err, forbiddenCodes...) }) {
 		return diagnosis.Pass(subjectCredentials, "AWS accepts them")
 	}
 	for _, err := range errs {
 		if checkReason(err) == providers.ReasonUnauthorized {
-			return diagnosis.New(subjectCredentials, diagnosis.Failed, err.Error(),
+			return diagnosis.New(subjectCredentials, providers.FindingFailed, err.Error(),
 				fixCredentials+"; if they are valid, enable the region in the account's settings")
 		}
 	}
-	return diagnosis.New(subjectCredentials, diagnosis.Unknown, "no region has checked them", fixRetry)
+	return diagnosis.New(subjectCredentials, providers.FindingUnknown, "no region has checked them", fixRetry)
 }
 
 // unusableRegion explains why a region refuses credentials that are not known to be invalid.
-func unusableRegion(region string, err error) diagnosis.Finding {
+func unusableRegion(region string, err error) providers.Finding {
 	subject := "region " + region
 	if isUnauthenticated(err) || hasCode(err, "OptInRequired") {
-		return diagnosis.New(subject, diagnosis.Failed, err.Error(),
+		return diagnosis.New(subject, providers.FindingFailed, err.Error(),
 			"finish the account's sign-up and enable "+region+" in its settings, or remove it from regions")
 	}
 	return failed(subject, err, fixRetry)
 }
 
 type regionReport struct {
-	findings []diagnosis.Finding
+	findings []providers.Finding
 	quota    *regionQuota // nil if the instance type is unknown
 }
 
 // diagnoseRegion omits the checks that depend on one that failed.
 func (c *creation) diagnoseRegion(ctx context.Context, region string) (r regionReport) {
-	add := func(f diagnosis.Finding) { r.findings = append(r.findings, f) }
+	add := func(f providers.Finding) { r.findings = append(r.findings, f) }
 	subnets, err := c.subnetsFor(ctx, region, c.req)
 	if err != nil {
 		add(failed("region "+region, err, fmt.Sprintf("list public subnets in subnets.%s, or run "+
@@ -132,7 +132,7 @@ func (c *creation) diagnoseRegion(ctx context.Context, region string) (r regionR
 // diagnosePermissions makes dry runs of the actions that create. Those that change or delete are
 // allowed by a resource's tag, so they cannot be tried before there is one.
 func (c *creation) diagnosePermissions(ctx context.Context, region string, subnets []types.Subnet, image types.Image,
-) (findings []diagnosis.Finding) {
+) (findings []providers.Finding) {
 	switch err := c.dryRunLaunch(ctx, region, subnets, image); {
 	case hasCode(err, notOfferedCodes...):
 		findings = append(findings, failed(subjectMachineType, err, fixMachineType(region)+", or use another zone"))
@@ -157,7 +157,7 @@ func (c *creation) diagnosePermissions(ctx context.Context, region string, subne
 	if len(findings) > 0 {
 		return findings
 	}
-	return []diagnosis.Finding{diagnosis.Pass(subjectPermissions,
+	return []providers.Finding{diagnosis.Pass(subjectPermissions,
 		"listing and creating are allowed in "+region+`; only "doctor --create" can test firewall rules and deleting`)}
 }
 
@@ -187,8 +187,8 @@ func describeType(region string, machine types.InstanceTypeInfo) string {
 
 // failed reports the error of a check. fix applies if the error blames a setting; any request can
 // also fail for one of the other causes here.
-func failed(subject string, err error, fix string) diagnosis.Finding {
-	f := diagnosis.New(subject, diagnosis.Failed, err.Error(), fix)
+func failed(subject string, err error, fix string) providers.Finding {
+	f := diagnosis.New(subject, providers.FindingFailed, err.Error(), fix)
 	denial, byPolicy := errors.AsType[*policyDenial](err)
 	switch {
 	case byPolicy:
@@ -202,7 +202,7 @@ func failed(subject string, err error, fix string) diagnosis.Finding {
 	case hasCode(err, "Blocked", "OptInRequired"):
 		f.Fix = "do what AWS's message asks, or contact AWS Support"
 	case hasCode(err, throttlingCodes...), errors.Is(err, context.Canceled):
-		f.Result, f.Fix = diagnosis.Unknown, "run this again"
+		f.Result, f.Fix = providers.FindingUnknown, "run this again"
 	case classify(err) == providers.ErrQuotaExceeded:
 		f.Fix = "raise the quota that AWS's message names, or use another machineType or region"
 	case classify(err) != providers.ErrPermanent:

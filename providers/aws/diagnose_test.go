@@ -11,23 +11,22 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/aws"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ec2fake"
 )
 
 // diagnose returns one line per finding, and checks what must hold for every diagnosis.
-func (f *fixture) diagnose(ctx context.Context, plan diagnosis.Plan) (all, problems []string) {
+func (f *fixture) diagnose(ctx context.Context, plan providers.Plan) (all, problems []string) {
 	f.t.Helper()
 	changes := f.cloud.Changes()
 	plan.Port = 3128
 	for _, finding := range f.Diagnose(ctx, plan) {
 		line := fmt.Sprintf("%s %s: %s => %s", finding.Result, finding.Subject, finding.Message, finding.Fix)
-		require.Equal(f.t, finding.Result == diagnosis.OK, finding.Fix == "", line)
+		require.Equal(f.t, finding.Result == providers.FindingOK, finding.Fix == "", line)
 		require.NotContains(f.t, line, "ec2fake-", "a key")
 		require.NotContains(f.t, line, "Encoded authorization")
-		if all = append(all, line); finding.Result != diagnosis.OK {
+		if all = append(all, line); finding.Result != providers.FindingOK {
 			problems = append(problems, line)
 		}
 	}
@@ -46,7 +45,7 @@ func requireLines(t *testing.T, patterns, lines []string) {
 func TestDiagnose_PassesOnANewAccountBeforeTheAddressIsKnown(t *testing.T) {
 	t.Parallel()
 	f := newAccount(t, homeRegion).reopen(installation, sourceRanges("auto"))
-	all, _ := f.diagnose(t.Context(), diagnosis.Plan{Instances: 2})
+	all, _ := f.diagnose(t.Context(), providers.Plan{Instances: 2})
 	requireLines(t, []string{
 		"ok credentials", "ok region us-east-2: vpc-.* us-east-2a, us-east-2b, us-east-2c",
 		`ok machine type: t3.micro \(x86_64\) is offered in us-east-2 =>`, "ok image: ubuntu.*amd64-server-20260102",
@@ -54,7 +53,7 @@ func TestDiagnose_PassesOnANewAccountBeforeTheAddressIsKnown(t *testing.T) {
 	}, all)
 	require.Empty(t, f.cloud.Resources())
 
-	all, _ = f.diagnose(t.Context(), diagnosis.Plan{Placement: providers.Placement{MachineType: "t4g.nano"}})
+	all, _ = f.diagnose(t.Context(), providers.Plan{Placement: providers.Placement{MachineType: "t4g.nano"}})
 	require.Contains(t, all[2], "not to accounts on the Free plan")
 	require.Contains(t, all[3], "arm64")
 }
@@ -78,7 +77,7 @@ func runDiagnosisCases(t *testing.T, cases map[string]diagnosisCase) {
 			if c.fault != nil {
 				c.fault(f)
 			}
-			_, problems := f.diagnose(t.Context(), diagnosis.Plan{Placement: c.placement, Instances: 3})
+			_, problems := f.diagnose(t.Context(), providers.Plan{Placement: c.placement, Instances: 3})
 			requireLines(t, c.want, problems)
 		})
 	}
@@ -171,14 +170,14 @@ func TestDiagnose_NamesEachMissingPermission(t *testing.T) {
 		"DescribeSecurityGroups", "CreateSecurityGroup", "RunInstances",
 	} {
 		f.cloud.Deny("ec2:" + action)
-		_, problems := f.reopen(installation).diagnose(t.Context(), diagnosis.Plan{Instances: 1})
+		_, problems := f.reopen(installation).diagnose(t.Context(), providers.Plan{Instances: 1})
 		requireLines(t, []string{"failed permissions: .*ec2:" + action + " .*=> .*policy.json"}, problems)
 	}
 }
 
 func TestDiagnose_ReportsADeniedRegionAndTheQuotaOfTheOther(t *testing.T) {
 	t.Parallel()
-	_, problems := newAccount(t, region, homeRegion).diagnose(t.Context(), diagnosis.Plan{Instances: 3})
+	_, problems := newAccount(t, region, homeRegion).diagnose(t.Context(), providers.Plan{Instances: 3})
 	requireLines(t, []string{
 		"failed region us-east-1: .*service control policy. => replace or remove us-east-1",
 		"failed quota: 6 vCPUs .*=> .*L-1216C47A --region us-east-2 --desired-value 6.*within 2",
@@ -193,7 +192,7 @@ func TestDiagnose_QuotaCountsOtherInstancesAndAddsUpRegions(t *testing.T) {
 	f.create(newRequest())
 	check := func(f *fixture, instances int, want ...string) {
 		t.Helper()
-		_, problems := f.diagnose(t.Context(), diagnosis.Plan{Instances: instances})
+		_, problems := f.diagnose(t.Context(), providers.Plan{Instances: instances})
 		requireLines(t, want, problems)
 	}
 	f.cloud.SetState(f.cloud.AddInstance(nil), "stopped")
@@ -232,6 +231,6 @@ func TestDiagnose_EndsWithItsContext(t *testing.T) {
 		cancel()
 		<-r.Context().Done()
 	})
-	_, problems := f.diagnose(ctx, diagnosis.Plan{Instances: 1})
+	_, problems := f.diagnose(ctx, providers.Plan{Instances: 1})
 	requireLines(t, []string{"unknown image: .*canceled"}, problems)
 }

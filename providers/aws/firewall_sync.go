@@ -17,7 +17,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
+	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
@@ -76,7 +76,7 @@ func (g *regionGroups) allNewIn(listed []types.SecurityGroup) bool {
 }
 
 // SourceRanges returns the clients that the managed groups admit, or nil if the firewall is manual.
-func (p *Provider) SourceRanges() *sourceranges.Set { return p.settings.sourceRanges }
+func (p *Provider) SourceRanges() *providers.SourceRanges { return p.settings.sourceRanges }
 
 // SyncFirewall makes the managed groups admit exactly the current ranges. A region that fails does
 // not keep the others from being updated.
@@ -135,7 +135,7 @@ func (p *Provider) maintainGroups(ctx context.Context, region string, inUse map[
 			}
 			errs = append(errs, ignoreCodes(err, "DependencyViolation"))
 		}
-		if err := p.syncGroup(ctx, region, group); !errors.Is(err, sourceranges.ErrUnknown) {
+		if err := p.syncGroup(ctx, region, group); !errors.Is(err, providers.ErrSourceRangesUnknown) {
 			errs = append(errs, err)
 		}
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/aws"
 	"github.com/egressfleet/egressfleet/testsuite/harness/ec2fake"
@@ -54,8 +53,8 @@ func TestAuto_ChangesNoRuleWhileTheAddressIsUnknown(t *testing.T) {
 	restarted, calls := f.reopen(installation), f.cloud.Calls()
 	_, err := restarted.Create(t.Context(), newRequest())
 	require.ErrorIs(t, err, providers.ErrTransient)
-	require.ErrorIs(t, err, sourceranges.ErrUnknown)
-	require.ErrorIs(t, restarted.SyncFirewall(t.Context()), sourceranges.ErrUnknown)
+	require.ErrorIs(t, err, providers.ErrSourceRangesUnknown)
+	require.ErrorIs(t, restarted.SyncFirewall(t.Context()), providers.ErrSourceRangesUnknown)
 	require.Equal(t, calls, f.cloud.Calls())
 
 	var log bytes.Buffer

@@ -12,9 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
 	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -26,15 +24,15 @@ const Type = "aws"
 const cacheTTL = 10 * time.Minute
 
 var (
-	_ providers.Provider      = (*Provider)(nil)
-	_ providers.Inventorier   = (*Provider)(nil)
-	_ providers.Checker       = (*Provider)(nil)
-	_ providers.Profiler      = (*Provider)(nil)
-	_ providers.Credentialed  = (*Provider)(nil)
-	_ sourceranges.Firewalled = (*Provider)(nil)
-	_ diagnosis.Diagnoser     = (*Provider)(nil)
-	_ price.Sized             = (*Provider)(nil)
-	_ io.Closer               = (*Provider)(nil)
+	_ providers.Provider     = (*Provider)(nil)
+	_ providers.Inventorier  = (*Provider)(nil)
+	_ providers.Checker      = (*Provider)(nil)
+	_ providers.Profiler     = (*Provider)(nil)
+	_ providers.Credentialed = (*Provider)(nil)
+	_ providers.Firewalled   = (*Provider)(nil)
+	_ providers.Diagnoser    = (*Provider)(nil)
+	_ price.Sized            = (*Provider)(nil)
+	_ io.Closer              = (*Provider)(nil)
 )
 
 // Provider manages the instances in some regions of one account. Any number of workers can share a

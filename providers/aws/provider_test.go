@@ -14,7 +14,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/aws"
 )
@@ -104,7 +103,7 @@ func TestPolicy_AllowsExactlyTheActionsInUse(t *testing.T) {
 	t.Parallel()
 	f, req := newFixture(t), newRequest()
 	f.cloud.AddVolume(tagsOf(req), time.Hour)
-	f.Diagnose(t.Context(), diagnosis.Plan{Port: req.Port})
+	f.Diagnose(t.Context(), providers.Plan{Port: req.Port})
 	id := f.create(req)
 	f.reopen(installation, sourceRanges("10.0.0.0/8")).list()
 	f.remove(id)

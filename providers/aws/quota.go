@@ -12,7 +12,6 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	"github.com/aws/aws-sdk-go-v2/service/servicequotas"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -75,9 +74,9 @@ func (c *creation) vCPUsOfOthers(ctx context.Context, region string) (total int,
 }
 
 // quotaFinding adds up the regions, because a create that one refuses goes to the next.
-func (c *creation) quotaFinding(quotas []regionQuota, instances int) diagnosis.Finding {
+func (c *creation) quotaFinding(quotas []regionQuota, instances int) providers.Finding {
 	machineType, needed := c.req.Placement.MachineType, instances*quotas[0].perInstance
-	f := diagnosis.Finding{Subject: subjectQuota, Result: diagnosis.Unknown}
+	f := providers.Finding{Subject: subjectQuota, Result: providers.FindingUnknown}
 	f.Message = fmt.Sprintf("%d vCPUs are needed for %d × %s", needed, instances, machineType)
 	if !standardFamilyRE.MatchString(machineType) {
 		f.Fix = "look up the quota of that instance family under Amazon EC2 in the Service Quotas console"
@@ -98,7 +97,7 @@ func (c *creation) quotaFinding(quotas []regionQuota, instances int) diagnosis.F
 	where := strings.Join(regions, " or ")
 	switch {
 	case room >= instances:
-		f.Result = diagnosis.OK
+		f.Result = providers.FindingOK
 	case unknown != nil:
 		f.Message += "; the quota cannot be read: " + unknown.Error()
 		f.Fix = fmt.Sprintf("check in the Service Quotas console that the EC2 quota %s leaves %d vCPUs in %s "+
@@ -106,7 +105,7 @@ func (c *creation) quotaFinding(quotas []regionQuota, instances int) diagnosis.F
 	default:
 		q := quotas[0]
 		enough := q.others + (max(q.limit-q.others, 0)/q.perInstance+instances-room)*q.perInstance
-		f.Result = diagnosis.Failed
+		f.Result = providers.FindingFailed
 		f.Fix = fmt.Sprintf(`run "aws service-quotas request-service-quota-increase --service-code ec2 --quota-code %s `+
 			`--region %s --desired-value %d", or keep replicas plus rollout.maxSurge within %d`,
 			c.quotaCode(), q.region, enough, room)

@@ -12,7 +12,6 @@ import (
 	"github.com/digitalocean/godo"
 
 	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
-	"github.com/egressfleet/egressfleet/internal/provider/price"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -81,13 +80,13 @@ func (p *Provider) DefaultMachineType() string { return p.settings.MachineType }
 
 // Quotes returns the price of the provider's own size, and then of the others that its regions have. A
 // size costs the same in every region, and includes its address.
-func (p *Provider) Quotes(ctx context.Context) ([]price.Price, error) {
+func (p *Provider) Quotes(ctx context.Context) ([]providers.Price, error) {
 	sizes, err := p.allSizes(ctx)
 	if err != nil {
 		return nil, err
 	}
-	quote := price.Price{Currency: "USD", MachineType: p.settings.MachineType, Source: "DigitalOcean's API"}
-	quotes := []price.Price{quote}
+	quote := providers.Price{Currency: "USD", MachineType: p.settings.MachineType, Source: "DigitalOcean's API"}
+	quotes := []providers.Price{quote}
 	allowed := func(region string) bool {
 		return len(p.settings.Regions) == 0 || slices.Contains(p.settings.Regions, region)
 	}

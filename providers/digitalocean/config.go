@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -60,7 +59,7 @@ const (
 type settings struct {
 	Config
 	callTimeout time.Duration
-	ranges      *sourceranges.Set
+	ranges      *providers.SourceRanges
 }
 
 func (c Config) resolve() (settings, error) {
@@ -70,7 +69,7 @@ func (c Config) resolve() (settings, error) {
 	if c.CredentialsFile == "" {
 		return settings{}, errors.New("credentialsFile: is required; name a file that holds an API token")
 	}
-	ranges, err := sourceranges.Parse(c.SourceRanges)
+	ranges, err := providers.ParseSourceRanges(c.SourceRanges)
 	if err != nil {
 		return settings{}, err
 	}

@@ -7,17 +7,16 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/digitalocean"
 	"github.com/egressfleet/egressfleet/testsuite/harness/dofake"
 )
 
 // problems returns the findings that did not pass, for a plan of three Droplets.
-func (f *fixture) problems() []diagnosis.Finding {
-	all := f.p.Diagnose(f.t.Context(), diagnosis.Plan{Port: port, Instances: 3})
+func (f *fixture) problems() []providers.Finding {
+	all := f.p.Diagnose(f.t.Context(), providers.Plan{Port: port, Instances: 3})
 	require.NotEmpty(f.t, all)
-	return slices.DeleteFunc(all, func(finding diagnosis.Finding) bool { return finding.Result == diagnosis.OK })
+	return slices.DeleteFunc(all, func(finding providers.Finding) bool { return finding.Result == providers.FindingOK })
 }
 
 func TestDiagnose_PassesAGoodTeamAndChangesNothing(t *testing.T) {
@@ -37,25 +36,33 @@ func TestDiagnose_NamesEachProblem(t *testing.T) {
 	}
 	for _, c := range []struct {
 		subject string
-		result  diagnosis.Result
+		result  providers.FindingResult
 		message string
 		cause   func(*fixture)
 	}{
-		{"credentials", diagnosis.Failed, "401", func(f *fixture) { f.RotateToken() }},
-		{"credentials", diagnosis.Failed, "could not be checked", func(f *fixture) { f.Faults.Break() }},
-		{"credentials", diagnosis.Unknown, "used up", func(f *fixture) { f.SetMinuteBudget(0) }},
-		{"credentials", diagnosis.Failed, "unpaid", func(f *fixture) { f.SetAccountStatus("locked", "unpaid") }},
-		{"credentials", diagnosis.Warning, "late", func(f *fixture) { f.SetAccountStatus("warning", "late") }},
-		{"permissions", diagnosis.Failed, "lacks droplet:create or image:read, tag:read", func(f *fixture) {
+		{"credentials", providers.FindingFailed, "401", func(f *fixture) { f.RotateToken() }},
+		{"credentials", providers.FindingFailed, "could not be checked", func(f *fixture) { f.Faults.Break() }},
+		{"credentials", providers.FindingUnknown, "used up", func(f *fixture) { f.SetMinuteBudget(0) }},
+		{"credentials", providers.FindingFailed, "unpaid", func(f *fixture) { f.SetAccountStatus("locked", "unpaid") }},
+		{"credentials", providers.FindingWarning, "late", func(f *fixture) { f.SetAccountStatus("warning", "late") }},
+		{"permissions", providers.FindingFailed, "lacks droplet:create or image:read, tag:read", func(f *fixture) {
 			f.SetScopes("account:read", "droplet:read", "sizes:read", "regions:read", "image:read")
 		}},
-		{"quota", diagnosis.Failed, "needs up to 4", func(f *fixture) { f.SetInstanceLimit(3); f.Plant("web") }},
-		{"machine type huge", diagnosis.Failed, "not offered", set(func(c *digitalocean.Config) { c.MachineType = "huge" })},
-		{"region mars1", diagnosis.Failed, "fra1", set(func(c *digitalocean.Config) { c.Regions = []string{"mars1"} })},
-		{"region mars1", diagnosis.Warning, "", set(func(c *digitalocean.Config) { c.Regions = []string{"mars1", "fra1"} })},
-		{"image none", diagnosis.Failed, "does not exist", set(func(c *digitalocean.Config) { c.Image = "none" })},
-		{"SSH key ann", diagnosis.Failed, "0 keys", set(func(c *digitalocean.Config) { c.SSHKeys = []string{"ann"} })},
-		{"firewall for tag a", diagnosis.Failed, "", set(func(c *digitalocean.Config) { c.FirewallTags = []string{"a"} })},
+		{"quota", providers.FindingFailed, "needs up to 4", func(f *fixture) { f.SetInstanceLimit(3); f.Plant("web") }},
+		{"machine type huge", providers.FindingFailed, "not offered", set(func(c *digitalocean.Config) {
+			c.MachineType = "huge"
+		})},
+		{"region mars1", providers.FindingFailed, "fra1", set(func(c *digitalocean.Config) {
+			c.Regions = []string{"mars1"}
+		})},
+		{"region mars1", providers.FindingWarning, "", set(func(c *digitalocean.Config) {
+			c.Regions = []string{"mars1", "fra1"}
+		})},
+		{"image none", providers.FindingFailed, "does not exist", set(func(c *digitalocean.Config) { c.Image = "none" })},
+		{"SSH key ann", providers.FindingFailed, "0 keys", set(func(c *digitalocean.Config) { c.SSHKeys = []string{"ann"} })},
+		{"firewall for tag a", providers.FindingFailed, "", set(func(c *digitalocean.Config) {
+			c.FirewallTags = []string{"a"}
+		})},
 	} {
 		f := newFixture(t, dofake.Options{})
 		c.cause(f)

@@ -9,7 +9,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/digitalocean"
 	"github.com/egressfleet/egressfleet/testsuite/harness/dofake"
@@ -92,8 +91,8 @@ func TestSyncFirewall_FollowsThisMachinesAddress(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t, slow)
 	f.configure(func(c *digitalocean.Config) { c.SourceRanges = []string{"auto"} })
-	require.ErrorIs(t, f.createError(request(name)), sourceranges.ErrUnknown)
-	require.ErrorIs(t, f.p.SyncFirewall(t.Context()), sourceranges.ErrUnknown)
+	require.ErrorIs(t, f.createError(request(name)), providers.ErrSourceRangesUnknown)
+	require.ErrorIs(t, f.p.SyncFirewall(t.Context()), providers.ErrSourceRangesUnknown)
 	require.Empty(t, f.Resources())
 
 	f.p.SourceRanges().Learn(netip.MustParseAddr(client))

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
+	"github.com/egressfleet/egressfleet/providers"
 )
 
 // scopeProbe is a request that needs a scope, and cannot change anything. Each write has a value that the
@@ -47,7 +48,7 @@ func (p *Provider) scopeProbes() []scopeProbe {
 
 // diagnoseScopes sends the probes, because no request reports a token's scopes. The reference does not
 // promise that the scope is checked first, so the message claims no more than the responses show.
-func (p *Provider) diagnoseScopes(ctx context.Context) diagnosis.Finding {
+func (p *Provider) diagnoseScopes(ctx context.Context) providers.Finding {
 	const subject = "permissions"
 	var missing []string
 	for _, probe := range p.scopeProbes() {
@@ -59,7 +60,7 @@ func (p *Provider) diagnoseScopes(ctx context.Context) diagnosis.Finding {
 		}
 	}
 	if len(missing) > 0 {
-		return diagnosis.New(subject, diagnosis.Failed, "the token lacks "+strings.Join(missing, ", "), fixToken)
+		return diagnosis.New(subject, providers.FindingFailed, "the token lacks "+strings.Join(missing, ", "), fixToken)
 	}
 	return diagnosis.Pass(subject, "DigitalOcean refused no request for a missing scope")
 }

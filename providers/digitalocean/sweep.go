@@ -12,7 +12,7 @@ import (
 
 	"github.com/digitalocean/godo"
 
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
+	"github.com/egressfleet/egressfleet/providers"
 )
 
 const (
@@ -82,7 +82,7 @@ func (p *Provider) sweep(ctx context.Context, tags []string, grace time.Duration
 	}
 	creating, intentErr := p.sweepIntents(ctx, intents, droplets, grace)
 	sharedErr := p.sweepShared(ctx, tags, droplets, creating)
-	if errors.Is(sharedErr, sourceranges.ErrUnknown) { // "down" needs no address
+	if errors.Is(sharedErr, providers.ErrSourceRangesUnknown) { // "down" needs no address
 		sharedErr = nil
 	}
 	unused := slices.Concat(slices.Collect(maps.Values(p.unusedMarks(tags, droplets)))...)

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
+	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
@@ -81,7 +81,7 @@ const (
 type settings struct {
 	Config
 	stockoutTTL, callTimeout time.Duration
-	ranges                   *sourceranges.Set
+	ranges                   *providers.SourceRanges
 }
 
 // See https://cloud.google.com/compute/docs/naming-resources.
@@ -107,7 +107,7 @@ func (c Config) resolve() (settings, error) {
 	for _, check := range []func() error{
 		c.checkNames, c.checkZones, c.checkChoices, c.checkLabels, c.checkRanges, c.checkInsecure, c.checkEndpoint,
 		func() (err error) {
-			s.ranges, err = sourceranges.Parse(c.SourceRanges)
+			s.ranges, err = providers.ParseSourceRanges(c.SourceRanges)
 			return err
 		},
 		func() (err error) {

@@ -26,9 +26,9 @@ const (
 
 // Diagnose reports what Check cannot know without a plan: whether the placement has zones, whether
 // they offer the machine type, whether the image suits it, and whether the quotas hold the instances.
-func (p *Provider) Diagnose(ctx context.Context, plan diagnosis.Plan) []diagnosis.Finding {
+func (p *Provider) Diagnose(ctx context.Context, plan providers.Plan) []providers.Finding {
 	zones, finding := p.diagnoseZones(ctx, plan.Placement)
-	findings := []diagnosis.Finding{finding}
+	findings := []providers.Finding{finding}
 	if len(zones) == 0 {
 		return append(findings, p.diagnoseImage(ctx, plan.Placement, nil))
 	}
@@ -41,18 +41,18 @@ func (p *Provider) Diagnose(ctx context.Context, plan diagnosis.Plan) []diagnosi
 	return append(findings, p.diagnoseQuota(ctx, plan.Instances, name, machine, zones)...)
 }
 
-func failed(subject, message, fix string) diagnosis.Finding {
-	return diagnosis.Finding{Subject: subject, Result: diagnosis.Failed, Message: message, Fix: fix}
+func failed(subject, message, fix string) providers.Finding {
+	return providers.Finding{Subject: subject, Result: providers.FindingFailed, Message: message, Fix: fix}
 }
 
 // unread is the finding for a read that failed. permission is the one that the read needs, and
 // command makes the same read with gcloud.
-func unread(subject string, err error, permission, command string) diagnosis.Finding {
+func unread(subject string, err error, permission, command string) providers.Finding {
 	fix := fmt.Sprintf("try again, or look with %q", "gcloud compute "+command)
 	if checkReason(err) == providers.ReasonForbidden {
 		fix = fmt.Sprintf("grant %s, or look with %q", permission, "gcloud compute "+command)
 	}
-	return diagnosis.Finding{Subject: subject, Result: diagnosis.Unknown, Message: err.Error(), Fix: fix}
+	return providers.Finding{Subject: subject, Result: providers.FindingUnknown, Message: err.Error(), Fix: fix}
 }
 
 // isMissing reports whether err is a 404 that names the resource at path, rather than its project.
@@ -67,7 +67,7 @@ func isAPIError(err error, status int, text string) bool {
 }
 
 // diagnoseZones returns the zones that Create would choose from.
-func (p *Provider) diagnoseZones(ctx context.Context, place providers.Placement) ([]string, diagnosis.Finding) {
+func (p *Provider) diagnoseZones(ctx context.Context, place providers.Placement) ([]string, providers.Finding) {
 	const fix = `correct the placement or the provider's zones; "gcloud compute zones list" shows them`
 	allowed, err := candidateZones(place, p.settings.Zones)
 	if err != nil {
@@ -89,7 +89,7 @@ func (p *Provider) diagnoseZones(ctx context.Context, place providers.Placement)
 // it. One zone without it is a failure, because Create tries another zone only after a stockout.
 func (p *Provider) diagnoseMachine(
 	ctx context.Context, name string, zones []string,
-) (machine *computepb.MachineType, offered []string, _ diagnosis.Finding) {
+) (machine *computepb.MachineType, offered []string, _ providers.Finding) {
 	command := "machine-types list --filter name=" + name
 	fix := fmt.Sprintf("change machineType or zones; %q shows where it is offered", "gcloud compute "+command)
 	if !resourceNameRE.MatchString(name) {
@@ -124,7 +124,7 @@ func (p *Provider) diagnoseMachine(
 // diagnoseImage checks the image against the disk and against machine, which may be nil.
 func (p *Provider) diagnoseImage(
 	ctx context.Context, place providers.Placement, machine *computepb.MachineType,
-) diagnosis.Finding {
+) providers.Finding {
 	const fix = `set image to one that "gcloud compute images list" shows, such as ` + defaultImage
 	path, err := imagePath(p.settings.Project, cmp.Or(place.Image, p.settings.Image))
 	if err != nil {
@@ -142,7 +142,7 @@ func (p *Provider) diagnoseImage(
 
 func judgeImage(
 	image *computepb.Image, project string, machine *computepb.MachineType, diskGb int64,
-) diagnosis.Finding {
+) providers.Finding {
 	name, state := image.GetName(), image.GetDeprecated().GetState()
 	architectures := []string{image.GetArchitecture(), machine.GetArchitecture()}
 	switch {
@@ -157,8 +157,8 @@ func judgeImage(
 			fmt.Sprintf("%s is for %s, but %s is %s", name, architectures[0], machine.GetName(), architectures[1]),
 			"choose an image and a machineType of the same architecture")
 	case project == "debian-cloud":
-		return diagnosis.Finding{
-			Subject: subjectImage, Result: diagnosis.Warning, Fix: "set image to " + defaultImage,
+		return providers.Finding{
+			Subject: subjectImage, Result: providers.FindingWarning, Fix: "set image to " + defaultImage,
 			Message: name + " does not run cloud-init, so no proxy is installed",
 		}
 	}

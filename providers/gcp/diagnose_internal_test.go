@@ -6,7 +6,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
+	"github.com/egressfleet/egressfleet/providers"
 )
 
 func TestJudgeQuota_CombinesRegionsAndProject(t *testing.T) {
@@ -14,14 +14,14 @@ func TestJudgeQuota_CombinesRegionsAndProject(t *testing.T) {
 	for _, c := range []struct {
 		regions []room
 		project room
-		want    diagnosis.Result
+		want    providers.FindingResult
 		text    string
 	}{
-		{[]room{{4, "a"}, {9, "b"}}, room{4, "project"}, diagnosis.OK, "allow"},
-		{[]room{{9, "a"}, {3, "b"}}, room{9, "project"}, diagnosis.Warning, "at most 3 go to one region: b"},
-		{[]room{{2, "a"}, {1, "b"}}, room{9, "project"}, diagnosis.Failed, "room for 3: b"},
-		{[]room{{9, "a"}}, room{3, "project"}, diagnosis.Failed, "room for 3: project"},
-		{[]room{{1, "a"}}, room{3, "project"}, diagnosis.Failed, "room for 1: a"},
+		{[]room{{4, "a"}, {9, "b"}}, room{4, "project"}, providers.FindingOK, "allow"},
+		{[]room{{9, "a"}, {3, "b"}}, room{9, "project"}, providers.FindingWarning, "at most 3 go to one region: b"},
+		{[]room{{2, "a"}, {1, "b"}}, room{9, "project"}, providers.FindingFailed, "room for 3: b"},
+		{[]room{{9, "a"}}, room{3, "project"}, providers.FindingFailed, "room for 3: project"},
+		{[]room{{1, "a"}}, room{3, "project"}, providers.FindingFailed, "room for 1: a"},
 	} {
 		finding := judgeQuota(4, c.regions, c.project)
 		require.Equal(t, c.want, finding.Result)
@@ -45,7 +45,9 @@ func TestCPUQuota_DependsOnSeriesAndSpot(t *testing.T) {
 
 func TestJudgeImage_RejectsAnObsoleteImage(t *testing.T) {
 	t.Parallel()
-	for state, want := range map[string]diagnosis.Result{"DEPRECATED": diagnosis.OK, "OBSOLETE": diagnosis.Failed} {
+	for state, want := range map[string]providers.FindingResult{
+		"DEPRECATED": providers.FindingOK, "OBSOLETE": providers.FindingFailed,
+	} {
 		image := &computepb.Image{Deprecated: &computepb.DeprecationStatus{State: &state}}
 		require.Equal(t, want, judgeImage(image, "ubuntu-os-cloud", nil, 10).Result, state)
 	}

@@ -78,10 +78,10 @@ func (s settings) instanceNeeds(cpuMetric string, cpus int32) map[string]float64
 // project. machine is nil if it could not be read.
 func (p *Provider) diagnoseQuota(
 	ctx context.Context, want int, machineType string, machine *computepb.MachineType, zones []string,
-) []diagnosis.Finding {
+) []providers.Finding {
 	own, err := p.countByRegion(ctx)
 	if err != nil {
-		return []diagnosis.Finding{unread(subjectQuota, err, "compute.instances.list", "instances list")}
+		return []providers.Finding{unread(subjectQuota, err, "compute.instances.list", "instances list")}
 	}
 	var regions []string
 	for _, zone := range zones {
@@ -92,7 +92,7 @@ func (p *Provider) diagnoseQuota(
 	for _, name := range regions {
 		region, err := p.api.getRegion(ctx, name)
 		if err != nil {
-			return []diagnosis.Finding{unread(subjectQuota, err, "compute.regions.get", "regions describe "+name)}
+			return []providers.Finding{unread(subjectQuota, err, "compute.regions.get", "regions describe "+name)}
 		}
 		metric := cpuQuota(machineType, p.settings.Spot, region.GetQuotas())
 		cpusKnown, ownInRegions = cpusKnown && metric != "", ownInRegions+own[name]
@@ -101,15 +101,16 @@ func (p *Provider) diagnoseQuota(
 	}
 	project, err := p.api.getProject(ctx)
 	if err != nil {
-		return []diagnosis.Finding{unread(subjectQuota, err, "compute.projects.get", "project-info describe")}
+		return []providers.Finding{unread(subjectQuota, err, "compute.projects.get", "project-info describe")}
 	}
 	global := roomIn("the project", project.GetQuotas(),
 		map[string]float64{"CPUS_ALL_REGIONS": float64(machine.GetGuestCpus())}, ownInRegions)
-	findings := []diagnosis.Finding{judgeQuota(want, rooms, global)}
+	findings := []providers.Finding{judgeQuota(want, rooms, global)}
 	if !cpusKnown {
-		findings = append(findings, diagnosis.Finding{
-			Subject: "CPU quota", Result: diagnosis.Unknown, Message: "the CPU quota of " + machineType + " could not be read",
-			Fix: "look it up at " + quotaPage,
+		findings = append(findings, providers.Finding{
+			Subject: "CPU quota", Result: providers.FindingUnknown,
+			Message: "the CPU quota of " + machineType + " could not be read",
+			Fix:     "look it up at " + quotaPage,
 		})
 	}
 	return findings
@@ -117,7 +118,7 @@ func (p *Provider) diagnoseQuota(
 
 // judgeQuota only warns if the instances fit the regions together but not each of them, because
 // the name of an instance decides its zone.
-func judgeQuota(want int, regions []room, project room) diagnosis.Finding {
+func judgeQuota(want int, regions []room, project room) providers.Finding {
 	const fix = "request more at " + quotaPage + ", or lower the Pool's replicas or maxSurge"
 	tightest := slices.MinFunc(regions, func(a, b room) int { return a.instances - b.instances })
 	total := 0
@@ -133,8 +134,8 @@ func judgeQuota(want int, regions []room, project room) diagnosis.Finding {
 	case total < want:
 		return failed(subjectQuota, shortfall(total, tightest), fix)
 	case tightest.instances < want:
-		return diagnosis.Finding{
-			Subject: subjectQuota, Result: diagnosis.Warning, Fix: fix,
+		return providers.Finding{
+			Subject: subjectQuota, Result: providers.FindingWarning, Fix: fix,
 			Message: fmt.Sprintf("the %d instances fit only if at most %d go to one region: %s",
 				want, tightest.instances, tightest.reason),
 		}

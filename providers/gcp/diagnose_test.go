@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/gcp"
 )
@@ -17,9 +16,9 @@ import (
 func (f *fixture) problems(ctx context.Context, place providers.Placement) string {
 	f.Helper()
 	var lines []string
-	plan := diagnosis.Plan{Placement: place, Port: 3128, Instances: 3}
-	for _, finding := range f.Provider.(diagnosis.Diagnoser).Diagnose(ctx, plan) {
-		if finding.Result != diagnosis.OK {
+	plan := providers.Plan{Placement: place, Port: 3128, Instances: 3}
+	for _, finding := range f.Provider.(providers.Diagnoser).Diagnose(ctx, plan) {
+		if finding.Result != providers.FindingOK {
 			require.NotEmpty(f, finding.Fix, finding.Message)
 			lines = append(lines, finding.Subject+" "+string(finding.Result)+": "+finding.Message+"; "+finding.Fix)
 		}

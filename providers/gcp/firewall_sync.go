@@ -6,11 +6,11 @@ import (
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
+	"github.com/egressfleet/egressfleet/providers"
 )
 
 // SourceRanges returns the clients that the managed rules admit, or nil with a manual firewall.
-func (p *Provider) SourceRanges() *sourceranges.Set {
+func (p *Provider) SourceRanges() *providers.SourceRanges {
 	if p.settings.Firewall != firewallManaged {
 		return nil
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/gcp"
 )
@@ -18,7 +17,7 @@ func autoFirewall(cfg *gcp.Config) {
 	cfg.Firewall, cfg.SourceRanges = "managed", []string{"auto", "2001:db8::/64"}
 }
 
-func (f *fixture) firewalled() sourceranges.Firewalled { return f.Provider.(sourceranges.Firewalled) }
+func (f *fixture) firewalled() providers.Firewalled { return f.Provider.(providers.Firewalled) }
 
 func (f *fixture) learn(address string) {
 	f.firewalled().SourceRanges().Learn(netip.MustParseAddr(address))
@@ -67,7 +66,7 @@ func TestFirewall_IsLeftAloneWhileTheAddressIsUnknown(t *testing.T) {
 	require.Equal(t, providers.ErrTransient, providers.ClassOf(err))
 	require.ErrorContains(t, err, "public address is not known")
 	require.Len(t, f.cloud.Instances(), 2)
-	require.ErrorIs(t, f.firewalled().SyncFirewall(t.Context()), sourceranges.ErrUnknown)
+	require.ErrorIs(t, f.firewalled().SyncFirewall(t.Context()), providers.ErrSourceRangesUnknown)
 	require.NoError(t, f.Delete(t.Context(), second))
 	f.waitGone(second)
 	gcp.SetClock(f.Provider, func() time.Time { return time.Now().Add(time.Hour) }) // a port may close

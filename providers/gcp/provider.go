@@ -11,9 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -22,15 +20,15 @@ import (
 const Type = "gcp"
 
 var (
-	_ providers.Provider      = (*Provider)(nil)
-	_ providers.Inventorier   = (*Provider)(nil)
-	_ providers.Checker       = (*Provider)(nil)
-	_ providers.Profiler      = (*Provider)(nil)
-	_ providers.Credentialed  = (*Provider)(nil)
-	_ sourceranges.Firewalled = (*Provider)(nil)
-	_ diagnosis.Diagnoser     = (*Provider)(nil)
-	_ price.Sized             = (*Provider)(nil)
-	_ io.Closer               = (*Provider)(nil)
+	_ providers.Provider     = (*Provider)(nil)
+	_ providers.Inventorier  = (*Provider)(nil)
+	_ providers.Checker      = (*Provider)(nil)
+	_ providers.Profiler     = (*Provider)(nil)
+	_ providers.Credentialed = (*Provider)(nil)
+	_ providers.Firewalled   = (*Provider)(nil)
+	_ providers.Diagnoser    = (*Provider)(nil)
+	_ price.Sized            = (*Provider)(nil)
+	_ io.Closer              = (*Provider)(nil)
 )
 
 // Provider manages the instances in one project. Its caches only save API calls, so any number

@@ -11,7 +11,6 @@ import (
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 
 	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -64,7 +63,7 @@ const (
 type settings struct {
 	Config
 	callTimeout time.Duration
-	ranges      *sourceranges.Set
+	ranges      *providers.SourceRanges
 }
 
 func (c Config) resolve() (settings, error) {
@@ -75,7 +74,7 @@ func (c Config) resolve() (settings, error) {
 	if c.CredentialsFile == "" {
 		return settings{}, errors.New("credentialsFile: is required; name a file that holds a Read & Write API token")
 	}
-	ranges, err := sourceranges.Parse(c.SourceRanges)
+	ranges, err := providers.ParseSourceRanges(c.SourceRanges)
 	if err != nil {
 		return settings{}, err
 	}

@@ -20,38 +20,38 @@ const fixToken = "In the Hetzner Console, open the project, generate a Read & Wr
 	"and save it in credentialsFile."
 
 // Diagnose reports whether the project could run plan. It creates and changes nothing.
-func (p *Provider) Diagnose(ctx context.Context, plan diagnosis.Plan) []diagnosis.Finding {
+func (p *Provider) Diagnose(ctx context.Context, plan providers.Plan) []providers.Finding {
 	servers, err := p.countServers(ctx, "")
 	if err != nil {
-		return []diagnosis.Finding{credentialsFinding(err)} // every other request would fail alike
+		return []providers.Finding{credentialsFinding(err)} // every other request would fail alike
 	}
 	return slices.Concat(
-		[]diagnosis.Finding{diagnosis.Pass("credentials", "Hetzner accepts the token"), p.diagnosePermission(ctx)},
+		[]providers.Finding{diagnosis.Pass("credentials", "Hetzner accepts the token"), p.diagnosePermission(ctx)},
 		p.diagnosePlacement(ctx, plan.Placement),
 		diagnoseNamed(ctx, "firewall", "firewalls", p.settings.Firewalls, p.client.Firewall.GetByName),
 		diagnoseNamed(ctx, "SSH key", "sshKeys", p.settings.SSHKeys, p.client.SSHKey.GetByName),
-		[]diagnosis.Finding{p.diagnoseQuota(ctx, servers, plan.Instances)},
+		[]providers.Finding{p.diagnoseQuota(ctx, servers, plan.Instances)},
 	)
 }
 
 // unchecked is the finding for a subject whose request failed.
-func unchecked(subject string, err error) diagnosis.Finding {
+func unchecked(subject string, err error) providers.Finding {
 	fix := "Run doctor again; if this persists, see https://status.hetzner.com."
 	if errors.Is(err, cloudapi.ErrThrottled) {
 		fix = "Run doctor again in a minute, and stop other clients that use this project's tokens."
 	}
-	return diagnosis.New(subject, diagnosis.Unknown, "could not be checked: "+err.Error(), fix)
+	return diagnosis.New(subject, providers.FindingUnknown, "could not be checked: "+err.Error(), fix)
 }
 
-func credentialsFinding(err error) diagnosis.Finding {
+func credentialsFinding(err error) providers.Finding {
 	const subject = "credentials"
 	switch checkReason(err) {
 	case providers.ReasonUnauthorized, providers.ReasonForbidden:
-		return diagnosis.New(subject, diagnosis.Failed, err.Error(), fixToken)
+		return diagnosis.New(subject, providers.FindingFailed, err.Error(), fixToken)
 	case cloudapi.ReasonRateLimited:
 		return unchecked(subject, err)
 	default:
-		return diagnosis.New(subject, diagnosis.Failed, "the API does not respond as it should: "+err.Error(),
+		return diagnosis.New(subject, providers.FindingFailed, "the API does not respond as it should: "+err.Error(),
 			"Check this machine's connection, the setting endpoint and https://status.hetzner.com.")
 	}
 }
@@ -59,14 +59,14 @@ func credentialsFinding(err error) diagnosis.Finding {
 // diagnosePermission sends a write that cannot succeed, because no request reports a token's
 // permission. The reference does not promise that the permission is checked before the input, so
 // the message claims no more than the response shows.
-func (p *Provider) diagnosePermission(ctx context.Context) diagnosis.Finding {
+func (p *Provider) diagnosePermission(ctx context.Context) providers.Finding {
 	const subject = "permissions"
 	_, _, err := p.client.SSHKey.Create(ctx, hcloud.SSHKeyCreateOpts{Name: "egressfleet-doctor", PublicKey: "not a key"})
 	switch {
 	case codeOf(err) == hcloud.ErrorCodeInvalidInput:
 		return diagnosis.Pass(subject, "Hetzner did not refuse a write as read-only")
 	case hcloud.IsError(err, hcloud.ErrorCodeForbidden, hcloud.ErrorCodeUnauthorized, codeTokenReadonly):
-		return diagnosis.New(subject, diagnosis.Failed, "the token may read, but not write: "+err.Error(), fixToken)
+		return diagnosis.New(subject, providers.FindingFailed, "the token may read, but not write: "+err.Error(), fixToken)
 	case err == nil:
 		return unchecked(subject, errNotTheAPI)
 	default:
@@ -78,7 +78,7 @@ func (p *Provider) diagnosePermission(ctx context.Context) diagnosis.Finding {
 func diagnoseNamed[T any](
 	ctx context.Context, kind, setting string, names []string,
 	get func(context.Context, string) (*T, *hcloud.Response, error),
-) (findings []diagnosis.Finding) {
+) (findings []providers.Finding) {
 	for _, name := range names {
 		subject := kind + " " + name
 		found, response, err := get(ctx, name)
@@ -86,7 +86,7 @@ func diagnoseNamed[T any](
 		case err != nil:
 			findings = append(findings, unchecked(subject, err))
 		case found == nil:
-			findings = append(findings, diagnosis.New(subject, diagnosis.Failed, "is not in the project",
+			findings = append(findings, diagnosis.New(subject, providers.FindingFailed, "is not in the project",
 				"Add it in the Hetzner Console, or remove it from "+setting+"."))
 		default:
 			findings = append(findings, diagnosis.Pass(subject, "exists"))
@@ -104,7 +104,7 @@ func (p *Provider) countServers(ctx context.Context, selector string) (int, erro
 	return response.Meta.Pagination.TotalEntries, nil
 }
 
-func (p *Provider) diagnoseQuota(ctx context.Context, servers, planned int) diagnosis.Finding {
+func (p *Provider) diagnoseQuota(ctx context.Context, servers, planned int) providers.Finding {
 	const subject = "quota"
 	own, err := p.countServers(ctx, p.selector())
 	if err != nil {
@@ -114,8 +114,9 @@ func (p *Provider) diagnoseQuota(ctx context.Context, servers, planned int) diag
 	message := fmt.Sprintf("the API does not report the server limit, which is %d for a new account and covers all of "+
 		"its projects; this project has %d and needs up to %d", defaultServerLimit, servers, needed)
 	if needed > defaultServerLimit {
-		return diagnosis.New(subject, diagnosis.Warning, message, fmt.Sprintf("Under Limits in the Hetzner Console, check "+
-			"that the account may have %d servers. If not, request more, or lower the Pool's replicas or maxSurge.", needed))
+		return diagnosis.New(subject, providers.FindingWarning, message,
+			fmt.Sprintf("Under Limits in the Hetzner Console, check "+
+				"that the account may have %d servers. If not, request more, or lower the Pool's replicas or maxSurge.", needed))
 	}
-	return diagnosis.New(subject, diagnosis.Unknown, message, "See Limits in the Hetzner Console.")
+	return diagnosis.New(subject, providers.FindingUnknown, message, "See Limits in the Hetzner Console.")
 }

@@ -14,11 +14,11 @@ import (
 )
 
 // diagnosePlacement checks the locations, server types and image that Create would try.
-func (p *Provider) diagnosePlacement(ctx context.Context, requested providers.Placement) []diagnosis.Finding {
+func (p *Provider) diagnosePlacement(ctx context.Context, requested providers.Placement) []providers.Finding {
 	const subject = "placement"
 	known, err := p.allLocations(ctx)
 	if err != nil {
-		return []diagnosis.Finding{unchecked(subject, err)}
+		return []providers.Finding{unchecked(subject, err)}
 	}
 	var locations []string
 	want, err := p.settings.resolvePlacement(requested)
@@ -26,7 +26,7 @@ func (p *Provider) diagnosePlacement(ctx context.Context, requested providers.Pl
 		locations, err = p.locationsFor(ctx, "", want.Placement) // from the cache that known filled
 	}
 	if err != nil {
-		return []diagnosis.Finding{diagnosis.New(subject, diagnosis.Failed, err.Error(),
+		return []providers.Finding{diagnosis.New(subject, providers.FindingFailed, err.Error(),
 			"Change the Pool's placement or the provider's locations.")}
 	}
 	types := make([]*hcloud.ServerType, len(want.machineTypes))
@@ -40,8 +40,8 @@ func (p *Provider) diagnosePlacement(ctx context.Context, requested providers.Pl
 	findings := p.diagnoseLocations(known, locations, offered)
 	for i, name := range want.machineTypes {
 		f := p.diagnoseType(name, types[i], locations)
-		if f.Result == diagnosis.Failed && len(offered) > 0 {
-			f.Result = diagnosis.Warning // Create goes on to another type
+		if f.Result == providers.FindingFailed && len(offered) > 0 {
+			f.Result = providers.FindingWarning // Create goes on to another type
 		}
 		findings = append(findings, f)
 	}
@@ -61,7 +61,7 @@ func (p *Provider) listings(t *hcloud.ServerType, locations []string) (all []hcl
 // diagnoseLocations compares each location with the types that are offered in at least one.
 func (p *Provider) diagnoseLocations(
 	known []*hcloud.Location, locations []string, offered []*hcloud.ServerType,
-) (findings []diagnosis.Finding) {
+) (findings []providers.Finding) {
 	var names []string
 	for _, l := range known {
 		names = append(names, l.Name)
@@ -72,10 +72,10 @@ func (p *Provider) diagnoseLocations(
 		sellsHere := func(t *hcloud.ServerType) bool { return len(p.listings(t, []string{name})) > 0 }
 		switch {
 		case !slices.Contains(names, name):
-			findings = append(findings, diagnosis.New(subject, diagnosis.Failed, "does not exist",
+			findings = append(findings, diagnosis.New(subject, providers.FindingFailed, "does not exist",
 				"In locations and placement.zone, use "+strings.Join(names, ", ")+"."))
 		case len(offered) > 0 && !slices.ContainsFunc(offered, sellsHere):
-			findings = append(findings, diagnosis.New(subject, diagnosis.Warning, "has none of the machine types",
+			findings = append(findings, diagnosis.New(subject, providers.FindingWarning, "has none of the machine types",
 				"Remove it from locations, or add one of its types to fallbackMachineTypes."))
 		default:
 			findings = append(findings, diagnosis.Pass(subject, "exists"))
@@ -85,11 +85,11 @@ func (p *Provider) diagnoseLocations(
 }
 
 // diagnoseType never fails a type for its stock, because only a create proves that.
-func (p *Provider) diagnoseType(name string, t *hcloud.ServerType, locations []string) diagnosis.Finding {
+func (p *Provider) diagnoseType(name string, t *hcloud.ServerType, locations []string) providers.Finding {
 	const replace = `Replace it with a type that "hcloud server-type list" shows for these locations.`
 	subject := "machine type " + name
 	if t == nil {
-		return diagnosis.New(subject, diagnosis.Failed, "does not exist", replace)
+		return diagnosis.New(subject, providers.FindingFailed, "does not exist", replace)
 	}
 	listings := p.listings(t, locations)
 	var sold, deprecated []string
@@ -101,12 +101,13 @@ func (p *Provider) diagnoseType(name string, t *hcloud.ServerType, locations []s
 	}
 	switch {
 	case len(listings) == 0:
-		return diagnosis.New(subject, diagnosis.Failed,
+		return diagnosis.New(subject, providers.FindingFailed,
 			"is not, or no longer, offered in "+strings.Join(locations, ", "), replace)
 	case len(deprecated) > 0:
-		return diagnosis.New(subject, diagnosis.Warning, "will be withdrawn from "+strings.Join(deprecated, ", "), replace)
+		return diagnosis.New(subject, providers.FindingWarning,
+			"will be withdrawn from "+strings.Join(deprecated, ", "), replace)
 	case !slices.ContainsFunc(listings, func(l hcloud.ServerTypeLocation) bool { return l.Available }):
-		return diagnosis.New(subject, diagnosis.Warning,
+		return diagnosis.New(subject, providers.FindingWarning,
 			"may be sold out: Hetzner marks it unavailable in "+strings.Join(sold, ", ")+", which is not always true",
 			`Keep another type in fallbackMachineTypes, and placement.machineType empty. "egressfleet doctor --create" `+
 				"shows whether a server can be created.")
@@ -118,7 +119,7 @@ func (p *Provider) diagnoseType(name string, t *hcloud.ServerType, locations []s
 
 func (p *Provider) diagnoseImage(
 	ctx context.Context, reference string, offered []*hcloud.ServerType,
-) diagnosis.Finding {
+) providers.Finding {
 	const replace = `Use an image that "hcloud image list" shows for the architecture of every machine type.`
 	subject := "image " + reference
 	variants, err := p.imageVariants(ctx, reference)
@@ -126,14 +127,14 @@ func (p *Provider) diagnoseImage(
 		return unchecked(subject, err)
 	}
 	if len(variants) == 0 {
-		return diagnosis.New(subject, diagnosis.Failed, "does not exist", replace)
+		return diagnosis.New(subject, providers.FindingFailed, "does not exist", replace)
 	}
 	var problems []string
-	result := diagnosis.Failed
+	result := providers.FindingFailed
 	for _, t := range offered {
 		image, problem := p.imageFor(t, variants)
 		if image != nil {
-			result = diagnosis.Warning
+			result = providers.FindingWarning
 			if image.IsDeprecated() {
 				problem = fmt.Sprint("will be withdrawn on ", image.UnavailableAfter().Format(time.DateOnly))
 			}

@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
 )
@@ -22,8 +21,8 @@ import (
 func (f *fixture) diagnose(placement providers.Placement, instances int) (lines []string) {
 	f.t.Helper()
 	before := f.writes.Load()
-	for _, found := range f.p.Diagnose(f.t.Context(), diagnosis.Plan{Placement: placement, Instances: instances}) {
-		assert.Equal(f.t, found.Result != diagnosis.OK, found.Fix != "", "the fix of %v", found)
+	for _, found := range f.p.Diagnose(f.t.Context(), providers.Plan{Placement: placement, Instances: instances}) {
+		assert.Equal(f.t, found.Result != providers.FindingOK, found.Fix != "", "the fix of %v", found)
 		lines = append(lines, fmt.Sprintf("%s %s: %s", found.Result, found.Subject, found.Message))
 	}
 	assert.Equal(f.t, before, f.writes.Load(), "writes that the API accepted")
@@ -198,6 +197,6 @@ func TestDiagnose_ReturnsWhenCancelled(t *testing.T) {
 		cancel()
 		<-r.Context().Done()
 	})
-	findings := f.p.Diagnose(ctx, diagnosis.Plan{Instances: 1})
+	findings := f.p.Diagnose(ctx, providers.Plan{Instances: 1})
 	require.Contains(t, findings[len(findings)-1].Message, context.Canceled.Error())
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 	"github.com/hetznercloud/hcloud-go/v2/hcloud/schema"
 
-	"github.com/egressfleet/egressfleet/internal/provider/price"
+	"github.com/egressfleet/egressfleet/providers"
 )
 
 const (
@@ -32,7 +32,7 @@ func (p *Provider) FallbackMachineTypes() []string {
 // Quotes returns net prices in the account's currency: first of the provider's own server types,
 // then of the others that its locations have. Of several locations, the highest price and the
 // smallest traffic allowance count.
-func (p *Provider) Quotes(ctx context.Context) ([]price.Price, error) {
+func (p *Provider) Quotes(ctx context.Context) ([]providers.Price, error) {
 	pricing, err := p.prices.Load(ctx, p.now, struct{}{}, pricesTTL, func() (schema.Pricing, error) {
 		return p.readPricing(ctx)
 	})
@@ -46,7 +46,7 @@ func (p *Provider) Quotes(ctx context.Context) ([]price.Price, error) {
 		}
 	}
 	own := p.settings.machineTypes()
-	quotes := make([]price.Price, len(own))
+	quotes := make([]providers.Price, len(own))
 	for i, name := range own {
 		quotes[i] = quote(pricing, name, nil)
 	}
@@ -82,14 +82,14 @@ func (p *Provider) readPricing(ctx context.Context) (schema.Pricing, error) {
 }
 
 // quote combines a type's prices in several locations. Without any, its amounts are unknown.
-func quote(pricing schema.Pricing, machineType string, tariffs []schema.PricingServerTypePrice) price.Price {
+func quote(pricing schema.Pricing, machineType string, tariffs []schema.PricingServerTypePrice) providers.Price {
 	var instance, address, traffic []string
 	var included []uint64
 	for _, t := range tariffs {
 		instance, traffic = append(instance, t.PriceMonthly.Net), append(traffic, t.PricePerTBTraffic.Net)
 		address, included = append(address, ipv4Price(pricing, t.Location)), append(included, t.IncludedTraffic)
 	}
-	q := price.Price{
+	q := providers.Price{
 		Currency: pricing.Currency, MachineType: machineType, Source: priceSource,
 		Instance: highest(instance), Address: highest(address), TrafficPerTB: highest(traffic),
 	}

@@ -11,20 +11,20 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/price"
+	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/hetzner"
 	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
 )
 
-func (f *fixture) quotes() []price.Price {
+func (f *fixture) quotes() []providers.Price {
 	f.t.Helper()
 	quotes, err := f.p.Quotes(f.t.Context())
 	require.NoError(f.t, err)
 	return quotes
 }
 
-func quoted(machineType string, instance, perTB, includedTB float64) price.Price {
-	return price.Price{
+func quoted(machineType string, instance, perTB, includedTB float64) providers.Price {
+	return providers.Price{
 		Currency: "USD", MachineType: machineType, Instance: &instance, Address: new(0.5), TrafficPerTB: &perTB,
 		IncludedTB: includedTB, Source: "Hetzner's API",
 	}
@@ -36,7 +36,7 @@ func TestQuotes_AreNetAndBeginWithTheProvidersTypes(t *testing.T) {
 	f.configure(func(c *hetzner.Config) { c.MachineType, c.FallbackMachineTypes = "cpx12", []string{"cx33"} })
 	require.Equal(t, "cpx12", f.p.DefaultMachineType())
 	require.Equal(t, []string{"cx33"}, f.p.FallbackMachineTypes())
-	require.Equal(t, []price.Price{
+	require.Equal(t, []providers.Price{
 		quoted("cpx12", 11.49, 1, 20), quoted("cx33", 8.49, 1, 20), quoted("cx23", 5.49, 1, 20),
 		quoted("cax11", 5.99, 1, 20), quoted("cpx11", 17.49, 1, 1),
 	}, f.quotes())
@@ -49,7 +49,7 @@ func TestQuotes_TakeTheWorstOfTheProvidersLocations(t *testing.T) {
 	require.Equal(t, quoted("cpx12", 15.49, 7.4, 0.5), f.quotes()[0])
 
 	f.configure(func(c *hetzner.Config) { c.Locations, c.FallbackMachineTypes = []string{"ash"}, []string{"cx11"} })
-	require.Equal(t, []price.Price{
+	require.Equal(t, []providers.Price{
 		{Currency: "USD", MachineType: "cpx12", Source: "Hetzner's API"},
 		{Currency: "USD", MachineType: "cx11", Source: "Hetzner's API"},
 		quoted("cpx11", 17.49, 1, 1),

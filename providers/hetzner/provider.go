@@ -12,9 +12,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -58,10 +56,10 @@ var (
 	_ providers.Credentialed = (*Provider)(nil)
 	_ providers.Billed       = (*Provider)(nil)
 
-	_ diagnosis.Diagnoser     = (*Provider)(nil)
-	_ price.Quoter            = (*Provider)(nil)
-	_ price.Sized             = (*Provider)(nil)
-	_ sourceranges.Firewalled = (*Provider)(nil)
+	_ providers.Diagnoser  = (*Provider)(nil)
+	_ providers.Quoter     = (*Provider)(nil)
+	_ price.Sized          = (*Provider)(nil)
+	_ providers.Firewalled = (*Provider)(nil)
 )
 
 // New validates cfg and returns a provider. It sends no request.

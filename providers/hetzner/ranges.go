@@ -9,11 +9,11 @@ import (
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 
 	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
+	"github.com/egressfleet/egressfleet/providers"
 )
 
 // SourceRanges returns the clients that the managed firewalls admit, or nil with firewall: manual.
-func (p *Provider) SourceRanges() *sourceranges.Set {
+func (p *Provider) SourceRanges() *providers.SourceRanges {
 	if p.settings.Firewall != cloudapi.FirewallManaged {
 		return nil
 	}

@@ -11,7 +11,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/hetzner"
 	"github.com/egressfleet/egressfleet/testsuite/harness/hcloudfake"
@@ -54,14 +53,14 @@ func TestAuto_ChangesNothingWhileTheAddressIsUnknown(t *testing.T) {
 	f := newAutoFixture(t)
 	err := f.createError(request("a"))
 	require.ErrorIs(t, err, providers.ErrTransient)
-	require.ErrorIs(t, err, sourceranges.ErrUnknown)
+	require.ErrorIs(t, err, providers.ErrSourceRangesUnknown)
 	require.Empty(t, f.Resources())
 	f.learn(client)
 	id := f.create(request("a"))
 
 	f.p = f.open(installation)
-	require.ErrorIs(t, f.createError(request("b")), sourceranges.ErrUnknown)
-	require.ErrorIs(t, f.p.SyncFirewall(t.Context()), sourceranges.ErrUnknown)
+	require.ErrorIs(t, f.createError(request("b")), providers.ErrSourceRangesUnknown)
+	require.ErrorIs(t, f.p.SyncFirewall(t.Context()), providers.ErrSourceRangesUnknown)
 	f.list()
 	require.Equal(t, atClient, f.admitted())
 	f.delete(id)
@@ -76,7 +75,7 @@ func TestAuto_AnIPv6AddressDoesNotEmptyTheFirewall(t *testing.T) {
 	f.learn(client)
 	f.create(request("a"))
 	f.learn("2001:db8::1")
-	require.ErrorIs(t, f.p.SyncFirewall(t.Context()), sourceranges.ErrUnknown)
+	require.ErrorIs(t, f.p.SyncFirewall(t.Context()), providers.ErrSourceRangesUnknown)
 	require.True(t, f.Admits("a", client, port))
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
+	"github.com/egressfleet/egressfleet/providers"
 )
 
 const (
@@ -43,7 +43,7 @@ func (p *Provider) reconcileFirewalls(ctx context.Context) error {
 		if len(firewall.AppliedTo) == 0 {
 			return p.deleteUnused(func() (*hcloud.Response, error) { return p.client.Firewall.Delete(ctx, firewall) })
 		}
-		if err := p.syncIfOwn(ctx, firewall, port); !errors.Is(err, sourceranges.ErrUnknown) {
+		if err := p.syncIfOwn(ctx, firewall, port); !errors.Is(err, providers.ErrSourceRangesUnknown) {
 			return err
 		}
 		return nil

@@ -5,27 +5,26 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-var _ diagnosis.Diagnoser = (*Provider)(nil)
+var _ providers.Diagnoser = (*Provider)(nil)
 
 // Diagnose reports what Check cannot know without a plan: whether Create would accept its
 // placement. It sends no request, because the provider's Role may read neither quotas nor nodes.
-func (p *Provider) Diagnose(_ context.Context, plan diagnosis.Plan) []diagnosis.Finding {
+func (p *Provider) Diagnose(_ context.Context, plan providers.Plan) []providers.Finding {
 	if err := checkPlacement(p.settings, plan.Placement); err != nil {
-		return []diagnosis.Finding{{
-			Subject: "placement", Result: diagnosis.Failed, Message: err.Error(),
+		return []providers.Finding{{
+			Subject: "placement", Result: providers.FindingFailed, Message: err.Error(),
 			Fix: "Correct that field of the Pool, or add its machine type to the provider's machineTypes.",
 		}}
 	}
 	namespace := podRefFor(p.settings, providers.CreateRequest{Placement: plan.Placement}).namespace
-	return []diagnosis.Finding{{
-		Subject: "machine type", Result: diagnosis.OK,
+	return []providers.Finding{{
+		Subject: "machine type", Result: providers.FindingOK,
 		Message: cmp.Or(plan.Placement.MachineType, defaultMachine) + " is configured",
 	}, {
-		Subject: "quota", Result: diagnosis.Unknown,
+		Subject: "quota", Result: providers.FindingUnknown,
 		Message: fmt.Sprintf("the provider does not read quotas; the fleet needs up to %d Pods in %s",
 			plan.Instances, namespace),
 		Fix: fmt.Sprintf(`Compare that with "kubectl describe resourcequota -n %s".`, namespace),

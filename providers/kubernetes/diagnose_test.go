@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -13,10 +12,10 @@ func TestDiagnose_ChecksThePlacementAndSaysWhereTheQuotaIs(t *testing.T) {
 	t.Parallel()
 	p := newFixture(t).open(t, installation)
 	findings := p.Diagnose(t.Context(),
-		diagnosis.Plan{Placement: providers.Placement{MachineType: otherMachineType}, Instances: 3})
+		providers.Plan{Placement: providers.Placement{MachineType: otherMachineType}, Instances: 3})
 	require.Len(t, findings, 2)
-	require.Equal(t, []diagnosis.Result{diagnosis.OK, diagnosis.Unknown},
-		[]diagnosis.Result{findings[0].Result, findings[1].Result})
+	require.Equal(t, []providers.FindingResult{providers.FindingOK, providers.FindingUnknown},
+		[]providers.FindingResult{findings[0].Result, findings[1].Result})
 	require.Contains(t, findings[1].Message, "3 Pods in "+otherNamespace)
 	require.Contains(t, findings[1].Fix, "resourcequota -n "+otherNamespace)
 
@@ -25,9 +24,9 @@ func TestDiagnose_ChecksThePlacementAndSaysWhereTheQuotaIs(t *testing.T) {
 		"spec.placement.image":                        {Image: "not an image"},
 		"spec.placement.zone":                         {Zone: "a b"},
 	} {
-		findings := p.Diagnose(t.Context(), diagnosis.Plan{Placement: placement})
+		findings := p.Diagnose(t.Context(), providers.Plan{Placement: placement})
 		require.Len(t, findings, 1, want)
-		require.Equal(t, diagnosis.Failed, findings[0].Result, want)
+		require.Equal(t, providers.FindingFailed, findings[0].Result, want)
 		require.Contains(t, findings[0].Message, want)
 		require.NotEmpty(t, findings[0].Fix, want)
 	}

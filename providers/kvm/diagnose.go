@@ -8,17 +8,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
-var _ diagnosis.Diagnoser = (*Provider)(nil)
+var _ providers.Diagnoser = (*Provider)(nil)
 
 // Diagnose reports what Check cannot know without a plan: whether its machine type, image and hosts
 // are configured, and whether those hosts have room for it. It changes nothing.
-func (p *Provider) Diagnose(ctx context.Context, plan diagnosis.Plan) []diagnosis.Finding {
+func (p *Provider) Diagnose(ctx context.Context, plan providers.Plan) []providers.Finding {
 	want := plan.Placement
-	findings := []diagnosis.Finding{
+	findings := []providers.Finding{
 		diagnoseChoice("machine type", "machineType", want.MachineType, slices.Sorted(maps.Keys(p.settings.machines))),
 		diagnoseChoice("image", "image", want.Image, slices.Sorted(maps.Keys(p.settings.images))),
 	}
@@ -29,8 +28,8 @@ func (p *Provider) Diagnose(ctx context.Context, plan diagnosis.Plan) []diagnosi
 		if len(matching) == 0 {
 			message = p.noHostError(want).Error()
 		}
-		return append(findings, diagnosis.Finding{
-			Subject: "placement", Result: diagnosis.Failed, Message: message,
+		return append(findings, providers.Finding{
+			Subject: "placement", Result: providers.FindingFailed, Message: message,
 			Fix: "Change placement.zone or placement.region, or add a host that matches them.",
 		})
 	}
@@ -40,18 +39,18 @@ func (p *Provider) Diagnose(ctx context.Context, plan diagnosis.Plan) []diagnosi
 	return findings
 }
 
-func diagnoseChoice(subject, field, value string, configured []string) diagnosis.Finding {
+func diagnoseChoice(subject, field, value string, configured []string) providers.Finding {
 	if slices.Contains(configured, value) {
-		return diagnosis.Finding{Subject: subject, Result: diagnosis.OK, Message: value + " is configured"}
+		return providers.Finding{Subject: subject, Result: providers.FindingOK, Message: value + " is configured"}
 	}
-	return diagnosis.Finding{
-		Subject: subject, Result: diagnosis.Failed, Message: fmt.Sprintf("%q is not configured", value),
+	return providers.Finding{
+		Subject: subject, Result: providers.FindingFailed, Message: fmt.Sprintf("%q is not configured", value),
 		Fix: fmt.Sprintf("Set placement.%s to one of %s, or add it to the provider's %ss.",
 			field, strings.Join(configured, ", "), field),
 	}
 }
 
-func (p *Provider) diagnoseCapacity(ctx context.Context, hosts []*host, m machine, planned int) diagnosis.Finding {
+func (p *Provider) diagnoseCapacity(ctx context.Context, hosts []*host, m machine, planned int) providers.Finding {
 	ctx, cancel := context.WithTimeoutCause(ctx, p.timeouts.check, fmt.Errorf("no response within %s", p.timeouts.check))
 	defer cancel()
 	rooms, errs := mapHosts(hosts, func(h *host) (int, error) { return p.room(ctx, h, m) })
@@ -59,18 +58,18 @@ func (p *Provider) diagnoseCapacity(ctx context.Context, hosts []*host, m machin
 	for _, room := range rooms {
 		total += room
 	}
-	f := diagnosis.Finding{
-		Subject: "capacity", Result: diagnosis.OK,
+	f := providers.Finding{
+		Subject: "capacity", Result: providers.FindingOK,
 		Message: fmt.Sprintf("the fleet needs up to %d instances; the hosts have room for %d, including existing ones",
 			planned, total),
 	}
 	switch err := errors.Join(errs...); {
 	case total >= planned:
 	case err != nil:
-		f.Result, f.Fix = diagnosis.Unknown, "Repair the hosts that could not be read, and run doctor again."
+		f.Result, f.Fix = providers.FindingUnknown, "Repair the hosts that could not be read, and run doctor again."
 		f.Message += "; not counted: " + strings.ReplaceAll(err.Error(), "\n", "; ")
 	default:
-		f.Result = diagnosis.Failed
+		f.Result = providers.FindingFailed
 		f.Fix = "Free memory or pool space, add a host, use a smaller machine type, or lower the Pool's replicas or maxSurge."
 	}
 	return f

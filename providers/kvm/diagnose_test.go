@@ -7,7 +7,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
 )
@@ -15,8 +14,8 @@ import (
 // problems returns the findings that are not OK, one on a line.
 func problems(t *testing.T, p *Provider, placement providers.Placement, instances int) (text string) {
 	t.Helper()
-	for _, f := range p.Diagnose(t.Context(), diagnosis.Plan{Placement: placement, Instances: instances}) {
-		if f.Result != diagnosis.OK {
+	for _, f := range p.Diagnose(t.Context(), providers.Plan{Placement: placement, Instances: instances}) {
+		if f.Result != providers.FindingOK {
 			require.NotEmpty(t, f.Fix, f.Subject)
 			text += fmt.Sprintf("%s %s: %s. %s\n", f.Result, f.Subject, f.Message, f.Fix)
 		}

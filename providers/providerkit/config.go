@@ -6,8 +6,6 @@ import (
 	"net/netip"
 	"net/url"
 	"time"
-
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 )
 
 // ParseDuration returns the positive duration in the setting key, or fallback if text is empty.
@@ -27,9 +25,9 @@ func ParseDuration(key, text string, fallback time.Duration) (time.Duration, err
 func ParseRanges(key string, ranges []string) ([]netip.Prefix, error) {
 	prefixes := make([]netip.Prefix, len(ranges))
 	for i, text := range ranges {
-		prefix, err := sourceranges.ParseCIDR(key, i, text)
-		if err != nil {
-			return nil, err
+		prefix, err := netip.ParsePrefix(text)
+		if err != nil || prefix.Masked() != prefix {
+			return nil, fmt.Errorf("%s[%d]: %q is not a CIDR, such as 203.0.113.0/24", key, i, text)
 		}
 		prefixes[i] = prefix
 	}

@@ -16,15 +16,21 @@ import (
 // movedInternal maps internal packages of the last release to their present paths. A program can
 // reach their types only through public aliases and signatures, so it does not notice a move.
 var movedInternal = map[string]string{
-	"internal/diagnosis":    "internal/provider/diagnosis",
 	"internal/disruption":   "internal/policy/disruption",
 	"internal/fleetadapter": "internal/fleet/fleetadapter",
 	"internal/fleetview":    "internal/fleet/fleetview",
 	"internal/keysem":       "internal/base/keysem",
 	"internal/pooluse":      "internal/fleet/pooluse",
-	"internal/price":        "internal/provider/price",
 	"internal/schedules":    "internal/fleet/schedules",
-	"internal/sourceranges": "internal/provider/sourceranges",
+}
+
+// publishedInternal maps internal types of the last release to the public types that they became.
+// A program could not name them, so it does not notice that either.
+var publishedInternal = map[string]string{
+	"internal/diagnosis.Finding": "providers.Finding",
+	"internal/diagnosis.Plan":    "providers.Plan",
+	"internal/price.Price":       "providers.Price",
+	"internal/sourceranges.Set":  "providers.SourceRanges",
 }
 
 // breakingChanges returns the features of a released package that the current one lacks.
@@ -175,6 +181,7 @@ func (l *featureList) formatNamed(name string, t *types.Named) string {
 	}
 	path := strings.TrimPrefix(obj.Pkg().Path(), module)
 	text := cmp.Or(movedInternal[path], path) + "." + obj.Name()
+	text = cmp.Or(publishedInternal[text], text)
 	for arg := range t.TypeArgs().Types() {
 		text += "[" + l.format(name, arg) + "]"
 	}

@@ -7,7 +7,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
+	"github.com/egressfleet/egressfleet/providers"
 )
 
 // The values of the setting firewall.
@@ -25,7 +25,7 @@ func FirewallName(installation, provider string, port int) string {
 
 // CheckManagedRanges validates the setting sourceRanges for a managed firewall that holds up to
 // limit IPv4 ranges.
-func CheckManagedRanges(set *sourceranges.Set, limit int) error {
+func CheckManagedRanges(set *providers.SourceRanges, limit int) error {
 	count := len(ipv4Only(set.Fixed()))
 	if set.IsAuto() {
 		count++
@@ -40,11 +40,11 @@ func CheckManagedRanges(set *sourceranges.Set, limit int) error {
 	return nil
 }
 
-// IPv4Ranges returns what a managed firewall must admit, in order, or sourceranges.ErrUnknown.
-func IPv4Ranges(set *sourceranges.Set) ([]netip.Prefix, error) {
+// IPv4Ranges returns what a managed firewall must admit, in order, or providers.ErrSourceRangesUnknown.
+func IPv4Ranges(set *providers.SourceRanges) ([]netip.Prefix, error) {
 	ranges, err := set.Current()
 	if ranges = ipv4Only(ranges); len(ranges) == 0 && set.IsAuto() {
-		return nil, sourceranges.ErrUnknown // an IPv6 address must not leave a firewall without rules
+		return nil, providers.ErrSourceRangesUnknown // an IPv6 address must not leave a firewall without rules
 	}
 	return ranges, err
 }

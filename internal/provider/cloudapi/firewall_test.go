@@ -8,12 +8,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
+	"github.com/egressfleet/egressfleet/providers"
 )
 
-func parseRanges(t *testing.T, ranges ...string) *sourceranges.Set {
+func parseRanges(t *testing.T, ranges ...string) *providers.SourceRanges {
 	t.Helper()
-	set, err := sourceranges.Parse(ranges)
+	set, err := providers.ParseSourceRanges(ranges)
 	require.NoError(t, err)
 	return set
 }
@@ -38,7 +38,7 @@ func TestIPv4Ranges_AreSortedAndNeverEmptyWithAuto(t *testing.T) {
 	t.Parallel()
 	set := parseRanges(t, "203.0.113.0/24", "2001:db8::/32", "auto", "203.0.113.0/24")
 	_, err := cloudapi.IPv4Ranges(set)
-	require.ErrorIs(t, err, sourceranges.ErrUnknown)
+	require.ErrorIs(t, err, providers.ErrSourceRangesUnknown)
 	set.Learn(netip.MustParseAddr("192.0.2.7"))
 	ranges, err := cloudapi.IPv4Ranges(set)
 	require.NoError(t, err)
@@ -47,5 +47,5 @@ func TestIPv4Ranges_AreSortedAndNeverEmptyWithAuto(t *testing.T) {
 	set = parseRanges(t, "auto")
 	set.Learn(netip.MustParseAddr("2001:db8::1"))
 	_, err = cloudapi.IPv4Ranges(set)
-	require.ErrorIs(t, err, sourceranges.ErrUnknown)
+	require.ErrorIs(t, err, providers.ErrSourceRangesUnknown)
 }

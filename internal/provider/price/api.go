@@ -5,26 +5,27 @@ import (
 	"slices"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/providers"
 )
 
 // API returns the table as the provider check and the API carry it, or nil if it has no prices.
 func (t Table) API() *v1.ProviderPrices {
-	if t.Currency == "" && t.Other == (Price{}) {
+	if t.Currency == "" && t.Other == (providers.Price{}) {
 		return nil
 	}
 	p := &v1.ProviderPrices{
-		Currency: t.Currency, Source: t.Source, AsOf: t.AsOf, DefaultMachineTypes: t.Defaults, Other: t.Other.api(),
+		Currency: t.Currency, Source: t.Source, AsOf: t.AsOf, DefaultMachineTypes: t.Defaults, Other: apiPrice(t.Other),
 	}
 	if len(t.Types) > 0 {
 		p.MachineTypes = map[string]v1.InstancePrice{}
 	}
 	for _, typ := range slices.Backward(t.Types) { // the first of a name counts, as in For
-		p.MachineTypes[typ.MachineType] = typ.api()
+		p.MachineTypes[typ.MachineType] = apiPrice(typ)
 	}
 	return p
 }
 
-func (p Price) api() v1.InstancePrice {
+func apiPrice(p providers.Price) v1.InstancePrice {
 	return v1.InstancePrice{
 		Instance: p.Instance, Address: p.Address, TrafficPerTB: p.TrafficPerTB, IncludedTB: p.IncludedTB,
 	}
@@ -44,8 +45,8 @@ func FromAPI(p *v1.ProviderPrices) Table {
 	return t
 }
 
-func priceOf(machineType string, p v1.InstancePrice) Price {
-	return Price{
+func priceOf(machineType string, p v1.InstancePrice) providers.Price {
+	return providers.Price{
 		MachineType: machineType, Instance: p.Instance, Address: p.Address, TrafficPerTB: p.TrafficPerTB,
 		IncludedTB: p.IncludedTB,
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/egressfleet/egressfleet/internal/document"
+	"github.com/egressfleet/egressfleet/providers"
 )
 
 // BlockSource is the Source of prices from a price block.
@@ -49,7 +50,7 @@ func ReadBlock(block document.Value) (Table, error) {
 	}
 	var r blockReader
 	t := Table{Source: BlockSource, Currency: r.currency(block.Get(keyCurrency)), AsOf: r.date(block.Get(keyAsOf))}
-	t.Other = Price{
+	t.Other = providers.Price{
 		Instance: r.amount(block.Get(keyInstance)), Address: r.amount(block.Get(keyAddress)),
 		TrafficPerTB: r.amount(block.Get(keyTrafficPerTB)),
 	}
@@ -118,7 +119,7 @@ func (r *blockReader) amount(v document.Value) *float64 {
 }
 
 // machineTypes returns a copy of common for each type, sorted by name.
-func (r *blockReader) machineTypes(v document.Value, common Price) (types []Price) {
+func (r *blockReader) machineTypes(v document.Value, common providers.Price) (types []providers.Price) {
 	members, err := v.Members()
 	if err != nil {
 		r.fail(err)
@@ -138,6 +139,6 @@ func (r *blockReader) machineTypes(v document.Value, common Price) (types []Pric
 		common.MachineType, common.Instance = m.Key, r.amount(m.Value)
 		types = append(types, common)
 	}
-	slices.SortFunc(types, func(a, b Price) int { return strings.Compare(a.MachineType, b.MachineType) })
+	slices.SortFunc(types, func(a, b providers.Price) int { return strings.Compare(a.MachineType, b.MachineType) })
 	return types
 }

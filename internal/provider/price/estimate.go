@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/egressfleet/egressfleet/providers"
 )
 
 const (
@@ -46,8 +48,8 @@ func (e *Estimate) add(provider string, t Table, machineType string, n int) {
 	e.instances += n
 	prices := t.For(machineType)
 	for _, p := range prices {
-		e.traffic[p.traffic()] = appendOnce(e.traffic[p.traffic()], provider)
-		if part := p.missing(); part != "" && n > 0 {
+		e.traffic[trafficText(p)] = appendOnce(e.traffic[trafficText(p)], provider)
+		if part := missingPart(p); part != "" && n > 0 {
 			e.missing = appendOnce(e.missing, on(part, provider))
 		}
 	}
@@ -63,11 +65,11 @@ func (e *Estimate) add(provider string, t Table, machineType string, n int) {
 }
 
 // spanOf returns the known cost of an instance that has one of the prices.
-func spanOf(prices []Price) (_ span, known bool) {
+func spanOf(prices []providers.Price) (_ span, known bool) {
 	var amounts []float64
 	for _, p := range prices {
 		// A free address must not make an instance of unknown price look free.
-		if amount := orZero(p.Instance) + orZero(p.Address); amount > 0 || p.missing() == "" {
+		if amount := orZero(p.Instance) + orZero(p.Address); amount > 0 || missingPart(p) == "" {
 			amounts = append(amounts, amount)
 		}
 	}
@@ -162,8 +164,8 @@ func (e *Estimate) String() string {
 	return text
 }
 
-// missing names the unknown part of an instance's monthly cost, if any.
-func (p Price) missing() string {
+// missingPart names the unknown part of an instance's monthly cost, if any.
+func missingPart(p providers.Price) string {
 	switch {
 	case p.Instance == nil && p.Address == nil:
 		return cmp.Or(p.MachineType, "instances") + " and addresses"
@@ -176,7 +178,7 @@ func (p Price) missing() string {
 	}
 }
 
-func (p Price) traffic() string {
+func trafficText(p providers.Price) string {
 	switch {
 	case p.TrafficPerTB == nil:
 		return unknown

@@ -115,15 +115,15 @@ func TestShorten_LeavesDroppedTypesUnknown(t *testing.T) {
 
 type backend struct {
 	providers.Provider
-	quotes []price.Price
+	quotes []providers.Price
 	err    error
 }
 
-func (b backend) Quotes(context.Context) ([]price.Price, error) { return b.quotes, b.err }
-func (backend) FallbackMachineTypes() []string                  { return []string{"second"} }
+func (b backend) Quotes(context.Context) ([]providers.Price, error) { return b.quotes, b.err }
+func (backend) FallbackMachineTypes() []string                      { return []string{"second"} }
 
-func quote(machineType, currency string, amount float64) price.Price {
-	return price.Price{
+func quote(machineType, currency string, amount float64) providers.Price {
+	return providers.Price{
 		MachineType: machineType, Currency: currency, Instance: &amount, Address: new(0.5), Source: "an API",
 	}
 }
@@ -131,7 +131,7 @@ func quote(machineType, currency string, amount float64) price.Price {
 func TestOf_PrefersBackendAndCountsFallbacks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b := backend{quotes: []price.Price{quote("first", "EUR", 5), quote("second", "EUR", 11), quote("x", "EUR", 99)}}
+		b := backend{quotes: []providers.Price{quote("first", "EUR", 5), quote("second", "EUR", 11), quote("x", "EUR", 99)}}
 		got, err := price.Of(t.Context(), price.Attach(b, table(t, listPrices)))
 		require.NoError(t, err)
 		require.Equal(t, "11.00 to 23.00 EUR a month for 2 instances with their addresses; traffic: unknown; "+
@@ -144,10 +144,10 @@ func TestOf_FallsBackToBlockWhenBackendIsWrong(t *testing.T) {
 	for name, b := range map[string]backend{
 		"an error":       {err: errors.New("503")},
 		"no prices":      {},
-		"no currency":    {quotes: []price.Price{quote("a", "", 1)}},
-		"two currencies": {quotes: []price.Price{quote("a", "EUR", 1), quote("b", "USD", 1)}},
-		"negative":       {quotes: []price.Price{quote("a", "EUR", -1)}},
-		"not a number":   {quotes: []price.Price{quote("a", "EUR", math.NaN())}},
+		"no currency":    {quotes: []providers.Price{quote("a", "", 1)}},
+		"two currencies": {quotes: []providers.Price{quote("a", "EUR", 1), quote("b", "USD", 1)}},
+		"negative":       {quotes: []providers.Price{quote("a", "EUR", -1)}},
+		"not a number":   {quotes: []providers.Price{quote("a", "EUR", math.NaN())}},
 	} {
 		got, err := price.Of(t.Context(), price.Attach(b, table(t, listPrices)))
 		require.Error(t, err, name)

@@ -19,22 +19,22 @@ type Table struct {
 	// Defaults are the machine types that an instance may get if its placement names none.
 	Defaults []string
 	// Types are the prices by machine type. They do not repeat Currency and Source.
-	Types []Price
+	Types []providers.Price
 	// Other is the price of any machine type that Types lacks.
-	Other Price
+	Other providers.Price
 }
 
 // For returns the price of each machine type that an instance may get: the given type, or the
 // defaults if it is empty. The result has at least one element.
-func (t Table) For(machineType string) []Price {
+func (t Table) For(machineType string) []providers.Price {
 	names := []string{machineType}
 	if machineType == "" && len(t.Defaults) > 0 {
 		names = t.Defaults
 	}
-	prices := make([]Price, len(names))
+	prices := make([]providers.Price, len(names))
 	for i, name := range names {
 		p := t.Other
-		if j := slices.IndexFunc(t.Types, func(p Price) bool { return p.MachineType == name }); j >= 0 {
+		if j := slices.IndexFunc(t.Types, func(p providers.Price) bool { return p.MachineType == name }); j >= 0 {
 			p = t.Types[j]
 		}
 		p.MachineType, p.Currency, p.Source = name, t.Currency, t.Source
@@ -45,13 +45,13 @@ func (t Table) For(machineType string) []Price {
 
 // Free returns the prices of a provider that bills nothing.
 func Free() Table {
-	return Table{Other: Price{Instance: new(0.0), Address: new(0.0), TrafficPerTB: new(0.0)}}
+	return Table{Other: providers.Price{Instance: new(0.0), Address: new(0.0), TrafficPerTB: new(0.0)}}
 }
 
-// Of returns the prices of p: from its backend if it is a Quoter, and otherwise as Stated does. If
+// Of returns the prices of p: from its backend if it is a providers.Quoter, and otherwise as Stated does. If
 // the backend fails, Of returns the error together with the stated prices.
 func Of(ctx context.Context, p providers.Provider) (Table, error) {
-	quoter, ok := providers.As[Quoter](p)
+	quoter, ok := providers.As[providers.Quoter](p)
 	if !ok {
 		return Stated(p), nil
 	}
@@ -74,7 +74,7 @@ func Of(ctx context.Context, p providers.Provider) (Table, error) {
 }
 
 // checkQuotes rejects an answer from which no sum can be made.
-func checkQuotes(quotes []Price) error {
+func checkQuotes(quotes []providers.Price) error {
 	if len(quotes) == 0 {
 		return errors.New("the backend lists none")
 	}

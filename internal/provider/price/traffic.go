@@ -3,6 +3,8 @@ package price
 import (
 	"maps"
 	"slices"
+
+	"github.com/egressfleet/egressfleet/providers"
 )
 
 const bytesPerTB = 1e12
@@ -25,7 +27,7 @@ func (b ByProvider) Traffic(bytes map[string]int64) (cost map[string]float64, un
 
 // highestTrafficPrice considers every machine type, because a gateway counts bytes only by provider.
 func (t Table) highestTrafficPrice() (perTB float64, known bool) {
-	for _, p := range append([]Price{t.Other}, t.Types...) {
+	for _, p := range append([]providers.Price{t.Other}, t.Types...) {
 		if p.TrafficPerTB != nil {
 			perTB, known = max(perTB, *p.TrafficPerTB), true
 		}

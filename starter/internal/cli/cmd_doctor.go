@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
+	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/internal/doctor"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
@@ -80,9 +80,10 @@ func (a *app) runDoctor(ctx context.Context, d *doctor.Doctor, create, yes bool)
 		err = a.createTestInstances(ctx, cleanup, d, yes)
 	}
 	report := d.Report()
-	failures := report.Count(diagnosis.Failed)
+	failures := report.Count(providers.FindingFailed)
 	summary := fmt.Sprintf("%d ok, %d unknown, %d with a warning, %d failed\n",
-		report.Count(diagnosis.OK), report.Count(diagnosis.Unknown), report.Count(diagnosis.Warning), failures)
+		report.Count(providers.FindingOK), report.Count(providers.FindingUnknown),
+		report.Count(providers.FindingWarning), failures)
 	if printErr := a.printResult(report, summary); err == nil {
 		err = printErr
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 	"github.com/egressfleet/egressfleet/starter/internal/standalone"
@@ -25,10 +24,10 @@ func TestCheck_PassesANewFolderAndCreatesNothing(t *testing.T) {
 		f := newFixture(t, providerType)
 		before := f.files()
 		d := f.check()
-		require.Empty(t, f.findings(d, diagnosis.Failed))
-		require.Empty(t, f.findings(d, diagnosis.Warning))
+		require.Empty(t, f.findings(d, providers.FindingFailed))
+		require.Empty(t, f.findings(d, providers.FindingWarning))
 		if providerType != "local" {
-			require.Regexp(t, "cloud-init of pool default/default: it matches", f.findings(d, diagnosis.OK))
+			require.Regexp(t, "cloud-init of pool default/default: it matches", f.findings(d, providers.FindingOK))
 		}
 		require.Equal(t, before, f.files())
 		f.requireNothingLeft()
@@ -53,7 +52,7 @@ func TestCheck_ReportsEveryProblemOnce(t *testing.T) {
 	require.NoError(t, os.Remove(filepath.Join(f.bin, "temporal")))
 	f.occupyAPIPort()
 	f.hetzner.RotateToken()
-	f.requireFindings(diagnosis.Failed,
+	f.requireFindings(providers.FindingFailed,
 		"tokens: ", "providers: replace CHANGE-ME", `wrong: settings: .*"dri"`,
 		"spec.authRef: .*fix: write user:password to secrets/proxy/login", "spec.cloudInit.secretRef: ",
 		"programs: .*Temporal CLI", "ports: .* for the API is in use", "hetzner: .*(?i:unauthorized|token)")
@@ -63,7 +62,7 @@ func TestCheck_GoesOnAfterInvalidSettings(t *testing.T) {
 	f := newFixture(t, "local")
 	f.edit(folder.SettingsFile, "secretsDir", "secretDir")
 	f.edit(folder.PoolFile, "replicas", "replica")
-	f.requireFindings(diagnosis.Failed, "settings: .*secretDir", "pool: .*replica")
+	f.requireFindings(providers.FindingFailed, "settings: .*secretDir", "pool: .*replica")
 }
 
 func TestCheck_AcceptsThePortsOfItsRunningFleet(t *testing.T) {
@@ -72,7 +71,7 @@ func TestCheck_AcceptsThePortsOfItsRunningFleet(t *testing.T) {
 	withdraw, err := folder.Running{PID: os.Getpid()}.Publish()
 	require.NoError(t, err)
 	defer withdraw()
-	f.requireFindings(diagnosis.Failed)
+	f.requireFindings(providers.FindingFailed)
 }
 
 func TestCheck_WarnsOfExposedAndUnlistedSecrets(t *testing.T) {
@@ -81,7 +80,7 @@ func TestCheck_WarnsOfExposedAndUnlistedSecrets(t *testing.T) {
 	for _, path := range []string{"secrets/proxy/login", f.hetzner.TokenFile} {
 		require.NoError(t, os.Chmod(path, 0o640))
 	}
-	f.requireFindings(diagnosis.Warning, "holds a token that tokens.yaml does not list",
+	f.requireFindings(providers.FindingWarning, "holds a token that tokens.yaml does not list",
 		regexp.QuoteMeta(f.hetzner.TokenFile), `chmod 600 "secrets/proxy/login"`)
 }
 
@@ -89,9 +88,9 @@ func TestCheck_ReportsUnusableOrExposedCA(t *testing.T) {
 	f := newFixture(t, "local")
 	f.edit(folder.SettingsFile, "gateway:\n", "gateway:\n  intercept: {certificate: ca.crt, key: ca.key}\n")
 	certificates.Write(t, "ca.crt", "ca.key")
-	f.requireFindings(diagnosis.Failed, "gateway.intercept.certificate ca.crt: .*keyCertSign")
+	f.requireFindings(providers.FindingFailed, "gateway.intercept.certificate ca.crt: .*keyCertSign")
 	require.NoError(t, os.Chmod("ca.key", 0o644))
-	f.requireFindings(diagnosis.Warning, `chmod 600 "ca.key"`)
+	f.requireFindings(providers.FindingWarning, `chmod 600 "ca.key"`)
 }
 
 func TestCheck_ComparesCloudInitWithTheSpec(t *testing.T) {
@@ -100,23 +99,31 @@ func TestCheck_ComparesCloudInitWithTheSpec(t *testing.T) {
 	plainSquid := func(f *fixture) { f.edit(cloudInit, "https_port 3128", "http_port 3128") }
 	for name, c := range map[string]struct {
 		change func(*fixture)
-		result diagnosis.Result
+		result providers.FindingResult
 		want   string
 	}{
-		"login":      {func(f *fixture) { f.edit(cloudInit, f.login(), f.login()+"x") }, diagnosis.Failed, "another login"},
-		"no login":   {func(f *fixture) { f.edit(folder.PoolFile, "authRef:", "# authRef:") }, diagnosis.Failed, "has none"},
-		"port":       {func(f *fixture) { f.edit(folder.PoolFile, "3128", "3129") }, diagnosis.Failed, "spec.port is 3129"},
-		"no tls":     {withoutTLS, diagnosis.Failed, "spec.tls is not set"},
-		"plain":      {plainSquid, diagnosis.Failed, "does not serve TLS"},
-		"clear text": {func(f *fixture) { withoutTLS(f); plainSquid(f) }, diagnosis.Warning, "in clear text"},
+		"login": {
+			func(f *fixture) { f.edit(cloudInit, f.login(), f.login()+"x") }, providers.FindingFailed, "another login",
+		},
+		"no login": {
+			func(f *fixture) { f.edit(folder.PoolFile, "authRef:", "# authRef:") }, providers.FindingFailed, "has none",
+		},
+		"port": {
+			func(f *fixture) { f.edit(folder.PoolFile, "3128", "3129") }, providers.FindingFailed, "spec.port is 3129",
+		},
+		"no tls":     {withoutTLS, providers.FindingFailed, "spec.tls is not set"},
+		"plain":      {plainSquid, providers.FindingFailed, "does not serve TLS"},
+		"clear text": {func(f *fixture) { withoutTLS(f); plainSquid(f) }, providers.FindingWarning, "in clear text"},
 		"certificate": {func(f *fixture) {
 			certificates.Write(f, "secrets/proxy/certificate", "key")
-		}, diagnosis.Failed, "another certificate"},
-		"damaged": {func(f *fixture) { f.write("secrets/proxy/certificate", "x") }, diagnosis.Failed, "no certificate"},
+		}, providers.FindingFailed, "another certificate"},
+		"damaged": {
+			func(f *fixture) { f.write("secrets/proxy/certificate", "x") }, providers.FindingFailed, "no certificate",
+		},
 		"expiring": {func(f *fixture) {
 			certificates.Write(f, "secrets/proxy/certificate", "key")
-		}, diagnosis.Warning, "certificate of pool default/default: it expires on"},
-		"own script": {func(f *fixture) { f.write(cloudInit, "#!/bin/sh\n/opt/proxy") }, diagnosis.Failed, ""},
+		}, providers.FindingWarning, "certificate of pool default/default: it expires on"},
+		"own script": {func(f *fixture) { f.write(cloudInit, "#!/bin/sh\n/opt/proxy") }, providers.FindingFailed, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t, "hetzner")
@@ -188,7 +195,7 @@ func TestCreate_TestsEachProviderOfTheSpreadOrTheChosenOne(t *testing.T) {
 
 	defer other.Reject(http.StatusUnauthorized, "unauthorized", "unable to authenticate")()
 	f.options.Providers = []string{"hetzner"}
-	f.requireFindings(diagnosis.Failed)
+	f.requireFindings(providers.FindingFailed)
 	require.Equal(t, "hetzner", f.create(t.Context()).Provider)
 	f.requireNothingLeft()
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/certpin"
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
+	"github.com/egressfleet/egressfleet/providers"
 )
 
 // User-data is a program, so these checks fail only on the Squid configuration that init writes.
@@ -29,13 +30,13 @@ var (
 )
 
 // checkCloudInit compares the user-data with the spec's port, login and certificate.
-func (d *Doctor) checkCloudInit(u *use) []diagnosis.Finding {
+func (d *Doctor) checkCloudInit(u *use) []providers.Finding {
 	text := string(u.userData)
 	if text == "" {
-		return []diagnosis.Finding{warning("cloud-init", "there is none, so the image must run the proxy and set its login",
+		return []providers.Finding{warning("cloud-init", "there is none, so the image must run the proxy and set its login",
 			"set spec.cloudInit; "+tryCreate)}
 	}
-	findings := []diagnosis.Finding{checkListener(text, u.spec.Port, u.spec.TLS != nil)}
+	findings := []providers.Finding{checkListener(text, u.spec.Port, u.spec.TLS != nil)}
 	if u.spec.AuthRef != nil {
 		findings = append(findings, checkLogin(text, u.login.User+":"+u.login.Password, d.secretPath(*u.spec.AuthRef)))
 	}
@@ -46,14 +47,14 @@ func (d *Doctor) checkCloudInit(u *use) []diagnosis.Finding {
 	if u.spec.TLS != nil && !hasFailed(findings[0]) {
 		findings = append(findings, checkCertificate(text, u.certificate.SHA256, d.secretPath(*u.spec.TLS)))
 	}
-	findings = slices.DeleteFunc(findings, func(f diagnosis.Finding) bool { return f.Result == diagnosis.OK })
+	findings = slices.DeleteFunc(findings, func(f providers.Finding) bool { return f.Result == providers.FindingOK })
 	if len(findings) == 0 {
-		return []diagnosis.Finding{diagnosis.Pass("cloud-init", "it matches the spec")}
+		return []providers.Finding{diagnosis.Pass("cloud-init", "it matches the spec")}
 	}
 	return findings
 }
 
-func checkListener(userData string, port int, wantTLS bool) diagnosis.Finding {
+func checkListener(userData string, port int, wantTLS bool) providers.Finding {
 	listeners := squidPort.FindAllStringSubmatch(userData, -1)
 	at := slices.IndexFunc(listeners, func(l []string) bool { return l[2] == strconv.Itoa(port) })
 	switch {
@@ -71,7 +72,7 @@ func checkListener(userData string, port int, wantTLS bool) diagnosis.Finding {
 	return diagnosis.Pass("cloud-init", "")
 }
 
-func checkLogin(userData, login, path string) diagnosis.Finding {
+func checkLogin(userData, login, path string) providers.Finding {
 	for line := range strings.Lines(userData) {
 		if strings.TrimSpace(line) == strings.TrimSpace(login) {
 			return diagnosis.Pass("cloud-init", "")
@@ -84,7 +85,7 @@ func checkLogin(userData, login, path string) diagnosis.Finding {
 	return unknown("cloud-init", "it does not show whether the proxy requires the login of spec.authRef", tryCreate)
 }
 
-func checkCertificate(userData, sha256, path string) diagnosis.Finding {
+func checkCertificate(userData, sha256, path string) providers.Finding {
 	others := 0
 	for _, text := range pemCertificate.FindAllString(lineIndent.ReplaceAllString(userData, ""), -1) {
 		if block, _ := pem.Decode([]byte(text)); block == nil {

@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
+	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/internal/cli"
 	"github.com/egressfleet/egressfleet/starter/internal/doctor"
 )
@@ -88,7 +88,7 @@ func TestDoctor_DeletesWhatAKilledCreateLeft(t *testing.T) {
 		f := newFixture(t, providerType)
 		f.killDuringRequest()
 		f.write("providers.yaml", "providers: []")
-		require.Regexp(t, "earlier test: deleted the test instance proxy-", f.findings(f.check(), diagnosis.OK))
+		require.Regexp(t, "earlier test: deleted the test instance proxy-", f.findings(f.check(), providers.FindingOK))
 		f.requireNothingLeft()
 	})
 }
@@ -200,7 +200,7 @@ func TestDoctor_PrintsOneJSONDocumentAndExitsWithItsResult(t *testing.T) {
 	stdout, _, code = f.run("", "doctor", "-o", "json")
 	require.Equal(t, 1, code)
 	require.NoError(t, json.Unmarshal([]byte(stdout), &report))
-	require.Equal(t, 1, report.Count(diagnosis.Failed))
+	require.Equal(t, 1, report.Count(providers.FindingFailed))
 	_, stderr, code = f.run("", "doctor", "--create", "--yes")
 	require.Equal(t, 1, code)
 	require.Contains(t, stderr, "nothing was created")

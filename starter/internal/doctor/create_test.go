@@ -20,7 +20,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/all"
 	"github.com/egressfleet/egressfleet/providers/registry"
@@ -64,7 +63,7 @@ func onEachBackend(t *testing.T, test func(t *testing.T, providerType string)) {
 func (f *fixture) currentStep() func() string {
 	done := 0
 	f.options.OnStep = func(_ string, s doctor.Step) {
-		if done = slices.Index(steps, s.Subject) + 1; s.Result != diagnosis.OK {
+		if done = slices.Index(steps, s.Subject) + 1; s.Result != providers.FindingOK {
 			done = max(done, slices.Index(steps, "delete"))
 		}
 	}
@@ -158,7 +157,7 @@ func TestCreate_CleansUpAfterAnErrorAtEachStep(t *testing.T) {
 					require.FileExists(t, recordFile)
 					f.patience = time.Minute
 					require.Regexp(t, "earlier test: (deleted|nothing is left of) the test instance",
-						f.findings(f.check(), diagnosis.OK))
+						f.findings(f.check(), providers.FindingOK))
 				}
 				f.requireNothingLeft()
 			})
@@ -398,7 +397,8 @@ func TestCreate_ExcludesASecondDoctorAndDown(t *testing.T) {
 			return
 		}
 		second := f.check()
-		require.Regexp(t, `earlier test: another "egressfleet doctor" is testing`, f.findings(second, diagnosis.Warning))
+		require.Regexp(t, `earlier test: another "egressfleet doctor" is testing`,
+			f.findings(second, providers.FindingWarning))
 		require.ErrorIs(t, second.Create(t.Context(), t.Context()), trial.ErrRunning)
 		require.ErrorIs(t, standalone.Down(t.Context(), standalone.DownOptions{}, io.Discard), trial.ErrRunning)
 	}
@@ -432,7 +432,7 @@ func TestReport_HasNoSecretThatABackendEchoes(t *testing.T) {
 	f.requireSteps(f.create(t.Context()), "start: failed", "delete: failed")
 	shown = append(shown, f.read(doctor.ReportFile), f.read(recordFile))
 	defer f.hetzner.Reject(http.StatusForbidden, "forbidden", "echo: "+token+" | "+password)()
-	shown = append(shown, f.findings(f.check(), diagnosis.Failed)...)
+	shown = append(shown, f.findings(f.check(), providers.FindingFailed)...)
 
 	text := strings.Join(shown, "\n")
 	require.Contains(t, text, "echo: [redacted]")

@@ -26,7 +26,7 @@ const checkTimeout = 30 * time.Second
 // checkBackends asks the backends side by side, so that one that hangs does not hold up the others.
 func (d *Doctor) checkBackends(ctx context.Context) {
 	address := sync.OnceValues(func() (netip.Addr, error) { return d.lookUpAddress(ctx) })
-	findings := make([][]diagnosis.Finding, len(d.backends))
+	findings := make([][]providers.Finding, len(d.backends))
 	var checks sync.WaitGroup
 	for i, b := range d.backends {
 		if b.provider != nil && d.selected(b.entry.Name) {
@@ -41,8 +41,8 @@ func (d *Doctor) checkBackends(ctx context.Context) {
 	}
 }
 
-func (d *Doctor) checkBackend(ctx context.Context, b *backend, address func() (netip.Addr, error)) []diagnosis.Finding {
-	var ranges []diagnosis.Finding
+func (d *Doctor) checkBackend(ctx context.Context, b *backend, address func() (netip.Addr, error)) []providers.Finding {
+	var ranges []providers.Finding
 	if set := sourceranges.Of(b.provider); set != nil {
 		var err error
 		if b.address, err = address(); err == nil {
@@ -58,7 +58,7 @@ func (d *Doctor) checkBackend(ctx context.Context, b *backend, address func() (n
 	}
 	ready := len(statuses) == 0 || slices.ContainsFunc(statuses, func(s providers.TargetStatus) bool { return s.Ready })
 	b.usable, b.prices = ready && !slices.ContainsFunc(ranges, hasFailed), price.Stated(b.provider)
-	var diagnosed []diagnosis.Finding
+	var diagnosed []providers.Finding
 	// Further questions to a silent backend would only take as long again.
 	if ready || slices.ContainsFunc(statuses, hasResponded) {
 		diagnosed = d.diagnose(ctx, b)
@@ -73,12 +73,12 @@ func hasResponded(s providers.TargetStatus) bool {
 	return s.Reason != providers.ReasonTimeout && s.Reason != providers.ReasonUnreachable
 }
 
-func (d *Doctor) diagnose(ctx context.Context, b *backend) (findings []diagnosis.Finding) {
-	diagnoser, ok := providers.As[diagnosis.Diagnoser](b.provider)
+func (d *Doctor) diagnose(ctx context.Context, b *backend) (findings []providers.Finding) {
+	diagnoser, ok := providers.As[providers.Diagnoser](b.provider)
 	if !ok {
 		return nil
 	}
-	asked := map[diagnosis.Plan]bool{}
+	asked := map[providers.Plan]bool{}
 	for _, u := range d.uses {
 		if plan := planFor(u, b.entry.Type, d.uses); u.spec.Provider == b.entry.Name && !asked[plan] {
 			asked[plan] = true
@@ -90,33 +90,33 @@ func (d *Doctor) diagnose(ctx context.Context, b *backend) (findings []diagnosis
 	return findings
 }
 
-func (b *backend) readPrices(ctx context.Context) []diagnosis.Finding {
+func (b *backend) readPrices(ctx context.Context) []providers.Finding {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	var err error
 	if b.prices, err = price.Of(ctx, b.provider); err != nil {
-		return []diagnosis.Finding{unknown("prices", err.Error(), "run doctor again, or see the provider's price list")}
+		return []providers.Finding{unknown("prices", err.Error(), "run doctor again, or see the provider's price list")}
 	}
 	return nil
 }
 
 // statusFindings converts the results of Check. It merges targets that fail alike, and leaves out a
 // failure that Diagnose has explained.
-func statusFindings(statuses []providers.TargetStatus, diagnosed []diagnosis.Finding, typ string) []diagnosis.Finding {
-	var findings []diagnosis.Finding
+func statusFindings(statuses []providers.TargetStatus, diagnosed []providers.Finding, typ string) []providers.Finding {
+	var findings []providers.Finding
 	for _, s := range statuses {
 		if s.Ready {
 			findings = append(findings, diagnosis.Pass(s.Target, describeReady(s)))
 			continue
 		}
-		if slices.ContainsFunc(diagnosed, func(f diagnosis.Finding) bool { return explains(f, s) }) {
+		if slices.ContainsFunc(diagnosed, func(f providers.Finding) bool { return explains(f, s) }) {
 			continue
 		}
 		f := failed(s.Target, strings.TrimSuffix(s.Reason+": "+s.Message, ": "), fixFor(s.Reason, typ))
 		if s.Reason == gcp.ReasonZoneDown || s.Reason == reasonRateLimited {
-			f.Result = diagnosis.Warning
+			f.Result = providers.FindingWarning
 		}
-		alike := slices.IndexFunc(findings, func(other diagnosis.Finding) bool {
+		alike := slices.IndexFunc(findings, func(other providers.Finding) bool {
 			// Credentials are the provider's, except that each KVM host has its own.
 			sameCredentials := s.Reason == providers.ReasonUnauthorized && typ != kvm.Type && other.Fix == f.Fix
 			return other.Message == f.Message || sameCredentials
@@ -139,7 +139,7 @@ func describeReady(s providers.TargetStatus) string {
 }
 
 // explains reports whether a finding of Diagnose is about the same failure as a result of Check.
-func explains(f diagnosis.Finding, s providers.TargetStatus) bool {
+func explains(f providers.Finding, s providers.TargetStatus) bool {
 	if !hasFailed(f) {
 		return false
 	}

@@ -105,22 +105,22 @@ func withoutLogs(ctx context.Context) context.Context {
 }
 
 // add records a finding unless the report has it already. Text from a backend must be redacted.
-func (d *Doctor) add(provider string, f diagnosis.Finding) {
+func (d *Doctor) add(provider string, f providers.Finding) {
 	if finding := (Finding{provider, f}); !slices.Contains(d.report.Findings, finding) {
 		d.report.Findings = append(d.report.Findings, finding)
 	}
 }
 
-func unknown(subject, message, fix string) diagnosis.Finding {
-	return diagnosis.Finding{Subject: subject, Result: diagnosis.Unknown, Message: message, Fix: fix}
+func unknown(subject, message, fix string) providers.Finding {
+	return providers.Finding{Subject: subject, Result: providers.FindingUnknown, Message: message, Fix: fix}
 }
 
-func warning(subject, message, fix string) diagnosis.Finding {
-	return diagnosis.Finding{Subject: subject, Result: diagnosis.Warning, Message: message, Fix: fix}
+func warning(subject, message, fix string) providers.Finding {
+	return providers.Finding{Subject: subject, Result: providers.FindingWarning, Message: message, Fix: fix}
 }
 
-func failed(subject, message, fix string) diagnosis.Finding {
-	return diagnosis.Finding{Subject: subject, Result: diagnosis.Failed, Message: message, Fix: fix}
+func failed(subject, message, fix string) providers.Finding {
+	return providers.Finding{Subject: subject, Result: providers.FindingFailed, Message: message, Fix: fix}
 }
 
 func (d *Doctor) checkSettings() {

@@ -19,7 +19,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/local"
 	"github.com/egressfleet/egressfleet/starter/internal/cli"
@@ -231,7 +230,7 @@ func (f *fixture) requireSteps(test doctor.Test, want ...string) (text string) {
 	f.Helper()
 	var got []string
 	for _, s := range test.Steps {
-		if s.Result != diagnosis.OK {
+		if s.Result != providers.FindingOK {
 			require.NotEmpty(f, s.Fix)
 			got, text = append(got, fmt.Sprintf("%s: %s", s.Subject, s.Result)), text+s.Message+"\n"
 		}
@@ -241,9 +240,9 @@ func (f *fixture) requireSteps(test doctor.Test, want ...string) (text string) {
 }
 
 // findings returns the text of the findings with a result.
-func (f *fixture) findings(d *doctor.Doctor, result diagnosis.Result) (all []string) {
+func (f *fixture) findings(d *doctor.Doctor, result providers.FindingResult) (all []string) {
 	for _, finding := range d.Report().Findings {
-		require.Equal(f, finding.Result == diagnosis.OK, finding.Fix == "", finding.String())
+		require.Equal(f, finding.Result == providers.FindingOK, finding.Fix == "", finding.String())
 		if finding.Result == result {
 			all = append(all, finding.String())
 		}
@@ -252,7 +251,7 @@ func (f *fixture) findings(d *doctor.Doctor, result diagnosis.Result) (all []str
 }
 
 // requireFindings requires one finding with the result for each pattern, in order.
-func (f *fixture) requireFindings(result diagnosis.Result, patterns ...string) {
+func (f *fixture) requireFindings(result providers.FindingResult, patterns ...string) {
 	f.Helper()
 	got := f.findings(f.check(), result)
 	require.Len(f, got, len(patterns))

@@ -94,8 +94,8 @@ func shares(entries []v1.SpreadEntry, replicas int) []int {
 
 // planFor returns what u asks of a backend, counting every use that draws on the same quota. Each
 // Pool's surge counts in full, because all of it may land there.
-func planFor(u *use, providerType string, all []*use) diagnosis.Plan {
-	plan := diagnosis.Plan{Placement: providers.Placement(u.spec.Placement), Port: u.spec.Port}
+func planFor(u *use, providerType string, all []*use) providers.Plan {
+	plan := providers.Plan{Placement: providers.Placement(u.spec.Placement), Port: u.spec.Port}
 	quotaIsRegional := providerType != hetzner.Type && providerType != digitalocean.Type
 	counted := map[string]int{}
 	for _, other := range all {

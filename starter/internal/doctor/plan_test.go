@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/internal/manifest"
 )
@@ -49,7 +48,7 @@ func TestStatusFindings_SaysEachFailureOnce(t *testing.T) {
 		{Target: "b", Reason: providers.ReasonUnauthorized, Message: "b: bad key"},
 		{Target: "c", Reason: "Novel"},
 	}
-	subjects := func(typ string, diagnosed ...diagnosis.Finding) (all []string) {
+	subjects := func(typ string, diagnosed ...providers.Finding) (all []string) {
 		for _, f := range statusFindings(statuses, diagnosed, typ) {
 			require.Contains(t, f.Fix, "docs/providers/"+typ+".md")
 			all = append(all, f.Subject)

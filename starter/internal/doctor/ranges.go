@@ -9,6 +9,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
+	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
 
@@ -20,7 +21,9 @@ func (d *Doctor) lookUpAddress(ctx context.Context) (netip.Addr, error) {
 }
 
 // checkSourceRanges reports whether set admits address, which is unknown if lookupErr is not nil.
-func checkSourceRanges(set *sourceranges.Set, address netip.Addr, lookupErr error, file string) diagnosis.Finding {
+func checkSourceRanges(
+	set *providers.SourceRanges, address netip.Addr, lookupErr error, file string,
+) providers.Finding {
 	const subject = "sourceRanges"
 	fixTarget := fmt.Sprintf("set health.target in %s to a server that responds with the client's address, such as %s",
 		folder.SettingsFile, folder.DefaultHealthTarget)
@@ -38,7 +41,7 @@ func checkSourceRanges(set *sourceranges.Set, address netip.Addr, lookupErr erro
 	f := failed(subject, fmt.Sprintf("%v does not admit this machine, %s", fixed, address),
 		fmt.Sprintf("add %s/32 or auto in %s", address, file))
 	if slices.ContainsFunc(fixed, func(p netip.Prefix) bool { return p.Addr().IsPrivate() }) {
-		f.Result, f.Fix = diagnosis.Warning, f.Fix+", unless this machine reaches the proxies over a private network"
+		f.Result, f.Fix = providers.FindingWarning, f.Fix+", unless this machine reaches the proxies over a private network"
 	}
 	return f
 }

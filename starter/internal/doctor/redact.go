@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/egressfleet/egressfleet/internal/config"
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
+	"github.com/egressfleet/egressfleet/providers"
 )
 
 const (
@@ -129,7 +129,7 @@ func (r *redactor) redact(text string) string {
 	return strings.ToValidUTF8(b.String(), "")
 }
 
-func (r *redactor) finding(f diagnosis.Finding) diagnosis.Finding {
+func (r *redactor) finding(f providers.Finding) providers.Finding {
 	f.Subject, f.Message, f.Fix = r.redact(f.Subject), r.redact(f.Message), r.redact(f.Fix)
 	return f
 }

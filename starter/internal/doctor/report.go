@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/telemetry"
+	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/starter/internal/folder"
 )
 
@@ -28,7 +28,7 @@ type Report struct {
 // Finding is the result of one check.
 type Finding struct {
 	Provider string `json:"provider,omitempty"` // empty for the folder and this machine
-	diagnosis.Finding
+	providers.Finding
 }
 
 // Test is the life of one test instance.
@@ -40,7 +40,7 @@ type Test struct {
 
 // Step is the result of one step of a Test.
 type Step struct {
-	diagnosis.Finding
+	providers.Finding
 	Seconds float64 `json:"seconds"`
 }
 
@@ -52,7 +52,7 @@ func newReport() Report {
 }
 
 // Count returns the number of findings and steps with a result.
-func (r Report) Count(result diagnosis.Result) (n int) {
+func (r Report) Count(result providers.FindingResult) (n int) {
 	for _, f := range r.Findings {
 		if f.Result == result {
 			n++

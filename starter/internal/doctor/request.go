@@ -22,7 +22,7 @@ import (
 // defaultProvisioning limits the wait for Running if the spec has no deadlines.provisioning.
 const defaultProvisioning = 10 * time.Minute
 
-func (t *tester) waitUntilRunning(ctx context.Context) diagnosis.Finding {
+func (t *tester) waitUntilRunning(ctx context.Context) providers.Finding {
 	limit := t.use.spec.Deadlines.Provisioning.Or(defaultProvisioning)
 	deadline := time.Now().Add(limit)
 	for attempt := 0; ; attempt++ {
@@ -45,10 +45,10 @@ func (t *tester) waitUntilRunning(ctx context.Context) diagnosis.Finding {
 }
 
 // request waits for the proxy, which is installed after the instance has started.
-func (t *tester) request(ctx context.Context) diagnosis.Finding {
+func (t *tester) request(ctx context.Context) providers.Finding {
 	limit := t.use.spec.Deadlines.FirstHealthy.Or(v1.DefaultFirstHealthy)
 	deadline := time.Now().Add(limit)
-	return t.withTarget(ctx, func(target probe.Target) diagnosis.Finding {
+	return t.withTarget(ctx, func(target probe.Target) providers.Finding {
 		refusals := 0
 		for attempt := 0; ; attempt++ {
 			verdict := new(probe.Prober).Probe(ctx, target, t.proxy())
@@ -86,13 +86,13 @@ func fixForVerdict(v probe.Verdict) string {
 	return "check that this machine and the instance can both reach health.target, which must serve TLS"
 }
 
-func (t *tester) requestWithoutLogin(ctx context.Context) diagnosis.Finding {
+func (t *tester) requestWithoutLogin(ctx context.Context) providers.Finding {
 	if t.use.credentials.IsZero() {
 		return warning("", "not tested, because the spec has no login", "set spec.authRef")
 	}
 	anonymous := t.proxy()
 	anonymous.Credentials = probe.Credentials{}
-	return t.withTarget(ctx, func(target probe.Target) diagnosis.Finding {
+	return t.withTarget(ctx, func(target probe.Target) providers.Finding {
 		verdict := new(probe.Prober).Probe(ctx, target, anonymous)
 		text := t.redactor.redact(verdict.Text)
 		switch {
@@ -117,7 +117,7 @@ func (t *tester) proxy() probe.Proxy {
 
 // withTarget calls run with the target that the worker would probe: for local proxies an echo
 // server, unless the spec names another.
-func (t *tester) withTarget(ctx context.Context, run func(probe.Target) diagnosis.Finding) diagnosis.Finding {
+func (t *tester) withTarget(ctx context.Context, run func(probe.Target) providers.Finding) providers.Finding {
 	own := t.use.spec.HealthCheck.Target
 	if t.test.Type != local.Type || own != "" {
 		target, err := probe.ParseTarget(cmp.Or(own, t.config.Health.Target))

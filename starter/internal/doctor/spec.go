@@ -57,7 +57,7 @@ func (d *Doctor) checkSpecs() {
 	}
 }
 
-func hasFailed(f diagnosis.Finding) bool { return f.Result == diagnosis.Failed }
+func hasFailed(f providers.Finding) bool { return f.Result == providers.FindingFailed }
 
 // secretPath returns the file that holds a secret, unless a variable does.
 func (d *Doctor) secretPath(ref v1.SecretRef) string {
@@ -65,13 +65,13 @@ func (d *Doctor) secretPath(ref v1.SecretRef) string {
 	return store.Path(ref)
 }
 
-func (d *Doctor) badSecret(field string, ref v1.SecretRef, err error, content string) []diagnosis.Finding {
-	return []diagnosis.Finding{failed("secrets", fmt.Sprintf("%s: %v", field, err),
+func (d *Doctor) badSecret(field string, ref v1.SecretRef, err error, content string) []providers.Finding {
+	return []providers.Finding{failed("secrets", fmt.Sprintf("%s: %v", field, err),
 		fmt.Sprintf("write %s to %s", content, d.secretPath(ref)))}
 }
 
 // readLogin prefers authRef to healthCheck.proxyAuthRef for the requests, as the prober does.
-func (d *Doctor) readLogin(u *use) (findings []diagnosis.Finding) {
+func (d *Doctor) readLogin(u *use) (findings []providers.Finding) {
 	read := func(field string, ref *v1.SecretRef) (login providers.Login) {
 		if ref == nil {
 			return login
@@ -95,7 +95,7 @@ func (d *Doctor) readLogin(u *use) (findings []diagnosis.Finding) {
 	return findings
 }
 
-func (d *Doctor) readUserData(u *use) []diagnosis.Finding {
+func (d *Doctor) readUserData(u *use) []providers.Finding {
 	u.userData = u.spec.CloudInit.Bytes()
 	if ref := u.spec.CloudInit.SecretRef; ref != nil {
 		d.checkPrivate(d.secretPath(*ref))
@@ -111,24 +111,24 @@ func (d *Doctor) readUserData(u *use) []diagnosis.Finding {
 	return nil
 }
 
-func (d *Doctor) readCertificate(u *use) []diagnosis.Finding {
+func (d *Doctor) readCertificate(u *use) []providers.Finding {
 	if u.spec.TLS == nil {
 		return nil
 	}
 	var err error
 	if u.certificate, err = d.secrets.Certificate(*u.spec.TLS); err != nil {
-		return []diagnosis.Finding{failed("secrets", "spec.tls: "+err.Error(),
+		return []providers.Finding{failed("secrets", "spec.tls: "+err.Error(),
 			`name the certificate that the cloud-init serves, or make a new pair with "egressfleet certificate create"`)}
 	}
 	if certpin.Warning(u.certificate, time.Now()) != "" {
-		return []diagnosis.Finding{warning("certificate",
+		return []providers.Finding{warning("certificate",
 			"it expires on "+u.certificate.NotAfter.Format(time.DateOnly)+", when traffic will stop",
 			"replace it as docs/guides/tls.md describes")}
 	}
-	return []diagnosis.Finding{diagnosis.Pass("certificate", "valid until "+u.certificate.NotAfter.Format(time.DateOnly))}
+	return []providers.Finding{diagnosis.Pass("certificate", "valid until "+u.certificate.NotAfter.Format(time.DateOnly))}
 }
 
-func (d *Doctor) checkAgainstProvider(u *use, providerType string) (findings []diagnosis.Finding) {
+func (d *Doctor) checkAgainstProvider(u *use, providerType string) (findings []providers.Finding) {
 	hasLogin := v1.Proxy{Spec: u.spec}.LoginRef() != nil
 	switch {
 	case !runsCloudInit(providerType) && u.spec.TLS != nil:

@@ -72,9 +72,9 @@ func (t *tester) run(ctx, cleanup context.Context) {
 	defer func() { release() }()
 	for _, s := range []struct {
 		name string
-		run  func(context.Context) diagnosis.Finding
+		run  func(context.Context) providers.Finding
 	}{
-		{"prepare", func(ctx context.Context) diagnosis.Finding {
+		{"prepare", func(ctx context.Context) providers.Finding {
 			var err error
 			if t.provider, release, err = build(ctx, t.backend.entry, t.trial.Installation); err != nil {
 				return t.failure(err)
@@ -84,8 +84,8 @@ func (t *tester) run(ctx, cleanup context.Context) {
 			}
 			return t.prepare(ctx, request)
 		}},
-		{"create", func(ctx context.Context) diagnosis.Finding { return t.create(ctx, request) }},
-		{"create again", func(ctx context.Context) diagnosis.Finding { return t.createAgain(ctx, request) }},
+		{"create", func(ctx context.Context) providers.Finding { return t.create(ctx, request) }},
+		{"create again", func(ctx context.Context) providers.Finding { return t.createAgain(ctx, request) }},
 		{"start", t.waitUntilRunning},
 		{"request", t.request},
 		{"request without login", t.requestWithoutLogin},
@@ -100,7 +100,7 @@ func (t *tester) run(ctx, cleanup context.Context) {
 }
 
 // step runs and reports one step, and returns whether the next may follow.
-func (t *tester) step(ctx context.Context, name string, run func(context.Context) diagnosis.Finding) bool {
+func (t *tester) step(ctx context.Context, name string, run func(context.Context) providers.Finding) bool {
 	t.progress(t.test.Provider + ": " + name)
 	start := time.Now()
 	f := run(ctx)
@@ -108,16 +108,16 @@ func (t *tester) step(ctx context.Context, name string, run func(context.Context
 	s := Step{f, time.Since(start).Round(time.Millisecond).Seconds()}
 	t.test.Steps = append(t.test.Steps, s)
 	t.opts.OnStep(t.test.Provider, s)
-	return !hasFailed(f) && f.Result != diagnosis.Unknown
+	return !hasFailed(f) && f.Result != providers.FindingUnknown
 }
 
 // interrupted is the result of a step that Ctrl-C has cut short.
-func interrupted() diagnosis.Finding {
+func interrupted() providers.Finding {
 	return unknown("", "interrupted", `run "egressfleet doctor --create" again`)
 }
 
 // failure describes an error of the provider.
-func (t *tester) failure(err error) diagnosis.Finding {
+func (t *tester) failure(err error) providers.Finding {
 	if errors.Is(err, errInterrupted) {
 		return interrupted()
 	}
@@ -163,7 +163,7 @@ func sleep(ctx context.Context, delay time.Duration) {
 }
 
 // prepare also lists the backend, so that nothing is created that could not be found again.
-func (t *tester) prepare(ctx context.Context, request providers.CreateRequest) diagnosis.Finding {
+func (t *tester) prepare(ctx context.Context, request providers.CreateRequest) providers.Finding {
 	if set := sourceranges.Of(t.provider); set != nil && t.backend.address.IsValid() {
 		set.Learn(t.backend.address)
 	}
@@ -204,7 +204,7 @@ func (t *tester) listOwn(ctx context.Context) (ids []string, _ error) {
 }
 
 // create records the trial before each request, and afterwards whether its outcome is known.
-func (t *tester) create(ctx context.Context, request providers.CreateRequest) diagnosis.Finding {
+func (t *tester) create(ctx context.Context, request providers.CreateRequest) providers.Finding {
 	outcomeUnknown := false
 	err := t.retry(ctx, func(ctx context.Context) (err error) {
 		t.trial.CreatingUntil = time.Now().Add(callTimeout)
@@ -234,7 +234,7 @@ func (t *tester) create(ctx context.Context, request providers.CreateRequest) di
 }
 
 // createAgain does what a worker does after a crash.
-func (t *tester) createAgain(ctx context.Context, request providers.CreateRequest) diagnosis.Finding {
+func (t *tester) createAgain(ctx context.Context, request providers.CreateRequest) providers.Finding {
 	var id string
 	if err := t.retry(ctx, func(ctx context.Context) (err error) {
 		id, err = t.provider.Create(ctx, request)
@@ -270,7 +270,7 @@ func (t *tester) get(ctx context.Context) error {
 	})
 }
 
-func (t *tester) delete(ctx context.Context) diagnosis.Finding {
+func (t *tester) delete(ctx context.Context) providers.Finding {
 	found, err := t.trials.Delete(ctx, t.trial, t.provider)
 	switch {
 	case err != nil:
@@ -281,14 +281,14 @@ func (t *tester) delete(ctx context.Context) diagnosis.Finding {
 	return diagnosis.Pass("", "there was no instance")
 }
 
-func (t *tester) verify(ctx context.Context) diagnosis.Finding {
+func (t *tester) verify(ctx context.Context) providers.Finding {
 	if err := t.trials.Verify(ctx, t.trial, t.provider); err != nil {
 		return t.remains(ctx, err)
 	}
 	return diagnosis.Pass("", "neither a lookup nor a complete listing shows anything of it")
 }
 
-func (t *tester) remains(ctx context.Context, err error) diagnosis.Finding {
+func (t *tester) remains(ctx context.Context, err error) providers.Finding {
 	if ctx.Err() != nil {
 		err = errInterrupted
 	}

@@ -168,8 +168,8 @@ func (k *Keeper) logTrouble(before, known knowledge) {
 }
 
 // managedRanges returns the ranges of each provider that manages its firewall.
-func managedRanges(all Providers) map[string]*sourceranges.Set {
-	managed := map[string]*sourceranges.Set{}
+func managedRanges(all Providers) map[string]*providers.SourceRanges {
+	managed := map[string]*providers.SourceRanges{}
 	for _, name := range all.Names() {
 		p, release, _ := all.Lookup(name)
 		if ranges := sourceranges.Of(p); ranges != nil {
@@ -180,7 +180,7 @@ func managedRanges(all Providers) map[string]*sourceranges.Set {
 	return managed
 }
 
-func usesAuto(managed map[string]*sourceranges.Set) bool {
+func usesAuto(managed map[string]*providers.SourceRanges) bool {
 	for _, ranges := range managed {
 		if ranges.IsAuto() {
 			return true

@@ -16,7 +16,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
 	"github.com/egressfleet/egressfleet/testsuite/harness/output"
@@ -34,13 +33,13 @@ const (
 type cloud struct {
 	providers.Provider
 	mu      *sync.Mutex
-	ranges  *sourceranges.Set
+	ranges  *providers.SourceRanges
 	written []string // each distinct content of the firewall
 	err     error
 	hang    bool
 }
 
-func (c *cloud) SourceRanges() *sourceranges.Set { return c.ranges }
+func (c *cloud) SourceRanges() *providers.SourceRanges { return c.ranges }
 
 func (c *cloud) SyncFirewall(ctx context.Context) error {
 	c.mu.Lock()
@@ -116,7 +115,7 @@ func (f *fixture) add(name string, ranges ...string) *cloud {
 	c := &cloud{mu: &f.mu}
 	if len(ranges) > 0 {
 		var err error
-		c.ranges, err = sourceranges.Parse(ranges)
+		c.ranges, err = providers.ParseSourceRanges(ranges)
 		require.NoError(f, err)
 	}
 	f.keeper.Prepare(c)

@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -97,7 +96,7 @@ func syncOnce(ctx context.Context, all Providers, name string) error {
 	defer cancel()
 	p, release, _ := all.Lookup(name)
 	defer release()
-	if f, ok := providers.As[sourceranges.Firewalled](p); ok {
+	if f, ok := providers.As[providers.Firewalled](p); ok {
 		return f.SyncFirewall(ctx)
 	}
 	return nil // removed by a reload

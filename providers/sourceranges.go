@@ -1,0 +1,83 @@
+package providers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"sync/atomic"
+)
+
+// autoRange is the entry of sourceRanges that stands for this machine's public IPv4 address.
+const autoRange = "auto"
+
+// ErrSourceRangesUnknown means that the setting contains "auto" and the address has not been learned yet. A
+// provider then leaves its firewalls as they are, and fails Create with a transient error.
+var ErrSourceRangesUnknown = errors.New("sourceRanges: this machine's public address is not known yet; " +
+	"auto needs a health.target that responds with the client's address")
+
+// Firewalled is an optional interface, found with As, of providers that can manage a firewall.
+type Firewalled interface {
+	// SourceRanges returns nil unless the provider manages its firewall. Every call returns the same
+	// pointer, through which the worker tells the provider its address.
+	SourceRanges() *SourceRanges
+	// SyncFirewall makes the managed firewalls that exist admit exactly the current ranges. It
+	// creates none.
+	SyncFirewall(ctx context.Context) error
+}
+
+// SourceRanges is a provider's setting sourceRanges: the clients that its managed firewall admits.
+// It is safe for concurrent use.
+type SourceRanges struct {
+	fixed   []netip.Prefix
+	auto    bool
+	learned atomic.Pointer[netip.Addr]
+}
+
+// ParseSourceRanges reads the setting, whose entries are CIDRs or "auto". It rejects a CIDR with
+// host bits, which would allow more addresses than it appears to.
+func ParseSourceRanges(ranges []string) (*SourceRanges, error) {
+	s := &SourceRanges{}
+	for i, text := range ranges {
+		if text == autoRange {
+			s.auto = true
+			continue
+		}
+		prefix, err := netip.ParsePrefix(text)
+		if err != nil || prefix.Masked() != prefix {
+			return nil, fmt.Errorf("sourceRanges[%d]: %q is not a CIDR, such as 203.0.113.0/24, or %s", i, text, autoRange)
+		}
+		s.fixed = append(s.fixed, prefix)
+	}
+	return s, nil
+}
+
+// IsAuto reports whether the setting contains "auto".
+func (s *SourceRanges) IsAuto() bool { return s.auto }
+
+// Fixed returns the CIDRs that the setting lists.
+func (s *SourceRanges) Fixed() []netip.Prefix { return slices.Clone(s.fixed) }
+
+// Learn sets the address that "auto" stands for, and reports whether it changed. The worker calls
+// it; a provider does not.
+func (s *SourceRanges) Learn(address netip.Addr) bool {
+	old := s.learned.Swap(&address)
+	return s.auto && (old == nil || *old != address)
+}
+
+// Current returns the ranges to admit, or ErrSourceRangesUnknown.
+func (s *SourceRanges) Current() ([]netip.Prefix, error) {
+	ranges := s.Fixed()
+	if !s.auto {
+		return ranges, nil
+	}
+	address := s.learned.Load()
+	if address == nil {
+		return nil, ErrSourceRangesUnknown
+	}
+	if own := netip.PrefixFrom(*address, address.BitLen()); !slices.Contains(ranges, own) {
+		ranges = append(ranges, own)
+	}
+	return ranges, nil
+}
