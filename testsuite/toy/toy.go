@@ -6,8 +6,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"os"
+	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -22,6 +25,8 @@ const Type = "toy"
 type Config struct {
 	// Dir is an existing directory that holds one link per instance. Required.
 	Dir string `json:"dir"`
+	// SourceRange is the CIDR that the firewall admits, or auto for this machine. Default: no firewall.
+	SourceRange string `json:"sourceRange"`
 }
 
 // Provider stores instances as links in a directory. It holds no instance state.
@@ -30,6 +35,11 @@ type Provider struct {
 	reporter          providerkit.Reporter
 	// open is the only access to the backend. Tests replace it.
 	open func(ctx context.Context, dir string) (*os.Root, error)
+
+	ranges *providers.SourceRanges // nil without a firewall
+	// firewallMu is held from reading the ranges until they are written, so that a slow Create
+	// cannot restore an address that SyncFirewall has just removed.
+	firewallMu sync.Mutex
 }
 
 // New validates cfg and returns a provider. It does not access the directory.
@@ -38,7 +48,15 @@ func New(_ context.Context, name, installation string, cfg Config) (*Provider, e
 		return nil, errors.New(`dir: "" must name a folder`)
 	}
 	reporter := providerkit.Reporter{Type: Type, Name: name}
-	return &Provider{installation: installation, dir: cfg.Dir, reporter: reporter, open: open}, nil
+	p := &Provider{installation: installation, dir: cfg.Dir, reporter: reporter, open: open}
+	if cfg.SourceRange != "" {
+		ranges, err := providers.ParseSourceRanges([]string{cfg.SourceRange})
+		if err != nil {
+			return nil, fmt.Errorf("sourceRange: %q is not a CIDR, such as 203.0.113.0/24, or auto", cfg.SourceRange)
+		}
+		p.ranges = ranges
+	}
+	return p, nil
 }
 
 // Profile describes how this provider implements the contract.
@@ -148,6 +166,9 @@ func (p *Provider) Create(ctx context.Context, req providers.CreateRequest) (str
 		if err != nil {
 			return err
 		}
+		if err := p.writeFirewall(root); err != nil {
+			return err
+		}
 		if err := root.Symlink(text, name); !errors.Is(err, fs.ErrExist) {
 			return err
 		}
@@ -210,6 +231,9 @@ func (p *Provider) Inventory(ctx context.Context) (all providers.Inventory, _ er
 	err := p.withRoot(ctx, providers.OpList, "", func(root *os.Root) error {
 		entries, err := fs.ReadDir(root.FS(), ".")
 		for _, e := range entries {
+			if strings.HasSuffix(e.Name(), firewallSuffix) {
+				continue
+			}
 			r, err := read(root, idPrefix+e.Name())
 			switch {
 			case err != nil && classify(err) != providers.ErrNotFound:
