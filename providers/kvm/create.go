@@ -52,7 +52,7 @@ func (p *Provider) create(ctx context.Context, req providers.CreateRequest) (*ho
 		return nil, err
 	}
 	ctx = withNameAttr(ctx, req.Name)
-	release, err := p.locks.lock(ctx, req.Name)
+	release, err := p.lockName(ctx, req.Name)
 	if err != nil {
 		return nil, err
 	}

@@ -21,7 +21,7 @@ func (p *Provider) delete(ctx context.Context, id string) error {
 	if err != nil {
 		return providerkit.Permanentf("%w", &providers.LeftBehindError{Place: "host " + hostName})
 	}
-	release, err := p.locks.lock(ctx, name)
+	release, err := p.lockName(ctx, name)
 	if err != nil {
 		return err
 	}

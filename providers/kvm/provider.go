@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 
+	"github.com/egressfleet/egressfleet/internal/base/keysem"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/kvm/conn"
 	"github.com/egressfleet/egressfleet/providers/kvm/image"
@@ -32,8 +33,8 @@ type Provider struct {
 	reporter     providerkit.Reporter
 	installation string
 	settings     settings
-	hosts        []*host // in configuration order
-	locks        nameLocks
+	hosts        []*host              // in configuration order
+	locks        keysem.Mutex[string] // by instance name
 	images       *image.Fetcher
 	timeouts     timeouts
 }
@@ -194,4 +195,14 @@ func withIDAttrs(ctx context.Context, id string) context.Context {
 // withNameAttr adds an instance name to ctx's logger.
 func withNameAttr(ctx context.Context, name string) context.Context {
 	return providers.WithLogger(ctx, providers.Logger(ctx).With(slog.String("name", name)))
+}
+
+// lockName serialises operations on one instance within this process, so that they do not undo
+// each other's steps. Across workers, libvirt enforces unique domain names.
+func (p *Provider) lockName(ctx context.Context, name string) (release func(), err error) {
+	release, err = p.locks.Lock(ctx, name)
+	if err != nil {
+		return nil, context.Cause(ctx)
+	}
+	return release, nil
 }

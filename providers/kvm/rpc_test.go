@@ -3,6 +3,7 @@ package kvm
 import (
 	"bytes"
 	"context"
+	"errors"
 	"log/slog"
 	"strings"
 	"testing"
@@ -102,20 +103,20 @@ func TestDefaultTimeouts_ExceedLibvirtLockTimeout(t *testing.T) {
 	require.Less(t, b.create, 5*time.Minute, "a blocking Create must finish within 5 minutes")
 }
 
-func TestNameLocks_DropUnusedEntries(t *testing.T) {
+func TestLockName_ReturnsTheCauseOfACancellation(t *testing.T) {
 	t.Parallel()
-	var n nameLocks
-	release, err := n.lock(t.Context(), "x")
+	var p Provider
+	release, err := p.lockName(t.Context(), "x")
 	require.NoError(t, err)
-	ended, cancel := context.WithCancel(t.Context())
-	cancel()
-	_, err = n.lock(ended, "x")
-	require.ErrorIs(t, err, context.Canceled)
-	other, err := n.lock(t.Context(), "y")
+	ended, cancel := context.WithCancelCause(t.Context())
+	cause := errors.New("took too long")
+	cancel(cause)
+	_, err = p.lockName(ended, "x")
+	require.ErrorIs(t, err, cause)
+	other, err := p.lockName(t.Context(), "y")
 	require.NoError(t, err, "different names must not block each other")
 	other()
 	release()
-	require.Empty(t, n.locks)
 }
 
 func TestRPC_DoesNotLogNotFoundAsFailure(t *testing.T) {

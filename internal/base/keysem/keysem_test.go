@@ -3,6 +3,8 @@ package keysem
 import (
 	"context"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -35,4 +37,28 @@ func TestSemaphore_LimitsEachKey(t *testing.T) {
 		release()
 	}
 	require.Empty(t, s.keys, "unused keys are removed")
+}
+
+func TestMutex_ExcludesByKeyUntilTheContextIsDone(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var m Mutex[int]
+		unlock, err := m.Lock(t.Context(), 1)
+		require.NoError(t, err)
+		unlockOther, err := m.Lock(t.Context(), 2)
+		require.NoError(t, err, "keys are independent")
+		unlockOther()
+
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		_, err = m.Lock(ctx, 1)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+
+		unlock()
+		for range 100 { // a select picks any case that is ready
+			_, err = m.Lock(ctx, 1)
+			require.ErrorIs(t, err, context.DeadlineExceeded, "although the lock is free")
+		}
+		require.Empty(t, m.keys, "unused keys are removed")
+	})
 }

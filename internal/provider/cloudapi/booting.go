@@ -5,6 +5,8 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/keysem"
 )
 
 const (
@@ -20,7 +22,7 @@ const (
 // is still booting, so a stale entry delays the workflow by one poll. Any other state, and absence,
 // must come from a request for that instance. The zero value is empty and safe for concurrent use.
 type BootCache[T any] struct {
-	refresh keyLocks[struct{}]
+	refresh keysem.Mutex[struct{}]
 
 	mu       sync.Mutex
 	tracked  map[int64]time.Time // when each instance was last seen booting
@@ -51,10 +53,11 @@ func (c *BootCache[T]) Lookup(
 	if instance, stale := c.take(now(), id); !stale {
 		return instance, ctx.Err()
 	}
-	if err := c.refresh.lock(ctx, struct{}{}); err != nil {
+	unlock, err := c.refresh.Lock(ctx, struct{}{})
+	if err != nil {
 		return nil, err
 	}
-	defer c.refresh.unlock(struct{}{})
+	defer unlock()
 	if instance, stale := c.take(now(), id); !stale {
 		return instance, nil
 	}

@@ -5,11 +5,13 @@ import (
 	"maps"
 	"sync"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/keysem"
 )
 
 // Cache is a map whose entries expire. The zero value is empty and safe for concurrent use.
 type Cache[K comparable, V any] struct {
-	loading keyLocks[K]
+	loading keysem.Mutex[K]
 
 	mu      sync.Mutex
 	entries map[K]cacheEntry[V]
@@ -51,10 +53,11 @@ func (c *Cache[K, V]) putLocked(now time.Time, key K, value V, ttl time.Duration
 func (c *Cache[K, V]) Load(
 	ctx context.Context, now func() time.Time, key K, ttl time.Duration, fetch func() (V, error),
 ) (value V, err error) {
-	if err := c.loading.lock(ctx, key); err != nil {
+	unlock, err := c.loading.Lock(ctx, key)
+	if err != nil {
 		return value, err
 	}
-	defer c.loading.unlock(key)
+	defer unlock()
 	if cached, ok := c.Get(now(), key); ok {
 		return cached, nil
 	}
