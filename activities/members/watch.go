@@ -86,7 +86,10 @@ func (a *Activities) WatchMembers(ctx context.Context, in WatchInput) (WatchResu
 		}
 		since = time.Now()
 		delay := in.delay(elapsed, maxPollInterval)
-		if time.Since(start)+delay > in.Hold || !sleep(ctx, delay) {
+		if time.Since(start)+delay > in.Hold {
+			return WatchResult{}, invoke.RetryAfter(delay)
+		}
+		if !waitForNextPoll(ctx, delay) {
 			return WatchResult{}, invoke.RetryAfter(delay)
 		}
 	}
@@ -96,8 +99,8 @@ func (in WatchInput) delay(elapsed, limit time.Duration) time.Duration {
 	return min(max(elapsed/4, minPollInterval), limit, in.Within-elapsed)
 }
 
-// sleep reports false if the attempt or the worker ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
+// waitForNextPoll reports false if the attempt or the worker ended first.
+func waitForNextPoll(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
 		return true

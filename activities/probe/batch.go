@@ -4,9 +4,9 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 )
 
 // defaultConcurrency is limited because more attempts would slow each other into timeouts.
@@ -96,7 +96,7 @@ func (b *batch) runJob(ctx context.Context, j Job) Ruling {
 			return r
 		}
 		b.reportProgress(int(b.done.Load()))
-		sleep(ctx, t.Pause)
+		_ = sleep.For(ctx, t.Pause)
 	}
 }
 
@@ -160,13 +160,4 @@ func markTargetDown(before Health, r Ruling, control Control) Ruling {
 	r.Verdict.Reason = reasonOf(r.Verdict.Cause, control.Reached)
 	r.Verdict.Text = join(r.Verdict.Text, "but it was down at the end of the round: "+control.Text)
 	return r
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-ctx.Done():
-	}
 }

@@ -167,11 +167,3 @@ func (p *Provider) poll(ctx context.Context, limit time.Duration, check func() (
 		}
 	}
 }
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err()
-}

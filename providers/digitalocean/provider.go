@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"github.com/egressfleet/egressfleet/internal/base/keysem"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/provider/price"
@@ -82,7 +83,7 @@ func New(_ context.Context, name, installation string, cfg Config) (*Provider, e
 	}
 	p := &Provider{
 		settings: s, installation: installation, reporter: providerkit.Reporter{Type: Type, Name: name},
-		now: time.Now, sleep: sleep, pool: providerkit.NewTransport(),
+		now: time.Now, sleep: sleep.For, pool: providerkit.NewTransport(),
 		changes: semaphore.NewWeighted(maxChanges), names: keysem.New(1), shared: semaphore.NewWeighted(1),
 	}
 	p.budget = &budget{provider: p}

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"time"
+
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 )
 
 // A lease is an empty volume named <image volume><leaseInfix><random ID> that allows one process
@@ -82,7 +84,7 @@ func (j *job) wait(ctx context.Context, other string) error {
 		}
 		j.report(current, 0, "image "+j.entry.Name+" (being fetched by another worker)")
 		delay := leasePoll/2 + rand.N(leasePoll/2) //nolint:gosec // jitter
-		if err := sleep(ctx, delay); err != nil {
+		if err := sleep.For(ctx, delay); err != nil {
 			return err
 		}
 	}
@@ -100,17 +102,6 @@ func (j *job) pollProgress(ctx context.Context, other string) (int64, error) {
 		}
 		return storedSize(api, volume)
 	})
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // call runs fn on the host and returns its result. The result goes through a channel because

@@ -12,6 +12,7 @@ import (
 
 	"github.com/egressfleet/egressfleet/activities/probe"
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/echo"
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/providers"
@@ -40,7 +41,7 @@ func (t *tester) waitUntilRunning(ctx context.Context) providers.Finding {
 				"check the backend's console, or raise spec.deadlines.provisioning")
 		}
 		t.opts.Progress(t.test.Provider + ": waiting for the instance to start: " + state)
-		sleep(ctx, t.delay(attempt))
+		_ = sleep.For(ctx, t.delay(attempt))
 	}
 }
 
@@ -66,7 +67,7 @@ func (t *tester) request(ctx context.Context) providers.Finding {
 				return failed("", text, fixForVerdict(verdict))
 			}
 			t.opts.Progress(fmt.Sprintf("%s: waiting up to %s for the proxy: %s", t.test.Provider, limit, verdict.Cause))
-			sleep(ctx, t.delay(attempt))
+			_ = sleep.For(ctx, t.delay(attempt))
 		}
 	})
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	v1 "github.com/egressfleet/egressfleet/api/v1"
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/provider/diagnosis"
 	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
@@ -144,7 +145,7 @@ func (t *tester) retry(ctx context.Context, call func(context.Context) error) er
 		if err == nil || ctx.Err() == nil && (!retryable || attempt == maxAttempts) {
 			return err
 		}
-		sleep(ctx, max(t.delay(attempt), wait))
+		_ = sleep.For(ctx, max(t.delay(attempt), wait))
 	}
 	return errInterrupted
 }
@@ -152,14 +153,6 @@ func (t *tester) retry(ctx context.Context, call func(context.Context) error) er
 // delay returns the pause after a number of attempts.
 func (t *tester) delay(attempts int) time.Duration {
 	return t.opts.interval << min(attempts, maxDoublings)
-}
-
-// sleep returns early when ctx is done.
-func sleep(ctx context.Context, delay time.Duration) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(delay):
-	}
 }
 
 // prepare also lists the backend, so that nothing is created that could not be found again.
@@ -245,7 +238,7 @@ func (t *tester) createAgain(ctx context.Context, request providers.CreateReques
 	listed, err := t.listOwn(ctx)
 	// A listing may lag behind a create.
 	for attempt := 1; attempt <= maxAttempts && len(listed) == 0 && err == nil; attempt++ {
-		sleep(ctx, t.delay(attempt))
+		_ = sleep.For(ctx, t.delay(attempt))
 		listed, err = t.listOwn(ctx)
 	}
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -153,10 +154,5 @@ func Pause(ctx context.Context, delay time.Duration) error {
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= delay {
 		return fmt.Errorf("the next attempt, in %s, would exceed the limit of %s", delay.Round(time.Second), Timeout)
 	}
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(delay):
-		return nil
-	}
+	return sleep.For(ctx, delay)
 }

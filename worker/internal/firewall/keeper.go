@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/provider/sourceranges"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/registry"
@@ -141,8 +142,10 @@ func (k *Keeper) learn(ctx context.Context, auto bool) {
 
 func (k *Keeper) ask(ctx context.Context, known knowledge) (answers []netip.Addr, _ error) {
 	for known.needsMore(answers) {
-		if len(answers) > 0 && !sleep(ctx, confirmPause) {
-			return nil, ctx.Err()
+		if len(answers) > 0 {
+			if sleep.For(ctx, confirmPause) != nil {
+				return nil, ctx.Err()
+			}
 		}
 		address, err := k.lookup(ctx)
 		if err != nil {
@@ -187,14 +190,4 @@ func usesAuto(managed map[string]*providers.SourceRanges) bool {
 		}
 	}
 	return false
-}
-
-// sleep waits for d. It returns false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

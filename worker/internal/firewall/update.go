@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/providers"
 )
 
@@ -64,7 +65,7 @@ func (k *Keeper) runUpdate(ctx context.Context, all Providers, name string, u *u
 		return
 	}
 	log.Info("the firewall matches sourceRanges")
-	if sleep(ctx, secondPassDelay) {
+	if sleep.For(ctx, secondPassDelay) == nil {
 		k.syncUntilDone(ctx, all, name, u)
 	}
 }
@@ -85,7 +86,7 @@ func (k *Keeper) syncUntilDone(ctx context.Context, all Providers, name string, 
 		if failures == 1 {
 			k.log.Warn("cannot update the firewall; retrying", slog.String("provider", name), slog.String("error", err.Error()))
 		}
-		if !sleep(ctx, retryDelay(failures)) {
+		if sleep.For(ctx, retryDelay(failures)) != nil {
 			return false
 		}
 	}

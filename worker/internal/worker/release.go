@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/egressfleet/egressfleet/internal/base/sleep"
 	"github.com/egressfleet/egressfleet/internal/fleet"
 	"github.com/egressfleet/egressfleet/providers/registry"
 )
@@ -78,7 +79,7 @@ func (r *releaser) open(ctx context.Context, f releaseClient) {
 
 func (r *releaser) releaseTwice(ctx context.Context, name string, release releaseFunc) {
 	r.releaseWithRetry(ctx, name, release)
-	if sleep(ctx, secondPassDelay) {
+	if sleep.For(ctx, secondPassDelay) == nil {
 		r.releaseWithRetry(ctx, name, release)
 	}
 }
@@ -105,19 +106,12 @@ func retry(ctx context.Context, attempts int, fn func(context.Context) error) er
 		attemptCtx, cancel := context.WithTimeout(ctx, attemptTimeout)
 		err := fn(attemptCtx)
 		cancel()
-		if err == nil || attempt == attempts || !sleep(ctx, backoff) {
+		if err == nil || attempt == attempts {
 			return err
 		}
-	}
-}
-
-// sleep waits for d. It returns false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
+		if sleep.For(ctx, backoff) != nil {
+			return err
+		}
 	}
 }
 
