@@ -89,18 +89,10 @@ func (c Config) resolve() (settings, error) {
 }
 
 func (s settings) checkFirewall() error {
-	switch {
-	case s.Firewall == cloudapi.FirewallManaged:
-		return cloudapi.CheckManagedRanges(s.ranges, maxSourceRanges)
-	case s.Firewall != cloudapi.FirewallManual:
-		return fmt.Errorf("firewall: %q is unknown; use managed or manual", s.Firewall)
-	case len(s.FirewallTags) == 0:
+	if s.Firewall == cloudapi.FirewallManual && len(s.FirewallTags) == 0 {
 		return errors.New("firewallTags: is required with firewall: manual, because a Droplet without a firewall is open")
-	case len(s.SourceRanges) > 0:
-		return errors.New("sourceRanges: has no effect with firewall: manual; remove it, or use firewall: managed")
-	default:
-		return nil
 	}
+	return cloudapi.CheckFirewall(s.Firewall, s.ranges, maxSourceRanges)
 }
 
 // checkSize rejects GPU Droplets, which listings omit. Each retry would create another, and none would be found.

@@ -134,7 +134,7 @@ func (c *creation) adopt(ctx context.Context) (usable bool, _ error) {
 	if marksOf(d.Tags).attempt >= c.req.Attempt {
 		return true, nil // Get reports a failure of this attempt
 	}
-	if err := c.checkBoot(ctx, d); !errors.As(err, new(bootError)) {
+	if err := c.checkBoot(ctx, d); !errors.As(err, new(cloudapi.BootError)) {
 		return true, err
 	}
 	return false, c.destroy(ctx, d)

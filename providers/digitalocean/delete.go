@@ -61,7 +61,7 @@ func (p *Provider) confirmGone(ctx context.Context, number int, name string) ([]
 	if err != nil || slices.ContainsFunc(named, func(d godo.Droplet) bool { return d.ID == number }) {
 		return nil, cmp.Or(err, stillExists(number))
 	}
-	p.gone.Put(p.now(), number, struct{}{}, failureTTL)
+	p.gone.Put(p.now(), number, struct{}{}, cloudapi.FailureTTL)
 	return named, nil
 }
 
@@ -108,7 +108,7 @@ func (p *Provider) sendDelete(ctx context.Context, number int) error {
 	}
 	_, err := p.client.Droplets.Delete(ctx, number)
 	if !cloudapi.NotSent(err) {
-		p.deletes.Put(p.now(), number, p.now(), failureTTL)
+		p.deletes.Put(p.now(), number, p.now(), cloudapi.FailureTTL)
 	}
 	return ignoreNotFound(err)
 }

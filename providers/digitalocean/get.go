@@ -20,9 +20,6 @@ const (
 	usualBootTime = 3 * time.Minute
 	// tagDeadline is the age by which a Droplet must have its tags and a firewall.
 	tagDeadline = 5 * time.Minute
-	// failureTTL is how long Get reports the failed create of a Droplet that no longer exists. Nothing at
-	// DigitalOcean could record a Delete of that Droplet, so the report has to expire.
-	failureTTL = 15 * time.Minute
 
 	statusNew, statusActive = "new", "active"
 
@@ -32,17 +29,11 @@ const (
 
 var errGone = providerkit.WithClass(providers.ErrNotFound, errors.New("the Droplet does not exist"))
 
-// bootError is the failure of a create that had been accepted.
-type bootError struct{ error }
-
 // Get implements providers.Provider.
 func (p *Provider) Get(ctx context.Context, id string) (*providers.Instance, error) {
 	inst, err := p.get(ctx, id)
-	if errors.As(err, new(bootError)) {
-		return nil, p.fail(ctx, providers.OpCreate, id, err)
-	}
 	if err != nil {
-		return nil, p.fail(ctx, providers.OpGet, id, err)
+		return nil, p.fail(ctx, cloudapi.FailedOp(err), id, err)
 	}
 	inst.ID = id
 	p.reporter.Success(ctx, providers.OpGet, id, slog.String("state", string(inst.State)))
@@ -102,7 +93,7 @@ func (p *Provider) explainAbsence(ctx context.Context, number int) error {
 		return err
 	}
 	actions = slices.DeleteFunc(actions, func(a godo.Action) bool {
-		return a.StartedAt == nil || p.now().Sub(a.StartedAt.Time) > failureTTL
+		return a.StartedAt == nil || p.now().Sub(a.StartedAt.Time) > cloudapi.FailureTTL
 	})
 	if err := failedCreate(actions, number); err != nil {
 		return err
@@ -115,7 +106,7 @@ func (p *Provider) isBooting(d *godo.Droplet) bool {
 	return d.Status == statusNew && d.Locked && p.age(d) < usualBootTime
 }
 
-// checkBoot returns a bootError if d's create has failed.
+// checkBoot returns a cloudapi.BootError if d's create has failed.
 func (p *Provider) checkBoot(ctx context.Context, d *godo.Droplet) error {
 	if d.Status == statusActive || p.isBooting(d) {
 		return nil
@@ -127,7 +118,7 @@ func (p *Provider) checkBoot(ctx context.Context, d *godo.Droplet) error {
 	return failedCreate(actions, d.ID)
 }
 
-// failedCreate returns a bootError if the Droplet's create has errored, and it has not been deleted since.
+// failedCreate returns a cloudapi.BootError if the Droplet's create has errored, and it has not been deleted since.
 func failedCreate(actions []godo.Action, number int) (err error) {
 	for _, a := range actions {
 		switch {
@@ -135,7 +126,8 @@ func failedCreate(actions []godo.Action, number int) (err error) {
 		case a.Type == "destroy" && a.Status == godo.ActionCompleted:
 			return nil
 		case a.Type == "create" && a.Status == "errored":
-			err = bootError{fmt.Errorf("the create action %d has errored, for which DigitalOcean gives no reason", a.ID)}
+			cause := fmt.Errorf("the create action %d has errored, for which DigitalOcean gives no reason", a.ID)
+			err = cloudapi.BootError{Err: cause}
 		}
 	}
 	return err

@@ -85,22 +85,15 @@ func (c Config) resolve() (settings, error) {
 }
 
 func (s settings) checkFirewall() error {
+	if s.Firewall == cloudapi.FirewallManual && len(s.Firewalls) == 0 {
+		return errors.New("firewalls: is required with firewall: manual, because a server without one is open")
+	}
+	if err := cloudapi.CheckFirewall(s.Firewall, s.ranges, maxSourceRanges); err != nil {
+		return err
+	}
 	limit := maxFirewalls
-	switch s.Firewall {
-	case cloudapi.FirewallManaged:
+	if s.Firewall == cloudapi.FirewallManaged {
 		limit--
-		if err := cloudapi.CheckManagedRanges(s.ranges, maxSourceRanges); err != nil {
-			return err
-		}
-	case cloudapi.FirewallManual:
-		if len(s.Firewalls) == 0 {
-			return errors.New("firewalls: is required with firewall: manual, because a server without one is open")
-		}
-		if len(s.SourceRanges) > 0 {
-			return errors.New("sourceRanges: has no effect with firewall: manual; remove it, or use firewall: managed")
-		}
-	default:
-		return fmt.Errorf("firewall: %q is unknown; use managed or manual", s.Firewall)
 	}
 	if len(s.Firewalls) > limit {
 		return fmt.Errorf("firewalls: %d exceed a server's limit; use at most %d", len(s.Firewalls), limit)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 
+	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -78,7 +79,7 @@ func (p *Provider) adopt(
 		return server, nil
 	}
 	_, err := p.bootState(ctx, server)
-	if _, failed := errors.AsType[bootError](err); !failed {
+	if _, failed := errors.AsType[cloudapi.BootError](err); !failed {
 		return server, err
 	}
 	if err := p.delete(ctx, server.ID); err != nil {

@@ -29,7 +29,7 @@ func (p *Provider) delete(ctx context.Context, number int64) error {
 	if hcloud.IsError(err, hcloud.ErrorCodeNotFound, hcloud.ErrorCodeLocked, hcloud.ErrorCodeConflict) {
 		// An earlier or concurrent delete causes each of these.
 		server, readErr := p.read(ctx, number)
-		_, removed := errors.AsType[bootError](readErr)
+		_, removed := errors.AsType[cloudapi.BootError](readErr)
 		switch {
 		case removed, errors.Is(readErr, errGone), readErr == nil && server.Status == hcloud.ServerStatusDeleting:
 			err = nil
@@ -38,7 +38,7 @@ func (p *Provider) delete(ctx context.Context, number int64) error {
 		}
 	}
 	if err == nil {
-		p.deleted.Put(p.now(), number, struct{}{}, failureTTL)
+		p.deleted.Put(p.now(), number, struct{}{}, cloudapi.FailureTTL)
 		p.booting.Track(p.now(), number, false)
 	}
 	return err

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
-	"time"
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 
@@ -14,20 +13,13 @@ import (
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
 
-// failureTTL is how long Get reports the failed create of a server that no longer exists. Nothing
-// at Hetzner could record a Delete of that server, so the report has to expire.
-const failureTTL = 15 * time.Minute
-
 var errGone = providerkit.WithClass(providers.ErrNotFound, errors.New("the server does not exist"))
 
 // Get implements providers.Provider.
 func (p *Provider) Get(ctx context.Context, id string) (*providers.Instance, error) {
 	inst, err := p.get(ctx, id)
-	if _, failed := errors.AsType[bootError](err); failed {
-		return nil, p.fail(ctx, providers.OpCreate, id, err)
-	}
 	if err != nil {
-		return nil, p.fail(ctx, providers.OpGet, id, err)
+		return nil, p.fail(ctx, cloudapi.FailedOp(err), id, err)
 	}
 	inst.ID = id
 	p.reporter.Success(ctx, providers.OpGet, id, slog.String("state", string(inst.State)))
@@ -70,7 +62,7 @@ func (p *Provider) disambiguate(ctx context.Context, server *hcloud.Server) (pro
 	return inst, nil
 }
 
-// read requests one server. If it is missing, the error is errGone or a bootError.
+// read requests one server. If it is missing, the error is errGone or a cloudapi.BootError.
 func (p *Provider) read(ctx context.Context, number int64) (*hcloud.Server, error) {
 	server, _, err := p.client.Server.GetByID(ctx, number)
 	switch {
@@ -104,7 +96,7 @@ func (p *Provider) explainAbsence(ctx context.Context, number int64) error {
 	}
 	for _, action := range failed {
 		if action.Command == commandCreate && slices.ContainsFunc(action.Resources, isServer) &&
-			p.now().Sub(action.Finished) < failureTTL {
+			p.now().Sub(action.Finished) < cloudapi.FailureTTL {
 			return p.bootFailed(number, action)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
 
+	"github.com/egressfleet/egressfleet/internal/provider/cloudapi"
 	"github.com/egressfleet/egressfleet/providers"
 	"github.com/egressfleet/egressfleet/providers/providerkit"
 )
@@ -63,20 +64,15 @@ func (p *Provider) ambiguous(server *hcloud.Server) bool {
 	}
 }
 
-// bootError is the failure of an action that boots a new server.
-type bootError struct{ error }
-
-func (e bootError) Unwrap() error { return e.error }
-
 func (p *Provider) bootFailed(number int64, action *hcloud.Action) error {
 	cause := hcloud.Error{Code: hcloud.ErrorCode(action.ErrorCode), Message: providerkit.Truncate(action.ErrorMessage)}
 	if soldOut(cause) {
 		p.demote(number)
 	}
-	return bootError{fmt.Errorf("action %s %d failed: %w", action.Command, action.ID, cause)}
+	return cloudapi.BootError{Err: fmt.Errorf("action %s %d failed: %w", action.Command, action.ID, cause)}
 }
 
-// bootState reports whether the server has yet to complete its first start, or returns a bootError.
+// bootState reports whether the server has yet to complete its first start, or returns a cloudapi.BootError.
 func (p *Provider) bootState(ctx context.Context, server *hcloud.Server) (pending bool, _ error) {
 	actions, response, err := p.client.Server.Action.ListFor(ctx, server,
 		hcloud.ActionListOpts{ListOpts: hcloud.ListOpts{PerPage: pageSize}, Sort: []string{"id:asc"}})

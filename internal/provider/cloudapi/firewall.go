@@ -23,6 +23,22 @@ func FirewallName(installation, provider string, port int) string {
 	return fmt.Sprintf("egressfleet-%s-%d-%x", provider, port, sum[:4])
 }
 
+// CheckFirewall validates the settings firewall, whose value is mode, and sourceRanges. A managed
+// firewall holds up to limit IPv4 ranges.
+func CheckFirewall(mode string, set *providers.SourceRanges, limit int) error {
+	switch mode {
+	case FirewallManaged:
+		return CheckManagedRanges(set, limit)
+	case FirewallManual:
+		if set.IsAuto() || len(set.Fixed()) > 0 {
+			return errors.New("sourceRanges: has no effect with firewall: manual; remove it, or use firewall: managed")
+		}
+		return nil
+	default:
+		return fmt.Errorf("firewall: %q is unknown; use managed or manual", mode)
+	}
+}
+
 // CheckManagedRanges validates the setting sourceRanges for a managed firewall that holds up to
 // limit IPv4 ranges.
 func CheckManagedRanges(set *providers.SourceRanges, limit int) error {
