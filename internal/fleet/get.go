@@ -83,11 +83,11 @@ func (c *Client) WaitGone(ctx context.Context, namespace, name string) error {
 
 // finalState returns the proxy as its latest run last published it.
 func (c *Client) finalState(ctx context.Context, id string) (v1.Proxy, error) {
-	d, err := c.temporal.DescribeWorkflow(ctx, id, "")
+	info, err := c.describe(ctx, id, "")
 	if err != nil {
-		return v1.Proxy{}, fleeterr.Translate(err)
+		return v1.Proxy{}, err
 	}
-	return c.reader.Proxy(d.RawResponse.GetWorkflowExecutionInfo())
+	return c.reader.Proxy(info)
 }
 
 // Ready returns nil if Temporal is reachable. It makes the call with which the SDK connects,
