@@ -192,7 +192,8 @@ func (a *Activities) setLogin(job *probe.Job, p v1.Proxy) (err error) {
 		return fmt.Errorf("%s: %w", field, err)
 	}
 	// Send no login rather than a wrong one, which would evict the right one from Squid's cache.
-	if job.LoginUnknown = digest != p.Status.LoginDigest; !job.LoginUnknown {
+	job.LoginUnknown = digest != p.Status.LoginDigest
+	if !job.LoginUnknown {
 		job.Proxy.Credentials, err = probe.ParseCredentials(login.User + ":" + login.Password)
 	}
 	return err

@@ -21,7 +21,8 @@ func reportFor(p v1.Proxy, r probe.Ruling, now time.Time) (Report, bool) {
 		report.Healthy, report.Undecided = false, true
 		// Removing the target clears an unhealthy status, which no probe could clear any more.
 		clears := report.Reason == v1.ReasonNoTarget && healthOf(p) == probe.HealthUnhealthy
-		return report, clears || p.Status.Healthy == nil && current.Reason != report.Reason
+		newReason := p.Status.Healthy == nil && current.Reason != report.Reason
+		return report, clears || newReason
 	}
 	if r.Health == probe.HealthHealthy {
 		report.Reason = v1.ReasonHealthy // even if one attempt failed

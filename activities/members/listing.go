@@ -30,7 +30,8 @@ func (a *Activities) list(ctx context.Context, in WatchInput, since time.Time) (
 	}
 	a.failingSince.CompareAndSwap(nil, &start)
 	first := a.failingSince.Load()
-	outage := in.ListingDown || first != nil && time.Since(*first) >= listingOutage
+	failedForLong := first != nil && time.Since(*first) >= listingOutage
+	outage := in.ListingDown || failedForLong
 	if !in.CheckListing || !outage {
 		return nil, false, fmt.Errorf("listing the proxies: %w", err)
 	}

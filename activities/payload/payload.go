@@ -28,7 +28,8 @@ func NewBudget() Budget { return Budget{Lines: 500, Bytes: 160 << 10} }
 func Take[T any](b *Budget, items []T) []T {
 	for i, item := range items {
 		raw, err := json.Marshal(item)
-		if b.Lines--; err != nil || b.Lines < 0 || len(raw) > b.Bytes {
+		b.Lines--
+		if err != nil || b.Lines < 0 || len(raw) > b.Bytes {
 			b.Lines, b.Bytes = 0, 0 // later items must not overtake the dropped ones
 			return items[:i:i]
 		}

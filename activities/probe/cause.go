@@ -90,7 +90,8 @@ func (c Cause) Excused() bool { return rules()[c].needsControl }
 // reasonOf maps a cause to a reason of the Healthy condition.
 func reasonOf(c Cause, targetUp bool) string {
 	r, known := rules()[c]
-	if !known || r.needsControl && !targetUp {
+	lacksControl := r.needsControl && !targetUp
+	if !known || lacksControl {
 		return v1.ReasonInconclusive
 	}
 	return r.reason

@@ -55,7 +55,8 @@ func isTinyproxy(header textproto.MIMEHeader) bool {
 // failedToResolve detects Squid's DNS errors, for which it also uses status 500.
 func failedToResolve(status int, header textproto.MIMEHeader) bool {
 	page := header.Get(squidErrorHeader)
-	return strings.HasPrefix(page, "ERR_DNS_FAIL") || page != "" && status == http.StatusInternalServerError
+	squid500 := page != "" && status == http.StatusInternalServerError
+	return strings.HasPrefix(page, "ERR_DNS_FAIL") || squid500
 }
 
 // dialCause classifies a failed dial.
@@ -126,5 +127,6 @@ func isAlert(err error) bool {
 
 func isTimeout(err error) bool {
 	var timeout net.Error
-	return errors.Is(err, os.ErrDeadlineExceeded) || errors.As(err, &timeout) && timeout.Timeout()
+	netTimeout := errors.As(err, &timeout) && timeout.Timeout()
+	return errors.Is(err, os.ErrDeadlineExceeded) || netTimeout
 }

@@ -122,7 +122,10 @@ func dialledUpstream(status int, header textproto.MIMEHeader) bool {
 // opennessStatus combines both results. An unreachable proxy counts as closed only if the
 // control probe shows that the prober's network works.
 func opennessStatus(web, smtp access, targetUp bool) (v1.ConditionStatus, string) {
-	closed := func(a access) bool { return a == accessDenied || a == accessUnreachable && targetUp }
+	closed := func(a access) bool {
+		blocked := a == accessUnreachable && targetUp
+		return a == accessDenied || blocked
+	}
 	switch {
 	case web == accessGranted || smtp == accessGranted:
 		return v1.ConditionTrue, v1.ReasonOpenProxy

@@ -54,7 +54,8 @@ func parseTarget(text string) (Target, error) {
 	}
 	if host, err := hostname.Parse(t.Host); err == nil {
 		absolute := strings.HasSuffix(t.Host, ".") && !host.IP.IsValid()
-		if t.Host = host.Name; absolute {
+		t.Host = host.Name
+		if absolute {
 			t.Host += "." // keeps the proxy from trying its search domains
 		}
 	}

@@ -43,7 +43,8 @@ func (m *Metrics) observe(results []Result, all bool) {
 	defer m.mu.Unlock()
 	seen := map[string]bool{}
 	for _, res := range results {
-		if seen[res.Provider] = true; res.Supported {
+		seen[res.Provider] = true
+		if res.Supported {
 			m.set(res)
 		}
 	}

@@ -97,7 +97,8 @@ func urlWith(query url.Values, name, value string) string {
 		next = url.Values{}
 	}
 	next.Del("continue")
-	if next.Del(name); value != "" {
+	next.Del(name)
+	if value != "" {
 		next.Set(name, value)
 	}
 	return fleetURL(next)

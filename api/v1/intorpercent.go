@@ -48,7 +48,8 @@ func (v IntOrPercent) of(total int, roundUp bool) int {
 
 func (v IntOrPercent) validate(field string) error {
 	n, percent, err := v.parse()
-	if v == "" || err == nil && n >= 0 && n <= MaxReplicas && (!percent || n <= 100) {
+	valid := err == nil && n >= 0 && n <= MaxReplicas && (!percent || n <= 100)
+	if v == "" || valid {
 		return nil
 	}
 	return &FieldError{

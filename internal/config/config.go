@@ -159,7 +159,8 @@ func (a API) validate() error {
 
 func isLoopback(host string) bool {
 	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
+	loopbackIP := ip != nil && ip.IsLoopback()
+	return host == "localhost" || loopbackIP
 }
 
 // Listen is an address to serve on. Port 0 takes any free one.

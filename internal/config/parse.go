@@ -157,8 +157,7 @@ func setOrigins(dst *[]string, text string) error {
 			continue
 		}
 		u, err := url.Parse(origin)
-		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.Scheme+"://"+u.Host != origin ||
-			strings.Contains(u.Host, "*") {
+		if err != nil || !isHTTP(u) || u.Scheme+"://"+u.Host != origin || strings.Contains(u.Host, "*") {
 			return fmt.Errorf("%q is not an origin, such as https://temporal.example or http://127.0.0.1:8233", origin)
 		}
 		origins = append(origins, origin)
@@ -194,10 +193,12 @@ func setBaseURL(dst *string, text string) error {
 		return nil
 	}
 	u, err := url.Parse(text)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || u.RawQuery != "" ||
-		u.Fragment != "" {
+	if err != nil || !isHTTP(u) || u.User != nil || u.RawQuery != "" || u.Fragment != "" {
 		return fmt.Errorf("%q is not a base URL, such as https://temporal.example or http://127.0.0.1:8233", text)
 	}
 	*dst = strings.TrimRight(text, "/")
 	return nil
 }
+
+// isHTTP reports whether u is an http or https URL with a host.
+func isHTTP(u *url.URL) bool { return (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" }

@@ -33,7 +33,8 @@ func (f Format) Documents(raw []byte) iter.Seq2[Value, error] {
 		}
 		inspector, count := newInspector(f, text), 0
 		for root, err := range parse(text) {
-			if count++; err == nil && count > maxDocuments {
+			count++
+			if err == nil && count > maxDocuments {
 				err = errorAt(root.Line, "the file has more than %d documents; split it", maxDocuments)
 			}
 			if err == nil {

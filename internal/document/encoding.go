@@ -19,7 +19,8 @@ func toUTF8(text []byte) ([]byte, error) {
 	}
 	for i := 0; i < len(text); {
 		r, size := utf8.DecodeRune(text[i:])
-		if r == 0 || r == utf8.RuneError && size == 1 {
+		invalidUTF8 := r == utf8.RuneError && size == 1
+		if r == 0 || invalidUTF8 {
 			return nil, encodingError(text[:i])
 		}
 		i += size

@@ -55,7 +55,8 @@ func newInspector(f Format, text []byte) *inspector {
 func (in *inspector) inspect(root *yaml.Node) error {
 	_, err := in.measure(root, 0)
 	for n := range in.unused {
-		if in.strict || n.Value == "" && n.Style == 0 {
+		noValue := n.Value == "" && n.Style == 0
+		if in.strict || noValue {
 			n.Tag, n.Style = tagUnusedAnchor, yaml.TaggedStyle
 		}
 	}
@@ -122,7 +123,8 @@ func (in *inspector) markBareTag(n *yaml.Node) {
 		return
 	}
 	source := in.source.seek(n.Line, n.Column)
-	if bytes.HasPrefix(source, []byte("!")) || n.Anchor != "" && anchorThenTag.Match(source) {
+	tagAfterAnchor := n.Anchor != "" && anchorThenTag.Match(source)
+	if bytes.HasPrefix(source, []byte("!")) || tagAfterAnchor {
 		n.Tag, n.Style = tagBare, yaml.TaggedStyle
 	}
 }
@@ -133,9 +135,16 @@ type cursor struct {
 	line, column int
 }
 
+func (c *cursor) isBefore(line, column int) bool {
+	if c.line == line {
+		return c.column < column
+	}
+	return c.line < line
+}
+
 // seek returns the text from a position on, or nil if the cursor has passed it.
 func (c *cursor) seek(line, column int) []byte {
-	for len(c.rest) > 0 && (c.line < line || c.line == line && c.column < column) {
+	for len(c.rest) > 0 && c.isBefore(line, column) {
 		c.advance()
 	}
 	if c.line != line || c.column != column {

@@ -71,7 +71,8 @@ func (p *jsonParser) skipSeparators() {
 }
 
 func (p *jsonParser) value() (*yaml.Node, error) {
-	if p.nodes++; p.nodes > maxJSONNodes {
+	p.nodes++
+	if p.nodes > maxJSONNodes {
 		return nil, tooManyValues(p.line)
 	}
 	n := &yaml.Node{Kind: yaml.ScalarNode, Line: p.line}

@@ -30,7 +30,10 @@ func (v Value) Exists() bool { return v.node != nil }
 
 // IsNull reports whether the value is absent, null or left out after its key.
 func (v Value) IsNull() bool {
-	return v.node == nil || v.node.Kind == yaml.ScalarNode && v.node.ShortTag() == tagNull
+	if v.node == nil {
+		return true
+	}
+	return v.node.Kind == yaml.ScalarNode && v.node.ShortTag() == tagNull
 }
 
 // IsMapping reports whether the value is a mapping.
@@ -42,7 +45,10 @@ func (v Value) IsList() bool { return v.node != nil && v.node.Kind == yaml.Seque
 // IsEmpty reports whether the value is null, blank text, or a list or mapping without content.
 // It is false for a value that is refused for its tag or anchor.
 func (v Value) IsEmpty() bool {
-	return v.IsNull() || v.check() == nil && len(v.node.Content) == 0 && strings.TrimSpace(v.node.Value) == ""
+	if v.IsNull() {
+		return true
+	}
+	return v.check() == nil && len(v.node.Content) == 0 && strings.TrimSpace(v.node.Value) == ""
 }
 
 // Named returns the value with another path, from which the paths of its parts start.

@@ -81,7 +81,8 @@ func (r *round) exitUsers() map[string]int {
 // keepsExit reports whether a replacement of m cannot be expected to get a fresh exit.
 func (r *round) keepsExit(m *Member, users map[string]int) bool {
 	e := r.placeOf(m)
-	return m.ExitReused || users[m.Exit] > 1 || e != nil && e.SharedExit == m.Exit
+	entrySharesExit := e != nil && e.SharedExit == m.Exit
+	return m.ExitReused || users[m.Exit] > 1 || entrySharesExit
 }
 
 // exitsBanned returns a condition without a reason unless a site refuses the crawl, or has banned
@@ -131,7 +132,9 @@ func (r *round) troubledSites(exits map[string]bool) map[string]int {
 				n++
 			}
 		}
-		if 2*n > len(exits) || n > 0 && r.refuses(site) {
+		mostBanned := 2*n > len(exits)
+		stillRefuses := n > 0 && r.refuses(site)
+		if mostBanned || stillRefuses {
 			counts[site] = n
 		}
 	}

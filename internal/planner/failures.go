@@ -25,7 +25,8 @@ func (e *entry) unstable() bool { return e.Reason == v1.ReasonMembersUnstable }
 func (e *entry) isRecoveredBy(m *Member) bool {
 	cameBack := m.Lost && m.established()
 	passedFirstProbe := m.Trial || m.Failed
-	return cameBack || passedFirstProbe && !e.unstable()
+	provesEntry := passedFirstProbe && !e.unstable()
+	return cameBack || provesEntry
 }
 
 // endWait lets a failing entry have its next trial now.
@@ -65,7 +66,8 @@ func (r *round) reviewFailures() {
 // showsFailure reports whether some member of a failing entry still has, or tests, the fault.
 func (r *round) showsFailure(e *entry) bool {
 	return r.countOn(e.Key, func(m *Member) bool {
-		return m.undeletable() || m.Failed || m.Lost || m.live() && m.Trial
+		onTrial := m.live() && m.Trial
+		return m.undeletable() || m.Failed || m.Lost || onTrial
 	}) > 0
 }
 

@@ -95,7 +95,8 @@ func (m *Member) down() bool { return m.live() && m.served() && m.State != Ready
 
 // starting reports whether the member can be expected to become ready.
 func (m *Member) starting() bool {
-	return m.unlisted() || m.live() && !m.Failed && (m.State == Unobserved || m.State == Starting)
+	comingUp := m.live() && !m.Failed && (m.State == Unobserved || m.State == Starting)
+	return m.unlisted() || comingUp
 }
 
 // failed reports whether a new member is not expected to become ready.

@@ -86,12 +86,13 @@ func (o Observation) Digest() string {
 // ReportOf classifies a member's Proxy.
 func ReportOf(p v1.Proxy, now time.Time) Report {
 	_, retiring := p.Status.Condition(v1.ConditionRetiring)
+	serves := p.Status.Serving() && !p.Status.AwaitingProbe
 	r := Report{
 		Observation: Observation{
 			Name: p.Metadata.Name, UID: p.Metadata.UID, Retiring: retiring, Exit: cmp.Or(p.Status.EgressIP, p.Status.IP),
 			Revision: revisionOf(p.Spec, p.Metadata.Labels),
 		},
-		Created: p.Metadata.CreatedAt, Served: p.Status.Serving() && !p.Status.AwaitingProbe || p.Status.Replacements > 0,
+		Created: p.Metadata.CreatedAt, Served: serves || p.Status.Replacements > 0,
 	}
 	if p.Status.SpecHash != "" {
 		r.Content = ContentHash(p.Status.SpecHash, p.Status.LoginDigest, p.Status.Certificate.SHA256)

@@ -54,7 +54,8 @@ type round struct {
 func Next(s State, t Target, changes Changes, now time.Time) (State, Plan) {
 	r := newRound(s, t, now)
 	r.observe(changes)
-	if r.plan.More = changes.Incomplete; !changes.Incomplete {
+	r.plan.More = changes.Incomplete
+	if !changes.Incomplete {
 		r.decide()
 	}
 	r.Entries = r.Entries[:0]
@@ -139,7 +140,10 @@ func (r *round) current(m *Member) bool { return m.live() && !m.failed() && !r.i
 
 // fills reports whether a member fills a place in the Pool, if only until it is replaced. Creates
 // that bring these members up to the replicas are repairs. Any others can wait.
-func (r *round) fills(m *Member) bool { return r.current(m) || m.live() && m.served() && !m.Lost }
+func (r *round) fills(m *Member) bool {
+	stillServes := m.live() && m.served() && !m.Lost
+	return r.current(m) || stillServes
+}
 
 // shortfall returns how many current members are missing. It is negative if there are too many.
 func (r *round) shortfall() int { return r.target.Replicas - r.count(r.current) }

@@ -9,7 +9,10 @@ const rebalanceInterval = time.Minute
 // as after a failover or an edit of the weights.
 func (r *round) rebalance() {
 	r.cancelMove()
-	unsettled := func(m *Member) bool { return r.isOutdated(m) || m.live() && !m.established() && !m.held() }
+	unsettled := func(m *Member) bool {
+		unproven := m.live() && !m.established() && !m.held()
+		return r.isOutdated(m) || unproven
+	}
 	to := r.destination()
 	if to == nil || r.shortfall() != 0 || r.count(unsettled) > 0 {
 		return

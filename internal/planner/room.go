@@ -57,7 +57,8 @@ func (r *round) countEntries() {
 func (r *round) tally(m *Member) {
 	e := r.placeOf(m)
 	entryIsDead := r.room.probesPass && (e == nil || !e.works)
-	stranded := m.undeletable() || m.Stranded && entryIsDead
+	onDeadEntry := m.Stranded && entryIsDead
+	stranded := m.undeletable() || onDeadEntry
 	if !stranded {
 		r.room.free--
 	}

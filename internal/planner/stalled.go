@@ -86,7 +86,12 @@ func (r *round) localFaultHint() string {
 
 // usedUpRoom reports a Pool that needs members, and in which nothing under way will make room.
 func (r *round) usedUpRoom() (reason, message string) {
-	underWay := func(m *Member) bool { return m.Changing() || m.ready() && !r.countsAsReady(m) }
+	underWay := func(m *Member) bool {
+		if m.Changing() {
+			return true
+		}
+		return m.ready() && !r.countsAsReady(m)
+	}
 	if r.shortfall() <= 0 || r.count(underWay) > 0 {
 		return "", ""
 	}

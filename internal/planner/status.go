@@ -82,7 +82,11 @@ func (r *round) rotating() int {
 
 // trackChange notes a rollout, and ends a change that is complete.
 func (r *round) trackChange() {
-	pending := func(m *Member) bool { return r.isOutdated(m) && !r.updated(m) || r.updated(m) && !r.applied(m) }
+	pending := func(m *Member) bool {
+		awaitsReplacement := r.isOutdated(m) && !r.updated(m)
+		awaitsApply := r.updated(m) && !r.applied(m)
+		return awaitsReplacement || awaitsApply
+	}
 	enough := r.target.Replicas - r.count((*Member).held)
 	if r.rotating() > 0 { // constant rotation may never leave every member ready
 		enough -= r.unavailable

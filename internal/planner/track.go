@@ -60,7 +60,10 @@ func (r *round) trackReady(m *Member) {
 // that takes longer than they have lived, and ends the entry's failure. e may be nil.
 func (r *round) establish(m *Member, e *entry) {
 	unstable := e != nil && e.unstable()
-	if !r.reached(time.Unix(m.ReadyAt, 0).Add(r.target.minReady())) || unstable && !r.reached(r.matureAt(m)) {
+	if !r.reached(time.Unix(m.ReadyAt, 0).Add(r.target.minReady())) {
+		return
+	}
+	if unstable && !r.reached(r.matureAt(m)) {
 		return
 	}
 	m.Stage, m.Trial = StageEstablished, false

@@ -115,7 +115,8 @@ func (p *Provider) describe(ctx context.Context, region string, in ec2.DescribeI
 				all = append(all, newInstance(region, i))
 			}
 		}
-		if in.NextToken = page.NextToken; sdk.ToString(in.NextToken) == "" {
+		in.NextToken = page.NextToken
+		if sdk.ToString(in.NextToken) == "" {
 			return all, nil
 		}
 	}

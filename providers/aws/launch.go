@@ -81,7 +81,8 @@ func (c *creation) await(ctx context.Context, r ref, token string) (*instance, e
 	listed := c.poll.until(ctx, func() bool {
 		named, err = c.find(ctx)
 		return err != nil || slices.ContainsFunc(named, func(i instance) bool {
-			return i.resource == r.resource || r.resource == "" && i.token == token
+			matchesToken := r.resource == "" && i.token == token
+			return i.resource == r.resource || matchesToken
 		})
 	})
 	if err := cmp.Or(err, ctx.Err()); err != nil {
@@ -91,7 +92,9 @@ func (c *creation) await(ctx context.Context, r ref, token string) (*instance, e
 		return c.choose(ctx, named)
 	}
 	// A failed launch may have lost its tags already, and then only its ID leads to the reason.
-	if found, err := c.describeOne(ctx, r); err != nil || found != nil && found.launchError() != nil {
+	found, err := c.describeOne(ctx, r)
+	launchFailed := found != nil && found.launchError() != nil
+	if err != nil || launchFailed {
 		return found, err
 	}
 	return nil, providerkit.Transientf("%s was launched, but EC2 does not list it yet", r.resource)

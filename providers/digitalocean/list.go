@@ -52,7 +52,8 @@ func (p *Provider) inventoryOf(droplets []godo.Droplet, intents map[string]time.
 	for _, d := range droplets {
 		m := marksOf(d.Tags)
 		_, intended := intents[d.Name]
-		mayBeOurs := p.owns(d) || m.installation == "" && (intended || strings.HasPrefix(d.Name, namePrefix))
+		unmarkedWithOurName := m.installation == "" && (intended || strings.HasPrefix(d.Name, namePrefix))
+		mayBeOurs := p.owns(d) || unmarkedWithOurName
 		switch {
 		case mayBeOurs && !m.complete && p.age(&d) <= tagDeadline:
 			all.Pending = append(all.Pending, idOf(&d))
@@ -92,7 +93,8 @@ func (p *Provider) listDroplets(ctx context.Context) (previous []godo.Droplet, _
 		droplets, pages, err := allPages(ctx, p.client.Droplets.List)
 		slices.SortFunc(droplets, byID)
 		droplets = slices.CompactFunc(droplets, func(a, b godo.Droplet) bool { return a.ID == b.ID })
-		if err != nil || pages == 1 || pass > 0 && sameIDs(previous, droplets) {
+		confirmed := pass > 0 && sameIDs(previous, droplets)
+		if err != nil || pages == 1 || confirmed {
 			return droplets, err
 		}
 		previous = droplets

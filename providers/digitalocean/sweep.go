@@ -182,7 +182,9 @@ func (p *Provider) PruneShared(ctx context.Context) (names []string, _ error) {
 	}
 	tags, tagsErr := p.listTags(ctx)
 	for _, tag := range tags {
-		if t, _ := parseTag(tag); t.isIntent && t.installation == p.installation || p.ownsFirewall(tag) {
+		t, _ := parseTag(tag)
+		ownIntent := t.isIntent && t.installation == p.installation
+		if ownIntent || p.ownsFirewall(tag) {
 			names = append(names, "tag "+tag)
 		}
 	}

@@ -74,7 +74,9 @@ func mentionsResource(message, path string) bool {
 }
 
 func isPathChar(r rune) bool {
-	return r == '-' || r == '/' || r >= '0' && r <= '9' || r >= 'a' && r <= 'z'
+	digit := r >= '0' && r <= '9'
+	letter := r >= 'a' && r <= 'z'
+	return r == '-' || r == '/' || digit || letter
 }
 
 func mentionsAnyResource(message string) bool { return strings.Contains(message, "projects/") }

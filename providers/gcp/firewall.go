@@ -135,7 +135,8 @@ func (p *Provider) reconcileRule(ctx context.Context, r managedRule, want []int,
 }
 
 func (p *Provider) applyRuleChange(ctx context.Context, r managedRule, action ruleChange, ports []int) error {
-	if action == ruleUnchanged || r.rangesUnknown && action != ruleRemove {
+	awaitsRanges := r.rangesUnknown && action != ruleRemove
+	if action == ruleUnchanged || awaitsRanges {
 		return nil
 	}
 	p.logDetail(ctx, "updating firewall rule", slog.String("rule", r.name), slog.Any("ports", ports))
@@ -172,7 +173,11 @@ func isRuleNotFound(err error, name string) bool {
 // firewall permissions in its own project, so an unreadable former rule counts as absent.
 func (p *Provider) findRule(ctx context.Context, r managedRule) (*computepb.Firewall, error) {
 	rule, err := p.api.getRule(ctx, r.project, r.name)
-	if err != nil && (isRuleNotFound(err, r.name) || r.former && checkReason(err) == providers.ReasonForbidden) {
+	if err == nil {
+		return rule, nil
+	}
+	unreadableFormer := r.former && checkReason(err) == providers.ReasonForbidden
+	if isRuleNotFound(err, r.name) || unreadableFormer {
 		return nil, nil // nil means not found
 	}
 	return rule, err

@@ -33,7 +33,8 @@ func (f *failedOperation) notFound() bool {
 func failureOf(op *computepb.Operation) *failedOperation {
 	all := op.GetError().GetErrors()
 	status := int(op.GetHttpErrorStatusCode())
-	if op.GetStatus() != computepb.Operation_DONE || len(all) == 0 && status < http.StatusMultipleChoices {
+	noError := len(all) == 0 && status < http.StatusMultipleChoices
+	if op.GetStatus() != computepb.Operation_DONE || noError {
 		return nil
 	}
 	var codes, texts []string

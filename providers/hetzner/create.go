@@ -49,7 +49,11 @@ func (p *Provider) create(ctx context.Context, req providers.CreateRequest) (*hc
 	}
 	defer p.creates.Release(1)
 	server, createErr := p.submit(ctx, req, want)
-	if createErr == nil || classify(createErr) == providers.ErrTransient && codeOf(createErr) == "" {
+	if createErr == nil {
+		return server, nil
+	}
+	unanswered := classify(createErr) == providers.ErrTransient && codeOf(createErr) == ""
+	if unanswered {
 		return server, createErr
 	}
 	// Any rejection can hide an earlier success. That server may, for example, have filled the quota.

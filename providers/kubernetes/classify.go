@@ -174,6 +174,6 @@ func certificateHint(err error) string {
 }
 
 func rejectsClientCert(a tls.AlertError) bool {
-	return a >= firstCertificateAlert && a <= lastCertificateAlert ||
-		a == unknownAuthority || a == accessDenied || a == certificateRequired
+	aboutCertificate := a >= firstCertificateAlert && a <= lastCertificateAlert
+	return aboutCertificate || a == unknownAuthority || a == accessDenied || a == certificateRequired
 }

@@ -76,7 +76,8 @@ func (p *Provider) listPages(ctx context.Context, namespace string) (pods []core
 				pods = append(pods, pod)
 			}
 		}
-		if options.Continue = page.Continue; options.Continue == "" {
+		options.Continue = page.Continue
+		if options.Continue == "" {
 			return pods, nil
 		}
 	}

@@ -45,7 +45,8 @@ func CheckEndpoint(endpoint, example string) error {
 	}
 	// The error omits the value, because user info or a query could hold a secret.
 	u, err := url.Parse(endpoint)
-	if err != nil || u.Host == "" || u.User != nil || u.RawQuery != "" || u.Scheme != "http" && u.Scheme != "https" {
+	isHTTP := err == nil && (u.Scheme == "http" || u.Scheme == "https")
+	if !isHTTP || u.Host == "" || u.User != nil || u.RawQuery != "" {
 		return fmt.Errorf("endpoint: is not the URL of a server, such as %s", example)
 	}
 	if u.Scheme != "https" && !isLoopback(u.Hostname()) {
@@ -56,5 +57,6 @@ func CheckEndpoint(endpoint, example string) error {
 
 func isLoopback(host string) bool {
 	addr, err := netip.ParseAddr(host)
-	return host == "localhost" || err == nil && addr.IsLoopback()
+	loopbackIP := err == nil && addr.IsLoopback()
+	return host == "localhost" || loopbackIP
 }

@@ -95,7 +95,8 @@ func (e *Entry) read() (err error) {
 	if e.Type, err = requiredText(e.source, keyType); err != nil {
 		return err
 	}
-	if e.Type = strings.ToLower(e.Type); !providerkit.IsDNSLabel(e.Type) {
+	e.Type = strings.ToLower(e.Type)
+	if !providerkit.IsDNSLabel(e.Type) {
 		return e.source.Get(keyType).Errorf("%s is not a provider type, such as local", document.Quote(e.Type))
 	}
 	if _, err := e.source.Fields(slices.Compact([]string{keyName, keyType, e.Type, keyPrice})...); err != nil {

@@ -22,7 +22,8 @@ func OfPool(p v1.Pool, members []v1.Proxy, now time.Time) Explanation {
 			text = reasonText{why: "This CLI does not know the reason and may be older than the workers", quoteMessage: true}
 		}
 		why := fmt.Sprintf("%s (%s%s).", text.why, c.Reason, x.clock.since(c))
-		if text.quoteMessage || c.Type == v1.ConditionDeleting && x.deletionIsStuck() {
+		stuck := c.Type == v1.ConditionDeleting && x.deletionIsStuck()
+		if text.quoteMessage || stuck {
 			why += quoted("Details", c.Message)
 		}
 		e.Why, next = append(e.Why, why), append(next, x.withName(x.advice(c, text.help)))

@@ -182,7 +182,9 @@ func (s *State) expire(now time.Time) {
 	for _, domain := range workflow.DeterministicKeys(s.Bans) {
 		keys := workflow.DeterministicKeys(s.Bans[domain])
 		for i, key := range keys {
-			if s.Bans[domain][key] <= now.Unix() || i+1 < len(keys) && sameSession(key, keys[i+1]) {
+			expired := s.Bans[domain][key] <= now.Unix()
+			superseded := i+1 < len(keys) && sameSession(key, keys[i+1])
+			if expired || superseded {
 				s.unban(domain, key)
 			}
 		}

@@ -51,8 +51,12 @@ func (e *entity) watch(ctx workflow.Context, within time.Duration) (seen members
 	e.await(ctx, func() bool {
 		// A single poll must finish, or a run that is always due to continue as new would never plan.
 		// But renew abandons it, because a new worker sends that in case the poll's worker has died.
-		interruptible := within > 0 || e.renew && e.version >= versionRecorded
-		return f.IsReady() || e.woken || interruptible && e.shouldContinueAsNew(ctx)
+		renewing := e.renew && e.version >= versionRecorded
+		interruptible := within > 0 || renewing
+		if f.IsReady() || e.woken {
+			return true
+		}
+		return interruptible && e.shouldContinueAsNew(ctx)
 	})
 	if e.woken || !f.IsReady() {
 		return seen, false

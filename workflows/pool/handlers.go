@@ -74,7 +74,8 @@ func (e *entity) validateApply(in ApplyInput) error {
 func (e *entity) apply(ctx workflow.Context, in ApplyInput) {
 	s := &e.state
 	spec, err := e.visibleSpec(ctx, in.Spec).Restored(s.Spec)
-	if err != nil || reflect.DeepEqual(spec, s.Spec) && maps.Equal(in.Labels, s.Labels) {
+	unchanged := reflect.DeepEqual(spec, s.Spec) && maps.Equal(in.Labels, s.Labels)
+	if err != nil || unchanged {
 		return // the validator rejects an error
 	}
 	if spec.Rotation.MaxAge != s.Spec.Rotation.MaxAge {
@@ -100,7 +101,8 @@ func (e *entity) validateScale(in ScaleInput) error {
 func (e *entity) scale(ctx workflow.Context, in ScaleInput) {
 	s := &e.state
 	from := s.Spec.Size()
-	if s.Spec.Replicas = in.Replicas; s.Spec.Size() == from {
+	s.Spec.Replicas = in.Replicas
+	if s.Spec.Size() == from {
 		e.use(ctx)
 		return
 	}

@@ -40,7 +40,8 @@ func (e *entity) visibleSpec(ctx workflow.Context, spec v1.PoolSpec) v1.PoolSpec
 // setVersion adapts the state to the run's version, for the replay of a run that a worker of version
 // 1 took over at continue-as-new.
 func (e *entity) setVersion(v workflow.Version) {
-	if e.version = v; v < versionRecorded {
+	e.version = v
+	if v < versionRecorded {
 		s := &e.state
 		s.Spec, s.Status.StrandedReplicas, s.ListingDown = firstVersionSpec(s.Spec), 0, false
 		s.Status.BanningSite = ""

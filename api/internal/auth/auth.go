@@ -187,7 +187,8 @@ func Require(scope access.Scope) echo.MiddlewareFunc {
 		return func(c echo.Context) error {
 			grant := access.Of(c.Request().Context())
 			openToGateway := c.Path() == request.ReportPath || c.Path() == request.SitesPath
-			if allowed := grant.May(scope) || openToGateway && grant.May(access.ScopeGateway); !allowed {
+			allowedAsGateway := openToGateway && grant.May(access.ScopeGateway)
+			if !grant.May(scope) && !allowedAsGateway {
 				return problem.Forbidden.New(fmt.Sprintf("token %s lacks the %s scope", grant.Name, scope))
 			}
 			if namespace := c.Param("namespace"); namespace != "" && !grant.Enters(namespace) {

@@ -95,7 +95,8 @@ func (r exitResolver) byName(name, ip string) (reportedExit, bool) {
 		return reportedExit{}, false
 	}
 	exit := r.exitOf(p)
-	exit.gone = !inUse(p) || ip != "" && parseIP(ip) != parseIP(exit.EgressIP)
+	addressChanged := ip != "" && parseIP(ip) != parseIP(exit.EgressIP)
+	exit.gone = !inUse(p) || addressChanged
 	return exit, true
 }
 
@@ -145,7 +146,8 @@ func (r exitResolver) bySession() (reportedExit, error) {
 func (r exitResolver) formerExit(name, ip string) reportedExit {
 	namespace, _, _ := strings.Cut(name, "/")
 	p, exit := r.lookup(name), r.banOnly(namespace, ip)
-	exit.gone = !r.grant.Enters(namespace) || p != nil && !r.sees(p)
+	hidden := p != nil && !r.sees(p)
+	exit.gone = !r.grant.Enters(namespace) || hidden
 	return exit
 }
 
@@ -185,7 +187,10 @@ func (r exitResolver) seesStatic(id string) bool {
 }
 
 // inUse reports whether clients may still have connections through p, even if it is held.
-func inUse(p *v1.Proxy) bool { return p.Status.Serving() || p.Status.Draining() && p.Status.IP != "" }
+func inUse(p *v1.Proxy) bool {
+	draining := p.Status.Draining() && p.Status.IP != ""
+	return p.Status.Serving() || draining
+}
 
 // lookupKey reduces a URL to host:port. It drops credentials, because errors quote the result.
 func lookupKey(ref string) string {

@@ -25,7 +25,8 @@ func (h *Handler) GetDiscovery(
 		limit:   p.Limit, shuffle: p.Shuffle,
 	}
 	if p.Format != nil {
-		if key.format = discovery.Format(*p.Format); key.format == "" {
+		key.format = discovery.Format(*p.Format)
+		if key.format == "" {
 			return nil, request.NotOneOf("format", "", discovery.Formats())
 		}
 	}

@@ -31,9 +31,10 @@ func (h *Handler) usePools(q query) []*v1.Pool {
 	// Match ignores the region's case, but discovery's filter does not.
 	inRegion := func(e v1.SpreadEntry) bool { return e.Placement.Region == q.region }
 	pools := slices.DeleteFunc(h.PoolUse.Match(selector, q.sender), func(p *v1.Pool) bool {
-		return !q.filter.Labels.Matches(labels.Set(p.Spec.Template.Labels)) ||
-			q.region != "" && !slices.ContainsFunc(p.Spec.Entries(), inRegion) ||
-			q.zone != "" && !slices.ContainsFunc(p.Spec.Entries(), inZone)
+		otherLabels := !q.filter.Labels.Matches(labels.Set(p.Spec.Template.Labels))
+		otherRegion := q.region != "" && !slices.ContainsFunc(p.Spec.Entries(), inRegion)
+		otherZone := q.zone != "" && !slices.ContainsFunc(p.Spec.Entries(), inZone)
+		return otherLabels || otherRegion || otherZone
 	})
 	for _, p := range pools {
 		h.PoolUse.Use(p.Metadata.Namespace, p.Metadata.Name)

@@ -48,7 +48,8 @@ func (h *Handler) parseQuery(ctx context.Context, key queryKey, formats ...disco
 			return q, problem.DiscoveryUnknown.New("the ban list has not loaded yet")
 		}
 	}
-	if key.format = cmp.Or(key.format, discovery.JSON); !slices.Contains(formats, key.format) {
+	key.format = cmp.Or(key.format, discovery.JSON)
+	if !slices.Contains(formats, key.format) {
 		return q, request.NotOneOf("format", string(key.format), formats)
 	}
 	if grant := access.Of(ctx); grant.Restricted() {

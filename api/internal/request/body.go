@@ -97,7 +97,8 @@ func checkMediaType(header http.Header) error {
 	contentType := cmp.Or(header.Get(echo.HeaderContentType), echo.MIMEApplicationJSON)
 	media, params, err := mime.ParseMediaType(contentType)
 	charset, hasCharset := params["charset"]
-	if err != nil || !slices.Contains(jsonTypes, media) || hasCharset && !strings.EqualFold(charset, "utf-8") {
+	otherCharset := hasCharset && !strings.EqualFold(charset, "utf-8")
+	if err != nil || !slices.Contains(jsonTypes, media) || otherCharset {
 		return problem.UnsupportedMedia.ForField(echo.HeaderContentType, contentType,
 			"is not JSON in UTF-8; send the header Content-Type: application/json")
 	}

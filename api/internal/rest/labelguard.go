@@ -33,7 +33,8 @@ func (k *resource[T]) guardLabels(
 		}
 		receipt, err := write(pinned)
 		refused, ok := errors.AsType[*fleet.ConflictError](err)
-		raced := ok && refused.IsPrecondition() || errors.Is(err, fleet.ErrNotFound)
+		preconditionFailed := ok && refused.IsPrecondition()
+		raced := preconditionFailed || errors.Is(err, fleet.ErrNotFound)
 		if !raced || pinned == r {
 			return receipt, err
 		}

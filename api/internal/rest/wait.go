@@ -99,5 +99,6 @@ func (h *Handler) reloadPool(ctx context.Context, namespace, name string) (v1.Po
 
 // poolSettled counts a stall only if it is about the current spec.
 func poolSettled(p v1.Pool) bool {
-	return p.Settled() || p.Status.Phase == v1.PoolStalled && p.Status.ObservedGeneration >= p.Metadata.Generation
+	stalled := p.Status.Phase == v1.PoolStalled && p.Status.ObservedGeneration >= p.Metadata.Generation
+	return p.Settled() || stalled
 }

@@ -18,7 +18,10 @@ func looksLikeName(s string) bool { return namePattern.MatchString(s) }
 // hasKind reports whether t has one of the kinds and no custom unmarshaler. A nil type matches
 // every kind.
 func hasKind(t reflect.Type, kinds ...reflect.Kind) bool {
-	return t == nil || slices.Contains(kinds, t.Kind()) && !reflect.PointerTo(t).Implements(unmarshaler)
+	if t == nil {
+		return true
+	}
+	return slices.Contains(kinds, t.Kind()) && !reflect.PointerTo(t).Implements(unmarshaler)
 }
 
 // membersOf returns a case-sensitive lookup of t's member types.

@@ -144,7 +144,8 @@ func (w *walker) display(path string, known bool, token json.Token) string {
 	case nil:
 		return "null"
 	case string:
-		if !known && !looksLikeName(value) || w.rules.hidden(path, known) {
+		mayBeSecret := !known && !looksLikeName(value)
+		if mayBeSecret || w.rules.hidden(path, known) {
 			return Hidden
 		}
 		return value

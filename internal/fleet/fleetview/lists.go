@@ -23,7 +23,8 @@ type attempt struct {
 func (v *View) ListProxies(ctx context.Context) ([]*v1.Proxy, error) {
 	err := v.catchUp(ctx)
 	state, loaded := v.Current()
-	if !loaded || err != nil && state.Age > staleAfter {
+	stale := err != nil && state.Age > staleAfter
+	if !loaded || stale {
 		return nil, err
 	}
 	return state.Proxies, nil
@@ -37,7 +38,9 @@ func (v *View) ListPools(ctx context.Context) ([]v1.Pool, error) {
 	}
 	listedAt, listErr := v.pools.status()
 	pools, loaded := v.Pools()
-	if err = cmp.Or(err, listErr); !loaded || err != nil && v.clock.Now().Sub(listedAt) > staleAfter {
+	err = cmp.Or(err, listErr)
+	stale := err != nil && v.clock.Now().Sub(listedAt) > staleAfter
+	if !loaded || stale {
 		return nil, err
 	}
 	return pools, nil

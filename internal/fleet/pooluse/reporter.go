@@ -83,7 +83,8 @@ func (r *Reporter) canSleep(key poolKey) bool {
 		m := &pools[i].Metadata
 		return cmp.Or(strings.Compare(key.namespace, m.Namespace), strings.Compare(key.name, m.Name))
 	})
-	return !loaded || found && pools[i].Spec.Idle.After != ""
+	sleepsWhenIdle := found && pools[i].Spec.Idle.After != ""
+	return !loaded || sleepsWhenIdle
 }
 
 // Run sends reports until ctx is done.

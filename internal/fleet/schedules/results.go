@@ -94,7 +94,9 @@ func firstRun(s State, now time.Time, errNoRun error) error {
 	if at.IsZero() {
 		at = s.NextRun
 	}
-	if s.Paused || s.Runs > 1 || !now.Before(at.Add(firstRunGrace)) || s.LastRun.IsZero() && now.After(at) {
+	overdue := !now.Before(at.Add(firstRunGrace))
+	missedStart := s.LastRun.IsZero() && now.After(at)
+	if s.Paused || s.Runs > 1 || overdue || missedStart {
 		return errNoRun
 	}
 	return &fleeterr.FirstRunError{Schedule: s.ID, At: at}

@@ -112,7 +112,8 @@ func (c *Cache) follow(ctx context.Context) (Listing, error) {
 	if err != nil {
 		return Listing{}, err
 	}
-	if c.updatedAt = start; c.listing.Revision != c.store.revision {
+	c.updatedAt = start
+	if c.listing.Revision != c.store.revision {
 		c.listing = Listing{Revision: c.store.revision, Proxies: c.store.proxies()}
 	}
 	return c.listing, nil

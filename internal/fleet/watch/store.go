@@ -57,7 +57,10 @@ type entry struct {
 
 // awaitsWorker reports whether the run has the memo that it was started with, or none.
 func (e entry) awaitsWorker() bool {
-	return e.proxy == nil || e.proxy.Status.Phase == v1.PhasePending && len(e.proxy.Status.Conditions) == 0
+	if e.proxy == nil {
+		return true
+	}
+	return e.proxy.Status.Phase == v1.PhasePending && len(e.proxy.Status.Conditions) == 0
 }
 
 // action is the effect of a row on its entry.
@@ -89,9 +92,15 @@ func classify(prev entry, known bool, r row) action {
 func (r row) stale(prev row) bool {
 	switch earlier := r.changed.Before(prev.changed); {
 	case r.run == prev.run:
-		return !prev.isOpen() || r.isOpen() && earlier
+		if !prev.isOpen() {
+			return true
+		}
+		return r.isOpen() && earlier
 	case r.started.Equal(prev.started):
-		return !r.isOpen() || prev.isOpen() && earlier
+		if !r.isOpen() {
+			return true
+		}
+		return prev.isOpen() && earlier
 	default:
 		return r.started.Before(prev.started)
 	}

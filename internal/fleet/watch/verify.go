@@ -66,7 +66,8 @@ func (c *Cache) beginVerification(ctx context.Context, start time.Time) (*verifi
 func (c *Cache) finishVerification(ctx context.Context) error {
 	v := c.verifying
 	c.verifying, c.verifiedAt = nil, v.start
-	if c.mismatches++; countMatches(v.count, v.before, c.store.countOpen(c.since)) {
+	c.mismatches++
+	if countMatches(v.count, v.before, c.store.countOpen(c.since)) {
 		c.mismatches = 0
 	}
 	if err := errors.Join(c.scanPages(ctx, 1), c.sampleClock(ctx)); err != nil {

@@ -40,7 +40,8 @@ func MemberOf(p v1.Proxy) Member {
 	if c, pending := p.Status.Condition(v1.ConditionReplacementPending); pending && p.Status.Serving() {
 		since = c.LastTransitionTime
 	}
-	if m.State == Replacing || m.State == Down && startingReplacement(p) {
+	replacementStarts := m.State == Down && startingReplacement(p)
+	if m.State == Replacing || replacementStarts {
 		m.SlotUntil = since.Add(slotTimeout)
 	}
 	return m

@@ -18,7 +18,7 @@ func ParseSize(text string) (Size, error) {
 	digits, percent := strings.CutSuffix(text, "%")
 	n, err := strconv.Atoi(digits)
 	switch {
-	case err != nil || n < 1 || percent && n > 100:
+	case err != nil, n < 1, percent && n > 100:
 		return Size{}, fmt.Errorf("%q is not valid; use a count of at least 1, or 1%% to 100%%", text)
 	case percent:
 		return Size{Percent: n}, nil

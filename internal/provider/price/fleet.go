@@ -13,7 +13,8 @@ func (b ByProvider) Proxies(proxies ...v1.Proxy) *Estimate {
 	counts := map[kind]int{}
 	for _, p := range proxies {
 		k := kind{p.Spec.Provider, p.InstanceSpec().Placement.MachineType}
-		if counts[k]++; counts[k] == 1 {
+		counts[k]++
+		if counts[k] == 1 {
 			kinds = append(kinds, k)
 		}
 	}

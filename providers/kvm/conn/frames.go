@@ -116,7 +116,8 @@ func (f *frameReader) next() error {
 
 // bufferEarly stores a stream packet until its call's reply arrives.
 func (f *frameReader) bufferEarly(h header) error {
-	if f.earlyBytes += f.remaining; f.earlyBytes > maxPacketSize {
+	f.earlyBytes += f.remaining
+	if f.earlyBytes > maxPacketSize {
 		return errEarlyOverflow
 	}
 	p, err := f.readPacket(h)

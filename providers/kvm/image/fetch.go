@@ -140,7 +140,8 @@ func (fl *flight) listen(report providers.ProgressFunc) (leave func()) {
 		fl.mu.Lock()
 		defer fl.mu.Unlock()
 		delete(fl.listeners, id)
-		if fl.abandoned = len(fl.listeners) == 0; fl.abandoned {
+		fl.abandoned = len(fl.listeners) == 0
+		if fl.abandoned {
 			fl.cancel()
 		}
 	}

@@ -56,7 +56,8 @@ func openFile(entry Entry, path string, offset int64, validator string) (*stream
 		return nil, errors.Join(entry.errorf(providers.ErrPermanent, "%w", err), file.Close())
 	}
 	s := &stream{ReadCloser: file, total: info.Size(), validator: info.ModTime().UTC().String()}
-	if offset > info.Size() || validator != "" && validator != s.validator {
+	fileChanged := validator != "" && validator != s.validator
+	if offset > info.Size() || fileChanged {
 		return s, nil
 	}
 	if s.offset, err = file.Seek(offset, io.SeekStart); err != nil {

@@ -28,7 +28,8 @@ func (j *job) transfer(ctx context.Context) (sent string, err error) {
 		}
 		after, statErr := call(ctx, j.host, j.ensureVolume)
 		restarted := after.size == 0 && dst.size > 0 // the partial volume was discarded
-		if statErr != nil || after.size <= dst.size && !restarted {
+		noProgress := after.size <= dst.size && !restarted
+		if statErr != nil || noProgress {
 			return "", errors.Join(j.entry.errorf(providers.ErrTransient, "on host %s: %w", j.host.Name, err), statErr)
 		}
 	}

@@ -29,7 +29,8 @@ func (a *app) initCommand() *cobra.Command {
 			if o.Provider == "" {
 				return usagef("%s: --provider is required; use one of %s", cmd.CommandPath(), types)
 			}
-			if o.Provider = strings.ToLower(o.Provider); !slices.Contains(folder.Types(), o.Provider) {
+			o.Provider = strings.ToLower(o.Provider)
+			if !slices.Contains(folder.Types(), o.Provider) {
 				return usagef("%s: --provider: %q is unknown; use one of %s", cmd.CommandPath(), o.Provider, types)
 			}
 			if _, err := probe.ParseTarget(o.HealthTarget); err != nil {

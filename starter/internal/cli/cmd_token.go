@@ -153,8 +153,10 @@ func (a *app) tokenHashCommand() *cobra.Command {
 		Use: "hash", Short: "Print the hash of an existing token", Long: tokenHashHelp, Example: "  " + example,
 		Args: cobra.ArbitraryArgs, ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			f, isFile := a.In.(*os.File)
+			interactive := isFile && terminal.Is(f)
 			// Cobra's error could quote an argument, which is probably the token.
-			if f, isFile := a.In.(*os.File); len(args) > 0 || isFile && terminal.Is(f) {
+			if len(args) > 0 || interactive {
 				return usagef("%s: pipe the token in, as in: %s", cmd.CommandPath(), example)
 			}
 			text, err := limitfile.ReadAll(a.In, "the standard input", limitfile.MaxToken)

@@ -33,7 +33,8 @@ func (a *app) unbanCommand() *cobra.Command {
 			if a.temporal != (Temporal{}) && api.addr == "" {
 				return usagef("unban: calls the API, not Temporal; name that fleet's API with --api")
 			}
-			if s.Domain = args[0]; s.Pool != "" || s.Proxy != "" || cmd.Flags().Changed("namespace") {
+			s.Domain = args[0]
+			if s.Pool != "" || s.Proxy != "" || cmd.Flags().Changed("namespace") {
 				s.Namespace = a.namespace
 			}
 			defer a.startProgress("waiting for the API")()

@@ -60,7 +60,8 @@ func (a *app) completionCommand() *cobra.Command {
 func (a *app) completeTargets(s syntax, kinds ...kind) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		k, prefix, names := kindBeingTyped(s, args, typed)
-		if !slices.Contains(kinds, k) || len(names) > 0 && !s.several {
+		hasAllNames := len(names) > 0 && !s.several
+		if !slices.Contains(kinds, k) || hasAllNames {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
 		offers := a.offerNames(cmd.Context(), k, prefix, names)
@@ -73,7 +74,8 @@ func (a *app) completeTargets(s syntax, kinds ...kind) cobra.CompletionFunc {
 				word = k.plural()
 			}
 			beingTyped := typed != "" && strings.HasPrefix(word, typed)
-			if beingTyped || k != s.bare && len(a.offerNames(cmd.Context(), k, "", nil)) > 0 {
+			needed := func() bool { return k != s.bare && len(a.offerNames(cmd.Context(), k, "", nil)) > 0 }
+			if beingTyped || needed() {
 				offers = append(offers, word)
 			}
 		}

@@ -110,7 +110,8 @@ func priceTable(v view, providers []v1.Provider) string {
 	rows := [][]string{{"PROVIDER", "INSTANCE/MONTH", "TRAFFIC", "PRICES", "ERROR"}}
 	for _, p := range providers {
 		var e price.Estimate
-		if e.Add(price.FromAPI(p.Prices), "", 1); p.Prices != nil && !e.Free() {
+		e.Add(price.FromAPI(p.Prices), "", 1)
+		if p.Prices != nil && !e.Free() {
 			rows = append(rows, []string{p.Name, e.Total(), e.Traffic(), e.Source(), oneLine(p.Prices.Error)})
 		}
 	}

@@ -123,7 +123,8 @@ func (w *watcher[T]) poll(ctx context.Context) error {
 // isOutage reports whether Temporal or the API cannot be reached for now.
 func isOutage(err error) bool {
 	coded, ok := errors.AsType[codedError](err)
-	return errors.Is(err, fleet.ErrUnavailable) || ok && coded.code == exitUnavailable
+	codedAsUnavailable := ok && coded.code == exitUnavailable
+	return errors.Is(err, fleet.ErrUnavailable) || codedAsUnavailable
 }
 
 // renderFrame returns a table that overwrites the screen, truncated to its height.

@@ -141,8 +141,10 @@ func (t *tester) retry(ctx context.Context, call func(context.Context) error) er
 		err := call(callCtx)
 		cancel()
 		wait := providers.RetryAfter(err)
-		retryable := providers.ClassOf(err) == providers.ErrTransient || wait > 0 && wait <= maxRetryAfter
-		if err == nil || ctx.Err() == nil && (!retryable || attempt == maxAttempts) {
+		brieflyThrottled := wait > 0 && wait <= maxRetryAfter
+		retryable := providers.ClassOf(err) == providers.ErrTransient || brieflyThrottled
+		final := ctx.Err() == nil && (!retryable || attempt == maxAttempts)
+		if err == nil || final {
 			return err
 		}
 		_ = sleep.For(ctx, max(t.delay(attempt), wait))

@@ -64,7 +64,8 @@ type decoder struct {
 
 // add reads an object, a list of objects or an empty document.
 func (d *decoder) add(v document.Value, source string) error {
-	if d.visited++; d.visited > maxItems {
+	d.visited++
+	if d.visited > maxItems {
 		return document.In(source, v.Errorf("the file has more than %d items; split it", maxItems))
 	}
 	if v.IsNull() {

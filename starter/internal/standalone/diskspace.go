@@ -62,7 +62,8 @@ func (r *runner) watchDisk(ctx context.Context, check func(dir string) error) (s
 				}
 				checksToPass = recoveryChecks
 			} else if checksToPass > 0 {
-				if checksToPass--; checksToPass == 0 {
+				checksToPass--
+				if checksToPass == 0 {
 					r.logf("the disk that holds %s has space again", r.state.Root())
 				}
 			}

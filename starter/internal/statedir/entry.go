@@ -143,7 +143,11 @@ func bareURL(text string) string {
 		return text
 	}
 	u, err := url.Parse(text)
-	if err != nil || u.Opaque != "" || strings.Contains(u.Path, "@") && u.Host == "" {
+	if err != nil {
+		return "invalid"
+	}
+	userInPath := strings.Contains(u.Path, "@") && u.Host == ""
+	if u.Opaque != "" || userInPath {
 		return "invalid"
 	}
 	return (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()

@@ -124,7 +124,8 @@ func (s *Sweep) deleteEach(ctx context.Context, instances []providers.Instance) 
 	var group errgroup.Group
 	group.SetLimit(maxConcurrentDeletes)
 	for n, i := range instances {
-		if errs[n] = cmp.Or(s.refused[i.ID], ctx.Err()); errs[n] != nil || i.Deleting {
+		errs[n] = cmp.Or(s.refused[i.ID], ctx.Err())
+		if errs[n] != nil || i.Deleting {
 			continue
 		}
 		group.Go(func() error {

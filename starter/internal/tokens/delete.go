@@ -86,7 +86,7 @@ func checkKept(draft string, want []stored) error {
 // remove returns the text without entry i of count.
 func (f *file) remove(i, count int) ([]byte, error) {
 	switch {
-	case f.unknown || f.doc == nil || count > 1 && len(f.list.Content) != count:
+	case f.unknown, f.doc == nil, count > 1 && len(f.list.Content) != count:
 		return nil, errUnknownLayout
 	case count == 1:
 		key := f.doc.Content[0].Content[0]

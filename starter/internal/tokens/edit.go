@@ -60,7 +60,13 @@ func holdsTokens(n *yaml.Node) bool {
 }
 
 func (f *file) empty() bool {
-	return !f.unknown && (f.doc == nil || isNull(f.list) || f.list.Kind == yaml.SequenceNode && len(f.list.Content) == 0)
+	if f.unknown {
+		return false
+	}
+	if f.doc == nil || isNull(f.list) {
+		return true
+	}
+	return f.list.Kind == yaml.SequenceNode && len(f.list.Content) == 0
 }
 
 // add returns the text with one more entry. Where it can, it appends to the text, because encoding

@@ -148,7 +148,8 @@ func (ts *Trials) Recover(ctx context.Context, t *Trial, providersFile string) (
 			err = ts.Verify(ctx, t, p)
 		}
 		found = found || foundNow
-		if _ = set.Close(); err == nil {
+		_ = set.Close()
+		if err == nil {
 			break
 		}
 	}

@@ -42,7 +42,8 @@ func (k *Keeper) startUpdates(ctx context.Context, all Providers, group *sync.Wa
 	}
 	for name, ranges := range managed {
 		changed := k.known.address.IsValid() && ranges.Learn(k.known.address)
-		if _, err := ranges.Current(); err != nil || !changed && !reloaded[name] {
+		upToDate := !changed && !reloaded[name]
+		if _, err := ranges.Current(); err != nil || upToDate {
 			continue
 		}
 		if previous := k.updates[name]; previous != nil {
